@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "model/value/log_driver.h"
+#include "model/value/volume_driver.h"
 
 void sched_needs_init(struct sched_needs *ret, const struct sched_group *g)
 {
@@ -67,7 +68,7 @@ static bool plugin_has(const struct node *n, const char *type, const char *name,
 		if (!plugin->type || strcasecmp(plugin->type, type) != 0)
 			continue;
 		*ret_any = true;
-		if (plugin->name && strcmp(plugin->name, name) == 0)
+		if (plugin->name && volume_driver_equal(plugin->name, name))
 			return true;
 	}
 	return false;
@@ -86,7 +87,7 @@ static bool plugins_fit(const struct task_spec *spec, const struct node *n)
 		LIST_EACH (m, &spec->container->mounts) {
 			const struct driver *d = m->volume ? m->volume->driver : NULL;
 
-			if (d && d->name && *d->name && strcmp(d->name, "local") != 0 &&
+			if (d && volume_driver_is_plugin(d->name) &&
 			    !plugin_has(n, "Volume", d->name, &any))
 				return false;
 		}

@@ -1,8 +1,9 @@
 /*
  * A container's volumes and bind mounts.
  *
- * Volumes are created with the container, mounted when it starts, and unmounted when no container
- * uses them. A container uses its volumes while it has a runtime directory (live->dirty).
+ * Volumes are created with the container and mounted when it starts. A container uses its volumes
+ * while it has a runtime directory (live->dirty). A local volume is unmounted when no container
+ * uses it. A plugin gets a Mount and an Unmount for each use, and counts them itself.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -15,10 +16,12 @@
 #include "agent/container/container_volumes.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/volume_local.h"
+#include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "model/value/volume_driver.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
@@ -32,15 +35,52 @@ static char *volume_dir(const struct container_mount *m)
 	return xstrndup(m->source, (size_t)(slash - m->source));
 }
 
+static bool mount_is_local_volume(const struct container_mount *m)
+{
+	return strcmp(m->type, "volume") == 0 && !volume_driver_is_plugin(m->driver);
+}
+
+enum job_run_mode container_volumes_job_mode(const struct engine *e, const struct container *c)
+{
+	const struct host_config *h = &c->host;
+
+	LIST_EACH (m, &c->mounts)
+		if (volume_driver_is_plugin(m->driver))
+			return JOB_THREAD;
+	if (c->image_id) /* it has been created, so its drivers are known */
+		return JOB_POOL;
+	LIST_EACH (m, &h->mounts)
+		if (m->volume && m->volume->driver &&
+		    volume_driver_is_plugin(m->volume->driver->name))
+			return JOB_THREAD;
+	if (h->binds.n || h->mounts.n || h->volumes_from.n || h->volume_driver)
+		return volume_job_mode(e, h->volume_driver);
+	return JOB_POOL;
+}
+
 /* ---- Creating ---- */
 
-static int make_volume(const struct container *c, const struct container_mount *m, const char *root,
-		       struct strs *ret_made, struct err *e)
+/* As in Docker, HostConfig.VolumeDriver applies to -v and the image's volumes, not to --mount. */
+static char *driver_asked(const struct container *c, const struct container_mount *m)
+{
+	const struct mount *asked = container_mount_asked(c, m);
+
+	if (asked)
+		return asked->volume && asked->volume->driver ? asked->volume->driver->name : NULL;
+	if ((size_t)(m - c->mounts.v) < c->host.binds.n || container_mount_is_anonymous(c, m))
+		return c->host.volume_driver;
+	return m->driver; /* it comes from another container */
+}
+
+static int make_volume(const struct engine *engine, const struct container *c,
+		       struct container_mount *m, struct strs *ret_made, struct err *e)
 {
 	const struct mount *asked = container_mount_asked(c, m);
 	struct volume v = {.name = m->name,
+			   .driver = driver_asked(c, m),
 			   .created_ns = clock_wall_ns(),
 			   .named = !container_mount_is_anonymous(c, m)};
+	auto_free char *plugin = NULL;
 	int rc;
 
 	if (asked && asked->volume) {
@@ -52,10 +92,16 @@ static int make_volume(const struct container *c, const struct container_mount *
 	}
 	if (!v.named)
 		strmap_set(&v.labels, VOLUME_ANONYMOUS, "");
-	rc = volume_make(root, &v, e);
+	rc = volume_ensure(engine, &v, &plugin, e);
 	strmap_done(&v.labels);
+	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
+		return e->code = -EINVAL;
 	if (rc > 0)
 		strs_add(ret_made, m->name);
+	if (plugin) {
+		str_set(&m->driver, plugin);
+		str_set(&m->source, ""); /* unknown until it is mounted */
+	}
 	return MIN_OF(rc, 0);
 }
 
@@ -78,18 +124,18 @@ static int make_folder(const struct container *c, const struct container_mount *
 		       m->source);
 }
 
-int container_volumes_make(const struct container *c, const char *root, struct strs *ret_made,
-			   struct err *e)
+int container_volumes_make(const struct engine *e, struct container *c, struct strs *ret_made,
+			   struct err *err)
 {
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++) {
-		const struct container_mount *m = &c->mounts.v[i];
+		struct container_mount *m = &c->mounts.v[i];
 
 		if (strcmp(m->type, "volume") == 0)
-			rc = make_volume(c, m, root, ret_made, e);
+			rc = make_volume(e, c, m, ret_made, err);
 		else if (strcmp(m->type, "bind") == 0)
-			rc = make_folder(c, m, i < c->host.binds.n, e);
+			rc = make_folder(c, m, i < c->host.binds.n, err);
 	}
 	return rc;
 }
@@ -112,71 +158,119 @@ static bool volumes_is_empty(const char *path)
 	return ret;
 }
 
-static bool wants_copy(const struct container *c, const struct container_mount *m)
+static bool allows_copy(const struct container *c, const struct container_mount *m)
 {
 	const struct mount *asked = container_mount_asked(c, m);
-	auto_free char *dir = NULL;
 
-	if (strcmp(m->type, "volume") != 0 || container_mount_subpath(c, m) ||
-	    (asked && asked->volume && asked->volume->no_copy) ||
-	    (m->mode && strstr(m->mode, "nocopy")))
-		return false;
-	dir = volume_dir(m);
-	return volumes_is_empty(m->source) && !volume_has_options(dir);
+	return strcmp(m->type, "volume") == 0 && !container_mount_subpath(c, m) &&
+	       !(asked && asked->volume && asked->volume->no_copy) &&
+	       !(m->mode && strstr(m->mode, "nocopy"));
 }
 
-static int fill_one(int root, const struct container *c, const struct container_mount *m,
-		    struct err *e)
+static bool wants_copy(const struct container *c, const struct container_mount *m)
 {
-	auto_close int from = path_open(root, m->destination, O_RDONLY | O_DIRECTORY, 0);
-	auto_close int to = -1;
-	int rc;
+	auto_free char *dir = NULL;
 
-	if (from < 0)
-		return 0; /* the image has no such directory */
-	to = open(m->source, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	rc = to < 0 ? err_sys(e, "cannot open %s", m->source) : rootfs_copy_up(from, to, true, e);
+	if (!allows_copy(c, m) || !mount_is_local_volume(m))
+		return false;
+	dir = volume_dir(m);
+	return volumes_is_empty(m->source) && !volume_has_device(dir);
+}
+
+/* Copies the image's directory `from` to the volume, which is at `path`. */
+static int fill_one(int from, const char *path, const struct container *c,
+		    const struct container_mount *m, struct err *e)
+{
+	auto_close int to = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC |
+					       (mount_is_local_volume(m) ? O_NOFOLLOW : 0));
+	int rc = to < 0 ? err_sys(e, "cannot open %s", path) : rootfs_copy_up(from, to, true, e);
+
 	/* Only empty volumes are filled, so files that power loss truncates would stay that way. */
 	if (rc == 0 && (container_is_durable(c) || !container_mount_is_anonymous(c, m)) &&
-	    !volumes_is_empty(m->source) && syncfs(to) < 0)
-		rc = err_sys(e, "cannot sync %s", m->source);
+	    !volumes_is_empty(path) && syncfs(to) < 0)
+		rc = err_sys(e, "cannot sync %s", path);
 	return rc < 0 ? err_wrap(e, "cannot populate volume %s from %s in the image", m->name,
 				 m->destination)
 		      : 0;
 }
 
+static int fill_from_plugin(struct volume_plugins *p, int from, const struct container *c,
+			    const struct container_mount *m, struct err *e)
+{
+	auto_free char *path = NULL;
+	int rc = plugin_journal_mount(p->journal, p->client, m->driver, m->name, c->id, &path, e);
+	auto_close int lock = rc < 0 ? -1 : plugin_volume_lock(p, m->name, e);
+
+	if (lock < 0)
+		rc = err_wrap(e, "error while mounting volume '%s'", m->name);
+	else if (volumes_is_empty(path))
+		rc = fill_one(from, path, c, m, e);
+	fd_close_at(&lock);
+	plugin_journal_release(p->journal, p->client, c->id);
+	return rc == -ENOENT ? (e->code = -EAGAIN) : rc;
+}
+
+struct filling {
+	const struct container *c;
+	int *from; /* for each mount, the image's directory that is left to copy, or -1 */
+};
+
+/*
+ * Fills the local volumes. For those of plugins it only opens the image's directories, because this
+ * thread's mount namespace may not receive what a plugin mounts.
+ */
 static int fill_all(int root, void *arg, struct err *e)
 {
-	const struct container *c = arg;
+	const struct filling *f = arg;
 	int rc = 0;
 
 	pthread_mutex_lock(&fill_lock);
-	LIST_EACH (m, &c->mounts)
-		if (rc == 0 && wants_copy(c, m))
-			rc = fill_one(root, c, m, e);
+	for (size_t i = 0; rc == 0 && i < f->c->mounts.n; i++) {
+		const struct container_mount *m = &f->c->mounts.v[i];
+		auto_close int from = -1;
+
+		if (allows_copy(f->c, m))
+			from = path_open(root, m->destination, O_RDONLY | O_DIRECTORY, 0);
+		if (from >= 0 && volume_driver_is_plugin(m->driver))
+			f->from[i] = TAKE_FD(from);
+		else if (from >= 0 && wants_copy(f->c, m))
+			rc = fill_one(from, m->source, f->c, m, e);
+	}
 	pthread_mutex_unlock(&fill_lock);
 	return rc;
 }
 
-int container_volumes_fill(const struct container *c, const struct snapshot *s, struct err *e)
+int container_volumes_fill(const struct engine *e, const struct container *c,
+			   const struct snapshot *s, struct err *err)
 {
-	auto_free char *dir = NULL;
+	auto_free char *dir = xasprintf("%s/volumes", e->config.data_root);
+	struct filling f = {.c = c};
 	struct shim_config shim;
+	bool any = false;
 	int rc;
 
 	LIST_EACH (m, &c->mounts)
-		if (!dir && wants_copy(c, m))
-			dir = volume_dir(m);
-	if (!dir)
+		any = any ||
+		      (volume_driver_is_plugin(m->driver) ? allows_copy(c, m) : wants_copy(c, m));
+	if (!any)
 		return 0;
+	f.from = xcalloc(c->mounts.n, sizeof *f.from);
+	for (size_t i = 0; i < c->mounts.n; i++)
+		f.from[i] = -1;
 	shim_config_init(&shim);
 	STRS_EACH (lower, &s->lowers)
 		spec_strs_add(&shim.overlay.lower, lower);
 	shim.overlay.upper = xstrdup(s->upper);
 	shim.overlay.work = xstrdup(s->work);
 	shim.overlay.options = xstrdup("redirect_dir=off");
-	rc = mount_overlay_apart(&shim.overlay, dir, fill_all, (void *)(uintptr_t)c, e);
+	rc = mount_overlay_apart(&shim.overlay, dir, fill_all, &f, err);
 	shim_config_done(&shim);
+	for (size_t i = 0; i < c->mounts.n; i++) {
+		if (rc == 0 && f.from[i] >= 0)
+			rc = fill_from_plugin(e->plugins, f.from[i], c, &c->mounts.v[i], err);
+		fd_close_at(&f.from[i]);
+	}
+	free(f.from);
 	return rc;
 }
 
@@ -225,6 +319,37 @@ static int mount_subpath(const char *data, const char *subpath, const char *path
 	return rc < 0 ? err_code(e, rc, "cannot mount the subpath %.255s", subpath) : 0;
 }
 
+int container_volumes_acquire(const struct engine *e, struct container *copy, const char *holder,
+			      struct err *err)
+{
+	struct volume_plugins *p = e->plugins;
+
+	LIST_EACH (m, &copy->mounts) {
+		auto_free char *path = mount_is_local_volume(m) ? volume_dir(m) : NULL;
+		int rc = path ? volume_mount(path, err) : 0;
+
+		if (rc < 0)
+			return rc;
+		if (!volume_driver_is_plugin(m->driver))
+			continue;
+		rc = plugin_journal_mount(p->journal, p->client, m->driver, m->name, holder, &path,
+					  err);
+		if (rc == -ENOENT) /* a restart policy waits for the plugin, as after a reboot */
+			err->code = -EAGAIN;
+		if (rc < 0)
+			return err_wrap(err, "error while mounting volume '%s'", m->name);
+		str_set(&m->source, path);
+	}
+	return 0;
+}
+
+void container_volumes_note(struct container *c, const struct container *copy)
+{
+	for (size_t i = 0; i < c->mounts.n; i++)
+		if (volume_driver_is_plugin(c->mounts.v[i].driver))
+			str_set(&c->mounts.v[i].source, copy->mounts.v[i].source);
+}
+
 int container_volumes_mount(const struct container *c, const char *dir, struct err *e)
 {
 	auto_free char *folder = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
@@ -233,15 +358,12 @@ int container_volumes_mount(const struct container *c, const char *dir, struct e
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++) {
 		const struct container_mount *m = &c->mounts.v[i];
 		const char *subpath = container_mount_subpath(c, m);
-		auto_free char *path = run_dir_volume(dir, i), *volume = NULL;
+		auto_free char *path = run_dir_volume(dir, i);
 
-		if (strcmp(m->type, "volume") != 0)
+		if (!subpath)
 			continue;
-		volume = volume_dir(m);
-		rc = volume_mount(volume, e);
-		if (rc == 0 && subpath)
-			rc = dir_make(folder, 0700, e);
-		if (rc == 0 && subpath)
+		rc = dir_make(folder, 0700, e);
+		if (rc == 0)
 			rc = mount_subpath(m->source, subpath, path, e);
 	}
 	return rc;
@@ -278,7 +400,8 @@ void container_volumes_tell(struct container_live *l, bool mounted)
 			strmap_set(&more, "propagation", m->propagation);
 			strmap_set(&more, "read/write", m->rw ? "true" : "false");
 		}
-		volume_event_emit(l->engine, m->name, mounted ? "mount" : "unmount", &more);
+		volume_event_emit(l->engine, m->name, m->driver, mounted ? "mount" : "unmount",
+				  &more);
 		strmap_done(&more);
 	}
 }
@@ -319,7 +442,7 @@ static void volumes_release_run(struct job *j)
 {
 	struct release *r = container_of(j, struct release, job);
 
-	if (volume_has_options(r->dir))
+	if (volume_has_device(r->dir))
 		j->status = volume_unmount_unless(r->dir, volumes_is_overtaken, r, &j->err);
 	r->overtaken = j->status == 1;
 }
@@ -348,18 +471,80 @@ static void release_start(struct release *r)
 	job_start(r->engine->config.loop, &r->job);
 }
 
-void container_volumes_release(struct container_live *l)
+struct plugin_release {
+	struct job job;
+	struct engine *engine;
+	char *holder;
+	void (*done)(void *arg);
+	void *arg;
+};
+
+static void plugin_release_run(struct job *j)
 {
-	LIST_EACH (m, &l->c->mounts) {
+	const struct plugin_release *r = container_of(j, struct plugin_release, job);
+
+	plugin_journal_release(r->engine->plugins->journal, r->engine->plugins->client, r->holder);
+}
+
+static void plugin_release_done(struct job *j)
+{
+	auto_free struct plugin_release *r = container_of(j, struct plugin_release, job);
+
+	if (j->status < 0)
+		log_warn("cannot unmount the volumes of %s: %s", r->holder, err_text(&j->err));
+	if (r->done)
+		r->done(r->arg);
+	free(r->holder);
+	engine_release(r->engine);
+}
+
+void container_volumes_release(struct engine *e, const struct container *c, const char *holder,
+			       void (*done)(void *arg), void *arg)
+{
+	struct plugin_release *p;
+
+	LIST_EACH (m, &c->mounts) {
 		struct release *r;
 
-		if (strcmp(m->type, "volume") != 0 || is_used(l->engine, m->name))
+		if (!mount_is_local_volume(m) || is_used(e, m->name))
 			continue;
 		r = xcalloc(1, sizeof *r);
-		r->engine = l->engine;
+		r->engine = e;
 		r->name = xstrdup(m->name);
 		r->dir = volume_dir(m);
-		engine_hold(l->engine);
+		engine_hold(e);
 		release_start(r);
 	}
+	if (!plugin_journal_has_holder(e->plugins->journal, holder)) {
+		if (done)
+			done(arg);
+		return;
+	}
+	p = xcalloc(1, sizeof *p);
+	*p = (struct plugin_release){
+		.job = {.mode = JOB_THREAD, .run = plugin_release_run, .done = plugin_release_done},
+		.engine = e,
+		.holder = xstrdup(holder),
+		.done = done,
+		.arg = arg};
+	engine_hold(e);
+	job_start(e->config.loop, &p->job);
+}
+
+/* ---- Removing ---- */
+
+int container_volumes_remove(const struct engine *e, const char *id, const struct strs *names,
+			     struct err *err)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < names->n; i++) {
+		auto_free char *dir = xasprintf("%s/volumes/%s", e->config.data_root, names->v[i]);
+
+		rc = dir_remove(AT_FDCWD, dir, err);
+		if (rc == 0)
+			rc = plugin_volume_discard(e->plugins, names->v[i], id, err);
+	}
+	plugin_journal_release(e->plugins->journal, e->plugins->client, id);
+	return rc;
 }

@@ -14,15 +14,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volume/volume_quota.h"
 #include "base/file.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/limits/ids.h"
+#include "base/limits/volume.h"
+#include "base/parse.h"
 #include "model/swarm/mount.h"
 #include "runtime/container/root/mount.h"
 
 #define PART ".part-"
-#define VOLUME_NAME_MAX 255
 
 /* Checking and mounting must be atomic, because two containers may start with a volume at once. */
 static pthread_mutex_t mount_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -30,7 +32,7 @@ static pthread_mutex_t mount_lock = PTHREAD_MUTEX_INITIALIZER;
 int volume_name_check(const char *name, struct err *e)
 {
 	size_t n = strlen(name);
-	bool ok = n >= 2 && n <= VOLUME_NAME_MAX && isalnum((unsigned char)name[0]);
+	bool ok = n >= 2 && n <= LIMIT_VOLUME_NAME && isalnum((unsigned char)name[0]);
 
 	for (size_t i = 0; ok && i < n; i++)
 		ok = isalnum((unsigned char)name[i]) || strchr("_.-", name[i]);
@@ -83,6 +85,22 @@ void volume_parts(const char *root, struct strs *ret)
 		closedir(dir);
 }
 
+/* Applies the option "size" to the volume's data. As in Docker, 0 means no limit. */
+static int size_apply(const char *data, const struct strmap *options, struct err *e)
+{
+	const char *size = strmap_get(options, "size");
+	int64_t bytes = 0;
+
+	if (!size || size_parse(size, SIZE_DECIMAL, &bytes) < 0 || !bytes)
+		return 0;
+	if (strmap_get(options, "device"))
+		return err_set(e, -EINVAL,
+			       "the option size cannot limit a mounted device: remove it, or for a "
+			       "tmpfs use o=size=%.32s",
+			       size);
+	return volume_quota_set(data, (uint64_t)bytes, e);
+}
+
 static int folder_fill(const char *dir, const struct volume *v, struct err *e)
 {
 	auto_free char *data = xasprintf("%s/_data", dir);
@@ -90,6 +108,8 @@ static int folder_fill(const char *dir, const struct volume *v, struct err *e)
 	auto_buf text = BUF_INIT(LIMIT_JSON_BODY);
 	int rc = dir_make(data, 0755, e);
 
+	if (rc == 0)
+		rc = size_apply(data, &v->options, e);
 	if (rc < 0)
 		return rc;
 	(void)json_write(&volume_table, v, &text);
@@ -148,10 +168,10 @@ int volume_remove(const char *root, const char *name, struct err *e)
 	return rc;
 }
 
-bool volume_has_options(const char *dir)
+bool volume_has_device(const char *dir)
 {
 	struct volume v;
-	bool ret = volume_read(dir, &v) == 0 && v.options.n > 0;
+	bool ret = volume_read(dir, &v) == 0 && strmap_get(&v.options, "device");
 
 	table_done(&volume_table, &v);
 	return ret;
@@ -224,8 +244,8 @@ int volume_mount(const char *dir, struct err *e)
 			       "its labels and "
 			       "options, so a device or NFS share is no longer mounted",
 			       dir);
-	rc = 0;
-	if (v.options.n) {
+	rc = size_apply(data, &v.options, e); /* a volume restored from a backup has no quota yet */
+	if (rc == 0 && strmap_get(&v.options, "device")) {
 		pthread_mutex_lock(&mount_lock);
 		if (!is_mounted(data))
 			rc = mount_over(data, &v.options, e);

@@ -1,9 +1,9 @@
 /*
  * The "local" volume driver.
  *
- * A volume is a directory, with its metadata in volume.json. If it has options, they describe a
- * filesystem that is mounted over its data while a container uses it. These functions block, so
- * call them on the thread pool.
+ * A volume is a directory, with its metadata in volume.json. Its options limit its size, or
+ * describe a filesystem that is mounted over its data while a container uses it. These functions
+ * block, so call them on the thread pool.
  */
 #pragma once
 
@@ -28,8 +28,8 @@ void volume_parts(const char *root, struct strs *ret);
  * Mounts the filesystem that the options describe. Does nothing if there is none or it is mounted.
  */
 int volume_mount(const char *dir, struct err *e);
-/* Returns whether the volume has options, so that volume_mount() would mount something. */
-bool volume_has_options(const char *dir);
+/* Returns whether volume_mount() would mount something. */
+bool volume_has_device(const char *dir);
 /* Unmounts everything that is mounted on the volume's data directory. */
 int volume_unmount(const char *dir, struct err *e);
 /*

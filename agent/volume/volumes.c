@@ -1,8 +1,9 @@
 /*
  * Listing, inspecting, creating and removing volumes.
  *
- * A volume is the directory DATA-ROOT/volumes/NAME, with its data in _data and its metadata in
- * volume.json, which may be missing. There is no database. All I/O runs on the thread pool.
+ * A local volume is the directory DATA-ROOT/volumes/NAME, with its data in _data and its metadata
+ * in volume.json, which may be missing. Any other name may belong to a plugin (volume_plugin.h).
+ * There is no database. All I/O runs in jobs.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -13,13 +14,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_plugins.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
+#include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
 #include "model/swarm/mount.h"
+#include "model/value/volume_driver.h"
 
 #define T struct volume_usage
 static const struct field volume_usage_fields[] = {
@@ -38,6 +42,7 @@ static const struct field volume_fields[] = {
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_STRMAP(T, 0, options, "Options", 0),
 	FIELD_STR(T, 0, scope, "Scope", 0),
+	FIELD_RAW(T, 0, status, "Status", FIELD_OMIT),
 	FIELD_PTR(T, 0, usage, "UsageData", FIELD_OMIT, volume_usage),
 	FIELD_BOOL(T, 0, named, "Named", FIELD_OMIT),
 };
@@ -51,10 +56,15 @@ struct volume_job {
 	struct strs names;
 	struct volume made; /* the volume to create */
 	bool is_new;        /* it did not exist before */
+	bool force;
+	char *plugin; /* the plugin of the volume that was created or removed, or NULL */
 	struct volumes found;
+	struct strs warnings;
 	struct volumes_removed removed;
 	engine_volumes_got got;
+	engine_volumes_listed listed;
 	engine_volumes_gone gone;
+	engine_done done;
 	void *arg;
 };
 
@@ -87,6 +97,8 @@ static void volume_job_free(struct volume_job *v)
 	struct engine *e = v->engine;
 
 	free(v->root);
+	free(v->plugin);
+	strs_done(&v->warnings);
 	strs_done(&v->names);
 	table_done(&volume_table, &v->made);
 	LIST_EACH (one, &v->found)
@@ -102,14 +114,14 @@ static const struct err *volume_err_of(const struct job *j)
 	return j->status < 0 ? &j->err : NULL;
 }
 
-void volume_event_emit(struct engine *e, const char *name, const char *action,
+void volume_event_emit(struct engine *e, const char *name, const char *driver, const char *action,
 		       const struct strmap *more)
 {
 	struct strmap attributes = {0};
 	const struct engine_event ev = {
 		.type = "volume", .action = action, .id = name, .attributes = &attributes};
 
-	strmap_set(&attributes, "driver", "local");
+	strmap_set(&attributes, "driver", driver ? driver : VOLUME_DRIVER_LOCAL);
 	for (size_t i = 0; more && i < more->n; i++)
 		strmap_set(&attributes, more->v[i].key, more->v[i].value);
 	engine_event(e, &ev);
@@ -121,7 +133,7 @@ static void got_done(struct job *j)
 	struct volume_job *v = job_of(j);
 
 	if (v->is_new)
-		volume_event_emit(v->engine, v->made.name, "create", NULL);
+		volume_event_emit(v->engine, v->made.name, v->plugin, "create", NULL);
 	v->got(v->arg, j->status, &v->found, volume_err_of(j));
 	volume_job_free(v);
 }
@@ -164,17 +176,33 @@ static int volume_add(struct volume_job *v, const char *name)
 	return 0;
 }
 
-static int no_such(const char *name, struct err *e)
+static bool volume_is_local(const char *root, const char *name)
 {
-	return err_set(e, -ENOENT, "get %.255s: no such volume", name);
+	auto_free char *dir = xasprintf("%s/%s", root, name);
+	struct stat st;
+
+	return volume_name_check(name, NULL) == 0 && lstat(dir, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* Adds the volume of any driver to the results. */
+static int volume_find(struct volume_job *v, const char *name, struct err *e)
+{
+	struct volume one = {0};
+	int rc;
+
+	if (volume_name_check(name, NULL) == 0 && volume_add(v, name) == 0)
+		return 0;
+	rc = plugin_volume_get(v->engine->plugins, name, &one, e);
+	if (rc == 0)
+		*LIST_ADD(&v->found) = one;
+	return rc;
 }
 
 static void volume_get_run(struct job *j)
 {
 	struct volume_job *v = job_of(j);
 
-	if (volume_name_check(v->names.v[0], NULL) < 0 || volume_add(v, v->names.v[0]) < 0)
-		j->status = no_such(v->names.v[0], &j->err);
+	j->status = volume_find(v, v->names.v[0], &j->err);
 }
 
 void engine_volume_get(struct engine *e, const char *name, engine_volumes_got done, void *arg)
@@ -183,6 +211,7 @@ void engine_volume_get(struct engine *e, const char *name, engine_volumes_got do
 
 	v->got = done;
 	strs_add(&v->names, name);
+	v->job.mode = volume_job_mode(e, NULL);
 	volume_job_start(v, volume_get_run, got_done);
 }
 
@@ -205,6 +234,8 @@ static void volume_list_run(struct job *j)
 		if (volume_name_check(d->d_name, NULL) == 0)
 			(void)volume_add(v, d->d_name);
 	closedir(dir);
+	if (v->listed)
+		plugin_volumes_list(v->engine->plugins, &v->found, &v->warnings);
 	if (v->found.n)
 		qsort(v->found.v, v->found.n, sizeof *v->found.v, volume_by_name);
 }
@@ -217,20 +248,58 @@ void engine_volumes(struct engine *e, engine_volumes_got done, void *arg)
 	volume_job_start(v, volume_list_run, got_done);
 }
 
+static void listed_done(struct job *j)
+{
+	struct volume_job *v = job_of(j);
+
+	v->listed(v->arg, j->status, &v->found, &v->warnings, volume_err_of(j));
+	volume_job_free(v);
+}
+
+void engine_volumes_all(struct engine *e, engine_volumes_listed done, void *arg)
+{
+	struct volume_job *v = volume_job_new(e, arg);
+
+	v->listed = done;
+	v->job.mode = volume_job_mode(e, NULL);
+	volume_job_start(v, volume_list_run, listed_done);
+}
+
 /* ---- Creating ---- */
+
+int volume_ensure(const struct engine *e, const struct volume *spec, char **ret_driver,
+		  struct err *err)
+{
+	auto_free char *root = xasprintf("%s/volumes", e->config.data_root);
+	int rc;
+
+	if (!volume_is_local(root, spec->name)) {
+		rc = plugin_volume_ensure(e->plugins, spec, ret_driver, err);
+		if (rc < 0 || *ret_driver)
+			return rc;
+	} else if (volume_driver_is_plugin(spec->driver)) {
+		return err_set(
+			err, -EEXIST,
+			"create %s: volume name must be unique: driver local already has the "
+			"volume; remove it or choose another name",
+			spec->name);
+	}
+	rc = volume_name_check(spec->name, err);
+	return rc < 0 ? rc : volume_make(root, spec, err);
+}
 
 /* An existing volume is returned unchanged. */
 static void volume_create_run(struct job *j)
 {
 	struct volume_job *v = job_of(j);
 
-	if (j->status < 0 || volume_add(v, v->made.name) == 0)
+	if (j->status < 0)
 		return;
-	j->status = volume_make(v->root, &v->made, &j->err);
+	if (volume_driver_is_plugin(v->made.driver) || !volume_is_local(v->root, v->made.name))
+		j->status = volume_ensure(v->engine, &v->made, &v->plugin, &j->err);
 	v->is_new = j->status > 0;
-	if (j->status >= 0 && volume_add(v, v->made.name) < 0)
-		j->status = no_such(v->made.name, &j->err);
-	j->status = MIN_OF(j->status, 0);
+	if (j->status >= 0)
+		j->status = volume_find(v, v->made.name, &j->err);
 }
 
 void engine_volume_create(struct engine *e, const struct volume *spec, engine_volumes_got done,
@@ -248,9 +317,9 @@ void engine_volume_create(struct engine *e, const struct volume *spec, engine_vo
 		str_set(&v->made.name, id);
 		strmap_set(&v->made.labels, VOLUME_ANONYMOUS, "");
 	}
-	v->job.status = volume_name_check(v->made.name, &v->job.err);
-	if (v->job.status == 0)
+	if (!volume_driver_is_plugin(spec->driver))
 		v->job.status = volume_options_check(&v->made.options, &v->job.err);
+	v->job.mode = volume_job_mode(e, spec->driver);
 	volume_job_start(v, volume_create_run, got_done);
 }
 
@@ -317,8 +386,11 @@ static void volume_remove_done(struct job *j)
 	STRS_EACH (name, &v->names)
 		volume_claims_removed(v->engine->volumes, name);
 	STRS_EACH (name, &v->removed.names)
-		volume_event_emit(v->engine, name, "destroy", NULL);
-	v->gone(v->arg, j->status, &v->removed, volume_err_of(j));
+		volume_event_emit(v->engine, name, v->plugin, "destroy", NULL);
+	if (v->gone)
+		v->gone(v->arg, j->status, &v->removed, volume_err_of(j));
+	else
+		v->done(v->arg, j->status, volume_err_of(j));
 	volume_job_free(v);
 }
 
@@ -333,4 +405,42 @@ void engine_volumes_remove(struct engine *e, const struct strs *names, engine_vo
 		    volume_claims_remove(e->volumes, name))
 			strs_add(&v->names, name);
 	volume_job_start(v, volume_remove_run, volume_remove_done);
+}
+
+static void volume_remove_one_run(struct job *j)
+{
+	struct volume_job *v = job_of(j);
+
+	if (j->status < 0)
+		return;
+	if (volume_is_local(v->root, v->names.v[0])) {
+		volume_remove_run(j);
+		return;
+	}
+	j->status = plugin_volume_remove(v->engine->plugins, v->names.v[0], v->force, &v->plugin,
+					 &j->err);
+	if (j->status == 0)
+		strs_add(&v->removed.names, v->names.v[0]);
+}
+
+void engine_volume_remove(struct engine *e, const char *name, bool force, engine_done done,
+			  void *arg)
+{
+	struct volume_job *v = volume_job_new(e, arg);
+	struct strs users = {0};
+
+	v->done = done;
+	v->force = force;
+	if (engine_volume_users(e, name, &users))
+		v->job.status =
+			err_set(&v->job.err, -EEXIST, "remove %.255s: volume is in use - [%s]%s",
+				name, users.v[0], users.n > 1 ? " and others" : "");
+	else if (!volume_claims_remove(e->volumes, name))
+		v->job.status =
+			err_set(&v->job.err, -EEXIST, "remove %.255s: volume is in use", name);
+	else
+		strs_add(&v->names, name);
+	strs_done(&users);
+	v->job.mode = volume_job_mode(e, NULL);
+	volume_job_start(v, volume_remove_one_run, volume_remove_done);
 }

@@ -5,6 +5,13 @@
 
 #include "agent/engine/engine_impl.h"
 
+/*
+ * Creates the volume unless it exists. `spec` may lack a driver, which then is the one that has the
+ * volume, or else "local". Sets `*ret_driver`, which the caller frees, only for a plugin's volume.
+ * Returns 1 if it was created, 0 or -errno. It blocks; see volume_job_mode().
+ */
+int volume_ensure(const struct engine *e, const struct volume *spec, char **ret_driver,
+		  struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */
-void volume_event_emit(struct engine *e, const char *name, const char *action,
+void volume_event_emit(struct engine *e, const char *name, const char *driver, const char *action,
 		       const struct strmap *more);

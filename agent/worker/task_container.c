@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "model/swarm/network.h"
 #include "model/value/placeholder.h"
+#include "model/value/volume_driver.h"
 #include "model/host/task_rights.h"
 
 #define NS_PER_SECOND 1000000000LL
@@ -170,24 +171,52 @@ static void privileges_fill(const struct privileges *p, struct strs *security)
 		strs_add(security, "apparmor=unconfined");
 }
 
+/*
+ * Expands the values of a volume's labels or options. Unless `strict` is set, a value that is not a
+ * valid template stays as it is, because earlier releases expanded none.
+ */
+static int values_expand(const struct expansion *x, struct strmap *values, bool strict,
+			 struct err *e)
+{
+	LIST_EACH (entry, values) {
+		auto_free char *text = NULL;
+		int rc = task_text_expand(x, entry->value, &text, strict ? e : NULL);
+
+		if (rc == 0)
+			str_set(&entry->value, text);
+		else if (strict)
+			return rc;
+	}
+	return 0;
+}
+
+static int mount_expand(const struct expansion *x, struct mount *m, struct err *e)
+{
+	struct driver *driver = m->volume ? m->volume->driver : NULL;
+	bool plugin = driver && volume_driver_is_plugin(driver->name);
+	auto_free char *source = NULL;
+	int rc = m->source ? task_text_expand(x, m->source, &source, e) : 0;
+
+	if (rc < 0)
+		return rc;
+	str_set(&m->source, source);
+	if (m->volume)
+		rc = values_expand(x, &m->volume->labels, plugin, e);
+	return rc == 0 && driver ? values_expand(x, &driver->options, plugin, e) : rc;
+}
+
 static int mounts_fill(const struct expansion *x, struct host_config *h, struct err *e)
 {
-	int rc = 0;
-
 	LIST_EACH (m, &x->template->spec.container->mounts) {
 		struct mount *to = LIST_ADD(&h->mounts);
-		char *source = NULL;
+		int rc;
 
 		table_copy(&mount_table, to, m);
-		if (!m->source)
-			continue;
-		rc = task_text_expand(x, m->source, &source, e);
+		rc = mount_expand(x, to, e);
 		if (rc < 0)
-			break;
-		free(to->source);
-		to->source = source;
+			return rc;
 	}
-	return rc;
+	return 0;
 }
 
 /* Converts Swarm's "IP HOST [ALIAS...]" to the engine's "HOST:IP". */

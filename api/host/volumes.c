@@ -1,10 +1,11 @@
 /*
  * Handlers for /volumes: list, create, inspect, remove and prune.
  *
- * The engine does the work on the thread pool. The only driver is "local".
+ * The engine does the work in jobs. As in Docker, a prune leaves the volumes of plugins alone.
  */
 #include <string.h>
 
+#include "agent/engine/engine_plugins.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -15,7 +16,6 @@
 struct volumes_state {
 	struct filters filters;
 	bool all; /* prune named volumes too */
-	char *name;
 };
 
 static void state_free(void *data)
@@ -23,7 +23,6 @@ static void state_free(void *data)
 	struct volumes_state *s = data;
 
 	filters_done(&s->filters);
-	free(s->name);
 	free(s);
 }
 
@@ -48,7 +47,8 @@ static bool volumes_passes(struct api_req *r, const struct filters *f, const str
 		dangling == !engine_volume_users(r->ctx, v->name, NULL));
 }
 
-static void volumes_listed(void *arg, int status, const struct volumes *found, const struct err *e)
+static void volumes_listed(void *arg, int status, const struct volumes *found,
+			   const struct strs *warnings, const struct err *e)
 {
 	struct api_req *r = arg;
 	const struct volumes_state *s = api_req_state(r);
@@ -67,7 +67,12 @@ static void volumes_listed(void *arg, int status, const struct volumes *found, c
 		(void)json_write(&volume_table, v, &json);
 		any = true;
 	}
-	(void)buf_adds(&json, "],\"Warnings\":null}");
+	(void)buf_adds(&json, "],\"Warnings\":");
+	for (size_t i = 0; i < warnings->n; i++) {
+		(void)buf_addc(&json, i ? ',' : '[');
+		(void)json_quote(&json, warnings->v[i], strlen(warnings->v[i]));
+	}
+	(void)buf_adds(&json, warnings->n ? "]}" : "null}");
 	api_reply_json(r, 200, &json);
 }
 
@@ -81,7 +86,7 @@ static void volume_list(struct api_req *r)
 	    filters_bool(&s->filters, "dangling", false, &dangling, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
-		engine_volumes(r->ctx, volumes_listed, r);
+		engine_volumes_all(r->ctx, volumes_listed, r);
 }
 
 /* GET /volumes/{name}, POST /volumes/create */
@@ -131,62 +136,32 @@ static void volume_create(struct api_req *r)
 
 	if (r->body->len && api_req_read(r, &volume_request_table, &q, &r->err) < 0)
 		api_reply_error(r, &r->err);
-	else if (q.driver && *q.driver && strcmp(q.driver, "local") != 0)
-		api_reply_fail(
-			r, -ENOSYS,
-			"volume driver \"%.64s\" is not implemented: only local is supported",
-			q.driver);
 	else
-		engine_volume_create(
-			r->ctx,
-			&(struct volume){.name = q.name, .labels = q.labels, .options = q.options},
-			volumes_created, r);
+		engine_volume_create(r->ctx,
+				     &(struct volume){.name = q.name,
+						      .driver = q.driver,
+						      .labels = q.labels,
+						      .options = q.options},
+				     volumes_created, r);
 	table_done(&volume_request_table, &q);
 }
 
 /* DELETE /volumes/{name} */
 
-static void volumes_one_removed(void *arg, int status, const struct volumes_removed *what,
-				const struct err *e)
+static void volumes_one_removed(void *arg, int status, const struct err *e)
 {
 	struct api_req *r = arg;
-	const struct volumes_state *s = api_req_state(r);
 
-	if (status < 0)
-		api_reply_error(r, e);
-	else if (!what->names.n)
-		api_reply_fail(r, -EEXIST, "remove %.255s: volume is in use", s->name);
+	if (status == 0 || (status == -ENOENT && query_bool(r->query, "force", false)))
+		api_reply_empty(r, 204);
 	else
-		api_reply_empty(r, 204);
-}
-
-static void found_to_remove(void *arg, int status, const struct volumes *found, const struct err *e)
-{
-	struct api_req *r = arg;
-	const struct volumes_state *s = api_req_state(r);
-	struct strs names = {0}, users = {0};
-
-	if (status == -ENOENT && query_bool(r->query, "force", false)) {
-		api_reply_empty(r, 204);
-	} else if (status < 0) {
 		api_reply_error(r, e);
-	} else if (engine_volume_users(r->ctx, s->name, &users)) {
-		api_reply_fail(r, -EEXIST, "remove %.255s: volume is in use - [%s]%s", s->name,
-			       users.v[0], users.n > 1 ? " and others" : "");
-	} else {
-		strs_add(&names, s->name);
-		engine_volumes_remove(r->ctx, &names, volumes_one_removed, r);
-	}
-	strs_done(&names);
-	strs_done(&users);
 }
 
 static void volume_delete(struct api_req *r)
 {
-	struct volumes_state *s = state_new(r);
-
-	s->name = xstrdup(r->vars[0]);
-	engine_volume_get(r->ctx, s->name, found_to_remove, r);
+	engine_volume_remove(r->ctx, r->vars[0], query_bool(r->query, "force", false),
+			     volumes_one_removed, r);
 }
 
 /* POST /volumes/prune */

@@ -68,6 +68,8 @@ int cli_volume_ls(struct cli *c, const struct flags *f)
 	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0 ||
 	    call_json(c, buf_text(&path), 0, &all, &e) < 0)
 		return cli_fail(c, &e);
+	json_array_foreach (json_object_get(all, "Warnings"), i, v)
+		(void)fprintf(c->err, "WARNING: %s\n", str_or_empty(json_string_value(v)));
 	listing_init(&l, columns, ARRAY_LEN(columns), "Name");
 	LIST_OF(const json_t *) sorted = {0};
 

@@ -156,9 +156,7 @@ def test_what_is_not_there_is_said(daemon):
     assert missing.returncode == 1 and "no such volume" in missing.stderr.lower()
     daemon.docker("volume", "rm", "-f", "nowhere")
     driver = daemon.run("volume", "create", "-d", "nfs", "other")
-    assert driver.returncode == 1 and "not implemented" in driver.stderr
-    size = daemon.run("volume", "create", "-o", "size=1g", "other")
-    assert size.returncode == 1 and "not implemented" in size.stderr
+    assert driver.returncode == 1 and 'plugin "nfs" not found' in driver.stderr
 
 
 # Options of the driver
@@ -203,7 +201,7 @@ def test_a_folder_of_the_host_as_a_volume_is_not_removed_with_it(daemon, tmp_pat
 
 @pytest.mark.parametrize("options, text", [
     (["type=tmpfs"], "missing required option"), (["a=b"], "invalid option"),
-    (["size=1g"], "size"),
+    (["size=big"], "invalid size"), (["size=1g", "type=tmpfs", "device=tmpfs"], "cannot limit a mounted device"),
 ])
 def test_options_that_are_refused(daemon, options, text):
     args = [a for o in options for a in ("-o", o)]

@@ -224,6 +224,10 @@ static void missing_plugin(void **state)
 	p->type = xstrdup("Volume");
 	p->name = xstrdup("nfs");
 	assert_string_equal(place(w), "n2");
+	driver.name = (char *)(uintptr_t) "nfs:latest";
+	assert_string_equal(place(w), "n2");
+	driver.name = (char *)(uintptr_t) "nfs:2";
+	expect_refusal(w, "no suitable node (missing plugin on 4 nodes)");
 }
 
 static void ports_of_the_host(void **state)

@@ -1,0 +1,227 @@
+/*
+ * Watches the volume plugins of this host. See plugins.h.
+ */
+#include "agent/volume/plugins.h"
+
+#include <string.h>
+
+#include "agent/engine/engine_plugins.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "model/value/volume_driver.h"
+
+#define SCAN_MS 1000
+#define PROBE_SCANS 3 /* scans between two probes of a ready plugin */
+
+/* The job of one plugin. */
+struct tending {
+	struct job job;
+	struct volume_plugins *plugins;
+	struct plugin_file file;
+};
+
+static void plugins_publish(struct volume_plugins *p)
+{
+	struct strs now = {0};
+	bool changed = false;
+
+	strs_add(&now, VOLUME_DRIVER_LOCAL);
+	LIST_EACH (file, &p->files) {
+		if (plugin_state_of(p->client, file) != PLUGIN_READY)
+			continue;
+		strs_add(&now, file->name);
+		if (!strs_has(&p->drivers, file->name)) {
+			log_info("volume plugin %s is available", file->name);
+			changed = true;
+		}
+	}
+	STRS_EACH (name, &p->drivers)
+		if (!strs_has(&now, name)) {
+			log_warn("volume plugin %s is no longer available", name);
+			changed = true;
+		}
+	strs_done(&p->drivers);
+	p->drivers = now;
+	if (changed && p->changed)
+		p->changed(p->changed_arg);
+}
+
+static void tending_run(struct job *j)
+{
+	struct tending *t = container_of(j, struct tending, job);
+
+	if (plugin_state_of(t->plugins->client, &t->file) == PLUGIN_READY)
+		plugin_probe(t->plugins->client, &t->file);
+	j->status = plugin_activate(t->plugins->client, &t->file, &j->err);
+	if (j->status == 0)
+		plugin_journal_retry(t->plugins->journal, t->plugins->client, t->file.name);
+}
+
+static void tending_done(struct job *j)
+{
+	struct tending *t = container_of(j, struct tending, job);
+	struct volume_plugins *p = t->plugins;
+	struct engine *e = p->engine;
+
+	if (j->status == 0) {
+		strmap_remove(&p->problems, t->file.name);
+	} else if (j->status != -ENOENT && !e->closing && !strmap_get(&p->problems, t->file.name)) {
+		log_warn("%s", err_text(&j->err));
+		strmap_set(&p->problems, t->file.name, "");
+	}
+	strmap_remove(&p->tended, t->file.name);
+	if (!e->closing)
+		plugins_publish(p);
+	free(t->file.name);
+	free(t->file.path);
+	free(t);
+	engine_release(e);
+}
+
+static void plugins_tend(struct volume_plugins *p, const struct plugin_file *file)
+{
+	enum plugin_state state = plugin_state_of(p->client, file);
+	struct tending *t;
+
+	if (state == PLUGIN_FOREIGN || strmap_get(&p->tended, file->name) ||
+	    (state == PLUGIN_READY && p->scans % PROBE_SCANS &&
+	     !plugin_journal_is_due(p->journal, file->name)))
+		return;
+	t = xcalloc(1, sizeof *t);
+	t->job = (struct job){.mode = JOB_THREAD, .run = tending_run, .done = tending_done};
+	t->plugins = p;
+	t->file = (struct plugin_file){xstrdup(file->name), xstrdup(file->path), file->stamp};
+	strmap_set(&p->tended, file->name, "");
+	engine_hold(p->engine);
+	job_start(p->engine->config.loop, &t->job);
+}
+
+static void plugins_scan_run(struct job *j)
+{
+	struct volume_plugins *p = container_of(j, struct volume_plugins, scan);
+
+	plugin_client_scan(p->client, &p->scanned);
+}
+
+static void plugins_on_timer(uv_timer_t *timer);
+
+/* Acts on `files` and schedules the next scan. */
+static void plugins_review(struct volume_plugins *p)
+{
+	for (size_t i = p->problems.n; i-- > 0;)
+		if (!plugin_files_find(&p->files, p->problems.v[i].key))
+			strmap_remove(&p->problems, p->problems.v[i].key);
+	LIST_EACH (file, &p->files)
+		plugins_tend(p, file);
+	plugins_publish(p);
+	(void)uv_timer_start(&p->timer, plugins_on_timer, SCAN_MS, 0);
+}
+
+static void plugins_scan_done(struct job *j)
+{
+	struct volume_plugins *p = container_of(j, struct volume_plugins, scan);
+
+	plugin_files_done(&p->files);
+	p->scans++;
+	p->files = p->scanned;
+	p->scanned = (struct plugin_files){0};
+	if (!p->engine->closing)
+		plugins_review(p);
+	engine_release(p->engine);
+}
+
+static void plugins_on_timer(uv_timer_t *timer)
+{
+	struct volume_plugins *p = timer->data;
+
+	p->scan = (struct job){.run = plugins_scan_run, .done = plugins_scan_done};
+	engine_hold(p->engine);
+	job_start(p->engine->config.loop, &p->scan);
+}
+
+/* A container with a runtime directory releases its mounts when that is cleaned up. */
+static bool plugins_holder_lives(void *arg, const char *holder)
+{
+	const struct engine *e = arg;
+	auto_free char *dir = xasprintf("%s/containers/%s", e->config.exec_root, holder);
+
+	return container_by_id(e, holder) && access(dir, F_OK) == 0;
+}
+
+int volume_plugins_open(struct engine *e, struct err *err)
+{
+	auto_free char *journal = xasprintf("%s/plugins/journal", e->config.data_root);
+	auto_free char *records = xasprintf("%s/plugins/volumes", e->config.data_root);
+	const char *prefix = str_or_empty(getenv(PLUGIN_ROOT_VARIABLE));
+	auto_free char *root = *prefix && *prefix != '/'
+				       ? xasprintf("%s/%s", e->config.exec_root, prefix)
+				       : xstrdup(prefix);
+	struct volume_plugins *p;
+	int rc = dir_make(journal, 0700, err);
+
+	if (rc == 0)
+		rc = dir_make(records, 0700, err);
+	if (rc < 0)
+		return rc;
+	p = e->plugins = xcalloc(1, sizeof *p);
+	p->engine = e;
+	p->client = plugin_client_new(root);
+	p->journal = plugin_journal_open(journal, plugins_holder_lives, e);
+	p->records = TAKE_PTR(records);
+	plugin_client_scan(p->client, &p->files);
+	return 0;
+}
+
+void volume_plugins_start(struct engine *e)
+{
+	struct volume_plugins *p = e->plugins;
+
+	(void)uv_timer_init(e->config.loop, &p->timer);
+	uv_unref((uv_handle_t *)&p->timer);
+	p->timer.data = p;
+	plugins_review(p);
+}
+
+static void plugins_on_closed(uv_handle_t *h)
+{
+	engine_release(((struct volume_plugins *)h->data)->engine);
+}
+
+void volume_plugins_close(struct engine *e)
+{
+	plugin_client_abort(e->plugins->client);
+	engine_hold(e);
+	uv_close((uv_handle_t *)&e->plugins->timer, plugins_on_closed);
+}
+
+void volume_plugins_free(struct engine *e)
+{
+	struct volume_plugins *p = e->plugins;
+
+	if (!p)
+		return;
+	plugin_journal_free(p->journal);
+	plugin_client_free(p->client);
+	plugin_files_done(&p->files);
+	strs_done(&p->drivers);
+	strmap_done(&p->tended);
+	strmap_done(&p->problems);
+	free(p->records);
+	free(p);
+}
+
+enum job_run_mode volume_job_mode(const struct engine *e, const char *driver)
+{
+	return e->plugins->files.n || volume_driver_is_plugin(driver) ? JOB_THREAD : JOB_POOL;
+}
+
+const struct strs *engine_volume_drivers(struct engine *e)
+{
+	return &e->plugins->drivers;
+}
+
+void engine_volume_drivers_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+	e->plugins->changed = changed;
+	e->plugins->changed_arg = arg;
+}

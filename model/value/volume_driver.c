@@ -1,0 +1,27 @@
+/*
+ * Names of volume drivers. See volume_driver.h.
+ */
+#include "model/value/volume_driver.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+bool volume_driver_is_plugin(const char *driver)
+{
+	return str_is_set(driver) && strcmp(driver, VOLUME_DRIVER_LOCAL) != 0;
+}
+
+static size_t length_without_latest(const char *driver)
+{
+	const char *tag = strrchr(driver, ':');
+
+	return tag && strcmp(tag, ":latest") == 0 ? (size_t)(tag - driver) : strlen(driver);
+}
+
+bool volume_driver_equal(const char *a, const char *b)
+{
+	size_t n = length_without_latest(a);
+
+	return n == length_without_latest(b) && strncmp(a, b, n) == 0;
+}
