@@ -509,7 +509,7 @@ int template_execute(const char *text, const json_t *value, const struct templat
 			.ret = ret,
 			.e = e};
 	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
-	int rc = tpl_parse(text, &nodes, e);
+	int rc = tpl_parse(text, true, &nodes, e);
 
 	if (rc == 0)
 		rc = nodes_run(&r, &nodes, value);
@@ -535,4 +535,14 @@ int template_expand(const char *text, size_t n, const struct template_scope *sco
 			rc = nodes_run(&r, &nodes, NULL);
 	}
 	return rc;
+}
+
+int template_expand_conditions(const char *text, const struct template_scope *scope,
+			       struct buf *ret, struct err *e)
+{
+	struct run r = {.max_steps = LIMIT_PLACEHOLDER_STEPS, .ret = ret, .e = e};
+	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
+	int rc = tpl_parse_conditions(text, scope, &nodes, e);
+
+	return rc < 0 ? rc : nodes_run(&r, &nodes, NULL);
 }

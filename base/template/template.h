@@ -1,7 +1,7 @@
 /*
  * Go templates.
  *
- * The engine has two entry points. template_execute() runs Go's text/template with Docker's
+ * The engine has two main entry points. template_execute() runs Go's text/template with Docker's
  * functions on a JSON value, for --format. template_expand() accepts only placeholders, for the
  * text that users hand to the daemon. Both append to a buffer, whose limit bounds the output;
  * base/limits/template.h bounds nesting, steps and intermediate values.
@@ -70,3 +70,12 @@ int template_expand(const char *text, size_t n, const struct template_scope *sco
 		    struct err *e);
 /* Returns the number of steps that template_expand() takes for `text` at most. */
 int template_expand_steps(const char *text);
+
+/* Returns whether `text` has an {{if}} action. */
+bool template_has_conditions(const char *text);
+/*
+ * Like template_expand(), for such a text. It has Go's syntax, but only the scope's fields, if,
+ * else and the functions for comparisons and logic. It must not be secret.
+ */
+int template_expand_conditions(const char *text, const struct template_scope *scope,
+			       struct buf *ret, struct err *e);

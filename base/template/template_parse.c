@@ -13,6 +13,7 @@ struct reader {
 	const char *at;
 	unsigned depth; /* nesting depth of blocks and parentheses */
 	bool trim;      /* the previous action ended in "-}}" */
+	bool escapes;   /* \t and \n in text stand for a tab and a newline */
 	struct err *e;
 };
 
@@ -376,9 +377,7 @@ static int comment_skip(struct reader *r)
 	return end_read(r);
 }
 
-/*
- * Adds the text up to the next action and unescapes \t and \n. Returns true if an action follows.
- */
+/* Adds the text up to the next action. Returns true if an action follows. */
 static bool text_take(struct reader *r, struct tpl_nodes *ret)
 {
 	const char *open = strstr(r->at, "{{");
@@ -392,7 +391,7 @@ static bool text_take(struct reader *r, struct tpl_nodes *ret)
 	r->trim = false;
 	text = xmalloc((size_t)(end - r->at) + 1);
 	for (const char *p = r->at; p < end; p++) {
-		if (*p == '\\' && p + 1 < end && (p[1] == 't' || p[1] == 'n'))
+		if (r->escapes && *p == '\\' && p + 1 < end && (p[1] == 't' || p[1] == 'n'))
 			text[len++] = *++p == 't' ? '\t' : '\n';
 		else
 			text[len++] = *p;
@@ -432,9 +431,9 @@ static int nodes_read(struct reader *r, struct tpl_nodes *ret, enum stop *ret_st
 	}
 }
 
-int tpl_parse(const char *text, struct tpl_nodes *ret, struct err *e)
+int tpl_parse(const char *text, bool escapes, struct tpl_nodes *ret, struct err *e)
 {
-	struct reader r = {.at = text, .e = e};
+	struct reader r = {.at = text, .escapes = escapes, .e = e};
 	enum stop stop = STOP_TEXT_END;
 	int rc = nodes_read(&r, ret, &stop);
 

@@ -69,8 +69,14 @@ struct tpl_node {
 	struct tpl_nodes otherwise; /* the {{else}} branch */
 };
 
-/* Parses `text` into the zeroed `ret`. Returns 0 or -EINVAL. Call tpl_done() in either case. */
-int tpl_parse(const char *text, struct tpl_nodes *ret, struct err *e);
+/*
+ * Parses `text` into the zeroed `ret`. With `escapes`, \t and \n outside actions stand for a tab
+ * and a newline. Returns 0 or -EINVAL. Call tpl_done() in either case.
+ */
+int tpl_parse(const char *text, bool escapes, struct tpl_nodes *ret, struct err *e);
+/* Like tpl_parse(), for template_expand_conditions(). The tree has values in place of fields. */
+int tpl_parse_conditions(const char *text, const struct template_scope *scope,
+			 struct tpl_nodes *ret, struct err *e);
 /*
  * Like tpl_parse(), for template_expand(). Parses the text up to and including the next placeholder
  * and advances `*at` past it. The tree points into the text.
