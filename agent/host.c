@@ -12,8 +12,10 @@
 
 #include "agent/container/containers.h"
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_plugins.h"
 #include "agent/image/pulls.h"
 #include "agent/network/network.h"
+#include "agent/volume/plugins.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
@@ -31,6 +33,7 @@ static void engine_free(struct engine *e)
 	containers_free(e);
 	events_done(e);
 	volume_claims_free(e->volumes);
+	volume_plugins_free(e);
 	pulls_free(e->pulls);
 	image_store_close(e->images);
 	fd_close_at(&e->shim_binary);
@@ -90,6 +93,7 @@ void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
 	e->closing = true;
 	containers_close(e);
 	pulls_close(e->pulls);
+	volume_plugins_close(e);
 	engine_release(e);
 }
 
@@ -245,6 +249,9 @@ static int open_parts(struct engine *e, struct err *err)
 	rc = containers_open(e, err);
 	if (rc < 0)
 		return rc;
+	rc = volume_plugins_open(e, err);
+	if (rc < 0)
+		return rc;
 	rc = networks_open(e, err);
 	if (rc < 0)
 		return rc;
@@ -282,6 +289,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 		engine_free(e);
 		return rc;
 	}
+	volume_plugins_start(e);
 	sweep_start(e);
 	containers_restore(e);
 	*ret = e;
@@ -297,6 +305,7 @@ void engine_info(struct engine *e, struct engine_info *ret)
 				    .cgroup_version = e->cgroup_version,
 				    .labels = &e->labels,
 				    .warnings = &e->warnings,
+				    .volume_drivers = engine_volume_drivers(e),
 				    .generic = e->config.generic};
 	containers_count(e, ret);
 }

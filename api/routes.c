@@ -152,7 +152,7 @@ const struct api_route_note api_route_notes[] = {
 	 "block I/O limits, real-time CPU limits or storage options"},
 	{"NetworkCreate", API_ROUTE_PARTIAL,
 	 "No ingress networks or third-party network and IPAM drivers"},
-	{"VolumeCreate", API_ROUTE_PARTIAL, "Only the `local` driver, without quotas"},
+	{"VolumeCreate", API_ROUTE_PARTIAL, "No cluster volumes"},
 	{"ImageCreate", API_ROUTE_PARTIAL, "No import from a URL"},
 	{"ServiceCreate", API_ROUTE_PARTIAL,
 	 "No plugin services, credential specs or SELinux contexts"},

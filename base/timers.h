@@ -21,6 +21,7 @@ enum timer_id {
 	TIMER_CLOCK_CONFIRM,
 	TIMER_MANAGER_CALL,   /* interval of a manager's attempts to reach lost nodes */
 	TIMER_NO_SESSION_LOG, /* time without a session before the node logs why */
+	TIMER_PLUGIN_CALL,    /* time that a volume plugin has for a call */
 	TIMER_RECONCILE,      /* interval at which tasks are reconciled with their containers */
 	TIMER_WORKER_LISTEN,  /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,

@@ -24,6 +24,7 @@ static const struct field mount_view_fields[] = {
 	FIELD_STR(T, 0, type, "Type", 0),
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_STR(T, 0, source, "Source", 0),
+	FIELD_STR(T, 0, driver, "Driver", 0),
 };
 #undef T
 TABLE_DEFINE(mount_view, mount_view_fields);

@@ -31,6 +31,7 @@ struct mount_view {
 	char *type;
 	char *name;
 	char *source;
+	char *driver;
 };
 extern const struct table mount_view_table;
 

@@ -13,6 +13,7 @@
 
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_plugins.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -360,6 +361,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	swarm_call_stop(s);
 	engine_leases_attach(s->config.engine, NULL, NULL);
 	engine_encryption_detach(s->config.engine);
+	engine_volume_drivers_watch(s->config.engine, NULL, NULL);
 	engine_share_detach(s->config.engine);
 	engine_trace_attach(s->config.engine, NULL, NULL);
 	engine_overlay_watch(s->config.engine, NULL, NULL);

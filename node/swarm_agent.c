@@ -10,6 +10,7 @@
 
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_plugins.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
@@ -81,7 +82,8 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	plugin_add(&d->engine, "Network", "macvlan");
 	plugin_add(&d->engine, "Network", "null");
 	plugin_add(&d->engine, "Network", "overlay");
-	plugin_add(&d->engine, "Volume", "local");
+	STRS_EACH (driver, engine_volume_drivers(s->config.engine))
+		plugin_add(&d->engine, "Volume", driver);
 	tls_describe(s, &d->tls);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
@@ -218,7 +220,7 @@ static void on_keys(void *arg, const struct session_keys *k)
 	engine_encryption_keys(((struct swarm *)arg)->config.engine, k);
 }
 
-static void on_tunnel_changed(void *arg)
+static void on_host_changed(void *arg)
 {
 	session_client_describe(((struct swarm *)arg)->session);
 }
@@ -444,7 +446,8 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
 	engine_leases_attach(s->config.engine, on_lease_requests, s);
-	engine_encryption_attach(s->config.engine, on_tunnel_changed, s);
+	engine_encryption_attach(s->config.engine, on_host_changed, s);
+	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	engine_trace_attach(s->config.engine, on_trace_send, s);
 	swarm_call_start(s);

@@ -15,6 +15,8 @@ pytest.register_assert_rewrite(*(path.stem for path in Path(__file__).parent.glo
 NOBODY = "http://127.0.0.1:9"  # the port that discards
 
 os.environ.update(HTTP_PROXY=NOBODY, HTTPS_PROXY=NOBODY, NO_PROXY="")
+# Each daemon looks for volume plugins below its own exec root, never in the host's directories.
+os.environ["SHOAL_TEST_PLUGIN_ROOT"] = "root"
 
 
 @pytest.hookimpl(trylast=True)

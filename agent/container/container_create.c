@@ -69,7 +69,7 @@ static void tell_volumes(const struct create *cr, bool failed)
 	LIST_EACH (m, &cr->c->mounts)
 		if (m->name && strs_has(&cr->made, m->name) &&
 		    !(failed && container_mount_is_anonymous(cr->c, m)))
-			volume_event_emit(cr->engine, m->name, "create", NULL);
+			volume_event_emit(cr->engine, m->name, m->driver, "create", NULL);
 }
 
 static void create_failed(struct create *cr)
@@ -160,13 +160,13 @@ static int make_files(struct create *cr, const char *image, struct err *err)
 	int rc = unmade_begin(cr->c, cr->dir, err);
 
 	if (rc == 0)
-		rc = container_volumes_make(cr->c, cr->volumes, &cr->made, err);
+		rc = container_volumes_make(cr->engine, cr->c, &cr->made, err);
 	if (rc == 0)
 		rc = snapshot_prepare(cr->engine->images, cr->c->id, image, &snapshot, err);
 	if (rc == 0)
 		rc = container_try(cr->engine, cr->c, &snapshot, cr->dir, err);
 	if (rc == 0)
-		rc = container_volumes_fill(cr->c, &snapshot, err);
+		rc = container_volumes_fill(cr->engine, cr->c, &snapshot, err);
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		create_undo(cr);
@@ -416,6 +416,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 		container_discard_for_v2(&cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(e, cr->c);
+	cr->job.mode = container_volumes_job_mode(e, cr->c);
 	cr->job.run = container_create_run;
 	cr->job.done = create_done;
 	job_start(e->config.loop, &cr->job);

@@ -26,8 +26,9 @@ struct cleanup {
 	void *arg;
 };
 
-static void cleanup_end(struct cleanup *c)
+static void cleanup_end(void *cleanup)
 {
+	struct cleanup *c = cleanup;
 	void (*done)(void *arg) = c->done;
 	struct engine *e = c->live->engine;
 	void *arg = c->arg;
@@ -61,8 +62,7 @@ static void cleanup_done(struct job *j)
 			 err_text(&j->err));
 	c->live->dirty = false;
 	container_volumes_tell(c->live, false);
-	container_volumes_release(c->live);
-	cleanup_end(c);
+	container_volumes_release(c->live->engine, c->live->c, c->live->c->id, cleanup_end, c);
 }
 
 static void released(void *arg, int status, const struct err *err)

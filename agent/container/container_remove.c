@@ -7,6 +7,7 @@
 
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
 #include "agent/container/exec_live.h"
 #include "agent/volume/volume_claims.h"
@@ -20,8 +21,8 @@ struct removal {
 	struct job job;
 	bool force, volumes;
 	char *id, *dir;
-	const char *db_path;              /* to be synced first, or NULL; borrowed */
-	struct strs volume_dirs, claimed; /* paths and names of the volumes claimed for removal */
+	const char *db_path; /* to be synced first, or NULL; borrowed */
+	struct strs claimed; /* names of the volumes claimed for removal */
 };
 
 static void removal_free(struct op *op)
@@ -35,7 +36,6 @@ static void removal_free(struct op *op)
 	STRS_EACH (name, &r->claimed)
 		volume_claims_removed(op->live->engine->volumes, name);
 	strs_done(&r->claimed);
-	strs_done(&r->volume_dirs);
 }
 
 static void removal_remove(struct job *j)
@@ -53,9 +53,9 @@ static void removal_remove(struct job *j)
 	j->status = snapshot_remove(images, r->id, &j->err);
 	if (j->status == 0)
 		j->status = dir_remove(AT_FDCWD, r->dir, &j->err);
-	STRS_EACH (dir, &r->volume_dirs)
-		if (j->status == 0)
-			j->status = dir_remove(AT_FDCWD, dir, &j->err);
+	if (j->status == 0)
+		j->status =
+			container_volumes_remove(r->op.live->engine, r->id, &r->claimed, &j->err);
 }
 
 static void removal_done(struct job *j)
@@ -73,8 +73,9 @@ static void removal_done(struct job *j)
 	container_forget(l);
 	live_hide(l);
 	container_event(l, "destroy", NULL, NULL);
-	STRS_EACH (name, &r->claimed)
-		volume_event_emit(l->engine, name, "destroy", NULL);
+	LIST_EACH (m, &l->c->mounts)
+		if (m->name && strs_has(&r->claimed, m->name))
+			volume_event_emit(l->engine, m->name, m->driver, "destroy", NULL);
 	waits_wake(l, WAIT_REMOVED);
 	waits_drop(l);
 	attaches_leave(&l->attaches);
@@ -106,16 +107,13 @@ static void removal_cleaned(void *arg)
 	r->dir = container_data_dir(e, l->c->id);
 	r->db_path = container_is_durable(l->c) ? db_path(e->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
-		auto_free char *dir = NULL;
-
 		if (!r->volumes || !container_mount_is_anonymous(l->c, m) ||
 		    is_used_by_another(e, l->c, m->name) ||
 		    !volume_claims_remove(e->volumes, m->name))
 			continue;
 		strs_add(&r->claimed, m->name);
-		dir = xasprintf("%s/volumes/%s", e->config.data_root, m->name);
-		strs_add(&r->volume_dirs, dir);
 	}
+	r->job.mode = container_volumes_job_mode(e, l->c);
 	r->job.run = removal_remove;
 	r->job.done = removal_done;
 	job_start(e->config.loop, &r->job);

@@ -192,6 +192,7 @@ static void start_spawned(struct job *j)
 	engine_release(l->engine);
 	if (rc == 0) {
 		l->pidfd = TAKE_FD(s->fds.pid);
+		container_volumes_note(l->c, s->copy);
 		container_volumes_tell(l, true);
 	}
 	if (rc < 0) {
@@ -273,7 +274,9 @@ static void start_spawn_run(struct job *j)
 	const struct engine *e = s->op.live->engine;
 	auto_free char *group = container_cgroup_path(s->copy, e->config.cgroup_parent);
 
-	j->status = start_prepare_files(s, &j->err);
+	j->status = container_volumes_acquire(e, s->copy, s->copy->id, &j->err);
+	if (j->status == 0)
+		j->status = start_prepare_files(s, &j->err);
 	if (j->status == 0)
 		j->status = shim_spawn(e->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
 				       &s->fds, &j->err);
@@ -303,6 +306,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	s->dns = network_container_has_dns(e, l->c);
 	s->dir = container_run_dir(e, l->c->id);
 	s->filters = xasprintf("%s/seccomp", e->config.exec_root);
+	s->job.mode = container_volumes_job_mode(e, l->c);
 	s->job.run = start_spawn_run;
 	s->job.done = start_spawned;
 	engine_hold(e);

@@ -14,6 +14,7 @@
 #include "agent/container/container_make.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/volume/volume_local.h"
+#include "agent/volume/volume_plugin.h"
 #include "base/file.h"
 #include "base/limits/ids.h"
 #include "base/log.h"
@@ -64,7 +65,9 @@ static int remove_volume(const struct engine *e, const char *name, struct err *e
 
 	if (rc < 0)
 		return rc;
-	rc = volume_unmount(dir, err);
+	rc = plugin_volume_discard(e->plugins, name, NULL, err);
+	if (rc == 0)
+		rc = volume_unmount(dir, err);
 	if (rc < 0)
 		return rc;
 	return dir_remove(AT_FDCWD, dir, err);

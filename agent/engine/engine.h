@@ -592,8 +592,9 @@ void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const cha
 struct volume {
 	char *name;
 	int64_t created_ns;
-	char *driver; /* local */
+	char *driver; /* "local", or the name of a plugin */
 	char *scope;
+	char *status; /* raw JSON from the plugin, or NULL */
 	char *mountpoint;
 	struct strmap labels, options;
 	bool named;                 /* it was created with a name; stored, but not shown */
@@ -618,21 +619,21 @@ typedef void (*engine_volumes_got)(void *arg, int status, const struct volumes *
 				   const struct err *e);
 typedef void (*engine_volumes_gone)(void *arg, int status, const struct volumes_removed *removed,
 				    const struct err *e);
-/* Lists all volumes, sorted by name. */
+/* Lists the local volumes, sorted by name. engine_plugins.h has those of plugins. */
 void engine_volumes(struct engine *e, engine_volumes_got done, void *arg);
-/* Lists all volumes with their usage. Shares a queue with engine_container_sizes(). */
+/* Lists the local volumes with their usage. Shares a queue with engine_container_sizes(). */
 void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg);
 /* Gets one volume, or fails with -ENOENT. */
 void engine_volume_get(struct engine *e, const char *name, engine_volumes_got done, void *arg);
 /*
- * Creates a volume with the name, labels and options of `spec` (copied). A missing name is
+ * Creates a volume with the name, driver, labels and options of `spec` (copied). A missing name is
  * generated. If the volume exists, it is returned unchanged.
  */
 void engine_volume_create(struct engine *e, const struct volume *spec, engine_volumes_got done,
 			  void *arg);
 /* Returns whether containers use the volume. Appends their IDs to `ret` unless it is NULL. */
 bool engine_volume_users(struct engine *e, const char *name, struct strs *ret);
-/* Removes the volumes in `names` that no container uses. */
+/* Removes the local volumes in `names` that no container uses. */
 void engine_volumes_remove(struct engine *e, const struct strs *names, engine_volumes_gone done,
 			   void *arg);
 
@@ -684,6 +685,7 @@ struct engine_info {
 	int cgroup_version; /* 1 or 2 */
 	const struct strs *labels;
 	const struct strs *warnings;
-	const struct generics *generic; /* resources that tasks can reserve; may be NULL */
+	const struct generics *generic;    /* resources that tasks can reserve; may be NULL */
+	const struct strs *volume_drivers; /* "local" and the plugins; may be NULL */
 };
 void engine_info(struct engine *e, struct engine_info *ret);

@@ -15,11 +15,12 @@
 #include "base/hash.h"
 #include "base/limits/engine.h"
 
-struct containers;    /* private to agent/container */
-struct networks;      /* private to agent/network */
-struct pulls;         /* private to agent/image */
-struct share;         /* private to agent/share */
-struct volume_claims; /* private to agent/volume */
+struct containers;     /* private to agent/container */
+struct networks;       /* private to agent/network */
+struct pulls;          /* private to agent/image */
+struct share;          /* private to agent/share */
+struct volume_claims;  /* private to agent/volume */
+struct volume_plugins; /* private to agent/volume */
 
 /* A call that the event loop makes once, after engine_defer() has returned. */
 struct deferred {
@@ -51,6 +52,7 @@ struct engine {
 	int shim_binary; /* see shim_binary_open() */
 	struct image_store *images;
 	struct volume_claims *volumes;
+	struct volume_plugins *plugins;
 	struct networks *networks;
 	struct containers *containers;
 	struct pulls *pulls;

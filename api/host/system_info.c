@@ -353,7 +353,7 @@ static void info_reply(struct api_req *r, int64_t images)
 	v.os = os ? os : (char *)"Linux";
 	v.os_version = os_version;
 	v.plugins = (struct info_plugins){
-		.volume = WORDS((char *)"local"),
+		.volume = i.volume_drivers ? *i.volume_drivers : WORDS((char *)"local"),
 		.network = WORDS((char *)"bridge", (char *)"host", (char *)"ipvlan",
 				 (char *)"macvlan", (char *)"null", (char *)"overlay"),
 		.log = log,

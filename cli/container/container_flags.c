@@ -208,6 +208,7 @@ static int container_host_fill(const struct flags *f, struct host_config *h, str
 	spec_number(&h->oom_score_adj, f, "oom-score-adj");
 	spec_number(&h->shm_size, f, "shm-size");
 	spec_text(&h->cgroup_parent, f, "cgroup-parent");
+	spec_text(&h->volume_driver, f, "volume-driver");
 	spec_text(&h->ipc_mode, f, "ipc");
 	spec_text(&h->pid_mode, f, "pid");
 	spec_text(&h->uts_mode, f, "uts");

@@ -13,6 +13,7 @@
 #include "cli/format/listing.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/value/volume_driver.h"
 
 static const struct column columns[] = {
 	{"ID", "CONTAINER ID", true},    {"Image", "IMAGE", true},
@@ -49,7 +50,8 @@ static void ps_lists_fill(json_t *row, const struct container_view *v, bool whol
 		auto_free char *cut = text_cut(str_or_empty(name), whole ? SIZE_MAX : 15);
 
 		buf_addf(&mounts, "%s%s", mounts.len ? "," : "", cut);
-		local += m->type && strcmp(m->type, "volume") == 0;
+		local += m->type && strcmp(m->type, "volume") == 0 &&
+			 !volume_driver_is_plugin(m->driver);
 	}
 	LIST_EACH (n, &v->settings.networks)
 		buf_addf(&networks, "%s%s", networks.len ? "," : "", n->key);

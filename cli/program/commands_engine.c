@@ -180,7 +180,7 @@ static const struct flag volume_create_flags[] = {
 	{"topology-preferred", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
 	{"topology-required", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
 	{"type", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
-	{"driver", 'd', FLAG_STRING, "Volume driver (only local is supported)"},
+	{"driver", 'd', FLAG_STRING, "Volume driver: local (the default), or a plugin"},
 	{"label", 0, FLAG_LIST, "Set metadata for a volume"},
 	{"opt", 'o', FLAG_LIST, "Set driver specific options"},
 };
@@ -319,7 +319,7 @@ static const struct flag run_flags[] = {
 	{"userns", 0, FLAG_STRING, "User namespace to use (only host is supported)"},
 	{"uts", 0, FLAG_STRING, REFUSED("each container has its own UTS namespace")},
 	{"volume", 'v', FLAG_LIST, "Bind mount a volume"},
-	{"volume-driver", 0, FLAG_ABSENT, "volumes are local; there are no other drivers"},
+	{"volume-driver", 0, FLAG_STRING, "Driver for the volumes of --volume and of the image"},
 	{"volumes-from", 0, FLAG_ABSENT, "mount the same volumes with --volume"},
 	{"workdir", 'w', FLAG_STRING, "Working directory inside the container"},
 };

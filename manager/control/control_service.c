@@ -19,6 +19,7 @@
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
+#include "model/swarm/task_conditions.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -217,6 +218,8 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
 	depends_warn(c, spec);
+	if (task_spec_has_conditions(&spec->task))
+		return control_feature_need(c, FEATURE_CONDITIONS, "{{if}} in a template", e);
 	return 0;
 }
 

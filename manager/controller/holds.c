@@ -4,6 +4,7 @@
 #include "manager/controller/holds.h"
 
 #include "model/swarm/encryption.h"
+#include "model/swarm/task_conditions.h"
 #include "model/host/proxy.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
@@ -60,6 +61,8 @@ void controller_template_group(const struct store *s, const struct template *tem
 	holds_group_of(template, ret);
 	if (spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
+	if (task_spec_has_conditions(&template->spec))
+		ret->feature_level = FEATURE_CONDITIONS;
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,

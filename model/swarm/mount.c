@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/parse.h"
+#include "model/value/volume_driver.h"
 
 static int mount_invalid(const struct mount *m, struct err *e, const char *what)
 {
@@ -25,17 +27,17 @@ static bool mount_is_one_of(const char *s, const char *const *names)
 
 int volume_options_check(const struct strmap *options, struct err *e)
 {
-	static const char *const known[] = {"type", "o", "device", NULL};
+	static const char *const known[] = {"type", "o", "device", "size", NULL};
 	static const char *const required[] = {"device", "type"};
+	const char *size = strmap_get(options, "size");
+	int64_t bytes;
 
-	if (strmap_get(options, "size"))
-		return err_set(
-			e, -ENOSYS,
-			"quotas (the local volume driver's size option) are not implemented");
+	if (size && size_parse(size, SIZE_DECIMAL, &bytes) < 0)
+		return err_set(e, -EINVAL, "invalid size: \"%.64s\"; use a form such as 10g", size);
 	for (size_t i = 0; i < options->n; i++)
 		if (!mount_is_one_of(options->v[i].key, known))
 			return err_set(e, -EINVAL, "invalid option: \"%.64s\"", options->v[i].key);
-	for (size_t i = 0; options->n && i < ARRAY_LEN(required); i++)
+	for (size_t i = 0; options->n > (size ? 1u : 0u) && i < ARRAY_LEN(required); i++)
 		if (!str_is_set(strmap_get(options, required[i])))
 			return err_set(e, -EINVAL, "missing required option: \"%s\"", required[i]);
 	return 0;
@@ -54,12 +56,7 @@ static int volume_check(const struct mount *m, struct err *e)
 		return mount_invalid(m, e, "subpath must be a relative path within the volume");
 	if (str_is_set(v->subpath) && !str_is_set(m->source))
 		return mount_invalid(m, e, "must not set Subpath when using anonymous volumes");
-	if (d && str_is_set(d->name) && strcmp(d->name, "local") != 0)
-		return err_set(
-			e, -ENOSYS,
-			"volume driver \"%.64s\" is not implemented: only local is supported",
-			d->name);
-	return d ? volume_options_check(&d->options, e) : 0;
+	return d && !volume_driver_is_plugin(d->name) ? volume_options_check(&d->options, e) : 0;
 }
 
 static int bind_check(const struct mount *m, struct err *e)

@@ -10,11 +10,10 @@
 #include "model/swarm/service.h"
 
 /*
- * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume and tmpfs, a
- * volume driver other than local, or a quota.
+ * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume and tmpfs.
  */
 int mount_check(const struct mount *m, struct err *e);
-/* Validates the local volume driver's options type, device and o. Returns 0, -EINVAL or -ENOSYS. */
+/* Validates the local volume driver's options type, device, o and size. Returns 0 or -EINVAL. */
 int volume_options_check(const struct strmap *options, struct err *e);
 /* Appends TmpfsOptions.Options to `ret`. Returns -EINVAL for any but exec and noexec. */
 int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct err *e);

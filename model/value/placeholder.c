@@ -19,7 +19,9 @@ int placeholders_expand(const char *text, placeholder_value value, const void *a
 					     .arg = arg};
 	auto_buf out = BUF_INIT(strlen(text) + LIMIT_PLACEHOLDER_GROWTH);
 	struct err why = ERR_INIT;
-	int rc = template_expand(text, strlen(text), &scope, &out, &why);
+	int rc = template_has_conditions(text)
+			 ? template_expand_conditions(text, &scope, &out, &why)
+			 : template_expand(text, strlen(text), &scope, &out, &why);
 
 	if (rc == -EMSGSIZE)
 		return err_set(e, -EINVAL, "\"%.80s\" is too long after expansion", text);

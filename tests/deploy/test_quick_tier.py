@@ -19,6 +19,7 @@ FEATURES = {
     "exec in any task": "cluster/test_task_exec.py::test_from_any_manager_to_any_node",
     "GPUs": "host/test_service_node.py::test_named_and_numbered_are_given_once_and_come_back",
     "devices": "host/test_service_node.py::test_a_permitted_device",
+    "volume plugins": "host/test_volume_plugins.py::test_tasks_wait_for_a_node_with_the_plugin",
     "stacks": "host/test_stack.py::test_deploy_again_prune_and_rm",
     "several managers": "cluster/test_swarm.py::test_the_leader_is_killed_and_the_service_goes_on",
     "mutual TLS": "cluster/test_strangers.py::test_without_a_certificate_only_joining_is_served",

@@ -179,9 +179,6 @@ REFUSED = {
                        "CredentialSpec"),
     "SELinuxContext": ({"ContainerSpec": {"Privileges": {"SELinuxContext": {"Level": "s0"}}}},
                        "SELinuxContext"),
-    "Volume driver": ({"ContainerSpec": {"Mounts": [
-        {"Type": "volume", "Source": "v", "Target": "/v", "VolumeOptions": {
-            "DriverConfig": {"Name": "rexray"}}}]}}, "rexray"),
     "Volume option": ({"ContainerSpec": {"Mounts": [
         {"Type": "volume", "Source": "v", "Target": "/v", "VolumeOptions": {
             "DriverConfig": {"Options": {"what": "ever"}}}}]}}, "what"),

@@ -68,8 +68,6 @@ static int check_absent(const struct host_config *h, struct err *e)
 		{!runtime_is_ours(h->runtime), "HostConfig.Runtime"},
 		{str_is_set(h->isolation) && strcmp(h->isolation, "default") != 0,
 		 "HostConfig.Isolation"},
-		{str_is_set(h->volume_driver) && strcmp(h->volume_driver, "local") != 0,
-		 "HostConfig.VolumeDriver"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)

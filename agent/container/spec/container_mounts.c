@@ -11,6 +11,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/volume/volume_local.h"
+#include "agent/volume/volume_plugin.h"
 #include "base/id.h"
 #include "base/strset.h"
 #include "model/swarm/mount.h"
@@ -107,7 +108,8 @@ static int set_source(struct container_mount *m, const char *source, const char 
 		id_host(id);
 		source = id;
 	}
-	rc = volume_name_check(source, e);
+	/* container_volumes_make() finds the driver, and applies the rules for local names. */
+	rc = plugin_volume_name_is_valid(source) ? 0 : volume_name_check(source, e);
 	if (rc < 0)
 		return rc;
 	m->type = xstrdup("volume");

@@ -5,12 +5,27 @@
  */
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
+
+/* ---- Volumes ---- */
+
+const struct strs *engine_volume_drivers(struct engine *e)
+{
+	static char local[] = "local", *names[] = {local};
+	static const struct strs drivers = {names, 1};
+
+	return &drivers;
+}
+
+void engine_volume_drivers_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+}
 
 /* ---- Overlay networks ---- */
 

@@ -387,6 +387,26 @@ static void ipv6_waits_until_all_managers_know_it(void **state)
 	store_free(s);
 }
 
+static void conditions_wait_until_all_managers_know_them(void **state)
+{
+	static const char spec[] =
+		"{\"Name\":\"db\",\"Labels\":{\"shoal.placement.sticky\":\"true\"},"
+		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\","
+		"\"Env\":[\"A={{if .Task.Slot}}a{{end}}\"]}},\"Mode\":{\"Replicated\":{}}}";
+	struct node_description upgraded = {.feature_level = FEATURE_CONDITIONS};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
+	struct store *s = with_cluster();
+	auto_free char *id = NULL;
+
+	assert_int_equal(create(s, spec, &id), -EINVAL);
+	assert_non_null(strstr(last.msg, "{{if}} in a template requires a newer version"));
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_ok(create(s, spec, &id), &last);
+	assert_int_equal(store_cluster(s)->feature_level, FEATURE_CONDITIONS);
+	store_free(s);
+}
+
 #define WITH_LABEL(value, image)                                              \
 	"{\"Name\":\"web\",\"Labels\":{\"x\":\"" value                        \
 	"\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," \
@@ -536,6 +556,7 @@ int main(void)
 		TEST(so_many_ports_and_no_more),
 		TEST(the_subnet_of_a_removed_network_is_free),
 		TEST(ipv6_waits_until_all_managers_know_it),
+		TEST(conditions_wait_until_all_managers_know_them),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
 	};
