@@ -78,7 +78,7 @@ def test_what_leads_out_is_refused_and_leaves_nothing(daemon):
     evil = io.BytesIO()
     with tarfile.open(fileobj=evil, mode="w") as out:
         member(out, "../../out", b"x")
-    for data in (evil.getvalue(), b"", b"no tar" * 10000):
+    for data in (evil.getvalue(), b"no tar" * 10000):
         with pytest.raises(docker_sdk.errors.APIError):
             daemon.client().api.import_image_from_data(data, repository="evil")
     assert not [*daemon.root.glob("data/ingest/*")]

@@ -33,6 +33,15 @@ static const struct field run_fields[] = {
 	FIELD_STRS(struct image_run, 0, shell, "Shell", FIELD_OMIT | FIELD_ONE),
 	FIELD_STRS(struct image_run, 0, on_build, "OnBuild", FIELD_OMIT),
 	FIELD_BOOL(struct image_run, 0, args_escaped, "ArgsEscaped", FIELD_OMIT),
+	FIELD_STR(struct image_run, 0, hostname, "Hostname", FIELD_OMIT),
+	FIELD_STR(struct image_run, 0, domainname, "Domainname", FIELD_OMIT),
+	FIELD_STR(struct image_run, 0, image, "Image", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, attach_stdin, "AttachStdin", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, attach_stdout, "AttachStdout", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, attach_stderr, "AttachStderr", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, tty, "Tty", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, open_stdin, "OpenStdin", FIELD_OMIT),
+	FIELD_BOOL(struct image_run, 0, stdin_once, "StdinOnce", FIELD_OMIT),
 };
 TABLE_DEFINE(image_run, run_fields);
 
@@ -60,6 +69,9 @@ static const struct field config_fields[] = {
 	FIELD_STR(struct image_config, 0, os, "os", 0),
 	FIELD_STR(struct image_config, 0, os_version, "os.version", FIELD_OMIT),
 	FIELD_STR(struct image_config, 0, docker_version, "docker_version", FIELD_OMIT),
+	FIELD_STR(struct image_config, 0, parent, "parent", FIELD_OMIT),
+	FIELD_STR(struct image_config, 0, container, "container", FIELD_OMIT),
+	FIELD_RAW(struct image_config, 0, container_config, "container_config", FIELD_OMIT),
 	FIELD_OBJ(struct image_config, 0, config, "config", 0, image_run),
 	FIELD_OBJ(struct image_config, 0, rootfs, "rootfs", 0, image_rootfs),
 	FIELD_LIST(struct image_config, 0, history, "history", FIELD_OMIT, image_history),

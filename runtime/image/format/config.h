@@ -33,6 +33,9 @@ struct image_run {
 	struct strs shell;
 	struct strs on_build;
 	bool args_escaped;
+	/* A commit records these settings of its container. They do not affect new containers. */
+	char *hostname, *domainname, *image;
+	bool attach_stdin, attach_stdout, attach_stderr, tty, open_stdin, stdin_once;
 };
 
 struct image_rootfs {
@@ -57,6 +60,9 @@ struct image_config {
 	char *os;
 	char *os_version;
 	char *docker_version;
+	char *parent;           /* committed images only: the ID of the container's image */
+	char *container;        /* the container's ID */
+	char *container_config; /* its Config, as JSON */
 	struct image_run config;
 	struct image_rootfs rootfs;
 	LIST_OF(struct image_history) history;

@@ -44,6 +44,20 @@ static void platform_fill(struct image_platform *p, const char *machine, const c
 	}
 }
 
+static bool platform_is_architecture(const char *text)
+{
+	static const char *const others[] = {"amd64",   "386",     "loong64",
+					     "ppc64le", "riscv64", "s390x"};
+
+	for (size_t i = 0; i < ARRAY_LEN(platform_machines); i++)
+		if (strcmp(platform_machines[i].machine, text) == 0)
+			return true;
+	for (size_t i = 0; i < ARRAY_LEN(others); i++)
+		if (strcmp(others[i], text) == 0)
+			return true;
+	return false;
+}
+
 int image_platform_read(const char *text, struct image_platform *ret, struct err *e)
 {
 	auto_free char *copy = NULL;
@@ -51,13 +65,13 @@ int image_platform_read(const char *text, struct image_platform *ret, struct err
 	struct utsname machine;
 
 	*ret = (struct image_platform){0};
-	if (!text) {
+	if (!text || strcmp(text, "linux") == 0) {
 		(void)uname(&machine);
 		ret->os = xstrdup("linux");
 		platform_fill(ret, machine.machine, NULL);
 		return 0;
 	}
-	copy = xstrdup(text);
+	copy = platform_is_architecture(text) ? xasprintf("linux/%s", text) : xstrdup(text);
 	architecture = strchr(copy, '/');
 	if (!architecture || architecture == copy || architecture[1] == '\0')
 		return err_set(e, -EINVAL, "invalid platform \"%.60s\": expected os/arch[/variant]",

@@ -14,8 +14,8 @@ struct image_platform {
 extern const struct table image_platform_table;
 
 /*
- * Parses "os/arch[/variant]", or gives the host's platform if `text` is NULL. Returns 0 or -EINVAL.
- * Free `ret` with table_done().
+ * Parses "os/arch[/variant]" or a bare architecture. NULL and "linux" give the host's platform.
+ * Returns 0 or -EINVAL. Free `ret` with table_done().
  */
 int image_platform_read(const char *text, struct image_platform *ret, struct err *e);
 /*

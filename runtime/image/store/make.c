@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <archive.h>
@@ -62,23 +61,24 @@ static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], 
 	struct archive *a = archive_read_new();
 	auto_digest *digest = digest_new();
 	struct archive_entry *entry;
-	struct stat st = {0};
 	int rc;
 
 	if (!a)
 		abort();
 	blob_filters(a);
 	(void)archive_read_support_format_raw(a);
-	if (to < 0 || fstat(from, &st) < 0 || lseek(from, 0, SEEK_SET) < 0 || st.st_size == 0) {
+	(void)archive_read_support_format_empty(a);
+	if (to < 0 || lseek(from, 0, SEEK_SET) < 0) {
+		rc = err_sys(e, "cannot create a file for the layer");
 		(void)archive_read_free(a);
-		return to >= 0 && st.st_size == 0
-			       ? err_set(e, -EINVAL, "the archive is empty")
-			       : err_sys(e, "cannot create a file for the layer");
+		return rc;
 	}
 	rc = archive_read_open_fd(a, from, BLOCK);
 	if (rc == ARCHIVE_OK)
 		rc = archive_read_next_header(a, &entry);
-	if (rc != ARCHIVE_OK)
+	if (rc == ARCHIVE_EOF) /* as in Docker, no data is a layer without files */
+		rc = 0;
+	else if (rc != ARCHIVE_OK)
 		rc = err_set(e, -EBADMSG, "the compressed data is corrupt: %s",
 			     archive_error_string(a));
 	else

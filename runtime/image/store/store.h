@@ -158,8 +158,9 @@ struct image_load_options {
 };
 
 struct image_loaded {
-	struct strs names; /* familiar names, in archive order */
-	struct strs ids;   /* IDs of the images that have no name */
+	struct strs names;   /* familiar names, in archive order */
+	struct strs ids;     /* IDs of the images that have no name */
+	struct strmap moved; /* maps those names that other images had before to their IDs */
 };
 extern const struct table image_loaded_table;
 

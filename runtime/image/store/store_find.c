@@ -195,10 +195,21 @@ static int fill_names(struct image_store *store, const struct strs *patterns, st
 	" (SELECT length(data) FROM content c WHERE c.digest = manifest)"      \
 	" FROM images JOIN content ON content.digest = images.id"
 
-static int fill_row(struct db_stmt *st, bool whole, struct image *ret, struct err *e)
+/* Unlike in Docker, an image can be removed before its children. They then have no parent. */
+static void parent_check(struct image_store *store, struct image_config *config)
+{
+	int64_t layer;
+
+	if (config->parent && store_image_layer(store, config->parent, &layer, NULL) < 0)
+		str_set(&config->parent, NULL);
+}
+
+static int fill_row(struct image_store *store, struct db_stmt *st, bool whole, struct image *ret,
+		    struct err *e)
 {
 	size_t n;
 	const char *text = db_blob(st, 5, &n);
+	int rc;
 
 	ret->id = xstrdup(db_text(st, 0));
 	ret->created_ns = db_int(st, 1);
@@ -210,7 +221,10 @@ static int fill_row(struct db_stmt *st, bool whole, struct image *ret, struct er
 	ret->shared_size = -1;
 	if (whole)
 		ret->config_text = xstrndup(text ? text : "", n);
-	return image_config_read(text ? text : "", n, &ret->config, e);
+	rc = image_config_read(text ? text : "", n, &ret->config, e);
+	if (rc == 0)
+		parent_check(store, &ret->config);
+	return rc;
 }
 
 /* For an ID or a digest, the time is that of the image's last tag. */
@@ -255,7 +269,7 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 	if (rc == DB_DONE)
 		return no_such_image(ref, e);
 	if (rc == DB_ROW)
-		rc = fill_row(st, true, ret, e);
+		rc = fill_row(held, st, true, ret, e);
 	if (rc == 0)
 		rc = fill_names(held, NULL, ret, e);
 	if (rc == 0)
@@ -355,7 +369,7 @@ static int list_run(struct image_store *store, const struct image_filters *f,
 		struct image image = {0};
 
 		/* still list it, so that it can be removed */
-		if (fill_row(st, false, &image, e) < 0) {
+		if (fill_row(store, st, false, &image, e) < 0) {
 			log_warn("image %s: %s", image.id, err_text(e));
 			*e = ERR_INIT;
 		}

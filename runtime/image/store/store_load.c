@@ -17,6 +17,7 @@
 static const struct field image_loaded_fields[] = {
 	FIELD_STRS(struct image_loaded, 0, names, "Names", 0),
 	FIELD_STRS(struct image_loaded, 0, ids, "Ids", 0),
+	FIELD_STRMAP(struct image_loaded, 0, moved, "Moved", 0),
 };
 TABLE_DEFINE(image_loaded, image_loaded_fields);
 
@@ -47,8 +48,12 @@ static int load_layers(struct ingest *in, int fd, const struct image_load_option
 	return rc;
 }
 
-static void load_say(const struct archive_image *image, struct image_loaded *ret)
+/* Reports the image. Call it before the image is published, while its names have not moved. */
+static void load_report(struct image_store *store, const struct archive_image *image,
+			struct image_loaded *ret)
 {
+	char before[DIGEST_TEXT_LEN + 1];
+
 	STRS_EACH (name, &image->names) {
 		auto_ref ref = {0};
 		auto_free char *shown = NULL;
@@ -57,12 +62,15 @@ static void load_say(const struct archive_image *image, struct image_loaded *ret
 			continue;
 		shown = image_ref_familiar(&ref);
 		strs_add(&ret->names, shown);
+		if (image_id(store, name, before, NULL) == 0 && strcmp(before, image->id) != 0)
+			strmap_set(&ret->moved, shown, before);
 	}
 	if (image->names.n == 0)
 		strs_add(&ret->ids, image->id);
 }
 
-static int load_images(struct ingest *in, int fd, const struct image_load_options *options,
+static int load_images(struct image_store *store, struct ingest *in, int fd,
+		       const struct image_load_options *options,
 		       const struct archive_images *images, struct image_loaded *ret, struct err *e)
 {
 	auto_free struct ingest_image *v = xcalloc(images->images.n, sizeof *v);
@@ -83,15 +91,14 @@ static int load_images(struct ingest *in, int fd, const struct image_load_option
 	}
 	if (rc == 0 && options && options->scratch && ftruncate(fd, 0) < 0)
 		return err_sys(e, "cannot truncate the temporary copy of the archive");
-	if (rc == 0)
-		rc = ingest_publish(in, v, images->images.n, e);
 	for (size_t i = 0; rc == 0 && i < images->images.n; i++)
-		load_say(&images->images.v[i], ret);
-	return rc;
+		load_report(store, &images->images.v[i], ret);
+	return rc < 0 ? rc : ingest_publish(in, v, images->images.n, e);
 }
 
-static int load_archive(struct ingest *in, int fd, const struct image_load_options *options,
-			struct image_loaded *ret, struct err *e)
+static int load_archive(struct image_store *store, struct ingest *in, int fd,
+			const struct image_load_options *options, struct image_loaded *ret,
+			struct err *e)
 {
 	struct archive_images images = {0};
 	struct image_archive archive;
@@ -101,7 +108,7 @@ static int load_archive(struct ingest *in, int fd, const struct image_load_optio
 		return rc;
 	rc = archive_images_find(&archive, options ? options->platform : NULL, &images, e);
 	if (rc == 0)
-		rc = load_images(in, fd, options, &images, ret, e);
+		rc = load_images(store, in, fd, options, &images, ret, e);
 	archive_images_done(&images);
 	image_archive_done(&archive);
 	return rc;
@@ -116,7 +123,7 @@ int image_load(struct image_store *store, int fd, const struct image_load_option
 	*ret = (struct image_loaded){0};
 	if (rc < 0)
 		return rc;
-	rc = load_archive(in, fd, options, ret, e);
+	rc = load_archive(store, in, fd, options, ret, e);
 	ingest_close(in);
 	if (rc < 0)
 		table_done(&image_loaded_table, ret);

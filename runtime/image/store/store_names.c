@@ -56,6 +56,7 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 {
 	auto_store_lock *held = store_lock(store);
 	char id[DIGEST_TEXT_LEN + 1];
+	auto_free char *familiar = NULL;
 	auto_ref ref = {0};
 	auto_tx tx = {0};
 	bool by_id;
@@ -65,6 +66,13 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 		return rc;
 	if (ref.digest)
 		return err_set(e, -EINVAL, "a tag cannot be a digest: \"%.200s\"", target);
+	familiar = image_ref_familiar_name(&ref);
+	if (strcmp(familiar, "sha256") == 0)
+		return err_set(
+			e, -EINVAL,
+			"cannot create the tag \"%.200s\": it is ambiguous with an image ID; "
+			"choose a name other than sha256",
+			target);
 	image_ref_default_tag(&ref);
 	rc = db_room(held->db, 0, e);
 	if (rc == 0)

@@ -144,6 +144,23 @@ static void steps_fill(const struct image *image, const struct layer_sizes *size
 		strs_add(&ret->list.v[0].tags, tag);
 }
 
+/* Names the images below the top step. A commit adds exactly one step to its parent's history. */
+static void steps_parents_fill(struct image_store *store, const struct image *image,
+			       struct image_steps *steps)
+{
+	auto_free char *id = xstrdup(image->config.parent);
+	struct image parent;
+
+	for (size_t i = 1; i < steps->list.n && id && image_get(store, id, &parent, NULL) == 0;
+	     i++) {
+		str_set(&steps->list.v[i].id, id);
+		STRS_EACH (tag, &parent.repo_tags)
+			strs_add(&steps->list.v[i].tags, tag);
+		str_set(&id, parent.config.parent);
+		table_done(&image_table, &parent);
+	}
+}
+
 int image_steps(struct image_store *store, const char *ref, const char *platform,
 		struct image_steps *ret, struct err *e)
 {
@@ -157,8 +174,10 @@ int image_steps(struct image_store *store, const char *ref, const char *platform
 	rc = image_platform_check(platform, &image.config, ref, e);
 	if (rc == 0)
 		rc = layer_sizes(store, image.id, &sizes, e);
-	if (rc == 0)
+	if (rc == 0) {
 		steps_fill(&image, &sizes, ret);
+		steps_parents_fill(store, &image, ret);
+	}
 	free(sizes.list.v);
 	table_done(&image_table, &image);
 	return rc;

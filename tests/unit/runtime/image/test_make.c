@@ -124,7 +124,7 @@ static void bad_archives_leave_nothing(void **state)
 {
 	auto_place p;
 	struct image_store *store;
-	auto_buf text = BUF_INIT(100000), empty = BUF_INIT(10);
+	auto_buf text = BUF_INIT(100000);
 	auto_tar climbs, cut, good;
 
 	skip_unless_privileged();
@@ -142,7 +142,6 @@ static void bad_archives_leave_nothing(void **state)
 	tar_init(&good);
 	tar_text(&good, "x", "text");
 	tar_end(&good);
-	refused(store, &empty, NULL, -EINVAL, "the archive is empty");
 	refused(store, &text, NULL, -EBADMSG, "tar is corrupt");
 	refused(store, &climbs.bytes, NULL, -EINVAL, "..");
 	refused(store, &cut.bytes, NULL, -EBADMSG, "compressed data is corrupt");

@@ -248,7 +248,7 @@ static void what_is_not_there_is_refused(void **state)
 	refused(store, "b", NULL, -ENOENT, "No such image: b:latest");
 	refused(store, "a:2", NULL, -ENOENT, "No such image: a:2");
 	refused(store, "a:1", "linux/arm64", -ENOENT, "its platform (linux/amd64) does not match");
-	refused(store, "a:1", "arm64", -EINVAL, "expected os/arch");
+	refused(store, "a:1", "nonsense", -EINVAL, "expected os/arch");
 	image_store_close(store);
 }
 
