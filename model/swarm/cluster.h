@@ -87,10 +87,11 @@ extern const struct table removed_node_table;
  * Feature levels gate state that older managers would ignore. A swarm stays at the lowest level
  * among its managers until all of them are upgraded.
  */
-#define FEATURE_REMOVED_NODES 2u        /* objects of KIND_REMOVED_NODE */
-#define FEATURE_NETWORKING 3u           /* virtual IPs, the routing mesh and related features */
-#define FEATURE_RECONCILE 4u            /* sticky placement, and image IDs in templates */
-#define FEATURE_LEVEL FEATURE_RECONCILE /* the level of this version */
+#define FEATURE_REMOVED_NODES 2u   /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u      /* virtual IPs, the routing mesh and related features */
+#define FEATURE_RECONCILE 4u       /* sticky placement, and image IDs in templates */
+#define FEATURE_SWAP 5u            /* the swap settings of services */
+#define FEATURE_LEVEL FEATURE_SWAP /* the level of this version */
 
 struct cluster {
 	struct object o;

@@ -247,6 +247,29 @@ size_t addr_pool_used(const struct addr_pool *p)
 	return p->used;
 }
 
+static void status_count(const struct addr_pool *p, uint32_t i, struct addr_pool_status *s)
+{
+	s->unavailable++;
+	s->available -= i >= p->first && i <= p->last;
+}
+
+struct addr_pool_status addr_pool_status(const struct addr_pool *p)
+{
+	struct addr_pool_status s = {p->beyond.n, p->last - p->first + 1};
+	const uint32_t ends[] = {0, p->size - 1};
+
+	for (uint32_t i = 0; i < p->size; i++) {
+		if (!p->pages[i / PAGE_BITS])
+			i += PAGE_BITS - 1;
+		else if (bit_get(p, i))
+			status_count(p, i, &s);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(ends); i++)
+		if (is_reserved(p, ends[i]) && !bit_get(p, ends[i]))
+			status_count(p, ends[i], &s);
+	return s;
+}
+
 static int subnet_of(const struct ipam_pool *config, struct net_prefix *ret, struct err *e)
 {
 	if (!config->subnet || net_prefix_parse(config->subnet, ret) < 0)

@@ -41,6 +41,12 @@ void addr_pool_rewind(struct addr_pool *p);
 /* Returns the number of addresses in use, without the gateway and auxiliary addresses. */
 size_t addr_pool_used(const struct addr_pool *p);
 
+struct addr_pool_status {
+	uint64_t unavailable; /* addresses of the subnet that are used or reserved */
+	uint64_t available;   /* addresses that addr_pool_next() can still allocate */
+};
+struct addr_pool_status addr_pool_status(const struct addr_pool *p);
+
 /*
  * Creates the pool for a configured subnet and range, and reserves its gateway and auxiliary
  * addresses. The gateway defaults to the first host address. If `ret_gateway` is not NULL, it

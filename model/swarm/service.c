@@ -37,6 +37,8 @@ TABLE_DEFINE(resources, resources_fields, TABLE_REST(resources));
 static const struct field resource_needs_fields[] = {
 	FIELD_PTR(T, 1, limits, "Limits", FIELD_OMIT, resources),
 	FIELD_PTR(T, 2, reservations, "Reservations", FIELD_OMIT, resources),
+	FIELD_OPT_I64(T, 3, swap, "SwapBytes", FIELD_OMIT),
+	FIELD_OPT_I64(T, 4, swappiness, "MemorySwappiness", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(resource_needs, resource_needs_fields, TABLE_REST(resource_needs));

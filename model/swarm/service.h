@@ -1,7 +1,7 @@
 /*
  * Services, their specs and their task templates.
  *
- * The structs mirror Engine API 1.51. Durations are in nanoseconds.
+ * The structs mirror Engine API 1.55. Durations are in nanoseconds.
  */
 #pragma once
 
@@ -207,6 +207,8 @@ extern const struct table resources_table;
 struct resource_needs {
 	struct resources *limits;
 	struct resources *reservations;
+	int64_t *swap; /* bytes beyond the memory limit; -1 is unlimited, NULL as much again */
+	int64_t *swappiness; /* 0 to 100; -1 or NULL inherits the node's */
 	struct table_rest *rest;
 };
 extern const struct table resource_needs_table;

@@ -1,5 +1,5 @@
 /*
- * Checks that no Engine API (1.51) request field is silently ignored.
+ * Checks that no Engine API (1.55) request field is silently ignored.
  *
  * The JSON reader skips fields that have no row in a table, and the user would never know. So every
  * field of a service, node, swarm, network, secret or config specification needs a row, and with it

@@ -1,0 +1,19 @@
+/*
+ * The swap settings of a service: Resources.SwapBytes and Resources.MemorySwappiness (API 1.52).
+ *
+ * Older versions of Shoal would ignore them, so they need FEATURE_SWAP on all managers and on the
+ * nodes that run the tasks.
+ */
+#pragma once
+
+#include "model/swarm/service.h"
+
+/* Returns whether the spec has either setting. */
+bool swap_is_set(const struct task_spec *spec);
+/* Validates both settings. `r` may be NULL. Returns 0 or -EINVAL. */
+int swap_check(const struct resource_needs *r, struct err *e);
+/*
+ * Returns a container's MemorySwap for the validated `r`: the limit for memory and swap together
+ * in bytes, -1 for unlimited swap, or 0 for the default.
+ */
+int64_t swap_with_memory(const struct resource_needs *r);
