@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/router.h"
+#include "api/shape.h"
 #include "base/http/http_server.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -100,6 +101,15 @@ void api_reply_table(struct api_req *r, int status, const struct table *t, const
 	api_reply_json(r, status, &b);
 }
 
+void api_reply_shaped(struct api_req *r, const struct table *t, const void *obj,
+		      const struct api_member *members)
+{
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	(void)api_shape_write(t, obj, members, r->minor, &json);
+	api_reply_json(r, 200, &json);
+}
+
 void api_reply_empty(struct api_req *r, int status)
 {
 	http_reply(r->http, status, NULL, NULL);
@@ -109,7 +119,7 @@ int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err
 {
 	if (!r->body || r->body->len == 0)
 		return err_set(e, -EINVAL, "invalid JSON: the request has no body");
-	if (json_read(t, r->body->p, r->body->len, ret, e) < 0)
-		return err_wrap(e, "invalid JSON");
-	return 0;
+	if (strcmp(buf_text(r->body), "null") == 0 || strcmp(buf_text(r->body), "null\n") == 0)
+		return json_read(t, "{}", 2, ret, e);
+	return json_read(t, r->body->p, r->body->len, ret, e);
 }

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+struct api_member;
 struct api_req;
 struct http_req;
 struct table;
@@ -23,6 +24,9 @@ void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
 void api_reply_json(struct api_req *r, int status, struct buf *json);
 /* Responds with an object as JSON, using its field table. */
 void api_reply_table(struct api_req *r, int status, const struct table *t, const void *obj);
+/* Responds with 200 and an object in the shape of the client's API version (shape.h). */
+void api_reply_shaped(struct api_req *r, const struct table *t, const void *obj,
+		      const struct api_member *members);
 /* Responds without a body, for example with 204 or 304. */
 void api_reply_empty(struct api_req *r, int status);
 
@@ -30,7 +34,8 @@ void api_reply_empty(struct api_req *r, int status);
 void http_reply_error(struct http_req *req, int status, const char *message);
 
 /*
- * Parses the JSON body into the zeroed `ret`, which table_done() frees. Returns 0 or -EINVAL. An
- * empty body is an error, so a handler whose body is optional checks r->body->len first.
+ * Parses the JSON body into the zeroed `ret`, which table_done() frees. Returns 0 or -EINVAL. As in
+ * Go, null means {}. An empty body is an error, so a handler whose body is optional checks
+ * r->body->len first.
  */
 int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err *e);

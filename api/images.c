@@ -1,5 +1,5 @@
 /*
- * The image routes, and the handlers that list, inspect, tag and remove images.
+ * The image routes, and the handlers that list, tag and remove images.
  *
  * The other handlers are in the images_*.c files. The engine does the work on the thread pool.
  */
@@ -34,7 +34,7 @@ static void listed(void *arg, int status, const struct image_list *list, const s
 		if (json.len > 1)
 			(void)buf_addc(&json, ',');
 		images_list_item(image, query_bool(r->query, "shared-size", false),
-				 query_bool(r->query, "manifests", false), &json);
+				 query_bool(r->query, "manifests", false), r->minor, &json);
 	}
 	(void)buf_addc(&json, ']');
 	api_reply_json(r, 200, &json);
@@ -69,6 +69,19 @@ static int list_parse(const struct filters *f, struct image_filters *ret, int64_
 	return 0;
 }
 
+/* Checks and applies the parameters that only some API versions have. */
+static int list_args_read(struct api_req *r, struct image_filters *ret)
+{
+	const char *name = http_req_arg(r->http, "filter");
+
+	if (r->minor < 41 && str_is_set(name))
+		strs_add(&ret->reference, name);
+	if (r->minor >= 54 && query_bool(r->query, "identity", false) &&
+	    !query_bool(r->query, "manifests", false))
+		return err_set(&r->err, -EINVAL, "the parameter \"identity\" requires manifests=1");
+	return 0;
+}
+
 static void image_list_handler(struct api_req *r)
 {
 	static const char *const keys[] = {"before", "dangling", "label", "reference",
@@ -80,105 +93,13 @@ static void image_list_handler(struct api_req *r)
 	api_req_own(r, state, NULL, free);
 	wanted.details = query_bool(r->query, "shared-size", false) ||
 			 query_bool(r->query, "manifests", false);
-	if (filters_read(r->query, keys, &f, &r->err) < 0 ||
+	if (filters_read(r->query, keys, &f, &r->err) < 0 || list_args_read(r, &wanted) < 0 ||
 	    list_parse(&f, &wanted, &state->until_ns, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_image_list(r->ctx, &wanted, listed, r);
 	filters_done(&f);
-}
-
-/* The response of GET /images/{name}/json. All members are borrowed. */
-struct image_rootfs_view {
-	char *type;
-	struct strs layers;
-};
-#define T struct image_rootfs_view
-static const struct field image_rootfs_view_fields[] = {
-	FIELD_STR(T, 0, type, "Type", 0),
-	FIELD_STRS(T, 0, layers, "Layers", FIELD_OMIT),
-};
-#undef T
-static TABLE_DEFINE(image_rootfs_view, image_rootfs_view_fields);
-
-struct image_metadata_view {
-	int64_t tagged_ns;
-};
-#define T struct image_metadata_view
-static const struct field image_metadata_view_fields[] = {
-	FIELD_TIME(T, 0, tagged_ns, "LastTagTime", 0),
-};
-#undef T
-static TABLE_DEFINE(image_metadata_view, image_metadata_view_fields);
-
-struct image_graph_view {
-	char *data;
-	char *name;
-};
-#define T struct image_graph_view
-static const struct field image_graph_view_fields[] = {
-	FIELD_RAW(T, 0, data, "Data", 0),
-	FIELD_STR(T, 0, name, "Name", 0),
-};
-#undef T
-static TABLE_DEFINE(image_graph_view, image_graph_view_fields);
-
-struct image_view {
-	struct image image;
-	char *parent;
-	struct image_graph_view graph;
-	struct image_rootfs_view rootfs;
-	struct image_metadata_view metadata;
-};
-#define T struct image_view
-static const struct field image_view_fields[] = {
-	FIELD_STR(T, 0, image.id, "Id", 0),
-	FIELD_STRS(T, 0, image.repo_tags, "RepoTags", 0),
-	FIELD_STRS(T, 0, image.repo_digests, "RepoDigests", 0),
-	FIELD_STR(T, 0, parent, "Parent", 0),
-	FIELD_STR(T, 0, image.config.comment, "Comment", 0),
-	FIELD_TIME(T, 0, image.created_ns, "Created", FIELD_OMIT),
-	FIELD_STR(T, 0, image.config.docker_version, "DockerVersion", 0),
-	FIELD_STR(T, 0, image.config.author, "Author", 0),
-	FIELD_OBJ(T, 0, image.config.config, "Config", 0, image_run),
-	FIELD_STR(T, 0, image.config.architecture, "Architecture", 0),
-	FIELD_STR(T, 0, image.config.variant, "Variant", FIELD_OMIT),
-	FIELD_STR(T, 0, image.config.os, "Os", 0),
-	FIELD_STR(T, 0, image.config.os_version, "OsVersion", FIELD_OMIT),
-	FIELD_I64(T, 0, image.size, "Size", 0),
-	FIELD_OBJ(T, 0, graph, "GraphDriver", 0, image_graph_view),
-	FIELD_OBJ(T, 0, rootfs, "RootFS", 0, image_rootfs_view),
-	FIELD_OBJ(T, 0, metadata, "Metadata", 0, image_metadata_view),
-};
-#undef T
-static TABLE_DEFINE(image_view, image_view_fields);
-
-static void inspected(void *arg, int status, const struct image *image, const struct err *e)
-{
-	struct api_req *r = arg;
-	struct image_view view = {0};
-
-	if (status < 0) {
-		api_reply_error(r, e);
-		return;
-	}
-	view.image = *image;
-	view.graph.data = (char *)"null";
-	view.graph.name = (char *)"overlay2";
-	view.rootfs.type = image->config.rootfs.type;
-	view.rootfs.layers = image->config.rootfs.diff_ids;
-	view.metadata.tagged_ns = image->tagged_ns;
-	api_reply_table(r, 200, &image_view_table, &view);
-}
-
-static void inspect_begin(struct api_req *r)
-{
-	engine_image_get(r->ctx, r->vars[0], inspected, r);
-}
-
-static void image_inspect(struct api_req *r)
-{
-	images_if_platform(r, r->vars[0], inspect_begin);
+	strs_done(&wanted.reference); /* unless the engine took it */
 }
 
 static void tagged(void *arg, int status, const struct err *e)
@@ -195,10 +116,16 @@ char *images_name_arg(const struct api_req *r)
 {
 	const char *repo = http_req_arg(r->http, "repo");
 	const char *tag = http_req_arg(r->http, "tag");
+	const char *last;
 
 	if (!repo || !*repo)
 		return NULL;
-	return tag && *tag ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
+	if (!tag || !*tag)
+		return xstrdup(repo);
+	/* As in Docker, ?tag= replaces a tag in ?repo=. */
+	last = strrchr(repo, '/') ? strrchr(repo, '/') : repo;
+	last += strchr(last, '@') ? strlen(last) : strcspn(last, ":");
+	return xasprintf("%.*s:%s", (int)(last - repo), repo, tag);
 }
 
 static void image_tag_handler(struct api_req *r)
@@ -238,9 +165,14 @@ static void removed(void *arg, int status, const struct image_removed *what, con
 	api_reply_json(r, 200, &json);
 }
 
-static void image_delete(struct api_req *r)
+static void delete_begin(struct api_req *r)
 {
 	engine_image_remove(r->ctx, r->vars[0], query_bool(r->query, "force", false), removed, r);
+}
+
+static void image_delete(struct api_req *r)
+{
+	images_if_platform(r, r->vars[0], delete_begin);
 }
 
 static void image_search(struct api_req *r)
@@ -262,7 +194,7 @@ static void build_prune(struct api_req *r)
 
 static const struct api_route routes[] = {
 	{"GET", "/images/json", image_list_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/images/{name:.*}/json", image_inspect, API_BODY_NONE, 0, 0},
+	{"GET", "/images/{name:.*}/json", image_inspect_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/images/{name:.*}/tag", image_tag_handler, API_BODY_NONE, 0, 0},
 	{"DELETE", "/images/{name:.*}", image_delete, API_BODY_NONE, 0, 0},
 	{"GET", "/images/{name:.*}/history", image_history_handler, API_BODY_NONE, 0, 0},

@@ -8,7 +8,8 @@
 
 /*
  * Parses ?platform= into "os/arch[/variant]", which the caller frees. Leaves `*ret` unchanged if it
- * is absent or the client's API is older than 1.48. Returns 0 or -EINVAL.
+ * is absent or the client's API is older than 1.48. Returns 0, -EINVAL, or -ENOSYS if the request
+ * has several platforms. DELETE calls the parameter "platforms".
  */
 int images_platform(struct api_req *r, char **ret, struct err *e);
 /*
@@ -17,12 +18,15 @@ int images_platform(struct api_req *r, char **ret, struct err *e);
  */
 void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct api_req *r));
 
-/* Appends an image's JSON for a list, optionally with its shared size and manifests. */
-void images_list_item(const struct image *image, bool shared, bool manifests, struct buf *ret);
+/* Appends an image's JSON for a list of API 1.`minor`, optionally with shared size and manifests.
+ */
+void images_list_item(const struct image *image, bool shared, bool manifests, int minor,
+		      struct buf *ret);
 
 /* Returns the name from ?repo= and ?tag=, or NULL if there is no repo. The caller frees it. */
 char *images_name_arg(const struct api_req *r);
 
+void image_inspect_handler(struct api_req *r);
 void image_create_handler(struct api_req *r);
 void image_history_handler(struct api_req *r);
 void image_prune_handler(struct api_req *r);

@@ -2,6 +2,7 @@
  * One image in the responses of GET /images/json and GET /system/df.
  */
 #include "api/images.h"
+#include "api/shape.h"
 #include "base/clock.h"
 #include "base/mem.h"
 
@@ -98,7 +99,6 @@ static TABLE_DEFINE(manifests_view, manifests_view_fields, .transparent = true);
 
 struct image_item {
 	struct image image;
-	char *parent;
 	int64_t created;
 	int64_t shared_size;
 	struct manifests_view *manifests;
@@ -106,11 +106,12 @@ struct image_item {
 #define T struct image_item
 static const struct field image_item_fields[] = {
 	FIELD_STR(T, 0, image.id, "Id", 0),
-	FIELD_STR(T, 0, parent, "ParentId", 0),
+	FIELD_STR(T, 0, image.config.parent, "ParentId", 0),
 	FIELD_STRS(T, 0, image.repo_tags, "RepoTags", 0),
 	FIELD_STRS(T, 0, image.repo_digests, "RepoDigests", 0),
 	FIELD_I64(T, 0, created, "Created", 0),
 	FIELD_I64(T, 0, image.size, "Size", 0),
+	FIELD_I64(T, 0, image.size, "VirtualSize", 0),
 	FIELD_I64(T, 0, shared_size, "SharedSize", 0),
 	FIELD_STRMAP(T, 0, image.config.config.labels, "Labels", 0),
 	FIELD_I64(T, 0, image.n_containers, "Containers", 0),
@@ -136,8 +137,11 @@ static void manifest_fill(const struct image *image, struct manifest_view *ret)
 	};
 }
 
-void images_list_item(const struct image *image, bool shared, bool manifests, struct buf *ret)
+void images_list_item(const struct image *image, bool shared, bool manifests, int minor,
+		      struct buf *ret)
 {
+	static const struct api_member members[] = {{"VirtualSize", .removed = 44}, {NULL}};
+	char *no_tag = (char *)"<none>:<none>", *no_digest = (char *)"<none>@<none>";
 	struct manifest_view manifest = {0};
 	struct manifests_view all = {{&manifest, image->manifest_digest ? 1 : 0}};
 	/* As in Docker, SharedSize is -1 unless it was requested. */
@@ -148,5 +152,9 @@ void images_list_item(const struct image *image, bool shared, bool manifests, st
 
 	if (manifests && image->manifest_digest)
 		manifest_fill(image, &manifest);
-	(void)json_write(&image_item_table, &item, ret);
+	if (minor < 43 && image->repo_tags.n == 0 && image->repo_digests.n == 0) {
+		item.image.repo_tags = (struct strs){&no_tag, 1};
+		item.image.repo_digests = (struct strs){&no_digest, 1};
+	}
+	(void)api_shape_write(&image_item_table, &item, members, minor, ret);
 }

@@ -18,6 +18,19 @@ static void line_add(struct buf *b, const char *text)
 	(void)buf_adds(b, "}\r\n");
 }
 
+/* Reports, in Docker's words, that the image `before` lost the name. `before` may be NULL. */
+static void moved_add(struct buf *b, const char *name, const char *before)
+{
+	auto_free char *text = NULL;
+
+	if (!before)
+		return;
+	text = xasprintf("The image %s already exists, renaming the old one with ID %s to empty "
+			 "string\n",
+			 name, before);
+	line_add(b, text);
+}
+
 static void loaded(void *arg, int status, const struct image_loaded *what, const struct err *e)
 {
 	struct api_req *r = arg;
@@ -35,6 +48,7 @@ static void loaded(void *arg, int status, const struct image_loaded *what, const
 	STRS_EACH (name, &what->names) {
 		auto_free char *text = xasprintf("Loaded image: %s\n", name);
 
+		moved_add(&b, name, strmap_get(&what->moved, name));
 		line_add(&b, text);
 	}
 	STRS_EACH (id, &what->ids) {

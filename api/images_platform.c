@@ -22,11 +22,19 @@ static TABLE_DEFINE(platform_arg, platform_arg_fields);
 
 int images_platform(struct api_req *r, char **ret, struct err *e)
 {
-	const char *text = http_req_arg(r->http, "platform");
+	const char *name = strcmp(r->route->method, "DELETE") == 0 ? "platforms" : "platform";
+	const char *text = http_req_arg(r->http, name);
 	struct platform_arg p = {0};
 
 	if (!text || !*text || r->minor < 48)
 		return 0;
+	for (size_t i = 0; i < r->query->count; i++)
+		if (strcmp(r->query->args[i].name, name) == 0 &&
+		    strcmp(r->query->args[i].value, text) != 0)
+			return err_set(
+				e, -ENOSYS,
+				"multiple platforms are not supported, because an image name "
+				"refers to one platform's image: specify only one");
 	if (json_read(&platform_arg_table, text, strlen(text), &p, e) < 0)
 		return err_wrap(e, "invalid platform");
 	*ret = p.variant && *p.variant ? xasprintf("%s/%s/%s", p.os, p.architecture, p.variant)

@@ -134,7 +134,7 @@ static int read_all(struct filters *f, json_t *root, const char *const *allowed,
 	json_t *values;
 
 	json_object_foreach (root, key, values) {
-		int rc;
+		int rc = 0;
 
 		if (!key_allowed(allowed, key))
 			return err_set(e, -EINVAL, "invalid filter '%.64s'", key);
@@ -142,7 +142,7 @@ static int read_all(struct filters *f, json_t *root, const char *const *allowed,
 			rc = read_set(f, key, values, e);
 		else if (json_is_array(values))
 			rc = read_list(f, key, values, e);
-		else
+		else if (!json_is_null(values))
 			rc = err_set(e, -EINVAL, "invalid filter '%.64s'", key);
 		if (rc < 0)
 			return rc;
@@ -158,7 +158,7 @@ int filters_parse(const char *text, const char *const *allowed, struct filters *
 	int rc;
 
 	*ret = f;
-	if (!text || !*text)
+	if (!text || !*text || strcmp(text, "null") == 0)
 		return 0;
 	root = json_loads(text, JSON_REJECT_DUPLICATES, &why);
 	if (!json_is_object(root))

@@ -38,7 +38,7 @@ struct filters {
 };
 
 /*
- * Parses {"key":{"value":true}} or the older {"key":["value"]}. NULL and "" mean no filters.
+ * Parses {"key":{"value":true}} or the older {"key":["value"]}. NULL, "" and "null" mean none.
  * Returns -EINVAL for a key that is not in the NULL-terminated `allowed`.
  */
 int filters_parse(const char *text, const char *const *allowed, struct filters *ret, struct err *e);

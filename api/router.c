@@ -142,7 +142,7 @@ static struct entry *router_entry_find(struct api_router *r, const char *method,
 
 /* Versions */
 
-/* Turns "/v1.41/info" into "/info". Without a prefix, the version is "", which means the latest. */
+/* Turns "/v1.41/info" into "/info". Without a prefix, the version is "". */
 static const char *version_skip(const char *path, char *ret_version, size_t room)
 {
 	size_t n = 0;
@@ -164,7 +164,7 @@ static int router_version_check(const char *version, int *ret_minor, struct err 
 	long minor = *end == '.' ? strtol(end + 1, NULL, 10) : 0;
 
 	if (!*version) {
-		*ret_minor = API_MINOR_MAX;
+		*ret_minor = API_MINOR_DEFAULT;
 		return 0;
 	}
 	if (major > 1 || (major == 1 && minor > API_MINOR_MAX))
@@ -314,7 +314,7 @@ void api_router_request(struct http_req *req, void *data)
 	struct entry *entry;
 	size_t var_len = 0;
 	char version[16], text[512];
-	int minor = API_MINOR_MAX;
+	int minor = API_MINOR_DEFAULT;
 
 	path = version_skip(http_req_path(req), version, sizeof(version));
 	entry = router_entry_find(r, method, path, &var, &var_len);

@@ -2,7 +2,7 @@
  * The router of the Engine API.
  *
  * It checks a request's API version, finds its route, reads its body and calls the handler. It
- * knows every route of API 1.51, so a route without a handler gets a 501 that names the operation.
+ * knows every route of the API, so a route without a handler gets a 501 that names the operation.
  * Each family of handlers registers a static table of routes.
  */
 #pragma once
@@ -10,9 +10,11 @@
 #include "base/err.h"
 #include "base/http/http_server.h"
 
-#define API_VERSION "1.51"
+#define API_VERSION "1.55"
 #define API_VERSION_MIN "1.24"
-#define API_MINOR_MAX 51
+#define API_MINOR_MAX 55
+/* The version of requests without a prefix. It stays that of the first release, for its clients. */
+#define API_MINOR_DEFAULT 51
 #define API_MINOR_MIN 24
 #define API_VARS_MAX 1
 
@@ -67,7 +69,7 @@ void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r)
 		 void (*done)(void *state));
 void *api_req_state(const struct api_req *r);
 
-/* All routes of API 1.51 and Shoal's extensions. The list ends with a NULL method. */
+/* All routes of API_VERSION and Shoal's extensions. The list ends with a NULL method. */
 struct api_route_name {
 	const char *method;
 	const char *pattern;

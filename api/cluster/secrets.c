@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/spec_compat.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -66,6 +67,15 @@ static void secrets_created_write(const struct control_answer *answer, struct bu
 	(void)json_write(&created_table, &c, ret);
 }
 
+static int body_read(struct api_req *r, struct secret_body *ret)
+{
+	int rc = api_req_read(r, &secret_body_table, ret, &r->err);
+
+	spec_zeros_drop_driver(&ret->spec.driver);
+	spec_zeros_drop_driver(&ret->spec.templating);
+	return rc;
+}
+
 static void body_done(struct secret_body *b)
 {
 	table_done(&secret_spec_table, &b->spec);
@@ -77,7 +87,7 @@ static void secrets_create(struct api_req *r, enum object_kind kind)
 	struct control_request request = {
 		.op = CONTROL_SECRET_CREATE, .kind = kind, .secret = &body.spec};
 
-	if (api_req_read(r, &secret_body_table, &body, &r->err) < 0)
+	if (body_read(r, &body) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 201, secrets_created_write);
@@ -92,8 +102,7 @@ static void secrets_update(struct api_req *r, enum object_kind kind)
 					  .id = (char *)(uintptr_t)r->vars[0],
 					  .secret = &body.spec};
 
-	if (api_version_arg(r, &request.version, &r->err) < 0 ||
-	    api_req_read(r, &secret_body_table, &body, &r->err) < 0)
+	if (api_version_arg(r, &request.version, &r->err) < 0 || body_read(r, &body) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, NULL);

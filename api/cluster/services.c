@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/spec_compat.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -117,12 +118,15 @@ static void networks_place(struct service_spec *spec)
 static void service_write(const struct service *s, struct service_status *status, struct buf *ret)
 {
 	struct service_view view = {.s = *s, .status = status};
+	struct spec_shown room, previous_room;
 	struct service_spec previous;
 
 	networks_place(&view.s.spec);
+	spec_show_service(&view.s.spec, &room);
 	if (s->previous_spec) {
 		previous = *s->previous_spec;
 		networks_place(&previous);
+		spec_show_service(&previous, &previous_room);
 		view.s.previous_spec = &previous;
 	}
 	(void)json_write(&service_view_table, &view, ret);
@@ -177,6 +181,7 @@ void api_service_defaults(struct service_spec *ret)
 {
 	struct service_mode *m = &ret->mode;
 
+	spec_zeros_drop_service(ret);
 	if (!m->replicated && !m->global && !m->replicated_job && !m->global_job)
 		m->replicated = xcalloc(1, sizeof *m->replicated);
 	if (m->replicated)
@@ -289,6 +294,10 @@ static int registry_arg(struct api_req *r, bool *ret_before)
 int api_service_update_read(struct api_req *r, struct service_spec *spec,
 			    struct control_request *ret)
 {
+	const struct api_swarm *swarm = r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	const struct object *stored;
+
 	ret->op = CONTROL_SERVICE_UPDATE;
 	ret->id = (char *)(uintptr_t)r->vars[0];
 	ret->rests = !query_bool(r->query, "rerun", true);
@@ -298,7 +307,11 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	if (ret->rollback)
 		return 0;
 	ret->service = spec;
-	return spec_read(r, spec);
+	if (spec_read(r, spec) < 0)
+		return r->err.code;
+	if (m && store_resolve(manager_store(m), KIND_SERVICE, ret->id, &stored, NULL) == 0)
+		spec_unshow_service(spec, &((const struct service *)stored)->spec);
+	return 0;
 }
 
 static void service_update(struct api_req *r)

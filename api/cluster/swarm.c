@@ -3,6 +3,8 @@
  */
 #include "api/cluster/swarm.h"
 
+#include "api/cluster/spec_compat.h"
+
 #include <string.h>
 
 #include "api/error.h"
@@ -86,6 +88,8 @@ void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret)
 		ret->orchestration.task_history = xcalloc(1, sizeof(int64_t));
 		*ret->orchestration.task_history = cluster_task_history(c);
 	}
+	if (!ret->raft.keep_old_snapshots)
+		ret->raft.keep_old_snapshots = xcalloc(1, sizeof(uint64_t));
 	if (ret->raft.snapshot_interval == 0)
 		ret->raft.snapshot_interval = raft_defaults.snapshot_interval;
 	if (ret->raft.log_entries_for_slow_followers == 0)
@@ -176,9 +180,9 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 		return r->err.code;
 	if (query_bool(r->query, "rotateManagerUnlockKey", false))
 		return err_set(&r->err, -ENOSYS, "rotating the unlock key is not implemented");
-	if (json_read(&cluster_spec_table, buf_text(r->body), r->body->len, ret->cluster, &r->err) <
-	    0)
+	if (api_req_read(r, &cluster_spec_table, ret->cluster, &r->err) < 0)
 		return r->err.code;
+	spec_zeros_drop_cluster(ret->cluster);
 	if (ret->rotate_worker_token && token_make(c, &ret->worker_token, &r->err) < 0)
 		return r->err.code;
 	return ret->rotate_manager_token ? token_make(c, &ret->manager_token, &r->err) : 0;
@@ -239,6 +243,7 @@ static void swarm_do_init(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	spec_zeros_drop_cluster(&init.spec);
 	swarm->init(swarm->arg, &init, init_done, r);
 	table_done(&swarm_init_table, &init);
 }

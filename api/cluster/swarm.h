@@ -129,7 +129,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 			    struct control_request *ret);
 int api_service_update_read(struct api_req *r, struct service_spec *spec,
 			    struct control_request *ret);
-/* Fills in Docker's defaults for the mode and its counts. */
+/* Fills in Docker's defaults for the mode, its counts and the mounts. */
 void api_service_defaults(struct service_spec *ret);
 
 /* A swarm_recovered callback that responds to the request `arg` with the report or the error. */

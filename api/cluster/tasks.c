@@ -9,6 +9,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "api/cluster/spec_compat.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -35,12 +36,38 @@ struct network_view {
 	struct ipam_view ipam;
 };
 #define T struct network_view
+/* The members from Driver on are those of POST /networks/create, which earlier releases showed. */
+static const struct field network_spec_view_fields[] = {
+	FIELD_STR(T, 0, n.spec.name, "Name", 0),
+	FIELD_STRMAP(T, 0, n.spec.labels, "Labels", 0),
+	FIELD_OBJ(T, 0, driver, "DriverConfiguration", 0, driver),
+	FIELD_BOOL(T, 0, n.spec.enable_ipv6, "IPv6Enabled", FIELD_OMIT),
+	FIELD_BOOL(T, 0, n.spec.internal, "Internal", 0),
+	FIELD_BOOL(T, 0, n.spec.attachable, "Attachable", 0),
+	FIELD_BOOL(T, 0, n.spec.ingress, "Ingress", 0),
+	FIELD_OBJ(T, 0, ipam, "IPAMOptions", 0, ipam_view),
+	FIELD_OBJ(T, 0, n.spec.config_from, "ConfigFrom", FIELD_OMIT, config_from),
+	FIELD_STR(T, 0, n.spec.scope, "Scope", FIELD_OMIT),
+	FIELD_STR(T, 0, n.spec.driver, "Driver", FIELD_OMIT),
+	FIELD_OPT_BOOL(T, 0, n.spec.enable_ipv4, "EnableIPv4", FIELD_OMIT),
+	FIELD_BOOL(T, 0, n.spec.enable_ipv6, "EnableIPv6", 0),
+	FIELD_STRMAP(T, 0, n.spec.options, "Options", 0),
+	FIELD_OBJ(T, 0, n.spec.ipam, "IPAM", 0, ipam),
+};
+static const struct table network_spec_view_table = {.name = "network_spec_view",
+						     .fields = network_spec_view_fields,
+						     .n_fields =
+							     ARRAY_LEN(network_spec_view_fields),
+						     .size = sizeof(T)};
+
 static const struct field network_view_fields[] = {
 	FIELD_STR(T, 0, n.o.id, "ID", 0),
 	FIELD_OBJ(T, 0, n.o.version, "Version", 0, version),
 	FIELD_TIME(T, 0, n.o.created, "CreatedAt", 0),
 	FIELD_TIME(T, 0, n.o.updated, "UpdatedAt", 0),
-	FIELD_OBJ(T, 0, n.spec, "Spec", 0, network_spec),
+	{.json = "Spec",
+	 .type = FIELD_TYPE_OBJ,
+	 .sub = &network_spec_view_table}, /* of this struct */
 	FIELD_OBJ(T, 0, driver, "DriverState", 0, driver),
 	FIELD_OBJ(T, 0, ipam, "IPAMOptions", 0, ipam_view),
 };
@@ -64,6 +91,7 @@ struct task_view {
 	struct task t;
 	char *spec; /* JSON */
 	char *no_traffic;
+	char *volumes; /* always null, because Shoal has no cluster volumes */
 	struct strmap labels;
 	LIST_OF(struct attachment_view) networks;
 };
@@ -83,6 +111,7 @@ static const struct field task_view_fields[] = {
 	FIELD_PTR(T, 0, t.iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_LIST(T, 0, t.generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
 	FIELD_LIST(T, 0, networks, "NetworksAttachments", FIELD_OMIT, attachment_view),
+	FIELD_RAW(T, 0, volumes, "Volumes", 0),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
 };
 #undef T
@@ -107,10 +136,12 @@ struct spec_text {
 
 static char *spec_write(const struct template *tpl)
 {
-	static const struct task_spec none;
+	struct task_spec spec = tpl ? tpl->spec : (struct task_spec){0}; /* shallow copy */
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct spec_shown room;
 
-	(void)json_write(&task_spec_table, tpl ? &tpl->spec : &none, &json);
+	spec_show_task(&spec, &room);
+	(void)json_write(&task_spec_table, &spec, &json);
 	return buf_take(&json);
 }
 
@@ -147,7 +178,10 @@ static char *spec_text_of(struct spec_text **specs, const struct store *store, c
 static void task_write(const struct store *store, const struct task *t, char *spec, struct buf *ret)
 {
 	struct task_view view = {.t = *t, .spec = spec};
+	struct port_status no_ports = {0};
 
+	if (t->status.container && !t->status.ports)
+		view.t.status.ports = &no_ports;
 	if (t->node && !task_is_over(t))
 		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
 			store_service(store, str_or_empty(t->service)), t,

@@ -1,5 +1,5 @@
 /*
- * The routes of /containers, and the handlers that create containers and change their state.
+ * The routes of /containers, and the handlers that change a container's state.
  *
  * The other handlers are in the containers_*.c files.
  */
@@ -12,6 +12,8 @@
 #include "api/engine_api.h"
 #include "base/mem.h"
 #include "base/signal.h"
+
+#define EMPTY_BODY_MAX 7 /* bytes */
 
 struct container *containers_find(struct api_req *r)
 {
@@ -29,58 +31,6 @@ bool containers_is_running(const struct container *c)
 	return c->status == CONTAINER_RUNNING || c->status == CONTAINER_RESTARTING;
 }
 
-/* POST /containers/create */
-
-struct created_view {
-	char *id;
-	struct strs warnings;
-};
-#define T struct created_view
-static const struct field created_view_fields[] = {
-	FIELD_STR(T, 0, id, "Id", 0),
-	FIELD_STRS(T, 0, warnings, "Warnings", 0),
-};
-#undef T
-static TABLE_DEFINE(created_view, created_view_fields);
-
-static void containers_created(void *arg, int status, const struct container *c,
-			       const struct strs *warnings, const struct err *e)
-{
-	struct api_req *r = arg;
-	struct created_view view = {0};
-
-	if (status < 0) {
-		api_reply_error(r, e);
-		return;
-	}
-	view.id = c->id;
-	if (warnings)
-		view.warnings = *warnings;
-	api_reply_table(r, 201, &created_view_table, &view);
-}
-
-static void container_create(struct api_req *r)
-{
-	struct container_create spec = {0};
-	struct engine_create create = {.spec = &spec,
-				       .name = http_req_arg(r->http, "name"),
-				       .platform = http_req_arg(r->http, "platform")};
-
-	if (create.platform && !*create.platform)
-		create.platform = NULL;
-	if (r->body->len == 0) {
-		api_reply_fail(r, -EINVAL, "config cannot be empty in order to create a container");
-		return;
-	}
-	if (container_create_read(r->body->p, r->body->len, &spec, &r->err) < 0) {
-		err_wrap(&r->err, "invalid JSON");
-		api_reply_error(r, &r->err);
-		return;
-	}
-	engine_container_create(r->ctx, &create, containers_created, r);
-	container_create_done(&spec); /* frees whatever the engine did not take */
-}
-
 /* Operations on a container */
 
 static void done_empty(void *arg, int status, const struct err *e)
@@ -95,11 +45,28 @@ static void done_empty(void *arg, int status, const struct err *e)
 		api_reply_empty(r, 204);
 }
 
+/* Like Docker, this tolerates a body such as "{}" or "null", which some SDKs always send. */
+static bool start_has_body(const struct api_req *r)
+{
+	const char *length = http_req_header(r->http, "Content-Length");
+
+	return length && strtoull(length, NULL, 10) > EMPTY_BODY_MAX;
+}
+
 static void container_start(struct api_req *r)
 {
 	struct container *c = containers_find(r);
 
-	if (c)
+	if (!c)
+		return;
+	if (start_has_body(r))
+		api_reply_fail(
+			r, -EINVAL,
+			"starting container with non-empty request body was deprecated since "
+			"API v1.22 and removed in v1.24: send HostConfig when you create it");
+	else if (str_is_set(http_req_arg(r->http, "checkpoint")))
+		api_reply_fail(r, -ENOSYS, "starting from a checkpoint is not implemented");
+	else
 		engine_container_start(r->ctx, c, done_empty, r);
 }
 
@@ -244,43 +211,17 @@ static void container_unpause(struct api_req *r)
 		engine_container_pause(r->ctx, c, false, done_empty, r);
 }
 
-/* POST /containers/{id}/update. The body has the same fields as HostConfig. */
-
-struct updated_view {
-	struct strs warnings;
-};
-#define T struct updated_view
-static const struct field updated_view_fields[] = {
-	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_NULL),
-};
-#undef T
-static TABLE_DEFINE(updated_view, updated_view_fields);
-
-static void containers_updated(void *arg, int status, const struct err *e)
+static void container_logs(struct api_req *r)
 {
-	const struct updated_view view = {0};
-	struct api_req *r = arg;
+	const char *format = http_req_arg(r->http, "format");
 
-	if (status < 0)
-		api_reply_error(r, e);
+	if (r->minor >= 54 && str_is_set(format))
+		api_reply_fail(r, strcmp(format, "json") == 0 ? -ENOSYS : -EINVAL,
+			       "unsupported log format \"%.40s\": omit the parameter \"format\" to "
+			       "get the logs as a stream of frames",
+			       format);
 	else
-		api_reply_table(r, 200, &updated_view_table, &view);
-}
-
-static void container_update(struct api_req *r)
-{
-	struct container *c = containers_find(r);
-	struct host_config changes = {0};
-
-	if (!c)
-		return;
-	if (json_read(&host_config_table, buf_text(r->body), r->body->len, &changes, &r->err) < 0) {
-		err_wrap(&r->err, "invalid JSON");
-		api_reply_error(r, &r->err);
-		return;
-	}
-	engine_container_update(r->ctx, c, &changes, containers_updated, r);
-	table_done(&host_config_table, &changes);
+		container_logs_handler(r);
 }
 
 static void container_rename(struct api_req *r)
@@ -300,14 +241,14 @@ static void container_rename(struct api_req *r)
 
 static const struct api_route routes[] = {
 	{"GET", "/containers/json", container_list_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/containers/create", container_create, API_BODY_JSON, 0, 0},
+	{"POST", "/containers/create", container_create_handler, API_BODY_JSON, 0, 0},
 	{"POST", "/containers/prune", container_prune_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/json", container_inspect_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/start", container_start, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/stop", container_stop, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/restart", container_restart, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/kill", container_kill, API_BODY_NONE, 0, 0},
-	{"POST", "/containers/{id:.*}/update", container_update, API_BODY_JSON, 0, 0},
+	{"POST", "/containers/{id:.*}/update", container_update_handler, API_BODY_JSON, 0, 0},
 	{"POST", "/containers/{id:.*}/pause", container_pause, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/unpause", container_unpause, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/wait", container_wait_handler, API_BODY_NONE, 0, 0},
@@ -316,7 +257,7 @@ static const struct api_route routes[] = {
 	{"GET", "/containers/{id:.*}/export", container_export_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/commit", container_commit_handler, API_BODY_JSON, 0, 0},
 	{"GET", "/containers/{id:.*}/top", container_top_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/containers/{id:.*}/logs", container_logs_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/containers/{id:.*}/logs", container_logs, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/attach", container_attach_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/resize", container_resize, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/rename", container_rename, API_BODY_NONE, 0, 0},

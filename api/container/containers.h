@@ -18,11 +18,11 @@ bool containers_is_running(const struct container *c);
 char *containers_status_text(const struct container *c, int64_t now_ns);
 
 /*
- * Appends a container's JSON for a list. `images` maps image names to their current IDs. `size` may
- * be NULL.
+ * Appends a container's JSON for a list of API 1.`minor`. `images` maps image names to their
+ * current IDs. `size` may be NULL.
  */
 void containers_list_item(const struct container *c, const struct strmap *images,
-			  const struct container_size *size, struct buf *ret);
+			  const struct container_size *size, int minor, struct buf *ret);
 
 /*
  * Docker's stream framing: an 8-byte header, then `n` bytes. The stream is ENGINE_STDOUT,
@@ -40,6 +40,8 @@ const char *containers_stream_type(const struct api_req *r, bool tty);
 /* Parses the query of a logs request, or of an attach with logs. Returns 0 or -EINVAL. */
 int containers_logs_options(struct api_req *r, struct engine_logs_options *ret, struct err *e);
 
+void container_create_handler(struct api_req *r);
+void container_update_handler(struct api_req *r);
 void container_list_handler(struct api_req *r);
 void container_inspect_handler(struct api_req *r);
 void container_stats_handler(struct api_req *r);

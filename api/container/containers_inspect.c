@@ -1,9 +1,10 @@
 /*
- * GET /containers/{id}/json, in the format of API 1.51.
+ * GET /containers/{id}/json.
  */
 #include <string.h>
 
 #include "api/container/containers.h"
+#include "api/shape.h"
 #include "base/mem.h"
 
 #define SHORT_ID 12 /* digits in a short ID */
@@ -126,6 +127,26 @@ static const struct field inspect_view_fields[] = {
 #undef T
 static TABLE_DEFINE(inspect_view, inspect_view_fields);
 
+static const struct api_member inspect_members[] = {
+	{"Config.MacAddress", .removed = 52},
+	{"Config.OnBuild", .optional = 52},
+	{"NetworkSettings.Bridge", .removed = 52},
+	{"NetworkSettings.HairpinMode", .removed = 52},
+	{"NetworkSettings.LinkLocalIPv6Address", .removed = 52},
+	{"NetworkSettings.LinkLocalIPv6PrefixLen", .removed = 52},
+	{"NetworkSettings.SecondaryIPAddresses", .removed = 52},
+	{"NetworkSettings.SecondaryIPv6Addresses", .removed = 52},
+	{"NetworkSettings.EndpointID", .removed = 52},
+	{"NetworkSettings.Gateway", .removed = 52},
+	{"NetworkSettings.GlobalIPv6Address", .removed = 52},
+	{"NetworkSettings.GlobalIPv6PrefixLen", .removed = 52},
+	{"NetworkSettings.IPAddress", .removed = 52},
+	{"NetworkSettings.IPPrefixLen", .removed = 52},
+	{"NetworkSettings.IPv6Gateway", .removed = 52},
+	{"NetworkSettings.MacAddress", .removed = 52},
+	{NULL},
+};
+
 static void state_fill(const struct container *c, struct state_view *ret)
 {
 	*ret = (struct state_view){
@@ -187,6 +208,8 @@ static void inspect_reply(struct api_req *r, const struct container *c,
 	struct inspect_view view = {0};
 
 	view.c = *c;
+	if (!c->host.console_size)
+		view.c.host.console_size = (char *)"[0,0]";
 	view.name = name;
 	view.driver = view.graph.name = (char *)"overlay2";
 	engine_exec_ids(c, &view.exec_ids);
@@ -203,7 +226,7 @@ static void inspect_reply(struct api_req *r, const struct container *c,
 				aliases_add(c, &n->value);
 		memcpy(&view.settings.networks, &older.endpoints, sizeof view.settings.networks);
 	}
-	api_reply_table(r, 200, &inspect_view_table, &view);
+	api_reply_shaped(r, &inspect_view_table, &view, inspect_members);
 	strs_done(&view.exec_ids);
 	for (size_t i = 0; i < view.settings.ports.n; i++)
 		free(view.settings.ports.v[i].key);

@@ -47,6 +47,30 @@ char *containers_status_text(const struct container *c, int64_t now_ns)
 
 /* One container in the list. All members but the names, command and status are borrowed. */
 
+struct health_view {
+	char *status;
+	int64_t streak;
+};
+#define T struct health_view
+static const struct field health_view_fields[] = {
+	FIELD_STR(T, 0, status, "Status", 0),
+	FIELD_I64(T, 0, streak, "FailingStreak", 0),
+};
+#undef T
+static TABLE_DEFINE(health_view, health_view_fields);
+
+struct host_view {
+	char *network_mode;
+	struct strmap annotations;
+};
+#define T struct host_view
+static const struct field host_view_fields[] = {
+	FIELD_STR(T, 0, network_mode, "NetworkMode", 0),
+	FIELD_STRMAP(T, 0, annotations, "Annotations", FIELD_OMIT),
+};
+#undef T
+static TABLE_DEFINE(host_view, host_view_fields);
+
 struct list_view {
 	struct container c;
 	struct strs names;
@@ -56,7 +80,8 @@ struct list_view {
 	int64_t size_rw, size_root;
 	char *state;
 	char *status;
-	struct strmap host;
+	struct host_view host;
+	struct health_view *health;
 	struct networks_view {
 		MAP_OF(struct endpoint_settings) networks;
 	} networks;
@@ -82,7 +107,8 @@ static const struct field list_view_fields[] = {
 	FIELD_STRMAP(T, 0, c.config.labels, "Labels", 0),
 	FIELD_STR(T, 0, state, "State", 0),
 	FIELD_STR(T, 0, status, "Status", 0),
-	FIELD_STRMAP(T, 0, host, "HostConfig", 0),
+	FIELD_OBJ(T, 0, host, "HostConfig", 0, host_view),
+	FIELD_PTR(T, 0, health, "Health", FIELD_OMIT, health_view),
 	FIELD_OBJ(T, 0, networks, "NetworkSettings", 0, networks_view),
 	FIELD_LIST(T, 0, c.mounts, "Mounts", 0, container_mount),
 };
@@ -100,16 +126,15 @@ static char *command_text(const struct container *c)
 }
 
 void containers_list_item(const struct container *c, const struct strmap *images,
-			  const struct container_size *size, struct buf *ret)
+			  const struct container_size *size, int minor, struct buf *ret)
 {
 	const char *image = strmap_get(images, str_or_empty(c->config.image));
 	struct list_view v = {.c = *c,
 			      .created = c->created_ns / NS_PER_SEC,
 			      .size_rw = size ? size->rw : 0,
 			      .size_root = size ? size->root : 0};
-	struct strmap_entry mode = {(char *)"NetworkMode", c->host.network_mode
-								   ? c->host.network_mode
-								   : (char *)"default"};
+	struct health_view health = {(char *)container_health_name(c),
+				     c->health ? c->health->streak : 0};
 	auto_free char *name = xasprintf("/%s", c->name);
 	auto_free char *command = command_text(c);
 	auto_free char *status = containers_status_text(c, clock_wall_ns());
@@ -121,7 +146,11 @@ void containers_list_item(const struct container *c, const struct strmap *images
 	v.command = command;
 	v.status = status;
 	v.state = (char *)container_state_name(c);
-	v.host = (struct strmap){&mode, 1};
+	v.host.network_mode = c->host.network_mode ? c->host.network_mode : (char *)"default";
+	if (minor >= 46)
+		v.host.annotations = c->host.annotations;
+	if (minor >= 52)
+		v.health = &health;
 	memcpy(&v.networks, &c->networks.endpoints, sizeof v.networks);
 	ports_view_make(c, &v.ports);
 	(void)json_write(&list_view_table, &v, ret);
@@ -251,7 +280,7 @@ static int containers_list_more(void *data, struct buf *out)
 		if (l->any)
 			(void)buf_addc(out, ',');
 		l->any = true;
-		containers_list_item(c, &l->images, containers_size_of(l, c->id), out);
+		containers_list_item(c, &l->images, containers_size_of(l, c->id), l->r->minor, out);
 	}
 	if (l->at == l->ids.n) {
 		l->at++;

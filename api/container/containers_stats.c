@@ -122,7 +122,7 @@ static const struct field engine_net_use_fields[] = {
 static TABLE_DEFINE(engine_net_use, engine_net_use_fields);
 
 struct stats_view {
-	char *name, *id, *storage;
+	char *name, *id, *os, *storage;
 	int64_t read_ns, before_ns;
 	struct pids_view pids;
 	struct io_view io;
@@ -135,6 +135,7 @@ struct stats_view {
 static const struct field stats_view_fields[] = {
 	FIELD_STR(T, 0, name, "name", 0),
 	FIELD_STR(T, 0, id, "id", 0),
+	FIELD_STR(T, 0, os, "os_type", FIELD_OMIT),
 	FIELD_TIME(T, 0, read_ns, "read", 0),
 	FIELD_TIME(T, 0, before_ns, "preread", 0),
 	FIELD_OBJ(T, 0, pids, "pids_stats", 0, pids_view),
@@ -212,6 +213,7 @@ static void sample_render(struct watching *w, const struct engine_sample *s, str
 	auto_buf raw = BUF_INIT(RAW_MAX);
 	struct stats_view v = {.name = w->name,
 			       .id = w->id,
+			       .os = w->r->minor >= 52 ? (char *)"linux" : NULL,
 			       .storage = (char *)"{}",
 			       .before = w->before,
 			       .before_ns = w->before_ns};

@@ -36,8 +36,8 @@ int exec_config_read(struct api_req *r, struct exec_config *ret)
 {
 	struct detach_keys keys;
 
-	if (json_read(&exec_config_table, buf_text(r->body), r->body->len, ret, &r->err) < 0)
-		return err_wrap(&r->err, "invalid JSON");
+	if (api_req_read(r, &exec_config_table, ret, &r->err) < 0)
+		return r->err.code;
 	return detach_keys_read(ret->detach_keys, &keys, &r->err);
 }
 
@@ -87,10 +87,9 @@ int exec_start_read(struct api_req *r, struct exec_start_args *ret)
 	int rc = 0;
 
 	if (r->body->len)
-		rc = json_read(&exec_start_args_table, buf_text(r->body), r->body->len, ret,
-			       &r->err);
+		rc = api_req_read(r, &exec_start_args_table, ret, &r->err);
 	if (rc < 0)
-		return err_wrap(&r->err, "invalid JSON");
+		return rc;
 	rc = console_size_read(ret->console_size, &ret->rows, &ret->cols, &r->err);
 	free(TAKE_PTR(ret->console_size));
 	return rc;

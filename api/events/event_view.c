@@ -88,7 +88,7 @@ static const struct field actor_view_fields[] = {
 #undef T
 static TABLE_DEFINE(actor_view, actor_view_fields);
 
-/* The first three members are legacy fields, set only for containers and images. */
+/* The first three members are set only for containers and images, and only before API 1.52. */
 struct event_view {
 	char *status;
 	char *id;
@@ -115,7 +115,7 @@ static const struct field event_view_fields[] = {
 #undef T
 static TABLE_DEFINE(event_view, event_view_fields);
 
-void event_render(const struct engine_event *ev, struct buf *ret)
+void event_render(const struct engine_event *ev, int minor, struct buf *ret)
 {
 	struct event_view view = {
 		.type = (char *)ev->type,
@@ -128,7 +128,7 @@ void event_render(const struct engine_event *ev, struct buf *ret)
 
 	if (ev->attributes)
 		view.actor.attributes = *ev->attributes;
-	if (strcmp(ev->type, "container") == 0 || strcmp(ev->type, "image") == 0) {
+	if (minor < 52 && (strcmp(ev->type, "container") == 0 || strcmp(ev->type, "image") == 0)) {
 		view.status = (char *)ev->action;
 		view.id = (char *)ev->id;
 		view.from = (char *)event_attribute(ev, "image");

@@ -10,5 +10,5 @@
 extern const char *const event_filter_keys[];
 /* Returns whether the event matches the filters. */
 bool event_passes(const struct filters *f, const struct engine_event *ev);
-/* Appends the event's JSON and a newline. */
-void event_render(const struct engine_event *ev, struct buf *ret);
+/* Appends the event's JSON for API 1.`minor`, and a newline. */
+void event_render(const struct engine_event *ev, int minor, struct buf *ret);

@@ -3,7 +3,12 @@
  *
  * The handler measures the disk usage of images, containers and volumes in turn, and then renders
  * the response incrementally. A container that is removed in between is left out.
+ *
+ * The response has one section for each of those parts. Up to API 1.51, a section is a list of
+ * items. From 1.52 on it is a summary, which includes the items only with ?verbose=1. Without that
+ * parameter the response has both kinds, as in Docker 29, because SDKs still read the lists.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "api/container/containers.h"
@@ -18,6 +23,13 @@
 enum df_part { DF_IMAGES, DF_CONTAINERS, DF_VOLUMES, DF_CACHE, DF_PARTS };
 static const char *const df_types[DF_PARTS] = {"image", "container", "volume", "build-cache"};
 static const char *const df_names[DF_PARTS] = {"Images", "Containers", "Volumes", "BuildCache"};
+static const char *const df_summary_names[DF_PARTS] = {"ImageUsage", "ContainerUsage",
+						       "VolumeUsage", "BuildCacheUsage"};
+
+struct df_summary {
+	int64_t count, active;
+	int64_t size, reclaimable; /* bytes */
+};
 
 struct df {
 	struct api_req *r;
@@ -28,9 +40,11 @@ struct df {
 	struct strmap names; /* maps the containers' image names to the current image IDs */
 	struct container_sizes sizes;
 	struct volumes volumes;
+	bool verbose, summaries;
 	int part;
+	bool summary; /* the current section is one */
 	size_t at;
-	bool opened, any;
+	bool begun, opened, any; /* the response, the section, and its items have begun */
 };
 
 static void df_free(void *state)
@@ -60,15 +74,77 @@ static bool df_item(struct df *d, struct buf *out)
 	if (d->any)
 		(void)buf_addc(out, ',');
 	if (d->part == DF_IMAGES)
-		images_list_item(&d->images.images.v[at], true, false, out);
+		images_list_item(&d->images.images.v[at], true, false, d->r->minor, out);
 	else if (d->part == DF_VOLUMES)
 		(void)json_write(&volume_table, &d->volumes.v[at], out);
 	else if (engine_container_find(d->engine, d->sizes.list.v[at].id, &c, NULL) == 0)
-		containers_list_item(c, &d->names, &d->sizes.list.v[at], out);
+		containers_list_item(c, &d->names, &d->sizes.list.v[at], d->r->minor, out);
 	else
 		buf_cut(out, before);
 	d->any = d->any || out->len > before;
 	return true;
+}
+
+static void summary_add(struct df_summary *s, bool active, int64_t size)
+{
+	s->count++;
+	s->active += active;
+	s->size += MAX_OF(size, 0); /* -1 if unknown */
+	s->reclaimable += active ? 0 : MAX_OF(size, 0);
+}
+
+static struct df_summary df_summarize(const struct df *d)
+{
+	struct df_summary s = {0};
+	struct container *c;
+
+	if (d->part == DF_IMAGES) {
+		LIST_EACH (image, &d->images.images)
+			summary_add(&s, image->n_containers > 0, image->size - image->shared_size);
+		s.size = d->usage.layers_size;
+	} else if (d->part == DF_CONTAINERS) {
+		LIST_EACH (size, &d->sizes.list)
+			if (engine_container_find(d->engine, size->id, &c, NULL) == 0)
+				summary_add(&s, containers_is_running(c), size->rw);
+	} else if (d->part == DF_VOLUMES) {
+		LIST_EACH (v, &d->volumes)
+			summary_add(&s, !v->usage || v->usage->users != 0,
+				    v->usage ? v->usage->size : 0);
+	}
+	return s;
+}
+
+static void df_name_write(struct df *d, const char *name, struct buf *out)
+{
+	(void)buf_addf(out, "%c\"%s\":", d->begun ? ',' : '{', name);
+	d->begun = true;
+}
+
+/* Writes the current section up to its items. Returns false if it is complete without any. */
+static bool df_section_open(struct df *d, struct buf *out)
+{
+	struct df_summary s;
+
+	if (!d->summary) {
+		if (d->verbose)
+			return false;
+		if (d->part == DF_IMAGES) {
+			df_name_write(d, "LayersSize", out);
+			(void)buf_addf(out, "%" PRId64, d->usage.layers_size);
+		}
+		df_name_write(d, df_names[d->part], out);
+		(void)buf_adds(out, d->wanted[d->part] ? "[" : "null");
+		return d->wanted[d->part];
+	}
+	if (!d->summaries || !d->wanted[d->part])
+		return false;
+	s = df_summarize(d);
+	df_name_write(d, df_summary_names[d->part], out);
+	(void)buf_addf(out,
+		       "{\"TotalCount\":%" PRId64 ",\"ActiveCount\":%" PRId64
+		       ",\"TotalSize\":%" PRId64 ",\"Reclaimable\":%" PRId64 "%s",
+		       s.count, s.active, s.size, s.reclaimable, d->verbose ? ",\"Items\":[" : "}");
+	return d->verbose;
 }
 
 static int df_more(void *data, struct buf *out)
@@ -78,31 +154,20 @@ static int df_more(void *data, struct buf *out)
 	if (d->part == DF_PARTS)
 		return 0;
 	while (out->len < DF_PIECE && d->part < DF_PARTS) {
-		if (!d->opened) {
-			(void)buf_addf(out, "%s\"%s\":%s", d->part ? "," : "", df_names[d->part],
-				       d->wanted[d->part] ? "[" : "null");
-			d->opened = true;
-			d->any = false;
-			d->at = 0;
-		}
-		if (d->wanted[d->part] && df_item(d, out))
+		if (!d->opened)
+			d->opened = df_section_open(d, out);
+		if (d->opened && df_item(d, out))
 			continue;
-		(void)buf_adds(out, d->wanted[d->part] ? "]" : "");
-		d->opened = false;
-		d->part++;
+		if (d->opened)
+			(void)buf_adds(out, d->summary ? "]}" : "]");
+		d->opened = d->any = false;
+		d->at = 0;
+		d->part += d->summary;
+		d->summary = !d->summary;
 	}
 	if (d->part == DF_PARTS)
 		(void)buf_adds(out, "}\n");
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;
-}
-
-static int df_begin(void *data, struct buf *out)
-{
-	struct df *d = data;
-
-	if (!d->opened && d->part == 0)
-		(void)buf_addf(out, "{\"LayersSize\":%lld,", (long long)d->usage.layers_size);
-	return df_more(data, out);
 }
 
 static void df_done(void *data)
@@ -112,7 +177,7 @@ static void df_done(void *data)
 
 static void df_reply(struct df *d)
 {
-	const struct http_pull pull = {.pull = df_begin, .done = df_done, .data = d};
+	const struct http_pull pull = {.pull = df_more, .done = df_done, .data = d};
 
 	http_reply_pull(d->r->http, 200, "application/json", &pull);
 }
@@ -236,6 +301,8 @@ void system_df_handler(struct api_req *r)
 
 	d->r = r;
 	d->engine = ((struct api_swarm *)r->ctx)->engine;
+	d->summaries = r->minor >= 52;
+	d->verbose = d->summaries && query_bool(r->query, "verbose", false);
 	api_req_own(r, d, NULL, df_free);
 	if (types_read(r, d, &r->err) < 0)
 		api_reply_error(r, &r->err);

@@ -30,7 +30,7 @@ int console_size_read(const char *json, uint32_t *ret_rows, uint32_t *ret_cols, 
 	json_int_t rows = 0, cols = 0;
 	int rc = 0;
 
-	if (!json_is_null(v) &&
+	if (!json_is_null(v) && !(json_is_array(v) && json_array_size(v) == 0) &&
 	    (json_array_size(v) != 2 || json_unpack(v, "[I,I]", &rows, &cols) < 0 || rows < 0 ||
 	     cols < 0 || rows > UINT16_MAX || cols > UINT16_MAX))
 		rc = err_set(e, -EINVAL, "ConsoleSize must be [rows, columns], each from 0 to %d",

@@ -285,7 +285,7 @@ def test_events(daemon, name):
         assert action in actions
     die = next(e for e in seen if e["Action"] == "die")
     assert die["Actor"]["Attributes"]["exitCode"] == "0"
-    assert die["Actor"]["Attributes"]["image"] == IMAGE and die["from"] == IMAGE
+    assert die["Actor"]["Attributes"]["image"] == IMAGE
     kept = daemon.docker("events", "--since", since, "--until", str(time.time()), "--filter",
                          f"container={name}", "--format", "{{.Action}}").splitlines()
     assert kept == actions
@@ -301,7 +301,7 @@ def test_info_and_version(daemon):
     text = daemon.docker("info")
     assert "Server Version:" in text and "Storage Driver: overlay2" in text
     version = json.loads(daemon.docker("version", "--format", "{{json .Server}}"))
-    assert version["ApiVersion"] == "1.51" and version["Os"] == "linux"
+    assert version["ApiVersion"] == "1.55" and version["Os"] == "linux"
     assert version["Components"][0]["Name"] == "Engine"
 
 

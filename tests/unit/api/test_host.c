@@ -290,7 +290,7 @@ static void system_info(void **state)
 		 "\"ControlAvailable\":false,\"Error\":\"\",\"RemoteManagers\":null}");
 	rig_want("GET /info", 200, "\"LiveRestoreEnabled\":true");
 	rig_want("GET /version", 200, "\"Components\":[{\"Name\":\"Engine\"");
-	rig_want("GET /version", 200, "\"ApiVersion\":\"1.51\",\"MinAPIVersion\":\"1.24\"");
+	rig_want("GET /version", 200, "\"ApiVersion\":\"1.55\",\"MinAPIVersion\":\"1.24\"");
 	rig_stop();
 }
 

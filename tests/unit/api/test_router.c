@@ -91,7 +91,7 @@ static void want(const char *line, int status, const char *text)
 	snprintf(first, sizeof(first), "HTTP/1.1 %d ", status);
 	if (strncmp(got, first, strlen(first)) != 0 || !strstr(got, text))
 		fail_msg("%s: wanted %d and %s, got %s", line, status, text, got);
-	assert_non_null(strstr(got, "Api-Version: 1.51\r\n"));
+	assert_non_null(strstr(got, "Api-Version: 1.55\r\n"));
 	assert_non_null(strstr(got, "Ostype: linux\r\n"));
 	assert_non_null(strstr(got, "Server: Shoal/"));
 }
@@ -124,8 +124,8 @@ static void routes_and_variables(void **state)
 static void versions(void **state)
 {
 	start();
-	want("GET /v1.52/volumes", 400,
-	     "client version 1.52 is too new. Maximum supported API version is 1.51");
+	want("GET /v1.56/volumes", 400,
+	     "client version 1.56 is too new. Maximum supported API version is 1.55");
 	want("GET /v2.0/volumes", 400, "too new");
 	want("GET /v99999999999999999999.1/volumes", 400, "too new");
 	want("GET /v1.23/volumes", 400,
@@ -246,7 +246,7 @@ static void every_route_of_the_api_is_known(void **state)
 		assert_string_equal(line, want_line);
 	}
 	fclose(f);
-	assert_int_equal(n, 119);
+	assert_int_equal(n, 120);
 	assert_null(api_all_routes[n].method);
 }
 

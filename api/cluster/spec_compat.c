@@ -1,0 +1,148 @@
+/*
+ * Defaults in responses, and zero values in requests. See spec_compat.h.
+ */
+#include "api/cluster/spec_compat.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+#define DEFAULT_ISOLATION "default"
+#define DEFAULT_RUNTIME "container"
+#define DEFAULT_FAILURE_ACTION "pause"
+#define DEFAULT_ORDER "stop-first"
+
+/* ---- Defaults ---- */
+
+static void text_show(char **text, const char *usual)
+{
+	if (!str_is_set(*text))
+		*text = (char *)(uintptr_t)usual;
+}
+
+static void update_show(struct update_config **config, struct update_config *room)
+{
+	if (!*config)
+		return;
+	*room = **config;
+	*config = room;
+	text_show(&room->failure_action, DEFAULT_FAILURE_ACTION);
+	text_show(&room->order, DEFAULT_ORDER);
+}
+
+void spec_show_task(struct task_spec *copy, struct spec_shown *room)
+{
+	static uint64_t unlimited;
+
+	if (copy->container) {
+		room->container = *copy->container;
+		copy->container = &room->container;
+		text_show(&room->container.isolation, DEFAULT_ISOLATION);
+	}
+	if (copy->restart && !copy->restart->max_attempts) {
+		room->restart = *copy->restart;
+		copy->restart = &room->restart;
+		room->restart.max_attempts = &unlimited;
+	}
+}
+
+void spec_show_service(struct service_spec *copy, struct spec_shown *room)
+{
+	spec_show_task(&copy->task, room);
+	text_show(&copy->task.runtime, DEFAULT_RUNTIME);
+	update_show(&copy->update, &room->update);
+	update_show(&copy->rollback, &room->rollback);
+}
+
+static void text_unshow(char **text, const char *stored, const char *usual)
+{
+	if (!str_is_set(stored) && *text && strcmp(*text, usual) == 0)
+		str_set(text, stored);
+}
+
+static void update_unshow(struct update_config *config, const struct update_config *stored)
+{
+	if (!config || !stored)
+		return;
+	text_unshow(&config->failure_action, stored->failure_action, DEFAULT_FAILURE_ACTION);
+	text_unshow(&config->order, stored->order, DEFAULT_ORDER);
+}
+
+void spec_unshow_service(struct service_spec *spec, const struct service_spec *stored)
+{
+	const struct task_spec *was = &stored->task;
+	struct task_spec *t = &spec->task;
+
+	if (t->container && was->container)
+		text_unshow(&t->container->isolation, was->container->isolation, DEFAULT_ISOLATION);
+	if (t->restart && was->restart && !was->restart->max_attempts && t->restart->max_attempts &&
+	    *t->restart->max_attempts == 0)
+		free(TAKE_PTR(t->restart->max_attempts));
+	text_unshow(&t->runtime, was->runtime, DEFAULT_RUNTIME);
+	update_unshow(spec->update, stored->update);
+	update_unshow(spec->rollback, stored->rollback);
+}
+
+/* ---- Zero values ---- */
+
+static bool json_is_zero(json_t *value)
+{
+	const char *key;
+	json_t *member;
+
+	json_object_foreach (value, key, member)
+		if (!json_is_zero(member))
+			return false;
+	return !json_is_true(value) && json_array_size(value) == 0 &&
+	       json_string_length(value) == 0 && json_number_value(value) == 0;
+}
+
+static void raw_drop(char **raw)
+{
+	json_t *value = *raw ? json_loads(*raw, JSON_DECODE_ANY, NULL) : NULL;
+
+	if (value && json_is_zero(value))
+		free(TAKE_PTR(*raw));
+	json_decref(value);
+}
+
+/* Returns whether the struct `section` is present and has only zero values. */
+static bool section_is_zero(const struct table *t, const void *section)
+{
+	auto_buf json = BUF_INIT(256);
+
+	return section && json_write(t, section, &json) == 0 && strcmp(json.p, "{}") == 0;
+}
+
+/* As in Swarm, the default type is bind. Other mixtures of options fail in Swarm too. */
+static void mount_zeros_drop(struct mount *m)
+{
+	if (!str_is_set(m->type))
+		str_set(&m->type, "bind");
+	if (strcmp(m->type, "tmpfs") == 0 && section_is_zero(&mount_volume_table, m->volume))
+		table_free(&mount_volume_table, TAKE_PTR(m->volume));
+	if (strcmp(m->type, "tmpfs") != 0 && section_is_zero(&mount_tmpfs_table, m->tmpfs))
+		table_free(&mount_tmpfs_table, TAKE_PTR(m->tmpfs));
+}
+
+void spec_zeros_drop_service(struct service_spec *spec)
+{
+	raw_drop(&spec->task.plugin);
+	raw_drop(&spec->task.network_attachment);
+	if (spec->task.container)
+		LIST_EACH (m, &spec->task.container->mounts)
+			mount_zeros_drop(m);
+}
+
+void spec_zeros_drop_cluster(struct cluster_spec *spec)
+{
+	raw_drop(&spec->ca.external);
+	if (!str_is_set(spec->ca.signing_cert))
+		str_set(&spec->ca.signing_cert, NULL);
+}
+
+void spec_zeros_drop_driver(struct driver **driver)
+{
+	if (*driver && !str_is_set((*driver)->name) && (*driver)->options.n == 0)
+		table_free(&driver_table, TAKE_PTR(*driver));
+}
