@@ -1,5 +1,5 @@
 /*
- * The list of all routes: those of Engine API 1.51, and Shoal's extensions.
+ * The list of all routes: those of Engine API 1.55, and Shoal's extensions.
  *
  * The router uses it to answer 501 for a known route without a handler and 404 for an unknown one.
  * A variable written as {id:.*} also matches slashes, which occur in image references and at the
@@ -41,6 +41,7 @@ const struct api_route_name api_all_routes[] = {
 	{"POST", "/images/create", "ImageCreate"},
 	{"GET", "/images/{name:.*}/json", "ImageInspect"},
 	{"GET", "/images/{name:.*}/history", "ImageHistory"},
+	{"GET", "/images/{name:.*}/attestations", "ImageAttestations"},
 	{"POST", "/images/{name:.*}/push", "ImagePush"},
 	{"POST", "/images/{name:.*}/tag", "ImageTag"},
 	{"DELETE", "/images/{name:.*}", "ImageDelete"},

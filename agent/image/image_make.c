@@ -47,7 +47,8 @@ static void import_run(struct job *j)
 {
 	struct import *i = container_of(j, struct import, job);
 	struct image_config config = {.created_ns = clock_wall_ns(),
-				      .comment = xstrdup(i->m.comment)};
+				      .comment = xstrdup(i->m.comment),
+				      .docker_version = xstrdup(SHOAL_VERSION)};
 	struct image_history *history = LIST_ADD(&config.history);
 	const struct image_make make = {.layer = i->fd, .config = &config, .name = i->m.name};
 

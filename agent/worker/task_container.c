@@ -11,6 +11,7 @@
 #include "model/swarm/network.h"
 #include "model/value/placeholder.h"
 #include "model/host/task_rights.h"
+#include "model/swarm/swap.h"
 
 #define NS_PER_SECOND 1000000000LL
 
@@ -142,11 +143,14 @@ static void limits_fill(const struct task_spec *spec, struct host_config *h)
 	if (needs && needs->limits) {
 		h->nano_cpus = needs->limits->nano_cpus;
 		h->memory = needs->limits->memory;
+		h->memory_swap = swap_with_memory(needs);
 		if (needs->limits->pids) {
 			h->pids_limit = xcalloc(1, sizeof *h->pids_limit);
 			*h->pids_limit = needs->limits->pids;
 		}
 	}
+	if (needs && needs->swappiness && *needs->swappiness >= 0)
+		h->memory_swappiness = xmemdup(needs->swappiness, sizeof *needs->swappiness);
 	if (needs && needs->reservations)
 		h->memory_reservation = needs->reservations->memory;
 }

@@ -10,6 +10,7 @@
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/networks.h"
+#include "api/host/subnet_status.h"
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -136,7 +137,7 @@ static void networks_list_reply(struct api_req *r)
 			continue;
 		if (json.len > 1)
 			(void)buf_addc(&json, ',');
-		network_render(NULL, &n, false, &json);
+		network_render(r->minor < 28 ? swarm->engine : NULL, &n, false, r->minor, &json);
 	}
 	networks_walk_done(&w);
 	filters_done(&f);
@@ -171,8 +172,8 @@ static void networks_inspect_reply(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	network_render(swarm->engine, &n, query_bool(r->query, "verbose", false), &json);
-	api_reply_json(r, 200, &json);
+	network_render(swarm->engine, &n, query_bool(r->query, "verbose", false), r->minor, &json);
+	subnet_status_reply(r, &n, &json);
 }
 
 static void networks_inspect_ready(struct api_req *r, struct manager *m)

@@ -40,6 +40,7 @@ void network_prune_handler(struct api_req *r);
 /* Returns whether a running container on this host has an endpoint in the network. */
 bool network_in_use(struct engine *e, const char *id);
 /* Appends the network's JSON. It includes containers and peers unless `e` is NULL, as in lists. */
-void network_render(struct engine *e, const struct network_ref *n, bool verbose, struct buf *ret);
+void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
+		    struct buf *ret);
 /* Appends the JSON of a swarm network from the store. */
 void api_network_write(const struct network *n, struct buf *ret);

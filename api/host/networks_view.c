@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/host/networks_overlay.h"
+#include "api/shape.h"
 #include "base/mem.h"
 
 static void ref_of_engine(const struct engine_network *n, struct network_ref *ret)
@@ -192,8 +193,10 @@ static void members_fill(struct engine *e, const char *id, struct network_view *
 	}
 }
 
-void network_render(struct engine *e, const struct network_ref *n, bool verbose, struct buf *ret)
+void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
+		    struct buf *ret)
 {
+	const struct api_member members[] = {{"Containers", .removed = e ? 0 : 52}, {NULL}};
 	struct network_view view = {.n = *n, .spec = *n->spec};
 
 	view.ip4 = !n->spec->enable_ipv4 || *n->spec->enable_ipv4;
@@ -205,7 +208,7 @@ void network_render(struct engine *e, const struct network_ref *n, bool verbose,
 		members_fill(e, n->id, &view);
 		overlay_view_fill(e, n->id, verbose, &view.overlay);
 	}
-	(void)json_write(&network_view_table, &view, ret);
+	(void)api_shape_write(&network_view_table, &view, members, minor, ret);
 	LIST_EACH (c, &view.containers) {
 		free(c->key);
 		table_done(&member_view_table, &c->value);
@@ -219,5 +222,5 @@ void api_network_write(const struct network *n, struct buf *ret)
 	struct network_ref ref;
 
 	ref_of_store(n, &ref);
-	network_render(NULL, &ref, false, ret);
+	network_render(NULL, &ref, false, API_MINOR_DEFAULT, ret);
 }

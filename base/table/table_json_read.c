@@ -136,24 +136,27 @@ static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path
 {
 	const char *s = json_string_value(v);
 	uint32_t acc = 0;
-	size_t len;
+	size_t len, digits = 0;
 
 	if (!s)
 		return json_bad(path, "a string", v, e);
 	len = strlen(s);
 	ret->p = secret_new(len / 4 * 3 + 3); /* most base64 values in JSON are secrets */
-	while (len && s[len - 1] == '=')
+	while (len && strchr("=\r\n", s[len - 1]))
 		len--;
 	for (size_t i = 0; i < len; i++) {
 		int d = base64_value(s[i]);
 
-		if (d < 0 || len % 4 == 1)
-			return base64_bad(path, len % 4 == 1 ? len - 1 : i, e);
+		if (s[i] == '\r' || s[i] == '\n') /* Go accepts the lines that base64(1) writes */
+			continue;
+		if (d < 0)
+			return base64_bad(path, i, e);
 		acc = acc << 6 | (uint32_t)d;
-		if (i % 4 > 0)
-			ret->p[ret->n++] = (uint8_t)(acc >> (6 - 2 * (i % 4)));
+		if (digits % 4 > 0)
+			ret->p[ret->n++] = (uint8_t)(acc >> (6 - 2 * (digits % 4)));
+		digits++;
 	}
-	return 0;
+	return digits % 4 == 1 ? base64_bad(path, len - 1, e) : 0;
 }
 
 static int strings_read(const struct field *f, const json_t *v, struct strs *ret,
@@ -173,7 +176,9 @@ static int strings_read(const struct field *f, const json_t *v, struct strs *ret
 		struct json_path at = {.up = path, .index = i};
 
 		ret->n = i + 1;
-		if (text_read(json_array_get(v, i), &ret->v[i], &at, e) < 0)
+		if (json_is_null(json_array_get(v, i))) /* as in Go */
+			ret->v[i] = xstrdup("");
+		else if (text_read(json_array_get(v, i), &ret->v[i], &at, e) < 0)
 			return -EINVAL;
 	}
 	return 0;

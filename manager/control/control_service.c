@@ -18,6 +18,7 @@
 #include "model/wire/frontend.h"
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
+#include "model/swarm/swap.h"
 #include "scheduler/constraint.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
@@ -99,6 +100,16 @@ static void spec_plain(struct service_spec *spec)
 	DROP_EMPTY(resource_needs, spec->task.resources);
 	if (spec->task.container)
 		DROP_EMPTY(privileges, spec->task.container->privileges);
+}
+
+/* Checks that all managers support what the spec uses. */
+static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
+{
+	int rc = control_service_sticky(c, spec, e);
+
+	if (rc == 0 && swap_is_set(&spec->task))
+		rc = control_feature_need(c, FEATURE_SWAP, "a service with swap settings", e);
+	return rc;
 }
 
 /* Warns about constraints with unknown keys. They never match, yet Swarm accepts them silently. */
@@ -268,7 +279,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
 	if (rc == 0)
-		rc = control_service_sticky(c, &s->spec, e);
+		rc = features_check(c, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
@@ -438,7 +449,7 @@ static int service_spec_update(struct control *c, struct service *s,
 	if (rc == 0)
 		rc = size_check(&spec, &s->spec, e);
 	if (rc == 0)
-		rc = control_service_sticky(c, &spec, e);
+		rc = features_check(c, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)
 		rc = err_set(e, -EINVAL, "the mode of service %s cannot change from %s to %s",
 			     s->spec.name, service_mode_name(&s->spec.mode),

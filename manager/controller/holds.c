@@ -5,6 +5,7 @@
 
 #include "model/swarm/encryption.h"
 #include "model/host/proxy.h"
+#include "model/swarm/swap.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {
@@ -60,6 +61,8 @@ void controller_template_group(const struct store *s, const struct template *tem
 	holds_group_of(template, ret);
 	if (spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
+	if (swap_is_set(&template->spec))
+		ret->feature_level = FEATURE_SWAP;
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,

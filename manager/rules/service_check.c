@@ -18,6 +18,7 @@
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
 #include "model/swarm/schedule.h"
+#include "model/swarm/swap.h"
 #include "scheduler/constraint.h"
 
 #define NANO_CPUS_MIN 1000000  /* 0.001 CPU */
@@ -162,6 +163,9 @@ static int task_check(const struct task_spec *t, struct err *e)
 	if (rc < 0)
 		return rc;
 	rc = resources_check(r ? r->reservations : NULL, "Resources.Reservations", e);
+	if (rc < 0)
+		return rc;
+	rc = swap_check(r, e);
 	if (rc < 0)
 		return rc;
 	rc = restart_check(t->restart, e);

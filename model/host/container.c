@@ -91,7 +91,7 @@ static const struct field container_config_fields[] = {
 	FIELD_STRMAP(T, 0, labels, "Labels", 0),
 	FIELD_STR(T, 0, stop_signal, "StopSignal", FIELD_OMIT),
 	FIELD_OPT_I64(T, 0, stop_timeout, "StopTimeout", FIELD_OMIT),
-	FIELD_STRS(T, 0, shell, "Shell", FIELD_OMIT),
+	FIELD_STRS(T, 0, shell, "Shell", FIELD_OMIT | FIELD_ONE),
 };
 #undef T
 TABLE_DEFINE(container_config, container_config_fields);
@@ -136,8 +136,8 @@ static const struct field host_config_fields[] = {
 	FIELD_LIST(T, 0, mounts, "Mounts", FIELD_OMIT, mount),
 	FIELD_RAW(T, 0, console_size, "ConsoleSize", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, annotations, "Annotations", FIELD_OMIT),
-	FIELD_STRS(T, 0, cap_add, "CapAdd", FIELD_NULL),
-	FIELD_STRS(T, 0, cap_drop, "CapDrop", FIELD_NULL),
+	FIELD_STRS(T, 0, cap_add, "CapAdd", FIELD_NULL | FIELD_ONE),
+	FIELD_STRS(T, 0, cap_drop, "CapDrop", FIELD_NULL | FIELD_ONE),
 	FIELD_STR(T, 0, cgroupns_mode, "CgroupnsMode", 0),
 	FIELD_STRS(T, 0, dns, "Dns", 0),
 	FIELD_STRS(T, 0, dns_options, "DnsOptions", 0),

@@ -25,7 +25,8 @@ struct commit {
 	struct engine *engine;
 	char *id, *base; /* container ID and image ID */
 	char *mark;
-	char *command; /* the container's command line */
+	char *command;  /* the container's command line */
+	char *settings; /* its Config, as JSON */
 	struct engine_making m;
 	struct image_run run;
 	bool frozen;
@@ -49,6 +50,7 @@ static void commit_end(struct commit *c)
 	free(c->base);
 	free(c->mark);
 	free(c->command);
+	free(c->settings);
 	table_done(&engine_making_table, &c->m);
 	table_done(&image_run_table, &c->run);
 	free(c);
@@ -86,6 +88,10 @@ static int config_fill(struct commit *c, struct image_config *config, struct err
 	config->created_ns = clock_wall_ns();
 	str_set(&config->author, c->m.author);
 	str_set(&config->comment, c->m.comment);
+	str_set(&config->docker_version, SHOAL_VERSION);
+	str_set(&config->parent, c->base);
+	str_set(&config->container, c->id);
+	str_set(&config->container_config, c->settings);
 	step = LIST_ADD(&config->history);
 	step->created_ns = config->created_ns;
 	step->created_by = xstrdup(c->command);
@@ -277,6 +283,15 @@ static char *command_of(const struct container_config *config)
 	return buf_take(&b);
 }
 
+static char *settings_of(const struct container_config *config)
+{
+	struct buf b = BUF_INIT(LIMIT_IMAGE_CONFIG);
+
+	(void)json_write(&container_config_table, config,
+			 &b); /* run_merge() has checked the size */
+	return buf_take(&b);
+}
+
 void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
 			     const struct container_config *config, bool pause,
 			     engine_image_made done, void *arg)
@@ -297,6 +312,7 @@ void engine_container_commit(struct engine *e, const struct container *c, struct
 	commit->mark =
 		xasprintf("%s/" COMMIT_MARK "-%016llx", dir, (unsigned long long)random_u64());
 	commit->command = command_of(&c->config);
+	commit->settings = settings_of(&c->config);
 	commit->m = *m;
 	*m = (struct engine_making){0};
 	commit->tar = -1;

@@ -393,8 +393,6 @@ int container_check(const struct container_create *c, struct err *e)
 
 	if (rc == 0 && c->config.healthcheck)
 		rc = healthcheck_check(c->config.healthcheck, e);
-	if (rc == 0 && str_is_set(c->config.mac_address))
-		rc = not_there(e, "Config.MacAddress");
 	if (rc == 0 && !str_is_set(c->config.image))
 		rc = err_set(e, -EINVAL, "Config.Image is empty: specify an image");
 	if (rc == 0 && signal_parse(c->config.stop_signal, &signal) < 0)

@@ -261,10 +261,32 @@ static void an_older_node_gets_no_task_that_it_would_misread(void **state)
 	controllers_free(c);
 }
 
+static void an_older_node_gets_no_task_with_swap_settings(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	struct service *s = service_make(c, "swap", 1);
+	struct node *n;
+
+	node_add(c, "old", CPU, GIB);
+	s->spec.task.resources = xcalloc(1, sizeof *s->spec.task.resources);
+	s->spec.task.resources->swappiness = xcalloc(1, sizeof(int64_t));
+	service_add(c, s);
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "swap", 0);
+
+	n = controllers_edit(c, KIND_NODE, "old");
+	n->description.feature_level = FEATURE_SWAP;
+	controllers_update(c, n);
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "swap", 1);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(an_older_node_gets_no_task_that_it_would_misread),
+		TEST(an_older_node_gets_no_task_with_swap_settings),
 		TEST(pending_tasks_say_why),
 		TEST(a_thousand_waiting_tasks_all_say_why),
 		TEST(a_given_node_is_kept_to),
