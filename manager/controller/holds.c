@@ -6,6 +6,7 @@
 #include "model/swarm/encryption.h"
 #include "model/swarm/task_conditions.h"
 #include "model/host/proxy.h"
+#include "model/swarm/swap.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {
@@ -63,6 +64,8 @@ void controller_template_group(const struct store *s, const struct template *tem
 		ret->feature_level = FEATURE_NETWORKING;
 	if (task_spec_has_conditions(&template->spec))
 		ret->feature_level = FEATURE_CONDITIONS;
+	if (swap_is_set(&template->spec))
+		ret->feature_level = FEATURE_SWAP;
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,
