@@ -15,6 +15,7 @@
 #define API_MINOR_MAX 55
 /* The version of requests without a prefix. It stays that of the first release, for its clients. */
 #define API_MINOR_DEFAULT 51
+#define API_VERSION_DEFAULT "1.51"
 #define API_MINOR_MIN 24
 #define API_VARS_MAX 1
 

@@ -94,6 +94,19 @@ static void details_fill(const struct version_view *v, struct strmap *ret)
 	strmap_set(ret, "Os", v->os);
 }
 
+/*
+ * Docker's Python SDK, and the copy of it in Ansible, use whichever version the daemon reports,
+ * whether or not the program knows it. Offering them a newer one would take members away from
+ * programs that worked with an earlier release.
+ */
+static bool adopts_any_version(const struct api_req *r)
+{
+	const char *agent = str_or_empty(http_req_header(r->http, "User-Agent"));
+
+	return r->minor == API_MINOR_DEFAULT &&
+	       (strstr(agent, "docker-sdk-python/") || strstr(agent, "ansible-community.docker"));
+}
+
 static void version_handler(struct api_req *r)
 {
 	struct version_component parts[] = {
@@ -104,7 +117,7 @@ static void version_handler(struct api_req *r)
 	struct version_view v = {
 		.platform = {.name = (char *)"Shoal"},
 		.version = parts[0].version,
-		.api = (char *)API_VERSION,
+		.api = (char *)(adopts_any_version(r) ? API_VERSION_DEFAULT : API_VERSION),
 		.api_min = (char *)API_VERSION_MIN,
 		.commit = (char *)SHOAL_GIT_COMMIT,
 		.os = (char *)"linux",

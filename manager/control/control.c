@@ -100,6 +100,7 @@ int control_build(struct control *c, const struct control_request *r, struct err
 			       ": it may run an older version than the manager that sent it",
 			       r->op);
 	strs_done(&c->answer->warnings); /* the builder may have run before */
+	c->raised = NULL;
 	rc = builders[r->op](c, r, e);
 	if (rc < 0)
 		changes_truncate(c->out, before);

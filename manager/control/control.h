@@ -122,6 +122,7 @@ struct control {
 	const char *self; /* ID of this node, which is the leader */
 	struct changes *out;
 	struct control_answer *answer;
+	struct cluster *raised; /* this request's change of the feature level, which `out` owns */
 };
 
 /*

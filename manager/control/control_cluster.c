@@ -40,7 +40,6 @@ static int cluster_spec_update(struct cluster *cluster, const struct cluster_spe
 int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
-	struct cluster *cluster;
 	const struct node *n;
 	struct store_walk w;
 
@@ -53,9 +52,13 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 				       "%s requires a newer version of Shoal than manager %s runs: "
 				       "upgrade all managers first",
 				       what, n->o.id);
-	cluster = object_clone(&old->o);
-	cluster->feature_level = level;
-	changes_update(c->out, &old->o, &cluster->o, c->now_ns);
+	if (c->raised) { /* a request may change an object only once */
+		c->raised->feature_level = MAX_OF(c->raised->feature_level, level);
+		return 0;
+	}
+	c->raised = object_clone(&old->o);
+	c->raised->feature_level = level;
+	changes_update(c->out, &old->o, &c->raised->o, c->now_ns);
 	return 0;
 }
 

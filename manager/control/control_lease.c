@@ -118,10 +118,8 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 
 /*
  * Older managers can safely ignore a refused lease, so only a grant raises the feature level.
- * `raised` ensures that this happens once per request.
  */
-static void lease_create(struct control *c, const char *node, const struct lease_request *w,
-			 bool *raised)
+static void lease_create(struct control *c, const char *node, const struct lease_request *w)
 {
 	char key[ID_CLUSTER_LEN + 1];
 	auto_free char *id = NULL;
@@ -136,11 +134,10 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	l->status = lease_network_find(c->view, l, &e);
 	if (l->status == 0)
 		l->status = lease_mac_free(c, l, &e);
-	if (l->status == 0 && !*raised)
+	if (l->status == 0)
 		l->status = control_feature_need(
 			c, FEATURE_NETWORKING,
 			"attaching a standalone container to an overlay network", &e);
-	*raised |= l->status == 0;
 	if (l->status < 0) {
 		str_set(&l->network, NULL);
 		l->message = xstrdup(e.msg);
@@ -165,7 +162,6 @@ int control_node_leases(struct control *c, const struct control_request *r, stru
 	MAP_OF(const struct lease_request *) open = {0};
 	const struct lease *l;
 	struct store_walk walk;
-	bool raised = false;
 
 	if (!r->id || !store_node(c->view, r->id))
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
@@ -185,7 +181,7 @@ int control_node_leases(struct control *c, const struct control_request *r, stru
 	}
 	LIST_EACH (w, &open) {
 		if (w->value && changes_fit(c->out))
-			lease_create(c, r->id, w->value, &raised);
+			lease_create(c, r->id, w->value);
 		free(w->key);
 	}
 	free(open.v);

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "model/swarm/mount.h"
-#include "model/swarm/task_conditions.h"
 
 int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)
 {
@@ -15,8 +14,7 @@ int control_service_sticky(struct control *c, const struct service_spec *spec, s
 	const struct placement *placement = spec->task.placement;
 	auto_free char *warning = NULL;
 
-	/* Conditions have raised the feature level further, and a batch can do so only once. */
-	if (sticky_mode_of(&spec->labels) != STICKY_OFF && !task_spec_has_conditions(&spec->task))
+	if (sticky_mode_of(&spec->labels) != STICKY_OFF)
 		return control_feature_need(c, FEATURE_RECONCILE, "the label " STICKY_LABEL, e);
 	if (!volume || !spec->mode.replicated || strmap_get(&spec->labels, STICKY_LABEL) ||
 	    (placement && placement->constraints.n))

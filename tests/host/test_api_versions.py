@@ -65,6 +65,11 @@ def test_a_request_without_a_version_has_the_shapes_of_1_51(daemon, running):
     assert list(get(daemon, "/system/df")) == ["LayersSize", "Images", "Containers", "Volumes", "BuildCache"]
 
 
+def test_programs_of_the_python_sdk_keep_the_shapes_of_1_51(daemon, running):
+    assert daemon.client(version="auto").api.inspect_container(running)["NetworkSettings"]["IPAddress"]
+    assert daemon.client(version="1.55").version()["ApiVersion"] == get(daemon, "/version")["ApiVersion"] == "1.55"
+
+
 def test_containers(daemon, running):
     old, new = (get(daemon, f"/v{v}/containers/{running}/json") for v in ("1.51", "1.52"))
     assert old["NetworkSettings"]["IPAddress"] and old["Config"]["OnBuild"] is None
