@@ -25,8 +25,20 @@ static void text_add(struct buf *bytes, const char *text)
 	(void)buf_add(bytes, str_or_empty(text), strlen(str_or_empty(text)) + 1);
 }
 
+/*
+ * The ingress network that the swarm creates itself is not a client's write, so a backup from
+ * before it lacks nothing. Removing that network is one, and counts as a change of the swarm's
+ * settings.
+ */
+static bool ingress_was_removed(const struct store *s, const struct cluster *cluster)
+{
+	const struct network *ingress = store_ingress(s);
+
+	return cluster->ingress_created && !(ingress && ingress->automatic);
+}
+
 /* Returns the object's name and adds what clients can change to `bytes`; NULL: it is not listed. */
-static const char *object_describe(const struct object *o, struct buf *bytes)
+static const char *object_describe(const struct store *s, const struct object *o, struct buf *bytes)
 {
 	const struct cluster *cluster = (const void *)o;
 	const struct service *service = (const void *)o;
@@ -39,6 +51,8 @@ static const char *object_describe(const struct object *o, struct buf *bytes)
 		(void)tlv_write(&cluster_spec_table, &cluster->spec, bytes);
 		text_add(bytes, cluster->tokens.worker);
 		text_add(bytes, cluster->tokens.manager);
+		if (ingress_was_removed(s, cluster))
+			text_add(bytes, "ingress");
 		return "settings and join tokens";
 	case KIND_NODE:
 		(void)tlv_write(&node_spec_table, &node->spec, bytes);
@@ -47,7 +61,7 @@ static const char *object_describe(const struct object *o, struct buf *bytes)
 		(void)tlv_write(&service_spec_table, &service->spec, bytes);
 		return service->pending_delete ? NULL : service->spec.name;
 	case KIND_NETWORK:
-		return network->pending_delete ? NULL : network->spec.name;
+		return network->pending_delete || network->automatic ? NULL : network->spec.name;
 	default: /* A secret's or config's data never changes. */
 		for (size_t i = 0; i < secret->spec.labels.n; i++) {
 			text_add(bytes, secret->spec.labels.v[i].key);
@@ -81,7 +95,7 @@ void inventory_take(const struct store *s, struct inventory *ret)
 			const char *name;
 
 			buf_reset(&bytes);
-			name = object_describe(o, &bytes);
+			name = object_describe(s, o, &bytes);
 			if (name)
 				*LIST_ADD(&ret->items) =
 					(struct inventory_item){.kind = kind,

@@ -21,9 +21,12 @@ const struct store *networks_store(struct api_swarm *swarm)
 	return m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL;
 }
 
-/* Lookup: a full ID beats a name, and a name beats an ID prefix. */
+/*
+ * Lookup: a full ID beats a name, and a name beats an ID prefix. A host may have had a network
+ * called "ingress" before the swarm did, and that name continues to mean it.
+ */
 
-enum match { MATCH_NONE, MATCH_PREFIX, MATCH_NAME, MATCH_ID };
+enum match { MATCH_NONE, MATCH_PREFIX, MATCH_INGRESS_NAME, MATCH_NAME, MATCH_ID };
 
 struct found {
 	struct network_ref ref;
@@ -38,7 +41,7 @@ static void found_try(struct found *f, const struct network_ref *ref, const char
 	if (strcmp(ref->id, text) == 0)
 		how = MATCH_ID;
 	else if (strcmp(ref->name, text) == 0)
-		how = MATCH_NAME;
+		how = ref->spec->ingress ? MATCH_INGRESS_NAME : MATCH_NAME;
 	else if (strncmp(ref->id, text, strlen(text)) == 0)
 		how = MATCH_PREFIX;
 	if (how == MATCH_NONE || how < f->how)
@@ -132,7 +135,8 @@ static void networks_list_reply(struct api_req *r)
 		if (!networks_passes(&f, &n))
 			continue;
 		if (filters_has(&f, "dangling") &&
-		    dangling != (!is_builtin(&n) && !network_in_use(swarm->engine, n.id)))
+		    dangling != (!is_builtin(&n) && !n.spec->ingress &&
+				 !network_in_use(swarm->engine, n.id)))
 			continue;
 		if (json.len > 1)
 			(void)buf_addc(&json, ',');

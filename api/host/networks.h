@@ -29,6 +29,7 @@ struct networks_walk {
 	size_t n, at;
 	const struct store *store; /* NULL if this node has none */
 	struct store_walk walk;
+	const struct network *ingress; /* without a store: the only swarm network left to return */
 };
 void networks_walk(struct networks_walk *w, struct engine *e, const struct store *store);
 bool networks_next(struct networks_walk *w, struct network_ref *ret);

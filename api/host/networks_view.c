@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "api/host/networks_overlay.h"
 #include "base/mem.h"
 
@@ -38,6 +39,8 @@ void networks_walk(struct networks_walk *w, struct engine *e, const struct store
 	w->local = engine_networks(e, &w->n);
 	if (store)
 		store_walk_kind(&w->walk, store, KIND_NETWORK);
+	else
+		w->ingress = engine_mesh_ingress(e);
 }
 
 /* The store's copy of a swarm network is newer than the engine's, and takes precedence. */
@@ -67,7 +70,7 @@ bool networks_next(struct networks_walk *w, struct network_ref *ret)
 		return true;
 	}
 	do
-		n = w->store ? store_walk_next(&w->walk) : NULL;
+		n = w->store ? store_walk_next(&w->walk) : TAKE_PTR(w->ingress);
 	while (n && n->pending_delete);
 	if (!n)
 		return false;

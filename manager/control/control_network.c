@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/control/control_subnets.h"
+#include "manager/rules/ingress.h"
 
 static int control_network_spec_check(const struct network_spec *s, struct err *e)
 {
@@ -27,10 +28,6 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 			       "network driver \"%s\" is not implemented for swarm scope: use "
 			       "overlay, bridge, macvlan or ipvlan",
 			       s->driver);
-	if (s->ingress)
-		return err_set(e, -ENOSYS,
-			       "ingress networks are not implemented: published ports are "
-			       "reachable on every node without one");
 	if (s->config_only)
 		return err_set(e, -EPERM,
 			       "a config-only network is local to one host: omit --scope");
@@ -53,7 +50,7 @@ static bool option_has_effect(const struct network_spec *s, const char *key)
 {
 	if (strcmp(key, OPTION_ENCRYPTED) == 0 || strcmp(key, OPTION_KEY_PERIOD) == 0)
 		return network_is_encrypted(s);
-	return strcmp(key, "com.docker.network.driver.mtu") == 0;
+	return strcmp(key, OPTION_MTU) == 0;
 }
 
 /* Joins all warnings into one, because the API response has a single Warning field. */
@@ -82,13 +79,17 @@ int control_network_create(struct control *c, const struct control_request *r, s
 		return err_set(e, -EINVAL, "the network's specification is missing");
 	rc = control_network_spec_check(r->network, e);
 	local = network_driver_is_local(r->network->driver);
+	if (rc == 0 && r->network->ingress)
+		rc = ingress_create_check(c->view, r->network, e);
 	if (rc == 0 && !local)
 		rc = control_subnets_check(c->view, r->network, e);
 	if (rc < 0)
 		return rc;
 	if (store_named(c->view, KIND_NETWORK, r->network->name))
 		return err_set(e, -EEXIST, "network with name %s already exists", r->network->name);
-	if (local)
+	if (r->network->ingress)
+		rc = control_feature_need(c, FEATURE_INGRESS, "an ingress network", e);
+	else if (local)
 		rc = control_feature_need(c, FEATURE_NETWORKING,
 					  "a swarm-scoped network other than an overlay", e);
 	else if (r->network->enable_ipv6)
@@ -140,7 +141,8 @@ int control_network_remove(struct control *c, const struct control_request *r, s
 			       "rpc error: code = FailedPrecondition desc = network %s is in use "
 			       "by service %s",
 			       o->id, user->spec.name);
-	rc = control_leases_none(c->view, o->id, e);
+	rc = ((const struct network *)o)->spec.ingress ? ingress_remove_check(c->view, e)
+						       : control_leases_none(c->view, o->id, e);
 	if (rc < 0)
 		return rc;
 	n = object_clone(o);

@@ -9,6 +9,7 @@
 #include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/rules/ingress.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_check.h"
@@ -64,9 +65,11 @@ static int networks_resolve(const struct store *view, struct service_spec *spec,
 			return err_set(e, -ENOENT, "network %s is being removed",
 				       network->spec.name);
 		if (network->spec.ingress)
-			return err_set(e, -EINVAL,
-				       "a service cannot be attached to the ingress network %s",
-				       network->spec.name);
+			return err_set(
+				e, -EINVAL,
+				"Service cannot be explicitly attached to the ingress network "
+				"\"%s\": publish a port instead",
+				network->spec.name);
 		str_set(&a->target, network->o.id);
 	}
 	return 0;
@@ -208,6 +211,9 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	if (rc < 0)
 		return rc;
 	rc = service_ports_check(c->view, spec, self, e);
+	if (rc < 0)
+		return rc;
+	rc = ingress_service_check(c->view, spec, e);
 	if (rc < 0)
 		return rc;
 	rc = service_depends_check(c->view, spec, e);

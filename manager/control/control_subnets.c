@@ -8,11 +8,9 @@
 #include "base/addr.h"
 #include "model/swarm/ipam.h"
 
-#define SUBNETS_MTU_OPTION "com.docker.network.driver.mtu"
-
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 {
-	const char *text = strmap_get(&s->options, SUBNETS_MTU_OPTION);
+	const char *text = strmap_get(&s->options, OPTION_MTU);
 	unsigned long least = s->enable_ipv6 ? NET_MTU_MIN_IP6 : NET_MTU_MIN_IP4, mtu;
 	char *end;
 
@@ -21,7 +19,7 @@ static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 	mtu = strtoul(text, &end, 10);
 	if (*end || (mtu && mtu < least) || mtu > UINT16_MAX)
 		return err_set(e, -EINVAL,
-			       "invalid " SUBNETS_MTU_OPTION " \"%.20s\": a network with %s needs "
+			       "invalid " OPTION_MTU " \"%.20s\": a network with %s needs "
 			       "%lu to %d bytes",
 			       text, s->enable_ipv6 ? "IPv6" : "IPv4", least, UINT16_MAX);
 	return 0;
@@ -64,10 +62,14 @@ static int subnet_named_check(const struct store *view, const struct network_spe
 	if (rc == 0)
 		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
 	store_walk_kind(&w, view, KIND_NETWORK);
-	while (rc == 0 && (other = store_walk_next(&w)))
+	while (rc == 0 && (other = store_walk_next(&w))) {
+		/* The ingress network gives up all subnets but those in its spec. */
+		const struct ipam *theirs =
+			other->vni && !other->spec.ingress ? &other->ipam : &other->spec.ipam;
+
 		if (!other->pending_delete)
-			rc = subnet_apart_check(config, &mine, &other->spec,
-						other->vni ? &other->ipam : &other->spec.ipam, e);
+			rc = subnet_apart_check(config, &mine, &other->spec, theirs, e);
+	}
 	return rc;
 }
 

@@ -201,7 +201,8 @@ set_step(struct controller_allocator *c, struct controller_step *step, struct id
 	return true;
 }
 
-static void alloc_waiting_wake(struct controller_allocator *c, int64_t now_ns)
+static void alloc_waiting_wake(struct controller_allocator *c, const struct store *s,
+			       int64_t now_ns)
 {
 	if (!c->freed || now_ns < c->retry_ns)
 		return;
@@ -210,7 +211,8 @@ static void alloc_waiting_wake(struct controller_allocator *c, int64_t now_ns)
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
 		(void)idset_add(&c->dirty_services, b->id);
 	IDSET_EACH (entry, &c->waiting) {
-		(void)idset_add(&c->tasks, entry->id);
+		(void)idset_add(store_service(s, entry->id) ? &c->dirty_services : &c->tasks,
+				entry->id);
 		(void)idset_remove(&c->waiting, entry->id);
 	}
 }
@@ -221,7 +223,8 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 		container_of(controller, struct controller_allocator, controller);
 	size_t start = step->out->n, looks = 0;
 
-	alloc_waiting_wake(c, step->now_ns);
+	alloc_waiting_wake(c, step->store, step->now_ns);
+	alloc_ingress_create_step(c, step);
 	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &looks) &&
 	    set_step(c, step, &c->leases, alloc_lease_step, start, &looks) &&
 	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &looks))
@@ -229,7 +232,7 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 	alloc_unmark(c, 0);
 	c->n_new_subnets = 0;
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
-	    idset_count(&c->leases) || idset_count(&c->tasks))
+	    idset_count(&c->leases) || idset_count(&c->tasks) || c->ingress_due)
 		return step->now_ns;
 	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CONTROLLER_IDLE;
 }
@@ -246,7 +249,11 @@ static void numbers_clear(struct alloc_number **numbers)
 
 static void allocator_begin(struct controller *controller)
 {
-	container_of(controller, struct controller_allocator, controller)->next_vni = VNI_FIRST;
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
+
+	c->next_vni = VNI_FIRST;
+	c->ingress_due = true;
 }
 
 static void allocator_end(struct controller *controller)
@@ -283,9 +290,10 @@ static void turns_find(struct controller *controller, const struct store *s)
 	const struct network *n, *newest = NULL;
 	struct store_walk w;
 
+	c->ingress_new = false; /* the replay has already checked every service and task */
 	store_walk_kind(&w, s, KIND_NETWORK);
 	while ((n = store_walk_next(&w)))
-		if (n->vni && (!newest || n->o.created >= newest->o.created))
+		if (n->vni && !n->spec.ingress && (!newest || n->o.created >= newest->o.created))
 			newest = n;
 	if (newest) {
 		c->next_vni = newest->vni + 1;
@@ -300,6 +308,14 @@ static void turns_find(struct controller *controller, const struct store *s)
 				MAX_OF(c->next_port[p->key >> 16], (p->key & 0xffff) + 1);
 }
 
+static void allocator_node_event(struct controller *controller, const struct store *s,
+				 const struct node *old, const struct node *cur)
+{
+	alloc_lease_node_event(controller, s, old, cur);
+	alloc_ingress_node_event(container_of(controller, struct controller_allocator, controller),
+				 old, cur);
+}
+
 static const struct controller_class allocator_class = {
 	.name = "allocator",
 	.size = sizeof(struct controller_allocator),
@@ -311,7 +327,8 @@ static const struct controller_class allocator_class = {
 	.service = alloc_service_event,
 	.task = alloc_task_event,
 	.lease = alloc_lease_event,
-	.node = alloc_lease_node_event,
+	.node = allocator_node_event,
+	.cluster = alloc_ingress_cluster_event,
 	.step = allocator_step,
 };
 

@@ -31,6 +31,7 @@ struct alloc_network {
 	uint32_t vni;             /* 0 if not an overlay; the allocator then assigns no addresses */
 	bool removed;             /* its subnets may be reused */
 	struct addr_pool **pools; /* one per subnet */
+	bool *movable;            /* for each pool; see network_subnet_is_movable() */
 	size_t n_pools;
 	UT_hash_handle hh;
 };
@@ -66,12 +67,15 @@ struct controller_allocator {
 	uint32_t next_port[PROTOCOLS];
 	struct net_prefix last_subnet[2]; /* IPv4 and IPv6; family 0 if none yet */
 	char *ingress;                    /* ID of the ingress network, or NULL */
+	bool ingress_due;                 /* it may be time to create that network */
+	bool ingress_new;  /* existing services and tasks have yet to get addresses in it */
+	bool ingress_full; /* it has run out of addresses */
 
 	struct idset dirty_networks;
 	struct idset dirty_services;
 	struct idset leases;  /* leases that need addresses, or whose node was removed */
-	struct idset tasks;   /* NEW tasks to allocate */
-	struct idset waiting; /* NEW tasks that are blocked until something is freed */
+	struct idset tasks;   /* NEW tasks, and tasks whose ingress address is outdated */
+	struct idset waiting; /* tasks and services to retry when something is freed */
 	struct alloc_blocked *blocked;
 	bool freed;
 	int64_t retry_ns;
@@ -122,6 +126,14 @@ void alloc_network_event(struct controller *controller, const struct store *s,
 void alloc_network_free(struct controller_allocator *c, struct alloc_network *n);
 /* Makes round-robin subnet allocation continue after this network's subnets. */
 void alloc_network_turn(struct controller_allocator *c, const struct network *net);
+/* Gives `net` a VXLAN ID and subnets. On failure, it is left without them. */
+int alloc_network_assign(struct controller_allocator *c, const struct controller_step *step,
+			 struct network *net, struct err *e);
+/* Appends an unused subnet to the ingress network. Returns false if there is none. */
+bool alloc_network_grow(const struct controller_allocator *c, const struct store *s,
+			struct network *net);
+/* Returns whether the subnet overlaps one that is in use and not movable. */
+bool alloc_subnet_is_taken(const struct controller_allocator *c, const struct net_prefix *subnet);
 /* Each alloc_x_step() returns true if the object must stay dirty although nothing changed. */
 bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id);
@@ -134,12 +146,39 @@ void alloc_service_event(struct controller *controller, const struct store *s,
 			 const struct service *old, const struct service *cur);
 bool alloc_service_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id);
-bool alloc_service_has_ingress(const struct service *svc);
 
 /* allocator_task.c */
 void alloc_task_event(struct controller *controller, const struct store *s, const struct task *old,
 		      const struct task *cur);
 bool alloc_task_step(struct controller_allocator *c, struct controller_step *step, const char *id);
+
+/* allocator_ingress.c */
+/*
+ * Creates the ingress network, once in the life of a swarm, when all managers support it. After any
+ * ingress network was created, marks the services and tasks dirty that need addresses in it.
+ */
+void alloc_ingress_create_step(struct controller_allocator *c, struct controller_step *step);
+/* Gives up the subnets that other networks have taken, and adds one if the network is full. */
+void alloc_ingress_subnets_step(struct controller_allocator *c, struct controller_step *step,
+				const struct network *old);
+/* Adds a virtual IP in the ingress network if the service needs one. Call it after all others. */
+void alloc_ingress_vip_add(struct controller_allocator *c, const struct service *old,
+			   struct endpoint *ret);
+/* Gives `t` a new ingress address if it needs one and one is free, and otherwise none. */
+void alloc_ingress_task_fill(struct controller_allocator *c, const struct store *s, struct task *t);
+/* Updates the ingress address of a task that is already allocated. `t` may be NULL. */
+void alloc_ingress_task_step(struct controller_allocator *c, struct controller_step *step,
+			     const struct task *t);
+void alloc_ingress_cluster_event(struct controller *controller, const struct store *s,
+				 const struct cluster *old, const struct cluster *cur);
+void alloc_ingress_node_event(struct controller_allocator *c, const struct node *old,
+			      const struct node *cur);
+void alloc_ingress_network_event(struct controller_allocator *c, const struct store *s,
+				 const struct network *old, const struct network *cur);
+void alloc_ingress_service_event(struct controller_allocator *c, const struct store *s,
+				 const struct service *old, const struct service *cur);
+void alloc_ingress_task_event(struct controller_allocator *c, const struct store *s,
+			      const struct task *old, const struct task *cur);
 
 /* allocator_lease.c */
 void alloc_lease_event(struct controller *controller, const struct store *s,

@@ -29,6 +29,7 @@ void alloc_network_free(struct controller_allocator *c, struct alloc_network *n)
 	for (size_t i = 0; i < n->n_pools; i++)
 		addr_pool_free(n->pools[i]);
 	free(n->pools);
+	free(n->movable);
 	free(n->id);
 	free(n);
 }
@@ -38,8 +39,42 @@ void alloc_network_turn(struct controller_allocator *c, const struct network *ne
 	struct net_prefix subnet;
 
 	LIST_EACH (config, &net->ipam.config)
-		if (net_prefix_parse(config->subnet, &subnet) == 0)
+		if (!net->spec.ingress && net_prefix_parse(config->subnet, &subnet) == 0)
 			c->last_subnet[subnet.ip.family == AF_INET6] = subnet;
+}
+
+/* Takes the pool for this subnet out of `pools`. Returns NULL if there is none. */
+static struct addr_pool *pool_take_over(struct addr_pool **pools, size_t n,
+					const struct ipam_pool *config)
+{
+	struct net_prefix subnet;
+
+	for (size_t i = 0; i < n && net_prefix_parse(config->subnet, &subnet) == 0; i++)
+		if (pools[i] && addr_pool_subnet(pools[i])->len == subnet.len &&
+		    net_prefix_overlap(addr_pool_subnet(pools[i]), &subnet))
+			return TAKE_PTR(pools[i]);
+	return NULL;
+}
+
+/* Gives `n` one pool for each subnet of `net`, and keeps those that it already has. */
+static void pools_renew(struct alloc_network *n, const struct network *net)
+{
+	auto_free struct addr_pool **had = n->pools;
+	size_t n_had = n->n_pools;
+
+	n->pools = xcalloc(net->ipam.config.n + 1, sizeof(struct addr_pool *));
+	n->movable = xreallocarray(n->movable, net->ipam.config.n + 1, sizeof *n->movable);
+	n->n_pools = 0;
+	LIST_EACH (config, &net->ipam.config) {
+		struct addr_pool *pool = pool_take_over(had, n_had, config);
+
+		if (!pool && addr_pool_of(&pool, config, NULL, NULL) < 0)
+			continue;
+		n->movable[n->n_pools] = network_subnet_is_movable(net, config);
+		n->pools[n->n_pools++] = pool;
+	}
+	for (size_t i = 0; i < n_had; i++)
+		addr_pool_free(had[i]);
 }
 
 /* Starts tracking a network that is allocated in the store, or needs no allocation. */
@@ -50,11 +85,8 @@ static void alloc_network_add(struct controller_allocator *c, const struct netwo
 	n->id = xstrdup(net->o.id);
 	n->vni = net->vni;
 	n->removed = net->pending_delete;
-	n->pools = xcalloc(net->ipam.config.n, sizeof(struct addr_pool *));
 	if (net->vni) {
-		LIST_EACH (config, &net->ipam.config)
-			if (addr_pool_of(&n->pools[n->n_pools], config, NULL, NULL) == 0)
-				n->n_pools++;
+		pools_renew(n, net);
 		alloc_number_take(&c->vnis, net->vni, net->o.id);
 		c->next_vni = net->vni + 1;
 		alloc_network_turn(c, net);
@@ -71,8 +103,6 @@ static void network_remove(struct controller_allocator *c, const struct network 
 	if (n)
 		alloc_network_free(c, n);
 	alloc_unblock(c, net->o.id);
-	if (c->ingress && strcmp(c->ingress, net->o.id) == 0)
-		str_set(&c->ingress, NULL);
 }
 
 /* Marks blocked networks and services dirty, since they may be allocatable now. */
@@ -89,21 +119,21 @@ void alloc_network_event(struct controller *controller, const struct store *s,
 {
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
+	struct alloc_network *n = cur ? alloc_network_find(c, cur->o.id) : NULL;
 
 	c->freed = true;
 	blocked_retry(c);
-	if (!cur) {
+	if (!cur)
 		network_remove(c, old);
-		return;
-	}
-	if (cur->spec.ingress)
-		str_set(&c->ingress, cur->o.id);
-	if (alloc_network_find(c, cur->o.id))
-		alloc_network_find(c, cur->o.id)->removed = cur->pending_delete;
+	else if (n)
+		n->removed = cur->pending_delete;
 	else if (cur->vni || !alloc_network_is_overlay(cur))
 		alloc_network_add(c, cur);
 	else
 		(void)idset_add(&c->dirty_networks, cur->o.id);
+	if (n && cur->spec.ingress)
+		pools_renew(n, cur);
+	alloc_ingress_network_event(c, s, old, cur);
 }
 
 int alloc_network_missing(const struct controller_allocator *c, const struct store *s,
@@ -150,14 +180,35 @@ static void alloc_subnets_done(struct alloc_subnets *list)
 
 #define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
 
-/* Appends every subnet in use, including those allocated in this step. */
+/* Appends every subnet in use that is not movable, including those allocated in this step. */
 static void alloc_subnets_taken(const struct controller_allocator *c, struct alloc_subnets *list)
 {
 	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
 		for (size_t i = 0; i < net->n_pools && !net->removed; i++)
-			*LIST_ADD(list) = *addr_pool_subnet(net->pools[i]);
+			if (!net->movable[i])
+				*LIST_ADD(list) = *addr_pool_subnet(net->pools[i]);
 	for (size_t i = 0; i < c->n_new_subnets; i++)
 		*LIST_ADD(list) = c->new_subnets[i];
+}
+
+static void alloc_subnets_of_network(const struct network *net, struct alloc_subnets *list)
+{
+	struct net_prefix subnet;
+
+	for (size_t i = 0; net && i < net->ipam.config.n; i++)
+		if (net_prefix_parse(net->ipam.config.v[i].subnet, &subnet) == 0)
+			*LIST_ADD(list) = subnet;
+}
+
+bool alloc_subnet_is_taken(const struct controller_allocator *c, const struct net_prefix *subnet)
+{
+	auto_subnets taken = {0};
+
+	alloc_subnets_taken(c, &taken);
+	LIST_EACH (other, &taken)
+		if (net_prefix_overlap(other, subnet))
+			return true;
+	return false;
 }
 
 /* Appends the nodes' addresses. Containers cannot reach a host inside their own subnet. */
@@ -191,8 +242,8 @@ static const struct net_prefix *alloc_subnet_last(const struct controller_alloca
 }
 
 /*
- * Chooses a free subnet from the default pools. The first subnet, which Swarm uses for ingress, and
- * subnets that contain a node's address are used only as a last resort.
+ * Chooses a free subnet from the default pools. The first subnet, the movable subnets of the
+ * ingress network, and subnets that contain a node's address are used only as a last resort.
  */
 static int alloc_network_subnet_choose(const struct controller_allocator *c, const struct store *s,
 				       bool ingress, uint8_t family, struct net_prefix *ret,
@@ -205,6 +256,7 @@ static int alloc_network_subnet_choose(const struct controller_allocator *c, con
 	default_pools_of(store_cluster(s), family, &pools);
 	alloc_subnets_taken(c, &shunned);
 	alloc_subnets_of_nodes(s, &shunned);
+	alloc_subnets_of_network(store_network(s, str_or_empty(c->ingress)), &shunned);
 	if (!ingress)
 		*LIST_ADD(&shunned) = (struct net_prefix){pools.v[0].ip, pools.len};
 	if (subnet_next(pools.v, pools.n, pools.len, shunned.v, shunned.n, after, ret))
@@ -216,6 +268,45 @@ static int alloc_network_subnet_choose(const struct controller_allocator *c, con
 		       "no free /%u subnet is left in the swarm's address pools: remove unused "
 		       "networks, or specify a subnet for this one",
 		       pools.len);
+}
+
+static int gateway_fill(struct ipam_pool *config, struct err *e)
+{
+	char text[NET_PREFIX_TEXT];
+	struct net_prefix gateway;
+	struct addr_pool *pool;
+	int rc = addr_pool_of(&pool, config, &gateway, e);
+
+	if (rc < 0)
+		return rc;
+	addr_pool_free(pool);
+	str_set(&config->gateway, net_ip_format(&gateway.ip, text));
+	return 0;
+}
+
+/* Each subnet is twice as large as the one before if possible, so that the list stays short. */
+bool alloc_network_grow(const struct controller_allocator *c, const struct store *s,
+			struct network *net)
+{
+	auto_subnets shunned = {0};
+	struct default_pools pools;
+	char text[NET_PREFIX_TEXT];
+	struct net_prefix subnet;
+	struct ipam_pool *config;
+	size_t len;
+
+	default_pools_of(store_cluster(s), AF_INET, &pools);
+	alloc_subnets_taken(c, &shunned);
+	alloc_subnets_of_nodes(s, &shunned);
+	alloc_subnets_of_network(net, &shunned);
+	len = pools.len - MIN_OF(net->ipam.config.n, (size_t)pools.len);
+	while (!subnet_next(pools.v, pools.n, (uint8_t)len, shunned.v, shunned.n, NULL, &subnet))
+		if (++len > pools.len)
+			return false;
+	config = LIST_ADD(&net->ipam.config);
+	config->subnet = xstrdup(net_prefix_format(&subnet, text));
+	(void)gateway_fill(config, NULL);
+	return true;
 }
 
 static int alloc_network_subnet_check(const struct controller_allocator *c,
@@ -243,9 +334,8 @@ static int pool_fill(struct controller_allocator *c, const struct store *s,
 		     const struct network *net, uint8_t family, struct ipam_pool *config,
 		     struct err *e)
 {
-	struct net_prefix subnet, gateway;
 	char text[NET_PREFIX_TEXT];
-	struct addr_pool *pool;
+	struct net_prefix subnet;
 	int rc;
 
 	if (str_is_set(config->subnet)) {
@@ -255,13 +345,10 @@ static int pool_fill(struct controller_allocator *c, const struct store *s,
 		if (rc == 0)
 			str_set(&config->subnet, net_prefix_format(&subnet, text));
 	}
-	if (rc < 0)
+	if (rc == 0)
+		rc = gateway_fill(config, e);
+	if (rc < 0 || network_subnet_is_movable(net, config))
 		return rc;
-	rc = addr_pool_of(&pool, config, &gateway, e);
-	if (rc < 0)
-		return rc;
-	addr_pool_free(pool);
-	str_set(&config->gateway, net_ip_format(&gateway.ip, text));
 	c->new_subnets = xreallocarray(c->new_subnets, c->n_new_subnets + 1, sizeof subnet);
 	c->new_subnets[c->n_new_subnets++] = subnet;
 	return 0;
@@ -321,29 +408,45 @@ static int alloc_network_fill(struct controller_allocator *c, const struct store
 	return rc < 0 ? rc : alloc_family_fill(c, s, net, AF_INET6, e);
 }
 
+int alloc_network_assign(struct controller_allocator *c, const struct controller_step *step,
+			 struct network *net, struct err *e)
+{
+	size_t subnets = c->n_new_subnets;
+	int rc = alloc_network_fill(c, step->store, net, e);
+
+	if (rc < 0) {
+		c->n_new_subnets = subnets;
+		net->vni = 0;
+		table_done(&ipam_table, &net->ipam);
+		net->ipam = (struct ipam){0};
+		return rc;
+	}
+	alloc_mark_number(c, &c->vnis, net->vni, net->o.id);
+	c->next_vni = net->vni + 1;
+	LIST_EACH (config, &net->ipam.config)
+		decision_log(step, &net->o, "is assigned VXLAN ID %" PRIu32 " and subnet %s",
+			     net->vni, config->subnet);
+	return 0;
+}
+
 bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id)
 {
 	const struct network *old = store_network(step->store, id);
-	size_t subnets = c->n_new_subnets;
 	struct err e = ERR_INIT;
 	struct network *net;
 
+	if (network_is_ingress(old) && old->vni)
+		alloc_ingress_subnets_step(c, step, old);
 	if (!old || old->vni || old->pending_delete || !alloc_network_is_overlay(old))
 		return false;
 	net = object_clone(&old->o);
-	if (alloc_network_fill(c, step->store, net, &e) < 0) {
-		c->n_new_subnets = subnets;
+	if (alloc_network_assign(c, step, net, &e) < 0) {
 		alloc_block(c, step, &old->o, e.msg);
 		object_free(&net->o);
 		return false;
 	}
 	alloc_unblock(c, id);
-	alloc_mark_number(c, &c->vnis, net->vni, id);
-	c->next_vni = net->vni + 1;
 	changes_update(step->out, &old->o, &net->o, step->now_ns);
-	LIST_EACH (config, &net->ipam.config)
-		decision_log(step, &old->o, "is assigned VXLAN ID %" PRIu32 " and subnet %s",
-			     net->vni, config->subnet);
 	return false;
 }

@@ -13,15 +13,6 @@ static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 	return (uint32_t)protocol << 16 | (port & 0xffff);
 }
 
-bool alloc_service_has_ingress(const struct service *svc)
-{
-	if (svc->spec.endpoint)
-		LIST_EACH (p, &svc->spec.endpoint->ports)
-			if (p->mode == PUBLISH_INGRESS)
-				return true;
-	return false;
-}
-
 /* A removed service releases its ports and addresses without waiting for its tasks. */
 static bool endpoint_counts(const struct service *svc)
 {
@@ -57,6 +48,7 @@ void alloc_service_event(struct controller *controller, const struct store *s,
 		endpoint_hold(c, old, false);
 	if (has && !same)
 		endpoint_hold(c, cur, true);
+	alloc_ingress_service_event(c, s, old, cur);
 	c->freed = true;
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
 		(void)idset_add(&c->dirty_services, b->id);
@@ -98,12 +90,6 @@ static int vips_fill(struct controller_allocator *c, const struct store *s,
 {
 	if (ret->spec.mode == ENDPOINT_DNSRR)
 		return 0;
-	if (c->ingress && alloc_service_has_ingress(old)) {
-		int rc = vip_add(c, s, old, c->ingress, ret, e);
-
-		if (rc < 0)
-			return rc;
-	}
 	LIST_EACH (a, &old->spec.task.networks) {
 		int rc = 0;
 
@@ -113,6 +99,7 @@ static int vips_fill(struct controller_allocator *c, const struct store *s,
 		if (rc < 0)
 			return rc;
 	}
+	alloc_ingress_vip_add(c, old, ret);
 	return 0;
 }
 

@@ -43,6 +43,7 @@ void alloc_task_event(struct controller *controller, const struct store *s, cons
 		(void)idset_remove(&c->tasks, old->o.id);
 		(void)idset_remove(&c->waiting, old->o.id);
 	}
+	alloc_ingress_task_event(c, s, old, cur);
 }
 
 static int attachment_add(struct controller_allocator *c, const struct store *s, struct task *t,
@@ -82,8 +83,8 @@ static int networks_fill(struct controller_allocator *c, const struct store *s, 
 		if (rc == 0 && a->target && !network_is_nodes_own(a->target))
 			rc = attachment_add(c, s, t, a->target, &a->aliases, e);
 	}
-	if (rc == 0 && c->ingress && alloc_service_has_ingress(svc))
-		rc = attachment_add(c, s, t, c->ingress, NULL, e);
+	if (rc == 0)
+		alloc_ingress_task_fill(c, s, t);
 	return rc;
 }
 
@@ -118,8 +119,10 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	struct task *edit;
 	int rc;
 
-	if (!task_is_new(t))
+	if (!task_is_new(t)) {
+		alloc_ingress_task_step(c, step, t);
 		return false;
+	}
 	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_PENDING,
 				      "pending task scheduling", NULL);
 	rc = networks_fill(c, step->store, edit, &e);

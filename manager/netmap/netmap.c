@@ -232,6 +232,7 @@ void netmap_reset(struct netmap *m)
 	(void)net_get(m, SESSION_MESH);
 	m->pin = store_pin(m->store);
 	m->mesh_frontends = 0;
+	netmap_ingress_set(m, store_ingress(m->store));
 	m->walked = KIND_SERVICE;
 	store_pin_walk(&m->walk, m->pin, m->walked);
 	if (derive_more(m))

@@ -28,6 +28,18 @@ static bool netmap_node_lives(const struct node *n)
 	return n && n->status.state != NODE_DOWN;
 }
 
+/* Returns whether the node is too old to encrypt the routing mesh. `n` may be NULL. */
+static bool node_ignores_ingress(const struct node *n)
+{
+	return n && n->description.feature_level < FEATURE_INGRESS;
+}
+
+/* A node that would send in plain text is left out of an encrypted mesh. */
+static uint32_t netmap_node_number(const struct netmap *m, const struct node *n)
+{
+	return m->mesh_encrypted && node_ignores_ingress(n) ? 0 : node_mesh_number(n);
+}
+
 static struct session_peer task_peer(const struct placed_task *x)
 {
 	const struct task *t = x->task;
@@ -92,7 +104,7 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 		return;
 	}
 	peer = task_peer(&x);
-	peer.node_number = node_mesh_number(x.node);
+	peer.node_number = netmap_node_number(m, x.node);
 	peer.leaving = !task_is_wanted(t);
 	LIST_EACH (p, &frontend_kept(x.service, t->template_version)->ports)
 		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
@@ -158,7 +170,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
 {
-	if (!n || !m->mesh_frontends || !node_mesh_number(n)) {
+	if (!n || !m->mesh_frontends || !netmap_node_number(m, n)) {
 		netmap_remove(m, SESSION_MESH, id);
 		return;
 	}
@@ -174,6 +186,7 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 	       netmap_node_lives(a) == netmap_node_lives(b) &&
 	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
+	       node_ignores_ingress(a) == node_ignores_ingress(b) &&
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
 
@@ -190,6 +203,37 @@ static void netmap_node_event(struct netmap *m, const char *id, const struct nod
 		netmap_lease_event(m, l, l);
 	store_walk_node_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);
+}
+
+/* The ingress network, which is an entry in the mesh table and has no table of its own */
+
+void netmap_ingress_set(struct netmap *m, const struct network *n)
+{
+	m->mesh_encrypted = n && network_is_encrypted(&n->spec);
+	if (n)
+		netmap_put(m, SESSION_MESH,
+			   &(struct session_peer){.task = xstrdup(SESSION_INGRESS),
+						  .ingress = table_dup(&network_table, n)});
+	else
+		netmap_remove(m, SESSION_MESH, SESSION_INGRESS);
+}
+
+static void netmap_network_event(struct netmap *m, const struct network *old,
+				 const struct network *cur)
+{
+	bool was_encrypted = m->mesh_encrypted;
+	const struct node *n;
+	struct store_walk w;
+
+	if (old && !cur)
+		netmap_drop(m, old->o.id);
+	if (network_is_ingress(old) || network_is_ingress(cur))
+		netmap_ingress_set(m, store_ingress(m->store));
+	if (was_encrypted == m->mesh_encrypted)
+		return;
+	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
+		if (node_ignores_ingress(n))
+			netmap_node_event(m, n->o.id, NULL, n);
 }
 
 /* Services */
@@ -210,9 +254,12 @@ static void frontend_renew(struct netmap *m, const char *network, const char *id
 static void vip_frontends_renew(struct netmap *m, const struct service *where,
 				const struct service *s)
 {
-	LIST_EACH (vip, &where->endpoint.vips)
-		if (vip->network && store_network(m->store, vip->network))
+	LIST_EACH (vip, &where->endpoint.vips) {
+		const struct network *n = store_network(m->store, str_or_empty(vip->network));
+
+		if (n && !n->spec.ingress)
 			frontend_renew(m, vip->network, where->o.id, s);
+	}
 }
 
 static void mesh_frontend_renew(struct netmap *m, const char *id, const struct service *s)
@@ -272,6 +319,6 @@ void netmap_event(struct netmap *m, const struct object *old, const struct objec
 	else if (o->kind == KIND_SERVICE)
 		netmap_service_event(m, o->id, (const struct service *)old,
 				     (const struct service *)cur);
-	else if (o->kind == KIND_NETWORK && !cur)
-		netmap_drop(m, o->id);
+	else if (o->kind == KIND_NETWORK)
+		netmap_network_event(m, (const struct network *)old, (const struct network *)cur);
 }

@@ -53,6 +53,7 @@ struct netmap {
 	struct net *nets;
 	uint64_t changes;
 	size_t mesh_frontends; /* number of services in the mesh table */
+	bool mesh_encrypted;   /* the ingress network is encrypted */
 	void (*ready)(void *arg);
 	void *arg;
 	/* The state of a reset in progress, which walks the store as it was at the start. */
@@ -75,6 +76,8 @@ void netmap_remove(struct netmap *m, const char *network, const char *key);
 bool netmap_has(const struct netmap *m, const char *network, const char *key);
 /* Deletes the table of a removed network. */
 void netmap_drop(struct netmap *m, const char *network);
+/* Sets the ingress network, or NULL, in the mesh table. */
+void netmap_ingress_set(struct netmap *m, const struct network *n);
 /* Adds a task's DNS names in one network to `ret`, other than its own and its service's name. */
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
 		  const struct attachment *a, struct strs *ret);

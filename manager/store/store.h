@@ -83,6 +83,8 @@ size_t store_template_users(const struct store *s, const char *service, uint64_t
  */
 int store_resolve(const struct store *view, enum object_kind kind, const char *ref,
 		  const struct object **ret, struct err *e);
+/* Returns the swarm's ingress network, or NULL. Takes time linear in the number of networks. */
+const struct network *store_ingress(const struct store *s);
 
 /* ---- Watching ---- */
 struct store_watch {

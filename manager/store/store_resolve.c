@@ -62,3 +62,14 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 			       object_kind_name(kind), ref);
 	return *ret ? 0 : err_set(e, -ENOENT, "%s %s not found", object_kind_name(kind), ref);
 }
+
+const struct network *store_ingress(const struct store *s)
+{
+	const struct network *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_NETWORK); (n = store_walk_next(&w));)
+		if (network_is_ingress(n))
+			return n;
+	return NULL;
+}

@@ -55,6 +55,7 @@ static const struct field network_fields[] = {
 	FIELD_U32(T, 11, vni, NULL, 0),
 	FIELD_OBJ(T, 12, ipam, "IPAMOptions", 0, ipam),
 	FIELD_BOOL(T, 13, pending_delete, NULL, 0),
+	FIELD_BOOL(T, 14, automatic, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(network, network_fields, TABLE_REST(network));
@@ -68,4 +69,20 @@ bool network_driver_is_local(const char *driver)
 {
 	return driver && (strcmp(driver, "bridge") == 0 || strcmp(driver, "macvlan") == 0 ||
 			  strcmp(driver, "ipvlan") == 0);
+}
+
+bool network_is_ingress(const struct network *n)
+{
+	return n && n->spec.ingress && !n->pending_delete;
+}
+
+bool network_subnet_is_movable(const struct network *n, const struct ipam_pool *config)
+{
+	if (!n->spec.ingress)
+		return false;
+	LIST_EACH (specified, &n->spec.ipam.config)
+		if (specified->subnet && config->subnet &&
+		    strcmp(specified->subnet, config->subnet) == 0)
+			return false;
+	return true;
 }

@@ -9,6 +9,8 @@
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
 
+#define OPTION_MTU "com.docker.network.driver.mtu"
+
 struct ipam_pool {
 	char *subnet; /* CIDR; if empty in a spec, one is allocated */
 	char *range;
@@ -58,6 +60,7 @@ struct network {
 	uint32_t vni;     /* VXLAN network identifier; 0 until allocated */
 	struct ipam ipam; /* as allocated, with subnets and gateways filled in */
 	bool pending_delete;
+	bool automatic; /* the ingress network that the swarm created itself */
 	struct table_rest *rest;
 };
 extern const struct table network_table;
@@ -69,3 +72,10 @@ extern const struct table network_table;
 bool network_is_nodes_own(const char *name);
 /* Returns whether each node creates such a network for itself: bridge, macvlan or ipvlan. */
 bool network_driver_is_local(const char *driver);
+/* Returns whether `n`, which may be NULL, is an ingress network that has not been removed. */
+bool network_is_ingress(const struct network *n);
+/*
+ * Returns whether another network may take this subnet of `n`. That holds for the subnets of the
+ * ingress network that the user did not specify.
+ */
+bool network_subnet_is_movable(const struct network *n, const struct ipam_pool *config);

@@ -145,6 +145,7 @@ static const struct field session_peer_fields[] = {
 	FIELD_LIST(T, 14, ports, NULL, 0, port_config),
 	FIELD_LIST(T, 16, kept, NULL, 0, port_config),
 	FIELD_BOOL(T, 17, paused, NULL, 0),
+	FIELD_PTR(T, 18, ingress, NULL, 0, network),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

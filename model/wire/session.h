@@ -203,6 +203,8 @@ extern const struct table session_secret_table;
 
 /* The pseudo network ID of the routing mesh, whose peer table every node receives. */
 #define SESSION_MESH "mesh"
+/* The key of the entry in that table that carries the ingress network. */
+#define SESSION_INGRESS "ingress"
 
 /* How a task is chosen for a new connection. These numbers are on the wire. Never change them. */
 enum balance_method { BALANCE_IN_TURN, BALANCE_BY_SOURCE, BALANCE_LEAST_USED };
@@ -223,7 +225,8 @@ extern const struct table session_frontend_table;
 
 /*
  * An entry in a peer table, usually a task. An entry for a service sets only `task` and `frontend`,
- * and one for a mesh node only `task`, `tunnel` and `node_number`, so older agents ignore them.
+ * one for a mesh node only `task`, `tunnel` and `node_number`, and the one for the ingress network
+ * only `task` and `ingress`, so older agents ignore them.
  */
 struct session_peer {
 	char *task; /* the key: the ID of the task, service or node */
@@ -245,6 +248,7 @@ struct session_peer {
 	LIST_OF(struct port_config) ports; /* the task's named ports, for SRV records */
 	/* in the mesh's table: targets that differ from the frontend's */
 	LIST_OF(struct port_config) kept;
+	struct network *ingress;
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/overlay/keyring.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -125,7 +126,7 @@ static bool encryption_is_wanted(const struct networks *nets)
 	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is_encrypted(net))
 			return true;
-	return false;
+	return hostnet_is_encrypted(mesh_network(nets));
 }
 
 static void encryption_fire(uv_timer_t *timer)

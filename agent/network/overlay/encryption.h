@@ -1,8 +1,9 @@
 /*
  * This node's endpoint of the encrypted tunnels.
  *
- * The endpoint (see net/overlay/transit.h) exists while the node has an encrypted overlay. This
- * header is internal to agent/network; agent/engine/engine_encryption.h is the public one.
+ * The endpoint (see net/overlay/transit.h) exists while the node has an encrypted overlay, or the
+ * swarm an encrypted ingress network. This header is internal to agent/network;
+ * agent/engine/engine_encryption.h is the public one.
  */
 #pragma once
 

@@ -8,7 +8,9 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh_await.h"
 #include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/overlay/overlay.h"
@@ -301,6 +303,32 @@ static const struct balancer_site mesh_site = {
 
 /* ---- Devices ---- */
 
+const struct network *engine_mesh_ingress(struct engine *e)
+{
+	const struct session_peer *p =
+		overlay_table_find(mesh_network(engine_networks_of(e))->table, SESSION_INGRESS);
+
+	return p ? p->ingress : NULL;
+}
+
+void mesh_configure(struct networks *nets)
+{
+	struct engine_network_live *net = mesh_network(nets);
+	const struct session_peer *p = overlay_table_find(net->table, SESSION_INGRESS);
+	struct network_spec spec = {0}; /* borrows the options */
+
+	if (p && p->ingress)
+		spec.options = p->ingress->spec.options;
+	if (table_equal(&network_spec_table, &spec, &net->pub.spec))
+		return;
+	table_done(&network_spec_table, &net->pub.spec);
+	table_copy(&network_spec_table, &net->pub.spec, &spec);
+	net->pub.vni = network_is_encrypted(&spec) ? NET_MESH_VNI_ENCRYPTED : NET_MESH_VNI;
+	net->up = false; /* the devices must be set up again */
+	net->mtu_max = 0;
+	encryption_look(nets);
+}
+
 static bool mesh_is_wanted(const struct mesh *m)
 {
 	return m->net->balancer->frontends && overlay_table_find(m->net->table, m->net->nets->node);
@@ -320,6 +348,7 @@ static void mesh_lower_end(struct net_op *op)
 		log_error("%s", err_text(&op->job.err));
 	net->state = NETWORK_READY;
 	net->up = op->nets->mesh->made = false;
+	net->mtu_max = 0;
 	net->up_err = net->balancer->failure = (struct err){0};
 	net->balancer->again_ms = 0;
 	mesh_settle(op->nets);
@@ -351,6 +380,7 @@ bool mesh_inherit(struct networks *nets)
 {
 	struct mesh *m = nets->mesh;
 
+	mesh_configure(nets);
 	m->made = mesh_is_wanted(m) || m->net->behind;
 	return m->made;
 }

@@ -3,6 +3,7 @@
  *
  * The mesh is an internal overlay that is never listed and has no containers. It receives its table
  * from the managers like any other overlay, and has devices only while a service publishes a port.
+ * One entry of that table is the ingress network, whose options set the mesh's MTU and encryption.
  */
 #pragma once
 
@@ -14,10 +15,15 @@ void mesh_open(struct networks *nets);
 void mesh_free(struct networks *nets);
 struct engine_network_live *mesh_network(const struct networks *nets);
 
-/* Called at startup. Returns whether the previous daemon's mesh devices must be kept. */
+/*
+ * Called at startup. Configures the mesh from its stored table, and returns whether the previous
+ * daemon's mesh devices must be kept.
+ */
 bool mesh_inherit(struct networks *nets);
 /* Reports that an entry was added to the mesh's table (`comes`) or is being removed. */
 void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes);
+/* Takes over the ingress network's options. Call it before the table goes to the kernel. */
+void mesh_configure(struct networks *nets);
 /* Creates or removes the mesh's devices as its table requires. */
 void mesh_settle(struct networks *nets);
 /* Retries failed changes, including ports that other programs were holding. */

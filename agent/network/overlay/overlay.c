@@ -99,7 +99,8 @@ static void raise_end(struct net_op *op)
 	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
 	struct engine_network_live *net = op->net;
 	bool same = net_ip_equal(&r->overlay.data_ip, &net->nets->data_ip) &&
-		    op->host.vxlan_port == net->nets->host.vxlan_port;
+		    op->host.vxlan_port == net->nets->host.vxlan_port &&
+		    r->overlay.vni == net->pub.vni && r->overlay.mtu == overlay_mtu_asked(net);
 	int status = op->job.status;
 
 	net->raising = false;
@@ -115,7 +116,7 @@ static void raise_end(struct net_op *op)
 		overlay_table_applied(net->table, r->version, true);
 	free(r->peers.v);
 	free(r);
-	if (status == 0 && !same)
+	if (status == 0 && !same && net->state != NETWORK_REMOVING)
 		hostnet_raise(net);
 }
 

@@ -3,6 +3,8 @@
  */
 #include "agent/network/overlay/overlay_mtu.h"
 
+#include "agent/network/overlay/overlay.h"
+
 unsigned overlay_mtu_asked(const struct engine_network_live *net)
 {
 	const char *text = strmap_get(&net->pub.spec.options, OPTION_MTU);
@@ -23,7 +25,7 @@ int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struc
 
 void overlay_mtu_warnings(const struct networks *nets, struct strs *ret)
 {
-	for (const struct engine_network_live *net = nets->nets; net; net = net->hh.next) {
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
 		auto_free char *text = NULL;
 		struct err e = ERR_INIT;
 

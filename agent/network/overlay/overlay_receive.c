@@ -34,6 +34,8 @@ static int updates_apply(struct engine_network_live *net, const struct session_p
 			overlay_keep_update(net, &v[i]);
 	}
 	if (rc == 0 && !v[n - 1].more) {
+		if (net == mesh_network(net->nets))
+			mesh_configure(net->nets);
 		tell_if_changed(net, &d);
 		if (net == mesh_network(net->nets))
 			mesh_settle(net->nets);

@@ -100,7 +100,7 @@ static inline void check_unique_all(const struct store *s)
 			continue;
 		add_text(&vnis, "%u", n->vni);
 		LIST_EACH (p, &n->ipam.config) {
-			if (!n->pending_delete)
+			if (!n->pending_delete && !network_subnet_is_movable(n, p))
 				add_text(&subnets, "%s", p->subnet);
 			add_text(&addresses, "%s %s", n->o.id, p->gateway);
 		}

@@ -93,7 +93,7 @@ static void the_ingress_network_gets_the_first_subnet(void **state)
 	(void)controllers_quiet(c);
 	assert_string_equal(net(c, "ingress")->ipam.config.v[0].subnet, "10.0.0.0/24");
 	assert_int_equal(store_service(c->store, "web")->endpoint.vips.n, 1);
-	assert_string_equal(task_in(c, "web", 1)->networks.v[0].network, "ingress");
+	assert_string_equal(task_in(c, "web", 1)->ingress->network, "ingress");
 	controllers_free(c);
 }
 

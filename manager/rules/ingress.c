@@ -1,0 +1,98 @@
+/*
+ * Rules for the ingress network. See ingress.h.
+ */
+#include "manager/rules/ingress.h"
+
+#include "base/mem.h"
+#include "model/wire/frontend.h"
+
+bool ingress_is_needed(const struct service_spec *spec)
+{
+	if (!spec->endpoint || task_spec_on_host(&spec->task))
+		return false;
+	LIST_EACH (p, &spec->endpoint->ports)
+		if (p->mode == PUBLISH_INGRESS)
+			return true;
+	return false;
+}
+
+/* A swarm that has older managers has never had the network, and publishes ports without it. */
+int ingress_service_check(const struct store *s, const struct service_spec *spec, struct err *e)
+{
+	const struct cluster *cluster = store_cluster(s);
+
+	if (!cluster || !cluster->ingress_created || !ingress_is_needed(spec) || store_ingress(s))
+		return 0;
+	return err_set(e, -EINVAL,
+		       "rpc error: code = FailedPrecondition desc = service needs ingress network, "
+		       "but no ingress network is present: create one with `shoal network create "
+		       "--driver overlay --ingress " INGRESS_NAME "`, or publish with mode=host");
+}
+
+static int ingress_spec_check(const struct network_spec *spec, struct err *e)
+{
+	if (network_driver_is_local(spec->driver))
+		return err_set(e, -EINVAL, "only an overlay can be the ingress network");
+	if (spec->attachable)
+		return err_set(e, -EINVAL, "ingress network cannot be attachable");
+	if (spec->internal)
+		return err_set(e, -EINVAL,
+			       "the ingress network cannot be internal, because it carries traffic "
+			       "from outside: omit --internal");
+	if (spec->enable_ipv6)
+		return err_set(e, -ENOSYS,
+			       "IPv6 in the ingress network is not implemented: to publish a port "
+			       "over IPv6, attach the service to an overlay that has IPv6");
+	return 0;
+}
+
+/* An older node would run the mesh with its default MTU, and in plain text. */
+static int ingress_nodes_check(const struct store *s, const struct network_spec *spec,
+			       struct err *e)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	if (!network_is_encrypted(spec) && !strmap_get(&spec->options, OPTION_MTU))
+		return 0;
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->description.feature_level < FEATURE_INGRESS)
+			return err_set(
+				e, -EINVAL,
+				"an ingress network with encryption or an MTU requires a "
+				"newer version of Shoal than node %s runs: upgrade or remove "
+				"that node first",
+				n->o.id);
+	return 0;
+}
+
+int ingress_create_check(const struct store *s, const struct network_spec *spec, struct err *e)
+{
+	const struct network *present = store_ingress(s);
+	int rc = ingress_spec_check(spec, e);
+
+	if (rc < 0)
+		return rc;
+	if (present)
+		return err_set(e, -EEXIST,
+			       "rpc error: code = AlreadyExists desc = ingress network (%s) is "
+			       "already present: remove network %s first",
+			       present->o.id, present->spec.name);
+	return ingress_nodes_check(s, spec, e);
+}
+
+int ingress_remove_check(const struct store *s, struct err *e)
+{
+	const struct service *svc;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));)
+		if (!svc->pending_delete && ingress_is_needed(&svc->spec))
+			return err_set(
+				e, -EBUSY,
+				"rpc error: code = FailedPrecondition desc = ingress network "
+				"cannot be removed because service %s depends on it: remove "
+				"the published ports of %s first",
+				svc->o.id, svc->spec.name);
+	return 0;
+}
