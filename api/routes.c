@@ -150,8 +150,7 @@ const struct api_route_note api_route_notes[] = {
 	{"ContainerCreate", API_ROUTE_PARTIAL,
 	 "No shared PID, IPC or UTS namespaces, user namespaces, device requests, `VolumesFrom`, "
 	 "block I/O limits, real-time CPU limits or storage options"},
-	{"NetworkCreate", API_ROUTE_PARTIAL,
-	 "No ingress networks or third-party network and IPAM drivers"},
+	{"NetworkCreate", API_ROUTE_PARTIAL, "No third-party network or IPAM drivers"},
 	{"VolumeCreate", API_ROUTE_PARTIAL, "Only the `local` driver, without quotas"},
 	{"ImageCreate", API_ROUTE_PARTIAL, "No import from a URL"},
 	{"ServiceCreate", API_ROUTE_PARTIAL,

@@ -25,3 +25,5 @@ void engine_container_unlink(struct engine *e, struct container *c, const char *
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
 /* Returns the ports that a service publishes through the mesh, or NULL. Borrowed likewise. */
 const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service);
+/* Returns the ingress network as the managers last sent it, or NULL. Borrowed likewise. */
+const struct network *engine_mesh_ingress(struct engine *e);

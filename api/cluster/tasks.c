@@ -144,6 +144,23 @@ static char *spec_text_of(struct spec_text **specs, const struct store *store, c
 	return s->json;
 }
 
+static void attachment_view_fill(const struct store *store, const struct attachment *a,
+				 struct attachment_view *at)
+{
+	const struct network *n = store_network(store, a->network);
+
+	if (n)
+		at->network.n = *n;
+	else
+		at->network.n.o.id = a->network;
+	at->network.driver.name =
+		n && str_is_set(n->spec.driver) ? n->spec.driver : (char *)"overlay";
+	at->network.ipam.driver.name = (char *)"default";
+	at->network.ipam.configs.v = at->network.n.ipam.config.v;
+	at->network.ipam.configs.n = at->network.n.ipam.config.n;
+	at->addresses = a->addresses;
+}
+
 static void task_write(const struct store *store, const struct task *t, char *spec, struct buf *ret)
 {
 	struct task_view view = {.t = *t, .spec = spec};
@@ -152,21 +169,10 @@ static void task_write(const struct store *store, const struct task *t, char *sp
 		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
 			store_service(store, str_or_empty(t->service)), t,
 			store_node(store, t->node));
-	LIST_EACH (a, &t->networks) {
-		const struct network *n = store_network(store, a->network);
-		struct attachment_view *at = LIST_ADD(&view.networks);
-
-		if (n)
-			at->network.n = *n;
-		else
-			at->network.n.o.id = a->network;
-		at->network.driver.name =
-			n && str_is_set(n->spec.driver) ? n->spec.driver : (char *)"overlay";
-		at->network.ipam.driver.name = (char *)"default";
-		at->network.ipam.configs.v = at->network.n.ipam.config.v;
-		at->network.ipam.configs.n = at->network.n.ipam.config.n;
-		at->addresses = a->addresses;
-	}
+	LIST_EACH (a, &t->networks)
+		attachment_view_fill(store, a, LIST_ADD(&view.networks));
+	if (t->ingress && network_is_ingress(store_network(store, t->ingress->network)))
+		attachment_view_fill(store, t->ingress, LIST_ADD(&view.networks));
 	(void)json_write(&task_view_table, &view, ret);
 	free(view.networks.v);
 }

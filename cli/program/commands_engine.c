@@ -157,7 +157,7 @@ static const struct flag network_create_flags[] = {
 	{"attachable", 0, FLAG_BOOL, "Enable manual container attachment"},
 	{"driver", 'd', FLAG_STRING, "Driver to manage the network (default bridge)"},
 	{"gateway", 0, FLAG_LIST, "Gateway of the subnet"},
-	{"ingress", 0, FLAG_BOOL, REFUSED("the routing mesh needs no ingress network")},
+	{"ingress", 0, FLAG_BOOL, "Create the swarm's routing-mesh network"},
 	{"internal", 0, FLAG_BOOL, "Restrict external access to the network"},
 	{"ip-range", 0, FLAG_LIST, "Allocate addresses from a sub-range"},
 	{"ipv6", 0, FLAG_BOOL, "Enable IPv6 address assignment"},

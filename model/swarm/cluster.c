@@ -107,6 +107,7 @@ static const struct field cluster_fields[] = {
 	FIELD_I64(T, 19, cert_longest, NULL, 0),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
 	FIELD_LIST(T, 41, overlay_keys, NULL, 0, overlay_key),
+	FIELD_BOOL(T, 42, ingress_created, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(cluster, cluster_fields, TABLE_REST(cluster));

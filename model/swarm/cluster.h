@@ -87,10 +87,11 @@ extern const struct table removed_node_table;
  * Feature levels gate state that older managers would ignore. A swarm stays at the lowest level
  * among its managers until all of them are upgraded.
  */
-#define FEATURE_REMOVED_NODES 2u        /* objects of KIND_REMOVED_NODE */
-#define FEATURE_NETWORKING 3u           /* virtual IPs, the routing mesh and related features */
-#define FEATURE_RECONCILE 4u            /* sticky placement, and image IDs in templates */
-#define FEATURE_LEVEL FEATURE_RECONCILE /* the level of this version */
+#define FEATURE_REMOVED_NODES 2u      /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u         /* virtual IPs, the routing mesh and related features */
+#define FEATURE_RECONCILE 4u          /* sticky placement, and image IDs in templates */
+#define FEATURE_INGRESS 5u            /* the ingress network */
+#define FEATURE_LEVEL FEATURE_INGRESS /* the level of this version */
 
 struct cluster {
 	struct object o;
@@ -106,6 +107,7 @@ struct cluster {
 	int64_t cert_longest; /* longest lifetime of earlier certificates, in ns; 0 if unknown */
 	struct generation generation;     /* changes each time the swarm is recovered */
 	struct overlay_keys overlay_keys; /* never in an API response */
+	bool ingress_created; /* the swarm has had an ingress network; a user may have removed it */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;

@@ -76,6 +76,7 @@ static const struct field task_fields[] = {
 	FIELD_LIST(T, 22, generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
 	FIELD_I64(T, 28, ended, NULL, 0),
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
+	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

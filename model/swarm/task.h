@@ -96,6 +96,7 @@ struct task {
 	/* It belongs to a global service or job, so it was created for its node and has no slot. */
 	bool global;
 	LIST_OF(struct attachment) networks;
+	struct attachment *ingress; /* its address in the ingress network; agents ignore it */
 	int64_t not_before; /* restart delay: `desired` stays READY until this time; 0 for none */
 	/*
 	 * The leader's wall clock when it learned that the task had ended, in ns. 0 if the task is

@@ -30,7 +30,7 @@ def docker(hosts, node, *argv):
 
 
 def overlays(hosts, node):
-    return [n["Name"] for n in hosts.get(node, "/networks") if n["Scope"] == "swarm"]
+    return [n["Name"] for n in hosts.get(node, "/networks") if n["Scope"] == "swarm" and not n["Ingress"]]
 
 
 def ready(hosts):

@@ -405,7 +405,7 @@ def test_the_swarm_in_networks_events_and_info(daemon):
         net = daemon.docker("network", "create", "-d", "overlay", "--attachable", "over")
         assert "already exists" in daemon.run("network", "create", "over").stderr
         assert daemon.docker("network", "ls", "--filter", "scope=swarm", "--format",
-                             "{{.ID}} {{.Name}} {{.Driver}}").startswith(f"{net[:12]} over overlay")
+                             "{{.ID}} {{.Name}} {{.Driver}}").endswith(f" ingress overlay\n{net[:12]} over overlay")
         seen = json.loads(daemon.docker("network", "inspect", "over"))[0]
         assert seen["Scope"] == "swarm" and seen["Attachable"]
         daemon.docker("network", "rm", "over")

@@ -100,7 +100,7 @@ def test_help_marks_unsupported_flags():
     text = output(SHOAL, "run", "--help")
     assert "gpus" not in flags(text) and "--gpus" in section(text, "Unsupported Docker Flags").split()
     assert re.search(r"--autolock +Not supported: ", output(SHOAL, "swarm", "init", "--help"))
-    assert re.search(r"--ingress +Not supported: ", output(SHOAL, "network", "create", "--help"))
+    assert re.search(r"--ingress +Create ", output(SHOAL, "network", "create", "--help"))
 
 
 @pytest.mark.parametrize("args", [["ps", "--bogus"], ["network", "create", "--bogus"], ["run", "-Z"], ["--bogus"],

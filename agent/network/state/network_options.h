@@ -13,7 +13,6 @@
 #define OPTION_BRIDGE_DEFAULT "com.docker.network.bridge.default_bridge"
 #define OPTION_ICC "com.docker.network.bridge.enable_icc"
 #define OPTION_MASQUERADE "com.docker.network.bridge.enable_ip_masquerade"
-#define OPTION_MTU "com.docker.network.driver.mtu"
 #define OPTION_BINDING "com.docker.network.bridge.host_binding_ipv4"
 #define OPTION_IPV4 "com.docker.network.enable_ipv4"
 #define OPTION_IPV6 "com.docker.network.enable_ipv6"

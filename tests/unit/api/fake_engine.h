@@ -702,6 +702,11 @@ const struct session_peer **engine_overlay_entries(struct engine *e, const char 
 	return NULL;
 }
 
+const struct network *engine_mesh_ingress(struct engine *e)
+{
+	return NULL;
+}
+
 const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service)
 {
 	return NULL;
