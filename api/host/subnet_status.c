@@ -69,6 +69,8 @@ static void object_count(struct counting *c, const struct object *o)
 		LIST_EACH (a, &t->networks)
 			STRS_EACH (address, &a->addresses)
 				address_count(c, a->network, address);
+		for (size_t i = 0; t->ingress && i < t->ingress->addresses.n; i++)
+			address_count(c, t->ingress->network, t->ingress->addresses.v[i]);
 	}
 }
 

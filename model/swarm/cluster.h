@@ -92,6 +92,7 @@ extern const struct table removed_node_table;
 #define FEATURE_RECONCILE 4u     /* sticky placement, and image IDs in templates */
 #define FEATURE_CONDITIONS 5u    /* {{if}} in the templates of a task specification */
 #define FEATURE_SWAP 5u          /* the swap settings of services */
+#define FEATURE_INGRESS 5u       /* the ingress network */
 #define FEATURE_LEVEL 5u         /* the level of this version */
 
 struct cluster {
@@ -108,6 +109,7 @@ struct cluster {
 	int64_t cert_longest; /* longest lifetime of earlier certificates, in ns; 0 if unknown */
 	struct generation generation;     /* changes each time the swarm is recovered */
 	struct overlay_keys overlay_keys; /* never in an API response */
+	bool ingress_created; /* the swarm has had an ingress network; a user may have removed it */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;
