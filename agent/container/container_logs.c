@@ -1,25 +1,23 @@
 /*
- * Reading a container's json-file log.
+ * Reading a container's log.
  *
  * A reader goes through the rotated files and then the current one, from the start or from the last
- * N lines, and can follow new lines. The thread pool reads fixed-size chunks. The event loop splits
- * them into entries as fast as the client accepts them.
+ * N lines, and can follow new lines. The thread pool reads fixed-size chunks (log_cursor.h). The
+ * event loop splits them into entries as fast as the client accepts them.
  */
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <jansson.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "agent/container/container_log.h"
 #include "agent/container/container_watch.h"
+#include "agent/container/log_cursor.h"
 #include "base/clock.h"
 #include "base/limits/container.h"
-#include "base/limits/engine.h"
 
 #define PIECE (64u << 10) /* bytes read at once */
 #define LINE_MAX_LEN (LIMIT_LOG_PIECE * 6 + LIMIT_LOG_ATTRIBUTES + 1024)
-#define ROTATED_TRIES 8  /* attempts to open a file during rotation */
 #define TURN_ENTRIES 256 /* entries before yielding to the event loop */
 
 struct engine_logs {
@@ -30,12 +28,11 @@ struct engine_logs {
 	struct engine_logs_options options;
 	const struct engine_logs_ops *ops; /* NULL once closed */
 	void *arg;
-	char *path, *dir;
+	char *dir;
 
 	/* The job owns these while it runs. */
-	int fd;     /* the current file, or -1 */
-	int64_t at; /* read offset */
-	bool opened, all_read, drained;
+	struct log_cursor cursor;
+	bool opened, all_read;
 	struct buf text; /* data read; the first `used` bytes were delivered */
 	size_t used;
 
@@ -46,183 +43,22 @@ struct engine_logs {
 
 /* ---- On the thread pool ---- */
 
-static char *logs_path_of(const struct engine_logs *l, int number)
-{
-	return number ? xasprintf("%s.%d", l->path, number) : xstrdup(l->path);
-}
-
-static int open_number(const struct engine_logs *l, int number)
-{
-	auto_free char *path = logs_path_of(l, number);
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-
-	return fd < 0 ? -errno : fd;
-}
-
-/* Returns the offset of the last `lines` lines, or 0 if there are fewer. *ret_n is their count. */
-static int64_t tail_offset(int fd, int64_t lines, int64_t *ret_n)
-{
-	auto_free char *piece = xmalloc(PIECE);
-	int64_t end = lseek(fd, 0, SEEK_END);
-	int64_t seen = 0;
-
-	for (int64_t at = end; at > 0;) {
-		int64_t from = MAX_OF(at - (int64_t)PIECE, (int64_t)0);
-		ssize_t n = pread(fd, piece, (size_t)(at - from), from);
-
-		if (n <= 0)
-			break;
-		for (ssize_t i = n; i-- > 0;) {
-			/* The newline at the very end belongs to the last line. */
-			if (piece[i] != '\n' || from + i + 1 == end)
-				continue;
-			if (++seen == lines) {
-				*ret_n = lines;
-				return from + i + 1;
-			}
-		}
-		at = from;
-	}
-	*ret_n = end > 0 ? seen + 1 : 0;
-	return 0;
-}
-
-/* Returns a file's current rotation number, or -ENOENT if it has been deleted. */
-static int number_of(const struct engine_logs *l, const struct stat *file)
-{
-	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
-		auto_free char *path = logs_path_of(l, number);
-		struct stat st;
-
-		if (stat(path, &st) == 0) {
-			if (st.st_ino == file->st_ino && st.st_dev == file->st_dev)
-				return number;
-		} else if (number > 0) {
-			break; /* only the current file can be missing during a rotation */
-		}
-	}
-	return -ENOENT;
-}
-
-static int open_oldest(const struct engine_logs *l)
-{
-	int ret = -ENOENT;
-
-	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
-		int fd = open_number(l, number);
-
-		if (fd < 0 && number > 0)
-			break;
-		fd_close_at(&ret);
-		ret = fd;
-	}
-	return ret;
-}
-
-static void go_to(struct engine_logs *l, int fd)
-{
-	fd_close_at(&l->fd);
-	l->fd = fd;
-	l->at = 0;
-	l->drained = false;
-}
-
-/* Finds the start position by counting lines backwards from the newest file. */
-static void find_start(struct engine_logs *l)
-{
-	int64_t wanted = l->options.tail;
-	struct stat last = {0}, st;
-
-	l->opened = true;
-	if (wanted < 0) {
-		l->fd = open_oldest(l);
-		return;
-	}
-	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
-		int fd = open_number(l, number);
-		int64_t n = 0;
-
-		if (fd < 0 || fstat(fd, &st) < 0) /* no more files: begin with the oldest */
-			return;
-		if (st.st_ino == last.st_ino && st.st_dev == last.st_dev) {
-			close(fd); /* rotated in the meantime, and already counted */
-			continue;
-		}
-		last = st;
-		go_to(l, fd);
-		if (wanted == 0) {
-			l->at = st.st_size;
-			return;
-		}
-		l->at = tail_offset(fd, wanted, &n);
-		if (n >= wanted)
-			return;
-		wanted -= n;
-	}
-}
-
-/* Handles the end of a file. Returns whether there is more to read, in it or in the next one. */
-static bool next_file(struct engine_logs *l)
-{
-	struct stat ours, other;
-	int fd;
-
-	if (l->fd < 0 || fstat(l->fd, &ours) < 0) {
-		fd = open_oldest(l);
-		if (fd >= 0)
-			go_to(l, fd);
-		return fd >= 0;
-	}
-	for (int i = 0; i < ROTATED_TRIES; i++) {
-		int number = number_of(l, &ours);
-
-		if (number == 0) {
-			if (ours.st_size >= l->at)
-				return false;
-			l->at = 0; /* the file was truncated */
-			return true;
-		}
-		/* First read any lines written between our last read and the rotation. */
-		if (!l->drained) {
-			l->drained = true;
-			return true;
-		}
-		fd = number < 0 ? open_oldest(l) : open_number(l, number - 1);
-		if (fd >= 0 && fstat(fd, &other) == 0 &&
-		    (other.st_ino != ours.st_ino || other.st_dev != ours.st_dev)) {
-			go_to(l, fd);
-			return true;
-		}
-		fd_close_at(&fd); /* rotated again in the meantime */
-	}
-	return false;
-}
-
 static void logs_read_run(struct job *j)
 {
 	struct engine_logs *l = container_of(j, struct engine_logs, job);
 	ssize_t n;
 
 	if (!l->opened)
-		find_start(l);
-	l->all_read = false;
-	for (;;) {
-		if (buf_reserve(&l->text, PIECE) < 0)
-			return;
-		n = l->fd < 0 ? 0 : pread(l->fd, l->text.p + l->text.len, PIECE, l->at);
-		if (n > 0)
-			break;
-		if (n < 0) {
-			j->status = err_sys(&j->err, "cannot read the log %s", l->path);
-			return;
-		}
-		if (!next_file(l)) {
-			l->all_read = true;
-			return;
-		}
-	}
-	l->at += n;
-	l->text.len += (size_t)n;
+		log_cursor_start(&l->cursor, l->options.tail);
+	l->opened = true;
+	if (buf_reserve(&l->text, PIECE) < 0)
+		return;
+	n = log_cursor_read(&l->cursor, l->text.p + l->text.len, PIECE);
+	if (n < 0)
+		j->status = err_code(&j->err, (int)n, "cannot read the log %s", l->cursor.path);
+	else
+		l->text.len += (size_t)n;
+	l->all_read = n == 0;
 }
 
 /* ---- On the event loop ---- */
@@ -231,9 +67,8 @@ static void logs_free(struct engine_logs *l)
 {
 	struct engine *e = l->engine;
 
-	fd_close_at(&l->fd);
+	log_cursor_done(&l->cursor);
 	buf_done(&l->text);
-	free(l->path);
 	free(l->dir);
 	free(l);
 	engine_release(e);
@@ -496,9 +331,10 @@ struct engine_logs *engine_logs(struct engine *e, struct container *c,
 				const struct engine_logs_options *options,
 				const struct engine_logs_ops *ops, void *arg, struct err *err)
 {
+	auto_free char *path = container_log_path(e, c);
 	struct engine_logs *l;
 
-	if (!c->log_path) {
+	if (!path) {
 		(void)err_set(err, -ENOSYS,
 			      "configured logging driver does not support reading: container %s "
 			      "keeps no log",
@@ -515,8 +351,7 @@ struct engine_logs *engine_logs(struct engine *e, struct container *c,
 	l->options = *options;
 	l->ops = ops;
 	l->arg = arg;
-	l->fd = -1;
-	l->path = xstrdup(c->log_path);
+	log_cursor_init(&l->cursor, path);
 	l->dir = container_data_dir(e, c->id);
 	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
 	l->next = c->live->logs;

@@ -32,7 +32,6 @@
 #include "base/mem.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/relay/relay.h"
-#include "runtime/container/shim/shim_config.h"
 
 #define BACKLOG 64
 
@@ -188,7 +187,6 @@ static int create_exec(struct shim *s, const struct launch *l, int *ret_exit_cod
 static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, struct err *e)
 {
 	const struct shim_config *c = &d->config;
-	const struct shim_log_config *log = &c->log;
 	struct launch l = {.spec = &d->spec,
 			   .layers = &c->overlay,
 			   .user = c->user,
@@ -197,12 +195,8 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 			   .dns = c->dns.port != SPEC_UNSET,
 			   .dns_port = (uint16_t)MAX_OF(c->dns.port, 0),
 			   .stdio = {-1, -1, -1}};
-	int rc = json_log_open(&s->log, log->path, log->max_size == SPEC_UNSET ? 0 : log->max_size,
-			       log->max_file == SPEC_UNSET ? 1 : (int)MIN_OF(log->max_file, 1000),
-			       e);
+	int rc = logging_open(s, &c->log, e);
 
-	if (rc == 0 && log->attrs)
-		s->log.attrs = xstrdup(log->attrs);
 	if (rc == 0)
 		rc = stdio_open(s, &d->spec, c->open_stdin, l.stdio, e);
 	if (rc == 0)
@@ -260,6 +254,8 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 	if (rc == 0) {
 		rc = shim_relay_start(s, d.config.relay_port, e);
 		if (rc == 0)
+			rc = logging_start_helpers(s, &d.config.log, e);
+		if (rc == 0)
 			rc = open_socket(s, e);
 		if (rc < 0)
 			launch_abort(&s->container);
@@ -304,11 +300,10 @@ static void shim_init(struct shim *s)
 	s->out[0].fd = s->out[1].fd = -1;
 	s->out[0].frame = SHIM_STDOUT;
 	s->out[0].stream = SHIM_STREAM_STDOUT;
-	s->out[0].log.name = "stdout";
 	s->out[1].frame = SHIM_STDERR;
 	s->out[1].stream = SHIM_STREAM_STDERR;
-	s->out[1].log.name = "stderr";
-	s->log.fd = -1;
+	s->out[1].log.is_stderr = true;
+	s->log.file.fd = s->log_helper = -1;
 }
 
 /* Reports a failed creation on the spawner's channel, or on stderr if there is none. */

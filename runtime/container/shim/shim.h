@@ -14,6 +14,7 @@
 #include "base/limits/container.h"
 #include "runtime/container/shim/json_log.h"
 #include "runtime/container/launch/launch.h"
+#include "runtime/container/shim/shim_config.h"
 #include "runtime/container/shim/shim_proto.h"
 #include "runtime/container/shim/shim_spool.h"
 
@@ -44,7 +45,7 @@ struct output {
 	uint16_t frame; /* SHIM_STDOUT or SHIM_STDERR */
 	unsigned int stream;
 	int owed; /* unread bytes that were in the pipe when the program exited */
-	struct json_stream log;
+	struct log_stream log;
 };
 
 struct shim {
@@ -56,6 +57,10 @@ struct shim {
 	struct launched_container container;
 	pid_t relay; /* the PROXY protocol relay; 0 if it is not running */
 	struct json_log log;
+	struct log_queue *queue; /* NULL unless the log driver forwards messages */
+	int log_helper;          /* the binary of shoal-log; -1 if it is not needed */
+	uint64_t log_reported;   /* lost messages and failures that the last report covered */
+	uint64_t log_report_ms;  /* the earliest time of the next report */
 	struct output out[2];
 	int in; /* the container's stdin; -1 if closed or never opened */
 	struct buf in_buf;
@@ -63,13 +68,15 @@ struct shim {
 	bool terminal;
 	bool stdin_once;
 	int stop_signal;
-	uint64_t grace_ms; /* time from the stop signal to SIGKILL at host shutdown */
-	bool ending;       /* the host is shutting down */
-	uint64_t kill_ms;  /* when SIGKILL is due in that case */
-	char *keep;        /* persistent directory for a copy of exit.json, or NULL */
+	uint64_t grace_ms;   /* time from the stop signal to SIGKILL at host shutdown */
+	bool stop_requested; /* a client or the host's shutdown is stopping the container */
+	bool ending;         /* the host is shutting down */
+	uint64_t kill_ms;    /* when SIGKILL is due in that case */
+	char *keep;          /* persistent directory for a copy of exit.json, or NULL */
 	struct shim_state state;
 	char error[ERR_MSG_MAX]; /* why the program could not be executed */
 	bool starting;           /* SHIM_START was received and its outcome is pending */
+	bool start_waits;        /* SHIM_START is waiting for the log driver */
 	int start_code;          /* 126 or 127 if the start failed */
 	struct peer *starter;    /* the peer waiting for the response to SHIM_START */
 	struct peer *spawner;    /* the spawner's channel; NULL if closed or absent */
@@ -132,8 +139,34 @@ void peers_end_of_output(struct shim *s);
 int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id);
 /* Responds to the pending SHIM_START request, if its client is still connected. */
 void shim_answer_start(struct shim *s, int rc, const struct err *e);
+/* Carries out a waiting SHIM_START request once the log driver has started or failed. */
+void shim_start_when_ready(struct shim *s);
 /* Kills a container that has not been started. Returns -EALREADY if it has. */
 int shim_abort_created(struct shim *s);
+
+/* ---- The log (shim_log.c) ---- */
+int logging_open(struct shim *s, const struct shim_log_config *c, struct err *e);
+/* Starts forwarding and compression, if they are configured. It does not wait for either. */
+int logging_start_helpers(struct shim *s, const struct shim_log_config *c, struct err *e);
+/* Returns 0 if the log driver is ready, 1 while it is starting, or -EIO. */
+int logging_status(const struct shim *s, struct err *e);
+/* Logs output. An `n` of 0 ends the stream. */
+void logging_add(struct shim *s, struct output *o, const char *p, size_t n);
+/* Returns true if the receiver applies backpressure to the program. */
+bool logging_blocks(const struct shim *s);
+/* Returns the number of messages that the driver's destination did not get. */
+uint64_t logging_dropped(const struct shim *s);
+/* Sends SHIM_LOG_REPORT to a client, if anything has failed. */
+void logging_report_to(struct shim *s, struct peer *p);
+/* Does what is due and returns what to poll for. May lower the poll timeout. */
+struct pollfd logging_poll(struct shim *s, int *timeout_ms);
+void logging_handle(struct shim *s, short revents);
+void logging_reaped(struct shim *s, pid_t pid, int status);
+/* After the last output, returns for how many more ms to wait for the receiver; 0 when done. */
+int logging_drain_ms(struct shim *s);
+/* Stops the helpers, and reports the messages that were never sent. */
+void logging_finish(struct shim *s);
+void logging_close(struct shim *s);
 
 /* ---- Standard streams (shim_stdio.c) ---- */
 /* Creates the stdio pipes unless there is a terminal. The caller closes the container's ends. */

@@ -121,7 +121,8 @@ struct shim_exit {
 	bool oom_killed;
 	int64_t started_ns; /* 0 if the program never started or the time is unknown */
 	int64_t finished_ns;
-	char error[512]; /* why the program could not be executed, or "" */
+	uint64_t log_dropped; /* log messages that were lost */
+	char error[512];      /* why the program could not be executed, or "" */
 };
 
 /*

@@ -9,7 +9,45 @@
 #include <string.h>
 
 #include "base/limits/container.h"
+#include "base/limits/logging.h"
 #include "runtime/container/spec/jtable.h"
+
+static const struct jt_type forward_type = {
+	sizeof(struct shim_forward_config),
+	(const struct jt_field[]){
+		JT_STR_(struct shim_forward_config, driver, "driver"),
+		JT_BOOL_(struct shim_forward_config, non_blocking, "nonBlocking"),
+		JT_I64_(struct shim_forward_config, buffer_size, "bufferSize"),
+		JT_I64_(struct shim_forward_config, buffer_messages, "bufferMessages"),
+		JT_STR_(struct shim_forward_config, transport, "transport"),
+		JT_STR_(struct shim_forward_config, host, "host"),
+		JT_I64_(struct shim_forward_config, port, "port"),
+		JT_STR_(struct shim_forward_config, tls_ca, "tlsCa"),
+		JT_STR_(struct shim_forward_config, tls_cert, "tlsCert"),
+		JT_STR_(struct shim_forward_config, tls_key, "tlsKey"),
+		JT_BOOL_(struct shim_forward_config, tls_skip_verify, "tlsSkipVerify"),
+		JT_I64_(struct shim_forward_config, retries, "retries"),
+		JT_I64_(struct shim_forward_config, retry_wait_ms, "retryWaitMs"),
+		JT_BOOL_(struct shim_forward_config, retry_backoff, "retryBackoff"),
+		JT_I64_(struct shim_forward_config, reconnect_ms, "reconnectMs"),
+		JT_I64_(struct shim_forward_config, write_timeout_ms, "writeTimeoutMs"),
+		JT_I64_(struct shim_forward_config, read_timeout_ms, "readTimeoutMs"),
+		JT_I64_(struct shim_forward_config, facility, "facility"),
+		JT_STR_(struct shim_forward_config, format, "format"),
+		JT_STR_(struct shim_forward_config, compression, "compression"),
+		JT_I64_(struct shim_forward_config, level, "level"),
+		JT_BOOL_(struct shim_forward_config, ack, "ack"),
+		JT_BOOL_(struct shim_forward_config, sub_second, "subSecond"),
+		JT_STR_(struct shim_forward_config, tag, "tag"),
+		JT_STR_(struct shim_forward_config, id, "id"),
+		JT_STR_(struct shim_forward_config, name, "name"),
+		JT_STR_(struct shim_forward_config, image_id, "imageId"),
+		JT_STR_(struct shim_forward_config, image_name, "imageName"),
+		JT_STR_(struct shim_forward_config, command, "command"),
+		JT_STR_(struct shim_forward_config, created, "created"),
+		JT_PAIRS_(struct shim_forward_config, attributes, "attributes"),
+		JT_END,
+	}};
 
 static const struct jt_type log_type = {
 	sizeof(struct shim_log_config),
@@ -18,6 +56,9 @@ static const struct jt_type log_type = {
 		JT_I64_(struct shim_log_config, max_size, "maxSize"),
 		JT_I64_(struct shim_log_config, max_file, "maxFile"),
 		JT_STR_(struct shim_log_config, attrs, "attrs"),
+		JT_BOOL_(struct shim_log_config, compress, "compress"),
+		JT_STR_(struct shim_log_config, helper, "helper"),
+		JT_OBJ_(struct shim_log_config, forward, "forward", &forward_type),
 		JT_END,
 	}};
 
@@ -75,6 +116,12 @@ static int shim_config_check(const struct shim_config *c, struct err *e)
 		return err_set(e, -EINVAL, "shim.json: stopTimeout is out of range");
 	if (c->log.attrs && strlen(c->log.attrs) > LIMIT_LOG_ATTRIBUTES)
 		return err_set(e, -EINVAL, "shim.json: log.attrs is too long");
+	if ((c->log.compress || c->log.forward.driver) && !c->log.helper)
+		return err_set(e, -EINVAL,
+			       "shim.json: log.compress and log.forward need log.helper");
+	if (c->log.forward.non_blocking &&
+	    (c->log.forward.buffer_size < 0 || c->log.forward.buffer_size > LIMIT_LOG_BUFFER))
+		return err_set(e, -EINVAL, "shim.json: log.forward.bufferSize is out of range");
 	if (c->keep && c->keep[0] != '/')
 		return err_set(e, -EINVAL, "shim.json: keep must be an absolute path");
 	if (c->dns.port != SPEC_UNSET && (c->dns.port < 0 || c->dns.port > 65535))

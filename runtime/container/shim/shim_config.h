@@ -5,7 +5,8 @@
  * Every property is optional.
  *
  *   {"log": {"path": "/var/lib/shoal/containers/ID/ID-json.log", "maxSize": 0, "maxFile": 1,
- *            "attrs": "{\"tag\":\"web\"}"},
+ *            "attrs": "{\"tag\":\"web\"}", "compress": true, "helper": "/usr/bin/shoal-log",
+ *            "forward": {"driver": "syslog", "transport": "tcp", "host": "logs", "port": 514}},
  *    "openStdin": false, "stdinOnce": false, "stopSignal": 15, "stopTimeout": 10,
  *    "keep": "/var/lib/shoal/containers/ID",
  *    "dns": {"port": 53}, "relayPort": 64999,
@@ -27,11 +28,44 @@
 #define SHIM_GRACE_S 10          /* Docker's default stop timeout */
 #define SHIM_GRACE_MAX_S 1000000 /* seconds; effectively forever */
 
+/* A forwarding log driver. The engine sets every number; see model/value/log_options.h. */
+struct shim_forward_config {
+	char *driver; /* NULL: messages are not forwarded */
+
+	/* The shim's queue. */
+	bool non_blocking;
+	int64_t buffer_size;     /* in bytes, if it is non-blocking */
+	int64_t buffer_messages; /* 0: no limit */
+
+	/* The connection. Without a transport, the driver uses its local socket. */
+	char *transport; /* tcp, udp, tls, unix or unixgram */
+	char *host;      /* or the path of a socket */
+	int64_t port;
+	char *tls_ca, *tls_cert, *tls_key;
+	bool tls_skip_verify;
+	int64_t retries; /* for each message; -1: no limit */
+	int64_t retry_wait_ms;
+	bool retry_backoff;
+	int64_t reconnect_ms, write_timeout_ms, read_timeout_ms; /* 0: never */
+
+	/* The messages. */
+	int64_t facility;     /* syslog */
+	char *format;         /* syslog */
+	char *compression;    /* gelf */
+	int64_t level;        /* gelf */
+	bool ack, sub_second; /* fluentd */
+	char *tag, *id, *name, *image_id, *image_name, *command, *created;
+	struct spec_pairs attributes; /* the selected labels and variables */
+};
+
 struct shim_log_config {
-	char *path;       /* NULL: output is not logged */
+	char *path;       /* NULL: no log file */
 	int64_t max_size; /* rotate after this many bytes; SPEC_UNSET, 0 or -1: never */
 	int64_t max_file; /* files to keep, including the current one; SPEC_UNSET: 1 */
 	char *attrs;      /* JSON object added to each record, or NULL */
+	bool compress;    /* compress rotated files */
+	char *helper;     /* path of shoal-log, which compression and forwarding need */
+	struct shim_forward_config forward;
 };
 
 struct shim_dns_config {

@@ -5,6 +5,7 @@
  * survives a reboot.
  */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@ void end_begin(struct shim *s)
 {
 	for (size_t i = 0; s->state.phase == SHIM_STOPPED && i < s->n_peers; i++)
 		s->peers[i]->gone = true;
+	s->stop_requested = true;
 	if (s->exited || s->ending)
 		return;
 	s->ending = true;
@@ -58,8 +60,9 @@ static int exit_text(const struct shim *s, struct buf *b)
 	time_format(s->state.finished_ns, finished);
 	buf_addf(b,
 		 "{\"exitCode\":%u,\"oomKilled\":%s,\"startedAt\":\"%s\","
-		 "\"finishedAt\":\"%s\",\"error\":\"",
-		 s->state.exit_code, s->state.oom ? "true" : "false", started, finished);
+		 "\"finishedAt\":\"%s\",\"logDropped\":%" PRIu64 ",\"error\":\"",
+		 s->state.exit_code, s->state.oom ? "true" : "false", started, finished,
+		 logging_dropped(s));
 	for (const char *p = s->error; *p; p++) {
 		if (*p == '"' || *p == '\\')
 			buf_addf(b, "\\%c", *p);

@@ -23,7 +23,7 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define FIXED 7 /* polled descriptors that are not peers */
+#define FIXED 8 /* polled descriptors that are not peers */
 #define REMOVE_TRIES 50
 #define REMOVE_PAUSE_NS (2 * NS_PER_MS)
 
@@ -35,7 +35,7 @@
  */
 static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout_ms)
 {
-	uint64_t patience = s->log.fd >= 0 ? SHIM_PATIENCE_MS : LIMIT_SHIM_STALL_MS;
+	uint64_t patience = s->log.file.fd >= 0 ? SHIM_PATIENCE_MS : LIMIT_SHIM_STALL_MS;
 	uint64_t idle = now - p->progress_ms;
 	bool spools = p->spool.fd >= 0;
 
@@ -47,7 +47,7 @@ static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout
 			*timeout_ms = (int)(patience - idle);
 		return true;
 	}
-	if (!spools && s->log.fd >= 0 && spool_open(&p->spool, s->log.path) == 0)
+	if (!spools && s->log.file.fd >= 0 && spool_open(&p->spool, s->log.file.path) == 0)
 		return false;
 	p->gone = !p->owner;
 	return p->owner;
@@ -56,7 +56,7 @@ static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout
 static bool output_paused(struct shim *s, int *timeout_ms)
 {
 	uint64_t now = clock_mono_ms();
-	bool paused = false;
+	bool paused = logging_blocks(s);
 
 	for (size_t i = 0; i < s->n_peers; i++)
 		paused = waits_for(s, s->peers[i], now, timeout_ms) || paused;
@@ -76,6 +76,7 @@ static void loop_reap(struct shim *s)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		logging_reaped(s, pid, status);
 		if (pid == s->relay) { /* an unreachable container must not appear to be running */
 			s->relay = 0;
 			loop_kill_rest(s);
@@ -142,7 +143,7 @@ static void on_connect(struct shim *s)
 	peer_add(s, fd);
 }
 
-static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns)
+static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns, struct pollfd log)
 {
 	const struct pollfd fixed[FIXED] = {
 		{s->signals, POLLIN, 0},
@@ -152,6 +153,7 @@ static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns)
 		{paused && !s->out[1].owed ? -1 : s->out[1].fd, POLLIN, 0},
 		{s->in_buf.len ? s->in : -1, POLLOUT, 0},
 		{dns, POLLIN, 0},
+		log,
 	};
 
 	memcpy(pf, fixed, sizeof(fixed));
@@ -177,6 +179,7 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	struct pollfd pf[FIXED + LIMIT_SHIM_CLIENTS];
 	bool paused = output_paused(s, &timeout_ms);
 	int dns = dns_wanted(s, &timeout_ms);
+	struct pollfd log = logging_poll(s, &timeout_ms);
 	size_t n, n_peers = s->n_peers;
 
 	peers_remove_gone(s);
@@ -184,7 +187,7 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	if (s->n_peers < n_peers)
 		timeout_ms = 0;
 	n_peers = s->n_peers;
-	n = loop_fill(s, pf, paused, dns);
+	n = loop_fill(s, pf, paused, dns, log);
 	if (poll(pf, n, timeout_ms) <= 0)
 		return;
 	/* Serve clients first, so that a kill request is not delayed by a flood of output. */
@@ -204,6 +207,8 @@ static void loop_turn(struct shim *s, int timeout_ms)
 		stdio_write(s);
 	if (pf[6].revents)
 		dns_refuse(s);
+	if (pf[7].revents)
+		logging_handle(s, pf[7].revents);
 	if (pf[2].revents)
 		on_sync(s);
 	if (pf[0].revents)
@@ -236,12 +241,18 @@ static void remove_cgroup(struct shim *s)
 
 static void loop_finish(struct shim *s)
 {
+	int wait_ms;
+
+	shim_start_when_ready(s);
 	if (s->starting)
 		on_sync(s);
 	if (s->start_code)
 		s->state.exit_code = (uint32_t)s->start_code;
 	stdio_close(s);
 	peers_end_of_output(s);
+	while ((wait_ms = logging_drain_ms(s)) > 0)
+		loop_turn(s, wait_ms);
+	logging_finish(s);
 	remove_cgroup(s);
 	s->state.phase = SHIM_STOPPED;
 	s->state.pid = 0;
@@ -261,7 +272,7 @@ static void let_go(struct shim *s)
 	(void)unlinkat(s->dir, "shim.pid", 0);
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
 		fd_close_at(fds[i]);
-	json_log_close(&s->log);
+	logging_close(s);
 }
 
 static bool all_sent(const struct shim *s)

@@ -218,29 +218,43 @@ void shim_answer_start(struct shim *s, int rc, const struct err *e)
 	peer_flush(p);
 }
 
-static void peer_on_start(struct shim *s, struct peer *p, uint32_t id)
+void shim_start_when_ready(struct shim *s)
 {
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (s->state.phase != SHIM_CREATED || s->starting || s->exited) {
+	if (!s->start_waits)
+		return;
+	rc = s->exited ? err_set(&e, -ESRCH, "the container was killed before it started")
+		       : logging_status(s, &e);
+	if (rc > 0)
+		return;
+	s->start_waits = false;
+	if (rc == 0)
+		rc = launch_start(&s->container, &e);
+	s->starting = rc == 0;
+	if (rc < 0)
+		shim_answer_start(s, rc, &e);
+}
+
+static void peer_on_start(struct shim *s, struct peer *p, uint32_t id)
+{
+	if (s->state.phase != SHIM_CREATED || s->starting || s->start_waits || s->exited) {
 		peer_answer(p, id, -EALREADY, 0, "the container has already been started");
 		return;
 	}
-	rc = launch_start(&s->container, &e);
-	if (rc < 0) {
-		peer_answer(p, id, rc, 0, e.msg);
-		return;
-	}
-	s->starting = true;
+	s->start_waits = true;
 	s->starter = p;
 	s->start_id = id;
+	shim_start_when_ready(s);
 }
 
 int shim_abort_created(struct shim *s)
 {
 	if (s->state.phase != SHIM_CREATED || s->starting || s->exited)
 		return -EALREADY;
+	s->start_waits = false;
+	shim_answer_start(s, -ECANCELED, NULL);
 	(void)syscall(SYS_pidfd_send_signal, s->container.pidfd, SIGKILL, NULL, 0);
 	return 0;
 }
@@ -325,6 +339,8 @@ static void on_kill(struct shim *s, struct peer *p, const struct shim_frame *f)
 		peer_answer(p, f->id, -EINVAL, 0, "the signal is out of range");
 		return;
 	}
+	if (v[0] == 0 || v[0] == SIGKILL || (int)v[0] == s->stop_signal)
+		s->stop_requested = true;
 	rc = shim_signal(s, v[0] ? (int)v[0] : s->stop_signal, v[1], &e);
 	peer_answer(p, f->id, rc, 0, e.msg);
 }
@@ -399,6 +415,7 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 	case SHIM_SUBSCRIBE:
 		p->subscribed = true;
 		peer_answer(p, f->id, 0, 0, NULL);
+		logging_report_to(s, p);
 		if (s->state.phase == SHIM_STOPPED)
 			check_put(p, shim_put_state(&p->out, SHIM_EXITED, 0, &s->state, 0));
 		break;

@@ -108,6 +108,17 @@ int shim_put_state(struct buf *b, uint16_t type, uint32_t id, const struct shim_
 	return shim_put(b, type, id, body, sizeof(body));
 }
 
+int shim_put_log_report(struct buf *b, const struct shim_log_report *r)
+{
+	uint8_t body[12 + sizeof(r->reason)];
+	size_t n = strnlen(r->reason, sizeof(r->reason) - 1);
+
+	put_uint(body, r->dropped, 8);
+	put_uint(body + 8, n, 4);
+	memcpy(body + 12, r->reason, n);
+	return shim_put(b, SHIM_LOG_REPORT, 0, body, 12 + n);
+}
+
 int shim_get_u32s(const struct shim_frame *f, uint32_t *ret, size_t n)
 {
 	struct reader r = {f->body, f->len, false};
@@ -143,6 +154,15 @@ int shim_get_state(const struct shim_frame *f, struct shim_state *ret, uint32_t 
 	mask = (uint32_t)get_uint(&r, 4);
 	if (ret_fd_mask)
 		*ret_fd_mask = mask;
+	return r.cut ? -EPROTO : 0;
+}
+
+int shim_get_log_report(const struct shim_frame *f, struct shim_log_report *ret)
+{
+	struct reader r = {f->body, f->len, false};
+
+	ret->dropped = get_uint(&r, 8);
+	get_text(&r, ret->reason, sizeof(ret->reason));
 	return r.cut ? -EPROTO : 0;
 }
 

@@ -44,9 +44,10 @@ enum shim_type {
 	SHIM_STATE = 66, /* struct shim_state */
 	SHIM_FDS = 67,   /* u32 mask of enum shim_fd; descriptors are attached in bit order */
 	/* Events */
-	SHIM_READY = 96,   /* SHIM_STATE's body and a u32 descriptor mask; spawner only */
-	SHIM_STARTED = 97, /* SHIM_STATE's body */
-	SHIM_EXITED = 98,  /* SHIM_STATE's body; output may still follow on attached streams */
+	SHIM_READY = 96,      /* SHIM_STATE's body and a u32 descriptor mask; spawner only */
+	SHIM_STARTED = 97,    /* SHIM_STATE's body */
+	SHIM_EXITED = 98,     /* SHIM_STATE's body; output may still follow on attached streams */
+	SHIM_LOG_REPORT = 99, /* struct shim_log_report; repeated for each new subscriber */
 	/* Streams */
 	SHIM_STDIN = 112,  /* client to shim */
 	SHIM_STDOUT = 113, /* shim to client */
@@ -97,17 +98,24 @@ struct shim_error {
 	char text[512];
 };
 
+struct shim_log_report {
+	uint64_t dropped; /* messages lost since the container's start */
+	char reason[512]; /* the latest failure */
+};
+
 /* Append one frame to `b`. Return 0, or -EMSGSIZE beyond LIMIT_SHIM_FRAME or the limit of `b`. */
 int shim_put(struct buf *b, uint16_t type, uint32_t id, const void *body, size_t n);
 int shim_put_u32s(struct buf *b, uint16_t type, uint32_t id, const uint32_t *v, size_t n);
 int shim_put_error(struct buf *b, uint32_t id, const struct shim_error *err);
 int shim_put_state(struct buf *b, uint16_t type, uint32_t id, const struct shim_state *s,
 		   uint32_t fd_mask);
+int shim_put_log_report(struct buf *b, const struct shim_log_report *r);
 
 /* Decode a frame's body. Return 0, or -EPROTO if it ends in the middle of a field. */
 int shim_get_u32s(const struct shim_frame *f, uint32_t *ret, size_t n);
 int shim_get_error(const struct shim_frame *f, struct shim_error *ret);
 int shim_get_state(const struct shim_frame *f, struct shim_state *ret, uint32_t *ret_fd_mask);
+int shim_get_log_report(const struct shim_frame *f, struct shim_log_report *ret);
 
 /*
  * Parses one frame at `p`. Returns its size, 0 if it is incomplete, or -EPROTO if it is malformed.

@@ -256,6 +256,7 @@ int shim_exit_read(const char *dir, struct shim_exit *ret, struct err *e)
 		return err_set(e, -EINVAL, "%s is corrupt", path);
 	}
 	x.oom_killed = oom;
+	x.log_dropped = (uint64_t)json_integer_value(json_object_get(root, "logDropped"));
 	snprintf(x.error, sizeof(x.error), "%s", error);
 	json_decref(root);
 	*ret = x;

@@ -9,7 +9,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
@@ -72,7 +71,7 @@ bool stdio_ended(const struct shim *s)
 
 static void end_output(struct shim *s, struct output *o)
 {
-	json_log_end(&s->log, &o->log, clock_wall_ns());
+	logging_add(s, o, NULL, 0);
 	if (s->terminal) {
 		s->container.console = -1;
 		s->in = -1;
@@ -93,7 +92,7 @@ void stdio_read(struct shim *s, struct output *o)
 		return;
 	}
 	o->owed = MAX_OF(o->owed - (int)n, 0);
-	json_log_add(&s->log, &o->log, data, (size_t)n, clock_wall_ns());
+	logging_add(s, o, data, (size_t)n);
 	peers_output(s, o, data, (size_t)n);
 }
 

@@ -17,7 +17,7 @@
 
 static char dir[64];
 static char path[96];
-static struct json_stream stream;
+static struct log_stream stream;
 
 static int make_dir(void **state)
 {
@@ -26,13 +26,29 @@ static int make_dir(void **state)
 		return -1;
 	snprintf(path, sizeof(path), "%s/x.log", dir);
 	memset(&stream, 0, sizeof(stream));
-	stream.name = "stdout";
 	return 0;
 }
 
 static int remove_dir(void **state)
 {
 	return dir_remove(AT_FDCWD, dir, NULL);
+}
+
+static void put(void *log, const struct log_message *m, const char *text)
+{
+	json_log_put(log, m, text);
+}
+
+static void add(struct json_log *l, const char *p, size_t n, int64_t now_ns)
+{
+	log_split(&stream, p, n, now_ns, put, l);
+	json_log_flush(l);
+}
+
+static void end(struct json_log *l, int64_t now_ns)
+{
+	log_split_end(&stream, now_ns, put, l);
+	json_log_flush(l);
 }
 
 static void line(const char *in, size_t n, const char *want)
@@ -68,6 +84,24 @@ static void bytes_that_are_not_utf8(void **state)
 	line("\xe2\x82", 2, "\\ufffd\\ufffd");
 }
 
+/* Text is tested eight bytes at a time, which must agree with testing each byte. */
+static void every_byte_is_escaped_at_every_position(void **state)
+{
+	for (int byte = 0; byte < 256; byte++) {
+		for (int at = 0; at < 17; at++) {
+			auto_buf whole = BUF_INIT(4096);
+			auto_buf single = BUF_INIT(4096);
+			char text[] = "a !#=?[]~0123456z";
+
+			text[at] = (char)byte;
+			json_log_escape(&whole, text, sizeof text - 1);
+			for (size_t i = 0; i < sizeof text - 1; i++)
+				json_log_escape(&single, text + i, 1);
+			assert_string_equal(buf_text(&whole), buf_text(&single));
+		}
+	}
+}
+
 static void read_all(struct buf *b)
 {
 	buf_reset(b);
@@ -89,11 +123,11 @@ static void lines_are_put_together_from_pieces(void **state)
 	struct json_log l;
 
 	assert_int_equal(json_log_open(&l, path, 0, 1, NULL), 0);
-	json_log_add(&l, &stream, "on", 2, NOW);
+	add(&l, "on", 2, NOW);
 	read_all(&b);
 	assert_int_equal(b.len, 0);
-	json_log_add(&l, &stream, "e\n\ntwo", 6, NOW);
-	json_log_end(&l, &stream, NOW);
+	add(&l, "e\n\ntwo", 6, NOW);
+	end(&l, NOW);
 	json_log_close(&l);
 	read_all(&b);
 	assert_string_equal(buf_text(&b),
@@ -123,9 +157,8 @@ static void long_lines_are_split_as_docker_splits_them(void **state)
 			(void)unlink(path);
 			assert_int_equal(json_log_open(&l, path, 0, 1, NULL), 0);
 			for (size_t at = 0; at <= cases[i].len; at += step)
-				json_log_add(&l, &stream, text + at,
-					     MIN_OF(step, cases[i].len + 1 - at),
-					     NOW + (int64_t)at);
+				add(&l, text + at, MIN_OF(step, cases[i].len + 1 - at),
+				    NOW + (int64_t)at);
 			json_log_close(&l);
 			read_all(&b);
 			assert_int_equal(count(buf_text(&b), "\"stream\""), cases[i].lines);
@@ -143,7 +176,7 @@ static void the_worst_escapes_fit(void **state)
 	struct json_log l;
 
 	assert_int_equal(json_log_open(&l, path, 0, 1, NULL), 0);
-	json_log_add(&l, &stream, text, 32768, NOW);
+	add(&l, text, 32768, NOW);
 	json_log_close(&l);
 	read_all(&b);
 	assert_int_equal(count(buf_text(&b), "\\u0000"), 32768);
@@ -164,7 +197,7 @@ static void files_are_rotated(void **state)
 
 	assert_int_equal(json_log_open(&l, path, 1000, 3, NULL), 0);
 	for (int i = 0; i < 100; i++)
-		json_log_add(&l, &stream, "0123456789\n", 11, NOW);
+		add(&l, "0123456789\n", 11, NOW);
 	json_log_close(&l);
 	assert_in_range(size_of(""), 1, 1000 + 100);
 	assert_in_range(size_of(".1"), 1000, 1000 + 100);
@@ -178,7 +211,7 @@ static void one_file_starts_over(void **state)
 
 	assert_int_equal(json_log_open(&l, path, 1000, 1, NULL), 0);
 	for (int i = 0; i < 100; i++)
-		json_log_add(&l, &stream, "0123456789\n", 11, NOW);
+		add(&l, "0123456789\n", 11, NOW);
 	json_log_close(&l);
 	assert_in_range(size_of(""), 1, 1000 + 100);
 	assert_int_equal(size_of(".1"), -1);
@@ -195,8 +228,8 @@ static void what_starts_over_is_still_read(void **state)
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	assert_true(fd >= 0);
 	while (size_of("") < 1000)
-		json_log_add(&l, &stream, "0123456789\n", 11, NOW);
-	json_log_add(&l, &stream, "0123456789\n", 11, NOW);
+		add(&l, "0123456789\n", 11, NOW);
+	add(&l, "0123456789\n", 11, NOW);
 	json_log_close(&l);
 	assert_int_equal(fstat(fd, &st), 0);
 	assert_in_range(st.st_size, 1000, 1000 + 100);
@@ -210,8 +243,8 @@ static void without_a_file_output_goes_nowhere(void **state)
 	struct json_log l;
 
 	assert_int_equal(json_log_open(&l, NULL, 0, 1, NULL), 0);
-	json_log_add(&l, &stream, "x\n", 2, NOW);
-	json_log_end(&l, &stream, NOW);
+	add(&l, "x\n", 2, NOW);
+	end(&l, NOW);
 	json_log_close(&l);
 	assert_int_equal(size_of(""), -1);
 }
@@ -221,8 +254,8 @@ static void a_full_disk_loses_lines_and_nothing_else(void **state)
 	struct json_log l;
 
 	assert_int_equal(json_log_open(&l, "/dev/full", 0, 1, NULL), 0);
-	json_log_add(&l, &stream, "x\n", 2, NOW);
-	json_log_add(&l, &stream, "y\n", 2, NOW);
+	add(&l, "x\n", 2, NOW);
+	add(&l, "y\n", 2, NOW);
 	assert_int_equal(l.lost, 2);
 	json_log_close(&l);
 }
@@ -234,6 +267,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_form_of_a_line),
 		TEST(bytes_that_are_not_utf8),
+		TEST(every_byte_is_escaped_at_every_position),
 		LOG_TEST(lines_are_put_together_from_pieces),
 		LOG_TEST(long_lines_are_split_as_docker_splits_them),
 		LOG_TEST(the_worst_escapes_fit),

@@ -1,0 +1,1 @@
+shoal_library(logging DEPS container base JANSSON OPENSSL ZLIB)
