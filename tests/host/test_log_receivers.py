@@ -59,7 +59,8 @@ def server(daemon, is_ready, *argv):
 
 
 def listeners(daemon):
-    return subprocess.run(daemon.inside("ss", "-Hlntux"), capture_output=True, text=True, check=True).stdout
+    """Lists all sockets, because a datagram socket no longer counts as listening once a client has connected."""
+    return subprocess.run(daemon.inside("ss", "-Hantux"), capture_output=True, text=True, check=True).stdout
 
 
 @pytest.fixture(scope="module")
