@@ -41,6 +41,8 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND NOT SHOAL_SANITIZE)
 	target_link_options(shoal-oci PRIVATE -Wl,-e,shoal_oci_entry)
 endif()
 
+shoal_program(shoal-log shoal-log.c shoal_logging)
+
 file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
@@ -48,7 +50,7 @@ target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_ag
 	shoal_image shoal_container shoal_model shoal_base)
 set_target_properties(shoald PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(NOT SHOAL_RACES) # ThreadSanitizer does not support static programs
-	add_dependencies(shoald shoal-shim shoal-init)
+	add_dependencies(shoald shoal-shim shoal-init shoal-log)
 endif()
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)

@@ -1,4 +1,5 @@
 add_subdirectory(container)
 add_subdirectory(oci)
+add_subdirectory(logging)
 add_subdirectory(image)
 add_subdirectory(registry)

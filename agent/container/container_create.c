@@ -345,13 +345,8 @@ static void set_defaults(const struct engine *e, struct container *c)
 /* Warns about settings that are accepted but have no effect. */
 static void create_warn(const struct host_config *h, struct strs *warnings)
 {
-	struct log_options log;
-
 	if (strcmp(h->network_mode, "host") == 0 && h->port_bindings.n)
 		strs_add(warnings, "Published ports are discarded when using host network mode");
-	if (log_options_read(&h->log.config, &log, NULL) == 0 && log.compress)
-		strs_add(warnings,
-			 "The log option compress has no effect: rotated files are not compressed");
 }
 
 static void copy_endpoints(struct create *cr, const struct engine_create *in)

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
@@ -35,9 +36,12 @@ static bool container_on_frame(void *arg, const struct shim_frame *f)
 {
 	struct container_live *l = arg;
 	struct shim_state state;
+	struct shim_log_report report;
 	struct container_end end;
 	uint32_t mask;
 
+	if (f->type == SHIM_LOG_REPORT && shim_get_log_report(f, &report) == 0)
+		container_log_report(l, report.dropped, report.reason);
 	if ((f->type != SHIM_EXITED && f->type != SHIM_STARTED) ||
 	    shim_get_state(f, &state, &mask) < 0)
 		return true;

@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <sys/syscall.h>
 
+#include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
@@ -223,6 +224,7 @@ static void container_restore_done(struct job *j)
 		take_over(r);
 		return;
 	}
+	container_log_report_exit(l, &r->exit);
 	restore_settle(l, &end);
 	op_end(&r->op, 0, NULL);
 }
@@ -286,6 +288,7 @@ void container_restore(struct container_live *l)
 	if (died && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
 		struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
 
+		container_log_report_exit(l, &r->exit);
 		container_ended(l, &end);
 		r->op.live = l;
 		restore_free(&r->op);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
@@ -249,13 +250,14 @@ static int start_prepare_files(struct start *s, struct err *e)
 	in.snapshot = &snapshot;
 	in.files = s->files;
 	in.files_dir = s->dir;
-	in.log_attributes = s->log_attributes;
 	rc = container_spec_make(&in, &spec, &shim, e);
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		return rc;
 	shim.keep = container_data_dir(engine, s->copy->id);
-	rc = set_filter(s, &spec, &shim, e);
+	rc = container_log_configure(engine, s->copy, s->log_attributes, &shim.log, e);
+	if (rc == 0)
+		rc = set_filter(s, &spec, &shim, e);
 	if (rc == 0)
 		rc = run_dir_write(s->dir, &spec, &shim, e);
 	if (rc == 0)

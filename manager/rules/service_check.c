@@ -170,7 +170,7 @@ static int task_check(const struct task_spec *t, struct err *e)
 	rc = placement_check(t->placement, e);
 	if (rc < 0 || !t->log_driver)
 		return rc;
-	return log_driver_check(t->log_driver->name, &t->log_driver->options, e);
+	return log_driver_check_service(t->log_driver->name, &t->log_driver->options, e);
 }
 
 /* Checks TaskTemplate.Networks, or the top-level Networks field that old clients use. */

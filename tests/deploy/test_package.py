@@ -12,7 +12,7 @@ import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 BUILD = TOP / "build"
-PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-oci"}
+PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-oci"}
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("dpkg-shlibdeps") or not (BUILD / "bin/shoald").exists(),

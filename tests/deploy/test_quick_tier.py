@@ -39,6 +39,7 @@ FEATURES = {
     "exec": "host/test_exec.py::test_output_status_and_input",
     "attach": "host/test_cli_attached.py::test_attach",
     "logs": "host/test_cli_daemon.py::test_logs_follow",
+    "log drivers": "host/test_log_drivers.py::test_logs_reads_the_cache",
     "stats": "host/test_stats.py::test_one_answer_has_two_readings",
     "limits": "host/test_update.py::test_a_running_one_at_once_and_at_its_next_start",
     "containers outlive the daemon": "host/test_daemon_killed.py::test_a_log_has_each_line_once",

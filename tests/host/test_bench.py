@@ -25,6 +25,7 @@ import agents  # noqa: E402, F401
 import balancing  # noqa: E402, F401
 import engines  # noqa: E402
 import images  # noqa: E402, F401
+import log_throughput  # noqa: E402, F401
 import reaching  # noqa: E402
 import recovery  # noqa: E402, F401
 import resolving  # noqa: E402, F401

@@ -174,7 +174,7 @@ def test_log_options_are_in_each_line(daemon, name):
     (("-p", "[::]:80:80"), "relayed by the daemon"),
     (("-p", "[::]:80:80/sctp"), "not published over IPv6"),
     (("-p", "80:80", "-p", "0.0.0.0:81:80"), None),
-    (("--log-opt", "compress=true", "--log-opt", "max-size=1m", "--log-opt", "max-file=2"), "compress has no effect"),
+    (("--log-opt", "compress=true", "--log-opt", "max-size=1m", "--log-opt", "max-file=2"), None),
 ])
 def test_warnings_instead_of_silence(daemon, name, options, words):
     r = daemon.run("create", "--name", name, *options, IMAGE)

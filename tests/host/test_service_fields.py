@@ -203,7 +203,7 @@ REFUSED = {
         {"ConfigID": "x", "ConfigName": "x", "Runtime": {}}]}}, "Runtime"),
     "Mount of a cluster volume": ({"ContainerSpec": {"Mounts": [
         {"Type": "cluster", "Source": "v", "Target": "/v"}]}}, "cluster"),
-    "LogDriver": ({"LogDriver": {"Name": "gelf"}}, "gelf"),
+    "LogDriver": ({"LogDriver": {"Name": "awslogs"}}, "awslogs"),
     "LogDriver's option": ({"LogDriver": {"Name": "json-file", "Options": {"max-size": "much"}}},
                            "max-size"),
     "Ulimits": ({"ContainerSpec": {"Ulimits": [{"Name": "no-such", "Soft": 1, "Hard": 1}]}},

@@ -19,6 +19,7 @@ BELOW = {
     "net": ["base", "model"],
     "runtime/container": ["base"],
     "runtime/oci": ["base", "runtime/container"],
+    "runtime/logging": ["base", "runtime/container"],
     "runtime/image": ["base", "model"],
     "runtime/registry": ["base", "model", "runtime/image"],
     "runtime": ["base", "model"],

@@ -510,19 +510,7 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 	const struct container *c = in->c;
 	int64_t grace_s = container_grace_s(c);
 	struct proxy_ports proxy;
-	const struct log_driver *driver = log_driver_find(c->host.log.type);
-	struct log_options log;
-	int rc = log_options_read(&c->host.log.config, &log, e);
 
-	if (rc < 0)
-		return rc;
-	if (!driver || driver->file) {
-		s->log.path = xstrdup(c->log_path);
-		s->log.max_size = log.max_size;
-		s->log.max_file = log.max_file;
-		if (in->log_attributes)
-			s->log.attrs = xstrdup(in->log_attributes);
-	}
 	s->open_stdin = c->config.open_stdin;
 	s->stdin_once = c->config.stdin_once;
 	s->stop_signal = container_stop_signal(c);

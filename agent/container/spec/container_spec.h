@@ -21,7 +21,6 @@ struct container_spec_input {
 	/* Secrets and configs that run_dir_files() writes to `files_dir`, or NULL. */
 	const struct engine_files *files;
 	const char *files_dir;
-	const char *log_attributes; /* from log_attributes_make(), or NULL */
 };
 
 /*

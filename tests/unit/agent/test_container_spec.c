@@ -35,7 +35,6 @@ static void fill(const char *json)
 	c.name = xstrdup("name");
 	c.path = xstrdup("sh");
 	strs_add(&c.args, "-c");
-	c.log_path = xstrdup("/data/log");
 	c.hosts_path = xstrdup("/data/hosts");
 	c.hostname_path = xstrdup("/data/hostname");
 	c.resolv_path = xstrdup("/data/resolv.conf");
@@ -116,7 +115,6 @@ static void test_defaults(void **state)
 	assert_false(spec.root.readonly);
 	assert_non_null(mount_at("/etc/hosts"));
 	assert_true(spec.linux_.resources.memory.limit == SPEC_UNSET);
-	assert_string_equal(shim.log.path, "/data/log");
 	assert_int_equal(shim.stop_signal, 15);
 	assert_int_equal(shim.stop_timeout, 10);
 	assert_int_equal(shim.dns.port, 53);
@@ -280,7 +278,6 @@ static void test_host_network(void **state)
 	assert_false(has_namespace("network"));
 	assert_false(has_namespace("cgroup"));
 	assert_true(spec.process.no_new_privileges);
-	assert_null(shim.log.path);
 	done();
 }
 
@@ -436,20 +433,6 @@ static void test_resources(void **state)
 	spec_resources_done(&r);
 }
 
-static void test_log_options(void **state)
-{
-	struct log_options log;
-
-	(void)state;
-	fill("{\"HostConfig\":{\"LogConfig\":{\"Config\":{\"max-size\":\"10m\",\"max-file\":"
-	     "\"1000\"}}"
-	     "}}");
-	assert_ok(log_options_read(&c.host.log.config, &log, &e), &e);
-	assert_int_equal(log.max_size, 10 << 20);
-	assert_int_equal(log.max_file, LIMIT_LOG_FILES);
-	table_done(&container_table, &c);
-}
-
 /* Docker's rules for merging the image's entrypoint, command and other settings. */
 static void test_merge(void **state)
 {
@@ -589,7 +572,6 @@ int main(void)
 		TEST(test_bad_mounts),
 		TEST(test_host_network),
 		TEST(test_check),
-		TEST(test_log_options),
 		TEST(test_merge),
 		TEST(long_lists_take_linear_time),
 		TEST(test_update),
