@@ -12,8 +12,15 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/tar/tar.h"
 
 struct tar_out;
+
+/*
+ * Describes `entry` in `*ret`, which borrows its strings. Returns the array of extended attributes
+ * that `*ret` points to, or NULL. The caller frees it.
+ */
+struct tar_xattr *tar_member_of(struct archive_entry *entry, struct tar_member *ret);
 
 /* Creates a writer that appends to `to`. The caller may empty `to` between calls. */
 struct tar_out *tar_out_new(struct buf *to);

@@ -1,0 +1,195 @@
+/*
+ * Copying files to and from a container. See engine_copy.h.
+ *
+ * A copy holds the container's view from its opening to its end, but is not one of the container's
+ * operations, so a slow client does not delay a stop, a pause or another copy.
+ */
+#include "agent/container/files/container_copy.h"
+
+#include "agent/container/container_view.h"
+#include "base/limits/copy.h"
+#include "base/tar/tar_pack.h"
+
+struct engine_copy {
+	struct engine *engine;
+	struct job job;
+	struct deferred refusal;
+	struct container_view *view;
+	char *path;
+	char *user; /* the owner of uploaded files, or NULL */
+	bool upload;
+	struct copy_upload into;
+	int source; /* of a download */
+	struct engine_path_stat stat;
+	const struct engine_copy_peer *peer;
+	engine_copy_opened opened;
+	engine_done done;
+	void *arg;
+};
+
+const struct engine_path_stat *engine_copy_stat(const struct engine_copy *copy)
+{
+	return &copy->stat;
+}
+
+int engine_copy_check(const struct engine_copy *copy, struct err *e)
+{
+	return container_view_check(copy->view, e);
+}
+
+void engine_copy_close(struct engine_copy *copy)
+{
+	struct engine *e = copy->engine;
+
+	/* This comes first, so that the view's thread does the unmounting. */
+	fd_close_at(&copy->source);
+	if (copy->view)
+		container_view_release(copy->view);
+	free(copy->stat.name);
+	free(copy->stat.link_target);
+	free(copy->path);
+	free(copy->user);
+	free(copy);
+	e->containers->n_copies--;
+	engine_release(e);
+}
+
+static void copy_job(struct engine_copy *copy, void (*run)(struct job *j),
+		     void (*done)(struct job *j))
+{
+	copy->job = (struct job){.run = run, .done = done};
+	engine_job_start(copy->engine, &copy->job, JOB_THREAD);
+}
+
+/* ---- The transfer ---- */
+
+static int copy_download(struct engine_copy *copy, struct err *e)
+{
+	dev_t dev = copy_dev_device(container_view_root(copy->view));
+	struct tar_pack *pack = tar_pack_new(TAKE_FD(copy->source), copy->stat.name, dev);
+	struct tar_piece piece;
+	int rc = 0;
+
+	while (rc == 0 && (rc = tar_pack_next(pack, &piece, e)) == 1)
+		rc = copy->peer->write(copy->arg, piece.p, piece.len, piece.file, piece.file_len,
+				       e);
+	tar_pack_free(pack);
+	return rc;
+}
+
+static void copy_transfer_run(struct job *j)
+{
+	struct engine_copy *copy = container_of(j, struct engine_copy, job);
+
+	j->status =
+		copy->upload ? copy_upload_run(&copy->into, &j->err) : copy_download(copy, &j->err);
+}
+
+static void copy_transfer_done(struct job *j)
+{
+	struct engine_copy *copy = container_of(j, struct engine_copy, job);
+	struct container_live *l = container_view_live(copy->view);
+
+	if (j->status < 0)
+		(void)err_wrap(&j->err, "cannot copy %s %s:%.100s", copy->upload ? "to" : "from",
+			       l->c->name, copy->path);
+	else if (copy->upload)
+		container_event(l, "extract-to-dir", NULL, NULL);
+	copy->done(copy->arg, j->status, j->status < 0 ? &j->err : NULL);
+	engine_copy_close(copy);
+}
+
+void engine_copy_run(struct engine_copy *copy, const struct engine_copy_peer *peer,
+		     engine_done done, void *arg)
+{
+	copy->peer = copy->into.peer = peer;
+	copy->arg = copy->into.peer_arg = arg;
+	copy->done = done;
+	if (!copy->upload)
+		container_event(container_view_live(copy->view), "archive-path", NULL, NULL);
+	copy_job(copy, copy_transfer_run, copy_transfer_done);
+}
+
+/* ---- Opening ---- */
+
+static void copy_fail(struct engine_copy *copy, const struct err *e)
+{
+	copy->opened(copy->arg, NULL, e);
+	engine_copy_close(copy);
+}
+
+static void copy_find_run(struct job *j)
+{
+	struct engine_copy *copy = container_of(j, struct engine_copy, job);
+	int root = container_view_root(copy->view);
+
+	if (!copy->upload) {
+		copy->source = copy_source_open(root, copy->path, &copy->stat, &j->err);
+		j->status = MIN_OF(copy->source, 0);
+		return;
+	}
+	copy->into.root = root;
+	j->status = copy_destination_check(root, copy->path, &j->err);
+	if (j->status == 0 && str_is_set(copy->user))
+		j->status = copy_user_resolve(root, copy->user, &copy->into.uid, &copy->into.gid,
+					      &j->err);
+}
+
+static void copy_find_done(struct job *j)
+{
+	struct engine_copy *copy = container_of(j, struct engine_copy, job);
+
+	if (j->status == -ENOENT)
+		(void)err_set(&j->err, -ENOENT, "Could not find the file %.300s in container %s",
+			      copy->path, container_view_live(copy->view)->c->name);
+	if (j->status < 0)
+		copy_fail(copy, &j->err);
+	else
+		copy->opened(copy->arg, copy, NULL);
+}
+
+static void copy_on_view(void *arg, struct container_view *v, const struct err *e)
+{
+	struct engine_copy *copy = arg;
+
+	copy->view = v;
+	if (v)
+		copy_job(copy, copy_find_run, copy_find_done);
+	else
+		copy_fail(copy, e);
+}
+
+static void copy_refuse(struct deferred *d)
+{
+	struct err e;
+
+	(void)err_set(&e, -EAGAIN,
+		      "too many copies in progress (limit %d): try again when one has finished",
+		      LIMIT_COPIES);
+	copy_fail(container_of(d, struct engine_copy, refusal), &e);
+}
+
+void engine_copy_open(struct engine *e, struct container *c,
+		      const struct engine_copy_options *options, engine_copy_opened done, void *arg)
+{
+	struct engine_copy *copy = xcalloc(1, sizeof *copy);
+
+	copy->engine = e;
+	copy->path = xstrdup(options->path);
+	copy->user = options->as_user ? xstrdup(c->config.user) : NULL;
+	copy->upload = options->upload;
+	copy->into = (struct copy_upload){.path = copy->path,
+					  .keep_kinds = options->keep_kinds,
+					  .uid = -1,
+					  .gid = -1,
+					  .copy = copy};
+	copy->source = -1;
+	copy->opened = done;
+	copy->arg = arg;
+	copy->refusal.run = copy_refuse;
+	engine_hold(e);
+	if (e->containers->n_copies++ < LIMIT_COPIES)
+		container_view_open(c->live, copy_on_view, copy);
+	else
+		engine_defer(e, &copy->refusal);
+}

@@ -1,0 +1,351 @@
+/*
+ * Archiving a file or a directory tree. See tar_pack.h.
+ *
+ * Each file is opened with O_PATH in its directory, examined, and then reopened through that
+ * descriptor, so that it cannot be swapped for a link or a device in between.
+ */
+#include "base/tar/tar_pack.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <sys/xattr.h>
+
+#include "base/hash.h"
+#include "base/limits/copy.h"
+#include "base/tar/tar.h"
+
+#define PIECE (128u << 10)     /* bytes of headers and small files that complete a piece */
+#define SMALL_FILE (32u << 10) /* the largest file that is copied into a piece */
+#define STEPS 4096             /* files examined for one piece */
+#define MQUEUE_MAGIC 0x19800202
+#define CAPABILITY "security.capability"
+
+/* A directory whose entries are being archived. */
+struct pack_dir {
+	DIR *dir;
+	dev_t device;
+	struct buf names; /* each ends with a NUL */
+	const char **sorted;
+	size_t n, at;
+	size_t path_len;
+};
+
+/* A file with several hard links, and the first name under which it was archived. */
+struct pack_link {
+	struct {
+		dev_t dev;
+		ino_t ino;
+	} key;
+	char *path;
+	UT_hash_handle hh;
+};
+
+struct tar_pack {
+	int source; /* -1 once it has been archived */
+	dev_t hidden;
+	struct buf path, piece;
+	struct pack_dir dirs[LIMIT_COPY_DEPTH + 1];
+	size_t depth, names_bytes;
+	struct pack_link *links;
+	size_t links_bytes;
+	int file; /* the large file that ends the piece, or -1 */
+	uint64_t file_len;
+	bool ended;
+};
+
+bool tar_is_kernel_fs(int fd)
+{
+	static const unsigned long types[] = {
+		PROC_SUPER_MAGIC,   SYSFS_MAGIC,  CGROUP_SUPER_MAGIC, CGROUP2_SUPER_MAGIC,
+		DEVPTS_SUPER_MAGIC, MQUEUE_MAGIC, DEBUGFS_MAGIC,      TRACEFS_MAGIC,
+		SECURITYFS_MAGIC,   BPF_FS_MAGIC, NSFS_MAGIC};
+	struct statfs fs;
+
+	if (fstatfs(fd, &fs) < 0)
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(types); i++)
+		if ((unsigned long)fs.f_type == types[i])
+			return true;
+	return false;
+}
+
+int tar_reopen(int path_fd)
+{
+	char path[40];
+	int fd;
+
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", path_fd);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+struct tar_pack *tar_pack_new(int source, const char *name, dev_t hidden)
+{
+	struct tar_pack *p = xcalloc(1, sizeof *p);
+
+	p->source = source;
+	p->hidden = hidden;
+	p->file = -1;
+	buf_init(&p->path, PATH_MAX - 1);
+	buf_init(&p->piece, 2 * PIECE);
+	(void)buf_adds(&p->path, name);
+	return p;
+}
+
+static void pack_dir_leave(struct tar_pack *p)
+{
+	struct pack_dir *d = &p->dirs[--p->depth];
+
+	p->names_bytes -= d->names.len;
+	closedir(d->dir);
+	buf_done(&d->names);
+	free(d->sorted);
+}
+
+void tar_pack_free(struct tar_pack *p)
+{
+	struct pack_link *l, *next;
+
+	if (!p)
+		return;
+	while (p->depth)
+		pack_dir_leave(p);
+	HASH_ITER (hh, p->links, l, next) {
+		HASH_DEL(p->links, l);
+		free(l->path);
+		free(l);
+	}
+	fd_close_at(&p->source);
+	fd_close_at(&p->file);
+	buf_done(&p->path);
+	buf_done(&p->piece);
+	free(p);
+}
+
+/* ---- Directories ---- */
+
+static int pack_name_order(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Reads and sorts the names. Returns 0 or -errno. */
+static int pack_dir_list(struct pack_dir *d)
+{
+	const struct dirent *entry;
+	const char *name;
+
+	for (errno = 0; (entry = readdir(d->dir)); errno = 0) {
+		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+			continue;
+		if (buf_add(&d->names, entry->d_name, strlen(entry->d_name) + 1) < 0)
+			return -EMSGSIZE;
+		d->n++;
+	}
+	if (errno)
+		return -errno;
+	d->sorted = xcalloc(d->n + 1, sizeof *d->sorted);
+	name = d->names.p;
+	for (size_t i = 0; i < d->n; i++, name += strlen(name) + 1)
+		d->sorted[i] = name;
+	qsort(d->sorted, d->n, sizeof *d->sorted, pack_name_order);
+	return 0;
+}
+
+static int pack_dir_enter(struct tar_pack *p, int looked, const struct stat *st, struct err *e)
+{
+	const char *path = buf_text(&p->path);
+	auto_close int fd = -1;
+	struct pack_dir *d;
+	DIR *dir;
+	int rc;
+
+	if (p->depth == ARRAY_LEN(p->dirs))
+		return err_set(e, -ENAMETOOLONG, "%.200s is more than %d directories deep", path,
+			       LIMIT_COPY_DEPTH);
+	fd = openat(looked, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	dir = fd < 0 ? NULL : fdopendir(fd);
+	if (!dir)
+		return errno == ENOENT ? 0 : err_sys(e, "cannot read directory %.200s", path);
+	fd = -1;
+	d = &p->dirs[p->depth++];
+	*d = (struct pack_dir){.dir = dir,
+			       .device = st->st_dev,
+			       .names = BUF_INIT(LIMIT_COPY_NAMES - p->names_bytes),
+			       .path_len = p->path.len};
+	rc = pack_dir_list(d);
+	p->names_bytes += d->names.len;
+	if (rc == -EMSGSIZE)
+		return err_set(e, rc,
+			       "directory %.200s has too many files: their names exceed %u MiB; "
+			       "copy them with tar instead",
+			       path, LIMIT_COPY_NAMES >> 20);
+	return rc < 0 ? err_code(e, rc, "cannot read directory %.200s", path) : 0;
+}
+
+/* ---- Members ---- */
+
+/*
+ * Returns the name under which a hard link to this file was archived, or NULL. Above
+ * LIMIT_COPY_LINKS no more names are remembered, so further links become separate files.
+ */
+static const char *pack_linked(struct tar_pack *p, const struct stat *st)
+{
+	struct pack_link *l, key = {0};
+
+	if (st->st_nlink < 2)
+		return NULL;
+	key.key.dev = st->st_dev;
+	key.key.ino = st->st_ino;
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
+	HASH_FIND(hh, p->links, &key.key, sizeof key.key, l);
+	if (l)
+		return l->path;
+	if (p->links_bytes + sizeof *l + p->path.len > LIMIT_COPY_LINKS)
+		return NULL;
+	p->links_bytes += sizeof *l + p->path.len;
+	l = xmemdup(&key, sizeof key);
+	l->path = xstrdup(buf_text(&p->path));
+	HASH_ADD(hh, p->links, key, sizeof l->key, l);
+	return NULL;
+}
+
+/* Appends a small file's content, with zeros for what it has lost since its header was written. */
+static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *e)
+{
+	size_t padded = size + tar_padding(size), got = 0;
+	ssize_t n = 1;
+	char *to;
+
+	if (buf_reserve(&p->piece, padded) < 0)
+		abort(); /* a piece has room for one more member */
+	to = p->piece.p + p->piece.len;
+	while (got < size && (n = read(fd, to + got, size - got)) > 0)
+		got += (size_t)n;
+	if (n < 0)
+		return err_sys(e, "cannot read %.200s", buf_text(&p->path));
+	memset(to + got, 0, padded - got);
+	p->piece.len += padded;
+	return 0;
+}
+
+/* Like Docker, archives only the extended attribute that holds the file's capabilities. */
+static int pack_file(struct tar_pack *p, int looked, const struct stat *st, struct tar_member m,
+		     struct err *e)
+{
+	char value[64];
+	struct tar_xattr capability = {CAPABILITY, value, 0};
+	auto_close int fd = -1;
+	ssize_t n;
+
+	m.link = pack_linked(p, st);
+	if (m.link) {
+		m.type = TAR_HARDLINK;
+		return tar_header_write(&m, &p->piece);
+	}
+	fd = tar_reopen(looked);
+	if (fd < 0)
+		return err_code(e, fd, "cannot read %.200s", m.name);
+	n = fgetxattr(fd, CAPABILITY, value, sizeof value);
+	capability.n = n > 0 ? (size_t)n : 0;
+	m.xattrs = &capability;
+	m.n_xattrs = n > 0;
+	m.size = st->st_size;
+	(void)tar_header_write(&m, &p->piece);
+	if (m.size <= SMALL_FILE)
+		return pack_small_file(p, fd, (size_t)m.size, e);
+	p->file = TAKE_FD(fd);
+	p->file_len = (uint64_t)m.size;
+	return 0;
+}
+
+/* Returns whether the file is the top of a mount whose content is left out. */
+static bool pack_is_hidden(const struct tar_pack *p, int looked, const struct stat *st)
+{
+	return p->depth && st->st_dev != p->dirs[p->depth - 1].device &&
+	       (st->st_dev == p->hidden || tar_is_kernel_fs(looked));
+}
+
+/* Archives the O_PATH descriptor `looked` under the name in p->path. */
+static int pack_member(struct tar_pack *p, int looked, struct err *e)
+{
+	char target[PATH_MAX] = "";
+	struct tar_member m;
+	struct stat st;
+	bool hidden;
+
+	if (fstat(looked, &st) < 0)
+		return err_sys(e, "cannot stat %.200s", buf_text(&p->path));
+	if (S_ISDIR(st.st_mode) && !(p->path.len && p->path.p[p->path.len - 1] == '/'))
+		(void)buf_addc(&p->path, '/');
+	if (buf_status(&p->path) < 0)
+		return err_set(e, -ENAMETOOLONG, "a path below %.200s is longer than %d bytes",
+			       buf_text(&p->path), PATH_MAX - 1);
+	if (S_ISSOCK(st.st_mode))
+		return 0;
+	m = (struct tar_member){.name = buf_text(&p->path),
+				.link = target,
+				.type = tar_type_of(st.st_mode),
+				.mode = st.st_mode & 07777,
+				.uid = st.st_uid,
+				.gid = st.st_gid,
+				.mtime = st.st_mtim,
+				.device = st.st_rdev};
+	hidden = pack_is_hidden(p, looked, &st);
+	if (S_ISREG(st.st_mode) && !hidden)
+		return pack_file(p, looked, &st, m, e);
+	if (S_ISLNK(st.st_mode) && readlinkat(looked, "", target, sizeof target - 1) < 0)
+		return err_sys(e, "cannot read symbolic link %.200s", m.name);
+	(void)tar_header_write(&m, &p->piece);
+	return S_ISDIR(st.st_mode) && !hidden ? pack_dir_enter(p, looked, &st, e) : 0;
+}
+
+static int pack_step(struct tar_pack *p, struct err *e)
+{
+	auto_close int looked = TAKE_FD(p->source);
+	struct pack_dir *d;
+	const char *name;
+
+	if (looked >= 0)
+		return pack_member(p, looked, e);
+	if (!p->depth) {
+		p->ended = true;
+		return tar_zeros_write(TAR_END, &p->piece);
+	}
+	d = &p->dirs[p->depth - 1];
+	if (d->at == d->n) {
+		pack_dir_leave(p);
+		return 0;
+	}
+	name = d->sorted[d->at++];
+	buf_cut(&p->path, d->path_len);
+	(void)buf_adds(&p->path, name);
+	looked = openat(dirfd(d->dir), name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (looked >= 0)
+		return pack_member(p, looked, e);
+	/* Skip a file that was removed since the directory was read. */
+	return errno == ENOENT ? 0 : err_sys(e, "cannot open %.200s", buf_text(&p->path));
+}
+
+int tar_pack_next(struct tar_pack *p, struct tar_piece *ret, struct err *e)
+{
+	int rc = 0;
+
+	if (p->ended)
+		return 0;
+	buf_reset(&p->piece);
+	(void)tar_zeros_write(tar_padding(p->file_len), &p->piece);
+	fd_close_at(&p->file);
+	p->file_len = 0;
+	for (int i = 0; i < STEPS && rc == 0 && !p->ended && p->file < 0 && p->piece.len < PIECE;
+	     i++)
+		rc = pack_step(p, e);
+	*ret = (struct tar_piece){buf_text(&p->piece), p->piece.len, p->file, p->file_len};
+	return rc < 0 ? rc : 1;
+}

@@ -1,0 +1,41 @@
+/*
+ * The description of a path in a container. See path_stat.h.
+ */
+#include "model/host/path_stat.h"
+
+#include <sys/stat.h>
+
+#define T struct path_stat
+static const struct field path_stat_fields[] = {
+	FIELD_STR(T, 0, name, "name", 0),
+	FIELD_I64(T, 0, size, "size", 0),
+	FIELD_U32(T, 0, mode, "mode", 0),
+	FIELD_STR(T, 0, mtime, "mtime", 0),
+	FIELD_STR(T, 0, link_target, "linkTarget", 0),
+};
+#undef T
+TABLE_DEFINE(path_stat, path_stat_fields);
+
+uint32_t path_stat_mode(mode_t mode)
+{
+	uint32_t bits = (mode & 0777) | (mode & S_ISUID ? PATH_MODE_SETUID : 0) |
+			(mode & S_ISGID ? PATH_MODE_SETGID : 0) |
+			(mode & S_ISVTX ? PATH_MODE_STICKY : 0);
+
+	switch (mode & S_IFMT) {
+	case S_IFDIR:
+		return bits | PATH_MODE_DIR;
+	case S_IFLNK:
+		return bits | PATH_MODE_SYMLINK;
+	case S_IFBLK:
+		return bits | PATH_MODE_DEVICE;
+	case S_IFCHR:
+		return bits | PATH_MODE_DEVICE | PATH_MODE_CHAR;
+	case S_IFIFO:
+		return bits | PATH_MODE_FIFO;
+	case S_IFSOCK:
+		return bits | PATH_MODE_SOCKET;
+	default:
+		return bits;
+	}
+}
