@@ -20,7 +20,7 @@ from measures import FIGURES, MEASURES, NAMES, Measure, since_ms, status_kb
 MEGABYTES, BRIEF_MEGABYTES = 500, 5
 
 FIGURES.update({name: ("ms", statistics.median) for name in ("cp_in", "cp_out", "cp_in_own_cli", "cp_out_own_cli")})
-FIGURES["cp_memory_growth"] = ("MB", max)
+FIGURES.update({name: ("MB", max) for name in ("cp_memory_before", "cp_memory")})
 
 
 def timed_copy(target: Any, cli: str, source: str, destination: str) -> float:
@@ -49,7 +49,7 @@ def round_trip(target: Any, cli: str, file: Path) -> tuple[float, float]:
 
 
 def cp(target: Any) -> Iterator[dict[str, float]]:
-    """`cp` of 500 MB in each direction, and how much the daemon's resident memory grows meanwhile"""
+    """`cp` of 500 MB in each direction, and the daemon's resident memory before and at its peak"""
     pid = target.hosts.processes(target.hosts.nodes[0], target.hosts.daemon)[0]
     with tempfile.TemporaryDirectory(prefix="shoal-bench-cp-", dir="/var/tmp") as directory:
         file = Path(directory, "file")
@@ -62,7 +62,7 @@ def cp(target: Any) -> Iterator[dict[str, float]]:
             figures = dict(zip(("cp_in_own_cli", "cp_out_own_cli"), round_trip(target, target.cli, file)))
             if peer_cli():
                 figures.update(zip(("cp_in", "cp_out"), round_trip(target, peer_cli(), file)))
-            yield {**figures, "cp_memory_growth": (status_kb(pid, "status", "VmHWM") - before) / 1000}
+            yield {**figures, "cp_memory_before": before / 1000, "cp_memory": status_kb(pid, "status", "VmHWM") / 1000}
 
 
 MEASURES["cp"] = Measure(cp, hosts=1, rounds=5, alone=False, workers=lambda _: 0, balanced=False)

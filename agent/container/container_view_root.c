@@ -7,6 +7,7 @@
  */
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <string.h>
@@ -22,6 +23,8 @@
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
+
+#define EXIT_MS 10000 /* how long a process without namespaces may take to finish exiting */
 
 /* ---- A running container ---- */
 
@@ -58,6 +61,12 @@ int container_root_join(int pidfd, int *ret_namespace, struct err *e)
 	(void)pthread_join(thread, NULL);
 	root = j.root;
 	namespace = j.namespace;
+	/* The caller may mount the overlay itself only when no thread still uses it. */
+	if (root < 0 && j.error == ESRCH &&
+	    poll(&(struct pollfd){pidfd, POLLIN, 0}, 1, EXIT_MS) != 1)
+		return err_set(e, -EBUSY,
+			       "cannot reach the files of the running container, because its main "
+			       "thread has exited; stop the container first");
 	if (root < 0)
 		return err_code(e, -j.error, "cannot enter the container's mount namespace");
 	if (fstatfs(root, &fs) < 0 || fs.f_type != OVERLAYFS_SUPER_MAGIC)

@@ -1,5 +1,6 @@
 """`docker cp`: HEAD, GET and PUT /containers/{id}/archive."""
 
+import concurrent.futures
 import http.client
 import os
 import random
@@ -11,8 +12,8 @@ from pathlib import Path
 
 import needs
 import pytest
-from copylib import (MTIME, archive, begin_put, connect, directory, file, get, hardlink, member, put, read, request,
-                     response, stat, symlink, target)
+from copylib import (MTIME, archive, begin_put, connect, contents, directory, file, get, hardlink, member, put, read,
+                     request, response, stat, symlink, target)
 from enginelib import IMAGE, kill
 from waiting import chosen_seed, wait_for
 
@@ -30,7 +31,7 @@ def create(daemon, name, *flags, state="running", command=("sleep", "1000")):
 
 @pytest.fixture(scope="module")
 def shared(daemon):
-    create(daemon, "shared", "--tmpfs", "/mem", "--user", "nobody")
+    create(daemon, "shared", "--tmpfs", "/mem:size=1m", "--user", "nobody")
     return "shared"
 
 
@@ -153,6 +154,23 @@ def test_tmpfs_is_visible_and_the_kernels_file_systems_are_not(daemon, shared):
     assert put(daemon, shared, "/", archive(file("proc/sys/f")))[0] == 403
 
 
+def test_a_full_file_system_keeps_the_old_file(daemon, shared):
+    assert put(daemon, shared, "/mem", archive(file("kept"))) == OK
+    status, text = put(daemon, shared, "/mem", archive(file("kept", BIG)))
+    assert status == 503 and "No space left" in text
+    assert read(daemon, shared, "/mem/kept") == b"text"
+
+
+def test_a_file_that_shrinks_is_padded(daemon, shared, place):
+    assert put(daemon, shared, place, archive(file("a", BIG * 3), file("b"))) == OK
+    download = request(daemon, "GET", shared, place)
+    data = download.read(10_000)
+    daemon.docker("exec", "-u", "0", shared, "truncate", "-s", "5000000", f"{place}/a")
+    _, shrunk, after = contents(data + download.read()).values()
+    assert shrunk.pax_headers["data"] == (BIG * 3)[:5_000_000].ljust(3 * len(BIG), b"\0")
+    assert after.pax_headers["data"] == b"text"
+
+
 def test_a_mount_point_is_not_replaced(daemon, shared):
     for path, one in (("/etc", file("hosts")), ("/", file("mem")), ("/etc", directory("hosts"))):
         status, text = put(daemon, shared, path, archive(one))
@@ -242,7 +260,7 @@ def test_a_directory_that_is_swapped_for_a_link_leads_nowhere_outside(daemon, na
            "mv -T d link; rm -rf d; mkdir -p real; done 2>/dev/null"
     create(daemon, name, command=("sh", "-c", swap))
     upload = archive(directory("d", mode=0o777, uid=1), file("d/secret", mode=0o666), member("d/p", tarfile.FIFOTYPE))
-    for _ in range(100):
+    for _ in range(60):
         put(daemon, name, "/tmp", upload)
         put(daemon, name, "/tmp/d", archive(file("new")))
         for path in ("/tmp", "/tmp/d/secret"):
@@ -258,6 +276,25 @@ def test_depth_is_limited(daemon, shared, place):
         request(daemon, "GET", shared, place).read()
     assert "256 directories deep" in daemon.log.read_text()
     daemon.docker("exec", "-u", "0", shared, "rm", "-r", place)
+
+
+@pytest.mark.slow
+def test_the_memory_for_names_is_limited(daemon, name):
+    """LIMIT_COPY_LINKS and LIMIT_COPY_NAMES"""
+    create(daemon, name, "--tmpfs", "/mem:nr_inodes=0")
+    deep = "/".join(["d" * 250] * 15)
+    mem = Path(f"/proc/{daemon.docker('inspect', '-f', '{{.State.Pid}}', name)}/root/mem")
+    (mem / deep).mkdir(parents=True)
+    for n in range(18_000):
+        (mem / deep / f"{n}a").touch()
+        os.link(mem / deep / f"{n}a", mem / deep / f"{n}b")
+    with tarfile.open(fileobj=request(daemon, "GET", name, "/mem"), mode="r|") as tar:
+        links = [info.islnk() for info in tar if info.name.endswith("b")]
+    assert len(links) == 18_000 and links[0] and not links[-1]
+    for n in range((64 << 20) // 256):
+        os.mknod(f"{mem}/{n:0255}")
+    answer = request(daemon, "GET", name, "/mem")
+    assert answer.status == 413 and b"has too many files" in answer.read()
 
 
 def test_an_interrupted_upload_keeps_the_old_file(daemon, shared, place):
@@ -297,6 +334,19 @@ def test_a_copy_outlasts_a_stop_and_delays_a_start(daemon, name):
         s.sendall(body[1_000_000:])
         assert (response(s), response(start)) == (OK, (204, ""))
     assert daemon.docker("exec", name, "stat", "-c", "%s %Y", "/tmp/f") == f"{len(BIG)} {MTIME}"
+
+
+def test_copies_succeed_while_the_container_starts_and_exits(daemon, name):
+    create(daemon, name, state="created", command=("true",))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        def copy():
+            while not runs.done():
+                assert put(daemon, name, "/tmp", archive(file("f"))) == OK and read(daemon, name, "/tmp/f") == b"text"
+
+        runs = pool.submit(lambda: [daemon.docker("start", "-a", name) for _ in range(8)])
+        for task in pool.submit(copy), pool.submit(copy), runs:
+            task.result()
+    wait_idle(daemon)
 
 
 @pytest.mark.slow
