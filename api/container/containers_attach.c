@@ -1,5 +1,5 @@
 /*
- * POST /containers/{id}/attach, and POST /exec/{id}/start without Detach.
+ * POST /containers/{id}/attach, its WebSocket form, and POST /exec/{id}/start without Detach.
  *
  * The connection is hijacked for the streams of the container or process. With logs=1, earlier
  * output is replayed first. Each direction can be closed separately. Both use backpressure and drop
@@ -9,6 +9,8 @@
 
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"
+#include "api/container/websocket.h"
+#include "base/http/http_direct.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
 #include "base/mem.h"
@@ -17,12 +19,22 @@ struct exec_starting {
 	struct attaching *a; /* NULL if the client has disconnected */
 };
 
+/* The additional state of a client that uses WebSocket. */
+struct attach_websocket {
+	struct websocket parser;
+	struct buf handshake; /* the response */
+	bool text;            /* output goes in text frames, as before API 1.28 */
+	struct buf pong;      /* the latest one that did not fit into the client's queue */
+	unsigned status;      /* for the Close frame */
+};
+
 struct attaching {
 	struct engine *engine;
 	char *id;
 	bool exec; /* `id` is an exec, which starts once the response is sent */
 	struct exec_starting *starting;
 	struct http_hijack *h;
+	struct attach_websocket *ws; /* or NULL */
 	struct engine_attach *attach;
 	struct engine_logs *logs;
 	unsigned streams;
@@ -51,6 +63,11 @@ static void attach_free(struct attaching *a)
 		engine_logs_close(TAKE_PTR(a->logs));
 	if (a->h)
 		http_hijack_close(TAKE_PTR(a->h));
+	if (a->ws) {
+		buf_done(&a->ws->handshake);
+		buf_done(&a->ws->pong);
+	}
+	free(a->ws);
 	buf_done(&a->out);
 	buf_done(&a->early);
 	free(a->id);
@@ -63,6 +80,10 @@ static void attach_out_add(struct attaching *a, int stream, const void *p, size_
 
 	if (n == 0)
 		return;
+	if (a->ws) {
+		websocket_message_add(&a->out, a->ws->text, p, n);
+		return;
+	}
 	containers_frame_head(head, stream, n);
 	if (!a->raw)
 		(void)buf_add(&a->out, head, sizeof head);
@@ -89,6 +110,10 @@ static void stream_begin(struct attaching *a);
 static void attach_finish(struct attaching *a)
 {
 	a->output_over = true;
+	if (a->ws && a->ws->status)
+		websocket_close_add(&a->out, a->ws->status);
+	if (a->ws)
+		a->ws->status = 0; /* it is sent once */
 	if (attach_out_flush(a))
 		attach_free(a);
 }
@@ -142,7 +167,9 @@ static void attach_on_end(void *arg, bool cut)
 	struct attaching *a = arg;
 
 	engine_attach_close(TAKE_PTR(a->attach));
-	if (cut)
+	if (cut && a->ws)
+		a->ws->status = WEBSOCKET_GOING_AWAY;
+	else if (cut)
 		containers_frame_cut(&a->out, a->raw);
 	if (a->h)
 		attach_finish(a);
@@ -236,6 +263,15 @@ static bool exec_begin(struct attaching *a)
 
 /* The connection */
 
+static void attach_websocket_open(struct attaching *a)
+{
+	auto_buf cut = BUF_INIT(WEBSOCKET_HEAD_MAX);
+
+	(void)http_hijack_write(a->h, a->ws->handshake.p, a->ws->handshake.len);
+	websocket_close_add(&cut, WEBSOCKET_GOING_AWAY);
+	http_hijack_on_cut(a->h, cut.p, cut.len);
+}
+
 static void attach_on_opened(struct http_hijack *h, void *data)
 {
 	struct attaching *a = data;
@@ -246,7 +282,10 @@ static void attach_on_opened(struct http_hijack *h, void *data)
 		return;
 	}
 	a->h = h;
-	containers_hijack_cut(h, a->raw);
+	if (a->ws)
+		attach_websocket_open(a);
+	else
+		containers_hijack_cut(h, a->raw);
 	http_hijack_pause(h, true);
 	if (a->exec && !a->output_over && !exec_begin(a))
 		return;
@@ -264,25 +303,26 @@ static void attach_input(struct attaching *a, const void *p, size_t len)
 		http_hijack_pause(a->h, true);
 }
 
-static void attach_on_read(struct http_hijack *h, const void *p, size_t len, void *data)
+/* Passes input on. Returns false if it had the detach keys; `a` may then have been freed. */
+static bool attach_typed(struct attaching *a, const void *p, size_t len)
 {
-	struct attaching *a = data;
 	auto_buf rest = BUF_INIT(len + LIMIT_DETACH_KEYS);
 	bool left;
 
 	if (!(a->streams & ENGINE_STDIN))
-		return;
+		return true;
 	if (!a->leaves) {
 		attach_input(a, p, len);
-		return;
+		return true;
 	}
 	left = detach_keys_typed(&a->keys, p, len, &rest);
 	attach_input(a, rest.p, rest.len);
 	if (!left)
-		return;
+		return true;
 	if (a->attach)
 		engine_attach_detach(TAKE_PTR(a->attach));
 	attach_finish(a);
+	return false;
 }
 
 static void on_eof(struct http_hijack *h, void *data)
@@ -294,10 +334,53 @@ static void on_eof(struct http_hijack *h, void *data)
 		engine_attach_close_stdin(a->attach);
 }
 
+/* A client that does not read gets only the pong for its latest ping (RFC 6455, section 5.5.3). */
+static void attach_pongs_send(struct attaching *a, const struct websocket_input *in)
+{
+	if (!in->pongs.len)
+		return;
+	buf_reset(&a->ws->pong);
+	if (http_hijack_write(a->h, in->pongs.p, in->pongs.len) < 0)
+		(void)buf_add(&a->ws->pong, in->pongs.p + in->last_pong,
+			      in->pongs.len - in->last_pong);
+}
+
+static void attach_websocket_read(struct attaching *a, const void *p, size_t len)
+{
+	size_t room = len + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
+	struct websocket_input in = {.payload = BUF_INIT(room), .pongs = BUF_INIT(room)};
+	unsigned status = websocket_read(&a->ws->parser, p, len, &in);
+
+	attach_pongs_send(a, &in);
+	if (attach_typed(a, in.payload.p, in.payload.len) && status) {
+		on_eof(a->h, a);
+		if (a->attach)
+			engine_attach_close(TAKE_PTR(a->attach));
+		if (a->logs)
+			engine_logs_close(TAKE_PTR(a->logs));
+		a->ws->status = status;
+		attach_finish(a);
+	}
+	buf_done(&in.payload);
+	buf_done(&in.pongs);
+}
+
+static void attach_on_read(struct http_hijack *h, const void *p, size_t len, void *data)
+{
+	struct attaching *a = data;
+
+	if (!a->ws)
+		(void)attach_typed(a, p, len);
+	else if (!a->output_over)
+		attach_websocket_read(a, p, len);
+}
+
 static void attach_on_drain(struct http_hijack *h, void *data)
 {
 	struct attaching *a = data;
 
+	if (a->ws && http_hijack_write(h, a->ws->pong.p, a->ws->pong.len) == 0)
+		buf_reset(&a->ws->pong);
 	if (!attach_out_flush(a))
 		return;
 	if (a->output_over)
@@ -318,16 +401,21 @@ static void attach_on_lost(struct http_hijack *h, void *data)
 
 static int attach_args(struct api_req *r, const struct container *c, struct attaching *a)
 {
+	/* Before API 1.42, a WebSocket always has all three streams. */
+	bool all = a->ws && r->minor < 42;
+
 	a->raw = a->leaves = c->config.tty;
 	a->replay = query_bool(r->query, "logs", false);
 	a->stream = query_bool(r->query, "stream", false);
-	if (query_bool(r->query, "stdin", false) && c->config.open_stdin) {
+	if ((all || query_bool(r->query, "stdin", false)) && c->config.open_stdin) {
 		a->streams |= ENGINE_STDIN;
 		a->stdin_once = c->config.stdin_once && !c->config.tty;
 	}
-	if (query_bool(r->query, "stdout", false))
+	if (all)
+		a->options.out = a->options.err = true;
+	if (a->options.out)
 		a->streams |= ENGINE_STDOUT;
-	if (query_bool(r->query, "stderr", false))
+	if (a->options.err)
 		a->streams |= ENGINE_STDERR;
 	return detach_keys_read(http_req_arg(r->http, "detachKeys"), &a->keys, &r->err);
 }
@@ -352,7 +440,10 @@ static void attach_hijack(struct api_req *r, struct attaching *a)
 					  .lost = attach_on_lost,
 					  .data = a};
 
-	http_reply_hijack(r->http, containers_stream_type(r, a->raw), &cb);
+	if (a->ws)
+		http_reply_bare(r->http, &cb);
+	else
+		http_reply_hijack(r->http, containers_stream_type(r, a->raw), &cb);
 }
 
 void containers_attach_exec(struct api_req *r, struct engine_exec *x, bool tty)
@@ -379,6 +470,17 @@ void containers_attach_exec(struct api_req *r, struct engine_exec *x, bool tty)
 	attach_hijack(r, a);
 }
 
+static int attach_websocket_accept(struct api_req *r, struct attaching *a)
+{
+	a->ws = xcalloc(1, sizeof *a->ws);
+	a->ws->handshake = BUF_INIT(LIMIT_HTTP_HEADERS);
+	a->ws->pong = BUF_INIT(WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX);
+	a->ws->text = r->minor < 28;
+	a->ws->status = WEBSOCKET_NORMAL;
+	return websocket_accept(r->http, &a->ws->handshake, &r->err);
+}
+
+/* Also handles GET /containers/{id}/attach/ws. */
 void container_attach_handler(struct api_req *r)
 {
 	struct container *c = containers_find(r);
@@ -399,7 +501,8 @@ void container_attach_handler(struct api_req *r)
 	}
 	a = attaching_new(r, c->id);
 	a->options = options;
-	if (attach_args(r, c, a) < 0) {
+	if ((strcmp(r->route->method, "GET") == 0 && attach_websocket_accept(r, a) < 0) ||
+	    attach_args(r, c, a) < 0) {
 		api_reply_error(r, &r->err);
 		attach_free(a);
 		return;
