@@ -5,9 +5,11 @@
 
 #include <string.h>
 
+#include "base/http/http_client_dial.h"
 #include "base/http/http_url.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "cli/ssh.h"
 #include "cli/views.h"
 
 #define API_PREFIX "/v1.51"
@@ -112,8 +114,12 @@ int call_refusal(const struct http_answer *a, struct err *e)
 
 int call_client(struct cli *c, struct http_client **ret, struct err *e)
 {
-	int rc = c->http ? 0 : http_client_new(c->host, &c->http, e);
+	int rc = 0;
 
+	if (!c->http && strncmp(c->host, SSH_SCHEME, strlen(SSH_SCHEME)) == 0)
+		c->http = http_client_new_dialing(c->host, ssh_dial);
+	else if (!c->http)
+		rc = http_client_new(c->host, &c->http, e);
 	*ret = c->http;
 	return rc;
 }

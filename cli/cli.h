@@ -15,7 +15,7 @@
 #define CLI_DAEMON_FAILED 125 /* docker's exit status for CLI and daemon errors */
 
 struct cli {
-	const char *host;   /* unix:///path or tcp://host:port */
+	const char *host;   /* unix:///path, tcp://host:port or ssh://host */
 	const char *config; /* directory of docker's config.json; NULL for the default */
 	struct http_client *http;
 	char *login; /* auth header for the next request only; see credentials_bring() */
@@ -30,6 +30,7 @@ int cli_fail(struct cli *c, const struct err *e);
 #define CLI_HANDLER(name) int name(struct cli *c, const struct flags *f)
 CLI_HANDLER(cli_version);
 CLI_HANDLER(cli_container_create);
+CLI_HANDLER(cli_cp);
 CLI_HANDLER(cli_diff);
 CLI_HANDLER(cli_events);
 CLI_HANDLER(cli_watch);
@@ -72,6 +73,8 @@ CLI_HANDLER(cli_import);
 CLI_HANDLER(cli_history);
 CLI_HANDLER(cli_image_prune);
 CLI_HANDLER(cli_system_df);
+CLI_HANDLER(cli_system_prune);
+CLI_HANDLER(cli_dial_stdio);
 CLI_HANDLER(cli_save);
 CLI_HANDLER(cli_logs);
 CLI_HANDLER(cli_container_run);

@@ -1,5 +1,5 @@
 /*
- * `prune` for containers, volumes, images and networks.
+ * `prune` for containers, volumes, images and networks, and `system prune` for all of them.
  *
  * Each command asks for confirmation, has the daemon remove unused objects, and lists what was
  * removed.
@@ -21,11 +21,11 @@ static bool prune_confirmed(struct cli *c, const char *question)
 	       strchr("\r\n", answer[1]);
 }
 
-static void report_space(struct cli *c, const json_t *v)
+static void report_space(struct cli *c, int64_t bytes)
 {
 	char size[TEXT_SHORT];
 
-	size_human((double)json_integer_value(json_object_get(v, "SpaceReclaimed")), 4, size);
+	size_human((double)bytes, 4, size);
 	(void)fprintf(c->out, "Total reclaimed space: %s\n", size);
 }
 
@@ -45,13 +45,11 @@ static void report_names(struct cli *c, const char *kind, const json_t *gone)
 static void report_volumes(struct cli *c, const json_t *v)
 {
 	report_names(c, "Volumes", json_object_get(v, "VolumesDeleted"));
-	report_space(c, v);
 }
 
 static void report_containers(struct cli *c, const json_t *v)
 {
 	report_names(c, "Containers", json_object_get(v, "ContainersDeleted"));
-	report_space(c, v);
 }
 
 static void report_networks(struct cli *c, const json_t *v)
@@ -75,31 +73,86 @@ static void report_images(struct cli *c, const json_t *v)
 	}
 	if (json_array_size(gone))
 		(void)fputc('\n', c->out);
-	report_space(c, v);
 }
 
-/* The object type, confirmation prompt and report function of a prune command. */
+/* Removes one kind of object and lists what was removed. Returns the bytes freed, or -errno. */
+typedef int64_t (*prune_fn)(struct cli *c, const struct strs *filters, bool all, struct err *e);
+
+/* Sends a prune request with the user's filters and, unless `key` is NULL, one more. */
+static int64_t prune_request(struct cli *c, const char *kind, const struct strs *filters,
+			     const char *key, const char *value,
+			     void (*report)(struct cli *c, const json_t *v), struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	struct http_answer answer = {0};
+	int64_t bytes;
+	json_t *v;
+	int rc;
+
+	path_add(&path, "/%/prune", kind);
+	rc = path_filters(&path, filters, key, value, e);
+	if (rc == 0)
+		rc = call_send(c, "POST", buf_text(&path), NULL, &answer, e);
+	if (rc < 0)
+		return rc;
+	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
+	report(c, v);
+	bytes = json_integer_value(json_object_get(v, "SpaceReclaimed"));
+	json_decref(v);
+	http_answer_done(&answer);
+	return MAX_OF(bytes, 0);
+}
+
+static int64_t prune_containers(struct cli *c, const struct strs *filters, bool all, struct err *e)
+{
+	return prune_request(c, "containers", filters, NULL, NULL, report_containers, e);
+}
+
+static int64_t prune_networks(struct cli *c, const struct strs *filters, bool all, struct err *e)
+{
+	return prune_request(c, "networks", filters, NULL, NULL, report_networks, e);
+}
+
+static int64_t prune_volumes(struct cli *c, const struct strs *filters, bool all, struct err *e)
+{
+	return prune_request(c, "volumes", filters, all ? "all" : NULL, "true", report_volumes, e);
+}
+
+static int64_t prune_images(struct cli *c, const struct strs *filters, bool all, struct err *e)
+{
+	return prune_request(c, "images", filters, "dangling", all ? "false" : "true",
+			     report_images, e);
+}
+
+/* A prune command. */
 struct prune {
 	const char *what, *question;
-	void (*report)(struct cli *c, const json_t *v);
+	struct {
+		prune_fn run;
+		bool all;
+	} steps[4];       /* those without a function are skipped */
+	bool frees_space; /* it ends with the total */
 };
 
-static int prune(struct cli *c, const struct flags *f, const char *path, const struct prune *p)
+static int prune(struct cli *c, const struct flags *f, const struct prune *p)
 {
-	struct http_answer answer;
 	struct err e = ERR_INIT;
-	json_t *v;
+	int64_t total = 0;
 
 	if (!flag_true(f, "force") && !prune_confirmed(c, p->question)) {
 		(void)err_set(&e, -ECANCELED, "%s prune has been cancelled", p->what);
 		return cli_fail(c, &e);
 	}
-	if (call_send(c, "POST", path, NULL, &answer, &e) < 0)
-		return cli_fail(c, &e);
-	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
-	p->report(c, v);
-	json_decref(v);
-	http_answer_done(&answer);
+	for (size_t i = 0; i < ARRAY_LEN(p->steps); i++) {
+		prune_fn run = p->steps[i].run;
+		int64_t bytes = run ? run(c, flag_list(f, "filter"), p->steps[i].all, &e) : 0;
+
+		if (bytes < 0)
+			return cli_fail(c, &e);
+		total += MIN_OF(bytes, INT64_MAX - total);
+	}
+	if (p->frees_space)
+		report_space(c, total);
 	return 0;
 }
 
@@ -112,14 +165,10 @@ int cli_volume_prune(struct cli *c, const struct flags *f)
 		      "container."
 		    : "WARNING! This will remove anonymous local volumes not used by at least one "
 		      "container.",
-		report_volumes};
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
+		{{prune_volumes, all}},
+		true};
 
-	path_add(&path, "/volumes/prune");
-	if (path_filters(&path, flag_list(f, "filter"), all ? "all" : NULL, "true", &e) < 0)
-		return cli_fail(c, &e);
-	return prune(c, f, buf_text(&path), &volumes);
+	return prune(c, f, &volumes);
 }
 
 int cli_image_prune(struct cli *c, const struct flags *f)
@@ -130,14 +179,10 @@ int cli_image_prune(struct cli *c, const struct flags *f)
 		all ? "WARNING! This will remove all images without at least one container "
 		      "associated to them."
 		    : "WARNING! This will remove all dangling images.",
-		report_images};
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
+		{{prune_images, all}},
+		true};
 
-	path_add(&path, "/images/prune");
-	if (path_filters(&path, flag_list(f, "filter"), "dangling", all ? "false" : "true", &e) < 0)
-		return cli_fail(c, &e);
-	return prune(c, f, buf_text(&path), &images);
+	return prune(c, f, &images);
 }
 
 int cli_network_prune(struct cli *c, const struct flags *f)
@@ -145,26 +190,64 @@ int cli_network_prune(struct cli *c, const struct flags *f)
 	const struct prune networks = {
 		"network",
 		"WARNING! This will remove all custom networks not used by at least one container.",
-		report_networks};
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
+		{{prune_networks, false}},
+		false};
 
-	path_add(&path, "/networks/prune");
-	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0)
-		return cli_fail(c, &e);
-	return prune(c, f, buf_text(&path), &networks);
+	return prune(c, f, &networks);
 }
 
 int cli_container_prune(struct cli *c, const struct flags *f)
 {
 	const struct prune containers = {"container",
 					 "WARNING! This will remove all stopped containers.",
-					 report_containers};
-	auto_buf path = CALL_PATH;
+					 {{prune_containers, false}},
+					 true};
+
+	return prune(c, f, &containers);
+}
+
+static void system_question(const struct flags *f, struct buf *ret)
+{
+	const struct strs *filters = flag_list(f, "filter");
+
+	(void)buf_adds(ret, "WARNING! This will remove:\n  - all stopped containers\n"
+			    "  - all networks not used by at least one container\n");
+	if (flag_true(f, "volumes"))
+		(void)buf_adds(ret,
+			       "  - all anonymous volumes not used by at least one container\n");
+	(void)buf_adds(
+		ret, flag_true(f, "all")
+			     ? "  - all images without at least one container associated to them\n"
+			     : "  - all dangling images\n");
+	if (filters->n)
+		(void)buf_adds(ret, "\n  Items to be pruned will be filtered with:\n");
+	STRS_EACH (filter, filters)
+		(void)buf_addf(ret, "  - %s\n", filter);
+}
+
+/* Containers go first, because removing them leaves the other objects unused. */
+int cli_system_prune(struct cli *c, const struct flags *f)
+{
+	bool volumes = flag_true(f, "volumes");
+	struct prune everything = {"system",
+				   NULL,
+				   {{prune_containers, false},
+				    {prune_networks, false},
+				    {volumes ? prune_volumes : NULL, false},
+				    {prune_images, flag_true(f, "all")}},
+				   true};
+	auto_buf question = BUF_INIT(CALL_PATH_MAX);
 	struct err e = ERR_INIT;
 
-	path_add(&path, "/containers/prune");
-	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0)
+	/* The daemon would refuse it only after containers and networks have been removed. */
+	STRS_EACH (filter, flag_list(f, "filter"))
+		if (volumes && strncmp(filter, "until=", strlen("until=")) == 0)
+			(void)err_set(
+				&e, -EINVAL,
+				"ERROR: The \"until\" filter is not supported with \"--volumes\"");
+	if (e.code)
 		return cli_fail(c, &e);
-	return prune(c, f, buf_text(&path), &containers);
+	system_question(f, &question);
+	everything.question = buf_text(&question);
+	return prune(c, f, &everything);
 }

@@ -80,6 +80,12 @@ static const struct flag commit_flags[] = {
 	{"message", 'm', FLAG_STRING, "Commit message"},
 	{"pause", 'p', FLAG_BOOL, "Pause container during commit (default true)"},
 };
+static const struct flag cp_flags[] = {
+	{"archive", 'a', FLAG_BOOL,
+	 "Give files to the container's user when copying in; keep their owners when copying out"},
+	{"follow-link", 'L', FLAG_BOOL, "Follow a symbolic link in SRC_PATH"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output (the default without a terminal)"},
+};
 static const struct flag export_flags[] = {
 	{"output", 'o', FLAG_STRING, "Write to a file, instead of STDOUT"},
 };
@@ -107,6 +113,12 @@ static const struct flag image_prune_flags[] = {
 static const struct flag plain_prune_flags[] = {
 	{"filter", 0, FLAG_FILTER, "Provide filter values (e.g. until=10m, label=KEY)"},
 	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
+};
+static const struct flag system_prune_flags[] = {
+	{"all", 'a', FLAG_BOOL, "Remove all unused images, not just dangling ones"},
+	{"filter", 0, FLAG_FILTER, "Provide filter values (e.g. until=10m, label=KEY)"},
+	{"force", 'f', FLAG_BOOL, "Do not prompt for confirmation"},
+	{"volumes", 0, FLAG_BOOL, "Also remove unused anonymous volumes"},
 };
 static const struct flag df_flags[] = {
 	FORMAT,
@@ -350,6 +362,8 @@ static const struct command commands[] = {
 	{"commit", "container commit", "[OPTIONS] CONTAINER [REPOSITORY[:TAG]]",
 	 "Create a new image from a container's changes",
 	 cli_commit, F(commit_flags), 1, 2, false},
+	{"cp", "container cp", "[OPTIONS] [CONTAINER:]SRC_PATH|- [CONTAINER:]DEST_PATH|-",
+	 "Copy files between a container and the local filesystem", cli_cp, F(cp_flags), 2, 2, false},
 	{"create", "container create", "[OPTIONS] IMAGE [COMMAND] [ARG...]",
 	 "Create a new container", cli_container_create, run_flags + RUN_ONLY, ARRAY_LEN(run_flags) - RUN_ONLY, 1, -1, true},
 	{"diff", "container diff", "CONTAINER",
@@ -446,6 +460,10 @@ static const struct command commands[] = {
 	 cli_image_prune, F(image_prune_flags), 0, 0, false},
 	{"system df", NULL, "[OPTIONS]", "Show the daemon's disk usage",
 	 cli_system_df, F(df_flags), 0, 0, false},
+	{"system dial-stdio", NULL, "", "Relay standard input and output to the daemon, for ssh:// clients",
+	 cli_dial_stdio, NO_FLAGS, 0, 0, false},
+	{"system prune", NULL, "[OPTIONS]", "Remove stopped containers, and unused networks and images",
+	 cli_system_prune, F(system_prune_flags), 0, 0, false},
 
 	{"network connect", NULL, "[OPTIONS] NETWORK CONTAINER", "Connect a container to a network",
 	 cli_network_connect, F(network_connect_flags), 2, 2, false},

@@ -19,7 +19,7 @@ const struct command_group cli_groups[] = {
 	{"container", "Manage containers", false},
 	{"image", "Manage images", false},
 	{"network", "Manage networks", false},
-	{"system", "Show information about the daemon", false},
+	{"system", "Manage the daemon", false},
 	{"volume", "Manage volumes", false},
 	{"config", "Manage Swarm configs", true},
 	{"node", "Manage Swarm nodes", true},
@@ -128,11 +128,6 @@ const struct unsupported_command cli_unsupported_commands[] = {
 	{"search",
 	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
 	{"manifest, trust", "use a tool such as skopeo or cosign"},
-	{"cp, container cp",
-	 "copy into a container with 'tar c FILE | shoal exec -i CONTAINER tar x -C DIR', and out "
-	 "of it with 'shoal exec CONTAINER tar c FILE | tar x'"},
-	{"system prune", "use 'shoal container prune', 'shoal network prune', 'shoal image prune' "
-			 "and 'shoal volume prune'; 'shoal system df' shows the disk usage"},
 	{"context", "select the daemon with 'shoal -H ADDRESS', SHOAL_HOST or DOCKER_HOST"},
 	{"swarm ca", "the root certificate cannot be rotated yet"},
 	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet; their data is encrypted "

@@ -16,7 +16,7 @@
 #include "cli/text.h"
 
 /* These are Docker's global flags. --debug and --log-level are accepted and ignored. */
-#define NO_TLS "to reach a remote daemon, forward its socket with 'ssh -L'"
+#define NO_TLS "to reach a remote daemon, use --host ssh://USER@HOST"
 const struct flag cli_global_flags[] = {
 	{"config", 0, FLAG_STRING,
 	 "Directory of config.json, which holds registry credentials (default ~/.docker)"},
@@ -28,7 +28,8 @@ const struct flag cli_global_flags[] = {
 	{"tlscert", 0, FLAG_ABSENT, NO_TLS},
 	{"tlskey", 0, FLAG_ABSENT, NO_TLS},
 	{"tlsverify", 0, FLAG_ABSENT, NO_TLS},
-	{"host", 'H', FLAG_STRING, "Daemon socket to connect to (unix:///path or tcp://host:port)"},
+	{"host", 'H', FLAG_STRING,
+	 "Daemon to connect to (unix:///path, tcp://host:port or ssh://user@host)"},
 	{"version", 'v', FLAG_BOOL, "Print version information and quit"},
 };
 const size_t cli_global_flag_count = ARRAY_LEN(cli_global_flags);

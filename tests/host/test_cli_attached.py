@@ -154,27 +154,6 @@ def test_wait_rename_restart_and_port(shoal, name):
     shoal("rename", name + "-new", name)
 
 
-def test_what_is_said_instead_works(shoal, name, tmp_path):
-    """Of `cp`, word for word but for the names."""
-    said = shoal("cp", "a", "b", code=1)
-    into, out = re.findall(r"'(.*?)'", said)[1:]
-    words = {"CONTAINER": name, "DIR": "/tmp", "FILE": "brought"}
-    (tmp_path / "brought").write_text("from the host\n")
-    shoal("run", "-d", "--name", name, IMAGE)
-
-    def run(line):
-        for word, value in words.items():
-            line = line.replace(word, value)
-        subprocess.run(["sh", "-ec", f'shoal() {{ {SHOAL} -H {shoal.host} "$@"; }}; {line}'], cwd=tmp_path,
-                       check=True, timeout=60)
-
-    run(into)
-    assert shoal("exec", name, "cat", "/tmp/brought") == "from the host\n"
-    words["FILE"] = "/etc/hostname"
-    run(out)
-    assert (tmp_path / "etc/hostname").read_text() == shoal("exec", name, "hostname")
-
-
 def test_volume_prune(shoal, name):
     shoal("volume", "create", "kept")
     lost = shoal("volume", "create").strip()

@@ -1,0 +1,174 @@
+/*
+ * `cp`: its arguments, its progress line and the rules for its destination. See cp.h.
+ */
+#include "cli/container/cp.h"
+
+#include <string.h>
+
+#include "base/tar/tar_extract.h"
+#include "base/text/base64.h"
+#include "cli/text.h"
+
+#define PROGRESS_MS 75
+
+char *cp_source_name(const char *path)
+{
+	auto_buf clean = BUF_INIT(strlen(path));
+	const char *slash;
+
+	(void)tar_path_clean(path, &clean);
+	if (tar_path_ends_in_dot(path) || !clean.len)
+		return xstrdup(".");
+	slash = strrchr(clean.p, '/');
+	return xstrdup(slash ? slash + 1 : clean.p);
+}
+
+void cp_plan_done(struct cp_plan *plan)
+{
+	free(plan->dir);
+	free(plan->name);
+}
+
+int cp_plan_make(const char *name, bool directory, const char *destination, enum cp_kind kind,
+		 struct cp_plan *ret, struct err *e)
+{
+	size_t whole = strlen(destination), end = whole, start;
+
+	if (kind == CP_DIRECTORY) {
+		*ret = (struct cp_plan){xstrdup(destination), xstrdup(name)};
+		return 0;
+	}
+	if (kind == CP_FILE && directory)
+		return err_set(e, -ENOTDIR, "cannot copy directory to the file %s", destination);
+	while (end > 1 && destination[end - 1] == '/')
+		end--;
+	if (!directory && (end < whole || tar_path_ends_in_dot(destination)))
+		return err_set(e, -ENOENT, "no such directory: %s", destination);
+	for (start = end; start && destination[start - 1] != '/';)
+		start--;
+	ret->dir = start ? xstrndup(destination, MAX_OF(start - 1, 1)) : xstrdup(".");
+	ret->name = xstrndup(destination + start, end - start);
+	return 0;
+}
+
+void cp_path_add(const struct cp *cp, const char *path, struct buf *ret)
+{
+	path_add(ret, "/containers/%/archive", cp->container);
+	path_query(ret, "path", path);
+}
+
+int cp_stat(const struct cp *cp, const char *path, struct path_stat *ret, struct err *e)
+{
+	auto_buf target = CALL_PATH;
+	auto_free char *header = NULL, *json = NULL;
+	struct http_answer answer = {0};
+	struct http_client *http;
+	size_t n = 0;
+	int rc = call_client(cp->cli, &http, e);
+
+	cp_path_add(cp, path, &target);
+	if (rc == 0)
+		rc = http_client_call(
+			http, &(struct http_call){.method = "HEAD", .path = buf_text(&target)},
+			&answer, e);
+	if (rc < 0)
+		return rc;
+	/* A response to HEAD has no message. The copy itself will report what is wrong. */
+	rc = answer.status == 400 || answer.status == 404 || answer.status == 409
+		     ? 0
+		     : call_refusal(&answer, e);
+	header = http_answer_header(&answer, PATH_STAT_HEADER);
+	http_answer_done(&answer);
+	if (rc < 0 || !header)
+		return rc;
+	json = base64_decode(header, &n);
+	if (!json || json_read(&path_stat_table, json, n, ret, NULL) < 0)
+		return err_set(e, -EBADMSG, "cannot parse the daemon's description of %s", path);
+	return 1;
+}
+
+int cp_call(const struct cp *cp, const struct http_call *call, struct err *e)
+{
+	struct err own = ERR_INIT;
+	struct http_answer answer;
+	struct http_client *http;
+	int rc = call_client(cp->cli, &http, e);
+
+	if (rc < 0)
+		return rc;
+	rc = http_client_call(http, call, &answer, &own);
+	if (rc == 0) {
+		rc = call_refusal(&answer, e);
+		http_answer_done(&answer);
+	} else if (!e->code) {
+		*e = own;
+		if (rc == -ECONNRESET)
+			(void)err_wrap(e, "the copy is incomplete");
+	}
+	return rc;
+}
+
+void cp_progress(struct cp *cp, size_t n)
+{
+	char size[TEXT_SHORT];
+
+	cp->bytes += n;
+	if (!cp->progress || clock_mono_ms() < cp->shown_ms + PROGRESS_MS)
+		return;
+	cp->shown_ms = clock_mono_ms();
+	size_human((double)cp->bytes, 3, size);
+	(void)fprintf(cp->cli->err, "\r\033[K%s - %s", cp->progress, size);
+}
+
+/*
+ * Splits "CONTAINER:PATH". Returns the container, which the caller frees, or NULL for a local path.
+ * As with scp, a local path with a colon must begin with "/" or ".".
+ */
+static char *cp_split(const char *arg, const char **ret_path)
+{
+	const char *colon = strchr("/.", *arg) ? NULL : strchr(arg, ':');
+
+	*ret_path = colon ? colon + 1 : arg;
+	return colon && colon > arg ? xstrndup(arg, (size_t)(colon - arg)) : NULL;
+}
+
+static int cp_arguments_check(const struct cp *cp, bool from, bool to, struct err *e)
+{
+	if (from && to)
+		return err_set(e, -EINVAL, "copying between containers is not supported");
+	if (!*cp->source || !*cp->destination)
+		return err_set(e, -EINVAL, "%s can not be empty",
+			       *cp->source ? "destination" : "source");
+	if (!from && !to)
+		return err_set(e, -EINVAL, "must specify at least one container source");
+	return 0;
+}
+
+int cli_cp(struct cli *c, const struct flags *f)
+{
+	struct cp cp = {.cli = c,
+			.follow = flag_true(f, "follow-link"),
+			.archive = flag_true(f, "archive")};
+	auto_free char *from = cp_split(f->args[0], &cp.source);
+	auto_free char *to = cp_split(f->args[1], &cp.destination);
+	bool quiet = flag_is_set(f, "quiet") ? flag_true(f, "quiet") : !isatty(fileno(c->out));
+	struct err e = ERR_INIT;
+	char size[TEXT_SHORT];
+	int rc = cp_arguments_check(&cp, from, to, &e);
+
+	if (rc < 0)
+		return cli_fail(c, &e);
+	cp.container = from ? from : to;
+	quiet = quiet || strcmp(f->args[1], "-") == 0;
+	if (!quiet && isatty(fileno(c->err)))
+		cp.progress = from ? "Copying from container" : "Copying to container";
+	rc = from ? cp_download(&cp, &e) : cp_upload(&cp, &e);
+	if (cp.shown_ms)
+		(void)fputs("\r\033[K", c->err);
+	if (rc < 0)
+		return cli_fail(c, &e);
+	size_human((double)cp.bytes, 3, size);
+	if (!quiet)
+		(void)fprintf(c->err, "Successfully copied %s to %s\n", size, f->args[1]);
+	return 0;
+}

@@ -1,0 +1,229 @@
+/*
+ * `cp` out of a container. See cp.h.
+ *
+ * Neither the container nor the daemon is trusted with the local host. The client chooses the top
+ * member's name, requires every other member to be below it, and follows no symbolic link there.
+ * Owners, capabilities and devices are reproduced only for root, and only with --archive.
+ */
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/tar/tar_extract.h"
+#include "base/tar/tar_reader.h"
+#include "cli/container/cp.h"
+#include "cli/text.h"
+
+#define LINKS_MAX 40 /* symbolic links followed at the destination, as in the kernel */
+
+struct cp_receiver {
+	struct cp *cp;
+	char *destination; /* after following symbolic links */
+	enum cp_kind kind;
+	bool privileged;
+	struct tar_reader *reader; /* NULL if the archive goes to standard output */
+	struct err *e;
+
+	/* These are set by the first member. */
+	struct cp_plan plan;
+	char *top; /* its name in the archive, without a trailing slash */
+	int dir;
+	struct tar_extract *extract;
+
+	char *name; /* the current member's local name */
+	int file;   /* borrowed from `extract`; -1 unless the member is a regular file */
+};
+
+/* Opens a directory below the destination, one component at a time. */
+static int receiver_open_dir(void *arg, const char *path, bool create)
+{
+	auto_close int fd = fcntl(((struct cp_receiver *)arg)->dir, F_DUPFD_CLOEXEC, 0);
+	auto_free char *text = xstrdup(path);
+	char *rest = *text ? text : NULL;
+
+	while (fd >= 0 && rest) {
+		const char *name = strsep(&rest, "/");
+		auto_close int parent = TAKE_FD(fd);
+
+		if (create)
+			(void)mkdirat(parent, name, 0755);
+		fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	}
+	return fd < 0 ? -errno : TAKE_FD(fd);
+}
+
+static int receiver_plan(struct cp_receiver *r, const struct tar_member *top, struct err *e)
+{
+	const struct tar_extract_options options = {.open_dir = receiver_open_dir,
+						    .arg = r,
+						    .keep_kinds = true,
+						    .owners = r->privileged};
+	auto_free char *name = cp_source_name(r->cp->source);
+	size_t n = strlen(top->name);
+	int rc = cp_plan_make(name, top->type == TAR_DIRECTORY, r->destination, r->kind, &r->plan,
+			      e);
+
+	if (rc < 0)
+		return rc;
+	r->dir = open(r->plan.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (r->dir < 0)
+		return err_sys(e, "invalid output path: cannot open directory %s", r->plan.dir);
+	r->top = xstrndup(top->name, n - (n && top->name[n - 1] == '/'));
+	r->extract = tar_extract_new(&options);
+	return 0;
+}
+
+/* Replaces the top member's name at the start of `path`. The caller frees `*ret`. */
+static int receiver_rename(const struct cp_receiver *r, const char *path, char **ret, struct err *e)
+{
+	auto_buf below = BUF_INIT(strlen(path));
+	size_t n = strlen(r->top);
+
+	if (strncmp(path, r->top, n) != 0 || (path[n] && path[n] != '/') ||
+	    !tar_path_clean(path + n, &below))
+		return err_set(e, -EINVAL, "the archive's path \"%.200s\" is outside of %s", path,
+			       r->cp->source);
+	*ret = xasprintf("%s/%s", r->plan.name, buf_text(&below));
+	return 0;
+}
+
+/* Returns the member as it is extracted. */
+static struct tar_member receiver_local(const struct cp_receiver *r, const struct tar_member *m)
+{
+	struct tar_member local = *m;
+
+	local.name = r->name;
+	if (!r->privileged)
+		local.n_xattrs = 0;
+	return local;
+}
+
+static int receiver_begin(void *arg, const struct tar_member *m, struct err *e)
+{
+	struct cp_receiver *r = arg;
+	auto_free char *link = NULL;
+	struct tar_member local;
+	int rc = r->extract ? 0 : receiver_plan(r, m, e);
+
+	free(TAKE_PTR(r->name));
+	r->file = -1;
+	if (rc == 0)
+		rc = receiver_rename(r, m->name, &r->name, e);
+	if (rc == 0 && m->type == TAR_HARDLINK)
+		rc = receiver_rename(r, m->link, &link, e);
+	if (rc < 0)
+		return rc;
+	if ((m->type == TAR_CHAR_DEVICE || m->type == TAR_BLOCK_DEVICE) && !r->privileged) {
+		auto_free char *shown = text_plain(m->name, "");
+
+		(void)fprintf(r->cp->cli->err,
+			      "WARNING: skipping device %s; copy it as root with --archive\n",
+			      shown);
+		return 0;
+	}
+	local = receiver_local(r, m);
+	if (link)
+		local.link = link;
+	return tar_extract_member(r->extract, &local, &r->file, e);
+}
+
+static int receiver_data(void *arg, const void *p, size_t n, struct err *e)
+{
+	const struct cp_receiver *r = arg;
+	int rc = file_write_fd(r->file, p, n);
+
+	return rc < 0 ? err_code(e, rc, "cannot write to %s", r->destination) : 0;
+}
+
+static int receiver_end(void *arg, const struct tar_member *m, struct err *e)
+{
+	struct cp_receiver *r = arg;
+	const struct tar_member local = receiver_local(r, m);
+
+	return r->file < 0 ? 0 : tar_extract_commit(r->extract, &local, e);
+}
+
+static int receiver_take(const void *p, size_t n, void *arg)
+{
+	struct cp_receiver *r = arg;
+	int rc;
+
+	cp_progress(r->cp, n);
+	if (r->reader)
+		return tar_reader_feed(r->reader, p, n, r->e);
+	rc = file_write_fd(STDOUT_FILENO, p, n);
+	return rc < 0 ? err_code(r->e, rc, "cannot write standard output") : 0;
+}
+
+static int receiver_run(struct cp_receiver *r, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	struct path_stat st = {0};
+	int rc = r->cp->follow ? cp_stat(r->cp, r->cp->source, &st, e) : 0;
+
+	cp_path_add(r->cp, str_is_set(st.link_target) ? st.link_target : r->cp->source, &path);
+	table_done(&path_stat_table, &st);
+	if (rc < 0)
+		return rc;
+	return cp_call(
+		r->cp,
+		&(struct http_call){
+			.method = "GET", .path = buf_text(&path), .sink = receiver_take, .data = r},
+		e);
+}
+
+/* Follows links at the destination, even a dangling one, and sets r->kind. */
+static int local_destination_find(struct cp_receiver *r, struct err *e)
+{
+	char target[PATH_MAX];
+	struct stat st;
+	ssize_t n;
+
+	for (int i = 0; i < LINKS_MAX && (n = readlink(r->destination, target, sizeof target)) > 0;
+	     i++) {
+		auto_free char *link = r->destination;
+		const char *slash = *target == '/' ? NULL : strrchr(link, '/');
+
+		r->destination = xasprintf("%.*s%.*s", slash ? (int)(slash - link) + 1 : 0, link,
+					   (int)n, target);
+	}
+	if (stat(r->destination, &st) < 0)
+		return errno == ENOENT ? 0
+				       : err_sys(e, "invalid output path %s", r->cp->destination);
+	if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
+		return err_set(e, -EINVAL,
+			       "invalid output path: \"%s\" must be a directory or a regular file",
+			       r->cp->destination);
+	r->kind = S_ISDIR(st.st_mode) ? CP_DIRECTORY : CP_FILE;
+	return 0;
+}
+
+int cp_download(struct cp *cp, struct err *e)
+{
+	static const struct tar_reader_ops ops = {receiver_begin, receiver_data, receiver_end};
+	struct cp_receiver r = {
+		.cp = cp, .privileged = cp->archive && geteuid() == 0, .e = e, .dir = -1};
+	int rc;
+
+	if (strcmp(cp->destination, "-") == 0)
+		return receiver_run(&r, e);
+	r.destination = xstrdup(cp->destination);
+	r.reader = tar_reader_new(&ops, &r);
+	rc = local_destination_find(&r, e);
+	if (rc == 0)
+		rc = receiver_run(&r, e);
+	if (rc == 0)
+		rc = tar_reader_finish(r.reader, e);
+	if (rc == 0 && r.extract)
+		rc = tar_extract_finish(r.extract, e);
+	tar_extract_free(r.extract);
+	tar_reader_free(r.reader);
+	cp_plan_done(&r.plan);
+	fd_close_at(&r.dir);
+	free(r.destination);
+	free(r.top);
+	free(r.name);
+	return rc;
+}

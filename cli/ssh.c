@@ -1,0 +1,163 @@
+/*
+ * Reaching a daemon through SSH. See ssh.h.
+ */
+#include "cli/ssh.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "base/buf.h"
+#include "base/limits/daemon.h"
+#include "base/table/table.h"
+
+#define EXIT_NO_SSH 126     /* of our child, if it cannot execute ssh */
+#define EXIT_NOT_FOUND 127  /* of the server's shell, if it has no such command */
+#define EXIT_SSH_FAILED 255 /* of ssh itself */
+
+static int ssh_invalid(const char *url, const char *why, struct err *e)
+{
+	return err_set(e, -EINVAL,
+		       "cannot use %s as the daemon's address: %s; write "
+		       "ssh://[USER@]HOST[:PORT][/SOCKET]",
+		       url, why);
+}
+
+/* Adds the command for the server's shell, with the socket's path quoted. */
+static void ssh_command_add(const char *path, struct strs *argv)
+{
+	auto_buf command = BUF_INIT(4 * strlen(path) + 64);
+
+	(void)buf_adds(&command, "shoal ");
+	if (path[strspn(path, "/")]) {
+		(void)buf_adds(&command, "--host 'unix://");
+		for (; *path; path++)
+			(void)(*path == '\'' ? buf_adds(&command, "'\\''")
+					     : buf_addc(&command, *path));
+		(void)buf_adds(&command, "' ");
+	}
+	(void)buf_adds(&command, "system dial-stdio");
+	strs_add(argv, buf_text(&command));
+}
+
+static void ssh_option_add(const char *option, const char *value, struct strs *argv)
+{
+	strs_add(argv, option);
+	strs_add(argv, value);
+}
+
+static int ssh_arguments(const char *url, struct strs *argv, struct err *e)
+{
+	const char *authority = url + strlen(SSH_SCHEME),
+		   *path = authority + strcspn(authority, "/");
+	auto_free char *text = xstrndup(authority, (size_t)(path - authority));
+	char *at = strrchr(text, '@'), *host = at ? at + 1 : text;
+	char *bracket = *host == '[' ? strchr(host, ']') : NULL;
+	char *port = strchr(bracket ? bracket : host, ':');
+
+	if (at)
+		*at = '\0';
+	if (at && strchr(text, ':')) /* the message must not repeat the password */
+		return ssh_invalid("an ssh:// address with a password", "use a key instead", e);
+	if (port)
+		*port++ = '\0';
+	if (port && (!*port || port[strspn(port, "0123456789")]))
+		return ssh_invalid(url, "its port is not a number", e);
+	if (bracket && !bracket[1]) {
+		*bracket = '\0';
+		host++;
+	}
+	if (!*host || *host == '-' || strpbrk(url, "?#"))
+		return ssh_invalid(url, *host ? "it has an invalid character" : "it has no host",
+				   e);
+	ssh_option_add("ssh", "-T", argv);
+	ssh_option_add("-o", "ConnectTimeout=30", argv);
+	if (at && *text)
+		ssh_option_add("-l", text, argv);
+	if (port)
+		ssh_option_add("-p", port, argv);
+	ssh_option_add("--", host, argv);
+	ssh_command_add(path, argv);
+	return 0;
+}
+
+/*
+ * Runs in the child. ssh keeps the terminal for its prompts, but ignores the signals from it, which
+ * an attached command forwards to its container. It exits with this process instead.
+ */
+static _Noreturn void ssh_exec(char *const *argv, int fd)
+{
+	(void)signal(SIGINT, SIG_IGN);
+	(void)signal(SIGQUIT, SIG_IGN);
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
+		(void)execvp(argv[0], argv);
+	_exit(EXIT_NO_SSH);
+}
+
+/* Pings the daemon, to wait for the login and to tell its failure from that of a request. */
+static bool ssh_is_answered(int fd)
+{
+	static const char ping[] = "HEAD /_ping HTTP/1.1\r\nHost: shoal.localhost\r\n\r\n";
+	auto_buf head = BUF_INIT(LIMIT_HTTP_HEADERS);
+	char block[512];
+
+	if (send(fd, ping, strlen(ping), MSG_NOSIGNAL) < 0)
+		return false;
+	while (!strstr(buf_text(&head), "\r\n\r\n")) {
+		ssize_t n = read(fd, block, sizeof block);
+
+		if (n <= 0 || buf_add(&head, block, (size_t)n) < 0)
+			return false;
+	}
+	return true;
+}
+
+static int ssh_failed(const char *url, pid_t pid, struct err *e)
+{
+	const char *why = "`shoal system dial-stdio` failed on the server";
+	int status = 0;
+
+	(void)waitpid(pid, &status, 0);
+	if (WEXITSTATUS(status) == EXIT_NO_SSH)
+		why = "cannot run ssh; install an SSH client";
+	else if (WEXITSTATUS(status) == EXIT_NOT_FOUND)
+		why = "the server has no `shoal` in its PATH";
+	else if (WEXITSTATUS(status) == EXIT_SSH_FAILED)
+		why = "ssh failed; check that you can log in to the server";
+	return err_set(e, -ECONNREFUSED, "cannot connect to shoald at %s: %s", url, why);
+}
+
+/* Starts ssh on one end of a socket pair, and returns the other end or -errno. */
+static int ssh_start(const struct strs *words, pid_t *ret_pid, struct err *e)
+{
+	auto_free char **argv = xcalloc(words->n + 1, sizeof *argv);
+	auto_close int ours = -1, theirs = -1;
+	int pair[2];
+
+	memcpy(argv, words->v, words->n * sizeof *argv);
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "cannot create a socket for ssh");
+	ours = pair[0];
+	theirs = pair[1];
+	*ret_pid = fork();
+	if (*ret_pid == 0)
+		ssh_exec(argv, theirs);
+	return *ret_pid < 0 ? err_sys(e, "cannot start ssh") : TAKE_FD(ours);
+}
+
+int ssh_dial(const char *url, struct err *e)
+{
+	CLEANUP(strs_done) struct strs argv = {0};
+	pid_t pid = 0;
+	int fd = ssh_arguments(url, &argv, e);
+
+	if (fd == 0)
+		fd = ssh_start(&argv, &pid, e);
+	if (fd < 0 || ssh_is_answered(fd))
+		return fd;
+	close(fd);
+	return ssh_failed(url, pid, e);
+}
