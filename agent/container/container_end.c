@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/container_view.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
 #include "agent/engine/run_dir.h"
@@ -102,8 +103,9 @@ static void op_cleaned(void *arg)
 
 static void op_cleanup(struct op *op)
 {
-	/* It was restarted or has not exited yet, so its next exit cleans up. */
-	if (op->live->link || op->live->lost || op->live->c->status == CONTAINER_RUNNING)
+	/* It was restarted or has not exited yet, so its next exit cleans up. So does a view. */
+	if (op->live->link || op->live->lost || op->live->c->status == CONTAINER_RUNNING ||
+	    container_view_is_mounted(op->live))
 		op_end(op, 0, NULL);
 	else
 		container_cleanup(op->live, op_cleaned, op);

@@ -13,6 +13,7 @@
 #include "agent/engine/engine_impl.h"
 #include "base/db/db.h"
 
+struct container_view;
 struct exec_live;
 struct link;
 struct op;
@@ -28,6 +29,7 @@ struct containers {
 	struct attaches leaving; /* Clients of removed containers that are still reading output. */
 	struct exec_live *execs; /* by ID */
 	struct walk *walks;      /* a queue; the first is running */
+	unsigned n_copies;       /* copies in progress */
 	_Atomic uint64_t starts; /* counts container starts */
 };
 
@@ -60,6 +62,7 @@ struct container_live {
 	struct engine_wait *waits;
 	struct attaches attaches;
 	struct engine_logs *logs;
+	struct container_view *view; /* set while the daemon accesses its files */
 
 	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
 	struct exec_live *execs; /* oldest first */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/container_view.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "agent/container/exec_live.h"
@@ -123,7 +124,7 @@ static void removal_cleaned(void *arg)
 
 static void removal_stopped(struct op *op)
 {
-	container_cleanup(op->live, removal_cleaned, op);
+	container_view_evict(op->live, VIEW_FOR_REMOVAL, removal_cleaned, op);
 }
 
 static void removal_run(struct op *op)

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/container_view.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
@@ -430,7 +431,7 @@ static void start_run(struct op *op)
 		c->restart_count = 0;
 	}
 	c->stopped_by_user = false;
-	container_cleanup(l, start_cleaned, op);
+	container_view_evict(l, VIEW_FOR_START, start_cleaned, op);
 }
 
 static struct start *start_new(void)

@@ -9,6 +9,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_sync.h"
 #include "api/container/containers.h"
+#include "api/container/containers_archive.h"
 #include "api/engine_api.h"
 #include "base/mem.h"
 #include "base/signal.h"
@@ -314,10 +315,14 @@ static const struct api_route routes[] = {
 	{"GET", "/containers/{id:.*}/stats", container_stats_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/changes", container_changes_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/export", container_export_handler, API_BODY_NONE, 0, 0},
+	{"HEAD", "/containers/{id:.*}/archive", container_archive_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/containers/{id:.*}/archive", container_archive_handler, API_BODY_NONE, 0, 0},
+	{"PUT", "/containers/{id:.*}/archive", container_archive_handler, API_BODY_STREAM, 0, 0},
 	{"POST", "/commit", container_commit_handler, API_BODY_JSON, 0, 0},
 	{"GET", "/containers/{id:.*}/top", container_top_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/logs", container_logs_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/attach", container_attach_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/containers/{id:.*}/attach/ws", container_attach_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/resize", container_resize, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/rename", container_rename, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/exec", exec_create_handler, API_BODY_JSON, 0, 0},

@@ -33,7 +33,7 @@ int http_client_new(const char *url, struct http_client **ret, struct err *e)
 		http_client_free(c);
 		return err_set(e, -EINVAL,
 			       "cannot use %s as the daemon's address: it must be "
-			       "unix:///path or tcp://host:port",
+			       "unix:///path, tcp://host:port or ssh://host",
 			       url);
 	}
 	c->url = xstrdup(url);
@@ -126,13 +126,13 @@ int http_client_call(struct http_client *c, const struct http_call *call, struct
 	int64_t deadline = call->timeout_ms ? clock_mono_ns() + call->timeout_ms * NS_PER_MS : 0;
 	/* A streamed body cannot be resent, so it always gets a new connection. */
 	bool used = c->idle >= 0 && !call->source;
-	struct http_wire w = {.fd = used ? TAKE_FD(c->idle) : http_client_connect(c),
+	struct http_wire w = {.fd = used ? TAKE_FD(c->idle) : http_client_open(c, e),
 			      .call = call,
 			      .deadline_ns = deadline};
 	int rc;
 
 	if (w.fd < 0)
-		return http_client_fail(c, w.fd, e);
+		return w.fd;
 	head_write(c, call, &head);
 	http_answer_init(ret, call);
 	rc = buf_status(&head) < 0 ? -EMSGSIZE : http_wire_run(&w, &head, ret);

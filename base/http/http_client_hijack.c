@@ -147,12 +147,12 @@ static int hijack(int fd, struct http_client *c, const struct http_call *call,
 int http_client_hijack(struct http_client *c, const struct http_call *call, struct http_answer *ret,
 		       int *ret_fd, struct err *e)
 {
-	auto_close int fd = http_client_connect(c);
+	auto_close int fd = http_client_open(c, e);
 	int rc;
 
 	*ret_fd = -1;
 	if (fd < 0)
-		return http_client_fail(c, fd, e);
+		return fd;
 	http_answer_init(ret, call);
 	rc = hijack(fd, c, call, ret, e);
 	if (rc < 0) {

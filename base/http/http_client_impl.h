@@ -5,12 +5,13 @@
 
 #include <stdint.h>
 
-#include "base/http/http_client.h"
+#include "base/http/http_client_dial.h"
 
 struct http_client {
 	char *url;
 	char *socket_path; /* path of a Unix socket, or NULL */
 	char *host;        /* "host:port", or NULL */
+	http_dial_fn dial; /* replaces both, or NULL */
 	int idle;          /* a reusable idle connection, or -1 */
 };
 

@@ -242,6 +242,14 @@ void http_hijack_pause(struct http_hijack *h, bool paused)
 		uv_timer_start(&h->timer, on_start, 0, 0);
 }
 
+int http_hijack_lend(struct http_hijack *h, struct buf *ret_early)
+{
+	http_hijack_pause(h, true);
+	*ret_early = h->early;
+	h->early = BUF_INIT(ret_early->max);
+	return fcntl(h->watch.fd, F_DUPFD_CLOEXEC, 0);
+}
+
 /* Writing */
 
 /*
@@ -479,7 +487,7 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 	h->cb = req->hijack;
 	h->fd = fd;
 	h->last = &h->first;
-	h->early = BUF_INIT(LIMIT_HTTP_HEADERS * 2);
+	h->early = BUF_INIT(MAX_OF(extra_len, LIMIT_HTTP_HEADERS));
 	h->cut = BUF_INIT(LIMIT_HTTP_HEADERS);
 	buf_add(&h->early, extra, extra_len);
 	list_add(h->server, h);
@@ -489,7 +497,7 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 		close_now(h);
 		return;
 	}
-	if (headless)
+	if (headless && !req->bare)
 		write_head(h, req);
 	h->cb.opened(h, h->cb.data);
 	h->open = true;

@@ -109,6 +109,8 @@ struct http_req {
 	char method[16];
 	int64_t content_length;
 	bool upgrade;
+	bool is_1_0; /* it uses HTTP/1.0 */
+	bool bare;   /* see http_reply_bare() */
 
 	void *state;
 	void (*gone)(struct http_req *req, void *state);
@@ -220,5 +222,7 @@ void http_stream_lost(struct http_stream *st);
 
 /* http_hijack.c */
 enum MHD_Result http_hijack_queue(struct http_req *req);
+/* Pauses the connection, and returns a duplicate of its descriptor and the input read so far. */
+int http_hijack_lend(struct http_hijack *h, struct buf *ret_early);
 void http_hijack_unswap(struct http_conn *c);
 void http_hijack_stop_all(struct http_server *s, bool force);

@@ -130,6 +130,7 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	req->content_length = content_length(req);
 	req->expects = http_req_header(req, "Expect") != NULL;
 	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade");
+	req->is_1_0 = strcmp(version, "HTTP/1.0") == 0;
 	refusal = http_head_check(mhd, version, &status);
 	if (refusal) {
 		req->broken = true;
@@ -161,6 +162,8 @@ enum MHD_Result http_req_headers(struct http_req *req, const char *method, const
 	}
 	if (req->content_length != 0 && http_body_refused(req))
 		return MHD_NO;
+	if (req->content_length != 0 && req->bare)
+		return http_hijack_queue(req);
 	req->started = true;
 	if (req->content_length != 0)
 		http_body_begin(req);

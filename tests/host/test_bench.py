@@ -23,6 +23,7 @@ sys.dont_write_bytecode = True
 
 import agents  # noqa: E402, F401
 import balancing  # noqa: E402, F401
+import copying  # noqa: E402, F401
 import engines  # noqa: E402
 import images  # noqa: E402, F401
 import reaching  # noqa: E402

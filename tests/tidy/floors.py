@@ -41,6 +41,7 @@ ROOMS = {
         "table": [".", "crypt", "text"],
         "stream": [".", "crypt"],
         "template": [".", "text", "table"],
+        "tar": [".", "text"],
     },
     "model": {
         "value": [],

@@ -10,6 +10,7 @@
 
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_copy.h"
 #include "api/engine_api.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {"created",  "running", "restarting",
@@ -617,6 +618,34 @@ void engine_archive_next(struct engine_archive *a, engine_archive_piece done, vo
 void engine_archive_close(struct engine_archive *a)
 {
 	fake_pieces = 0;
+}
+
+/* Copies need a real container; tests/host/test_copy.py covers them. */
+void engine_copy_open(struct engine *e, struct container *c,
+		      const struct engine_copy_options *options, engine_copy_opened done, void *arg)
+{
+	abort();
+}
+
+const struct engine_path_stat *engine_copy_stat(const struct engine_copy *copy)
+{
+	abort();
+}
+
+void engine_copy_close(struct engine_copy *copy)
+{
+	abort();
+}
+
+void engine_copy_run(struct engine_copy *copy, const struct engine_copy_peer *peer,
+		     engine_done done, void *arg)
+{
+	abort();
+}
+
+int engine_copy_check(const struct engine_copy *copy, struct err *e)
+{
+	abort();
 }
 
 void engine_container_export(struct engine *e, const struct container *c,
