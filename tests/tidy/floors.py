@@ -42,6 +42,7 @@ ROOMS = {
         "table": [".", "crypt", "text"],
         "stream": [".", "crypt"],
         "template": [".", "text", "table"],
+        "tar": [".", "text"],
     },
     "model": {
         "value": [],
