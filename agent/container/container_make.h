@@ -13,6 +13,12 @@
 int container_try(const struct engine *e, const struct container *c,
 		  const struct snapshot *snapshot, const char *dir, struct err *err);
 
+/*
+ * Adds the layer with /.dockerenv and /etc/mtab to a snapshot's `lowers`, and creates it unless it
+ * exists. It blocks.
+ */
+int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err);
+
 /* ---- container_unmade.c: containers that have no durable record yet ---- */
 
 /* Creates the container's directory with the marker. Call this before creating anything else. */

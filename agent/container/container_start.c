@@ -9,6 +9,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/container/container_donors.h"
+#include "agent/container/container_images.h"
+#include "agent/container/container_make.h"
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
@@ -37,6 +40,7 @@ struct start {
 	struct engine_files *files; /* may be NULL */
 	bool dns;
 	int netns; /* network namespace of the container that it joins, or -1 */
+	struct donor_fds donors;
 	struct shim_client client;
 	struct shim_fds fds;
 	struct cgroup_oom oom;
@@ -56,6 +60,7 @@ static void container_start_free(struct op *op)
 	table_free(&container_table, s->copy);
 	engine_files_free(s->files);
 	fd_close_at(&s->netns);
+	donor_fds_done(&s->donors);
 	free(s->dir);
 	free(s->filters);
 	free(s->log_attributes);
@@ -236,6 +241,7 @@ static int start_prepare_files(struct start *s, struct err *e)
 		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
 	struct container_spec_input in = {.c = s->copy,
 					  .netns = netns,
+					  .donors = &s->donors,
 					  .init = engine->config.init_path,
 					  .cgroup_parent = engine->config.cgroup_parent,
 					  .dns = s->dns};
@@ -250,7 +256,9 @@ static int start_prepare_files(struct start *s, struct err *e)
 	in.files = s->files;
 	in.files_dir = s->dir;
 	in.log_attributes = s->log_attributes;
-	rc = container_spec_make(&in, &spec, &shim, e);
+	rc = container_init_layer(engine, &snapshot.lowers, e);
+	if (rc == 0)
+		rc = container_spec_make(&in, &spec, &shim, e);
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		return rc;
@@ -260,6 +268,8 @@ static int start_prepare_files(struct start *s, struct err *e)
 		rc = run_dir_write(s->dir, &spec, &shim, e);
 	if (rc == 0)
 		rc = container_volumes_mount(s->copy, s->dir, e);
+	if (rc == 0)
+		rc = container_images_mount(engine, s->copy, s->dir, e);
 	if (rc == 0 && s->files)
 		rc = run_dir_files(s->dir, s->files, e);
 	spec_done(&spec);
@@ -350,6 +360,26 @@ static int others_check(struct start *s, struct err *err)
 	return rc;
 }
 
+static int donors_open(struct start *s, struct err *err)
+{
+	const struct container_live *l = s->op.live;
+	int rc = 0;
+
+	for (enum namespace_kind kind = 0; rc == 0 && kind < NAMESPACE_KINDS; kind++) {
+		const char *ref = namespace_donor(&l->c->host, kind);
+		auto_free char *deed = NULL;
+		struct container *donor = NULL;
+
+		if (!ref)
+			continue;
+		deed = xasprintf("join the %s namespace of", namespace_name(kind));
+		rc = other_find(l->engine, ref, deed, &donor, err);
+		if (rc == 0)
+			rc = donor_open(donor, kind, &s->donors, err);
+	}
+	return rc;
+}
+
 static void start_networks(void *arg, int status, const struct err *err)
 {
 	struct start *s = arg;
@@ -360,6 +390,8 @@ static void start_networks(void *arg, int status, const struct err *err)
 		err = &own;
 		status = others_check(s, &own);
 	}
+	if (status == 0)
+		status = donors_open(s, &own);
 	if (status < 0) {
 		start_failed(s, status, err, 0);
 		return;
@@ -369,17 +401,30 @@ static void start_networks(void *arg, int status, const struct err *err)
 	network_container_prepare(l->engine, l->c, start_prepared, s);
 }
 
-static void start_cleaned(void *arg)
+/* Waits until the daemon has reconnected to each container whose namespace this one joins. */
+static void start_await_donors(void *arg, int status, const struct err *err)
 {
 	struct start *s = arg;
 	struct container_live *l = s->op.live;
-	const char *id = network_container_owner(l->c);
-	struct container *owner;
+	const struct host_config *h = &l->c->host;
+	const char *const refs[] = {
+		network_container_owner(l->c), namespace_donor(h, NAMESPACE_PID),
+		namespace_donor(h, NAMESPACE_IPC), namespace_donor(h, NAMESPACE_UTS)};
+	struct container *donor;
 
-	if (id && engine_container_find(l->engine, id, &owner, NULL) == 0 && owner->live->restoring)
-		container_restored(owner->live, start_networks, s);
-	else
-		start_networks(s, 0, NULL);
+	for (size_t i = 0; status == 0 && i < ARRAY_LEN(refs); i++) {
+		if (refs[i] && engine_container_find(l->engine, refs[i], &donor, NULL) == 0 &&
+		    donor != l->c && donor->live->restoring) {
+			container_restored(donor->live, start_await_donors, s);
+			return;
+		}
+	}
+	start_networks(s, status, err);
+}
+
+static void start_cleaned(void *arg)
+{
+	start_await_donors(arg, 0, NULL);
 }
 
 static void start_run(struct op *op)
@@ -440,6 +485,7 @@ static struct start *start_new(void)
 	s->op.run = start_run;
 	s->op.free = container_start_free;
 	s->netns = -1;
+	s->donors = DONOR_FDS_INIT;
 	s->fds = SHIM_FDS_INIT;
 	s->oom = CGROUP_OOM_INIT;
 	shim_client_init(&s->client);

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <string.h>
 
+#include "agent/container/container_images.h"
 #include "agent/container/container_live.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_op.h"
@@ -42,6 +43,7 @@ static void container_pin_layers(struct engine *e, const struct container *c)
 
 	if (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD)
 		return;
+	container_images_pin(e, c);
 	rc = snapshot_get(e->images, c->id, &snapshot, NULL);
 	if (rc == -ENOENT)
 		rc = snapshot_prepare(e->images, c->id, str_or_empty(c->image_id), &snapshot, &err);

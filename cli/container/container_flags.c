@@ -14,7 +14,6 @@
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
-#include "model/host/task_rights.h"
 
 /* Reads labels from --label-file, then from --label, which takes precedence. */
 static int container_labels_fill(const struct flags *f, struct strmap *ret, struct err *e)
@@ -194,15 +193,6 @@ static int security_fill(const struct flags *f, struct host_config *h, struct er
 	return 0;
 }
 
-static int devices_fill(const struct flags *f, struct host_config *h, struct err *e)
-{
-	STRS_EACH (text, flag_list(f, "device"))
-		if (device_mapping_parse(text, LIST_ADD(&h->devices), e) < 0)
-			return e->code;
-	spec_list(&h->device_cgroup_rules, f, "device-cgroup-rule");
-	return 0;
-}
-
 static int container_host_fill(const struct flags *f, struct host_config *h, struct err *e)
 {
 	spec_number(&h->oom_score_adj, f, "oom-score-adj");
@@ -227,8 +217,9 @@ static int container_host_fill(const struct flags *f, struct host_config *h, str
 	spec_list(&h->dns_options, f, "dns-option");
 	spec_list(&h->dns_search, f, "dns-search");
 	spec_list(&h->extra_hosts, f, "add-host");
+	spec_list(&h->volumes_from, f, "volumes-from");
 	spec_list(&h->group_add, f, "group-add");
-	if (security_fill(f, h, e) < 0 || devices_fill(f, h, e) < 0)
+	if (security_fill(f, h, e) < 0 || container_devices_fill(f, h, e) < 0)
 		return e->code;
 	spec_opt_bool(&h->init, f, "init");
 	h->privileged = flag_true(f, "privileged");

@@ -20,3 +20,4 @@ int container_limits_fill(const struct flags *f, struct host_config *h, struct e
 /* Parts of container_spec_fill() that have their own source files. */
 int container_ports_fill(const struct flags *f, struct container_create *ret, struct err *e);
 int container_networks_fill(const struct flags *f, struct container_create *ret, struct err *e);
+int container_devices_fill(const struct flags *f, struct host_config *h, struct err *e);

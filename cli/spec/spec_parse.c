@@ -94,6 +94,12 @@ static struct mount_tmpfs *tmpfs_of(struct mount *m)
 	return m->tmpfs;
 }
 
+static struct mount_image *image_of(struct mount *m)
+{
+	m->image = m->image ? m->image : xcalloc(1, sizeof *m->image);
+	return m->image;
+}
+
 static int spec_unknown(const char *key, const char *value, struct err *e)
 {
 	return err_set(e, -EINVAL, "unexpected key '%s' in '%s=%s'", key, key, value);
@@ -210,6 +216,8 @@ static int spec_mount_option(const char *key, const char *value, void *data, str
 		str_set(&m->consistency, value);
 	else if (spec_is_one_of(key, "target", "dst", "destination"))
 		str_set(&m->target, value);
+	else if (strcmp(key, "image-subpath") == 0)
+		str_set(&image_of(m)->subpath, value);
 	else if (strncmp(key, "bind-", 5) == 0)
 		return bind_option(key, value, m, e);
 	else if (strncmp(key, "volume-", 7) == 0)

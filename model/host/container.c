@@ -4,6 +4,8 @@
 #include "model/host/container.h"
 
 #include <assert.h>
+#include <ctype.h>
+#include <string.h>
 
 #define T struct log_config
 static const struct field log_config_fields[] = {
@@ -45,6 +47,59 @@ static const struct field device_mapping_fields[] = {
 #undef T
 TABLE_DEFINE(device_mapping, device_mapping_fields);
 
+#define T struct block_weight
+static const struct field block_weight_fields[] = {
+	FIELD_STR(T, 0, path, "Path", 0),
+	FIELD_U32(T, 0, weight, "Weight", 0),
+};
+#undef T
+TABLE_DEFINE(block_weight, block_weight_fields);
+
+#define T struct block_rate
+static const struct field block_rate_fields[] = {
+	FIELD_STR(T, 0, path, "Path", 0),
+	FIELD_I64(T, 0, rate, "Rate", 0),
+};
+#undef T
+TABLE_DEFINE(block_rate, block_rate_fields);
+
+#define T struct device_capabilities
+static const struct field device_capabilities_fields[] = {
+	FIELD_STRS(T, 0, all, "All", 0),
+};
+#undef T
+TABLE_DEFINE(device_capabilities, device_capabilities_fields, .transparent = true);
+
+#define T struct device_request
+static const struct field device_request_fields[] = {
+	FIELD_STR(T, 0, driver, "Driver", 0),
+	FIELD_I64(T, 0, count, "Count", 0),
+	FIELD_STRS(T, 0, ids, "DeviceIDs", FIELD_NULL),
+	FIELD_LIST(T, 0, capabilities, "Capabilities", FIELD_NULL, device_capabilities),
+	FIELD_STRMAP(T, 0, options, "Options", 0),
+};
+#undef T
+TABLE_DEFINE(device_request, device_request_fields);
+
+/* Returns the end of the word at `p`, which consists of letters, digits and `signs`. */
+static const char *cdi_word_end(const char *p, const char *signs)
+{
+	if (!isalnum((unsigned char)*p))
+		return NULL;
+	while (*p && (isalnum((unsigned char)*p) || strchr(signs, *p)))
+		p++;
+	return p;
+}
+
+bool device_name_is_cdi(const char *text)
+{
+	const char *p = cdi_word_end(text, "_-.");
+
+	p = p && *p == '/' ? cdi_word_end(p + 1, "_-.") : NULL;
+	p = p && *p == '=' ? cdi_word_end(p + 1, "_-.:") : NULL;
+	return p && !*p;
+}
+
 #define T struct health_result
 static const struct field health_result_fields[] = {
 	FIELD_TIME(T, 0, start_ns, "Start", 0),
@@ -81,6 +136,7 @@ static const struct field container_config_fields[] = {
 	FIELD_STRS(T, 0, env, "Env", FIELD_NULL),
 	FIELD_STRS(T, 0, cmd, "Cmd", FIELD_ONE | FIELD_NULL),
 	FIELD_PTR(T, 0, healthcheck, "Healthcheck", FIELD_OMIT, healthcheck),
+	FIELD_BOOL(T, 0, args_escaped, "ArgsEscaped", FIELD_OMIT),
 	FIELD_STR(T, 0, image, "Image", 0),
 	FIELD_SET(T, 0, volumes, "Volumes", FIELD_NULL),
 	FIELD_STR(T, 0, working_dir, "WorkingDir", 0),
@@ -102,11 +158,11 @@ static const struct field host_config_fields[] = {
 	FIELD_I64(T, 0, memory, "Memory", 0),
 	FIELD_STR(T, 0, cgroup_parent, "CgroupParent", 0),
 	FIELD_U32(T, 0, blkio_weight, "BlkioWeight", 0),
-	FIELD_RAW(T, 0, blkio_weight_device, "BlkioWeightDevice", FIELD_OMIT),
-	FIELD_RAW(T, 0, blkio_read_bps, "BlkioDeviceReadBps", FIELD_OMIT),
-	FIELD_RAW(T, 0, blkio_write_bps, "BlkioDeviceWriteBps", FIELD_OMIT),
-	FIELD_RAW(T, 0, blkio_read_iops, "BlkioDeviceReadIOps", FIELD_OMIT),
-	FIELD_RAW(T, 0, blkio_write_iops, "BlkioDeviceWriteIOps", FIELD_OMIT),
+	FIELD_LIST(T, 0, blkio_weight_device, "BlkioWeightDevice", 0, block_weight),
+	FIELD_LIST(T, 0, blkio_read_bps, "BlkioDeviceReadBps", 0, block_rate),
+	FIELD_LIST(T, 0, blkio_write_bps, "BlkioDeviceWriteBps", 0, block_rate),
+	FIELD_LIST(T, 0, blkio_read_iops, "BlkioDeviceReadIOps", 0, block_rate),
+	FIELD_LIST(T, 0, blkio_write_iops, "BlkioDeviceWriteIOps", 0, block_rate),
 	FIELD_I64(T, 0, cpu_period, "CpuPeriod", 0),
 	FIELD_I64(T, 0, cpu_quota, "CpuQuota", 0),
 	FIELD_I64(T, 0, cpu_realtime_period, "CpuRealtimePeriod", 0),
@@ -115,7 +171,9 @@ static const struct field host_config_fields[] = {
 	FIELD_STR(T, 0, cpuset_mems, "CpusetMems", 0),
 	FIELD_LIST(T, 0, devices, "Devices", 0, device_mapping),
 	FIELD_STRS(T, 0, device_cgroup_rules, "DeviceCgroupRules", FIELD_NULL),
-	FIELD_RAW(T, 0, device_requests, "DeviceRequests", FIELD_OMIT),
+	FIELD_LIST(T, 0, device_requests, "DeviceRequests", FIELD_NULL, device_request),
+	FIELD_I64(T, 0, kernel_memory, "KernelMemory", FIELD_OMIT),
+	FIELD_I64(T, 0, kernel_memory_tcp, "KernelMemoryTCP", FIELD_OMIT),
 	FIELD_I64(T, 0, memory_reservation, "MemoryReservation", 0),
 	FIELD_I64(T, 0, memory_swap, "MemorySwap", 0),
 	FIELD_OPT_I64(T, 0, memory_swappiness, "MemorySwappiness", 0),
@@ -124,6 +182,10 @@ static const struct field host_config_fields[] = {
 	FIELD_OPT_BOOL(T, 0, init, "Init", FIELD_OMIT),
 	FIELD_OPT_I64(T, 0, pids_limit, "PidsLimit", 0),
 	FIELD_LIST(T, 0, ulimits, "Ulimits", 0, ulimit),
+	FIELD_I64(T, 0, cpu_count, "CpuCount", 0),
+	FIELD_I64(T, 0, cpu_percent, "CpuPercent", 0),
+	FIELD_U64(T, 0, io_max_iops, "IOMaximumIOps", 0),
+	FIELD_U64(T, 0, io_max_bandwidth, "IOMaximumBandwidth", 0),
 	FIELD_STRS(T, 0, binds, "Binds", FIELD_NULL),
 	FIELD_STR(T, 0, container_id_file, "ContainerIDFile", 0),
 	FIELD_OBJ(T, 0, log, "LogConfig", 0, log_config),

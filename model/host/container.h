@@ -39,6 +39,42 @@ struct device_mapping {
 };
 extern const struct table device_mapping_table;
 
+/* The block I/O weight of one device, which is named by its path on the host. */
+struct block_weight {
+	char *path;
+	uint32_t weight;
+};
+extern const struct table block_weight_table;
+
+/* A limit on one block device, in bytes or operations per second. */
+struct block_rate {
+	char *path;
+	int64_t rate;
+};
+extern const struct table block_rate_table;
+
+struct block_rates {
+	struct block_rate *v;
+	size_t n;
+};
+
+struct device_capabilities {
+	struct strs all;
+};
+extern const struct table device_capabilities_table;
+
+/* A request for devices that a driver provides, from --gpus or from --device with a CDI name. */
+struct device_request {
+	char *driver;
+	int64_t count; /* negative: all */
+	struct strs ids;
+	LIST_OF(struct device_capabilities) capabilities; /* the driver must have one whole set */
+	struct strmap options;
+};
+extern const struct table device_request_table;
+/* Returns whether the text has the form "vendor/class=name" of the Container Device Interface. */
+bool device_name_is_cdi(const char *text);
+
 #define LABEL_SERVICE_ID "com.docker.swarm.service.id" /* set on the containers of tasks */
 
 /* The result of one health check probe. */
@@ -77,6 +113,7 @@ struct container_config {
 	struct strs env;
 	struct strs cmd;
 	struct healthcheck *healthcheck;
+	bool args_escaped; /* only stored; it describes the command of a Windows image */
 	char *image;
 	struct strs volumes;
 	char *working_dir;
@@ -97,11 +134,11 @@ struct host_config {
 	int64_t memory;
 	char *cgroup_parent;
 	uint32_t blkio_weight;
-	char *blkio_weight_device;
-	char *blkio_read_bps;
-	char *blkio_write_bps;
-	char *blkio_read_iops;
-	char *blkio_write_iops;
+	LIST_OF(struct block_weight) blkio_weight_device;
+	struct block_rates blkio_read_bps;
+	struct block_rates blkio_write_bps;
+	struct block_rates blkio_read_iops;
+	struct block_rates blkio_write_iops;
 	int64_t cpu_period;
 	int64_t cpu_quota;
 	int64_t cpu_realtime_period;
@@ -110,7 +147,9 @@ struct host_config {
 	char *cpuset_mems;
 	LIST_OF(struct device_mapping) devices;
 	struct strs device_cgroup_rules;
-	char *device_requests;
+	LIST_OF(struct device_request) device_requests;
+	int64_t kernel_memory;
+	int64_t kernel_memory_tcp;
 	int64_t memory_reservation;
 	int64_t memory_swap;
 	int64_t *memory_swappiness;
@@ -119,6 +158,10 @@ struct host_config {
 	bool *init;
 	int64_t *pids_limit;
 	LIST_OF(struct ulimit) ulimits;
+	int64_t cpu_count; /* this and the next three are for Windows */
+	int64_t cpu_percent;
+	uint64_t io_max_iops;
+	uint64_t io_max_bandwidth;
 	struct strs binds;
 	char *container_id_file;
 	struct log_config log;

@@ -23,6 +23,29 @@ static bool mount_is_one_of(const char *s, const char *const *names)
 	return false;
 }
 
+bool path_climbs_out(const char *path)
+{
+	size_t depth = 0;
+
+	while (*(path += strspn(path, "/"))) {
+		size_t n = strcspn(path, "/");
+
+		if (n == 2 && path[0] == '.' && path[1] == '.') {
+			if (depth-- == 0)
+				return true;
+		} else if (n > 1 || path[0] != '.') {
+			depth++;
+		}
+		path += n;
+	}
+	return false;
+}
+
+static bool subpath_is_local(const char *subpath)
+{
+	return !subpath || (subpath[0] != '/' && !path_climbs_out(subpath));
+}
+
 int volume_options_check(const struct strmap *options, struct err *e)
 {
 	static const char *const known[] = {"type", "o", "device", NULL};
@@ -50,7 +73,7 @@ static int volume_check(const struct mount *m, struct err *e)
 		return mount_invalid(m, e, "the source of a volume must be a name, not a path");
 	if (!v)
 		return 0;
-	if (str_is_set(v->subpath) && v->subpath[0] == '/')
+	if (!subpath_is_local(v->subpath))
 		return mount_invalid(m, e, "subpath must be a relative path within the volume");
 	if (str_is_set(v->subpath) && !str_is_set(m->source))
 		return mount_invalid(m, e, "must not set Subpath when using anonymous volumes");
@@ -145,24 +168,42 @@ static int tmpfs_check(const struct mount *m, struct err *e)
 	return rc;
 }
 
+static int image_mount_check(const struct mount *m, struct err *e)
+{
+	if (!str_is_set(m->source))
+		return mount_invalid(m, e, "field Source must not be empty");
+	if (m->image && !subpath_is_local(m->image->subpath))
+		return mount_invalid(m, e, "subpath must be a relative path within the image");
+	return 0;
+}
+
 int mount_check(const struct mount *m, struct err *e)
 {
 	const char *type = str_or_empty(m->type);
 	bool bind = strcmp(type, "bind") == 0, volume = strcmp(type, "volume") == 0;
+	bool image = strcmp(type, "image") == 0;
 
-	if (!bind && !volume && strcmp(type, "tmpfs") != 0)
+	if (!bind && !volume && !image && strcmp(type, "tmpfs") != 0)
 		return err_set(e, *type ? -ENOSYS : -EINVAL,
 			       "mounts of type \"%.32s\" are not implemented", type);
 	if (!m->target || m->target[0] != '/')
 		return err_set(e, -EINVAL,
 			       "invalid mount target \"%.255s\": must be an absolute path",
 			       str_or_empty(m->target));
+	if (path_climbs_out(m->target))
+		return err_set(e, -EINVAL,
+			       "invalid mount target \"%.255s\": it leads outside the container",
+			       m->target);
 	if (m->bind && !bind)
 		return mount_invalid(m, e, "field BindOptions must not be specified");
 	if (m->volume && !volume)
 		return mount_invalid(m, e, "field VolumeOptions must not be specified");
-	if (m->tmpfs && (bind || volume))
+	if (m->tmpfs && (bind || volume || image))
 		return mount_invalid(m, e, "field TmpfsOptions must not be specified");
+	if (m->image && !image)
+		return mount_invalid(m, e, "field ImageOptions must not be specified");
+	if (image)
+		return image_mount_check(m, e);
 	return bind ? bind_check(m, e) : volume ? volume_check(m, e) : tmpfs_check(m, e);
 }
 

@@ -10,10 +10,12 @@
 #include "model/swarm/service.h"
 
 /*
- * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume and tmpfs, a
- * volume driver other than local, or a quota.
+ * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume, tmpfs and
+ * image, a volume driver other than local, or a quota.
  */
 int mount_check(const struct mount *m, struct err *e);
+/* Returns whether the ".." components of a path lead above the directory that it starts in. */
+bool path_climbs_out(const char *path);
 /* Validates the local volume driver's options type, device and o. Returns 0, -EINVAL or -ENOSYS. */
 int volume_options_check(const struct strmap *options, struct err *e);
 /* Appends TmpfsOptions.Options to `ret`. Returns -EINVAL for any but exec and noexec. */

@@ -39,6 +39,12 @@ SAME = {
               "--add-host", "a:1.2.3.4", "-u", "1:2", "-w", "/w", "--group-add", "g", "web:1"],
     "modes": ["--cgroupns", "host", "--userns", "host", "--runtime", "runc", "--pid", "host", "--ipc", "private",
               "--uts", "host", "--init", "--read-only", "--privileged", "--disable-content-trust", "web:1"],
+    "block-io": ["--blkio-weight", "300", "--blkio-weight-device", "/dev/sda:200", "--device-read-bps", "/dev/sda:1mb",
+                 "--device-write-bps", "/dev/sdb:2k", "--device-read-iops", "/dev/sda:7", "--device-write-iops",
+                 "/dev/sda:8", "--volumes-from", "a:ro", "--volumes-from", "b", "web:1"],
+    "gpus": ["--gpus", "all", "--gpus", "2", "--gpus", 'driver=nvidia,"capabilities=compute,utility"', "--gpus",
+             '"device=0,GPU-3a"', "--device", "a.com/b=c", "--device", "a.com/b=d", "web:1"],
+    "image-mount": ["--mount", "type=image,src=tools:1,dst=/t,image-subpath=bin", "web:1"],
     "health": ["--health-cmd", "x", "--health-interval", "2s", "--health-retries", "3", "web:1"],
     "no-health": ["--no-healthcheck", "web:1"],
     "restart": ["--restart", "on-failure:3", "--stop-signal", "INT", "--stop-timeout", "5", "web:1"],
@@ -87,7 +93,9 @@ def test_what_else_a_container_gets(daemon, tmp_path):
 
 
 @pytest.mark.parametrize("args, text", [
-    (["--gpus", "all", "i"], "--gpus is not supported: pass the devices by path"),
+    (["--gpus", "many", "i"], "the count must be"), (["--gpus", "1,2", "i"], "only once"),
+    (["--device-read-bps", "sda:1", "i"], "it must be like /dev/sda:10mb"),
+    (["--storage-opt", "size=1g", "i"], "--storage-opt is not supported"),
     (["--pull", "now", "i"], "invalid pull option: 'now'"),
     (["-a", "none", "i"], "it must be stdin, stdout or stderr"),
     (["-d", "-a", "stdout", "i"], "Conflicting options"),

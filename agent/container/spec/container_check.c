@@ -8,10 +8,12 @@
 #include <string.h>
 
 #include "agent/container/spec/container_devices.h"
+#include "agent/container/spec/container_namespaces.h"
 #include "agent/container/spec/log_attributes.h"
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
 #include "model/host/health.h"
+#include "model/swarm/mount.h"
 #include "model/value/seccomp_profile.h"
 #include "model/host/task_rights.h"
 
@@ -31,11 +33,6 @@ static bool check_is_other(const char *mode)
 	return str_is_set(mode) && strcmp(mode, "private") != 0 && strcmp(mode, "shareable") != 0;
 }
 
-static bool check_is_json(const char *raw)
-{
-	return str_is_set(raw) && strcmp(raw, "null") != 0 && strcmp(raw, "[]") != 0;
-}
-
 static bool runtime_is_ours(const char *name)
 {
 	return !str_is_set(name) || strcmp(name, "runc") == 0 || strcmp(name, "shoal") == 0 ||
@@ -48,22 +45,19 @@ static int check_absent(const struct host_config *h, struct err *e)
 		bool asked;
 		const char *name;
 	} all[] = {
-		{check_is_json(h->device_requests), "HostConfig.DeviceRequests"},
-		{h->volumes_from.n, "HostConfig.VolumesFrom"},
-		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
-		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
-		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
+		{h->device_requests.n, "HostConfig.DeviceRequests"},
 		/* Every container uses the host's user namespace. */
 		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0,
 		 "HostConfig.UsernsMode other than host"},
 		{str_is_set(h->cgroup), "HostConfig.Cgroup"},
-		{h->blkio_weight, "HostConfig.BlkioWeight"},
-		{check_is_json(h->blkio_weight_device), "HostConfig.BlkioWeightDevice"},
-		{check_is_json(h->blkio_read_bps), "HostConfig.BlkioDeviceReadBps"},
-		{check_is_json(h->blkio_write_bps), "HostConfig.BlkioDeviceWriteBps"},
-		{check_is_json(h->blkio_read_iops), "HostConfig.BlkioDeviceReadIOps"},
-		{check_is_json(h->blkio_write_iops), "HostConfig.BlkioDeviceWriteIOps"},
-		{h->cpu_realtime_period || h->cpu_realtime_runtime, "HostConfig.CpuRealtime"},
+		{h->cpu_realtime_period, "HostConfig.CpuRealtimePeriod"},
+		{h->cpu_realtime_runtime, "HostConfig.CpuRealtimeRuntime"},
+		{h->kernel_memory > 0, "HostConfig.KernelMemory"},
+		{h->kernel_memory_tcp > 0, "HostConfig.KernelMemoryTCP"},
+		{h->cpu_count, "HostConfig.CpuCount"},
+		{h->cpu_percent, "HostConfig.CpuPercent"},
+		{h->io_max_iops, "HostConfig.IOMaximumIOps"},
+		{h->io_max_bandwidth, "HostConfig.IOMaximumBandwidth"},
 		{h->storage_opt.n, "HostConfig.StorageOpt"},
 		{!runtime_is_ours(h->runtime), "HostConfig.Runtime"},
 		{str_is_set(h->isolation) && strcmp(h->isolation, "default") != 0,
@@ -76,6 +70,34 @@ static int check_absent(const struct host_config *h, struct err *e)
 		if (all[i].asked)
 			return not_there(e, all[i].name);
 	return 0;
+}
+
+/* Rejects the settings that can be chosen only at creation. */
+static int check_fixed(const struct host_config *h, struct err *e)
+{
+	const struct {
+		bool asked;
+		const char *name;
+	} all[] = {
+		{h->volumes_from.n, "HostConfig.VolumesFrom"},
+		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
+		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
+		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
+		{h->blkio_weight, "HostConfig.BlkioWeight"},
+		{h->blkio_weight_device.n, "HostConfig.BlkioWeightDevice"},
+		{h->blkio_read_bps.n, "HostConfig.BlkioDeviceReadBps"},
+		{h->blkio_write_bps.n, "HostConfig.BlkioDeviceWriteBps"},
+		{h->blkio_read_iops.n, "HostConfig.BlkioDeviceReadIOps"},
+		{h->blkio_write_iops.n, "HostConfig.BlkioDeviceWriteIOps"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i].asked)
+			return err_set(
+				e, -ENOSYS,
+				"%s is not supported in an update; create the container again",
+				all[i].name);
+	return check_absent(h, e);
 }
 
 void container_discard_for_v2(struct host_config *h, struct strs *warnings)
@@ -344,7 +366,7 @@ static void update_rest(struct host_config *h, const struct host_config *changes
 int host_config_update(struct host_config *h, const struct host_config *changes, struct err *e)
 {
 	const char *policy = changes->restart.name;
-	int rc = check_absent(changes, e);
+	int rc = check_fixed(changes, e);
 
 	if (rc == 0 && str_is_set(policy) && strcmp(policy, "no") != 0 && h->auto_remove)
 		rc = err_set(e, -EBUSY,
@@ -385,6 +407,36 @@ static int check_log_options(const struct container_create *c, struct err *e)
 	return rc == 0 ? log_attributes_make(&made, &attributes, e) : rc;
 }
 
+static int check_inside(const char *field, const char *path, struct err *e)
+{
+	return path_climbs_out(path)
+		       ? err_set(e, -EINVAL,
+				 "invalid HostConfig.%s: %.255s leads outside the container", field,
+				 path)
+		       : 0;
+}
+
+/* Rejects paths that the runtime would silently resolve to another place inside the root. */
+static int check_paths(const struct host_config *h, struct err *e)
+{
+	LIST_EACH (tmpfs, &h->tmpfs) {
+		auto_free char *parent = xasprintf("%s/..", tmpfs->key);
+
+		if (check_inside("Tmpfs", tmpfs->key, e) < 0)
+			return -EINVAL;
+		if (path_climbs_out(parent))
+			return err_set(e, -EINVAL,
+				       "invalid HostConfig.Tmpfs: destination can't be '/'");
+	}
+	STRS_EACH (path, &h->masked_paths)
+		if (check_inside("MaskedPaths", path, e) < 0)
+			return -EINVAL;
+	STRS_EACH (path, &h->readonly_paths)
+		if (check_inside("ReadonlyPaths", path, e) < 0)
+			return -EINVAL;
+	return 0;
+}
+
 int container_check(const struct container_create *c, struct err *e)
 {
 	struct security security;
@@ -405,6 +457,10 @@ int container_check(const struct container_create *c, struct err *e)
 			"the working directory '%.255s' is invalid, it needs to be an absolute "
 			"path",
 			c->config.working_dir);
+	if (rc == 0)
+		rc = namespace_modes_check(c, e);
+	if (rc == 0)
+		rc = check_paths(&c->host, e);
 	if (rc == 0)
 		rc = host_config_check(&c->host, e);
 	if (rc == 0)

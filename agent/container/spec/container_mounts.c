@@ -15,12 +15,19 @@
 #include "base/strset.h"
 #include "model/swarm/mount.h"
 
+/* Of the mounts that follow the requested ones, only the inherited ones have a mode. */
+static bool mount_is_inherited(const struct container *c, const struct container_mount *m)
+{
+	return c->host.volumes_from.n && str_is_set(m->mode) &&
+	       (size_t)(m - c->mounts.v) >= c->host.binds.n + c->host.mounts.n;
+}
+
 /* Decides by the request, because a user may also choose a name of 64 hex digits. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m)
 {
 	size_t n = m->name ? strlen(m->name) : 0;
 
-	if (!n)
+	if (!n || mount_is_inherited(c, m))
 		return false;
 	STRS_EACH (bind, &c->host.binds)
 		if (strncmp(bind, m->name, n) == 0 && bind[n] == ':')
@@ -217,22 +224,75 @@ static int add_mount(struct container *c, struct strset *taken, const struct mou
 		m->source = xstrdup("");
 		return 0;
 	}
+	if (strcmp(type, "image") == 0) {
+		m->type = xstrdup("image");
+		m->source = xstrdup(
+			in->source); /* container_images_resolve() replaces it with the ID */
+		m->rw = false;
+		return 0;
+	}
 	rc = set_source(m, in->source, root, e);
 	if (rc == 0 && bind && in->bind && str_is_set(in->bind->propagation))
 		str_set(&m->propagation, in->bind->propagation);
 	return rc;
 }
 
+int container_mounts_inherit(struct container *c, const struct container *donor, bool rw,
+			     struct err *e)
+{
+	LIST_EACH (m, &donor->mounts) {
+		const struct mount *asked = container_mount_asked(donor, m);
+		struct container_mount *copy;
+
+		if (strcmp(m->type, "tmpfs") == 0)
+			continue;
+		/* A copy without these options would expose more than the original. */
+		if (container_mount_subpath(donor, m) ||
+		    (asked && asked->bind && asked->bind->non_recursive))
+			return err_set(
+				e, -ENOSYS,
+				"HostConfig.VolumesFrom is not supported for %.255s of "
+				"container %s, which is a subpath or a non-recursive bind mount; "
+				"use --mount",
+				m->destination, donor->name);
+		copy = table_dup(&container_mount_table, m);
+		copy->rw = m->rw && rw;
+		free(copy->mode);
+		copy->mode = xasprintf("%s%s", copy->rw ? "rw" : "ro", m->name ? ",nocopy" : "");
+		*LIST_ADD(&c->mounts) = *copy;
+		free(copy);
+	}
+	return 0;
+}
+
+/* Moves the mounts into c->mounts, or frees them. For one destination, the last donor wins. */
+static void add_inherited(struct container *c, struct strset *taken, struct container_mount *v,
+			  size_t n)
+{
+	while (n-- > 0) {
+		const char *at = v[n].destination;
+
+		if (!strmap_get(&c->host.tmpfs, at) && strset_add(taken, at, strlen(at)))
+			*LIST_ADD(&c->mounts) = v[n];
+		else
+			table_done(&container_mount_table, &v[n]);
+	}
+}
+
 int container_mounts_make(struct container *c, const char *volumes_root, struct err *e)
 {
 	auto_strset taken = {0}; /* the destinations in c->mounts */
+	auto_free struct container_mount *inherited = TAKE_PTR(c->mounts.v);
+	size_t n_inherited = c->mounts.n;
 	int rc = 0;
 
+	c->mounts.n = 0;
 	c->tmpfs_as_image = true;
 	for (size_t i = 0; rc == 0 && i < c->host.binds.n; i++)
 		rc = add_bind(c, &taken, c->host.binds.v[i], volumes_root, e);
 	for (size_t i = 0; rc == 0 && i < c->host.mounts.n; i++)
 		rc = add_mount(c, &taken, &c->host.mounts.v[i], volumes_root, e);
+	add_inherited(c, &taken, inherited, n_inherited);
 	for (size_t i = 0; rc == 0 && i < c->config.volumes.n; i++) {
 		auto_free char *at = clean(c->config.volumes.v[i]);
 		struct container_mount *m;
@@ -264,7 +324,11 @@ const struct mount *container_mount_asked(const struct container *c,
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m)
 {
 	const struct mount *asked = container_mount_asked(c, m);
-	const char *subpath = asked && asked->volume ? asked->volume->subpath : NULL;
+	const char *subpath = NULL;
 
-	return strcmp(m->type, "volume") == 0 && str_is_set(subpath) ? subpath : NULL;
+	if (asked && asked->volume && strcmp(m->type, "volume") == 0)
+		subpath = asked->volume->subpath;
+	else if (asked && asked->image)
+		subpath = asked->image->subpath;
+	return str_is_set(subpath) ? subpath : NULL;
 }

@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agent/container/spec/container_block_io.h"
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_devices.h"
 #include "agent/container/spec/seccomp_spec.h"
@@ -142,9 +143,10 @@ static int set_ulimits(const struct host_config *h, struct spec *s, struct err *
 	return 0;
 }
 
+/* As in Docker, only a container with its own PID namespace gets an init process. */
 static bool has_init(const struct container *c)
 {
-	return c->host.init && *c->host.init;
+	return c->host.init && *c->host.init && !namespace_is_shared(&c->host, NAMESPACE_PID);
 }
 
 /*
@@ -261,22 +263,6 @@ static void set_resources(const struct host_config *h, struct spec *s)
 
 /* ---- Mounts and namespaces ---- */
 
-static void drop_namespace(struct spec *s, const char *type)
-{
-	struct spec_linux *l = &s->linux_;
-
-	for (size_t i = 0; i < l->namespaces.n; i++) {
-		if (strcmp(l->namespaces.v[i].type, type) != 0)
-			continue;
-		free(l->namespaces.v[i].type);
-		free(l->namespaces.v[i].path);
-		l->namespaces.n--;
-		memmove(&l->namespaces.v[i], &l->namespaces.v[i + 1],
-			(l->namespaces.n - i) * sizeof *l->namespaces.v);
-		return;
-	}
-}
-
 /* Of several mounts with one destination, keeps the last: a user's mount replaces a default one. */
 static void drop_replaced_mounts(struct spec *s)
 {
@@ -348,7 +334,7 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 	const struct container_mount *m = &in->c->mounts.v[i];
 	const struct mount *asked = container_mount_asked(in->c, m);
 	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
-	bool part = container_mount_subpath(in->c, m) != NULL;
+	bool part = container_mount_subpath(in->c, m) || strcmp(m->type, "image") == 0;
 	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
 	auto_buf options = BUF_INIT(1024);
 	int rc = 0;
@@ -424,12 +410,6 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 		     {c->hosts_path, "/etc/hosts"}};
 	int rc = 0;
 
-	if (c->host.shm_size) {
-		auto_free char *options = xasprintf("nosuid,noexec,nodev,mode=1777,size=%lld",
-						    (long long)c->host.shm_size);
-
-		spec_add_mount(s, "/dev/shm", "tmpfs", "shm", options);
-	}
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		if (files[i].source)
 			spec_add_mount(s, files[i].destination, "bind", files[i].source,
@@ -492,7 +472,7 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 	s->linux_.cgroups_path = container_cgroup_path(c, in->cgroup_parent);
 	s->root.readonly = c->host.readonly_rootfs;
 	if (in->netns || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
-		drop_namespace(s, "network");
+		namespace_drop(s, "network");
 	else
 		set_net_sysctls(&c->host, s);
 	if (in->netns)
@@ -500,7 +480,8 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 	set_strings(&c->host.masked_paths, &s->linux_.masked_paths);
 	set_strings(&c->host.readonly_paths, &s->linux_.readonly_paths);
 	if (c->host.cgroupns_mode && strcmp(c->host.cgroupns_mode, "host") == 0)
-		drop_namespace(s, "cgroup");
+		namespace_drop(s, "cgroup");
+	namespace_modes_apply(&c->host, in->donors, s);
 }
 
 /* ---- shim.json ---- */
@@ -563,6 +544,8 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 		rc = container_privileged(ret, e);
 	if (rc == 0)
 		rc = container_devices(&in->c->host, ret, e);
+	if (rc == 0)
+		rc = container_block_io(&in->c->host, &ret->linux_.resources.block_io, e);
 	if (rc == 0)
 		rc = set_shim(in, ret_shim, e);
 	if (rc == 0)

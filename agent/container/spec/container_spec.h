@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/container/spec/container_namespaces.h"
 #include "agent/engine/engine.h"
 #include "runtime/container/shim/shim_config.h"
 #include "runtime/container/spec/spec.h"
@@ -21,7 +22,8 @@ struct container_spec_input {
 	/* Secrets and configs that run_dir_files() writes to `files_dir`, or NULL. */
 	const struct engine_files *files;
 	const char *files_dir;
-	const char *log_attributes; /* from log_attributes_make(), or NULL */
+	const char *log_attributes;     /* from log_attributes_make(), or NULL */
+	const struct donor_fds *donors; /* namespaces to join; NULL in a dry run */
 };
 
 /*
@@ -47,7 +49,14 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 		   struct spec_strs *ret);
 
 /*
- * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts and Config.Volumes. Anonymous volumes
+ * Appends the donor's mounts, except those of type tmpfs, to c->mounts, for
+ * container_mounts_make(). They are read-only unless `rw` is set. Returns 0 or -ENOSYS.
+ */
+int container_mounts_inherit(struct container *c, const struct container *donor, bool rw,
+			     struct err *e);
+/*
+ * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts, the inherited mounts that it already
+ * holds, and Config.Volumes, in that order of precedence. Anonymous volumes
  * get 64 hex digits as a name. A volume's source is volumes_root/NAME/_data. Returns -EINVAL or
  * -ENOSYS.
  */
@@ -55,7 +64,7 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 /* Returns whether the mount is an anonymous volume, which can be removed with its container. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
 /*
- * These return the mount's entry in HostConfig.Mounts and its volume subpath, or NULL if it has
+ * These return the mount's entry in HostConfig.Mounts and its subpath, or NULL if it has
  * none. `m` must be an element of c->mounts.
  */
 const struct mount *container_mount_asked(const struct container *c,

@@ -25,7 +25,8 @@ int path_open(int root_fd, const char *path, int flags, unsigned int path_flags)
 {
 	struct open_how how = {
 		.flags = (uint64_t)(flags | O_CLOEXEC),
-		.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS,
+		.resolve = RESOLVE_NO_MAGICLINKS |
+			   (path_flags & PATH_BENEATH ? RESOLVE_BENEATH : RESOLVE_IN_ROOT),
 	};
 
 	if (path_flags & PATH_NO_LINKS)

@@ -14,6 +14,7 @@
 
 enum path_flags {
 	PATH_NO_LINKS = 1, /* reject symlinks in every component, including the last */
+	PATH_BENEATH = 2,  /* fail with -EXDEV where ".." or a symlink would leave the root */
 };
 
 /* Opens `path` inside `root_fd` with the open(2) `flags` and O_CLOEXEC. */

@@ -14,6 +14,7 @@
 
 #include "base/mem.h"
 #include "runtime/container/root/mount.h"
+#include "runtime/container/root/mount_foreign.h"
 #include "runtime/container/root/rootfs.h"
 #include "runtime/container/userns.h"
 
@@ -70,6 +71,7 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 static int open_source(struct rootfs *r, size_t i, int *shared, struct err *e)
 {
 	const struct spec_mount *m = &r->spec->mounts.v[i];
+	const char *foreign = mount_foreign_namespace(m);
 	CLEANUP(mount_options_done) struct mount_options o = {0};
 	int rc;
 
@@ -83,7 +85,8 @@ static int open_source(struct rootfs *r, size_t i, int *shared, struct err *e)
 			       "config.json: mounts: the bind mount on %.128s "
 			       "has no source",
 			       m->destination);
-	r->sources[i] = mount_clone_path(m->source, o.recursive, e);
+	r->sources[i] = foreign ? mount_foreign_clone(foreign, m->source, e)
+				: mount_clone_path(m->source, o.recursive, e);
 	if (r->sources[i] < 0)
 		return r->sources[i];
 	return o.idmap ? set_idmap(r, i, o.idmap_rec, shared, e) : 0;

@@ -198,6 +198,25 @@ int snapshot_get(struct image_store *store, const char *container_id, struct sna
 	return rc;
 }
 
+/* The row's key is "CONTAINER/IMAGE". The store takes its first 64 characters as the container. */
+int snapshot_add_image(struct image_store *store, const char *container_id, const char *image_id,
+		       struct strs *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_free char *key = xasprintf("%s/%s", container_id, image_id);
+	auto_free char *empty = xasprintf("%s/" DIR_LAYERS "/0/diff", store->root);
+	int64_t layer = LAYER_EMPTY;
+	int rc = container_check(container_id, e);
+
+	if (rc == 0)
+		rc = snapshot_pin(held, key, image_id, &layer, e);
+	if (rc == 0)
+		rc = store_lowers(held, layer, ret, e);
+	if (rc == 0)
+		strs_add(ret, empty);
+	return rc;
+}
+
 static int layers_pin(struct image_store *store, int64_t top, struct snapshot_layers *ret,
 		      struct err *e)
 {

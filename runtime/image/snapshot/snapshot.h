@@ -33,6 +33,14 @@ int snapshot_prepare(struct image_store *store, const char *container_id, const 
 int snapshot_get(struct image_store *store, const char *container_id, struct snapshot *ret,
 		 struct err *e);
 
+/*
+ * Pins another image, which the container mounts, until snapshot_remove(). Appends its layers,
+ * topmost first, and then the empty layer to `ret`, which the caller frees even after a failure.
+ * This is idempotent. Returns -ENOENT if there is no such image.
+ */
+int snapshot_add_image(struct image_store *store, const char *container_id, const char *image_id,
+		       struct strs *ret, struct err *e);
+
 /* Pins on a container's image layers. They last even if the container is removed. */
 struct snapshot_layers {
 	struct image_store *store; /* NULL if nothing is pinned */

@@ -299,13 +299,8 @@ static int check(const char *json)
 static void test_check(void **state)
 {
 	static const char *const absent[] = {
-		"\"PidMode\":\"host\"",
 		"\"Runtime\":\"kata\"",
 		"\"StorageOpt\":{\"a\":\"b\"}",
-		"\"IpcMode\":\"host\"",
-		"\"UTSMode\":\"host\"",
-		"\"VolumesFrom\":[\"a\"]",
-		"\"BlkioWeight\":10",
 		"\"UsernsMode\":\"private\"",
 		"\"DeviceRequests\":[{\"Driver\":\"x\"}]",
 		("\"SecurityOpt\":[\"seccomp={\\\"defaultAction\\\":\\\"SCMP_ACT_ALLOW\\\","

@@ -1,0 +1,85 @@
+/*
+ * The init layer: /.dockerenv and /etc/mtab, which programs expect in every Docker container.
+ *
+ * All containers share one such directory as a read-only overlay layer. Its files are therefore
+ * not in the writable layer, from which `diff` and `commit` read.
+ */
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/container/container_make.h"
+#include "base/file.h"
+
+static pthread_mutex_t init_layer_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* Sets each mode explicitly, so that the daemon's umask has no effect. */
+static int init_layer_fill(const char *path, struct err *e)
+{
+	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	auto_close int file = -1;
+
+	if (dir < 0)
+		return err_sys(e, "cannot open %s", path);
+	file = openat(dir, ".dockerenv", O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (file < 0 || fchmod(file, 0755) < 0 ||
+	    (mkdirat(dir, "etc", 0700) < 0 && errno != EEXIST) ||
+	    fchmodat(dir, "etc", 0755, 0) < 0 ||
+	    (symlinkat("/proc/mounts", dir, "etc/mtab") < 0 && errno != EEXIST) ||
+	    fsync(file) < 0 || fsync(dir) < 0)
+		return err_sys(e, "cannot create the init layer %s", path);
+	return 0;
+}
+
+/* Builds the layer under another name, because a layer must not change once it is mounted. */
+static int init_layer_create(const char *path, struct err *e)
+{
+	auto_free char *draft = xasprintf("%s.new", path);
+	int rc = dir_make(draft, 0755, e);
+
+	if (rc == 0)
+		rc = init_layer_fill(draft, e);
+	if (rc == 0 && rename(draft, path) < 0)
+		rc = err_sys(e, "cannot create the init layer %s", path);
+	return rc;
+}
+
+/*
+ * Returns whether the layer can lie above the image, where its files replace the image's. Its /etc
+ * would also replace a symlink, or a directory's unusual owner and mode.
+ */
+static bool init_layer_fits_on_top(const struct strs *lowers)
+{
+	STRS_EACH (lower, lowers) {
+		auto_close int layer = open(lower, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		struct stat st;
+
+		if (fstatat(layer, "etc", &st, AT_SYMLINK_NOFOLLOW) == 0)
+			return S_ISCHR(st.st_mode) /* a whiteout */ ||
+			       (st.st_mode == (S_IFDIR | 0755) && !st.st_uid && !st.st_gid);
+	}
+	return true;
+}
+
+int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err)
+{
+	auto_free char *path = xasprintf("%s/init-layer", e->config.data_root);
+	bool top = init_layer_fits_on_top(lowers);
+	int rc;
+
+	pthread_mutex_lock(&init_layer_lock);
+	rc = access(path, F_OK) == 0 ? 0 : init_layer_create(path, err);
+	pthread_mutex_unlock(&init_layer_lock);
+	if (rc < 0)
+		return rc;
+	strs_add(lowers, path);
+	if (top) {
+		char *added = lowers->v[lowers->n - 1];
+
+		memmove(lowers->v + 1, lowers->v, (lowers->n - 1) * sizeof *lowers->v);
+		lowers->v[0] = added;
+	}
+	return 0;
+}
