@@ -1,1 +1,1 @@
-shoal_library(agent DEPS net registry image container model base)
+shoal_library(agent DEPS net registry image container model base YAML)

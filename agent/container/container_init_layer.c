@@ -15,6 +15,13 @@
 
 static pthread_mutex_t init_layer_lock = PTHREAD_MUTEX_INITIALIZER;
 
+static bool init_layer_sync(int dir, const char *name)
+{
+	auto_close int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd >= 0 && fsync(fd) == 0;
+}
+
 /* Sets each mode explicitly, so that the daemon's umask has no effect. */
 static int init_layer_fill(const char *path, struct err *e)
 {
@@ -28,7 +35,7 @@ static int init_layer_fill(const char *path, struct err *e)
 	    (mkdirat(dir, "etc", 0700) < 0 && errno != EEXIST) ||
 	    fchmodat(dir, "etc", 0755, 0) < 0 ||
 	    (symlinkat("/proc/mounts", dir, "etc/mtab") < 0 && errno != EEXIST) ||
-	    fsync(file) < 0 || fsync(dir) < 0)
+	    fsync(file) < 0 || !init_layer_sync(dir, "etc") || fsync(dir) < 0)
 		return err_sys(e, "cannot create the init layer %s", path);
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "agent/container/container_images.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_run.h"
+#include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
@@ -23,6 +24,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "runtime/container/process/caps.h"
+#include "runtime/container/seccomp/seccomp_default_spec.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
@@ -211,8 +213,7 @@ static void start_spawned(struct job *j)
 
 /* ---- The job: files, seccomp filter and shim ---- */
 
-static int set_filter(struct start *s, const struct spec *spec, struct shim_config *shim,
-		      struct err *e)
+static int set_filter(struct start *s, struct spec *spec, struct shim_config *shim, struct err *e)
 {
 	uint64_t caps = 0;
 	int rc = 0;
@@ -228,6 +229,10 @@ static int set_filter(struct start *s, const struct spec *spec, struct shim_conf
 	rc = caps_parse(&spec->process.capabilities.bounding, &caps, e);
 	if (rc < 0)
 		return rc;
+	if (shim->runtime.command.n) {
+		seccomp_default_spec(caps, &spec->linux_.seccomp);
+		return 0;
+	}
 	rc = dir_make(s->filters, 0700, e);
 	if (rc < 0)
 		return rc;
@@ -240,6 +245,7 @@ static int start_prepare_files(struct start *s, struct err *e)
 	auto_free char *netns =
 		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
 	struct container_spec_input in = {.c = s->copy,
+					  .host = engine_defaults(engine),
 					  .netns = netns,
 					  .donors = &s->donors,
 					  .init = engine->config.init_path,
@@ -264,6 +270,8 @@ static int start_prepare_files(struct start *s, struct err *e)
 		return rc;
 	shim.keep = container_data_dir(engine, s->copy->id);
 	rc = set_filter(s, &spec, &shim, e);
+	if (rc == 0 && spec.process.apparmor_profile)
+		rc = apparmor_ensure(spec.process.apparmor_profile, e);
 	if (rc == 0)
 		rc = run_dir_write(s->dir, &spec, &shim, e);
 	if (rc == 0)
@@ -306,6 +314,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 		start_failed(s, status, err, 0);
 		return;
 	}
+	str_set(&l->c->apparmor_profile, apparmor_profile_of(&l->c->host));
 	s->copy = table_dup(&container_table, l->c);
 	network_links_env(e, l->c, &s->copy->config.env);
 	free(l->group);

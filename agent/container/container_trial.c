@@ -11,7 +11,6 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "base/limits/container.h"
-#include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 /* Bytes of arguments and environment: what Linux always accepts, its maximum, and its overhead. */
@@ -83,23 +82,12 @@ static int file_check(const struct spec *spec, struct err *err)
 	return rc;
 }
 
-/* cgroup v1 has weights only with the CFQ or BFQ scheduler. BFQ has no weight file in the root. */
-static int weights_check(const struct engine *e, const struct spec_block_io *b, struct err *err)
-{
-	if (e->cgroup_version == 2 || (b->weight <= 0 && !b->weight_devices.n) ||
-	    access(CGROUP_ROOT "/blkio/blkio.weight", F_OK) == 0 ||
-	    access(CGROUP_ROOT "/blkio/blkio.bfq.io_serviced", F_OK) == 0)
-		return 0;
-	return err_set(err, -ENOSYS,
-		       "HostConfig.%s is not supported by this kernel: load the bfq I/O scheduler",
-		       b->weight > 0 ? "BlkioWeight" : "BlkioWeightDevice");
-}
-
 int container_try(const struct engine *e, const struct container *c,
 		  const struct snapshot *snapshot, const char *dir, struct err *err)
 {
 	struct container_spec_input in = {.c = c,
 					  .snapshot = snapshot,
+					  .host = engine_defaults(e),
 					  .init = e->config.init_path,
 					  .files_dir = dir,
 					  .cgroup_parent = e->config.cgroup_parent};
@@ -115,8 +103,6 @@ int container_try(const struct engine *e, const struct container *c,
 		rc = seccomp_spec_compile(&spec.linux_.seccomp, &filter, &flags, err);
 	if (rc == 0)
 		rc = program_check(&spec.process, err);
-	if (rc == 0)
-		rc = weights_check(e, &spec.linux_.resources.block_io, err);
 	if (rc == 0)
 		rc = file_check(&spec, err);
 	spec_done(&spec);

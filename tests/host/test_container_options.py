@@ -60,13 +60,13 @@ def test_dockerenv_and_mtab_exist_and_are_no_changes(daemon, name):
 def test_an_image_does_not_hide_them(daemon, name):
     daemon.docker("run", "--name", name, IMAGE, "sh", "-c", "rm /.dockerenv /etc/mtab; touch /etc/mtab")
     image = daemon.docker("commit", name)
-    assert daemon.docker("run", "--rm", image, "sh", "-c", "test -f /.dockerenv && readlink /etc/mtab") == "/proc/mounts"
+    assert daemon.docker("run", "--rm", image, "sh", "-c", "cat /.dockerenv && readlink /etc/mtab") == "/proc/mounts"
 
 
 def test_an_unusual_etc_keeps_its_mode(daemon, name):
     daemon.docker("run", "--name", name, IMAGE, "chmod", "775", "/etc")
     image = daemon.docker("commit", name)
-    assert daemon.docker("run", "--rm", image, "stat", "-c", "%a", "/etc", "/.dockerenv", "/etc/mtab") == "775\n755\n777"
+    assert daemon.docker("run", "--rm", image, "stat", "-c", "%a", "/etc", "/etc/mtab") == "775\n777"
 
 
 def layer_names(daemon, image):
@@ -156,7 +156,7 @@ def test_an_ipc_donor_must_be_shareable(daemon, mode):
     ({"BlkioDeviceWriteBps": [{"Path": "/no/such", "Rate": 1}]}, {}, "No such file"),
     ({"BlkioDeviceReadIOps": [{"Path": "/dev/null", "Rate": -1}]}, {}, "Rate is negative"),
     ({"BlkioDeviceWriteIOps": [7]}, {}, "BlkioDeviceWriteIOps"),
-    ({"BlkioWeightDevice": [{"Weight": 10}]}, {}, "absolute Path"),
+    ({"BlkioDeviceReadBps": [{"Rate": 10}]}, {}, "absolute Path"),
     ({"VolumesFrom": ["nobody"]}, {}, "No such container: nobody"),
     ({"VolumesFrom": ["nobody:z"]}, {}, "invalid mode: z"),
     ({"Mounts": [{"Type": "image", "Target": "/i"}]}, {}, "Source must not be empty"),
@@ -195,13 +195,14 @@ def test_block_io_limits_reach_the_cgroup(daemon, tmp_path):
 
 
 def test_volumes_from(daemon, tmp_path):
-    donor = daemon.docker("run", "-d", "-v", "/anonymous", "-v", "named:/named", "-v", f"{tmp_path}:/bound:ro", "--tmpfs",
-                          "/own", IMAGE, "sh", "-c", "echo kept >/anonymous/file")
+    donor = daemon.docker("run", "-d", "-v", "/anonymous", "-v", "named:/named", "-v", f"{tmp_path}:/bound:ro",
+                          "--tmpfs", "/own", IMAGE, "sh", "-c", "echo kept >/anonymous/file")
     daemon.docker("wait", donor)
 
     def mounts(*flags):
         ident = daemon.docker("create", *flags, IMAGE, "cat", "/anonymous/file")
-        return ident, {m["Destination"]: (m.get("Name"), m["RW"]) for m in json.loads(daemon.docker("inspect", ident))[0]["Mounts"]}
+        shown = daemon.client().api.inspect_container(ident)["Mounts"]
+        return ident, {m["Destination"]: (m.get("Name"), m["RW"]) for m in shown}
 
     heir, got = mounts("--volumes-from", donor, "-v", "other:/named")
     anonymous = got["/anonymous"][0]

@@ -16,7 +16,7 @@ import subprocess
 TOP = pathlib.Path(__file__).resolve().parents[2]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "shoal/vm"
 RECIPE = 1  # counts changes of what is done below
-PACKAGES = ["busybox-static", "dbus", "dbus-user-session", "iproute2", "kmod", "nftables", "procps",
+PACKAGES = ["apparmor", "busybox-static", "dbus", "dbus-user-session", "iproute2", "kmod", "nftables", "procps",
             "python3", "python3-docker", "python3-pytest", "systemd", "uidmap", "wireguard-tools"]
 # What the kernel needs to find its root; everything else is loaded in the root by modprobe.
 BOOT_MODULES = ["virtio_pci", "virtio_blk", "squashfs", "overlay"]

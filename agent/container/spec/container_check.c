@@ -7,9 +7,12 @@
 #include <limits.h>
 #include <string.h>
 
+#include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_devices.h"
 #include "agent/container/spec/container_namespaces.h"
+#include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/log_attributes.h"
+#include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
 #include "model/host/health.h"
@@ -33,19 +36,12 @@ static bool check_is_other(const char *mode)
 	return str_is_set(mode) && strcmp(mode, "private") != 0 && strcmp(mode, "shareable") != 0;
 }
 
-static bool runtime_is_ours(const char *name)
-{
-	return !str_is_set(name) || strcmp(name, "runc") == 0 || strcmp(name, "shoal") == 0 ||
-	       strcmp(name, "io.containerd.runc.v2") == 0;
-}
-
 static int check_absent(const struct host_config *h, struct err *e)
 {
 	const struct {
 		bool asked;
 		const char *name;
 	} all[] = {
-		{h->device_requests.n, "HostConfig.DeviceRequests"},
 		/* Every container uses the host's user namespace. */
 		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0,
 		 "HostConfig.UsernsMode other than host"},
@@ -59,7 +55,6 @@ static int check_absent(const struct host_config *h, struct err *e)
 		{h->io_max_iops, "HostConfig.IOMaximumIOps"},
 		{h->io_max_bandwidth, "HostConfig.IOMaximumBandwidth"},
 		{h->storage_opt.n, "HostConfig.StorageOpt"},
-		{!runtime_is_ours(h->runtime), "HostConfig.Runtime"},
 		{str_is_set(h->isolation) && strcmp(h->isolation, "default") != 0,
 		 "HostConfig.Isolation"},
 		{str_is_set(h->volume_driver) && strcmp(h->volume_driver, "local") != 0,
@@ -80,6 +75,8 @@ static int check_fixed(const struct host_config *h, struct err *e)
 		const char *name;
 	} all[] = {
 		{h->volumes_from.n, "HostConfig.VolumesFrom"},
+		{h->device_requests.n, "HostConfig.DeviceRequests"},
+		{!runtime_is_builtin(h->runtime), "HostConfig.Runtime"},
 		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
 		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
 		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
@@ -131,11 +128,10 @@ int security_read(const struct host_config *h, struct security *ret, struct err 
 		} else if (key == strlen("label") && strncmp(opt, "label", key) == 0 &&
 			   strcmp(value, "disable") == 0)
 			continue;
-		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0 &&
-			 (strcmp(value, "unconfined") == 0 || strcmp(value, "docker-default") == 0))
-			continue; /* no AppArmor profile is applied anyway */
-		else if (strncmp(opt, "apparmor", key) == 0 || strncmp(opt, "label", key) == 0)
-			return not_there(e, "HostConfig.SecurityOpt apparmor and label");
+		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0)
+			ret->apparmor_profile = value;
+		else if (strncmp(opt, "label", key) == 0)
+			return not_there(e, "HostConfig.SecurityOpt label");
 		else
 			return err_set(e, -EINVAL, "invalid --security-opt: \"%.128s\"", opt);
 	}
@@ -397,6 +393,19 @@ static int check_profile(const char *text, struct err *e)
 	return rc;
 }
 
+/* Files name Docker's two profiles regardless of the host, so those are always accepted. */
+static int check_apparmor(const char *name, struct err *e)
+{
+	if (!str_is_set(name) || engine_has_apparmor() || strcmp(name, APPARMOR_DEFAULT) == 0 ||
+	    strcmp(name, APPARMOR_UNCONFINED) == 0)
+		return 0;
+	return err_set(
+		e, -ENOSYS,
+		"HostConfig.SecurityOpt apparmor=%.128s is not supported on this host: AppArmor "
+		"is disabled or apparmor_parser is not installed",
+		name);
+}
+
 /* The image's labels and environment are not known yet, so they are checked at the start. */
 static int check_log_options(const struct container_create *c, struct err *e)
 {
@@ -465,6 +474,8 @@ int container_check(const struct container_create *c, struct err *e)
 		rc = host_config_check(&c->host, e);
 	if (rc == 0)
 		rc = security_read(&c->host, &security, e);
+	if (rc == 0)
+		rc = check_apparmor(security.apparmor_profile, e);
 	if (rc == 0 && security.seccomp_profile)
 		rc = check_profile(security.seccomp_profile, e);
 	return rc == 0 ? check_log_options(c, e) : rc;

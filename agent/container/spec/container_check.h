@@ -24,7 +24,8 @@ void container_discard_for_v2(struct host_config *h, struct strs *warnings);
 struct security {
 	bool no_new_privileges;
 	bool seccomp_unconfined;
-	const char *seccomp_profile; /* a custom profile as JSON, borrowed, or NULL */
+	const char *seccomp_profile;  /* a custom profile as JSON, borrowed, or NULL */
+	const char *apparmor_profile; /* a name, borrowed, or NULL */
 };
 /* Parses HostConfig.SecurityOpt. Returns -EINVAL, or -ENOSYS for an unsupported option. */
 int security_read(const struct host_config *h, struct security *ret, struct err *e);

@@ -8,9 +8,12 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_block_io.h"
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_devices.h"
+#include "agent/container/spec/container_runtime.h"
+#include "agent/container/spec/device_requests.h"
 #include "agent/container/spec/seccomp_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/run_dir.h"
@@ -182,6 +185,8 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 	if (c->config.tty)
 		set_console_size(c, &s->process);
 	s->process.no_new_privileges = security.no_new_privileges;
+	if (c->apparmor_profile && strcmp(c->apparmor_profile, APPARMOR_UNCONFINED) != 0)
+		s->process.apparmor_profile = xstrdup(c->apparmor_profile);
 	s->process.oom_score_adj = c->host.oom_score_adj;
 	container_env(&c->config, c->config.tty, NULL, &s->process.env);
 	rc = set_caps(&c->host, s, e);
@@ -424,10 +429,8 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
 		rc = add_user_mount(in, i, s, e);
 	add_files(in, s);
-	drop_replaced_mounts(s);
 	if (has_init(c) && in->init)
 		spec_add_mount(s, INIT_PATH, "bind", in->init, "bind,ro,rprivate");
-	sort_mounts(s);
 	return rc;
 }
 
@@ -529,6 +532,8 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 			struct shim_config *ret_shim, struct err *e)
 {
+	static const struct host_defaults none;
+	const struct host_defaults *host = in->host ? in->host : &none;
 	int rc;
 
 	spec_set_defaults(ret);
@@ -548,6 +553,14 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 		rc = container_block_io(&in->c->host, &ret->linux_.resources.block_io, e);
 	if (rc == 0)
 		rc = set_shim(in, ret_shim, e);
+	if (rc == 0)
+		rc = device_requests_apply(&in->c->host, &host->cdi_spec_dirs, ret,
+					   &ret_shim->group_add, e);
+	if (rc == 0)
+		rc = container_runtime_set(host, in->c->host.runtime, in->files_dir, ret, ret_shim,
+					   e);
+	drop_replaced_mounts(ret);
+	sort_mounts(ret);
 	if (rc == 0)
 		rc = spec_validate(ret, e);
 	if (rc < 0) {

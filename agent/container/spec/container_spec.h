@@ -8,6 +8,7 @@
 
 #include "agent/container/spec/container_namespaces.h"
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_defaults.h"
 #include "runtime/container/shim/shim_config.h"
 #include "runtime/container/spec/spec.h"
 #include "runtime/image/snapshot/snapshot.h"
@@ -15,10 +16,11 @@
 struct container_spec_input {
 	const struct container *c;
 	const struct snapshot *snapshot;
-	const char *cgroup_parent; /* the default, for containers that set none */
-	const char *init;          /* host path of the init binary */
-	const char *netns;         /* path of a network namespace to join, or NULL */
-	bool dns;                  /* have the shim create DNS sockets */
+	const struct host_defaults *host; /* for its runtimes and CDI directories; may be NULL */
+	const char *cgroup_parent;        /* the default, for containers that set none */
+	const char *init;                 /* host path of the init binary */
+	const char *netns;                /* path of a network namespace to join, or NULL */
+	bool dns;                         /* have the shim create DNS sockets */
 	/* Secrets and configs that run_dir_files() writes to `files_dir`, or NULL. */
 	const struct engine_files *files;
 	const char *files_dir;

@@ -204,12 +204,12 @@ static int launch_place(const struct launch *l, struct launched_container *c, st
 /*
  * Clones the init with the root's path as its working directory, over which the root is attached.
  * Hooks expect it there, and the init reaches it even if its user namespace cannot traverse the
- * path. A root that is "/" or an overlay is attached over the current working directory.
+ * path. A root that is "/" or has no absolute path is attached over the current working directory.
  */
 static int clone_at_root(const struct launch *l, unsigned int flags, int into, int *ret_pidfd,
 			 struct err *e)
 {
-	const char *root = l->layers && l->layers->lower.n ? NULL : l->spec->root.path;
+	const char *root = l->spec->root.path;
 	auto_close int back = -1;
 	pid_t pid;
 

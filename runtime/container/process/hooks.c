@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/sched.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
@@ -97,16 +96,20 @@ _Noreturn static void run_child(const struct spec_hook *h, const struct hook_sta
 	_exit(127);
 }
 
+/* Avoids clone3(), which the default seccomp filter denies to startContainer hooks. */
 static pid_t hook_start(const struct spec_hook *h, const struct hook_state *s, int in, int out,
 			int *ret_pidfd)
 {
-	struct clone_args args = {.flags = CLONE_PIDFD,
-				  .pidfd = (uint64_t)(uintptr_t)ret_pidfd,
-				  .exit_signal = SIGCHLD};
-	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
+	pid_t pid = fork();
 
 	if (pid == 0)
 		run_child(h, s, in, out);
+	*ret_pidfd = pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
+	if (pid > 0 && *ret_pidfd < 0) {
+		(void)kill(pid, SIGKILL);
+		(void)waitpid(pid, NULL, 0);
+		return -1;
+	}
 	return pid;
 }
 

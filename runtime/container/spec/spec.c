@@ -11,6 +11,7 @@
 #include "base/limits/container.h"
 #include "runtime/container/spec/jtable.h"
 #include "runtime/container/spec/spec_internal.h"
+#include "runtime/container/spec/spec_process.h"
 
 static const struct jt_type user_type = {
 	sizeof(struct spec_user),
@@ -470,6 +471,11 @@ int spec_process_parse(const char *json, size_t n, struct spec_process *p, struc
 	if (rc < 0)
 		spec_process_done(p);
 	return rc;
+}
+
+int spec_process_write(const struct spec_process *p, struct buf *ret)
+{
+	return jt_write(&process_type, p, ret);
 }
 
 void spec_process_done(struct spec_process *p)

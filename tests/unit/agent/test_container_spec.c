@@ -299,10 +299,8 @@ static int check(const char *json)
 static void test_check(void **state)
 {
 	static const char *const absent[] = {
-		"\"Runtime\":\"kata\"",
 		"\"StorageOpt\":{\"a\":\"b\"}",
 		"\"UsernsMode\":\"private\"",
-		"\"DeviceRequests\":[{\"Driver\":\"x\"}]",
 		("\"SecurityOpt\":[\"seccomp={\\\"defaultAction\\\":\\\"SCMP_ACT_ALLOW\\\","
 		 "\\\"listenerPath\\\":\\\"/x\\\"}\"]"),
 	};
