@@ -252,8 +252,8 @@ static int start_prepare_files(struct start *s, struct err *e)
 					  .cgroup_parent = engine->config.cgroup_parent,
 					  .dns = s->dns};
 	struct snapshot snapshot = {0};
-	struct shim_config shim;
-	struct spec spec;
+	struct shim_config shim = {0};
+	struct spec spec = {0};
 	int rc = snapshot_prepare(engine->images, s->copy->id, s->copy->image_id, &snapshot, e);
 
 	if (rc < 0)

@@ -43,7 +43,7 @@ SAME = {
                  "--device-write-bps", "/dev/sdb:2k", "--device-read-iops", "/dev/sda:7", "--device-write-iops",
                  "/dev/sda:8", "--volumes-from", "a:ro", "--volumes-from", "b", "web:1"],
     "gpus": ["--gpus", "all", "--gpus", "2", "--gpus", 'driver=nvidia,"capabilities=compute,utility"', "--gpus",
-             '"device=0,GPU-3a"', "--device", "a.com/b=c", "--device", "a.com/b=d", "web:1"],
+             '"device=0,GPU-3a",options=a=b', "--device", "a.com/bus=c", "--device", "a.com/bus=d", "web:1"],
     "image-mount": ["--mount", "type=image,src=tools:1,dst=/t,image-subpath=bin", "web:1"],
     "health": ["--health-cmd", "x", "--health-interval", "2s", "--health-retries", "3", "web:1"],
     "no-health": ["--no-healthcheck", "web:1"],
