@@ -9,7 +9,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/container/spec/container_block_io.h"
 #include "agent/container/spec/container_check.h"
+#include "agent/container/container_donors.h"
+#include "agent/container/container_images.h"
 #include "agent/container/container_make.h"
 #include "agent/container/spec/container_merge.h"
 #include "agent/container/container_run.h"
@@ -160,6 +163,8 @@ static int make_files(struct create *cr, const char *image, struct err *err)
 	struct snapshot snapshot = {0};
 	int rc = unmade_begin(cr->c, cr->dir, err);
 
+	if (rc == 0)
+		rc = container_images_resolve(cr->engine, cr->c, err);
 	if (rc == 0)
 		rc = container_volumes_make(cr->c, cr->volumes, &cr->made, err);
 	if (rc == 0)
@@ -399,6 +404,8 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0 && str_is_set(name))
 		rc = container_name_check(e, name, &cr->err);
+	if (rc == 0)
+		rc = container_donors_resolve(e, cr->c, &cr->err);
 	if (rc < 0) {
 		cr->err.code = rc;
 		cr->deferred.run = failed_later;
@@ -415,6 +422,8 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 	create_warn(&cr->c->host, &cr->warnings);
 	if (e->cgroup_version == 2)
 		container_discard_for_v2(&cr->c->host, &cr->warnings);
+	else
+		container_discard_for_v1(&cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(e, cr->c);
 	cr->job.run = container_create_run;

@@ -206,7 +206,7 @@ static int make_target(const char *path, bool folder, struct err *e)
 static int mount_subpath(const char *data, const char *subpath, const char *path, struct err *e)
 {
 	auto_close int root = open(data, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	auto_close int fd = root < 0 ? -errno : path_open(root, subpath, O_PATH, 0);
+	auto_close int fd = root < 0 ? -errno : path_open(root, subpath, O_PATH, PATH_BENEATH);
 	auto_close int copy = -1, target = -1;
 	struct stat st;
 	int rc;
@@ -214,7 +214,9 @@ static int mount_subpath(const char *data, const char *subpath, const char *path
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return err_set(e, -ENOENT,
 			       "cannot open the subpath %.255s of the volume at %.255s: %s",
-			       subpath, data, strerror(fd < 0 ? -fd : errno));
+			       subpath, data,
+			       fd == -EXDEV ? "it leads outside the volume"
+					    : strerror(fd < 0 ? -fd : errno));
 	target = make_target(path, S_ISDIR(st.st_mode), e);
 	if (target < 0)
 		return target;

@@ -45,6 +45,7 @@ static const struct field container_fields[] = {
 	FIELD_STR(T, 0, hosts_path, "HostsPath", 0),
 	FIELD_STR(T, 0, resolv_path, "ResolvConfPath", 0),
 	FIELD_STR(T, 0, platform, "Platform", 0),
+	FIELD_STR(T, 0, apparmor_profile, "AppArmorProfile", FIELD_OMIT),
 	FIELD_STR(T, 0, task, "Task", FIELD_OMIT),
 	FIELD_BOOL(T, 0, files, "SwarmFiles", FIELD_OMIT),
 	FIELD_ENUM(T, 0, status, "Status", 0, container_status_names),

@@ -70,7 +70,7 @@ enum container_status_kind {
 extern const char *const container_status_names[CONTAINER_DEAD + 1];
 
 struct container_mount {
-	char *type; /* bind, volume, tmpfs */
+	char *type; /* bind, volume, tmpfs, image */
 	char *name; /* volume name */
 	char *source;
 	char *destination;
@@ -101,8 +101,9 @@ struct container {
 	char *hosts_path;
 	char *resolv_path;
 	char *platform;
-	char *task; /* ID of its swarm task; NULL for a standalone container */
-	bool files; /* it has secrets or configs, so only the swarm can start it */
+	char *apparmor_profile; /* of its latest start; NULL without AppArmor */
+	char *task;             /* ID of its swarm task; NULL for a standalone container */
+	bool files;             /* it has secrets or configs, so only the swarm can start it */
 
 	enum container_status_kind status;
 	bool oom_killed;

@@ -29,10 +29,12 @@ struct task_image {
 	const struct task_image_ops *ops;
 	void *arg;
 	char *ref, *service;
-	char *unpinned_task;   /* the task ID, to request a pin again after an unpinned pull */
-	struct image_pin *pin; /* may be NULL */
-	char *by_digest;       /* the pin as a reference, or NULL */
-	char *id;              /* set once the image is available */
+	char *unpinned_task;    /* the task ID, to request a pin again after an unpinned pull */
+	struct image_pin *pin;  /* may be NULL */
+	char *by_digest;        /* the pin as a reference, or NULL */
+	char *id;               /* set once the image is available */
+	struct strs mounted;    /* the images of its mounts, which follow its own, last first */
+	char *own_ref, *own_id; /* its own image, once `ref` has moved on to those */
 	struct registry_login login;
 	struct share_query *query;
 	struct engine_pull *pull;
@@ -47,11 +49,39 @@ struct task_image {
 	struct err err;
 };
 
+static void image_look_for(struct task_image *i, const struct image_pin *pin);
+
+/* Moves on to the image of a mount. Such images are neither pinned nor shared between nodes. */
+static void image_next_mounted(struct task_image *i)
+{
+	if (!i->own_ref) {
+		i->own_ref = TAKE_PTR(i->ref);
+		i->own_id = TAKE_PTR(i->id);
+	}
+	free(i->ref);
+	i->ref = i->mounted.v[--i->mounted.n];
+	str_set(&i->id, NULL);
+	str_set(&i->unpinned_task, NULL);
+	table_free(&image_pin_table, TAKE_PTR(i->pin));
+	i->source = SOURCE_UNPINNED;
+	i->shared = false;
+	i->err = ERR_INIT;
+	image_look_for(i, NULL);
+}
+
 static void image_end(struct task_image *i)
 {
 	struct engine *e = i->engine;
 
-	i->ops->done(i->arg, i->status, i->id, i->status < 0 ? &i->err : NULL);
+	if (i->status == 0 && i->mounted.n) {
+		image_next_mounted(i);
+		return;
+	}
+	i->ops->done(i->arg, i->status, i->own_ref ? i->own_id : i->id,
+		     i->status < 0 ? &i->err : NULL);
+	strs_done(&i->mounted);
+	free(i->own_ref);
+	free(i->own_id);
 	registry_login_done(&i->login);
 	table_free(&image_pin_table, i->pin);
 	free(i->by_digest);
@@ -208,10 +238,22 @@ static int image_unavailable(struct task_image *i)
 		why.code ? why.msg : "image sharing is off");
 }
 
+/* The service's credentials are only for the registry of its own image. */
+static bool image_takes_login(const struct task_image *i)
+{
+	auto_ref own = {0};
+	auto_ref ref = {0};
+
+	return !i->own_ref ||
+	       (image_ref_parse(i->own_ref, &own, NULL) == 0 &&
+		image_ref_parse(i->ref, &ref, NULL) == 0 && strcmp(own.domain, ref.domain) == 0);
+}
+
 static void image_pull_next(struct task_image *i)
 {
+	static const struct registry_login anonymous;
 	static const struct engine_pull_ops ops = {.look = image_looked, .done = image_pulled};
-	struct pull_options options = {.login = &i->login};
+	struct pull_options options = {.login = image_takes_login(i) ? &i->login : &anonymous};
 	int rc;
 
 	while (i->source < SOURCE_END && !image_source_ref(i))
@@ -345,6 +387,13 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	i->service = xstrdup(str_or_empty(tpl->service_name));
 	i->shared = share_is_allowed(&spec->labels);
 	engine_login_read(&spec->registry_auth, &i->login);
+	LIST_EACH (m, &spec->mounts) {
+		auto_free char *source = NULL;
+
+		if (strcmp(str_or_empty(m->type), "image") == 0 && m->source &&
+		    task_template_expand(m->source, t, tpl, node, &source, &i->err) == 0)
+			strs_add(&i->mounted, source);
+	}
 	engine_hold(e);
 	/*
 	 * Do not request a pin for a local restart, which happens only when no manager is

@@ -113,7 +113,7 @@ static const struct field inspect_view_fields[] = {
 	FIELD_STR(T, 0, c.platform, "Platform", 0),
 	FIELD_STR(T, 0, none, "MountLabel", 0),
 	FIELD_STR(T, 0, none, "ProcessLabel", 0),
-	FIELD_STR(T, 0, none, "AppArmorProfile", 0),
+	FIELD_STR(T, 0, c.apparmor_profile, "AppArmorProfile", 0),
 	FIELD_STRS(T, 0, exec_ids, "ExecIDs", FIELD_NULL),
 	FIELD_OBJ(T, 0, c.host, "HostConfig", 0, host_config),
 	FIELD_OBJ(T, 0, graph, "GraphDriver", 0, graph_view),

@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_defaults.h"
 #include "api/error.h"
 #include "api/host/system.h"
@@ -350,6 +351,8 @@ static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 	v->runtimes = runtimes_json(d);
 	v->runtime = d->default_runtime ? d->default_runtime : (char *)"shoal";
 	v->cdi_spec_dirs = d->cdi_spec_dirs;
+	if (engine_has_apparmor())
+		strs_add(&v->security, "name=apparmor");
 	if (!d->seccomp)
 		strs_add(&v->security, "name=seccomp,profile=builtin");
 	else if (strcmp(d->seccomp, "unconfined") == 0)

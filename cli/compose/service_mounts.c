@@ -322,21 +322,30 @@ static STACK_KEY(mount_tmpfs)
 	compose_keys(p, n, keys, ARRAY_LEN(keys), data);
 }
 
+static STACK_KEY(image_subpath)
+{
+	compose_text(p, n, &MOUNT(data)->image->subpath);
+}
+
+static STACK_KEY(mount_image)
+{
+	static const struct compose_key keys[] = {{.name = "subpath", .fn = image_subpath}};
+
+	MOUNT(data)->image = xcalloc(1, sizeof *MOUNT(data)->image);
+	compose_keys(p, n, keys, ARRAY_LEN(keys), data);
+}
+
 static const struct compose_key mount_keys[] = {
-	{.name = "type", .fn = mount_text},
-	{.name = "source", .fn = mount_text},
-	{.name = "target", .fn = mount_text},
-	{.name = "consistency", .fn = mount_text},
-	{.name = "read_only", .fn = mount_read_only},
-	{.name = "bind", .fn = mount_bind},
-	{.name = "volume", .fn = mount_volume},
-	{.name = "tmpfs", .fn = mount_tmpfs},
-	{.name = "image", .why = "images cannot be mounted"},
+	{.name = "type", .fn = mount_text},           {.name = "source", .fn = mount_text},
+	{.name = "target", .fn = mount_text},         {.name = "consistency", .fn = mount_text},
+	{.name = "read_only", .fn = mount_read_only}, {.name = "bind", .fn = mount_bind},
+	{.name = "volume", .fn = mount_volume},       {.name = "tmpfs", .fn = mount_tmpfs},
+	{.name = "image", .fn = mount_image},
 };
 
 static void mount_long(struct compose_project *p, const struct compose_node *n, struct mount *m)
 {
-	static const char *const types[] = {"volume", "bind", "tmpfs"};
+	static const char *const types[] = {"volume", "bind", "tmpfs", "image"};
 	size_t type = 0;
 	char *path;
 

@@ -53,6 +53,12 @@ struct mount_tmpfs {
 };
 extern const struct table mount_tmpfs_table;
 
+struct mount_image {
+	char *subpath;
+	struct table_rest *rest;
+};
+extern const struct table mount_image_table;
+
 struct mount {
 	char *type; /* bind, volume, tmpfs, image, npipe, cluster */
 	char *source;
@@ -62,6 +68,7 @@ struct mount {
 	struct mount_bind *bind;
 	struct mount_volume *volume;
 	struct mount_tmpfs *tmpfs;
+	struct mount_image *image;
 	struct table_rest *rest;
 };
 extern const struct table mount_table;

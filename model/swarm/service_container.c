@@ -33,6 +33,13 @@ static const struct field mount_tmpfs_fields[] = {
 #undef T
 TABLE_DEFINE(mount_tmpfs, mount_tmpfs_fields, TABLE_REST(mount_tmpfs));
 
+#define T struct mount_image
+static const struct field mount_image_fields[] = {
+	FIELD_STR(T, 1, subpath, "Subpath", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(mount_image, mount_image_fields, TABLE_REST(mount_image));
+
 #define T struct mount
 static const struct field mount_fields[] = {
 	FIELD_STR(T, 1, type, "Type", FIELD_OMIT),
@@ -43,6 +50,7 @@ static const struct field mount_fields[] = {
 	FIELD_PTR(T, 6, bind, "BindOptions", FIELD_OMIT, mount_bind),
 	FIELD_PTR(T, 7, volume, "VolumeOptions", FIELD_OMIT, mount_volume),
 	FIELD_PTR(T, 8, tmpfs, "TmpfsOptions", FIELD_OMIT, mount_tmpfs),
+	FIELD_PTR(T, 9, image, "ImageOptions", FIELD_OMIT, mount_image),
 };
 #undef T
 TABLE_DEFINE(mount, mount_fields, TABLE_REST(mount));

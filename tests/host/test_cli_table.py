@@ -98,7 +98,7 @@ def test_help_offers_what_is_served():
 
 def test_help_marks_unsupported_flags():
     text = output(SHOAL, "run", "--help")
-    assert "gpus" not in flags(text) and "--gpus" in section(text, "Unsupported Docker Flags").split()
+    assert "storage-opt" not in flags(text) and "--storage-opt" in section(text, "Unsupported Docker Flags").split()
     assert re.search(r"--autolock +Not supported: ", output(SHOAL, "swarm", "init", "--help"))
     assert re.search(r"--ingress +Not supported: ", output(SHOAL, "network", "create", "--help"))
 

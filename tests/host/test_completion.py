@@ -43,7 +43,7 @@ def candidates(*words):
     (["container", "ls", "--la"], ["--last", "--latest"]),
     (["service", "update", "web", "--replicas", "2", "--forc"], ["--force"]),
     (["rename", "-"], ["--help"]),
-    (["run", "--gp"], []),  # not supported
+    (["run", "--storage"], []),  # not supported
     (["run", "--name", "--r"], []),  # the value of a flag
     (["run", "image", "--r"], []),  # an argument of the container's command
     (["-H", ""], []),

@@ -312,6 +312,27 @@ def test_services_bring_the_login(swarm, tmp_path):
         wait_for(service, lambda s=service: "Complete" in swarm.shoal("service", "ps", s).stdout)
 
 
+def test_a_task_pulls_the_images_that_it_mounts(swarm, tmp_path):
+    """The service's credentials go only to the registry of its own image."""
+    swarm.shoal("login", "-u", USER, "-p", PASSWORD, swarm.token.name)
+
+    def service(source):
+        return {"image": f"{swarm.token.name}/small:1", "command": ["test", "-f", "/tools/busybox"],
+                "deploy": {"mode": "replicated-job"},
+                "volumes": [{"type": "image", "source": source, "target": "/tools", "image": {"subpath": "bin"}}]}
+
+    services = {"open": service(f"{swarm.plain.name}/small:1"), "closed": service(f"{swarm.basic.name}/small:1")}
+    (tmp_path / "c.yaml").write_text(json.dumps({"services": services}))
+    swarm.shoal("stack", "deploy", "-d", "--with-registry-auth", "-c", tmp_path / "c.yaml", "m")
+
+    def states(name):
+        return swarm.docker("service", "ps", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}", name)
+
+    wait_for("the job completes", lambda: "Complete" in states("m_open"), show=lambda: states("m_open"))
+    wait_for("a refusal", lambda: swarm.basic.name in states("m_closed"), show=lambda: states("m_closed"))
+    swarm.shoal("stack", "rm", "m")
+
+
 def image_of(swarm, service):
     return json.loads(swarm.docker("service", "inspect", service))[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
 

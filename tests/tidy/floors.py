@@ -144,7 +144,7 @@ ONLY = [
     (re.compile(r"^raft(\.h|/)"), ["manager"]),
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h"), ["base"]),
     (re.compile(r"^curl/"), ["runtime/registry"]),
-    (re.compile(r"^yaml\.h"), ["cli/compose"]),
+    (re.compile(r"^yaml\.h"), ["cli/compose", "agent/container/spec/cdi_yaml"]),
     (re.compile(r"^(archive|archive_entry|zstd)\.h|^isa-l/"), ["runtime/image", "agent"]),
 ]
 # And what these folders never use: the freestanding ones and the pure one.

@@ -33,6 +33,7 @@
 #include "runtime/container/launch/self.h"
 #include "runtime/container/relay/relay.h"
 #include "runtime/container/shim/shim_config.h"
+#include "runtime/container/shim/shim_launch.h"
 
 #define BACKLOG 64
 
@@ -205,9 +206,12 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 		s->log.attrs = xstrdup(log->attrs);
 	if (rc == 0)
 		rc = stdio_open(s, &d->spec, c->open_stdin, l.stdio, e);
-	if (rc == 0)
-		rc = s->target < 0 ? launch_create(&l, &s->container, e)
-				   : create_exec(s, &l, ret_exit_code, e);
+	if (rc == 0 && s->target < 0)
+		rc = shim_launch_create(s, &l, &d->spec, &d->config.runtime, e);
+	else if (rc == 0 && c->runtime.command.n)
+		rc = shim_launch_external_exec(s, &l, &d->spec, &c->runtime, ret_exit_code, e);
+	else if (rc == 0)
+		rc = create_exec(s, &l, ret_exit_code, e);
 	for (int i = 0; i < 3; i++)
 		fd_close_at(&l.stdio[i]);
 	if (rc < 0)

@@ -13,6 +13,7 @@
 
 #include "base/limits/container.h"
 #include "runtime/container/shim/json_log.h"
+#include "runtime/container/launch/external.h"
 #include "runtime/container/launch/launch.h"
 #include "runtime/container/shim/shim_proto.h"
 #include "runtime/container/shim/shim_spool.h"
@@ -54,7 +55,9 @@ struct shim {
 	int listener;
 	int signals;
 	struct launched_container container;
-	pid_t relay; /* the PROXY protocol relay; 0 if it is not running */
+	struct external runtime; /* empty in the shim of an exec */
+	bool held;               /* see shim_launch_external_exec() */
+	pid_t relay;             /* the PROXY protocol relay; 0 if it is not running */
 	struct json_log log;
 	struct output out[2];
 	int in; /* the container's stdin; -1 if closed or never opened */

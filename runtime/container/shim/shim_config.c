@@ -36,6 +36,13 @@ static const struct jt_type overlay_type = {
 					     JT_END,
 				     }};
 
+static const struct jt_type runtime_type = {
+	sizeof(struct external), (const struct jt_field[]){
+					 JT_STRS_(struct external, command, "command"),
+					 JT_STR_(struct external, container, "container"),
+					 JT_END,
+				 }};
+
 static const struct jt_type config_type = {
 	sizeof(struct shim_config),
 	(const struct jt_field[]){
@@ -50,6 +57,7 @@ static const struct jt_type config_type = {
 		JT_OBJ_(struct shim_config, overlay, "overlay", &overlay_type),
 		JT_STR_(struct shim_config, user, "user"),
 		JT_STRS_(struct shim_config, group_add, "groupAdd"),
+		JT_OBJ_(struct shim_config, runtime, "runtime", &runtime_type),
 		JT_STR_(struct shim_config, seccomp_filter, "seccompFilter"),
 		JT_END,
 	}};
@@ -77,6 +85,9 @@ static int shim_config_check(const struct shim_config *c, struct err *e)
 		return err_set(e, -EINVAL, "shim.json: log.attrs is too long");
 	if (c->keep && c->keep[0] != '/')
 		return err_set(e, -EINVAL, "shim.json: keep must be an absolute path");
+	if ((c->runtime.command.n || c->runtime.container) &&
+	    str_or_empty(c->runtime.container)[0] != '/')
+		return err_set(e, -EINVAL, "shim.json: runtime.container must be an absolute path");
 	if (c->dns.port != SPEC_UNSET && (c->dns.port < 0 || c->dns.port > 65535))
 		return err_set(e, -EINVAL, "shim.json: dns.port is out of range");
 	if (c->relay_port != SPEC_UNSET && (c->relay_port < 1 || c->relay_port > 65535))

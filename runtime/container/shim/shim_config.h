@@ -21,6 +21,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "runtime/container/launch/external_config.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/spec/spec.h"
 
@@ -51,7 +52,8 @@ struct shim_config {
 	struct mount_layers overlay; /* if empty, root.path in config.json is the root */
 	char *user; /* replaces process.user and is resolved in the container; see user.h */
 	struct spec_strs group_add;
-	char *seccomp_filter; /* from seccomp_filter_ensure(); replaces linux.seccomp */
+	struct external runtime; /* empty, or without a command if there are only hooks */
+	char *seccomp_filter;    /* from seccomp_filter_ensure(); replaces linux.seccomp */
 };
 
 void shim_config_init(struct shim_config *c);

@@ -21,7 +21,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/shim/shim.h"
+#include "runtime/container/shim/shim_launch.h"
 
 #define FIXED 7 /* polled descriptors that are not peers */
 #define REMOVE_TRIES 50
@@ -56,7 +56,7 @@ static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout
 static bool output_paused(struct shim *s, int *timeout_ms)
 {
 	uint64_t now = clock_mono_ms();
-	bool paused = false;
+	bool paused = s->held;
 
 	for (size_t i = 0; i < s->n_peers; i++)
 		paused = waits_for(s, s->peers[i], now, timeout_ms) || paused;
@@ -122,6 +122,7 @@ static void on_sync(struct shim *s)
 	 * immediately and cannot correct it later.
 	 */
 	peers_event(s, SHIM_STARTED);
+	shim_launch_started(s);
 	shim_answer_start(s, 0, NULL);
 }
 
@@ -145,7 +146,7 @@ static void on_connect(struct shim *s)
 static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns)
 {
 	const struct pollfd fixed[FIXED] = {
-		{s->signals, POLLIN, 0},
+		{s->held ? -1 : s->signals, POLLIN, 0},
 		{s->n_peers < LIMIT_SHIM_CLIENTS ? s->listener : -1, POLLIN, 0},
 		{s->starting ? s->container.sync : -1, POLLIN, 0},
 		{paused && !s->out[0].owed ? -1 : s->out[0].fd, POLLIN, 0},
@@ -243,6 +244,7 @@ static void loop_finish(struct shim *s)
 	stdio_close(s);
 	peers_end_of_output(s);
 	remove_cgroup(s);
+	shim_launch_ended(s);
 	s->state.phase = SHIM_STOPPED;
 	s->state.pid = 0;
 	end_write(s);

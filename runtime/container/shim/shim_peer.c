@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/shim/shim.h"
+#include "runtime/container/shim/shim_launch.h"
 
 #define SESSION_ROUNDS 8 /* passes over /proc when killing a session */
 
@@ -227,7 +227,7 @@ static void peer_on_start(struct shim *s, struct peer *p, uint32_t id)
 		peer_answer(p, id, -EALREADY, 0, "the container has already been started");
 		return;
 	}
-	rc = launch_start(&s->container, &e);
+	rc = shim_launch_start(s, &e);
 	if (rc < 0) {
 		peer_answer(p, id, rc, 0, e.msg);
 		return;
@@ -241,6 +241,7 @@ int shim_abort_created(struct shim *s)
 {
 	if (s->state.phase != SHIM_CREATED || s->starting || s->exited)
 		return -EALREADY;
+	s->held = false;
 	(void)syscall(SYS_pidfd_send_signal, s->container.pidfd, SIGKILL, NULL, 0);
 	return 0;
 }

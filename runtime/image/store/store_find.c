@@ -189,10 +189,11 @@ static int fill_names(struct image_store *store, const struct strs *patterns, st
 	return rc;
 }
 
-#define IMAGE_COLUMNS                                                          \
-	"SELECT id, created_ns, tagged_ns, size, manifest, data,"              \
-	" (SELECT count(*) FROM snapshots WHERE snapshots.image = images.id)," \
-	" (SELECT length(data) FROM content c WHERE c.digest = manifest)"      \
+#define IMAGE_COLUMNS                                                      \
+	"SELECT id, created_ns, tagged_ns, size, manifest, data,"          \
+	" (SELECT count(DISTINCT substr(container, 1, 64)) FROM snapshots" \
+	" WHERE snapshots.image = images.id),"                             \
+	" (SELECT length(data) FROM content c WHERE c.digest = manifest)"  \
 	" FROM images JOIN content ON content.digest = images.id"
 
 static int fill_row(struct db_stmt *st, bool whole, struct image *ret, struct err *e)

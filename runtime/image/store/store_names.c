@@ -141,7 +141,8 @@ static int removing_containers(struct removing *r)
 {
 	auto_stmt *st = NULL;
 	int rc = db_prepare(r->store->db,
-			    "SELECT container FROM snapshots WHERE image = ?1 ORDER BY container",
+			    "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
+			    " WHERE image = ?1 ORDER BY 1",
 			    &st, r->e);
 
 	if (rc < 0)

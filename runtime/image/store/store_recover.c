@@ -108,7 +108,7 @@ static int recover_layer(struct image_store *store, int dirfd, const char *name,
 static int snapshots_without_files(struct image_store *store, struct strs *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "SELECT container FROM snapshots", &st, e);
+	int rc = db_prepare(store->db, "SELECT substr(container, 1, 64) FROM snapshots", &st, e);
 
 	if (rc < 0)
 		return rc;

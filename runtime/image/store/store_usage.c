@@ -48,7 +48,8 @@ static int containers_of(struct image_store *store, struct image *image, struct 
 {
 	auto_stmt *st = NULL;
 	int rc = db_prepare(store->db,
-			    "SELECT container FROM snapshots WHERE image = ?1 ORDER BY container",
+			    "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
+			    " WHERE image = ?1 ORDER BY 1",
 			    &st, e);
 
 	if (rc < 0)

@@ -8,6 +8,7 @@
 
 #include "unit/base/http_fixture.h"
 
+#include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
@@ -749,6 +750,11 @@ const struct host_defaults *engine_defaults(const struct engine *e)
 	static const struct host_defaults none;
 
 	return &none;
+}
+
+bool engine_has_apparmor(void)
+{
+	return false;
 }
 
 void engine_info(struct engine *e, struct engine_info *ret)
