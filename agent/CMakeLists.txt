@@ -1,1 +1,1 @@
-shoal_library(agent DEPS net registry image container model base ZLIB)
+shoal_library(agent DEPS net registry image container model base YAML ZLIB)

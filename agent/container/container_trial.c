@@ -87,6 +87,7 @@ int container_try(const struct engine *e, const struct container *c,
 {
 	struct container_spec_input in = {.c = c,
 					  .snapshot = snapshot,
+					  .host = engine_defaults(e),
 					  .init = e->config.init_path,
 					  .files_dir = dir,
 					  .cgroup_parent = e->config.cgroup_parent};

@@ -140,6 +140,9 @@ static void view_mount_run(struct job *j)
 {
 	struct container_view *v = container_of(j, struct container_view, job);
 
+	j->status = container_volumes_acquire(v->live->engine, v->copy, v->copy->id, &j->err);
+	if (j->status < 0)
+		return;
 	v->root = container_root_mount(v->live->engine, v->copy, &j->err);
 	j->status = MIN_OF(v->root, 0);
 }

@@ -15,6 +15,8 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "agent/container/container_images.h"
+#include "agent/container/container_make.h"
 #include "agent/container/container_view.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/spec/container_spec.h"
@@ -151,6 +153,7 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 	struct container shallow = *c;
 	struct snapshot snapshot = {0};
 	const struct container_spec_input in = {.c = &shallow,
+						.host = engine_defaults(engine),
 						.snapshot = &snapshot,
 						.files_dir = dir,
 						.cgroup_parent = engine->config.cgroup_parent};
@@ -162,14 +165,18 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 		return rc;
 	/* A device that the host no longer has must not keep users from their files. */
 	shallow.host.devices.n = 0;
-	shallow.host.device_requests = NULL;
-	rc = container_spec_make(&in, &spec, &shim, e);
+	shallow.host.device_requests.n = 0;
+	rc = container_init_layer(engine, &snapshot.lowers, e);
+	if (rc == 0)
+		rc = container_spec_make(&in, &spec, &shim, e);
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		return rc;
 	rc = dir_make(mount_point, 0700, e);
 	if (rc == 0)
 		rc = container_volumes_mount(c, dir, e);
+	if (rc == 0)
+		rc = container_images_mount(engine, c, dir, e);
 	if (rc == 0)
 		rc = mount_overlay_apart(&shim.overlay, mount_point, assemble,
 					 &(struct assembly){c, &spec}, e);

@@ -7,11 +7,16 @@
 #include <limits.h>
 #include <string.h>
 
+#include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_devices.h"
+#include "agent/container/spec/container_namespaces.h"
+#include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/log_attributes.h"
+#include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
 #include "model/host/health.h"
+#include "model/swarm/mount.h"
 #include "model/value/seccomp_profile.h"
 #include "model/host/task_rights.h"
 
@@ -31,41 +36,19 @@ static bool check_is_other(const char *mode)
 	return str_is_set(mode) && strcmp(mode, "private") != 0 && strcmp(mode, "shareable") != 0;
 }
 
-static bool check_is_json(const char *raw)
-{
-	return str_is_set(raw) && strcmp(raw, "null") != 0 && strcmp(raw, "[]") != 0;
-}
-
-static bool runtime_is_ours(const char *name)
-{
-	return !str_is_set(name) || strcmp(name, "runc") == 0 || strcmp(name, "shoal") == 0 ||
-	       strcmp(name, "io.containerd.runc.v2") == 0;
-}
-
 static int check_absent(const struct host_config *h, struct err *e)
 {
 	const struct {
 		bool asked;
 		const char *name;
 	} all[] = {
-		{check_is_json(h->device_requests), "HostConfig.DeviceRequests"},
-		{h->volumes_from.n, "HostConfig.VolumesFrom"},
-		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
-		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
-		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
 		/* Every container uses the host's user namespace. */
 		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0,
 		 "HostConfig.UsernsMode other than host"},
 		{str_is_set(h->cgroup), "HostConfig.Cgroup"},
-		{h->blkio_weight, "HostConfig.BlkioWeight"},
-		{check_is_json(h->blkio_weight_device), "HostConfig.BlkioWeightDevice"},
-		{check_is_json(h->blkio_read_bps), "HostConfig.BlkioDeviceReadBps"},
-		{check_is_json(h->blkio_write_bps), "HostConfig.BlkioDeviceWriteBps"},
-		{check_is_json(h->blkio_read_iops), "HostConfig.BlkioDeviceReadIOps"},
-		{check_is_json(h->blkio_write_iops), "HostConfig.BlkioDeviceWriteIOps"},
-		{h->cpu_realtime_period || h->cpu_realtime_runtime, "HostConfig.CpuRealtime"},
+		{h->cpu_realtime_period, "HostConfig.CpuRealtimePeriod"},
+		{h->cpu_realtime_runtime, "HostConfig.CpuRealtimeRuntime"},
 		{h->storage_opt.n, "HostConfig.StorageOpt"},
-		{!runtime_is_ours(h->runtime), "HostConfig.Runtime"},
 		{str_is_set(h->isolation) && strcmp(h->isolation, "default") != 0,
 		 "HostConfig.Isolation"},
 	};
@@ -74,6 +57,36 @@ static int check_absent(const struct host_config *h, struct err *e)
 		if (all[i].asked)
 			return not_there(e, all[i].name);
 	return 0;
+}
+
+/* Rejects the settings that can be chosen only at creation. */
+static int check_fixed(const struct host_config *h, struct err *e)
+{
+	const struct {
+		bool asked;
+		const char *name;
+	} all[] = {
+		{h->volumes_from.n, "HostConfig.VolumesFrom"},
+		{h->device_requests.n, "HostConfig.DeviceRequests"},
+		{!runtime_is_builtin(h->runtime), "HostConfig.Runtime"},
+		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
+		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
+		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
+		{h->blkio_weight, "HostConfig.BlkioWeight"},
+		{h->blkio_weight_device.n, "HostConfig.BlkioWeightDevice"},
+		{h->blkio_read_bps.n, "HostConfig.BlkioDeviceReadBps"},
+		{h->blkio_write_bps.n, "HostConfig.BlkioDeviceWriteBps"},
+		{h->blkio_read_iops.n, "HostConfig.BlkioDeviceReadIOps"},
+		{h->blkio_write_iops.n, "HostConfig.BlkioDeviceWriteIOps"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i].asked)
+			return err_set(
+				e, -ENOSYS,
+				"%s is not supported in an update; create the container again",
+				all[i].name);
+	return check_absent(h, e);
 }
 
 void container_discard_for_v2(struct host_config *h, struct strs *warnings)
@@ -107,11 +120,10 @@ int security_read(const struct host_config *h, struct security *ret, struct err 
 		} else if (key == strlen("label") && strncmp(opt, "label", key) == 0 &&
 			   strcmp(value, "disable") == 0)
 			continue;
-		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0 &&
-			 (strcmp(value, "unconfined") == 0 || strcmp(value, "docker-default") == 0))
-			continue; /* no AppArmor profile is applied anyway */
-		else if (strncmp(opt, "apparmor", key) == 0 || strncmp(opt, "label", key) == 0)
-			return not_there(e, "HostConfig.SecurityOpt apparmor and label");
+		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0)
+			ret->apparmor_profile = value;
+		else if (strncmp(opt, "label", key) == 0)
+			return not_there(e, "HostConfig.SecurityOpt label");
 		else
 			return err_set(e, -EINVAL, "invalid --security-opt: \"%.128s\"", opt);
 	}
@@ -342,7 +354,7 @@ static void update_rest(struct host_config *h, const struct host_config *changes
 int host_config_update(struct host_config *h, const struct host_config *changes, struct err *e)
 {
 	const char *policy = changes->restart.name;
-	int rc = check_absent(changes, e);
+	int rc = check_fixed(changes, e);
 
 	if (rc == 0 && str_is_set(policy) && strcmp(policy, "no") != 0 && h->auto_remove)
 		rc = err_set(e, -EBUSY,
@@ -373,6 +385,19 @@ static int check_profile(const char *text, struct err *e)
 	return rc;
 }
 
+/* Files name Docker's two profiles regardless of the host, so those are always accepted. */
+static int check_apparmor(const char *name, struct err *e)
+{
+	if (!str_is_set(name) || engine_has_apparmor() || strcmp(name, APPARMOR_DEFAULT) == 0 ||
+	    strcmp(name, APPARMOR_UNCONFINED) == 0)
+		return 0;
+	return err_set(
+		e, -ENOSYS,
+		"HostConfig.SecurityOpt apparmor=%.128s is not supported on this host: AppArmor "
+		"is disabled or apparmor_parser is not installed",
+		name);
+}
+
 /* The image's labels and environment are not known yet, so they are checked at the start. */
 static int check_log_options(const struct container_create *c, struct err *e)
 {
@@ -381,6 +406,36 @@ static int check_log_options(const struct container_create *c, struct err *e)
 	int rc = log_driver_check(c->host.log.type, &c->host.log.config, e);
 
 	return rc == 0 ? log_attributes_make(&made, &attributes, e) : rc;
+}
+
+static int check_inside(const char *field, const char *path, struct err *e)
+{
+	return path_climbs_out(path)
+		       ? err_set(e, -EINVAL,
+				 "invalid HostConfig.%s: %.255s leads outside the container", field,
+				 path)
+		       : 0;
+}
+
+/* Rejects paths that the runtime would silently resolve to another place inside the root. */
+static int check_paths(const struct host_config *h, struct err *e)
+{
+	LIST_EACH (tmpfs, &h->tmpfs) {
+		auto_free char *parent = xasprintf("%s/..", tmpfs->key);
+
+		if (check_inside("Tmpfs", tmpfs->key, e) < 0)
+			return -EINVAL;
+		if (path_climbs_out(parent))
+			return err_set(e, -EINVAL,
+				       "invalid HostConfig.Tmpfs: destination can't be '/'");
+	}
+	STRS_EACH (path, &h->masked_paths)
+		if (check_inside("MaskedPaths", path, e) < 0)
+			return -EINVAL;
+	STRS_EACH (path, &h->readonly_paths)
+		if (check_inside("ReadonlyPaths", path, e) < 0)
+			return -EINVAL;
+	return 0;
 }
 
 int container_check(const struct container_create *c, struct err *e)
@@ -402,9 +457,15 @@ int container_check(const struct container_create *c, struct err *e)
 			"path",
 			c->config.working_dir);
 	if (rc == 0)
+		rc = namespace_modes_check(c, e);
+	if (rc == 0)
+		rc = check_paths(&c->host, e);
+	if (rc == 0)
 		rc = host_config_check(&c->host, e);
 	if (rc == 0)
 		rc = security_read(&c->host, &security, e);
+	if (rc == 0)
+		rc = check_apparmor(security.apparmor_profile, e);
 	if (rc == 0 && security.seccomp_profile)
 		rc = check_profile(security.seccomp_profile, e);
 	return rc == 0 ? check_log_options(c, e) : rc;

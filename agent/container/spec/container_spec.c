@@ -8,8 +8,12 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agent/container/spec/apparmor.h"
+#include "agent/container/spec/container_block_io.h"
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_devices.h"
+#include "agent/container/spec/container_runtime.h"
+#include "agent/container/spec/device_requests.h"
 #include "agent/container/spec/seccomp_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/run_dir.h"
@@ -142,9 +146,10 @@ static int set_ulimits(const struct host_config *h, struct spec *s, struct err *
 	return 0;
 }
 
+/* As in Docker, only a container with its own PID namespace gets an init process. */
 static bool has_init(const struct container *c)
 {
-	return c->host.init && *c->host.init;
+	return c->host.init && *c->host.init && !namespace_is_shared(&c->host, NAMESPACE_PID);
 }
 
 /*
@@ -180,6 +185,8 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 	if (c->config.tty)
 		set_console_size(c, &s->process);
 	s->process.no_new_privileges = security.no_new_privileges;
+	if (c->apparmor_profile && strcmp(c->apparmor_profile, APPARMOR_UNCONFINED) != 0)
+		s->process.apparmor_profile = xstrdup(c->apparmor_profile);
 	s->process.oom_score_adj = c->host.oom_score_adj;
 	container_env(&c->config, c->config.tty, NULL, &s->process.env);
 	rc = set_caps(&c->host, s, e);
@@ -261,22 +268,6 @@ static void set_resources(const struct host_config *h, struct spec *s)
 
 /* ---- Mounts and namespaces ---- */
 
-static void drop_namespace(struct spec *s, const char *type)
-{
-	struct spec_linux *l = &s->linux_;
-
-	for (size_t i = 0; i < l->namespaces.n; i++) {
-		if (strcmp(l->namespaces.v[i].type, type) != 0)
-			continue;
-		free(l->namespaces.v[i].type);
-		free(l->namespaces.v[i].path);
-		l->namespaces.n--;
-		memmove(&l->namespaces.v[i], &l->namespaces.v[i + 1],
-			(l->namespaces.n - i) * sizeof *l->namespaces.v);
-		return;
-	}
-}
-
 /* Of several mounts with one destination, keeps the last: a user's mount replaces a default one. */
 static void drop_replaced_mounts(struct spec *s)
 {
@@ -348,7 +339,7 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 	const struct container_mount *m = &in->c->mounts.v[i];
 	const struct mount *asked = container_mount_asked(in->c, m);
 	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
-	bool part = container_mount_subpath(in->c, m) != NULL;
+	bool part = container_mount_subpath(in->c, m) || strcmp(m->type, "image") == 0;
 	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
 	auto_buf options = BUF_INIT(1024);
 	int rc = 0;
@@ -424,12 +415,6 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 		     {c->hosts_path, "/etc/hosts"}};
 	int rc = 0;
 
-	if (c->host.shm_size) {
-		auto_free char *options = xasprintf("nosuid,noexec,nodev,mode=1777,size=%lld",
-						    (long long)c->host.shm_size);
-
-		spec_add_mount(s, "/dev/shm", "tmpfs", "shm", options);
-	}
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		if (files[i].source)
 			spec_add_mount(s, files[i].destination, "bind", files[i].source,
@@ -444,10 +429,8 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
 		rc = add_user_mount(in, i, s, e);
 	add_files(in, s);
-	drop_replaced_mounts(s);
 	if (has_init(c) && in->init)
 		spec_add_mount(s, INIT_PATH, "bind", in->init, "bind,ro,rprivate");
-	sort_mounts(s);
 	return rc;
 }
 
@@ -492,7 +475,7 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 	s->linux_.cgroups_path = container_cgroup_path(c, in->cgroup_parent);
 	s->root.readonly = c->host.readonly_rootfs;
 	if (in->netns || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
-		drop_namespace(s, "network");
+		namespace_drop(s, "network");
 	else
 		set_net_sysctls(&c->host, s);
 	if (in->netns)
@@ -500,7 +483,8 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 	set_strings(&c->host.masked_paths, &s->linux_.masked_paths);
 	set_strings(&c->host.readonly_paths, &s->linux_.readonly_paths);
 	if (c->host.cgroupns_mode && strcmp(c->host.cgroupns_mode, "host") == 0)
-		drop_namespace(s, "cgroup");
+		namespace_drop(s, "cgroup");
+	namespace_modes_apply(&c->host, in->donors, s);
 }
 
 /* ---- shim.json ---- */
@@ -536,6 +520,8 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 			struct shim_config *ret_shim, struct err *e)
 {
+	static const struct host_defaults none;
+	const struct host_defaults *host = in->host ? in->host : &none;
 	int rc;
 
 	spec_set_defaults(ret);
@@ -552,7 +538,17 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 	if (rc == 0)
 		rc = container_devices(&in->c->host, ret, e);
 	if (rc == 0)
+		rc = container_block_io(&in->c->host, &ret->linux_.resources.block_io, e);
+	if (rc == 0)
 		rc = set_shim(in, ret_shim, e);
+	if (rc == 0)
+		rc = device_requests_apply(&in->c->host, &host->cdi_spec_dirs, ret,
+					   &ret_shim->group_add, e);
+	if (rc == 0)
+		rc = container_runtime_set(host, in->c->host.runtime, in->files_dir, ret, ret_shim,
+					   e);
+	drop_replaced_mounts(ret);
+	sort_mounts(ret);
 	if (rc == 0)
 		rc = spec_validate(ret, e);
 	if (rc < 0) {

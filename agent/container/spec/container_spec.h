@@ -6,7 +6,9 @@
  */
 #pragma once
 
+#include "agent/container/spec/container_namespaces.h"
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_defaults.h"
 #include "runtime/container/shim/shim_config.h"
 #include "runtime/container/spec/spec.h"
 #include "runtime/image/snapshot/snapshot.h"
@@ -14,13 +16,15 @@
 struct container_spec_input {
 	const struct container *c;
 	const struct snapshot *snapshot;
-	const char *cgroup_parent; /* the default, for containers that set none */
-	const char *init;          /* host path of the init binary */
-	const char *netns;         /* path of a network namespace to join, or NULL */
-	bool dns;                  /* have the shim create DNS sockets */
+	const struct host_defaults *host; /* for its runtimes and CDI directories; may be NULL */
+	const char *cgroup_parent;        /* the default, for containers that set none */
+	const char *init;                 /* host path of the init binary */
+	const char *netns;                /* path of a network namespace to join, or NULL */
+	bool dns;                         /* have the shim create DNS sockets */
 	/* Secrets and configs that run_dir_files() writes to `files_dir`, or NULL. */
 	const struct engine_files *files;
 	const char *files_dir;
+	const struct donor_fds *donors; /* namespaces to join; NULL in a dry run */
 };
 
 /*
@@ -46,7 +50,14 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 		   struct spec_strs *ret);
 
 /*
- * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts and Config.Volumes. Anonymous volumes
+ * Appends the donor's mounts, except those of type tmpfs, to c->mounts, for
+ * container_mounts_make(). They are read-only unless `rw` is set. Returns 0 or -ENOSYS.
+ */
+int container_mounts_inherit(struct container *c, const struct container *donor, bool rw,
+			     struct err *e);
+/*
+ * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts, the inherited mounts that it already
+ * holds, and Config.Volumes, in that order of precedence. Anonymous volumes
  * get 64 hex digits as a name. A volume's source is volumes_root/NAME/_data. Returns -EINVAL or
  * -ENOSYS.
  */
@@ -54,7 +65,7 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 /* Returns whether the mount is an anonymous volume, which can be removed with its container. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
 /*
- * These return the mount's entry in HostConfig.Mounts and its volume subpath, or NULL if it has
+ * These return the mount's entry in HostConfig.Mounts and its subpath, or NULL if it has
  * none. `m` must be an element of c->mounts.
  */
 const struct mount *container_mount_asked(const struct container *c,

@@ -13,6 +13,7 @@
 
 #include "base/limits/container.h"
 #include "runtime/container/shim/json_log.h"
+#include "runtime/container/launch/external.h"
 #include "runtime/container/launch/launch.h"
 #include "runtime/container/shim/shim_config.h"
 #include "runtime/container/shim/shim_proto.h"
@@ -55,7 +56,9 @@ struct shim {
 	int listener;
 	int signals;
 	struct launched_container container;
-	pid_t relay; /* the PROXY protocol relay; 0 if it is not running */
+	struct external runtime; /* empty in the shim of an exec */
+	bool held;               /* see shim_launch_external_exec() */
+	pid_t relay;             /* the PROXY protocol relay; 0 if it is not running */
 	struct json_log log;
 	struct log_queue *queue; /* NULL unless the log driver forwards messages */
 	int log_helper;          /* the binary of shoal-log; -1 if it is not needed */

@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/shim/shim.h"
+#include "runtime/container/shim/shim_launch.h"
 
 #define SESSION_ROUNDS 8 /* passes over /proc when killing a session */
 
@@ -231,7 +231,7 @@ void shim_start_when_ready(struct shim *s)
 		return;
 	s->start_waits = false;
 	if (rc == 0)
-		rc = launch_start(&s->container, &e);
+		rc = shim_launch_start(s, &e);
 	s->starting = rc == 0;
 	if (rc < 0)
 		shim_answer_start(s, rc, &e);
@@ -255,6 +255,7 @@ int shim_abort_created(struct shim *s)
 		return -EALREADY;
 	s->start_waits = false;
 	shim_answer_start(s, -ECANCELED, NULL);
+	s->held = false;
 	(void)syscall(SYS_pidfd_send_signal, s->container.pidfd, SIGKILL, NULL, 0);
 	return 0;
 }
