@@ -62,8 +62,8 @@ def npm_modules(package):
     """Returns a node_modules directory with the newest version of the package and its dependencies."""
     def install(directory):
         directory.mkdir()
-        _run(debian_program("npm", "npm"), "install", "--ignore-scripts", "--omit=optional", "--prefix", directory,
-             package)
+        _run(conda_program("nodejs", "bin/node"), conda_program("nodejs", "bin/npm"), "install", "--ignore-scripts",
+             "--omit=optional", "--prefix", directory, package)
 
     return _cached(f"npm-{package}", install) / "node_modules"
 

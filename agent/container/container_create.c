@@ -349,6 +349,9 @@ static void set_defaults(const struct engine *e, struct container *c)
 /* Warns about settings that are accepted but have no effect. */
 static void create_warn(const struct host_config *h, struct strs *warnings)
 {
+	if (h->cpu_count || h->cpu_percent || h->io_max_iops || h->io_max_bandwidth)
+		strs_add(warnings, "CpuCount, CpuPercent, IOMaximumIOps and IOMaximumBandwidth are "
+				   "discarded: they apply only to Windows");
 	if (strcmp(h->network_mode, "host") == 0 && h->port_bindings.n)
 		strs_add(warnings, "Published ports are discarded when using host network mode");
 }

@@ -19,10 +19,9 @@
 #include "model/wire/frontend.h"
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
-#include "model/swarm/swap.h"
 #include "scheduler/constraint.h"
 #include "model/value/endpoint_options.h"
-#include "model/swarm/task_conditions.h"
+#include "model/swarm/task_features.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -110,10 +109,11 @@ static void spec_plain(struct service_spec *spec)
 /* Checks that all managers support what the spec uses. */
 static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
 {
+	const char *option = task_spec_newer_option(&spec->task);
 	int rc = control_service_sticky(c, spec, e);
 
-	if (rc == 0 && swap_is_set(&spec->task))
-		rc = control_feature_need(c, FEATURE_SWAP, "a service with swap settings", e);
+	if (rc == 0 && option)
+		rc = control_feature_need(c, FEATURE_TASK_OPTIONS, option, e);
 	return rc;
 }
 
@@ -236,8 +236,6 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
 	depends_warn(c, spec);
-	if (task_spec_has_conditions(&spec->task))
-		return control_feature_need(c, FEATURE_CONDITIONS, "{{if}} in a template", e);
 	return 0;
 }
 

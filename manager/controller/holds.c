@@ -4,9 +4,8 @@
 #include "manager/controller/holds.h"
 
 #include "model/swarm/encryption.h"
-#include "model/swarm/task_conditions.h"
+#include "model/swarm/task_features.h"
 #include "model/host/proxy.h"
-#include "model/swarm/swap.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {
@@ -62,10 +61,8 @@ void controller_template_group(const struct store *s, const struct template *tem
 	holds_group_of(template, ret);
 	if (spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
-	if (task_spec_has_conditions(&template->spec))
-		ret->feature_level = FEATURE_CONDITIONS;
-	if (swap_is_set(&template->spec))
-		ret->feature_level = FEATURE_SWAP;
+	if (task_spec_newer_option(&template->spec))
+		ret->feature_level = FEATURE_TASK_OPTIONS;
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,

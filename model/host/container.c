@@ -172,8 +172,6 @@ static const struct field host_config_fields[] = {
 	FIELD_LIST(T, 0, devices, "Devices", 0, device_mapping),
 	FIELD_STRS(T, 0, device_cgroup_rules, "DeviceCgroupRules", FIELD_NULL),
 	FIELD_LIST(T, 0, device_requests, "DeviceRequests", FIELD_NULL, device_request),
-	FIELD_I64(T, 0, kernel_memory, "KernelMemory", FIELD_OMIT),
-	FIELD_I64(T, 0, kernel_memory_tcp, "KernelMemoryTCP", FIELD_OMIT),
 	FIELD_I64(T, 0, memory_reservation, "MemoryReservation", 0),
 	FIELD_I64(T, 0, memory_swap, "MemorySwap", 0),
 	FIELD_OPT_I64(T, 0, memory_swappiness, "MemorySwappiness", 0),

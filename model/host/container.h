@@ -148,8 +148,6 @@ struct host_config {
 	LIST_OF(struct device_mapping) devices;
 	struct strs device_cgroup_rules;
 	LIST_OF(struct device_request) device_requests;
-	int64_t kernel_memory;
-	int64_t kernel_memory_tcp;
 	int64_t memory_reservation;
 	int64_t memory_swap;
 	int64_t *memory_swappiness;

@@ -90,8 +90,7 @@ extern const struct table removed_node_table;
 #define FEATURE_REMOVED_NODES 2u /* objects of KIND_REMOVED_NODE */
 #define FEATURE_NETWORKING 3u    /* virtual IPs, the routing mesh and related features */
 #define FEATURE_RECONCILE 4u     /* sticky placement, and image IDs in templates */
-#define FEATURE_CONDITIONS 5u    /* {{if}} in the templates of a task specification */
-#define FEATURE_SWAP 5u          /* the swap settings of services */
+#define FEATURE_TASK_OPTIONS 5u  /* see task_features.h */
 #define FEATURE_INGRESS 5u       /* the ingress network */
 #define FEATURE_LEVEL 5u         /* the level of this version */
 

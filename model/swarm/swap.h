@@ -1,8 +1,5 @@
 /*
  * The swap settings of a service: Resources.SwapBytes and Resources.MemorySwappiness (API 1.52).
- *
- * Older versions of Shoal would ignore them, so they need FEATURE_SWAP on all managers and on the
- * nodes that run the tasks.
  */
 #pragma once
 

@@ -50,7 +50,7 @@ class Refused:
 
 
 class Discarded:
-    """As in Docker, a limit that this kernel lacks is removed with a warning."""
+    """A limit that Linux or this kernel lacks causes a warning."""
 
     def __init__(self, value):
         self.value = value
@@ -115,7 +115,7 @@ CONFIG = {
     "WorkingDir": Inside("/work", "pwd", "/work"),
     "Entrypoint": Inside(["echo", "first"], "", "first sh -c"),
     "NetworkDisabled": Inside(True, "echo /sys/class/net/*", "/sys/class/net/lo\n", NetworkMode=""),
-    "MacAddress": Refused("02:00:00:00:00:01"),
+    "MacAddress": Inside("02:00:00:00:00:01", "cat /sys/class/net/eth0/address", "02:00:00:00:00:01", **BRIDGE),
     "OnBuild": Stored(["RUN true"]),
     "Labels": Outside({"given": "1"}, lambda api, i: api.containers(filters={"label": "given=1"})),
     "StopSignal": Outside("SIGUSR1", stops_with(9), TRAP),
@@ -142,12 +142,12 @@ HOST = {
                       "stat -c %t:%T /dev/given", "1:5"),
     "DeviceCgroupRules": Stored(["c 240:7 r"]) if V2 else limit(["c 240:7 r"], "devices/devices.list", "", "c 240:7 r"),
     "DeviceRequests": Inside([{"Driver": "cdi", "DeviceIDs": ["test.org/thing=one"]}], "echo $THING", "given"),
-    "KernelMemory": Refused(64 << 20),
-    "KernelMemoryTCP": Refused(64 << 20),
-    "CpuCount": Refused(1),
-    "CpuPercent": Refused(50),
-    "IOMaximumIOps": Refused(100),
-    "IOMaximumBandwidth": Refused(100),
+    "KernelMemory": Discarded(64 << 20),
+    "KernelMemoryTCP": Discarded(64 << 20),
+    "CpuCount": Discarded(1),
+    "CpuPercent": Discarded(50),
+    "IOMaximumIOps": Discarded(100),
+    "IOMaximumBandwidth": Discarded(100),
     "MemoryReservation": Stored(32 << 20),  # see test_update.py; some kernels keep no soft limits
     "MemorySwap": limit(96 << 20, "memory/memory.memsw.limit_in_bytes", "memory.swap.max", "100663296", "33554432",
                         Memory=64 << 20),
@@ -164,7 +164,7 @@ HOST = {
     "PortBindings": Outside({"80/tcp": [{"HostPort": "8077"}]}, has_port, **BRIDGE),
     "RestartPolicy": Outside({"Name": "always"}, lambda api, i: api.inspect_container(i)["RestartCount"], "true"),
     "AutoRemove": Outside(True, lambda api, i: not api.containers(all=True, filters={"id": i}), "true"),
-    "VolumeDriver": Refused("other"),
+    "VolumeDriver": Stored("other"),  # see test_volume_plugins.py for its effect
     "VolumesFrom": Inside(["donor"], "cat /proc/mounts", " /donated "),
     "Mounts": Inside([{"Type": "tmpfs", "Target": "/data"}], "cat /proc/mounts", " /data tmpfs"),
     "ConsoleSize": Inside([33, 77], "stty size", "33 77"),
@@ -207,7 +207,7 @@ def table_fields(table):
 
 def test_every_field_has_a_row():
     assert set(CONFIG) == table_fields("container_config")
-    assert set(HOST) == table_fields("host_config")
+    assert set(HOST) == table_fields("host_config") | {"KernelMemory", "KernelMemoryTCP"}  # dropped from the API
 
 
 @pytest.fixture(scope="module", name="disk")

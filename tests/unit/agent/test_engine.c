@@ -51,10 +51,10 @@ static void test_refused_by_name(void **state)
 {
 	(void)state;
 	assert_int_equal(rig_create("{\"Image\":\"busybox\",\"HostConfig\":{\"NetworkMode\":"
-				    "\"none\",\"CpuCount\":2}}",
+				    "\"none\",\"CpuRealtimePeriod\":2}}",
 				    NULL),
 			 -ENOSYS);
-	assert_non_null(strstr(rig.err.msg, "CpuCount"));
+	assert_non_null(strstr(rig.err.msg, "CpuRealtimePeriod"));
 	assert_int_equal(rig_create("{\"Image\":\"busybox\",\"HostConfig\":{\"NetworkMode\":"
 				    "\"none\",\"Binds\":[\"a/b:/x\"]}}",
 				    "bad-bind"),

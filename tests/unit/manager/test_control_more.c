@@ -387,13 +387,17 @@ static void ipv6_waits_until_all_managers_know_it(void **state)
 	store_free(s);
 }
 
-static void conditions_wait_until_all_managers_know_them(void **state)
+static void newer_options_wait_until_all_managers_know_them(void **state)
 {
 	static const char spec[] =
 		"{\"Name\":\"db\",\"Labels\":{\"shoal.placement.sticky\":\"true\"},"
 		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\","
 		"\"Env\":[\"A={{if .Task.Slot}}a{{end}}\"]}},\"Mode\":{\"Replicated\":{}}}";
-	struct node_description upgraded = {.feature_level = FEATURE_CONDITIONS};
+	static const char image[] =
+		"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\",\"Mounts\":"
+		"[{\"Type\":\"image\",\"Source\":\"b\",\"Target\":\"/"
+		"b\"}]}},\"Mode\":{\"Replicated\":{}}}";
+	struct node_description upgraded = {.feature_level = FEATURE_TASK_OPTIONS};
 	struct control_request seen = {
 		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
 	struct store *s = with_cluster();
@@ -401,9 +405,11 @@ static void conditions_wait_until_all_managers_know_them(void **state)
 
 	assert_int_equal(create(s, spec, &id), -EINVAL);
 	assert_non_null(strstr(last.msg, "{{if}} in a template requires a newer version"));
+	assert_int_equal(create(s, image, &id), -EINVAL);
+	assert_non_null(strstr(last.msg, "a mount of type image requires a newer version"));
 	assert_int_equal(ask(s, &seen, NULL), 0);
 	assert_ok(create(s, spec, &id), &last);
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_CONDITIONS);
+	assert_int_equal(store_cluster(s)->feature_level, FEATURE_TASK_OPTIONS);
 	store_free(s);
 }
 
@@ -556,7 +562,7 @@ int main(void)
 		TEST(so_many_ports_and_no_more),
 		TEST(the_subnet_of_a_removed_network_is_free),
 		TEST(ipv6_waits_until_all_managers_know_it),
-		TEST(conditions_wait_until_all_managers_know_them),
+		TEST(newer_options_wait_until_all_managers_know_them),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
 	};

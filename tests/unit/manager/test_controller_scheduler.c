@@ -275,7 +275,7 @@ static void an_older_node_gets_no_task_with_swap_settings(void **state)
 	assert_running(c, "swap", 0);
 
 	n = controllers_edit(c, KIND_NODE, "old");
-	n->description.feature_level = FEATURE_SWAP;
+	n->description.feature_level = FEATURE_TASK_OPTIONS;
 	controllers_update(c, n);
 	controllers_pass(c, NS_PER_SEC);
 	assert_running(c, "swap", 1);

@@ -1,0 +1,33 @@
+/*
+ * Finds the settings that need FEATURE_TASK_OPTIONS. See task_features.h.
+ */
+#include "model/swarm/task_features.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/template/template.h"
+#include "model/swarm/swap.h"
+
+static bool spec_has_conditions(const struct container_spec *c)
+{
+	STRS_EACH (variable, &c->env)
+		if (template_has_conditions(variable))
+			return true;
+	LIST_EACH (m, &c->mounts)
+		if (template_has_conditions(str_or_empty(m->source)))
+			return true;
+	return template_has_conditions(str_or_empty(c->hostname));
+}
+
+const char *task_spec_newer_option(const struct task_spec *spec)
+{
+	if (swap_is_set(spec))
+		return "a service with swap settings";
+	if (!spec->container)
+		return NULL;
+	LIST_EACH (m, &spec->container->mounts)
+		if (strcmp(str_or_empty(m->type), "image") == 0)
+			return "a mount of type image";
+	return spec_has_conditions(spec->container) ? "{{if}} in a template" : NULL;
+}
