@@ -1,0 +1,48 @@
+/*
+ * Runs image_add_digest() as a job. See agent/engine/engine_digest.h.
+ */
+#include "agent/engine/engine_digest.h"
+#include "agent/engine/engine_impl.h"
+#include "runtime/image/store/store_digest.h"
+
+struct digest_job {
+	struct job job;
+	struct engine *engine;
+	char *source, *target;
+	engine_done done;
+	void *arg;
+};
+
+static void digest_job_run(struct job *j)
+{
+	const struct digest_job *d = container_of(j, struct digest_job, job);
+
+	j->status = image_add_digest(d->engine->images, d->source, d->target, &j->err);
+}
+
+static void digest_job_done(struct job *j)
+{
+	struct digest_job *d = container_of(j, struct digest_job, job);
+	struct engine *e = d->engine;
+
+	d->done(d->arg, j->status, j->status < 0 ? &j->err : NULL);
+	free(d->source);
+	free(d->target);
+	free(d);
+	engine_release(e);
+}
+
+void engine_image_add_digest(struct engine *e, const char *source, const char *repository,
+			     const char *digest, engine_done done, void *arg)
+{
+	struct digest_job *d = xmalloc(sizeof *d);
+
+	*d = (struct digest_job){.job = {.run = digest_job_run, .done = digest_job_done},
+				 .engine = e,
+				 .source = xstrdup(source),
+				 .target = xasprintf("%s@%s", repository, digest),
+				 .done = done,
+				 .arg = arg};
+	engine_hold(e);
+	engine_job_start(e, &d->job, JOB_POOL);
+}
