@@ -206,7 +206,7 @@ def test_local_cluster(reader):
 def test_migrating_from_swarm(host):
     page = PAGES / "migrating-from-swarm.md"
     (host.checkout / "stack.yml").write_text(blocks(page, "yaml")[0])
-    host.enter += ["env", "DOCKER_HOST=unix:///run/dockerd.sock"]
+    host.enter += ["env", "DOCKER_HOST=unix:///run/docker.sock"]
     host.prepare(f"""
         echo '{{}}' >dockerd.json
         setsid dockerd --config-file dockerd.json --host "$DOCKER_HOST" --cgroup-parent {cgroup_of(host)}/docker \\

@@ -1,0 +1,191 @@
+/*
+ * Helper containers. See helper.h.
+ */
+#include "cli/migrate/helper.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <sys/wait.h>
+
+#include "base/file.h"
+#include "base/limits/daemon.h"
+#include "cli/call.h"
+#include "cli/container/demux.h"
+
+/* ldd prints the paths of the programs as well as those of their libraries. */
+static char image_script[] =
+	"ldd /bin/sh /bin/tar /bin/cat /bin/sleep /bin/sync | grep -o '/[^ :]*' | sort -u |"
+	" cut -c 2- | /bin/tar --create --file - --directory / --dereference --hard-dereference"
+	" --owner 0 --group 0 --files-from -";
+
+bool helper_fits(const struct daemon *d)
+{
+	struct utsname host;
+
+	return uname(&host) == 0 && doc_is(d->info, "Architecture", host.machine);
+}
+
+static int helper_build(struct buf *ret, struct err *e)
+{
+	static char shell[] = "/bin/sh", option[] = "-c", path[] = "PATH=/usr/bin:/bin";
+	char *argv[] = {shell, option, image_script, NULL}, *env[] = {path, NULL};
+	posix_spawn_file_actions_t actions;
+	int ends[2], status = -1, rc;
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return err_sys(e, "cannot create a pipe");
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+	rc = -posix_spawn(&pid, shell, &actions, NULL, argv, env);
+	posix_spawn_file_actions_destroy(&actions);
+	close(ends[1]);
+	if (rc < 0) {
+		close(ends[0]);
+		return err_code(e, rc, "cannot run %s", shell);
+	}
+	rc = file_read_fd(ends[0], ret);
+	close(ends[0]);
+	if (waitpid(pid, &status, 0) < 0 || status != 0 || rc < 0)
+		return err_set(e, -ENOEXEC,
+			       "cannot build the helper image: this host needs GNU tar, coreutils "
+			       "and ldd");
+	return 0;
+}
+
+int helper_import(struct daemon *d, const char *name, const void *tar, size_t n, struct err *e)
+{
+	auto_free char *path = xasprintf("/images/create?fromSrc=-&repo=%s&tag=latest", name);
+	const struct http_call call = {.method = "POST",
+				       .path = path,
+				       .body = tar,
+				       .body_len = n,
+				       .body_type = "application/x-tar",
+				       .timeout_ms = d->timeout_ms};
+	struct http_answer answer;
+	int rc = daemon_send(d, &call, &answer, e);
+
+	if (rc < 0)
+		return err_wrap(e, "cannot import the image %s", name);
+	if (strstr(buf_text(&answer.body), "\"error"))
+		rc = err_set(e, -EREMOTEIO, "cannot import the image %s at %s: %s", name, d->url,
+			     buf_text(&answer.body));
+	http_answer_done(&answer);
+	return rc;
+}
+
+int helper_prepare(struct daemon *d, struct err *e)
+{
+	auto_buf tar = BUF_INIT(LIMIT_HTTP_ANSWER);
+	json_auto_t *image = NULL;
+
+	if (d->helper)
+		return 0;
+	if (helper_build(&tar, e) < 0 || helper_import(d, HELPER, tar.p, tar.len, e) < 0 ||
+	    daemon_get(d, &image, e, "/images/%/json", HELPER) < 0)
+		return e->code;
+	d->helper = xstrdup(doc_text(image, "Id"));
+	return 0;
+}
+
+int helper_clear(struct daemon *d, struct err *e)
+{
+	int rc = daemon_delete(d, "/containers/%?force=1", HELPER, e);
+
+	str_set(&d->helper, NULL);
+	return rc < 0 ? rc : daemon_delete(d, "/images/%?force=1", HELPER, e);
+}
+
+int helper_stream_open(struct helper_stream *s, struct daemon *d, const char *path,
+		       const char *body, struct err *e)
+{
+	const struct http_call call = {.method = "POST",
+				       .path = path,
+				       .body = body,
+				       .body_len = body ? strlen(body) : 0,
+				       .timeout_ms = d->timeout_ms};
+	int rc = http_client_hijack(d->http, &call, &s->answer, &s->fd, e);
+
+	s->timeout_ms = d->timeout_ms;
+	s->errors = BUF_INIT(ERR_MSG_MAX);
+	s->answer.body.secret = true;
+	if (rc == 0 && s->fd < 0 && call_refusal(&s->answer, e) == 0)
+		(void)err_set(e, -EPROTO, "unexpected status %d", s->answer.status);
+	return s->fd < 0 ? err_wrap(e, "cannot attach to the helper at %s", d->url) : 0;
+}
+
+void helper_stream_done(struct helper_stream *s)
+{
+	fd_close_at(&s->fd);
+	http_answer_done(&s->answer);
+	buf_done(&s->errors);
+}
+
+struct helper_output {
+	int (*sink)(void *arg, const void *p, size_t n);
+	void *arg;
+};
+
+static ssize_t helper_output_write(void *cookie, const char *p, size_t n)
+{
+	const struct helper_output *o = cookie;
+
+	return o->sink(o->arg, p, n) < 0 ? 0 : (ssize_t)n;
+}
+
+static ssize_t helper_errors_write(void *cookie, const char *p, size_t n)
+{
+	struct buf *errors = cookie;
+
+	(void)buf_add(errors, p, MIN_OF(n, errors->max - errors->len));
+	return (ssize_t)n;
+}
+
+static int helper_frames_read(struct helper_stream *s, struct demux *frames, struct err *e)
+{
+	struct pollfd readable = {.fd = s->fd, .events = POLLIN};
+	char bytes[64u << 10];
+	ssize_t n = 1;
+	int rc = demux_take(frames, buf_text(&s->answer.body), s->answer.body.len, e);
+
+	while (rc == 0 && n > 0) {
+		if (poll(&readable, 1, (int)s->timeout_ms) == 0) {
+			rc = err_set(e, -ETIMEDOUT, "the helper does not respond (see --timeout)");
+			break;
+		}
+		n = read(s->fd, bytes, sizeof bytes);
+		if (n > 0)
+			rc = demux_take(frames, bytes, (size_t)n, e);
+		else if (n < 0 || frames->head_len)
+			rc = err_set(e, -ECONNRESET, "the connection to the helper was lost");
+	}
+	explicit_bzero(bytes, sizeof bytes);
+	return rc;
+}
+
+int helper_stream_read(struct helper_stream *s, int (*sink)(void *arg, const void *p, size_t n),
+		       void *arg, struct err *e)
+{
+	struct helper_output output = {sink, arg};
+	struct demux frames = {
+		.out = fopencookie(&output, "w",
+				   (cookie_io_functions_t){.write = helper_output_write}),
+		.err = fopencookie(&s->errors, "w",
+				   (cookie_io_functions_t){.write = helper_errors_write}),
+	};
+	int rc;
+
+	/* Without buffers, stdio keeps no copy of a secret. */
+	if (frames.out && frames.err && setvbuf(frames.out, NULL, _IONBF, 0) == 0)
+		rc = helper_frames_read(s, &frames, e);
+	else
+		rc = err_set(e, -ENOMEM, "cannot read the helper's output: out of memory");
+	if (frames.out)
+		(void)fclose(frames.out);
+	if (frames.err)
+		(void)fclose(frames.err);
+	return rc;
+}
