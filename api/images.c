@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_digest.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/images.h"
@@ -204,8 +205,11 @@ char *images_name_arg(const struct api_req *r)
 static void image_tag_handler(struct api_req *r)
 {
 	auto_free char *target = images_name_arg(r);
+	const char *digest = http_req_arg(r->http, "digest");
 
-	if (target)
+	if (target && digest)
+		engine_image_add_digest(r->ctx, r->vars[0], target, digest, tagged, r);
+	else if (target)
 		engine_image_tag(r->ctx, r->vars[0], target, tagged, r);
 	else
 		api_reply_fail(r, -EINVAL, "the query parameter \"repo\" is missing");

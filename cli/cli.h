@@ -74,6 +74,7 @@ CLI_HANDLER(cli_image_prune);
 CLI_HANDLER(cli_system_df);
 CLI_HANDLER(cli_save);
 CLI_HANDLER(cli_logs);
+CLI_HANDLER(cli_migrate);
 CLI_HANDLER(cli_container_run);
 CLI_HANDLER(cli_container_update);
 CLI_HANDLER(cli_exec);

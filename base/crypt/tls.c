@@ -96,6 +96,20 @@ static X509 *pinned_root(const struct tls *t, X509_STORE_CTX *ctx)
 	return found;
 }
 
+/* Shoal's managers send their root certificate along with their own, and Docker's do not. */
+static int pinned_root_error(struct tls *t, X509_STORE_CTX *ctx)
+{
+	if (sk_X509_num(X509_STORE_CTX_get0_untrusted(ctx)) == 1 &&
+	    strcmp(t->peer->info.unit, "swarm-manager") == 0)
+		return err_set(
+			&t->why, -EKEYREJECTED,
+			"this is a manager of a Docker swarm, which Shoal cannot join: create "
+			"a new swarm with `shoal swarm init`, and move to it with `shoal migrate`");
+	return err_set(&t->why, -EKEYREJECTED,
+		       "the remote manager's root certificate does not match the join token: check "
+		       "the address and the token, which must come from `shoal swarm join-token`");
+}
+
 static int verify_chain(struct tls *t, X509_STORE_CTX *ctx)
 {
 	X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(ctx);
@@ -106,9 +120,7 @@ static int verify_chain(struct tls *t, X509_STORE_CTX *ctx)
 	if (t->pinned) {
 		root = pinned_root(t, ctx);
 		if (!root)
-			return err_set(&t->why, -EKEYREJECTED,
-				       "the remote manager's root certificate does not match the "
-				       "join token: check the address and the token");
+			return pinned_root_error(t, ctx);
 		trusted = sk_X509_new_null();
 		(void)sk_X509_push(trusted, root);
 		X509_STORE_CTX_set0_trusted_stack(ctx, trusted);

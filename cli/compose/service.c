@@ -375,6 +375,8 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	struct service_maker m = {.stack = s, .node = n, .spec = spec};
 
 	m.c = spec->task.container = xcalloc(1, sizeof *m.c);
+	/* As in docker's stacks. Traefik ignores the virtual address of a service without it. */
+	spec->endpoint = xcalloc(1, sizeof *spec->endpoint);
 	spec->name = xasprintf("%s_%s", s->name, n->key);
 	compose_keys(p, n, service_keys, ARRAY_LEN(service_keys), &m);
 	stack_service_networks(p, compose_get(n, "networks"), &m);

@@ -322,6 +322,18 @@ static const struct flag stack_plan_flags[] = {
 	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
 	TABLE_OR_JSON,
 };
+static const struct flag migrate_flags[] = {
+	{"from", 0, FLAG_LIST, "Socket of a Docker node; give one for each node"},
+	{"to", 0, FLAG_LIST, "Socket of a Shoal node other than --host; give one for each node"},
+	{"dry-run", 0, FLAG_BOOL, "List what would be refused or would differ, and move nothing"},
+	{"rollback", 0, FLAG_BOOL, "Remove moved services from Shoal and start them on Docker"},
+	{"node", 0, FLAG_LIST, "Pair nodes whose host names differ (DOCKER_NODE=SHOAL_NODE)"},
+	{"bind", 0, FLAG_LIST, "Change the source of bind mounts (OLD=NEW)"},
+	{"keep-volume", 0, FLAG_LIST, "Use Shoal's volume of this name instead of copying it"},
+	{"skip-anonymous-volumes", 0, FLAG_BOOL, "Let anonymous volumes start empty"},
+	{"timeout", 0, FLAG_DURATION, "Time to wait for a request or a service (default 5m)"},
+	{"with-registry-auth", 0, FLAG_BOOL, "Give the services your registry credentials"},
+};
 static const struct flag stack_ls_flags[] = {FORMAT, QUIET};
 static const struct flag stack_rm_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Do not wait for stack removal"}};
@@ -337,6 +349,9 @@ static const struct command commands[] = {
 	 cli_config_ls, F(list_flags), 0, 0, false},
 	{"config rm", "config remove", "CONFIG [CONFIG...]", "Remove one or more configs",
 	 cli_config_rm, NO_FLAGS, 1, -1, false},
+
+	{"migrate", NULL, "[OPTIONS] [STACK...]", "Move stacks from a Docker swarm to this swarm",
+	 cli_migrate, F(migrate_flags), 0, -1, false},
 
 	{"node demote", NULL, "NODE [NODE...]",
 	 "Demote one or more nodes from manager in the swarm",

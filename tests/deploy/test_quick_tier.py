@@ -20,6 +20,7 @@ FEATURES = {
     "GPUs": "host/test_service_node.py::test_named_and_numbered_are_given_once_and_come_back",
     "devices": "host/test_service_node.py::test_a_permitted_device",
     "stacks": "host/test_stack.py::test_deploy_again_prune_and_rm",
+    "migration": "cluster/test_migrate.py::test_a_stack_moves_and_returns",
     "several managers": "cluster/test_swarm.py::test_the_leader_is_killed_and_the_service_goes_on",
     "mutual TLS": "cluster/test_strangers.py::test_without_a_certificate_only_joining_is_served",
     "backup": "cluster/test_backup.py::test_a_backup_under_load_is_restored_beside_the_running_swarm",

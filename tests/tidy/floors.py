@@ -130,6 +130,7 @@ ROOMS = {
         "swarm": [".", "format", "spec"],
         "service": [".", "format", "spec", "image", "container"],
         "stack": [".", "format", "image", "compose", "service"],
+        "migrate": [".", "image", "container"],
         "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
                     "stack"],
     },
