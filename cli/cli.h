@@ -77,6 +77,7 @@ CLI_HANDLER(cli_system_prune);
 CLI_HANDLER(cli_dial_stdio);
 CLI_HANDLER(cli_save);
 CLI_HANDLER(cli_logs);
+CLI_HANDLER(cli_migrate);
 CLI_HANDLER(cli_container_run);
 CLI_HANDLER(cli_container_update);
 CLI_HANDLER(cli_exec);
