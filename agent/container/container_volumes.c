@@ -362,7 +362,7 @@ int container_volumes_mount(const struct container *c, const char *dir, struct e
 		const char *subpath = container_mount_subpath(c, m);
 		auto_free char *path = run_dir_volume(dir, i);
 
-		if (!subpath)
+		if (!subpath || strcmp(m->type, "volume") != 0)
 			continue;
 		rc = dir_make(folder, 0700, e);
 		if (rc == 0)

@@ -48,6 +48,10 @@ static int control_network_spec_check(const struct network_spec *s, struct err *
 
 static bool option_has_effect(const struct network_spec *s, const char *key)
 {
+	/* The nodes parse these, so only options outside Docker's names are known to be unused. */
+	if (network_driver_is_local(s->driver))
+		return strstr(key, "com.docker.network.") || strstr(key, "vlan_") ||
+		       strcmp(key, "parent") == 0;
 	if (strcmp(key, OPTION_ENCRYPTED) == 0 || strcmp(key, OPTION_KEY_PERIOD) == 0)
 		return network_is_encrypted(s);
 	return strcmp(key, OPTION_MTU) == 0;
@@ -63,7 +67,8 @@ static void network_spec_warn(const struct store *view, const struct network_spe
 		if (!option_has_effect(s, s->options.v[i].key))
 			(void)buf_addf(&text, "%sthe option %.100s has no effect",
 				       text.len ? "; " : "", s->options.v[i].key);
-	control_subnets_warn(view, s, &text);
+	if (!network_driver_is_local(s->driver))
+		control_subnets_warn(view, s, &text);
 	if (text.len)
 		strs_add(warnings, buf_text(&text));
 }
@@ -106,8 +111,7 @@ int control_network_create(struct control *c, const struct control_request *r, s
 	str_set(&n->spec.scope, "swarm");
 	changes_create(c->out, &n->o);
 	str_set(&c->answer->id, id);
-	if (!local)
-		network_spec_warn(c->view, &n->spec, &c->answer->warnings);
+	network_spec_warn(c->view, &n->spec, &c->answer->warnings);
 	return 0;
 }
 

@@ -27,6 +27,7 @@ def test_the_swarm_shows_its_settings_as_docker_does(swarm):
     assert spec["Orchestration"] == {"TaskHistoryRetentionLimit": 5}
     assert spec["Raft"] == {
         "SnapshotInterval": 10000,
+        "KeepOldSnapshots": 0,
         "LogEntriesForSlowFollowers": 500,
         "ElectionTick": 10,
         "HeartbeatTick": 1,

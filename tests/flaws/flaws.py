@@ -13,7 +13,7 @@ Flaw = namedtuple("Flaw", "names edits test")
 RUNTIME = "runtime/container/"
 # Links of the image lead to where they would lead on the host.
 FOLLOW = [
-    Edit(RUNTIME + "root/path.c", ".resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS,", ".resolve = 0,"),
+    Edit(RUNTIME + "root/path.c", "RESOLVE_NO_MAGICLINKS |", "0 &"),
     Edit(RUNTIME + "root/path.c", "root_fd, *path ? path : \"/\", &how",
          "root_fd, path[strspn(path, \"/\")] ? path + strspn(path, \"/\") : \".\", &how"),
 ]

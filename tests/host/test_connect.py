@@ -127,7 +127,6 @@ def test_what_is_refused_changes_nothing(daemon, name):
         ("none", {}, "other networks"),
         ("one", {"IPAMConfig": {"IPv4Address": "10.198.1.200"}}, "already in use"),
         ("one", {"IPAMConfig": {"IPv4Address": "10.9.9.9"}}, "no configured subnet"),
-        ("one", {"DriverOpts": {"a.b": "c"}}, "a.b"),
         ("one", {"DriverOpts": {IFNAME: "eth0"}}, "already has an interface eth0"),
         ("one", {"DriverOpts": {IFNAME: "a/b"}}, "invalid interface name"),
         ("one", {"DriverOpts": {SYSCTLS: "net.ipv4.ip_forward=1"}}, "unrecognised"),

@@ -108,7 +108,7 @@ def test_without_a_parent_containers_reach_only_each_other(site):
 
 def test_what_cannot_work_is_refused(site):
     for flags, text in (("-o parent=wire9.5", "no interface wire9"), ("-o parent=wire0.4095", "VLAN ID"),
-                        ("-o parent=lo", "Ethernet"), ("-o ipvlan_mode=l2", "not supported by the driver macvlan"),
+                        ("-o parent=lo", "Ethernet"), ("-o macvlan_mode=l2", "takes one of"),
                         ("-o parent=wire0 -o com.docker.network.driver.mtu=9000", "whose MTU is 1500"),
                         ("--config-from none", "does not exist"), ("--config-only --internal", "only addresses"),
                         ("--config-from x --ipv6", "set addresses and options on x")):
@@ -165,7 +165,8 @@ def test_a_task_tells_what_its_node_lacks_until_that_is_mended(site, serve):
 
 
 def test_a_bridge_of_the_swarm_comes_and_goes_with_its_tasks(site, serve):
-    assert "not supported" in site.refusal("network", "create", "--scope", "swarm", "-o", "a=b", "n")
+    assert "a has no effect" in site.shoal("network", "create", "--scope", "swarm", "-o", "a=b", "n").stderr
+    site.daemon.docker("network", "rm", "n")
     network = site.network("--scope", "swarm", "--attachable", "-o", "com.docker.network.bridge.name=each")
     assert "runs no task in it" in site.refusal("run", "--rm", "--network", network, IMAGE, "true")
     assert "each" not in site.host.sh("ip link")

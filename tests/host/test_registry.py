@@ -266,7 +266,7 @@ def test_settings_are_read_again(host):
     host.forget(name)
     assert host.run("pull", name).returncode == 1
     # What cannot be read leaves everything as it was.
-    (host.root / "daemon.json").write_text('{"registry-mirrors": ["nowhere"]}')
+    (host.root / "daemon.json").write_text('{"registry-mirrors": ["ftp://nowhere"]}')
     host.process.send_signal(signal.SIGHUP)
     wait_for("a line in the log", lambda: "keeping the current settings" in host.log.read_text())
     assert info(host)["NoProxy"] == OUTSIDE

@@ -191,8 +191,8 @@ REFUSED = {
                     "propagation"),
     "Options of another type": ({"ContainerSpec": {"Mounts": [
         {"Type": "bind", "Source": "/", "Target": "/v", "VolumeOptions": {}}]}}, "VolumeOptions"),
-    "DriverOpts of a network": ({"Networks": [{"Target": "bridge", "DriverOpts": {"a.b": "c"}}]},
-                                "a.b"),
+    "DriverOpts of a network": ({"Networks": [{"Target": "bridge", "DriverOpts": {
+        "com.docker.network.endpoint.ifname": "lo"}}]}, "DriverOpts"),
     "Networks with that of the node": ({"Networks": [{"Target": "host"}, {"Target": "bridge"}]},
                                        "host cannot be combined"),
     "Alias in that of the node": ({"Networks": [{"Target": "host", "Aliases": ["a"]}]}, "alias"),
@@ -233,7 +233,7 @@ def test_refused_at_create(create, field):
 
 def test_networks_where_old_clients_have_them(create):
     answer = create(spec={"Networks": [{"Target": "bridge", "DriverOpts": {"a.b": "c"}}]})
-    assert answer.status_code == 501 and "a.b" in answer.text
+    assert answer.status_code == 201 and "a.b" in answer.text
 
 
 @pytest.mark.slow

@@ -93,7 +93,7 @@ ROOMS = {
         "seccomp": ["spec", "process"],
         "launch": [".", "spec", "cgroup", "root", "process", "seccomp"],
         "relay": ["spec", "cgroup"],
-        "shim": ["spec", "cgroup", "root", "launch", "relay"],
+        "shim": ["spec", "cgroup", "root", "process", "launch", "relay"],
     },
     "agent": {
         "engine": [],

@@ -15,6 +15,7 @@
 #include "agent/network/endpoint/network_shared.h"
 #include "agent/network/state/hostnet.h"
 #include "base/limits/network.h"
+#include "base/log.h"
 #include "model/host/proxy.h"
 #include "model/value/endpoint_options.h"
 
@@ -468,6 +469,9 @@ int network_container_add(struct engine *e, struct container *c, const char *ref
 			       c->name, net ? net->pub.name : ref);
 	if (s.links.n && net && !net->dns)
 		return err_set(err, -EINVAL, "links are only supported for user-defined networks");
+	if (endpoint_option_unknown(&s.driver_opts)) /* the response cannot carry a warning */
+		log_warn("container %s: the endpoint option %.100s has no effect", c->name,
+			 endpoint_option_unknown(&s.driver_opts));
 	if (network_place(c, ref, net) < c->networks.endpoints.n) /* the new settings replace it */
 		network_take_out(c, network_place(c, ref, net));
 	s.network = net ? net->pub.id : NULL;

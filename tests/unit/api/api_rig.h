@@ -7,6 +7,7 @@
 
 #include "api/cluster/swarm.h"
 #include "unit/api/fake_engine.h"
+#include "unit/api/fake_images.h"
 #include "unit/api/fake_registry.h"
 
 static struct api_router *rig_router;
