@@ -5,6 +5,7 @@
 
 #include <fcntl.h>
 
+#include "agent/container/container_images.h"
 #include "agent/container/container_run.h"
 #include "agent/container/container_volumes.h"
 #include "base/clock.h"
@@ -18,6 +19,7 @@ struct container_view {
 	struct container *copy; /* the job's private copy while it mounts */
 	int root, namespace;
 	bool mounted;   /* the view has mounted the root itself */
+	bool inherits;  /* it uses the volumes and images that the last run has mounted */
 	unsigned users; /* 0 once it is being closed */
 
 	struct op *successor;       /* a request for the next view, which waits for the close */
@@ -136,11 +138,21 @@ static void view_opened(struct job *j)
 	op_end(v->opener, j->status, &err);
 }
 
+static int view_sources_mount(const struct engine *engine, struct container *copy, struct err *e)
+{
+	auto_free char *dir = container_run_dir(engine, copy->id);
+	int rc = container_volumes_acquire(engine, copy, copy->id, e);
+
+	if (rc == 0)
+		rc = container_volumes_mount(copy, dir, e);
+	return rc < 0 ? rc : container_images_mount(engine, copy, dir, e);
+}
+
 static void view_mount_run(struct job *j)
 {
 	struct container_view *v = container_of(j, struct container_view, job);
 
-	j->status = container_volumes_acquire(v->live->engine, v->copy, v->copy->id, &j->err);
+	j->status = v->inherits ? 0 : view_sources_mount(v->live->engine, v->copy, &j->err);
 	if (j->status < 0)
 		return;
 	v->root = container_root_mount(v->live->engine, v->copy, &j->err);
@@ -148,8 +160,9 @@ static void view_mount_run(struct job *j)
 }
 
 /* Takes the runtime directory and the volumes as a start does. The cleanup releases them. */
-static void view_mount(struct container_view *v)
+static void view_mount_begin(void *arg)
 {
+	struct container_view *v = arg;
 	struct container_live *l = v->live;
 
 	v->mounted = true;
@@ -157,6 +170,21 @@ static void view_mount(struct container_view *v)
 	l->dirty = true;
 	atomic_fetch_add(&l->engine->containers->starts, 1);
 	view_job(v, view_mount_run, view_opened);
+}
+
+/*
+ * The mounts of the last run or view may still exist, because their cleanup is queued behind this
+ * operation. They are removed first, unless the shim still uses the runtime directory.
+ */
+static void view_mount(struct container_view *v)
+{
+	struct container_live *l = v->live;
+
+	v->inherits = l->link || l->lost || l->c->status == CONTAINER_RUNNING;
+	if (v->inherits)
+		view_mount_begin(v);
+	else
+		container_cleanup(l, view_mount_begin, v);
 }
 
 static void view_join_run(struct job *j)

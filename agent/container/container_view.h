@@ -22,8 +22,7 @@ struct container_live *container_view_live(const struct container_view *v);
 
 /* Returns the root's descriptor, for runtime/container/root/path.h. It belongs to the view. */
 int container_view_root(const struct container_view *v);
-/* Returns -EBUSY if the view's users must release it now. They call this while they work or wait.
- */
+/* Returns -EBUSY if the view's users must release it now. They poll this as they work or wait. */
 int container_view_check(const struct container_view *v, struct err *e);
 
 enum view_eviction {
@@ -46,6 +45,8 @@ bool container_view_is_mounted(const struct container_live *l);
  * descriptor that keeps its mounts alive. Returns -ESRCH if the process has exited.
  */
 int container_root_join(int pidfd, int *ret_namespace, struct err *e);
-/* Mounts the files of a container that is not running. They stay mounted until the root is closed.
+/*
+ * Mounts the files of a container that is not running. They stay mounted until the root is closed.
+ * Its volumes and images must already be mounted on the host.
  */
 int container_root_mount(const struct engine *engine, const struct container *c, struct err *e);

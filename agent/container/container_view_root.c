@@ -15,10 +15,8 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "agent/container/container_images.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_view.h"
-#include "agent/container/container_volumes.h"
 #include "agent/container/spec/container_spec.h"
 #include "base/file.h"
 #include "runtime/container/root/mount.h"
@@ -163,9 +161,14 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 
 	if (rc < 0)
 		return rc;
-	/* A device that the host no longer has must not keep users from their files. */
-	shallow.host.devices.n = 0;
-	shallow.host.device_requests.n = 0;
+	/*
+	 * Keep only the settings that affect files. A device or runtime that the host no longer has
+	 * must not keep users from those, and the host's /dev/shm is not among them.
+	 */
+	shallow.host = (struct host_config){.mounts = c->host.mounts,
+					    .binds = c->host.binds,
+					    .tmpfs = c->host.tmpfs,
+					    .readonly_rootfs = c->host.readonly_rootfs};
 	rc = container_init_layer(engine, &snapshot.lowers, e);
 	if (rc == 0)
 		rc = container_spec_make(&in, &spec, &shim, e);
@@ -173,10 +176,6 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 	if (rc < 0)
 		return rc;
 	rc = dir_make(mount_point, 0700, e);
-	if (rc == 0)
-		rc = container_volumes_mount(c, dir, e);
-	if (rc == 0)
-		rc = container_images_mount(engine, c, dir, e);
 	if (rc == 0)
 		rc = mount_overlay_apart(&shim.overlay, mount_point, assemble,
 					 &(struct assembly){c, &spec}, e);
