@@ -263,7 +263,9 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 		return MHD_YES;
 	}
 	req->heard_ms = http_now_ms();
-	if (req->mode == HTTP_BODY_COLLECT)
+	if (req->draining)
+		(void)buf_add(&req->body, p, *len);
+	else if (req->mode == HTTP_BODY_COLLECT)
 		collect(req, p, *len);
 	else if (req->mode == HTTP_BODY_STREAM)
 		stream_piece(req, p, *len);

@@ -150,6 +150,9 @@ static void on_request_completed(void *cls, struct MHD_Connection *mhd, void **c
 	*context = NULL;
 	if (!c)
 		return;
+	if (c->req && c->req->draining)
+		http_hijack_drained(c,
+				    !c->req->cut && code != MHD_REQUEST_TERMINATED_DAEMON_SHUTDOWN);
 	http_conn_drop_req(c);
 	if (c->server->closing && !c->handed_over)
 		shutdown(c->fd, SHUT_RDWR);

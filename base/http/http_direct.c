@@ -32,6 +32,7 @@ struct http_direct {
 	unsigned idle_ms;
 	bool expects;       /* the client waits for "100 Continue" */
 	struct buf headers; /* the lines that every response has */
+	bool is_1_0;        /* the response has no chunks, and ends with the connection */
 	bool responding;    /* the thread has begun a 200 response */
 
 	struct buf ahead; /* input that was received but not parsed yet */
@@ -232,14 +233,12 @@ static int direct_send_chunk(struct http_direct *d, const void *p, int file, siz
 	auto_buf head = BUF_INIT(d->headers.len + LINE_MAX_BYTES);
 	int rc;
 
-	if (d->responding)
-		(void)buf_adds(&head, "\r\n");
-	else
-		(void)buf_addf(&head,
-			       "HTTP/1.1 200 OK\r\n%sContent-Type: %s\r\n"
-			       "Transfer-Encoding: chunked\r\n\r\n",
-			       buf_text(&d->headers), d->opts.type);
-	(void)buf_addf(&head, "%zx\r\n", n);
+	if (!d->responding)
+		(void)buf_addf(&head, "HTTP/1.1 200 OK\r\n%sContent-Type: %s\r\n%s\r\n",
+			       buf_text(&d->headers), d->opts.type,
+			       d->is_1_0 ? "" : "Transfer-Encoding: chunked\r\n");
+	if (!d->is_1_0)
+		(void)buf_addf(&head, "%s%zx\r\n", d->responding ? "\r\n" : "", n);
 	d->responding = true;
 	rc = direct_send(d, head.p, head.len, e);
 	if (rc < 0)
@@ -288,7 +287,7 @@ void http_direct_close(struct http_direct *d, int status, const char *json)
 
 	if (d->hijack && !d->responding)
 		direct_reply(d, status, json);
-	else if (d->hijack && status == 200)
+	else if (d->hijack && status == 200 && !d->is_1_0)
 		(void)http_hijack_write(d->hijack, last_chunk, strlen(last_chunk));
 	direct_free(d);
 }
@@ -327,18 +326,9 @@ static void direct_on_opened(struct http_hijack *h, void *data)
 
 void http_reply_bare(struct http_req *req, const struct http_hijack_cb *cb)
 {
-	struct buf refusal = BUF_INIT(ERR_MSG_MAX);
-
-	if (!req->is_1_0) {
-		req->bare = true;
-		req->upgrade = false;
-		http_reply_hijack(req, NULL, cb);
-		return;
-	}
-	/* The library hands over only HTTP/1.1 connections. */
-	(void)buf_adds(&refusal, "{\"message\":\"this request needs HTTP/1.1\"}\n");
-	http_reply(req, 505, "application/json", &refusal);
-	cb->opened(NULL, cb->data);
+	req->bare = true;
+	req->upgrade = false;
+	http_reply_hijack(req, NULL, cb);
 }
 
 static void direct_add_headers(struct buf *to, const struct http_header *headers, size_t n)
@@ -354,7 +344,8 @@ void http_reply_direct(struct http_req *req, const struct http_direct_opts *opts
 		.opened = direct_on_opened, .lost = direct_on_lost, .data = d};
 
 	d->opts = *opts;
-	d->expects = req->expects;
+	d->is_1_0 = req->is_1_0;
+	d->expects = req->expects && !req->is_1_0;
 	d->chunked = req->content_length < 0;
 	d->left = d->chunked ? 0 : (uint64_t)req->content_length;
 	d->headers = BUF_INIT(LIMIT_HTTP_HEADERS);

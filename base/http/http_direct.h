@@ -12,12 +12,8 @@
 struct http_direct;
 
 struct http_direct_opts {
-	const char
-		*type; /* Content-Type of the response that the thread sends; NULL for an upload */
-	/*
-	 * Called on the loop. `d` is NULL if the client is gone, or uses HTTP/1.0 and has been
-	 * refused. The request is finished by then.
-	 */
+	const char *type; /* Content-Type of the thread's response; NULL for an upload */
+	/* Called on the loop once the request is finished. `d` is NULL if the client is gone. */
 	void (*opened)(struct http_direct *d, void *data);
 	/* Called on the thread, at least ten times a second. An error aborts the current call. */
 	int (*check)(void *data, struct err *e);
@@ -43,7 +39,7 @@ int http_direct_write(struct http_direct *d, const void *p, size_t n, int file, 
 /*
  * Finishes the response and frees `d`. Call it on the loop, after the thread's last call. `json` is
  * the body of an error, or NULL. If a 200 response has begun, an error cuts it off instead, so that
- * the client does not mistake it for a complete one.
+ * an HTTP/1.1 client does not mistake it for a complete one.
  */
 void http_direct_close(struct http_direct *d, int status, const char *json);
 

@@ -525,6 +525,7 @@ static int swap(struct http_conn *c)
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, sink) < 0)
 		return -errno;
+	http_target_close(c); /* its epoll entry cannot be removed through another descriptor */
 	c->saved_fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
 	if (c->saved_fd < 0 || dup3(sink[0], c->fd, O_CLOEXEC) < 0) {
 		fd_close_at(&c->saved_fd);
@@ -558,6 +559,33 @@ static void on_upgrade(void *cls, struct MHD_Connection *mhd, void *context, con
 	http_server_kick(c->server);
 }
 
+/*
+ * Makes the library give up a swapped HTTP/1.0 connection, which it refuses to upgrade. It delivers
+ * the part of the body that it has read, finds the end of its input, and closes its descriptor.
+ */
+static enum MHD_Result hijack_drain(struct http_req *req)
+{
+	if (!req->draining) {
+		req->draining = req->started = true;
+		req->body = BUF_INIT((size_t)req->content_length);
+		(void)shutdown(req->conn->sink_fd, SHUT_WR);
+	}
+	return req->all_here ? MHD_NO : MHD_YES;
+}
+
+void http_hijack_drained(struct http_conn *c, bool wanted)
+{
+	struct http_req *req = c->req;
+	auto_close int fd = TAKE_FD(c->saved_fd);
+
+	fd_close_at(&c->sink_fd);
+	if (!wanted)
+		return;
+	hijack_start(req, TAKE_FD(fd), req->body.p, req->body.len, true);
+	req->hijack.opened = NULL; /* it must not be called again */
+	c->handed_over = true;
+}
+
 enum MHD_Result http_hijack_queue(struct http_req *req)
 {
 	struct http_conn *c = req->conn;
@@ -572,6 +600,8 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 		http_conn_resume(c);
 		return MHD_YES;
 	}
+	if (req->bare && req->is_1_0)
+		return hijack_drain(req);
 	response = MHD_create_response_for_upgrade(on_upgrade, c);
 	if (!response)
 		abort(); /* out of memory */

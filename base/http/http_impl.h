@@ -119,8 +119,9 @@ struct http_req {
 	char method[16];
 	int64_t content_length;
 	bool upgrade;
-	bool is_1_0; /* it uses HTTP/1.0 */
-	bool bare;   /* see http_reply_bare() */
+	bool is_1_0;   /* it uses HTTP/1.0 */
+	bool bare;     /* see http_reply_bare() */
+	bool draining; /* `body` receives what the library had read; see hijack_drain() */
 
 	void *state;
 	void (*gone)(struct http_req *req, void *state);
@@ -246,5 +247,7 @@ void http_stream_lost(struct http_stream *st);
 enum MHD_Result http_hijack_queue(struct http_req *req);
 /* Pauses the connection, and returns a duplicate of its descriptor and the input read so far. */
 int http_hijack_lend(struct http_hijack *h, struct buf *ret_early);
+/* Hands over a drained connection that the library has closed, or closes it unless `wanted`. */
+void http_hijack_drained(struct http_conn *c, bool wanted);
 void http_hijack_unswap(struct http_conn *c);
 void http_hijack_stop_all(struct http_server *s, bool force);

@@ -114,9 +114,34 @@ def test_errors_have_dockers_statuses(daemon, shared):
     assert put(daemon, shared, "/etc/passwd", archive()) == (400, '{"message":"extraction point is not a directory"}\n')
     assert put(daemon, shared, "/tmp", b"") == OK
     assert put(daemon, shared, "/tmp", BIG)[0] == 400
+
+
+@pytest.mark.parametrize("size, early", [(0, 0), (4, 0), (4, 700), (4, None), (len(BIG), 1), (len(BIG), None)])
+def test_http_1_0_works_as_nginx_sends_it(daemon, shared, place, size, early):
+    """The first `early` bytes of the body arrive with the headers, and the rest once the daemon waits for it."""
+    body = archive(file("f", BIG[:size])) if size else b""
     with connect(daemon) as s:
-        s.sendall(f"GET {target(shared, '/etc')} HTTP/1.0\r\n\r\n".encode())
-        assert response(s)[0] == 505
+        s.sendall(f"PUT {target(shared, place)} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n".encode()
+                  + body[:early])
+        if early is not None and body:
+            assert stat(daemon, shared, place)
+            s.sendall(body[early:])
+        assert response(s) == OK
+    with connect(daemon) as s:
+        s.sendall(f"GET {target(shared, place + '/.')} HTTP/1.0\r\n\r\n".encode())
+        head, data = s.makefile("rb").read().split(b"\r\n\r\n", 1)
+    assert b" 200 OK" in head and b"chunked" not in head and len(data) % 512 == 0
+    assert [info.pax_headers["data"] for info in contents(data).values()][1:] == [BIG[:size]] * bool(size)
+
+
+def test_an_http_1_0_client_may_leave_at_any_time(daemon, shared, place):
+    whole = f"PUT {target(shared, place)} HTTP/1.0\r\nContent-Length: 9999\r\n\r\n".encode() + archive(file("f"))[:514]
+    for n in range(40):
+        with connect(daemon) as s:
+            s.sendall(whole)
+            if n % 2:
+                assert stat(daemon, shared, place)
+    assert list(get(daemon, shared, f"{place}/.")) == ["."]
 
 
 @pytest.mark.parametrize("state", ["created", "running"])
