@@ -19,6 +19,7 @@
 
 #include "base/id.h"
 #include "base/limits/copy.h"
+#include "base/tar/tar_pack.h"
 
 struct extract_dir {
 	int fd;
@@ -305,6 +306,11 @@ static int extract_directory(struct tar_extract *x, const struct tar_member *m, 
 	d.fd = openat(x->parent, x->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (d.fd < 0)
 		return extract_fail(x, "open directory", e);
+	/* Leave /proc and the like unchanged and off the stack, so open_dir() can refuse them. */
+	if (tar_is_kernel_fs(d.fd)) {
+		close(d.fd);
+		return 0;
+	}
 	rc = extract_dir_enter(x, &d, e);
 	if (rc == 0)
 		rc = extract_own(x, d.fd, "", m, e);

@@ -179,6 +179,15 @@ def test_tmpfs_is_visible_and_the_kernels_file_systems_are_not(daemon, shared):
     assert put(daemon, shared, "/", archive(file("proc/sys/f")))[0] == 403
 
 
+def test_directories_of_the_kernels_file_systems_are_not_changed_or_entered(daemon, shared):
+    """An archive of a whole root has these directories."""
+    proc, sys = directory("proc", mode=0o555), directory("sys", mode=0o555)
+    assert put(daemon, shared, "/", archive(proc, sys)) == OK
+    assert daemon.docker("exec", shared, "stat", "-c", "%Y", "/proc") != str(MTIME)
+    status, text = put(daemon, shared, "/", archive(proc, directory("proc/none")))
+    assert status == 403 and "cannot open the directory of proc/none" in text
+
+
 def test_a_full_file_system_keeps_the_old_file(daemon, shared):
     assert put(daemon, shared, "/mem", archive(file("kept"))) == OK
     status, text = put(daemon, shared, "/mem", archive(file("kept", BIG)))
@@ -291,6 +300,31 @@ def test_a_directory_that_is_swapped_for_a_link_leads_nowhere_outside(daemon, na
         for path in ("/tmp", "/tmp/d/secret"):
             assert b"host\0" not in request(daemon, "GET", name, path).read()
     assert (tmp_path.stat(), (tmp_path / "secret").stat()) == before
+
+
+def test_mount_points_of_a_stopped_container_stay_inside_it(daemon, name, tmp_path):
+    """CVE-2026-41568 and CVE-2026-42306."""
+    bound, outside = tmp_path / "bound", tmp_path / "outside"
+    bound.write_text("bound")
+    outside.mkdir()
+    create(daemon, name, "-v", f"{bound}:/parent/file", "-v", "/parent/volume")
+    daemon.docker("exec", name, "sh", "-c", f"mv /parent /moved && mkdir -p {outside} && ln -s {outside} /parent")
+    daemon.docker("stop", name)
+    assert put(daemon, name, "/parent/volume", archive(file("f"))) == OK
+    assert read(daemon, name, f"{outside}/file") == b"bound"
+    assert not list(outside.iterdir())
+
+
+def test_no_program_or_library_of_the_container_is_used(daemon, name):
+    """CVE-2019-14271 and CVE-2026-41567. The copies would fail with these files."""
+    create(daemon, name, "--user", "nobody")
+    broken = [file(f"{where}/{program}", mode=0o755) for where in ("bin", "usr/bin")
+              for program in ("xz", "gzip", "unpigz", "bzip2", "tar", "getent")]
+    broken += [file("etc/nsswitch.conf", b"passwd: broken\ngroup: broken\n"), file("lib/libnss_broken.so.2")]
+    assert put(daemon, name, "/", archive(*broken)) == OK
+    for compression in ("gz", "bz2", "xz"):
+        assert put(daemon, name, "/tmp", archive(file(compression), compression=compression), copyUIDGID="1") == OK
+        assert get(daemon, name, f"/tmp/{compression}")[compression].uid == 65534
 
 
 def test_depth_is_limited(daemon, shared, place):

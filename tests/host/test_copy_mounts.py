@@ -107,7 +107,8 @@ def test_volumes_with_options_are_inherited(daemon, name, tmp_path):
 
 def test_namespaces_of_a_removed_container_are_not_needed(daemon, name):
     donor = daemon.docker("run", "-d", "--network", "none", "--ipc", "shareable", IMAGE, "sleep", "1000")
-    create(daemon, name, ("true",), **{f"{kind}Mode": f"container:{donor}" for kind in ("Network", "Pid", "Ipc", "UTS")})
+    joined = dict.fromkeys(("NetworkMode", "PidMode", "IpcMode", "UTSMode"), f"container:{donor}")
+    create(daemon, name, ("true",), **joined)
     daemon.docker("start", "-a", name)
     daemon.docker("rm", "-f", donor)
     assert put(daemon, name, "/tmp", archive(file("f"))) == OK
