@@ -1,5 +1,6 @@
 """The API at Docker's path, and API sockets that are mounted into containers."""
 
+import contextlib
 import os
 import pathlib
 import shutil
@@ -9,6 +10,7 @@ import stat
 import subprocess
 
 import needs
+import outside
 import pytest
 from enginelib import IMAGE, kill, state
 from shoaldlib import CGROUP, SHOALD, Connection, Daemon
@@ -19,11 +21,11 @@ pytestmark = needs.ENGINE
 DOCKER_GID = 4242
 
 
-def answers(path):
+def answers(path, server="Shoal/"):
     connection = Connection(path)
     try:
         connection.request("GET", "/_ping")
-        return connection.getresponse().getheader("Server").startswith("Shoal/")
+        return connection.getresponse().getheader("Server").startswith(server)
     except OSError:
         return False
     finally:
@@ -59,6 +61,21 @@ class Host(Daemon):
         listener.listen()
         listener.setblocking(False)
         return listener
+
+    @contextlib.contextmanager
+    def dockerd(self):
+        """Runs dockerd with its default socket and PID file, and in a network namespace of its own."""
+        (self.dir / "docker.json").write_text("{}")
+        with open(self.dir / "docker.log", "w") as log, subprocess.Popen(
+                [*self.enter, "unshare", "--net", "dockerd", "--config-file", self.dir / "docker.json", "--data-root",
+                 self.dir / "docker", "--bridge=none", "--iptables=false", "--storage-driver=vfs"],
+                env={"PATH": outside.docker_26()}, stdout=log, stderr=log) as process:
+            try:
+                wait_for("dockerd answers", lambda: answers(self.path, "Docker/"),
+                         show=(self.dir / "docker.log").read_text)
+                yield
+            finally:
+                process.terminate()
 
 
 @pytest.fixture
@@ -117,6 +134,19 @@ def test_a_docker_that_starts_later_keeps_the_path(host):
     with host.listen():
         assert host.stop() == 0
         assert host.path.is_socket()
+
+
+@pytest.mark.peers
+def test_a_real_dockerd_takes_the_path_keeps_it_and_gives_it_back(host):
+    host.start()
+    with host.dockerd():
+        assert answers(host.socket) and host.stop() == 0
+        host.start()
+        assert "dockerd is running" in host.log.read_text()
+        assert answers(host.socket) and host.stop() == 0
+        assert answers(host.path, "Docker/")
+    host.start()
+    assert answers(host.path)
 
 
 @pytest.mark.parametrize("kind", ["a symbolic link", "a file", "a directory that is not empty"])
