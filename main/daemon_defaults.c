@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/container/spec/container_check.h"
+#include "agent/container/spec/container_runtime.h"
 #include "base/addr.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
@@ -180,12 +181,6 @@ static int default_gateways_read(const struct strs *given, struct strs *ret, str
 	return 0;
 }
 
-static bool runtime_is_built_in(const char *name)
-{
-	return strcmp(name, "shoal") == 0 || strcmp(name, "runc") == 0 ||
-	       strcmp(name, "io.containerd.runc.v2") == 0;
-}
-
 static bool runtime_is_listed(const struct host_defaults *d, const char *name)
 {
 	LIST_EACH (r, &d->runtimes)
@@ -202,7 +197,7 @@ static int default_runtime_add(const char *text, struct host_defaults *d, struct
 	const char *value = text[n] ? text + n + 1 : "";
 	struct oci_runtime *r;
 
-	if (runtime_is_built_in(name) || runtime_is_listed(d, name))
+	if ((*name && runtime_is_builtin(name)) || runtime_is_listed(d, name))
 		return err_set(e, -EINVAL, "runtimes: the name \"%.64s\" is taken; choose another",
 			       name);
 	r = LIST_ADD(&d->runtimes);
@@ -226,7 +221,7 @@ static int default_runtimes_read(const struct daemon_options *o, struct host_def
 	STRS_EACH (text, &o->runtimes)
 		if (default_runtime_add(text, d, e) < 0)
 			return -EINVAL;
-	if (!str_is_set(o->default_runtime) || runtime_is_built_in(o->default_runtime))
+	if (runtime_is_builtin(o->default_runtime))
 		return 0;
 	if (!runtime_is_listed(d, o->default_runtime))
 		return err_set(e, -EINVAL,

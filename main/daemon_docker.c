@@ -249,8 +249,7 @@ static json_t *runtimes_as_flags(json_t *runtimes)
 
 		if (str_is_set(json_string_value(member_of(value, "runtimeType"))))
 			log_warn("ignoring the runtime %s: Shoal does not run containerd shims; "
-				 "write "
-				 "the path of an OCI runtime instead of runtimeType",
+				 "write the path of an OCI runtime instead of runtimeType",
 				 key);
 		else
 			(void)json_array_append_new(
