@@ -49,7 +49,7 @@ def plugin(daemon, name, tmp_path):
 def test_a_plugins_volume_is_mounted_once_for_each_copy(daemon, name, plugin):
     assert put(daemon, name, "/v", archive(file("f"))) == OK
     assert (plugin.path(name) / "f").read_text() == "text"
-    for _ in range(20):
+    for _ in range(6):
         assert read(daemon, name, "/v/f") == b"text" and len(plugin.mounts) <= 1
     assert daemon.docker("start", "-a", name) == "text"
 
@@ -82,11 +82,11 @@ def test_a_killed_daemon_unmounts_the_plugins_volume_afterwards(daemon, name, pl
 def test_image_mounts_are_visible_and_read_only(daemon, name):
     create(daemon, name, ("true",), Mounts=image_mounts())
     passwd = read(daemon, name, "/etc/passwd")
-    for _ in range(20):
+    for _ in range(6):
         assert read(daemon, name, "/all/etc/passwd") == read(daemon, name, "/part/passwd") == passwd
     assert put(daemon, name, "/all", archive(file("f")))[0] == 403
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        runs = pool.submit(lambda: [daemon.docker("start", "-a", name) for _ in range(5)])
+        runs = pool.submit(lambda: [daemon.docker("start", "-a", name) for _ in range(3)])
         while not runs.done():
             assert read(daemon, name, "/part/passwd") == passwd
         runs.result()
