@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "runtime/container/shim/log_helper.h"
 #include "runtime/logging/commands.h"
+#include "runtime/logging/privileges.h"
 
 #define CHUNK (128u << 10)
 #define GZIP_WINDOW (MAX_WBITS + 16)
@@ -48,6 +49,8 @@ int log_compress_main(void)
 	int rc;
 
 	(void)setpriority(PRIO_PROCESS, 0, LOWEST_PRIORITY);
+	if (log_privileges_drop(NULL) < 0)
+		return 1;
 	if (fstat(STDIN_FILENO, &st) < 0 || deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW,
 							 MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
 		return 1;

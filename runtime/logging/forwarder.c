@@ -15,6 +15,7 @@
 #include "base/limits/logging.h"
 #include "runtime/container/shim/log_helper.h"
 #include "runtime/logging/commands.h"
+#include "runtime/logging/privileges.h"
 #include "runtime/logging/sink.h"
 
 #define SHIM_SOCKET STDIN_FILENO
@@ -150,6 +151,9 @@ static int forwarder_configure(struct forwarder *f, struct err *e)
 	if (f->counters == MAP_FAILED)
 		return err_sys(e, "cannot share memory with the shim");
 	rc = receiver_init(&f->receiver, c, f->sink->local, e);
+	/* A unix socket may admit only root, and must be opened again after its server restarts. */
+	if (rc == 0 && c->transport && strncmp(c->transport, "unix", 4) != 0)
+		rc = log_privileges_drop(e);
 	if (rc == 0)
 		f->sink->init(&f->receiver);
 	return rc;

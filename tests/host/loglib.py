@@ -59,8 +59,8 @@ class PrivateDaemon(Daemon):
 
 
 @contextlib.contextmanager
-def private_daemon(root):
-    (root / "daemon.json").write_text("{}")
+def private_daemon(root, settings=None):
+    (root / "daemon.json").write_text(json.dumps(settings or {}))
     subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
     daemon = PrivateDaemon(root)
     daemon.start()

@@ -312,6 +312,35 @@ def test_fluentd_over_tls_verifies_the_receiver(daemon, listen, tmp_path):
         "run", "--rm", *flags("fluentd", f"fluentd-address=tls://{receiver.address}"), IMAGE, "true").stderr
 
 
+def test_fluentd_over_tls(daemon, name, listen, tmp_path):
+    """The driver has no option for a CA, so the certificate replaces the host's in the daemon's mount namespace."""
+    cert, key = certificate(tmp_path, "server")
+    receiver = listen("tcp", tls=tls_server(cert, key),
+                      respond=lambda piece: msgpack.packb({"ack": unpack(piece)[0][3]["chunk"]}))
+    trusted = os.path.realpath(ssl.get_default_verify_paths().openssl_cafile)
+    subprocess.run(daemon.inside("mount", "--bind", cert, trusted), check=True, timeout=30)
+    try:
+        run_to_end(daemon, name, flags("fluentd", f"fluentd-address=tls://{receiver.address}",
+                                       "fluentd-request-ack=true"), "seq 3")
+    finally:
+        subprocess.run(daemon.inside("umount", trusted), check=True, timeout=30)
+    assert [message[2]["log"] for message in unpack(receiver.data())] == ["1", "2", "3"] and not drops(daemon, name)
+
+
+def test_fluentd_buffer_limit(daemon, name, listen):
+    """Without the limit, the 64 MiB of fluentd-async would hold everything."""
+    run(daemon, name, flags("fluentd", f"fluentd-address=127.0.0.1:{CLOSED_PORT}", "fluentd-async=true",
+                            "fluentd-retry-wait=10ms", "fluentd-buffer-limit=10"), "seq 3000; cat")
+    wait_for("the end", lambda: daemon.docker("logs", "--tail", "1", name) == "3000")
+    receiver = listen("tcp", CLOSED_PORT)
+    receiver.expect(10, unpack)
+    daemon.docker("kill", name)
+    dropped = int(wait_for("the exit", lambda: not running(daemon, name) and drops(daemon, name))[-1]["dropped"])
+    messages = receiver.expect(3000 - dropped, unpack)
+    assert dropped > 0 and len(messages) + dropped == 3000
+    assert [message[2]["log"] for message in messages[:10]] == [str(n) for n in range(1, 11)]
+
+
 def test_fluentd_async_starts_without_a_receiver(daemon, name, listen):
     """LIMIT_LOG_BUFFER_ASYNC holds what the default buffer would drop."""
     run(daemon, name, flags("fluentd", f"fluentd-address=127.0.0.1:{CLOSED_PORT}", "fluentd-async=true",
@@ -340,6 +369,17 @@ def test_an_absent_receiver_fails_the_start_in_blocking_mode(daemon, name):
     assert result.returncode and not result.stdout and not shims(daemon)
     assert (f"failed to initialize logging driver: cannot connect to tcp://127.0.0.1:{CLOSED_PORT}: Connection refused"
             in result.stderr)
+
+
+def test_execs_and_health_checks_do_not_use_the_driver(daemon, name, listen):
+    receiver = listen("tcp")
+    run(daemon, name, flags("syslog", f"syslog-address={receiver.url}"), "echo own; cat", "--health-cmd=echo check",
+        "--health-interval=100ms")
+    assert daemon.docker("exec", name, "echo", "secret") == "secret"
+    wait_for("a check", lambda: daemon.docker("inspect", "-f", "{{.State.Health.Status}}", name) == "healthy")
+    assert receiver.expect(1, texts) == ["own"] and len(receiver.connections) == 1
+    receiver.close()
+    assert daemon.docker("exec", name, "echo", "works") == "works"
 
 
 def test_blocking_mode_loses_nothing(daemon, name, listen):
@@ -433,6 +473,22 @@ def test_a_silent_receiver_times_out(daemon, name, listen):
     assert start.wait(30) != 0
     run_to_end(daemon, name, flags("fluentd", f"fluentd-address={receiver.url}", "fluentd-request-ack=true"), "seq 3")
     assert drops(daemon, name)[-1]["dropped"] == "3"
+
+
+# The helper process
+
+
+def test_a_forwarder_on_the_network_has_no_privileges_and_dies_with_its_shim(daemon, name, listen):
+    receiver = listen("tcp")
+    run(daemon, name, flags("fluentd", f"fluentd-address={receiver.url}", "fluentd-request-ack=true"), "echo 1; cat")
+    receiver.expect(1, unpack)  # the forwarder now waits for the receiver, and does not read from the shim
+    process = Path(f"/proc/{forwarder(daemon)}")
+    status = {key: value.split() for key, value in (line.split(":", 1) for line in (process / "status").open())}
+    assert status["Uid"] == status["Gid"] == ["65534"] * 4 and not status["Groups"]
+    assert int(status["CapPrm"][0], 16) == 0 and status["NoNewPrivs"] == ["1"]
+    assert sorted(os.listdir(process / "fd")) == ["0", "1", "2", "3"] and os.readlink(process / "cwd") == "/"
+    os.kill(int(status["PPid"][0]), signal.SIGKILL)
+    wait_for("its end", lambda: not (process.exists() and (process / "cmdline").read_bytes()))
 
 
 # Requests and services

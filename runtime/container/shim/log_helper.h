@@ -2,8 +2,10 @@
  * The interface between the shim and shoal-log.
  *
  * The shim is static and small, so it leaves name resolution, TLS and compression to a helper
- * program (runtime/logging). It keeps the helper's binary open, so an upgrade never pairs it with
- * that of another release. The helper has two commands:
+ * program (runtime/logging). It keeps the helper's binary open, so an upgrade does not affect a
+ * running container. But a daemon keeps the shim that it started with, and until it restarts, new
+ * containers pair that shim with the upgraded helper. A change of this interface, including the
+ * layout of its structs, therefore needs new command names. The helper has two commands:
  *
  * `shoal-log forward` sends messages to the receiver that shim.json in its working directory names.
  * Its stdin is a SOCK_SEQPACKET socket. Each packet from the shim is a batch of records, and a

@@ -27,7 +27,7 @@ static void queue_fail(struct log_queue *q, const char *why)
 
 static int queue_spawn(struct log_queue *q, struct err *e)
 {
-	auto_close int shared = memfd_create("log-counters", MFD_CLOEXEC);
+	auto_close int shared = memfd_create("log-counters", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 	auto_close int ours = -1;
 	auto_close int theirs = -1;
 	void *counters;
@@ -35,7 +35,9 @@ static int queue_spawn(struct log_queue *q, struct err *e)
 	pid_t pid;
 
 	q->spawn_ms = clock_mono_ms() + RESPAWN_MS;
+	/* Without the seal, the forwarder could truncate the memory and so crash the shim. */
 	if (shared < 0 || ftruncate(shared, sizeof *q->counters) < 0 ||
+	    fcntl(shared, F_ADD_SEALS, F_SEAL_SHRINK) < 0 ||
 	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "cannot create the channel to " LOG_HELPER);
 	ours = pair[0];

@@ -113,6 +113,12 @@ void shim_config_done(struct shim_config *c)
 	jt_done(&config_type, c);
 }
 
+void shim_config_clear_log(struct shim_config *c)
+{
+	jt_done(&log_type, &c->log);
+	jt_init(&log_type, &c->log);
+}
+
 static int shim_config_check(const struct shim_config *c, struct err *e)
 {
 	const struct mount_layers *o = &c->overlay;

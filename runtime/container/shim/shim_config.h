@@ -92,6 +92,8 @@ struct shim_config {
 
 void shim_config_init(struct shim_config *c);
 void shim_config_done(struct shim_config *c);
+/* Removes the log file and the log driver, which an exec must not inherit from its container. */
+void shim_config_clear_log(struct shim_config *c);
 #define auto_shim_config CLEANUP(shim_config_done) struct shim_config
 
 /* Parses and validates shim.json, rejecting unknown properties. Returns 0 or -EINVAL. */
