@@ -124,28 +124,50 @@ static int plugin_volume_exists(struct volume_plugins *p, const char *driver, co
 	return plugin_volume_query(p, driver, name, quick, &response, e);
 }
 
-/* Returns the plugin that has a volume without a record, or NULL. The caller frees the name. */
-static char *plugin_volume_search(struct volume_plugins *p, const char *name)
+/* Returns whether a query that failed with `rc` went to a plugin that is running but is stuck. */
+static bool plugin_is_stuck(struct volume_plugins *p, const struct plugin_file *file, int rc)
+{
+	return rc == -ETIMEDOUT || rc == -EIO ||
+	       (rc == -EAGAIN && plugin_state_of(p->client, file) != PLUGIN_INACTIVE);
+}
+
+/*
+ * Looks for the plugin that has a volume without a record. Sets `*ret_driver`, which the caller
+ * frees, or leaves it NULL. Returns 0, or -EAGAIN if only a plugin that is stuck could have it.
+ */
+static int plugin_volume_search(struct volume_plugins *p, const char *name, char **ret_driver,
+				struct err *e)
 {
 	CLEANUP(plugin_files_done) struct plugin_files files = {0};
+	const char *stuck = NULL;
 
 	if (!plugin_volume_name_is_valid(name))
-		return NULL;
+		return 0;
 	plugin_client_scan(p->client, &files);
 	LIST_EACH (file, &files) {
 		enum plugin_state state = plugin_state_of(p->client, file);
 		struct err err = ERR_INIT;
-		int rc;
+		int rc = -ETIMEDOUT;
 
-		if (state == PLUGIN_FOREIGN || state == PLUGIN_SILENT)
+		if (state == PLUGIN_FOREIGN)
 			continue;
-		rc = plugin_volume_exists(p, file->name, name, true, &err);
-		if (rc == 0)
-			return xstrdup(file->name);
-		if (plugin_outcome_is_unknown(rc))
+		if (state != PLUGIN_SILENT)
+			rc = plugin_volume_exists(p, file->name, name, true, &err);
+		if (rc == 0) {
+			*ret_driver = xstrdup(file->name);
+			return 0;
+		}
+		if (plugin_is_stuck(p, file, rc))
+			stuck = file->name;
+		else if (rc == -EPROTO)
 			log_warn("cannot look for volume %s: %s", name, err.msg);
 	}
-	return NULL;
+	if (!stuck)
+		return 0;
+	return err_set(e, -EAGAIN,
+		       "volume plugin %.128s may have this volume, but does not respond; fix the "
+		       "plugin, or name the driver local to get a new local volume",
+		       stuck);
 }
 
 /* Fills `ret` from the record or by a search. Returns 1 or 0 for these, or -errno. */
@@ -157,7 +179,8 @@ static int plugin_volume_locate(struct volume_plugins *p, const char *name, stru
 	if (rc != 0)
 		return rc;
 	ret->name = xstrdup(name);
-	ret->driver = plugin_volume_search(p, name);
+	/* Clients inspect a volume before they create it, so a stuck plugin must not fail this. */
+	(void)plugin_volume_search(p, name, &ret->driver, NULL);
 	return ret->driver ? 0 : err_set(e, -ENOENT, "get %.255s: no such volume", name);
 }
 
@@ -338,9 +361,10 @@ static int plugin_volume_settle(struct volume_plugins *p, struct volume *v, stru
 		return recorded;
 	if (!str_is_set(v->driver)) {
 		free(v->driver);
-		v->driver = recorded ? TAKE_PTR(record.driver) : plugin_volume_search(p, v->name);
+		v->driver = TAKE_PTR(record.driver);
 		strmap_done(&v->options); /* they were meant for the local driver */
-		return v->driver && !recorded ? record_write(p, v, e) : 0;
+		rc = recorded ? 0 : plugin_volume_search(p, v->name, &v->driver, e);
+		return v->driver && !recorded ? record_write(p, v, e) : rc;
 	}
 	if (!volume_driver_is_plugin(v->driver))
 		return 0;

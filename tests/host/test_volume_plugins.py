@@ -166,6 +166,31 @@ def test_anonymous_volumes_go_with_their_container(daemon, api, plugin):
     assert not plugin.volumes and not api.volumes()["Volumes"]
 
 
+def test_volumes_from_another_container(daemon, api, plugin):
+    config = api.create_host_config(binds=["data:/d"], volume_driver="fake", network_mode="none")
+    donor = api.create_container(IMAGE, ["sh", "-c", "echo 1 >/d/f; echo 2 >/a/f"], volumes=["/a"], host_config=config)
+    heir = create(api, "other:/o", "cat /d/f /a/f; ! touch /d/new 2>/dev/null", "local",
+                  volumes_from=[donor["Id"] + ":ro"])
+    api.start(donor)
+    api.wait(donor)
+    api.remove_container(donor, v=True)
+    assert len(plugin.volumes) == 2 and failure(api.remove_volume, "data")[0] == 409
+    api.start(heir)
+    assert api.wait(heir)["StatusCode"] == 0 and api.logs(heir) == b"1\n2\n"
+    assert {m["Destination"]: m["Driver"] for m in api.inspect_container(heir)["Mounts"]} == {
+        "/d": "fake", "/a": "fake", "/o": "local"}
+    api.remove_container(heir, v=True)
+    assert not plugin.mounts and "data" in plugin.volumes
+
+
+def test_copying_mounts_the_volume_of_a_stopped_container(daemon, api, plugin, tmp_path):
+    container = create(api)
+    (tmp_path / "file").write_text("copied")
+    daemon.docker("cp", str(tmp_path / "file"), f"{container}:/d/")
+    assert (plugin.path("data") / "file").read_text() == "copied"
+    wait_for("no mounts", lambda: not plugin.mounts)
+
+
 def test_a_volume_that_another_host_created_is_found(api, plugin):
     plugin.add("pool/data")
     (plugin.path("pool/data") / "file").write_text("shared")
@@ -361,7 +386,21 @@ def test_a_silent_plugin_is_asked_once(impatient, api, plugin):
         assert [v["Name"] for v in listed["Volumes"]] == ["data"] and "fake" in listed["Warnings"][0]
     assert len(plugin.called("List")) == 1
     wait_for("it is withdrawn", lambda: drivers(api) == ["local"])
-    assert api.create_volume("other")["Driver"] == "local"
+    assert failure(api.create_volume, "other")[0] == 503
+    assert failure(api.inspect_volume, "other")[0] == 404
+    assert api.create_volume("other", "local")["Driver"] == "local"
+
+
+@pytest.mark.slow
+def test_a_volume_of_a_hanging_plugin_is_not_replaced_by_a_local_one(impatient, api, plugin):
+    plugin.add("data")
+    (plugin.path("data") / "file").write_text("kept")
+    plugin.hang("Get")
+    status, message = failure(create, api, driver=None)
+    assert status == 503 and "volume plugin fake may have this volume" in message
+    plugin.heal()
+    wait_for("it responds", lambda: not api.volumes()["Warnings"])
+    assert run(api, command="cat /d/file", driver=None) == "kept"
 
 
 @pytest.mark.slow
