@@ -95,6 +95,11 @@ def test_other_connections_are_left_alone(start):
     assert_passes(site.dial(LIMIT_PROXY_PORTS, inside=True), site.keep(listed.accept()[0]))
 
 
+def test_an_exec_starts_no_second_relay(daemon, name, start):
+    start("true")
+    assert daemon.docker("exec", name, "echo", "works") == "works"
+
+
 def test_false_has_no_relay(start):
     assert start("false").relays == []
 

@@ -70,6 +70,6 @@ void exec_spec_make(const struct exec_spec_input *in, struct spec *container, st
 	shim->stdin_once = true;
 	shim->stop_signal = SPEC_UNSET;
 	shim->dns.port = SPEC_UNSET;
-	free(TAKE_PTR(shim->log.path));
-	shim->log.max_size = shim->log.max_file = SPEC_UNSET;
+	shim->relay_port = SPEC_UNSET;
+	shim_config_clear_log(shim);
 }

@@ -261,8 +261,10 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 			rc = logging_start_helpers(s, &d.config.log, e);
 		if (rc == 0)
 			rc = open_socket(s, e);
-		if (rc < 0)
+		if (rc < 0) {
 			launch_abort(&s->container);
+			shim_launch_ended(s);
+		}
 	}
 	if (rc < 0)
 		(void)unlinkat(s->dir, "shim.pid", 0);
