@@ -35,7 +35,9 @@ static int donor_mounts_inherit(struct engine *e, struct container *c, const cha
 	if (strcmp(mode, "rw") != 0 && strcmp(mode, "ro") != 0)
 		return err_set(err, -EINVAL, "invalid mode: %.128s", mode);
 	rc = donor_find(e, ref, "VolumesFrom", &donor, err);
-	return rc < 0 ? rc : container_mounts_inherit(c, donor, strcmp(mode, "rw") == 0, err);
+	if (rc == 0)
+		container_mounts_inherit(c, donor, strcmp(mode, "rw") == 0);
+	return rc;
 }
 
 int container_donors_resolve(struct engine *e, struct container *c, struct err *err)

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "agent/container/container_make.h"
@@ -53,40 +52,23 @@ static int init_layer_create(const char *path, struct err *e)
 	return rc;
 }
 
-/*
- * Returns whether the layer can lie above the image, where its files replace the image's. Its /etc
- * would also replace a symlink, or a directory's unusual owner and mode.
- */
-static bool init_layer_fits_on_top(const struct strs *lowers)
-{
-	STRS_EACH (lower, lowers) {
-		auto_close int layer = open(lower, O_PATH | O_DIRECTORY | O_CLOEXEC);
-		struct stat st;
-
-		if (fstatat(layer, "etc", &st, AT_SYMLINK_NOFOLLOW) == 0)
-			return S_ISCHR(st.st_mode) /* a whiteout */ ||
-			       (st.st_mode == (S_IFDIR | 0755) && !st.st_uid && !st.st_gid);
-	}
-	return true;
-}
-
-int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err)
+char *container_init_layer_ensure(const struct engine *e, struct err *err)
 {
 	auto_free char *path = xasprintf("%s/init-layer", e->config.data_root);
-	bool top = init_layer_fits_on_top(lowers);
 	int rc;
 
 	pthread_mutex_lock(&init_layer_lock);
 	rc = access(path, F_OK) == 0 ? 0 : init_layer_create(path, err);
 	pthread_mutex_unlock(&init_layer_lock);
-	if (rc < 0)
-		return rc;
-	strs_add(lowers, path);
-	if (top) {
-		char *added = lowers->v[lowers->n - 1];
+	return rc < 0 ? NULL : TAKE_PTR(path);
+}
 
-		memmove(lowers->v + 1, lowers->v, (lowers->n - 1) * sizeof *lowers->v);
-		lowers->v[0] = added;
-	}
+int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err)
+{
+	auto_free char *path = container_init_layer_ensure(e, err);
+
+	if (!path)
+		return err->code;
+	snapshot_add_init_layer(lowers, path);
 	return 0;
 }

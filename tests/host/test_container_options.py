@@ -1,5 +1,6 @@
 """Container options on a real shoald: the init layer, shared namespaces and volumes, image mounts, block I/O."""
 
+import hashlib
 import io
 import json
 import os
@@ -67,6 +68,43 @@ def test_an_unusual_etc_keeps_its_mode(daemon, name):
     daemon.docker("run", "--name", name, IMAGE, "chmod", "775", "/etc")
     image = daemon.docker("commit", name)
     assert daemon.docker("run", "--rm", image, "stat", "-c", "%a", "/etc", "/etc/mtab") == "775\n777"
+
+
+def image_of_layers(daemon, tag, count):
+    """Loads the test image with as many more layers as make `count`. Layer N adds the file /N."""
+    def add(tar, member, data):
+        info = tarfile.TarInfo(member)
+        info.size = len(data)
+        tar.addfile(info, io.BytesIO(data))
+
+    with tarfile.open(fileobj=io.BytesIO(b"".join(daemon.client().api.get_image(IMAGE)))) as tar:
+        layers = [tar.extractfile(path).read() for path in json.load(tar.extractfile("manifest.json"))[0]["Layers"]]
+    while len(layers) < count:
+        layer = io.BytesIO()
+        with tarfile.open(fileobj=layer, mode="w") as tar:
+            add(tar, str(len(layers) + 1), b"")
+        layers.append(layer.getvalue())
+    config = daemon.client().api.inspect_image(IMAGE)
+    diff_ids = [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for i, layer in enumerate(layers):
+            add(tar, f"{i}.tar", layer)
+        add(tar, "config.json", json.dumps({"os": "linux", "architecture": config["Architecture"], "config": {},
+                                            "rootfs": {"type": "layers", "diff_ids": diff_ids}}).encode())
+        add(tar, "manifest.json", json.dumps([{"Config": "config.json", "RepoTags": [tag],
+                                               "Layers": [f"{i}.tar" for i in range(count)]}]).encode())
+    list(daemon.client().api.load_image(archive.getvalue()))
+
+
+def test_the_init_layer_fits_beside_the_most_layers(daemon, name):
+    image_of_layers(daemon, f"{name}:1", 125)  # LIMIT_IMAGE_LAYERS
+    host = {"Mounts": [image_mount(f"{name}:1", "/i")]}
+    ident = create(daemon, host, "ls /125 /i/125 /.dockerenv", Image=f"{name}:1")
+    assert len(daemon.docker("start", "-a", ident).split()) == 3
+    assert "125" in names_in(daemon.client().api.get_archive(ident, "/125")[0])
+    assert {"125", ".dockerenv", "etc/mtab"} <= set(names_in(daemon.client().api.export(ident)))
+    assert ".dockerenv" not in daemon.docker("diff", ident)
 
 
 def layer_names(daemon, image):
@@ -211,6 +249,25 @@ def test_volumes_from(daemon, tmp_path):
     assert got == {"/anonymous": (anonymous, False), "/named": ("named", False), "/bound": (None, False)}
     daemon.docker("rm", "-v", second, donor)
     assert daemon.docker("start", "-a", heir) == "kept"
+
+
+def test_inherited_mounts_keep_their_options(daemon, name, data_image):
+    daemon.docker("run", "--rm", "-v", f"{name}:/v", IMAGE, "sh", "-c", "mkdir /v/part; touch /v/outer /v/part/inner")
+    donor = create(daemon, {"Mounts": [
+        {"Type": "volume", "Source": name, "Target": "/v", "VolumeOptions": {"Subpath": "part"}},
+        {"Type": "bind", "Source": "/dev", "Target": "/flat", "BindOptions": {"NonRecursive": True}},
+        image_mount(data_image, "/i", "data")]})
+    script = "ls /v; cat /i/file; grep -c ' /flat' /proc/mounts"
+    heir = create(daemon, {"VolumesFrom": [f"{donor}:ro"]}, script)
+    whole = create(daemon, {"Binds": [f"{name}:/v"]})
+    overridden = create(daemon, {"VolumesFrom": [donor, whole]}, script)
+    daemon.docker("rm", donor)
+    kill(daemon)
+    daemon.start()
+    for ident in heir, create(daemon, {"VolumesFrom": [heir]}, script):
+        assert daemon.docker("start", "-a", ident).split() == ["inner", name, "1"]
+    assert daemon.docker("start", "-a", overridden).split() == ["outer", "part", name, "1"]
+    assert set(names_in(daemon.client().api.get_archive(heir, "/i")[0])) == {"i", "i/file", "i/above"}
 
 
 @pytest.mark.docker_cli(26)

@@ -16,11 +16,13 @@
 #include "base/strset.h"
 #include "model/swarm/mount.h"
 
-/* Of the mounts that follow the requested ones, only the inherited ones have a mode. */
-static bool mount_is_inherited(const struct container *c, const struct container_mount *m)
+/* Returns the donor's request for an inherited mount, which is empty if the donor used -v. */
+static const struct mount *mount_inherited(const struct container *c,
+					   const struct container_mount *m)
 {
-	return c->host.volumes_from.n && str_is_set(m->mode) &&
-	       (size_t)(m - c->mounts.v) >= c->host.binds.n + c->host.mounts.n;
+	return (size_t)(m - c->mounts.v) >= c->host.binds.n + c->host.mounts.n
+		       ? MAP_GET(&c->inherited, m->destination)
+		       : NULL;
 }
 
 /* Decides by the request, because a user may also choose a name of 64 hex digits. */
@@ -28,7 +30,7 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
 {
 	size_t n = m->name ? strlen(m->name) : 0;
 
-	if (!n || mount_is_inherited(c, m))
+	if (!n || mount_inherited(c, m))
 		return false;
 	STRS_EACH (bind, &c->host.binds)
 		if (strncmp(bind, m->name, n) == 0 && bind[n] == ':')
@@ -239,24 +241,21 @@ static int add_mount(struct container *c, struct strset *taken, const struct mou
 	return rc;
 }
 
-int container_mounts_inherit(struct container *c, const struct container *donor, bool rw,
-			     struct err *e)
+void container_mounts_inherit(struct container *c, const struct container *donor, bool rw)
 {
 	LIST_EACH (m, &donor->mounts) {
 		const struct mount *asked = container_mount_asked(donor, m);
 		struct container_mount *copy;
+		struct mount *request;
 
 		if (strcmp(m->type, "tmpfs") == 0)
 			continue;
-		/* A copy without these options would expose more than the original. */
-		if (container_mount_subpath(donor, m) ||
-		    (asked && asked->bind && asked->bind->non_recursive))
-			return err_set(
-				e, -ENOSYS,
-				"HostConfig.VolumesFrom is not supported for %.255s of "
-				"container %s, which is a subpath or a non-recursive bind mount; "
-				"use --mount",
-				m->destination, donor->name);
+		/* The request has options, such as a subpath, that limit what the mount exposes. */
+		request = MAP_PUT(&c->inherited, m->destination);
+		table_done(&mount_table, request);
+		*request = (struct mount){0};
+		if (asked)
+			table_copy(&mount_table, request, asked);
 		copy = table_dup(&container_mount_table, m);
 		copy->rw = m->rw && rw;
 		free(copy->mode);
@@ -264,7 +263,6 @@ int container_mounts_inherit(struct container *c, const struct container *donor,
 		*LIST_ADD(&c->mounts) = *copy;
 		free(copy);
 	}
-	return 0;
 }
 
 /* Moves the mounts into c->mounts, or frees them. For one destination, the last donor wins. */
@@ -314,12 +312,11 @@ const struct mount *container_mount_asked(const struct container *c,
 {
 	size_t at = (size_t)(m - c->mounts.v);
 	auto_free char *target = NULL;
-	const struct mount *asked;
+	const struct mount *asked = mount_inherited(c, m);
 
-	if (at < c->host.binds.n || at - c->host.binds.n >= c->host.mounts.n)
-		return NULL;
-	asked = &c->host.mounts.v[at - c->host.binds.n];
-	target = asked->target ? clean(asked->target) : NULL;
+	if (at >= c->host.binds.n && at - c->host.binds.n < c->host.mounts.n)
+		asked = &c->host.mounts.v[at - c->host.binds.n];
+	target = asked && asked->target ? clean(asked->target) : NULL;
 	return target && strcmp(target, m->destination) == 0 ? asked : NULL;
 }
 

@@ -51,10 +51,9 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 
 /*
  * Appends the donor's mounts, except those of type tmpfs, to c->mounts, for
- * container_mounts_make(). They are read-only unless `rw` is set. Returns 0 or -ENOSYS.
+ * container_mounts_make(). They are read-only unless `rw` is set.
  */
-int container_mounts_inherit(struct container *c, const struct container *donor, bool rw,
-			     struct err *e);
+void container_mounts_inherit(struct container *c, const struct container *donor, bool rw);
 /*
  * Fills c->mounts from HostConfig.Binds, HostConfig.Mounts, the inherited mounts that it already
  * holds, and Config.Volumes, in that order of precedence. Anonymous volumes
@@ -65,8 +64,8 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 /* Returns whether the mount is an anonymous volume, which can be removed with its container. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
 /*
- * These return the mount's entry in HostConfig.Mounts and its subpath, or NULL if it has
- * none. `m` must be an element of c->mounts.
+ * These return the mount's entry in HostConfig.Mounts, or in its donor's, and its subpath, or NULL
+ * if it has none. `m` must be an element of c->mounts.
  */
 const struct mount *container_mount_asked(const struct container *c,
 					  const struct container_mount *m);

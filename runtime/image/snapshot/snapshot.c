@@ -217,6 +217,36 @@ int snapshot_add_image(struct image_store *store, const char *container_id, cons
 	return rc;
 }
 
+/*
+ * Returns whether the layer can lie above the image, where its files replace the image's. Its /etc
+ * would also replace a symlink, or a directory's unusual owner and mode.
+ */
+static bool init_layer_fits_on_top(const struct strs *lowers)
+{
+	STRS_EACH (lower, lowers) {
+		auto_close int layer = open(lower, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		struct stat st;
+
+		if (fstatat(layer, "etc", &st, AT_SYMLINK_NOFOLLOW) == 0)
+			return S_ISCHR(st.st_mode) /* a whiteout */ ||
+			       (st.st_mode == (S_IFDIR | 0755) && !st.st_uid && !st.st_gid);
+	}
+	return true;
+}
+
+void snapshot_add_init_layer(struct strs *lowers, const char *path)
+{
+	bool top = init_layer_fits_on_top(lowers);
+
+	strs_add(lowers, path);
+	if (top) {
+		char *added = lowers->v[lowers->n - 1];
+
+		memmove(lowers->v + 1, lowers->v, (lowers->n - 1) * sizeof *lowers->v);
+		lowers->v[0] = added;
+	}
+}
+
 static int layers_pin(struct image_store *store, int64_t top, struct snapshot_layers *ret,
 		      struct err *e)
 {

@@ -41,6 +41,9 @@ int snapshot_get(struct image_store *store, const char *container_id, struct sna
 int snapshot_add_image(struct image_store *store, const char *container_id, const char *image_id,
 		       struct strs *ret, struct err *e);
 
+/* Adds the daemon's init layer to `lowers`: above the image if its /etc allows that, else below. */
+void snapshot_add_init_layer(struct strs *lowers, const char *path);
+
 /* Pins on a container's image layers. They last even if the container is removed. */
 struct snapshot_layers {
 	struct image_store *store; /* NULL if nothing is pinned */
