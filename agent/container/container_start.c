@@ -191,7 +191,7 @@ static void start_spawned(struct job *j)
 	struct container_live *l = s->op.live;
 	int netns = TAKE_FD(s->fds.netns), udp = TAKE_FD(s->fds.dns_udp);
 	int tcp = TAKE_FD(s->fds.dns_tcp);
-	int rc = j->status;
+	int rc = j->status, exit_code = rc < 0 ? (int)s->state.exit_code : 0;
 
 	if (rc == 0) {
 		rc = container_adopt(l, &s->client);
@@ -208,7 +208,7 @@ static void start_spawned(struct job *j)
 		fd_close_at(&netns);
 		fd_close_at(&udp);
 		fd_close_at(&tcp);
-		start_failed(s, rc, &j->err, 0);
+		start_failed(s, exit_code ? -ENOEXEC : rc, &j->err, exit_code);
 		return;
 	}
 	network_container_connect(l->engine, l->c, netns, udp, tcp, start_connected, s);

@@ -163,3 +163,19 @@ def test_bad_requests_and_specifications_are_refused(daemon, write, content, req
     with pytest.raises(docker_sdk.errors.APIError) as caught:
         daemon.client().api.create_container(IMAGE, host_config={"DeviceRequests": [request_]})
     assert caught.value.status_code == status and text in caught.value.explanation
+
+
+def test_a_missing_program_gives_127_with_hooks(daemon, write, name):
+    write({"hooks": [{"hookName": "createRuntime", "path": "/bin/true"}]})
+    assert daemon.run("run", "--name", name, "--device", "test.org/thing=one", IMAGE, "no-such").returncode == 127
+    assert daemon.docker("inspect", "-f", "{{.State.ExitCode}}", name) == "127"
+
+
+def test_info_lists_each_device_once(daemon, write):
+    assert "DiscoveredDevices" not in daemon.client(version="1.50").api.info()
+    write({}, "a/thing.json")
+    write({}, "b/thing.json")
+    write("{", "b/broken.json")
+    listed = daemon.client(version="1.50").api.info()["DiscoveredDevices"]
+    assert listed == [{"Source": "cdi", "ID": "test.org/thing=one"}]
+    assert "DiscoveredDevices" not in daemon.client(version="1.49").api.info()

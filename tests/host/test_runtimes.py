@@ -60,8 +60,12 @@ def test_run(daemon, run, tmp_path):
     identity = daemon.docker("run", "--rm", *user, IMAGE, "sh", "-c", "id -u; id -G; echo $HOME b")
     assert result.stdout == f"typed\nbound\nexample\n{identity}\n/.dockerenv\nSeccomp:\t2\n2\n"
     assert run("--rm", "-t", IMAGE, "tty").stdout.strip() == "/dev/pts/0"
-    missing = run("--rm", IMAGE, "no-such-program")
-    assert missing.returncode != 0 and "no-such-program" in missing.stderr
+
+
+@pytest.mark.parametrize("program, code", [("no-such-program", 127), ("/no/such", 127), ("/etc/passwd", 126)])
+def test_a_program_that_cannot_be_executed(daemon, run, name, program, code):
+    result = run("--name", name, "--network", "none", IMAGE, program)
+    assert result.returncode != 0 and state(daemon, name)["ExitCode"] == code, result.stderr
 
 
 def test_lifecycle(daemon, run, name):
@@ -132,3 +136,13 @@ def test_cdi_devices_and_hooks(daemon, run, tmp_path):
 ])
 def test_a_broken_runtime_gives_a_clear_error(daemon, runtime, text):
     assert text in daemon.run("run", "--rm", "--runtime", runtime, IMAGE, "true").stderr
+
+
+def test_files_can_be_copied_after_the_runtime_is_gone(daemon, name, tmp_path):
+    daemon.docker("create", "--name", name, "--runtime", "own", IMAGE, "true")
+    wrapper = daemon.root / "wrapper"
+    wrapper.chmod(0o644)
+    try:
+        daemon.docker("cp", f"{name}:/etc/passwd", str(tmp_path))
+    finally:
+        wrapper.chmod(0o755)

@@ -166,8 +166,14 @@ static int external_net_open(const struct launch *l, struct launched_container *
 	return rc;
 }
 
+/* Runtimes report a program that cannot be executed only in their message, as dockerd assumes. */
+static int external_exit_code(const struct err *e)
+{
+	return strstr(e->msg, "not found") || strcasestr(e->msg, "no such file") ? 127 : 126;
+}
+
 int external_create(const struct external *x, const struct launch *l, struct spec *spec,
-		    struct launched_container *ret, struct err *e)
+		    struct launched_container *ret, int *ret_exit_code, struct err *e)
 {
 	auto_free char *bundle = xasprintf("%s/bundle", x->container);
 	struct launched_container c = CONTAINER_INIT;
@@ -180,6 +186,8 @@ int external_create(const struct external *x, const struct launch *l, struct spe
 	spec_strs_add(&args, "--bundle");
 	spec_strs_add(&args, bundle);
 	rc = external_spawn(x, "create", &args, l, &c, e);
+	if (rc == -ECANCELED && (strstr(e->msg, "exec: \"") || strstr(e->msg, "executable")))
+		*ret_exit_code = external_exit_code(e);
 	if (rc == 0)
 		rc = cgroup_open(CGROUP_ROOT, spec->linux_.cgroups_path, &c.cgroup, e);
 	c.has_cgroup = rc == 0;
@@ -217,9 +225,7 @@ int external_exec(const struct external *x, const struct launch *l, struct spec 
 	external_file_option(&args, "--process", "process.json");
 	rc = external_spawn(x, "exec", &args, l, &c, e);
 	if (rc < 0) {
-		*ret_exit_code = strstr(e->msg, "not found") || strcasestr(e->msg, "no such file")
-					 ? 127
-					 : 126;
+		*ret_exit_code = external_exit_code(e);
 		launch_abort(&c);
 		return rc;
 	}

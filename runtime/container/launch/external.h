@@ -17,10 +17,11 @@
 
 /*
  * Creates the container, after moving the caller into a new mount namespace. `spec` is l->spec,
- * which this adapts to the runtime. The working directory must be the container's.
+ * which this adapts to the runtime. The working directory must be the container's. Sets
+ * *ret_exit_code to 126 or 127 if the runtime cannot execute the program.
  */
 int external_create(const struct external *x, const struct launch *l, struct spec *spec,
-		    struct launched_container *ret, struct err *e);
+		    struct launched_container *ret, int *ret_exit_code, struct err *e);
 /* Executes the container's program. After a success, launch_result() returns 0 immediately. */
 int external_start(const struct external *x, struct err *e);
 /*

@@ -14,7 +14,7 @@ static const char *shim_container_id(const struct shim *s)
 }
 
 int shim_launch_create(struct shim *s, struct launch *l, struct spec *spec,
-		       struct external *runtime, struct err *e)
+		       struct external *runtime, int *ret_exit_code, struct err *e)
 {
 	int rc;
 
@@ -23,14 +23,18 @@ int shim_launch_create(struct shim *s, struct launch *l, struct spec *spec,
 	if (!s->runtime.container)
 		return launch_create(l, &s->container, e);
 	if (s->runtime.command.n)
-		return external_create(&s->runtime, l, spec, &s->container, e);
-	/* Hooks read config.json in the bundle, so the root must be attached below it, not over it.
-	 */
+		return external_create(&s->runtime, l, spec, &s->container, ret_exit_code, e);
+	/* Hooks read the bundle's config.json, so the root is attached below the bundle. */
 	if (mkdir("rootfs", 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot create the directory rootfs");
 	l->id = shim_container_id(s);
 	l->bundle = s->runtime.container;
-	rc = launch_create(l, &s->container, e);
+	rc = launch_begin(l, &s->container, e);
+	if (rc == 0) {
+		rc = launch_finish(l, &s->container, ret_exit_code, e);
+		if (rc < 0)
+			launch_abort(&s->container);
+	}
 	if (rc < 0)
 		shim_launch_ended(s);
 	return rc;

@@ -7,9 +7,12 @@
 
 #include "runtime/container/shim/shim.h"
 
-/* Creates the container. It may change the spec and `l`, and takes over `runtime`. */
+/*
+ * Creates the container. It may change the spec and `l`, and takes over `runtime`. Sets
+ * *ret_exit_code to 126 or 127 if it already finds that the program cannot be executed.
+ */
 int shim_launch_create(struct shim *s, struct launch *l, struct spec *spec,
-		       struct external *runtime, struct err *e);
+		       struct external *runtime, int *ret_exit_code, struct err *e);
 /*
  * Creates an exec process with an external runtime. The program runs at once, so this sets s->held,
  * which keeps its output and exit status back until the start is requested.

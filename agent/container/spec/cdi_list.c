@@ -1,0 +1,59 @@
+/*
+ * Listing the host's CDI devices for `info`. See agent/engine/engine_devices.h.
+ */
+#include <string.h>
+
+#include "agent/container/spec/cdi.h"
+#include "agent/engine/engine_defaults.h"
+#include "agent/engine/engine_devices.h"
+#include "agent/engine/engine_impl.h"
+#include "base/strset.h"
+
+struct cdi_listing {
+	struct job job;
+	struct engine *engine;
+	struct strs names;
+	engine_devices_listed done;
+	void *arg;
+};
+
+static void cdi_list_run(struct job *j)
+{
+	struct cdi_listing *l = container_of(j, struct cdi_listing, job);
+	auto_strset seen = {0};
+	struct cdi cdi;
+
+	cdi_load(&engine_defaults(l->engine)->cdi_spec_dirs, &cdi);
+	LIST_EACH (file, &cdi.files) {
+		LIST_EACH (device, &file->devices) {
+			auto_free char *name = xasprintf("%s=%s", file->kind, device->name);
+
+			if (strset_add(&seen, name, strlen(name)))
+				strs_add(&l->names, name);
+		}
+	}
+	cdi_done(&cdi);
+}
+
+static void cdi_list_done(struct job *j)
+{
+	struct cdi_listing *l = container_of(j, struct cdi_listing, job);
+	struct engine *e = l->engine;
+
+	l->done(l->arg, &l->names);
+	strs_done(&l->names);
+	free(l);
+	engine_release(e);
+}
+
+void engine_devices_list(struct engine *e, engine_devices_listed done, void *arg)
+{
+	struct cdi_listing *l = xcalloc(1, sizeof *l);
+
+	*l = (struct cdi_listing){.job = {.run = cdi_list_run, .done = cdi_list_done},
+				  .engine = e,
+				  .done = done,
+				  .arg = arg};
+	engine_hold(e);
+	engine_job_start(e, &l->job, JOB_POOL);
+}
