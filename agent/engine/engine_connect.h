@@ -29,7 +29,7 @@ bool engine_container_publishes(const struct container *c);
 
 /*
  * Returns this node's peer table for an overlay. The caller frees the array. The entries are valid
- * during this loop iteration.
+ * during this loop iteration. For the ingress network, they are the nodes of the routing mesh.
  */
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
 /* Returns the ports that a service publishes through the mesh, or NULL. Borrowed likewise. */

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
+#include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
 
 /* Tasks */
@@ -71,14 +72,23 @@ static void named_port_add(const struct placed_task *x, const struct port_config
 		own->target = had->target;
 }
 
+/* Leaves out the addresses that a container with IPv6 disabled does not configure. */
+static void addresses_announce(const struct strs *all, bool ipv6_off, struct strs *ret)
+{
+	STRS_EACH (address, all)
+		if (!ipv6_off || !strchr(address, ':'))
+			strs_add(ret, address);
+}
+
 static void task_network_put(struct netmap *m, const struct placed_task *x,
 			     const struct attachment *a)
 {
+	const struct container_spec *spec = x->template ? x->template->spec.container : NULL;
 	struct session_peer peer = task_peer(x);
 
 	peer.tunnel = xstrdup(x->node ? x->node->data_addr : NULL);
-	STRS_EACH (addr, &a->addresses)
-		strs_add(&peer.addresses, addr);
+	addresses_announce(&a->addresses, spec && sysctls_disable_ipv6(&spec->sysctls),
+			   &peer.addresses);
 	netmap_names(x->task, x->template, x->node, a, &peer.aliases);
 	if (x->template) {
 		peer.service = xstrdup(x->template->service_name);
@@ -156,12 +166,12 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 	}
 	lent = (struct session_peer){.node = cur->node,
 				     .tunnel = node->data_addr,
-				     .addresses = cur->addresses,
 				     .mac = cur->request.mac,
 				     .name = cur->request.name,
 				     .aliases = cur->request.aliases,
 				     .running = netmap_node_lives(node)};
 	table_copy(&session_peer_table, &peer, &lent);
+	addresses_announce(&cur->addresses, cur->request.ipv6_off, &peer.addresses);
 	peer.task = xstrdup(lease_key(cur));
 	netmap_put(m, cur->network, &peer);
 }

@@ -67,6 +67,13 @@ def default_ingress(swarm):
     recreate(swarm)
 
 
+def test_its_peers_are_the_nodes_of_the_mesh(swarm):
+    web(swarm)
+    for node in swarm.nodes:
+        wait_for("peers", lambda n=node: {p["IP"] for p in swarm.get(n, "/networks/ingress?verbose=1").get("Peers", ())}
+                 == {node_address(each) for each in swarm.nodes})
+
+
 def test_init_creates_it_and_prune_leaves_it(make_cluster):
     swarm = make_cluster(1, 0, formed=False)
     shoal(swarm, "swarm", "init")

@@ -105,6 +105,18 @@ def test_tasks_find_and_reach_each_other(swarm, name, versions):
     assert bool(asked(swarm, near, "A", name)) == (4 in versions)
 
 
+def test_a_container_without_ipv6_is_not_announced_with_it(swarm):
+    network(swarm, "mixed", EnableIPv6=True, Attachable=True)
+    off = "net.ipv6.conf.all.disable_ipv6"
+    (client,) = answering(swarm, "mixed", 1, ["mixed"])
+    swarm.service("m1", "task-off", 1, networks=["mixed"],
+                  ContainerSpec={"Image": IMAGE, "StopGracePeriod": 1, "Sysctls": {off: "1"}})
+    swarm.inside("w1", "docker", "run", "-d", "--name", "alone-off", "--net", "mixed", "--sysctl", f"{off}=1", IMAGE)
+    for name in "tasks.task-off", "alone-off":
+        wait_for(name, lambda n=name: asked(swarm, client, "A", n))
+        assert not asked(swarm, client, "AAAA", name)
+
+
 def test_a_virtual_address_keeps_the_client(swarm):
     network(swarm, "front", EnableIPv6=True, EnableIPv4=False)
     tasks = answering(swarm, "front", 3, ["front"])

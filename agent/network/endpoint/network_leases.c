@@ -13,6 +13,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/log.h"
+#include "model/value/sysctls.h"
 
 #define REQUEST_AGAIN_MS 500
 
@@ -83,6 +84,7 @@ static struct lease_claim *lease_claim_add(struct leases *all, const struct cont
 	w->endpoint = xstrdup(endpoint);
 	w->network = xstrdup(network);
 	w->name = xstrdup(c->name);
+	w->ipv6_off = sysctls_disable_ipv6(&c->host.sysctls);
 	for (size_t i = 0; s && i < s->aliases.n; i++)
 		strs_add(&w->aliases, s->aliases.v[i]);
 	strs_add(&w->aliases, id);

@@ -17,8 +17,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
-
-#define SYSCTL_IPV6_OFF "net.ipv6.conf.all.disable_ipv6"
+#include "model/value/sysctls.h"
 
 static void ep_unname(struct net_ep *ep)
 {
@@ -165,18 +164,11 @@ static void ep_mac_make_unique(struct net_ep *ep)
 	ep->mac.b[0] = 0x02; /* locally administered */
 }
 
-static bool container_disables_ipv6(const struct container *c)
-{
-	const char *value = strmap_get(&c->host.sysctls, SYSCTL_IPV6_OFF);
-
-	return value && strcmp(value, "0") != 0;
-}
-
 static int ep_address(struct net_ep *ep, const struct container *c,
 		      const struct endpoint_settings *s, struct err *e)
 {
 	int rc = hostnet_is(ep->net, "overlay") && !c->task ? ep_lease_take(ep, c, e) : 0;
-	bool ipv6_off = container_disables_ipv6(c);
+	bool ipv6_off = sysctls_disable_ipv6(&c->host.sysctls);
 
 	for (int at = 0; rc == 0 && at < (ipv6_off ? 1 : 2); at++) {
 		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
@@ -437,7 +429,8 @@ static int hidden_follow(struct net_ep *ep, const struct container *c,
 {
 	int rc;
 
-	if (ep->ip[1].ip.family || container_disables_ipv6(c) || !network_gateway_offer_ip6(ep))
+	if (ep->ip[1].ip.family || sysctls_disable_ipv6(&c->host.sysctls) ||
+	    !network_gateway_offer_ip6(ep))
 		return 0;
 	ep->made = false;
 	rc = pool_take(ep, 1, c, none, e);

@@ -261,12 +261,16 @@ bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
 
 const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n)
 {
-	const struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+	const struct networks *nets = engine_networks_of(e);
+	const struct network *ingress = engine_mesh_ingress(e);
+	bool mesh = ingress && strcmp(ingress->o.id, id) == 0;
+	const struct engine_network_live *net = mesh ? mesh_network(nets) : hostnet_find(nets, id);
 	const struct peer *p = net && net->table ? net->table->peers : NULL;
 	const struct session_peer **v = xcalloc(HASH_COUNT(p) + 1, sizeof(struct session_peer *));
 
 	for (*ret_n = 0; p; p = p->hh.next)
-		v[(*ret_n)++] = &p->s;
+		if (!mesh || p->s.tunnel) /* the ingress network has only the mesh's nodes */
+			v[(*ret_n)++] = &p->s;
 	return v;
 }
 
