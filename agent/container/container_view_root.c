@@ -163,9 +163,13 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 
 	if (rc < 0)
 		return rc;
-	/* A device that the host no longer has must not keep users from their files. */
+	/* A device or a runtime that the host no longer has must not keep users from their files.
+	 */
 	shallow.host.devices.n = 0;
-	shallow.host.device_requests.n = 0;
+	shallow.host.device_requests.n = shallow.host.blkio_weight_device.n = 0;
+	shallow.host.blkio_read_bps.n = shallow.host.blkio_write_bps.n = 0;
+	shallow.host.blkio_read_iops.n = shallow.host.blkio_write_iops.n = 0;
+	shallow.host.runtime = NULL;
 	rc = container_init_layer(engine, &snapshot.lowers, e);
 	if (rc == 0)
 		rc = container_spec_make(&in, &spec, &shim, e);

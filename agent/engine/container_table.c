@@ -40,6 +40,7 @@ static const struct field container_fields[] = {
 	FIELD_MAP(T, 0, ports, "Ports", FIELD_OMIT, port_bindings),
 	FIELD_STRMAP(T, 0, addresses, "LastAddresses", FIELD_OMIT),
 	FIELD_LIST(T, 0, mounts, "Mounts", 0, container_mount),
+	FIELD_MAP(T, 0, inherited, "InheritedMounts", FIELD_OMIT, mount),
 	FIELD_STR(T, 0, log_path, "LogPath", 0),
 	FIELD_STR(T, 0, hostname_path, "HostnamePath", 0),
 	FIELD_STR(T, 0, hosts_path, "HostsPath", 0),

@@ -96,6 +96,7 @@ struct container {
 	/* Its last addresses, by network ID. The next run reuses them if they are free. */
 	struct strmap addresses;
 	LIST_OF(struct container_mount) mounts;
+	MAP_OF(struct mount) inherited; /* the donors' requests for its mounts, by destination */
 	char *log_path;
 	char *hostname_path;
 	char *hosts_path;

@@ -85,9 +85,10 @@ void overlay_view_fill(struct engine *e, const char *network, bool verbose,
 
 	for (size_t i = 0; i < n; i++) {
 		const struct session_peer *p = all[i];
+		const char *node = p->node ? p->node : p->task; /* the entry may be a node */
 
-		if (p->node && p->tunnel && !strmap_get(&nodes, p->node))
-			strmap_set(&nodes, p->node, p->tunnel);
+		if (p->tunnel && !strmap_get(&nodes, node))
+			strmap_set(&nodes, node, p->tunnel);
 		if (verbose && p->frontend && p->frontend->names.n)
 			overlay_frontend_add(e, p, ret);
 		else if (verbose && p->running)

@@ -10,6 +10,7 @@
 
 #include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_defaults.h"
+#include "agent/engine/engine_devices.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -141,7 +142,17 @@ static const struct field info_plugins_fields[] = {
 #undef T
 static TABLE_DEFINE(info_plugins, info_plugins_fields);
 
+struct info_device {
+	char *source, *id;
+};
+static const struct field info_device_fields[] = {
+	FIELD_STR(struct info_device, 0, source, "Source", 0),
+	FIELD_STR(struct info_device, 0, id, "ID", 0),
+};
+static TABLE_DEFINE(info_device, info_device_fields);
+
 struct info_view {
+	LIST_OF(struct info_device) devices;
 	struct engine_info i;
 	struct strs labels, warnings, security, cdi_spec_dirs;
 	struct generics generic;
@@ -216,6 +227,7 @@ static const struct field info_view_fields[] = {
 	FIELD_RAW(T, 0, commit, "InitCommit", 0),
 	FIELD_STRS(T, 0, security, "SecurityOptions", 0),
 	FIELD_STRS(T, 0, cdi_spec_dirs, "CDISpecDirs", 0),
+	FIELD_LIST(T, 0, devices, "DiscoveredDevices", FIELD_OMIT, info_device),
 	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_NULL),
 };
 #undef T
@@ -263,7 +275,7 @@ static const char *fs_name(const char *path)
 
 struct info_state {
 	struct api_req *r;
-	struct api_swarm *swarm;
+	int64_t images;
 };
 
 #define WORDS(...) \
@@ -364,11 +376,13 @@ static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 		strs_add(&v->security, "name=no-new-privileges");
 }
 
-static void info_reply(struct api_req *r, int64_t images)
+static void info_reply(void *arg, const struct strs *devices)
 {
+	auto_free struct info_state *state = arg;
+	struct api_req *r = state->r;
 	struct api_swarm *swarm = r->ctx;
 	struct engine_info i = {0};
-	struct info_view v = {.images = images};
+	struct info_view v = {.images = state->images};
 	struct info_cluster room = {0};
 	struct utsname uts;
 	char now[TIME_TEXT_MAX];
@@ -400,7 +414,10 @@ static void info_reply(struct api_req *r, int64_t images)
 	};
 	defaults_fill(&v, engine_defaults(swarm->engine));
 	swarm_fill(swarm, &v.swarm, &room, &r->err);
+	for (size_t k = 0; r->minor >= 50 && k < devices->n; k++)
+		*LIST_ADD(&v.devices) = (struct info_device){(char *)"cdi", devices->v[k]};
 	api_reply_table(r, 200, &info_view_table, &v);
+	free(v.devices.v);
 	strs_done(&v.warnings);
 	strs_done(&v.security);
 	free(v.runtimes);
@@ -414,11 +431,16 @@ static void images_counted(void *arg, int status, const struct image_list *list,
 			   const struct err *e)
 {
 	struct api_req *r = arg;
+	struct api_swarm *swarm = r->ctx;
+	struct info_state *state;
 
-	if (status < 0)
+	if (status < 0) {
 		api_reply_error(r, e);
-	else
-		info_reply(r, (int64_t)list->images.n);
+		return;
+	}
+	state = xmalloc(sizeof *state);
+	*state = (struct info_state){r, (int64_t)list->images.n};
+	engine_devices_list(swarm->engine, info_reply, state);
 }
 
 void system_info_handler(struct api_req *r)

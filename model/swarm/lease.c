@@ -17,6 +17,7 @@ static const struct field lease_request_fields[] = {
 	FIELD_STR(T, 1, endpoint, NULL, 0),   FIELD_STR(T, 2, network, NULL, 0),
 	FIELD_STRS(T, 3, addresses, NULL, 0), FIELD_STR(T, 4, mac, NULL, 0),
 	FIELD_STR(T, 5, name, NULL, 0),       FIELD_STRS(T, 6, aliases, NULL, 0),
+	FIELD_BOOL(T, 7, ipv6_off, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(lease_request, lease_request_fields, TABLE_REST(lease_request));

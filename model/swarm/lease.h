@@ -16,6 +16,7 @@ struct lease_request {
 	char *mac;             /* if empty, derived from the IP address */
 	char *name;            /* the container's name; only it and the aliases may change */
 	struct strs aliases;
+	bool ipv6_off; /* its IPv6 address is reserved but not announced */
 	struct table_rest *rest;
 };
 extern const struct table lease_request_table;

@@ -52,7 +52,7 @@ def test_export_has_what_the_container_sees(daemon, running):
     assert seen["d/link"].issym() and seen["d/link"].linkname == "/etc/shadow"
     assert seen["d/pipe"].isfifo()
     inside = daemon.docker("exec", running, "find", "/", "-xdev", "-path", "/v", "-prune", "-o", "-print").split("\n")
-    assert {"/" + n for n in seen if n != "v"} | {"/", "/.dockerenv", "/etc/mtab"} == set(inside)
+    assert {"/" + n for n in seen if n != "v"} | {"/"} == set(inside)
 
 
 def test_an_export_is_imported_again(daemon, running, tmp_path):

@@ -193,7 +193,7 @@ static void layer_run(struct job *j)
 	}
 	/* Pin the layers, because the container may be removed before the image is created. */
 	if (snapshot_layers_keep(e->images, c->id, &c->below, &c->err) < 0 ||
-	    snapshot_tar_open(e->images, c->id, container_made, &tar, &c->err) < 0)
+	    snapshot_tar_open(e->images, c->id, container_made, NULL, &tar, &c->err) < 0)
 		return;
 	(void)layer_write_down(c, tar, &c->err);
 	snapshot_tar_close(tar);

@@ -2,12 +2,13 @@
  * Exports a container's files as an archive, using runtime/image/snapshot/snapshot_tar.h.
  */
 #include "agent/container/container_live.h"
+#include "agent/container/container_make.h"
 #include "agent/engine/archive_out.h"
 #include "runtime/image/snapshot/snapshot_tar.h"
 
 struct export_job {
 	struct archive_source source;
-	struct image_store *store;
+	const struct engine *engine;
 	char *id;
 	struct snapshot_tar *tar;
 };
@@ -15,8 +16,11 @@ struct export_job {
 static int export_open(struct archive_source *source, struct err *e)
 {
 	struct export_job *x = container_of(source, struct export_job, source);
+	auto_free char *init_layer = container_init_layer_ensure(x->engine, e);
 
-	return snapshot_tar_open(x->store, x->id, NULL, &x->tar, e);
+	if (!init_layer)
+		return e->code;
+	return snapshot_tar_open(x->engine->images, x->id, NULL, init_layer, &x->tar, e);
 }
 
 static int export_next(struct archive_source *source, const struct buf **ret, struct err *e)
@@ -48,7 +52,7 @@ void engine_container_export(struct engine *e, const struct container *c,
 	struct export_job *x = xcalloc(1, sizeof *x);
 
 	x->source = (struct archive_source){export_open, export_next, export_close, export_ended};
-	x->store = e->images;
+	x->engine = e;
 	x->id = xstrdup(c->id);
 	archive_out_open(e, &x->source, done, arg);
 }

@@ -201,7 +201,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 	if (rc == 0)
 		rc = stdio_open(s, &d->spec, c->open_stdin, l.stdio, e);
 	if (rc == 0 && s->target < 0)
-		rc = shim_launch_create(s, &l, &d->spec, &d->config.runtime, e);
+		rc = shim_launch_create(s, &l, &d->spec, &d->config.runtime, ret_exit_code, e);
 	else if (rc == 0 && c->runtime.command.n)
 		rc = shim_launch_external_exec(s, &l, &d->spec, &c->runtime, ret_exit_code, e);
 	else if (rc == 0)

@@ -49,7 +49,8 @@ int shim_binary_open(const char *path, struct err *e);
 /*
  * Starts a shim for the runtime directory `dir`, which holds config.json and shim.json, and waits
  * until the container has been created. On success, `c` is connected and subscribed to events. On
- * failure, nothing of the container remains and `e` holds the shim's message.
+ * failure, nothing of the container remains and `e` holds the shim's message; then
+ * ret_state->exit_code is 126 or 127 if the program cannot be executed, else 0.
  */
 int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_client *c,
 	       struct shim_state *ret_state, struct shim_fds *ret_fds, struct err *e);

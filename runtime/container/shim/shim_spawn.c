@@ -204,9 +204,12 @@ int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_clien
 	       struct shim_state *ret_state, struct shim_fds *ret_fds, struct err *e)
 {
 	int rc = spawn_connected(binary_fd, dir, -1, c, e);
+	int exit_code = 0;
 
 	if (rc == 0)
-		rc = shim_client_await_ready(c, timeout_ms, ret_state, ret_fds, NULL, e);
+		rc = shim_client_await_ready(c, timeout_ms, ret_state, ret_fds, &exit_code, e);
+	if (rc < 0)
+		ret_state->exit_code = (uint32_t)exit_code;
 	if (is_stuck(rc)) {
 		kill_shim(dir);
 		(void)shim_lost_cleanup(dir, ABORT_MS, NULL);

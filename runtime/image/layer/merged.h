@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/limits/image.h"
 
-#define MERGED_ROOTS (LIMIT_IMAGE_LAYERS + 1) /* the container's writable layer comes first */
+#define MERGED_ROOTS (LIMIT_IMAGE_LAYERS + 2) /* with the writable layer and the init layer */
 
 /* The indexes of the roots that contribute to a directory, topmost first. */
 struct merged_view {

@@ -107,13 +107,15 @@ static void folder_leave(struct snapshot_tar *t)
 	free(f);
 }
 
-static int tar_begin(struct snapshot_tar *t, struct err *e)
+static int tar_begin(struct snapshot_tar *t, const char *init_layer, struct err *e)
 {
 	struct merged_view view = {.n = 0};
 	int rc = snapshot_layers_keep(t->store, t->container, &t->layers, e);
 
 	if (rc == 0)
 		rc = snapshot_get(t->store, t->container, &t->snapshot, e);
+	if (rc == 0 && init_layer)
+		snapshot_add_init_layer(&t->snapshot.lowers, init_layer);
 	if (rc == 0)
 		rc = root_open(t, t->snapshot.upper, e);
 	for (size_t i = 0; rc == 0 && !t->made && i < t->snapshot.lowers.n; i++)
@@ -127,7 +129,7 @@ static int tar_begin(struct snapshot_tar *t, struct err *e)
 }
 
 int snapshot_tar_open(struct image_store *store, const char *container_id, const char *const *made,
-		      struct snapshot_tar **ret, struct err *e)
+		      const char *init_layer, struct snapshot_tar **ret, struct err *e)
 {
 	struct snapshot_tar *t = xcalloc(1, sizeof *t);
 	int rc;
@@ -140,7 +142,7 @@ int snapshot_tar_open(struct image_store *store, const char *container_id, const
 	buf_init(&t->path, PATH_MAX - 2);
 	buf_init(&t->piece, LIMIT_HTTP_STREAM);
 	t->tar = tar_out_new(&t->piece);
-	rc = tar_begin(t, e);
+	rc = tar_begin(t, init_layer, e);
 	if (rc < 0) {
 		snapshot_tar_close(t);
 		return rc;

@@ -9,6 +9,7 @@
 #include "unit/base/http_fixture.h"
 
 #include "agent/engine/engine_apparmor.h"
+#include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
@@ -784,6 +785,11 @@ const struct host_defaults *engine_defaults(const struct engine *e)
 	static const struct host_defaults none;
 
 	return &none;
+}
+
+void engine_devices_list(struct engine *e, engine_devices_listed done, void *arg)
+{
+	done(arg, &(struct strs){0});
 }
 
 bool engine_has_apparmor(void)

@@ -57,7 +57,7 @@ static int tar_all(struct image_store *store, const char *const *own, struct buf
 {
 	struct snapshot_tar *t;
 	const struct buf *piece;
-	int rc = snapshot_tar_open(store, C1, own, &t, e);
+	int rc = snapshot_tar_open(store, C1, own, NULL, &t, e);
 
 	if (rc < 0)
 		return rc;
@@ -226,7 +226,7 @@ static void a_running_container_does_not_break_it(void **state)
 	write_at(&p, UPPER "b", "soon gone");
 	write_at(&p, UPPER "c", "becomes a link");
 	write_at(&p, UPPER "z", "last");
-	assert_ok(snapshot_tar_open(store, C1, made, &t, &e), &e);
+	assert_ok(snapshot_tar_open(store, C1, made, NULL, &t, &e), &e);
 	assert_int_equal(snapshot_tar_next(t, &piece, &e), 1);
 	buf_join(&all, piece);
 	write_at(&p, UPPER "a", "short now");
@@ -257,14 +257,14 @@ static void a_removed_container_ends_it(void **state)
 	skip_unless_privileged();
 	place_init(&p);
 	store = container_ok(&p, s);
-	assert_ok(snapshot_tar_open(store, C1, NULL, &t, &e), &e);
+	assert_ok(snapshot_tar_open(store, C1, NULL, NULL, &t, &e), &e);
 	assert_ok(image_remove(store, "a:1", &force, &removed, &e), &e);
 	table_done(&image_removed_table, &removed);
 	assert_ok(snapshot_remove(store, C1, &e), &e);
 	assert_int_equal(snapshot_tar_next(t, &piece, &e), -ENOENT);
 	snapshot_tar_close(t);
 	assert_layers(&p, 0);
-	assert_int_equal(snapshot_tar_open(store, C1, NULL, &t, &e), -ENOENT);
+	assert_int_equal(snapshot_tar_open(store, C1, NULL, NULL, &t, &e), -ENOENT);
 	image_store_close(store);
 }
 
@@ -321,7 +321,7 @@ static void too_many_hard_links_are_refused(void **state)
 		assert_int_equal(linkat(dir, name, p.fd, other, 0), 0);
 	}
 	close(dir);
-	assert_ok(snapshot_tar_open(store, C1, made, &t, &e), &e);
+	assert_ok(snapshot_tar_open(store, C1, made, NULL, &t, &e), &e);
 	while ((rc = snapshot_tar_next(t, &piece, &e)) == 1)
 		continue;
 	assert_int_equal(rc, -EMSGSIZE);
