@@ -110,11 +110,9 @@ static void spec_plain(struct service_spec *spec)
 static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
 {
 	const char *option = task_spec_newer_option(&spec->task);
-	int rc = control_service_sticky(c, spec, e);
+	int rc = option ? control_feature_need(c, FEATURE_TASK_OPTIONS, option, e) : 0;
 
-	if (rc == 0 && option)
-		rc = control_feature_need(c, FEATURE_TASK_OPTIONS, option, e);
-	return rc;
+	return rc < 0 ? rc : control_service_sticky(c, spec, e);
 }
 
 /* Warns about constraints with unknown keys. They never match, yet Swarm accepts them silently. */
