@@ -323,6 +323,7 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 {
 	const struct task_spec *spec = &x->template->spec;
 	const struct container_spec *s = spec->container;
+	const struct driver *log = spec->log_driver ? spec->log_driver : x->task->log_driver;
 
 	limits_fill(spec, h);
 	privileges_fill(s->privileges, &h->security_opt);
@@ -345,11 +346,10 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 		h->init = xcalloc(1, sizeof *h->init);
 		*h->init = *s->init;
 	}
-	if (spec->log_driver) {
-		str_set(&h->log.type, spec->log_driver->name);
-		for (size_t i = 0; i < spec->log_driver->options.n; i++)
-			strmap_set(&h->log.config, spec->log_driver->options.v[i].key,
-				   spec->log_driver->options.v[i].value);
+	if (log) {
+		str_set(&h->log.type, log->name);
+		LIST_EACH (option, &log->options)
+			strmap_set(&h->log.config, option->key, option->value);
 	}
 	str_set(&h->restart.name, "no"); /* the managers restart tasks, not the engine */
 	return mounts_fill(x, h, e) < 0 ? e->code : rights_fill(x, h, e);

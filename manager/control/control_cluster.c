@@ -6,16 +6,22 @@
 
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "model/swarm/task_defaults.h"
 
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
 				      struct err *e)
 {
+	struct cluster_spec checked = *s;
+
 	if (strcmp(s->name, old->spec.name) != 0)
 		return err_set(e, -EINVAL, "the swarm cannot be renamed: its name must be %s",
 			       old->spec.name);
 	if (s->ca.force_rotate != old->spec.ca.force_rotate)
 		return err_set(e, -ENOSYS, "rotating the root certificate is not implemented");
-	return cluster_spec_check(s, e);
+	/* Invalid defaults that an earlier release stored must not block other changes. */
+	if (task_defaults_equal(s->task_defaults, old->spec.task_defaults))
+		checked.task_defaults = NULL;
+	return cluster_spec_check(&checked, e);
 }
 
 /* Fields that the request omits keep their values, because clients may send only what changed. */

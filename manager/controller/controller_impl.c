@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/balancer.h"
 #include "model/swarm/schedule.h"
+#include "model/swarm/task_defaults.h"
 #include "scheduler/scheduler.h"
 #include "model/wire/frontend.h"
 
@@ -60,6 +61,7 @@ enum task_state controller_task_goal(const struct service *svc)
 struct task *controller_task_new(struct controller_step *step, const struct service *svc,
 				 uint64_t slot, enum task_state desired)
 {
+	const struct cluster *cluster = store_cluster(step->store);
 	char id[ID_CLUSTER_LEN + 1];
 	struct task *t;
 
@@ -71,6 +73,8 @@ struct task *controller_task_new(struct controller_step *step, const struct serv
 	t->desired = desired == TASK_RUNNING ? controller_task_goal(svc) : desired;
 	if (svc->job)
 		t->iteration = table_dup(&job_iteration_table, &svc->job->iteration);
+	if (cluster && !svc->spec.task.log_driver)
+		t->log_driver = task_defaults_log_driver(cluster->spec.task_defaults);
 	t->status.state = TASK_NEW;
 	t->status.timestamp = step->now_ns;
 	t->status.message = xstrdup("created");

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/service.h"
+#include "model/swarm/task_defaults.h"
 
 #define CERT_EXPIRY_MIN (3600LL * 1000000000LL)
 #define HEARTBEAT_MIN (100LL * 1000000LL)
@@ -146,7 +147,7 @@ int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 		return err_set(e, -EINVAL, "the minimum certificate expiry is 1h0m0s");
 	if (s->dispatcher.heartbeat_period != 0 && s->dispatcher.heartbeat_period < HEARTBEAT_MIN)
 		return err_set(e, -EINVAL, "the heartbeat period must be at least 100ms");
-	return ticks_check(&s->raft, e);
+	return ticks_check(&s->raft, e) < 0 ? -EINVAL : task_defaults_check(s->task_defaults, e);
 }
 
 int64_t cluster_task_history(const struct cluster *c)

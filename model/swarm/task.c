@@ -77,6 +77,7 @@ static const struct field task_fields[] = {
 	FIELD_I64(T, 28, ended, NULL, 0),
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
 	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
+	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

@@ -109,6 +109,7 @@ struct task {
 	struct update_mark *update;      /* NULL unless an update created it */
 	struct job_iteration *iteration; /* jobs only */
 	struct generics generic;         /* the generic resources assigned to it */
+	struct driver *log_driver; /* the swarm's default, if its template has no log driver */
 	struct table_rest *rest;
 };
 extern const struct table task_table;
