@@ -472,6 +472,7 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
 	(void)err_set(&e, -ECANCELED, "the daemon is shutting down");
 	world_timer_stop(&s->world, &s->ready);
 	swarm_answer(s, -ECANCELED, &e);
+	swarm_leave_cancel(s, &e);
 	swarm_join_stop(s);
 	if (!s->changing && !s->stopping) /* otherwise the stop in progress calls swarm_closed() */
 		swarm_stop(s, swarm_closed);

@@ -54,6 +54,15 @@ struct swarm_rival {
 	uint64_t number, takeover; /* highest values seen */
 };
 
+/* A `swarm leave` that waits for the node's demotion. */
+struct leave_wait {
+	struct world_timer timer;
+	uint64_t by_ms;
+	bool force;
+	swarm_done done; /* NULL: none is waiting */
+	void *done_arg;
+};
+
 struct swarm {
 	struct swarm_config config;
 	char *dir; /* DATA_ROOT/swarm */
@@ -124,6 +133,7 @@ struct swarm {
 	struct world_timer ready; /* polls whether a join can complete */
 	uint64_t ready_by_ms;     /* deadline for that; 0: no join is waiting */
 	bool ready_settles;       /* init is waiting for its own node to be stored as ready */
+	struct leave_wait leave_wait;
 	/* The completion callback of the pending init, join, leave or recovery. */
 	swarm_done done;
 	void *done_arg;
@@ -194,7 +204,11 @@ void swarm_join_stop(struct swarm *s);
 void swarm_ready_await(struct swarm *s, bool settles);
 /* Fails a join that is waiting for readiness, because another operation is about to start. */
 void swarm_ready_cancel(struct swarm *s);
+/* Waits for a pending demotion, and then calls swarm_leave_now() (swarm_leave_wait.c). */
 void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg);
+/* Fails a leave that is still waiting. */
+void swarm_leave_cancel(struct swarm *s, const struct err *e);
+void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg);
 
 /* Recover from this manager's log (swarm_recover.c) or restore a backup (swarm_restore.c). */
 

@@ -346,9 +346,8 @@ void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 		done(arg);
 }
 
-void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
+void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)
 {
-	struct swarm *s = arg;
 	struct err e = ERR_INIT;
 	int rc = 0;
 

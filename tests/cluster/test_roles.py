@@ -112,6 +112,19 @@ def test_the_leader_demotes_itself(swarm):
 
 
 @pytest.mark.slow
+def test_a_node_can_leave_right_after_its_own_demotion(swarm):
+    """The request waits for the new role, for at most LIMIT_LEAVE_DEMOTION_MS."""
+    promote(swarm, "m1", "w1", "w2")
+    for name in ("w1", "m1"):  # a follower, and then the leader
+        node = swarm.node_id(name)
+        set_role(swarm, name, name, "worker")
+        swarm.ask(name, "POST", "/swarm/leave")
+        swarm.managers.remove(name)
+        assert swarm.get(name, "/info")["Swarm"]["LocalNodeState"] == "inactive"
+        wait_for("the node is down", lambda: swarm.get("w2", f"/nodes/{node}")["Status"]["State"] == "down")
+
+
+@pytest.mark.slow
 def test_the_leader_is_demoted_through_another_manager(swarm):
     promote(swarm, "m1", "w1", "w2")
     leader = swarm.leader()

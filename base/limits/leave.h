@@ -1,0 +1,6 @@
+/*
+ * The limit of `swarm leave`.
+ */
+#pragma once
+
+#define LIMIT_LEAVE_DEMOTION_MS 10000u /* for the node's demotion to take effect */
