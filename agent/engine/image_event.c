@@ -1,11 +1,42 @@
 /*
  * Emits image events in Docker's format. See image_event.h.
  */
+#include <string.h>
+
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"
 
-void image_event(struct engine *e, const char *action, const char *id, const char *name)
+void event_labels_read(struct event_labels *l, struct image_store *store, const char *ref)
+{
+	struct image image, *kept;
+
+	if (image_get(store, ref, &image, NULL) < 0)
+		return;
+	kept = LIST_ADD(&l->images);
+	kept->id = xstrdup(ref);
+	kept->config.config.labels = image.config.config.labels;
+	image.config.config.labels = (struct strmap){0};
+	table_done(&image_table, &image);
+}
+
+void event_labels_done(struct event_labels *l)
+{
+	LIST_EACH (image, &l->images)
+		table_done(&image_table, image);
+	free(l->images.v);
+}
+
+static void event_labels_add(const struct event_labels *l, const char *id, struct strmap *ret)
+{
+	LIST_EACH (image, &l->images)
+		if (strcmp(image->id, id) == 0)
+			LIST_EACH (label, &image->config.config.labels)
+				strmap_set(ret, label->key, label->value);
+}
+
+void image_event(struct engine *e, const struct event_labels *l, const char *action, const char *id,
+		 const char *name)
 {
 	struct strmap attributes = {0};
 	struct engine_event ev = {.type = "image",
@@ -15,18 +46,21 @@ void image_event(struct engine *e, const char *action, const char *id, const cha
 				  .time_ns = clock_wall_ns(),
 				  .attributes = &attributes};
 
+	if (l)
+		event_labels_add(l, id, &attributes);
 	if (name)
 		strmap_set(&attributes, "name", name);
 	engine_event(e, &ev);
 	strmap_done(&attributes);
 }
 
-void image_event_removed(struct engine *e, const struct image_removed *r)
+void image_event_removed(struct engine *e, const struct event_labels *l,
+			 const struct image_removed *r)
 {
 	STRS_EACH (name, &r->untagged)
-		image_event(e, "untag", r->id, name);
+		image_event(e, l, "untag", r->id, name);
 	if (r->deleted.n)
-		image_event(e, "delete", r->deleted.v[0], r->deleted.v[0]);
+		image_event(e, l, "delete", r->deleted.v[0], r->deleted.v[0]);
 }
 
 char *image_name_shown(const char *name)
@@ -39,10 +73,11 @@ char *image_name_shown(const char *name)
 	return image_ref_familiar(&ref);
 }
 
-void image_event_named(struct engine *e, const char *id, const char *name)
+void image_event_named(struct engine *e, const struct event_labels *l, const char *id,
+		       const char *name)
 {
 	auto_free char *shown = image_name_shown(name);
 
 	if (shown)
-		image_event(e, "tag", id, shown);
+		image_event(e, l, "tag", id, shown);
 }

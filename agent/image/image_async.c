@@ -17,6 +17,7 @@ struct image_job {
 	struct image_filters filters;
 	struct image_remove_options remove;
 	struct strmap names; /* image IDs by name; for a load, the IDs are the keys */
+	struct event_labels labels;
 	union {
 		struct image_loaded loaded;
 		struct image_list list;
@@ -73,6 +74,7 @@ static void image_job_free(struct image_job *i)
 	free(i->filters.dangling);
 	strs_done(&i->remove.running);
 	strmap_done(&i->names);
+	event_labels_done(&i->labels);
 	free(i);
 	engine_release(e);
 }
@@ -96,6 +98,10 @@ static void load_run(struct job *j)
 	for (size_t n = 0; j->status == 0 && n < i->ret.loaded.names.n; n++)
 		if (image_id(i->engine->images, i->ret.loaded.names.v[n], id, NULL) == 0)
 			strmap_set(&i->names, id, "");
+	LIST_EACH (named, &i->names)
+		event_labels_read(&i->labels, i->engine->images, named->key);
+	STRS_EACH (unnamed, &i->ret.loaded.ids)
+		event_labels_read(&i->labels, i->engine->images, unnamed);
 }
 
 static void load_done(struct job *j)
@@ -103,9 +109,9 @@ static void load_done(struct job *j)
 	struct image_job *i = image_job_of(j);
 
 	for (size_t n = 0; n < i->names.n; n++)
-		image_event(i->engine, "load", i->names.v[n].key, i->names.v[n].key);
+		image_event(i->engine, &i->labels, "load", i->names.v[n].key, i->names.v[n].key);
 	STRS_EACH (id, &i->ret.loaded.ids)
-		image_event(i->engine, "load", id, id);
+		image_event(i->engine, &i->labels, "load", id, id);
 	i->cb.loaded(i->arg, j->status, j->status < 0 ? NULL : &i->ret.loaded, err_of(j));
 	table_done(&image_loaded_table, &i->ret.loaded);
 	image_job_free(i);
@@ -220,6 +226,8 @@ static void tag_run(struct job *j)
 	j->status = image_tag(i->engine->images, i->ref, i->other, &j->err);
 	if (j->status == 0 && image_get(i->engine->images, i->other, &i->ret.image, NULL) < 0)
 		i->ret.image = (struct image){0};
+	if (i->ret.image.id)
+		event_labels_read(&i->labels, i->engine->images, i->ret.image.id);
 }
 
 static void tag_done(struct job *j)
@@ -227,7 +235,7 @@ static void tag_done(struct job *j)
 	struct image_job *i = image_job_of(j);
 
 	if (j->status == 0 && i->ret.image.id)
-		image_event_named(i->engine, i->ret.image.id, i->other);
+		image_event_named(i->engine, &i->labels, i->ret.image.id, i->other);
 	i->cb.done(i->arg, j->status, err_of(j));
 	table_done(&image_table, &i->ret.image);
 	image_job_free(i);
@@ -248,6 +256,8 @@ static void remove_run(struct job *j)
 	struct image_job *i = image_job_of(j);
 
 	j->status = image_remove(i->engine->images, i->ref, &i->remove, &i->ret.removed, &j->err);
+	if (j->status == 0 && i->ret.removed.id) /* as in Docker, a deleted image has no labels */
+		event_labels_read(&i->labels, i->engine->images, i->ret.removed.id);
 }
 
 static void remove_done(struct job *j)
@@ -255,7 +265,7 @@ static void remove_done(struct job *j)
 	struct image_job *i = image_job_of(j);
 
 	if (j->status == 0)
-		image_event_removed(i->engine, &i->ret.removed);
+		image_event_removed(i->engine, &i->labels, &i->ret.removed);
 	i->cb.removed(i->arg, j->status, j->status < 0 ? NULL : &i->ret.removed, err_of(j));
 	table_done(&image_removed_table, &i->ret.removed);
 	image_job_free(i);

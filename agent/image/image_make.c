@@ -39,6 +39,7 @@ struct import {
 	struct engine_making m;
 	int fd;
 	char id[DIGEST_TEXT_LEN + 1];
+	struct event_labels labels;
 	engine_image_made done;
 	void *arg;
 };
@@ -59,6 +60,8 @@ static void import_run(struct job *j)
 		j->status = image_changes_apply(&i->m.changes, &config.config, &j->err);
 	if (j->status == 0)
 		j->status = image_make(i->engine->images, &make, i->id, &j->err);
+	if (j->status == 0)
+		event_labels_read(&i->labels, i->engine->images, i->id);
 	table_done(&image_config_table, &config);
 }
 
@@ -68,11 +71,12 @@ static void import_done(struct job *j)
 	struct engine *e = i->engine;
 
 	if (j->status == 0) {
-		image_event_named(e, i->id, i->m.name);
-		image_event(e, "import", i->id, i->id);
+		image_event_named(e, &i->labels, i->id, i->m.name);
+		image_event(e, &i->labels, "import", i->id, i->id);
 	}
 	i->done(i->arg, j->status, j->status < 0 ? NULL : i->id, j->status < 0 ? &j->err : NULL);
 	fd_close_at(&i->fd);
+	event_labels_done(&i->labels);
 	table_done(&engine_making_table, &i->m);
 	free(i);
 	engine_release(e);

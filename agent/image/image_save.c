@@ -12,13 +12,18 @@ struct save_source {
 	struct strs names;
 	char *platform;
 	struct image_saving *saving;
+	struct event_labels labels;
 };
 
 static int save_open(struct archive_source *source, struct err *e)
 {
 	struct save_source *s = container_of(source, struct save_source, source);
+	int rc = image_saving_open(s->store, &s->names, s->platform, &s->saving, e);
 
-	return image_saving_open(s->store, &s->names, s->platform, &s->saving, e);
+	if (rc == 0)
+		STRS_EACH (id, image_saving_ids(s->saving))
+			event_labels_read(&s->labels, s->store, id);
+	return rc;
 }
 
 static int save_next(struct archive_source *source, const struct buf **ret, struct err *e)
@@ -31,6 +36,7 @@ static void save_close(struct archive_source *source)
 	struct save_source *s = container_of(source, struct save_source, source);
 
 	image_saving_close(s->saving);
+	event_labels_done(&s->labels);
 	strs_done(&s->names);
 	free(s->platform);
 	free(s);
@@ -41,7 +47,7 @@ static void save_ended(struct archive_source *source, struct engine *e)
 	struct save_source *s = container_of(source, struct save_source, source);
 
 	STRS_EACH (id, image_saving_ids(s->saving))
-		image_event(e, "save", id, id);
+		image_event(e, &s->labels, "save", id, id);
 }
 
 void engine_image_save(struct engine *e, const struct strs *names, const char *platform,

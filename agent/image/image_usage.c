@@ -143,7 +143,7 @@ static void prune_done(struct job *j)
 	struct usage_job *u = usage_job_of(j);
 
 	LIST_EACH (removed, &u->ret.pruned.removed.v)
-		image_event_removed(u->engine, removed);
+		image_event_removed(u->engine, NULL, removed);
 	if (j->status == 0)
 		prune_tell(u->engine, &u->ret.pruned);
 	u->cb.pruned(u->arg, j->status, j->status < 0 ? NULL : &u->ret.pruned,

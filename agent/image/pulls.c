@@ -91,7 +91,13 @@ static void work_look(struct transfer *t)
 
 static int work_run(struct transfer *t, struct err *e)
 {
-	return pull_run(work_of(t)->pull, e);
+	int rc = pull_run(work_of(t)->pull, e);
+	size_t n;
+	const struct pull_result *results = pull_results(work_of(t)->pull, &n);
+
+	for (size_t i = 0; i < n; i++)
+		transfer_labels_read(t, results[i].name);
+	return rc;
 }
 
 static void work_cancel(struct transfer *t)

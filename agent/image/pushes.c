@@ -20,7 +20,13 @@ static struct engine_push *pushing_of(struct transfer *t)
 
 static int pushing_run(struct transfer *t, struct err *e)
 {
-	return push_run(pushing_of(t)->push, e);
+	int rc = push_run(pushing_of(t)->push, e);
+	size_t n;
+	const struct push_result *results = push_results(pushing_of(t)->push, &n);
+
+	for (size_t i = 0; i < n; i++)
+		transfer_labels_read(t, results[i].name);
+	return rc;
 }
 
 static void pushing_cancel(struct transfer *t)

@@ -7,7 +7,6 @@
 #include <utlist.h>
 
 #include "agent/engine/engine_impl.h"
-#include "base/clock.h"
 #include "base/limits/image.h"
 
 #define LOOK_MS 100
@@ -31,6 +30,7 @@ static void transfer_closed(uv_handle_t *h)
 	struct transfer *t = container_of(h, struct transfer, timer);
 	struct engine *e = t->all->engine;
 
+	event_labels_done(&t->labels);
 	t->kind->destroy(t);
 	engine_release(e);
 }
@@ -76,18 +76,14 @@ void transfers_cancel(struct transfers *all)
 		t->kind->cancel(t);
 }
 
+void transfer_labels_read(struct transfer *t, const char *name)
+{
+	event_labels_read(&t->labels, t->all->engine->images, name);
+}
+
 void transfer_event(const struct transfer *t, const char *name, const char *tag)
 {
 	auto_free char *repository = xstrndup(name, strlen(name) - strlen(tag) - 1);
-	struct strmap attributes = {0};
-	struct engine_event ev = {.type = "image",
-				  .action = t->kind->action,
-				  .id = name,
-				  .scope = "local",
-				  .time_ns = clock_wall_ns(),
-				  .attributes = &attributes};
 
-	strmap_set(&attributes, "name", repository);
-	engine_event(t->all->engine, &ev);
-	strmap_done(&attributes);
+	image_event(t->all->engine, &t->labels, t->kind->action, name, repository);
 }

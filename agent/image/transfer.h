@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/engine/image_event.h"
 #include "agent/engine/job.h"
 
 struct engine;
@@ -34,6 +35,7 @@ struct transfer {
 	struct transfer *next;
 	struct job job;
 	uv_timer_t timer;
+	struct event_labels labels; /* see transfer_labels_read() */
 };
 
 /* Checks whether another transfer may start. Returns 0, -EAGAIN or -ESHUTDOWN. */
@@ -41,5 +43,7 @@ int transfers_admit(const struct transfers *all, const struct transfer_class *ki
 /* Starts the transfer, which holds the engine until it is destroyed. */
 void transfer_start(struct transfers *all, const struct transfer_class *kind, struct transfer *t);
 void transfers_cancel(struct transfers *all);
+/* Reads an image's labels for its event. Call this one on the transfer's thread. */
+void transfer_labels_read(struct transfer *t, const char *name);
 /* Emits the event for one image. `name` must end with `tag`, which may be a digest. */
 void transfer_event(const struct transfer *t, const char *name, const char *tag);

@@ -36,7 +36,6 @@ ALLOWED = {
     r"images\..*Size": "Shoal does not count the lengths of symbolic links",
     r"images\..*\.Containers": "Shoal counts them in every version, and Docker from API 1.51 on",
     r"loaded\.Metadata\.LastTagTime": "a load sets names, and image sharing needs to know when",
-    r"image\.(un)?tag\.Actor\.Attributes\.k": "the events of images lack the image's labels",
     r"image\.untag\.Actor\.Attributes\.name": "Shoal has the removed name, and Docker repeats the ID",
     r"bridge\.name": "shoal0 can exist beside docker0",
     r"bridge\.host_binding_ipv4": "it is shown only if it is configured",

@@ -48,6 +48,19 @@ def load(host, image, name):
     host.docker("tag", "small:1", name)
 
 
+def test_the_events_of_a_push_and_a_pull_have_the_labels(host):
+    name = f"{host.plain.name}/labelled:1"
+    load(host, host.image, "base")
+    ident = host.docker("create", "base").strip()
+    begun = time.time()
+    host.docker("commit", "--change", "LABEL k=v", ident, name)
+    host.docker("rm", ident)
+    host.docker("push", name)
+    host.docker("rmi", name)
+    host.docker("pull", name)
+    assert [e["Action"] for e in events(host, begun, label="k=v")] == ["tag", "push", "pull"]
+
+
 @pytest.mark.parametrize("client", ["docker", "shoal"])
 def test_what_was_loaded_is_pushed(host, client):
     name = f"{host.plain.name}/{client}/loaded:1"

@@ -34,6 +34,7 @@ struct commit {
 	int tar;
 	size_t n_members;
 	char image[DIGEST_TEXT_LEN + 1];
+	struct event_labels labels;
 	struct err err; /* the first failure */
 	engine_image_made done;
 	void *arg;
@@ -46,6 +47,7 @@ static void commit_end(struct commit *c)
 	c->done(c->arg, c->err.code, c->err.code < 0 ? NULL : c->image,
 		c->err.code < 0 ? &c->err : NULL);
 	fd_close_at(&c->tar);
+	event_labels_done(&c->labels);
 	free(c->id);
 	free(c->base);
 	free(c->mark);
@@ -113,6 +115,8 @@ static void make_run(struct job *j)
 
 	if (c->err.code == 0 && config_fill(c, &config, &c->err) == 0)
 		(void)image_make(c->engine->images, &make, c->image, &c->err);
+	if (c->err.code == 0)
+		event_labels_read(&c->labels, c->engine->images, c->image);
 	table_done(&image_config_table, &config);
 	snapshot_layers_done(&c->below);
 }
@@ -123,7 +127,7 @@ static void commit_tell(const struct commit *c)
 	auto_free char *shown = image_name_shown(c->m.name);
 	struct strmap attributes = {0};
 
-	image_event_named(c->engine, c->image, c->m.name);
+	image_event_named(c->engine, &c->labels, c->image, c->m.name);
 	if (!container)
 		return;
 	strmap_set(&attributes, "comment", c->m.comment ? c->m.comment : "");
