@@ -14,11 +14,12 @@ static void default_log_apply(const struct log_config *from, struct log_config *
 
 	if (!str_is_set(to->type))
 		str_set(&to->type, driver);
-	if (strcmp(to->type, driver) != 0)
-		return;
-	for (size_t i = 0; i < from->config.n; i++)
-		if (!strmap_get(&to->config, from->config.v[i].key))
-			strmap_set(&to->config, from->config.v[i].key, from->config.v[i].value);
+	/* The options of the cache are the same for all drivers. */
+	LIST_EACH (option, &from->config)
+		if ((strcmp(to->type, driver) == 0 ||
+		     strncmp(option->key, "cache-", strlen("cache-")) == 0) &&
+		    !strmap_get(&to->config, option->key))
+			strmap_set(&to->config, option->key, option->value);
 }
 
 static bool has_ulimit(const struct host_config *h, const char *name)

@@ -16,7 +16,7 @@ pytestmark = needs.ENGINE
 NO_MKDIR = {"defaultAction": "SCMP_ACT_ALLOW",
             "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}
 SETTINGS = {
-    "log-opts": {"max-size": "10k", "max-file": "2"},
+    "log-opts": {"cache-max-file": "3", "max-size": "10k", "max-file": "2"},
     "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 500, "Hard": 600}},
     "default-shm-size": "8M",
     "default-stop-timeout": 0,
@@ -74,10 +74,12 @@ def test_the_default_log_options_rotate_the_log(daemon, name):
 
 
 @pytest.mark.parametrize("flags, expected", [
-    (["--log-opt", "max-file=5"], {"Type": "json-file", "Config": {"max-size": "10k", "max-file": "5"}}),
-    (["--log-driver", "none"], {"Type": "none", "Config": {}}),
+    (["--log-opt", "max-file=5"], {"Type": "json-file", "Config":
+                                   {"cache-max-file": "3", "max-size": "10k", "max-file": "5"}}),
+    (["--log-driver", "none"], {"Type": "none", "Config": {"cache-max-file": "3"}}),
+    (["--log-driver", "syslog"], {"Type": "syslog", "Config": {"cache-max-file": "3"}}),
 ])
-def test_log_options_are_merged_only_for_the_default_driver(daemon, name, flags, expected):
+def test_log_options_of_other_drivers_get_only_the_cache_defaults(daemon, name, flags, expected):
     daemon.docker("create", "--name", name, *flags, IMAGE, "true")
     assert daemon.client().api.inspect_container(name)["HostConfig"]["LogConfig"] == expected
 
