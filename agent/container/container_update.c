@@ -9,6 +9,7 @@
 
 #include "agent/container/spec/container_check.h"
 #include "agent/container/container_op.h"
+#include "agent/container/container_update_io.h"
 #include "agent/container/spec/container_spec.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
@@ -17,9 +18,12 @@ struct update {
 	struct op op;
 	struct job job;
 	struct host_config *changes, *next;
-	char *group;
+	struct host_config *old; /* a copy for the thread pool; only with `io` */
+	unsigned io;             /* see update_io_given() */
+	char *group;             /* NULL unless the container runs */
 	struct spec_resources now, before;
 	bool made;
+	bool gone; /* the cgroup does not exist */
 };
 
 static struct update *update_of(struct job *j)
@@ -33,6 +37,7 @@ static void update_free(struct op *op)
 
 	table_free(&host_config_table, u->changes);
 	table_free(&host_config_table, u->next);
+	table_free(&host_config_table, u->old);
 	free(u->group);
 	if (!u->made)
 		return;
@@ -109,11 +114,25 @@ static void resources_make(struct update *u)
 static int update_apply(struct update *u, struct err *e)
 {
 	struct cgroup g;
-	int rc = cgroup_open(CGROUP_ROOT, u->group, &g, e);
+	struct spec_resources first;
+	int rc = 0;
 
+	if (u->io)
+		rc = update_io_plan(u->old, u->next, &u->now.block_io, &u->before.block_io, e);
+	if (rc < 0 || !u->group)
+		return rc;
+	rc = cgroup_open(CGROUP_ROOT, u->group, &g, e);
+	u->gone = rc == -ENOENT;
 	if (rc < 0)
 		return rc;
-	rc = cgroup_update(&g, &u->now, e);
+	/* Weights come last, because one that was not set before cannot be restored. */
+	first = u->now;
+	first.block_io.weight = SPEC_UNSET;
+	first.block_io.weight_devices.n = 0;
+	rc = cgroup_update(&g, &first, e);
+	if (rc == 0 && (u->next->blkio_weight || u->next->blkio_weight_device.n) && u->io)
+		rc = cgroup_update(&g, &u->now, e);
+	u->gone = rc == -ENOENT && !cgroup_populated(&g); /* otherwise the kernel lacks a file */
 	if (rc < 0)
 		(void)cgroup_update(&g, &u->before, NULL);
 	cgroup_done(&g);
@@ -166,7 +185,7 @@ static void update_keep(struct update *u)
 		return;
 	}
 	swap_host(u);
-	if (!u->made) {
+	if (!u->group) {
 		end(u, u->job.status, e);
 		return;
 	}
@@ -182,7 +201,7 @@ static void apply_done(struct job *j)
 	/*
 	 * A missing cgroup means that the container has exited. Its next start uses the new limits.
 	 */
-	if (j->status < 0 && j->status != -ENOENT)
+	if (j->status < 0 && !update_of(j)->gone)
 		end(u, j->status, &j->err);
 	else
 		update_keep(u);
@@ -197,6 +216,9 @@ static void update_run(struct op *op)
 
 	u->next = table_dup(&host_config_table, &c->host);
 	rc = host_config_update(u->next, u->changes, &err);
+	update_io_swap(u->next, u->changes, u->io);
+	if (rc == 0 && c->status == CONTAINER_RUNNING)
+		rc = update_io_check_running(&c->host, u->next, &err);
 	if (rc == 0 && (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD))
 		rc = err_set(&err, -EBUSY,
 			     "container is marked for removal and cannot be \"update\"");
@@ -204,12 +226,15 @@ static void update_run(struct op *op)
 		end(u, rc, &err);
 		return;
 	}
-	if (c->status != CONTAINER_RUNNING) {
+	if (c->status != CONTAINER_RUNNING && !u->io) {
 		update_keep(u);
 		return;
 	}
 	resources_make(u);
-	u->group = container_group(op->live);
+	if (u->io)
+		u->old = table_dup(&host_config_table, &c->host);
+	if (c->status == CONTAINER_RUNNING)
+		u->group = container_group(op->live);
 	u->job.run = apply_run;
 	u->job.done = apply_done;
 	job_start(op->live->engine->config.loop, &u->job);
@@ -224,5 +249,6 @@ void engine_container_update(struct engine *e, struct container *c,
 	u->op.run = update_run;
 	u->op.free = update_free;
 	u->changes = table_dup(&host_config_table, changes);
+	u->io = update_io_given(changes);
 	op_queue(c->live, &u->op, done, arg);
 }

@@ -114,12 +114,16 @@ static bool section_is_zero(const struct table *t, const void *section)
 	return section && json_write(t, section, &json) == 0 && strcmp(json.p, "{}") == 0;
 }
 
-/* As in Swarm, the default type is bind. Other mixtures of options fail in Swarm too. */
+/* As in Swarm, the default type is bind. Empty options of another type are dropped. */
 static void mount_zeros_drop(struct mount *m)
 {
 	if (!str_is_set(m->type))
 		str_set(&m->type, "bind");
-	if (strcmp(m->type, "tmpfs") == 0 && section_is_zero(&mount_volume_table, m->volume))
+	if (strcmp(m->type, "bind") != 0 && section_is_zero(&mount_bind_table, m->bind))
+		table_free(&mount_bind_table, TAKE_PTR(m->bind));
+	if (strcmp(m->type, "image") != 0 && section_is_zero(&mount_image_table, m->image))
+		table_free(&mount_image_table, TAKE_PTR(m->image));
+	if (strcmp(m->type, "volume") != 0 && section_is_zero(&mount_volume_table, m->volume))
 		table_free(&mount_volume_table, TAKE_PTR(m->volume));
 	if (strcmp(m->type, "tmpfs") != 0 && section_is_zero(&mount_tmpfs_table, m->tmpfs))
 		table_free(&mount_tmpfs_table, TAKE_PTR(m->tmpfs));

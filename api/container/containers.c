@@ -212,19 +212,6 @@ static void container_unpause(struct api_req *r)
 		engine_container_pause(r->ctx, c, false, done_empty, r);
 }
 
-static void container_logs(struct api_req *r)
-{
-	const char *format = http_req_arg(r->http, "format");
-
-	if (r->minor >= 54 && str_is_set(format))
-		api_reply_fail(r, strcmp(format, "json") == 0 ? -ENOSYS : -EINVAL,
-			       "unsupported log format \"%.40s\": omit the parameter \"format\" to "
-			       "get the logs as a stream of frames",
-			       format);
-	else
-		container_logs_handler(r);
-}
-
 static void container_rename(struct api_req *r)
 {
 	const char *name = http_req_arg(r->http, "name");
@@ -261,7 +248,7 @@ static const struct api_route routes[] = {
 	{"PUT", "/containers/{id:.*}/archive", container_archive_handler, API_BODY_STREAM, 0, 0},
 	{"POST", "/commit", container_commit_handler, API_BODY_JSON, 0, 0},
 	{"GET", "/containers/{id:.*}/top", container_top_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/containers/{id:.*}/logs", container_logs, API_BODY_NONE, 0, 0},
+	{"GET", "/containers/{id:.*}/logs", container_logs_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/attach", container_attach_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/containers/{id:.*}/attach/ws", container_attach_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/containers/{id:.*}/resize", container_resize, API_BODY_NONE, 0, 0},

@@ -4,8 +4,10 @@
  * The engine knows only the current form of a request. This file converts the members that older
  * API versions had elsewhere, and warns about those that no longer have an effect.
  */
+#include <ctype.h>
 #include <string.h>
 
+#include "agent/engine/engine_update.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
 #include "model/value/endpoint_options.h"
@@ -206,6 +208,47 @@ static void bindings_fill(int minor, struct host_config *h, struct strs *warning
 	}
 }
 
+/* Converts a port such as "80/TCP" or "80/" to "80/tcp". */
+static void port_normalize(char **port)
+{
+	char *slash = strchr(*port, '/');
+
+	for (char *p = slash; p && *p; p++)
+		*p = (char)tolower((unsigned char)*p);
+	if (slash && !slash[1]) {
+		auto_free char *bare = *port;
+
+		*port = xasprintf("%stcp", bare);
+	}
+}
+
+/* Normalizes the ports, and merges those that differ only in their spelling. */
+static void ports_normalize(struct container_create *spec)
+{
+	struct host_config given = {.port_bindings = spec->host.port_bindings};
+	struct strs *exposed = &spec->config.exposed_ports;
+	struct strmap unique = {0};
+
+	memset(&spec->host.port_bindings, 0, sizeof spec->host.port_bindings);
+	LIST_EACH (port, &given.port_bindings) {
+		struct port_bindings *to;
+
+		port_normalize(&port->key);
+		to = MAP_PUT(&spec->host.port_bindings, port->key);
+		LIST_EACH (b, &port->value.list)
+			table_copy(&port_binding_table, LIST_ADD(&to->list), b);
+	}
+	table_done(&host_config_table, &given);
+	for (size_t i = 0; i < exposed->n; i++) {
+		port_normalize(&exposed->v[i]);
+		strmap_set(&unique, exposed->v[i], "");
+	}
+	strs_done(exposed);
+	LIST_EACH (port, &unique)
+		strs_add(exposed, port->key);
+	strmap_done(&unique);
+}
+
 static int create_convert(struct api_req *r, const struct older_body *older,
 			  struct container_create *spec, struct strs *warnings)
 {
@@ -221,6 +264,7 @@ static int create_convert(struct api_req *r, const struct older_body *older,
 	for (size_t i = 0; r->minor < 42 && i < spec->host.mounts.n; i++)
 		mount_options_drop(&spec->host.mounts.v[i]);
 	sysctls_move(spec);
+	ports_normalize(spec);
 	bindings_fill(r->minor, &spec->host, warnings);
 	return mac_check(r, spec, warnings);
 }
@@ -287,6 +331,49 @@ static void containers_updated(void *arg, int status, const struct err *e)
 		api_reply_table(r, 200, &updated_view_table, &(struct updated_view){*warnings});
 }
 
+/* The lists of devices as JSON, to tell [] from null. */
+struct device_lists {
+	char *weight, *read_bps, *write_bps, *read_iops, *write_iops;
+};
+#define T struct device_lists
+static const struct field device_lists_fields[] = {
+	FIELD_RAW(T, 0, weight, "BlkioWeightDevice", 0),
+	FIELD_RAW(T, 0, read_bps, "BlkioDeviceReadBps", 0),
+	FIELD_RAW(T, 0, write_bps, "BlkioDeviceWriteBps", 0),
+	FIELD_RAW(T, 0, read_iops, "BlkioDeviceReadIOps", 0),
+	FIELD_RAW(T, 0, write_iops, "BlkioDeviceWriteIOps", 0),
+};
+#undef T
+static TABLE_DEFINE(device_lists, device_lists_fields);
+
+/* Returns the new `v` of a list with `n` entries, as engine_update.h defines it. */
+static void *device_list_mark(void *v, size_t n, const char *json)
+{
+	if (n)
+		return v;
+	free(v);
+	return json && strcmp(json, "[]") == 0 ? xcalloc(1, 1) : NULL;
+}
+
+/* An empty list removes all entries only from API 1.55 on: older clients send it with any update.
+ */
+static int device_lists_mark(struct api_req *r, struct host_config *h)
+{
+	struct device_lists l = {0};
+
+	if (r->minor >= 55 && api_req_read(r, &device_lists_table, &l, &r->err) < 0)
+		return r->err.code;
+#define MARK(list, json) ((list).v = device_list_mark((list).v, (list).n, json))
+	MARK(h->blkio_weight_device, l.weight);
+	MARK(h->blkio_read_bps, l.read_bps);
+	MARK(h->blkio_write_bps, l.write_bps);
+	MARK(h->blkio_read_iops, l.read_iops);
+	MARK(h->blkio_write_iops, l.write_iops);
+#undef MARK
+	table_done(&device_lists_table, &l);
+	return 0;
+}
+
 void container_update_handler(struct api_req *r)
 {
 	struct container *c = containers_find(r);
@@ -296,10 +383,12 @@ void container_update_handler(struct api_req *r)
 	if (!c)
 		return;
 	if (r->body->len && (api_req_read(r, &host_config_table, &changes, &r->err) < 0 ||
-			     api_req_read(r, &dropped_table, &dropped, &r->err) < 0)) {
+			     api_req_read(r, &dropped_table, &dropped, &r->err) < 0 ||
+			     device_lists_mark(r, &changes) < 0)) {
 		api_reply_error(r, &r->err);
 	} else {
 		dropped_warn(&dropped, warnings_new(r));
+		engine_update_discard(r->ctx, &changes, api_req_state(r));
 		engine_container_update(r->ctx, c, &changes, containers_updated, r);
 	}
 	table_done(&host_config_table, &changes);

@@ -8,6 +8,7 @@
 
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
+#include "api/json_stream.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -134,6 +135,23 @@ static void logs_on_drain(struct http_stream *st, void *data)
 		log_out_end(&f->out);
 }
 
+/* Stores the Content-Type if the client asks for JSON, which API 1.54 added, or else NULL. */
+static int logs_json_type(struct api_req *r, const char **ret)
+{
+	const char *format = http_req_arg(r->http, "format");
+
+	*ret = NULL;
+	if (r->minor < 54)
+		return 0;
+	if (str_is_set(format) && strcmp(format, "json") != 0)
+		return err_set(&r->err, -EINVAL,
+			       "unsupported log format \"%.40s\": use \"json\", or omit the "
+			       "parameter to get a stream of frames",
+			       format);
+	*ret = json_stream_type(r, str_is_set(format) ? JSON_STREAM_NDJSON : NULL);
+	return 0;
+}
+
 void container_logs_handler(struct api_req *r)
 {
 	static const struct engine_logs_ops ops = {
@@ -141,10 +159,11 @@ void container_logs_handler(struct api_req *r)
 	struct engine_logs_options options;
 	struct container *c = containers_find(r);
 	struct following *f;
+	const char *json;
 
 	if (!c)
 		return;
-	if (containers_logs_options(r, &options, &r->err) < 0) {
+	if (containers_logs_options(r, &options, &r->err) < 0 || logs_json_type(r, &json) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
@@ -155,6 +174,7 @@ void container_logs_handler(struct api_req *r)
 	options.follow = query_bool(r->query, "follow", false);
 	f = xcalloc(1, sizeof *f);
 	log_out_init(&f->out, c->config.tty, query_bool(r->query, "timestamps", false));
+	f->out.json = json;
 	f->details = query_bool(r->query, "details", false);
 	api_req_own(r, f, follow_gone, follow_free);
 	f->logs = engine_logs(r->ctx, c, &options, &ops, f, &r->err);
@@ -162,7 +182,7 @@ void container_logs_handler(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	f->out.stream =
-		http_reply_stream(r->http, 200, containers_stream_type(r, c->config.tty), 0);
+	f->out.stream = http_reply_stream(
+		r->http, 200, json ? json : containers_stream_type(r, c->config.tty), 0);
 	http_stream_on_drain(f->out.stream, logs_on_drain, f);
 }

@@ -94,7 +94,7 @@ static bool ports_fits(const struct filters *f, const char *key, int64_t port, c
 
 	for (size_t i = 0; (value = filters_value(f, key, i)); i++)
 		if (ports_range_read(value, &range) && port >= range.first && port <= range.last &&
-		    strcmp(type, range.type) == 0)
+		    strcasecmp(type, range.type) == 0)
 			return true;
 	return false;
 }

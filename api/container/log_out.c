@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "api/container/containers.h"
+#include "api/json_stream.h"
 #include "base/clock.h"
+#include "base/http/http_url.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -25,6 +27,53 @@ void log_out_done(struct log_out *o)
 	buf_done(&o->waiting);
 }
 
+/* Begins an entry's JSON object with its first member. */
+static void log_json_begin(struct log_out *o, const char *name, const char *p, size_t n)
+{
+	if (strcmp(o->json, JSON_STREAM_SEQUENCE) == 0)
+		(void)buf_addc(&o->waiting, JSON_STREAM_SEPARATOR);
+	(void)buf_addf(&o->waiting, "{\"%s\":", name);
+	(void)json_quote(&o->waiting, p, n);
+}
+
+static void log_json_decoded(struct buf *b, char *encoded)
+{
+	(void)http_url_decode(encoded, 1);
+	(void)json_quote(b, encoded, strlen(encoded));
+}
+
+/* Converts `details`, which has the form "a=1,b=2" with URL-encoded names and values. */
+static void log_json_attributes(struct buf *b, const char *details)
+{
+	auto_free char *copy = xstrdup(details);
+	char *rest = copy, *value;
+
+	(void)buf_adds(b, ",\"Attrs\":[");
+	while ((value = strsep(&rest, ","))) {
+		char *key = strsep(&value, "=");
+
+		(void)buf_adds(b, "{\"Key\":");
+		log_json_decoded(b, key);
+		(void)buf_adds(b, ",\"Value\":");
+		log_json_decoded(b, value ? value : key + strlen(key));
+		(void)buf_adds(b, rest ? "}," : "}]");
+	}
+}
+
+static void log_json_entry(struct log_out *o, int stream, int64_t time_ns, const char *details,
+			   const char *p, size_t n)
+{
+	char when[TIME_TEXT_MAX];
+
+	time_format(time_ns, when);
+	log_json_begin(o, "Line", p, n);
+	(void)buf_addf(&o->waiting, ",\"Source\":\"%s\",\"Timestamp\":\"%s\"",
+		       stream == 2 ? "stderr" : "stdout", when);
+	if (str_is_set(details))
+		log_json_attributes(&o->waiting, details);
+	(void)buf_adds(&o->waiting, "}\n");
+}
+
 void log_out_entry(struct log_out *o, int stream, int64_t time_ns, const char *details,
 		   const char *p, size_t n)
 {
@@ -32,6 +81,10 @@ void log_out_entry(struct log_out *o, int stream, int64_t time_ns, const char *d
 	char when[TIME_TEXT_MAX] = "";
 	size_t total;
 
+	if (o->json) {
+		log_json_entry(o, stream, time_ns, details, p, n);
+		return;
+	}
 	if (o->timestamps)
 		time_format_fixed(time_ns, when);
 	total = strlen(when) + o->timestamps + (details ? strlen(details) + 1 : 0) + n;
@@ -53,6 +106,11 @@ void log_out_error(struct log_out *o, const char *why)
 	auto_free char *text = xasprintf("Error grabbing logs: %s\n", why);
 	uint8_t head[FRAME_HEAD];
 
+	if (o->json) {
+		log_json_begin(o, "Error", why, strlen(why));
+		(void)buf_adds(&o->waiting, "}\n");
+		return;
+	}
 	containers_frame_head(head, ENGINE_STDERR, strlen(text));
 	head[0] = STREAM_SYSTEM;
 	if (!o->raw)

@@ -1,8 +1,9 @@
 /*
  * Writes log entries to a client.
  *
- * Entries use Docker's stream framing unless the process has a terminal. Container logs
- * (containers_logs.c) and service logs (api/cluster/service_logs.c) share this code.
+ * Entries use Docker's stream framing unless the process has a terminal or the client asks for
+ * JSON. Container logs (containers_logs.c) and service logs (api/cluster/service_logs.c) share this
+ * code.
  */
 #pragma once
 
@@ -11,6 +12,7 @@
 struct log_out {
 	struct http_stream *stream; /* set once the response has begun */
 	struct buf waiting;         /* output that did not fit into the client's queue */
+	const char *json;           /* a type from api/json_stream.h, or NULL for text */
 	bool raw, timestamps;
 };
 

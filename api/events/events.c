@@ -10,14 +10,10 @@
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/events/event_view.h"
+#include "api/json_stream.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-
-#define TYPE_LINES "application/jsonl"
-#define TYPE_NDJSON "application/x-ndjson"
-#define TYPE_SEQUENCE "application/json-seq"
-#define RECORD_SEPARATOR '\x1e' /* precedes each text of a TYPE_SEQUENCE (RFC 7464) */
 
 struct listening {
 	struct engine *engine;
@@ -74,7 +70,7 @@ static void events_on_event(void *arg, const struct engine_event *ev)
 	if (!l->stream || !event_passes(&l->filters, ev))
 		return;
 	if (l->sequence)
-		(void)buf_addc(&json, RECORD_SEPARATOR);
+		(void)buf_addc(&json, JSON_STREAM_SEPARATOR);
 	event_render(ev, l->minor, &json);
 	if (http_stream_write(l->stream, json.p, json.len) == -ENOBUFS) {
 		listen_stop(l);
@@ -118,41 +114,12 @@ static void until_start(struct listening *l, int64_t now_ns)
 			     0);
 }
 
-/* Returns the weight that an Accept header gives to `type` by name (RFC 9110, 12.5.1), or 0. */
-static double accept_weight(const char *accept, const char *type)
-{
-	auto_free char *copy = xstrdup(str_or_empty(accept));
-	char *rest = copy, *range;
-
-	while ((range = strsep(&rest, ","))) {
-		const char *q = strcasestr(range, "q=");
-
-		range += strspn(range, " \t");
-		range[strcspn(range, "; \t")] = '\0';
-		if (strcasecmp(range, type) == 0)
-			return q ? strtod(q + 2, NULL) : 1;
-	}
-	return 0;
-}
-
 /* Returns the stream's Content-Type. Clients can choose it from API 1.52 on. */
 static const char *events_type(const struct api_req *r)
 {
-	static const char *const offers[] = {TYPE_LINES, TYPE_NDJSON, TYPE_SEQUENCE};
-	const char *best = r->minor >= 53 ? TYPE_LINES : TYPE_NDJSON;
-	double best_weight = 0;
-
 	if (r->minor < 52)
 		return "application/json";
-	for (size_t i = 0; i < ARRAY_LEN(offers); i++) {
-		double weight = accept_weight(http_req_header(r->http, "Accept"), offers[i]);
-
-		if (weight > best_weight) {
-			best = offers[i];
-			best_weight = weight;
-		}
-	}
-	return best;
+	return json_stream_type(r, r->minor >= 53 ? JSON_STREAM_LINES : JSON_STREAM_NDJSON);
 }
 
 static void events_handler(struct api_req *r)
@@ -163,7 +130,7 @@ static void events_handler(struct api_req *r)
 
 	l->engine = r->ctx;
 	l->minor = r->minor;
-	l->sequence = strcmp(type, TYPE_SEQUENCE) == 0;
+	l->sequence = strcmp(type, JSON_STREAM_SEQUENCE) == 0;
 	api_req_own(r, l, listen_gone, listen_free);
 	if (args_read(r, l, now_ns) < 0) {
 		api_reply_error(r, &r->err);

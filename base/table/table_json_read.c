@@ -131,6 +131,28 @@ static int base64_bad(const struct json_path *path, size_t at, struct err *e)
 		       buf_text(&where), at + 1);
 }
 
+/* Go also accepts bytes as an array of numbers. The message does not quote them either. */
+static int byte_array_read(const json_t *v, struct bytes *ret, const struct json_path *path,
+			   struct err *e)
+{
+	auto_buf where = BUF_INIT(200);
+
+	ret->p = secret_new(json_array_size(v) + 1);
+	for (size_t i = 0; i < json_array_size(v); i++) {
+		const json_t *item = json_array_get(v, i);
+		json_int_t n = json_integer_value(item);
+
+		if (!json_is_integer(item) || n < 0 || n > UINT8_MAX) {
+			path_write(path, &where);
+			return err_set(e, -EINVAL,
+				       "invalid JSON: %s[%zu] is not a number from 0 to 255",
+				       buf_text(&where), i);
+		}
+		ret->p[ret->n++] = (uint8_t)n;
+	}
+	return 0;
+}
+
 static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path *path,
 		      struct err *e)
 {
@@ -138,6 +160,8 @@ static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path
 	uint32_t acc = 0;
 	size_t len, digits = 0;
 
+	if (json_is_array(v))
+		return byte_array_read(v, ret, path, e);
 	if (!s)
 		return json_bad(path, "a string", v, e);
 	len = strlen(s);

@@ -112,11 +112,6 @@ static int block_io_fill(const struct flags *f, struct host_config *h, struct er
 		   {"device-write-iops", false, &h->blkio_write_iops}};
 	int64_t weight = 0;
 
-	spec_number(&weight, f, "blkio-weight");
-	if (weight < 0 || weight > UINT16_MAX)
-		return err_set(e, -EINVAL,
-			       "invalid value for --blkio-weight: it must be from 10 to 1000");
-	h->blkio_weight = (uint32_t)weight;
 	STRS_EACH (text, flag_list(f, "blkio-weight-device")) {
 		struct block_weight *w = LIST_ADD(&h->blkio_weight_device);
 

@@ -148,6 +148,13 @@ static int swap_fill(const struct flags *f, struct host_config *h, struct err *e
 
 int container_limits_fill(const struct flags *f, struct host_config *h, struct err *e)
 {
+	int64_t weight = 0;
+
+	spec_number(&weight, f, "blkio-weight");
+	if (weight < 0 || weight > UINT16_MAX)
+		return err_set(e, -EINVAL,
+			       "invalid value for --blkio-weight: it must be from 10 to 1000");
+	h->blkio_weight = (uint32_t)weight;
 	spec_number(&h->nano_cpus, f, "cpus");
 	spec_number(&h->cpu_shares, f, "cpu-shares");
 	spec_number(&h->cpu_period, f, "cpu-period");
@@ -207,6 +214,7 @@ static int container_host_fill(const struct flags *f, struct host_config *h, str
 	spec_text(&h->runtime, f, "runtime");
 	spec_text(&h->container_id_file, f, "cidfile");
 	spec_labels(&h->annotations, f, "annotation");
+	spec_text(&h->isolation, f, "isolation");
 	spec_opt_i64(&h->memory_swappiness, f, "memory-swappiness");
 	spec_opt_bool(&h->oom_kill_disable, f, "oom-kill-disable");
 	spec_text(&h->log.type, f, "log-driver");

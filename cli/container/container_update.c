@@ -5,12 +5,26 @@
 #include "cli/call.h"
 #include "cli/container/container_flags.h"
 
+struct update_result {
+	struct strs warnings;
+};
+static const struct field update_result_fields[] = {
+	FIELD_STRS(struct update_result, 0, warnings, "Warnings", 0),
+};
+static TABLE_DEFINE(update_result, update_result_fields);
+
 static int update_one(struct cli *c, const char *name, const struct buf *body, struct err *e)
 {
 	auto_buf path = CALL_PATH;
+	struct update_result result = {0};
+	int rc;
 
 	path_add(&path, "/containers/%/update", name);
-	return call_do(c, "POST", buf_text(&path), body, e);
+	rc = call_read(c, "POST", buf_text(&path), body, &update_result_table, &result, e);
+	STRS_EACH (warning, &result.warnings)
+		(void)fprintf(c->err, "WARNING: %s\n", warning);
+	table_done(&update_result_table, &result);
+	return rc;
 }
 
 int cli_container_update(struct cli *c, const struct flags *f)

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/host/confirm.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
@@ -95,6 +96,9 @@ static void ipam_fill(const struct flags *f, struct ipam *ret)
 	const struct strs *gateways = flag_list(f, "gateway");
 
 	ret->driver = xstrdup("default");
+	spec_text(&ret->driver, f, "ipam-driver");
+	STRS_EACH (item, flag_list(f, "ipam-opt"))
+		label_put(&ret->options, item);
 	STRS_EACH (subnet, flag_list(f, "subnet"))
 		LIST_ADD(&ret->config)->subnet = xstrdup(subnet);
 	for (size_t i = 0; i < ranges->n; i++)
@@ -158,7 +162,22 @@ int cli_network_create(struct cli *c, const struct flags *f)
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
-/* With --force, a missing network is not an error. */
+/* Returns false if `path` is the ingress network and the user declines to remove it. */
+static bool removal_confirmed(struct cli *c, const char *path)
+{
+	struct err e = ERR_INIT;
+	json_t *network;
+	bool ingress;
+
+	if (call_json(c, path, 0, &network, &e) < 0)
+		return true; /* the removal reports the error */
+	ingress = json_is_true(json_object_get(network, "Ingress"));
+	json_decref(network);
+	return !ingress || cli_confirmed(c, "WARNING! Without an ingress network, services cannot "
+					    "publish ports in the routing mesh.");
+}
+
+/* With --force, a missing network is not an error. As in docker, it does not skip the prompt. */
 int cli_network_rm(struct cli *c, const struct flags *f)
 {
 	int status = 0;
@@ -169,6 +188,8 @@ int cli_network_rm(struct cli *c, const struct flags *f)
 		int rc;
 
 		path_add(&path, "/networks/%", f->args[i]);
+		if (!removal_confirmed(c, buf_text(&path)))
+			continue;
 		rc = call_do(c, "DELETE", buf_text(&path), NULL, &e);
 		if (rc == 0)
 			(void)fprintf(c->out, "%s\n", f->args[i]);

@@ -8,18 +8,8 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/host/confirm.h"
 #include "cli/text.h"
-
-/* Prompts, and returns true if the reply is "y" or "Y". End of input means no. */
-static bool prune_confirmed(struct cli *c, const char *question)
-{
-	char answer[16] = "";
-
-	(void)fprintf(c->out, "%s\nAre you sure you want to continue? [y/N] ", question);
-	(void)fflush(c->out);
-	return fgets(answer, sizeof answer, stdin) && strchr("yY", *answer) &&
-	       strchr("\r\n", answer[1]);
-}
 
 static void report_space(struct cli *c, int64_t bytes)
 {
@@ -139,7 +129,7 @@ static int prune(struct cli *c, const struct flags *f, const struct prune *p)
 	struct err e = ERR_INIT;
 	int64_t total = 0;
 
-	if (!flag_true(f, "force") && !prune_confirmed(c, p->question)) {
+	if (!flag_true(f, "force") && !cli_confirmed(c, p->question)) {
 		(void)err_set(&e, -ECANCELED, "%s prune has been cancelled", p->what);
 		return cli_fail(c, &e);
 	}

@@ -134,6 +134,8 @@ static const struct flag join_token_flags[] = {
 	{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"}, \
 	{"limit-memory", 0, FLAG_BYTES, "Limit memory"}, \
 	{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"}, \
+	{"memory-swap", 0, FLAG_STRING, "Swap in addition to the memory limit (-1: unlimited)"}, \
+	{"memory-swappiness", 0, FLAG_INT, "Memory swappiness (0 to 100; -1: the node's)"}, \
 	{"no-resolve-image", 0, FLAG_BOOL, "Do not query the registry for the image's digest"}, \
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}, \
 	{"replicas", 0, FLAG_UINT, "Number of tasks"}, \

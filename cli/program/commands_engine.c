@@ -163,8 +163,8 @@ static const struct flag network_create_flags[] = {
 	 "Reserve an address so that no container gets it (NAME=ADDRESS)"},
 	{"config-from", 0, FLAG_STRING, "The network from which to copy the configuration"},
 	{"config-only", 0, FLAG_BOOL, "Create a configuration only network"},
-	{"ipam-driver", 0, FLAG_ABSENT, "the daemon assigns addresses itself"},
-	{"ipam-opt", 0, FLAG_ABSENT, "the daemon assigns addresses itself"},
+	{"ipam-driver", 0, FLAG_STRING, "IP address management driver (only default is supported)"},
+	{"ipam-opt", 0, FLAG_LIST, "IPAM driver options, which are stored but have no effect"},
 	{"ipv4", 0, FLAG_BOOL, "Enable or disable IPv4 address assignment (default true)"},
 	{"attachable", 0, FLAG_BOOL, "Enable manual container attachment"},
 	{"driver", 'd', FLAG_STRING, "Driver to manage the network (default bridge)"},
@@ -284,7 +284,7 @@ static const struct flag run_flags[] = {
 	{"ip", 0, FLAG_STRING, "IPv4 address in the first network"},
 	{"ip6", 0, FLAG_STRING, "IPv6 address in the first network"},
 	{"ipc", 0, FLAG_STRING, "IPC mode (none, private, shareable, host, container:NAME)"},
-	{"isolation", 0, FLAG_ABSENT, "it is for Windows only"},
+	{"isolation", 0, FLAG_STRING, "Isolation mode (only default is supported)"},
 	{"kernel-memory", 0, FLAG_ABSENT, "current kernels no longer support it; see --memory"},
 	{"label", 'l', FLAG_LIST, "Set meta data on a container"},
 	{"label-file", 0, FLAG_LIST, "Read in a line delimited file of labels"},
@@ -338,7 +338,7 @@ static const struct flag run_flags[] = {
 
 /* The flags of `update`: the settings of `run` that can be changed later. */
 static const struct flag limits_flags[] = {
-	{"blkio-weight", 0, FLAG_ABSENT, "block I/O weights are not implemented"},
+	{"blkio-weight", 0, FLAG_INT, "Block I/O weight, from 10 to 1000 (0: unchanged)"},
 	{"cpu-period", 0, FLAG_INT, "Limit CPU CFS period, in microseconds"},
 	{"cpu-quota", 0, FLAG_INT, "Limit CPU CFS quota, in microseconds"},
 	{"cpu-rt-period", 0, FLAG_ABSENT, "real-time scheduling is not supported; see --cpus"},

@@ -133,7 +133,8 @@ const struct unsupported_command cli_unsupported_commands[] = {
 	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet; their data is encrypted "
 					   "with a key that is stored on the same disk"},
 	{"volume update", "it applies only to cluster volumes, which Shoal does not have"},
-	{"plugin", "there are no plugins"},
+	{"plugin",
+	 "managed plugins are not supported; run a volume plugin as a host service instead"},
 	{"checkpoint", "containers cannot be checkpointed; 'shoal pause' suspends them in memory"},
 	{"compose", "deploy the files as a stack: 'shoal stack deploy -c FILE NAME'"},
 	{NULL, NULL},

@@ -12,6 +12,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
 #include "cli/service/service_image.h"
+#include "cli/service/service_swap.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
@@ -283,6 +284,8 @@ int service_update_body(struct cli *c, const struct flags *f, struct service_vie
 	rc = call_get(c, buf_text(&path), &service_view_table, ret, e);
 	if (rc == 0 && !rollback)
 		rc = update_spec_change(c, &ret->s.spec, f, e);
+	if (rc == 0 && !rollback)
+		rc = service_swap(c, f, &ret->s.spec.task, e);
 	if (rc == 0 && flag_is_set(f, "image") && !flag_true(f, "no-resolve-image"))
 		service_image_pin(c, &ret->s.spec.task);
 	return rc < 0 ? rc : call_body(&service_spec_table, &ret->s.spec, body, e);

@@ -171,7 +171,7 @@ def test_additions_that_shoal_lacks_are_refused_by_name(daemon, running):
         ("POST", f"/v1.52/images/load?{two}", 501, "multiple platforms"),
         ("DELETE", f'/v1.50/images/{IMAGE}?platforms={{"os":"linux","architecture":"s390x"}}', 404, "linux/s390x"),
         ("GET", "/v1.54/images/json?identity=1", 400, "requires manifests=1"),
-        ("GET", f"/v1.54/containers/{running}/logs?stdout=1&format=json", 501, "log format"),
+        ("GET", f"/v1.54/containers/{running}/logs?stdout=1&format=xml", 400, "log format"),
         ("POST", f"/v1.55/containers/{running}/start?checkpoint=c", 501, "checkpoint"),
     ]:
         got, message = refusal(daemon, method, path)

@@ -274,3 +274,8 @@ def test_a_missing_daemon_is_named(tmp_path):
     assert result.returncode == 1
     assert f"cannot connect to shoald at unix://{tmp_path}/no.sock" in result.stderr
     assert "--host" in result.stderr and result.stderr.count("\n") == 1
+
+
+def test_swap_flags_are_not_sent_to_a_daemon_that_would_ignore_them(daemon):
+    done = shoal(daemon, "service", "create", "-d", "--no-resolve-image", "--memory-swappiness", "0", "image")
+    assert done.returncode == 1 and "require API version 1.52" in done.stderr

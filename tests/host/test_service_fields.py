@@ -190,7 +190,7 @@ REFUSED = {
         {"Type": "bind", "Source": "/", "Target": "/v", "BindOptions": {"Propagation": "x"}}]}},
                     "propagation"),
     "Options of another type": ({"ContainerSpec": {"Mounts": [
-        {"Type": "bind", "Source": "/", "Target": "/v", "VolumeOptions": {}}]}}, "VolumeOptions"),
+        {"Type": "bind", "Source": "/", "Target": "/v", "VolumeOptions": {"NoCopy": True}}]}}, "VolumeOptions"),
     "DriverOpts of a network": ({"Networks": [{"Target": "bridge", "DriverOpts": {"a.b": "c"}}]},
                                 "a.b"),
     "Networks with that of the node": ({"Networks": [{"Target": "host"}, {"Target": "bridge"}]},

@@ -77,7 +77,7 @@ def test_what_is_kept_outlives_the_daemon(daemon, name):
     (["--cpus", "1000"], "Range of CPUs is from 0.001"),
     (["--cpuset-cpus", "0-"], "Invalid value 0- for cpuset cpus"),
     (["--cpuset-cpus", "4000"], "Requested CPUs are not available"),
-    (["--blkio-weight", "100"], "HostConfig.BlkioWeight is not supported"),
+    (["--blkio-weight", "2000"], "Range of blkio weight is from 10 to 1000"),
 ])
 @pytest.mark.slow
 def test_what_makes_no_sense_changes_nothing(daemon, running, flags, sentence):

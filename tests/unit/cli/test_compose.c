@@ -477,10 +477,14 @@ static void what_asks_for_nothing_is_taken(void **state)
 		"volumes: [{type: bind, source: /a, target: /b, bind: {selinux: z}}]",
 	};
 	static const char *const requests[] = {
-		"userns_mode: keep-id", "privileged: true",
-		"devices: [/dev/fuse]", "pid: host",
-		"mem_limit: 1g",        "volumes: ['a:/b:fast']",
-		"shm_size: 1g",         "ports: ['127.0.0.1:80:80']",
+		"userns_mode: keep-id",
+		"privileged: true",
+		"devices: [/dev/fuse]",
+		"pid: host",
+		"mem_limit: 1g",
+		"volumes: ['a:/b:fast']",
+		"ipc: host",
+		"ports: ['127.0.0.1:80:80']",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {

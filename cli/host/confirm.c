@@ -1,0 +1,16 @@
+/*
+ * Asking the user to confirm a removal. See confirm.h.
+ */
+#include "cli/host/confirm.h"
+
+#include <string.h>
+
+bool cli_confirmed(struct cli *c, const char *question)
+{
+	char answer[16] = "";
+
+	(void)fprintf(c->out, "%s\nAre you sure you want to continue? [y/N] ", question);
+	(void)fflush(c->out);
+	return fgets(answer, sizeof answer, stdin) && strchr("yY", *answer) &&
+	       strchr("\r\n", answer[1]);
+}
