@@ -16,7 +16,7 @@ MTU = "com.docker.network.driver.mtu"
 
 def shoal(swarm, *argv):
     return subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket('m1')}", *argv], capture_output=True, text=True,
-                          timeout=60, check=True).stdout
+                          input="y\n", timeout=60, check=True).stdout
 
 
 def ingress(swarm, node="m1"):

@@ -72,12 +72,6 @@ static int check_fixed(const struct host_config *h, struct err *e)
 		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
 		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
 		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
-		{h->blkio_weight, "HostConfig.BlkioWeight"},
-		{h->blkio_weight_device.n, "HostConfig.BlkioWeightDevice"},
-		{h->blkio_read_bps.n, "HostConfig.BlkioDeviceReadBps"},
-		{h->blkio_write_bps.n, "HostConfig.BlkioDeviceWriteBps"},
-		{h->blkio_read_iops.n, "HostConfig.BlkioDeviceReadIOps"},
-		{h->blkio_write_iops.n, "HostConfig.BlkioDeviceWriteIOps"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)

@@ -13,6 +13,7 @@
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_copy.h"
+#include "agent/engine/engine_update.h"
 #include "api/engine_api.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {"created",  "running", "restarting",
@@ -217,6 +218,11 @@ struct engine_stats *engine_stats(struct engine *e, struct container *c,
 void engine_stats_close(struct engine_stats *s)
 {
 	E.stats = NULL;
+}
+
+void engine_update_discard(const struct engine *e, struct host_config *changes,
+			   struct strs *warnings)
+{
 }
 
 void engine_container_update(struct engine *e, struct container *c,
