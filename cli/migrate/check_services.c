@@ -93,6 +93,53 @@ static bool plan_judge(struct migration *m, const struct move *v, const json_t *
 	return false;
 }
 
+/*
+ * Reports the further errors of a refused plan of one service, whose first error is in `e`. If the
+ * error changes without some part of the spec, that part has caused it and stays out of the plan.
+ */
+static int plan_explain(struct migration *m, const json_t *plan, const struct move *v,
+			struct err *e)
+{
+	static const char *const parts[] = {
+		"EndpointSpec",
+		"UpdateConfig",
+		"RollbackConfig",
+		"Labels",
+		"TaskTemplate.LogDriver",
+		"TaskTemplate.Networks",
+		"TaskTemplate.Placement",
+		"TaskTemplate.Resources",
+		SPEC_MOUNTS,
+		"TaskTemplate.ContainerSpec.Env",
+		"TaskTemplate.ContainerSpec.Privileges",
+		"TaskTemplate.ContainerSpec.Sysctls",
+		"TaskTemplate.ContainerSpec.Ulimits",
+	};
+	json_auto_t *rest = json_deep_copy(plan);
+	json_t *spec = json_array_get(doc_at(rest, "Services"), 0);
+
+	for (size_t i = 0; i < ARRAY_LEN(parts);) {
+		const char *path = parts[i++];
+		json_auto_t *part = json_incref(doc_at(spec, path));
+		const struct err last = *e;
+		int rc;
+
+		if (!part)
+			continue;
+		doc_put(spec, path, NULL);
+		rc = daemon_post(m->shoal.manager, rest, NULL, e, "/plan");
+		if (!check_is_refusal(rc))
+			return rc;
+		if (strcmp(e->msg, last.msg) == 0) {
+			doc_put(spec, path, json_incref(part));
+			continue;
+		}
+		report_refused(m, "service %s: %s", v->name, e->msg);
+		i = 0;
+	}
+	return 0;
+}
+
 /* Plans `only`, or all of `plan`. Returns 1 if Shoal accepts it, 0 if not, or -errno. */
 static int plan_check(struct migration *m, const json_t *plan, const struct move *only,
 		      struct err *e)
@@ -104,7 +151,7 @@ static int plan_check(struct migration *m, const json_t *plan, const struct move
 	if (check_is_refusal(rc)) {
 		report_refused(m, "%s%s: %s", only ? "service " : "the services together",
 			       only ? only->name : "", e->msg);
-		return 0;
+		return only ? plan_explain(m, plan, only, e) : 0;
 	}
 	MOVES_EACH (v, m) {
 		const json_t *planned = doc_find(doc_at(report, "Services"), "Name", v->name);
@@ -196,6 +243,22 @@ static bool target_is_mounted(const struct move *v, const char *target)
 	return false;
 }
 
+/* The image that a task runs may no longer be the one that the service's reference names. */
+static void containers_check(struct migration *m, const struct move *v)
+{
+	LIST_EACH (h, &m->docker.hosts)
+		DOC_EACH (container, h->containers) {
+			if (strcmp(str_or_empty(
+					   doc_label(container, "com.docker.swarm.service.id")),
+				   v->id) != 0)
+				continue;
+			DOC_EACH (mount, doc_at(container, "Mounts"))
+				if (doc_is(mount, "Type", "volume") &&
+				    !target_is_mounted(v, doc_text(mount, "Destination")))
+					anonymous_check(m, v, doc_text(mount, "Destination"));
+		}
+}
+
 static void login_check(struct migration *m, const char *reference)
 {
 	struct image_name name;
@@ -238,6 +301,7 @@ static int image_check(struct migration *m, const struct move *v, struct err *e)
 	DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
 		if (doc_is(mount, "Type", "volume") && !*doc_text(mount, "Source"))
 			anonymous_check(m, v, doc_text(mount, "Target"));
+	containers_check(m, v);
 	return 0;
 }
 

@@ -67,11 +67,16 @@ static int bind_check(struct migration *m, const struct move *v, const struct ho
 		report_refused(
 			m,
 			"service %s mounts %s, which belongs to Docker; give Shoal's path with "
-			"--bind %s=PATH, or repeat the path to keep it",
+			"--bind %s=PATH, or repeat the path if Shoal serves it or to keep it",
 			v->name, source, source);
 		return 0;
 	}
-	if (!move_is_on(v, h))
+	if (mapped && path_is_dockers(h, mapped) && host_is_shared(h))
+		report_differs(m,
+			       "service %s keeps using Docker's %s; restart its tasks once Shoal "
+			       "has taken over that path",
+			       v->name, mapped);
+	if (!move_is_on(v, h) || !h->peer || !h->peer->daemon)
 		return 0;
 	if (!host_is_shared(h) && !mapped)
 		report_differs(m, "service %s: the bind mount %s is not copied to node %s", v->name,
@@ -87,17 +92,29 @@ static int bind_check(struct migration *m, const struct move *v, const struct ho
 	return MIN_OF(rc, 0);
 }
 
+/* Ignores the tags, which Docker appends to the names of installed plugins. */
+static bool drivers_match(const char *a, const char *b)
+{
+	size_t n = strcspn(a, ":");
+
+	return strcspn(b, ":") == n && strncmp(a, b, n) == 0;
+}
+
 static bool plugin_is_present(const struct daemon *d, const char *driver)
 {
-	size_t n = strcspn(driver, ":");
-
-	DOC_EACH (plugin, doc_at(d->info, "Plugins.Volume")) {
-		const char *name = str_or_empty(json_string_value(plugin));
-
-		if (strcspn(name, ":") == n && strncmp(name, driver, n) == 0)
+	DOC_EACH (plugin, doc_at(d->info, "Plugins.Volume"))
+		if (drivers_match(str_or_empty(json_string_value(plugin)), driver))
 			return true;
-	}
 	return false;
+}
+
+/* A plugin does not report the options of a volume that another daemon has created. */
+static bool volumes_are_alike(const json_t *a, const json_t *b)
+{
+	return drivers_match(doc_text(a, "Driver"), doc_text(b, "Driver")) &&
+	       (!doc_is(a, "Driver", "local") ||
+		(doc_is(a, "Options.device", doc_text(b, "Options.device")) &&
+		 doc_is(a, "Options.o", doc_text(b, "Options.o"))));
 }
 
 /* Checks that the peer can create a volume like Docker's. */
@@ -108,11 +125,6 @@ static int declaration_check(struct migration *m, const struct host *h, const js
 	json_auto_t *request = volume_request(volume);
 	int rc;
 
-	if (!volume_holds_data(volume))
-		report_differs(m,
-			       "volume %s is declared but not copied, because its data is outside "
-			       "Docker's data root",
-			       name);
 	if (strcmp(driver, "local") != 0) {
 		if (!plugin_is_present(h->peer->daemon, driver))
 			report_refused(
@@ -152,7 +164,10 @@ static int volume_check(struct migration *m, const struct host *h, const json_t 
 			       "volume %s on node %s has no Shoal node to go to; name one with "
 			       "--node %s=NODE",
 			       name, h->name, h->name);
-	if (!h->peer || !h->peer->daemon || (present && !data))
+	else if (!h->peer)
+		report_differs(m, "volume %s on node %s is not declared on any Shoal node", name,
+			       h->name);
+	if (!h->peer || !h->peer->daemon)
 		return 0;
 	if (volume_is_kept(m, name)) {
 		if (!present || volume_is_partial(m, present))
@@ -162,18 +177,33 @@ static int volume_check(struct migration *m, const struct host *h, const json_t 
 				       name, h->peer->name);
 		return 0;
 	}
+	if (!data)
+		report_differs(
+			m,
+			"volume %s is declared but not copied, because its data is outside "
+			"Docker's data root%s",
+			name,
+			host_is_shared(h) ? "" : "; make sure that Shoal's nodes reach that data");
+	if (present && !data) {
+		if (!volumes_are_alike(volume, present))
+			report_refused(
+				m,
+				"volume %s has another driver or options on Shoal's node %s; "
+				"remove it, or use it as it is with --keep-volume %s",
+				name, h->peer->name, name);
+		return 0;
+	}
 	if (present && !volume_is_partial(m, present))
 		report_refused(m,
 			       "volume %s exists on Shoal's node %s; remove it to copy Docker's, "
-			       "or use it "
-			       "as it is with --keep-volume %s",
+			       "or use it as it is with --keep-volume %s",
 			       name, h->peer->name, name);
 	if (data && !(helper_fits(h->daemon) && helper_fits(h->peer->daemon)))
-		report_refused(m,
-			       "volume %s: node %s does not have this host's architecture; run the "
-			       "command "
-			       "there, or copy the volume yourself and pass --keep-volume %s",
-			       name, h->name, name);
+		report_refused(
+			m,
+			"volume %s: node %s does not have this host's architecture; run the "
+			"command there, or copy the volume yourself and pass --keep-volume %s",
+			name, h->name, name);
 	if (data)
 		users_check(m, h, name);
 	return declaration_check(m, h, volume, e);
@@ -193,16 +223,15 @@ static void slots_check(struct migration *m, const struct move *v)
 		if (!h || !h->peer || !host_is_active(h->peer))
 			report_refused(m,
 				       "service %s has data on node %s, which is down or has no "
-				       "active Shoal "
-				       "node in its place",
+				       "active Shoal node in its place",
 				       v->name, h ? h->name : doc_text(slot, "NodeID"));
 		if (numbered && doc_int(slot, "Slot") != (json_int_t)slot_i + 1)
-			report_refused(m,
-				       "service %s names its mounts after slots, but they are not "
-				       "numbered "
-				       "from 1 without gaps, as they would be on Shoal; scale it "
-				       "up to fill the gaps",
-				       v->name);
+			report_refused(
+				m,
+				"service %s names its mounts after slots, but they are not "
+				"numbered from 1 without gaps, as they would be on Shoal; scale it "
+				"up to fill the gaps",
+				v->name);
 	}
 	if (numbered && spread)
 		report_differs(m,
@@ -220,16 +249,35 @@ static void slots_check(struct migration *m, const struct move *v)
 static int host_storage_check(struct migration *m, const struct move *v, const struct host *h,
 			      struct err *e)
 {
-
+	/* Docker omits the volumes of a plugin that fails, so their mounts would look new. */
+	DOC_EACH (warning, doc_at(h->volumes, "Warnings"))
+		if (doc_find(doc_at(v->spec, SPEC_MOUNTS), "Type", "volume"))
+			report_refused(m, "node %s cannot list all its volumes: %s", h->name,
+				       str_or_empty(json_string_value(warning)));
 	STRS_EACH (name, &v->volumes)
 		if (host_volume(h, name) && volume_check(m, h, host_volume(h, name), e) < 0)
 			return e->code;
 
 	DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
-		if (doc_is(mount, "Type", "bind") && h->peer && h->peer->daemon &&
-		    bind_check(m, v, h, mount, e) < 0)
+		if (doc_is(mount, "Type", "bind") && bind_check(m, v, h, mount, e) < 0)
 			return e->code;
 	return 0;
+}
+
+/* Tasks are no evidence of what a node that is down holds, because Docker prunes their history. */
+static void down_nodes_check(struct migration *m, const struct move *v)
+{
+	DOC_EACH (node, m->docker.nodes)
+		DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
+			if (!side_host(&m->docker, doc_text(node, "ID")) &&
+			    mount_is_local_volume(mount) &&
+			    !volume_is_kept(m, doc_text(mount, "Source")))
+				report_refused(
+					m,
+					"node %s is down and may have the volume %s; start the "
+					"node, or give up its data with `docker node rm %s`",
+					doc_text(node, "Description.Hostname"),
+					doc_text(mount, "Source"), doc_text(node, "ID"));
 }
 
 static void unused_check(struct migration *m, const struct host *h)
@@ -258,6 +306,7 @@ int check_storage(struct migration *m, struct err *e)
 				       "service %s: the volume %s would have another name on "
 				       "Shoal; give it a fixed name",
 				       v->name, v->unstable_volume);
+		down_nodes_check(m, v);
 		if (!move_is_finished(v))
 			slots_check(m, v);
 		LIST_EACH (h, &m->docker.hosts)

@@ -5,6 +5,10 @@
 
 #include "cli/migrate/migrate.h"
 
+#define OPTION_MTU "com.docker.network.driver.mtu"
+#define INGRESS_REMEDY \
+	"remove Shoal's ingress network and create it with --driver overlay --ingress --opt "
+
 static void sockets_check(struct migration *m, const struct side *s)
 {
 	LIST_EACH (h, &s->hosts)
@@ -125,23 +129,35 @@ static int network_check(struct migration *m, json_t *spec, struct err *e)
 	return MIN_OF(rc, 0);
 }
 
+static bool mesh_is_needed(const struct migration *m)
+{
+	MOVES_EACH (v, m)
+		DOC_EACH (port, doc_at(v->spec, "EndpointSpec.Ports"))
+			if (!doc_is(port, "PublishMode", "host"))
+				return true;
+	return false;
+}
+
+/* The subnet is not compared, because Shoal gives no interface an address in it. */
 static void ingress_check(struct migration *m, const json_t *network)
 {
-	static const char *const options[] = {"encrypted", "com.docker.network.driver.mtu"};
-	const json_t *own = NULL;
+	const char *name = doc_text(network, "Name");
+	const json_t *mtu = json_object_get(doc_at(network, "Options"), OPTION_MTU), *own = NULL;
 
 	DOC_EACH (other, m->shoal.networks)
 		if (json_is_true(doc_at(other, "Ingress")))
 			own = other;
-	for (size_t i = 0; i < ARRAY_LEN(options); i++) {
-		const json_t *value = json_object_get(doc_at(network, "Options"), options[i]);
-
-		if (value &&
-		    !json_equal(value, json_object_get(doc_at(own, "Options"), options[i])))
-			report_differs(
-				m, "network %s: Shoal's routing mesh does not have the option %s",
-				doc_text(network, "Name"), options[i]);
-	}
+	if (doc_at(network, "Options.encrypted") && !doc_at(own, "Options.encrypted"))
+		(mesh_is_needed(m) ? report_refused : report_differs)(
+			m,
+			"network %s is encrypted, and Shoal's routing mesh is not; " INGRESS_REMEDY
+			"encrypted",
+			name);
+	if (mtu && !json_equal(mtu, json_object_get(doc_at(own, "Options"), OPTION_MTU)))
+		report_differs(m,
+			       "network %s has its own MTU; to keep it, " INGRESS_REMEDY OPTION_MTU
+			       "=%s",
+			       name, str_or_empty(json_string_value(mtu)));
 }
 
 static int networks_check(struct migration *m, struct err *e)
@@ -219,6 +235,11 @@ int check_swarm(struct migration *m, struct err *e)
 		if (!side_host(&m->docker, doc_text(node, "ID")))
 			report_differs(m, "node %s is down, so its volumes are not copied",
 				       doc_text(node, "Description.Hostname"));
+	if (*doc_text(m->docker.swarm, "Spec.TaskDefaults.LogDriver.Name"))
+		report_differs(m,
+			       "the swarm's default log driver, %s, is not copied; set log-driver "
+			       "in each node's daemon.json",
+			       doc_text(m->docker.swarm, "Spec.TaskDefaults.LogDriver.Name"));
 	DOC_EACH (secret, m->docker.secrets)
 		if (object_is_needed(m, "Secret", secret))
 			secret_check(m, secret);

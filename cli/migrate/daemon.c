@@ -40,7 +40,8 @@ int daemon_send(struct daemon *d, const struct http_call *call, struct http_answ
 	/* The client's own messages assume shoald, and -ENOENT must only mean status 404. */
 	if (rc < 0)
 		return err_set(e, -ENOTCONN, "cannot reach %s at %s: %s", d->kind, d->url,
-			       strerror(-rc));
+			       rc == -ETIMEDOUT ? "it does not respond (see --timeout)"
+						: strerror(-rc));
 	rc = call_refusal(&answer, e);
 	if (rc < 0 && strchr(e->msg, ':')) {
 		const struct err refusal = *e;

@@ -74,8 +74,11 @@ static ssize_t relay_get(void *p, size_t n, void *data)
 static void *relay_download(void *data)
 {
 	struct image_relay *r = data;
-	const struct http_call call = {
-		.method = "GET", .path = r->path, .sink = relay_put, .data = r};
+	const struct http_call call = {.method = "GET",
+				       .path = r->path,
+				       .sink = relay_put,
+				       .data = r,
+				       .idle_ms = r->from->timeout_ms};
 
 	r->status = daemon_send(r->from, &call, NULL, &r->err);
 	(void)shutdown(r->ends[1], SHUT_WR);
@@ -85,8 +88,11 @@ static void *relay_download(void *data)
 /* Sets `*ret_id` to Shoal's ID of the image. It differs if Docker uses containerd's image store. */
 static int image_upload(struct daemon *to, struct image_relay *r, char **ret_id, struct err *e)
 {
-	const struct http_call call = {
-		.method = "POST", .path = "/images/load?quiet=1", .source = relay_get, .data = r};
+	const struct http_call call = {.method = "POST",
+				       .path = "/images/load?quiet=1",
+				       .source = relay_get,
+				       .data = r,
+				       .idle_ms = to->timeout_ms};
 	struct http_answer answer;
 	const char *id;
 	int rc = daemon_send(to, &call, &answer, e);

@@ -57,7 +57,7 @@ struct move {
 	struct strs volumes; /* the named volumes that it mounts and that some host has */
 	const char
 		*unstable_volume; /* a volume template that yields other names on Shoal, or NULL */
-	bool has_data; /* its tasks can write to their hosts, in a volume or a bind mount */
+	bool has_data; /* what its tasks find in their mounts depends on their hosts or slots */
 	size_t group;
 	bool selected;
 	enum move_phase phase;
@@ -105,6 +105,8 @@ bool host_is_shared(const struct host *h);
 /* Returns whether a listed container is neither a task nor a helper. */
 bool container_is_standalone(const json_t *container);
 const char *container_name(const json_t *container);
+/* Returns whether a mount creates a plain local volume on a node that has none of its name. */
+bool mount_is_local_volume(const json_t *mount);
 bool task_has_ended(const json_t *task);
 /* Returns whether the run copies an object that no service needs, given its spec. */
 bool survey_covers(const struct migration *m, const json_t *spec);

@@ -117,6 +117,13 @@ static int sides_read(struct migration *m, struct err *e)
 	STRS_EACH (address, flag_list(m->flags, "to"))
 		if (side_connect(&m->shoal, address, ms, e) < 0)
 			return e->code;
+	/* Earlier releases lack this suffix, and would take a digest for the tag "latest". */
+	LIST_EACH (d, &m->shoal.daemons)
+		if (!strstr(doc_text(d->info, "ServerVersion"), "+shoal"))
+			return err_set(e, -EINVAL,
+				       "the daemon at %s is not Shoal, or is too old: check --host "
+				       "and --to, or upgrade it",
+				       d->url);
 	if (side_read(&m->docker, e) < 0 || side_read(&m->shoal, e) < 0)
 		return e->code;
 	if (doc_is(m->docker.swarm, "ID", doc_text(m->shoal.swarm, "ID")))
@@ -202,6 +209,26 @@ static char *volume_pattern(const struct move *v, const struct host *h, const ch
 	return buf_take(&pattern);
 }
 
+bool mount_is_local_volume(const json_t *mount)
+{
+	const json_t *driver = doc_at(mount, "VolumeOptions.DriverConfig");
+
+	return doc_is(mount, "Type", "volume") && *doc_text(mount, "Source") &&
+	       (doc_is(driver, "Name", "") || doc_is(driver, "Name", "local")) &&
+	       !doc_at(driver, "Options.device");
+}
+
+/* Returns whether another node that creates the volume in the same way would see other data. */
+static bool volume_is_tied_to_host(const json_t *volume)
+{
+	const char *device = doc_text(volume, "Options.device");
+
+	if (!doc_is(volume, "Driver", "local"))
+		return !doc_is(volume, "Scope", "global");
+	/* The device of a CIFS volume begins with two slashes. */
+	return !*device || (device[0] == '/' && device[1] != '/');
+}
+
 static void volumes_match(struct move *v, const struct host *h, const char *source)
 {
 	auto_free char *pattern = volume_pattern(v, h, source);
@@ -212,12 +239,10 @@ static void volumes_match(struct move *v, const struct host *h, const char *sour
 	}
 	DOC_EACH (volume, doc_at(h->volumes, "Volumes")) {
 		const char *name = doc_text(volume, "Name");
-		const char *device = doc_text(volume, "Options.device");
 
 		if (fnmatch(pattern, name, FNM_EXTMATCH) != 0)
 			continue;
-		/* The device of a CIFS volume begins with two slashes. */
-		v->has_data |= volume_holds_data(volume) || (device[0] == '/' && device[1] != '/');
+		v->has_data |= volume_is_tied_to_host(volume);
 		if (!strs_has(&v->volumes, name))
 			strs_add(&v->volumes, name);
 	}
@@ -240,6 +265,9 @@ int survey_hosts(struct migration *m, struct err *e)
 		DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS)) {
 			v->has_data |= doc_is(mount, "Type", "bind") &&
 				       !json_is_true(doc_at(mount, "ReadOnly"));
+			/* Even if it is on NFS, a node that lacks it would create an empty one. */
+			v->has_data |= mount_is_local_volume(mount);
+			v->has_data |= !!strstr(doc_text(mount, "Source"), ".Task.Slot");
 			LIST_EACH (h, &m->docker.hosts)
 				if (doc_is(mount, "Type", "volume"))
 					volumes_match(v, h, doc_text(mount, "Source"));

@@ -11,6 +11,11 @@ info:
     must be sent to a manager. A worker, or a manager that cannot reach a leader, answers 503.
 
     ServiceSpec and NetworkSpec are Docker's objects and are not repeated here.
+
+    Docker's `POST /images/{name}/tag` takes the query parameter `digest` in place of `tag`. It gives the image the
+    name `repo@digest` on this node, which can be a worker. The daemon cannot verify the digest, so it does not offer
+    the image to other nodes under that name. It answers 400 for an invalid digest or together with a tag, and 409 if
+    another image has the name.
 servers:
   - url: http://shoal/v1.51
 security: []

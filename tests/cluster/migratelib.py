@@ -98,6 +98,10 @@ class Killer:
         self.killed_at.add((kind, self.seen[kind]))
         return due
 
+    def edit(self, data):
+        """Returns what to forward in place of these bytes. It must have the same length."""
+        return data
+
     def relay(self, client, path):
         with socket.socket(socket.AF_UNIX) as server, contextlib.suppress(OSError):
             server.connect(str(path))
@@ -110,7 +114,7 @@ class Killer:
                         return
                     if data:
                         due = due or (source is client and self.is_due(path, data))
-                        sources[source].sendall(data)
+                        sources[source].sendall(self.edit(data))
                     else:
                         sources.pop(source).shutdown(socket.SHUT_WR)
 

@@ -4,10 +4,12 @@ import base64
 import contextlib
 import json
 import signal
+import threading
 from pathlib import Path
 
 import pytest
 from migratelib import SECRET, Killer, describe, fill, migrate
+from pluginlib import SOCKETS, Plugin, plugin_root
 from swarmlib import IMAGE, Refused
 from waiting import wait_for
 
@@ -165,6 +167,7 @@ def test_everything_that_is_refused_is_listed(swarms):
             assert sum(text in line for line in refused) == 1, (text, output)
         assert "8 items are refused, and nothing was changed" in output
     assert specs(old, "bad") == before and not specs(new, "bad")
+    assert f"mounts {socket}" not in swarms.migrate(f"--bind={socket}={socket}", "--dry-run", "bad", status=1)
     swarms.check_no_helpers()
 
 
@@ -181,6 +184,74 @@ def test_bad_arguments(swarms):
         assert text in swarms.migrate(argument, status=1)
 
 
+def refusals(swarms, edit, *argv):
+    """Returns the output of a dry run that fails because `edit` changes what the daemons say."""
+    with contextlib.ExitStack() as stack:
+        editor = Killer(stack)
+        editor.is_due, editor.edit = lambda path, data: False, edit
+        sources, targets = ([editor.proxy(path) for path in paths] for paths in (swarms.sources, swarms.targets))
+        status, output = migrate(sources, targets, "--dry-run", *argv)
+    assert status == 1, output
+    return output
+
+
+def test_the_target_must_be_shoal(swarms):
+    assert "is not Shoal, or is too old" in refusals(swarms, lambda data: data.replace(b"+shoal", b"+other"))
+
+
+def test_an_anonymous_volume_is_found_without_its_image(swarms):
+    old = swarms.old
+    container = old.ask("m1", "POST", "/containers/create", {"Image": IMAGE, "Volumes": {"/rows": {}}})["Id"]
+    image = old.ask("m1", "POST", f"/commit?container={container}", {})["Id"]
+    old.ask("m1", "DELETE", f"/containers/{container}?v=1")
+    swarms.service("hidden", "db", container={"Image": image},
+                   task={"Placement": {"Constraints": ["node.hostname==m1"]}})
+    output = refusals(swarms, lambda data: data.replace(b'"Volumes":{', b'"Unknown":{'), "hidden")
+    assert "the anonymous volume at /rows would start empty" in output
+
+
+def volume(source, **options):
+    return {"Mounts": [{"Type": "volume", "Source": source, "Target": "/data", "VolumeOptions": options}]}
+
+
+def test_a_declared_volume_is_not_replaced_by_another(swarms):
+    swarms.old.ask("m1", "POST", "/volumes/create",
+                   {"Name": "share", "DriverOpts": {"type": "tmpfs", "device": "tmpfs"}})
+    swarms.new.ask("m1", "POST", "/volumes/create", {"Name": "share"})
+    swarms.service("share", "app", {"Replicated": {"Replicas": 0}}, 0, volume("share"))
+    assert "volume share has another driver or options" in swarms.migrate("--dry-run", "share", status=1)
+    swarms.migrate("--dry-run", "--keep-volume=share", "share")
+
+
+def test_a_gap_in_the_slots_of_shared_volumes_is_refused(swarms):
+    driver = {"Name": "local", "Options": {"type": "tmpfs", "device": "tmpfs"}}
+    swarms.service("gap", "db", container=volume("gap{{.Task.Slot}}", DriverConfig=driver))
+    assert "without gaps" in refusals(swarms, lambda data: data.replace(b'"Slot":1', b'"Slot":2'), "gap")
+
+
+def test_each_error_of_a_service_is_listed(swarms):
+    swarms.service("errors", "app", {"Replicated": {"Replicas": 0}}, 0, {"Env": ["A={{.Node.ID}}"]},
+                   {"LogDriver": {"Name": "syslog"}})
+    output = refusals(swarms, lambda data: data.replace(b'"syslog"', b'"splunk"').replace(b".Node.ID", b".Nope.ID"),
+                      "errors")
+    assert "splunk" in output and "Nope" in output and "2 items are refused" in output, output
+
+
+@pytest.mark.slow
+def test_a_stalled_image_transfer_times_out(swarms):
+    for node in swarms.old.nodes:
+        swarms.old.ask(node, "POST", f"/images/{IMAGE}/tag?repo=registry.invalid/stalled&tag=1")
+    swarms.service("stalled", "app", {"Replicated": {"Replicas": 0}}, 0, {"Image": "registry.invalid/stalled:1"})
+    for request in (b"GET /images/get", b"POST /images/load"):
+        with contextlib.ExitStack() as stack:
+            slow, released = Killer(stack), threading.Event()
+            stack.callback(released.set)
+            slow.is_due = lambda path, data: data.startswith(request) and not released.wait()
+            sources, targets = ([slow.proxy(path) for path in paths] for paths in (swarms.sources, swarms.targets))
+            status, output = migrate(sources, targets, "--timeout=3s", "stalled")
+        assert status == 1 and "cannot copy the image" in output and "see --timeout" in output, output
+
+
 def test_a_digest_must_be_valid_and_free(swarms):
     old = swarms.old
     container = old.ask("m1", "POST", "/containers/create", {"Image": IMAGE})["Id"]
@@ -191,6 +262,17 @@ def test_a_digest_must_be_valid_and_free(swarms):
         with pytest.raises(Refused) as refusal:
             old.ask("m1", "POST", f"/images/{other}/tag?{query}")
         assert refusal.value.status == status
+
+
+@pytest.mark.slow
+def test_an_unverified_digest_stays_on_its_node(swarms):
+    old = swarms.old
+    old.ask("m1", "POST", f"/images/{IMAGE}/tag?repo=127.0.0.1:1/forged&digest={DIGEST}")
+    swarms.service("forged", "app", {"Global": {}}, 1, {"Image": f"127.0.0.1:1/forged@{DIGEST}"})
+    wait_for("the rejection", lambda: [t for t in old.tasks("m1", "forged_app", False)
+                                       if t["Status"]["State"] == "rejected"], 90)
+    assert [t["NodeID"] for t in old.tasks("m1", "forged_app")] == [old.node_id("m1")]
+    old.ask("m1", "DELETE", "/services/forged_app")
 
 
 @pytest.mark.slow
@@ -307,3 +389,67 @@ def test_it_resumes_after_a_kill_at_every_request(swarms):
     swarms.check_no_helpers()
     assert specs(swarms.old, "killed") == before and not specs(swarms.new, "killed")
     assert len(swarms.old.tasks("m1", "killed_db")) == 2
+
+
+@pytest.mark.slow
+def test_a_plugin_volume_and_a_log_driver(swarms, tmp_path):
+    old, new = swarms.old, swarms.new
+    with contextlib.ExitStack() as stack:
+        plugins = {}
+
+        def start(swarm):
+            for node in swarm.nodes:
+                socket = plugin_root(swarm.dir / node / "run") / SOCKETS / "fake.sock"
+                if swarm is old:
+                    plugins[node] = Plugin(socket, tmp_path / node, scope="local").start()
+                    stack.callback(plugins[node].stop)
+                else:
+                    socket.parent.mkdir(parents=True, exist_ok=True)
+                    socket.symlink_to(plugins[node].address)
+                    stack.callback(socket.unlink)
+            wait_for("the plugin", lambda: all('"fake"' in json.dumps(n) for n in swarm.get("m1", "/nodes")))
+
+        start(old)
+        log = {"Name": "gelf", "Options": {"gelf-address": "udp://127.0.0.1:12201", "mode": "non-blocking"}}
+        task, = swarms.service("plugin", "app", container=volume("disk", DriverConfig={"Name": "fake"}),
+                               task={"LogDriver": log})
+        node = old.node_name(task["NodeID"])
+        (plugins[node].path("disk") / "file").write_text("rows")
+        assert "does not have the volume driver fake" in swarms.migrate("plugin", status=1)
+        start(new)
+        plugins[node].faults["List"] = "the array is offline"
+        assert "the array is offline" in swarms.migrate("plugin", status=1)
+        plugins[node].heal()
+        output = swarms.migrate("plugin")
+        assert "volume disk is declared but not copied" in output and "=prefer" in output
+        task, = new.tasks("m1", "plugin_app")
+        assert new.exec_in(task, "cat", "/data/file").stdout == "rows" and task["Spec"]["LogDriver"] == log
+        swarms.migrate("--rollback", "plugin")
+        old.ask("m1", "DELETE", "/services/plugin_app")
+        wait_for("no mounts", lambda: not any(plugin.mounts for plugin in plugins.values()))
+        assert not plugins[node].called("Remove")
+        for swarm in (old, new):
+            swarm.ask(node, "DELETE", "/volumes/disk?force=1")
+
+
+@pytest.mark.slow
+def test_an_encrypted_mesh_and_a_node_that_is_down(make_cluster):
+    swarms = Swarms(make_cluster)
+    old, new = swarms.old, swarms.new
+
+    def encrypt(swarm):
+        swarm.ask("m1", "DELETE", "/networks/ingress")
+        swarm.ask("m1", "POST", "/networks/create",
+                  {"Name": "ingress", "Driver": "overlay", "Ingress": True, "Options": {"encrypted": ""}})
+
+    encrypt(old)
+    swarms.service("web", "app", {"Replicated": {"Replicas": 0}}, 0, EndpointSpec={"Ports": [{"TargetPort": 80}]})
+    assert "refused: network ingress is encrypted" in swarms.migrate("web", status=1)
+    encrypt(new)
+    assert "ingress" not in swarms.migrate("web")
+
+    swarms.service("down", "db", container=volume("rows"), task={"Placement": {"Constraints": ["node.hostname==w1"]}})
+    old.tool("stop", "w1")
+    wait_for("the node", lambda: "down" in [n["Status"]["State"] for n in old.get("m1", "/nodes")], 90)
+    status, output = migrate(swarms.sources[:1], swarms.targets, "down")
+    assert status == 1 and "node w1 is down and may have the volume rows" in output, output
