@@ -39,6 +39,7 @@ struct http_call {
 	int (*sink)(const void *p, size_t len, void *data);
 	void *data;         /* for `source` and `sink` */
 	long timeout_ms;    /* for the whole call; 0 for none */
+	long idle_ms;       /* for each wait for the daemon; 0 for none */
 	size_t answer_max;  /* limit of the buffered body; 0 means LIMIT_HTTP_ANSWER */
 	const bool *cancel; /* checked about once a second and after each signal; may be NULL */
 };

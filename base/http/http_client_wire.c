@@ -31,14 +31,17 @@ struct reader {
 static int wait_for(const struct http_wire *w, short events)
 {
 	struct pollfd p = {.fd = w->fd, .events = events};
+	int64_t deadline = w->deadline_ns, idle = clock_mono_ns() + w->call->idle_ms * NS_PER_MS;
 
+	if (w->call->idle_ms && (!deadline || idle < deadline))
+		deadline = idle;
 	for (;;) {
-		int64_t left = w->deadline_ns ? (w->deadline_ns - clock_mono_ns()) / NS_PER_MS : -1;
+		int64_t left = deadline ? (deadline - clock_mono_ns()) / NS_PER_MS : -1;
 		int rc;
 
 		if (w->call->cancel && *w->call->cancel)
 			return -ECANCELED;
-		if (w->deadline_ns && left <= 0)
+		if (deadline && left <= 0)
 			return -ETIMEDOUT;
 		if (w->call->cancel && (left < 0 || left > LOOK_MS))
 			left = LOOK_MS;
