@@ -11,7 +11,7 @@ from waiting import wait_for
 pytestmark = pytest.mark.slow
 
 DEFAULTS = {"SnapshotInterval": 10000, "LogEntriesForSlowFollowers": 500, "ElectionTick": 10,
-            "HeartbeatTick": 1}  # fmt: skip
+            "HeartbeatTick": 1, "KeepOldSnapshots": 0}  # fmt: skip
 
 
 @pytest.fixture(scope="module", name="swarm")

@@ -134,7 +134,7 @@ ROOMS = {
         "stack": [".", "format", "image", "compose", "service"],
         "migrate": [".", "image", "container"],
         "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
-                    "stack"],
+                    "stack", "migrate"],
     },
 }
 # Single files of a higher floor: the API stands on the faces of the engine and the manager.
