@@ -59,6 +59,8 @@ def cp(target: Any) -> Iterator[dict[str, float]]:
         while True:
             Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # resets VmHWM
             before = status_kb(pid, "status", "VmRSS")
+            # A hypervisor may take free memory back while the machine idles, and the first copy would pay for that.
+            round_trip(target, target.cli, file)
             figures = dict(zip(("cp_in_own_cli", "cp_out_own_cli"), round_trip(target, target.cli, file)))
             if peer_cli():
                 figures.update(zip(("cp_in", "cp_out"), round_trip(target, peer_cli(), file)))

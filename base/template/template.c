@@ -3,6 +3,7 @@
  */
 #include "base/template/template.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/limits/template.h"
@@ -469,6 +470,7 @@ static int placeholder_run(struct run *r, const struct tpl_node *n)
 	const struct template_scope *scope = r->scope;
 	int rc;
 
+	assert(scope); /* only templates that were parsed with a scope have such nodes */
 	if (n->kind == TPL_CALL) {
 		rc = n->function->call(scope->arg, n->text, r->ret, r->e);
 		return rc < 0 ? rc : steps_take(r, (size_t)rc);
