@@ -31,8 +31,10 @@ static void assert_same(struct buf *a, struct buf *b)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct websocket_input whole, split;
+	int at_once = read_in_steps(data, size, size, &whole);
+	int bytewise = read_in_steps(data, size, 1, &split);
 
-	assert(read_in_steps(data, size, size, &whole) == read_in_steps(data, size, 1, &split));
+	assert(at_once == bytewise);
 	assert_same(&whole.payload, &split.payload);
 	assert_same(&whole.pongs, &split.pongs);
 	return 0;

@@ -40,9 +40,9 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:12 log-shorter:2 hearsay:53 leave-unheard:71 snapshot-anew:188
-		secrets-stay:1 phantom-task:18 blind-recovery:33 copy-takes-over:92 removed-leads:213
-		stall-kills:4 takeover-rival:21)
+foreach(found group-forgotten:461 log-shorter:5 hearsay:56 leave-unheard:81 snapshot-anew:746
+		secrets-stay:6 phantom-task:21 blind-recovery:41 copy-takes-over:105 removed-leads:1388
+		stall-kills:14 takeover-rival:21)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)
