@@ -130,7 +130,9 @@ static void resolution_enter(struct resolution *r, enum resolution_phase phase, 
 {
 	r->phase = phase;
 	r->phase_ms = now_ms;
-	idset_done(&r->surveyed);
+	/* Managers that missed their survey, for example without a session, may still respond. */
+	if (phase < RESOLUTION_REGISTRY)
+		idset_done(&r->surveyed);
 	if (phase == RESOLUTION_TASK) {
 		(void)idset_add(&r->surveyed, r->task_node);
 	} else if (phase == RESOLUTION_REGISTRY) {

@@ -23,7 +23,7 @@ static void written(struct ask *a)
 	story->acknowledged[i] = story->rig->sim.now;
 	story->n_acknowledged++;
 	if (story->mood == MOOD_DISASTERS)
-		lineage_acknowledged(a->host, i);
+		lineage_acknowledged(i);
 }
 
 struct ask *client_writes(struct story *s, struct host *h)
@@ -40,6 +40,7 @@ struct ask *client_writes(struct story *s, struct host *h)
 	r->secret->name = xasprintf("w%u", s->writes);
 	r->secret->data = (struct bytes){xcalloc(1, s->write_bytes), s->write_bytes};
 	a->request = r;
+	lineage_write_sent(h, s->writes);
 	a->arg = (void *)(uintptr_t)s->writes++;
 	a->answered = written;
 	request_begin(a);

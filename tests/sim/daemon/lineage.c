@@ -33,6 +33,7 @@ struct lineage {
 static struct lineage lineages[LINEAGES];
 static unsigned n_lineages;
 static struct lineage *followed[SIM_NODES]; /* by host: its last known lineage */
+static struct lineage *sent_to[STORY_WRITES];
 static unsigned forked;                 /* hosts that run from a copy of their lineage's state */
 static unsigned original_of[SIM_NODES]; /* by clone: the host that it copies */
 static unsigned cloned;                 /* the forked hosts whose copy came from another host */
@@ -126,12 +127,15 @@ void lineages_start(struct story *s)
 	}
 }
 
-void lineage_acknowledged(const struct host *h, unsigned write)
+void lineage_write_sent(const struct host *h, unsigned write)
 {
-	struct lineage *l = followed[h->node.place];
+	sent_to[write] = forked & bit(h) ? NULL : followed[h->node.place];
+}
 
-	if (l && !(forked & bit(h)))
-		l->own[write] = true;
+void lineage_acknowledged(unsigned write)
+{
+	if (sent_to[write])
+		sent_to[write]->own[write] = true;
 }
 
 void lineage_host_taken(const struct host *h)

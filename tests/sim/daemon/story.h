@@ -110,7 +110,9 @@ void disasters_end(struct story *s);
 void lineages_start(struct story *s);
 /* Detects, after each event, whether a host has founded or followed another generation. */
 void lineages_look(struct sim *sim);
-void lineage_acknowledged(const struct host *h, unsigned write);
+/* A write belongs to the lineage that it was sent to, even if the host follows another by now. */
+void lineage_write_sent(const struct host *h, unsigned write);
+void lineage_acknowledged(unsigned write);
 /* Record that the host's state is about to be destroyed, or replaced by a copy of `original`'s. */
 void lineage_host_taken(const struct host *h);
 void lineage_host_copied(const struct host *h, const struct host *original);

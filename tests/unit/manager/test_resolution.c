@@ -132,6 +132,18 @@ static void a_slow_registry_is_awaited_if_no_node_has_the_tag(void **state)
 	assert_null(r.result);
 }
 
+static void a_manager_that_responds_late_still_counts(void **state)
+{
+	auto_resolution r = fresh();
+	struct image_pin image = {.platform = AMD64, .id = A, .tagged_ns = 1};
+	const uint64_t later = LIMIT_SHARE_LOOKUP_MS + LIMIT_SHARE_REGISTRY_MS;
+
+	assert_false(lacks(&r, "m1") || resolution_step(&r, LIMIT_SHARE_LOOKUP_MS));
+	resolution_report(&r, &(struct share_report){.node = (char *)"m2", .image = &image}, true);
+	assert_true(resolution_step(&r, later));
+	assert_string_equal(r.result->id, A);
+}
+
 static void a_load_on_a_worker_outranks_a_copy_on_a_manager(void **state)
 {
 	auto_resolution r = fresh();
@@ -208,6 +220,7 @@ int main(void)
 		TEST(an_image_for_another_platform_does_not_count),
 		TEST(the_registry_outranks_a_pulled_image_until_it_times_out),
 		TEST(a_slow_registry_is_awaited_if_no_node_has_the_tag),
+		TEST(a_manager_that_responds_late_still_counts),
 		TEST(a_load_on_a_worker_outranks_a_copy_on_a_manager),
 		TEST(a_busy_registry_leaves_the_tag_only_to_nodes_that_run_it),
 		TEST(an_older_image_does_not_replace_the_previous_one),
