@@ -121,11 +121,12 @@ def test_virtual_addresses_and_the_mesh(swarm, pair):
 
 
 def test_an_encrypted_ingress_network_seals_the_mesh(swarm, pair):
-    pair.a.sh("shoal network rm ingress; shoal network create -d overlay --ingress --opt encrypted ingress")
+    pair.a.sh("echo y | shoal network rm ingress; shoal network create -d overlay --ingress --opt encrypted ingress")
     pair.service("sealed", "plain", "--constraint node.hostname==b -p 8081:80/udp")
     pair.b.listen(pair.task(pair.b, "sealed").where, "udp", 80)
     pair.wait("an echo through the mesh", lambda: pair.a.ask(None, "udp", pair.a.address(4), 8081, SECRET) == SECRET)
-    pair.a.sh("shoal service rm sealed; shoal network rm ingress; shoal network create -d overlay --ingress ingress")
+    pair.a.sh("shoal service rm sealed; echo y | shoal network rm ingress;"
+              "shoal network create -d overlay --ingress ingress")
 
 
 @pytest.mark.usefixtures("no_loss")
