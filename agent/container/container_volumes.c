@@ -108,8 +108,8 @@ static int make_volume(const struct engine *engine, const struct container *c,
 /*
  * -v (`older`) creates a missing directory. --mount requires it to exist unless told to create it.
  */
-static int make_folder(const struct container *c, const struct container_mount *m, bool older,
-		       struct err *e)
+static int make_bind_source(const struct container *c, const struct container_mount *m, bool older,
+			    struct err *e)
 {
 	const struct mount *asked = container_mount_asked(c, m);
 	struct stat st;
@@ -135,7 +135,7 @@ int container_volumes_make(const struct engine *e, struct container *c, struct s
 		if (strcmp(m->type, "volume") == 0)
 			rc = make_volume(e, c, m, ret_made, err);
 		else if (strcmp(m->type, "bind") == 0)
-			rc = make_folder(c, m, i < c->host.binds.n, err);
+			rc = make_bind_source(c, m, i < c->host.binds.n, err);
 	}
 	return rc;
 }
@@ -277,13 +277,13 @@ int container_volumes_fill(const struct engine *e, const struct container *c,
 /* ---- Mounting ---- */
 
 /* Creates a file or directory as a mount point. Returns an O_PATH descriptor or -errno. */
-static int make_target(const char *path, bool folder, struct err *e)
+static int make_target(const char *path, bool is_dir, struct err *e)
 {
 	int fd;
 
-	if (folder ? mkdir(path, 0700) < 0 && errno != EEXIST : false)
+	if (is_dir && mkdir(path, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot create %s", path);
-	if (!folder) {
+	if (!is_dir) {
 		fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 		if (fd < 0)
 			return err_sys(e, "cannot create %s", path);
@@ -354,7 +354,7 @@ void container_volumes_note(struct container *c, const struct container *copy)
 
 int container_volumes_mount(const struct container *c, const char *dir, struct err *e)
 {
-	auto_free char *folder = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
+	auto_free char *parent = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++) {
@@ -364,7 +364,7 @@ int container_volumes_mount(const struct container *c, const char *dir, struct e
 
 		if (!subpath || strcmp(m->type, "volume") != 0)
 			continue;
-		rc = dir_make(folder, 0700, e);
+		rc = dir_make(parent, 0700, e);
 		if (rc == 0)
 			rc = mount_subpath(m->source, subpath, path, e);
 	}

@@ -25,8 +25,7 @@ void plugin_journal_free(struct plugin_journal *j);
  */
 int plugin_journal_mount(struct plugin_journal *j, struct plugin_client *c, const char *driver,
 			 const char *volume, const char *holder, char **ret_path, struct err *e);
-/* Records that the volume is to be removed. With a holder, that waits for its release. It blocks.
- */
+/* Records a pending removal, which waits until `holder`, if set, releases the volume. Blocks. */
 int plugin_journal_remove(struct plugin_journal *j, const char *driver, const char *volume,
 			  const char *holder, struct err *e);
 /* Makes the calls of the holder's entries. Those that fail are logged and become due. */

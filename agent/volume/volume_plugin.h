@@ -17,7 +17,7 @@ bool plugin_volume_name_is_valid(const char *name);
 /*
  * Makes sure that the volume exists, if it belongs to a plugin. Without a driver in `spec`, it
  * looks for a plugin that has the volume. Sets `*ret_driver`, which the caller frees, or leaves it
- * NULL if the volume is to be local. Returns 1 if it was created, 0, -EEXIST if another driver has
+ * NULL if the volume will be local. Returns 1 if it was created, 0, -EEXIST if another driver has
  * it, or an error of plugin_call().
  */
 int plugin_volume_ensure(struct volume_plugins *p, const struct volume *spec, char **ret_driver,
