@@ -1,1 +1,1 @@
-shoal_library(base DEPS UV MHD JANSSON OPENSSL PCRE SQLITE Threads::Threads m)
+shoal_library(base DEPS UV MHD NGHTTP2 JANSSON OPENSSL PCRE SQLITE Threads::Threads m)

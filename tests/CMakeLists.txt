@@ -18,7 +18,7 @@ function(shoal_fuzz source)
 	add_executable(${target} ${source})
 	target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}
 		${PROJECT_SOURCE_DIR}/tests)
-	foreach(lib api cli manager agent net image oci container scheduler model base)
+	foreach(lib api cli manager agent builder net image oci container scheduler model base)
 		if(TARGET shoal_${lib})
 			target_link_libraries(${target} PRIVATE shoal_${lib})
 		endif()

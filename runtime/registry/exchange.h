@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "runtime/registry/cancel.h"
+#include "base/cancel.h"
 #include "runtime/registry/challenge.h"
 #include "runtime/registry/settings.h"
 

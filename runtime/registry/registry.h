@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "runtime/registry/cancel.h"
+#include "base/cancel.h"
 #include "runtime/registry/settings.h"
 
 struct registry;

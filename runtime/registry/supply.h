@@ -7,7 +7,7 @@
 #pragma once
 
 #include "runtime/image/export/offer.h"
-#include "runtime/registry/cancel.h"
+#include "base/cancel.h"
 
 enum supply_outcome {
 	SUPPLY_GIVEN = 0,

@@ -9,10 +9,11 @@ import re
 from functools import lru_cache
 from pathlib import Path
 
-FLOORS = ("base", "model", "scheduler", "net", "runtime",
+FLOORS = ("base", "model", "scheduler", "net", "runtime", "builder",
           "manager", "agent", "api", "node", "cli", "main")
 C_ROOMS = (*FLOORS, "tests", "bench")
-NOT_OURS = re.compile(r"^(build.*|\.git|__pycache__|\.pytest_cache|\.mypy_cache|\.cache|\.claude)$")
+NOT_OURS = re.compile(r"^(\.git|__pycache__|\.pytest_cache|\.mypy_cache|\.cache|\.claude)$")
+BUILD_OUTPUT = re.compile(r"^build(-.*)?$")  # only at the top of the tree
 TEXT_MAX = 4 << 20  # bytes; what is larger is data
 
 
@@ -21,7 +22,8 @@ def files(root, *suffixes, under=("",)):
     found = []
     for top in under:
         for folder, folders, names in os.walk(root / top):
-            folders[:] = [name for name in folders if not NOT_OURS.match(name)]
+            folders[:] = [name for name in folders if not NOT_OURS.match(name)
+                          and not (Path(folder) == root and BUILD_OUTPUT.match(name))]
             found += [Path(folder, name).relative_to(root) for name in names
                       if not NOT_OURS.match(name) and (not suffixes or name.endswith(suffixes))]
     return sorted(set(found))

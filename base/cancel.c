@@ -1,9 +1,10 @@
 /*
  * The cancellation flag, built on a mutex and a condition variable. See cancel.h.
  */
-#include "runtime/registry/cancel.h"
+#include "base/cancel.h"
 
 #include <time.h>
+#include <utlist.h>
 
 void cancel_init(struct cancel *c)
 {
@@ -26,6 +27,9 @@ void cancel_done(struct cancel *c)
 void cancel_signal(struct cancel *c)
 {
 	(void)pthread_mutex_lock(&c->lock);
+	if (!c->signaled)
+		for (struct cancel_watch *w = c->watches; w; w = w->next)
+			w->signaled(w->arg);
 	c->signaled = true;
 	(void)pthread_cond_broadcast(&c->changed);
 	(void)pthread_mutex_unlock(&c->lock);
@@ -44,7 +48,6 @@ bool cancel_is_signaled(struct cancel *c)
 int cancel_wait(struct cancel *c, uint64_t ms, struct err *e)
 {
 	struct timespec until;
-	bool signaled;
 	int rc = 0;
 
 	(void)clock_gettime(CLOCK_MONOTONIC, &until);
@@ -57,7 +60,47 @@ int cancel_wait(struct cancel *c, uint64_t ms, struct err *e)
 	(void)pthread_mutex_lock(&c->lock);
 	while (!c->signaled && rc == 0)
 		rc = pthread_cond_timedwait(&c->changed, &c->lock, &until);
-	signaled = c->signaled;
 	(void)pthread_mutex_unlock(&c->lock);
-	return signaled ? err_set(e, -ECANCELED, "the operation was cancelled") : 0;
+	return cancel_check(c, e);
+}
+
+int cancel_check(struct cancel *c, struct err *e)
+{
+	if (c && cancel_is_signaled(c))
+		return err_set(e, -ECANCELED, "the operation was cancelled");
+	return 0;
+}
+
+void cancel_watch(struct cancel *c, struct cancel_watch *w, void (*signaled)(void *arg), void *arg)
+{
+	*w = (struct cancel_watch){.cancel = c, .signaled = signaled, .arg = arg};
+	if (!c)
+		return;
+	(void)pthread_mutex_lock(&c->lock);
+	LL_PREPEND(c->watches, w);
+	if (c->signaled)
+		signaled(arg);
+	(void)pthread_mutex_unlock(&c->lock);
+}
+
+static void forward(void *child)
+{
+	cancel_signal(child);
+}
+
+void cancel_forward(struct cancel *parent, struct cancel_watch *w, struct cancel *child)
+{
+	cancel_watch(parent, w, forward, child);
+}
+
+void cancel_unwatch(struct cancel_watch *w)
+{
+	struct cancel *c = w->cancel;
+
+	if (!c)
+		return;
+	(void)pthread_mutex_lock(&c->lock);
+	LL_DELETE(c->watches, w);
+	(void)pthread_mutex_unlock(&c->lock);
+	w->cancel = NULL;
 }

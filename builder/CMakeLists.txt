@@ -1,0 +1,1 @@
+shoal_library(builder DEPS registry image container model base)

@@ -1,0 +1,160 @@
+/*
+ * The build cache: the results of steps, and directories that are kept between builds.
+ *
+ * A state is a root file system, that is, a chain of layers in the image store. A record maps a
+ * cache key to a state and keeps its layers. A lease belongs to one build and protects everything
+ * that the build has used from removal. All functions block, and any thread may call them.
+ */
+#pragma once
+
+#include "base/cancel.h"
+#include "runtime/image/store/store.h"
+
+struct build_cache;
+struct build_lease;
+
+/* A plain value, valid as long as the lease that returned it. Zeroed, it is the empty state. */
+struct build_state {
+	char chain[DIGEST_TEXT_LEN + 1]; /* the chain ID of its top layer, or "" */
+	int64_t layer;                   /* that layer's number in the store */
+	int64_t created_ns;              /* when the step that produced it ran; 0 for an image */
+};
+
+/* ---- The cache ---- */
+
+/* Opens the cache and cleans up after a crash. `max_bytes` is as for build_cache_limit(). */
+int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_cache **ret,
+		     struct err *e);
+void build_cache_close(struct build_cache *cache); /* all leases must be closed */
+/* Sets the size above which entries are evicted: 0 for the default, or -1 for no limit. */
+void build_cache_limit(struct build_cache *cache, int64_t max_bytes);
+
+/* An entry of the cache as users see it, in GET /system/df and `builder du`. */
+struct build_usage {
+	char *id;
+	struct strs parents;
+	char *type; /* "regular", "source.local", "source.git.checkout" or "exec.cachemount" */
+	char *description;
+	bool in_use;
+	bool shared; /* an image has the same layer, so removing the entry frees nothing */
+	bool is_mutable;
+	int64_t size;
+	int64_t created_ns, last_used_ns;
+	int64_t usage_count;
+};
+struct build_usages {
+	LIST_OF(struct build_usage) list;
+};
+extern const struct table build_usage_table;
+extern const struct table build_usages_table;
+
+struct build_prune {
+	bool all;
+	struct strs filters; /* in BuildKit's syntax: "type==regular,description~=apt" */
+	int64_t unused_ns;   /* only entries that have been unused for this long */
+	int64_t keep_bytes, max_used_bytes, min_free_bytes; /* 0 if not given */
+};
+
+/* Lists the entries that match `which`, of which only the filters and the age apply. */
+int build_cache_usage(struct build_cache *cache, const struct build_prune *which,
+		      struct build_usages *ret, struct err *e);
+/* Removes matching entries that are not in use, least recently used first, and lists them. */
+int build_cache_prune(struct build_cache *cache, const struct build_prune *which,
+		      struct build_usages *ret, struct err *e);
+
+/* ---- Leases and states ---- */
+
+int build_lease_open(struct build_cache *cache, struct build_lease **ret, struct err *e);
+/* Releases everything that the lease holds, and evicts entries if the cache is over its limit. */
+void build_lease_close(struct build_lease *lease);
+
+/* Returns the state of an image, given its full ID, or -ENOENT. */
+int lease_image(struct build_lease *lease, const char *id, struct build_state *ret, struct err *e);
+/* Returns 1 and the state with this chain ID, or 0 if the store lacks it. */
+int lease_chain(struct build_lease *lease, const char *chain, struct build_state *ret,
+		struct err *e);
+/* Appends the state's diff IDs, bottom first. */
+int lease_diff_ids(struct build_lease *lease, const struct build_state *state, struct strs *ret,
+		   struct err *e);
+/*
+ * Mounts the state read-only, without attaching it anywhere, and returns its root in `*ret_root`,
+ * which the caller closes. Appends its directories, topmost first and at least two, to `ret_layers`
+ * unless that is NULL.
+ */
+int lease_mount(struct build_lease *lease, const struct build_state *state, int *ret_root,
+		struct strs *ret_layers, struct err *e);
+/* Puts the top layer of `top` on `parent`, sharing its files. `top` may be the empty state. */
+int lease_stack(struct build_lease *lease, const struct build_state *parent,
+		const struct build_state *top, struct build_state *ret, struct err *e);
+/* Merges the layers of `state` above its ancestor `base` into one. */
+int lease_squash(struct build_lease *lease, const struct build_state *base,
+		 const struct build_state *state, struct build_state *ret, struct err *e);
+
+/* ---- Records ---- */
+
+/* Returns 1 and the state that is recorded under `key`, or 0. A hit counts as a use. */
+int lease_lookup(struct build_lease *lease, const char *key, struct build_state *ret,
+		 struct err *e);
+/* Records the state, with its time, under `key`, and replaces an earlier record. */
+int lease_record(struct build_lease *lease, const char *key, const struct build_state *state,
+		 const char *description, struct err *e);
+
+/* ---- Workspaces ---- */
+
+/* The directories of a writable overlay on top of a state. */
+struct build_workspace {
+	struct build_lease *lease;
+	struct build_state parent;
+	char *dir;          /* an absolute path with room for the step's other temporary files */
+	char *upper, *work; /* below `dir` */
+	struct strs lowers; /* topmost first; at least one */
+};
+
+int workspace_open(struct build_lease *lease, const struct build_state *parent,
+		   struct build_workspace *ret, struct err *e);
+/* Mounts the overlay without attaching it anywhere. Close `*ret_root` before committing. */
+int workspace_mount(struct build_workspace *w, int *ret_root, struct err *e);
+/*
+ * Turns the upper directory into a layer without copying it. If the step changed nothing, the
+ * result has the parent's layers. Times after `*epoch_s` are set to it, unless that is NULL.
+ */
+int workspace_commit(struct build_workspace *w, const int64_t *epoch_s, struct cancel *cancel,
+		     struct build_state *ret, struct err *e);
+/* Removes what is left of the workspace, which may be zeroed. */
+void workspace_close(struct build_workspace *w);
+#define auto_workspace CLEANUP(workspace_close) struct build_workspace
+
+/* ---- Directories ---- */
+
+enum cache_dir_type { CACHE_DIR_MOUNT, CACHE_DIR_LOCAL, CACHE_DIR_GIT, CACHE_DIR_HTTP };
+
+/* What happens if a directory is already open. */
+enum cache_sharing {
+	CACHE_SHARED,  /* both use it */
+	CACHE_PRIVATE, /* the second user gets another directory with the same key */
+	CACHE_LOCKED,  /* the second user waits */
+};
+
+struct cache_dir_options {
+	enum cache_dir_type type;
+	const char *key; /* any text; NULL for a temporary directory that is removed on closing */
+	const char *description;
+	enum cache_sharing sharing;
+	bool reset;           /* start with an empty directory, and drop the earlier one */
+	bool drop_if_crashed; /* it is not kept if the daemon or the host stops while it is open */
+};
+
+struct cache_dir {
+	char *path; /* absolute */
+	int fd;
+	/* It is new and empty. Other users wait until cache_dir_ready() or until it is closed. */
+	bool fresh;
+	int64_t size; /* its size in bytes, if the user sets it; -1 to have it measured */
+};
+
+int cache_dir_open(struct build_lease *lease, const struct cache_dir_options *options,
+		   struct cancel *cancel, struct cache_dir **ret, struct err *e);
+/* Marks a fresh directory as initialized. One that is closed without this call is removed. */
+void cache_dir_ready(struct cache_dir *dir);
+/* Closes the directory, and removes it if `discard` is set. Accepts NULL. */
+void cache_dir_close(struct cache_dir *dir, bool discard);

@@ -1,0 +1,24 @@
+/*
+ * What the builder needs from the daemon that it runs in. agent/build provides it.
+ */
+#pragma once
+
+#include "base/cancel.h"
+#include "runtime/registry/fetch.h"
+
+struct build_process; /* see builder/run/process.h */
+
+/* The functions are called on the builder's threads, never on the event loop. */
+struct build_host {
+	struct image_store *store;
+	struct registry *registry;
+	struct fetcher *fetcher;
+	const char *run_dir;      /* a private directory in the exec root, for sockets */
+	const char *host_gateway; /* the address of "host-gateway", or NULL */
+
+	/* Runs a process in a container until it exits, and sets its exit code. */
+	int (*run)(void *arg, const struct build_process *process, int *ret_exit, struct err *e);
+	/* Emits an image event, such as "tag", and does what else follows from a new image. */
+	void (*image_event)(void *arg, const char *action, const char *id, const char *name);
+	void *arg;
+};
