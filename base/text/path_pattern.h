@@ -9,6 +9,12 @@
 
 #include "base/table/table.h"
 
+/*
+ * Removes ".", ".." and repeated slashes from a path without looking at any file, like Go's
+ * path.Clean. Returns "." instead of an empty path. The caller frees the result.
+ */
+char *path_normalize(const char *path);
+
 /* Returns whether `text` contains an unescaped wildcard. */
 bool path_has_wildcards(const char *text);
 /* Matches one path component against one pattern component. A malformed pattern matches nothing. */
@@ -22,6 +28,7 @@ void path_patterns_free(struct path_patterns *p); /* accepts NULL */
 void path_patterns_free_at(struct path_patterns **p);
 #define auto_path_patterns CLEANUP(path_patterns_free_at) struct path_patterns
 
+/* The root, "" or ".", never matches. `p` may be NULL, which is the empty list. */
 bool path_patterns_match(const struct path_patterns *p, const char *path);
 /*
  * Returns whether a path below the directory `path` might get another result than the directory
