@@ -57,7 +57,9 @@ void grpc_conn_free(struct grpc_conn *conn); /* accepts NULL */
 /*
  * These fail with -ECANCELED if the call was cancelled, -ECONNRESET if the connection closed,
  * -EMSGSIZE or -EBADMSG. On the client, a failed status gives its message and -ENOENT (NOT_FOUND),
- * -EEXIST (ALREADY_EXISTS), -ENOSYS (UNIMPLEMENTED), -ECANCELED (CANCELLED) or -EREMOTEIO.
+ * -EEXIST (ALREADY_EXISTS), -ENOSYS (UNIMPLEMENTED), -ECANCELED (CANCELLED) or -EREMOTEIO. Sending
+ * after the server has ended the call with GRPC_OK gives -EPIPE. A NULL table stands for an empty
+ * message, or one whose content is ignored.
  */
 
 int grpc_send(struct grpc_call *call, const struct table *t, const void *message, struct err *e);
@@ -93,6 +95,8 @@ int grpc_call_start(struct grpc_conn *conn, const char *path, const struct strs 
 void grpc_close_send(struct grpc_call *call);
 /* Calls grpc_close_send(), discards further messages and waits for the status. */
 int grpc_call_finish(struct grpc_call *call, struct err *e);
+/* Returns the full message of a failed status, or NULL. The caller frees it. */
+char *grpc_status_message(struct grpc_call *call);
 /* Frees the call, and cancels it if it has not ended. Accepts NULL. */
 void grpc_call_free(struct grpc_call *call);
 void grpc_call_free_at(struct grpc_call **call);
