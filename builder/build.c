@@ -1,0 +1,145 @@
+/*
+ * One build: validating its request, and owning what its modules share. See builder.h.
+ */
+#include <string.h>
+
+#include "base/limits/build.h"
+#include "builder/builder_impl.h"
+#include "builder/solve/solve.h"
+#include "runtime/image/format/platform.h"
+
+/* Times are stored as 64-bit nanoseconds, which end in the year 2262. */
+#define EPOCH_MAX_S (INT64_MAX / 1000000000)
+
+struct build {
+	struct builder *builder;
+	struct build_request request;
+	struct build_progress progress;
+	struct cancel cancel;
+	struct cancel_watch client_gone, daemon_stops;
+	struct build_job job;
+	struct build_result result;
+	struct solve_failure failure;
+};
+
+static int epoch_read(struct build_request *request, struct err *e)
+{
+	const char *text = strmap_get(&request->args, "SOURCE_DATE_EPOCH");
+	long long seconds;
+
+	if (!str_is_set(text))
+		return 0;
+	seconds = text[strspn(text, "0123456789")] ? -1 : strtoll(text, NULL, 10);
+	if (seconds < 0 || seconds > EPOCH_MAX_S)
+		return err_set(e, -EINVAL,
+			       "invalid SOURCE_DATE_EPOCH \"%.40s\": it must be a number of seconds "
+			       "since 1970, as printed by `git log -1 --format=%%ct`",
+			       text);
+	free(request->epoch_s);
+	request->epoch_s = xmemdup(&(int64_t){seconds}, sizeof(int64_t));
+	return 0;
+}
+
+/* Validates the platforms, gives them their usual form and drops repeated ones. */
+static int platforms_normalize(struct strs *platforms, struct err *e)
+{
+	CLEANUP(strs_done) struct strs given = *platforms;
+
+	*platforms = (struct strs){0};
+	if (given.n > LIMIT_BUILD_PLATFORMS)
+		return err_set(e, -EINVAL, "cannot build for %zu platforms at once: the limit is %d",
+			       given.n, LIMIT_BUILD_PLATFORMS);
+	STRS_EACH(text, &given) {
+		struct image_platform platform = {0};
+		auto_free char *usual = NULL;
+
+		if (image_platform_read(text, &platform, e) < 0)
+			return e->code;
+		usual = image_platform_text(&platform);
+		table_done(&image_platform_table, &platform);
+		if (!strs_has(platforms, usual))
+			strs_add(platforms, usual);
+	}
+	return 0;
+}
+
+int build_new(struct builder *builder, const struct build_options *options, struct build **ret,
+	      struct err *e)
+{
+	struct build *b = xcalloc(1, sizeof *b);
+	int rc;
+
+	b->builder = builder;
+	b->request = *options->request;
+	*options->request = (struct build_request){0};
+	progress_init(&b->progress, &options->sink);
+	cancel_init(&b->cancel);
+	cancel_forward(options->cancel, &b->client_gone, &b->cancel);
+	cancel_forward(&builder->stopping, &b->daemon_stops, &b->cancel);
+	b->job = (struct build_job){
+		.request = &b->request,
+		.client = options->client,
+		.host = builder->host,
+		.progress = &b->progress,
+		.cancel = &b->cancel,
+	};
+	rc = epoch_read(&b->request, e);
+	if (rc == 0)
+		rc = platforms_normalize(&b->request.platforms, e);
+	if (rc == 0)
+		rc = build_lease_open(builder->cache, &b->job.lease, e);
+	if (rc < 0) {
+		build_free(b);
+		return rc;
+	}
+	*ret = b;
+	return 0;
+}
+
+void build_free(struct build *b)
+{
+	if (!b)
+		return;
+	build_result_done(&b->result);
+	solve_failure_done(&b->failure);
+	if (b->job.lease)
+		build_lease_close(b->job.lease);
+	cancel_unwatch(&b->client_gone);
+	cancel_unwatch(&b->daemon_stops);
+	cancel_done(&b->cancel);
+	progress_done(&b->progress);
+	table_done(&build_request_table, &b->request);
+	free(b);
+}
+
+/* Replaces the message of a cancellation if the daemon caused it. Returns `rc`. */
+static int explained(struct build *b, int rc, struct err *e)
+{
+	if (rc == -ECANCELED && cancel_is_signaled(&b->builder->stopping))
+		return err_set(e, -ESHUTDOWN,
+			       "the build was cancelled because the daemon is shutting down; build "
+			       "again when it is back");
+	return rc;
+}
+
+int build_solve(struct build *b, const struct build_result **ret, struct err *e)
+{
+	int rc = solve(&b->job, b->builder->shared, &b->result, &b->failure, e);
+
+	if (rc == 0)
+		*ret = &b->result;
+	return explained(b, rc, e);
+}
+
+int build_export(struct build *b, const struct build_exports *exports, struct strmap *ret,
+		 struct err *e)
+{
+	return explained(b, export_result(&b->job, &b->result, exports, ret, e), e);
+}
+
+struct build_failure build_failure(const struct build *b)
+{
+	const struct solve_failure *f = &b->failure;
+
+	return (struct build_failure){f->filename, f->text, f->lines, f->exit_code};
+}

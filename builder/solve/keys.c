@@ -1,0 +1,247 @@
+/*
+ * Cache keys.
+ *
+ * A key is a digest of the state below a step, the step itself, and its inputs. Files from a source
+ * always count by their content. Files from a stage count in one of the ways of enum key_kind. A
+ * stage's definition is a digest of its base and of all its steps with their inputs.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "builder/files/files.h"
+#include "builder/solve/solver.h"
+#include "runtime/image/format/digest.h"
+
+/* Change this if a step would now give another result than it did in an earlier release. */
+#define KEY_VERSION "shoal-build-1"
+
+size_t step_input_count(const struct plan_step *step)
+{
+	if (step->run)
+		return step->run->mounts.n;
+	return step->copy ? step->copy->items.n : 0;
+}
+
+struct plan_input step_input(const struct plan_step *step, size_t i)
+{
+	return step->run ? step->run->mounts.v[i].input : step->copy->items.v[i].input;
+}
+
+/* Adds a string with its terminator, so that neighbouring strings cannot be confused. */
+static void add_text(struct digest *d, const char *text)
+{
+	digest_add(d, str_or_empty(text), strlen(str_or_empty(text)) + 1);
+}
+
+static void add_object(struct digest *d, const struct table *t, const void *object)
+{
+	auto_buf encoded = BUF_INIT(SIZE_MAX / 2); /* the planner limits the size of a step */
+	char digest[DIGEST_TEXT_LEN + 1];
+
+	(void)tlv_write(t, object, &encoded);
+	digest_of(buf_text(&encoded), encoded.len, digest);
+	add_text(d, t->name);
+	add_text(d, digest);
+}
+
+/* Adds everything about a step except its inputs. */
+static void add_step(struct digest *d, const struct build_request *request,
+		     const struct plan_stage *stage, const struct plan_step *step)
+{
+	char epoch[24] = "";
+
+	if (request->epoch_s)
+		(void)snprintf(epoch, sizeof epoch, "%" PRId64, *request->epoch_s);
+	add_text(d, KEY_VERSION);
+	add_text(d, epoch);
+	if (step->run) {
+		add_object(d, &plan_run_table, step->run);
+		add_text(d, stage->platform);
+		add_text(d, request->run.hostname);
+	} else if (step->copy) {
+		add_object(d, &plan_copy_table, step->copy);
+	} else {
+		add_object(d, &plan_mkdir_table, step->mkdir);
+	}
+}
+
+/* Computes the key under which the memo has the digest of what input `i` selects from a tree. */
+static void memo_key(const struct plan_step *step, size_t i, const struct build_tree *tree,
+		     struct cache_key *ret)
+{
+	auto_digest *d = digest_new();
+
+	add_text(d, tree->version);
+	if (step->copy) {
+		struct plan_copy one = *step->copy;
+
+		one.items.v += i;
+		one.items.n = 1;
+		add_object(d, &plan_copy_table, &one);
+	} else {
+		add_text(d, step->run->mounts.v[i].source);
+	}
+	digest_end(d, ret->text);
+}
+
+static int add_content(struct digest *d, struct solver *s, const struct plan_step *step, size_t i,
+		       struct err *e)
+{
+	const struct build_tree *tree;
+	struct cache_key memo, content;
+	int rc = solver_input_tree(s, step_input(step, i), &tree, e);
+
+	if (rc < 0)
+		return rc;
+	memo_key(step, i, tree, &memo);
+	if (!tree->version || !memo_get(s->shared, memo.text, content.text)) {
+		rc = step->copy ? files_digest_item(s->job, step->copy, &step->copy->items.v[i],
+						    tree, content.text, e)
+				: files_digest_path(s->job, step->run->mounts.v[i].source, tree,
+						    content.text, e);
+		if (rc < 0)
+			return rc;
+		if (tree->version)
+			memo_put(s->shared, memo.text, content.text);
+	}
+	add_text(d, content.text);
+	return 0;
+}
+
+/* Returns whether input `i` is a whole root file system, which would be slow to read. */
+static bool mounts_whole_stage(const struct plan_step *step, size_t i)
+{
+	const char *source = step->run ? str_or_empty(step->run->mounts.v[i].source) : NULL;
+
+	return source && source[strspn(source, "/.")] == '\0';
+}
+
+/* For KEY_DEFINITION, the stages that the step reads must have their definitions. */
+static int add_inputs(struct digest *d, struct solver *s, const struct plan_step *step,
+		      enum key_kind kind, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < step_input_count(step); i++) {
+		struct plan_input input = step_input(step, i);
+		bool from_stage = input.kind == PLAN_STAGE;
+
+		/* A stage's files keep their owners, so they differ from the same files of a source. */
+		add_text(d, from_stage ? "stage" : "");
+		if (input.kind == PLAN_NOTHING)
+			add_text(d, "");
+		else if (from_stage && kind == KEY_DEFINITION)
+			add_text(d, s->stages[input.index].definition.text);
+		else if (from_stage && (kind == KEY_LAYERS || mounts_whole_stage(step, i)))
+			add_text(d, s->stages[input.index].state.chain);
+		else
+			rc = add_content(d, s, step, i, e);
+	}
+	return rc;
+}
+
+/* The caller holds `definitions`. */
+static bool reads_uncacheable(const struct solver *s, const struct plan_step *step)
+{
+	for (size_t i = 0; i < step_input_count(step); i++) {
+		struct plan_input input = step_input(step, i);
+
+		if (input.kind == PLAN_STAGE && s->stages[input.index].uncacheable)
+			return true;
+	}
+	return false;
+}
+
+bool step_reads_uncacheable(struct solver *s, const struct plan_step *step)
+{
+	bool ret;
+
+	(void)pthread_mutex_lock(&s->definitions);
+	ret = reads_uncacheable(s, step);
+	(void)pthread_mutex_unlock(&s->definitions);
+	return ret;
+}
+
+/* Computes the definition of a stage whose base and inputs have theirs. */
+static int stage_define(struct solver *s, struct solver_stage *stage, struct err *e)
+{
+	const struct plan_stage *plan = stage->plan;
+	const struct solver_stage *base =
+		plan->base.kind == PLAN_STAGE ? &s->stages[plan->base.index] : NULL;
+	auto_digest *d = digest_new();
+
+	add_text(d, base ? base->definition.text : plan->image.chain);
+	stage->uncacheable = plan->no_cache || (base && base->uncacheable);
+	LIST_EACH(step, &plan->steps) {
+		if (!step->run && !step->copy && !step->mkdir)
+			continue;
+		add_step(d, s->job->request, plan, step);
+		if (add_inputs(d, s, step, KEY_DEFINITION, e) < 0) {
+			solver_fail(s, step, 0, e);
+			return e->code;
+		}
+		stage->uncacheable |= reads_uncacheable(s, step);
+	}
+	digest_end(d, stage->definition.text);
+	return 0;
+}
+
+static void mark_inputs(const struct plan_step *step, bool *needed)
+{
+	for (size_t i = 0; i < step_input_count(step); i++)
+		if (step_input(step, i).kind == PLAN_STAGE)
+			needed[step_input(step, i).index] = true;
+}
+
+/* Defines the stages that a step reads, and those that they depend on. */
+static int inputs_define(struct solver *s, const struct plan_step *step, struct err *e)
+{
+	size_t n = s->plan->stages.n;
+	auto_free bool *needed = xcalloc(n, sizeof *needed);
+	int rc = 0;
+
+	mark_inputs(step, needed);
+	(void)pthread_mutex_lock(&s->definitions);
+	for (size_t i = n; i-- > 0;) {
+		const struct plan_stage *stage = s->stages[i].plan;
+
+		needed[i] = needed[i] && !s->stages[i].definition.text[0];
+		if (!needed[i])
+			continue;
+		if (stage->base.kind == PLAN_STAGE)
+			needed[stage->base.index] = true;
+		LIST_EACH(other, &stage->steps)
+			mark_inputs(other, needed);
+	}
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		if (needed[i])
+			rc = stage_define(s, &s->stages[i], e);
+	(void)pthread_mutex_unlock(&s->definitions);
+	return rc;
+}
+
+/* Returns whether the step's result is the same on any parent. Owners' names come from it. */
+static bool is_independent(const struct plan_step *step)
+{
+	const char *owner = step->copy ? str_or_empty(step->copy->chown) : NULL;
+
+	return owner && step->copy->link && owner[strspn(owner, "0123456789:")] == '\0';
+}
+
+int step_key(struct solver *s, const struct plan_stage *stage, const struct plan_step *step,
+	     const struct build_state *parent, enum key_kind kind, struct cache_key *ret,
+	     struct err *e)
+{
+	auto_digest *d = digest_new();
+	int rc = kind == KEY_DEFINITION ? inputs_define(s, step, e) : 0;
+
+	if (rc < 0)
+		return rc;
+	add_text(d, is_independent(step) ? "" : parent->chain);
+	add_step(d, s->job->request, stage, step);
+	rc = add_inputs(d, s, step, kind, e);
+	if (rc == 0)
+		digest_end(d, ret->text);
+	return rc;
+}

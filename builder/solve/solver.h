@@ -1,0 +1,134 @@
+/*
+ * The solver's state, shared by the files of this module.
+ *
+ * Each stage has a thread, which alone writes the stage's steps and state. Other threads read them
+ * once the stage is finished. Members that the lock protects are marked.
+ */
+#pragma once
+
+#include "builder/export/remote_cache.h"
+#include "builder/solve/solve.h"
+#include "builder/source/source.h"
+
+struct cache_key {
+	char text[DIGEST_TEXT_LEN + 1]; /* "" if there is none */
+};
+
+/* How a key identifies the files that a step reads from other stages. */
+enum key_kind {
+	KEY_LAYERS,     /* by the stages' chain IDs */
+	KEY_DEFINITION, /* by the stages' definitions, which are known without building them */
+	KEY_CONTENT,    /* by the digests of the selected files */
+	KEY_KINDS,
+};
+
+struct solver_step {
+	struct build_vertex *vertex; /* NULL if it is not shown */
+	struct cache_key keys[KEY_KINDS];
+	struct build_state recorded; /* what the keys lead to; for --link, its layer alone */
+	struct build_state state;
+	struct cache_key result; /* see build_vertex */
+};
+
+struct solver_stage {
+	struct solver *solver;
+	const struct plan_stage *plan;
+	pthread_t thread;
+	bool has_thread;
+	struct solver_step from;
+	struct solver_step *steps;
+	struct build_state state; /* after the last step so far */
+
+	/* Protected by `lock`. */
+	size_t next;   /* the index of the current step */
+	bool required; /* its result is needed, even if steps must run for it */
+	bool missed;   /* it cannot be completed from the cache */
+	bool finished;
+	struct build_tree tree; /* its mounted result; `root` is -1 until it is needed */
+
+	/* Protected by `definitions`. */
+	struct cache_key definition;
+	bool uncacheable; /* it, or a stage that it depends on, is built with --no-cache */
+};
+
+struct solver_source {
+	bool finished; /* protected by `lock`; the rest is constant from then on */
+	const struct build_tree *tree;
+	struct err err;
+};
+
+struct solver {
+	const struct build_job *job;
+	const struct plan *plan;
+	struct solve_shared *shared;
+	struct build_sources *fetcher;
+	struct remote_cache *remote;
+	struct solver_stage *stages;
+	struct solver_source *sources;
+
+	pthread_mutex_t definitions; /* may be held while waiting for a source */
+	pthread_mutex_t lock;
+	pthread_cond_t changed;
+	/* Protected by `lock`. */
+	size_t next_source; /* the first that no thread has begun to fetch */
+	unsigned running;   /* steps that are being executed */
+	bool cancelled;
+	bool complete;  /* all targets are finished */
+	struct err err; /* the first failure */
+	struct solve_failure *failure;
+};
+
+/* A positive result of the functions below: the build is complete without this stage. */
+#define STAGE_NOT_NEEDED 2
+
+/* ---- schedule.c ---- */
+
+/* Runs the stages of a solver whose first five members and `failure` are set. */
+int solver_run(struct solver *s, struct err *e);
+/* Frees what solver_run() has allocated. */
+void solver_done(struct solver *s);
+/* Fails the build and cancels its other steps, unless it has failed already. */
+void solver_fail(struct solver *s, const struct plan_step *step, int exit_code,
+		 const struct err *e);
+
+/* Waits until a stage has finished or missed the cache. Returns 1 if it has finished, or 0. */
+int stage_wait_settled(struct solver_stage *stage, struct err *e);
+/* Waits for a stage that is required. */
+int stage_wait_finished(struct solver_stage *stage, struct err *e);
+/* Notes that the stage has missed the cache, and waits until its result is required. */
+int stage_miss(struct solver_stage *stage, struct err *e);
+/* Returns the files of a source, or of a finished stage. `*ret` is NULL for PLAN_NOTHING. */
+int solver_input_tree(struct solver *s, struct plan_input input, const struct build_tree **ret,
+		      struct err *e);
+/* Waits until fewer than LIMIT_BUILD_STEPS_AT_ONCE steps are running, and counts one more. */
+int solver_slot_take(struct solver *s, struct err *e);
+void solver_slot_release(struct solver *s);
+
+/* ---- keys.c ---- */
+
+/* A step's inputs are the items of a copy, or the mounts of a RUN. */
+size_t step_input_count(const struct plan_step *step);
+struct plan_input step_input(const struct plan_step *step, size_t i);
+/*
+ * Computes one of the keys of a step on top of `parent`. Except for KEY_DEFINITION, the stages that
+ * the step reads must be finished.
+ */
+int step_key(struct solver *s, const struct plan_stage *stage, const struct plan_step *step,
+	     const struct build_state *parent, enum key_kind kind, struct cache_key *ret,
+	     struct err *e);
+/* Returns whether a stage that the step reads depends on --no-cache. Needs its KEY_DEFINITION. */
+bool step_reads_uncacheable(struct solver *s, const struct plan_step *step);
+
+/* ---- step.c ---- */
+
+/* Creates the vertices of all stages, and announces them. */
+void solver_announce(struct solver *s);
+/* Completes the stage, from the cache or by running steps. Calls solver_fail() on failure. */
+int stage_solve(struct solver_stage *stage);
+/* Reports the remaining steps of a stage that was not needed as cached. */
+void stage_skip(struct solver_stage *stage);
+
+/* ---- result.c ---- */
+
+/* Assembles the images and cache entries, after solver_run(). */
+int solver_result(struct solver *s, struct build_result *ret, struct err *e);

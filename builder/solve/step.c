@@ -1,0 +1,312 @@
+/*
+ * Solving the steps of a stage: each is found in the cache, or executed and recorded.
+ */
+#include <string.h>
+
+#include "builder/files/files.h"
+#include "builder/run/run.h"
+#include "builder/solve/solver.h"
+#include "runtime/image/format/digest.h"
+
+enum { CACHE_MISS, CACHE_HIT };
+
+/* A step that is being solved. */
+struct attempt {
+	struct solver *solver;
+	struct solver_stage *stage;
+	const struct plan_step *plan;
+	struct solver_step *step;
+	bool known[KEY_KINDS]; /* the local cache has this key */
+	int exit_code;
+};
+
+static bool changes_files(const struct plan_step *step)
+{
+	return step->run || step->copy || step->mkdir;
+}
+
+static bool reads_stages(const struct plan_step *step)
+{
+	for (size_t i = 0; i < step_input_count(step); i++)
+		if (step_input(step, i).kind == PLAN_STAGE)
+			return true;
+	return false;
+}
+
+static int key_compute(struct attempt *a, enum key_kind kind, struct err *e)
+{
+	if (a->step->keys[kind].text[0])
+		return 0;
+	return step_key(a->solver, a->stage->plan, a->plan, &a->stage->state, kind,
+			&a->step->keys[kind], e);
+}
+
+/* Looks up one key, first in the local cache and then in the imported ones. */
+static int lookup(struct attempt *a, enum key_kind kind, struct err *e)
+{
+	struct solver *s = a->solver;
+	const char *key = a->step->keys[kind].text;
+	int rc = key_compute(a, kind, e);
+
+	if (rc < 0 || a->stage->plan->no_cache)
+		return rc;
+	if (kind == KEY_DEFINITION && step_reads_uncacheable(s, a->plan))
+		return CACHE_MISS;
+	rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
+	a->known[kind] = rc == CACHE_HIT;
+	if (rc == CACHE_MISS && s->remote)
+		rc = remote_cache_lookup(s->remote, key, a->step->vertex, &a->step->recorded, e);
+	return rc;
+}
+
+/* Calls `wait` for each stage that the step reads. Returns the lowest result, and at most 1. */
+static int inputs_wait(struct attempt *a, int (*wait)(struct solver_stage *, struct err *),
+		       struct err *e)
+{
+	int lowest = 1;
+
+	for (size_t i = 0; lowest >= 0 && i < step_input_count(a->plan); i++) {
+		struct plan_input input = step_input(a->plan, i);
+		int rc = input.kind == PLAN_STAGE ? wait(&a->solver->stages[input.index], e) : 1;
+
+		lowest = MIN_OF(lowest, rc);
+	}
+	return lowest;
+}
+
+/* Searches the cache. After a miss, the step's inputs are finished and the stage is required. */
+static int search(struct attempt *a, struct err *e)
+{
+	int rc = inputs_wait(a, stage_wait_settled, e);
+
+	/* The inputs would have to be built, which a known definition avoids. */
+	if (rc == 0 && !a->stage->missed) {
+		rc = lookup(a, KEY_DEFINITION, e);
+		if (rc != CACHE_MISS)
+			return rc;
+	}
+	if (rc == 0) {
+		rc = stage_miss(a->stage, e);
+		if (rc != 0)
+			return rc;
+		rc = inputs_wait(a, stage_wait_finished, e);
+	}
+	if (rc < 0)
+		return rc;
+	rc = lookup(a, KEY_LAYERS, e);
+	if (rc == CACHE_MISS && reads_stages(a->plan))
+		rc = lookup(a, KEY_CONTENT, e);
+	return rc == CACHE_MISS ? stage_miss(a->stage, e) : rc;
+}
+
+static int execute(struct attempt *a, struct err *e)
+{
+	const struct build_job *job = a->solver->job;
+	const struct plan_step *plan = a->plan;
+	const struct build_state *parent = &a->stage->state;
+	struct build_state *result = &a->step->recorded;
+	size_t n = step_input_count(plan);
+	auto_free const struct build_tree **trees = xcalloc(n + 1, sizeof(struct build_tree *));
+	struct run_step run = {plan->run, a->stage->plan->platform, parent, trees, a->step->vertex};
+
+	for (size_t i = 0; i < n; i++)
+		if (solver_input_tree(a->solver, step_input(plan, i), &trees[i], e) < 0)
+			return e->code;
+	(void)progress_start(job->progress, a->step->vertex);
+	if (plan->run)
+		return run_execute(job, &run, result, &a->exit_code, e);
+	if (plan->copy)
+		return files_copy(job, plan->copy, trees, parent, result, e);
+	return files_mkdir(job, plan->mkdir, parent, result, e);
+}
+
+/* Records the result under the keys that the local cache lacks. */
+static int record(struct attempt *a, struct err *e)
+{
+	int rc = reads_stages(a->plan) ? key_compute(a, KEY_DEFINITION, e) : 0;
+
+	for (size_t kind = 0; rc == 0 && kind < KEY_KINDS; kind++)
+		if (a->step->keys[kind].text[0] && !a->known[kind])
+			rc = lease_record(a->solver->job->lease, a->step->keys[kind].text,
+					  &a->step->recorded, a->plan->instruction, e);
+	return rc;
+}
+
+/* Executes and records the step, unless another stage or build has just done so. */
+static int execute_once(struct attempt *a, struct err *e)
+{
+	struct solver *s = a->solver;
+	const char *key = a->step->keys[KEY_LAYERS].text;
+	auto_key_claim claim = {0};
+	int rc;
+
+	if (!a->stage->plan->no_cache) {
+		rc = key_claim(s->shared, key, s->job->cancel, &claim, e);
+		if (rc == 0)
+			rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
+		if (rc != CACHE_MISS)
+			return rc;
+	}
+	rc = solver_slot_take(s, e);
+	if (rc == 0)
+		rc = execute(a, e);
+	solver_slot_release(s);
+	return rc < 0 ? rc : record(a, e);
+}
+
+/* Returns CACHE_HIT, CACHE_MISS if the step was executed, STAGE_NOT_NEEDED or -errno. */
+static int files_step_solve(struct attempt *a, struct err *e)
+{
+	struct solver_step *step = a->step;
+	int rc = search(a, e);
+
+	if (rc == CACHE_MISS)
+		rc = execute_once(a, e);
+	else if (rc == CACHE_HIT && record(a, e) < 0)
+		return e->code;
+	if (rc != CACHE_HIT && rc != CACHE_MISS)
+		return rc;
+
+	step->state = step->recorded;
+	if (a->plan->copy && a->plan->copy->link &&
+	    lease_stack(a->solver->job->lease, &a->stage->state, &step->recorded, &step->state, e) <
+		    0)
+		return e->code;
+	step->state.created_ns = step->recorded.created_ns;
+	return rc;
+}
+
+/* Gives a classic build's step the digest that stands in for an intermediate image's ID. */
+static void result_set(struct solver_step *step, const struct solver_step *previous)
+{
+	auto_digest *d = digest_new();
+
+	if (previous)
+		digest_add(d, previous->result.text, DIGEST_TEXT_LEN);
+	digest_add(d, step->vertex->name, strlen(step->vertex->name));
+	digest_add(d, step->state.chain, strlen(step->state.chain));
+	digest_end(d, step->result.text);
+	step->vertex->result = step->result.text;
+}
+
+static int step_solve(struct solver_stage *stage, size_t at)
+{
+	struct solver *s = stage->solver;
+	struct solver_step *step = &stage->steps[at];
+	const struct solver_step *previous = at ? step - 1 : &stage->from;
+	struct attempt a = {s, stage, &stage->plan->steps.v[at], step, {0}, 0};
+	struct err e = ERR_INIT;
+	int rc = cancel_check(s->job->cancel, &e);
+
+	step->state = stage->state;
+	if (rc == 0 && changes_files(a.plan))
+		rc = files_step_solve(&a, &e);
+	else if (rc == 0 && previous->vertex && previous->vertex->cached)
+		rc = CACHE_HIT;
+	if (rc == STAGE_NOT_NEEDED)
+		return rc;
+	if (rc < 0) {
+		if (step->vertex && (rc != -ECANCELED || step->vertex->started_ns))
+			(void)progress_end(s->job->progress, step->vertex, rc, &e);
+		solver_fail(s, a.plan, a.exit_code, &e);
+		return rc;
+	}
+
+	stage->state = step->state;
+	(void)pthread_mutex_lock(&s->lock);
+	stage->next = at + 1;
+	(void)pthread_mutex_unlock(&s->lock);
+	if (s->job->request->classic && step->vertex)
+		result_set(step, previous);
+	if (step->vertex && rc == CACHE_HIT)
+		progress_cached(s->job->progress, step->vertex);
+	else if (step->vertex)
+		(void)progress_end(s->job->progress, step->vertex, 0, NULL);
+	return 0;
+}
+
+/* Sets the stage's state to that of its base. */
+static int base_wait(struct solver_stage *stage, struct err *e)
+{
+	struct solver_stage *base;
+	int rc;
+
+	if (stage->plan->base.kind != PLAN_STAGE) {
+		stage->state = stage->plan->image;
+		return 0;
+	}
+	base = &stage->solver->stages[stage->plan->base.index];
+	rc = stage_wait_settled(base, e);
+	if (rc == 0) {
+		rc = stage_miss(stage, e);
+		if (rc != 0)
+			return rc;
+		rc = stage_wait_finished(base, e);
+	}
+	if (rc < 0)
+		return rc;
+	stage->state = base->state;
+	return 0;
+}
+
+int stage_solve(struct solver_stage *stage)
+{
+	struct solver *s = stage->solver;
+	struct solver_step *from = &stage->from;
+	struct err e = ERR_INIT;
+	int rc = base_wait(stage, &e);
+
+	if (rc < 0)
+		solver_fail(s, NULL, 0, &e);
+	if (rc != 0)
+		return rc;
+	from->state = stage->state;
+	if (from->vertex && s->job->request->classic)
+		result_set(from, NULL);
+	if (from->vertex)
+		(void)progress_end(s->job->progress, from->vertex, 0, NULL);
+	for (size_t at = 0; rc == 0 && at < stage->plan->steps.n; at++)
+		rc = step_solve(stage, at);
+	return rc;
+}
+
+void stage_skip(struct solver_stage *stage)
+{
+	for (size_t at = stage->next; at < stage->plan->steps.n; at++)
+		if (stage->steps[at].vertex)
+			progress_cached(stage->solver->job->progress, stage->steps[at].vertex);
+}
+
+/* Creates the step's vertex if the client shows the step, and adds it to `*count`. */
+static void vertex_add(struct solver *s, const struct plan_step *plan, struct solver_step *step,
+		       unsigned *count)
+{
+	bool classic = s->job->request->classic;
+	const char *name = classic ? plan->instruction : plan->name;
+
+	if (!name && !changes_files(plan))
+		return;
+	step->vertex = progress_add(s->job->progress, "%s", str_or_empty(name));
+	if (!classic) {
+		progress_announce(s->job->progress, step->vertex);
+	} else if (name) {
+		step->vertex->step = ++*count;
+		step->vertex->instruction = step->vertex->name;
+	}
+}
+
+void solver_announce(struct solver *s)
+{
+	unsigned count = 0;
+
+	for (size_t i = 0; i < s->plan->stages.n; i++) {
+		struct solver_stage *stage = &s->stages[i];
+
+		vertex_add(s, &stage->plan->from, &stage->from, &count);
+		for (size_t at = 0; at < stage->plan->steps.n; at++)
+			vertex_add(s, &stage->plan->steps.v[at], &stage->steps[at], &count);
+	}
+	LIST_EACH(vertex, &s->job->progress->vertices)
+		if ((*vertex)->step)
+			(*vertex)->n_steps = count;
+}
