@@ -68,7 +68,7 @@ def npm_modules(package):
     return _cached(f"npm-{package}", install) / "node_modules"
 
 
-def _unpack_debian_13(directory):
+def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-compose")):
     mirror = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
     for name in ("lists/partial", "archives/partial", "empty"):
         (directory / name).mkdir(parents=True)
@@ -78,7 +78,7 @@ def _unpack_debian_13(directory):
                 "Dir::State::Lists": directory / "lists", "Dir::Cache": directory, "APT::Sandbox::User": "root"}
     apt = ["apt-get", *(f"--option={key}={value}" for key, value in settings.items())]
     _run(*apt, "update")
-    _run(*apt, "download", "docker.io", "containerd", "docker-compose", cwd=directory)
+    _run(*apt, "download", *packages, cwd=directory)
     for package in directory.glob("*.deb"):
         _run("dpkg-deb", "--extract", package, directory)
         package.unlink()
@@ -88,6 +88,15 @@ def docker_26():
     """Returns a PATH that starts with Debian 13's dockerd 26.1, containerd and docker-compose 2.26."""
     directory = _cached("docker-26", _unpack_debian_13)
     return f"{directory}/usr/sbin:{directory}/usr/bin:{os.environ['PATH']}"
+
+
+def docker_plugin(name, newest=False):
+    """Returns the docker CLI's plugin "buildx" (0.13) or "compose" (2.26), or its newest version."""
+    program = f"docker-{name}"
+    if newest:
+        return conda_program(program, program)
+    directory = _cached(f"debian-{program}", lambda directory: _unpack_debian_13(directory, [program]))
+    return directory / "usr/libexec/docker/cli-plugins" / program
 
 
 def root_archive(path, programs=(), trees=(), files=None):

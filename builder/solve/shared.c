@@ -7,6 +7,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/mem.h"
+
 /* The last three hex digits of a key select its only slot. */
 #define MEMO_SLOT_DIGITS 3
 #define MEMO_SLOTS (1u << (4 * MEMO_SLOT_DIGITS))

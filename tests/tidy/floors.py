@@ -45,7 +45,7 @@ ROOMS = {
         "template": [".", "text", "table"],
         "tar": [".", "text"],
         "grpc": [".", "text", "table"],
-        "filesync": [".", "text", "table", "tar", "grpc"],
+        "filesync": [".", "text", "http", "table", "tar", "grpc"],
     },
     "model": {
         "value": [],
