@@ -93,6 +93,18 @@ static int become_daemon(const struct given *g, struct err *e)
 	return 0;
 }
 
+static int read_env_file(const char *path, struct spec_strs *env, struct err *e)
+{
+	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
+	int rc = file_read_at(AT_FDCWD, path, &text);
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %s", path);
+	for (size_t at = 0; at < text.len; at += strlen(buf_text(&text) + at) + 1)
+		spec_strs_add(env, buf_text(&text) + at);
+	return 0;
+}
+
 static int read_documents(int dir, struct documents *d, struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
@@ -109,7 +121,10 @@ static int read_documents(int dir, struct documents *d, struct err *e)
 		rc = buf_adds(&text, "{}");
 	if (rc < 0)
 		return err_code(e, rc, "cannot read shim.json");
-	return shim_config_parse(buf_text(&text), text.len, &d->config, e);
+	rc = shim_config_parse(buf_text(&text), text.len, &d->config, e);
+	if (rc < 0 || !d->config.env_file)
+		return rc;
+	return read_env_file(d->config.env_file, &d->spec.process.env, e);
 }
 
 static int open_signals(struct shim *s, struct err *e)
@@ -211,6 +226,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 	if (rc < 0)
 		return rc;
 	s->stdin_once = c->stdin_once;
+	s->die_with_spawner = c->die_with_spawner;
 	s->stop_signal = c->stop_signal == SPEC_UNSET ? SIGTERM : (int)c->stop_signal;
 	s->grace_ms =
 		(uint64_t)(c->stop_timeout == SPEC_UNSET ? SHIM_GRACE_S : c->stop_timeout) * 1000;

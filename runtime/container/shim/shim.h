@@ -70,6 +70,7 @@ struct shim {
 	bool in_closing; /* close `in` once in_buf is empty */
 	bool terminal;
 	bool stdin_once;
+	bool die_with_spawner;
 	int stop_signal;
 	uint64_t grace_ms;   /* time from the stop signal to SIGKILL at host shutdown */
 	bool stop_requested; /* a client or the host's shutdown is stopping the container */

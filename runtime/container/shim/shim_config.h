@@ -12,7 +12,8 @@
  *    "dns": {"port": 53}, "relayPort": 64999,
  *    "overlay": {"lower": ["/topmost", "/below"], "upper": "/u", "work": "/w", "options": ""},
  *    "user": "www-data:staff", "groupAdd": ["audio", "27"],
- *    "seccompFilter": "/run/shoal/seccomp/NAME.bpf"}
+ *    "seccompFilter": "/run/shoal/seccomp/NAME.bpf",
+ *    "envFile": "/run/shoal/build/ID/files/0", "dieWithSpawner": false}
  */
 #pragma once
 
@@ -88,6 +89,9 @@ struct shim_config {
 	struct spec_strs group_add;
 	struct external runtime; /* empty, or without a command if there are only hooks */
 	char *seccomp_filter;    /* from seccomp_filter_ensure(); replaces linux.seccomp */
+	/* A file of secret variables that are added to process.env. Each ends with a NUL. */
+	char *env_file;
+	bool die_with_spawner; /* kill the container if the shim's spawner disconnects */
 };
 
 void shim_config_init(struct shim_config *c);

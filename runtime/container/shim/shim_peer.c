@@ -73,7 +73,8 @@ static void peer_free(struct shim *s, struct peer *p)
 	/* Only the spawner knows about a container that was never started, so kill it now. */
 	if (s->spawner == p) {
 		s->spawner = NULL;
-		(void)shim_abort_created(s);
+		if (shim_abort_created(s) < 0 && s->die_with_spawner)
+			(void)shim_signal(s, SIGKILL, false, NULL);
 	}
 	for (size_t i = 0; i < p->n_fds; i++)
 		close(p->fds[i]);
