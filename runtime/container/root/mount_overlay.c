@@ -218,3 +218,17 @@ int mount_overlay_apart(const struct mount_layers *o, const char *dir,
 	(void)pthread_join(thread, NULL);
 	return a.rc;
 }
+
+static int apart_duplicate(int root, void *arg, struct err *e)
+{
+	int fd = fcntl(root, F_DUPFD_CLOEXEC, 0);
+
+	return fd < 0 ? err_sys(e, "cannot duplicate the overlay's descriptor") : fd;
+}
+
+int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e)
+{
+	if (o->lower.n && all_short(o) && takes_layers())
+		return overlay_by_layers(o, e);
+	return mount_overlay_apart(o, dir, apart_duplicate, NULL, e);
+}

@@ -30,3 +30,5 @@ int mount_overlay(const struct mount_layers *o, struct err *e);
  */
 int mount_overlay_apart(const struct mount_layers *o, const char *dir,
 			int (*use)(int root, void *arg, struct err *e), void *arg, struct err *e);
+/* Like mount_overlay(), for any thread. `dir` is as for mount_overlay_apart(). */
+int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e);
