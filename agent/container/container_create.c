@@ -384,6 +384,20 @@ static struct container *take_spec(struct container_create *spec)
 	return c;
 }
 
+int container_new_internal(const struct engine *e, struct container_create *spec,
+			   struct container **ret, struct err *err)
+{
+	int rc;
+
+	engine_defaults_apply(e, spec);
+	rc = container_check(spec, err);
+	if (rc < 0)
+		return rc;
+	*ret = take_spec(spec);
+	set_defaults(e, *ret);
+	return 0;
+}
+
 void engine_container_create(struct engine *e, const struct engine_create *in, engine_created done,
 			     void *arg)
 {

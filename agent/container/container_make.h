@@ -7,6 +7,13 @@
 #include "runtime/image/snapshot/snapshot.h"
 
 /*
+ * Returns a container with an ID and all defaults, which the engine neither stores nor lists. On
+ * success the members of `spec` are moved. Call it on the event loop.
+ */
+int container_new_internal(const struct engine *e, struct container_create *spec,
+			   struct container **ret, struct err *err);
+
+/*
  * Checks that a container with its files in `dir` could start, by building its spec and running the
  * validation that a start would. It blocks.
  */

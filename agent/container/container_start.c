@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/container/container_confine.h"
 #include "agent/container/container_donors.h"
 #include "agent/container/container_images.h"
 #include "agent/container/container_log.h"
@@ -24,10 +25,6 @@
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
-#include "base/file.h"
-#include "runtime/container/process/caps.h"
-#include "runtime/container/seccomp/seccomp_default_spec.h"
-#include "runtime/container/seccomp/seccomp_filter.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
 #define CODE_NOT_STARTED 128
@@ -39,7 +36,7 @@ struct start {
 	bool by_policy; /* no client requested this start */
 	struct job job;
 	struct container *copy; /* the job's private copy */
-	char *dir, *filters;
+	char *dir;
 	char *log_attributes;
 	struct engine_files *files; /* may be NULL */
 	bool dns;
@@ -66,7 +63,6 @@ static void container_start_free(struct op *op)
 	fd_close_at(&s->netns);
 	donor_fds_done(&s->donors);
 	free(s->dir);
-	free(s->filters);
 	free(s->log_attributes);
 	shim_client_done(&s->client);
 	shim_fds_done(&s->fds);
@@ -216,32 +212,6 @@ static void start_spawned(struct job *j)
 
 /* ---- The job: files, seccomp filter and shim ---- */
 
-static int set_filter(struct start *s, struct spec *spec, struct shim_config *shim, struct err *e)
-{
-	uint64_t caps = 0;
-	int rc = 0;
-
-	if (spec->linux_.seccomp.default_action) /* the shim compiles custom profiles */
-		return 0;
-	if (s->copy->host.privileged)
-		return 0;
-	STRS_EACH (opt, &s->copy->host.security_opt)
-		if (strcmp(opt, "seccomp=unconfined") == 0 ||
-		    strcmp(opt, "seccomp:unconfined") == 0)
-			return 0;
-	rc = caps_parse(&spec->process.capabilities.bounding, &caps, e);
-	if (rc < 0)
-		return rc;
-	if (shim->runtime.command.n) {
-		seccomp_default_spec(caps, &spec->linux_.seccomp);
-		return 0;
-	}
-	rc = dir_make(s->filters, 0700, e);
-	if (rc < 0)
-		return rc;
-	return seccomp_filter_ensure(s->filters, caps, &shim->seccomp_filter, e);
-}
-
 static int start_prepare_files(struct start *s, struct err *e)
 {
 	const struct engine *engine = s->op.live->engine;
@@ -273,9 +243,7 @@ static int start_prepare_files(struct start *s, struct err *e)
 	shim.keep = container_data_dir(engine, s->copy->id);
 	rc = container_log_configure(engine, s->copy, s->log_attributes, &shim.log, e);
 	if (rc == 0)
-		rc = set_filter(s, &spec, &shim, e);
-	if (rc == 0 && spec.process.apparmor_profile)
-		rc = apparmor_ensure(spec.process.apparmor_profile, e);
+		rc = container_confine(s->copy, engine->config.exec_root, &spec, &shim, e);
 	if (rc == 0)
 		rc = run_dir_write(s->dir, &spec, &shim, e);
 	if (rc == 0)
@@ -327,7 +295,6 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	l->group = container_cgroup_path(l->c, e->config.cgroup_parent);
 	s->dns = network_container_has_dns(e, l->c);
 	s->dir = container_run_dir(e, l->c->id);
-	s->filters = xasprintf("%s/seccomp", e->config.exec_root);
 	s->job.mode = container_volumes_job_mode(e, l->c);
 	s->job.run = start_spawn_run;
 	s->job.done = start_spawned;

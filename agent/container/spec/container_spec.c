@@ -405,6 +405,14 @@ static void add_files(const struct container_spec_input *in, struct spec *s)
 	}
 }
 
+static void add_given_mount(const struct spec_mount *m, struct spec *s)
+{
+	struct spec_mount *copy = spec_add_mount(s, m->destination, m->type, m->source, "");
+
+	for (size_t i = 0; i < m->options.n; i++)
+		spec_strs_add(&copy->options, m->options.v[i]);
+}
+
 static int set_mounts(const struct container_spec_input *in, struct spec *s, struct err *e)
 {
 	const struct container *c = in->c;
@@ -429,6 +437,8 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
 		rc = add_user_mount(in, i, s, e);
 	add_files(in, s);
+	for (size_t i = 0; i < in->n_mounts; i++)
+		add_given_mount(&in->mounts[i], s);
 	if (has_init(c) && in->init)
 		spec_add_mount(s, INIT_PATH, "bind", in->init, "bind,ro,rprivate");
 	return rc;

@@ -25,6 +25,9 @@ struct container_spec_input {
 	const struct engine_files *files;
 	const char *files_dir;
 	const struct donor_fds *donors; /* namespaces to join; NULL in a dry run */
+	/* More mounts, which replace any others with the same destination. */
+	const struct spec_mount *mounts;
+	size_t n_mounts;
 };
 
 /*

@@ -22,6 +22,8 @@ int network_container_check(struct engine *e, struct container *c,
  * c->hostname_path for the shim to mount.
  */
 void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg);
+/* Suppresses the connect and disconnect events of a prepared container. */
+void network_container_silence(struct engine *e, const struct container *c);
 
 /* Adds a warning to `ret` for each network setting that will not work as requested. */
 void network_container_warn(struct engine *e, const struct container *c, struct strs *ret);

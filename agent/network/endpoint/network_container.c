@@ -143,6 +143,14 @@ void network_container_prepare(struct engine *e, struct container *c, engine_don
 	prepare_start(engine_networks_of(e), c, !network_container_owner(c), done, arg);
 }
 
+void network_container_silence(struct engine *e, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+
+	if (sandbox)
+		sandbox->silent = true;
+}
+
 void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg)
 {
 	prepare_start(nets, c, false, done, arg);
@@ -233,7 +241,7 @@ static int connect_finish(struct connect *n, struct err *e)
 		sandbox_names_add(n->sandbox, n->c);
 		sandbox_show(n->sandbox, n->c);
 		LIST_EACH (ep, &n->sandbox->eps) {
-			if (!(*ep)->hidden && !(*ep)->announced)
+			if (!(*ep)->hidden && !(*ep)->announced && !n->sandbox->silent)
 				network_tell((*ep)->net, "connect", n->c->id);
 			(*ep)->made = (*ep)->announced = true;
 		}
@@ -578,7 +586,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	p->op.run = container_release_run;
 	p->op.end = release_end;
 	ep->net->leaving++;
-	if (!ep->hidden && (ep->announced || r->sandbox->leaving))
+	if (!ep->hidden && !r->sandbox->silent && (ep->announced || r->sandbox->leaving))
 		network_tell(ep->net, "disconnect", r->sandbox->id);
 	net_op_start(r->sandbox->nets, ep->net, &p->op);
 	network_removal_resume(ep->net);

@@ -129,6 +129,7 @@ struct net_sandbox {
 	LIST_OF(struct net_published) ports;
 	struct net_port refused; /* the port in use at the last attempt; host_port 0 if none */
 	bool ports_held;         /* all of `ports` are reserved */
+	bool silent;             /* it emits no events */
 	bool leaving;            /* its devices are being removed; see sandbox_abandon() */
 	UT_hash_handle hh;
 };

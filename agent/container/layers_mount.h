@@ -1,0 +1,17 @@
+/*
+ * A file or directory of a stack of layers, as the source of a bind mount.
+ *
+ * Image mounts and the mounts of build steps use it.
+ */
+#pragma once
+
+#include "runtime/container/root/mount_overlay.h"
+#include "runtime/container/root/path.h"
+
+/*
+ * Mounts `subpath`, which is resolved as by path_open(), on run_dir_volume(dir, index). It is
+ * read-only unless `layers` has an upper directory. run_dir_volumes_unmount() undoes this. It
+ * blocks.
+ */
+int layers_mount(const struct mount_layers *layers, const char *subpath, unsigned int path_flags,
+		 const char *dir, size_t index, struct err *e);
