@@ -32,6 +32,7 @@ struct host_defaults {
 	char *default_runtime;         /* the name of one of `runtimes` */
 	struct strs cdi_spec_dirs;     /* the daemon fills in the default; empty disables CDI */
 	struct strmap overlay_options; /* for overlay networks that are created through this host */
+	int64_t build_cache_max;       /* bytes, as for build_cache_limit() */
 };
 
 /* Returns the engine's defaults, never NULL. The caller must not free them. */

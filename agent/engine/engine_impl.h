@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/limits/engine.h"
 
+struct builds;         /* private to agent/build */
 struct containers;     /* private to agent/container */
 struct networks;       /* private to agent/network */
 struct pulls;          /* private to agent/image */
@@ -57,6 +58,7 @@ struct engine {
 	struct containers *containers;
 	struct pulls *pulls;
 	struct share *share;
+	struct builds *builds;
 
 	struct container_entry *by_id;   /* created containers */
 	struct container_entry *by_name; /* also includes those being created */

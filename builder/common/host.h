@@ -6,7 +6,9 @@
 #include "base/cancel.h"
 #include "runtime/registry/fetch.h"
 
-struct build_process; /* see builder/run/process.h */
+/* See builder/run/process.h. */
+struct build_process;
+struct build_exit;
 
 /* The functions are called on the builder's threads, never on the event loop. */
 struct build_host {
@@ -16,9 +18,10 @@ struct build_host {
 	const char *run_dir;      /* a private directory in the exec root, for sockets */
 	const char *host_gateway; /* the address of "host-gateway", or NULL */
 
-	/* Runs a process in a container until it exits, and sets its exit code. */
-	int (*run)(void *arg, const struct build_process *process, int *ret_exit, struct err *e);
-	/* Emits an image event, such as "tag", and does what else follows from a new image. */
+	/* Runs a process in a container until it exits. None of its processes remain. */
+	int (*run)(void *arg, const struct build_process *process, struct build_exit *ret,
+		   struct err *e);
+	/* Emits an image event, such as "tag". `name` may be NULL. */
 	void (*image_event)(void *arg, const char *action, const char *id, const char *name);
 	void *arg;
 };

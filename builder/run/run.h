@@ -12,6 +12,7 @@ struct run_step {
 	const struct build_state *parent;
 	const struct build_tree *const *trees; /* the input of each mount, or NULL */
 	struct build_vertex *vertex;           /* receives the output */
+	bool no_cache;                         /* its cache mounts start empty */
 };
 
 /* Runs the step. If the process fails, it returns -ECHILD and sets `*ret_exit`. */

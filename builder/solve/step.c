@@ -107,7 +107,8 @@ static int execute(struct attempt *a, struct err *e)
 	struct build_state *result = &a->step->recorded;
 	size_t n = step_input_count(plan);
 	auto_free const struct build_tree **trees = xcalloc(n + 1, sizeof(struct build_tree *));
-	struct run_step run = {plan->run, a->stage->plan->platform, parent, trees, a->step->vertex};
+	struct run_step run = {plan->run, a->stage->plan->platform, parent,
+			       trees,     a->step->vertex,          a->stage->plan->no_cache};
 
 	for (size_t i = 0; i < n; i++)
 		if (solver_input_tree(a->solver, step_input(plan, i), &trees[i], e) < 0)
@@ -306,7 +307,7 @@ void solver_announce(struct solver *s)
 		for (size_t at = 0; at < stage->plan->steps.n; at++)
 			vertex_add(s, &stage->plan->steps.v[at], &stage->steps[at], &count);
 	}
-	LIST_EACH(vertex, &s->job->progress->vertices)
+	LIST_EACH (vertex, &s->job->progress->vertices)
 		if ((*vertex)->step)
 			(*vertex)->n_steps = count;
 }

@@ -1,0 +1,155 @@
+/*
+ * The runtime directory of a step: the shim's input, and the sources of its mounts.
+ */
+#include <inttypes.h>
+
+#include "agent/build/step.h"
+#include "agent/container/container_confine.h"
+#include "agent/container/container_volumes.h"
+#include "agent/container/layers_mount.h"
+#include "agent/engine/run_dir.h"
+
+struct step_mounts {
+	struct spec spec;          /* has only mounts */
+	struct engine_files files; /* borrows their data */
+	size_t n_volumes;
+};
+
+static void step_mounts_done(struct step_mounts *m)
+{
+	spec_done(&m->spec);
+	free(m->files.list.v);
+}
+
+/* Returns the path that run_dir_files() will give the file. The caller frees it. */
+static char *step_file_add(const struct step *s, const struct build_mount *m,
+			   struct step_mounts *all)
+{
+	*LIST_ADD(&all->files.list) = (struct engine_file){.target = (char *)m->target,
+							   .uid = m->uid,
+							   .gid = m->gid,
+							   .mode = m->mode,
+							   .data = m->data.p,
+							   .n = m->data.n};
+	return run_dir_file(s->dir, all->files.list.n - 1);
+}
+
+static void step_tmpfs_add(const struct build_mount *m, struct spec *spec)
+{
+	auto_free char *size = m->size ? xasprintf(",size=%" PRId64, m->size) : NULL;
+	auto_free char *options =
+		xasprintf("nosuid,mode=1777,%s%s", m->read_only ? "ro" : "rw", str_or_empty(size));
+
+	spec_add_mount(spec, m->target, "tmpfs", "tmpfs", options);
+}
+
+static int step_mount_add(const struct step *s, const struct build_mount *m,
+			  struct step_mounts *all, struct err *e)
+{
+	const char *options = m->read_only ? "bind,ro" : "bind";
+	auto_free char *source = NULL;
+
+	switch (m->kind) {
+	case BUILD_MOUNT_TMPFS:
+		step_tmpfs_add(m, &all->spec);
+		return 0;
+	case BUILD_MOUNT_HOST:
+		source = xstrdup(m->path);
+		break;
+	case BUILD_MOUNT_FILE:
+		source = step_file_add(s, m, all);
+		options = m->mode & 0111 ? "bind,ro,exec" : "bind,ro";
+		break;
+	case BUILD_MOUNT_LAYERS:
+		if (layers_mount(&m->layers, m->path, 0, s->dir, all->n_volumes, e) < 0)
+			return err_wrap(e, "cannot mount on %.200s", m->target);
+		source = run_dir_volume(s->dir, all->n_volumes++);
+		break;
+	}
+	spec_add_mount(&all->spec, m->target, "bind", source, options);
+	return 0;
+}
+
+static int step_mounts_add(const struct step *s, struct step_mounts *all, struct err *e)
+{
+	const struct build_process *p = s->process;
+	int rc = 0;
+
+	if (!p->classic) {
+		spec_add_mount(&all->spec, "/etc/hosts", "bind", s->c->hosts_path, "bind,ro");
+		spec_add_mount(&all->spec, "/etc/resolv.conf", "bind", s->c->resolv_path,
+			       "bind,ro");
+	}
+	for (size_t i = 0; rc == 0 && i < p->n_mounts; i++)
+		rc = step_mount_add(s, &p->mounts[i], all, e);
+	return rc;
+}
+
+static int step_write_input(const struct step *s, struct step_mounts *all, struct err *e)
+{
+	const struct build_process *p = s->process;
+	const struct engine *engine = s->host->engine;
+	auto_free char *netns =
+		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
+	const struct snapshot root = {
+		.lowers = p->lowers, .upper = (char *)p->upper, .work = (char *)p->work};
+	const struct container_spec_input in = {.c = s->c,
+						.snapshot = &root,
+						.cgroup_parent = engine->config.cgroup_parent,
+						.netns = netns,
+						.dns = s->dns,
+						.files_dir = s->dir,
+						.mounts = all->spec.mounts.v,
+						.n_mounts = all->spec.mounts.n};
+	const struct build_mount variables = {
+		.target = "the secret variables", .mode = 0400, .data = p->secret_env};
+	struct shim_config shim;
+	struct spec spec;
+	int rc = container_spec_make(&in, &spec, &shim, e);
+
+	if (rc < 0)
+		return rc;
+	str_set(&shim.overlay.options, BUILD_OVERLAY_OPTIONS);
+	shim.die_with_spawner = true;
+	shim.stop_timeout = 0;
+	if (p->secret_env.n)
+		shim.env_file = step_file_add(s, &variables, all);
+	rc = container_confine(s->c, engine->config.exec_root, &spec, &shim, e);
+	if (rc == 0)
+		rc = run_dir_write(s->dir, &spec, &shim, e);
+	spec_done(&spec);
+	shim_config_done(&shim);
+	return rc;
+}
+
+int step_dir_fill(const struct step *s, struct err *e)
+{
+	CLEANUP(step_mounts_done) struct step_mounts all = {0};
+	int rc;
+
+	spec_init(&all.spec);
+	rc = step_mounts_add(s, &all, e);
+	if (rc == 0)
+		rc = step_write_input(s, &all, e);
+	if (rc == 0 && all.files.list.n)
+		rc = run_dir_files(s->dir, &all.files, e);
+	return rc;
+}
+
+static bool step_has_volume(const char *dir, size_t index)
+{
+	auto_free char *path = run_dir_volume(dir, index);
+
+	return access(path, F_OK) == 0;
+}
+
+int step_dir_remove(const char *dir, struct err *e)
+{
+	size_t n = 0;
+	int rc;
+
+	while (step_has_volume(dir, n))
+		n++;
+	rc = run_dir_volumes_unmount(dir, n, e);
+	return rc < 0 ? rc : run_dir_remove(dir, e);
+}

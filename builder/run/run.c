@@ -1,0 +1,145 @@
+/*
+ * Runs a RUN step, and words its failures as BuildKit does. See run.h.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "builder/run/run_impl.h"
+
+#define COMMAND_SHOWN 240 /* bytes of a command in a message, which leaves room for the reason */
+
+char *run_command_text(const struct plan_run *run)
+{
+	static const char specials[] = "\"\\\n\r\t", escapes[] = "\"\\nrt";
+	auto_buf text = BUF_INIT(2 * COMMAND_SHOWN);
+
+	for (size_t i = 0; i < run->args.n; i++) {
+		for (const char *p = run->args.v[i]; *p; p++) {
+			const char *special = strchr(specials, *p);
+			bool inside_character = (*p & 0xc0) == 0x80 && text.len < COMMAND_SHOWN + 4;
+
+			if (text.len >= COMMAND_SHOWN && !inside_character)
+				return xasprintf("%s...", buf_text(&text));
+			if (special)
+				(void)buf_addf(&text, "\\%c", escapes[special - specials]);
+			else
+				(void)buf_addc(&text, *p);
+		}
+		if (i + 1 < run->args.n)
+			(void)buf_addc(&text, ' ');
+	}
+	return xstrdup(buf_text(&text));
+}
+
+static int run_check_entitlements(const struct build_run_options *o, const struct plan_run *run,
+				  struct err *e)
+{
+	if (run->network == PLAN_NETWORK_HOST && !o->allow_host_network)
+		return err_set(e, -EPERM,
+			       "network.host is not allowed: build with --allow network.host");
+	if (run->insecure && !o->allow_insecure)
+		return err_set(
+			e, -EPERM,
+			"security.insecure is not allowed: build with --allow security.insecure");
+	return 0;
+}
+
+static const char *run_network(const struct build_run_options *o, const struct plan_run *run)
+{
+	if (run->network == PLAN_NETWORK_DEFAULT)
+		return o->network;
+	return run->network == PLAN_NETWORK_HOST ? "host" : "none";
+}
+
+static void run_output(void *arg, enum build_log_stream stream, const void *p, size_t n)
+{
+	const struct run_mounts *m = arg;
+
+	progress_log(m->job->progress, m->step->vertex, stream, p, n);
+}
+
+/* The reason also goes to the output, because the classic API reports only the exit code. */
+static int run_failed(struct run_mounts *m, struct build_exit *exit, struct err *e)
+{
+	const char *platform = m->step->platform;
+	auto_free char *line = NULL;
+
+	if (exit->bad_format && !run_platform_is_supported(platform))
+		(void)snprintf(exit->reason, sizeof exit->reason,
+			       "exec format error: this host has no emulator for %s; register one "
+			       "in binfmt_misc with the flag F, for example by installing "
+			       "qemu-user-static",
+			       platform);
+	if (!exit->reason[0])
+		return err_set(e, -ECHILD, "exit code: %d", exit->code);
+	line = xasprintf("%s\n", exit->reason);
+	run_output(m, BUILD_STDERR, line, strlen(line));
+	return err_set(e, -ECHILD, "exit code: %d: %s", exit->code, exit->reason);
+}
+
+static int run_process(struct run_mounts *m, const struct build_workspace *w,
+		       const struct strs *lowers, int *ret_exit, struct err *e)
+{
+	const struct build_job *job = m->job;
+	const struct plan_run *run = m->step->run;
+	const struct build_process process = {.args = &run->args,
+					      .env = &m->env,
+					      .secret_env = m->secret_env,
+					      .user = run->user,
+					      .cwd = run->cwd,
+					      .lowers = *lowers,
+					      .upper = w->upper,
+					      .work = w->work,
+					      .mounts = m->list.v,
+					      .n_mounts = m->list.n,
+					      .options = &job->request->run,
+					      .network = run_network(&job->request->run, run),
+					      .privileged = run->insecure,
+					      .classic = job->request->classic,
+					      .output = run_output,
+					      .arg = m,
+					      .cancel = job->cancel};
+	auto_free char *command = NULL;
+	struct build_exit exit;
+	int rc = job->host->run(job->host->arg, &process, &exit, e);
+
+	if (rc == 0 && exit.code) {
+		*ret_exit = exit.code;
+		rc = run_failed(m, &exit, e);
+	}
+	if (rc == 0 || rc == -ECANCELED)
+		return rc;
+	command = run_command_text(run);
+	(void)err_wrap(e, "process \"%s\" did not complete successfully", command);
+	return rc;
+}
+
+/* Releases the mounts on return, so that other steps do not wait for the commit. */
+static int run_in_workspace(const struct build_job *job, const struct run_step *step,
+			    const struct build_workspace *w, int *ret_exit, struct err *e)
+{
+	CLEANUP(run_mounts_done)
+	struct run_mounts m = {.job = job, .step = step, .scratch = w->dir};
+	CLEANUP(strs_done) struct strs lowers = {0};
+	auto_workspace stubs = {0};
+	int rc = run_mounts_open(&m, e);
+
+	if (rc == 0)
+		rc = run_stubs_create(&m, w, &stubs, &lowers, e);
+	return rc < 0 ? rc : run_process(&m, w, &lowers, ret_exit, e);
+}
+
+int run_execute(const struct build_job *job, const struct run_step *step, struct build_state *ret,
+		int *ret_exit, struct err *e)
+{
+	auto_workspace w = {0};
+	int rc = run_check_entitlements(&job->request->run, step->run, e);
+
+	if (rc == 0 && !step->run->args.n)
+		rc = err_set(e, -EINVAL, "RUN has no command: give it at least one argument");
+	if (rc == 0)
+		rc = workspace_open(job->lease, step->parent, &w, e);
+	if (rc == 0)
+		rc = run_in_workspace(job, step, &w, ret_exit, e);
+	return rc < 0 ? rc : workspace_commit(&w, job->request->epoch_s, job->cancel, ret, e);
+}

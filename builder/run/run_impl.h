@@ -1,0 +1,59 @@
+/*
+ * The parts of a RUN step that this module's files share.
+ */
+#pragma once
+
+#include "builder/run/process.h"
+#include "builder/run/run.h"
+
+struct ssh_socket;
+
+/* A step's mounts and variables, and what must exist for them while it runs. */
+struct run_mounts {
+	const struct build_job *job;
+	const struct run_step *step;
+	const char *scratch; /* a directory for temporary files */
+
+	LIST_OF(struct build_mount) list;
+	struct strs env;
+	struct bytes secret_env; /* see build_process */
+
+	struct cache_dir **caches; /* for each of the plan's mounts; two may have the same one */
+	LIST_OF(struct bytes) secrets;
+	LIST_OF(struct ssh_socket *) sockets;
+	struct strs texts; /* owns the paths that were computed for `list` */
+};
+
+/* ---- mounts.c ---- */
+
+/* Fills in `m`, of which the first three members are set. Always call run_mounts_done(). */
+int run_mounts_open(struct run_mounts *m, struct err *e);
+void run_mounts_done(struct run_mounts *m);
+
+/* ---- cache_mounts.c ---- */
+
+/* Opens the directories of all cache mounts. It may wait for other steps. */
+int run_caches_open(struct run_mounts *m, struct err *e);
+void run_caches_close(struct run_mounts *m);
+
+/* ---- stubs.c ---- */
+
+/*
+ * Creates the mount points and the working directory that the root of `w` lacks. The mount points
+ * go to the upper directory of the zeroed `stubs`, which stays zeroed if none is missing. Appends
+ * the directories that the step must use as its lower ones to `ret_lowers`.
+ */
+int run_stubs_create(const struct run_mounts *m, const struct build_workspace *w,
+		     struct build_workspace *stubs, struct strs *ret_lowers, struct err *e);
+
+/* ---- platforms.c ---- */
+
+/* Appends the platforms that have a usable emulator in this binfmt_misc directory. */
+void run_emulated_platforms(const char *binfmt_dir, struct strs *ret);
+/* Returns whether run_platforms() has one that can run programs for `platform`. */
+bool run_platform_is_supported(const char *platform);
+
+/* ---- run.c ---- */
+
+/* Returns the step's arguments, joined by spaces and shortened for a message. */
+char *run_command_text(const struct plan_run *run);

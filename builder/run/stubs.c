@@ -1,0 +1,218 @@
+/*
+ * Mount points that stay out of a step's layer.
+ *
+ * A mount needs a file or directory to cover, called a stub if the image lacks it. The runtime
+ * would create it in the upper directory, which becomes the layer. So the stubs are created
+ * beforehand, in an extra lower directory on top of the image, and the upper one gets only what the
+ * step changes.
+ *
+ * The extra directory is written through an overlay of its own. The kernel then resolves the
+ * image's symlinks, and gives the stubs' parents their owners, modes and extended attributes.
+ */
+#include <dirent.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "builder/run/run_impl.h"
+#include "runtime/container/process/user.h"
+#include "runtime/container/root/path.h"
+
+struct stub {
+	const char *path;
+	bool is_dir;
+};
+
+struct stubs {
+	LIST_OF(struct stub) missing;
+	const char *cwd; /* NULL unless it is missing */
+	int image;       /* the root before the step */
+	int root;        /* the overlay through which stubs are created */
+	int upper;       /* its upper directory */
+};
+
+static void stubs_done(struct stubs *s)
+{
+	free(s->missing.v);
+	fd_close_at(&s->root);
+	fd_close_at(&s->upper);
+	fd_close_at(&s->image);
+}
+
+/* ---- Finding what is missing ---- */
+
+static bool stub_is_missing(const struct stubs *s, const char *path)
+{
+	auto_close int fd = path_open(s->image, path, O_PATH, 0);
+
+	return fd == -ENOENT;
+}
+
+static void stub_require(struct stubs *s, const char *path, bool is_dir)
+{
+	if (stub_is_missing(s, path))
+		*LIST_ADD(&s->missing) = (struct stub){path, is_dir};
+}
+
+static void stubs_find(struct stubs *s, const struct run_mounts *m)
+{
+	const char *cwd = m->step->run->cwd;
+
+	stub_require(s, "/proc", true);
+	stub_require(s, "/sys", true);
+	stub_require(s, "/dev", true);
+	stub_require(s, "/etc/hosts", false);
+	stub_require(s, "/etc/resolv.conf", false);
+	if (m->job->request->classic)
+		stub_require(s, "/etc/hostname", false);
+	LIST_EACH (mount, &m->list)
+		stub_require(s, mount->target, mount->is_dir);
+	if (str_is_set(cwd) && stub_is_missing(s, cwd))
+		s->cwd = cwd;
+}
+
+/* ---- Creating it ---- */
+
+static int stubs_settle(const struct stubs *s, const char *path, const struct user_info *owner);
+
+static int stubs_settle_children(const struct stubs *s, const char *path,
+				 const struct user_info *owner)
+{
+	int fd = path_open(s->upper, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
+	CLEANUP(strs_done) struct strs children = {0};
+	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+	const struct dirent *entry;
+	int rc = 0;
+
+	if (!dir) {
+		rc = fd < 0 ? fd : -errno;
+		fd_close_at(&fd);
+		return rc == -ENOTDIR ? 0 : rc;
+	}
+	while ((entry = readdir(dir)))
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+			strs_add(&children, entry->d_name);
+	closedir(dir);
+	for (size_t i = 0; rc == 0 && i < children.n; i++) {
+		auto_free char *child = xasprintf("%s/%s", path, children.v[i]);
+
+		rc = stubs_settle(s, child, owner);
+	}
+	return rc;
+}
+
+/*
+ * Walks what has been created or copied up. The image's directories get their times back, and new
+ * entries get `owner` unless that is NULL.
+ */
+static int stubs_settle(const struct stubs *s, const char *path, const struct user_info *owner)
+{
+	int rc = stubs_settle_children(s, path, owner);
+	auto_close int before = path_open(s->image, path, O_PATH, PATH_NO_LINKS);
+	auto_close int now = -1;
+	struct stat st;
+
+	if (rc < 0 || (before < 0 && !owner))
+		return rc;
+	now = path_open(s->root, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
+	if (now < 0)
+		return now;
+	if (before < 0)
+		return fchown(now, owner->uid, owner->gid) < 0 ? -errno : 0;
+	if (fstat(before, &st) < 0 ||
+	    futimens(now, (const struct timespec[]){st.st_atim, st.st_mtim}) < 0)
+		return -errno;
+	return 0;
+}
+
+/* As in BuildKit, the missing directories belong to the step's user. */
+static int stubs_create_cwd(const struct stubs *s, const char *user, struct err *e)
+{
+	auto_close int fd = path_make_dir(s->root, s->cwd, 0);
+	struct user_info owner;
+	int rc = fd < 0 ? fd : 0;
+
+	/* If the user does not exist, the runtime reports that. */
+	if (rc == 0 && user_resolve(s->image, str_or_empty(user), NULL, &owner, NULL) == 0) {
+		rc = stubs_settle(s, "", &owner);
+		user_info_done(&owner);
+	}
+	return rc < 0 ? err_code(e, rc, "cannot create the working directory %.200s", s->cwd) : 0;
+}
+
+static int stubs_create(struct stubs *s, struct build_workspace *w, const char *user, struct err *e)
+{
+	int rc = workspace_mount(w, &s->root, e);
+
+	if (rc < 0)
+		return rc;
+	s->upper = open(w->upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (s->upper < 0)
+		return err_sys(e, "cannot open %s", w->upper);
+	rc = s->cwd ? stubs_create_cwd(s, user, e) : 0;
+	if (rc < 0)
+		return rc;
+	LIST_EACH (stub, &s->missing) {
+		auto_close int fd = stub->is_dir ? path_make_dir(s->root, stub->path, 0)
+						 : path_make_file(s->root, stub->path, 0);
+
+		if (fd < 0)
+			return err_code(e, fd, "cannot create the mount point %.200s", stub->path);
+	}
+	rc = stubs_settle(s, "", NULL);
+	fd_close_at(&s->root);
+	return rc < 0 ? err_code(e, rc, "cannot create the mount points") : 0;
+}
+
+/* The working directory belongs in the layer, so have the kernel copy it up from the stubs. */
+static int stubs_keep_cwd(const struct build_workspace *w, const struct strs *lowers,
+			  const char *cwd, struct err *e)
+{
+	struct build_workspace with_stubs = *w;
+	int root = -1, fd, rc;
+
+	with_stubs.lowers = *lowers;
+	rc = workspace_mount(&with_stubs, &root, e);
+	if (rc < 0)
+		return rc;
+	fd = path_open(root, cwd, O_RDONLY | O_DIRECTORY, 0);
+	rc = fd < 0 ? fd : futimens(fd, NULL) < 0 ? -errno : 0;
+	fd_close_at(&fd);
+	fd_close_at(&root);
+	return rc < 0 ? err_code(e, rc, "cannot create the working directory %.200s", cwd) : 0;
+}
+
+static bool stubs_is_covered(const struct run_mounts *m, const char *path)
+{
+	LIST_EACH (mount, &m->list) {
+		size_t n = strlen(mount->target);
+
+		if (strncmp(path, mount->target, n) == 0 && (!path[n] || path[n] == '/'))
+			return true;
+	}
+	return false;
+}
+
+int run_stubs_create(const struct run_mounts *m, const struct build_workspace *w,
+		     struct build_workspace *stubs, struct strs *ret_lowers, struct err *e)
+{
+	CLEANUP(stubs_done) struct stubs s = {.image = -1, .root = -1, .upper = -1};
+	int rc = lease_mount(w->lease, &w->parent, &s.image, NULL, e);
+
+	if (rc < 0)
+		return rc;
+	stubs_find(&s, m);
+	if (s.missing.n || s.cwd) {
+		rc = workspace_open(w->lease, &w->parent, stubs, e);
+		if (rc == 0)
+			rc = stubs_create(&s, stubs, m->step->run->user, e);
+		if (rc < 0)
+			return rc;
+		strs_add(ret_lowers, stubs->upper);
+	}
+	STRS_EACH (lower, &w->lowers)
+		strs_add(ret_lowers, lower);
+	if (!s.cwd || stubs_is_covered(m, s.cwd))
+		return 0;
+	return stubs_keep_cwd(w, ret_lowers, s.cwd, e);
+}
