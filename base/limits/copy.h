@@ -1,5 +1,5 @@
 /*
- * Limits of `cp`, in the daemon and in the client.
+ * Limits of `cp`, in the daemon and in the client. A build's COPY shares those of names and links.
  */
 #pragma once
 

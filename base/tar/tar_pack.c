@@ -6,7 +6,6 @@
  */
 #include "base/tar/tar_pack.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
@@ -16,9 +15,9 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
-#include "base/hash.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar.h"
+#include "base/tar/tar_walk.h"
 
 #define PIECE (128u << 10)     /* bytes of headers and small files that complete a piece */
 #define SMALL_FILE (32u << 10) /* the largest file that is copied into a piece */
@@ -28,22 +27,11 @@
 
 /* A directory whose entries are being archived. */
 struct pack_dir {
-	DIR *dir;
+	int fd;
 	dev_t device;
-	struct buf names; /* each ends with a NUL */
-	const char **sorted;
-	size_t n, at;
+	struct tar_names names;
+	size_t at;
 	size_t path_len;
-};
-
-/* A file with several hard links, and the first name under which it was archived. */
-struct pack_link {
-	struct {
-		dev_t dev;
-		ino_t ino;
-	} key;
-	char *path;
-	UT_hash_handle hh;
 };
 
 struct tar_pack {
@@ -52,8 +40,7 @@ struct tar_pack {
 	struct buf path, piece;
 	struct pack_dir dirs[LIMIT_COPY_DEPTH + 1];
 	size_t depth, names_bytes;
-	struct pack_link *links;
-	size_t links_bytes;
+	struct tar_links links;
 	int file; /* the large file that ends the piece, or -1 */
 	uint64_t file_len;
 	bool ended;
@@ -102,25 +89,18 @@ static void pack_dir_leave(struct tar_pack *p)
 {
 	struct pack_dir *d = &p->dirs[--p->depth];
 
-	p->names_bytes -= d->names.len;
-	closedir(d->dir);
-	buf_done(&d->names);
-	free(d->sorted);
+	p->names_bytes -= d->names.text.len;
+	close(d->fd);
+	tar_names_done(&d->names);
 }
 
 void tar_pack_free(struct tar_pack *p)
 {
-	struct pack_link *l, *next;
-
 	if (!p)
 		return;
 	while (p->depth)
 		pack_dir_leave(p);
-	HASH_ITER (hh, p->links, l, next) {
-		HASH_DEL(p->links, l);
-		free(l->path);
-		free(l);
-	}
+	tar_links_done(&p->links);
 	fd_close_at(&p->source);
 	fd_close_at(&p->file);
 	buf_done(&p->path);
@@ -130,57 +110,24 @@ void tar_pack_free(struct tar_pack *p)
 
 /* ---- Directories ---- */
 
-static int pack_name_order(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-/* Reads and sorts the names. Returns 0 or -errno. */
-static int pack_dir_list(struct pack_dir *d)
-{
-	const struct dirent *entry;
-	const char *name;
-
-	for (errno = 0; (entry = readdir(d->dir)); errno = 0) {
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		if (buf_add(&d->names, entry->d_name, strlen(entry->d_name) + 1) < 0)
-			return -EMSGSIZE;
-		d->n++;
-	}
-	if (errno)
-		return -errno;
-	d->sorted = xcalloc(d->n + 1, sizeof *d->sorted);
-	name = d->names.p;
-	for (size_t i = 0; i < d->n; i++, name += strlen(name) + 1)
-		d->sorted[i] = name;
-	qsort(d->sorted, d->n, sizeof *d->sorted, pack_name_order);
-	return 0;
-}
-
 static int pack_dir_enter(struct tar_pack *p, int looked, const struct stat *st, struct err *e)
 {
 	const char *path = buf_text(&p->path);
-	auto_close int fd = -1;
 	struct pack_dir *d;
-	DIR *dir;
-	int rc;
+	int fd, rc;
 
 	if (p->depth == ARRAY_LEN(p->dirs))
 		return err_set(e, -ENAMETOOLONG, "%.200s is more than %d directories deep", path,
 			       LIMIT_COPY_DEPTH);
 	fd = openat(looked, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	dir = fd < 0 ? NULL : fdopendir(fd);
-	if (!dir)
+	if (fd < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot read directory %.200s", path);
-	fd = -1;
 	d = &p->dirs[p->depth++];
-	*d = (struct pack_dir){.dir = dir,
-			       .device = st->st_dev,
-			       .names = BUF_INIT(LIMIT_COPY_NAMES - p->names_bytes),
-			       .path_len = p->path.len};
-	rc = pack_dir_list(d);
-	p->names_bytes += d->names.len;
+	*d = (struct pack_dir){.fd = fd, .device = st->st_dev, .path_len = p->path.len};
+	rc = tar_names_read(fd, LIMIT_COPY_NAMES - p->names_bytes, &d->names);
+	p->names_bytes += d->names.text.len;
+	if (rc == -ENOENT) /* it was removed in the meantime */
+		return 0;
 	if (rc == -EMSGSIZE)
 		return err_set(e, rc,
 			       "directory %.200s has too many files: their names exceed %u MiB; "
@@ -190,31 +137,6 @@ static int pack_dir_enter(struct tar_pack *p, int looked, const struct stat *st,
 }
 
 /* ---- Members ---- */
-
-/*
- * Returns the name under which a hard link to this file was archived, or NULL. Above
- * LIMIT_COPY_LINKS no more names are remembered, so further links become separate files.
- */
-static const char *pack_linked(struct tar_pack *p, const struct stat *st)
-{
-	struct pack_link *l, key = {0};
-
-	if (st->st_nlink < 2)
-		return NULL;
-	key.key.dev = st->st_dev;
-	key.key.ino = st->st_ino;
-	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
-	HASH_FIND(hh, p->links, &key.key, sizeof key.key, l);
-	if (l)
-		return l->path;
-	if (p->links_bytes + sizeof *l + p->path.len > LIMIT_COPY_LINKS)
-		return NULL;
-	p->links_bytes += sizeof *l + p->path.len;
-	l = xmemdup(&key, sizeof key);
-	l->path = xstrdup(buf_text(&p->path));
-	HASH_ADD(hh, p->links, key, sizeof l->key, l);
-	return NULL;
-}
 
 /* Appends a small file's content, with zeros for what it has lost since its header was written. */
 static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *e)
@@ -244,7 +166,7 @@ static int pack_file(struct tar_pack *p, int looked, const struct stat *st, stru
 	auto_close int fd = -1;
 	ssize_t n;
 
-	m.link = pack_linked(p, st);
+	m.link = tar_links_note(&p->links, st, m.name);
 	if (m.link) {
 		m.type = TAR_HARDLINK;
 		return tar_header_write(&m, &p->piece);
@@ -319,14 +241,14 @@ static int pack_step(struct tar_pack *p, struct err *e)
 		return tar_zeros_write(TAR_END, &p->piece);
 	}
 	d = &p->dirs[p->depth - 1];
-	if (d->at == d->n) {
+	if (d->at == d->names.n) {
 		pack_dir_leave(p);
 		return 0;
 	}
-	name = d->sorted[d->at++];
+	name = d->names.v[d->at++];
 	buf_cut(&p->path, d->path_len);
 	(void)buf_adds(&p->path, name);
-	looked = openat(dirfd(d->dir), name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	looked = openat(d->fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (looked >= 0)
 		return pack_member(p, looked, e);
 	/* Skip a file that was removed since the directory was read. */
