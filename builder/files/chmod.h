@@ -1,0 +1,10 @@
+/*
+ * The value of --chmod: an octal number, or symbolic clauses as in POSIX chmod, without a umask.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* Changes the permissions in `*mode`, which is an st_mode. Returns false if `text` is invalid. */
+bool chmod_apply(const char *text, mode_t *mode);

@@ -1,0 +1,135 @@
+/*
+ * Extracting the archives of ADD. See copier.h.
+ *
+ * The destination directory is the root for all members, so no name or link leads out of it.
+ */
+#include <fcntl.h>
+
+#include "base/file.h"
+#include "base/tar/tar_extract.h"
+#include "builder/files/copier.h"
+#include "runtime/container/root/path.h"
+#include "runtime/image/layer/tar_in.h"
+#include "runtime/image/layer/tree_impl.h"
+
+struct unpack {
+	const struct copy_options *o;
+	int archive, dest;
+	struct tar_in *in;
+	struct tar_extract *out;
+};
+
+static void unpack_done(struct unpack *u)
+{
+	tar_extract_free(u->out);
+	tar_in_free(u->in);
+	fd_close_at(&u->archive);
+	fd_close_at(&u->dest);
+}
+
+static ssize_t unpack_read(void *arg, void *p, size_t n, struct err *e)
+{
+	const struct unpack *u = arg;
+	ssize_t got = cancel_check(u->o->cancel, e);
+
+	if (got < 0)
+		return got;
+	got = read(u->archive, p, n);
+	return got < 0 ? err_sys(e, "cannot read the archive") : got;
+}
+
+static int unpack_open_dir(void *arg, const char *path, bool create)
+{
+	const struct unpack *u = arg;
+
+	return create ? path_make_dir(u->dest, path, 0)
+		      : path_open(u->dest, path, O_PATH | O_DIRECTORY, 0);
+}
+
+/* Writes a file's content. The gaps between the blocks of a sparse member become holes. */
+static int unpack_content(struct unpack *u, const struct tar_member *m, int fd, struct err *e)
+{
+	int64_t at, end = 0;
+	const void *p;
+	ssize_t n;
+
+	while ((n = tar_in_data(u->in, &p, &at, e)) > 0) {
+		/* A little compressed input can expand for a long time. */
+		int rc = cancel_check(u->o->cancel, e);
+
+		if (rc < 0)
+			return rc;
+		rc = at != end && lseek(fd, at, SEEK_SET) < 0 ? -errno
+							      : file_write_bulk(fd, p, (size_t)n);
+		if (rc < 0)
+			return err_code(e, rc, "cannot write %.200s", m->name);
+		end = at + n;
+	}
+	if (n < 0)
+		return (int)n;
+	if (end != m->size && ftruncate(fd, m->size) < 0)
+		return err_sys(e, "cannot write %.200s", m->name);
+	return tar_extract_commit(u->out, m, e);
+}
+
+static int unpack_member(struct unpack *u, struct tar_member m, struct err *e)
+{
+	auto_free struct tar_xattr *xattrs = xcalloc(m.n_xattrs + 1, sizeof *xattrs);
+	size_t kept = 0;
+	int fd = -1, rc = cancel_check(u->o->cancel, e);
+
+	for (size_t i = 0; i < m.n_xattrs; i++)
+		if (tree_xattr_allowed(m.xattrs[i].name))
+			xattrs[kept++] = m.xattrs[i];
+	m.xattrs = xattrs;
+	m.n_xattrs = kept;
+	if (u->o->owner.set) {
+		m.uid = u->o->owner.uid;
+		m.gid = u->o->owner.gid;
+	}
+	if (rc == 0)
+		rc = tar_extract_member(u->out, &m, &fd, e);
+	return rc == 0 && fd >= 0 ? unpack_content(u, &m, fd, e) : rc;
+}
+
+/* Extracts `m`, which is the first member, and all that follow. */
+static int unpack_all(struct unpack *u, const struct tar_member *m, struct err *e)
+{
+	const struct tar_extract_options options = {
+		.open_dir = unpack_open_dir, .arg = u, .owners = true};
+	auto_free char *dest = NULL;
+	int rc = root_resolve(u->o->root, u->o->dest, &dest, e);
+
+	if (rc == 0)
+		rc = root_make_dir(u->o->root, dest, &u->o->owner, e);
+	if (rc < 0)
+		return rc;
+	u->dest = root_open(u->o->root, dest, O_PATH | O_DIRECTORY);
+	if (u->dest < 0)
+		return err_code(e, u->dest, "cannot open directory /%.300s", dest);
+	u->out = tar_extract_new(&options);
+	do
+		rc = unpack_member(u, *m, e);
+	while (rc == 0 && (rc = tar_in_next(u->in, &m, e)) > 0);
+	return rc < 0 ? rc : tar_extract_finish(u->out, e);
+}
+
+int copier_unpack(const struct copy_options *o, const struct files_match *m, struct err *e)
+{
+	CLEANUP(unpack_done) struct unpack u = {.o = o, .archive = -1, .dest = -1};
+	const struct tar_member *first;
+	char start[TAR_BLOCK];
+	ssize_t n;
+
+	if (!S_ISREG(m->st.st_mode))
+		return 0;
+	u.archive = root_open(m->root, m->real, O_RDONLY);
+	if (u.archive < 0)
+		return err_code(e, u.archive, "cannot read /%.300s", m->path);
+	/* As in Docker, a file is an archive if its first member can be read, whatever its name. */
+	n = pread(u.archive, start, sizeof start, 0);
+	if (n <= 0 || !tar_in_detect(start, (size_t)n) ||
+	    tar_in_open(unpack_read, &u, &u.in, NULL) < 0 || tar_in_next(u.in, &first, NULL) <= 0)
+		return cancel_check(o->cancel, e);
+	return unpack_all(&u, first, e) < 0 ? err_wrap(e, "cannot extract /%.200s", m->path) : 1;
+}
