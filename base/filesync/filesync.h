@@ -15,6 +15,8 @@ struct filesync_filter {
 	struct strs include, exclude; /* see path_pattern.h */
 };
 void filesync_filter_done(struct filesync_filter *f);
+/* Returns a pattern that matches only `path`. The caller frees it. */
+char *filesync_literal(const char *path);
 /* Appends the request metadata for reading the client's directory `mount`. */
 void filesync_request_write(const char *mount, const struct filesync_filter *f, struct strs *ret);
 /* Reads that metadata from a server call. The caller frees `*ret_mount` and `ret`. */
@@ -40,6 +42,7 @@ struct filesync_source {
 	bool owners;                          /* send the files' owners instead of root */
 	struct filesync_progress progress;
 };
+/* After a failure of its own, this tells the receiver and waits for it to end the call. */
 int filesync_send(struct grpc_call *call, const struct filesync_source *source, struct err *e);
 
 struct filesync_index; /* what a directory received earlier; see filesync_index.h */
@@ -52,6 +55,11 @@ struct filesync_target {
 	 */
 	struct filesync_index *index;
 	struct filesync_progress progress;
+	uint64_t max_bytes;    /* of all files together, beyond which it fails with -EFBIG; or 0 */
+	struct cancel *cancel; /* also stops the work between two messages; may be NULL */
 };
-/* Receives files from an untrusted sender. Nothing outside `target->dir` is changed. */
+/*
+ * Receives files from an untrusted sender. Nothing outside `target->dir` is changed. The files
+ * belong to the caller's user. After a failure, the index still describes the directory.
+ */
 int filesync_receive(struct grpc_call *call, const struct filesync_target *target, struct err *e);

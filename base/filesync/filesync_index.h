@@ -1,0 +1,42 @@
+/*
+ * The index of a received directory: a sorted list of its files, with their metadata and digests.
+ *
+ * The receiver compares the sender's list with the index instead of the disk, so nothing else may
+ * change the directory. Neither is ever synced. An index from before the host's last boot is
+ * therefore not trusted, and the next transfer starts from an empty directory.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+#define FILESYNC_DIGEST_LEN 32 /* SHA-256 */
+
+struct filesync_index;
+
+/* Opens the index that is stored in `dir`, or an empty one. `dir` must outlive it. */
+struct filesync_index *filesync_index_open(int dir);
+void filesync_index_free(struct filesync_index *x); /* accepts NULL */
+
+/* These three describe the last complete transfer. Any number of threads may call them. */
+
+/* Returns the digest of a regular file's content, or NULL. `path` is relative and clean. */
+const uint8_t *filesync_index_digest(const struct filesync_index *x, const char *path);
+/* Returns a digest of all files and their metadata. */
+const uint8_t *filesync_index_version(const struct filesync_index *x);
+/* Returns an estimate of the disk space that the files and the index use, in bytes. */
+uint64_t filesync_index_size(const struct filesync_index *x);
+
+/*
+ * Records a file that arrived by other means, in any order. `digest` is NULL if it is unknown, and
+ * a later record of a path replaces an earlier one. Such an index only serves
+ * filesync_index_digest(), after filesync_index_sort().
+ */
+int filesync_index_add(struct filesync_index *x, const char *path, const uint8_t *digest,
+		       struct err *e);
+int filesync_index_sort(struct filesync_index *x, struct err *e);
+
+/* Returns whether a context's files may have this extended attribute. */
+bool filesync_xattr_allowed(const char *name);

@@ -1,0 +1,331 @@
+/*
+ * The sending side of the file sync protocol. See filesync.h.
+ *
+ * The calling thread lists the files and then sends the requested ones, one at a time. A second
+ * thread queues the requests, so a receiver is never blocked, however many it sends.
+ */
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
+
+#include "base/filesync/directory.h"
+#include "base/filesync/filesync_index.h"
+#include "base/filesync/packet.h"
+#include "base/filesync/walk.h"
+#include "base/hash.h"
+#include "base/limits/build_source.h"
+
+#define DATA_BYTES (256u << 10) /* in one packet */
+#define NO_CONTENT UINT32_MAX
+
+/* The first path of a file that has several. */
+struct first_link {
+	struct inode {
+		dev_t device;
+		ino_t number;
+	} inode;
+	char *path;
+	UT_hash_handle hh;
+};
+
+struct sender {
+	struct grpc_call *call;
+	const struct filesync_source *source;
+	struct sync_meter meter;
+	struct buf packet;
+	uint8_t *data; /* DATA_BYTES */
+
+	const struct filesync_root *root; /* the one that is being listed */
+	struct first_link *links;
+	struct buf paths;   /* those of the files with content, with their prefixes */
+	struct buf offsets; /* for each ID, a uint32_t offset in `paths`, or NO_CONTENT */
+
+	pthread_mutex_t lock; /* protects the rest */
+	pthread_cond_t changed;
+	struct buf requests; /* uint32_t IDs */
+	bool ended;          /* the receiver has sent FIN, or `failure` is set */
+	struct err failure;
+};
+
+static int send_packet(struct sender *s, const struct sync_packet *p, struct err *e)
+{
+	buf_reset(&s->packet);
+	if (tlv_write(&sync_packet_table, p, &s->packet) < 0)
+		return err_set(e, -EMSGSIZE, "a file sync packet is too large");
+	sync_meter_add(&s->meter, s->packet.len);
+	return grpc_send_raw(s->call, buf_text(&s->packet), s->packet.len, e);
+}
+
+/* ---- The list ---- */
+
+/* Reads what it can of the attributes. No system call does this relative to a directory. */
+static void xattrs_read(struct sender *s, const struct sync_file *f, struct sync_stat *ret)
+{
+	char path[32 + NAME_MAX], *names = (char *)s->data, *value = names + XATTR_LIST_MAX;
+	size_t total = 0;
+	ssize_t n;
+
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d/%s", f->dir, f->name);
+	/* With a size, the kernel would allocate that much for every file. */
+	if (llistxattr(path, NULL, 0) <= 0)
+		return;
+	n = llistxattr(path, names, XATTR_LIST_MAX);
+	for (const char *name = names; name - names < n; name += strlen(name) + 1) {
+		ssize_t len = filesync_xattr_allowed(name)
+				      ? lgetxattr(path, name, value, XATTR_SIZE_MAX)
+				      : -1;
+
+		if (len < 0 || total > LIMIT_SYNC_XATTRS) /* the receiver reports the excess */
+			continue;
+		total += (size_t)len;
+		*LIST_ADD(&ret->xattrs) = (struct sync_xattr){
+			xstrdup(name), {xmemdup(value, (size_t)len), (size_t)len}};
+	}
+}
+
+/* Returns an earlier path of the same file, or remembers this one and returns NULL. */
+static const char *hard_link_find(struct sender *s, const struct stat *st, const char *path)
+{
+	struct inode inode = {st->st_dev, st->st_ino};
+	struct first_link *first;
+
+	HASH_FIND(hh, s->links, &inode, sizeof inode, first);
+	if (first)
+		return first->path;
+	first = xcalloc(1, sizeof *first);
+	first->inode = inode;
+	first->path = xstrdup(path);
+	HASH_ADD(hh, s->links, inode, sizeof inode, first);
+	return NULL;
+}
+
+static void hard_links_forget(struct sender *s)
+{
+	struct first_link *link = s->links, *next;
+
+	HASH_CLEAR(hh, s->links);
+	for (; link; link = next) {
+		next = link->hh.next;
+		free(link->path);
+		free(link);
+	}
+}
+
+static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_stat *ret,
+		     struct err *e)
+{
+	const char *prefix = s->root->prefix;
+	const struct stat *st = &f->st;
+	ssize_t n;
+
+	ret->path = prefix ? xasprintf("%s%s%s", prefix, *f->path ? "/" : "", f->path)
+			   : xstrdup(f->path);
+	ret->mode = sync_mode_to_wire(st->st_mode);
+	ret->uid = s->source->owners ? st->st_uid : 0;
+	ret->gid = s->source->owners ? st->st_gid : 0;
+	ret->size = S_ISREG(st->st_mode) ? st->st_size : 0;
+	/* A time after 2262 wraps around, as it does in Go. */
+	ret->mtime_ns = (int64_t)((uint64_t)st->st_mtim.tv_sec * 1000000000u +
+				  (uint64_t)st->st_mtim.tv_nsec);
+	ret->major = major(st->st_rdev);
+	ret->minor = minor(st->st_rdev);
+	if (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode))
+		xattrs_read(s, f, ret);
+	if (S_ISREG(st->st_mode) && st->st_nlink > 1)
+		ret->link = xstrdup(hard_link_find(s, st, ret->path));
+	if (!S_ISLNK(st->st_mode))
+		return 0;
+	n = readlinkat(f->dir, f->name, (char *)s->data, PATH_MAX);
+	if (n < 0)
+		return err_sys(e, "cannot read link %.300s", f->path);
+	ret->link = xstrndup((char *)s->data, (size_t)n);
+	return 0;
+}
+
+static int list_file(void *arg, const struct sync_file *f, struct err *e)
+{
+	struct sender *s = arg;
+	auto_sync_packet p = {.type = SYNC_STAT, .stat = xcalloc(1, sizeof *p.stat)};
+	uint32_t offset = NO_CONTENT;
+	int rc = stat_fill(s, f, p.stat, e);
+
+	if (rc < 0)
+		return rc;
+	if (S_ISREG(sync_mode_from_wire(p.stat->mode))) {
+		offset = (uint32_t)s->paths.len;
+		(void)buf_add(&s->paths, p.stat->path, strlen(p.stat->path) + 1);
+	}
+	if (buf_add(&s->offsets, &offset, sizeof offset) < 0 || s->paths.failed)
+		return err_set(
+			e, -EMSGSIZE,
+			"cannot send more than %d files, or paths of more than %u bytes in all; "
+			"exclude some in .dockerignore",
+			LIMIT_SYNC_FILES, LIMIT_SYNC_LIST);
+	return send_packet(s, &p, e);
+}
+
+static int list_root(struct sender *s, struct err *e)
+{
+	struct sync_file top = {.dir = s->root->dir, .name = ".", .path = ""};
+	int rc = 0;
+
+	if (s->root->prefix)
+		rc = fstat(top.dir, &top.st) < 0 ? err_sys(e, "cannot read %s", s->root->prefix)
+						 : list_file(s, &top, e);
+	if (rc == 0)
+		rc = sync_walk(s->root->dir, s->source->filter, list_file, s, e);
+	hard_links_forget(s);
+	return rc;
+}
+
+static int list_all(struct sender *s, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < s->source->n_roots; i++) {
+		s->root = &s->source->roots[i];
+		rc = list_root(s, e);
+	}
+	return rc < 0 ? rc : sync_packet_send(s->call, SYNC_STAT, 0, e);
+}
+
+/* ---- Content ---- */
+
+/* Opens a listed path. O_NONBLOCK guards against a FIFO that has replaced the file. */
+static int content_open(const struct sender *s, const char *path)
+{
+	const struct filesync_root *root = s->source->roots;
+	size_t n = strcspn(path, "/");
+
+	while (root->prefix && (strncmp(root->prefix, path, n) != 0 || root->prefix[n]))
+		root++;
+	return sync_open(root->dir, root->prefix ? path + n + 1 : path,
+			 O_RDONLY | O_NONBLOCK | O_NOCTTY);
+}
+
+static int content_send(struct sender *s, uint32_t id, struct err *e)
+{
+	uint32_t *offsets = (uint32_t *)s->offsets.p;
+	struct sync_packet p = {.type = SYNC_DATA, .id = id, .data.p = s->data};
+	auto_close int fd = -1;
+	const char *path;
+	int rc;
+
+	if (id >= s->offsets.len / sizeof *offsets || offsets[id] == NO_CONTENT)
+		return err_set(e, -EBADMSG, "invalid file id %u", id);
+	path = s->paths.p + offsets[id];
+	offsets[id] = NO_CONTENT;
+	fd = content_open(s, path);
+	if (fd < 0 && fd != -ENXIO) /* a socket is sent as an empty file */
+		return err_code(e, fd, "cannot read %.300s", path);
+	do {
+		ssize_t n = fd < 0 ? 0 : read(fd, s->data, DATA_BYTES);
+
+		if (n < 0)
+			return err_sys(e, "cannot read %.300s", path);
+		p.data.n = (size_t)n;
+		rc = send_packet(s, &p, e);
+	} while (rc == 0 && p.data.n > 0);
+	return rc;
+}
+
+/* ---- Requests ---- */
+
+static void *requests_receive(void *arg)
+{
+	struct sender *s = arg;
+	struct err e = ERR_INIT;
+
+	for (bool ended = false; !ended;) {
+		auto_sync_packet p = {0};
+		int rc = sync_packet_receive(s->call, &p, &e);
+
+		pthread_mutex_lock(&s->lock);
+		if (rc >= 0 && p.type == SYNC_REQ && buf_add(&s->requests, &p.id, sizeof p.id) < 0)
+			rc = err_set(&e, -EBADMSG, "received more requests than there are files");
+		if (rc < 0)
+			s->failure = e;
+		s->ended = ended = rc < 0 || p.type == SYNC_FIN;
+		pthread_cond_signal(&s->changed);
+		pthread_mutex_unlock(&s->lock);
+	}
+	return NULL;
+}
+
+/* Waits for requests and moves them to `ret`. Returns false once the receiver has ended. */
+static bool requests_take(struct sender *s, struct buf *ret)
+{
+	bool ended;
+
+	pthread_mutex_lock(&s->lock);
+	while (!s->ended && !s->requests.len)
+		pthread_cond_wait(&s->changed, &s->lock);
+	ended = s->ended;
+	*ret = s->requests;
+	buf_init(&s->requests, ret->max);
+	pthread_mutex_unlock(&s->lock);
+	return !ended;
+}
+
+static int requests_serve(struct sender *s, struct err *e)
+{
+	for (int rc = 0;;) {
+		auto_buf batch = {0};
+
+		if (!requests_take(s, &batch))
+			return 0;
+		for (size_t i = 0; rc == 0 && i < batch.len / sizeof(uint32_t); i++)
+			rc = content_send(s, ((const uint32_t *)batch.p)[i], e);
+		if (rc < 0)
+			return rc;
+	}
+}
+
+static int sender_run(struct sender *s, struct err *e)
+{
+	pthread_t thread;
+	int rc = -pthread_create(&thread, NULL, requests_receive, s);
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot start a thread to send files");
+	rc = list_all(s, e);
+	if (rc == 0)
+		rc = requests_serve(s, e);
+	if (rc < 0)
+		sync_packet_send_error(s->call, e);
+	pthread_join(thread, NULL);
+	/* If a send failed because the receiver ended the call, its own report says why. */
+	if (s->failure.code && (rc == 0 || rc == -ECANCELED || rc == -ECONNRESET || rc == -EPIPE))
+		return err_set(e, s->failure.code, "%s", err_text(&s->failure));
+	return rc < 0 ? rc : sync_packet_send(s->call, SYNC_FIN, 0, e);
+}
+
+int filesync_send(struct grpc_call *call, const struct filesync_source *source, struct err *e)
+{
+	struct sender s = {
+		.call = call,
+		.source = source,
+		.meter.progress = source->progress,
+		.packet = BUF_INIT(2 * DATA_BYTES),
+		.data = xmalloc(DATA_BYTES),
+		.paths = BUF_INIT(LIMIT_SYNC_LIST),
+		.offsets = BUF_INIT(LIMIT_SYNC_FILES * sizeof(uint32_t)),
+		.lock = PTHREAD_MUTEX_INITIALIZER,
+		.changed = PTHREAD_COND_INITIALIZER,
+		.requests = BUF_INIT(LIMIT_SYNC_FILES * sizeof(uint32_t)),
+	};
+	int rc = sender_run(&s, e);
+
+	sync_meter_report(&s.meter);
+	pthread_cond_destroy(&s.changed);
+	pthread_mutex_destroy(&s.lock);
+	buf_done(&s.requests);
+	buf_done(&s.offsets);
+	buf_done(&s.paths);
+	buf_done(&s.packet);
+	free(s.data);
+	return rc;
+}
