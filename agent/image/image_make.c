@@ -4,7 +4,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"
-#include "runtime/image/dockerfile/dockerfile_config.h"
+#include "builder/dockerfile/changes.h"
 #include "runtime/image/store/make.h"
 
 #define T struct engine_making

@@ -65,7 +65,6 @@ ROOMS = {
     },
     "runtime/image": {
         "format": [],
-        "dockerfile": ["format"],
         "layer": ["format"],
         "archive": ["format", "layer"],
         "store": ["format", "layer", "archive"],

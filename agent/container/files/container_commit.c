@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/limits/image.h"
-#include "runtime/image/dockerfile/dockerfile_config.h"
+#include "builder/dockerfile/changes.h"
 #include "runtime/image/store/make.h"
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/snapshot/snapshot_tar.h"

@@ -1,5 +1,5 @@
 /*
- * Tests for runtime/image/dockerfile/dockerfile_config.h, with valid and malicious instructions.
+ * Tests for builder/dockerfile/changes.h, with valid and malicious instructions.
  */
 #include "unit/test.h"
 
@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
-#include "runtime/image/dockerfile/dockerfile_config.h"
+#include "builder/dockerfile/changes.h"
 
 /* Applies `changes` to the configuration `before`, and compares the resulting JSON. */
 static void becomes(const char *before, const char *changes, const char *want)

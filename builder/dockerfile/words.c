@@ -1,7 +1,7 @@
 /*
  * The Dockerfile lexer. It follows "Environment replacement" in the Dockerfile reference.
  */
-#include "runtime/image/dockerfile/words.h"
+#include "builder/dockerfile/words.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
  * The instructions that change an image configuration, as the Dockerfile reference defines them.
  */
-#include "runtime/image/dockerfile/dockerfile_config.h"
+#include "builder/dockerfile/changes.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/signal.h"
-#include "runtime/image/dockerfile/words.h"
+#include "builder/dockerfile/words.h"
 
 #define BLANKS " \t"
 #define PORTS 65536
