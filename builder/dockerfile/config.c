@@ -1,170 +1,116 @@
 /*
  * The instructions that change an image configuration, as the Dockerfile reference defines them.
  */
-#include "builder/dockerfile/changes.h"
+#include "builder/dockerfile/config.h"
 
-#include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/daemon.h"
-#include "base/limits/image.h"
-#include "base/mem.h"
 #include "base/parse.h"
 #include "base/signal.h"
-#include "builder/dockerfile/words.h"
 
-#define BLANKS " \t"
 #define PORTS 65536
+#define LABELS_MOVED_PER_BYTE 64 /* converts the work of a sorted insertion to the lexer's unit */
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};
 
-struct changing {
-	struct image_run *run;
-	struct words_vars vars; /* an index of run->env */
-	char *exposed;          /* see ports_exposed(); created on first use */
-	bool dir_clean;         /* run->working_dir is already normalised */
-	bool cmd_set;           /* one of the changes was CMD */
-	bool only_check;        /* keep only the results that later changes depend on */
-	struct err *e;
-};
-
-struct exec_form {
-	struct strs words;
-};
-static const struct field exec_form_fields[] = {
-	FIELD_STRS(struct exec_form, 0, words, "", 0),
-};
-static TABLE_DEFINE(exec_form, exec_form_fields, .transparent = true);
-
-static void strs_replace(struct strs *to, struct strs *from)
+void config_editor_init(struct config_editor *c, enum config_purpose purpose, struct image_run *run,
+			struct lexer *lexer)
 {
-	strs_done(to);
-	*to = *from;
-	*from = (struct strs){0};
+	*c = (struct config_editor){.purpose = purpose, .run = run, .lexer = lexer};
+	words_vars_init(&c->env, &run->env);
+	STRS_EACH (volume, &run->volumes)
+		(void)strset_add(&c->volumes, volume, strlen(volume));
 }
 
-/* Parses the exec form, ["a", "b"]. Returns false for anything else, which is the shell form. */
-static bool exec_form(const char *text, struct strs *ret)
+void config_editor_done(struct config_editor *c)
 {
-	struct exec_form form = {0};
-
-	if (*text != '[' || json_read(&exec_form_table, text, strlen(text), &form, NULL) < 0)
-		return false;
-	*ret = form.words;
-	return true;
+	words_vars_done(&c->env);
+	strset_done(&c->volumes);
+	strs_done(&c->values);
+	free(TAKE_PTR(c->exposed));
 }
 
-static void command_read(const struct changing *c, const char *text, struct strs *ret)
+static int expand(struct config_editor *c, const char *text, char **ret, struct err *e)
 {
-	if (exec_form(text, ret) || !*text)
-		return;
-	STRS_EACH (word, &c->run->shell)
+	return words_expand(c->lexer, text, WORDS_ARGUMENT, ret, e);
+}
+
+/* ---- Commands ---- */
+
+void config_shell_command(const struct image_run *run, const char *command, struct strs *ret)
+{
+	STRS_EACH (word, &run->shell)
 		strs_add(ret, word);
-	if (c->run->shell.n == 0) {
+	if (run->shell.n == 0) {
 		strs_add(ret, "/bin/sh");
 		strs_add(ret, "-c");
 	}
-	strs_add(ret, text);
+	strs_add(ret, command);
 }
 
-static int change_cmd(struct changing *c, const char *text)
+/* Without arguments, a change clears the command, whereas Docker's builder runs an empty one. */
+static void command_set(const struct config_editor *c, const struct instruction *in,
+			struct strs *to)
 {
-	struct strs words = {0};
+	strs_done(to);
+	if (in->json)
+		STRS_EACH (word, &in->args)
+			strs_add(to, word);
+	else if (in->args.n > 0 || c->purpose == CONFIG_BUILD)
+		config_shell_command(c->run, in->args.n > 0 ? in->args.v[0] : "", to);
+}
 
-	command_read(c, text, &words);
-	strs_replace(&c->run->cmd, &words);
+static int apply_cmd(struct config_editor *c, const struct instruction *in, struct err *e)
+{
+	command_set(c, in, &c->run->cmd);
+	c->run->args_escaped |= c->purpose == CONFIG_BUILD;
 	c->cmd_set = true;
 	return 0;
 }
 
 /* Also clears an inherited CMD, whose arguments were meant for the old entrypoint. */
-static int change_entrypoint(struct changing *c, const char *text)
+static int apply_entrypoint(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	struct strs words = {0};
-
-	command_read(c, text, &words);
-	strs_replace(&c->run->entrypoint, &words);
+	command_set(c, in, &c->run->entrypoint);
 	if (!c->cmd_set)
 		strs_done(&c->run->cmd);
 	return 0;
 }
 
-/* Returns the offset of the first blank or '=' outside quotes. */
-static size_t key_length(const char *text)
+static int apply_shell(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	char quote = 0;
-	size_t n = 0;
-
-	for (; text[n] && (quote || !strchr(BLANKS "=", text[n])); n++) {
-		if (text[n] == '\\' && quote != '\'' && text[n + 1])
-			n++;
-		else if (text[n] == quote)
-			quote = 0;
-		else if (!quote && (text[n] == '"' || text[n] == '\''))
-			quote = text[n];
-	}
-	return n;
+	command_set(c, in, &c->run->shell);
+	return 0;
 }
 
-/* Parses "a=b c='d e'", or the legacy form "a b c" for one pair, into "NAME=value" strings. */
-static int pairs_read(struct changing *c, const char *what, const char *text, struct strs *ret)
+/* ---- Names and values ---- */
+
+/* Applies ENV or LABEL. All values are expanded before any variable changes. */
+static int apply_pairs(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	size_t n = key_length(text);
-	int rc;
+	for (size_t i = 0; i < in->args.n; i += 2) {
+		auto_free char *name = NULL, *value = NULL;
+		int rc = expand(c, in->args.v[i], &name, e);
 
-	if (text[n] != '=') {
-		auto_free char *value = NULL, *pair = NULL;
-		const char *rest = text + n + strspn(text + n, BLANKS);
-
-		if (!*rest)
-			return err_set(c->e, -EINVAL, "%s must have two arguments", what);
-		rc = words_whole(rest, &c->vars, &value, c->e);
+		if (rc == 0)
+			rc = expand(c, in->args.v[i + 1], &value, e);
+		if (rc == 0 && in->keyword == KEYWORD_LABEL)
+			rc = lexer_spend(c->lexer, c->run->labels.n / LABELS_MOVED_PER_BYTE, e);
 		if (rc < 0)
 			return rc;
-		pair = xasprintf("%.*s=%s", (int)n, text, value);
-		strs_add(ret, pair);
-		return 0;
+		if (!*name)
+			return err_set(e, -EINVAL, "%s names can not be blank, but %.60s is",
+				       keyword_name(in->keyword), in->args.v[i]);
+		*LIST_ADD(&c->values) = xasprintf("%s=%s", name, value);
+		if (in->keyword == KEYWORD_LABEL && c->purpose != CONFIG_CHECK)
+			strmap_set(&c->run->labels, name, value);
 	}
-	rc = words_split(text, &c->vars, ret, c->e);
-	for (size_t i = 0; rc == 0 && i < ret->n; i++) {
-		const char *equals = strchr(ret->v[i], '=');
-
-		if (!equals || equals == ret->v[i])
-			rc = err_set(
-				c->e, -EINVAL,
-				"syntax error - can't find = in \"%.100s\": %s takes name=value",
-				ret->v[i], what);
-	}
-	return rc;
-}
-
-static int change_env(struct changing *c, const char *text)
-{
-	struct strs pairs = {0};
-	int rc = pairs_read(c, "ENV", text, &pairs);
-
-	for (size_t i = 0; rc == 0 && i < pairs.n; i++)
-		words_vars_set(&c->vars, pairs.v[i]);
-	strs_done(&pairs);
-	return rc;
-}
-
-static int change_label(struct changing *c, const char *text)
-{
-	struct strs pairs = {0};
-	int rc = pairs_read(c, "LABEL", text, &pairs);
-
-	for (size_t i = 0; rc == 0 && !c->only_check && i < pairs.n; i++) {
-		char *equals = strchr(pairs.v[i], '=');
-
-		*equals = '\0';
-		strmap_set(&c->run->labels, pairs.v[i], equals + 1);
-	}
-	strs_done(&pairs);
-	return rc;
+	for (size_t i = 0; in->keyword == KEYWORD_ENV && i < c->values.n; i++)
+		words_vars_set(&c->env, c->values.v[i]);
+	return 0;
 }
 
 /* ---- Ports ---- */
@@ -173,24 +119,26 @@ struct ports {
 	size_t first, last, protocol;
 };
 
-/* Parses a port or a range, such as "80" or "8000-8010/udp". */
+/* Parses a port or a range, such as "80" or "8000-8010/udp". A host's port before ':' is dropped.
+ */
 static bool ports_read(const char *text, struct ports *ret)
 {
-	const char *end, *protocol;
+	const char *colon = strrchr(text, ':'), *end, *protocol;
 	uint16_t first, last;
 
-	if (port_range_parse(text, &end, &first, &last) < 0 || first == 0 || (*end && *end != '/'))
+	if (port_range_parse(colon ? colon + 1 : text, &end, &first, &last) < 0 || first == 0 ||
+	    (*end && *end != '/'))
 		return false;
-	protocol = *end == '/' ? end + 1 : "tcp";
+	protocol = *end == '/' && end[1] ? end + 1 : "tcp";
 	*ret = (struct ports){.first = first, .last = last};
 	while (ret->protocol < ARRAY_LEN(protocols) &&
-	       strcmp(protocol, protocols[ret->protocol]) != 0)
+	       strcasecmp(protocol, protocols[ret->protocol]) != 0)
 		ret->protocol++;
 	return ret->protocol < ARRAY_LEN(protocols);
 }
 
 /* Returns a table with one flag for each protocol and port, set if the port is exposed. */
-static char *ports_exposed(struct changing *c)
+static char *ports_exposed(struct config_editor *c)
 {
 	struct ports p;
 
@@ -203,67 +151,53 @@ static char *ports_exposed(struct changing *c)
 	return c->exposed;
 }
 
-static int ports_add(struct changing *c, const char *text)
+static void port_name_add(struct strs *list, size_t port, size_t protocol)
+{
+	*LIST_ADD(list) = xasprintf("%zu/%s", port, protocols[protocol]);
+}
+
+static int ports_add(struct config_editor *c, const char *text, struct err *e)
 {
 	struct ports p;
 	char *exposed, *at;
+	int rc;
 
 	if (!ports_read(text, &p))
-		return err_set(c->e, -EINVAL, "invalid port to expose: \"%.60s\"", text);
+		return err_set(e, -EINVAL,
+			       "invalid port to expose: \"%.60s\"; write 80, 53/udp or 8000-8010",
+			       text);
 	exposed = ports_exposed(c) + p.protocol * PORTS;
 	at = exposed + p.first;
 	while ((at = memchr(at, 0, (size_t)(exposed + p.last + 1 - at)))) {
-		char name[32];
-
 		*at = 1;
-		if (c->only_check)
-			continue;
-		(void)snprintf(name, sizeof name, "%d/%s", (int)(at - exposed),
-			       protocols[p.protocol]);
-		strs_add(&c->run->exposed_ports, name);
+		if (c->purpose != CONFIG_CHECK)
+			port_name_add(&c->run->exposed_ports, (size_t)(at - exposed), p.protocol);
 	}
-	return 0;
-}
-
-static int change_expose(struct changing *c, const char *text)
-{
-	struct strs words = {0};
-	int rc = words_split(text, &c->vars, &words, c->e);
-
-	for (size_t i = 0; rc == 0 && i < words.n; i++)
-		rc = ports_add(c, words.v[i]);
-	strs_done(&words);
+	if (c->purpose != CONFIG_BUILD)
+		return 0;
+	rc = lexer_spend(c->lexer, (p.last - p.first + 1) * LEXER_STRING_COST, e);
+	for (size_t port = p.first; rc == 0 && port <= p.last; port++)
+		port_name_add(&c->values, port, p.protocol);
 	return rc;
 }
 
-/* ---- Other instructions ---- */
-
-static int change_volume(struct changing *c, const char *text)
+/* A variable may contain several ports. */
+static int apply_expose(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	struct strs words = {0};
-	int rc = exec_form(text, &words) ? 0 : words_split(text, &c->vars, &words, c->e);
+	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < words.n; i++) {
-		if (!*words.v[i])
-			rc = err_set(c->e, -EINVAL, "VOLUME specified can not be an empty string");
-		else if (!c->only_check && !strs_has(&c->run->volumes, words.v[i]))
-			strs_add(&c->run->volumes, words.v[i]);
+	for (size_t i = 0; rc == 0 && i < in->args.n; i++) {
+		auto_free char *ports = NULL;
+		char *rest, *word;
+
+		rc = expand(c, in->args.v[i], &ports, e);
+		for (rest = ports; rc == 0 && (word = strsep(&rest, BLANKS "\n"));)
+			rc = *word ? ports_add(c, word, e) : 0;
 	}
-	strs_done(&words);
 	return rc;
 }
 
-static int change_user(struct changing *c, const char *text)
-{
-	char *user = NULL;
-	int rc = words_whole(text, &c->vars, &user, c->e);
-
-	if (rc < 0)
-		return rc;
-	free(c->run->user);
-	c->run->user = user;
-	return 0;
-}
+/* ---- Paths ---- */
 
 /* Appends `path` to `clean`, which has no trailing slash, and resolves "." and "..". */
 static void path_add(struct buf *clean, const char *path)
@@ -283,227 +217,169 @@ static void path_add(struct buf *clean, const char *path)
 	}
 }
 
-/* A relative path is resolved against the previous working directory. */
-static int change_workdir(struct changing *c, const char *text)
+char *config_path(const char *dir, const char *path)
+{
+	auto_buf clean = BUF_INIT(strlen(str_or_empty(dir)) + strlen(path) + 2);
+
+	if (dir && *path != '/')
+		path_add(&clean, dir);
+	path_add(&clean, path);
+	return xstrdup(clean.len ? clean.p : "/");
+}
+
+/*
+ * A relative path is resolved against the previous working directory. Docker's builder stores an
+ * absolute one as it was written.
+ */
+static int apply_workdir(struct config_editor *c, const struct instruction *in, struct err *e)
 {
 	auto_free char *path = NULL;
 	const char *before = c->run->working_dir;
-	auto_buf clean = BUF_INIT(PATH_MAX - 1);
-	int rc = words_whole(text, &c->vars, &path, c->e);
+	auto_buf dir = BUF_INIT(PATH_MAX - 1);
+	int rc = expand(c, in->args.v[0], &path, e);
 
 	if (rc < 0)
 		return rc;
 	if (*path != '/' && before && !c->dir_clean)
-		path_add(&clean, before);
+		path_add(&dir, before);
 	else if (*path != '/' && before && before[1])
-		(void)buf_adds(&clean, before);
-	path_add(&clean, path);
-	if (buf_status(&clean) < 0)
-		return err_set(c->e, -EMSGSIZE, "the WORKDIR path is longer than %d bytes: %.60s",
-			       PATH_MAX - 1, text);
-	str_set(&c->run->working_dir, clean.len ? clean.p : "/");
-	c->dir_clean = true;
+		(void)buf_adds(&dir, before);
+	c->dir_clean = *path != '/' || c->purpose != CONFIG_BUILD;
+	if (c->dir_clean)
+		path_add(&dir, path);
+	else
+		(void)buf_adds(&dir, path);
+	if (buf_status(&dir) < 0)
+		return err_set(e, -EMSGSIZE, "the WORKDIR path is longer than %d bytes: %.60s",
+			       PATH_MAX - 1, in->args.v[0]);
+	str_set(&c->run->working_dir, dir.len ? dir.p : "/");
 	return 0;
 }
 
-static int change_stopsignal(struct changing *c, const char *text)
+static int apply_volume(struct config_editor *c, const struct instruction *in, struct err *e)
+{
+	STRS_EACH (arg, &in->args) {
+		auto_free char *path = NULL;
+		int rc = expand(c, arg, &path, e);
+
+		if (rc < 0)
+			return rc;
+		if (!*word_skip(path, 0))
+			return err_set(e, -EINVAL, "VOLUME specified can not be an empty string");
+		strs_add(&c->values, path);
+		if (strset_add(&c->volumes, path, strlen(path)))
+			*LIST_ADD(&c->run->volumes) = TAKE_PTR(path);
+	}
+	return 0;
+}
+
+/* ---- Other instructions ---- */
+
+static int apply_user(struct config_editor *c, const struct instruction *in, struct err *e)
+{
+	auto_free char *user = NULL;
+	int rc = expand(c, in->args.v[0], &user, e);
+
+	if (rc == 0)
+		str_set(&c->run->user, user);
+	return rc;
+}
+
+static int apply_stopsignal(struct config_editor *c, const struct instruction *in, struct err *e)
 {
 	auto_free char *name = NULL;
-	int signal, rc = words_whole(text, &c->vars, &name, c->e);
+	int signal, rc = expand(c, in->args.v[0], &name, e);
 
 	if (rc == 0 && signal_parse(name, &signal) < 0)
-		return err_set(c->e, -EINVAL, "invalid signal: %.60s", name);
+		return err_set(e, -EINVAL, "invalid signal: %.60s", name);
 	if (rc == 0)
 		str_set(&c->run->stop_signal, name);
 	return rc;
 }
 
-static int change_onbuild(struct changing *c, const char *text)
+/* A build gives the same image whatever the case of its keywords. */
+static int apply_onbuild(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	static const char *const refused[] = {"ONBUILD", "FROM", "MAINTAINER"};
-	size_t n = strcspn(text, BLANKS);
+	char *trigger = xstrdup(in->args.v[0]);
+	const char *name = keyword_name(keyword_find(trigger));
 
-	for (size_t i = 0; i < ARRAY_LEN(refused); i++)
-		if (strlen(refused[i]) == n && strncasecmp(refused[i], text, n) == 0)
-			return err_set(c->e, -EINVAL, "%s isn't allowed as an ONBUILD trigger",
-				       refused[i]);
-	strs_add(&c->run->on_build, text);
+	if (name && c->purpose == CONFIG_BUILD)
+		memcpy(trigger, name, strcspn(trigger, BLANKS));
+	*LIST_ADD(&c->run->on_build) = trigger;
 	return 0;
 }
 
-/* Parses leading options such as "--interval=30s", and advances `*text` past them. */
-static int health_options(struct changing *c, struct image_health *h, const char **text)
+static int health_flags_read(const struct instruction *in, struct image_health *h, struct err *e)
 {
 	const struct {
 		const char *name;
 		int64_t *value;
-	} options[] = {{"--interval=", &h->interval_ns},
-		       {"--timeout=", &h->timeout_ns},
-		       {"--start-period=", &h->start_period_ns},
-		       {"--start-interval=", &h->start_interval_ns},
-		       {"--retries=", &h->retries}};
+	} flags[] = {{"interval", &h->interval_ns},
+		     {"timeout", &h->timeout_ns},
+		     {"start-period", &h->start_period_ns},
+		     {"start-interval", &h->start_interval_ns}};
+	const char *retries = instruction_flag(in, "retries");
+	char *end;
 
-	while (strncmp(*text, "--", 2) == 0) {
-		size_t n = strcspn(*text, BLANKS), i = 0;
-		auto_free char *option = xstrndup(*text, n);
-		const char *value;
-		char *end;
+	for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+		const char *text = instruction_flag(in, flags[i].name);
+		int64_t *ns = flags[i].value;
 
-		while (i < ARRAY_LEN(options) &&
-		       strncmp(option, options[i].name, strlen(options[i].name)) != 0)
-			i++;
-		if (i == ARRAY_LEN(options))
-			return err_set(c->e, -EINVAL, "unknown HEALTHCHECK flag: %.60s", option);
-		value = option + strlen(options[i].name);
-		if (options[i].value == &h->retries)
-			h->retries = strtoll(value, &end, 10);
-		if (options[i].value == &h->retries ? !*value || *end || h->retries < 0
-						    : duration_parse(value, options[i].value) < 0)
-			return err_set(c->e, -EINVAL, "invalid value for HEALTHCHECK flag: %.60s",
-				       option);
-		*text += n + strspn(*text + n, BLANKS);
+		if (text && (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < NS_PER_MS)))
+			return err_set(e, -EINVAL,
+				       "invalid value for HEALTHCHECK flag: --%s=%.60s; write a "
+				       "duration of at least 1ms, such as 30s",
+				       flags[i].name, text);
 	}
-	return 0;
-}
-
-static int health_test(struct changing *c, struct image_health *h, const char *text)
-{
-	size_t n = strcspn(text, BLANKS);
-	struct strs words = {0};
-
-	if (n == 4 && strncasecmp(text, "NONE", n) == 0 && !text[n]) {
-		strs_add(&h->test, "NONE");
+	if (!retries)
 		return 0;
-	}
-	if (n != 3 || strncasecmp(text, "CMD", n) != 0 || !text[n])
-		return err_set(c->e, -EINVAL,
-			       "HEALTHCHECK requires NONE, or CMD followed by a command");
-	text += n + strspn(text + n, BLANKS);
-	if (exec_form(text, &words)) {
-		strs_add(&h->test, "CMD");
-		STRS_EACH (word, &words)
-			strs_add(&h->test, word);
-	} else {
-		strs_add(&h->test, "CMD-SHELL");
-		strs_add(&h->test, text);
-	}
-	strs_done(&words);
+	h->retries = strtoll(retries, &end, 10);
+	if (!*retries || *end || h->retries < 0 || h->retries > INT32_MAX)
+		return err_set(e, -EINVAL, "invalid value for HEALTHCHECK flag: --retries=%.60s",
+			       retries);
 	return 0;
 }
 
-static int change_healthcheck(struct changing *c, const char *text)
+static int apply_healthcheck(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	struct image_run made = {.healthcheck = xcalloc(1, sizeof *made.healthcheck)};
-	struct image_health *before = c->run->healthcheck;
-	int rc = health_options(c, made.healthcheck, &text);
+	struct image_health health = {0};
+	int rc = health_flags_read(in, &health, e);
 
-	if (rc == 0)
-		rc = health_test(c, made.healthcheck, text);
-	if (rc == 0) {
-		c->run->healthcheck = made.healthcheck;
-		made.healthcheck = before;
-	}
-	table_done(&image_run_table, &made);
-	return rc;
+	if (rc < 0)
+		return rc;
+	strs_add(&health.test, in->args.n == 1 ? "NONE" : in->json ? "CMD" : "CMD-SHELL");
+	for (size_t i = 1; i < in->args.n; i++)
+		strs_add(&health.test, in->args.v[i]);
+	if (c->run->healthcheck)
+		strs_done(&c->run->healthcheck->test);
+	free(c->run->healthcheck);
+	c->run->healthcheck = xmemdup(&health, sizeof health);
+	return 0;
 }
 
-static int change_apply(struct changing *c, const char *line)
-{
-	static const struct {
-		const char *name;
-		int (*apply)(struct changing *c, const char *text);
-	} known[] = {
-		{"CMD", change_cmd},
-		{"ENTRYPOINT", change_entrypoint},
-		{"ENV", change_env},
-		{"EXPOSE", change_expose},
-		{"HEALTHCHECK", change_healthcheck},
-		{"LABEL", change_label},
-		{"ONBUILD", change_onbuild},
-		{"STOPSIGNAL", change_stopsignal},
-		{"USER", change_user},
-		{"VOLUME", change_volume},
-		{"WORKDIR", change_workdir},
-	};
-	size_t n = strcspn(line, BLANKS);
-	const char *text = line + n + strspn(line + n, BLANKS);
+static int (*const appliers[KEYWORD_COUNT])(struct config_editor *c, const struct instruction *in,
+					    struct err *e) = {
+	[KEYWORD_CMD] = apply_cmd,
+	[KEYWORD_ENTRYPOINT] = apply_entrypoint,
+	[KEYWORD_ENV] = apply_pairs,
+	[KEYWORD_EXPOSE] = apply_expose,
+	[KEYWORD_HEALTHCHECK] = apply_healthcheck,
+	[KEYWORD_LABEL] = apply_pairs,
+	[KEYWORD_ONBUILD] = apply_onbuild,
+	[KEYWORD_SHELL] = apply_shell,
+	[KEYWORD_STOPSIGNAL] = apply_stopsignal,
+	[KEYWORD_USER] = apply_user,
+	[KEYWORD_VOLUME] = apply_volume,
+	[KEYWORD_WORKDIR] = apply_workdir,
+};
 
-	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-		if (strlen(known[i].name) != n || strncasecmp(known[i].name, line, n) != 0)
-			continue;
-		/* CMD and ENTRYPOINT may be empty, which clears them. */
-		if (!*text && i > 1)
-			return err_set(c->e, -EINVAL, "%s requires at least one argument",
-				       known[i].name);
-		return known[i].apply(c, text);
-	}
-	return err_set(c->e, -EINVAL,
-		       "%.*s is not a valid change command: use CMD, ENTRYPOINT, ENV, EXPOSE, "
-		       "HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME or WORKDIR",
-		       (int)MIN_OF(n, (size_t)40), line);
+bool config_applies(enum keyword keyword)
+{
+	return appliers[keyword] != NULL;
 }
 
-/* Joins continuation lines, and skips comments and blank lines. */
-static int changes_apply_text(struct changing *c, const char *text)
+int config_apply(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	auto_buf line = BUF_INIT(LIMIT_IMAGE_CONFIG);
-	int rc = 0;
-
-	while (rc == 0 && *text) {
-		size_t n = strcspn(text, "\n"), len = n;
-		bool goes_on;
-
-		while (len && isspace((unsigned char)text[len - 1]))
-			len--;
-		if (line.len == 0 && text[strspn(text, BLANKS)] == '#')
-			len = 0;
-		goes_on = len && text[len - 1] == '\\';
-		(void)buf_add(&line, text, goes_on ? len - 1 : len);
-		text += n + (text[n] == '\n');
-		if (goes_on && *text)
-			continue;
-		if (buf_status(&line) < 0)
-			return err_set(c->e, -EMSGSIZE, "a change is longer than %u bytes",
-				       LIMIT_IMAGE_CONFIG);
-		if (buf_text(&line)[strspn(buf_text(&line), BLANKS)])
-			rc = change_apply(c, line.p + strspn(line.p, BLANKS));
-		buf_reset(&line);
-	}
-	return rc;
-}
-
-static int changes_run(struct changing *c, const struct strs *changes)
-{
-	int rc = 0;
-
-	words_vars_init(&c->vars, &c->run->env);
-	for (size_t i = 0; rc == 0 && i < changes->n; i++)
-		rc = changes_apply_text(c, changes->v[i]);
-	words_vars_done(&c->vars);
-	free(c->exposed);
-	return rc;
-}
-
-int image_changes_apply(const struct strs *changes, struct image_run *run, struct err *e)
-{
-	struct changing c = {.run = run, .e = e};
-
-	return changes_run(&c, changes);
-}
-
-int image_changes_check(const struct strs *changes, struct err *e)
-{
-	struct image_run run = {0};
-	struct changing c = {.run = &run, .only_check = true, .e = e};
-	size_t total = 0;
-	int rc;
-
-	STRS_EACH (text, changes)
-		total += strlen(text);
-	if (total > LIMIT_IMAGE_CHANGES)
-		return err_set(e, -EMSGSIZE, "the changes exceed %u KiB in total",
-			       LIMIT_IMAGE_CHANGES >> 10);
-	rc = changes_run(&c, changes);
-	table_done(&image_run_table, &run);
-	return rc;
+	strs_done(&c->values);
+	return appliers[in->keyword](c, in, e);
 }

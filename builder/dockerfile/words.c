@@ -7,9 +7,8 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits/image.h"
-
-#define BLANKS " \t"
+#include "base/limits/build_language.h"
+#include "builder/dockerfile/wildcard.h"
 
 struct words_var {
 	size_t at; /* its index in the list */
@@ -19,9 +18,22 @@ struct words_var {
 
 struct reading {
 	const char *at;
-	struct words_vars *vars;
-	struct buf word;
+	struct lexer *lexer;
+	enum words_mode mode;
+	char escape;
+	unsigned depth; /* of variable references */
+	struct buf out;
 	struct err *e;
+};
+
+/* A reference in braces, such as ${name:-word} or ${name/word/replacement}. */
+struct reference {
+	const char *name;
+	int n_name;
+	char modifier;
+	bool colon;   /* an empty value counts as unset */
+	bool doubled; /* ##, %% or // */
+	char *word, *replacement;
 };
 
 /* ---- Variables ---- */
@@ -45,7 +57,7 @@ static void var_add(struct words_vars *v, const char *text, size_t n, size_t at)
 
 void words_vars_init(struct words_vars *v, struct strs *list)
 {
-	*v = (struct words_vars){.list = list, .left = LIMIT_IMAGE_CONFIG};
+	*v = (struct words_vars){.list = list};
 	for (size_t i = 0; i < list->n; i++) {
 		size_t n = strcspn(list->v[i], "=");
 
@@ -84,130 +96,225 @@ static const char *value_of(const struct words_vars *v, const char *name, size_t
 	return var ? v->list->v[var->at] + n + 1 : NULL;
 }
 
+const char *words_vars_get(const struct words_vars *v, const char *name)
+{
+	return value_of(v, name, strlen(name));
+}
+
 /* ---- Words ---- */
+
+int lexer_spend(struct lexer *lexer, size_t n, struct err *e)
+{
+	lexer->spent += n;
+	if (lexer->spent <= lexer->budget)
+		return 0;
+	return err_set(e, -EMSGSIZE, "the instructions exceed %zu MiB after variable expansion",
+		       lexer->budget >> 20);
+}
 
 static int put(struct reading *r, const char *text, size_t n)
 {
-	if (n > r->vars->left)
-		return err_set(r->e, -EMSGSIZE,
-			       "the changes are longer than %u bytes after variable expansion",
-			       LIMIT_IMAGE_CONFIG);
-	r->vars->left -= n;
-	return buf_add(&r->word, text, n);
+	int rc = lexer_spend(r->lexer, n, r->e);
+
+	return rc < 0 ? rc : buf_add(&r->out, text, n);
 }
 
-static int put_value(struct reading *r, const char *value)
+static int put_text(struct reading *r, const char *text)
 {
-	return value ? put(r, value, strlen(value)) : 0;
+	return text ? put(r, text, strlen(text)) : 0;
 }
 
+/* As in a shell, a number or one of the special parameters, such as "?", is a name of its own. */
 static size_t name_length(const char *text)
 {
-	size_t n = 0;
+	size_t n = strspn(text, "0123456789");
 
+	if (n > 0)
+		return n;
+	if (*text && strchr("@*#?-$!", *text))
+		return 1;
 	while (isalnum((unsigned char)text[n]) || text[n] == '_')
 		n++;
 	return n;
 }
 
-/* Expands "{name}", "{name:-word}" or "{name:+word}". The word itself is not expanded. */
-static int braces(struct reading *r)
-{
-	const char *name = r->at + 1, *end = strchr(name, '}'), *value;
-	size_t n = name_length(name);
+static int expand_until(struct reading *r, char end, bool keep_escapes);
 
-	if (!end || n == 0)
-		return err_set(r->e, -EINVAL, "invalid variable reference \"$%.60s\"", r->at);
-	value = value_of(r->vars, name, n);
-	r->at = end + 1;
-	if (name[n] == '}')
-		return put_value(r, value);
-	if (name[n] != ':' || (name[n + 1] != '-' && name[n + 1] != '+'))
-		return err_set(r->e, -EINVAL, "unsupported modifier in substitution: \"${%.60s\"",
-			       name);
-	if (name[n + 1] == '-' && value && *value)
-		return put_value(r, value);
-	if ((name[n + 1] == '-') == !(value && *value))
-		return put(r, name + n + 2, (size_t)(end - name) - n - 2);
+/* Expands the text up to the character `end`, and skips that. */
+static int operand_read(struct reading *r, char end, bool keep_escapes, char **ret)
+{
+	size_t mark = r->out.len;
+	int rc = expand_until(r, end, keep_escapes);
+
+	if (rc < 0)
+		return rc;
+	if (!*r->at)
+		return err_set(r->e, -EINVAL, "invalid variable reference: missing '%c'", end);
+	r->at++;
+	*ret = xstrdup(buf_text(&r->out) + mark);
+	buf_cut(&r->out, mark);
 	return 0;
 }
 
-static int variable(struct reading *r)
+/* Parses what follows "${". */
+static int reference_read(struct reading *r, struct reference *ret)
 {
-	size_t n = name_length(++r->at);
-	const char *value;
+	bool pattern;
+	int rc;
 
-	if (*r->at == '{')
-		return braces(r);
-	if (n == 0)
-		return put(r, "$", 1);
-	value = value_of(r->vars, r->at, n);
-	r->at += n;
-	return put_value(r, value);
+	ret->name = r->at;
+	ret->n_name = (int)name_length(r->at);
+	r->at += ret->n_name;
+	ret->colon = *r->at == ':';
+	r->at += ret->colon;
+	if (ret->n_name == 0 || !*r->at)
+		return err_set(r->e, -EINVAL, "invalid variable reference \"${%.60s\"", ret->name);
+	ret->modifier = *r->at++;
+	if (!strchr(ret->colon ? "-+?" : "}-+?#%/", ret->modifier))
+		return err_set(r->e, -EINVAL,
+			       "unsupported modifier in substitution \"${%.60s\"; use one of :- :+ "
+			       ":? - + ? # ## %% %%%% / //",
+			       ret->name);
+	if (ret->modifier == '}')
+		return 0;
+	pattern = strchr("#%/", ret->modifier) != NULL;
+	ret->doubled = pattern && *r->at == ret->modifier;
+	r->at += ret->doubled;
+	if (ret->modifier != '/')
+		return operand_read(r, '}', pattern, &ret->word);
+	rc = operand_read(r, '/', true, &ret->word);
+	return rc < 0 ? rc : operand_read(r, '}', true, &ret->replacement);
 }
 
-static int quoted(struct reading *r)
+static int reference_put(struct reading *r, const struct reference *ref, const char *value)
+{
+	bool set = value && (*value || !ref->colon);
+	const struct wildcard_edit edit = {
+		.where = ref->modifier == '#'   ? WILDCARD_PREFIX
+			 : ref->modifier == '%' ? WILDCARD_SUFFIX
+			 : ref->doubled         ? WILDCARD_ALL
+						: WILDCARD_FIRST,
+		.longest = ref->doubled || ref->modifier == '/',
+		.pattern = ref->word,
+		.replacement = str_or_empty(ref->replacement),
+	};
+
+	switch (ref->modifier) {
+	case '}':
+		return put_text(r, value);
+	case '-':
+		return put_text(r, set ? value : ref->word);
+	case '+':
+		return set ? put_text(r, ref->word) : 0;
+	case '?':
+		if (set)
+			return put_text(r, value);
+		return err_set(r->e, -EINVAL, "%.*s: %.200s", MIN_OF(ref->n_name, 100), ref->name,
+			       str_is_set(ref->word) ? ref->word
+			       : value               ? "is not allowed to be empty"
+						     : "is not allowed to be unset");
+	default:
+		return wildcard_replace(&edit, str_or_empty(value), r->lexer, &r->out, r->e);
+	}
+}
+
+/* Expands the reference at the current '$'. */
+static int variable(struct reading *r)
+{
+	const char *start = r->at++, *value;
+	struct reference ref = {.name = r->at, .modifier = '}'};
+	int rc = 0;
+
+	if (r->depth == LIMIT_DOCKERFILE_NESTING)
+		return err_set(r->e, -EMSGSIZE, "variable references are nested more than %d deep",
+			       LIMIT_DOCKERFILE_NESTING);
+	if (*r->at == '{') {
+		r->at++;
+		r->depth++;
+		rc = reference_read(r, &ref);
+		r->depth--;
+	} else {
+		ref.n_name = (int)name_length(r->at);
+		r->at += ref.n_name;
+	}
+	value = value_of(r->lexer->vars, ref.name, (size_t)ref.n_name);
+	if (rc == 0 && (ref.n_name == 0 || (!value && r->mode == WORDS_DISPLAY)))
+		rc = put(r, start, (size_t)(r->at - start));
+	else if (rc == 0)
+		rc = reference_put(r, &ref, value);
+	free(ref.word);
+	free(ref.replacement);
+	return rc;
+}
+
+static int quoted(struct reading *r, bool keep_escapes)
 {
 	char quote = *r->at++;
-	int rc = 0;
+	size_t shown = r->mode == WORDS_DISPLAY;
+	int rc = put(r, &quote, shown);
 
 	while (rc == 0 && *r->at && *r->at != quote) {
 		if (quote == '"' && *r->at == '$') {
 			rc = variable(r);
 			continue;
 		}
-		if (quote == '"' && *r->at == '\\' && r->at[1] && strchr("\"$\\", r->at[1]))
-			r->at++;
-		rc = put(r, r->at++, 1);
+		if (quote == '"' && *r->at == r->escape &&
+		    (r->at[1] == '"' || r->at[1] == '$' || r->at[1] == r->escape))
+			rc = put(r, r->at++, keep_escapes);
+		if (rc == 0)
+			rc = put(r, r->at++, 1);
 	}
-	if (rc == 0 && *r->at++ != quote)
+	if (rc < 0)
+		return rc;
+	if (!*r->at)
 		return err_set(r->e, -EINVAL,
-			       "unexpected end of statement while looking for "
-			       "matching %s-quote",
+			       "unexpected end of statement while looking for matching %s-quote",
 			       quote == '"' ? "double" : "single");
-	return rc;
+	return put(r, r->at++, shown);
 }
 
-/* Reads up to an unquoted character from `ends`, or to the end of the text. */
-static int word(struct reading *r, const char *ends)
+/* Expands up to an unquoted `end`, or to the end of the text. */
+static int expand_until(struct reading *r, char end, bool keep_escapes)
 {
 	int rc = 0;
 
-	while (rc == 0 && *r->at && !strchr(ends, *r->at)) {
-		if (*r->at == '"' || *r->at == '\'') {
-			rc = quoted(r);
+	while (rc == 0 && *r->at && *r->at != end) {
+		if ((*r->at == '"' || *r->at == '\'') && r->mode != WORDS_HEREDOC) {
+			rc = quoted(r, keep_escapes);
 		} else if (*r->at == '$') {
 			rc = variable(r);
 		} else {
-			r->at += *r->at == '\\' && r->at[1];
-			rc = put(r, r->at++, 1);
+			if (*r->at == r->escape)
+				rc = put(r, r->at++, keep_escapes);
+			if (rc == 0 && *r->at)
+				rc = put(r, r->at++, 1);
 		}
 	}
 	return rc;
 }
 
-int words_split(const char *text, struct words_vars *vars, struct strs *ret, struct err *e)
+int words_expand(struct lexer *lexer, const char *text, enum words_mode mode, char **ret,
+		 struct err *e)
 {
-	struct reading r = {.at = text, .vars = vars, .word = BUF_INIT(LIMIT_IMAGE_CONFIG), .e = e};
-	int rc = 0;
+	struct reading r = {
+		.at = text,
+		.lexer = lexer,
+		.mode = mode,
+		.escape = lexer->escape,
+		.out = BUF_INIT(lexer->budget),
+		.e = e,
+	};
+	size_t before = lexer->spent, n = strlen(text);
+	int rc;
 
-	while (rc == 0 && *(r.at += strspn(r.at, BLANKS))) {
-		buf_reset(&r.word);
-		rc = word(&r, BLANKS);
-		if (rc == 0)
-			strs_add(ret, buf_text(&r.word));
-	}
-	buf_done(&r.word);
-	return rc;
-}
-
-int words_whole(const char *text, struct words_vars *vars, char **ret, struct err *e)
-{
-	struct reading r = {.at = text, .vars = vars, .word = BUF_INIT(LIMIT_IMAGE_CONFIG), .e = e};
-	int rc = word(&r, "");
-
+	if (mode == WORDS_HEREDOC)
+		r.escape = '\\';
+	rc = expand_until(&r, '\0', false);
+	/* Reading takes time even if the text expands to nothing. */
 	if (rc == 0)
-		*ret = buf_take(&r.word);
-	buf_done(&r.word);
+		rc = lexer_spend(lexer, n - MIN_OF(n, lexer->spent - before), e);
+	if (rc == 0)
+		*ret = xstrdup(buf_text(&r.out));
+	buf_done(&r.out);
 	return rc;
 }

@@ -108,7 +108,8 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("ENV a='1", "single-quote");
 	refused("ENV a=\"$", "double-quote");
 	refused("ENV a=${b", "invalid variable reference");
-	refused("ENV a=${b:?c}", "unsupported modifier");
+	refused("ENV a=${b:?c}", "b: c");
+	refused("ENV a=${b:c}", "unsupported modifier");
 	refused("EXPOSE 0", "invalid port");
 	refused("EXPOSE 9-8", "invalid port");
 	refused("EXPOSE 1-99999999999999999999", "invalid port");
