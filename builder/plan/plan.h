@@ -4,7 +4,8 @@
  * Planning parses the Dockerfile, finds the stages that the target needs, expands all variables and
  * computes the image configurations. It does no I/O itself. In a plan, a stage exists once for each
  * platform, and depends only on stages with a lower index. An image that COPY --from or a mount
- * names is a stage without steps.
+ * names is a stage without steps. In a classic build, the ARG instructions before the first FROM
+ * are the steps of a stage of their own.
  */
 #pragma once
 
@@ -22,9 +23,10 @@ enum plan_source_kind {
 /* Files from outside. Each context is one source, however many steps read it. */
 struct plan_source {
 	enum plan_source_kind kind;
-	char *name;        /* of a named context; otherwise NULL */
-	char *location;    /* a URL, or the value of a named context; NULL for the build context */
-	struct strs paths; /* PLAN_CONTEXT: the paths and wildcards that steps read; empty for all */
+	char *name;     /* of a named context; otherwise NULL */
+	char *location; /* a URL, or the value of a named context; NULL for the build context */
+	struct strs
+		paths; /* PLAN_CONTEXT: the paths and wildcards that steps read; empty for all */
 	char *filename;
 	char *checksum; /* may be NULL */
 	bool keep_git_dir;
@@ -87,7 +89,7 @@ enum plan_network { PLAN_NETWORK_DEFAULT, PLAN_NETWORK_NONE, PLAN_NETWORK_HOST }
 
 struct plan_run {
 	struct strs args;
-	struct strs env;       /* "NAME=value", from ENV and ARG, with PATH */
+	struct strs env;       /* "NAME=value", from ENV and ARG, with PATH and SSH_AUTH_SOCK */
 	struct strs proxy_env; /* proxy settings, which are not part of the cache key */
 	char *user;            /* may be NULL */
 	char *cwd;
@@ -115,7 +117,7 @@ struct plan_step {
 	struct plan_run *run;
 	struct plan_copy *copy;
 	struct plan_mkdir *mkdir;
-	char *name;        /* as BuildKit shows it: "[build 2/3] RUN make" */
+	char *name;        /* as BuildKit shows it: "[build 2/3] RUN make"; NULL if it does not */
 	char *instruction; /* as written, on one line */
 	char *history;     /* its created_by; NULL if it adds no history entry */
 	struct build_lines lines;
@@ -127,7 +129,8 @@ struct plan_stage {
 	/* It starts from another stage, from an image, or else from nothing. */
 	struct plan_input base;
 	struct build_state image;
-	struct plan_step from; /* its FROM line; `name` is NULL if BuildKit shows no vertex for it */
+	struct plan_step
+		from; /* its FROM line; `name` is NULL if BuildKit shows no vertex for it */
 	LIST_OF(struct plan_step) steps;
 	/* After the last step. Its rootfs and history are still those of the base image. */
 	struct image_config config;
@@ -145,6 +148,8 @@ struct plan {
 	LIST_OF(uint32_t) targets; /* the resulting stage for each requested platform */
 	LIST_OF(struct plan_warning) warnings;
 };
+/* Its JSON form is for tests, and omits the targets. */
+extern const struct table plan_table;
 
 /* An image that a Dockerfile refers to. */
 struct plan_image {
@@ -167,7 +172,13 @@ struct plan_options {
 	void *arg;
 };
 
-/* Creates the plan in the zeroed `ret`. On failure, `*ret_lines` are the lines at fault. */
+/*
+ * Creates the plan in the zeroed `ret`. On failure, `ret` stays zeroed, `*ret_lines` are the lines
+ * at fault, and the message starts with the file and the line if there is one.
+ */
 int plan_make(const struct plan_options *options, struct plan *ret, struct build_lines *ret_lines,
 	      struct err *e);
 void plan_done(struct plan *plan);
+
+/* Returns whether `text` is the URL of a git repository, with an optional query and fragment. */
+bool plan_is_git_url(const char *text);
