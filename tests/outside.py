@@ -68,8 +68,27 @@ def npm_modules(package):
     return _cached(f"npm-{package}", install) / "node_modules"
 
 
+def _debian_mirror():
+    return _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
+
+
+def debian_archive(*packages):
+    """Returns a root file system for `docker import`: a minimal Debian 12 with the packages, made by debootstrap."""
+    def install(directory):
+        root = directory / "root"
+        (root / "etc/dpkg/dpkg.cfg.d").mkdir(parents=True)
+        (root / "etc/dpkg/dpkg.cfg.d/images").write_text("force-unsafe-io\npath-exclude=/usr/share/doc/*\n")
+        _run("unshare", "--mount", "--pid", "--fork", debian_program("debootstrap", "debootstrap"), "--variant=minbase",
+             *(f"--include={','.join(packages)}" for _ in packages[:1]), "bookworm", root, _debian_mirror())
+        _run("tar", "-C", root, "--exclude=./var/cache/apt/*", "--exclude=./var/lib/apt/lists/*", "--numeric-owner",
+             "-cf", directory / "root.tar", ".")
+        shutil.rmtree(root)
+
+    return _cached("-".join(["debootstrap", *packages]), install) / "root.tar"
+
+
 def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-compose")):
-    mirror = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
+    mirror = _debian_mirror()
     for name in ("lists/partial", "archives/partial", "empty"):
         (directory / name).mkdir(parents=True)
     (directory / "sources.list").write_text(

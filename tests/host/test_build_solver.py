@@ -1,0 +1,160 @@
+"""The solver: which steps run, which come from the cache, and which run at the same time."""
+
+import re
+import socket
+import uuid
+
+import buildlib
+import needs
+import pytest
+from buildlib import build, build_image, cached_steps, inspect, output_of, write_tree
+from enginelib import IMAGE
+from waiting import wait_for
+
+pytestmark = needs.ENGINE
+
+LIMIT_BUILD_STEPS_AT_ONCE = 16
+LIMIT_BUILD_PLATFORMS = 32
+LIMIT_BUILD_CLIENTS = 1024
+RANDOM = "cat /proc/sys/kernel/random/uuid"
+
+
+@pytest.fixture
+def unique():
+    """An instruction that keeps the following steps from sharing the cache with other tests."""
+    return f"ENV TEST={uuid.uuid4().hex}"
+
+
+def shared_cache():
+    return f"--mount=type=cache,id={uuid.uuid4().hex},target=/shared"
+
+
+@pytest.mark.parametrize("client", buildlib.CLIENTS)
+def test_a_rebuild_comes_from_the_cache_until_a_file_changes(daemon, tmp_path, unique, client):
+    first, copy, last = f"RUN {RANDOM} >/first", "COPY app /app", "RUN cat /app /first >/last"
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\n{unique}\n{first}\n{copy}\n{last}\n", "app": "one\n"})
+
+    def rebuild():
+        output = build(daemon, tmp_path, "-t", "again", client=client)
+        return cached_steps(output) & {first, copy, last}, inspect(daemon, "again")["Id"]
+
+    cached, image = rebuild()
+    assert cached == set()
+    write_tree(tmp_path, {"app": "one\n", "unused": "new"})  # only the time of `app` changes
+    assert rebuild() == ({first, copy, last}, image)
+    write_tree(tmp_path, {"app": "two\n"})
+    assert rebuild()[0] == {first}
+    assert output_of(daemon, "again", "head", "-1", "/last") == "two"
+    write_tree(tmp_path, {"app": "one\n"})
+    assert rebuild() == ({first, copy, last}, image)
+
+
+def test_independent_stages_run_at_the_same_time_and_unneeded_ones_not_at_all(daemon, tmp_path):
+    cache = shared_cache()
+    stages = "".join(f"FROM {IMAGE} AS s{i}\nRUN {cache} touch /shared/{i} /{i}; "
+                     "until [ $(ls /shared | wc -l) = 4 ]; do usleep 10000; done\n" for i in range(4))
+    image = build_image(daemon, tmp_path, {"Dockerfile": stages + "FROM absent AS unused\nRUN false\nFROM s0\n"
+                                           + "".join(f"COPY --from=s{i} /{i} /\n" for i in (1, 2, 3))})
+    assert output_of(daemon, image, "ls", "/0", "/1", "/2", "/3").split() == ["/0", "/1", "/2", "/3"]
+
+
+@pytest.mark.slow
+def test_only_so_many_steps_run_at_once(daemon, tmp_path):
+    cache, count = shared_cache(), LIMIT_BUILD_STEPS_AT_ONCE + 4
+    # Each step waits until the limit has been reached once, and then records how many are running.
+    stages = "".join(f"FROM {IMAGE} AS s{i}\nRUN {cache} mkdir -p /shared/r /seen; touch /shared/r/{i}; until [ -e "
+                     f"/shared/full ] || [ $(ls /shared/r | wc -l) -ge {LIMIT_BUILD_STEPS_AT_ONCE} ]; do usleep 50000; "
+                     f"done; touch /shared/full; sleep 1; ls /shared/r | wc -l >/seen/{i}; rm /shared/r/{i}\n"
+                     for i in range(count))
+    image = build_image(daemon, tmp_path, {"Dockerfile": f"{stages}FROM {IMAGE}\n"
+                                           + "".join(f"COPY --from=s{i} /seen /seen\n" for i in range(count))})
+    assert max(map(int, output_of(daemon, image, "sh", "-c", "cat /seen/*").split())) == LIMIT_BUILD_STEPS_AT_ONCE
+
+
+def test_a_failure_cancels_the_other_stages_and_names_its_line(daemon, tmp_path):
+    cache = shared_cache()
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS slow\nRUN {cache} touch /shared/up; sleep 1000\nFROM {IMAGE}\n"
+                          f"RUN {cache} until [ -e /shared/up ]; do usleep 10000; done; exit 7\nCOPY --from=slow /etc /\n"})
+    output = build(daemon, tmp_path, fails=True)
+    assert "exit code: 7" in output and "Dockerfile:4" in output and "CANCELED" in output
+
+
+def test_a_copy_from_a_rebuilt_stage_is_cached_if_the_files_are_the_same(daemon, tmp_path, unique):
+    copy, run = "COPY --from=compile /out /out", f"RUN {RANDOM} >/after"
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS compile\nCOPY source /\nRUN head -1 /source >/out\n"
+                          f"FROM {IMAGE}\n{unique}\n{copy}\n{run}\n", "source": "code\ncomment\n"})
+    build(daemon, tmp_path)
+    assert cached_steps(build(daemon, write_tree(tmp_path, {"source": "code\nother comment\n"}))) == {copy, run}
+    assert cached_steps(build(daemon, write_tree(tmp_path, {"source": "other code\n"}))) == set()
+
+
+def test_a_stage_that_was_rebuilt_alone_reaches_the_image(daemon, tmp_path, unique):
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS fetch\n{unique}\nRUN {RANDOM} >/data\n"
+                          f"FROM {IMAGE}\nCOPY --from=fetch /data /\n"})
+
+    def data(*flags):
+        build(daemon, tmp_path, "-t", "fetched", *flags)
+        return output_of(daemon, "fetched", "cat", "/data")
+
+    first, alone = data(), data("--no-cache", "--target", "fetch")
+    assert first != alone == data()
+    filtered = data("--no-cache-filter", "fetch")
+    assert alone != filtered == data()
+
+
+def test_a_stage_whose_cache_is_gone_is_not_rebuilt_for_a_cached_copy(daemon, tmp_path, unique):
+    marker = uuid.uuid4().hex
+    files = {"Dockerfile": f"FROM {IMAGE} AS compile\nRUN {RANDOM} >/out # {marker}\n"
+             f"FROM {IMAGE}\n{unique}\nCOPY --from=compile /out /\n"}
+    before = build_image(daemon, tmp_path, files)
+    assert marker in daemon.docker("system", "df", "-v", "--format", "{{json .BuildCache}}")
+    buildlib.command(daemon, "shoal", "builder", "prune", "-af", "--filter", f"description={marker}")
+    assert marker not in daemon.docker("system", "df", "-v", "--format", "{{json .BuildCache}}")
+    assert inspect(daemon, build_image(daemon, tmp_path, files))["Id"] == inspect(daemon, before)["Id"]
+
+
+def test_a_linked_copy_stays_cached_when_the_layers_below_it_change(daemon, tmp_path):
+    copy = "COPY --link app /app"
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nARG N\nRUN echo $N >/n\n{copy}\n", "app": uuid.uuid4().hex})
+    build(daemon, tmp_path, "--build-arg", "N=1")
+    assert copy in cached_steps(build(daemon, tmp_path, "--build-arg", "N=2", "-t", "linked"))
+    assert output_of(daemon, "linked", "cat", "/n", "/app") == "2\n" + (tmp_path / "app").read_text()
+
+
+def test_concurrent_builds_run_a_common_step_once(daemon, tmp_path, unique):
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\n{unique}\nRUN {RANDOM} >/data; usleep 300000\n"})
+    builds = [buildlib.start(daemon, "shoal", "build", "-q", tmp_path) for _ in range(4)]
+    images = {process.communicate(timeout=buildlib.TIMEOUT_S)[0] for process in builds}
+    assert len(images) == 1 and re.fullmatch(rb"sha256:[0-9a-f]{64}\n", images.pop())
+
+
+def test_a_step_that_changes_nothing_adds_no_layer(daemon, tmp_path):
+    image = build_image(daemon, tmp_path, {"Dockerfile": f"FROM {IMAGE}\nRUN true\nWORKDIR /etc\nRUN touch new\n"})
+    assert len(inspect(daemon, image)["RootFS"]["Layers"]) == len(inspect(daemon, IMAGE)["RootFS"]["Layers"]) + 1
+    assert len(daemon.client().api.history(image)) == len(daemon.client().api.history(IMAGE)) + 3
+
+
+@pytest.mark.parametrize("flags, message", [
+    (("--build-arg", "SOURCE_DATE_EPOCH=yesterday"), 'invalid SOURCE_DATE_EPOCH "yesterday"'),
+    (("--build-arg", "SOURCE_DATE_EPOCH=" + "9" * 30), "invalid SOURCE_DATE_EPOCH"),
+    (("--platform", ",".join(["linux/amd64"] * (LIMIT_BUILD_PLATFORMS + 1))), f"the limit is {LIMIT_BUILD_PLATFORMS}"),
+])
+def test_a_bad_request_is_refused(daemon, tmp_path, flags, message):
+    assert message in build(daemon, write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\n"}), *flags, fails=True)
+
+
+@pytest.mark.slow
+def test_clients_beyond_the_limit_are_refused_until_others_leave(daemon, tmp_path):
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\n"})
+    held = []
+    try:
+        for _ in range(LIMIT_BUILD_CLIENTS):
+            held.append(socket.socket(socket.AF_UNIX))
+            held[-1].connect(str(daemon.sock))
+            held[-1].sendall(b"POST /grpc HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n")
+            assert held[-1].recv(12) == b"HTTP/1.1 101"
+        assert f"{LIMIT_BUILD_CLIENTS} build clients" in build(daemon, tmp_path, client="classic", fails=True)
+    finally:
+        for connection in held:
+            connection.close()
+    wait_for("a build works again", lambda: daemon.run("build", str(tmp_path)).returncode == 0)
