@@ -250,6 +250,15 @@ int http_hijack_lend(struct http_hijack *h, struct buf *ret_early)
 	return fcntl(h->watch.fd, F_DUPFD_CLOEXEC, 0);
 }
 
+int http_hijack_detach(struct http_hijack *h, struct buf *ret_early)
+{
+	int fd = http_hijack_lend(h, ret_early);
+
+	h->closing = true;
+	close_now(h);
+	return fd;
+}
+
 /* Writing */
 
 /*
@@ -606,7 +615,7 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 	if (!response)
 		abort(); /* out of memory */
 	http_answer_headers(req, response);
-	MHD_add_response_header(response, "Upgrade", "tcp");
+	MHD_add_response_header(response, "Upgrade", req->protocol ? req->protocol : "tcp");
 	rc = MHD_queue_response(c->mhd, MHD_HTTP_SWITCHING_PROTOCOLS, response);
 	MHD_destroy_response(response);
 	return rc;

@@ -163,6 +163,7 @@ struct http_req {
 	struct http_pull pull;
 	struct http_stream *stream;
 	struct http_hijack_cb hijack;
+	const char *protocol; /* of an upgrade; NULL for Docker's raw stream */
 };
 
 /* http_server.c */
@@ -247,6 +248,8 @@ void http_stream_lost(struct http_stream *st);
 enum MHD_Result http_hijack_queue(struct http_req *req);
 /* Pauses the connection, and returns a duplicate of its descriptor and the input read so far. */
 int http_hijack_lend(struct http_hijack *h, struct buf *ret_early);
+/* Like http_hijack_lend(), but also frees `h`, without shutting the socket down. */
+int http_hijack_detach(struct http_hijack *h, struct buf *ret_early);
 /* Hands over a drained connection that the library has closed, or closes it unless `wanted`. */
 void http_hijack_drained(struct http_conn *c, bool wanted);
 void http_hijack_unswap(struct http_conn *c);

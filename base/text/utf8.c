@@ -1,7 +1,11 @@
 /*
- * UTF-8 validation and character counting. See utf8.h.
+ * UTF-8 validation, repair and character counting. See utf8.h.
  */
 #include "base/text/utf8.h"
+
+#include <string.h>
+
+#include "base/buf.h"
 
 size_t utf8_length(const unsigned char *s, size_t n)
 {
@@ -30,4 +34,19 @@ size_t utf8_count(const char *text)
 	for (; *text; text++)
 		n += ((unsigned char)*text & 0xc0) != 0x80;
 	return n;
+}
+
+char *utf8_repair(const char *text)
+{
+	auto_buf out = BUF_INIT(SIZE_MAX / 2);
+
+	if (!text)
+		return NULL;
+	for (const char *end = text + strlen(text); text < end;) {
+		size_t n = utf8_length((const unsigned char *)text, (size_t)(end - text));
+
+		(void)(n ? buf_add(&out, text, n) : buf_adds(&out, "\xef\xbf\xbd"));
+		text += n ? n : 1;
+	}
+	return buf_take(&out);
 }

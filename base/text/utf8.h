@@ -1,5 +1,5 @@
 /*
- * UTF-8 validation and character counting.
+ * UTF-8 validation, repair and character counting.
  */
 #pragma once
 
@@ -12,3 +12,5 @@
 size_t utf8_length(const unsigned char *s, size_t n);
 /* Returns the number of characters in a UTF-8 string. */
 size_t utf8_count(const char *text);
+/* Returns a copy with U+FFFD for each invalid byte, or NULL for NULL. The caller frees it. */
+char *utf8_repair(const char *text);

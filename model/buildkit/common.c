@@ -3,7 +3,7 @@
  */
 #include "model/buildkit/common.h"
 
-#define NS_PER_S INT64_C(1000000000)
+#include "base/clock.h"
 
 #define T struct bk_bytes
 static const struct field bytes_fields[] = {
@@ -39,8 +39,8 @@ TABLE_DEFINE(bk_error, error_fields);
 
 #define T struct bk_target
 static const struct field target_fields[] = {
-	FIELD_STR(T, 1, type, NULL, 0),
-	FIELD_STRMAP(T, 2, attrs, NULL, 0),
+	FIELD_STR(T, 1, type, "Type", 0),
+	FIELD_STRMAP(T, 2, attrs, "Attrs", 0),
 };
 #undef T
 TABLE_DEFINE(bk_target, target_fields);
@@ -107,14 +107,14 @@ const struct table bk_empty_table = {.name = "bk_empty", .size = sizeof(struct b
 
 struct bk_time bk_time_from_ns(int64_t ns)
 {
-	return (struct bk_time){.seconds = ns / NS_PER_S, .nanos = ns % NS_PER_S};
+	return (struct bk_time){.seconds = ns / NS_PER_SEC, .nanos = ns % NS_PER_SEC};
 }
 
 int64_t bk_time_to_ns(struct bk_time t)
 {
 	int64_t ns;
 
-	if (__builtin_mul_overflow(t.seconds, NS_PER_S, &ns) ||
+	if (__builtin_mul_overflow(t.seconds, NS_PER_SEC, &ns) ||
 	    __builtin_add_overflow(ns, t.nanos, &ns))
 		return 0;
 	return ns;

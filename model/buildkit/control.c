@@ -7,6 +7,7 @@
 static const struct field cache_options_fields[] = {
 	FIELD_STR(T, 1, old_export_ref, NULL, 0),
 	FIELD_STRS(T, 2, old_import_refs, NULL, 0),
+	FIELD_STRMAP(T, 3, old_export_attrs, NULL, 0),
 	FIELD_LIST(T, 4, exports, NULL, 0, bk_target),
 	FIELD_LIST(T, 5, imports, NULL, 0, bk_target),
 };
@@ -25,10 +26,11 @@ static const struct field solve_request_fields[] = {
 	FIELD_OBJ(T, 8, cache, NULL, 0, bk_cache_options),
 	FIELD_STRS(T, 9, entitlements, NULL, 0),
 	FIELD_MAP(T, 10, frontend_inputs, NULL, 0, bk_definition),
-	FIELD_BOOL(T, 11, internal, NULL, 0),
 	FIELD_BYTES(T, 12, source_policy, NULL, 0),
 	FIELD_LIST(T, 13, exporters, NULL, 0, bk_target),
+	FIELD_BOOL(T, 14, session_exporter, NULL, 0),
 	FIELD_STR(T, 15, source_policy_session, NULL, 0),
+	FIELD_BOOL(T, 17, proxy_network, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(bk_solve_request, solve_request_fields);

@@ -12,7 +12,6 @@
 #define BK_INFO BK_CONTROL "Info"                /* bk_empty, bk_info */
 #define BK_DISK_USAGE BK_CONTROL "DiskUsage"     /* bk_filters, bk_usages */
 #define BK_PRUNE BK_CONTROL "Prune"              /* bk_prune_request, a stream of bk_usage */
-#define BK_SESSION BK_CONTROL "Session"          /* streams of bk_bytes that carry a session */
 
 #define BK_FRONTEND_DOCKERFILE "dockerfile.v0"
 #define BK_FRONTEND_GATEWAY "gateway.v0"
@@ -22,6 +21,7 @@
 struct bk_cache_options {
 	char *old_export_ref;
 	struct strs old_import_refs;
+	struct strmap old_export_attrs;
 	LIST_OF(struct bk_target) exports;
 	LIST_OF(struct bk_target) imports;
 };
@@ -38,10 +38,11 @@ struct bk_solve_request {
 	struct bk_cache_options cache;
 	struct strs entitlements;
 	MAP_OF(struct bk_definition) frontend_inputs;
-	bool internal;
 	struct bytes source_policy;
 	LIST_OF(struct bk_target) exporters;
+	bool session_exporter;
 	char *source_policy_session;
+	bool proxy_network;
 };
 extern const struct table bk_solve_request_table;
 

@@ -17,6 +17,10 @@
 /* The metadata key whose value is the `ref` of Control.Solve. */
 #define BK_BUILD_ID "buildkit-controlapi-buildid"
 
+/* The key of a result's metadata for the image's configuration. With `refs`, "/PLATFORM" follows.
+ */
+#define BK_IMAGE_CONFIG "containerimage.config"
+
 struct bk_capability {
 	char *id;
 	bool enabled;

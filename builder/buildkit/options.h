@@ -1,0 +1,19 @@
+/*
+ * Turning the options of a Solve call into the builder's request.
+ *
+ * These functions fail with -EINVAL for a malformed option, and with -ENOSYS for a feature that
+ * Shoal lacks. The caller frees their results even after a failure.
+ */
+#pragma once
+
+#include "builder/builder.h"
+#include "model/buildkit/control.h"
+#include "model/buildkit/gateway.h"
+
+/* Reads the outputs of Control.Solve, and refuses what no build could honor. */
+int options_read_exports(const struct bk_solve_request *solve, struct build_exports *ret,
+			 struct err *e);
+/* Reads what to build, from `gateway` if that is not NULL, and otherwise from `solve` alone. */
+int options_read_request(const struct bk_solve_request *solve,
+			 const struct bk_gateway_request *gateway, struct build_request *ret,
+			 struct err *e);

@@ -1,0 +1,14 @@
+/*
+ * Sessions: the connections on which the daemon calls a client.
+ */
+#pragma once
+
+#include "builder/common/client.h"
+
+struct session;
+
+/* Waits until the session `id` has connected, and returns a reference to it. */
+int session_find(const char *id, struct cancel *cancel, struct session **ret, struct err *e);
+void session_unref(struct session *s); /* accepts NULL */
+/* Returns the session's services. NULL gives a client that offers none. */
+const struct build_client *session_client(const struct session *s);
