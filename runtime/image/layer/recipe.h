@@ -41,6 +41,9 @@ void recipe_add(struct recipe_writer *w, const void *p, size_t n, uint64_t consu
 void recipe_file(struct recipe_writer *w, uint64_t start, uint64_t size, const char *path);
 /* Checks a chunk of that content, as it was unpacked, against the tar. Chunks must be in order. */
 void recipe_match(struct recipe_writer *w, uint64_t at, const void *p, size_t n);
+/* These two replace the three above for a caller that produces the tar itself, in order. */
+void recipe_write_literal(struct recipe_writer *w, const void *p, size_t n);
+void recipe_write_file(struct recipe_writer *w, uint64_t size, const char *path);
 /* Finishes the recipe. Returns 0, -ENOTSUP if the blob must be kept instead, or a write error. */
 int recipe_end(struct recipe_writer *w, struct err *e);
 

@@ -104,6 +104,21 @@ static void recipe_release(struct recipe_writer *w, size_t n)
 	w->base += n;
 }
 
+static void recipe_put_literal(struct recipe_writer *w, const void *p, size_t n)
+{
+	recipe_put(w, "L", 1, ZSTD_e_continue);
+	recipe_put_number(w, n);
+	recipe_put(w, p, n, ZSTD_e_continue);
+}
+
+static void recipe_put_file(struct recipe_writer *w, uint64_t size, const char *path)
+{
+	recipe_put(w, "F", 1, ZSTD_e_continue);
+	recipe_put_number(w, size);
+	recipe_put_number(w, strlen(path));
+	recipe_put(w, path, strlen(path), ZSTD_e_continue);
+}
+
 /* Writes the window's bytes before the offset `until` as an 'L' record. */
 static void recipe_literal(struct recipe_writer *w, uint64_t until)
 {
@@ -114,9 +129,7 @@ static void recipe_literal(struct recipe_writer *w, uint64_t until)
 	n = (size_t)MIN_OF(until - w->base, (uint64_t)recipe_waiting(w));
 	if (n == 0)
 		return;
-	recipe_put(w, "L", 1, ZSTD_e_continue);
-	recipe_put_number(w, n);
-	recipe_put(w, w->window.p + w->skip, n, ZSTD_e_continue);
+	recipe_put_literal(w, w->window.p + w->skip, n);
 	recipe_release(w, n);
 }
 
@@ -146,10 +159,7 @@ void recipe_file(struct recipe_writer *w, uint64_t start, uint64_t size, const c
 		w->unfit = true;
 		return;
 	}
-	recipe_put(w, "F", 1, ZSTD_e_continue);
-	recipe_put_number(w, size);
-	recipe_put_number(w, strlen(path));
-	recipe_put(w, path, strlen(path), ZSTD_e_continue);
+	recipe_put_file(w, size, path);
 	w->file_end = start + size;
 }
 
@@ -162,6 +172,19 @@ void recipe_match(struct recipe_writer *w, uint64_t at, const void *p, size_t n)
 		w->unfit = true;
 	else
 		recipe_release(w, n);
+}
+
+void recipe_write_literal(struct recipe_writer *w, const void *p, size_t n)
+{
+	recipe_put_literal(w, p, n);
+	w->base += n;
+}
+
+void recipe_write_file(struct recipe_writer *w, uint64_t size, const char *path)
+{
+	if (size > 0)
+		recipe_put_file(w, size, path);
+	w->base += size;
 }
 
 int recipe_end(struct recipe_writer *w, struct err *e)

@@ -3,7 +3,6 @@
  */
 #include "runtime/image/snapshot/snapshot.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,9 +11,8 @@
 
 #include "base/file.h"
 #include "base/limits/ids.h"
+#include "runtime/image/layer/usage.h"
 #include "runtime/image/store/store_impl.h"
-
-#define USAGE_DEPTH 256 /* limits open descriptors; deeper files are not counted */
 
 static const struct field snapshot_fields[] = {
 	FIELD_STR(struct snapshot, 0, image_id, "ImageId", 0),
@@ -348,33 +346,6 @@ int snapshot_remove(struct image_store *store, const char *container_id, struct 
 	return rc;
 }
 
-/* Sums the file sizes under a directory. Each hard link is counted separately. */
-static int usage_below(int dirfd, const char *name, int depth, int64_t *ret, struct err *e)
-{
-	int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), rc = 0;
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-	struct stat st;
-
-	if (!dir) {
-		rc = errno == ENOENT ? 0 : err_sys(e, "cannot read directory %s", name);
-		if (fd >= 0)
-			close(fd);
-		return rc;
-	}
-	for (struct dirent *d; rc == 0 && (d = readdir(dir));) {
-		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
-			continue;
-		if (fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-			continue; /* a running container may have just removed it */
-		if (S_ISDIR(st.st_mode) && depth < USAGE_DEPTH)
-			rc = usage_below(fd, d->d_name, depth + 1, ret, e);
-		else if (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode))
-			*ret += st.st_size;
-	}
-	closedir(dir);
-	return rc;
-}
-
 int snapshot_usage(struct image_store *store, const char *container_id, int64_t *ret_bytes,
 		   struct err *e)
 {
@@ -382,5 +353,5 @@ int snapshot_usage(struct image_store *store, const char *container_id, int64_t 
 	int rc = container_check(container_id, e);
 
 	*ret_bytes = 0;
-	return rc < 0 ? rc : usage_below(store->root_fd, path, 0, ret_bytes, e);
+	return rc < 0 ? rc : dir_usage(store->root_fd, path, ret_bytes, e);
 }

@@ -1,0 +1,14 @@
+/*
+ * Measuring a directory that a container may be modifying.
+ */
+#pragma once
+
+#include <stdint.h>
+
+#include "base/err.h"
+
+/*
+ * Adds the sizes of the files under `name` to `*ret`, in bytes. Each hard link is counted
+ * separately. A missing directory is empty.
+ */
+int dir_usage(int dirfd, const char *name, int64_t *ret, struct err *e);
