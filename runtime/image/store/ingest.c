@@ -158,23 +158,64 @@ static int publish_one(struct image_store *store, const struct ingest_image *ima
 	return rc == 0 && image->index ? index_put(store, image->index, e) : rc;
 }
 
-/* The files must be durable before the rows that refer to them. */
-int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t n, struct err *e)
+/* Returns whether the query has a row. A failure counts as none. */
+static bool row_exists(struct image_store *store, const char *sql, const char *id, const char *text)
 {
-	auto_store_lock *held = NULL;
-	auto_tx tx = {0};
-	size_t bytes = 0;
-	int rc;
+	auto_stmt *st = NULL;
 
-	if (syncfs(in->store->layers_fd) < 0)
-		return err_sys(e, "cannot sync the layers to disk");
-	for (size_t i = 0; i < n; i++)
+	if (db_prepare(store->db, sql, &st, NULL) < 0)
+		return false;
+	db_bind_text(st, 1, id);
+	db_bind_text(st, 2, text);
+	return db_step(st, NULL) == DB_ROW;
+}
+
+/* Returns whether the store has the image with this manifest and these names. */
+static bool is_published(struct image_store *store, const struct ingest_image *image)
+{
+	bool same = !image->index &&
+		    row_exists(store, "SELECT 1 FROM images WHERE id = ?1 AND ?2 IN ('', manifest)",
+			       image->id, str_or_empty(image->manifest_digest));
+
+	for (size_t i = 0; same && i < image->names->n; i++)
+		same = row_exists(store, "SELECT 1 FROM names WHERE image = ?1 AND ref = ?2",
+				  image->id, image->names->v[i]);
+	return same;
+}
+
+/*
+ * Begins the transaction, with the lock held. The files must be durable before the rows that refer
+ * to them. If only the times of the tags will change, as after a cached build, nothing is synced.
+ */
+static int publish_begin(struct image_store *store, const struct ingest_image *images, size_t n,
+			 struct db_tx *ret, struct err *e)
+{
+	bool published = true;
+	size_t bytes = 0;
+	int rc = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		published = published && is_published(store, &images[i]);
 		bytes += images[i].config_n + images[i].manifest_n +
 			 strlen(str_or_empty(images[i].index));
-	held = store_lock(in->store);
-	rc = db_room(held->db, bytes, e);
+	}
+	if (published)
+		return db_begin(store->db, ret, e);
+	store_unlock_at(&store);
+	if (syncfs(store->layers_fd) < 0)
+		rc = err_sys(e, "cannot sync the layers to disk");
+	store_lock(store);
 	if (rc == 0)
-		rc = db_begin_durable(held->db, &tx, e);
+		rc = db_room(store->db, bytes, e);
+	return rc < 0 ? rc : db_begin_durable(store->db, ret, e);
+}
+
+int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t n, struct err *e)
+{
+	auto_store_lock *held = store_lock(in->store);
+	auto_tx tx = {0};
+	int rc = publish_begin(held, images, n, &tx, e);
+
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		rc = publish_one(held, &images[i], e);
 	if (rc == 0)

@@ -62,6 +62,23 @@ static const char *const store_schema[] = {
 	"UPDATE names SET tagged_ns = (SELECT tagged_ns FROM images WHERE id = names.image);",
 };
 
+/*
+ * Tables that releases without a builder can ignore, so they do not change the schema's version.
+ * Such a release may delete the layers that they refer to.
+ */
+static const char store_extras[] =
+	/* The images of a name that was built for several platforms. */
+	"CREATE TABLE IF NOT EXISTS name_platforms ("
+	" ref TEXT REFERENCES names (ref) ON DELETE SET NULL," /* NULL until the next collection */
+	" position INTEGER NOT NULL,"
+	" layer INTEGER,"
+	" doc TEXT NOT NULL,"
+	" UNIQUE (ref, position)"
+	") STRICT;"
+	"CREATE TRIGGER IF NOT EXISTS name_moved AFTER UPDATE OF image ON names"
+	" WHEN old.image != new.image"
+	" BEGIN UPDATE name_platforms SET ref = NULL WHERE ref = old.ref; END;";
+
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
 					  "containers and all files are kept, but "
 					  "images that the database lacks must be loaded or pulled "
@@ -202,6 +219,8 @@ static int store_setup(struct image_store *store, struct err *e)
 		rc = store_dirs(store, e);
 	if (rc == 0)
 		rc = db_open(path, &options, &store->db, e);
+	if (rc == 0)
+		rc = db_exec(store->db, store_extras, e);
 	return rc < 0 ? rc : store_recover(store, e);
 }
 

@@ -23,6 +23,15 @@
 #define LAYER_EMPTY 0
 #define LAYER_NAME_MAX 24
 
+/* SQL: the image of the rows in `snapshots` by which the build cache keeps layers (cached.c). */
+#define CACHE_IMAGE "''"
+/* SQL: defines the table `used`, which has the layers that images or containers need. */
+#define WITH_USED_LAYERS                                                                       \
+	"WITH RECURSIVE used (n) AS (SELECT layer FROM images WHERE layer IS NOT NULL"         \
+	" UNION SELECT layer FROM snapshots WHERE layer IS NOT NULL AND image != " CACHE_IMAGE \
+	" UNION SELECT layer FROM name_platforms WHERE layer IS NOT NULL AND ref IS NOT NULL"  \
+	" UNION SELECT parent FROM layers JOIN used USING (n) WHERE parent IS NOT NULL)"
+
 struct image_store {
 	char *root; /* absolute */
 	int root_fd;
@@ -81,6 +90,9 @@ struct layer_needed {
  */
 int layer_need(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
 	       struct err *e);
+/* Like layer_need(), for a layer whose directory `needed->work` is complete. It needs no blob. */
+int layer_add(struct image_store *store, const struct layer_needed *needed, int64_t size,
+	      int64_t *ret, struct err *e);
 /* Finds and pins a layer. Returns 1 if it exists, 0 if not, or -errno. Takes the lock itself. */
 int layer_find(struct image_store *store, const char *chain_id, int64_t *ret, struct err *e);
 /* Releases one pin. Takes the lock itself. */

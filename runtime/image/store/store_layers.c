@@ -291,6 +291,24 @@ int layer_need(struct image_store *store, const struct layer_needed *needed, int
 	return rc;
 }
 
+int layer_add(struct image_store *store, const struct layer_needed *needed, int64_t size,
+	      int64_t *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	bool missing = false;
+	int rc = layer_known(held, needed->chain_id, ret, &missing, e);
+
+	if (rc == 0 && missing) { /* as in layer_need() */
+		store_unlock_at(&held);
+		if (syncfs(store->layers_fd) < 0)
+			rc = err_sys(e, "cannot sync layer %s to disk", needed->diff_id);
+		store_lock(held);
+	}
+	if (rc == 0 && *ret == 0)
+		rc = db_room(held->db, 0, e);
+	return rc < 0 ? rc : layer_settle(held, needed, size, ret, e);
+}
+
 static bool layer_is_among(const int64_t *layers, size_t n, int64_t layer)
 {
 	for (size_t i = 0; i < n; i++)
@@ -319,6 +337,7 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 			    "WITH RECURSIVE live (n) AS ("
 			    " SELECT layer FROM images WHERE layer IS NOT NULL"
 			    " UNION SELECT layer FROM snapshots WHERE layer IS NOT NULL"
+			    " UNION SELECT layer FROM name_platforms WHERE layer IS NOT NULL"
 			    " UNION SELECT parent FROM layers JOIN live USING (n)"
 			    "  WHERE parent IS NOT NULL)"
 			    " SELECT n, chain, parent FROM layers"
@@ -358,7 +377,9 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
 			 struct strs *ret_chains, struct err *e)
 {
-	return layers_collect(store, true, ret_gone, ret_chains, e);
+	int rc = db_exec(store->db, "DELETE FROM name_platforms WHERE ref IS NULL", e);
+
+	return rc < 0 ? rc : layers_collect(store, true, ret_gone, ret_chains, e);
 }
 
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)

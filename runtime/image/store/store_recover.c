@@ -90,12 +90,16 @@ static int recover_layer(struct image_store *store, int dirfd, const char *name,
 	if (n == LAYER_EMPTY)
 		return 0;
 	store_layer_number_used(store, n);
-	rc = db_prepare(store->db, "SELECT 1 FROM layers WHERE n = ?1", &st, e);
+	rc = db_prepare(store->db,
+			"SELECT EXISTS (SELECT 1 FROM snapshots WHERE container = 'cache/' || ?1)"
+			" FROM layers WHERE n = ?1",
+			&st, e);
 	if (rc < 0)
 		return rc;
 	db_bind_int(st, 1, n);
 	rc = db_step(st, e);
-	if (rc == DB_ROW)
+	/* A layer that only the build cache keeps stays disposable. */
+	if (rc == DB_ROW && !db_int(st, 0))
 		store_layer_mark_needed(store, n);
 	if (rc != DB_DONE)
 		return MIN_OF(rc, 0);
@@ -108,7 +112,10 @@ static int recover_layer(struct image_store *store, int dirfd, const char *name,
 static int snapshots_without_files(struct image_store *store, struct strs *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "SELECT substr(container, 1, 64) FROM snapshots", &st, e);
+	int rc = db_prepare(
+		store->db,
+		"SELECT substr(container, 1, 64) FROM snapshots WHERE image != " CACHE_IMAGE, &st,
+		e);
 
 	if (rc < 0)
 		return rc;

@@ -12,8 +12,9 @@ int image_usage(struct image_store *store, struct image_usage *ret, struct err *
 	auto_store_lock *held = store_lock(store);
 	auto_stmt *st = NULL;
 	int rc = db_prepare(held->db,
-			    "SELECT coalesce(sum(size), 0), count(*),"
-			    " (SELECT count(*) FROM images) FROM layers",
+			    WITH_USED_LAYERS
+			    " SELECT coalesce(sum(size), 0), (SELECT count(*) FROM layers),"
+			    " (SELECT count(*) FROM images) FROM layers JOIN used USING (n)",
 			    &st, e);
 
 	if (rc == 0)
