@@ -8,6 +8,7 @@
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
+#include <pthread.h>
 #include <string.h>
 
 #include "base/limits/daemon.h"
@@ -17,13 +18,14 @@
 #define STEPS_MAX 100000 /* steps of one match, which take a few milliseconds */
 #define HEAP_MAX_KIB 1024
 
-/* The most recently used pattern. Only the event loop's thread accesses it. */
+/* The most recently used pattern. */
 static struct {
+	pthread_mutex_t lock;
 	char text[LIMIT_FILTER_PATTERN + 1];
 	pcre2_code *code; /* NULL if the pattern is invalid */
 	pcre2_match_data *data;
 	pcre2_match_context *context;
-} last;
+} last = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /*
  * Detects syntax that Go's linear-time engine lacks, such as backreferences, lookarounds and
@@ -83,9 +85,14 @@ static void take(const char *pattern)
 
 bool pattern_fits(const char *pattern, const char *text)
 {
+	bool fits;
+
 	if (strlen(pattern) > LIMIT_FILTER_PATTERN)
 		return false;
+	pthread_mutex_lock(&last.lock);
 	take(pattern);
-	return last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
+	fits = last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
 					last.data, last.context) >= 0;
+	pthread_mutex_unlock(&last.lock);
+	return fits;
 }

@@ -10,7 +10,7 @@
 
 /*
  * Returns true if `pattern` matches anywhere in `text`. Returns false if the pattern is invalid, is
- * longer than LIMIT_FILTER_PATTERN or takes too long. The last pattern is cached, so call this only
- * on the event loop.
+ * longer than LIMIT_FILTER_PATTERN or takes too long. The last pattern is cached. Any thread may
+ * call this.
  */
 bool pattern_fits(const char *pattern, const char *text);
