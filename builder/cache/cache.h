@@ -22,11 +22,14 @@ struct build_state {
 
 /* ---- The cache ---- */
 
-/* Opens the cache and cleans up after a crash. `max_bytes` is as for build_cache_limit(). */
+/* Only allocates: the first use reads the cache. `max_bytes` is as for build_cache_limit(). */
 int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_cache **ret,
 		     struct err *e);
 void build_cache_close(struct build_cache *cache); /* all leases must be closed */
-/* Sets the size above which entries are evicted: 0 for the default, or -1 for no limit. */
+/*
+ * Sets the size above which entries are evicted after a build: 0 for the default, or -1 for no
+ * limit. This does not block.
+ */
 void build_cache_limit(struct build_cache *cache, int64_t max_bytes);
 
 /* An entry of the cache as users see it, in GET /system/df and `builder du`. */
@@ -98,6 +101,11 @@ int lease_lookup(struct build_lease *lease, const char *key, struct build_state 
 /* Records the state, with its time, under `key`, and replaces an earlier record. */
 int lease_record(struct build_lease *lease, const char *key, const struct build_state *state,
 		 const char *description, struct err *e);
+/* Like these two, for a record that also holds a text. `*ret_text` may be NULL; free it. */
+int lease_lookup_text(struct build_lease *lease, const char *key, struct build_state *ret,
+		      char **ret_text, struct err *e);
+int lease_record_text(struct build_lease *lease, const char *key, const struct build_state *state,
+		      const char *description, const char *text, struct err *e);
 
 /* ---- Workspaces ---- */
 
@@ -107,6 +115,7 @@ struct build_workspace {
 	struct build_state parent;
 	char *dir;          /* an absolute path with room for the step's other temporary files */
 	char *upper, *work; /* below `dir` */
+	char *options;      /* for overlayfs; they allow only one mount with `work` */
 	struct strs lowers; /* topmost first; at least one */
 };
 
@@ -140,8 +149,8 @@ struct cache_dir_options {
 	const char *key; /* any text; NULL for a temporary directory that is removed on closing */
 	const char *description;
 	enum cache_sharing sharing;
-	bool reset;           /* start with an empty directory, and drop the earlier one */
-	bool drop_if_crashed; /* it is not kept if the daemon or the host stops while it is open */
+	bool reset; /* drop the earlier ones, if this is the lease's first use of the key */
+	bool drop_if_crashed; /* drop it if the daemon is killed; implied for all but mounts */
 };
 
 struct cache_dir {

@@ -1,0 +1,226 @@
+/*
+ * The cache's layers and records, and the states that leases hold. See cache.h.
+ */
+#include <assert.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/clock.h"
+#include "base/limits/build_cache.h"
+#include "builder/cache/cache_impl.h"
+
+/* ---- Layers ---- */
+
+static struct cache_layer *layer_find(struct build_cache *cache, const char *chain)
+{
+	struct cache_layer *layer;
+
+	HASH_FIND_STR(cache->layers, chain, layer);
+	return layer;
+}
+
+int cache_layer_get(struct build_cache *cache, const char *chain, struct cache_layer **ret,
+		    struct err *e)
+{
+	struct cache_layer *layer = layer_find(cache, chain), *parent = NULL;
+	struct cached_layer stored = {0};
+	int rc = 1;
+
+	if (layer) {
+		*ret = layer;
+		return 1;
+	}
+	if (*chain && (rc = cached_layer_pin(cache->store, chain, &stored, e)) <= 0)
+		return rc;
+	if (*stored.parent && (rc = cache_layer_get(cache, stored.parent, &parent, e)) <= 0) {
+		cached_layer_unpin(cache->store, stored.number);
+		return rc;
+	}
+	layer = xcalloc(1, sizeof *layer);
+	layer->stored = stored;
+	layer->parent = parent;
+	layer->depth = parent ? parent->depth + 1 : *chain != '\0';
+	if (parent)
+		parent->n_children++;
+	HASH_ADD_STR(cache->layers, stored.chain, layer);
+	*ret = layer;
+	return 1;
+}
+
+void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer)
+{
+	assert(layer->n_children == 0 && layer->n_users == 0);
+	while (layer->records) {
+		index_delete_record(cache, layer->records->key);
+		cache_record_free(cache, layer->records);
+	}
+	if (layer->parent)
+		layer->parent->n_children--;
+	if (layer->depth > 0)
+		*LIST_ADD(&cache->released.list) = layer->stored.number;
+	HASH_DEL(cache->layers, layer);
+	free(layer);
+}
+
+void cache_layer_release(struct build_cache *cache, struct cache_layer *layer)
+{
+	while (layer && !layer->records && layer->n_children == 0 && layer->n_users == 0) {
+		struct cache_layer *parent = layer->parent;
+
+		cache_layer_remove(cache, layer);
+		layer = parent;
+	}
+}
+
+/* ---- States ---- */
+
+static struct build_state lease_hold(struct build_lease *lease, struct cache_layer *layer,
+				     int64_t created_ns)
+{
+	struct build_state state = {.layer = layer->stored.number, .created_ns = created_ns};
+
+	layer->n_users++;
+	*LIST_ADD(&lease->layers) = layer;
+	memcpy(state.chain, layer->stored.chain, sizeof state.chain);
+	return state;
+}
+
+int lease_chain(struct build_lease *lease, const char *chain, struct build_state *ret,
+		struct err *e)
+{
+	auto_cache_lock *held = cache_lock(lease->cache);
+	struct cache_layer *layer;
+	int rc = cache_layer_get(held, chain, &layer, e);
+
+	if (rc > 0)
+		*ret = lease_hold(lease, layer, 0);
+	return rc;
+}
+
+int lease_image(struct build_lease *lease, const char *id, struct build_state *ret, struct err *e)
+{
+	char chain[DIGEST_TEXT_LEN + 1];
+	int rc = cached_image_chain(lease->cache->store, id, chain, e);
+
+	if (rc == 0)
+		rc = lease_chain(lease, chain, ret, e);
+	if (rc == 0)
+		return err_set(e, -ENOENT,
+			       "image %s was removed, or its layers are missing: load or pull it "
+			       "again",
+			       id);
+	return MIN_OF(rc, 0);
+}
+
+const struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state)
+{
+	auto_cache_lock *held = cache_lock(lease->cache);
+	const struct cache_layer *layer = *state->chain ? layer_find(held, state->chain) : NULL;
+
+	assert(layer || !*state->chain);
+	return layer;
+}
+
+static void diff_ids_add(const struct cache_layer *layer, struct strs *ret)
+{
+	if (!layer)
+		return;
+	diff_ids_add(layer->parent, ret);
+	strs_add(ret, layer->stored.diff_id);
+}
+
+int lease_diff_ids(struct build_lease *lease, const struct build_state *state, struct strs *ret,
+		   struct err *e)
+{
+	diff_ids_add(lease_layer(lease, state), ret);
+	return 0;
+}
+
+/* ---- Records ---- */
+
+static struct cache_record *record_find(struct build_cache *cache, const char *key)
+{
+	struct cache_record *record;
+
+	HASH_FIND_STR(cache->records, key, record);
+	return record;
+}
+
+struct cache_record *cache_record_add(struct build_cache *cache, const char *key,
+				      struct cache_layer *layer)
+{
+	size_t n = strlen(key);
+	struct cache_record *record = xcalloc(1, sizeof *record + n + 1);
+
+	memcpy(record->key, key, n + 1);
+	record->layer = layer;
+	DL_APPEND(layer->records, record);
+	HASH_ADD_KEYPTR(hh, cache->records, record->key, n, record);
+	return record;
+}
+
+void cache_record_free(struct build_cache *cache, struct cache_record *record)
+{
+	DL_DELETE(record->layer->records, record);
+	HASH_DEL(cache->records, record);
+	free(record->stamp.description);
+	free(record);
+}
+
+void cache_record_release(struct build_cache *cache, struct cache_record *record)
+{
+	struct cache_layer *layer = record->layer;
+
+	cache_record_free(cache, record);
+	cache_layer_release(cache, layer);
+}
+
+int lease_lookup_text(struct build_lease *lease, const char *key, struct build_state *ret,
+		      char **ret_text, struct err *e)
+{
+	auto_cache_lock *held = cache_lock(lease->cache);
+	struct cache_record *record = record_find(held, key);
+	int rc = record && ret_text ? index_get_text(held, key, ret_text, e) : 0;
+
+	if (!record || rc < 0)
+		return rc;
+	cache_stamp_use(&record->stamp);
+	*ret = lease_hold(lease, record->layer, record->stamp.created_ns);
+	return 1;
+}
+
+int lease_lookup(struct build_lease *lease, const char *key, struct build_state *ret, struct err *e)
+{
+	return lease_lookup_text(lease, key, ret, NULL, e);
+}
+
+int lease_record_text(struct build_lease *lease, const char *key, const struct build_state *state,
+		      const char *description, const char *text, struct err *e)
+{
+	auto_cache_lock *held = cache_lock(lease->cache);
+	struct cache_record *record = record_find(held, key);
+	struct cache_layer *layer;
+	int rc;
+
+	if (record)
+		cache_record_release(held, record);
+	rc = cache_layer_get(held, state->chain, &layer, e);
+	if (rc < 0)
+		return rc;
+	assert(rc > 0); /* the state is leased or empty */
+	record = cache_record_add(held, key, layer);
+	cache_stamp_init(&record->stamp, description, state->created_ns);
+	record->stamp.last_used_ns = clock_wall_ns();
+	record->stamp.usage_count = 1;
+	rc = index_put_record(held, record, text, e);
+	if (rc < 0)
+		cache_record_release(held, record);
+	cache_schedule(held, LIMIT_BUILD_CACHE_SYNC_MS);
+	return rc;
+}
+
+int lease_record(struct build_lease *lease, const char *key, const struct build_state *state,
+		 const char *description, struct err *e)
+{
+	return lease_record_text(lease, key, state, description, NULL, e);
+}
