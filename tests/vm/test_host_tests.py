@@ -42,6 +42,9 @@ SELECTED = {
     "test_reboot.py": ["a_clean_end_stays_one_and_is_not_started_again"],
     "test_clients.py": ["killed_for_memory_while_it_runs"],
     "test_daemon_killed.py": ["an_oom_kill_is_remembered"],
+    "test_build_run.py": ["running_out_of_memory_is_reported", "a_step_has_a_share_of_the_pids",
+                          "a_fork_loop_is_killed", "mount_points_stay_out_of_the_layer", "bind_mounts"],
+    "vm_build_binfmt.py": [],
 }
 if os.environ.get("SHOAL_VM_LONG"):
     SELECTED.update({name: [] for name in (

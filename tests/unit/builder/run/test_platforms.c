@@ -63,10 +63,10 @@ static void test_the_host_comes_first(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_entries_are_matched_by_their_magic),
-		cmocka_unit_test(test_unusable_entries_are_ignored),
-		cmocka_unit_test(test_the_host_comes_first),
+		TEST(test_entries_are_matched_by_their_magic),
+		TEST(test_unusable_entries_are_ignored),
+		TEST(test_the_host_comes_first),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return RUN_TESTS(tests);
 }
