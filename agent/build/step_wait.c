@@ -144,7 +144,7 @@ static int step_start(struct step_wait *w, struct err *e)
 		rc = shim_start(shim, LIMIT_BUILD_SHIM_MS, &code, e);
 	if (!code)
 		return rc;
-	w->exit->bad_format = rc == -ENOEXEC;
+	w->exit->not_executed = true;
 	step_set_reason(w->exit, err_text(e));
 	*e = ERR_INIT;
 	return 0;

@@ -13,7 +13,7 @@
 
 #define SCRIPT_DIR "/dev/pipes"
 
-/* Takes ownership of `text`, and returns a copy that is valid until run_mounts_done(). */
+/* Frees `text`, and returns a copy that is valid until run_mounts_done(). */
 static char *run_keep_text(struct run_mounts *m, char *text)
 {
 	strs_add(&m->texts, text);
@@ -23,20 +23,14 @@ static char *run_keep_text(struct run_mounts *m, char *text)
 
 /* ---- Variables ---- */
 
-/* Returns the index of the variable with the name that `text` starts with, or env->n. */
-static size_t run_env_find(const struct strs *env, const char *text)
+/* Returns the index of the variable, or env->n. */
+static size_t run_env_find(const struct strs *env, const char *name)
 {
-	size_t n = strcspn(text, "="), i = 0;
+	size_t n = strlen(name), i = 0;
 
-	while (i < env->n && (strncmp(env->v[i], text, n) != 0 || env->v[i][n] != '='))
+	while (i < env->n && (strncmp(env->v[i], name, n) != 0 || env->v[i][n] != '='))
 		i++;
 	return i;
-}
-
-static void run_env_default(struct run_mounts *m, const char *variable)
-{
-	if (run_env_find(&m->env, variable) == m->env.n)
-		strs_add(&m->env, variable);
 }
 
 static int run_env_add_secret(struct run_mounts *m, const struct plan_mount *p,
@@ -150,11 +144,9 @@ static int run_secret_add(struct run_mounts *m, const struct plan_mount *p, stru
 
 static int run_ssh_add(struct run_mounts *m, const struct plan_mount *p, struct err *e)
 {
-	auto_free char *variable = xasprintf("SSH_AUTH_SOCK=%s", p->target);
 	struct ssh_socket *socket = NULL;
 	int rc = ssh_socket_open(m->job, p->id, p->uid, p->gid, p->mode & 0777, &socket, e);
 
-	run_env_default(m, variable);
 	if (rc == -ENOENT && p->required)
 		return err_set(e, rc,
 			       "no SSH key \"%s\" forwarded from the client: build with --ssh %s",
@@ -210,7 +202,7 @@ int run_mounts_open(struct run_mounts *m, struct err *e)
 	STRS_EACH (variable, &run->env)
 		strs_add(&m->env, variable);
 	STRS_EACH (variable, &run->proxy_env)
-		run_env_default(m, variable);
+		strs_add(&m->env, variable);
 	if (run->script.name)
 		run_script_add(m, &run->script);
 	for (size_t i = 0; rc == 0 && i < run->mounts.n; i++)

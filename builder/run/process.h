@@ -56,7 +56,7 @@ struct build_process {
 };
 
 struct build_exit {
-	int code;                 /* 126 or 127 if the program cannot be executed */
-	bool bad_format;          /* the kernel does not know the program's format */
+	int code;
+	bool not_executed; /* the program could not be executed; the code is 126 or 127 */
 	char reason[ERR_MSG_MAX]; /* why it failed, if more is known than the code */
 };

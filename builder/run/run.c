@@ -1,7 +1,6 @@
 /*
  * Runs a RUN step, and words its failures as BuildKit does. See run.h.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "builder/run/run_impl.h"
@@ -59,22 +58,20 @@ static void run_output(void *arg, enum build_log_stream stream, const void *p, s
 }
 
 /* The reason also goes to the output, because the classic API reports only the exit code. */
-static int run_failed(struct run_mounts *m, struct build_exit *exit, struct err *e)
+static int run_failed(struct run_mounts *m, const struct build_exit *exit, struct err *e)
 {
 	const char *platform = m->step->platform;
-	auto_free char *line = NULL;
+	auto_free char *reason = NULL;
 
-	if (exit->bad_format && !run_platform_is_supported(platform))
-		(void)snprintf(exit->reason, sizeof exit->reason,
-			       "exec format error: this host has no emulator for %s; register one "
-			       "in binfmt_misc with the flag F, for example by installing "
-			       "qemu-user-static",
-			       platform);
 	if (!exit->reason[0])
 		return err_set(e, -ECHILD, "exit code: %d", exit->code);
-	line = xasprintf("%s\n", exit->reason);
-	run_output(m, BUILD_STDERR, line, strlen(line));
-	return err_set(e, -ECHILD, "exit code: %d: %s", exit->code, exit->reason);
+	if (exit->not_executed && !run_platform_is_supported(platform))
+		reason = xasprintf("%s: this host has no emulator for %s; install qemu-user-static, or "
+				   "register another in binfmt_misc with the flag F\n", exit->reason, platform);
+	else
+		reason = xasprintf("%s\n", exit->reason);
+	run_output(m, BUILD_STDERR, reason, strlen(reason));
+	return err_set(e, -ECHILD, "exit code: %d: %.*s", exit->code, (int)strlen(reason) - 1, reason);
 }
 
 static int run_process(struct run_mounts *m, const struct build_workspace *w,
