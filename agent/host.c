@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/build/builds.h"
 #include "agent/container/containers.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
@@ -30,6 +31,7 @@
 
 static void engine_free(struct engine *e)
 {
+	builds_free(e->builds);
 	containers_free(e);
 	events_done(e);
 	volume_claims_free(e->volumes);
@@ -91,6 +93,7 @@ void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
 	e->closed_arg = arg;
 	engine_hold(e);
 	e->closing = true;
+	builds_close(e);
 	containers_close(e);
 	pulls_close(e->pulls);
 	volume_plugins_close(e);
@@ -249,6 +252,9 @@ static int open_parts(struct engine *e, struct err *err)
 	rc = containers_open(e, err);
 	if (rc < 0)
 		return rc;
+	rc = builds_open(e, err);
+	if (rc < 0)
+		return rc;
 	rc = volume_plugins_open(e, err);
 	if (rc < 0)
 		return rc;
@@ -290,6 +296,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 		return rc;
 	}
 	volume_plugins_start(e);
+	builds_start(e);
 	sweep_start(e);
 	containers_restore(e);
 	*ret = e;
