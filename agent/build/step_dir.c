@@ -91,8 +91,9 @@ static int step_write_input(const struct step *s, struct step_mounts *all, struc
 	const struct engine *engine = s->host->engine;
 	auto_free char *netns =
 		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
-	const struct snapshot root = {
-		.lowers = p->lowers, .upper = (char *)p->upper, .work = (char *)p->work};
+	const struct snapshot root = {.lowers = {p->root.lower.v, p->root.lower.n},
+				      .upper = p->root.upper,
+				      .work = p->root.work};
 	const struct container_spec_input in = {.c = s->c,
 						.snapshot = &root,
 						.cgroup_parent = engine->config.cgroup_parent,
@@ -109,7 +110,7 @@ static int step_write_input(const struct step *s, struct step_mounts *all, struc
 
 	if (rc < 0)
 		return rc;
-	str_set(&shim.overlay.options, BUILD_OVERLAY_OPTIONS);
+	str_set(&shim.overlay.options, p->root.options);
 	shim.die_with_spawner = true;
 	shim.stop_timeout = 0;
 	if (p->secret_env.n)

@@ -156,7 +156,7 @@ int step_start_and_wait(struct step *s, struct build_exit *ret, struct err *e)
 	struct step_wait w = {.step = s,
 			      .exit = ret,
 			      .pids = cgroup_pids_watch(CGROUP_ROOT, group),
-			      .disk = open(s->process->upper, O_PATH | O_CLOEXEC),
+			      .disk = open(s->process->root.upper, O_PATH | O_CLOEXEC),
 			      .check_ms = clock_mono_ms() + DISK_CHECK_MS};
 	struct cancel_watch watch;
 	int rc = step_start(&w, e);

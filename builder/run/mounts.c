@@ -92,9 +92,11 @@ static int run_bind_make_writable(struct run_mounts *m, int root, struct mount_l
 {
 	struct stat st;
 
-	layers->upper = run_keep_text(m, xasprintf("%s/bind-upper-%zu", m->scratch, m->list.n));
-	layers->work = run_keep_text(m, xasprintf("%s/bind-work-%zu", m->scratch, m->list.n));
-	layers->options = (char *)BUILD_OVERLAY_OPTIONS;
+	layers->upper =
+		run_keep_text(m, xasprintf("%s/bind-upper-%zu", m->workspace->dir, m->list.n));
+	layers->work =
+		run_keep_text(m, xasprintf("%s/bind-work-%zu", m->workspace->dir, m->list.n));
+	layers->options = m->workspace->options;
 	if (fstat(root, &st) < 0 || mkdir(layers->work, 0700) < 0 ||
 	    mkdir(layers->upper, 0700) < 0 || chown(layers->upper, st.st_uid, st.st_gid) < 0 ||
 	    chmod(layers->upper, st.st_mode & 07777) < 0)

@@ -8,9 +8,6 @@
 #include "builder/common/request.h"
 #include "runtime/container/root/mount_overlay.h"
 
-/* Nothing that a step writes has to reach the disk before it is committed, hence "volatile". */
-#define BUILD_OVERLAY_OPTIONS "redirect_dir=off,metacopy=off,index=off,volatile"
-
 enum build_mount_kind {
 	BUILD_MOUNT_HOST,   /* the host's `path` */
 	BUILD_MOUNT_LAYERS, /* `path` inside `layers`; writable if they have an upper directory */
@@ -38,8 +35,7 @@ struct build_process {
 	const char *user;   /* resolved in the root; NULL for root */
 	const char *cwd;
 
-	struct strs lowers; /* of the root file system, topmost first */
-	const char *upper, *work;
+	struct mount_layers root;
 	const struct build_mount *mounts;
 	size_t n_mounts;
 
@@ -57,6 +53,6 @@ struct build_process {
 
 struct build_exit {
 	int code;
-	bool not_executed; /* the program could not be executed; the code is 126 or 127 */
+	bool not_executed;        /* the program could not be executed; the code is 126 or 127 */
 	char reason[ERR_MSG_MAX]; /* why it failed, if more is known than the code */
 };

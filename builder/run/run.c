@@ -66,36 +66,39 @@ static int run_failed(struct run_mounts *m, const struct build_exit *exit, struc
 	if (!exit->reason[0])
 		return err_set(e, -ECHILD, "exit code: %d", exit->code);
 	if (exit->not_executed && !run_platform_is_supported(platform))
-		reason = xasprintf("%s: this host has no emulator for %s; install qemu-user-static, or "
-				   "register another in binfmt_misc with the flag F\n", exit->reason, platform);
+		reason = xasprintf(
+			"%s: this host has no emulator for %s; install qemu-user-static, or "
+			"register another in binfmt_misc with the flag F\n",
+			exit->reason, platform);
 	else
 		reason = xasprintf("%s\n", exit->reason);
 	run_output(m, BUILD_STDERR, reason, strlen(reason));
-	return err_set(e, -ECHILD, "exit code: %d: %.*s", exit->code, (int)strlen(reason) - 1, reason);
+	return err_set(e, -ECHILD, "exit code: %d: %.*s", exit->code, (int)strlen(reason) - 1,
+		       reason);
 }
 
-static int run_process(struct run_mounts *m, const struct build_workspace *w,
-		       const struct strs *lowers, int *ret_exit, struct err *e)
+static int run_process(struct run_mounts *m, const struct strs *lowers, int *ret_exit,
+		       struct err *e)
 {
 	const struct build_job *job = m->job;
+	const struct build_workspace *w = m->workspace;
 	const struct plan_run *run = m->step->run;
-	const struct build_process process = {.args = &run->args,
-					      .env = &m->env,
-					      .secret_env = m->secret_env,
-					      .user = run->user,
-					      .cwd = run->cwd,
-					      .lowers = *lowers,
-					      .upper = w->upper,
-					      .work = w->work,
-					      .mounts = m->list.v,
-					      .n_mounts = m->list.n,
-					      .options = &job->request->run,
-					      .network = run_network(&job->request->run, run),
-					      .privileged = run->insecure,
-					      .classic = job->request->classic,
-					      .output = run_output,
-					      .arg = m,
-					      .cancel = job->cancel};
+	const struct build_process process = {
+		.args = &run->args,
+		.env = &m->env,
+		.secret_env = m->secret_env,
+		.user = run->user,
+		.cwd = run->cwd,
+		.root = {{lowers->v, lowers->n}, w->upper, w->work, w->options},
+		.mounts = m->list.v,
+		.n_mounts = m->list.n,
+		.options = &job->request->run,
+		.network = run_network(&job->request->run, run),
+		.privileged = run->insecure,
+		.classic = job->request->classic,
+		.output = run_output,
+		.arg = m,
+		.cancel = job->cancel};
 	auto_free char *command = NULL;
 	struct build_exit exit;
 	int rc = job->host->run(job->host->arg, &process, &exit, e);
@@ -116,14 +119,14 @@ static int run_in_workspace(const struct build_job *job, const struct run_step *
 			    const struct build_workspace *w, int *ret_exit, struct err *e)
 {
 	CLEANUP(run_mounts_done)
-	struct run_mounts m = {.job = job, .step = step, .scratch = w->dir};
+	struct run_mounts m = {.job = job, .step = step, .workspace = w};
 	CLEANUP(strs_done) struct strs lowers = {0};
 	auto_workspace stubs = {0};
 	int rc = run_mounts_open(&m, e);
 
 	if (rc == 0)
-		rc = run_stubs_create(&m, w, &stubs, &lowers, e);
-	return rc < 0 ? rc : run_process(&m, w, &lowers, ret_exit, e);
+		rc = run_stubs_create(&m, &stubs, &lowers, e);
+	return rc < 0 ? rc : run_process(&m, &lowers, ret_exit, e);
 }
 
 int run_execute(const struct build_job *job, const struct run_step *step, struct build_state *ret,

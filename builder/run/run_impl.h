@@ -12,7 +12,7 @@ struct ssh_socket;
 struct run_mounts {
 	const struct build_job *job;
 	const struct run_step *step;
-	const char *scratch; /* a directory for temporary files */
+	const struct build_workspace *workspace;
 
 	LIST_OF(struct build_mount) list;
 	struct strs env;
@@ -39,12 +39,12 @@ void run_caches_close(struct run_mounts *m);
 /* ---- stubs.c ---- */
 
 /*
- * Creates the mount points and the working directory that the root of `w` lacks. The mount points
+ * Creates the mount points and the working directory that the image lacks. The mount points
  * go to the upper directory of the zeroed `stubs`, which stays zeroed if none is missing. Appends
  * the directories that the step must use as its lower ones to `ret_lowers`.
  */
-int run_stubs_create(const struct run_mounts *m, const struct build_workspace *w,
-		     struct build_workspace *stubs, struct strs *ret_lowers, struct err *e);
+int run_stubs_create(const struct run_mounts *m, struct build_workspace *stubs,
+		     struct strs *ret_lowers, struct err *e);
 
 /* ---- platforms.c ---- */
 

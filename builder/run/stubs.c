@@ -193,9 +193,10 @@ static bool stubs_is_covered(const struct run_mounts *m, const char *path)
 	return false;
 }
 
-int run_stubs_create(const struct run_mounts *m, const struct build_workspace *w,
-		     struct build_workspace *stubs, struct strs *ret_lowers, struct err *e)
+int run_stubs_create(const struct run_mounts *m, struct build_workspace *stubs,
+		     struct strs *ret_lowers, struct err *e)
 {
+	const struct build_workspace *w = m->workspace;
 	CLEANUP(stubs_done) struct stubs s = {.image = -1, .root = -1, .upper = -1};
 	int rc = lease_mount(w->lease, &w->parent, &s.image, NULL, e);
 
