@@ -356,9 +356,11 @@ static int list_read(const struct field *f, const struct tlv_item *item, void *a
 		return -EBADMSG;
 	default:
 		pair = list_add_((void **)&strings->v, &strings->n, sizeof *strings->v);
-		if (entry_read(item, &pair->key, NULL, &pair->value, depth) == 0 && pair->value)
-			return 0;
-		return -EBADMSG;
+		if (entry_read(item, &pair->key, NULL, &pair->value, depth) < 0)
+			return -EBADMSG;
+		if (!pair->value) /* some encoders omit an empty value */
+			pair->value = xstrdup("");
+		return 0;
 	}
 }
 
