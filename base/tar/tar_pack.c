@@ -44,6 +44,8 @@ struct tar_pack {
 	int file; /* the large file that ends the piece, or -1 */
 	uint64_t file_len;
 	bool ended;
+	bool content_only;
+	const int64_t *latest_s;
 };
 
 bool tar_is_kernel_fs(int fd)
@@ -83,6 +85,12 @@ struct tar_pack *tar_pack_new(int source, const char *name, dev_t hidden)
 	buf_init(&p->piece, 2 * PIECE);
 	(void)buf_adds(&p->path, name);
 	return p;
+}
+
+void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s)
+{
+	p->content_only = true;
+	p->latest_s = latest_s;
 }
 
 static void pack_dir_leave(struct tar_pack *p)
@@ -204,13 +212,18 @@ static int pack_member(struct tar_pack *p, int looked, struct err *e)
 
 	if (fstat(looked, &st) < 0)
 		return err_sys(e, "cannot stat %.200s", buf_text(&p->path));
-	if (S_ISDIR(st.st_mode) && !(p->path.len && p->path.p[p->path.len - 1] == '/'))
+	if (S_ISDIR(st.st_mode) &&
+	    (p->path.len ? p->path.p[p->path.len - 1] != '/' : !p->content_only))
 		(void)buf_addc(&p->path, '/');
 	if (buf_status(&p->path) < 0)
 		return err_set(e, -ENAMETOOLONG, "a path below %.200s is longer than %d bytes",
 			       buf_text(&p->path), PATH_MAX - 1);
 	if (S_ISSOCK(st.st_mode))
 		return 0;
+	if (p->content_only && !p->depth)
+		return pack_dir_enter(p, looked, &st, e);
+	if (p->latest_s && st.st_mtim.tv_sec > *p->latest_s)
+		st.st_mtim.tv_sec = *p->latest_s;
 	m = (struct tar_member){.name = buf_text(&p->path),
 				.link = target,
 				.type = tar_type_of(st.st_mode),
@@ -238,7 +251,7 @@ static int pack_step(struct tar_pack *p, struct err *e)
 		return pack_member(p, looked, e);
 	if (!p->depth) {
 		p->ended = true;
-		return tar_zeros_write(TAR_END, &p->piece);
+		return p->content_only ? 0 : tar_zeros_write(TAR_END, &p->piece);
 	}
 	d = &p->dirs[p->depth - 1];
 	if (d->at == d->names.n) {

@@ -32,6 +32,12 @@ struct tar_piece {
  */
 struct tar_pack *tar_pack_new(int source, const char *name, dev_t hidden);
 void tar_pack_free(struct tar_pack *p); /* accepts NULL */
+/*
+ * Leaves out the member of the source, which must be a directory, and the end of the archive. With
+ * the name "", its files have no prefix. Times after `*latest_s` are set to it, unless that is
+ * NULL; it must outlive `p`. Call this before tar_pack_next().
+ */
+void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s);
 /* Returns 1 and a piece that is valid until the next call, 0 at the end, or -errno. */
 int tar_pack_next(struct tar_pack *p, struct tar_piece *ret, struct err *e);
 

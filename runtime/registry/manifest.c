@@ -52,7 +52,9 @@ static int document_check(const struct response *a, const struct oci_document *d
 	if (d->schema_version != 2)
 		return err_set(e, -EINVAL, "%s: expected a manifest, but the registry sent %.100s",
 			       tag, str_or_empty(a->type));
-	if (d->manifests.n > LIMIT_ARCHIVE_IMAGES || d->layers.n > LIMIT_IMAGE_LAYERS)
+	/* Other artifacts, such as a build cache, may have more layers than an image. */
+	if (d->manifests.n > LIMIT_ARCHIVE_IMAGES ||
+	    (d->layers.n > LIMIT_IMAGE_LAYERS && !oci_foreign_type(d)))
 		return err_set(e, -EMSGSIZE, "%s has more than %d images or %d layers", tag,
 			       LIMIT_ARCHIVE_IMAGES, LIMIT_IMAGE_LAYERS);
 	return 0;

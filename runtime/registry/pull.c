@@ -7,6 +7,7 @@
 
 #include "base/limits/image.h"
 #include "base/limits/share.h"
+#include "runtime/image/export/outgoing.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/ingest.h"
 #include "runtime/registry/manifest.h"
@@ -273,8 +274,8 @@ static int layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, st
 	return 0;
 }
 
-/* Pairs the offer's blobs with the diff IDs from its configuration. */
-static void layers_set(struct pull *p, const struct image_offer *o, const struct strs *diff_ids)
+/* Pairs the blobs with their diff IDs. */
+static void layers_set(struct pull *p, const struct offer_blob *blobs, const struct strs *diff_ids)
 {
 	struct layer *layers = xcalloc(diff_ids->n + 1, sizeof *layers);
 	char chain[DIGEST_TEXT_LEN + 1] = "";
@@ -283,7 +284,7 @@ static void layers_set(struct pull *p, const struct image_offer *o, const struct
 		ingest_chain(chain, diff_ids->v[i]);
 		memcpy(layers[i].chain, chain, sizeof chain);
 		layers[i].diff_id = diff_ids->v[i];
-		layers[i].blob = &o->layers.v[i];
+		layers[i].blob = &blobs[i];
 	}
 	(void)pthread_mutex_lock(&p->lock);
 	p->layers = layers;
@@ -428,7 +429,7 @@ static int image_pull(struct pull *p, const struct pending_image *b, struct err 
 		return rc;
 	rc = ingest_open(p->store, &in, e);
 	if (rc == 0) {
-		layers_set(p, &b->offer, &config.rootfs.diff_ids);
+		layers_set(p, b->offer.layers.v, &config.rootfs.diff_ids);
 		rc = image_ingest(p, in, b, config.created_ns, e);
 		ingest_close(in);
 		layers_end(p);
@@ -581,6 +582,11 @@ static int image_from_hosts(struct pull *p, const char *tag, struct err *e)
 
 /* ---- Running the pull ---- */
 
+static const char *pull_tag(const struct pull *p)
+{
+	return p->ref.digest ? p->ref.digest : p->ref.tag;
+}
+
 static int pull_error(struct pull *p, const char *tag, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
@@ -638,7 +644,7 @@ int pull_run(struct pull *p, struct err *e)
 	if (p->all_tags)
 		rc = pull_all(p, &tags, e);
 	else
-		rc = pull_one(p, p->ref.digest ? p->ref.digest : p->ref.tag, e);
+		rc = pull_one(p, pull_tag(p), e);
 	registry_conn_free(TAKE_PTR(p->conn));
 	(void)pthread_mutex_lock(&p->lock);
 	if (p->all_tags) /* p->tag points into `tags` */
@@ -648,4 +654,80 @@ int pull_run(struct pull *p, struct err *e)
 	if (rc == -ENOSPC)
 		return err_wrap(e, "no space left for the image");
 	return rc;
+}
+
+/* ---- Parts of a pull ---- */
+
+static int resolve_run(struct pull *p, char digest[DIGEST_TEXT_LEN + 1], struct image_offer *ret,
+		       struct err *e)
+{
+	char current[DIGEST_TEXT_LEN + 1];
+	struct manifest m;
+	/* Registries do not count a HEAD request against their rate limit. */
+	int rc = *digest ? manifest_digest(&p->repo, p->conn, pull_tag(p), current, e) : 0;
+
+	if (rc < 0 || (rc > 0 && strcmp(current, digest) == 0))
+		return rc;
+	rc = manifest_get(&p->repo, p->conn, pull_tag(p), &p->platform, &m, e);
+	if (rc < 0)
+		return rc;
+	memcpy(digest, m.top, sizeof m.top);
+	rc = manifest_offer(p, &m, ret, e);
+	manifest_done(&m);
+	return rc;
+}
+
+int pull_resolve(struct pull *p, char digest[DIGEST_TEXT_LEN + 1], struct image_offer *ret,
+		 struct err *e)
+{
+	int rc;
+
+	p->conn = repository_conn(&p->repo, &p->cancel);
+	rc = resolve_run(p, digest, ret, e);
+	registry_conn_free(TAKE_PTR(p->conn));
+	return rc < 0 ? pull_error(p, pull_tag(p), rc, e) : rc;
+}
+
+int pull_document(struct pull *p, struct oci_document *ret, char **ret_config, struct err *e)
+{
+	struct registry_conn *conn = repository_conn(&p->repo, &p->cancel);
+	auto_buf config = BUF_INIT(LIMIT_IMAGE_CONFIG);
+	struct manifest m;
+	int rc = manifest_top(&p->repo, conn, pull_tag(p), &m, e);
+
+	if (rc == 0 && m.document.config)
+		rc = manifest_blob(&p->repo, conn, m.document.config, &config, e);
+	if (rc == 0) {
+		*ret_config = m.document.config ? buf_take(&config) : NULL;
+		*ret = m.document;
+		m.document = (struct oci_document){0};
+	}
+	manifest_done(&m);
+	registry_conn_free(conn);
+	return rc < 0 ? pull_error(p, pull_tag(p), rc, e) : 0;
+}
+
+int pull_layers(struct pull *p, const struct pull_chain *chain, struct err *e)
+{
+	auto_free char *name = image_ref_name(&p->ref);
+	struct ingest *in;
+	int64_t top;
+	int rc = ingest_open(p->store, &in, e);
+
+	if (rc < 0)
+		return rc;
+	layers_set(p, chain->blobs, chain->diff_ids);
+	rc = layers_begin(p, in, NULL, e);
+	if (rc == 0)
+		rc = layers_unpack(p, in, &top, e);
+	for (size_t i = 0; rc == 0 && i < p->n; i++)
+		if (p->layers[i].fetch)
+			outgoing_source_note(p->store, p->layers[i].layer, name);
+	if (rc == 0)
+		rc = chain->keep(chain->arg, p->n ? p->layers[p->n - 1].chain : "", e);
+	ingest_close(in);
+	layers_end(p);
+	if (rc == -ENOSPC)
+		return err_wrap(e, "no space left for the image");
+	return rc < 0 ? request_advise(rc, e) : 0;
 }

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "runtime/image/format/oci_document.h"
 #include "runtime/image/store/store.h"
 #include "runtime/registry/fetch.h"
 
@@ -33,7 +34,7 @@ void pull_supply(struct pull *p, struct supply *supply);
  * -EBADMSG (corrupt data), -ENOSPC, -ECANCELED, or a connection error.
  */
 int pull_run(struct pull *p, struct err *e);
-/* Makes pull_run() return soon. Any thread may call this. */
+/* Makes a running call return soon. Any thread may call this. */
 void pull_cancel(struct pull *p);
 
 /* The progress of one layer. */
@@ -75,3 +76,30 @@ struct pull_result {
 };
 /* Returns the results once pull_run() has returned. They are valid until pull_free(). */
 const struct pull_result *pull_results(const struct pull *p, size_t *ret_n);
+
+/* ---- Parts of a pull, for the builder, which publishes no image. Errors as for pull_run(). ----
+ */
+
+/*
+ * Fetches the image's metadata, and sets `digest` to what the name resolves to. If `digest` already
+ * has that value, this returns 1 and fetches nothing else. Free `ret` with table_done().
+ */
+int pull_resolve(struct pull *p, char digest[DIGEST_TEXT_LEN + 1], struct image_offer *ret,
+		 struct err *e);
+/*
+ * Fetches the index or manifest that the name refers to, which need not be an image's. A manifest's
+ * configuration is returned in `*ret_config`. The caller frees both.
+ */
+int pull_document(struct pull *p, struct oci_document *ret, char **ret_config, struct err *e);
+
+/* A chain of layers, bottom first. */
+struct pull_chain {
+	const struct strs *diff_ids;
+	const struct offer_blob *blobs; /* one for each diff ID */
+	/* Called with the top layer's chain ID, or "". The layers are pinned only until it returns.
+	 */
+	int (*keep)(void *arg, const char *chain, struct err *e);
+	void *arg;
+};
+/* Downloads and unpacks those layers that the store lacks. */
+int pull_layers(struct pull *p, const struct pull_chain *chain, struct err *e);

@@ -11,18 +11,8 @@
 #include <string.h>
 
 #include "base/limits/image.h"
-#include "runtime/image/format/digest.h"
-#include "runtime/image/format/oci_document.h"
-#include "runtime/image/export/outgoing.h"
 #include "runtime/registry/registry_impl.h"
 #include "runtime/registry/upload.h"
-
-#define DOCKER_MANIFEST "application/vnd.docker.distribution.manifest.v2+json"
-#define DOCKER_CONFIG "application/vnd.docker.container.image.v1+json"
-#define DOCKER_LAYER "application/vnd.docker.image.rootfs.diff.tar.gzip"
-#define OCI_MANIFEST "application/vnd.oci.image.manifest.v1+json"
-#define OCI_CONFIG "application/vnd.oci.image.config.v1+json"
-#define OCI_LAYER "application/vnd.oci.image.layer.v1.tar"
 
 struct layer {
 	const struct outgoing_layer *layer;
@@ -43,6 +33,7 @@ struct push {
 	/* The image being pushed. The upload threads and push_poll() take the lock. */
 	pthread_mutex_t lock;
 	unsigned image;
+	const struct image_style *style;
 	struct layer *layers;
 	size_t n, next;
 	struct err err; /* the first error of any upload thread */
@@ -210,12 +201,13 @@ static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 
 		(void)snprintf(known.digest, sizeof known.digest, "%s", original->digest);
 		known.size = (uint64_t)original->size;
-		known.zstd = strstr(str_or_empty(original->media_type), "zstd");
+		if (strstr(str_or_empty(original->media_type), "zstd"))
+			known.compression = LAYER_ZSTD;
 		rc = push_offer(w, u, &known, e);
 		if (rc != 0)
 			return rc;
 	}
-	if (!outgoing_blob_known(w->push->outgoing, w->layer->layer, &known))
+	if (!outgoing_blob_known(w->push->outgoing, w->layer->layer, w->push->style, &known))
 		return 0;
 	return push_offer(w, u, &known, e);
 }
@@ -223,7 +215,8 @@ static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 static int push_send(struct pusher *w, struct upload *u, struct err *e)
 {
 	struct outgoing_blob blob;
-	int rc = outgoing_blob_open(w->push->outgoing, w->layer->layer, &blob, e);
+	int rc = outgoing_blob_open(w->push->outgoing, w->layer->layer, w->push->style,
+				    &w->push->cancel, &blob, e);
 
 	if (rc < 0)
 		return rc;
@@ -346,7 +339,7 @@ static int push_config(struct repository *repo, struct registry_conn *conn,
 						   .url = url,
 						   .type = "application/octet-stream",
 						   .text = image->config,
-						   .size = (int64_t)image->config_n},
+						   .size = (int64_t)strlen(image->config)},
 				&a, e);
 	if (rc == 0)
 		response_done(&a);
@@ -364,56 +357,54 @@ static bool manifest_holds(const struct push *p, const struct oci_document *d)
 	return true;
 }
 
-/* Uses Docker's format, which even old registries accept, unless a zstd layer requires OCI's. */
-static void manifest_make(const struct push *p, const struct outgoing_image *image, struct buf *ret,
-			  const char **ret_type)
+/* Reuses the stored manifest `d` if possible, which preserves the image's digest. */
+static int manifest_choose(const struct push *p, const struct outgoing_image *image,
+			   const struct oci_document *d, struct document *ret, struct err *e)
 {
-	bool oci = false;
+	auto_free struct outgoing_blob *blobs = xcalloc(p->n + 1, sizeof *blobs);
 
-	for (size_t i = 0; i < p->n; i++)
-		oci = oci || p->layers[i].blob.zstd;
-	*ret_type = oci ? OCI_MANIFEST : DOCKER_MANIFEST;
-	(void)buf_addf(ret,
-		       "{\"schemaVersion\":2,\"mediaType\":\"%s\",\"config\":{\"mediaType\":\"%s\","
-		       "\"size\":%zu,\"digest\":\"%s\"},\"layers\":[",
-		       *ret_type, oci ? OCI_CONFIG : DOCKER_CONFIG, image->config_n, image->id);
-	for (size_t i = 0; i < p->n; i++) {
-		const struct outgoing_blob *b = &p->layers[i].blob;
-
-		(void)buf_addf(ret, "%s{\"mediaType\":\"%s\",\"size\":%llu,\"digest\":\"%s\"}",
-			       i ? "," : "",
-			       !oci      ? DOCKER_LAYER
-			       : b->zstd ? OCI_LAYER "+zstd"
-					 : OCI_LAYER "+gzip",
-			       (unsigned long long)b->size, b->digest);
+	if (manifest_holds(p, d)) {
+		document_set(ret, str_is_set(d->media_type) ? d->media_type : OCI_MANIFEST_TYPE,
+			     image->manifest);
+		return 0;
 	}
-	(void)buf_adds(ret, "]}");
+	for (size_t i = 0; i < p->n; i++)
+		blobs[i] = p->layers[i].blob;
+	return document_manifest(image, blobs, ret, e);
 }
 
-static int push_tag(struct push *p, struct repository *repo, struct registry_conn *conn,
-		    const char *tag, const struct buf *manifest, const char *type, struct err *e)
+/* Uploads a manifest or index under `tag`, or by its digest if that is NULL. */
+static int push_document(struct repository *repo, struct registry_conn *conn, const char *tag,
+			 const struct document *d, struct err *e)
 {
-	auto_free char *what = xasprintf("manifests/%s", tag);
-	struct image_ref ref = {
-		.domain = p->ref.domain, .path = p->ref.path, .tag = (char *)(uintptr_t)tag};
-	char digest[DIGEST_TEXT_LEN + 1];
+	auto_free char *what = xasprintf("manifests/%s", tag ? tag : d->descriptor.digest);
 	struct response a;
 	int rc = repository_request(repo, conn, what,
 				    &(struct exchange){.method = "PUT",
-						       .type = type,
-						       .text = buf_text(manifest),
-						       .size = (int64_t)manifest->len},
+						       .type = d->descriptor.media_type,
+						       .text = d->text,
+						       .size = d->descriptor.size},
 				    &a, e);
 
-	if (rc < 0)
-		return rc;
-	response_done(&a);
-	digest_of(buf_text(manifest), manifest->len, digest);
-	*LIST_ADD(&p->results) = (struct push_result){.name = image_ref_familiar(&ref),
-						      .tag = xstrdup(tag),
-						      .digest = xstrdup(digest),
-						      .size = manifest->len};
-	return 0;
+	if (rc == 0)
+		response_done(&a);
+	return rc;
+}
+
+static int push_tag(struct push *p, struct repository *repo, struct registry_conn *conn,
+		    const char *tag, const struct document *d, struct err *e)
+{
+	struct image_ref ref = {
+		.domain = p->ref.domain, .path = p->ref.path, .tag = (char *)(uintptr_t)tag};
+	int rc = push_document(repo, conn, tag, d, e);
+
+	if (rc == 0)
+		*LIST_ADD(&p->results) =
+			(struct push_result){.name = image_ref_familiar(&ref),
+					     .tag = xstrdup(tag),
+					     .digest = xstrdup(d->descriptor.digest),
+					     .size = (uint64_t)d->descriptor.size};
+	return rc;
 }
 
 /* ---- One image ---- */
@@ -439,63 +430,64 @@ static void layers_set(struct push *p, const struct outgoing_image *image,
 	p->layers = layers;
 	p->n = image->layers.n;
 	p->next = 0;
+	p->style = &image->style;
 	p->image++;
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
-static int push_tags(struct push *p, struct repository *repo, struct registry_conn *conn,
-		     const struct outgoing_image *image, const struct oci_document *d,
-		     struct err *e)
+/* Uploads the layers and the configuration, and returns the manifest. */
+static int push_image(struct push *p, struct repository *repo, struct registry_conn *conn,
+		      const struct outgoing_image *image, struct document *ret, struct err *e)
 {
-	auto_buf manifest = BUF_INIT(LIMIT_IMAGE_CONFIG);
-	const char *type = str_is_set(d->media_type) ? d->media_type : OCI_MANIFEST;
-	auto_free char *name = image_ref_name(&p->ref);
-	int rc = 0;
-
-	if (manifest_holds(p, d))
-		(void)buf_add(&manifest, image->manifest, image->manifest_n);
-	else
-		manifest_make(p, image, &manifest, &type);
-	if (buf_status(&manifest) < 0)
-		return err_set(e, -EMSGSIZE, "the manifest would be larger than %u bytes",
-			       LIMIT_IMAGE_CONFIG);
-	for (size_t i = 0; rc == 0 && i < image->names.n; i++) {
-		const char *tag = strrchr(image->names.v[i], ':') + 1;
-
-		rc = push_tag(p, repo, conn, tag, &manifest, type, e);
-	}
-	return rc < 0 ? rc
-		      : outgoing_done(p->outgoing, image, name,
-				      p->results.v[p->results.n - 1].digest, buf_text(&manifest),
-				      manifest.len, e);
-}
-
-static int push_image(struct push *p, const struct outgoing_image *image, struct err *e)
-{
-	struct oci_document document = {0};
-	struct repository repo;
-	struct registry_conn *conn;
+	struct oci_document stored = {0};
 	int rc;
 
 	if (image->manifest)
-		(void)json_read(&oci_document_table, image->manifest, image->manifest_n, &document,
-				NULL);
-	layers_set(p, image, &document);
-	repository_open(&repo, p->registry, &p->ref, p->has_creds ? &p->creds : NULL, true);
-	conn = repository_conn(&repo, &p->cancel);
+		(void)json_read(&oci_document_table, image->manifest, strlen(image->manifest),
+				&stored, NULL);
+	layers_set(p, image, &stored);
 	rc = push_layers(p, e);
 	if (rc == 0)
-		rc = push_config(&repo, conn, image, e);
+		rc = push_config(repo, conn, image, e);
 	if (rc == 0)
-		rc = push_tags(p, &repo, conn, image, &document, e);
-	registry_conn_free(conn);
-	repository_close(&repo);
-	(void)pthread_mutex_lock(&p->lock); /* `original` points into `document` */
+		rc = manifest_choose(p, image, &stored, ret, e);
+	(void)pthread_mutex_lock(&p->lock); /* `original` points into `stored` */
 	for (size_t i = 0; i < p->n; i++)
 		p->layers[i].original = NULL;
 	(void)pthread_mutex_unlock(&p->lock);
-	table_done(&oci_document_table, &document);
+	table_done(&oci_document_table, &stored);
 	return rc;
+}
+
+/* ---- One item ---- */
+
+static int push_item(struct push *p, const struct outgoing_item *item, struct documents *ret,
+		     struct err *e)
+{
+	auto_free char *name = image_ref_name(&p->ref);
+	struct repository repo;
+	struct registry_conn *conn;
+	int rc = 0;
+
+	repository_open(&repo, p->registry, &p->ref, p->has_creds ? &p->creds : NULL, true);
+	conn = repository_conn(&repo, &p->cancel);
+	for (size_t i = 0; rc == 0 && i < item->images.n; i++)
+		rc = push_image(p, &repo, conn, &item->images.v[i], LIST_ADD(&ret->manifests), e);
+	if (rc == 0)
+		rc = documents_index(ret, item, e);
+	for (size_t i = 0; rc == 0 && ret->index.text && i < ret->manifests.n; i++)
+		rc = push_document(&repo, conn, NULL, &ret->manifests.v[i], e);
+	if (rc == 0 && item->names.n == 0)
+		rc = push_tag(p, &repo, conn, p->ref.tag, documents_top(ret), e);
+	for (size_t i = 0; rc == 0 && i < item->names.n; i++)
+		rc = push_tag(p, &repo, conn, strrchr(item->names.v[i], ':') + 1,
+			      documents_top(ret), e);
+	registry_conn_free(conn);
+	repository_close(&repo);
+	if (rc < 0)
+		return rc;
+	return outgoing_done(p->outgoing, item, name, ret->manifests.v[item->visible].text,
+			     ret->index.text, e);
 }
 
 static int push_error(struct push *p, int rc, struct err *e)
@@ -514,7 +506,7 @@ static int push_error(struct push *p, int rc, struct err *e)
 int push_run(struct push *p, struct err *e)
 {
 	auto_free char *text = image_ref_text(&p->ref);
-	const struct outgoing_image *images;
+	const struct outgoing_item *items;
 	size_t n;
 	int rc = outgoing_open(p->store, text, &p->outgoing, e);
 
@@ -525,9 +517,23 @@ int push_run(struct push *p, struct err *e)
 	}
 	if (rc < 0)
 		return rc;
-	images = outgoing_images(p->outgoing, &n);
-	for (size_t i = 0; rc == 0 && i < n; i++)
-		rc = images[i].names.n ? push_image(p, &images[i], e) : 0;
+	items = outgoing_items(p->outgoing, &n);
+	for (size_t i = 0; rc == 0 && i < n; i++) {
+		struct documents documents = {0};
+
+		rc = push_item(p, &items[i], &documents, e);
+		documents_done(&documents);
+	}
 	outgoing_close(p->outgoing);
+	return rc < 0 ? push_error(p, rc, e) : 0;
+}
+
+int push_run_item(struct push *p, struct outgoing *o, struct documents *ret, struct err *e)
+{
+	size_t n;
+	int rc;
+
+	p->outgoing = o;
+	rc = push_item(p, outgoing_items(o, &n), ret, e);
 	return rc < 0 ? push_error(p, rc, e) : 0;
 }

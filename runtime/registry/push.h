@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "runtime/image/store/store.h"
+#include "runtime/image/export/document.h"
 #include "runtime/registry/registry.h"
 
 struct push;
@@ -24,7 +24,12 @@ void push_free(struct push *p);
  * It is left to the registry to clean up after a failed push.
  */
 int push_run(struct push *p, struct err *e);
-/* Makes push_run() return soon. Any thread may call this. */
+/*
+ * Pushes the only item of `o` instead: under the push's tag or, if it has none, by its digest. Call
+ * documents_done() on `ret` even after an error.
+ */
+int push_run_item(struct push *p, struct outgoing *o, struct documents *ret, struct err *e);
+/* Makes a running push return soon. Any thread may call this. */
 void push_cancel(struct push *p);
 
 /* The progress of one layer. */

@@ -1,5 +1,5 @@
 /*
- * Preparing images for a push. See outgoing.h.
+ * Preparing images for a push or an OCI layout. See outgoing.h.
  */
 #include "runtime/image/export/outgoing.h"
 
@@ -9,71 +9,202 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/ingest.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/layer/pack.h"
 #include "runtime/image/export/save_impl.h"
 
-#define PACKED "packed" /* in a layer's directory: "DIGEST SIZE KIND" of the pushed blob */
+/* Files in a layer's directory. */
+#define PACKED "packed" /* "DIGEST SIZE KIND" of the pushed blob */
+#define SOURCE "source" /* see outgoing_source_note() */
 #define SOURCES_MAX "64"
 
 struct outgoing {
 	struct image_store *store;
 	struct saved_images found;
-	LIST_OF(struct outgoing_image) images; /* their strings are borrowed from `found` */
-	struct ingest *folder;                 /* holds the temporary compressed layers */
+	LIST_OF(struct outgoing_item) items;
+	struct ingest *in; /* pins layers, and holds the temporary compressed ones */
 };
+
+/* ---- Items ---- */
+
+static struct outgoing_image *item_add(struct outgoing_item *item, const char *config,
+				       const struct image_style *style)
+{
+	struct outgoing_image *image = LIST_ADD(&item->images);
+
+	image->config = xstrdup(config);
+	digest_of(config, strlen(config), image->id);
+	if (style)
+		table_copy(&image_style_table, &image->style, style);
+	return image;
+}
+
+static int image_add_layer(struct outgoing *o, struct outgoing_image *image, const char *chain,
+			   const char *diff_id, struct err *e)
+{
+	struct outgoing_layer *layer = LIST_ADD(&image->layers);
+	int rc = ingest_has(o->in, chain, &layer->n, e);
+
+	(void)snprintf(layer->diff_id, sizeof layer->diff_id, "%s", diff_id);
+	if (rc == 0)
+		return err_set(e, -ENOENT, "layer %s of the image is missing", diff_id);
+	return rc < 0 ? rc : 0;
+}
+
+static int item_add_built(struct outgoing *o, struct outgoing_item *item,
+			  const struct built_image *built, struct err *e)
+{
+	struct outgoing_image *image = item_add(item, built->config, &built->style);
+	char chain[DIGEST_TEXT_LEN + 1] = "";
+	struct image_config config = {0};
+	int rc = image_config_read(built->config, strlen(built->config), &config, e);
+
+	for (size_t i = 0; rc == 0 && i < config.rootfs.diff_ids.n; i++) {
+		ingest_chain(chain, config.rootfs.diff_ids.v[i]);
+		rc = image_add_layer(o, image, chain, config.rootfs.diff_ids.v[i], e);
+	}
+	table_done(&image_config_table, &config);
+	return rc;
+}
+
+/* `name` may be NULL. */
+static int outgoing_add_built(struct outgoing *o, const struct built_images *images,
+			      const char *name, struct err *e)
+{
+	struct outgoing_item *item = LIST_ADD(&o->items);
+	int rc = 0;
+
+	if (name)
+		strs_add(&item->names, name);
+	item->visible = built_images_visible(images);
+	for (size_t i = 0; rc == 0 && i < images->list.n; i++)
+		rc = item_add_built(o, item, &images->list.v[i], e);
+	return rc;
+}
+
+static int outgoing_kept(struct outgoing *o, const char *name, struct built_images *ret,
+			 struct err *e)
+{
+	auto_store_lock *held = store_lock(o->store);
+
+	return store_built_read(held, name, ret, e);
+}
+
+/* Adds an item for each name that keeps a build's result, and one for all other names. */
+static int outgoing_add_found(struct outgoing *o, const struct saved_image *found, struct err *e)
+{
+	struct outgoing_item plain = {0};
+	struct outgoing_image *image;
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < found->names.n; i++) {
+		struct built_images kept = {0};
+
+		rc = outgoing_kept(o, found->names.v[i], &kept, e);
+		if (rc == 0 && kept.list.n > 0)
+			rc = outgoing_add_built(o, &kept, found->names.v[i], e);
+		else
+			strs_add(&plain.names, found->names.v[i]);
+		table_done(&built_images_table, &kept);
+	}
+	if (plain.names.n == 0)
+		return rc;
+	image = item_add(&plain, found->config, NULL);
+	image->manifest = xstrdup(found->manifest);
+	LIST_EACH (layer, &found->layers) {
+		struct outgoing_layer *l = LIST_ADD(&image->layers);
+
+		l->n = layer->n;
+		memcpy(l->diff_id, layer->diff_id, sizeof l->diff_id);
+	}
+	*LIST_ADD(&o->items) = plain;
+	return rc;
+}
+
+static int outgoing_new(struct image_store *store, struct outgoing **ret, struct err *e)
+{
+	*ret = xcalloc(1, sizeof **ret);
+	(*ret)->store = store;
+	return ingest_open(store, &(*ret)->in, e);
+}
+
+/* Hands `o` to the caller, or frees it if `status` is an error. */
+static int outgoing_opened(struct outgoing *o, int status, struct outgoing **ret)
+{
+	if (status < 0)
+		outgoing_close(o);
+	else
+		*ret = o;
+	return status;
+}
 
 int outgoing_open(struct image_store *store, const char *name, struct outgoing **ret, struct err *e)
 {
-	struct outgoing *o = xcalloc(1, sizeof *o);
 	char *one = (char *)(uintptr_t)name;
 	const struct strs names = {&one, 1};
-	int rc = saved_images_find(store, &names, NULL, &o->found, e);
+	struct outgoing *o;
+	int rc = outgoing_new(store, &o, e);
 
-	o->store = store;
 	if (rc == 0)
-		rc = ingest_open(store, &o->folder, e);
-	if (rc < 0) {
-		outgoing_close(o);
-		return rc;
-	}
-	LIST_EACH (image, &o->found.list) {
-		struct outgoing_image *out = LIST_ADD(&o->images);
+		rc = saved_images_find(store, &names, NULL, &o->found, e);
+	for (size_t i = 0; rc == 0 && i < o->found.list.n; i++)
+		rc = outgoing_add_found(o, &o->found.list.v[i], e);
+	return outgoing_opened(o, rc, ret);
+}
 
-		*out = (struct outgoing_image){.id = image->id,
-					       .names = image->names,
-					       .config = image->config,
-					       .config_n = image->config_n,
-					       .manifest = image->manifest,
-					       .manifest_n = image->manifest_n};
-		LIST_EACH (layer, &image->layers) {
-			struct outgoing_layer *l = LIST_ADD(&out->layers);
+int outgoing_open_built(struct image_store *store, const struct built_images *images,
+			struct outgoing **ret, struct err *e)
+{
+	struct outgoing *o;
+	int rc = outgoing_new(store, &o, e);
 
-			l->n = layer->n;
-			memcpy(l->diff_id, layer->diff_id, sizeof l->diff_id);
-		}
-	}
-	*ret = o;
-	return 0;
+	if (rc == 0)
+		rc = outgoing_add_built(o, images, NULL, e);
+	return outgoing_opened(o, rc, ret);
+}
+
+int outgoing_open_artifact(struct image_store *store, const struct outgoing_artifact *artifact,
+			   struct outgoing **ret, struct err *e)
+{
+	struct outgoing *o;
+	int rc = outgoing_new(store, &o, e);
+	struct outgoing_image *image =
+		item_add(LIST_ADD(&o->items), artifact->config, artifact->style);
+
+	image->config_type = artifact->config_type;
+	for (size_t i = 0; rc == 0 && i < artifact->chains->n; i++)
+		rc = image_add_layer(o, image, artifact->chains->v[i], artifact->diff_ids->v[i], e);
+	return outgoing_opened(o, rc, ret);
 }
 
 void outgoing_close(struct outgoing *o)
 {
-	LIST_EACH (image, &o->images)
-		free(image->layers.v);
-	free(o->images.v);
-	if (o->folder)
-		ingest_close(o->folder);
+	if (!o)
+		return;
+	LIST_EACH (item, &o->items) {
+		LIST_EACH (image, &item->images) {
+			free(image->config);
+			free(image->manifest);
+			table_done(&image_style_table, &image->style);
+			free(image->layers.v);
+		}
+		free(item->images.v);
+		strs_done(&item->names);
+	}
+	free(o->items.v);
+	if (o->in)
+		ingest_close(o->in);
 	saved_images_done(o->store, &o->found);
 	free(o);
 }
 
-const struct outgoing_image *outgoing_images(const struct outgoing *o, size_t *ret_n)
+const struct outgoing_item *outgoing_items(const struct outgoing *o, size_t *ret_n)
 {
-	*ret_n = o->images.n;
-	return o->images.v;
+	*ret_n = o->items.n;
+	return o->items.v;
 }
 
 /* ---- Blobs ---- */
@@ -88,6 +219,17 @@ static int outgoing_layer_dir(struct outgoing *o, const struct outgoing_layer *l
 	return fd < 0 ? err_sys(e, "cannot open layer %s", layer->diff_id) : fd;
 }
 
+static enum layer_compression compression_of(const char *name)
+{
+	return strcmp(name, "zstd") == 0 ? LAYER_ZSTD : LAYER_GZIP;
+}
+
+/* Only the blob that the default style gives is cached. */
+static bool style_is_cached(const struct image_style *style)
+{
+	return style->compression == LAYER_GZIP && !style->level && !style->force_compression;
+}
+
 static int packed_read(int dir, struct outgoing_blob *ret)
 {
 	auto_buf text = BUF_INIT(256);
@@ -99,7 +241,7 @@ static int packed_read(int dir, struct outgoing_blob *ret)
 	    !digest_valid(ret->digest))
 		return -ENOENT;
 	ret->size = size;
-	ret->zstd = strcmp(kind, "zstd") == 0;
+	ret->compression = compression_of(kind);
 	return 0;
 }
 
@@ -111,24 +253,25 @@ static void packed_write(struct outgoing *o, int dir, const struct outgoing_blob
 {
 	auto_free char *text =
 		xasprintf("%s %llu %s\n", blob->digest, (unsigned long long)blob->size,
-			  blob->zstd ? "zstd" : "gzip");
+			  layer_compression_names[blob->compression]);
 
-	if (file_write_passing(ingest_dir(o->folder), blob->digest, text, strlen(text), 0600) == 0)
-		(void)renameat(ingest_dir(o->folder), blob->digest, dir, PACKED);
+	if (file_write_passing(ingest_dir(o->in), blob->digest, text, strlen(text), 0600) == 0)
+		(void)renameat(ingest_dir(o->in), blob->digest, dir, PACKED);
 }
 
 bool outgoing_blob_known(struct outgoing *o, const struct outgoing_layer *layer,
-			 struct outgoing_blob *ret)
+			 const struct image_style *style, struct outgoing_blob *ret)
 {
 	auto_close int dir = outgoing_layer_dir(o, layer, NULL);
 
 	*ret = (struct outgoing_blob){.fd = -1};
-	return dir >= 0 && packed_read(dir, ret) == 0;
+	return dir >= 0 && style_is_cached(style) && packed_read(dir, ret) == 0;
 }
 
 /* Compresses the layer into an unlinked temporary file. */
 static int outgoing_pack(struct outgoing *o, int dir, const struct outgoing_layer *layer,
-			 struct outgoing_blob *ret, struct err *e)
+			 const struct pack_options *options, struct outgoing_blob *ret,
+			 struct err *e)
 {
 	struct layer_stored packed;
 	auto_close int fd = -1;
@@ -136,22 +279,25 @@ static int outgoing_pack(struct outgoing *o, int dir, const struct outgoing_laye
 	int rc;
 
 	store_layer_name(layer->n, name);
-	fd = openat(ingest_dir(o->folder), name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	fd = openat(ingest_dir(o->in), name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return err_sys(e, "cannot create a file for the compressed layer");
-	(void)unlinkat(ingest_dir(o->folder), name, 0);
-	rc = layer_pack(dir, layer->diff_id, fd, &packed, e);
+	(void)unlinkat(ingest_dir(o->in), name, 0);
+	rc = layer_pack(dir, layer->diff_id, options, fd, &packed, e);
 	if (rc < 0)
 		return rc;
 	memcpy(ret->digest, packed.digest, sizeof ret->digest);
 	ret->size = packed.size;
+	ret->compression = options->compression;
 	ret->fd = TAKE_FD(fd);
 	return 0;
 }
 
 int outgoing_blob_open(struct outgoing *o, const struct outgoing_layer *layer,
+		       const struct image_style *style, struct cancel *cancel,
 		       struct outgoing_blob *ret, struct err *e)
 {
+	const struct pack_options options = {style->compression, style->level, cancel};
 	auto_close int dir = outgoing_layer_dir(o, layer, e);
 	struct layer_stored stored;
 	int rc;
@@ -162,25 +308,34 @@ int outgoing_blob_open(struct outgoing *o, const struct outgoing_layer *layer,
 	rc = layer_stored(dir, layer->diff_id, &stored, e);
 	if (rc < 0)
 		return rc;
-	if (*stored.compression) {
+	if (*stored.compression && (!style->force_compression ||
+				    compression_of(stored.compression) == style->compression)) {
 		memcpy(ret->digest, stored.digest, sizeof ret->digest);
 		ret->size = stored.size;
-		ret->zstd = strcmp(stored.compression, "zstd") == 0;
+		ret->compression = compression_of(stored.compression);
 		ret->fd = openat(dir, "blob", O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 		if (ret->fd < 0)
 			return err_sys(e, "cannot open the blob of layer %s", layer->diff_id);
 	} else {
-		rc = outgoing_pack(o, dir, layer, ret, e);
+		rc = outgoing_pack(o, dir, layer, &options, ret, e);
 	}
-	if (rc == 0)
+	if (rc == 0 && style_is_cached(style))
 		packed_write(o, dir, ret);
 	return rc;
 }
 
 /* ---- Names ---- */
 
-int outgoing_sources(struct outgoing *o, const struct outgoing_layer *layer, struct strs *ret,
-		     struct err *e)
+void outgoing_source_note(struct image_store *store, int64_t layer, const char *name)
+{
+	auto_free char *path = xasprintf("%lld/" SOURCE, (long long)layer);
+
+	/* Without the file, a push only has to upload more. */
+	(void)file_write_passing(store->layers_fd, path, name, strlen(name), 0600);
+}
+
+static int sources_named(struct outgoing *o, const struct outgoing_layer *layer, struct strs *ret,
+			 struct err *e)
 {
 	auto_store_lock *held = store_lock(o->store);
 	auto_stmt *st = NULL;
@@ -200,26 +355,40 @@ int outgoing_sources(struct outgoing *o, const struct outgoing_layer *layer, str
 	return rc;
 }
 
-int outgoing_done(struct outgoing *o, const struct outgoing_image *image, const char *name,
-		  const char *digest, const char *manifest, size_t n, struct err *e)
+int outgoing_sources(struct outgoing *o, const struct outgoing_layer *layer, struct strs *ret,
+		     struct err *e)
 {
-	struct ingest_image again = {.id = image->id,
-				     .config_text = image->config,
-				     .config_n = image->config_n,
-				     .manifest_digest = digest,
-				     .manifest_text = manifest,
-				     .manifest_n = n};
-	struct strs names = {0};
-	auto_free char *by_digest = xasprintf("%s@%s", name, digest);
-	char id[DIGEST_TEXT_LEN + 1];
-	int rc;
+	auto_free char *path = xasprintf("%lld/" SOURCE, (long long)layer->n);
+	auto_buf noted = BUF_INIT(LIMIT_IMAGE_REF);
+
+	if (file_read_at(o->store->layers_fd, path, &noted) == 0)
+		strs_add(ret, buf_text(&noted));
+	return sources_named(o, layer, ret, e);
+}
+
+int outgoing_done(struct outgoing *o, const struct outgoing_item *item, const char *name,
+		  const char *manifest, const char *index, struct err *e)
+{
+	const struct outgoing_image *image = &item->images.v[item->visible];
+	char digest[DIGEST_TEXT_LEN + 1], top[DIGEST_TEXT_LEN + 1], id[DIGEST_TEXT_LEN + 1];
+	auto_free char *by_digest = NULL;
+	const struct ingest_image again = {
+		.id = image->id,
+		.config_text = image->config,
+		.config_n = strlen(image->config),
+		.manifest_digest = digest,
+		.manifest_text = manifest,
+		.manifest_n = strlen(manifest),
+		.index = index,
+		.names = &(struct strs){&by_digest, 1},
+		.layer = image->layers.n ? image->layers.v[image->layers.n - 1].n : LAYER_EMPTY,
+	};
 
 	if (image_id(o->store, image->id, id, NULL) < 0)
 		return 0;
-	strs_add(&names, by_digest);
-	again.names = &names;
-	again.layer = image->layers.n ? image->layers.v[image->layers.n - 1].n : LAYER_EMPTY;
-	rc = ingest_publish(o->folder, &again, 1, e);
-	strs_done(&names);
-	return rc;
+	digest_of(manifest, again.manifest_n, digest);
+	if (index)
+		digest_of(index, strlen(index), top);
+	by_digest = xasprintf("%s@%s", name, index ? top : digest);
+	return ingest_publish(o->in, &again, 1, e);
 }

@@ -4,9 +4,29 @@
 #pragma once
 
 #include "runtime/image/layer/layer.h"
+#include "runtime/image/format/oci_document.h"
 #include "runtime/image/format/reference.h"
 #include "runtime/image/export/save.h"
 #include "runtime/image/store/store_impl.h"
+
+#define SAVED_BLOBS "blobs/sha256/"
+#define SAVED_LAYOUT_VERSION "{\"imageLayoutVersion\":\"1.0.0\"}"
+
+/* The entries of manifest.json. */
+struct saved_item {
+	char *config;
+	struct strs repo_tags;
+	struct strs layers;
+};
+struct saved_items {
+	LIST_OF(struct saved_item) list;
+};
+extern const struct table saved_item_table;
+extern const struct table saved_items_table;
+
+/* Adds a copy of `entry` to index.json for each name, or a single one if there are no names. */
+void saved_index_add(struct oci_document *index, const struct oci_descriptor *entry,
+		     const struct strs *names);
 
 struct saved_layer {
 	int64_t n;

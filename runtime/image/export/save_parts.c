@@ -14,28 +14,17 @@
 #include "runtime/image/format/oci_document.h"
 #include "runtime/image/export/save_impl.h"
 
-#define BLOBS "blobs/sha256/"
-
-/* An entry of manifest.json. */
-struct saved_item {
-	char *config;
-	struct strs repo_tags;
-	struct strs layers;
-};
 static const struct field saved_item_fields[] = {
 	FIELD_STR(struct saved_item, 0, config, "Config", 0),
 	FIELD_STRS(struct saved_item, 0, repo_tags, "RepoTags", FIELD_NULL),
 	FIELD_STRS(struct saved_item, 0, layers, "Layers", 0),
 };
-static TABLE_DEFINE(saved_item, saved_item_fields);
+TABLE_DEFINE(saved_item, saved_item_fields);
 
-struct saved_items {
-	LIST_OF(struct saved_item) list;
-};
 static const struct field saved_items_fields[] = {
 	FIELD_LIST(struct saved_items, 0, list, "", 0, saved_item),
 };
-static TABLE_DEFINE(saved_items, saved_items_fields, .transparent = true);
+TABLE_DEFINE(saved_items, saved_items_fields, .transparent = true);
 
 /* The legacy file "repositories": {"busybox":{"latest":"<top layer>"}}. */
 struct saved_tags {
@@ -95,7 +84,7 @@ static int part_table(struct making *m, const char *name, const struct table *t,
 /* Adds a copy of `text` as a blob, unless the archive already has it. */
 static void part_blob(struct making *m, const char *digest, const char *text, size_t n)
 {
-	auto_free char *name = xasprintf(BLOBS "%s", hex_of(digest));
+	auto_free char *name = xasprintf(SAVED_BLOBS "%s", hex_of(digest));
 
 	if (strmap_get(&m->blobs, digest))
 		return;
@@ -129,7 +118,7 @@ static int part_layer(struct making *m, struct saved_layer *layer)
 		return 0;
 	strmap_set(&m->blobs, layer->stored.digest, "");
 	part = LIST_ADD(&m->ret->list);
-	part->name = xasprintf(BLOBS "%s", hex_of(layer->stored.digest));
+	part->name = xasprintf(SAVED_BLOBS "%s", hex_of(layer->stored.digest));
 	part->size = layer->stored.size;
 	part->layer = *layer;
 	return 0;
@@ -188,18 +177,17 @@ static int manifest_make(struct making *m, struct saved_image *image, struct buf
 	return rc;
 }
 
-/* Adds one descriptor for each name, or a single one for an unnamed image. */
-static void index_add(struct making *m, const struct saved_image *image, const char *digest,
-		      size_t size)
+void saved_index_add(struct oci_document *index, const struct oci_descriptor *entry,
+		     const struct strs *names)
 {
-	for (size_t i = 0; i < MAX_OF(image->names.n, (size_t)1); i++) {
-		struct oci_descriptor *d = LIST_ADD(&m->index.manifests);
+	for (size_t i = 0; i < MAX_OF(names->n, (size_t)1); i++) {
+		struct oci_descriptor *d = LIST_ADD(&index->manifests);
 
-		descriptor_set(d, OCI_MANIFEST_TYPE, digest, size);
-		if (i == image->names.n)
+		table_copy(&oci_descriptor_table, d, entry);
+		if (i == names->n)
 			continue;
-		strmap_set(&d->annotations, OCI_NAME_WHOLE, image->names.v[i]);
-		strmap_set(&d->annotations, OCI_NAME_REF, strrchr(image->names.v[i], ':') + 1);
+		strmap_set(&d->annotations, OCI_NAME_WHOLE, names->v[i]);
+		strmap_set(&d->annotations, OCI_NAME_REF, strrchr(names->v[i], ':') + 1);
 	}
 }
 
@@ -207,9 +195,9 @@ static void item_add(struct making *m, const struct saved_image *image)
 {
 	struct saved_item *item = LIST_ADD(&m->items.list);
 
-	item->config = xasprintf(BLOBS "%s", hex_of(image->id));
+	item->config = xasprintf(SAVED_BLOBS "%s", hex_of(image->id));
 	LIST_EACH (layer, &image->layers) {
-		auto_free char *name = xasprintf(BLOBS "%s", hex_of(layer->stored.digest));
+		auto_free char *name = xasprintf(SAVED_BLOBS "%s", hex_of(layer->stored.digest));
 
 		strs_add(&item->layers, name);
 	}
@@ -231,6 +219,7 @@ static void item_add(struct making *m, const struct saved_image *image)
 static int image_add(struct making *m, struct saved_image *image)
 {
 	auto_buf manifest = BUF_INIT(LIMIT_IMAGE_CONFIG);
+	struct oci_descriptor entry = {0};
 	char digest[DIGEST_TEXT_LEN + 1];
 	int rc = manifest_make(m, image, &manifest);
 
@@ -239,7 +228,9 @@ static int image_add(struct making *m, struct saved_image *image)
 	part_blob(m, image->id, image->config, image->config_n);
 	digest_of(manifest.p, manifest.len, digest);
 	part_blob(m, digest, manifest.p, manifest.len);
-	index_add(m, image, digest, manifest.len);
+	descriptor_set(&entry, OCI_MANIFEST_TYPE, digest, manifest.len);
+	saved_index_add(&m->index, &entry, &image->names);
+	table_done(&oci_descriptor_table, &entry);
 	item_add(m, image);
 	return 0;
 }
@@ -247,7 +238,7 @@ static int image_add(struct making *m, struct saved_image *image)
 int saved_parts_make(struct image_store *store, struct saved_images *images,
 		     struct saved_parts *ret, struct err *e)
 {
-	static const char version[] = "{\"imageLayoutVersion\":\"1.0.0\"}";
+	static const char version[] = SAVED_LAYOUT_VERSION;
 	struct making m = {.store = store, .ret = ret, .e = e};
 	int rc = 0;
 

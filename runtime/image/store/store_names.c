@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "runtime/image/store/store_built.h"
 #include "runtime/image/store/store_impl.h"
 
 static const struct field image_removed_fields[] = {
@@ -56,7 +57,7 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 {
 	auto_store_lock *held = store_lock(store);
 	char id[DIGEST_TEXT_LEN + 1];
-	auto_free char *familiar = NULL;
+	auto_free char *familiar = NULL, *name = NULL;
 	auto_ref ref = {0};
 	auto_tx tx = {0};
 	bool by_id;
@@ -74,13 +75,14 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 			"choose a name other than sha256",
 			target);
 	image_ref_default_tag(&ref);
+	name = image_ref_text(&ref);
 	rc = db_room(held->db, 0, e);
 	if (rc == 0)
 		rc = db_begin_durable(held->db, &tx, e);
 	if (rc == 0)
 		rc = store_find(held, source, id, &by_id, e);
 	if (rc == 0)
-		rc = name_put(held, &ref, id, e);
+		rc = store_built_tag(held, source, name, id, e);
 	return rc < 0 ? rc : db_commit(&tx, e);
 }
 

@@ -1,0 +1,218 @@
+/*
+ * Resolving the images that a build starts from or copies from. See base_image.h.
+ *
+ * A pulled image is a cache record under a key made of its name and platform. The record's text is
+ * the digest that the name resolved to, followed by the configuration.
+ */
+#include "builder/export/base_image.h"
+
+#include <string.h>
+
+#include "builder/export/transfer.h"
+#include "runtime/image/format/digest.h"
+
+struct resolving {
+	const struct build_job *job;
+	struct build_vertex *vertex;
+	struct image_ref ref; /* without a path if it is an ID */
+	struct image_platform platform;
+	char key[DIGEST_TEXT_LEN + 1];
+	/* The result. */
+	char digest[DIGEST_TEXT_LEN + 1];
+	struct image_config config;
+	struct build_state state;
+	const char *config_text; /* while it is being pulled */
+};
+
+static struct image_platform platform_of(const struct image_config *config)
+{
+	return (struct image_platform){config->os, config->architecture, config->variant};
+}
+
+static bool resolving_suits(const struct resolving *r, const struct image_config *config)
+{
+	const struct image_platform is = platform_of(config);
+
+	return image_platform_score(&r->platform, &is) > 0;
+}
+
+/* ---- From the image store ---- */
+
+/* Uses the digest that the image has in the requested repository, if it has one. */
+static void local_digest(struct resolving *r, const struct image *image)
+{
+	STRS_EACH (name, &image->repo_digests) {
+		auto_ref ref = {0};
+
+		if (r->ref.path && image_ref_parse(name, &ref, NULL) == 0 &&
+		    strcmp(ref.domain, r->ref.domain) == 0 && strcmp(ref.path, r->ref.path) == 0)
+			memcpy(r->digest, ref.digest, sizeof r->digest);
+	}
+}
+
+/* Returns false if the platform is only the default, which is the host's. */
+static bool local_platform_is_requested(const struct resolving *r)
+{
+	struct image_platform host;
+	bool is_host;
+
+	(void)image_platform_read(NULL, &host, NULL);
+	is_host = table_equal(&image_platform_table, &host, &r->platform);
+	table_done(&image_platform_table, &host);
+	return r->job->request->platforms.n > 0 || !is_host;
+}
+
+/* Returns 1 if the store has a suitable image, 0 if it must be pulled, or -errno. */
+static int local_find(struct resolving *r, const char *given, struct err *e)
+{
+	struct err why = ERR_INIT;
+	struct image image;
+	int rc = image_get(r->job->host->store, given, &image, &why);
+	bool must = !r->ref.path; /* no registry has an image by its ID */
+
+	if (rc == 0 && (must || resolving_suits(r, &image.config) || !local_platform_is_requested(r))) {
+		rc = lease_image(r->job->lease, image.id, &r->state, &why);
+		if (rc == 0) {
+			local_digest(r, &image);
+			table_copy(&image_config_table, &r->config, &image.config);
+			rc = 1;
+		}
+	}
+	table_done(&image_table, &image);
+	if (rc == -ENOENT && !must)
+		return 0;
+	return rc < 0 ? err_set(e, rc, "%s", err_text(&why)) : rc;
+}
+
+/* ---- From the cache or a registry ---- */
+
+/* Returns 1 if an earlier build has pulled the image, 0 if not, or -errno. */
+static int pulled_find(struct resolving *r, struct err *e)
+{
+	auto_free char *text = NULL;
+	int rc = lease_lookup_text(r->job->lease, r->key, &r->state, &text, e);
+
+	if (rc <= 0)
+		return rc;
+	if (!text || strlen(text) < DIGEST_TEXT_LEN ||
+	    image_config_read(text + DIGEST_TEXT_LEN, strlen(text) - DIGEST_TEXT_LEN, &r->config,
+			      NULL) < 0)
+		return 0;
+	memcpy(r->digest, text, DIGEST_TEXT_LEN);
+	return 1;
+}
+
+static int pulled_keep(void *arg, const char *chain, struct err *e)
+{
+	struct resolving *r = arg;
+	auto_free char *name = image_ref_text(&r->ref);
+	auto_free char *description = xasprintf("pulled from %s", name);
+	auto_free char *text = xasprintf("%s%s", r->digest, r->config_text);
+	int rc = 0;
+
+	r->state = (struct build_state){0};
+	if (*chain)
+		rc = lease_chain(r->job->lease, chain, &r->state, e);
+	if (rc < 0)
+		return rc;
+	return lease_record_text(r->job->lease, r->key, &r->state, description, text, e);
+}
+
+static int pulled_download(struct resolving *r, struct build_pull *p,
+			   const struct image_offer *offer, struct err *e)
+{
+	const struct pull_chain chain = {&r->config.rootfs.diff_ids, offer->layers.v, pulled_keep,
+					 r};
+	int rc;
+
+	table_done(&image_config_table, &r->config);
+	rc = offer_config(offer, &r->config, e);
+	r->config_text = offer->config;
+	return rc < 0 ? rc : build_pull_layers(p, &chain, r->vertex, e);
+}
+
+static int pulled_resolve(struct resolving *r, struct err *e)
+{
+	auto_free char *name = image_ref_text(&r->ref);
+	auto_free char *platform = image_platform_text(&r->platform);
+	auto_free char *key = xasprintf("image %s %s", name, platform);
+	struct image_offer offer = {0};
+	auto_build_pull p = {0};
+	int rc;
+
+	digest_of(key, strlen(key), r->key);
+	rc = pulled_find(r, e);
+	if (rc < 0 || (rc > 0 && (!r->job->request->pull || r->ref.digest)))
+		return rc;
+	rc = build_pull_open(r->job, name, platform, &p, e);
+	if (rc == 0)
+		rc = pull_resolve(p.pull, r->digest, &offer, e);
+	if (rc == 0)
+		rc = pulled_download(r, &p, &offer, e);
+	table_done(&image_offer_table, &offer);
+	return rc;
+}
+
+/* ---- The result ---- */
+
+/* As in BuildKit, an image that exists for only one platform is used whatever that is. */
+static void resolving_warn(const struct resolving *r, const char *given)
+{
+	const struct image_platform is = platform_of(&r->config);
+	auto_free char *actual = image_platform_text(&is);
+	auto_free char *expected = image_platform_text(&r->platform);
+	auto_free char *message = xasprintf(
+		"InvalidBaseImagePlatform: Base image %s was pulled with platform \"%s\", "
+		"expected \"%s\" for current build",
+		given, actual, expected);
+
+	progress_warn(r->job->progress, r->vertex, &(struct build_warning){.message = message});
+}
+
+static char *resolving_name(struct resolving *r)
+{
+	if (!r->ref.path)
+		return xstrdup(r->ref.digest);
+	if (!r->ref.digest && *r->digest)
+		r->ref.digest = xstrdup(r->digest);
+	return image_ref_text(&r->ref);
+}
+
+static int resolving_run(struct resolving *r, const char *given, const char *platform,
+			 struct err *e)
+{
+	int rc = image_ref_parse_any(given, &r->ref, e);
+
+	if (rc == 0)
+		rc = image_platform_read(platform, &r->platform, e);
+	if (rc < 0)
+		return rc;
+	if (r->ref.path)
+		image_ref_default_tag(&r->ref);
+	/* Only a tag can refer to something else in the registry. */
+	if (!r->job->request->pull || r->ref.digest)
+		rc = local_find(r, given, e);
+	return rc ? rc : pulled_resolve(r, e);
+}
+
+int base_image_resolve(const struct build_job *job, const char *ref, const char *platform,
+		       struct build_vertex *vertex, struct image_config *ret_config,
+		       struct build_state *ret_state, char **ret_name, struct err *e)
+{
+	struct resolving r = {.job = job, .vertex = vertex};
+	int rc = resolving_run(&r, ref, platform, e);
+
+	if (rc < 0) {
+		table_done(&image_config_table, &r.config);
+	} else {
+		if (!resolving_suits(&r, &r.config))
+			resolving_warn(&r, ref);
+		*ret_config = r.config;
+		*ret_state = r.state;
+		ret_state->created_ns = 0;
+		*ret_name = resolving_name(&r);
+	}
+	table_done(&image_platform_table, &r.platform);
+	image_ref_done(&r.ref);
+	return rc < 0 ? rc : 0;
+}

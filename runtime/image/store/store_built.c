@@ -1,0 +1,308 @@
+/*
+ * Adding the result of a build to the store. See store_built.h.
+ *
+ * The table name_platforms has one row for each image that a name keeps.
+ */
+#include "runtime/image/store/store_built.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/limits/image.h"
+#include "runtime/image/format/platform.h"
+#include "runtime/image/store/store_impl.h"
+
+/* Quoting can double the size of a configuration, and the annotations have to fit a manifest. */
+#define ROW_MAX (4 * LIMIT_IMAGE_CONFIG)
+
+#define T struct image_style
+static const struct field image_style_fields[] = {
+	FIELD_BOOL(T, 0, oci, "OCI", FIELD_OMIT),
+	FIELD_BOOL(T, 0, indexed, "Indexed", FIELD_OMIT),
+	FIELD_ENUM(T, 0, compression, "Compression", 0, layer_compression_names),
+	FIELD_OPT_I64(T, 0, level, "Level", FIELD_OMIT),
+	FIELD_BOOL(T, 0, force_compression, "ForceCompression", FIELD_OMIT),
+	FIELD_STRMAP(T, 0, manifest, "Manifest", FIELD_OMIT),
+	FIELD_STRMAP(T, 0, descriptor, "Descriptor", FIELD_OMIT),
+	FIELD_STRMAP(T, 0, index, "Index", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(image_style, image_style_fields);
+
+static const struct field built_image_fields[] = {
+	FIELD_STR(struct built_image, 0, config, "Config", FIELD_REQUIRED),
+	FIELD_OBJ(struct built_image, 0, style, "Style", 0, image_style),
+};
+static TABLE_DEFINE(built_image, built_image_fields);
+
+static const struct field built_images_fields[] = {
+	FIELD_LIST(struct built_images, 0, list, "List", 0, built_image),
+};
+TABLE_DEFINE(built_images, built_images_fields);
+
+size_t built_images_visible(const struct built_images *images)
+{
+	struct image_platform host;
+	size_t best = 0;
+	int best_score = 0;
+
+	if (images->list.n == 1 || image_platform_read(NULL, &host, NULL) < 0)
+		return 0;
+	for (size_t i = 0; i < images->list.n; i++) {
+		const char *text = images->list.v[i].config;
+		struct image_platform is = {0};
+		int score;
+
+		/* A configuration has the members of a platform at its top level. */
+		(void)json_read(&image_platform_table, text, strlen(text), &is, NULL);
+		score = image_platform_score(&host, &is);
+		table_done(&image_platform_table, &is);
+		if (score > best_score) {
+			best = i;
+			best_score = score;
+		}
+	}
+	table_done(&image_platform_table, &host);
+	return best;
+}
+
+/* ---- What a name keeps ---- */
+
+int store_built_read(struct image_store *store, const char *name, struct built_images *ret,
+		     struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db,
+			    "SELECT doc FROM name_platforms WHERE ref = ?1 ORDER BY position", &st,
+			    e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, name);
+	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW)
+		rc = json_read(&built_image_table, db_text(st, 0), strlen(db_text(st, 0)),
+			       LIST_ADD(&ret->list), e);
+	return rc;
+}
+
+static int built_row_put(struct image_store *store, const char *name, const char *id,
+			 size_t position, int64_t layer, const struct built_image *image,
+			 struct err *e)
+{
+	auto_buf doc = BUF_INIT(ROW_MAX);
+	auto_stmt *st = NULL;
+	int rc = json_write(&built_image_table, image, &doc);
+
+	if (rc < 0)
+		return err_set(e, rc, "the annotations of the image are too large");
+	rc = db_room(store->db, doc.len, e);
+	if (rc == 0)
+		rc = db_prepare(store->db,
+				"INSERT INTO name_platforms (ref, position, layer, doc)"
+				" SELECT ref, ?3, nullif(?4, 0), ?5 FROM names"
+				" WHERE ref = ?1 AND image = ?2",
+				&st, e);
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, name);
+	db_bind_text(st, 2, id);
+	db_bind_int(st, 3, (int64_t)position);
+	db_bind_int(st, 4, layer);
+	db_bind_text(st, 5, doc.p);
+	return db_run(st, e);
+}
+
+static int built_run(struct image_store *store, const char *sql, const char *first,
+		     const char *second, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, sql, &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, first);
+	db_bind_text(st, 2, second);
+	return db_run(st, e);
+}
+
+/* Drops what the name keeps, if it refers to `id`. The next collection deletes the rows. */
+static int built_drop(struct image_store *store, const char *name, const char *id, struct err *e)
+{
+	return built_run(store,
+			 "UPDATE name_platforms SET ref = NULL"
+			 " WHERE ref = (SELECT ref FROM names WHERE ref = ?1 AND image = ?2)",
+			 name, id, e);
+}
+
+/* Updates the time of a name, which decides between nodes that have different images for it. */
+static int built_touch(struct image_store *store, const char *name, const char *id, struct err *e)
+{
+	auto_free char *now = xasprintf("%lld", (long long)clock_wall_ns());
+	int rc = built_run(store, "UPDATE names SET tagged_ns = ?2 WHERE ref = ?1", name, now, e);
+
+	if (rc < 0)
+		return rc;
+	return built_run(store, "UPDATE images SET tagged_ns = ?2 WHERE id = ?1", id, now, e);
+}
+
+static bool built_name_is(struct image_store *store, const char *name, const char *id)
+{
+	char found[DIGEST_TEXT_LEN + 1];
+	bool by_id;
+
+	return store_find(store, name, found, &by_id, NULL) == 0 && strcmp(found, id) == 0;
+}
+
+int store_built_tag(struct image_store *store, const char *from, const char *name, const char *id,
+		    struct err *e)
+{
+	auto_free char *source = NULL;
+	auto_ref ref = {0};
+	int rc;
+
+	if (image_ref_parse(from, &ref, NULL) == 0) {
+		image_ref_default_tag(&ref);
+		source = image_ref_text(&ref);
+	}
+	if (source && strcmp(source, name) == 0 && built_name_is(store, name, id))
+		return built_touch(store, name, id, e);
+	rc = store_name_put(store, name, id, e);
+	if (rc == 0)
+		rc = built_drop(store, name, id, e);
+	if (rc < 0)
+		return rc;
+	return built_run(store,
+			 "INSERT INTO name_platforms (ref, position, layer, doc)"
+			 " SELECT ?2, position, layer, doc FROM name_platforms WHERE ref = ?1",
+			 source, name, e);
+}
+
+/* ---- Adding a result ---- */
+
+struct adding {
+	struct image_store *store;
+	const struct built_images *images;
+	const struct strs *names;
+	const struct built_image *visible;
+	const char *id;
+	bool kept; /* the names keep the whole result */
+};
+
+static bool adding_name_is_current(const struct adding *a, const char *name)
+{
+	struct built_images kept = {0};
+	bool same =
+		built_name_is(a->store, name, a->id) &&
+		store_built_read(a->store, name, &kept, NULL) == 0 &&
+		(a->kept ? table_equal(&built_images_table, &kept, a->images) : kept.list.n == 0);
+
+	table_done(&built_images_table, &kept);
+	return same;
+}
+
+/* Returns 1 if the store already has the result under all its names, 0 if not, or -errno. */
+static int adding_is_current(const struct adding *a, struct err *e)
+{
+	auto_store_lock *held = store_lock(a->store);
+	auto_tx tx = {0};
+	int64_t layer;
+	int rc;
+
+	if (store_image_layer(held, a->id, &layer, NULL) < 0)
+		return 0;
+	STRS_EACH (name, a->names)
+		if (!adding_name_is_current(a, name))
+			return 0;
+	rc = db_begin(held->db, &tx, e);
+	for (size_t i = 0; rc == 0 && i < a->names->n; i++)
+		rc = built_touch(held, a->names->v[i], a->id, e);
+	if (rc == 0)
+		rc = db_commit(&tx, e);
+	return rc < 0 ? rc : 1;
+}
+
+/* Validates the configuration and pins its layers. Fills in the time and top layer of `ret`. */
+static int adding_pin(struct ingest *in, const char *text, struct ingest_image *ret, struct err *e)
+{
+	char chain[DIGEST_TEXT_LEN + 1] = "";
+	struct image_config config = {0};
+	int rc = image_config_read(text, strlen(text), &config, e);
+
+	ret->created_ns = config.created_ns;
+	for (size_t i = 0; rc >= 0 && i < config.rootfs.diff_ids.n; i++) {
+		ingest_chain(chain, config.rootfs.diff_ids.v[i]);
+		rc = ingest_has(in, chain, &ret->layer, e);
+		if (rc == 0)
+			rc = err_set(e, -ENOENT, "layer %s of the image is missing",
+				     config.rootfs.diff_ids.v[i]);
+	}
+	table_done(&image_config_table, &config);
+	return rc < 0 ? rc : 0;
+}
+
+/* Replaces what the names keep. */
+static int adding_keep(const struct adding *a, const struct ingest_image *pinned, struct err *e)
+{
+	auto_store_lock *held = store_lock(a->store);
+	auto_tx tx = {0};
+	int rc = db_begin_durable(held->db, &tx, e);
+
+	STRS_EACH (name, a->names) {
+		if (rc == 0)
+			rc = built_drop(held, name, a->id, e);
+		for (size_t i = 0; rc == 0 && a->kept && i < a->images->list.n; i++)
+			rc = built_row_put(held, name, a->id, i, pinned[i].layer,
+					   &a->images->list.v[i], e);
+	}
+	return rc < 0 ? rc : db_commit(&tx, e);
+}
+
+static int adding_publish(const struct adding *a, struct ingest *in, struct err *e)
+{
+	auto_free struct ingest_image *pinned = xcalloc(a->images->list.n, sizeof *pinned);
+	struct ingest_image *visible = &pinned[a->visible - a->images->list.v];
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < a->images->list.n; i++)
+		if (a->kept || &pinned[i] == visible)
+			rc = adding_pin(in, a->images->list.v[i].config, &pinned[i], e);
+	if (rc < 0)
+		return rc;
+	visible->id = a->id;
+	visible->config_text = a->visible->config;
+	visible->config_n = strlen(a->visible->config);
+	visible->names = a->names;
+	/* The other platforms' layers may be new even if the visible image is not. */
+	if (a->kept && a->images->list.n > 1 && syncfs(a->store->layers_fd) < 0)
+		return err_sys(e, "cannot sync the layers to disk");
+	rc = ingest_publish(in, visible, 1, e);
+	return rc < 0 ? rc : adding_keep(a, pinned, e);
+}
+
+int image_add_built(struct image_store *store, const struct built_images *images,
+		    const struct strs *names, char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+{
+	static const struct image_style plain;
+	const struct built_image *visible = &images->list.v[built_images_visible(images)];
+	const struct adding a = {
+		.store = store,
+		.images = images,
+		.names = names,
+		.visible = visible,
+		.id = ret,
+		.kept = names->n > 0 && !table_equal(&image_style_table, &visible->style, &plain),
+	};
+	struct ingest *in;
+	int rc;
+
+	digest_of(visible->config, strlen(visible->config), ret);
+	rc = adding_is_current(&a, e);
+	if (rc != 0)
+		return rc < 0 ? rc : 0;
+	rc = ingest_open(store, &in, e);
+	if (rc < 0)
+		return rc;
+	rc = adding_publish(&a, in, e);
+	ingest_close(in);
+	return rc == -ENOSPC ? err_wrap(e, "no space left for the image in %s", store->root) : rc;
+}
