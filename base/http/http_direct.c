@@ -260,6 +260,11 @@ int http_direct_write(struct http_direct *d, const void *p, size_t n, int file, 
 
 /* ---- On the loop ---- */
 
+int http_direct_fd(const struct http_direct *d)
+{
+	return d->fd;
+}
+
 static void direct_free(struct http_direct *d)
 {
 	if (d->hijack)

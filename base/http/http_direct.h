@@ -21,6 +21,8 @@ struct http_direct_opts {
 };
 /* Responds by taking over the connection. Call it before asking for the body. */
 void http_reply_direct(struct http_req *req, const struct http_direct_opts *opts);
+/* Returns the socket, so that the loop can watch for a disconnect until http_direct_close(). */
+int http_direct_fd(const struct http_direct *d);
 
 /*
  * These are for the thread. They fail with -ECONNRESET if the client disconnects or is idle for too

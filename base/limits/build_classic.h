@@ -1,0 +1,7 @@
+/*
+ * Limits of the classic build API, POST /build.
+ */
+#pragma once
+
+/* bytes of the latest output that a quiet build keeps, to show it if the build fails */
+#define LIMIT_CLASSIC_QUIET_OUTPUT (1u << 20)
