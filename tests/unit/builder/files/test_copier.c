@@ -60,17 +60,16 @@ static int copy(const char *path, const char *to)
 {
 	struct copy_options o = {
 		.root = dest, .upper = -1, .dest = to, .source_owners = true, .cancel = &cancel};
+	const struct plan_copy step = {0};
 
-	return files_select(&(struct files_selection){source, path, &(struct plan_copy){0}, &cancel,
-						      copy_match, &o},
-			    &e);
+	return files_select(&(struct files_selection){source, path, &step, &cancel, copy_match, &o}, &e);
 }
 
 /* Returns whether the digest of `path` differs from that of the previous call. */
 static bool digest_changed(const char *path, struct build_tree tree)
 {
 	static char last[DIGEST_TEXT_LEN + 1];
-	char now[DIGEST_TEXT_LEN + 1], *exclude = "**/*.log";
+	char now[DIGEST_TEXT_LEN + 1], logs[] = "**/*.log", *exclude = logs;
 	const struct plan_copy step = {.exclude = {&exclude, 1}};
 	const struct plan_copy_item item = {.input.kind = PLAN_SOURCE, .path = (char *)path};
 
