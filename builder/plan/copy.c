@@ -129,7 +129,8 @@ static int remote_add(struct copying *c, char *url)
 	if (c->in->keyword == KEYWORD_COPY)
 		return err_set(c->p->e, -EINVAL, "source can't be a %s for COPY; use ADD",
 			       git ? "git ref" : "URL");
-	item->path = xstrdup(git ? "/" : filename);
+	/* A download is the only file of its source, and its name may contain wildcards. */
+	item->path = xstrdup(git ? "/" : "*");
 	item->unpack = !git && instruction_switch(c->in, "unpack", false);
 	return rc < 0 ? rc : source_add(c->p, &source, &item->input);
 }

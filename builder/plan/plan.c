@@ -6,34 +6,20 @@
 
 #include "base/limits/build_language.h"
 #include "builder/plan/planner.h"
+#include "model/buildkit/frontend.h"
 
-/* Accepts the frontends whose language this is. Running another one would need BuildKit itself. */
 static int syntax_check(struct planner *p)
 {
-	const char *given = strmap_get(&p->request->args, "BUILDKIT_SYNTAX");
+	const char *frontend = strmap_get(&p->request->args, "BUILDKIT_SYNTAX");
 	unsigned line = p->file.directives[DIRECTIVE_SYNTAX].line;
-	auto_free char *name = NULL;
-	auto_ref ref = {0};
 
-	if (!str_is_set(given)) {
-		given = p->file.directives[DIRECTIVE_SYNTAX].value;
+	if (!str_is_set(frontend)) {
+		frontend = p->file.directives[DIRECTIVE_SYNTAX].value;
 		p->lines = (struct build_lines){line, line};
 	}
-	if (!given)
+	if (!frontend || strcmp(frontend, "dockerfile.v0") == 0)
 		return 0;
-	given = word_skip(given, 0);
-	name = xstrndup(given, strcspn(given, BLANKS));
-	if (strcmp(name, "dockerfile.v0") == 0)
-		return 0;
-	if (image_ref_parse(name, &ref, NULL) == 0 && strcmp(ref.domain, "docker.io") == 0 &&
-	    (strcmp(ref.path, "docker/dockerfile") == 0 ||
-	     strcmp(ref.path, "docker/dockerfile-upstream") == 0))
-		return 0;
-	return err_set(
-		p->e, -ENOSYS,
-		"the frontend %.200s is not supported; Shoal builds only Dockerfiles, so use "
-		"the syntax docker/dockerfile:1 or none",
-		name);
+	return bk_frontend_check(frontend, p->e);
 }
 
 static int stage_text_add(struct planner *p, const struct instruction *from)
