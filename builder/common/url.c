@@ -1,0 +1,60 @@
+/*
+ * The URLs that a build names. See url.h.
+ */
+#include "builder/common/url.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/http/http_url.h"
+#include "base/tar/tar_extract.h"
+
+static bool has_prefix(const char *text, const char *prefix)
+{
+	return strncasecmp(text, prefix, strlen(prefix)) == 0;
+}
+
+bool url_is_http(const char *url)
+{
+	return has_prefix(url, "http://") || has_prefix(url, "https://");
+}
+
+struct url_parts url_split(const char *url)
+{
+	const char *colon = url + strcspn(url, ":/?#"), *at;
+	struct url_parts p = {url, url, url, NULL};
+
+	if (has_prefix(colon, "://")) {
+		p.user = colon + 3;
+		p.path = p.user + strcspn(p.user, "/?#");
+		at = memrchr(p.user, '@', (size_t)(p.path - p.user));
+		p.host = at ? at + 1 : p.user;
+	}
+	p.end = p.path + strcspn(p.path, "?#");
+	return p;
+}
+
+char *url_redact(const char *url)
+{
+	struct url_parts p = url_split(url);
+	/* A user name alone is a token in HTTP, but only an account in SSH. */
+	bool secret = p.host > p.user && (!has_prefix(url, "ssh://") ||
+					  memchr(p.user, ':', (size_t)(p.host - p.user)));
+	const char *from = secret ? p.host : p.user;
+
+	return xasprintf("%.*s%s%.*s%s", (int)(p.user - url), url, secret ? "xxxxx@" : "",
+			 (int)(p.end - from), from, strchrnul(p.end, '#'));
+}
+
+char *url_filename(const char *url, const char *fallback)
+{
+	struct url_parts p = url_split(url);
+	auto_free char *path = xstrndup(p.path, (size_t)(p.end - p.path));
+	auto_buf clean = BUF_INIT(strlen(path));
+	const char *slash;
+
+	if (http_url_decode(path, false) == 0)
+		(void)tar_path_clean(path, &clean);
+	slash = strrchr(buf_text(&clean), '/');
+	return xstrdup(slash ? slash + 1 : clean.len ? clean.p : fallback);
+}

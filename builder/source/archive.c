@@ -1,0 +1,207 @@
+/*
+ * Contexts that arrive as one stream. See archive.h.
+ */
+#include "builder/source/archive.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/id.h"
+#include "base/tar/tar_extract.h"
+#include "runtime/container/root/path.h"
+#include "runtime/image/format/digest.h"
+
+#define READ_BYTES (64u << 10)
+#define TRAILER_MAX (16u << 20) /* bytes after the archive's end that are read and discarded */
+
+/* A stream whose first bytes have been read ahead, to detect its format. */
+struct input {
+	tar_in_read_cb *read;
+	void *arg;
+	struct buf head;
+	bool ended;
+};
+
+struct extraction {
+	const struct build_job *job;
+	struct source_tree *tree;
+	struct tar_in *tar;
+	struct tar_extract *files;
+	struct digest *digest;
+	struct buf path;
+	bool aliased; /* a member was created through a link, so the index may be wrong */
+};
+
+static ssize_t input_read(void *arg, void *p, size_t n, struct err *e)
+{
+	struct input *in = arg;
+	ssize_t got;
+
+	if (in->head.len) {
+		n = MIN_OF(n, in->head.len);
+		memcpy(p, in->head.p, n);
+		buf_shift(&in->head, n);
+		return (ssize_t)n;
+	}
+	got = in->ended ? 0 : in->read(in->arg, p, n, e);
+	in->ended = got == 0;
+	return got;
+}
+
+/* Appends to `to`, or discards if that is NULL, until `enough` bytes have come or the input ends.
+ */
+static int input_drain(struct input *in, struct buf *to, size_t enough, struct err *e)
+{
+	auto_free char *block = xmalloc(READ_BYTES);
+
+	for (size_t total = 0; total < enough;) {
+		ssize_t n = input_read(in, block, MIN_OF(READ_BYTES, enough - total), e);
+
+		if (n <= 0)
+			return (int)n;
+		if (to && buf_add(to, block, (size_t)n) < 0)
+			return err_set(e, -EMSGSIZE,
+				       "the build context is not a tar archive, and is larger than "
+				       "the %zu bytes that a Dockerfile may have",
+				       to->max);
+		total += (size_t)n;
+	}
+	return 0;
+}
+
+static int open_dir(void *arg, const char *path, bool create)
+{
+	struct extraction *x = arg;
+	int root = x->tree->tree.root;
+	const char *name = *path ? path : ".";
+	int fd = path_open(root, name, O_PATH | O_DIRECTORY, PATH_NO_LINKS);
+
+	if (fd >= 0)
+		return fd;
+	x->aliased = x->aliased || fd == -ELOOP;
+	return create ? path_make_dir(root, name, 0)
+		      : path_open(root, name, O_PATH | O_DIRECTORY, 0);
+}
+
+/* Writes a file's content. Returns 1 and its digest, or 0 if the member is sparse. */
+static int extract_content(struct extraction *x, const struct tar_member *m, int fd,
+			   uint8_t ret[FILESYNC_DIGEST_LEN], struct err *e)
+{
+	char text[DIGEST_TEXT_LEN + 1];
+	int64_t offset, written = 0;
+	int rc = file_room(fd, (uint64_t)m->size);
+	const void *p;
+	ssize_t n = 0;
+
+	while (rc == 0 && (n = tar_in_data(x->tar, &p, &offset, e)) > 0) {
+		if (cancel_check(x->job->cancel, e) < 0)
+			return -ECANCELED;
+		if (offset != written && lseek(fd, offset, SEEK_SET) < 0)
+			rc = -errno;
+		else
+			rc = written ? file_write_bulk(fd, p, (size_t)n)
+				     : file_write_fd(fd, p, (size_t)n);
+		digest_add(x->digest, p, (size_t)n);
+		written += n;
+	}
+	if (n < 0)
+		return (int)n;
+	if (rc == 0 && written != m->size && ftruncate(fd, m->size) < 0)
+		rc = -errno;
+	if (rc < 0)
+		return err_code(e, rc, "cannot write %.300s", m->name);
+	digest_end(x->digest, text);
+	return written == m->size &&
+	       hex_decode(strchr(text, ':') + 1, ret, FILESYNC_DIGEST_LEN) == 0;
+}
+
+static int extract_member(struct extraction *x, const struct tar_member *member, struct err *e)
+{
+	auto_free struct tar_xattr *xattrs = xcalloc(member->n_xattrs + 1, sizeof *xattrs);
+	uint8_t digest[FILESYNC_DIGEST_LEN];
+	struct tar_member m = *member;
+	int fd, rc, known = 0;
+
+	m.uid = geteuid();
+	m.gid = getegid();
+	m.xattrs = xattrs;
+	m.n_xattrs = 0;
+	for (size_t i = 0; i < member->n_xattrs; i++)
+		if (filesync_xattr_allowed(member->xattrs[i].name))
+			xattrs[m.n_xattrs++] = member->xattrs[i];
+	rc = tar_extract_member(x->files, &m, &fd, e);
+	if (rc == 0 && fd >= 0) {
+		known = extract_content(x, &m, fd, digest, e);
+		rc = known < 0 ? known : tar_extract_commit(x->files, &m, e);
+	}
+	if (rc < 0)
+		return rc;
+	/* Every member is recorded, so that the index's limits apply to the archive. */
+	(void)tar_path_clean(m.name, &x->path);
+	return filesync_index_add(x->tree->index, x->path.len ? x->path.p : ".",
+				  known ? digest : NULL, e);
+}
+
+static int extract_members(struct extraction *x, struct err *e)
+{
+	const struct tar_member *m;
+	int rc;
+
+	while ((rc = tar_in_next(x->tar, &m, e)) > 0) {
+		rc = cancel_check(x->job->cancel, e);
+		if (rc == 0)
+			rc = extract_member(x, m, e);
+		if (rc < 0)
+			return rc;
+	}
+	if (rc == 0)
+		rc = tar_extract_finish(x->files, e);
+	if (rc == 0 && x->aliased)
+		filesync_index_free(TAKE_PTR(x->tree->index));
+	return rc < 0 || x->aliased ? rc : filesync_index_sort(x->tree->index, e);
+}
+
+static int extract(const struct build_job *job, struct input *in, struct source_tree *tree,
+		   struct err *e)
+{
+	struct extraction x = {job, tree, .digest = digest_new(), .path = BUF_INIT(PATH_MAX)};
+	int rc = tar_in_open(input_read, in, &x.tar, e);
+
+	tree->index = filesync_index_open(tree->dir->fd);
+	x.files = tar_extract_new(&(struct tar_extract_options){.open_dir = open_dir, .arg = &x});
+	if (rc == 0)
+		rc = extract_members(&x, e);
+	tar_extract_free(x.files);
+	tar_in_free(x.tar);
+	digest_free(x.digest);
+	buf_done(&x.path);
+	if (rc < 0) {
+		(void)err_wrap(e, "cannot extract the build context");
+		return e->code = rc == -ENOEXEC || rc == -EBADMSG ? -EINVAL : rc;
+	}
+	return input_drain(in, NULL, TRAILER_MAX, e);
+}
+
+int archive_context(const struct build_job *job, tar_in_read_cb *read_cb, void *arg,
+		    struct source_tree **ret, struct buf *ret_text, struct err *e)
+{
+	struct input in = {.read = read_cb, .arg = arg};
+	auto_buf head = BUF_INIT(TAR_BLOCK);
+	auto_source_tree *t = NULL;
+	int rc = source_tree_temporary(job, "build context from an archive", &t, e);
+	bool is_archive;
+
+	if (rc == 0)
+		rc = input_drain(&in, &head, TAR_BLOCK, e);
+	if (rc < 0)
+		return rc;
+	is_archive = tar_in_detect(buf_text(&head), head.len);
+	in.head = head;
+	rc = is_archive ? extract(job, &in, t, e) : input_drain(&in, ret_text, SIZE_MAX, e);
+	if (rc < 0)
+		return rc;
+	*ret = TAKE_PTR(t);
+	return is_archive;
+}

@@ -1,0 +1,14 @@
+/*
+ * Contexts that arrive as one stream: a tar archive, or a Dockerfile without any other files.
+ */
+#pragma once
+
+#include "builder/source/tree.h"
+#include "runtime/image/layer/tar_in.h"
+
+/*
+ * Extracts an archive into a temporary tree, in which all files belong to root, and returns 1. Any
+ * other data is appended to `ret_text`; then the tree is empty and the result is 0.
+ */
+int archive_context(const struct build_job *job, tar_in_read_cb *read_cb, void *arg,
+		    struct source_tree **ret, struct buf *ret_text, struct err *e);

@@ -1,0 +1,212 @@
+/*
+ * Checkouts of git repositories. See git.h.
+ *
+ * The server is asked for the commit that the ref names. If the cache has no checkout of it, that
+ * commit is fetched without its history.
+ */
+#include "builder/source/git.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/limits/build_source.h"
+#include "builder/common/url.h"
+#include "builder/source/git_command.h"
+#include "runtime/container/root/path.h"
+
+#define WORK_TREE "repository"
+#define SHA1_DIGITS 40
+#define SHA256_DIGITS 64
+
+struct checkout {
+	struct git_url url;
+	struct git_command git;
+	char *commit;
+	char *full_ref; /* its name on the server; NULL if the URL names the commit */
+	char *tag;      /* the ID of the annotated tag that names the commit, or NULL */
+};
+
+static bool is_object_id(const char *text, size_t n)
+{
+	return (n == SHA1_DIGITS || n == SHA256_DIGITS) && strspn(text, "0123456789abcdef") >= n;
+}
+
+/* Returns the object ID of a ref in the output of ls-remote, or NULL. */
+static char *ref_find(const char *list, const char *name, const char *suffix)
+{
+	auto_free char *end = xasprintf("\t%s%s\n", name, suffix);
+	const char *tab = strstr(list, end), *line = tab;
+
+	if (!tab)
+		return NULL;
+	while (line > list && line[-1] != '\n')
+		line--;
+	return is_object_id(line, (size_t)(tab - line)) ? xstrndup(line, (size_t)(tab - line))
+							: NULL;
+}
+
+static int ref_resolve(struct checkout *c, struct err *e)
+{
+	static const char *const prefixes[] = {"", "refs/", "refs/heads/", "refs/tags/"};
+	const char *ref = c->url.ref ? c->url.ref : "HEAD";
+	auto_free char *peeled = xasprintf("%s^{}", ref);
+	auto_buf list = BUF_INIT(LIMIT_GIT_OUTPUT);
+	int rc;
+
+	if (is_object_id(ref, strlen(ref))) {
+		c->commit = xstrdup(ref);
+		return 0;
+	}
+	rc = GIT_RUN(&c->git, "/", &list, e, "ls-remote", "--", c->url.remote, ref, peeled);
+	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(prefixes); i++) {
+		auto_free char *name = xasprintf("%s%s", prefixes[i], ref);
+		auto_free char *object = ref_find(buf_text(&list), name, "");
+
+		if (!object)
+			continue;
+		c->commit = ref_find(buf_text(&list), name, "^{}");
+		*(c->commit ? &c->tag : &c->commit) = TAKE_PTR(object);
+		c->full_ref = TAKE_PTR(name);
+		return 0;
+	}
+	return rc < 0 ? rc
+		      : err_set(e, -EINVAL,
+				"repository does not contain ref %.100s; name a branch, a tag or a "
+				"full commit ID",
+				ref);
+}
+
+static int checksum_check(const struct checkout *c, const char *checksum, struct err *e)
+{
+	size_t n = strlen(str_or_empty(checksum));
+
+	if (!n || !strncmp(c->commit, checksum, n) || !strncmp(str_or_empty(c->tag), checksum, n))
+		return 0;
+	return err_set(e, -EINVAL, "expected checksum to match %.100s, got %s", checksum,
+		       c->commit);
+}
+
+/* Some servers support neither shallow fetches nor fetching a commit by its ID. */
+static int objects_fetch(struct checkout *c, const char *dir, struct err *e)
+{
+	const char *ref = c->full_ref ? c->full_ref : c->commit;
+	auto_free char *spec =
+		strncmp(ref, "refs/", 5) == 0 ? xasprintf("+%s:%s", ref, ref) : xstrdup(ref);
+	int rc = GIT_RUN(&c->git, dir, NULL, e, "fetch", "--progress", "--update-head-ok",
+			 "--no-tags", "--depth=1", "origin", spec);
+
+	if (rc != -EREMOTEIO)
+		return rc;
+	return GIT_RUN(&c->git, dir, NULL, e, "fetch", "--progress", "--update-head-ok", "--tags",
+		       "origin", c->full_ref ? spec : NULL);
+}
+
+static int submodules_fetch(struct checkout *c, const char *dir, struct err *e)
+{
+	int rc = GIT_RUN(&c->git, dir, NULL, e, "submodule", "update", "--progress", "--init",
+			 "--recursive", "--depth=1");
+
+	if (rc != -EREMOTEIO)
+		return rc;
+	return GIT_RUN(&c->git, dir, NULL, e, "submodule", "update", "--progress", "--init",
+		       "--recursive");
+}
+
+static int work_tree_create(struct checkout *c, const struct cache_dir *cache, struct err *e)
+{
+	auto_free char *dir = xasprintf("%s/" WORK_TREE, cache->path);
+	auto_free char *modules = xasprintf("%s/.gitmodules", dir);
+	int rc = GIT_RUN(&c->git, cache->path, NULL, e, "init", "--quiet", "--template=",
+			 strlen(c->commit) == SHA1_DIGITS ? "--object-format=sha1"
+							  : "--object-format=sha256",
+			 WORK_TREE);
+
+	if (rc == 0)
+		rc = GIT_RUN(&c->git, dir, NULL, e, "remote", "add", "--", "origin", c->url.remote);
+	if (rc == 0)
+		rc = objects_fetch(c, dir, e);
+	if (rc == 0)
+		rc = GIT_RUN(&c->git, dir, NULL, e, "checkout", "--progress", "--force", "--detach",
+			     c->commit);
+	if (rc == 0 && !c->url.no_submodules &&
+	    faccessat(AT_FDCWD, modules, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		rc = submodules_fetch(c, dir, e);
+	return rc;
+}
+
+/* Makes the work tree, or its subdirectory, the tree's root. */
+static int work_tree_publish(const struct checkout *c, struct source_tree *t, struct err *e)
+{
+	auto_free char *path = xasprintf(WORK_TREE "/%s", str_or_empty(c->url.subdir));
+	const struct strs git_files = {(char *[]){(char *)"**/.git"}, 1};
+	auto_close int root = path_open(t->dir->fd, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
+	int rc;
+
+	if (root < 0)
+		return err_set(e, -EINVAL, "commit %s has no directory %.200s", c->commit,
+			       str_or_empty(c->url.subdir));
+	if (renameat(t->dir->fd, path, t->dir->fd, SOURCE_FILES) < 0)
+		return err_sys(e, "cannot store the checkout");
+	close(t->tree.root);
+	t->tree.root = TAKE_FD(root);
+	rc = dir_remove(t->dir->fd, WORK_TREE, e);
+	if (rc == 0 && !c->url.keep_git_dir)
+		rc = source_prune(t->tree.root, &git_files, c->git.job->cancel, e);
+	return rc;
+}
+
+static int checkout_open(struct checkout *c, const char *shown, struct source_tree **ret,
+			 struct err *e)
+{
+	const struct git_url *u = &c->url;
+	auto_free char *description = xasprintf("git snapshot for %s", shown);
+	auto_free char *key = xasprintf(
+		"%s\n%s\n%d%d%s\n%s", u->remote, c->commit, u->no_submodules, u->keep_git_dir,
+		u->keep_git_dir ? str_or_empty(c->full_ref) : "", str_or_empty(u->subdir));
+	const struct cache_dir_options options = {CACHE_DIR_GIT, key, description,
+						  .sharing = CACHE_SHARED};
+	auto_source_tree *t = NULL;
+	int rc = source_tree_open(c->git.job, &options, &t, e);
+
+	if (rc == 0 && t->dir->fresh) {
+		rc = work_tree_create(c, t->dir, e);
+		if (rc == 0)
+			rc = work_tree_publish(c, t, e);
+	}
+	if (rc < 0)
+		return rc;
+	cache_dir_ready(t->dir);
+	/* The content of .git differs from one fetch to the next. */
+	if (!u->keep_git_dir)
+		source_tree_version(t, key, strlen(key));
+	*ret = TAKE_PTR(t);
+	return 0;
+}
+
+int git_fetch(const struct build_job *job, struct build_vertex *v, const char *url,
+	      const char *checksum, bool keep_git_dir, struct source_tree **ret, struct err *e)
+{
+	struct checkout c = {.url.keep_git_dir = keep_git_dir, .git.agent_dir = -1};
+	auto_free char *shown = url_redact(url);
+	int rc = git_url_parse(url, &c.url, e);
+
+	c.url.keep_git_dir = c.url.keep_git_dir && !c.url.subdir;
+	if (rc == 0)
+		rc = git_command_init(&c.git, job, v, &c.url, e);
+	if (rc == 0)
+		rc = ref_resolve(&c, e);
+	if (rc == 0)
+		rc = checksum_check(&c, checksum, e);
+	if (rc == 0)
+		rc = checksum_check(&c, c.url.checksum, e);
+	if (rc == 0)
+		rc = checkout_open(&c, shown, ret, e);
+	git_command_done(&c.git);
+	git_url_done(&c.url);
+	free(c.commit);
+	free(c.full_ref);
+	free(c.tag);
+	return rc < 0 ? err_wrap(e, "cannot fetch %.200s", shown) : 0;
+}

@@ -1,0 +1,332 @@
+/*
+ * Running the host's git. See git_command.h.
+ */
+#include "builder/source/git_command.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "base/crypt/secret_memory.h"
+#include "base/limits/build_source.h"
+#include "base/text/base64.h"
+#include "runtime/container/process/program.h"
+#include "runtime/container/spec/defaults.h"
+
+#define LINE_MAX_BYTES 4096
+
+/* The host's own keys are not used. A host key is verified if /etc/ssh/ssh_known_hosts has one. */
+#define SSH_COMMAND                                                                               \
+	"ssh -F /dev/null -o BatchMode=yes -o IdentityFile=none -o UserKnownHostsFile=/dev/null " \
+	"-o StrictHostKeyChecking=accept-new -o LogLevel=ERROR"
+
+static const char *const fixed_env[] = {
+	"HOME=/dev/null",        "LC_ALL=C",
+	"GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1",
+	"GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=http:https:git:ssh",
+	"GIT_SSH_VARIANT=ssh",   ("GIT_SSH_COMMAND=" SSH_COMMAND),
+};
+
+static const char *const fixed_config[][2] = {
+	{"core.hooksPath", "/dev/null"},
+	{"core.logAllRefUpdates", "false"},
+	{"gc.auto", "0"},
+	{"maintenance.auto", "false"},
+	{"advice.detachedHead", "false"},
+	{"init.defaultBranch", "master"},
+};
+
+/* ---- The environment ---- */
+
+/* Returns the secret NAME.HOST, or else NAME. Returns 0 if the client has neither. */
+static int secret_find(const struct build_job *job, const char *name, const char *host,
+		       struct bytes *ret, struct err *e)
+{
+	const struct build_client *c = job->client;
+	auto_free char *specific = xasprintf("%s.%s", name, host);
+	int rc = c->ops->secret ? c->ops->secret(c, specific, job->cancel, ret, e) : -ENOENT;
+
+	if (rc == -ENOENT && c->ops->secret)
+		rc = c->ops->secret(c, name, job->cancel, ret, e);
+	return rc == -ENOENT ? 0 : rc < 0 ? rc : 1;
+}
+
+static void basic_write(const struct buf *credentials, struct buf *ret)
+{
+	char *encoded = base64_encode(buf_text(credentials), credentials->len);
+
+	(void)buf_addf(ret, "Basic %s", encoded);
+	mem_burn(encoded, strlen(encoded));
+}
+
+/* Writes the value of the Authorization header, if there are credentials. */
+static int authorization_find(const struct build_job *job, const struct git_url *url,
+			      struct buf *ret, struct err *e)
+{
+	const char *start = strstr(url->origin, "://") + 3;
+	auto_free char *host = xstrndup(start, strcspn(start, "/"));
+	auto_buf text = BUF_SECRET(ret->max);
+	struct bytes secret = {0};
+	int header = 0, token = 0;
+
+	if (!url->credentials)
+		header = secret_find(job, "GIT_AUTH_HEADER", host, &secret, e);
+	if (!url->credentials && header == 0)
+		token = secret_find(job, "GIT_AUTH_TOKEN", host, &secret, e);
+	if (header < 0 || token < 0)
+		return MIN_OF(header, token);
+	(void)buf_adds(&text, token ? "x-access-token:" : str_or_empty(url->credentials));
+	if (secret.n)
+		(void)buf_add(&text, secret.p, secret.n);
+	secret_free(secret.p, secret.n);
+	buf_cut(&text, strcspn(buf_text(&text), "\r\n"));
+	if (header)
+		(void)buf_join(ret, &text);
+	else if (text.len)
+		basic_write(&text, ret);
+	if (text.failed || ret->failed)
+		return err_set(e, -EMSGSIZE, "the credentials for %s are too long", host);
+	return 0;
+}
+
+static void config_add(struct git_command *g, size_t index, const char *key, const char *value)
+{
+	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_KEY_%zu=%s", index, key);
+	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_VALUE_%zu=%s", index, value);
+}
+
+static int config_set(struct git_command *g, const struct git_url *url, struct err *e)
+{
+	static const char name[] = "Authorization: ";
+	auto_buf header = BUF_SECRET(16 * LINE_MAX_BYTES);
+	size_t n = 0;
+	int rc = buf_adds(&header, name);
+
+	for (; n < ARRAY_LEN(fixed_config); n++)
+		config_add(g, n, fixed_config[n][0], fixed_config[n][1]);
+	if (url->origin)
+		rc = authorization_find(g->job, url, &header, e);
+	if (rc == 0 && header.len > strlen(name)) {
+		auto_free char *key = xasprintf("http.%s.extraHeader", url->origin);
+
+		config_add(g, n++, key, header.p);
+	}
+	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_COUNT=%zu", n);
+	return rc;
+}
+
+static void proxies_set(struct git_command *g)
+{
+	struct registry_settings settings = {0};
+	const struct registry_proxies *p = &settings.proxies;
+
+	registry_settings_get(g->job->host->registry, &settings);
+	if (str_is_set(p->http))
+		*LIST_ADD(&g->env) = xasprintf("http_proxy=%s", p->http);
+	if (str_is_set(p->https))
+		*LIST_ADD(&g->env) = xasprintf("https_proxy=%s", p->https);
+	*LIST_ADD(&g->env) =
+		xasprintf("no_proxy=localhost,127.0.0.0/8,::1,%s", str_or_empty(p->none));
+	table_done(&registry_settings_table, &settings);
+}
+
+/* A submodule may need the agent even if the repository itself does not. */
+static int agent_set(struct git_command *g, struct err *e)
+{
+	int rc = ssh_socket_open(g->job, "default", geteuid(), getegid(), 0600, &g->agent, e);
+
+	if (rc < 0)
+		return rc == -ENOENT ? 0 : rc;
+	/* The socket's own path may be too long for a socket address. */
+	g->agent_dir = open(g->job->host->run_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (g->agent_dir < 0)
+		return err_sys(e, "cannot open %s", g->job->host->run_dir);
+	*LIST_ADD(&g->env) = xasprintf("SSH_AUTH_SOCK=/proc/%d/fd/%d%s", (int)getpid(),
+				       g->agent_dir, strrchr(ssh_socket_path(g->agent), '/'));
+	return 0;
+}
+
+int git_command_init(struct git_command *g, const struct build_job *job, struct build_vertex *v,
+		     const struct git_url *url, struct err *e)
+{
+	int rc;
+
+	*g = (struct git_command){job, v, LIMIT_DOWNLOAD_STALL_S, program_find("git"),
+				  .agent_dir = -1};
+	if (!g->program)
+		return err_set(
+			e, -ENOSYS,
+			"git is not installed on the daemon's host; install the package git, "
+			"and openssh-client for SSH URLs");
+	strs_add(&g->env, container_defaults.path_env);
+	for (size_t i = 0; i < ARRAY_LEN(fixed_env); i++)
+		strs_add(&g->env, fixed_env[i]);
+	proxies_set(g);
+	rc = config_set(g, url, e);
+	if (rc == 0)
+		rc = agent_set(g, e);
+	*LIST_ADD(&g->env) = NULL;
+	return rc;
+}
+
+void git_command_done(struct git_command *g)
+{
+	STRS_EACH (variable, &g->env)
+		if (variable)
+			explicit_bzero(variable, strlen(variable));
+	strs_done(&g->env);
+	ssh_socket_close(g->agent);
+	fd_close_at(&g->agent_dir);
+	free(g->program);
+}
+
+/* ---- One process ---- */
+
+struct process {
+	struct git_command *g;
+	pid_t pid;
+	struct pollfd pipes[2]; /* its standard output and error */
+	struct buf *output;
+	struct buf line;
+	bool returned;      /* `line` has ended in a carriage return */
+	struct buf failure; /* the first line that reports one */
+};
+
+static int process_spawn(struct process *p, const char *dir, const char *const *args)
+{
+	const char *argv[16] = {p->g->program};
+	auto_close int out = -1, err = -1;
+	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attr;
+	sigset_t none, all;
+	int rc, ends[2];
+
+	for (size_t n = 1; *args && n < ARRAY_LEN(argv) - 1;)
+		argv[n++] = *args++;
+	for (int i = 0; i < 2; i++) {
+		if (pipe2(ends, O_CLOEXEC) < 0)
+			return -errno;
+		p->pipes[i] = (struct pollfd){.fd = ends[0], .events = POLLIN};
+		*(i ? &err : &out) = ends[1];
+	}
+	sigemptyset(&none);
+	sigfillset(&all);
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+	posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
+	posix_spawn_file_actions_addchdir_np(&actions, dir);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &all);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+						POSIX_SPAWN_SETSID);
+	rc = posix_spawn(&p->pid, argv[0], &actions, &attr, (char *const *)argv, p->g->env.v);
+	posix_spawn_file_actions_destroy(&actions);
+	posix_spawnattr_destroy(&attr);
+	return -rc;
+}
+
+static void process_kill(void *arg)
+{
+	const struct process *p = arg;
+
+	(void)kill(-p->pid, SIGKILL);
+}
+
+static void line_end(struct process *p)
+{
+	const char *text = buf_text(&p->line);
+	auto_free char *line = xasprintf("%s\n", text);
+
+	if (!p->failure.len && (!strncmp(text, "fatal: ", 7) || !strncmp(text, "error: ", 7)))
+		(void)buf_adds(&p->failure, text + 7);
+	progress_log(p->g->job->progress, p->g->vertex, BUILD_STDERR, line, strlen(line));
+	buf_reset(&p->line);
+}
+
+/* Logs git's messages. Of a progress line, which is redrawn many times, only the last form is. */
+static void messages_add(struct process *p, const char *data, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (data[i] == '\n')
+			line_end(p);
+		else if (p->returned)
+			buf_reset(&p->line);
+		p->returned = data[i] == '\r';
+		if (data[i] != '\n' && data[i] != '\r')
+			(void)buf_addc(&p->line, data[i]);
+	}
+}
+
+static int process_read(struct process *p, struct err *e)
+{
+	while (p->pipes[0].fd >= 0 || p->pipes[1].fd >= 0) {
+		int ready = poll(p->pipes, 2, p->g->stall_s * 1000);
+
+		if (ready == 0)
+			return err_set(e, -ETIMEDOUT, "git made no progress for %d seconds",
+				       p->g->stall_s);
+		for (int i = 0; ready > 0 && i < 2; i++) {
+			char data[LINE_MAX_BYTES];
+			ssize_t n;
+
+			if (!p->pipes[i].revents)
+				continue;
+			n = read(p->pipes[i].fd, data, sizeof data);
+			if (n <= 0)
+				close(TAKE_FD(p->pipes[i].fd));
+			else if (i == 1)
+				messages_add(p, data, (size_t)n);
+			else if (p->output && buf_add(p->output, data, (size_t)n) < 0)
+				return err_set(e, -EMSGSIZE, "git printed more than %zu bytes",
+					       p->output->max);
+		}
+	}
+	return 0;
+}
+
+static int process_wait(struct process *p, const char *command, struct err *e)
+{
+	struct cancel *cancel = p->g->job->cancel;
+	struct cancel_watch watch;
+	siginfo_t info = {0};
+	int rc;
+
+	cancel_watch(cancel, &watch, process_kill, p);
+	rc = process_read(p, e);
+	if (rc < 0)
+		process_kill(p);
+	/* The process ID stays reserved until the watch, which uses it, has ended. */
+	while (waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOWAIT) < 0 && errno == EINTR)
+		;
+	cancel_unwatch(&watch);
+	(void)waitpid(p->pid, NULL, 0);
+	if (rc == 0)
+		rc = cancel_check(cancel, e);
+	if (rc < 0 || (info.si_code == CLD_EXITED && info.si_status == 0))
+		return rc;
+	return err_set(e, -EREMOTEIO, "git %s failed: %s", command,
+		       p->failure.len ? p->failure.p : "see its output");
+}
+
+int git_command_run(struct git_command *g, const char *dir, const char *const *args,
+		    struct buf *ret, struct err *e)
+{
+	struct process p = {.g = g,
+			    .pipes = {{.fd = -1}, {.fd = -1}},
+			    .output = ret,
+			    .line = BUF_INIT(LINE_MAX_BYTES),
+			    .failure = BUF_INIT(LINE_MAX_BYTES)};
+	int rc = process_spawn(&p, dir, args);
+
+	rc = rc < 0 ? err_code(e, rc, "cannot execute %s", g->program) : process_wait(&p, *args, e);
+	fd_close_at(&p.pipes[0].fd);
+	fd_close_at(&p.pipes[1].fd);
+	buf_done(&p.line);
+	buf_done(&p.failure);
+	return rc;
+}

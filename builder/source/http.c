@@ -1,0 +1,158 @@
+/*
+ * Downloads. See http.h.
+ */
+#include "builder/source/http.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/limits/build_source.h"
+#include "builder/common/url.h"
+#include "runtime/image/format/digest.h"
+#include "runtime/registry/download.h"
+
+#define DRAFT_FILE "download"
+#define RECORD_FILE "record" /* the content's digest, directly followed by its ETag */
+#define RECORD_MAX 4096
+#define REPORT_MS 100
+
+struct fetch {
+	const struct build_job *job;
+	struct build_vertex *vertex;
+	struct source_tree *tree;
+	const char *filename, *checksum;
+	char digest[DIGEST_TEXT_LEN + 1]; /* of the cache's copy; "" if there is none */
+
+	int fd; /* the draft */
+	struct digest *hash;
+	struct build_status status;
+	uint64_t reported_ms;
+};
+
+static int on_body(void *arg, const void *p, size_t n, int64_t total, struct err *e)
+{
+	struct fetch *f = arg;
+	int rc = f->status.current ? 0 : file_room(f->fd, (uint64_t)total);
+
+	if (rc == 0)
+		rc = file_write_bulk(f->fd, p, n);
+	if (rc < 0)
+		return err_code(e, rc, "cannot store the file");
+	digest_add(f->hash, p, n);
+	f->status.current += (int64_t)n;
+	f->status.total = total;
+	if (clock_mono_ms() >= f->reported_ms + REPORT_MS) {
+		f->reported_ms = clock_mono_ms();
+		progress_status(f->job->progress, f->vertex, &f->status);
+	}
+	return 0;
+}
+
+/* Replaces the cache's copy with the draft. */
+static int draft_publish(struct fetch *f, const struct download_result *result, struct err *e)
+{
+	const struct timespec times[] = {{result->modified_s, 0}, {result->modified_s, 0}};
+	int dir = f->tree->dir->fd, rc;
+	auto_free char *record = NULL;
+
+	digest_end(f->hash, f->digest);
+	record = xasprintf("%s%s", f->digest, str_or_empty(result->etag));
+	if ((unlinkat(dir, RECORD_FILE, 0) < 0 && errno != ENOENT) || fchmod(f->fd, 0600) < 0 ||
+	    futimens(f->fd, times) < 0 ||
+	    renameat(dir, DRAFT_FILE, f->tree->tree.root, f->filename) < 0)
+		return err_sys(e, "cannot store the file");
+	rc = file_write_passing(dir, RECORD_FILE, record, strlen(record), 0600);
+	return rc < 0 ? err_code(e, rc, "cannot store the file") : 0;
+}
+
+static int fetch_request(struct fetch *f, const char *url, const char *etag, struct err *e)
+{
+	const struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f};
+	auto_close int fd = openat(f->tree->dir->fd, DRAFT_FILE,
+				   O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	auto_digest *hash = digest_new();
+	struct download_result result = {0};
+	int rc;
+
+	if (fd < 0)
+		return err_sys(e, "cannot store the file");
+	f->fd = fd;
+	f->hash = hash;
+	rc = registry_download(f->job->host->registry, &d, f->job->cancel, &result, e);
+	f->status.completed = true;
+	if (f->status.current)
+		progress_status(f->job->progress, f->vertex, &f->status);
+	if (rc == 0 && result.status / 100 == 2)
+		rc = draft_publish(f, &result, e);
+	else if (rc == 0 && (result.status != 304 || !etag))
+		rc = err_set(e, -EINVAL, "invalid response status %d", result.status);
+	(void)unlinkat(f->tree->dir->fd, DRAFT_FILE, 0);
+	free(result.etag);
+	return rc;
+}
+
+static int fetch_run(struct fetch *f, const char *url, struct err *e)
+{
+	auto_buf record = BUF_INIT(RECORD_MAX);
+	const char *etag = NULL;
+	int rc = 0;
+
+	if (file_read_at(f->tree->dir->fd, RECORD_FILE, &record) == 0 &&
+	    record.len >= DIGEST_TEXT_LEN) {
+		memcpy(f->digest, record.p, DIGEST_TEXT_LEN);
+		etag = record.len > DIGEST_TEXT_LEN ? record.p + DIGEST_TEXT_LEN : NULL;
+	}
+	if (!f->checksum || strcmp(f->checksum, f->digest) != 0)
+		rc = fetch_request(f, url, f->checksum ? NULL : etag, e);
+	if (rc == 0 && f->checksum && strcmp(f->checksum, f->digest) != 0)
+		return err_set(e, -EINVAL, "digest mismatch: the file has %s, but --checksum is %s",
+			       f->digest, f->checksum);
+	return rc;
+}
+
+static bool file_digest(void *arg, const char *path, char ret[DIGEST_TEXT_LEN + 1])
+{
+	const struct source_tree *t = arg;
+
+	memcpy(ret, t->digest, sizeof t->digest);
+	return true;
+}
+
+static int arguments_check(const char *url, const char *filename, struct err *e)
+{
+	if (!url_is_http(url))
+		return err_set(e, -EINVAL, "the scheme must be http or https");
+	if (strchr(filename, '/') || !*filename || !strcmp(filename, ".") ||
+	    !strcmp(filename, ".."))
+		return err_set(e, -EINVAL, "\"%.100s\" is not a valid file name", filename);
+	return 0;
+}
+
+int http_fetch(const struct build_job *job, struct build_vertex *v, const char *url,
+	       const char *filename, const char *checksum, struct source_tree **ret, struct err *e)
+{
+	auto_free char *shown = url_redact(url), *description = xasprintf("http url %s", shown);
+	auto_free char *key = xasprintf("%s\n%s", filename, url);
+	const struct cache_dir_options options = {CACHE_DIR_HTTP, key, description,
+						  .sharing = CACHE_PRIVATE};
+	struct fetch f = {job, v, NULL, filename, checksum, .status.name = "downloading:"};
+	int rc = arguments_check(url, filename, e);
+
+	if (rc == 0)
+		rc = source_tree_open(job, &options, &f.tree, e);
+	if (rc == 0)
+		rc = fetch_run(&f, url, e);
+	if (rc < 0) {
+		source_tree_free(f.tree);
+		return err_wrap(e, "cannot download %.200s", shown);
+	}
+	cache_dir_ready(f.tree->dir);
+	memcpy(f.tree->digest, f.digest, sizeof f.digest);
+	f.tree->tree.file_digest = file_digest;
+	*ret = f.tree;
+	return 0;
+}

@@ -1,0 +1,359 @@
+/*
+ * Choosing how each source is loaded, and finding the Dockerfile and ignore files. See source.h.
+ *
+ * A remote context (an upload, a download or a repository) is loaded first, because it may contain
+ * the Dockerfile. A local one is loaded once the plan says which paths are needed.
+ */
+#include "builder/source/source.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/limits/build_source.h"
+#include "base/parse.h"
+#include "base/text/path_pattern.h"
+#include "builder/common/url.h"
+#include "builder/files/files.h"
+#include "builder/source/archive.h"
+#include "builder/source/git.h"
+#include "builder/source/git_url.h"
+#include "builder/source/http.h"
+#include "builder/source/local.h"
+
+#define IGNORE_FILE ".dockerignore"
+#define LOCAL_PREFIX "local:"
+#define CONTEXT_FILE "context" /* the name of a downloaded context */
+
+struct build_sources {
+	const struct build_job *job;
+	struct build_dockerfile dockerfile;
+	struct strs ignore; /* the build context's patterns */
+	bool has_ignore;    /* they come from the Dockerfile's own ignore file */
+	struct source_tree *remote;
+
+	pthread_mutex_t lock;
+	LIST_OF(struct source_tree *) trees;
+};
+
+struct build_sources *sources_new(const struct build_job *job)
+{
+	struct build_sources *s = xcalloc(1, sizeof *s);
+
+	s->job = job;
+	s->dockerfile.name = xstrdup(str_is_set(job->request->dockerfile) ? job->request->dockerfile
+									  : "Dockerfile");
+	pthread_mutex_init(&s->lock, NULL);
+	return s;
+}
+
+void sources_free(struct build_sources *s)
+{
+	if (!s)
+		return;
+	LIST_EACH (tree, &s->trees)
+		source_tree_free(*tree);
+	free(s->trees.v);
+	source_tree_free(s->remote);
+	pthread_mutex_destroy(&s->lock);
+	strs_done(&s->ignore);
+	free(s->dockerfile.name);
+	free(s->dockerfile.text);
+	free(s);
+}
+
+/* Creates a vertex and starts it. */
+#define VERTEX_START(s, ...) \
+	progress_start((s)->job->progress, progress_add((s)->job->progress, __VA_ARGS__))
+
+static const char *context_mount(const struct build_sources *s)
+{
+	const char *mount = s->job->request->context_mount;
+
+	return mount ? mount : "context";
+}
+
+/* Returns 1 and the patterns of an ignore file, or 0 if it does not exist. */
+static int ignore_read(const struct source_tree *t, const char *path, struct strs *ret,
+		       struct err *e)
+{
+	auto_buf text = BUF_INIT(LIMIT_BUILD_DEFINITION);
+	int rc = source_tree_read(t, path, &text, e);
+
+	if (rc <= 0)
+		return rc;
+	rc = ignore_file_parse(path, buf_text(&text), text.len, ret, e);
+	return rc < 0 ? rc : 1;
+}
+
+/* ---- The Dockerfile ---- */
+
+/* Lists the Dockerfile, its own ignore file, and its lower-case alternative if it has one. */
+static void dockerfile_names(const char *name, struct strs *ret)
+{
+	const char *slash = strrchr(name, '/'), *base = slash ? slash + 1 : name;
+
+	strs_add(ret, name);
+	*LIST_ADD(ret) = xasprintf("%s" IGNORE_FILE, name);
+	if (strcmp(base, "Dockerfile") == 0)
+		*LIST_ADD(ret) = xasprintf("%.*sdockerfile", (int)(base - name), name);
+}
+
+static void dockerfile_set(struct build_sources *s, struct buf *text)
+{
+	s->dockerfile.n = text->len;
+	s->dockerfile.text = buf_take(text);
+}
+
+static int dockerfile_read(struct build_sources *s, const struct source_tree *t, struct err *e)
+{
+	CLEANUP(strs_done) struct strs names = {0};
+	auto_buf text = BUF_INIT(LIMIT_BUILD_DEFINITION);
+	const char *name = s->dockerfile.name;
+	bool classic = s->job->request->classic;
+	int rc = source_tree_read(t, name, &text, e);
+
+	dockerfile_names(name, &names);
+	if (rc == 0 && names.n > 2)
+		rc = source_tree_read(t, names.v[2], &text, e);
+	if (rc == 0 && classic)
+		return err_set(e, -EINVAL, "Cannot locate specified Dockerfile: %s", name);
+	if (rc == 0)
+		return err_set(e, -EINVAL,
+			       "failed to read dockerfile: open %s: no such file or directory",
+			       name);
+	if (rc < 0)
+		return rc;
+	dockerfile_set(s, &text);
+	rc = classic ? 0 : ignore_read(t, names.v[1], &s->ignore, e);
+	s->has_ignore = rc > 0;
+	return MIN_OF(rc, 0);
+}
+
+static int dockerfile_fetch(struct build_sources *s, const char *mount, struct err *e)
+{
+	struct build_vertex *v =
+		VERTEX_START(s, "[internal] load build definition from %s", s->dockerfile.name);
+	CLEANUP(strs_done) struct strs names = {0};
+	auto_source_tree *t = NULL;
+	int rc;
+
+	s->dockerfile.vertex = v;
+	dockerfile_names(s->dockerfile.name, &names);
+	rc = local_fetch(s->job, v, mount, &names, &t, e);
+	if (rc == 0)
+		rc = dockerfile_read(s, t, e);
+	return progress_end(s->job->progress, v, rc, e);
+}
+
+/* ---- Remote contexts ---- */
+
+static ssize_t stream_read(void *arg, void *p, size_t n, struct err *e)
+{
+	struct build_stream *stream = arg;
+
+	return stream->read(stream, p, n, e);
+}
+
+static int remote_upload(struct build_sources *s, struct buf *ret_text, struct err *e)
+{
+	const struct build_job *job = s->job;
+	struct build_stream *stream = NULL;
+	int rc;
+
+	if (!job->client->ops->upload)
+		return err_set(e, -EINVAL, "the client offers no upload of the build context");
+	rc = job->client->ops->upload(job->client, job->request->context, job->cancel, &stream, e);
+	if (rc < 0)
+		return rc;
+	rc = archive_context(job, stream_read, stream, &s->remote, ret_text, e);
+	stream->free(stream);
+	return rc;
+}
+
+static ssize_t fd_read(void *arg, void *p, size_t n, struct err *e)
+{
+	ssize_t got = read(*(const int *)arg, p, n);
+
+	return got < 0 ? err_sys(e, "cannot read the downloaded context") : got;
+}
+
+static int remote_download(struct build_sources *s, struct build_vertex *v, struct buf *ret_text,
+			   struct err *e)
+{
+	auto_source_tree *download = NULL;
+	auto_close int fd = -1;
+	int rc = http_fetch(s->job, v, s->job->request->context, CONTEXT_FILE, NULL, &download, e);
+
+	if (rc < 0)
+		return rc;
+	fd = openat(download->tree.root, CONTEXT_FILE, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return err_sys(e, "cannot open the downloaded context");
+	return archive_context(s->job, fd_read, &fd, &s->remote, ret_text, e);
+}
+
+/* Removes the ignored files. A checkout is shared with other builds, so it is copied first. */
+static int remote_prune(struct build_sources *s, bool shared, struct err *e)
+{
+	const struct build_job *job = s->job;
+	int rc = s->has_ignore ? 0 : ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
+
+	if (rc < 0 || !s->ignore.n)
+		return MIN_OF(rc, 0);
+	if (shared) {
+		auto_source_tree *checkout = TAKE_PTR(s->remote);
+
+		rc = source_tree_temporary(job, "build context from git", &s->remote, e);
+		if (rc == 0)
+			rc = files_copy_dir(&checkout->tree, "/", s->remote->tree.root, job->cancel,
+					    e);
+	}
+	return rc < 0 ? rc : source_prune(s->remote->tree.root, &s->ignore, job->cancel, e);
+}
+
+static int remote_git(struct build_sources *s, struct build_vertex *v, struct err *e)
+{
+	const struct build_request *request = s->job->request;
+	const char *option = strmap_get(&request->args, "BUILDKIT_CONTEXT_KEEP_GIT_DIR");
+	bool keep = false;
+	int rc;
+
+	(void)bool_parse(str_or_empty(option), &keep);
+	rc = git_fetch(s->job, v, request->context, NULL, keep, &s->remote, e);
+	if (rc == 0 && !s->dockerfile.text)
+		rc = dockerfile_read(s, s->remote, e);
+	/* BuildKit does not apply an ignore file to a repository. */
+	return rc < 0 || !request->classic ? rc : remote_prune(s, true, e);
+}
+
+static int remote_stream(struct build_sources *s, struct build_vertex *v, struct err *e)
+{
+	const char *url = s->job->request->context;
+	auto_buf text = BUF_INIT(LIMIT_BUILD_DEFINITION);
+	int rc = strncmp(url, BUILD_UPLOAD_PREFIX, strlen(BUILD_UPLOAD_PREFIX)) == 0
+			 ? remote_upload(s, &text, e)
+			 : remote_download(s, v, &text, e);
+
+	if (rc == 0 && !s->dockerfile.text)
+		dockerfile_set(s, &text);
+	if (rc <= 0)
+		return rc;
+	rc = s->dockerfile.text ? 0 : dockerfile_read(s, s->remote, e);
+	return rc < 0 ? rc : remote_prune(s, false, e);
+}
+
+static int remote_load(struct build_sources *s, struct err *e)
+{
+	const char *url = s->job->request->context;
+	auto_free char *shown = url_redact(url);
+	bool git = git_url_is_context(url);
+	struct build_vertex *v = git ? VERTEX_START(s, "[internal] load git source %s", shown)
+				     : VERTEX_START(s, "[internal] load remote build context");
+
+	if (!s->dockerfile.vertex)
+		s->dockerfile.vertex = v;
+	return progress_end(s->job->progress, v, git ? remote_git(s, v, e) : remote_stream(s, v, e),
+			    e);
+}
+
+int sources_dockerfile(struct build_sources *s, const struct build_dockerfile **ret, struct err *e)
+{
+	const struct build_request *request = s->job->request;
+	int rc = 0;
+
+	if (request->dockerfile_mount)
+		rc = dockerfile_fetch(s, request->dockerfile_mount, e);
+	else if (!request->context)
+		rc = dockerfile_fetch(s, context_mount(s), e);
+	if (rc == 0 && request->context)
+		rc = remote_load(s, e);
+	if (rc == 0)
+		*ret = &s->dockerfile;
+	return rc;
+}
+
+/* ---- Sources of the plan ---- */
+
+static int ignore_fetch(struct build_sources *s, const char *label, const char *mount,
+			struct strs *ret, struct err *e)
+{
+	struct build_vertex *v = VERTEX_START(s, "[%s] load " IGNORE_FILE, label);
+	const struct strs names = {(char *[]){(char *)IGNORE_FILE}, 1};
+	auto_source_tree *t = NULL;
+	int rc = local_fetch(s->job, v, mount, &names, &t, e);
+
+	if (rc == 0)
+		rc = ignore_read(t, IGNORE_FILE, ret, e);
+	return progress_end(s->job->progress, v, MIN_OF(rc, 0), e);
+}
+
+static int open_local(struct build_sources *s, const struct plan_source *source, const char *mount,
+		      struct source_tree **ret, struct err *e)
+{
+	auto_free char *label =
+		source->name ? xasprintf("context %s", source->name) : xstrdup("internal");
+	bool has_ignore = !source->name && s->has_ignore;
+	CLEANUP(strs_done) struct strs ignore = {0};
+	int rc = has_ignore ? 0 : ignore_fetch(s, label, mount, &ignore, e);
+	struct build_vertex *v;
+
+	if (rc < 0)
+		return rc;
+	v = VERTEX_START(s, "[%s] load %s", label, source->name ? "from client" : "build context");
+	rc = local_sync(s->job, v, mount, &source->paths, has_ignore ? &s->ignore : &ignore, ret,
+			e);
+	return progress_end(s->job->progress, v, rc, e);
+}
+
+/* As in BuildKit, a named context from git keeps .git, and one from another URL is a single file.
+ */
+static int open_url(struct build_sources *s, const struct plan_source *source,
+		    struct source_tree **ret, struct err *e)
+{
+	const char *url = source->location;
+	bool named = source->kind == PLAN_CONTEXT;
+	bool git = named ? git_url_is_context(url) : source->kind == PLAN_GIT;
+	auto_free char *shown = url_redact(url);
+	auto_free char *filename =
+		source->filename ? xstrdup(source->filename) : url_filename(url, "download");
+	struct build_vertex *v;
+	int rc;
+
+	if (named && !git && !url_is_http(url))
+		return err_set(e, -ENOSYS,
+			       "unsupported context source %.200s for %s; use a directory, "
+			       "docker-image://, or a git or HTTP URL",
+			       shown, source->name);
+	v = named ? VERTEX_START(s, "[context %s] %s", source->name, shown)
+		  : VERTEX_START(s, "[internal] load %s %s", git ? "git source" : "URL", shown);
+	rc = git ? git_fetch(s->job, v, url, source->checksum, named || source->keep_git_dir, ret,
+			     e)
+		 : http_fetch(s->job, v, url, filename, source->checksum, ret, e);
+	return progress_end(s->job->progress, v, rc, e);
+}
+
+int sources_open(struct build_sources *s, const struct plan_source *source,
+		 const struct build_tree **ret, struct err *e)
+{
+	const char *location = source->location;
+	struct source_tree *t = NULL;
+	int rc;
+
+	if (!location && s->remote) {
+		*ret = &s->remote->tree;
+		return 0;
+	}
+	if (!location)
+		rc = open_local(s, source, context_mount(s), &t, e);
+	else if (source->name && strncmp(location, LOCAL_PREFIX, strlen(LOCAL_PREFIX)) == 0)
+		rc = open_local(s, source, location + strlen(LOCAL_PREFIX), &t, e);
+	else
+		rc = open_url(s, source, &t, e);
+	if (rc < 0)
+		return rc;
+	pthread_mutex_lock(&s->lock);
+	*LIST_ADD(&s->trees) = t;
+	pthread_mutex_unlock(&s->lock);
+	*ret = &t->tree;
+	return 0;
+}

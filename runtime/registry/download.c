@@ -1,0 +1,149 @@
+/*
+ * Downloading a URL with libcurl. See download.h.
+ *
+ * Redirects are followed here, because each scheme has a proxy of its own.
+ */
+#include "runtime/registry/download.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include <curl/curl.h>
+
+#include "base/limits/build_source.h"
+
+#define CONNECT_S 30L
+#define RECEIVE (256L << 10)   /* size of libcurl's receive buffer */
+#define DISCARD_MAX (1u << 20) /* bytes of the body of a redirect or an error */
+#define DIRECT "localhost,127.0.0.0/8,::1"
+
+struct transfer {
+	const struct download *d;
+	struct cancel *cancel;
+	CURL *easy;
+	size_t discarded;
+	int rc; /* the error from `take` */
+	struct err *e;
+	char why[CURL_ERROR_SIZE];
+};
+
+static int status_of(const struct transfer *t)
+{
+	long status = 0;
+
+	(void)curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
+	return (int)status;
+}
+
+static size_t on_body(char *p, size_t size, size_t n, void *arg)
+{
+	struct transfer *t = arg;
+	curl_off_t total = -1;
+
+	n *= size;
+	if (status_of(t) >= 300) {
+		t->discarded += n;
+		return t->discarded > DISCARD_MAX ? 0 : n;
+	}
+	(void)curl_easy_getinfo(t->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &total);
+	t->rc = t->d->take(t->d->arg, p, n, MAX_OF(total, 0), t->e);
+	return t->rc < 0 ? 0 : n;
+}
+
+static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
+	struct transfer *t = arg;
+
+	return cancel_check(t->cancel, NULL) < 0;
+}
+
+static void options_set(struct transfer *t, const struct registry_proxies *proxies)
+{
+	auto_free char *direct = xasprintf(DIRECT ",%s", str_or_empty(proxies->none));
+	CURL *c = t->easy;
+
+	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, direct);
+	(void)curl_easy_setopt(c, CURLOPT_USERAGENT, "shoal/" SHOAL_VERSION);
+	(void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_FILETIME, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, t->why);
+	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
+	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, t->d->stall_s);
+	(void)curl_easy_setopt(c, CURLOPT_BUFFERSIZE, RECEIVE);
+	(void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
+	(void)curl_easy_setopt(c, CURLOPT_WRITEDATA, t);
+	(void)curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
+	(void)curl_easy_setopt(c, CURLOPT_XFERINFODATA, t);
+	(void)curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+}
+
+static int perform(struct transfer *t, const char *url, const struct registry_proxies *proxies)
+{
+	bool tls = strncasecmp(url, "https:", 6) == 0;
+	CURLcode rc;
+
+	t->discarded = 0;
+	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
+	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY,
+			       str_or_empty(tls ? proxies->https : proxies->http));
+	rc = curl_easy_perform(t->easy);
+	if (t->rc < 0 || rc == CURLE_OK || t->discarded > DISCARD_MAX)
+		return t->rc;
+	if (rc == CURLE_ABORTED_BY_CALLBACK)
+		return cancel_check(t->cancel, t->e);
+	return err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
+		       *t->why ? t->why : curl_easy_strerror(rc));
+}
+
+static int follow(struct transfer *t, const struct registry_proxies *proxies)
+{
+	auto_free char *url = xstrdup(t->d->url);
+
+	for (int i = 0; i <= LIMIT_DOWNLOAD_REDIRECTS; i++) {
+		int rc = perform(t, url, proxies);
+		char *next = NULL;
+
+		(void)curl_easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &next);
+		if (rc < 0 || !next || status_of(t) == 304)
+			return rc;
+		str_set(&url, next);
+	}
+	return err_set(t->e, -ELOOP, "too many redirects (limit %d)", LIMIT_DOWNLOAD_REDIRECTS);
+}
+
+static void result_fill(const struct transfer *t, struct download_result *ret)
+{
+	struct curl_header *etag;
+	curl_off_t modified = -1;
+
+	(void)curl_easy_getinfo(t->easy, CURLINFO_FILETIME_T, &modified);
+	*ret = (struct download_result){.status = status_of(t), .modified_s = MAX_OF(modified, 0)};
+	if (curl_easy_header(t->easy, "ETag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK)
+		ret->etag = xstrdup(etag->value);
+}
+
+int registry_download(struct registry *r, const struct download *d, struct cancel *cancel,
+		      struct download_result *ret, struct err *e)
+{
+	auto_free char *condition = d->etag ? xasprintf("If-None-Match: %s", d->etag) : NULL;
+	struct transfer t = {.d = d, .cancel = cancel, .easy = curl_easy_init(), .e = e};
+	struct curl_slist header = {.data = condition};
+	struct registry_settings settings = {0};
+	int rc;
+
+	if (!t.easy)
+		abort();
+	registry_settings_get(r, &settings);
+	options_set(&t, &settings.proxies);
+	if (condition)
+		(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, &header);
+	rc = follow(&t, &settings.proxies);
+	if (rc == 0)
+		result_fill(&t, ret);
+	curl_easy_cleanup(t.easy);
+	table_done(&registry_settings_table, &settings);
+	return rc;
+}

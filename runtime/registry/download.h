@@ -1,0 +1,27 @@
+/*
+ * Downloading a URL that is not a registry's, for builds.
+ *
+ * It uses the registry client's proxy settings and the system's CA certificates, and blocks.
+ */
+#pragma once
+
+#include "runtime/registry/registry.h"
+
+struct download {
+	const char *url;  /* http or https; may have a user and password */
+	const char *etag; /* of the copy that the caller has, or NULL */
+	long stall_s;     /* inactivity timeout */
+	/* Receives the body of a successful response. `total` is its length, or 0 if unknown. */
+	int (*take)(void *arg, const void *p, size_t n, int64_t total, struct err *e);
+	void *arg;
+};
+
+struct download_result {
+	int status;
+	char *etag;         /* may be NULL; the caller frees it */
+	int64_t modified_s; /* Last-Modified, or 0 */
+};
+
+/* Follows redirects, and returns 0 for a response with any other status. Messages omit the URL. */
+int registry_download(struct registry *r, const struct download *d, struct cancel *cancel,
+		      struct download_result *ret, struct err *e);
