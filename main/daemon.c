@@ -8,12 +8,14 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_build.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
 #include "api/events/swarm_events.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "builder/builder.h"
 
 #define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
 
@@ -183,8 +185,8 @@ static void daemon_tell_reload(struct daemon *d)
 }
 
 /*
- * Reloads the registry settings and the log level. The rows of main/daemon_flags.c that have
- * `reloads` set must match what is applied here.
+ * Reloads the registry settings, the log level and the build cache's limit. The rows of
+ * main/daemon_flags.c that have `reloads` set must match what is applied here.
  */
 static void daemon_on_hangup(uv_signal_t *s, int number)
 {
@@ -193,6 +195,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	struct err e = ERR_INIT;
 	enum daemon_request ask;
 	enum log_level level;
+	int64_t cache_max;
 
 	(void)number;
 	if (d->stopping || !d->engine)
@@ -205,8 +208,10 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	engine_registry_set(d->engine, &o.registry);
 	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
 		log_set_level(level);
+	if (daemon_build_cache_max(&o, &cache_max, NULL) == 0)
+		build_cache_limit(builder_cache(engine_builder(d->engine)), cache_max);
 	table_done(&daemon_options_table, &o);
-	log_info("reloaded the registry settings and the log level");
+	log_info("reloaded the registry settings, the log level and the build cache's limit");
 	daemon_tell_reload(d);
 }
 

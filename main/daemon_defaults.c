@@ -244,6 +244,21 @@ static void default_cdi_read(const struct strs *given, struct strs *ret)
 			strs_add(ret, dir);
 }
 
+int daemon_build_cache_max(const struct daemon_options *o, int64_t *ret, struct err *e)
+{
+	*ret = 0;
+	if (!o->build_cache_max)
+		return 0;
+	if (strcmp(o->build_cache_max, "unlimited") == 0)
+		*ret = -1;
+	else if (size_parse(o->build_cache_max, SIZE_DECIMAL, ret) < 0)
+		return err_set(e, -EINVAL,
+			       "build-cache-max and the sizes in builder.gc take a size such as "
+			       "20GB, or unlimited, not \"%.64s\"",
+			       o->build_cache_max);
+	return 0;
+}
+
 int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *ret, struct err *e)
 {
 	int rc;
@@ -264,6 +279,8 @@ int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *r
 		rc = default_seccomp_read(o->seccomp_profile, &ret->seccomp, e);
 	if (rc == 0)
 		rc = default_gateways_read(&o->host_gateways, &ret->host_gateways, e);
+	if (rc == 0)
+		rc = daemon_build_cache_max(o, &ret->build_cache_max, e);
 	return rc == 0 ? default_runtimes_read(o, ret, e) : rc;
 }
 

@@ -12,3 +12,5 @@
  */
 int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *ret, struct err *e);
 void daemon_defaults_done(struct host_defaults *d);
+/* Parses only the build cache's limit, in the form that build_cache_limit() takes. */
+int daemon_build_cache_max(const struct daemon_options *o, int64_t *ret, struct err *e);

@@ -29,7 +29,11 @@ const struct docker_setting daemon_docker_settings[] = {
 	 "restrict access with --group, or put an authorizing proxy in front of the socket",
 	 REFUSE},
 	{"bridge-accept-fwmark", {NULL}, "publish the ports that other hosts must reach", REFUSE},
-	{"builder", {NULL}, "Shoal has no build cache to configure", WARN},
+	{"builder",
+	 {NULL},
+	 "only the size of the build cache can be set, with gc.enabled, gc.defaultMaxUsedSpace, "
+	 "gc.defaultReservedSpace or gc.defaultKeepStorage",
+	 WARN},
 	{"cluster-advertise", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store-opts", {NULL}, "use swarm init and swarm join", REFUSE},
@@ -290,6 +294,36 @@ static void host_gateway_as_list(json_t *root)
 	(void)json_object_del(root, "host-gateway-ip");
 }
 
+/*
+ * Moves the size limit in builder.gc to "build-cache-max", unless that is given too. The first of
+ * `sizes` that is set counts. Other members stay, and cause a warning.
+ */
+static void builder_gc_as_flag(json_t *root)
+{
+	static const char *const sizes[] = {"defaultMaxUsedSpace", "defaultReservedSpace",
+					    "defaultKeepStorage"};
+	json_t *builder = json_object_get(root, "builder"), *gc = json_object_get(builder, "gc");
+	json_t *enabled = json_object_get(gc, "enabled"), *max = NULL;
+
+	if (!json_is_object(gc) || json_object_get(root, "build-cache-max"))
+		return;
+	if (json_is_false(enabled))
+		max = json_string("unlimited");
+	if (json_is_boolean(enabled))
+		(void)json_object_del(gc, "enabled");
+	for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+		json_t *size = json_object_get(gc, sizes[i]);
+
+		if (!max && size && !daemon_docker_is_empty(size))
+			max = json_incref(size);
+		(void)json_object_del(gc, sizes[i]);
+	}
+	if (max)
+		(void)json_object_set_new(root, "build-cache-max", max);
+	if (daemon_docker_is_empty(gc))
+		(void)json_object_del(builder, "gc");
+}
+
 void daemon_docker_as_flags(json_t *root)
 {
 	static const struct {
@@ -317,6 +351,7 @@ void daemon_docker_as_flags(json_t *root)
 	}
 	pools_as_flags(json_object_get(root, "default-address-pools"));
 	host_gateway_as_list(root);
+	builder_gc_as_flag(root);
 	/* This is the only setting in which an empty list differs from the default. */
 	if (json_is_array(cdi) && !json_array_size(cdi))
 		(void)json_array_append_new(cdi, json_string(""));

@@ -59,6 +59,9 @@
 	  .help = "Default resource limit for containers") \
 	X(STR, shm_size, "default-shm-size", "default-shm-size", .arg = "SIZE", \
 	  .by_default = "64M", .help = "Default size of /dev/shm in containers") \
+	X(STR, build_cache_max, "build-cache-max", "build-cache-max", .arg = "SIZE", \
+	  .by_default = "10% of the data root's file system", .reloads = true, \
+	  .help = "Size above which the build cache evicts entries, or unlimited") \
 	X(BOOL, no_new_privileges, "no-new-privileges", "no-new-privileges", \
 	  .help = "Set no-new-privileges for containers that do not specify otherwise") \
 	X(STR, seccomp_profile, "seccomp-profile", "seccomp-profile", .arg = "FILE", \

@@ -50,6 +50,7 @@ struct daemon_options {
 	struct strs runtimes; /* as "NAME=PATH", or "NAME=" and the JSON object from the file */
 	char *default_runtime;
 	struct strs cdi_spec_dirs;
+	char *build_cache_max; /* a size or "unlimited" */
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;

@@ -1,8 +1,8 @@
 /*
  * GET /system/df.
  *
- * The handler measures the disk usage of images, containers and volumes in turn, and then renders
- * the response incrementally. A container that is removed in between is left out.
+ * The handler measures the disk usage of images, containers, volumes and the build cache in turn,
+ * and then renders the response incrementally. A container that is removed in between is left out.
  *
  * The response has one section for each of those parts. Up to API 1.51, a section is a list of
  * items. From 1.52 on it is a summary, which includes the items only with ?verbose=1. Without that
@@ -11,12 +11,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "agent/engine/engine_build_cache.h"
 #include "api/container/containers.h"
 #include "api/error.h"
 #include "api/images.h"
 #include "api/query.h"
 #include "api/host/system.h"
 #include "base/mem.h"
+#include "builder/cache/cache.h"
 
 #define DF_PIECE (32u << 10) /* bytes rendered in one event-loop iteration */
 
@@ -40,6 +42,7 @@ struct df {
 	struct strmap names; /* maps the containers' image names to the current image IDs */
 	struct container_sizes sizes;
 	struct volumes volumes;
+	struct build_usages cache;
 	bool verbose, summaries;
 	int part;
 	bool summary; /* the current section is one */
@@ -57,7 +60,21 @@ static void df_free(void *state)
 	LIST_EACH (v, &d->volumes)
 		table_done(&volume_table, v);
 	free(d->volumes.v);
+	table_done(&build_usages_table, &d->cache);
 	free(d);
+}
+
+/* Before API 1.42 an entry has one "Parent" instead of "Parents". */
+static void cache_item(const struct build_usage *entry, int minor, struct buf *out)
+{
+	struct build_usage view = *entry;
+
+	if (minor < 42)
+		view.parents.n = 0;
+	if (json_write(&build_usage_table, &view, out) < 0 || view.parents.n == entry->parents.n)
+		return;
+	buf_cut(out, out->len - strlen("}"));
+	(void)buf_addf(out, ",\"Parent\":\"%s\"}", entry->parents.v[0]);
 }
 
 /* Appends the next item of the current part. Returns false if there is none. */
@@ -69,7 +86,8 @@ static bool df_item(struct df *d, struct buf *out)
 
 	if ((d->part == DF_IMAGES && at >= d->images.images.n) ||
 	    (d->part == DF_CONTAINERS && at >= d->sizes.list.n) ||
-	    (d->part == DF_VOLUMES && at >= d->volumes.n) || d->part == DF_CACHE)
+	    (d->part == DF_VOLUMES && at >= d->volumes.n) ||
+	    (d->part == DF_CACHE && at >= d->cache.list.n))
 		return false;
 	if (d->any)
 		(void)buf_addc(out, ',');
@@ -77,6 +95,8 @@ static bool df_item(struct df *d, struct buf *out)
 		images_list_item(&d->images.images.v[at], true, false, d->r->minor, out);
 	else if (d->part == DF_VOLUMES)
 		(void)json_write(&volume_table, &d->volumes.v[at], out);
+	else if (d->part == DF_CACHE)
+		cache_item(&d->cache.list.v[at], d->r->minor, out);
 	else if (engine_container_find(d->engine, d->sizes.list.v[at].id, &c, NULL) == 0)
 		containers_list_item(c, &d->names, &d->sizes.list.v[at], d->r->minor, out);
 	else
@@ -110,6 +130,11 @@ static struct df_summary df_summarize(const struct df *d)
 		LIST_EACH (v, &d->volumes)
 			summary_add(&s, !v->usage || v->usage->users != 0,
 				    v->usage ? v->usage->size : 0);
+	} else {
+		LIST_EACH (entry, &d->cache.list) {
+			summary_add(&s, entry->in_use, entry->shared ? 0 : entry->size);
+			s.size += entry->shared ? entry->size : 0;
+		}
 	}
 	return s;
 }
@@ -131,6 +156,10 @@ static bool df_section_open(struct df *d, struct buf *out)
 		if (d->part == DF_IMAGES) {
 			df_name_write(d, "LayersSize", out);
 			(void)buf_addf(out, "%" PRId64, d->usage.layers_size);
+		}
+		if (d->part == DF_CACHE && d->r->minor < 42 && d->cache.list.n > 0) {
+			df_name_write(d, "BuilderSize", out);
+			(void)buf_addf(out, "%" PRId64, df_summarize(d).size);
 		}
 		df_name_write(d, df_names[d->part], out);
 		(void)buf_adds(out, d->wanted[d->part] ? "[" : "null");
@@ -182,6 +211,29 @@ static void df_reply(struct df *d)
 	http_reply_pull(d->r->http, 200, "application/json", &pull);
 }
 
+static void cache_listed(void *arg, int status, const struct build_usages *entries,
+			 const struct err *e)
+{
+	struct df *d = arg;
+
+	if (status < 0) {
+		api_reply_error(d->r, e);
+		return;
+	}
+	table_copy(&build_usages_table, &d->cache, entries);
+	df_reply(d);
+}
+
+static void df_cache(struct df *d)
+{
+	struct build_prune all = {0};
+
+	if (!d->wanted[DF_CACHE])
+		df_reply(d);
+	else if (engine_build_cache_usage(d->engine, &all, cache_listed, d, &d->r->err) < 0)
+		api_reply_error(d->r, &d->r->err);
+}
+
 static void volumes_measured(void *arg, int status, const struct volumes *found,
 			     const struct err *e)
 {
@@ -193,7 +245,7 @@ static void volumes_measured(void *arg, int status, const struct volumes *found,
 	}
 	LIST_EACH (v, found)
 		table_copy(&volume_table, LIST_ADD(&d->volumes), v);
-	df_reply(d);
+	df_cache(d);
 }
 
 static void df_volumes(struct df *d)
@@ -201,7 +253,7 @@ static void df_volumes(struct df *d)
 	if (d->wanted[DF_VOLUMES])
 		engine_volumes_measure(d->engine, volumes_measured, d);
 	else
-		df_reply(d);
+		df_cache(d);
 }
 
 static void containers_sized(void *arg, int status, const struct container_sizes *sizes,

@@ -1,0 +1,19 @@
+/*
+ * Listing and pruning the build cache without blocking. The API calls this on the event loop.
+ */
+#pragma once
+
+#include "agent/engine/engine.h"
+
+struct build_prune; /* see builder/cache/cache.h */
+struct build_usages;
+
+/* `entries` is valid only during the call. */
+typedef void (*engine_cache_listed)(void *arg, int status, const struct build_usages *entries,
+				    const struct err *e);
+
+/* These move the members of `which`. If they return an error, `done` is not called. */
+int engine_build_cache_usage(struct engine *e, struct build_prune *which, engine_cache_listed done,
+			     void *arg, struct err *err);
+int engine_build_cache_prune(struct engine *e, struct build_prune *which, engine_cache_listed done,
+			     void *arg, struct err *err);
