@@ -5,6 +5,7 @@ import os
 import subprocess
 import tarfile
 
+import cgrouplib
 import needs
 import outside
 import pytest
@@ -28,7 +29,6 @@ CASES = {
     "COPY a.txt @/new": {"new": FILE + "a"},
     "COPY a.txt @/x/y/": {"x": DIR, "x/y": DIR, "x/y/a.txt": FILE + "a"},
     "COPY a.txt @": {"a.txt": FILE + "a"},
-    "COPY a.txt x/.": {"x": DIR, "x/a.txt": FILE + "a"},
     "COPY ../../a.txt /b.txt ./": {"a.txt": FILE + "a", "b.txt": FILE + "b"},
     "COPY tree .": TREE,
     "COPY tree/sub new": {"new": DIR, "new/c.md": FILE + "c"},
@@ -70,6 +70,7 @@ CASES = {
 }
 # dockerd 26.1 is too old for these.
 NEWER_CASES = {
+    "COPY a.txt x/.": {"x": DIR, "x/a.txt": FILE + "a"},
     "COPY --chmod=go-rX,u+x tree .": {**TREE, "sub": "dir 700 0:0", "sub/c.md": "700 0:0 c", "run.sh": "700 0:0 #!"},
     "COPY --parents tree/sub/c.md a.txt ./": {"tree": DIR, "tree/sub": TREE["sub"], "tree/sub/c.md": FILE + "c",
                                               "a.txt": FILE + "a"},
@@ -90,7 +91,7 @@ ERRORS = {
     "RUN mkdir -p /x/run.sh\nCOPY tree /x": "cannot replace",
     "COPY a.txt /bin/sh/x": "ot a directory",
     "WORKDIR /bin/sh/x": "ot a directory",
-    "COPY --chmod=999 a.txt /": "invalid chmod parameter",
+    "COPY missing/* /": "missing",
     "ADD truncated /": "",
 }
 
@@ -139,6 +140,7 @@ def dockerd(tmp_path_factory):
         yield peer
     finally:
         peer.run("system", "prune", "-af", timeout=300)
+        cgrouplib.remove_tree(f"{peer.cgroup}/buildkit")
         peer.close()
 
 
@@ -178,6 +180,8 @@ def test_cases(daemon, context, client):
 
 def test_errors(daemon, context):
     check_errors(daemon, context, "shoal")
+    write_tree(context, {"Dockerfile": "FROM scratch\nCOPY --chmod=x+u a.txt /\n"})
+    assert "invalid chmod parameter" in build(daemon, context, fails=True)
 
 
 @pytest.mark.peers
