@@ -2,11 +2,14 @@
  * The outputs that send the root file system of a build's result to the client. See output.h.
  */
 #include <fcntl.h>
+#include <limits.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/copy.h"
 #include "base/tar/tar.h"
 #include "base/tar/tar_pack.h"
+#include "base/tar/tar_walk.h"
 #include "builder/export/output.h"
 
 #define BLOCK (256u << 10)
@@ -70,19 +73,58 @@ static void mounts_done(struct mounts *m)
 
 static int root_order(const void *a, const void *b)
 {
-	return strcmp(str_or_empty(((const struct filesync_root *)a)->prefix),
-		      str_or_empty(((const struct filesync_root *)b)->prefix));
+	return strcmp(((const struct filesync_root *)a)->prefix,
+		      ((const struct filesync_root *)b)->prefix);
+}
+
+/* Returns 1 and appends a path that both trees have, other than a directory, or 0 or -errno. */
+static int trees_overlap(int first, int second, unsigned depth, struct buf *path)
+{
+	CLEANUP(tar_names_done) struct tar_names names = {0};
+	size_t len = path->len;
+	int rc = depth > LIMIT_COPY_DEPTH ? -ENAMETOOLONG
+					  : tar_names_read(first, LIMIT_COPY_NAMES, &names);
+
+	for (size_t i = 0; rc == 0 && i < names.n; i++) {
+		const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+		auto_close int a = openat(first, names.v[i], flags);
+		auto_close int b = openat(second, names.v[i], flags);
+
+		if (b < 0 && errno == ENOENT)
+			continue;
+		buf_cut(path, len);
+		(void)buf_addf(path, "/%s", names.v[i]);
+		rc = a < 0 || b < 0 ? 1 : trees_overlap(a, b, depth + 1, path);
+	}
+	return rc;
+}
+
+/* Checks that the platforms can share a directory. */
+static int mounts_check_disjoint(const struct exporting *x, const struct mounts *m, struct err *e)
+{
+	for (size_t i = 1; i < m->roots.n; i++) {
+		for (size_t j = 0; j < i; j++) {
+			auto_buf path = BUF_INIT(PATH_MAX);
+			int rc = trees_overlap(m->roots.v[j].dir, m->roots.v[i].dir, 0, &path);
+
+			if (rc < 0)
+				return err_code(e, rc, "cannot read %.200s", buf_text(&path));
+			if (rc > 0)
+				return err_set(e, -EEXIST,
+					       "cannot merge the platforms: both %.60s and %.60s "
+					       "have %.200s; "
+					       "rename it, or remove platform-split=false",
+					       x->result->images.v[j].platform,
+					       x->result->images.v[i].platform, buf_text(&path));
+		}
+	}
+	return 0;
 }
 
 static int mounts_open(const struct exporting *x, struct mounts *ret, struct err *e)
 {
 	bool split = x->output->split_given ? x->output->split : x->indexed;
 
-	if (!split && x->result->images.n > 1)
-		return err_set(
-			e, -ENOSYS,
-			"platform-split=false is not supported with several platforms; build "
-			"each of them into the same directory instead");
 	LIST_EACH (image, &x->result->images) {
 		struct filesync_root root = {0};
 		int rc = lease_mount(x->job->lease, &image->state, &root.dir, NULL, e);
@@ -95,8 +137,9 @@ static int mounts_open(const struct exporting *x, struct mounts *ret, struct err
 		root.prefix = split ? ret->prefixes.v[ret->roots.n] : NULL;
 		*LIST_ADD(&ret->roots) = root;
 	}
-	if (ret->roots.n > 1)
-		qsort(ret->roots.v, ret->roots.n, sizeof *ret->roots.v, root_order);
+	if (!split)
+		return mounts_check_disjoint(x, ret, e);
+	qsort(ret->roots.v, ret->roots.n, sizeof *ret->roots.v, root_order);
 	return 0;
 }
 
@@ -125,10 +168,14 @@ int output_local(const struct exporting *x, struct err *e)
 
 	if (rc < 0)
 		return rc;
-	source.roots = m.roots.v;
-	source.n_roots = m.roots.n;
 	copying_report(&c, 0);
-	rc = client->ops->output_dir(client, x->position, &source, x->job->cancel, e);
+	/* Roots without a prefix cannot share a transfer, but the client merges what it receives.
+	 */
+	source.n_roots = m.roots.v[0].prefix ? m.roots.n : 1;
+	for (size_t i = 0; rc == 0 && i < m.roots.n; i += source.n_roots) {
+		source.roots = &m.roots.v[i];
+		rc = client->ops->output_dir(client, x->position, &source, x->job->cancel, e);
+	}
 	c.status.completed = true;
 	progress_status(x->job->progress, x->vertex, &c.status);
 	return rc;
