@@ -29,6 +29,9 @@ int cli_fail(struct cli *c, const struct err *e);
 /* Command handlers. */
 #define CLI_HANDLER(name) int name(struct cli *c, const struct flags *f)
 CLI_HANDLER(cli_version);
+CLI_HANDLER(cli_build);
+CLI_HANDLER(cli_builder_du);
+CLI_HANDLER(cli_builder_prune);
 CLI_HANDLER(cli_container_create);
 CLI_HANDLER(cli_cp);
 CLI_HANDLER(cli_diff);

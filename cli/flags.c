@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/text/typo.h"
 #include "cli/text.h"
 
 /* Formats a flag's name for messages: "-n, --last" or "--replicas". */
@@ -169,11 +170,11 @@ static int find_letter(const struct flags *f, char letter)
 static const char *flag_near(const struct flag *defs, size_t n, const char *name)
 {
 	const char *found = NULL;
-	size_t best = TEXT_FAR;
+	size_t best = TYPO_FAR;
 
 	for (size_t i = 0; i < n; i++)
 		if (defs[i].help && defs[i].type != FLAG_ABSENT &&
-		    text_nearer(name, defs[i].name, &best))
+		    typo_nearer(name, defs[i].name, &best))
 			found = defs[i].name;
 	return found;
 }

@@ -1,8 +1,8 @@
 /*
  * Text formatting for the CLI.
  *
- * These helpers format times, sizes and IDs as docker does, escape text for terminals, and find the
- * name that a typo is closest to. They do no I/O.
+ * These helpers format times, sizes and IDs as docker does, and escape text for terminals.
+ * They do no I/O.
  */
 #pragma once
 
@@ -43,14 +43,6 @@ int text_natural(const char *a, const char *b);
 char *text_plain(const char *text, const char *also);
 /* Like text_plain(), but keeps newlines and tabs. */
 char *text_plain_lines(const char *text);
-/* Returns the edit distance, counting substitutions, insertions, deletions and adjacent swaps. */
-size_t text_distance(const char *a, const char *b);
-/*
- * Returns true, and updates `*best`, if `text` is a plausible typo for `name` with an edit distance
- * below `*best`. Initialise `*best` to TEXT_FAR. A prefix of two or more characters has distance 1.
- */
-bool text_nearer(const char *text, const char *name, size_t *best);
-#define TEXT_FAR 3
 /*
  * Returns the ID without "sha256:" and cut to 12 characters, or unchanged if `whole` is set. The
  * caller frees the result.

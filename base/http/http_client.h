@@ -32,6 +32,7 @@ struct http_call {
 	ssize_t (*source)(void *p, size_t len, void *data);
 	const char *body_type;      /* NULL: application/json for `body`, tar for `source` */
 	const char *const *headers; /* extra "Name: value" lines, NULL-terminated */
+	const char *upgrade;        /* the protocol for http_client_hijack(); NULL means "tcp" */
 	/*
 	 * Receives the body of a 2xx response; other bodies are buffered. A nonzero result aborts
 	 * the call.

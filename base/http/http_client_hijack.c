@@ -73,8 +73,10 @@ static int send_request(int fd, struct http_client *c, const struct http_call *c
 
 	buf_addf(&b, "%s %s HTTP/1.1\r\nHost: %s\r\n", call->method, call->path,
 		 c->host ? c->host : "shoal.localhost");
-	buf_adds(&b, "User-Agent: Shoal-Client/" SHOAL_VERSION " (linux)\r\n"
-		     "Connection: Upgrade\r\nUpgrade: tcp\r\n");
+	buf_addf(&b,
+		 "User-Agent: Shoal-Client/" SHOAL_VERSION " (linux)\r\n"
+		 "Connection: Upgrade\r\nUpgrade: %s\r\n",
+		 call->upgrade ? call->upgrade : "tcp");
 	if (call->body)
 		buf_addf(&b, "Content-Type: %s\r\n",
 			 call->body_type ? call->body_type : "application/json");

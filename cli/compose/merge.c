@@ -91,6 +91,24 @@ static int depends_shape(struct compose_node *service, struct err *e)
 	return 0;
 }
 
+/* Expands `build: PATH` to `build: {context: PATH}`, and the lists of pairs in it to maps. */
+static int build_shape(struct compose_node *service, struct err *e)
+{
+	static const char *const maps[] = {"args", "labels", "additional_contexts", "ssh"};
+	struct compose_node *build = compose_get(service, "build");
+
+	if (build && build->type == COMPOSE_TEXT) {
+		auto_free char *context = TAKE_PTR(build->text);
+
+		build->type = COMPOSE_MAP;
+		compose_put(build, "context", compose_new_text(context, build));
+	}
+	for (size_t i = 0; i < ARRAY_LEN(maps); i++)
+		if (pairs_in(build, maps[i], "=", e) < 0)
+			return e->code;
+	return pairs_in(build, "extra_hosts", "=:", e);
+}
+
 int compose_shape(struct compose_node *service, struct err *e)
 {
 	static const char *const maps[] = {"environment", "labels", "sysctls", "annotations"};
@@ -100,7 +118,8 @@ int compose_shape(struct compose_node *service, struct err *e)
 	for (size_t i = 0; i < ARRAY_LEN(maps); i++)
 		if (pairs_in(service, maps[i], "=", e) < 0)
 			return e->code;
-	if (depends_shape(service, e) < 0 || pairs_in(service, "extra_hosts", "=:", e) < 0 ||
+	if (depends_shape(service, e) < 0 || build_shape(service, e) < 0 ||
+	    pairs_in(service, "extra_hosts", "=:", e) < 0 ||
 	    pairs_in(service, "networks", "\n", e) < 0 ||
 	    pairs_in(compose_get(service, "deploy"), "labels", "=", e) < 0)
 		return e->code;

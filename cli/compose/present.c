@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cli/compose/stack.h"
 
 static void dollars_double(struct compose_node *n)
 {
@@ -87,11 +88,22 @@ static void volume_whole(const struct compose_project *p, struct compose_node *n
 	n->text = whole;
 }
 
+static void context_whole(const struct compose_project *p, struct compose_node *n)
+{
+	if (n && n->type == COMPOSE_TEXT && compose_context_is_path(n->text))
+		path_whole(p, n);
+}
+
 static void service_whole(const struct compose_project *p, struct compose_node *service)
 {
 	struct compose_node *files = compose_get(service, "env_file");
 	struct compose_node *volumes = compose_get(service, "volumes");
+	struct compose_node *build = compose_get(service, "build");
+	struct compose_node *contexts = compose_get(build, "additional_contexts");
 
+	context_whole(p, compose_get(build, "context"));
+	for (size_t i = 0; contexts && i < contexts->n; i++)
+		context_whole(p, contexts->v[i]);
 	for (size_t i = 0; files && i < files->n; i++)
 		path_whole(p, files->v[i]->type == COMPOSE_MAP ? compose_get(files->v[i], "path")
 							       : files->v[i]);

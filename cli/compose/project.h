@@ -11,12 +11,20 @@
 #include "base/table/table.h"
 #include "cli/compose/node.h"
 
+/* What becomes of the `build` sections of services. */
+enum compose_builds {
+	COMPOSE_BUILDS_IGNORED,
+	COMPOSE_BUILDS_NAMED, /* a service without `image` gets the name that its build would */
+	COMPOSE_BUILDS_READ,
+};
+
 struct compose_input {
 	const struct strs *files;    /* paths; "-" for standard input */
 	const struct strs *profiles; /* added to COMPOSE_PROFILES; "*" enables all */
 	const struct strmap *env;
 	const char *cwd; /* absolute */
 	bool raw;        /* do not interpolate variables */
+	enum compose_builds builds;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
 	void *data;

@@ -265,7 +265,7 @@ static const struct compose_key service_keys[] = {
 	{.name = "stdin_open", .fn = key_stdin},
 	{.name = "ulimits", .fn = key_ulimits},
 	{.name = "profiles", .fn = key_known},
-	SKIP("build", "build the image beforehand and name it in the image key"),
+	{.name = "build", .fn = key_known}, /* read by stack_service_build() */
 	SKIP("container_name", "tasks are named after their service"),
 	SKIP("expose", "services on the same network can already reach all of each other's ports"),
 	SKIP("pull_policy", "nodes pull images that they do not have"),
@@ -385,12 +385,11 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	compose_keys(p, n, service_keys, ARRAY_LEN(service_keys), &m);
 	stack_service_networks(p, compose_get(n, "networks"), &m);
 	stack_service_caps(p, &m);
+	stack_service_build(p, &m);
 	if (!m.c->image || !*m.c->image)
-		compose_problem(
-			p, n, "the service %s has no image%s", n->key,
-			compose_get(n, "build")
-				? "; build the image beforehand and name it in the image key"
-				: "");
+		compose_problem(p, n, "the service %s has no image%s", n->key,
+				compose_get(n, "build") ? "; deploy with --build, or name an image"
+							: "");
 	if (!spec->mode.global && !spec->mode.replicated && !spec->mode.replicated_job &&
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);

@@ -330,22 +330,30 @@ static const struct compose_key blob_keys[] = {
 	{.name = "driver_opts", .why = "secret drivers are not supported"},
 };
 
-static bool blob_make(struct compose_project *p, struct stack *s, const char *section,
-		      const struct compose_node *n, struct stack_blob *b)
+bool stack_blob_read(struct compose_project *p, const char *section, const struct compose_node *n,
+		     struct stack_blob *ret)
 {
 	bool external = stack_is_external(p, n);
 	int sources = !!compose_get(n, "file") + !!compose_get(n, "environment") +
 		      !!compose_get(n, "content");
 
-	compose_keys(p, n, blob_keys, ARRAY_LEN(blob_keys), b);
+	compose_keys(p, n, blob_keys, ARRAY_LEN(blob_keys), ret);
 	if (sources != !external)
 		compose_problem(
 			p, n,
 			"%s.%s must have exactly one of file, environment, content and external",
 			section, n->key);
+	return !external;
+}
+
+static bool blob_make(struct compose_project *p, struct stack *s, const char *section,
+		      const struct compose_node *n, struct stack_blob *b)
+{
+	bool own = stack_blob_read(p, section, n, b);
+
 	b->name = stack_name_of(p, s, section, n->key, n);
 	strmap_set(&b->labels, STACK_LABEL, s->name);
-	return !external;
+	return own;
 }
 
 static void stack_blobs(struct compose_project *p, struct stack *s)
@@ -360,6 +368,8 @@ static void stack_blobs(struct compose_project *p, struct stack *s)
 		for (size_t i = 0; all && all->type == COMPOSE_MAP && i < all->n; i++) {
 			struct stack_blob b = {0};
 
+			if (k == 0 && stack_secret_is_for_builds(p, all->v[i]->key))
+				continue;
 			if (blob_make(p, s, sections[k], all->v[i], &b))
 				*(k ? LIST_ADD(&s->configs) : LIST_ADD(&s->secrets)) = b;
 			else
@@ -418,6 +428,7 @@ void stack_done(struct stack *s)
 	LIST_DONE(&s->secrets, stack_blob_table);
 	LIST_DONE(&s->configs, stack_blob_table);
 	LIST_DONE(&s->services, service_spec_table);
+	LIST_DONE(&s->builds, stack_build_table);
 	LIST_EACH (f, &s->followers) {
 		free(f->service);
 		free(f->dependency);

@@ -28,6 +28,24 @@ struct stack_follower {
 	char *dependency;
 };
 
+#define STACK_SERVICE_CONTEXT "service:" /* a context that is the image of another service */
+
+/* A service's `build` section. Local paths are absolute. */
+struct stack_build {
+	char *service;    /* its key in the file */
+	struct strs tags; /* the first is the service's image */
+	char *context, *dockerfile, *dockerfile_inline, *target, *network;
+	struct strmap args, labels, contexts;
+	struct strs ssh, cache_from, platforms, hosts; /* in the syntax of `shoal build` */
+	LIST_OF(struct stack_blob) secrets;            /* named by their IDs in the Dockerfile */
+	bool no_cache, pull;
+	int64_t shm_bytes;
+};
+extern const struct table stack_build_table;
+
+/* Returns true if a build context is a local directory, and not a URL, an image or a service. */
+bool compose_context_is_path(const char *text);
+
 struct stack {
 	char *name;
 	LIST_OF(struct network_spec) networks;
@@ -36,6 +54,7 @@ struct stack {
 	LIST_OF(struct stack_blob) configs;
 	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
 	LIST_OF(struct stack_follower) followers;
+	LIST_OF(struct stack_build) builds;
 };
 
 /*

@@ -1,5 +1,5 @@
 /*
- * `system df`: disk usage of images, containers and volumes.
+ * `system df` and `builder du`: disk usage of images, containers, volumes and the build cache.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -42,11 +42,32 @@ static const struct field df_volume_fields[] = {
 #undef T
 static TABLE_DEFINE(df_volume, df_volume_fields);
 
+struct df_cache {
+	char *id, *type, *description;
+	bool in_use, shared;
+	int64_t size, created_ns, last_used_ns, usage_count;
+};
+#define T struct df_cache
+static const struct field df_cache_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, type, "Type", 0),
+	FIELD_STR(T, 0, description, "Description", 0),
+	FIELD_BOOL(T, 0, in_use, "InUse", 0),
+	FIELD_BOOL(T, 0, shared, "Shared", 0),
+	FIELD_I64(T, 0, size, "Size", 0),
+	FIELD_TIME(T, 0, created_ns, "CreatedAt", 0),
+	FIELD_TIME(T, 0, last_used_ns, "LastUsedAt", 0),
+	FIELD_I64(T, 0, usage_count, "UsageCount", 0),
+};
+#undef T
+static TABLE_DEFINE(df_cache, df_cache_fields);
+
 struct df_view {
 	int64_t layers_size;
 	LIST_OF(struct image_view) images;
 	LIST_OF(struct container_view) containers;
 	LIST_OF(struct df_volume) volumes;
+	LIST_OF(struct df_cache) cache;
 };
 #define T struct df_view
 static const struct field df_view_fields[] = {
@@ -54,6 +75,7 @@ static const struct field df_view_fields[] = {
 	FIELD_LIST(T, 0, images, "Images", 0, image_view),
 	FIELD_LIST(T, 0, containers, "Containers", 0, container_view),
 	FIELD_LIST(T, 0, volumes, "Volumes", 0, df_volume),
+	FIELD_LIST(T, 0, cache, "BuildCache", 0, df_cache),
 };
 #undef T
 static TABLE_DEFINE(df_view, df_view_fields);
@@ -128,6 +150,19 @@ static struct df_sum volumes_sum(const struct df_view *v)
 	return s;
 }
 
+/* A shared record is also a layer of an image, and counts there. */
+static struct df_sum cache_sum(const struct df_view *v)
+{
+	struct df_sum s = {.type = "Build Cache", .total = v->cache.n};
+
+	LIST_EACH (r, &v->cache) {
+		s.active += r->in_use;
+		s.size += r->shared ? 0 : r->size;
+		s.free += r->shared || r->in_use ? 0 : r->size;
+	}
+	return s;
+}
+
 static int print_sums(struct cli *c, const struct df_view *v, const char *format)
 {
 	static const struct column columns[] = {
@@ -137,8 +172,8 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 		{"Size", "SIZE", true},
 		{"Reclaimable", "RECLAIMABLE", true},
 	};
-	const struct df_sum sums[] = {
-		images_sum(v), containers_sum(v), volumes_sum(v), {.type = "Build Cache"}};
+	const struct df_sum sums[] = {images_sum(v), containers_sum(v), volumes_sum(v),
+				      cache_sum(v)};
 	struct listing l;
 	int status;
 
@@ -191,12 +226,38 @@ static void volumes_fill(struct listing *l, const struct df_view *v, bool whole)
 	}
 }
 
-/* Shoal has no builder, so the build cache is always empty. */
+static void cell_time(json_t *row, const char *at, const char *since, int64_t wall_ns)
+{
+	char text[MAX_OF(TEXT_SHORT, DURATION_TEXT_MAX)];
+
+	if (!wall_ns)
+		return;
+	time_local(wall_ns, text);
+	cell_text(row, at, text);
+	duration_human(clock_wall_ns() - wall_ns, text);
+	cell_format(row, since, "%s ago", text);
+}
+
 static void cache_fill(struct listing *l, const struct df_view *v, bool whole)
 {
-	(void)l;
-	(void)v;
-	(void)whole;
+	LIST_EACH (r, &v->cache) {
+		const char *description = str_or_empty(r->description);
+		json_t *row = listing_row(l);
+		char text[TEXT_SHORT];
+
+		size_human((double)r->size, 3, text);
+		cell_take(row, "ID", id_short(str_or_empty(r->id), whole));
+		cell_text(row, "CacheType", r->type);
+		cell_text(row, "Size", text);
+		cell_time(row, "CreatedAt", "CreatedSince", r->created_ns);
+		cell_time(row, "LastUsedAt", "LastUsedSince", r->last_used_ns);
+		cell_format(row, "UsageCount", "%" PRId64, r->usage_count);
+		cell_text(row, "InUse", r->in_use ? "true" : "false");
+		cell_text(row, "Reclaimable", r->in_use ? "false" : "true");
+		cell_text(row, "Shared", r->shared ? "true" : "false");
+		cell_take(row, "Description",
+			  whole ? xstrdup(description) : text_cut(description, 45));
+	}
 }
 
 static const struct column image_columns[] = {
@@ -237,16 +298,18 @@ static const struct part {
 	 containers_fill},
 	{"Volumes", "\nLocal Volumes space usage:", volume_columns, ARRAY_LEN(volume_columns),
 	 volumes_fill},
-	{"BuildCache", "\nBuild cache usage: 0B", cache_columns, ARRAY_LEN(cache_columns),
-	 cache_fill},
+	{"BuildCache", "\nBuild cache usage:", cache_columns, ARRAY_LEN(cache_columns), cache_fill},
 };
 
 static void print_parts(struct cli *c, const struct df_view *v)
 {
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+		char size[TEXT_SHORT] = "";
 		struct listing l;
 
-		(void)fprintf(c->out, "%s\n\n", parts[i].title);
+		if (parts[i].fill == cache_fill)
+			size_human((double)cache_sum(v).size, 4, size);
+		(void)fprintf(c->out, "%s%s%s\n\n", parts[i].title, *size ? " " : "", size);
 		listing_init(&l, parts[i].columns, parts[i].n_columns, NULL);
 		parts[i].fill(&l, v, false);
 		(void)listing_format(c, &l, NULL);
@@ -308,6 +371,60 @@ int cli_system_df(struct cli *c, const struct flags *f)
 		status = print_object(c, &v, format);
 	else
 		print_parts(c, &v);
+	table_done(&df_view_table, &v);
+	return status;
+}
+
+static void cache_totals_print(struct cli *c, const struct df_view *v)
+{
+	static const char *const names[] = {"Shared:", "Private:", "Reclaimable:", "Total:"};
+	int64_t bytes[ARRAY_LEN(names)] = {0};
+
+	LIST_EACH (r, &v->cache) {
+		bytes[r->shared ? 0 : 1] += r->size;
+		bytes[2] += r->in_use ? 0 : r->size;
+		bytes[3] += r->size;
+	}
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		char size[TEXT_SHORT];
+
+		size_human((double)bytes[i], 4, size);
+		(void)fprintf(c->out, "%-14s%s\n", names[i], size);
+	}
+}
+
+int cli_builder_du(struct cli *c, const struct flags *f)
+{
+	static const struct column columns[] = {
+		{"ID", "ID", true},
+		{"Reclaimable", "RECLAIMABLE", true},
+		{"Size", "SIZE", true},
+		{"LastUsedSince", "LAST ACCESSED", true},
+		{"Description", "DESCRIPTION", true},
+		{"CacheType", "TYPE", false},
+		{"CreatedAt", "CREATED AT", false},
+		{"CreatedSince", "CREATED", false},
+		{"LastUsedAt", "LAST ACCESSED AT", false},
+		{"UsageCount", "USAGE", false},
+		{"InUse", "IN USE", false},
+		{"Shared", "SHARED", false},
+	};
+	auto_buf path = CALL_PATH;
+	struct df_view v = {0};
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	path_add(&path, "/system/df");
+	path_query(&path, "type", "build-cache");
+	if (call_get(c, buf_text(&path), &df_view_table, &v, &e) < 0)
+		return cli_fail(c, &e);
+	listing_init(&l, columns, ARRAY_LEN(columns), "ID");
+	cache_fill(&l, &v, flag_true(f, "no-trunc"));
+	status = listing_print(c, &l, f);
+	if (status == 0 && !flag_true(f, "quiet") && !str_is_set(flag_text(f, "format")))
+		cache_totals_print(c, &v);
+	listing_done(&l);
 	table_done(&df_view_table, &v);
 	return status;
 }

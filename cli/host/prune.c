@@ -1,9 +1,10 @@
 /*
- * `prune` for containers, volumes, images and networks, and `system prune` for all of them.
+ * `prune` for containers, volumes, images, networks and the build cache, and `system prune`.
  *
  * Each command asks for confirmation, has the daemon remove unused objects, and lists what was
  * removed.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -47,6 +48,11 @@ static void report_networks(struct cli *c, const json_t *v)
 	report_names(c, "Networks", json_object_get(v, "NetworksDeleted"));
 }
 
+static void report_cache(struct cli *c, const json_t *v)
+{
+	report_names(c, "build cache objects", json_object_get(v, "CachesDeleted"));
+}
+
 static void report_images(struct cli *c, const json_t *v)
 {
 	const json_t *gone = json_object_get(v, "ImagesDeleted"), *item;
@@ -68,21 +74,14 @@ static void report_images(struct cli *c, const json_t *v)
 /* Removes one kind of object and lists what was removed. Returns the bytes freed, or -errno. */
 typedef int64_t (*prune_fn)(struct cli *c, const struct strs *filters, bool all, struct err *e);
 
-/* Sends a prune request with the user's filters and, unless `key` is NULL, one more. */
-static int64_t prune_request(struct cli *c, const char *kind, const struct strs *filters,
-			     const char *key, const char *value,
-			     void (*report)(struct cli *c, const json_t *v), struct err *e)
+static int64_t prune_send(struct cli *c, const struct buf *path,
+			  void (*report)(struct cli *c, const json_t *v), struct err *e)
 {
-	auto_buf path = CALL_PATH;
 	struct http_answer answer = {0};
 	int64_t bytes;
 	json_t *v;
-	int rc;
+	int rc = call_send(c, "POST", buf_text(path), NULL, &answer, e);
 
-	path_add(&path, "/%/prune", kind);
-	rc = path_filters(&path, filters, key, value, e);
-	if (rc == 0)
-		rc = call_send(c, "POST", buf_text(&path), NULL, &answer, e);
 	if (rc < 0)
 		return rc;
 	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
@@ -91,6 +90,19 @@ static int64_t prune_request(struct cli *c, const char *kind, const struct strs 
 	json_decref(v);
 	http_answer_done(&answer);
 	return MAX_OF(bytes, 0);
+}
+
+/* Sends a prune request with the user's filters and, unless `key` is NULL, one more. */
+static int64_t prune_request(struct cli *c, const char *kind, const struct strs *filters,
+			     const char *key, const char *value,
+			     void (*report)(struct cli *c, const json_t *v), struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/%/prune", kind);
+	if (path_filters(&path, filters, key, value, e) < 0)
+		return e->code;
+	return prune_send(c, &path, report, e);
 }
 
 static int64_t prune_containers(struct cli *c, const struct strs *filters, bool all, struct err *e)
@@ -114,13 +126,46 @@ static int64_t prune_images(struct cli *c, const struct strs *filters, bool all,
 			     report_images, e);
 }
 
+static int64_t prune_cache(struct cli *c, const struct strs *filters, bool all, int64_t keep_bytes,
+			   struct err *e)
+{
+	auto_free char *keep = xasprintf("%" PRId64, keep_bytes);
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/build/prune");
+	path_query(&path, "all", all ? "1" : "0");
+	if (keep_bytes > 0)
+		path_query(&path, "reserved-space", keep);
+	if (path_filters(&path, filters, NULL, NULL, e) < 0)
+		return e->code;
+	return prune_send(c, &path, report_cache, e);
+}
+
+/* The cache has no labels, so "label" matches none of it, and "label!" all of it. */
+static int64_t prune_system_cache(struct cli *c, const struct strs *filters, bool all,
+				  struct err *e)
+{
+	struct strs kept = {0};
+	bool none = false;
+	int64_t bytes;
+
+	STRS_EACH (filter, filters) {
+		none |= strncmp(filter, "label=", strlen("label=")) == 0;
+		if (strncmp(filter, "label!=", strlen("label!=")) != 0)
+			strs_add(&kept, filter);
+	}
+	bytes = none ? 0 : prune_cache(c, &kept, all, 0, e);
+	strs_done(&kept);
+	return bytes == -ENOSYS ? 0 : bytes; /* earlier releases have no builder */
+}
+
 /* A prune command. */
 struct prune {
 	const char *what, *question;
 	struct {
 		prune_fn run;
 		bool all;
-	} steps[4];       /* those without a function are skipped */
+	} steps[5];       /* those without a function are skipped */
 	bool frees_space; /* it ends with the total */
 };
 
@@ -196,6 +241,26 @@ int cli_container_prune(struct cli *c, const struct flags *f)
 	return prune(c, f, &containers);
 }
 
+int cli_builder_prune(struct cli *c, const struct flags *f)
+{
+	int64_t keep =
+		MAX_OF(flag_get(f, "keep-storage")->number, flag_get(f, "reserved-space")->number);
+	bool all = flag_true(f, "all");
+	struct err e = ERR_INIT;
+	int64_t bytes;
+
+	if (!flag_true(f, "force") &&
+	    !cli_confirmed(c, all ? "WARNING! This will remove all build cache."
+				  : "WARNING! This will remove all dangling build cache."))
+		bytes = err_set(&e, -ECANCELED, "builder prune has been cancelled");
+	else
+		bytes = prune_cache(c, flag_list(f, "filter"), all, keep, &e);
+	if (bytes < 0)
+		return cli_fail(c, &e);
+	report_space(c, bytes);
+	return 0;
+}
+
 static void system_question(const struct flags *f, struct buf *ret)
 {
 	const struct strs *filters = flag_list(f, "filter");
@@ -209,6 +274,8 @@ static void system_question(const struct flags *f, struct buf *ret)
 		ret, flag_true(f, "all")
 			     ? "  - all images without at least one container associated to them\n"
 			     : "  - all dangling images\n");
+	(void)buf_adds(ret,
+		       flag_true(f, "all") ? "  - all build cache\n" : "  - unused build cache\n");
 	if (filters->n)
 		(void)buf_adds(ret, "\n  Items to be pruned will be filtered with:\n");
 	STRS_EACH (filter, filters)
@@ -224,7 +291,8 @@ int cli_system_prune(struct cli *c, const struct flags *f)
 				   {{prune_containers, false},
 				    {prune_networks, false},
 				    {volumes ? prune_volumes : NULL, false},
-				    {prune_images, flag_true(f, "all")}},
+				    {prune_images, flag_true(f, "all")},
+				    {prune_system_cache, flag_true(f, "all")}},
 				   true};
 	auto_buf question = BUF_INIT(CALL_PATH_MAX);
 	struct err e = ERR_INIT;

@@ -310,6 +310,7 @@ static const struct flag stack_deploy_flags[] = {
 	WITH_LOGIN,
 	COMPOSE_FILE,
 	PROFILE,
+	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section first"},
 	{"converge-deadline", 0, FLAG_DURATION,
 	 "Stop waiting after this long without progress (default 10m, 0 = never)"},
 	{"detach", 'd', FLAG_BOOL,

@@ -8,13 +8,14 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/text.h"
+#include "base/text/typo.h"
 
 #define PATH_WORDS 2 /* most words in a command's path, as in "service create" */
 
 static const struct command_set *const sets[] = {&cli_engine_commands, &cli_swarm_commands};
 
 const struct command_group cli_groups[] = {
+	{"builder", "Manage builds and the build cache", false},
 	{"completion", "Generate shell completion scripts", false},
 	{"container", "Manage containers", false},
 	{"image", "Manage images", false},
@@ -122,9 +123,8 @@ struct command_members command_members(const char *group)
 }
 
 const struct unsupported_command cli_unsupported_commands[] = {
-	{"build, image build, builder build, builder prune, buildx",
-	 "Shoal cannot build images yet: build the image elsewhere, save it to an archive, and "
-	 "load that with 'shoal load -i FILE'"},
+	{"buildx",
+	 "use 'shoal build' and 'shoal builder'; 'docker buildx' also works with Shoal's daemon"},
 	{"search",
 	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
 	{"manifest, trust", "use a tool such as skopeo or cosign"},
@@ -155,14 +155,14 @@ static void near_one(const char *text, const char *name, size_t *best, char **re
 
 	if (!strchr(text, ' '))
 		whole[strcspn(whole, " ")] = 0;
-	if (text_nearer(text, whole, best))
+	if (typo_nearer(text, whole, best))
 		str_set(ret, whole);
 }
 
 char *command_near(const char *path)
 {
 	char *found = NULL;
-	size_t best = TEXT_FAR;
+	size_t best = TYPO_FAR;
 
 	for (const struct command *c = command_next(NULL); c; c = command_next(c)) {
 		near_one(path, c->path, &best, &found);

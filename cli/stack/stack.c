@@ -63,7 +63,7 @@ struct session {
  * built.
  */
 static int stack_session_open(struct cli *c, const struct flags *f, const char *name, bool raw,
-			      struct session *s)
+			      enum compose_builds builds, struct session *s)
 {
 	struct err e = ERR_INIT;
 
@@ -74,6 +74,7 @@ static int stack_session_open(struct cli *c, const struct flags *f, const char *
 				       .env = &s->env,
 				       .cwd = s->cwd ? s->cwd : "/",
 				       .raw = raw,
+				       .builds = builds,
 				       .read = file_get};
 	if (compose_load(&s->in, &s->p, &e) < 0) {
 		(void)say_all(c, &s->p);
@@ -97,7 +98,7 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
 	bool raw = flag_true(f, "skip-interpolation");
 	struct session s = {0};
-	int status = stack_session_open(c, f, "stack", raw, &s);
+	int status = stack_session_open(c, f, "stack", raw, COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0)
 		compose_present(&s.p, raw);
@@ -117,7 +118,8 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 {
 	struct session s = {0};
 	struct err e = ERR_INIT;
-	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false, &s);
+	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
+					COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
@@ -131,13 +133,17 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 {
 	struct progress_options options = progress_options_of(f, false);
 	bool wait = flag_is_set(f, "detach") && !flag_true(f, "detach");
+	bool build = flag_true(f, "build");
 	struct strs services = {0};
 	struct session s = {0};
 	struct err e = ERR_INIT;
-	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false, &s);
+	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
+					build ? COMPOSE_BUILDS_READ : COMPOSE_BUILDS_IGNORED, &s);
 
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
+	if (status == 0 && build)
+		status = stack_build_images(c, &s.stack, flag_true(f, "quiet"));
 	if (status == 0 && flag_is_set(f, "check-index") &&
 	    stack_plan_check(c, f, &s.stack, &e) < 0)
 		status = cli_fail(c, &e);

@@ -205,16 +205,17 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 }
 
 /*
- * Keeps the pinned image if the file's image reference has not changed, and the ForceUpdate
- * counter. Losing either would replace the tasks.
+ * Keeps the pinned image if the file's image reference has not changed and is not rebuilt, and
+ * the ForceUpdate counter. Losing either would replace the tasks.
  */
-void stack_service_keep(struct service_spec *spec, const struct service_view *was)
+void stack_service_keep(const struct stack *s, struct service_spec *spec,
+			const struct service_view *was)
 {
 	const struct task_spec *old = &was->s.spec.task;
 	const char *image = strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL);
 
 	if (image && old->container && old->container->image &&
-	    strcmp(image, spec->task.container->image) == 0)
+	    strcmp(image, spec->task.container->image) == 0 && !stack_builds_image(s, image))
 		service_image_copy(&spec->task, old);
 	spec->task.force_update = old->force_update;
 }
@@ -236,6 +237,8 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 		const struct service_view *was = stack_service_find(&all, spec->name);
 		const char *image = was ? strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL) : NULL;
 
+		if (stack_builds_image(s, spec->task.container->image))
+			continue;
 		if (!image || strcmp(image, spec->task.container->image) != 0)
 			service_image_pin(c, &spec->task);
 	}
@@ -313,7 +316,7 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 
 	if (was) {
 		(void)fprintf(c->out, "Updating service %s (id: %s)\n", spec->name, was->s.o.id);
-		stack_service_keep(spec, was);
+		stack_service_keep(s, spec, was);
 		spec->task.force_update += apply_follows(s, spec->name, to->changed);
 		rc = call_body(&service_spec_table, spec, &body, e);
 		if (rc == 0 && to->logins)

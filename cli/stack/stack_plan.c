@@ -35,7 +35,7 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 		rc = rc < 0 ? rc : stack_external_check(c, name, e);
 	LIST_EACH (spec, &s->services)
 		if (stack_service_find(&all, spec->name))
-			stack_service_keep(spec, stack_service_find(&all, spec->name));
+			stack_service_keep(s, spec, stack_service_find(&all, spec->name));
 	request.services.v = s->services.v;
 	request.services.n = s->services.n;
 	request.networks.v = s->networks.v;

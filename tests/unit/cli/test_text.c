@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/template.h"
+#include "base/text/typo.h"
 #include "unit/test.h"
 
 static void lengths_of_time(void **state)
@@ -88,12 +89,12 @@ static void letters_that_differ(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-		assert_int_equal(text_distance(cases[i].a, cases[i].b), cases[i].n);
-		assert_int_equal(text_distance(cases[i].b, cases[i].a), cases[i].n);
+		assert_int_equal(typo_distance(cases[i].a, cases[i].b), cases[i].n);
+		assert_int_equal(typo_distance(cases[i].b, cases[i].a), cases[i].n);
 	}
 	memset(longer, 'a', sizeof longer);
 	longer[sizeof longer - 1] = 0;
-	assert_int_equal(text_distance(longer, "a"), sizeof longer - 1);
+	assert_int_equal(typo_distance(longer, "a"), sizeof longer - 1);
 }
 
 static void templates(void **state)

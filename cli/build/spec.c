@@ -1,0 +1,256 @@
+/*
+ * The inputs of a build: contexts, secrets, SSH agents, hosts and caches. See spec.h.
+ */
+#include "cli/build/spec.h"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/crypt/secret_memory.h"
+#include "base/file.h"
+#include "base/limits/build_client.h"
+#include "cli/build/spec_impl.h"
+#include "cli/spec/spec_parse.h"
+
+#define T struct build_spec
+static const struct field build_spec_fields[] = {
+	FIELD_STR(T, 0, name, NULL, 0),
+	FIELD_STR(T, 0, context, NULL, 0),
+	FIELD_STR(T, 0, dockerfile, NULL, 0),
+	FIELD_STR(T, 0, dockerfile_text, NULL, 0),
+	FIELD_STRMAP(T, 0, contexts, NULL, 0),
+	FIELD_MAP(T, 0, secrets, NULL, 0, bk_secret),
+	FIELD_STRMAP(T, 0, agents, NULL, 0),
+	FIELD_STRS(T, 0, hosts, NULL, 0),
+	FIELD_STRS(T, 0, tags, NULL, 0),
+	FIELD_STRS(T, 0, destinations, NULL, 0),
+	FIELD_OBJ(T, 0, request, NULL, 0, bk_solve_request),
+	FIELD_STRMAP(T, 0, result, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(build_spec, build_spec_fields);
+
+/* Returns what follows `prefix` in `text`, or NULL if it does not start with it. */
+static const char *after(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+bool build_context_is_remote(const char *context)
+{
+	static const char *const prefixes[] = {"http://", "https://", "git://", "ssh://", "git@"};
+
+	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (after(context, prefixes[i]))
+			return true;
+	return after(context, "github.com/") && access(context, F_OK) < 0;
+}
+
+void build_spec_set(struct build_spec *s, const char *prefix, const char *key, const char *value)
+{
+	auto_free char *name = xasprintf("%s%s", prefix, key);
+
+	if (value)
+		strmap_set(&s->request.frontend_attrs, name, value);
+}
+
+void build_spec_append(struct build_spec *s, const char *key, const char *value)
+{
+	const char *before = strmap_get(&s->request.frontend_attrs, key);
+	auto_free char *list = before ? xasprintf("%s,%s", before, value) : xstrdup(value);
+
+	build_spec_set(s, "", key, list);
+}
+
+void build_spec_network(struct build_spec *s, const char *mode)
+{
+	if (!str_is_set(mode) || strcmp(mode, "default") == 0)
+		return;
+	build_spec_set(s, "", "force-network-mode", mode);
+	if (strcmp(mode, "host") == 0 && !strs_has(&s->request.entitlements, "network.host"))
+		strs_add(&s->request.entitlements, "network.host");
+}
+
+/* Shortens an image name to the form under which the builder looks up a named context. */
+static char *context_key(const char *name)
+{
+	const char *hub = after(name, "docker.io/"), *library = after(name, "docker.io/library/");
+	char *key = xstrdup(library ? library : hub ? hub : name), *tag = strrchr(key, ':');
+
+	if (tag && strcmp(tag, ":latest") == 0)
+		*tag = '\0';
+	return key;
+}
+
+int build_spec_context(struct build_spec *s, const char *name, const char *source, struct err *e)
+{
+	auto_free char *key = context_key(name), *mount = NULL, *local = NULL;
+
+	if (after(source, "oci-layout://"))
+		return err_set(e, -ENOSYS,
+			       "build context %s: oci-layout:// is not supported; load the image "
+			       "and use docker-image://NAME",
+			       name);
+	if (after(source, "docker-image://") || build_context_is_remote(source)) {
+		build_spec_set(s, "context:", key, source);
+		return 0;
+	}
+	/* The main context and the Dockerfile use these two names. */
+	mount = xasprintf("%s%s", strcmp(key, "context") && strcmp(key, "dockerfile") ? "" : "_",
+			  key);
+	local = xasprintf("local:%s", mount);
+	strmap_set(&s->contexts, mount, source);
+	build_spec_set(s, "context:", key, local);
+	return 0;
+}
+
+int build_spec_add_host(struct build_spec *s, const char *text, struct err *e)
+{
+	size_t n = strcspn(text, strchr(text, '=') ? "=" : ":");
+	const char *given = text[n] ? text + n + 1 : "";
+	bool brackets = given[0] == '[' && given[strlen(given) - 1] == ']';
+	auto_free char *address =
+		brackets ? xstrndup(given + 1, strlen(given) - 2) : xstrdup(given);
+	auto_free char *entry = xasprintf("%.*s=%s", (int)n, text, address);
+	struct in6_addr parsed;
+
+	if (n == 0 || strchr(entry, ',') ||
+	    (strcmp(address, HOST_GATEWAY) != 0 && inet_pton(AF_INET, address, &parsed) != 1 &&
+	     inet_pton(AF_INET6, address, &parsed) != 1))
+		return err_set(e, -EINVAL, "invalid host %s: it must be of the form NAME:ADDRESS",
+			       text);
+	strs_add(&s->hosts, entry);
+	return 0;
+}
+
+/* ---- Lists of KEY=VALUE ---- */
+
+static int target_take(const char *key, const char *value, void *data, struct err *e)
+{
+	struct bk_target *t = data;
+
+	if (!value)
+		return err_set(e, -EINVAL, "\"%s\" must be of the form KEY=VALUE", key);
+	if (strcmp(key, "type") == 0)
+		str_set(&t->type, value);
+	else
+		strmap_set(&t->attrs, key, value);
+	return 0;
+}
+
+int build_target_parse(const char *text, struct bk_target *ret, struct err *e)
+{
+	return each_option(text, target_take, ret, e);
+}
+
+/* ---- Secrets and SSH agents ---- */
+
+static int secret_too_large(const char *id, struct err *e)
+{
+	return err_set(e, -EMSGSIZE, "%s is larger than %u KiB", id, LIMIT_CLIENT_SECRET >> 10);
+}
+
+int build_spec_secret_put(struct build_spec *s, const char *id, const void *p, size_t n,
+			  struct err *e)
+{
+	struct bk_secret *secret;
+
+	if (n > LIMIT_CLIENT_SECRET)
+		return secret_too_large(id, e);
+	secret = MAP_PUT(&s->secrets, id);
+	table_done(&bk_secret_table, secret);
+	secret->data = (struct bytes){n ? secret_copy(p, n) : NULL, n};
+	return 0;
+}
+
+static int secret_load(struct build_spec *s, const struct bk_target *t, struct err *e)
+{
+	static const char *const keys[] = {"id", "src", "source", "env"};
+	const char *id = strmap_get(&t->attrs, "id"), *variable = strmap_get(&t->attrs, "env");
+	const char *path = strmap_get(&t->attrs, "src"), *source = strmap_get(&t->attrs, "source");
+	auto_buf value = BUF_SECRET(LIMIT_CLIENT_SECRET);
+	size_t known = 0;
+	int rc;
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+		known += strmap_get(&t->attrs, keys[i]) != NULL;
+	if (!str_is_set(id) || known < t->attrs.n ||
+	    (t->type && strcmp(t->type, "file") != 0 && strcmp(t->type, "env") != 0))
+		return err_set(e, -EINVAL, "it must be id=NAME[,src=PATH|,env=VARIABLE]");
+	path = path ? path : source;
+	if (!variable && (t->type ? strcmp(t->type, "env") == 0 : !path && getenv(id)))
+		variable = path ? path : id;
+	path = path ? path : id;
+	rc = variable ? buf_adds(&value, str_or_empty(getenv(variable)))
+		      : file_read_at(AT_FDCWD, path, &value);
+	if (rc == -EMSGSIZE)
+		return secret_too_large(id, e);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %s", path);
+	return build_spec_secret_put(s, id, value.p, value.len, e);
+}
+
+int build_spec_secret(struct build_spec *s, const char *text, struct err *e)
+{
+	struct bk_target t = {0};
+	int rc = build_target_parse(text, &t, e);
+
+	if (rc == 0)
+		rc = secret_load(s, &t, e);
+	table_done(&bk_target_table, &t);
+	return rc < 0 ? err_wrap(e, "invalid secret") : 0;
+}
+
+int build_spec_ssh(struct build_spec *s, const char *text, struct err *e)
+{
+	size_t n = strcspn(text, "=");
+	auto_free char *id = xstrndup(text, n);
+	const char *path = text[n] && text[n + 1] ? text + n + 1 : getenv("SSH_AUTH_SOCK");
+	struct stat st;
+
+	if (!str_is_set(path))
+		return err_set(e, -EINVAL,
+			       "cannot forward the SSH agent %s: SSH_AUTH_SOCK is not set; start "
+			       "ssh-agent, or name its socket as %s=PATH",
+			       id, id);
+	if (stat(path, &st) < 0)
+		return err_sys(e, "cannot forward the SSH agent %s at %s", id, path);
+	if (!S_ISSOCK(st.st_mode))
+		return err_set(e, -ENOSYS,
+			       "cannot forward the SSH agent %s: %s is not a socket, and key files "
+			       "are not supported; add the key to an agent with ssh-add",
+			       id, path);
+	strmap_set(&s->agents, n ? id : "default", path);
+	return 0;
+}
+
+/* ---- Remote caches ---- */
+
+static int cache_parse(const char *text, struct bk_target *ret, struct err *e)
+{
+	if (!strchr(text, '=')) {
+		ret->type = xstrdup("registry");
+		strmap_set(&ret->attrs, "ref", text);
+		return 0;
+	}
+	if (build_target_parse(text, ret, e) < 0)
+		return err_wrap(e, "invalid cache %s", text);
+	if (!ret->type)
+		return err_set(e, -EINVAL, "invalid cache %s: type is required", text);
+	if (strcmp(ret->type, "local") == 0)
+		return err_set(e, -ENOSYS,
+			       "the cache type local is not supported; use registry or inline");
+	return 0;
+}
+
+int build_spec_cache_from(struct build_spec *s, const char *text, struct err *e)
+{
+	return *text ? cache_parse(text, LIST_ADD(&s->request.cache.imports), e) : 0;
+}
+
+int build_spec_cache_to(struct build_spec *s, const char *text, struct err *e)
+{
+	return *text ? cache_parse(text, LIST_ADD(&s->request.cache.exports), e) : 0;
+}

@@ -1,0 +1,175 @@
+/*
+ * `stack deploy --build`: building the images of a stack's services.
+ *
+ * The images stay on the manager, which pins their tags and shares them with the other nodes. A
+ * build that uses another service's image as a context runs in a later round than that service's.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "cli/build/solve.h"
+#include "cli/image/image_name.h"
+#include "cli/stack/stack.h"
+
+/* Returns "REPOSITORY:TAG" in full. The caller frees it. */
+static char *tag_whole(const char *image)
+{
+	struct image_name name;
+	char *whole;
+
+	image_name_read(image, &name);
+	whole = xasprintf("%s:%s", name.whole, name.tag ? name.tag : "latest");
+	image_name_done(&name);
+	return whole;
+}
+
+bool stack_builds_image(const struct stack *s, const char *image)
+{
+	auto_free char *wanted = tag_whole(image);
+
+	LIST_EACH (b, &s->builds)
+		STRS_EACH (tag, &b->tags) {
+			auto_free char *whole = tag_whole(tag);
+
+			if (!strchr(image, '@') && strcmp(whole, wanted) == 0)
+				return true;
+		}
+	return false;
+}
+
+/* Returns the service that a context names, or NULL if it is of another kind. */
+static const char *context_service(const char *source)
+{
+	size_t n = strlen(STACK_SERVICE_CONTEXT);
+
+	return strncmp(source, STACK_SERVICE_CONTEXT, n) == 0 ? source + n : NULL;
+}
+
+static int context_add(const struct stack *s, const struct strmap_entry *context,
+		       struct build_spec *spec, struct err *e)
+{
+	const char *service = context_service(context->value);
+	auto_free char *image = NULL;
+
+	if (!service)
+		return build_spec_context(spec, context->key, context->value, e);
+	LIST_EACH (b, &s->builds)
+		if (!image && strcmp(b->service, service) == 0)
+			image = xasprintf("docker-image://%s", b->tags.v[0]);
+	if (!image)
+		return err_set(e, -EINVAL,
+			       "the context %s names the service %s, which has no build section",
+			       context->key, service);
+	return build_spec_context(spec, context->key, image, e);
+}
+
+static int spec_fill(const struct stack *s, const struct stack_build *b, struct build_spec *spec,
+		     struct err *e)
+{
+	auto_free char *shm = b->shm_bytes > 0 ? xasprintf("%" PRId64, b->shm_bytes) : NULL;
+	int rc = 0;
+
+	*spec = (struct build_spec){.name = xstrdup(b->service),
+				    .context = xstrdup(b->context),
+				    .dockerfile = xstrdup(b->dockerfile),
+				    .dockerfile_text = xstrdup(b->dockerfile_inline)};
+	STRS_EACH (tag, &b->tags)
+		if (!strs_has(&spec->tags, tag))
+			strs_add(&spec->tags, tag);
+	LIST_EACH (arg, &b->args)
+		build_spec_set(spec, "build-arg:", arg->key, arg->value);
+	LIST_EACH (label, &b->labels)
+		build_spec_set(spec, "label:", label->key, label->value);
+	STRS_EACH (platform, &b->platforms)
+		build_spec_append(spec, "platform", platform);
+	build_spec_set(spec, "", "target", str_is_set(b->target) ? b->target : NULL);
+	build_spec_set(spec, "", "no-cache", b->no_cache ? "" : NULL);
+	build_spec_set(spec, "", "image-resolve-mode", b->pull ? "pull" : NULL);
+	build_spec_set(spec, "", "shm-size", shm);
+	build_spec_network(spec, b->network);
+	LIST_EACH (secret, &b->secrets)
+		rc = rc < 0 ? rc
+			    : build_spec_secret_put(spec, secret->name, secret->data.p,
+						    secret->data.n, e);
+	LIST_EACH (context, &b->contexts)
+		rc = rc < 0 ? rc : context_add(s, context, spec, e);
+	STRS_EACH (agent, &b->ssh)
+		rc = rc < 0 ? rc : build_spec_ssh(spec, agent, e);
+	STRS_EACH (cache, &b->cache_from)
+		rc = rc < 0 ? rc : build_spec_cache_from(spec, cache, e);
+	STRS_EACH (host, &b->hosts)
+		rc = rc < 0 ? rc : build_spec_add_host(spec, host, e);
+	if (rc == 0)
+		rc = build_spec_finish(spec, false, false, e);
+	return rc < 0 ? err_wrap(e, "cannot build the service %s", b->service) : 0;
+}
+
+/* The specs in the order in which they run. Each round ends before one of `ends`. */
+struct build_rounds {
+	LIST_OF(struct build_spec) specs;
+	LIST_OF(size_t) ends;
+	struct strs earlier; /* the services of all rounds but the one being filled */
+};
+
+static bool is_ready(const struct stack_build *b, const struct strs *earlier)
+{
+	LIST_EACH (context, &b->contexts)
+		if (context_service(context->value) &&
+		    !strs_has(earlier, context_service(context->value)))
+			return false;
+	return !strs_has(earlier, b->service);
+}
+
+/* Explains why no further build can start. */
+static int rounds_stuck(const struct stack *s, struct build_rounds *r, struct err *e)
+{
+	LIST_EACH (b, &s->builds)
+		if (spec_fill(s, b, LIST_ADD(&r->specs), e) < 0)
+			return e->code;
+	return err_set(
+		e, -ELOOP,
+		"cannot build the stack: the additional_contexts of its services form a cycle");
+}
+
+static int rounds_fill(const struct stack *s, struct build_rounds *r, struct err *e)
+{
+	while (r->specs.n < s->builds.n) {
+		size_t first = r->specs.n;
+
+		LIST_EACH (b, &s->builds)
+			if (is_ready(b, &r->earlier) && spec_fill(s, b, LIST_ADD(&r->specs), e) < 0)
+				return e->code;
+		if (r->specs.n == first)
+			return rounds_stuck(s, r, e);
+		for (size_t i = first; i < r->specs.n; i++)
+			strs_add(&r->earlier, r->specs.v[i].name);
+		*LIST_ADD(&r->ends) = r->specs.n;
+	}
+	return 0;
+}
+
+int stack_build_images(struct cli *c, const struct stack *s, bool quiet)
+{
+	enum display_mode mode = DISPLAY_PLAIN;
+	struct list_service_view services = {0};
+	struct build_rounds r = {0};
+	struct err e = ERR_INIT;
+	size_t first = 0;
+	int status = 0;
+
+	/* Listing the services fails early on a node that is not a manager. */
+	if (display_mode_parse(quiet ? "quiet" : NULL, c->err, &mode, &e) < 0 ||
+	    rounds_fill(s, &r, &e) < 0 ||
+	    stack_get(c, "services", s->name, &list_service_view_table, &services, &e) < 0)
+		status = cli_fail(c, &e);
+	for (size_t i = 0; status == 0 && i < r.ends.n; first = r.ends.v[i++])
+		status = build_specs_run(c, r.specs.v + first, r.ends.v[i] - first, mode);
+	LIST_EACH (spec, &r.specs)
+		table_done(&build_spec_table, spec);
+	free(r.specs.v);
+	free(r.ends.v);
+	strs_done(&r.earlier);
+	table_done(&list_service_view_table, &services);
+	return status;
+}
