@@ -130,6 +130,7 @@ const struct api_route_name api_all_routes[] = {
 	{"GET", "/distribution/{name:.*}/json", "DistributionInspect"},
 	{"GET", "/watch", "Watch"},
 	{"POST", "/session", "Session"},
+	{"POST", "/grpc", "Grpc"},
 	{NULL, NULL, NULL},
 };
 
@@ -149,8 +150,7 @@ const struct api_route_note api_route_notes[] = {
 	{"Watch", API_ROUTE_EXTENSION, "Streams changes to the swarm's state"},
 
 	{"ContainerCreate", API_ROUTE_PARTIAL,
-	 "No shared PID, IPC or UTS namespaces, user namespaces, device requests, `VolumesFrom`, "
-	 "block I/O limits, real-time CPU limits or storage options"},
+	 "No user namespaces, real-time CPU limits or storage options"},
 	{"NetworkCreate", API_ROUTE_PARTIAL, "No third-party network or IPAM drivers"},
 	{"VolumeCreate", API_ROUTE_PARTIAL, "No cluster volumes"},
 	{"ImageCreate", API_ROUTE_PARTIAL, "No import from a URL"},

@@ -26,7 +26,7 @@ static void ping_info(struct api_ping_info *ret, void *data)
 	struct daemon *d = data;
 
 	*ret = (struct api_ping_info){.swarm = d->swarm ? swarm_ping(d->swarm) : "inactive",
-				      .builder_version = "1"};
+				      .builder_version = "2"};
 }
 
 /* Publishes the store's changes as events for as long as this node is a manager. */

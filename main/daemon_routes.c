@@ -4,6 +4,7 @@
  * This is a file of its own so that the reference generator can link it and list the routes that
  * the daemon really serves.
  */
+#include "api/build/buildkit.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
 #include "main/daemon.h"
@@ -14,6 +15,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_containers_add(d->router, d->engine);
 	api_exec_add(d->router, d->engine, swarm);
 	api_images_add(d->router, d->engine);
+	api_buildkit_add(d->router, d->engine);
 	api_networks_add(d->router, d->engine, swarm);
 	api_trace_add(d->router, swarm);
 	api_volumes_add(d->router, d->engine);

@@ -78,8 +78,14 @@ def debian_archive(*packages):
         root = directory / "root"
         (root / "etc/dpkg/dpkg.cfg.d").mkdir(parents=True)
         (root / "etc/dpkg/dpkg.cfg.d/images").write_text("force-unsafe-io\npath-exclude=/usr/share/doc/*\n")
-        _run("unshare", "--mount", "--pid", "--fork", debian_program("debootstrap", "debootstrap"), "--variant=minbase",
-             *(f"--include={','.join(packages)}" for _ in packages[:1]), "bookworm", root, _debian_mirror())
+        apart = ("unshare", "--mount", "--pid", "--fork")
+        _run(*apart, debian_program("debootstrap", "debootstrap"), "--variant=minbase", "bookworm", root,
+             _debian_mirror())
+        # debootstrap cannot resolve alternative dependencies, so apt installs the packages. No service may start.
+        (root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")
+        (root / "usr/sbin/policy-rc.d").chmod(0o755)
+        _run(*apart, "chroot", root, "env", "DEBIAN_FRONTEND=noninteractive",
+             "apt-get", "install", "-y", "--no-install-recommends", *packages)
         _run("tar", "-C", root, "--exclude=./var/cache/apt/*", "--exclude=./var/lib/apt/lists/*", "--numeric-owner",
              "-cf", directory / "root.tar", ".")
         shutil.rmtree(root)

@@ -490,7 +490,7 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 /* The properties of an image that import or commit creates. */
 struct engine_making {
 	char *name;          /* NULL leaves it untagged */
-	struct strs changes; /* see runtime/image/dockerfile/dockerfile_config.h */
+	struct strs changes; /* see builder/dockerfile/changes.h */
 	char *comment, *author;
 	char *platform; /* import only: "os/arch[/variant]"; NULL means the host's */
 };
