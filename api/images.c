@@ -187,15 +187,6 @@ static void image_search(struct api_req *r)
 		"registry's website, such as https://hub.docker.com, or 'podman search TERM'");
 }
 
-/* Shoal does not build images, so the cache is empty. `docker system prune` calls this last. */
-static void build_prune(struct api_req *r)
-{
-	auto_buf json = BUF_INIT(64);
-
-	(void)buf_adds(&json, "{\"CachesDeleted\":null,\"SpaceReclaimed\":0}");
-	api_reply_json(r, 200, &json);
-}
-
 static const struct api_route routes[] = {
 	{"GET", "/images/json", image_list_handler, API_BODY_NONE, 0, 0},
 	{"GET", "/images/{name:.*}/json", image_inspect_handler, API_BODY_NONE, 0, 0},
@@ -203,7 +194,6 @@ static const struct api_route routes[] = {
 	{"DELETE", "/images/{name:.*}", image_delete, API_BODY_NONE, 0, 0},
 	{"GET", "/images/{name:.*}/history", image_history_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/images/prune", image_prune_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/build/prune", build_prune, API_BODY_NONE, 0, 0},
 	{"GET", "/images/search", image_search, API_BODY_NONE, 0, 0},
 	{"POST", "/images/create", image_create_handler, API_BODY_STREAM, 0, 0},
 	{"POST", "/images/load", image_load_handler, API_BODY_STREAM, 0, 0},

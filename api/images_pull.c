@@ -64,7 +64,7 @@ static void image_begin(struct pulling *p, const struct pull_view *v)
 {
 	auto_free char *text = xasprintf("Pulling from %s", v->repository);
 
-	progress_status(&p->out, v->tag, text);
+	api_progress_status(&p->out, v->tag, text);
 	p->image = v->image;
 	p->n = v->n;
 	free(p->layers);
@@ -99,12 +99,12 @@ static void result_tell(struct pulling *p, const struct pull_result *r)
 		"Status: %s %s",
 		r->newer ? "Downloaded newer image for" : "Image is up to date for", r->name);
 
-	progress_status(&p->out, NULL, digest);
-	progress_status(&p->out, NULL, status);
+	api_progress_status(&p->out, NULL, digest);
+	api_progress_status(&p->out, NULL, status);
 	if (r->warning) {
 		auto_free char *warning = xasprintf("WARNING: %s", r->warning);
 
-		progress_status(&p->out, NULL, warning);
+		api_progress_status(&p->out, NULL, warning);
 	}
 }
 
@@ -118,7 +118,7 @@ static void pull_ended(void *arg, int status, const struct pull_result *results,
 	for (size_t i = 0; i < n; i++)
 		result_tell(p, &results[i]);
 	if (status == 0) {
-		progress_end(&p->out);
+		api_progress_end(&p->out);
 		return;
 	}
 	if (status == -EACCES) /* Docker responds with 404 */

@@ -72,7 +72,7 @@ static void push_result_tell(struct pushing *p, const struct push_result *r)
 	auto_free char *text = xasprintf("%s: digest: %s size: %llu", r->tag, r->digest,
 					 (unsigned long long)r->size);
 
-	progress_status(&p->out, NULL, text);
+	api_progress_status(&p->out, NULL, text);
 	(void)buf_addf(&b,
 		       "{\"progressDetail\":{},\"aux\":{\"Tag\":\"%s\",\"Digest\":\"%s\","
 		       "\"Size\":%llu}}\r\n",
@@ -91,7 +91,7 @@ static void push_ended(void *arg, int status, const struct push_result *results,
 	if (status < 0)
 		progress_fail(&p->out, e);
 	else
-		progress_end(&p->out);
+		api_progress_end(&p->out);
 }
 
 static void push_gone(struct api_req *r)
@@ -120,7 +120,7 @@ static int push_refers(struct pushing *p, const char *ref, struct err *e)
 		return e->code;
 	name = image_ref_name(&parsed);
 	text = xasprintf("The push refers to repository [%s]", name);
-	progress_status(&p->out, NULL, text);
+	api_progress_status(&p->out, NULL, text);
 	return 0;
 }
 

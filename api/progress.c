@@ -32,7 +32,7 @@ static void member_add(struct buf *b, const char *name, const char *text)
 	(void)json_quote(b, text, strlen(text));
 }
 
-void progress_status(struct progress *p, const char *id, const char *status)
+void api_progress_status(struct progress *p, const char *id, const char *status)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
@@ -115,10 +115,10 @@ void progress_fail(struct progress *p, const struct err *e)
 	(void)json_quote(&b, err_text(e), strlen(err_text(e)));
 	(void)buf_adds(&b, "}\r\n");
 	progress_line(p, &b);
-	progress_end(p);
+	api_progress_end(p);
 }
 
-void progress_end(struct progress *p)
+void api_progress_end(struct progress *p)
 {
 	progress_begin(p);
 	http_stream_end(TAKE_PTR(p->stream));

@@ -14,7 +14,7 @@ struct progress {
 };
 
 /* Sends a status line. `id` may be NULL. */
-void progress_status(struct progress *p, const char *id, const char *status);
+void api_progress_status(struct progress *p, const char *id, const char *status);
 /* Sends the status of a layer. */
 void progress_layer(struct progress *p, const char *id, const char *status);
 /* Sends a layer's status with a progress bar. The line is skipped for a slow client. */
@@ -24,7 +24,7 @@ void progress_count(struct progress *p, const char *id, const char *status, uint
 void progress_line(struct progress *p, const struct buf *line);
 /* Ends the response with an error: an HTTP error before the first line, and a line after it. */
 void progress_fail(struct progress *p, const struct err *e);
-void progress_end(struct progress *p);
+void api_progress_end(struct progress *p);
 /*
  * Aborts the response when the request is gone. During shutdown the client may still be connected,
  * and must see a failure.

@@ -160,7 +160,6 @@ const struct api_route_note api_route_notes[] = {
 	{"SwarmUpdate", API_ROUTE_PARTIAL, "No autolock, external CAs or root CA rotation"},
 	{"SecretCreate", API_ROUTE_PARTIAL, "No secret drivers"},
 
-	{"BuildPrune", API_ROUTE_STUB, "Reports that nothing was deleted"},
 	{"PluginList", API_ROUTE_STUB, "Returns an empty list"},
 	{"PluginInspect", API_ROUTE_STUB, "Returns 404"},
 

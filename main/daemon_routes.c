@@ -5,6 +5,8 @@
  * the daemon really serves.
  */
 #include "api/build/buildkit.h"
+#include "api/build/classic.h"
+#include "api/build/prune.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
 #include "main/daemon.h"
@@ -16,6 +18,8 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_exec_add(d->router, d->engine, swarm);
 	api_images_add(d->router, d->engine);
 	api_buildkit_add(d->router, d->engine);
+	api_classic_build_add(d->router, d->engine);
+	api_build_prune_add(d->router, d->engine);
 	api_networks_add(d->router, d->engine, swarm);
 	api_trace_add(d->router, swarm);
 	api_volumes_add(d->router, d->engine);

@@ -149,7 +149,7 @@ ROOMS = {
         "host": [".", "format", "spec", "image", "container"],
         "swarm": [".", "format", "spec"],
         "service": [".", "format", "spec", "image", "container"],
-        "build": [".", "format", "image"],
+        "build": [".", "format", "spec", "image"],
         "stack": [".", "format", "image", "compose", "service", "build"],
         "migrate": [".", "image", "container"],
         "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",

@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#include "agent/engine/engine_build_cache.h"
+#include "builder/cache/cache.h"
 #include "agent/engine/engine_digest.h"
 #include "unit/api/fake_engine.h"
 
@@ -219,6 +221,14 @@ void engine_image_save(struct engine *e, const struct strs *names, const char *p
 	snprintf(E.asked, sizeof E.asked, "save %zu %s %s", names->n, names->v[0],
 		 platform ? platform : "-");
 	done(arg, E.status, (struct engine_archive *)&E, fake_failure());
+}
+
+int engine_build_cache_usage(struct engine *e, struct build_prune *which, engine_cache_listed done,
+			     void *arg, struct err *err)
+{
+	strs_done(&which->filters);
+	done(arg, 0, &(struct build_usages){0}, NULL);
+	return 0;
 }
 
 /* Reduced volume tables. Linking the agent's own would pull in the whole engine. */
