@@ -55,14 +55,13 @@ static int copier_locate(struct copier *c, const char *path, struct err *e)
 	auto_free char *dir_path = NULL;
 
 	fd_close_at(&c->file);
-	c->file = -1;
 	free(c->path);
 	c->path = root_join(c->top, path);
+	dir_path = root_split(c->path, &c->name);
+	c->name = *c->name ? c->name : ".";
 	if (strlen(c->path) >= PATH_MAX)
 		return err_set(e, -ENAMETOOLONG, "the path /%.200s... is longer than %d bytes",
 			       c->path, PATH_MAX - 1);
-	dir_path = root_split(c->path, &c->name);
-	c->name = *c->name ? c->name : ".";
 	if (c->dir_path && strcmp(dir_path, c->dir_path) == 0)
 		return 0;
 	str_set(&c->dir_path, dir_path);

@@ -100,7 +100,6 @@ static int walk_leave(struct walk *w, struct err *e)
 	w->names_bytes -= level->names.text.len;
 	tar_names_done(&level->names);
 	fd_close_at(&w->dir);
-	w->dir = -1;
 	if (w->visited <= w->levels.n)
 		return 0;
 	w->visited--;
