@@ -171,7 +171,9 @@ static int content_read(struct instruction_reader *r, struct heredoc *doc, struc
 			return 0;
 		}
 	}
-	return err_set(e, -EINVAL, "unterminated heredoc; end it with a line that has only %.60s",
+	return err_set(e, -EINVAL,
+		       "unterminated heredoc; end it with a line that has only %.60s, without "
+		       "spaces around it",
 		       doc->name);
 }
 

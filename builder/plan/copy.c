@@ -3,8 +3,8 @@
  */
 #include <string.h>
 
-#include "base/http/http_url.h"
 #include "base/limits/build_language.h"
+#include "builder/common/url.h"
 #include "builder/dockerfile/reader.h"
 #include "builder/plan/planner.h"
 
@@ -16,7 +16,9 @@ struct copying {
 	const struct draft *d;
 	const struct instruction *in;
 	struct plan_copy *copy;
+	const char *from;
 	char *checksum;
+	bool keep_git_dir, unpack_local, unpack_remote;
 	struct buf history;
 };
 
@@ -67,6 +69,10 @@ static int flags_read(struct copying *c)
 		rc = err_set(
 			c->p->e, -EINVAL,
 			"checksum can't be specified for multiple sources; use one ADD for each");
+	c->from = instruction_flag(c->in, "from");
+	c->keep_git_dir = instruction_switch(c->in, "keep-git-dir", false);
+	c->unpack_local = instruction_switch(c->in, "unpack", c->in->keyword == KEYWORD_ADD);
+	c->unpack_remote = instruction_switch(c->in, "unpack", false);
 	copy->link = instruction_switch(c->in, "link", false);
 	copy->parents = instruction_switch(c->in, "parents", false);
 	STRS_EACH (flag, &c->in->flags)
@@ -80,18 +86,6 @@ static int flags_read(struct copying *c)
 	if (copy->chmod)
 		(void)buf_addf(&c->history, " --chmod=%s", copy->chmod);
 	return rc;
-}
-
-/* Returns the last component of a URL's path, decoded. The caller frees it. */
-static char *url_filename(const char *url)
-{
-	const char *host = strstr(url, "://") + strlen("://"), *start = host + strcspn(host, "/?#");
-	auto_free char *path = xstrndup(start, strcspn(start, "?#")), *clean = NULL;
-
-	if (http_url_decode(path, false) < 0)
-		*path = '\0';
-	clean = config_path(NULL, path);
-	return xstrdup(clean[1] ? strrchr(clean, '/') + 1 : "__unnamed__");
 }
 
 static int checksum_check(const char *checksum, bool git, struct err *e)
@@ -115,13 +109,14 @@ static int checksum_check(const char *checksum, bool git, struct err *e)
 static int remote_add(struct copying *c, char *url)
 {
 	bool git = plan_is_git_url(url);
-	auto_free char *filename = git ? NULL : url_filename(url);
+	auto_free char *shown = url_redact(url);
+	auto_free char *filename = git ? NULL : url_filename(url, "__unnamed__");
 	const struct plan_source source = {
 		.kind = git ? PLAN_GIT : PLAN_URL,
 		.location = url,
 		.filename = filename,
 		.checksum = c->checksum,
-		.keep_git_dir = git && instruction_switch(c->in, "keep-git-dir", false),
+		.keep_git_dir = git && c->keep_git_dir,
 	};
 	struct plan_copy_item *item = LIST_ADD(&c->copy->items);
 	int rc = c->checksum ? checksum_check(c->checksum, git, c->p->e) : 0;
@@ -129,9 +124,10 @@ static int remote_add(struct copying *c, char *url)
 	if (c->in->keyword == KEYWORD_COPY)
 		return err_set(c->p->e, -EINVAL, "source can't be a %s for COPY; use ADD",
 			       git ? "git ref" : "URL");
+	(void)buf_addf(&c->history, " %s", shown);
 	/* A download is the only file of its source, and its name may contain wildcards. */
 	item->path = xstrdup(git ? "/" : "*");
-	item->unpack = !git && instruction_switch(c->in, "unpack", false);
+	item->unpack = !git && c->unpack_remote;
 	return rc < 0 ? rc : source_add(c->p, &source, &item->input);
 }
 
@@ -149,19 +145,19 @@ static int path_add(struct copying *c, const char *word)
 
 	if (rc < 0)
 		return rc;
-	(void)buf_addf(&c->history, " %s", path);
-	if (is_http_url(path) || plan_is_git_url(path))
+	if (url_is_http(path) || plan_is_git_url(path))
 		return remote_add(c, path);
+	(void)buf_addf(&c->history, " %s", path);
 	rc = checksum_refuse(c);
 	if (rc == 0)
-		rc = input_find(c->p, c->d, instruction_flag(c->in, "from"), &input);
+		rc = input_find(c->p, c->d, c->from, &input);
 	if (rc != 0)
 		return rc;
 	input_read(c->p, input, path);
 	*LIST_ADD(&c->copy->items) = (struct plan_copy_item){
 		.input = input,
 		.path = xstrdup(*path ? path : "/"),
-		.unpack = instruction_switch(c->in, "unpack", c->in->keyword == KEYWORD_ADD),
+		.unpack = c->unpack_local,
 	};
 	return 0;
 }
@@ -198,7 +194,7 @@ static int dest_set(struct copying *c)
 	clean = config_path(c->d->stage.config.config.working_dir, written);
 	c->copy->dest = xasprintf("%s%s", clean, is_dir && clean[1] ? "/" : "");
 	(void)buf_addf(&c->history, " %s # buildkit", written);
-	return lexer_spend(&c->p->lexer, strlen(clean), c->p->e);
+	return 0;
 }
 
 int copy_plan(struct planner *p, struct draft *d, const struct instruction *in,

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/limits/build_language.h"
+#include "builder/common/url.h"
 #include "builder/plan/planner.h"
 
 #define POSITION_MAX 512 /* bytes of the prefix of a name */
@@ -76,18 +77,35 @@ static char *script_summarize(const struct instruction *in)
 	return xasprintf("%s (%.*s%s)", in->text, (int)n_line, script, n_line < n ? "..." : "");
 }
 
+char *describe_redacted(const struct instruction *in, const char *text)
+{
+	auto_buf ret = BUF_INIT(LIMIT_PLAN_BYTES);
+	const char *url;
+
+	while (in->keyword == KEYWORD_ADD && (url = strstr(text, "://"))) {
+		auto_free char *whole = NULL, *shown = NULL;
+
+		while (url > text && isalpha((unsigned char)url[-1]))
+			url--;
+		whole = xstrndup(url, strcspn(url, BLANKS "\""));
+		shown = url_redact(whole);
+		(void)buf_addf(&ret, "%.*s%s", (int)(url - text), text, shown);
+		text = url + strlen(whole);
+	}
+	return xasprintf("%s%s", buf_text(&ret), text);
+}
+
 char *describe_instruction(struct planner *p, const struct instruction *in)
 {
 	bool is_run = in->keyword == KEYWORD_RUN;
 	auto_free char *text = in->heredocs.n > 0 && in->heredocs.v[0].whole ? script_summarize(in)
 									     : xstrdup(in->text);
-	char *expanded;
+	auto_free char *expanded = NULL;
 
-	/* A shell command need not be valid for the Dockerfile lexer. */
-	if (words_expand(&p->lexer, text, is_run ? WORDS_DISPLAY : WORDS_ARGUMENT, &expanded,
-			 NULL) < 0)
-		return TAKE_PTR(text);
-	return expanded;
+	/* This may fail, because a shell command need not be valid for the Dockerfile lexer. */
+	(void)words_expand(&p->lexer, text, is_run ? WORDS_DISPLAY : WORDS_ARGUMENT, &expanded,
+			   NULL);
+	return describe_redacted(in, expanded ? expanded : text);
 }
 
 /* ---- History ---- */

@@ -6,11 +6,13 @@
 #include "base/limits/build_language.h"
 #include "base/limits/image.h"
 #include "base/text/typo.h"
+#include "builder/common/url.h"
 #include "builder/plan/planner.h"
 
 #define IMAGE_SCHEME "docker-image://"
 #define INPUT_SCHEME "input:"
 #define DIGITS "0123456789"
+#define BYTES_COMPARED_PER_BYTE 64 /* converts the work of a search to the lexer's unit */
 
 static bool starts_with(const char *text, const char *prefix)
 {
@@ -42,6 +44,12 @@ int config_measure(struct planner *p, const struct image_config *config, size_t 
 			LIMIT_IMAGE_CONFIG >> 20);
 	*ret_size = json.len;
 	return lexer_spend(&p->lexer, json.len, p->e);
+}
+
+/* Charges a linear search for `key` among `n` items. */
+static int search_spend(struct planner *p, const char *key, size_t n)
+{
+	return lexer_spend(&p->lexer, (n + 1) * (1 + strlen(key) / BYTES_COMPARED_PER_BYTE), p->e);
 }
 
 /* ---- Stages ---- */
@@ -185,15 +193,10 @@ bool plan_is_git_url(const char *text)
 
 	if (starts_with(text, "git://") || starts_with(text, "ssh://"))
 		return true;
-	if (starts_with(text, "http://") || starts_with(text, "https://"))
+	if (url_is_http(text))
 		return n > 4 && strncmp(text + n - 4, ".git", 4) == 0;
 	n = strspn(text, user); /* the form of scp: user@host:path */
 	return n > 0 && text[n] == '@' && text[n + strcspn(text + n, ":/")] == ':';
-}
-
-bool is_http_url(const char *text)
-{
-	return starts_with(text, "http://") || starts_with(text, "https://");
 }
 
 int origin_find(struct planner *p, const char *name, const char *platform, struct origin *ret)
@@ -209,7 +212,7 @@ int origin_find(struct planner *p, const char *name, const char *platform, struc
 	} else if (starts_with(value, INPUT_SCHEME)) {
 		ret->image = value;
 		ret->prior_result = true;
-	} else if (starts_with(value, "local:") || is_http_url(value) || plan_is_git_url(value)) {
+	} else if (starts_with(value, "local:") || url_is_http(value) || plan_is_git_url(value)) {
 		ret->location = value;
 	} else {
 		return err_set(
@@ -249,7 +252,7 @@ int input_find(struct planner *p, const struct draft *d, const char *from, struc
 			       "variable expansion is not supported for --from; add the stage "
 			       "\"FROM %.100s AS name\" and refer to it by that name",
 			       from);
-	rc = lexer_spend(&p->lexer, p->texts.n + p->images.n, p->e); /* for the searches */
+	rc = search_spend(p, from, p->texts.n + p->images.n);
 	if (rc == 0 && !from[strspn(from, DIGITS)])
 		rc = stage_by_number(p, from, &stage);
 	else if (rc == 0)
@@ -281,7 +284,7 @@ static bool same_text(const char *a, const char *b)
 
 int source_add(struct planner *p, const struct plan_source *source, struct plan_input *ret)
 {
-	int rc = lexer_spend(&p->lexer, p->plan.sources.n, p->e); /* for the search */
+	int rc = search_spend(p, str_or_empty(source->location), p->plan.sources.n);
 
 	if (rc < 0)
 		return rc;

@@ -116,7 +116,6 @@ int base_plan(struct planner *p, struct draft *d);
 int platform_normalize(const char *text, struct image_platform *ret, struct err *e);
 /* Charges a copy of the configuration to the budget, and returns its size as JSON. */
 int config_measure(struct planner *p, const struct image_config *config, size_t *ret_size);
-bool is_http_url(const char *text);
 
 /* What a name stands for: files, an image, or (if both are NULL) an empty file system. */
 struct origin {
@@ -170,6 +169,8 @@ int heredoc_name_check(const struct heredoc *doc, struct err *e);
 
 /* Returns `text` with the prefix of the stage's next visible step, such as "[build 2/3] ". */
 char *describe_position(const struct planner *p, struct draft *d, const char *text);
+/* Returns `text`, a form of the instruction, without the credentials in the URLs of an ADD. */
+char *describe_redacted(const struct instruction *in, const char *text);
 /* Returns the instruction as BuildKit shows it, without a prefix. */
 char *describe_instruction(struct planner *p, const struct instruction *in);
 /* Returns the history entry for the instruction that `editor` has just applied, or NULL. */

@@ -99,7 +99,7 @@ static int env_set(struct planner *p, const struct draft *d, struct plan_run *ru
 	return strings_spend(p, &run->proxy_env);
 }
 
-/* Returns an entry such as "RUN |1 VERSION=2 /bin/sh -c make # buildkit". */
+/* Sets an entry such as "RUN |1 VERSION=2 /bin/sh -c make # buildkit". */
 static int history_set(struct planner *p, const struct draft *d, struct plan_step *step)
 {
 	auto_buf text = BUF_INIT(LIMIT_PLAN_BYTES);
@@ -142,8 +142,5 @@ int run_plan(struct planner *p, struct draft *d, const struct instruction *in,
 		return rc;
 	run->user = str_is_set(config->user) ? xstrdup(config->user) : NULL;
 	run->cwd = config_path(config->working_dir, "");
-	return lexer_spend(&p->lexer,
-			   strlen(str_or_empty(run->user)) + strlen(run->cwd) +
-				   run->args.n * LEXER_STRING_COST,
-			   p->e);
+	return strings_spend(p, &run->args);
 }

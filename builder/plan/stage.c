@@ -64,7 +64,6 @@ static int config_plan(struct planner *p, struct draft *d, const struct instruct
 		step->mkdir = xcalloc(1, sizeof *step->mkdir);
 		step->mkdir->path = config_path(NULL, run->working_dir);
 		step->mkdir->user = str_is_set(run->user) ? xstrdup(run->user) : NULL;
-		return lexer_spend(&p->lexer, strlen(str_or_empty(run->user)), p->e);
 	}
 	return 0;
 }
@@ -90,9 +89,11 @@ static int instruction_plan(struct planner *p, struct draft *d, const struct ins
 }
 
 /* Estimates the memory and work for a step, apart from expansions and its history entry. */
-static size_t instruction_cost(const struct instruction *in)
+static size_t instruction_cost(const struct draft *d, const struct instruction *in)
 {
+	const struct image_run *run = &d->stage.config.config;
 	size_t cost = sizeof(struct plan_step) + strlen(in->text) +
+		      strlen(str_or_empty(run->user)) + strlen(str_or_empty(run->working_dir)) +
 		      (in->flags.n + in->args.n) * LEXER_STRING_COST;
 
 	LIST_EACH (doc, &in->heredocs)
@@ -107,7 +108,8 @@ static int step_plan(struct planner *p, struct draft *d)
 		is_trigger ? &d->triggers.v[d->next] : d->text->from + 1 + d->next - d->triggers.n;
 	const char *prefix = is_trigger ? "ONBUILD " : "";
 	struct plan_step step = {.lines = lines_of(is_trigger ? d->text->from : in)};
-	int rc = lexer_spend(&p->lexer, instruction_cost(in), p->e);
+	auto_free char *written = NULL;
+	int rc = lexer_spend(&p->lexer, instruction_cost(d, in), p->e);
 
 	p->lines = step.lines;
 	p->lexer.vars = &d->vars;
@@ -129,7 +131,8 @@ static int step_plan(struct planner *p, struct draft *d)
 
 		step.name = describe_position(p, d, text);
 	}
-	step.instruction = xasprintf("%s%s", prefix, in->text);
+	written = describe_redacted(in, in->text);
+	step.instruction = xasprintf("%s%s", prefix, written);
 	*LIST_ADD(&d->stage.steps) = step;
 	d->next++;
 	return 0;

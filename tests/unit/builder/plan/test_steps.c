@@ -126,6 +126,17 @@ static void copies_have_sources_and_a_destination(void **state)
 	has("COPY icon@2x.png github.com/a /", "'paths':['github.com/a','icon@2x.png']");
 }
 
+static void credentials_in_urls_are_not_shown(void **state)
+{
+	auto_planning t = {0};
+
+	(void)planned(&t, "FROM scratch\nADD https://u:pw@h/a?token ssh://git@h/r#v1 /");
+	assert_string_equal(t.plan.sources.v[0].location, "https://u:pw@h/a?token");
+	STEPS_ARE(&t, name, "[1/1] ADD https://xxxxx@h/a ssh://git@h/r#v1 /|");
+	STEPS_ARE(&t, instruction, "FROM scratch|ADD https://xxxxx@h/a ssh://git@h/r#v1 /|");
+	STEPS_ARE(&t, history, "ADD https://xxxxx@h/a ssh://git@h/r#v1 / # buildkit|");
+}
+
 static void errors_have_a_line_and_advice(void **state)
 {
 	static const char *const cases[][2] = {
@@ -189,6 +200,7 @@ int main(void)
 		TEST(entitlements_are_checked),
 		TEST(mounts_have_defaults),
 		TEST(copies_have_sources_and_a_destination),
+		TEST(credentials_in_urls_are_not_shown),
 		TEST(errors_have_a_line_and_advice),
 	};
 
