@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/limits/image.h"
 #include "runtime/image/format/platform.h"
 #include "runtime/image/store/store_impl.h"
@@ -134,41 +133,20 @@ static int built_drop(struct image_store *store, const char *name, const char *i
 			 name, id, e);
 }
 
-/* Updates the time of a name, which decides between nodes that have different images for it. */
-static int built_touch(struct image_store *store, const char *name, const char *id, struct err *e)
-{
-	auto_free char *now = xasprintf("%lld", (long long)clock_wall_ns());
-	int rc = built_run(store, "UPDATE names SET tagged_ns = ?2 WHERE ref = ?1", name, now, e);
-
-	if (rc < 0)
-		return rc;
-	return built_run(store, "UPDATE images SET tagged_ns = ?2 WHERE id = ?1", id, now, e);
-}
-
-static bool built_name_is(struct image_store *store, const char *name, const char *id)
-{
-	char found[DIGEST_TEXT_LEN + 1];
-	bool by_id;
-
-	return store_find(store, name, found, &by_id, NULL) == 0 && strcmp(found, id) == 0;
-}
-
 int store_built_tag(struct image_store *store, const char *from, const char *name, const char *id,
 		    struct err *e)
 {
 	auto_free char *source = NULL;
 	auto_ref ref = {0};
-	int rc;
+	int rc = store_name_put(store, name, id, e);
 
 	if (image_ref_parse(from, &ref, NULL) == 0) {
 		image_ref_default_tag(&ref);
 		source = image_ref_text(&ref);
 	}
-	if (source && strcmp(source, name) == 0 && built_name_is(store, name, id))
-		return built_touch(store, name, id, e);
-	rc = store_name_put(store, name, id, e);
-	if (rc == 0)
-		rc = built_drop(store, name, id, e);
+	if (rc < 0 || (source && strcmp(source, name) == 0))
+		return rc;
+	rc = built_drop(store, name, id, e);
 	if (rc < 0)
 		return rc;
 	return built_run(store,
@@ -188,37 +166,21 @@ struct adding {
 	bool kept; /* the names keep the whole result */
 };
 
-static bool adding_name_is_current(const struct adding *a, const char *name)
+/* Returns whether all names already keep what they should. */
+static bool adding_is_kept(const struct adding *a)
 {
-	struct built_images kept = {0};
-	bool same =
-		built_name_is(a->store, name, a->id) &&
-		store_built_read(a->store, name, &kept, NULL) == 0 &&
-		(a->kept ? table_equal(&built_images_table, &kept, a->images) : kept.list.n == 0);
-
-	table_done(&built_images_table, &kept);
-	return same;
-}
-
-/* Returns 1 if the store already has the result under all its names, 0 if not, or -errno. */
-static int adding_is_current(const struct adding *a, struct err *e)
-{
+	static const struct built_images none;
 	auto_store_lock *held = store_lock(a->store);
-	auto_tx tx = {0};
-	int64_t layer;
-	int rc;
+	bool same = true;
 
-	if (store_image_layer(held, a->id, &layer, NULL) < 0)
-		return 0;
-	STRS_EACH (name, a->names)
-		if (!adding_name_is_current(a, name))
-			return 0;
-	rc = db_begin(held->db, &tx, e);
-	for (size_t i = 0; rc == 0 && i < a->names->n; i++)
-		rc = built_touch(held, a->names->v[i], a->id, e);
-	if (rc == 0)
-		rc = db_commit(&tx, e);
-	return rc < 0 ? rc : 1;
+	for (size_t i = 0; same && i < a->names->n; i++) {
+		struct built_images kept = {0};
+
+		same = store_built_read(held, a->names->v[i], &kept, NULL) == 0 &&
+		       table_equal(&built_images_table, &kept, a->kept ? a->images : &none);
+		table_done(&built_images_table, &kept);
+	}
+	return same;
 }
 
 /* Validates the configuration and pins its layers. Fills in the time and top layer of `ret`. */
@@ -272,11 +234,13 @@ static int adding_publish(const struct adding *a, struct ingest *in, struct err 
 	visible->config_text = a->visible->config;
 	visible->config_n = strlen(a->visible->config);
 	visible->names = a->names;
-	/* The other platforms' layers may be new even if the visible image is not. */
-	if (a->kept && a->images->list.n > 1 && syncfs(a->store->layers_fd) < 0)
-		return err_sys(e, "cannot sync the layers to disk");
 	rc = ingest_publish(in, visible, 1, e);
-	return rc < 0 ? rc : adding_keep(a, pinned, e);
+	if (rc < 0 || adding_is_kept(a))
+		return rc;
+	/* The other platforms' layers may be new even if the visible image is not. */
+	if (syncfs(a->store->layers_fd) < 0)
+		return err_sys(e, "cannot sync the layers to disk");
+	return adding_keep(a, pinned, e);
 }
 
 int image_add_built(struct image_store *store, const struct built_images *images,
@@ -296,9 +260,6 @@ int image_add_built(struct image_store *store, const struct built_images *images
 	int rc;
 
 	digest_of(visible->config, strlen(visible->config), ret);
-	rc = adding_is_current(&a, e);
-	if (rc != 0)
-		return rc < 0 ? rc : 0;
 	rc = ingest_open(store, &in, e);
 	if (rc < 0)
 		return rc;
