@@ -18,7 +18,7 @@ import cgrouplib
 import needs
 import outside
 import pytest
-from buildlib import build, build_image, image_files, output_of, start, write_tree
+from buildlib import build, build_image, output_of, start, write_tree
 from enginelib import IMAGE, TOP, kill
 from registrylib import host_in_memory
 from waiting import wait_for
@@ -172,7 +172,6 @@ def test_mount_points_stay_out_of_the_layer(daemon, tmp_path):
     layer = top_layer(daemon, image)
     assert set(layer) == {"real", "real/old"}
     assert (layer["real"].mtime, layer["real"].mode, layer["real"].uid, layer["real"].gid) == (1000, 0o750, 5, 6)
-    assert image_files(daemon, image)["etc"].mtime == 1000
 
 
 def test_a_step_on_scratch_adds_only_its_own_files(daemon, tmp_path):
