@@ -12,36 +12,22 @@
 
 #include <openssl/sha.h>
 
-#include "base/file.h"
 #include "base/filesync/index_impl.h"
 
 #define INDEX_FILE "index"
 #define DRAFT_FILE "index.new"
-#define INDEX_FORMAT "shoal-index 1"
 #define DISK_BLOCK 4096
 
-/* Returns false if the boot ID is unknown. */
-static bool header_fill(struct sync_list_header *ret)
-{
-	auto_buf boot = BUF_INIT(sizeof ret->boot_id);
-
-	*ret = (struct sync_list_header){.format = INDEX_FORMAT};
-	if (file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &boot) < 0)
-		return false;
-	memcpy(ret->boot_id, buf_text(&boot), boot.len);
-	return true;
-}
+static const struct sync_list_header new_header = {.format = "shoal-index 1"};
 
 struct filesync_index *filesync_index_open(int dir)
 {
 	struct filesync_index *x = xcalloc(1, sizeof *x);
-	struct sync_list_header expected;
 
 	x->dir = dir;
 	x->list.fd = openat(dir, INDEX_FILE, O_RDWR | O_CLOEXEC);
-	x->trusted =
-		x->list.fd >= 0 && sync_list_map(&x->list, NULL) == 0 && header_fill(&expected) &&
-		memcmp(x->list.map, &expected, offsetof(struct sync_list_header, version)) == 0;
+	x->trusted = x->list.fd >= 0 && sync_list_map(&x->list, NULL) == 0 &&
+		     memcmp(x->list.map->format, new_header.format, sizeof new_header.format) == 0;
 	if (!x->trusted)
 		sync_list_done(&x->list);
 	return x;
@@ -85,12 +71,10 @@ int sync_index_draft(const struct filesync_index *x, struct sync_list *ret, stru
 {
 	int fd = x ? openat(x->dir, DRAFT_FILE, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)
 		   : memfd_create("file list", MFD_CLOEXEC);
-	struct sync_list_header header;
 
 	if (fd < 0)
 		return err_sys(e, "cannot store the list of files");
-	(void)header_fill(&header);
-	sync_list_begin(ret, fd, &header);
+	sync_list_begin(ret, fd, &new_header);
 	return 0;
 }
 

@@ -2,8 +2,8 @@
  * The index of a received directory: a sorted list of its files, with their metadata and digests.
  *
  * The receiver compares the sender's list with the index instead of the disk, so nothing else may
- * change the directory. Neither is ever synced. An index from before the host's last boot is
- * therefore not trusted, and the next transfer starts from an empty directory.
+ * change the directory. Neither is ever synced, so discard both after a power failure. If the index
+ * is missing or damaged, the next transfer empties the directory first.
  */
 #pragma once
 

@@ -2,7 +2,7 @@
  * A list of files that is kept in a file, so that its length costs almost no memory.
  *
  * Entries are appended, and then the list is mapped. From then on only their state and digest
- * change. The format is private to one boot of one host.
+ * change. Numbers are in the host's byte order.
  */
 #pragma once
 
@@ -53,7 +53,6 @@ int sync_path_compare(const char *a, const char *b);
 
 struct sync_list_header {
 	char format[16];
-	char boot_id[40];
 	uint8_t version[FILESYNC_DIGEST_LEN]; /* zeros until all files are complete */
 };
 

@@ -242,7 +242,7 @@ static void starts_afresh_without_a_valid_index(void **state)
 	static const char *const damage[] = {
 		"rm index",
 		"truncate -s -3 index",
-		"printf another-boot | dd of=index bs=1 seek=16 conv=notrunc status=none",
+		"printf another-format | dd of=index conv=notrunc status=none",
 	};
 
 	shell("echo 1 >from/f");

@@ -1,0 +1,183 @@
+/*
+ * The limits on what a build's peers can do: servers that stall, and users of an SSH agent socket.
+ */
+#include "unit/test.h"
+
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "base/limits/build_source.h"
+#include "builder/source/git_command.h"
+#include "runtime/registry/download.h"
+
+static struct err e;
+static struct cancel cancel;
+static struct build_progress progress;
+static struct build_host host;
+static struct build_client client;
+static const struct build_job job = {
+	.client = &client, .host = &host, .progress = &progress, .cancel = &cancel};
+
+/* An agent that echoes what it is sent. */
+struct echo {
+	struct build_stream stream;
+	int fds[2];
+	struct cancel_watch watch;
+};
+
+static ssize_t echo_read(struct build_stream *s, void *p, size_t n, struct err *err)
+{
+	return read(((struct echo *)s)->fds[0], p, n);
+}
+
+static int echo_write(struct build_stream *s, const void *p, size_t n, struct err *err)
+{
+	return send(((struct echo *)s)->fds[1], p, n, MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+static void echo_cancel(void *arg)
+{
+	(void)shutdown(((struct echo *)arg)->fds[0], SHUT_RDWR);
+}
+
+static void echo_free(struct build_stream *s)
+{
+	struct echo *echo = (struct echo *)s;
+
+	cancel_unwatch(&echo->watch);
+	close(echo->fds[0]);
+	close(echo->fds[1]);
+	free(echo);
+}
+
+static int agent_check(const struct build_client *c, const char *id, struct cancel *stop,
+		       struct err *err)
+{
+	return strcmp(id, "default") == 0 ? 0 : -ENOENT;
+}
+
+static int agent_open(const struct build_client *c, const char *id, struct cancel *stop,
+		      struct build_stream **ret, struct err *err)
+{
+	struct echo *echo = xcalloc(1, sizeof *echo);
+
+	echo->stream = (struct build_stream){echo_read, echo_write, NULL, echo_free};
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, echo->fds) < 0)
+		abort();
+	cancel_watch(stop, &echo->watch, echo_cancel, echo);
+	*ret = &echo->stream;
+	return 0;
+}
+
+static void on_log(void *arg, const struct build_vertex *v, enum build_log_stream stream,
+		   const void *p, size_t n)
+{
+}
+
+static int setup(void **state)
+{
+	static const struct build_client_ops ops = {.ssh_check = agent_check,
+						    .ssh_open = agent_open};
+	static char run_dir[] = "/tmp/shoal-peers-XXXXXX";
+
+	client.ops = &ops;
+	host = (struct build_host){.registry = registry_new(), .run_dir = mkdtemp(run_dir)};
+	cancel_init(&cancel);
+	progress_init(&progress, &(struct build_sink){.log = on_log});
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	progress_done(&progress);
+	registry_free(host.registry);
+	return rmdir(host.run_dir);
+}
+
+/* Connects to the socket, and returns whether a byte is echoed. */
+static bool echoes(const struct ssh_socket *s, int *ret_fd)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	char byte;
+
+	(void)snprintf(address.sun_path, sizeof address.sun_path, "%s", ssh_socket_path(s));
+	*ret_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	assert_int_equal(connect(*ret_fd, (struct sockaddr *)&address, sizeof address), 0);
+	return send(*ret_fd, "x", 1, MSG_NOSIGNAL) == 1 && read(*ret_fd, &byte, 1) == 1;
+}
+
+static void forwards_a_limited_number_of_connections(void **state)
+{
+	int fds[LIMIT_SSH_AGENT_CONNECTIONS + 1];
+	struct ssh_socket *s;
+	struct stat st;
+	char byte;
+
+	assert_int_equal(ssh_socket_open(&job, "other", geteuid(), getegid(), 0600, &s, &e),
+			 -ENOENT);
+	assert_ok(ssh_socket_open(&job, "default", geteuid(), getegid(), 0640, &s, &e), &e);
+	assert_int_equal(stat(ssh_socket_path(s), &st), 0);
+	assert_int_equal(st.st_mode, S_IFSOCK | 0640);
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
+		assert_int_equal(echoes(s, &fds[i]), i < LIMIT_SSH_AGENT_CONNECTIONS);
+	ssh_socket_close(s);
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+		assert_true(read(fds[i], &byte, 1) <= 0);
+		close(fds[i]);
+	}
+}
+
+/* Returns the URL of a server on loopback that never responds. */
+static char *silent_server(const char *scheme, int *ret_fd)
+{
+	struct sockaddr_in address = {AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t n = sizeof address;
+
+	*ret_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	assert_int_equal(bind(*ret_fd, (struct sockaddr *)&address, n), 0);
+	assert_int_equal(listen(*ret_fd, 1), 0);
+	assert_int_equal(getsockname(*ret_fd, (struct sockaddr *)&address, &n), 0);
+	return xasprintf("%s://127.0.0.1:%d/r.git", scheme, ntohs(address.sin_port));
+}
+
+/* These two use one second in place of LIMIT_DOWNLOAD_STALL_S. */
+static void gives_up_a_stalled_download(void **state)
+{
+	auto_close int server = -1;
+	auto_free char *url = silent_server("http", &server);
+	const struct download d = {.url = url, .stall_s = 1};
+	struct download_result result;
+
+	assert_int_equal(registry_download(host.registry, &d, &cancel, &result, &e), -ETIMEDOUT);
+}
+
+static void gives_up_a_stalled_git(void **state)
+{
+	auto_close int server = -1;
+	auto_free char *url = silent_server("git", &server);
+	struct git_command git;
+	int rc = git_command_init(&git, &job, progress_add(&progress, "git"), &(struct git_url){0},
+				  &e);
+
+	git.stall_s = 1;
+	if (rc == 0)
+		rc = GIT_RUN(&git, "/", NULL, &e, "ls-remote", url);
+	git_command_done(&git);
+	if (rc == -ENOSYS)
+		skip_because("git is not installed");
+	assert_int_equal(rc, -ETIMEDOUT);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(forwards_a_limited_number_of_connections),
+		TEST(gives_up_a_stalled_download),
+		TEST(gives_up_a_stalled_git),
+	};
+
+	return RUN_TESTS_WITH(tests, setup, teardown);
+}
