@@ -111,7 +111,7 @@ void cache_stamp_use(struct cache_stamp *stamp);
 /* ---- worker.c ---- */
 
 /* The thread that does in the background what a build should not wait for. */
-void *cache_worker(void *cache);
+void *cache_worker(void *arg);
 /* Has the worker do its maintenance within `ms` milliseconds. */
 void cache_schedule(struct build_cache *cache, int64_t ms);
 /* Moves a directory to the trash, which the worker empties. */

@@ -54,6 +54,8 @@ static void drop_untrusted(struct build_cache *cache)
 		if ((crashed && (rebooted || dir->drop_if_crashed)) ||
 		    faccessat(cache->fd, path, F_OK, 0) < 0)
 			dir_entry_remove(cache, dir);
+		else if (crashed) /* it may have been open, so measure it again */
+			dir->n_closed++;
 	}
 }
 

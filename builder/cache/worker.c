@@ -118,11 +118,9 @@ static void maintain(struct build_cache *cache)
 	struct err e = ERR_INIT;
 
 	dirs_measure(cache);
-	pthread_mutex_lock(&cache->maintenance);
 	warn_if_failed(cache_evict(cache, &e), &e);
 	cache_collect(cache);
 	cache_persist(cache);
-	pthread_mutex_unlock(&cache->maintenance);
 }
 
 enum task { TASK_STOP, TASK_MAINTAIN, TASK_EMPTY_TRASH };
@@ -150,13 +148,17 @@ static enum task task_wait(struct build_cache *cache)
 }
 
 /* Whatever is in the trash when it stops is deleted by the next image_store_sweep(). */
-void *cache_worker(void *cache)
+void *cache_worker(void *arg)
 {
+	struct build_cache *cache = arg;
+
 	for (enum task task; (task = task_wait(cache)) != TASK_STOP;) {
+		pthread_mutex_lock(&cache->maintenance);
 		if (task == TASK_MAINTAIN)
 			maintain(cache);
 		else
 			trash_empty(cache);
+		pthread_mutex_unlock(&cache->maintenance);
 	}
 	return NULL;
 }

@@ -1,0 +1,257 @@
+/*
+ * Tests for the records of the build cache: ownership of layers, crashes, pruning and eviction.
+ */
+#include "unit/builder/cache/rig.h"
+
+#include <sys/wait.h>
+
+#include "base/limits/build_cache.h"
+#include "builder/cache/cache_impl.h"
+
+#define KB "head -c 1000 /dev/urandom >"
+
+static struct build_state base_load(void)
+{
+	auto_sample *s = sample_simple("base", "");
+	struct build_state base;
+
+	load_sample(rig.store, s, "[\"base:1\"]");
+	ok(lease_image(rig.lease, s->id, &base, &e));
+	return base;
+}
+
+static void base_remove(void)
+{
+	struct image_removed removed;
+
+	ok(image_remove(rig.store, "base:1", NULL, &removed, &e));
+	table_done(&image_removed_table, &removed);
+}
+
+static void an_unused_cache_creates_nothing(void **state)
+{
+	rig_stop();
+	ok(dir_remove(rig.place.fd, "build-cache", &e));
+	rig_start();
+	assert_string_equal(listed(NULL), "");
+	assert_string_equal(pruned((struct build_prune){.all = true}), "");
+	assert_false(exists(&rig.place, "build-cache"));
+}
+
+static void records_survive_a_restart(void **state)
+{
+	struct build_state a = recorded("a", &empty, "echo 1 >a"), found;
+	auto_free char *text = NULL;
+
+	recorded("b", &a, "echo 2 >b");
+	step(&a, "echo unrecorded >c");
+	ok(lease_record_text(rig.lease, "none", &empty, "none", "text", &e));
+	rig_restart();
+	assert_layers(&rig.place, 2);
+	assert_int_equal(lease_lookup(rig.lease, "a", &found, &e), 1);
+	assert_string_equal(found.chain, a.chain);
+	assert_int_equal(found.created_ns, a.created_ns);
+	assert_int_equal(lease_lookup(rig.lease, "b", &found, &e), 1);
+	check(&found, "test -s a -a -s b");
+	assert_int_equal(lease_lookup_text(rig.lease, "none", &found, &text, &e), 1);
+	assert_string_equal(text, "text");
+	assert_false(is_cached("c"));
+	assert_true(exists(&rig.place, "layers/1/disposable"));
+}
+
+static void a_replaced_record_frees_its_layer(void **state)
+{
+	recorded("a", &empty, "echo 1 >a");
+	recorded("a", &empty, "echo 2 >a");
+	build_end();
+	wait_until(!exists(&rig.place, "layers/1"));
+	assert_string_equal(listed(NULL), "a");
+}
+
+static void the_cache_keeps_a_removed_base(void **state)
+{
+	struct build_state base = base_load(), top;
+	struct image_usage usage;
+
+	top = recorded("top", &base, KB "a");
+	assert_string_equal(listed("shared"), "layer");
+	ok(image_usage(rig.store, &usage, &e));
+	assert_int_equal(usage.layers_size, strlen("base"));
+	base_remove();
+	rig_restart();
+	assert_string_equal(listed("private"), "top layer");
+	assert_true(is_cached("top"));
+	check(&top, "test -s file");
+	assert_string_equal(pruned((struct build_prune){.all = true}), "");
+	build_end();
+	assert_string_equal(pruned((struct build_prune){0}), "top layer");
+	wait_until(n_entries(&rig.place, "trash") == 0);
+	assert_layers(&rig.place, 0);
+}
+
+static void only_a_full_prune_removes_shared_entries(void **state)
+{
+	struct build_state base = base_load();
+
+	recorded("same", &base, ":");
+	recorded("top", &base, KB "a");
+	build_end();
+	assert_string_equal(pruned((struct build_prune){0}), "top");
+	assert_string_equal(pruned((struct build_prune){.all = true}), "same");
+	assert_true(exists(&rig.place, "layers/1/diff/file"));
+}
+
+/* Only a build's end, or LIMIT_BUILD_CACHE_SYNC_MS, makes its layers durable. */
+static void a_crash_forgets_the_layers_that_were_not_synced(void **state)
+{
+	int status;
+	pid_t child;
+
+	rig_stop();
+	child = fork();
+	if (child == 0) {
+		rig_start();
+		build_begin();
+		recorded("early", &empty, "echo 1 >a");
+		assert_true(cache_lock(rig.cache)->due_ns <=
+			    clock_mono_ns() + LIMIT_BUILD_CACHE_SYNC_MS * NS_PER_MS);
+		assert_true(rig.cache->due_ns > 0);
+		cache_unlock_at(&rig.cache);
+		cache_persist(rig.cache);
+		recorded("late", &empty, "echo 2 >a");
+		_exit(0);
+	}
+	assert_int_equal(waitpid(child, &status, 0), child);
+	assert_int_equal(status, 0);
+	rig_start();
+	assert_layers(&rig.place, 1);
+	build_begin();
+	assert_true(is_cached("early"));
+	assert_false(is_cached("late"));
+}
+
+static void a_damaged_database_empties_the_cache(void **state)
+{
+	recorded("a", &empty, "echo 1 >a");
+	rig_stop();
+	shell_in(rig.place.fd, "cd build-cache; rm -f cache.db-*; seq 5000 >cache.db");
+	rig_start();
+	build_begin();
+	assert_false(is_cached("a"));
+	assert_int_equal(n_entries(&rig.place, "layers"), 1);
+}
+
+/* Records a, a1 on top of it, b and c, and uses them in the order b, a1, c. */
+static void four_entries(void)
+{
+	struct build_state a = recorded("a", &empty, KB "a");
+
+	recorded("a1", &a, KB "a1");
+	recorded("b", &empty, KB "b");
+	recorded("c", &empty, KB "c");
+	assert_true(is_cached("a1") && is_cached("c"));
+	build_end();
+}
+
+static void a_prune_stops_at_its_target(void **state)
+{
+	four_entries();
+	assert_string_equal(listed(NULL), "b a1 a c");
+	assert_string_equal(pruned((struct build_prune){.unused_ns = 3600 * NS_PER_SEC}), "");
+	assert_string_equal(pruned((struct build_prune){.min_free_bytes = 1}), "");
+	assert_string_equal(pruned((struct build_prune){.keep_bytes = 3000}), "b");
+	assert_string_equal(pruned((struct build_prune){.max_used_bytes = 2999}), "a1");
+	assert_string_equal(
+		pruned((struct build_prune){.min_free_bytes = INT64_MAX, .keep_bytes = 1000}), "a");
+	assert_string_equal(pruned((struct build_prune){.unused_ns = 1}), "c");
+}
+
+static void filters_select_entries(void **state)
+{
+	static const char *const cases[][2] = {{"description==a", "a"},
+					       {"description~=^a", "a1 a"},
+					       {"description~=/^[b,c]/", "b c"},
+					       {"type==regular, description!=\"b\"", "a1 a c"},
+					       {"parents", "a1"},
+					       {"inuse", ""},
+					       {"shared==false,parent", "a1"},
+					       {"private==,description==c", "c"},
+					       {"mutable", ""},
+					       {"type==\"\"", ""}};
+	static const char *const invalid[] = {"size==1", "type=regular", "id==\"a", ",", "inuse,x"};
+	char *two[] = {(char *)"description==a", (char *)"description==b"};
+	struct build_usages entries;
+
+	four_entries();
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+		assert_string_equal(listed(cases[i][0]), cases[i][1]);
+	for (size_t i = 0; i < ARRAY_LEN(invalid); i++) {
+		char *filter = (char *)invalid[i];
+		const struct build_prune which = {.filters = {&filter, 1}};
+
+		assert_int_equal(build_cache_prune(rig.cache, &which, &entries, &e), -EINVAL);
+	}
+	assert_string_equal(pruned((struct build_prune){.filters = {two, 2}}),
+			    "b"); /* a1 needs a */
+}
+
+static void the_least_recently_used_entries_are_evicted(void **state)
+{
+	struct build_lease *running;
+	struct build_state held;
+
+	four_entries();
+	ok(build_lease_open(rig.cache, &running, &e));
+	assert_int_equal(lease_lookup(running, "b", &held, &e), 1);
+	build_begin();
+	assert_true(is_cached("c"));
+	build_cache_limit(rig.cache, 2000);
+	build_end();
+	wait_until(strcmp(listed(NULL), "b c") == 0);
+	build_cache_limit(rig.cache, 1);
+	build_begin();
+	build_end();
+	wait_until(strcmp(listed(NULL), "b") == 0);
+	build_lease_close(running);
+	wait_until(n_entries(&rig.place, "layers") == 1);
+}
+
+static void records_and_descriptions_are_limited(void **state)
+{
+	char text[LIMIT_BUILD_CACHE_DESCRIPTION + 2] = "";
+	struct build_usages entries;
+
+	memset(text, 'x', LIMIT_BUILD_CACHE_DESCRIPTION - 1);
+	memcpy(text + LIMIT_BUILD_CACHE_DESCRIPTION - 1, "\xc3\xa4", 2);
+	for (int i = 0; i <= LIMIT_BUILD_CACHE_RECORDS; i++) {
+		auto_free char *key = xasprintf("%d", i);
+
+		ok(lease_record(rig.lease, key, &empty, i ? "" : text, &e));
+	}
+	assert_true(is_cached("0"));
+	ok(cache_evict(rig.cache, &e));
+	assert_false(is_cached("1"));
+	assert_true(is_cached("2"));
+	ok(build_cache_usage(rig.cache, &(struct build_prune){0}, &entries, &e));
+	assert_int_equal(strlen(entries.list.v[0].description), LIMIT_BUILD_CACHE_DESCRIPTION - 1);
+	table_done(&build_usages_table, &entries);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		RIG_TEST(an_unused_cache_creates_nothing),
+		RIG_TEST(records_survive_a_restart),
+		RIG_TEST(a_replaced_record_frees_its_layer),
+		RIG_TEST(the_cache_keeps_a_removed_base),
+		RIG_TEST(only_a_full_prune_removes_shared_entries),
+		RIG_TEST(a_crash_forgets_the_layers_that_were_not_synced),
+		RIG_TEST(a_damaged_database_empties_the_cache),
+		RIG_TEST(a_prune_stops_at_its_target),
+		RIG_TEST(filters_select_entries),
+		RIG_TEST(the_least_recently_used_entries_are_evicted),
+		RIG_TEST(records_and_descriptions_are_limited),
+	};
+
+	return is_privileged() ? RUN_TESTS(tests) : SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+}
