@@ -18,7 +18,10 @@ struct tar_in {
 	tar_in_read_cb *read;
 	void *arg;
 	struct err read_error; /* libarchive would report only a generic failure */
+	bool input_ended;
+	bool ended; /* the archive has ended without padding */
 	struct tar_member member;
+	int64_t content_end; /* the offset after the member's latest block */
 	struct tar_xattr *xattrs;
 	char block[READ_BYTES];
 };
@@ -46,6 +49,7 @@ static la_ssize_t tar_in_read(struct archive *a, void *arg, const void **ret)
 	ssize_t n = t->read(t->arg, t->block, sizeof t->block, &t->read_error);
 
 	*ret = t->block;
+	t->input_ended = n == 0;
 	t->read_error.code = n < 0 ? (int)n : 0;
 	return n < 0 ? ARCHIVE_FATAL : n;
 }
@@ -91,8 +95,8 @@ void tar_in_free(struct tar_in *t)
 
 int tar_in_next(struct tar_in *t, const struct tar_member **ret, struct err *e)
 {
-	struct archive_entry *entry;
-	int rc = archive_read_next_header(t->a, &entry);
+	struct archive_entry *entry = NULL;
+	int rc = t->ended ? ARCHIVE_EOF : archive_read_next_header(t->a, &entry);
 
 	if (rc == ARCHIVE_EOF)
 		return 0;
@@ -101,6 +105,7 @@ int tar_in_next(struct tar_in *t, const struct tar_member **ret, struct err *e)
 		return tar_in_failed(t, -EBADMSG, e);
 	free(t->xattrs);
 	t->xattrs = tar_member_of(entry, &t->member);
+	t->content_end = 0;
 	*ret = &t->member;
 	return 1;
 }
@@ -114,8 +119,14 @@ ssize_t tar_in_data(struct tar_in *t, const void **ret, int64_t *ret_offset, str
 	do
 		rc = archive_read_data_block(t->a, ret, &n, &offset);
 	while (rc == ARCHIVE_OK && n == 0);
-	if (rc != ARCHIVE_OK)
-		return rc == ARCHIVE_EOF ? 0 : tar_in_failed(t, -EBADMSG, e);
+	if (rc == ARCHIVE_EOF)
+		return 0;
+	if (rc != ARCHIVE_OK) {
+		/* The docker CLI does not pad the Dockerfile that it appends to a context. */
+		t->ended = t->input_ended && t->content_end == t->member.size;
+		return t->ended ? 0 : tar_in_failed(t, -EBADMSG, e);
+	}
+	t->content_end = offset + (int64_t)n;
 	*ret_offset = offset;
 	return (ssize_t)n;
 }
