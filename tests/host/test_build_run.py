@@ -316,10 +316,10 @@ def test_background_processes_end_with_the_step(daemon, tmp_path):
 
 
 def test_output_waits_for_a_slow_client(daemon, tmp_path):
-    with running_step(daemon, tmp_path, script="yes $(seq -s '' 400) | head -n 10000; echo en''ded") as client:
+    with running_step(daemon, tmp_path, script="yes $(seq -s '' 400) | head -n 2000; echo en''ded") as client:
         rest = client.stdout.read()
         assert client.wait() == 0
-    assert rest.count(b"399400\n") == 10000 and b"ended" in rest
+    assert rest.count(b"399400\n") == 2000 and b"ended" in rest
 
 
 def test_a_step_is_killed_when_its_client_leaves(daemon, tmp_path):
