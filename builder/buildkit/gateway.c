@@ -7,22 +7,48 @@
 #include "builder/buildkit/gateway.h"
 
 #include "builder/buildkit/call.h"
+#include "builder/buildkit/options.h"
 #include "builder/buildkit/result.h"
 #include "builder/buildkit/solve.h"
 
+static const char *const gateway_caps[] = {
+	"solve.base",     "return",           "returnmap",
+	"proto.refarray", "reference.output", "gateway.evaluate",
+};
+
+/* What buildx needs to read a URL through LLB. It reports our reason if they are disabled. */
+static const char *const disabled_llb_caps[] = {
+	"constraints",
+	"platform",
+	"meta.description",
+	"file.base",
+	"source.http",
+	"source.git",
+	"source.git.fullurl",
+	"source.git.httpauth",
+	"source.git.keepgitdir",
+	"source.git.knownsshhosts",
+	"source.git.mountsshsock",
+	"source.git.subdir",
+	"source.git.checksum",
+	"source.git.skipsubmodules",
+};
+
 int gateway_ping(struct grpc_call *call, void *table, struct err *e)
 {
-	static const char *const frontend_caps[] = {"solve.base",       "return",
-						    "returnmap",        "proto.refarray",
-						    "reference.output", "gateway.evaluate"};
 	struct bk_pong pong = {0};
 	int rc;
 
-	for (size_t i = 0; i < ARRAY_LEN(frontend_caps); i++)
+	for (size_t i = 0; i < ARRAY_LEN(gateway_caps); i++)
 		*LIST_ADD(&pong.frontend_caps) =
-			(struct bk_capability){xstrdup(frontend_caps[i]), true};
+			(struct bk_capability){.id = xstrdup(gateway_caps[i]), .enabled = true};
+	for (size_t i = 0; i < ARRAY_LEN(disabled_llb_caps); i++)
+		*LIST_ADD(&pong.llb_caps) =
+			(struct bk_capability){.id = xstrdup(disabled_llb_caps[i]),
+					       .disabled_reason = xstrdup(LLB_REFUSAL)};
 	/* Without "exporter.image.attestations", clients do not ask for provenance by default. */
-	*LIST_ADD(&pong.llb_caps) = (struct bk_capability){xstrdup("exporter.multiple"), true};
+	*LIST_ADD(&pong.llb_caps) =
+		(struct bk_capability){.id = xstrdup("exporter.multiple"), .enabled = true};
 	rc = grpc_send(call, &bk_pong_table, &pong, e);
 	table_done(&bk_pong_table, &pong);
 	return rc;

@@ -69,8 +69,8 @@ int options_read_exports(const struct bk_solve_request *solve, struct build_expo
 	const struct bk_cache_options *cache = &solve->cache;
 
 	if (solve->definition.ops.n)
-		return unsupported("builds from raw LLB; use a Dockerfile", e);
-	if (solve->source_policy.n || str_is_set(solve->source_policy_session))
+		return err_set(e, -ENOSYS, LLB_REFUSAL);
+	if (solve->source_policy.n)
 		return unsupported("source policies", e);
 	if (solve->session_exporter)
 		return unsupported("exporters that the session provides", e);
@@ -96,7 +96,7 @@ static int frontend_check(const char *frontend, const struct strmap *attrs, stru
 	const char *syntax = strmap_get(attrs, "build-arg:BUILDKIT_SYNTAX");
 
 	if (!str_is_set(frontend))
-		return unsupported("builds from raw LLB; use a Dockerfile", e);
+		return err_set(e, -ENOSYS, LLB_REFUSAL);
 	if (strcmp(frontend, BK_FRONTEND_GATEWAY) == 0 && source)
 		return strcmp(source, BK_FRONTEND_DOCKERFILE) == 0 ? 0
 								   : bk_frontend_check(source, e);
@@ -111,9 +111,12 @@ static int capabilities_check(const char *list, struct err *e)
 	auto_free char *copy = xstrdup(list);
 
 	for (char *rest = copy, *name; (name = strsep(&rest, ","));) {
+		const char *feature;
+
 		name[strcspn(name, "+")] = '\0';
-		if (*name && strcmp(name, "moby.buildkit.frontend.contexts") != 0 &&
-		    strcmp(name, "moby.buildkit.frontend.inputs") != 0)
+		feature = str_or_empty(after(name, "moby.buildkit.frontend."));
+		if (*name && strcmp(feature, "contexts") != 0 && strcmp(feature, "inputs") != 0 &&
+		    strcmp(feature, "gitquerystring") != 0)
 			return err_set(e, -ENOSYS, "Shoal does not support the build feature %s",
 				       name);
 	}
@@ -362,10 +365,13 @@ static int request_read(const struct bk_solve_request *solve,
 	int rc;
 
 	if (frontend->definition.ops.n)
-		return unsupported("builds from raw LLB; use a Dockerfile", e);
+		return err_set(e, -ENOSYS, LLB_REFUSAL);
 	if (frontend->source_policy.n)
 		return unsupported("source policies", e);
 	context_read(attrs, ret);
+	/* For a remote context, buildx offers a policy session even if it has no policy. */
+	if (str_is_set(solve->source_policy_session) && !ret->context)
+		return unsupported("source policies; build with --policy disabled=true", e);
 	maps_read(attrs, ret);
 	ret->target = text_read(attrs, "target", NULL);
 	rc = frontend_check(frontend->frontend, attrs, e);

@@ -10,6 +10,12 @@
 #include "model/buildkit/control.h"
 #include "model/buildkit/gateway.h"
 
+/*
+ * Before it builds from a URL, buildx 0.31 and later uses LLB to look there for a policy file. It
+ * continues without one only if the error contains the words "not found".
+ */
+#define LLB_REFUSAL "Shoal does not support raw LLB: a Dockerfile was not found in the request"
+
 /* Reads the outputs of Control.Solve, and refuses what no build could honor. */
 int options_read_exports(const struct bk_solve_request *solve, struct build_exports *ret,
 			 struct err *e);

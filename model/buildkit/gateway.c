@@ -7,6 +7,7 @@
 static const struct field capability_fields[] = {
 	FIELD_STR(T, 1, id, NULL, 0),
 	FIELD_BOOL(T, 2, enabled, NULL, 0),
+	FIELD_STR(T, 5, disabled_reason, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(bk_capability, capability_fields);

@@ -24,6 +24,7 @@
 struct bk_capability {
 	char *id;
 	bool enabled;
+	char *disabled_reason;
 };
 extern const struct table bk_capability_table;
 

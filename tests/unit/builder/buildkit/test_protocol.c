@@ -306,7 +306,7 @@ static void raw_llb_and_policies_are_refused(void **state)
 		"raw LLB");
 	assert_fails(start(BK_SOLVE, "b", &bk_solve_request_table,
 			   &(struct bk_solve_request){.ref = (char *)"b",
-						      .source_policy_session = (char *)"s"}),
+						      .source_policy = {(uint8_t *)"\x08\x01", 2}}),
 		     "source policies");
 	assert_fails(gateway_start("b", ""), "source policies");
 }
