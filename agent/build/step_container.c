@@ -69,7 +69,7 @@ static int step_settings(const struct step *s, struct container_create *spec, st
 
 	spec->config.image = xstrdup("scratch");
 	spec->config.hostname = xstrdup(p->options->hostname);
-	spec->config.user = xstrdup(p->user);
+	spec->config.user = xstrdup(str_is_set(p->user) ? p->user : "0"); /* with root's groups */
 	spec->config.working_dir = xstrdup(p->cwd);
 	STRS_EACH (variable, p->env)
 		strs_add(&spec->config.env, variable);
@@ -95,7 +95,7 @@ static int step_create_now(struct step *s, struct err *e)
 	if (rc == 0)
 		rc = container_new_internal(s->host->engine, &spec, &c, e);
 	container_create_done(&spec);
-	if (rc < 0)
+	if (!c)
 		return rc;
 	s->c = c;
 	s->dir = xasprintf("%s/%s", s->host->dir, c->id);

@@ -38,7 +38,7 @@ static void step_tmpfs_add(const struct build_mount *m, struct spec *spec)
 {
 	auto_free char *size = m->size ? xasprintf(",size=%" PRId64, m->size) : NULL;
 	auto_free char *options =
-		xasprintf("nosuid,mode=1777,%s%s", m->read_only ? "ro" : "rw", str_or_empty(size));
+		xasprintf("nosuid,%s%s", m->read_only ? "ro" : "rw", str_or_empty(size));
 
 	spec_add_mount(spec, m->target, "tmpfs", "tmpfs", options);
 }

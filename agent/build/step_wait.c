@@ -128,7 +128,7 @@ static int step_poll(struct step_wait *w, struct err *e)
 	if (cancel_is_signaled(w->step->process->cancel))
 		step_kill_for(w, "");
 	if (w->killed_ms && clock_mono_ms() - w->killed_ms > LIMIT_BUILD_SHIM_MS)
-		return err_set(e, -ETIMEDOUT, "the step's processes did not exit after SIGKILL");
+		return err_set(e, -ETIMEDOUT, "the step was killed, but its shim has not reported the exit");
 	rc = shim_client_read(&w->step->shim);
 	return rc < 0 ? err_code(e, rc, "lost the connection to the step's shim") : 0;
 }

@@ -120,13 +120,16 @@ static int run_in_workspace(const struct build_job *job, const struct run_step *
 {
 	CLEANUP(run_mounts_done)
 	struct run_mounts m = {.job = job, .step = step, .workspace = w};
-	CLEANUP(strs_done) struct strs lowers = {0};
-	auto_workspace stubs = {0};
+	CLEANUP(run_stubs_done) struct run_stubs stubs = {0};
 	int rc = run_mounts_open(&m, e);
 
 	if (rc == 0)
-		rc = run_stubs_create(&m, &stubs, &lowers, e);
-	return rc < 0 ? rc : run_process(&m, &lowers, ret_exit, e);
+		rc = run_stubs_create(&m, &stubs, e);
+	if (rc == 0)
+		rc = run_process(&m, &stubs.lowers, ret_exit, e);
+	if (rc == 0)
+		run_stubs_remove(&stubs, w->upper);
+	return rc;
 }
 
 int run_execute(const struct build_job *job, const struct run_step *step, struct build_state *ret,

@@ -38,13 +38,18 @@ void run_caches_close(struct run_mounts *m);
 
 /* ---- stubs.c ---- */
 
-/*
- * Creates the mount points and the working directory that the image lacks. The mount points
- * go to the upper directory of the zeroed `stubs`, which stays zeroed if none is missing. Appends
- * the directories that the step must use as its lower ones to `ret_lowers`.
- */
-int run_stubs_create(const struct run_mounts *m, struct build_workspace *stubs,
-		     struct strs *ret_lowers, struct err *e);
+/* The mount points that the image lacks. */
+struct run_stubs {
+	struct build_workspace workspace; /* has them in its upper directory; zeroed if none */
+	struct strs paths; /* of them and their missing parents, children first, without symlinks */
+	struct strs lowers; /* the step's lower directories, including the stubs */
+};
+
+/* Creates the missing mount points and working directory. `ret` must be zeroed. */
+int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct err *e);
+/* Removes the stubs that the step has copied to `upper` but left empty. */
+void run_stubs_remove(const struct run_stubs *stubs, const char *upper);
+void run_stubs_done(struct run_stubs *stubs);
 
 /* ---- platforms.c ---- */
 

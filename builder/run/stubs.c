@@ -20,20 +20,23 @@
 
 struct stub {
 	const char *path;
-	bool is_dir;
+	mode_t mode; /* of a directory; 0 for a file */
 };
 
 struct stubs {
 	LIST_OF(struct stub) missing;
-	const char *cwd; /* NULL unless it is missing */
-	int image;       /* the root before the step */
-	int root;        /* the overlay through which stubs are created */
-	int upper;       /* its upper directory */
+	const char *cwd;       /* NULL unless it is missing */
+	struct strs cwd_paths; /* the directories that were created for it */
+	struct strs *paths;    /* see struct run_stubs */
+	int image;             /* the root before the step */
+	int root;              /* the overlay through which stubs are created */
+	int upper;             /* its upper directory */
 };
 
 static void stubs_done(struct stubs *s)
 {
 	free(s->missing.v);
+	strs_done(&s->cwd_paths);
 	fd_close_at(&s->root);
 	fd_close_at(&s->upper);
 	fd_close_at(&s->image);
@@ -48,35 +51,38 @@ static bool stub_is_missing(const struct stubs *s, const char *path)
 	return fd == -ENOENT;
 }
 
-static void stub_require(struct stubs *s, const char *path, bool is_dir)
+static void stub_require(struct stubs *s, const char *path, mode_t mode)
 {
 	if (stub_is_missing(s, path))
-		*LIST_ADD(&s->missing) = (struct stub){path, is_dir};
+		*LIST_ADD(&s->missing) = (struct stub){path, mode};
 }
 
 static void stubs_find(struct stubs *s, const struct run_mounts *m)
 {
 	const char *cwd = m->step->run->cwd;
 
-	stub_require(s, "/proc", true);
-	stub_require(s, "/sys", true);
-	stub_require(s, "/dev", true);
-	stub_require(s, "/etc/hosts", false);
-	stub_require(s, "/etc/resolv.conf", false);
+	stub_require(s, "/proc", 0755);
+	stub_require(s, "/sys", 0755);
+	stub_require(s, "/dev", 0755);
+	stub_require(s, "/etc/hosts", 0);
+	stub_require(s, "/etc/resolv.conf", 0);
 	if (m->job->request->classic)
-		stub_require(s, "/etc/hostname", false);
-	LIST_EACH (mount, &m->list)
-		stub_require(s, mount->target, mount->is_dir);
+		stub_require(s, "/etc/hostname", 0);
+	LIST_EACH (mount, &m->list) {
+		/* A tmpfs gets the mode of the directory that it covers. */
+		mode_t mode = mount->kind == BUILD_MOUNT_TMPFS ? 01777 : 0755;
+
+		stub_require(s, mount->target, mount->is_dir ? mode : 0);
+	}
 	if (str_is_set(cwd) && stub_is_missing(s, cwd))
 		s->cwd = cwd;
 }
 
 /* ---- Creating it ---- */
 
-static int stubs_settle(const struct stubs *s, const char *path, const struct user_info *owner);
+static int stubs_settle(struct stubs *s, const char *path, const struct user_info *owner);
 
-static int stubs_settle_children(const struct stubs *s, const char *path,
-				 const struct user_info *owner)
+static int stubs_settle_children(struct stubs *s, const char *path, const struct user_info *owner)
 {
 	int fd = path_open(s->upper, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
 	CLEANUP(strs_done) struct strs children = {0};
@@ -102,18 +108,22 @@ static int stubs_settle_children(const struct stubs *s, const char *path,
 }
 
 /*
- * Walks what has been created or copied up. The image's directories get their times back, and new
- * entries get `owner` unless that is NULL.
+ * Walks what has been created or copied up, and gives the image's directories their times back.
+ * With an `owner`, the new entries are the working directory and its parents; otherwise, stubs.
  */
-static int stubs_settle(const struct stubs *s, const char *path, const struct user_info *owner)
+static int stubs_settle(struct stubs *s, const char *path, const struct user_info *owner)
 {
 	int rc = stubs_settle_children(s, path, owner);
 	auto_close int before = path_open(s->image, path, O_PATH, PATH_NO_LINKS);
 	auto_close int now = -1;
 	struct stat st;
 
-	if (rc < 0 || (before < 0 && !owner))
+	if (rc < 0)
 		return rc;
+	if (before < 0 && !strs_has(&s->cwd_paths, path))
+		strs_add(owner ? &s->cwd_paths : s->paths, path);
+	if (before < 0 && !owner)
+		return 0;
 	now = path_open(s->root, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
 	if (now < 0)
 		return now;
@@ -126,7 +136,7 @@ static int stubs_settle(const struct stubs *s, const char *path, const struct us
 }
 
 /* As in BuildKit, the missing directories belong to the step's user. */
-static int stubs_create_cwd(const struct stubs *s, const char *user, struct err *e)
+static int stubs_create_cwd(struct stubs *s, const char *user, struct err *e)
 {
 	auto_close int fd = path_make_dir(s->root, s->cwd, 0);
 	struct user_info owner;
@@ -153,11 +163,12 @@ static int stubs_create(struct stubs *s, struct build_workspace *w, const char *
 	if (rc < 0)
 		return rc;
 	LIST_EACH (stub, &s->missing) {
-		auto_close int fd = stub->is_dir ? path_make_dir(s->root, stub->path, 0)
-						 : path_make_file(s->root, stub->path, 0);
+		auto_close int fd = stub->mode ? path_make_dir(s->root, stub->path, 0)
+					       : path_make_file(s->root, stub->path, 0);
 
-		if (fd < 0)
-			return err_code(e, fd, "cannot create the mount point %.200s", stub->path);
+		if (fd < 0 || (stub->mode && fchmodat(fd, ".", stub->mode, 0) < 0))
+			return err_code(e, fd < 0 ? fd : -errno,
+					"cannot create the mount point %.200s", stub->path);
 	}
 	rc = stubs_settle(s, "", NULL);
 	fd_close_at(&s->root);
@@ -193,27 +204,53 @@ static bool stubs_is_covered(const struct run_mounts *m, const char *path)
 	return false;
 }
 
-int run_stubs_create(const struct run_mounts *m, struct build_workspace *stubs,
-		     struct strs *ret_lowers, struct err *e)
+int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct err *e)
 {
 	const struct build_workspace *w = m->workspace;
-	CLEANUP(stubs_done) struct stubs s = {.image = -1, .root = -1, .upper = -1};
+	CLEANUP(stubs_done)
+	struct stubs s = {.paths = &ret->paths, .image = -1, .root = -1, .upper = -1};
 	int rc = lease_mount(w->lease, &w->parent, &s.image, NULL, e);
 
 	if (rc < 0)
 		return rc;
 	stubs_find(&s, m);
 	if (s.missing.n || s.cwd) {
-		rc = workspace_open(w->lease, &w->parent, stubs, e);
+		rc = workspace_open(w->lease, &w->parent, &ret->workspace, e);
 		if (rc == 0)
-			rc = stubs_create(&s, stubs, m->step->run->user, e);
+			rc = stubs_create(&s, &ret->workspace, m->step->run->user, e);
 		if (rc < 0)
 			return rc;
-		strs_add(ret_lowers, stubs->upper);
+		strs_add(&ret->lowers, ret->workspace.upper);
 	}
 	STRS_EACH (lower, &w->lowers)
-		strs_add(ret_lowers, lower);
+		strs_add(&ret->lowers, lower);
 	if (!s.cwd || stubs_is_covered(m, s.cwd))
 		return 0;
-	return stubs_keep_cwd(w, ret_lowers, s.cwd, e);
+	return stubs_keep_cwd(w, &ret->lowers, s.cwd, e);
+}
+
+/* ---- After the step ---- */
+
+/* A stub's parent is copied up if the step changes its owner, or uses it for a temporary file. */
+void run_stubs_remove(const struct run_stubs *stubs, const char *upper)
+{
+	auto_close int root = open(upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	STRS_EACH (path, &stubs->paths) {
+		const char *name = strrchr(path, '/') + 1;
+		auto_free char *dir = xstrndup(path, (size_t)(name - path));
+		auto_close int parent = path_open(root, dir, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
+		struct stat st;
+
+		if (parent >= 0 && fstat(parent, &st) == 0 &&
+		    unlinkat(parent, name, AT_REMOVEDIR) == 0)
+			(void)futimens(parent, (const struct timespec[]){st.st_atim, st.st_mtim});
+	}
+}
+
+void run_stubs_done(struct run_stubs *stubs)
+{
+	workspace_close(&stubs->workspace);
+	strs_done(&stubs->paths);
+	strs_done(&stubs->lowers);
 }

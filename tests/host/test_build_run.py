@@ -109,21 +109,24 @@ def test_a_step_is_not_a_container_and_has_no_events(daemon, tmp_path):
 
 
 def test_the_user_comes_from_the_image(daemon, tmp_path):
-    output = run(daemon, tmp_path, "RUN echo app:x:7:8::/srv:/bin/sh >>/etc/passwd; echo extra:x:9:app >>/etc/group\n"
+    output = run(daemon, tmp_path, "RUN echo app:x:7:8::/srv:/bin/sh >>/etc/passwd; echo extra:x:9:app,root >>/etc/group\n"
+                                   "RUN echo root=$(id -G)\n"
                                    "USER app\nRUN echo $(id -u):$(id -g):$(id -G):$HOME\n"
                                    "USER ghost\nRUN true\n", fails=True)
-    assert "7:8:8 9:/srv" in output
+    assert "7:8:8 9:/srv" in output and "root=0 9" in output
     assert "did not complete successfully: " in output
     assert "unable to find user ghost: no matching entries in passwd file" in output
 
 
 def test_a_missing_working_directory_is_created_for_the_user(daemon, tmp_path):
-    image = image_of(daemon, tmp_path, "WORKDIR /a/b\nRUN rm -r /a\nUSER nobody\nRUN --mount=type=tmpfs,target=m true\n")
+    image = image_of(daemon, tmp_path, "WORKDIR /a/b\nRUN rm -r /a\n"
+                                       "USER nobody\nRUN --mount=type=tmpfs,target=m true\n")
     assert {name: member.uid for name, member in top_layer(daemon, image).items()} == {"a": 65534, "a/b": 65534}
 
 
 @pytest.mark.parametrize("step, message", [
-    ('RUN echo "a" && exit 3', r'process "/bin/sh -c echo \"a\" && exit 3" did not complete successfully: exit code: 3'),
+    ('RUN echo "a" && exit 3',
+     r'process "/bin/sh -c echo \"a\" && exit 3" did not complete successfully: exit code: 3'),
     (f"RUN exit 4 {'long ' * 500}", '..." did not complete successfully: exit code: 4'),
     ('RUN ["absent"]', 'exit code: 127: exec: "absent": executable file not found in $PATH'),
     ("RUN --network=host true", "network.host is not allowed"),
@@ -157,7 +160,8 @@ def test_a_foreign_program_without_an_emulator_is_explained(daemon, tmp_path):
         pytest.skip("this host emulates s390x")
     write_tree(tmp_path, {"Dockerfile": 'FROM scratch\nCOPY --chmod=755 program /\nRUN ["/program"]\n',
                           "program": header})
-    assert "this host has no emulator for linux/s390x" in build(daemon, tmp_path, "--platform", "linux/s390x", fails=True)
+    output = build(daemon, tmp_path, "--platform", "linux/s390x", fails=True)
+    assert "this host has no emulator for linux/s390x" in output
 
 
 # ---- Mounts ----
@@ -167,7 +171,8 @@ def test_mount_points_stay_out_of_the_layer(daemon, tmp_path):
                                       "echo x >/real/old && touch -d @1000 /real /etc\n")
     mounts = ("--mount=type=cache,target=/link/deep/cache --mount=type=tmpfs,target=/new/tmp "
               "--mount=source=Dockerfile,target=/etc/file --mount=type=secret,id=s")
-    image = build_image(daemon, tmp_path, {"Dockerfile": f"FROM {base}\nRUN {mounts} echo y >>/real/old\n"},
+    script = "echo y >>/real/old && chown 1 /link/deep /new"
+    image = build_image(daemon, tmp_path, {"Dockerfile": f"FROM {base}\nRUN {mounts} {script}\n"},
                         "--secret", "id=s,env=HOME")
     layer = top_layer(daemon, image)
     assert set(layer) == {"real", "real/old"}
@@ -194,7 +199,7 @@ RUN --mount=target=/c --mount=from=0,source=/d,target=/d cat /c/file /d/f >>/out
 
 
 def test_a_tmpfs_has_its_size_and_can_hold_programs(daemon, tmp_path):
-    run(daemon, tmp_path, "USER nobody\nRUN --mount=type=tmpfs,target=/var/www,size=4m cd /var/www && "
+    run(daemon, tmp_path, "USER nobody\nRUN --mount=type=tmpfs,target=/new,size=4m cd /new && "
                           "cp /bin/busybox . && ./busybox true && ! head -c 5000000 /dev/zero >big\n")
 
 
@@ -269,6 +274,7 @@ def test_some_secrets_cannot_be_variables(daemon, tmp_path, value, message):
                           f"id=s,src={tmp_path}/value", fails=True)
 
 
+@pytest.mark.peers
 def test_the_ssh_agent_is_forwarded(daemon, tmp_path):
     if not (ssh_add := shutil.which("ssh-add")):
         pytest.skip("needs openssh-client")
@@ -308,6 +314,15 @@ def test_a_named_network_and_that_of_a_container(daemon, tmp_path, name):
                                               client="classic", fails=True)
 
 
+@pytest.mark.slow
+@pytest.mark.destructive
+def test_an_attachable_overlay(daemon, swarm, tmp_path, name):
+    daemon.docker("network", "create", "-d", "overlay", "--attachable", name)
+    daemon.docker("run", "-d", "--name", name, "--network", name, IMAGE, "httpd", "-f", "-h", "/etc")
+    run(daemon, tmp_path, f"RUN until wget -qO- http://{name}/group; do sleep .05; done\n" * 2, "--network", name,
+        client="classic", timeout=60)
+
+
 # ---- Faults ----
 
 def test_background_processes_end_with_the_step(daemon, tmp_path):
@@ -329,8 +344,8 @@ def test_a_step_is_killed_when_its_client_leaves(daemon, tmp_path):
 
 
 def test_running_out_of_memory_is_reported(daemon, tmp_path):
-    output = run(daemon, tmp_path, "RUN head -c 200000000 /dev/zero | tail\n", "--memory", "16m", "--memory-swap", "16m",
-                 client="classic", fails=True)
+    output = run(daemon, tmp_path, "RUN head -c 200000000 /dev/zero | tail\n", "--memory", "16m",
+                 "--memory-swap", "16m", client="classic", fails=True)
     assert "ran out of memory" in output and "non-zero code: 137" in output
 
 
@@ -350,6 +365,7 @@ def test_a_fork_loop_is_killed(daemon, tmp_path):
     assert_clean(daemon)
 
 
+@pytest.mark.slow
 def test_a_step_that_fills_the_disk_is_killed(tmp_path):
     with host_in_memory(tmp_path, "64m") as host:
         subprocess.run([TOP / "deploy/mkimage", IMAGE, tmp_path / "image.tar"], check=True)
@@ -367,6 +383,19 @@ def test_a_step_fails_if_its_shim_dies(daemon, tmp_path):
     with running_step(daemon, tmp_path) as client:
         os.kill(step_shim(daemon), signal.SIGKILL)
         assert b"lost the connection to the step's shim" in client.communicate(timeout=60)[0]
+    assert_clean(daemon)
+
+
+@pytest.mark.slow
+def test_a_step_ends_even_if_its_shim_hangs(daemon, tmp_path):
+    """It takes LIMIT_BUILD_SHIM_MS."""
+    with running_step(daemon, tmp_path):
+        shim = step_shim(daemon)
+        os.kill(shim, signal.SIGSTOP)
+    try:
+        wait_for("the step is given up", lambda: not list(daemon.root.glob("exec/build/*")), 180)
+    finally:
+        os.kill(shim, signal.SIGCONT)
     assert_clean(daemon)
 
 
