@@ -22,7 +22,7 @@ import needs
 import powerloss
 import pytest
 from disklib import kill_everything, own_daemon
-from enginelib import IMAGE, kill
+from enginelib import IMAGE, SHOALD, kill
 from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
@@ -265,6 +265,20 @@ def test_the_least_recently_used_steps_are_evicted(host, tmp_path):
     assert "ignoring" not in host.log.read_text()
 
 
+@pytest.mark.parametrize("settings, status, message", [
+    ({"build-cache-max": "unlimited"}, 0, None),
+    ({"builder": {"gc": {"enabled": False}}}, 0, None),
+    ({"builder": {"gc": {"defaultMaxUsedSpace": "2GB", "defaultReservedSpace": "1GB"}}}, 0, None),
+    ({"builder": {"gc": {"policy": [{"all": True}]}}}, 0, "ignoring the setting builder"),
+    ({"builder": {"gc": {"defaultKeepStorage": "much"}}}, 1, 'not "much"')])
+def test_the_settings_are_validated(tmp_path, settings, status, message):
+    (tmp_path / "daemon.json").write_text(json.dumps(settings))
+    result = subprocess.run([SHOALD, "--validate", "--config-file", tmp_path / "daemon.json"], capture_output=True,
+                            text=True, timeout=60, check=False)
+    assert (result.returncode != 0) == bool(status)
+    assert message in result.stderr.replace("\\", "") if message else "ignoring" not in result.stderr
+
+
 # ---- Faults ----
 
 def checked_project(directory):
@@ -365,9 +379,24 @@ def test_a_step_that_fills_the_disk_leaves_nothing(tmp_path, mount):
         build(host, context, "-t", "small")
         free = shutil.disk_usage(tmp_path / "data").free
         project(context, "RUN echo kept >/kept", f"RUN {mount} mkdir -p /fill && cat /dev/zero >/fill/file")
-        assert "No space left on device" in build(host, context, fails=True)
+        assert "no space left on device" in build(host, context, fails=True).lower()
         assert names_in(host, "ingest") == []
         wait_for("the space is free", lambda: shutil.disk_usage(tmp_path / "data").free > free - MB)
         project(context, "RUN echo kept >/kept", f"RUN head -c {20 * MB} /dev/zero >/fits")
         assert "RUN echo kept >/kept" in buildlib.cached_steps(build(host, context, "-t", "large"))
         assert_only_the_base_is_left(host)
+
+
+@pytest.mark.slow
+def test_a_prune_frees_a_full_disk(tmp_path):
+    with host_on_disk(tmp_path, 96) as host:
+        context = project(tmp_path / "context", f"RUN head -c {4 * MB} /dev/urandom >/big")
+        build(host, context, "-o", "type=cacheonly")
+        host.stop()
+        host.start()
+        subprocess.run(["dd", "if=/dev/zero", f"of={tmp_path}/data/filler", "bs=4k"], capture_output=True, timeout=60,
+                       check=False)
+        assert "space" in build(host, context, "--no-cache", fails=True)
+        wait_idle(host)
+        assert prune(host)["SpaceReclaimed"] >= 4 * MB
+        assert names_in(host, "layers") == ["0", "1"]

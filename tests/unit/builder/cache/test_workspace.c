@@ -159,6 +159,23 @@ static void what_no_layer_can_hold_is_refused(void **state)
 	assert_layers(&rig.place, 0);
 }
 
+static void an_upper_directory_that_is_not_self_contained_is_refused(void **state)
+{
+	static const char *const names[] = {"trusted.overlay.redirect", "trusted.overlay.metacopy"};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		auto_workspace w = {0};
+		auto_free char *path = NULL;
+		struct build_state top;
+
+		ok(workspace_open(rig.lease, &empty, &w, &e));
+		path = xasprintf("%s/file", w.upper);
+		assert_int_equal(mknod(path, S_IFREG | 0600, 0), 0);
+		assert_int_equal(setxattr(path, names[i], "", 0, 0), 0);
+		assert_int_equal(workspace_commit(&w, NULL, NULL, &top, &e), -EINVAL);
+	}
+}
+
 static void a_commit_can_be_cancelled(void **state)
 {
 	auto_workspace w = {0};
@@ -230,6 +247,7 @@ int main(void)
 		RIG_TEST(equal_steps_share_one_layer),
 		RIG_TEST(a_step_without_changes_adds_no_layer),
 		RIG_TEST(what_no_layer_can_hold_is_refused),
+		RIG_TEST(an_upper_directory_that_is_not_self_contained_is_refused),
 		RIG_TEST(a_commit_can_be_cancelled),
 		RIG_TEST(stacking_keeps_the_diff_id_up_to_the_layer_limit),
 		RIG_TEST(squashing_keeps_what_is_visible),
