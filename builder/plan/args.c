@@ -76,7 +76,7 @@ static int declare(struct planner *p, const char *word, char **ret_name, char **
 			       "ARG names can not be blank; write ARG name=value without spaces");
 	strmap_remove(&p->unused_args, *ret_name);
 	value = strmap_get(&p->request->args, *ret_name);
-	rc = planner_expand(p, equals ? equals + 1 : NULL, ret_default);
+	rc = equals ? planner_expand(p, equals + 1, ret_default) : 0;
 	/* A default that is not used may fail, as in ARG a=${b:?}. */
 	if (rc < 0 && (!value || rc != -EINVAL))
 		return rc;

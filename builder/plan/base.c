@@ -79,7 +79,8 @@ static int base_files(struct planner *p, struct draft *d, const struct origin *o
 	return 0;
 }
 
-static int base_image(struct planner *p, struct draft *d, const struct origin *o, char **ret_name)
+static int base_image(struct planner *p, struct draft *d, const struct origin *o,
+		      struct resolved_image **ret)
 {
 	struct image_config *config = &d->stage.config;
 	struct resolved_image *found;
@@ -90,7 +91,7 @@ static int base_image(struct planner *p, struct draft *d, const struct origin *o
 	if (rc < 0)
 		return rc;
 	d->stage.image = found->image.state;
-	*ret_name = xstrdup(found->image.name);
+	*ret = found;
 	if (!found->image.config.os) {
 		base_empty(p, d); /* the result of another build may lack a configuration */
 		return 0;
@@ -208,10 +209,9 @@ static void variables_inherit(struct planner *p, struct draft *d)
 }
 
 static void stage_describe(const struct planner *p, struct draft *d, const struct origin *o,
-			   const char *image)
+			   struct resolved_image *image)
 {
 	struct plan_stage *stage = &d->stage;
-	auto_free char *from = image ? xasprintf("FROM %s", image) : NULL;
 
 	stage->name = xstrdup(d->text->name);
 	stage->no_cache = p->request->no_cache;
@@ -220,15 +220,14 @@ static void stage_describe(const struct planner *p, struct draft *d, const struc
 	stage->from.instruction = xstrdup(d->text->from->text);
 	stage->from.lines = p->lines;
 	d->n_shown += o->image || o->location;
-	if (image && !o->context)
-		stage->from.name = describe_position(p, d, from);
-	else if (image && !o->prior_result)
-		stage->from.name = xasprintf("[context %s] %s", o->context, image);
+	if (image)
+		stage->from.name = describe_image(p, d, o, image);
 }
 
 int base_plan(struct planner *p, struct draft *d)
 {
-	auto_free char *name = NULL, *image = NULL;
+	auto_free char *name = NULL;
+	struct resolved_image *image = NULL;
 	struct draft *base = NULL;
 	struct origin o = {0};
 	bool replaced;

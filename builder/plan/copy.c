@@ -34,7 +34,7 @@ int heredoc_name_check(const struct heredoc *doc, struct err *e)
 /* Expands the value of a flag. Sets `*ret` to NULL if it is absent or empty. */
 static int flag_expand(struct copying *c, const char *name, char **ret)
 {
-	int rc = planner_expand(c->p, instruction_flag(c->in, name), ret);
+	int rc = planner_expand(c->p, str_or_empty(instruction_flag(c->in, name)), ret);
 
 	if (!str_is_set(*ret))
 		str_set(ret, NULL);

@@ -63,6 +63,21 @@ char *describe_position(const struct planner *p, struct draft *d, const char *te
 	return xasprintf("[%s%*u/%u] %s", buf_text(&prefix), width, d->shown, d->n_shown, text);
 }
 
+char *describe_image(const struct planner *p, struct draft *d, const struct origin *o,
+		     struct resolved_image *image)
+{
+	auto_free char *from = xasprintf("FROM %s", image->image.name), *name = NULL;
+
+	if (o->context)
+		name = xasprintf("[context %s] %s", o->context, image->image.name);
+	else
+		name = d ? describe_position(p, d, from) : TAKE_PTR(from);
+	if (image->shown || o->prior_result)
+		return NULL;
+	image->shown = true;
+	return TAKE_PTR(name);
+}
+
 /* Returns the instruction followed by the first line of its script. */
 static char *script_summarize(const struct instruction *in)
 {

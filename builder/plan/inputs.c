@@ -113,7 +113,9 @@ int origin_image(struct planner *p, const struct origin *o, const char *platform
 		rc = image_resolve(p, starts_with(o->image, INPUT_SCHEME) ? full : o->image, full,
 				   platform, ret);
 	}
-	return rc < 0 && rc != -ECANCELED ? err_suggest(p->e, rc, stage_suggest(p, o->image)) : rc;
+	if (rc < 0 && rc != -ECANCELED)
+		(void)err_suggest(p->e, rc, stage_suggest(p, o->image));
+	return rc;
 }
 
 /* Returns the stage without steps that provides the files of an image. */
@@ -129,11 +131,7 @@ static int image_input(struct planner *p, const struct origin *o, struct plan_in
 		stage.platform = xstrdup(p->platform_text);
 		stage.image = found->image.state;
 		stage.from.lines = p->lines;
-		if (!o->context)
-			stage.from.name = xasprintf("FROM %s", found->image.name);
-		else if (!o->prior_result)
-			stage.from.name =
-				xasprintf("[context %s] %s", o->context, found->image.name);
+		stage.from.name = describe_image(p, NULL, o, found);
 		found->stage.kind = PLAN_STAGE;
 		rc = stage_add(p, &stage, &found->stage.index);
 		table_done(&plan_stage_table, &stage);

@@ -259,11 +259,12 @@ static int input_set(struct planner *p, const struct draft *d, const struct opti
 
 	if (m->type == PLAN_MOUNT_CACHE) {
 		const char *space = strmap_get(&p->request->args, "BUILDKIT_CACHE_MOUNT_NS");
-		auto_free char *target = config_path(NULL, o->values[OPTION_TARGET]);
+		const char *written = value_or(o, OPTION_TARGET, ".");
+		auto_free char *target = config_path(NULL, written);
 		const char *name = target;
 
 		/* As in BuildKit, a relative target names the same cache in every directory. */
-		if (*o->values[OPTION_TARGET] != '/')
+		if (*written != '/')
 			name = target[1] ? target + 1 : ".";
 		m->id = xasprintf("%s%s%s", str_or_empty(space), str_is_set(space) ? "/" : "",
 				  value_or(o, OPTION_ID, name));
@@ -307,10 +308,8 @@ int mount_plan(struct planner *p, const struct draft *d, const char *flag, struc
 		return 0;
 	}
 	/* Without a target, BuildKit mounts over the working directory. */
-	if (!m->target) {
-		str_set(&o.values[OPTION_TARGET], ".");
+	if (!m->target)
 		m->target = config_path(cwd, "");
-	}
 	if (!m->target[1])
 		return err_set(p->e, -EINVAL, "the %s mount needs a target; add target=/PATH",
 			       plan_mount_types[m->type]);

@@ -48,6 +48,7 @@ struct resolved_image {
 	char *key; /* its reference and platform */
 	struct plan_image image;
 	size_t config_size;
+	bool shown;              /* BuildKit shows one FROM line for all stages that use it */
 	struct plan_input stage; /* the stage that only reads it, if there is one yet */
 };
 
@@ -88,11 +89,10 @@ static inline struct build_lines lines_of(const struct instruction *in)
 	return (struct build_lines){in->first_line, in->last_line};
 }
 
-/* Expands an argument with the current variables. Sets `*ret` to NULL if `text` is NULL. */
+/* Expands an argument with the current variables. The caller frees `*ret`. */
 static inline int planner_expand(struct planner *p, const char *text, char **ret)
 {
-	*ret = NULL;
-	return text ? words_expand(&p->lexer, text, WORDS_ARGUMENT, ret, p->e) : 0;
+	return words_expand(&p->lexer, text, WORDS_ARGUMENT, ret, p->e);
 }
 
 /* ---- stage.c ---- */
@@ -171,6 +171,12 @@ int heredoc_name_check(const struct heredoc *doc, struct err *e);
 char *describe_position(const struct planner *p, struct draft *d, const char *text);
 /* Returns `text`, a form of the instruction, without the credentials in the URLs of an ADD. */
 char *describe_redacted(const struct instruction *in, const char *text);
+/*
+ * Returns the name of the step that loads an image, or NULL if it is not shown. `d` is NULL for an
+ * image that is only read.
+ */
+char *describe_image(const struct planner *p, struct draft *d, const struct origin *o,
+		     struct resolved_image *image);
 /* Returns the instruction as BuildKit shows it, without a prefix. */
 char *describe_instruction(struct planner *p, const struct instruction *in);
 /* Returns the history entry for the instruction that `editor` has just applied, or NULL. */

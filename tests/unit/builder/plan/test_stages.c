@@ -14,7 +14,7 @@ static void only_needed_stages_are_planned(void **state)
 	(void)planned(&t, text);
 	list_is(&t.resolved, "a linux/amd64|b linux/amd64|");
 	STEPS_ARE(&t, name,
-		  "[build 1/2] FROM full/a|[build 2/2] RUN make|FROM full/b|"
+		  "[build 2/2] RUN make|FROM full/b|"
 		  "[stage-2 1/5] FROM full/a|[stage-2 2/5] COPY --from=build /x /|"
 		  "[stage-2 3/5] COPY --from=b /y /|[stage-2 4/5] COPY --from=b:latest /z /|"
 		  "[stage-2 5/5] COPY --from=1 /x /|");
@@ -117,7 +117,7 @@ static void each_platform_has_its_stages(void **state)
 	STEPS_ARE(&t, name,
 		  "[linux/amd64 b 1/2] FROM full/a|[linux/amd64->arm64 b 2/2] RUN cc arm64|"
 		  "[linux/arm64 stage-1 1/1] COPY --from=b /a /|"
-		  "[linux/amd64 b 1/2] FROM full/a|[linux/amd64->arm/v7 b 2/2] RUN cc armv7|"
+		  "[linux/amd64->arm/v7 b 2/2] RUN cc armv7|"
 		  "[linux/arm/v7 stage-1 1/1] COPY --from=b /a /|");
 	json_has(&image_config_table, &t.plan.stages.v[t.plan.targets.v[1]].config,
 		 "'architecture':'arm','variant':'v7','os':'linux'");
