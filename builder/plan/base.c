@@ -92,13 +92,13 @@ static int base_image(struct planner *p, struct draft *d, const struct origin *o
 		return rc;
 	d->stage.image = found->image.state;
 	*ret = found;
-	if (!found->image.config.os) {
+	if (o->prior_result && !found->image.config.os) {
 		base_empty(p, d); /* the result of another build may lack a configuration */
 		return 0;
 	}
 	table_copy(&image_config_table, config, &found->image.config);
 	config_clean(config);
-	if (image_platform_check(d->stage.platform, config, "", NULL) == 0)
+	if (!config->os || image_platform_check(d->stage.platform, config, "", NULL) == 0)
 		return 0;
 	return checks_warn(p, "InvalidBaseImagePlatform",
 			   "the base image %.200s is for %s/%s, not %s", found->image.name,
