@@ -9,6 +9,7 @@
 #include "builder/buildkit/event.h"
 #include "builder/buildkit/gateway.h"
 #include "builder/buildkit/solve.h"
+#include "builder/buildkit/tunnel.h"
 #include "runtime/image/format/platform.h"
 
 static const struct bk_version version = {.package = (char *)"shoal",
@@ -128,6 +129,7 @@ static int control_prune(struct grpc_call *call, void *table, struct err *e)
 static const struct grpc_method methods[] = {
 	{BK_SOLVE, control_solve},
 	{BK_STATUS, control_status},
+	{BK_SESSION, control_session},
 	{BK_LIST_WORKERS, control_list_workers},
 	{BK_INFO, control_info},
 	{BK_DISK_USAGE, control_disk_usage},

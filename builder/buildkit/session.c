@@ -100,8 +100,8 @@ const struct build_client *session_client(const struct session *s)
 	return s ? &s->client : &none;
 }
 
-int buildkit_serve_session(const char *id, const char *shared_key, int fd, const struct buf *early,
-			   struct cancel *stopping, struct err *e)
+int session_open(const char *id, const char *shared_key, int fd, const struct buf *early,
+		 struct session **ret, struct err *e)
 {
 	struct session *s = session_ref(id, true);
 	int rc;
@@ -111,13 +111,32 @@ int buildkit_serve_session(const char *id, const char *shared_key, int fd, const
 		return err_set(e, -EEXIST, "another session has the same ID");
 	}
 	rc = grpc_connect(fd, early, &s->conn, e);
-	if (rc == 0) {
-		s->shared_key = str_is_set(shared_key) ? xstrdup(shared_key) : NULL;
-		s->client = (struct build_client){&session_client_ops, s->conn, s->shared_key};
-		cancel_signal(&s->connected);
-		(void)event_wait(grpc_conn_closed(s->conn), stopping, EVENT_FOREVER, NULL);
-		grpc_conn_shutdown(s->conn);
+	if (rc < 0) {
+		session_unref(s);
+		return rc;
 	}
+	s->shared_key = str_is_set(shared_key) ? xstrdup(shared_key) : NULL;
+	s->client = (struct build_client){&session_client_ops, s->conn, s->shared_key};
+	cancel_signal(&s->connected);
+	*ret = s;
+	return 0;
+}
+
+void session_close(struct session *s)
+{
+	grpc_conn_shutdown(s->conn);
 	session_unref(s);
-	return rc;
+}
+
+int buildkit_serve_session(const char *id, const char *shared_key, int fd, const struct buf *early,
+			   struct cancel *stopping, struct err *e)
+{
+	struct session *s = NULL;
+	int rc = session_open(id, shared_key, fd, early, &s, e);
+
+	if (!s)
+		return rc;
+	(void)event_wait(grpc_conn_closed(s->conn), stopping, EVENT_FOREVER, NULL);
+	session_close(s);
+	return 0;
 }

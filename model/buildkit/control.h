@@ -12,6 +12,8 @@
 #define BK_INFO BK_CONTROL "Info"                /* bk_empty, bk_info */
 #define BK_DISK_USAGE BK_CONTROL "DiskUsage"     /* bk_filters, bk_usages */
 #define BK_PRUNE BK_CONTROL "Prune"              /* bk_prune_request, a stream of bk_usage */
+/* Streams of bk_bytes carry a session. The metadata are in session.h. */
+#define BK_SESSION BK_CONTROL "Session"
 
 #define BK_FRONTEND_DOCKERFILE "dockerfile.v0"
 #define BK_FRONTEND_GATEWAY "gateway.v0"

@@ -11,6 +11,9 @@
 #define BK_SESSION_ID "X-Docker-Expose-Session-Uuid"
 #define BK_SESSION_SHARED_KEY "X-Docker-Expose-Session-Sharedkey"
 #define BK_SESSION_METHOD "X-Docker-Expose-Session-Grpc-Method" /* one for each method */
+/* The same as metadata of Control.Session */
+#define BK_TUNNEL_ID "x-docker-expose-session-uuid"
+#define BK_TUNNEL_SHARED_KEY "x-docker-expose-session-sharedkey"
 
 /* The client sends a directory. See filesync.h. */
 #define BK_FILE_SYNC "/moby.filesync.v1.FileSync/DiffCopy"

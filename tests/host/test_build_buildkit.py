@@ -1,12 +1,16 @@
 """BuildKit's protocol as buildx and Compose speak it: build, bake, the builder's commands, and clients that leave."""
 
+import contextlib
 import json
 import os
 import re
+import select
 import signal
 import socket
+import socketserver
 import subprocess
 import tarfile
+import threading
 import uuid
 from pathlib import Path
 
@@ -171,12 +175,45 @@ def test_bake_passes_one_target_to_another(daemon, client, tmp_path, unique, pla
     write_tree(tmp_path, {"base": "FROM scratch\nARG TARGETARCH\nENV ARCH=$TARGETARCH\nCOPY id /base-$ARCH\n",
                           "Dockerfile": "FROM parent\nCOPY id /env-$ARCH\n", "id": unique,
                           "docker-bake.json": json.dumps({"target": targets})})
-    command(daemon, client, "buildx", "bake", "a", "b", cwd=tmp_path)
+    assert "error" not in command(daemon, client, "buildx", "bake", "a", "b", cwd=tmp_path)
     directories = [f"b/{platform.replace('/', '_')}" for platform in platforms] or ["a"]
     for directory, platform in zip(directories, platforms or [inspect(daemon, IMAGE)["Architecture"]]):
         architecture = platform.split("/")[-1]
         found = {path.name: path.read_text() for path in (tmp_path / "out" / directory).iterdir()}
         assert found == {f"base-{architecture}": unique, f"env-{architecture}": unique}
+
+
+@pytest.mark.peers
+def test_a_session_is_tunneled_through_the_control_connection(daemon, tmp_path, unique):
+    """The remote driver speaks plain gRPC, here to a socket that leads to POST /grpc."""
+    context = write_tree(tmp_path / "app", {"Dockerfile": "FROM scratch\nCOPY . /\n", "id": unique,
+                                            "large": os.urandom(5 << 20)})
+
+    class Upgrader(socketserver.BaseRequestHandler):
+        def handle(self):
+            with socket.socket(socket.AF_UNIX) as s, contextlib.suppress(ConnectionError):
+                s.connect(str(daemon.sock))
+                s.sendall(b"POST /grpc HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n")
+                for _ in iter(s.makefile("rb", 0).readline, b"\r\n"):
+                    pass
+                while data := (source := select.select([s, self.request], [], [])[0][0]).recv(1 << 16):
+                    (self.request if source is s else s).sendall(data)
+
+    with socketserver.ThreadingUnixStreamServer(str(tmp_path / "grpc"), Upgrader) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            command(daemon, "buildx", "buildx", "create", "--name", "remote", "--driver", "remote",
+                    f"unix://{tmp_path}/grpc")
+            build(daemon, context, "--builder", "remote", "-o", tmp_path / "out", client="buildx")
+            command(daemon, "buildx", "buildx", "rm", "remote")
+        finally:
+            server.shutdown()
+    assert (tmp_path / "out/large").read_bytes() == (context / "large").read_bytes()
+
+
+def test_a_warning_is_shown(daemon, client, tmp_path):
+    write_tree(tmp_path, {"Dockerfile": "FROM scratch\nENV A=1 \\\n\n  B=2\n"})
+    assert "NoEmptyContinuation" in build(daemon, tmp_path, client=client)
 
 
 def test_a_failing_target_stops_the_others(daemon, client, tmp_path):
