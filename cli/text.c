@@ -176,13 +176,17 @@ static char *text_escaped(const char *text, const char *also, const char *kept)
 		const char *name = stays ? NULL : strchr(known, *p);
 		size_t n = !stays && (*p < 0x20 || *p == 0x7f) ? 0 : character_length(p);
 
+		if (n == 1 && strchr(also, *p))
+			(void)buf_addc(&b, '\\');
+		/* Ordinary text is copied in runs, because a build can print a lot of it. */
+		while (n && p[n] >= 0x20 && p[n] < 0x7f && !(*also && strchr(also, p[n])))
+			n++;
 		if (name)
 			(void)buf_addf(&b, "\\%c", names[name - known]);
 		else if (!n)
 			(void)buf_addf(&b, "\\x%02x", *p);
 		else
-			(void)buf_addf(&b, "%s%.*s", n == 1 && strchr(also, *p) ? "\\" : "", (int)n,
-				       (const char *)p);
+			(void)buf_add(&b, p, n);
 		p += n ? n : 1;
 	}
 	return buf_take(&b);

@@ -92,10 +92,13 @@ char *display_line_text(const struct buf *line)
 {
 	auto_buf text = BUF_INIT(line->len);
 
-	for (size_t i = 0, skip; i < line->len; i += skip ? skip : 1) {
-		skip = sequence_length(line->p + i);
-		if (!skip && line->p[i] && line->p[i] != '\r')
-			(void)buf_addc(&text, line->p[i]);
+	for (size_t i = 0; i < line->len;) {
+		size_t n = strcspn(line->p + i, "\r\033"), skip = sequence_length(line->p + i + n);
+
+		/* An unknown sequence stays, and is escaped. Carriage returns and NULs are dropped.
+		 */
+		(void)buf_add(&text, line->p + i, n + (!skip && line->p[i + n] == ESC));
+		i += n + MAX_OF(skip, 1);
 	}
 	return text_plain_lines(buf_text(&text));
 }
@@ -117,19 +120,24 @@ static void log_apply(struct display *d, struct display_step *s, const struct bk
 {
 	int64_t at_ns = bk_time_to_ns(log->timestamp);
 
-	for (size_t i = 0; i < log->data.n; i++) {
-		char c = (char)log->data.p[i];
+	for (size_t i = 0, n; i < log->data.n; i += n) {
+		const uint8_t *p = log->data.p + i;
+		size_t max;
 
-		if (c == '\n') {
+		n = 1;
+		if (*p == '\n') {
 			line_end(d, s, at_ns);
 			continue;
 		}
 		/* Progress bars overwrite their line. */
-		if (c != '\r' && s->line.len && s->line.p[s->line.len - 1] == '\r')
+		if (*p != '\r' && s->line.len && s->line.p[s->line.len - 1] == '\r')
 			buf_reset(&s->line);
 		if (s->line.len == LIMIT_CLIENT_LOG_LINE)
 			line_end(d, s, at_ns);
-		(void)buf_addc(&s->line, c);
+		max = *p == '\r' ? 1 : MIN_OF(log->data.n - i, LIMIT_CLIENT_LOG_LINE - s->line.len);
+		while (n < max && p[n] != '\n' && p[n] != '\r')
+			n++;
+		(void)buf_add(&s->line, p, n);
 	}
 }
 

@@ -16,8 +16,6 @@
 #include "base/limits/build_client.h"
 #include "cli/build/session.h"
 #include "cli/call.h"
-#include "cli/image/image_name.h"
-#include "cli/image/transfer.h"
 #include "cli/text.h"
 
 struct solver {
@@ -138,6 +136,8 @@ static int spec_solve(struct solver *v, struct build_spec *spec, struct err *e)
 	if (rc >= 0)
 		rc = grpc_call_finish(call, e);
 	spec->result = response.exporter_response;
+	if (rc == -ECONNRESET)
+		(void)err_wrap(e, "lost the connection to the daemon at %s", v->cli->host);
 	if (rc < 0)
 		solver_fail(v, spec, call, e);
 	status_stop(&status, rc < 0);
@@ -205,34 +205,20 @@ static int hosts_resolve(struct solver *v, struct build_spec *spec, struct err *
 	return 0;
 }
 
-static int name_push(struct cli *c, const char *text, FILE *out, struct err *e)
-{
-	auto_buf path = CALL_PATH;
-	struct image_name name;
-	int rc;
-
-	image_name_read(text, &name);
-	path_add(&path, "/images/%/push", name.repository);
-	path_query(&path, "tag", name.tag ? name.tag : "latest");
-	rc = transfer_call(c, buf_text(&path), name.server, out, e);
-	image_name_done(&name);
-	return rc < 0 ? err_wrap(e, "failed to push %s", text) : 0;
-}
-
-/* A daemon without the snapshotter label only stores the image, and leaves the push to us. */
-static int spec_push(struct solver *v, const struct build_spec *spec, FILE *out, struct err *e)
+/* Docker without the containerd image store would accept the option and not push. */
+static int push_check(struct solver *v, const struct build_spec *spec, struct err *e)
 {
 	LIST_EACH (output, &spec->request.exporters) {
-		auto_free char *names = xstrdup(strmap_get(&output->attrs, "name"));
 		const char *snapshotter = NULL;
 
 		if (!build_output_pushes(output))
 			continue;
 		if (worker_label(v, BK_LABEL_SNAPSHOTTER, &snapshotter, e) < 0)
 			return e->code;
-		for (char *rest = names; rest && !snapshotter;)
-			if (name_push(v->cli, strsep(&rest, ","), out, e) < 0)
-				return e->code;
+		if (!snapshotter)
+			return err_set(e, -ENOSYS,
+				       "this daemon cannot push during a build; build the image "
+				       "first, and then push it");
 	}
 	return 0;
 }
@@ -303,15 +289,16 @@ static int solver_run(struct solver *v, enum display_mode mode, struct err *e)
 
 	if (rc == 0)
 		rc = build_connect(v->cli, "/grpc", NULL, NULL, NULL, &v->conn, e);
-	for (size_t i = 0; rc == 0 && i < v->n_specs; i++)
+	for (size_t i = 0; rc == 0 && i < v->n_specs; i++) {
 		rc = hosts_resolve(v, &v->specs[i], e);
+		if (rc == 0)
+			rc = push_check(v, &v->specs[i], e);
+	}
 	if (rc < 0)
 		return rc;
 	v->display = display_new(v->cli->err, mode);
 	rc = workers_run(v, e);
 	display_finish(v->display);
-	for (size_t i = 0; rc == 0 && !v->failed && i < v->n_specs; i++)
-		rc = spec_push(v, &v->specs[i], mode == DISPLAY_QUIET ? NULL : v->cli->err, e);
 	return rc;
 }
 

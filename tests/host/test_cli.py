@@ -242,7 +242,7 @@ def test_version_and_info(daemon):
     (["ps", "--al"], 125, "unknown flag: --al; did you mean --all?"),
     (["imags"], 1, "Did you mean 'shoal images'?"),
     (["manifest", "x"], 1, "shoal: 'shoal manifest' is not supported: use a tool such as skopeo"),
-    (["image", "build", "."], 1, "shoal: 'shoal image build' is not supported"),
+    (["buildx", "build", "."], 1, "shoal: 'shoal buildx' is not supported"),
     (["service", "foo"], 1, "shoal: unknown command: shoal service foo"),
     (["service", "scale", "a"], 1, "invalid scale specifier 'a'"),
     (["ps", "--filter", "x"], 125, 'invalid argument "x" for "-f, --filter" flag: it must be of the form'),

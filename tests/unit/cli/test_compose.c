@@ -153,7 +153,7 @@ static void all_problems_are_told_at_once(void **state)
 	make_text(&m, A "    pid: host\n    ipc: host\n    build: .\n    container_name: x\n");
 	assert_int_equal(m.p.problems.n, 2);
 	assert_int_equal(m.p.warnings.n, 2);
-	assert_non_null(strstr(m.p.warnings.v[0], "build is ignored"));
+	assert_non_null(strstr(m.p.warnings.v[1], "build is ignored"));
 	unmake(&m);
 }
 
