@@ -70,7 +70,8 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 	int rc = image_get(r->job->host->store, given, &image, &why);
 	bool must = !r->ref.path; /* no registry has an image by its ID */
 
-	if (rc == 0 && (must || resolving_suits(r, &image.config) || !local_platform_is_requested(r))) {
+	if (rc == 0 &&
+	    (must || resolving_suits(r, &image.config) || !local_platform_is_requested(r))) {
 		rc = lease_image(r->job->lease, image.id, &r->state, &why);
 		if (rc == 0) {
 			local_digest(r, &image);

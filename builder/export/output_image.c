@@ -103,6 +103,8 @@ static int prepare(const struct exporting *x, struct prepared *ret, struct err *
 		rc = prepared_annotate(x, &x->output->annotations.v[i], ret, e);
 	if (rc == 0)
 		progress_note(x->job->progress, x->vertex, "exporting layers");
+	if (rc == 0 && x->inline_cache)
+		progress_note(x->job->progress, x->vertex, "preparing layers for inline cache");
 	return rc;
 }
 

@@ -183,6 +183,16 @@ static int importing_remote(struct importing *m, struct err *e)
 	return rc;
 }
 
+static void importing_warn(const struct importing *m, struct build_vertex *v)
+{
+	auto_free char *message = xasprintf(
+		"the cache %s is skipped: %s", m->ref,
+		m->buildkit ? "BuildKit wrote it, and Shoal has other cache keys"
+			    : "no inline cache was found; build it with BUILDKIT_INLINE_CACHE=1");
+
+	progress_warn(m->job->progress, v, &(struct build_warning){.message = message});
+}
+
 static void cache_import(struct remote_cache *c, const char *ref)
 {
 	const struct build_job *job = c->job;
@@ -197,10 +207,7 @@ static void cache_import(struct remote_cache *c, const char *ref)
 	if (rc == 0 && !m.found && !job->request->classic)
 		rc = importing_remote(&m, &why);
 	if (rc == 0 && !m.found)
-		progress_note(
-			job->progress, v, "skipped: %s",
-			m.buildkit ? "BuildKit wrote this cache, and its keys differ from Shoal's"
-				   : "no cache was found there");
+		importing_warn(&m, v);
 	(void)progress_end(job->progress, v, rc, &why);
 }
 

@@ -392,9 +392,11 @@ def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, clien
     to = "type=inline" if kind == "inline" else f"type=registry,ref={cache},mode={kind}"
     flags = ("-t", name, "--cache-from", cache, "--cache-to", to)
     assert "not found" in build(host, context, "--push", *flags, client=client)
+    image = inspect(host, name)["Id"]
+    build(host, context, *flags, client=client)
     output = build(second, context, *flags, client=client)
     assert cached_steps(output) >= set(STAGED.values()) - {STAGED["tool"]}, output
-    assert inspect(second, name)["Id"] == inspect(host, name)["Id"]
+    assert inspect(second, name)["Id"] == inspect(host, name)["Id"] == image
     assert output_of(second, name, "cat", "/tool", "/last") == output_of(host, name, "cat", "/tool", "/last")
     build(second, staged(tmp_path, copy="COPY --from=tools /tool /other"), "--cache-from", cache, "-t", repo)
     assert (output_of(second, repo, "cat", "/other") == output_of(host, name, "cat", "/tool")) == (kind == "max")
@@ -408,9 +410,11 @@ def test_each_platform_of_an_index_has_its_inline_cache(host, second, tmp_path, 
 
 
 def test_a_classic_build_uses_the_inline_cache_of_a_local_image(host, tmp_path, repo):
-    build(host, staged(tmp_path), "-t", repo, "--build-arg", "BUILDKIT_INLINE_CACHE=1", client="classic")
+    staged(tmp_path, copy=f"RUN {RANDOM} >/first")  # a classic build runs all stages
+    build(host, tmp_path, "-t", repo, "--build-arg", "BUILDKIT_INLINE_CACHE=1", client="classic")
     prune(host)
-    build(host, tmp_path, "-t", f"{repo}:again", "--cache-from", repo, "--cache-from", "absent", client="classic")
+    output = build(host, tmp_path, "-t", f"{repo}:again", f"--cache-from={repo},{IMAGE}", client="classic")
+    assert f"the cache {IMAGE} is skipped" in output
     assert inspect(host, f"{repo}:again")["RootFS"] == inspect(host, repo)["RootFS"]
 
 
@@ -445,7 +449,7 @@ def test_caches_of_buildkit_are_skipped(host, context):
     config = fake.blob(b'{"moby.buildkit.cache.v0": "W10="}', "application/vnd.oci.image.config.v1+json")
     fake.document({"config": config, "layers": []}, OCI_MANIFEST, "inline")
     output = build(host, context, *(f"--cache-from={fake.name}/x:{tag}" for tag in ("index", "manifest", "inline")))
-    assert output.count("skipped: BuildKit wrote this cache") == 3
+    assert all(f"x:{tag} is skipped: BuildKit wrote it" in output for tag in ("index", "manifest", "inline"))
 
 
 @pytest.mark.parametrize("damage", ["missing blob", "other content", "circular index"])
