@@ -145,7 +145,7 @@ static int registry_push(const struct build_job *job, const struct build_result 
 					     .diff_ids = &x.diff_ids};
 	auto_free char *name = NULL;
 	auto_ref ref = {0};
-	struct outgoing *o;
+	struct outgoing *o = NULL;
 	int rc = image_ref_parse(options->ref, &ref, e);
 
 	if (rc == 0)

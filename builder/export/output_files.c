@@ -139,7 +139,8 @@ static int mounts_open(const struct exporting *x, struct mounts *ret, struct err
 	}
 	if (!split)
 		return mounts_check_disjoint(x, ret, e);
-	qsort(ret->roots.v, ret->roots.n, sizeof *ret->roots.v, root_order);
+	if (ret->roots.n > 1)
+		qsort(ret->roots.v, ret->roots.n, sizeof *ret->roots.v, root_order);
 	return 0;
 }
 
@@ -239,7 +240,7 @@ int output_tar(const struct exporting *x, struct err *e)
 
 	if (rc == 0)
 		rc = output_file_open(x, &f, e);
-	if (rc < 0)
+	if (rc != 0)
 		return rc;
 	for (size_t i = 0; rc == 0 && i < m.roots.n; i++)
 		rc = tar_root_write(&f, &m.roots.v[i], e);

@@ -170,7 +170,7 @@ static int image_push(const struct exporting *x, const struct prepared *p, const
 		      struct err *e)
 {
 	CLEANUP(documents_done) struct documents documents = {0};
-	struct outgoing *o;
+	struct outgoing *o = NULL;
 	int rc = outgoing_open_built(x->job->host->store, &p->images, &o, e);
 
 	if (rc < 0)
@@ -218,7 +218,7 @@ int output_layout(const struct exporting *x, struct err *e)
 {
 	CLEANUP(documents_done) struct documents documents = {0};
 	CLEANUP(prepared_done) struct prepared p = {0};
-	struct outgoing *o;
+	struct outgoing *o = NULL;
 	int rc;
 
 	if (x->output->type == OUTPUT_DOCKER && x->indexed)
