@@ -22,10 +22,16 @@ static const struct build_state empty;
 #define ok(call) assert_ok(call, &e)
 #define RIG_TEST(fn) cmocka_unit_test_setup_teardown(fn, rig_setup, rig_teardown)
 
+static inline void wait_briefly(uint64_t deadline_ms)
+{
+	assert_true(clock_mono_ms() < deadline_ms);
+	usleep(1000);
+}
+
 /* Polls until the cache's thread has made `condition` true. */
-#define wait_until(condition)                                                     \
-	for (uint64_t end_ = clock_mono_ms() + 60000; !(condition); usleep(1000)) \
-	assert_true(clock_mono_ms() < end_)
+#define wait_until(condition)                                        \
+	for (uint64_t end_ = clock_mono_ms() + 60000; !(condition);) \
+	wait_briefly(end_)
 
 static inline void rig_start(void)
 {
