@@ -23,7 +23,8 @@ struct build_job {
 /* Files that a step reads: a stage's root file system, a context or a download. Read-only. */
 struct build_tree {
 	int root;
-	/* Its directories on the host, topmost first. More than one must be mounted as an overlay. */
+	/* Its directories on the host, topmost first. More than one must be mounted as an overlay.
+	 */
 	struct strs layers;
 	/* If not NULL, a digest that changes whenever any of the files does. */
 	const char *version;
@@ -43,7 +44,8 @@ struct build_image {
 struct build_cache_entry {
 	char key[DIGEST_TEXT_LEN + 1];
 	struct build_state state;
-	bool final; /* the state is one of the layers of a resulting image */
+	bool final;  /* the state is one of the layers of a resulting image */
+	bool stable; /* the step has this key whether it ran or came from a cache */
 };
 
 struct build_result {

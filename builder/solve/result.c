@@ -33,7 +33,7 @@ static void history_complete(struct image_config *config)
 {
 	size_t layers = 0;
 
-	LIST_EACH(entry, &config->history)
+	LIST_EACH (entry, &config->history)
 		layers += !entry->empty_layer;
 	for (; layers < config->rootfs.diff_ids.n; layers++)
 		LIST_ADD(&config->history)->created_ns = config->created_ns;
@@ -109,9 +109,11 @@ static void cache_entries_add(const struct solver_stage *stage, bool final,
 {
 	for (size_t at = 0; at < stage->next; at++) {
 		const struct solver_step *step = &stage->steps[at];
+		size_t stable = step->keys[KEY_DEFINITION].text[0] ? KEY_DEFINITION : KEY_LAYERS;
 
 		for (size_t kind = 0; kind < KEY_KINDS; kind++) {
-			struct build_cache_entry entry = {.state = step->recorded, .final = final};
+			struct build_cache_entry entry = {
+				.state = step->recorded, .final = final, .stable = kind == stable};
 
 			memcpy(entry.key, step->keys[kind].text, sizeof entry.key);
 			if (entry.key[0])
@@ -125,7 +127,7 @@ int solver_result(struct solver *s, struct build_result *ret, struct err *e)
 	size_t n = s->plan->stages.n;
 	auto_free bool *final = xcalloc(n, sizeof *final);
 
-	LIST_EACH(target, &s->plan->targets) {
+	LIST_EACH (target, &s->plan->targets) {
 		if (image_assemble(s, *target, LIST_ADD(&ret->images), e) < 0)
 			return e->code;
 		final[*target] = !s->job->request->squash;
@@ -140,7 +142,7 @@ int solver_result(struct solver *s, struct build_result *ret, struct err *e)
 
 void build_result_done(struct build_result *result)
 {
-	LIST_EACH(image, &result->images) {
+	LIST_EACH (image, &result->images) {
 		free(image->platform);
 		table_done(&image_config_table, &image->config);
 	}

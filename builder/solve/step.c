@@ -41,8 +41,8 @@ static int key_compute(struct attempt *a, enum key_kind kind, struct err *e)
 			&a->step->keys[kind], e);
 }
 
-/* Looks up one key, first in the local cache and then in the imported ones. */
-static int lookup(struct attempt *a, enum key_kind kind, struct err *e)
+/* Looks up one key: first in the local cache if `local` is set, and then in the imported ones. */
+static int lookup(struct attempt *a, enum key_kind kind, bool local, struct err *e)
 {
 	struct solver *s = a->solver;
 	const char *key = a->step->keys[kind].text;
@@ -52,7 +52,7 @@ static int lookup(struct attempt *a, enum key_kind kind, struct err *e)
 		return rc;
 	if (kind == KEY_DEFINITION && step_reads_uncacheable(s, a->plan))
 		return CACHE_MISS;
-	rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
+	rc = local ? lease_lookup(s->job->lease, key, &a->step->recorded, e) : CACHE_MISS;
 	a->known[kind] = rc == CACHE_HIT;
 	if (rc == CACHE_MISS && s->remote)
 		rc = remote_cache_lookup(s->remote, key, a->step->vertex, &a->step->recorded, e);
@@ -81,7 +81,7 @@ static int search(struct attempt *a, struct err *e)
 
 	/* The inputs would have to be built, which a known definition avoids. */
 	if (rc == 0 && !a->stage->missed) {
-		rc = lookup(a, KEY_DEFINITION, e);
+		rc = lookup(a, KEY_DEFINITION, true, e);
 		if (rc != CACHE_MISS)
 			return rc;
 	}
@@ -93,9 +93,12 @@ static int search(struct attempt *a, struct err *e)
 	}
 	if (rc < 0)
 		return rc;
-	rc = lookup(a, KEY_LAYERS, e);
+	rc = lookup(a, KEY_LAYERS, true, e);
 	if (rc == CACHE_MISS && reads_stages(a->plan))
-		rc = lookup(a, KEY_CONTENT, e);
+		rc = lookup(a, KEY_CONTENT, true, e);
+	/* An inline cache has only this key. A local record would be older than the inputs. */
+	if (rc == CACHE_MISS && reads_stages(a->plan))
+		rc = lookup(a, KEY_DEFINITION, false, e);
 	return rc == CACHE_MISS ? stage_miss(a->stage, e) : rc;
 }
 
@@ -146,7 +149,7 @@ static int execute_once(struct attempt *a, struct err *e)
 		if (rc == 0)
 			rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
 		if (rc != CACHE_MISS)
-			return rc;
+			return rc < 0 || record(a, e) < 0 ? e->code : CACHE_HIT;
 	}
 	rc = solver_slot_take(s, e);
 	if (rc == 0)

@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 
+import cgrouplib
 from enginelib import Daemon
 from shoaldlib import Connection
 
@@ -51,3 +52,7 @@ class Dockerd(Daemon):
                  "--config-file", self.root / "daemon.json"],
                 env={**os.environ, "PATH": self.path}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.wait_ready()
+
+    def stop(self):
+        super().stop()
+        cgrouplib.remove_tree(f"{self.cgroup}/buildkit")  # it stays after a build

@@ -107,9 +107,8 @@ def test_a_stage_whose_cache_is_gone_is_not_rebuilt_for_a_cached_copy(daemon, tm
     files = {"Dockerfile": f"FROM {IMAGE} AS compile\nRUN {RANDOM} >/out # {marker}\n"
              f"FROM {IMAGE}\n{unique}\nCOPY --from=compile /out /\n"}
     before = build_image(daemon, tmp_path, files)
-    assert marker in daemon.docker("system", "df", "-v", "--format", "{{json .BuildCache}}")
-    buildlib.command(daemon, "shoal", "builder", "prune", "-af", "--filter", f"description={marker}")
-    assert marker not in daemon.docker("system", "df", "-v", "--format", "{{json .BuildCache}}")
+    entry, = (entry for entry in daemon.client().df()["BuildCache"] if marker in entry["Description"])
+    assert entry["ID"] in buildlib.command(daemon, "shoal", "builder", "prune", "-af", "--filter", f"id={entry['ID']}")
     assert inspect(daemon, build_image(daemon, tmp_path, files))["Id"] == inspect(daemon, before)["Id"]
 
 

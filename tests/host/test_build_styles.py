@@ -5,11 +5,10 @@ The bases are made by debootstrap. Both images must have the same configuration,
 types, owners, modes and content. A case lists the files whose content differs between any two builds.
 """
 
-import hashlib
 import io
 import re
-import subprocess
 import tarfile
+import time
 import zipfile
 from dataclasses import dataclass
 
@@ -22,8 +21,6 @@ from apilib import Dockerd
 pytestmark = [*needs.ENGINE, pytest.mark.peers]
 
 TOOLS = ("gcc", "libc6-dev", "make", "python3-pip", "python3-venv", "nodejs", "npm", "nginx-light", "postgresql")
-# What each engine adds to a container, and so to its export.
-CONTAINER_FILES = re.compile(r"\.dockerenv|etc/(hosts|hostname|resolv\.conf|mtab)|(dev|proc|sys)(/.*)?")
 CONFIG_KEYS = ("User", "ExposedPorts", "Env", "Cmd", "Entrypoint", "Volumes", "WorkingDir", "Labels", "StopSignal",
                "Healthcheck", "Shell", "OnBuild")
 
@@ -69,7 +66,7 @@ STYLES = {
         COPY --from=build /src/hello /hello
         USER 65534:65534
         ENTRYPOINT ["/hello"]
-        """, "hello.c": HELLO_C, "Makefile": "hello: CPPFLAGS=-DGREETING='\"hello\"'\n"}, ((), "hello")),
+        """, "hello.c": HELLO_C, "Makefile": "all: hello\nhello: CPPFLAGS=-DGREETING='\"hello\"'\n"}, ((), "hello")),
 
     "C with bind and cache mounts": Style({"Dockerfile": """
         ARG BASE=debian
@@ -276,38 +273,34 @@ def engines(daemon, tmp_path_factory):
         daemon.run("system", "prune", "-af", timeout=600)
 
 
-def listing(daemon, image, style):
-    """Maps each path to its type, mode, owner, link target and content."""
-    container = daemon.docker("create", image, "none")
-    found = {}
-    with subprocess.Popen(["docker", "-H", f"unix://{daemon.sock}", "export", container],
-                          stdout=subprocess.PIPE) as export, tarfile.open(fileobj=export.stdout, mode="r|") as archive:
-        for member in archive:
-            content = member.linkname
-            if member.isreg() and not re.fullmatch(style.varying, member.name):
-                content = hashlib.sha256(archive.extractfile(member).read()).hexdigest()
-            found[member.name] = (member.type, oct(member.mode & 0o7777), member.uid, member.gid, content)
-        export.stdout.read()
-    assert export.returncode == 0
-    daemon.docker("rm", "-v", container)
-    # Which name of a hard-linked file comes first is up to the engine.
-    found.update({name: found[entry[-1]] for name, entry in found.items() if entry[0] == tarfile.LNKTYPE})
-    return {name: entry for name, entry in found.items() if not CONTAINER_FILES.fullmatch(name)}
+def listing(daemon, directory, style, since):
+    """Describes each file of the image `style`. Those that were created after `since` also get a checksum."""
+    buildlib.write_tree(directory, {"Dockerfile": f"""
+        FROM debian AS list
+        RUN --mount=from=style,target=/image cd /image && \\
+            find . -mindepth 1 -printf '%y %m %U:%G %P -> %l\\n' >/files && \\
+            find . -type f -newerct @{since} -printf '%P\\0' | xargs -0r sha256sum >/sums
+        FROM scratch
+        COPY --from=list /files /sums /
+        """})
+    buildlib.build(daemon, directory, "-o", directory, client="buildx")
+    sums = (directory / "sums").read_text().splitlines()
+    assert sums
+    return {*(directory / "files").read_text().splitlines(),
+            *(line for line in sums if not re.fullmatch(style.varying, line.split(maxsplit=1)[1]))}
 
 
 @pytest.mark.parametrize("name", STYLES)
 def test_the_image_equals_that_of_dockerd(engines, tmp_path, name):
     style = STYLES[name]
     dockerfile = re.sub(r"(?m)^ {8}", "", style.files["Dockerfile"])
-    context = buildlib.write_tree(tmp_path, {**style.files, "Dockerfile": dockerfile})
-    configs, listings = [], []
+    context = buildlib.write_tree(tmp_path / "context", {**style.files, "Dockerfile": dockerfile})
+    configs, listings, since = [], [], time.time()
     for engine in engines:
         buildlib.build(engine, context, "-t", "style", *style.flags, client="buildx", cwd=context)
         assert buildlib.output_of(engine, "style", *style.check[0]) == style.check[1]
         image = buildlib.inspect(engine, "style")
         configs.append({"Author": image["Author"], **{key: image["Config"].get(key) or None for key in CONFIG_KEYS}})
-        listings.append(listing(engine, "style", style))
+        listings.append(listing(engine, tmp_path / f"listing-{len(listings)}", style, since))
     assert configs[0] == configs[1]
-    ours, theirs = listings
-    assert {path: (ours.get(path), theirs.get(path)) for path in {*ours, *theirs}
-            if ours.get(path) != theirs.get(path)} == {}
+    assert listings[0] == listings[1]

@@ -75,7 +75,7 @@ ROOMS = {
         "dockerfile": [],
         "cache": [],
         "common": ["cache"],
-        "plan": ["dockerfile", "common"],
+        "plan": ["dockerfile", "cache", "common"],
         "files": ["cache", "common", "plan"],
         "source": ["cache", "common", "plan", "files"],
         "run": ["cache", "common", "plan", "files"],
