@@ -195,6 +195,7 @@ def test_a_local_image_of_another_platform_is_used_only_if_none_was_requested(ho
     assert "not found" in build(host, tmp_path, f"--platform=linux/{NATIVE}", fails=True)
 
 
+@pytest.mark.slow
 def test_a_base_image_can_be_named_by_its_id(host, tmp_path):
     write_tree(tmp_path, {"Dockerfile": f"FROM {inspect(host, IMAGE)['Id']}\nRUN true\n"})
     build(host, tmp_path, "--pull")
@@ -203,6 +204,7 @@ def test_a_base_image_can_be_named_by_its_id(host, tmp_path):
 
 
 @pytest.mark.parametrize("direction", ["pull", "push"])
+@pytest.mark.slow
 def test_a_transfer_ends_when_the_client_leaves(host, context, repo, direction):
     stalled, hung_up = threading.Event(), threading.Event()
 
@@ -291,6 +293,7 @@ def test_oci_and_docker_archives_are_read_by_other_programs(host, context, tmp_p
     ("compression=uncompressed,force-compression=true", ["", ""]),
     ("compression=zstd,force-compression=true", ["+zstd", "+zstd"]),
     ("compression-level=0", ["+gzip", "+gzip"])])
+@pytest.mark.slow
 def test_layers_are_compressed_as_requested(host, context, tmp_path, repo, options, suffixes):
     host.fake.image(repo, layers=(4001,))
     write_tree(context, {"Dockerfile": f"FROM {host.fake.name}/x:{repo}\nCOPY data /\n"})
@@ -385,7 +388,7 @@ def staged(tmp_path, **changes):
 
 
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
-@pytest.mark.parametrize("kind", ["inline", "min", "max"])
+@pytest.mark.parametrize("kind", ["inline", pytest.param("min", marks=pytest.mark.slow), "max"])
 def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, client):
     name, context = f"{PLAIN}/{repo}", staged(tmp_path)
     cache = name if kind == "inline" else f"{name}:cache"
@@ -402,6 +405,7 @@ def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, clien
     assert (output_of(second, repo, "cat", "/other") == output_of(host, name, "cat", "/tool")) == (kind == "max")
 
 
+@pytest.mark.slow
 def test_each_platform_of_an_index_has_its_inline_cache(host, second, tmp_path, repo):
     name = f"{PLAIN}/{repo}"
     write_tree(tmp_path, {"Dockerfile": PER_PLATFORM["Dockerfile"].replace("/arch", f"/{repo}")})
@@ -418,6 +422,7 @@ def test_a_classic_build_uses_the_inline_cache_of_a_local_image(host, tmp_path, 
     assert inspect(host, f"{repo}:again")["RootFS"] == inspect(host, repo)["RootFS"]
 
 
+@pytest.mark.slow
 def test_a_failed_cache_export_fails_the_build_unless_that_is_ignored(host, context, repo):
     to = f"type=registry,ref={GUARDED}/{repo}"
     log_in(host, "shoal", False)
@@ -431,6 +436,7 @@ def test_a_failed_cache_export_fails_the_build_unless_that_is_ignored(host, cont
     assert "is not an image" in buildlib.command(host, "classic", "pull", f"{GUARDED}/{repo}", fails=True)
 
 
+@pytest.mark.slow
 def test_a_cache_may_have_more_layers_than_an_image(host, tmp_path, repo):
     stages = "".join(f"FROM scratch AS s{s}\n" + "".join(f"COPY <<EOF /{i}\n{repo}{s}\nEOF\n" for i in range(65))
                      for s in range(2))
