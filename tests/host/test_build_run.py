@@ -109,7 +109,8 @@ def test_a_step_is_not_a_container_and_has_no_events(daemon, tmp_path):
 
 
 def test_the_user_comes_from_the_image(daemon, tmp_path):
-    output = run(daemon, tmp_path, "RUN echo app:x:7:8::/srv:/bin/sh >>/etc/passwd; echo extra:x:9:app,root >>/etc/group\n"
+    output = run(daemon, tmp_path, "RUN echo app:x:7:8::/srv:/bin/sh >>/etc/passwd\n"
+                                   "RUN echo extra:x:9:app,root >>/etc/group\n"
                                    "RUN echo root=$(id -G)\n"
                                    "USER app\nRUN echo $(id -u):$(id -g):$(id -G):$HOME\n"
                                    "USER ghost\nRUN true\n", fails=True)
@@ -274,7 +275,7 @@ def test_some_secrets_cannot_be_variables(daemon, tmp_path, value, message):
                           f"id=s,src={tmp_path}/value", fails=True)
 
 
-@pytest.mark.peers
+@pytest.mark.slow
 def test_the_ssh_agent_is_forwarded(daemon, tmp_path):
     if not (ssh_add := shutil.which("ssh-add")):
         pytest.skip("needs openssh-client")
