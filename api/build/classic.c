@@ -15,6 +15,7 @@
 #include "agent/engine/engine_build.h"
 #include "api/build/classic_options.h"
 #include "api/build/classic_output.h"
+#include "api/build/classic_upload.h"
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "builder/buildkit/session.h"
@@ -60,6 +61,8 @@ static int client_upload(const struct build_client *c, const char *url, struct c
 {
 	struct classic_build *b = container_of(c, struct classic_build, client);
 
+	if (b->options.takes_upload)
+		return classic_upload_take(b->options.takes_upload, cancel, ret, e);
 	if (!b->options.has_upload || b->body_opened)
 		return err_set(e, -ENOENT, "the request has no upload %.200s", url);
 	b->body_opened = true;
@@ -84,8 +87,7 @@ static void client_init(struct classic_build *b, const struct session *session)
 	} else {
 		b->ops.login = client_login;
 	}
-	if (!session || b->options.has_upload)
-		b->ops.upload = client_upload;
+	b->ops.upload = client_upload;
 	b->client.ops = &b->ops;
 }
 
@@ -127,18 +129,14 @@ static int build_run_traced(struct classic_build *b, struct err *e)
 	return rc;
 }
 
-static void classic_thread(void *arg, struct cancel *stopping)
+static void classic_serve(struct classic_build *b, const struct session *session)
 {
-	struct classic_build *b = arg;
 	struct build_failure failure = {0};
-	struct session *session = NULL;
 	struct err e = ERR_INIT;
-	int rc = b->options.session ? session_find(b->options.session, &b->cancel, &session, &e) : 0;
+	int rc;
 
 	client_init(b, session);
-	if (rc == 0)
-		rc = b->out.classic ? build_run(b, classic_output_sink(&b->out), &e)
-				    : build_run_traced(b, &e);
+	rc = b->out.classic ? build_run(b, classic_output_sink(&b->out), &e) : build_run_traced(b, &e);
 	if (b->build)
 		failure = build_failure(b->build);
 	e.code = rc;
@@ -147,6 +145,21 @@ static void classic_thread(void *arg, struct cancel *stopping)
 	else if (!classic_output_failure(&b->out, &failure, &e))
 		b->refusal = e;
 	build_free(b->build);
+}
+
+static void classic_thread(void *arg, struct cancel *stopping)
+{
+	struct classic_build *b = arg;
+	const struct classic_options *o = &b->options;
+	struct session *session = NULL;
+
+	if (o->session)
+		(void)session_find(o->session, &b->cancel, &session,
+				   b->refusal.code ? NULL : &b->refusal);
+	if (!b->refusal.code && o->offers_upload)
+		(void)classic_upload_offer(o->offers_upload, b->connection, &b->cancel, &b->refusal);
+	else if (!b->refusal.code)
+		classic_serve(b, session);
 	session_unref(session);
 	(void)uv_async_send(&b->finished);
 }
@@ -244,9 +257,10 @@ static void post_build(struct api_req *r)
 	b->engine = r->ctx;
 	cancel_init(&b->cancel);
 	status_init(&b->status);
-	if (classic_options_read(r, &b->options, &r->err) < 0) {
+	/* The docker CLI hangs if its build is refused before its session has connected. */
+	if (classic_options_read(r, &b->options, &b->refusal) < 0 && !b->options.session) {
+		api_reply_error(r, &b->refusal);
 		classic_free(b);
-		api_reply_error(r, &r->err);
 		return;
 	}
 	b->out = (struct classic_output){.cancel = &b->cancel,

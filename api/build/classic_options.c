@@ -168,17 +168,22 @@ static int context_read(const struct http_query *q, struct classic_options *o, s
 {
 	const char *version = str_or_empty(http_query_get(q, "version"));
 	const char *remote = str_or_empty(http_query_get(q, "remote"));
+	const char *id = str_or_empty(http_query_get(q, "buildid"));
 
 	o->request.classic = strcmp(version, "2") != 0;
 	if (o->request.classic && *version && strcmp(version, "1") != 0)
 		return err_set(e, -EINVAL, "invalid version \"%.40s\": it must be 1 or 2", version);
-	if (strcmp(remote, REMOTE_UPLOAD) == 0)
-		return err_set(e, -ENOSYS,
-			       "a context in a separate request (remote=" REMOTE_UPLOAD
-			       ") is not supported; build a directory, or set DOCKER_BUILDKIT=0");
 	o->session = o->request.classic ? NULL : arg_copy(q, "session");
 	o->has_upload = !*remote;
 	o->request.dockerfile = arg_copy(q, "dockerfile");
+	if (strncmp(id, REMOTE_UPLOAD ":", strlen(REMOTE_UPLOAD ":")) == 0)
+		o->offers_upload = xstrdup(id + strlen(REMOTE_UPLOAD ":"));
+	if (strcmp(remote, REMOTE_UPLOAD) == 0) {
+		if (!*id)
+			return err_set(e, -EINVAL, "remote=" REMOTE_UPLOAD " needs a buildid");
+		o->takes_upload = xstrdup(id);
+		remote = "";
+	}
 	if (strcmp(remote, REMOTE_SESSION) != 0) {
 		o->request.context = xstrdup(*remote ? remote : BUILD_UPLOAD_PREFIX "body");
 		return 0;
@@ -263,6 +268,8 @@ void classic_options_done(struct classic_options *o)
 	table_done(&build_request_table, &o->request);
 	table_done(&build_targets_table, &o->exports.outputs);
 	table_done(&build_targets_table, &o->exports.cache_to);
+	free(o->takes_upload);
+	free(o->offers_upload);
 	free(o->session);
 	mem_burn(o->logins, strlen(str_or_empty(o->logins)));
 }

@@ -11,6 +11,8 @@ struct classic_options {
 	struct build_exports exports;
 	bool quiet;
 	bool has_upload; /* the body is the context */
+	/* See classic_upload.h. Both are build IDs, or NULL. */
+	char *takes_upload, *offers_upload;
 	char *session;   /* version=2 only; may be NULL */
 	char *logins;    /* the header X-Registry-Config, or NULL */
 };

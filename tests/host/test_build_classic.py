@@ -24,6 +24,7 @@ from waiting import wait_for
 pytestmark = needs.ENGINE
 
 LIMIT_CLASSIC_QUIET_OUTPUT = 1 << 20
+LIMIT_CLASSIC_UPLOAD_MS = 10000
 APP = {"Dockerfile": f"FROM {IMAGE}\nARG WORD=none\nCOPY file /\nRUN echo $WORD | tee -a /file\n", "file": "text\n"}
 
 
@@ -72,10 +73,10 @@ def test_the_docker_cli(daemon, tmp_path):
     output = build(daemon, context, *flags, client="classic")
     image = inspect(daemon, "app")
     assert re.sub(r"> [0-9a-f]{12}\n", "> ID\n", output[output.index("Step 1/"):]).splitlines() == [
-        f"Step 1/4 : FROM {IMAGE}", " ---> ID", "Step 2/4 : ARG WORD=none", " ---> ID",
-        "Step 3/4 : COPY file /", " ---> ID", "Step 4/4 : RUN echo $WORD | tee -a /file", "one", " ---> ID",
-        f"Successfully built {image['Id'][7:19]}", "Successfully tagged app:latest",
-        "Successfully tagged example.com/app:2"]
+        f"Step 1/5 : FROM {IMAGE}", " ---> ID", "Step 2/5 : ARG WORD=none", " ---> ID",
+        "Step 3/5 : COPY file /", " ---> ID", "Step 4/5 : RUN echo $WORD | tee -a /file", "one", " ---> ID",
+        "Step 5/5 : LABEL a=b", " ---> ID", f"Successfully built {image['Id'][7:19]}",
+        "Successfully tagged app:latest", "Successfully tagged example.com/app:2"]
     assert (tmp_path / "id").read_text() == image["Id"] and image["Config"]["Labels"] == {"a": "b"}
     assert output_of(daemon, "example.com/app:2", "cat", "/file") == "text\none"
     assert len(cached_steps(build(daemon, context, *flags, client="classic"))) >= 2
@@ -137,13 +138,13 @@ def test_compressed_contexts(daemon, compression):
     ({"t": "Upper"}, 400, "lowercase"), ({"t": "a,b"}, 400, "invalid reference"),
     ({"t": "a@sha256:" + "0" * 64}, 400, "digest"), ({"buildargs": "[]"}, 400, "buildargs"),
     ({"labels": '{"a":1}'}, 400, "labels"), ({"cachefrom": "[1]"}, 400, "cachefrom"), ({"memory": "x"}, 400, "memory"),
-    ({"ulimits": "[1]"}, 400, "ulimits"), ({"version": "3"}, 400, "version"), ({"platform": "a/b/c/d"}, 400, "a/b/c"),
+    ({"ulimits": "[1]"}, 400, "ulimits"), ({"version": "3"}, 400, "version"), ({"platform": "linux/"}, 400, "linux/"),
     ({"isolation": "hyperv"}, 400, "isolation"), ({"outputs": "[{}]"}, 400, "outputs"),
-    ({"remote": "client-session"}, 400, "session"), ({"remote": "upload-request"}, 501, "upload-request"),
-    ({"dockerfile": "Missing"}, 500, "Missing"),
+    ({"remote": "client-session"}, 400, "session"), ({"remote": "upload-request"}, 400, "buildid"),
+    ({"dockerfile": "Missing"}, 400, "Missing"),
 ], ids=lambda value: next(iter(value)) if isinstance(value, dict) else "")
 def test_invalid_requests(daemon, query, status, words):
-    found, messages = post(daemon, steps(), **query)
+    found, messages = post(daemon, tar_of({"Dockerfile": "FROM scratch\nENV A=1\n"}), **query)
     assert found == status and words in messages[0]["message"], messages
 
 
@@ -194,6 +195,22 @@ def test_version_2(daemon):
     assert messages[-1] == {"id": "moby.image.id", "aux": {"ID": inspect(daemon, "v2")["Id"]}}
     post(daemon, tar_of(APP), version=2, outputs='[{"Type":"image","Attrs":{"name":"named"}}]')
     assert output_of(daemon, "named", "cat", "/file") == "text\nnone"
+
+
+def test_a_context_in_a_second_request(daemon):
+    requests = [(None, {"remote": "upload-request", "buildid": "one"}), (tar_of(APP), {"buildid": "upload-request:one"})]
+    for order in (requests, reversed(requests)):
+        connections = [request(daemon, body, version=2, **query) for body, query in order]
+        responses = [connection.getresponse() for connection in connections]
+        assert [response.status for response in responses] == [200, 200]
+        assert b"moby.image.id" in b"".join(response.read() for response in responses)
+
+
+@pytest.mark.slow
+def test_a_build_and_its_context_do_not_wait_forever(daemon):
+    for connection in [request(daemon, None, version=2, remote="upload-request", buildid="one"),
+                       request(daemon, tar_of(APP), version=2, buildid="upload-request:two")]:
+        assert f"did not arrive within {LIMIT_CLASSIC_UPLOAD_MS // 1000} s" in connection.getresponse().read().decode()
 
 
 def test_cache_from_an_image_of_another_daemon(daemon, tmp_path):

@@ -60,7 +60,7 @@ CASES = {
     "COPY <<END x/file\ntext\nEND": {"x": DIR, "x/file": FILE + "text\n"},
     "COPY --chmod=755 --chown=app <<one <<two ./\n1\none\n2\ntwo": {"one": "755 1200:1300 1\n",
                                                                     "two": "755 1200:1300 2\n"},
-    "COPY --link --chown=1:2 a.txt x/": {"x": "dir 755 1:2", "x/a.txt": "644 1:2 a"},
+    "COPY --link a.txt x/": {"x": DIR, "x/a.txt": FILE + "a"},
     **{f"ADD archive{suffix} .": ARCHIVE for suffix in ("", ".gz", ".bz2", ".xz")},
     "ADD archive.x? a.txt ./": {**ARCHIVE, "a.txt": FILE + "a"},
     "ADD tree/sub not-an-archive.tar.gz ./": {"c.md": FILE + "c", "not-an-archive.tar.gz": FILE + "text"},
@@ -68,7 +68,7 @@ CASES = {
     "USER app\nWORKDIR x/y\nUSER root": {"x": APP_DIR, "x/y": APP_DIR},
     "RUN ln -s real l\nWORKDIR l/x": {"l": "0:0 -> real", "real": DIR, "real/x": DIR},
 }
-# dockerd 26.1 is too old for these.
+# dockerd 26.1 is too old for these, and treats --link as an ordinary copy.
 NEWER_CASES = {
     "COPY a.txt x/.": {"x": DIR, "x/a.txt": FILE + "a"},
     "COPY --chmod=go-rX,u+x tree .": {**TREE, "sub": "dir 700 0:0", "sub/c.md": "700 0:0 c", "run.sh": "700 0:0 #!"},
