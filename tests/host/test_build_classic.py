@@ -198,7 +198,8 @@ def test_version_2(daemon):
 
 
 def test_a_context_in_a_second_request(daemon):
-    requests = [(None, {"remote": "upload-request", "buildid": "one"}), (tar_of(APP), {"buildid": "upload-request:one"})]
+    requests = [(None, {"remote": "upload-request", "buildid": "one"}),
+                (tar_of(APP), {"buildid": "upload-request:one"})]
     for order in (requests, reversed(requests)):
         connections = [request(daemon, body, version=2, **query) for body, query in order]
         responses = [connection.getresponse() for connection in connections]

@@ -12,6 +12,7 @@ import pytest
 from apilib import Dockerd
 from buildlib import CLIENTS, build, cached_steps, image_files, write_tree
 from enginelib import IMAGE, TOP
+from registrylib import host_in_memory
 
 pytestmark = needs.ENGINE + needs.SHOAL
 
@@ -226,3 +227,23 @@ def test_large_files_zstd_and_capabilities(daemon, tmp_path):
     files = image_files(daemon, "large")
     assert files["x/large"].pax_headers["content"] == large
     assert files["x/server"].pax_headers["SCHILY.xattr.security.capability"].encode() == capability
+
+
+def test_a_deep_tree(daemon, tmp_path):
+    path = "a/" * 120
+    build(daemon, write_tree(tmp_path, {"Dockerfile": (
+        f"FROM {IMAGE} AS deep\nRUN mkdir -p /s/{path} && touch /s/{path}f\n"
+        f"FROM {IMAGE}\nCOPY --from=deep /s /d\nRUN test -f /d/{path}f\n")}))
+    write_tree(tmp_path, {f"{path}f": "", "Dockerfile": f"FROM scratch\nCOPY a /{path}\n"})
+    assert "directories deep" in build(daemon, tmp_path, fails=True)
+
+
+@pytest.mark.slow
+def test_a_full_disk_fails_only_the_step(tmp_path):
+    context = write_tree(tmp_path / "context", {
+        "bomb": archive_of([("f", tarfile.REGTYPE, 0o644, "x" * (40 << 20))], "gz"), "large": "x" * (12 << 20)})
+    with host_in_memory(tmp_path, "32m") as host:
+        for step in ("ADD bomb /", "COPY large /a/\nCOPY large /b"):
+            write_tree(context, {"Dockerfile": f"FROM scratch\n{step}\n"})
+            assert "No space left on device" in build(host, context, fails=True)
+        build(host, write_tree(context, {"Dockerfile": "FROM scratch\nCOPY bomb /\n"}))
