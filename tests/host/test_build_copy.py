@@ -5,7 +5,6 @@ import os
 import subprocess
 import tarfile
 
-import cgrouplib
 import needs
 import outside
 import pytest
@@ -141,7 +140,6 @@ def dockerd(tmp_path_factory):
         yield peer
     finally:
         peer.run("system", "prune", "-af", timeout=300)
-        cgrouplib.remove_tree(f"{peer.cgroup}/buildkit")
         peer.close()
 
 
