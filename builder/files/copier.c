@@ -104,7 +104,7 @@ static int copier_owner_and_mode(const struct copier *c, const struct stat *st, 
 	struct files_owner owner = c->o->owner;
 	mode_t mode = st->st_mode;
 
-	if (!owner.set && c->o->source_owners)
+	if (!owner.set)
 		owner = (struct files_owner){true, st->st_uid, st->st_gid};
 	if (fchownat(c->dir, c->name, owner.uid, owner.gid, AT_SYMLINK_NOFOLLOW) < 0)
 		return copier_failed(c, "set the owner of", e);

@@ -8,10 +8,9 @@
 
 struct copy_options {
 	int root;
-	int upper;        /* the upper directory if `root` is an overlay; otherwise -1 */
-	const char *dest; /* as in plan_copy */
-	struct files_owner owner; /* of the copies and of created parent directories */
-	bool source_owners;       /* without `owner`, keep the owners instead of using root */
+	int upper;                /* the upper directory if `root` is an overlay; otherwise -1 */
+	const char *dest;         /* as in plan_copy */
+	struct files_owner owner; /* replaces the owners, and owns created parent directories */
 	bool with_top;     /* the destination also gets the metadata of a matching directory */
 	const char *chmod; /* a valid mode, or NULL */
 	struct cancel *cancel;

@@ -1,5 +1,6 @@
 /*
- * COPY, ADD and WORKDIR as steps: each mounts one workspace, changes it and commits it. See files.h.
+ * COPY, ADD and WORKDIR as steps: each mounts one workspace, changes it and commits it. See
+ * files.h.
  */
 #include "builder/files/files.h"
 
@@ -20,21 +21,20 @@ static int item_add_match(void *arg, const struct files_match *m, struct err *e)
 	return rc == 0 ? copier_match(arg, m, e) : MIN_OF(rc, 0);
 }
 
-static int item_copy(struct copy_options o, const struct plan_copy *copy,
+static int item_copy(struct copy_options *o, const struct plan_copy *copy,
 		     const struct plan_copy_item *item, const struct build_tree *tree,
 		     struct err *e)
 {
 	if (!tree)
-		return copier_document(&o, &item->file, e);
-	o.source_owners = item->input.kind == PLAN_STAGE;
-	return files_select(&(struct files_selection){.root = tree->root,
-						      .path = item->path,
-						      .copy = copy,
-						      .cancel = o.cancel,
-						      .each = item->unpack ? item_add_match
-									   : item_copy_match,
-						      .arg = &o},
-			    e);
+		return copier_document(o, &item->file, e);
+	return files_select(
+		&(struct files_selection){.root = tree->root,
+					  .path = item->path,
+					  .copy = copy,
+					  .cancel = o->cancel,
+					  .each = item->unpack ? item_add_match : item_copy_match,
+					  .arg = o},
+		e);
 }
 
 /* Resolves --chown in `root`, or in `parent` if the copy is made on top of nothing. */
@@ -65,7 +65,7 @@ static int copy_items(const struct build_job *job, const struct plan_copy *copy,
 	if (rc == 0)
 		rc = copy_owner(job, copy, parent, root, &o.owner, e);
 	for (size_t i = 0; rc == 0 && i < copy->items.n; i++)
-		rc = item_copy(o, copy, &copy->items.v[i], trees[i], e);
+		rc = item_copy(&o, copy, &copy->items.v[i], trees[i], e);
 	return rc;
 }
 
@@ -123,12 +123,8 @@ static int dir_copy_match(void *arg, const struct files_match *m, struct err *e)
 int files_copy_dir(const struct build_tree *tree, const char *path, int dir, struct cancel *cancel,
 		   struct err *e)
 {
-	struct copy_options o = {.root = dir,
-				 .upper = -1,
-				 .dest = "/",
-				 .source_owners = true,
-				 .with_top = true,
-				 .cancel = cancel};
+	struct copy_options o = {
+		.root = dir, .upper = -1, .dest = "/", .with_top = true, .cancel = cancel};
 	const struct files_selection selection = {.root = tree->root,
 						  .path = path,
 						  .cancel = cancel,

@@ -18,7 +18,6 @@
 struct summary {
 	const struct build_tree *tree;
 	const struct files_match *match;
-	bool owners;
 	bool with_top; /* the metadata of a matching directory itself counts */
 	struct digest *all, *content;
 	char *block;
@@ -80,8 +79,8 @@ static int summary_visit(void *arg, const struct files_entry *f, struct err *e)
 	summary_add(s, 'p', f->path, strlen(f->path));
 	if (!*f->path && S_ISDIR(st->st_mode) && !s->with_top)
 		return 0;
-	n = snprintf(text, sizeof text, "%o %u %u %llu", st->st_mode, s->owners ? st->st_uid : 0,
-		     s->owners ? st->st_gid : 0, device ? (unsigned long long)st->st_rdev : 0);
+	n = snprintf(text, sizeof text, "%o %u %u %llu", st->st_mode, st->st_uid, st->st_gid,
+		     device ? (unsigned long long)st->st_rdev : 0);
 	summary_add(s, 's', text, (size_t)n);
 	if (S_ISLNK(st->st_mode)) {
 		n = readlinkat(f->dir, f->name, text, sizeof text);
@@ -125,7 +124,7 @@ int files_digest_item(const struct build_job *job, const struct plan_copy *copy,
 		      const struct plan_copy_item *item, const struct build_tree *tree,
 		      char ret[DIGEST_TEXT_LEN + 1], struct err *e)
 {
-	const struct summary s = {.tree = tree, .owners = item->input.kind == PLAN_STAGE};
+	const struct summary s = {.tree = tree};
 	const struct files_selection selection = {
 		.path = item->path, .copy = copy, .cancel = job->cancel};
 
@@ -135,7 +134,8 @@ int files_digest_item(const struct build_job *job, const struct plan_copy *copy,
 int files_digest_path(const struct build_job *job, const char *path, const struct build_tree *tree,
 		      char ret[DIGEST_TEXT_LEN + 1], struct err *e)
 {
-	const struct summary s = {.tree = tree, .owners = true, .with_top = true};
+	const struct summary s = {.tree = tree, .with_top = true};
 
-	return summary_run(s, (struct files_selection){.path = path, .cancel = job->cancel}, ret, e);
+	return summary_run(s, (struct files_selection){.path = path, .cancel = job->cancel}, ret,
+			   e);
 }

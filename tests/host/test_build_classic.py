@@ -33,7 +33,7 @@ def tar_of(files, compression=""):
     with tarfile.open(fileobj=data, mode=f"w:{compression}") as archive:
         for name, text in files.items():
             member = tarfile.TarInfo(name)
-            member.size = len(text)
+            member.size, member.uid = len(text), 1000
             archive.addfile(member, io.BytesIO(text.encode()))
     return data.getvalue()
 
@@ -115,6 +115,11 @@ def test_the_python_sdk(daemon, tmp_path):
             images.build(fileobj=io.BytesIO(text.encode()))
     with pytest.raises(docker_sdk.errors.APIError, match="400 .*unknown instruction"):
         images.build(fileobj=io.BytesIO(f"FROM {IMAGE}\nRUM true".encode()))
+
+
+def test_files_of_the_context_belong_to_root(daemon):
+    post(daemon, tar_of(APP), t="owners")
+    assert output_of(daemon, "owners", "stat", "-c", "%u", "/file") == "0"
 
 
 def test_settings_of_the_steps(daemon):

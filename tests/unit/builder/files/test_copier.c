@@ -58,11 +58,11 @@ static int copy_match(void *arg, const struct files_match *m, struct err *err)
 
 static int copy(const char *path, const char *to)
 {
-	struct copy_options o = {
-		.root = dest, .upper = -1, .dest = to, .source_owners = true, .cancel = &cancel};
+	struct copy_options o = {.root = dest, .upper = -1, .dest = to, .cancel = &cancel};
 	const struct plan_copy step = {0};
 
-	return files_select(&(struct files_selection){source, path, &step, &cancel, copy_match, &o}, &e);
+	return files_select(&(struct files_selection){source, path, &step, &cancel, copy_match, &o},
+			    &e);
 }
 
 /* Returns whether the digest of `path` differs from that of the previous call. */
