@@ -111,8 +111,9 @@ static int indexing_run(struct indexing *x, const struct build_result *result, b
 	size_t n = 0;
 	int rc = 0;
 
+	/* An inline cache is part of the image's ID, which a rebuild must not change. */
 	LIST_EACH (entry, &result->cache)
-		if (all || entry->final)
+		if ((all || entry->final) && (entry->stable || !x->image))
 			sorted[n++] = *entry;
 	qsort(sorted, n, sizeof *sorted, entry_order);
 	for (size_t i = 0; rc == 0 && i < n; i++)
