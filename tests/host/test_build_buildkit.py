@@ -15,7 +15,6 @@ import uuid
 from pathlib import Path
 
 import apilib
-import cgrouplib
 import needs
 import outside
 import pytest
@@ -325,5 +324,4 @@ def test_progress_looks_like_dockers(daemon, tmp_path, unique):
             for name in ours:
                 assert "FROM" in name or ours[name] == theirs[name], name
     finally:
-        cgrouplib.remove(f"{dockerd.cgroup}/buildkit")
         dockerd.close()
