@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <sys/socket.h>
 
+#include "base/clock.h"
 #include "base/limits/buildkit.h"
 #include "builder/builder.h"
 #include "builder/buildkit/buildkit.h"
@@ -331,15 +332,17 @@ static void a_vanished_client_cancels_the_build(void **state)
 	await(&build_freed);
 }
 
-/* The daemon waits for at most LIMIT_BUILDKIT_STOP_MS until the client disconnects. */
 static void a_stopping_daemon_says_so(void **state)
 {
 	struct grpc_call *solve = solve_start("b", "wait", NULL);
+	uint64_t stopped_ms;
 
 	await(&building);
+	stopped_ms = clock_mono_ms();
 	cancel_signal(&stopping);
 	assert_fails(solve, "shutting down");
 	await(grpc_conn_closed(conn));
+	assert_true(clock_mono_ms() - stopped_ms >= LIMIT_BUILDKIT_STOP_MS);
 }
 
 /* Starts a flood once Status is reading. Returns that call, after the build has begun to wait. */
@@ -407,13 +410,14 @@ static void unfinished_builds_are_limited(void **state)
 		grpc_call_free(solves[i]);
 }
 
-/* Both calls wait for LIMIT_BUILDKIT_PAIR_MS. */
 static void missing_builds_and_sessions_time_out(void **state)
 {
+	uint64_t started_ms = clock_mono_ms();
 	struct grpc_call *status = status_start("none"), *solve = solve_start("b", "", "none");
 
 	assert_fails(status, "no such build");
 	assert_fails(solve, "POST /session");
+	assert_true(clock_mono_ms() - started_ms >= LIMIT_BUILDKIT_PAIR_MS);
 }
 
 static int on_secret(struct grpc_call *call, void *arg, struct err *error)
