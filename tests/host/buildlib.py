@@ -41,7 +41,8 @@ def client_environment(daemon, client):
                 (plugins / f"docker-{name}").symlink_to(outside.docker_plugin(name, client == "buildx-newest"))
     return {"PATH": os.environ["PATH"], "HOME": str(daemon.root), "DOCKER_CONFIG": str(config),
             "DOCKER_HOST": f"unix://{daemon.sock}", "DOCKER_BUILDKIT": "0" if client == "classic" else "1",
-            "BUILDKIT_PROGRESS": "plain", "HTTP_PROXY": "http://127.0.0.1:9", "HTTPS_PROXY": "http://127.0.0.1:9"}
+            "BUILDKIT_PROGRESS": "plain", "HTTP_PROXY": "http://127.0.0.1:9", "HTTPS_PROXY": "http://127.0.0.1:9",
+            "LD_LIBRARY_PATH": os.environ.get("LD_LIBRARY_PATH", "")}
 
 
 def start(daemon, client, *args, env=None, **options):
