@@ -232,7 +232,7 @@ int client_session_open(struct client_session *s, const struct cli *c, struct bu
 		out->file.fd = -1;
 		out->is_directory = strcmp(spec->request.exporters.v[i].type, "local") == 0;
 		if (rc == 0 && *path && !out->is_directory)
-			rc = archive_file_open(&out->file, strcmp(path, "-") ? path : NULL, e);
+			rc = archive_file_open(&out->file, strcmp(path, "-") == 0 ? NULL : path, e);
 	}
 	return rc;
 }

@@ -98,7 +98,8 @@ int build_spec_context(struct build_spec *s, const char *name, const char *sourc
 		return 0;
 	}
 	/* The main context and the Dockerfile use these two names. */
-	mount = xasprintf("%s%s", strcmp(key, "context") && strcmp(key, "dockerfile") ? "" : "_",
+	mount = xasprintf("%s%s",
+			  strcmp(key, "context") == 0 || strcmp(key, "dockerfile") == 0 ? "_" : "",
 			  key);
 	local = xasprintf("local:%s", mount);
 	strmap_set(&s->contexts, mount, source);

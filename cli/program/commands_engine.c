@@ -73,6 +73,7 @@ static const struct flag load_flags[] = {
 	{"input", 'i', FLAG_STRING, "Read from tar archive file, instead of STDIN"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress the load output"},
 };
+#define NO_BUILD_LIMITS "limit the resources of a build through --cgroup-parent"
 static const struct flag build_flags[] = {
 	{"add-host", 0, FLAG_LIST, "Add a custom host-to-IP mapping (host:ip)"},
 	{"allow", 0, FLAG_LIST, "Allow a privileged feature (network.host, security.insecure)"},
@@ -87,7 +88,6 @@ static const struct flag build_flags[] = {
 	{"cgroup-parent", 0, FLAG_STRING, "Set the parent cgroup of RUN instructions"},
 	{"check", 0, FLAG_ABSENT, "Shoal has no build checks or outlines"},
 	{"file", 'f', FLAG_STRING, "Path to the Dockerfile, or \"-\" (default PATH/Dockerfile)"},
-	{"force-rm", 0, FLAG_BOOL, NULL},
 	{"iidfile", 0, FLAG_STRING, "Write the image ID to a file"},
 	{"label", 0, FLAG_LIST, "Set metadata for an image"},
 	{"load", 0, FLAG_BOOL, "Store the image in the daemon (the default without --output)"},
@@ -102,7 +102,6 @@ static const struct flag build_flags[] = {
 	{"pull", 0, FLAG_BOOL, "Always attempt to pull all referenced images"},
 	{"push", 0, FLAG_BOOL, "Push the image to its registry"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress the build output and print the image ID on success"},
-	{"rm", 0, FLAG_BOOL, NULL},
 	{"sbom", 0, FLAG_STRING, REFUSED("only false is accepted")},
 	{"secret", 0, FLAG_LIST, "Expose a secret to the build (id=NAME[,src=PATH|,env=VARIABLE])"},
 	{"shm-size", 0, FLAG_BYTES, "Size of /dev/shm in RUN instructions"},
@@ -110,6 +109,21 @@ static const struct flag build_flags[] = {
 	{"tag", 't', FLAG_LIST, "Name the image (NAME[:TAG])"},
 	{"target", 0, FLAG_STRING, "Set the stage to build"},
 	{"ulimit", 0, FLAG_LIST, "Ulimit options of RUN instructions"},
+
+	/* The flags of Docker's classic builder */
+	{"compress", 0, FLAG_ABSENT, "only the files that changed are sent"},
+	{"cpu-period", 0, FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"cpu-quota", 0, FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"cpu-shares", 'c', FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"cpuset-cpus", 0, FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"cpuset-mems", 0, FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"memory", 'm', FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"memory-swap", 0, FLAG_ABSENT, NO_BUILD_LIMITS},
+	{"force-rm", 0, FLAG_BOOL, "Has no effect: a build leaves no containers"},
+	{"isolation", 0, FLAG_ABSENT, "it is for Windows only"},
+	{"rm", 0, FLAG_BOOL, "Has no effect: a build leaves no containers"},
+	{"security-opt", 0, FLAG_ABSENT, "use RUN --security with --allow"},
+	{"squash", 0, FLAG_ABSENT, "copy the files into a final stage that is FROM scratch"},
 };
 static const struct flag builder_du_flags[] = {FORMAT, QUIET, NO_TRUNC};
 static const struct flag builder_prune_flags[] = {

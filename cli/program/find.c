@@ -164,10 +164,11 @@ char *command_near(const char *path)
 	char *found = NULL;
 	size_t best = TYPO_FAR;
 
-	for (const struct command *c = command_next(NULL); c; c = command_next(c)) {
+	/* An alias wins only if it is nearer than every name. */
+	for (const struct command *c = command_next(NULL); c; c = command_next(c))
 		near_one(path, c->path, &best, &found);
+	for (const struct command *c = command_next(NULL); c; c = command_next(c))
 		for (const char *p = name_next(c->aliases, NULL); p; p = name_next(c->aliases, p))
 			near_one(path, p, &best, &found);
-	}
 	return found;
 }

@@ -28,6 +28,7 @@ from enginelib import BUILD, IMAGE, TOP, kill
 pytestmark = needs.ENGINE
 
 LIMIT_CLIENT_DOCKERFILE = 16 << 20
+LIMIT_CLIENT_LOG_TAIL = 10
 LIMIT_CLIENT_SECRET = 500 << 10
 
 
@@ -114,7 +115,7 @@ def test_a_failure_shows_the_output_and_the_lines(engine, tmp_path):
     write_tree(tmp_path, {"Dockerfile": dockerfile("RUN seq 20; \\", "  exit 3", "# after"), "id": "stale"})
     output = build(engine, tmp_path, "--network=none", "--iidfile", tmp_path / "id", fails=True)
     tail = output.partition("------\n > ")[2]
-    assert re.findall(r"^\d\.\d{3} (\d+)$", tail, re.M) == [str(n) for n in range(11, 21)]
+    assert re.findall(r"^\d\.\d{3} (\d+)$", tail, re.M) == [str(n) for n in range(1, 21)][-LIMIT_CLIENT_LOG_TAIL:]
     assert "Dockerfile:3\n" in tail and "   3 | >>> RUN seq 20; \\\n   4 | >>>   exit 3\n   5 |     # after\n" in tail
     assert re.search(r"^ERROR: failed to build: failed to solve: process .* exit code: 3\n\Z", tail, re.M)
     assert not (tmp_path / "id").exists()

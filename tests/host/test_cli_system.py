@@ -37,7 +37,8 @@ def test_system_prune_removes_what_it_announces(daemon, shoal):
         "Total reclaimed space: 0B\n"
     assert shoal("system", "prune", "--filter", "label!=keep", stdin="y\n").startswith(
         "WARNING! This will remove:\n  - all stopped containers\n  - all networks not used by at least one container\n"
-        "  - all dangling images\n\n  Items to be pruned will be filtered with:\n  - label!=keep\n\n"
+        "  - all dangling images\n  - unused build cache\n"
+        "\n  Items to be pruned will be filtered with:\n  - label!=keep\n\n"
         f"Are you sure you want to continue? [y/N] Deleted Containers:\n{container}\n\n"
         f"Deleted Networks:\n{network}\n\n")
     said = shoal("system", "prune", "-f", "--volumes", "--filter", "label!=keep")

@@ -232,7 +232,7 @@ static void test_metadata_up_to_the_limit(void **state)
 	assert_ok(grpc_exchange(call, NULL, NULL, &note_table, &response, &e), &e);
 	assert_string_equal(response.text, "10000 last");
 	grpc_call_free(call);
-	while (metadata.n < 60000)
+	while (metadata.n / 2 * 32 < LIMIT_GRPC_METADATA) /* each pair counts 32 bytes more */
 		strs_add(&metadata, "key");
 	assert_int_equal(grpc_call_start(rig.client, "/t/Count", &metadata, NULL, &call, &e),
 			 -EMSGSIZE);

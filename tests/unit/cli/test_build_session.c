@@ -39,7 +39,7 @@ static void files_create(void)
 	static const char *const paths[] = {"context/file", "Dockerfile", "neighbour"};
 	const struct sockaddr_un agent = {AF_UNIX, "agent"};
 
-	strcpy(rig.dir, "/tmp/shoal-session-XXXXXX");
+	(void)snprintf(rig.dir, sizeof rig.dir, "/tmp/shoal-session-XXXXXX");
 	assert_non_null(mkdtemp(rig.dir));
 	assert_int_equal(chdir(rig.dir), 0);
 	assert_ok(dir_make("context", 0700, &e), &e);
