@@ -14,6 +14,7 @@
 
 static struct grpc_conn *control;
 static pthread_t acceptor;
+static int status_result;
 static int fds[2][2]; /* the connections to /grpc and /session */
 
 static int solve(struct grpc_call *call, void *arg, struct err *e)
@@ -23,7 +24,8 @@ static int solve(struct grpc_call *call, void *arg, struct err *e)
 
 static int status(struct grpc_call *call, void *arg, struct err *e)
 {
-	return cancel_wait(grpc_call_cancelled(call), 20 * LIMIT_CLIENT_STATUS_MS, e);
+	status_result = cancel_wait(grpc_call_cancelled(call), 20 * LIMIT_CLIENT_STATUS_MS, e);
+	return status_result;
 }
 
 static void *control_accept(void *arg)
@@ -59,10 +61,10 @@ static void test_the_wait_for_progress_is_limited(void **state)
 	}
 	assert_int_equal(pthread_create(&acceptor, NULL, control_accept, NULL), 0);
 	assert_int_equal(build_specs_run(&c, &spec, 1, DISPLAY_QUIET), 0);
-	assert_in_range(clock_mono_ms() - start_ms, LIMIT_CLIENT_STATUS_MS,
-			19 * LIMIT_CLIENT_STATUS_MS);
+	assert_true(clock_mono_ms() - start_ms >= LIMIT_CLIENT_STATUS_MS);
 	assert_int_equal(pthread_join(acceptor, NULL), 0);
 	grpc_conn_free(control);
+	assert_int_equal(status_result, -ECANCELED);
 	close(fds[1][0]);
 	table_done(&build_spec_table, &spec);
 	http_client_free(c.http);
