@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
@@ -19,7 +20,12 @@
 #include "base/limits/build_source.h"
 
 #define DATA_BYTES (256u << 10) /* in one packet */
+#define BURST_BYTES (32u << 10)
 #define NO_CONTENT UINT32_MAX
+
+#ifndef SYS_listxattrat
+#define SYS_listxattrat 465 /* Linux 6.13 */
+#endif
 
 /* The first path of a file that has several. */
 struct first_link {
@@ -35,10 +41,11 @@ struct sender {
 	struct grpc_call *call;
 	const struct filesync_source *source;
 	struct sync_meter meter;
-	struct buf packet;
-	uint8_t *data; /* DATA_BYTES */
+	struct buf burst; /* encoded packets, each after its length as a uint32_t */
+	uint8_t *data;    /* DATA_BYTES */
 
 	const struct filesync_root *root; /* the one that is being listed */
+	bool lacks_listxattrat;
 	struct first_link *links;
 	struct buf paths;   /* those of the files with content, with their prefixes */
 	struct buf offsets; /* for each ID, a uint32_t offset in `paths`, or NO_CONTENT */
@@ -50,18 +57,50 @@ struct sender {
 	struct err failure;
 };
 
+static int send_burst(struct sender *s, struct err *e)
+{
+	uint32_t n = 0;
+	int rc = 0;
+
+	for (size_t at = 0; rc == 0 && at < s->burst.len; at += sizeof n + n) {
+		memcpy(&n, s->burst.p + at, sizeof n);
+		rc = grpc_send_raw(s->call, s->burst.p + at + sizeof n, n, e);
+	}
+	sync_meter_add(&s->meter, s->burst.len);
+	buf_reset(&s->burst);
+	return rc;
+}
+
+/* Collects small packets, because sending each at once would wake the connection's thread for it.
+ */
 static int send_packet(struct sender *s, const struct sync_packet *p, struct err *e)
 {
-	buf_reset(&s->packet);
-	if (tlv_write(&sync_packet_table, p, &s->packet) < 0)
+	size_t start = s->burst.len;
+	uint32_t n = 0;
+
+	(void)buf_add(&s->burst, &n, sizeof n);
+	if (tlv_write(&sync_packet_table, p, &s->burst) < 0)
 		return err_set(e, -EMSGSIZE, "a file sync packet is too large");
-	sync_meter_add(&s->meter, s->packet.len);
-	return grpc_send_raw(s->call, buf_text(&s->packet), s->packet.len, e);
+	n = (uint32_t)(s->burst.len - start - sizeof n);
+	memcpy(s->burst.p + start, &n, sizeof n);
+	return s->burst.len < BURST_BYTES ? 0 : send_burst(s, e);
 }
 
 /* ---- The list ---- */
 
-/* Reads what it can of the attributes. No system call does this relative to a directory. */
+/* Returns true if the file certainly has no attributes. This is much faster than /proc. */
+static bool xattrs_absent(struct sender *s, const struct sync_file *f)
+{
+	long n;
+
+	if (s->lacks_listxattrat)
+		return false;
+	n = syscall(SYS_listxattrat, f->dir, f->name, AT_SYMLINK_NOFOLLOW, NULL, 0L);
+	s->lacks_listxattrat = n < 0 && (errno == ENOSYS || errno == EPERM);
+	return n == 0;
+}
+
+/* Reads what it can of the attributes. */
 static void xattrs_read(struct sender *s, const struct sync_file *f, struct sync_stat *ret)
 {
 	char path[32 + NAME_MAX], *names = (char *)s->data, *value = names + XATTR_LIST_MAX;
@@ -132,7 +171,7 @@ static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_st
 				  (uint64_t)st->st_mtim.tv_nsec);
 	ret->major = major(st->st_rdev);
 	ret->minor = minor(st->st_rdev);
-	if (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode))
+	if ((S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && !xattrs_absent(s, f))
 		xattrs_read(s, f, ret);
 	if (S_ISREG(st->st_mode) && st->st_nlink > 1)
 		ret->link = xstrdup(hard_link_find(s, st, ret->path));
@@ -189,7 +228,7 @@ static int list_all(struct sender *s, struct err *e)
 		s->root = &s->source->roots[i];
 		rc = list_root(s, e);
 	}
-	return rc < 0 ? rc : sync_packet_send(s->call, SYNC_STAT, 0, e);
+	return rc < 0 ? rc : send_packet(s, &(struct sync_packet){.type = SYNC_STAT}, e);
 }
 
 /* ---- Content ---- */
@@ -272,11 +311,12 @@ static bool requests_take(struct sender *s, struct buf *ret)
 
 static int requests_serve(struct sender *s, struct err *e)
 {
-	for (int rc = 0;;) {
+	for (;;) {
 		auto_buf batch = {0};
+		int rc = send_burst(s, e);
 
-		if (!requests_take(s, &batch))
-			return 0;
+		if (rc < 0 || !requests_take(s, &batch))
+			return rc;
 		for (size_t i = 0; rc == 0 && i < batch.len / sizeof(uint32_t); i++)
 			rc = content_send(s, ((const uint32_t *)batch.p)[i], e);
 		if (rc < 0)
@@ -309,7 +349,7 @@ int filesync_send(struct grpc_call *call, const struct filesync_source *source, 
 		.call = call,
 		.source = source,
 		.meter.progress = source->progress,
-		.packet = BUF_INIT(2 * DATA_BYTES),
+		.burst = BUF_INIT(2 * DATA_BYTES),
 		.data = xmalloc(DATA_BYTES),
 		.paths = BUF_INIT(LIMIT_SYNC_LIST),
 		.offsets = BUF_INIT(LIMIT_SYNC_FILES * sizeof(uint32_t)),
@@ -325,7 +365,7 @@ int filesync_send(struct grpc_call *call, const struct filesync_source *source, 
 	buf_done(&s.requests);
 	buf_done(&s.offsets);
 	buf_done(&s.paths);
-	buf_done(&s.packet);
+	buf_done(&s.burst);
 	free(s.data);
 	return rc;
 }

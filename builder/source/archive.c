@@ -124,8 +124,8 @@ static int extract_member(struct extraction *x, const struct tar_member *member,
 	struct tar_member m = *member;
 	int fd, rc, known = 0;
 
-	m.uid = geteuid();
-	m.gid = getegid();
+	if (x->job->request->classic)
+		m.uid = m.gid = 0;
 	m.xattrs = xattrs;
 	m.n_xattrs = 0;
 	for (size_t i = 0; i < member->n_xattrs; i++)
@@ -170,7 +170,8 @@ static int extract(const struct build_job *job, struct input *in, struct source_
 	int rc = tar_in_open(input_read, in, &x.tar, e);
 
 	tree->index = filesync_index_open(tree->dir->fd);
-	x.files = tar_extract_new(&(struct tar_extract_options){.open_dir = open_dir, .arg = &x});
+	x.files = tar_extract_new(
+		&(struct tar_extract_options){.open_dir = open_dir, .arg = &x, .owners = true});
 	if (rc == 0)
 		rc = extract_members(&x, e);
 	tar_extract_free(x.files);

@@ -19,6 +19,7 @@
 #include "builder/source/git_url.h"
 #include "builder/source/http.h"
 #include "builder/source/local.h"
+#include "runtime/container/root/path.h"
 
 #define IGNORE_FILE ".dockerignore"
 #define LOCAL_PREFIX "local:"
@@ -242,6 +243,18 @@ static int remote_stream(struct build_sources *s, struct build_vertex *v, struct
 	return rc < 0 ? rc : remote_prune(s, false, e);
 }
 
+/* buildx enforces such a policy by reading it through the daemon, which reports it as absent. */
+static void policy_warn(struct build_sources *s, struct build_vertex *v)
+{
+	auto_free char *path = xasprintf("%s.rego", s->dockerfile.name);
+	auto_free char *message =
+		xasprintf("%s is not enforced: Shoal does not support source policies", path);
+	auto_close int fd = path_open(s->remote->tree.root, path, O_PATH, 0);
+
+	if (fd >= 0 && !s->job->request->classic)
+		progress_warn(s->job->progress, v, &(struct build_warning){.message = message});
+}
+
 static int remote_load(struct build_sources *s, struct err *e)
 {
 	const char *url = s->job->request->context;
@@ -249,11 +262,13 @@ static int remote_load(struct build_sources *s, struct err *e)
 	bool git = git_url_is_context(url);
 	struct build_vertex *v = git ? VERTEX_START(s, "[internal] load git source %s", shown)
 				     : VERTEX_START(s, "[internal] load remote build context");
+	int rc = git ? remote_git(s, v, e) : remote_stream(s, v, e);
 
 	if (!s->dockerfile.vertex)
 		s->dockerfile.vertex = v;
-	return progress_end(s->job->progress, v, git ? remote_git(s, v, e) : remote_stream(s, v, e),
-			    e);
+	if (rc == 0)
+		policy_warn(s, v);
+	return progress_end(s->job->progress, v, rc, e);
 }
 
 int sources_dockerfile(struct build_sources *s, const struct build_dockerfile **ret, struct err *e)

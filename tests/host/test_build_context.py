@@ -148,7 +148,7 @@ def add(tmp_path, arguments):
 
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_sends_only_what_changed(daemon, tmp_path, client):
-    write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY used /c/\n", "used/large": "x" * 1000000,
+    write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY used /c/\n", "used/large": os.urandom(1000000),
                           "used/small": "1", "used/gone": "", "unused": "x" * 5000000})
     assert 1e6 <= transferred(build(daemon, tmp_path, client=client)) < 2e6
     output = build(daemon, tmp_path, client=client)
@@ -231,7 +231,7 @@ def test_archive(daemon, compression):
     data = archive({"./Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.*\nd/*\n!d/keep", "d/keep": compression,
                     "d/drop": "", "hard": {"type": tarfile.LNKTYPE, "linkname": "d/keep"}}, compression)
     members = built(daemon, "-", data=data)[0]
-    assert set(members) == {"d", "d/keep", "hard"} and members["hard"].uid == 0
+    assert set(members) == {"d", "d/keep", "hard"} and members["hard"].uid == 7
     assert members["d/keep"].pax_headers["content"] == compression.encode()
 
 
@@ -260,6 +260,11 @@ def test_archive_without_padding(daemon):
     data = archive({"Dockerfile": COPY_ALL})[:512 + len(COPY_ALL)]
     for sent in (data, gzip.compress(data)):
         assert contents(daemon, "-", data=sent) == {"Dockerfile": COPY_ALL}
+
+
+def test_warns_of_a_source_policy(daemon):
+    data = archive({"Dockerfile": COPY_ALL, "Dockerfile.rego": ""})
+    assert "Dockerfile.rego is not enforced" in build(daemon, "-", data=data)
 
 
 def test_later_members_replace_earlier_ones(daemon):
