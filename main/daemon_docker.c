@@ -34,6 +34,11 @@ const struct docker_setting daemon_docker_settings[] = {
 	 "only the size of the build cache can be set, with gc.enabled, gc.defaultMaxUsedSpace, "
 	 "gc.defaultReservedSpace or gc.defaultKeepStorage",
 	 WARN},
+	{"builder.entitlements",
+	 {NULL},
+	 "Shoal cannot forbid them: every client of the API can grant network.host and "
+	 "security.insecure to its builds",
+	 REFUSE},
 	{"cluster-advertise", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store-opts", {NULL}, "use swarm init and swarm join", REFUSE},
@@ -324,6 +329,24 @@ static void builder_gc_as_flag(json_t *root)
 		(void)json_object_del(builder, "gc");
 }
 
+/* Moves the entitlements that `builder` does not allow to a key of their own, to be refused. */
+static void builder_entitlements_lift(json_t *root)
+{
+	json_t *builder = json_object_get(root, "builder"), *entitlements, *allowed;
+	const char *key, *name;
+	void *next;
+
+	json_object_foreach_safe(builder, next, key, entitlements)
+	{
+		if (strcasecmp(key, "entitlements") != 0 || !json_is_object(entitlements))
+			continue;
+		json_object_foreach (entitlements, name, allowed)
+			if (!json_is_true(allowed) && !json_is_null(allowed))
+				(void)json_object_set(root, "builder.entitlements", entitlements);
+		(void)json_object_del(builder, key);
+	}
+}
+
 void daemon_docker_as_flags(json_t *root)
 {
 	static const struct {
@@ -352,6 +375,7 @@ void daemon_docker_as_flags(json_t *root)
 	pools_as_flags(json_object_get(root, "default-address-pools"));
 	host_gateway_as_list(root);
 	builder_gc_as_flag(root);
+	builder_entitlements_lift(root);
 	/* This is the only setting in which an empty list differs from the default. */
 	if (json_is_array(cdi) && !json_array_size(cdi))
 		(void)json_array_append_new(cdi, json_string(""));

@@ -270,6 +270,9 @@ def test_the_least_recently_used_steps_are_evicted(host, tmp_path):
     ({"builder": {"gc": {"enabled": False}}}, 0, None),
     ({"builder": {"gc": {"defaultMaxUsedSpace": "2GB", "defaultReservedSpace": "1GB"}}}, 0, None),
     ({"builder": {"gc": {"policy": [{"all": True}]}}}, 0, "ignoring the setting builder"),
+    ({"builder": {"entitlements": {"network-host": True, "security-insecure": True}}}, 0, None),
+    ({"builder": {"entitlements": {"network-host": False, "security-insecure": True}}}, 1, "builder.entitlements"),
+    ({"builder": {"Entitlements": {"security-insecure": False}}}, 1, "builder.entitlements"),
     ({"builder": {"gc": {"defaultKeepStorage": "much"}}}, 1, 'not "much"')])
 def test_the_settings_are_validated(tmp_path, settings, status, message):
     (tmp_path / "daemon.json").write_text(json.dumps(settings))
