@@ -56,9 +56,16 @@ static void call_finished(uv_async_t *finished)
 static int call_start(struct engine *e, cache_operation *operation, struct build_prune *which,
 		      engine_cache_listed done, void *arg, struct err *err)
 {
-	struct cache_call *c = xcalloc(1, sizeof *c);
+	struct cache_call *c;
 	int rc;
 
+	/* GET /system/df gets here after other jobs, by which time the builder may be freed. */
+	if (e->closing) {
+		strs_done(&which->filters);
+		return err_set(err, -ESHUTDOWN,
+			       "cannot use the build cache: the daemon is shutting down");
+	}
+	c = xcalloc(1, sizeof *c);
 	*c = (struct cache_call){.engine = e,
 				 .cache = builder_cache(engine_builder(e)),
 				 .operation = operation,

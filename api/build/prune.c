@@ -86,8 +86,7 @@ static int selectors_read(const struct filters *f, struct strs *ret, struct err 
 			selector_write(fields[i], str_or_empty(filters_value(f, fields[i], 0)),
 				       &text);
 	}
-	/* `system prune` passes on its label filters. No entry has a label, so this matches none.
-	 */
+	/* `system prune` passes on its label filters. No entry has a label, so none matches. */
 	if (filters_has(f, "label"))
 		selector_write("type", "", &text);
 	if (buf_status(&text) < 0)
