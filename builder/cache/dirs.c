@@ -136,8 +136,7 @@ static int opening_create(const struct opening *o, struct dir_entry **ret, struc
 	dir = dir_entry_add(o->lease->cache, id);
 	memcpy(dir->key, o->key, sizeof dir->key);
 	dir->type = o->options->type;
-	/* A power failure would leave files that pass for complete, unless users only add to them.
-	 */
+	/* An interrupted transfer would leave files that pass for complete. */
 	dir->drop_if_crashed = o->options->drop_if_crashed || dir->type != CACHE_DIR_MOUNT;
 	cache_stamp_init(&dir->stamp, o->options->description, clock_wall_ns());
 	*ret = dir;

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/limits/build_cache.h"
 #include "base/log.h"
 #include "builder/cache/cache_impl.h"
 
@@ -60,21 +61,44 @@ static void trash_empty(struct build_cache *cache)
 	strs_done(&trash);
 }
 
-void cache_collect(struct build_cache *cache)
+/* Takes the released layers, in ascending order. One that is cached again must be kept again. */
+static struct cached_numbers released_take(struct build_cache *cache)
 {
-	struct cached_numbers released = cache_lock(cache)->released;
+	auto_cache_lock *held = cache_lock(cache);
+	struct cached_numbers released = held->released;
+
+	held->released = (struct cached_numbers){0};
+	cached_numbers_sort(&released);
+	for (struct cache_layer *l = held->layers; released.list.n > 0 && l; l = l->hh.next)
+		l->kept &= !cached_numbers_has(&released, l->stored.number);
+	return released;
+}
+
+static void layers_drop(struct build_cache *cache, const struct cached_numbers *layers)
+{
 	struct err e = ERR_INIT;
 	struct strs trash = {0};
 
-	cache->released = (struct cached_numbers){0};
-	cache_unlock_at(&cache);
-	trash_empty(cache); /* first, because the store may need the space to commit */
-	LIST_EACH (number, &released.list)
+	LIST_EACH (number, &layers->list)
 		cached_layer_unpin(cache->store, *number);
-	if (released.list.n > 0)
-		warn_if_failed(cached_layers_drop(cache->store, &released, &trash, &e), &e);
+	warn_if_failed(cached_layers_drop(cache->store, layers, &trash, &e), &e);
 	warn_if_failed(cached_trash_remove(cache->store, &trash, &e), &e);
 	strs_done(&trash);
+}
+
+void cache_collect(struct build_cache *cache)
+{
+	struct cached_numbers released = released_take(cache);
+
+	trash_empty(cache); /* first, because the store may need the space to commit */
+	/* Containers wait for the store during a batch. Children have the higher numbers. */
+	while (released.list.n > 0) {
+		size_t n = MIN_OF(released.list.n, (size_t)LIMIT_BUILD_CACHE_DROP);
+
+		released.list.n -= n;
+		layers_drop(cache, &(struct cached_numbers){
+					   {.v = released.list.v + released.list.n, .n = n}});
+	}
 	free(released.list.v);
 }
 

@@ -302,17 +302,35 @@ void snapshot_layers_done(struct snapshot_layers *l)
 	*l = (struct snapshot_layers){0};
 }
 
+/* Returns 1 if the container has a top layer that is not that of any image, 0 if not, or -errno. */
+static int snapshot_outlives_image(struct image_store *store, const char *container, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db,
+			    "SELECT 1 FROM snapshots s WHERE " SNAPSHOTS_OF_CONTAINER
+			    " AND NOT EXISTS (SELECT 1 FROM images WHERE layer IS s.layer)",
+			    &st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, container);
+	rc = db_step(st, e);
+	return rc < 0 ? rc : rc == DB_ROW;
+}
+
 static int snapshot_forget(struct image_store *store, const char *container, struct strs *trash,
 			   struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
 	struct layer_numbers gone = {0};
 	auto_tx tx = {0};
-	int rc = db_begin(held->db, &tx, e);
+	int outlives = snapshot_outlives_image(held, container, e);
+	int rc = outlives < 0 ? outlives : db_begin(held->db, &tx, e);
 
 	if (rc == 0)
 		rc = store_snapshot_delete(held, container, e);
-	if (rc == 0 && db_changes(held->db) > 0)
+	/* A collection reads every layer, including those of the build cache. */
+	if (rc == 0 && outlives)
 		rc = store_layers_collect(held, &gone, NULL, e);
 	if (rc == 0)
 		rc = db_commit(&tx, e);

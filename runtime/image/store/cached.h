@@ -59,8 +59,7 @@ bool cached_numbers_has(const struct cached_numbers *sorted, int64_t number);
 
 /* Returns the absolute path of the data root. */
 const char *cached_data_root(const struct image_store *store);
-/* Creates a directory that lasts at most until the store is opened again. The caller frees `*ret`.
- */
+/* Creates a directory that is removed when the store is next opened. The caller frees `*ret`. */
 int cached_scratch_new(struct image_store *store, char **ret, struct err *e);
 /* Moves a directory in the data root to the trash, and adds its new name to `trash`. */
 int cached_trash_move(struct image_store *store, const char *path, struct strs *trash,

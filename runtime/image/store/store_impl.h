@@ -23,6 +23,8 @@
 #define LAYER_EMPTY 0
 #define LAYER_NAME_MAX 24
 
+/* SQL: matches the row of the container ?1, and the rows "CONTAINER/IMAGE" of its image mounts. */
+#define SNAPSHOTS_OF_CONTAINER "container BETWEEN ?1 AND ?1 || '/~'"
 /* SQL: the image of the rows in `snapshots` by which the build cache keeps layers (cached.c). */
 #define CACHE_IMAGE "''"
 /* SQL: defines the table `used`, which has the layers that images or containers need. */

@@ -385,9 +385,7 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
 {
 	auto_stmt *st = NULL;
-	/* The range includes the rows "CONTAINER/IMAGE" of the images that it mounts. */
-	int rc = db_prepare(store->db,
-			    "DELETE FROM snapshots WHERE container BETWEEN ?1 AND ?1 || '/~'", &st,
+	int rc = db_prepare(store->db, "DELETE FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER, &st,
 			    e);
 
 	if (rc < 0)

@@ -90,23 +90,29 @@ static int recover_layer(struct image_store *store, int dirfd, const char *name,
 	if (n == LAYER_EMPTY)
 		return 0;
 	store_layer_number_used(store, n);
-	rc = db_prepare(store->db,
-			"SELECT EXISTS (SELECT 1 FROM snapshots WHERE container = 'cache/' || ?1)"
-			" FROM layers WHERE n = ?1",
-			&st, e);
+	rc = db_prepare(store->db, "SELECT 1 FROM layers WHERE n = ?1", &st, e);
 	if (rc < 0)
 		return rc;
 	db_bind_int(st, 1, n);
 	rc = db_step(st, e);
-	/* A layer that only the build cache keeps stays disposable. */
-	if (rc == DB_ROW && !db_int(st, 0))
-		store_layer_mark_needed(store, n);
 	if (rc != DB_DONE)
 		return MIN_OF(rc, 0);
 	if (faccessat(dirfd, mark, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 		return trash_move(store, dirfd, name, NULL, e);
 	strs_add(&store->unrecorded, name);
 	return 0;
+}
+
+/* Removes the marks that a crash has left. A layer that only the build cache keeps is disposable.
+ */
+static int recover_marks(struct image_store *store, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, WITH_USED_LAYERS " SELECT n FROM used", &st, e);
+
+	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW)
+		store_layer_mark_needed(store, db_int(st, 0));
+	return rc;
 }
 
 static int snapshots_without_files(struct image_store *store, struct strs *ret, struct err *e)
@@ -157,7 +163,7 @@ int store_recover(struct image_store *store, struct err *e)
 		rc = store_each_entry(store, DIR_INGEST, recover_ingest, e);
 	if (rc == 0)
 		rc = store_each_entry(store, DIR_LAYERS, recover_layer, e);
-	return rc;
+	return rc < 0 ? rc : recover_marks(store, e);
 }
 
 const struct strs *image_store_unrecorded(const struct image_store *store)

@@ -7,6 +7,7 @@
 
 #include "base/limits/build_cache.h"
 #include "builder/cache/cache_impl.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 #define KB "head -c 1000 /dev/urandom >"
 
@@ -86,6 +87,76 @@ static void the_cache_keeps_a_removed_base(void **state)
 	build_end();
 	assert_string_equal(pruned((struct build_prune){0}), "top layer");
 	wait_until(n_entries(&rig.place, "trash") == 0);
+	assert_layers(&rig.place, 0);
+}
+
+/* A collection reads every layer of the cache. Here it would show by deleting the second layer. */
+static void removing_a_container_collects_only_if_its_image_is_gone(void **state)
+{
+	auto_sample *s = sample_simple("base", "");
+	auto_free char *first = xasprintf("%064d", 1), *second = xasprintf("%064d", 2);
+	struct image_removed removed;
+	struct snapshot snapshot;
+
+	load_sample(rig.store, s, "[\"base:1\"]");
+	ok(snapshot_prepare(rig.store, first, s->id, &snapshot, &e));
+	table_done(&snapshot_table, &snapshot);
+	ok(snapshot_prepare(rig.store, second, s->id, &snapshot, &e));
+	table_done(&snapshot_table, &snapshot);
+	cached_layer_unpin(rig.store, step(&empty, "touch a").layer); /* now nothing keeps it */
+	ok(snapshot_remove(rig.store, first, &e));
+	assert_true(exists(&rig.place, "layers/2"));
+	ok(image_remove(rig.store, s->id, &(struct image_remove_options){.force = true}, &removed,
+			&e));
+	table_done(&image_removed_table, &removed);
+	assert_true(exists(&rig.place, "layers/1"));
+	ok(snapshot_remove(rig.store, second, &e));
+	assert_false(exists(&rig.place, "layers/1"));
+}
+
+/* A crash can leave the mark, and with it an older database would delete the image's files. */
+static void a_cached_layer_of_an_image_is_not_disposable(void **state)
+{
+	struct build_state base = base_load();
+
+	recorded("a", &base, "touch a");
+	assert_int_equal(mknodat(rig.place.fd, "layers/1/disposable", S_IFREG | 0600, 0), 0);
+	rig_restart();
+	assert_false(exists(&rig.place, "layers/1/disposable"));
+	assert_true(exists(&rig.place, "layers/2/disposable"));
+}
+
+static void a_layer_that_is_released_and_recorded_again_is_kept(void **state)
+{
+	struct build_state a;
+
+	pthread_mutex_lock(&rig.cache->maintenance);
+	a = step(&empty, "touch a");
+	build_begin();
+	assert_int_equal(lease_chain(rig.lease, a.chain, &a, &e), 1);
+	ok(lease_record(rig.lease, "a", &a, "a", &e));
+	cache_persist(rig.cache);
+	cache_collect(rig.cache);
+	pthread_mutex_unlock(&rig.cache->maintenance);
+	rig_restart();
+	assert_true(is_cached("a"));
+}
+
+static void a_prune_deletes_layers_in_batches(void **state)
+{
+	for (int i = 0; i <= LIMIT_BUILD_CACHE_DROP; i++) {
+		auto_free char *key = xasprintf("%d", i), *path = NULL;
+		auto_workspace w = {0};
+		struct build_state top;
+
+		ok(workspace_open(rig.lease, &empty, &w, &e));
+		path = xasprintf("%s/%s", w.upper, key);
+		assert_int_equal(mknod(path, S_IFREG | 0600, 0), 0);
+		ok(workspace_commit(&w, NULL, NULL, &top, &e));
+		ok(lease_record(rig.lease, key, &top, key, &e));
+	}
+	build_end();
+	pruned((struct build_prune){0});
 	assert_layers(&rig.place, 0);
 }
 
@@ -244,6 +315,10 @@ int main(void)
 		RIG_TEST(records_survive_a_restart),
 		RIG_TEST(a_replaced_record_frees_its_layer),
 		RIG_TEST(the_cache_keeps_a_removed_base),
+		RIG_TEST(removing_a_container_collects_only_if_its_image_is_gone),
+		RIG_TEST(a_cached_layer_of_an_image_is_not_disposable),
+		RIG_TEST(a_layer_that_is_released_and_recorded_again_is_kept),
+		RIG_TEST(a_prune_deletes_layers_in_batches),
 		RIG_TEST(only_a_full_prune_removes_shared_entries),
 		RIG_TEST(a_crash_forgets_the_layers_that_were_not_synced),
 		RIG_TEST(a_damaged_database_empties_the_cache),

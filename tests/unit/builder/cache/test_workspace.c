@@ -6,6 +6,7 @@
 #include <fts.h>
 #include <sys/xattr.h>
 
+#include "base/limits/engine.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/store/cached.h"
 
@@ -159,6 +160,45 @@ static void what_no_layer_can_hold_is_refused(void **state)
 	assert_layers(&rig.place, 0);
 }
 
+/* Commits directories, or hard-linked files, whose paths have more than `bytes` in total. */
+static int commit_long_paths(size_t bytes, bool linked)
+{
+	enum { DEPTH = 15, NAME = 250 };
+	auto_workspace w = {0};
+	struct build_state top;
+	char name[NAME + 1];
+	int dir;
+
+	ok(workspace_open(rig.lease, &empty, &w, &e));
+	dir = open(w.upper, O_RDONLY | O_CLOEXEC);
+	(void)snprintf(name, sizeof name, "%0*d", NAME, 0);
+	for (int i = 0; i < DEPTH; i++) {
+		auto_close int parent = dir;
+
+		assert_int_equal(mkdirat(parent, name, 0755), 0);
+		dir = openat(parent, name, O_RDONLY | O_CLOEXEC);
+	}
+	for (int i = 0; (size_t)i <= bytes / DEPTH / NAME; i++) {
+		auto_free char *outside = xasprintf("%s/%d", w.dir, i);
+
+		(void)snprintf(name, sizeof name, "%d", i);
+		assert_int_equal(linked ? mknodat(dir, name, S_IFREG | 0600, 0)
+					: mkdirat(dir, name, 0755),
+				 0);
+		assert_true(!linked || linkat(dir, name, AT_FDCWD, outside, 0) == 0);
+	}
+	close(dir);
+	return workspace_commit(&w, NULL, NULL, &top, &e);
+}
+
+static void the_paths_that_are_kept_in_memory_are_limited(void **state)
+{
+	assert_int_equal(commit_long_paths(LIMIT_LAYER_HEADERS, false), -EMSGSIZE);
+	assert_non_null(strstr(e.msg, "too many directories"));
+	assert_int_equal(commit_long_paths(LIMIT_LINKED_TEXT, true), -EMSGSIZE);
+	assert_non_null(strstr(e.msg, "too many hard-linked files"));
+}
+
 static void an_upper_directory_that_is_not_self_contained_is_refused(void **state)
 {
 	static const char *const names[] = {"trusted.overlay.redirect", "trusted.overlay.metacopy"};
@@ -247,6 +287,7 @@ int main(void)
 		RIG_TEST(equal_steps_share_one_layer),
 		RIG_TEST(a_step_without_changes_adds_no_layer),
 		RIG_TEST(what_no_layer_can_hold_is_refused),
+		RIG_TEST(the_paths_that_are_kept_in_memory_are_limited),
 		RIG_TEST(an_upper_directory_that_is_not_self_contained_is_refused),
 		RIG_TEST(a_commit_can_be_cancelled),
 		RIG_TEST(stacking_keeps_the_diff_id_up_to_the_layer_limit),
