@@ -81,7 +81,7 @@ ROOMS = {
         "run": ["cache", "common", "plan", "files"],
         "export": ["cache", "common"],
         "solve": ["cache", "common", "plan", "files", "source", "run", "export"],
-        ".": ["cache", "common", "plan", "source", "export", "solve"],
+        ".": ["cache", "common", "run", "export", "solve"],
         "buildkit": [".", "cache", "common"],
     },
     "manager": {
