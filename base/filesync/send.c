@@ -29,7 +29,7 @@
 
 /* The first path of a file that has several. */
 struct first_link {
-	struct inode {
+	struct {
 		dev_t device;
 		ino_t number;
 	} inode;
@@ -128,16 +128,17 @@ static void xattrs_read(struct sender *s, const struct sync_file *f, struct sync
 /* Returns an earlier path of the same file, or remembers this one and returns NULL. */
 static const char *hard_link_find(struct sender *s, const struct stat *st, const char *path)
 {
-	struct inode inode = {st->st_dev, st->st_ino};
+	auto_free struct first_link *link = xcalloc(1, sizeof *link);
 	struct first_link *first;
 
-	HASH_FIND(hh, s->links, &inode, sizeof inode, first);
+	link->inode.device = st->st_dev;
+	link->inode.number = st->st_ino;
+	HASH_FIND(hh, s->links, &link->inode, sizeof link->inode, first);
 	if (first)
 		return first->path;
-	first = xcalloc(1, sizeof *first);
-	first->inode = inode;
+	first = TAKE_PTR(link);
 	first->path = xstrdup(path);
-	HASH_ADD(hh, s->links, inode, sizeof inode, first);
+	HASH_ADD(hh, s->links, inode, sizeof first->inode, first);
 	return NULL;
 }
 

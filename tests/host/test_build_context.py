@@ -114,7 +114,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def serve_git(self, path, query):
         env = {**GIT_ENV, "GIT_PROJECT_ROOT": str(self.server.root), "GIT_HTTP_EXPORT_ALL": "1", "PATH_INFO": path,
-               "QUERY_STRING": query, "REQUEST_METHOD": self.command, "CONTENT_TYPE": self.headers["Content-Type"] or "",
+               "QUERY_STRING": query, "REQUEST_METHOD": self.command,
+               "CONTENT_TYPE": self.headers["Content-Type"] or "",
                "GIT_PROTOCOL": "" if "old" in path else self.headers["Git-Protocol"] or ""}
         request = self.rfile.read(int(self.headers["Content-Length"] or 0))
         head, body = subprocess.run(["git", "http-backend"], env=env, input=request, capture_output=True, check=False,
@@ -237,7 +238,8 @@ def test_archive(daemon, compression):
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_standard_input(daemon, client):
-    assert contents(daemon, "-", client=client, data=archive({"Dockerfile": COPY_ALL}, "gz")) == {"Dockerfile": COPY_ALL}
+    files = {"Dockerfile": COPY_ALL}
+    assert contents(daemon, "-", client=client, data=archive(files, "gz")) == files
     assert contents(daemon, "-", client=client, data=b"FROM scratch\nCOPY <<E /c/f\nx\nE\n") == {"f": "x\n"}
 
 
@@ -342,7 +344,8 @@ def test_proxy(tmp_path):
             host.start()
             proxy.files["/file"] = b"1"
             commit(tmp_path / "r.git", {"g": "2"})
-            assert contents(host, add(tmp_path, "http://web.test/file http://web.test/r.git")) == {"file": "1", "g": "2"}
+            context = add(tmp_path, "http://web.test/file http://web.test/r.git")
+            assert contents(host, context) == {"file": "1", "g": "2"}
             proxy.shutdown()
     finally:
         host.close()
@@ -360,6 +363,8 @@ def test_git_context(daemon, tmp_path, web, client):
     assert contents(daemon, url + "#main:sub", client=client) == {"f": "sub"}
     commit(tmp_path / "r.git", {"f": "2"})
     assert contents(daemon, url, client=client) == {"f": "2"}
+    context = write_tree(tmp_path / "context", {"Dockerfile": "FROM scratch\nCOPY --from=r f .git/HEAD /c/\n"})
+    assert set(contents(daemon, context, "--build-context", f"r={url}", client=client)) == {"f", "HEAD"}
 
 
 @needs_git

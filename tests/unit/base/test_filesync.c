@@ -181,10 +181,14 @@ static void copies_extended_attributes(void **state)
 	assert_int_equal(getxattr("to/d", "user.b", value, sizeof value), -1);
 }
 
-/* More than LIMIT_SYNC_REQUESTS files, with more data than the connection's windows hold. */
+/* More files than can be requested at once, with more data than the connection's windows hold. */
 static void sends_many_files(void **state)
 {
-	shell("cd from; head -c 20000000 /dev/urandom | split -b 20000 -a 3");
+	auto_free char *command =
+		xasprintf("cd from; head -c %d /dev/urandom | split -b 20000 -a 3",
+			  4 * LIMIT_SYNC_REQUESTS * 20000);
+
+	shell(command);
 	sync_all();
 }
 

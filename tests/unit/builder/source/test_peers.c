@@ -162,6 +162,7 @@ static void gives_up_a_stalled_git(void **state)
 	int rc = git_command_init(&git, &job, progress_add(&progress, "git"), &(struct git_url){0},
 				  &e);
 
+	assert_int_equal(git.stall_s, LIMIT_DOWNLOAD_STALL_S);
 	git.stall_s = 1;
 	if (rc == 0)
 		rc = GIT_RUN(&git, "/", NULL, &e, "ls-remote", url);
