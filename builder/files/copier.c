@@ -105,7 +105,7 @@ static int copier_owner_and_mode(const struct copier *c, const struct stat *st, 
 	mode_t mode = st->st_mode;
 
 	if (!owner.set)
-		owner = (struct files_owner){true, st->st_uid, st->st_gid};
+		owner = (struct files_owner){.uid = st->st_uid, .gid = st->st_gid};
 	if (fchownat(c->dir, c->name, owner.uid, owner.gid, AT_SYMLINK_NOFOLLOW) < 0)
 		return copier_failed(c, "set the owner of", e);
 	if (c->o->chmod)

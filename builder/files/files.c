@@ -9,71 +9,91 @@
 #include "builder/files/chmod.h"
 #include "builder/files/copier.h"
 
-static int item_copy_match(void *arg, const struct files_match *m, struct err *e)
+/* A COPY or ADD that is running. */
+struct copy_step {
+	const struct build_job *job;
+	const struct plan_copy *copy;
+	struct build_vertex *vertex;
+	struct copy_options options;
+	bool unpack;   /* the current item may be an archive */
+	bool unpacked; /* an archive has been extracted */
+};
+
+static void copy_warn(const struct copy_step *s, const char *message)
 {
-	return copier_match(arg, m, e);
+	progress_warn(s->job->progress, s->vertex, &(struct build_warning){.message = message});
 }
 
-static int item_add_match(void *arg, const struct files_match *m, struct err *e)
+static int copy_match(void *arg, const struct files_match *m, struct err *e)
 {
-	int rc = copier_unpack(arg, m, e);
+	struct copy_step *s = arg;
+	int rc = s->unpack ? copier_unpack(&s->options, m, e) : 0;
 
-	return rc == 0 ? copier_match(arg, m, e) : MIN_OF(rc, 0);
+	s->unpacked |= rc > 0;
+	return rc == 0 ? copier_match(&s->options, m, e) : MIN_OF(rc, 0);
 }
 
-static int item_copy(struct copy_options *o, const struct plan_copy *copy,
-		     const struct plan_copy_item *item, const struct build_tree *tree,
-		     struct err *e)
+static int copy_item(struct copy_step *s, const struct plan_copy_item *item,
+		     const struct build_tree *tree, struct err *e)
 {
 	if (!tree)
-		return copier_document(o, &item->file, e);
-	return files_select(
-		&(struct files_selection){.root = tree->root,
-					  .path = item->path,
-					  .copy = copy,
-					  .cancel = o->cancel,
-					  .each = item->unpack ? item_add_match : item_copy_match,
-					  .arg = o},
-		e);
+		return copier_document(&s->options, &item->file, e);
+	s->unpack = item->unpack;
+	return files_select(&(struct files_selection){.root = tree->root,
+						      .path = item->path,
+						      .copy = s->copy,
+						      .cancel = s->job->cancel,
+						      .each = copy_match,
+						      .arg = s},
+			    e);
 }
 
-/* Resolves --chown in `root`, or in `parent` if the copy is made on top of nothing. */
-static int copy_owner(const struct build_job *job, const struct plan_copy *copy,
-		      const struct build_state *parent, int root, struct files_owner *ret,
-		      struct err *e)
+/* Resolves --chown. Docker's classic builder refuses an unknown name, but BuildKit takes root. */
+static int copy_owner(struct copy_step *s, struct err *e)
 {
-	auto_close int mounted = -1;
-	int rc = 0;
+	auto_free char *message = NULL;
+	int rc = root_owner(s->options.root, s->copy->chown, &s->options.owner, e);
 
-	if (copy->link && root_owner_has_names(copy->chown))
-		rc = lease_mount(job->lease, parent, &mounted, NULL, e);
-	return rc < 0 ? rc : root_owner(mounted >= 0 ? mounted : root, copy->chown, ret, e);
+	if (rc < 0 || !s->options.owner.unknown)
+		return rc;
+	message = xasprintf(
+		"--chown=%.100s names a user or group that the image lacks%s; create it "
+		"in an earlier step, or use a number",
+		s->copy->chown, s->job->request->classic ? "" : ", so root takes its place");
+	if (s->job->request->classic)
+		return err_set(e, -EINVAL, "%s", message);
+	copy_warn(s, message);
+	return 0;
 }
 
-static int copy_items(const struct build_job *job, const struct plan_copy *copy,
-		      const struct build_tree *const *trees, const struct build_state *parent,
+static int copy_items(struct copy_step *s, const struct build_tree *const *trees,
 		      struct build_workspace *w, struct err *e)
 {
+	const struct plan_copy *copy = s->copy;
 	auto_close int root = -1, upper = open(w->upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int rc = workspace_mount(w, &root, e);
-	struct copy_options o = {.root = root,
-				 .upper = upper,
-				 .dest = copy->dest,
-				 .chmod = str_is_set(copy->chmod) ? copy->chmod : NULL,
-				 .cancel = job->cancel};
 
+	s->options = (struct copy_options){.root = root,
+					   .upper = upper,
+					   .dest = copy->dest,
+					   .chmod = str_is_set(copy->chmod) ? copy->chmod : NULL,
+					   .cancel = s->job->cancel};
 	if (rc == 0)
-		rc = copy_owner(job, copy, parent, root, &o.owner, e);
+		rc = copy_owner(s, e);
 	for (size_t i = 0; rc == 0 && i < copy->items.n; i++)
-		rc = item_copy(&o, copy, &copy->items.v[i], trees[i], e);
+		rc = copy_item(s, &copy->items.v[i], trees[i], e);
+	if (s->unpacked && (s->options.chmod || copy->exclude.n))
+		copy_warn(s, "--chmod and --exclude do not apply to the members of an archive; "
+			     "extract it in another stage, and use COPY --from");
 	return rc;
 }
 
 int files_copy(const struct build_job *job, const struct plan_copy *copy,
 	       const struct build_tree *const *trees, const struct build_state *parent,
-	       struct build_state *ret, struct err *e)
+	       struct build_vertex *vertex, struct build_state *ret, struct err *e)
 {
 	static const struct build_state empty;
+	struct copy_step step = {.job = job, .copy = copy, .vertex = vertex};
 	auto_workspace w = {0};
 	int rc;
 
@@ -84,7 +104,7 @@ int files_copy(const struct build_job *job, const struct plan_copy *copy,
 			       copy->chmod);
 	rc = workspace_open(job->lease, copy->link ? &empty : parent, &w, e);
 	if (rc == 0)
-		rc = copy_items(job, copy, trees, parent, &w, e);
+		rc = copy_items(&step, trees, &w, e);
 	return rc < 0 ? rc : workspace_commit(&w, job->request->epoch_s, job->cancel, ret, e);
 }
 

@@ -107,12 +107,7 @@ int root_make_dir(int root, const char *real, const struct files_owner *owner, s
 	return dir < 0 ? err_code(e, dir, "cannot create directory /%.200s", real) : 0;
 }
 
-bool root_owner_has_names(const char *text)
-{
-	return text && text[strspn(text, "0123456789:")];
-}
-
-/* Resolves a user to both IDs, or a group to its ID. Leaves `o` unchanged for an unknown name. */
+/* Resolves a user to both IDs, or a group to its ID. An unknown name changes no ID. */
 static int root_owner_part(int root, const char *name, bool group, struct files_owner *o,
 			   struct err *e)
 {
@@ -126,6 +121,7 @@ static int root_owner_part(int root, const char *name, bool group, struct files_
 	if (name[strspn(name, "0123456789")] && strcmp(name, "root") != 0) {
 		int rc = user_resolve(root, query, NULL, &info, &why);
 
+		o->unknown |= rc == -ENOENT;
 		if (rc < 0)
 			return rc == -ENOENT ? 0 : err_set(e, rc, "%s", err_text(&why));
 	} else if (id >= UINT32_MAX) {

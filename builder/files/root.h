@@ -13,6 +13,7 @@
 
 struct files_owner {
 	bool set;
+	bool unknown; /* the image lacks the name of the user or group */
 	uid_t uid;
 	gid_t gid;
 };
@@ -34,10 +35,8 @@ int root_open(int root, const char *real, int flags);
 /* Creates what is missing of the directory at a real path, with mode 0755, for `owner`. */
 int root_make_dir(int root, const char *real, const struct files_owner *owner, struct err *e);
 
-/* Returns whether root_owner() needs the root for this "user[:group]". */
-bool root_owner_has_names(const char *text);
 /*
  * Resolves "user[:group]", which may be NULL. Without a group, a name gets its primary group and a
- * number gets the same number. As in BuildKit, an unknown name is not an error and gives root.
+ * number gets the same number. An unknown name gives root, and sets `ret->unknown`.
  */
 int root_owner(int root, const char *text, struct files_owner *ret, struct err *e);

@@ -221,14 +221,6 @@ static int inputs_define(struct solver *s, const struct plan_step *step, struct 
 	return rc;
 }
 
-/* Returns whether the step's result is the same on any parent. Owners' names come from it. */
-static bool is_independent(const struct plan_step *step)
-{
-	const char *owner = step->copy ? str_or_empty(step->copy->chown) : NULL;
-
-	return owner && step->copy->link && owner[strspn(owner, "0123456789:")] == '\0';
-}
-
 int step_key(struct solver *s, const struct plan_stage *stage, const struct plan_step *step,
 	     const struct build_state *parent, enum key_kind kind, struct cache_key *ret,
 	     struct err *e)
@@ -238,7 +230,7 @@ int step_key(struct solver *s, const struct plan_stage *stage, const struct plan
 
 	if (rc < 0)
 		return rc;
-	add_text(d, is_independent(step) ? "" : parent->chain);
+	add_text(d, step->copy && step->copy->link ? "" : parent->chain);
 	add_step(d, s->job->request, stage, step);
 	rc = add_inputs(d, s, step, kind, e);
 	if (rc == 0)

@@ -120,7 +120,7 @@ static int execute(struct attempt *a, struct err *e)
 	if (plan->run)
 		return run_execute(job, &run, result, &a->exit_code, e);
 	if (plan->copy)
-		return files_copy(job, plan->copy, trees, parent, result, e);
+		return files_copy(job, plan->copy, trees, parent, a->step->vertex, result, e);
 	return files_mkdir(job, plan->mkdir, parent, result, e);
 }
 
@@ -168,16 +168,39 @@ static int files_step_solve(struct attempt *a, struct err *e)
 		rc = execute_once(a, e);
 	else if (rc == CACHE_HIT && record(a, e) < 0)
 		return e->code;
-	if (rc != CACHE_HIT && rc != CACHE_MISS)
-		return rc;
-
-	step->state = step->recorded;
-	if (a->plan->copy && a->plan->copy->link &&
-	    lease_stack(a->solver->job->lease, &a->stage->state, &step->recorded, &step->state, e) <
-		    0)
-		return e->code;
-	step->state.created_ns = step->recorded.created_ns;
+	if (rc == CACHE_HIT || rc == CACHE_MISS)
+		step->state = step->recorded;
 	return rc;
+}
+
+/* Solves a COPY --link. It becomes an ordinary copy where the two would give different files. */
+static int link_step_solve(struct attempt *a, struct err *e)
+{
+	const struct build_job *job = a->solver->job;
+	const struct build_state *parent = &a->stage->state;
+	struct solver_step *step = a->step;
+	struct plan_step plan = *a->plan;
+	struct plan_copy copy = *plan.copy;
+	struct attempt ordinary = {
+		.solver = a->solver, .stage = a->stage, .plan = &plan, .step = step};
+	int rc = CACHE_MISS, fits = files_can_link(job, &copy, parent, NULL, e);
+
+	if (fits > 0) {
+		rc = files_step_solve(a, e);
+		if (rc != CACHE_HIT && rc != CACHE_MISS)
+			return rc;
+		fits = files_can_link(job, &copy, parent, &step->recorded, e);
+	}
+	if (fits < 0)
+		return fits;
+	if (fits)
+		return lease_stack(job->lease, parent, &step->recorded, &step->state, e) < 0
+			       ? e->code
+			       : rc;
+	copy.link = false;
+	plan.copy = &copy;
+	memset(step->keys, 0, sizeof step->keys);
+	return files_step_solve(&ordinary, e);
 }
 
 /* Gives a classic build's step the digest that stands in for an intermediate image's ID. */
@@ -203,7 +226,9 @@ static int step_solve(struct solver_stage *stage, size_t at)
 	int rc = cancel_check(s->job->cancel, &e);
 
 	step->state = stage->state;
-	if (rc == 0 && changes_files(a.plan))
+	if (rc == 0 && a.plan->copy && a.plan->copy->link)
+		rc = link_step_solve(&a, &e);
+	else if (rc == 0 && changes_files(a.plan))
 		rc = files_step_solve(&a, &e);
 	else if (rc == 0 && previous->vertex && previous->vertex->cached)
 		rc = CACHE_HIT;

@@ -43,7 +43,6 @@ CASES = {
     "COPY --chown=app:web tree/sub x": {"x": "dir 755 1200:1400", "x/c.md": "644 1200:1400 c"},
     "COPY --chown=1200 a.txt .": {"a.txt": "644 1200:1200 a"},
     "COPY --chown=5:web a.txt .": {"a.txt": "644 5:1400 a"},
-    "COPY --chown=unknown:unknown a.txt .": {"a.txt": FILE + "a"},
     "COPY --chmod=600 a.txt x/": {"x": DIR, "x/a.txt": "600 0:0 a"},
     "COPY --chmod=700 tree x": {"x": DIR, "x/sub": "dir 700 0:0", "x/sub/c.md": "700 0:0 c",
                                 "x/run.sh": "700 0:0 #!", "x/link": TREE["link"]},
@@ -61,6 +60,15 @@ CASES = {
     "COPY --chmod=755 --chown=app <<one <<two ./\n1\none\n2\ntwo": {"one": "755 1200:1300 1\n",
                                                                     "two": "755 1200:1300 2\n"},
     "COPY --link a.txt x/": {"x": DIR, "x/a.txt": FILE + "a"},
+    "COPY --link --chown=app a.txt x/": {"x": APP_DIR, "x/a.txt": "644 1200:1300 a"},
+    "COPY --link --chown=1:2 a.txt ./": {"a.txt": "644 1:2 a"},
+    "COPY --link a.txt @": {"a.txt": FILE + "a"},
+    "COPY --link none* x/": {},
+    "COPY --link a.txt tree/sub @": {"a.txt": FILE + "a", "c.md": FILE + "c"},
+    "RUN mkdir -m 1777 x\nCOPY --link a.txt x/": {"x": "dir 1777 0:0", "x/a.txt": FILE + "a"},
+    "RUN mkdir x && ln -s x l\nCOPY --link a.txt l/": {"x": DIR, "l": "0:0 -> x", "x/a.txt": FILE + "a"},
+    "RUN mkdir -m 700 p\nADD --link archive .": {**ARCHIVE, "p": "dir 700 0:0"},
+    "ADD --chmod=700 archive .": ARCHIVE,
     **{f"ADD archive{suffix} .": ARCHIVE for suffix in ("", ".gz", ".bz2", ".xz")},
     "ADD archive.x? a.txt ./": {**ARCHIVE, "a.txt": FILE + "a"},
     "ADD tree/sub not-an-archive.tar.gz ./": {"c.md": FILE + "c", "not-an-archive.tar.gz": FILE + "text"},
@@ -68,7 +76,7 @@ CASES = {
     "USER app\nWORKDIR x/y\nUSER root": {"x": APP_DIR, "x/y": APP_DIR},
     "RUN ln -s real l\nWORKDIR l/x": {"l": "0:0 -> real", "real": DIR, "real/x": DIR},
 }
-# dockerd 26.1 is too old for these, and treats --link as an ordinary copy.
+# dockerd 26.1 is too old for these.
 NEWER_CASES = {
     "COPY a.txt x/.": {"x": DIR, "x/a.txt": FILE + "a"},
     "COPY --chmod=go-rX,u+x tree .": {**TREE, "sub": "dir 700 0:0", "sub/c.md": "700 0:0 c", "run.sh": "700 0:0 #!"},
@@ -78,7 +86,6 @@ NEWER_CASES = {
     "COPY --exclude=**/*.md --exclude=link tree .": {"sub": TREE["sub"], "run.sh": TREE["run.sh"]},
     "COPY --exclude=* --exclude=!sub/c.md tree .": {"sub": TREE["sub"], "sub/c.md": FILE + "c"},
     "COPY --exclude=a* *.txt ./": {"b.txt": FILE + "b"},
-    "COPY --link --chown=app a.txt .": {"": APP_DIR, "a.txt": "644 1200:1300 a"},
     "ADD --chown=app archive x": {"x": APP_DIR, **{f"x/{path}": text.replace("5:6", "1200:1300")
                                                    for path, text in ARCHIVE.items()}},
 }
@@ -88,6 +95,7 @@ ERRORS = {
     "COPY to-host /": "not found",
     "COPY tree /bin/sh": "cannot copy to non-directory",
     "RUN mkdir /x && ln -s /tmp /x/sub\nCOPY tree /x": "cannot copy to non-directory",
+    "RUN mkdir /x && ln -s /tmp /x/sub\nCOPY --link tree /x": "cannot copy to non-directory",
     "RUN mkdir -p /x/run.sh\nCOPY tree /x": "cannot replace",
     "COPY a.txt /bin/sh/x": "ot a directory",
     "WORKDIR /bin/sh/x": "ot a directory",
@@ -187,6 +195,23 @@ def test_errors(daemon, context):
 def test_dockerd_gives_the_same(dockerd, context):
     check_cases(dockerd, context, CASES, "buildx")
     check_errors(dockerd, context, "buildx")
+
+
+def test_options_without_effect_are_reported(daemon, context):
+    write_tree(context, {"Dockerfile": "FROM scratch\nADD --chmod=700 archive /\nCOPY --chown=nobody:7 a.txt /\n"})
+    assert "--chown=nobody:7 names a user or group" in build(daemon, context, client="classic", fails=True)
+    output = build(daemon, context, "--no-cache", "-t", "warned")
+    assert "root takes its place" in output and "do not apply to the members" in output
+    assert described(image_files(daemon, "warned")["a.txt"]) == "644 0:7 a"
+
+
+def test_a_cached_linked_layer_is_only_used_where_it_fits(daemon, context):
+    step = "ADD --link archive /"
+    write_tree(context, {"Dockerfile": f"FROM {IMAGE}\nARG MODE N\nRUN mkdir -m $MODE /p; echo $N >/n\n{step}\n"})
+    for n, (mode, cached) in enumerate([("755", False), ("700", False), ("755", True)]):
+        output = build(daemon, context, "-t", "linked", "--build-arg", f"MODE={mode}", "--build-arg", f"N={n}")
+        assert (step in cached_steps(output)) == cached
+        assert described(image_files(daemon, "linked")["p"]) == f"dir {mode} 0:0"
 
 
 def test_only_selected_files_invalidate_a_step(daemon, context):
