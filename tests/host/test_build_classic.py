@@ -13,6 +13,7 @@ import urllib.parse
 import uuid
 from pathlib import Path
 
+import cgrouplib
 import needs
 import outside
 import pytest
@@ -126,12 +127,30 @@ def test_settings_of_the_steps(daemon):
     script = "RUN grep added /etc/hosts; ulimit -Sn; ulimit -Hn; df -k /dev/shm; grep Cpus_allowed_l /proc/self/status"
     status, messages = post(daemon, steps(script, "RUN echo links $(ls /sys/class/net) >/a", "RUN cat /a >/b; cat /b"),
                             extrahosts=["added:10.1.2.3", "added6:fd00::1"], shmsize=3 << 20, cpusetcpus="0",
-                            ulimits='[{"Name":"nofile","Soft":123,"Hard":456}]', networkmode="none", memory=64 << 20,
-                            memswap=-1, cpushares=512, cpuperiod=100000, cpuquota=90000, squash=1, t="settings")
+                            ulimits='[{"Name":"nofile","Soft":123,"Hard":456}]', networkmode="none",
+                            memswap=-1, squash=1, t="settings")
     for expected in (r"10\.1\.2\.3\s+added\n", r"fd00::1\s+added6\n", r"123\n456\n", r" 3072 ", r"list:\s0\n",
                      r"\nlinks lo\n"):
         assert status == 200 and re.search(expected, text_of(messages)), messages
     assert len(inspect(daemon, "settings")["RootFS"]["Layers"]) == len(inspect(daemon, IMAGE)["RootFS"]["Layers"]) + 1
+
+
+def test_resource_limits_of_the_steps(daemon):
+    marker, parent = uuid.uuid4().hex, f"{daemon.cgroup}/parent"
+    connection = request(daemon, steps(f"RUN sleep 600; echo {marker}"), cgroupparent=parent, memory=64 << 20,
+                         memswap=96 << 20, cpushares=512, cpuperiod=50000, cpuquota=40000, cpusetmems="0")
+    try:
+        wait_for("the step runs", lambda: is_running(marker))
+        group, = {f"{parent}/{found.name}" for found in cgrouplib.find(f"{parent}/*")}
+        assert [int(cgrouplib.read(group, name)) for name in ("memory", "period", "quota")] == [64 << 20, 50000, 40000]
+        assert cgrouplib.read(group, "shares") in cgrouplib.shares_shown(512)
+        assert not cgrouplib.file(group, "swap").exists() or int(cgrouplib.read(group, "swap")) == 96 << 20
+    finally:
+        connection.close()
+        wait_for("the step has ended", lambda: not cgrouplib.find(f"{parent}/*"))
+        cgrouplib.remove(parent)
+    # Every step may use node 0, so only a node that the host lacks shows that the parameter arrives.
+    assert "1023" in post(daemon, steps(f"RUN echo {marker}"), cpusetmems="1023")[1][-1]["error"]
 
 
 @pytest.mark.parametrize("compression", ["gz", "bz2", "xz"])
