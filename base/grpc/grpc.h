@@ -56,10 +56,10 @@ void grpc_conn_free(struct grpc_conn *conn); /* accepts NULL */
 
 /*
  * These fail with -ECANCELED if the call was cancelled, -ECONNRESET if the connection closed,
- * -EMSGSIZE or -EBADMSG. On the client, a failed status gives its message and -ENOENT (NOT_FOUND),
- * -EEXIST (ALREADY_EXISTS), -ENOSYS (UNIMPLEMENTED), -ECANCELED (CANCELLED) or -EREMOTEIO. Sending
- * after the server has ended the call with GRPC_OK gives -EPIPE. A NULL table stands for an empty
- * message, or one whose content is ignored.
+ * -EMSGSIZE, -ENOBUFS or -EBADMSG. On the client, a failed status gives its message and -ENOENT
+ * (NOT_FOUND), -EEXIST (ALREADY_EXISTS), -ENOSYS (UNIMPLEMENTED), -ECANCELED (CANCELLED) or
+ * -EREMOTEIO. Sending after the server has ended the call with GRPC_OK gives -EPIPE. A NULL table
+ * stands for an empty message, or one whose content is ignored.
  */
 
 int grpc_send(struct grpc_call *call, const struct table *t, const void *message, struct err *e);

@@ -10,6 +10,7 @@
 #include "base/grpc/grpc_impl.h"
 
 #define CALL_BUFFER_MAX (GRPC_PREFIX + LIMIT_GRPC_MESSAGE + LIMIT_GRPC_CALL_WINDOW)
+#define TOO_MUCH_HELD "the calls of a gRPC connection hold too much memory; make fewer at once"
 
 struct grpc_call *grpc_call_new(struct grpc_conn *conn, int32_t id)
 {
@@ -40,6 +41,7 @@ void grpc_call_destroy(struct grpc_call *call)
 	struct grpc_conn *conn = call->conn;
 
 	DL_DELETE(conn->calls, call);
+	conn->held -= call->metadata_size + call->taken.len;
 	if (call->in.len) {
 		(void)nghttp2_session_consume_connection(conn->session, call->in.len);
 		grpc_conn_wake(conn);
@@ -82,6 +84,16 @@ void grpc_call_abort(struct grpc_call *call, int code, const char *why)
 					code == -ECANCELED ? NGHTTP2_CANCEL
 							   : NGHTTP2_PROTOCOL_ERROR);
 	grpc_conn_wake(conn);
+}
+
+bool grpc_call_hold(struct grpc_call *call, size_t n)
+{
+	if (n > LIMIT_GRPC_CONN_HELD - call->conn->held) {
+		grpc_call_abort(call, -ENOBUFS, TOO_MUCH_HELD);
+		return false;
+	}
+	call->conn->held += n;
+	return true;
 }
 
 void grpc_call_cancel(struct grpc_call *call)
@@ -177,17 +189,21 @@ static int message_next(struct grpc_call *call, const uint8_t **ret, size_t *ret
 	return 1;
 }
 
-static void input_take(struct grpc_call *call)
+static int input_take(struct grpc_call *call, struct err *e)
 {
 	struct grpc_conn *conn = call->conn;
 
+	conn->held -= call->taken_at;
 	buf_shift(&call->taken, call->taken_at);
 	call->taken_at = 0;
+	if (!grpc_call_hold(call, call->in.len))
+		return err_set(e, -ENOBUFS, TOO_MUCH_HELD);
 	(void)buf_join(&call->taken, &call->in);
 	(void)nghttp2_session_consume(conn->session, call->id, call->in.len);
 	buf_reset(&call->in);
 	if (nghttp2_session_want_write(conn->session))
 		grpc_conn_wake(conn);
+	return 0;
 }
 
 static int input_end(const struct grpc_call *call, struct err *e)
@@ -210,11 +226,13 @@ static int receive_locked(struct grpc_call *call, const uint8_t **ret, size_t *r
 		if (rc != 0)
 			return rc;
 		if (call->in.len > 0)
-			input_take(call);
+			rc = input_take(call, e);
 		else if (call->peer_done)
 			return input_end(call, e);
 		else
 			(void)pthread_cond_wait(&call->changed, &call->conn->lock);
+		if (rc < 0)
+			return rc;
 	}
 }
 

@@ -32,6 +32,7 @@ struct grpc_conn {
 	size_t wire_at;
 	struct grpc_call *calls;
 	size_t n_handlers;
+	size_t held;      /* the sum of `metadata_size` and `taken.len` over all calls */
 	bool polling;     /* the I/O thread must be woken to notice a change */
 	bool flags_due;   /* a call may have `flag_due` set */
 	struct err ended; /* why the connection closed, or is to be closed */
@@ -96,6 +97,8 @@ void grpc_call_destroy(struct grpc_call *call);
 void grpc_call_fail(struct grpc_call *call, int code, const char *why);
 /* Like grpc_call_fail(), and resets the stream. */
 void grpc_call_abort(struct grpc_call *call, int code, const char *why);
+/* Counts `n` more bytes as held by the connection, or aborts the call and returns false. */
+bool grpc_call_hold(struct grpc_call *call, size_t n);
 /* Makes nghttp2 look at `out` and `send_closed` again. */
 void grpc_call_resume(struct grpc_call *call);
 const char *grpc_call_header(const struct grpc_call *call, const char *key);

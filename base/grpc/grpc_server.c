@@ -3,10 +3,13 @@
  *
  * It follows "Responses" in gRPC's PROTOCOL-HTTP2.md.
  */
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/grpc/grpc_impl.h"
 #include "base/text/base64.h"
+
+static atomic_uint all_handlers;
 
 static char *message_encode(const char *text)
 {
@@ -70,6 +73,7 @@ static void *handler_run(void *arg)
 		(void)pthread_cond_wait(&call->changed, &conn->lock);
 	grpc_call_destroy(call);
 	conn->n_handlers--;
+	all_handlers--;
 	(void)pthread_cond_signal(&conn->handler_ended);
 	(void)pthread_mutex_unlock(&conn->lock);
 	return NULL;
@@ -90,14 +94,19 @@ static int handler_start(struct grpc_call *call, struct err *e)
 		call->code = GRPC_UNIMPLEMENTED;
 		return err_set(e, -ENOSYS, "unknown method %s", path);
 	}
-	/* The stream limit is not enough, because a handler can outlive its stream. */
 	call->method = method;
-	rc = conn->n_handlers < LIMIT_GRPC_CALLS ? -pthread_create(&thread, NULL, handler_run, call)
-						 : -EAGAIN;
+	/* The stream limit is not enough, because a handler can outlive its stream. */
+	if (++all_handlers > LIMIT_GRPC_HANDLERS || conn->n_handlers == LIMIT_GRPC_CALLS)
+		rc = err_set(e, -EAGAIN,
+			     "too many gRPC calls are in progress (limit %d for each connection, "
+			     "%d in total)",
+			     LIMIT_GRPC_CALLS, LIMIT_GRPC_HANDLERS);
+	else if ((rc = -pthread_create(&thread, NULL, handler_run, call)) < 0)
+		rc = err_code(e, rc, "cannot create a thread for a gRPC call");
 	if (rc < 0) {
+		all_handlers--;
 		call->code = GRPC_RESOURCE_EXHAUSTED;
-		return err_set(e, rc, "too many gRPC calls are in progress (limit %d)",
-			       LIMIT_GRPC_CALLS);
+		return rc;
 	}
 	(void)pthread_detach(thread);
 	conn->n_handlers++;

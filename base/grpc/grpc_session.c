@@ -25,17 +25,18 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 		     size_t name_n, const uint8_t *value, size_t value_n, uint8_t flags, void *arg)
 {
 	struct grpc_call *call = grpc_call_find(arg, frame->hd.stream_id);
+	size_t size = name_n + value_n + GRPC_HEADER_OVERHEAD;
 
 	(void)session;
 	(void)flags;
 	if (!call || call->failure.code)
 		return 0;
-	call->metadata_size += name_n + value_n + GRPC_HEADER_OVERHEAD;
-	if (call->metadata_size > LIMIT_GRPC_METADATA) {
+	if (call->metadata_size + size > LIMIT_GRPC_METADATA) {
 		grpc_call_abort(call, -EMSGSIZE, "the metadata of a gRPC call is too large");
 	} else if (memchr(name, '\0', name_n) || memchr(value, '\0', value_n)) {
 		grpc_call_abort(call, -EBADMSG, "the metadata of a gRPC call contains a NUL byte");
-	} else {
+	} else if (grpc_call_hold(call, size)) {
+		call->metadata_size += size;
 		strs_add(&call->metadata, (const char *)name);
 		strs_add(&call->metadata, (const char *)value);
 	}

@@ -23,7 +23,7 @@ static TABLE_DEFINE(note, note_fields);
 static struct {
 	struct grpc_conn *server, *client;
 	struct cancel release, saw_cancel;
-	atomic_uint started, sent;
+	atomic_uint started, sent, refused;
 } rig;
 
 static struct err e;
@@ -94,27 +94,37 @@ static int linger(struct grpc_call *call, void *arg, struct err *err)
 	return cancel_wait(&rig.release, WAIT_MS, err);
 }
 
+/* Keeps one message until it is released. */
+static int hold(struct grpc_call *call, void *arg, struct err *err)
+{
+	(void)arg;
+	rig.refused += grpc_receive(call, NULL, NULL, err) == -ENOBUFS;
+	rig.started++;
+	(void)cancel_wait(&rig.release, 10 * WAIT_MS, NULL);
+	return 0;
+}
+
 static const struct grpc_method methods[] = {
-	{"/t/Echo", echo},
-	{"/t/Flood", flood},
-	{"/t/Refuse", refuse},
-	{"/t/Count", count_values},
-	{"/t/Hang", hang},
-	{"/t/Linger", linger},
-	{0},
+	{"/t/Echo", echo}, {"/t/Flood", flood},   {"/t/Refuse", refuse}, {"/t/Count", count_values},
+	{"/t/Hang", hang}, {"/t/Linger", linger}, {"/t/Hold", hold},     {0},
 };
 
-static int setup(void **state)
+static void rig_connect(void)
 {
 	int fds[2];
 
-	(void)state;
-	rig.started = rig.sent = 0;
-	cancel_init(&rig.release);
-	cancel_init(&rig.saw_cancel);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
 	assert_ok(grpc_serve(fds[0], NULL, methods, NULL, &rig.server, &e), &e);
 	assert_ok(grpc_connect(fds[1], NULL, &rig.client, &e), &e);
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	rig.started = rig.sent = rig.refused = 0;
+	cancel_init(&rig.release);
+	cancel_init(&rig.saw_cancel);
+	rig_connect();
 	return 0;
 }
 
@@ -305,18 +315,56 @@ static void test_closing_fails_both_sides(void **state)
 			 -ECONNRESET);
 }
 
+static void assert_exhausted(struct grpc_call *call)
+{
+	assert_int_equal(grpc_call_finish(call, &e), -EREMOTEIO);
+	assert_string_equal(grpc_metadata(call, "grpc-status"), "8");
+	grpc_call_free(call);
+}
+
 static void test_handlers_are_limited(void **state)
 {
+	enum { FULL = LIMIT_GRPC_HANDLERS / LIMIT_GRPC_CALLS };
 	static struct grpc_call *calls[LIMIT_GRPC_CALLS];
+	struct grpc_conn *servers[FULL];
 
 	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(calls); i++)
-		calls[i] = start("/t/Linger");
-	wait_for(&rig.started, LIMIT_GRPC_CALLS);
-	grpc_call_free(calls[0]);
-	calls[0] = start("/t/Linger");
-	assert_int_equal(grpc_call_finish(calls[0], &e), -EREMOTEIO);
-	assert_string_equal(grpc_metadata(calls[0], "grpc-status"), "8");
+	for (unsigned full = 0; full < FULL; full++) {
+		for (size_t i = 0; i < ARRAY_LEN(calls); i++)
+			calls[i] = start("/t/Linger");
+		wait_for(&rig.started, (full + 1) * LIMIT_GRPC_CALLS);
+		grpc_call_free(TAKE_PTR(calls[0]));
+		assert_exhausted(start("/t/Linger"));
+		grpc_conn_shutdown(rig.client);
+		for (size_t i = 0; i < ARRAY_LEN(calls); i++)
+			grpc_call_free(calls[i]);
+		grpc_conn_free(rig.client);
+		servers[full] = rig.server;
+		rig_connect();
+	}
+	assert_exhausted(start("/t/Linger"));
+	cancel_signal(&rig.release);
+	for (size_t i = 0; i < FULL; i++)
+		grpc_conn_free(servers[i]);
+	assert_echoes("a handler is available again");
+}
+
+static void test_held_messages_are_limited(void **state)
+{
+	struct grpc_call *calls[LIMIT_GRPC_CONN_HELD / LIMIT_GRPC_MESSAGE];
+	auto_free void *large = xcalloc(1, LIMIT_GRPC_MESSAGE);
+
+	(void)state;
+	for (unsigned i = 0; i < ARRAY_LEN(calls); i++) {
+		calls[i] = start("/t/Hold");
+		assert_ok(grpc_send_raw(calls[i], large, LIMIT_GRPC_MESSAGE, &e), &e);
+		wait_for(&rig.started, i + 1);
+	}
+	assert_int_equal(rig.refused, 1);
+	assert_int_equal(grpc_call_finish(calls[ARRAY_LEN(calls) - 1], &e), -ECONNRESET);
+	cancel_signal(&rig.release);
+	assert_ok(grpc_call_finish(calls[0], &e), &e);
+	assert_echoes("the budget is available again");
 	for (size_t i = 0; i < ARRAY_LEN(calls); i++)
 		grpc_call_free(calls[i]);
 }
@@ -371,6 +419,7 @@ int main(void)
 		RIG_TEST(test_cancellation_reaches_the_handler),
 		RIG_TEST(test_closing_fails_both_sides),
 		RIG_TEST(test_handlers_are_limited),
+		RIG_TEST(test_held_messages_are_limited),
 		TEST(test_garbage_closes_the_connection),
 	};
 
