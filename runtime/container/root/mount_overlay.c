@@ -228,7 +228,13 @@ static int apart_duplicate(int root, void *arg, struct err *e)
 
 int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e)
 {
-	if (o->lower.n && all_short(o) && takes_layers())
-		return overlay_by_layers(o, e);
-	return mount_overlay_apart(o, dir, apart_duplicate, NULL, e);
+	auto_close int fd = o->lower.n && all_short(o) && takes_layers()
+				    ? overlay_by_layers(o, e)
+				    : mount_overlay_apart(o, dir, apart_duplicate, NULL, e);
+	int rc;
+
+	if (fd < 0)
+		return fd;
+	rc = mount_set(fd, MOUNT_ATTR_NODEV, 0, 0, false);
+	return rc < 0 ? err_code(e, rc, "cannot disable the overlay's devices") : TAKE_FD(fd);
 }

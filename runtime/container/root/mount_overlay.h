@@ -30,5 +30,8 @@ int mount_overlay(const struct mount_layers *o, struct err *e);
  */
 int mount_overlay_apart(const struct mount_layers *o, const char *dir,
 			int (*use)(int root, void *arg, struct err *e), void *arg, struct err *e);
-/* Like mount_overlay(), for any thread. `dir` is as for mount_overlay_apart(). */
+/*
+ * Like mount_overlay(), for any thread of the daemon. `dir` is as for mount_overlay_apart(). Device
+ * nodes in it cannot be opened, because no device cgroup confines the daemon.
+ */
 int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e);
