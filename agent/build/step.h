@@ -40,7 +40,7 @@ int step_run(const struct step_host *host, const struct build_process *process,
 
 /* Sets `c` and `dir`, and validates the settings. */
 int step_container_create(struct step *s, struct err *e);
-/* Reserves its addresses, and writes its network files to the runtime directory. */
+/* Reserves its addresses, and writes its network files. */
 int step_network_prepare(struct step *s, struct err *e);
 /* Creates its endpoints in the namespace that the shim has created. */
 int step_network_connect(struct step *s, struct err *e);
@@ -61,6 +61,5 @@ int step_start_and_wait(struct step *s, struct build_exit *ret, struct err *e);
 
 /* ---- step_sweep.c ---- */
 
-/* Starts removing what an earlier daemon left behind. Call it on the event loop, before any step.
- */
+/* Starts removing an earlier daemon's steps. Call it on the event loop, before any new one. */
 void steps_sweep(const struct step_host *host);

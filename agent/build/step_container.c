@@ -104,10 +104,11 @@ static int step_create_now(struct step *s, struct err *e)
 	for (size_t i = 1; i < args->n; i++)
 		strs_add(&c->args, args->v[i]);
 	c->apparmor_profile = xstrdup(apparmor_profile_of(&c->host));
-	c->hosts_path = xasprintf("%s/hosts", s->dir);
-	c->resolv_path = xasprintf("%s/resolv.conf", s->dir);
+	/* A classic step can write to these, and must not be able to fill the host's /run. */
+	c->hosts_path = xasprintf("%s/hosts", s->process->scratch_dir);
+	c->resolv_path = xasprintf("%s/resolv.conf", s->process->scratch_dir);
 	if (s->process->classic)
-		c->hostname_path = xasprintf("%s/hostname", s->dir);
+		c->hostname_path = xasprintf("%s/hostname", s->process->scratch_dir);
 	return network_container_check(s->host->engine, c, NULL, 0, e);
 }
 

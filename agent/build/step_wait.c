@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 
 #include "agent/build/step.h"
@@ -70,10 +71,18 @@ static void step_check_pids(struct step_wait *w)
 		fd_close_at(&w->pids);
 }
 
+/* File systems that allocate inodes on demand, such as Btrfs, report a total of 0. */
+static bool disk_is_out_of_inodes(int fd)
+{
+	struct statvfs disk;
+
+	return fstatvfs(fd, &disk) == 0 && disk.f_files && disk.f_favail < LIMIT_BUILD_SPARE_INODES;
+}
+
 static void step_check_disk(struct step_wait *w)
 {
 	w->check_ms = clock_mono_ms() + DISK_CHECK_MS;
-	if (file_room(w->disk, 0) == -ENOSPC)
+	if (file_room(w->disk, 0) == -ENOSPC || disk_is_out_of_inodes(w->disk))
 		step_kill_for(w, "no space left on device: the disk of the data root is full; free "
 				 "some space, for example with `shoal builder prune`");
 }
@@ -128,7 +137,8 @@ static int step_poll(struct step_wait *w, struct err *e)
 	if (cancel_is_signaled(w->step->process->cancel))
 		step_kill_for(w, "");
 	if (w->killed_ms && clock_mono_ms() - w->killed_ms > LIMIT_BUILD_SHIM_MS)
-		return err_set(e, -ETIMEDOUT, "the step was killed, but its shim has not reported the exit");
+		return err_set(e, -ETIMEDOUT,
+			       "the step was killed, but its shim has not reported the exit");
 	rc = shim_client_read(&w->step->shim);
 	return rc < 0 ? err_code(e, rc, "lost the connection to the step's shim") : 0;
 }

@@ -30,12 +30,13 @@ struct build_mount {
 struct build_process {
 	const struct strs *args;
 	const struct strs *env;
-	struct bytes
-		secret_env; /* more variables, each ending with a NUL; they never reach a disk */
-	const char *user;   /* resolved in the root; NULL for root */
+	/* More variables, each ending with a NUL. They are never written to a disk. */
+	struct bytes secret_env;
+	const char *user; /* resolved in the root; NULL for root */
 	const char *cwd;
 
 	struct mount_layers root;
+	const char *scratch_dir; /* on the same disk as `root`; it is removed afterwards */
 	const struct build_mount *mounts;
 	size_t n_mounts;
 

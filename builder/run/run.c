@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/limits/build_run.h"
 #include "builder/run/run_impl.h"
 
 #define COMMAND_SHOWN 240 /* bytes of a command in a message, which leaves room for the reason */
@@ -30,16 +31,15 @@ char *run_command_text(const struct plan_run *run)
 	return xstrdup(buf_text(&text));
 }
 
-static int run_check_entitlements(const struct build_run_options *o, const struct plan_run *run,
-				  struct err *e)
+static int run_check(const struct plan_run *run, struct err *e)
 {
-	if (run->network == PLAN_NETWORK_HOST && !o->allow_host_network)
-		return err_set(e, -EPERM,
-			       "network.host is not allowed: build with --allow network.host");
-	if (run->insecure && !o->allow_insecure)
-		return err_set(
-			e, -EPERM,
-			"security.insecure is not allowed: build with --allow security.insecure");
+	if (!run->args.n)
+		return err_set(e, -EINVAL, "RUN has no command: give it at least one argument");
+	if (run->mounts.n > LIMIT_BUILD_MOUNTS)
+		return err_set(e, -E2BIG,
+			       "RUN has %zu mounts, and the limit is %d: mount directories instead "
+			       "of single files",
+			       run->mounts.n, LIMIT_BUILD_MOUNTS);
 	return 0;
 }
 
@@ -90,6 +90,7 @@ static int run_process(struct run_mounts *m, const struct strs *lowers, int *ret
 		.user = run->user,
 		.cwd = run->cwd,
 		.root = {{lowers->v, lowers->n}, w->upper, w->work, w->options},
+		.scratch_dir = w->dir,
 		.mounts = m->list.v,
 		.n_mounts = m->list.n,
 		.options = &job->request->run,
@@ -136,10 +137,8 @@ int run_execute(const struct build_job *job, const struct run_step *step, struct
 		int *ret_exit, struct err *e)
 {
 	auto_workspace w = {0};
-	int rc = run_check_entitlements(&job->request->run, step->run, e);
+	int rc = run_check(step->run, e);
 
-	if (rc == 0 && !step->run->args.n)
-		rc = err_set(e, -EINVAL, "RUN has no command: give it at least one argument");
 	if (rc == 0)
 		rc = workspace_open(job->lease, step->parent, &w, e);
 	if (rc == 0)

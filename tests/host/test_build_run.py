@@ -25,6 +25,7 @@ from waiting import wait_for
 
 pytestmark = needs.ENGINE
 FROM = f"FROM {IMAGE}\n"
+LIMIT_BUILD_MOUNTS = 256
 LIMIT_BUILD_PIDS = 16384
 LIMIT_BUILD_PIDS_PART = 8
 LIMIT_BUILD_SECRET_ENV = 1 << 20
@@ -52,15 +53,15 @@ def unique():
 
 
 @contextlib.contextmanager
-def running_step(daemon, directory, *flags, options="", script="sleep 1000 & sleep 1000", **more):
+def running_step(daemon, directory, *flags, options="", script="sleep 1000 & sleep 1000", client="shoal", **more):
     """Yields the client of a build whose step has begun its script."""
     write_tree(directory, {"Dockerfile": f"{FROM}RUN {options} echo be''gun {unique()}; {script}\n"})
-    with start(daemon, "shoal", "build", *flags, directory, **more) as client:
+    with start(daemon, client, "build", *flags, directory, **more) as process:
         try:
-            assert any(b"begun" in line for line in client.stdout)
-            yield client
+            assert any(b"begun" in line for line in process.stdout)
+            yield process
         finally:
-            client.kill()
+            process.kill()
 
 
 def step_cgroups(daemon):
@@ -151,6 +152,34 @@ def test_limits_apply(daemon, tmp_path):
     assert "files=100/200" in output and "size=3072k" in output
 
 
+def test_resource_options_reach_the_cgroup(daemon, tmp_path):
+    parent = f"{daemon.cgroup}/steps"
+    cpu = str(min(os.sched_getaffinity(0)))
+    with running_step(daemon, tmp_path, "--cgroup-parent", parent, "--memory", "64m", "--cpu-shares", "512",
+                      "--cpu-period", "50000", "--cpu-quota", "40000", "--cpuset-cpus", cpu, client="classic"):
+        group = f"{parent}/{cgrouplib.find(parent + '/*')[0].name}"
+        settings = [cgrouplib.read(group, name) for name in ("memory", "period", "quota", "cpus", "shares")]
+    wait_for("the step has ended", lambda: not cgrouplib.find(parent + "/*"))
+    cgrouplib.remove(parent)
+    assert settings == [str(64 << 20), "50000", "40000", cpu, *cgrouplib.shares_shown(512)]
+
+
+def test_common_changes_to_lower_layers(daemon, tmp_path):
+    image = image_of(daemon, tmp_path, "RUN mkdir -p /old/sub && echo kept >/old/sub/f\n"
+                                       "RUN mv /old /new && chmod 700 / && chown 5 /\n"
+                                       "USER nobody\nRUN cat /new/sub/f >/dev/stdout && echo >/dev/stderr\n")
+    assert output_of(daemon, image, "sh", "-c", "stat -c %u:%a /; cat /new/sub/f; ls -d /old 2>&-; true") \
+        == "0:755\nkept"
+
+
+@pytest.mark.parametrize("command, message", [("mknod /etc/passwd c 1 3", "Permission denied"),
+                                              ("mkfifo /etc/passwd", "not a regular file")], ids=["device", "fifo"])
+def test_the_daemon_opens_no_device_and_waits_for_no_fifo(daemon, tmp_path, command, message):
+    """No device cgroup confines the daemon, and merely opening some devices has an effect."""
+    assert message in run(daemon, tmp_path, f"RUN rm /etc/passwd && {command}\nCOPY --chown=nobody Dockerfile /\n",
+                          fails=True, timeout=60)
+
+
 def test_an_insecure_step_is_privileged(daemon, tmp_path):
     run(daemon, tmp_path, "RUN --security=insecure mount -t tmpfs none /tmp\n", "--allow", "security.insecure")
 
@@ -197,6 +226,14 @@ RUN --mount=target=/c --mount=from=0,source=/d,target=/d cat /c/file /d/f >>/out
 """, files={"file": "context\n"})
     assert output_of(daemon, image, "cat", "/out").split() == ["context", "stage", "changed", "changed", "context",
                                                                "stage"]
+
+
+def test_the_number_of_mounts_is_limited(daemon, tmp_path):
+    def step(n):
+        return "RUN " + "".join(f"--mount=type=tmpfs,target=/m/{i} " for i in range(n)) + "true\n"
+
+    output = run(daemon, tmp_path, step(LIMIT_BUILD_MOUNTS) + step(LIMIT_BUILD_MOUNTS + 1), fails=True)
+    assert f"RUN has {LIMIT_BUILD_MOUNTS + 1} mounts" in output
 
 
 def test_a_tmpfs_has_its_size_and_can_hold_programs(daemon, tmp_path):
@@ -367,11 +404,16 @@ def test_a_fork_loop_is_killed(daemon, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_step_that_fills_the_disk_is_killed(tmp_path):
-    with host_in_memory(tmp_path, "64m") as host:
+@pytest.mark.parametrize("client, script", [
+    ("shoal", "cat /dev/zero >/big"),
+    ("shoal", "mkdir /many && cd /many && seq 3000 | xargs touch 2>&-"),
+    ("classic", "head -c 70000000 /dev/zero >>/etc/hosts"),
+], ids=["bytes", "inodes", "hosts"])
+def test_a_step_that_fills_the_disk_is_killed(tmp_path, client, script):
+    with host_in_memory(tmp_path, "64m,nr_inodes=2000") as host:
         subprocess.run([TOP / "deploy/mkimage", IMAGE, tmp_path / "image.tar"], check=True)
         host.docker("load", "-i", str(tmp_path / "image.tar"))
-        output = run(host, tmp_path / "context", "RUN cat /dev/zero >/big; sleep 1000\n", fails=True, timeout=60)
+        output = run(host, tmp_path / "context", f"RUN {script}; sleep 1000\n", client=client, fails=True, timeout=60)
         assert "the disk of the data root is full" in output
         run(host, tmp_path / "context", "RUN head -c 20000000 /dev/urandom >/fits\n")
 
