@@ -17,6 +17,7 @@ struct resolving {
 	struct image_ref ref; /* without a path if it is an ID */
 	struct image_platform platform;
 	char key[DIGEST_TEXT_LEN + 1];
+	char *other_platform; /* that of a local image that was passed over */
 	/* The result. */
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_config config;
@@ -50,16 +51,19 @@ static void local_digest(struct resolving *r, const struct image *image)
 	}
 }
 
-/* Returns false if the platform is only the default, which is the host's. */
-static bool local_platform_is_requested(const struct resolving *r)
+/* As in Docker, only a classic build without a platform takes a local image of any platform. */
+static bool local_suits(const struct resolving *r, const struct image_config *config)
 {
+	const struct build_request *request = r->job->request;
 	struct image_platform host;
 	bool is_host;
 
+	if (resolving_suits(r, config) || !str_is_set(config->architecture))
+		return true;
 	(void)image_platform_read(NULL, &host, NULL);
 	is_host = table_equal(&image_platform_table, &host, &r->platform);
 	table_done(&image_platform_table, &host);
-	return r->job->request->platforms.n > 0 || !is_host;
+	return request->classic && request->platforms.n == 0 && is_host;
 }
 
 /* Returns 1 if the store has a suitable image, 0 if it must be pulled, or -errno. */
@@ -70,14 +74,17 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 	int rc = image_get(r->job->host->store, given, &image, &why);
 	bool must = !r->ref.path; /* no registry has an image by its ID */
 
-	if (rc == 0 &&
-	    (must || resolving_suits(r, &image.config) || !local_platform_is_requested(r))) {
+	if (rc == 0 && (must || local_suits(r, &image.config))) {
 		rc = lease_image(r->job->lease, image.id, &r->state, &why);
 		if (rc == 0) {
 			local_digest(r, &image);
 			table_copy(&image_config_table, &r->config, &image.config);
 			rc = 1;
 		}
+	} else if (rc == 0) {
+		const struct image_platform is = platform_of(&image.config);
+
+		r->other_platform = image_platform_text(&is);
 	}
 	table_done(&image_table, &image);
 	if (rc == -ENOENT && !must)
@@ -132,24 +139,47 @@ static int pulled_download(struct resolving *r, struct build_pull *p,
 	return rc < 0 ? rc : build_pull_layers(p, &chain, r->vertex, e);
 }
 
+/* Returns whether an earlier pull can be used although its tag could not be checked. */
+static bool pulled_suffices(const struct resolving *r, const struct err *why)
+{
+	auto_free char *message = NULL;
+
+	if (r->job->request->pull || why->code == -ENOENT || why->code == -EACCES ||
+	    why->code == -ECANCELED)
+		return false;
+	message = xasprintf("using the image that an earlier build pulled: %s", err_text(why));
+	progress_warn(r->job->progress, r->vertex, &(struct build_warning){.message = message});
+	return true;
+}
+
 static int pulled_resolve(struct resolving *r, struct err *e)
 {
+	const struct build_request *request = r->job->request;
 	auto_free char *name = image_ref_text(&r->ref);
 	auto_free char *platform = image_platform_text(&r->platform);
 	auto_free char *key = xasprintf("image %s %s", name, platform);
+	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_offer offer = {0};
+	struct err why = ERR_INIT;
 	auto_build_pull p = {0};
-	int rc;
+	int found, rc;
 
 	digest_of(key, strlen(key), r->key);
-	rc = pulled_find(r, e);
-	if (rc < 0 || (rc > 0 && (!r->job->request->pull || r->ref.digest)))
-		return rc;
+	found = pulled_find(r, e);
+	/* Docker's classic builder asks the registry only once, and BuildKit in every build. */
+	if (found < 0 || (found && (r->ref.digest || (request->classic && !request->pull))))
+		return found;
 	rc = build_pull_open(r->job, name, platform, &p, e);
-	if (rc == 0)
-		rc = pull_resolve(p.pull, r->digest, &offer, e);
-	if (rc == 0)
+	if (rc < 0)
+		return rc;
+	memcpy(digest, r->digest, sizeof digest);
+	rc = pull_resolve(p.pull, digest, &offer, &why);
+	if (rc == 0) {
+		memcpy(r->digest, digest, sizeof digest);
 		rc = pulled_download(r, &p, &offer, e);
+	} else if (rc < 0) {
+		rc = found && pulled_suffices(r, &why) ? 1 : err_set(e, rc, "%s", err_text(&why));
+	}
 	table_done(&image_offer_table, &offer);
 	return rc;
 }
@@ -193,7 +223,12 @@ static int resolving_run(struct resolving *r, const char *given, const char *pla
 	/* Only a tag can refer to something else in the registry. */
 	if (!r->job->request->pull || r->ref.digest)
 		rc = local_find(r, given, e);
-	return rc ? rc : pulled_resolve(r, e);
+	if (rc == 0)
+		rc = pulled_resolve(r, e);
+	if (rc < 0 && r->other_platform)
+		return err_wrap(e, "the local image is for %s, and the pull for %s failed",
+				r->other_platform, platform ? platform : "this host");
+	return rc;
 }
 
 int base_image_resolve(const struct build_job *job, const char *ref, const char *platform,
@@ -215,5 +250,6 @@ int base_image_resolve(const struct build_job *job, const char *ref, const char 
 	}
 	table_done(&image_platform_table, &r.platform);
 	image_ref_done(&r.ref);
+	free(r.other_platform);
 	return rc < 0 ? rc : 0;
 }

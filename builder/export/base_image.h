@@ -10,8 +10,8 @@
 
 /*
  * Finds the image `ref`, which is a name, a digest reference or an ID, and pulls it if necessary.
- * `platform` may be NULL for the host's. If no platform was requested, a local image for another
- * one is used with a warning. Progress goes to `vertex`, which the caller starts and ends.
+ * `platform` may be NULL for the host's. An image for another platform causes a warning. Progress
+ * goes to `vertex`, which the caller starts and ends.
  *
  * `*ret_name` is the full name, with the digest if one is known. The caller frees it and
  * `ret_config`.

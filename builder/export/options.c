@@ -156,27 +156,23 @@ static int annotation_attr(const struct strmap_entry *a, struct output *o, struc
 	return 0;
 }
 
-/* Returns whether the attribute cannot make a difference here. Clients send these unasked. */
-static bool attr_is_moot(const struct strmap_entry *a)
+/* Validates the attributes of images and archives that need nothing to be done. */
+static int passive_attr(const struct strmap_entry *a, struct err *e)
 {
-	static const char *const keys[] = {
-		/* Stored images are always unpacked, and pushed ones are named by their digest. */
-		"load",
-		"unpack",
-		"name-canonical",
-		/* These are for the client. */
-		"context",
-		"prefer-image-digest",
-		/* These choose the format of attestations, which are refused if requested. */
-		"buildinfo-attrs",
-		"oci-artifact",
-		"attestation-inline",
-	};
+	bool value;
 
-	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-		if (attr_is(a, keys[i]))
-			return true;
-	return false;
+	if (attr_is(a, "load")) /* Compose sends it */
+		return attr_only(a, true, "use store=false", e);
+	if (attr_is(a, "buildinfo-attrs"))
+		return attr_only(a, false, "Shoal records no build information", e);
+	/*
+	 * Stored images are always ready to run, the client itself chooses the digest that it
+	 * reports, and there are no attestations whose format could differ.
+	 */
+	if (attr_is(a, "unpack") || attr_is(a, "prefer-image-digest") ||
+	    attr_is(a, "oci-artifact") || attr_is(a, "attestation-inline"))
+		return attr_bool(a, &value, e);
+	return 0;
 }
 
 static int image_attr(const struct strmap_entry *a, struct output *o, struct err *e)
@@ -185,6 +181,8 @@ static int image_attr(const struct strmap_entry *a, struct output *o, struct err
 		return attr_bool(a, &o->push, e);
 	if (attr_is(a, "push-by-digest"))
 		return attr_bool(a, &o->by_digest, e);
+	if (attr_is(a, "name-canonical"))
+		return attr_bool(a, &o->canonical, e);
 	if (attr_is(a, "store"))
 		return attr_bool(a, &o->store, e);
 	return registry_attr(a, e);
@@ -196,7 +194,7 @@ static int layout_attr(const struct strmap_entry *a, struct err *e)
 		return attr_only(a, true, "write a tar file and extract it", e);
 	if (attr_is(a, "push"))
 		return attr_only(a, false, "add an output of type registry", e);
-	return 0;
+	return attr_is(a, "context"); /* the daemon into which the client loads the archive */
 }
 
 static int output_attr(const struct strmap_entry *a, struct output *o, struct err *e)
@@ -204,7 +202,7 @@ static int output_attr(const struct strmap_entry *a, struct output *o, struct er
 	int rc;
 
 	/* Clients add the tags to outputs that have no use for them. */
-	if (attr_is_moot(a) || attr_is(a, "name"))
+	if (attr_is(a, "name"))
 		return 1;
 	if (o->type == OUTPUT_NONE)
 		return 0;
@@ -217,6 +215,8 @@ static int output_attr(const struct strmap_entry *a, struct output *o, struct er
 		return attr_bool(a, &o->split, e);
 	}
 	rc = style_attr(a, &o->style, e);
+	if (rc == 0)
+		rc = passive_attr(a, e);
 	if (rc == 0)
 		rc = annotation_attr(a, o, e);
 	if (rc == 0)
@@ -258,8 +258,11 @@ static int output_names(struct output *o, const char *list, struct err *e)
 	for (const char *name; rc == 0 && (name = strsep(&rest, ","));)
 		if (*name)
 			rc = output_name(o, name, e);
-	if (rc == 0 && o->by_digest && !o->push)
-		return err_set(e, -EINVAL, "push-by-digest requires push=true");
+	/* A push always adds the name with the digest. With `by_digest`, there is no other name. */
+	if (rc == 0 && o->canonical && !o->push && !o->by_digest)
+		return err_set(e, -ENOSYS,
+			       "name-canonical=true is not supported without push=true, because an "
+			       "image has no digest until it is pushed");
 	if (rc == 0 && o->push && o->names.n == 0)
 		return err_set(e, -EINVAL, "tag is needed when pushing to registry");
 	return rc;
@@ -396,6 +399,7 @@ void cache_export_done(struct cache_export *c)
 int cache_import_read(const struct build_target *target, const char **ret, struct err *e)
 {
 	const char *type = str_or_empty(target->type);
+	auto_cache_export written = {0};
 	int rc;
 
 	if (strcmp(type, "registry") != 0)
@@ -404,13 +408,11 @@ int cache_import_read(const struct build_target *target, const char **ret, struc
 			       "reads an image's inline cache",
 			       type);
 	rc = cache_ref(target, ret, e);
-	LIST_EACH (a, &target->attrs) {
-		/* People often give --cache-from the value of --cache-to, including its mode. */
-		if (rc < 0 || attr_is(a, "ref") || attr_is(a, "mode"))
-			continue;
-		rc = registry_attr(a, e);
+	/* People often give --cache-from the value of --cache-to. Any format can be read. */
+	for (size_t i = 0; rc >= 0 && i < target->attrs.n; i++) {
+		rc = cache_export_attr(&target->attrs.v[i], false, &written, e);
 		if (rc == 0)
-			rc = attr_unknown(a, e);
+			rc = attr_unknown(&target->attrs.v[i], e);
 	}
 	return rc < 0 ? err_wrap(e, "cache import") : 0;
 }

@@ -29,7 +29,7 @@ struct output {
 	struct strs names;        /* full references, with a tag unless `by_digest` is set */
 	struct image_style style; /* without annotations */
 	LIST_OF(struct annotation) annotations;
-	bool push, by_digest, store;
+	bool push, by_digest, canonical, store;
 	bool rewrite_timestamp;
 	bool split, split_given; /* a directory for each platform */
 };

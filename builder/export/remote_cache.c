@@ -52,6 +52,7 @@ struct importing {
 	const struct build_job *job;
 	const char *ref;
 	size_t found;
+	bool complete; /* a local image has the cache of all requested platforms */
 	bool buildkit; /* it has a cache in BuildKit's format */
 };
 
@@ -84,6 +85,15 @@ static int importing_inline(struct importing *m, const char *config, size_t n_bl
 	return rc;
 }
 
+static bool importing_is_covered(const struct importing *m, const struct image_config *config)
+{
+	const struct strs *platforms = &m->job->request->platforms;
+
+	return platforms->n == 0 ||
+	       (platforms->n == 1 &&
+		image_platform_check(platforms->v[0], config, m->ref, NULL) == 0);
+}
+
 static int importing_local(struct importing *m, struct err *e)
 {
 	char chain[DIGEST_TEXT_LEN + 1] = "";
@@ -102,6 +112,7 @@ static int importing_local(struct importing *m, struct err *e)
 		ingest_chain(chain, image.config.rootfs.diff_ids.v[i]);
 		strs_add(&source->local, chain);
 	}
+	m->complete = source && importing_is_covered(m, &image.config);
 	table_done(&image_table, &image);
 	return rc;
 }
@@ -206,7 +217,7 @@ static void cache_import(struct remote_cache *c, const char *ref)
 	int rc = importing_local(&m, &why);
 
 	/* As in Docker, the classic API uses only local images. */
-	if (rc == 0 && !m.found && !job->request->classic)
+	if (rc == 0 && !m.complete && !job->request->classic)
 		rc = importing_remote(&m, &why);
 	if (rc == 0 && !m.found)
 		importing_warn(&m, v);

@@ -203,6 +203,8 @@ static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 		known.size = (uint64_t)original->size;
 		if (strstr(str_or_empty(original->media_type), "zstd"))
 			known.compression = LAYER_ZSTD;
+		else if (strcmp(known.digest, w->layer->layer->diff_id) == 0)
+			known.compression = LAYER_UNCOMPRESSED;
 		rc = push_offer(w, u, &known, e);
 		if (rc != 0)
 			return rc;

@@ -150,6 +150,23 @@ def test_a_base_image_is_pulled_with_the_clients_credentials(host, tmp_path, rep
     assert "pull access denied" in build(host, tmp_path, client=client, fails=True)
     log_in(host, client)
     build(host, tmp_path, client=client)
+    log_in(host, client, False)
+    build(host, tmp_path, client=client, fails=client != "classic")
+
+
+def test_a_pulled_base_image_is_used_while_its_registry_is_down(host, tmp_path, repo):
+    def down(request, kind, name):
+        request.answer(429, Retry_After=0)
+        return True
+
+    host.fake.image(repo, layers=(1003,))
+    build(host, write_tree(tmp_path, {"Dockerfile": f"FROM {host.fake.name}/x:{repo}\n"}))
+    host.fake.rules.append(down)
+    try:
+        assert "that an earlier build pulled" in build(host, tmp_path)
+        build(host, tmp_path, "--pull", fails=True)
+    finally:
+        host.fake.forget()
 
 
 def test_a_pulled_base_image_is_only_in_the_cache(host, tmp_path, repo):
@@ -164,10 +181,9 @@ def test_a_pulled_base_image_is_only_in_the_cache(host, tmp_path, repo):
     assert base_files() == 1001
     assert host.docker("images", "-aq") == images
     host.fake.forget()
-    assert base_files() == 1001 and not host.fake.asked
-    assert base_files("--pull") == 1001 and not host.fake.asked_for("manifests")
+    assert base_files() == base_files("--pull") == 1001 and not host.fake.asked_for("manifests")
     host.fake.image(repo, layers=(1002,))
-    assert (base_files(), base_files("--pull"), base_files()) == (1001, 1002, 1002)
+    assert base_files() == 1002
     prune(host)
     assert set((host.root / "data/layers").iterdir()) == layers
 
@@ -185,14 +201,18 @@ def test_a_pull_for_another_platform_leaves_the_local_tag_alone(host, tmp_path, 
             for architecture in (NATIVE, "s390x")] == [2001, 2002]
     assert inspect(host, name) == before
     assert "no matching manifest" in build(host, tmp_path, "--platform=linux/ppc64le", fails=True)
+    host.docker("pull", "--platform=linux/s390x", name)
+    build(host, tmp_path, "-t", repo)
+    assert inspect(host, repo)["RootFS"] == before["RootFS"]
 
 
-def test_a_local_image_of_another_platform_is_used_only_if_none_was_requested(host, tmp_path, repo):
+def test_a_local_image_of_another_platform_is_used_only_by_a_classic_build(host, tmp_path, repo):
     name = f"{PLAIN}/{repo}"
     build(host, write_tree(tmp_path, PER_PLATFORM), "--platform=linux/s390x", "-t", name)
     write_tree(tmp_path, {"Dockerfile": f"FROM {name}\n"})
-    assert 'was pulled with platform "linux/s390x"' in build(host, tmp_path)
-    assert "not found" in build(host, tmp_path, f"--platform=linux/{NATIVE}", fails=True)
+    assert 'was pulled with platform "linux/s390x"' in build(host, tmp_path, client="classic")
+    assert "not found" in build(host, tmp_path, f"--platform=linux/{NATIVE}", client="classic", fails=True)
+    assert "the local image is for linux/s390x" in build(host, tmp_path, fails=True)
 
 
 @pytest.mark.slow
@@ -360,12 +380,24 @@ def test_a_later_push_sends_the_whole_index(host, tmp_path, repo):
     assert "Image is up to date" in host.docker("pull", f"{name}:index")
 
 
+def test_a_later_push_describes_an_uncompressed_layer_as_such(host, tmp_path, repo):
+    name = f"{host.fake.name}/x:{repo}"
+    write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY data /a\nCOPY data /b\n", "data": repo})
+    build(host, tmp_path, "-t", name)
+    build(host, tmp_path, "-o", f"type=registry,name={name}-plain,compression=uncompressed")
+    del host.fake.blobs[inspect(host, name)["RootFS"]["Layers"][1]]
+    host.docker("push", name)
+    layers = json.loads(host.fake.documents[repo][1])["layers"]
+    assert [layer["mediaType"].partition(".tar")[2] for layer in layers] == ["", ".gzip"]
+
+
 def test_an_image_is_pushed_by_digest_and_its_base_is_mounted(host, context, tmp_path, repo):
     host.plain.push(registrylib.make_layers(tmp_path, "base:1", [5001]), f"{repo}-base")
     write_tree(context, {"Dockerfile": f"FROM {PLAIN}/{repo}-base\nCOPY data /\n"})
     before = host.docker("images", "-aq")
     build(host, context, "--metadata-file", tmp_path / "meta", "-o",
-          f"type=registry,name={PLAIN}/{repo},push-by-digest=true,oci-mediatypes=true,store=false")
+          f"type=registry,name={PLAIN}/{repo},push-by-digest=true,name-canonical=true,oci-mediatypes=true,"
+          "store=false")
     digest = json.loads((tmp_path / "meta").read_text())["containerimage.digest"]
     assert raw(host, f"{PLAIN}/{repo}@{digest}")["mediaType"] == OCI_MANIFEST
     assert not list(host.plain.root.glob(f"data/**/{repo}/_manifests/tags/*"))
@@ -410,6 +442,7 @@ def test_each_platform_of_an_index_has_its_inline_cache(host, second, tmp_path, 
     name = f"{PLAIN}/{repo}"
     write_tree(tmp_path, {"Dockerfile": PER_PLATFORM["Dockerfile"].replace("/arch", f"/{repo}")})
     build(host, tmp_path, BOTH, "--push", "-t", name, "--cache-to=type=inline")
+    second.docker("pull", name)  # only one platform
     assert build(second, tmp_path, BOTH, "--cache-from", name).count(" CACHED\n") == 2
 
 
@@ -420,6 +453,29 @@ def test_a_classic_build_uses_the_inline_cache_of_a_local_image(host, tmp_path, 
     output = build(host, tmp_path, "-t", f"{repo}:again", f"--cache-from={repo},{IMAGE}", client="classic")
     assert f"the cache {IMAGE} is skipped" in output
     assert inspect(host, f"{repo}:again")["RootFS"] == inspect(host, repo)["RootFS"]
+
+
+def test_a_layer_that_a_local_cache_moves_is_unpacked_again(host, tmp_path, repo):
+    """The cache's image has a link that redirects the layer's file. Another image has the layer without that link."""
+    link = tarfile.TarInfo("etc")
+    link.type, link.linkname = tarfile.SYMTYPE, "/"
+    below, layer = link.tobuf() + bytes(1024), fakeregistry.layer_tar("etc/file", repo.encode())
+    context = write_tree(tmp_path / "context", {"Dockerfile": "FROM scratch\nCOPY data /\n", "data": repo})
+    build(host, context, "-o", "type=cacheonly", "--cache-to", f"type=registry,ref={host.fake.name}/x:{repo}")
+    index = json.loads(host.fake.blobs[json.loads(host.fake.documents[repo][1])["config"]["digest"]])
+    index["layers"] = [{"diff": fakeregistry.digest(layer), "blob": 1}]
+
+    def add_cache(manifest):
+        config = {**json.loads(host.fake.blobs[manifest["config"]["digest"]]), "shoal.cache.v1": index}
+        manifest["config"] = host.fake.blob(json.dumps(config).encode(), fakeregistry.CONFIG)
+
+    host.fake.image(f"{repo}-cache", layers=(below, layer), change=add_cache)
+    host.fake.image(f"{repo}-base", layers=(layer,))
+    host.docker("pull", f"{host.fake.name}/x:{repo}-cache")
+    prune(host)
+    assert "COPY data /" in cached_steps(build(host, context, "--cache-from", f"{host.fake.name}/x:{repo}-cache"))
+    build(host, write_tree(context, {"Dockerfile": f"FROM {host.fake.name}/x:{repo}-base\n"}), "-o", tmp_path / "out")
+    assert (tmp_path / "out/etc/file").read_text() == repo
 
 
 @pytest.mark.slow

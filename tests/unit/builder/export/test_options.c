@@ -54,9 +54,10 @@ static void cache_refused(const char *text, int code, const char *why)
 
 static void test_what_clients_send_is_accepted(void **state)
 {
-	auto_target t = target_of("moby name=app,app:latest,localhost:5000/b:1 push=false load=true "
-				  "unpack=false prefer-image-digest=true oci-artifact=false "
-				  "registry.insecure=false compression=zstd compression-level=22");
+	auto_target t =
+		target_of("moby name=app,app:latest,localhost:5000/b:1 push=false load=true "
+			  "unpack=false prefer-image-digest=true oci-artifact=false "
+			  "registry.insecure=false compression=zstd compression-level=22");
 	auto_output o = {0};
 	struct err e = ERR_INIT;
 
@@ -68,10 +69,34 @@ static void test_what_clients_send_is_accepted(void **state)
 	assert_true(o.style.compression == LAYER_ZSTD && *o.style.level == 22);
 }
 
+/* Workflows set only "push" to false when they build a pull request. */
+static void test_a_push_by_digest_can_be_turned_off(void **state)
+{
+	auto_target t =
+		target_of("image name=a push-by-digest=true name-canonical=true push=false");
+	auto_output o = {0};
+	struct err e = ERR_INIT;
+
+	assert_ok(output_read(&t, &o, &e), &e);
+	assert_true(o.by_digest && !o.push);
+}
+
+static void test_a_cache_is_imported_with_the_attributes_of_its_export(void **state)
+{
+	auto_target t = target_of("registry ref=a mode=max image-manifest=true compression=zstd "
+				  "compression-level=11 ignore-error=true");
+	struct err e = ERR_INIT;
+	const char *ref;
+
+	assert_ok(cache_import_read(&t, &ref, &e), &e);
+	assert_string_equal(ref, "a");
+}
+
 static void test_annotations_have_a_level_and_a_platform(void **state)
 {
-	auto_target t = target_of("oci annotation-index.a.b=1 annotation-manifest-descriptor[x86_64].c=2 "
-				  "annotation.d[e]=3");
+	auto_target t =
+		target_of("oci annotation-index.a.b=1 annotation-manifest-descriptor[x86_64].c=2 "
+			  "annotation.d[e]=3");
 	auto_output o = {0};
 	struct err e = ERR_INIT;
 	const struct annotation *a;
@@ -98,6 +123,11 @@ static void test_outputs_are_refused_by_name(void **state)
 	output_refused("image compression=estargz", -ENOSYS, "compression=estargz");
 	output_refused("image registry.insecure=true", -ENOSYS, "insecure-registries");
 	output_refused("image source-date-epoch=1", -ENOSYS, "SOURCE_DATE_EPOCH");
+	output_refused("image name=a name-canonical=true", -ENOSYS, "name-canonical=true");
+	output_refused("image load=false", -ENOSYS, "store=false");
+	output_refused("image context=other", -ENOSYS, "\"context\"");
+	output_refused("oci buildinfo-attrs=true", -ENOSYS, "buildinfo-attrs=true");
+	output_refused("local load=true", -ENOSYS, "\"load\"");
 	output_refused("image annotation-layer.a=1", -ENOSYS, "annotation-layer.a");
 }
 
@@ -109,7 +139,7 @@ static void test_invalid_values_are_refused(void **state)
 	output_refused("image name=Upper", -EINVAL, "invalid tag \"Upper\"");
 	output_refused("image name=sha256:abc", -EINVAL, "digest");
 	output_refused("registry", -EINVAL, "tag is needed");
-	output_refused("image name=a push-by-digest=true", -EINVAL, "requires push=true");
+	output_refused("image unpack=maybe", -EINVAL, "expected true or false");
 	output_refused("registry name=a:1 push-by-digest=true", -EINVAL, "has a tag");
 	output_refused("image annotation=1", -EINVAL, "invalid annotation");
 	output_refused("image annotation[linux/amd64=1", -EINVAL, "invalid annotation");
@@ -166,6 +196,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_what_clients_send_is_accepted),
+		TEST(test_a_push_by_digest_can_be_turned_off),
+		TEST(test_a_cache_is_imported_with_the_attributes_of_its_export),
 		TEST(test_annotations_have_a_level_and_a_platform),
 		TEST(test_outputs_are_refused_by_name),
 		TEST(test_invalid_values_are_refused),
