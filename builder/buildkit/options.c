@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/limits/build_export.h"
 #include "base/parse.h"
 #include "base/text/base64.h"
 #include "builder/buildkit/result.h"
@@ -264,11 +265,16 @@ static int policies_read(const struct strmap *attrs, struct build_request *ret, 
 
 /* ---- Remote caches ---- */
 
-/* Adds a cache unless it is listed, since clients send each in several places. */
+/*
+ * Adds a cache unless it is listed, since clients send each in several places. The list ends with
+ * the first cache beyond the limit, which makes the build fail.
+ */
 static void import_add(struct build_targets *to, const char *type, const struct strmap *attrs)
 {
 	const struct build_target cache = {(char *)str_or_empty(type), *attrs};
 
+	if (to->list.n > LIMIT_BUILD_OUTPUTS)
+		return;
 	LIST_EACH (known, &to->list)
 		if (table_equal(&build_target_table, known, &cache))
 			return;
@@ -370,8 +376,9 @@ static int request_read(const struct bk_solve_request *solve,
 		return unsupported("source policies", e);
 	context_read(attrs, ret);
 	/* For a remote context, buildx offers a policy session even if it has no policy. */
-	if (str_is_set(solve->source_policy_session) && !ret->context)
-		return unsupported("source policies; build with --policy disabled=true", e);
+	ret->refuse_policy_file = str_is_set(solve->source_policy_session);
+	if (ret->refuse_policy_file && !ret->context)
+		return err_set(e, -ENOSYS, POLICY_REFUSAL);
 	maps_read(attrs, ret);
 	ret->target = text_read(attrs, "target", NULL);
 	rc = frontend_check(frontend->frontend, attrs, e);

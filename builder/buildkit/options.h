@@ -15,6 +15,7 @@
  * continues without one only if the error contains the words "not found".
  */
 #define LLB_REFUSAL "Shoal does not support raw LLB: a Dockerfile was not found in the request"
+#define POLICY_REFUSAL "Shoal does not support source policies; build with --policy disabled=true"
 
 /* Reads the outputs of Control.Solve, and refuses what no build could honor. */
 int options_read_exports(const struct bk_solve_request *solve, struct build_exports *ret,

@@ -12,7 +12,9 @@
 #include "base/limits/buildkit.h"
 #include "builder/buildkit/buildkit.h"
 #include "builder/buildkit/event.h"
+#include "builder/buildkit/options.h"
 #include "builder/buildkit/session_client.h"
+#include "model/buildkit/session.h"
 
 struct session {
 	char *id, *shared_key;
@@ -29,8 +31,7 @@ struct session {
 static pthread_mutex_t sessions_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct session *sessions;
 
-/* Returns a reference to the entry for `id`, or NULL if `claim` is set and it is already claimed.
- */
+/* Returns a reference to the entry for `id`, or NULL if it cannot be claimed a second time. */
 static struct session *session_ref(const char *id, bool claim)
 {
 	struct session *s;
@@ -89,6 +90,27 @@ int session_find(const char *id, struct cancel *cancel, struct session **ret, st
 			       "the client did not open the build's session within %d seconds; a "
 			       "proxy must allow the upgrade of POST /session",
 			       LIMIT_BUILDKIT_PAIR_MS / 1000);
+	return rc;
+}
+
+/* buildx allows even an empty source if it has no policy, and otherwise fails such a request. */
+int session_policy_check(const char *id, struct cancel *cancel, struct err *e)
+{
+	struct bk_policy_verdict verdict = {0};
+	struct grpc_call *call = NULL;
+	struct session *s = NULL;
+	int rc = session_find(id, cancel, &s, e);
+
+	if (!s)
+		return rc;
+	rc = grpc_call_start(s->conn, BK_CHECK_POLICY, NULL, cancel, &call, e);
+	if (rc == 0)
+		rc = grpc_exchange(call, NULL, NULL, &bk_policy_verdict_table, &verdict, e);
+	if (rc == -EREMOTEIO || verdict.decision.n > 0 || verdict.metadata_request.n > 0)
+		rc = err_set(e, -ENOSYS, POLICY_REFUSAL);
+	table_done(&bk_policy_verdict_table, &verdict);
+	grpc_call_free(call);
+	session_unref(s);
 	return rc;
 }
 

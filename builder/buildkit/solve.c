@@ -34,10 +34,8 @@ static struct solve *solve_add(struct solve_table *t, const char *ref)
 	return s;
 }
 
-static void solve_remove(struct solve_table *t, struct solve *s)
+static void solve_free(struct solve *s)
 {
-	DL_DELETE(t->solves, s);
-	t->n_solves--;
 	table_done(&bk_error_table, &s->error);
 	status_done(&s->status);
 	cancel_done(&s->cancel);
@@ -56,8 +54,10 @@ void solve_table_init(struct solve_table *t, struct builder *builder, struct can
 
 void solve_table_done(struct solve_table *t)
 {
-	while (t->solves)
-		solve_remove(t, t->solves);
+	struct solve *s, *next;
+
+	DL_FOREACH_SAFE (t->solves, s, next)
+		solve_free(s);
 	(void)pthread_mutex_destroy(&t->lock);
 }
 
@@ -72,8 +72,11 @@ static struct solve *solve_entry(struct solve_table *t, const char *ref)
 		if (!unused && s->refs == 0)
 			unused = s;
 	}
-	if (t->n_solves == LIMIT_BUILDKIT_SOLVES && unused)
-		solve_remove(t, unused);
+	if (t->n_solves == LIMIT_BUILDKIT_SOLVES && unused) {
+		DL_DELETE(t->solves, unused);
+		t->n_solves--;
+		solve_free(unused);
+	}
 	return t->n_solves < LIMIT_BUILDKIT_SOLVES ? solve_add(t, ref) : NULL;
 }
 
@@ -85,6 +88,9 @@ static int solve_ref(struct solve_table *t, const char *ref, bool claim, struct 
 
 	if (!str_is_set(ref))
 		return err_set(e, -EINVAL, "the request does not say which build it belongs to");
+	if (strlen(ref) > LIMIT_BUILDKIT_REF)
+		return err_set(e, -EINVAL, "the build's reference is longer than %d bytes",
+			       LIMIT_BUILDKIT_REF);
 	(void)pthread_mutex_lock(&t->lock);
 	s = solve_entry(t, ref);
 	if (!s) {
@@ -174,6 +180,8 @@ int solve_build(struct solve *s, const struct bk_gateway_request *gateway,
 	int rc = options_read_request(&s->request, gateway, &request, e);
 
 	s->built = true;
+	if (rc == 0 && str_is_set(s->request.source_policy_session))
+		rc = session_policy_check(s->request.source_policy_session, &s->cancel, e);
 	if (rc == 0 && str_is_set(s->request.session))
 		rc = session_find(s->request.session, &s->cancel, &s->session, e);
 	if (rc == 0)

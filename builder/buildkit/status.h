@@ -13,8 +13,7 @@
 #define STATUS_SALT_BYTES 28
 
 struct status_queue {
-	uint8_t salt[STATUS_SALT_BYTES]; /* makes vertices unique among the builds that a client
-					    shows */
+	uint8_t salt[STATUS_SALT_BYTES]; /* keeps the vertices of different builds apart */
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	struct buf pending; /* encoded bk_status messages; concatenated, they form a valid one */

@@ -26,20 +26,13 @@ static TABLE_DEFINE(build_prior_result, build_prior_result_fields);
 
 #define T struct build_run_options
 static const struct field build_run_options_fields[] = {
-	FIELD_STR(T, 0, network, NULL, 0),
-	FIELD_STRS(T, 0, hosts, NULL, 0),
-	FIELD_STRS(T, 0, ulimits, NULL, 0),
-	FIELD_STR(T, 0, hostname, NULL, 0),
-	FIELD_STR(T, 0, cgroup_parent, NULL, 0),
-	FIELD_STR(T, 0, cpuset_cpus, NULL, 0),
-	FIELD_STR(T, 0, cpuset_mems, NULL, 0),
-	FIELD_I64(T, 0, memory, NULL, 0),
-	FIELD_I64(T, 0, memory_swap, NULL, 0),
-	FIELD_I64(T, 0, shm_size, NULL, 0),
-	FIELD_I64(T, 0, cpu_shares, NULL, 0),
-	FIELD_I64(T, 0, cpu_period, NULL, 0),
-	FIELD_I64(T, 0, cpu_quota, NULL, 0),
-	FIELD_BOOL(T, 0, allow_host_network, NULL, 0),
+	FIELD_STR(T, 0, network, NULL, 0),         FIELD_STRS(T, 0, hosts, NULL, 0),
+	FIELD_STRS(T, 0, ulimits, NULL, 0),        FIELD_STR(T, 0, hostname, NULL, 0),
+	FIELD_STR(T, 0, cgroup_parent, NULL, 0),   FIELD_STR(T, 0, cpuset_cpus, NULL, 0),
+	FIELD_STR(T, 0, cpuset_mems, NULL, 0),     FIELD_I64(T, 0, memory, NULL, 0),
+	FIELD_I64(T, 0, memory_swap, NULL, 0),     FIELD_I64(T, 0, shm_size, NULL, 0),
+	FIELD_I64(T, 0, cpu_shares, NULL, 0),      FIELD_I64(T, 0, cpu_period, NULL, 0),
+	FIELD_I64(T, 0, cpu_quota, NULL, 0),       FIELD_BOOL(T, 0, allow_host_network, NULL, 0),
 	FIELD_BOOL(T, 0, allow_insecure, NULL, 0),
 };
 #undef T
@@ -62,6 +55,7 @@ static const struct field build_request_fields[] = {
 	FIELD_BOOL(T, 0, no_cache, NULL, 0),
 	FIELD_STRS(T, 0, no_cache_stages, NULL, 0),
 	FIELD_OBJ(T, 0, cache_from, NULL, 0, build_targets),
+	FIELD_BOOL(T, 0, refuse_policy_file, NULL, 0),
 	FIELD_BOOL(T, 0, classic, NULL, 0),
 	FIELD_BOOL(T, 0, squash, NULL, 0),
 	FIELD_OBJ(T, 0, run, NULL, 0, build_run_options),

@@ -3,6 +3,14 @@
  */
 #include "model/buildkit/session.h"
 
+#define T struct bk_policy_verdict
+static const struct field policy_verdict_fields[] = {
+	FIELD_BYTES(T, 1, decision, NULL, 0),
+	FIELD_BYTES(T, 2, metadata_request, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(bk_policy_verdict, policy_verdict_fields);
+
 #define T struct bk_name
 static const struct field name_fields[] = {
 	FIELD_STR(T, 1, name, NULL, 0),

@@ -37,6 +37,15 @@
 #define BK_SSH_FORWARD "/moby.sshforward.v1.SSH/ForwardAgent" /* streams of bk_bytes */
 #define BK_SSH_ID "buildkit.ssh.id"                           /* metadata */
 
+/* The request describes a source, and the response is a bk_policy_verdict. */
+#define BK_CHECK_POLICY "/moby.buildkit.v1.sourcepolicy.policysession.PolicyVerifier/CheckPolicy"
+
+/* Both are encoded messages, and both are empty if the source is allowed as it is. */
+struct bk_policy_verdict {
+	struct bytes decision, metadata_request;
+};
+extern const struct table bk_policy_verdict_table;
+
 struct bk_name {
 	char *name;
 };

@@ -3,6 +3,7 @@
  */
 #include "unit/test.h"
 
+#include "base/limits/build_export.h"
 #include "base/limits/buildkit.h"
 #include "builder/buildkit/excerpt.h"
 #include "builder/buildkit/options.h"
@@ -117,6 +118,16 @@ static void a_cache_that_is_named_twice_is_imported_once(void **state)
 	assert_string_equal(strmap_get(&request.cache_from.list.v[1].attrs, "ref"), "b");
 }
 
+static void caches_beyond_the_limit_are_not_compared(void **state)
+{
+	auto_buf refs = BUF_INIT(1 << 20);
+
+	for (int i = 0; i < 100 * LIMIT_BUILD_OUTPUTS; i++)
+		(void)buf_addf(&refs, "cache%d,", i);
+	assert_ok(READ("cache-from", refs.p), &e);
+	assert_int_equal(request.cache_from.list.n, LIMIT_BUILD_OUTPUTS + 1);
+}
+
 static void a_result_becomes_an_input(void **state)
 {
 	struct build_image image = {.platform = (char *)"linux/amd64", .state.chain = CHAIN};
@@ -163,6 +174,7 @@ int main(void)
 		CASE(a_remote_context_contains_the_dockerfile),
 		CASE(bad_options_are_refused_by_name),
 		CASE(a_cache_that_is_named_twice_is_imported_once),
+		CASE(caches_beyond_the_limit_are_not_compared),
 		CASE(a_result_becomes_an_input),
 		CASE(an_excerpt_keeps_the_line_numbers),
 	};

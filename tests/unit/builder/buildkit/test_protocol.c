@@ -410,6 +410,14 @@ static void unfinished_builds_are_limited(void **state)
 		grpc_call_free(solves[i]);
 }
 
+static void a_reference_is_limited(void **state)
+{
+	auto_free char *ref = xasprintf("%0*d", LIMIT_BUILDKIT_REF + 1, 0);
+
+	assert_fails(solve_start(ref, "", NULL), "reference is longer");
+	assert_exported(solve_start(ref + 1, "", NULL));
+}
+
 static void missing_builds_and_sessions_time_out(void **state)
 {
 	uint64_t started_ms = clock_mono_ms();
@@ -480,6 +488,7 @@ int main(void)
 		CASE(a_waiting_build_can_be_cancelled),
 		CASE(a_build_continues_without_a_reader),
 		CASE(unfinished_builds_are_limited),
+		CASE(a_reference_is_limited),
 		CASE(missing_builds_and_sessions_time_out),
 		CASE(a_session_may_follow_its_build),
 	};
