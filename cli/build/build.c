@@ -52,12 +52,10 @@ static int take_context(struct build_spec *s, const char *text, struct err *e)
 static int take_ulimit(struct build_spec *s, const char *text, struct err *e)
 {
 	struct ulimit u = {0};
-	auto_free char *whole = NULL;
 
 	if (ulimit_parse(text, &u, e) < 0)
 		return e->code;
-	whole = xasprintf("%s=%" PRId64 ":%" PRId64, u.name, u.soft, u.hard);
-	build_spec_append(s, "ulimit", whole);
+	build_spec_ulimit(s, &u);
 	free(u.name);
 	return 0;
 }
@@ -67,7 +65,7 @@ static int take_allow(struct build_spec *s, const char *text, struct err *e)
 	auto_free char *copy = xstrdup(text);
 
 	for (char *rest = copy; rest;)
-		strs_add(&s->request.entitlements, strsep(&rest, ","));
+		build_spec_allow(s, strsep(&rest, ","));
 	return 0;
 }
 

@@ -16,6 +16,7 @@
 #include "base/limits/build_client.h"
 #include "cli/build/session.h"
 #include "cli/call.h"
+#include "cli/image/credentials.h"
 #include "cli/text.h"
 
 struct solver {
@@ -144,12 +145,32 @@ static int spec_solve(struct solver *v, struct build_spec *spec, struct err *e)
 	return rc;
 }
 
+/* Passes the proxies in config.json as build arguments, except those that the user has set. */
+static void proxies_add(struct solver *v, struct build_spec *spec)
+{
+	struct strmap proxies = {0};
+	struct err e = ERR_INIT;
+
+	if (credentials_proxies(v->cli, &proxies, &e) < 0) {
+		(void)err_wrap(&e, "continuing without proxy settings");
+		display_warn(v->display, err_text(&e));
+	}
+	LIST_EACH (proxy, &proxies) {
+		auto_free char *key = xasprintf("build-arg:%s", proxy->key);
+
+		if (!strmap_get(&spec->request.frontend_attrs, key))
+			build_spec_set(spec, "", key, proxy->value);
+	}
+	strmap_done(&proxies);
+}
+
 static void spec_run(struct solver *v, struct build_spec *spec)
 {
 	struct client_session session;
 	struct err e = ERR_INIT;
 	int rc = client_session_open(&session, v->cli, spec, v->display, &v->cancel, &e);
 
+	proxies_add(v, spec);
 	if (rc == 0)
 		rc = client_session_start(&session, &e);
 	if (rc == 0)

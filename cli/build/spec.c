@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -64,13 +65,26 @@ void build_spec_append(struct build_spec *s, const char *key, const char *value)
 	build_spec_set(s, "", key, list);
 }
 
+void build_spec_allow(struct build_spec *s, const char *entitlement)
+{
+	if (*entitlement && !strs_has(&s->request.entitlements, entitlement))
+		strs_add(&s->request.entitlements, entitlement);
+}
+
+void build_spec_ulimit(struct build_spec *s, const struct ulimit *u)
+{
+	auto_free char *text = xasprintf("%s=%" PRId64 ":%" PRId64, u->name, u->soft, u->hard);
+
+	build_spec_append(s, "ulimit", text);
+}
+
 void build_spec_network(struct build_spec *s, const char *mode)
 {
 	if (!str_is_set(mode) || strcmp(mode, "default") == 0)
 		return;
 	build_spec_set(s, "", "force-network-mode", mode);
-	if (strcmp(mode, "host") == 0 && !strs_has(&s->request.entitlements, "network.host"))
-		strs_add(&s->request.entitlements, "network.host");
+	if (strcmp(mode, "host") == 0)
+		build_spec_allow(s, "network.host");
 }
 
 /* Shortens an image name to the form under which the builder looks up a named context. */

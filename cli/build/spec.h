@@ -9,6 +9,8 @@
 #include "model/buildkit/control.h"
 #include "model/buildkit/session.h"
 
+struct ulimit;
+
 struct build_spec {
 	char *name;             /* shown before each step; may be NULL */
 	char *context;          /* a directory, a URL, or "-" for standard input */
@@ -35,6 +37,9 @@ bool build_context_is_remote(const char *context);
 void build_spec_set(struct build_spec *s, const char *prefix, const char *key, const char *value);
 /* Adds `value` to the comma-separated list in a frontend option. */
 void build_spec_append(struct build_spec *s, const char *key, const char *value);
+/* Grants an entitlement, such as "network.host". */
+void build_spec_allow(struct build_spec *s, const char *entitlement);
+void build_spec_ulimit(struct build_spec *s, const struct ulimit *u);
 /* Sets the network of RUN steps. "host" implies the entitlement for it. */
 void build_spec_network(struct build_spec *s, const char *mode);
 int build_spec_secret_put(struct build_spec *s, const char *id, const void *p, size_t n,

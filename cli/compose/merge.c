@@ -91,11 +91,15 @@ static int depends_shape(struct compose_node *service, struct err *e)
 	return 0;
 }
 
-/* Expands `build: PATH` to `build: {context: PATH}`, and the lists of pairs in it to maps. */
-static int build_shape(struct compose_node *service, struct err *e)
+/*
+ * Expands `build: PATH` to `build: {context: PATH}`, and the lists of pairs in it to maps. A
+ * malformed list stays as it is, because it is an error only if the service is built.
+ */
+static void build_shape(struct compose_node *service)
 {
 	static const char *const maps[] = {"args", "labels", "additional_contexts", "ssh"};
 	struct compose_node *build = compose_get(service, "build");
+	struct err ignored = ERR_INIT;
 
 	if (build && build->type == COMPOSE_TEXT) {
 		auto_free char *context = TAKE_PTR(build->text);
@@ -104,9 +108,8 @@ static int build_shape(struct compose_node *service, struct err *e)
 		compose_put(build, "context", compose_new_text(context, build));
 	}
 	for (size_t i = 0; i < ARRAY_LEN(maps); i++)
-		if (pairs_in(build, maps[i], "=", e) < 0)
-			return e->code;
-	return pairs_in(build, "extra_hosts", "=:", e);
+		(void)pairs_in(build, maps[i], "=", &ignored);
+	(void)pairs_in(build, "extra_hosts", "=:", &ignored);
 }
 
 int compose_shape(struct compose_node *service, struct err *e)
@@ -118,13 +121,13 @@ int compose_shape(struct compose_node *service, struct err *e)
 	for (size_t i = 0; i < ARRAY_LEN(maps); i++)
 		if (pairs_in(service, maps[i], "=", e) < 0)
 			return e->code;
-	if (depends_shape(service, e) < 0 || build_shape(service, e) < 0 ||
-	    pairs_in(service, "extra_hosts", "=:", e) < 0 ||
+	if (depends_shape(service, e) < 0 || pairs_in(service, "extra_hosts", "=:", e) < 0 ||
 	    pairs_in(service, "networks", "\n", e) < 0 ||
 	    pairs_in(compose_get(service, "deploy"), "labels", "=", e) < 0)
 		return e->code;
 	for (size_t i = 0; i < ARRAY_LEN(lists); i++)
 		list_of(service, lists[i]);
+	build_shape(service);
 	return 0;
 }
 

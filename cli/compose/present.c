@@ -94,16 +94,30 @@ static void context_whole(const struct compose_project *p, struct compose_node *
 		path_whole(p, n);
 }
 
+static void build_whole(const struct compose_project *p, struct compose_node *build)
+{
+	const struct compose_node *context = compose_get(build, "context");
+	struct compose_node *contexts = compose_get(build, "additional_contexts");
+	struct compose_node *agents = compose_get(build, "ssh");
+
+	if (!build || build->type != COMPOSE_MAP)
+		return;
+	if (!context || context->type == COMPOSE_NULL)
+		compose_put(build, "context", compose_new_text(".", build));
+	context_whole(p, compose_get(build, "context"));
+	for (size_t i = 0; contexts && i < contexts->n; i++)
+		context_whole(p, contexts->v[i]);
+	for (size_t i = 0; agents && i < agents->n; i++)
+		if (str_is_set(agents->v[i]->text))
+			path_whole(p, agents->v[i]);
+}
+
 static void service_whole(const struct compose_project *p, struct compose_node *service)
 {
 	struct compose_node *files = compose_get(service, "env_file");
 	struct compose_node *volumes = compose_get(service, "volumes");
-	struct compose_node *build = compose_get(service, "build");
-	struct compose_node *contexts = compose_get(build, "additional_contexts");
 
-	context_whole(p, compose_get(build, "context"));
-	for (size_t i = 0; contexts && i < contexts->n; i++)
-		context_whole(p, contexts->v[i]);
+	build_whole(p, compose_get(service, "build"));
 	for (size_t i = 0; files && i < files->n; i++)
 		path_whole(p, files->v[i]->type == COMPOSE_MAP ? compose_get(files->v[i], "path")
 							       : files->v[i]);

@@ -110,17 +110,19 @@ static STACK_KEY(key_hosts)
 	}
 }
 
+void stack_ulimit_read(struct compose_project *p, const struct compose_node *n, struct ulimit *ret)
+{
+	bool map = n->type == COMPOSE_MAP;
+
+	ret->name = xstrdup(n->key);
+	compose_number(p, map ? compose_get(n, "soft") : n, -1, INT64_MAX, &ret->soft);
+	compose_number(p, map ? compose_get(n, "hard") : n, -1, INT64_MAX, &ret->hard);
+}
+
 static STACK_KEY(key_ulimits)
 {
-	for (size_t i = 0; n->type == COMPOSE_MAP && i < n->n; i++) {
-		const struct compose_node *item = n->v[i];
-		bool map = item->type == COMPOSE_MAP;
-		struct ulimit *u = LIST_ADD(&MAKER(data)->c->ulimits);
-
-		u->name = xstrdup(item->key);
-		compose_number(p, map ? compose_get(item, "soft") : item, -1, INT64_MAX, &u->soft);
-		compose_number(p, map ? compose_get(item, "hard") : item, -1, INT64_MAX, &u->hard);
-	}
+	for (size_t i = 0; n->type == COMPOSE_MAP && i < n->n; i++)
+		stack_ulimit_read(p, n->v[i], LIST_ADD(&MAKER(data)->c->ulimits));
 	if (n->type != COMPOSE_MAP)
 		compose_problem(p, n, "ulimits must be a map");
 }

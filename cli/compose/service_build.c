@@ -23,8 +23,12 @@ static const struct field stack_build_fields[] = {
 	FIELD_STRMAP(T, 0, contexts, NULL, 0),
 	FIELD_STRS(T, 0, ssh, NULL, 0),
 	FIELD_STRS(T, 0, cache_from, NULL, 0),
+	FIELD_STRS(T, 0, cache_to, NULL, 0),
 	FIELD_STRS(T, 0, platforms, NULL, 0),
 	FIELD_STRS(T, 0, hosts, NULL, 0),
+	FIELD_STRS(T, 0, entitlements, NULL, 0),
+	FIELD_STRS(T, 0, no_cache_filter, NULL, 0),
+	FIELD_LIST(T, 0, ulimits, NULL, 0, ulimit),
 	FIELD_LIST(T, 0, secrets, NULL, 0, stack_blob),
 };
 #undef T
@@ -42,6 +46,10 @@ BUILD_KEY(key_network, compose_text, network)
 BUILD_KEY(key_labels, compose_strmap, labels)
 BUILD_KEY(key_tags, compose_strs, tags)
 BUILD_KEY(key_cache_from, compose_strs, cache_from)
+BUILD_KEY(key_cache_to, compose_strs, cache_to)
+BUILD_KEY(key_entitlements, compose_strs, entitlements)
+BUILD_KEY(key_no_cache_filter, compose_strs, no_cache_filter)
+BUILD_KEY(key_privileged, compose_bool, privileged)
 BUILD_KEY(key_platforms, compose_strs, platforms)
 BUILD_KEY(key_no_cache, compose_bool, no_cache)
 BUILD_KEY(key_pull, compose_bool, pull)
@@ -50,13 +58,22 @@ BUILD_KEY(key_shm_size, compose_bytes, shm_bytes)
 static bool is_map(struct compose_project *p, const struct compose_node *n)
 {
 	if (n->type != COMPOSE_MAP && n->type != COMPOSE_NULL)
-		compose_problem(p, n, "%s must be a map or a list", n->key);
+		compose_problem(p, n, "%s must be a map, or a list of strings", n->key);
 	return n->type == COMPOSE_MAP;
+}
+
+#define SERVICE_CONTEXT "service:"
+
+const char *compose_context_service(const char *text)
+{
+	size_t n = strlen(SERVICE_CONTEXT);
+
+	return strncmp(text, SERVICE_CONTEXT, n) == 0 ? text + n : NULL;
 }
 
 bool compose_context_is_path(const char *text)
 {
-	static const char *const others[] = {"git@", "github.com/", STACK_SERVICE_CONTEXT};
+	static const char *const others[] = {"git@", "github.com/", SERVICE_CONTEXT};
 
 	for (size_t i = 0; i < ARRAY_LEN(others); i++)
 		if (strncmp(text, others[i], strlen(others[i])) == 0)
@@ -129,6 +146,14 @@ static STACK_KEY(key_hosts)
 	}
 }
 
+static STACK_KEY(key_ulimits)
+{
+	if (n->type != COMPOSE_MAP && n->type != COMPOSE_NULL)
+		compose_problem(p, n, "ulimits must be a map");
+	for (size_t i = 0; n->type == COMPOSE_MAP && i < n->n; i++)
+		stack_ulimit_read(p, n->v[i], LIST_ADD(&((struct stack_build *)data)->ulimits));
+}
+
 static STACK_KEY(key_known)
 {
 }
@@ -171,8 +196,6 @@ static STACK_KEY(key_secrets)
 		secret_read(p, n->v[i], data);
 }
 
-#define BY_HAND "build this image with 'shoal build' instead"
-
 static const struct compose_key build_keys[] = {
 	{.name = "context", .fn = key_context},
 	{.name = "dockerfile", .fn = key_dockerfile},
@@ -191,11 +214,11 @@ static const struct compose_key build_keys[] = {
 	{.name = "pull", .fn = key_pull},
 	{.name = "extra_hosts", .fn = key_hosts},
 	{.name = "shm_size", .fn = key_shm_size},
-	{.name = "cache_to", .why = BY_HAND},
-	{.name = "entitlements", .why = BY_HAND},
-	{.name = "no_cache_filter", .why = BY_HAND},
-	{.name = "privileged", .why = BY_HAND},
-	{.name = "ulimits", .why = BY_HAND},
+	{.name = "cache_to", .fn = key_cache_to},
+	{.name = "entitlements", .fn = key_entitlements},
+	{.name = "no_cache_filter", .fn = key_no_cache_filter},
+	{.name = "privileged", .fn = key_privileged},
+	{.name = "ulimits", .fn = key_ulimits},
 	{.name = "isolation", .why = "it is for Windows only", .plain = "default"},
 	{.name = "provenance", .why = "Shoal creates no attestations"},
 	{.name = "sbom", .why = "Shoal creates no attestations"},
@@ -209,6 +232,13 @@ static void section_read(struct compose_project *p, const struct compose_node *n
 		b->context = compose_path(p, n, ".");
 	if (b->dockerfile && b->dockerfile_inline)
 		compose_problem(p, n, "build cannot have both dockerfile and dockerfile_inline");
+	/* The builder would request the other service's image from a registry. */
+	LIST_EACH (context, &b->contexts)
+		if (b->pull && compose_context_service(context->value))
+			compose_problem(p, n,
+					"build cannot have both pull and the context %s, "
+					"which is in no registry; remove pull",
+					context->value);
 	if (strchr(b->tags.v[0], '@'))
 		compose_problem(p, n, "the image %s cannot be built, because it names a digest",
 				b->tags.v[0]);
@@ -221,6 +251,32 @@ static void section_read(struct compose_project *p, const struct compose_node *n
 	}
 }
 
+/* Warns if an earlier service builds the image of `b` from a section other than `n`. */
+static void image_conflict_warn(struct compose_project *p, const struct stack *s,
+				const struct compose_node *n, const struct stack_build *b)
+{
+	const struct stack_build *first = s->builds.v;
+	const struct compose_node *service;
+
+	while (strcmp(first->tags.v[0], b->tags.v[0]) != 0)
+		first++;
+	service = compose_get(compose_get(p->root, "services"), first->service);
+	if (first != b && !compose_equal(n, compose_get(service, "build")))
+		compose_warn(p, n,
+			     "the services %s and %s build the image %s differently, and both will "
+			     "run whichever is finished last; give each its own image name",
+			     first->service, b->service, b->tags.v[0]);
+}
+
+/* Returns true if the command builds the service, or if it can be deployed only by building it. */
+static bool is_built(const struct compose_project *p, const struct compose_node *service)
+{
+	const struct compose_node *image = compose_get(service, "image");
+
+	return p->in->builds == COMPOSE_BUILDS_READ ||
+	       (p->in->builds == COMPOSE_BUILDS_NAMED && !(image && str_is_set(image->text)));
+}
+
 void stack_service_build(struct compose_project *p, struct service_maker *m)
 {
 	const struct compose_node *n = compose_get(m->node, "build");
@@ -229,11 +285,12 @@ void stack_service_build(struct compose_project *p, struct service_maker *m)
 
 	if (!n || n->type == COMPOSE_NULL)
 		return;
-	if (p->in->builds != COMPOSE_BUILDS_READ && named)
-		compose_warn(p, n, "build is ignored: only 'stack deploy --build' builds images");
-	if (p->in->builds == COMPOSE_BUILDS_IGNORED ||
-	    (p->in->builds == COMPOSE_BUILDS_NAMED && named))
+	if (!is_built(p, m->node)) {
+		if (named)
+			compose_warn(p, n,
+				     "build is ignored: only 'stack deploy --build' builds images");
 		return;
+	}
 	if (!named) {
 		str_set(&m->c->image, m->spec->name);
 		for (char *c = m->c->image; *c; c++)
@@ -242,8 +299,10 @@ void stack_service_build(struct compose_project *p, struct service_maker *m)
 	b = LIST_ADD(&m->stack->builds);
 	b->service = xstrdup(m->node->key);
 	strs_add(&b->tags, m->c->image);
-	if (p->in->builds == COMPOSE_BUILDS_READ)
-		section_read(p, n, b);
+	if (p->in->builds != COMPOSE_BUILDS_READ)
+		return;
+	section_read(p, n, b);
+	image_conflict_warn(p, m->stack, n, b);
 }
 
 static bool lists_secret(const struct compose_node *owner, const char *key)
@@ -268,7 +327,8 @@ bool stack_secret_is_for_builds(const struct compose_project *p, const char *key
 	for (size_t i = 0; services && i < services->n; i++) {
 		if (lists_secret(services->v[i], key))
 			return false;
-		used |= lists_secret(compose_get(services->v[i], "build"), key);
+		used |= is_built(p, services->v[i]) &&
+			lists_secret(compose_get(services->v[i], "build"), key);
 	}
 	return used;
 }

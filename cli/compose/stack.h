@@ -28,23 +28,25 @@ struct stack_follower {
 	char *dependency;
 };
 
-#define STACK_SERVICE_CONTEXT "service:" /* a context that is the image of another service */
-
 /* A service's `build` section. Local paths are absolute. */
 struct stack_build {
 	char *service;    /* its key in the file */
 	struct strs tags; /* the first is the service's image */
 	char *context, *dockerfile, *dockerfile_inline, *target, *network;
 	struct strmap args, labels, contexts;
-	struct strs ssh, cache_from, platforms, hosts; /* in the syntax of `shoal build` */
-	LIST_OF(struct stack_blob) secrets;            /* named by their IDs in the Dockerfile */
-	bool no_cache, pull;
+	/* These lists have the syntax of the flags of `shoal build`. */
+	struct strs ssh, cache_from, cache_to, platforms, hosts, entitlements, no_cache_filter;
+	LIST_OF(struct ulimit) ulimits;
+	LIST_OF(struct stack_blob) secrets; /* named by their IDs in the Dockerfile */
+	bool no_cache, pull, privileged;
 	int64_t shm_bytes;
 };
 extern const struct table stack_build_table;
 
 /* Returns true if a build context is a local directory, and not a URL, an image or a service. */
 bool compose_context_is_path(const char *text);
+/* Returns the NAME in the build context "service:NAME", or NULL for a context of another kind. */
+const char *compose_context_service(const char *text);
 
 struct stack {
 	char *name;

@@ -31,7 +31,7 @@ bool stack_is_external(struct compose_project *p, const struct compose_node *dec
 /* Reads a top-level secret or config, apart from its name. Returns false if it is external. */
 bool stack_blob_read(struct compose_project *p, const char *section, const struct compose_node *n,
 		     struct stack_blob *ret);
-/* Returns true if builds use the secret and no service does, so that the swarm does not get it. */
+/* Returns true if only builds that will run use the secret, so that the swarm does not get it. */
 bool stack_secret_is_for_builds(const struct compose_project *p, const char *key);
 
 void stack_services(struct compose_project *p, struct stack *s);
@@ -39,6 +39,8 @@ void stack_services(struct compose_project *p, struct stack *s);
 void stack_service_order(struct service_spec *s);
 /* Reads `build`, and names the service's image if it has none. */
 void stack_service_build(struct compose_project *p, struct service_maker *m);
+/* Reads one entry of `ulimits`. */
+void stack_ulimit_read(struct compose_project *p, const struct compose_node *n, struct ulimit *ret);
 /* Reads cap_add and cap_drop. */
 void stack_service_caps(struct compose_project *p, struct service_maker *m);
 /* Checks that all dependencies can be met, and sorts the services with dependencies first. */

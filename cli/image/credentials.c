@@ -200,6 +200,39 @@ int credentials_get(const struct cli *c, const char *server, struct credentials 
 	return rc;
 }
 
+int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e)
+{
+	static const struct {
+		const char *key, *upper, *lower;
+	} variables[] = {
+		{"httpProxy", "HTTP_PROXY", "http_proxy"},
+		{"httpsProxy", "HTTPS_PROXY", "https_proxy"},
+		{"ftpProxy", "FTP_PROXY", "ftp_proxy"},
+		{"noProxy", "NO_PROXY", "no_proxy"},
+		{"allProxy", "ALL_PROXY", "all_proxy"},
+	};
+	const json_t *all, *own;
+	struct config f;
+	int rc = config_read(c, &f, e);
+
+	if (rc < 0)
+		return rc;
+	all = json_object_get(f.root, "proxies");
+	own = json_object_get(all, str_or_empty(c->host));
+	if (!own)
+		own = json_object_get(all, "default");
+	for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+		const char *value = json_string_value(json_object_get(own, variables[i].key));
+
+		if (!str_is_set(value))
+			continue;
+		strmap_set(ret, variables[i].upper, value);
+		strmap_set(ret, variables[i].lower, value);
+	}
+	config_done(&f);
+	return 0;
+}
+
 /* ---- Storing and removing ---- */
 
 static int helper_put(const char *helper, const char *server, const struct credentials *what,

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/err.h"
+#include "base/table/table.h"
 #include "cli/cli.h"
 
 struct credentials {
@@ -30,6 +31,11 @@ int credentials_put(const struct cli *c, const char *server, const struct creden
 		    char **ret_file, struct err *e);
 /* Removes credentials. Returns 1 if there were any, 0 if not, or -errno. */
 int credentials_remove(const struct cli *c, const char *server, struct err *e);
+/*
+ * Adds to `ret` the proxy variables, in upper and lower case, that "proxies" in config.json has for
+ * this daemon's address, or else for "default".
+ */
+int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e);
 
 /*
  * Returns the "X-Registry-Auth: ..." header for `server`, or NULL if there are no credentials.

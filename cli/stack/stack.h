@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "cli/build/spec.h"
 #include "cli/cli.h"
 #include "cli/compose/stack.h"
 #include "cli/views.h"
@@ -35,6 +36,9 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 /* Copies into `spec` the state that a redeploy must preserve from the existing service. */
 void stack_service_keep(const struct stack *s, struct service_spec *spec,
 			const struct service_view *was);
+/* Translates a `build` section. The caller frees `spec`, even after a failure. */
+int stack_build_spec(const struct stack *s, const struct stack_build *b, struct build_spec *spec,
+		     struct err *e);
 /* Builds the images of the stack's `build` sections. Returns the exit status. */
 int stack_build_images(struct cli *c, const struct stack *s, bool quiet);
 /* Returns true if one of those builds has this tag. No registry is asked about such an image. */

@@ -38,18 +38,10 @@ bool stack_builds_image(const struct stack *s, const char *image)
 	return false;
 }
 
-/* Returns the service that a context names, or NULL if it is of another kind. */
-static const char *context_service(const char *source)
-{
-	size_t n = strlen(STACK_SERVICE_CONTEXT);
-
-	return strncmp(source, STACK_SERVICE_CONTEXT, n) == 0 ? source + n : NULL;
-}
-
 static int context_add(const struct stack *s, const struct strmap_entry *context,
 		       struct build_spec *spec, struct err *e)
 {
-	const char *service = context_service(context->value);
+	const char *service = compose_context_service(context->value);
 	auto_free char *image = NULL;
 
 	if (!service)
@@ -64,7 +56,7 @@ static int context_add(const struct stack *s, const struct strmap_entry *context
 	return build_spec_context(spec, context->key, image, e);
 }
 
-static int spec_fill(const struct stack *s, const struct stack_build *b, struct build_spec *spec,
+int stack_build_spec(const struct stack *s, const struct stack_build *b, struct build_spec *spec,
 		     struct err *e)
 {
 	auto_free char *shm = b->shm_bytes > 0 ? xasprintf("%" PRId64, b->shm_bytes) : NULL;
@@ -83,6 +75,15 @@ static int spec_fill(const struct stack *s, const struct stack_build *b, struct 
 		build_spec_set(spec, "label:", label->key, label->value);
 	STRS_EACH (platform, &b->platforms)
 		build_spec_append(spec, "platform", platform);
+	LIST_EACH (u, &b->ulimits)
+		build_spec_ulimit(spec, u);
+	STRS_EACH (name, &b->entitlements)
+		build_spec_allow(spec, name);
+	if (b->privileged)
+		build_spec_allow(spec, "security.insecure");
+	STRS_EACH (stage, &b->no_cache_filter)
+		if (*stage)
+			build_spec_append(spec, "no-cache", stage);
 	build_spec_set(spec, "", "target", str_is_set(b->target) ? b->target : NULL);
 	build_spec_set(spec, "", "no-cache", b->no_cache ? "" : NULL);
 	build_spec_set(spec, "", "image-resolve-mode", b->pull ? "pull" : NULL);
@@ -98,6 +99,8 @@ static int spec_fill(const struct stack *s, const struct stack_build *b, struct 
 		rc = rc < 0 ? rc : build_spec_ssh(spec, agent, e);
 	STRS_EACH (cache, &b->cache_from)
 		rc = rc < 0 ? rc : build_spec_cache_from(spec, cache, e);
+	STRS_EACH (cache, &b->cache_to)
+		rc = rc < 0 ? rc : build_spec_cache_to(spec, cache, e);
 	STRS_EACH (host, &b->hosts)
 		rc = rc < 0 ? rc : build_spec_add_host(spec, host, e);
 	if (rc == 0)
@@ -115,8 +118,8 @@ struct build_rounds {
 static bool is_ready(const struct stack_build *b, const struct strs *earlier)
 {
 	LIST_EACH (context, &b->contexts)
-		if (context_service(context->value) &&
-		    !strs_has(earlier, context_service(context->value)))
+		if (compose_context_service(context->value) &&
+		    !strs_has(earlier, compose_context_service(context->value)))
 			return false;
 	return !strs_has(earlier, b->service);
 }
@@ -125,7 +128,7 @@ static bool is_ready(const struct stack_build *b, const struct strs *earlier)
 static int rounds_stuck(const struct stack *s, struct build_rounds *r, struct err *e)
 {
 	LIST_EACH (b, &s->builds)
-		if (spec_fill(s, b, LIST_ADD(&r->specs), e) < 0)
+		if (stack_build_spec(s, b, LIST_ADD(&r->specs), e) < 0)
 			return e->code;
 	return err_set(
 		e, -ELOOP,
@@ -138,7 +141,8 @@ static int rounds_fill(const struct stack *s, struct build_rounds *r, struct err
 		size_t first = r->specs.n;
 
 		LIST_EACH (b, &s->builds)
-			if (is_ready(b, &r->earlier) && spec_fill(s, b, LIST_ADD(&r->specs), e) < 0)
+			if (is_ready(b, &r->earlier) &&
+			    stack_build_spec(s, b, LIST_ADD(&r->specs), e) < 0)
 				return e->code;
 		if (r->specs.n == first)
 			return rounds_stuck(s, r, e);

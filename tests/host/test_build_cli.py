@@ -98,6 +98,19 @@ def test_flags_reach_the_build(engine, tmp_path):
     assert "docker.io/library/flags:1" in json.loads((tmp_path / "meta").read_text())["image.name"]
 
 
+def test_proxies_of_the_configuration_become_arguments(daemon, tmp_path):
+    def variables(proxies, *flags):
+        write_tree(tmp_path, {"config.json": json.dumps({"proxies": proxies}),
+                              "Dockerfile": dockerfile("RUN env | grep -i _proxy= || true")})
+        output = build(daemon, tmp_path, "--network=none", *flags, env={"DOCKER_CONFIG": str(tmp_path)})
+        return dict(re.findall(r"^#\d+ [\d.]+ (\w+)=(.*)$", output, re.M))
+
+    default = {"default": {"httpProxy": "http://proxy.test", "noProxy": "a.test"}}
+    assert variables(default, "--build-arg=NO_PROXY=own", "--build-arg=no_proxy=own") == {
+        "HTTP_PROXY": "http://proxy.test", "http_proxy": "http://proxy.test", "NO_PROXY": "own", "no_proxy": "own"}
+    assert variables({**default, f"unix://{daemon.sock}": {"allProxy": "b"}}) == {"ALL_PROXY": "b", "all_proxy": "b"}
+
+
 def test_plain_progress_and_the_cache(engine, tmp_path):
     step = r"RUN printf 'one\n\033[31mred\033[0m \033c\n10%%\r100%%\nopen'"
     write_tree(tmp_path, {"dockerfile": dockerfile(step)})
