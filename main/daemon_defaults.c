@@ -259,6 +259,23 @@ int daemon_build_cache_max(const struct daemon_options *o, int64_t *ret, struct 
 	return 0;
 }
 
+static int default_build_deny_read(const struct strs *given, struct host_defaults *ret,
+				   struct err *e)
+{
+	STRS_EACH (name, given) {
+		if (strcmp(name, "network.host") == 0)
+			ret->build_deny_host_network = true;
+		else if (strcmp(name, "security.insecure") == 0)
+			ret->build_deny_insecure = true;
+		else
+			return err_set(
+				e, -EINVAL,
+				"build-deny takes network.host or security.insecure, not \"%.64s\"",
+				name);
+	}
+	return 0;
+}
+
 int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *ret, struct err *e)
 {
 	int rc;
@@ -281,6 +298,8 @@ int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *r
 		rc = default_gateways_read(&o->host_gateways, &ret->host_gateways, e);
 	if (rc == 0)
 		rc = daemon_build_cache_max(o, &ret->build_cache_max, e);
+	if (rc == 0)
+		rc = default_build_deny_read(&o->build_deny, ret, e);
 	return rc == 0 ? default_runtimes_read(o, ret, e) : rc;
 }
 

@@ -31,14 +31,9 @@ const struct docker_setting daemon_docker_settings[] = {
 	{"bridge-accept-fwmark", {NULL}, "publish the ports that other hosts must reach", REFUSE},
 	{"builder",
 	 {NULL},
-	 "only the size of the build cache can be set, with gc.enabled, gc.defaultMaxUsedSpace, "
-	 "gc.defaultReservedSpace or gc.defaultKeepStorage",
+	 "only entitlements and the size of the build cache can be set, the latter with "
+	 "gc.enabled, gc.defaultMaxUsedSpace, gc.defaultReservedSpace or gc.defaultKeepStorage",
 	 WARN},
-	{"builder.entitlements",
-	 {NULL},
-	 "Shoal cannot forbid them: every client of the API can grant network.host and "
-	 "security.insecure to its builds",
-	 REFUSE},
 	{"cluster-advertise", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store", {NULL}, "use swarm init and swarm join", REFUSE},
 	{"cluster-store-opts", {NULL}, "use swarm init and swarm join", REFUSE},
@@ -329,7 +324,17 @@ static void builder_gc_as_flag(json_t *root)
 		(void)json_object_del(builder, "gc");
 }
 
-/* Moves the entitlements that `builder` does not allow to a key of their own, to be refused. */
+static void build_deny_add(json_t *root, const char *entitlement)
+{
+	json_t *list = json_object_get(root, "build-deny");
+
+	if (!list || daemon_docker_is_empty(list))
+		(void)json_object_set_new(root, "build-deny", json_pack("[s]", entitlement));
+	else
+		(void)json_array_append_new(list, json_string(entitlement));
+}
+
+/* Moves the entitlements that `builder` does not allow to "build-deny". dockerd ignores case. */
 static void builder_entitlements_lift(json_t *root)
 {
 	json_t *builder = json_object_get(root, "builder"), *entitlements, *allowed;
@@ -340,9 +345,14 @@ static void builder_entitlements_lift(json_t *root)
 	{
 		if (strcasecmp(key, "entitlements") != 0 || !json_is_object(entitlements))
 			continue;
-		json_object_foreach (entitlements, name, allowed)
-			if (!json_is_true(allowed) && !json_is_null(allowed))
-				(void)json_object_set(root, "builder.entitlements", entitlements);
+		json_object_foreach (entitlements, name, allowed) {
+			if (json_is_true(allowed) || json_is_null(allowed))
+				continue;
+			if (strcasecmp(name, "network-host") == 0)
+				build_deny_add(root, "network.host");
+			else if (strcasecmp(name, "security-insecure") == 0)
+				build_deny_add(root, "security.insecure");
+		}
 		(void)json_object_del(builder, key);
 	}
 }

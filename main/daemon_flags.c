@@ -62,6 +62,8 @@
 	X(STR, build_cache_max, "build-cache-max", "build-cache-max", .arg = "SIZE", \
 	  .by_default = "10% of the data root's file system", .reloads = true, \
 	  .help = "Size above which the build cache evicts entries, or unlimited") \
+	X(STRS, build_deny, "build-deny", "build-deny", .arg = "ENTITLEMENT", \
+	  .help = "Entitlement that no build may use: network.host or security.insecure") \
 	X(BOOL, no_new_privileges, "no-new-privileges", "no-new-privileges", \
 	  .help = "Set no-new-privileges for containers that do not specify otherwise") \
 	X(STR, seccomp_profile, "seccomp-profile", "seccomp-profile", .arg = "FILE", \

@@ -51,6 +51,7 @@ struct daemon_options {
 	char *default_runtime;
 	struct strs cdi_spec_dirs;
 	char *build_cache_max; /* a size or "unlimited" */
+	struct strs build_deny;
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;

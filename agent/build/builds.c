@@ -80,6 +80,7 @@ static char *builds_host_gateway(struct engine *e)
 
 int builds_open(struct engine *e, struct err *err)
 {
+	const struct host_defaults *defaults = engine_defaults(e);
 	struct builds *b = e->builds = xcalloc(1, sizeof *b);
 	int rc;
 
@@ -89,13 +90,15 @@ int builds_open(struct engine *e, struct err *err)
 				      .registry = e->pulls->registry,
 				      .fetcher = e->pulls->fetcher,
 				      .run_dir = b->dir,
+				      .deny_host_network = defaults->build_deny_host_network,
+				      .deny_insecure = defaults->build_deny_insecure,
 				      .run = builds_run,
 				      .image_event = builds_image_event,
 				      .arg = b};
 	rc = dir_make(b->dir, 0700, err);
 	if (rc < 0)
 		return rc;
-	return builder_open(&b->host, engine_defaults(e)->build_cache_max, &b->builder, err);
+	return builder_open(&b->host, defaults->build_cache_max, &b->builder, err);
 }
 
 void builds_start(struct engine *e)

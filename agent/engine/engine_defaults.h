@@ -33,6 +33,7 @@ struct host_defaults {
 	struct strs cdi_spec_dirs;     /* the daemon fills in the default; empty disables CDI */
 	struct strmap overlay_options; /* for overlay networks that are created through this host */
 	int64_t build_cache_max;       /* bytes, as for build_cache_limit() */
+	bool build_deny_host_network, build_deny_insecure; /* see struct build_host */
 };
 
 /* Returns the engine's defaults, never NULL. The caller must not free them. */

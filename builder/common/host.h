@@ -17,6 +17,8 @@ struct build_host {
 	struct fetcher *fetcher;
 	const char *run_dir;      /* a private directory in the exec root, for sockets */
 	const char *host_gateway; /* the address of "host-gateway", or NULL */
+	/* The entitlements that no step may use, even if its client has granted them. */
+	bool deny_host_network, deny_insecure;
 
 	/* Runs a process in a container until it exits. None of its processes remain. */
 	int (*run)(void *arg, const struct build_process *process, struct build_exit *ret,

@@ -50,6 +50,26 @@ static const char *run_network(const struct build_run_options *o, const struct p
 	return run->network == PLAN_NETWORK_HOST ? "host" : "none";
 }
 
+/* The planner has checked that the client granted them. */
+static int run_check_entitlements(const struct build_job *job, const struct plan_run *run,
+				  struct err *e)
+{
+	const char *network = str_or_empty(run_network(&job->request->run, run));
+	const char *denied;
+
+	if (job->host->deny_host_network && strcmp(network, "host") == 0)
+		denied = "network.host";
+	else if (job->host->deny_insecure && run->insecure)
+		denied = "security.insecure";
+	else
+		return 0;
+	return err_set(
+		e, -EPERM,
+		"%s is not allowed by the daemon's configuration: build without it, or change "
+		"build-deny or builder.entitlements in daemon.json",
+		denied);
+}
+
 static void run_output(void *arg, enum build_log_stream stream, const void *p, size_t n)
 {
 	const struct run_mounts *m = arg;
@@ -139,6 +159,8 @@ int run_execute(const struct build_job *job, const struct run_step *step, struct
 	auto_workspace w = {0};
 	int rc = run_check(step->run, e);
 
+	if (rc == 0)
+		rc = run_check_entitlements(job, step->run, e);
 	if (rc == 0)
 		rc = workspace_open(job->lease, step->parent, &w, e);
 	if (rc == 0)

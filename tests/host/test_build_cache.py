@@ -271,8 +271,9 @@ def test_the_least_recently_used_steps_are_evicted(host, tmp_path):
     ({"builder": {"gc": {"defaultMaxUsedSpace": "2GB", "defaultReservedSpace": "1GB"}}}, 0, None),
     ({"builder": {"gc": {"policy": [{"all": True}]}}}, 0, "ignoring the setting builder"),
     ({"builder": {"entitlements": {"network-host": True, "security-insecure": True}}}, 0, None),
-    ({"builder": {"entitlements": {"network-host": False, "security-insecure": True}}}, 1, "builder.entitlements"),
-    ({"builder": {"Entitlements": {"security-insecure": False}}}, 1, "builder.entitlements"),
+    ({"builder": {"entitlements": {"network-host": False, "security-insecure": True}}}, 0, None),
+    ({"builder": {"Entitlements": {"security-insecure": False}}, "build-deny": ["network.host"]}, 0, None),
+    ({"build-deny": ["network-host"]}, 1, 'not "network-host"'),
     ({"builder": {"gc": {"defaultKeepStorage": "much"}}}, 1, 'not "much"')])
 def test_the_settings_are_validated(tmp_path, settings, status, message):
     (tmp_path / "daemon.json").write_text(json.dumps(settings))

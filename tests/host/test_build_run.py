@@ -64,6 +64,15 @@ def running_step(daemon, directory, *flags, options="", script="sleep 1000 & sle
             process.kill()
 
 
+@contextlib.contextmanager
+def host_with_image(root, size, **settings):
+    """Yields another daemon, which has the test image on a small disk of its own."""
+    with host_in_memory(root, size, **settings) as host:
+        subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True)
+        host.docker("load", "-i", str(root / "image.tar"))
+        yield host
+
+
 def step_cgroups(daemon):
     return cgrouplib.find(f"{daemon.cgroup}/*")
 
@@ -182,6 +191,22 @@ def test_the_daemon_opens_no_device_and_waits_for_no_fifo(daemon, tmp_path, comm
 
 def test_an_insecure_step_is_privileged(daemon, tmp_path):
     run(daemon, tmp_path, "RUN --security=insecure mount -t tmpfs none /tmp\n", "--allow", "security.insecure")
+
+
+@pytest.mark.parametrize("settings, denied", [
+    ({"build-deny": ["network.host"]}, {"network.host"}),
+    ({"builder": {"entitlements": {"network-host": True, "security-insecure": False}}}, {"security.insecure"}),
+    ({"builder": {"Entitlements": {"network-host": False}}, "build-deny": ["security.insecure"]},
+     {"network.host", "security.insecure"}),
+], ids=["own", "dockerd", "both"])
+def test_the_daemon_can_deny_entitlements(tmp_path, settings, denied):
+    with host_with_image(tmp_path, "64m", **settings) as host:
+        for entitlement, option, flags in (("network.host", "--network=host", ()),
+                                           ("network.host", "", ("--network", "host")),
+                                           ("security.insecure", "--security=insecure", ())):
+            output = run(host, tmp_path / "context", f"RUN {option} echo {unique()}\n", "--allow", entitlement, *flags,
+                         fails=entitlement in denied)
+            assert (f"{entitlement} is not allowed by the daemon" in output) == (entitlement in denied)
 
 
 def test_a_foreign_program_without_an_emulator_is_explained(daemon, tmp_path):
@@ -410,9 +435,7 @@ def test_a_fork_loop_is_killed(daemon, tmp_path):
     ("classic", "head -c 70000000 /dev/zero >>/etc/hosts"),
 ], ids=["bytes", "inodes", "hosts"])
 def test_a_step_that_fills_the_disk_is_killed(tmp_path, client, script):
-    with host_in_memory(tmp_path, "64m,nr_inodes=2000") as host:
-        subprocess.run([TOP / "deploy/mkimage", IMAGE, tmp_path / "image.tar"], check=True)
-        host.docker("load", "-i", str(tmp_path / "image.tar"))
+    with host_with_image(tmp_path, "64m,nr_inodes=2000") as host:
         output = run(host, tmp_path / "context", f"RUN {script}; sleep 1000\n", client=client, fails=True, timeout=60)
         assert "the disk of the data root is full" in output
         run(host, tmp_path / "context", "RUN head -c 20000000 /dev/urandom >/fits\n")
