@@ -88,15 +88,38 @@ static int apply_shell(struct config_editor *c, const struct instruction *in, st
 
 /* ---- Names and values ---- */
 
+/* Expands the name and the value at `pair`. The caller frees both, even after a failure. */
+static int pair_expand(struct config_editor *c, char *const pair[2], char **ret_name,
+		       char **ret_value, struct err *e)
+{
+	auto_free char *whole = NULL;
+	int rc = expand(c, pair[0], ret_name, e);
+	char *equals;
+
+	if (rc == 0)
+		return expand(c, pair[1], ret_value, e);
+	if (rc != -EINVAL || c->purpose == CONFIG_BUILD)
+		return rc;
+	/* In a change, the quotes may enclose the whole pair. */
+	whole = xasprintf("%s=%s", pair[0], pair[1]);
+	rc = expand(c, whole, ret_name, e);
+	if (rc < 0)
+		return rc;
+	equals = strchr(*ret_name, '=');
+	if (!equals)
+		return err_set(e, -EINVAL, "syntax error - can't find = in \"%.100s\"", *ret_name);
+	*equals = '\0';
+	*ret_value = xstrdup(equals + 1);
+	return 0;
+}
+
 /* Applies ENV or LABEL. All values are expanded before any variable changes. */
 static int apply_pairs(struct config_editor *c, const struct instruction *in, struct err *e)
 {
 	for (size_t i = 0; i < in->args.n; i += 2) {
 		auto_free char *name = NULL, *value = NULL;
-		int rc = expand(c, in->args.v[i], &name, e);
+		int rc = pair_expand(c, &in->args.v[i], &name, &value, e);
 
-		if (rc == 0)
-			rc = expand(c, in->args.v[i + 1], &value, e);
 		if (rc == 0 && in->keyword == KEYWORD_LABEL)
 			rc = lexer_spend(c->lexer, c->run->labels.n / LABELS_MOVED_PER_BYTE, e);
 		if (rc < 0)
@@ -262,7 +285,9 @@ static int apply_volume(struct config_editor *c, const struct instruction *in, s
 		auto_free char *path = NULL;
 		int rc = expand(c, arg, &path, e);
 
-		if (rc < 0)
+		if (rc == -EINVAL && in->lenient && in->json)
+			path = xstrdup(arg);
+		else if (rc < 0)
 			return rc;
 		if (!*word_skip(path, 0))
 			return err_set(e, -EINVAL, "VOLUME specified can not be an empty string");
@@ -297,15 +322,9 @@ static int apply_stopsignal(struct config_editor *c, const struct instruction *i
 	return rc;
 }
 
-/* A build gives the same image whatever the case of its keywords. */
 static int apply_onbuild(struct config_editor *c, const struct instruction *in, struct err *e)
 {
-	char *trigger = xstrdup(in->args.v[0]);
-	const char *name = keyword_name(keyword_find(trigger));
-
-	if (name && c->purpose == CONFIG_BUILD)
-		memcpy(trigger, name, strcspn(trigger, BLANKS));
-	*LIST_ADD(&c->run->on_build) = trigger;
+	strs_add(&c->run->on_build, in->args.v[0]);
 	return 0;
 }
 
@@ -319,13 +338,14 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 		     {"start-period", &h->start_period_ns},
 		     {"start-interval", &h->start_interval_ns}};
 	const char *retries = instruction_flag(in, "retries");
+	int64_t min_ns = in->lenient ? 1 : NS_PER_MS;
 	char *end;
 
 	for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
 		const char *text = instruction_flag(in, flags[i].name);
 		int64_t *ns = flags[i].value;
 
-		if (text && (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < NS_PER_MS)))
+		if (text && (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < min_ns)))
 			return err_set(e, -EINVAL,
 				       "invalid value for HEALTHCHECK flag: --%s=%.60s; write a "
 				       "duration of at least 1ms, such as 30s",
@@ -334,7 +354,7 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 	if (!retries)
 		return 0;
 	h->retries = strtoll(retries, &end, 10);
-	if (!*retries || *end || h->retries < 0 || h->retries > INT32_MAX)
+	if (!*retries || *end || h->retries < 0 || (h->retries > INT32_MAX && !in->lenient))
 		return err_set(e, -EINVAL, "invalid value for HEALTHCHECK flag: --retries=%.60s",
 			       retries);
 	return 0;

@@ -88,7 +88,8 @@ int err_suggest(struct err *e, int code, const char *name)
 
 /* ---- Words ---- */
 
-size_t word_length(const char *text, char escape)
+/* If `braces` is set, "${...}" also protects blanks. */
+static size_t word_scan(const char *text, char escape, bool braces)
 {
 	char quote = 0;
 	size_t n = 0;
@@ -100,8 +101,15 @@ size_t word_length(const char *text, char escape)
 			quote = 0;
 		else if (!quote && (text[n] == '"' || text[n] == '\''))
 			quote = text[n];
+		else if (!quote && braces && text[n] == '$' && text[n + 1] == '{')
+			quote = '}';
 	}
 	return n;
+}
+
+size_t word_length(const char *text, char escape)
+{
+	return word_scan(text, escape, false);
 }
 
 const char *word_skip(const char *text, size_t n)
@@ -129,6 +137,16 @@ enum keyword keyword_find(const char *text)
 const char *keyword_name(enum keyword keyword)
 {
 	return syntaxes[keyword].name;
+}
+
+/* Converts the keyword that `text` starts with to upper case, if it is one, and returns it. */
+static enum keyword keyword_normalize(char *text)
+{
+	enum keyword keyword = keyword_find(text);
+
+	if (keyword != KEYWORD_UNKNOWN)
+		memcpy(text, keyword_name(keyword), strcspn(text, BLANKS));
+	return keyword;
 }
 
 static int keyword_unknown(const char *text, struct err *e)
@@ -166,9 +184,9 @@ const char *flag_value(const char *flag, const char *name)
 
 const char *instruction_flag(const struct instruction *in, const char *name)
 {
-	STRS_EACH (flag, &in->flags)
-		if (flag_value(flag, name))
-			return flag_value(flag, name);
+	for (size_t i = in->flags.n; i-- > 0;)
+		if (flag_value(in->flags.v[i], name))
+			return flag_value(in->flags.v[i], name);
 	return NULL;
 }
 
@@ -200,7 +218,7 @@ static int flag_add(struct instruction *in, char *name, struct err *e)
 		return err_suggest(
 			e, err_set(e, -EINVAL, "unknown %s flag: --%.60s", syntax->name, name),
 			typo_nearest(name, syntax->flags, FLAGS_MAX));
-	if (!among(name, repeatable_flags, ARRAY_LEN(repeatable_flags)) &&
+	if (!in->lenient && !among(name, repeatable_flags, ARRAY_LEN(repeatable_flags)) &&
 	    instruction_flag(in, name))
 		return err_set(e, -EINVAL, "duplicate flag specified: --%s", name);
 	if (among(name, boolean_flags, ARRAY_LEN(boolean_flags))) {
@@ -238,6 +256,8 @@ static int flags_parse(struct instruction *in, const char **text, char escape, s
 {
 	int rc = 0;
 
+	if (in->lenient && !syntaxes[in->keyword].flags[0])
+		return 0;
 	while (rc == 0 && strncmp(*text, "--", 2) == 0) {
 		size_t n = word_length(*text, escape);
 		auto_free char *flag = xstrndup(*text + 2, n - 2);
@@ -260,16 +280,17 @@ static int json_parse(struct instruction *in, const char *text, struct err *e)
 	int rc = array != NULL;
 
 	for (size_t i = 0; rc > 0 && i < json_array_size(array); i++) {
-		const char *value = json_string_value(json_array_get(array, i));
-
-		if (value)
-			strs_add(&in->args, value);
-		else
+		if (json_is_string(json_array_get(array, i)))
+			continue;
+		rc = 0;
+		if (!in->lenient)
 			rc = err_set(e, -EINVAL,
 				     "the JSON array of %s may contain only strings; put item %zu "
 				     "in double quotes",
 				     keyword_name(in->keyword), i + 1);
 	}
+	for (size_t i = 0; rc > 0 && i < json_array_size(array); i++)
+		strs_add(&in->args, json_string_value(json_array_get(array, i)));
 	in->json = rc > 0;
 	json_decref(array);
 	return rc;
@@ -292,7 +313,7 @@ static int pairs_parse(struct instruction *in, const char *text, char escape, st
 	for (; *text; text = word_skip(text, n)) {
 		const char *equals;
 
-		n = word_length(text, escape);
+		n = word_scan(text, escape, in->lenient);
 		equals = memchr(text, '=', n);
 		if (!equals || equals == text)
 			return err_set(e, -EINVAL,
@@ -325,7 +346,7 @@ static int args_parse(struct instruction *in, const char *text, char escape, str
 		if (form == FORM_PATHS)
 			n = strcspn(text, BLANKS);
 		else if (form == FORM_WORDS || form == FORM_LIST)
-			n = word_length(text, escape);
+			n = word_scan(text, escape, in->lenient);
 		else
 			n = strlen(text);
 		arg_add(in, text, n);
@@ -402,10 +423,12 @@ int instruction_parse(struct instruction *in, char escape, struct err *e)
 	const char *rest = word_skip(in->text, n);
 	int rc;
 
-	in->keyword = keyword_find(in->text);
+	in->keyword = keyword_normalize(in->text);
 	if (in->keyword == KEYWORD_UNKNOWN)
 		return keyword_unknown(in->text, e);
-	memcpy(in->text, keyword_name(in->keyword), n);
+	/* A build gives the same image whatever the case of its keywords. */
+	if (in->keyword == KEYWORD_ONBUILD && !in->lenient)
+		(void)keyword_normalize(in->text + (rest - in->text));
 	rc = flags_parse(in, &rest, escape, e);
 	if (rc == 0)
 		rc = args_parse(in, rest, escape, e);

@@ -56,6 +56,7 @@ struct instruction {
 	LIST_OF(struct heredoc) heredocs;
 	unsigned first_line, last_line;
 	bool has_empty_line; /* inside a continuation, which is deprecated */
+	bool lenient;        /* it is a --change, which may use the forms that changes.h lists */
 };
 void instruction_done(struct instruction *in);
 #define auto_instruction CLEANUP(instruction_done) struct instruction
@@ -67,7 +68,7 @@ const char *keyword_name(enum keyword keyword);
 /* Fills in the keyword, flags and arguments from `in->text`. It does not look for heredocs. */
 int instruction_parse(struct instruction *in, char escape, struct err *e);
 
-/* Returns the value of a flag, or NULL. */
+/* Returns the last value of a flag, or NULL. */
 const char *instruction_flag(const struct instruction *in, const char *name);
 /* Returns the value of a Boolean flag, or `fallback` if it was not given. */
 bool instruction_switch(const struct instruction *in, const char *name, bool fallback);

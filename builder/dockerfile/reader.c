@@ -53,7 +53,7 @@ static int lines_join(struct instruction_reader *r, struct instruction *ret, str
 		n = trimmed_length(line, n);
 		indent = indent_length(line);
 		if (indent >= n && text.len > 0) {
-			continued = !r->empty_line_ends;
+			continued = !r->lenient;
 			ret->has_empty_line = true;
 		}
 		if (indent >= n || line[indent] == '#')
@@ -241,6 +241,7 @@ int instruction_read(struct instruction_reader *r, struct instruction *ret, stru
 
 	if (rc < 0 || !ret->text)
 		return rc;
+	ret->lenient = r->lenient;
 	rc = instruction_parse(ret, r->escape, e);
 	if (rc == 0 && ret->keyword == KEYWORD_ONBUILD)
 		rc = trigger_read(r, ret, e);

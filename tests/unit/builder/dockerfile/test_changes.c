@@ -85,6 +85,21 @@ static void words_follow_the_reference(void **state)
 		"\"z\":\"$A1$A $A$\"}}");
 }
 
+/* A Dockerfile may contain none of these. */
+static void the_syntax_of_earlier_releases_is_accepted(void **state)
+{
+	becomes("{}", "CMD [ 1 ]", "{\"Cmd\":[\"/bin/sh\",\"-c\",\"[ 1 ]\"]}");
+	becomes("{}", "HEALTHCHECK CMD [\"a\", 1]",
+		"{\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"[\\\"a\\\", 1]\"]}}");
+	becomes("{\"Shell\":[\"/x\"]}", "CMD --a", "{\"Cmd\":[\"/x\",\"--a\"],\"Shell\":[\"/x\"]}");
+	becomes("{}", "LABEL --a=b", "{\"Labels\":{\"--a\":\"b\"}}");
+	becomes("{}", "HEALTHCHECK --timeout=1s --timeout=5us --retries=4294967296 NONE",
+		"{\"Healthcheck\":{\"Test\":[\"NONE\"],\"Timeout\":5000,\"Retries\":4294967296}}");
+	becomes("{}", "ENV \"A=b c\" 'D=e=f'", "{\"Env\":[\"A=b c\",\"D=e=f\"]}");
+	becomes("{}", "ENV A=${X:-b c} D='${' E=}", "{\"Env\":[\"A=b c\",\"D=${\",\"E=}\"]}");
+	becomes("{}", "VOLUME [\"/it's\"]", "{\"Volumes\":{\"/it's\":{}}}");
+}
+
 static void refused(const char *change, const char *why)
 {
 	char *text = (char *)change;
@@ -208,10 +223,15 @@ static void all_words_together_have_a_bound(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(each_instruction_changes_its_part),     TEST(health_checks_have_options),
-		TEST(lines_go_on_and_comments_do_not_count), TEST(words_follow_the_reference),
-		TEST(what_makes_no_sense_is_refused),        TEST(whatever_is_asked_costs_little),
-		TEST(the_changes_have_a_total_limit),        TEST(all_words_together_have_a_bound),
+		TEST(each_instruction_changes_its_part),
+		TEST(health_checks_have_options),
+		TEST(lines_go_on_and_comments_do_not_count),
+		TEST(words_follow_the_reference),
+		TEST(what_makes_no_sense_is_refused),
+		TEST(whatever_is_asked_costs_little),
+		TEST(the_changes_have_a_total_limit),
+		TEST(the_syntax_of_earlier_releases_is_accepted),
+		TEST(all_words_together_have_a_bound),
 	};
 
 	return RUN_TESTS(tests);
