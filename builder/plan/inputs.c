@@ -168,8 +168,7 @@ static const struct strmap_entry *context_find(const struct planner *p, const ch
 	const struct strmap_entry *found;
 	auto_ref ref = {0};
 
-	if (p->request->contexts.n == 0 || strcasecmp(name, "scratch") == 0 ||
-	    strcasecmp(name, "context") == 0)
+	if (p->request->contexts.n == 0 || strcasecmp(name, "scratch") == 0)
 		return NULL;
 	if (image_ref_parse(name, &ref, NULL) < 0)
 		return context_get(p, name);

@@ -140,10 +140,11 @@ def test_the_triggers_of_an_image_run_once(daemon, tmp_path):
 def test_named_contexts_replace_images_and_stages(daemon, tmp_path):
     files = write_tree(tmp_path / "files", {"f": "named\n"})
     text = ("FROM files AS copied\nFROM missing.test/a AS stage\n"
-            "FROM base\nCOPY --from=copied f /1\nCOPY --from=stage f /2\n")
+            "FROM base\nCOPY --from=copied f /1\nCOPY --from=stage f /2\nCOPY --from=context f /3\n")
     image = build_image(daemon, tmp_path / "main", {"Dockerfile": text}, "--build-context", f"files={files}",
-                        "--build-context", f"stage={files}", "--build-context", f"base=docker-image://{IMAGE}")
-    assert output_of(daemon, image, "cat", "/1", "/2").splitlines() == ["named", "named"]
+                        "--build-context", f"stage={files}", "--build-context", f"base=docker-image://{IMAGE}",
+                        "--build-context", f"context={files}")
+    assert output_of(daemon, image, "cat", "/1", "/2", "/3").splitlines() == ["named"] * 3
 
 
 @pytest.mark.parametrize("client", ["shoal", "classic"])
