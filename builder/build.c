@@ -1,15 +1,10 @@
 /*
  * One build: validating its request, and owning what its modules share. See builder.h.
  */
-#include <string.h>
-
 #include "base/limits/build.h"
 #include "builder/builder_impl.h"
 #include "builder/solve/solve.h"
 #include "runtime/image/format/platform.h"
-
-/* Times are stored as 64-bit nanoseconds, which end in the year 2262. */
-#define EPOCH_MAX_S (INT64_MAX / 1000000000)
 
 struct build {
 	struct builder *builder;
@@ -22,24 +17,6 @@ struct build {
 	struct solve_failure failure;
 };
 
-static int epoch_read(struct build_request *request, struct err *e)
-{
-	const char *text = strmap_get(&request->args, "SOURCE_DATE_EPOCH");
-	long long seconds;
-
-	if (!str_is_set(text))
-		return 0;
-	seconds = text[strspn(text, "0123456789")] ? -1 : strtoll(text, NULL, 10);
-	if (seconds < 0 || seconds > EPOCH_MAX_S)
-		return err_set(e, -EINVAL,
-			       "invalid SOURCE_DATE_EPOCH \"%.40s\": it must be a number of seconds "
-			       "since 1970, as printed by `git log -1 --format=%%ct`",
-			       text);
-	free(request->epoch_s);
-	request->epoch_s = xmemdup(&(int64_t){seconds}, sizeof(int64_t));
-	return 0;
-}
-
 /* Validates the platforms, gives them their usual form and drops repeated ones. */
 static int platforms_normalize(struct strs *platforms, struct err *e)
 {
@@ -47,9 +24,10 @@ static int platforms_normalize(struct strs *platforms, struct err *e)
 
 	*platforms = (struct strs){0};
 	if (given.n > LIMIT_BUILD_PLATFORMS)
-		return err_set(e, -EINVAL, "cannot build for %zu platforms at once: the limit is %d",
-			       given.n, LIMIT_BUILD_PLATFORMS);
-	STRS_EACH(text, &given) {
+		return err_set(e, -EINVAL,
+			       "cannot build for %zu platforms at once: the limit is %d", given.n,
+			       LIMIT_BUILD_PLATFORMS);
+	STRS_EACH (text, &given) {
 		struct image_platform platform = {0};
 		auto_free char *usual = NULL;
 
@@ -83,9 +61,7 @@ int build_new(struct builder *builder, const struct build_options *options, stru
 		.progress = &b->progress,
 		.cancel = &b->cancel,
 	};
-	rc = epoch_read(&b->request, e);
-	if (rc == 0)
-		rc = platforms_normalize(&b->request.platforms, e);
+	rc = platforms_normalize(&b->request.platforms, e);
 	if (rc == 0)
 		rc = build_lease_open(builder->cache, &b->job.lease, e);
 	if (rc < 0) {
@@ -124,7 +100,8 @@ static int explained(struct build *b, int rc, struct err *e)
 
 int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 {
-	int rc = solve(&b->job, b->builder->shared, &b->result, &b->failure, e);
+	int rc =
+		solve(&b->job, &b->request.epoch_s, b->builder->shared, &b->result, &b->failure, e);
 
 	if (rc == 0)
 		*ret = &b->result;

@@ -51,7 +51,7 @@ struct build_request {
 	char *target;          /* NULL for the last stage */
 	struct strs platforms; /* empty for the host's */
 	struct strmap args, labels;
-	int64_t *epoch_s; /* SOURCE_DATE_EPOCH; build_new() sets it from `args` */
+	int64_t *epoch_s; /* SOURCE_DATE_EPOCH; set when the Dockerfile has been planned */
 
 	bool pull;     /* ask the registry even if a base image is present */
 	bool no_cache; /* for all stages */

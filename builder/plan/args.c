@@ -11,6 +11,9 @@
 #include "builder/plan/planner.h"
 
 #define UNUSED_LIST_MAX 400 /* bytes of names in the warning about unused arguments */
+#define EPOCH_NAME "SOURCE_DATE_EPOCH"
+/* Times are stored as 64-bit nanoseconds, which end in the year 2262. */
+#define EPOCH_MAX_S (INT64_MAX / 1000000000)
 
 static const char *const proxy_names[][2] = {
 	{"HTTP_PROXY", "http_proxy"}, {"HTTPS_PROXY", "https_proxy"}, {"FTP_PROXY", "ftp_proxy"},
@@ -35,7 +38,7 @@ void args_init(struct planner *p)
 {
 	LIST_EACH (arg, &p->request->args)
 		if (strncmp(arg->key, "BUILDKIT_", strlen("BUILDKIT_")) != 0 &&
-		    strcmp(arg->key, "SOURCE_DATE_EPOCH") != 0)
+		    strcmp(arg->key, EPOCH_NAME) != 0)
 			strmap_set(&p->unused_args, arg->key, "");
 	for (size_t i = 0; i < ARRAY_LEN(proxy_names); i++)
 		proxy_add(p, proxy_names[i]);
@@ -127,6 +130,24 @@ static void platform_predefine(struct planner *p, const char *prefix,
 	predefine(p, prefix, "VARIANT", platform->variant);
 }
 
+/* Sets the plan's epoch, or clears it if `text` is NULL or empty. */
+static int epoch_set(struct planner *p, const char *text)
+{
+	int64_t seconds;
+
+	free(TAKE_PTR(p->plan.epoch_s));
+	if (!str_is_set(text))
+		return 0;
+	seconds = text[strspn(text, "0123456789")] ? -1 : strtoll(text, NULL, 10);
+	if (seconds < 0 || seconds > EPOCH_MAX_S)
+		return err_set(p->e, -EINVAL,
+			       "invalid " EPOCH_NAME " \"%.40s\": it must be a number of seconds "
+			       "since 1970, as printed by `git log -1 --format=%%ct`",
+			       text);
+	p->plan.epoch_s = xmemdup(&seconds, sizeof seconds);
+	return 0;
+}
+
 static int global_declare(struct planner *p, const struct instruction *in)
 {
 	int rc = lexer_spend(&p->lexer, strlen(in->text) + in->args.n * LEXER_STRING_COST, p->e);
@@ -136,6 +157,8 @@ static int global_declare(struct planner *p, const struct instruction *in)
 		auto_free char *name = NULL, *fallback = NULL;
 
 		rc = declare(p, in->args.v[i], &name, &fallback);
+		if (rc == 0 && strcmp(name, EPOCH_NAME) == 0)
+			rc = epoch_set(p, words_vars_get(&p->global_vars, name));
 	}
 	return rc < 0 ? rc : checks_run(p, NULL, in);
 }
@@ -173,6 +196,7 @@ int globals_plan(struct planner *p)
 	table_done(&image_platform_table, &host);
 
 	p->lexer.vars = &p->global_vars;
+	rc = epoch_set(p, strmap_get(&p->request->args, EPOCH_NAME));
 	for (size_t i = 0; rc == 0 && i < p->n_global_args; i++)
 		rc = global_declare(p, &p->file.instructions.v[i]);
 	return rc == 0 && p->request->classic && p->n_global_args > 0 ? globals_report(p) : rc;

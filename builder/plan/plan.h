@@ -147,6 +147,7 @@ struct plan {
 	LIST_OF(struct plan_source) sources;
 	LIST_OF(uint32_t) targets; /* the resulting stage for each requested platform */
 	LIST_OF(struct plan_warning) warnings;
+	int64_t *epoch_s; /* SOURCE_DATE_EPOCH, from the request or a global ARG; may be NULL */
 };
 /* Its JSON form is for tests, and omits the targets. */
 extern const struct table plan_table;

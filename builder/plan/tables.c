@@ -141,6 +141,7 @@ static const struct field plan_fields[] = {
 	FIELD_LIST(struct plan, 0, stages, "stages", 0, plan_stage),
 	FIELD_LIST(struct plan, 0, sources, "sources", 0, plan_source),
 	FIELD_LIST(struct plan, 0, warnings, "warnings", 0, plan_warning),
+	FIELD_OPT_I64(struct plan, 0, epoch_s, "epoch_s", FIELD_OMIT),
 };
 TABLE_DEFINE(plan, plan_fields);
 

@@ -16,6 +16,11 @@
 /* Change this if a step would now give another result than it did in an earlier release. */
 #define KEY_VERSION "shoal-build-1"
 
+bool step_changes_files(const struct plan_step *step)
+{
+	return step->run || step->copy || step->mkdir;
+}
+
 size_t step_input_count(const struct plan_step *step)
 {
 	if (step->run)
@@ -45,6 +50,29 @@ static void add_object(struct digest *d, const struct table *t, const void *obje
 	add_text(d, digest);
 }
 
+/*
+ * Adds the build's settings that a RUN step can observe, as BuildKit does. Addresses and the names
+ * of networks are left out, because they differ between hosts that share a cache.
+ */
+static void add_run_options(struct digest *d, const struct build_run_options *o,
+			    const struct plan_run *run)
+{
+	const char *network = run->network == PLAN_NETWORK_DEFAULT ? str_or_empty(o->network) : "";
+	auto_free char *numbers =
+		xasprintf("%" PRId64 " %zu %zu", o->shm_size, o->hosts.n, o->ulimits.n);
+
+	add_text(d, o->hostname);
+	add_text(d, strcmp(network, "none") == 0 || strcmp(network, "host") == 0 ? network : "");
+	add_text(d, numbers);
+	STRS_EACH (host, &o->hosts) {
+		auto_free char *name = xstrndup(host, strcspn(host, "="));
+
+		add_text(d, name);
+	}
+	STRS_EACH (ulimit, &o->ulimits)
+		add_text(d, ulimit);
+}
+
 /* Adds everything about a step except its inputs. */
 static void add_step(struct digest *d, const struct build_request *request,
 		     const struct plan_stage *stage, const struct plan_step *step)
@@ -58,7 +86,7 @@ static void add_step(struct digest *d, const struct build_request *request,
 	if (step->run) {
 		add_object(d, &plan_run_table, step->run);
 		add_text(d, stage->platform);
-		add_text(d, request->run.hostname);
+		add_run_options(d, &request->run, step->run);
 	} else if (step->copy) {
 		add_object(d, &plan_copy_table, step->copy);
 	} else {
@@ -127,7 +155,8 @@ static int add_inputs(struct digest *d, struct solver *s, const struct plan_step
 		struct plan_input input = step_input(step, i);
 		bool from_stage = input.kind == PLAN_STAGE;
 
-		/* A stage's files keep their owners, so they differ from the same files of a source. */
+		/* A stage's files keep their owners, so they differ from the same files of a
+		 * source. */
 		add_text(d, from_stage ? "stage" : "");
 		if (input.kind == PLAN_NOTHING)
 			add_text(d, "");
@@ -173,8 +202,8 @@ static int stage_define(struct solver *s, struct solver_stage *stage, struct err
 
 	add_text(d, base ? base->definition.text : plan->image.chain);
 	stage->uncacheable = plan->no_cache || (base && base->uncacheable);
-	LIST_EACH(step, &plan->steps) {
-		if (!step->run && !step->copy && !step->mkdir)
+	LIST_EACH (step, &plan->steps) {
+		if (!step_changes_files(step))
 			continue;
 		add_step(d, s->job->request, plan, step);
 		if (add_inputs(d, s, step, KEY_DEFINITION, e) < 0) {
@@ -211,7 +240,7 @@ static int inputs_define(struct solver *s, const struct plan_step *step, struct 
 			continue;
 		if (stage->base.kind == PLAN_STAGE)
 			needed[stage->base.index] = true;
-		LIST_EACH(other, &stage->steps)
+		LIST_EACH (other, &stage->steps)
 			mark_inputs(other, needed);
 	}
 	for (size_t i = 0; rc == 0 && i < n; i++)

@@ -50,8 +50,9 @@ static void history_add(const struct build_request *request, const struct solver
 		bool adds_layer = strcmp(step->state.chain, below->chain) != 0;
 
 		below = &step->state;
-		if (!request->epoch_s && step->recorded.created_ns)
-			config->created_ns = step->recorded.created_ns;
+		/* A cached step, such as COPY --link, may be older than the steps below it. */
+		if (!request->epoch_s)
+			config->created_ns = MAX_OF(config->created_ns, step->recorded.created_ns);
 		if (!plan->history && !adds_layer)
 			continue;
 		*LIST_ADD(&config->history) = (struct image_history){

@@ -163,12 +163,12 @@ static int stage_tree(struct solver_stage *stage, const struct build_tree **ret,
 	struct build_tree *tree = &stage->tree;
 	int rc = 0;
 
-	lock(s);
+	(void)pthread_mutex_lock(&s->mounts);
 	if (tree->root < 0) {
 		tree->version = stage->state.chain[0] ? stage->state.chain : NULL;
 		rc = lease_mount(s->job->lease, &stage->state, &tree->root, &tree->layers, e);
 	}
-	unlock(s);
+	(void)pthread_mutex_unlock(&s->mounts);
 	*ret = tree;
 	return rc;
 }
@@ -193,8 +193,8 @@ static void *fetch_thread(void *arg)
 		struct solver_source *source = &s->sources[i];
 
 		unlock(s);
-		source->err.code =
-			sources_open(s->fetcher, &s->plan->sources.v[i], &source->tree, &source->err);
+		source->err.code = sources_open(s->fetcher, &s->plan->sources.v[i], &source->tree,
+						&source->err);
 		lock(s);
 		source->finished = true;
 		(void)pthread_cond_broadcast(&s->changed);
@@ -237,7 +237,7 @@ static void stages_run_parallel(struct solver *s)
 
 		stage->has_thread = thread_start(s, &stage->thread, stage_thread, stage);
 	}
-	LIST_EACH(target, &s->plan->targets)
+	LIST_EACH (target, &s->plan->targets)
 		if (stage_wait_finished(&s->stages[*target], &e) < 0)
 			solver_fail(s, NULL, 0, &e);
 	lock(s);
@@ -256,6 +256,7 @@ static void solver_init(struct solver *s)
 	const struct plan *plan = s->plan;
 
 	(void)pthread_mutex_init(&s->definitions, NULL);
+	(void)pthread_mutex_init(&s->mounts, NULL);
 	(void)pthread_mutex_init(&s->lock, NULL);
 	(void)pthread_cond_init(&s->changed, NULL);
 	s->sources = xcalloc(plan->sources.n + 1, sizeof *s->sources);
@@ -268,7 +269,7 @@ static void solver_init(struct solver *s)
 			.required = s->job->request->classic,
 			.tree.root = -1,
 		};
-	LIST_EACH(target, &plan->targets)
+	LIST_EACH (target, &plan->targets)
 		s->stages[*target].required = true;
 	requirements_spread(s);
 }
@@ -309,5 +310,6 @@ void solver_done(struct solver *s)
 	free(s->sources);
 	(void)pthread_cond_destroy(&s->changed);
 	(void)pthread_mutex_destroy(&s->lock);
+	(void)pthread_mutex_destroy(&s->mounts);
 	(void)pthread_mutex_destroy(&s->definitions);
 }

@@ -85,13 +85,14 @@ static int plan_load(struct solver *s, const struct build_dockerfile *file, stru
 
 	if (rc < 0)
 		return rc;
-	LIST_EACH(w, &ret->warnings)
-		progress_warn(s->job->progress, file->vertex,
-			      &(struct build_warning){w->message, w->lines, file->name, file->text});
+	LIST_EACH (w, &ret->warnings)
+		progress_warn(
+			s->job->progress, file->vertex,
+			&(struct build_warning){w->message, w->lines, file->name, file->text});
 	return 0;
 }
 
-static int dockerfile_run(struct solver *s, const struct build_dockerfile *file,
+static int dockerfile_run(struct solver *s, const struct build_dockerfile *file, int64_t **epoch_s,
 			  struct build_result *ret, struct err *e)
 {
 	CLEANUP(plan_done) struct plan plan = {0};
@@ -101,6 +102,7 @@ static int dockerfile_run(struct solver *s, const struct build_dockerfile *file,
 		rc = remote_cache_open(s->job, &s->remote, e);
 	if (rc < 0)
 		return rc;
+	*epoch_s = TAKE_PTR(plan.epoch_s);
 	s->plan = &plan;
 	rc = solver_run(s, e);
 	if (rc == 0)
@@ -111,8 +113,8 @@ static int dockerfile_run(struct solver *s, const struct build_dockerfile *file,
 	return rc;
 }
 
-int solve(const struct build_job *job, struct solve_shared *shared, struct build_result *ret,
-	  struct solve_failure *ret_failure, struct err *e)
+int solve(const struct build_job *job, int64_t **epoch_s, struct solve_shared *shared,
+	  struct build_result *ret, struct solve_failure *ret_failure, struct err *e)
 {
 	struct solver s = {
 		.job = job, .shared = shared, .fetcher = sources_new(job), .failure = ret_failure};
@@ -120,7 +122,7 @@ int solve(const struct build_job *job, struct solve_shared *shared, struct build
 	int rc = sources_dockerfile(s.fetcher, &file, e);
 
 	if (rc == 0) {
-		rc = dockerfile_run(&s, file, ret, e);
+		rc = dockerfile_run(&s, file, epoch_s, ret, e);
 		if (rc < 0) {
 			ret_failure->filename = xstrdup(file->name);
 			ret_failure->text = xstrdup(file->text);

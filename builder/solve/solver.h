@@ -44,6 +44,8 @@ struct solver_stage {
 	bool required; /* its result is needed, even if steps must run for it */
 	bool missed;   /* it cannot be completed from the cache */
 	bool finished;
+
+	/* Protected by `mounts`. */
 	struct build_tree tree; /* its mounted result; `root` is -1 until it is needed */
 
 	/* Protected by `definitions`. */
@@ -67,7 +69,8 @@ struct solver {
 	struct solver_source *sources;
 
 	pthread_mutex_t definitions; /* may be held while waiting for a source */
-	pthread_mutex_t lock;
+	pthread_mutex_t mounts;
+	pthread_mutex_t lock; /* never held during I/O, because the event loop takes it to cancel */
 	pthread_cond_t changed;
 	/* Protected by `lock`. */
 	size_t next_source; /* the first that no thread has begun to fetch */
@@ -106,6 +109,7 @@ void solver_slot_release(struct solver *s);
 
 /* ---- keys.c ---- */
 
+bool step_changes_files(const struct plan_step *step);
 /* A step's inputs are the items of a copy, or the mounts of a RUN. */
 size_t step_input_count(const struct plan_step *step);
 struct plan_input step_input(const struct plan_step *step, size_t i);

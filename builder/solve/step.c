@@ -20,11 +20,6 @@ struct attempt {
 	int exit_code;
 };
 
-static bool changes_files(const struct plan_step *step)
-{
-	return step->run || step->copy || step->mkdir;
-}
-
 static bool reads_stages(const struct plan_step *step)
 {
 	for (size_t i = 0; i < step_input_count(step); i++)
@@ -74,6 +69,20 @@ static int inputs_wait(struct attempt *a, int (*wait)(struct solver_stage *, str
 	return lowest;
 }
 
+/*
+ * Looks up the definition in the imported caches, since an inline cache has no other key. A local
+ * record would be older than the inputs, which are finished.
+ */
+static int lookup_imported_definition(struct attempt *a, struct err *e)
+{
+	int rc = lookup(a, KEY_DEFINITION, false, e);
+
+	/* The result came from another run of the inputs, whose files may differ from ours. */
+	if (rc == CACHE_HIT)
+		a->step->keys[KEY_LAYERS] = a->step->keys[KEY_CONTENT] = (struct cache_key){0};
+	return rc;
+}
+
 /* Searches the cache. After a miss, the step's inputs are finished and the stage is required. */
 static int search(struct attempt *a, struct err *e)
 {
@@ -96,9 +105,8 @@ static int search(struct attempt *a, struct err *e)
 	rc = lookup(a, KEY_LAYERS, true, e);
 	if (rc == CACHE_MISS && reads_stages(a->plan))
 		rc = lookup(a, KEY_CONTENT, true, e);
-	/* An inline cache has only this key. A local record would be older than the inputs. */
 	if (rc == CACHE_MISS && reads_stages(a->plan))
-		rc = lookup(a, KEY_DEFINITION, false, e);
+		rc = lookup_imported_definition(a, e);
 	return rc == CACHE_MISS ? stage_miss(a->stage, e) : rc;
 }
 
@@ -228,7 +236,7 @@ static int step_solve(struct solver_stage *stage, size_t at)
 	step->state = stage->state;
 	if (rc == 0 && a.plan->copy && a.plan->copy->link)
 		rc = link_step_solve(&a, &e);
-	else if (rc == 0 && changes_files(a.plan))
+	else if (rc == 0 && step_changes_files(a.plan))
 		rc = files_step_solve(&a, &e);
 	else if (rc == 0 && previous->vertex && previous->vertex->cached)
 		rc = CACHE_HIT;
@@ -313,7 +321,7 @@ static void vertex_add(struct solver *s, const struct plan_step *plan, struct so
 	bool classic = s->job->request->classic;
 	const char *name = classic ? plan->instruction : plan->name;
 
-	if (!name && !changes_files(plan))
+	if (!name && !step_changes_files(plan))
 		return;
 	step->vertex = progress_add(s->job->progress, "%s", str_or_empty(name));
 	if (!classic) {

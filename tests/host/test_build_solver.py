@@ -1,19 +1,23 @@
 """The solver: which steps run, which come from the cache, and which run at the same time."""
 
 import re
+import select
 import socket
 import uuid
+from contextlib import ExitStack
 
 import buildlib
 import needs
 import pytest
 from buildlib import build, build_image, cached_steps, inspect, output_of, write_tree
 from enginelib import IMAGE
+from registrylib import listen_in
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
 LIMIT_BUILD_STEPS_AT_ONCE = 16
+LIMIT_BUILD_FETCHES_AT_ONCE = 8
 LIMIT_BUILD_PLATFORMS = 32
 LIMIT_BUILD_CLIENTS = 1024
 RANDOM = "cat /proc/sys/kernel/random/uuid"
@@ -71,10 +75,33 @@ def test_only_so_many_steps_run_at_once(daemon, tmp_path):
     assert max(map(int, output_of(daemon, image, "sh", "-c", "cat /seen/*").split())) == LIMIT_BUILD_STEPS_AT_ONCE
 
 
+def test_only_so_many_sources_are_fetched_at_once(daemon, tmp_path):
+    def answer(connection):
+        connection.recv(65536)
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx")
+
+    with ExitStack() as stack:
+        server = stack.enter_context(listen_in(f"/proc/{daemon.host.pid}/ns/net", "127.0.0.1", 0))
+        server.listen(2 * LIMIT_BUILD_FETCHES_AT_ONCE)
+        urls = (f"http://127.0.0.1:{server.getsockname()[1]}/{i}" for i in range(LIMIT_BUILD_FETCHES_AT_ONCE + 1))
+        write_tree(tmp_path, {"Dockerfile": f"FROM scratch\nADD {' '.join(urls)} /\n"})
+        client = buildlib.start(daemon, "shoal", "build", "-q", tmp_path)
+        stack.callback(client.kill)
+        server.settimeout(buildlib.TIMEOUT_S)
+        held = [stack.enter_context(server.accept()[0]) for _ in range(LIMIT_BUILD_FETCHES_AT_ONCE)]
+        assert not select.select([server], [], [], 0.3)[0]  # timing: a slow host can only hide a further connection
+        for connection in held:
+            answer(connection)
+        answer(stack.enter_context(server.accept()[0]))
+        output = client.communicate(timeout=buildlib.TIMEOUT_S)[0]
+        assert client.returncode == 0, output
+
+
 def test_a_failure_cancels_the_other_stages_and_names_its_line(daemon, tmp_path):
     cache = shared_cache()
-    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS slow\nRUN {cache} touch /shared/up; sleep 1000\nFROM {IMAGE}\n"
-                          f"RUN {cache} until [ -e /shared/up ]; do usleep 10000; done; exit 7\nCOPY --from=slow /etc /\n"})
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS slow\nRUN {cache} touch /shared/up; sleep 1000\n"
+                          f"FROM {IMAGE}\nRUN {cache} until [ -e /shared/up ]; do usleep 10000; done; exit 7\n"
+                          "COPY --from=slow /etc /\n"})
     output = build(daemon, tmp_path, fails=True)
     assert "exit code: 7" in output and "Dockerfile:4" in output and "CANCELED" in output
 
@@ -105,7 +132,7 @@ def test_a_stage_that_was_rebuilt_alone_reaches_the_image(daemon, tmp_path, uniq
 def test_a_stage_whose_cache_is_gone_is_not_rebuilt_for_a_cached_copy(daemon, tmp_path, unique):
     marker = uuid.uuid4().hex
     files = {"Dockerfile": f"FROM {IMAGE} AS compile\nRUN {RANDOM} >/out # {marker}\n"
-             f"FROM {IMAGE}\n{unique}\nCOPY --from=compile /out /\n"}
+             f"FROM {IMAGE}\n{unique}\nCOPY --from=compile /out /copy\n"}
     before = build_image(daemon, tmp_path, files)
     entry, = (entry for entry in daemon.client().df()["BuildCache"] if marker in entry["Description"])
     assert entry["ID"] in buildlib.command(daemon, "shoal", "builder", "prune", "-af", "--filter", f"id={entry['ID']}")
@@ -118,6 +145,50 @@ def test_a_linked_copy_stays_cached_when_the_layers_below_it_change(daemon, tmp_
     build(daemon, tmp_path, "--build-arg", "N=1")
     assert copy in cached_steps(build(daemon, tmp_path, "--build-arg", "N=2", "-t", "linked"))
     assert output_of(daemon, "linked", "cat", "/n", "/app") == "2\n" + (tmp_path / "app").read_text()
+
+
+def test_an_image_is_not_older_than_a_step_below_a_linked_copy(daemon, tmp_path):
+    files = {"Dockerfile": f"FROM {IMAGE}\nARG N\nRUN echo $N >/n\nCOPY --link app /app\n", "app": uuid.uuid4().hex}
+    first, second = (build_image(daemon, tmp_path, files, "--build-arg", f"N={uuid.uuid4()}") for _ in range(2))
+    assert inspect(daemon, first)["Created"] != inspect(daemon, second)["Created"]
+
+
+def test_an_imported_result_is_not_recorded_for_other_files(daemon, tmp_path, unique):
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS fetch\n{unique}\nRUN {RANDOM} >/data\n"
+                          f"FROM {IMAGE}\nCOPY --from=fetch /data /\n"})
+
+    def data(tag, *flags):
+        build(daemon, tmp_path, "-t", tag, *flags)
+        return output_of(daemon, tag, "cat", "/data")
+
+    old = data("exported", "--cache-to=type=inline")
+    new = data("local", "--no-cache", "--target=fetch")
+    assert data("local", "--cache-from=exported") == old != new
+    assert data("local") == new
+
+
+@pytest.mark.parametrize("flag, same", [
+    ("--network=none", "--network=none"), ("--add-host=db:10.0.0.1", "--add-host=db:10.0.0.2"),
+    ("--ulimit=nofile=99:99", "--ulimit=nofile=99:99"), ("--shm-size=1m", "--shm-size=1024k"),
+])
+def test_a_flag_that_a_step_can_observe_is_part_of_its_key(daemon, tmp_path, unique, flag, same):
+    build(daemon, write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\n{unique}\nRUN true\n"}))
+    assert cached_steps(build(daemon, tmp_path, flag)) == set()
+    assert cached_steps(build(daemon, tmp_path, same)) == {"RUN true"}
+
+
+def test_a_global_argument_is_the_default_epoch(daemon, tmp_path):
+    files = {"Dockerfile": f"ARG SOURCE_DATE_EPOCH=86400\nFROM {IMAGE}\nRUN touch /new\n"}
+
+    def times(*flags):
+        image = build_image(daemon, tmp_path, files, *flags)
+        return inspect(daemon, image)["Created"][:10], int(output_of(daemon, image, "stat", "-c%Y", "/new"))
+
+    assert times() == ("1970-01-02", 86400)
+    assert times("--build-arg", "SOURCE_DATE_EPOCH=172800") == ("1970-01-03", 172800)
+    assert times("--build-arg", "SOURCE_DATE_EPOCH=")[1] > 172800
+    write_tree(tmp_path, {"Dockerfile": f"ARG SOURCE_DATE_EPOCH=soon\nARG B\nFROM {IMAGE}\n"})
+    assert 'Dockerfile:1: invalid SOURCE_DATE_EPOCH "soon"' in build(daemon, tmp_path, fails=True)
 
 
 def test_concurrent_builds_run_a_common_step_once(daemon, tmp_path, unique):
