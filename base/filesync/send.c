@@ -71,8 +71,7 @@ static int send_burst(struct sender *s, struct err *e)
 	return rc;
 }
 
-/* Collects small packets, because sending each at once would wake the connection's thread for it.
- */
+/* Collects small packets, so that the connection's thread is not woken for each. */
 static int send_packet(struct sender *s, const struct sync_packet *p, struct err *e)
 {
 	size_t start = s->burst.len;

@@ -5,8 +5,7 @@
 
 #include <stdbool.h>
 
-/* Pointers into "scheme://user@host/path?query#fragment". Without a scheme, there is only a path.
- */
+/* Pointers into "scheme://user@host/path?query#fragment". Without a scheme, all is the path. */
 struct url_parts {
 	const char *user; /* equals `host` if there is none */
 	const char *host, *path;

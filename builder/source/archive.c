@@ -50,8 +50,7 @@ static ssize_t input_read(void *arg, void *p, size_t n, struct err *e)
 	return got;
 }
 
-/* Appends to `to`, or discards if that is NULL, until `enough` bytes have come or the input ends.
- */
+/* Reads `enough` bytes, or up to the end. Appends them to `to` unless that is NULL. */
 static int input_drain(struct input *in, struct buf *to, size_t enough, struct err *e)
 {
 	auto_free char *block = xmalloc(READ_BYTES);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/filesync/directory.h"
 #include "base/limits/build_source.h"
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
@@ -136,11 +137,33 @@ static int work_tree_create(struct checkout *c, const struct cache_dir *cache, s
 	return rc;
 }
 
+/* Removes every .git in the directory `name` and below it, since submodules have one too. */
+static int git_dirs_remove(int parent, const char *name, unsigned depth, struct cancel *cancel,
+			   struct err *e)
+{
+	auto_close int fd = sync_open(parent, name, O_RDONLY | O_DIRECTORY);
+	auto_sync_names names = {0};
+	int rc = fd < 0 ? fd : sync_names_read(fd, &names);
+
+	if (rc == -ENOTDIR || rc == -ELOOP)
+		return 0;
+	if (rc < 0)
+		return err_code(e, rc, "cannot read directory %s", name);
+	if (depth > LIMIT_SYNC_DEPTH)
+		return err_set(e, -ENAMETOOLONG, "%s is more than %d directories deep", name,
+			       LIMIT_SYNC_DEPTH);
+	rc = cancel_check(cancel, e);
+	for (size_t i = 0; rc == 0 && i < names.n; i++)
+		rc = strcmp(names.v[i], ".git") == 0
+			     ? dir_remove(fd, names.v[i], e)
+			     : git_dirs_remove(fd, names.v[i], depth + 1, cancel, e);
+	return rc;
+}
+
 /* Makes the work tree, or its subdirectory, the tree's root. */
 static int work_tree_publish(const struct checkout *c, struct source_tree *t, struct err *e)
 {
 	auto_free char *path = xasprintf(WORK_TREE "/%s", str_or_empty(c->url.subdir));
-	const struct strs git_files = {(char *[]){(char *)"**/.git"}, 1};
 	auto_close int root = path_open(t->dir->fd, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
 	int rc;
 
@@ -153,7 +176,7 @@ static int work_tree_publish(const struct checkout *c, struct source_tree *t, st
 	t->tree.root = TAKE_FD(root);
 	rc = dir_remove(t->dir->fd, WORK_TREE, e);
 	if (rc == 0 && !c->url.keep_git_dir)
-		rc = source_prune(t->tree.root, &git_files, c->git.job->cancel, e);
+		rc = git_dirs_remove(t->tree.root, ".", 0, c->git.job->cancel, e);
 	return rc;
 }
 

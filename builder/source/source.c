@@ -11,6 +11,7 @@
 
 #include "base/limits/build_source.h"
 #include "base/parse.h"
+#include "base/tar/tar_extract.h"
 #include "base/text/path_pattern.h"
 #include "builder/common/url.h"
 #include "builder/files/files.h"
@@ -28,8 +29,9 @@
 struct build_sources {
 	const struct build_job *job;
 	struct build_dockerfile dockerfile;
-	struct strs ignore; /* the build context's patterns */
-	bool has_ignore;    /* they come from the Dockerfile's own ignore file */
+	char *dockerfile_path; /* of the file that was read, relative and clean; or NULL */
+	struct strs ignore;    /* the build context's patterns */
+	bool has_ignore;       /* they come from the Dockerfile's own ignore file */
 	struct source_tree *remote;
 
 	pthread_mutex_t lock;
@@ -57,6 +59,7 @@ void sources_free(struct build_sources *s)
 	source_tree_free(s->remote);
 	pthread_mutex_destroy(&s->lock);
 	strs_done(&s->ignore);
+	free(s->dockerfile_path);
 	free(s->dockerfile.name);
 	free(s->dockerfile.text);
 	free(s);
@@ -109,13 +112,16 @@ static int dockerfile_read(struct build_sources *s, const struct source_tree *t,
 {
 	CLEANUP(strs_done) struct strs names = {0};
 	auto_buf text = BUF_INIT(LIMIT_BUILD_DEFINITION);
-	const char *name = s->dockerfile.name;
+	const char *name = s->dockerfile.name, *found = name;
+	auto_buf clean = BUF_INIT(strlen(name));
 	bool classic = s->job->request->classic;
 	int rc = source_tree_read(t, name, &text, e);
 
 	dockerfile_names(name, &names);
-	if (rc == 0 && names.n > 2)
-		rc = source_tree_read(t, names.v[2], &text, e);
+	if (rc == 0 && names.n > 2) {
+		found = names.v[2];
+		rc = source_tree_read(t, found, &text, e);
+	}
 	if (rc == 0 && classic)
 		return err_set(e, -EINVAL, "Cannot locate specified Dockerfile: %s", name);
 	if (rc == 0)
@@ -125,7 +131,12 @@ static int dockerfile_read(struct build_sources *s, const struct source_tree *t,
 	if (rc < 0)
 		return rc;
 	dockerfile_set(s, &text);
-	rc = classic ? 0 : ignore_read(t, names.v[1], &s->ignore, e);
+	(void)tar_path_clean(found, &clean);
+	s->dockerfile_path = buf_take(&clean);
+	/* BuildKit applies no ignore file to a remote context. */
+	if (classic || s->job->request->context)
+		return 0;
+	rc = ignore_read(t, names.v[1], &s->ignore, e);
 	s->has_ignore = rc > 0;
 	return MIN_OF(rc, 0);
 }
@@ -193,23 +204,39 @@ static int remote_download(struct build_sources *s, struct build_vertex *v, stru
 	return archive_context(s->job, fd_read, &fd, &s->remote, ret_text, e);
 }
 
-/* Removes the ignored files. A checkout is shared with other builds, so it is copied first. */
+/* Replaces a checkout, which other builds share, with a copy that may be changed. */
+static int remote_unshare(struct build_sources *s, struct err *e)
+{
+	auto_source_tree *checkout = TAKE_PTR(s->remote);
+	int rc = source_tree_temporary(s->job, "build context from git", &s->remote, e);
+
+	if (rc < 0)
+		return rc;
+	return files_copy_dir(&checkout->tree, "/", s->remote->tree.root, s->job->cancel, e);
+}
+
+/*
+ * Removes the ignore file and the Dockerfile if they are ignored. A classic client leaves out the
+ * other ignored files itself, but has to send these two. Like dockerd, this removes nothing else.
+ */
 static int remote_prune(struct build_sources *s, bool shared, struct err *e)
 {
-	const struct build_job *job = s->job;
-	int rc = s->has_ignore ? 0 : ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
+	const char *const names[] = {IGNORE_FILE, s->dockerfile_path};
+	auto_path_patterns *patterns = NULL;
+	int rc = ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
 
-	if (rc < 0 || !s->ignore.n)
-		return MIN_OF(rc, 0);
-	if (shared) {
-		auto_source_tree *checkout = TAKE_PTR(s->remote);
-
-		rc = source_tree_temporary(job, "build context from git", &s->remote, e);
+	if (rc <= 0)
+		return rc;
+	rc = path_patterns_new(&s->ignore, &patterns, e);
+	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(names); i++) {
+		if (!names[i] || !path_patterns_match(patterns, names[i]))
+			continue;
+		rc = shared ? remote_unshare(s, e) : 0;
+		shared = false;
 		if (rc == 0)
-			rc = files_copy_dir(&checkout->tree, "/", s->remote->tree.root, job->cancel,
-					    e);
+			rc = source_tree_unlink(s->remote, names[i], e);
 	}
-	return rc < 0 ? rc : source_prune(s->remote->tree.root, &s->ignore, job->cancel, e);
+	return rc;
 }
 
 static int remote_git(struct build_sources *s, struct build_vertex *v, struct err *e)
@@ -217,14 +244,9 @@ static int remote_git(struct build_sources *s, struct build_vertex *v, struct er
 	const struct build_request *request = s->job->request;
 	const char *option = strmap_get(&request->args, "BUILDKIT_CONTEXT_KEEP_GIT_DIR");
 	bool keep = false;
-	int rc;
 
 	(void)bool_parse(str_or_empty(option), &keep);
-	rc = git_fetch(s->job, v, request->context, NULL, keep, &s->remote, e);
-	if (rc == 0 && !s->dockerfile.text)
-		rc = dockerfile_read(s, s->remote, e);
-	/* BuildKit does not apply an ignore file to a repository. */
-	return rc < 0 || !request->classic ? rc : remote_prune(s, true, e);
+	return git_fetch(s->job, v, request->context, NULL, keep, &s->remote, e);
 }
 
 static int remote_stream(struct build_sources *s, struct build_vertex *v, struct err *e)
@@ -237,10 +259,7 @@ static int remote_stream(struct build_sources *s, struct build_vertex *v, struct
 
 	if (rc == 0 && !s->dockerfile.text)
 		dockerfile_set(s, &text);
-	if (rc <= 0)
-		return rc;
-	rc = s->dockerfile.text ? 0 : dockerfile_read(s, s->remote, e);
-	return rc < 0 ? rc : remote_prune(s, false, e);
+	return MIN_OF(rc, 0);
 }
 
 /* buildx enforces such a policy by reading it through the daemon, which reports it as absent. */
@@ -266,6 +285,10 @@ static int remote_load(struct build_sources *s, struct err *e)
 
 	if (!s->dockerfile.vertex)
 		s->dockerfile.vertex = v;
+	if (rc == 0 && !s->dockerfile.text)
+		rc = dockerfile_read(s, s->remote, e);
+	if (rc == 0 && s->job->request->classic)
+		rc = remote_prune(s, git, e);
 	if (rc == 0)
 		policy_warn(s, v);
 	return progress_end(s->job->progress, v, rc, e);
@@ -320,8 +343,7 @@ static int open_local(struct build_sources *s, const struct plan_source *source,
 	return progress_end(s->job->progress, v, rc, e);
 }
 
-/* As in BuildKit, a named context from git keeps .git, and one from another URL is a single file.
- */
+/* As in BuildKit, a named context from git keeps .git, and one from another URL is one file. */
 static int open_url(struct build_sources *s, const struct plan_source *source,
 		    struct source_tree **ret, struct err *e)
 {

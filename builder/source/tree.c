@@ -3,7 +3,6 @@
  */
 #include "builder/source/tree.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +10,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits/build_source.h"
 #include "base/tar/tar_pack.h"
-#include "base/text/path_pattern.h"
 #include "runtime/container/root/path.h"
 #include "runtime/image/format/digest.h"
 
@@ -100,69 +97,17 @@ int source_tree_read(const struct source_tree *t, const char *path, struct buf *
 	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : 1;
 }
 
-/* ---- Pruning ---- */
-
-struct pruning {
-	struct path_patterns *patterns;
-	struct cancel *cancel;
-};
-
-static int prune_directory(const struct pruning *p, int parent, const char *name, const char *path,
-			   unsigned depth, struct err *e);
-
-static int prune_entry(const struct pruning *p, int dir, const struct dirent *d, const char *path,
-		       unsigned depth, struct err *e)
+int source_tree_unlink(const struct source_tree *t, const char *path, struct err *e)
 {
-	bool ignored = path_patterns_match(p->patterns, path);
-	int rc = -ENOTDIR;
-
-	if ((d->d_type == DT_DIR || d->d_type == DT_UNKNOWN) &&
-	    path_patterns_vary_below(p->patterns, path))
-		rc = prune_directory(p, dir, d->d_name, path, depth + 1, e);
-	if (rc == -ENOTDIR)
-		return ignored ? dir_remove(dir, d->d_name, e) : 0;
-	/* An ignored directory stays if it has files that are not ignored. */
-	if (rc == 0 && ignored && unlinkat(dir, d->d_name, AT_REMOVEDIR) < 0 && errno != ENOTEMPTY)
-		return err_sys(e, "cannot remove %.300s", path);
-	return rc;
-}
-
-static int prune_directory(const struct pruning *p, int parent, const char *name, const char *path,
-			   unsigned depth, struct err *e)
-{
-	int fd, rc = cancel_check(p->cancel, e);
+	const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+	auto_free char *parent = xasprintf("./%.*s", (int)(name - path), path);
+	auto_close int dir = path_open(t->tree.root, parent, O_RDONLY | O_DIRECTORY, 0);
 	struct stat st;
-	DIR *dir;
 
-	if (rc < 0)
-		return rc;
-	if (depth > LIMIT_SYNC_DEPTH)
-		return err_set(e, -ENAMETOOLONG, "%.300s is more than %d directories deep", path,
-			       LIMIT_SYNC_DEPTH);
-	fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd < 0)
-		return err_sys(e, "cannot open %.300s", path);
-	dir = fdopendir(fd);
-	if (!dir || fstat(fd, &st) < 0)
-		abort(); /* out of memory */
-	for (const struct dirent *d; rc == 0 && (d = readdir(dir));) {
-		auto_free char *child = xasprintf("%s%s%s", path, depth ? "/" : "", d->d_name);
-
-		if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0)
-			rc = prune_entry(p, fd, d, child, depth, e);
-	}
-	(void)futimens(fd, (const struct timespec[]){st.st_atim, st.st_mtim});
-	closedir(dir);
-	return rc;
-}
-
-int source_prune(int root, const struct strs *patterns, struct cancel *cancel, struct err *e)
-{
-	struct pruning p = {.cancel = cancel};
-	int rc = path_patterns_new(patterns, &p.patterns, e);
-
-	if (rc == 0 && patterns->n)
-		rc = prune_directory(&p, root, ".", "", 0, e);
-	path_patterns_free(p.patterns);
-	return rc;
+	if (dir < 0)
+		return err_code(e, dir, "cannot open the directory of %.300s", path);
+	if (fstat(dir, &st) < 0 || (unlinkat(dir, name, 0) < 0 && errno != ENOENT))
+		return err_sys(e, "cannot remove %.300s", path);
+	(void)futimens(dir, (const struct timespec[]){st.st_atim, st.st_mtim});
+	return 0;
 }

@@ -36,5 +36,5 @@ void source_tree_version(struct source_tree *t, const void *p, size_t n);
  * file does not exist.
  */
 int source_tree_read(const struct source_tree *t, const char *path, struct buf *ret, struct err *e);
-/* Removes the files below `root` that match the patterns of an ignore file. */
-int source_prune(int root, const struct strs *patterns, struct cancel *cancel, struct err *e);
+/* Removes a file or a link, and keeps the time of its directory. The tree must not be shared. */
+int source_tree_unlink(const struct source_tree *t, const char *path, struct err *e);

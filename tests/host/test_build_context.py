@@ -1,5 +1,6 @@
 """What a build reads from outside: directories, archives, URLs and git repositories."""
 
+import contextlib
 import email.utils
 import gzip
 import hashlib
@@ -14,8 +15,11 @@ import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+import enginelib
 import needs
+import outside
 import pytest
+from apilib import Dockerd
 from buildlib import CLIENTS, build, cached_steps, command, image_files, inspect, start, write_tree
 from enginelib import IMAGE
 from registrylib import Host, host_in_memory, listen_in
@@ -141,6 +145,16 @@ def web(daemon, tmp_path):
         server.shutdown()
 
 
+@pytest.fixture(scope="module")
+def dockerd(tmp_path_factory):
+    peer = Dockerd(tmp_path_factory.mktemp("peer"), outside.docker_26())
+    try:
+        peer.start()
+        yield peer
+    finally:
+        peer.close()
+
+
 def add(tmp_path, arguments):
     return write_tree(tmp_path / "add", {"Dockerfile": f"FROM scratch\nADD {arguments} /c/\n"})
 
@@ -229,11 +243,41 @@ def test_concurrent_builds_of_one_directory(daemon, tmp_path):
 
 @pytest.mark.parametrize("compression", ["", "gz", "bz2", "xz"])
 def test_archive(daemon, compression):
-    data = archive({"./Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.*\nd/*\n!d/keep", "d/keep": compression,
-                    "d/drop": "", "hard": {"type": tarfile.LNKTYPE, "linkname": "d/keep"}}, compression)
+    data = archive({"./Dockerfile": "FROM scratch\nCOPY d hard /c/\n", "d/keep": compression,
+                    "hard": {"type": tarfile.LNKTYPE, "linkname": "d/keep"}}, compression)
     members = built(daemon, "-", data=data)[0]
-    assert set(members) == {"d", "d/keep", "hard"} and members["hard"].uid == 7
-    assert members["d/keep"].pax_headers["content"] == compression.encode()
+    assert set(members) == {"keep", "hard"} and members["hard"].uid == 7
+    assert members["keep"].pax_headers["content"] == compression.encode()
+
+
+@pytest.mark.parametrize("engine, client", [
+    ("daemon", "shoal"), pytest.param("dockerd", "buildx", marks=pytest.mark.peers)])
+def test_ignore_files_do_not_filter_an_archive(request, engine, client):
+    files = {"Dockerfile": COPY_ALL, ".dockerignore": "*", "Dockerfile.dockerignore": "*", "f": ""}
+    assert contents(request.getfixturevalue(engine), "-", client=client, data=archive(files)) == files
+
+
+@pytest.mark.parametrize("source", ["upload", "download", pytest.param("git", marks=needs_git)])
+@pytest.mark.parametrize("engine", ["daemon", pytest.param("dockerd", marks=pytest.mark.peers)])
+def test_classic_api_removes_only_its_own_files(request, tmp_path, engine, source):
+    daemon = request.getfixturevalue(engine)
+    with serve(daemon, tmp_path) as web:
+        for n, (option, name, ignore, removed) in enumerate([
+            (None, "Dockerfile", "*", {"Dockerfile", ".dockerignore"}),
+            (None, "Dockerfile", "*\n!Dockerfile", {".dockerignore"}),
+            (None, "dockerfile", "dockerfile", {"dockerfile"}),
+            ("./d/Other", "d/Other", "d", {"d/Other"}),
+        ]):
+            files = {name: COPY_ALL, ".dockerignore": ignore, f"{name}.dockerignore": "*", "d/f": ""}
+            web.files["/c.tar"] = archive(files)
+            if source == "git":
+                commit(tmp_path / f"{n}.git", files)
+            context = {"upload": {"fileobj": io.BytesIO(archive(files)), "custom_context": True},
+                       "download": {"path": f"{web.url}/c.tar"}, "git": {"path": f"{web.url}/{n}.git"}}[source]
+            image = daemon.client().images.build(dockerfile=option, **context)[0]
+            assert {path[2:] for path, member in image_files(daemon, image.id).items()
+                    if path.startswith("c/") and member.isreg() and "/.git/" not in path} == set(files) - removed
+        web.shutdown()
 
 
 @pytest.mark.parametrize("client", CLIENTS)
@@ -353,6 +397,22 @@ def test_proxy(tmp_path):
 
 # ---- Git ----
 
+def test_git_is_not_installed(tmp_path, monkeypatch):
+    """The daemon gets a mount namespace in which no git is executable."""
+    wrapper = write_tree(tmp_path, {"hide-git": f"""#!/bin/sh -e
+        for directory in $(echo "$PATH" | tr : ' ') /usr/local/sbin /usr/local/bin /usr/sbin /usr/bin /sbin /bin; do
+            if [ -x "$directory/git" ]; then mount --bind /dev/null "$directory/git"; fi
+        done
+        exec {enginelib.SHOALD} "$@"
+        """, "shoald": f'#!/bin/sh\nexec unshare --mount --propagation private {tmp_path}/hide-git "$@"\n'}) / "shoald"
+    monkeypatch.setattr(enginelib, "SHOALD", wrapper)
+    (tmp_path / "host").mkdir()
+    with contextlib.closing(Host(tmp_path / "host")) as host, serve(host, tmp_path) as web:
+        for context in (f"{web.url}/r.git", add(tmp_path, f"{web.url}/r.git")):
+            assert f"cannot fetch {web.url}/r.git: git is not installed" in build(host, context, fails=True)
+        web.shutdown()
+
+
 @needs_git
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_git_context(daemon, tmp_path, web, client):
@@ -368,7 +428,7 @@ def test_git_context(daemon, tmp_path, web, client):
 
 
 @needs_git
-def test_git_context_of_the_classic_api(daemon, tmp_path, web):
+def test_classic_api_does_not_change_a_shared_checkout(daemon, tmp_path, web):
     commit(tmp_path / "r.git", {"Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.*", "f": ""})
     image = daemon.client().images.build(path=f"{web.url}/r.git")[0]
     assert [path for path in image_files(daemon, image.id) if path.startswith("c/")] == ["c/f"]
@@ -399,7 +459,8 @@ def test_git_errors(daemon, tmp_path, web):
     web.files["/huge.git/HEAD"] = b"ref: refs/heads/0/main\n"
     for arguments, message in {f"{url}#absent": "does not contain ref absent", f"{url}#main:link": "no directory link",
                                f"--checksum=0000000 {url}": "expected checksum to match",
-                               f"{web.url}/absent.git": "not found",
+                               f"{web.url}/absent.git": "not found", f"{url}#--help": "invalid ref",
+                               f"{url}?ref=%2Dq": "invalid ref", f"{url}#main:../..{tmp_path}": "no directory",
                                f"{web.url}/huge.git#main": "git printed more than"}.items():
         assert message in build(daemon, add(tmp_path, arguments), fails=True)
 
