@@ -262,16 +262,23 @@ static int remote_stream(struct build_sources *s, struct build_vertex *v, struct
 	return MIN_OF(rc, 0);
 }
 
-/* buildx enforces such a policy by reading it through the daemon, which reports it as absent. */
-static void policy_warn(struct build_sources *s, struct build_vertex *v)
+/*
+ * buildx reads a policy file through the daemon, which reports it as absent. The build fails if the
+ * client would have enforced it, and otherwise gets a warning.
+ */
+static int policy_check(struct build_sources *s, struct build_vertex *v, struct err *e)
 {
 	auto_free char *path = xasprintf("%s.rego", s->dockerfile.name);
 	auto_free char *message =
-		xasprintf("%s is not enforced: Shoal does not support source policies", path);
+		xasprintf("cannot enforce %s: Shoal does not support source policies", path);
 	auto_close int fd = path_open(s->remote->tree.root, path, O_PATH, 0);
 
-	if (fd >= 0 && !s->job->request->classic)
-		progress_warn(s->job->progress, v, &(struct build_warning){.message = message});
+	if (fd == -ENOENT || fd == -ENOTDIR || fd == -ENAMETOOLONG)
+		return 0;
+	if (s->job->request->refuse_policy_file)
+		return err_set(e, -ENOSYS, "%s; build with --policy disabled=true", message);
+	progress_warn(s->job->progress, v, &(struct build_warning){.message = message});
+	return 0;
 }
 
 static int remote_load(struct build_sources *s, struct err *e)
@@ -287,10 +294,8 @@ static int remote_load(struct build_sources *s, struct err *e)
 		s->dockerfile.vertex = v;
 	if (rc == 0 && !s->dockerfile.text)
 		rc = dockerfile_read(s, s->remote, e);
-	if (rc == 0 && s->job->request->classic)
-		rc = remote_prune(s, git, e);
 	if (rc == 0)
-		policy_warn(s, v);
+		rc = s->job->request->classic ? remote_prune(s, git, e) : policy_check(s, v, e);
 	return progress_end(s->job->progress, v, rc, e);
 }
 

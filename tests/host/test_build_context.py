@@ -308,9 +308,17 @@ def test_archive_without_padding(daemon):
         assert contents(daemon, "-", data=sent) == {"Dockerfile": COPY_ALL}
 
 
-def test_warns_of_a_source_policy(daemon):
+def test_warns_of_a_policy_that_the_client_does_not_enforce(daemon):
     data = archive({"Dockerfile": COPY_ALL, "Dockerfile.rego": ""})
-    assert "Dockerfile.rego is not enforced" in build(daemon, "-", data=data)
+    assert "cannot enforce Dockerfile.rego" in build(daemon, "-", data=data)
+
+
+@pytest.mark.peers
+def test_refuses_a_policy_that_the_client_expects(daemon, web):
+    web.files["/c.tar"] = archive({"Dockerfile": COPY_ALL, "Dockerfile.rego": "package docker\n"})
+    url = f"{web.url}/c.tar"
+    assert "cannot enforce Dockerfile.rego" in build(daemon, url, client="buildx-newest", fails=True)
+    build(daemon, url, "--policy", "disabled=true", client="buildx-newest")
 
 
 def test_later_members_replace_earlier_ones(daemon):
