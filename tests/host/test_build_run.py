@@ -29,6 +29,7 @@ LIMIT_BUILD_MOUNTS = 256
 LIMIT_BUILD_PIDS = 16384
 LIMIT_BUILD_PIDS_PART = 8
 LIMIT_BUILD_SECRET_ENV = 1 << 20
+LIMIT_BUILD_SPARE_INODES = 64
 
 
 def run(daemon, directory, dockerfile, *flags, files=None, **options):
@@ -431,7 +432,7 @@ def test_a_fork_loop_is_killed(daemon, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("client, script", [
     ("shoal", "cat /dev/zero >/big"),
-    ("shoal", "mkdir /many && cd /many && seq 3000 | xargs touch 2>&-"),
+    ("shoal", f"mkdir /many && cd /many && seq $(($(stat -fc %d /) - {LIMIT_BUILD_SPARE_INODES // 2})) | xargs touch"),
     ("classic", "head -c 70000000 /dev/zero >>/etc/hosts"),
 ], ids=["bytes", "inodes", "hosts"])
 def test_a_step_that_fills_the_disk_is_killed(tmp_path, client, script):
