@@ -4,6 +4,7 @@ import io
 import json
 import os
 import re
+import shlex
 import subprocess
 import tarfile
 import uuid
@@ -30,6 +31,20 @@ def write_tree(directory, files):
     return directory
 
 
+def plugin_install(path, name, newest):
+    """Creates the CLI plugin `path`. conda-forge's buildx reports the version 0.0.0, which Compose refuses to use."""
+    program = outside.docker_plugin(name, newest)
+    if name != "buildx" or not newest:
+        path.symlink_to(program)
+        return
+    package = json.loads(next(program.parents[1].glob("conda-meta/docker-buildx-*.json")).read_text())
+    quoted = shlex.quote(str(program))
+    write_tree(path.parent, {path.name: f"""#!/bin/sh
+[ "$1" = docker-cli-plugin-metadata ] || exec {quoted} "$@"
+{quoted} "$@" | sed 's/"v0.0.0[^"]*"/"v{package["version"]}"/'
+"""})
+
+
 def client_environment(daemon, client):
     """Returns the environment in which `client` talks to the daemon. The buildx clients also have Compose."""
     config = daemon.root / f"config-{client}"
@@ -38,7 +53,7 @@ def client_environment(daemon, client):
     if client.startswith("buildx"):
         for name in ("buildx", "compose"):
             if not (plugins / f"docker-{name}").exists():
-                (plugins / f"docker-{name}").symlink_to(outside.docker_plugin(name, client == "buildx-newest"))
+                plugin_install(plugins / f"docker-{name}", name, client == "buildx-newest")
     return {"PATH": os.environ["PATH"], "HOME": str(daemon.root), "DOCKER_CONFIG": str(config),
             "DOCKER_HOST": f"unix://{daemon.sock}", "DOCKER_BUILDKIT": "0" if client == "classic" else "1",
             "BUILDKIT_PROGRESS": "plain", "HTTP_PROXY": "http://127.0.0.1:9", "HTTPS_PROXY": "http://127.0.0.1:9",

@@ -8,7 +8,6 @@ import select
 import signal
 import socket
 import socketserver
-import subprocess
 import tarfile
 import threading
 import uuid
@@ -38,6 +37,15 @@ def unique():
     return uuid.uuid4().hex
 
 
+def read_head(reader):
+    head = b""
+    while not head.endswith(b"\r\n\r\n"):
+        line = reader.readline()
+        assert line, head
+        head += line
+    return head.decode()
+
+
 def post(daemon, path, *headers, early=b""):
     """Returns the head of the response, and a reader for what follows."""
     with socket.socket(socket.AF_UNIX) as s:
@@ -46,7 +54,7 @@ def post(daemon, path, *headers, early=b""):
         s.sendall("\r\n".join([f"POST {path} HTTP/1.1", "Host: ", "Content-Length: 0", *headers, "\r\n"]).encode()
                   + early)
         reader = s.makefile("rb")
-    return "".join(line.decode() for line in iter(reader.readline, b"\r\n")), reader
+    return read_head(reader), reader
 
 
 def test_connections_are_upgraded_to_http2(daemon):
@@ -140,6 +148,23 @@ def test_a_policy_file_is_not_ignored(daemon, tmp_path):
     build(daemon, tmp_path, "--policy", "disabled=true", client="buildx-newest")
 
 
+@pytest.mark.peers
+def test_a_policy_for_a_remote_context_is_not_ignored(daemon, tmp_path):
+    context = write_tree(tmp_path / "app", {"Dockerfile": f"FROM {IMAGE}\n", "own.rego": "package docker\n"})
+
+    def build_archive(*flags, **options):
+        with tarfile.open(tmp_path / "app.tar", "w", format=tarfile.GNU_FORMAT) as archive:
+            archive.add(context, ".")
+        return build(daemon, "-", *flags, data=(tmp_path / "app.tar").read_bytes(), client="buildx-newest", cwd=context,
+                     **options)
+
+    build_archive()
+    assert "source policies" in build_archive("--policy", "filename=cwd://own.rego", fails=True)
+    (context / "own.rego").rename(context / "Dockerfile.rego")
+    assert "source policies" in build_archive(fails=True)
+    build_archive("--policy", "disabled=true")
+
+
 def test_outputs_go_to_their_own_destinations(daemon, client, tmp_path, unique):
     context = write_tree(tmp_path / "app", {"Dockerfile": "FROM scratch\nCOPY id large /\n", "id": unique,
                                             "large": bytes(9 << 20)})
@@ -193,8 +218,7 @@ def test_a_session_is_tunneled_through_the_control_connection(daemon, tmp_path, 
             with socket.socket(socket.AF_UNIX) as s, contextlib.suppress(ConnectionError):
                 s.connect(str(daemon.sock))
                 s.sendall(b"POST /grpc HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n")
-                for _ in iter(s.makefile("rb", 0).readline, b"\r\n"):
-                    pass
+                read_head(s.makefile("rb", 0))
                 while data := (source := select.select([s, self.request], [], [])[0][0]).recv(1 << 16):
                     (self.request if source is s else s).sendall(data)
 
@@ -228,24 +252,11 @@ def write_project(directory, text):
                            "id": text, "compose.yaml": json.dumps({"name": "shop", "services": services})})
 
 
-@pytest.mark.peers
-def test_bake_builds_the_definition_of_the_newest_compose(daemon, tmp_path, unique):
-    """Compose itself refuses to start conda-forge's buildx, which reports the version 0.0.0."""
-    write_project(tmp_path, unique)
-    definition = command(daemon, "buildx-newest", "compose", "build", "--print", cwd=tmp_path,
-                         stderr=subprocess.DEVNULL)
-    command(daemon, "buildx-newest", "buildx", "bake", "-f", "-", "--progress", "rawjson", "--metadata-file", "meta",
-            data=definition.encode(), cwd=tmp_path)
-    image = json.loads((tmp_path / "meta").read_text())["db"]["containerimage.digest"]
-    assert output_of(daemon, image, "cat", "/out") == f"db-{unique}"
-
-
-@pytest.mark.peers
-def test_compose_builds_and_recreates_its_services(daemon, tmp_path, unique):
+def test_compose_builds_and_recreates_its_services(daemon, client, tmp_path, unique):
     write_project(tmp_path, "old")
 
     def compose(*args):
-        return command(daemon, "buildx", "compose", *args, cwd=tmp_path)
+        return command(daemon, client, "compose", *args, cwd=tmp_path)
 
     try:
         compose("build")
@@ -279,11 +290,15 @@ def test_a_build_ends_with_its_client_or_the_daemon(daemon, client, tmp_path, un
     write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nRUN echo started-$((1+1)); sleep 1000; : {unique}\n"})
 
     def running():
-        return any(unique.encode() in process.read_bytes() for process in Path("/proc").glob("[0-9]*/cmdline"))
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if unique.encode() in Path(f"/proc/{pid}/cmdline").read_bytes():
+                    return True
+        return False
 
     with start(daemon, client, "build", tmp_path, start_new_session=True) as process:
         try:
-            assert any(b"started-2" in line for line in process.stdout)
+            assert any(b"started-2" in line for line in process.stdout) and running()
             if how == "daemon stops":
                 daemon.stop()
                 daemon.start()
