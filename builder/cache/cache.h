@@ -86,7 +86,10 @@ int lease_diff_ids(struct build_lease *lease, const struct build_state *state, s
  */
 int lease_mount(struct build_lease *lease, const struct build_state *state, int *ret_root,
 		struct strs *ret_layers, struct err *e);
-/* Puts the top layer of `top` on `parent`, sharing its files. `top` may be the empty state. */
+/*
+ * Puts the top layer of `top`, which may be the empty state, on `parent`. Its files are shared if a
+ * build on this host created them, and copied otherwise.
+ */
 int lease_stack(struct build_lease *lease, const struct build_state *parent,
 		const struct build_state *top, struct build_state *ret, struct err *e);
 /* Merges the layers of `state` above its ancestor `base` into one. */

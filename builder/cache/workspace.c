@@ -14,10 +14,13 @@
 #include "builder/cache/cache_impl.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/image/layer/adopt.h"
+#include "runtime/image/layer/layer.h"
 #include "runtime/image/store/ingest.h"
 
 /* Without "volatile", each unmount would sync the whole file system. */
 #define WORKSPACE_OPTIONS ADOPT_OVERLAY_OPTIONS ",volatile"
+/* An empty file that marks the directory of a layer with a canonical tar. See stack_create(). */
+#define CANONICAL "canonical"
 
 static void add_layer_path(struct build_cache *cache, int64_t number, struct strs *ret)
 {
@@ -177,6 +180,8 @@ int workspace_commit(struct build_workspace *w, const int64_t *epoch_s, struct c
 	if (rc < 0)
 		return rc;
 	rc = layer_adopt(&job, &adopted, e);
+	if (rc == 0) /* without the mark, stacking is only slower */
+		(void)mknodat(job.layer_dir, CANONICAL, S_IFREG | 0600, 0);
 	close(job.layer_dir);
 	if (rc == 0 && adopted.n_members > 0)
 		rc = workspace_publish(w, adopted.diff_id, adopted.size, &state, e);
@@ -206,18 +211,53 @@ static int workspace_link(struct build_workspace *w, const struct cache_layer *t
 	return rc;
 }
 
+/* Fills the workspace by unpacking the tar of the layer in the directory `from`. */
+static int workspace_unpack(struct build_workspace *w, int from, const char *diff_id,
+			    int64_t *ret_size, struct err *e)
+{
+	auto_free char *tar = xasprintf("%s/tar", w->dir), *path = workspace_layer_dir(w);
+	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	auto_close int fd = dir < 0 ? -1 : open(tar, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	struct ingest_blob blob = {.fd = fd, .digest = diff_id};
+	const struct layer_job job = {
+		.blob = &blob, .diff_id = diff_id, .layer_dir = dir, .lowers = &w->lowers};
+	int rc;
+
+	if (fd < 0 || unlink(tar) < 0 || rmdir(w->upper) < 0)
+		return err_sys(e, "cannot prepare %s for layer %s", w->dir, diff_id);
+	rc = layer_write(from, diff_id, fd, e);
+	if (rc < 0)
+		return rc;
+	blob.size = (uint64_t)lseek(fd, 0, SEEK_CUR);
+	return layer_unpack(&job, ret_size, e);
+}
+
+/*
+ * Only a canonical tar gives the same files on every parent. Any other, such as one from an
+ * imported cache, depends on the links and directories below it, and has to be unpacked again.
+ * Otherwise a later pull could find wrong files under the chain ID.
+ */
 static int stack_create(struct build_lease *lease, const struct build_state *parent,
 			const struct cache_layer *top, struct build_state *ret, struct err *e)
 {
 	auto_free char *from = cached_layer_path(lease->cache->store, top->stored.number);
+	auto_free char *path = xasprintf("%s/..", from);
+	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int64_t size = top->stored.size;
 	auto_workspace w = {0};
-	int rc = workspace_open(lease, parent, &w, e);
+	int rc = dir < 0 ? err_sys(e, "cannot open layer %s", top->stored.diff_id)
+			 : workspace_open(lease, parent, &w, e);
 
-	if (rc == 0)
+	if (rc < 0)
+		return rc;
+	if (faccessat(dir, CANONICAL, F_OK, 0) < 0) {
+		rc = workspace_unpack(&w, dir, top->stored.diff_id, &size, e);
+	} else {
 		rc = workspace_link(&w, top, top->parent, e);
-	if (rc == 0)
-		rc = layer_link_tar(from, w.upper, e);
-	return rc < 0 ? rc : workspace_publish(&w, top->stored.diff_id, top->stored.size, ret, e);
+		if (rc == 0)
+			rc = layer_link_tar(from, w.upper, e);
+	}
+	return rc < 0 ? rc : workspace_publish(&w, top->stored.diff_id, size, ret, e);
 }
 
 int lease_stack(struct build_lease *lease, const struct build_state *parent,

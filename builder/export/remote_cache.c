@@ -7,7 +7,6 @@
  */
 #include "builder/export/remote_cache.h"
 
-#include <fcntl.h>
 #include <string.h>
 
 #include "base/limits/build_export.h"
@@ -15,7 +14,6 @@
 #include "builder/export/cache_index.h"
 #include "builder/export/options.h"
 #include "builder/export/transfer.h"
-#include "runtime/image/store/cached.h"
 #include "runtime/image/store/ingest.h"
 
 #define BUILDKIT_CONFIG_TYPE "application/vnd.buildkit.cacheconfig.v0"
@@ -305,72 +303,25 @@ static int restoring_remote(struct restoring *r, struct build_vertex *vertex, st
 	return rc < 0 ? rc : build_pull_layers(&p, &chain, vertex, e);
 }
 
-/* Writes the tar of the local image's layer that `layer` refers to. Returns its size. */
-static int64_t restoring_tar(struct restoring *r, const struct cache_layer *layer, int fd,
-			     struct err *e)
+/* Stacks layers of a local image in another way than it does, as COPY --link needs. */
+static int restoring_local(struct restoring *r, const char *chain, struct err *e)
 {
-	CLEANUP(strs_done) struct strs diff_ids = {0};
-	auto_free char *diff = NULL, *path = NULL;
-	struct build_state state = {0};
-	auto_close int dir = -1;
-	int rc = lease_chain(r->job->lease, r->source->local.v[layer->blob], &state, e);
+	struct build_state below = {0};
 
-	if (rc >= 0)
-		rc = lease_diff_ids(r->job->lease, &state, &diff_ids, e);
-	if (rc < 0)
-		return rc;
-	if (diff_ids.n == 0 || strcmp(diff_ids.v[diff_ids.n - 1], layer->diff_id) != 0)
-		return err_set(e, -EINVAL, "the cache does not match the image's layers");
-	diff = cached_layer_path(r->job->host->store, state.layer);
-	path = xasprintf("%s/..", diff);
-	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		return err_sys(e, "cannot open layer %s", layer->diff_id);
-	rc = layer_write(dir, layer->diff_id, fd, e);
-	return rc < 0 ? rc : lseek(fd, 0, SEEK_END);
-}
+	for (size_t i = 0; i < r->n; i++) {
+		struct build_state layer = {0};
+		int rc = lease_chain(r->job->lease, r->source->local.v[r->layers[i]->blob], &layer,
+				     e);
 
-/*
- * Puts a layer of the local image on another parent, as COPY --link needs. It has to be
- * unpacked again, because its files depend on the links and directories that were below it.
- */
-static int restoring_move(struct restoring *r, struct ingest *in, const struct cache_layer *layer,
-			  const char *chain, int64_t parent, int64_t *ret, struct err *e)
-{
-	auto_close int fd =
-		openat(ingest_dir(in), "tar", O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	int64_t size = fd < 0 ? err_sys(e, "cannot create a file for layer %s", layer->diff_id)
-			      : restoring_tar(r, layer, fd, e);
-	const struct ingest_blob blob = {
-		.fd = fd, .size = (uint64_t)size, .digest = layer->diff_id};
-
-	return size < 0 ? (int)size
-			: ingest_layer(in, chain, layer->diff_id, parent, &blob, ret, e);
-}
-
-static int restoring_local(struct restoring *r, struct err *e)
-{
-	char chain[DIGEST_TEXT_LEN + 1] = "";
-	struct ingest *in;
-	int64_t top = 0;
-	int rc = ingest_open(r->job->host->store, &in, e);
-
-	if (rc < 0)
-		return rc;
-	for (size_t i = 0; rc >= 0 && i < r->n; i++) {
-		int64_t parent = top;
-
-		ingest_chain(chain, r->layers[i]->diff_id);
-		rc = cancel_check(r->job->cancel, e);
-		if (rc == 0)
-			rc = ingest_has(in, chain, &top, e);
-		if (rc == 0)
-			rc = restoring_move(r, in, r->layers[i], chain, parent, &top, e);
+		if (rc >= 0)
+			rc = lease_stack(r->job->lease, &below, &layer, &r->state, e);
+		if (rc < 0)
+			return rc;
+		below = r->state;
 	}
-	if (rc >= 0)
-		rc = restoring_keep(r, chain, e);
-	ingest_close(in);
-	return rc;
+	if (strcmp(below.chain, chain) != 0)
+		return err_set(e, -EINVAL, "the cache does not match the image's layers");
+	return 0;
 }
 
 static int restoring_run(struct restoring *r, const struct cache_record *record,
@@ -390,7 +341,8 @@ static int restoring_run(struct restoring *r, const struct cache_record *record,
 		ingest_chain(chain, r->layers[i]->diff_id);
 	rc = r->n ? lease_chain(r->job->lease, chain, &r->state, e) : 1;
 	if (rc == 0)
-		rc = r->source->local.n ? restoring_local(r, e) : restoring_remote(r, vertex, e);
+		rc = r->source->local.n ? restoring_local(r, chain, e)
+					: restoring_remote(r, vertex, e);
 	r->state.created_ns = record->created_ns;
 	return rc < 0 ? rc : 0;
 }

@@ -478,6 +478,27 @@ def test_a_layer_that_a_local_cache_moves_is_unpacked_again(host, tmp_path, repo
     assert (tmp_path / "out/etc/file").read_text() == repo
 
 
+def test_a_linked_layer_from_a_cache_is_unpacked_on_its_new_parent(host, tmp_path, repo):
+    """The layer deletes a file, which has no effect where the cache puts it: on the empty state."""
+    fake = host.fake
+    below, layer = fakeregistry.layer_tar(repo, b""), fakeregistry.layer_tar(f".wh.{repo}", b"")
+    fake.image(f"{repo}-base", layers=(below,))
+    fake.image(f"{repo}-both", layers=(below, layer))
+    context = write_tree(tmp_path / "context", {"Dockerfile": f"FROM {fake.name}/x:{repo}-base\nCOPY --link data /\n",
+                                                "data": repo})
+    build(host, context, "-o", "type=cacheonly", "--cache-to", f"type=registry,ref={fake.name}/x:{repo}")
+    prune(host)
+    manifest = json.loads(fake.documents[repo][1])
+    index = json.loads(fake.blobs[manifest["config"]["digest"]])
+    index["layers"] = [{"diff": fakeregistry.digest(layer), "blob": 0}]
+    fake.document({"config": fake.blob(json.dumps(index).encode(), manifest["config"]["mediaType"]),
+                   "layers": [fake.blob(gzip.compress(layer), fakeregistry.LAYER)]}, OCI_MANIFEST, repo)
+    output = build(host, context, "--cache-from", f"{fake.name}/x:{repo}")
+    assert "COPY --link data /" in cached_steps(output), output
+    build(host, write_tree(context, {"Dockerfile": f"FROM {fake.name}/x:{repo}-both\n"}), "-o", tmp_path / "out")
+    assert not list((tmp_path / "out").iterdir())
+
+
 @pytest.mark.slow
 def test_a_failed_cache_export_fails_the_build_unless_that_is_ignored(host, context, repo):
     to = f"type=registry,ref={GUARDED}/{repo}"
