@@ -246,6 +246,8 @@ static int remote_git(struct build_sources *s, struct build_vertex *v, struct er
 	bool keep = false;
 
 	(void)bool_parse(str_or_empty(option), &keep);
+	/* The classic builder always keeps .git. */
+	keep = keep || request->classic;
 	return git_fetch(s->job, v, request->context, NULL, keep, &s->remote, e);
 }
 

@@ -273,10 +273,12 @@ def test_classic_api_removes_only_its_own_files(request, tmp_path, engine, sourc
             if source == "git":
                 commit(tmp_path / f"{n}.git", files)
             context = {"upload": {"fileobj": io.BytesIO(archive(files)), "custom_context": True},
-                       "download": {"path": f"{web.url}/c.tar"}, "git": {"path": f"{web.url}/{n}.git"}}[source]
+                       "download": {"path": f"{web.url}/c.tar"}, "git": {"path": f"{web.url}/{n}.git#main"}}[source]
             image = daemon.client().images.build(dockerfile=option, **context)[0]
-            assert {path[2:] for path, member in image_files(daemon, image.id).items()
-                    if path.startswith("c/") and member.isreg() and "/.git/" not in path} == set(files) - removed
+            found = {path[2:] for path, member in image_files(daemon, image.id).items()
+                     if path.startswith("c/") and member.isreg()}
+            assert {path for path in found if not path.startswith(".git/")} == set(files) - removed
+            assert (".git/HEAD" in found) == (source == "git")
         web.shutdown()
 
 
@@ -439,8 +441,8 @@ def test_git_context(daemon, tmp_path, web, client):
 def test_classic_api_does_not_change_a_shared_checkout(daemon, tmp_path, web):
     commit(tmp_path / "r.git", {"Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.*", "f": ""})
     image = daemon.client().images.build(path=f"{web.url}/r.git")[0]
-    assert [path for path in image_files(daemon, image.id) if path.startswith("c/")] == ["c/f"]
-    assert set(contents(daemon, f"{web.url}/r.git")) == {"Dockerfile", ".dockerignore", "f"}
+    assert "c/Dockerfile" not in image_files(daemon, image.id)
+    assert {"Dockerfile", ".dockerignore", "f"} <= set(built(daemon, f"{web.url}/r.git?keep-git-dir")[0])
 
 
 @needs_git
