@@ -230,6 +230,8 @@ static void maps_read(const struct strmap *attrs, struct build_request *ret)
 			strmap_set(&ret->labels, name, attr->value);
 		else if ((name = after(attr->key, "context:")))
 			strmap_set(&ret->contexts, name, attr->value);
+		else if ((name = after(attr->key, "sharedkey:localdir:")))
+			strmap_set(&ret->context_keys, name, attr->value);
 	}
 }
 

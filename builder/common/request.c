@@ -45,6 +45,7 @@ static const struct field build_request_fields[] = {
 	FIELD_STR(T, 0, dockerfile_mount, NULL, 0),
 	FIELD_STR(T, 0, dockerfile, NULL, 0),
 	FIELD_STRMAP(T, 0, contexts, NULL, 0),
+	FIELD_STRMAP(T, 0, context_keys, NULL, 0),
 	FIELD_MAP(T, 0, inputs, NULL, 0, build_prior_result),
 	FIELD_STR(T, 0, target, NULL, 0),
 	FIELD_STRS(T, 0, platforms, NULL, 0),

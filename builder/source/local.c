@@ -87,12 +87,13 @@ static void follow_fill(const struct strs *paths, struct strs *ret)
 }
 
 int local_sync(const struct build_job *job, struct build_vertex *v, const char *mount,
-	       const struct strs *paths, const struct strs *ignore, struct source_tree **ret,
-	       struct err *e)
+	       const char *mount_key, const struct strs *paths, const struct strs *ignore,
+	       struct source_tree **ret, struct err *e)
 {
 	const char *shared_key = job->client->shared_key;
-	auto_free char *key =
-		str_is_set(shared_key) ? xasprintf("%s\n%s", shared_key, mount) : NULL;
+	auto_free char *key = str_is_set(shared_key) ? xasprintf("%s\n%s\n%s", shared_key, mount,
+								 str_or_empty(mount_key))
+						     : NULL;
 	auto_free char *description = xasprintf("local source for %s", mount);
 	const struct cache_dir_options options = {CACHE_DIR_LOCAL, key, description,
 						  .sharing = CACHE_PRIVATE};

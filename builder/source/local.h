@@ -10,8 +10,9 @@ int local_fetch(const struct build_job *job, struct build_vertex *v, const char 
 		const struct strs *names, struct source_tree **ret, struct err *e);
 /*
  * Brings the cache's copy of a mount up to date. It gets only `paths`, or everything if that is
- * empty, and nothing that matches `ignore`.
+ * empty, and nothing that matches `ignore`. `mount_key`, which may be NULL, tells apart the
+ * directories that a client offers under one name in different builds.
  */
 int local_sync(const struct build_job *job, struct build_vertex *v, const char *mount,
-	       const struct strs *paths, const struct strs *ignore, struct source_tree **ret,
-	       struct err *e);
+	       const char *mount_key, const struct strs *paths, const struct strs *ignore,
+	       struct source_tree **ret, struct err *e);

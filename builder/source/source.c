@@ -337,6 +337,8 @@ static int open_local(struct build_sources *s, const struct plan_source *source,
 {
 	auto_free char *label =
 		source->name ? xasprintf("context %s", source->name) : xstrdup("internal");
+	const char *key =
+		source->name ? strmap_get(&s->job->request->context_keys, source->name) : NULL;
 	bool has_ignore = !source->name && s->has_ignore;
 	CLEANUP(strs_done) struct strs ignore = {0};
 	int rc = has_ignore ? 0 : ignore_fetch(s, label, mount, &ignore, e);
@@ -345,8 +347,8 @@ static int open_local(struct build_sources *s, const struct plan_source *source,
 	if (rc < 0)
 		return rc;
 	v = VERTEX_START(s, "[%s] load %s", label, source->name ? "from client" : "build context");
-	rc = local_sync(s->job, v, mount, &source->paths, has_ignore ? &s->ignore : &ignore, ret,
-			e);
+	rc = local_sync(s->job, v, mount, key, &source->paths, has_ignore ? &s->ignore : &ignore,
+			ret, e);
 	return progress_end(s->job->progress, v, rc, e);
 }
 

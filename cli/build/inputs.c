@@ -7,7 +7,6 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/utsname.h>
 
 #include "base/file.h"
 #include "base/id.h"
@@ -221,25 +220,13 @@ static int stdin_open(struct build_inputs *in, struct build_spec *s, struct canc
 	return 0;
 }
 
-static void key_derive(struct build_inputs *in, const char *context)
-{
-	auto_free char *path = realpath(context, NULL), *text = NULL;
-	struct utsname host = {0};
-	uint8_t digest[SHA256_LEN];
-
-	(void)uname(&host);
-	text = xasprintf("%s:%s", host.nodename, path ? path : context);
-	crypto_sha256(text, strlen(text), digest);
-	hex_encode(digest, sizeof digest, in->key);
-}
-
 int build_inputs_open(struct build_inputs *in, struct build_spec *s, struct cancel *cancel,
 		      struct err *e)
 {
 	bool remote = build_context_is_remote(s->context);
 
 	*in = (struct build_inputs){.upload_head = BUF_INIT(LIMIT_CLIENT_DOCKERFILE)};
-	key_derive(in, s->context);
+	build_context_key(s->context, in->key);
 	LIST_EACH (named, &s->contexts)
 		if (directory_add(in, named->key, named->value, e) < 0)
 			return e->code;

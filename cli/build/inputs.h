@@ -7,7 +7,6 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "base/crypt/crypto.h"
 #include "cli/build/spec.h"
 
 struct build_directory {
@@ -17,8 +16,8 @@ struct build_directory {
 
 struct build_inputs {
 	LIST_OF(struct build_directory) directories;
-	char *scratch;                /* the private directory, or NULL */
-	char key[2 * SHA256_LEN + 1]; /* lets the daemon reuse its copy of this context */
+	char *scratch;                    /* the private directory, or NULL */
+	char key[BUILD_CONTEXT_KEY_SIZE]; /* lets the daemon reuse its copy of this context */
 
 	/* If standard input is an archive, the path of its URL and the bytes already read. */
 	char *upload_path;

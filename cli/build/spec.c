@@ -8,9 +8,11 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
+#include "base/id.h"
 #include "base/limits/build_client.h"
 #include "cli/build/spec_impl.h"
 #include "cli/spec/spec_parse.h"
@@ -98,9 +100,22 @@ static char *context_key(const char *name)
 	return key;
 }
 
+void build_context_key(const char *context, char ret[BUILD_CONTEXT_KEY_SIZE])
+{
+	auto_free char *path = realpath(context, NULL), *text = NULL;
+	struct utsname host = {0};
+	uint8_t digest[SHA256_LEN];
+
+	(void)uname(&host);
+	text = xasprintf("%s:%s", host.nodename, path ? path : context);
+	crypto_sha256(text, strlen(text), digest);
+	hex_encode(digest, sizeof digest, ret);
+}
+
 int build_spec_context(struct build_spec *s, const char *name, const char *source, struct err *e)
 {
 	auto_free char *key = context_key(name), *mount = NULL, *local = NULL;
+	char shared_key[BUILD_CONTEXT_KEY_SIZE];
 
 	if (after(source, "oci-layout://"))
 		return err_set(e, -ENOSYS,
@@ -118,6 +133,8 @@ int build_spec_context(struct build_spec *s, const char *name, const char *sourc
 	local = xasprintf("local:%s", mount);
 	strmap_set(&s->contexts, mount, source);
 	build_spec_set(s, "context:", key, local);
+	build_context_key(source, shared_key);
+	build_spec_set(s, "sharedkey:localdir:", key, shared_key);
 	return 0;
 }
 

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/crypt/crypto.h"
 #include "model/buildkit/control.h"
 #include "model/buildkit/session.h"
 
@@ -32,6 +33,10 @@ extern const struct table build_spec_table;
 
 /* Returns true if `context` names a Git repository or another URL. */
 bool build_context_is_remote(const char *context);
+
+#define BUILD_CONTEXT_KEY_SIZE (2 * SHA256_LEN + 1)
+/* Derives the key under which the daemon keeps its copy of a directory. */
+void build_context_key(const char *context, char ret[BUILD_CONTEXT_KEY_SIZE]);
 
 /* Sets the frontend option `prefix` + `key`, unless `value` is NULL. */
 void build_spec_set(struct build_spec *s, const char *prefix, const char *key, const char *value);

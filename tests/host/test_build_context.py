@@ -230,6 +230,16 @@ def test_named_contexts(daemon, tmp_path, web, client):
                     f"web={web.url}/remote.txt", client=client) == {"a": "a", "remote.txt": "remote"}
 
 
+@pytest.mark.parametrize("client", ["shoal", pytest.param("buildx-newest", marks=pytest.mark.peers)])
+def test_each_named_directory_has_its_own_copy(daemon, tmp_path, client):
+    """Unpacked releases often have files of the same size and time."""
+    context = write_tree(tmp_path / "context", {"Dockerfile": "FROM scratch\nCOPY --from=library . /c/\n"})
+    for version in ("v1", "v2"):
+        os.utime(write_tree(tmp_path / version, {"version": version}) / "version", (MODIFIED, MODIFIED))
+        assert contents(daemon, context, "--build-context", f"library={tmp_path / version}",
+                        client=client) == {"version": version}
+
+
 def test_concurrent_builds_of_one_directory(daemon, tmp_path):
     write_tree(tmp_path, {f"{n}/f": str(n) for n in range(4)})
     write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nARG N\nRUN --mount=source=$N,target=/m grep $N /m/f\n"})
