@@ -99,7 +99,7 @@ static const struct api_member image_members[] = {
 	{"Config.OpenStdin", .optional = 50, .removed = 50},
 	{"Config.StdinOnce", .optional = 50, .removed = 50},
 	{"Config.Image", .optional = 50, .removed = 50},
-	{NULL},
+	{0},
 };
 
 static void inspected(void *arg, int status, const struct image *image, const struct err *e)

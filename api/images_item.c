@@ -140,7 +140,7 @@ static void manifest_fill(const struct image *image, struct manifest_view *ret)
 void images_list_item(const struct image *image, bool shared, bool manifests, int minor,
 		      struct buf *ret)
 {
-	static const struct api_member members[] = {{"VirtualSize", .removed = 44}, {NULL}};
+	static const struct api_member members[] = {{"VirtualSize", .removed = 44}, {0}};
 	char *no_tag = (char *)"<none>:<none>", *no_digest = (char *)"<none>@<none>";
 	struct manifest_view manifest = {0};
 	struct manifests_view all = {{&manifest, image->manifest_digest ? 1 : 0}};

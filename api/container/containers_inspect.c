@@ -145,7 +145,7 @@ static const struct api_member inspect_members[] = {
 	{"NetworkSettings.IPPrefixLen", .removed = 52},
 	{"NetworkSettings.IPv6Gateway", .removed = 52},
 	{"NetworkSettings.MacAddress", .removed = 52},
-	{NULL},
+	{0},
 };
 
 static void state_fill(const struct container *c, struct state_view *ret)

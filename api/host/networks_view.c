@@ -199,7 +199,7 @@ static void members_fill(struct engine *e, const char *id, struct network_view *
 void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
 		    struct buf *ret)
 {
-	const struct api_member members[] = {{"Containers", .removed = e ? 0 : 52}, {NULL}};
+	const struct api_member members[] = {{"Containers", .removed = e ? 0 : 52}, {0}};
 	struct network_view view = {.n = *n, .spec = *n->spec};
 
 	view.ip4 = !n->spec->enable_ipv4 || *n->spec->enable_ipv4;

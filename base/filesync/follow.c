@@ -11,7 +11,7 @@
 #include "base/filesync/filesync.h"
 #include "base/limits/build_source.h"
 #include "base/tar/tar_extract.h"
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 
 #define LINK_HOPS 40 /* as in the kernel; a longer chain cannot be resolved anyway */
 

@@ -10,7 +10,7 @@
 #include "base/filesync/directory.h"
 #include "base/filesync/follow.h"
 #include "base/limits/build_source.h"
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 
 struct walk {
 	struct buf path;

@@ -9,7 +9,7 @@
 
 #include <sys/stat.h>
 
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 #include "builder/plan/plan.h"
 
 struct files_match {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/limits/build_source.h"
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 
 struct transfer {
 	struct build_progress *progress;

@@ -12,7 +12,7 @@
 #include "base/limits/build_source.h"
 #include "base/parse.h"
 #include "base/tar/tar_extract.h"
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 #include "builder/common/url.h"
 #include "builder/files/files.h"
 #include "builder/source/archive.h"

@@ -59,10 +59,7 @@ static int stdin_fill(struct buf *ret, size_t enough, struct cancel *cancel, str
 
 static bool is_archive(const struct buf *head)
 {
-	static const char *const magics[] = {"\x1f\x8b\x08", "BZh",
-					     "\xfd"
-					     "7zXZ",
-					     "\x28\xb5\x2f\xfd"};
+	static const char *const magics[] = {"\x1f\x8b\x08", "BZh", "\3757zXZ", "\x28\xb5\x2f\xfd"};
 	const struct ustar *h = (const struct ustar *)head->p;
 	char sum[sizeof h->checksum + 1] = "";
 

@@ -64,6 +64,7 @@ FEATURES = {
     "image transfer between nodes": "cluster/test_image_sharing.py::test_what_one_node_has_runs_on_all",
     "image pins": "cluster/test_image_pins.py::test_a_forced_update_runs_the_image_that_was_loaded_last",
     "builds": "host/test_build_solver.py::test_a_rebuild_comes_from_the_cache_until_a_file_changes",
+    "builds of stacks": "cluster/test_stack_build.py::test_every_node_runs_the_build_and_only_changed_services_roll",
     "shoal-oci": "host/test_oci_beside.py::test_flags_of_exec",
 }
 

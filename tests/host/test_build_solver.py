@@ -207,6 +207,7 @@ def test_a_step_that_changes_nothing_adds_no_layer(daemon, tmp_path):
 @pytest.mark.parametrize("flags, message", [
     (("--build-arg", "SOURCE_DATE_EPOCH=yesterday"), 'invalid SOURCE_DATE_EPOCH "yesterday"'),
     (("--build-arg", "SOURCE_DATE_EPOCH=" + "9" * 30), "invalid SOURCE_DATE_EPOCH"),
+    (("--platform", "linux/arm/v7/x"), "invalid platform"),
     (("--platform", ",".join(["linux/amd64"] * (LIMIT_BUILD_PLATFORMS + 1))), f"the limit is {LIMIT_BUILD_PLATFORMS}"),
 ])
 def test_a_bad_request_is_refused(daemon, tmp_path, flags, message):

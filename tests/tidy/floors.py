@@ -45,7 +45,8 @@ ROOMS = {
         "template": [".", "text", "table"],
         "tar": [".", "text"],
         "grpc": [".", "text", "table"],
-        "filesync": [".", "text", "http", "table", "tar", "grpc"],
+        "path": [".", "text", "table"],
+        "filesync": [".", "text", "http", "table", "tar", "path", "grpc"],
     },
     "model": {
         "value": [],

@@ -66,11 +66,13 @@ struct tar_xattr *tar_member_of(struct archive_entry *entry, struct tar_member *
 int tar_out_member(struct tar_out *t, struct archive_entry *entry, struct err *e)
 {
 	struct tar_member m;
-	auto_free struct tar_xattr *xattrs = tar_member_of(entry, &m);
+	struct tar_xattr *xattrs = tar_member_of(entry, &m);
+	int rc = t->left > 0 ? 0 : tar_header_write(&m, t->to);
 
+	free(xattrs);
 	if (t->left > 0)
 		return err_set(e, -EIO, "cannot write the archive: a member is incomplete");
-	if (tar_header_write(&m, t->to) < 0)
+	if (rc < 0)
 		return err_set(e, -EMSGSIZE,
 			       "cannot write the archive: a file's attributes are too large");
 	t->left = (uint64_t)m.size;

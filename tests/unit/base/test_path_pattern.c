@@ -1,7 +1,7 @@
 /*
- * Tests of base/text/path_pattern.h.
+ * Tests of base/path/path_pattern.h.
  */
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 
 #include "base/buf.h"
 #include "base/limits/path_pattern.h"

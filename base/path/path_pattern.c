@@ -5,7 +5,7 @@
  * All states that a path can reach advance together, so matching takes at most the product of the
  * two lengths. The states that remain after "directory/" tell whether anything below can match.
  */
-#include "base/text/path_pattern.h"
+#include "base/path/path_pattern.h"
 
 #include <string.h>
 
