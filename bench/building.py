@@ -1,7 +1,7 @@
 """
 Measures image builds, from starting the client until it has exited.
 
-Each engine is measured with its own client, which is `shoal build` or `docker buildx build`, and Shoal also with buildx.
+Each engine is measured with its own client, which is `shoal build` or buildx, and Shoal also with buildx.
 buildx must be in PATH as `docker-buildx`. It is called directly, which saves it the start of the docker CLI.
 """
 
@@ -83,9 +83,10 @@ def build(target: Any) -> Iterator[dict[str, float]]:
         Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # resets VmHWM
         before = status_kb(pid, "status", "VmRSS")
         while True:
+            # This comes first to fail on a release without a builder, for which buildx would try to pull BuildKit.
+            with_shoal = cases([str(target.cli)], env, top) if is_shoal else {}
             with_buildx = cases([buildx], env, top) if buildx else {}
-            with_own = cases([str(target.cli)], env, top) if is_shoal else with_buildx
-            yield {**{f"build_{case}": ms for case, ms in with_own.items()},
+            yield {**{f"build_{case}": ms for case, ms in (with_shoal or with_buildx).items()},
                    **{f"build_{case}_buildx": ms for case, ms in with_buildx.items()},
                    "build_memory_growth": (status_kb(pid, "status", "VmHWM") - before) / 1000}
 

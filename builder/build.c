@@ -1,6 +1,8 @@
 /*
  * One build: validating its request, and owning what its modules share. See builder.h.
  */
+#include <string.h>
+
 #include "base/limits/build.h"
 #include "builder/builder_impl.h"
 #include "builder/solve/solve.h"
