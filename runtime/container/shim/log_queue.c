@@ -158,6 +158,11 @@ bool log_queue_blocks(const struct log_queue *q)
 	return !q->non_blocking && queue_is_full(q);
 }
 
+bool log_queue_awaits_reason(const struct log_queue *q)
+{
+	return q->counters && q->counters->dropped > 0 && !q->failures;
+}
+
 uint64_t log_queue_dropped(const struct log_queue *q)
 {
 	return q->dropped + (q->counters ? q->counters->dropped : 0);

@@ -53,6 +53,8 @@ void log_queue_flush(struct log_queue *q);
 bool log_queue_blocks(const struct log_queue *q);
 /* Returns the number of messages that were lost so far. */
 uint64_t log_queue_dropped(const struct log_queue *q);
+/* Returns whether the forwarder has dropped a message, and its first notice has yet to be read. */
+bool log_queue_awaits_reason(const struct log_queue *q);
 
 /* Returns what to poll for, after replacing a dead forwarder if that is due. */
 struct pollfd log_queue_poll(struct log_queue *q, int *timeout_ms);

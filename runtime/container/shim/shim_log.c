@@ -129,7 +129,9 @@ static void logging_report(struct shim *s)
 
 struct pollfd logging_poll(struct shim *s, int *timeout_ms)
 {
-	if (logging_trouble(s) != s->log_reported) {
+	/* The forwarder counts a drop before it sends the reason, which will end this poll. */
+	if (logging_trouble(s) != s->log_reported &&
+	    !(s->queue && log_queue_awaits_reason(s->queue))) {
 		uint64_t now = clock_mono_ms();
 
 		if (now >= s->log_report_ms)
