@@ -147,6 +147,12 @@ def check_a_volume():
     assert read(DATA / "volumes/tools/_data/note") == "kept"
 
 
+def check_a_build():
+    """A step runs under AppArmor, and the image has its result."""
+    shoal("build", "-t", "built", "-", stdin=None, input=f"FROM {IMAGE}\nRUN cat /proc/self/attr/current >/profile\n")
+    assert shoal("run", "--rm", "built", "cat", "/profile") == "docker-default (enforce)"
+
+
 def check_a_published_port():
     shoal("run", "-d", "--name", "web", "--restart", "always", "--stop-timeout", "1", "-p", "8080:80", IMAGE,
           "sh", "-c", SERVE)
