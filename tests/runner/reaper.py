@@ -40,9 +40,11 @@ def describe(pid):
 
 def main():
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    # A signal between the spawn and the installation of the handlers would orphan the command.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM))
     try:
         # Python ignores SIGPIPE and SIGXFSZ, and a shell ignores SIGINT for a background command.
-        command = os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ,
+        command = os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ, setsigmask=mask,
                                   setsigdef=(signal.SIGINT, signal.SIGQUIT, signal.SIGPIPE, signal.SIGXFSZ))
     except OSError as error:
         print(f"cannot run {sys.argv[1]}: {error.strerror}")
@@ -64,6 +66,7 @@ def main():
     signal.signal(signal.SIGINT, interrupt)
     signal.signal(signal.SIGTERM, kill_all)
     signal.signal(signal.SIGALRM, kill_all)
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     with contextlib.suppress(ChildProcessError):
         while True:
             pid, result = os.wait()
