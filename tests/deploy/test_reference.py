@@ -65,7 +65,8 @@ def test_openapi_has_exactly_the_extension_routes():
     page = GENERATED / "api-coverage.md"
     assert {(method, path, name) for name, (method, path, _) in operations().items()} == {
         row[:3] for row in routes(page, "Shoal's routes")}
-    assert len(routes(page, "Docker's routes")) == 108, "Engine API 1.55 has 108; mark an extension in api/routes.c"
+    documented = [row for row in routes(page, "Docker's routes") if row[1] != "/grpc"]  # dockerd has it too
+    assert len(documented) == 108, "Engine API 1.55 has 108; mark an extension in api/routes.c"
 
 
 @needs_yaml

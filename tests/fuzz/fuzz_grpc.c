@@ -68,7 +68,7 @@ static void run_client(int fd, int peer, const uint8_t *data, size_t size)
 	(void)grpc_send_raw(call, "request", strlen("request"), NULL);
 	/* A response is valid only once the request has opened stream 1. */
 	while (!memmem(buf_text(&seen), seen.len, "request", strlen("request"))) {
-		ssize_t n = recv(peer, chunk, sizeof chunk, 0);
+		ssize_t n = TEMP_FAILURE_RETRY(recv(peer, chunk, sizeof chunk, 0));
 
 		assert(n > 0);
 		(void)buf_add(&seen, chunk, (size_t)n);

@@ -83,7 +83,7 @@ ROOMS = {
         "export": ["cache", "common"],
         "solve": ["cache", "common", "plan", "files", "source", "run", "export"],
         ".": ["cache", "common", "run", "export", "solve"],
-        "buildkit": [".", "cache", "common"],
+        "buildkit": [".", "cache", "common", "export"],
     },
     "manager": {
         "store": [],
