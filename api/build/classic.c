@@ -1,8 +1,8 @@
 /*
  * POST /build.
  *
- * A thread of the builder takes over the connection (base/http/http_direct.h). It passes the body to
- * the build as an upload, and writes the messages. The event loop only watches for a disconnect,
+ * A thread of the builder takes over the connection (base/http/http_direct.h). It passes the body
+ * to the build as an upload, and writes the messages. The event loop only watches for a disconnect,
  * which the thread would not notice during a silent step, and closes the connection at the end.
  *
  * With version=2, progress is sent as BuildKit's status messages, and a session may supply the
@@ -136,7 +136,8 @@ static void classic_serve(struct classic_build *b, const struct session *session
 	int rc;
 
 	client_init(b, session);
-	rc = b->out.classic ? build_run(b, classic_output_sink(&b->out), &e) : build_run_traced(b, &e);
+	rc = b->out.classic ? build_run(b, classic_output_sink(&b->out), &e)
+			    : build_run_traced(b, &e);
 	if (b->build)
 		failure = build_failure(b->build);
 	e.code = rc;
@@ -157,7 +158,8 @@ static void classic_thread(void *arg, struct cancel *stopping)
 		(void)session_find(o->session, &b->cancel, &session,
 				   b->refusal.code ? NULL : &b->refusal);
 	if (!b->refusal.code && o->offers_upload)
-		(void)classic_upload_offer(o->offers_upload, b->connection, &b->cancel, &b->refusal);
+		(void)classic_upload_offer(o->offers_upload, b->connection, &b->cancel,
+					   &b->refusal);
 	else if (!b->refusal.code)
 		classic_serve(b, session);
 	session_unref(session);

@@ -57,8 +57,7 @@ static int arg_map(const struct http_query *q, const char *name, struct strmap *
 	const char *key;
 	json_t *value;
 
-	json_object_foreach(map, key, value)
-	{
+	json_object_foreach (map, key, value) {
 		if (json_is_string(value))
 			strmap_set(ret, key, json_string_value(value));
 		else if (!json_is_null(value))
@@ -189,7 +188,8 @@ static int context_read(const struct http_query *q, struct classic_options *o, s
 		return 0;
 	}
 	if (!o->session)
-		return err_set(e, -EINVAL, "remote=" REMOTE_SESSION " needs version=2 and a session");
+		return err_set(e, -EINVAL,
+			       "remote=" REMOTE_SESSION " needs version=2 and a session");
 	o->request.context_mount = xstrdup("context");
 	o->request.dockerfile_mount = xstrdup("dockerfile");
 	return 0;
@@ -206,7 +206,8 @@ static int tags_read(const struct http_query *q, struct buf *ret, struct err *e)
 		if (strchr(tag, ','))
 			return err_set(e, -EINVAL, "invalid reference format: \"%.200s\"", tag);
 		if (strchr(tag, '@'))
-			return err_set(e, -EINVAL, "build tag cannot contain a digest: %.200s", tag);
+			return err_set(e, -EINVAL, "build tag cannot contain a digest: %.200s",
+				       tag);
 		(void)buf_addf(ret, "%s%s", ret->len ? "," : "", tag);
 	}
 	return 0;
@@ -214,7 +215,8 @@ static int tags_read(const struct http_query *q, struct buf *ret, struct err *e)
 
 static int exports_read(const struct http_query *q, struct classic_options *o, struct err *e)
 {
-	const char *inline_arg = str_or_empty(strmap_get(&o->request.args, "BUILDKIT_INLINE_CACHE"));
+	const char *inline_arg =
+		str_or_empty(strmap_get(&o->request.args, "BUILDKIT_INLINE_CACHE"));
 	bool inline_cache = strcmp(inline_arg, "1") == 0 || strcasecmp(inline_arg, "true") == 0;
 	auto_buf tags = BUF_INIT(LIMIT_HTTP_TARGET);
 	int rc = arg_list(q, "outputs", output_add, o, e);
@@ -230,7 +232,7 @@ static int exports_read(const struct http_query *q, struct classic_options *o, s
 	}
 	if (inline_cache)
 		(void)target_add(&o->exports.cache_to, "inline");
-	LIST_EACH(output, &o->exports.outputs.list)
+	LIST_EACH (output, &o->exports.outputs.list)
 		if (tags.len && !strmap_get(&output->attrs, "name") &&
 		    (strcmp(output->type, "moby") == 0 || strcmp(output->type, "image") == 0))
 			strmap_set(&output->attrs, "name", tags.p);
@@ -294,8 +296,7 @@ int classic_options_login(const struct classic_options *o, const char *domain,
 	const char *key;
 
 	mem_burn(text, n);
-	json_object_foreach(logins, key, login)
-	{
+	json_object_foreach (logins, key, login) {
 		if (!found && login_key_names(key, domain))
 			found = login;
 	}

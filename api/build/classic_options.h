@@ -13,8 +13,8 @@ struct classic_options {
 	bool has_upload; /* the body is the context */
 	/* See classic_upload.h. Both are build IDs, or NULL. */
 	char *takes_upload, *offers_upload;
-	char *session;   /* version=2 only; may be NULL */
-	char *logins;    /* the header X-Registry-Config, or NULL */
+	char *session; /* version=2 only; may be NULL */
+	char *logins;  /* the header X-Registry-Config, or NULL */
 };
 
 /* Reads the request into the zeroed `ret`. Call classic_options_done() even after a failure. */

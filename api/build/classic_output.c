@@ -110,9 +110,10 @@ static void sink_status(void *arg, const struct build_vertex *v, const struct bu
 	if (s->completed)
 		head = xstrdup("{\"status\":\"Download complete\",\"progressDetail\":{},\"id\":");
 	else
-		head = xasprintf("{\"status\":\"Downloading\",\"progressDetail\":{\"current\":%" PRId64
-				 ",\"total\":%" PRId64 "},\"id\":",
-				 s->current, s->total);
+		head = xasprintf(
+			"{\"status\":\"Downloading\",\"progressDetail\":{\"current\":%" PRId64
+			",\"total\":%" PRId64 "},\"id\":",
+			s->current, s->total);
 	output_message(arg, head, digest_hex(s->name), strnlen(digest_hex(s->name), 12), "}");
 }
 
@@ -183,7 +184,8 @@ void classic_output_success(struct classic_output *out, const struct strmap *res
 		return;
 	}
 	output_message(out,
-		       out->classic ? "{\"aux\":{\"ID\":" : "{\"id\":\"moby.image.id\",\"aux\":{\"ID\":",
+		       out->classic ? "{\"aux\":{\"ID\":"
+				    : "{\"id\":\"moby.image.id\",\"aux\":{\"ID\":",
 		       id, strlen(id), "}}");
 	if (!out->classic)
 		return;

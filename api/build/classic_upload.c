@@ -31,8 +31,7 @@ static void waiter_match(struct waiter *w)
 {
 	struct waiter *other;
 
-	LL_FOREACH(waiters, other)
-	{
+	LL_FOREACH (waiters, other) {
 		if (other->matched || other->offers == w->offers || strcmp(other->id, w->id) != 0)
 			continue;
 		w->upload = other->upload = w->offers ? w->upload : other->upload;

@@ -6,6 +6,7 @@
  */
 #include "builder/buildkit/solve.h"
 
+#include <assert.h>
 #include <string.h>
 #include <utlist.h>
 
@@ -73,6 +74,7 @@ static struct solve *solve_entry(struct solve_table *t, const char *ref)
 			unused = s;
 	}
 	if (t->n_solves == LIMIT_BUILDKIT_SOLVES && unused) {
+		assert(unused != t->solves || unused->next); /* the table is full */
 		DL_DELETE(t->solves, unused);
 		t->n_solves--;
 		solve_free(unused);
@@ -249,7 +251,7 @@ int control_solve(struct grpc_call *call, void *table, struct err *e)
 	auto_solve *s = NULL;
 	int rc = call_request(call, &bk_solve_request_table, &request, e);
 
-	if (rc == 0)
+	if (rc >= 0)
 		rc = solve_ref(table, request.ref, true, &s, e);
 	if (rc < 0) {
 		table_done(&bk_solve_request_table, &request);

@@ -15,7 +15,7 @@ void progress_init(struct build_progress *p, const struct build_sink *sink)
 
 void progress_done(struct build_progress *p)
 {
-	LIST_EACH(v, &p->vertices) {
+	LIST_EACH (v, &p->vertices) {
 		free((*v)->name);
 		free((*v)->error);
 		free(*v);

@@ -1,9 +1,10 @@
 /*
  * The progress of a build.
  *
- * A vertex is BuildKit's term for one line of progress: a step, or work such as loading the context.
- * The builder's modules report through the progress_* functions, from any thread. Each protocol
- * provides a sink that renders the reports. Calls to a sink never overlap, and it may block.
+ * A vertex is BuildKit's term for one line of progress: a step, or work such as loading the
+ * context. The builder's modules report through the progress_* functions, from any thread. Each
+ * protocol provides a sink that renders the reports. Calls to a sink never overlap, and it may
+ * block.
  */
 #pragma once
 
@@ -13,8 +14,8 @@
 #include "base/table/table.h"
 
 struct build_vertex {
-	unsigned id; /* unique within the build, from 1 */
-	char *name;  /* "[build 2/3] COPY . ." */
+	unsigned id;                      /* unique within the build, from 1 */
+	char *name;                       /* "[build 2/3] COPY . ." */
 	int64_t started_ns, completed_ns; /* wall-clock time; 0 until then */
 	bool cached;
 	char *error; /* why it failed, or NULL; "context canceled" if another failure stopped it */

@@ -65,8 +65,8 @@ static bool chmod_symbolic(const char *at, mode_t *mode)
 
 			if (!op || !strchr("+-=", op))
 				return false;
-			for (int more; (more = chmod_bits(*at, *mode, executable || op == '-')) >= 0;
-			     at++)
+			for (int more;
+			     (more = chmod_bits(*at, *mode, executable || op == '-')) >= 0; at++)
 				bits |= (mode_t)more;
 			/* As in BuildKit, which follows BSD, "o+t" has no effect. */
 			bits &= who == S_IRWXO ? who : who | S_ISVTX;

@@ -311,9 +311,9 @@ int copier_document(const struct copy_options *o, const struct plan_file *file, 
 	const char *content = str_or_empty(file->content);
 	int rc = copier_prepare(&c, name, false, e);
 
-	if (rc == 0)
+	if (rc >= 0)
 		rc = copier_locate(&c, "", e);
-	if (rc == 0)
+	if (rc >= 0)
 		rc = copier_create(&c, e);
 	if (rc < 0)
 		return rc;

@@ -36,7 +36,7 @@ struct walk {
 
 static void walk_done(struct walk *w)
 {
-	LIST_EACH(level, &w->levels)
+	LIST_EACH (level, &w->levels)
 		tar_names_done(&level->names);
 	free(w->levels.v);
 	buf_done(&w->path);

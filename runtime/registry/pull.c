@@ -295,12 +295,14 @@ static void layers_set(struct pull *p, const struct offer_blob *blobs, const str
 
 static void layers_end(struct pull *p)
 {
+	struct pull_layer *last;
 	struct layer *layers;
 	size_t n;
 
 	(void)pthread_mutex_lock(&p->lock);
+	last = layers_poll(p, &p->n_last);
 	free(p->last);
-	p->last = layers_poll(p, &p->n_last);
+	p->last = last;
 	layers = TAKE_PTR(p->layers);
 	n = p->n;
 	p->n = 0;

@@ -56,7 +56,8 @@ def wheel():
 HELLO_C = '#include <stdio.h>\nint main(void) { puts(GREETING); return 0; }\n'
 
 STYLES = {
-    "static C program": Style({"Dockerfile": """
+    "static C program": Style({
+        "Dockerfile": """
         FROM tools AS build
         WORKDIR /src
         COPY Makefile *.c ./
@@ -68,7 +69,8 @@ STYLES = {
         ENTRYPOINT ["/hello"]
         """, "hello.c": HELLO_C, "Makefile": "all: hello\nhello: CPPFLAGS=-DGREETING='\"hello\"'\n"}, ((), "hello")),
 
-    "C with bind and cache mounts": Style({"Dockerfile": """
+    "C with bind and cache mounts": Style({
+        "Dockerfile": """
         ARG BASE=debian
         FROM --platform=$BUILDPLATFORM tools AS build
         ARG TARGETARCH GREETING=default
@@ -87,7 +89,8 @@ STYLES = {
         """, "src/hello.c": HELLO_C},
         ((), "built on amd64"), flags=("--build-arg", "GREETING=built")),
 
-    "Python with a package cache": Style({"Dockerfile": """
+    "Python with a package cache": Style({
+        "Dockerfile": """
         FROM tools
         ENV PYTHONDONTWRITEBYTECODE=1 \\
             # Use the virtual environment.
@@ -107,7 +110,8 @@ STYLES = {
         "wheels/greet-1.0-py3-none-any.whl": wheel(), "main.py": "import greet\nprint(greet.TEXT)\n"},
         ((), "hello from a wheel")),
 
-    "Node with npm": Style({"Dockerfile": """
+    "Node with npm": Style({
+        "Dockerfile": """
         FROM tools AS base
         RUN groupadd -g 1000 node && useradd -u 1000 -g node -m node
         ENV NODE_ENV=production npm_config_update_notifier=false
@@ -130,7 +134,8 @@ STYLES = {
         "node_modules/stale/index.js": "ignored", ".dockerignore": "node_modules\nDockerfile\n.dockerignore\n",
         "index.js": "console.log(require('pad')('node'))\n"}, ((), "[node]")),
 
-    "nginx": Style({"Dockerfile": """
+    "nginx": Style({
+        "Dockerfile": """
         FROM tools
         LABEL maintainer="Web Team <web@example.org>" \\
               org.opencontainers.image.title=site
@@ -146,7 +151,8 @@ STYLES = {
         """, "public/index.html": "<h1>Hello</h1>", "public/css/site.css": "h1 {}", "public/ünï cödé.txt": "text"},
         (("sh", "-c", "nginx -tq && echo valid"), "valid")),
 
-    "PostgreSQL with an init script": Style({"Dockerfile": """
+    "PostgreSQL with an init script": Style({
+        "Dockerfile": """
         FROM tools
         ENV PG_MAJOR 15
         ENV PATH $PATH:/usr/lib/postgresql/$PG_MAJOR/bin
@@ -170,7 +176,8 @@ STYLES = {
         'for f in /docker-entrypoint-initdb.d/*; do psql -qf "$f"; done\nexec "$@"\n'},
         (("psql", "-Atc", "SELECT n FROM t"), "42")),
 
-    "a Debian package": Style({"Dockerfile": """
+    "a Debian package": Style({
+        "Dockerfile": """
         FROM debian AS package
         COPY --chmod=755 package /package
         RUN SOURCE_DATE_EPOCH=1 dpkg-deb --root-owner-group --build /package /greeter.deb
@@ -186,7 +193,8 @@ STYLES = {
         "Package: greeter\nVersion: 1\nArchitecture: all\nMaintainer: None <none@example.org>\nDescription: A test\n"},
         ((), "installed"), varying=r"var/log/.*|var/cache/ldconfig/.*"),
 
-    "a release archive and special files": Style({"Dockerfile": """
+    "a release archive and special files": Style({
+        "Dockerfile": """
         from debian
         maintainer Operations
         arg VERSION=1.2.3
@@ -206,7 +214,8 @@ STYLES = {
         "app-1.2.3.tar.gz": tar_gz({"app-1.2.3/bin/run": '#!/bin/sh\necho "$1"\n', "app-1.2.3/LICENSE": "text"})},
         ((), "standard")),
 
-    "ONBUILD and a secret": Style({"Dockerfile": """
+    "ONBUILD and a secret": Style({
+        "Dockerfile": """
         FROM debian AS onbuild
         ONBUILD COPY app /app
         ONBUILD RUN chmod -R go-rwx /app && echo prepared >/app/state
@@ -219,7 +228,8 @@ STYLES = {
         CMD cat /app/length && echo $PREPARED
         """, "app/main": "code", "token": "twelve bytes"}, ((), "12\nyes"), flags=("--secret", "id=token,src=token")),
 
-    "a monorepo with targets": Style({"Dockerfile": """
+    "a monorepo with targets": Style({
+        "Dockerfile": """
         ARG FLAVOR=full
         FROM debian AS common
         WORKDIR /repo
@@ -248,7 +258,8 @@ STYLES = {
 
         FROM release AS debug
         RUN exit 1
-        """, **{f"packages/{name}/{file}": name for name in ("api", "shared", "web") for file in ("manifest.txt", "a")}},
+        """,
+        **{f"packages/{name}/{file}": name for name in ("api", "shared", "web") for file in ("manifest.txt", "a")}},
         ((), "api shared web"), flags=("--target", "release", "--label", "extra=label")),
 }
 

@@ -42,8 +42,9 @@ static void test_modes(void **state)
 
 static void test_invalid_modes(void **state)
 {
-	static const char *const texts[] = {"",    "8",    "10000", "u",  "u+x,",
-					    "rwx", "u+z", "0o755", " 7", "77777777777777777777777777"};
+	static const char *const texts[] = {
+		"",    "8",   "10000", "u",  "u+x,",
+		"rwx", "u+z", "0o755", " 7", "77777777777777777777777777"};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
