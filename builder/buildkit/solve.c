@@ -251,9 +251,9 @@ int control_solve(struct grpc_call *call, void *table, struct err *e)
 	auto_solve *s = NULL;
 	int rc = call_request(call, &bk_solve_request_table, &request, e);
 
-	if (rc >= 0)
+	if (rc == 0)
 		rc = solve_ref(table, request.ref, true, &s, e);
-	if (rc < 0) {
+	if (!s) {
 		table_done(&bk_solve_request_table, &request);
 		return rc;
 	}
