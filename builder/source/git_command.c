@@ -265,7 +265,8 @@ static void messages_add(struct process *p, const char *data, size_t n)
 static int process_read(struct process *p, struct err *e)
 {
 	while (p->pipes[0].fd >= 0 || p->pipes[1].fd >= 0) {
-		int ready = poll(p->pipes, 2, p->g->stall_s * 1000);
+		struct pollfd polled[] = {p->pipes[0], p->pipes[1]};
+		int ready = poll(polled, ARRAY_LEN(polled), p->g->stall_s * 1000);
 
 		if (ready == 0)
 			return err_set(e, -ETIMEDOUT, "git made no progress for %d seconds",
@@ -274,7 +275,7 @@ static int process_read(struct process *p, struct err *e)
 			char data[LINE_MAX_BYTES];
 			ssize_t n;
 
-			if (!p->pipes[i].revents)
+			if (!polled[i].revents)
 				continue;
 			n = read(p->pipes[i].fd, data, sizeof data);
 			if (n <= 0)
