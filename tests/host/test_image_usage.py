@@ -35,7 +35,13 @@ def load(daemon, ref, data):
 ])
 def test_shoal_prints_what_docker_prints(daemon, name, args):
     daemon.docker("create", "--name", name, "-v", f"{name}:/v", IMAGE, "true")
-    wants, is_now = daemon.run(*args), shoal(daemon, *args)
+
+    def both():
+        """The container's age can change between two commands, so docker must print the same before and after."""
+        before, ours, after = daemon.run(*args), shoal(daemon, *args), daemon.run(*args)
+        return before.stdout == after.stdout and (after, ours)
+
+    wants, is_now = wait_for("docker's output is stable", both)
     assert (is_now.returncode, is_now.stdout.decode()) == (wants.returncode, wants.stdout)
     daemon.docker("rm", name)
     daemon.docker("volume", "rm", name)
