@@ -73,7 +73,8 @@ static void test_keys_reach_the_request(void **state)
 		 "  extra_hosts: {db: 192.0.2.1}, ssh: [default]}},\n"
 		 "  b: {build: {no_cache: true, no_cache_filter: one}}}"},
 		{NULL, NULL}};
-	auto_free char *agent = xasprintf("%s/agent", TEST_DIR);
+	char dir[] = "/tmp/shoal-agent-XXXXXX";
+	auto_free char *agent = xasprintf("%s/agent", mkdtemp(dir));
 	struct build_spec spec;
 	struct made m;
 
@@ -82,6 +83,8 @@ static void test_keys_reach_the_request(void **state)
 	make_building(&m, files);
 	assert_sound(&m);
 	assert_int_equal(stack_build_spec(&m.s, &m.s.builds.v[0], &spec, &m.e), 0);
+	assert_int_equal(unlink(agent), 0);
+	assert_int_equal(rmdir(dir), 0);
 	for (size_t i = 0; i < ARRAY_LEN(options); i++)
 		assert_string_equal(strmap_get(&spec.request.frontend_attrs, options[i][0]),
 				    options[i][1]);

@@ -167,7 +167,7 @@ static void costs_little(const char *begin, const char *text, int code)
 	start = clock() - start;
 	if (rc != code)
 		fail_msg("%s: %d, %s", text, rc, e.msg);
-	if (start > CLOCKS_PER_SEC / 2)
+	if (!SANITIZED && start > CLOCKS_PER_SEC / 2)
 		fail_msg("%s takes %ld ms", text, (long)(start * 1000 / CLOCKS_PER_SEC));
 }
 

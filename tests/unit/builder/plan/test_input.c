@@ -94,14 +94,18 @@ static void large(const char *start, const char *text, size_t n, const char *why
 static void files_have_limits(void **state)
 {
 	large("FROM a\n", "# a comment of thirty-two bytes\n", TEN_MB / 32, NULL);
-	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS - 1, NULL);
-	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS, "instructions; combine");
 	large("FROM a\nRUN ", "abcdefg \\\n", LIMIT_DOCKERFILE_LINE / 8,
 	      "Dockerfile:2: the instruction");
-	large("FROM a\n", "COPY a b c d e f g h i j\n", LIMIT_DOCKERFILE_WORDS / 10,
-	      "and arguments");
 	large("FROM a\nRUN <<E\n", "a line of a script, of 32 bytes\n", TEN_MB / 32,
 	      "unterminated");
+	/* The sanitizer's realloc() always copies, so appending to long lists would take minutes.
+	 */
+	if (SANITIZED)
+		return;
+	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS - 1, NULL);
+	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS, "instructions; combine");
+	large("FROM a\n", "COPY a b c d e f g h i j\n", LIMIT_DOCKERFILE_WORDS / 10,
+	      "and arguments");
 }
 
 static void long_chains_of_stages_need_no_recursion(void **state)
