@@ -369,6 +369,14 @@ static void test_held_messages_are_limited(void **state)
 		grpc_call_free(calls[i]);
 }
 
+/* The sanitizer's runtime binds symbols lazily, which saves vector registers on the stack. */
+__attribute__((noinline, no_sanitize_address)) static void stack_wipe(void)
+{
+	char below[128 << 10];
+
+	explicit_bzero(below, sizeof below);
+}
+
 static void test_messages_are_wiped(void **state)
 {
 	const char backwards[] = "drowssap-cprg-eht-si-siht-dna-reffub-eht-fo-trats";
@@ -381,6 +389,8 @@ static void test_messages_are_wiped(void **state)
 	explicit_bzero(text, sizeof text);
 	grpc_conn_free(TAKE_PTR(rig.client));
 	grpc_conn_free(TAKE_PTR(rig.server));
+	if (SANITIZED)
+		stack_wipe();
 	assert_int_equal(memory_has("drowssap-cprg-eht-si-siht"), 0);
 }
 
