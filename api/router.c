@@ -196,6 +196,8 @@ static void call_done(void *state)
 
 	if (c->done)
 		c->done(c->state);
+	table_done(&caller_table, &c->r.caller);
+	free(c->r.subject);
 	free(c->var);
 	free(c);
 }

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/http/http_server.h"
+#include "model/swarm/access.h"
 
 #define API_VERSION "1.55"
 #define API_VERSION_MIN "1.24"
@@ -31,6 +32,12 @@ struct api_req {
 	int minor;                      /* the client's API version is 1.<minor> */
 	const char *vars[API_VARS_MAX]; /* the value of the pattern's {id} or {name} */
 	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
+	struct caller caller;
+	enum access_role role;
+	const struct access_token *token; /* NULL unless the caller has one */
+	/* For the audit log: what the request is about, if vars[0] does not say. Set with str_set(). */
+	char *subject;
+	bool recorded; /* the leader has recorded the request in the audit log */
 	struct err err;                 /* for the handler's use: api_reply_error(r, &r->err) */
 };
 
@@ -70,10 +77,20 @@ void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r)
 		 void (*done)(void *state));
 void *api_req_state(const struct api_req *r);
 
+/* Who may call a route, besides admins. */
+enum api_access {
+	API_UNDECLARED, /* treated as API_ADMIN; a test fails for it */
+	API_ADMIN,
+	API_READ_HOST, /* callers with the role read that are not limited to stacks */
+	API_READ,      /* every caller; the handler hides what a scoped token may not see */
+	API_DEPLOY,    /* deploy tokens; the handler or the leader checks the object */
+};
+
 /* All routes of API_VERSION and Shoal's extensions. The list ends with a NULL method. */
 struct api_route_name {
 	const char *method;
 	const char *pattern;
 	const char *name; /* the operation ID, such as "ContainerInspect" */
+	enum api_access access;
 };
 extern const struct api_route_name api_all_routes[];

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "manager/access/access.h"
 #include "manager/member/member.h"
 #include "manager/plan/plan.h"
 #include "manager/rules/plan_index.h"

@@ -47,6 +47,12 @@ static const struct field control_request_fields[] = {
 	FIELD_OBJ(T, 62, requests, NULL, 0, lease_requests),
 	FIELD_U64(T, 80, host, NULL, 0),
 	FIELD_PTR(T, 70, image, NULL, 0, image_pin),
+	FIELD_PTR(T, 90, caller, NULL, 0, caller),
+	FIELD_PTR(T, 91, token, NULL, 0, access_token),
+	FIELD_PTR(T, 92, api_ca, NULL, 0, api_ca),
+	FIELD_LIST(T, 93, records, NULL, 0, audit_record),
+	FIELD_BYTES(T, 94, unlock_key, NULL, FIELD_SECRET),
+	FIELD_BOOL(T, 95, rotate_unlock_key, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

@@ -11,6 +11,7 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
+#include "model/swarm/audit.h"
 #include "model/swarm/secret.h"
 #include "model/wire/session.h"
 
@@ -48,6 +49,10 @@ enum control_op {
 	CONTROL_NODE_CERTIFY = 34, /* a node is about to get a certificate for a new key */
 	CONTROL_NODE_LEASES = 40,  /* the full set of leases that node `id` requests */
 	CONTROL_IMAGE_PIN = 50,    /* the leader has resolved the tag of template `id` */
+	CONTROL_TOKEN_CREATE = 51,
+	CONTROL_TOKEN_REMOVE = 52,
+	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
+	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
 	CONTROL_OP_MAX
 };
 
@@ -96,6 +101,13 @@ struct control_request {
 	 * that the tag has not moved.
 	 */
 	struct image_pin *image;
+	struct caller *caller; /* the API client; NULL for the swarm's own requests */
+	struct access_token *token; /* TOKEN_CREATE */
+	struct api_ca *api_ca;      /* API_CA_CREATE */
+	LIST_OF(struct audit_record) records; /* AUDIT_APPEND */
+	/* CLUSTER_UPDATE: a fresh key from the sender, used if autolock needs a new one */
+	struct bytes unlock_key;
+	bool rotate_unlock_key;
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -120,6 +132,7 @@ struct control {
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;
 	const char *self; /* ID of this node, which is the leader */
+	const struct access_token *token; /* the caller's, set by control_build(); or NULL */
 	struct changes *out;
 	struct control_answer *answer;
 	struct cluster *raised; /* this request's change of the feature level, which `out` owns */

@@ -113,8 +113,7 @@ static void history_add(struct history *h, enum history_action action, const str
 
 static bool is_told(const struct object *o)
 {
-	return o->kind < KIND_MAX && o->kind != KIND_CLUSTER && o->kind != KIND_REMOVED_NODE &&
-	       o->kind != KIND_LEASE;
+	return o->kind >= KIND_NODE && o->kind <= KIND_CONFIG;
 }
 
 static void history_on_changed(void *arg, const struct object *old, const struct object *cur)

@@ -92,7 +92,10 @@ extern const struct table removed_node_table;
 #define FEATURE_RECONCILE 4u     /* sticky placement, and image IDs in templates */
 #define FEATURE_TASK_OPTIONS 5u  /* see task_features.h */
 #define FEATURE_INGRESS 5u       /* the ingress network */
-#define FEATURE_LEVEL 5u         /* the level of this version */
+#define FEATURE_ACCESS 6u        /* API tokens and the audit log */
+#define FEATURE_KEY_ROTATION 6u  /* autolock, root rotation and external CAs */
+#define FEATURE_SECRET_ROTATION 6u /* secrets and configs with successors */
+#define FEATURE_LEVEL 6u         /* the level of this version */
 
 struct cluster {
 	struct object o;
@@ -109,6 +112,7 @@ struct cluster {
 	struct generation generation;     /* changes each time the swarm is recovered */
 	struct overlay_keys overlay_keys; /* never in an API response */
 	bool ingress_created; /* the swarm has had an ingress network; a user may have removed it */
+	struct bytes unlock_key; /* empty unless managers are locked automatically */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;

@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "model/swarm/audit.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/lease.h"
 #include "model/swarm/network.h"
@@ -42,6 +43,9 @@ static const struct kind {
 	[KIND_CONFIG] = {"config", &config_table},
 	[KIND_REMOVED_NODE] = {"removed node", &removed_node_table},
 	[KIND_LEASE] = {"lease", &lease_table},
+	[KIND_TOKEN] = {"token", &access_token_table},
+	[KIND_API_CA] = {"API certificate authority", &api_ca_table},
+	[KIND_AUDIT] = {"audit record", &audit_record_table},
 };
 
 const struct table *object_table(enum object_kind kind)
@@ -67,6 +71,8 @@ const char *object_name(const struct object *o)
 	case KIND_SECRET:
 	case KIND_CONFIG:
 		return ((const struct secret *)o)->spec.name;
+	case KIND_TOKEN:
+		return ((const struct access_token *)o)->spec.name;
 	default:
 		return NULL;
 	}

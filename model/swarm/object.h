@@ -21,6 +21,9 @@ enum object_kind {
 	KIND_CONFIG = 8,
 	KIND_REMOVED_NODE = 9, /* only from FEATURE_REMOVED_NODES on */
 	KIND_LEASE = 10,
+	KIND_TOKEN = 11,
+	KIND_API_CA = 12,
+	KIND_AUDIT = 13,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

@@ -1,0 +1,51 @@
+/*
+ * The client behind a request, and control over its connection.
+ *
+ * A connection to a TLS listener is on probation until a request on it is admitted. Until then it
+ * may use only a small, fixed amount of memory and time, and is closed after one response.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "base/crypt/x509.h"
+#include "base/http/http_server.h"
+
+enum http_transport { HTTP_UNIX, HTTP_UNIX_READ_ONLY, HTTP_PLAIN_TCP, HTTP_TLS };
+
+struct http_peer {
+	enum http_transport transport;
+	char address[64]; /* TCP: "IP:PORT" */
+	uid_t uid;        /* Unix sockets */
+	pid_t pid;
+	/*
+	 * TLS: the client's certificate and its intermediates, or none. The handshake proves only
+	 * that the client holds the key. The caller must verify the chain.
+	 */
+	struct certs chain;
+};
+
+/* Returns the request's client. The result is valid as long as the request. */
+const struct http_peer *http_req_peer(const struct http_req *req);
+
+/*
+ * Ends the probation of the request's TLS connection, and labels the connection with a copy of
+ * `credential` for http_server_disconnect(). The label replaces that of an earlier request, and
+ * stays through a hijack or an upgrade. It does nothing on other transports.
+ */
+void http_req_admit(struct http_req *req, const char *credential);
+/* Closes each admitted connection for which `revoked` returns true, whatever it is doing. */
+void http_server_disconnect(struct http_server *s,
+			    bool (*revoked)(void *arg, const char *credential), void *arg);
+
+/*
+ * Sets the certificate that new TLS connections are served with: a PEM chain and its PEM key. With
+ * NULL, and before the first call, handshakes fail. On failure the previous one stays in use.
+ */
+int http_server_certificate(struct http_server *s, const char *chain, const char *key,
+			    struct err *e);
+
+/* Calls `replied` once, when a response of any kind is started. 101 stands for a hijack. */
+void http_req_on_reply(struct http_req *req, void (*replied)(void *arg, int status), void *arg);
+/* Omits the headers of http_server_header() from this response. */
+void http_reply_anonymous(struct http_req *req);

@@ -1,0 +1,59 @@
+/*
+ * Field tables for API tokens and callers. See access.h.
+ */
+#include "model/swarm/access.h"
+
+static const char *const access_role_names[] = {"", "read", "deploy", "admin"};
+static const char *const caller_kind_names[] = {"anonymous", "socket",      "read-only-socket",
+						"tcp",       "certificate", "token"};
+
+#define T struct access_token_spec
+static const struct field access_token_spec_fields[] = {
+	FIELD_STR(T, 1, name, "Name", 0),
+	FIELD_ENUM(T, 2, role, "Role", 0, access_role_names),
+	FIELD_STRS(T, 3, stacks, "Stacks", FIELD_OMIT),
+	FIELD_STRS(T, 4, grants, "Grants", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(access_token_spec, access_token_spec_fields, TABLE_REST(access_token_spec));
+
+#define T struct access_token
+static const struct field access_token_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_OBJ(T, 10, spec, "Spec", 0, access_token_spec),
+	FIELD_TIME(T, 11, expires, "ExpiresAt", FIELD_OMIT),
+	FIELD_BYTES(T, 12, hash, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(access_token, access_token_fields, TABLE_REST(access_token));
+
+#define T struct api_ca
+static const struct field api_ca_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_STR(T, 10, cert, NULL, 0),
+	FIELD_BYTES(T, 11, key, NULL, FIELD_SECRET),
+};
+#undef T
+TABLE_DEFINE(api_ca, api_ca_fields, TABLE_REST(api_ca));
+
+#define T struct caller
+static const struct field caller_fields[] = {
+	FIELD_ENUM(T, 1, kind, "Kind", 0, caller_kind_names),
+	FIELD_STR(T, 2, name, "Name", FIELD_OMIT),
+	FIELD_STR(T, 3, token, "TokenID", FIELD_OMIT),
+	FIELD_STR(T, 4, address, "Address", FIELD_OMIT),
+	FIELD_STR(T, 5, node, "NodeID", FIELD_OMIT),
+	FIELD_STR(T, 6, operation, "Operation", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(caller, caller_fields, TABLE_REST(caller));
+
+const char *access_role_text(enum access_role role)
+{
+	return (unsigned)role <= ACCESS_ADMIN ? access_role_names[role] : "";
+}
+
+bool access_is_scoped(const struct access_token *t)
+{
+	return t && (t->spec.role == ACCESS_DEPLOY || t->spec.stacks.n > 0);
+}

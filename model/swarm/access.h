@@ -1,0 +1,72 @@
+/*
+ * API tokens, and the caller of a request.
+ *
+ * A token is a credential for the API with a role. It is scoped if it names stacks: it then sees
+ * and changes only their objects. A grant is a named exception to that rule, such as "publish=80".
+ * The store holds only a hash of the token's secret. A token never changes; it is revoked by
+ * deleting it.
+ */
+#pragma once
+
+#include "model/swarm/object.h"
+
+/* These numbers are stored. */
+enum access_role { ACCESS_NONE, ACCESS_READ, ACCESS_DEPLOY, ACCESS_ADMIN };
+
+struct access_token_spec {
+	char *name;
+	enum access_role role;
+	struct strs stacks; /* required for deploy, optional for read, and empty for admin */
+	struct strs grants; /* "NAME" or "NAME=VALUE"; see grant.h */
+	struct table_rest *rest;
+};
+extern const struct table access_token_spec_table;
+
+/* KIND_TOKEN. */
+struct access_token {
+	struct object o;
+	struct access_token_spec spec;
+	int64_t expires;   /* in ns since the epoch; 0 means never */
+	struct bytes hash; /* SHA-256 of the secret; never in an API response */
+	struct table_rest *rest;
+};
+extern const struct table access_token_table;
+
+/*
+ * KIND_API_CA, of which a swarm has at most one. It signs the certificates of API servers and of
+ * tokens. It is independent of the swarm's root, so that rotating the root does not affect clients.
+ */
+struct api_ca {
+	struct object o;
+	char *cert;       /* PEM */
+	struct bytes key; /* PEM; never in an API response */
+	struct table_rest *rest;
+};
+extern const struct table api_ca_table;
+
+/* How a caller was authenticated. These numbers are stored. */
+enum caller_kind {
+	CALLER_ANONYMOUS,   /* it has no valid credentials */
+	CALLER_SOCKET,      /* a Unix socket: admin */
+	CALLER_READ_SOCKET, /* a read-only Unix socket: read */
+	CALLER_PLAIN_TCP,   /* TCP without TLS: admin */
+	CALLER_CERTIFICATE, /* a client certificate from the operator's CA (--tlsverify): admin */
+	CALLER_TOKEN,       /* a bearer token, or a token's certificate */
+};
+
+/* Who sent a request. It travels with a write to the leader, which authorises and records it. */
+struct caller {
+	enum caller_kind kind;
+	char *name;      /* the token's name, the certificate's common name, or "uid 0" */
+	char *token;     /* the token's ID, or NULL */
+	char *address;   /* "IP:PORT", or "pid 123" on a Unix socket */
+	char *node;      /* the node that received the request, or NULL outside a swarm */
+	char *operation; /* the route's name, such as "ServiceCreate" */
+	struct table_rest *rest;
+};
+extern const struct table caller_table;
+
+/* Returns "read", "deploy" or "admin". */
+const char *access_role_text(enum access_role role);
+/* Returns whether the token is limited to stacks. NULL, which stands for no token, is not. */
+bool access_is_scoped(const struct access_token *t);
