@@ -35,10 +35,11 @@ struct api_req {
 	struct caller caller;
 	enum access_role role;
 	const struct access_token *token; /* NULL unless the caller has one */
-	/* For the audit log: what the request is about, if vars[0] does not say. Set with str_set(). */
+	/* For the audit log: what the request is about, if vars[0] does not say. Set with
+	 * str_set(). */
 	char *subject;
-	bool recorded; /* the leader has recorded the request in the audit log */
-	struct err err;                 /* for the handler's use: api_reply_error(r, &r->err) */
+	bool recorded;  /* the leader has recorded the request in the audit log */
+	struct err err; /* for the handler's use: api_reply_error(r, &r->err) */
 };
 
 enum api_body {

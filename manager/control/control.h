@@ -101,7 +101,7 @@ struct control_request {
 	 * that the tag has not moved.
 	 */
 	struct image_pin *image;
-	struct caller *caller; /* the API client; NULL for the swarm's own requests */
+	struct caller *caller;      /* the API client; NULL for the swarm's own requests */
 	struct access_token *token; /* TOKEN_CREATE */
 	struct api_ca *api_ca;      /* API_CA_CREATE */
 	LIST_OF(struct audit_record) records; /* AUDIT_APPEND */
@@ -131,7 +131,7 @@ struct control {
 	int64_t now_ns;
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;
-	const char *self; /* ID of this node, which is the leader */
+	const char *self;                 /* ID of this node, which is the leader */
 	const struct access_token *token; /* the caller's, set by control_build(); or NULL */
 	struct changes *out;
 	struct control_answer *answer;

@@ -87,15 +87,15 @@ extern const struct table removed_node_table;
  * Feature levels gate state that older managers would ignore. A swarm stays at the lowest level
  * among its managers until all of them are upgraded.
  */
-#define FEATURE_REMOVED_NODES 2u /* objects of KIND_REMOVED_NODE */
-#define FEATURE_NETWORKING 3u    /* virtual IPs, the routing mesh and related features */
-#define FEATURE_RECONCILE 4u     /* sticky placement, and image IDs in templates */
-#define FEATURE_TASK_OPTIONS 5u  /* see task_features.h */
-#define FEATURE_INGRESS 5u       /* the ingress network */
-#define FEATURE_ACCESS 6u        /* API tokens and the audit log */
-#define FEATURE_KEY_ROTATION 6u  /* autolock, root rotation and external CAs */
+#define FEATURE_REMOVED_NODES 2u   /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u      /* virtual IPs, the routing mesh and related features */
+#define FEATURE_RECONCILE 4u       /* sticky placement, and image IDs in templates */
+#define FEATURE_TASK_OPTIONS 5u    /* see task_features.h */
+#define FEATURE_INGRESS 5u         /* the ingress network */
+#define FEATURE_ACCESS 6u          /* API tokens and the audit log */
+#define FEATURE_KEY_ROTATION 6u    /* autolock, root rotation and external CAs */
 #define FEATURE_SECRET_ROTATION 6u /* secrets and configs with successors */
-#define FEATURE_LEVEL 6u         /* the level of this version */
+#define FEATURE_LEVEL 6u           /* the level of this version */
 
 struct cluster {
 	struct object o;
