@@ -134,6 +134,7 @@ static void image_tag_handler(struct api_req *r)
 	auto_free char *target = images_name_arg(r);
 	const char *digest = http_req_arg(r->http, "digest");
 
+	str_set(&r->subject, target);
 	if (target && digest)
 		engine_image_add_digest(r->ctx, r->vars[0], target, digest, tagged, r);
 	else if (target)

@@ -63,6 +63,7 @@ static void import(struct api_req *r, const char *source)
 		return;
 	}
 	m = making_read(r);
+	str_set(&r->subject, m->name);
 	if (engine_making_check(m, &r->err) == 0) {
 		api_upload(r, r->ctx, import_begin, making_free, m);
 		return;

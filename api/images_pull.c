@@ -171,6 +171,7 @@ void image_pull_handler(struct api_req *r)
 		api_reply_fail(r, -EINVAL, "fromImage must name an image");
 		return;
 	}
+	str_set(&r->subject, ref);
 	p = xcalloc(1, sizeof *p);
 	p->out.r = r;
 	api_req_own(r, p, pull_gone, pull_free_state);

@@ -256,6 +256,7 @@ static void post_build(struct api_req *r)
 						.check = classic_check,
 						.data = b};
 
+	str_set(&r->subject, http_req_arg(r->http, "t"));
 	b->engine = r->ctx;
 	cancel_init(&b->cancel);
 	status_init(&b->status);

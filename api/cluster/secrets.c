@@ -86,8 +86,10 @@ static void secrets_create(struct api_req *r, enum object_kind kind)
 	struct secret_body body = {0};
 	struct control_request request = {
 		.op = CONTROL_SECRET_CREATE, .kind = kind, .secret = &body.spec};
+	int rc = body_read(r, &body);
 
-	if (body_read(r, &body) < 0)
+	str_set(&r->subject, body.spec.name);
+	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 201, secrets_created_write);

@@ -243,6 +243,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 	int rc = check_arg(r, &ret->check);
 
 	ret->op = CONTROL_SERVICE_CREATE;
+	ret->caller = &r->caller;
 	ret->service = spec;
 	if (rc == 0)
 		rc = spec_read(r, spec);
@@ -251,6 +252,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 		/* Avoid api_manager(), which would send an error response; the caller does that. */
 		spec->name = nickname_choose(services_name_is_taken, swarm->manager(swarm->arg));
 	}
+	str_set(&r->subject, spec->name);
 	return rc;
 }
 
@@ -299,6 +301,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	const struct object *stored;
 
 	ret->op = CONTROL_SERVICE_UPDATE;
+	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
 	ret->rests = !query_bool(r->query, "rerun", true);
 	if (rollback_arg(r, &ret->rollback) < 0 || registry_arg(r, &ret->auth_before) < 0 ||

@@ -79,6 +79,11 @@ struct swarm_peer {
 };
 extern const struct table swarm_peer_table;
 
+/* Docker's message for a swarm request to a locked manager. Clients match it. */
+#define API_SWARM_LOCKED                                                                          \
+	"Swarm is encrypted and needs to be unlocked before it can be used. Please use \"docker " \
+	"swarm unlock\" to unlock it."
+
 /* This node's swarm status, for GET /info. All members are borrowed. */
 struct swarm_status {
 	const char *node;        /* its ID, or NULL */
@@ -164,6 +169,14 @@ void api_version_header(struct api_req *r, struct manager *m);
  */
 void api_control(struct api_req *r, const struct control_request *request, int status,
 		 void (*write)(const struct control_answer *answer, struct buf *ret));
+/*
+ * Calls manager_control() on behalf of the request's caller, whom the leader authorises and
+ * records. It is for handlers that api_control() does not fit. No handler calls manager_control()
+ * itself.
+ */
+struct manager_call *api_control_send(struct api_req *r, struct manager *m,
+				      const struct control_request *request, control_done done,
+				      void *arg);
 /* Copies the cluster's spec with Swarm's defaults filled in. Free `ret` with table_done(). */
 void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret);
 /* Fills the zeroed `ret` from the root certificate, if there is one. Free it with table_done(). */

@@ -28,7 +28,9 @@ static struct manager *own_manager(struct api_req *r)
 
 	if (!m)
 		swarm->status(swarm->arg, &status);
-	if (status.manager && status.error)
+	if (!m && strcmp(str_or_empty(status.local_state), "locked") == 0)
+		api_reply_fail(r, -EAGAIN, "%s", API_SWARM_LOCKED);
+	else if (status.manager && status.error)
 		api_reply_fail(r, -EAGAIN, "This node is not a swarm manager at the moment: %s",
 			       status.error);
 	else if (!m)
@@ -116,10 +118,20 @@ static void control_answered(void *arg, int status, const struct control_answer 
 	api_reply_json(w->r, w->status, &json);
 }
 
+struct manager_call *api_control_send(struct api_req *r, struct manager *m,
+				      const struct control_request *request, control_done done,
+				      void *arg)
+{
+	struct control_request sent = *request; /* shallow copy */
+
+	sent.caller = &r->caller;
+	return manager_control(m, &sent, done, arg);
+}
+
 static void control_begin(struct call_wait *w, struct manager *m,
 			  const struct control_request *request)
 {
-	struct manager_call *call = manager_control(m, request, control_answered, w);
+	struct manager_call *call = api_control_send(w->r, m, request, control_answered, w);
 
 	if (call)
 		w->call = call; /* otherwise it has completed, and `w` may be freed */

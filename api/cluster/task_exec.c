@@ -257,7 +257,9 @@ static struct task_exec *exec_find(struct api_req *r)
 	struct manager *m = swarm->manager(swarm->arg);
 	struct task_exec *x = m ? task_exec_find(m, r->vars[0]) : NULL;
 
-	if (!x)
+	if (x)
+		str_set(&r->subject, x->task);
+	else
 		r->ctx = swarm->engine;
 	return x;
 }

@@ -297,6 +297,8 @@ static void containers_created(void *arg, int status, const struct container *c,
 		api_reply_error(r, e);
 		return;
 	}
+	if (!str_is_set(r->subject))
+		str_set(&r->subject, c->name);
 	for (size_t i = 0; warnings && i < warnings->n; i++)
 		strs_add(all, warnings->v[i]);
 	api_reply_table(r, 201, &created_view_table, &(struct created_view){c->id, *all});
@@ -311,6 +313,7 @@ void container_create_handler(struct api_req *r)
 
 	if (create.platform && !*create.platform)
 		create.platform = NULL;
+	str_set(&r->subject, create.name);
 	if (create_read(r, &spec) < 0)
 		api_reply_error(r, &r->err);
 	else

@@ -68,6 +68,7 @@ void container_commit_handler(struct api_req *r)
 	struct container *c;
 
 	making_read(r, &m);
+	str_set(&r->subject, m.name);
 	if (engine_container_find(r->ctx, ref ? ref : "", &c, &r->err) < 0 ||
 	    engine_making_check(&m, &r->err) < 0 ||
 	    (has_config(r) && api_req_read(r, &container_config_table, &config, &r->err) < 0))

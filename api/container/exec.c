@@ -17,6 +17,7 @@ static struct engine_exec *exec_find(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return NULL;
 	}
+	str_set(&r->subject, x->container);
 	return x;
 }
 

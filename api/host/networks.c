@@ -277,9 +277,10 @@ static void network_create(struct api_req *r)
 	struct api_swarm *swarm = r->ctx;
 	struct network_spec *spec = xcalloc(1, sizeof *spec);
 	struct control_request request = {.op = CONTROL_NETWORK_CREATE, .network = spec};
+	int rc = api_req_read(r, &network_spec_table, spec, &r->err);
 
-	if (api_req_read(r, &network_spec_table, spec, &r->err) < 0 ||
-	    nodes_check(spec, &r->err) < 0)
+	str_set(&r->subject, spec->name);
+	if (rc < 0 || nodes_check(spec, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else if (!spec->name || !*spec->name)
 		api_reply_fail(r, -EINVAL, "invalid network name: it is empty");

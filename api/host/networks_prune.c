@@ -64,7 +64,7 @@ static void prune_request(struct network_prune *p)
 	if (p->at < p->n_local)
 		engine_network_remove(swarm->engine, request.id, prune_answered, p);
 	else if (m)
-		(void)manager_control(m, &request, prune_controlled, p);
+		(void)api_control_send(p->r, m, &request, prune_controlled, p);
 	else
 		prune_answered(p, -EPERM, NULL);
 }

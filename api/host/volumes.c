@@ -133,8 +133,10 @@ static TABLE_DEFINE(volume_request, volume_request_fields);
 static void volume_create(struct api_req *r)
 {
 	struct volume_request q = {0};
+	int rc = r->body->len ? api_req_read(r, &volume_request_table, &q, &r->err) : 0;
 
-	if (r->body->len && api_req_read(r, &volume_request_table, &q, &r->err) < 0)
+	str_set(&r->subject, q.name);
+	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_volume_create(r->ctx,
