@@ -33,6 +33,23 @@ const struct table config_table = {.name = "config",
 				   .size = sizeof(struct secret),
 				   TABLE_REST(secret)};
 
+char *secret_superseded_name(const struct object *o)
+{
+	return xasprintf("%s@%s", object_name(o), o->id);
+}
+
+bool secret_is_superseded(const struct object *o)
+{
+	return strchr(object_name(o), '@') != NULL;
+}
+
+bool secret_goes_by(const struct object *o, const char *name)
+{
+	size_t n = strcspn(object_name(o), "@");
+
+	return strncmp(object_name(o), name, n) == 0 && name[n] == '\0';
+}
+
 /* Relative targets are below /run/secrets for secrets, and below / for configs. */
 char *secret_target_path(enum object_kind kind, const char *name)
 {

@@ -4,11 +4,17 @@
  * Both are named data that tasks receive as files, and they share one struct. They differ in their
  * size limits (base/limits/secret.h) and in that the API never returns a secret's data. The data is
  * immutable, so a task always gets what its service referred to.
+ *
+ * Rotation therefore creates a successor with a new ID, which takes over the name. The old object
+ * is then superseded: it is renamed NAME@ID, which no user can choose, and is left out of lists. It
+ * stays for as long as services need it, so that a rollback restores the old content.
  */
 #pragma once
 
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
+
+#define SECRET_LABEL_ROTATE "shoal.rotate"
 
 struct secret_spec {
 	char *name;
@@ -28,6 +34,12 @@ struct secret {
 };
 extern const struct table secret_table;
 extern const struct table config_table;
+
+/* Returns the name that the secret or config gets when it is superseded. The caller frees it. */
+char *secret_superseded_name(const struct object *o);
+bool secret_is_superseded(const struct object *o);
+/* Returns whether the secret or config has this name, or had it until it was superseded. */
+bool secret_goes_by(const struct object *o, const char *name);
 
 /* Returns the normalized path in the container for the target `name`. The caller frees it. */
 char *secret_target_path(enum object_kind kind, const char *name);
