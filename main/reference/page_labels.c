@@ -19,6 +19,10 @@ static const struct {
 		 "task template, so changing one starts a rolling update."},
 	[LABEL_SCOPE_NETWORK] = {"Network options", "Set these with `--opt` of `network create`, "
 						    "or under `driver_opts` in a Compose file."},
+	[LABEL_SCOPE_SECRET] =
+		{"Labels of secrets and configs",
+		 "Set these with `--label` of `secret create` or `config create`, or "
+		 "under `labels` of a top-level secret or config in a Compose file."},
 };
 
 void page_labels(struct page *p)

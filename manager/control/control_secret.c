@@ -1,5 +1,5 @@
 /*
- * Requests that create, relabel and remove secrets and configs.
+ * Requests that create, relabel, rotate and remove secrets and configs.
  *
  * Error messages must never include any of their data.
  */
@@ -34,6 +34,17 @@ static int not_a_kind(struct err *e)
 	return err_set(e, -EINVAL, "the request is for neither a secret nor a config");
 }
 
+/* Returns 1 if the label allows rotation, 0 if it does not, or -EINVAL. */
+static int rotate_label_read(const struct secret_spec *s, struct err *e)
+{
+	const char *value = strmap_get(&s->labels, SECRET_LABEL_ROTATE);
+
+	if (value && strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
+		return err_set(e, -EINVAL, "invalid label %s=%.40s: it must be true or false",
+			       SECRET_LABEL_ROTATE, value);
+	return value && strcmp(value, "true") == 0;
+}
+
 static int secret_spec_check(const struct secret_spec *s, enum object_kind kind, struct err *e)
 {
 	const char *what = object_kind_name(kind);
@@ -54,14 +65,24 @@ static int secret_spec_check(const struct secret_spec *s, enum object_kind kind,
 	if (s->data.n < 1 || s->data.n > max)
 		return err_set(e, -EINVAL, "%s data must be 1 to %zu bytes, not %zu", what, max,
 			       s->data.n);
-	return 0;
+	return rotate_label_read(s, e) < 0 ? -EINVAL : 0;
+}
+
+static void secret_add(struct control *c, enum object_kind kind, const struct secret_spec *spec)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct secret *s;
+
+	c->new_id(c->new_id_arg, id);
+	s = object_new(kind, id, c->now_ns);
+	table_copy(&secret_spec_table, &s->spec, spec);
+	changes_create(c->out, &s->o);
+	str_set(&c->answer->id, id);
 }
 
 int control_secret_create(struct control *c, const struct control_request *r, struct err *e)
 {
-	char id[ID_CLUSTER_LEN + 1];
 	enum object_kind kind = (enum object_kind)r->kind;
-	struct secret *s;
 	int rc;
 
 	if (!kind_is_known(kind))
@@ -76,33 +97,90 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 		return err_set(e, -EEXIST,
 			       "rpc error: code = AlreadyExists desc = %s %s already exists",
 			       object_kind_name(kind), r->secret->name);
-	c->new_id(c->new_id_arg, id);
-	s = object_new(kind, id, c->now_ns);
-	table_copy(&secret_spec_table, &s->spec, r->secret);
-	changes_create(c->out, &s->o);
-	str_set(&c->answer->id, id);
+	secret_add(c, kind, r->secret);
 	return 0;
 }
 
-/* Returns true if `cur` changes nothing but labels. Omitted fields count as unchanged. */
-static bool only_labels_differ(const struct secret_spec *old, const struct secret_spec *cur)
+/* Returns whether `cur` changes what tasks would get. Omitted fields count as unchanged. */
+static bool content_differs(const struct secret_spec *old, const struct secret_spec *cur)
 {
-	if (str_is_set(cur->name) && strcmp(cur->name, old->name) != 0)
-		return false;
 	if (cur->data.n &&
 	    (cur->data.n != old->data.n || memcmp(cur->data.p, old->data.p, old->data.n) != 0))
-		return false;
-	if (cur->driver)
-		return false;
-	return !cur->templating ||
-	       (old->templating && table_equal(&driver_table, cur->templating, old->templating));
+		return true;
+	return cur->templating &&
+	       !(old->templating && table_equal(&driver_table, cur->templating, old->templating));
+}
+
+/* Renames `old`, and creates its successor with the content of `request`. */
+static int secret_rotate(struct control *c, const struct secret *old,
+			 const struct secret_spec *request, struct err *e)
+{
+	struct secret_spec spec = *request; /* borrowed */
+	struct secret *renamed;
+	int rc;
+
+	spec.name = old->spec.name;
+	if (!spec.data.n)
+		spec.data = old->spec.data;
+	rc = secret_spec_check(&spec, old->o.kind, e);
+	if (rc == 0)
+		rc = control_feature_need(c, FEATURE_SECRET_ROTATION, SECRET_LABEL_ROTATE, e);
+	if (rc < 0)
+		return rc;
+	renamed = object_clone(&old->o);
+	free(renamed->spec.name);
+	renamed->spec.name = secret_superseded_name(&old->o);
+	changes_update(c->out, &old->o, &renamed->o, c->now_ns);
+	secret_add(c, old->o.kind, &spec);
+	return 0;
+}
+
+static void secret_relabel(struct control *c, const struct object *old, const struct strmap *labels)
+{
+	struct secret *s = object_clone(old);
+
+	strmap_done(&s->spec.labels);
+	LIST_EACH (label, labels)
+		strmap_set(&s->spec.labels, label->key, label->value);
+	changes_update(c->out, old, &s->o, c->now_ns);
+	str_set(&c->answer->id, old->id);
+}
+
+static int secret_change(struct control *c, const struct secret *old,
+			 const struct secret_spec *request, struct err *e)
+{
+	const char *what = object_kind_name(old->o.kind);
+	int rotates = rotate_label_read(request, e);
+
+	if (rotates < 0)
+		return rotates;
+	if (secret_is_superseded(&old->o))
+		return err_set(e, -ESTALE,
+			       "rpc error: code = Unknown desc = update out of sequence: %s %s has "
+			       "been replaced by a newer version: look it up by name again",
+			       what, old->spec.name);
+	if (request->driver ||
+	    (str_is_set(request->name) && strcmp(request->name, old->spec.name) != 0))
+		return err_set(e, -EINVAL,
+			       "only updates to Labels are allowed: create another %s instead of "
+			       "changing %s",
+			       what, old->spec.name);
+	if (!content_differs(&old->spec, request)) {
+		secret_relabel(c, &old->o, &request->labels);
+		return 0;
+	}
+	if (rotates)
+		return secret_rotate(c, old, request, e);
+	return err_set(e, -EINVAL,
+		       "only updates to Labels are allowed: create another %s instead of changing "
+		       "%s, or give it the label %s=true",
+		       what, old->spec.name, SECRET_LABEL_ROTATE);
 }
 
 int control_secret_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
 	enum object_kind kind = (enum object_kind)r->kind;
-	struct secret *s;
 	int rc;
 
 	if (!kind_is_known(kind))
@@ -120,37 +198,47 @@ int control_secret_update(struct control *c, const struct control_request *r, st
 			       "): read it again",
 			       object_kind_name(kind), object_name(o), o->version.index,
 			       r->version);
-	if (!only_labels_differ(&((const struct secret *)o)->spec, r->secret))
-		return err_set(e, -EINVAL,
-			       "only updates to Labels are allowed: create another %s instead of "
-			       "changing %s",
-			       object_kind_name(kind), object_name(o));
-	s = object_clone(o);
-	strmap_done(&s->spec.labels);
-	for (size_t i = 0; i < r->secret->labels.n; i++)
-		strmap_set(&s->spec.labels, r->secret->labels.v[i].key,
-			   r->secret->labels.v[i].value);
-	changes_update(c->out, o, &s->o, c->now_ns);
-	str_set(&c->answer->id, o->id);
-	return 0;
+	return secret_change(c, (const struct secret *)o, r->secret, e);
 }
 
-static bool secret_service_uses(const struct service *s, enum object_kind kind, const char *id)
+/* Returns whether `id` is the object `o` or one of its predecessors. */
+static bool is_version_of(const struct store *view, const struct object *o, const char *id)
+{
+	const struct object *other = store_get(view, o->kind, id);
+
+	return other && (other == o || secret_goes_by(other, object_name(o)));
+}
+
+static bool secret_service_uses(const struct store *view, const struct service *s,
+				const struct object *o)
 {
 	const struct container_spec *c = s->spec.task.container;
 
 	if (!c || s->pending_delete)
 		return false;
-	if (kind == KIND_SECRET) {
+	if (o->kind == KIND_SECRET) {
 		LIST_EACH (ref, &c->secrets)
-			if (strcmp(ref->id, id) == 0)
+			if (is_version_of(view, o, ref->id))
 				return true;
 		return false;
 	}
 	LIST_EACH (ref, &c->configs)
-		if (strcmp(ref->id, id) == 0)
+		if (is_version_of(view, o, ref->id))
 			return true;
 	return false;
+}
+
+/* Deletes the object and its predecessors. The controller collects any that do not fit. */
+static void secret_delete(struct control *c, const struct object *o)
+{
+	const struct object *other;
+	struct store_walk w;
+
+	changes_delete(c->out, o);
+	store_walk_kind(&w, c->view, o->kind);
+	while (changes_fit(c->out) && (other = store_walk_next(&w)))
+		if (other != o && secret_goes_by(other, object_name(o)))
+			changes_delete(c->out, other);
 }
 
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e)
@@ -170,7 +258,7 @@ int control_secret_remove(struct control *c, const struct control_request *r, st
 		return rc;
 	store_walk_kind(&w, c->view, KIND_SERVICE);
 	while ((s = store_walk_next(&w)))
-		if (secret_service_uses(s, kind, o->id))
+		if (secret_service_uses(c->view, s, o))
 			(void)buf_addf(&users, "%s%s", n++ ? ", " : "", s->spec.name);
 	if (n)
 		return err_set(e, -EINVAL,
@@ -178,7 +266,7 @@ int control_secret_remove(struct control *c, const struct control_request *r, st
 			       "following service%s: %s",
 			       object_kind_name(kind), object_name(o), n > 1 ? "s" : "",
 			       buf_text(&users));
-	changes_delete(c->out, o);
+	secret_delete(c, o);
 	str_set(&c->answer->id, o->id);
 	return 0;
 }

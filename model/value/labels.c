@@ -101,5 +101,9 @@ const struct label_info label_catalogue[] = {
 	{"shoal.key-period", LABEL_SCOPE_NETWORK, "Duration, at least `3s`", "`12h`",
 	 "Key rotation interval of an encrypted overlay network. The shortest interval of all such "
 	 "networks applies to the whole swarm."},
+
+	{"shoal.rotate", LABEL_SCOPE_SECRET, "`true`, `false`", "`false`",
+	 "Allows the content to change. An update with new content creates a successor under the "
+	 "same name, and services get it when they are next deployed."},
 	{NULL, SERVICE, NULL, NULL, NULL},
 };
