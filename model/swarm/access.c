@@ -1,7 +1,15 @@
 /*
- * Field tables for API tokens and callers. See access.h.
+ * Field tables for API tokens and callers, and the text of a token. See access.h.
  */
 #include "model/swarm/access.h"
+
+#include <string.h>
+
+#include "base/id.h"
+
+#define BASE36 "0123456789abcdefghijklmnopqrstuvwxyz"
+#define PREFIX_LEN (sizeof ACCESS_TOKEN_PREFIX - 1)
+#define SECRET_BYTES 32
 
 static const char *const access_role_names[] = {"", "read", "deploy", "admin"};
 static const char *const caller_kind_names[] = {"anonymous", "socket",      "read-only-socket",
@@ -56,4 +64,53 @@ const char *access_role_text(enum access_role role)
 bool access_is_scoped(const struct access_token *t)
 {
 	return t && (t->spec.role == ACCESS_DEPLOY || t->spec.stacks.n > 0);
+}
+
+bool access_token_expired(const struct access_token *t, int64_t now_ns)
+{
+	return t->expires != 0 && now_ns >= t->expires;
+}
+
+/* A fast hash is enough, because the secret is random and too long to guess. */
+void access_secret_new(char ret[ACCESS_SECRET_LEN + 1], uint8_t ret_hash[SHA256_LEN])
+{
+	uint8_t bytes[SECRET_BYTES];
+
+	random_bytes(bytes, sizeof bytes);
+	id_base36(bytes, sizeof bytes, ret, ACCESS_SECRET_LEN);
+	explicit_bzero(bytes, sizeof bytes);
+	crypto_sha256(ret, ACCESS_SECRET_LEN, ret_hash);
+}
+
+/* Returns the offset of the secret if the text starts with a prefix and an ID, and otherwise 0. */
+static size_t secret_offset(const char *text)
+{
+	if (strncmp(text, ACCESS_TOKEN_PREFIX, PREFIX_LEN) != 0 ||
+	    strspn(text + PREFIX_LEN, BASE36) != ID_CLUSTER_LEN ||
+	    text[PREFIX_LEN + ID_CLUSTER_LEN] != '-')
+		return 0;
+	return PREFIX_LEN + ID_CLUSTER_LEN + 1;
+}
+
+int access_token_parse(const char *text, char ret_id[ID_CLUSTER_LEN + 1],
+		       uint8_t ret_hash[SHA256_LEN])
+{
+	size_t at = secret_offset(text);
+
+	if (at == 0 || strlen(text + at) != ACCESS_SECRET_LEN)
+		return -EINVAL;
+	memcpy(ret_id, text + PREFIX_LEN, ID_CLUSTER_LEN);
+	ret_id[ID_CLUSTER_LEN] = '\0';
+	crypto_sha256(text + at, ACCESS_SECRET_LEN, ret_hash);
+	return 0;
+}
+
+void access_token_redact(char *text)
+{
+	for (char *p = text; (p = strstr(p, ACCESS_TOKEN_PREFIX)); p += PREFIX_LEN) {
+		size_t at = secret_offset(p);
+
+		if (at > 0)
+			memset(p + at, 'x', strspn(p + at, BASE36));
+	}
 }

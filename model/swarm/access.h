@@ -8,7 +8,14 @@
  */
 #pragma once
 
+#include "base/crypt/crypto.h"
+#include "base/limits/ids.h"
 #include "model/swarm/object.h"
+
+/* A token's text is this prefix, its ID, "-" and 256 random bits in base 36. */
+#define ACCESS_TOKEN_PREFIX "SHLTKN-1-"
+#define ACCESS_SECRET_LEN 50
+#define ACCESS_TOKEN_LEN (sizeof ACCESS_TOKEN_PREFIX + ID_CLUSTER_LEN + ACCESS_SECRET_LEN)
 
 /* These numbers are stored. */
 enum access_role { ACCESS_NONE, ACCESS_READ, ACCESS_DEPLOY, ACCESS_ADMIN };
@@ -70,3 +77,13 @@ extern const struct table caller_table;
 const char *access_role_text(enum access_role role);
 /* Returns whether the token is limited to stacks. NULL, which stands for no token, is not. */
 bool access_is_scoped(const struct access_token *t);
+/* Returns whether the token has expired at `now_ns`. */
+bool access_token_expired(const struct access_token *t, int64_t now_ns);
+
+/* Generates the secret of a token, and the hash that is stored in its place. */
+void access_secret_new(char ret[ACCESS_SECRET_LEN + 1], uint8_t ret_hash[SHA256_LEN]);
+/* Splits a token's text into its ID and the hash of its secret. Returns 0 or -EINVAL. */
+int access_token_parse(const char *text, char ret_id[ID_CLUSTER_LEN + 1],
+		       uint8_t ret_hash[SHA256_LEN]);
+/* Overwrites the secret of every token in the text with "x". The tokens' IDs stay readable. */
+void access_token_redact(char *text);
