@@ -1,7 +1,8 @@
 /*
  * The router of the Engine API.
  *
- * It checks a request's API version, finds its route, reads its body and calls the handler. It
+ * It authenticates a request (gate.h), finds its route, checks its API version and the caller's
+ * role, reads its body and calls the handler. It
  * knows every route of the API, so a route without a handler gets a 501 that names the operation.
  * Each family of handlers registers a static table of routes.
  */
@@ -22,16 +23,19 @@
 
 struct api_router;
 struct api_route;
+struct api_route_name;
 
 /* A request as a handler sees it. It is valid until it has been answered and `done` is called. */
 struct api_req {
 	struct http_req *http;
+	const struct api_route_name *name;
 	const struct api_route *route;
 	void *ctx; /* the context that was registered with the route */
 	const struct http_query *query;
 	int minor;                      /* the client's API version is 1.<minor> */
 	const char *vars[API_VARS_MAX]; /* the value of the pattern's {id} or {name} */
 	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
+	/* The router owns its strings. For a GET, which writes nothing, `node` is NULL. */
 	struct caller caller;
 	enum access_role role;
 	const struct access_token *token; /* NULL unless the caller has one */
