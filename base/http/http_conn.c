@@ -5,6 +5,7 @@
  */
 #include "base/http/http_impl.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -31,6 +32,42 @@ static void on_conn_event(struct http_watch *w)
 		http_conn_cut(c);
 }
 
+/* Removes the socket from those that wait for the library, and returns its client. */
+static struct http_origin *adopting_take(struct http_server *s, int fd)
+{
+	struct http_origin **at = &s->adopting, *o;
+
+	while (*at && (*at)->fd != fd)
+		at = &(*at)->next;
+	o = *at;
+	assert(o);
+	*at = o->next;
+	s->queued--;
+	return o;
+}
+
+void http_conn_add(struct http_server *s, int fd, struct http_origin *origin)
+{
+	/* The library needs only the family, to choose its socket options. */
+	const struct sockaddr_storage addr = {
+		.ss_family = origin->peer.transport == HTTP_PLAIN_TCP ? AF_INET : AF_UNIX};
+
+	origin->fd = fd;
+	origin->next = s->adopting;
+	s->adopting = http_origin_ref(origin);
+	s->queued++;
+	if (MHD_add_connection(s->mhd, fd, (const struct sockaddr *)&addr,
+			       sizeof(struct sockaddr_in)) != MHD_YES &&
+	    s->adopting == origin)
+		http_origin_unref(adopting_take(s, fd));
+}
+
+void http_conns_adopted(struct http_server *s)
+{
+	while (s->adopting)
+		http_origin_unref(adopting_take(s, s->adopting->fd));
+}
+
 static void conn_open(struct http_server *s, struct MHD_Connection *mhd, void **ret)
 {
 	struct http_conn *c = xcalloc(1, sizeof(*c));
@@ -38,6 +75,7 @@ static void conn_open(struct http_server *s, struct MHD_Connection *mhd, void **
 	c->server = s;
 	c->mhd = mhd;
 	c->fd = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+	c->origin = adopting_take(s, c->fd);
 	c->saved_fd = -1;
 	c->sink_fd = -1;
 	c->watch = (struct http_watch){.fire = on_conn_event, .fd = c->fd};
@@ -66,6 +104,7 @@ static void conn_closed(struct http_conn *c)
 	if (c->next)
 		c->next->prev = c->prev;
 	s->conns_count--;
+	http_origin_unref(c->origin);
 	free(c);
 	if (!s->accepting && !s->stopped)
 		http_server_accepting(s, true);

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <uv.h>
 
-#include "base/http/http_server.h"
+#include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
 
 /* A descriptor in the server's own epoll set, watched for a disconnect. */
@@ -23,6 +23,7 @@ struct http_listener {
 	uv_poll_t poll;
 	int fd;
 	bool polling;
+	enum http_transport transport;
 	char *unlink_path; /* the socket file to remove on close, or NULL */
 	ino_t inode;       /* of that file */
 	struct http_server *server;
@@ -34,6 +35,16 @@ struct http_listener {
 struct http_linger {
 	int fd;
 	uint64_t until_ms;
+};
+
+/* A connection's client. It is shared with the requests, which may outlive the connection. */
+struct http_origin {
+	struct http_peer peer;
+	unsigned refs;
+	struct http_tunnel *tunnel; /* TLS: NULL once the connection has gone */
+	char *credential;           /* TLS: NULL while it is on probation */
+	int fd;                     /* while it waits for the library to adopt it */
+	struct http_origin *next;
 };
 
 struct http_header {
@@ -64,9 +75,11 @@ struct http_server {
 	struct http_conn *conns;     /* doubly linked */
 	struct http_hijack *hijacks; /* doubly linked */
 	unsigned conns_count, hijacks_count;
-	unsigned queued;  /* connections that the library (1.0) will adopt in its next run */
-	size_t collected; /* bytes of all buffered request bodies */
-	unsigned uploads; /* requests whose bodies are being read */
+	unsigned queued; /* connections that the library (1.0) will adopt in its next run */
+	struct http_origin *adopting; /* their clients */
+	struct http_tls *tls;         /* NULL unless TCP listeners speak TLS */
+	size_t collected;             /* bytes of all buffered request bodies */
+	unsigned uploads;             /* requests whose bodies are being read */
 	struct http_linger lingers[HTTP_LINGERS];
 	size_t lingers_count;
 	bool closing, stopped;
@@ -88,6 +101,7 @@ struct http_target {
 struct http_conn {
 	struct http_server *server;
 	struct MHD_Connection *mhd;
+	struct http_origin *origin;
 	struct http_conn *prev, *next;
 	struct http_req *req; /* the current request */
 	struct http_watch watch;
@@ -112,8 +126,9 @@ enum http_answer_kind {
 struct http_req {
 	struct http_server *server; /* NULL once the connection has gone */
 	struct http_conn *conn;     /* NULL once the connection has gone */
-	char *target;               /* owns path and query; NULL if it is too long */
-	size_t target_start;        /* bytes of the target that the library has read */
+	struct http_origin *origin;
+	char *target;        /* owns path and query; NULL if it is too long */
+	size_t target_start; /* bytes of the target that the library has read */
 	char *path;
 	struct http_query query;
 	char method[16];
@@ -126,10 +141,12 @@ struct http_req {
 	void *state;
 	void (*gone)(struct http_req *req, void *state);
 	void (*done)(void *state);
+	void (*replied)(void *arg, int status);
+	void *replied_arg;
 
 	unsigned refs;
 	bool expects;   /* the client waits for "100 Continue" */
-	bool broken;    /* the framing is ambiguous, so close the connection after the response */
+	bool broken;    /* close the connection after the response, without reading the body */
 	bool uploading; /* the library is reading the body */
 	bool cut_short; /* the rest of the body will not arrive */
 	bool all_here;  /* the library has read the whole body */
@@ -139,7 +156,8 @@ struct http_req {
 	bool delivered; /* the handler was told that the body ended */
 	bool held;      /* the handler has not yet responded or ended its stream */
 	bool gone_told;
-	bool cut; /* close the connection at the library's next callback */
+	bool anonymous; /* the response omits the server's headers */
+	bool cut;       /* close the connection at the library's next callback */
 
 	enum http_body_mode mode;
 	http_body_fn ready;
@@ -184,7 +202,20 @@ void http_watch_stop(struct http_server *s, struct http_watch *w);
 void http_server_accepting(struct http_server *s, bool on);
 void http_listen_close(struct http_server *s);
 
+/* http_peer.c */
+void http_address_format(const struct sockaddr_storage *addr, char ret[HTTP_ADDRESS_MAX]);
+/* Describes the client of an accepted socket. The caller owns one reference. */
+struct http_origin *http_origin_new(enum http_transport transport, int fd,
+				    const struct sockaddr_storage *addr);
+struct http_origin *http_origin_ref(struct http_origin *o);
+void http_origin_unref(struct http_origin *o);
+bool http_origin_on_probation(const struct http_origin *o);
+
 /* http_conn.c */
+/* Hands a connected socket to the library, which closes it on failure. */
+void http_conn_add(struct http_server *s, int fd, struct http_origin *origin);
+/* Forgets the sockets that the library did not adopt in its last run. */
+void http_conns_adopted(struct http_server *s);
 int http_conn_daemon(struct http_server *s, struct err *e);
 void http_conn_suspend(struct http_conn *c, uint32_t events);
 void http_conn_resume(struct http_conn *c);

@@ -190,7 +190,7 @@ static int accept_one(struct http_listener *l)
 	struct http_server *s = l->server;
 	struct sockaddr_storage addr = {0};
 	socklen_t len = sizeof(addr);
-	unsigned before;
+	struct http_origin *origin;
 	int fd;
 
 	if (!http_server_has_room(s)) {
@@ -206,11 +206,9 @@ static int accept_one(struct http_listener *l)
 	}
 	if (addr.ss_family == AF_INET || addr.ss_family == AF_INET6)
 		tune_tcp(fd);
-	/* The library closes the descriptor if it does not take it. */
-	before = s->conns_count;
-	if (MHD_add_connection(s->mhd, fd, (struct sockaddr *)&addr, len) == MHD_YES &&
-	    s->conns_count == before)
-		s->queued++;
+	origin = http_origin_new(l->transport, fd, &addr);
+	http_conn_add(s, fd, origin);
+	http_origin_unref(origin);
 	return 1;
 }
 
@@ -246,6 +244,16 @@ void http_server_accepting(struct http_server *s, bool on)
 	}
 }
 
+static enum http_transport transport_of(const struct http_server *s, int fd)
+{
+	int domain = AF_UNSPEC;
+
+	(void)getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &(socklen_t){sizeof domain});
+	if (domain == AF_UNIX)
+		return HTTP_UNIX;
+	return s->tls ? HTTP_TLS : HTTP_PLAIN_TCP;
+}
+
 static int add_listener(struct http_server *s, int fd, char *path, struct err *e)
 {
 	struct http_listener *l = xcalloc(1, sizeof(*l));
@@ -253,6 +261,7 @@ static int add_listener(struct http_server *s, int fd, char *path, struct err *e
 	int rc;
 
 	*l = (struct http_listener){.fd = fd, .unlink_path = path, .server = s};
+	l->transport = transport_of(s, fd);
 	if (path && stat(path, &st) == 0)
 		l->inode = st.st_ino;
 	rc = uv_poll_init(s->loop, &l->poll, fd);
@@ -332,6 +341,33 @@ int http_server_listen(struct http_server *s, const char *url, const char *group
 			     "cannot listen at %s: it must begin with unix://, tcp:// or fd://",
 			     url);
 	return rc < 0 ? rc : add_listener(s, fd, path, e);
+}
+
+int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
+				 struct err *e)
+{
+	auto_free char *url = xasprintf("unix://%s", path);
+	int rc = http_server_listen(s, url, group, e);
+
+	if (rc == 0)
+		s->listeners[s->listeners_count - 1]->transport = HTTP_UNIX_READ_ONLY;
+	return rc;
+}
+
+void http_server_plain_tcp(const struct http_server *s,
+			   void (*each)(void *arg, const char *address), void *arg)
+{
+	for (size_t i = 0; i < s->listeners_count; i++) {
+		struct sockaddr_storage addr = {0};
+		char text[HTTP_ADDRESS_MAX];
+
+		if (s->listeners[i]->transport != HTTP_PLAIN_TCP)
+			continue;
+		(void)getsockname(s->listeners[i]->fd, (struct sockaddr *)&addr,
+				  &(socklen_t){sizeof addr});
+		http_address_format(&addr, text);
+		each(arg, text);
+	}
 }
 
 void http_server_paths(const struct http_server *s, void (*each)(void *arg, const char *path),

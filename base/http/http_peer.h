@@ -13,10 +13,12 @@
 
 enum http_transport { HTTP_UNIX, HTTP_UNIX_READ_ONLY, HTTP_PLAIN_TCP, HTTP_TLS };
 
+#define HTTP_ADDRESS_MAX 64
+
 struct http_peer {
 	enum http_transport transport;
-	char address[64]; /* TCP: "IP:PORT" */
-	uid_t uid;        /* Unix sockets */
+	char address[HTTP_ADDRESS_MAX]; /* TCP: "IP:PORT" */
+	uid_t uid;                      /* Unix sockets */
 	pid_t pid;
 	/*
 	 * TLS: the client's certificate and its intermediates, or none. The handshake proves only
@@ -24,6 +26,13 @@ struct http_peer {
 	 */
 	struct certs chain;
 };
+
+/* Like http_server_listen(), for a Unix socket whose clients have HTTP_UNIX_READ_ONLY. */
+int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
+				 struct err *e);
+/* Calls `each` with the "IP:PORT" of every TCP listener that has no TLS. */
+void http_server_plain_tcp(const struct http_server *s,
+			   void (*each)(void *arg, const char *address), void *arg);
 
 /* Returns the request's client. The result is valid as long as the request. */
 const struct http_peer *http_req_peer(const struct http_req *req);

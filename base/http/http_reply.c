@@ -61,13 +61,13 @@ void http_answer_headers(struct http_req *req, struct MHD_Response *response)
 {
 	struct http_server *s = req->server;
 
-	for (size_t i = 0; i < s->headers_count; i++)
+	for (size_t i = 0; i < s->headers_count && !req->anonymous; i++)
 		MHD_add_response_header(response, s->headers[i].name, s->headers[i].value);
 	for (size_t i = 0; i < req->headers_count; i++)
 		MHD_add_response_header(response, req->headers[i].name, req->headers[i].value);
 	if (req->type)
 		MHD_add_response_header(response, "Content-Type", req->type);
-	if (s->closing)
+	if (s->closing || http_origin_on_probation(req->origin))
 		MHD_add_response_header(response, "Connection", "close");
 }
 
@@ -81,6 +81,10 @@ bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int sta
 	req->status = status;
 	req->type = xstrdup(type);
 	req->mode = HTTP_BODY_DROP;
+	if (http_origin_on_probation(req->origin))
+		req->anonymous = req->broken = true;
+	if (req->replied)
+		req->replied(req->replied_arg, status);
 	return req->conn != NULL;
 }
 
@@ -121,7 +125,7 @@ static void raw_head(struct http_req *req, struct buf *b)
 
 	buf_addf(b, "HTTP/1.1 %d %s\r\nConnection: close\r\nContent-Length: %zu\r\n", req->status,
 		 MHD_get_reason_phrase_for((unsigned)req->status), req->answer.len);
-	for (size_t i = 0; i < s->headers_count; i++)
+	for (size_t i = 0; i < s->headers_count && !req->anonymous; i++)
 		buf_addf(b, "%s: %s\r\n", s->headers[i].name, s->headers[i].value);
 	for (size_t i = 0; i < req->headers_count; i++)
 		buf_addf(b, "%s: %s\r\n", req->headers[i].name, req->headers[i].value);

@@ -21,6 +21,7 @@ void http_req_new(struct http_conn *c, const char *target)
 
 	req->server = c->server;
 	req->conn = c;
+	req->origin = http_origin_ref(c->origin);
 	req->target = http_target_take(c, target);
 	req->target_start = strlen(target);
 	req->refs = 1;
@@ -38,6 +39,7 @@ static void req_unref(struct http_req *req)
 	http_query_done(&req->query);
 	buf_done(&req->body);
 	buf_done(&req->rest);
+	http_origin_unref(req->origin);
 	free(req->target);
 	free(req);
 }

@@ -43,7 +43,7 @@ static void turn(struct http_server *s)
 		http_uploads_look(s);
 	http_targets_poll(s);
 	MHD_run(s->mhd);
-	s->queued = 0;
+	http_conns_adopted(s);
 	s->running = false;
 	uv_timer_stop(&s->mhd_timer);
 	if (s->again || (MHD_get_timeout(s->mhd, &ms) == MHD_YES && ms == 0))
@@ -281,6 +281,7 @@ static void server_free(struct http_server *s)
 		free(s->headers[i].value);
 	}
 	sweep_lingers(s, UINT64_MAX);
+	http_conns_adopted(s);
 	close(s->gone_fd);
 	close(s->idle_fd);
 	s->closed(s->closed_data);

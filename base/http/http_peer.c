@@ -1,0 +1,92 @@
+/*
+ * The client behind a request. See http_peer.h.
+ */
+#include "base/http/http_peer.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/http/http_impl.h"
+#include "base/mem.h"
+
+/* An IPv4 client of an IPv6 socket is shown with its IPv4 address. */
+void http_address_format(const struct sockaddr_storage *addr, char ret[HTTP_ADDRESS_MAX])
+{
+	const struct sockaddr_in *v4 = (const struct sockaddr_in *)addr;
+	const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)addr;
+	bool brackets = addr->ss_family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr);
+	char ip[INET6_ADDRSTRLEN] = "unknown";
+
+	if (brackets)
+		(void)inet_ntop(AF_INET6, &v6->sin6_addr, ip, sizeof ip);
+	else if (addr->ss_family == AF_INET6)
+		(void)inet_ntop(AF_INET, &v6->sin6_addr.s6_addr[12], ip, sizeof ip);
+	else if (addr->ss_family == AF_INET)
+		(void)inet_ntop(AF_INET, &v4->sin_addr, ip, sizeof ip);
+	(void)snprintf(ret, HTTP_ADDRESS_MAX, brackets ? "[%s]:%u" : "%s:%u", ip,
+		       ntohs(addr->ss_family == AF_INET6 ? v6->sin6_port : v4->sin_port));
+}
+
+struct http_origin *http_origin_new(enum http_transport transport, int fd,
+				    const struct sockaddr_storage *addr)
+{
+	struct http_origin *o = xcalloc(1, sizeof *o);
+	struct ucred cred = {.uid = (uid_t)-1};
+
+	if (transport == HTTP_UNIX || transport == HTTP_UNIX_READ_ONLY)
+		(void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &(socklen_t){sizeof cred});
+	else
+		http_address_format(addr, o->peer.address);
+	o->refs = 1;
+	o->peer.transport = transport;
+	o->peer.uid = cred.uid;
+	o->peer.pid = cred.pid;
+	return o;
+}
+
+struct http_origin *http_origin_ref(struct http_origin *o)
+{
+	o->refs++;
+	return o;
+}
+
+void http_origin_unref(struct http_origin *o)
+{
+	if (--o->refs > 0)
+		return;
+	certs_done(&o->peer.chain);
+	free(o->credential);
+	free(o);
+}
+
+bool http_origin_on_probation(const struct http_origin *o)
+{
+	return o->peer.transport == HTTP_TLS && !o->credential;
+}
+
+const struct http_peer *http_req_peer(const struct http_req *req)
+{
+	return &req->origin->peer;
+}
+
+void http_req_admit(struct http_req *req, const char *credential)
+{
+	struct http_origin *o = req->origin;
+
+	if (o->peer.transport != HTTP_TLS)
+		return;
+	if (!o->credential || strcmp(o->credential, credential) != 0)
+		str_set(&o->credential, credential);
+}
+
+void http_req_on_reply(struct http_req *req, void (*replied)(void *arg, int status), void *arg)
+{
+	req->replied = replied;
+	req->replied_arg = arg;
+}
+
+void http_reply_anonymous(struct http_req *req)
+{
+	req->anonymous = true;
+}
