@@ -18,6 +18,7 @@ struct controller *(*const controller_makers[CONTROLLER_COUNT])(void) = {
 	[CONTROLLER_ENFORCER] = controller_enforcer_new,
 	[CONTROLLER_REAPER] = controller_reaper_new,
 	[CONTROLLER_REMOVED] = controller_removed_new,
+	[CONTROLLER_SUPERSEDED] = controller_superseded_new,
 	[CONTROLLER_KEYS] = controller_keys_new,
 	[CONTROLLER_DEPENDS] = controller_depends_new,
 	[CONTROLLER_ALLOCATOR] = controller_allocator_new,
@@ -59,6 +60,8 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		TELL(KIND_TEMPLATE, template);
 		TELL(KIND_TASK, task);
 		TELL(KIND_NETWORK, network);
+		TELL(KIND_SECRET, secret);
+		TELL(KIND_CONFIG, secret);
 		TELL(KIND_LEASE, lease);
 		TELL(KIND_REMOVED_NODE, removed_node);
 #undef TELL

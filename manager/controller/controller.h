@@ -17,6 +17,7 @@
 #include "manager/store/store.h"
 
 #define CONTROLLER_IDLE INT64_MAX
+#include "model/swarm/secret.h"
 
 struct measures;
 
@@ -70,6 +71,9 @@ struct controller_class {
 			const struct network *cur);
 	void (*lease)(struct controller *c, const struct store *s, const struct lease *old,
 		      const struct lease *cur);
+	/* Secrets and configs. */
+	void (*secret)(struct controller *c, const struct store *s, const struct secret *old,
+		       const struct secret *cur);
 	void (*removed_node)(struct controller *c, const struct store *s,
 			     const struct removed_node *old, const struct removed_node *cur);
 	/*
@@ -118,6 +122,7 @@ struct controller *controller_autoscale_new(void);
 struct controller *controller_restart_new(void);
 struct controller *controller_reaper_new(void);
 struct controller *controller_removed_new(void);
+struct controller *controller_superseded_new(void);
 struct controller *controller_enforcer_new(void);
 struct controller *controller_keys_new(void);
 struct controller *controller_allocator_new(void);
@@ -137,6 +142,7 @@ enum controller_index {
 	CONTROLLER_ENFORCER,
 	CONTROLLER_REAPER,
 	CONTROLLER_REMOVED,
+	CONTROLLER_SUPERSEDED,
 	CONTROLLER_KEYS,
 	CONTROLLER_DEPENDS,
 	CONTROLLER_ALLOCATOR,

@@ -35,6 +35,7 @@ enum which_controller {
 	AUTOSCALE,
 	SERVICE_CONTROLLERS, /* the number of controllers that deal with services */
 	REMOVED = SERVICE_CONTROLLERS,
+	SUPERSEDED,
 	KEYS,
 	CONTROLLERS
 };
@@ -104,12 +105,12 @@ static inline void controllers_reset(struct controllers *c)
 static inline struct controllers *controllers_new(uint64_t seed)
 {
 	struct controller *(*const makers[CONTROLLERS])(void) = {
-		controller_sticky_new,    controller_replicated_new, controller_rebalance_new,
-		controller_global_new,    controller_job_new,        controller_update_new,
-		controller_cron_new,      controller_restart_new,    controller_depends_new,
-		controller_allocator_new, controller_scheduler_new,  controller_enforcer_new,
-		controller_reaper_new,    controller_autoscale_new,  controller_removed_new,
-		controller_keys_new,
+		controller_sticky_new,     controller_replicated_new, controller_rebalance_new,
+		controller_global_new,     controller_job_new,        controller_update_new,
+		controller_cron_new,       controller_restart_new,    controller_depends_new,
+		controller_allocator_new,  controller_scheduler_new,  controller_enforcer_new,
+		controller_reaper_new,     controller_autoscale_new,  controller_removed_new,
+		controller_superseded_new, controller_keys_new,
 	};
 	struct controllers *c = xcalloc(1, sizeof *c);
 
