@@ -1,0 +1,96 @@
+"""Editing a stack's secret or config and deploying again, with the docker CLI and with shoal."""
+
+import shutil
+import subprocess
+
+import clilib
+import needs
+import pytest
+from clilib import IMAGE, SHOAL
+from waiting import wait_for
+
+pytestmark = needs.SHOALD
+daemon = clilib.daemon
+shoal = clilib.shoal
+
+STACK = """
+services:
+  web:
+    image: {image}
+    stop_grace_period: 0s
+    secrets: [password]
+    configs: [{{source: site, target: /site}}]
+    deploy:
+      update_config: {{monitor: 1ms}}
+      rollback_config: {{monitor: 1ms}}
+secrets:
+  password: {{file: ./password, labels: {{shoal.rotate: "{rotate}"}}}}
+configs:
+  site: {{file: ./site, labels: {{shoal.rotate: "{rotate}"}}}}
+"""
+
+
+@pytest.fixture(scope="module")
+def swarm(shoal):
+    shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
+    return shoal
+
+
+@pytest.mark.parametrize("name", ["docker", "shoal"])
+def test_deploying_again_rolls_and_a_rollback_restores(swarm, tmp_path, name):
+    program = shutil.which("docker") if name == "docker" else str(SHOAL)
+    if not program:
+        pytest.skip("no docker CLI")
+    service = f"{name}_web"
+
+    def client(*argv, code=0):
+        done = subprocess.run([program, "-H", swarm.host, *argv], cwd=tmp_path, timeout=90,
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == code, (argv, done.stdout, done.stderr)
+        return done.stderr if code else done.stdout
+
+    def deploy(version, rotate="true", code=0):
+        (tmp_path / "password").write_text(f"secret-{version} ")
+        (tmp_path / "site").write_text(f"config-{version}")
+        (tmp_path / "stack.yml").write_text(STACK.format(image=IMAGE, rotate=rotate))
+        return client("stack", "deploy", "--resolve-image", "never", "--detach", "-c", "stack.yml", name, code=code)
+
+    def serves(version):
+        def content():
+            return subprocess.run([str(SHOAL), "-H", swarm.host, "exec", f"{service}.1", "cat", "/run/secrets/password",
+                                   "/site"], timeout=60, capture_output=True, text=True, check=False).stdout
+        wait_for(f"the content of version {version}", lambda: content() == f"secret-{version} config-{version}")
+
+    def spec():
+        return swarm("service", "inspect", service, "--format", "{{json .Spec.TaskTemplate}}")
+
+    def stored(identifier):
+        return subprocess.run([str(SHOAL), "-H", swarm.host, "secret", "inspect", identifier], timeout=60,
+                              capture_output=True, check=False).returncode == 0
+
+    deploy(1, rotate="false")
+    serves(1)
+    first = swarm("secret", "ls", "-q").strip()
+    assert "shoal.rotate=true" in deploy(2, rotate="false", code=1)
+
+    deploy(2)
+    serves(2)
+    for kind, short in (("secret", "password"), ("config", "site")):
+        assert client(kind, "ls", "--format", "{{.Name}}") == f"{name}_{short}\n"
+    before = spec()
+    deploy(2)
+    assert spec() == before
+
+    deploy(3)
+    serves(3)
+    wait_for("the first version to be deleted", lambda: not stored(first))
+    client("service", "rollback", "--detach", service)
+    serves(2)
+    client("service", "update", "--detach", "--no-resolve-image", "--env-add", "A=1", service)
+
+    used = swarm("service", "inspect", service, "--format",
+                 "{{range .Spec.TaskTemplate.ContainerSpec.Secrets}}{{.SecretID}}{{end}}").strip()
+    assert stored(used)
+    client("stack", "rm", name)
+    assert not stored(used)
+    assert client("secret", "ls", "-q") + client("config", "ls", "-q") == ""

@@ -1,0 +1,209 @@
+/*
+ * Tests of rotating secrets and configs: the requests, and the collection of old content.
+ */
+#include "unit/manager/controllers.h"
+
+#include "base/limits/secret.h"
+#include "manager/control/control.h"
+
+static struct err last;
+
+static int request(struct controllers *c, const struct control_request *r)
+{
+	struct control_answer answer = {0};
+	struct changes batch;
+	struct control control = {.view = c->store,
+				  .now_ns = c->now,
+				  .new_id = controllers_new_id,
+				  .new_id_arg = c,
+				  .out = &batch,
+				  .answer = &answer};
+	int rc;
+
+	changes_init(&batch);
+	rc = control_build(&control, r, &last);
+	if (rc == 0)
+		controllers_apply(c, &batch);
+	else
+		changes_done(&batch);
+	table_done(&control_answer_table, &answer);
+	return rc;
+}
+
+/* Creates the object "key", or updates the one that `ref` names. */
+static int put(struct controllers *c, enum object_kind kind, const char *ref, const char *data,
+	       const char *rotate)
+{
+	struct secret_spec spec = {.name = (char *)(uintptr_t) "key",
+				   .data = {(uint8_t *)(uintptr_t)data, strlen(data)}};
+	struct control_request r = {.op = ref ? CONTROL_SECRET_UPDATE : CONTROL_SECRET_CREATE,
+				    .id = (char *)(uintptr_t)ref,
+				    .kind = kind,
+				    .secret = &spec};
+	const struct object *o;
+	int rc;
+
+	if (ref && store_resolve(c->store, kind, ref, &o, NULL) == 0)
+		r.version = o->version.index;
+	if (rotate)
+		strmap_set(&spec.labels, SECRET_LABEL_ROTATE, rotate);
+	rc = request(c, &r);
+	strmap_done(&spec.labels);
+	return rc;
+}
+
+static int key_remove(struct controllers *c)
+{
+	struct control_request r = {
+		.op = CONTROL_SECRET_REMOVE, .kind = KIND_SECRET, .id = (char *)(uintptr_t) "key"};
+
+	return request(c, &r);
+}
+
+static char *key_id(const struct controllers *c, enum object_kind kind)
+{
+	return xstrdup(store_named(c->store, kind, "key")->id);
+}
+
+/* Points the service at the secret that now has the name, as a deployment does. */
+static void key_use(struct controllers *c, struct service *s)
+{
+	struct container_spec *spec = xcalloc(1, sizeof *spec);
+
+	*LIST_ADD(&spec->secrets) =
+		(struct secret_ref){.id = key_id(c, KIND_SECRET), .name = xstrdup("key")};
+	table_free(&container_spec_table, s->spec.task.container);
+	s->spec.task.container = spec;
+}
+
+static void rotate_and_deploy(struct controllers *c, const char *data)
+{
+	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
+
+	assert_int_equal(put(c, KIND_SECRET, "key", data, "true"), 0);
+	key_use(c, s);
+	service_change(c, s);
+}
+
+static struct controllers *swarm_with_service(void)
+{
+	struct controllers *c = controllers_new(1);
+	struct service *s = service_make(c, "web", 1);
+
+	node_add(c, "first", 1, GIB);
+	assert_int_equal(put(c, KIND_SECRET, NULL, "one", NULL), 0);
+	key_use(c, s);
+	service_add(c, s);
+	controllers_pass(c, NS_PER_SEC);
+	return c;
+}
+
+static void only_new_content_with_the_label_rotates(void **state)
+{
+	for (enum object_kind kind = KIND_SECRET; kind <= KIND_CONFIG; kind++) {
+		struct controllers *c = controllers_new(1);
+		auto_free char *first = NULL, *large = xcalloc(1, LIMIT_CONFIG_DATA + 2);
+
+		assert_int_equal(put(c, kind, NULL, "one", "yes"), -EINVAL);
+		assert_int_equal(put(c, kind, NULL, "one", "true"), 0);
+		first = key_id(c, kind);
+		assert_int_equal(put(c, kind, "key", "two", NULL), -EINVAL);
+		assert_non_null(strstr(last.msg, "shoal.rotate=true"));
+		assert_int_equal(put(c, kind, "key", "two", "false"), -EINVAL);
+		memset(large, 'x', LIMIT_CONFIG_DATA + 1);
+		assert_int_equal(put(c, kind, "key", large, "true"), -EINVAL);
+		assert_int_equal(put(c, kind, "key", "one", "true"), 0);
+		assert_string_equal(store_named(c->store, kind, "key")->id, first);
+
+		assert_int_equal(put(c, kind, "key", "two", "true"), 0);
+		assert_string_not_equal(store_named(c->store, kind, "key")->id, first);
+		assert_true(secret_is_superseded(store_get(c->store, kind, first)));
+		assert_true(secret_goes_by(store_get(c->store, kind, first), "key"));
+		assert_false(secret_goes_by(store_get(c->store, kind, first), "ke"));
+		assert_false(secret_goes_by(store_get(c->store, kind, first), "keys"));
+		assert_int_equal(put(c, kind, first, "three", "true"), -ESTALE);
+
+		controllers_reset(c); /* a new leader collects it too */
+		controllers_pass(c, 2 * NS_PER_SEC);
+		assert_int_equal(store_count(c->store, kind), 1);
+		controllers_free(c);
+	}
+}
+
+static void old_content_stays_while_a_specification_uses_it(void **state)
+{
+	struct controllers *c = swarm_with_service();
+	auto_free char *first = key_id(c, KIND_SECRET);
+
+	rotate_and_deploy(c, "two");
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_non_null(store_get(c->store, KIND_SECRET, first));
+	rotate_and_deploy(c, "three");
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_null(store_get(c->store, KIND_SECRET, first));
+	assert_int_equal(store_count(c->store, KIND_SECRET), 2);
+	assert_int_equal(controllers_quiet(c), CONTROLLER_IDLE);
+	controllers_free(c);
+}
+
+static void old_content_stays_while_a_task_uses_it(void **state)
+{
+	struct controllers *c = swarm_with_service();
+	auto_free char *first = key_id(c, KIND_SECRET);
+
+	rotate_and_deploy(c, "two");
+	rotate_and_deploy(c, "three");
+	for (int i = 0; i < 3; i++) { /* the agent reports nothing, so the first task still runs */
+		(void)controllers_settle(c);
+		c->now += NS_PER_SEC;
+	}
+	assert_non_null(store_get(c->store, KIND_SECRET, first));
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_null(store_get(c->store, KIND_SECRET, first));
+	controllers_free(c);
+}
+
+static void removal_covers_every_version(void **state)
+{
+	struct controllers *c = swarm_with_service();
+
+	assert_int_equal(put(c, KIND_SECRET, "key", "two", "true"), 0);
+	assert_int_equal(key_remove(c), -EINVAL);
+	assert_non_null(strstr(last.msg, "is in use by the following service: web"));
+	service_remove(c, "web");
+	assert_int_equal(key_remove(c), 0);
+	assert_int_equal(store_count(c->store, KIND_SECRET), 0);
+	controllers_free(c);
+}
+
+static void older_managers_prevent_rotation(void **state)
+{
+	struct controllers *c = swarm_with_service();
+	struct cluster *cluster = object_new(KIND_CLUSTER, "swarm", c->now);
+	struct node *n = controllers_edit(c, KIND_NODE, "first");
+	struct changes batch;
+
+	cluster->spec.name = xstrdup("default");
+	changes_init(&batch);
+	changes_create(&batch, &cluster->o);
+	controllers_apply(c, &batch);
+	n->spec.role = ROLE_MANAGER;
+	n->description.feature_level = FEATURE_SECRET_ROTATION - 1;
+	controllers_update(c, n);
+	assert_int_equal(put(c, KIND_SECRET, "key", "two", "true"), -EINVAL);
+	assert_non_null(strstr(last.msg, "upgrade all managers first"));
+	controllers_free(c);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_new_content_with_the_label_rotates),
+		cmocka_unit_test(old_content_stays_while_a_specification_uses_it),
+		cmocka_unit_test(old_content_stays_while_a_task_uses_it),
+		cmocka_unit_test(removal_covers_every_version),
+		cmocka_unit_test(older_managers_prevent_rotation),
+	};
+
+	return RUN_TESTS(tests);
+}
