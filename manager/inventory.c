@@ -62,6 +62,8 @@ static const char *object_describe(const struct store *s, const struct object *o
 		return service->pending_delete ? NULL : service->spec.name;
 	case KIND_NETWORK:
 		return network->pending_delete || network->automatic ? NULL : network->spec.name;
+	case KIND_TOKEN: /* It never changes. */
+		return object_name(o);
 	default: /* A secret's or config's data never changes. */
 		for (size_t i = 0; i < secret->spec.labels.n; i++) {
 			text_add(bytes, secret->spec.labels.v[i].key);
@@ -77,6 +79,7 @@ static const char *kind_name(uint32_t kind)
 	static const char *const names[KIND_MAX] = {
 		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",     [KIND_SERVICE] = "service",
 		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret", [KIND_CONFIG] = "config",
+		[KIND_TOKEN] = "token",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

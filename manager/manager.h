@@ -9,6 +9,7 @@
 #pragma once
 
 #include "manager/access/access.h"
+#include "manager/audit/audit_log.h"
 #include "manager/member/member.h"
 #include "manager/plan/plan.h"
 #include "manager/rules/plan_index.h"

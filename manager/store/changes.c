@@ -210,8 +210,8 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 }
 
 /*
- * The cluster object counts because it holds the CA key. A batch that cannot be parsed is never
- * applied, so it does not count.
+ * The cluster object and the API's CA count because they hold private keys. A batch that cannot be
+ * parsed is never applied, so it does not count.
  */
 bool changes_hold_secrets(const void *bytes, size_t n)
 {
@@ -226,7 +226,7 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		    tlv_varint_read(&p, end, &expect) < 0 ||
 		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
-		if (kind == KIND_SECRET || kind == KIND_CLUSTER)
+		if (kind == KIND_SECRET || kind == KIND_CLUSTER || kind == KIND_API_CA)
 			return true;
 		if (op != CHANGE_DELETE && changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;

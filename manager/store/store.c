@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
+#include "manager/store/store_owned.h"
 
 #define COLLECT_BUDGET 4000 /* tree nodes freed per call; takes well under a millisecond */
 
@@ -304,18 +305,30 @@ void store_walk_node_tasks(struct store_walk *w, const struct store *s, const ch
 	tree_walk_start(&w->tree, s->now.node_tasks, &key);
 }
 
+void store_walk_owned(struct store_walk *w, const struct store *s, enum object_kind kind,
+		      const char *owner)
+{
+	w->key = (struct store_key){.id = owner};
+	tree_walk_start(&w->tree, s->now.kinds[kind],
+			&(struct tree_key){.match = match_owner_prefix, .key = &w->key});
+}
+
+size_t store_owned_count(const struct store *s, enum object_kind kind, const char *owner)
+{
+	struct store_key wanted = {.id = owner};
+
+	return tree_count(s->now.kinds[kind],
+			  &(struct tree_key){.match = match_owner_prefix, .key = &wanted});
+}
+
 void store_walk_service_templates(struct store_walk *w, const struct store *s, const char *service)
 {
-	w->key = (struct store_key){.id = service};
-	tree_walk_start(&w->tree, s->now.kinds[KIND_TEMPLATE],
-			&(struct tree_key){.match = match_owner_prefix, .key = &w->key});
+	store_walk_owned(w, s, KIND_TEMPLATE, service);
 }
 
 void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node)
 {
-	w->key = (struct store_key){.id = node};
-	tree_walk_start(&w->tree, s->now.kinds[KIND_LEASE],
-			&(struct tree_key){.match = match_owner_prefix, .key = &w->key});
+	store_walk_owned(w, s, KIND_LEASE, node);
 }
 
 const void *store_walk_next(struct store_walk *w)

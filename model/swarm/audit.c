@@ -1,16 +1,146 @@
 /*
- * The field table of audit records. See audit.h.
+ * The field table, IDs and texts of audit records. See audit.h.
  */
 #include "model/swarm/audit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits/audit.h"
+#include "base/mem.h"
+#include "base/text/utf8.h"
+
+#define KEY_AT 2 /* offset of an ID's key */
+#define ELLIPSIS "..."
+#define WORD_ENDS " \t\r\n\"'"
 
 #define T struct audit_record
 static const struct field audit_record_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_OBJ(T, 10, caller, "Caller", 0, caller),
 	FIELD_STR(T, 11, object, "Object", FIELD_OMIT),
+	FIELD_STR(T, 15, object_id, "ObjectID", FIELD_OMIT),
+	FIELD_STR(T, 16, detail, "Detail", FIELD_OMIT),
 	FIELD_I32(T, 12, status, "Status", 0),
 	FIELD_STR(T, 13, message, "Message", FIELD_OMIT),
 	FIELD_U32(T, 14, count, "Count", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(audit_record, audit_record_fields, TABLE_REST(audit_record));
+
+const char *audit_result(int status)
+{
+	if (status == 401 || status == 403)
+		return "refused";
+	return status < 400 ? "ok" : "failed";
+}
+
+/* IDs */
+
+const char *audit_class_prefix(enum audit_class cls)
+{
+	static const char *const prefixes[AUDIT_CLASSES] = {[AUDIT_HOST] = "h",
+							    [AUDIT_ERROR] = "e",
+							    [AUDIT_ANONYMOUS] = "a",
+							    [AUDIT_SWARM] = "s"};
+
+	return prefixes[cls];
+}
+
+void audit_id(enum audit_class cls, int64_t time_ns, uint64_t serial, char ret[AUDIT_ID_LEN + 1])
+{
+	(void)snprintf(ret, AUDIT_ID_LEN + 1, "%c.%016" PRIx64 "%016" PRIx64,
+		       *audit_class_prefix(cls), (uint64_t)MAX_OF(time_ns, 0), serial);
+}
+
+enum audit_class audit_id_class(const char *id)
+{
+	enum audit_class cls = 0;
+
+	if (!id || strlen(id) != AUDIT_ID_LEN || id[1] != '.' ||
+	    strspn(id + KEY_AT, "0123456789abcdef") != AUDIT_ID_LEN - KEY_AT)
+		return AUDIT_CLASSES;
+	while (cls < AUDIT_CLASSES && id[0] != *audit_class_prefix(cls))
+		cls++;
+	return cls;
+}
+
+int audit_id_compare(const char *a, const char *b)
+{
+	return strcmp(a + KEY_AT, b + KEY_AT);
+}
+
+/* Texts */
+
+/*
+ * Recognises a credential that a client has put where a name belongs: a token, an unlock key, or
+ * the USER:PASSWORD@ of a URL, which differs from NAME:TAG@DIGEST only in what follows.
+ */
+static bool word_is_credential(const char *word, size_t n)
+{
+	static const char *const marks[] = {"SWMTKN-", "SWMKEY-", "SHLTKN-"};
+	const char *at = memchr(word, '@', n);
+
+	for (size_t i = 0; i < ARRAY_LEN(marks); i++)
+		if (memmem(word, n, marks[i], strlen(marks[i])))
+			return true;
+	return at && memchr(word, ':', (size_t)(at - word)) && strncmp(at, "@sha256:", 8) != 0 &&
+	       strncmp(at, "@sha512:", 8) != 0;
+}
+
+static bool is_control(const unsigned char *c)
+{
+	return c[0] < ' ' || c[0] == 0x7f || (c[0] == 0xc2 && c[1] < 0xa0);
+}
+
+/* Appends the characters that fit, with '?' for each invalid or control character. */
+static void characters_add(struct buf *out, const char *text, size_t n)
+{
+	const unsigned char *at = (const unsigned char *)text, *end = at + n;
+
+	while (at < end && !out->failed) {
+		size_t len = utf8_length(at, (size_t)(end - at));
+
+		if (len == 0 || is_control(at))
+			(void)buf_addc(out, '?');
+		else
+			(void)buf_add(out, at, len);
+		at += MAX_OF(len, (size_t)1);
+	}
+}
+
+static void text_clean(char **text, size_t max)
+{
+	auto_buf out = BUF_INIT(max);
+	size_t n;
+
+	for (const char *at = str_or_empty(*text); *at && !out.failed; at += n) {
+		n = MAX_OF(strcspn(at, WORD_ENDS), (size_t)1);
+		if (word_is_credential(at, n))
+			(void)buf_adds(&out, "[redacted]");
+		else
+			characters_add(&out, at, n);
+	}
+	free(TAKE_PTR(*text));
+	if (!out.failed) {
+		*text = out.len ? xstrdup(out.p) : NULL;
+		return;
+	}
+	n = MIN_OF(out.len, max - strlen(ELLIPSIS));
+	while (n > 0 && ((unsigned char)out.p[n] & 0xc0) == 0x80) /* inside a character */
+		n--;
+	*text = xasprintf("%.*s" ELLIPSIS, (int)n, buf_text(&out));
+}
+
+void audit_record_clean(struct audit_record *r)
+{
+	char **const names[] = {&r->caller.name,     &r->caller.token, &r->caller.address,
+				&r->caller.node,     &r->object,       &r->object_id,
+				&r->caller.operation};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		text_clean(names[i], LIMIT_AUDIT_NAME);
+	text_clean(&r->detail, LIMIT_AUDIT_TEXT);
+	text_clean(&r->message, LIMIT_AUDIT_TEXT);
+}

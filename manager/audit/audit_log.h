@@ -1,0 +1,21 @@
+/*
+ * The replicated audit log: records as objects in the store.
+ *
+ * Each class of records has a quota. The batch that adds records also deletes those that they
+ * displace, so the log needs no controller. Managers of older versions preserve the records as
+ * objects of an unknown kind, so it needs no feature level either. These functions are pure.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/swarm/audit.h"
+
+/*
+ * Appends the changes that add the records of class `cls` among `v` to `view`. It copies them, and
+ * skips those that audit_log_wants() rejects, so it is idempotent. Call it at most once for each
+ * class and view.
+ */
+void audit_log_add(const struct store *view, enum audit_class cls, const struct audit_record *v,
+		   size_t n, int64_t now_ns, struct changes *out);
+/* Returns false if the log has the record already, or if its class is full of newer ones. */
+bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns);

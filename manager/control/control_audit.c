@@ -1,0 +1,197 @@
+/*
+ * Audit records of clients' writes, and the request that replicates other records.
+ *
+ * A record names the object and the kind of change. Of a specification's values it holds only the
+ * image, the number of replicas, and a node's role and availability.
+ */
+#include "manager/control/control_audit.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/audit.h"
+#include "base/limits/raft.h"
+#include "base/mem.h"
+#include "manager/audit/audit_log.h"
+
+#define RECORD_CHANGES 3 /* a record, and at most two that it displaces */
+
+/* For each audited request: what it changes, the HTTP status of its success, and its route. */
+static const struct audited {
+	enum object_kind kind;
+	int status;
+	const char *operation, *config_operation; /* for a caller that names none */
+} audited[CONTROL_OP_MAX] = {
+	[CONTROL_SERVICE_CREATE] = {KIND_SERVICE, 201, "ServiceCreate"},
+	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate"},
+	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete"},
+	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance"},
+	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate"},
+	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete"},
+	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate"},
+	[CONTROL_NETWORK_REMOVE] = {KIND_NETWORK, 204, "NetworkDelete"},
+	[CONTROL_CLUSTER_UPDATE] = {KIND_CLUSTER, 200, "SwarmUpdate"},
+	[CONTROL_SECRET_CREATE] = {KIND_SECRET, 201, "SecretCreate", "ConfigCreate"},
+	[CONTROL_SECRET_UPDATE] = {KIND_SECRET, 200, "SecretUpdate", "ConfigUpdate"},
+	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
+	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate"},
+	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete"},
+};
+
+bool control_is_audited(uint32_t op)
+{
+	return op < CONTROL_OP_MAX && audited[op].status;
+}
+
+/* Describing a change */
+
+/* Starts the next item of a comma-separated list, and returns the list. */
+static struct buf *item(struct buf *list)
+{
+	if (list->len)
+		(void)buf_adds(list, ", ");
+	return list;
+}
+
+static void item_if(struct buf *list, bool applies, const char *text)
+{
+	if (applies)
+		(void)buf_adds(item(list), text);
+}
+
+static const char *service_image(const struct service *s)
+{
+	return s && s->spec.task.container ? str_or_empty(s->spec.task.container->image) : "";
+}
+
+static void service_describe(const struct service *old, const struct service *cur, struct buf *ret)
+{
+	if (old && service_replicas(&old->spec) != service_replicas(&cur->spec))
+		(void)buf_addf(item(ret), "scale %" PRIu64 " to %" PRIu64,
+			       service_replicas(&old->spec), service_replicas(&cur->spec));
+	item_if(ret, old && cur->spec.task.force_update > old->spec.task.force_update, "force");
+	if (strcmp(service_image(old), service_image(cur)) != 0)
+		(void)buf_addf(item(ret), "image %s", service_image(cur));
+}
+
+static void node_describe(const struct node *old, const struct node *cur, struct buf *ret)
+{
+	static const char *const availabilities[] = {"activate", "pause", "drain"};
+	enum node_availability availability = cur->spec.availability;
+
+	item_if(ret, old->spec.role != cur->spec.role,
+		cur->spec.role == ROLE_MANAGER ? "promote" : "demote");
+	if (old->spec.availability != availability && availability < ARRAY_LEN(availabilities))
+		(void)buf_adds(item(ret), availabilities[availability]);
+}
+
+static void cluster_describe(const struct control_request *r, const struct cluster *old,
+			     const struct cluster *cur, struct buf *ret)
+{
+	item_if(ret, r->rotate_worker_token, "rotate worker token");
+	item_if(ret, r->rotate_manager_token, "rotate manager token");
+	item_if(ret, r->rotate_unlock_key, "rotate unlock key");
+	item_if(ret, !old->unlock_key.n != !cur->unlock_key.n,
+		cur->unlock_key.n ? "autolock on" : "autolock off");
+	item_if(ret, !table_equal(&ca_settings_table, &old->spec.ca, &cur->spec.ca), "CA settings");
+}
+
+static void token_describe(const struct access_token *t, struct buf *ret)
+{
+	(void)buf_addf(ret, "role %s", access_role_text(t->spec.role));
+	STRS_EACH (stack, &t->spec.stacks)
+		(void)buf_addf(item(ret), "stack %s", stack);
+	STRS_EACH (grant, &t->spec.grants)
+		(void)buf_addf(item(ret), "grant %s", grant);
+}
+
+/* `old` is NULL for an object that is created, and `cur` for one that is deleted. */
+static void change_describe(const struct control_request *r, const void *old, const void *cur,
+			    struct buf *ret)
+{
+	item_if(ret, r->rollback, "rollback");
+	item_if(ret, r->stop, "stop");
+	item_if(ret, r->force, "force");
+	if (!cur)
+		return;
+	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_UPDATE)
+		service_describe(old, cur, ret);
+	else if (r->op == CONTROL_NODE_UPDATE && old)
+		node_describe(old, cur, ret);
+	else if (r->op == CONTROL_CLUSTER_UPDATE && old)
+		cluster_describe(r, old, cur, ret);
+	else if (r->op == CONTROL_TOKEN_CREATE)
+		token_describe(cur, ret);
+	else if (r->op == CONTROL_SECRET_UPDATE)
+		item_if(ret, !old, "new data");
+}
+
+/* Returns the change of the object that the request is about, or NULL. */
+static const struct change *change_find(const struct control *c, const struct control_request *r,
+					size_t from)
+{
+	enum object_kind kind = audited[r->op].kind;
+	const struct change *found = NULL;
+
+	if (kind == KIND_SECRET && r->kind == KIND_CONFIG)
+		kind = KIND_CONFIG;
+	for (const struct change *at = c->out->v + from; at < c->out->v + c->out->n; at++) {
+		if (at->kind != kind)
+			continue;
+		if (at->op == CHANGE_CREATE)
+			return at;
+		if (!found || strcmp(at->id, str_or_empty(c->answer->id)) == 0)
+			found = at;
+	}
+	return found;
+}
+
+static const char *subject_name(const struct object *o)
+{
+	if (o->kind == KIND_NODE)
+		return ((const struct node *)o)->description.hostname;
+	return o->kind == KIND_CLUSTER ? NULL : object_name(o);
+}
+
+bool control_audit(struct control *c, const struct control_request *r, size_t from)
+{
+	auto_buf detail = BUF_INIT(LIMIT_ENTRY);
+	struct audit_record record = {.object = r->id};
+	const struct change *change;
+	char id[AUDIT_ID_LEN + 1];
+
+	/* A write that fills an entry by itself must not fail; its sender records it instead. */
+	if (!r->caller || !control_is_audited(r->op) || c->out->n == from ||
+	    c->out->n - from + RECORD_CHANGES > LIMIT_BATCH)
+		return false;
+	/* The record borrows its members, because audit_log_add() copies it. */
+	change = change_find(c, r, from);
+	if (change) {
+		const struct object *old = store_get(c->view, change->kind, change->id);
+
+		change_describe(r, old, change->object, &detail);
+		record.object = (char *)(uintptr_t)subject_name(old ? old : change->object);
+		record.object_id = change->id;
+	}
+	audit_id(AUDIT_SWARM, c->now_ns, store_version(c->view) * LIMIT_BATCH + from, id);
+	record.o = (struct object){.id = id, .created = c->now_ns, .updated = c->now_ns};
+	record.caller = *r->caller;
+	if (!record.caller.operation)
+		record.caller.operation =
+			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
+								   : audited[r->op].operation);
+	record.detail = detail.p;
+	record.status = audited[r->op].status;
+	audit_log_add(c->view, AUDIT_SWARM, &record, 1, c->now_ns, c->out);
+	return true;
+}
+
+int control_audit_append(struct control *c, const struct control_request *r, struct err *e)
+{
+	if (r->records.n > LIMIT_AUDIT_BATCH)
+		return err_set(e, -EINVAL, "cannot add %zu audit records at once: the limit is %d",
+			       r->records.n, LIMIT_AUDIT_BATCH);
+	for (enum audit_class cls = 0; cls < AUDIT_LOCAL_CLASSES; cls++)
+		audit_log_add(c->view, cls, r->records.v, r->records.n, c->now_ns, c->out);
+	return 0;
+}

@@ -1,0 +1,17 @@
+/*
+ * The requests' part in the audit log.
+ */
+#pragma once
+
+#include "manager/control/control.h"
+
+/* Returns whether requests of this type come from API clients and change the store. */
+bool control_is_audited(uint32_t op);
+/*
+ * Records a client's request in the same batch as its changes, which begin at index `from` of
+ * c->out. Call it after control_build() has succeeded. Returns false, without a record, for a
+ * request that has no caller or that changed nothing.
+ */
+bool control_audit(struct control *c, const struct control_request *r, size_t from);
+/* The builder of CONTROL_AUDIT_APPEND. */
+int control_audit_append(struct control *c, const struct control_request *r, struct err *e);
