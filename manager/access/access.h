@@ -16,15 +16,38 @@
  * grant shares with it. `o` may already have been deleted from `s`.
  */
 bool access_sees(const struct access_token *t, const struct store *s, const struct object *o);
+/* Like access_sees(), for an object that is not at hand. `name` and `stack` may be NULL. */
+bool access_sees_named(const struct access_token *t, enum object_kind kind, const char *name,
+		       const char *stack);
 /*
  * Like store_resolve(), among the objects that the token sees. The error for any other object is
  * the same as if it did not exist.
  */
 int access_resolve(const struct access_token *t, const struct store *s, enum object_kind kind,
 		   const char *ref, const struct object **ret, struct err *e);
+/* Returns the object's name for a message, or a placeholder if the token may not see the object. */
+const char *access_name(const struct access_token *t, const struct store *s,
+			const struct object *o);
+/* Checks an image reference against the token's image= grants, if any. Returns 0 or -EACCES. */
+int access_image_check(const struct access_token *t, const char *image, struct err *e);
+/*
+ * Returns whether the registry credentials that are stored in `from` may be used for `to`, which
+ * brings none. A scoped token may use them only for the repositories that `from` names.
+ */
+bool access_keeps_login(const struct access_token *t, const struct container_spec *from,
+			const struct container_spec *to);
 /*
  * Checks that the token may run a command in the task: it needs the grant "exec", and the task's
  * whole specification must be one that it could have deployed. Returns 0 or -EACCES.
  */
 int access_exec_check(const struct access_token *t, const struct store *s, const struct task *task,
 		      struct err *e);
+
+/* Returns the stack that a service, network, secret or config belongs to, or NULL. */
+const char *access_stack_of(const struct object *o);
+/* Returns whether the object belongs to one of the stacks of `t`, which must be scoped. */
+bool access_owns(const struct access_token *t, const struct store *s, const struct object *o);
+/* Returns whether `name` has the form STACK_NAME. */
+bool access_name_in_stack(const char *name, const char *stack);
+/* Returns the longest of the token's stacks for which access_name_in_stack() holds, or NULL. */
+const char *access_stack_for_name(const struct access_token *t, const char *name);

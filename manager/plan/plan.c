@@ -75,6 +75,7 @@ void plan_free(struct plan *p)
 	store_free(p->before);
 	idset_done(&p->agents);
 	strs_done(&p->services);
+	table_free(&caller_table, p->caller);
 	free(p);
 	open_plans--;
 }
@@ -88,8 +89,15 @@ static void plan_apply(struct plan *p, struct changes *c)
 	changes_done(c);
 }
 
+void plan_set_caller(struct plan *p, const struct caller *caller)
+{
+	table_free(&caller_table, p->caller);
+	p->caller = table_dup(&caller_table, caller);
+}
+
 int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 {
+	struct control_request request = *r; /* shallow copy */
 	struct control_answer answer = {0};
 	struct changes changes;
 	struct control c = {.view = p->store,
@@ -102,7 +110,9 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 	int rc;
 
 	changes_init(&changes);
-	rc = control_build(&c, r, e);
+	if (p->caller)
+		request.caller = p->caller;
+	rc = control_build(&c, &request, e);
 	if (rc == 0 && (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_UPDATE ||
 			r->op == CONTROL_SERVICE_REMOVE))
 		strs_add(&p->services, answer.id);

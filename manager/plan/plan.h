@@ -18,6 +18,8 @@ int plan_new(const struct store *s, int64_t now_ns, struct plan **ret, struct er
 /* Frees a plan. If it is still running, it is cancelled and `done` is not called. */
 void plan_free(struct plan *p);
 
+/* Makes all further requests those of this caller, whose permissions then apply. It is copied. */
+void plan_set_caller(struct plan *p, const struct caller *caller);
 /* Applies a request to the copy. Returns the error that the real request would. */
 int plan_request(struct plan *p, const struct control_request *r, struct err *e);
 /* Applies a whole stack: creates missing objects, and creates, updates or removes services. */

@@ -69,6 +69,11 @@ struct mount {
 	struct mount_volume *volume;
 	struct mount_tmpfs *tmpfs;
 	struct mount_image *image;
+	/*
+	 * The stack that the volume must belong to, which the node verifies. Managers set it for
+	 * the volumes of scoped tokens. The API neither shows nor accepts it.
+	 */
+	char *owner;
 	struct table_rest *rest;
 };
 extern const struct table mount_table;

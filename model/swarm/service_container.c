@@ -51,6 +51,7 @@ static const struct field mount_fields[] = {
 	FIELD_PTR(T, 7, volume, "VolumeOptions", FIELD_OMIT, mount_volume),
 	FIELD_PTR(T, 8, tmpfs, "TmpfsOptions", FIELD_OMIT, mount_tmpfs),
 	FIELD_PTR(T, 9, image, "ImageOptions", FIELD_OMIT, mount_image),
+	FIELD_STR(T, 10, owner, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(mount, mount_fields, TABLE_REST(mount));

@@ -1,0 +1,373 @@
+/*
+ * Validating and matching grants. See grant.h.
+ *
+ * Each kind of grant has a syntax, which defines the valid values and what a value covers.
+ */
+#include "model/swarm/grant.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/addr.h"
+#include "base/limits/grant.h"
+#include "base/limits/ids.h"
+#include "base/mem.h"
+#include "base/parse.h"
+#include "model/swarm/network.h"
+
+#define LOWER "abcdefghijklmnopqrstuvwxyz"
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define DIGITS "0123456789"
+#define ALNUM LOWER UPPER DIGITS
+
+struct syntax {
+	const char *form; /* for error messages */
+	bool (*is_valid)(const char *granted);
+	bool (*covers)(const char *granted, const char *value);
+};
+
+static bool consists_of(const char *text, const char *characters)
+{
+	return *text && !text[strspn(text, characters)];
+}
+
+static bool has_prefix(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- Names ---- */
+
+static bool pattern_is_valid(const char *granted)
+{
+	const char *end = granted + strspn(granted, ALNUM "_.-:/");
+
+	return *granted && (!*end || strcmp(end, "*") == 0);
+}
+
+static bool pattern_covers(const char *granted, const char *value)
+{
+	size_t n = strcspn(granted, "*");
+
+	return strncmp(granted, value, n) == 0 && (granted[n] || !value[n]);
+}
+
+/* A wildcard is meant for the swarm's networks, so it never covers those of the node itself. */
+static bool network_covers(const char *granted, const char *value)
+{
+	return network_is_nodes_own(value) ? strcmp(granted, value) == 0
+					   : pattern_covers(granted, value);
+}
+
+static const char *capability_bare(const char *name)
+{
+	return strncasecmp(name, "CAP_", 4) == 0 ? name + 4 : name;
+}
+
+static bool capability_is_valid(const char *granted)
+{
+	return consists_of(capability_bare(granted), LOWER UPPER "_");
+}
+
+static bool capability_covers(const char *granted, const char *value)
+{
+	return strcasecmp(granted, "ALL") == 0 ||
+	       strcasecmp(capability_bare(granted), capability_bare(value)) == 0;
+}
+
+/* ---- Paths ---- */
+
+static bool path_is_valid(const char *granted)
+{
+	if (granted[0] != '/' || strpbrk(granted, "*{"))
+		return false;
+	for (const char *p = granted; *p; p++)
+		if ((unsigned char)*p < ' ' || *p == 0x7f)
+			return false;
+	for (const char *p = granted; *(p += strspn(p, "/")); p += strcspn(p, "/"))
+		if (strspn(p, ".") == strcspn(p, "/") && strspn(p, ".") <= 2)
+			return false;
+	return true;
+}
+
+static size_t path_length(const char *path)
+{
+	size_t n = strlen(path);
+
+	while (n > 1 && path[n - 1] == '/')
+		n--;
+	return n;
+}
+
+/*
+ * A path does not cover what is below it: a task that can write to a directory could put a symbolic
+ * link there, and then have the node mount the link's target.
+ */
+static bool path_covers(const char *granted, const char *value)
+{
+	size_t n = path_length(granted);
+
+	return n == path_length(value) && strncmp(granted, value, n) == 0;
+}
+
+/* ---- Ports and subnets ---- */
+
+static bool ports_are_valid(const char *granted)
+{
+	uint16_t first, last;
+
+	return port_range_parse(granted, NULL, &first, &last) == 0;
+}
+
+static bool ports_cover(const char *granted, const char *value)
+{
+	uint16_t first, last, from, to;
+
+	return port_range_parse(granted, NULL, &first, &last) == 0 &&
+	       port_range_parse(value, NULL, &from, &to) == 0 && first <= from && to <= last;
+}
+
+static bool subnet_is_valid(const char *granted)
+{
+	struct net_prefix prefix;
+
+	return net_prefix_parse(granted, &prefix) == 0;
+}
+
+static bool subnet_covers(const char *granted, const char *value)
+{
+	struct net_prefix outer, inner;
+
+	return net_prefix_parse(granted, &outer) == 0 && net_prefix_parse(value, &inner) == 0 &&
+	       outer.len <= inner.len && net_prefix_contains(&outer, &inner.ip);
+}
+
+/* ---- Images ---- */
+
+/* Follows github.com/distribution/reference, as runtime/image/format/reference.c does. */
+static bool is_registry(const char *first)
+{
+	return strcmp(first, "localhost") == 0 || strpbrk(first, ".:" UPPER);
+}
+
+static bool registry_is_valid(const char *registry)
+{
+	const char *port = strrchr(registry, ':');
+
+	return consists_of(registry, ALNUM ".-:[]") &&
+	       (!port || strchr(port, ']') || consists_of(port + 1, DIGITS));
+}
+
+/* Adds Docker Hub's defaults to a name without a tag. Returns NULL if it is malformed. */
+static char *repository_qualify(const char *name)
+{
+	auto_free char *first = xstrndup(name, strcspn(name, "/"));
+	bool has_registry = name[strlen(first)] && is_registry(first);
+	const char *path = has_registry ? name + strlen(first) + 1 : name;
+	bool hub = !has_registry || strcmp(first, "docker.io") == 0 ||
+		   strcmp(first, "index.docker.io") == 0;
+
+	if (!consists_of(path, LOWER DIGITS "._-/") || strstr(path, "..") || strstr(path, "//") ||
+	    path[0] == '/' || (has_registry && !registry_is_valid(first)))
+		return NULL;
+	return xasprintf("%s/%s%s", hub ? "docker.io" : first,
+			 hub && !strchr(path, '/') ? "library/" : "", path);
+}
+
+char *grant_image_repository(const char *image)
+{
+	auto_free char *name = xstrndup(image, strcspn(image, "@"));
+	char *colon = strrchr(name, ':');
+
+	if (has_prefix(image, "sha256:") || consists_of(image, DIGITS "abcdef"))
+		return NULL;
+	if (colon && !strchr(colon, '/'))
+		*colon = '\0';
+	return repository_qualify(name);
+}
+
+/* Returns the full form of a registry, namespace or repository with a final slash, or NULL. */
+static char *image_prefix(const char *granted)
+{
+	size_t first = strcspn(granted, "/"), n = strlen(granted);
+	auto_free char *registry = xstrndup(granted, first);
+	auto_free char *name = NULL;
+
+	if (n <= first + 1 && is_registry(registry)) {
+		if (strcmp(registry, "index.docker.io") == 0)
+			return xstrdup("docker.io/");
+		return registry_is_valid(registry) ? xasprintf("%s/", registry) : NULL;
+	}
+	name = repository_qualify(granted);
+	return name && granted[n - 1] != '/' ? xasprintf("%s/", name) : TAKE_PTR(name);
+}
+
+static bool image_prefix_is_valid(const char *granted)
+{
+	auto_free char *prefix = image_prefix(granted);
+
+	return prefix != NULL;
+}
+
+static bool image_prefix_covers(const char *granted, const char *value)
+{
+	auto_free char *prefix = image_prefix(granted);
+	auto_free char *repository = grant_image_repository(value);
+	auto_free char *path = repository ? xasprintf("%s/", repository) : NULL;
+
+	return prefix && path && has_prefix(path, prefix);
+}
+
+/* ---- The vocabulary ---- */
+
+#define PATTERN_FORM "a name, or the start of names followed by *"
+static const struct syntax pattern = {PATTERN_FORM, pattern_is_valid, pattern_covers};
+static const struct syntax network = {PATTERN_FORM, pattern_is_valid, network_covers};
+static const struct syntax capability = {"a capability, such as NET_ADMIN", capability_is_valid,
+					 capability_covers};
+static const struct syntax host_path = {"an absolute path without \"..\", wildcards or templates",
+					path_is_valid, path_covers};
+static const struct syntax ports = {"a port or a range, such as 8000-8100", ports_are_valid,
+				    ports_cover};
+static const struct syntax subnet = {"a subnet, such as 10.20.0.0/16", subnet_is_valid,
+				     subnet_covers};
+static const struct syntax images = {"a registry, a namespace with a final slash or a repository, "
+				     "without a tag or wildcards",
+				     image_prefix_is_valid, image_prefix_covers};
+
+static const struct grant_kind {
+	const char *name;
+	const struct syntax *syntax; /* NULL if it takes no value */
+	bool shares;                 /* it makes objects visible, so it also suits the role read */
+} kinds[GRANT_MAX] = {
+	[GRANT_ALIAS] = {"alias", &pattern, false},
+	[GRANT_BIND] = {"bind", &host_path, false},
+	[GRANT_BIND_RO] = {"bind-ro", &host_path, false},
+	[GRANT_CAPABILITY] = {"capability", &capability, false},
+	[GRANT_CONFIG] = {"config", &pattern, true},
+	[GRANT_DEVICE] = {"device", &host_path, false},
+	[GRANT_EXEC] = {"exec", NULL, false},
+	[GRANT_IMAGE] = {"image", &images, false},
+	[GRANT_LOG_DRIVER] = {"log-driver", &pattern, false},
+	[GRANT_NETWORK] = {"network", &network, true},
+	[GRANT_PRIVILEGED] = {"privileged", NULL, false},
+	[GRANT_PUBLISH] = {"publish", &ports, false},
+	[GRANT_RESOURCE] = {"resource", &pattern, false},
+	[GRANT_SECRET] = {"secret", &pattern, true},
+	[GRANT_SUBNET] = {"subnet", &subnet, false},
+	[GRANT_SYSCTL] = {"sysctl", &pattern, false},
+	[GRANT_ULIMIT] = {"ulimit", &pattern, false},
+	[GRANT_UNCONFINED] = {"unconfined", NULL, false},
+	[GRANT_VOLUME] = {"volume", &pattern, false},
+	[GRANT_VOLUME_DRIVER] = {"volume-driver", &pattern, false},
+};
+
+const char *grant_name(enum grant g)
+{
+	return kinds[g].name;
+}
+
+/* Returns what follows the name, which is "" or "=VALUE", or NULL for a grant of another kind. */
+static const char *grant_tail(const char *text, const struct grant_kind *kind)
+{
+	size_t n = strlen(kind->name);
+
+	return strcspn(text, "=") == n && has_prefix(text, kind->name) ? text + n : NULL;
+}
+
+bool grants_have(const struct access_token_spec *spec, enum grant g)
+{
+	STRS_EACH (text, &spec->grants)
+		if (grant_tail(text, &kinds[g]))
+			return true;
+	return false;
+}
+
+/* A later version may have stored a form that this one does not know. It covers nothing. */
+bool grants_cover(const struct access_token_spec *spec, enum grant g, const char *value)
+{
+	const struct syntax *s = kinds[g].syntax;
+
+	STRS_EACH (text, &spec->grants) {
+		const char *tail = grant_tail(text, &kinds[g]);
+
+		if (tail && !s && !*tail)
+			return true;
+		if (tail && s && *tail && value && s->is_valid(tail + 1) &&
+		    s->covers(tail + 1, value))
+			return true;
+	}
+	return false;
+}
+
+/* ---- Validation ---- */
+
+static int grant_unknown(const char *text, struct err *e)
+{
+	auto_buf names = BUF_INIT(ERR_MSG_MAX);
+
+	for (size_t i = 0; i < GRANT_MAX; i++)
+		(void)buf_addf(&names, "%s%s", i ? ", " : "", kinds[i].name);
+	return err_set(e, -EINVAL, "unknown grant \"%.80s\": use one of %s", text,
+		       buf_text(&names));
+}
+
+static int grant_check(const char *text, enum access_role role, struct err *e)
+{
+	if (strlen(text) > LIMIT_GRANT_TEXT)
+		return err_set(e, -EINVAL, "invalid grant \"%.80s...\": it is longer than %u bytes",
+			       text, LIMIT_GRANT_TEXT);
+	for (const struct grant_kind *k = kinds; k < kinds + GRANT_MAX; k++) {
+		const char *tail = grant_tail(text, k);
+
+		if (!tail)
+			continue;
+		if (role == ACCESS_READ && !k->shares)
+			return err_set(e, -EINVAL, "the grant %s needs the role deploy", k->name);
+		if (!k->syntax && *tail)
+			return err_set(e, -EINVAL, "invalid grant \"%.80s\": %s takes no value",
+				       text, k->name);
+		if (k->syntax && (!*tail || !k->syntax->is_valid(tail + 1)))
+			return err_set(e, -EINVAL,
+				       "invalid grant \"%.80s\": %s= must be followed by %s", text,
+				       k->name, k->syntax->form);
+		return 0;
+	}
+	return grant_unknown(text, e);
+}
+
+/* The name must leave room for "_" and one more character in the names of its objects. */
+static int stack_check(const char *name, struct err *e)
+{
+	if (consists_of(name, ALNUM "_.-") && strchr(ALNUM, name[0]) &&
+	    strlen(name) <= NAME_MAX_LEN - 2)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "invalid stack name \"%.80s\": use at most %d letters, digits, '_', '.' and "
+		       "'-', starting with a letter or digit",
+		       name, NAME_MAX_LEN - 2);
+}
+
+int grants_check(const struct access_token_spec *spec, struct err *e)
+{
+	if (spec->role == ACCESS_ADMIN && (spec->stacks.n || spec->grants.n))
+		return err_set(e, -EINVAL,
+			       "an admin token cannot have stacks or grants: use the role deploy");
+	if (spec->role == ACCESS_DEPLOY && !spec->stacks.n)
+		return err_set(e, -EINVAL,
+			       "a deploy token needs at least one stack: name it with --stack");
+	if (spec->grants.n && !spec->stacks.n)
+		return err_set(
+			e, -EINVAL,
+			"grants apply only to a token that is limited to stacks: add --stack");
+	if (spec->stacks.n > LIMIT_SCOPE_STACKS || spec->grants.n > LIMIT_SCOPE_GRANTS)
+		return err_set(e, -EINVAL, "a token can have at most %u stacks and %u grants",
+			       LIMIT_SCOPE_STACKS, LIMIT_SCOPE_GRANTS);
+	STRS_EACH (name, &spec->stacks)
+		if (stack_check(name, e) < 0)
+			return -EINVAL;
+	STRS_EACH (text, &spec->grants)
+		if (grant_check(text, spec->role, e) < 0)
+			return -EINVAL;
+	return 0;
+}
