@@ -100,7 +100,7 @@ ROOMS = {
         "share": ["store"],
         "netmap": ["store", "world"],
         "ca": ["store", "member"],
-        "session": ["store", "world", "raft", "rules", "control", "member", "share", "netmap", "ca"],
+        "session": ["store", "world", "raft", "rules", "access", "control", "member", "share", "netmap", "ca"],
         ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "session"],
     },
     "runtime/container": {
