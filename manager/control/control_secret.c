@@ -10,6 +10,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/secret.h"
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/control/control.h"
 
 static bool secret_name_is_valid(const char *name)
@@ -259,7 +260,8 @@ int control_secret_remove(struct control *c, const struct control_request *r, st
 	store_walk_kind(&w, c->view, KIND_SERVICE);
 	while ((s = store_walk_next(&w)))
 		if (secret_service_uses(c->view, s, o))
-			(void)buf_addf(&users, "%s%s", n++ ? ", " : "", s->spec.name);
+			(void)buf_addf(&users, "%s%s", n++ ? ", " : "",
+				       access_name(c->token, c->view, &s->o));
 	if (n)
 		return err_set(e, -EINVAL,
 			       "rpc error: code = InvalidArgument desc = %s '%s' is in use by the "
