@@ -3,8 +3,10 @@
  */
 #include "cli/call.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/http/http_client_dial.h"
 #include "base/http/http_url.h"
 #include "base/limits/daemon.h"
@@ -39,6 +41,24 @@ void path_query(struct buf *b, const char *name, const char *value)
 {
 	buf_addf(b, "%c%s=", strchr(buf_text(b), '?') ? '&' : '?', name);
 	(void)http_url_encode(b, value);
+}
+
+int path_time(struct buf *path, const struct flags *f, const char *name, struct err *e)
+{
+	const char *text = flag_text(f, name);
+	auto_free char *stamp = NULL;
+	int64_t at;
+
+	if (!text)
+		return 0;
+	if (time_parse_query(text, clock_wall_ns(), &at) < 0)
+		return err_set(e, -EINVAL,
+			       "invalid value for --%s: %s; it must be a time like "
+			       "2026-01-02T13:23:37Z, seconds since 1970 or a duration like 42m",
+			       name, text);
+	stamp = xasprintf("%" PRId64 ".%09" PRId64, at / 1000000000, at % 1000000000);
+	path_query(path, name, stamp);
+	return 0;
 }
 
 static void filter_put(json_t *filters, const char *key, const char *value)
@@ -83,6 +103,8 @@ int path_filters(struct buf *b, const struct strs *filters, const char *key, con
 static int status_code(int status)
 {
 	switch (status) {
+	case 403:
+		return -EPERM;
 	case 404:
 		return -ENOENT;
 	case 409:
@@ -189,17 +211,41 @@ int call_body(const struct table *t, const void *obj, struct buf *ret, struct er
 		       LIMIT_JSON_BODY);
 }
 
+int call_answer_json(struct http_answer *a, size_t flags, json_t **ret, struct err *e)
+{
+	json_error_t why;
+
+	*ret = json_loadb(buf_text(&a->body), a->body.len, flags, &why);
+	a->body.secret = true; /* it may hold a token or a key */
+	http_answer_done(a);
+	return *ret ? 0 : err_set(e, -EBADMSG, "cannot parse the daemon's response: %s", why.text);
+}
+
 int call_json(struct cli *c, const char *path, size_t flags, json_t **ret, struct err *e)
 {
 	struct http_answer answer;
-	json_error_t why;
 	int rc = call_send(c, "GET", path, NULL, &answer, e);
 
-	if (rc < 0)
-		return rc;
-	*ret = json_loadb(buf_text(&answer.body), answer.body.len, flags, &why);
-	http_answer_done(&answer);
-	return *ret ? 0 : err_set(e, -EBADMSG, "cannot parse the daemon's response: %s", why.text);
+	return rc < 0 ? rc : call_answer_json(&answer, flags, ret, e);
+}
+
+static int json_append(const char *p, size_t n, void *to)
+{
+	return buf_add(to, p, n) < 0 ? -1 : 0;
+}
+
+int call_post_json(struct cli *c, const char *path, const json_t *body, json_t **ret, struct err *e)
+{
+	auto_buf text = BUF_SECRET(LIMIT_JSON_BODY);
+	struct http_answer answer;
+	int rc;
+
+	if (json_dump_callback(body, json_append, &text, JSON_COMPACT) < 0)
+		return err_set(e, -EINVAL, "the request is too large, or is not valid UTF-8");
+	if (!ret)
+		return call_do(c, "POST", path, &text, e);
+	rc = call_send(c, "POST", path, &text, &answer, e);
+	return rc < 0 ? rc : call_answer_json(&answer, JSON_DECODE_ANY, ret, e);
 }
 
 int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_t, void *),

@@ -20,6 +20,8 @@
 void path_add(struct buf *b, const char *pattern, ...);
 /* Appends "?name=value" or "&name=value", with the value URL-encoded. */
 void path_query(struct buf *b, const char *name, const char *value);
+/* Appends a time flag as a Unix timestamp. A duration means that long ago on this host's clock. */
+int path_time(struct buf *path, const struct flags *f, const char *name, struct err *e);
 /*
  * Appends the query parameter filters={...}, built from the "key=value" strings in `filters` and,
  * unless `key` is NULL, one extra pair. Returns -EINVAL if a string has no '='.
@@ -30,8 +32,8 @@ int path_filters(struct buf *b, const struct strs *filters, const char *key, con
 /*
  * Sends a request and buffers the response. On success, free `ret` with http_answer_done().
  *
- * A status of 400 or above becomes the error "Error response from daemon: ...", with -ENOENT for
- * 404, -EEXIST for 409, -ENOSYS for 501, -EAGAIN for 503 and -EREMOTEIO otherwise.
+ * A status of 400 or above becomes the error "Error response from daemon: ...", with -EPERM for
+ * 403, -ENOENT for 404, -EEXIST for 409, -ENOSYS for 501, -EAGAIN for 503 and -EREMOTEIO otherwise.
  */
 int call_send(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      struct http_answer *ret, struct err *e);
@@ -45,6 +47,11 @@ int call_read(struct cli *c, const char *method, const char *path, const struct 
 int call_get(struct cli *c, const char *path, const struct table *t, void *ret, struct err *e);
 /* GETs `path` and parses it with the given jansson flags. Release `*ret` with json_decref(). */
 int call_json(struct cli *c, const char *path, size_t flags, json_t **ret, struct err *e);
+/* Parses a response as call_json() does, and then wipes and releases it. */
+int call_answer_json(struct http_answer *a, size_t flags, json_t **ret, struct err *e);
+/* POSTs `body` and wipes its text. Unless `ret` is NULL, parses the response into `*ret`. */
+int call_post_json(struct cli *c, const char *path, const json_t *body, json_t **ret,
+		   struct err *e);
 /* GETs `path` and passes the body to `sink` as it arrives. Fails like call_send(). */
 int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_t, void *),
 		void *data, struct err *e);

@@ -201,3 +201,23 @@ char *text_plain_lines(const char *text)
 {
 	return text_escaped(text, "", "\n\t");
 }
+
+char *text_field_next(char **at)
+{
+	char *start = *at, *to = *at, *from = *at;
+	bool quoted = false;
+
+	if (!start || !*start)
+		return NULL;
+	for (; *from && (quoted || *from != ','); from++) {
+		if (*from != '"')
+			*to++ = *from;
+		else if (quoted && from[1] == '"') /* a doubled quote is a literal quote */
+			*to++ = *from++;
+		else
+			quoted = !quoted;
+	}
+	*at = *from ? from + 1 : from;
+	*to = '\0';
+	return start;
+}

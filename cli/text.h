@@ -48,3 +48,8 @@ char *text_plain_lines(const char *text);
  * caller frees the result.
  */
 char *id_short(const char *id, bool whole);
+/*
+ * Splits the next comma-separated field off `*at`, in place. Returns NULL at the end. A quoted
+ * field may contain commas, as in "volume-opt=o=ro,soft".
+ */
+char *text_field_next(char **at);

@@ -3,6 +3,8 @@
  */
 #include "cli/views.h"
 
+#include <string.h>
+
 #define VIEW_LIST_DEFINE(tag)                                           \
 	static const struct field list_##tag##_fields[] = {             \
 		FIELD_LIST(struct list_##tag, 0, list, "list", 0, tag), \
@@ -139,9 +141,35 @@ static const struct field id_view_fields[] = {
 #undef T
 TABLE_DEFINE(id_view, id_view_fields);
 
+static const struct field swarm_view_fields[] = {
+	FIELD_OBJ(struct swarm_view, 0, tls, "TLSInfo", 0, tls_info),
+	FIELD_BOOL(struct swarm_view, 0, rotating, "RootRotationInProgress", 0),
+};
+TABLE_DEFINE(swarm_view, swarm_view_fields);
+
 static const struct field info_swarm_fields[] = {
-	FIELD_STR(struct info_swarm, 0, node, "NodeID", 0)};
+	FIELD_STR(struct info_swarm, 0, node, "NodeID", 0),
+	FIELD_OBJ(struct info_swarm, 0, cluster, "Cluster", 0, swarm_view),
+};
 static TABLE_DEFINE(info_swarm, info_swarm_fields);
 static const struct field info_view_fields[] = {
 	FIELD_OBJ(struct info_view, 0, swarm, "Swarm", 0, info_swarm)};
 TABLE_DEFINE(info_view, info_view_fields);
+
+json_t *view_at(const json_t *v, const char *path)
+{
+	size_t n = strcspn(path, ".");
+	json_t *value = json_object_getn(v, path, n);
+
+	return path[n] ? view_at(value, path + n + 1) : value;
+}
+
+const char *view_text(const json_t *v, const char *path)
+{
+	return str_or_empty(json_string_value(view_at(v, path)));
+}
+
+int64_t view_number(const json_t *v, const char *path)
+{
+	return json_integer_value(view_at(v, path));
+}

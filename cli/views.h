@@ -124,11 +124,24 @@ struct id_view {
 };
 extern const struct table id_view_table;
 
-/* The daemon's node ID, from GET /info. */
+/* The swarm's trust root and issuer, from GET /swarm or a manager's GET /info. */
+struct swarm_view {
+	struct tls_info tls;
+	bool rotating;
+};
+extern const struct table swarm_view_table;
+
+/* The daemon's node, from GET /info. */
 struct info_swarm {
 	char *node;
+	struct swarm_view cluster;
 };
 struct info_view {
 	struct info_swarm swarm;
 };
 extern const struct table info_view_table;
+
+/* These look up a dotted path such as "Spec.Name" in JSON. A missing value is NULL, "" or 0. */
+json_t *view_at(const json_t *v, const char *path);
+const char *view_text(const json_t *v, const char *path);
+int64_t view_number(const json_t *v, const char *path);

@@ -28,25 +28,6 @@ static const struct field shown_fields[] = {
 	FIELD_OBJ(struct shown_view, 0, config, "Config", 0, tty_view)};
 static TABLE_DEFINE(shown_view, shown_fields);
 
-/* Appends a time flag as a Unix timestamp. A duration means that long ago on this host's clock. */
-static int query_time(struct buf *path, const struct flags *f, const char *name, struct err *e)
-{
-	const char *text = flag_text(f, name);
-	auto_free char *stamp = NULL;
-	int64_t at;
-
-	if (!text)
-		return 0;
-	if (time_parse_query(text, clock_wall_ns(), &at) < 0)
-		return err_set(e, -EINVAL,
-			       "invalid value for --%s: %s; it must be a time like "
-			       "2026-01-02T13:23:37Z, seconds since 1970 or a duration like 42m",
-			       name, text);
-	stamp = xasprintf("%" PRId64 ".%09" PRId64, at / 1000000000, at % 1000000000);
-	path_query(path, name, stamp);
-	return 0;
-}
-
 /* logs */
 
 struct log_sink {
@@ -69,9 +50,9 @@ int logs_query(struct buf *path, const struct flags *f, struct err *e)
 		path_query(path, "timestamps", "1");
 	if (flag_is_set(f, "tail"))
 		path_query(path, "tail", flag_text(f, "tail"));
-	if (query_time(path, f, "since", e) < 0)
+	if (path_time(path, f, "since", e) < 0)
 		return e->code;
-	return query_time(path, f, "until", e);
+	return path_time(path, f, "until", e);
 }
 
 static int logs_path(struct buf *path, const struct flags *f, const char *id, struct err *e)
@@ -195,9 +176,9 @@ int cli_events(struct cli *c, const struct flags *f)
 	if (sink.format && strcmp(sink.format, "json") == 0)
 		sink.format = "{{json .}}";
 	path_add(&path, "/events");
-	rc = query_time(&path, f, "since", &e);
+	rc = path_time(&path, f, "since", &e);
 	if (rc == 0)
-		rc = query_time(&path, f, "until", &e);
+		rc = path_time(&path, f, "until", &e);
 	if (rc == 0)
 		rc = path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e);
 	if (rc == 0)

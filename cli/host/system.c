@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/text.h"
+#include "cli/views.h"
 
 /* GETs the API path `name`. Release `*ret` with json_decref(). */
 static int get_json(struct cli *c, const char *name, json_t **ret, struct err *e)
@@ -31,28 +32,6 @@ static int print_formatted(struct cli *c, const json_t *v, const char *format)
 	return 0;
 }
 
-static const json_t *system_at(const json_t *v, const char *path)
-{
-	auto_free char *copy = xstrdup(path);
-	char *save = NULL;
-
-	for (char *name = strtok_r(copy, ".", &save); name; name = strtok_r(NULL, ".", &save))
-		v = json_object_get(v, name);
-	return v;
-}
-
-static const char *system_text_at(const json_t *v, const char *path)
-{
-	const char *text = json_string_value(system_at(v, path));
-
-	return str_or_empty(text);
-}
-
-static int64_t number_at(const json_t *v, const char *path)
-{
-	return json_integer_value(system_at(v, path));
-}
-
 /* version */
 
 static void print_server(struct cli *c, const json_t *s)
@@ -66,14 +45,13 @@ static void print_server(struct cli *c, const json_t *s)
 		      "  API version:      %s (minimum version %s)\n"
 		      "  OS/Arch:          %s/%s\n"
 		      "  Kernel:           %s\n",
-		      system_text_at(s, "Version"), system_text_at(s, "ApiVersion"),
-		      system_text_at(s, "MinAPIVersion"), system_text_at(s, "Os"),
-		      system_text_at(s, "Arch"), system_text_at(s, "KernelVersion"));
-	json_array_foreach (system_at(s, "Components"), i, part)
-		if (strcmp(system_text_at(part, "Name"), "Engine") != 0)
+		      view_text(s, "Version"), view_text(s, "ApiVersion"),
+		      view_text(s, "MinAPIVersion"), view_text(s, "Os"), view_text(s, "Arch"),
+		      view_text(s, "KernelVersion"));
+	json_array_foreach (view_at(s, "Components"), i, part)
+		if (strcmp(view_text(part, "Name"), "Engine") != 0)
 			(void)fprintf(c->out, " %s:\n  Version:          %s\n",
-				      system_text_at(part, "Name"),
-				      system_text_at(part, "Version"));
+				      view_text(part, "Name"), view_text(part, "Version"));
 }
 
 int cli_version(struct cli *c, const struct flags *f)
@@ -104,29 +82,56 @@ int cli_version(struct cli *c, const struct flags *f)
 
 /* info */
 
+/* Prints the settings for certificates and keys. */
+static void info_keys(struct cli *c, const json_t *cluster)
+{
+	const json_t *ca = view_at(cluster, "Spec.CAConfig"), *external;
+	char expiry[DURATION_TEXT_MAX];
+	size_t i;
+
+	duration_human(view_number(ca, "NodeCertExpiry"), expiry);
+	(void)fprintf(c->out,
+		      "  CA Configuration:\n   Expiry Duration: %s\n   Force Rotate: %" PRId64 "\n",
+		      expiry, view_number(ca, "ForceRotate"));
+	json_array_foreach (view_at(ca, "ExternalCAs"), i, external) {
+		auto_free char *line = xasprintf("%s: %s", view_text(external, "Protocol"),
+						 view_text(external, "URL"));
+		auto_free char *plain = text_plain(line, "");
+
+		(void)fprintf(c->out, "%s     %s\n", i ? "" : "   External CAs:\n", plain);
+	}
+	(void)fprintf(c->out, "  Autolock Managers: %s\n  Root Rotation In Progress: %s\n",
+		      json_is_true(view_at(cluster, "Spec.EncryptionConfig.AutoLockManagers"))
+			      ? "true"
+			      : "false",
+		      json_is_true(view_at(cluster, "RootRotationInProgress")) ? "true" : "false");
+}
+
 static void info_swarm(struct cli *c, const json_t *s)
 {
-	(void)fprintf(c->out, " Swarm: %s\n", system_text_at(s, "LocalNodeState"));
-	if (!*system_text_at(s, "NodeID"))
+	(void)fprintf(c->out, " Swarm: %s\n", view_text(s, "LocalNodeState"));
+	if (!*view_text(s, "NodeID"))
 		return;
-	(void)fprintf(c->out, "  NodeID: %s\n", system_text_at(s, "NodeID"));
-	if (*system_text_at(s, "Error"))
-		(void)fprintf(c->out, "  Error: %s\n", system_text_at(s, "Error"));
+	(void)fprintf(c->out, "  NodeID: %s\n", view_text(s, "NodeID"));
+	if (*view_text(s, "Error"))
+		(void)fprintf(c->out, "  Error: %s\n", view_text(s, "Error"));
 	(void)fprintf(c->out, "  Is Manager: %s\n",
-		      json_is_true(system_at(s, "ControlAvailable")) ? "true" : "false");
-	if (json_is_true(system_at(s, "ControlAvailable")))
+		      json_is_true(view_at(s, "ControlAvailable")) ? "true" : "false");
+	if (json_is_true(view_at(s, "ControlAvailable")))
 		(void)fprintf(c->out,
 			      "  ClusterID: %s\n  Managers: %" PRId64 "\n  Nodes: %" PRId64 "\n",
-			      system_text_at(s, "Cluster.ID"), number_at(s, "Managers"),
-			      number_at(s, "Nodes"));
-	(void)fprintf(c->out, "  Node Address: %s\n", system_text_at(s, "NodeAddr"));
-	if (json_array_size(system_at(s, "RemoteManagers"))) {
+			      view_text(s, "Cluster.ID"), view_number(s, "Managers"),
+			      view_number(s, "Nodes"));
+	if (view_at(s, "Cluster.Spec"))
+		info_keys(c, view_at(s, "Cluster"));
+	(void)fprintf(c->out, "  Node Address: %s\n", view_text(s, "NodeAddr"));
+	if (json_array_size(view_at(s, "RemoteManagers"))) {
 		const json_t *manager;
 		size_t i;
 
 		(void)fprintf(c->out, "  Manager Addresses:\n");
-		json_array_foreach (system_at(s, "RemoteManagers"), i, manager)
-			(void)fprintf(c->out, "   %s\n", system_text_at(manager, "Addr"));
+		json_array_foreach (view_at(s, "RemoteManagers"), i, manager)
+			(void)fprintf(c->out, "   %s\n", view_text(manager, "Addr"));
 	}
 }
 
@@ -140,30 +145,30 @@ static void info_print(struct cli *c, const json_t *i)
 	(void)fprintf(c->out,
 		      " Containers: %" PRId64 "\n  Running: %" PRId64 "\n  Paused: %" PRId64
 		      "\n  Stopped: %" PRId64 "\n Images: %" PRId64 "\n",
-		      number_at(i, "Containers"), number_at(i, "ContainersRunning"),
-		      number_at(i, "ContainersPaused"), number_at(i, "ContainersStopped"),
-		      number_at(i, "Images"));
+		      view_number(i, "Containers"), view_number(i, "ContainersRunning"),
+		      view_number(i, "ContainersPaused"), view_number(i, "ContainersStopped"),
+		      view_number(i, "Images"));
 	(void)fprintf(c->out,
 		      " Server Version: %s\n Storage Driver: %s\n Logging Driver: %s\n"
 		      " Cgroup Driver: %s\n Cgroup Version: %s\n",
-		      system_text_at(i, "ServerVersion"), system_text_at(i, "Driver"),
-		      system_text_at(i, "LoggingDriver"), system_text_at(i, "CgroupDriver"),
-		      system_text_at(i, "CgroupVersion"));
-	info_swarm(c, system_at(i, "Swarm"));
-	size_binary((double)number_at(i, "MemTotal"), memory);
+		      view_text(i, "ServerVersion"), view_text(i, "Driver"),
+		      view_text(i, "LoggingDriver"), view_text(i, "CgroupDriver"),
+		      view_text(i, "CgroupVersion"));
+	info_swarm(c, view_at(i, "Swarm"));
+	size_binary((double)view_number(i, "MemTotal"), memory);
 	(void)fprintf(c->out,
 		      " Kernel Version: %s\n Operating System: %s\n OSType: %s\n Architecture: %s\n"
 		      " CPUs: %" PRId64 "\n Total Memory: %s\n Name: %s\n ID: %s\n"
 		      " Docker Root Dir: %s\n",
-		      system_text_at(i, "KernelVersion"), system_text_at(i, "OperatingSystem"),
-		      system_text_at(i, "OSType"), system_text_at(i, "Architecture"),
-		      number_at(i, "NCPU"), memory, system_text_at(i, "Name"),
-		      system_text_at(i, "ID"), system_text_at(i, "DockerRootDir"));
-	if (json_array_size(system_at(i, "Labels")))
+		      view_text(i, "KernelVersion"), view_text(i, "OperatingSystem"),
+		      view_text(i, "OSType"), view_text(i, "Architecture"), view_number(i, "NCPU"),
+		      memory, view_text(i, "Name"), view_text(i, "ID"),
+		      view_text(i, "DockerRootDir"));
+	if (json_array_size(view_at(i, "Labels")))
 		(void)fprintf(c->out, " Labels:\n");
-	json_array_foreach (system_at(i, "Labels"), n, item)
+	json_array_foreach (view_at(i, "Labels"), n, item)
 		(void)fprintf(c->out, "  %s\n", json_string_value(item));
-	json_array_foreach (system_at(i, "Warnings"), n, item)
+	json_array_foreach (view_at(i, "Warnings"), n, item)
 		(void)fprintf(c->err, "%s\n", json_string_value(item));
 }
 

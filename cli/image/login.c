@@ -1,9 +1,7 @@
 /*
  * `login` and `logout`.
  */
-#include <signal.h>
 #include <string.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include "base/limits/daemon.h"
@@ -11,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "cli/prompt.h"
 
 struct login_body {
 	char *username;
@@ -55,50 +54,6 @@ static char *server_of(const struct flags *f)
 
 /* ---- Prompting ---- */
 
-static struct termios before_prompt;
-
-static void on_interrupt(int number)
-{
-	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before_prompt);
-	_exit(128 + number);
-}
-
-/* Reads one line of standard input, or all of it, without the final line ending. */
-static char *input_read(bool whole)
-{
-	struct buf line = BUF_SECRET(LIMIT_FILE_SMALL);
-	char c;
-
-	while (read(STDIN_FILENO, &c, 1) == 1 && (whole || c != '\n'))
-		(void)buf_addc(&line, c);
-	if (line.len && line.p[line.len - 1] == '\n')
-		buf_cut(&line, line.len - 1);
-	if (line.len && line.p[line.len - 1] == '\r')
-		buf_cut(&line, line.len - 1);
-	return buf_take(&line);
-}
-
-/* Prompts for a password with echo turned off. */
-static char *password_prompt(struct cli *c)
-{
-	struct sigaction action = {.sa_handler = on_interrupt}, before;
-	struct termios quiet;
-	char *ret;
-
-	(void)tcgetattr(STDIN_FILENO, &before_prompt);
-	quiet = before_prompt;
-	quiet.c_lflag &= ~(tcflag_t)ECHO;
-	(void)sigaction(SIGINT, &action, &before);
-	(void)tcsetattr(STDIN_FILENO, TCSANOW, &quiet);
-	(void)fputs("Password: ", c->out);
-	(void)fflush(c->out);
-	ret = input_read(false);
-	(void)fputc('\n', c->out);
-	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before_prompt);
-	(void)sigaction(SIGINT, &before, NULL);
-	return ret;
-}
-
 static int prompt(struct cli *c, struct credentials *ret, struct err *e)
 {
 	if (!isatty(STDIN_FILENO))
@@ -108,11 +63,11 @@ static int prompt(struct cli *c, struct credentials *ret, struct err *e)
 	if (!ret->username) {
 		(void)fputs("Username: ", c->out);
 		(void)fflush(c->out);
-		ret->username = input_read(false);
+		ret->username = prompt_read(false);
 	}
 	if (!*ret->username)
 		return err_set(e, -EINVAL, "Error: Non-null Username Required");
-	ret->password = password_prompt(c);
+	ret->password = prompt_hidden(c, "Password: ");
 	return *ret->password ? 0 : err_set(e, -EINVAL, "Error: Password Required");
 }
 
@@ -121,7 +76,7 @@ static int password_from_input(struct credentials *ret, struct err *e)
 {
 	if (!ret->username)
 		return err_set(e, -EINVAL, "Must provide --username with --password-stdin");
-	ret->password = input_read(true);
+	ret->password = prompt_read(true);
 	return *ret->password ? 0 : err_set(e, -EINVAL, "the password on standard input is empty");
 }
 

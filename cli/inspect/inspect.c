@@ -29,6 +29,7 @@ static const struct kind kinds[] = {
 	{"node", "/nodes/%"},
 	{"secret", "/secrets/%"},
 	{"config", "/configs/%"},
+	{"token", "/tokens/%"},
 };
 
 /* Fetches an object. `more` adds a container's sizes or a network's services. */
@@ -52,7 +53,8 @@ static int inspect_get(struct cli *c, const struct kind *k, const char *name, bo
 
 /*
  * Tries each kind until one has an object of that name. Without --type, 503 and 501 count as "not
- * found", because a node outside a swarm refuses requests for swarm objects.
+ * found", because a node outside a swarm refuses requests for swarm objects. So does 403, because a
+ * token may see only some kinds.
  */
 static int inspect_find(struct cli *c, const char *type, const char *name, bool more, json_t **ret,
 			struct err *e)
@@ -66,7 +68,8 @@ static int inspect_find(struct cli *c, const char *type, const char *name, bool 
 			return 0;
 		if (type)
 			return err_set(e, last.code, "%s", last.msg);
-		if (last.code != -ENOENT && last.code != -EAGAIN && last.code != -ENOSYS)
+		if (last.code != -ENOENT && last.code != -EAGAIN && last.code != -ENOSYS &&
+		    last.code != -EPERM)
 			return err_set(e, last.code, "%s", last.msg);
 	}
 	return err_set(e, -ENOENT, "Error: No such object: %s", name);
@@ -283,6 +286,11 @@ int cli_node_inspect(struct cli *c, const struct flags *f)
 int cli_secret_inspect(struct cli *c, const struct flags *f)
 {
 	return inspect_or_show(c, f, "secret", secret_show);
+}
+
+int cli_token_inspect(struct cli *c, const struct flags *f)
+{
+	return inspect(c, f, "token");
 }
 
 int cli_config_inspect(struct cli *c, const struct flags *f)

@@ -37,11 +37,14 @@ static const struct flag task_flags[] = {
 	FILTER, FORMAT, QUIET, NO_TRUNC, {"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"}};
 
 /* clang-format off */
+#define CA_FLAGS \
+	{"external-ca", 0, FLAG_LIST, \
+	 "Certificate signing endpoint (protocol=cfssl,url=URL[,cacert=FILE])"}, \
+	{"cert-expiry", 0, FLAG_DURATION, "Validity period for node certificates"}
 /* The flags that `swarm init` and `swarm update` share. */
 #define SWARM_FLAGS \
-	{"external-ca", 0, FLAG_ABSENT, "the swarm always issues its own certificates"}, \
-	{"autolock", 0, FLAG_BOOL, REFUSED("managers cannot be locked")}, \
-	{"cert-expiry", 0, FLAG_DURATION, "Validity period for node certificates"}, \
+	CA_FLAGS, \
+	{"autolock", 0, FLAG_BOOL, "Require an unlock key to start a stopped manager"}, \
 	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
 	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
 	{"snapshot-interval", 0, FLAG_UINT, \
@@ -100,6 +103,38 @@ static const struct flag restore_flags[] = {
 static const struct flag join_token_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display token"},
 	{"rotate", 0, FLAG_BOOL, "Rotate join token"},
+};
+static const struct flag unlock_key_flags[] = {
+	{"quiet", 'q', FLAG_BOOL, "Only display the key"},
+	{"rotate", 0, FLAG_BOOL, "Rotate unlock key"},
+};
+static const struct flag ca_flags[] = {
+	CA_FLAGS,
+	{"ca-cert", 0, FLAG_STRING, "PEM file with the root certificate to rotate to"},
+	{"ca-key", 0, FLAG_STRING, "PEM file with the key of that certificate"},
+	{"detach", 'd', FLAG_BOOL,
+	 "Exit immediately instead of waiting for the rotation to finish"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"rotate", 0, FLAG_BOOL, "Rotate the root CA, to a new one unless --ca-cert is given"},
+};
+static const struct flag token_create_flags[] = {
+	{"cert-dir", 0, FLAG_STRING,
+	 "Also write ca.pem, cert.pem and key.pem to this directory, for DOCKER_CERT_PATH"},
+	{"expires", 0, FLAG_STRING, "Lifetime of the token, such as 90d or 12h (default never)"},
+	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
+	{"role", 0, FLAG_STRING, "Role of the token (read, deploy, admin)"},
+	{"stack", 0, FLAG_LIST, "Limit the token to this stack"},
+};
+static const struct flag token_inspect_flags[] = {FORMAT_F};
+static const struct flag token_ls_flags[] = {FORMAT, QUIET};
+static const struct flag audit_flags[] = {
+	{"filter", 'f', FLAG_FILTER,
+	 "Filter by caller, operation, object, node or result (NAME=VALUE)"},
+	FORMAT,
+	NO_TRUNC,
+	{"since", 0, FLAG_STRING, "Show records since a timestamp or relative time (e.g. 42m)"},
+	{"tail", 'n', FLAG_STRING, "Number of records to show from the end (default all)"},
+	{"until", 0, FLAG_STRING, "Show records before a timestamp or relative time (e.g. 42m)"},
 };
 
 /* clang-format off */
@@ -343,6 +378,9 @@ static const struct flag stack_rm_flags[] = {
 
 /* clang-format off */
 static const struct command commands[] = {
+	{"audit", NULL, "[OPTIONS]", "Show the swarm's log of writes and refused requests",
+	 cli_audit, F(audit_flags), 0, 0, false},
+
 	{"config create", NULL, "[OPTIONS] CONFIG file|-", "Create a config from a file or STDIN as content",
 	 cli_config_create, F(config_create_flags), 2, 2, false},
 	{"config inspect", NULL, "[OPTIONS] CONFIG [CONFIG...]",
@@ -428,6 +466,8 @@ static const struct command commands[] = {
 
 	{"swarm backup", NULL, "[OPTIONS] FILE", "Write an encrypted backup of the swarm's state to a file",
 	 cli_swarm_backup, F(backup_flags), 1, 1, false},
+	{"swarm ca", NULL, "[OPTIONS]", "Display and rotate the root CA",
+	 cli_swarm_ca, F(ca_flags), 0, 0, false},
 	{"swarm init", NULL, "[OPTIONS]", "Initialize a swarm",
 	 cli_swarm_init, F(init_flags), 0, 0, false},
 	{"swarm join", NULL, "[OPTIONS] HOST:PORT", "Join a swarm as a node and/or manager",
@@ -441,6 +481,10 @@ static const struct command commands[] = {
 	 F(recover_flags), 0, 0, false},
 	{"swarm restore", NULL, "[OPTIONS] FILE", "Restore a swarm from a backup on this node",
 	 cli_swarm_restore, F(restore_flags), 1, 1, false},
+	{"swarm unlock", NULL, "", "Unlock a manager with the key from the terminal or STDIN",
+	 cli_swarm_unlock, NO_FLAGS, 0, 0, false},
+	{"swarm unlock-key", NULL, "[OPTIONS]", "Manage the unlock key",
+	 cli_swarm_unlock_key, F(unlock_key_flags), 0, 0, false},
 	{"swarm update", NULL, "[OPTIONS]", "Update the swarm",
 	 cli_swarm_update, F(swarm_update_flags), 0, 0, false},
 
@@ -448,6 +492,20 @@ static const struct command commands[] = {
 	 "Execute a command in a running task, on any node", cli_task_exec, F(exec_flags), 2, -1, true},
 	{"task logs", NULL, "[OPTIONS] TASK", "Fetch the logs of a task",
 	 cli_task_logs, F(service_logs_flags), 1, 1, false},
+
+	{"token ca", NULL, "", "Print the certificates with which clients verify the API",
+	 cli_token_ca, NO_FLAGS, 0, 0, false},
+	{"token cert", NULL, "TOKEN DIRECTORY", "Write a client certificate for a token to a directory",
+	 cli_token_cert, NO_FLAGS, 2, 2, false},
+	{"token create", NULL, "[OPTIONS] NAME", "Create an API token and print it",
+	 cli_token_create, F(token_create_flags), 1, 1, false},
+	{"token inspect", NULL, "[OPTIONS] TOKEN [TOKEN...]",
+	 "Display detailed information on one or more API tokens",
+	 cli_token_inspect, F(token_inspect_flags), 1, -1, false},
+	{"token ls", "token list", "[OPTIONS]", "List API tokens",
+	 cli_token_ls, F(token_ls_flags), 0, 0, false},
+	{"token rm", "token remove", "TOKEN [TOKEN...]", "Revoke one or more API tokens",
+	 cli_token_rm, NO_FLAGS, 1, -1, false},
 
 	{"watch", NULL, "[OPTIONS]", "Stream changes to the swarm's state as JSON lines",
 	 cli_watch, F(watch_flags), 0, 0, false},

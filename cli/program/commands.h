@@ -47,7 +47,7 @@
 
 /*
  * The help text of a flag that is parsed and sent, but that the daemon refuses. Unlike FLAG_ABSENT,
- * it leaves the decision to the daemon and lets harmless values such as --autolock=false pass.
+ * it leaves the decision to the daemon and lets harmless values such as --privileged=false pass.
  */
 #define REFUSED(why) "Not supported: " why
 

@@ -29,6 +29,7 @@ const struct command_group cli_groups[] = {
 	{"stack", "Manage Swarm stacks", true},
 	{"swarm", "Manage Swarm", true},
 	{"task", "Manage Swarm tasks on any node", true},
+	{"token", "Manage API tokens", true},
 	{NULL, NULL, false},
 };
 
@@ -129,9 +130,6 @@ const struct unsupported_command cli_unsupported_commands[] = {
 	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
 	{"manifest, trust", "use a tool such as skopeo or cosign"},
 	{"context", "select the daemon with 'shoal -H ADDRESS', SHOAL_HOST or DOCKER_HOST"},
-	{"swarm ca", "the root certificate cannot be rotated yet"},
-	{"swarm unlock, swarm unlock-key", "managers cannot be locked yet; their data is encrypted "
-					   "with a key that is stored on the same disk"},
 	{"volume update", "it applies only to cluster volumes, which Shoal does not have"},
 	{"plugin",
 	 "managed plugins are not supported; run a volume plugin as a host service instead"},

@@ -12,30 +12,6 @@
 #include "base/parse.h"
 #include "cli/text.h"
 
-/*
- * Splits the next comma-separated field off `*at`, in place. Returns NULL at the end. A quoted
- * field may contain commas, as in "volume-opt=o=ro,soft".
- */
-static char *field_next(char **at)
-{
-	char *start = *at, *to = *at, *from = *at;
-	bool quoted = false;
-
-	if (!start || !*start)
-		return NULL;
-	for (; *from && (quoted || *from != ','); from++) {
-		if (*from != '"')
-			*to++ = *from;
-		else if (quoted && from[1] == '"') /* a doubled quote is a literal quote */
-			*to++ = *from++;
-		else
-			quoted = !quoted;
-	}
-	*at = *from ? from + 1 : from;
-	*to = '\0';
-	return start;
-}
-
 int each_option(const char *text, int (*take)(const char *, const char *, void *, struct err *),
 		void *data, struct err *e)
 {
@@ -43,7 +19,7 @@ int each_option(const char *text, int (*take)(const char *, const char *, void *
 	char *at = copy;
 	int rc = 0;
 
-	for (char *key; rc == 0 && (key = field_next(&at));) {
+	for (char *key; rc == 0 && (key = text_field_next(&at));) {
 		char *value = strchr(key, '=');
 
 		if (value)

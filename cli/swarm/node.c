@@ -25,12 +25,19 @@ static const struct column columns[] = {
 	{"TLSStatus", "TLS STATUS", false},
 };
 
-static void node_row_fill(json_t *row, const struct node *n, const char *self)
+static const char *node_tls_status(const struct tls_info *node, const struct tls_info *swarm)
+{
+	if (!str_is_set(node->trust_root) || !str_is_set(swarm->trust_root))
+		return "Unknown";
+	return table_equal(&tls_info_table, node, swarm) ? "Ready" : "Needs Rotation";
+}
+
+static void node_row_fill(json_t *row, const struct node *n, const struct info_swarm *self)
 {
 	static const char *const states[] = {"Unknown", "Down", "Ready", "Disconnected"};
 	static const char *const availabilities[] = {"Active", "Pause", "Drain"};
 	static const char *const reached[] = {"Unknown", "Unreachable", "Reachable"};
-	bool here = self && strcmp(self, n->o.id) == 0;
+	bool here = self->node && strcmp(self->node, n->o.id) == 0;
 	const char *status = "";
 
 	if (n->manager)
@@ -43,7 +50,7 @@ static void node_row_fill(json_t *row, const struct node *n, const char *self)
 	cell_text(row, "Availability", availabilities[n->spec.availability]);
 	cell_text(row, "ManagerStatus", status);
 	cell_text(row, "EngineVersion", n->description.engine.version);
-	cell_text(row, "TLSStatus", n->description.tls.trust_root ? "Ready" : "Unknown");
+	cell_text(row, "TLSStatus", node_tls_status(&n->description.tls, &self->cluster.tls));
 }
 
 static int by_hostname(const void *a, const void *b)
@@ -78,7 +85,7 @@ int cli_node_ls(struct cli *c, const struct flags *f)
 		qsort(all.list.v, all.list.n, sizeof *all.list.v, by_hostname);
 	listing_init(&l, columns, ARRAY_LEN(columns), "ID");
 	LIST_EACH (n, &all.list)
-		node_row_fill(listing_row(&l), n, info.swarm.node);
+		node_row_fill(listing_row(&l), n, &info.swarm);
 	status = listing_print(c, &l, f);
 	listing_done(&l);
 	table_done(&list_node_table, &all);

@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/spec/spec_flags.h"
-#include "model/swarm/cluster.h"
-#include "model/swarm/node.h"
+#include "cli/swarm/swarm_spec.h"
+#include "cli/swarm/swarm_unlock.h"
+#include "cli/views.h"
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 
@@ -21,7 +21,7 @@ struct init_body {
 	bool force_new;
 	bool auto_lock;
 	char *availability;
-	struct cluster_spec spec;
+	char *spec; /* JSON */
 };
 #define T struct init_body
 static const struct field init_body_fields[] = {
@@ -34,7 +34,7 @@ static const struct field init_body_fields[] = {
 	FIELD_BOOL(T, 0, force_new, "ForceNewCluster", 0),
 	FIELD_BOOL(T, 0, auto_lock, "AutoLockManagers", 0),
 	FIELD_STR(T, 0, availability, "Availability", 0),
-	FIELD_OBJ(T, 0, spec, "Spec", 0, cluster_spec),
+	FIELD_RAW(T, 0, spec, "Spec", 0),
 };
 #undef T
 static TABLE_DEFINE(init_body, init_body_fields);
@@ -59,34 +59,6 @@ static const struct field join_body_fields[] = {
 #undef T
 static TABLE_DEFINE(join_body, join_body_fields);
 
-/* From GET /swarm: the join tokens, and the version and spec that an update needs. */
-struct swarm_view {
-	struct version version;
-	struct cluster_spec spec;
-	struct join_tokens tokens;
-};
-#define T struct swarm_view
-static const struct field swarm_view_fields[] = {
-	FIELD_OBJ(T, 0, version, "Version", 0, version),
-	FIELD_OBJ(T, 0, spec, "Spec", 0, cluster_spec),
-	FIELD_OBJ(T, 0, tokens, "JoinTokens", 0, join_tokens),
-};
-#undef T
-static TABLE_DEFINE(swarm_view, swarm_view_fields);
-
-/* The daemon's node ID, from GET /info. */
-struct self_view {
-	struct self_swarm {
-		char *node;
-	} swarm;
-};
-static const struct field self_swarm_fields[] = {
-	FIELD_STR(struct self_swarm, 0, node, "NodeID", 0)};
-static TABLE_DEFINE(self_swarm, self_swarm_fields);
-static const struct field self_view_fields[] = {
-	FIELD_OBJ(struct self_view, 0, swarm, "Swarm", 0, self_swarm)};
-static TABLE_DEFINE(self_view, self_view_fields);
-
 static int swarm_get(struct cli *c, const char *pattern, const char *id, const struct table *t,
 		     void *ret, struct err *e)
 {
@@ -110,9 +82,9 @@ static int swarm_post(struct cli *c, const char *name, const struct table *t, co
 /* Prints "To add a worker to this swarm, ..." with this manager's address. */
 static int print_how_to_join(struct cli *c, const char *role, const char *token, struct err *e)
 {
-	struct self_view self = {0};
+	struct info_view self = {0};
 	struct node node = {0};
-	int rc = swarm_get(c, "/info", NULL, &self_view_table, &self, e);
+	int rc = swarm_get(c, "/info", NULL, &info_view_table, &self, e);
 
 	if (rc == 0)
 		rc = swarm_get(c, "/nodes/%", str_or_empty(self.swarm.node), &node_table, &node, e);
@@ -122,7 +94,7 @@ static int print_how_to_join(struct cli *c, const char *role, const char *token,
 			      "    shoal swarm join --token %s %s\n\n",
 			      role, token,
 			      node.manager && node.manager->addr ? node.manager->addr : "");
-	table_done(&self_view_table, &self);
+	table_done(&info_view_table, &self);
 	table_done(&node_table, &node);
 	return rc;
 }
@@ -130,31 +102,20 @@ static int print_how_to_join(struct cli *c, const char *role, const char *token,
 /* Prints the join command for `role`, or only the token if `quiet` is set. */
 static int print_join(struct cli *c, const char *role, bool quiet, struct err *e)
 {
-	bool manager = strcmp(role, "manager") == 0;
-	struct swarm_view swarm = {0};
+	json_auto_t *swarm = NULL;
 	const char *token;
-	int rc = swarm_get(c, "/swarm", NULL, &swarm_view_table, &swarm, e);
+	int rc = swarm_read(c, &swarm, e);
 
 	if (rc < 0)
 		return rc;
-	token = str_or_empty(manager ? swarm.tokens.manager : swarm.tokens.worker);
-	if (quiet)
-		(void)fprintf(c->out, "%s\n", token);
-	else
-		rc = print_how_to_join(c, role, token, e);
-	table_done(&swarm_view_table, &swarm);
-	return rc;
-}
-
-/* Applies the flags that `init` and `update` share. Flags that were not given change nothing. */
-static void swarm_settings_fill(const struct flags *f, struct cluster_spec *s)
-{
-	spec_opt_i64(&s->orchestration.task_history, f, "task-history-limit");
-	spec_number(&s->dispatcher.heartbeat_period, f, "dispatcher-heartbeat");
-	spec_number(&s->ca.node_cert_expiry, f, "cert-expiry");
-	spec_number((int64_t *)&s->raft.snapshot_interval, f, "snapshot-interval");
-	spec_opt_u64(&s->raft.keep_old_snapshots, f, "max-snapshots");
-	spec_bool(&s->encryption.auto_lock, f, "autolock");
+	token = view_text(swarm, strcmp(role, "manager") == 0 ? "JoinTokens.Manager"
+							      : "JoinTokens.Worker");
+	if (!*token)
+		return err_set(e, -EPERM, "cannot show the join token: only an admin may read it");
+	if (!quiet)
+		return print_how_to_join(c, role, token, e);
+	(void)fprintf(c->out, "%s\n", token);
+	return 0;
 }
 
 static void init_fill(const struct flags *f, struct init_body *b)
@@ -174,17 +135,20 @@ static void init_fill(const struct flags *f, struct init_body *b)
 	b->force_new = flag_true(f, "force-new-cluster");
 	b->auto_lock = flag_true(f, "autolock");
 	b->availability = xstrdup(availability ? availability : "active");
-	swarm_settings_fill(f, &b->spec);
 }
 
 int cli_swarm_init(struct cli *c, const struct flags *f)
 {
+	json_auto_t *spec = json_object();
 	struct init_body body = {0};
 	struct http_answer answer;
 	struct err e = ERR_INIT;
 	json_t *id;
 	int rc;
 
+	if (swarm_spec_apply(f, spec, NULL, &e) < 0)
+		return cli_fail(c, &e);
+	body.spec = json_dumps(spec, JSON_COMPACT);
 	init_fill(f, &body);
 	rc = swarm_post(c, "/swarm/init", &init_body_table, &body, &answer, &e);
 	table_done(&init_body_table, &body);
@@ -200,7 +164,7 @@ int cli_swarm_init(struct cli *c, const struct flags *f)
 	(void)fprintf(c->out,
 		      "To add a manager to this swarm, run 'shoal swarm join-token manager' "
 		      "and follow the instructions.\n\n");
-	return 0;
+	return flag_true(f, "autolock") && unlock_key_print(c, false, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 int cli_swarm_join(struct cli *c, const struct flags *f)
@@ -209,7 +173,7 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 	const char *availability = flag_text(f, "availability");
 	struct join_body body = {.listen_addr = xstrdup(listen ? listen : LISTEN_DEFAULT)};
 	struct http_answer answer;
-	struct self_view self = {0};
+	struct info_view self = {0};
 	struct node node = {0};
 	struct err e = ERR_INIT;
 	int rc;
@@ -225,49 +189,31 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 		return cli_fail(c, &e);
 	http_answer_done(&answer);
 	/* Only a manager can inspect nodes, so a failure means that this node is a worker. */
-	rc = swarm_get(c, "/info", NULL, &self_view_table, &self, &e);
+	rc = swarm_get(c, "/info", NULL, &info_view_table, &self, &e);
 	if (rc == 0 && self.swarm.node)
 		rc = swarm_get(c, "/nodes/%", self.swarm.node, &node_table, &node, NULL);
 	(void)fprintf(c->out, "This node joined a swarm as a %s.\n",
 		      rc == 0 && node.manager ? "manager" : "worker");
-	table_done(&self_view_table, &self);
+	table_done(&info_view_table, &self);
 	table_done(&node_table, &node);
 	return 0;
 }
 
-/* Sends the swarm's spec, conditional on its version, optionally rotating the join tokens. */
-static int swarm_put(struct cli *c, const struct swarm_view *swarm, bool worker_token,
-		     bool manager_token, struct err *e)
+static int join_token_rotate(struct cli *c, bool manager, struct err *e)
 {
-	auto_free char *version = xasprintf("%llu", (unsigned long long)swarm->version.index);
-	auto_buf path = CALL_PATH;
-	auto_buf body = BUF_INIT(0);
-	int rc = call_body(&cluster_spec_table, &swarm->spec, &body, e);
+	json_auto_t *swarm = NULL;
+	int rc = swarm_read(c, &swarm, e);
 
-	path_add(&path, "/swarm/update");
-	path_query(&path, "version", version);
-	path_query(&path, "rotateWorkerToken", worker_token ? "true" : "false");
-	path_query(&path, "rotateManagerToken", manager_token ? "true" : "false");
-	return rc < 0 ? rc : call_do(c, "POST", buf_text(&path), &body, e);
-}
-
-static int token_rotate(struct cli *c, bool manager, struct err *e)
-{
-	struct swarm_view swarm = {0};
-	int rc = swarm_get(c, "/swarm", NULL, &swarm_view_table, &swarm, e);
-
-	if (rc == 0)
-		rc = swarm_put(c, &swarm, !manager, manager, e);
-	table_done(&swarm_view_table, &swarm);
-	return rc;
+	return rc < 0 ? rc
+		      : swarm_write(c, swarm, manager ? "rotateManagerToken" : "rotateWorkerToken",
+				    e);
 }
 
 int cli_swarm_update(struct cli *c, const struct flags *f)
 {
-	struct swarm_view swarm = {0};
+	json_auto_t *swarm = NULL;
 	struct err e = ERR_INIT;
-	bool any = false;
-	int rc;
+	bool any = false, was_on;
 
 	for (size_t i = 0; i < f->n; i++)
 		any |= f->values[i].set;
@@ -275,15 +221,16 @@ int cli_swarm_update(struct cli *c, const struct flags *f)
 		(void)fprintf(c->err, "nothing to update: see 'shoal swarm update --help'\n");
 		return 1;
 	}
-	rc = swarm_get(c, "/swarm", NULL, &swarm_view_table, &swarm, &e);
-	if (rc == 0) {
-		swarm_settings_fill(f, &swarm.spec);
-		rc = swarm_put(c, &swarm, false, false, &e);
-	}
-	table_done(&swarm_view_table, &swarm);
-	if (rc < 0)
+	if (swarm_read(c, &swarm, &e) < 0)
+		return cli_fail(c, &e);
+	was_on = swarm_autolocks(swarm);
+	if (swarm_spec_apply(f, view_at(swarm, "Spec"), view_text(swarm, "TLSInfo.TrustRoot"), &e) <
+		    0 ||
+	    swarm_write(c, swarm, NULL, &e) < 0)
 		return cli_fail(c, &e);
 	(void)fprintf(c->out, "Swarm updated.\n");
+	if (!was_on && swarm_autolocks(swarm) && unlock_key_print(c, false, &e) < 0)
+		return cli_fail(c, &e);
 	return 0;
 }
 
@@ -299,7 +246,7 @@ int cli_swarm_join_token(struct cli *c, const struct flags *f)
 		return 1;
 	}
 	if (flag_true(f, "rotate")) {
-		if (token_rotate(c, manager, &e) < 0)
+		if (join_token_rotate(c, manager, &e) < 0)
 			return cli_fail(c, &e);
 		if (!quiet)
 			(void)fprintf(c->out, "Successfully rotated %s join token.\n\n", role);

@@ -1,0 +1,130 @@
+/*
+ * `audit`: lists the swarm's audit log.
+ *
+ * Parts of a record come from callers that were refused, so every output format escapes them.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "cli/text.h"
+#include "cli/views.h"
+#include "model/swarm/audit.h"
+
+#define OBJECT_WIDTH 30
+#define MESSAGE_WIDTH 60
+
+static const struct column audit_columns[] = {
+	{"Time", "TIME", true},           {".Caller", "CALLER", true},
+	{"Address", "FROM", true},        {"Operation", "OPERATION", true},
+	{"Object", "OBJECT", true},       {".Result", "RESULT", true},
+	{".Detail", "DETAIL", true},      {"ID", "ID", false},
+	{"Caller", "CALLER", false},      {"Kind", "KIND", false},
+	{"TokenID", "TOKEN ID", false},   {"NodeID", "NODE ID", false},
+	{"ObjectID", "OBJECT ID", false}, {"Detail", "DETAIL", false},
+	{"Message", "MESSAGE", false},    {"Result", "RESULT", false},
+	{"Status", "STATUS", false},      {"Count", "COUNT", false},
+};
+
+/* Sets a cell to escaped text, cut to `width` characters unless that is 0. */
+static void cell_escaped(json_t *row, const char *name, const char *text, size_t width)
+{
+	auto_free char *plain = text_plain(text, "");
+
+	cell_take(row, name, width ? text_cut(plain, width) : TAKE_PTR(plain));
+}
+
+static void audit_caller_fill(json_t *row, const json_t *caller)
+{
+	static const char *const same[] = {"Kind", "TokenID", "Address", "NodeID", "Operation"};
+	const char *name = view_text(caller, "Name");
+
+	cell_format(row, ".Caller", "%s%s%s", view_text(caller, "Kind"), *name ? " " : "", name);
+	cell_escaped(row, "Caller", name, 0);
+	for (size_t i = 0; i < ARRAY_LEN(same); i++)
+		cell_escaped(row, same[i], view_text(caller, same[i]), 0);
+}
+
+static void audit_result_fill(json_t *row, const json_t *record)
+{
+	int status = (int)view_number(record, "Status");
+	int64_t count = MAX_OF(view_number(record, "Count"), 1);
+	const char *result = audit_result(status);
+
+	cell_text(row, "Result", result);
+	if (count > 1)
+		cell_format(row, ".Result", "%s (%d, %" PRId64 " times)", result, status, count);
+	else if (status >= 400)
+		cell_format(row, ".Result", "%s (%d)", result, status);
+	else
+		cell_text(row, ".Result", result);
+	json_object_set_new(row, "Status", json_integer(status));
+	json_object_set_new(row, "Count", json_integer(count));
+}
+
+static void audit_row_fill(json_t *row, const json_t *record, bool whole)
+{
+	const char *detail = view_text(record, "Detail"), *message = view_text(record, "Message");
+	auto_free char *both =
+		xasprintf("%s%s%s", detail, *detail && *message ? ": " : "", message);
+	char at[TIME_TEXT_MAX];
+	int64_t ns = 0;
+
+	(void)time_parse(view_text(record, "CreatedAt"), &ns);
+	time_format(whole ? ns : ns - ns % NS_PER_SEC, at);
+	cell_text(row, "Time", at);
+	cell_escaped(row, "ID", view_text(record, "ID"), 0);
+	cell_escaped(row, "Object", view_text(record, "Object"), whole ? 0 : OBJECT_WIDTH);
+	cell_escaped(row, "ObjectID", view_text(record, "ObjectID"), 0);
+	cell_escaped(row, "Detail", detail, 0);
+	cell_escaped(row, "Message", message, whole ? 0 : MESSAGE_WIDTH);
+	cell_escaped(row, ".Detail", both, whole ? 0 : MESSAGE_WIDTH);
+	audit_caller_fill(row, view_at(record, "Caller"));
+	audit_result_fill(row, record);
+}
+
+/* Gets the records, and prints the daemon's warning if they may be incomplete. */
+static int audit_get(struct cli *c, const struct flags *f, json_t **ret, struct err *e)
+{
+	const char *tail = flag_text(f, "tail");
+	auto_free char *warning = NULL;
+	auto_buf path = CALL_PATH;
+	struct http_answer answer;
+
+	path_add(&path, "/audit");
+	if (tail && strcmp(tail, "all") != 0)
+		path_query(&path, "tail", tail);
+	if (path_time(&path, f, "since", e) < 0 || path_time(&path, f, "until", e) < 0 ||
+	    path_filters(&path, flag_list(f, "filter"), NULL, NULL, e) < 0 ||
+	    call_send(c, "GET", buf_text(&path), NULL, &answer, e) < 0)
+		return e->code;
+	warning = http_answer_header(&answer, "X-Shoal-Warning");
+	if (warning) {
+		auto_free char *plain = text_plain(warning, "");
+
+		(void)fprintf(c->err, "WARNING: %s\n", plain);
+	}
+	return call_answer_json(&answer, 0, ret, e);
+}
+
+int cli_audit(struct cli *c, const struct flags *f)
+{
+	const char *format = flag_text(f, "format");
+	/* Only tables are cut, because programs read the other formats. */
+	bool whole = flag_true(f, "no-trunc") ||
+		     (str_is_set(format) && strncmp(format, "table", 5) != 0);
+	json_auto_t *records = NULL;
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	if (audit_get(c, f, &records, &e) < 0)
+		return cli_fail(c, &e);
+	listing_init(&l, audit_columns, ARRAY_LEN(audit_columns), "ID");
+	for (size_t i = 0; i < json_array_size(records); i++)
+		audit_row_fill(listing_row(&l), json_array_get(records, i), whole);
+	status = listing_format(c, &l, format);
+	listing_done(&l);
+	return status;
+}

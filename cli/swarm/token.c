@@ -1,0 +1,208 @@
+/*
+ * `token create`, `token ls` and `token rm`.
+ *
+ * The daemon reveals a token only once. If `token create` cannot hand over all that was asked for,
+ * it therefore revokes the token again.
+ */
+#include <ctype.h>
+#include <signal.h>
+#include <string.h>
+
+#include "base/limits/daemon.h"
+#include "base/parse.h"
+#include "cli/call.h"
+#include "cli/each.h"
+#include "cli/format/listing.h"
+#include "cli/swarm/cert_dir.h"
+#include "cli/text.h"
+#include "cli/views.h"
+#include "model/swarm/access.h"
+
+#define NS_PER_DAY (24 * 3600 * NS_PER_SEC)
+
+struct token_request {
+	char *name;
+	char *role;
+	struct strs stacks;
+	struct strs grants;
+	int64_t expires_in;
+};
+#define T struct token_request
+static const struct field token_request_fields[] = {
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, role, "Role", 0),
+	FIELD_STRS(T, 0, stacks, "Stacks", FIELD_OMIT),
+	FIELD_STRS(T, 0, grants, "Grants", FIELD_OMIT),
+	FIELD_I64(T, 0, expires_in, "ExpiresIn", 0),
+};
+#undef T
+static TABLE_DEFINE(token_request, token_request_fields);
+
+struct token_list {
+	LIST_OF(struct access_token) list;
+};
+static const struct field token_list_fields[] = {
+	FIELD_LIST(struct token_list, 0, list, "list", 0, access_token)};
+static TABLE_DEFINE(token_list, token_list_fields, .transparent = true);
+
+/* Parses "never", a number of days such as "90d", or a Go duration. The result 0 means never. */
+static int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
+{
+	const char *unit = "";
+	double days = 0;
+
+	*ret = 0;
+	if (!text || strcmp(text, "never") == 0)
+		return 0;
+	if (decimal_parse(text, &unit, &days) < 0 || strcmp(unit, "d") != 0)
+		(void)duration_parse(text, ret);
+	else if (days <= (double)NS_SPAN_MAX / NS_PER_DAY)
+		*ret = (int64_t)(days * NS_PER_DAY);
+	if (*ret > 0)
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"invalid argument \"%s\" for \"--expires\" flag: it must be never, or a positive "
+		"duration of at most 73 years, like 90d or 12h",
+		text);
+}
+
+static int token_request_write(const struct flags *f, struct buf *ret, struct err *e)
+{
+	auto_free char *role = xstrdup(flag_text(f, "role"));
+	struct token_request r = {f->args[0], role, *flag_list(f, "stack"), *flag_list(f, "grant"),
+				  0};
+
+	if (!role)
+		return err_set(e, -EINVAL,
+			       "a token needs a role: add --role read, deploy or admin");
+	if (token_lifetime_parse(flag_text(f, "expires"), &r.expires_in, e) < 0)
+		return e->code;
+	return call_body(&token_request_table, &r, ret, e);
+}
+
+static int token_hand_over(struct cli *c, const struct http_answer *a, struct cert_dir *dir,
+			   struct err *e)
+{
+	json_auto_t *token = json_loadb(buf_text(&a->body), a->body.len, 0, NULL);
+
+	if (!*view_text(token, "Token"))
+		return err_set(e, -EBADMSG, "the daemon's response has no token");
+	if (dir->path && cert_dir_finish(c, dir, view_text(token, "ID"), e) < 0)
+		return e->code;
+	(void)signal(SIGPIPE, SIG_IGN);
+	if (fprintf(c->out, "%s\n", view_text(token, "Token")) < 0 || fflush(c->out) != 0)
+		return err_sys(e, "cannot print the token");
+	dir->keep = true;
+	return 0;
+}
+
+/* Reports why the new token could not be handed over, and revokes it. Returns the exit status. */
+static int token_withdraw(struct cli *c, const char *name, const struct err *why)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	(void)cli_fail(c, why);
+	path_add(&path, "/tokens/%", name);
+	if (call_do(c, "DELETE", buf_text(&path), NULL, &e) < 0)
+		(void)err_wrap(
+			&e, "token %s exists but cannot be used; remove it with 'shoal token rm'",
+			name);
+	else
+		(void)err_set(&e, why->code, "token %s was removed again", name);
+	return cli_fail(c, &e);
+}
+
+int cli_token_create(struct cli *c, const struct flags *f)
+{
+	CLEANUP(cert_dir_done) struct cert_dir dir = CERT_DIR_INIT;
+	const char *dir_path = flag_text(f, "cert-dir");
+	auto_buf path = CALL_PATH;
+	auto_buf body = BUF_INIT(0);
+	struct http_answer answer;
+	struct err e = ERR_INIT;
+	int rc;
+
+	path_add(&path, "/tokens/create");
+	if (token_request_write(f, &body, &e) < 0 ||
+	    (dir_path && cert_dir_prepare(c, dir_path, &dir, &e) < 0) ||
+	    call_send(c, "POST", buf_text(&path), &body, &answer, &e) < 0)
+		return cli_fail(c, &e);
+	answer.body.secret = true;
+	rc = token_hand_over(c, &answer, &dir, &e);
+	http_answer_done(&answer);
+	return rc < 0 ? token_withdraw(c, f->args[0], &e) : 0;
+}
+
+static const struct column token_columns[] = {
+	{"ID", "ID", true},           {"Name", "NAME", true},
+	{"Role", "ROLE", true},       {"Stacks", "STACKS", true},
+	{"Grants", "GRANTS", true},   {"CreatedAt", "CREATED", true},
+	{"Expires", "EXPIRES", true}, {"ExpiresAt", "EXPIRES AT", false},
+};
+
+static void cell_list(json_t *row, const char *name, const struct strs *items)
+{
+	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	STRS_EACH (item, items)
+		buf_addf(&text, "%s%s", text.len ? "," : "", item);
+	cell_text(row, name, buf_text(&text));
+}
+
+static void token_row_fill(json_t *row, const struct access_token *t, int64_t now_ns)
+{
+	char span[DURATION_TEXT_MAX], at[TIME_TEXT_MAX];
+
+	cell_text(row, "ID", t->o.id);
+	cell_text(row, "Name", t->spec.name);
+	cell_text(row, "Role", access_role_text(t->spec.role));
+	cell_list(row, "Stacks", &t->spec.stacks);
+	cell_list(row, "Grants", &t->spec.grants);
+	duration_human(now_ns - t->o.created, span);
+	cell_format(row, "CreatedAt", "%s ago", span);
+	cell_text(row, "Expires", t->expires ? "expired" : "never");
+	if (!t->expires)
+		return;
+	time_format(t->expires, at);
+	cell_text(row, "ExpiresAt", at);
+	if (t->expires > now_ns) {
+		duration_human(t->expires - now_ns, span);
+		cell_format(row, "Expires", "in %c%s", tolower((unsigned char)*span), span + 1);
+	}
+}
+
+static int token_by_name(const void *a, const void *b)
+{
+	const struct access_token *x = a, *y = b;
+
+	return strverscmp(str_or_empty(x->spec.name), str_or_empty(y->spec.name));
+}
+
+int cli_token_ls(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct token_list all = {0};
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	path_add(&path, "/tokens");
+	if (call_get(c, buf_text(&path), &token_list_table, &all, &e) < 0)
+		return cli_fail(c, &e);
+	if (all.list.n)
+		qsort(all.list.v, all.list.n, sizeof *all.list.v, token_by_name);
+	listing_init(&l, token_columns, ARRAY_LEN(token_columns), "ID");
+	LIST_EACH (t, &all.list)
+		token_row_fill(listing_row(&l), t, clock_wall_ns());
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&token_list_table, &all);
+	return status;
+}
+
+int cli_token_rm(struct cli *c, const struct flags *f)
+{
+	return each_argument(c, f, "DELETE", "/tokens/%", NULL);
+}
