@@ -113,6 +113,8 @@ struct api_swarm {
 	void (*recover)(void *arg, const struct swarm_recover *r, swarm_recovered done,
 			void *done_arg);
 	void (*restore)(void *arg, struct swarm_restore *r, swarm_recovered done, void *done_arg);
+	/* Starts a locked node with UNLOCK_KEY_LEN bytes. Returns -ENOKEY if they are wrong. */
+	int (*unlock)(void *arg, const uint8_t *key, struct err *e);
 };
 
 /* Each of these registers a family of routes. `swarm` must outlive the router. */
