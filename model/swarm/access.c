@@ -12,8 +12,8 @@
 #define SECRET_BYTES 32
 
 static const char *const access_role_names[] = {"", "read", "deploy", "admin"};
-static const char *const caller_kind_names[] = {"anonymous", "socket",      "read-only-socket",
-						"tcp",       "certificate", "token"};
+static const char *const caller_kind_names[] = {"anonymous",   "socket", "read-only-socket", "tcp",
+						"certificate", "token",  "unknown"};
 
 #define T struct access_token_spec
 static const struct field access_token_spec_fields[] = {
@@ -59,6 +59,11 @@ TABLE_DEFINE(caller, caller_fields, TABLE_REST(caller));
 const char *access_role_text(enum access_role role)
 {
 	return (unsigned)role <= ACCESS_ADMIN ? access_role_names[role] : "";
+}
+
+const char *caller_kind_text(enum caller_kind kind)
+{
+	return (unsigned)kind <= CALLER_UNKNOWN ? caller_kind_names[kind] : "";
 }
 
 bool access_is_scoped(const struct access_token *t)

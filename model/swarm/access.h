@@ -59,6 +59,7 @@ enum caller_kind {
 	CALLER_PLAIN_TCP,   /* TCP without TLS: admin */
 	CALLER_CERTIFICATE, /* a client certificate from the operator's CA (--tlsverify): admin */
 	CALLER_TOKEN,       /* a bearer token, or a token's certificate */
+	CALLER_UNKNOWN,     /* a client of an older manager, which has only admins and names none */
 };
 
 /* Who sent a request. It travels with a write to the leader, which authorises and records it. */
@@ -75,6 +76,8 @@ extern const struct table caller_table;
 
 /* Returns "read", "deploy" or "admin". */
 const char *access_role_text(enum access_role role);
+/* Returns the kind's name in the API, such as "socket". */
+const char *caller_kind_text(enum caller_kind kind);
 /* Returns whether the token is limited to stacks. NULL, which stands for no token, is not. */
 bool access_is_scoped(const struct access_token *t);
 /* Returns whether the token has expired at `now_ns`. */
