@@ -186,6 +186,8 @@ struct http_req {
 
 /* http_server.c */
 uint64_t http_now_ms(void);
+/* Runs the library once and schedules its next run. */
+void http_server_run(struct http_server *s);
 /* Schedules a run of the library for the next loop iteration. */
 void http_server_kick(struct http_server *s);
 void http_server_linger(struct http_server *s, int fd);

@@ -4,7 +4,7 @@
  * These are Unix sockets, TCP sockets and sockets passed by systemd. Accepted connections are
  * handed to libmicrohttpd.
  */
-#include "base/http/http_impl.h"
+#include "base/http/http_tls.h"
 
 #include <fcntl.h>
 #include <grp.h>
@@ -197,6 +197,8 @@ static int accept_one(struct http_listener *l)
 		http_server_accepting(s, false);
 		return 0;
 	}
+	if (l->transport == HTTP_TLS && !http_tls_has_room(s->tls, l->fd))
+		return 0;
 	fd = accept4(l->fd, (struct sockaddr *)&addr, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	if (fd < 0) {
 		/* Out of descriptors or memory: leave the backlog until the next sweep. */
@@ -206,6 +208,10 @@ static int accept_one(struct http_listener *l)
 	}
 	if (addr.ss_family == AF_INET || addr.ss_family == AF_INET6)
 		tune_tcp(fd);
+	if (l->transport == HTTP_TLS) {
+		http_tls_accept(s->tls, fd, &addr);
+		return 1;
+	}
 	origin = http_origin_new(l->transport, fd, &addr);
 	http_conn_add(s, fd, origin);
 	http_origin_unref(origin);
@@ -235,12 +241,13 @@ void http_server_accepting(struct http_server *s, bool on)
 		http_server_sweep(s);
 	for (size_t i = 0; i < s->listeners_count; i++) {
 		struct http_listener *l = s->listeners[i];
+		bool wanted = on && !(l->transport == HTTP_TLS && s->tls->paused);
 
-		if (on && !l->polling)
+		if (wanted && !l->polling)
 			uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
-		else if (!on && l->polling)
+		else if (!wanted && l->polling)
 			uv_poll_stop(&l->poll);
-		l->polling = on;
+		l->polling = wanted;
 	}
 }
 

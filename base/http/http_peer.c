@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/http/http_impl.h"
+#include "base/http/http_tls.h"
 #include "base/mem.h"
 
 /* An IPv4 client of an IPv6 socket is shown with its IPv4 address. */
@@ -78,6 +78,8 @@ void http_req_admit(struct http_req *req, const char *credential)
 		return;
 	if (!o->credential || strcmp(o->credential, credential) != 0)
 		str_set(&o->credential, credential);
+	if (o->tunnel && !o->tunnel->admitted)
+		http_tunnel_admit(o->tunnel);
 }
 
 void http_req_on_reply(struct http_req *req, void (*replied)(void *arg, int status), void *arg)

@@ -27,6 +27,8 @@ struct http_peer {
 	struct certs chain;
 };
 
+/* Makes all TCP listeners speak TLS. Call it once, before adding any. */
+int http_server_use_tls(struct http_server *s, struct err *e);
 /* Like http_server_listen(), for a Unix socket whose clients have HTTP_UNIX_READ_ONLY. */
 int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
 				 struct err *e);

@@ -4,7 +4,7 @@
  * This file handles the headers, completion and disconnects. Bodies are in http_body.c, and
  * responses in http_reply.c and http_hijack.c.
  */
-#include "base/http/http_impl.h"
+#include "base/http/http_tls.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -130,6 +130,8 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	req->begun = true;
 	req->held = true;
 	req->refs++;
+	if (req->origin->tunnel && http_origin_on_probation(req->origin))
+		http_tunnel_hold(req->origin->tunnel);
 	snprintf(req->method, sizeof(req->method), "%s", method);
 	req->content_length = content_length(req);
 	req->expects = http_req_header(req, "Expect") != NULL;

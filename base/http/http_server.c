@@ -1,7 +1,7 @@
 /*
  * The HTTP server's event loop integration, timeouts and shutdown. See http_server.h.
  */
-#include "base/http/http_impl.h"
+#include "base/http/http_tls.h"
 
 #include <signal.h>
 #include <string.h>
@@ -14,6 +14,7 @@
 
 #define SWEEP_MS 1000
 #define EVICT_AGE_MS 100
+#define TLS_FLUSH_MS 1000 /* time for the last output to pass through the tunnels */
 #define RST_AVOID_MS 1000 /* time for a client that is still sending to read its response */
 
 uint64_t http_now_ms(void)
@@ -30,8 +31,7 @@ static void next_turn(struct http_server *s)
 	(void)uv_idle_start(&s->mhd_soon, on_mhd_soon);
 }
 
-/* Runs the library once and schedules its next run. */
-static void turn(struct http_server *s)
+void http_server_run(struct http_server *s)
 {
 	MHD_UNSIGNED_LONG_LONG ms = 0;
 
@@ -55,18 +55,18 @@ static void turn(struct http_server *s)
 
 static void on_mhd_timer(uv_timer_t *timer)
 {
-	turn(container_of(timer, struct http_server, mhd_timer));
+	http_server_run(container_of(timer, struct http_server, mhd_timer));
 }
 
 static void on_mhd_soon(uv_idle_t *idle)
 {
 	(void)uv_idle_stop(idle);
-	turn(container_of(idle, struct http_server, mhd_soon));
+	http_server_run(container_of(idle, struct http_server, mhd_soon));
 }
 
 static void on_mhd_ready(uv_poll_t *poll, int status, int events)
 {
-	turn(container_of(poll, struct http_server, mhd_poll));
+	http_server_run(container_of(poll, struct http_server, mhd_poll));
 }
 
 void http_server_kick(struct http_server *s)
@@ -282,6 +282,7 @@ static void server_free(struct http_server *s)
 	}
 	sweep_lingers(s, UINT64_MAX);
 	http_conns_adopted(s);
+	http_tls_free(s->tls);
 	close(s->gone_fd);
 	close(s->idle_fd);
 	s->closed(s->closed_data);
@@ -308,7 +309,7 @@ static void close_handle(struct http_server *s, uv_handle_t *handle)
 /* Called after each run. Stops a closing server once it has no connections left. */
 void http_server_settle(struct http_server *s)
 {
-	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0)
+	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0 || (s->tls && http_tls_is_busy(s->tls)))
 		return;
 	s->stopped = true;
 	uv_poll_stop(&s->mhd_poll);
@@ -319,6 +320,16 @@ void http_server_settle(struct http_server *s)
 	close_handle(s, (uv_handle_t *)&s->mhd_soon);
 	close_handle(s, (uv_handle_t *)&s->sweep);
 	close_handle(s, (uv_handle_t *)&s->grace);
+	if (!s->tls)
+		return;
+	close_handle(s, (uv_handle_t *)&s->tls->poll);
+	close_handle(s, (uv_handle_t *)&s->tls->sweep);
+	close_handle(s, (uv_handle_t *)&s->tls->resume);
+}
+
+static void on_tls_grace_over(uv_timer_t *timer)
+{
+	http_tls_stop(container_of(timer, struct http_server, grace)->tls, true);
 }
 
 static void on_grace_over(uv_timer_t *timer)
@@ -328,6 +339,8 @@ static void on_grace_over(uv_timer_t *timer)
 	for (struct http_conn *c = s->conns; c; c = c->next)
 		http_conn_cut(c);
 	http_hijack_stop_all(s, true);
+	if (s->tls)
+		uv_timer_start(&s->grace, on_tls_grace_over, TLS_FLUSH_MS, 0);
 	http_server_kick(s);
 }
 
@@ -347,6 +360,8 @@ void http_server_close(struct http_server *s, unsigned grace_ms, void (*closed)(
 			http_req_tell_gone(c->req);
 	}
 	http_hijack_stop_all(s, false);
+	if (s->tls)
+		http_tls_stop(s->tls, false);
 	uv_timer_start(&s->grace, on_grace_over, grace_ms, 0);
 	http_server_kick(s);
 }

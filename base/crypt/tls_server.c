@@ -1,0 +1,303 @@
+/*
+ * The server side of TLS for API clients. See tls_server.h.
+ */
+#include "base/crypt/tls_server.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "base/crypt/tls_session.h"
+#include "base/crypt/x509_impl.h"
+#include "base/limits/crypt.h"
+#include "base/limits/http_tls.h"
+#include "base/mem.h"
+
+struct tls_server {
+	SSL_CTX *ctx;
+};
+
+struct tls_accepted {
+	SSL *ssl;
+	const uint8_t *in;
+	size_t in_left;
+	struct buf *out;
+	uint64_t written; /* plaintext bytes under the current key */
+	bool refused;     /* the client has updated its keys too early */
+};
+
+/* ---- A BIO that reads from t->in and writes to t->out ---- */
+
+static BIO_METHOD *accepted_bio;
+static pthread_once_t accepted_once = PTHREAD_ONCE_INIT;
+
+static int accepted_bio_read(BIO *b, char *p, size_t n, size_t *ret)
+{
+	struct tls_accepted *t = BIO_get_data(b);
+
+	BIO_clear_retry_flags(b);
+	*ret = t->refused ? 0 : MIN_OF(n, t->in_left);
+	if (*ret == 0) {
+		BIO_set_retry_read(b);
+		return 0;
+	}
+	memcpy(p, t->in, *ret);
+	t->in += *ret;
+	t->in_left -= *ret;
+	return 1;
+}
+
+static int accepted_bio_write(BIO *b, const char *p, size_t n, size_t *ret)
+{
+	const struct tls_accepted *t = BIO_get_data(b);
+
+	BIO_clear_retry_flags(b);
+	*ret = n;
+	return buf_add(t->out, p, n) == 0;
+}
+
+static long accepted_bio_ctrl(BIO *b, int cmd, long num, void *p)
+{
+	return cmd == BIO_CTRL_FLUSH;
+}
+
+static void accepted_bio_prepare(void)
+{
+	accepted_bio = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "shoal API");
+	if (!accepted_bio)
+		abort();
+	(void)BIO_meth_set_read_ex(accepted_bio, accepted_bio_read);
+	(void)BIO_meth_set_write_ex(accepted_bio, accepted_bio_write);
+	(void)BIO_meth_set_ctrl(accepted_bio, accepted_bio_ctrl);
+}
+
+/* ---- The certificate ---- */
+
+static int chain_accept(X509_STORE_CTX *ctx, void *unused)
+{
+	return 1;
+}
+
+static bool server_prepare(SSL_CTX *ctx)
+{
+	SSL_CTX_set_security_level(ctx, 2);
+	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+	(void)SSL_CTX_set_num_tickets(ctx, 0);
+	(void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
+					       SSL_OP_NO_RENEGOTIATION | SSL_OP_PRIORITIZE_CHACHA |
+					       SSL_OP_CIPHER_SERVER_PREFERENCE);
+	/* A released buffer is wiped, so an idle connection holds no request's token. */
+	(void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+	SSL_CTX_set_cert_verify_callback(ctx, chain_accept, NULL);
+	(void)SSL_CTX_set_max_cert_list(ctx, LIMIT_TLS_HANDSHAKE_BYTES);
+	/* The finite-field groups are left out, because they would let a client choose our cost. */
+	return SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
+	       SSL_CTX_set_cipher_list(ctx, "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20") == 1 &&
+	       SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
+					     "TLS_CHACHA20_POLY1305_SHA256") == 1 &&
+	       SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1;
+}
+
+static int passphrase_refuse(char *p, int size, int writing, void *asked)
+{
+	*(bool *)asked = true;
+	return -1;
+}
+
+static int server_use_key(SSL_CTX *ctx, const char *pem, struct err *e)
+{
+	BIO *bio = BIO_new_mem_buf(pem, -1);
+	bool encrypted = false;
+	EVP_PKEY *key = bio ? PEM_read_bio_PrivateKey(bio, NULL, passphrase_refuse, &encrypted) : NULL;
+	int rc = 0;
+
+	if (!key && encrypted)
+		rc = err_set(e, -ENOKEY,
+			     "the private key is encrypted; decrypt it with `openssl pkey`");
+	else if (!key)
+		rc = err_set(e, -ENOKEY, "it contains no valid private key in PEM format");
+	else if (X509_check_private_key(SSL_CTX_get0_certificate(ctx), key) != 1)
+		rc = err_set(e, -EKEYREJECTED,
+			     "the private key does not match the first certificate, which must be "
+			     "the server's own");
+	else if (SSL_CTX_use_PrivateKey(ctx, key) != 1)
+		rc = err_openssl(e, -ENOKEY, "cannot use the private key for TLS");
+	ERR_clear_error();
+	EVP_PKEY_free(key);
+	BIO_free(bio);
+	return rc;
+}
+
+static int server_use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
+{
+	auto_certs chain = {0};
+	int rc = certs_read(pem, strlen(pem), &chain, e);
+
+	if (rc < 0)
+		return rc;
+	if (SSL_CTX_use_certificate(ctx, chain.v[0]->x) != 1)
+		return err_openssl(e, -EINVAL, "cannot use the certificate for TLS");
+	for (size_t i = 1; i < chain.n; i++)
+		if (SSL_CTX_add1_chain_cert(ctx, chain.v[i]->x) != 1)
+			return err_openssl(e, -EINVAL, "cannot use certificate %zu of the chain",
+					   i + 1);
+	return 0;
+}
+
+int tls_server_new(const char *chain, const char *key, struct tls_server **ret, struct err *e)
+{
+	struct tls_server *s = xcalloc(1, sizeof *s);
+	int rc = 0;
+
+	crypto_init();
+	(void)pthread_once(&accepted_once, accepted_bio_prepare);
+	ERR_clear_error();
+	s->ctx = SSL_CTX_new(TLS_server_method());
+	if (!s->ctx || !server_prepare(s->ctx))
+		rc = err_openssl(e, -EIO, "cannot set up TLS");
+	if (rc == 0)
+		rc = server_use_chain(s->ctx, chain, e);
+	if (rc == 0)
+		rc = server_use_key(s->ctx, key, e);
+	if (rc < 0)
+		tls_server_free(s);
+	else
+		*ret = s;
+	return rc;
+}
+
+void tls_server_free(struct tls_server *s)
+{
+	if (!s)
+		return;
+	SSL_CTX_free(s->ctx);
+	free(s);
+}
+
+/* ---- Connections ---- */
+
+static void on_message(int writing, int version, int type, const void *p, size_t n, SSL *ssl,
+		       void *arg)
+{
+	struct tls_accepted *t = arg;
+
+	if (!writing && type == SSL3_RT_HANDSHAKE && n > 0 &&
+	    *(const uint8_t *)p == SSL3_MT_KEY_UPDATE)
+		t->refused = true;
+}
+
+struct tls_accepted *tls_accepted_new(struct tls_server *s, struct buf *out)
+{
+	SSL *ssl = SSL_new(s->ctx);
+	BIO *bio = ssl ? BIO_new(accepted_bio) : NULL;
+	struct tls_accepted *t;
+
+	if (!bio) {
+		SSL_free(ssl);
+		ERR_clear_error();
+		return NULL;
+	}
+	t = xcalloc(1, sizeof *t);
+	t->ssl = ssl;
+	t->out = out;
+	BIO_set_data(bio, t);
+	BIO_set_init(bio, 1);
+	SSL_set_bio(ssl, bio, bio);
+	SSL_set_msg_callback(ssl, on_message);
+	(void)SSL_set_msg_callback_arg(ssl, t);
+	SSL_set_accept_state(ssl);
+	return t;
+}
+
+void tls_accepted_free(struct tls_accepted *t)
+{
+	if (!t)
+		return;
+	SSL_free(t->ssl);
+	free(t);
+}
+
+void tls_accepted_give(struct tls_accepted *t, const void *p, size_t n)
+{
+	t->in = p;
+	t->in_left = n;
+}
+
+static int chain_add(X509 *x, struct certs *chain, struct err *e)
+{
+	auto_cert *c = NULL;
+
+	if (chain->n == LIMIT_CERTS)
+		return err_set(e, -EPROTO, "the client sent more than %d certificates", LIMIT_CERTS);
+	X509_up_ref(x);
+	if (cert_wrap(x, &c, e) < 0)
+		return -EPROTO;
+	certs_add(chain, c);
+	return 0;
+}
+
+int tls_accepted_handshake(struct tls_accepted *t, struct certs *ret_chain, struct err *e)
+{
+	STACK_OF(X509) * others;
+	X509 *leaf;
+	int rc;
+
+	ERR_clear_error();
+	rc = SSL_do_handshake(t->ssl);
+	if (rc != 1)
+		return SSL_get_error(t->ssl, rc) == SSL_ERROR_WANT_READ
+			       ? 0
+			       : err_openssl(e, -EPROTO, "protocol error");
+	leaf = SSL_get0_peer_certificate(t->ssl);
+	others = SSL_get_peer_cert_chain(t->ssl); /* on a server, this lacks the leaf */
+	rc = leaf ? chain_add(leaf, ret_chain, e) : 0;
+	for (int i = 0; rc == 0 && leaf && i < sk_X509_num(others); i++)
+		rc = chain_add(sk_X509_value(others, i), ret_chain, e);
+	return rc < 0 ? rc : 1;
+}
+
+void tls_accepted_trust(struct tls_accepted *t)
+{
+	SSL_set_msg_callback(t->ssl, NULL);
+}
+
+/* SSL_get_error() is avoided, because it needs the error queue cleared before every call. */
+ssize_t tls_accepted_read(struct tls_accepted *t, void *p, size_t n)
+{
+	size_t got;
+
+	if (t->in_left == 0 && SSL_pending(t->ssl) == 0)
+		return 0;
+	if (SSL_read_ex(t->ssl, p, n, &got) == 1)
+		return (ssize_t)got;
+	ERR_clear_error();
+	if (t->refused)
+		return -EPROTO;
+	if (SSL_want_read(t->ssl) && t->in_left == 0)
+		return 0;
+	return SSL_get_error(t->ssl, 0) == SSL_ERROR_ZERO_RETURN ? -EPIPE : -EPROTO;
+}
+
+int tls_accepted_write(struct tls_accepted *t, const void *p, size_t n)
+{
+	size_t done;
+
+	t->written += n;
+	if (t->written > TLS_REKEY && SSL_version(t->ssl) >= TLS1_3_VERSION) {
+		(void)SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
+		t->written = n;
+	}
+	if (SSL_write_ex(t->ssl, p, n, &done) == 1)
+		return 0;
+	ERR_clear_error();
+	return -EPROTO;
+}
+
+void tls_accepted_end(struct tls_accepted *t)
+{
+	(void)SSL_shutdown(t->ssl);
+	ERR_clear_error();
+}
