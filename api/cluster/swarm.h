@@ -100,6 +100,9 @@ struct engine;
 struct api_swarm {
 	void *arg;
 	struct engine *engine; /* set by api_exec_add(), api_networks_add() and api_system_add() */
+	/* Appends the daemon's own warnings to those of `info`. It may be NULL. */
+	void (*warnings)(void *arg, struct strs *ret);
+	void *warnings_arg;
 	/* Fills the zeroed `ret`, whose members stay valid until the next event-loop iteration. */
 	void (*status)(void *arg, struct swarm_status *ret);
 	/* Returns this node's manager, or NULL if none is running. */

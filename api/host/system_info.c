@@ -400,6 +400,8 @@ static void info_reply(void *arg, const struct strs *devices)
 	engine_fill(&v, &i);
 	registry_config_get(swarm->engine, &v.registry);
 	v.warnings = warnings_of(&i);
+	if (swarm->warnings)
+		swarm->warnings(swarm->warnings_arg, &v.warnings);
 	time_format(clock_wall_ns(), now);
 	driver = xasprintf("[[\"Backing Filesystem\",\"%s\"]]", fs_name(i.data_root));
 	v.driver_status = driver;
