@@ -17,7 +17,7 @@
 #define LIMIT_AUDIT_NAME 128    /* bytes of a name or an address in a record */
 #define LIMIT_AUDIT_TEXT 256    /* bytes of a record's detail or message */
 #define LIMIT_AUDIT_LINE 4096   /* bytes of a record as JSON */
-#define LIMIT_AUDIT_BATCH 256   /* records that one request replicates */
+#define LIMIT_AUDIT_BATCH 128   /* records that one request replicates */
 #define LIMIT_AUDIT_AHEAD_S 600 /* by which a record may be dated ahead and keep its place */
 
 /* Coalescing. Requests beyond these limits are only counted until the window ends. */

@@ -17,6 +17,11 @@ static const size_t quotas[AUDIT_CLASSES] = {
 	[AUDIT_SWARM] = LIMIT_AUDIT_SWARM_RECORDS,
 };
 
+void audit_log_walk(struct store_walk *w, const struct store *view, enum audit_class cls)
+{
+	store_walk_owned(w, view, KIND_AUDIT, audit_class_prefix(cls));
+}
+
 static size_t class_count(const struct store *view, enum audit_class cls)
 {
 	return store_owned_count(view, KIND_AUDIT, audit_class_prefix(cls));
@@ -39,7 +44,7 @@ bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
 		return false;
 	if (cls == AUDIT_SWARM || class_count(view, cls) < quotas[cls])
 		return true;
-	store_walk_owned(&w, view, KIND_AUDIT, audit_class_prefix(cls));
+	audit_log_walk(&w, view, cls);
 	oldest = store_walk_next(&w);
 	horizon_id(cls, now_ns, horizon);
 	return strcmp(id, oldest->id) > 0 || strcmp(oldest->id, horizon) > 0;
@@ -60,7 +65,7 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t n,
 	store_walk_kind_after(&w, view, KIND_AUDIT, horizon);
 	for (; n > 0 && (o = store_walk_next(&w)) && audit_id_class(o->id) == cls; n--)
 		changes_delete(out, o);
-	store_walk_owned(&w, view, KIND_AUDIT, audit_class_prefix(cls));
+	audit_log_walk(&w, view, cls);
 	for (; n > 0 && (o = store_walk_next(&w)) && strcmp(o->id, horizon) <= 0; n--)
 		changes_delete(out, o);
 }

@@ -19,3 +19,5 @@ void audit_log_add(const struct store *view, enum audit_class cls, const struct 
 		   size_t n, int64_t now_ns, struct changes *out);
 /* Returns false if the log has the record already, or if its class is full of newer ones. */
 bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns);
+/* Iterates over the records of a class, oldest first, like the iterators of store.h. */
+void audit_log_walk(struct store_walk *w, const struct store *view, enum audit_class cls);

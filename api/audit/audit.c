@@ -1,0 +1,207 @@
+/*
+ * Decides which answered requests are recorded, and what their records say. See audit.h.
+ */
+#include <string.h>
+
+#include "api/audit/audit_impl.h"
+#include "api/gate.h"
+#include "base/clock.h"
+#include "base/id.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+/* Which requests are recorded */
+
+/* These use POST, but change nothing that lasts. */
+static const char *const harmless_posts[] = {
+	"ContainerWait",     "ContainerResize",   "ExecResize", "NetworkTrace", "Session",
+	"ServiceCreatePlan", "ServiceUpdatePlan", "Plan",       "PlanCheck",    NULL};
+
+/* These use GET, but reveal a credential or a container's files, or write to its input. */
+static const char *const sensitive_gets[] = {"SwarmUnlockkey", "ContainerArchive",
+					     "ContainerExport", "ContainerAttachWebsocket", NULL};
+
+static bool is_listed(const char *const *list, const char *name)
+{
+	while (*list && strcmp(*list, name) != 0)
+		list++;
+	return *list;
+}
+
+static bool is_refusal(int status)
+{
+	return status == 401 || status == 403;
+}
+
+/* Clients poll this route. A local admin can read the tokens without it, so only others count. */
+static bool reads_join_tokens(const struct api_outcome *o)
+{
+	const struct api_req *r = o->req;
+
+	return o->status == 200 && r->role == ACCESS_ADMIN && r->caller.kind != CALLER_SOCKET &&
+	       strcmp(r->name->name, "SwarmInspect") == 0;
+}
+
+static bool is_recorded(const struct api_outcome *o)
+{
+	const struct api_route_name *route = o->req->name;
+
+	if (is_refusal(o->status))
+		return true;
+	if (!route || o->req->recorded)
+		return false;
+	if (strcmp(route->method, "GET") == 0 || strcmp(route->method, "HEAD") == 0)
+		return is_listed(sensitive_gets, route->name) || reads_join_tokens(o);
+	return !is_listed(harmless_posts, route->name);
+}
+
+/* What a record says */
+
+static const char *outcome_object(const struct api_outcome *o)
+{
+	static const char *const parameters[] = {"name", "fromImage", "t", "container"};
+	const char *object = o->subject;
+
+	for (size_t i = 0; i < ARRAY_LEN(parameters) && !str_is_set(object); i++)
+		object = http_req_arg(o->req->http, parameters[i]);
+	return object;
+}
+
+/*
+ * An error message may quote any value of the request. Only the refusals of access control are
+ * written not to, and they never go to an admin. Of other messages, known phrases are kept.
+ */
+static const char *outcome_message(const struct api_outcome *o)
+{
+	static const char *const phrases[] = {"outcome is unknown", "update out of sequence",
+					      "the client disconnected", "not a swarm manager"};
+
+	if (!o->message || (is_refusal(o->status) && o->req->role != ACCESS_ADMIN))
+		return o->message;
+	for (size_t i = 0; i < ARRAY_LEN(phrases); i++)
+		if (strstr(o->message, phrases[i]))
+			return phrases[i];
+	return NULL;
+}
+
+static enum audit_class outcome_class(const struct api_outcome *o)
+{
+	if (o->req->caller.kind == CALLER_ANONYMOUS)
+		return AUDIT_ANONYMOUS;
+	return o->status >= 400 ? AUDIT_ERROR : AUDIT_HOST;
+}
+
+/* Recording */
+
+/* Appends the record with a new ID and the current time. */
+static void record_write(void *arg, enum audit_class cls, const struct audit_record *r)
+{
+	auto_buf line = BUF_INIT(LIMIT_AUDIT_LINE);
+	struct audit_record dated = *r; /* shallow copy */
+	int64_t now_ns = clock_wall_ns();
+	struct api_audit *a = arg;
+	char id[AUDIT_ID_LEN + 1];
+	int rc;
+
+	audit_id(cls, now_ns, random_u64(), id);
+	dated.o = (struct object){.id = id, .created = now_ns, .updated = now_ns};
+	(void)json_write(&audit_record_table, &dated, &line);
+	rc = buf_addc(&line, '\n');
+	if (rc == 0)
+		rc = journal_append(&a->journals[cls], &line);
+	if (rc < 0)
+		log_error("cannot add a record to the audit log in %s: %s; the record is %.*s",
+			  a->journals[cls].dir, strerror(-rc), (int)strcspn(buf_text(&line), "\n"),
+			  buf_text(&line));
+	else
+		audit_replicate(a);
+}
+
+void audit_counts_record(struct api_audit *a)
+{
+	coalescer_flush(&a->coalescer, record_write, a);
+}
+
+static void window_end(uv_timer_t *t)
+{
+	struct api_audit *a = t->data;
+
+	audit_counts_record(a);
+	coalescer_reset(&a->coalescer);
+}
+
+static bool window_admit(struct api_audit *a, enum audit_class cls, const struct audit_record *r)
+{
+	if (!uv_is_active((uv_handle_t *)&a->window))
+		(void)uv_timer_start(&a->window, window_end, LIMIT_AUDIT_WINDOW_MS, 0);
+	return coalescer_admit(&a->coalescer, cls, r);
+}
+
+static void on_answered(void *arg, const struct api_outcome *o)
+{
+	struct audit_record r = {.status = o->status};
+	struct api_audit *a = arg;
+	enum audit_class cls;
+
+	if (!is_recorded(o))
+		return;
+	cls = outcome_class(o);
+	table_copy(&caller_table, &r.caller, &o->req->caller);
+	if (!r.caller.node)
+		r.caller.node = xstrdup(a->config.node(a->config.arg));
+	if (cls != AUDIT_ANONYMOUS) /* strangers get no text into the log */
+		r.object = xstrdup(outcome_object(o));
+	r.message = xstrdup(outcome_message(o));
+	audit_record_clean(&r);
+	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, &r))
+		record_write(a, cls, &r);
+	table_done(&audit_record_table, &r);
+}
+
+/* Life cycle */
+
+struct api_audit *api_audit_new(const struct api_audit_config *config)
+{
+	auto_free char *dir = xasprintf("%s/audit", config->data_root);
+	struct api_audit *a = xcalloc(1, sizeof *a);
+
+	a->config = *config;
+	journal_init(&a->journals[AUDIT_HOST], dir, "host", LIMIT_AUDIT_HOST_FILE);
+	journal_init(&a->journals[AUDIT_ERROR], dir, "errors", LIMIT_AUDIT_ERROR_FILE);
+	journal_init(&a->journals[AUDIT_ANONYMOUS], dir, "anonymous", LIMIT_AUDIT_ANONYMOUS_FILE);
+	(void)uv_timer_init(config->loop, &a->window);
+	(void)uv_timer_init(config->loop, &a->replicator.timer);
+	a->window.data = a->replicator.timer.data = a;
+	a->handles = 2;
+	api_router_observe(config->router, on_answered, a);
+	return a;
+}
+
+void api_audit_manager(struct api_audit *a, struct manager *m)
+{
+	audit_replicate_reset(a);
+	a->manager = m;
+	audit_replicate(a);
+}
+
+static void audit_timer_closed(uv_handle_t *h)
+{
+	struct api_audit *a = h->data;
+
+	if (--a->handles > 0)
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(a->journals); i++)
+		journal_done(&a->journals[i]);
+	free(a);
+}
+
+void api_audit_close(struct api_audit *a)
+{
+	if (!a)
+		return;
+	api_router_observe(a->config.router, NULL, NULL);
+	api_audit_manager(a, NULL);
+	window_end(&a->window);
+	uv_close((uv_handle_t *)&a->window, audit_timer_closed);
+	uv_close((uv_handle_t *)&a->replicator.timer, audit_timer_closed);
+}

@@ -1,0 +1,38 @@
+/*
+ * Private definitions shared by the audit log's source files.
+ */
+#pragma once
+
+#include "api/audit/audit.h"
+#include "api/audit/coalesce.h"
+#include "api/audit/journal.h"
+#include "manager/manager.h"
+
+/* Copies local records into the store. See replicate.c. */
+struct replicator {
+	uv_timer_t timer;
+	struct manager_call *call;
+	struct journal_position done[AUDIT_LOCAL_CLASSES]; /* the store has what precedes these */
+	struct journal_position sent[AUDIT_LOCAL_CLASSES]; /* the end of the current batch */
+	bool more;                                         /* the batch left records behind */
+	bool added;        /* a record was added while the batch was in flight */
+	unsigned failures; /* consecutive */
+};
+
+struct api_audit {
+	struct api_audit_config config;
+	struct manager *manager; /* NULL unless one is running */
+	struct journal journals[AUDIT_LOCAL_CLASSES];
+	struct coalescer coalescer;
+	uv_timer_t window; /* ends the coalescer's window */
+	struct replicator replicator;
+	unsigned handles; /* timers that are not closed yet */
+};
+
+/* Records the requests that have only been counted so far. */
+void audit_counts_record(struct api_audit *a);
+
+/* Schedules the replication of new local records. It does nothing without a manager. */
+void audit_replicate(struct api_audit *a);
+/* Abandons the current batch, and forgets what has been replicated. */
+void audit_replicate_reset(struct api_audit *a);

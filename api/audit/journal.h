@@ -1,0 +1,59 @@
+/*
+ * A node's own audit records of one class, in local files.
+ *
+ * Each line is one record as JSON. When the current file is full it replaces the previous one, so
+ * the journal is bounded without ever being rewritten. Appends are not synced: like the commits of
+ * base/db, they survive a crash of the daemon but not of the host, and are fast enough for the
+ * event loop.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "base/limits/audit.h"
+#include "model/swarm/audit.h"
+
+struct journal {
+	char *dir;
+	char *paths[2]; /* the previous file and the current one */
+	size_t file_max;
+	uint64_t rotations; /* since journal_init() */
+	bool intact;        /* the current file is known to end with a whole line */
+};
+
+void journal_init(struct journal *j, const char *dir, const char *name, size_t file_max);
+void journal_done(struct journal *j);
+/* Appends a line, including its newline. Creates the directory if necessary. Returns 0 or -errno.
+ */
+int journal_append(struct journal *j, const struct buf *line);
+
+/* A place in a journal, which stays valid across rotations. Zero is the beginning. */
+struct journal_position {
+	uint64_t file; /* the previous file is number `rotations`, and the current one the next */
+	off_t offset;
+};
+
+/* Reads the records that existed when it was opened, regardless of later appends and rotations. */
+struct journal_reader {
+	char id[AUDIT_ID_LEN + 1];  /* of the current record */
+	struct journal_position at; /* just after the current record */
+
+	/* Private. */
+	uint64_t first; /* the number of the previous file */
+	int fds[2];
+	off_t sizes[2];
+	const char *line;
+	size_t line_len;
+	char chunk[2 * LIMIT_AUDIT_LINE];
+	size_t chunk_at, chunk_len; /* the bytes at `at` */
+};
+
+/* Opens a reader at the beginning. Returns 0 or -errno; it must be closed in either case. */
+int journal_reader_open(struct journal_reader *r, const struct journal *j, struct err *e);
+void journal_reader_close(struct journal_reader *r);
+/* Moves to a position, or to the beginning if that has been rotated out. */
+void journal_seek(struct journal_reader *r, struct journal_position to);
+/* Advances to the next record, skipping damaged lines. Returns 1, 0 at the end, or -errno. */
+int journal_next(struct journal_reader *r);
+/* Parses the current record into the zeroed `ret`. Returns 0 or -EINVAL. */
+int journal_record(const struct journal_reader *r, struct audit_record *ret);

@@ -1,0 +1,262 @@
+/*
+ * GET /audit: the swarm's records, if this node is a manager, together with its own.
+ *
+ * It also answers without a quorum, when the log may be needed most. The header X-Shoal-Warning
+ * says why a list is incomplete. The list is rendered as the client reads it; for `tail`, a first
+ * pass counts the matches.
+ */
+#include <string.h>
+
+#include "api/audit/audit_impl.h"
+#include "api/audit/merge.h"
+#include "api/error.h"
+#include "api/query.h"
+#include "base/clock.h"
+#include "base/mem.h"
+
+/* Limits on how much of the list is rendered in one event-loop iteration. */
+#define PIECE_BYTES (32u << 10)
+#define PIECE_MS 3
+
+struct listing {
+	unsigned refs; /* from the request and from the response */
+	struct api_req *r;
+	struct manager_call *call;
+	bool consistent;
+	char since[AUDIT_ID_LEN + 1], until[AUDIT_ID_LEN + 1]; /* the first and last possible ID */
+	struct filters filters;
+	struct strs nodes; /* the IDs of the nodes whose hostname is in the filter "node" */
+	int64_t tail;      /* -1 for all */
+	struct audit_merge *merge;
+	bool counting;
+	int64_t surplus; /* matches that precede the tail */
+	bool opened;     /* "[" has been written */
+	bool ended;
+};
+
+static void listing_unref(void *state)
+{
+	struct listing *l = state;
+
+	if (--l->refs > 0)
+		return;
+	audit_merge_close(l->merge);
+	filters_done(&l->filters);
+	strs_done(&l->nodes);
+	free(l);
+}
+
+/* Selecting */
+
+static int results_check(const struct filters *f, struct err *e)
+{
+	const char *value;
+
+	for (size_t i = 0; (value = filters_value(f, "result", i)); i++)
+		if (strcmp(value, "ok") != 0 && strcmp(value, "refused") != 0 &&
+		    strcmp(value, "failed") != 0)
+			return err_set(e, -EINVAL,
+				       "invalid filter 'result=%.64s': use ok, refused or failed",
+				       value);
+	return 0;
+}
+
+static int listing_parse(struct listing *l, const struct http_query *q, struct err *e)
+{
+	static const char *const allowed[] = {"caller", "operation", "object",
+					      "node",   "result",    NULL};
+	int64_t now_ns = clock_wall_ns(), since_ns = 0, until_ns = INT64_MAX;
+	int rc = query_time(q, "since", now_ns, &since_ns, e);
+
+	l->consistent = query_bool(q, "consistent", false);
+	l->tail = -1;
+	if (rc == 0)
+		rc = query_time(q, "until", now_ns, &until_ns, e);
+	if (rc == 0 && strcmp(str_or_empty(http_query_get(q, "tail")), "all") != 0)
+		rc = query_int(q, "tail", -1, -1, INT32_MAX, &l->tail, e);
+	if (rc == 0)
+		rc = filters_read(q, allowed, &l->filters, e);
+	audit_id(AUDIT_HOST, since_ns, 0, l->since);
+	audit_id(AUDIT_HOST, until_ns, UINT64_MAX, l->until);
+	return rc < 0 ? rc : results_check(&l->filters, e);
+}
+
+/* Returns whether the key is absent, or one of its values is the name or a prefix of the ID. */
+static bool names_match(const struct filters *f, const char *key, const char *name, const char *id)
+{
+	return filters_match(f, key, str_or_empty(name)) ||
+	       filters_match_prefix(f, key, str_or_empty(id));
+}
+
+static bool record_matches(const struct listing *l, const struct audit_record *r)
+{
+	const struct filters *f = &l->filters;
+	const struct caller *c = &r->caller;
+
+	return (names_match(f, "caller", c->name, c->token) ||
+		filters_match(f, "caller", caller_kind_text(c->kind))) &&
+	       filters_match(f, "operation", str_or_empty(c->operation)) &&
+	       names_match(f, "object", r->object, r->object_id) &&
+	       (filters_match_prefix(f, "node", str_or_empty(c->node)) ||
+		strs_has(&l->nodes, str_or_empty(c->node))) &&
+	       filters_match(f, "result", audit_result(r->status));
+}
+
+/* Rendering */
+
+/* Counts, skips or writes the current record. It is parsed only if that is necessary. */
+static void record_take(struct listing *l, const char *id, struct buf *out)
+{
+	const struct audit_record *r = NULL;
+
+	if (audit_id_compare(id, l->since) < 0 || audit_id_compare(id, l->until) > 0)
+		return;
+	if (l->filters.count > 0 || (!l->counting && l->surplus <= 0)) {
+		r = audit_merge_record(l->merge);
+		if (!r || !record_matches(l, r))
+			return;
+	}
+	if (l->counting || l->surplus > 0) {
+		l->surplus += l->counting ? 1 : -1;
+		return;
+	}
+	(void)buf_addc(out, l->opened ? ',' : '[');
+	(void)json_write(&audit_record_table, r, out);
+	l->opened = true;
+}
+
+static int listing_more(void *state, struct buf *out)
+{
+	uint64_t begin_ms = clock_mono_ms();
+	struct listing *l = state;
+
+	if (l->ended)
+		return 0;
+	while (!l->ended && out->len < PIECE_BYTES && clock_mono_ms() - begin_ms < PIECE_MS) {
+		const char *id = NULL;
+		int rc = audit_merge_next(l->merge, &id);
+
+		if (rc < 0)
+			return rc;
+		if (id) {
+			record_take(l, id, out);
+		} else if (rc == 0 && l->counting) {
+			l->counting = false;
+			l->surplus -= l->tail;
+			audit_merge_rewind(l->merge);
+		} else if (rc == 0) {
+			l->ended = true;
+			(void)buf_adds(out, l->opened ? "]\n" : "[]\n");
+		}
+	}
+	return buf_status(out) < 0 ? -EMSGSIZE : 1;
+}
+
+/* Responding */
+
+/* Resolves the filter's hostnames. Returns whether a manager is too old to keep an audit log. */
+static bool nodes_examine(struct listing *l, const struct store *store)
+{
+	bool any_old = false;
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {
+		if (filters_has(&l->filters, "node") &&
+		    filters_match(&l->filters, "node", str_or_empty(n->description.hostname)))
+			strs_add(&l->nodes, n->o.id);
+		/* A node that has not reported yet has no hostname. */
+		any_old |= n->spec.role == ROLE_MANAGER && n->description.hostname &&
+			   n->description.feature_level < FEATURE_ACCESS;
+	}
+	return any_old;
+}
+
+static const char *listing_warning(struct api_audit *a, bool any_old)
+{
+	if (!a->manager)
+		return a->config.node(a->config.arg) ? "this node is not a running manager, so "
+						       "these are only its own records"
+						     : NULL;
+	if (manager_readable(a->manager, NULL) < 0)
+		return "this manager has no contact with a leader, so recent records of other "
+		       "managers may be missing";
+	return any_old ? "some managers run a version without an audit log, so requests to them "
+			 "may be missing: upgrade all managers"
+		       : NULL;
+}
+
+static void listing_start(struct listing *l)
+{
+	struct api_req *r = l->r;
+	struct api_audit *a = r->ctx;
+	const struct store *store = a->manager ? manager_store(a->manager) : NULL;
+	const char *warning = listing_warning(a, store && nodes_examine(l, store));
+
+	audit_counts_record(a);
+	if (audit_merge_open(&l->merge, store, a->journals, &r->err) < 0) {
+		api_reply_fail(r, -EIO, "%s", err_text(&r->err));
+		return;
+	}
+	if (warning)
+		http_reply_header(r->http, "X-Shoal-Warning", warning);
+	l->counting = l->tail >= 0;
+	l->refs++;
+	http_reply_pull(
+		r->http, 200, "application/json",
+		&(struct http_pull){.pull = listing_more, .done = listing_unref, .data = l});
+}
+
+static void listing_awaited(void *arg, int status, const struct control_answer *answer,
+			    const struct err *e)
+{
+	struct listing *l = arg;
+
+	(void)answer;
+	l->call = NULL;
+	if (status < 0 && l->consistent)
+		api_reply_error(l->r, e);
+	else
+		listing_start(l);
+}
+
+static void listing_gone(struct api_req *r)
+{
+	struct listing *l = api_req_state(r);
+
+	if (!l->call)
+		return;
+	manager_cancel(TAKE_PTR(l->call));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
+}
+
+static void audit_list(struct api_req *r)
+{
+	struct listing *l = xcalloc(1, sizeof *l);
+	struct api_audit *a = r->ctx;
+	struct manager_call *call;
+
+	l->r = r;
+	l->refs = 1;
+	api_req_own(r, l, listing_gone, listing_unref);
+	if (listing_parse(l, r->query, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	if (!a->manager) {
+		listing_start(l);
+		return;
+	}
+	call = l->consistent ? manager_read_barrier(a->manager, listing_awaited, l)
+			     : manager_await(a->manager, listing_awaited, l);
+	if (call)
+		l->call = call; /* otherwise it has completed, and `l` may be freed */
+}
+
+void api_audit_add(struct api_router *r, struct api_audit *a)
+{
+	static const struct api_route routes[] = {
+		{"GET", "/audit", audit_list, API_BODY_NONE, 0, 0}};
+
+	api_router_add(r, routes, ARRAY_LEN(routes), a);
+}

@@ -1,0 +1,123 @@
+/*
+ * Replication of a manager's local audit records.
+ *
+ * The journals are the queue. A batch holds the next records that the store lacks, and one batch is
+ * in flight at a time. Adding a record to the store is idempotent, so the position in the journals
+ * is not stored: a manager that starts compares them with its store from the beginning. That also
+ * brings back what a recovery or a restore has lost.
+ */
+#include <string.h>
+
+#include "api/audit/audit_impl.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#define DELAY_MS 1000 /* for which records are collected, so that they share a Raft entry */
+#define DOUBLINGS 4   /* of that delay after failures */
+#define LOOKED 2000   /* records examined in one event-loop iteration */
+
+static void batch_start(uv_timer_t *t);
+
+static void batch_schedule(struct replicator *r, uint64_t delay_ms)
+{
+	(void)uv_timer_start(&r->timer, batch_start, delay_ms, 0);
+}
+
+static void batch_done(void *arg, int status, const struct control_answer *answer,
+		       const struct err *e)
+{
+	struct replicator *r = arg;
+
+	(void)answer;
+	r->call = NULL;
+	if (status < 0) {
+		if (r->failures == DOUBLINGS)
+			log_warn(
+				"cannot replicate this node's audit records, which stay in its own "
+				"files until it can: %s",
+				err_text(e));
+		batch_schedule(r, (uint64_t)DELAY_MS << MIN_OF(r->failures, DOUBLINGS));
+		r->failures++;
+		return;
+	}
+	r->failures = 0;
+	memcpy(r->done, r->sent, sizeof r->done);
+	if (r->more || r->added)
+		batch_schedule(r, r->more ? 1 : DELAY_MS);
+}
+
+/* Adds the next records of one class to the request, and notes where they end. */
+static int batch_fill(struct api_audit *a, enum audit_class cls, struct control_request *request,
+		      struct err *e)
+{
+	const struct store *store = manager_store(a->manager);
+	struct replicator *r = &a->replicator;
+	int64_t now_ns = clock_wall_ns();
+	struct journal_reader reader;
+	int rc = journal_reader_open(&reader, &a->journals[cls], e);
+
+	if (rc < 0) {
+		journal_reader_close(&reader);
+		return rc;
+	}
+	journal_seek(&reader, r->done[cls]);
+	rc = 1;
+	for (size_t looked = 0; looked < LOOKED && request->records.n < LIMIT_AUDIT_BATCH;
+	     looked++) {
+		struct audit_record record = {0};
+
+		rc = journal_next(&reader);
+		if (rc <= 0)
+			break;
+		if (!audit_log_wants(store, reader.id, now_ns) ||
+		    journal_record(&reader, &record) < 0)
+			continue;
+		if (!record.caller.node) /* it predates the swarm */
+			record.caller.node = xstrdup(manager_self(a->manager));
+		*LIST_ADD(&request->records) = record;
+	}
+	r->more |= rc > 0;
+	r->sent[cls] = reader.at;
+	journal_reader_close(&reader);
+	return rc < 0 ? err_code(e, rc, "cannot read the audit log in %s", a->journals[cls].dir)
+		      : 0;
+}
+
+static void batch_start(uv_timer_t *t)
+{
+	struct control_request request = {.op = CONTROL_AUDIT_APPEND};
+	struct api_audit *a = t->data;
+	struct replicator *r = &a->replicator;
+	struct err e = ERR_INIT;
+	int rc = manager_readable(a->manager, &e);
+
+	r->more = r->added = false;
+	/* Successful requests go last, because only their rate is unlimited. */
+	for (enum audit_class cls = AUDIT_LOCAL_CLASSES; rc == 0 && cls > 0; cls--)
+		rc = batch_fill(a, cls - 1, &request, &e);
+	if (rc == 0 && request.records.n > 0)
+		r->call = manager_control(a->manager, &request, batch_done, r);
+	else
+		batch_done(r, rc, NULL, &e);
+	table_done(&control_request_table, &request);
+}
+
+void audit_replicate(struct api_audit *a)
+{
+	struct replicator *r = &a->replicator;
+
+	r->added = true;
+	if (a->manager && !r->call && !uv_is_active((uv_handle_t *)&r->timer))
+		batch_schedule(r, DELAY_MS);
+}
+
+void audit_replicate_reset(struct api_audit *a)
+{
+	struct replicator *r = &a->replicator;
+
+	manager_cancel(TAKE_PTR(r->call));
+	(void)uv_timer_stop(&r->timer);
+	memset(r->done, 0, sizeof r->done);
+	r->failures = 0;
+}
