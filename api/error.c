@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/router.h"
+#include "api/call.h"
 #include "api/shape.h"
 #include "base/http/http_server.h"
 #include "base/limits/daemon.h"
@@ -24,6 +24,7 @@ static const struct {
 	{EBADMSG, 400},
 	{ECONNRESET, 400}, /* the client's upload was interrupted, so nobody reads the status */
 	{ECANCELED, 400},
+	{EKEYREVOKED, 401},
 	{EPERM, 403},
 	{EACCES, 403},
 	{ENOENT, 404},
@@ -67,9 +68,21 @@ void http_reply_error(struct http_req *req, int status, const char *message)
 	http_reply(req, status, "application/json", &b);
 }
 
+void api_reply_status(struct api_req *r, int status, const char *message)
+{
+	auto_free char *text = xstrdup(message);
+
+	access_token_redact(text); /* a message may quote any part of the request */
+	call_explain(r, text);
+	http_reply_error(r->http, status, text);
+}
+
 void api_reply_error(struct api_req *r, const struct err *e)
 {
-	http_reply_error(r->http, api_error_status(e->code), err_text(e));
+	if (e->code == -EKEYREVOKED) /* the leader knows better than this manager did */
+		call_unauthorized(r, e);
+	else
+		api_reply_status(r, api_error_status(e->code), err_text(e));
 }
 
 void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
@@ -80,7 +93,7 @@ void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	http_reply_error(r->http, api_error_status(code), text);
+	api_reply_status(r, api_error_status(code), text);
 }
 
 void api_reply_json(struct api_req *r, int status, struct buf *json)

@@ -20,6 +20,8 @@ void api_reply_error(struct api_req *r, const struct err *e);
 /* Like api_reply_error(), with a negative errno and a formatted message. */
 void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
+/* Like api_reply_error(), for a status that no errno stands for, such as 401. */
+void api_reply_status(struct api_req *r, int status, const char *message);
 /* Responds with JSON text and a trailing newline. Takes ownership of `json`. */
 void api_reply_json(struct api_req *r, int status, struct buf *json);
 /* Responds with an object as JSON, using its field table. */
@@ -30,7 +32,7 @@ void api_reply_shaped(struct api_req *r, const struct table *t, const void *obj,
 /* Responds without a body, for example with 204 or 304. */
 void api_reply_empty(struct api_req *r, int status);
 
-/* Responds with {"message": ...} and an explicit status. It needs no struct api_req. */
+/* Like api_reply_status(), but the audit log does not get the message. Handlers must not use it. */
 void http_reply_error(struct http_req *req, int status, const char *message);
 
 /*

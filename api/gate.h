@@ -27,6 +27,8 @@ struct api_authenticator {
 
 /* Sets the authenticator, or removes it if `a` is NULL. */
 void api_router_authenticator(struct api_router *r, const struct api_authenticator *a);
+/* Returns the authenticator's `arg`, or NULL if the request's router has none. */
+void *api_req_authenticator(const struct api_req *r);
 /* Sets the request's caller. It copies `name` and takes a reference to `token`, which may be NULL.
  */
 void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name,

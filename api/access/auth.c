@@ -1,0 +1,275 @@
+/*
+ * The router's authenticator, and the closing of connections that have lost their access. See
+ * auth.h.
+ */
+#include <string.h>
+
+#include "api/access/auth_impl.h"
+#include "api/access/server_cert.h"
+#include "base/clock.h"
+#include "base/http/http_peer.h"
+#include "base/limits/token.h"
+
+#define TICK_MS 1000 /* interval of the check of open connections */
+
+/* The state of the manager */
+
+/* A follower can be in contact with the leader and still lag, for example on a full disk. */
+static bool store_is_current(struct api_auth *a)
+{
+	if (!a->manager || manager_readable(a->manager, NULL) < 0 ||
+	    !raft_node_is_current(manager_raft(a->manager)))
+		return false;
+	a->current_ms = clock_mono_ms();
+	return true;
+}
+
+bool auth_store_is_recent(struct api_auth *a)
+{
+	return store_is_current(a) ||
+	       (a->current_ms && clock_mono_ms() - a->current_ms < LIMIT_TOKEN_STALE_MS);
+}
+
+/*
+ * Only the leader has the cluster time. A follower uses its own clock, but never less than the time
+ * of the last change plus what has passed since, so that a slow clock does not prolong tokens.
+ */
+int64_t auth_now_ns(struct api_auth *a)
+{
+	int64_t wall_ns, least_ns;
+
+	if (manager_is_leading(a->manager))
+		return manager_now_ns(a->manager);
+	wall_ns = clock_wall_ns();
+	least_ns = a->written_ns + (int64_t)(clock_mono_ms() - a->written_ms) * NS_PER_MS;
+	return MAX_OF(wall_ns, least_ns);
+}
+
+/* Authentication */
+
+static void request_admit(struct api_req *r, const struct credentials *c,
+			  const struct access_token *token)
+{
+	if (token)
+		api_req_identify(r, CALLER_TOKEN, token->spec.name, token);
+	else
+		api_req_identify(r, CALLER_CERTIFICATE, cert_info(c->chain->v[0])->common_name,
+				 NULL);
+	pass_attach(&c->pass, r);
+}
+
+static int no_manager(const struct api_auth *a, struct err *e)
+{
+	struct swarm_status status = {0};
+
+	a->config.swarm->status(a->config.swarm->arg, &status);
+	if (status.manager)
+		return err_set(e, -EAGAIN, "this node's manager is not running");
+	return err_set(e, -EKEYREJECTED, "only a swarm manager accepts tokens");
+}
+
+int auth_decide(struct api_auth *a, struct api_req *r, struct err *e)
+{
+	const struct access_token *token;
+	struct credentials c;
+	int rc = credentials_read(a, r, &c, e);
+
+	if (rc == 0)
+		rc = credentials_prove(a, &c, &token, e);
+	if (rc == 0)
+		request_admit(r, &c, token);
+	return rc;
+}
+
+static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
+{
+	struct api_auth *a = arg;
+	const struct access_token *token = NULL;
+	struct credentials c;
+	int rc = credentials_read(a, r, &c, e);
+
+	if (rc < 0)
+		return rc;
+	if (pass_has_token(&c.pass)) {
+		if (!a->manager)
+			return no_manager(a, e);
+		if (manager_readable(a->manager, NULL) < 0 || !auth_store_is_recent(a))
+			return auth_barrier_wait(a, r, e);
+		/* All failures wait alike, so that their latency does not tell them apart. */
+		rc = credentials_prove(a, &c, &token, e);
+		if (rc < 0)
+			return manager_is_leading(a->manager) ? rc : auth_barrier_wait(a, r, e);
+	}
+	request_admit(r, &c, token);
+	return 0;
+}
+
+/* Returns whether the request may revoke its own token, or stop this node's manager. */
+static bool request_may_end_access(const struct api_req *r)
+{
+	static const char *const names[] = {"TokenDelete",  "SwarmLeave", "SwarmInit",
+					    "SwarmRecover", "NodeUpdate", "NodeDelete"};
+
+	if (!r->token || r->name->access != API_ADMIN)
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (strcmp(r->name->name, names[i]) == 0)
+			return true;
+	return false;
+}
+
+static int auth_confirm(void *arg, struct api_req *r, struct err *e)
+{
+	struct api_auth *a = arg;
+
+	if (r->body) { /* otherwise no time has passed since authentication */
+		struct credentials c;
+		int rc = credentials_read(a, r, &c, e);
+
+		if (rc == 0)
+			rc = pass_check(a, &c.pass, e);
+		if (rc < 0)
+			return rc;
+	}
+	if (request_may_end_access(r)) {
+		const struct pass farewell = {.until_ns = clock_wall_ns() +
+							  LIMIT_TOKEN_FAREWELL_MS * NS_PER_MS};
+
+		pass_attach(&farewell, r);
+		http_reply_header(r->http, "Connection", "close");
+	}
+	return 0;
+}
+
+/* Open connections */
+
+static void auth_tick(uv_timer_t *t)
+{
+	struct api_auth *a = t->data;
+
+	/* A busy follower may be slightly behind at every tick. A barrier shows that it keeps up.
+	 */
+	if (a->manager && !store_is_current(a) && manager_readable(a->manager, NULL) == 0 &&
+	    clock_mono_ms() - a->current_ms >= LIMIT_TOKEN_STALE_MS / 2)
+		auth_barrier_request(a);
+	http_server_disconnect(a->config.server, pass_is_revoked, a);
+}
+
+/* Defers the check, because closing a connection runs its handler, which may use the store. */
+static void auth_tick_now(struct api_auth *a)
+{
+	(void)uv_timer_start(&a->tick, auth_tick, 0, TICK_MS);
+}
+
+static void auth_store_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	struct api_auth *a = arg;
+
+	if (cur && (cur->kind == KIND_TOKEN || cur->kind == KIND_TASK || cur->kind == KIND_NODE)) {
+		a->written_ns = cur->updated;
+		a->written_ms = clock_mono_ms();
+	}
+	if (!cur && old->kind == KIND_TOKEN)
+		auth_tick_now(a);
+}
+
+static void auth_store_applied(void *arg, uint64_t version, bool swapped)
+{
+	struct api_auth *a = arg;
+
+	if (swapped) {
+		credentials_forget(a);
+		auth_tick_now(a);
+	}
+	server_cert_store_changed(a->server_cert);
+}
+
+void api_auth_manager(struct api_auth *a, struct manager *m)
+{
+	if (!a || a->manager == m)
+		return;
+	if (a->manager)
+		store_watch_remove(manager_store(a->manager), &a->watch);
+	auth_barrier_stop(a);
+	credentials_forget(a);
+	a->manager = m;
+	a->current_ms = 0;
+	a->written_ns = 0;
+	if (m)
+		store_watch_add(manager_store(m), &a->watch);
+	server_cert_manager(a->server_cert, m);
+	auth_tick_now(a);
+}
+
+/* Settings */
+
+void api_auth_client_roots(struct api_auth *a, const struct certs *roots)
+{
+	certs_done(&a->client_roots);
+	for (size_t i = 0; roots && i < roots->n; i++)
+		certs_add(&a->client_roots, roots->v[i]);
+	credentials_forget(a);
+	auth_tick_now(a);
+}
+
+void api_auth_server_roots(struct api_auth *a, const char *pem)
+{
+	str_set(&a->server_roots, pem);
+}
+
+const char *api_auth_trouble(const struct api_auth *a)
+{
+	return a ? server_cert_trouble(a->server_cert) : NULL;
+}
+
+int api_auth_name_check(const char *name, struct err *e)
+{
+	if (api_cert_name_is_valid(name))
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"\"%.80s\" is neither a DNS name nor an IP address; give it without a scheme, "
+		"brackets or a port",
+		name);
+}
+
+struct api_auth *api_auth_new(const struct api_auth_config *config)
+{
+	struct api_auth *a = xcalloc(1, sizeof *a);
+	const struct api_authenticator hooks = {auth_authenticate, auth_confirm, a};
+
+	a->config = *config;
+	a->watch = (struct store_watch){
+		.changed = auth_store_changed, .applied = auth_store_applied, .arg = a};
+	(void)uv_timer_init(config->loop, &a->tick);
+	(void)uv_timer_init(config->loop, &a->barrier_timer);
+	a->tick.data = a->barrier_timer.data = a;
+	a->handles = 2;
+	if (config->swarm_certificate)
+		a->server_cert = server_cert_new(config);
+	api_router_authenticator(config->router, &hooks);
+	api_auth_manager(a, config->swarm->manager(config->swarm->arg));
+	auth_tick_now(a);
+	return a;
+}
+
+static void auth_timer_closed(uv_handle_t *h)
+{
+	struct api_auth *a = h->data;
+
+	if (--a->handles == 0)
+		free(a);
+}
+
+void api_auth_close(struct api_auth *a)
+{
+	if (!a)
+		return;
+	server_cert_close(TAKE_PTR(a->server_cert));
+	api_auth_manager(a, NULL);
+	api_router_authenticator(a->config.router, NULL);
+	certs_done(&a->client_roots);
+	free(a->server_roots);
+	uv_close((uv_handle_t *)&a->tick, auth_timer_closed);
+	uv_close((uv_handle_t *)&a->barrier_timer, auth_timer_closed);
+}

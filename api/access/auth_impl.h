@@ -1,0 +1,103 @@
+/*
+ * Internals shared by the files of the authenticator. See auth.h.
+ */
+#pragma once
+
+#include "api/access/auth.h"
+#include "api/gate.h"
+#include "base/crypt/api_cert.h"
+
+#define VERIFIED_SLOTS 256
+
+/*
+ * A pass lists what a client's access depends on, so that it can be checked again without the
+ * credentials. As text, it is the label of the client's connection. Unused members are empty.
+ */
+struct pass {
+	char bearer[ID_CLUSTER_LEN + 1]; /* the ID of the token in the header */
+	char holder[ID_CLUSTER_LEN + 1]; /* the ID of the certificate's token */
+	char root[2 * SHA256_LEN + 1];   /* the digest of the operator's CA, in hex */
+	int64_t until_ns;                /* by this host's clock; 0 means no end */
+};
+
+/* A client's chain that has been verified. */
+struct verified {
+	uint8_t chain_sha256[SHA256_LEN];
+	struct api_cert_trust trust;
+};
+
+/* A request that waits until this manager has caught up with the leader. */
+struct auth_waiter {
+	struct api_auth *auth;
+	struct api_req *r;
+	bool covered; /* it arrived before the barrier in progress was sent */
+	struct auth_waiter *prev, *next;
+};
+
+struct api_auth {
+	struct api_auth_config config;
+	struct manager *manager; /* NULL unless one is running */
+	struct store_watch watch;
+	uv_timer_t tick, barrier_timer;
+	unsigned handles; /* timers that are not closed yet */
+
+	struct certs client_roots;
+	char *server_roots;
+	struct certs ca; /* the API CA's certificate, parsed when it is first needed */
+	struct verified verified[VERIFIED_SLOTS];
+
+	uint64_t current_ms; /* when the store was last known to be up to date; 0 if never */
+	int64_t written_ns;  /* the cluster time of the last change to the store */
+	uint64_t written_ms; /* when it was applied here */
+
+	struct auth_waiter *waiters; /* oldest first */
+	unsigned waiters_count;
+	struct manager_call *barrier;
+	bool barrier_running;
+	uint64_t barrier_ms; /* when the last one started */
+
+	struct server_cert *server_cert; /* NULL without --tls-swarm */
+};
+
+/* auth.c */
+
+/* Returns whether the store is recent enough for connections that are already open. */
+bool auth_store_is_recent(struct api_auth *a);
+/* Returns the time at which tokens expire, in ns since the epoch. It needs a manager. */
+int64_t auth_now_ns(struct api_auth *a);
+/* Authenticates a waiting request after its barrier. Returns 0 or an error, as `authenticate`. */
+int auth_decide(struct api_auth *a, struct api_req *r, struct err *e);
+
+/* auth_barrier.c */
+
+/* Queues the request for the next read barrier. Returns 1, or -EAGAIN if the queue is full. */
+int auth_barrier_wait(struct api_auth *a, struct api_req *r, struct err *e);
+/* Schedules a read barrier, unless one is due already. */
+void auth_barrier_request(struct api_auth *a);
+/* Cancels the barrier, and refuses the waiting requests. */
+void auth_barrier_stop(struct api_auth *a);
+
+/* credentials.c */
+
+/* What a request presents. */
+struct credentials {
+	struct pass pass;
+	uint8_t hash[SHA256_LEN]; /* of the bearer token's secret */
+	const struct certs *chain;
+};
+
+/* Parses the credentials, and verifies a certificate from the operator's CA. */
+int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *ret, struct err *e);
+/* Verifies the tokens against the store. `ret` is the one that decides the role. */
+int credentials_prove(struct api_auth *a, const struct credentials *c,
+		      const struct access_token **ret, struct err *e);
+/* Forgets the verified chains, after a change of the roots or of the swarm. */
+void credentials_forget(struct api_auth *a);
+
+bool pass_has_token(const struct pass *p);
+/* Returns 0, -EKEYREJECTED if the pass is no longer valid, or -EAGAIN if that is unknown. */
+int pass_check(struct api_auth *a, const struct pass *p, struct err *e);
+/* Admits the request's connection with this pass. */
+void pass_attach(const struct pass *p, struct api_req *r);
+/* The callback for http_server_disconnect(). `arg` is the struct api_auth. */
+bool pass_is_revoked(void *arg, const char *label);

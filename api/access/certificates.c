@@ -1,0 +1,166 @@
+/*
+ * Handlers that give clients certificates: a token's own, and those that verify the server.
+ */
+#include <string.h>
+
+#include "api/access/api_ca.h"
+#include "api/access/auth_impl.h"
+#include "api/access/tokens.h"
+#include "api/error.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+
+struct certificate_body {
+	char *csr;
+};
+#define T struct certificate_body
+static const struct field certificate_body_fields[] = {FIELD_STR(T, 0, csr, "CSR", FIELD_REQUIRED)};
+#undef T
+static TABLE_DEFINE(certificate_body, certificate_body_fields);
+
+/* A request that waits for the CA to be created. */
+struct ca_wait {
+	struct api_req *r;
+	struct manager_call *call;
+	void (*again)(struct api_req *r, struct manager *m);
+};
+
+static void pem_reply(struct api_req *r, const char *member, const char *pem)
+{
+	struct buf json = BUF_INIT(LIMIT_FILE_SMALL);
+
+	(void)buf_addf(&json, "{\"%s\":", member);
+	(void)json_quote(&json, pem, strlen(pem));
+	(void)buf_addc(&json, '}');
+	api_reply_json(r, 200, &json);
+}
+
+static void ca_wait_gone(struct api_req *r)
+{
+	struct ca_wait *w = api_req_state(r);
+
+	manager_cancel(TAKE_PTR(w->call));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
+}
+
+static void ca_wait_ended(void *arg, int status, const struct control_answer *answer,
+			  const struct err *e)
+{
+	struct ca_wait *w = arg;
+	struct manager *m;
+
+	w->call = NULL;
+	if (status < 0) {
+		api_reply_error(w->r, e);
+		return;
+	}
+	m = api_manager(w->r);
+	if (m && api_ca_get(manager_store(m)))
+		w->again(w->r, m);
+	else if (m)
+		api_reply_fail(w->r, -EAGAIN, "this manager is behind the leader: try again");
+}
+
+/* Returns the API CA. If there is none, it returns NULL, creates one and then calls `again`. */
+static const struct api_ca *ca_need(struct api_req *r, struct manager *m,
+				    void (*again)(struct api_req *r, struct manager *m))
+{
+	const struct api_ca *ca = api_ca_get(manager_store(m));
+	struct manager_call *call;
+	struct ca_wait *w;
+
+	if (ca)
+		return ca;
+	if (r->role != ACCESS_ADMIN) {
+		api_reply_fail(
+			r, -ENOENT,
+			"this swarm has no API CA yet: an admin creates it with `shoal token "
+			"ca`");
+		return NULL;
+	}
+	w = xcalloc(1, sizeof *w);
+	*w = (struct ca_wait){.r = r, .again = again};
+	api_req_own(r, w, ca_wait_gone, free);
+	call = api_ca_create(m, ca_wait_ended, w);
+	if (call)
+		w->call = call; /* otherwise it has completed, and `w` may be freed */
+	return NULL;
+}
+
+static int body_csr_read(struct api_req *r, struct csr **ret)
+{
+	struct certificate_body body = {0};
+	int rc = api_req_read(r, &certificate_body_table, &body, &r->err);
+
+	if (rc == 0)
+		rc = csr_read(body.csr, strlen(body.csr), ret, &r->err);
+	table_done(&certificate_body_table, &body);
+	return rc;
+}
+
+static int certificate_issue(const struct api_ca *ca, const struct csr *csr,
+			     const struct api_cert_token *token, struct buf *ret, struct err *e)
+{
+	CLEANUP(api_signer_done) struct api_signer signer = {0};
+	auto_cert *cert = NULL;
+	int rc = api_signer_read(ca->cert, ca->key.p, ca->key.n, &signer, e);
+
+	if (rc == 0)
+		rc = api_cert_client(&signer, csr, token, &cert, e);
+	return rc < 0 ? rc : cert_write(cert, ret, e);
+}
+
+static void token_certificate_ready(struct api_req *r, struct manager *m)
+{
+	const struct access_token *t = tokens_resolve(r, m);
+	struct api_cert_token what = {.now_ns = tokens_now_ns(m)};
+	auto_buf pem = BUF_INIT(LIMIT_PEM);
+	auto_csr *csr = NULL;
+	const struct api_ca *ca;
+
+	if (!t)
+		return;
+	str_set(&r->subject, t->spec.name);
+	if (access_token_expired(t, what.now_ns)) {
+		api_reply_fail(r, -EINVAL, "token %s has expired: create a new one", t->spec.name);
+		return;
+	}
+	if (body_csr_read(r, &csr) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	ca = ca_need(r, m, token_certificate_ready);
+	if (!ca)
+		return;
+	what.id = t->o.id;
+	what.name = t->spec.name;
+	what.expires_ns = t->expires;
+	if (certificate_issue(ca, csr, &what, &pem, &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		pem_reply(r, "Certificate", buf_text(&pem));
+}
+
+/* It needs a barrier, because the token may just have been created on another manager. */
+void token_certificate_handler(struct api_req *r)
+{
+	api_manager_barrier(r, token_certificate_ready);
+}
+
+static void access_ca_ready(struct api_req *r, struct manager *m)
+{
+	const struct api_ca *ca = ca_need(r, m, access_ca_ready);
+
+	if (ca)
+		pem_reply(r, "Certificates", ca->cert);
+}
+
+void access_ca_handler(struct api_req *r)
+{
+	const struct api_auth *auth = api_req_authenticator(r);
+
+	if (auth && auth->server_roots)
+		pem_reply(r, "Certificates", auth->server_roots);
+	else
+		api_manager_read(r, access_ca_ready);
+}

@@ -1,0 +1,258 @@
+/*
+ * Handlers for /tokens: create, list, inspect and remove.
+ *
+ * A token's secret is generated here and appears only in the response that creates it.
+ */
+#include "api/access/tokens.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "api/access/auth.h"
+#include "api/error.h"
+#include "api/gate.h"
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/daemon.h"
+
+/* The body of POST /tokens/create. */
+struct token_body {
+	struct access_token_spec spec;
+	int64_t expires_in;
+};
+static const char *const token_body_roles[] = {"", "read", "deploy", "admin"};
+#define T struct token_body
+static const struct field token_body_fields[] = {
+	FIELD_STR(T, 0, spec.name, "Name", 0),
+	FIELD_ENUM(T, 0, spec.role, "Role", 0, token_body_roles),
+	FIELD_STRS(T, 0, spec.stacks, "Stacks", 0),
+	FIELD_STRS(T, 0, spec.grants, "Grants", 0),
+	FIELD_I64(T, 0, expires_in, "ExpiresIn", 0),
+};
+#undef T
+static TABLE_DEFINE(token_body, token_body_fields);
+
+/* Its response. The members are borrowed. */
+struct token_created {
+	char *id, *text;
+	int64_t expires;
+};
+#define T struct token_created
+static const struct field token_created_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, text, "Token", 0),
+	FIELD_TIME(T, 0, expires, "ExpiresAt", FIELD_OMIT),
+};
+#undef T
+static TABLE_DEFINE(token_created, token_created_fields);
+
+/* A creation in progress, in locked memory. */
+struct creation {
+	struct api_req *r;
+	struct manager *manager;
+	struct manager_call *call;
+	char secret[ACCESS_SECRET_LEN + 1];
+	char text[ACCESS_TOKEN_LEN + 1];
+};
+
+int64_t tokens_now_ns(struct manager *m)
+{
+	return manager_is_leading(m) ? manager_now_ns(m) : clock_wall_ns();
+}
+
+/* A whole token also refers to itself, so that whoever finds a leaked one can revoke it. */
+static const char *token_ref(const struct api_req *r, char id[ID_CLUSTER_LEN + 1])
+{
+	uint8_t hash[SHA256_LEN];
+
+	return access_token_parse(r->vars[0], id, hash) == 0 ? id : r->vars[0];
+}
+
+const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	const struct object *o;
+
+	if (store_resolve(manager_store(m), KIND_TOKEN, token_ref(r, id), &o, &r->err) == 0)
+		return (const struct access_token *)o;
+	api_reply_error(r, &r->err);
+	return NULL;
+}
+
+/* Creating */
+
+/* Rejects unknown members, because a misspelled "Stacks" or "ExpiresIn" would widen the token. */
+static int body_members_check(const struct buf *body, struct err *e)
+{
+	json_auto_t *root = json_loadb(buf_text(body), body->len, 0, NULL);
+
+	for (void *at = json_object_iter(root); at; at = json_object_iter_next(root, at)) {
+		const char *key = json_object_iter_key(at);
+		bool known = false;
+
+		for (size_t i = 0; i < ARRAY_LEN(token_body_fields); i++)
+			known = known || strcasecmp(key, token_body_fields[i].json) == 0;
+		if (!known)
+			return err_set(e, -EINVAL,
+				       "unknown field \"%.80s\": a token has Name, Role, Stacks, "
+				       "Grants and ExpiresIn",
+				       key);
+	}
+	return 0;
+}
+
+static void creation_free(void *state)
+{
+	secret_free(state, sizeof(struct creation));
+}
+
+static void creation_gone(struct api_req *r)
+{
+	struct creation *c = api_req_state(r);
+
+	manager_cancel(TAKE_PTR(c->call));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
+}
+
+static void creation_answered(void *arg, int status, const struct control_answer *answer,
+			      const struct err *e)
+{
+	struct creation *c = arg;
+	struct buf json = BUF_SECRET(LIMIT_JSON_BODY);
+	struct token_created created = {.text = c->text};
+	const struct access_token *t;
+
+	c->call = NULL;
+	if (status < 0) {
+		api_reply_error(c->r, e);
+		return;
+	}
+	/* The token is missing only if this manager lags, or it was revoked at once. */
+	t = (const struct access_token *)store_get(manager_store(c->manager), KIND_TOKEN,
+						   answer->id);
+	created.id = answer->id;
+	created.expires = t ? t->expires : 0;
+	(void)snprintf(c->text, sizeof c->text, ACCESS_TOKEN_PREFIX "%s-%s", answer->id, c->secret);
+	(void)json_write(&token_created_table, &created, &json);
+	http_reply_header(c->r->http, "Cache-Control", "no-store");
+	api_reply_json(c->r, 201, &json);
+}
+
+static void creation_start(struct api_req *r, struct manager *m, const struct token_body *body)
+{
+	struct creation *c = secret_new(sizeof *c);
+	uint8_t hash[SHA256_LEN];
+	struct access_token token = {
+		.spec = body->spec, .expires = body->expires_in, .hash = {hash, sizeof hash}};
+	const struct control_request request = {.op = CONTROL_TOKEN_CREATE, .token = &token};
+	struct manager_call *call;
+
+	c->r = r;
+	c->manager = m;
+	access_secret_new(c->secret, hash);
+	api_req_own(r, c, creation_gone, creation_free);
+	call = api_control_send(r, m, &request, creation_answered, c);
+	if (call)
+		c->call = call; /* otherwise it has completed, and `c` may be freed */
+}
+
+static void token_create_ready(struct api_req *r, struct manager *m)
+{
+	struct token_body body = {0};
+	int rc = api_req_read(r, &token_body_table, &body, &r->err);
+
+	str_set(&r->subject, body.spec.name);
+	if (rc < 0 || body_members_check(r->body, &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		creation_start(r, m, &body);
+	table_done(&token_body_table, &body);
+}
+
+static void token_create(struct api_req *r)
+{
+	api_manager_read(r, token_create_ready);
+}
+
+/* Reading and removing */
+
+/* Appends the token's JSON, with the computed member Expired. */
+static bool token_write(void *now_ns, const struct store *s, const struct object *o,
+			struct buf *ret)
+{
+	const struct access_token *t = (const struct access_token *)o;
+
+	if (json_write(&access_token_table, t, ret) == 0)
+		buf_cut(ret, ret->len - 1);
+	(void)buf_addf(ret, ",\"Expired\":%s}",
+		       access_token_expired(t, *(int64_t *)now_ns) ? "true" : "false");
+	return true;
+}
+
+static void token_list_ready(struct api_req *r, struct manager *m)
+{
+	int64_t now_ns = tokens_now_ns(m);
+	const struct api_list list = {.kind = KIND_TOKEN,
+				      .write = token_write,
+				      .done = free,
+				      .state = xmemdup(&now_ns, sizeof now_ns)};
+
+	api_list_reply(r, m, &list);
+}
+
+static void token_list(struct api_req *r)
+{
+	api_manager_read(r, token_list_ready);
+}
+
+static void token_inspect_ready(struct api_req *r, struct manager *m)
+{
+	const struct access_token *t = tokens_resolve(r, m);
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	int64_t now_ns = tokens_now_ns(m);
+
+	if (!t)
+		return;
+	(void)token_write(&now_ns, manager_store(m), &t->o, &json);
+	api_reply_json(r, 200, &json);
+}
+
+static void token_inspect(struct api_req *r)
+{
+	api_manager_read(r, token_inspect_ready);
+}
+
+static void token_remove(struct api_req *r)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	const struct control_request request = {.op = CONTROL_TOKEN_REMOVE,
+						.id = (char *)(uintptr_t)token_ref(r, id)};
+
+	api_control(r, &request, 204, NULL);
+}
+
+static const char *own_node(void *arg)
+{
+	const struct api_swarm *swarm = arg;
+	struct swarm_status status = {0};
+
+	swarm->status(swarm->arg, &status);
+	return status.node;
+}
+
+void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
+{
+	static const struct api_route routes[] = {
+		{"GET", "/tokens", token_list, API_BODY_NONE, 0, 0},
+		{"POST", "/tokens/create", token_create, API_BODY_JSON, 0, 0},
+		{"GET", "/tokens/{id}", token_inspect, API_BODY_NONE, 0, 0},
+		{"DELETE", "/tokens/{id}", token_remove, API_BODY_NONE, 0, 0},
+		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON, 0,
+		 0},
+		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, 0, 0},
+	};
+
+	api_router_add(r, routes, ARRAY_LEN(routes), swarm);
+	api_router_node(r, own_node, swarm);
+}

@@ -1,0 +1,386 @@
+/*
+ * The life of an API request, from its headers to its handler.
+ *
+ * A call is a request with the router's private state. It passes these checks in this order:
+ * credentials (401), route (404), API version (400), role (403), handler (501) and body (400). So a
+ * client without credentials learns nothing about the daemon, and its body is never read.
+ */
+#include "api/call.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "api/error.h"
+#include "base/http/http_peer.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "base/table/json_cost.h"
+
+struct call {
+	struct api_req r;
+	const struct call_hooks *hooks;
+	const struct http_peer *peer;
+	const char *message; /* see call_explain() */
+	void *state;
+	void (*gone)(struct api_req *r);
+	void (*done)(void *state);
+	char version[CALL_VERSION_MAX];
+	/* The storage of r.caller's strings and of r.vars[0], so that a call is one allocation. */
+	char name[CERT_NAME_MAX + 1];
+	char address[HTTP_ADDRESS_MAX];
+	char node[ID_CLUSTER_LEN + 1];
+	char var[];
+};
+
+/* The handler's state */
+
+static void call_gone(struct http_req *req, void *state)
+{
+	struct call *c = state;
+
+	if (c->gone)
+		c->gone(&c->r);
+}
+
+static void call_done(void *state)
+{
+	struct call *c = state;
+
+	if (c->done)
+		c->done(c->state);
+	if (c->r.token)
+		object_unref(&c->r.token->o);
+	free(c->r.subject);
+	free(c);
+}
+
+void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r),
+		 void (*done)(void *state))
+{
+	struct call *c = container_of(r, struct call, r);
+
+	if (c->done && c->state != state)
+		c->done(c->state); /* free the previous owner's state */
+	c->state = state;
+	c->gone = gone;
+	c->done = done;
+}
+
+void *api_req_state(const struct api_req *r)
+{
+	return container_of(r, const struct call, r)->state;
+}
+
+/* The observer */
+
+void call_explain(struct api_req *r, const char *message)
+{
+	container_of(r, struct call, r)->message = message;
+}
+
+static void call_replied(void *arg, int status)
+{
+	struct call *c = arg;
+	const struct api_outcome o = {.req = &c->r,
+				      .subject = c->r.subject ? c->r.subject : c->r.vars[0],
+				      .status = status,
+				      .message = c->message};
+
+	if (c->r.subject)
+		access_token_redact(c->r.subject);
+	if (c->hooks->answered)
+		c->hooks->answered(c->hooks->answered_arg, &o);
+}
+
+/* Refusals before authentication */
+
+/* Responds with `message` and without version headers. Only the observer learns `reason`. */
+static void call_refuse(struct call *c, int status, const char *message, const char *reason)
+{
+	http_reply_anonymous(c->r.http);
+	http_reply_header(c->r.http, "Connection", "close");
+	if (status == 401)
+		http_reply_header(c->r.http, "WWW-Authenticate", "Bearer");
+	c->message = reason;
+	http_reply_error(c->r.http, status, message);
+}
+
+/* Responds to an error of the authenticator. */
+static void call_reject(struct call *c, int rc, const struct err *e)
+{
+	if (rc == -EKEYREJECTED)
+		call_refuse(c, 401,
+			    "authentication required: send a valid API token or client certificate",
+			    err_text(e));
+	else
+		call_refuse(c, 503,
+			    "cannot verify credentials at the moment: try again, or use another "
+			    "manager",
+			    err_text(e));
+}
+
+void call_unauthorized(struct api_req *r, const struct err *e)
+{
+	call_reject(container_of(r, struct call, r), -EKEYREJECTED, e);
+}
+
+/* The body and the handler */
+
+static void call_handle(struct call *c)
+{
+	const struct api_authenticator *auth = &c->hooks->auth;
+	int rc = 0;
+
+	if (c->peer->transport == HTTP_TLS)
+		rc = auth->confirm ? auth->confirm(auth->arg, &c->r, &c->r.err)
+				   : err_set(&c->r.err, -EAGAIN, "the daemon is shutting down");
+	if (rc < 0)
+		call_reject(c, rc, &c->r.err);
+	else
+		c->r.route->handler(&c->r);
+}
+
+/* Accepts parameters, as in "application/json; charset=utf-8". */
+static bool type_is_json(const char *type)
+{
+	static const char json[] = "application/json";
+	size_t n = strcspn(type, "; \t");
+
+	return n == sizeof(json) - 1 && strncasecmp(type, json, n) == 0;
+}
+
+static void call_on_body(struct http_req *req, struct buf *body, const struct err *e, void *data)
+{
+	struct call *c = data;
+	const char *type = http_req_header(req, "Content-Type");
+
+	if (e) {
+		api_reply_error(&c->r, e);
+		return;
+	}
+	c->r.body = body;
+	if (body->len > 0 && (!type || !type_is_json(type)))
+		api_reply_fail(&c->r, -EINVAL,
+			       "unsupported Content-Type header (%s): must be 'application/json'",
+			       str_or_empty(type));
+	else if (json_cost_check(body->p, body->len, LIMIT_JSON_VALUES, "the request body",
+				 &c->r.err) < 0)
+		api_reply_error(&c->r, &c->r.err);
+	else
+		call_handle(c);
+}
+
+/* Version and role */
+
+static int version_check(const char *version, int *ret_minor, struct err *e)
+{
+	char *end;
+	long major = strtol(version, &end, 10);
+	long minor = *end == '.' ? strtol(end + 1, NULL, 10) : 0;
+
+	if (!*version)
+		return 0;
+	if (major > 1 || (major == 1 && minor > API_MINOR_MAX))
+		return err_set(e, -EINVAL,
+			       "client version %s is too new. Maximum supported API version is %s",
+			       version, API_VERSION);
+	if (major < 1 || minor < API_MINOR_MIN)
+		return err_set(e, -EINVAL,
+			       "client version %s is too old. Minimum supported API version is "
+			       "%s, please upgrade your client to a newer version",
+			       version, API_VERSION_MIN);
+	*ret_minor = (int)minor;
+	return 0;
+}
+
+static bool version_fits(const struct api_route *route, int minor)
+{
+	return minor >= route->minor_min && (route->minor_max == 0 || minor <= route->minor_max);
+}
+
+/* Returns NULL if the caller may use the route, and otherwise the roles that may. */
+static const char *role_needed(const struct api_req *r)
+{
+	if (r->role == ACCESS_ADMIN)
+		return NULL;
+	switch (r->name->access) {
+	case API_READ:
+		return r->role == ACCESS_READ || r->role == ACCESS_DEPLOY ? NULL : "read";
+	case API_READ_HOST:
+		return r->role == ACCESS_READ && !access_is_scoped(r->token)
+			       ? NULL
+			       : "admin, or read without a limit to stacks";
+	case API_DEPLOY:
+		return r->role == ACCESS_DEPLOY ? NULL : "deploy or admin";
+	default:
+		return "admin";
+	}
+}
+
+static int role_check(const struct api_req *r, struct err *e)
+{
+	const char *needed = role_needed(r);
+
+	if (!needed)
+		return 0;
+	if (!r->token)
+		return err_set(e, -EACCES,
+			       "permission denied: %s needs the role %s; this socket is read-only",
+			       r->name->name, needed);
+	return err_set(
+		e, -EACCES, "permission denied: %s needs the role %s; token %s has the role %s%s",
+		r->name->name, needed, r->token->spec.name, access_role_text(r->role),
+		r->role == ACCESS_READ && access_is_scoped(r->token) ? " for its stacks" : "");
+}
+
+/* Returns a workaround for a popular route that is not implemented, or "". */
+static const char *instead_of(const char *name)
+{
+	if (strcmp(name, "ImageBuild") != 0)
+		return "";
+	return ": build it elsewhere, save it (docker save), and load it here (docker load, "
+	       "shoal load)";
+}
+
+/* Serves a request whose caller is known. */
+static void call_dispatch(struct call *c)
+{
+	struct api_req *r = &c->r;
+
+	if (r->name &&
+	    (version_check(c->version, &r->minor, &r->err) < 0 || role_check(r, &r->err) < 0))
+		api_reply_error(r, &r->err);
+	else if (r->name && !r->route)
+		api_reply_fail(r, -ENOSYS,
+			       "%s (%s %s) is not implemented by this version of Shoal%s",
+			       r->name->name, r->name->method, r->name->pattern,
+			       instead_of(r->name->name));
+	else if (!r->name || !version_fits(r->route, r->minor))
+		api_reply_status(r, 404, "page not found");
+	else if (r->route->body == API_BODY_JSON)
+		http_req_read_body(r->http, LIMIT_JSON_BODY, call_on_body, c);
+	else
+		call_handle(c);
+}
+
+/* The caller */
+
+void *api_req_authenticator(const struct api_req *r)
+{
+	return container_of(r, const struct call, r)->hooks->auth.arg;
+}
+
+void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name,
+		      const struct access_token *token)
+{
+	struct call *c = container_of(r, struct call, r);
+
+	r->caller.kind = kind;
+	r->caller.name = name ? c->name : NULL;
+	if (name)
+		memcpy(c->name, name, strnlen(name, sizeof c->name - 1));
+	if (token) {
+		r->token = (const struct access_token *)object_ref(&token->o);
+		r->caller.token = token->o.id;
+		r->role = token->spec.role;
+	} else if (kind == CALLER_READ_SOCKET) {
+		r->role = ACCESS_READ;
+	} else if (kind == CALLER_SOCKET || kind == CALLER_PLAIN_TCP ||
+		   kind == CALLER_CERTIFICATE) {
+		r->role = ACCESS_ADMIN;
+	}
+}
+
+void api_req_authenticated(struct api_req *r, int rc, const struct err *e)
+{
+	struct call *c = container_of(r, struct call, r);
+
+	api_req_own(r, NULL, NULL, NULL);
+	if (rc < 0)
+		call_reject(c, rc, e);
+	else
+		call_dispatch(c);
+}
+
+static void call_from_socket(struct call *c)
+{
+	char name[sizeof "uid 4294967295"];
+
+	(void)snprintf(name, sizeof name, "uid %u", (unsigned)c->peer->uid);
+	(void)snprintf(c->address, sizeof c->address, "pid %d", (int)c->peer->pid);
+	api_req_identify(&c->r,
+			 c->peer->transport == HTTP_UNIX ? CALLER_SOCKET : CALLER_READ_SOCKET, name,
+			 NULL);
+	call_dispatch(c);
+}
+
+/* Refuses a token, because its sender believes that the token's role limits the request. */
+static void call_from_plain_tcp(struct call *c)
+{
+	static const char why[] = "API tokens need TLS, and this port has none. The token was sent "
+				  "unencrypted: revoke it";
+	const char *header = http_req_header(c->r.http, "Authorization");
+
+	if (header && strstr(header, ACCESS_TOKEN_PREFIX)) {
+		call_refuse(c, 401, why, why);
+		return;
+	}
+	api_req_identify(&c->r, CALLER_PLAIN_TCP, NULL, NULL);
+	call_dispatch(c);
+}
+
+static void call_from_tls(struct call *c)
+{
+	const struct api_authenticator *auth = &c->hooks->auth;
+	int rc = auth->authenticate
+			 ? auth->authenticate(auth->arg, &c->r, &c->r.err)
+			 : err_set(&c->r.err, -EKEYREJECTED, "this daemon checks no credentials");
+
+	if (rc <= 0)
+		api_req_authenticated(&c->r, rc, &c->r.err);
+}
+
+static void call_node_fill(struct call *c)
+{
+	const char *node = c->hooks->node ? c->hooks->node(c->hooks->node_arg) : NULL;
+
+	if (!node)
+		return;
+	memcpy(c->node, node, strnlen(node, sizeof c->node - 1));
+	c->r.caller.node = c->node;
+}
+
+void call_start(struct http_req *req, const struct call_hooks *hooks, const struct call_target *t)
+{
+	struct call *c = xcalloc(1, sizeof *c + t->var_len + 1);
+
+	c->hooks = hooks;
+	c->peer = http_req_peer(req);
+	c->r.http = req;
+	c->r.name = t->name;
+	c->r.route = t->route;
+	c->r.ctx = t->ctx;
+	c->r.query = http_req_query(req);
+	c->r.minor = API_MINOR_DEFAULT;
+	c->r.caller.address = c->address;
+	c->r.caller.operation = t->name ? (char *)t->name->name : NULL;
+	memcpy(c->version, t->version, sizeof c->version);
+	memcpy(c->address, c->peer->address, sizeof c->address);
+	if (t->var) {
+		memcpy(c->var, t->var, t->var_len);
+		access_token_redact(c->var);
+		c->r.vars[0] = c->var;
+	}
+	if (strcmp(http_req_method(req), "GET") != 0)
+		call_node_fill(c);
+	http_req_own(req, c, call_gone, call_done);
+	if (hooks->answered)
+		http_req_on_reply(req, call_replied, c);
+	if (c->peer->transport == HTTP_TLS)
+		call_from_tls(c);
+	else if (c->peer->transport == HTTP_PLAIN_TCP)
+		call_from_plain_tcp(c);
+	else
+		call_from_socket(c);
+}

@@ -1,0 +1,132 @@
+/*
+ * Requests that create and revoke API tokens, and that create the API CA.
+ *
+ * The manager that serves the client generates the secret and sends only its hash.
+ */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/token.h"
+#include "base/mem.h"
+#include "manager/control/control.h"
+#include "model/swarm/grant.h"
+
+#define DAY_NS (24 * 3600 * NS_PER_SEC)
+#define PRUNE_MAX 64 /* expired tokens that one request deletes */
+
+static bool token_name_is_valid(const char *name)
+{
+	size_t n = strlen(name);
+
+	for (size_t i = 0; i < n; i++)
+		if (!isalnum((unsigned char)name[i]) && (i == 0 || !strchr("-_.", name[i])))
+			return false;
+	return n > 0 && n <= LIMIT_TOKEN_NAME;
+}
+
+static int token_check(const struct access_token *t, struct err *e)
+{
+	const char *name = str_or_empty(t->spec.name);
+
+	if (!token_name_is_valid(name))
+		return err_set(e, -EINVAL,
+			       "invalid token name \"%.80s\": use 1 to %d characters of "
+			       "[a-zA-Z0-9-_.], starting with a letter or digit",
+			       name, LIMIT_TOKEN_NAME);
+	if (t->spec.role < ACCESS_READ || t->spec.role > ACCESS_ADMIN)
+		return err_set(e, -EINVAL, "token %s needs a role: read, deploy or admin", name);
+	if (t->expires < 0 || t->expires > LIMIT_TOKEN_LIFE_DAYS * DAY_NS)
+		return err_set(e, -EINVAL,
+			       "invalid lifetime of token %s: it must be positive and at most %d "
+			       "days, or 0 for a token that never expires",
+			       name, LIMIT_TOKEN_LIFE_DAYS);
+	if (t->hash.n != SHA256_LEN)
+		return err_set(e, -EINVAL, "token %s has no hash", name);
+	return grants_check(&t->spec, e);
+}
+
+/* Deletes tokens that expired long ago. Returns the number of tokens that remain. */
+static size_t tokens_prune(struct control *c)
+{
+	int64_t before_ns = c->now_ns - LIMIT_TOKEN_EXPIRED_DAYS * DAY_NS;
+	const struct access_token *t;
+	struct store_walk w;
+	size_t pruned = 0;
+
+	store_walk_kind(&w, c->view, KIND_TOKEN);
+	while (pruned < PRUNE_MAX && (t = store_walk_next(&w))) {
+		if (!access_token_expired(t, before_ns))
+			continue;
+		changes_delete(c->out, &t->o);
+		pruned++;
+	}
+	return store_count(c->view, KIND_TOKEN) - pruned;
+}
+
+int control_token_create(struct control *c, const struct control_request *r, struct err *e)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct access_token *t;
+	int rc;
+
+	if (!r->token)
+		return err_set(e, -EINVAL, "the token's specification is missing");
+	rc = token_check(r->token, e);
+	if (rc < 0)
+		return rc;
+	if (store_named(c->view, KIND_TOKEN, r->token->spec.name))
+		return err_set(e, -EEXIST,
+			       "token %s already exists: remove it first, or choose another name",
+			       r->token->spec.name);
+	if (tokens_prune(c) >= LIMIT_TOKENS)
+		return err_set(e, -EINVAL,
+			       "cannot create token %s: a swarm can have at most %d tokens; remove "
+			       "expired or unused ones",
+			       r->token->spec.name, LIMIT_TOKENS);
+	rc = control_feature_need(c, FEATURE_ACCESS, "an API token", e);
+	if (rc < 0)
+		return rc;
+	c->new_id(c->new_id_arg, id);
+	t = object_new(KIND_TOKEN, id, c->now_ns);
+	table_copy(&access_token_spec_table, &t->spec, &r->token->spec);
+	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
+	t->expires = r->token->expires ? c->now_ns + r->token->expires : 0;
+	changes_create(c->out, &t->o);
+	str_set(&c->answer->id, id);
+	return 0;
+}
+
+int control_token_remove(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct object *o;
+	int rc = store_resolve(c->view, KIND_TOKEN, str_or_empty(r->id), &o, e);
+
+	if (rc < 0)
+		return rc;
+	str_set(&c->answer->id, o->id);
+	changes_delete(c->out, o);
+	return 0;
+}
+
+int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct api_ca *ca;
+	int rc;
+
+	if (store_count(c->view, KIND_API_CA) > 0)
+		return 0;
+	if (!r->api_ca || !r->api_ca->cert || r->api_ca->key.n == 0)
+		return err_set(e, -EINVAL, "the API CA's certificate or key is missing");
+	rc = control_feature_need(c, FEATURE_ACCESS, "a certificate for the API", e);
+	if (rc < 0)
+		return rc;
+	c->new_id(c->new_id_arg, id);
+	ca = object_new(KIND_API_CA, id, c->now_ns);
+	ca->cert = xstrdup(r->api_ca->cert);
+	ca->key = (struct bytes){secret_copy(r->api_ca->key.p, r->api_ca->key.n), r->api_ca->key.n};
+	changes_create(c->out, &ca->o);
+	return 0;
+}
