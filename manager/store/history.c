@@ -54,6 +54,10 @@ static void forget_first(struct history *h)
 	object_unref(e->o);
 	if (e->template)
 		object_unref(&e->template->o);
+	if (e->service)
+		object_unref(&e->service->o);
+	if (e->before)
+		object_unref(e->before);
 }
 
 static size_t history_size_of(struct history *h, const struct object *o)
@@ -92,7 +96,43 @@ static const struct template *template_of(const struct history *h, const struct 
 	return tpl;
 }
 
-static void history_add(struct history *h, enum history_action action, const struct object *o)
+static const struct service *service_of(const struct history *h, const struct task *t)
+{
+	const struct service *s = store_service(h->store, t->service);
+
+	if (s)
+		(void)object_ref(&s->o);
+	return s;
+}
+
+static const struct strmap *labels_of(const struct object *o)
+{
+	return o->kind == KIND_SERVICE ? &((const struct service *)o)->spec.labels
+				       : &((const struct secret *)o)->spec.labels;
+}
+
+static bool labels_equal(const struct strmap *a, const struct strmap *b)
+{
+	if (a->n != b->n)
+		return false;
+	for (size_t i = 0; i < a->n; i++)
+		if (strcmp(a->v[i].key, b->v[i].key) != 0 ||
+		    strcmp(a->v[i].value, b->v[i].value) != 0)
+			return false;
+	return true;
+}
+
+static bool is_relabelled(const struct object *old, const struct object *cur)
+{
+	return (cur->kind == KIND_SERVICE || cur->kind == KIND_SECRET ||
+		cur->kind == KIND_CONFIG) &&
+	       (strcmp(str_or_empty(object_name(old)), str_or_empty(object_name(cur))) != 0 ||
+		!labels_equal(labels_of(old), labels_of(cur)));
+}
+
+/* `old` is the object before an update, and otherwise NULL. */
+static void history_add(struct history *h, enum history_action action, const struct object *o,
+			const struct object *old)
 {
 	struct history_entry *e;
 
@@ -104,8 +144,14 @@ static void history_add(struct history *h, enum history_action action, const str
 	e = entry_at(h, h->end++);
 	*e = (struct history_entry){.action = action, .o = kept(o)};
 	e->bytes = history_size_of(h, e->o);
-	if (o->kind == KIND_TASK)
+	if (o->kind == KIND_TASK) {
 		e->template = template_of(h, (const struct task *)o);
+		e->service = service_of(h, (const struct task *)o);
+	}
+	if (old && is_relabelled(old, o)) {
+		e->before = kept(old);
+		e->bytes += history_size_of(h, e->before);
+	}
 	h->bytes += e->bytes;
 }
 
@@ -127,9 +173,9 @@ static void history_on_changed(void *arg, const struct object *old, const struct
 	if (cur && object_is_going(cur))
 		cur = NULL;
 	if (cur)
-		history_add(h, old ? HISTORY_UPDATE : HISTORY_CREATE, cur);
+		history_add(h, old ? HISTORY_UPDATE : HISTORY_CREATE, cur, old);
 	else if (old)
-		history_add(h, HISTORY_REMOVE, old);
+		history_add(h, HISTORY_REMOVE, old, NULL);
 }
 
 static void history_tell_lost(struct history *h, const char *why)

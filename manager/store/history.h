@@ -18,6 +18,9 @@ struct history_entry {
 	enum history_action action;
 	const struct object *o;          /* the new state, or the last state if removed */
 	const struct template *template; /* for a task; NULL if the template is gone */
+	/* These decide who may see the change. */
+	const struct service *service; /* for a task, as it was then; NULL if it was gone */
+	const struct object *before;   /* the earlier state, if the name or labels have changed */
 	size_t bytes;
 };
 
