@@ -1,0 +1,187 @@
+/*
+ * Tests of the local audit files, and of the coalescing of repeated records.
+ */
+#include "unit/test.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "api/audit/coalesce.h"
+#include "api/audit/journal.h"
+#include "base/file.h"
+#include "base/mem.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+static char top[64];
+static struct journal journal;
+
+static int journal_setup(void **state)
+{
+	auto_free char *dir = NULL;
+
+	(void)snprintf(top, sizeof top, "/tmp/shoal-audit-XXXXXX");
+	assert_non_null(mkdtemp(top));
+	dir = xasprintf("%s/audit", top);
+	journal_init(&journal, dir, "test", LIMIT_AUDIT_ANONYMOUS_FILE);
+	return 0;
+}
+
+static int journal_teardown(void **state)
+{
+	journal_done(&journal);
+	return dir_remove(AT_FDCWD, top, NULL);
+}
+
+/* Appends a record whose status is `number`. */
+static int add(int number)
+{
+	auto_buf line = BUF_INIT(LIMIT_AUDIT_LINE);
+	char id[AUDIT_ID_LEN + 1];
+	struct audit_record r = {.o.id = id, .status = number};
+
+	audit_id(AUDIT_HOST, number, 0, id);
+	(void)json_write(&audit_record_table, &r, &line);
+	(void)buf_addc(&line, '\n');
+	return journal_append(&journal, &line);
+}
+
+/* Reads to the end, checks that the numbers are consecutive up to `last`, and returns the first. */
+static int read_up_to(struct journal_reader *reader, int last)
+{
+	int first = 0, n = 0;
+
+	for (; journal_next(reader) > 0; n++) {
+		struct audit_record r = {0};
+
+		assert_int_equal(journal_record(reader, &r), 0);
+		first = n ? first : r.status;
+		assert_int_equal(r.status, first + n);
+		table_done(&audit_record_table, &r);
+	}
+	assert_int_equal(first + n - 1, last);
+	journal_reader_close(reader);
+	return first;
+}
+
+static int read_from(struct journal_position *at, int last)
+{
+	struct journal_reader reader;
+	int first;
+
+	assert_int_equal(journal_reader_open(&reader, &journal, NULL), 0);
+	journal_seek(&reader, *at);
+	first = read_up_to(&reader, last);
+	*at = reader.at;
+	return first;
+}
+
+static void positions_and_readers_survive_rotations(void **state)
+{
+	struct journal_position at = {0}, early;
+	struct journal_reader snapshot;
+	struct stat st;
+	int n = 1;
+
+	assert_int_equal(read_from(&at, -1), 0);
+	assert_int_equal(add(n), 0);
+	assert_int_equal(read_from(&at, 1), 1);
+	early = at;
+	assert_int_equal(journal_reader_open(&snapshot, &journal, NULL), 0);
+	for (uint64_t round = 1; round <= 3; round++) {
+		int first = n + 1;
+
+		while (journal.rotations < round)
+			assert_int_equal(add(++n), 0);
+		assert_int_equal(read_from(&at, n), first);
+	}
+	assert_int_equal(read_up_to(&snapshot, 1), 1);
+	assert_true(read_from(&early, n) > n / 2);
+	assert_int_equal(stat(journal.paths[0], &st), 0);
+	assert_in_range(st.st_size, LIMIT_AUDIT_ANONYMOUS_FILE - 500, LIMIT_AUDIT_ANONYMOUS_FILE);
+	assert_int_equal(st.st_mode & 0777, 0600);
+}
+
+static void damage(const void *p, size_t n)
+{
+	auto_close int fd = open(journal.paths[1], O_WRONLY | O_APPEND | O_CLOEXEC);
+
+	assert_int_equal(file_write_fd(fd, p, n), 0);
+	journal.intact = false; /* as after a restart */
+}
+
+static void damage_spoils_no_other_record(void **state)
+{
+	static const char zeros[5 * LIMIT_AUDIT_LINE];
+	struct journal_position at = {0};
+
+	assert_int_equal(add(1), 0);
+	damage("{\"ID\":\"h.00", 11);
+	assert_int_equal(read_from(&at, 1), 1);
+	assert_int_equal(add(2), 0);
+	damage(zeros, sizeof zeros);
+	assert_int_equal(add(3), 0);
+	assert_int_equal(read_from(&at, 3), 2);
+
+	assert_int_equal(dir_remove(AT_FDCWD, journal.dir, NULL), 0);
+	assert_int_equal(add(4), 0);
+	assert_int_equal(read_from(&at, 4), 4);
+}
+
+struct sum {
+	size_t records, requests;
+};
+
+static void sum_add(void *arg, enum audit_class cls, const struct audit_record *r)
+{
+	struct sum *sum = arg;
+
+	sum->records++;
+	sum->requests += MAX_OF(r->count, 1u);
+}
+
+/* Sends 3,000 refusals, whose callers and operations repeat with the given periods. */
+static size_t flood(enum audit_class cls, unsigned callers, unsigned operations)
+{
+	struct coalescer c = {0};
+	struct sum sum = {0};
+
+	for (unsigned i = 0; i < 3000; i++) {
+		auto_free char *address = xasprintf("192.0.2.%u:%u", i % callers, i);
+		auto_free char *operation = xasprintf("%u", i % operations);
+		struct audit_record r = {.caller = {.address = address, .operation = operation},
+					 .status = 403};
+
+		if (cls == AUDIT_ERROR)
+			r.caller.name = TEXT("ci");
+		if (coalescer_admit(&c, cls, &r))
+			sum_add(&sum, cls, &r);
+	}
+	coalescer_flush(&c, sum_add, &sum);
+	coalescer_flush(&c, sum_add, &sum);
+	coalescer_reset(&c);
+	assert_int_equal(sum.requests, 3000);
+	return sum.records;
+}
+
+static void floods_are_counted(void **state)
+{
+	assert_int_equal(flood(AUDIT_ERROR, 1, 1), 2);
+	assert_int_equal(flood(AUDIT_ERROR, 250, 3000), LIMIT_AUDIT_DISTINCT + 1);
+	assert_int_equal(flood(AUDIT_ANONYMOUS, 1, 3000), LIMIT_AUDIT_DISTINCT_ANONYMOUS + 1);
+	assert_int_equal(flood(AUDIT_ANONYMOUS, 250, 1), 2 * LIMIT_AUDIT_CALLERS + 1);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(positions_and_readers_survive_rotations,
+						journal_setup, journal_teardown),
+		cmocka_unit_test_setup_teardown(damage_spoils_no_other_record, journal_setup,
+						journal_teardown),
+		TEST(floods_are_counted),
+	};
+
+	return RUN_TESTS(tests);
+}
