@@ -4,6 +4,7 @@
  * This is a file of its own so that the reference generator can link it and list the routes that
  * the daemon really serves.
  */
+#include "api/access/auth.h"
 #include "api/build/buildkit.h"
 #include "api/build/classic.h"
 #include "api/build/prune.h"
@@ -33,4 +34,5 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_tasks_add(d->router, swarm);
 	api_nodes_add(d->router, swarm);
 	api_watch_add(d->router, swarm);
+	api_tokens_add(d->router, swarm);
 }
