@@ -11,11 +11,11 @@
 
 #include "base/frame.h"
 #include "base/id.h"
+#include "base/limits/autolock.h"
 #include "base/mem.h"
 #include "base/crypt/seal_impl.h"
 
 #define SEAL_VERSION 1
-#define SEAL_KEY_NUMBER 1
 #define SEAL_SALT 12
 #define SEAL_TAG 16
 #define SEAL_NONCE 12
@@ -27,32 +27,31 @@ struct sealer {
 	EVP_CIPHER_CTX *seal; /* keyed with this sealer's derived key */
 	EVP_CIPHER_CTX *open; /* keyed for the most recently decrypted record */
 	uint8_t salt[SEAL_SALT], open_salt[SEAL_SALT];
-	bool open_ready;
+	uint8_t open_number; /* of the data key in `open`; 0: none */
 	uint64_t counter;
 };
 
-struct seal_key *seal_key_wrap(const uint8_t *bytes)
-{
-	struct seal_key *k = xcalloc(1, sizeof *k);
-
-	k->refs = 1;
-	k->bytes = secret_copy(bytes, SEAL_KEY_LEN);
-	return k;
-}
-
-struct seal_key *seal_key_new(void)
+static struct seal_key *key_alloc(void)
 {
 	struct seal_key *k = xcalloc(1, sizeof *k);
 
 	k->refs = 1;
 	k->bytes = secret_new(SEAL_KEY_LEN);
+	k->number = SEAL_FIRST_NUMBER;
+	return k;
+}
+
+struct seal_key *seal_key_new(void)
+{
+	struct seal_key *k = key_alloc();
+
 	random_bytes(k->bytes, SEAL_KEY_LEN);
 	return k;
 }
 
 struct seal_key *seal_key_from(const uint8_t *bytes)
 {
-	struct seal_key *k = seal_key_new();
+	struct seal_key *k = key_alloc();
 
 	memcpy(k->bytes, bytes, SEAL_KEY_LEN);
 	return k;
@@ -66,10 +65,46 @@ struct seal_key *seal_key_ref(struct seal_key *k)
 
 void seal_key_unref(struct seal_key *k)
 {
-	if (!k || __atomic_sub_fetch(&k->refs, 1, __ATOMIC_ACQ_REL) > 0)
-		return;
-	secret_free(k->bytes, SEAL_KEY_LEN);
-	free(k);
+	while (k && __atomic_sub_fetch(&k->refs, 1, __ATOMIC_ACQ_REL) == 0) {
+		struct seal_key *predecessor = k->predecessor;
+
+		secret_free(k->bytes, SEAL_KEY_LEN);
+		free(k);
+		k = predecessor;
+	}
+}
+
+struct seal_key *seal_key_next(struct seal_key *k)
+{
+	struct seal_key *next;
+	unsigned count = 0;
+
+	for (const struct seal_key *at = k; at; at = at->predecessor)
+		count++;
+	if (count >= LIMIT_SEAL_KEYS)
+		return NULL;
+	next = seal_key_new();
+	next->number = (uint8_t)(k->number % UINT8_MAX + 1);
+	next->predecessor = seal_key_ref(k);
+	return next;
+}
+
+struct seal_key *seal_key_alone(const struct seal_key *k)
+{
+	struct seal_key *copy = seal_key_from(k->bytes);
+
+	copy->number = k->number;
+	return copy;
+}
+
+bool seal_key_has_predecessor(const struct seal_key *k)
+{
+	return k->predecessor != NULL;
+}
+
+bool seal_key_equal(const struct seal_key *a, const struct seal_key *b)
+{
+	return a->number == b->number && secret_equal(a->bytes, b->bytes, SEAL_KEY_LEN);
 }
 
 /* Derives a record key from the data key and a salt with HKDF-SHA-256. */
@@ -95,10 +130,11 @@ static int key_derive(const struct seal_key *k, const uint8_t *salt, uint8_t *re
 }
 
 /* Keys `ctx` for records with this salt. */
-static int key_schedule(struct sealer *s, EVP_CIPHER_CTX *ctx, const uint8_t *salt, int seal)
+static int key_schedule(struct sealer *s, EVP_CIPHER_CTX *ctx, const struct seal_key *k,
+			const uint8_t *salt, int seal)
 {
 	uint8_t *key = secret_new(SEAL_KEY_LEN);
-	int rc = key_derive(s->key, salt, key);
+	int rc = key_derive(k, salt, key);
 
 	if (rc == 0 && EVP_CipherInit_ex2(ctx, s->cipher, key, NULL, seal, NULL) != 1)
 		rc = -EIO;
@@ -115,7 +151,7 @@ int sealer_new(struct seal_key *k, struct sealer **ret, struct err *e)
 	s->seal = EVP_CIPHER_CTX_new();
 	s->open = EVP_CIPHER_CTX_new();
 	random_bytes(s->salt, SEAL_SALT);
-	if (!s->cipher || !s->seal || !s->open || key_schedule(s, s->seal, s->salt, 1) < 0) {
+	if (!s->cipher || !s->seal || !s->open || key_schedule(s, s->seal, k, s->salt, 1) < 0) {
 		sealer_free(s);
 		return err_set(e, -EIO, "cannot initialize AES-256-GCM in OpenSSL");
 	}
@@ -158,7 +194,7 @@ int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *pla
 	if (n > SEAL_TEXT_MAX || ad_len > SEAL_TEXT_MAX)
 		return -EMSGSIZE;
 	ret[0] = SEAL_VERSION;
-	ret[1] = SEAL_KEY_NUMBER;
+	ret[1] = s->key->number;
 	le16_put(ret + 2, 0);
 	memcpy(ret + 4, s->salt, SEAL_SALT);
 	le64_put(ret + 4 + SEAL_SALT, s->counter++);
@@ -174,13 +210,19 @@ int seal_record(struct sealer *s, const void *ad, size_t ad_len, const void *pla
 }
 
 /* Logs are read in the order they were written, so the salt rarely changes between records. */
-static int open_prepare(struct sealer *s, const uint8_t *salt)
+static int open_prepare(struct sealer *s, uint8_t number, const uint8_t *salt)
 {
-	if (s->open_ready && memcmp(s->open_salt, salt, SEAL_SALT) == 0)
+	const struct seal_key *k = s->key;
+
+	while (k && k->number != number)
+		k = k->predecessor;
+	if (!k)
+		return -ENOKEY;
+	if (s->open_number == number && memcmp(s->open_salt, salt, SEAL_SALT) == 0)
 		return 0;
-	s->open_ready = key_schedule(s, s->open, salt, 0) == 0;
+	s->open_number = key_schedule(s, s->open, k, salt, 0) == 0 ? number : 0;
 	memcpy(s->open_salt, salt, SEAL_SALT);
-	return s->open_ready ? 0 : -EIO;
+	return s->open_number ? 0 : -EIO;
 }
 
 int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *encrypted, size_t n,
@@ -195,8 +237,7 @@ int seal_open(struct sealer *s, const void *ad, size_t ad_len, const void *encry
 		return -EBADMSG;
 	memcpy(tag, p + n - SEAL_TAG, SEAL_TAG);
 	nonce_of(p, nonce);
-	if (p[0] != SEAL_VERSION || p[1] != SEAL_KEY_NUMBER || le16_get(p + 2) != 0 ||
-	    open_prepare(s, p + 4) < 0 ||
+	if (p[0] != SEAL_VERSION || le16_get(p + 2) != 0 || open_prepare(s, p[1], p + 4) < 0 ||
 	    EVP_CipherInit_ex2(s->open, NULL, NULL, nonce, 0, NULL) != 1 ||
 	    !feed_ad(s->open, p, ad, ad_len) ||
 	    (len && EVP_CipherUpdate(s->open, ret, &done, p + SEAL_HEADER, (int)len) != 1) ||

@@ -14,13 +14,18 @@
  * across restarts and threads.
  *
  * The data key is stored in a file of mode 0600 in the manager's directory, either in the clear or
- * encrypted under an unlock key. Adding or removing an unlock key rewrites only that file.
+ * encrypted under an unlock key.
+ *
+ * A data key can be replaced. Its successor has the next key number and refers to it as a
+ * predecessor, so that existing records stay readable until they have been rewritten.
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define SEAL_KEY_LEN 32
@@ -37,6 +42,17 @@ struct seal_key *seal_key_ref(struct seal_key *k);
 void seal_key_unref(struct seal_key *k);
 
 /*
+ * Generates a successor, which also decrypts everything that `k` does. Returns NULL if that would
+ * take more than LIMIT_SEAL_KEYS keys.
+ */
+struct seal_key *seal_key_next(struct seal_key *k);
+/* Returns a copy of `k` without its predecessors. */
+struct seal_key *seal_key_alone(const struct seal_key *k);
+bool seal_key_has_predecessor(const struct seal_key *k);
+/* Returns whether both encrypt with the same key. Predecessors are not compared. */
+bool seal_key_equal(const struct seal_key *a, const struct seal_key *b);
+
+/*
  * Reads the data key from the file `name` in `dirfd`. `unlock` is SEAL_KEY_LEN bytes or NULL.
  * Returns 0, -ENOENT, -ENOKEY if the file is encrypted and `unlock` is missing or wrong, -EBADMSG
  * if it is corrupt, or -EPERM if other users can access it.
@@ -46,6 +62,19 @@ int seal_key_load(int dirfd, const char *name, const uint8_t *unlock, struct sea
 /* Writes the key atomically, encrypted under `unlock` unless that is NULL. Returns 0 or -errno. */
 int seal_key_store(const struct seal_key *k, int dirfd, const char *name, const uint8_t *unlock,
 		   struct err *e);
+
+/*
+ * Appends a small secret to `ret` as hex, encrypted under the SEAL_KEY_LEN bytes of `unlock` and
+ * bound to `purpose`. Returns 0 or -errno.
+ */
+int seal_wrap(const uint8_t *unlock, const char *purpose, const void *p, size_t n, struct buf *ret,
+	      struct err *e);
+/*
+ * Reverses seal_wrap(), and appends the secret to `ret`. Returns 0, -EBADMSG if `hex` is malformed,
+ * or -ENOKEY if `unlock` is NULL or wrong.
+ */
+int seal_unwrap(const uint8_t *unlock, const char *purpose, const char *hex, struct buf *ret,
+		struct err *e);
 
 /* Creates a sealer. Each thread needs its own. Returns 0 or -EIO. */
 int sealer_new(struct seal_key *k, struct sealer **ret, struct err *e);

@@ -7,9 +7,11 @@
 #include "base/crypt/seal.h"
 #include "base/crypt/secret_memory.h"
 
+#define SEAL_FIRST_NUMBER 1
+
 struct seal_key {
 	int refs;
-	uint8_t *bytes; /* SEAL_KEY_LEN bytes of locked memory */
+	uint8_t *bytes;               /* SEAL_KEY_LEN bytes of locked memory */
+	uint8_t number;               /* identifies the key in a record's header; never 0 */
+	struct seal_key *predecessor; /* a reference, or NULL */
 };
-
-struct seal_key *seal_key_wrap(const uint8_t *bytes);
