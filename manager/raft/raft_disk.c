@@ -163,6 +163,7 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	if (rv != 0)
 		return disk_failed(d, rv);
 	d->next = *start_index + *n_entries;
+	d->old_last = d->next - 1;
 	d->term = *term;
 	rv = disk_is_all(d, *term, *voted_for, *snapshot)
 		     ? open_all(d, *snapshot, *start_index, *entries, *n_entries)
@@ -325,6 +326,7 @@ struct disk_put {
 	struct raft_io_snapshot_put *req;
 	raft_io_snapshot_put_cb cb;
 	struct raft_disk *disk;
+	struct seal_key *key;
 	unsigned trailing;
 	int status;
 	const struct raft_snapshot *plain;
@@ -336,20 +338,23 @@ static void put_finish(struct disk_put *p, int status)
 {
 	struct raft_io_snapshot_put *req = p->req;
 	raft_io_snapshot_put_cb cb = p->cb;
-	struct raft_disk *d = p->disk;
 
+	seal_key_unref(p->key);
 	free(p->buf.base);
 	free(p);
 	cb(req, status);
-	(void)d;
 }
 
 static void disk_on_put(struct raft_io_snapshot_put *put, int status)
 {
 	struct disk_put *p = container_of(put, struct disk_put, put);
+	struct raft_disk *d = p->disk;
 
 	if (status != 0 && status != RAFT_CANCELED)
-		disk_fatal(p->disk, "storing a snapshot", p->disk->uv.errmsg);
+		disk_fatal(d, "storing a snapshot", d->uv.errmsg);
+	/* Another job may be reading the previous snapshot. */
+	if (status == 0 && d->old_records && p->key == d->key && d->jobs == 0 && !d->closing)
+		disk_purge(d, &p->sealed);
 	put_finish(p, status);
 }
 
@@ -358,7 +363,7 @@ static void put_run(uv_work_t *work)
 	struct disk_put *p = container_of(work, struct disk_put, work);
 	struct sealer *s = NULL;
 
-	p->status = sealer_new(p->disk->key, &s, NULL);
+	p->status = sealer_new(p->key, &s, NULL);
 	if (p->status == 0)
 		p->status = disk_seal_snapshot(s, p->plain, p->buf.base);
 	sealer_free(s);
@@ -392,6 +397,7 @@ static int disk_snapshot_put(struct raft_io *io, unsigned trailing,
 	struct disk_put *p = xcalloc(1, sizeof(*p));
 
 	p->disk = d;
+	p->key = seal_key_ref(d->key);
 	p->req = req;
 	p->cb = cb;
 	p->trailing = trailing;
@@ -415,6 +421,7 @@ struct disk_get {
 	struct raft_io_snapshot_get *req;
 	raft_io_snapshot_get_cb cb;
 	struct raft_disk *disk;
+	struct seal_key *key;
 	struct raft_snapshot *snapshot;
 	int status;
 };
@@ -424,7 +431,7 @@ static void disk_get_run(uv_work_t *work)
 	struct disk_get *g = container_of(work, struct disk_get, work);
 	struct sealer *s = NULL;
 
-	g->status = sealer_new(g->disk->key, &s, NULL);
+	g->status = sealer_new(g->key, &s, NULL);
 	if (g->status == 0)
 		g->status = disk_open_snapshot(s, g->snapshot);
 	sealer_free(s);
@@ -439,6 +446,7 @@ static void get_ran(uv_work_t *work, int cancelled)
 	if (g->status < 0)
 		disk_fatal(g->disk, "reading the last snapshot",
 			   "it is damaged, was modified, or is encrypted with another key");
+	seal_key_unref(g->key);
 	free(g);
 	got.disk->jobs--;
 	got.cb(got.req, got.snapshot, 0);
@@ -452,6 +460,7 @@ static void on_get(struct raft_io_snapshot_get *get, struct raft_snapshot *snaps
 	if (status != 0)
 		disk_fatal(g->disk, "reading the last snapshot", g->disk->uv.errmsg);
 	g->snapshot = snapshot;
+	g->key = seal_key_ref(g->disk->key);
 	if (uv_queue_work(g->disk->loop, &g->work, disk_get_run, get_ran) != 0)
 		abort();
 }
@@ -560,6 +569,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	d->loop = loop;
 	d->dir = xstrdup(dir);
 	d->key = seal_key_ref(key);
+	d->old_records = seal_key_has_predecessor(key);
 	rc = sealer_new(key, &d->sealer, e);
 	if (rc == 0 && raft_uv_init(&d->uv, loop, dir, &d->transport) != 0)
 		rc = err_set(e, -EINVAL, "cannot store the raft log in %s: %s", dir, d->uv.errmsg);

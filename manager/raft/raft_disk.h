@@ -26,5 +26,12 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 struct raft_io *raft_disk_io(struct raft_disk *d);
 /* Returns 0, or -ENOSPC if the disk is too full to append to the log. */
 int raft_disk_room(const struct raft_disk *d, struct err *e);
+/*
+ * Encrypts all later writes with `key`, a successor of the current key, and takes a reference to
+ * it. Older records are deleted as soon as a snapshot replaces them.
+ */
+int raft_disk_rekey(struct raft_disk *d, struct seal_key *key, struct err *e);
+/* Returns whether the log may still hold records under a predecessor of its key. */
+bool raft_disk_has_old_records(const struct raft_disk *d);
 /* Call after the Raft node has closed, or if creating it failed. */
 void raft_disk_free(struct raft_disk *d);

@@ -20,6 +20,8 @@ struct raft_disk {
 	struct seal_key *key;
 	struct sealer *sealer; /* for use on the event loop only */
 	raft_index next;       /* index of the next entry to append */
+	bool old_records;      /* a predecessor of `key` may still be needed */
+	raft_index old_last;   /* the last entry that may be encrypted with one */
 	raft_term term;        /* the last stored term */
 	raft_io_tick_cb tick;
 	raft_io_close_cb closed;
@@ -51,6 +53,12 @@ unsigned short disk_capacity(struct raft_disk *d);
  */
 void disk_reserve(const struct raft_disk *d);
 void disk_reserve_give(const struct raft_disk *d);
+
+/*
+ * raft_disk_rekey.c: deletes the files that the newly stored snapshot makes unnecessary, and clears
+ * d->old_records if that removes the last of them.
+ */
+void disk_purge(struct raft_disk *d, const struct raft_snapshot *snapshot);
 
 /* raft_disk_trim.c: deletes unused preallocated segments. Call before loading the log. */
 void disk_trim(const struct raft_disk *d);

@@ -129,6 +129,8 @@ int raft_node_bootstrap(struct raft_node *n, struct err *e);
  * `trailing` entries are kept before it.
  */
 void raft_node_set_snapshots(struct raft_node *n, uint64_t interval, uint64_t trailing);
+/* Requests a snapshot as soon as an entry has been applied since the last one. */
+void raft_node_request_snapshot(struct raft_node *n);
 
 /*
  * Loads the snapshot and the log, and starts participating in Raft. Returns -EBADMSG if the log is

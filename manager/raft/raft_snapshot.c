@@ -220,10 +220,16 @@ int node_snapshot_put(struct raft_node *n, unsigned trailing, struct raft_io_sna
 	return 0;
 }
 
+void raft_node_request_snapshot(struct raft_node *n)
+{
+	if (!n->take.busy)
+		raft_set_snapshot_threshold(&n->raft, 1);
+}
+
 void node_snapshot_maybe_take(struct raft_node *n)
 {
-	if (!n->take.busy && raft_size_since(&n->size) >= snapshot_bound(n))
-		raft_set_snapshot_threshold(&n->raft, 1);
+	if (raft_size_since(&n->size) >= snapshot_bound(n))
+		raft_node_request_snapshot(n);
 }
 
 /* Installing a snapshot */

@@ -29,6 +29,34 @@ struct raft_disk {
 	struct raft_io *io;
 };
 
+static void key_digest(const struct seal_key *key, uint8_t ret[SHA256_LEN])
+{
+	crypto_sha256(key->bytes, SEAL_KEY_LEN, ret);
+}
+
+static bool key_has(const struct seal_key *key, const uint8_t wanted[SHA256_LEN])
+{
+	uint8_t digest[SHA256_LEN];
+
+	for (; key; key = key->predecessor) {
+		key_digest(key, digest);
+		if (memcmp(digest, wanted, sizeof digest) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Checks that `key` reads every record of the log. */
+static int key_check(const struct host_log *log, const struct seal_key *key, struct err *e)
+{
+	static const uint8_t none[SHA256_LEN];
+
+	if (memcmp(log->key, none, sizeof none) == 0 ||
+	    (key_has(key, log->key) && key_has(key, log->oldest_key)))
+		return 0;
+	return err_set(e, -EBADMSG, "the Raft log was encrypted with a different key");
+}
+
 static int mark_write(int dirfd, unsigned n, struct err *e)
 {
 	char text[16];
@@ -98,17 +126,16 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 {
 	struct host *h = container_of(loop, struct host, loop);
 	static const uint8_t none[SHA256_LEN];
-	uint8_t digest[SHA256_LEN];
 	struct host_log *log = NULL;
 	int rc = log_find(h, dir, &log, e);
 
+	if (rc == 0)
+		rc = key_check(log, key, e);
 	if (rc < 0)
 		return rc;
-	crypto_sha256(key->bytes, SEAL_KEY_LEN, digest);
 	if (memcmp(log->key, none, sizeof none) == 0)
-		memcpy(log->key, digest, sizeof digest);
-	else if (memcmp(log->key, digest, sizeof digest) != 0)
-		return err_set(e, -EBADMSG, "the Raft log was encrypted with a different key");
+		key_digest(key, log->oldest_key);
+	key_digest(key, log->key);
 	*ret = xcalloc(1, sizeof **ret);
 	**ret = (struct raft_disk){.host = h, .log = log, .io = sim_disk_open(log->disk)};
 	writes_watch((*ret)->io);
@@ -117,6 +144,20 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 	h->open = *ret;
 	h->node.disk = log->disk;
 	return 0;
+}
+
+int raft_disk_rekey(struct raft_disk *d, struct seal_key *key, struct err *e)
+{
+	key_digest(key, d->log->key);
+	return key_check(d->log, key, e);
+}
+
+/* The old records disappear at a random moment. */
+bool raft_disk_has_old_records(const struct raft_disk *d)
+{
+	if (sim_random(&d->host->rig->sim, 3) == 0)
+		memcpy(d->log->oldest_key, d->log->key, sizeof d->log->key);
+	return memcmp(d->log->oldest_key, d->log->key, sizeof d->log->key) != 0;
 }
 
 /* ---- Reading a log for recovery, replacing manager/raft/raft_disk_read.c ---- */
@@ -158,8 +199,9 @@ int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk
 	struct host_log *log = NULL;
 	int rc = log_find(host_running(), dir, &log, e);
 
-	(void)key;
 	*ret = (struct raft_disk_found){0};
+	if (rc == 0)
+		rc = key_check(log, key, e);
 	if (rc == 0)
 		rc = sim_disk_read(log->disk, &disk);
 	if (rc == 0 && ret->last == 0)

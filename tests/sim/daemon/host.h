@@ -26,7 +26,8 @@
 /* A Raft log. It belongs to a directory and is deleted with it. */
 struct host_log {
 	struct sim_disk *disk;
-	uint8_t key[32]; /* digest of the key that first encrypted it */
+	uint8_t key[32],
+		oldest_key[32]; /* digests of the newest and the oldest key of its records */
 };
 
 struct sim_container {
