@@ -6,7 +6,6 @@
  */
 #include "node/swarm.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -24,6 +23,7 @@
 
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
+	swarm_lock_watch(s, m);
 	s->manager = m;
 	if (s->config.manager_changed)
 		s->config.manager_changed(s->config.arg, m);
@@ -44,7 +44,8 @@ bool swarm_is_steady(const struct swarm *s)
 
 bool swarm_is_stuck(const struct swarm *s)
 {
-	return (s->phase == SWARM_DAMAGED || (s->phase == SWARM_STARTING && s->error.code)) &&
+	return (s->phase == SWARM_DAMAGED || s->phase == SWARM_LOCKED ||
+		(s->phase == SWARM_STARTING && s->error.code)) &&
 	       !s->changing && !s->stopping && !s->closed && !s->done;
 }
 
@@ -100,17 +101,7 @@ int swarm_hub_start(struct swarm *s, struct err *e)
 
 int swarm_seal_key(struct swarm *s, struct seal_key **ret, struct err *e)
 {
-	auto_close int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct err why = ERR_INIT;
-	int rc;
-
-	if (fd < 0)
-		return err_sys(e, "cannot open %s", s->dir);
-	rc = seal_key_load(fd, "raft.key", NULL, ret, &why);
-	if (rc != -ENOENT)
-		return rc < 0 ? err_set(e, rc, "%s", why.msg) : 0;
-	*ret = seal_key_new();
-	return seal_key_store(*ret, fd, "raft.key", NULL, e);
+	return swarm_raft_key_load(s->dir, &s->state.wrap, ret, e);
 }
 
 int swarm_disk_open(struct swarm *s, struct err *e)
@@ -248,8 +239,10 @@ static void room_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, room);
 
-	if (s->phase == SWARM_ACTIVE && s->state.role == ROLE_MANAGER && !s->manager)
-		manager_start(s);
+	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER || s->manager)
+		return;
+	manager_start(s);
+	swarm_lock_start(s);
 }
 
 int swarm_start(struct swarm *s, struct err *e)
@@ -264,6 +257,7 @@ int swarm_start(struct swarm *s, struct err *e)
 		manager_start(s);
 	else
 		swarm_role_leave_log(s);
+	swarm_lock_start(s);
 	rc = swarm_agent_start(s, e);
 	if (rc == 0) {
 		s->phase = SWARM_ACTIVE;
@@ -354,6 +348,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	stop->next = next;
 	s->stopping = true;
 	swarm_cert_stop(s);
+	swarm_lock_stop(s);
 	swarm_role_stop(s);
 	world_timer_stop(&s->world, &s->room);
 	world_timer_stop(&s->world, &s->hold);
@@ -394,7 +389,6 @@ struct api_swarm *swarm_api(struct swarm *s)
  */
 static void damage_note(struct swarm *s, const struct err *why)
 {
-	swarm_state_salvage(s->dir, &s->state);
 	(void)err_set(
 		&s->damage, why->code, "cannot read this node's swarm state: %.200s. %s",
 		err_text(why),
@@ -408,11 +402,33 @@ static void damage_note(struct swarm *s, const struct err *why)
 	swarm_machine_identify(s);
 }
 
+void swarm_resume(struct swarm *s)
+{
+	struct swarm_state state = {0};
+	struct err e = ERR_INIT;
+	int rc = swarm_state_load(s->dir, &s->state.wrap, &state, &e);
+
+	if (rc < 0 && rc != -ENOENT)
+		swarm_state_salvage(s->dir, &state);
+	if (rc != -ENOENT)
+		swarm_wrap_copy(&state.wrap, &s->state.wrap);
+	swarm_state_done(&s->state);
+	s->state = state;
+	if (rc == -ENOENT) { /* the daemon may have crashed while leaving */
+		s->phase = SWARM_INACTIVE;
+		swarm_networks_forget(s);
+		return;
+	}
+	if (swarm_lock_enter(s))
+		return;
+	if (rc < 0)
+		damage_note(s, &e);
+	swarm_role_start(s); /* a failure does not affect the engine */
+}
+
 struct swarm *swarm_open(const struct swarm_config *config)
 {
 	struct swarm *s = xcalloc(1, sizeof *s);
-	struct err e = ERR_INIT;
-	int rc;
 
 	s->config = *config;
 	s->dir = xasprintf("%s/swarm", config->data_root);
@@ -432,15 +448,10 @@ struct swarm *swarm_open(const struct swarm_config *config)
 				    .join = swarm_join_begin,
 				    .leave = swarm_leave_begin,
 				    .recover = swarm_recover_begin,
-				    .restore = swarm_restore_begin};
+				    .restore = swarm_restore_begin,
+				    .unlock = swarm_unlock};
 	s->started_ns = world_wall_ns(&s->world);
-	rc = swarm_state_load(s->dir, &s->state, &e);
-	if (rc < 0 && rc != -ENOENT)
-		damage_note(s, &e);
-	if (rc == -ENOENT) /* the daemon may have crashed while leaving */
-		swarm_networks_forget(s);
-	else
-		swarm_role_start(s); /* a failure does not affect the engine */
+	swarm_resume(s);
 	return s;
 }
 

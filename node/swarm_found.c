@@ -172,6 +172,9 @@ static int state_switch(struct founding *f, struct err *e)
 	int rc;
 
 	f->what.state.host = swarm_machine_read(s->dir).host;
+	/* The new manager takes the unlock key of its state, whatever version that has. */
+	f->what.state.unlock_version = 0;
+	swarm_wrap_copy(&f->what.state.wrap, &s->state.wrap);
 	rc = swarm_state_store(s->dir, &f->what.state, e);
 	if (rc < 0)
 		return rc;

@@ -29,6 +29,7 @@ enum swarm_phase {
 	SWARM_ACTIVE,
 	SWARM_LEAVING,
 	SWARM_DAMAGED, /* its files are unreadable; it can only leave or be recovered */
+	SWARM_LOCKED,  /* its keys are encrypted; it can only be unlocked or leave */
 };
 
 /*
@@ -61,6 +62,14 @@ struct leave_wait {
 	bool force;
 	swarm_done done; /* NULL: none is waiting */
 	void *done_arg;
+};
+
+/* The state of autolock. The keys are in swarm_state.wrap. */
+struct swarm_lock {
+	struct store_watch watch;
+	struct world_timer timer;
+	uint64_t delay_ms;  /* until the check after the next */
+	struct err trouble; /* why the files do not have the swarm's unlock key yet */
 };
 
 struct swarm {
@@ -134,6 +143,7 @@ struct swarm {
 	uint64_t ready_by_ms;     /* deadline for that; 0: no join is waiting */
 	bool ready_settles;       /* init is waiting for its own node to be stored as ready */
 	struct leave_wait leave_wait;
+	struct swarm_lock lock;
 	/* The completion callback of the pending init, join, leave or recovery. */
 	swarm_done done;
 	void *done_arg;
@@ -141,6 +151,8 @@ struct swarm {
 	void *closed_arg;
 };
 
+/* Loads s->state from disk, using s->state.wrap, and starts the node unless it is locked. */
+void swarm_resume(struct swarm *s);
 /* Starts all components according to s->state. On failure the caller must call swarm_stop(). */
 int swarm_start(struct swarm *s, struct err *e);
 /* The individual steps, for init, which creates the cluster in between. */
@@ -371,6 +383,21 @@ void swarm_cert_connected(struct swarm *s);
 bool swarm_outdated(const struct swarm *s);
 void swarm_cert_init(struct swarm *s);
 void swarm_cert_stop(struct swarm *s);
+
+/* ---- Autolock (swarm_lock.c) ---- */
+
+/* Enters SWARM_LOCKED and returns true if the node's files need an unlock key. */
+bool swarm_lock_enter(struct swarm *s);
+int swarm_unlock(void *arg, const uint8_t *key, struct err *e);
+/* Moves the watch for new unlock keys from s->manager to `m`. Both may be NULL. */
+void swarm_lock_watch(struct swarm *s, struct manager *m);
+/* Takes the unlock key from a new certificate. Call it before the role in s->state changes. */
+void swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id,
+			  const struct bytes *key, uint64_t version);
+/* Brings the files up to date with the unlock key. Call it once the manager, if any, has started.
+ */
+void swarm_lock_start(struct swarm *s);
+void swarm_lock_stop(struct swarm *s);
 
 /* ---- The node's role (swarm_role.c) ---- */
 

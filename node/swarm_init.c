@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/crypt/secret_memory.h"
 #include "base/id.h"
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
@@ -44,8 +45,6 @@ static int init_check(const struct swarm *s, const struct swarm_init *r, struct 
 			e, -EAGAIN,
 			"This node is already part of a swarm. Use \"docker swarm leave\" to "
 			"leave this swarm and join another one.");
-	if (r->auto_lock)
-		return err_set(e, -ENOSYS, "AutoLockManagers is not implemented");
 	if (r->subnet_size && (r->subnet_size < 8 || r->subnet_size > 29))
 		return err_set(e, -EINVAL,
 			       "invalid subnet size %" PRId64
@@ -132,6 +131,12 @@ static struct cluster *cluster_make(const struct swarm_init *r)
 	c->subnet_size = (uint32_t)r->subnet_size;
 	c->data_port = (uint32_t)r->data_path_port;
 	c->feature_level = 1;
+	if (r->auto_lock || r->spec.encryption.auto_lock) {
+		c->spec.encryption.auto_lock = true;
+		c->unlock_key = (struct bytes){secret_new(UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
+		random_bytes(c->unlock_key.p, UNLOCK_KEY_LEN);
+		c->feature_level = FEATURE_KEY_ROTATION;
+	}
 	return c;
 }
 
@@ -183,6 +188,7 @@ static void init_stored(void *arg, int status, const struct control_answer *answ
 	}
 	s->phase = SWARM_ACTIVE;
 	swarm_cert_watch(s);
+	swarm_lock_start(s);
 	log_info("created a new swarm with this node as its first manager, at %s",
 		 s->state.advertise_addr);
 	swarm_ready_await(s, true);
@@ -204,6 +210,7 @@ static int init_run(struct swarm *s, const struct swarm_init *r,
 	s->state.raft_id = s->state.log_id = certify_raft_id(&s->world);
 	s->state.data_port = cluster->data_port ? cluster->data_port : DATA_PORT;
 	s->state.forming = true;
+	swarm_wrap_set(&s->state.wrap, &cluster->unlock_key);
 	init_self_remember(&s->state);
 	/* swarm_state_remove() clears the remains of an interrupted leave or join. */
 	if (identity_make(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
@@ -355,6 +362,11 @@ void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_ar
 		rc = err_set(&e, -EAGAIN, "This node is not part of a swarm");
 	else if (s->phase != SWARM_ACTIVE && !swarm_is_stuck(s))
 		rc = err_set(&e, -EAGAIN, "this node is joining or leaving a swarm: try again");
+	else if (s->phase == SWARM_LOCKED && !force)
+		rc = err_set(
+			&e, -EAGAIN,
+			"Swarm is encrypted and locked. Please unlock it first or use `--force` "
+			"to ignore this message.");
 	else if (s->state.role == ROLE_MANAGER && !force)
 		rc = err_set(&e, -EAGAIN,
 			     "You are attempting to leave the swarm on a node that is "

@@ -91,6 +91,7 @@ static void recover_report_fill(struct recovering *r)
 	revive_describe(r->store, r->state.node, &r->report);
 	table_copy(&generation_table, &r->report.generation, &store_cluster(r->store)->generation);
 	r->report.last_index = r->found.last;
+	r->report.auto_lock = store_cluster(r->store)->unlock_key.n > 0;
 	if (r->found.damage.code)
 		r->report.damage = xstrdup(r->found.damage.msg);
 }
@@ -147,6 +148,9 @@ static void recover_founded(void *arg, const struct err *e)
 		log_warn("the swarm was recovered with this node as its only manager (generation "
 			 "%llu)",
 			 (unsigned long long)s->state.generation.number);
+	if (r->err.code == 0 && r->report.auto_lock)
+		log_warn("a recovery can undo or complete a rotation of the unlock key; run `shoal "
+			 "swarm unlock-key` and store the key before this daemon restarts");
 	if (r->err.code == 0 && r->report.copy)
 		log_warn("the state was a copy, so the nodes of the original swarm are not "
 			 "contacted; run `shoal swarm recover --force` to take them over");
@@ -175,6 +179,7 @@ static void recover_final_read(struct world_work *work)
 	}
 	r->state.old_log = swarm_log_old(world_wall_ns(&r->swarm->world), &r->report.generation);
 	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
+	r->report.auto_lock = store_cluster(r->store)->unlock_key.n > 0;
 	f.base.node = r->report.node;
 	f.base.copy = r->report.copy;
 	/*
@@ -194,7 +199,11 @@ static void recover_stopped(struct swarm *s)
 
 	s->recovering = NULL;
 	r->final = true;
-	recover_read_begin(r, recover_final_read);
+	seal_key_unref(TAKE_PTR(r->key)); /* it may have been replaced since the first read */
+	if (swarm_seal_key(s, &r->key, &r->err) < 0)
+		recover_undone(r);
+	else
+		recover_read_begin(r, recover_final_read);
 }
 
 static int may_recover(struct recovering *r, struct err *e)
@@ -341,6 +350,8 @@ static int recover_check(const struct swarm *s, struct err *e)
 		return err_set(e, -EAGAIN,
 			       "this node is not part of a swarm, so there is nothing to recover. "
 			       "To create one from a backup, run `shoal swarm restore`");
+	if (s->phase == SWARM_LOCKED)
+		return err_set(e, -EAGAIN, "%s", API_SWARM_LOCKED);
 	if (!swarm_is_steady(s) && !swarm_is_stuck(s))
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	if (s->state.role != ROLE_MANAGER)
@@ -423,7 +434,7 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 
 	c = c ? c : &unknown;
 	api_cluster_spec(c, &now);
-	if (r->auto_lock || want->encryption.auto_lock)
+	if ((r->auto_lock || want->encryption.auto_lock) && !s->state.wrap.key.n)
 		flag = "--autolock";
 	else if (str_is_set(r->availability) && strcasecmp(r->availability, "active") != 0)
 		flag = "--availability";
@@ -457,7 +468,7 @@ void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done do
 	struct err e = ERR_INIT;
 	struct again *a;
 
-	if (flag) {
+	if (flag && s->phase != SWARM_LOCKED) {
 		done(done_arg,
 		     err_set(&e, -EINVAL,
 			     "%s cannot be used with --force-new-cluster, which keeps the swarm's "

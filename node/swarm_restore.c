@@ -58,6 +58,9 @@ static void restore_founded(void *arg, const struct err *e)
 		log_warn("restored a swarm from a backup with this node as its only manager "
 			 "(generation %llu)",
 			 (unsigned long long)s->state.generation.number);
+	if (r->err.code == 0 && r->report.auto_lock)
+		log_warn("the restored swarm has the unlock key from the time of the backup; run "
+			 "`shoal swarm unlock-key` and store it before this daemon restarts");
 	restoring_end(r);
 	if (s->changing)
 		swarm_stop(s, restore_undone);
@@ -90,6 +93,7 @@ static void restore_decide(struct swarm_preflight *p)
 		return;
 	}
 	r->what.state.old_log = swarm_log_old(world_wall_ns(&s->world), &r->report.generation);
+	swarm_wrap_set(&s->state.wrap, &store_cluster(r->what.store)->unlock_key);
 	s->phase = SWARM_STARTING;
 	s->changing = true;
 	swarm_found(s, &r->what, restore_founded, r);
@@ -111,6 +115,7 @@ static int restore_prepare(struct restoring *r, const struct swarm_restore *requ
 	id_cluster(id);
 	f->state.node = xstrdup(id);
 	revive_describe(f->store, id, &r->report);
+	r->report.auto_lock = store_cluster(f->store)->unlock_key.n > 0;
 	table_copy(&generation_table, &r->report.generation, &store_cluster(f->store)->generation);
 	return swarm_preflight_prepare(&r->preflight, f->store, &f->state,
 				       world_wall_ns(&r->swarm->world), e);

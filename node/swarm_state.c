@@ -30,9 +30,7 @@ static const struct table saved_manager_table = {
 	.size = sizeof(struct session_manager),
 };
 
-#define LOG_ASIDE "left"
 #define GONE ".gone" /* suffix of the directory while it is being deleted */
-#define KEY_BEGIN "-----BEGIN PRIVATE KEY-----"
 
 static const char *const role_names[] = {"worker", "manager"};
 
@@ -61,6 +59,10 @@ static const struct field swarm_state_fields[] = {
 	FIELD_BOOL(T, 0, forming, "Forming", FIELD_OMIT),
 	FIELD_OBJ(T, 0, generation, "Generation", 0, generation),
 	FIELD_STR(T, 0, old_log, "OldLog", FIELD_OMIT),
+	FIELD_U64(T, 0, unlock_version, "UnlockKeyVersion", FIELD_OMIT),
+	FIELD_BYTES(T, 0, wrap.key, NULL, FIELD_SECRET),
+	FIELD_BYTES(T, 0, wrap.before, NULL, FIELD_SECRET),
+	FIELD_BOOL(T, 0, wrap.pending, NULL, 0),
 	FIELD_STR(T, 0, key, NULL, FIELD_SECRET),
 	FIELD_STR(T, 0, cert, NULL, 0),
 	FIELD_STR(T, 0, roots, NULL, 0),
@@ -110,26 +112,6 @@ static int text_load(int dirfd, const char *dir, const char *name, char **ret, s
 	return 0;
 }
 
-/* The certificate and key share one file, in that order, so that they are replaced together. */
-static int identity_load(int dirfd, const char *dir, struct swarm_state *ret, struct err *e)
-{
-	auto_free char *text = NULL;
-	char *key;
-	int rc = text_load(dirfd, dir, "identity.pem", &text, e);
-
-	if (rc < 0)
-		return rc;
-	key = text ? strstr(text, KEY_BEGIN) : NULL;
-	if (!key || key == text)
-		return err_set(e, -EINVAL, "%s/identity.pem does not contain a certificate and key",
-			       dir);
-	ret->key = xstrdup(key);
-	explicit_bzero(key, strlen(key));
-	*key = 0;
-	ret->cert = TAKE_PTR(text);
-	return 0;
-}
-
 /* Deletes the remains of an interrupted swarm_state_remove(). */
 static int gone_remove(const char *dir, struct err *e)
 {
@@ -148,7 +130,8 @@ static int identity_check(const char *dir, const struct swarm_state *s, struct e
 	return 0;
 }
 
-static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
+static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swarm_state *ret,
+		      struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
 	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -166,10 +149,12 @@ static int state_read(const char *dir, struct swarm_state *ret, struct err *e)
 	rc = json_read(&swarm_state_table, buf_text(&json), json.len, ret, e);
 	if (rc < 0)
 		return err_wrap(e, "%s/node.json", dir);
-	rc = identity_load(fd, dir, ret, e);
+	if (ret->forming) /* it is rolled back, for which no unlock key is needed */
+		return 0;
+	rc = swarm_identity_load(fd, dir, wrap, &ret->cert, &ret->key, e);
 	if (rc == 0)
 		rc = text_load(fd, dir, "roots.pem", &ret->roots, e);
-	if (rc == 0 && !ret->forming)
+	if (rc == 0)
 		rc = identity_check(dir, ret, e);
 	if (rc < 0)
 		swarm_state_done(ret);
@@ -184,12 +169,13 @@ static int stump_remove(const char *dir, struct err *e)
 	return access(log, F_OK) == 0 ? 0 : swarm_state_remove(dir, e);
 }
 
-int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e)
+int swarm_state_load(const char *dir, const struct swarm_wrap *wrap, struct swarm_state *ret,
+		     struct err *e)
 {
 	int rc = gone_remove(dir, e);
 
 	if (rc == 0)
-		rc = state_read(dir, ret, e);
+		rc = state_read(dir, wrap, ret, e);
 	if (rc == -ENOENT && (rc = stump_remove(dir, e)) == 0)
 		return -ENOENT;
 	if (rc < 0 || !ret->forming)
@@ -206,7 +192,8 @@ static char *node_id_salvage(int dirfd, const char *dir)
 	char id[ID_CLUSTER_LEN + 1];
 	auto_cert *cert = NULL;
 
-	if (identity_load(dirfd, dir, &found, NULL) == 0)
+	(void)swarm_identity_load(dirfd, dir, &found.wrap, &found.cert, &found.key, NULL);
+	if (found.cert)
 		(void)cert_read(found.cert, strlen(found.cert), &cert, NULL);
 	swarm_state_done(&found);
 	if (cert && strlen(cert_info(cert)->common_name) == ID_CLUSTER_LEN)
@@ -235,16 +222,6 @@ static int text_store(int dirfd, const char *dir, const char *name, const char *
 	return rc < 0 ? err_code(e, rc, "cannot write %s/%s", dir, name) : 0;
 }
 
-static int identity_store(int dirfd, const char *dir, const struct swarm_state *s, struct err *e)
-{
-	char *text = xasprintf("%s%s", s->cert, s->key);
-	int rc = text_store(dirfd, dir, "identity.pem", text, 0600, e);
-
-	explicit_bzero(text, strlen(text));
-	free(text);
-	return rc;
-}
-
 int swarm_state_update(const char *dir, const struct swarm_state *s, struct err *e)
 {
 	auto_buf json = BUF_INIT(LIMIT_FILE_SMALL);
@@ -267,16 +244,19 @@ int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *
 	fd = dir_open(dir, e);
 	if (fd < 0)
 		return fd;
-	rc = identity_store(fd, dir, s, e);
+	if (s->wrap.pending) /* or one unlock key might not open both the identity and the log */
+		rc = swarm_keys_rewrap(dir, &s->wrap, e);
+	if (rc == 0)
+		rc = swarm_identity_store(fd, dir, &s->wrap, s->cert, s->key, e);
 	if (rc == 0)
 		rc = text_store(fd, dir, "roots.pem", s->roots, 0644, e);
 	return rc < 0 ? rc : swarm_state_update(dir, s, e);
 }
 
-/* Moves `name` into LOG_ASIDE. Returns 1, 0 if it does not exist, or -errno. */
+/* Moves `name` into SWARM_LOG_ASIDE. Returns 1, 0 if it does not exist, or -errno. */
 static int aside_move(int dirfd, const char *dir, const char *name, struct err *e)
 {
-	auto_free char *to = xasprintf("%s/%s", LOG_ASIDE, name);
+	auto_free char *to = xasprintf("%s/%s", SWARM_LOG_ASIDE, name);
 	int rc;
 
 	if (faccessat(dirfd, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
@@ -298,8 +278,8 @@ int swarm_state_log_aside(const char *dir, struct err *e)
 		return fd;
 	if (faccessat(fd, "raft", F_OK, 0) < 0 && faccessat(fd, "raft.key", F_OK, 0) < 0)
 		return 0;
-	if (mkdirat(fd, LOG_ASIDE, 0700) < 0 && errno != EEXIST)
-		return err_sys(e, "cannot create %s/%s", dir, LOG_ASIDE);
+	if (mkdirat(fd, SWARM_LOG_ASIDE, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "cannot create %s/%s", dir, SWARM_LOG_ASIDE);
 	rc = aside_move(fd, dir, "raft", e);
 	if (rc >= 0)
 		rc = aside_move(fd, dir, "raft.key", e);
@@ -310,7 +290,7 @@ int swarm_state_log_aside(const char *dir, struct err *e)
 
 bool swarm_state_log_is_aside(const char *dir)
 {
-	auto_free char *path = xasprintf("%s/%s", dir, LOG_ASIDE);
+	auto_free char *path = xasprintf("%s/%s", dir, SWARM_LOG_ASIDE);
 
 	return access(path, F_OK) == 0;
 }
@@ -321,9 +301,9 @@ int swarm_state_log_forget(const char *dir, struct err *e)
 
 	if (fd < 0)
 		return fd;
-	if (unlinkat(fd, LOG_ASIDE "/raft.key", 0) < 0 && errno != ENOENT)
-		return err_sys(e, "cannot remove %s/%s/raft.key", dir, LOG_ASIDE);
-	return dir_remove(fd, LOG_ASIDE, e);
+	if (unlinkat(fd, SWARM_LOG_ASIDE "/raft.key", 0) < 0 && errno != ENOENT)
+		return err_sys(e, "cannot remove %s/%s/raft.key", dir, SWARM_LOG_ASIDE);
+	return dir_remove(fd, SWARM_LOG_ASIDE, e);
 }
 
 /* Empties a directory that is a mount point. node.json goes first, which ends the membership. */

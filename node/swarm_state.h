@@ -10,7 +10,9 @@
 #include "base/crypt/tls.h"
 #include "model/swarm/node.h"
 #include "model/wire/session.h"
+#include "node/swarm_keys.h"
 
+#define SWARM_LOG_ASIDE "left"    /* directory of the log of a previous Raft ID */
 #define SWARM_OLD_LOG "raft.old-" /* name prefix of an archived Raft log */
 
 struct swarm_state {
@@ -36,6 +38,8 @@ struct swarm_state {
 	bool forming;                 /* init has not completed; undone at the next start */
 	struct generation generation; /* the newest generation that this node follows */
 	char *old_log; /* during a log switch: the name under which the old log is archived */
+	uint64_t unlock_version; /* version of the cluster object that `wrap` was taken from */
+	struct swarm_wrap wrap;  /* not stored */
 	/* Stored in the PEM files, not in node.json. */
 	char *key;   /* PEM */
 	char *cert;  /* PEM */
@@ -47,9 +51,10 @@ void swarm_state_done(struct swarm_state *s);
 void swarm_state_copy(struct swarm_state *ret, const struct swarm_state *s);
 /*
  * Loads the state, after rolling back an interrupted init or finishing an interrupted leave.
- * Returns -ENOENT if this node is not in a swarm.
+ * Returns -ENOENT if this node is not in a swarm. `wrap` opens the node's key, and is not copied.
  */
-int swarm_state_load(const char *dir, struct swarm_state *ret, struct err *e);
+int swarm_state_load(const char *dir, const struct swarm_wrap *wrap, struct swarm_state *ret,
+		     struct err *e);
 /*
  * Reads what is left after swarm_state_load() has failed. The result always has a node ID and a
  * role, and never a key or a certificate.

@@ -44,6 +44,8 @@ static const char *trouble_of(struct swarm *s)
 		       "leave` on it";
 	if (swarm_rival_trouble(s))
 		return s->rival.why.msg;
+	if (s->lock.trouble.code)
+		return s->lock.trouble.msg;
 	if (s->role_suspect.code)
 		return s->role_suspect.msg;
 	if (s->untimely.code && s->refused.code != -EACCES)
@@ -65,7 +67,7 @@ void swarm_status_get(void *arg, struct swarm_status *ret)
 	static const char *const names[] = {
 		[SWARM_INACTIVE] = "inactive", [SWARM_STARTING] = "pending",
 		[SWARM_ACTIVE] = "active",     [SWARM_LEAVING] = "active",
-		[SWARM_DAMAGED] = "error",
+		[SWARM_DAMAGED] = "error",     [SWARM_LOCKED] = "locked",
 	};
 	struct swarm *s = arg;
 
@@ -90,6 +92,8 @@ const char *swarm_ping(struct swarm *s)
 		return "pending";
 	case SWARM_DAMAGED:
 		return "error";
+	case SWARM_LOCKED:
+		return "locked";
 	default:
 		return s->manager ? "active/manager" : "active/worker";
 	}

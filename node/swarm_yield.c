@@ -72,13 +72,11 @@ static void log_read(struct world_work *work)
 		store_free(store);
 }
 
-static void second_read_done(struct world_work *work)
+/* Starts the components again, in whichever role the node has now. */
+static void yielding_restart(struct yielding *y)
 {
-	struct yielding *y = container_of(work, struct yielding, work);
 	struct swarm *s = y->swarm;
 
-	if (!y->newer)
-		swarm_generation_follow(s, &y->card);
 	yielding_end(y);
 	s->changing = false;
 	if (s->closed)
@@ -87,10 +85,24 @@ static void second_read_done(struct world_work *work)
 		swarm_role_change(s);
 }
 
+static void second_read_done(struct world_work *work)
+{
+	struct yielding *y = container_of(work, struct yielding, work);
+
+	if (!y->newer)
+		swarm_generation_follow(y->swarm, &y->card);
+	yielding_restart(y);
+}
+
 static void manager_stopped(struct swarm *s)
 {
 	struct yielding *y = s->yielding;
 
+	seal_key_unref(TAKE_PTR(y->key)); /* it may have been replaced since the first read */
+	if (swarm_seal_key(s, &y->key, NULL) < 0) {
+		yielding_restart(y);
+		return;
+	}
 	y->work = (struct world_work){.run = log_read, .done = second_read_done};
 	world_work(&s->world, &y->work);
 }

@@ -2,9 +2,10 @@
  * POST /swarm/recover, which recovers a swarm from this manager alone.
  *
  * The node layer does the work, through struct api_swarm. This file also registers the backup and
- * restore routes of backup.c.
+ * restore routes of backup.c, and those of unlock.c.
  */
 #include "api/cluster/swarm.h"
+#include "api/cluster/unlock.h"
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "model/wire/recovery.h"
@@ -51,6 +52,8 @@ static const struct api_route routes[] = {
 	{"POST", "/swarm/recover", swarm_recover, API_BODY_JSON, 0, 0},
 	{"POST", "/swarm/backup", swarm_backup_handler, API_BODY_JSON, 0, 0},
 	{"POST", "/swarm/restore", swarm_restore_handler, API_BODY_STREAM, 0, 0},
+	{"POST", "/swarm/unlock", swarm_unlock_handler, API_BODY_JSON, 0, 0},
+	{"GET", "/swarm/unlockkey", swarm_unlock_key_handler, API_BODY_NONE, 0, 0},
 };
 
 void api_recovery_add(struct api_router *r, struct api_swarm *swarm)

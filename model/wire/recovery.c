@@ -50,6 +50,7 @@ static const struct field recovery_report_fields[] = {
 	FIELD_BOOL(T, 0, copy, "Copy", FIELD_OMIT),
 	FIELD_STR(T, 0, compared, "ComparedWith", FIELD_OMIT),
 	FIELD_LIST(T, 0, lost, "Lost", FIELD_OMIT, recovery_loss),
+	FIELD_BOOL(T, 0, auto_lock, "AutoLock", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(recovery_report, recovery_report_fields);

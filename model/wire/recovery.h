@@ -55,5 +55,6 @@ struct recovery_report {
 	bool copy;      /* the state is a copy, so the nodes of the original swarm are not called */
 	char *compared; /* the leader of the running swarm that `lost` refers to, or NULL */
 	LIST_OF(struct recovery_loss) lost;
+	bool auto_lock; /* the state has an unlock key, which its managers need after a restart */
 };
 extern const struct table recovery_report_table;

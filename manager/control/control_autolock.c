@@ -1,0 +1,45 @@
+/*
+ * The swarm's unlock key. See control_autolock.h.
+ *
+ * The cluster object has an unlock key exactly while its spec has AutoLockManagers. Each manager
+ * follows it with the files on its own disk (node/swarm_lock.c).
+ */
+#include "manager/control/control_autolock.h"
+
+#include "base/crypt/secret_memory.h"
+#include "model/value/token.h"
+
+static void key_clear(struct cluster *cluster)
+{
+	secret_free(cluster->unlock_key.p, cluster->unlock_key.n);
+	cluster->unlock_key = (struct bytes){0};
+}
+
+int control_autolock_update(struct control *c, const struct control_request *r,
+			    struct cluster *cluster, struct err *e)
+{
+	struct control raising = *c;
+	int rc;
+
+	if (!cluster->spec.encryption.auto_lock) {
+		if (r->rotate_unlock_key)
+			return err_set(
+				e, -EINVAL,
+				"cannot rotate the unlock key because autolock is not turned "
+				"on: run `swarm update --autolock` to create one");
+		key_clear(cluster);
+		return 0;
+	}
+	if (cluster->unlock_key.n && !r->rotate_unlock_key)
+		return 0;
+	raising.raised = cluster; /* a request may change an object only once */
+	rc = control_feature_need(&raising, FEATURE_KEY_ROTATION, "autolock", e);
+	if (rc < 0)
+		return rc;
+	if (r->unlock_key.n != UNLOCK_KEY_LEN)
+		return err_set(e, -EINVAL, "the request to turn on autolock has no unlock key");
+	key_clear(cluster);
+	cluster->unlock_key =
+		(struct bytes){secret_copy(r->unlock_key.p, UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
+	return 0;
+}
