@@ -32,6 +32,7 @@ class Daemon:
         self.log = root / "shoald.log"
         self.cgroup = "shoal-test-" + uuid.uuid4().hex[:8]
         self.process = None
+        self.flags = []
         # Lives as long as its standard input is open, and the namespace with it.
         # pylint: disable-next=consider-using-with
         self.host = subprocess.Popen(
@@ -46,7 +47,7 @@ class Daemon:
                 ["nsenter", f"--net=/proc/{self.host.pid}/ns/net", "--", SHOALD,
                  "--data-root", self.root / "data", "--exec-root", self.root / "exec",
                  "--cgroup-parent", f"/{self.cgroup}", "-H", f"unix://{self.sock}",
-                 "--config-file", self.root / "daemon.json"],
+                 "--config-file", self.root / "daemon.json", *self.flags],
                 stdout=log, stderr=log)
         if wait:
             self.wait_ready()
