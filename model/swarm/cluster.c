@@ -78,6 +78,24 @@ static const struct field join_tokens_fields[] = {
 #undef T
 TABLE_DEFINE(join_tokens, join_tokens_fields, TABLE_REST(join_tokens));
 
+#define T struct root_rotation
+static const struct field root_rotation_fields[] = {
+	FIELD_STR(T, 1, cert, NULL, 0),
+	FIELD_BYTES(T, 2, key, NULL, FIELD_SECRET),
+	FIELD_STR(T, 3, cross, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(root_rotation, root_rotation_fields, TABLE_REST(root_rotation));
+
+#define T struct ca_change
+static const struct field ca_change_fields[] = {
+	FIELD_U64(T, 1, base, NULL, 0),
+	FIELD_BYTES(T, 2, root_key, NULL, FIELD_SECRET),
+	FIELD_PTR(T, 3, rotation, NULL, 0, root_rotation),
+};
+#undef T
+TABLE_DEFINE(ca_change, ca_change_fields, TABLE_REST(ca_change));
+
 #define T struct blocked_node
 static const struct field blocked_node_fields[] = {
 	FIELD_TIME(T, 1, expiry, NULL, 0),
@@ -106,6 +124,7 @@ static const struct field cluster_fields[] = {
 	FIELD_U32(T, 17, data_port, "DataPathPort", 0),
 	FIELD_U32(T, 18, feature_level, NULL, 0),
 	FIELD_I64(T, 19, cert_longest, NULL, 0),
+	FIELD_PTR(T, 20, rotation, NULL, 0, root_rotation),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
 	FIELD_LIST(T, 41, overlay_keys, NULL, 0, overlay_key),
 	FIELD_BOOL(T, 42, ingress_created, NULL, 0),

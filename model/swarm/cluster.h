@@ -22,9 +22,9 @@ extern const struct table raft_settings_table;
 
 struct ca_settings {
 	int64_t node_cert_expiry; /* in ns; 0 means 90 days */
-	char *external;           /* raw JSON, parsed only so that it can be rejected */
-	char *signing_cert;
-	char *signing_key;
+	char *external;           /* JSON; see external_ca.h */
+	char *signing_cert;       /* PEM of the wanted root; only in requests */
+	char *signing_key;        /* PEM; only in requests */
 	uint64_t force_rotate;
 	struct table_rest *rest;
 };
@@ -68,6 +68,24 @@ struct join_tokens {
 };
 extern const struct table join_tokens_table;
 
+/* A rotation of the root certificate that is in progress (trust.h). */
+struct root_rotation {
+	char *cert;       /* PEM of the next root */
+	struct bytes key; /* PEM; empty if only an external CA has it */
+	char *cross;      /* PEM of the next root, cross-signed by the current one */
+	struct table_rest *rest;
+};
+extern const struct table root_rotation_table;
+
+/* The swarm's CA after an update, as prepared by the manager that received the request. */
+struct ca_change {
+	uint64_t base;         /* the version of the cluster object that it was prepared for */
+	struct bytes root_key; /* PEM; empty if only an external CA has it */
+	struct root_rotation *rotation;
+	struct table_rest *rest;
+};
+extern const struct table ca_change_table;
+
 /* A removed node, whose certificate must never be accepted again. */
 struct blocked_node {
 	int64_t expiry; /* of the certificate; the reaper drops the entry a day later */
@@ -101,7 +119,8 @@ struct cluster {
 	struct object o;
 	struct cluster_spec spec;
 	char *root_cert;       /* PEM */
-	struct bytes root_key; /* PEM; never in an API response */
+	struct bytes root_key; /* PEM; empty if only an external CA has it */
+	struct root_rotation *rotation; /* NULL unless the root is being rotated */
 	struct join_tokens tokens;
 	MAP_OF(struct blocked_node) blocked; /* by node ID; see also struct removed_node */
 	struct strs default_pools;           /* CIDR; empty means 10.0.0.0/8 */

@@ -44,6 +44,8 @@ static const struct field session_welcome_fields[] = {
 	FIELD_BOOL(T, 45, leases, NULL, 0),
 	FIELD_BOOL(T, 46, withdraws, NULL, 0),
 	FIELD_U64(T, 47, version, NULL, 0),
+	FIELD_BYTES(T, 48, trust, NULL, 0),
+	FIELD_BOOL(T, 49, external_ca, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));
@@ -70,6 +72,7 @@ static const struct field session_cert_fields[] = {
 	FIELD_I32(T, 1, status, NULL, 0), FIELD_STR(T, 2, message, NULL, 0),
 	FIELD_STR(T, 3, cert, NULL, 0),   FIELD_U64(T, 4, raft_id, NULL, 0),
 	FIELD_STR(T, 5, addr, NULL, 0),
+	FIELD_STR(T, 6, roots, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_cert, session_cert_fields, TABLE_REST(session_cert));

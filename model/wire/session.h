@@ -20,7 +20,7 @@
  *   MEASURED             ->                periodically
  *   LEASES               ->                overlay endpoints for standalone containers
  *                        <-  LEASES        whenever they change
- *   CERT_REQUEST         ->                for renewal, or after a change of role
+ *   CERT_REQUEST         ->                for renewal, or after a change of role or root
  *                        <-  CERT
  *   DESCRIBE, withdrawn  ->                before leaving the swarm or shutting down the host
  *                        <-  WITHDRAWN     once no node sends traffic to its tasks
@@ -120,6 +120,9 @@ struct session_welcome {
 	bool leases;                  /* this manager supports SESSION_LEASES */
 	bool withdraws;               /* this manager supports SESSION_WITHDRAWN */
 	uint64_t version;             /* the store version that `managers` comes from */
+	/* If set, the trust digest that the node should have (model/swarm/trust.h). */
+	struct bytes trust;
+	bool external_ca; /* certificates may take longer to issue than an agent waits */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;
@@ -183,7 +186,8 @@ extern const struct table session_cert_request_table;
 struct session_cert {
 	int32_t status; /* 0 or a negative errno */
 	char *message;
-	char *cert;       /* PEM */
+	char *cert;       /* PEM chain */
+	char *roots; /* PEM; set once the request is committed, even if signing then fails */
 	uint64_t raft_id; /* for a manager */
 	char *addr;       /* the address that the swarm recorded for this manager */
 	struct table_rest *rest;
