@@ -99,9 +99,9 @@ ROOMS = {
         "member": ["store", "world", "raft", "rules", "control", "replica"],
         "share": ["store"],
         "netmap": ["store", "world"],
-        "ca": ["store", "member"],
+        "ca": ["store", "world", "member"],
         "session": ["store", "world", "raft", "rules", "access", "control", "member", "share", "netmap", "ca"],
-        ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "session"],
+        ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "ca", "session"],
     },
     "runtime/container": {
         "spec": [],
@@ -170,7 +170,7 @@ ONLY = [
     (re.compile(r"^seccomp\.h|^linux/(seccomp|filter|audit)\.h"), ["runtime/container"]),
     (re.compile(r"^raft(\.h|/)"), ["manager"]),
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
-    (re.compile(r"^curl/"), ["runtime/registry"]),
+    (re.compile(r"^curl/"), ["runtime/registry", "node/external_ca"]),
     (re.compile(r"^yaml\.h"), ["cli/compose", "agent/container/spec/cdi_yaml"]),
     (re.compile(r"^(archive|archive_entry|zstd)\.h|^isa-l/"), ["runtime/image", "agent"]),
 ]
