@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/control/control_audit.h"
 
 #define T struct control_request
 static const struct field control_request_fields[] = {
@@ -63,6 +64,7 @@ static const struct field control_answer_fields[] = {
 	FIELD_U64(T, 2, version, NULL, 0),
 	FIELD_STRS(T, 3, warnings, "Warnings", FIELD_OMIT),
 	FIELD_PTR(T, 46, autoscale, NULL, 0, autoscale_view),
+	FIELD_BOOL(T, 90, recorded, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_answer, control_answer_fields, TABLE_REST(control_answer));
@@ -73,6 +75,7 @@ static int (*const builders[CONTROL_OP_MAX])(struct control *c, const struct con
 	[CONTROL_SERVICE_UPDATE] = control_service_update,
 	[CONTROL_SERVICE_REMOVE] = control_service_remove,
 	[CONTROL_IMAGE_PIN] = control_image_pin,
+	[CONTROL_AUDIT_APPEND] = control_audit_append,
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,
 	[CONTROL_NODE_UPDATE] = control_node_update,

@@ -121,6 +121,7 @@ struct control_answer {
 	uint64_t version; /* store version after the write; reads on other managers wait for it */
 	struct strs warnings;
 	struct autoscale_view *autoscale; /* TASKS_MEASURED */
+	bool recorded;                    /* the write's batch includes its audit record */
 	struct table_rest *rest;
 };
 extern const struct table control_answer_table;

@@ -320,6 +320,11 @@ void forward_accept(struct forward *f, struct stream *s)
 	stream_start(s, &peer_ops, p);
 }
 
+const char *forward_sender(const struct forward_in *in)
+{
+	return in->peer->node;
+}
+
 void forward_answer(struct forward_in *in, int status, const struct control_answer *answer,
 		    const struct err *e)
 {

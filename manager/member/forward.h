@@ -61,6 +61,8 @@ void forward_note_followers(struct forward *f, enum forward_note kind, const voi
 
 /* Takes over an accepted STREAM_CONTROL stream and calls stream_start(). */
 void forward_accept(struct forward *f, struct stream *s);
+/* Returns the ID of the node that sent the request. */
+const char *forward_sender(const struct forward_in *in);
 /* Sends the response to a follower's request and frees `in`. */
 void forward_answer(struct forward_in *in, int status, const struct control_answer *answer,
 		    const struct err *e);
