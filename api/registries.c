@@ -9,6 +9,7 @@
 #include "api/images.h"
 #include "base/addr.h"
 #include "base/mem.h"
+#include "manager/manager.h"
 
 /* ---- Logging in ---- */
 
@@ -26,7 +27,7 @@ static TABLE_DEFINE(login_view, login_view_fields);
 static void refusal_reply(struct api_req *r, const struct err *e)
 {
 	if (e->code == -EACCES)
-		http_reply_error(r->http, 401, err_text(e));
+		api_reply_status(r, 401, err_text(e));
 	else
 		api_reply_error(r, e);
 }
@@ -57,12 +58,22 @@ void registry_auth_handler(struct api_req *r)
 
 /* ---- Inspecting a remote image ---- */
 
+/*
+ * A token that is limited to stacks may look up the images that it may deploy, since the nodes
+ * would contact their registries for it anyway. All its failures look the same, so that it cannot
+ * use this route to read the responses of other servers that the manager can reach.
+ */
 static void inspected(void *arg, int status, const struct registry_image *image,
 		      const struct err *e)
 {
 	struct api_req *r = arg;
 
-	if (status < 0)
+	if (status < 0 && access_is_scoped(r->token))
+		api_reply_fail(r, -ENOENT,
+			       "cannot find image %.200s in its registry: check its name and the "
+			       "credentials, and that the manager can reach the registry",
+			       r->vars[0]);
+	else if (status < 0)
 		refusal_reply(r, e);
 	else
 		api_reply_table(r, 200, &registry_image_table, image);
@@ -72,6 +83,10 @@ void registry_inspect_handler(struct api_req *r)
 {
 	struct registry_login login;
 
+	if (access_image_check(r->token, r->vars[0], &r->err) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
 	/* As in Docker, malformed credentials are ignored. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
 	engine_registry_inspect(r->ctx, r->vars[0], &login, false, inspected, r);

@@ -2,6 +2,7 @@
  * The list of all routes: those of Engine API 1.55, and Shoal's extensions.
  *
  * The router uses it to answer 501 for a known route without a handler and 404 for an unknown one.
+ * Each route names the roles that may call it besides admin; see enum api_access.
  * A variable written as {id:.*} also matches slashes, which occur in image references and at the
  * start of legacy container names. A test compares the list with tests/unit/api/routes.txt.
  */

@@ -13,6 +13,7 @@ static void kept_done(struct kept_event *k)
 	free((char *)k->event.action);
 	free((char *)k->event.id);
 	free((char *)k->event.scope);
+	free((char *)k->event.stack);
 	strmap_done(&k->attributes);
 	*k = (struct kept_event){0};
 }
@@ -62,7 +63,8 @@ void engine_event(struct engine *e, const struct engine_event *ev)
 					 .id = xstrdup(ev->id),
 					 .scope = xstrdup(ev->scope ? ev->scope : "local"),
 					 .time_ns = ev->time_ns ? ev->time_ns : clock_wall_ns(),
-					 .attributes = &k->attributes};
+					 .attributes = &k->attributes,
+					 .stack = xstrdup(ev->stack)};
 	for (size_t i = 0; ev->attributes && i < ev->attributes->n; i++)
 		strmap_set(&k->attributes, ev->attributes->v[i].key, ev->attributes->v[i].value);
 	for (struct engine_watch *w = e->watches; w; w = e->watch_next) {

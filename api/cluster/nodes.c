@@ -55,7 +55,7 @@ static void nodes_inspect_ready(struct api_req *r, struct manager *m)
 	struct managers_seen seen = {0};
 	const struct object *o;
 
-	if (store_resolve(manager_store(m), KIND_NODE, r->vars[0], &o, &r->err) < 0) {
+	if (api_resolve(r, m, KIND_NODE, r->vars[0], &o) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}

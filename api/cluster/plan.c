@@ -66,6 +66,7 @@ static void plan_reply(struct api_req *r, plan_requester ask)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	plan_set_caller(plan, &r->caller);
 	if (ask(r, plan) < 0) {
 		plan_free(plan);
 		api_reply_error(r, &r->err);

@@ -1,7 +1,8 @@
 /*
  * Handlers for /secrets and /configs: create, list, inspect, update and remove.
  *
- * Only labels can be updated. Responses include a config's data, but never a secret's.
+ * Responses include a config's data, but never a secret's. Lists omit superseded versions, which
+ * can still be inspected by ID.
  */
 #include <string.h>
 
@@ -124,7 +125,7 @@ static void secrets_inspect_reply(struct api_req *r, struct manager *m, enum obj
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	const struct object *o;
 
-	if (store_resolve(manager_store(m), kind, r->vars[0], &o, &r->err) < 0) {
+	if (api_resolve(r, m, kind, r->vars[0], &o) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
@@ -144,7 +145,7 @@ static bool secrets_list_write(void *state, const struct store *store, const str
 	const struct filters *f = state;
 
 	(void)store;
-	if (!filters_match_prefix(f, "id", o->id) ||
+	if (secret_is_superseded(o) || !filters_match_prefix(f, "id", o->id) ||
 	    !filters_match_prefix(f, "name", object_name(o)) ||
 	    !filters_match(f, "names", object_name(o)) ||
 	    !filters_match_labels(f, "label", &((const struct secret *)o)->spec.labels))

@@ -93,7 +93,8 @@ static int options_read(struct api_req *r, struct service_logs_options *ret)
 					     .err = o.err,
 					     .tail = o.tail,
 					     .since_ns = o.since_ns,
-					     .until_ns = o.until_ns};
+					     .until_ns = o.until_ns,
+					     .token = r->token};
 	return 0;
 }
 
@@ -130,7 +131,7 @@ static void service_ready(struct api_req *r, struct manager *m)
 {
 	const struct object *o;
 
-	if (store_resolve(manager_store(m), KIND_SERVICE, r->vars[0], &o, &r->err) < 0)
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0)
 		api_reply_error(r, &r->err);
 	else
 		logs_begin(r, m, o->id, NULL, is_tty(&((const struct service *)o)->spec.task));
@@ -143,7 +144,7 @@ static void task_ready(struct api_req *r, struct manager *m)
 	const struct object *o;
 	const struct task *t;
 
-	if (store_resolve(store, KIND_TASK, r->vars[0], &o, &r->err) < 0) {
+	if (api_resolve(r, m, KIND_TASK, r->vars[0], &o) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}

@@ -312,7 +312,8 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	ret->service = spec;
 	if (spec_read(r, spec) < 0)
 		return r->err.code;
-	if (m && store_resolve(manager_store(m), KIND_SERVICE, ret->id, &stored, NULL) == 0)
+	if (m &&
+	    access_resolve(r->token, manager_store(m), KIND_SERVICE, ret->id, &stored, NULL) == 0)
 		spec_unshow_service(spec, &((const struct service *)stored)->spec);
 	return 0;
 }
@@ -353,7 +354,7 @@ static void services_inspect_ready(struct api_req *r, struct manager *m)
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct service view;
 	const struct object *o;
-	int rc = store_resolve(manager_store(m), KIND_SERVICE, r->vars[0], &o, &r->err);
+	int rc = api_resolve(r, m, KIND_SERVICE, r->vars[0], &o);
 
 	if (rc == 0 && ((const struct service *)o)->pending_delete)
 		rc = err_set(&r->err, -ENOENT, "service %s not found", r->vars[0]);
@@ -383,13 +384,23 @@ static void autoscale_write(const struct control_answer *answer, struct buf *ret
 	(void)json_write(&autoscale_view_table, answer->autoscale, ret);
 }
 
-/* Only the leader has the autoscaling status. */
+/* Only the leader has the autoscaling status. It is a read, so this manager decides who sees it. */
+static void autoscale_ready(struct api_req *r, struct manager *m)
+{
+	struct control_request request = {.op = CONTROL_TASKS_MEASURED};
+	const struct object *o;
+
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	request.id = o->id;
+	api_control(r, &request, 200, autoscale_write);
+}
+
 static void service_autoscale(struct api_req *r)
 {
-	struct control_request request = {.op = CONTROL_TASKS_MEASURED,
-					  .id = (char *)(uintptr_t)r->vars[0]};
-
-	api_control(r, &request, 200, autoscale_write);
+	api_manager_read(r, autoscale_ready);
 }
 
 struct list_state {

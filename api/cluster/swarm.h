@@ -166,6 +166,12 @@ struct manager *api_manager(struct api_req *r);
 void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
 /* Like api_manager_read(), but always with a read barrier. */
 void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
+/*
+ * Finds an object by ID, name or ID prefix among those that the caller may see. Any other object
+ * is reported as if it did not exist. Returns 0, or a negative errno and sets r->err.
+ */
+int api_resolve(struct api_req *r, struct manager *m, enum object_kind kind, const char *ref,
+		const struct object **ret);
 /* Adds the header X-Shoal-Version: the store version of a list, for use with GET /watch. */
 void api_version_header(struct api_req *r, struct manager *m);
 /*
@@ -192,7 +198,8 @@ struct strs api_cluster_pools(const struct cluster *c);
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e);
 
 /*
- * Describes a JSON list of all objects of one kind.
+ * Describes a JSON list of all objects of one kind. The callbacks get only the objects that the
+ * caller may see.
  * - `prepare` is optional, and does slow work in small steps. It is called before `write` until it
  *   returns true, possibly across event-loop iterations.
  * - `write` appends one object, without a comma, or returns false to filter it out.

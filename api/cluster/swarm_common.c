@@ -241,6 +241,12 @@ void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, str
 	common_leader_await(w, m);
 }
 
+int api_resolve(struct api_req *r, struct manager *m, enum object_kind kind, const char *ref,
+		const struct object **ret)
+{
+	return access_resolve(r->token, manager_store(m), kind, ref, ret, &r->err);
+}
+
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e)
 {
 	const char *text = http_req_arg(r->http, "version");
@@ -268,10 +274,11 @@ void api_version_header(struct api_req *r, struct manager *m)
 
 struct list_pull {
 	struct api_list list;
-	struct store *view; /* a snapshot from the time of the request */
-	char *last;         /* the ID of the last object visited */
-	bool opened;        /* "[" has been written */
-	bool any;           /* an object has been written */
+	const struct access_token *token; /* the caller's, or NULL */
+	struct store *view;               /* a snapshot from the time of the request */
+	char *last;                       /* the ID of the last object visited */
+	bool opened;                      /* "[" has been written */
+	bool any;                         /* an object has been written */
 	bool ended;
 };
 
@@ -280,6 +287,8 @@ static void common_list_free(void *data)
 	struct list_pull *p = data;
 
 	store_free(p->view);
+	if (p->token)
+		object_unref(&p->token->o);
 	if (p->list.done)
 		p->list.done(p->list.state);
 	free(p->last);
@@ -300,13 +309,32 @@ static bool common_list_prepare(struct list_pull *p, const struct object *o, uin
 	return true;
 }
 
+/* Appends the object if it passes the filters. Returns false if it must be visited again. */
+static bool common_list_add(struct list_pull *p, const struct object *o, uint64_t begin_ms,
+			    struct buf *out)
+{
+	size_t mark = out->len;
+
+	if (!access_sees(p->token, p->view, o))
+		return true;
+	if (!common_list_prepare(p, o, begin_ms))
+		return false;
+	if (p->any)
+		(void)buf_addc(out, ',');
+	if (p->list.write(p->list.state, p->view, o, out))
+		p->any = true;
+	else
+		out->len = mark;
+	return true;
+}
+
 static int common_list_more(void *data, struct buf *out)
 {
 	struct list_pull *p = data;
 	const struct object *o = NULL;
 	struct store_walk w;
 	uint64_t begin_ms = clock_mono_ms();
-	size_t mark, looked = 0;
+	size_t looked = 0;
 
 	if (p->ended)
 		return 0;
@@ -315,14 +343,7 @@ static int common_list_more(void *data, struct buf *out)
 	p->opened = true;
 	store_walk_kind_after(&w, p->view, p->list.kind, str_or_empty(p->last));
 	while (out->len < LIST_PIECE && (o = store_walk_next(&w)) &&
-	       common_list_prepare(p, o, begin_ms)) {
-		mark = out->len;
-		if (p->any)
-			(void)buf_addc(out, ',');
-		if (p->list.write(p->list.state, p->view, o, out))
-			p->any = true;
-		else
-			out->len = mark;
+	       common_list_add(p, o, begin_ms, out)) {
 		str_set(&p->last, o->id);
 		if (++looked >= LIST_LOOKED || common_turn_is_over(begin_ms))
 			break;
@@ -340,6 +361,9 @@ void api_list_reply(struct api_req *r, struct manager *m, const struct api_list 
 	struct http_pull pull = {.pull = common_list_more, .done = common_list_free, .data = p};
 
 	p->list = *list;
+	p->token = r->token;
+	if (p->token)
+		(void)object_ref(&p->token->o);
 	p->view = store_fork(manager_store(m));
 	api_version_header(r, m);
 	http_reply_pull(r->http, 200, "application/json", &pull);

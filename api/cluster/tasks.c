@@ -225,7 +225,7 @@ static void tasks_inspect_ready(struct api_req *r, struct manager *m)
 	const struct task *t;
 	const struct object *o;
 
-	if (store_resolve(manager_store(m), KIND_TASK, r->vars[0], &o, &r->err) < 0) {
+	if (api_resolve(r, m, KIND_TASK, r->vars[0], &o) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
@@ -317,16 +317,16 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
  * Resolves a filter's names and ID prefixes to full IDs. An unknown value is an error, because an
  * empty list would suggest that nothing is running.
  */
-static int tasks_resolve(const struct filters *f, const char *key, const struct store *store,
-			 enum object_kind kind, struct strs *ret, struct err *e)
+static int tasks_resolve(struct api_req *r, struct manager *m, const struct filters *f,
+			 enum object_kind kind, struct strs *ret)
 {
 	const char *value;
 
-	for (size_t i = 0; (value = filters_value(f, key, i)); i++) {
+	for (size_t i = 0; (value = filters_value(f, object_kind_name(kind), i)); i++) {
 		const struct object *o;
 
-		if (store_resolve(store, kind, value, &o, e) < 0)
-			return e->code;
+		if (api_resolve(r, m, kind, value, &o) < 0)
+			return r->err.code;
 		strs_add(ret, o->id);
 	}
 	return 0;
@@ -352,11 +352,9 @@ static int tasks_list_parse(struct api_req *r, struct manager *m, struct list_st
 				     value);
 	}
 	if (rc == 0)
-		rc = tasks_resolve(&l->filters, "service", manager_store(m), KIND_SERVICE,
-				   &l->services, &r->err);
+		rc = tasks_resolve(r, m, &l->filters, KIND_SERVICE, &l->services);
 	if (rc == 0)
-		rc = tasks_resolve(&l->filters, "node", manager_store(m), KIND_NODE, &l->nodes,
-				   &r->err);
+		rc = tasks_resolve(r, m, &l->filters, KIND_NODE, &l->nodes);
 	return rc;
 }
 

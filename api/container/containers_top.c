@@ -41,6 +41,12 @@ static void top_answered(void *arg, int status, const struct container_top *top,
 	http_reply(r->http, 200, "application/json", &b);
 }
 
+/* Other arguments could make ps print the environment, where entrypoints often put secrets. */
+static bool args_are_for_readers(const char *args)
+{
+	return !str_is_set(args) || strcmp(args, "-ef") == 0 || strcmp(args, "aux") == 0;
+}
+
 void container_top_handler(struct api_req *r)
 {
 	const char *args = http_req_arg(r->http, "ps_args");
@@ -50,6 +56,9 @@ void container_top_handler(struct api_req *r)
 		return;
 	if (args && strlen(args) > LIMIT_PS_ARGS)
 		api_reply_fail(r, -E2BIG, "ps_args is longer than %d characters", LIMIT_PS_ARGS);
+	else if (r->role != ACCESS_ADMIN && !args_are_for_readers(args))
+		api_reply_fail(r, -EACCES,
+			       "ps_args other than \"-ef\" and \"aux\" need the role admin");
 	else
 		engine_container_top(r->ctx, c, args, top_answered, r);
 }

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "manager/manager.h"
 
 const char *const event_filter_keys[] = {"config", "container", "daemon", "event",  "image",
 					 "label",  "network",   "node",   "plugin", "scope",
@@ -72,6 +73,19 @@ bool event_passes(const struct filters *f, const struct engine_event *ev)
 	return action_matches(f, ev) && image_matches(f, ev) &&
 	       filters_match(f, "type", ev->type) && filters_match(f, "scope", ev->scope) &&
 	       filters_match_labels(f, "label", ev->attributes ? ev->attributes : &none);
+}
+
+/* A host's containers, images and volumes belong to no stack, whatever their labels say. */
+bool event_is_visible(const struct access_token *t, const struct engine_event *ev)
+{
+	if (!access_is_scoped(t))
+		return true;
+	if (strcmp(ev->scope, "swarm") != 0)
+		return false;
+	for (enum object_kind kind = KIND_NODE; kind <= KIND_CONFIG; kind++)
+		if (strcmp(ev->type, object_kind_name(kind)) == 0)
+			return access_sees_named(t, kind, event_attribute(ev, "name"), ev->stack);
+	return false;
 }
 
 /* The JSON views. All of their members are borrowed. */

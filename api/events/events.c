@@ -17,6 +17,7 @@
 
 struct listening {
 	struct engine *engine;
+	const struct access_token *token; /* the caller's, or NULL */
 	struct engine_watch watch;
 	struct http_stream *stream;
 	struct filters filters;
@@ -67,7 +68,7 @@ static void events_on_event(void *arg, const struct engine_event *ev)
 	struct listening *l = arg;
 	auto_buf json = BUF_INIT(LIMIT_JSON_BODY);
 
-	if (!l->stream || !event_passes(&l->filters, ev))
+	if (!l->stream || !event_is_visible(l->token, ev) || !event_passes(&l->filters, ev))
 		return;
 	if (l->sequence)
 		(void)buf_addc(&json, JSON_STREAM_SEPARATOR);
@@ -129,6 +130,7 @@ static void events_handler(struct api_req *r)
 	int64_t now_ns = clock_wall_ns();
 
 	l->engine = r->ctx;
+	l->token = r->token;
 	l->minor = r->minor;
 	l->sequence = strcmp(type, JSON_STREAM_SEQUENCE) == 0;
 	api_req_own(r, l, listen_gone, listen_free);

@@ -74,6 +74,8 @@ static bool watch_flush(struct watching *w)
 	return true;
 }
 
+static void watch_cut(struct watching *w, const char *why);
+
 static void watch_pump(struct watching *w)
 {
 	if (!w->stream || !watch_flush(w))
@@ -86,7 +88,10 @@ static void watch_pump(struct watching *w)
 		return;
 	if (watcher_lines(&w->watcher, PIECE, &w->out))
 		world_timer_start(manager_world(w->manager), &w->soon, 0);
-	(void)watch_flush(w);
+	if (w->watcher.stale)
+		watch_cut(w, "a service has moved to or from the token's stacks");
+	else
+		(void)watch_flush(w);
 }
 
 static void watch_soon_fire(struct world_timer *t)
@@ -161,8 +166,8 @@ static int watch_begin(struct watching *w, struct api_req *r, struct manager *m)
 			     " has not been reached yet: the swarm is at %" PRIu64,
 			     from, history_version(h));
 	if (rc == 0)
-		rc = watcher_begin(&w->watcher, manager_store(m), h, from, &filters, &w->out,
-				   &r->err);
+		rc = watcher_begin(&w->watcher, manager_store(m), h, r->token, from, &filters,
+				   &w->out, &r->err);
 	filters_done(&filters);
 	return rc;
 }

@@ -58,13 +58,47 @@ static bool line_is_of(const struct filters *f, const char *key, const struct ob
 	return id && filters_match(f, key, id);
 }
 
+/* Returns whether a list would show `o`, which is the entry's object or its earlier state. */
+static bool line_is_visible(const struct watcher *w, const struct history_entry *e,
+			    const struct object *o)
+{
+	if (o->kind == KIND_TEMPLATE ||
+	    ((o->kind == KIND_SECRET || o->kind == KIND_CONFIG) && secret_is_superseded(o)))
+		return false;
+	return access_sees(w->token, w->store, e->service ? &e->service->o : o);
+}
+
+static bool line_moves_service(const struct watcher *w, const struct history_entry *e)
+{
+	return e->before && e->o->kind == KIND_SERVICE &&
+	       line_is_visible(w, e, e->before) != line_is_visible(w, e, e->o);
+}
+
+/* Converts a change to what the client sees of it. Returns false if that is nothing. */
+static bool line_as_seen(const struct watcher *w, const struct history_entry *e,
+			 struct history_entry *ret)
+{
+	bool is = line_is_visible(w, e, e->o);
+	bool was = e->before ? line_is_visible(w, e, e->before) : is;
+
+	*ret = *e;
+	if (is && !was)
+		ret->action = HISTORY_CREATE;
+	if (was && !is) {
+		ret->action = HISTORY_REMOVE;
+		ret->o = e->before;
+	}
+	return is || was;
+}
+
 static bool line_is_wanted(const struct watcher *w, const struct history_entry *e)
 {
 	const struct object *o = e->o;
+	struct history_entry seen;
 
-	return o->kind != KIND_TEMPLATE &&
+	return line_as_seen(w, e, &seen) &&
 	       filters_match(&w->filters, "kind", object_kind_name(o->kind)) &&
-	       filters_match(&w->filters, "action", actions[e->action]) &&
+	       filters_match(&w->filters, "action", actions[seen.action]) &&
 	       filters_match_prefix(&w->filters, "id", o->id) &&
 	       line_is_of(&w->filters, "service", o) && line_is_of(&w->filters, "node", o);
 }
@@ -93,8 +127,9 @@ static void line_object_write(const struct watcher *w, const struct history_entr
 
 static void held_write(struct watcher *w, bool last, struct buf *ret)
 {
-	const struct history_entry *e = history_at(w->history, w->held);
+	struct history_entry seen, *e = &seen;
 
+	(void)line_as_seen(w, history_at(w->history, w->held), &seen);
 	(void)buf_addf(ret,
 		       "{\"version\":%" PRIu64
 		       ",\"action\":\"%s\",\"kind\":\"%s\",\"id\":\"%s\",\"last\":%s,\"object\":",
@@ -134,6 +169,9 @@ bool watcher_lines(struct watcher *w, size_t enough, struct buf *ret)
 			version_over(w, ret);
 		if (!e)
 			return false;
+		w->stale = line_moves_service(w, e);
+		if (w->stale)
+			return false;
 		w->looked_version = e->version;
 		w->passed++;
 		if (line_is_wanted(w, e)) {
@@ -147,20 +185,35 @@ bool watcher_lines(struct watcher *w, size_t enough, struct buf *ret)
 	return true;
 }
 
-int watcher_begin(struct watcher *w, const struct store *s, const struct history *h, uint64_t from,
-		  struct filters *filters, struct buf *ret, struct err *e)
+static int moves_check(const struct watcher *w, struct err *e)
 {
-	uint64_t place;
-	int rc = history_find(h, from, &place, e);
+	const struct history_entry *entry;
 
+	for (uint64_t at = w->place; (entry = history_at(w->history, at)); at++)
+		if (line_moves_service(w, entry))
+			return err_set(
+				e, -EOVERFLOW,
+				"a service has moved to or from the token's stacks after "
+				"version %" PRIu64
+				": list again, and watch from the version that the list returns",
+				w->done);
+	return 0;
+}
+
+int watcher_begin(struct watcher *w, const struct store *s, const struct history *h,
+		  const struct access_token *token, uint64_t from, struct filters *filters,
+		  struct buf *ret, struct err *e)
+{
+	struct watcher begun = {
+		.store = s, .history = h, .token = token, .done = from, .looked_version = from};
+	int rc = history_find(h, from, &begun.place, e);
+
+	if (rc == 0 && access_is_scoped(token))
+		rc = moves_check(&begun, e);
 	if (rc < 0)
 		return rc;
-	*w = (struct watcher){.store = s,
-			      .history = h,
-			      .filters = *filters,
-			      .place = place,
-			      .done = from,
-			      .looked_version = from};
+	*w = begun;
+	w->filters = *filters;
 	*filters = (struct filters){0};
 	progress_write(w, ret);
 	return 0;

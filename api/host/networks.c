@@ -2,7 +2,8 @@
  * Handlers for /networks.
  *
  * The host's networks and, on a manager, the swarm's networks appear as one list. The managers
- * create and remove swarm networks, and the engine all others.
+ * create and remove swarm networks, and the engine all others. A token that is limited to stacks
+ * reaches only swarm networks, and never learns who else is attached to one.
  */
 #include <string.h>
 
@@ -55,22 +56,45 @@ static void found_try(struct found *f, const struct network_ref *ref, const char
 	f->ref = *ref;
 }
 
-/* Finds a network in `scope`; NULL and "" mean any. Returns 0, -ENOENT, or -EINVAL if ambiguous. */
-static int networks_find(struct api_swarm *swarm, const char *text, const char *scope,
-			 struct network_ref *ret, struct err *e)
+/*
+ * Finds a network such as "host" as if it were the swarm's, if the caller may use it. Clients check
+ * a service's networks this way, and the name is valid on every node.
+ */
+static bool nodes_own_find(const struct api_req *r, const char *name, struct network_ref *ret)
 {
+	struct api_req host = {.ctx = r->ctx}; /* without a token, to see the host's networks */
+	struct networks_walk w;
+	bool found = false;
+
+	if (!network_is_nodes_own(name) || !networks_store(r->ctx) ||
+	    !access_sees_named(r->token, KIND_NETWORK, name, NULL))
+		return false;
+	networks_walk(&w, &host);
+	while (!found && networks_next(&w, ret))
+		found = strcmp(ret->scope, "local") == 0 && strcmp(ret->name, name) == 0;
+	networks_walk_done(&w);
+	if (found) {
+		ret->id = ret->name;
+		ret->scope = (char *)"swarm";
+	}
+	return found;
+}
+
+/*
+ * Finds the network that the request names, in `scope`; NULL and "" mean any. Returns 0, or -ENOENT
+ * or -EINVAL (ambiguous) and sets r->err.
+ */
+static int networks_find(struct api_req *r, const char *scope, struct network_ref *ret)
+{
+	const char *text = r->vars[0];
+	struct err *e = &r->err;
 	struct found f = {0};
 	struct networks_walk w;
 	struct network_ref ref;
 
-	if (scope && strcmp(scope, "swarm") == 0 && network_is_nodes_own(text) &&
-	    networks_store(swarm) && networks_find(swarm, text, "local", ret, e) == 0) {
-		/* Clients check a service's networks this way. The name is valid on every node. */
-		ret->id = ret->name;
-		ret->scope = (char *)"swarm";
+	if (scope && strcmp(scope, "swarm") == 0 && nodes_own_find(r, text, ret))
 		return 0;
-	}
-	networks_walk(&w, swarm->engine, networks_store(swarm));
+	networks_walk(&w, r);
 	while (*text && networks_next(&w, &ref))
 		if (!scope || !*scope || strcmp(scope, ref.scope) == 0)
 			found_try(&f, &ref, text);
@@ -85,6 +109,14 @@ static int networks_find(struct api_swarm *swarm, const char *text, const char *
 }
 
 /* GET /networks */
+
+/* Returns the engine whose containers and peers the caller may see in a network, or NULL. */
+static struct engine *members_engine(const struct api_req *r)
+{
+	const struct api_swarm *swarm = r->ctx;
+
+	return access_is_scoped(r->token) ? NULL : swarm->engine;
+}
 
 static bool is_builtin(const struct network_ref *n)
 {
@@ -132,7 +164,7 @@ static void networks_list_reply(struct api_req *r)
 		return;
 	}
 	(void)buf_addc(&json, '[');
-	networks_walk(&w, swarm->engine, networks_store(swarm));
+	networks_walk(&w, r);
 	while (networks_next(&w, &n)) {
 		if (!networks_passes(&f, &n))
 			continue;
@@ -142,7 +174,8 @@ static void networks_list_reply(struct api_req *r)
 			continue;
 		if (json.len > 1)
 			(void)buf_addc(&json, ',');
-		network_render(r->minor < 28 ? swarm->engine : NULL, &n, false, r->minor, &json);
+		network_render(r->minor < 28 ? members_engine(r) : NULL, &n, false, r->minor,
+			       &json);
 	}
 	networks_walk_done(&w);
 	filters_done(&f);
@@ -169,15 +202,15 @@ static void network_list(struct api_req *r)
 
 static void networks_inspect_reply(struct api_req *r)
 {
-	struct api_swarm *swarm = r->ctx;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct network_ref n;
 
-	if (networks_find(swarm, r->vars[0], http_req_arg(r->http, "scope"), &n, &r->err) < 0) {
+	if (networks_find(r, http_req_arg(r->http, "scope"), &n) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
-	network_render(swarm->engine, &n, query_bool(r->query, "verbose", false), r->minor, &json);
+	network_render(members_engine(r), &n, query_bool(r->query, "verbose", false), r->minor,
+		       &json);
 	subnet_status_reply(r, &n, &json);
 }
 
@@ -233,13 +266,13 @@ static void networks_created(void *arg, int status, const struct engine_network 
 	api_reply_table(r, 201, &network_created_table, &view);
 }
 
-static bool name_taken(struct api_swarm *swarm, const char *name)
+static bool name_taken(const struct api_req *r, const char *name)
 {
 	struct networks_walk w;
 	struct network_ref n;
 	bool taken = false;
 
-	networks_walk(&w, swarm->engine, networks_store(swarm));
+	networks_walk(&w, r);
 	while (networks_next(&w, &n))
 		taken = taken || strcmp(n.name, name) == 0;
 	networks_walk_done(&w);
@@ -284,7 +317,12 @@ static void network_create(struct api_req *r)
 		api_reply_error(r, &r->err);
 	else if (!spec->name || !*spec->name)
 		api_reply_fail(r, -EINVAL, "invalid network name: it is empty");
-	else if (name_taken(swarm, spec->name))
+	else if (!is_of_swarm(spec) && r->role != ACCESS_ADMIN)
+		api_reply_fail(r, -EACCES,
+			       "cannot create network %.128s: Driver must be overlay, because only "
+			       "an admin can create a network on a host",
+			       spec->name);
+	else if (name_taken(r, spec->name))
 		api_reply_fail(r, -EEXIST, "network with name %s already exists", spec->name);
 	else if (is_of_swarm(spec))
 		swarm_network_create(r, &request);
@@ -311,7 +349,7 @@ static void network_delete(struct api_req *r)
 	struct control_request request = {.op = CONTROL_NETWORK_REMOVE};
 	struct network_ref n;
 
-	if (networks_find(swarm, r->vars[0], NULL, &n, &r->err) < 0) {
+	if (networks_find(r, NULL, &n) < 0) {
 		api_reply_error(r, &r->err);
 	} else if (strcmp(n.scope, "swarm") == 0) {
 		request.id = n.id;
@@ -343,7 +381,7 @@ static void network_change(struct api_req *r, bool connects)
 	struct network_connect body = {0};
 	struct network_ref n = {0};
 	struct container *c = NULL;
-	int rc = networks_find(swarm, r->vars[0], NULL, &n, &r->err);
+	int rc = networks_find(r, NULL, &n);
 	const char *network = rc == 0 ? n.name : r->vars[0];
 
 	if (rc == 0 || (rc == -ENOENT && !(connects && networks_store(swarm))))

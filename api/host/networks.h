@@ -23,15 +23,19 @@ struct network_ref {
 /* Returns the manager's store, or NULL if this node is not a manager or it is not readable now. */
 const struct store *networks_store(struct api_swarm *swarm);
 
-/* Iterates over the host's networks and then the swarm's. Each network appears once. */
+/*
+ * Iterates over the host's networks and then the swarm's. Each network appears once. A token that
+ * is limited to stacks gets only the swarm networks that it sees.
+ */
 struct networks_walk {
+	const struct access_token *token; /* the caller's, or NULL */
 	const struct engine_network **local;
 	size_t n, at;
 	const struct store *store; /* NULL if this node has none */
 	struct store_walk walk;
 	const struct network *ingress; /* without a store: the only swarm network left to return */
 };
-void networks_walk(struct networks_walk *w, struct engine *e, const struct store *store);
+void networks_walk(struct networks_walk *w, const struct api_req *r);
 bool networks_next(struct networks_walk *w, struct network_ref *ret);
 void networks_walk_done(struct networks_walk *w);
 

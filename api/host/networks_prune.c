@@ -94,13 +94,10 @@ static void prune_go_on(struct network_prune *p)
 static void prune_choose(struct network_prune *p, const struct filters *f, int64_t until_ns,
 			 const char *scope)
 {
-	struct api_swarm *swarm = p->r->ctx;
-	struct manager *m = swarm->manager(swarm->arg);
 	struct networks_walk w;
 	struct network_ref n;
 
-	networks_walk(&w, swarm->engine,
-		      m && manager_readable(m, NULL) == 0 ? manager_store(m) : NULL);
+	networks_walk(&w, p->r);
 	while (networks_next(&w, &n)) {
 		if (strcmp(n.scope, scope) != 0 || n.spec->config_only || n.spec->ingress ||
 		    strcmp(n.name, NETWORK_GATEWAY) == 0 ||

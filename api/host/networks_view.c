@@ -34,14 +34,18 @@ static void ref_of_store(const struct network *n, struct network_ref *ret)
 				    .ipam = n->ipam.config.n ? &n->ipam : &n->spec.ipam};
 }
 
-void networks_walk(struct networks_walk *w, struct engine *e, const struct store *store)
+void networks_walk(struct networks_walk *w, const struct api_req *r)
 {
-	*w = (struct networks_walk){.store = store};
-	w->local = engine_networks(e, &w->n);
-	if (store)
-		store_walk_kind(&w->walk, store, KIND_NETWORK);
-	else
-		w->ingress = engine_mesh_ingress(e);
+	struct api_swarm *swarm = r->ctx;
+
+	*w = (struct networks_walk){.token = r->token, .store = networks_store(swarm)};
+	if (w->store)
+		store_walk_kind(&w->walk, w->store, KIND_NETWORK);
+	if (access_is_scoped(w->token))
+		return;
+	w->local = engine_networks(swarm->engine, &w->n);
+	if (!w->store)
+		w->ingress = engine_mesh_ingress(swarm->engine);
 }
 
 /* The store's copy of a swarm network is newer than the engine's, and takes precedence. */
@@ -72,7 +76,7 @@ bool networks_next(struct networks_walk *w, struct network_ref *ret)
 	}
 	do
 		n = w->store ? store_walk_next(&w->walk) : TAKE_PTR(w->ingress);
-	while (n && n->pending_delete);
+	while (n && (n->pending_delete || !access_sees(w->token, w->store, &n->o)));
 	if (!n)
 		return false;
 	ref_of_store(n, ret);

@@ -376,6 +376,27 @@ static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 		strs_add(&v->security, "name=no-new-privileges");
 }
 
+/*
+ * Responds to a token that is limited to stacks. It gets the swarm's status and what GET /nodes
+ * shows of this host, and nothing about the host's containers, images and settings.
+ */
+static void info_scoped_reply(struct api_req *r, const struct info_view *all)
+{
+	const struct info_view v = {.swarm = all->swarm,
+				    .name = all->name,
+				    .os_type = all->os_type,
+				    .arch = all->arch,
+				    .n_cpu = all->n_cpu,
+				    .memory = all->memory,
+				    .labels = all->labels,
+				    .plugins = all->plugins,
+				    .version = all->version,
+				    .time = all->time,
+				    .yes = all->yes};
+
+	api_reply_table(r, 200, &info_view_table, &v);
+}
+
 static void info_reply(void *arg, const struct strs *devices)
 {
 	auto_free struct info_state *state = arg;
@@ -418,7 +439,10 @@ static void info_reply(void *arg, const struct strs *devices)
 	swarm_fill(swarm, &v.swarm, &room, &r->err);
 	for (size_t k = 0; r->minor >= 50 && k < devices->n; k++)
 		*LIST_ADD(&v.devices) = (struct info_device){(char *)"cdi", devices->v[k]};
-	api_reply_table(r, 200, &info_view_table, &v);
+	if (access_is_scoped(r->token))
+		info_scoped_reply(r, &v);
+	else
+		api_reply_table(r, 200, &info_view_table, &v);
 	free(v.devices.v);
 	strs_done(&v.warnings);
 	strs_done(&v.security);

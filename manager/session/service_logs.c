@@ -14,6 +14,7 @@
 #include "base/limits/service.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/session/data.h"
 #include "manager/session/services.h"
 #include "manager/store/history.h"
@@ -51,6 +52,7 @@ struct service_logs {
 	struct world_timer timer, soon;
 	struct store_watch watch;
 	bool paused, failed, gone; /* `gone`: the service has been or is being removed */
+	bool denied;               /* the reader may no longer see the service */
 	struct service_logs *prev, *next;
 };
 
@@ -162,6 +164,10 @@ static void logs_pump(struct service_logs *l)
 {
 	struct part *p;
 
+	if (l->denied) {
+		l->ops->end(l->arg, "the service has moved to another stack");
+		return;
+	}
 	while (!l->paused && (p = logs_part_next(l))) {
 		const struct data_entry *d = &p->first->entry;
 		const struct task *t = store_task(manager_store(l->manager), d->task);
@@ -427,6 +433,18 @@ static void logs_on_changed(void *arg, const struct object *old, const struct ob
 	}
 }
 
+static bool logs_is_denied(const struct service_logs *l)
+{
+	const struct store *store = manager_store(l->manager);
+	const struct object *o;
+
+	if (!access_is_scoped(l->options.token))
+		return false;
+	o = l->service ? store_get(store, KIND_SERVICE, l->service)
+		       : store_get(store, KIND_TASK, l->task);
+	return o && !access_sees(l->options.token, store, o);
+}
+
 static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 {
 	struct service_logs *l = arg;
@@ -434,6 +452,10 @@ static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 	struct store_walk w;
 
 	(void)version;
+	if (logs_is_denied(l)) {
+		l->denied = true;
+		pump_soon(l);
+	}
 	if (!swapped || !l->options.follow)
 		return;
 	for (struct part *p = l->parts; p; p = p->next)

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 
+struct access_token;
 struct manager;
 struct service_logs;
 
@@ -21,6 +22,11 @@ struct service_logs_options {
 	int64_t tail;     /* entries per task; negative for all */
 	int64_t since_ns; /* 0 for no lower bound */
 	int64_t until_ns; /* 0 for no upper bound */
+	/*
+	 * The reader's token, or NULL. It must outlive the stream, which ends if the service moves
+	 * to a stack that the token does not see.
+	 */
+	const struct access_token *token;
 };
 
 struct service_log_entry {

@@ -208,7 +208,7 @@ static void begin(struct watcher *w, const struct store *s, const struct history
 	struct filters none = {0};
 	struct err e = ERR_INIT;
 
-	assert_ok(watcher_begin(w, s, h, k->version, &none, &lines, &e), &e);
+	assert_ok(watcher_begin(w, s, h, NULL, k->version, &none, &lines, &e), &e);
 	take(k, &lines);
 	buf_done(&lines);
 }
@@ -301,8 +301,9 @@ static void what_is_forgotten(void **state)
 	assert_non_null(history_at(h, w.place));
 	assert_int_equal(history_find(h, 0, &place, &e), -EOVERFLOW);
 	assert_non_null(strstr(e.msg, "list again"));
-	assert_int_equal(watcher_begin(&other, s, h, history_oldest(h) - 1, &none, &lines, &e),
-			 -EOVERFLOW);
+	assert_int_equal(
+		watcher_begin(&other, s, h, NULL, history_oldest(h) - 1, &none, &lines, &e),
+		-EOVERFLOW);
 	k.version = k.last = history_oldest(h);
 	list(s, &k);
 	begin(&other, s, h, &k);
@@ -471,7 +472,7 @@ static void filters_and_progress(void **state)
 				watch_filter_keys, &f, &e),
 		  &e);
 	assert_ok(watch_filters_check(&f, &e), &e);
-	assert_ok(watcher_begin(&w, s, h, 0, &f, &lines, &e), &e);
+	assert_ok(watcher_begin(&w, s, h, NULL, 0, &f, &lines, &e), &e);
 	for (int i = 0; i < 500; i++)
 		change_some(s);
 	while (watcher_lines(&w, 32u << 20, &lines))
@@ -481,7 +482,7 @@ static void filters_and_progress(void **state)
 	assert_null(strstr(buf_text(&lines), "\"ServiceID\":\"0000000000000000000000002\""));
 	watcher_done(&w);
 	assert_ok(filters_parse("{\"id\":[\"zzz\"]}", watch_filter_keys, &f, &e), &e);
-	assert_ok(watcher_begin(&w, s, h, store_version(s), &f, &lines, &e), &e);
+	assert_ok(watcher_begin(&w, s, h, NULL, store_version(s), &f, &lines, &e), &e);
 	buf_reset(&lines);
 	for (int i = 0; i < 3000; i++) {
 		change_some(s);
