@@ -9,6 +9,7 @@
 
 #include "base/limits/raft.h"
 #include "base/mem.h"
+#include "manager/control/control_audit.h"
 #include "manager/member/manager_impl.h"
 #include "manager/replica/membership.h"
 
@@ -128,8 +129,11 @@ static struct manager_call *call_entered(struct manager_call *c, int rc, const s
 static int call_build(struct replica_op *op, struct control *control, struct err *e)
 {
 	struct manager_call *c = container_of(op, struct manager_call, op);
+	size_t from = control->out->n;
+	int rc = control_build(control, c->request, e);
 
-	return control_build(control, c->request, e);
+	c->answer.recorded = rc == 0 && control_audit(control, c->request, from);
+	return rc;
 }
 
 static void call_written(struct replica_op *op, int status, uint64_t version, const struct err *e)
@@ -636,8 +640,21 @@ static void served(void *arg, int status, const struct control_answer *answer, c
 	forward_answer(arg, status, answer, e);
 }
 
+/* Returns whether the request is a client's write from a manager too old to name its caller. */
+static bool caller_is_missing(struct manager *m, const char *sender,
+			      const struct control_request *r)
+{
+	const struct node *n = store_node(manager_store(m), sender);
+
+	return !r->caller && control_is_audited(r->op) && n &&
+	       n->description.feature_level < FEATURE_ACCESS;
+}
+
 void manager_serve(struct manager *m, struct forward_in *in, const struct control_request *r)
 {
+	struct caller unknown = {.kind = CALLER_UNKNOWN,
+				 .node = (char *)(uintptr_t)forward_sender(in)};
+	struct control_request named = *r; /* shallow copy */
 	struct err e = ERR_INIT;
 
 	if (!raft_node_is_leader(replica_raft(m->replica))) {
@@ -646,7 +663,9 @@ void manager_serve(struct manager *m, struct forward_in *in, const struct contro
 			       NULL, &e);
 		return;
 	}
-	(void)manager_control(m, r, served, in);
+	if (caller_is_missing(m, unknown.node, r))
+		named.caller = &unknown;
+	(void)manager_control(m, &named, served, in);
 }
 
 void manager_calls_fail(struct manager *m)
