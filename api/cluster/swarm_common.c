@@ -110,6 +110,7 @@ static void control_answered(void *arg, int status, const struct control_answer 
 		api_reply_error(w->r, e);
 		return;
 	}
+	w->r->recorded = answer->recorded;
 	if (!w->write) {
 		api_reply_empty(w->r, w->status);
 		return;
