@@ -96,6 +96,9 @@ static int (*const builders[CONTROL_OP_MAX])(struct control *c, const struct con
 	[CONTROL_SECRET_CREATE] = control_secret_create,
 	[CONTROL_SECRET_UPDATE] = control_secret_update,
 	[CONTROL_SECRET_REMOVE] = control_secret_remove,
+	[CONTROL_TOKEN_CREATE] = control_token_create,
+	[CONTROL_TOKEN_REMOVE] = control_token_remove,
+	[CONTROL_API_CA_CREATE] = control_api_ca_create,
 };
 
 int control_build(struct control *c, const struct control_request *r, struct err *e)

@@ -102,7 +102,7 @@ struct control_request {
 	 */
 	struct image_pin *image;
 	struct caller *caller;      /* the API client; NULL for the swarm's own requests */
-	struct access_token *token; /* TOKEN_CREATE */
+	struct access_token *token; /* TOKEN_CREATE; its `expires` is a lifetime */
 	struct api_ca *api_ca;      /* API_CA_CREATE */
 	LIST_OF(struct audit_record) records; /* AUDIT_APPEND */
 	/* CLUSTER_UPDATE: a fresh key from the sender, used if autolock needs a new one */
@@ -177,6 +177,9 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 int control_secret_create(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_update(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_token_create(struct control *c, const struct control_request *r, struct err *e);
+int control_token_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
 /* Checks a service's sticky placement, as its builder's last check. May add a warning. */
