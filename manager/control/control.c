@@ -54,6 +54,7 @@ static const struct field control_request_fields[] = {
 	FIELD_LIST(T, 93, records, NULL, 0, audit_record),
 	FIELD_BYTES(T, 94, unlock_key, NULL, FIELD_SECRET),
 	FIELD_BOOL(T, 95, rotate_unlock_key, NULL, 0),
+	FIELD_PTR(T, 110, ca, NULL, 0, ca_change),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

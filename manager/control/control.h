@@ -108,6 +108,7 @@ struct control_request {
 	/* CLUSTER_UPDATE: a fresh key from the sender, used if autolock needs a new one */
 	struct bytes unlock_key;
 	bool rotate_unlock_key;
+	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
