@@ -30,16 +30,17 @@
 #define IDENTITY_PURPOSE "shoal node key"
 #define BEFORE_PURPOSE "shoal previous unlock key"
 
-static const uint8_t *key_or_null(const struct bytes *key)
-{
-	return key->n == SEAL_KEY_LEN ? key->p : NULL;
-}
-
+/* Keys come from other nodes. Copying each into exactly SEAL_KEY_LEN bytes makes any length safe.
+ */
 static void key_set(struct bytes *dst, const void *p, size_t n)
 {
 	struct bytes old = *dst;
 
-	*dst = (struct bytes){n ? secret_copy(p, n) : NULL, n};
+	*dst = (struct bytes){0};
+	if (n) {
+		*dst = (struct bytes){secret_new(SEAL_KEY_LEN), SEAL_KEY_LEN};
+		memcpy(dst->p, p, MIN_OF(n, (size_t)SEAL_KEY_LEN));
+	}
 	secret_free(old.p, old.n);
 }
 
@@ -77,7 +78,7 @@ static int identity_unwrap(char *hex, const struct swarm_wrap *w, struct buf *re
 	if (!end)
 		return err_set(e, -EBADMSG, "the encrypted key is damaged");
 	*end = '\0';
-	rc = seal_unwrap(key_or_null(&w->key), IDENTITY_PURPOSE, hex, ret, e);
+	rc = seal_unwrap(w->key.p, IDENTITY_PURPOSE, hex, ret, e);
 	if (rc != -ENOKEY || !w->before.n)
 		return rc;
 	rc = seal_unwrap(w->before.p, IDENTITY_PURPOSE, hex, ret, e);
@@ -171,7 +172,7 @@ int swarm_raft_key_store(const char *dir, const struct swarm_wrap *w, const stru
 
 	if (fd < 0)
 		return err_sys(e, "cannot open %s", dir);
-	return seal_key_store(key, fd, RAFT_KEY_FILE, key_or_null(&w->key), e);
+	return seal_key_store(key, fd, RAFT_KEY_FILE, w->key.p, e);
 }
 
 int swarm_raft_key_load(const char *dir, const struct swarm_wrap *w, struct seal_key **ret,
@@ -288,7 +289,7 @@ static int raft_key_rewrap(int dirfd, const char *name, const struct swarm_wrap 
 			log_warn("the Raft log keeps its encryption key, because it still needs %d "
 				 "earlier ones; rotate the unlock key again later",
 				 LIMIT_SEAL_KEYS - 1);
-		rc = seal_key_store(next ? next : key, dirfd, name, key_or_null(&w->key), &why);
+		rc = seal_key_store(next ? next : key, dirfd, name, w->key.p, &why);
 	} else if (is_unreadable(rc)) {
 		rc = 0;
 	}

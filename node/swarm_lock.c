@@ -194,7 +194,7 @@ void swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id
 	if (s->state.role == ROLE_MANAGER && s->state.raft_id == raft_id)
 		return;
 	s->state.unlock_version = version;
-	if (key_is_current(s, key) || (key->n != 0 && key->n != SEAL_KEY_LEN))
+	if (key_is_current(s, key))
 		return;
 	/* If an earlier change is stuck, its key protects the files until the store is followed. */
 	if (files_settle(s, NULL) == 0 || !w->key.n)
