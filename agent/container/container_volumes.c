@@ -92,7 +92,8 @@ static int make_volume(const struct engine *engine, const struct container *c,
 	}
 	if (!v.named)
 		strmap_set(&v.labels, VOLUME_ANONYMOUS, "");
-	rc = volume_ensure(engine, &v, &plugin, e);
+	rc = asked && asked->owner ? volume_ensure_owned(engine, &v, asked->owner, &plugin, e)
+				   : volume_ensure(engine, &v, &plugin, e);
 	strmap_done(&v.labels);
 	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
 		return e->code = -EINVAL;

@@ -12,6 +12,12 @@
  */
 int volume_ensure(const struct engine *e, const struct volume *spec, char **ret_driver,
 		  struct err *err);
+/*
+ * Like volume_ensure(), for a volume that must belong to `stack`. A new volume gets the stack's
+ * label. Returns -EPERM if an existing one lacks it, or mounts something that `spec` does not name.
+ */
+int volume_ensure_owned(const struct engine *e, const struct volume *spec, const char *stack,
+			char **ret_driver, struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */
 void volume_event_emit(struct engine *e, const char *name, const char *driver, const char *action,
 		       const struct strmap *more);

@@ -1,5 +1,5 @@
 /*
- * Finds the settings that need FEATURE_TASK_OPTIONS. See task_features.h.
+ * Finds the settings that need a feature level. See task_features.h.
  */
 #include "model/swarm/task_features.h"
 
@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/template/template.h"
+#include "model/swarm/cluster.h"
 #include "model/swarm/swap.h"
 
 static bool spec_has_conditions(const struct container_spec *c)
@@ -30,4 +31,13 @@ const char *task_spec_newer_option(const struct task_spec *spec)
 		if (strcmp(str_or_empty(m->type), "image") == 0)
 			return "a mount of type image";
 	return spec_has_conditions(spec->container) ? "{{if}} in a template" : NULL;
+}
+
+uint32_t task_spec_feature_level(const struct task_spec *spec)
+{
+	if (spec->container)
+		LIST_EACH (m, &spec->container->mounts)
+			if (m->owner)
+				return FEATURE_ACCESS;
+	return task_spec_newer_option(spec) ? FEATURE_TASK_OPTIONS : 0;
 }

@@ -1,11 +1,13 @@
 /*
  * Settings of a task specification that older versions of Shoal would ignore or misread.
  *
- * They need FEATURE_TASK_OPTIONS on all managers and on the nodes that run the tasks.
+ * They need a feature level on all managers and on the nodes that run the tasks.
  */
 #pragma once
 
 #include "model/swarm/service.h"
 
-/* Returns a static description of the first such setting in `spec`, or NULL. */
+/* Returns a static description of the first setting that needs FEATURE_TASK_OPTIONS, or NULL. */
 const char *task_spec_newer_option(const struct task_spec *spec);
+/* Returns the level that a node needs for such settings, including owners of volumes, or 0. */
+uint32_t task_spec_feature_level(const struct task_spec *spec);
