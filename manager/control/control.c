@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
 
 #define T struct control_request
@@ -70,8 +71,7 @@ static const struct field control_answer_fields[] = {
 #undef T
 TABLE_DEFINE(control_answer, control_answer_fields, TABLE_REST(control_answer));
 
-static int (*const builders[CONTROL_OP_MAX])(struct control *c, const struct control_request *r,
-					     struct err *e) = {
+static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SERVICE_CREATE] = control_service_create,
 	[CONTROL_SERVICE_UPDATE] = control_service_update,
 	[CONTROL_SERVICE_REMOVE] = control_service_remove,
@@ -114,7 +114,7 @@ int control_build(struct control *c, const struct control_request *r, struct err
 			       r->op);
 	strs_done(&c->answer->warnings); /* the builder may have run before */
 	c->raised = NULL;
-	rc = builders[r->op](c, r, e);
+	rc = control_build_authorised(c, r, builders[r->op], e);
 	if (rc < 0)
 		changes_truncate(c->out, before);
 	return rc;

@@ -143,9 +143,16 @@ struct control {
 /*
  * Appends the changes for one request to c->out, or nothing on error. Common errors are -EINVAL
  * (invalid spec), -ENOENT, -EEXIST (name in use), -ESTALE ("update out of sequence"), -EBUSY
- * (object in use) and -ENOSYS (not implemented).
+ * (object in use), -ENOSYS (not implemented), -EACCES (the caller may not do this) and
+ * -EKEYREVOKED (its token has expired or was revoked).
  */
 int control_build(struct control *c, const struct control_request *r, struct err *e);
+/*
+ * Checks that the caller may make this type of request, as control_build() does first. Call it
+ * before anything that has an effect ahead of the write.
+ */
+int control_caller_check(const struct store *s, const struct control_request *r, int64_t now_ns,
+			 struct err *e);
 
 /*
  * Raises the swarm's feature level to `level`. A builder calls this as its last check before it

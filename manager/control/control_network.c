@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/control/control.h"
 #include "manager/control/control_subnets.h"
 #include "manager/rules/ingress.h"
@@ -87,7 +88,7 @@ int control_network_create(struct control *c, const struct control_request *r, s
 	if (rc == 0 && r->network->ingress)
 		rc = ingress_create_check(c->view, r->network, e);
 	if (rc == 0 && !local)
-		rc = control_subnets_check(c->view, r->network, e);
+		rc = control_subnets_check(c, r->network, e);
 	if (rc < 0)
 		return rc;
 	if (store_named(c->view, KIND_NETWORK, r->network->name))
@@ -144,9 +145,14 @@ int control_network_remove(struct control *c, const struct control_request *r, s
 		return err_set(e, -EBUSY,
 			       "rpc error: code = FailedPrecondition desc = network %s is in use "
 			       "by service %s",
-			       o->id, user->spec.name);
+			       o->id, access_name(c->token, c->view, &user->o));
 	rc = ((const struct network *)o)->spec.ingress ? ingress_remove_check(c->view, e)
 						       : control_leases_none(c->view, o->id, e);
+	if (rc < 0 && access_is_scoped(c->token)) /* the message names what the token may not see */
+		return err_set(e, rc,
+			       "rpc error: code = FailedPrecondition desc = network %s is in use "
+			       "outside this token's stacks: ask an admin",
+			       o->id);
 	if (rc < 0)
 		return rc;
 	n = object_clone(o);

@@ -8,6 +8,7 @@
 #include "base/limits/raft.h"
 #include "base/limits/service.h"
 #include "base/mem.h"
+#include "manager/access/policy.h"
 #include "manager/control/control.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/plan_index.h"
@@ -41,7 +42,7 @@ static int own_network_check(const struct service_spec *spec, const struct netwo
 }
 
 /* Replaces network names with IDs, so that later reuse of a name cannot affect the service. */
-static int networks_resolve(const struct store *view, struct service_spec *spec, struct err *e)
+static int networks_resolve(const struct control *c, struct service_spec *spec, struct err *e)
 {
 	if (spec->task.networks.n == 0 && spec->networks.n > 0) {
 		spec->networks_old = true;
@@ -59,7 +60,7 @@ static int networks_resolve(const struct store *view, struct service_spec *spec,
 				return e->code;
 			continue;
 		}
-		rc = store_resolve(view, KIND_NETWORK, a->target, &o, e);
+		rc = access_resolve(c->token, c->view, KIND_NETWORK, a->target, &o, e);
 		if (rc < 0)
 			return rc;
 		network = (const struct network *)o;
@@ -88,6 +89,25 @@ static int service_name_check(const struct store *view, const char *name, const 
 			       "existing object: service %s already exists",
 			       name);
 	return 0;
+}
+
+static int ports_check(const struct control *c, const struct service_spec *spec, const char *self,
+		       struct err *e)
+{
+	const struct port_config *port;
+	const struct service *holder = service_port_holder(c->view, spec, self, &port);
+	const char *mode;
+
+	if (!holder)
+		return 0;
+	mode = port->mode == PUBLISH_HOST ? "a host-published" : "an ingress";
+	if (!access_sees(c->token, c->view, &holder->o))
+		return err_set(e, -EINVAL,
+			       "port '%" PRIu32 "' is already in use outside this token's stacks",
+			       port->published);
+	return err_set(e, -EINVAL,
+		       "port '%" PRIu32 "' is already in use by service '%s' (%s) as %s port",
+		       port->published, holder->spec.name, holder->o.id, mode);
 }
 
 #define DROP_EMPTY(type, p)                                        \
@@ -215,13 +235,13 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	rc = service_name_check(c->view, spec->name, self, e);
 	if (rc < 0)
 		return rc;
-	rc = networks_resolve(c->view, spec, e);
+	rc = networks_resolve(c, spec, e);
 	if (rc < 0)
 		return rc;
 	rc = secrets_check(c->view, spec->task.container, e);
 	if (rc < 0)
 		return rc;
-	rc = service_ports_check(c->view, spec, self, e);
+	rc = ports_check(c, spec, self, e);
 	if (rc < 0)
 		return rc;
 	rc = ingress_service_check(c->view, spec, e);
@@ -296,6 +316,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
 	rc = spec_prepare(c, &s->spec, NULL, e);
+	policy_volumes_claim(c->token, NULL, &s->spec);
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
 	if (rc == 0)
@@ -375,6 +396,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 
 	if (rc < 0)
 		return rc;
+	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -407,16 +429,23 @@ static void control_service_spec_change(struct control *c, struct service *s,
 }
 
 /* If the update has no registry credentials, keeps those of the current or previous spec. */
-static void auth_keep(const struct service *s, bool before, struct service_spec *spec)
+static void auth_keep(struct control *c, const struct service *s, bool before,
+		      struct service_spec *spec)
 {
-	const struct service_spec *from = before && s->previous_spec ? s->previous_spec : &s->spec;
-	struct container_spec *c = spec->task.container;
+	const struct service_spec *old = before && s->previous_spec ? s->previous_spec : &s->spec;
+	const struct container_spec *from = old->task.container;
+	struct container_spec *to = spec->task.container;
 
-	if (!c || c->registry_auth.n || !from->task.container ||
-	    !from->task.container->registry_auth.n)
+	if (!to || to->registry_auth.n || !from || !from->registry_auth.n)
 		return;
-	c->registry_auth.n = from->task.container->registry_auth.n;
-	c->registry_auth.p = secret_copy(from->task.container->registry_auth.p, c->registry_auth.n);
+	if (!access_keeps_login(c->token, from, to)) {
+		strs_add(&c->answer->warnings,
+			 "the service's stored registry credentials were dropped, because it now "
+			 "uses another repository: pass --with-registry-auth if that is private");
+		return;
+	}
+	to->registry_auth.n = from->registry_auth.n;
+	to->registry_auth.p = secret_copy(from->registry_auth.p, from->registry_auth.n);
 }
 
 /*
@@ -464,8 +493,9 @@ static int service_spec_update(struct control *c, struct service *s,
 	table_copy(&service_spec_table, &spec, r->service);
 	if (!spec.name)
 		str_set(&spec.name, s->spec.name);
-	auth_keep(s, r->auth_before, &spec);
+	auth_keep(c, s, r->auth_before, &spec);
 	rc = spec_prepare(c, &spec, s->o.id, e);
+	policy_volumes_claim(c->token, &s->spec, &spec);
 	if (rc == 0)
 		rc = size_check(&spec, &s->spec, e);
 	if (rc == 0)
@@ -536,7 +566,17 @@ int control_service_remove(struct control *c, const struct control_request *r, s
 	return 0;
 }
 
+/* Services that the caller does not see are ignored, like those that do not exist. */
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e)
 {
-	return plan_check(c->view, &r->ids, r->check, e);
+	struct strs ids = {0};
+	const struct object *o;
+	int rc;
+
+	STRS_EACH (ref, &r->ids)
+		if (access_resolve(c->token, c->view, KIND_SERVICE, ref, &o, NULL) == 0)
+			strs_add(&ids, o->id);
+	rc = plan_check(c->view, &ids, r->check, e);
+	strs_done(&ids);
+	return rc;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/addr.h"
+#include "manager/access/access.h"
 #include "model/swarm/ipam.h"
 
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
@@ -48,7 +49,7 @@ static int subnet_apart_check(const struct ipam_pool *config, const struct net_p
 	return 0;
 }
 
-static int subnet_named_check(const struct store *view, const struct network_spec *s,
+static int subnet_named_check(const struct control *c, const struct network_spec *s,
 			      const struct ipam_pool *config, struct err *e)
 {
 	const struct network *other;
@@ -61,7 +62,7 @@ static int subnet_named_check(const struct store *view, const struct network_spe
 	rc = ipam_pool_room_check(config, e);
 	if (rc == 0)
 		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
-	store_walk_kind(&w, view, KIND_NETWORK);
+	store_walk_kind(&w, c->view, KIND_NETWORK);
 	while (rc == 0 && (other = store_walk_next(&w))) {
 		/* The ingress network gives up all subnets but those in its spec. */
 		const struct ipam *theirs =
@@ -69,6 +70,11 @@ static int subnet_named_check(const struct store *view, const struct network_spe
 
 		if (!other->pending_delete)
 			rc = subnet_apart_check(config, &mine, &other->spec, theirs, e);
+		if (rc < 0 && !access_sees(c->token, c->view, &other->o))
+			return err_set(e, rc,
+				       "subnet %s overlaps a network outside this token's stacks: "
+				       "choose another",
+				       config->subnet);
 	}
 	return rc;
 }
@@ -91,7 +97,7 @@ static int subnets_families_check(const struct network_spec *s, struct err *e)
 	return 0;
 }
 
-int control_subnets_check(const struct store *view, const struct network_spec *s, struct err *e)
+int control_subnets_check(const struct control *c, const struct network_spec *s, struct err *e)
 {
 	int rc = subnets_families_check(s, e);
 
@@ -99,7 +105,7 @@ int control_subnets_check(const struct store *view, const struct network_spec *s
 		rc = subnets_mtu_check(s, e);
 	LIST_EACH (config, &s->ipam.config)
 		if (rc == 0 && config->subnet)
-			rc = subnet_named_check(view, s, config, e);
+			rc = subnet_named_check(c, s, config, e);
 	return rc;
 }
 

@@ -22,12 +22,18 @@ enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 }; /* see also enum
 struct forward_request {
 	uint64_t id;
 	struct control_request request;
+	/*
+	 * Takes the place of `request` if the caller has a token. An older leader would ignore the
+	 * caller and act as admin. This way it sees only an empty request, which it refuses.
+	 */
+	struct control_request *token_request;
 	struct table_rest *rest;
 };
 #define T struct forward_request
 static const struct field forward_request_fields[] = {
 	FIELD_U64(T, 1, id, NULL, 0),
 	FIELD_OBJ(T, 2, request, NULL, 0, control_request),
+	FIELD_PTR(T, 3, token_request, NULL, 0, control_request),
 };
 #undef T
 static TABLE_DEFINE(forward_request, forward_request_fields, TABLE_REST(forward_request));
@@ -220,7 +226,8 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 		 uint64_t *ret_id, struct err *e)
 {
 	struct stream *s = dialer_stream(&f->dialer);
-	struct forward_request message = {.id = ++f->last_id, .request = *r};
+	struct forward_request message = {.id = ++f->last_id};
+	struct control_request request = *r; /* shallow copy */
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 	struct forward_out *out;
 	int rc;
@@ -231,6 +238,10 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 	if (HASH_COUNT(f->sent) >= LIMIT_PROPOSALS)
 		return err_set(e, -EAGAIN,
 			       "too many requests are waiting for the leader: try again");
+	if (r->caller && r->caller->kind == CALLER_TOKEN)
+		message.token_request = &request;
+	else
+		message.request = request;
 	if (tlv_write(&forward_request_table, &message, &bytes) < 0)
 		return err_set(
 			e, -EMSGSIZE,
@@ -289,7 +300,9 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 		return;
 	}
 	p->waiting++;
-	p->forward->config.serve(p->forward->config.arg, in, &in->message.request);
+	p->forward->config.serve(p->forward->config.arg, in,
+				 in->message.token_request ? in->message.token_request
+							   : &in->message.request);
 }
 
 static void forward_peer_closed(struct stream *s, const struct err *why, void *data)

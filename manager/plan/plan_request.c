@@ -2,14 +2,33 @@
  * Applying all requests of a stack to a plan.
  */
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/plan/plan_impl.h"
+#include "model/swarm/grant.h"
+
+/* Returns the caller's token, or NULL. If it has been revoked, plan_request() refuses. */
+static const struct access_token *plan_token(const struct plan *p)
+{
+	if (!p->caller || !p->caller->token)
+		return NULL;
+	return (const struct access_token *)store_get(p->store, KIND_TOKEN, p->caller->token);
+}
+
+/* Looks up a name among the objects that the caller sees. */
+static const struct object *plan_named(const struct plan *p, enum object_kind kind,
+				       const char *name)
+{
+	const struct object *o = name ? store_named(p->store, kind, name) : NULL;
+
+	return o && access_sees(plan_token(p), p->store, o) ? o : NULL;
+}
 
 static int network_request(struct plan *p, const struct network_spec *spec, struct err *e)
 {
 	struct network_spec copy = *spec; /* shallow copy */
 	struct control_request r = {.op = CONTROL_NETWORK_CREATE, .network = &copy};
 
-	if (spec->name && store_named(p->store, KIND_NETWORK, spec->name))
+	if (plan_named(p, KIND_NETWORK, spec->name))
 		return 0;
 	return plan_request(p, &r, e);
 }
@@ -19,11 +38,15 @@ static int secret_request(struct plan *p, enum object_kind kind, const char *nam
 {
 	struct secret_spec spec = {.name = xstrdup(name)};
 	struct control_request r = {.op = CONTROL_SECRET_CREATE, .kind = kind, .secret = &spec};
+	const struct access_token *token = plan_token(p);
+	const char *stack = token ? access_stack_for_name(token, name) : NULL;
 	int rc = 0;
 
+	if (stack)
+		strmap_set(&spec.labels, LABEL_STACK, stack);
 	spec.data.p = xmemdup("planned", 7);
 	spec.data.n = 7;
-	if (!store_named(p->store, kind, name))
+	if (!plan_named(p, kind, name))
 		rc = plan_request(p, &r, e);
 	table_done(&secret_spec_table, &spec);
 	return rc;
@@ -31,7 +54,7 @@ static int secret_request(struct plan *p, enum object_kind kind, const char *nam
 
 static void ref_fill(const struct plan *p, enum object_kind kind, const char *name, char **id)
 {
-	const struct object *o = name ? store_named(p->store, kind, name) : NULL;
+	const struct object *o = plan_named(p, kind, name);
 
 	if (!str_is_set(*id) && o)
 		str_set(id, o->id);
@@ -39,7 +62,7 @@ static void ref_fill(const struct plan *p, enum object_kind kind, const char *na
 
 static int service_request(struct plan *p, const struct service_spec *request, struct err *e)
 {
-	const struct object *o = store_named(p->store, KIND_SERVICE, str_or_empty(request->name));
+	const struct object *o = plan_named(p, KIND_SERVICE, request->name);
 	struct service_spec spec = {0};
 	struct control_request r = {.op = CONTROL_SERVICE_CREATE, .service = &spec};
 	int rc;

@@ -176,46 +176,47 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 /* ---- Checks against the store ---- */
 
 /* Two services may share a host-mode port, because the scheduler keeps their tasks apart. */
-static int port_conflict(const struct endpoint_spec *mine, const struct port_config *theirs,
-			 const struct service *other, struct err *e)
+static bool port_conflicts(const struct endpoint_spec *mine, const struct port_config *theirs)
 {
-	LIST_EACH (p, &mine->ports) {
-		if (!p->published || p->published != theirs->published ||
-		    p->protocol != theirs->protocol ||
-		    (p->mode == PUBLISH_HOST && theirs->mode == PUBLISH_HOST))
-			continue;
-		return err_set(e, -EINVAL,
-			       "port '%" PRIu32
-			       "' is already in use by service '%s' (%s) as %s port",
-			       p->published, other->spec.name, other->o.id,
-			       theirs->mode == PUBLISH_HOST ? "a host-published" : "an ingress");
-	}
-	return 0;
+	LIST_EACH (p, &mine->ports)
+		if (p->published && p->published == theirs->published &&
+		    p->protocol == theirs->protocol &&
+		    (p->mode != PUBLISH_HOST || theirs->mode != PUBLISH_HOST))
+			return true;
+	return false;
 }
 
-int service_ports_check(const struct store *view, const struct service_spec *spec, const char *self,
-			struct err *e)
+static const struct port_config *port_taken(const struct endpoint_spec *mine,
+					    const struct service *other)
+{
+	LIST_EACH (theirs, &other->endpoint.ports)
+		if (port_conflicts(mine, theirs))
+			return theirs;
+	if (other->spec.endpoint)
+		LIST_EACH (theirs, &other->spec.endpoint->ports)
+			if (port_conflicts(mine, theirs))
+				return theirs;
+	return NULL;
+}
+
+const struct service *service_port_holder(const struct store *view, const struct service_spec *spec,
+					  const char *self, const struct port_config **ret_port)
 {
 	const struct service *other;
 	struct store_walk w;
 
 	if (!spec->endpoint)
-		return 0;
+		return NULL;
 	store_walk_kind(&w, view, KIND_SERVICE);
 	while ((other = store_walk_next(&w))) {
 		/* A service that is being removed has released its ports. */
 		if ((self && strcmp(other->o.id, self) == 0) || other->pending_delete)
 			continue;
-		LIST_EACH (theirs, &other->endpoint.ports)
-			if (port_conflict(spec->endpoint, theirs, other, e) < 0)
-				return e->code;
-		if (!other->spec.endpoint)
-			continue;
-		LIST_EACH (theirs, &other->spec.endpoint->ports)
-			if (port_conflict(spec->endpoint, theirs, other, e) < 0)
-				return e->code;
+		*ret_port = port_taken(spec->endpoint, other);
+		if (*ret_port)
+			return other;
 	}
-	return 0;
+	return NULL;
 }
 
 static int gone(const char *what, const char *which, struct err *e)
@@ -247,6 +248,7 @@ static int names_check(const struct store *view, const struct service_spec *s, s
 
 int service_previous_holds(const struct store *view, const struct service *s, struct err *e)
 {
+	const struct port_config *port;
 	int rc;
 
 	if (!s->previous_spec)
@@ -254,7 +256,11 @@ int service_previous_holds(const struct store *view, const struct service *s, st
 	if (tasks_are_equal(&s->spec, s->previous_spec))
 		return err_set(e, -ENOENT, "the previous spec has the same tasks");
 	rc = names_check(view, s->previous_spec, e);
-	return rc < 0 ? rc : service_ports_check(view, s->previous_spec, s->o.id, e);
+	if (rc < 0 || !service_port_holder(view, s->previous_spec, s->o.id, &port))
+		return rc;
+	/* The message is shown to all who see this service, so it does not name the other one. */
+	return err_set(e, -EINVAL, "port '%" PRIu32 "' is already in use by another service",
+		       port->published);
 }
 
 /* ---- Templates and tasks ---- */

@@ -1,0 +1,121 @@
+/*
+ * Checking specifications, and the wording of refusals. See policy.h.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/access/policy_impl.h"
+
+int policy_refuse(struct policy *p, const char *member, const char *format, ...)
+{
+	char why[ERR_MSG_MAX];
+	va_list args;
+
+	va_start(args, format);
+	(void)vsnprintf(why, sizeof why, format, args);
+	va_end(args);
+	return err_set(p->e, -EACCES, "%s %.64s is not permitted for token %.64s: %s%s %s",
+		       object_kind_name(p->kind), p->name, p->token->spec.name, p->path, member,
+		       why);
+}
+
+int policy_admin_only(struct policy *p, const char *member)
+{
+	return policy_refuse(p, member, "has a value that only an admin may set");
+}
+
+int policy_key_admin_only(struct policy *p, const char *member, const char *key)
+{
+	auto_free char *entry = xasprintf("%s[%.80s]", member, key);
+
+	return policy_admin_only(p, entry);
+}
+
+int policy_need(struct policy *p, const char *member, enum grant g, const char *value)
+{
+	const char *template = value ? strstr(value, "{{") : NULL;
+	size_t n = template ? (size_t)(template - value) : strlen(str_or_empty(value));
+
+	if (grants_cover(&p->token->spec, g, value))
+		return 0;
+	/* Only a wildcard covers all that a template may expand to. */
+	return policy_refuse(p, member, "needs the grant %s%s%.*s%s", grant_name(g),
+			     value ? "=" : "", (int)MIN_OF(n, 200), str_or_empty(value),
+			     template ? "*" : "");
+}
+
+int policy_unknown_object(struct policy *p, enum grant g, const char *ref)
+{
+	return policy_refuse(p, "",
+			     "refers to %s %.64s, which was not found in the token's stacks; a "
+			     "shared one needs the grant %s=NAME",
+			     grant_name(g), str_or_empty(ref), grant_name(g));
+}
+
+bool policy_is_one_of(const char *word, const char *const *list)
+{
+	for (; *list; list++)
+		if (strcmp(word, *list) == 0)
+			return true;
+	return false;
+}
+
+/* Checks that the label and the name put the object into one of the token's stacks. */
+static int ownership_check(struct policy *p, const char *name, const struct strmap *labels)
+{
+	p->name = str_or_empty(name);
+	p->stack = strmap_get(labels, LABEL_STACK);
+	if (!p->stack || !strs_has(&p->token->spec.stacks, p->stack)) {
+		const char *likely = access_stack_for_name(p->token, name);
+
+		return policy_refuse(p, "Labels[" LABEL_STACK "]",
+				     "must name one of the token's stacks, such as %s",
+				     likely                    ? likely
+				     : p->token->spec.stacks.n ? p->token->spec.stacks.v[0]
+							       : "");
+	}
+	if (!access_name_in_stack(name, p->stack))
+		return policy_refuse(p, "Name", "must begin with %s_", p->stack);
+	return 0;
+}
+
+int policy_service_check(const struct access_token *t, const struct store *s,
+			 const struct service_spec *spec, struct err *e)
+{
+	struct policy p = {.token = t, .store = s, .kind = KIND_SERVICE, .service = spec, .e = e};
+	int rc = ownership_check(&p, spec->name, &spec->labels);
+
+	if (rc < 0)
+		return rc;
+	p.namesake = policy_namesake_find(&p);
+	return policy_fields_check(&p, &service_spec_table, spec);
+}
+
+int policy_network_check(const struct access_token *t, const struct network_spec *spec,
+			 struct err *e)
+{
+	struct policy p = {.token = t, .kind = KIND_NETWORK, .e = e};
+	int rc = ownership_check(&p, spec->name, &spec->labels);
+
+	return rc < 0 ? rc : policy_fields_check(&p, &network_spec_table, spec);
+}
+
+int policy_secret_check(const struct access_token *t, enum object_kind kind,
+			const struct secret_spec *spec, struct err *e)
+{
+	struct policy p = {.token = t, .kind = kind, .e = e};
+	int rc = ownership_check(&p, spec->name, &spec->labels);
+
+	return rc < 0 ? rc : policy_fields_check(&p, &secret_spec_table, spec);
+}
+
+/* A template can read only the secrets, configs and environment of its own task. */
+int policy_templating(struct policy *p, const void *value)
+{
+	const struct driver *d = value;
+
+	if (strcmp(str_or_empty(d->name), "golang") != 0)
+		return policy_admin_only(p, ".Name");
+	return d->options.n ? policy_admin_only(p, ".Options") : 0;
+}

@@ -1,0 +1,203 @@
+/*
+ * Applying the policy to the changes of a request, and to exec.
+ *
+ * Checking what a builder produced, and not only what it was asked, covers whatever it takes over
+ * from stored objects.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/access/policy_impl.h"
+#include "manager/rules/service_images.h"
+#include "manager/rules/service_spec.h"
+
+static int change_refuse(const struct access_token *t, const struct object *o, const char *why,
+			 struct err *e)
+{
+	return err_set(e, -EACCES, "token %.64s may not change %s %.100s: %s", t->spec.name,
+		       object_kind_name(o->kind), str_or_empty(object_name(o)), why);
+}
+
+/* An object that is being removed has its ID as its name. Builders report it as missing. */
+int policy_target_check(const struct access_token *t, const struct store *s, const struct object *o,
+			struct err *e)
+{
+	const char *name = object_name(o);
+
+	if (!name || !access_owns(t, s, o))
+		return change_refuse(t, o, "it is only shared with the token's stacks", e);
+	if (strcmp(name, o->id) != 0 && !access_name_in_stack(name, access_stack_of(o)))
+		return change_refuse(t, o,
+				     "its name does not begin with that of its stack and \"_\", so "
+				     "only an admin may",
+				     e);
+	return 0;
+}
+
+/* ---- Services ---- */
+
+static bool template_uses_labels(const struct template *template)
+{
+	if (template->spec.container)
+		LIST_EACH (m, &template->spec.container->mounts)
+			if (policy_mount_uses_labels(m))
+				return true;
+	return false;
+}
+
+static bool template_has_unstarted_task(const struct store *s, const struct template *template)
+{
+	const struct task *task;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, template->service); (task = store_walk_next(&w));)
+		if (task->template_version == template->template_version && task_is_wanted(task) &&
+		    task->status.state < TASK_STARTING)
+			return true;
+	return false;
+}
+
+/* Tasks of an admin's older template get the service's current labels when they start. */
+static int labels_change_check(const struct access_token *t, const struct store *s,
+			       const struct service *svc, struct err *e)
+{
+	const struct template *template;
+	struct store_walk w;
+
+	store_walk_service_templates(&w, s, svc->o.id);
+	while ((template = store_walk_next(&w)))
+		if (template_uses_labels(template) && template_has_unstarted_task(s, template))
+			return change_refuse(
+				t, &svc->o,
+				"it has tasks that are about to start with a mount that "
+				"depends on its labels",
+				e);
+	return 0;
+}
+
+/*
+ * An automatic rollback normally restores the specification that the token has replaced, which
+ * gives it nothing new. If the token joins an update in progress, however, a failure would restore
+ * an older one, from which an admin may just have removed a privilege.
+ */
+static int fallback_check(const struct access_token *t, const struct store *s,
+			  const struct service *old, const struct service *svc, struct err *e)
+{
+	struct update_rules rules;
+
+	update_rules_of(svc->spec.update, &rules);
+	if (rules.action != UPDATE_ROLL_BACK || !svc->previous_spec ||
+	    service_update_is_over(svc) ||
+	    table_equal(&service_spec_table, svc->previous_spec, &old->spec) ||
+	    policy_service_check(t, s, svc->previous_spec, e) == 0)
+		return 0;
+	return err_wrap(e, "the update in progress may roll back to the previous specification");
+}
+
+static int service_change_check(const struct access_token *t, const struct store *s,
+				const struct service *old, const struct service *svc, bool rollback,
+				struct err *e)
+{
+	int rc;
+
+	if (old && svc->pending_delete)
+		return 0; /* removing a service gives nothing away, whatever it had */
+	rc = policy_service_check(t, s, &svc->spec, e);
+	if (rc < 0)
+		return rc;
+	if (!rollback && policy_volume_unclaimed(t, &svc->spec.task) &&
+	    !(old && task_specs_compatible(&old->spec.task, &svc->spec.task)))
+		return change_refuse(t, &svc->o, "no node would check the owners of its volumes",
+				     e);
+	if (!old)
+		return 0;
+	rc = labels_change_check(t, s, svc, e);
+	return rc < 0 ? rc : fallback_check(t, s, old, svc, e);
+}
+
+/* ---- Any object ---- */
+
+static int object_check(const struct access_token *t, const struct store *s,
+			const struct object *old, const struct object *o, bool rollback,
+			struct err *e)
+{
+	const struct network *network = (const struct network *)o;
+
+	switch (o->kind) {
+	case KIND_SERVICE:
+		return service_change_check(t, s, (const struct service *)old,
+					    (const struct service *)o, rollback, e);
+	case KIND_TEMPLATE: /* a copy of part of its service's specification */
+		if (access_owns(t, s, o))
+			return 0;
+		break;
+	case KIND_NETWORK:
+		return old && network->pending_delete ? 0
+						      : policy_network_check(t, &network->spec, e);
+	case KIND_SECRET:
+	case KIND_CONFIG:
+		return policy_secret_check(t, o->kind, &((const struct secret *)o)->spec, e);
+	default:
+		break;
+	}
+	return change_refuse(t, o, "only an admin may", e);
+}
+
+int policy_change_check(const struct access_token *t, const struct store *s,
+			const struct change *change, bool rollback, struct err *e)
+{
+	const struct object *old = store_get(s, change->kind, change->id), *o = change->object;
+	int rc;
+
+	if (change->op != CHANGE_CREATE && (!old || !access_owns(t, s, old)))
+		return err_set(
+			e, -EACCES,
+			"token %.64s may not make this request: it would change a %s outside "
+			"the token's stacks",
+			t->spec.name, object_kind_name(change->kind));
+	rc = o ? object_check(t, s, old, o, rollback, e) : 0;
+	if (rc == 0 && o && old &&
+	    strcmp(str_or_empty(access_stack_of(old)), str_or_empty(access_stack_of(o))) != 0)
+		return change_refuse(t, o, "only an admin may move it to another stack", e);
+	return rc;
+}
+
+/* ---- Exec ---- */
+
+static int task_spec_check(const struct access_token *t, const struct store *s,
+			   const struct service *svc, const struct template *template,
+			   struct err *e)
+{
+	const char *volume = policy_volume_unclaimed(t, &template->spec);
+	struct service_spec spec = svc->spec; /* shallow copy */
+	int rc = policy_service_check(t, s, &spec, e);
+
+	spec.task = template->spec;
+	spec.endpoint = template->endpoint;
+	if (rc == 0 && template->template_version != svc->template_version)
+		rc = policy_service_check(t, s, &spec, e);
+	if (rc < 0 || !volume)
+		return rc;
+	return err_set(e, -EACCES,
+		       "an admin deployed it, so no node has checked that volume %.100s belongs to "
+		       "the stack: run `service update --force %s` with this token first",
+		       volume, svc->spec.name);
+}
+
+int access_exec_check(const struct access_token *t, const struct store *s, const struct task *task,
+		      struct err *e)
+{
+	const struct service *svc = store_service(s, task->service);
+	const struct template *template = store_template(s, task->service, task->template_version);
+	struct err why = ERR_INIT;
+
+	if (!access_is_scoped(t))
+		return 0;
+	if (t->spec.role != ACCESS_DEPLOY || !grants_cover(&t->spec, GRANT_EXEC, NULL))
+		(void)err_set(&why, -EACCES, "token %.64s needs the grant exec", t->spec.name);
+	else if (!svc || !template || svc->pending_delete || !access_owns(t, s, &svc->o))
+		(void)err_set(&why, -EACCES, "its service is not in the token's stacks");
+	else if (task_spec_check(t, s, svc, template, &why) == 0)
+		return 0;
+	return err_set(e, -EACCES, "cannot run a command in task %s: %s", task->o.id, why.msg);
+}

@@ -1,0 +1,166 @@
+/*
+ * The policy for networks, for attachments to them and for published ports.
+ *
+ * A network is shared if a grant, and not the token's stacks, gives access to it. Aliases and
+ * hostnames are DNS names there, with which a service could attract the traffic of others.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "manager/access/policy_impl.h"
+#include "model/swarm/encryption.h"
+#include "model/value/endpoint_options.h"
+
+/* ---- Names in shared networks ---- */
+
+/* Returns "web" for the service shop_web. */
+static const char *short_name(const struct policy *p)
+{
+	return p->name + strlen(p->stack) + 1;
+}
+
+const struct service *policy_namesake_find(const struct policy *p)
+{
+	const struct service *svc;
+	struct store_walk w;
+
+	if (!grants_have(&p->token->spec, GRANT_NETWORK))
+		return NULL;
+	for (store_walk_kind(&w, p->store, KIND_SERVICE); (svc = store_walk_next(&w));)
+		if (strcasecmp(svc->spec.name, short_name(p)) == 0 &&
+		    !access_owns(p->token, p->store, &svc->o))
+			return svc;
+	return NULL;
+}
+
+static bool namesake_is_in(const struct policy *p, const struct network *n)
+{
+	if (p->namesake)
+		LIST_EACH (a, &p->namesake->spec.task.networks)
+			if (strcmp(str_or_empty(a->target), n->o.id) == 0)
+				return true;
+	return false;
+}
+
+/* `stack deploy` makes the short name an alias in every network, so that needs no grant. */
+static bool dns_name_is_free(const struct policy *p, const struct network *n, const char *name)
+{
+	return access_name_in_stack(name, p->stack) ||
+	       (strcmp(name, short_name(p)) == 0 && !namesake_is_in(p, n));
+}
+
+static bool hostname_is_free(const struct policy *p, const struct network *n, const char *name)
+{
+	static const char *const own[] = {"{{.Service.Name}}", "{{.Task.Name}}"};
+
+	for (size_t i = 0; i < ARRAY_LEN(own); i++)
+		if (strncmp(name, own[i], strlen(own[i])) == 0)
+			return true;
+	return dns_name_is_free(p, n, name);
+}
+
+static int dns_names_check(struct policy *p, const struct network_attachment *a,
+			   const struct network *n)
+{
+	const struct container_spec *c = p->service->task.container;
+
+	STRS_EACH (alias, &a->aliases)
+		if (!dns_name_is_free(p, n, alias) &&
+		    policy_need(p, ".Aliases", GRANT_ALIAS, alias) < 0)
+			return -EACCES;
+	if (!c || !str_is_set(c->hostname) || hostname_is_free(p, n, c->hostname))
+		return 0;
+	return policy_need(p, " is shared, so ContainerSpec.Hostname", GRANT_ALIAS, c->hostname);
+}
+
+/* ---- Attachments and ports ---- */
+
+int policy_attachment(struct policy *p, const void *value)
+{
+	const struct network_attachment *a = value;
+	const struct network *n;
+	const struct object *o;
+
+	if (network_is_nodes_own(a->target))
+		return policy_need(p, ".Target", GRANT_NETWORK, a->target);
+	if (access_resolve(p->token, p->store, KIND_NETWORK, a->target, &o, NULL) < 0)
+		return policy_unknown_object(p, GRANT_NETWORK, a->target);
+	n = (const struct network *)o;
+	/* Any other driver reaches the host's own network, also if an admin put it in the stack. */
+	if (strcmp(str_or_empty(n->spec.driver), "overlay") != 0 &&
+	    policy_need(p, ".Target", GRANT_NETWORK, n->spec.name) < 0)
+		return -EACCES;
+	return access_owns(p->token, p->store, o) ? 0 : dns_names_check(p, a, n);
+}
+
+static int endpoint_sysctls_check(struct policy *p, const char *list)
+{
+	auto_free char *copy = xstrdup(list);
+	char *rest = copy, *sysctl;
+
+	while ((sysctl = strsep(&rest, ",")))
+		if (policy_need(p, "", GRANT_SYSCTL, strsep(&sysctl, "=")) < 0)
+			return -EACCES;
+	return 0;
+}
+
+int policy_endpoint_options(struct policy *p, const void *value)
+{
+	const struct strmap *options = value;
+	const char *sysctls = strmap_get(options, ENDPOINT_SYSCTLS);
+
+	LIST_EACH (option, options)
+		if (strcmp(option->key, ENDPOINT_IFNAME) != 0 &&
+		    strcmp(option->key, ENDPOINT_SYSCTLS) != 0)
+			return policy_key_admin_only(p, "", option->key);
+	return sysctls ? endpoint_sysctls_check(p, sysctls) : 0;
+}
+
+/* Port 0, which lets the swarm choose, needs a grant like any other. */
+int policy_port(struct policy *p, const void *value)
+{
+	const struct port_config *port = value;
+	char number[16];
+
+	(void)snprintf(number, sizeof number, "%" PRIu32, port->published);
+	return policy_need(p, ".PublishedPort", GRANT_PUBLISH, number);
+}
+
+/* ---- Creating networks ---- */
+
+int policy_network_driver(struct policy *p, const void *value)
+{
+	return strcmp(*(char *const *)value, "overlay") == 0 ? 0 : policy_admin_only(p, "");
+}
+
+/* The key period is left out, because the shortest one applies to the whole swarm. */
+int policy_network_options(struct policy *p, const void *value)
+{
+	static const char *const listed[] = {OPTION_MTU, OPTION_ENCRYPTED, NULL};
+	const struct strmap *options = value;
+
+	LIST_EACH (option, options)
+		if (!policy_is_one_of(option->key, listed))
+			return policy_key_admin_only(p, "", option->key);
+	return 0;
+}
+
+int policy_ipam_driver(struct policy *p, const void *value)
+{
+	return strcmp(*(char *const *)value, "default") == 0 ? 0 : policy_admin_only(p, "");
+}
+
+/* Subnets are unique in the swarm, so one network could take the addresses of all others. */
+int policy_subnet(struct policy *p, const void *value)
+{
+	const struct ipam_pool *pool = value;
+
+	if (str_is_set(pool->subnet))
+		return policy_need(p, ".Subnet", GRANT_SUBNET, pool->subnet);
+	if (str_is_set(pool->range) || str_is_set(pool->gateway) || pool->aux.n)
+		return policy_refuse(p, "", "has addresses, so it must name its Subnet");
+	return 0;
+}

@@ -1,0 +1,155 @@
+/*
+ * Authorising requests on the leader.
+ *
+ * The manager that received a request has authenticated it, but its store may lag. The leader
+ * therefore looks the token up again, in the state that the request is about to change.
+ *
+ * A scoped token's request is checked twice. The check before the builder keeps the builder's
+ * errors from describing foreign objects. The check of the builder's changes is the one that
+ * decides.
+ */
+#include "manager/control/control_access.h"
+
+#include "base/mem.h"
+#include "manager/access/policy.h"
+
+static int token_find(const struct store *s, const struct caller *caller, int64_t now_ns,
+		      const struct access_token **ret, struct err *e)
+{
+	const struct access_token *t =
+		(const struct access_token *)store_get(s, KIND_TOKEN, str_or_empty(caller->token));
+
+	if (!t || access_token_expired(t, now_ns))
+		return err_set(e, -EKEYREVOKED, "the credentials are invalid, expired or revoked");
+	if (t->spec.role != ACCESS_DEPLOY && t->spec.role != ACCESS_ADMIN)
+		return err_set(e, -EACCES, "token %.64s has the role read, and may change nothing",
+			       t->spec.name);
+	*ret = t;
+	return 0;
+}
+
+static int caller_find(const struct store *s, const struct caller *caller, int64_t now_ns,
+		       const struct access_token **ret, struct err *e)
+{
+	*ret = NULL;
+	if (!caller)
+		return 0;
+	if (caller->kind == CALLER_TOKEN || caller->token)
+		return token_find(s, caller, now_ns, ret, e);
+	if (caller->kind == CALLER_SOCKET || caller->kind == CALLER_PLAIN_TCP ||
+	    caller->kind == CALLER_CERTIFICATE || caller->kind == CALLER_UNKNOWN)
+		return 0;
+	return err_set(e, -EACCES, "this caller may change nothing");
+}
+
+/* Returns the kind of object that the request is about, or KIND_NONE if it needs an admin. */
+static enum object_kind scoped_kind(const struct control_request *r)
+{
+	switch (r->op) {
+	case CONTROL_SERVICE_CREATE:
+	case CONTROL_SERVICE_UPDATE:
+	case CONTROL_SERVICE_REMOVE:
+	case CONTROL_SERVICE_REBALANCE:
+	case CONTROL_PLAN_CHECK:
+		return KIND_SERVICE;
+	case CONTROL_NETWORK_CREATE:
+	case CONTROL_NETWORK_REMOVE:
+		return KIND_NETWORK;
+	case CONTROL_SECRET_CREATE:
+	case CONTROL_SECRET_UPDATE:
+	case CONTROL_SECRET_REMOVE:
+		return r->kind == KIND_SECRET   ? KIND_SECRET
+		       : r->kind == KIND_CONFIG ? KIND_CONFIG
+						: KIND_NONE;
+	default:
+		return KIND_NONE;
+	}
+}
+
+static int request_authorise(const struct store *s, const struct control_request *r, int64_t now_ns,
+			     const struct access_token **ret, struct err *e)
+{
+	int rc = caller_find(s, r->caller, now_ns, ret, e);
+
+	if (rc < 0 || !access_is_scoped(*ret))
+		return rc;
+	if (scoped_kind(r) == KIND_NONE || r->rest)
+		return err_set(e, -EACCES,
+			       "token %.64s may not make this request: it needs the role admin",
+			       (*ret)->spec.name);
+	return 0;
+}
+
+int control_caller_check(const struct store *s, const struct control_request *r, int64_t now_ns,
+			 struct err *e)
+{
+	const struct access_token *t;
+
+	return request_authorise(s, r, now_ns, &t, e);
+}
+
+static int service_update_precheck(const struct control *c, const struct control_request *r,
+				   const struct service *old, struct err *e)
+{
+	const struct service_spec *asked = r->rollback ? old->previous_spec : r->service;
+	struct service_spec spec;
+
+	if (!asked || old->pending_delete)
+		return 0; /* the builder refuses it */
+	spec = *asked;    /* shallow copy */
+	spec.name = old->spec.name;
+	if (policy_service_check(c->token, c->view, &spec, e) == 0)
+		return 0;
+	return r->rollback ? err_wrap(e, "cannot roll back") : e->code;
+}
+
+/* Checks what the request asks for, and replaces its reference with the ID of a visible object. */
+static int request_precheck(const struct control *c, struct control_request *r, struct err *e)
+{
+	enum object_kind kind = scoped_kind(r);
+	const struct object *o;
+	int rc;
+
+	if (r->op == CONTROL_SERVICE_CREATE)
+		return r->service ? policy_service_check(c->token, c->view, r->service, e) : 0;
+	if (r->op == CONTROL_NETWORK_CREATE)
+		return r->network ? policy_network_check(c->token, r->network, e) : 0;
+	if (r->op == CONTROL_SECRET_CREATE)
+		return r->secret ? policy_secret_check(c->token, kind, r->secret, e) : 0;
+	if (r->op == CONTROL_PLAN_CHECK)
+		return 0; /* its builder ignores foreign services */
+	rc = access_resolve(c->token, c->view, kind, r->id, &o, e);
+	if (rc == 0)
+		rc = policy_target_check(c->token, c->view, o, e);
+	if (rc < 0)
+		return rc;
+	r->id = o->id;
+	if (r->op == CONTROL_SERVICE_UPDATE)
+		return service_update_precheck(c, r, (const struct service *)o, e);
+	return 0;
+}
+
+static int scoped_build(struct control *c, const struct control_request *r, control_builder *build,
+			struct err *e)
+{
+	struct control_request resolved = *r; /* shallow copy */
+	size_t first = c->out->n;
+	int rc = request_precheck(c, &resolved, e);
+
+	if (rc == 0)
+		rc = build(c, &resolved, e);
+	for (size_t i = first; rc == 0 && i < c->out->n; i++)
+		if (!c->raised || c->out->v[i].object != &c->raised->o)
+			rc = policy_change_check(c->token, c->view, &c->out->v[i], r->rollback, e);
+	return rc;
+}
+
+int control_build_authorised(struct control *c, const struct control_request *r,
+			     control_builder *build, struct err *e)
+{
+	int rc = request_authorise(c->view, r, c->now_ns, &c->token, e);
+
+	if (rc < 0)
+		return rc;
+	return access_is_scoped(c->token) ? scoped_build(c, r, build, e) : build(c, r, e);
+}

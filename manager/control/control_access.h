@@ -1,0 +1,12 @@
+/*
+ * The step between control_build() and a builder, which enforces the caller's permissions.
+ */
+#pragma once
+
+#include "manager/control/control.h"
+
+typedef int control_builder(struct control *c, const struct control_request *r, struct err *e);
+
+/* Sets c->token and runs the builder. After a failure, the caller must drop the new changes. */
+int control_build_authorised(struct control *c, const struct control_request *r,
+			     control_builder *build, struct err *e);
