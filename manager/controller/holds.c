@@ -59,10 +59,9 @@ void controller_template_group(const struct store *s, const struct template *tem
 			       struct sched_group *ret)
 {
 	holds_group_of(template, ret);
-	if (spec_needs_networking(s, &template->spec))
+	ret->feature_level = task_spec_feature_level(&template->spec);
+	if (!ret->feature_level && spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
-	if (task_spec_newer_option(&template->spec))
-		ret->feature_level = FEATURE_TASK_OPTIONS;
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,
