@@ -137,6 +137,18 @@ static void init_fill(const struct flags *f, struct init_body *b)
 	b->availability = xstrdup(availability ? availability : "active");
 }
 
+/* Prints the unlock key, if any. With --force-new-cluster, autolock may have been on before. */
+static int init_unlock_key(struct cli *c, const struct flags *f, struct err *e)
+{
+	json_auto_t *swarm = NULL;
+
+	if (flag_true(f, "force-new-cluster") && swarm_read(c, &swarm, e) < 0)
+		return e->code;
+	return (swarm ? swarm_autolocks(swarm) : flag_true(f, "autolock"))
+		       ? unlock_key_print(c, false, e)
+		       : 0;
+}
+
 int cli_swarm_init(struct cli *c, const struct flags *f)
 {
 	json_auto_t *spec = json_object();
@@ -164,7 +176,7 @@ int cli_swarm_init(struct cli *c, const struct flags *f)
 	(void)fprintf(c->out,
 		      "To add a manager to this swarm, run 'shoal swarm join-token manager' "
 		      "and follow the instructions.\n\n");
-	return flag_true(f, "autolock") && unlock_key_print(c, false, &e) < 0 ? cli_fail(c, &e) : 0;
+	return init_unlock_key(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 int cli_swarm_join(struct cli *c, const struct flags *f)

@@ -409,7 +409,9 @@ static void restore_print(struct cli *c, const struct flags *f, const struct rec
 			"  * Nodes that were removed since are listed again. Remove them with "
 			"`node rm --force`.\n"
 			"  * Join tokens that were rotated since are valid again. Rotate them with "
-			"`swarm join-token --rotate`.\n");
+			"`swarm join-token --rotate`.\n"
+			"  * API tokens that were revoked since are valid again. Check them with "
+			"`token ls`.\n");
 	if (flag_true(f, "dry-run")) {
 		(void)fprintf(c->out, "\n"
 				      "The backup is intact. Nothing was changed.\n");
@@ -442,6 +444,8 @@ int cli_swarm_restore(struct cli *c, const struct flags *f)
 		rc = restore_send(c, f, fd, &key, &report, &e);
 	if (rc == 0)
 		restore_print(c, f, &report);
+	if (rc == 0)
+		rc = report_unlock_key(c, f, &report, &e);
 	key_done(&key);
 	table_done(&backup_head_table, &check.head);
 	table_done(&recovery_report_table, &report);

@@ -40,8 +40,6 @@ static int ca_flags_check(const struct flags *f, struct err *e)
 			"rotating to an external CA requires its root certificate in --ca-cert; to "
 			"add an "
 			"external CA for the current root, use 'shoal swarm update --external-ca'");
-	if (cert && !external && !flag_is_set(f, "ca-key"))
-		return err_set(e, -EINVAL, "--ca-cert requires --ca-key, --external-ca or both");
 	if (!cert && flag_is_set(f, "ca-key"))
 		return err_set(e, -EINVAL, "--ca-key requires --ca-cert");
 	return 0;

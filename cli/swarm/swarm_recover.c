@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/swarm/swarm_report.h"
+#include "cli/swarm/swarm_unlock.h"
 #include "cli/text.h"
 
 struct recover_body {
@@ -42,6 +43,17 @@ void report_kept(struct cli *c, const struct recovery_report *r)
 		      " nodes, %" PRIu64 " networks, %" PRIu64 " secrets, %" PRIu64 " configs\n",
 		      n->services, n->tasks, n->nodes, n->networks, n->secrets, n->configs);
 	(void)fprintf(c->out, "Last change:  %s (%s ago)\n", when, ago);
+	if (r->auto_lock)
+		(void)fprintf(c->out, "Autolock:     on\n");
+}
+
+int report_unlock_key(struct cli *c, const struct flags *f, const struct recovery_report *r,
+		      struct err *e)
+{
+	if (!r->auto_lock || flag_true(f, "dry-run"))
+		return 0;
+	(void)fputc('\n', c->out);
+	return unlock_key_print(c, false, e);
 }
 
 void report_lost(struct cli *c, const struct recovery_report *r, bool done)
@@ -164,6 +176,7 @@ int cli_swarm_recover(struct cli *c, const struct flags *f)
 	print_managers(c, &report, !flag_true(f, "dry-run"));
 	report_lost(c, &report, !flag_true(f, "dry-run"));
 	print_next(c, &report, flag_true(f, "dry-run"));
+	rc = report_unlock_key(c, f, &report, &e);
 	table_done(&recovery_report_table, &report);
-	return 0;
+	return rc < 0 ? cli_fail(c, &e) : 0;
 }

@@ -1,5 +1,5 @@
 /*
- * The unlock key, which `swarm init` and `swarm update` show when they turn autolock on.
+ * The unlock key, which every command shows that may give the swarm one.
  */
 #pragma once
 

@@ -17,14 +17,13 @@ from fakedaemon import ANSWERS, NODE, SERVICE, SHOAL, Handler, node, plain, run,
 pytestmark = needs.SHOAL + needs.DOCKER
 daemon = fakedaemon.daemon
 
-NOT_OURS = {"external-ca"}
 COMMANDS = {
     "service": ["create", "inspect", "logs", "ls", "ps", "rm", "rollback", "scale", "update"],
     "node": ["demote", "inspect", "ls", "promote", "ps", "rm", "update"],
     "secret": ["create", "inspect", "ls", "rm"],
     "config": ["create", "inspect", "ls", "rm"],
     "stack": ["config", "deploy", "ls", "ps", "rm", "services"],
-    "swarm": ["init", "join", "join-token", "leave", "update"],
+    "swarm": ["ca", "init", "join", "join-token", "leave", "unlock", "unlock-key", "update"],
 }
 EVERY = [(group, command) for group, commands in COMMANDS.items() for command in commands]
 
@@ -38,7 +37,7 @@ def flags_of(program, daemon, *command):
 @pytest.mark.docker_cli(26)
 def test_no_flag_of_dockers_is_missing(daemon, command):
     theirs = flags_of("docker", daemon, *command)
-    assert not theirs - flags_of(SHOAL, daemon, *command) - NOT_OURS
+    assert not theirs - flags_of(SHOAL, daemon, *command)
 
 
 MIB = 1 << 20
