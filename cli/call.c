@@ -7,11 +7,10 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/http/http_client_dial.h"
 #include "base/http/http_url.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "cli/ssh.h"
+#include "cli/endpoint.h"
 #include "cli/views.h"
 
 #define API_PREFIX "/v1.51"
@@ -118,30 +117,49 @@ static int status_code(int status)
 	}
 }
 
+/* Returns what to do about a response that concerns the connection's settings, or "". */
+static const char *refusal_advice(const struct http_answer *a)
+{
+	auto_free char *challenge = http_answer_header(a, "WWW-Authenticate");
+
+	/* A registry's or an unlock key's 401 has no challenge. */
+	if (a->status == 401 && challenge)
+		return "\nSet SHOAL_TOKEN to a valid token, or DOCKER_CERT_PATH to a directory "
+		       "with a valid client certificate.";
+	if (a->status == 400 && strstr(buf_text(&a->body), "HTTP request to an HTTPS server"))
+		return "\nAdd --tlsverify or set DOCKER_TLS_VERIFY=1.";
+	return "";
+}
+
 int call_refusal(const struct http_answer *a, struct err *e)
 {
+	const char *body = buf_text(&a->body);
+	int code = status_code(a->status);
 	struct refusal r = {0};
 
 	if (a->status < 400)
 		return 0;
-	if (json_read(&refusal_table, buf_text(&a->body), a->body.len, &r, NULL) < 0 || !r.message)
-		(void)err_set(e, status_code(a->status),
-			      "Error response from daemon: status %d without a message", a->status);
+	/* Proxies and TLS listeners respond in plain text. */
+	if (json_read(&refusal_table, body, a->body.len, &r, NULL) < 0 && *body &&
+	    !strchr("<{\r\n", *body))
+		r.message = xstrndup(body, strcspn(body, "\r\n"));
+	if (r.message)
+		(void)err_set(e, code, "Error response from daemon: %s%s", r.message,
+			      refusal_advice(a));
 	else
-		(void)err_set(e, status_code(a->status), "Error response from daemon: %s",
-			      r.message);
+		(void)err_set(e, code, "Error response from daemon: status %d without a message%s",
+			      a->status, refusal_advice(a));
 	table_done(&refusal_table, &r);
-	return status_code(a->status);
+	return code;
 }
 
 int call_client(struct cli *c, struct http_client **ret, struct err *e)
 {
-	int rc = 0;
+	const struct cli_endpoint *endpoint;
+	int rc = c->http ? 0 : cli_endpoint_get(c, &endpoint, e);
 
-	if (!c->http && strncmp(c->host, SSH_SCHEME, strlen(SSH_SCHEME)) == 0)
-		c->http = http_client_new_dialing(c->host, ssh_dial);
-	else if (!c->http)
-		rc = http_client_new(c->host, &c->http, e);
+	if (rc == 0 && !c->http)
+		rc = cli_endpoint_client(endpoint, &c->http, e);
 	*ret = c->http;
 	return rc;
 }

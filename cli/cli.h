@@ -15,8 +15,9 @@
 #define CLI_DAEMON_FAILED 125 /* docker's exit status for CLI and daemon errors */
 
 struct cli {
-	const char *host;   /* unix:///path, tcp://host:port or ssh://host */
-	const char *config; /* directory of docker's config.json; NULL for the default */
+	const struct flags *global;    /* the flags before the command */
+	const char *config;            /* directory of docker's config.json; NULL for the default */
+	struct cli_endpoint *endpoint; /* see cli_endpoint_get() */
 	struct http_client *http;
 	char *login; /* auth header for the next request only; see credentials_bring() */
 	FILE *out;
@@ -33,6 +34,8 @@ CLI_HANDLER(cli_build);
 CLI_HANDLER(cli_builder_du);
 CLI_HANDLER(cli_builder_prune);
 CLI_HANDLER(cli_container_create);
+CLI_HANDLER(cli_context_ls);
+CLI_HANDLER(cli_context_show);
 CLI_HANDLER(cli_cp);
 CLI_HANDLER(cli_diff);
 CLI_HANDLER(cli_events);

@@ -47,10 +47,44 @@ void http_client_free(struct http_client *c)
 		return;
 	if (c->idle >= 0)
 		close(c->idle);
+	client_tls_free(c->tls);
+	http_client_set_headers(c, NULL);
 	free(c->url);
 	free(c->socket_path);
 	free(c->host);
 	free(c);
+}
+
+const char *http_client_url(const struct http_client *c)
+{
+	return c->url;
+}
+
+int http_client_use_tls(struct http_client *c, const struct client_tls_config *config,
+			struct err *e)
+{
+	return client_tls_new(config, &c->tls, e);
+}
+
+void http_client_set_headers(struct http_client *c, const char *lines)
+{
+	if (c->headers)
+		mem_burn(c->headers, strlen(c->headers));
+	c->headers = xstrdup(lines);
+}
+
+int http_client_lost(const struct http_client *c, int code, bool spoke_http, struct err *e)
+{
+	const char *hint =
+		c->host && !c->tls && !spoke_http ? "; if it serves TLS, add --tlsverify" : "";
+
+	if (c->tls && client_tls_failure(c->tls, e) < 0)
+		return err_wrap(e, "the connection to shoald at %s failed", c->url);
+	if (code == -EBADMSG)
+		return err_set(e, -EIO, "the server at %s does not speak HTTP%s", c->url, hint);
+	return err_set(e, -ECONNRESET,
+		       "the connection to shoald at %s was lost; check the daemon's log%s", c->url,
+		       hint);
 }
 
 int http_client_fail(struct http_client *c, int code, struct err *e)
@@ -97,6 +131,7 @@ static void head_write(const struct http_client *c, const struct http_call *call
 		buf_adds(ret, "Transfer-Encoding: chunked\r\n");
 	else if (call->body || strcmp(call->method, "POST") == 0)
 		buf_addf(ret, "Content-Length: %zu\r\n", call->body ? call->body_len : 0);
+	buf_adds(ret, str_or_empty(c->headers));
 	for (const char *const *h = call->headers; h && *h; h++)
 		buf_addf(ret, "%s\r\n", *h);
 	buf_adds(ret, "\r\n");
@@ -113,16 +148,13 @@ static int call_failed(const struct http_client *c, const struct http_wire *w, i
 		return err_set(e, rc, "the response from shoald at %s is too large", c->url);
 	if (rc == -ETIMEDOUT)
 		return err_set(e, rc, "shoald at %s did not respond in time", c->url);
-	if (rc == -EBADMSG)
-		return err_set(e, -EIO, "the server at %s does not speak HTTP", c->url);
-	return err_set(e, -ECONNRESET,
-		       "the connection to shoald at %s was lost; check the daemon's log", c->url);
+	return http_client_lost(c, rc, w->heard && rc != -EBADMSG, e);
 }
 
 int http_client_call(struct http_client *c, const struct http_call *call, struct http_answer *ret,
 		     struct err *e)
 {
-	auto_buf head = BUF_INIT(LIMIT_HTTP_HEADERS + LIMIT_JSON_BODY);
+	auto_buf head = BUF_SECRET(LIMIT_HTTP_HEADERS + LIMIT_JSON_BODY);
 	int64_t deadline = call->timeout_ms ? clock_mono_ns() + call->timeout_ms * NS_PER_MS : 0;
 	/* A streamed body cannot be resent, so it always gets a new connection. */
 	bool used = c->idle >= 0 && !call->source;

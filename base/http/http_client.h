@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "base/buf.h"
+#include "base/crypt/client_tls.h"
 #include "base/err.h"
 
 struct http_client;
@@ -20,7 +21,14 @@ struct http_client;
  * Returns 0, or -EINVAL for any other form.
  */
 int http_client_new(const char *url, struct http_client **ret, struct err *e);
+/* Also closes the TLS connections that were hijacked. */
 void http_client_free(struct http_client *c);
+const char *http_client_url(const struct http_client *c);
+/* Makes a client for a TCP address use TLS. Fails if the files cannot be loaded. */
+int http_client_use_tls(struct http_client *c, const struct client_tls_config *config,
+			struct err *e);
+/* Sends a copy of `lines`, each of which ends in CRLF, with every request. NULL means none. */
+void http_client_set_headers(struct http_client *c, const char *lines);
 
 struct http_call {
 	const char *method; /* "GET" */

@@ -3,6 +3,8 @@
  */
 #include "base/http/http_client_impl.h"
 
+#include "base/limits/client.h"
+
 struct http_client *http_client_new_dialing(const char *url, http_dial_fn dial)
 {
 	struct http_client *c = xcalloc(1, sizeof(*c));
@@ -15,7 +17,17 @@ struct http_client *http_client_new_dialing(const char *url, http_dial_fn dial)
 
 int http_client_open(struct http_client *c, struct err *e)
 {
-	int fd = c->dial ? c->dial(c->url, e) : http_client_connect(c);
+	auto_free char *name = NULL;
+	int fd;
 
-	return fd < 0 && !c->dial ? http_client_fail(c, fd, e) : fd;
+	if (c->dial)
+		return c->dial(c->url, e);
+	fd = http_client_connect(c);
+	if (fd < 0)
+		return http_client_fail(c, fd, e);
+	if (!c->tls)
+		return fd;
+	name = http_client_host_name(c);
+	fd = client_tls_start(c->tls, fd, name, LIMIT_CLIENT_HANDSHAKE_MS, e);
+	return fd < 0 ? err_wrap(e, "cannot connect to shoald at %s", c->url) : fd;
 }

@@ -4,6 +4,7 @@
 #include "base/http/http_client_impl.h"
 
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -14,6 +15,7 @@
 #include "base/mem.h"
 
 #define ERROR_WAIT_S 10 /* wait for the body of an error response */
+#define KEEPALIVE_S 30  /* between probes of an idle TCP connection */
 
 static int connect_unix(const char *path)
 {
@@ -27,6 +29,17 @@ static int connect_unix(const char *path)
 	if (fd < 0 || connect(fd, (struct sockaddr *)&addr, sizeof(addr)) < 0)
 		return -errno;
 	return TAKE_FD(fd);
+}
+
+/* Sends small writes at once, and keeps a quiet stream alive through NAT and firewalls. */
+static void tcp_tune(int fd)
+{
+	int on = 1, seconds = KEEPALIVE_S;
+
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
 static int connect_any(const struct addrinfo *list)
@@ -43,33 +56,38 @@ static int connect_any(const struct addrinfo *list)
 	return rc;
 }
 
-static int connect_tcp(const char *host_port)
+char *http_client_host_name(const struct http_client *c)
+{
+	size_t n = (size_t)(strrchr(c->host, ':') - c->host);
+
+	if (n >= 2 && c->host[0] == '[' && c->host[n - 1] == ']')
+		return xstrndup(c->host + 1, n - 2);
+	return xstrndup(c->host, n);
+}
+
+static int connect_tcp(const struct http_client *c)
 {
 	struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-	auto_free char *text = xstrdup(host_port);
-	char *port = strrchr(text, ':'), *host = text;
+	auto_free char *host = http_client_host_name(c);
 	int fd;
 
-	*port++ = 0;
-	if (*host == '[' && host[strlen(host) - 1] == ']') {
-		host[strlen(host) - 1] = 0;
-		host++;
-	}
-	if (getaddrinfo(host, port, &hints, &list) != 0)
+	if (getaddrinfo(host, strrchr(c->host, ':') + 1, &hints, &list) != 0)
 		return -EHOSTUNREACH;
 	fd = connect_any(list);
 	freeaddrinfo(list);
+	if (fd >= 0)
+		tcp_tune(fd);
 	return fd;
 }
 
 int http_client_connect(const struct http_client *c)
 {
-	return c->socket_path ? connect_unix(c->socket_path) : connect_tcp(c->host);
+	return c->socket_path ? connect_unix(c->socket_path) : connect_tcp(c);
 }
 
 static int send_request(int fd, struct http_client *c, const struct http_call *call)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_HEADERS + LIMIT_JSON_BODY);
+	auto_buf b = BUF_SECRET(LIMIT_HTTP_HEADERS + LIMIT_JSON_BODY);
 
 	buf_addf(&b, "%s %s HTTP/1.1\r\nHost: %s\r\n", call->method, call->path,
 		 c->host ? c->host : "shoal.localhost");
@@ -81,6 +99,7 @@ static int send_request(int fd, struct http_client *c, const struct http_call *c
 		buf_addf(&b, "Content-Type: %s\r\n",
 			 call->body_type ? call->body_type : "application/json");
 	buf_addf(&b, "Content-Length: %zu\r\n", call->body ? call->body_len : 0);
+	buf_adds(&b, str_or_empty(c->headers));
 	for (const char *const *h = call->headers; h && *h; h++)
 		buf_addf(&b, "%s\r\n", *h);
 	buf_adds(&b, "\r\n");
@@ -139,8 +158,10 @@ static int hijack(int fd, struct http_client *c, const struct http_call *call,
 	 */
 	if (rc == 0 || rc == -EPIPE || rc == -ECONNRESET)
 		rc = read_head(fd, ret);
+	if (rc == -EMSGSIZE)
+		return err_code(e, rc, "the request to shoald at %s failed", c->url);
 	if (rc < 0)
-		return err_code(e, rc, "the connection to shoald at %s was lost", c->url);
+		return http_client_lost(c, rc, false, e);
 	if (ret->status != 101 && ret->status != 200)
 		read_refusal(fd, ret);
 	return 0;

@@ -9,15 +9,22 @@
 
 struct http_client {
 	char *url;
-	char *socket_path; /* path of a Unix socket, or NULL */
-	char *host;        /* "host:port", or NULL */
-	http_dial_fn dial; /* replaces both, or NULL */
-	int idle;          /* a reusable idle connection, or -1 */
+	char *socket_path;      /* path of a Unix socket, or NULL */
+	char *host;             /* "host:port", or NULL */
+	http_dial_fn dial;      /* replaces both, or NULL */
+	struct client_tls *tls; /* NULL for plaintext */
+	char *headers;          /* secret lines for every request, or NULL */
+	int idle;               /* a reusable idle connection, or -1 */
 };
 
 /* Returns a new connected socket, or -errno. */
 int http_client_connect(const struct http_client *c);
 
+/* Returns the host of a TCP address, without the port and brackets. The caller frees it. */
+char *http_client_host_name(const struct http_client *c);
+
+/* Reports a connection that ended before its response did, with the likely cause. */
+int http_client_lost(const struct http_client *c, int code, bool spoke_http, struct err *e);
 /* Reports a failure to connect, with advice, and returns `code`. */
 int http_client_fail(struct http_client *c, int code, struct err *e);
 void http_answer_init(struct http_answer *a, const struct http_call *call);

@@ -138,7 +138,8 @@ static int spec_solve(struct solver *v, struct build_spec *spec, struct err *e)
 		rc = grpc_call_finish(call, e);
 	spec->result = response.exporter_response;
 	if (rc == -ECONNRESET)
-		(void)err_wrap(e, "lost the connection to the daemon at %s", v->cli->host);
+		(void)err_wrap(e, "lost the connection to the daemon at %s",
+			       http_client_url(v->cli->http));
 	if (rc < 0)
 		solver_fail(v, spec, call, e);
 	status_stop(&status, rc < 0);

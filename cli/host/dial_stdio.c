@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/http/http_client_dial.h"
 #include "cli/call.h"
+#include "cli/endpoint.h"
 
 #define BLOCK (128u << 10)
 
@@ -56,6 +57,6 @@ int cli_dial_stdio(struct cli *c, const struct flags *f)
 	/* These mean that one side has closed the connection, which is how a relay ends. */
 	if (rc == 0 || rc == -EPIPE || rc == -ECONNRESET)
 		return 0;
-	(void)err_code(&e, rc, "cannot relay the connection to %s", c->host);
+	(void)err_code(&e, rc, "cannot relay the connection to %s", c->endpoint->url);
 	return cli_fail(c, &e);
 }

@@ -12,6 +12,8 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/text/base64.h"
+#include "cli/config_file.h"
+#include "cli/endpoint.h"
 #include "cli/image/helper.h"
 #include "cli/image/image_name.h"
 
@@ -34,50 +36,7 @@ void credentials_done(struct credentials *c)
 
 /* ---- config.json ---- */
 
-struct config {
-	char *path;
-	json_t *root;
-};
-
-static void config_done(struct config *f)
-{
-	free(f->path);
-	json_decref(f->root);
-}
-
-static char *config_path(const struct cli *c)
-{
-	const char *dir = c->config, *home = getenv("HOME");
-
-	if (!dir || !*dir)
-		dir = getenv("DOCKER_CONFIG");
-	return dir && *dir ? xasprintf("%s/config.json", dir)
-			   : xasprintf("%s/.docker/config.json", home && *home ? home : "/root");
-}
-
-/* Reads config.json. A missing or empty file counts as an empty object. */
-static int config_read(const struct cli *c, struct config *ret, struct err *e)
-{
-	auto_buf text = BUF_SECRET(LIMIT_FILE_SMALL);
-	json_error_t why;
-	int rc;
-
-	*ret = (struct config){.path = config_path(c)};
-	rc = file_read_at(AT_FDCWD, ret->path, &text);
-	if (rc == 0 && text.len)
-		ret->root = json_loadb(text.p, text.len, 0, &why);
-	else if (rc == 0 || rc == -ENOENT || rc == -ENOTDIR)
-		ret->root = json_object();
-	if (json_is_object(ret->root))
-		return 0;
-	rc = rc < 0 ? err_code(e, rc, "cannot read %s", ret->path)
-		    : err_set(e, -EINVAL, "%s is not a JSON object; fix the file or move it aside",
-			      ret->path);
-	config_done(ret);
-	return rc;
-}
-
-static int config_write(const struct config *f, struct err *e)
+static int config_write(const struct config_file *f, struct err *e)
 {
 	/* If the file is a symlink, replace its target, not the link. */
 	char *real = realpath(f->path, NULL);
@@ -96,7 +55,7 @@ static int config_write(const struct config *f, struct err *e)
 }
 
 /* Returns the credential helper for `server`, or NULL if config.json holds the credentials. */
-static const char *helper_of(const struct config *f, const char *server)
+static const char *helper_of(const struct config_file *f, const char *server)
 {
 	const char *own =
 		json_string_value(json_object_get(json_object_get(f->root, "credHelpers"), server));
@@ -116,7 +75,7 @@ static bool is_of_server(const char *key, const char *server)
 	return strcmp(key, server) == 0 || (strlen(server) == n && strncmp(host, server, n) == 0);
 }
 
-static json_t *entry_of(const struct config *f, const char *server, const char **ret_key)
+static json_t *entry_of(const struct config_file *f, const char *server, const char **ret_key)
 {
 	json_t *auths = json_object_get(f->root, "auths"), *entry;
 	const char *key;
@@ -183,9 +142,9 @@ static int helper_get(const char *helper, const char *server, struct credentials
 int credentials_get(const struct cli *c, const char *server, struct credentials *ret, struct err *e)
 {
 	const char *helper, *key;
-	struct config f;
+	struct config_file f;
 	json_t *entry;
-	int rc = config_read(c, &f, e);
+	int rc = config_file_read(c, &f, e);
 
 	*ret = (struct credentials){0};
 	if (rc < 0)
@@ -196,11 +155,11 @@ int credentials_get(const struct cli *c, const char *server, struct credentials 
 		rc = helper_get(helper, server, ret, e);
 	else if (entry)
 		entry_read(entry, ret);
-	config_done(&f);
+	config_file_done(&f);
 	return rc;
 }
 
-int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e)
+int credentials_proxies(struct cli *c, struct strmap *ret, struct err *e)
 {
 	static const struct {
 		const char *key, *upper, *lower;
@@ -211,14 +170,17 @@ int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e)
 		{"noProxy", "NO_PROXY", "no_proxy"},
 		{"allProxy", "ALL_PROXY", "all_proxy"},
 	};
+	const struct cli_endpoint *endpoint;
 	const json_t *all, *own;
-	struct config f;
-	int rc = config_read(c, &f, e);
+	struct config_file f;
+	int rc = cli_endpoint_get(c, &endpoint, e);
 
+	if (rc == 0)
+		rc = config_file_read(c, &f, e);
 	if (rc < 0)
 		return rc;
 	all = json_object_get(f.root, "proxies");
-	own = json_object_get(all, str_or_empty(c->host));
+	own = json_object_get(all, endpoint->url);
 	if (!own)
 		own = json_object_get(all, "default");
 	for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
@@ -229,7 +191,7 @@ int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e)
 		strmap_set(ret, variables[i].upper, value);
 		strmap_set(ret, variables[i].lower, value);
 	}
-	config_done(&f);
+	config_file_done(&f);
 	return 0;
 }
 
@@ -272,8 +234,8 @@ int credentials_put(const struct cli *c, const char *server, const struct creden
 		    char **ret_file, struct err *e)
 {
 	const char *helper;
-	struct config f;
-	int rc = config_read(c, &f, e);
+	struct config_file f;
+	int rc = config_file_read(c, &f, e);
 
 	*ret_file = NULL;
 	if (rc < 0)
@@ -290,7 +252,7 @@ int credentials_put(const struct cli *c, const char *server, const struct creden
 		rc = config_write(&f, e);
 	if (rc == 0 && !helper)
 		*ret_file = xstrdup(f.path);
-	config_done(&f);
+	config_file_done(&f);
 	return rc;
 }
 
@@ -298,8 +260,8 @@ int credentials_remove(const struct cli *c, const char *server, struct err *e)
 {
 	auto_buf answer = BUF_SECRET(LIMIT_FILE_SMALL);
 	const char *helper, *key;
-	struct config f;
-	int rc = config_read(c, &f, e);
+	struct config_file f;
+	int rc = config_file_read(c, &f, e);
 	bool found = false;
 
 	if (rc < 0)
@@ -316,7 +278,7 @@ int credentials_remove(const struct cli *c, const char *server, struct err *e)
 	}
 	if (rc == 0 && found)
 		rc = config_write(&f, e);
-	config_done(&f);
+	config_file_done(&f);
 	return rc < 0 ? rc : found;
 }
 

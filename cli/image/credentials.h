@@ -35,7 +35,7 @@ int credentials_remove(const struct cli *c, const char *server, struct err *e);
  * Adds to `ret` the proxy variables, in upper and lower case, that "proxies" in config.json has for
  * this daemon's address, or else for "default".
  */
-int credentials_proxies(const struct cli *c, struct strmap *ret, struct err *e);
+int credentials_proxies(struct cli *c, struct strmap *ret, struct err *e);
 
 /*
  * Returns the "X-Registry-Auth: ..." header for `server`, or NULL if there are no credentials.

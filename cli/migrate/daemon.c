@@ -12,14 +12,13 @@
 
 #define POLL_MS 100
 
-int daemon_open(struct daemon *d, const char *kind, const char *address, long timeout_ms,
-		struct err *e)
+int daemon_open(struct daemon *d, const char *kind, const struct cli_endpoint *endpoint,
+		long timeout_ms, struct err *e)
 {
 	int rc;
 
-	*d = (struct daemon){.kind = kind, .timeout_ms = timeout_ms};
-	d->url = xasprintf("%s%s", strstr(address, "://") ? "" : "unix://", address);
-	rc = http_client_new(d->url, &d->http, e);
+	*d = (struct daemon){.kind = kind, .url = xstrdup(endpoint->url), .timeout_ms = timeout_ms};
+	rc = cli_endpoint_client(endpoint, &d->http, e);
 	return rc < 0 ? rc : daemon_get(d, &d->info, e, "/info");
 }
 
@@ -31,17 +30,27 @@ void daemon_done(struct daemon *d)
 	free(d->helper);
 }
 
+/* The client's own messages assume shoald, and -ENOENT must only mean status 404. */
+static int daemon_unreachable(const struct daemon *d, int code, struct err *e)
+{
+	const struct err original = *e;
+	const char *reason = strerror(-code), *explained = strstr(original.msg, ": ");
+
+	if (code == -ETIMEDOUT)
+		reason = "it does not respond (see --timeout)";
+	else if (explained && (code == -EPROTO || code == -EKEYREJECTED || code == -EKEYEXPIRED))
+		reason = explained + strlen(": "); /* a failure of TLS */
+	return err_set(e, -ENOTCONN, "cannot reach %s at %s: %s", d->kind, d->url, reason);
+}
+
 int daemon_send(struct daemon *d, const struct http_call *call, struct http_answer *ret,
 		struct err *e)
 {
 	struct http_answer answer;
 	int rc = http_client_call(d->http, call, &answer, e);
 
-	/* The client's own messages assume shoald, and -ENOENT must only mean status 404. */
 	if (rc < 0)
-		return err_set(e, -ENOTCONN, "cannot reach %s at %s: %s", d->kind, d->url,
-			       rc == -ETIMEDOUT ? "it does not respond (see --timeout)"
-						: strerror(-rc));
+		return daemon_unreachable(d, rc, e);
 	rc = call_refusal(&answer, e);
 	if (rc < 0 && strchr(e->msg, ':')) {
 		const struct err refusal = *e;

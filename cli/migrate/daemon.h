@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
-#include "base/http/http_client.h"
+#include "cli/endpoint.h"
 
 struct daemon {
 	const char *kind; /* "Docker" or "Shoal" */
@@ -22,9 +22,9 @@ struct daemon {
 	char *login;  /* auth header for the next request only */
 };
 
-/* Connects to `address`, a URL or a socket's path. Call daemon_done() even after a failure. */
-int daemon_open(struct daemon *d, const char *kind, const char *address, long timeout_ms,
-		struct err *e);
+/* Connects to the daemon. Call daemon_done() even after a failure. */
+int daemon_open(struct daemon *d, const char *kind, const struct cli_endpoint *endpoint,
+		long timeout_ms, struct err *e);
 void daemon_done(struct daemon *d);
 
 /* Sends a request. Fails like call_send(), and names the daemon. `ret` may be NULL. */

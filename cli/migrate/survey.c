@@ -6,9 +6,12 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "cli/context.h"
+#include "cli/headers.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
 
+#define CONTEXT_SCHEME "context://"
 #define TIMEOUT_DEFAULT_MS 300000
 
 /* ---- Sides and hosts ---- */
@@ -52,9 +55,38 @@ bool container_is_standalone(const json_t *container)
 	       strcmp(container_name(container), HELPER) != 0;
 }
 
-static int side_connect(struct side *s, const char *address, long timeout_ms, struct err *e)
+/*
+ * Connects to a URL, a socket's path or context://NAME. The user's TLS settings, headers and token
+ * are meant for Shoal, so Docker gets nothing but what its own context holds.
+ */
+static int side_connect(struct migration *m, struct side *s, const char *address, long timeout_ms,
+			struct err *e)
 {
-	return daemon_open(LIST_ADD(&s->daemons), s->kind, address, timeout_ms, e);
+	auto_free char *url = xasprintf("%s%s", strstr(address, "://") ? "" : "unix://", address);
+	CLEANUP(cli_endpoint_done) struct cli_endpoint endpoint = {0};
+	int rc = 0;
+
+	if (strncmp(url, CONTEXT_SCHEME, strlen(CONTEXT_SCHEME)) == 0)
+		rc = context_load(m->cli, url + strlen(CONTEXT_SCHEME), &endpoint, e);
+	else if (s == &m->shoal)
+		rc = cli_endpoint_of_flags(m->cli, url, &endpoint, e);
+	else
+		endpoint.url = TAKE_PTR(url);
+	if (rc == 0 && s == &m->shoal)
+		rc = headers_collect(m->cli, &endpoint, e);
+	return rc < 0 ? rc : daemon_open(LIST_ADD(&s->daemons), s->kind, &endpoint, timeout_ms, e);
+}
+
+/* Connects to the daemon that the global flags select. As in --to, a socket's path will do. */
+static int own_connect(struct migration *m, long timeout_ms, struct err *e)
+{
+	const struct cli_endpoint *own;
+
+	if (cli_endpoint_get(m->cli, &own, e) < 0)
+		return e->code;
+	if (!strstr(own->url, "://"))
+		return side_connect(m, &m->shoal, own->url, timeout_ms, e);
+	return daemon_open(LIST_ADD(&m->shoal.daemons), m->shoal.kind, own, timeout_ms, e);
 }
 
 int survey_objects(struct side *s, struct err *e)
@@ -110,12 +142,12 @@ static int sides_read(struct migration *m, struct err *e)
 		return err_set(e, -EINVAL,
 			       "give Docker's socket with --from, such as /var/run/docker.sock");
 	STRS_EACH (address, flag_list(m->flags, "from"))
-		if (side_connect(&m->docker, address, ms, e) < 0)
+		if (side_connect(m, &m->docker, address, ms, e) < 0)
 			return e->code;
-	if (side_connect(&m->shoal, m->cli->host, ms, e) < 0)
+	if (own_connect(m, ms, e) < 0)
 		return e->code;
 	STRS_EACH (address, flag_list(m->flags, "to"))
-		if (side_connect(&m->shoal, address, ms, e) < 0)
+		if (side_connect(m, &m->shoal, address, ms, e) < 0)
 			return e->code;
 	/* Earlier releases lack this suffix, and would take a digest for the tag "latest". */
 	LIST_EACH (d, &m->shoal.daemons)

@@ -361,7 +361,8 @@ static const struct flag stack_plan_flags[] = {
 	TABLE_OR_JSON,
 };
 static const struct flag migrate_flags[] = {
-	{"from", 0, FLAG_LIST, "Socket of a Docker node; give one for each node"},
+	{"from", 0, FLAG_LIST,
+	 "Socket, address or context://NAME of a Docker node; give one for each node"},
 	{"to", 0, FLAG_LIST, "Socket of a Shoal node other than --host; give one for each node"},
 	{"dry-run", 0, FLAG_BOOL, "List what would be refused or would differ, and move nothing"},
 	{"rollback", 0, FLAG_BOOL, "Remove moved services from Shoal and start them on Docker"},

@@ -140,6 +140,8 @@ static const struct flag commit_flags[] = {
 	{"message", 'm', FLAG_STRING, "Commit message"},
 	{"pause", 'p', FLAG_BOOL, "Pause container during commit (default true)"},
 };
+static const struct flag context_ls_flags[] = {
+	FORMAT, {"quiet", 'q', FLAG_BOOL, "Only show context names"}};
 static const struct flag cp_flags[] = {
 	{"archive", 'a', FLAG_BOOL,
 	 "Give files to the container's user when copying in; keep their owners when copying out"},
@@ -424,6 +426,10 @@ static const struct command commands[] = {
 	{"commit", "container commit", "[OPTIONS] CONTAINER [REPOSITORY[:TAG]]",
 	 "Create a new image from a container's changes",
 	 cli_commit, F(commit_flags), 1, 2, false},
+	{"context ls", "context list", "[OPTIONS]", "List contexts",
+	 cli_context_ls, F(context_ls_flags), 0, 0, false},
+	{"context show", NULL, "", "Print the name of the context that shoal uses",
+	 cli_context_show, NO_FLAGS, 0, 0, false},
 	{"cp", "container cp", "[OPTIONS] [CONTAINER:]SRC_PATH|- [CONTAINER:]DEST_PATH|-",
 	 "Copy files between a container and the local filesystem", cli_cp, F(cp_flags), 2, 2, false},
 	{"create", "container create", "[OPTIONS] IMAGE [COMMAND] [ARG...]",

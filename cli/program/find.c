@@ -18,6 +18,7 @@ const struct command_group cli_groups[] = {
 	{"builder", "Manage builds and the build cache", false},
 	{"completion", "Generate shell completion scripts", false},
 	{"container", "Manage containers", false},
+	{"context", "Show Docker's contexts", false},
 	{"image", "Manage images", false},
 	{"network", "Manage networks", false},
 	{"system", "Manage the daemon", false},
@@ -129,7 +130,9 @@ const struct unsupported_command cli_unsupported_commands[] = {
 	{"search",
 	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
 	{"manifest, trust", "use a tool such as skopeo or cosign"},
-	{"context", "select the daemon with 'shoal -H ADDRESS', SHOAL_HOST or DOCKER_HOST"},
+	{"context create, context export, context import, context inspect, context rm, context "
+	 "update, context use",
+	 "manage contexts with 'docker context', or select the daemon with --host or SHOAL_HOST"},
 	{"volume update", "it applies only to cluster volumes, which Shoal does not have"},
 	{"plugin",
 	 "managed plugins are not supported; run a volume plugin as a host service instead"},

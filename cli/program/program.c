@@ -16,18 +16,16 @@
 #include "cli/text.h"
 
 /* These are Docker's global flags. --debug and --log-level are accepted and ignored. */
-#define NO_TLS "to reach a remote daemon, use --host ssh://USER@HOST"
 const struct flag cli_global_flags[] = {
-	{"config", 0, FLAG_STRING,
-	 "Directory of config.json, which holds registry credentials (default ~/.docker)"},
-	{"context", 'c', FLAG_ABSENT, "select the daemon with --host or SHOAL_HOST"},
+	{"config", 0, FLAG_STRING, "Directory of config.json and the contexts (default ~/.docker)"},
+	{"context", 'c', FLAG_STRING, "Docker context that names the daemon to connect to"},
 	{"debug", 'D', FLAG_BOOL, NULL},
 	{"log-level", 'l', FLAG_STRING, NULL},
-	{"tls", 0, FLAG_ABSENT, NO_TLS},
-	{"tlscacert", 0, FLAG_ABSENT, NO_TLS},
-	{"tlscert", 0, FLAG_ABSENT, NO_TLS},
-	{"tlskey", 0, FLAG_ABSENT, NO_TLS},
-	{"tlsverify", 0, FLAG_ABSENT, NO_TLS},
+	{"tls", 0, FLAG_BOOL, "Use TLS without verifying the daemon"},
+	{"tlscacert", 0, FLAG_STRING, "Trust only the CAs in this file (default ~/.docker/ca.pem)"},
+	{"tlscert", 0, FLAG_STRING, "Client certificate file (default ~/.docker/cert.pem)"},
+	{"tlskey", 0, FLAG_STRING, "Client key file (default ~/.docker/key.pem)"},
+	{"tlsverify", 0, FLAG_BOOL, "Use TLS and verify the daemon"},
 	{"host", 'H', FLAG_STRING,
 	 "Daemon to connect to (unix:///path, tcp://host:port or ssh://user@host)"},
 	{"version", 'v', FLAG_BOOL, "Print version information and quit"},
@@ -115,17 +113,6 @@ static int program_run_command(struct cli *c, const struct command *cmd, int arg
 	return status;
 }
 
-static const char *program_host_of(const struct flags *f)
-{
-	const char *host = flag_text(f, "host");
-
-	if (!host || !*host)
-		host = getenv("SHOAL_HOST");
-	if (!host || !*host)
-		host = getenv("DOCKER_HOST");
-	return host && *host ? host : CLI_HOST_DEFAULT;
-}
-
 /* Treats "shoal help run" like "shoal run --help". */
 static int help_of_words(struct cli *c, size_t n, char **words)
 {
@@ -181,10 +168,13 @@ int cli_run(int argc, char **argv, FILE *out, FILE *err)
 			      e.msg);
 		return CLI_DAEMON_FAILED;
 	}
-	c.host = program_host_of(&global);
+	c.global = &global;
 	c.config = flag_text(&global, "config");
 	status = run_words(&c, &global);
 	http_client_free(c.http);
+	if (c.endpoint)
+		cli_endpoint_done(c.endpoint);
+	free(c.endpoint);
 	flags_done(&global);
 	if (fflush(out) != 0 && status == 0) {
 		(void)fprintf(err, "cannot write the output: %s\n", strerror(errno));

@@ -6,9 +6,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "cli/cli.h"
-
-#define CLI_HOST_DEFAULT "unix:///run/shoal/shoal.sock"
+#include "cli/endpoint.h"
 
 struct command {
 	const char *path;    /* such as "service create" */

@@ -145,7 +145,7 @@ static int logs_run(struct cli *c, const struct flags *f, const char *kind, cons
 	auto_buf path = CALL_PATH;
 	struct task_sink s = {.c = c,
 			      .f = f,
-			      .side = {.host = c->host, .out = c->out, .err = c->err},
+			      .side = {.endpoint = c->endpoint, .out = c->out, .err = c->err},
 			      .names = {.off = flag_true(f, "no-resolve")},
 			      .demux = {.out = c->out, .err = c->err, .raw = tty},
 			      .raw = tty || flag_true(f, "raw"),

@@ -115,8 +115,19 @@ static void general_write(struct page *p)
 	page_row(p, CELLS("`SHOAL_HOST`, `DOCKER_HOST`",
 			  "The daemon's address, in this order of precedence, unless `--host` is "
 			  "given. The default is `" CLI_HOST_DEFAULT "`."));
-	page_row(p, CELLS("`DOCKER_CONFIG`",
-			  "The directory of `config.json`, unless `--config` is given."));
+	page_row(p, CELLS("`DOCKER_CONFIG`", "The directory of `config.json` and the contexts, "
+					     "unless `--config` is given."));
+	page_row(p, CELLS("`DOCKER_CONTEXT`",
+			  "The context to use, unless an address or `--context` is given."));
+	page_row(p, CELLS("`DOCKER_TLS_VERIFY`, `DOCKER_TLS`",
+			  "Any value turns on `--tlsverify` or `--tls`."));
+	page_row(p,
+		 CELLS("`DOCKER_CERT_PATH`", "The directory of `ca.pem`, `cert.pem` and `key.pem`. "
+					     "The default is that of `config.json`."));
+	page_row(p, CELLS("`SHOAL_TOKEN`", "An API token. It is sent only over verified TLS."));
+	page_row(p,
+		 CELLS("`DOCKER_CUSTOM_HEADERS`", "Headers for every request, as `NAME=VALUE,...`. "
+						  "They replace `HttpHeaders` of `config.json`."));
 
 	page_section(p, "Exit status");
 	page_text(p, "`run`, `exec`, `attach` and `start --attach` exit with the status of the "

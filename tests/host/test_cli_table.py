@@ -82,8 +82,7 @@ def test_each_of_dockers_other_names_is_known():
 def test_help_offers_what_is_served():
     text = output(SHOAL, "--help")
     titles = re.findall(r"^(\S.*):$", text, re.M)
-    assert titles == ["Common Commands", "Management Commands", "Swarm Commands", "Commands", "Global Options",
-                      "Unsupported Docker Flags"]
+    assert titles == ["Common Commands", "Management Commands", "Swarm Commands", "Commands", "Global Options"]
     offered = COMMAND.findall(section(text, "Commands"))
     assert len(offered) == len(set(offered))
     for name in offered:
@@ -99,7 +98,7 @@ def test_help_offers_what_is_served():
 def test_help_marks_unsupported_flags():
     text = output(SHOAL, "run", "--help")
     assert "storage-opt" not in flags(text) and "--storage-opt" in section(text, "Unsupported Docker Flags").split()
-    assert re.search(r"--autolock +Not supported: ", output(SHOAL, "swarm", "init", "--help"))
+    assert re.search(r"--driver string +Not supported: ", output(SHOAL, "secret", "create", "--help"))
     assert re.search(r"--ingress +Create ", output(SHOAL, "network", "create", "--help"))
 
 
