@@ -6,9 +6,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/ca/rotate.h"
 #include "manager/inventory.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/rules/node_cert.h"
+#include "model/swarm/trust.h"
 
 /* Reading the log */
 
@@ -136,6 +138,7 @@ static void self_set(struct node *n, const struct revive_self *self)
 		n->spec.availability = self->availability;
 	str_set(&n->data_addr, self->data_addr);
 	node_cert_forget(n); /* it gets a new certificate */
+	node_trust_forget(n);
 }
 
 /*
@@ -156,18 +159,22 @@ static void manager_give_up(struct node *n, const struct revive_self *self)
 	str_set(&n->status.message, "the node did not respond when the swarm was recovered");
 }
 
-/* A copy leaves the nodes of the original swarm alone until it takes over. */
+/*
+ * A copy leaves the nodes of the original swarm alone until it takes over. A rotation waits for new
+ * reports, because nodes may have changed their roots since this state was current.
+ */
 static void node_renew(const struct node *old, const struct revive_self *self, bool takes_over,
-		       struct changes *out)
+		       bool rotating, struct changes *out)
 {
 	bool manager = old->spec.role == ROLE_MANAGER || old->manager;
 	bool foreign = !takes_over && (old->foreign || self->base.copy);
 	struct node *n;
 
-	if (!manager && foreign == old->foreign)
+	if (!manager && !rotating && foreign == old->foreign)
 		return;
 	n = object_clone(&old->o);
 	n->foreign = foreign;
+	node_trust_forget(n);
 	if (manager)
 		manager_give_up(n, self);
 	changes_update(out, &old->o, &n->o, self->now_ns);
@@ -196,7 +203,7 @@ static void nodes_renew(const struct store *s, const struct revive_self *self, s
 		if (self->cluster)
 			changes_delete(out, &old->o);
 		else
-			node_renew(old, self, takes_over, out);
+			node_renew(old, self, takes_over, store_cluster(s)->rotation != NULL, out);
 	}
 }
 
@@ -221,8 +228,8 @@ static void tasks_lose(const struct store *s, const struct revive_self *self, st
 	}
 }
 
-static void cluster_renew(const struct cluster *old, const struct revive_self *self,
-			  struct changes *out)
+static int cluster_renew(const struct cluster *old, const struct revive_self *self,
+			 struct changes *out, struct err *e)
 {
 	struct cluster *c = object_clone(&old->o);
 
@@ -234,12 +241,19 @@ static void cluster_renew(const struct cluster *old, const struct revive_self *s
 	str_set(&c->generation.node, self->node);
 	if (!self->cluster) {
 		changes_update(out, &old->o, &c->o, self->now_ns);
-		return;
+		return 0;
+	}
+	/* Its first node has no certificate to show an external CA, and no other node to convince.
+	 */
+	if (!trust_issuer_key(c)->n && rotate_reset(c, self->now_ns, e) < 0) {
+		object_free(&c->o);
+		return e->code;
 	}
 	str_set(&c->o.id, self->cluster);
 	c->o.updated = self->now_ns;
 	changes_delete(out, &old->o);
 	changes_create(out, &c->o);
+	return 0;
 }
 
 int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
@@ -248,7 +262,7 @@ int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
 	struct store_result result;
 	struct changes changes;
 
-	if (!cluster || !cluster->root_cert || !cluster->root_key.n)
+	if (!cluster || !cluster->root_cert)
 		return err_set(
 			e, -ENODATA,
 			"the swarm's state is incomplete: its certificate authority is missing");
@@ -257,7 +271,10 @@ int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
 			       "this node was removed from the swarm: recover it on another "
 			       "manager, or restore a backup");
 	changes_init(&changes);
-	cluster_renew(cluster, self, &changes);
+	if (cluster_renew(cluster, self, &changes, e) < 0) {
+		changes_done(&changes);
+		return e->code;
+	}
 	nodes_renew(s, self, &changes);
 	if (self->cluster)
 		tasks_lose(s, self, &changes);

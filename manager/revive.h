@@ -37,8 +37,8 @@ struct revive_self {
 	const char *generation; /* the ID of the new generation */
 	/*
 	 * A new cluster ID, to create a separate swarm from the state. The other nodes are then
-	 * deleted and all tasks are orphaned, so everything is restarted. NULL keeps the same
-	 * swarm.
+	 * deleted and all tasks are orphaned, so everything is restarted. If only an external CA
+	 * has the issuer's key, it gets a new root. NULL keeps the same swarm.
 	 */
 	const char *cluster;
 	enum node_availability availability; /* "active" keeps an existing node's setting */

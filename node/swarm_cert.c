@@ -132,11 +132,12 @@ static void cert_make(struct swarm *s)
 		return;
 	buf_burn(&s->new_key);
 	if (swarm_key_make(&s->new_key, &csr, &e) == 0 &&
-	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made.cert, &e) == 0)
+	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made, &e) == 0)
 		swarm_cert_taken(s, &made);
 	else
 		log_debug("this manager cannot issue its own certificate: %s", err_text(&e));
 	free(made.cert);
+	free(made.roots);
 }
 
 static void untimely_renew(struct swarm *s)

@@ -12,6 +12,8 @@
 #include "base/crypt/x509.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "manager/manager_ca.h"
+#include "model/swarm/trust.h"
 #include "model/value/token.h"
 
 #define T struct swarm_init
@@ -41,6 +43,31 @@ static const struct field swarm_join_fields[] = {
 };
 #undef T
 TABLE_DEFINE(swarm_join, swarm_join_fields);
+
+/* SigningCAKey has no JSON name in the spec's own table, so that it can never be written. */
+struct signing_key {
+	char *pem;
+};
+static const struct field signing_key_fields[] = {
+	FIELD_STR(struct signing_key, 0, pem, "SigningCAKey", 0),
+};
+static TABLE_DEFINE(signing_key, signing_key_fields);
+
+struct spec_key {
+	struct signing_key ca;
+};
+static const struct field spec_key_fields[] = {
+	FIELD_OBJ(struct spec_key, 0, ca, "CAConfig", 0, signing_key),
+};
+static TABLE_DEFINE(spec_key, spec_key_fields);
+
+struct init_key {
+	struct spec_key spec;
+};
+static const struct field init_key_fields[] = {
+	FIELD_OBJ(struct init_key, 0, spec, "Spec", 0, spec_key),
+};
+static TABLE_DEFINE(init_key, init_key_fields);
 
 /* The response of GET /swarm. All but `spec` and `tls` is borrowed from the store. */
 struct swarm_view {
@@ -113,19 +140,7 @@ struct strs api_cluster_pools(const struct cluster *c)
 
 void api_tls_info(const struct cluster *c, struct tls_info *ret)
 {
-	const char *root_pem = c->root_cert;
-	struct cert *root = NULL;
-	const uint8_t *p;
-	size_t n;
-
-	if (!root_pem || cert_read(root_pem, strlen(root_pem), &root, NULL) < 0)
-		return;
-	ret->trust_root = xstrdup(root_pem);
-	cert_subject_der(root, &p, &n);
-	ret->issuer_subject = (struct bytes){xmemdup(p, n), n};
-	cert_public_key_der(root, &p, &n);
-	ret->issuer_public_key = (struct bytes){xmemdup(p, n), n};
-	cert_unref(root);
+	trust_describe(c, ret);
 }
 
 static void swarm_inspect_ready(struct api_req *r, struct manager *m)
@@ -144,6 +159,11 @@ static void swarm_inspect_ready(struct api_req *r, struct manager *m)
 	view.subnet_size = c->subnet_size ? c->subnet_size : 24;
 	api_cluster_spec(c, &view.spec);
 	api_tls_info(c, &view.tls);
+	view.rotation = c->rotation != NULL;
+	if (r->role != ACCESS_ADMIN) {
+		view.c.tokens = (struct join_tokens){0};
+		str_set(&view.spec.ca.external, NULL);
+	}
 	(void)json_write(&swarm_view_table, &view, &json);
 	table_done(&cluster_spec_table, &view.spec);
 	table_done(&tls_info_table, &view.tls);
@@ -172,6 +192,19 @@ static int token_make(const struct cluster *c, char **ret, struct err *e)
 	return 0;
 }
 
+/* Reads SigningCAKey into `spec`, which has been read from the body of an update or an `init`. */
+static int signing_key_read(struct api_req *r, bool init, struct cluster_spec *spec)
+{
+	struct init_key key = {0};
+	int rc = init ? api_req_read(r, &init_key_table, &key, &r->err)
+		      : api_req_read(r, &spec_key_table, &key.spec, &r->err);
+
+	spec->ca.signing_key = key.spec.ca.pem;
+	if (!ca_settings_want_root(&spec->ca))
+		ca_settings_forget_root(&spec->ca);
+	return rc;
+}
+
 static int update_parse(struct api_req *r, const struct cluster *c, struct control_request *ret)
 {
 	ret->rotate_worker_token = query_bool(r->query, "rotateWorkerToken", false);
@@ -182,10 +215,63 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 		return err_set(&r->err, -ENOSYS, "rotating the unlock key is not implemented");
 	if (api_req_read(r, &cluster_spec_table, ret->cluster, &r->err) < 0)
 		return r->err.code;
-	spec_zeros_drop_cluster(ret->cluster);
+	if (signing_key_read(r, false, ret->cluster) < 0)
+		return r->err.code;
+	if (!c->spec.ca.external) /* otherwise an empty list removes them */
+		spec_zeros_drop_cluster(ret->cluster);
 	if (ret->rotate_worker_token && token_make(c, &ret->worker_token, &r->err) < 0)
 		return r->err.code;
 	return ret->rotate_manager_token ? token_make(c, &ret->manager_token, &r->err) : 0;
+}
+
+/* An update that waits for its change of the CA to be prepared. */
+struct update_wait {
+	struct api_req *r;
+	struct control_request *request;
+	struct ca_update *update;
+};
+
+static void update_wait_free(void *state)
+{
+	struct update_wait *w = state;
+
+	table_free(&control_request_table, w->request);
+	free(w);
+}
+
+static void update_wait_gone(struct api_req *r)
+{
+	struct update_wait *w = api_req_state(r);
+
+	if (!w->update)
+		return;
+	ca_update_cancel(TAKE_PTR(w->update));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
+}
+
+static void update_prepared(void *arg, const struct ca_change *change, const struct err *e)
+{
+	struct update_wait *w = arg;
+	struct control_request *request = TAKE_PTR(w->request); /* api_control() frees `w` */
+
+	w->update = NULL;
+	request->ca = table_dup(&ca_change_table, change);
+	if (change)
+		api_control(w->r, request, 200, NULL);
+	else
+		api_reply_error(w->r, e);
+	table_free(&control_request_table, request);
+}
+
+static void update_prepare(struct api_req *r, struct manager *m,
+			   const struct control_request *request)
+{
+	struct update_wait *w = xcalloc(1, sizeof *w);
+
+	w->r = r;
+	w->request = table_dup(&control_request_table, request);
+	w->update = ca_update_begin(m, &request->cluster->ca, update_prepared, w);
+	api_req_own(r, w, update_wait_gone, update_wait_free);
 }
 
 static void update_ready(struct api_req *r, struct manager *m)
@@ -198,6 +284,8 @@ static void update_ready(struct api_req *r, struct manager *m)
 		api_reply_fail(r, -EAGAIN, "this manager does not have the swarm's state yet");
 	else if (update_parse(r, c, &request) < 0)
 		api_reply_error(r, &r->err);
+	else if (ca_settings_change_ca(&c->spec.ca, &request.cluster->ca))
+		update_prepare(r, m, &request);
 	else
 		api_control(r, &request, 200, NULL);
 	table_done(&control_request_table, &request);
@@ -244,7 +332,10 @@ static void swarm_do_init(struct api_req *r)
 		return;
 	}
 	spec_zeros_drop_cluster(&init.spec);
-	swarm->init(swarm->arg, &init, init_done, r);
+	if (signing_key_read(r, true, &init.spec) < 0)
+		api_reply_error(r, &r->err);
+	else
+		swarm->init(swarm->arg, &init, init_done, r);
 	table_done(&swarm_init_table, &init);
 }
 

@@ -156,7 +156,7 @@ static int verify_names(struct tls *t)
 	if (!t->pinned && strcmp(peer->organization, t->id->cert->info.organization) != 0)
 		return err_set(&t->why, -EKEYREJECTED,
 			       "the certificate of %s is for another cluster", peer->common_name);
-	if (strlen(peer->common_name) > ID_CLUSTER_LEN)
+	if (!peer->common_name[0] || strlen(peer->common_name) > ID_CLUSTER_LEN)
 		return err_set(&t->why, -EKEYREJECTED, "the certificate of %s has no valid node ID",
 			       peer->common_name);
 	if (peer->role == CERT_ROLE_NONE)
@@ -286,6 +286,15 @@ void tls_identity_unref(struct tls_identity *id)
 const struct cert *tls_identity_cert(const struct tls_identity *id)
 {
 	return id->cert;
+}
+
+bool tls_identity_trusts(const struct tls_identity *id, const struct cert *root)
+{
+	for (size_t i = 0; i < id->roots.n; i++)
+		if (memcmp(cert_info(id->roots.v[i])->sha256, cert_info(root)->sha256,
+			   SHA256_LEN) == 0)
+			return true;
+	return false;
 }
 
 /* A server also presents its roots, so that a joining node can check them against its token. */

@@ -27,3 +27,5 @@ struct tls_identity *tls_identity_ref(struct tls_identity *id);
 void tls_identity_unref(struct tls_identity *id);
 /* Returns the node's certificate, which is valid as long as the identity. */
 const struct cert *tls_identity_cert(const struct tls_identity *id);
+/* Returns true if `root` is one of the identity's roots. */
+bool tls_identity_trusts(const struct tls_identity *id, const struct cert *root);

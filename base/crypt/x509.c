@@ -148,27 +148,24 @@ void buf_burn(struct buf *b)
 	buf_done(b);
 }
 
-static int name_text(const X509_NAME *name, int nid, char ret[CERT_NAME_MAX + 1])
+/* Leaves `ret` empty if the attribute is absent, too long, or repeated and thus ambiguous. */
+static void name_text(const X509_NAME *name, int nid, char ret[CERT_NAME_MAX + 1])
 {
 	int at = X509_NAME_get_index_by_NID(name, nid, -1);
 	unsigned char *utf8;
 	int n;
 
 	ret[0] = '\0';
-	if (at < 0)
-		return 0;
+	if (at < 0 || X509_NAME_get_index_by_NID(name, nid, at) >= 0)
+		return;
 	n = ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
 	if (n < 0)
-		return -EINVAL;
+		return;
 	if (n <= CERT_NAME_MAX && !memchr(utf8, 0, (size_t)n)) {
 		memcpy(ret, utf8, (size_t)n);
 		ret[n] = '\0';
 	}
 	OPENSSL_free(utf8);
-	/* Reject a repeated attribute, because it would be ambiguous. */
-	if (!ret[0] || X509_NAME_get_index_by_NID(name, nid, at) >= 0)
-		return -EINVAL;
-	return 0;
 }
 
 static int time_of(const ASN1_TIME *t, int64_t *ret_ns)
@@ -201,10 +198,10 @@ static int cert_fill(struct cert *c)
 	unsigned n = sizeof info->sha256;
 	int len;
 
-	if (name_text(subject, NID_commonName, info->common_name) < 0 ||
-	    name_text(subject, NID_organizationalUnitName, info->unit) < 0 ||
-	    name_text(subject, NID_organizationName, info->organization) < 0 ||
-	    time_of(X509_get0_notBefore(c->x), &info->not_before_ns) < 0 ||
+	name_text(subject, NID_commonName, info->common_name);
+	name_text(subject, NID_organizationalUnitName, info->unit);
+	name_text(subject, NID_organizationName, info->organization);
+	if (time_of(X509_get0_notBefore(c->x), &info->not_before_ns) < 0 ||
 	    time_of(X509_get0_notAfter(c->x), &info->not_after_ns) < 0 ||
 	    X509_digest(c->x, EVP_sha256(), info->sha256, &n) != 1)
 		return -EINVAL;
@@ -226,7 +223,7 @@ int cert_wrap(X509 *x, struct cert **ret, struct err *e)
 	if (cert_fill(c) < 0) {
 		cert_unref(c);
 		return err_openssl(e, -EINVAL,
-				   "cannot parse the certificate's subject or validity period");
+				   "cannot parse the certificate's key or validity period");
 	}
 	*ret = c;
 	return 0;
@@ -384,25 +381,33 @@ static STACK_OF(X509) * stack_of(const struct certs *c, size_t from)
 	return s;
 }
 
-int certs_verify(const struct certs *chain, const struct certs *roots, int64_t at_ns, struct err *e)
+int chain_verify(X509_STORE_CTX *ctx, const struct certs *chain, const struct certs *roots)
 {
 	STACK_OF(X509) *others = stack_of(chain, 1), *trusted = stack_of(roots, 0);
-	X509_STORE_CTX *ctx = X509_STORE_CTX_new();
-	X509_VERIFY_PARAM *param;
+	X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(ctx);
 	int reason = X509_V_ERR_OUT_OF_MEM;
 
-	if (others && trusted && ctx &&
-	    X509_STORE_CTX_init(ctx, NULL, chain->n ? chain->v[0]->x : NULL, others) == 1) {
+	if (others && trusted) {
+		X509_STORE_CTX_set0_untrusted(ctx, others);
 		X509_STORE_CTX_set0_trusted_stack(ctx, trusted);
-		param = X509_STORE_CTX_get0_param(ctx);
 		(void)X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_NO_CHECK_TIME);
 		X509_VERIFY_PARAM_set_depth(param, VERIFY_DEPTH);
 		reason = X509_verify_cert(ctx) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(ctx);
 	}
-	X509_STORE_CTX_free(ctx);
 	sk_X509_free(others);
 	sk_X509_free(trusted);
 	ERR_clear_error();
+	return reason;
+}
+
+int certs_verify(const struct certs *chain, const struct certs *roots, int64_t at_ns, struct err *e)
+{
+	X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+	int reason = X509_V_ERR_OUT_OF_MEM;
+
+	if (ctx && X509_STORE_CTX_init(ctx, NULL, chain->n ? chain->v[0]->x : NULL, NULL) == 1)
+		reason = chain_verify(ctx, chain, roots);
+	X509_STORE_CTX_free(ctx);
 	if (reason == X509_V_OK)
 		return cert_timely(&chain->v[0]->info, at_ns, e);
 	return chain->n ? cert_verify_error(reason, &chain->v[0]->info, e)

@@ -33,6 +33,7 @@ enum cert_role { CERT_ROLE_NONE, CERT_ROLE_WORKER, CERT_ROLE_MANAGER };
 #define CERT_NODE_MIN_NS (3600LL * 1000000000)       /* minimum lifetime of a node certificate */
 #define CERT_BACKDATE_NS (3600LL * 1000000000)       /* allowance for clock skew */
 
+/* A name is empty if it is absent, repeated or too long. */
 struct cert_info {
 	char common_name[CERT_NAME_MAX + 1];  /* the node ID, or "swarm-ca" for a root */
 	char unit[CERT_NAME_MAX + 1];         /* the OU, or "" if absent */

@@ -1,8 +1,7 @@
 /*
  * The OpenSSL objects behind the types of x509.h.
  *
- * Only x509.c, x509_issue.c and tls.c include this header, so that no other file depends on these
- * OpenSSL types.
+ * Only files in base/crypt include this header, so that no others depend on these OpenSSL types.
  */
 #pragma once
 
@@ -35,4 +34,9 @@ int err_openssl(struct err *e, int code, const char *fmt, ...)
 int cert_wrap(X509 *x, struct cert **ret, struct err *e);
 /* Reports a verification failure other than the validity period. Returns -EKEYREJECTED. */
 int cert_verify_error(int reason, const struct cert_info *info, struct err *e);
+/*
+ * Verifies `chain` under `roots`, ignoring validity periods. `ctx` must be initialized for the
+ * leaf, and can only be freed afterwards. Returns X509_V_OK or OpenSSL's reason.
+ */
+int chain_verify(X509_STORE_CTX *ctx, const struct certs *chain, const struct certs *roots);
 bool evp_is_p256(const EVP_PKEY *k);

@@ -1,5 +1,6 @@
 /*
- * Signing requests, and issuing of root and node certificates. See x509.h.
+ * Signing requests, and issuing of root, cross-signed and node certificates. See x509.h and
+ * x509_ca.h.
  */
 #include "base/crypt/x509_impl.h"
 
@@ -11,13 +12,15 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/crypt/x509_ca.h"
 #include "base/id.h"
 #include "base/limits/crypt.h"
 
 #define ROOT_NAME "swarm-ca"
 #define SERIAL_LEN 16
 
-int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
+/* `subject` may be NULL. */
+static int csr_write(const struct pkey *k, const X509_NAME *subject, struct buf *ret, struct err *e)
 {
 	X509_REQ *req = X509_REQ_new();
 	BIO *bio = BIO_new(BIO_s_mem());
@@ -26,6 +29,7 @@ int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
 	long n;
 
 	if (req && bio && X509_REQ_set_version(req, X509_REQ_VERSION_1) == 1 &&
+	    (!subject || X509_REQ_set_subject_name(req, subject) == 1) &&
 	    X509_REQ_set_pubkey(req, k->evp) == 1 && X509_REQ_sign(req, k->evp, EVP_sha256()) > 0 &&
 	    PEM_write_bio_X509_REQ(bio, req) == 1) {
 		n = BIO_get_mem_data(bio, &p);
@@ -34,6 +38,16 @@ int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
 	X509_REQ_free(req);
 	BIO_free(bio);
 	return rc < 0 ? err_openssl(e, rc, "cannot create a certificate request") : 0;
+}
+
+int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
+{
+	return csr_write(k, NULL, ret, e);
+}
+
+int csr_new_cross(const struct pkey *k, const struct cert *root, struct buf *ret, struct err *e)
+{
+	return csr_write(k, X509_get_subject_name(root->x), ret, e);
 }
 
 int csr_read(const char *pem, size_t n, struct csr **ret, struct err *e)
@@ -122,13 +136,24 @@ static bool extension_add(X509 *x, X509 *issuer, int nid, const char *value)
 	return ok;
 }
 
-static bool root_fill(X509 *x, const struct pkey *k, int64_t now_ns)
+/* Names the issuer's key, which tells apart roots with the same subject. Not all roots have an ID.
+ */
+static bool authority_add(X509 *x, X509 *issuer)
+{
+	const ASN1_OCTET_STRING *id = X509_get0_subject_key_id(issuer);
+	AUTHORITY_KEYID authority = {.keyid = (ASN1_OCTET_STRING *)(uintptr_t)id};
+
+	return !id || X509_add1_ext_i2d(x, NID_authority_key_identifier, &authority, 0,
+					X509V3_ADD_DEFAULT) == 1;
+}
+
+static bool root_fill(X509 *x, const struct pkey *k, const char *name, int64_t now_ns)
 {
 	int64_t from = now_ns - CERT_BACKDATE_NS;
 
 	return X509_set_version(x, X509_VERSION_3) == 1 && serial_set(x) == 0 &&
 	       times_set(x, from, from + CERT_ROOT_NS) && X509_set_pubkey(x, k->evp) == 1 &&
-	       name_add(X509_get_subject_name(x), "CN", ROOT_NAME) &&
+	       name_add(X509_get_subject_name(x), "CN", name) &&
 	       X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
 	       extension_add(x, x, NID_basic_constraints, "critical,CA:TRUE") &&
 	       extension_add(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
@@ -136,14 +161,51 @@ static bool root_fill(X509 *x, const struct pkey *k, int64_t now_ns)
 	       X509_sign(x, k->evp, EVP_sha256()) > 0;
 }
 
-int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struct err *e)
+int cert_new_root_named(const struct pkey *k, const char *name, int64_t now_ns, struct cert **ret,
+			struct err *e)
 {
 	X509 *x = X509_new();
 
 	ERR_clear_error();
-	if (!x || !root_fill(x, k, now_ns)) {
+	if (!x || !root_fill(x, k, name, now_ns)) {
 		X509_free(x);
 		return err_openssl(e, -EIO, "cannot create a root certificate");
+	}
+	return cert_wrap(x, ret, e);
+}
+
+int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struct err *e)
+{
+	return cert_new_root_named(k, ROOT_NAME, now_ns, ret, e);
+}
+
+static bool cross_fill(X509 *x, const struct pkey *key, X509 *issuer, const X509 *root)
+{
+	for (int i = 0; i < X509_get_ext_count(root); i++) {
+		X509_EXTENSION *ext = X509_get_ext(root, i);
+
+		if (OBJ_obj2nid(X509_EXTENSION_get_object(ext)) != NID_authority_key_identifier &&
+		    X509_add_ext(x, ext, -1) != 1)
+			return false;
+	}
+	return X509_set_version(x, X509_VERSION_3) == 1 && serial_set(x) == 0 &&
+	       X509_set1_notBefore(x, X509_get0_notBefore(root)) == 1 &&
+	       X509_set1_notAfter(x, X509_get0_notAfter(root)) == 1 &&
+	       X509_set_pubkey(x, X509_get0_pubkey(root)) == 1 &&
+	       X509_set_subject_name(x, X509_get_subject_name(root)) == 1 &&
+	       X509_set_issuer_name(x, X509_get_subject_name(issuer)) == 1 &&
+	       authority_add(x, issuer) && X509_sign(x, key->evp, EVP_sha256()) > 0;
+}
+
+int cert_cross_sign(const struct pkey *issuer_key, const struct cert *issuer,
+		    const struct cert *root, struct cert **ret, struct err *e)
+{
+	X509 *x = X509_new();
+
+	ERR_clear_error();
+	if (!x || !cross_fill(x, issuer_key, issuer->x, root->x)) {
+		X509_free(x);
+		return err_openssl(e, -EIO, "cannot cross-sign the new root certificate");
 	}
 	return cert_wrap(x, ret, e);
 }
@@ -188,8 +250,8 @@ static bool node_fill(X509 *x, const struct pkey *key, const struct cert *issuer
 	       extension_add(x, issuer->x, NID_basic_constraints, "critical,CA:FALSE") &&
 	       extension_add(x, issuer->x, NID_key_usage, "critical,digitalSignature") &&
 	       extension_add(x, issuer->x, NID_subject_key_identifier, "hash") &&
-	       extension_add(x, issuer->x, NID_authority_key_identifier, "keyid:always") &&
-	       node_names(x, what) && X509_sign(x, key->evp, EVP_sha256()) > 0;
+	       authority_add(x, issuer->x) && node_names(x, what) &&
+	       X509_sign(x, key->evp, EVP_sha256()) > 0;
 }
 
 static int request_check(const struct cert *issuer, const struct cert_request *what, struct err *e)

@@ -123,8 +123,9 @@ struct stream_hub_conf {
 /* Creates a hub. It also ignores SIGPIPE process-wide, so restore that in spawned processes. */
 struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf *conf);
 /*
- * Sets the identity for future handshakes and takes a reference. Open streams keep theirs. With
- * NULL, no connection is accepted and only join streams can be opened.
+ * Sets the identity for future handshakes and takes a reference. Open streams keep theirs, but are
+ * closed if their peer was verified by a root that `id` does not have. With NULL, no connection is
+ * accepted and only join streams can be opened.
  */
 void stream_hub_set_identity(struct stream_hub *h, struct tls_identity *id);
 /* Closes all listeners and streams, frees the hub, and then calls `cb`, which may be NULL. */

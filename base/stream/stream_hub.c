@@ -298,12 +298,29 @@ struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf 
 	return h;
 }
 
+int stream_root_check(const struct stream *s, struct err *e)
+{
+	const struct tls_identity *id = s->hub->identity;
+
+	if (!id || s->tls.pinned || !s->tls.peer_root || tls_identity_trusts(id, s->tls.peer_root))
+		return 0;
+	return err_set(e, -EKEYEXPIRED,
+		       "the root certificate that this connection relied on has been replaced");
+}
+
 void stream_hub_set_identity(struct stream_hub *h, struct tls_identity *id)
 {
 	struct tls_identity *old = h->identity;
+	struct err e = ERR_INIT;
+	struct stream *s;
 
 	h->identity = id ? tls_identity_ref(id) : NULL;
 	tls_identity_unref(old);
+	DL_FOREACH (h->streams,
+		    s) { /* streams that are not open yet are checked with their hello */
+		if (s->state == STREAM_OPEN && stream_root_check(s, &e) < 0)
+			stream_close(s, e.code, e.msg);
+	}
 }
 
 void stream_hub_close(struct stream_hub *h, void (*cb)(void *data), void *data)

@@ -119,6 +119,8 @@ bool hub_turn_is_long(const struct stream_hub *h);
 void stream_set_deadline(struct stream *s, uint32_t after_ms);
 void stream_clear_deadline(struct stream *s);
 void stream_watch_expiry(struct stream *s);
+/* Returns -EKEYEXPIRED if the hub no longer trusts the root that verified the peer. */
+int stream_root_check(const struct stream *s, struct err *e);
 void stream_release_slot(struct stream *s);
 /* Finishes closing the hub if no streams or listeners remain. */
 void hub_check_closed(struct stream_hub *h);

@@ -230,6 +230,8 @@ static int hello_accept(struct stream *s, const struct frame_view *f, struct err
 	if (rc == 0)
 		rc = hello_agree(&ours, &theirs, &s->peer.version, e);
 	if (rc == 0)
+		rc = stream_root_check(s, e);
+	if (rc == 0)
 		rc = purpose_check(s, theirs.purpose, e);
 	if (rc == 0 && !l)
 		rc = err_set(e, -ESHUTDOWN, "the node is stopping");
@@ -293,6 +295,10 @@ static void hello_answered(struct stream *s, const struct frame_view *f)
 	}
 	s->peer.version = theirs.version_max;
 	s->peer.features = s->hub->conf.features & theirs.features;
+	if (stream_root_check(s, &e) < 0) {
+		stream_fail(s, true, e.code, "%s", e.msg);
+		return;
+	}
 	/* report the certificate's own error code, not the callback's */
 	if (time_check(s, &e) < 0) {
 		stream_fail(s, true, s->peer.untimely, "%s", e.msg);

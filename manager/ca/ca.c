@@ -5,6 +5,11 @@
 
 #include <string.h>
 
+#include "base/crypt/x509_ca.h"
+#include "base/limits/crypt.h"
+#include "base/mem.h"
+#include "model/swarm/trust.h"
+
 int ca_new(int64_t now_ns, struct ca *ret, struct err *e)
 {
 	auto_pkey *key = NULL;
@@ -17,20 +22,27 @@ int ca_new(int64_t now_ns, struct ca *ret, struct err *e)
 	return rc;
 }
 
-int ca_load(const char *root_pem, const char *key_pem, struct ca *ret, struct err *e)
+int ca_load_stored(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e)
 {
 	auto_ca ca = {0};
 	int rc = cert_read(root_pem, strlen(root_pem), &ca.root, e);
 
-	if (rc == 0 && key_pem)
-		rc = pkey_read(key_pem, strlen(key_pem), &ca.key, e);
-	if (rc == 0 && key_pem)
+	if (rc == 0 && key->n)
+		rc = pkey_read_ca((const char *)key->p, key->n, &ca.key, e);
+	if (rc == 0 && key->n)
 		rc = cert_match(ca.root, ca.key, e);
 	if (rc == 0) {
 		*ret = ca;
 		ca = (struct ca){0};
 	}
 	return rc;
+}
+
+int ca_load(const char *root_pem, const char *key_pem, struct ca *ret, struct err *e)
+{
+	const struct bytes key = {(uint8_t *)(uintptr_t)key_pem, key_pem ? strlen(key_pem) : 0};
+
+	return ca_load_stored(root_pem, &key, ret, e);
 }
 
 void ca_done(struct ca *ca)
@@ -58,6 +70,53 @@ int ca_issue(const struct ca *ca, const char *csr_pem, size_t csr_len,
 	if (rc == 0)
 		rc = cert_issue(ca->key, ca->root, csr, what, &cert, e);
 	return rc == 0 ? cert_write(cert, ret, e) : rc;
+}
+
+char *ca_chain(const struct cluster *c, const char *leaf)
+{
+	return xasprintf("%s%s", leaf, c->rotation ? str_or_empty(c->rotation->cross) : "");
+}
+
+int ca_cluster_issue(const struct cluster *c, const char *csr, const struct cert_request *what,
+		     char **ret, struct err *e)
+{
+	auto_buf pem = BUF_INIT(LIMIT_PEM);
+	auto_ca ca = {0};
+	int rc = ca_load_stored(trust_issuer(c), trust_issuer_key(c), &ca, e);
+
+	if (rc == 0)
+		rc = ca_issue(&ca, csr, strlen(csr), what, &pem, e);
+	if (rc == 0)
+		*ret = ca_chain(c, buf_text(&pem));
+	return rc;
+}
+
+int ca_leaf_check(const struct cluster *c, struct cert *leaf, struct err *e)
+{
+	auto_free char *pem = trust_roots(c);
+	struct cert *chain[2] = {leaf};
+	auto_certs roots = {0};
+	auto_cert *cross = NULL;
+	int rc = certs_read(pem, strlen(pem), &roots, e);
+
+	if (rc == 0)
+		rc = certs_verify_node(&(struct certs){chain, 1},
+				       &(struct certs){&roots.v[roots.n - 1], 1}, e);
+	if (rc < 0 || !c->rotation)
+		return rc;
+	rc = cert_read(c->rotation->cross, strlen(c->rotation->cross), &cross, e);
+	chain[1] = cross;
+	for (size_t n = 1; rc == 0 && n <= roots.n; n++)
+		rc = certs_verify_node(&(struct certs){chain, 2}, &(struct certs){roots.v, n}, e);
+	return rc < 0 ? err_wrap(e, "when cross-signed by the current root") : 0;
+}
+
+int ca_trial_csr(struct buf *ret, struct err *e)
+{
+	auto_pkey *key = NULL;
+	int rc = pkey_new(&key, e);
+
+	return rc < 0 ? rc : csr_new(key, ret, e);
 }
 
 int ca_join_role(const char *text, const char *worker, const char *manager, enum cert_role *ret,

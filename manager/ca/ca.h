@@ -11,6 +11,7 @@
 
 #include "base/crypt/x509.h"
 #include "base/err.h"
+#include "model/swarm/cluster.h"
 #include "model/value/token.h"
 
 struct ca {
@@ -24,6 +25,8 @@ struct ca {
 int ca_new(int64_t now_ns, struct ca *ret, struct err *e);
 /* Loads a CA from PEM; `key_pem` may be NULL. Returns -EKEYREJECTED if the key does not match. */
 int ca_load(const char *root_pem, const char *key_pem, struct ca *ret, struct err *e);
+/* The same for a key from the store, which may be empty. */
+int ca_load_stored(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e);
 void ca_done(struct ca *ca);
 
 /* Returns the root certificate's SHA-256, for tokens and pinning. Valid as long as `ca` is. */
@@ -35,6 +38,23 @@ const uint8_t *ca_root_sha256(const struct ca *ca);
  */
 int ca_issue(const struct ca *ca, const char *csr_pem, size_t csr_len,
 	     const struct cert_request *what, struct buf *ret, struct err *e);
+
+/*
+ * Signs a PEM request with the key of the swarm's issuer (model/swarm/trust.h). The caller frees
+ * the PEM chain in `*ret`. Fails like ca_issue().
+ */
+int ca_cluster_issue(const struct cluster *c, const char *csr, const struct cert_request *what,
+		     char **ret, struct err *e);
+/* Returns the PEM chain that a node with the PEM certificate `leaf` presents. The caller frees it.
+ */
+char *ca_chain(const struct cluster *c, const char *leaf);
+/*
+ * Checks that the swarm's issuer signed `leaf`, and that nodes accept it before, during and after
+ * the rotation in progress, if any. Returns 0 or a negative errno.
+ */
+int ca_leaf_check(const struct cluster *c, struct cert *leaf, struct err *e);
+/* Appends a PEM request for a key that is discarded, to find out whether issuing works. */
+int ca_trial_csr(struct buf *ret, struct err *e);
 
 /*
  * Finds the role that the token `text` grants, given the swarm's `worker` and `manager` tokens.

@@ -1,47 +1,30 @@
 /*
- * Issues certificates with the root key in the store; see certify.h.
+ * Issues certificates under the state in the store; see certify.h.
  */
 #include "manager/ca/certify.h"
 
 #include <string.h>
 
-#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/ca/ca.h"
+#include "model/swarm/trust.h"
 
 #define CLUSTER_PORT 2377
 
-int certify(struct manager *m, const char *csr, const char *node, enum cert_role role, char **ret,
-	    struct err *e)
+struct issuing *certify(struct manager *m, struct issue_request r)
 {
-	const struct cluster *cluster = store_cluster(manager_store(m));
-	auto_ca ca = {0};
-	auto_buf pem = BUF_INIT(LIMIT_FILE_SMALL);
-	struct cert_request what = {.node_id = node, .role = role};
-	char *key;
-	int rc;
-
-	if (!cluster)
-		return err_set(e, -EAGAIN, "this manager does not have the swarm's state yet");
-	what.cluster_id = cluster->o.id;
-	what.now_ns = world_wall_ns(manager_world(m));
-	what.life_ns = cluster->spec.ca.node_cert_expiry;
-	key = xstrndup((const char *)cluster->root_key.p, cluster->root_key.n);
-	rc = ca_load(cluster->root_cert, key, &ca, e);
-	explicit_bzero(key, strlen(key));
-	free(key);
-	if (rc == 0)
-		rc = ca_issue(&ca, csr, strlen(csr), &what, &pem, e);
-	if (rc == 0)
-		*ret = buf_take(&pem);
-	return rc;
+	r.world = manager_world(m);
+	r.transport = manager_ca_transport(m);
+	r.cluster = store_cluster(manager_store(m));
+	return issue_begin(&r);
 }
 
-int certify_self(struct manager *m, const char *csr, const char *node, uint64_t raft_id, char **ret,
-		 struct err *e)
+int certify_self(struct manager *m, const char *csr, const char *node, uint64_t raft_id,
+		 struct session_cert *ret, struct err *e)
 {
+	const struct cluster *cluster = store_cluster(manager_store(m));
 	const struct node *n = store_node(manager_store(m), node);
-
+	struct cert_request what = {.node_id = node, .role = CERT_ROLE_MANAGER};
 	int rc = manager_readable(m, e);
 
 	if (rc < 0)
@@ -49,7 +32,13 @@ int certify_self(struct manager *m, const char *csr, const char *node, uint64_t 
 	if (!n || n->spec.role != ROLE_MANAGER || !n->manager || n->manager->raft_id != raft_id)
 		return err_set(e, -EAGAIN,
 			       "the swarm does not list this node as a manager with this Raft ID");
-	return certify(m, csr, node, CERT_ROLE_MANAGER, ret, e);
+	what.cluster_id = cluster->o.id;
+	what.now_ns = world_wall_ns(manager_world(m));
+	what.life_ns = cluster->spec.ca.node_cert_expiry;
+	rc = ca_cluster_issue(cluster, csr, &what, &ret->cert, e);
+	if (rc == 0)
+		ret->roots = trust_roots(cluster);
+	return rc;
 }
 
 uint64_t certify_raft_id(const struct world *world)

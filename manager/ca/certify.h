@@ -8,20 +8,21 @@
 
 #include "base/crypt/x509.h"
 #include "base/stream/stream.h"
+#include "manager/ca/issue.h"
 #include "manager/member/member.h"
 
 /*
- * Signs a PEM request with the swarm's root key. The caller frees the PEM certificate in `*ret`.
- * Fails like ca_issue(), or with -EAGAIN if this manager does not have the swarm's state yet.
+ * Starts issuing a certificate under this manager's state, which must have the cluster. `r` needs
+ * only the request, the node, the role and the callback. Otherwise like issue_begin().
  */
-int certify(struct manager *m, const char *csr, const char *node, enum cert_role role, char **ret,
-	    struct err *e);
+struct issuing *certify(struct manager *m, struct issue_request r);
 /*
  * Issues a certificate to this manager itself, for when its own is no longer valid and it cannot
- * ask another. Fails unless the state is readable and lists the node as a manager with `raft_id`.
+ * ask another. Sets the chain and the roots in `ret`. Fails unless the state is readable, has the
+ * issuer's key, and lists the node as a manager with `raft_id`.
  */
-int certify_self(struct manager *m, const char *csr, const char *node, uint64_t raft_id, char **ret,
-		 struct err *e);
+int certify_self(struct manager *m, const char *csr, const char *node, uint64_t raft_id,
+		 struct session_cert *ret, struct err *e);
 /* Returns a random non-zero Raft ID of 63 bits, so that it fits in a JSON integer. */
 uint64_t certify_raft_id(const struct world *world);
 /*

@@ -1,12 +1,15 @@
 /*
- * Requests that change the swarm's settings, join tokens and feature level.
+ * Requests that change the swarm's settings, certificate authority, join tokens and feature level.
  */
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "model/swarm/task_defaults.h"
+
+#define OLD_NODES_NAMED 5
 
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
 				      struct err *e)
@@ -16,8 +19,6 @@ static int control_cluster_spec_check(const struct cluster *old, const struct cl
 	if (strcmp(s->name, old->spec.name) != 0)
 		return err_set(e, -EINVAL, "the swarm cannot be renamed: its name must be %s",
 			       old->spec.name);
-	if (s->ca.force_rotate != old->spec.ca.force_rotate)
-		return err_set(e, -ENOSYS, "rotating the root certificate is not implemented");
 	/* Invalid defaults that an earlier release stored must not block other changes. */
 	if (task_defaults_equal(s->task_defaults, old->spec.task_defaults))
 		checked.task_defaults = NULL;
@@ -33,6 +34,9 @@ static int cluster_spec_update(struct cluster *cluster, const struct cluster_spe
 
 	table_copy(&cluster_spec_table, &spec, request);
 	table_fill(&cluster_spec_table, &spec, &cluster->spec);
+	table_done(&ca_settings_table, &spec.ca);
+	ca_settings_merge(&cluster->spec.ca, &request->ca, &spec.ca);
+	ca_settings_forget_root(&spec.ca);
 	rc = control_cluster_spec_check(cluster, &spec, e);
 	if (rc < 0) {
 		table_done(&cluster_spec_table, &spec);
@@ -68,6 +72,56 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 	return 0;
 }
 
+/* A node that does not store the next root would be locked out by the rotation. */
+static int nodes_follow_check(const struct store *view, struct err *e)
+{
+	auto_buf names = BUF_INIT(ERR_MSG_MAX);
+	const struct node *n;
+	struct store_walk w;
+	size_t count = 0;
+
+	for (store_walk_kind(&w, view, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->description.feature_level < FEATURE_KEY_ROTATION &&
+		    ++count <= OLD_NODES_NAMED)
+			(void)buf_addf(&names, "%s%.32s (%s)", count > 1 ? ", " : "",
+				       str_or_empty(n->description.hostname), n->o.id);
+	if (count == 0)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "root rotation requires a newer version of Shoal on %zu node%s; upgrade or "
+		       "remove: %s%s",
+		       count, count > 1 ? "s" : "", buf_text(&names),
+		       count > OLD_NODES_NAMED ? ", ..." : "");
+}
+
+/* Stores the CA that the sender prepared (manager/ca/ca_update.h) in the updated copy `cluster`. */
+static int cluster_ca_update(const struct control *c, const struct control_request *r,
+			     struct cluster *cluster, struct err *e)
+{
+	const struct cluster *old = store_cluster(c->view);
+	struct control raising = *c;
+	const struct bytes *key;
+
+	if (!ca_settings_change_ca(&old->spec.ca, &r->cluster->ca))
+		return 0;
+	if (r->ca && r->ca->rotation && !old->rotation && nodes_follow_check(c->view, e) < 0)
+		return -EINVAL;
+	raising.raised = cluster; /* a request may change an object only once */
+	if (control_feature_need(&raising, FEATURE_KEY_ROTATION, "changing the swarm's CA", e) < 0)
+		return -EINVAL;
+	if (!r->ca || r->ca->base != old->o.version.index)
+		return err_set(
+			e, -ESTALE,
+			"rpc error: code = Unknown desc = update out of sequence: the manager "
+			"that received the request was behind the leader: try again");
+	key = &r->ca->root_key;
+	secret_free(cluster->root_key.p, cluster->root_key.n);
+	cluster->root_key = (struct bytes){key->n ? secret_copy(key->p, key->n) : NULL, key->n};
+	table_free(&root_rotation_table, cluster->rotation);
+	cluster->rotation = table_dup(&root_rotation_table, r->ca->rotation);
+	return 0;
+}
+
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
@@ -85,6 +139,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 	cluster = object_clone(&old->o);
 	if (r->cluster)
 		rc = cluster_spec_update(cluster, r->cluster, e);
+	if (rc == 0 && r->cluster)
+		rc = cluster_ca_update(c, r, cluster, e);
 	if (rc < 0) {
 		object_free(&cluster->o);
 		return rc;

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
+#include "model/swarm/trust.h"
 
 static size_t managers_count(const struct store *view)
 {
@@ -212,6 +213,26 @@ int control_node_leave(struct control *c, const struct control_request *r, struc
 	return 0;
 }
 
+/* Another manager issued the node's certificate, perhaps under a root that has been replaced. */
+static int join_trust_check(const struct cluster *cluster, const struct node *n, struct err *e)
+{
+	uint8_t digest[SHA256_LEN];
+
+	if (!cluster ||
+	    !n->description.trust.n) /* from an older manager, which prevents rotation */
+		return 0;
+	if (cluster->rotation && n->description.feature_level < FEATURE_KEY_ROTATION)
+		return err_set(
+			e, -EINVAL,
+			"this node runs a version of Shoal that cannot follow the root rotation "
+			"in progress: upgrade it, or join once the rotation is complete");
+	trust_digest(cluster, digest);
+	if (trust_is(&n->description.trust, digest))
+		return 0;
+	return err_set(e, -ESTALE,
+		       "the swarm's root certificate changed during the join: try again");
+}
+
 int control_node_join(struct control *c, const struct control_request *r, struct err *e)
 {
 	struct node *n;
@@ -225,9 +246,12 @@ int control_node_join(struct control *c, const struct control_request *r, struct
 						    : 0;
 	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)
 		rc = managers_room(c->view, e);
+	if (rc == 0)
+		rc = join_trust_check(store_cluster(c->view), r->new_node, e);
 	if (rc < 0)
 		return rc;
 	n = table_dup(&node_table, r->new_node);
+	node_trust_forget(n); /* until the node reports that it has stored its certificate */
 	n->o.kind = KIND_NODE;
 	n->o.refs = 1;
 	n->o.created = n->o.updated = c->now_ns;

@@ -20,6 +20,7 @@ struct controller *(*const controller_makers[CONTROLLER_COUNT])(void) = {
 	[CONTROLLER_REMOVED] = controller_removed_new,
 	[CONTROLLER_SUPERSEDED] = controller_superseded_new,
 	[CONTROLLER_KEYS] = controller_keys_new,
+	[CONTROLLER_ROOT_ROTATION] = controller_root_rotation_new,
 	[CONTROLLER_DEPENDS] = controller_depends_new,
 	[CONTROLLER_ALLOCATOR] = controller_allocator_new,
 	[CONTROLLER_SCHEDULER] = controller_scheduler_new,

@@ -15,9 +15,9 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
+#include "model/swarm/secret.h"
 
 #define CONTROLLER_IDLE INT64_MAX
-#include "model/swarm/secret.h"
 
 struct measures;
 
@@ -125,6 +125,7 @@ struct controller *controller_removed_new(void);
 struct controller *controller_superseded_new(void);
 struct controller *controller_enforcer_new(void);
 struct controller *controller_keys_new(void);
+struct controller *controller_root_rotation_new(void);
 struct controller *controller_allocator_new(void);
 struct controller *controller_sticky_new(void);
 struct controller *controller_scheduler_new(void);
@@ -144,6 +145,7 @@ enum controller_index {
 	CONTROLLER_REMOVED,
 	CONTROLLER_SUPERSEDED,
 	CONTROLLER_KEYS,
+	CONTROLLER_ROOT_ROTATION,
 	CONTROLLER_DEPENDS,
 	CONTROLLER_ALLOCATOR,
 	CONTROLLER_SCHEDULER,

@@ -33,6 +33,11 @@ const char *manager_self(const struct manager *m)
 	return m->node;
 }
 
+const struct ca_transport *manager_ca_transport(const struct manager *m)
+{
+	return &m->config.external_ca;
+}
+
 struct stream_hub *manager_hub(const struct manager *m)
 {
 	return m->config.hub;

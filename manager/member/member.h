@@ -16,6 +16,26 @@
 struct manager;
 struct services;
 
+/*
+ * Receives the HTTP status and the body of a response, or a negative errno and `e`. Called from the
+ * event loop, and never from within `post`.
+ */
+typedef void (*ca_posted)(void *arg, int status, const struct buf *body, const struct err *e);
+
+/* HTTPS requests to external CAs. The node layer provides them, because it has the node's key. */
+struct ca_transport {
+	void *arg;
+	/*
+	 * Posts `json` with this node's certificate, to a server whose certificate must be issued
+	 * by the PEM `root`. The arguments are copied. Returns a handle that is valid until `done`,
+	 * or NULL with `e`.
+	 */
+	void *(*post)(void *arg, const char *url, const char *root, const char *json,
+		      ca_posted done, void *done_arg, struct err *e);
+	/* Aborts a request and suppresses its `done`. */
+	void (*cancel)(void *handle);
+};
+
 /* The arguments of manager_open() and manager_bootstrap(). */
 struct manager_config {
 	const struct world *world;
@@ -27,6 +47,7 @@ struct manager_config {
 	struct raft_node_options raft;
 	struct rollback_marks
 		*rollback_marks; /* Must outlive the manager. NULL disables rollback detection. */
+	struct ca_transport external_ca; /* may be zero */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns
@@ -109,6 +130,7 @@ enum node_reachability manager_reachability(struct manager *m, const char *node)
 const struct world *manager_world(struct manager *m);
 /* Returns this node's ID. */
 const char *manager_self(const struct manager *m);
+const struct ca_transport *manager_ca_transport(const struct manager *m);
 struct stream_hub *manager_hub(const struct manager *m);
 /* Returns the cluster time. Call only on the leader. */
 int64_t manager_now_ns(struct manager *m);

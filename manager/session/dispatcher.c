@@ -87,8 +87,10 @@ void session_welcome(struct session *s, enum session_frame type)
 	w.leases = w.withdraws = true;
 	w.version = store_version(store);
 	managers_list(store, &w.managers.v, &w.managers.n);
-	if (c)
+	if (c) {
 		table_copy(&generation_table, &w.generation, &c->generation);
+		session_trust_welcome(s, c, &w);
+	}
 	if (n)
 		table_copy(&node_spec_table, &w.spec, &n->spec);
 	if (n && n->spec.role == ROLE_MANAGER)
@@ -283,6 +285,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	}
 	session_heard(s);
 	session_keys_described(s, open.description.tunnel);
+	session_trust_described(s, &open.description.trust);
 	session_seen(s, &open);
 	s->seeks = open.seeks;
 	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
@@ -528,7 +531,10 @@ static void dispatcher_cluster_event(struct dispatcher *d, const struct cluster 
 {
 	struct session *s, *next;
 
-	if (!old || !cur || cluster_heartbeat_ns(old) == cluster_heartbeat_ns(cur))
+	if (!old || !cur)
+		return;
+	dispatcher_trust_event(d, old, cur);
+	if (cluster_heartbeat_ns(old) == cluster_heartbeat_ns(cur))
 		return;
 	HASH_ITER (hh, d->sessions, s, next) {
 		s->last_beat_ms = dispatcher_now_ms(d);
@@ -642,6 +648,8 @@ static void dispatcher_check_fire(struct world_timer *t)
 		d->last_digest_ms = now;
 		netmap_tidy(d->netmap);
 	}
+	if (rc == 0)
+		dispatcher_trust_check(d, now);
 	dispatcher_hosts_look(d);
 	loads_send(d);
 	world_timer_start(manager_world(d->manager), t, CHECK_MS);

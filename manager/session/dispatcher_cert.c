@@ -1,5 +1,5 @@
 /*
- * Renews a node's certificate when it is about to expire or the node's role has changed.
+ * Renews a node's certificate when it is about to expire, or its role or the root has changed.
  *
  * The request is committed first, along with a new manager's Raft ID and address, so that a
  * certificate never grants more than the store does.
@@ -11,54 +11,97 @@
 #include "base/mem.h"
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher_impl.h"
+#include "model/swarm/trust.h"
 
-static void cert_refuse(struct session *s, int status, const char *why)
+static const struct cluster *session_cluster(const struct session *s)
 {
-	struct session_cert answer = {.status = status, .message = (char *)(uintptr_t)why};
-
-	log_warn("cannot renew the certificate of node %s: %s", s->node, why);
-	session_send(s, SESSION_CERT, &session_cert_table, &answer);
+	return store_cluster(manager_store(s->dispatcher->manager));
 }
 
-static int session_cert_make(struct session *s, struct session_cert *ret, struct err *e)
+/* Once the request is `committed`, the roots here are current, so the node gets at least those. */
+static void cert_refuse(struct session *s, bool committed, const struct err *why)
 {
-	struct manager *m = s->dispatcher->manager;
-	const struct node *n = store_node(manager_store(m), s->node);
-	enum cert_role role = CERT_ROLE_WORKER;
+	auto_free char *roots = committed ? trust_roots(session_cluster(s)) : NULL;
+	struct session_cert answer = {
+		.status = why->code, .message = (char *)(uintptr_t)err_text(why), .roots = roots};
 
+	log_warn("cannot renew the certificate of node %s: %s", s->node, err_text(why));
+	session_send(s, SESSION_CERT, &session_cert_table, &answer);
+	str_set(&s->cert_csr, NULL);
+}
+
+static int session_node(const struct session *s, const struct node **ret, struct err *e)
+{
+	const struct node *n = store_node(manager_store(s->dispatcher->manager), s->node);
+
+	*ret = n;
 	if (!n)
 		return err_set(e, -ENOENT, "node %s is not in the swarm", s->node);
 	if (n->spec.role == ROLE_MANAGER && !n->manager)
 		return err_set(e, -EAGAIN, "node %s was promoted to manager in the meantime",
 			       s->node);
+	return 0;
+}
+
+static void cert_send(struct session *s, const struct node *n, const char *chain)
+{
+	struct session_cert cert = {.cert = xstrdup(chain),
+				    .roots = trust_roots(session_cluster(s))};
+
 	if (n->spec.role == ROLE_MANAGER) {
-		role = CERT_ROLE_MANAGER;
-		ret->raft_id = n->manager->raft_id;
-		str_set(&ret->addr, n->manager->addr);
+		cert.raft_id = n->manager->raft_id;
+		cert.addr = xstrdup(n->manager->addr);
 	}
-	return certify(m, s->cert_csr, s->node, role, &ret->cert, e);
+	session_send(s, SESSION_CERT, &session_cert_table, &cert);
+	table_done(&session_cert_table, &cert);
+	str_set(&s->cert_csr, NULL);
+}
+
+static void cert_issue_begin(struct session *s);
+
+static void cert_issued(void *arg, const struct cluster *cluster, const char *chain,
+			const struct err *e)
+{
+	struct session *s = arg;
+	const struct node *n;
+
+	s->issuing = NULL;
+	if (session_node(s, &n, NULL) < 0 || n->spec.role != s->cert_role ||
+	    !trust_same(cluster, session_cluster(s)))
+		cert_issue_begin(s); /* the state has changed meanwhile */
+	else if (chain)
+		cert_send(s, n, chain);
+	else
+		cert_refuse(s, true, e);
+}
+
+static void cert_issue_begin(struct session *s)
+{
+	struct issue_request r = {
+		.csr = s->cert_csr, .node = s->node, .done = cert_issued, .arg = s};
+	struct err e = ERR_INIT;
+	const struct node *n;
+
+	if (session_node(s, &n, &e) < 0) {
+		cert_refuse(s, false, &e);
+		return;
+	}
+	s->cert_role = n->spec.role;
+	r.role = n->spec.role == ROLE_MANAGER ? CERT_ROLE_MANAGER : CERT_ROLE_WORKER;
+	s->issuing = certify(s->dispatcher->manager, r);
 }
 
 static void cert_stored(void *arg, int status, const struct control_answer *answer,
 			const struct err *e)
 {
 	struct session *s = arg;
-	struct session_cert cert = {0};
-	struct err why = ERR_INIT;
-	int rc = status;
 
 	(void)answer;
 	s->cert_call = NULL;
-	if (rc == 0)
-		rc = session_cert_make(s, &cert, &why);
+	if (status == 0)
+		cert_issue_begin(s);
 	else
-		why = *e;
-	if (rc == 0)
-		session_send(s, SESSION_CERT, &session_cert_table, &cert);
-	else
-		cert_refuse(s, rc, err_text(&why));
-	table_done(&session_cert_table, &cert);
-	str_set(&s->cert_csr, NULL);
+		cert_refuse(s, false, e);
 }
 
 static int session_cert_check(const struct session_cert_request *r, struct err *e)
@@ -83,7 +126,7 @@ void session_cert_requested(struct session *s, const struct session_cert_request
 	if (s->cert_csr)
 		return;
 	if (rc < 0) {
-		cert_refuse(s, rc, err_text(&e));
+		cert_refuse(s, false, &e);
 		return;
 	}
 	if (request.held_key.n == 0) /* older agents omit it; use the session's key */
@@ -102,5 +145,6 @@ void session_cert_requested(struct session *s, const struct session_cert_request
 void session_cert_clear(struct session *s)
 {
 	manager_cancel(TAKE_PTR(s->cert_call));
+	issue_cancel(TAKE_PTR(s->issuing));
 	str_set(&s->cert_csr, NULL);
 }

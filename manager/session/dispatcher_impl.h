@@ -44,6 +44,17 @@ struct session_traces {
 	unsigned notes[2]; /* queries and responses in the window ending at `until_ms` */
 };
 
+/* Private to dispatcher_trust.c. */
+struct session_trust {
+	bool known;              /* the agent has reported `has` */
+	uint8_t has[SHA256_LEN]; /* its trust digest */
+	uint64_t asked_ms;       /* when it was asked to renew; 0 if it was not */
+};
+struct dispatcher_trust {
+	uint8_t wanted[SHA256_LEN]; /* the swarm's trust digest at the last check */
+	uint64_t warn_ms;           /* when to log next which nodes block a rotation */
+};
+
 struct session {
 	struct dispatcher *dispatcher;
 	struct stream *stream;
@@ -74,6 +85,9 @@ struct session {
 	struct manager_call *seen_call;
 	char *cert_csr; /* the certificate request in progress */
 	struct manager_call *cert_call;
+	struct issuing *issuing;
+	enum node_role cert_role; /* of the certificate that is being issued */
+	struct session_trust trust;
 	struct session_leases leases;
 	struct session_traces traces;
 	bool left; /* it is leaving the swarm, so further messages are ignored */
@@ -99,6 +113,7 @@ struct dispatcher {
 	uint64_t untouched_from_ms; /* since when there has been no leader; 0 if there is one */
 	uint64_t last_digest_ms;
 	struct stall_watch stall;
+	struct dispatcher_trust trust;
 	uint64_t last_serial;
 	struct hosts *hosts;    /* hosts being probed (dispatcher_hosts.c) */
 	unsigned looks;         /* number of host checks so far */
@@ -114,6 +129,13 @@ void session_send(struct session *s, enum session_frame type, const struct table
 /* Handles a request for a new certificate (dispatcher_cert.c). */
 void session_cert_requested(struct session *s, const struct session_cert_request *r);
 void session_cert_clear(struct session *s);
+/* Renewals after a change of the swarm's roots (dispatcher_trust.c). */
+void session_trust_described(struct session *s, const struct bytes *digest);
+void session_trust_welcome(const struct session *s, const struct cluster *c,
+			   struct session_welcome *ret);
+void dispatcher_trust_check(struct dispatcher *d, uint64_t now);
+void dispatcher_trust_event(struct dispatcher *d, const struct cluster *old,
+			    const struct cluster *cur);
 /* Handles an agent's confirmation that it has applied a table (dispatcher_applied.c). */
 void session_applied(struct session *s, const struct frame_view *f);
 void dispatcher_draining_init(struct dispatcher *d);

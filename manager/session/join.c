@@ -12,13 +12,21 @@
 #include "manager/rules/node_cert.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "model/swarm/trust.h"
 
-#define JOINS_MAX 256 /* concurrent join requests */
+#define JOINS_MAX 256     /* concurrent join requests */
+#define RETRY_MS 1000     /* after an external CA failed, or the root changed during the join */
+#define RETRY_FOR_MS 4000 /* no attempt starts later than this after the first */
 
 struct join {
 	struct join_service *service; /* NULL once the service has been freed */
 	struct stream *stream;        /* NULL once closed */
 	struct manager_call *call;
+	struct issuing *issuing;
+	struct world_timer retry;
+	uint64_t began_ms;
+	struct join_request request;
+	enum node_availability availability;
 	struct join_answer answer;
 	struct join *prev, *next;
 	bool asked;
@@ -43,6 +51,7 @@ static void join_release(struct join *j)
 			j->next->prev = j->prev;
 		j->service->count--;
 	}
+	table_done(&join_request_table, &j->request);
 	table_done(&join_answer_table, &j->answer);
 	free(j);
 }
@@ -79,6 +88,23 @@ void managers_list(const struct store *s, struct session_manager **ret_v, size_t
 	*ret_n = list.n;
 }
 
+static void join_refuse(struct join *j, const struct err *e)
+{
+	log_warn("rejected a join request from %s: %s", stream_peer(j->stream)->address,
+		 err_text(e));
+	join_reply(j, e->code, err_text(e));
+}
+
+static bool join_retry(struct join *j)
+{
+	const struct world *world = manager_world(j->service->manager);
+
+	if (!j->stream || world_mono_ms(world) + RETRY_MS > j->began_ms + RETRY_FOR_MS)
+		return false;
+	world_timer_start(world, &j->retry, RETRY_MS);
+	return true;
+}
+
 static void join_stored(void *arg, int status, const struct control_answer *answer,
 			const struct err *e)
 {
@@ -86,6 +112,8 @@ static void join_stored(void *arg, int status, const struct control_answer *answ
 
 	(void)answer;
 	j->call = NULL;
+	if (status == -ESTALE && join_retry(j))
+		return;
 	if (status == 0) {
 		log_info("node %s has joined the swarm as a %s", j->answer.node,
 			 j->answer.role == ROLE_MANAGER ? "manager" : "worker");
@@ -98,30 +126,19 @@ static void join_stored(void *arg, int status, const struct control_answer *answ
 	join_release(j);
 }
 
-/* Issues the certificate and fills in the answer. */
-static int certificate_issue(struct join *j, const struct cluster *cluster,
-			     const struct join_request *r, enum cert_role role, struct err *e)
-{
-	int rc = certify(j->service->manager, r->csr, j->answer.node, role, &j->answer.cert, e);
-
-	if (rc < 0)
-		return rc;
-	str_set(&j->answer.roots, cluster->root_cert);
-	str_set(&j->answer.cluster, cluster->o.id);
-	return 0;
-}
-
-static struct node *node_make(struct join *j, const struct join_request *r,
-			      enum node_availability availability)
+static struct node *node_make(struct join *j, const struct cluster *cluster)
 {
 	const struct world *world = manager_world(j->service->manager);
 	struct node *n = object_new(KIND_NODE, j->answer.node, world_wall_ns(world));
+	const struct join_request *r = &j->request;
 
 	n->spec.role = (enum node_role)j->answer.role;
-	n->spec.availability = availability;
+	n->spec.availability = j->availability;
 	n->status.state = NODE_UNKNOWN;
 	n->description.hostname = xstrdup(r->hostname);
 	n->description.feature_level = r->feature_level;
+	n->description.trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
+	trust_digest(cluster, n->description.trust.p);
 	node_cert_next(n, r->csr, &(struct bytes){0});
 	if (n->spec.role == ROLE_WORKER)
 		return n;
@@ -133,12 +150,32 @@ static struct node *node_make(struct join *j, const struct join_request *r,
 	return n;
 }
 
-static int join_judge(struct join *j, const struct join_request *r, struct err *e)
+static void join_issued(void *arg, const struct cluster *cluster, const char *chain,
+			const struct err *e)
+{
+	struct control_request request = {.op = CONTROL_NODE_JOIN};
+	struct join *j = arg;
+
+	j->issuing = NULL;
+	if (!chain) {
+		if (e->code != -EAGAIN || !join_retry(j))
+			join_refuse(j, e);
+		return;
+	}
+	j->answer.cert = xstrdup(chain);
+	j->answer.roots = trust_roots(cluster);
+	j->answer.cluster = xstrdup(cluster->o.id);
+	request.new_node = node_make(j, cluster);
+	j->call = manager_control(j->service->manager, &request, join_stored, j);
+	object_free(&request.new_node->o);
+}
+
+/* Checks the request, and starts issuing its certificate. */
+static int join_judge(struct join *j, struct err *e)
 {
 	struct manager *m = j->service->manager;
 	const struct cluster *cluster = store_cluster(manager_store(m));
-	struct control_request request = {.op = CONTROL_NODE_JOIN};
-	enum node_availability availability;
+	const struct join_request *r = &j->request;
 	char id[ID_CLUSTER_LEN + 1];
 	enum cert_role role;
 	uint8_t bytes[16];
@@ -151,41 +188,48 @@ static int join_judge(struct join *j, const struct join_request *r, struct err *
 	rc = ca_join_role(r->token, cluster->tokens.worker, cluster->tokens.manager, &role, e);
 	if (rc < 0)
 		return rc;
-	rc = node_availability_parse(r->availability, &availability, e);
+	rc = node_availability_parse(r->availability, &j->availability, e);
 	if (rc < 0)
 		return rc;
 	world_random(manager_world(m), bytes, sizeof bytes);
 	id_base36(bytes, sizeof bytes, id, ID_CLUSTER_LEN);
+	table_done(&join_answer_table, &j->answer); /* of an earlier attempt */
 	j->answer.node = xstrdup(id);
 	j->answer.role = role == CERT_ROLE_MANAGER ? ROLE_MANAGER : ROLE_WORKER;
-	rc = certificate_issue(j, cluster, r, role, e);
-	if (rc < 0)
-		return rc;
-	request.new_node = node_make(j, r, availability);
-	j->call = manager_control(m, &request, join_stored, j);
-	object_free(&request.new_node->o);
+	j->issuing = certify(
+		m, (struct issue_request){
+			   .csr = r->csr, .node = id, .role = role, .done = join_issued, .arg = j});
 	return 0;
+}
+
+static void join_attempt(struct world_timer *t)
+{
+	struct join *j = container_of(t, struct join, retry);
+	struct err e = ERR_INIT;
+
+	if (join_judge(j, &e) < 0)
+		join_refuse(j, &e);
+}
+
+static void join_attempt_stop(struct join *j)
+{
+	issue_cancel(TAKE_PTR(j->issuing));
+	world_timer_stop(manager_world(j->service->manager), &j->retry);
 }
 
 static void join_service_recv(struct stream *s, const struct frame_view *f, void *data)
 {
-	struct join_request r = {0};
 	struct join *j = data;
-	struct err e = ERR_INIT;
-	int rc;
 
 	if (!j->service || j->asked || f->type != JOIN_REQUEST ||
-	    tlv_read(&join_request_table, f->payload, f->len, &r, NULL) < 0) {
+	    tlv_read(&join_request_table, f->payload, f->len, &j->request, NULL) < 0) {
 		stream_close(s, -EPROTO, "malformed join request");
 		return;
 	}
 	j->asked = true;
-	rc = join_judge(j, &r, &e);
-	if (rc < 0) {
-		log_warn("rejected a join request from %s: %s", stream_peer(s)->address, e.msg);
-		join_reply(j, rc, e.msg);
-	}
-	table_done(&join_request_table, &r);
+	j->began_ms = world_mono_ms(manager_world(j->service->manager));
+	j->retry.fire = join_attempt;
+	join_attempt(&j->retry);
 }
 
 static void join_service_closed(struct stream *s, const struct err *why, void *data)
@@ -195,6 +239,8 @@ static void join_service_closed(struct stream *s, const struct err *why, void *d
 	(void)s;
 	(void)why;
 	j->stream = NULL;
+	if (j->service)
+		join_attempt_stop(j);
 	join_release(j); /* kept until a pending request to the leader completes */
 }
 
@@ -232,6 +278,7 @@ void join_service_free(struct join_service *service)
 
 	for (j = service->joins; j; j = next) {
 		next = j->next;
+		join_attempt_stop(j);
 		j->service = NULL;
 		if (j->call)
 			manager_cancel(TAKE_PTR(j->call));

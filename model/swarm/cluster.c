@@ -4,9 +4,12 @@
 #include "model/swarm/cluster.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/limits/service.h"
+#include "base/mem.h"
+#include "model/swarm/external_ca.h"
 #include "model/swarm/task_defaults.h"
 
 #define CERT_EXPIRY_MIN (3600LL * 1000000000LL)
@@ -133,6 +136,46 @@ static const struct field cluster_fields[] = {
 #undef T
 TABLE_DEFINE(cluster, cluster_fields, TABLE_REST(cluster));
 
+bool ca_settings_want_root(const struct ca_settings *s)
+{
+	return str_is_set(s->signing_cert) || str_is_set(s->signing_key);
+}
+
+void ca_settings_forget_root(struct ca_settings *s)
+{
+	str_set(&s->signing_cert, NULL);
+	if (s->signing_key)
+		mem_burn(s->signing_key, strlen(s->signing_key));
+	s->signing_key = NULL;
+}
+
+void ca_settings_merge(const struct ca_settings *old, const struct ca_settings *request,
+		       struct ca_settings *ret)
+{
+	auto_external_cas cas = {0};
+
+	table_copy(&ca_settings_table, ret, request);
+	table_fill(&ca_settings_table, ret, old);
+	if (!request->external && !request->node_cert_expiry)
+		return;
+	if (external_cas_read(request->external, &cas, NULL) < 0)
+		return; /* reported by cluster_spec_check() */
+	free(ret->external);
+	ret->external = external_cas_write(&cas);
+}
+
+bool ca_settings_change_ca(const struct ca_settings *old, const struct ca_settings *request)
+{
+	struct ca_settings merged = {0};
+	bool changes;
+
+	ca_settings_merge(old, request, &merged);
+	changes = ca_settings_want_root(request) || merged.force_rotate != old->force_rotate ||
+		  strcmp(str_or_empty(merged.external), str_or_empty(old->external)) != 0;
+	table_done(&ca_settings_table, &merged);
+	return changes;
+}
+
 /*
  * The ticks are only stored, because managers take their Raft timing from daemon flags. Values that
  * could never work in Raft are still rejected.
@@ -157,12 +200,12 @@ static int ticks_check(const struct raft_settings *raft, struct err *e)
 
 int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 {
+	auto_external_cas cas = {0};
+
 	if (s->encryption.auto_lock)
 		return err_set(e, -ENOSYS, "EncryptionConfig.AutoLockManagers is not implemented");
-	if (s->ca.external)
-		return err_set(e, -ENOSYS, "CAConfig.ExternalCAs is not implemented");
-	if (s->ca.signing_cert || s->ca.signing_key)
-		return err_set(e, -ENOSYS, "rotating the root certificate is not implemented");
+	if (external_cas_read(s->ca.external, &cas, e) < 0)
+		return -EINVAL;
 	if (s->ca.node_cert_expiry != 0 && s->ca.node_cert_expiry < CERT_EXPIRY_MIN)
 		return err_set(e, -EINVAL, "the minimum certificate expiry is 1h0m0s");
 	if (s->dispatcher.heartbeat_period != 0 && s->dispatcher.heartbeat_period < HEARTBEAT_MIN)

@@ -30,6 +30,20 @@ struct ca_settings {
 };
 extern const struct table ca_settings_table;
 
+/* Returns true if a request names the root that it wants. */
+bool ca_settings_want_root(const struct ca_settings *s);
+/* Wipes that root and its key, which are never stored in the spec. */
+void ca_settings_forget_root(struct ca_settings *s);
+/*
+ * Combines the stored settings with those of a request into the zeroed `ret`. Omitted fields keep
+ * their values. Go clients cannot send an empty ExternalCAs, so as in Docker, a request that has
+ * NodeCertExpiry removes the external CAs that it does not list.
+ */
+void ca_settings_merge(const struct ca_settings *old, const struct ca_settings *request,
+		       struct ca_settings *ret);
+/* Returns true if `request` needs a struct ca_change. */
+bool ca_settings_change_ca(const struct ca_settings *old, const struct ca_settings *request);
+
 struct orchestration_settings {
 	int64_t *task_history; /* finished tasks kept per slot; default 5, negative for all */
 	struct table_rest *rest;
@@ -118,8 +132,8 @@ extern const struct table removed_node_table;
 struct cluster {
 	struct object o;
 	struct cluster_spec spec;
-	char *root_cert;       /* PEM */
-	struct bytes root_key; /* PEM; empty if only an external CA has it */
+	char *root_cert;                /* PEM */
+	struct bytes root_key;          /* PEM; empty if only an external CA has it */
 	struct root_rotation *rotation; /* NULL unless the root is being rotated */
 	struct join_tokens tokens;
 	MAP_OF(struct blocked_node) blocked; /* by node ID; see also struct removed_node */

@@ -55,9 +55,24 @@ void trust_digest_of(const char *roots, const char *chain, uint8_t ret[SHA256_LE
 	digest_compute(roots, pem_rest(chain), ret);
 }
 
+bool trust_same(const struct cluster *a, const struct cluster *b)
+{
+	uint8_t digests[2][SHA256_LEN];
+
+	trust_digest(a, digests[0]);
+	trust_digest(b, digests[1]);
+	return memcmp(digests[0], digests[1], SHA256_LEN) == 0;
+}
+
 bool trust_is(const struct bytes *reported, const uint8_t digest[SHA256_LEN])
 {
 	return reported->n == SHA256_LEN && memcmp(reported->p, digest, SHA256_LEN) == 0;
+}
+
+void node_trust_forget(struct node *n)
+{
+	free(n->description.trust.p);
+	n->description.trust = (struct bytes){0};
 }
 
 /* ---- TLSInfo ---- */
@@ -83,7 +98,8 @@ void trust_describe(const struct cluster *c, struct tls_info *ret)
 	issuer_describe(issuer, ret);
 }
 
-/* Prefers the root to its cross-signed copy, whose subject an external CA may encode differently. */
+/* Prefers the root to its cross-signed copy, whose subject an external CA may encode differently.
+ */
 static const struct cert *issuer_find(const struct certs *roots, const struct certs *chain)
 {
 	const struct certs leaf = {chain->v, 1};

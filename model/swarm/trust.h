@@ -22,8 +22,13 @@ char *trust_roots(const struct cluster *c);
 void trust_digest(const struct cluster *c, uint8_t ret[SHA256_LEN]);
 /* Computes the trust digest of a node from its PEM roots and its PEM chain. */
 void trust_digest_of(const char *roots, const char *chain, uint8_t ret[SHA256_LEN]);
+/* Returns true if two versions of the cluster object have the same trust digest. */
+bool trust_same(const struct cluster *a, const struct cluster *b);
 /* Returns true if `reported` is this digest. */
 bool trust_is(const struct bytes *reported, const uint8_t digest[SHA256_LEN]);
+
+/* Forgets what the node has reported, so that a rotation waits for its next report. */
+void node_trust_forget(struct node *n);
 
 /* Fill in the zeroed TLSInfo of the swarm, or of a node with these PEM roots and this PEM chain. */
 void trust_describe(const struct cluster *c, struct tls_info *ret);
@@ -37,7 +42,7 @@ void trust_externals(const struct cluster *c, const char *root, struct external_
 void trust_externals_drop(struct cluster *c, const char *root);
 
 /*
- * Makes the next root the swarm's root, and replaces both join tokens, which name the root. `random`
- * provides their secrets. Returns 0, or -EINVAL if the next root is unreadable.
+ * Makes the next root the swarm's root, and replaces both join tokens, which name the root.
+ * `random` provides their secrets. Returns 0, or -EINVAL if the next root is unreadable.
  */
 int trust_switch(struct cluster *c, const uint8_t random[SHA256_LEN], struct err *e);

@@ -74,6 +74,15 @@ const struct cert *tls_identity_cert(const struct tls_identity *id)
 	return id->chain.v[0];
 }
 
+bool tls_identity_trusts(const struct tls_identity *id, const struct cert *root)
+{
+	for (size_t i = 0; i < id->roots.n; i++)
+		if (memcmp(cert_info(id->roots.v[i])->sha256, cert_info(root)->sha256,
+			   SHA256_LEN) == 0)
+			return true;
+	return false;
+}
+
 int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *expect_node,
 	     const uint8_t *root_sha256, int64_t now_ns)
 {
@@ -155,20 +164,25 @@ static struct cert *root_pinned(const struct tls *t, const struct certs *given)
 
 static int chain_check(struct tls *t, const struct certs *given)
 {
-	struct certs pinned = {.n = 1};
-	struct cert *root = t->pinned ? root_pinned(t, given) : t->id->roots.v[0];
-	int rc;
+	struct cert *pinned = t->pinned ? root_pinned(t, given) : NULL;
+	const struct certs roots = t->pinned ? (struct certs){&pinned, 1} : t->id->roots;
 
-	if (!root)
+	if (!roots.v[0])
 		return err_set(&t->why, -EKEYREJECTED,
 			       "the remote manager's root certificate does not match the join "
 			       "token: check the address and the token");
-	pinned.v = &root;
-	rc = certs_verify(given, t->pinned ? &pinned : &t->id->roots,
-			  cert_info(given->v[0])->not_before_ns, &t->why);
-	if (rc == 0)
-		t->peer_root = cert_ref(root);
-	return rc;
+	/* OpenSSL prefers the shortest chain, so try the leaf alone first. */
+	for (size_t n = 1; n <= given->n; n++) {
+		for (size_t i = 0; i < roots.n; i++) {
+			if (certs_verify(&(struct certs){given->v, n},
+					 &(struct certs){&roots.v[i], 1},
+					 cert_info(given->v[0])->not_before_ns, NULL) < 0)
+				continue;
+			t->peer_root = cert_ref(roots.v[i]);
+			return 0;
+		}
+	}
+	return err_set(&t->why, -EKEYREJECTED, "the certificate does not belong to this cluster");
 }
 
 static int time_check(struct tls *t)

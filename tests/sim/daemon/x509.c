@@ -1,11 +1,11 @@
 /*
- * Keys and certificates without cryptography, replacing base/crypt/x509.c.
+ * Keys and certificates without cryptography, replacing base/crypt/x509*.c.
  *
  * A certificate is plain text that names its key and its issuer's key. Names, roles, validity
  * periods and issuers are verified as in the product. Nothing in the simulation forges
  * certificates.
  */
-#include "base/crypt/x509.h"
+#include "base/crypt/x509_ca.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -83,6 +83,11 @@ int pkey_read(const char *pem, size_t n, struct pkey **ret, struct err *e)
 	return 0;
 }
 
+int pkey_read_ca(const char *pem, size_t n, struct pkey **ret, struct err *e)
+{
+	return pkey_read(pem, n, ret, e);
+}
+
 int pkey_write(const struct pkey *k, struct buf *ret, struct err *e)
 {
 	if (buf_addf(ret, BEGIN("PRIVATE KEY") "%s" END("PRIVATE KEY"), k->id) < 0)
@@ -113,6 +118,11 @@ int csr_new(const struct pkey *k, struct buf *ret, struct err *e)
 	if (buf_addf(ret, BEGIN("CERTIFICATE REQUEST") "%s" END("CERTIFICATE REQUEST"), k->id) < 0)
 		return err_set(e, -EMSGSIZE, "the request does not fit");
 	return 0;
+}
+
+int csr_new_cross(const struct pkey *k, const struct cert *root, struct buf *ret, struct err *e)
+{
+	return csr_new(k, ret, e);
 }
 
 int csr_read(const char *pem, size_t n, struct csr **ret, struct err *e)
@@ -178,11 +188,32 @@ static struct cert *cert_make(const char *key, const char *issuer, const char *n
 	return c;
 }
 
-int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struct err *e)
+int cert_new_root_named(const struct pkey *k, const char *name, int64_t now_ns, struct cert **ret,
+			struct err *e)
 {
 	int64_t from = now_ns - CERT_BACKDATE_NS;
 
-	*ret = cert_make(k->id, k->id, "swarm-ca", CERT_ROLE_NONE, "", from, from + CERT_ROOT_NS);
+	*ret = cert_make(k->id, k->id, name, CERT_ROLE_NONE, "", from, from + CERT_ROOT_NS);
+	return 0;
+}
+
+int cert_new_root(const struct pkey *k, int64_t now_ns, struct cert **ret, struct err *e)
+{
+	return cert_new_root_named(k, "swarm-ca", now_ns, ret, e);
+}
+
+int cert_root_check(const struct cert *c, struct err *e)
+{
+	return strcmp(c->key, c->issuer) == 0 ? 0 : err_set(e, -EINVAL, "it is not self-signed");
+}
+
+/* The start is moved at random, in place of the serial number that makes a real one unique. */
+int cert_cross_sign(const struct pkey *issuer_key, const struct cert *issuer,
+		    const struct cert *root, struct cert **ret, struct err *e)
+{
+	*ret = cert_make(root->key, issuer_key->id, root->info.common_name, CERT_ROLE_NONE, "",
+			 root->info.not_before_ns - (int64_t)(random_u64() % 1000000) * NS_PER_SEC,
+			 root->info.not_after_ns);
 	return 0;
 }
 
@@ -343,9 +374,21 @@ int cert_timely(const struct cert_info *info, int64_t at_ns, struct err *e)
 	return 0;
 }
 
+/* A chain has at most one intermediate, the cross-signed root. */
+int certs_verify_node(const struct certs *chain, const struct certs *roots, struct err *e)
+{
+	const struct cert *cross =
+		chain->n > 1 ? issuer_of(chain->v[0], &(struct certs){chain->v + 1, chain->n - 1})
+			     : NULL;
+
+	if (chain->n && (issuer_of(chain->v[0], roots) || (cross && issuer_of(cross, roots))))
+		return 0;
+	return err_set(e, -EKEYREJECTED, "the certificate does not belong to this cluster");
+}
+
 int certs_verify(const struct certs *chain, const struct certs *roots, int64_t at_ns, struct err *e)
 {
-	if (!chain->n || !issuer_of(chain->v[0], roots))
-		return err_set(e, -EKEYREJECTED, "the certificate does not belong to this cluster");
-	return cert_timely(&chain->v[0]->info, at_ns, e);
+	int rc = certs_verify_node(chain, roots, e);
+
+	return rc < 0 ? rc : cert_timely(&chain->v[0]->info, at_ns, e);
 }

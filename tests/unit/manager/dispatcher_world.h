@@ -159,15 +159,13 @@ void managers_list(const struct store *s, struct session_manager **ret_v, size_t
 	*ret_n = 0;
 }
 
-int certify(struct manager *m, const char *csr, const char *node, enum cert_role role, char **ret,
-	    struct err *e)
+struct issuing *certify(struct manager *m, struct issue_request r)
 {
-	(void)m;
-	(void)csr;
-	(void)node;
-	(void)role;
-	(void)ret;
-	return err_set(e, -ENOSYS, "no certificates here");
+	return NULL; /* never completes */
+}
+
+void issue_cancel(struct issuing *i)
+{
 }
 
 uint64_t certify_raft_id(const struct world *world)

@@ -1,0 +1,120 @@
+/*
+ * Asks nodes to renew their certificates when the swarm's roots change (model/swarm/trust.h).
+ *
+ * The digest in a welcome message is only a hint, because this manager may lag. The node takes its
+ * new roots from the response to its certificate request, which the leader commits first.
+ */
+#include <string.h>
+
+#include "base/limits/ca.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "manager/session/dispatcher_impl.h"
+#include "model/swarm/trust.h"
+
+#define RENEWAL_MS 5000       /* after this, a slow renewal no longer holds up others */
+#define BLOCKED_WARN_MS 10000 /* until the leader logs which nodes a rotation waits for */
+#define BLOCKED_WARN_AGAIN_MS 300000
+#define BLOCKED_NAMES 10
+
+void session_trust_described(struct session *s, const struct bytes *digest)
+{
+	s->trust.known = digest->n == SHA256_LEN;
+	if (s->trust.known)
+		memcpy(s->trust.has, digest->p, SHA256_LEN);
+}
+
+void session_trust_welcome(const struct session *s, const struct cluster *c,
+			   struct session_welcome *ret)
+{
+	ret->external_ca = c->spec.ca.external != NULL;
+	if (!s->trust.asked_ms)
+		return;
+	ret->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
+	trust_digest(c, ret->trust.p);
+}
+
+static bool is_outdated(const struct dispatcher *d, const struct session *s)
+{
+	return s->opened && s->trust.known &&
+	       memcmp(s->trust.has, d->trust.wanted, SHA256_LEN) != 0;
+}
+
+/* Managers do not wait their turn: an old root is trusted until they have dropped it. */
+static void renewals_request(struct dispatcher *d, uint64_t now, bool changed)
+{
+	unsigned running = 0;
+
+	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		if (changed || !is_outdated(d, s))
+			s->trust.asked_ms = 0;
+		running += s->trust.asked_ms && now - s->trust.asked_ms < RENEWAL_MS;
+	}
+	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		if (s->trust.asked_ms || !is_outdated(d, s) ||
+		    (running >= LIMIT_RENEWALS &&
+		     stream_peer(s->stream)->role != CERT_ROLE_MANAGER))
+			continue;
+		running++;
+		s->trust.asked_ms = MAX_OF(now, (uint64_t)1);
+		s->welcome_due = true;
+		session_queue(s);
+	}
+}
+
+static void blocked_warn(struct dispatcher *d)
+{
+	auto_buf names = BUF_INIT(4096);
+	const struct node *n;
+	struct store_walk w;
+	size_t count = 0;
+
+	for (store_walk_kind(&w, manager_store(d->manager), KIND_NODE); (n = store_walk_next(&w));)
+		if (!trust_is(&n->description.trust, d->trust.wanted) && ++count <= BLOCKED_NAMES)
+			(void)buf_addf(&names, "%s%.64s (%s%s)", count > 1 ? ", " : "",
+				       str_or_empty(n->description.hostname), n->o.id,
+				       n->status.state == NODE_READY ? "" : ", down");
+	if (count)
+		log_warn("the root rotation is waiting for %zu node%s: %s%s; start the nodes that "
+			 "are down, or remove them with `node rm`",
+			 count, count > 1 ? "s" : "", buf_text(&names),
+			 count > BLOCKED_NAMES ? ", ..." : "");
+}
+
+void dispatcher_trust_check(struct dispatcher *d, uint64_t now)
+{
+	const struct cluster *c = store_cluster(manager_store(d->manager));
+	uint8_t wanted[SHA256_LEN];
+	bool changed;
+
+	if (!c)
+		return;
+	trust_digest(c, wanted);
+	changed = memcmp(wanted, d->trust.wanted, SHA256_LEN) != 0;
+	memcpy(d->trust.wanted, wanted, SHA256_LEN);
+	renewals_request(d, now, changed);
+	if (changed)
+		d->trust.warn_ms = now + BLOCKED_WARN_MS;
+	if (c->rotation && now >= d->trust.warn_ms && manager_is_leading(d->manager)) {
+		d->trust.warn_ms = now + BLOCKED_WARN_AGAIN_MS;
+		blocked_warn(d);
+	}
+}
+
+void dispatcher_trust_event(struct dispatcher *d, const struct cluster *old,
+			    const struct cluster *cur)
+{
+	if (!old->spec.ca.external != !cur->spec.ca.external) {
+		for (struct session *s = d->sessions; s; s = s->hh.next) {
+			s->welcome_due |= s->opened;
+			if (s->opened)
+				session_queue(s);
+		}
+	}
+	if (!manager_is_leading(d->manager))
+		return;
+	if (strcmp(str_or_empty(old->root_cert), str_or_empty(cur->root_cert)) != 0)
+		log_info("the root rotation is complete, and the join tokens have changed");
+	else if (strcmp(trust_issuer(old), trust_issuer(cur)) != 0)
+		log_info("a root rotation %s", cur->rotation ? "has started" : "was cancelled");
+}
