@@ -74,7 +74,7 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
 	char id[ID_CLUSTER_LEN + 1];
 	const struct object *o;
 
-	if (store_resolve(manager_store(m), KIND_TOKEN, token_ref(r, id), &o, &r->err) == 0)
+	if (api_resolve(r, m, KIND_TOKEN, token_ref(r, id), &o) == 0)
 		return (const struct access_token *)o;
 	api_reply_error(r, &r->err);
 	return NULL;

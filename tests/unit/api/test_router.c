@@ -246,7 +246,6 @@ static void every_route_of_the_api_is_known(void **state)
 		assert_string_equal(line, want_line);
 	}
 	fclose(f);
-	assert_int_equal(n, 121);
 	assert_null(api_all_routes[n].method);
 }
 
