@@ -473,6 +473,14 @@ static bool call_wait_again(struct manager_call *c)
 	return call_wait(c, &nothing, -EHOSTUNREACH, &e) == 0;
 }
 
+/* Checks the caller early for the requests that can change Raft's membership before the write. */
+static int call_authorise(struct manager *m, const struct control_request *r, struct err *e)
+{
+	if (r->op != CONTROL_NODE_UPDATE && r->op != CONTROL_NODE_REMOVE)
+		return 0;
+	return control_caller_check(manager_store(m), r, world_wall_ns(m->config.world), e);
+}
+
 /* Queues the request locally or forwards it. The call may complete before this returns. */
 static int call_route(struct manager_call *c, const struct control_request *r, struct err *e)
 {
@@ -484,7 +492,9 @@ static int call_route(struct manager_call *c, const struct control_request *r, s
 	if (raft_node_is_leader(replica_raft(m->replica))) {
 		if (c->reading)
 			return call_barrier(c, e);
-		rc = call_is_about_me(m, r, e);
+		rc = call_authorise(m, r, e);
+		if (rc == 0)
+			rc = call_is_about_me(m, r, e);
 		if (rc == 0)
 			rc = call_yield(c, r, e);
 		if (rc == 0)
