@@ -128,6 +128,7 @@ static void creation_answered(void *arg, int status, const struct control_answer
 		api_reply_error(c->r, e);
 		return;
 	}
+	c->r->recorded = answer->recorded;
 	/* The token is missing only if this manager lags, or it was revoked at once. */
 	t = (const struct access_token *)store_get(manager_store(c->manager), KIND_TOKEN,
 						   answer->id);
