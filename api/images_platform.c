@@ -6,6 +6,7 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "base/mem.h"
+#include "base/table/json_cost.h"
 #include "base/table/table.h"
 
 struct platform_arg {
@@ -35,7 +36,8 @@ int images_platform(struct api_req *r, char **ret, struct err *e)
 				e, -ENOSYS,
 				"multiple platforms are not supported, because an image name "
 				"refers to one platform's image: specify only one");
-	if (json_read(&platform_arg_table, text, strlen(text), &p, e) < 0)
+	if (json_field_check(text, strlen(text), "the value", e) < 0 ||
+	    json_read(&platform_arg_table, text, strlen(text), &p, e) < 0)
 		return err_wrap(e, "invalid platform");
 	*ret = p.variant && *p.variant ? xasprintf("%s/%s/%s", p.os, p.architecture, p.variant)
 				       : xasprintf("%s/%s", p.os, p.architecture);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/table/json_cost.h"
 #include "base/text/pattern.h"
 
 static bool text_is_true(const char *text)
@@ -160,6 +161,9 @@ int filters_parse(const char *text, const char *const *allowed, struct filters *
 	*ret = f;
 	if (!text || !*text || strcmp(text, "null") == 0)
 		return 0;
+	rc = json_field_check(text, strlen(text), "the parameter filters", e);
+	if (rc < 0)
+		return rc;
 	root = json_loads(text, JSON_REJECT_DUPLICATES, &why);
 	if (!json_is_object(root))
 		rc = err_set(e, -EINVAL, "invalid filter: %s",

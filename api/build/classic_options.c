@@ -10,6 +10,7 @@
 
 #include "api/query.h"
 #include "base/limits/daemon.h"
+#include "base/table/json_cost.h"
 #include "base/text/base64.h"
 #include "model/swarm/service.h"
 
@@ -42,6 +43,8 @@ static int arg_json(const struct http_query *q, const char *name, json_type type
 
 	if (!str_is_set(text) || strcmp(text, "null") == 0)
 		return 0;
+	if (json_field_check(text, strlen(text), "the value", e) < 0)
+		return err_wrap(e, "invalid parameter %s", name);
 	*ret = json_loads(text, 0, NULL);
 	if (!*ret || json_typeof(*ret) != type)
 		return err_set(e, -EINVAL, "invalid parameter %s: it must be a JSON %s", name,

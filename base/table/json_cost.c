@@ -38,3 +38,8 @@ int json_cost_check(const char *text, size_t len, unsigned values_max, const cha
 			       what, values_max);
 	return 0;
 }
+
+int json_field_check(const char *text, size_t len, const char *what, struct err *e)
+{
+	return json_cost_check(text, len, LIMIT_JSON_FIELD_VALUES, what, e);
+}

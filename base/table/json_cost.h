@@ -16,3 +16,5 @@
  */
 int json_cost_check(const char *text, size_t len, unsigned values_max, const char *what,
 		    struct err *e);
+/* Like json_cost_check(), for the smaller JSON in a query parameter, a header or a string. */
+int json_field_check(const char *text, size_t len, const char *what, struct err *e);

@@ -11,6 +11,7 @@
 
 #include "base/limits/build_export.h"
 #include "base/parse.h"
+#include "base/table/json_cost.h"
 #include "base/text/base64.h"
 #include "builder/buildkit/result.h"
 #include "model/buildkit/frontend.h"
@@ -290,9 +291,16 @@ static void import_refs_add(struct build_targets *to, const struct strs *refs)
 			   &(struct strmap){&(struct strmap_entry){(char *)"ref", ref}, 1});
 }
 
+/* Returns NULL if the JSON is invalid, or too costly to parse. */
+static json_t *option_json(const char *text)
+{
+	return json_field_check(text, strlen(text), "", NULL) < 0 ? NULL
+								  : json_loads(text, 0, NULL);
+}
+
 static int imports_parse(const char *text, struct build_targets *to, struct err *e)
 {
-	json_t *list = json_loads(text, 0, NULL);
+	json_t *list = option_json(text);
 	int rc = json_is_array(list) ? 0 : -EINVAL;
 
 	for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
@@ -338,7 +346,7 @@ static int input_config_read(const struct strmap *attrs, const char *name, char 
 
 	if (!text)
 		return 0;
-	metadata = json_loads(text, 0, NULL);
+	metadata = option_json(text);
 	encoded = json_string_value(json_object_get(metadata, BK_IMAGE_CONFIG));
 	*ret = encoded ? base64_decode(encoded, &(size_t){0}) : NULL;
 	valid = json_is_object(metadata) && (!encoded || *ret);

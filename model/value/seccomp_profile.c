@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/table/json_cost.h"
 
 #define T struct seccomp_arg
 static const struct field seccomp_arg_fields[] = {
@@ -90,8 +91,10 @@ static int profile_check(const struct seccomp_profile *p, struct err *e)
 
 int seccomp_profile_read(const char *text, size_t n, struct seccomp_profile *ret, struct err *e)
 {
-	int rc = json_read(&seccomp_profile_table, text, n, ret, e);
+	int rc = json_field_check(text, n, "the profile", e);
 
+	if (rc == 0)
+		rc = json_read(&seccomp_profile_table, text, n, ret, e);
 	if (rc < 0)
 		return err_wrap(e, "Decoding seccomp profile failed");
 	rc = profile_check(ret, e);

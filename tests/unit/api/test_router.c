@@ -1,12 +1,16 @@
 /*
- * Tests of api/router.h on a real server: versions, routes, unimplemented routes and bodies.
+ * Tests of api/router.h on a real server: versions, routes, unimplemented routes, bodies, callers
+ * and outcomes.
  */
 #include "unit/base/http_fixture.h"
 
 #include "api/error.h"
+#include "api/gate.h"
 #include "api/host/ping.h"
-#include "api/router.h"
+#include "api/query.h"
+#include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
+#include "base/limits/token.h"
 
 static struct api_router *router;
 static char seen[256];
@@ -202,6 +206,121 @@ static void json_values_are_limited(void **state)
 	stop();
 }
 
+static void json_nesting_is_limited(void **state)
+{
+	start();
+	for (unsigned over = 0; over < 2; over++) {
+		auto_buf body = BUF_INIT(LIMIT_JSON_BODY), b = BUF_INIT(LIMIT_JSON_BODY);
+		auto_free char *rest = NULL;
+
+		buf_adds(&body, "]]][\"[[[\",[],");
+		for (unsigned depth = 1; depth < LIMIT_JSON_DEPTH + over; depth++)
+			buf_adds(&body, "{\"a\":");
+		rest = xasprintf("Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s",
+				 body.len, body.p);
+		assert_non_null(strstr(ask(&b, "POST /services/create", rest),
+				       over ? "nested more than 64 levels" : "201 Created"));
+	}
+	stop();
+}
+
+static void json_in_a_query_is_limited(void **state)
+{
+	auto_buf text = BUF_INIT(LIMIT_HTTP_TARGET);
+	struct err e = ERR_INIT;
+	struct filters f;
+
+	buf_adds(&text, "{\"label\":[{}");
+	for (unsigned i = 0; i < LIMIT_JSON_FIELD_VALUES; i++)
+		buf_adds(&text, ",{}");
+	buf_adds(&text, "]}");
+	assert_int_equal(filters_parse(text.p, NULL, &f, &e), -EINVAL);
+	assert_non_null(strstr(e.msg, "more than 65536 JSON values"));
+}
+
+#define TOKEN_ID "0123456789abcdefghijklmno"
+#define TOKEN ACCESS_TOKEN_PREFIX TOKEN_ID "-secretsecretsecretsecretsecretsecretsecretsecret00"
+
+static char outcome[1024];
+
+static void outcome_note(void *arg, const struct api_outcome *o)
+{
+	const struct caller *c = &o->req->caller;
+
+	snprintf(outcome, sizeof outcome, "%s|%s|%s|%s|%d|%s", caller_kind_text(c->kind),
+		 str_or_empty(c->node), str_or_empty(c->operation), str_or_empty(o->subject),
+		 o->status, str_or_empty(o->message));
+}
+
+static const char *node_get(void *arg)
+{
+	return "node1";
+}
+
+static void the_observer_sees_every_outcome(void **state)
+{
+	start();
+	api_router_observe(router, outcome_note, NULL);
+	api_router_node(router, node_get, NULL);
+	want("GET /services/web", 204, "");
+	assert_string_equal(outcome, "socket||ServiceInspect|web|204|");
+	want("POST /services/web/update", 409, "");
+	assert_string_equal(outcome,
+			    "socket|node1|ServiceUpdate|web|409|update <out> of \"sequence\"");
+	want("PUT /nothing", 404, "");
+	assert_string_equal(outcome, "socket|node1|||404|page not found");
+	want("GET /services/" TOKEN, 204, "");
+	assert_non_null(strstr(outcome, TOKEN_ID "-xxxx"));
+	assert_null(strstr(outcome, "secret"));
+	stop();
+}
+
+static const char *ask_over(int fd, struct buf *b, const char *line, const char *header)
+{
+	auto_free char *text =
+		xasprintf("%s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n%s\r\n", line, header);
+
+	buf_reset(b);
+	cl_send(fd, text);
+	assert_true(cl_read_until(fd, b, NULL));
+	close(fd);
+	return buf_text(b);
+}
+
+static void tokens_need_tls(void **state)
+{
+	static const char header[] = "Authorization: Bearer " TOKEN "\r\n";
+	auto_buf b = BUF_INIT(1 << 20);
+	struct err e = ERR_INIT;
+	const char *got;
+
+	start();
+	api_router_observe(router, outcome_note, NULL);
+	assert_ok(http_server_listen(F.server, "tcp://127.0.0.1:0", NULL, &e), &e);
+	assert_non_null(strstr(ask_over(cl_open(), &b, "GET /volumes", header), " 204 "));
+	assert_non_null(strstr(ask_over(cl_open_tcp(), &b, "GET /volumes", ""), " 204 "));
+	assert_string_equal(outcome, "tcp||VolumeList||204|");
+	got = ask_over(cl_open_tcp(), &b, "GET /v9.0/nothing", header);
+	assert_non_null(strstr(got, " 401 "));
+	assert_non_null(strstr(got, "WWW-Authenticate: Bearer\r\n"));
+	assert_null(strstr(got, "Api-Version"));
+	assert_non_null(strstr(outcome, "anonymous||||401|API tokens need TLS"));
+	stop();
+}
+
+static void the_role_is_checked_before_the_handler(void **state)
+{
+	struct err e = ERR_INIT;
+
+	start();
+	F.path[strlen(F.path) - 1] = 'r'; /* clients now use the read-only socket */
+	assert_ok(http_server_listen_read_only(F.server, F.path, NULL, &e), &e);
+	want("GET /volumes", 204, "");
+	want("POST /services/create", 403, "ServiceCreate needs the role deploy or admin");
+	want("POST /containers/x/pause", 403, "ContainerPause needs the role admin");
+	stop();
+}
+
 static void errors(void **state)
 {
 	start();
@@ -257,6 +376,11 @@ int main(void)
 		TEST(pings),
 		TEST(bodies),
 		TEST(json_values_are_limited),
+		TEST(json_nesting_is_limited),
+		TEST(json_in_a_query_is_limited),
+		TEST(the_observer_sees_every_outcome),
+		TEST(tokens_need_tls),
+		TEST(the_role_is_checked_before_the_handler),
 		TEST(errors),
 		TEST(every_route_of_the_api_is_known),
 	};

@@ -1,0 +1,26 @@
+/*
+ * Fuzzes what reads a client's text before a real parser does: tokens, and the cost of JSON.
+ */
+#include <assert.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/table/json_cost.h"
+#include "model/swarm/access.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	auto_free char *text = xstrndup((const char *)data, size);
+	size_t len = strlen(text);
+	char id[ID_CLUSTER_LEN + 1];
+	uint8_t hash[SHA256_LEN];
+
+	(void)json_field_check((const char *)data, size, "the input", NULL);
+	if (access_token_parse(text, id, hash) == 0)
+		assert(len == ACCESS_TOKEN_LEN);
+	access_token_redact(text);
+	assert(strlen(text) == len);
+	return 0;
+}
