@@ -11,8 +11,8 @@ DAY_S = 24 * HOUR_S
 class ClockCluster(FaultCluster):
     """The clocks can be moved from the next start of each daemon on."""
 
-    def __init__(self, managers, workers, formed=True):
-        super().__init__(managers, workers, formed=formed)
+    def __init__(self, managers, workers, *flags, formed=True):
+        super().__init__(managers, workers, *flags, formed=formed)
         library = preload(self.preloads, "clock_shim.c")
         for node in self.nodes:
             self.clock(node, 0)
