@@ -105,6 +105,7 @@ static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_
 	room->pools = api_cluster_pools(c);
 	api_cluster_spec(c, &room->spec);
 	api_tls_info(c, &room->tls);
+	room->rotation = c->rotation != NULL;
 	ret->cluster = room;
 }
 
@@ -437,6 +438,8 @@ static void info_reply(void *arg, const struct strs *devices)
 	};
 	defaults_fill(&v, engine_defaults(swarm->engine));
 	swarm_fill(swarm, &v.swarm, &room, &r->err);
+	if (r->role != ACCESS_ADMIN)
+		str_set(&room.spec.ca.external, NULL);
 	for (size_t k = 0; r->minor >= 50 && k < devices->n; k++)
 		*LIST_ADD(&v.devices) = (struct info_device){(char *)"cdi", devices->v[k]};
 	if (access_is_scoped(r->token))
