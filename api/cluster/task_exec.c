@@ -247,20 +247,38 @@ static void exec_detach(struct api_req *r, struct task_exec *x, const struct exe
 
 /* ---- The routes ---- */
 
+/* A token may use only the execs that it created, and only while it could create them again. */
+static bool exec_is_callers(const struct api_req *r, struct manager *m, const struct task_exec *x)
+{
+	const struct task *t;
+
+	if (!x || !r->token || strcmp(str_or_empty(x->token), r->token->o.id) != 0)
+		return false;
+	t = store_task(manager_store(m), x->task);
+	return !t || (access_sees(r->token, manager_store(m), &t->o) &&
+		      access_exec_check(r->token, manager_store(m), t, NULL) == 0);
+}
+
 /*
- * Returns the task exec with this ID. Otherwise prepares `r` for the engine's handlers and returns
- * NULL.
+ * Returns the task exec with this ID. Otherwise returns NULL, after passing the request to `local`,
+ * the handler for this host's containers, or responding with 404. Only admins reach those.
  */
-static struct task_exec *exec_find(struct api_req *r)
+static struct task_exec *exec_find(struct api_req *r, void (*local)(struct api_req *r))
 {
 	struct api_swarm *swarm = r->ctx;
 	struct manager *m = swarm->manager(swarm->arg);
 	struct task_exec *x = m ? task_exec_find(m, r->vars[0]) : NULL;
 
-	if (x)
-		str_set(&r->subject, x->task);
-	else
+	if (r->role != ACCESS_ADMIN && !exec_is_callers(r, m, x)) {
+		api_reply_fail(r, -ENOENT, "No such exec instance: %.64s", r->vars[0]);
+		return NULL;
+	}
+	if (!x) {
 		r->ctx = swarm->engine;
+		local(r);
+		return NULL;
+	}
+	str_set(&r->subject, x->task);
 	return x;
 }
 
@@ -270,7 +288,7 @@ static void create_ready(struct api_req *r, struct manager *m)
 	struct task_exec *x;
 
 	if (exec_config_read(r, &config) < 0 ||
-	    task_exec_create(m, r->vars[0], &config, &x, &r->err) < 0)
+	    task_exec_create(m, r->token, r->vars[0], &config, &x, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		exec_created_reply(r, x->id);
@@ -284,12 +302,12 @@ static void exec_create(struct api_req *r)
 
 static void exec_start(struct api_req *r)
 {
-	struct task_exec *x = exec_find(r);
+	struct task_exec *x = exec_find(r, exec_start_handler);
 	struct exec_start_args args = {0};
 
 	if (!x)
-		exec_start_handler(r);
-	else if (exec_start_read(r, &args) < 0)
+		return;
+	if (exec_start_read(r, &args) < 0)
 		api_reply_error(r, &r->err);
 	else if (args.detach)
 		exec_detach(r, x, &args);
@@ -299,13 +317,13 @@ static void exec_start(struct api_req *r)
 
 static void exec_resize(struct api_req *r)
 {
-	struct task_exec *x = exec_find(r);
+	struct task_exec *x = exec_find(r, exec_resize_handler);
 	int64_t rows, cols;
 
 	if (!x)
-		exec_resize_handler(r);
-	else if (containers_size_args(r, &rows, &cols) < 0 ||
-		 task_exec_resize(x, (uint32_t)rows, (uint32_t)cols, &r->err) < 0)
+		return;
+	if (containers_size_args(r, &rows, &cols) < 0 ||
+	    task_exec_resize(x, (uint32_t)rows, (uint32_t)cols, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_reply_empty(r, 200);
@@ -317,14 +335,12 @@ static void exec_inspect(struct api_req *r)
 						  [TASK_EXEC_STARTING] = EXEC_CREATED,
 						  [TASK_EXEC_RUNNING] = EXEC_RUNNING,
 						  [TASK_EXEC_ENDED] = EXEC_ENDED};
-	struct task_exec *x = exec_find(r);
+	struct task_exec *x = exec_find(r, exec_inspect_handler);
 	struct exec_place place;
 	struct engine_exec shown;
 
-	if (!x) {
-		exec_inspect_handler(r);
+	if (!x)
 		return;
-	}
 	place = (struct exec_place){.task = x->task, .node = x->node, .error = x->error};
 	shown = (struct engine_exec){.id = x->id,
 				     .container = x->container,

@@ -12,6 +12,7 @@
 #include "base/limits/engine.h"
 #include "base/limits/service.h"
 #include "base/mem.h"
+#include "manager/access/access.h"
 
 /* Lifecycle */
 
@@ -32,6 +33,7 @@ static void task_exec_forget(struct task_execs *all, struct live **at)
 	free(x->v.task);
 	free(x->v.node);
 	free(x->v.container);
+	free(x->v.token);
 	free(x->v.error);
 	free(x);
 }
@@ -115,16 +117,18 @@ static struct live *exec_new(struct task_execs *all, const struct task *t,
 	return x;
 }
 
-int task_exec_create(struct manager *m, const char *task, struct exec_config *config,
-		     struct task_exec **ret, struct err *e)
+int task_exec_create(struct manager *m, const struct access_token *token, const char *task,
+		     struct exec_config *config, struct task_exec **ret, struct err *e)
 {
 	struct task_execs *all = manager_services(m)->execs;
 	const struct store *store = manager_store(m);
 	struct buf json = BUF_INIT(LIMIT_EXEC_CONFIG);
 	const struct task *t;
 	struct live *x;
-	int rc = task_exec_target(store, task, &t, e);
+	int rc = task_exec_target(store, token, task, &t, e);
 
+	if (rc == 0)
+		rc = access_exec_check(token, store, t, e);
 	if (rc == 0)
 		rc = exec_target_check(store, t, e);
 	if (rc == 0)
@@ -141,6 +145,7 @@ int task_exec_create(struct manager *m, const char *task, struct exec_config *co
 		return rc;
 	}
 	x = exec_new(all, t, config);
+	x->v.token = token ? xstrdup(token->o.id) : NULL;
 	x->request = json;
 	*ret = &x->v;
 	return 0;

@@ -13,6 +13,7 @@
 #include "base/limits/ids.h"
 #include "model/host/exec.h"
 
+struct access_token;
 struct manager;
 struct store;
 struct task;
@@ -48,6 +49,7 @@ struct task_exec_ops {
 struct task_exec {
 	char id[ID_HOST_LEN + 1];
 	char *task, *node, *container; /* IDs */
+	char *token;                   /* the ID of the token that created it, or NULL */
 	struct exec_config config;
 	enum task_exec_state state;
 	bool has_code; /* `exit_code` is valid */
@@ -65,12 +67,13 @@ void task_execs_free(struct task_execs *all);
  * `task` is a task ID or a prefix of one; "SERVICE.SLOT"; "SERVICE.NODE" for a global service, with
  * the node's name or ID; or a container name, which is either of those followed by ".ID".
  *
- * Returns -ENOENT if there is no such task, -ESRCH if it is not running, -EHOSTUNREACH if its node
- * is down, -EPERM for a privileged exec, -EINVAL or -EMSGSIZE for a bad configuration, or -EBUSY
- * beyond LIMIT_TASK_EXECS.
+ * `token` is the caller's, or NULL. Returns -ENOENT if it sees no such task, -EACCES if it may not
+ * run commands in it, -ESRCH if the task is not running, -EHOSTUNREACH if its node is down, -EPERM
+ * for a privileged exec, -EINVAL or -EMSGSIZE for a bad configuration, or -EBUSY beyond
+ * LIMIT_TASK_EXECS.
  */
-int task_exec_create(struct manager *m, const char *task, struct exec_config *config,
-		     struct task_exec **ret, struct err *e);
+int task_exec_create(struct manager *m, const struct access_token *token, const char *task,
+		     struct exec_config *config, struct task_exec **ret, struct err *e);
 /*
  * Returns the exec, valid for this event-loop iteration, or NULL if it was not created here or has
  * expired. It may expire LIMIT_EXEC_KEPT_MS after it ends.
@@ -91,6 +94,6 @@ void task_exec_leave(struct task_exec *x);
 /* Resizes the terminal. Returns -ESRCH if the exec has ended. */
 int task_exec_resize(struct task_exec *x, uint32_t rows, uint32_t cols, struct err *e);
 
-/* Resolves `ref` to a task, as described for task_exec_create(). */
-int task_exec_target(const struct store *store, const char *ref, const struct task **ret,
-		     struct err *e);
+/* Resolves `ref` to a task that the token sees, as described for task_exec_create(). */
+int task_exec_target(const struct store *store, const struct access_token *token, const char *ref,
+		     const struct task **ret, struct err *e);

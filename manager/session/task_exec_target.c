@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/session/task_exec.h"
 #include "manager/store/store.h"
 
@@ -104,8 +105,8 @@ static const struct task *task_at_end(const struct store *store, const char *pla
 	return dot && strlen(dot + 1) == ID_CLUSTER_LEN ? store_task(store, dot + 1) : NULL;
 }
 
-int task_exec_target(const struct store *store, const char *ref, const struct task **ret,
-		     struct err *e)
+int task_exec_target(const struct store *store, const struct access_token *token, const char *ref,
+		     const struct task **ret, struct err *e)
 {
 	const char *dot = strchr(ref, '.');
 	auto_free char *name = dot ? xstrndup(ref, (size_t)(dot - ref)) : NULL;
@@ -115,12 +116,12 @@ int task_exec_target(const struct store *store, const char *ref, const struct ta
 	int rc;
 
 	if (!dot) {
-		rc = store_resolve(store, KIND_TASK, ref, &o, e);
+		rc = access_resolve(token, store, KIND_TASK, ref, &o, e);
 		if (rc == 0)
 			*ret = (const struct task *)o;
 		return rc;
 	}
-	rc = store_resolve(store, KIND_SERVICE, name, &o, e);
+	rc = access_resolve(token, store, KIND_SERVICE, name, &o, e);
 	if (rc < 0)
 		return rc;
 	t.service = (const struct service *)o;

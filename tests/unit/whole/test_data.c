@@ -419,7 +419,7 @@ static int exec_make(struct host *m, const char *what, size_t size, struct task_
 
 	memset(word, 'x', size);
 	strs_add(&config.cmd, word);
-	rc = task_exec_create(m->manager, what, &config, ret, e);
+	rc = task_exec_create(m->manager, NULL, what, &config, ret, e);
 	table_done(&exec_config_table, &config);
 	return rc;
 }
