@@ -5,12 +5,24 @@
 
 const char *const plan_action_names[PLAN_REMOVE + 1] = {"stay", "create", "replace", "remove"};
 
+#define T struct plan_content
+static const struct field plan_content_fields[] = {
+	FIELD_STR(T, 0, name, "Name", FIELD_REQUIRED),
+	FIELD_STRMAP(T, 0, labels, "Labels", 0),
+	FIELD_BYTES(T, 0, data, "Data", 0),
+	FIELD_PTR(T, 0, templating, "Templating", FIELD_OMIT, driver),
+};
+#undef T
+TABLE_DEFINE(plan_content, plan_content_fields);
+
 #define T struct plan_request
 static const struct field plan_request_fields[] = {
 	FIELD_LIST(T, 0, services, "Services", 0, service_spec),
 	FIELD_LIST(T, 0, networks, "Networks", FIELD_OMIT, network_spec),
 	FIELD_STRS(T, 0, secrets, "Secrets", FIELD_OMIT),
 	FIELD_STRS(T, 0, configs, "Configs", FIELD_OMIT),
+	FIELD_LIST(T, 0, secret_contents, "SecretContents", FIELD_OMIT, plan_content),
+	FIELD_LIST(T, 0, config_contents, "ConfigContents", FIELD_OMIT, plan_content),
 	FIELD_STRS(T, 0, remove, "Remove", FIELD_OMIT),
 };
 #undef T
@@ -62,6 +74,8 @@ static const struct field plan_report_fields[] = {
 	FIELD_I64(T, 0, duration, "Duration", 0),
 	FIELD_BOOL(T, 0, truncated, "Truncated", 0),
 	FIELD_LIST(T, 0, services, "Services", 0, plan_service),
+	FIELD_STRS(T, 0, rotated_secrets, "RotatedSecrets", FIELD_OMIT),
+	FIELD_STRS(T, 0, rotated_configs, "RotatedConfigs", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_report, plan_report_fields);

@@ -9,12 +9,23 @@
 #include "model/swarm/network.h"
 #include "model/swarm/service.h"
 
+/* The content that a deploy would send for a secret or config with the label shoal.rotate. */
+struct plan_content {
+	char *name;
+	struct strmap labels;
+	struct bytes data;
+	struct driver *templating;
+};
+extern const struct table plan_content_table;
+
 /* The body of POST /plan, which describes a stack. */
 struct plan_request {
 	LIST_OF(struct service_spec) services; /* created, or updated if the name exists */
 	LIST_OF(struct network_spec) networks; /* created first if they are missing */
 	struct strs secrets;                   /* names to treat as existing */
 	struct strs configs;
+	LIST_OF(struct plan_content) secret_contents; /* rotated if they exist and differ */
+	LIST_OF(struct plan_content) config_contents;
 	struct strs remove; /* services to remove */
 };
 extern const struct table plan_request_table;
@@ -63,5 +74,7 @@ struct plan_report {
 	int64_t duration; /* ns of update delays and monitoring, if tasks start instantly */
 	bool truncated;   /* not all tasks are listed, but the counts include them */
 	LIST_OF(struct plan_service) services;
+	struct strs rotated_secrets; /* the names of those that would get new content */
+	struct strs rotated_configs;
 };
 extern const struct table plan_report_table;
