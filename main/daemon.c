@@ -14,6 +14,7 @@
 #include "api/events/swarm_events.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/http/http_peer.h"
 #include "base/log.h"
 #include "builder/builder.h"
 
@@ -29,7 +30,7 @@ static void ping_info(struct api_ping_info *ret, void *data)
 				      .builder_version = "2"};
 }
 
-/* Publishes the store's changes as events for as long as this node is a manager. */
+/* Connects the parts that follow the store, for as long as this node is a manager. */
 static void on_manager(void *arg, struct manager *m)
 {
 	struct daemon *d = arg;
@@ -38,6 +39,48 @@ static void on_manager(void *arg, struct manager *m)
 		swarm_events_detach(TAKE_PTR(d->swarm_events));
 	if (m)
 		d->swarm_events = swarm_events_attach(d->engine, manager_store(m), m);
+	api_auth_manager(d->auth, m);
+	api_audit_manager(d->audit, m);
+}
+
+static void plain_tcp_log(void *unused, const char *address)
+{
+	log_warn("the API on tcp://%s has no TLS or authentication: anyone who can reach it has "
+		 "root access to this host; use --tls-swarm or --tlsverify",
+		 address);
+}
+
+/* Security scanners match the first line, which is dockerd's. */
+static void plain_tcp_warn(void *warnings, const char *address)
+{
+	auto_free char *text =
+		xasprintf("WARNING: API is accessible on http://%s without encryption.\n"
+			  "         Anyone who can reach it has root access to this host. Start "
+			  "shoald with --tls-swarm or --tlsverify.",
+			  address);
+
+	strs_add(warnings, text);
+}
+
+static void info_warnings(void *arg, struct strs *ret)
+{
+	const struct daemon *d = arg;
+
+	if (d->server)
+		http_server_plain_tcp(d->server, plain_tcp_warn, ret);
+	daemon_tls_warnings(d->tls, ret);
+}
+
+static int listen_read_only(struct daemon *d, struct err *e)
+{
+	const struct daemon_options *o = &d->options;
+	const char *group = o->read_only_group ? o->read_only_group : o->group;
+
+	if (!o->read_only_socket)
+		return 0;
+	if (http_server_listen_read_only(d->server, o->read_only_socket, group, e) < 0)
+		return err_wrap(e, "--read-only-socket");
+	return 0;
 }
 
 static int listen_all(struct daemon *d, struct err *e)
@@ -48,6 +91,8 @@ static int listen_all(struct daemon *d, struct err *e)
 	d->router = api_router_new();
 	opts.data = d->router;
 	rc = http_server_new(&d->loop, &opts, &d->server, e);
+	if (rc == 0)
+		rc = daemon_tls_open(&d->loop, d->server, &d->options.tls, &d->tls, e);
 	if (rc < 0)
 		return rc;
 	api_router_headers(d->server);
@@ -55,14 +100,12 @@ static int listen_all(struct daemon *d, struct err *e)
 		rc = http_server_listen(d->server, host, d->options.group, e);
 		if (rc < 0)
 			return err_wrap(e, "--host %s", host);
-		if (strncmp(host, "tcp://", 6) == 0)
-			log_warn("the API on %s has no TLS or authentication: anyone who can reach "
-				 "it has root access to this host",
-				 host);
 	}
-	if (d->options.docker_socket)
+	http_server_plain_tcp(d->server, plain_tcp_log, NULL);
+	rc = listen_read_only(d, e);
+	if (rc == 0 && d->options.docker_socket)
 		daemon_docker_socket_listen(d);
-	return 0;
+	return rc;
 }
 
 static void socket_path_add(void *paths, const char *path)
@@ -126,6 +169,25 @@ static int open_engine(struct daemon *d, struct err *e)
 	return rc;
 }
 
+static const char *own_node(void *arg)
+{
+	const struct daemon *d = arg;
+	struct swarm_status status = {0};
+
+	if (d->swarm)
+		swarm_api(d->swarm)->status(swarm_api(d->swarm)->arg, &status);
+	return status.node;
+}
+
+static void open_audit(struct daemon *d)
+{
+	d->audit = api_audit_new(&(struct api_audit_config){.loop = &d->loop,
+							    .router = d->router,
+							    .data_root = d->options.data_root,
+							    .node = own_node,
+							    .arg = d});
+}
+
 static void open_swarm(struct daemon *d)
 {
 	const struct daemon_options *o = &d->options;
@@ -145,6 +207,21 @@ static void open_swarm(struct daemon *d)
 	d->permit =
 		(struct task_permit){.privileged = o->privileged_tasks, .devices = o->task_devices};
 	d->swarm = swarm_open(&config);
+}
+
+static void open_auth(struct daemon *d)
+{
+	const struct api_auth_config config = {.loop = &d->loop,
+					       .router = d->router,
+					       .server = d->server,
+					       .swarm = swarm_api(d->swarm),
+					       .swarm_certificate = d->options.tls.swarm,
+					       .names = &d->options.tls.names};
+
+	if (!d->tls)
+		return;
+	d->auth = api_auth_new(&config);
+	daemon_tls_attach(d->tls, d->auth);
 }
 
 static void daemon_withdrawn(void *arg)
@@ -185,8 +262,8 @@ static void daemon_tell_reload(struct daemon *d)
 }
 
 /*
- * Reloads the registry settings, the log level and the build cache's limit. The rows of
- * main/daemon_flags.c that have `reloads` set must match what is applied here.
+ * Reloads the TLS files, the registry settings, the log level and the build cache's limit. The rows
+ * of main/daemon_flags.c that have `reloads` set must match what is applied here.
  */
 static void daemon_on_hangup(uv_signal_t *s, int number)
 {
@@ -200,6 +277,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	(void)number;
 	if (d->stopping || !d->engine)
 		return;
+	daemon_tls_reload(d->tls);
 	if (daemon_options_read(d->argc, d->argv, &o, &ask, &e) < 0) {
 		log_error("cannot reload the configuration, keeping the current settings: %s",
 			  err_text(&e));
@@ -250,16 +328,23 @@ int daemon_start(struct daemon *d, struct err *e)
 	rc = listen_all(d, e);
 	if (rc == 0)
 		rc = open_engine(d, e);
-	if (rc == 0)
-		open_swarm(d);
 	if (rc < 0)
 		return rc;
+	open_audit(d);
+	open_swarm(d);
 	sockets_remount(d);
 	d->ping = (struct api_ping){.info = ping_info, .data = d};
 	daemon_routes_add(d, swarm_api(d->swarm));
+	swarm_api(d->swarm)->warnings = info_warnings;
+	swarm_api(d->swarm)->warnings_arg = d;
+	open_auth(d);
 	daemon_notify("READY=1");
 	STRS_EACH (host, &d->options.hosts)
-		log_info("shoald %s serves the API on %s", SHOAL_VERSION, host);
+		log_info("shoald %s serves the API on %s%s", SHOAL_VERSION, host,
+			 d->tls && strncmp(host, "tcp://", 6) == 0 ? " with TLS" : "");
+	if (d->options.read_only_socket)
+		log_info("shoald %s serves the read-only API on unix://%s", SHOAL_VERSION,
+			 d->options.read_only_socket);
 	return 0;
 }
 
@@ -267,6 +352,7 @@ int daemon_start(struct daemon *d, struct err *e)
 
 static void close_handles(struct daemon *d)
 {
+	api_audit_close(TAKE_PTR(d->audit)); /* last, for requests that outlive the server */
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->interrupt, NULL);
 	uv_close((uv_handle_t *)&d->hangup, NULL);
@@ -301,6 +387,7 @@ static void server_closed(void *arg)
 	struct daemon *d = arg;
 
 	d->server = NULL;
+	api_auth_close(TAKE_PTR(d->auth));
 	if (d->swarm)
 		swarm_close(d->swarm, swarm_closed, d);
 	else
@@ -325,6 +412,7 @@ static void on_deadline(uv_timer_t *t)
 void daemon_stop(struct daemon *d)
 {
 	d->stopping = true;
+	daemon_tls_close(TAKE_PTR(d->tls));
 	(void)uv_timer_start(&d->deadline, on_deadline,
 			     (uint64_t)d->options.shutdown_timeout * 1000, 0);
 	if (d->server)

@@ -9,10 +9,12 @@
 #include <uv.h>
 
 #include "agent/engine/engine.h"
+#include "api/audit/audit.h"
 #include "api/host/ping.h"
 #include "api/router.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
+#include "main/daemon_tls.h"
 #include "node/swarm.h"
 
 struct swarm_events;
@@ -28,7 +30,10 @@ struct daemon {
 	/* privileges allowed to tasks; borrows the device list from `options` */
 	struct task_permit permit;
 	struct api_router *router;
+	struct api_audit *audit;
 	struct http_server *server;
+	struct daemon_tls *tls; /* both are NULL unless TCP listeners speak TLS */
+	struct api_auth *auth;
 	struct api_ping ping;
 	struct engine *engine;
 	struct swarm *swarm;

@@ -25,12 +25,31 @@
 	X(STRS, hosts, "hosts", "host", .letter = 'H', .arg = "URL", \
 	  .by_default = DAEMON_SOCKET ", or fd:// with socket activation", \
 	  .help = "Socket on which to serve the API: unix://PATH, fd:// or tcp://ADDRESS:PORT. " \
-		  "TCP has no TLS or authentication") \
+		  "Without TLS, TCP has no authentication") \
 	X(STR, group, "group", "group", .letter = 'G', .arg = "GROUP", \
 	  .help = "Group that may use the Unix socket, in addition to root") \
 	X(BOOL, docker_socket, "docker-socket", "docker-socket", \
 	  .help = "Also serve the API on " DAEMON_DOCKER_SOCKET " for the group docker, " \
 		  "unless Docker is using that path") \
+	X(STR, read_only_socket, "read-only-socket", "read-only-socket", .arg = "PATH", \
+	  .help = "Unix socket whose clients have the role read, for proxies and monitors") \
+	X(STR, read_only_group, "read-only-group", "read-only-group", .arg = "GROUP", \
+	  .by_default = "that of --group", \
+	  .help = "Group that may use the read-only socket, in addition to root") \
+	X(OPT_BOOL, tls.tls, "tls", "tls", \
+	  .help = "Use TLS on all TCP sockets, and require a token from every client") \
+	X(OPT_BOOL, tls.verify, "tlsverify", "tlsverify", \
+	  .help = "Use TLS, and also accept client certificates from --tlscacert, as admin") \
+	X(STR, tls.ca, "tlscacert", "tlscacert", .arg = "FILE", .by_default = "~/.docker/ca.pem", \
+	  .help = "CA certificates for --tlsverify; read again when the file changes") \
+	X(STR, tls.cert, "tlscert", "tlscert", .arg = "FILE", .by_default = "~/.docker/cert.pem", \
+	  .help = "The API's certificate and its intermediates; read again when the file changes") \
+	X(STR, tls.key, "tlskey", "tlskey", .arg = "FILE", .by_default = "~/.docker/key.pem", \
+	  .help = "The key of --tlscert; read again when the file changes") \
+	X(BOOL, tls.swarm, "tls-swarm", "tls-swarm", \
+	  .help = "Use TLS with a certificate from the swarm, while this node is a manager") \
+	X(STRS, tls.names, "tls-sans", "tls-san", .arg = "NAME", \
+	  .help = "Further DNS name or IP address for the certificate of --tls-swarm") \
 	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \
 	  .by_default = "info", .reloads = true, \
 	  .help = "Logging level: debug, info, warn, error or fatal") \

@@ -22,6 +22,7 @@
 #include "main/daemon_defaults.h"
 #include "main/daemon_docker.h"
 #include "main/daemon_flags.h"
+#include "main/daemon_tls.h"
 #include "model/wire/share.h"
 #include "model/host/task_rights.h"
 #include "net/dns/resolvconf.h"
@@ -47,6 +48,7 @@ static int set_field(struct daemon_options *o, const struct daemon_flag *flag, c
 		*(bool *)at = true;
 		return 0;
 	case FIELD_TYPE_OPT_BOOL:
+		value = value ? value : "true";
 		if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
 			return err_set(e, -EINVAL, "--%s takes true or false, not \"%.64s\"",
 				       flag->name, value);
@@ -89,13 +91,21 @@ static bool options_is_given(const struct daemon_options *o, const struct field 
 
 /* ---- Flags ---- */
 
+/* A switch such as --tlsverify also has the form --tlsverify=false. */
+static int argument_kind(const struct daemon_flag *flag)
+{
+	if (flag->arg)
+		return required_argument;
+	return flag->key && field_of(flag->key)->type == FIELD_TYPE_OPT_BOOL ? optional_argument
+									     : no_argument;
+}
+
 static void long_options(struct option *ret, char *ret_short)
 {
 	*ret_short++ = ':'; /* suppresses getopt's own error messages */
 	for (size_t i = 0; i < daemon_flag_count; i++) {
 		ret[i] = (struct option){.name = daemon_flags[i].name,
-					 .has_arg = daemon_flags[i].arg ? required_argument
-									: no_argument,
+					 .has_arg = argument_kind(&daemon_flags[i]),
 					 .val = 256 + (int)i};
 		if (!daemon_flags[i].letter)
 			continue;
@@ -353,6 +363,23 @@ static int options_roots_check(const struct daemon_options *o, struct err *e)
 	return 0;
 }
 
+static int read_only_socket_check(const struct daemon_options *o, struct err *e)
+{
+	const char *path = o->read_only_socket;
+	auto_free char *url = path ? xasprintf("unix://%s", path) : NULL;
+
+	if (!path && o->read_only_group)
+		return err_set(e, -EINVAL, "--read-only-group needs --read-only-socket");
+	if (path && path[0] != '/')
+		return err_set(e, -EINVAL,
+			       "--read-only-socket must be an absolute path, not \"%.255s\"", path);
+	if (path && strs_has(&o->hosts, url))
+		return err_set(e, -EINVAL,
+			       "--read-only-socket %.255s is also a --host: choose another path",
+			       path);
+	return 0;
+}
+
 static int options_check(const struct daemon_options *o, struct err *e)
 {
 	const struct {
@@ -438,6 +465,10 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 		mirrors_complete(&ret->registry.mirrors);
 		rc = cgroup_parent_complete(&ret->cgroup_parent, e);
 	}
+	if (rc == 0)
+		rc = daemon_tls_complete(&ret->tls, e);
+	if (rc == 0)
+		rc = read_only_socket_check(ret, e);
 	if (rc == 0)
 		rc = options_check(ret, e);
 	if (rc < 0)

@@ -15,6 +15,14 @@
 #define DAEMON_SOCKET "unix:///run/shoal/shoal.sock"
 #define DAEMON_DOCKER_SOCKET "/var/run/docker.sock"
 
+struct tls_options {
+	bool *tls, *verify; /* NULL if not given */
+	char *ca, *cert, *key;
+	bool swarm; /* the certificate comes from the swarm's API CA */
+	struct strs names;
+	bool enabled; /* derived from the others: TCP listeners speak TLS */
+};
+
 struct daemon_options {
 	char *data_root;
 	char *exec_root;
@@ -22,6 +30,8 @@ struct daemon_options {
 	struct strs hosts;
 	char *group;        /* NULL: only the daemon's user may use the socket */
 	bool docker_socket; /* also listen at DAEMON_DOCKER_SOCKET */
+	char *read_only_socket, *read_only_group;
+	struct tls_options tls;
 	char *log_level;
 	bool debug;
 	struct strs labels;

@@ -20,7 +20,8 @@
 
 #define SWEEP_MS 1000
 #define RESUME_MS 20
-#define EVICT_AGE_MS 100                /* a client's time before it may be evicted */
+#define EVICT_AGE_MS 100               /* a client's time before it may be evicted */
+#define VERDICT_MS 1000                /* more than authentication usually takes */
 #define PENDING_MAX (2 * TUNNEL_BLOCK) /* a block with its overhead, and a record or an alert */
 
 /* Returns `max`, or less if the server's share of clients or descriptors is smaller. */
@@ -142,12 +143,17 @@ void http_server_disconnect(struct http_server *s,
 
 /* ---- Limits ---- */
 
-/* Returns for how long the tunnel has waited for its client, or 0 if it is waiting for us. */
+/*
+ * Returns for how long the tunnel has waited for its client. A long wait for admission counts too,
+ * or else made-up tokens could fill the pool while the swarm has no leader.
+ */
 static uint64_t client_delay_ms(const struct http_tunnel *t, uint64_t now_ms)
 {
-	if (t->stage == TUNNEL_QUEUED || t->stage == TUNNEL_WORKING || t->held)
+	uint64_t ms = now_ms - t->since_ms;
+
+	if (t->stage == TUNNEL_QUEUED || t->stage == TUNNEL_WORKING)
 		return 0;
-	return now_ms - t->since_ms;
+	return t->held ? ms - MIN_OF(ms, (uint64_t)VERDICT_MS) : ms;
 }
 
 static void on_resume(uv_timer_t *timer)
@@ -172,8 +178,8 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 	DL_FOREACH (tls->probation, t) {
 		unsigned ours = tls->sources[t->source], theirs = tls->sources[victim->source];
 
-		if (ours > theirs ||
-		    (ours == theirs && client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
+		if (ours > theirs || (ours == theirs &&
+				      client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
 			victim = t;
 	}
 	if (client_delay_ms(victim, now_ms) >= EVICT_AGE_MS) {
@@ -219,8 +225,8 @@ static bool tunnel_is_overdue(const struct http_tunnel *t, uint64_t now_ms)
 		return now_ms - t->since_ms > LIMIT_HTTP_LINGER_MS;
 	if (t->held)
 		return now_ms - t->since_ms > opts->idle_ms;
-	return !t->admitted &&
-	       client_delay_ms(t, now_ms) > MIN_OF(opts->header_ms, (unsigned)LIMIT_TLS_PROBATION_MS);
+	return !t->admitted && client_delay_ms(t, now_ms) >
+				       MIN_OF(opts->header_ms, (unsigned)LIMIT_TLS_PROBATION_MS);
 }
 
 static void on_sweep(uv_timer_t *timer)
