@@ -97,7 +97,9 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 	size_t before = step->out->n;
 	struct object *edit;
 
-	if (table_last_time(table, old) <= step->now_ns)
+	/* A token's expiry is meant to be in the future. It is wrong only if its creation is. */
+	if (old->kind == KIND_TOKEN ? old->created <= step->now_ns
+				    : table_last_time(table, old) <= step->now_ns)
 		return true;
 	edit = object_clone(old);
 	table_times_back(table, edit, step->now_ns, t->back_ns);
