@@ -51,6 +51,10 @@ static const char *object_describe(const struct store *s, const struct object *o
 		(void)tlv_write(&cluster_spec_table, &cluster->spec, bytes);
 		text_add(bytes, cluster->tokens.worker);
 		text_add(bytes, cluster->tokens.manager);
+		if (cluster->unlock_key.n) { /* rotating it is a client's write */
+			bytes->secret = true;
+			(void)buf_add(bytes, cluster->unlock_key.p, cluster->unlock_key.n);
+		}
 		if (ingress_was_removed(s, cluster))
 			text_add(bytes, "ingress");
 		return "settings and join tokens";
