@@ -93,7 +93,15 @@ static void cluster_describe(const struct control_request *r, const struct clust
 	item_if(ret, r->rotate_unlock_key, "rotate unlock key");
 	item_if(ret, !old->unlock_key.n != !cur->unlock_key.n,
 		cur->unlock_key.n ? "autolock on" : "autolock off");
-	item_if(ret, !table_equal(&ca_settings_table, &old->spec.ca, &cur->spec.ca), "CA settings");
+	item_if(ret,
+		cur->rotation && (!old->rotation ||
+				  !table_equal(&root_rotation_table, old->rotation, cur->rotation)),
+		"rotate root");
+	item_if(ret, old->rotation && !cur->rotation, "cancel root rotation");
+	item_if(ret,
+		strcmp(str_or_empty(old->spec.ca.external), str_or_empty(cur->spec.ca.external)) !=
+			0,
+		"external CAs");
 }
 
 static void token_describe(const struct access_token *t, struct buf *ret)

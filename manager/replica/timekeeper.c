@@ -111,13 +111,13 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 }
 
 /*
- * These kinds hold expiry times, which are meant to be in the future, or audit records, which are
- * never rewritten.
+ * These kinds hold certificate expiry times, which are meant to be in the future, or audit records,
+ * which are never rewritten.
  */
 static bool kind_stays(int kind)
 {
 	return kind == KIND_NONE || kind == KIND_CLUSTER || kind == KIND_REMOVED_NODE ||
-	       kind == KIND_TOKEN || kind == KIND_AUDIT;
+	       kind == KIND_AUDIT;
 }
 
 static bool back_step(struct timekeeper *t, struct controller_step *step)
