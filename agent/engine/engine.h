@@ -649,7 +649,7 @@ struct engine_event {
 	const char *scope; /* local, swarm */
 	int64_t time_ns;
 	const struct strmap *attributes;
-	const char *stack; /* of a swarm object, or NULL; decides who sees it, and is not shown */
+	const char *stack; /* not shown: the stack of a stored object or ""; NULL for the host */
 };
 /* Returns whether the event reports a container's start, exit or change of health. */
 static inline bool engine_event_is_state(const struct engine_event *ev)

@@ -75,12 +75,15 @@ bool event_passes(const struct filters *f, const struct engine_event *ev)
 	       filters_match_labels(f, "label", ev->attributes ? ev->attributes : &none);
 }
 
-/* A host's containers, images and volumes belong to no stack, whatever their labels say. */
+/*
+ * Only changes to the store can be a stack's. The host's events are not, whatever their labels and
+ * scope say: "connect" on a shared overlay has the scope "swarm", and names any stack's container.
+ */
 bool event_is_visible(const struct access_token *t, const struct engine_event *ev)
 {
 	if (!access_is_scoped(t))
 		return true;
-	if (strcmp(ev->scope, "swarm") != 0)
+	if (!ev->stack)
 		return false;
 	for (enum object_kind kind = KIND_NODE; kind <= KIND_CONFIG; kind++)
 		if (strcmp(ev->type, object_kind_name(kind)) == 0)

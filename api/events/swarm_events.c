@@ -116,7 +116,7 @@ static void swarm_event_tell(struct swarm_events *s, const struct object *before
 		.scope = "swarm",
 		.time_ns = swarm_event_time_of(before, after),
 		.attributes = &attributes,
-		.stack = access_stack_of(o),
+		.stack = str_or_empty(access_stack_of(o)),
 	};
 
 	switch (o->kind) {

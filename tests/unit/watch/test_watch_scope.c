@@ -26,6 +26,7 @@ static int setup(void **state)
 	token->spec.role = ACCESS_DEPLOY;
 	strs_add(&token->spec.stacks, "shop");
 	strs_add(&token->spec.grants, "secret=shared");
+	strs_add(&token->spec.grants, "network=proxy");
 	lines = BUF_INIT(1u << 20);
 	return 0;
 }
@@ -194,13 +195,14 @@ static void events_are_those_of_the_stack_and_the_nodes(void **state)
 	} cases[] = {
 		{"swarm", "service", "shop_web", "shop", true},
 		{"swarm", "service", "shop_web", "bank", false},
-		{"swarm", "service", "shop_web", NULL, false},
-		{"swarm", "secret", "shared", NULL, true},
-		{"swarm", "config", "shared", NULL, false},
-		{"swarm", "node", "n1", NULL, true},
+		{"swarm", "service", "shop_web", "", false},
+		{"swarm", "secret", "shared", "", true},
+		{"swarm", "config", "shared", "", false},
+		{"swarm", "node", "n1", "", true},
 		{"swarm", "future", "shop_x", "shop", false},
-		{"local", "network", "shop_default", "shop", false},
-		{"local", "container", "shop_web.1", "shop", false},
+		{"swarm", "network", "proxy", "", true},
+		{"swarm", "network", "proxy", NULL, false},
+		{"local", "container", "shop_web.1", NULL, false},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
