@@ -15,3 +15,5 @@
 #define LIMIT_SERVER_NAMES 128 /* names and addresses in a server certificate from the swarm */
 #define LIMIT_JSON_DEPTH 64    /* nested arrays and objects in a client's JSON */
 #define LIMIT_JSON_FIELD_VALUES (1u << 16) /* values of JSON in a query, a header or a string */
+#define LIMIT_JSON_OBJECTS 132000 /* objects in a client's JSON; fits every TCP and UDP port */
+#define LIMIT_JSON_ITEMS 66000    /* those of them that are items of arrays */

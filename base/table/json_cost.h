@@ -11,8 +11,8 @@
 #include "base/err.h"
 
 /*
- * Returns -EINVAL if the text has more than `values_max` values, or is nested deeper than
- * LIMIT_JSON_DEPTH. `what` names the text in the message. Syntax errors are left to the parser.
+ * Returns -EINVAL if the text has more than `values_max` values, or exceeds the limits on objects
+ * and nesting. `what` names the text in the message. Syntax errors are left to the parser.
  */
 int json_cost_check(const char *text, size_t len, unsigned values_max, const char *what,
 		    struct err *e);

@@ -11,6 +11,7 @@
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
 #include "base/limits/token.h"
+#include "base/table/json_cost.h"
 
 static struct api_router *router;
 static char seen[256];
@@ -197,7 +198,7 @@ static void json_values_are_limited(void **state)
 
 		buf_adds(&body, "[{\"a,[\\\",\":[ ]}");
 		for (unsigned values = 3; values < LIMIT_JSON_VALUES + over; values++)
-			buf_adds(&body, ",{}");
+			buf_adds(&body, ",[]");
 		rest = xasprintf("Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s]",
 				 body.len + 1, body.p);
 		assert_non_null(strstr(ask(&b, "POST /services/create", rest),
@@ -222,6 +223,23 @@ static void json_nesting_is_limited(void **state)
 				       over ? "nested more than 64 levels" : "201 Created"));
 	}
 	stop();
+}
+
+static int objects_check(const char *member, unsigned count)
+{
+	auto_buf text = BUF_INIT(LIMIT_JSON_BODY);
+
+	for (unsigned i = 0; i < count; i++)
+		buf_addf(&text, ",%s {}", member);
+	return json_cost_check(text.p, text.len, LIMIT_JSON_VALUES, "it", NULL);
+}
+
+static void json_objects_are_limited(void **state)
+{
+	assert_int_equal(objects_check("\"a\":", LIMIT_JSON_OBJECTS), 0);
+	assert_int_equal(objects_check("\"a\":", LIMIT_JSON_OBJECTS + 1), -EINVAL);
+	assert_int_equal(objects_check("", LIMIT_JSON_ITEMS), 0);
+	assert_int_equal(objects_check("", LIMIT_JSON_ITEMS + 1), -EINVAL);
 }
 
 static void json_in_a_query_is_limited(void **state)
@@ -377,6 +395,7 @@ int main(void)
 		TEST(bodies),
 		TEST(json_values_are_limited),
 		TEST(json_nesting_is_limited),
+		TEST(json_objects_are_limited),
 		TEST(json_in_a_query_is_limited),
 		TEST(the_observer_sees_every_outcome),
 		TEST(tokens_need_tls),
