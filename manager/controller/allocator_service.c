@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "manager/controller/allocator.h"
+#include "model/swarm/grant.h"
 
 static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 {
@@ -149,6 +150,14 @@ static uint32_t port_choose(struct controller_allocator *c, const struct service
 	return 0;
 }
 
+static bool alloc_service_may_name(const struct service *svc, const struct service *other)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+	const char *others = other ? strmap_get(&other->spec.labels, LABEL_STACK) : NULL;
+
+	return !stack || (others && strcmp(stack, others) == 0);
+}
+
 static int port_fill(struct controller_allocator *c, const struct store *s,
 		     const struct service *old, struct endpoint *ret, struct port_config *p,
 		     struct err *e)
@@ -168,6 +177,11 @@ static int port_fill(struct controller_allocator *c, const struct store *s,
 	holder = alloc_number_find(c->ports, port_key(p->protocol, p->published));
 	if (holder && strcmp(holder->owner, old->o.id) != 0) {
 		other = store_service(s, holder->owner);
+		/* Tasks show this message to the tokens of their stack. */
+		if (!alloc_service_may_name(old, other))
+			return err_set(e, -EEXIST,
+				       "port %" PRIu32 "/%s is already in use outside this stack",
+				       p->published, port_protocol_name(p->protocol));
 		return err_set(e, -EEXIST, "port %" PRIu32 "/%s is already in use by service %s",
 			       p->published, port_protocol_name(p->protocol),
 			       other ? other->spec.name : holder->owner);
