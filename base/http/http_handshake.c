@@ -6,6 +6,8 @@
  */
 #include "base/http/http_tls.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <utlist.h>
 
@@ -60,6 +62,9 @@ static int handshake_continue(struct http_tunnel *t)
 	}
 	if (t->result <= 0)
 		return 0;
+	/* Nothing answers the last message, and Nagle's algorithm may hold the request until its
+	 * ACK. */
+	(void)setsockopt(t->client.fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 	t->stage = TUNNEL_OPEN;
 	t->received = 0;
 	return http_tunnel_decrypt(t);
@@ -107,8 +112,8 @@ static int handshake_begin(struct http_tunnel *t, char first)
 		return handshake_refuse(t, "the client sent an HTTP request without TLS", not_tls,
 					strlen(not_tls));
 	if (!t->tls->identity)
-		return handshake_refuse(t, "this daemon has no certificate; see `shoal info`", alert,
-					sizeof alert);
+		return handshake_refuse(t, "this daemon has no certificate; see `shoal info`",
+					alert, sizeof alert);
 	t->session = tls_accepted_new(t->tls->identity, &t->out);
 	return t->session ? 0 : -ENOMEM;
 }
