@@ -58,6 +58,10 @@ static void service_print(struct cli *c, const struct plan_service *s)
 
 static void report_print(struct cli *c, const struct plan_report *r, const char *apply)
 {
+	STRS_EACH (name, &r->rotated_secrets)
+		(void)fprintf(c->out, "Secret %s: new content\n\n", name);
+	STRS_EACH (name, &r->rotated_configs)
+		(void)fprintf(c->out, "Config %s: new content\n\n", name);
 	LIST_EACH (s, &r->services)
 		service_print(c, s);
 	if (r->truncated)

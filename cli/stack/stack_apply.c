@@ -131,7 +131,15 @@ static int networks_ensure(struct cli *c, const struct stack *s, struct err *e)
 	return rc;
 }
 
-/* Secrets and configs. The API can update their labels, but not their data. */
+/*
+ * Secrets and configs. With the label shoal.rotate, new data gives the name a new ID, so services'
+ * references are resolved only after all updates.
+ */
+
+bool stack_blob_rotates(const struct stack_blob *b)
+{
+	return strcmp(str_or_empty(strmap_get(&b->labels, SECRET_LABEL_ROTATE)), "true") == 0;
+}
 
 static int blob_update(struct cli *c, const char *family, const struct stack_item *item,
 		       const struct stack_blob *b, struct err *e)
@@ -147,6 +155,19 @@ static int blob_update(struct cli *c, const char *family, const struct stack_ite
 	return rc < 0 ? rc : call_do(c, "POST", buf_text(&path), &body, e);
 }
 
+/* Reports a rotation, which shows in that the name has a new ID. */
+static int blob_report(struct cli *c, const char *family, const struct stack_item *was,
+		       const char *name, struct err *e)
+{
+	struct stack_item now = {0};
+	int rc = item_find(c, family, name, &now, e);
+
+	if (rc == 0 && strcmp(str_or_empty(now.id), str_or_empty(was->id)) != 0)
+		(void)fprintf(c->out, "Rotating %.*s %s\n", (int)strlen(family) - 1, family, name);
+	table_done(&stack_item_table, &now);
+	return rc < 0 ? rc : 0;
+}
+
 static int blob_ensure(struct cli *c, const char *family, const struct stack_blob *b, struct err *e)
 {
 	auto_free char *pattern = xasprintf("/%s/create", family);
@@ -159,6 +180,8 @@ static int blob_ensure(struct cli *c, const char *family, const struct stack_blo
 		rc = apply_create(c, pattern, &stack_blob_table, b, NULL, e);
 	} else if (rc == 0) {
 		rc = blob_update(c, family, &item, b, e);
+		if (rc == 0 && stack_blob_rotates(b))
+			rc = blob_report(c, family, &item, b->name, e);
 	}
 	table_done(&stack_item_table, &item);
 	return rc < 0 ? err_wrap(e, "%.*s %s", kind, family, b->name) : 0;

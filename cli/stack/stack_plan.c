@@ -23,10 +23,29 @@ static void removed_fill(const struct stack *s, const struct list_service_view *
 	}
 }
 
+static struct plan_content blob_borrow(const struct stack_blob *b)
+{
+	return (struct plan_content){b->name, b->labels, b->data, b->templating};
+}
+
+static void blobs_fill(const struct stack *s, struct plan_request *ret)
+{
+	LIST_EACH (b, &s->secrets) {
+		strs_add(&ret->secrets, b->name);
+		if (stack_blob_rotates(b))
+			*LIST_ADD(&ret->secret_contents) = blob_borrow(b);
+	}
+	LIST_EACH (b, &s->configs) {
+		strs_add(&ret->configs, b->name);
+		if (stack_blob_rotates(b))
+			*LIST_ADD(&ret->config_contents) = blob_borrow(b);
+	}
+}
+
 int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e)
 {
 	struct list_service_view all = {0};
-	struct plan_request request = {0}; /* borrows the stack's services and networks */
+	struct plan_request request = {0}; /* borrows the stack's specifications */
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);
@@ -40,19 +59,19 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	request.services.n = s->services.n;
 	request.networks.v = s->networks.v;
 	request.networks.n = s->networks.n;
-	LIST_EACH (b, &s->secrets)
-		strs_add(&request.secrets, b->name);
-	LIST_EACH (b, &s->configs)
-		strs_add(&request.configs, b->name);
+	blobs_fill(s, &request);
 	if (flag_true(f, "prune"))
 		removed_fill(s, &all, &request.remove);
 	path_add(&path, "/plan");
 	if (rc == 0)
 		rc = call_body(&plan_request_table, &request, &body, e);
+	body.secret = true;
 	if (rc == 0)
 		rc = plan_show(c, f, buf_text(&path), &body, "shoal stack deploy", e);
 	strs_done(&request.secrets);
 	strs_done(&request.configs);
+	free(request.secret_contents.v);
+	free(request.config_contents.v);
 	strs_done(&request.remove);
 	table_done(&list_service_view_table, &all);
 	return rc;
