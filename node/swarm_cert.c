@@ -242,6 +242,7 @@ static void cert_set(struct swarm *s, const struct session_cert *c, enum node_ro
 {
 	struct err e = ERR_INIT;
 
+	swarm_lock_certified(s, role, c->raft_id, &c->unlock_key, c->unlock_version);
 	explicit_bzero(s->state.key, strlen(s->state.key));
 	free(s->state.key);
 	s->state.key = xstrdup(buf_text(&s->new_key));

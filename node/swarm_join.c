@@ -99,6 +99,8 @@ static int answer_take(struct joining *j, struct join_answer *a, struct err *e)
 	state->roots = TAKE_PTR(a->roots);
 	state->role = a->role == ROLE_MANAGER ? ROLE_MANAGER : ROLE_WORKER;
 	state->raft_id = a->raft_id;
+	state->unlock_version = a->unlock_version;
+	swarm_wrap_set(&state->wrap, &a->unlock_key);
 	table_copy(&generation_table, &state->generation, &a->generation);
 	if (a->addr)
 		str_set(&state->advertise_addr, a->addr);

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "api/cluster/unlock.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "base/crypt/x509.h"
@@ -211,9 +212,8 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 	ret->rotate_manager_token = query_bool(r->query, "rotateManagerToken", false);
 	if (api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
-	if (query_bool(r->query, "rotateManagerUnlockKey", false))
-		return err_set(&r->err, -ENOSYS, "rotating the unlock key is not implemented");
-	if (api_req_read(r, &cluster_spec_table, ret->cluster, &r->err) < 0)
+	if (api_req_read(r, &cluster_spec_table, ret->cluster, &r->err) < 0 ||
+	    api_autolock_update_read(r, c, ret) < 0)
 		return r->err.code;
 	if (signing_key_read(r, false, ret->cluster) < 0)
 		return r->err.code;
@@ -293,7 +293,7 @@ static void update_ready(struct api_req *r, struct manager *m)
 
 static void swarm_update(struct api_req *r)
 {
-	api_manager_read(r, update_ready);
+	api_manager_barrier(r, update_ready);
 }
 
 /* Operations that the node layer performs */

@@ -7,6 +7,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/control/control_autolock.h"
 #include "model/swarm/task_defaults.h"
 
 #define OLD_NODES_NAMED 5
@@ -141,6 +142,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		rc = cluster_spec_update(cluster, r->cluster, e);
 	if (rc == 0 && r->cluster)
 		rc = cluster_ca_update(c, r, cluster, e);
+	if (rc == 0)
+		rc = control_autolock_update(c, r, cluster, e);
 	if (rc < 0) {
 		object_free(&cluster->o);
 		return rc;

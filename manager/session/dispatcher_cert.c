@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher_impl.h"
+#include "model/swarm/autolock.h"
 #include "model/swarm/trust.h"
 
 static const struct cluster *session_cluster(const struct session *s)
@@ -51,6 +52,7 @@ static void cert_send(struct session *s, const struct node *n, const char *chain
 	if (n->spec.role == ROLE_MANAGER) {
 		cert.raft_id = n->manager->raft_id;
 		cert.addr = xstrdup(n->manager->addr);
+		autolock_key_copy(session_cluster(s), &cert.unlock_key, &cert.unlock_version);
 	}
 	session_send(s, SESSION_CERT, &session_cert_table, &cert);
 	table_done(&session_cert_table, &cert);

@@ -12,6 +12,7 @@
 #include "manager/rules/node_cert.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "model/swarm/autolock.h"
 #include "model/swarm/trust.h"
 
 #define JOINS_MAX 256     /* concurrent join requests */
@@ -115,12 +116,16 @@ static void join_stored(void *arg, int status, const struct control_answer *answ
 	if (status == -ESTALE && join_retry(j))
 		return;
 	if (status == 0) {
+		const struct cluster *cluster = store_cluster(manager_store(j->service->manager));
+
 		log_info("node %s has joined the swarm as a %s", j->answer.node,
 			 j->answer.role == ROLE_MANAGER ? "manager" : "worker");
 		managers_list(manager_store(j->service->manager), &j->answer.managers.v,
 			      &j->answer.managers.n);
-		table_copy(&generation_table, &j->answer.generation,
-			   &store_cluster(manager_store(j->service->manager))->generation);
+		table_copy(&generation_table, &j->answer.generation, &cluster->generation);
+		if (j->answer.role == ROLE_MANAGER)
+			autolock_key_copy(cluster, &j->answer.unlock_key,
+					  &j->answer.unlock_version);
 	}
 	join_reply(j, status, e ? err_text(e) : "");
 	join_release(j);

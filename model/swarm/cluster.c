@@ -202,8 +202,6 @@ int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 {
 	auto_external_cas cas = {0};
 
-	if (s->encryption.auto_lock)
-		return err_set(e, -ENOSYS, "EncryptionConfig.AutoLockManagers is not implemented");
 	if (external_cas_read(s->ca.external, &cas, e) < 0)
 		return -EINVAL;
 	if (s->ca.node_cert_expiry != 0 && s->ca.node_cert_expiry < CERT_EXPIRY_MIN)

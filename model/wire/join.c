@@ -25,6 +25,8 @@ static const struct field join_answer_fields[] = {
 	FIELD_STR(T, 9, roots, NULL, 0),
 	FIELD_LIST(T, 10, managers, NULL, 0, session_manager),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
+	FIELD_BYTES(T, 50, unlock_key, NULL, FIELD_SECRET),
+	FIELD_U64(T, 51, unlock_version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(join_answer, join_answer_fields, TABLE_REST(join_answer));

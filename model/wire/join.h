@@ -37,6 +37,8 @@ struct join_answer {
 	char *roots; /* PEM */
 	LIST_OF(struct session_manager) managers;
 	struct generation generation; /* the swarm's generation */
+	struct bytes unlock_key;      /* as in struct session_cert */
+	uint64_t unlock_version;
 	struct table_rest *rest;
 };
 extern const struct table join_answer_table;

@@ -69,10 +69,14 @@ TABLE_DEFINE(session_cert_request, session_cert_request_fields, TABLE_REST(sessi
 
 #define T struct session_cert
 static const struct field session_cert_fields[] = {
-	FIELD_I32(T, 1, status, NULL, 0), FIELD_STR(T, 2, message, NULL, 0),
-	FIELD_STR(T, 3, cert, NULL, 0),   FIELD_U64(T, 4, raft_id, NULL, 0),
+	FIELD_I32(T, 1, status, NULL, 0),
+	FIELD_STR(T, 2, message, NULL, 0),
+	FIELD_STR(T, 3, cert, NULL, 0),
+	FIELD_U64(T, 4, raft_id, NULL, 0),
 	FIELD_STR(T, 5, addr, NULL, 0),
 	FIELD_STR(T, 6, roots, NULL, 0),
+	FIELD_BYTES(T, 50, unlock_key, NULL, FIELD_SECRET),
+	FIELD_U64(T, 51, unlock_version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_cert, session_cert_fields, TABLE_REST(session_cert));

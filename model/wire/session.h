@@ -187,9 +187,11 @@ struct session_cert {
 	int32_t status; /* 0 or a negative errno */
 	char *message;
 	char *cert;       /* PEM chain */
-	char *roots; /* PEM; set once the request is committed, even if signing then fails */
+	char *roots;      /* PEM; set once the request is committed, even if signing then fails */
 	uint64_t raft_id; /* for a manager */
 	char *addr;       /* the address that the swarm recorded for this manager */
+	struct bytes unlock_key; /* for a manager, if the swarm has one */
+	uint64_t unlock_version; /* for a manager: the version of the cluster object */
 	struct table_rest *rest;
 };
 extern const struct table session_cert_table;
