@@ -88,14 +88,14 @@ static bool server_prepare(SSL_CTX *ctx)
 	(void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
 					       SSL_OP_NO_RENEGOTIATION | SSL_OP_PRIORITIZE_CHACHA |
 					       SSL_OP_CIPHER_SERVER_PREFERENCE);
-	/* A released buffer is wiped, so an idle connection holds no request's token. */
 	(void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_cert_verify_callback(ctx, chain_accept, NULL);
 	(void)SSL_CTX_set_max_cert_list(ctx, LIMIT_TLS_HANDSHAKE_BYTES);
 	/* The finite-field groups are left out, because they would let a client choose our cost. */
 	return SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
-	       SSL_CTX_set_cipher_list(ctx, "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20") == 1 &&
+	       SSL_CTX_set_cipher_list(ctx, "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20") ==
+		       1 &&
 	       SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
 					     "TLS_CHACHA20_POLY1305_SHA256") == 1 &&
 	       SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1;
@@ -111,7 +111,8 @@ static int server_use_key(SSL_CTX *ctx, const char *pem, struct err *e)
 {
 	BIO *bio = BIO_new_mem_buf(pem, -1);
 	bool encrypted = false;
-	EVP_PKEY *key = bio ? PEM_read_bio_PrivateKey(bio, NULL, passphrase_refuse, &encrypted) : NULL;
+	EVP_PKEY *key =
+		bio ? PEM_read_bio_PrivateKey(bio, NULL, passphrase_refuse, &encrypted) : NULL;
 	int rc = 0;
 
 	if (!key && encrypted)
@@ -231,7 +232,8 @@ static int chain_add(X509 *x, struct certs *chain, struct err *e)
 	auto_cert *c = NULL;
 
 	if (chain->n == LIMIT_CERTS)
-		return err_set(e, -EPROTO, "the client sent more than %d certificates", LIMIT_CERTS);
+		return err_set(e, -EPROTO, "the client sent more than %d certificates",
+			       LIMIT_CERTS);
 	X509_up_ref(x);
 	if (cert_wrap(x, &c, e) < 0)
 		return -EPROTO;
@@ -259,8 +261,11 @@ int tls_accepted_handshake(struct tls_accepted *t, struct certs *ret_chain, stru
 	return rc < 0 ? rc : 1;
 }
 
+/* Keeping the record buffers saves wiping 32 KiB for each request. Only the plaintext is wiped. */
 void tls_accepted_trust(struct tls_accepted *t)
 {
+	(void)SSL_clear_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
+	(void)SSL_set_options(t->ssl, SSL_OP_CLEANSE_PLAINTEXT);
 	SSL_set_msg_callback(t->ssl, NULL);
 }
 

@@ -36,7 +36,7 @@ void tls_accepted_give(struct tls_accepted *t, const void *p, size_t n);
  * and then adds the client's certificates, if any, to `ret_chain`.
  */
 int tls_accepted_handshake(struct tls_accepted *t, struct certs *ret_chain, struct err *e);
-/* Lets the client update its keys. That is expensive enough to be refused before authentication. */
+/* Grants what is too expensive before authentication: key updates, and buffers that are kept. */
 void tls_accepted_trust(struct tls_accepted *t);
 /* Returns the bytes read, 0 if more input is needed, -EPIPE after close_notify, or -EPROTO. */
 ssize_t tls_accepted_read(struct tls_accepted *t, void *p, size_t n);

@@ -46,6 +46,7 @@ void http_server_run(struct http_server *s)
 	http_conns_adopted(s);
 	s->running = false;
 	uv_timer_stop(&s->mhd_timer);
+	(void)uv_idle_stop(&s->mhd_soon);
 	if (s->again || (MHD_get_timeout(s->mhd, &ms) == MHD_YES && ms == 0))
 		next_turn(s);
 	else if (ms > 0)
@@ -309,7 +310,8 @@ static void close_handle(struct http_server *s, uv_handle_t *handle)
 /* Called after each run. Stops a closing server once it has no connections left. */
 void http_server_settle(struct http_server *s)
 {
-	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0 || (s->tls && http_tls_is_busy(s->tls)))
+	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0 ||
+	    (s->tls && http_tls_is_busy(s->tls)))
 		return;
 	s->stopped = true;
 	uv_poll_stop(&s->mhd_poll);

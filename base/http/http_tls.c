@@ -277,6 +277,10 @@ static void on_ready(uv_poll_t *handle, int status, int events)
 	if (!tls->forwarded)
 		return;
 	http_server_run(tls->server);
+	/* A short chunked response ends in the library's next run, and then needs only one packet.
+	 */
+	if (uv_is_active((uv_handle_t *)&tls->server->mhd_soon))
+		http_server_run(tls->server);
 	events_handle(tls);
 }
 
