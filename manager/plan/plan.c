@@ -75,6 +75,8 @@ void plan_free(struct plan *p)
 	store_free(p->before);
 	idset_done(&p->agents);
 	strs_done(&p->services);
+	strs_done(&p->rotated_secrets);
+	strs_done(&p->rotated_configs);
 	table_free(&caller_table, p->caller);
 	free(p);
 	open_plans--;

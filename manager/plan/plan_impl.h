@@ -20,9 +20,10 @@ struct plan {
 	bool ready; /* the controllers have derived their state */
 	int64_t start, now;
 	uint64_t ids;
-	struct idset agents;   /* tasks whose simulated agent may have a report */
-	struct strs services;  /* IDs of the planned services */
-	struct caller *caller; /* NULL for the swarm itself */
+	struct idset agents;  /* tasks whose simulated agent may have a report */
+	struct strs services; /* IDs of the planned services */
+	struct strs rotated_secrets, rotated_configs; /* names */
+	struct caller *caller;                        /* NULL for the swarm itself */
 	size_t rounds;
 	bool complete; /* the simulation has converged */
 	const struct world *world;

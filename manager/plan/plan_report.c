@@ -142,4 +142,8 @@ void plan_report_make(const struct plan *p, struct plan_report *ret)
 				    .duration = p->now - p->start};
 	STRS_EACH (id, &p->services)
 		service_report(p, id, ret, &room);
+	STRS_EACH (name, &p->rotated_secrets)
+		strs_add(&ret->rotated_secrets, name);
+	STRS_EACH (name, &p->rotated_configs)
+		strs_add(&ret->rotated_configs, name);
 }

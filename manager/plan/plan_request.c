@@ -1,6 +1,8 @@
 /*
  * Applying all requests of a stack to a plan.
  */
+#include <string.h>
+
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/plan/plan_impl.h"
@@ -52,6 +54,30 @@ static int secret_request(struct plan *p, enum object_kind kind, const char *nam
 	return rc;
 }
 
+/* Updates a secret or config as a deploy would. Adds its name to `rotated` if it gets a new ID. */
+static int content_request(struct plan *p, enum object_kind kind,
+			   const struct plan_content *content, struct strs *rotated, struct err *e)
+{
+	const struct object *o = plan_named(p, kind, content->name);
+	struct secret_spec spec = {.name = content->name,
+				   .labels = content->labels,
+				   .data = content->data,
+				   .templating = content->templating}; /* borrowed */
+	struct control_request r = {.op = CONTROL_SECRET_UPDATE, .kind = kind, .secret = &spec};
+	auto_free char *id = NULL;
+	int rc;
+
+	if (!o)
+		return 0;
+	r.id = id = xstrdup(o->id);
+	r.version = o->version.index;
+	rc = plan_request(p, &r, e);
+	o = plan_named(p, kind, content->name);
+	if (rc == 0 && o && strcmp(o->id, id) != 0)
+		strs_add(rotated, content->name);
+	return rc < 0 ? err_wrap(e, "%s %s", object_kind_name(kind), content->name) : 0;
+}
+
 static void ref_fill(const struct plan *p, enum object_kind kind, const char *name, char **id)
 {
 	const struct object *o = plan_named(p, kind, name);
@@ -99,6 +125,10 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 		rc = rc < 0 ? rc : removal_request(p, (char *)(uintptr_t)id, e);
 	LIST_EACH (n, &request->networks)
 		rc = rc < 0 ? rc : network_request(p, n, e);
+	LIST_EACH (c, &request->secret_contents)
+		rc = rc < 0 ? rc : content_request(p, KIND_SECRET, c, &p->rotated_secrets, e);
+	LIST_EACH (c, &request->config_contents)
+		rc = rc < 0 ? rc : content_request(p, KIND_CONFIG, c, &p->rotated_configs, e);
 	STRS_EACH (name, &request->secrets)
 		rc = rc < 0 ? rc : secret_request(p, KIND_SECRET, name, e);
 	STRS_EACH (name, &request->configs)
