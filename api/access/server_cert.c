@@ -16,7 +16,8 @@
 #include "base/log.h"
 #include "base/timers.h"
 
-#define CHECK_MS 10000 /* interval of the check for renewal, and delay after a failure */
+#define CHECK_MS 10000 /* interval of the check for renewal */
+#define RETRY_MS 2000 /* delay after a failure to create the CA */
 #define LEADER_MS 100  /* polling interval while there is neither a CA nor a leader */
 
 /* A check for renewal. It runs on the thread pool, because a host may have many interfaces. */
@@ -54,12 +55,9 @@ static void check_in(struct server_cert *s, int64_t delay_ms)
 
 static void cert_failed(struct server_cert *s, const struct err *e)
 {
-	struct err trouble = *e;
-
-	(void)err_wrap(&trouble, "cannot get a certificate for the API from the swarm");
-	if (trouble.code != s->trouble.code)
-		log_warn("%s", trouble.msg);
-	s->trouble = trouble;
+	if (e->code != s->trouble.code)
+		log_warn("cannot get a certificate for the API from the swarm: %s", err_text(e));
+	s->trouble = *e;
 }
 
 /* Names */
@@ -148,8 +146,10 @@ static void renewal_run(uv_work_t *work)
 
 static void renewal_install(struct server_cert *s, struct renewal *n)
 {
-	if (n->err.code == 0 && n->cert.len == 0)
+	if (n->err.code == 0 && n->cert.len == 0) {
+		s->trouble = ERR_INIT;
 		return;
+	}
 	if (n->err.code < 0 ||
 	    http_server_certificate(s->server, n->cert.p, n->key.p, &n->err) < 0) {
 		cert_failed(s, &n->err);
@@ -211,7 +211,7 @@ static void ca_created(void *arg, int status, const struct control_answer *answe
 	s->creating = NULL;
 	if (status < 0)
 		cert_failed(s, e);
-	check_in(s, status == -EINVAL ? timer_ms(TIMER_CERT_CHECK, CHECK_MS) : LEADER_MS);
+	check_in(s, status < 0 ? RETRY_MS : LEADER_MS);
 }
 
 static void cert_check(uv_timer_t *t)
@@ -282,18 +282,16 @@ void server_cert_manager(struct server_cert *s, struct manager *m)
 
 void server_cert_store_changed(struct server_cert *s)
 {
-	if (s && !s->issued_ns && !s->renewal && api_ca_get(manager_store(s->manager)))
+	if (s && !s->issued_ns && !s->renewal && !s->trouble.code && api_ca_get(manager_store(s->manager)))
 		check_in(s, 0);
 }
 
 const char *server_cert_trouble(const struct server_cert *s)
 {
+	if (s && s->trouble.code)
+		return err_text(&s->trouble);
 	if (!s || s->issued_ns)
 		return NULL;
-	if (s->trouble.code)
-		return s->trouble.msg;
-	return s->manager
-		       ? "the API has no TLS certificate yet: this manager is waiting for a leader"
-		       : "the API has no TLS certificate: --tls-swarm provides one only while "
-			 "this node is a running swarm manager";
+	return s->manager ? "this manager is waiting for a leader"
+			  : "--tls-swarm provides one only while this node is a running swarm manager";
 }

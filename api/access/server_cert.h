@@ -17,5 +17,5 @@ void server_cert_close(struct server_cert *s);
 void server_cert_manager(struct server_cert *s, struct manager *m);
 /* Tells `s` that the store may now have the CA. */
 void server_cert_store_changed(struct server_cert *s);
-/* Returns why there is no certificate, or NULL if there is one. */
+/* Returns why the certificate is missing or cannot be renewed; or NULL. */
 const char *server_cert_trouble(const struct server_cert *s);

@@ -236,8 +236,11 @@ static void token_remove(struct api_req *r)
 static const char *own_node(void *arg)
 {
 	const struct api_swarm *swarm = arg;
+	const struct manager *m = swarm->manager(swarm->arg);
 	struct swarm_status status = {0};
 
+	if (m) /* a manager's status is costly */
+		return manager_self(m);
 	swarm->status(swarm->arg, &status);
 	return status.node;
 }

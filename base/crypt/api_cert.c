@@ -222,7 +222,7 @@ static void trust_fill(const STACK_OF(X509) * built, const struct certs *chain,
 			memcpy(ret->root_sha256, info->sha256, SHA256_LEN);
 		else
 			info = certs_info_of(chain, sk_X509_value(built, i));
-		ret->until_ns = MIN_OF(ret->until_ns, info ? info->not_after_ns : 0);
+		ret->until_ns = MIN_OF(ret->until_ns, info ? info->not_after_ns : INT64_MIN);
 	}
 }
 
