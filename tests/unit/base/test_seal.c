@@ -15,6 +15,7 @@
 #include "base/crypt/crypto.h"
 #include "base/err.h"
 #include "base/file.h"
+#include "base/limits/autolock.h"
 #include "base/mem.h"
 #include "base/crypt/seal.h"
 #include "base/crypt/secret_memory.h"
@@ -167,6 +168,53 @@ static void the_file_keeps_the_key(void **state)
 	place_done(&at);
 }
 
+static void a_successor_opens_the_records_of_its_predecessors(void **state)
+{
+	uint8_t unlock[SEAL_KEY_LEN] = "an unlock key of 32 bytes length";
+	struct seal_key *keys[LIMIT_SEAL_KEYS] = {seal_key_new()}, *back = NULL, *newest;
+	struct place at = place_make();
+	struct err e = ERR_INIT;
+
+	for (int round = 0; round < 20; round++) { /* enough for the key numbers to wrap around */
+		for (size_t i = 1; i < LIMIT_SEAL_KEYS; i++)
+			keys[i] = seal_key_next(keys[i - 1]);
+		newest = keys[LIMIT_SEAL_KEYS - 1];
+		assert_null(seal_key_next(newest));
+		assert_ok(seal_key_store(newest, at.fd, "key", round % 2 ? unlock : NULL, &e), &e);
+		assert_ok(seal_key_load(at.fd, "key", unlock, &back, &e), &e);
+		assert_true(seal_key_equal(back, newest) && seal_key_has_predecessor(back));
+		newest = seal_key_alone(back);
+		for (size_t i = 0; i < LIMIT_SEAL_KEYS; i++) {
+			assert_true(same_key(keys[i], back));
+			assert_int_equal(same_key(back, keys[i]), i == LIMIT_SEAL_KEYS - 1);
+			assert_int_equal(same_key(keys[i], newest), i == LIMIT_SEAL_KEYS - 1);
+			seal_key_unref(keys[i]);
+		}
+		seal_key_unref(back);
+		keys[0] = newest;
+	}
+	seal_key_unref(keys[0]);
+	place_done(&at);
+}
+
+static void a_wrapped_secret_needs_its_key_and_its_purpose(void **state)
+{
+	uint8_t unlock[SEAL_KEY_LEN] = "an unlock key of 32 bytes length";
+	uint8_t wrong[SEAL_KEY_LEN] = "an unlock key of 32 bytes lengtH";
+	auto_buf hex = BUF_INIT(1000), back = BUF_SECRET(6), small = BUF_SECRET(5);
+	struct err e = ERR_INIT;
+
+	assert_ok(seal_wrap(unlock, "test", "secret", 6, &hex, &e), &e);
+	assert_int_equal(seal_unwrap(NULL, "test", hex.p, &back, &e), -ENOKEY);
+	assert_int_equal(seal_unwrap(wrong, "test", hex.p, &back, &e), -ENOKEY);
+	assert_int_equal(seal_unwrap(unlock, "other", hex.p, &back, &e), -ENOKEY);
+	assert_int_equal(seal_unwrap(unlock, "test", hex.p + 1, &back, &e), -EBADMSG);
+	assert_int_equal(seal_unwrap(unlock, "test", "", &back, &e), -EBADMSG);
+	assert_int_equal(seal_unwrap(unlock, "test", hex.p, &small, &e), -EBADMSG);
+	assert_ok(seal_unwrap(unlock, "test", hex.p, &back, &e), &e);
+	assert_string_equal(back.p, "secret");
+}
+
 static void a_doubtful_file_is_refused(void **state)
 {
 	static const char *const texts[] = {
@@ -217,9 +265,14 @@ static void secrets(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(every_length_opens_again),   TEST(any_changed_bit_is_seen),
-		TEST(nonces_never_repeat),        TEST(the_file_keeps_the_key),
-		TEST(a_doubtful_file_is_refused), TEST(secrets),
+		TEST(every_length_opens_again),
+		TEST(any_changed_bit_is_seen),
+		TEST(nonces_never_repeat),
+		TEST(the_file_keeps_the_key),
+		TEST(a_doubtful_file_is_refused),
+		TEST(a_successor_opens_the_records_of_its_predecessors),
+		TEST(a_wrapped_secret_needs_its_key_and_its_purpose),
+		TEST(secrets),
 	};
 
 	return RUN_TESTS(tests);

@@ -295,6 +295,69 @@ static void a_log_begins_with_a_given_state(void **state)
 	rig_done(&r);
 }
 
+static bool old_records_are_gone(struct rig *r)
+{
+	raft_node_request_snapshot(r->nodes[0].raft);
+	return !raft_disk_has_old_records(r->nodes[0].disk);
+}
+
+static void key_set(struct rig *r, struct seal_key *key)
+{
+	seal_key_unref(r->key);
+	r->key = key;
+}
+
+static void restart(struct rig *r, const struct buf *state)
+{
+	struct err e = ERR_INIT;
+
+	rig_stop(r, 0);
+	assert_ok(rig_start(r, 0, false, &e), &e);
+	assert_true(rig_until(r, rig_has_leader, TEST_DEADLINE_MS));
+	assert_int_equal(r->nodes[0].state.len, state->len);
+	assert_memory_equal(r->nodes[0].state.p, state->p, state->len);
+}
+
+/* The rounds differ in whether the log is busy, or restarts, while it has two keys. */
+static void a_replaced_key_is_soon_unnecessary(void **state)
+{
+	struct err e = ERR_INIT;
+	struct buf want;
+	struct rig r;
+
+	log_make(&r, 30, 20000, &want);
+	for (unsigned round = 0; round < 6; round++) {
+		struct found f;
+
+		put_many(&r, 1, 100);
+		key_set(&r, seal_key_next(r.key));
+		assert_ok(raft_disk_rekey(r.nodes[0].disk, r.key, &e), &e);
+		for (unsigned i = 0; round % 3 == 1 && i < 20; i++) {
+			(void)old_records_are_gone(&r);
+			put_many(&r, 1, 100);
+		}
+		buf_reset(&want);
+		(void)buf_join(&want, &r.nodes[0].state);
+		if (round % 3 == 2)
+			restart(&r, &want);
+		assert_true(rig_until(&r, old_records_are_gone, TEST_DEADLINE_MS));
+		key_set(&r, seal_key_alone(r.key));
+		f = read_log(r.nodes[0].dir, r.key);
+		assert_ok(f.rc, &f.err);
+		assert_int_equal(f.log.damage.code, 0);
+		assert_int_equal(f.state.len, want.len);
+		buf_done(&f.state);
+		if (round >= 3) { /* continue in the segment that follows the deleted ones */
+			put_many(&r, 2, 100);
+			buf_reset(&want);
+			(void)buf_join(&want, &r.nodes[0].state);
+		}
+		restart(&r, &want);
+	}
+	buf_done(&want);
+	rig_done(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -306,6 +369,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(another_key_and_an_empty_folder_are_errors, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(a_log_begins_with_a_given_state, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_replaced_key_is_soon_unnecessary, setup,
+						teardown),
 	};
 
 	return RUN_TESTS(tests);
