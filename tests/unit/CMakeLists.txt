@@ -28,6 +28,7 @@ shoal_unit(agent agent net image container model base)
 shoal_unit(api api base)
 shoal_unit(whole agent manager net image container scheduler model base)
 shoal_unit(watch api agent manager net image container scheduler model base)
+shoal_unit(node node base)
 shoal_unit(cli cli model base)
 if(TARGET unit_api_test_router)
 	target_compile_definitions(unit_api_test_router PRIVATE
