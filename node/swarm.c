@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/external_ca.h"
 #include "node/swarm_impl.h"
 #include "manager/session/join.h"
 
@@ -188,6 +189,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .raft = {.election_ms = s->config.election_ms,
 						.heartbeat_ms = s->config.heartbeat_ms},
 				       .rollback_marks = s->rollback_marks,
+				       .external_ca = external_ca_transport(s),
 				       .outdated = on_outdated,
 				       .arg = s,
 				       .address = known_address,

@@ -15,28 +15,19 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "node/swarm_impl.h"
+#include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
 
 #define NO_SESSION_WARN_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
 #define NO_SESSION_WARN_AGAIN_MS 600000 /* interval between warnings about a missing session */
 
-static void tls_describe(const struct swarm *s, struct tls_info *ret)
+static void tls_describe(const struct swarm *s, struct node_description *ret)
 {
-	struct cert *cert = NULL;
-	const uint8_t *p;
-	size_t n;
-
-	if (cert_read(s->state.cert, strlen(s->state.cert), &cert, NULL) < 0)
+	trust_describe_node(s->state.roots, s->state.cert, &ret->tls);
+	if (s->unkept) /* a rotation must not count on what a restart would lose */
 		return;
-	ret->trust_root = xstrdup(s->state.roots);
-	cert_issuer_der(cert, &p, &n);
-	ret->issuer_subject = (struct bytes){xmemdup(p, n), n};
-	cert_unref(cert);
-	if (cert_read(s->state.roots, strlen(s->state.roots), &cert, NULL) < 0)
-		return;
-	cert_public_key_der(cert, &p, &n);
-	ret->issuer_public_key = (struct bytes){xmemdup(p, n), n};
-	cert_unref(cert);
+	ret->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
+	trust_digest_of(s->state.roots, s->state.cert, ret->trust.p);
 }
 
 static void plugin_add(struct engine_description *e, const char *type, const char *name)
@@ -84,7 +75,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	plugin_add(&d->engine, "Network", "overlay");
 	STRS_EACH (driver, engine_volume_drivers(s->config.engine))
 		plugin_add(&d->engine, "Volume", driver);
-	tls_describe(s, &d->tls);
+	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
 	ret->data_addr = xstrdup(s->state.data_addr);
@@ -131,6 +122,7 @@ static void agent_on_connected(void *arg, bool connected)
 	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome message */
 	if (!connected) /* the next session requests measurements again */
 		measurer_set(s->measurer, &(struct session_measure){0});
+	s->asked_here = false;
 	if (!connected)
 		return;
 	if (s->state.role == ROLE_WORKER)
@@ -181,6 +173,7 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	engine_leases_session(s->config.engine,
 			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
 	swarm_role_wanted(s, w->spec.role, w->raft_id);
+	swarm_cert_welcomed(s, w);
 }
 
 static int on_own_manager(void *arg, char ret[STREAM_ADDRESS_MAX])

@@ -181,6 +181,7 @@ struct call {
 	struct swarm *swarm;
 	struct call_round *round;
 	struct stream *stream;
+	char node[ID_CLUSTER_LEN + 1];
 };
 
 static void round_go_on(struct swarm *s, struct call_round *r);
@@ -232,12 +233,32 @@ static void call_recv(struct stream *stream, const struct frame_view *f, void *d
 	table_done(&call_card_table, &card);
 }
 
+/* Reports a node that has other roots than this recovered manager, and so can never follow it. */
+static void distrust_note(struct swarm *s, const char *node, const struct err *why)
+{
+	const struct node *n = swarm_store(s) ? store_node(swarm_store(s), node) : NULL;
+	struct err e = ERR_INIT;
+
+	if (!n || !swarm_generation(s)->number)
+		return;
+	(void)err_set(
+		&e, -ESTALE,
+		"node %.64s cannot follow this manager (%.160s). If the root was rotated after "
+		"the recovered state was saved, restore a newer backup, or make the node leave "
+		"and join again",
+		n->description.hostname ? n->description.hostname : node, err_text(why));
+	(void)swarm_rival_met(s, swarm_generation(s), &e);
+	(void)snprintf(s->rival.peer, sizeof s->rival.peer, "%s", node);
+}
+
 static void call_closed(struct stream *stream, const struct err *why, void *data)
 {
 	struct call *c = data;
 
 	if (why->code < 0)
 		log_debug("cannot reach %s: %s", stream_peer(stream)->address, err_text(why));
+	if (why->code == -EKEYREJECTED)
+		distrust_note(c->swarm, c->node, why);
 	c->round->calls--;
 	round_go_on(c->swarm, c->round);
 	free(c);
@@ -275,6 +296,7 @@ static void node_call(struct swarm *s, struct call_round *r, const struct node *
 	c = xcalloc(1, sizeof *c);
 	c->swarm = s;
 	c->round = r;
+	(void)snprintf(c->node, sizeof c->node, "%s", n->o.id);
 	if (stream_connect(s->hub, &target, &call_ops, c, &c->stream, NULL) == 0)
 		r->calls++;
 	else

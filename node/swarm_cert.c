@@ -2,7 +2,7 @@
  * The node's certificate.
  *
  * The certificate is renewed after 50% to 80% of its lifetime. Requesting one is also how a node
- * asks the leader for its current role (swarm_role.c).
+ * asks the leader for its current role (swarm_role.c) and roots (model/swarm/trust.h).
  */
 #include <string.h>
 
@@ -15,6 +15,7 @@
 #include "node/swarm_impl.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "model/swarm/trust.h"
 
 #define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
 #define SELF_AGAIN_MS 500     /* retry interval for self-issuing a certificate */
@@ -46,6 +47,51 @@ int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e)
 	return rc == 0 ? csr_new(key, ret_csr, e) : rc;
 }
 
+int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
+			 struct err *e)
+{
+	auto_buf key = BUF_SECRET(LIMIT_PEM), csr = BUF_INIT(LIMIT_FILE_SMALL);
+	const struct cert_request what = {.node_id = state->node,
+					  .role = CERT_ROLE_MANAGER,
+					  .cluster_id = cluster->o.id,
+					  .now_ns = now_ns,
+					  .life_ns = cluster->spec.ca.node_cert_expiry};
+	struct cluster signer = *cluster; /* shallow copy */
+	char *chain = NULL;
+
+	if (!trust_issuer_key(cluster)->n) /* all nodes still accept the current root */
+		signer.rotation = NULL;
+	if (!trust_issuer_key(&signer)->n)
+		return err_set(e, -ENOKEY,
+			       "only an external CA has the swarm's root key, and this node has no "
+			       "certificate for it: recover the swarm on one of its managers, or "
+			       "restore a backup as a separate swarm");
+	if (swarm_key_make(&key, &csr, e) < 0 ||
+	    ca_cluster_issue(&signer, csr.p, &what, &chain, e) < 0)
+		return e->code;
+	str_set(&state->cluster, cluster->o.id);
+	free(state->roots);
+	state->roots = trust_roots(cluster);
+	free(state->cert);
+	state->cert = chain;
+	if (state->key)
+		mem_burn(state->key, strlen(state->key));
+	state->key = buf_take(&key);
+	return 0;
+}
+
+/* A retry keeps its key if an external CA may still be signing the previous request. */
+static int request_make(struct swarm *s, struct buf *ret_csr, struct err *e)
+{
+	auto_pkey *key = NULL;
+
+	if (s->external_ca && s->new_key.len > 0 &&
+	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, NULL) == 0)
+		return csr_new(key, ret_csr, e);
+	buf_burn(&s->new_key);
+	return swarm_key_make(&s->new_key, ret_csr, e);
+}
+
 void swarm_cert_key(const struct swarm *s, struct bytes *ret)
 {
 	auto_cert *cert = NULL;
@@ -63,14 +109,14 @@ void swarm_cert_request(struct swarm *s)
 
 	if (!s->session)
 		return;
-	buf_burn(&s->new_key);
-	if (swarm_key_make(&s->new_key, &csr, &e) < 0) {
+	if (request_make(s, &csr, &e) < 0) {
 		log_error("cannot request a new certificate: %s", e.msg);
 		return;
 	}
 	r.csr = csr.p;
 	swarm_cert_key(s, &r.held_key);
 	s->asked_ms = world_mono_ms(&s->world);
+	s->asked_here = true;
 	session_client_certify(s->session, &r);
 	free(r.held_key.p);
 	world_timer_start(&s->world, &s->renew, REQUEST_AGAIN_MS);
@@ -121,14 +167,15 @@ static bool is_timely(struct swarm *s)
 	return false;
 }
 
-/* A manager that has loaded its store has the CA key and can issue its own certificate. */
+/* A manager whose store has the issuer's key can issue its own certificate. */
 static void cert_make(struct swarm *s)
 {
 	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
 	struct session_cert made = {.raft_id = s->state.raft_id, .addr = s->state.advertise_addr};
 	struct err e = ERR_INIT;
 
-	if (!s->manager || manager_readable(s->manager, NULL) < 0)
+	if (!s->manager || manager_readable(s->manager, NULL) < 0 ||
+	    !trust_issuer_key(store_cluster(manager_store(s->manager)))->n)
 		return;
 	buf_burn(&s->new_key);
 	if (swarm_key_make(&s->new_key, &csr, &e) == 0 &&
@@ -156,9 +203,13 @@ static void renew_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, renew);
 
-	if (s->unkept && swarm_cert_keep(s, NULL) == 0 && s->state.role == ROLE_WORKER) {
-		swarm_role_leave_log(s);
-		swarm_role_connected(s); /* asks whether the old log can be deleted */
+	if (s->unkept && swarm_cert_keep(s, NULL) == 0) {
+		if (s->session)
+			session_client_describe(s->session); /* a rotation waits for this */
+		if (s->state.role == ROLE_WORKER) {
+			swarm_role_leave_log(s);
+			swarm_role_connected(s); /* asks whether the old log can be deleted */
+		}
 	}
 	if (!is_timely(s))
 		untimely_renew(s);
@@ -171,6 +222,18 @@ static void renew_fire(struct world_timer *t)
 void swarm_cert_connected(struct swarm *s)
 {
 	if (!is_timely(s) || swarm_outdated(s))
+		swarm_cert_request(s);
+}
+
+void swarm_cert_welcomed(struct swarm *s, const struct session_welcome *w)
+{
+	uint8_t digest[SHA256_LEN];
+
+	s->external_ca = w->external_ca;
+	if (s->phase != SWARM_ACTIVE || !w->trust.n || (s->new_key.len > 0 && s->asked_here))
+		return;
+	trust_digest_of(s->state.roots, s->state.cert, digest);
+	if (!trust_is(&w->trust, digest))
 		swarm_cert_request(s);
 }
 
@@ -208,6 +271,7 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	auto_pkey *key = NULL;
 	auto_certs chain = {0};
 	auto_certs roots = {0};
+	const char *trusted = c->roots ? c->roots : s->state.roots; /* older managers send none */
 	const struct cert_info *info;
 
 	if (c->status < 0)
@@ -215,7 +279,7 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	if (!c->cert)
 		return err_set(e, -EPROTO, "the manager's response is incomplete");
 	if (certs_read(c->cert, strlen(c->cert), &chain, e) < 0 ||
-	    certs_read(s->state.roots, strlen(s->state.roots), &roots, e) < 0 ||
+	    certs_read(trusted, strlen(trusted), &roots, e) < 0 ||
 	    certs_verify(&chain, &roots, world_wall_ns(&s->world), e) < 0 ||
 	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, e) < 0 ||
 	    cert_match(chain.v[0], key, e) < 0)
@@ -238,23 +302,30 @@ int swarm_cert_keep(struct swarm *s, struct err *e)
 	return rc;
 }
 
-static void cert_set(struct swarm *s, const struct session_cert *c, enum node_role role)
+static void identity_save(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
+	s->unkept = true;
+	if (swarm_cert_keep(s, &e) < 0) /* retried in renew_fire() */
+		log_error("cannot save this node's new certificate: %s", e.msg);
+}
+
+static void cert_set(struct swarm *s, const struct session_cert *c, enum node_role role)
+{
 	swarm_lock_certified(s, role, c->raft_id, &c->unlock_key, c->unlock_version);
 	explicit_bzero(s->state.key, strlen(s->state.key));
 	free(s->state.key);
 	s->state.key = xstrdup(buf_text(&s->new_key));
 	buf_burn(&s->new_key);
 	str_set(&s->state.cert, c->cert);
+	if (c->roots)
+		str_set(&s->state.roots, c->roots);
 	s->state.role = role;
 	s->state.raft_id = role == ROLE_MANAGER ? c->raft_id : 0;
 	if (role == ROLE_MANAGER)
 		str_set(&s->state.advertise_addr, c->addr);
-	s->unkept = true;
-	if (swarm_cert_keep(s, &e) < 0) /* retried in renew_fire() */
-		log_error("cannot save this node's new certificate: %s", e.msg);
+	identity_save(s);
 }
 
 static void identity_set(struct swarm *s)
@@ -268,6 +339,24 @@ static void identity_set(struct swarm *s)
 	}
 	stream_hub_set_identity(s->hub, identity);
 	tls_identity_unref(identity);
+}
+
+/* Takes the roots from a refusal, so that an external CA that is down cannot prolong an old root.
+ */
+static void roots_take(struct swarm *s, const char *pem)
+{
+	auto_certs chain = {0}, roots = {0};
+
+	if (!pem || strcmp(pem, s->state.roots) == 0 ||
+	    certs_read(pem, strlen(pem), &roots, NULL) < 0 ||
+	    certs_read(s->state.cert, strlen(s->state.cert), &chain, NULL) < 0 ||
+	    certs_verify(&chain, &roots, cert_info(chain.v[0])->not_before_ns, NULL) < 0)
+		return;
+	str_set(&s->state.roots, pem);
+	identity_save(s);
+	identity_set(s);
+	if (s->session)
+		session_client_describe(s->session);
 }
 
 static void cert_complain(struct swarm *s, const struct err *e)
@@ -290,6 +379,8 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 		return;
 	if (cert_check(s, c, &cert, &e) < 0) {
 		cert_complain(s, &e);
+		if (c->status < 0)
+			roots_take(s, c->roots);
 		return; /* the request is retried */
 	}
 	another = swarm_role_answered(s, cert_role_of(cert), c->raft_id);

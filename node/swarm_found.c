@@ -8,15 +8,12 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/crypt.h"
-#include "base/limits/daemon.h"
 #include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/revive.h"
-#include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
 
 #define LEAD_MS 30000 /* a sole manager elects itself at once unless its disk is full */
@@ -54,36 +51,20 @@ static void founding_end(struct founding *f)
 
 /* ---- On the thread pool: build the new state and this node's identity ---- */
 
-/* The CA is part of the state, so this works even if all old certificates have expired. */
-int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
-			 struct err *e)
+/*
+ * If the state has the CA's key, this works even if all old certificates have expired. Otherwise a
+ * manager keeps its certificate, and renews it through the external CA.
+ */
+static int identity_renew(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
+			  struct err *e)
 {
-	auto_buf key = BUF_SECRET(LIMIT_PEM), csr = BUF_INIT(LIMIT_FILE_SMALL);
-	auto_buf pem = BUF_INIT(LIMIT_FILE_SMALL);
-	auto_ca ca = {0};
-	struct cert_request what = {.node_id = state->node,
-				    .role = CERT_ROLE_MANAGER,
-				    .cluster_id = cluster->o.id,
-				    .now_ns = now_ns,
-				    .life_ns = cluster->spec.ca.node_cert_expiry};
-	char *root_key = xstrndup((const char *)cluster->root_key.p, cluster->root_key.n);
-	int rc = ca_load(cluster->root_cert, root_key, &ca, e);
+	struct err why = ERR_INIT;
+	int rc = swarm_identity_issue(state, cluster, now_ns, &why);
 
-	mem_burn(root_key, strlen(root_key));
-	if (rc == 0)
-		rc = swarm_key_make(&key, &csr, e);
-	if (rc == 0)
-		rc = ca_issue(&ca, csr.p, csr.len, &what, &pem, e);
-	if (rc < 0)
-		return rc;
-	str_set(&state->cluster, cluster->o.id);
-	str_set(&state->roots, cluster->root_cert);
-	free(state->cert);
-	state->cert = buf_take(&pem);
-	if (state->key)
-		mem_burn(state->key, strlen(state->key));
-	state->key = buf_take(&key);
-	return 0;
+	if (rc == 0 || (rc == -ENOKEY && state->key && state->cert && state->roots))
+		return 0;
+	*e = why;
+	return rc;
 }
 
 static void found_run(struct world_work *work)
@@ -110,7 +91,7 @@ static void found_run(struct world_work *work)
 	if (rc < 0)
 		return;
 	cluster = store_cluster(f->what.store);
-	if (swarm_identity_issue(state, cluster, f->now_ns, &f->err) < 0)
+	if (identity_renew(state, cluster, f->now_ns, &f->err) < 0)
 		return;
 	state->role = ROLE_MANAGER;
 	state->data_port = cluster->data_port ? cluster->data_port : DATA_PORT;

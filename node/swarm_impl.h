@@ -108,6 +108,8 @@ struct swarm {
 	bool unkept;            /* the new identity has not been saved yet (disk full) */
 	uint64_t taken_ms;      /* when the last certificate was received; 0: never */
 	uint64_t asked_ms;      /* when the last certificate was requested */
+	bool asked_here;        /* that request was sent in the current session */
+	bool external_ca;       /* the swarm has one, so a response may be slow */
 	int64_t renew_ns;       /* wall-clock time at which to renew the certificate */
 	struct err untimely;    /* why the certificate is not currently valid */
 	uint64_t complained_ms; /* when a failed renewal was last logged; 0: never */
@@ -262,7 +264,10 @@ int swarm_preflight_check(const struct swarm_preflight *p, struct err *e);
 /* Sets the number and the take-over rank of the next generation in p->report. */
 void swarm_preflight_number(struct swarm_preflight *p, bool take_over);
 void swarm_preflight_done(struct swarm_preflight *p);
-/* Issues a manager key and certificate for state->node from the swarm's CA. */
+/*
+ * Issues a manager key and certificate for state->node from the swarm's CA (swarm_cert.c). Returns
+ * -ENOKEY, and changes nothing, if only an external CA could. Safe to call on the thread pool.
+ */
 int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
 			 struct err *e);
 
@@ -379,6 +384,8 @@ enum node_role swarm_cert_role(const struct swarm *s);
 void swarm_cert_watch(struct swarm *s);
 /* Called when a session opens. Requests a certificate if ours is invalid or our state outdated. */
 void swarm_cert_connected(struct swarm *s);
+/* Requests a certificate if the manager reports that the swarm's roots have changed. */
+void swarm_cert_welcomed(struct swarm *s, const struct session_welcome *w);
 /* Returns true if this manager's state is, or may be, an outdated copy. */
 bool swarm_outdated(const struct swarm *s);
 void swarm_cert_init(struct swarm *s);

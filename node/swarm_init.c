@@ -10,14 +10,13 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/id.h"
-#include "base/limits/crypt.h"
-#include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
-#include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "manager/ca/rotate.h"
 #include "model/swarm/default_pools.h"
+#include "model/value/token.h"
 
 /* Removes what a failed init created, and completes the request. */
 static void init_undone(struct swarm *s)
@@ -82,39 +81,10 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 /* Creates the CA, the join tokens, and this node's key and certificate. */
 static int identity_make(struct swarm_state *state, struct cluster *cluster, struct err *e)
 {
-	auto_ca ca = {0};
-	auto_pkey *key = NULL;
-	auto_buf pem = BUF_INIT(LIMIT_FILE_SMALL), csr = BUF_INIT(LIMIT_FILE_SMALL);
-	struct cert_request what = {.node_id = state->node,
-				    .role = CERT_ROLE_MANAGER,
-				    .cluster_id = state->cluster,
-				    .now_ns = clock_wall_ns(),
-				    .life_ns = cluster->spec.ca.node_cert_expiry};
-	char token[TOKEN_TEXT_LEN + 1];
-	int rc;
+	int64_t now_ns = clock_wall_ns();
+	int rc = rotate_first(cluster, now_ns, e);
 
-	if (ca_new(what.now_ns, &ca, e) < 0 || pkey_new(&key, e) < 0 || csr_new(key, &csr, e) < 0 ||
-	    ca_issue(&ca, csr.p, csr.len, &what, &pem, e) < 0)
-		return e->code;
-	state->cert = buf_take(&pem);
-	(void)buf_reserve(&pem, LIMIT_PEM);
-	rc = pkey_write(key, &pem, e);
-	state->key = buf_take(&pem);
-	if (rc == 0)
-		rc = cert_write(ca.root, &pem, e);
-	state->roots = buf_take(&pem);
-	str_set(&cluster->root_cert, state->roots);
-	(void)buf_reserve(&pem, LIMIT_PEM);
-	if (rc == 0)
-		rc = pkey_write(ca.key, &pem, e);
-	cluster->root_key = (struct bytes){xmemdup(buf_text(&pem), pem.len), pem.len};
-	buf_burn(&pem);
-	ca_token_new(&ca, token);
-	str_set(&cluster->tokens.worker, token);
-	ca_token_new(&ca, token);
-	str_set(&cluster->tokens.manager, token);
-	explicit_bzero(token, sizeof token);
-	return rc;
+	return rc < 0 ? rc : swarm_identity_issue(state, cluster, now_ns, e);
 }
 
 static struct cluster *cluster_make(const struct swarm_init *r)

@@ -3,7 +3,7 @@
  *
  * They determine whether the swarm has really lost its quorum, and what would be lost. The managers
  * are queried with a temporary certificate from the swarm's CA, because this node may have no valid
- * one.
+ * one. If only an external CA has the key, the node's own certificate has to do.
  */
 #include <string.h>
 
@@ -12,6 +12,7 @@
 #include "node/swarm_impl.h"
 #include "manager/inventory.h"
 #include "manager/revive.h"
+#include "model/swarm/trust.h"
 
 static void target_add(struct swarm_state *asker, const char *node, const char *address)
 {
@@ -42,7 +43,12 @@ int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store
 				   n->manager ? n->manager->addr : n->call_addr);
 	}
 	p->asker.node = xstrdup(self->node);
-	return swarm_identity_issue(&p->asker, store_cluster(store), now_ns, e);
+	if (store_cluster(store)->root_key.n || trust_issuer_key(store_cluster(store))->n)
+		return swarm_identity_issue(&p->asker, store_cluster(store), now_ns, e);
+	p->asker.key = xstrdup(self->key);
+	p->asker.cert = xstrdup(self->cert);
+	p->asker.roots = xstrdup(self->roots);
+	return 0;
 }
 
 static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
@@ -105,7 +111,7 @@ void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_pr
 
 	p->done = done;
 	p->hub = survey.hub = stream_hub_new(p->swarm->config.loop, &(struct stream_hub_conf){0});
-	if (swarm_state_identity(&p->asker, &identity, NULL) == 0) {
+	if (p->asker.key && swarm_state_identity(&p->asker, &identity, NULL) == 0) {
 		stream_hub_set_identity(p->hub, identity);
 		tls_identity_unref(identity);
 	}
