@@ -106,6 +106,10 @@ int client_relay_explain(struct client_relay *r)
 				   "the server requires a valid client certificate; check cert.pem "
 				   "and key.pem in "
 				   "DOCKER_CERT_PATH, or --tlscert and --tlskey");
+	case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+		return err_set(&r->why, -EPROTO,
+			       "the server refused the TLS handshake; it may require a client "
+			       "certificate");
 	default:
 		return err_openssl(&r->why, -EPROTO, "TLS failed");
 	}
