@@ -21,7 +21,8 @@ endforeach()
 foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raft_node_receive
 		raft_node_is_current swarm_role_suspected manager_leave node_send_wanted
 		swarm_state_log_forget work_reconcile swarm_preflight_check swarm_yield revive_renew
-		swarm_founder_check manager_probe_start stall_measure swarm_preflight_number)
+		swarm_founder_check manager_probe_start stall_measure swarm_preflight_number
+		swarm_lock_certified)
 	target_link_options(shoal-sim-daemon PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()

@@ -261,7 +261,9 @@ void disasters_run(struct story *s, int steps)
 	for (unsigned i = 0; i < s->members; i++)
 		copy_take(s, s->rig->hosts[i]);
 	for (int i = 0; i < (steps < 0 ? all : steps) && !sim->failure[0]; i++) {
-		if (sim_once_in(sim, 4))
+		if (s->keys && sim_once_in(sim, 4))
+			(void)keys_act(s);
+		else if (sim_once_in(sim, 4))
 			(void)services_act(s);
 		else if (sim_once_in(sim, 4))
 			fault_begin(s);
@@ -273,7 +275,7 @@ void disasters_run(struct story *s, int steps)
 
 /* ---- The end of the history ---- */
 
-static const struct host *winner;
+static struct host *winner;
 
 static bool is_member(const struct host *h)
 {
@@ -303,7 +305,31 @@ static const char *member_unrest(const struct host *h)
 		return "a node is in a different generation";
 	if (leads(h) && h != winner)
 		return "there are two leaders";
-	return store_node(store, host_node(h))->status.state == NODE_READY ? "" : "a node is down";
+	if (store_node(store, host_node(h))->status.state != NODE_READY)
+		return "a node is down";
+	return autolock_unrest(h, store_cluster(store));
+}
+
+static bool is_loyal(const struct host *h)
+{
+	return is_member(h) && !h->swarm->state.removed;
+}
+
+/*
+ * A state from before a rotation cannot reach the nodes that have finished it, so the operator
+ * gives up on those. The same goes for nodes that are gone and block the winner's own rotation.
+ */
+static void rotations_settle(struct story *s)
+{
+	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
+		struct host *h = s->rig->hosts[i];
+
+		if (!rotation_separates(h, winner))
+			continue;
+		destroy(h);
+		host_start(h);
+	}
+	rotation_unblock(s, winner, is_loyal);
 }
 
 static const char *swarm_unrest(void)
@@ -312,9 +338,12 @@ static const char *swarm_unrest(void)
 		winner = host_any(story, leads);
 	if (!winner)
 		return "there is no leader";
+	rotations_settle(story);
 	for (unsigned i = 0; i < rig->n_hosts; i++)
 		if (*member_unrest(rig->hosts[i]))
 			return member_unrest(rig->hosts[i]);
+	if (store_cluster(swarm_store(winner->swarm))->rotation)
+		return "the root rotation has not finished";
 	return tasks_unrest(swarm_store(winner->swarm), is_member);
 }
 

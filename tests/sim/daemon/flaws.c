@@ -30,6 +30,7 @@ static const char *const names[FLAWS] = {
 	[FLAW_REMOVED_LEADS] = "removed-leads",
 	[FLAW_STALL_KILLS] = "stall-kills",
 	[FLAW_TAKEOVER_RIVAL] = "takeover-rival",
+	[FLAW_PROMOTED_PLAIN] = "promoted-plain",
 };
 
 enum flaw flaw_named(const char *name)
@@ -206,4 +207,15 @@ void __wrap_swarm_preflight_number(struct swarm_preflight *p, bool take_over)
 {
 	__real_swarm_preflight_number(p, take_over && !(flaw == FLAW_TAKEOVER_RIVAL &&
 							p->swarm->phase == SWARM_INACTIVE));
+}
+
+void __real_swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id,
+				 const struct bytes *key, uint64_t version);
+void __wrap_swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id,
+				 const struct bytes *key, uint64_t version);
+void __wrap_swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id,
+				 const struct bytes *key, uint64_t version)
+{
+	if (flaw != FLAW_PROMOTED_PLAIN || role != ROLE_MANAGER)
+		__real_swarm_lock_certified(s, role, raft_id, key, version);
 }

@@ -20,6 +20,7 @@ enum flaw {
 	FLAW_REMOVED_LEADS,   /* workers follow a recovery on a removed manager */
 	FLAW_STALL_KILLS,     /* a manager's stall counts against the workers */
 	FLAW_TAKEOVER_RIVAL,  /* a takeover's generation number is only its backup's plus one */
+	FLAW_PROMOTED_PLAIN,  /* a promoted manager ignores the unlock key in its certificate */
 	FLAWS
 };
 

@@ -19,9 +19,9 @@
 #define SILENT_MS 10000 /* time without a leader before an operator recovers the swarm */
 
 static const char *const moods[MOODS] = {
-	[MOOD_ROLES] = "roles",        [MOOD_MEMBERS] = "members", [MOOD_CRASHES] = "crashes",
-	[MOOD_LINKS] = "links",        [MOOD_CLOCKS] = "clocks",   [MOOD_STALLS] = "stalls",
-	[MOOD_DISASTERS] = "disasters"};
+	[MOOD_ROLES] = "roles", [MOOD_MEMBERS] = "members",    [MOOD_CRASHES] = "crashes",
+	[MOOD_LINKS] = "links", [MOOD_CLOCKS] = "clocks",      [MOOD_STALLS] = "stalls",
+	[MOOD_KEYS] = "keys",   [MOOD_DISASTERS] = "disasters"};
 
 const char *host_phase(const struct host *h)
 {
@@ -67,6 +67,8 @@ static struct rig *rig_new(const struct history_options *options)
 	sim_init(&r->sim, &sim);
 	r->wire.sim = &r->sim;
 	r->gone = requests_lost;
+	r->started = autolock_started;
+	r->writes = autolock_writes;
 	r->founded = recovery_founded;
 	r->removes = truth_removal;
 	(void)snprintf(r->folder, sizeof r->folder, "%s", options->folder);
@@ -82,6 +84,7 @@ static struct story *story_new(struct rig *r)
 	s->rig = r;
 	s->mood = (enum mood)sim_random(&r->sim, MOODS + 2); /* favour disasters, which vary most */
 	s->mood = MIN_OF(s->mood, MOOD_DISASTERS);
+	s->keys = s->mood == MOOD_KEYS || sim_once_in(&r->sim, 2);
 	s->members = n;
 	if (s->mood == MOOD_DISASTERS)
 		n += SPARES;
@@ -118,8 +121,11 @@ static void form(struct story *s)
 	init->spec.raft.log_entries_for_slow_followers = 1 + sim_random(&s->rig->sim, 20);
 	if (s->mood == MOOD_CLOCKS)
 		init->spec.ca.node_cert_expiry = CERT_NODE_MIN_NS;
+	init->spec.encryption.auto_lock = s->keys && sim_once_in(sim, 2);
 	request_begin(init);
 	must(s, init, "init");
+	if (!sim->failure[0])
+		autolock_start(s->rig->hosts[0]);
 	for (unsigned i = 1; i < s->members && !sim->failure[0]; i++)
 		must(s,
 		     operator_join(s, s->rig->hosts[i], s->rig->hosts[0],
@@ -172,6 +178,31 @@ static void stalls(struct story *s, int steps)
 				 s->rig->hosts[i]->node.name);
 }
 
+/* Changes keys and restarts daemons, neither of which may stop a task. */
+static void keys(struct story *s, int steps)
+{
+	struct sim *sim = &s->rig->sim;
+	int all = 5 + (int)sim_random(sim, 15);
+
+	for (int i = 0; i < (steps < 0 ? all : steps) && !sim->failure[0]; i++) {
+		struct host *h = host_any(s, host_is_up);
+
+		if (h && sim_once_in(sim, 3))
+			host_restart(h);
+		else
+			(void)keys_act(s);
+		pause_some(s);
+	}
+}
+
+static void keys_judge(struct story *s)
+{
+	for (unsigned i = 0; i < s->rig->n_hosts; i++)
+		if (s->rig->hosts[i]->stops)
+			sim_fail(&s->rig->sim, "a change of keys stopped a task on %s",
+				 s->rig->hosts[i]->node.name);
+}
+
 /* Checks that the swarm accepts writes. Retries, since a new manager may briefly reject them. */
 static void write_last(struct story *s)
 {
@@ -204,6 +235,9 @@ static void heal(struct story *s)
 			(void)request_wait(s->rig, &s->asks[s->n_requests - 1], FORM_MS);
 			until = sim->now + REST_MS * SIM_MS;
 		}
+		if (sim->now + (REST_MS - SILENT_MS) * SIM_MS > until && sim_leader(sim))
+			rotation_unblock(s, container_of(sim_leader(sim), struct host, node),
+					 host_is_reached);
 		why = truth_unrest(s);
 	} while (*why && sim->now < until && !sim->failure[0]);
 	if (*why)
@@ -229,12 +263,16 @@ static void play(struct story *s, int steps)
 	}
 	if (s->mood == MOOD_STALLS)
 		stalls(s, steps);
+	else if (s->mood == MOOD_KEYS)
+		keys(s, steps);
 	else
 		trouble(s, steps);
 	if (!sim->failure[0])
 		heal(s);
 	if (!sim->failure[0])
 		truth_judge(s);
+	if (!sim->failure[0] && s->mood == MOOD_KEYS)
+		keys_judge(s);
 }
 
 void history_run(const struct history_options *options, struct history_result *ret)

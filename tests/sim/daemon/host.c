@@ -155,6 +155,7 @@ static void start_fire(void *arg)
 				      .arg = h};
 
 	h->swarm = swarm_open(&config);
+	h->rig->started(h);
 }
 
 void host_start(struct host *h)
@@ -206,6 +207,8 @@ void host_writes(void)
 {
 	struct host *h = host_running();
 
+	if (h)
+		rig->writes(h);
 	if (!h || !h->kill_at || --h->kill_at > 0)
 		return;
 	rig->victim = h;

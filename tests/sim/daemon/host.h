@@ -75,7 +75,9 @@ struct rig {
 	int64_t passed_ns; /* time skipped while all hosts were off */
 	jmp_buf killed;    /* longjmp() target for killing a daemon in the middle of its code */
 	struct host *victim;
-	void (*gone)(struct host *h); /* a daemon has exited, so its requests are lost */
+	void (*gone)(struct host *h);         /* a daemon has exited, so its requests are lost */
+	void (*started)(struct host *h);      /* a daemon has opened its swarm */
+	void (*writes)(const struct host *h); /* a daemon is about to change a file */
 	void (*founded)(struct host *h);
 	void (*removes)(struct host *h,
 			const char *path); /* called before a daemon removes or renames a path */

@@ -152,9 +152,9 @@ static struct ask *leave(struct story *s)
 	return a;
 }
 
-struct ask *operator_remove(struct story *s, const char *node, bool force)
+struct ask *operator_remove_at(struct story *s, struct host *h, const char *node, bool force)
 {
-	struct ask *a = request_new(s, host_any(s, host_manages), REQUEST_CONTROL);
+	struct ask *a = request_new(s, h, REQUEST_CONTROL);
 	struct control_request r = {
 		.op = CONTROL_NODE_REMOVE, .id = (char *)(uintptr_t)node, .force = force};
 
@@ -164,6 +164,11 @@ struct ask *operator_remove(struct story *s, const char *node, bool force)
 	(void)snprintf(a->told, sizeof a->told, "rm%s %s", force ? " --force" : "", node);
 	request_begin(a);
 	return a;
+}
+
+struct ask *operator_remove(struct story *s, const char *node, bool force)
+{
+	return operator_remove_at(s, host_any(s, host_manages), node, force);
 }
 
 /* Removes only workers. */
@@ -218,6 +223,8 @@ struct ask *operator_acts(struct story *s)
 
 	if (sim_once_in(&s->rig->sim, 6))
 		return services_act(s);
+	if (s->keys && sim_once_in(&s->rig->sim, 3))
+		return keys_act(s);
 	if (dice < roles[s->mood])
 		return role_change(s);
 	if (dice < 75)

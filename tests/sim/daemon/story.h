@@ -21,6 +21,7 @@ enum mood {
 	MOOD_LINKS,     /* slow and broken links, snapshots */
 	MOOD_CLOCKS,    /* clock jumps and expiring certificates */
 	MOOD_STALLS,    /* only stalled managers */
+	MOOD_KEYS,      /* only autolock, root rotations and restarts of daemons */
 	MOOD_DISASTERS, /* recoveries, restores, old copies and clones, at any time */
 	MOODS
 };
@@ -44,6 +45,7 @@ struct story {
 	enum mood mood;
 	unsigned members; /* the hosts that form the swarm; the others are spares */
 	unsigned builds;  /* number of image builds so far */
+	bool keys;        /* operators also use autolock and rotate the root */
 	bool forks;       /* several swarms may exist, so there is no single truth */
 	struct truth truth;
 	void (*record)(struct sim *s); /* sim_node.c's checks after each event */
@@ -77,6 +79,8 @@ const char *truth_unrest(struct story *s);
 /* Writes the state of each host to the trace. */
 void truth_describe(struct story *s);
 void truth_judge(struct story *s);
+/* Returns false for a node that knows no manager any more. */
+bool host_is_reached(const struct host *h);
 
 /* Returns the host's node ID, or "" if it is down or not in a swarm. */
 const char *host_node(const struct host *h);
@@ -94,6 +98,7 @@ struct ask *operator_acts(struct story *s);
 struct ask *operator_join(struct story *s, struct host *h, struct host *to, bool manager);
 struct ask *operator_role(struct story *s, const char *node, bool manager);
 struct ask *operator_remove(struct story *s, const char *node, bool force);
+struct ask *operator_remove_at(struct story *s, struct host *h, const char *node, bool force);
 
 /* ---- services.c ---- */
 struct ask *services_start(struct story *s, struct host *h);
@@ -101,6 +106,26 @@ struct ask *services_start(struct story *s, struct host *h);
 struct ask *services_act(struct story *s);
 /* Returns "" if the tasks in `store` match the containers on the hosts that `counts` selects. */
 const char *tasks_unrest(const struct store *store, host_filter counts);
+
+/* ---- autolock.c ---- */
+/* Takes the unlock key, if any, from the host that has created the swarm. */
+void autolock_start(const struct host *first);
+/* Turns autolock on or off, or rotates the key, through the manager `h`. */
+struct ask *autolock_change(struct story *s, struct host *h);
+/* Called when a daemon has started, before it changes a file, and after each event of a manager. */
+void autolock_started(struct host *h);
+void autolock_writes(const struct host *h);
+void autolock_look(const struct host *h);
+/* Returns "" if the files of this member of `c` are locked as its role requires. */
+const char *autolock_unrest(const struct host *h, const struct cluster *c);
+
+/* ---- rotation.c ---- */
+/* Changes autolock, or starts or cancels a root rotation. May return NULL in any case. */
+struct ask *keys_act(struct story *s);
+/* During a rotation, removes a node of the leader's swarm that is on no host that `counts`. */
+void rotation_unblock(struct story *s, struct host *leader, host_filter counts);
+/* Returns true if root rotations have left two nodes without mutual trust. */
+bool rotation_separates(const struct host *a, const struct host *b);
 
 /* ---- disasters.c ---- */
 void disasters_run(struct story *s, int steps);

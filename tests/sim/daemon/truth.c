@@ -53,6 +53,7 @@ void truth_look(struct sim *s)
 	story->record(s);
 	if (!h || !h->manager || h->node.past)
 		return;
+	autolock_look(h);
 	if (story->recovered == h && store_cluster(manager_store(h->manager)))
 		recovery_judge(story, h);
 	if (store_version(manager_store(h->manager)) > story->truth.version)
@@ -195,12 +196,14 @@ static bool keeps_secrets(const struct host *h)
 }
 
 static const char *host_unrest(const struct truth *t, const struct host *h,
-			       struct raft_node *leader)
+			       struct raft_node *leader, const struct cluster *cluster)
 {
 	const struct truth_node *n = truth_node(t, host_node(h));
 
 	if (strcmp(host_phase(h), "pending") == 0)
 		return "is joining or changing its role";
+	if (strcmp(host_phase(h), "locked") == 0)
+		return "is locked";
 	if (h->manager && !*host_node(h))
 		return "is leaving";
 	if (n && (!n->manager || !n->raft_id || !host_manages(h)) && is_lost(h))
@@ -218,11 +221,11 @@ static const char *host_unrest(const struct truth *t, const struct host *h,
 		return "is not ready";
 	if (h->manager && store_version(manager_store(h->manager)) < t->version)
 		return "lags behind";
-	return "";
+	return autolock_unrest(h, cluster);
 }
 
 /* A node that finds no manager keeps running its tasks. */
-static bool is_reached(const struct host *h)
+bool host_is_reached(const struct host *h)
 {
 	return !*host_node(h) || !is_lost(h);
 }
@@ -230,6 +233,7 @@ static bool is_reached(const struct host *h)
 const char *truth_unrest(struct story *s)
 {
 	const struct sim_node *leader = sim_leader(&s->rig->sim);
+	const struct store *store;
 	static char why[160];
 	const char *text;
 
@@ -237,18 +241,22 @@ const char *truth_unrest(struct story *s)
 		return "there is no leader";
 	if (voters_lost(container_of(leader, struct host, node)))
 		return "the leader has not noticed yet that most managers are lost";
+	store = manager_store(container_of(leader, struct host, node)->manager);
+	if (!store_cluster(store))
+		return "the leader has not loaded the state yet";
 	text = group_unrest(&s->truth, leader->raft);
 	if (*text)
 		return text;
 	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
-		text = host_unrest(&s->truth, s->rig->hosts[i], leader->raft);
+		text = host_unrest(&s->truth, s->rig->hosts[i], leader->raft, store_cluster(store));
 		if (*text) {
 			(void)snprintf(why, sizeof why, "%s %s", s->rig->hosts[i]->node.name, text);
 			return why;
 		}
 	}
-	return tasks_unrest(manager_store(container_of(leader, struct host, node)->manager),
-			    is_reached);
+	if (store_cluster(store)->rotation)
+		return "the root rotation has not finished";
+	return tasks_unrest(store, host_is_reached);
 }
 
 /* Returns the manager that has applied the most. */
