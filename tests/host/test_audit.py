@@ -1,0 +1,229 @@
+"""
+The audit log of one daemon: every kind of caller, what a record may not contain, floods, and the local files.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import signal
+import socket
+import urllib.parse
+
+import accesslib
+import needs
+import pytest
+import shoaldlib
+from accesslib import exchange
+from enginelib import IMAGE
+from waiting import wait_for
+
+pytestmark = needs.ENGINE
+
+DISTINCT = 60  # LIMIT_AUDIT_DISTINCT
+HOST_FILE = 2 << 20  # LIMIT_AUDIT_HOST_FILE
+ERROR_FILE = 512 << 10  # LIMIT_AUDIT_ERROR_FILE
+WINDOW_S = 60  # LIMIT_AUDIT_WINDOW_MS
+
+
+@pytest.fixture(scope="module")
+def manager(tmp_path_factory):
+    root = tmp_path_factory.mktemp("audit")
+    with accesslib.tls_daemon(root, "--read-only-socket", root / "ro.sock", operator=True) as d:
+        yield d
+
+
+@pytest.fixture
+def standalone(tmp_path):
+    d = shoaldlib.Daemon(tmp_path)
+    try:
+        d.start()
+        yield d
+    finally:
+        d.end()
+
+
+def send(path, *request):
+    with contextlib.closing(shoaldlib.Connection(path)) as c:
+        return exchange(c, *request)
+
+
+def audit(path, query="", **filters):
+    text = urllib.parse.quote(json.dumps({key: [value] for key, value in filters.items()}))
+    r = send(path, "GET", f"/audit?filters={text}&{query}")
+    assert r.status == 200, r.body
+    return r.json
+
+
+def service(name, **container):
+    return {"Name": name, "Labels": {"com.docker.stack.namespace": "shop"}, "Mode": {"Replicated": {"Replicas": 0}},
+            "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, **container}}}
+
+
+def test_every_kind_of_caller(manager):
+    d = manager
+    deploy = d.remote(d.token("ci", "deploy", stacks=["shop"]))
+    since = f"since={audit(d.sock)[-1]['CreatedAt']}"
+    assert deploy.request("POST", "/services/create", service("shop_web")).status == 201
+    bind = service("shop_root", Mounts=[{"Type": "bind", "Source": "/", "Target": "/host"}])
+    assert deploy.request("POST", "/services/create", bind).status == 403
+    assert deploy.request("GET", "/audit").status == 403
+    assert deploy.request("GET", "/services").status == 200
+    assert d.remote().request("DELETE", "/services/shop_web").status == 401
+    assert send(d.root / "ro.sock", "DELETE", "/volumes/data").status == 403
+    operator = d.remote(cert_dir=d.operator.client())
+    assert operator.request("GET", "/swarm").status == 200
+    assert operator.request("POST", "/volumes/create", {"Name": "data"}).status == 201
+    d.docker("service", "scale", "-d", "shop_web=1")
+    d.docker("service", "rm", "shop_web")
+    assert d.local("GET", "/swarm").status == d.local("GET", "/swarm/unlockkey").status == 200
+
+    found = audit(d.sock, since)
+    assert [(r["Caller"]["Kind"], r["Caller"].get("Name"), r["Caller"]["Operation"], r.get("Object"), r["Status"])
+            for r in found] == [
+        ("socket", "uid 0", "TokenCreate", "ci", 201),
+        ("token", "ci", "ServiceCreate", "shop_web", 201),
+        ("token", "ci", "ServiceCreate", "shop_root", 403),
+        ("token", "ci", "Audit", None, 403),
+        ("anonymous", None, "ServiceDelete", None, 401),
+        ("read-only-socket", "uid 0", "VolumeDelete", "data", 403),
+        ("certificate", "operator", "SwarmInspect", None, 200),
+        ("certificate", "operator", "VolumeCreate", "data", 201),
+        ("socket", "uid 0", "ServiceUpdate", "shop_web", 200),
+        ("socket", "uid 0", "ServiceDelete", "shop_web", 200),
+        ("socket", "uid 0", "SwarmUnlockkey", None, 200)]
+    assert {r["Caller"]["NodeID"] for r in found} == {d.local("GET", "/info").json["Swarm"]["NodeID"]}
+    assert found[0]["Caller"]["Address"] == f"pid {os.getpid()}" and found[0]["Detail"] == "role deploy, stack shop"
+    assert found[1]["Caller"]["Address"].startswith("127.0.0.1:") and found[8]["Detail"] == "scale 0 to 1"
+    assert "Mounts" in found[2]["Message"]
+
+    def ids(*args, **filters):
+        return [r["ID"] for r in audit(d.sock, "&".join([since, *args]), **filters)]
+
+    every = ids()
+    assert ids(caller="ci") == ids(caller="token") == ids(caller=found[0]["ObjectID"][:8]) == every[1:4]
+    assert ids("tail=2", result="refused") == every[4:6] and ids("tail=3") == every[-3:] and ids("tail=0") == []
+    assert ids(f"until={found[1]['CreatedAt']}", "tail=9") == every[:2]
+    assert ids(object="shop_web", operation="ServiceDelete") == [every[9]]
+    for query in "tail=x", "since=never", 'filters={"who":["x"]}', 'filters={"result":["good"]}':
+        assert d.local("GET", f"/audit?{query}").status == 400
+
+
+def test_no_credential_or_value_is_recorded(manager):
+    d, value = manager, "s3cr3t-value"
+    encoded = base64.b64encode(value.encode()).decode()
+    token = d.token("leaky", "deploy", stacks=["shop"])
+    d.docker("swarm", "update", "--autolock")
+    d.docker("swarm", "join-token", "--rotate", "worker")
+    keys = [*d.local("GET", "/swarm").json["JoinTokens"].values(), d.local("GET", "/swarm/unlockkey").json["UnlockKey"]]
+    d.docker("swarm", "update", "--autolock=false")
+    login = base64.b64encode(json.dumps({"username": "me", "password": value}).encode()).decode()
+    logging = service("shop_logs", Env=[f"KEY={value}"])
+    logging["TaskTemplate"]["LogDriver"] = {"Name": "json-file", "Options": {"max-size": value}}
+    quoted = 0
+    for request in [
+        ("POST", "/secrets/create", {"Name": "key", "Data": encoded}),
+        ("POST", "/services/create", service("shop_env", Env=[f"KEY={value}"], Args=[value]),
+         {"X-Registry-Auth": login}),
+        ("POST", "/services/create", logging),
+        ("POST", "/containers/create", {"Image": IMAGE, "Env": [f"={value}"]}),
+        ("POST", f"/images/create?fromImage=https://me:{value}@registry/web"),
+        ("POST", "/swarm/unlock", {"UnlockKey": keys[-1]}),
+        ("POST", "/swarm/join", {"JoinToken": keys[0], "RemoteAddrs": ["127.0.0.1:1"]}),
+        *(("DELETE", f"/services/{urllib.parse.quote(key.replace('/', ''))}") for key in [token, *keys]),
+    ]:
+        quoted += value.encode() in send(d.sock, *request).body
+        d.remote(token).request(*request)
+    assert quoted, "no error message quotes the value, so this proves nothing"
+    assert d.remote(token[:-1]).request("GET", "/info").status == 401
+
+    text = json.dumps(audit(d.sock)) + "".join(p.read_text() for p in (d.root / "data" / "audit").iterdir())
+    assert "rotate worker token" in text and "autolock on" in text and "[redacted]" in text
+    for secret in value, encoded, login, token[-30:-10], *(key[-20:-5] for key in keys):
+        assert secret not in text
+
+
+def test_floods_are_counted_and_do_not_load_raft(manager):
+    d = manager
+    reader = d.remote(d.token("noisy", "read"))
+    since = f"since={audit(d.sock)[-1]['CreatedAt']}"
+    with contextlib.closing(reader.connection()) as c:
+        for i in range(1000):
+            assert exchange(c, "DELETE", f"/volumes/v{i}", None, reader.headers).status == 403
+    for _ in range(50):
+        assert d.remote().request("GET", "/version").status == 401
+
+    def replicated():
+        found = audit(d.sock, since, result="refused")
+        return all(r["Version"] for r in found) and found
+
+    found = wait_for("the records in the store", replicated)
+    for kind, requests, most in ("token", 1000, DISTINCT + 1), ("anonymous", 50, 2):
+        own = [r for r in found if r["Caller"]["Kind"] == kind]
+        assert sum(r.get("Count", 1) for r in own) == requests
+        assert len(own) <= 2 * most  # a window may have ended meanwhile
+    assert len({r["Version"]["Index"] for r in found}) < len(found) / 2
+
+
+@pytest.mark.slow
+def test_counts_are_written_when_the_window_ends(standalone):
+    for _ in range(5):
+        send(standalone.socket, "DELETE", "/volumes/absent")
+    wait_for("the count", lambda: '"Count":4' in (standalone.dir / "data/audit/errors.log").read_text(), 2 * WINDOW_S)
+
+
+def test_a_standalone_daemon_keeps_its_records(standalone):
+    d = standalone
+    assert audit(d.socket) == [] and not (d.dir / "data" / "audit").exists()
+    assert send(d.socket, "POST", "/volumes/create", {"Name": "one"}).status == 201
+    d.stop(signal.SIGKILL)
+    d.start()
+    for _ in range(3):
+        assert send(d.socket, "DELETE", "/volumes/" + "%E2%82%AC" * 100).status == 404
+    d.stop()
+    d.start()
+    with socket.socket(socket.AF_UNIX) as impatient:
+        impatient.connect(str(d.socket))
+        impatient.sendall(b"DELETE /volumes/one HTTP/1.1\r\nHost: shoal\r\n\r\n")
+        wait_for("the removal", lambda: d.get("/volumes/one")[0] == 404)
+    wait_for("its record", lambda: len(audit(d.socket)) == 4)
+    assert [(r["Object"], r["Status"], r.get("Count")) for r in audit(d.socket)] == [
+        ("one", 201, None), ("€" * 41 + "...", 404, None), ("€" * 41 + "...", 404, 2), ("one", 204, None)]
+
+
+@pytest.mark.parametrize("name, limit, status", [("host", HOST_FILE, 201), ("errors", ERROR_FILE, 400)])
+def test_local_files_are_bounded(standalone, name, limit, status):
+    d, request = standalone, ("POST", "/volumes/create")
+    assert send(d.socket, *request, {"Name": "first" if status == 201 else "-1"}).status == status
+    current = d.dir / "data" / "audit" / f"{name}.log"
+    previous, line = current.with_suffix(".log.1"), current.read_bytes()
+    previous.write_bytes(line)
+    current.write_bytes(line * (limit // len(line)))
+    assert send(d.socket, *request, {"Name": "second" if status == 201 else "-22"}).status == status
+    assert len(current.read_bytes().splitlines()) == 1 and previous.stat().st_size <= limit
+    found = audit(d.socket)
+    assert len(found) == limit // len(line) + 1 and audit(d.socket, "tail=1") == found[-1:]
+
+
+def test_a_record_that_cannot_be_stored_goes_to_the_daemons_log(manager):
+    d, current = manager, manager.root / "data" / "audit" / "host.log"
+    current.rename(d.root / "aside")
+    current.symlink_to("/dev/full")
+    try:
+        d.docker("volume", "create", "no-space")
+    finally:
+        (d.root / "aside").rename(current)
+    assert any("No space left" in line and "no-space" in line for line in d.log.read_text().splitlines())
+
+
+def test_a_locked_manager_records_attempts_to_unlock_it(tmp_path):
+    with accesslib.tls_daemon(tmp_path, operator=True, image=False) as d:
+        d.docker("swarm", "update", "--autolock")
+        key = d.local("GET", "/swarm/unlockkey").json["UnlockKey"]
+        d.stop()
+        d.start()
+        assert d.local("POST", "/swarm/unlock", {"UnlockKey": "SWMKEY-1-" + "A" * 43}).status == 401
+        assert [r["Status"] for r in audit(d.sock, operation="SwarmUnlock")] == [401]
+        assert d.local("POST", "/swarm/unlock", {"UnlockKey": key}).status == 200
+        wait_for("both records in the store",
+                 lambda: [r["Status"] for r in audit(d.sock, operation="SwarmUnlock") if r["Version"]] == [401, 200])
