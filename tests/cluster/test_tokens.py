@@ -231,7 +231,8 @@ def test_real_clients(swarm, tmp_path):
                       **variables) == "hello\n"
     script = "import docker; print(len(docker.from_env().nodes.list()))"
     assert remote(swarm, "/usr/bin/python3", "-c", script, **by_cert) == "3\n"
-    for options in (["-H", f"Authorization: Bearer {secret}"], ["--cert", certs / "cert.pem", "--key", certs / "key.pem"]):
+    pair = ["--cert", certs / "cert.pem", "--key", certs / "key.pem"]
+    for options in (["-H", f"Authorization: Bearer {secret}"], pair):
         assert remote(swarm, "curl", "-fsS", "--cacert", certs / "ca.pem", *options, f"https://{address}/_ping") == "OK"
     file = tmp_path / "compose.yml"
     file.write_text(json.dumps({"services": {"app": {"image": IMAGE, "pull_policy": "never", "network_mode": "none",
