@@ -53,6 +53,7 @@ struct http_header {
 
 #define HTTP_LINGERS 64
 #define HTTP_HEADERS_MAX 8
+#define HTTP_GIVEN_FIRST 3 /* the first descriptor that systemd passes */
 
 struct http_server {
 	uv_loop_t *loop;
@@ -68,6 +69,7 @@ struct http_server {
 	int idle_fd; /* our epoll set of connections on which a request line may be arriving */
 	struct http_listener *listeners[LIMIT_HTTP_SOCKETS];
 	size_t listeners_count;
+	int given_end; /* the descriptor after the last one that systemd has passed, or 0 */
 	bool accepting;
 	unsigned port;
 	struct http_header headers[HTTP_HEADERS_MAX];
@@ -203,6 +205,12 @@ void http_watch_stop(struct http_server *s, struct http_watch *w);
 /* http_listen.c */
 void http_server_accepting(struct http_server *s, bool on);
 void http_listen_close(struct http_server *s);
+
+/* http_given.c */
+/* Takes note of the sockets that systemd has passed, and removes them from the environment. */
+void http_given_collect(struct http_server *s);
+/* Returns the passed socket that is bound to `addr`, or -1. */
+int http_given_find(const struct http_server *s, const struct sockaddr *addr);
 
 /* http_peer.c */
 void http_address_format(const struct sockaddr_storage *addr, char ret[HTTP_ADDRESS_MAX]);

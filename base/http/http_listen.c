@@ -91,8 +91,9 @@ static int unix_bind(int fd, const struct sockaddr_un *addr, const char *group, 
 	return 0;
 }
 
-static int listen_unix(const char *path, const char *group, char **ret_path, int *ret_fd,
-		       struct err *e)
+/* Sets `ret_path` only if the socket file is ours to remove. */
+static int listen_unix(const struct http_server *s, const char *path, const char *group,
+		       char **ret_path, int *ret_fd, struct err *e)
 {
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
 	auto_close int fd = -1;
@@ -103,6 +104,9 @@ static int listen_unix(const char *path, const char *group, char **ret_path, int
 			       "cannot listen at unix://%s: the path must have 1 to %zu characters",
 			       path, sizeof(addr.sun_path) - 1);
 	memcpy(addr.sun_path, path, strlen(path) + 1);
+	*ret_fd = http_given_find(s, (const struct sockaddr *)&addr);
+	if (*ret_fd >= 0)
+		return 0;
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return err_sys(e, "cannot listen at unix://%s", path);
@@ -133,7 +137,7 @@ static int split_host(char *text, char **ret_host, char **ret_port)
 	return 0;
 }
 
-static int listen_tcp(const char *where, int *ret_fd, struct err *e)
+static int listen_tcp(const struct http_server *s, const char *where, int *ret_fd, struct err *e)
 {
 	struct addrinfo hints = {.ai_flags = AI_PASSIVE | AI_NUMERICSERV,
 				 .ai_socktype = SOCK_STREAM};
@@ -150,6 +154,11 @@ static int listen_tcp(const char *where, int *ret_fd, struct err *e)
 	if (rc != 0)
 		return err_set(e, -EINVAL, "cannot listen at tcp://%s: %s", where,
 			       gai_strerror(rc));
+	*ret_fd = http_given_find(s, list->ai_addr);
+	if (*ret_fd >= 0) {
+		freeaddrinfo(list);
+		return 0;
+	}
 	fd = socket(list->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
 	    bind(fd, list->ai_addr, list->ai_addrlen) < 0 || listen(fd, LISTEN_BACKLOG) < 0)
@@ -308,28 +317,28 @@ int http_server_listen_fd(struct http_server *s, int fd, struct err *e)
 	return add_listener(s, fd, NULL, e);
 }
 
-/* Adopts the sockets passed by systemd: LISTEN_FDS descriptors from 3 on, if LISTEN_PID matches. */
+static struct http_listener *listener_of(const struct http_server *s, int fd)
+{
+	for (size_t i = 0; i < s->listeners_count; i++)
+		if (s->listeners[i]->fd == fd)
+			return s->listeners[i];
+	return NULL;
+}
+
 static int listen_given(struct http_server *s, struct err *e)
 {
-	const char *pid = getenv("LISTEN_PID"), *count = getenv("LISTEN_FDS");
-	long n = count ? strtol(count, NULL, 10) : 0;
-
-	if (!pid || strtol(pid, NULL, 10) != (long)getpid() || n < 1 || n > LIMIT_HTTP_SOCKETS)
+	if (!s->given_end)
 		return err_set(e, -ENOENT,
 			       "cannot listen at fd://: systemd passed no sockets; start the "
 			       "daemon through its socket unit or use --host unix://...");
-	unsetenv("LISTEN_PID");
-	unsetenv("LISTEN_FDS");
-	for (int fd = 3; fd < 3 + (int)n; fd++) {
-		int rc = http_server_listen_fd(s, fd, e);
-
-		if (rc < 0)
+	for (int fd = HTTP_GIVEN_FIRST; fd < s->given_end; fd++)
+		if (!listener_of(s, fd) && http_server_listen_fd(s, fd, e) < 0)
 			return err_wrap(e, "cannot listen at fd://");
-	}
 	return 0;
 }
 
-int http_server_listen(struct http_server *s, const char *url, const char *group, struct err *e)
+/* Returns the listener's descriptor, or -errno. */
+static int listen_at(struct http_server *s, const char *url, const char *group, struct err *e)
 {
 	char *path = NULL;
 	int fd = -1;
@@ -337,28 +346,42 @@ int http_server_listen(struct http_server *s, const char *url, const char *group
 
 	if (rc < 0)
 		return rc;
-	if (strcmp(url, "fd://") == 0)
-		return listen_given(s, e);
 	if (strncmp(url, "unix://", 7) == 0)
-		rc = listen_unix(url + 7, group, &path, &fd, e);
+		rc = listen_unix(s, url + 7, group, &path, &fd, e);
 	else if (strncmp(url, "tcp://", 6) == 0)
-		rc = listen_tcp(url + 6, &fd, e);
+		rc = listen_tcp(s, url + 6, &fd, e);
 	else
 		rc = err_set(e, -EINVAL,
 			     "cannot listen at %s: it must begin with unix://, tcp:// or fd://",
 			     url);
-	return rc < 0 ? rc : add_listener(s, fd, path, e);
+	if (rc == 0 && path)
+		rc = add_listener(s, fd, path, e);
+	else if (rc == 0 && !listener_of(s, fd))
+		rc = http_server_listen_fd(s, fd, e);
+	return rc < 0 ? rc : fd;
+}
+
+int http_server_listen(struct http_server *s, const char *url, const char *group, struct err *e)
+{
+	int rc;
+
+	http_given_collect(s);
+	rc = strcmp(url, "fd://") == 0 ? listen_given(s, e) : listen_at(s, url, group, e);
+	return MIN_OF(rc, 0);
 }
 
 int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
 				 struct err *e)
 {
 	auto_free char *url = xasprintf("unix://%s", path);
-	int rc = http_server_listen(s, url, group, e);
+	int fd;
 
-	if (rc == 0)
-		s->listeners[s->listeners_count - 1]->transport = HTTP_UNIX_READ_ONLY;
-	return rc;
+	http_given_collect(s);
+	fd = listen_at(s, url, group, e);
+	if (fd < 0)
+		return fd;
+	listener_of(s, fd)->transport = HTTP_UNIX_READ_ONLY;
+	return 0;
 }
 
 void http_server_plain_tcp(const struct http_server *s,

@@ -29,7 +29,10 @@ struct http_peer {
 
 /* Makes all TCP listeners speak TLS. Call it once, before adding any. */
 int http_server_use_tls(struct http_server *s, struct err *e);
-/* Like http_server_listen(), for a Unix socket whose clients have HTTP_UNIX_READ_ONLY. */
+/*
+ * Like http_server_listen(), for a Unix socket whose clients have HTTP_UNIX_READ_ONLY. If systemd
+ * has passed that socket, it becomes read-only even if "fd://" has added it.
+ */
 int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
 				 struct err *e);
 /* Calls `each` with the "IP:PORT" of every TCP listener that has no TLS. */
