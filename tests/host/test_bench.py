@@ -29,6 +29,7 @@ import images  # noqa: E402, F401
 import log_throughput  # noqa: E402, F401
 import reaching  # noqa: E402
 import recovery  # noqa: E402, F401
+import remote_api  # noqa: E402, F401
 import resolving  # noqa: E402, F401
 import services  # noqa: E402, F401
 import sharing  # noqa: E402, F401
