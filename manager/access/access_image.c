@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/strset.h"
 #include "manager/access/access.h"
 #include "model/swarm/grant.h"
 
@@ -23,34 +24,38 @@ int access_image_check(const struct access_token *t, const char *image, struct e
 	return err_set(e, -EACCES, "this image needs the grant image=%.200s", repository);
 }
 
-static bool same_repository(const char *a, const char *b)
+/* Returns the repository, or the reference itself if it names none. The caller frees it. */
+static char *repository_of(const char *image)
 {
-	auto_free char *x = grant_image_repository(str_or_empty(a));
-	auto_free char *y = grant_image_repository(str_or_empty(b));
+	char *repository = grant_image_repository(str_or_empty(image));
 
-	return x && y ? strcmp(x, y) == 0 : strcmp(str_or_empty(a), str_or_empty(b)) == 0;
+	return repository ? repository : xstrdup(str_or_empty(image));
 }
 
-static bool mount_is_image(const struct mount *m)
+/* Adds the repositories of the image and of image mounts. Returns whether any was new. */
+static bool repositories_add(struct strset *set, const struct container_spec *c)
 {
-	return strcmp(str_or_empty(m->type), "image") == 0;
-}
+	auto_free char *image = repository_of(c->image);
+	bool added = strset_add(set, image, strlen(image));
 
-static bool spec_names_repository(const struct container_spec *c, const char *image)
-{
-	LIST_EACH (m, &c->mounts)
-		if (mount_is_image(m) && same_repository(m->source, image))
-			return true;
-	return same_repository(c->image, image);
+	LIST_EACH (m, &c->mounts) {
+		auto_free char *source = NULL;
+
+		if (strcmp(str_or_empty(m->type), "image") != 0)
+			continue;
+		source = repository_of(m->source);
+		added |= strset_add(set, source, strlen(source));
+	}
+	return added;
 }
 
 bool access_keeps_login(const struct access_token *t, const struct container_spec *from,
 			const struct container_spec *to)
 {
+	auto_strset known = {0};
+
 	if (!access_is_scoped(t))
 		return true;
-	LIST_EACH (m, &to->mounts)
-		if (mount_is_image(m) && !spec_names_repository(from, m->source))
-			return false;
-	return same_repository(from->image, to->image);
+	(void)repositories_add(&known, from);
+	return !repositories_add(&known, to);
 }

@@ -1,0 +1,42 @@
+"""The leader applies a token's permissions to writes that arrive through another manager."""
+
+import json
+
+from swarmlib import IMAGE
+from tokenlib import LISTEN, Client, token
+
+LABELS = {"com.docker.stack.namespace": "shop"}
+
+
+def spec_with(*mounts):
+    return {"Name": "shop_web", "Labels": LABELS, "TaskTemplate": {"ContainerSpec": {
+        "Image": IMAGE, "StopGracePeriod": 0, "Mounts": [{"Target": "/m", **mount} for mount in mounts]}}}
+
+
+def test_a_write_through_a_follower_is_checked(make_cluster):
+    swarm = make_cluster(2, 0, LISTEN, "--tls-swarm")
+    leader = swarm.leader()
+    follower = next(node for node in swarm.managers if node != leader)
+    swarm.service(leader, "blog_db", 0)
+    ci = Client(swarm, token(swarm, "ci", "deploy", Stacks=["shop"]))
+    ci.wait_status(follower, 200)
+
+    def update(spec, query=""):
+        version = swarm.get(leader, "/services/shop_web")["Version"]["Index"]
+        return ci.ask(follower, "POST", f"/services/shop_web/update?version={version}{query}", spec)
+
+    def refused(answer):
+        assert answer.status == 403, answer
+        assert json.loads(answer.body)["message"].endswith("Mounts[0].Source needs the grant bind=/srv")
+
+    bind, own = spec_with({"Type": "bind", "Source": "/srv"}), spec_with({"Type": "volume", "Source": "shop_data"})
+    refused(ci.ask(follower, "POST", "/services/create", bind))
+    assert ci.ask(follower, "POST", "/services/create", own).status == 201
+    swarm.wait_running(leader, "shop_web", 1)
+    refused(update(bind))
+    swarm.update(follower, "/services/shop_web", {**bind, "Mode": {"Replicated": {"Replicas": 0}}})
+    assert update(own).status == 200
+    refused(update(own, "&rollback=previous"))
+    assert ci.ask(follower, "DELETE", "/services/blog_db").status == 404
+    assert ci.ask(follower, "DELETE", "/services/shop_web").status == 200
+    assert [s["Spec"]["Name"] for s in swarm.get(leader, "/services")] == ["blog_db"]
