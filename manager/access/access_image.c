@@ -24,38 +24,39 @@ int access_image_check(const struct access_token *t, const char *image, struct e
 	return err_set(e, -EACCES, "this image needs the grant image=%.200s", repository);
 }
 
-/* Returns the repository, or the reference itself if it names none. The caller frees it. */
-static char *repository_of(const char *image)
+/* Appends the image's repository, or the reference itself if it names none. */
+static void repository_add(const char *image, struct strs *ret)
 {
-	char *repository = grant_image_repository(str_or_empty(image));
+	auto_free char *repository = grant_image_repository(str_or_empty(image));
 
-	return repository ? repository : xstrdup(str_or_empty(image));
+	strs_add(ret, repository ? repository : str_or_empty(image));
 }
 
-/* Adds the repositories of the image and of image mounts. Returns whether any was new. */
-static bool repositories_add(struct strset *set, const struct container_spec *c)
+static void repositories_read(const struct container_spec *c, struct strs *ret)
 {
-	auto_free char *image = repository_of(c->image);
-	bool added = strset_add(set, image, strlen(image));
-
-	LIST_EACH (m, &c->mounts) {
-		auto_free char *source = NULL;
-
-		if (strcmp(str_or_empty(m->type), "image") != 0)
-			continue;
-		source = repository_of(m->source);
-		added |= strset_add(set, source, strlen(source));
-	}
-	return added;
+	repository_add(c->image, ret);
+	LIST_EACH (m, &c->mounts)
+		if (strcmp(str_or_empty(m->type), "image") == 0)
+			repository_add(m->source, ret);
 }
 
 bool access_keeps_login(const struct access_token *t, const struct container_spec *from,
 			const struct container_spec *to)
 {
-	auto_strset known = {0};
+	struct strs before = {0}, after = {0};
+	struct strset known = {0}; /* borrows from `before` */
+	bool ret = true;
 
 	if (!access_is_scoped(t))
 		return true;
-	(void)repositories_add(&known, from);
-	return !repositories_add(&known, to);
+	repositories_read(from, &before);
+	repositories_read(to, &after);
+	STRS_EACH (name, &before)
+		(void)strset_add(&known, name, strlen(name));
+	STRS_EACH (name, &after)
+		ret = ret && strset_has(&known, name, strlen(name));
+	strset_done(&known);
+	strs_done(&before);
+	strs_done(&after);
+	return ret;
 }
