@@ -62,6 +62,24 @@ static void renewals_request(struct dispatcher *d, uint64_t now, bool changed)
 	}
 }
 
+/*
+ * A report that was delayed on the node's previous manager can overwrite a newer one, and would
+ * block the rotation forever. The node reports again in its next session.
+ */
+static void lost_reports_repeat(struct dispatcher *d)
+{
+	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		const struct node *n;
+
+		if (!s->trust.known || s->seen || is_outdated(d, s))
+			continue;
+		n = store_node(manager_store(d->manager), s->node);
+		if (n && !trust_is(&n->description.trust, d->trust.wanted))
+			stream_close(s->stream, -EAGAIN,
+				     "the swarm has an outdated description of this node");
+	}
+}
+
 static void blocked_warn(struct dispatcher *d)
 {
 	auto_buf names = BUF_INIT(4096);
@@ -93,6 +111,8 @@ void dispatcher_trust_check(struct dispatcher *d, uint64_t now)
 	changed = memcmp(wanted, d->trust.wanted, SHA256_LEN) != 0;
 	memcpy(d->trust.wanted, wanted, SHA256_LEN);
 	renewals_request(d, now, changed);
+	if (c->rotation)
+		lost_reports_repeat(d);
 	if (changed)
 		d->trust.warn_ms = now + BLOCKED_WARN_MS;
 	if (c->rotation && now >= d->trust.warn_ms && manager_is_leading(d->manager)) {
