@@ -37,6 +37,7 @@ enum which_controller {
 	REMOVED = SERVICE_CONTROLLERS,
 	SUPERSEDED,
 	KEYS,
+	ROOT_ROTATION,
 	CONTROLLERS
 };
 
@@ -110,7 +111,7 @@ static inline struct controllers *controllers_new(uint64_t seed)
 		controller_cron_new,       controller_restart_new,    controller_depends_new,
 		controller_allocator_new,  controller_scheduler_new,  controller_enforcer_new,
 		controller_reaper_new,     controller_autoscale_new,  controller_removed_new,
-		controller_superseded_new, controller_keys_new,
+		controller_superseded_new, controller_keys_new,       controller_root_rotation_new,
 	};
 	struct controllers *c = xcalloc(1, sizeof *c);
 

@@ -40,6 +40,7 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
+	unsigned welcomes;                  /* updated welcome messages */
 	uint64_t assigned_version;          /* sent when it opens a session */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
 	struct session_withdrawn withdrawn; /* as last received */
@@ -293,6 +294,7 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		a->table_bytes += f->len;
 		agent_peers(a, peers_of(f));
 	}
+	a->welcomes += f->type == SESSION_MANAGERS;
 	a->key_frames += f->type == SESSION_KEYS;
 	if (f->type == SESSION_TRACE) {
 		assert_null(a->trace_note);
