@@ -13,6 +13,7 @@
  * expect N   assigned TIME    N tasks are assigned
  *            running TIME     N tasks are running
  * cut        cut NODE TASKS   the agent with the most tasks has gone silent
+ * upgrade    (none)           the agents report this version's feature level from now on
  *
  * TIME is the wall clock in nanoseconds.
  */
@@ -25,6 +26,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
+#include "model/swarm/cluster.h"
 #include "model/wire/join.h"
 #include "model/value/token.h"
 #include "sim_agent.h"
@@ -42,13 +44,10 @@ struct crowd {
 	bool said_assigned, said_running;
 	char *token;
 	struct join_token pin;
-	struct pkey *key;
 	struct buf csr;
 	struct stream_hub *hub; /* for joining */
 	char **addresses;
 	size_t n_addresses;
-	LIST_OF(struct session_manager) managers;
-	char *roots; /* PEM */
 	uv_pipe_t input;
 	char line[LINE];
 	size_t line_len;
@@ -97,34 +96,11 @@ struct joining {
 
 static void join_begin(struct crowd *c);
 
-static struct tls_identity *identity_make(const struct crowd *c, const struct join_answer *answer)
-{
-	auto_certs chain = {0}, roots = {0};
-	struct tls_identity *id = NULL;
-	struct err e = ERR_INIT;
-
-	if (certs_read(answer->cert, strlen(answer->cert), &chain, &e) < 0 ||
-	    certs_read(answer->roots, strlen(answer->roots), &roots, &e) < 0 ||
-	    tls_identity_new(c->key, &chain, &roots, &id, &e) < 0)
-		die("cannot load an agent's certificate", &e);
-	return id;
-}
-
-static void managers_keep(struct crowd *c, const struct join_answer *answer)
-{
-	if (c->roots)
-		return;
-	c->roots = xstrdup(answer->roots);
-	LIST_EACH (m, &answer->managers)
-		table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
-}
-
 static void join_recv(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct join_answer answer = {0};
 	struct joining *j = data;
 	struct crowd *c = j->crowd;
-	struct tls_identity *id;
 	struct err e = ERR_INIT;
 
 	if (tlv_read(&join_answer_table, f->payload, f->len, &answer, &e) < 0)
@@ -134,12 +110,7 @@ static void join_recv(struct stream *s, const struct frame_view *f, void *data)
 		die("joining", &e);
 	}
 	j->answered = true;
-	managers_keep(c, &answer);
-	(void)snprintf(j->agent->id, sizeof j->agent->id, "%s", answer.node);
-	j->agent->roots = c->roots;
-	id = identity_make(c, &answer);
-	sim_agent_start(j->agent, id, c->managers.v, c->managers.n);
-	tls_identity_unref(id);
+	sim_agent_start(j->agent, &answer);
 	table_done(&join_answer_table, &answer);
 	stream_close(s, 0, NULL);
 	if (++c->joined == c->n)
@@ -210,6 +181,13 @@ static void cut_one(struct crowd *c)
 	sim_agent_cut(most);
 }
 
+static void upgrade_all(struct crowd *c)
+{
+	c->fleet.feature_level = FEATURE_LEVEL;
+	for (size_t i = 0; i < c->n; i++)
+		session_client_describe(c->agents[i].session);
+}
+
 static void command(struct crowd *c, const char *line)
 {
 	if (strncmp(line, "expect ", 7) == 0) {
@@ -218,6 +196,8 @@ static void command(struct crowd *c, const char *line)
 		on_moved(&c->fleet);
 	} else if (strcmp(line, "cut") == 0) {
 		cut_one(c);
+	} else if (strcmp(line, "upgrade") == 0) {
+		upgrade_all(c);
 	} else {
 		(void)fprintf(stderr, "bench_agents: unknown command: %s\n", line);
 		exit(2);
@@ -273,9 +253,10 @@ static void crowd_init(struct crowd *c, char **argv, int managers)
 	c->fleet = (struct sim_fleet){
 		.loop = uv_default_loop(), .step_ms = STEP_MS, .moved = on_moved};
 	buf_init(&c->csr, LIMIT_FILE_SMALL);
-	if (join_token_parse(c->token, &c->pin, &e) < 0 || pkey_new(&c->key, &e) < 0 ||
-	    csr_new(c->key, &c->csr, &e) < 0)
+	if (join_token_parse(c->token, &c->pin, &e) < 0 || pkey_new(&c->fleet.key, &e) < 0 ||
+	    csr_new(c->fleet.key, &c->csr, &e) < 0)
 		die("cannot initialize", &e);
+	c->fleet.csr = c->csr.p;
 	c->hub = stream_hub_new(c->fleet.loop, &conf);
 	(void)uv_pipe_init(c->fleet.loop, &c->input, 0);
 	c->input.data = c;

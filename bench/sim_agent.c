@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
 
 #define CPUS 4
@@ -174,7 +175,10 @@ static void on_describe(void *arg, struct session_open *ret)
 	plugin_add(&d->engine, "Network", "bridge");
 	plugin_add(&d->engine, "Network", "overlay");
 	plugin_add(&d->engine, "Volume", "local");
-	d->tls.trust_root = xstrdup(a->roots);
+	trust_describe_node(a->roots, a->chain, &d->tls);
+	d->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
+	trust_digest_of(a->roots, a->chain, d->trust.p);
+	d->feature_level = a->fleet->feature_level;
 	d->session_version = STREAM_VERSION_MAX;
 }
 
@@ -182,14 +186,23 @@ static void on_connected(void *arg, bool connected)
 {
 	struct sim_agent *a = arg;
 
+	a->renewing = false;
 	a->fleet->open += connected ? 1 : -(size_t)1;
 	a->fleet->moved(a->fleet);
 }
 
 static void on_welcome(void *arg, const struct session_welcome *w)
 {
-	(void)arg;
-	(void)w;
+	struct sim_agent *a = arg;
+	const struct session_cert_request r = {.csr = (char *)(uintptr_t)a->fleet->csr};
+	uint8_t digest[SHA256_LEN];
+
+	if (!w->trust.n || a->renewing)
+		return;
+	trust_digest_of(a->roots, a->chain, digest);
+	a->renewing = !trust_is(&w->trust, digest);
+	if (a->renewing)
+		session_client_certify(a->session, &r);
 }
 
 static void on_secret(void *arg, const struct session_secret *s)
@@ -205,16 +218,50 @@ static int on_peers(void *arg, const struct session_peers *p)
 	return 0;
 }
 
+static bool stream_cut(struct stream *s, void *data)
+{
+	(void)data;
+	stream_abort(s);
+	return true;
+}
+
+static void identity_set(struct sim_agent *a, const char *chain_pem, const char *roots_pem)
+{
+	auto_certs chain = {0}, roots = {0};
+	struct tls_identity *id = NULL;
+	struct err e = ERR_INIT;
+
+	if (certs_read(chain_pem, strlen(chain_pem), &chain, &e) < 0 ||
+	    certs_read(roots_pem, strlen(roots_pem), &roots, &e) < 0 ||
+	    tls_identity_new(a->fleet->key, &chain, &roots, &id, &e) < 0) {
+		(void)fprintf(stderr, "bench_agents: %s: %s\n", a->hostname, err_text(&e));
+		exit(1);
+	}
+	str_set(&a->chain, chain_pem);
+	str_set(&a->roots, roots_pem);
+	stream_hub_set_identity(a->hub, id);
+	tls_identity_unref(id);
+}
+
 static void on_certificate(void *arg, const struct session_cert *c)
 {
-	(void)arg;
-	(void)c;
+	struct sim_agent *a = arg;
+
+	a->renewing = false;
+	if (c->status < 0) { /* the next session asks again */
+		stream_hub_each(a->hub, NULL, stream_cut, NULL);
+		return;
+	}
+	identity_set(a, c->cert, c->roots);
+	session_client_describe(a->session);
 }
 
 static void on_refused(void *arg, const struct err *why)
 {
 	struct sim_agent *a = arg;
 
+	if (why->code == -EKEYEXPIRED) /* expected at the end of a root rotation */
+		return;
 	if (a->fleet->refused++ == 0)
 		(void)fprintf(stderr, "bench_agents: %s: %s\n", a->hostname, err_text(why));
 }
@@ -230,25 +277,18 @@ static const struct session_client_ops session_ops = {
 	.refused = on_refused,
 };
 
-void sim_agent_start(struct sim_agent *a, struct tls_identity *id,
-		     const struct session_manager *managers, size_t n)
+void sim_agent_start(struct sim_agent *a, const struct join_answer *joined)
 {
 	struct stream_hub_conf conf = {0};
 	struct session_client_config session = {
 		.loop = a->fleet->loop, .node = a->id, .ops = &session_ops, .arg = a};
 
 	a->hub = session.hub = stream_hub_new(a->fleet->loop, &conf);
-	stream_hub_set_identity(a->hub, id);
+	(void)snprintf(a->id, sizeof a->id, "%s", joined->node);
+	identity_set(a, joined->cert, joined->roots);
 	(void)uv_timer_init(a->fleet->loop, &a->step);
 	a->step.data = a;
-	a->session = session_client_new(&session, managers, n);
-}
-
-static bool stream_cut(struct stream *s, void *data)
-{
-	(void)data;
-	stream_abort(s);
-	return true;
+	a->session = session_client_new(&session, joined->managers.v, joined->managers.n);
 }
 
 static void session_closed(void *arg)

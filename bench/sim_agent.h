@@ -11,6 +11,7 @@
 
 #include "agent/session/session.h"
 #include "base/id.h"
+#include "model/wire/join.h"
 
 struct sim_task;
 
@@ -20,6 +21,9 @@ struct sim_fleet {
 	uint64_t step_ms;                   /* delay between task states */
 	size_t open;                        /* open sessions */
 	size_t assigned, running;           /* wanted tasks, and how many of them are running */
+	struct pkey *key;                   /* shared by all agents */
+	const char *csr;                    /* PEM, for that key */
+	uint32_t feature_level;             /* that the agents report */
 	size_t refused;                     /* failed connections and lost sessions */
 	void (*moved)(struct sim_fleet *f); /* called when a counter changes */
 };
@@ -28,7 +32,8 @@ struct sim_agent {
 	struct sim_fleet *fleet;
 	char id[ID_CLUSTER_LEN + 1];
 	char hostname[32];
-	const char *roots; /* PEM, borrowed */
+	char *chain, *roots; /* PEM */
+	bool renewing;       /* it has requested a certificate in this session */
 	struct stream_hub *hub;
 	struct session_client *session;
 	struct sim_task *tasks;
@@ -37,8 +42,8 @@ struct sim_agent {
 	uv_timer_t step;
 };
 
-/* Opens a session to one of the managers with the identity `id`. `a` must not move afterwards. */
-void sim_agent_start(struct sim_agent *a, struct tls_identity *id,
-		     const struct session_manager *managers, size_t n);
+/* Opens a session to one of the managers in the answer to its join. `a` must not move afterwards.
+ */
+void sim_agent_start(struct sim_agent *a, const struct join_answer *joined);
 /* Simulates a power failure: the agent goes silent and its tasks are no longer counted. */
 void sim_agent_cut(struct sim_agent *a);
