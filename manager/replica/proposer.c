@@ -34,7 +34,7 @@ struct proposer {
 	bool prepare_due;  /* the next call to `prepare` is due */
 	bool prepare_anew; /* prepare again once nothing is in flight */
 	bool closing;
-	bool running; /* proposer_run() is on the stack */
+	bool running; /* proposer_run() or on_proposed() is on the stack */
 	bool again;   /* proposer_run() was called while it was running */
 	bool step_due;
 	unsigned since_step;
@@ -336,15 +336,11 @@ static bool retry_alone(struct proposer *p, int status)
 	return true;
 }
 
-static void on_proposed(void *arg, int status, uint64_t version, const struct err *e)
+static void entry_ended(struct proposer *p, enum flying flying, int status, uint64_t version,
+			const struct err *e)
 {
-	struct proposer *p = arg;
-	enum flying flying = p->flying;
 	struct err rejected = ERR_INIT;
 
-	p->flying = FLY_NOTHING;
-	if (p->closing)
-		return;
 	if (status == 0 && flying == FLY_BARRIER)
 		p->ready = p->ready || p->leader;
 	if (status == 0 && version > p->last_version)
@@ -352,10 +348,8 @@ static void on_proposed(void *arg, int status, uint64_t version, const struct er
 	if (status != -EINPROGRESS) {
 		p->step_due = true;
 		answer_readers(p, &p->served, 0, NULL);
-		if (retry_alone(p, status)) {
-			proposer_run(p);
+		if (retry_alone(p, status))
 			return;
-		}
 	}
 	if (status < 0 && !e) {
 		(void)err_set(&rejected, status,
@@ -373,6 +367,21 @@ static void on_proposed(void *arg, int status, uint64_t version, const struct er
 	p->flying_steps = false;
 	answer_writes(p, &p->sent, status, version, e);
 	answer_readers(p, &p->served, status, e);
+}
+
+static void on_proposed(void *arg, int status, uint64_t version, const struct err *e)
+{
+	struct proposer *p = arg;
+	enum flying flying = p->flying;
+	bool running = p->running;
+
+	p->flying = FLY_NOTHING;
+	if (p->closing)
+		return;
+	/* Hold back what the callbacks submit. It would otherwise get this entry's result. */
+	p->running = true;
+	entry_ended(p, flying, status, version, e);
+	p->running = running;
 	proposer_run(p);
 }
 

@@ -279,6 +279,28 @@ static void readers_share_a_barrier(void **state)
 	assert_int_equal(after.last_index - before.last_index, 2);
 }
 
+static struct note followup;
+
+static void on_done_write_again(struct proposer_write *w, int status, uint64_t version,
+				const struct err *e)
+{
+	note_done(w, status, version, e);
+	note_write(&followup, 8);
+}
+
+/* It must not be answered with the result of the entry whose callback submitted it. */
+static void a_write_from_a_callback_waits_for_its_own_entry(void **state)
+{
+	struct note first;
+
+	answered = 0;
+	note_write(&first, 8);
+	first.write.done = on_done_write_again;
+	wait_for(2);
+	assert_int_equal(first.version, 1);
+	assert_int_equal(followup.version, 2);
+}
+
 static void what_waits_is_answered_when_the_manager_stops(void **state)
 {
 	struct note notes[3];
@@ -386,6 +408,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_write_of_nothing_waits_for_what_it_has_seen,
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_client_that_has_gone_is_dropped, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_write_from_a_callback_waits_for_its_own_entry,
+						setup, teardown),
 		cmocka_unit_test_setup_teardown(the_queue_is_bounded, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_turn_builds_nothing_more, setup, teardown),
 		cmocka_unit_test_setup_teardown(readers_share_a_barrier, setup, teardown),
