@@ -153,11 +153,11 @@ static int headers_of_token(struct header_set *s, const char *text, struct err *
 int headers_collect(const struct cli *c, struct cli_endpoint *p, struct err *e)
 {
 	const char *custom = getenv(CUSTOM_HEADERS), *token = getenv("SHOAL_TOKEN");
-	struct header_set s = {p, BUF_SECRET(LIMIT_CLIENT_HEADERS), str_is_set(token)};
+	struct header_set s = {p, BUF_SECRET(LIMIT_CLIENT_HEADERS), token && *token};
 	int rc = str_is_set(custom) ? headers_of_variable(&s, custom, e)
 				    : headers_of_config(c, &s, e);
 
-	if (rc == 0 && s.has_token)
+	if (rc == 0 && token && *token)
 		rc = headers_of_token(&s, token, e);
 	if (rc == 0 && buf_status(&s.lines) < 0)
 		rc = err_set(e, -EMSGSIZE,

@@ -81,9 +81,10 @@ static int side_connect(struct migration *m, struct side *s, const char *address
 static int own_connect(struct migration *m, long timeout_ms, struct err *e)
 {
 	const struct cli_endpoint *own;
+	int rc = cli_endpoint_get(m->cli, &own, e);
 
-	if (cli_endpoint_get(m->cli, &own, e) < 0)
-		return e->code;
+	if (rc < 0)
+		return rc;
 	if (!strstr(own->url, "://"))
 		return side_connect(m, &m->shoal, own->url, timeout_ms, e);
 	return daemon_open(LIST_ADD(&m->shoal.daemons), m->shoal.kind, own, timeout_ms, e);

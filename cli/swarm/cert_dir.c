@@ -20,10 +20,12 @@ static int api_ca_get(struct cli *c, char **ret, struct err *e)
 {
 	json_auto_t *answer = NULL;
 	auto_buf path = CALL_PATH;
+	int rc;
 
 	path_add(&path, "/access/ca");
-	if (call_json(c, buf_text(&path), 0, &answer, e) < 0)
-		return e->code;
+	rc = call_json(c, buf_text(&path), 0, &answer, e);
+	if (rc < 0)
+		return rc;
 	*ret = xstrdup(view_text(answer, "Certificates"));
 	return 0;
 }

@@ -5,6 +5,7 @@
  * every node trusts the new root. The managers carry it out, so it continues if this command exits.
  */
 #include <poll.h>
+#include <signal.h>
 #include <string.h>
 
 #include "base/crypt/crypto.h"
@@ -23,6 +24,13 @@ struct rotation {
 	char *shown;          /* the last progress that was printed */
 	struct strs reported; /* the nodes that were reported as down */
 };
+
+static volatile sig_atomic_t rotation_interrupted;
+
+static void rotation_on_interrupt(int number)
+{
+	rotation_interrupted = 1;
+}
 
 static int ca_flags_check(const struct flags *f, struct err *e)
 {
@@ -152,13 +160,16 @@ static int rotation_poll(struct cli *c, struct rotation *r, struct err *e)
 	return rc;
 }
 
+/* Returns 1 once the rotation is complete, 0 if the user has stopped waiting, or -errno. */
 static int rotation_wait(struct cli *c, bool quiet, struct err *e)
 {
 	struct rotation r = {.terminal = isatty(fileno(c->out))};
+	struct sigaction action = {.sa_handler = rotation_on_interrupt, .sa_flags = SA_RESETHAND};
 	uint64_t answered_ms = clock_mono_ms();
-	int rc;
+	int rc = 0;
 
-	while ((rc = rotation_poll(c, quiet ? NULL : &r, e)) != 1) {
+	(void)sigaction(SIGINT, &action, NULL);
+	while (!rotation_interrupted && (rc = rotation_poll(c, quiet ? NULL : &r, e)) != 1) {
 		if (rc == 0)
 			answered_ms = clock_mono_ms();
 		else if (rc != -EAGAIN || clock_mono_ms() - answered_ms > LIMIT_ROTATION_OUTAGE_MS)
@@ -167,7 +178,12 @@ static int rotation_wait(struct cli *c, bool quiet, struct err *e)
 	}
 	free(r.shown);
 	strs_done(&r.reported);
-	return rc < 0 ? err_wrap(e, "the rotation continues, but its progress is unknown") : 0;
+	if (rc != 1 && rotation_interrupted) {
+		(void)fprintf(c->err, "Operation continuing in background. 'shoal info' shows when "
+				      "it has finished.\n");
+		return 0;
+	}
+	return rc < 0 ? err_wrap(e, "the rotation continues, but its progress is unknown") : 1;
 }
 
 static int ca_root_print(struct cli *c, struct err *e)
@@ -187,6 +203,7 @@ static int ca_root_print(struct cli *c, struct err *e)
 static int ca_run(struct cli *c, const struct flags *f, struct err *e)
 {
 	bool quiet = flag_true(f, "quiet");
+	int rc;
 
 	if (ca_flags_check(f, e) < 0)
 		return e->code;
@@ -196,9 +213,8 @@ static int ca_run(struct cli *c, const struct flags *f, struct err *e)
 		return e->code;
 	if (flag_true(f, "detach"))
 		return 0;
-	if (rotation_wait(c, quiet, e) < 0)
-		return e->code;
-	return quiet ? 0 : ca_root_print(c, e);
+	rc = rotation_wait(c, quiet, e);
+	return rc == 1 && !quiet ? ca_root_print(c, e) : rc;
 }
 
 int cli_swarm_ca(struct cli *c, const struct flags *f)

@@ -5,6 +5,7 @@
  * it therefore revokes the token again.
  */
 #include <ctype.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 
@@ -124,6 +125,11 @@ int cli_token_create(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int rc;
 
+	/* The connection would otherwise get its descriptor, and with it the token. */
+	if (fcntl(STDOUT_FILENO, F_GETFD) < 0) {
+		(void)err_set(&e, -EBADF, "cannot create a token: standard output is closed");
+		return cli_fail(c, &e);
+	}
 	path_add(&path, "/tokens/create");
 	if (token_request_write(f, &body, &e) < 0 ||
 	    (dir_path && cert_dir_prepare(c, dir_path, &dir, &e) < 0) ||

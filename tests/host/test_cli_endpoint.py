@@ -9,6 +9,7 @@ import http.server
 import json
 import os
 import shutil
+import signal
 import socket
 import socketserver
 import ssl
@@ -354,6 +355,15 @@ def test_a_rotation_is_followed_through_an_election(serve, config):
         "\n  rotated TLS certificates: %d/2 nodes\n  rotated CA certificates:  %d/2 nodes\n"
     assert done.stdout == block % (1, 0) + block % (2, 2) + "new\n"
     assert done.stderr == "waiting for node w\\x1b1, which is down; start it, or remove it with 'shoal node rm n2'\n"
+
+
+def test_an_interrupt_leaves_the_rotation_running(serve, config):
+    server = serve(answer=rotation((True, "down")))
+    with subprocess.Popen([SHOAL, "-H", server.url, "swarm", "ca", "--rotate"], env={"HOME": config.parent},
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+        assert process.stdout.readline().startswith("desired root digest")
+        process.send_signal(signal.SIGINT)
+        assert "continuing in background" in process.communicate(timeout=60)[1] and process.returncode == 0
 
 
 @pytest.mark.slow

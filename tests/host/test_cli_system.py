@@ -117,9 +117,9 @@ def remote(daemon, tmp_path_factory):
 @pytest.mark.parametrize("program", ["shoal", "docker"])
 def test_a_client_works_over_ssh(daemon, remote, name, tmp_path, program):
     address = f"ssh://root@127.0.0.1:{PORT}"
-    if program == "docker":
-        remote("docker", "context", "create", name, "--docker", f"host={address}")
-    cli = ["docker", "--context", name] if program == "docker" else [SHOAL, "-H", address + str(daemon.sock)]
+    remote("docker", "context", "create", name, "--docker", f"host={address}")
+    cli = ["docker" if program == "docker" else SHOAL, "--context", name]
+    assert remote(*cli, "version") and remote(cli[0], "-H", address + str(daemon.sock), "version")
     assert remote(*cli, "run", "-i", "--name", name, "--network", "none", "--log-driver", "none", IMAGE, "tee",
                   "/tmp/f", data=DATA) == DATA
     remote(*cli, "cp", f"{name}:/tmp/f", tmp_path)
