@@ -452,6 +452,8 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 		flag = "--cert-expiry";
 	else if (want->ca.external)
 		flag = "--external-ca";
+	else if (ca_settings_want_root(&want->ca))
+		flag = "SigningCACert";
 	else if (want->raft.snapshot_interval &&
 		 want->raft.snapshot_interval != now.raft.snapshot_interval)
 		flag = "--snapshot-interval";
