@@ -245,6 +245,8 @@ static void room_fire(struct world_timer *t)
 		return;
 	manager_start(s);
 	swarm_lock_start(s);
+	if (s->session) /* a root rotation waits until the certificate has been saved */
+		session_client_describe(s->session);
 }
 
 int swarm_start(struct swarm *s, struct err *e)

@@ -101,7 +101,8 @@ static int old_keys_drop(struct swarm *s, struct err *e)
 	struct seal_key *key;
 	int rc;
 
-	if (!s->manager || !seal_key_has_predecessor(s->seal_key))
+	/* A manager that was just demoted still has its log, but no key to wrap it with. */
+	if (!s->manager || s->state.role != ROLE_MANAGER || !seal_key_has_predecessor(s->seal_key))
 		return 0;
 	if (raft_disk_has_old_records(s->disk)) {
 		raft_node_request_snapshot(manager_raft(s->manager));
@@ -132,6 +133,8 @@ static void lock_check(struct swarm *s)
 		log_error("%s", l->trouble.msg);
 	}
 	if (rc == 0) {
+		if (l->trouble.code)
+			log_info("this node's keys now match the swarm's autolock setting");
 		l->trouble = ERR_INIT;
 		rc = old_keys_drop(s, &e);
 	}

@@ -11,7 +11,7 @@ import subprocess
 import docker as docker_py
 import pytest
 from managerlib import all_vote, promote, set_role, wait_worker
-from recoverylib import TIMERS, directory, info, join, running, services, succeed
+from recoverylib import TIMERS, directory, info, join, on, running, services, succeed, wait_true_status
 from resolver import Resolver
 from swarmlib import Refused
 from trafficlib import answering, ask, host, node_address, published
@@ -290,3 +290,37 @@ def test_a_key_file_that_cannot_be_replaced_is_reported_and_retried(make_cluster
     swarm.inside("m1", "umount", identity)
     wait_for("the error is gone", lambda: not info(swarm, "m1")["Error"])
     assert not (directory(swarm, "m1") / "unlock.before").exists() and not exposed(swarm, "m1", first, second)
+
+
+@pytest.mark.slow
+def test_a_locked_swarm_is_recovered_and_restored_during_a_root_rotation(make_cluster):
+    swarm = make_cluster(3, 1, formed=False)
+    key = KEY.search(succeed(swarm, "m1", "swarm", "init", "--autolock"))[0]
+    for node in ("m2", "w1"):
+        join(swarm, node, "m1")
+    service = swarm.service("m1", "web", 1, **on("w1"))
+    tasks = [t["ID"] for t in swarm.wait_running("m1", service, 1)]
+    root = swarm.get("m1", "/swarm")["TLSInfo"]["TrustRoot"]
+    gone = [info(swarm, node)["NodeID"] for node in ("m1", "m2")]
+    swarm.tool("stop", "w1")
+    swarm.update("m1", "/swarm", {"CAConfig": {"ForceRotate": 1}})
+    wait_for("m2 has a new certificate", lambda: "new manager certificate" in swarm.log("m2"))
+    assert not exposed(swarm, "m2", key)
+
+    swarm.tool("kill", "m2")
+    assert restart(swarm, "m1") == "locked"
+    unlock(swarm, "m1", key)
+    succeed(swarm, "m1", "swarm", "recover")
+    backup = ["--key-file", swarm.base / "backup.key", swarm.base / "backup"]
+    succeed(swarm, "m1", "swarm", "backup", *backup)
+    swarm.tool("kill", "m1")
+    swarm.tool("start", "w1")
+    succeed(swarm, "m3", "swarm", "restore", "--take-over", *backup)
+    assert swarm.get("m3", "/swarm")["RootRotationInProgress"]
+    for node in gone:
+        swarm.ask("m3", "DELETE", f"/nodes/{node}?force=1")
+    wait_for("the rotation finishes", lambda: swarm.get("m3", "/swarm")["TLSInfo"]["TrustRoot"] != root, 60)
+    assert restart(swarm, "m3") == "locked" and not exposed(swarm, "m3", key)
+    unlock(swarm, "m3", key)
+    wait_true_status(swarm, "m3", ["w1"], 1)
+    assert running(swarm, "w1") == tasks
