@@ -71,7 +71,7 @@ static int request_authorise(const struct store *s, const struct control_request
 {
 	int rc = caller_find(s, r->caller, now_ns, ret, e);
 
-	if (rc < 0 || !access_is_scoped(*ret))
+	if (rc < 0 || !*ret || !access_is_scoped(*ret))
 		return rc;
 	if (scoped_kind(r) == KIND_NONE || r->rest)
 		return err_set(e, -EACCES,
