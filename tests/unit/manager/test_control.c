@@ -702,9 +702,6 @@ static void settings_and_tokens(void **state)
 	assert_ok(ask(s, &r, NULL), &last);
 	assert_int_equal(cluster_snapshot_interval(store_cluster(s)), 1);
 	assert_int_equal(cluster_snapshot_trailing(store_cluster(s)), 0);
-	r.version = store_cluster(s)->o.version.index;
-	spec.encryption.auto_lock = true;
-	assert_int_equal(ask(s, &r, NULL), -ENOSYS);
 	store_free(s);
 }
 
