@@ -164,6 +164,24 @@ static void on_resume(uv_timer_t *timer)
 	http_server_accepting(tls->server, tls->server->accepting);
 }
 
+static bool is_readable(int fd)
+{
+	return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1;
+}
+
+/*
+ * A burst of real clients should wait in the backlog, so the first eviction needs much patience.
+ * Input that is waiting shows that the event loop was slow, and not the client.
+ */
+static bool tunnel_is_slow(const struct http_tunnel *t, uint64_t now_ms)
+{
+	unsigned patience_ms =
+		now_ms < t->tls->flooded_until_ms ? EVICT_AGE_MS : LIMIT_TLS_PATIENCE_MS;
+
+	return client_delay_ms(t, now_ms) >= patience_ms &&
+	       !((t->client.events & EPOLLIN) && is_readable(t->client.fd));
+}
+
 bool http_tls_has_room(struct http_tls *tls, int listener)
 {
 	struct http_tunnel *t, *victim = tls->probation;
@@ -173,8 +191,8 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 	    tls->probation_count < limit_of(LIMIT_TLS_PROBATION, tls->server->opts.clients_max / 4,
 					    LIMIT_TLS_PROBATION_FILES))
 		return true;
-	if (poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) != 1)
-		return false; /* nobody is waiting */
+	if (!is_readable(listener))
+		return false;
 	DL_FOREACH (tls->probation, t) {
 		unsigned ours = tls->sources[t->source], theirs = tls->sources[victim->source];
 
@@ -182,7 +200,8 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 				      client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
 			victim = t;
 	}
-	if (client_delay_ms(victim, now_ms) >= EVICT_AGE_MS) {
+	if (tunnel_is_slow(victim, now_ms)) {
+		tls->flooded_until_ms = now_ms + LIMIT_TLS_PROBATION_MS;
 		http_tunnel_close(victim);
 		return true;
 	}

@@ -71,6 +71,7 @@ struct http_tls {
 	unsigned probation_count, admitted_count, jobs;
 	unsigned sources[TUNNEL_SOURCES]; /* connections on probation */
 	uint64_t source_key;
+	uint64_t flooded_until_ms; /* evictions are quick until then */
 	size_t long_targets;
 	bool paused;    /* the TLS listeners wait for room on probation */
 	bool forwarded; /* the library has new input */

@@ -305,6 +305,7 @@ static bool is_closed(int fd)
 
 static void the_slowest_connection_makes_room(void **state)
 {
+	uint64_t start_ms = clock_mono_ms();
 	int first, second;
 	SSL *c;
 
@@ -313,6 +314,7 @@ static void the_slowest_connection_makes_room(void **state)
 	fix_settle(5);
 	second = cl_open_tcp();
 	c = tls_open();
+	assert_true(clock_mono_ms() - start_ms >= LIMIT_TLS_PATIENCE_MS);
 	assert_true(is_closed(first));
 	assert_false(is_closed(second));
 	close(first);
