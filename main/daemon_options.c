@@ -307,6 +307,19 @@ static void mirrors_complete(struct strs *mirrors)
 	}
 }
 
+/* Accepts ADDRESS:PORT without a scheme, as dockerd does, but never for a listener without TLS. */
+static void tls_hosts_complete(struct strs *hosts)
+{
+	for (size_t i = 0; i < hosts->n; i++) {
+		char *given = hosts->v[i];
+
+		if (!strchr(given, ':') || strchr(given, '/'))
+			continue;
+		hosts->v[i] = xasprintf("tcp://%s", given);
+		free(given);
+	}
+}
+
 /*
  * Turns the cgroup parent into an absolute path. A systemd slice "a-b.slice" is the cgroup
  * /a.slice/a-b.slice (systemd.slice(5)). Containers go into a child of it, as in cgroup_home().
@@ -467,6 +480,8 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 	}
 	if (rc == 0)
 		rc = daemon_tls_complete(&ret->tls, e);
+	if (rc == 0 && ret->tls.enabled)
+		tls_hosts_complete(&ret->hosts);
 	if (rc == 0)
 		rc = read_only_socket_check(ret, e);
 	if (rc == 0)

@@ -237,7 +237,7 @@ os.execve(sys.argv[2], sys.argv[2:], {**os.environ, "LISTEN_FDS": str(len(given)
 """
 
 
-@pytest.mark.parametrize("hosts", ["fd://", "unix://{} tcp://0.0.0.0:2376", "fd:// unix://{}"])
+@pytest.mark.parametrize("hosts", ["fd://", "unix://{} 0.0.0.0:2376", "fd:// unix://{}"])
 def test_the_swarms_certificate_on_sockets_from_systemd(tmp_path, hosts):
     d, monitor = accesslib.TlsDaemon(tmp_path), tmp_path / "monitor.sock"
     (tmp_path / "daemon.json").write_text(json.dumps({
