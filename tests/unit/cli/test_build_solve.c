@@ -11,6 +11,7 @@
 #include "base/http/http_client_dial.h"
 #include "base/limits/build_client.h"
 #include "cli/build/solve.h"
+#include "cli/endpoint.h"
 
 static struct grpc_conn *control;
 static pthread_t acceptor;
@@ -50,7 +51,10 @@ static int dial(const char *url, struct err *e)
 static void test_the_wait_for_progress_is_limited(void **state)
 {
 	static const char upgraded[] = "HTTP/1.1 101 Switching Protocols\r\n\r\n";
-	struct cli c = {.http = http_client_new_dialing("test", dial), .err = stderr};
+	char url[] = "test";
+	struct cli_endpoint endpoint = {.url = url};
+	struct cli c = {
+		.endpoint = &endpoint, .http = http_client_new_dialing(url, dial), .err = stderr};
 	struct build_spec spec = {.context = xstrdup(TEST_DIR),
 				  .dockerfile_text = xstrdup("FROM scratch")};
 	uint64_t start_ms = clock_mono_ms();
