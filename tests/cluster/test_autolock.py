@@ -13,7 +13,7 @@ import pytest
 from managerlib import all_vote, promote, set_role, wait_worker
 from recoverylib import TIMERS, directory, info, join, on, running, services, succeed, wait_true_status
 from resolver import Resolver
-from swarmlib import Refused
+from swarmlib import IMAGE, Refused
 from trafficlib import answering, ask, host, node_address, published
 from waiting import wait_for
 
@@ -247,7 +247,7 @@ def test_recovery_and_restore_keep_the_swarm_locked(make_cluster):
 def test_tasks_keep_their_network_and_secrets_while_locked(make_cluster):
     swarm = make_cluster(1, 1)
     key = set_autolock(swarm, "m1", True)
-    swarm.ask("m1", "POST", "/networks/create", {"Name": "sea", "Driver": "overlay"})
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "sea", "Driver": "overlay", "Attachable": True})
     secret = swarm.ask("m1", "POST", "/secrets/create", {"Name": "pw", "Data": "aHVzaA=="})["ID"]
     files = [{"SecretID": secret, "SecretName": "pw", "File": {"Name": "pw", "UID": "0", "GID": "0", "Mode": 256}}]
     (task,) = answering(swarm, "web", 1, ["sea"], published(8080), on=["==m1"], Secrets=files,
@@ -264,14 +264,18 @@ def test_tasks_keep_their_network_and_secrets_while_locked(make_cluster):
         assert served()
         with open(f"/proc/{pid}/root/run/secrets/pw", encoding="ascii") as file:
             assert file.read() == "hush"
+        docker(swarm, "m1", "run", "--rm", IMAGE, "sleep", "0")
+        assert "unlock" in docker(swarm, "m1", "run", "--rm", "--network", "sea", IMAGE, check=False)
         unlock(swarm, "m1", key)
         resolver.wait_answered()
     assert not resolver.failures and served()
 
+    docker(swarm, "m1", "run", "-d", "--name", "alone", "--restart", "always", "--network", "sea", IMAGE)
     swarm.tool("crash", "m1")
     swarm.tool("start", "m1")
     assert info(swarm, "m1")["LocalNodeState"] == "locked" and not running(swarm, "m1")
     unlock(swarm, "m1", key)
+    wait_for("the container runs again", lambda: swarm.get("m1", "/containers/alone/json")["State"]["Pid"])
     wait_for("the service runs again", lambda: running(swarm, "m1"))
     wait_for("both nodes serve the port", served, passing=(OSError,))
 

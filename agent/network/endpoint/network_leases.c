@@ -196,7 +196,8 @@ static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, boo
 	else if (!all->ask)
 		(void)err_set(&w->err, -EAGAIN,
 			      "Could not attach to network %s: it belongs to a swarm, and this "
-			      "node is not in one. Join the swarm, or disconnect the container",
+			      "node is not in one, or is locked. Join or unlock the swarm, or "
+			      "disconnect the container",
 			      open->request.network);
 	else if (late)
 		(void)err_set(&w->err, -EAGAIN,
