@@ -7,8 +7,9 @@ info:
 
         curl --unix-socket /run/shoal/shoal.sock http://shoal/v1.51/services/web/autoscale
 
-    The API has no authentication: access to the socket grants everything. Unless an operation says otherwise, it
-    must be sent to a manager. A worker, or a manager that cannot reach a leader, answers 503.
+    Access to the socket grants everything. Over TLS, a request without valid credentials gets 401, and one that its
+    role does not permit gets 403. Unless an operation says otherwise, it must be sent to a manager. A worker, or a
+    manager that cannot reach a leader, answers 503.
 
     ServiceSpec and NetworkSpec are Docker's objects and are not repeated here.
 
@@ -18,7 +19,9 @@ info:
     another image has the name.
 servers:
   - url: http://shoal/v1.51
-security: []
+security:
+  - {}
+  - Token: []
 
 paths:
   /services/{id}/plan:
@@ -303,8 +306,151 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         default: {$ref: "#/components/responses/Error"}
 
+  /tokens:
+    get:
+      operationId: TokenList
+      summary: List the API tokens, including expired ones
+      responses:
+        "200":
+          description: The tokens, without their secrets.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Token"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tokens/create:
+    post:
+      operationId: TokenCreate
+      summary: Create an API token
+      description: Unlike other routes, this one answers 400 to unknown members of the body.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              allOf:
+                - $ref: "#/components/schemas/TokenSpec"
+                - type: object
+                  properties:
+                    ExpiresIn: {type: integer, format: int64, description: The lifetime in nanoseconds; 0 is unlimited.}
+      responses:
+        "201":
+          description: The token. No other response contains it.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Token: {type: string, pattern: "^SHLTKN-1-[0-9a-z]{25}-[0-9a-z]{50}$"}
+                  ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tokens/{id}:
+    get:
+      operationId: TokenInspect
+      summary: Show an API token
+      parameters:
+        - $ref: "#/components/parameters/Token"
+      responses:
+        "200":
+          description: The token, without its secret.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Token"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: TokenDelete
+      summary: Revoke an API token and its certificates, and close its connections
+      parameters:
+        - $ref: "#/components/parameters/Token"
+      responses:
+        "204": {description: The token was revoked.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tokens/{id}/certificate:
+    post:
+      operationId: TokenCertificate
+      summary: Issue a client certificate that stands for an API token
+      parameters:
+        - $ref: "#/components/parameters/Token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [CSR]
+              properties:
+                CSR: {type: string, description: A PEM signing request for an ECDSA P-256 key. Its subject is ignored.}
+      responses:
+        "200":
+          description: The certificate. It is valid as long as the token.
+          content:
+            application/json:
+              schema: {type: object, properties: {Certificate: {type: string, description: PEM.}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /access/ca:
+    get:
+      operationId: AccessCA
+      summary: Get the certificates that verify this API server
+      description: |
+        A daemon with the operator's certificate returns its CA, and can be a worker. Any other returns the swarm's
+        API CA. If there is none yet, an admin's request creates it, and other callers get 404.
+      responses:
+        "200":
+          description: The content of a client's `ca.pem`.
+          content:
+            application/json:
+              schema: {type: object, properties: {Certificates: {type: string, description: PEM.}}}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /audit:
+    get:
+      operationId: Audit
+      summary: Read the audit log
+      description: |
+        Returns records, oldest first. A manager returns those of all managers, and any other daemon its own.
+        Only admins may call it. It also answers without a quorum, unless `consistent` is set.
+      parameters:
+        - {name: since, in: query, schema: {type: string}, description: "Unix seconds, RFC 3339, or a duration before now"}
+        - {name: until, in: query, schema: {type: string}, description: "The same, for the last record"}
+        - {name: tail, in: query, schema: {type: string, default: all}, description: "Only this many of the newest matches"}
+        - name: filters
+          in: query
+          schema: {type: string}
+          description: "JSON filters: `caller`, `operation`, `object`, `node`, `result` (`ok`, `refused` or `failed`)"
+        - {name: consistent, in: query, schema: {type: boolean}, description: "On a manager, wait for a read barrier"}
+      responses:
+        "200":
+          description: The records
+          headers:
+            X-Shoal-Warning: {schema: {type: string}, description: "Why the list may be incomplete"}
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/AuditRecord"}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+
 components:
+  securitySchemes:
+    Token: {type: http, scheme: bearer, description: "Over TLS. A token's client certificate works as well."}
+
   parameters:
+    Token:
+      name: id
+      in: path
+      required: true
+      description: The ID or name of the token, or the token itself.
+      schema: {type: string}
     Service:
       name: id
       in: path
@@ -377,6 +523,23 @@ components:
         Secrets: {type: array, items: {type: string}, description: Names of secrets to treat as existing.}
         Configs: {type: array, items: {type: string}, description: Names of configs to treat as existing.}
         Remove: {type: array, items: {type: string}, description: Services to remove.}
+        SecretContents:
+          type: array
+          description: The content of secrets with the label `shoal.rotate`. One that exists and differs is rotated.
+          items: {$ref: "#/components/schemas/PlanContent"}
+        ConfigContents:
+          type: array
+          description: The same for configs.
+          items: {$ref: "#/components/schemas/PlanContent"}
+
+    PlanContent:
+      type: object
+      required: [Name]
+      properties:
+        Name: {type: string}
+        Labels: {type: object, additionalProperties: {type: string}}
+        Data: {type: string, format: byte}
+        Templating: {type: object, description: "The template driver, as in `SecretSpec`."}
 
     PlanCheckRequest:
       type: object
@@ -398,6 +561,8 @@ components:
           description: Nanoseconds of update delays and monitoring, assuming that tasks start at once.
         Truncated: {type: boolean, description: True if not all tasks are listed. The counts still cover all.}
         Services: {type: array, items: {$ref: "#/components/schemas/PlanService"}}
+        RotatedSecrets: {type: array, items: {type: string}, description: Secrets that would get new content.}
+        RotatedConfigs: {type: array, items: {type: string}, description: Configs that would get new content.}
 
     PlanService:
       type: object
@@ -531,6 +696,9 @@ components:
       type: object
       properties:
         NodeID: {type: string, description: This node.}
+        AutoLock:
+          type: boolean
+          description: The state has an unlock key. Read it with `GET /swarm/unlockkey` before the daemon restarts.
         Generation:
           type: object
           description: Each recovery or restore starts a new generation of the swarm.
@@ -583,3 +751,44 @@ components:
               ID: {type: string}
               Name: {type: string}
               Change: {type: string, enum: [created, changed, removed]}
+
+    TokenSpec:
+      type: object
+      required: [Name, Role]
+      properties:
+        Name: {type: string, pattern: "^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$"}
+        Role: {type: string, enum: [read, deploy, admin]}
+        Stacks: {type: array, items: {type: string}, description: "Required for `deploy`, optional for `read`."}
+        Grants: {type: array, items: {type: string}, example: [exec, publish=8000-8100]}
+
+    Token:
+      type: object
+      properties:
+        ID: {type: string}
+        Version: {type: object, properties: {Index: {type: integer, format: int64}}}
+        CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
+        Spec: {$ref: "#/components/schemas/TokenSpec"}
+        ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
+        Expired: {type: boolean}
+
+    AuditRecord:
+      type: object
+      properties:
+        ID: {type: string}
+        CreatedAt: {type: string, format: date-time}
+        Caller:
+          type: object
+          properties:
+            Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown]}
+            Name: {type: string, description: "The token's name, the certificate's common name, or `uid N`"}
+            TokenID: {type: string}
+            Address: {type: string, description: "`IP:PORT`, or `pid N` on a Unix socket"}
+            NodeID: {type: string, description: The node that answered}
+            Operation: {type: string, description: The route's operation ID}
+        Object: {type: string, description: The name or ID of what the request was about}
+        ObjectID: {type: string, description: For a write to the swarm}
+        Detail: {type: string, example: scale 1 to 3}
+        Status: {type: integer, description: The HTTP status}
+        Message: {type: string, description: Why the request was refused}
+        Count: {type: integer, description: How many requests the record stands for, if they were only counted}

@@ -73,7 +73,7 @@ def test_openapi_has_exactly_the_extension_routes():
 def test_openapi_references_and_path_parameters_are_defined():
     references = set(re.findall(r'"\$ref": "([^"]*)"', json.dumps(openapi())))
     assert references == {f"#/components/{kind}/{name}" for kind, all_ in openapi()["components"].items()
-                          for name in all_}
+                          for name in all_ if kind != "securitySchemes"}
     for _, path, operation in operations().values():
         parameters = map(resolved, operation.get("parameters", []))
         assert [p["name"] for p in parameters if p["in"] == "path"] == re.findall(r"\{(\w+)\}", path)

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import re
+import subprocess
 
 import needs
 from enginelib import IMAGE
@@ -39,7 +40,7 @@ def assert_conforms(value, schema, where):
         assert_conforms(item, schema["items"], f"{where}[]")
 
 
-def test_every_extension_responds_as_described(swarm):
+def test_every_extension_responds_as_described(swarm, tmp_path):
     succeeded = set()
 
     def call(name, status, target="web", query="", body=None, headers=None, lines=1):
@@ -87,6 +88,18 @@ def test_every_extension_responds_as_described(swarm):
     call("SwarmBackup", 400)
     backup = call("SwarmBackup", 200, headers=KEY)
     assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 1
+    call("TokenCreate", 201, body={"Name": "web", "Role": "deploy", "Stacks": ["shop"], "Grants": ["exec"],
+                                   "ExpiresIn": 3600 * 10**9})
+    call("TokenCreate", 409, body={"Name": "web", "Role": "read"})
+    assert call("TokenList", 200) == [call("TokenInspect", 200)]
+    csr = subprocess.check_output(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                                   "-subj", "/CN=web", "-keyout", tmp_path / "key.pem"], text=True)
+    call("TokenCertificate", 200, body={"CSR": csr})
+    call("AccessCA", 200)
+    call("TokenDelete", 204)
+    call("TokenInspect", 404)
+    assert call("Audit", 200, query="tail=all")
+    call("Audit", 400, query="tail=some")
     assert succeeded == set(operations())
 
 
