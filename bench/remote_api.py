@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import engines
-from measures import FIGURES, measure
+from measures import FIGURES, MEASURES, Measure
 
 PORT = 2376
 CONNECTIONS = 8
@@ -27,7 +27,6 @@ def rate(target: Any, node: Any, token: str, path: str, socket: object) -> float
     return float(done.stdout.split()[1])
 
 
-@measure(hosts=1, rounds=7, alone=True)
 def tls(target: Any) -> Iterator[dict[str, float]]:
     """a ping, a service and 50 services are read over the Unix socket and over TLS (bench_requests)"""
     hosts = engines.Hosts(1, target.daemon, "--flag=--tls-swarm", f"--flag=--host=tcp://127.0.0.1:{PORT}")
@@ -46,3 +45,6 @@ def tls(target: Any) -> Iterator[dict[str, float]]:
             yield figures
     finally:
         hosts.down()
+
+
+MEASURES["tls"] = Measure(tls, 1, 7, True, lambda _: 0, False)

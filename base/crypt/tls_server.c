@@ -269,21 +269,21 @@ void tls_accepted_trust(struct tls_accepted *t)
 	SSL_set_msg_callback(t->ssl, NULL);
 }
 
-/* SSL_get_error() is avoided, because it needs the error queue cleared before every call. */
 ssize_t tls_accepted_read(struct tls_accepted *t, void *p, size_t n)
 {
 	size_t got;
+	int error;
 
 	if (t->in_left == 0 && SSL_pending(t->ssl) == 0)
 		return 0;
+	ERR_clear_error();
 	if (SSL_read_ex(t->ssl, p, n, &got) == 1)
 		return (ssize_t)got;
+	error = SSL_get_error(t->ssl, 0);
 	ERR_clear_error();
-	if (t->refused)
-		return -EPROTO;
-	if (SSL_want_read(t->ssl) && t->in_left == 0)
+	if (error == SSL_ERROR_WANT_READ && t->in_left == 0 && !t->refused)
 		return 0;
-	return SSL_get_error(t->ssl, 0) == SSL_ERROR_ZERO_RETURN ? -EPIPE : -EPROTO;
+	return error == SSL_ERROR_ZERO_RETURN ? -EPIPE : -EPROTO;
 }
 
 int tls_accepted_write(struct tls_accepted *t, const void *p, size_t n)

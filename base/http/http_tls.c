@@ -15,7 +15,6 @@
 #include <sys/resource.h>
 #include <utlist.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 
 #define SWEEP_MS 1000
@@ -36,8 +35,8 @@ static unsigned limit_of(unsigned max, unsigned clients, unsigned files_part)
 
 /* ---- Tunnels ---- */
 
-/* Hashes an IPv4 address, or the /64 of an IPv6 address, since one host has all of that. */
-static uint8_t source_of(const struct http_tls *tls, const struct sockaddr_storage *addr)
+/* Returns an IPv4 address, or the /64 of an IPv6 address, since one host has all of that. */
+static uint64_t source_of(const struct sockaddr_storage *addr)
 {
 	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)addr)->sin6_addr;
 	uint64_t source = 0;
@@ -46,7 +45,18 @@ static uint8_t source_of(const struct http_tls *tls, const struct sockaddr_stora
 		source = ((const struct sockaddr_in *)addr)->sin_addr.s_addr;
 	else if (addr->ss_family == AF_INET6)
 		memcpy(&source, v6->s6_addr + (IN6_IS_ADDR_V4MAPPED(v6) ? 8 : 0), sizeof source);
-	return (uint8_t)((source * tls->source_key) >> 56);
+	return source;
+}
+
+static void probation_enter(struct http_tunnel *t)
+{
+	struct http_tunnel *other;
+
+	DL_FOREACH (t->tls->probation, other)
+		if (other->source == t->source)
+			t->siblings = ++other->siblings;
+	DL_APPEND(t->tls->probation, t);
+	t->tls->probation_count++;
 }
 
 void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr)
@@ -61,11 +71,9 @@ void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage
 	t->inner = (struct tunnel_socket){.tunnel = t, .fd = -1};
 	t->in = BUF_SECRET(PENDING_MAX);
 	t->out = BUF_INIT(PENDING_MAX);
-	t->source = source_of(tls, addr);
+	t->source = source_of(addr);
 	t->since_ms = http_now_ms();
-	DL_APPEND(tls->probation, t);
-	tls->probation_count++;
-	tls->sources[t->source]++;
+	probation_enter(t);
 	http_tls_sweep(tls);
 	http_tunnel_settle(t, 0);
 }
@@ -73,10 +81,12 @@ void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage
 static void probation_leave(struct http_tunnel *t)
 {
 	struct http_tls *tls = t->tls;
+	struct http_tunnel *other;
 
 	DL_DELETE(tls->probation, t);
 	tls->probation_count--;
-	tls->sources[t->source]--;
+	DL_FOREACH (tls->probation, other)
+		other->siblings -= other->source == t->source;
 	tls->long_targets -= t->charged;
 }
 
@@ -193,13 +203,11 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 		return true;
 	if (!is_readable(listener))
 		return false;
-	DL_FOREACH (tls->probation, t) {
-		unsigned ours = tls->sources[t->source], theirs = tls->sources[victim->source];
-
-		if (ours > theirs || (ours == theirs &&
-				      client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
+	DL_FOREACH (tls->probation, t)
+		if (t->siblings > victim->siblings ||
+		    (t->siblings == victim->siblings &&
+		     client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
 			victim = t;
-	}
 	if (tunnel_is_slow(victim, now_ms)) {
 		tls->flooded_until_ms = now_ms + LIMIT_TLS_PROBATION_MS;
 		http_tunnel_close(victim);
@@ -309,7 +317,6 @@ int http_server_use_tls(struct http_server *s, struct err *e)
 	int rc;
 
 	tls->server = s;
-	tls->source_key = ((uint64_t)clock_wall_ns() * 0x9e3779b97f4a7c15u) | 1;
 	tls->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	rc = tls->epoll_fd < 0 ? -errno : uv_poll_init(s->loop, &tls->poll, tls->epoll_fd);
 	if (rc < 0) {

@@ -16,7 +16,6 @@
 #define TUNNEL_BLOCK (64u << 10)  /* bytes that are read at once */
 #define TUNNEL_RECORD (16u << 10) /* bytes of plaintext in a TLS record, at most */
 #define TUNNEL_EVENTS 64          /* events that are handled at once */
-#define TUNNEL_SOURCES 256        /* buckets for counting connections by their address */
 
 enum tunnel_stage {
 	TUNNEL_HANDSHAKE, /* it waits for the client */
@@ -53,7 +52,8 @@ struct http_tunnel {
 	bool closed;       /* it is freed when its thread returns */
 	size_t received;   /* bytes in the current stage, while they are limited */
 	size_t charged;    /* its share of tls->long_targets */
-	uint8_t source;    /* its bucket in tls->sources */
+	uint64_t source;   /* identifies the client's host */
+	unsigned siblings; /* other tunnels on probation from that source */
 	uint64_t since_ms; /* when the client's time began; our own delays move it forward */
 	uint64_t queued_ms;
 	uv_work_t work;
@@ -69,8 +69,6 @@ struct http_tls {
 	uv_timer_t sweep, resume;
 	struct http_tunnel *probation, *admitted, *queue;
 	unsigned probation_count, admitted_count, jobs;
-	unsigned sources[TUNNEL_SOURCES]; /* connections on probation */
-	uint64_t source_key;
 	uint64_t flooded_until_ms; /* evictions are quick until then */
 	size_t long_targets;
 	bool paused;    /* the TLS listeners wait for room on probation */

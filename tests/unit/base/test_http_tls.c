@@ -366,6 +366,8 @@ int main(void)
 		TEST(probation_has_a_deadline),
 		TEST(the_server_stops_in_the_middle_of_handshakes),
 	};
+	int failed = RUN_TESTS(tests);
 
-	return RUN_TESTS(tests);
+	uv_library_shutdown(); /* the pool's threads must release OpenSSL's state before it exits */
+	return failed;
 }
