@@ -94,7 +94,8 @@ def test_an_external_ca_signs_although_the_swarm_has_the_key(make_cluster):
         assert [path for path, _ in ca.requests] == ["/garbage", "/sign"]
         request = ca.requests[-1][1]
         assert request["profile"] == "nodes" and request["hosts"] == ["swarm-worker", node]
-        assert request["subject"] == {"CN": node, "names": [{"O": swarm.get("m1", "/swarm")["ID"], "OU": "swarm-worker"}]}
+        names = [{"O": swarm.get("m1", "/swarm")["ID"], "OU": "swarm-worker"}]
+        assert request["subject"] == {"CN": node, "names": names}
 
     docker_ok(swarm, "m1", "swarm", "update", "--task-history-limit", "3")
     assert externals(swarm) == entries

@@ -9,7 +9,7 @@ from calib import (CA_EXTENSIONS, Root, behind, configure, docker, docker_ok, op
 from managerlib import promote, set_role, wait_worker
 from recoverylib import TIMERS, directory, form, info, join, succeed, wait_error
 from swarmlib import Refused
-from trafficlib import answering, dial, host, node_address, published, talk, wait_reached
+from trafficlib import answering, dial, host, inside, node_address, published, talk, vip, wait_reached
 from waiting import wait_for
 
 pytestmark = [pytest.mark.swarm(1, 1), pytest.mark.timers(TIMERS)]
@@ -26,7 +26,8 @@ def stored_roots(swarm, node):
 
 
 def test_docker_rotates_the_root_while_tasks_serve(swarm):
-    tasks = answering(swarm, "web", 2, ports=published(8080))
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    tasks = answering(swarm, "web", 2, networks=["net"], ports=published(8080))
     wait_reached(tasks, host(swarm, "hub"), node_address("w1"), 8080)
     before, processes = swarm.get("m1", "/swarm"), swarm.running("m1", "web")
     old = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -46,6 +47,7 @@ def test_docker_rotates_the_root_while_tasks_serve(swarm):
     assert [stored_roots(swarm, node) for node in swarm.nodes] == [root, root]
     assert docker_ok(swarm, "m1", "node", "ls", "--format", "{{.TLSStatus}}").split() == ["Ready", "Ready"]
     assert swarm.running("m1", "web") == processes
+    wait_reached(tasks, inside(tasks[0]), vip(swarm, "web", -1), 80)
     with pytest.raises(ssl.SSLError, match="ALERT"):
         with old.wrap_socket(dial(host(swarm, "hub"), node_address("m1"), 2377)) as connection:
             connection.recv(1)
@@ -129,7 +131,8 @@ def test_a_rotation_survives_changes_of_the_swarm(make_cluster):
     swarm.tool("kill", "w1")
     assert rotate(swarm, "m2")["TrustRoot"] == first
     wait_behind(swarm, "m1", "w1")
-    assert swarm.get("m1", "/swarm")["RootRotationInProgress"] and info(swarm, "m3")["Cluster"]["RootRotationInProgress"]
+    assert swarm.get("m1", "/swarm")["RootRotationInProgress"]
+    assert info(swarm, "m3")["Cluster"]["RootRotationInProgress"]
     assert "w1 Needs Rotation" in docker_ok(swarm, "m1", "node", "ls", "--format", "{{.Hostname}} {{.TLSStatus}}")
     wait_for("the log names w1", lambda: "waiting for 1 node: w1" in swarm.log(swarm.leader()), 60)
 
