@@ -74,7 +74,9 @@ void page_api(struct page *p)
 	static struct api_swarm swarm;
 	size_t total = 0, missing = 0, stubs = 0;
 
+	daemon.router = api_router_new();
 	daemon_routes_add(&daemon, &swarm);
+	api_router_free(daemon.router);
 	for (const struct api_route_name *r = api_all_routes; r->method; r++) {
 		total += !has_kind(r, API_ROUTE_EXTENSION);
 		missing += answers_501(r);
