@@ -47,4 +47,4 @@ def tls(target: Any) -> Iterator[dict[str, float]]:
         hosts.down()
 
 
-MEASURES["tls"] = Measure(tls, 1, 7, True, lambda _: 0, False)
+MEASURES["tls"] = Measure(tls, hosts=1, rounds=7, alone=True, workers=lambda _: 0, balanced=False)
