@@ -44,7 +44,8 @@ def ends(swarm, node):
 
 @pytest.fixture(name="swarm")
 def swarm_fixture(request, make_cluster):
-    return make_cluster(*request.param, kind=ClockCluster)
+    managers, workers, *formed = request.param
+    return make_cluster(managers, workers, formed=all(formed), kind=ClockCluster)
 
 
 @pytest.mark.parametrize("swarm", [(1, 1), (3, 1)], indirect=True)
