@@ -77,9 +77,9 @@ void seal_key_unref(struct seal_key *k)
 struct seal_key *seal_key_next(struct seal_key *k)
 {
 	struct seal_key *next;
-	unsigned count = 0;
+	unsigned count = 1;
 
-	for (const struct seal_key *at = k; at; at = at->predecessor)
+	for (const struct seal_key *at = k->predecessor; at; at = at->predecessor)
 		count++;
 	if (count >= LIMIT_SEAL_KEYS)
 		return NULL;

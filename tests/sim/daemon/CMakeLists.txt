@@ -41,9 +41,9 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:461 log-shorter:5 hearsay:56 leave-unheard:81 snapshot-anew:746
-		secrets-stay:6 phantom-task:21 blind-recovery:41 copy-takes-over:105 removed-leads:1388
-		stall-kills:14 takeover-rival:21)
+foreach(found group-forgotten:271 log-shorter:20 hearsay:45 leave-unheard:1 snapshot-anew:227
+		secrets-stay:1 phantom-task:3 blind-recovery:25 copy-takes-over:46 removed-leads:294
+		stall-kills:21 takeover-rival:4 promoted-plain:17)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)
