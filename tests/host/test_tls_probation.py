@@ -164,7 +164,7 @@ def test_a_body_is_not_read_before_authentication(daemon, held):
     s = held.enter_context(daemon.anonymous.socket())
     s.sendall(b"POST /images/load HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000000\r\n\r\n" + bytes(100000))
     assert read(s).startswith(b"HTTP/1.1 401")
-    s.settimeout(0.5)
+    s.settimeout(0.5)  # timing: the send must not finish, so running out of time passes
     with pytest.raises(OSError):
         s.sendall(bytes(64 << 20))
     assert daemon.anonymous.request("POST", "/services/create", {"Name": "a"}).status == 401
