@@ -3,13 +3,13 @@
 import json
 import shutil
 
+import manuallib
 import pytest
-import test_getting_started as manual
 from swarmlib import TOOL, TOP
 from waiting import wait_for
 
 PAGE = TOP / "docs/deploying/ci.md"
-reader = manual.reader
+reader = manuallib.reader
 
 # Restarts m1's daemon with the page's settings in place of the socket and file that deploy/cluster gives it.
 SYSTEMCTL = r"""
@@ -27,13 +27,13 @@ done
 
 @pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
 def test_a_job_deploys_its_stack_in_five_commands(reader):
-    restart, create, pack, unpack, deploy = manual.steps(PAGE)
-    (reader.checkout / "daemon.json").write_text(manual.blocks(PAGE, "json")[0])
+    restart, create, pack, unpack, deploy = manuallib.steps(PAGE)
+    (reader.checkout / "daemon.json").write_text(manuallib.blocks(PAGE, "json")[0])
     (reader.checkout / "restart").write_text(SYSTEMCTL)
     reader.script("build/bin/systemctl", "exec bash restart")
     job = reader.checkout / "job"
     job.mkdir()
-    (job / "stack.yml").write_text(manual.blocks(PAGE, "yaml")[0])
+    (job / "stack.yml").write_text(manuallib.blocks(PAGE, "yaml")[0])
     reader.prepare("""
         deploy/cluster up --managers 1 --workers 1
         deploy/mkimage shop/web:1 web.tar sh -c 'trap exit TERM; httpd -f -h /var/www & wait'
@@ -53,7 +53,7 @@ def test_a_job_deploys_its_stack_in_five_commands(reader):
     reader.enter = [str(TOOL), "in", "w1", "env", "-i", f"PATH={reader.env['PATH']}", f"SHOAL_CI={secret}"]
     reader.check(f"cd job\n{unpack[0]}", unpack[1])
     deployed = reader.prepare(f"cd job\n{deploy[0]}")
-    assert manual.matches("...\n" + deploy[1].replace("\n", "\n...\n", 1), deployed), deployed
+    assert manuallib.matches("...\n" + deploy[1].replace("\n", "\n...\n", 1), deployed), deployed
     wait_for("the published port", lambda: reader.type(f"curl -s --max-time 2 {address}:8080").returncode == 0)
 
     with (job / "stack.yml").open("a") as stack:

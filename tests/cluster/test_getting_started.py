@@ -1,144 +1,17 @@
-"""
-Runs the commands of README.md and docs/getting-started as they are printed, and compares their output with the pages.
+"""Runs the commands of README.md and docs/getting-started as they are printed, and compares their output."""
 
-A page shows commands in `console` blocks: "$ " starts a command, and the lines up to the next one are its output, in
-which "..." stands for anything. IDs, addresses and times may differ. Commands that change the real host are not run
-here; HOST_COMMANDS says where other tests run them.
-"""
-
-import os
 import re
 import shutil
-import subprocess
-import tempfile
-from pathlib import Path
 
+import manuallib
 import pytest
-from faultlib import skip_unless_possible
-from swarmlib import BIN, TOOL, TOP
+from manuallib import HOST_COMMANDS, blocks, matches, steps
+from swarmlib import TOOL, TOP
 from waiting import wait_for
 
 PAGES = TOP / "docs/getting-started"
 README = TOP / "README.md"
-
-# For each command: a file that tests run, and the text in it that is the command. The virtual machines run the
-# package's postinst script.
-HOST_COMMANDS = {
-    "sudo ./deploy/test": (".ci/run", "./deploy/test "),
-    "sudo ./deploy/deps": ("tests/deploy/test_deps.py", '"/mnt/deploy/deps"'),
-    "./deploy/build": ("tests/runner/parts.py", "deploy/build"),
-    "./deploy/package": ("tests/vm/vmdisk.py", '"deploy/package"'),
-    "sudo cmake --install build --prefix /usr/local":
-        ("tests/deploy/test_package.py", '"cmake", "--install", BUILD, "--prefix"'),
-    "sudo dpkg --install shoal_*.deb": ("tests/vm/guest/check_debian.py", '"dpkg", "--install"'),
-    "systemctl is-active shoald.socket shoald":
-        ("tests/vm/guest/check_debian.py", '"systemctl", "is-active", "shoald.socket", "shoald"'),
-    "sudo dpkg --remove shoal": ("tests/vm/guest/check_package.py", '"dpkg", "--remove", "shoal"'),
-    "sudo dpkg --purge shoal": ("tests/vm/guest/check_package.py", '"dpkg", "--purge", "shoal"'),
-    "sudo groupadd --system shoal": ("deploy/debian/postinst", "groupadd --system shoal"),
-    "sudo systemctl daemon-reload": ("deploy/debian/postinst", "systemctl daemon-reload"),
-    "sudo systemctl enable shoald.socket shoald.service":
-        ("deploy/debian/postinst", "systemctl enable --quiet shoald.socket shoald.service"),
-    "sudo systemctl start shoald.socket shoald.service": ("deploy/debian/postinst", 'begin start "$unit"'),
-}
-
-# These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
-QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?(ls|ps|logs|services)\b")
-
-VARYING = [
-    (r"\b([0-9a-z]{25}|[0-9a-z]{12})\b", "ID"),
-    (r"\b\d+\.\d+\.\d+\.\d+\b", "ADDRESS"),
-    (r"\b\d+\.\d+\.\d+\b", "VERSION"),
-    (r"(less than a|about a|\d+) (second|minute)s? ago", "AGO"),
-    (r"running \d+ hub \S+", "running PID hub SOCKET"),
-    (r"\b(Leader|Reachable)\b", "MANAGER"),  # any manager may win an election
-    (r":latest [mw]\d ", ":latest NODE "),
-    (r"^web\.\d\.ID@", "web.SLOT.ID@"),  # the tasks' log lines come in any order
-]
-
-
-def blocks(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.M | re.S)
-
-
-def steps(page):
-    """Returns (command, expected output) pairs. A command continues after a backslash or a pipe."""
-    return [step for block in blocks(page, "console")
-            for step in re.findall(r"^\$ ((?:.*[\\|]\n)*.*)\n((?:(?!\$ ).*\n)*)", block, re.M)]
-
-
-def normalized(text):
-    text = "".join(" ".join(line.split()) + "\n" for line in text.splitlines() if line.strip())
-    for pattern, replacement in VARYING:
-        text = re.sub(pattern, replacement, text, flags=re.M)
-    return text
-
-
-def matches(expected, output):
-    pattern = "".join(r"(?:.*\n)*" if line == "..." else re.escape(line).replace(r"\.\.\.", ".*") + "\n"
-                      for line in normalized(expected).splitlines())
-    return re.fullmatch(pattern, normalized(output)) is not None
-
-
-class Reader:
-    """Someone who types the commands of a page into a shell, in a checkout that is already built."""
-
-    def __init__(self, base):
-        self.checkout = base / "shoal"
-        self.enter = []
-        shutil.copytree(TOP / "deploy", self.checkout / "deploy")
-        (self.checkout / "build/bin").mkdir(parents=True)
-        for program in ("shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log"):
-            shutil.copy(BIN / program, self.checkout / "build/bin")
-        self.script("deploy/deps", "")
-        self.script("deploy/build", "")
-        self.script("build/bin/sudo", 'exec "$@"')  # the test is root already
-        self.env = {"PATH": f"{self.checkout}/build/bin:{os.environ['PATH']}", "HOME": str(base),
-                    "SHOAL_CLUSTER_DIR": str(base / "c"),
-                    **{name: os.environ[name] for name in ("HTTP_PROXY", "HTTPS_PROXY")}}
-
-    def script(self, name, text):
-        (self.checkout / name).write_text(f"#!/bin/sh\n{text}\n")
-        (self.checkout / name).chmod(0o755)
-
-    def type(self, command):
-        return subprocess.run([*self.enter, "bash", "-eo", "pipefail", "-c", f"cd {self.checkout}\n{command}"],
-                              env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=300, check=False)
-
-    def prepare(self, command):
-        done = self.type(command)
-        assert done.returncode == 0, f"{command}\n{done.stdout}"
-        return done.stdout.strip()
-
-    def check(self, command, expected):
-        outputs = []
-
-        def as_shown():
-            done = self.type(command)
-            outputs.append(f"exit status {done.returncode}:\n{done.stdout}")
-            return bool(done.returncode) == expected.startswith("Error") and matches(expected, done.stdout)
-
-        if QUERY.match(command):
-            wait_for(f"the output of `{command}`", as_shown, 90, every=0.2, show=lambda: outputs[-1])
-        else:
-            assert as_shown(), f"$ {command}\nThe page shows:\n{expected}but it printed, with {outputs[-1]}"
-
-    def follow(self, page):
-        for command, expected in steps(page):
-            if command not in HOST_COMMANDS:
-                self.check(command, expected)
-
-
-@pytest.fixture
-def reader():
-    skip_unless_possible()
-    base = Path(tempfile.mkdtemp(prefix="shoal-manual-", dir="/var/tmp"))
-    try:
-        yield Reader(base)
-    finally:
-        subprocess.run([TOOL, "--dir", base / "c", "down"], capture_output=True, timeout=300, check=False)
-        shutil.rmtree(base)
+reader = manuallib.reader
 
 
 @pytest.fixture
