@@ -42,8 +42,9 @@ struct api_req {
 	/* For the audit log: what the request is about, if vars[0] does not say. Set with
 	 * str_set(). */
 	char *subject;
-	bool recorded;  /* the leader has recorded the request in the audit log */
-	struct err err; /* for the handler's use: api_reply_error(r, &r->err) */
+	char subject_id[65]; /* the subject's ID if it is a container, and otherwise empty */
+	bool recorded;       /* the leader has recorded the request in the audit log */
+	struct err err;      /* for the handler's use: api_reply_error(r, &r->err) */
 };
 
 enum api_body {
