@@ -6,6 +6,7 @@
 #define LIMIT_SECRET_NAME 64              /* characters of a name */
 #define LIMIT_SECRET_DATA (500u << 10)    /* bytes of a secret */
 #define LIMIT_CONFIG_DATA (1000u << 10)   /* bytes of a config */
+#define LIMIT_ROTATION_DATA (1500u << 10) /* old and new bytes, which share one Raft entry */
 #define LIMIT_TASK_FILES 256              /* secrets and configs of one service */
 #define LIMIT_TASK_PAYLOAD (8u << 20)     /* stored bytes of all of them; half a stream's queue */
 #define LIMIT_FILE_EXPANDED (1000u << 10) /* bytes of one after template expansion */

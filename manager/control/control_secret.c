@@ -102,14 +102,19 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 	return 0;
 }
 
-/* Returns whether `cur` changes what tasks would get. Omitted fields count as unchanged. */
-static bool content_differs(const struct secret_spec *old, const struct secret_spec *cur)
+/*
+ * Returns whether `cur` changes what tasks would get. Omitted fields count as unchanged, except
+ * that a request with data for an object that `rotates` describes all of it.
+ */
+static bool content_differs(const struct secret_spec *old, const struct secret_spec *cur,
+			    bool rotates)
 {
 	if (cur->data.n &&
 	    (cur->data.n != old->data.n || memcmp(cur->data.p, old->data.p, old->data.n) != 0))
 		return true;
-	return cur->templating &&
-	       !(old->templating && table_equal(&driver_table, cur->templating, old->templating));
+	if (!cur->templating)
+		return old->templating && rotates && cur->data.n;
+	return !old->templating || !table_equal(&driver_table, cur->templating, old->templating);
 }
 
 /* Renames `old`, and creates its successor with the content of `request`. */
@@ -124,6 +129,11 @@ static int secret_rotate(struct control *c, const struct secret *old,
 	if (!spec.data.n)
 		spec.data = old->spec.data;
 	rc = secret_spec_check(&spec, old->o.kind, e);
+	if (rc == 0 && old->spec.data.n + spec.data.n > LIMIT_ROTATION_DATA)
+		rc = err_set(e, -EMSGSIZE,
+			     "cannot rotate %s %s: its old and new content together exceed %u KiB; "
+			     "create one with another name instead",
+			     object_kind_name(old->o.kind), spec.name, LIMIT_ROTATION_DATA >> 10);
 	if (rc == 0)
 		rc = control_feature_need(c, FEATURE_SECRET_ROTATION, SECRET_LABEL_ROTATE, e);
 	if (rc < 0)
@@ -166,7 +176,7 @@ static int secret_change(struct control *c, const struct secret *old,
 			       "only updates to Labels are allowed: create another %s instead of "
 			       "changing %s",
 			       what, old->spec.name);
-	if (!content_differs(&old->spec, request)) {
+	if (!content_differs(&old->spec, request, rotates)) {
 		secret_relabel(c, &old->o, &request->labels);
 		return 0;
 	}

@@ -7,6 +7,7 @@
 #include "manager/control/control.h"
 
 static struct err last;
+static struct driver *templating; /* of the requests that put() makes */
 
 static int request(struct controllers *c, const struct control_request *r)
 {
@@ -22,6 +23,7 @@ static int request(struct controllers *c, const struct control_request *r)
 
 	changes_init(&batch);
 	rc = control_build(&control, r, &last);
+	assert_false(changes_overflow(&batch));
 	if (rc == 0)
 		controllers_apply(c, &batch);
 	else
@@ -35,7 +37,8 @@ static int put(struct controllers *c, enum object_kind kind, const char *ref, co
 	       const char *rotate)
 {
 	struct secret_spec spec = {.name = (char *)(uintptr_t) "key",
-				   .data = {(uint8_t *)(uintptr_t)data, strlen(data)}};
+				   .data = {(uint8_t *)(uintptr_t)data, strlen(data)},
+				   .templating = templating};
 	struct control_request r = {.op = ref ? CONTROL_SECRET_UPDATE : CONTROL_SECRET_CREATE,
 				    .id = (char *)(uintptr_t)ref,
 				    .kind = kind,
@@ -130,6 +133,42 @@ static void only_new_content_with_the_label_rotates(void **state)
 	}
 }
 
+static void both_contents_must_fit_into_one_entry(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	auto_free char *text = xcalloc(1, LIMIT_CONFIG_DATA + 1);
+	const char *rest = text + (2 * LIMIT_CONFIG_DATA - LIMIT_ROTATION_DATA);
+
+	memset(text, 'x', LIMIT_CONFIG_DATA);
+	assert_int_equal(put(c, KIND_CONFIG, NULL, text, "true"), 0);
+	assert_int_equal(put(c, KIND_CONFIG, "key", rest - 1, "true"), -EMSGSIZE);
+	assert_non_null(strstr(last.msg, "cannot rotate config key"));
+	assert_int_equal(put(c, KIND_CONFIG, "key", rest, "true"), 0);
+	controllers_free(c);
+}
+
+static bool key_is_template(const struct controllers *c)
+{
+	return ((const struct secret *)store_named(c->store, KIND_CONFIG, "key"))->spec.templating;
+}
+
+static void the_template_driver_can_be_added_and_removed(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	struct driver golang = {.name = (char *)(uintptr_t) "golang"};
+
+	assert_int_equal(put(c, KIND_CONFIG, NULL, "one", "true"), 0);
+	templating = &golang;
+	assert_int_equal(put(c, KIND_CONFIG, "key", "one", "true"), 0);
+	templating = NULL;
+	assert_int_equal(put(c, KIND_CONFIG, "key", "", "true"), 0);  /* only labels */
+	assert_int_equal(put(c, KIND_CONFIG, "key", "one", NULL), 0); /* as in Docker */
+	assert_true(key_is_template(c));
+	assert_int_equal(put(c, KIND_CONFIG, "key", "one", "true"), 0);
+	assert_false(key_is_template(c));
+	controllers_free(c);
+}
+
 static void old_content_stays_while_a_specification_uses_it(void **state)
 {
 	struct controllers *c = swarm_with_service();
@@ -199,6 +238,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_new_content_with_the_label_rotates),
+		cmocka_unit_test(both_contents_must_fit_into_one_entry),
+		cmocka_unit_test(the_template_driver_can_be_added_and_removed),
 		cmocka_unit_test(old_content_stays_while_a_specification_uses_it),
 		cmocka_unit_test(old_content_stays_while_a_task_uses_it),
 		cmocka_unit_test(removal_covers_every_version),
