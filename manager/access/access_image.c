@@ -32,6 +32,7 @@ static void repository_add(const char *image, struct strs *ret)
 	strs_add(ret, repository ? repository : str_or_empty(image));
 }
 
+/* Appends the repository of the main image, and then those of the image mounts. */
 static void repositories_read(const struct container_spec *c, struct strs *ret)
 {
 	repository_add(c->image, ret);
@@ -45,12 +46,14 @@ bool access_keeps_login(const struct access_token *t, const struct container_spe
 {
 	struct strs before = {0}, after = {0};
 	struct strset known = {0}; /* borrows from `before` */
-	bool ret = true;
+	bool ret;
 
 	if (!access_is_scoped(t))
 		return true;
 	repositories_read(from, &before);
 	repositories_read(to, &after);
+	/* Nodes send the credentials to the registry of the main image, so that must stay. */
+	ret = strcmp(before.v[0], after.v[0]) == 0;
 	STRS_EACH (name, &before)
 		(void)strset_add(&known, name, strlen(name));
 	STRS_EACH (name, &after)

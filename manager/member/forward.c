@@ -222,12 +222,23 @@ void forward_leader_changed(struct forward *f)
 	dialer_kick(&f->dialer);
 }
 
+int forward_request_write(uint64_t id, const struct control_request *r, struct buf *ret)
+{
+	struct forward_request message = {.id = id};
+	struct control_request request = *r; /* shallow copy */
+
+	if (r->caller && r->caller->kind == CALLER_TOKEN)
+		message.token_request = &request;
+	else
+		message.request = request;
+	return tlv_write(&forward_request_table, &message, ret);
+}
+
 int forward_send(struct forward *f, const struct control_request *r, control_done done, void *arg,
 		 uint64_t *ret_id, struct err *e)
 {
 	struct stream *s = dialer_stream(&f->dialer);
-	struct forward_request message = {.id = ++f->last_id};
-	struct control_request request = *r; /* shallow copy */
+	uint64_t id = ++f->last_id;
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 	struct forward_out *out;
 	int rc;
@@ -238,11 +249,7 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 	if (HASH_COUNT(f->sent) >= LIMIT_PROPOSALS)
 		return err_set(e, -EAGAIN,
 			       "too many requests are waiting for the leader: try again");
-	if (r->caller && r->caller->kind == CALLER_TOKEN)
-		message.token_request = &request;
-	else
-		message.request = request;
-	if (tlv_write(&forward_request_table, &message, &bytes) < 0)
+	if (forward_request_write(id, r, &bytes) < 0)
 		return err_set(
 			e, -EMSGSIZE,
 			"the request exceeds the limit of %u KiB for messages between managers",
@@ -252,7 +259,7 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 		return err_code(e, rc == -ENOBUFS ? -EAGAIN : -EHOSTUNREACH,
 				"cannot send the request to the leader");
 	out = xcalloc(1, sizeof *out);
-	*out = (struct forward_out){.id = message.id, .done = done, .arg = arg};
+	*out = (struct forward_out){.id = id, .done = done, .arg = arg};
 	HASH_ADD(hh, f->sent, id, sizeof out->id, out);
 	if (ret_id)
 		*ret_id = out->id;

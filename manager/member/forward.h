@@ -47,6 +47,8 @@ void forward_leader_changed(struct forward *f);
  */
 int forward_send(struct forward *f, const struct control_request *r, control_done done, void *arg,
 		 uint64_t *ret_id, struct err *e);
+/* Appends the message that forward_send() sends. Fails if it exceeds the limit of `ret`. */
+int forward_request_write(uint64_t id, const struct control_request *r, struct buf *ret);
 /* Suppresses a request's `done` callback. The leader may still execute the request. */
 void forward_cancel(struct forward *f, uint64_t id);
 

@@ -260,6 +260,26 @@ static void a_port_in_use_is_named(void **state)
 	controllers_free(c);
 }
 
+static void a_port_in_use_is_named_only_within_a_stack(void **state)
+{
+	static const char *const stacks[][2] = {{"a", "shop"}, {"b", "shop"}, {"c", "blog"}};
+	struct controllers *c = one_node();
+
+	for (size_t i = 0; i < ARRAY_LEN(stacks); i++) {
+		struct service *s = service_make(c, stacks[i][0], 1);
+
+		strmap_set(&s->spec.labels, "com.docker.stack.namespace", stacks[i][1]);
+		service_publish(s, 80, 8080);
+		service_add(c, s);
+		(void)controllers_quiet(c);
+	}
+	assert_string_equal(task_in(c, "b", 1)->status.err,
+			    "port 8080/tcp is already in use by service a");
+	assert_string_equal(task_in(c, "c", 1)->status.err,
+			    "port 8080/tcp is already in use outside this stack");
+	controllers_free(c);
+}
+
 static void ports_run_out(void **state)
 {
 	struct controllers *c = one_node();
@@ -370,6 +390,7 @@ int main(void)
 		TEST(addresses_are_kept_until_the_task_has_ended),
 		TEST(ports_are_chosen_and_kept),
 		TEST(a_port_in_use_is_named),
+		TEST(a_port_in_use_is_named_only_within_a_stack),
 		TEST(ports_run_out),
 		TEST(a_marked_network_goes_when_unused),
 		TEST(what_is_removed_is_free_while_its_node_is_down),

@@ -4,6 +4,7 @@
  */
 #include "unit/manager/policy_rig.h"
 
+#include "manager/member/forward.h"
 #include "manager/plan/plan.h"
 #include "model/swarm/task_features.h"
 
@@ -41,6 +42,45 @@ static void the_leader_looks_the_token_up_again(void **state)
 	expired->expires = 999;
 	put(store_get(store, KIND_TOKEN, "root"), &expired->o);
 	assert_fails(deploy("root", PLAIN), -EKEYREVOKED, "");
+}
+
+/* A forwarded request, as the releases without tokens read it. */
+struct old_message {
+	uint64_t id;
+	struct control_request request;
+	struct table_rest *rest;
+};
+static const struct field old_message_fields[] = {
+	FIELD_U64(struct old_message, 1, id, NULL, 0),
+	FIELD_OBJ(struct old_message, 2, request, NULL, 0, control_request),
+};
+static TABLE_DEFINE(old_message, old_message_fields, TABLE_REST(old_message));
+
+static int old_leader_removes(struct caller caller)
+{
+	struct control_request r = {
+		.op = CONTROL_SERVICE_REMOVE, .id = unconst("blog_db"), .caller = &caller};
+	struct old_message message = {0};
+	auto_buf bytes = BUF_INIT(4096);
+	int rc;
+
+	assert_int_equal(forward_request_write(7, &r, &bytes), 0);
+	assert_done(tlv_read(&old_message_table, bytes.p, bytes.len, &message, &last));
+	assert_int_equal(message.id, 7);
+	table_free(&caller_table, TAKE_PTR(message.request.caller)); /* it does not know callers */
+	rc = ask(store, &message.request, NULL);
+	table_done(&old_message_table, &message);
+	return rc;
+}
+
+static void an_old_leader_refuses_a_tokens_request(void **state)
+{
+	struct caller token = {.kind = CALLER_TOKEN, .token = unconst("ci")};
+
+	(void)state;
+	rig_up();
+	assert_fails(old_leader_removes(token), -ENOSYS, "");
+	assert_done(old_leader_removes((struct caller){.kind = CALLER_SOCKET}));
 }
 
 static void other_operations_need_an_admin(void **state)
@@ -208,8 +248,9 @@ static void secrets_rotate_within_a_stack(void **state)
 
 static bool login_survives(const char *token, const char *members)
 {
-	struct service_spec *spec =
-		service_parse(SHOP_WEB(CONTAINER("'Image':'r.example/shop:1'")));
+	struct service_spec *spec = service_parse(
+		SHOP_WEB(CONTAINER("'Image':'r.example/shop:1','Mounts':[{'Type':'image',"
+				   "'Source':'tools.example/debug','Target':'/m'}]")));
 	auto_free char *text = xasprintf(SHOP_WEB(CONTAINER("%s")), members);
 
 	spec->task.container->registry_auth = (struct bytes){(uint8_t *)xstrdup("login"), 5};
@@ -225,6 +266,7 @@ static void a_stored_login_stays_with_its_repository(void **state)
 	assert_true(login_survives(ADMIN, "'Image':'r.example/blog:1'"));
 	assert_true(login_survives("ci", "'Image':'r.example/shop:2'"));
 	assert_false(login_survives("ci", "'Image':'other.example/shop:1'"));
+	assert_false(login_survives("ci", "'Image':'tools.example/debug'"));
 	assert_false(login_survives("ci", "'Image':'r.example/blog:1'"));
 	assert_non_null(strstr(last_warning, "--with-registry-auth"));
 	assert_false(login_survives("ci", "'Image':'r.example/shop:1','Mounts':[{'Type':'image',"
@@ -430,6 +472,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(the_leader_looks_the_token_up_again),
+		TEST(an_old_leader_refuses_a_tokens_request),
 		TEST(other_operations_need_an_admin),
 		TEST(new_objects_need_the_label_and_the_prefix),
 		TEST(objects_stay_in_their_stack),
