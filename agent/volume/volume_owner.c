@@ -67,6 +67,12 @@ int volume_ensure_owned(const struct engine *e, const struct volume *spec, const
 	struct volume v;
 	int made, rc;
 
+	/* Some plugins treat a name as a path, in which this would undo the stack's prefix. */
+	if (strstr(spec->name, "/.."))
+		return err_set(err, -EPERM,
+			       "cannot mount volume %.128s: its name contains \"/..\", which "
+			       "could lead outside the stack",
+			       spec->name);
 	table_copy(&volume_table, &v, spec);
 	strmap_set(&v.labels, LABEL_STACK, stack);
 	if (!str_is_set(v.driver)) /* otherwise any plugin that has the name would supply it */
