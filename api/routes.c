@@ -40,7 +40,7 @@ const struct api_route_name api_all_routes[] = {
 	{"POST", "/build", "ImageBuild", API_ADMIN},
 	{"POST", "/build/prune", "BuildPrune", API_ADMIN},
 	{"POST", "/images/create", "ImageCreate", API_ADMIN},
-	{"GET", "/images/{name:.*}/json", "ImageInspect", API_READ_HOST},
+	{"GET", "/images/{name:.*}/json", "ImageInspect", API_READ},
 	{"GET", "/images/{name:.*}/history", "ImageHistory", API_READ_HOST},
 	{"GET", "/images/{name:.*}/attestations", "ImageAttestations", API_READ_HOST},
 	{"POST", "/images/{name:.*}/push", "ImagePush", API_ADMIN},

@@ -68,7 +68,7 @@ static bool is_for_registry(struct cli *c, const char *image, const struct image
 
 	path_add(&path, "/images/%/json", image);
 	if (call_json(c, buf_text(&path), 0, &found, &e) < 0)
-		return e.code == -ENOENT || e.code == -EPERM; /* a deploy token cannot see images */
+		return e.code == -ENOENT;
 	digests = json_object_get(found, "RepoDigests");
 	for (size_t i = 0; !pulled && i < json_array_size(digests); i++)
 		pulled = is_of(json_string_value(json_array_get(digests, i)), name);

@@ -76,11 +76,14 @@ int policy_sysctls(struct policy *p, const void *value)
 	return 0;
 }
 
+/* Databases commonly set the free limits. Those affect only capacity, which has no quotas. */
 int policy_ulimit(struct policy *p, const void *value)
 {
+	static const char *const free_limits[] = {"nofile", "nproc", "stack", NULL};
 	const struct ulimit *u = value;
+	const char *name = str_or_empty(u->name);
 
-	return policy_need(p, "", GRANT_ULIMIT, str_or_empty(u->name));
+	return policy_is_one_of(name, free_limits) ? 0 : policy_need(p, "", GRANT_ULIMIT, name);
 }
 
 /* A negative score makes the kernel kill the processes of others first. */

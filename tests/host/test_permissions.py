@@ -5,13 +5,16 @@ tests/unit/manager/test_policy_fields.c tries every field. This file shows that 
 what clients send by default passes them, and that nodes verify volumes.
 """
 
+import contextlib
 import uuid
 
 import accesslib
 import needs
 import pluginlib
 import pytest
+import scopelib
 from enginelib import IMAGE
+from fakeregistry import FakeRegistry
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
@@ -48,6 +51,35 @@ networks: {{proxy: {{external: true}}}}
 secrets: {{key: {{file: stack.yml.data}}}}
 configs: {{conf: {{file: stack.yml.data}}}}
 """
+DATABASE_FILE = """
+version: "3.9"
+services:
+  db:
+    image: {image}
+    command: [sleep, "1000"]
+    environment: {{POSTGRES_PASSWORD_FILE: /run/secrets/password}}
+    secrets: [{{source: password, uid: "999", mode: 0400}}]
+    volumes: ["data:/var/lib/postgresql/data", {{type: tmpfs, target: /dev/shm}}]
+    ulimits: {{nproc: 4096, nofile: {{soft: 1024, hard: 4096}}}}
+    healthcheck: {{test: "test -s /run/secrets/password", interval: 100ms}}
+    stop_grace_period: 0s
+    deploy: {{endpoint_mode: dnsrr, update_config: {{monitor: 1ms}}}}
+  web:
+    image: {image}
+    command: [sleep, "1000"]
+    depends_on: [db]
+    ports: ["{port}:80"]
+    networks: [default, proxy]
+    secrets: [foreign]
+    extra_hosts: ["host.docker.internal:host-gateway"]
+    stop_grace_period: 0s
+    deploy: {{labels: ["traefik.http.routers.shop.rule=Host(`shop.example`)"], update_config: {{order: start-first}}}}
+volumes: {{data: {{}}}}
+networks: {{proxy: {{external: true}}}}
+secrets:
+  password: {{file: password, labels: {{shoal.rotate: "true"}}}}
+  foreign: {{external: true}}
+"""
 
 
 @pytest.fixture(scope="module", name="d")
@@ -56,6 +88,15 @@ def daemon_fixture(tmp_path_factory):
         daemon.docker("network", "create", "-d", "overlay", "proxy")
         daemon.docker("secret", "create", "foreign", "-", text="1")
         yield daemon
+
+
+@pytest.fixture(scope="module", name="loaded_image")
+def loaded_image_fixture(d):
+    """Names an image that the daemon has and its registry lacks, so that clients which resolve it only warn."""
+    with contextlib.ExitStack() as ends:
+        name = f"{FakeRegistry(scopelib.Host(d, None, ends), 5000).name}/shop:1"
+        d.docker("tag", IMAGE, name)
+        yield name
 
 
 @pytest.fixture(name="stack")
@@ -104,7 +145,7 @@ DANGEROUS = {
     "privileged": ("shoal.privileged", {"container": {"Labels": {"shoal.privileged": "true"}}}),
     "device=/dev/fuse": ("shoal.devices", {"container": {"Labels": {"shoal.devices": "/dev/fuse"}}}),
     "sysctl=net.core.somaxconn": ("Sysctls", {"container": {"Sysctls": {"net.core.somaxconn": "9"}}}),
-    "ulimit=nofile": ("Ulimits[0]", {"container": {"Ulimits": [{"Name": "nofile", "Soft": 99, "Hard": 99}]}}),
+    "ulimit=rtprio": ("Ulimits[0]", {"container": {"Ulimits": [{"Name": "rtprio", "Soft": 99, "Hard": 99}]}}),
     "log-driver=journald": ("LogDriver.Name", {"task": {"LogDriver": {"Name": "journald"}}}),
     "resource=GPU": ("GenericResources[0]", {"task": {"Resources": {"Reservations": {"GenericResources": [
         {"DiscreteResourceSpec": {"Kind": "GPU", "Value": 1}}]}}}}),
@@ -182,6 +223,33 @@ def test_a_stack_moves_from_an_admin_to_a_token(d, stack, tmp_path, program):
     deploy(ci, "anew")  # the token creates the network, the secret and the config too
 
 
+@pytest.mark.parametrize("program, port", [("docker", 8081), ("shoal", 8082)])
+def test_an_ordinary_deployment_causes_no_refusal(d, stack, loaded_image, tmp_path, program, port):
+    token = d.token(stack, "deploy", [stack], ["network=proxy", "secret=foreign", f"publish={port}"])
+    run = getattr(d.remote(token), program)
+    (tmp_path / "stack.yml").write_text(DATABASE_FILE.format(image=loaded_image, port=port))
+
+    def password():
+        ids = d.docker("ps", "-q", "-f", f"name={stack}_db", "-f", "health=healthy")
+        return ids and d.run("exec", ids.split()[0], "cat", "/run/secrets/password").stdout
+
+    for text in "one", "two":
+        (tmp_path / "password").write_text(text)
+        run("stack", "deploy", "--prune", "--detach", "-c", tmp_path / "stack.yml", stack)
+        wait_for(f"the password is {text}", lambda text=text: password() == text,
+                 show=lambda: d.run("stack", "ps", "--no-trunc", stack))
+    wait_task(d, stack, "running")
+    for command in "ps", "services", "rm":
+        run("stack", command, stack)
+    records = [r for r in d.local("GET", "/audit").json if r["Caller"].get("Name") == stack]
+    assert records and not [r for r in records if r["Status"] in (401, 403)]
+
+
+def test_a_token_sees_no_image_of_the_host(d, stack):
+    assert d.local("GET", f"/images/{IMAGE}/json").status == 200
+    assert client(d, stack).request("GET", f"/images/{IMAGE}/json").status == 404
+
+
 @pytest.mark.parametrize("kind", ["another stack", "no label", "device"])
 def test_the_node_refuses_a_volume_that_is_not_the_stacks(d, stack, tmp_path, kind):
     name = f"{stack}_x_data"
@@ -233,6 +301,9 @@ def test_a_plugins_volume_is_reached_only_through_its_driver(d, stack, tmp_path)
         driver = {"DriverConfig": {"Name": "shared"}}
         assert update(d, ci, spec_of(stack, 1, volume(f"{stack}_x_data", **driver))).status == 200
         assert "without the label" in wait_task(d, stack, "rejected", other_than=first["ID"])["Status"]["Err"]
+        assert update(d, ci, spec_of(stack, 1, volume(f"{stack}_/../{stack}_x_data", **driver))).status == 200
+        wait_for("the path is refused", lambda: "could lead outside" in d.docker("service", "ps", "--no-trunc",
+                                                                                 f"{stack}_web"))
         assert not plugin.called("Mount")
 
         own, running = spec_of(stack, 1, volume(f"{stack}_data", **driver)), {"ID": None}

@@ -24,11 +24,11 @@ TABLE = [
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
-        GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}"""),
+        GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json"""),
     (HOST_READERS, """
         GET /containers/json, GET /containers/{id}/json, GET /containers/{id}/top, GET /containers/{id}/logs,
         GET /containers/{id}/changes, GET /containers/{id}/stats, POST /containers/{id}/wait,
-        GET /images/json, GET /images/{name}/json, GET /images/{name}/history, GET /images/{name}/attestations,
+        GET /images/json, GET /images/{name}/history, GET /images/{name}/attestations,
         GET /volumes, GET /volumes/{name}, GET /plugins, GET /plugins/{name}/json, GET /system/df"""),
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,

@@ -131,7 +131,7 @@ static const char *const harmless[] = {
 		  "'Command':['a'],'Args':['b'],'Dir':'/','TTY':true,'OpenStdin':true,'StopSignal':'SIGINT',"
 		  "'StopGracePeriod':1,'Hosts':['192.0.2.1 a'],'DNSConfig':{'Nameservers':['192.0.2.1'],'Search':['a']},"
 		  "'Healthcheck':{'Test':['CMD','true'],'Retries':2},'OomScoreAdj':500,'Isolation':'default',"
-		  "'CapabilityDrop':['ALL'],'CapabilityAdd':['CAP_NET_BIND_SERVICE','chown'],'Sysctls':{},'Ulimits':[],"
+		  "'CapabilityDrop':['ALL'],'CapabilityAdd':['CAP_NET_BIND_SERVICE','chown'],'Sysctls':{},'Ulimits':[{'Name':'nofile','Soft':9,'Hard':9}],"
 		  "'Labels':{'" LABEL_STACK "':'shop','shoal.privileged':'false','shoal.publish.proxy':'true'}"),
 	PRIVILEGES("'CredentialSpec':null,'SELinuxContext':{},'NoNewPrivileges':true,'Seccomp':{'Mode':'default'},'AppArmor':{}"),
 	TASK("'Runtime':'container','LogDriver':{},'RestartPolicy':{'Condition':'on-failure','MaxAttempts':3},"
