@@ -136,6 +136,7 @@ const struct api_route_name api_all_routes[] = {
 	{"DELETE", "/tokens/{id}", "TokenDelete", API_ADMIN},
 	{"POST", "/tokens/{id}/certificate", "TokenCertificate", API_ADMIN},
 	{"GET", "/access/ca", "AccessCA", API_READ},
+	{"POST", "/access/ca/rotate", "AccessCARotate", API_ADMIN},
 	{"GET", "/audit", "Audit", API_ADMIN},
 	{"POST", "/session", "Session", API_ADMIN},
 	{"POST", "/grpc", "Grpc", API_ADMIN},
@@ -162,6 +163,7 @@ const struct api_route_note api_route_notes[] = {
 	{"TokenDelete", API_ROUTE_EXTENSION, "Revokes an API token"},
 	{"TokenCertificate", API_ROUTE_EXTENSION, "Issues a client certificate for an API token"},
 	{"AccessCA", API_ROUTE_EXTENSION, "Returns the certificates that verify this API server"},
+	{"AccessCARotate", API_ROUTE_EXTENSION, "Replaces the API CA"},
 	{"Audit", API_ROUTE_EXTENSION, "Reads the audit log"},
 
 	{"ContainerCreate", API_ROUTE_PARTIAL,

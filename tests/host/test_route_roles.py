@@ -57,7 +57,7 @@ TABLE = [
         POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/update, GET /swarm/unlockkey,
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
-        GET /audit"""),
+        POST /access/ca/rotate, GET /audit"""),
 ]
 ADMITTED = {route.strip(): callers for callers, routes in TABLE for route in routes.split(",")}
 
