@@ -4,6 +4,7 @@
  * The other handlers are in the containers_*.c files.
  */
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
@@ -16,6 +17,12 @@
 
 #define EMPTY_BODY_MAX 7 /* bytes */
 
+void containers_subject_set(struct api_req *r, const struct container *c)
+{
+	str_set(&r->subject, c->name);
+	(void)snprintf(r->subject_id, sizeof r->subject_id, "%s", c->id);
+}
+
 struct container *containers_find(struct api_req *r)
 {
 	struct container *c;
@@ -24,6 +31,7 @@ struct container *containers_find(struct api_req *r)
 		api_reply_error(r, &r->err);
 		return NULL;
 	}
+	containers_subject_set(r, c);
 	return c;
 }
 

@@ -10,6 +10,8 @@
 #include "api/query.h"
 #include "api/router.h"
 
+/* Makes the container the request's subject in the audit log. */
+void containers_subject_set(struct api_req *r, const struct container *c);
 /* Returns the container that the path names. Otherwise responds with an error and returns NULL. */
 struct container *containers_find(struct api_req *r);
 /* Returns whether it is running or restarting, which is what `docker ps` lists. */

@@ -297,8 +297,7 @@ static void containers_created(void *arg, int status, const struct container *c,
 		api_reply_error(r, e);
 		return;
 	}
-	if (!str_is_set(r->subject))
-		str_set(&r->subject, c->name);
+	containers_subject_set(r, c);
 	for (size_t i = 0; warnings && i < warnings->n; i++)
 		strs_add(all, warnings->v[i]);
 	api_reply_table(r, 201, &created_view_table, &(struct created_view){c->id, *all});

@@ -12,12 +12,14 @@
 static struct engine_exec *exec_find(struct api_req *r)
 {
 	struct engine_exec *x;
+	struct container *c;
 
 	if (engine_exec_find(r->ctx, r->vars[0], &x, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 		return NULL;
 	}
-	str_set(&r->subject, x->container);
+	if (engine_container_find(r->ctx, x->container, &c, NULL) == 0)
+		containers_subject_set(r, c);
 	return x;
 }
 
