@@ -151,6 +151,8 @@ static void on_answered(void *arg, const struct api_outcome *o)
 		r.caller.node = xstrdup(a->config.node(a->config.arg));
 	if (cls != AUDIT_ANONYMOUS) /* strangers get no text into the log */
 		r.object = xstrdup(outcome_object(o));
+	if (*o->req->subject_id)
+		r.object_id = xstrdup(o->req->subject_id);
 	r.message = xstrdup(outcome_message(o));
 	audit_record_clean(&r);
 	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, &r))

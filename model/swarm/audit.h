@@ -28,7 +28,7 @@ struct audit_record {
 	struct object o;
 	struct caller caller;
 	char *object;    /* the name or ID of what the request was about, or NULL */
-	char *object_id; /* AUDIT_SWARM: the object's ID */
+	char *object_id; /* the ID of a container or of an object in the store, or NULL */
 	char *detail;    /* the kind of change, such as "rollback"; or NULL */
 	int32_t status;  /* the HTTP status */
 	char *message;   /* why it failed, or NULL */

@@ -8,6 +8,7 @@ import json
 import os
 import signal
 import socket
+import subprocess
 import urllib.parse
 
 import accesslib
@@ -107,6 +108,32 @@ def test_every_kind_of_caller(manager):
     assert ids(object="shop_web", operation="ServiceDelete") == [every[9]]
     for query in "tail=x", "since=never", 'filters={"who":["x"]}', 'filters={"result":["good"]}':
         assert d.local("GET", f"/audit?{query}").status == 400
+
+
+def test_a_containers_records_have_its_name_and_its_id(manager):
+    d = manager
+    ident = d.docker("run", "-d", "--network", "none", "--name", "job", IMAGE, "sleep", "600").strip()
+    d.docker("exec", "job", "true")
+    d.docker("rm", "-f", ident[:12])
+    found = audit(d.sock, object="job")
+    assert [(r["Caller"]["Operation"], r.get("ObjectID")) for r in found] == [(operation, ident) for operation in (
+        "ContainerCreate", "ContainerStart", "ContainerExec", "ExecStart", "ContainerDelete")]
+    assert [r["ID"] for r in audit(d.sock, object=ident[:12])] == [r["ID"] for r in found]
+
+
+def test_a_caller_on_plain_tcp(standalone):
+    d = standalone
+    d.stop()
+    d.start("--host", "tcp://127.0.0.1:2375")
+    enter = ["nsenter", f"--net=/proc/{d.process.pid}/ns/net"]
+    subprocess.run([*enter, "ip", "link", "set", "lo", "up"], check=True)
+    for headers in [], ["-H", "Authorization: Bearer SHLTKN-1-unencrypted"]:
+        subprocess.run([*enter, "curl", "-s", "--noproxy", "*", *headers, "-XPOST", "127.0.0.1:2375/volumes/prune"],
+                       check=True, timeout=30)
+    found = audit(d.socket)
+    assert [(r["Caller"]["Kind"], r["Caller"]["Address"].split(":")[0], r["Status"]) for r in found] == [
+        ("tcp", "127.0.0.1", 200), ("anonymous", "127.0.0.1", 401)]
+    assert "need TLS" in found[1]["Message"] and "SHLTKN" not in json.dumps(found)
 
 
 def test_no_credential_or_value_is_recorded(manager):
