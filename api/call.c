@@ -14,6 +14,7 @@
 #include "api/error.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
+#include "base/limits/token.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
 
@@ -154,6 +155,8 @@ static void call_on_body(struct http_req *req, struct buf *body, const struct er
 {
 	struct call *c = data;
 	const char *type = http_req_header(req, "Content-Type");
+	unsigned values_max =
+		c->r.role == ACCESS_ADMIN ? LIMIT_JSON_VALUES : LIMIT_JSON_DEPLOY_VALUES;
 
 	if (e) {
 		api_reply_error(&c->r, e);
@@ -164,8 +167,7 @@ static void call_on_body(struct http_req *req, struct buf *body, const struct er
 		api_reply_fail(&c->r, -EINVAL,
 			       "unsupported Content-Type header (%s): must be 'application/json'",
 			       str_or_empty(type));
-	else if (json_cost_check(body->p, body->len, LIMIT_JSON_VALUES, "the request body",
-				 &c->r.err) < 0)
+	else if (json_cost_check(body->p, body->len, values_max, "the request body", &c->r.err) < 0)
 		api_reply_error(&c->r, &c->r.err);
 	else
 		call_handle(c);

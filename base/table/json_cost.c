@@ -24,14 +24,15 @@ static struct json_cost cost_of(const char *text, size_t len)
 	for (size_t i = 0; i < len; i++) {
 		char c = text[i];
 		bool closes = c == ']' || c == '}';
+		bool object = c == '{' || c == 'n'; /* the decoder reads null as an empty object */
 
 		if (quoted) {
 			quoted = c != '"';
 			i += c == '\\';
 		} else if ((unsigned char)c > ' ') {
 			cost.values += c == ',' || ((last == '[' || last == '{') && !closes);
-			cost.objects += c == '{';
-			cost.items += c == '{' && last != ':';
+			cost.objects += object;
+			cost.items += object && last != ':';
 			depth += c == '[' || c == '{';
 			depth -= closes && depth > 0;
 			cost.depth = MAX_OF(cost.depth, depth);
@@ -52,6 +53,7 @@ int json_cost_check(const char *text, size_t len, unsigned values_max, const cha
 		    struct err *e)
 {
 	struct json_cost cost = cost_of(text, len);
+	unsigned items_max = values_max / LIMIT_JSON_ITEMS_PART;
 
 	if (cost.depth > LIMIT_JSON_DEPTH)
 		return err_set(e, -EINVAL, "%s has JSON nested more than %d levels deep", what,
@@ -60,8 +62,8 @@ int json_cost_check(const char *text, size_t len, unsigned values_max, const cha
 		return too_many(what, values_max, "values", e);
 	if (cost.objects > LIMIT_JSON_OBJECTS)
 		return too_many(what, LIMIT_JSON_OBJECTS, "objects", e);
-	if (cost.items > LIMIT_JSON_ITEMS)
-		return too_many(what, LIMIT_JSON_ITEMS, "objects in arrays", e);
+	if (cost.items > items_max)
+		return too_many(what, items_max, "objects in arrays", e);
 	return 0;
 }
 

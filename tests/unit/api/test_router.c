@@ -225,21 +225,28 @@ static void json_nesting_is_limited(void **state)
 	stop();
 }
 
-static int objects_check(const char *member, unsigned count)
+static int objects_check(const char *member, const char *value, unsigned count)
 {
 	auto_buf text = BUF_INIT(LIMIT_JSON_BODY);
 
 	for (unsigned i = 0; i < count; i++)
-		buf_addf(&text, ",%s {}", member);
+		buf_addf(&text, ",%s %s", member, value);
 	return json_cost_check(text.p, text.len, LIMIT_JSON_VALUES, "it", NULL);
 }
 
+/* A null in a list or map is decoded to a whole struct too. */
 static void json_objects_are_limited(void **state)
 {
-	assert_int_equal(objects_check("\"a\":", LIMIT_JSON_OBJECTS), 0);
-	assert_int_equal(objects_check("\"a\":", LIMIT_JSON_OBJECTS + 1), -EINVAL);
-	assert_int_equal(objects_check("", LIMIT_JSON_ITEMS), 0);
-	assert_int_equal(objects_check("", LIMIT_JSON_ITEMS + 1), -EINVAL);
+	static const char *const values[] = {"{}", "null"};
+	const unsigned items_max = LIMIT_JSON_VALUES / LIMIT_JSON_ITEMS_PART;
+
+	for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+		assert_int_equal(objects_check("\"n\":", values[i], LIMIT_JSON_OBJECTS), 0);
+		assert_int_equal(objects_check("\"n\":", values[i], LIMIT_JSON_OBJECTS + 1),
+				 -EINVAL);
+		assert_int_equal(objects_check("", values[i], items_max), 0);
+		assert_int_equal(objects_check("", values[i], items_max + 1), -EINVAL);
+	}
 }
 
 static void json_in_a_query_is_limited(void **state)
