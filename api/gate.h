@@ -29,8 +29,7 @@ struct api_authenticator {
 void api_router_authenticator(struct api_router *r, const struct api_authenticator *a);
 /* Returns the authenticator's `arg`, or NULL if the request's router has none. */
 void *api_req_authenticator(const struct api_req *r);
-/* Sets the request's caller. It copies `name` and takes a reference to `token`, which may be NULL.
- */
+/* Sets the request's caller. It copies `name` and references `token`, which may be NULL. */
 void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name,
 		      const struct access_token *token);
 /* Continues a request whose `authenticate` returned 1. `r` may be freed when this returns. */

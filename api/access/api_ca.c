@@ -25,11 +25,15 @@ static int ca_generate(const char *cluster_id, struct buf *ret_cert, struct buf 
 	return rc < 0 ? rc : pkey_write(signer.key, ret_key, e);
 }
 
-struct manager_call *api_ca_create(struct manager *m, control_done done, void *arg)
+struct manager_call *api_ca_create(struct manager *m, struct caller *replacer, control_done done,
+				   void *arg)
 {
 	auto_buf cert = BUF_INIT(LIMIT_PEM), key = BUF_SECRET(LIMIT_PEM);
 	struct api_ca ca = {0};
-	const struct control_request request = {.op = CONTROL_API_CA_CREATE, .api_ca = &ca};
+	const struct control_request request = {.op = CONTROL_API_CA_CREATE,
+						.api_ca = &ca,
+						.force = replacer != NULL,
+						.caller = replacer};
 	struct err e = ERR_INIT;
 	int rc = ca_generate(store_cluster(manager_store(m))->o.id, &cert, &key, &e);
 

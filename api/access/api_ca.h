@@ -8,7 +8,9 @@
 /* Returns the API CA, or NULL if the swarm has none yet. */
 const struct api_ca *api_ca_get(const struct store *s);
 /*
- * Generates a CA and has the leader store it, unless another manager was faster. The manager must
- * be readable. It calls `done` and returns a handle as manager_control() does.
+ * Generates a CA and has the leader store it. An existing CA is kept, unless `replacer` names the
+ * caller who wants it replaced. The manager must be readable. It calls `done` and returns a handle
+ * as manager_control() does.
  */
-struct manager_call *api_ca_create(struct manager *m, control_done done, void *arg);
+struct manager_call *api_ca_create(struct manager *m, struct caller *replacer, control_done done,
+				   void *arg);

@@ -81,6 +81,27 @@ int auth_decide(struct api_auth *a, struct api_req *r, struct err *e)
 	return rc;
 }
 
+/* Checks the request's tokens. Returns 1 if the decision has to wait for the leader. */
+static int tokens_check(struct api_auth *a, struct api_req *r, struct credentials *c,
+			const struct access_token **ret, struct err *e)
+{
+	bool recent;
+	int rc;
+
+	if (!a->manager)
+		return no_manager(a, e);
+	rc = credentials_prove(a, c, ret, e);
+	recent = auth_store_is_recent(a);
+	if (recent && manager_readable(a->manager, NULL) == 0 &&
+	    (rc == 0 || manager_is_leading(a->manager)))
+		return rc;
+	/* End a known client's probation, so that a flood cannot evict it during an election. */
+	if (rc == 0 && recent)
+		pass_attach(&c->pass, r);
+	/* All failures wait alike, so that their latency does not tell them apart. */
+	return auth_barrier_wait(a, r, rc == 0, e);
+}
+
 static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 {
 	struct api_auth *a = arg;
@@ -88,27 +109,19 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 	struct credentials c;
 	int rc = credentials_read(a, r, &c, e);
 
-	if (rc < 0)
-		return rc;
-	if (pass_has_token(&c.pass)) {
-		if (!a->manager)
-			return no_manager(a, e);
-		if (manager_readable(a->manager, NULL) < 0 || !auth_store_is_recent(a))
-			return auth_barrier_wait(a, r, e);
-		/* All failures wait alike, so that their latency does not tell them apart. */
-		rc = credentials_prove(a, &c, &token, e);
-		if (rc < 0)
-			return manager_is_leading(a->manager) ? rc : auth_barrier_wait(a, r, e);
-	}
-	request_admit(r, &c, token);
-	return 0;
+	if (rc == 0 && pass_has_token(&c.pass))
+		rc = tokens_check(a, r, &c, &token, e);
+	if (rc == 0)
+		request_admit(r, &c, token);
+	return rc;
 }
 
-/* Returns whether the request may revoke its own token, or stop this node's manager. */
+/* Returns whether the request may revoke its own credentials, or stop this node's manager. */
 static bool request_may_end_access(const struct api_req *r)
 {
-	static const char *const names[] = {"TokenDelete",  "SwarmLeave", "SwarmInit",
-					    "SwarmRecover", "NodeUpdate", "NodeDelete"};
+	static const char *const names[] = {"TokenDelete",   "SwarmLeave", "SwarmInit",
+					    "SwarmRecover",  "NodeUpdate", "NodeDelete",
+					    "AccessCARotate"};
 
 	if (!r->token || r->name->access != API_ADMIN)
 		return false;
@@ -123,9 +136,12 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 	struct api_auth *a = arg;
 
 	if (r->body) { /* otherwise no time has passed since authentication */
+		const struct access_token *token;
 		struct credentials c;
 		int rc = credentials_read(a, r, &c, e);
 
+		if (rc == 0 && a->manager)
+			rc = credentials_prove(a, &c, &token, e);
 		if (rc == 0)
 			rc = pass_check(a, &c.pass, e);
 		if (rc < 0)
@@ -147,8 +163,7 @@ static void auth_tick(uv_timer_t *t)
 {
 	struct api_auth *a = t->data;
 
-	/* A busy follower may be slightly behind at every tick. A barrier shows that it keeps up.
-	 */
+	/* A busy follower may lag slightly at every tick. A barrier shows that it keeps up. */
 	if (a->manager && !store_is_current(a) && manager_readable(a->manager, NULL) == 0 &&
 	    clock_mono_ms() - a->current_ms >= LIMIT_TOKEN_STALE_MS / 2)
 		auth_barrier_request(a);
@@ -169,7 +184,9 @@ static void auth_store_changed(void *arg, const struct object *old, const struct
 		a->written_ns = cur->updated;
 		a->written_ms = clock_mono_ms();
 	}
-	if (!cur && old->kind == KIND_TOKEN)
+	if (!cur && old->kind == KIND_API_CA)
+		credentials_forget(a);
+	if (!cur && (old->kind == KIND_TOKEN || old->kind == KIND_API_CA))
 		auth_tick_now(a);
 }
 

@@ -22,8 +22,7 @@ struct api_auth_config {
 	const struct strs *names; /* --tls-san; copied; may be NULL */
 };
 
-/* Installs itself in the router. Create it after the swarm, whose manager may already be running.
- */
+/* Installs itself in the router. Create it after the swarm, whose manager may be running. */
 struct api_auth *api_auth_new(const struct api_auth_config *config);
 /* Frees `a`, which may be NULL. Call it after the server has closed, and before the swarm does. */
 void api_auth_close(struct api_auth *a);

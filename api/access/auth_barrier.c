@@ -1,9 +1,10 @@
 /*
- * Requests that wait for a read barrier before their token is judged. See auth_impl.h.
+ * Requests that wait for a read barrier before their token is checked. See auth_impl.h.
  *
  * A token that another manager has just created may not be in this manager's store yet. Anyone can
  * send an unknown token, and a barrier costs a Raft entry, so all waiting requests share one, and
- * barriers are at least LIMIT_TOKEN_BARRIER_MS apart.
+ * barriers are at least LIMIT_TOKEN_BARRIER_MS apart. Requests with known tokens wait here
+ * during an election. Only the server's limits on connections apply to them.
  */
 #include <utlist.h>
 
@@ -25,11 +26,11 @@ static void waiter_gone(struct api_req *r)
 	api_req_authenticated(r, err_set(&r->err, -ECANCELED, "the client disconnected"), &r->err);
 }
 
-int auth_barrier_wait(struct api_auth *a, struct api_req *r, struct err *e)
+int auth_barrier_wait(struct api_auth *a, struct api_req *r, bool known, struct err *e)
 {
 	struct auth_waiter *w;
 
-	if (a->waiters_count >= LIMIT_TOKEN_WAITERS)
+	if (!known && a->waiters_count >= LIMIT_TOKEN_WAITERS)
 		return err_set(e, -EAGAIN, "too many requests with unknown tokens are waiting");
 	w = xcalloc(1, sizeof *w);
 	w->auth = a;

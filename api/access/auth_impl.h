@@ -16,8 +16,9 @@
 struct pass {
 	char bearer[ID_CLUSTER_LEN + 1]; /* the ID of the token in the header */
 	char holder[ID_CLUSTER_LEN + 1]; /* the ID of the certificate's token */
-	char root[2 * SHA256_LEN + 1];   /* the digest of the operator's CA, in hex */
-	int64_t until_ns;                /* by this host's clock; 0 means no end */
+	/* The certificate's issuer: the API CA's ID, or the operator's CA's digest in hex. */
+	char root[2 * SHA256_LEN + 1];
+	int64_t until_ns; /* by this host's clock; 0 means no end */
 };
 
 /* A client's chain that has been verified. */
@@ -70,8 +71,11 @@ int auth_decide(struct api_auth *a, struct api_req *r, struct err *e);
 
 /* auth_barrier.c */
 
-/* Queues the request for the next read barrier. Returns 1, or -EAGAIN if the queue is full. */
-int auth_barrier_wait(struct api_auth *a, struct api_req *r, struct err *e);
+/*
+ * Queues the request for the next read barrier, and returns 1. `known` says that the local store
+ * accepts its credentials. Others get -EAGAIN if the queue is full.
+ */
+int auth_barrier_wait(struct api_auth *a, struct api_req *r, bool known, struct err *e);
 /* Schedules a read barrier, unless one is due already. */
 void auth_barrier_request(struct api_auth *a);
 /* Cancels the barrier, and refuses the waiting requests. */
@@ -88,9 +92,9 @@ struct credentials {
 
 /* Parses the credentials, and verifies a certificate from the operator's CA. */
 int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *ret, struct err *e);
-/* Verifies the tokens against the store. `ret` is the one that decides the role. */
-int credentials_prove(struct api_auth *a, const struct credentials *c,
-		      const struct access_token **ret, struct err *e);
+/* Verifies the tokens against the store and completes the pass. `ret` decides the role. */
+int credentials_prove(struct api_auth *a, struct credentials *c, const struct access_token **ret,
+		      struct err *e);
 /* Forgets the verified chains, after a change of the roots or of the swarm. */
 void credentials_forget(struct api_auth *a);
 

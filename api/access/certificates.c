@@ -47,6 +47,7 @@ static void ca_wait_ended(void *arg, int status, const struct control_answer *an
 			  const struct err *e)
 {
 	struct ca_wait *w = arg;
+	const struct api_ca *ca;
 	struct manager *m;
 
 	w->call = NULL;
@@ -55,10 +56,29 @@ static void ca_wait_ended(void *arg, int status, const struct control_answer *an
 		return;
 	}
 	m = api_manager(w->r);
-	if (m && api_ca_get(manager_store(m)))
+	if (!m)
+		return;
+	ca = api_ca_get(manager_store(m));
+	if (ca && (!str_is_set(answer->id) || strcmp(answer->id, ca->o.id) == 0))
 		w->again(w->r, m);
-	else if (m)
-		api_reply_fail(w->r, -EAGAIN, "this manager is behind the leader: try again");
+	else
+		api_reply_fail(w->r, -EAGAIN,
+			       "the swarm has a new API CA, but this manager has not received it "
+			       "yet: run `shoal token ca` on another manager");
+}
+
+/* Creates the API CA or replaces it, and then calls `again`. */
+static void ca_create(struct api_req *r, struct manager *m, bool replace,
+		      void (*again)(struct api_req *r, struct manager *m))
+{
+	struct ca_wait *w = xcalloc(1, sizeof *w);
+	struct manager_call *call;
+
+	*w = (struct ca_wait){.r = r, .again = again};
+	api_req_own(r, w, ca_wait_gone, free);
+	call = api_ca_create(m, replace ? &r->caller : NULL, ca_wait_ended, w);
+	if (call)
+		w->call = call; /* otherwise it has completed, and `w` may be freed */
 }
 
 /* Returns the API CA. If there is none, it returns NULL, creates one and then calls `again`. */
@@ -66,8 +86,6 @@ static const struct api_ca *ca_need(struct api_req *r, struct manager *m,
 				    void (*again)(struct api_req *r, struct manager *m))
 {
 	const struct api_ca *ca = api_ca_get(manager_store(m));
-	struct manager_call *call;
-	struct ca_wait *w;
 
 	if (ca)
 		return ca;
@@ -78,12 +96,7 @@ static const struct api_ca *ca_need(struct api_req *r, struct manager *m,
 			"ca`");
 		return NULL;
 	}
-	w = xcalloc(1, sizeof *w);
-	*w = (struct ca_wait){.r = r, .again = again};
-	api_req_own(r, w, ca_wait_gone, free);
-	call = api_ca_create(m, ca_wait_ended, w);
-	if (call)
-		w->call = call; /* otherwise it has completed, and `w` may be freed */
+	ca_create(r, m, false, again);
 	return NULL;
 }
 
@@ -147,20 +160,37 @@ void token_certificate_handler(struct api_req *r)
 	api_manager_barrier(r, token_certificate_ready);
 }
 
+/* Returns the CAs of the operator's server certificate, or NULL if the server has none. */
+static const char *operator_roots(const struct api_req *r)
+{
+	const struct api_auth *auth = api_req_authenticator(r);
+
+	return auth ? auth->server_roots : NULL;
+}
+
 static void access_ca_ready(struct api_req *r, struct manager *m)
 {
 	const struct api_ca *ca = ca_need(r, m, access_ca_ready);
 
 	if (ca)
-		pem_reply(r, "Certificates", ca->cert);
+		pem_reply(r, "Certificates", operator_roots(r) ? operator_roots(r) : ca->cert);
 }
 
 void access_ca_handler(struct api_req *r)
 {
-	const struct api_auth *auth = api_req_authenticator(r);
-
-	if (auth && auth->server_roots)
-		pem_reply(r, "Certificates", auth->server_roots);
+	if (operator_roots(r))
+		pem_reply(r, "Certificates", operator_roots(r));
 	else
 		api_manager_read(r, access_ca_ready);
+}
+
+static void access_ca_rotate_ready(struct api_req *r, struct manager *m)
+{
+	ca_create(r, m, true, access_ca_ready);
+}
+
+/* The response has the new CA, because a remote client cannot connect again without it. */
+void access_ca_rotate_handler(struct api_req *r)
+{
+	api_manager_read(r, access_ca_rotate_ready);
 }

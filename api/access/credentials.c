@@ -89,18 +89,15 @@ static int certificate_read(struct api_auth *a, const struct certs *chain, struc
 }
 
 /* The token's expiry counts instead of the certificate's, so that both forms expire together. */
-static int holder_verify(struct api_auth *a, const struct certs *chain, struct err *e)
+static int holder_verify(struct api_auth *a, struct credentials *c, struct err *e)
 {
+	const struct api_ca *ca = api_ca_get(manager_store(a->manager));
 	struct api_cert_trust trust;
 
-	if (a->ca.n == 0) {
-		const struct api_ca *ca = api_ca_get(manager_store(a->manager));
-
-		if (!ca || certs_read(ca->cert, strlen(ca->cert), &a->ca, NULL) < 0)
-			return err_set(e, -EKEYREJECTED,
-				       "the client certificate is from another swarm");
-	}
-	return chain_verify(a, chain, &a->ca, 0, &trust, e);
+	if (!ca || (a->ca.n == 0 && certs_read(ca->cert, strlen(ca->cert), &a->ca, NULL) < 0))
+		return err_set(e, -EKEYREJECTED, "the client certificate is from another swarm");
+	(void)snprintf(c->pass.root, sizeof c->pass.root, "%s", ca->o.id);
+	return chain_verify(a, c->chain, &a->ca, 0, &trust, e);
 }
 
 /* Tokens */
@@ -153,13 +150,13 @@ static const struct access_token *token_live(struct api_auth *a, const char *id,
 	return NULL;
 }
 
-int credentials_prove(struct api_auth *a, const struct credentials *c,
-		      const struct access_token **ret, struct err *e)
+int credentials_prove(struct api_auth *a, struct credentials *c, const struct access_token **ret,
+		      struct err *e)
 {
 	const struct access_token *t = NULL;
 
 	if (c->pass.holder[0] &&
-	    (holder_verify(a, c->chain, e) < 0 || !(t = token_live(a, c->pass.holder, e))))
+	    (holder_verify(a, c, e) < 0 || !(t = token_live(a, c->pass.holder, e))))
 		return -EKEYREJECTED;
 	if (c->pass.bearer[0]) {
 		t = token_live(a, c->pass.bearer, e);
@@ -195,13 +192,15 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 {
 	if (p->until_ns && clock_wall_ns() >= p->until_ns)
 		return err_set(e, -EKEYREJECTED, "the client certificate has expired");
-	if (p->root[0] && !root_is_trusted(a, p->root))
+	if (p->root[0] && !p->holder[0] && !root_is_trusted(a, p->root))
 		return err_set(e, -EKEYREJECTED,
 			       "the client certificate's CA is no longer trusted");
 	if (!pass_has_token(p))
 		return 0;
 	if (!auth_store_is_recent(a))
 		return err_set(e, -EAGAIN, "this node has lost contact with the swarm's leader");
+	if (p->holder[0] && !store_get(manager_store(a->manager), KIND_API_CA, p->root))
+		return err_set(e, -EKEYREJECTED, "the API CA was replaced");
 	if ((p->bearer[0] && !token_live(a, p->bearer, e)) ||
 	    (p->holder[0] && !token_live(a, p->holder, e)))
 		return -EKEYREJECTED;

@@ -4,6 +4,7 @@
 #include "api/access/server_cert.h"
 
 #include <ifaddrs.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "api/access/api_ca.h"
@@ -17,7 +18,7 @@
 #include "base/timers.h"
 
 #define CHECK_MS 10000 /* interval of the check for renewal */
-#define RETRY_MS 2000 /* delay after a failure to create the CA */
+#define RETRY_MS 2000  /* delay after a failure to create the CA */
 #define LEADER_MS 100  /* polling interval while there is neither a CA nor a leader */
 
 /* A check for renewal. It runs on the thread pool, because a host may have many interfaces. */
@@ -41,7 +42,8 @@ struct server_cert {
 	uv_timer_t timer;
 	struct manager_call *creating; /* the request that creates the CA */
 	struct renewal *renewal;
-	int64_t issued_ns; /* 0 if there is no certificate */
+	int64_t issued_ns;              /* 0 if there is no certificate */
+	char ca_id[ID_CLUSTER_LEN + 1]; /* the CA of the last check for renewal */
 	uint8_t names_sha256[SHA256_LEN];
 	struct err trouble;
 };
@@ -103,12 +105,14 @@ static int host_names_add(struct strs *names, struct err *e)
 	return 0;
 }
 
-static void names_digest(const struct strs *names, uint8_t ret[SHA256_LEN])
+/* Includes the CA's ID, so that a new CA causes a renewal as a new name does. */
+static void names_digest(const struct renewal *n, uint8_t ret[SHA256_LEN])
 {
 	auto_buf all = BUF_INIT(LIMIT_PEM);
 
-	STRS_EACH (name, names)
-		(void)buf_addf(&all, "%s,", name);
+	(void)buf_adds(&all, n->ca->o.id);
+	STRS_EACH (name, &n->names)
+		(void)buf_addf(&all, ",%s", name);
 	crypto_sha256(buf_text(&all), all.len, ret);
 }
 
@@ -137,7 +141,7 @@ static void renewal_run(uv_work_t *work)
 
 	if (host_names_add(&n->names, &n->err) < 0)
 		return;
-	names_digest(&n->names, digest);
+	names_digest(n, digest);
 	if (!n->due && memcmp(digest, n->names_sha256, SHA256_LEN) == 0)
 		return;
 	memcpy(n->names_sha256, digest, SHA256_LEN);
@@ -171,6 +175,7 @@ static void renewal_done(uv_work_t *work, int status)
 		n->owner->renewal = NULL;
 		renewal_install(n->owner, n);
 		check_in(n->owner, timer_ms(TIMER_CERT_CHECK, CHECK_MS));
+		server_cert_store_changed(n->owner);
 	}
 	object_unref(&n->ca->o);
 	strs_done(&n->names);
@@ -199,6 +204,7 @@ static void renewal_start(struct server_cert *s, const struct api_ca *ca)
 	for (size_t i = 0; i < status.n_managers; i++)
 		if (strcmp(status.managers[i].node, status.node) == 0)
 			endpoint_add(&n->names, status.managers[i].addr);
+	(void)snprintf(s->ca_id, sizeof s->ca_id, "%s", ca->o.id);
 	s->renewal = n;
 	(void)uv_queue_work(s->timer.loop, &n->work, renewal_run, renewal_done);
 }
@@ -224,7 +230,7 @@ static void cert_check(uv_timer_t *t)
 	else if (!ca && manager_readable(s->manager, NULL) < 0)
 		check_in(s, LEADER_MS);
 	else if (!ca && !s->creating)
-		s->creating = api_ca_create(s->manager, ca_created, s);
+		s->creating = api_ca_create(s->manager, NULL, ca_created, s);
 }
 
 /* The interface */
@@ -274,6 +280,7 @@ void server_cert_manager(struct server_cert *s, struct manager *m)
 	if (s->issued_ns)
 		(void)http_server_certificate(s->server, NULL, NULL, NULL);
 	s->issued_ns = 0;
+	s->ca_id[0] = '\0';
 	s->trouble = ERR_INIT;
 	s->manager = m;
 	if (m)
@@ -282,7 +289,9 @@ void server_cert_manager(struct server_cert *s, struct manager *m)
 
 void server_cert_store_changed(struct server_cert *s)
 {
-	if (s && !s->issued_ns && !s->renewal && !s->trouble.code && api_ca_get(manager_store(s->manager)))
+	const struct api_ca *ca = s && !s->renewal ? api_ca_get(manager_store(s->manager)) : NULL;
+
+	if (ca && strcmp(ca->o.id, s->ca_id) != 0)
 		check_in(s, 0);
 }
 
@@ -292,6 +301,7 @@ const char *server_cert_trouble(const struct server_cert *s)
 		return err_text(&s->trouble);
 	if (!s || s->issued_ns)
 		return NULL;
-	return s->manager ? "this manager is waiting for a leader"
-			  : "--tls-swarm provides one only while this node is a running swarm manager";
+	return s->manager
+		       ? "this manager is waiting for a leader"
+		       : "--tls-swarm provides one only while this node is a running swarm manager";
 }

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
+#include "manager/control/control_token.h"
 
 /* The body of POST /tokens/create. */
 struct token_body {
@@ -50,7 +51,6 @@ static TABLE_DEFINE(token_created, token_created_fields);
 /* A creation in progress, in locked memory. */
 struct creation {
 	struct api_req *r;
-	struct manager *manager;
 	struct manager_call *call;
 	char secret[ACCESS_SECRET_LEN + 1];
 	char text[ACCESS_TOKEN_LEN + 1];
@@ -74,7 +74,7 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
 	char id[ID_CLUSTER_LEN + 1];
 	const struct object *o;
 
-	if (api_resolve(r, m, KIND_TOKEN, token_ref(r, id), &o) == 0)
+	if (control_token_find(manager_store(m), token_ref(r, id), &o, &r->err) == 0)
 		return (const struct access_token *)o;
 	api_reply_error(r, &r->err);
 	return NULL;
@@ -119,9 +119,11 @@ static void creation_answered(void *arg, int status, const struct control_answer
 			      const struct err *e)
 {
 	struct creation *c = arg;
+	const struct api_swarm *swarm = c->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
 	struct buf json = BUF_SECRET(LIMIT_JSON_BODY);
 	struct token_created created = {.text = c->text};
-	const struct access_token *t;
+	const struct object *o;
 
 	c->call = NULL;
 	if (status < 0) {
@@ -129,11 +131,10 @@ static void creation_answered(void *arg, int status, const struct control_answer
 		return;
 	}
 	c->r->recorded = answer->recorded;
-	/* The token is missing only if this manager lags, or it was revoked at once. */
-	t = (const struct access_token *)store_get(manager_store(c->manager), KIND_TOKEN,
-						   answer->id);
+	/* The token is missing only if this manager lags or stops, or it was revoked at once. */
+	o = m ? store_get(manager_store(m), KIND_TOKEN, answer->id) : NULL;
 	created.id = answer->id;
-	created.expires = t ? t->expires : 0;
+	created.expires = o ? ((const struct access_token *)o)->expires : 0;
 	(void)snprintf(c->text, sizeof c->text, ACCESS_TOKEN_PREFIX "%s-%s", answer->id, c->secret);
 	(void)json_write(&token_created_table, &created, &json);
 	http_reply_header(c->r->http, "Cache-Control", "no-store");
@@ -150,7 +151,6 @@ static void creation_start(struct api_req *r, struct manager *m, const struct to
 	struct manager_call *call;
 
 	c->r = r;
-	c->manager = m;
 	access_secret_new(c->secret, hash);
 	api_req_own(r, c, creation_gone, creation_free);
 	call = api_control_send(r, m, &request, creation_answered, c);
@@ -255,6 +255,7 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON, 0,
 		 0},
 		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, 0, 0},
+		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_NONE, 0, 0},
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), swarm);

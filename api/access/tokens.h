@@ -13,3 +13,4 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m);
 /* The handlers in certificates.c. */
 void token_certificate_handler(struct api_req *r);
 void access_ca_handler(struct api_req *r);
+void access_ca_rotate_handler(struct api_req *r);

@@ -1,8 +1,10 @@
 /*
- * Requests that create and revoke API tokens, and that create the API CA.
+ * Requests that create and revoke API tokens, and that create or replace the API CA.
  *
  * The manager that serves the client generates the secret and sends only its hash.
  */
+#include "manager/control/control_token.h"
+
 #include <ctype.h>
 #include <string.h>
 
@@ -98,10 +100,19 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	return 0;
 }
 
+int control_token_find(const struct store *s, const char *ref, const struct object **ret,
+		       struct err *e)
+{
+	*ret = store_get(s, KIND_TOKEN, ref);
+	if (!*ret)
+		*ret = store_named(s, KIND_TOKEN, ref);
+	return *ret ? 0 : err_set(e, -ENOENT, "token %.100s not found", ref);
+}
+
 int control_token_remove(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
-	int rc = store_resolve(c->view, KIND_TOKEN, str_or_empty(r->id), &o, e);
+	int rc = control_token_find(c->view, str_or_empty(r->id), &o, e);
 
 	if (rc < 0)
 		return rc;
@@ -113,10 +124,14 @@ int control_token_remove(struct control *c, const struct control_request *r, str
 int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
+	const struct object *old;
+	struct store_walk w;
 	struct api_ca *ca;
 	int rc;
 
-	if (store_count(c->view, KIND_API_CA) > 0)
+	store_walk_kind(&w, c->view, KIND_API_CA);
+	old = store_walk_next(&w);
+	if (old && !r->force)
 		return 0;
 	if (!r->api_ca || !r->api_ca->cert || r->api_ca->key.n == 0)
 		return err_set(e, -EINVAL, "the API CA's certificate or key is missing");
@@ -127,6 +142,9 @@ int control_api_ca_create(struct control *c, const struct control_request *r, st
 	ca = object_new(KIND_API_CA, id, c->now_ns);
 	ca->cert = xstrdup(r->api_ca->cert);
 	ca->key = (struct bytes){secret_copy(r->api_ca->key.p, r->api_ca->key.n), r->api_ca->key.n};
+	if (old)
+		changes_delete(c->out, old);
 	changes_create(c->out, &ca->o);
+	str_set(&c->answer->id, id);
 	return 0;
 }

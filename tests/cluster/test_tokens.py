@@ -1,6 +1,6 @@
 """API tokens on three managers that serve TLS with certificates from the swarm."""
 
-import concurrent.futures
+import contextlib
 import json
 import os
 import shutil
@@ -212,6 +212,29 @@ def test_json_cannot_exhaust_memory(swarm):
             swarm.ask("m3", "POST", path, body)
     print(f"the peak grew by {peak_mb() - before:.0f} MB")
     assert peak_mb() - before < 150
+    deployer = Client(swarm, token(swarm, "bulky", "deploy", Stacks=["shop"]))
+    for body, message in [({"Labels": [0] * 65535}, "more than 65536 JSON values"),
+                          ({"Networks": [None] * 16385}, "more than 16384 JSON objects")]:
+        assert message in deployer.ask("m3", "POST", "/services/create", body).body
+
+
+def test_a_new_api_ca_ends_the_old_certificates(swarm, tmp_path):
+    bearer, old = both_forms(swarm, "rotator", tmp_path / "old")
+    doomed = {node: old.stream(node, "GET", "/events") for node in swarm.managers}
+    with bearer.stream("m2", "GET", "/events") as kept:
+        rotated = old.ask(followers(swarm)[0], "POST", "/access/ca/rotate")
+        assert rotated.status == 200
+        wait_closed(doomed)
+        assert not is_closed(kept)
+    ca = json.loads(rotated.body)["Certificates"]
+    shoal(swarm, followers(swarm)[0], "token", "cert", "rotator", tmp_path / "new")
+    assert (tmp_path / "old/ca.pem").read_text() != ca == (tmp_path / "new/ca.pem").read_text()
+    for node in swarm.managers:
+        Client(swarm, certs=tmp_path / "new", ca=ca).wait_status(node, 200)
+        assert Client(swarm, certs=tmp_path / "old", ca=ca).ask(node).status == 401
+    again = shoal(swarm, "m1", "token", "ca", "--rotate")
+    assert ca.strip() != again == shoal(swarm, "m1", "token", "ca")
+    assert "AccessCARotate" in [record["Caller"].get("Operation") for record in swarm.get("m1", "/audit")]
 
 
 @pytest.mark.slow
@@ -250,24 +273,31 @@ def test_a_new_address_gets_into_the_certificate(swarm):
              passing=(ssl.SSLError,)).close()
 
 
+def status_in_a_flooded_election(swarm, known, unknown):
+    """Returns the status of a valid request that arrives when LIMIT_TOKEN_WAITERS others wait for a leader."""
+    node = followers(swarm)[0]
+    others = [other for other in swarm.managers if other != node]
+    known.wait_status(node, 200)
+    with contextlib.ExitStack() as stack:
+        valid, *flood = (stack.enter_context(client.connect(node)) for client in [known] + [unknown] * 160)
+        swarm.tool("pause", *others)
+        try:
+            wait_for("a manager without a leader", lambda: swarm.get(node, "/info")["Swarm"]["Error"])
+            for sock in flood:
+                unknown.send(sock, "GET", "/_ping")
+            assert answer_of(flood[-1]).status == 503
+            known.send(valid, "GET", "/_ping")
+        finally:
+            swarm.tool("resume", *others)
+        return answer_of(valid).status
+
+
 @pytest.mark.slow
-def test_unknown_tokens_do_not_delay_known_ones(swarm):
-    """More requests than LIMIT_TOKEN_WAITERS wait for barriers that are LIMIT_TOKEN_BARRIER_MS apart."""
-    node, text = followers(swarm)[0], token(swarm, "known")
-    known, unknown = Client(swarm, text), Client(swarm, text[:-4] + "abcd")
-    known.wait_status(node, 200)
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        socks = list(pool.map(lambda _: unknown.connect(node), range(160)))
-    swarm.tool("pause", node)
-    for sock in socks:
-        unknown.send(sock, "GET", "/_ping")
-    swarm.tool("resume", node)
-    known.wait_status(node, 200)
-    statuses = [answer_of(sock).status for sock in socks]
-    for sock in socks:
-        sock.close()
-    print({status: statuses.count(status) for status in set(statuses)})
-    assert set(statuses) <= {401, 503}
+def test_unknown_tokens_do_not_displace_known_ones(swarm, mended):
+    """It tries again, because an election on a busy host can take longer than a request waits."""
+    text = token(swarm, "known")
+    clients = Client(swarm, text), Client(swarm, text[:-4] + "abcd")
+    assert any(status_in_a_flooded_election(swarm, *clients) == 200 for _ in range(4))
 
 
 @pytest.mark.slow

@@ -62,6 +62,7 @@ static void a_token_is_created_and_removed(void **state)
 	assert_int_equal(store_cluster(s)->feature_level, FEATURE_ACCESS);
 	assert_int_equal(token_create(s, "ci", ACCESS_ADMIN, 0), -EEXIST);
 	assert_int_equal(ask(s, &remove, NULL), 0);
+	token_put(s, "ci0123456789", 0); /* its ID starts with the removed token's name */
 	assert_int_equal(ask(s, &remove, NULL), -ENOENT);
 	store_free(s);
 }
