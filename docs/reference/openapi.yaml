@@ -787,7 +787,7 @@ components:
             NodeID: {type: string, description: The node that answered}
             Operation: {type: string, description: The route's operation ID}
         Object: {type: string, description: The name or ID of what the request was about}
-        ObjectID: {type: string, description: For a write to the swarm}
+        ObjectID: {type: string, description: For a container or a write to the swarm}
         Detail: {type: string, example: scale 1 to 3}
         Status: {type: integer, description: The HTTP status}
         Message: {type: string, description: Why the request was refused}

@@ -93,7 +93,8 @@ static void numbers_are_never_used_again(void **state)
 			strs_add(&want, line);
 	STRS_EACH (row, &have)
 		if (!strs_has(&want, row))
-			fail_msg("not in field_numbers.txt: %s", row);
+			print_error("not in field_numbers.txt: %s\n", row);
+	assert_true(have.n <= want.n);
 	STRS_EACH (row, &want)
 		if (!strs_has(&have, row))
 			fail_msg("released, but gone or changed: %s", row);
