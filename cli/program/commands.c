@@ -117,6 +117,10 @@ static const struct flag ca_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"rotate", 0, FLAG_BOOL, "Rotate the root CA, to a new one unless --ca-cert is given"},
 };
+static const struct flag token_ca_flags[] = {
+	{"rotate", 0, FLAG_BOOL,
+	 "Replace the API CA first, which invalidates all its certificates"},
+};
 static const struct flag token_create_flags[] = {
 	{"cert-dir", 0, FLAG_STRING,
 	 "Also write ca.pem, cert.pem and key.pem to this directory, for DOCKER_CERT_PATH"},
@@ -494,8 +498,8 @@ static const struct command commands[] = {
 	{"task logs", NULL, "[OPTIONS] TASK", "Fetch the logs of a task",
 	 cli_task_logs, F(service_logs_flags), 1, 1, false},
 
-	{"token ca", NULL, "", "Print the certificates with which clients verify the API",
-	 cli_token_ca, NO_FLAGS, 0, 0, false},
+	{"token ca", NULL, "[OPTIONS]", "Print the certificates with which clients verify the API",
+	 cli_token_ca, F(token_ca_flags), 0, 0, false},
 	{"token cert", NULL, "TOKEN DIRECTORY", "Write a client certificate for a token to a directory",
 	 cli_token_cert, NO_FLAGS, 2, 2, false},
 	{"token create", NULL, "[OPTIONS] NAME", "Create an API token and print it",

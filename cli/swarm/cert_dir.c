@@ -30,6 +30,21 @@ static int api_ca_get(struct cli *c, char **ret, struct err *e)
 	return 0;
 }
 
+/* Replaces the API CA, and then does as api_ca_get(), which could no longer verify the server. */
+static int api_ca_rotate(struct cli *c, char **ret, struct err *e)
+{
+	json_auto_t *body = json_object(), *answer = NULL;
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	path_add(&path, "/access/ca/rotate");
+	rc = call_post_json(c, buf_text(&path), body, &answer, e);
+	if (rc < 0)
+		return rc;
+	*ret = xstrdup(view_text(answer, "Certificates"));
+	return 0;
+}
+
 static int cert_dir_taken(const struct cert_dir *d, const char *name, struct err *e)
 {
 	return err_set(e, -EEXIST,
@@ -130,7 +145,7 @@ int cli_token_ca(struct cli *c, const struct flags *f)
 	auto_free char *ca = NULL, *plain = NULL;
 	struct err e = ERR_INIT;
 
-	if (api_ca_get(c, &ca, &e) < 0)
+	if ((flag_true(f, "rotate") ? api_ca_rotate(c, &ca, &e) : api_ca_get(c, &ca, &e)) < 0)
 		return cli_fail(c, &e);
 	/* A file must get the same bytes as ca.pem, which may have CRLF line endings. */
 	plain = isatty(fileno(c->out)) ? text_plain_lines(ca) : NULL;
