@@ -413,6 +413,19 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /access/ca/rotate:
+    post:
+      operationId: AccessCARotate
+      summary: Replace the API CA
+      description: All certificates from the old CA stop working at once. Bearer tokens stay valid.
+      responses:
+        "200":
+          description: The new content of a client's `ca.pem`.
+          content:
+            application/json:
+              schema: {type: object, properties: {Certificates: {type: string, description: PEM.}}}
+        default: {$ref: "#/components/responses/Error"}
+
   /audit:
     get:
       operationId: Audit
@@ -449,7 +462,7 @@ components:
       name: id
       in: path
       required: true
-      description: The ID or name of the token, or the token itself.
+      description: The full ID or the name of the token, or the token itself.
       schema: {type: string}
     Service:
       name: id
