@@ -126,13 +126,16 @@ int client_tls_new(const struct client_tls_config *config, struct client_tls **r
 	return 0;
 }
 
-/* Frees the relays that are done, or waits for all of them. */
+/*
+ * Frees the relays that are done, or waits for all of them. A truncated one stays for
+ * client_tls_is_truncated() until its caller's descriptor is reused.
+ */
 static void client_relays_reap(struct client_tls *t, bool all)
 {
 	for (struct client_relay **at = &t->relays; *at;) {
 		struct client_relay *r = *at;
 
-		if (!all && !r->done) {
+		if (!all && (!r->done || (r->truncated && r->caller >= 0))) {
 			at = &r->next;
 			continue;
 		}
@@ -227,15 +230,19 @@ int client_tls_start(struct client_tls *t, int fd, const char *name, unsigned ti
 	char ready;
 	ssize_t n;
 
-	client_relays_reap(t, false);
 	if (fcntl(remote, F_SETFL, O_NONBLOCK) < 0 ||
 	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "cannot create a socket for TLS");
 	ours = pair[0];
 	theirs = pair[1];
+	for (struct client_relay *r = t->relays; r; r = r->next)
+		if (r->caller == ours)
+			r->caller = -1;
+	client_relays_reap(t, false);
 	rc = client_relay_add(t, remote, theirs, name, timeout_ms, e);
 	if (rc < 0)
 		return rc;
+	t->relays->caller = ours;
 	(void)TAKE_FD(remote);
 	(void)TAKE_FD(theirs);
 	do
@@ -252,4 +259,12 @@ int client_tls_failure(const struct client_tls *t, struct err *e)
 	const struct client_relay *r = t->relays;
 
 	return r && r->done && r->why.code ? err_set(e, r->why.code, "%s", r->why.msg) : 0;
+}
+
+bool client_tls_is_truncated(const struct client_tls *t, int fd)
+{
+	for (const struct client_relay *r = t->relays; r; r = r->next)
+		if (r->caller == fd)
+			return r->done && r->truncated;
+	return false;
 }

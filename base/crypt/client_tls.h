@@ -40,3 +40,8 @@ int client_tls_start(struct client_tls *t, int fd, const char *name, unsigned ti
  * learns only after its handshake that the server has rejected its certificate.
  */
 int client_tls_failure(const struct client_tls *t, struct err *e);
+/*
+ * Returns true if the stream on `fd`, which has reached its end, ended without the server's
+ * close_notify. Data may then be missing, which only a protocol with its own framing can rule out.
+ */
+bool client_tls_is_truncated(const struct client_tls *t, int fd);

@@ -38,12 +38,14 @@ struct client_relay {
 	struct client_relay *next;
 	const struct client_tls *tls;
 	pthread_t thread;
+	int caller; /* the caller's socket, or -1 once its number has been reused */
 	atomic_bool done;
 	/* The rest belongs to the thread until `done` is set. */
 	SSL *ssl;
 	char *name;
 	int remote, local;
 	unsigned timeout_ms;
+	bool truncated; /* the server's stream ended without close_notify */
 	struct err why;
 };
 

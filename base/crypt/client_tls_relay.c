@@ -130,7 +130,7 @@ static bool down_receive(struct relaying *s)
 	f->eof = true;
 	/* Only close_notify is a half-close. A plain disconnect is the caller's to report. */
 	if (s->lib->SSL_get_error(s->r->ssl, rc) != SSL_ERROR_ZERO_RETURN) {
-		s->discard = true;
+		s->discard = s->r->truncated = true;
 		s->up.at = s->up.len;
 		if (ERR_peek_error() &&
 		    ERR_GET_REASON(ERR_peek_error()) != SSL_R_UNEXPECTED_EOF_WHILE_READING)

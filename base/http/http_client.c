@@ -73,6 +73,11 @@ void http_client_set_headers(struct http_client *c, const char *lines)
 	c->headers = xstrdup(lines);
 }
 
+bool http_client_is_truncated(const struct http_client *c, int fd)
+{
+	return c->tls && client_tls_is_truncated(c->tls, fd);
+}
+
 int http_client_lost(const struct http_client *c, int code, bool spoke_http, struct err *e)
 {
 	const char *hint =

@@ -77,3 +77,5 @@ char *http_answer_header(const struct http_answer *a, const char *name);
  */
 int http_client_hijack(struct http_client *c, const struct http_call *call, struct http_answer *ret,
 		       int *ret_fd, struct err *e);
+/* Returns true if TLS shows that the hijacked stream `fd`, which has ended, was cut short. */
+bool http_client_is_truncated(const struct http_client *c, int fd);

@@ -122,6 +122,10 @@ static int output_take(struct attached *a, struct err *e)
 		return demux_take(&a->demux, bytes, (size_t)n, e);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
+	if (http_client_is_truncated(a->c->http, a->fd))
+		return err_set(e, -ECONNRESET,
+			       "lost the connection to the daemon; the output may be incomplete, "
+			       "and the process may still be running");
 	close(TAKE_FD(a->fd)); /* EOF or a lost daemon; the wait request tells which */
 	return 0;
 }

@@ -109,6 +109,7 @@ int helper_stream_open(struct helper_stream *s, struct daemon *d, const char *pa
 				       .timeout_ms = d->timeout_ms};
 	int rc = http_client_hijack(d->http, &call, &s->answer, &s->fd, e);
 
+	s->http = d->http;
 	s->timeout_ms = d->timeout_ms;
 	s->errors = BUF_INIT(ERR_MSG_MAX);
 	s->answer.body.secret = true;
@@ -159,7 +160,7 @@ static int helper_frames_read(struct helper_stream *s, struct demux *frames, str
 		n = read(s->fd, bytes, sizeof bytes);
 		if (n > 0)
 			rc = demux_take(frames, bytes, (size_t)n, e);
-		else if (n < 0 || frames->head_len)
+		else if (n < 0 || frames->head_len || http_client_is_truncated(s->http, s->fd))
 			rc = err_set(e, -ECONNRESET, "the connection to the helper was lost");
 	}
 	explicit_bzero(bytes, sizeof bytes);

@@ -24,6 +24,7 @@ int helper_clear(struct daemon *d, struct err *e);
 
 /* A connection to the standard streams of a process in a container. */
 struct helper_stream {
+	const struct http_client *http;
 	int fd;
 	long timeout_ms;
 	struct http_answer answer; /* holds the output that arrived with the response's headers */
