@@ -121,17 +121,25 @@ static int headers_of_variable(struct header_set *s, const char *text, struct er
 static int headers_of_config(const struct cli *c, struct header_set *s, struct err *e)
 {
 	CLEANUP(config_file_done) struct config_file config = {0};
+	bool tcp = cli_endpoint_is_tcp(s->to);
 	struct err why = ERR_INIT;
 	const char *name;
 	json_t *value;
 
-	/* Most commands do not need the file, and a local daemon needs no headers. */
-	if (config_file_read(c, &config, &why) < 0 && cli_endpoint_is_tcp(s->to))
+	/* A Unix socket and SSH need no headers, so nothing in the file may fail a command there.
+	 */
+	if (config_file_read(c, &config, &why) < 0 && tcp)
 		(void)fprintf(c->err, "WARNING: %s\n", err_text(&why));
 	json_object_foreach (config_member(config.root, "HttpHeaders"), name, value)
 		if (json_is_string(value) &&
-		    header_add(s, config.path, name, json_string_value(value), e) < 0)
+		    header_add(s, config.path, name, json_string_value(value), tcp ? e : NULL) <
+			    0 &&
+		    tcp)
 			return e->code;
+	if (!tcp && buf_status(&s->lines) < 0) {
+		buf_done(&s->lines);
+		s->lines = BUF_SECRET(LIMIT_CLIENT_HEADERS);
+	}
 	return 0;
 }
 
