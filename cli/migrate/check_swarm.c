@@ -226,6 +226,29 @@ static int config_check(struct migration *m, const json_t *listed, struct err *e
 	return 0;
 }
 
+static void settings_check(struct migration *m)
+{
+	const json_t *theirs = doc_at(m->docker.swarm, "Spec"),
+		     *ours = doc_at(m->shoal.swarm, "Spec");
+	const char *driver = doc_text(theirs, "TaskDefaults.LogDriver.Name");
+
+	if (*driver)
+		report_differs(m,
+			       "the swarm's default log driver, %s, is not copied; set log-driver "
+			       "in each node's daemon.json",
+			       driver);
+	if (json_is_true(doc_at(theirs, "EncryptionConfig.AutoLockManagers")) &&
+	    !json_is_true(doc_at(ours, "EncryptionConfig.AutoLockManagers")))
+		report_differs(
+			m, "Docker's managers use autolock, and Shoal's keep their key on disk; "
+			   "run `shoal swarm update --autolock` before secrets are copied");
+	if (json_array_size(doc_at(theirs, "CAConfig.ExternalCAs")) &&
+	    !json_array_size(doc_at(ours, "CAConfig.ExternalCAs")))
+		report_differs(m, "Docker's swarm uses an external CA, and Shoal's signs its own "
+				  "certificates; "
+				  "to change that, see `shoal swarm ca --help`");
+}
+
 int check_swarm(struct migration *m, struct err *e)
 {
 	check_sockets(m);
@@ -235,11 +258,7 @@ int check_swarm(struct migration *m, struct err *e)
 		if (!side_host(&m->docker, doc_text(node, "ID")))
 			report_differs(m, "node %s is down, so its volumes are not copied",
 				       doc_text(node, "Description.Hostname"));
-	if (*doc_text(m->docker.swarm, "Spec.TaskDefaults.LogDriver.Name"))
-		report_differs(m,
-			       "the swarm's default log driver, %s, is not copied; set log-driver "
-			       "in each node's daemon.json",
-			       doc_text(m->docker.swarm, "Spec.TaskDefaults.LogDriver.Name"));
+	settings_check(m);
 	DOC_EACH (secret, m->docker.secrets)
 		if (object_is_needed(m, "Secret", secret))
 			secret_check(m, secret);

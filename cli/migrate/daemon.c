@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/http/http_url.h"
 #include "cli/call.h"
+#include "cli/ssh.h"
 
 #define POLL_MS 100
 
@@ -35,11 +36,16 @@ static int daemon_unreachable(const struct daemon *d, int code, struct err *e)
 {
 	const struct err original = *e;
 	const char *reason = strerror(-code), *explained = strstr(original.msg, ": ");
+	bool ssh = strncmp(d->url, SSH_SCHEME, strlen(SSH_SCHEME)) == 0;
 
+	/* The address is invalid. It may hold a password, which this message leaves out. */
+	if (code == -EINVAL)
+		return err_set(e, -ENOTCONN, "cannot reach %s: %s", d->kind, original.msg);
 	if (code == -ETIMEDOUT)
 		reason = "it does not respond (see --timeout)";
-	else if (explained && (code == -EPROTO || code == -EKEYREJECTED || code == -EKEYEXPIRED))
-		reason = explained + strlen(": "); /* a failure of TLS */
+	else if (explained && (code == -EPROTO || code == -EKEYREJECTED || code == -EKEYEXPIRED ||
+			       (ssh && code == -ECONNREFUSED)))
+		reason = explained + strlen(": "); /* a failure of TLS or SSH */
 	return err_set(e, -ENOTCONN, "cannot reach %s at %s: %s", d->kind, d->url, reason);
 }
 

@@ -10,8 +10,10 @@
 #include "cli/headers.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
+#include "cli/ssh.h"
 
 #define CONTEXT_SCHEME "context://"
+#define DOCKER_SOCKET "/var/run/docker.sock"
 #define TIMEOUT_DEFAULT_MS 300000
 
 /* ---- Sides and hosts ---- */
@@ -55,6 +57,21 @@ bool container_is_standalone(const json_t *container)
 	       strcmp(container_name(container), HELPER) != 0;
 }
 
+/* Adds Docker's socket to an ssh:// address that has none, and would therefore reach shoald. */
+static void docker_socket_add(struct cli_endpoint *p)
+{
+	auto_free char *url = NULL;
+	const char *path;
+
+	if (strncmp(p->url, SSH_SCHEME, strlen(SSH_SCHEME)) != 0)
+		return;
+	path = strchrnul(p->url + strlen(SSH_SCHEME), '/');
+	if (path[strspn(path, "/")])
+		return;
+	url = xasprintf("%.*s" DOCKER_SOCKET, (int)(path - p->url), p->url);
+	str_set(&p->url, url);
+}
+
 /*
  * Connects to a URL, a socket's path or context://NAME. The user's TLS settings, headers and token
  * are meant for Shoal, so Docker gets nothing but what its own context holds.
@@ -74,6 +91,8 @@ static int side_connect(struct migration *m, struct side *s, const char *address
 		endpoint.url = TAKE_PTR(url);
 	if (rc == 0 && s == &m->shoal)
 		rc = headers_collect(m->cli, &endpoint, e);
+	else if (rc == 0)
+		docker_socket_add(&endpoint);
 	return rc < 0 ? rc : daemon_open(LIST_ADD(&s->daemons), s->kind, &endpoint, timeout_ms, e);
 }
 
@@ -100,9 +119,14 @@ int survey_objects(struct side *s, struct err *e)
 
 static int side_read(struct side *s, struct err *e)
 {
-	LIST_EACH (d, &s->daemons)
+	LIST_EACH (d, &s->daemons) {
+		if (doc_is(d->info, "Swarm.LocalNodeState", "locked"))
+			return err_set(e, -EINVAL,
+				       "%s at %s is locked: run `swarm unlock` there first",
+				       s->kind, d->url);
 		if (!s->manager && json_is_true(doc_at(d->info, "Swarm.ControlAvailable")))
 			s->manager = d;
+	}
 	if (!s->manager)
 		return err_set(e, -EINVAL,
 			       "%s at %s is not a swarm manager: give a manager's socket with %s",
@@ -141,7 +165,7 @@ static int sides_read(struct migration *m, struct err *e)
 		return err_set(e, -EINVAL, "--timeout must be between 1ms and 596h");
 	if (flag_list(m->flags, "from")->n == 0)
 		return err_set(e, -EINVAL,
-			       "give Docker's socket with --from, such as /var/run/docker.sock");
+			       "give Docker's socket with --from, such as " DOCKER_SOCKET);
 	STRS_EACH (address, flag_list(m->flags, "from"))
 		if (side_connect(m, &m->docker, address, ms, e) < 0)
 			return e->code;
