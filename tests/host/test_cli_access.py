@@ -116,6 +116,7 @@ def test_streams_work_through_tls(admin, tmp_path):
     assert admin.shoal(*run, "-i", "--rm", "--log-driver", "none", IMAGE, "cat", input=DATA, text=False) == DATA
     admin.shoal(*run, "-di", "--name", "one", IMAGE, "cat")
     assert int(admin.shoal("exec", "-i", "one", "sh", "-c", "tee /tmp/f | wc -c", input=DATA, text=False)) == len(DATA)
+    assert admin.shoal("exec", "-i", "one", "head", "-c", "9", input=DATA, text=False) == DATA[:9]  # input is left over
     admin.shoal("cp", "one:/tmp/f", tmp_path)
     admin.shoal("cp", tmp_path / "f", "one:/tmp/g")
     assert DATA in admin.shoal("cp", "one:/tmp/g", "-", text=False)
@@ -128,6 +129,9 @@ def test_streams_work_through_tls(admin, tmp_path):
     admin.shoal(*run, "--name", "one", IMAGE, "echo", "again")
     assert admin.shoal("start", "-a", "one") == "again"
     admin.shoal("rm", "one")
+    admin.shoal(*run, "-di", "--rm", IMAGE, "sh", "-c", "read line; echo got $line; exit 3")
+    done = admin.run(SHOAL, "attach", admin.shoal("ps", "-lq"), input="this\n")
+    assert (done.returncode, done.stdout) == (3, "got this\n")
     assert "Loaded image" in admin.shoal("load", input=admin.shoal("save", IMAGE, text=False), text=False).decode()
 
 
@@ -266,3 +270,20 @@ def test_the_root_is_rotated(shoal, tmp_path):
     assert "   External CAs:\n     cfssl: https://127.0.0.1:1/sign\n" in shoal("info")
     shoal("swarm", "update", "--external-ca", "")
     assert "External CAs" not in shoal("info")
+
+
+def test_a_new_swarm_prints_its_unlock_key(tmp_path):
+    with accesslib.tls_daemon(tmp_path, swarm=False, image=False) as d:
+        shoal = Shoal(types.SimpleNamespace(socket=d.sock))
+        address, files = ["--advertise-addr", "127.0.0.1"], ["--key-file", tmp_path / "key", tmp_path / "backup"]
+
+        def prints_key(*argv):
+            return re.findall(r"SWMKEY-1-\S+", shoal("swarm", *argv)) == shoal.lines("swarm", "unlock-key", "-q")
+
+        assert prints_key("init", "--autolock", *address)
+        assert prints_key("init", "--force-new-cluster", *address)
+        assert not prints_key("recover", "--dry-run")
+        assert prints_key("recover")
+        shoal("swarm", "backup", *files)
+        shoal("swarm", "leave", "--force")
+        assert prints_key("restore", *address, *files)

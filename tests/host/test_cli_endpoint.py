@@ -42,6 +42,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         certificate = self.connection.getpeercert() if isinstance(self.connection, ssl.SSLSocket) else None
         self.server.seen.append(types.SimpleNamespace(headers=self.headers, certificate=certificate))
         status, body = self.server.answer(self.path)
+        if callable(body):  # it takes over the connection
+            self.wfile.write(b"HTTP/1.1 %d X\r\n\r\n" % status)
+            self.close_connection = True
+            body(self.connection)
+            return
         body = body if isinstance(body, bytes) else json.dumps(body).encode()
         self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
 
@@ -144,6 +149,14 @@ def test_a_unix_socket_needs_no_credentials(shoal, serve, config):
     (config / "config.json").write_text("{")
     shoal("-H", server.url, "info", DOCKER_TLS_VERIFY="1", SHOAL_TOKEN=TOKEN, DOCKER_API_VERSION="1.12")
     assert "Authorization" not in server.seen[0].headers
+
+
+@pytest.mark.parametrize("headers", [{"a b": "c"}, {"X": "a\nb"}, {"X": "y" * HEADERS_MAX}],
+                         ids=["name", "value", "size"])
+def test_unusable_headers_in_the_config_do_not_affect_a_unix_socket(shoal, serve, config, headers):
+    (config / "config.json").write_text(json.dumps({"HttpHeaders": headers, "currentContext": "gone"}))
+    shoal("-H", serve(path=config / "sock").url, "info", DOCKER_CONTEXT="default")
+    assert "config.json" in shoal("-H", serve().url, "info", code=1)
 
 
 def test_the_servers_certificate_is_verified(shoal, serve, ca, tmp_path):
@@ -318,6 +331,44 @@ def test_the_server_can_respond_after_a_half_close(ca, newest):
                                "dial-stdio"], input=DATA, env={"HOME": ca.root}, capture_output=True, timeout=60,
                               check=True)
     assert done.stdout == b"%d" % len(DATA)
+
+
+@pytest.mark.parametrize("clean", [True, False], ids=["close_notify", "cut"])
+def test_a_stream_that_is_cut_off_is_a_failure(shoal, serve, ca, clean):
+    def stream(connection):
+        connection.sendall(b"\1\0\0\0\0\0\0\4dump")
+        if clean:
+            connection.unwrap()
+
+    server = serve(tls_context(ca), answer=lambda path: (101, stream) if path.endswith("/start") else (
+        200, {"Id": "a" * 64, "State": {"Running": True}, "Running": False, "ExitCode": 0}))
+    said = shoal("-H", server.url, "--tls", "exec", "db", "dump", code=0 if clean else 1)
+    assert said == "dump" if clean else "the output may be incomplete" in said
+
+
+def test_migrate_reaches_dockers_socket_through_ssh(shoal, config):
+    (config / "ssh").write_text(f'#!/bin/sh\necho "$*" >{config}/arguments\nexit 255\n')
+    (config / "ssh").chmod(0o755)
+    add_context(config, "old", "ssh://me@m1")
+    for source, path in ("context://old", "/var/run/docker.sock"), ("ssh://m1/run/other.sock", "/run/other.sock"):
+        assert "check that you can log in" in shoal("migrate", "--from", source, code=1, PATH=config)
+        assert (config / "arguments").read_text().endswith(f"m1 shoal --host 'unix://{path}' system dial-stdio\n")
+    assert "hunter2" not in shoal("migrate", "--from", "ssh://me:hunter2@m1", code=1, PATH=config)
+
+
+def test_migrate_reports_autolock_and_external_cas(shoal, serve):
+    def swarm(name, spec, state="active"):
+        answers = {"/info": {"ServerVersion": "1+shoal", "Swarm": {"NodeID": name, "LocalNodeState": state,
+                                                                   "ControlAvailable": state == "active"}},
+                   "/swarm": {"ID": name, "Spec": spec}, "/nodes": [{"ID": name, "Description": {"Hostname": "m1"}}]}
+        return serve(answer=lambda path: (200, next((v for k, v in answers.items() if path.endswith(k)), []))).url
+
+    spec = {"EncryptionConfig": {"AutoLockManagers": True}, "CAConfig": {"ExternalCAs": [{"Protocol": "cfssl"}]}}
+    for ours in {}, spec:
+        said = subprocess.run([SHOAL, "-H", swarm("new", ours), "migrate", "--dry-run", "--from", swarm("old", spec)],
+                              env={"HOME": "/nonexistent"}, capture_output=True, text=True, timeout=60, check=False)
+        assert ["use autolock" in said.stdout, "an external CA" in said.stdout] == [not ours] * 2, said.stderr
+    assert "is locked" in shoal("-H", swarm("new", {}), "migrate", "--from", swarm("old", spec, "locked"), code=1)
 
 
 @pytest.mark.slow
