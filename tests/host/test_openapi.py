@@ -95,7 +95,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     csr = subprocess.check_output(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                                    "-subj", "/CN=web", "-keyout", tmp_path / "key.pem"], text=True)
     call("TokenCertificate", 200, body={"CSR": csr})
-    call("AccessCA", 200)
+    assert call("AccessCA", 200) != call("AccessCARotate", 200)
     call("TokenDelete", 204)
     call("TokenInspect", 404)
     assert call("Audit", 200, query="tail=all")
