@@ -192,5 +192,11 @@ static void access_ca_rotate_ready(struct api_req *r, struct manager *m)
 /* The response has the new CA, because a remote client cannot connect again without it. */
 void access_ca_rotate_handler(struct api_req *r)
 {
-	api_manager_read(r, access_ca_rotate_ready);
+	json_auto_t *options = json_loadb(buf_text(r->body), r->body->len, 0, NULL);
+
+	if (r->body->len > 0 && (!json_is_object(options) || json_object_size(options) > 0))
+		api_reply_fail(r, -EINVAL,
+			       "replacing the API CA takes no options: send no body, or {}");
+	else
+		api_manager_read(r, access_ca_rotate_ready);
 }

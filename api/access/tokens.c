@@ -15,7 +15,6 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
-#include "manager/control/control_token.h"
 
 /* The body of POST /tokens/create. */
 struct token_body {
@@ -74,7 +73,7 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
 	char id[ID_CLUSTER_LEN + 1];
 	const struct object *o;
 
-	if (control_token_find(manager_store(m), token_ref(r, id), &o, &r->err) == 0)
+	if (api_resolve(r, m, KIND_TOKEN, token_ref(r, id), &o) == 0)
 		return (const struct access_token *)o;
 	api_reply_error(r, &r->err);
 	return NULL;
@@ -255,7 +254,7 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON, 0,
 		 0},
 		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, 0, 0},
-		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_NONE, 0, 0},
+		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_JSON, 0, 0},
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), swarm);

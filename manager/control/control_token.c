@@ -3,8 +3,6 @@
  *
  * The manager that serves the client generates the secret and sends only its hash.
  */
-#include "manager/control/control_token.h"
-
 #include <ctype.h>
 #include <string.h>
 
@@ -100,19 +98,10 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	return 0;
 }
 
-int control_token_find(const struct store *s, const char *ref, const struct object **ret,
-		       struct err *e)
-{
-	*ret = store_get(s, KIND_TOKEN, ref);
-	if (!*ret)
-		*ret = store_named(s, KIND_TOKEN, ref);
-	return *ret ? 0 : err_set(e, -ENOENT, "token %.100s not found", ref);
-}
-
 int control_token_remove(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
-	int rc = control_token_find(c->view, str_or_empty(r->id), &o, e);
+	int rc = store_resolve(c->view, KIND_TOKEN, str_or_empty(r->id), &o, e);
 
 	if (rc < 0)
 		return rc;

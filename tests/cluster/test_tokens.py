@@ -6,6 +6,7 @@ import os
 import shutil
 import ssl
 import subprocess
+import time
 from pathlib import Path
 
 import outside
@@ -178,6 +179,7 @@ def test_invalid_requests(swarm):
     assert "409: token twice already exists" in refusal("/tokens/create", {"Name": "twice", "Role": "read"})
     assert "400: invalid PEM" in refusal("/tokens/twice/certificate", {"CSR": "garbage"})
     assert refusal("/tokens/no-such/certificate", {"CSR": ""}).startswith("404")
+    assert "takes no options" in refusal("/access/ca/rotate", {"SigningCACert": "mine"})
 
 
 def test_the_server_certificate_has_its_names(swarm):
@@ -213,6 +215,7 @@ def test_json_cannot_exhaust_memory(swarm):
     print(f"the peak grew by {peak_mb() - before:.0f} MB")
     assert peak_mb() - before < 150
     deployer = Client(swarm, token(swarm, "bulky", "deploy", Stacks=["shop"]))
+    # LIMIT_JSON_DEPLOY_VALUES, and the part of it that may be objects in arrays.
     for body, message in [({"Labels": [0] * 65535}, "more than 65536 JSON values"),
                           ({"Networks": [None] * 16385}, "more than 16384 JSON objects")]:
         assert message in deployer.ask("m3", "POST", "/services/create", body).body
@@ -271,6 +274,14 @@ def test_a_new_address_gets_into_the_certificate(swarm):
     run(host(swarm, "m3"), "ip", "address", "add", "10.201.0.3/32", "dev", "lo")
     wait_for("a certificate with the new address", lambda: client.connect("m3", "10.201.0.3"), 60,
              passing=(ssl.SSLError,)).close()
+
+
+def test_unknown_tokens_cause_few_barriers(swarm):
+    """Each of these requests needs its own barrier, and barriers are LIMIT_TOKEN_BARRIER_MS apart."""
+    node, unknown = followers(swarm)[0], Client(swarm, token(swarm, "mistyped")[:-8] + "0" * 8)
+    started = time.monotonic()
+    assert [unknown.ask(node).status for _ in range(4)] == [401] * 4
+    assert time.monotonic() - started > 0.5
 
 
 def status_in_a_flooded_election(swarm, known, unknown):
