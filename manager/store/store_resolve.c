@@ -55,7 +55,8 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 		*ret = store_named(view, kind, ref);
 	if (!*ret && kind == KIND_NODE)
 		*ret = node_by_hostname(view, ref, &n);
-	if (!*ret)
+	/* The name of a removed token, such as "ci", must not revoke or certify another one. */
+	if (!*ret && kind != KIND_TOKEN)
 		n = resolve_find_prefix(view, kind, ref, ret);
 	if (n > 1)
 		return err_set(e, -EINVAL, "%s %s is ambiguous: use a longer ID prefix",
