@@ -47,6 +47,22 @@ int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e)
 	return rc == 0 ? csr_new(key, ret_csr, e) : rc;
 }
 
+/* Returns true if the node has a valid manager certificate from the issuer of `cluster`. */
+static bool identity_is_current(const struct swarm_state *state, const struct cluster *cluster,
+				int64_t now_ns)
+{
+	uint8_t has[SHA256_LEN], wanted[SHA256_LEN];
+	auto_cert *cert = NULL;
+
+	if (!state->key || !state->cert || !state->roots ||
+	    cert_read(state->cert, strlen(state->cert), &cert, NULL) < 0)
+		return false;
+	trust_digest_of(state->roots, state->cert, has);
+	trust_digest(cluster, wanted);
+	return memcmp(has, wanted, SHA256_LEN) == 0 && cert_role_of(cert) == ROLE_MANAGER &&
+	       cert_timely(cert_info(cert), now_ns, NULL) == 0;
+}
+
 int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluster, int64_t now_ns,
 			 struct err *e)
 {
@@ -59,7 +75,8 @@ int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluste
 	struct cluster signer = *cluster; /* shallow copy */
 	char *chain = NULL;
 
-	if (!trust_issuer_key(cluster)->n) /* all nodes still accept the current root */
+	/* The old root is a last resort: nodes reject it if the rotation has completed since. */
+	if (!trust_issuer_key(cluster)->n && !identity_is_current(state, cluster, now_ns))
 		signer.rotation = NULL;
 	if (!trust_issuer_key(&signer)->n)
 		return err_set(e, -ENOKEY,
@@ -341,8 +358,7 @@ static void identity_set(struct swarm *s)
 	tls_identity_unref(identity);
 }
 
-/* Takes the roots from a refusal, so that an external CA that is down cannot prolong an old root.
- */
+/* Takes the roots from a refusal, so that an old root is dropped even if an external CA is down. */
 static void roots_take(struct swarm *s, const char *pem)
 {
 	auto_certs chain = {0}, roots = {0};
