@@ -206,6 +206,16 @@ static int signing_key_read(struct api_req *r, bool init, struct cluster_spec *s
 	return rc;
 }
 
+/*
+ * Returns true if `s` looks like the spec of GET /swarm sent back, as Go clients do. They cannot
+ * send an empty ExternalCAs, so they omit it. Other clients omit whatever they do not change.
+ */
+static bool spec_is_complete(const struct cluster_spec *s)
+{
+	return s->name && s->orchestration.task_history && s->raft.election_tick &&
+	       s->dispatcher.heartbeat_period && s->ca.node_cert_expiry;
+}
+
 static int update_parse(struct api_req *r, const struct cluster *c, struct control_request *ret)
 {
 	ret->rotate_worker_token = query_bool(r->query, "rotateWorkerToken", false);
@@ -219,6 +229,8 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 		return r->err.code;
 	if (!c->spec.ca.external) /* otherwise an empty list removes them */
 		spec_zeros_drop_cluster(ret->cluster);
+	else if (!ret->cluster->ca.external && spec_is_complete(ret->cluster))
+		ret->cluster->ca.external = xstrdup("[]");
 	if (ret->rotate_worker_token && token_make(c, &ret->worker_token, &r->err) < 0)
 		return r->err.code;
 	return ret->rotate_manager_token ? token_make(c, &ret->manager_token, &r->err) : 0;

@@ -156,7 +156,7 @@ void ca_settings_merge(const struct ca_settings *old, const struct ca_settings *
 
 	table_copy(&ca_settings_table, ret, request);
 	table_fill(&ca_settings_table, ret, old);
-	if (!request->external && !request->node_cert_expiry)
+	if (!request->external)
 		return;
 	if (external_cas_read(request->external, &cas, NULL) < 0)
 		return; /* reported by cluster_spec_check() */
@@ -225,10 +225,15 @@ uint64_t cluster_history_kept(const struct cluster *c)
 	return limit < 0 || limit > LIMIT_TASK_HISTORY ? LIMIT_TASK_HISTORY : (uint64_t)limit;
 }
 
+/* An external CA ignores NodeCertExpiry, so assume that its certificates last as long as a root. */
+#define EXTERNAL_CERT_LIFE_NS (20LL * 365 * 24 * 3600 * NS_PER_SEC)
+
 int64_t cluster_cert_life(const struct cluster *c)
 {
 	int64_t now = c->spec.ca.node_cert_expiry;
 
+	if (c->spec.ca.external)
+		now = MAX_OF(now, EXTERNAL_CERT_LIFE_NS);
 	now = MAX_OF(now > 0 ? now : CERT_EXPIRY_DEFAULT_NS, c->cert_longest);
 	/* Older clusters did not record the longest lifetime, so assume at least the default. */
 	return MIN_OF(c->cert_longest ? now : MAX_OF(now, CERT_EXPIRY_DEFAULT_NS), NS_SPAN_MAX);

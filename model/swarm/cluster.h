@@ -36,8 +36,8 @@ bool ca_settings_want_root(const struct ca_settings *s);
 void ca_settings_forget_root(struct ca_settings *s);
 /*
  * Combines the stored settings with those of a request into the zeroed `ret`. Omitted fields keep
- * their values. Go clients cannot send an empty ExternalCAs, so as in Docker, a request that has
- * NodeCertExpiry removes the external CAs that it does not list.
+ * their values, and an empty list removes the external CAs. Go clients cannot send an empty list,
+ * so the API supplies it for them (api/cluster/swarm.c).
  */
 void ca_settings_merge(const struct ca_settings *old, const struct ca_settings *request,
 		       struct ca_settings *ret);

@@ -6,8 +6,8 @@ import shutil
 import subprocess
 
 import pytest
-from calib import (MockCa, Root, behind, configure, docker, docker_ok, openssl, rotate, trust_root, wait_connected,
-                   wait_rotated)
+from calib import (MockCa, Root, behind, configure, docker, docker_ok, openssl, rotate, trust_root, wait_behind,
+                   wait_connected, wait_rotated)
 from clocklib import DAY_S, ClockCluster
 from managerlib import set_role, wait_manager
 from recoverylib import TIMERS, directory, form, join, shoal, succeed, wait_error
@@ -98,6 +98,8 @@ def test_an_external_ca_signs_although_the_swarm_has_the_key(make_cluster):
         assert request["subject"] == {"CN": node, "names": names}
 
     docker_ok(swarm, "m1", "swarm", "update", "--task-history-limit", "3")
+    version = swarm.get("m1", "/swarm")["Version"]["Index"]  # docker-py sends only what changes
+    swarm.ask("m1", "POST", f"/swarm/update?version={version}", {"CAConfig": {"NodeCertExpiry": DAY_S * 10**9}})
     assert externals(swarm) == entries
     for reason, wrong in {
         "only cfssl": [ca.entry(Protocol="acme")],
@@ -110,6 +112,9 @@ def test_an_external_ca_signs_although_the_swarm_has_the_key(make_cluster):
         with pytest.raises(Refused, match=reason):
             configure(swarm, "m1", ExternalCAs=wrong)
     configure(swarm, "m1", ExternalCAs=[])
+    assert not externals(swarm)
+    configure(swarm, "m1", ExternalCAs=entries)
+    swarm.update("m1", "/swarm", lambda spec: spec["CAConfig"].pop("ExternalCAs"))  # as Go clients do
     assert not externals(swarm)
 
 
@@ -172,6 +177,28 @@ def test_nodes_wait_for_an_external_ca_that_is_down(make_cluster):
     configure(swarm, "m1", SigningCACert=root.cert, SigningCAKey=root.key, ExternalCAs=[])
     rotate(swarm, "m1")
     wait_rotated(swarm, "m1")
+
+
+@pytest.mark.slow
+def test_recovery_on_a_manager_that_missed_the_switch(make_cluster):
+    swarm = make_cluster(3, 1)
+    root, lost = Root(swarm.base), [swarm.node_id("m1"), swarm.node_id("m2")]
+    with MockCa(swarm, root, [root.cert, trust_root(swarm, "m1")]) as ca:
+        swarm.tool("kill", "w1")
+        configure(swarm, "m1", SigningCACert=root.cert, ExternalCAs=[ca.entry()])
+        wait_behind(swarm, "m3", "w1")
+        swarm.tool("kill", "m3")
+        swarm.tool("start", "w1")
+        wait_for("w1 drops the old root", lambda: (directory(swarm, "w1") / "roots.pem").read_text() == root.cert, 60)
+        swarm.tool("kill", "m1", "m2")
+        ca.down = True  # it may also have stopped accepting clients of the old root
+        swarm.tool("start", "m3")
+        wait_for("m3 is recovered", lambda: shoal(swarm, "m3", "swarm", "recover").returncode == 0, 60)
+        for node in lost:
+            swarm.ask("m3", "DELETE", f"/nodes/{node}?force=1")
+        wait_connected(swarm, "m3", "m3", "w1")
+        ca.down = False
+        wait_rotated(swarm, "m3")
 
 
 @pytest.mark.slow

@@ -161,12 +161,24 @@ static void the_switch_waits_for_every_node(void **state)
 	store_free(s);
 }
 
+/* Otherwise a removed manager would be forgotten while its certificate is still valid. */
+static void removed_nodes_outlast_external_certificates(void **state)
+{
+	const int64_t ten_years = 3650LL * 24 * 3600 * NS_PER_SEC;
+	struct cluster c = {0};
+
+	assert_true(cluster_cert_life(&c) < ten_years);
+	c.spec.ca.external = (char *)"[{}]";
+	assert_true(cluster_cert_life(&c) > ten_years);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(older_nodes_prevent_a_rotation),
 		cmocka_unit_test(a_join_needs_the_current_roots),
 		cmocka_unit_test(the_switch_waits_for_every_node),
+		cmocka_unit_test(removed_nodes_outlast_external_certificates),
 	};
 
 	return RUN_TESTS(tests);
