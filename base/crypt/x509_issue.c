@@ -136,8 +136,7 @@ static bool extension_add(X509 *x, X509 *issuer, int nid, const char *value)
 	return ok;
 }
 
-/* Names the issuer's key, which tells apart roots with the same subject. Not all roots have an ID.
- */
+/* Adds the issuer's key ID, if it has one, to tell apart roots with the same subject. */
 static bool authority_add(X509 *x, X509 *issuer)
 {
 	const ASN1_OCTET_STRING *id = X509_get0_subject_key_id(issuer);
@@ -237,7 +236,7 @@ static bool node_names(X509 *x, const struct cert_request *what)
 static bool node_fill(X509 *x, const struct pkey *key, const struct cert *issuer,
 		      const struct csr *csr, const struct cert_request *what)
 {
-	int64_t life = what->life_ns ? what->life_ns : CERT_NODE_NS;
+	int64_t life = what->life_ns ? MIN_OF(what->life_ns, CERT_ROOT_NS) : CERT_NODE_NS;
 	int64_t from = what->now_ns - CERT_BACKDATE_NS;
 	int64_t to = MIN_OF(what->now_ns + life, issuer->info.not_after_ns);
 
@@ -266,9 +265,6 @@ static int request_check(const struct cert *issuer, const struct cert_request *w
 	if (what->life_ns && what->life_ns < CERT_NODE_MIN_NS)
 		return err_set(e, -EINVAL,
 			       "a node certificate must be valid for at least one hour");
-	if (what->life_ns > CERT_ROOT_NS)
-		return err_set(e, -EINVAL,
-			       "a node certificate cannot be valid for more than 20 years");
 	if (what->now_ns >= issuer->info.not_after_ns)
 		return err_set(e, -EKEYEXPIRED,
 			       "the cluster's root certificate has expired and must be rotated");

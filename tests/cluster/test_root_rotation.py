@@ -1,5 +1,6 @@
 """Rotation of the swarm's root certificate, while nodes fail, restart, join and change their roles."""
 
+import base64
 import ssl
 
 import docker as docker_py
@@ -19,6 +20,14 @@ RSA = ("-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048")
 
 def curve(name):
     return "-algorithm", "EC", "-pkeyopt", f"ec_paramgen_curve:{name}"
+
+
+def huge_rsa_key(bits):
+    """Returns a well-formed PKCS#1 key that cannot sign, because generating a real one takes minutes."""
+    modulus = b"\0" + b"\xff" * (bits // 8)
+    body = b"\2\1\0\2\x82" + len(modulus).to_bytes(2, "big") + modulus + b"\2\1\3" * 7
+    text = base64.encodebytes(b"\x30\x82" + len(body).to_bytes(2, "big") + body).decode()
+    return f"-----BEGIN RSA PRIVATE KEY-----\n{text}-----END RSA PRIVATE KEY-----\n"
 
 
 def stored_roots(swarm, node):
@@ -52,6 +61,19 @@ def test_docker_rotates_the_root_while_tasks_serve(swarm):
         with old.wrap_socket(dial(host(swarm, "hub"), node_address("m1"), 2377)) as connection:
             connection.recv(1)
     swarm.ask("m1", "DELETE", "/services/web")
+
+
+def test_shoal_shows_the_node_that_blocks_a_rotation(swarm):
+    def statuses():
+        return succeed(swarm, "m1", "node", "ls", "--format", "{{.TLSStatus}}").splitlines()
+
+    swarm.tool("kill", "w1")
+    succeed(swarm, "m1", "swarm", "ca", "--rotate", "--detach", "--cert-expiry", "867240h")  # longer than the root
+    wait_for("only w1 is behind", lambda: statuses() == ["Ready", "Needs Rotation"], show=statuses)
+    swarm.tool("start", "w1")
+    wait_rotated(swarm, "m1")
+    assert statuses() == ["Ready", "Ready"]
+    wait_for("the log asks for a backup", lambda: "take a new backup" in swarm.log("m1"))
 
 
 @pytest.mark.slow
@@ -114,7 +136,8 @@ def test_unusable_roots_are_refused(swarm):
         "critical extension": made("1.2.3.4=critical,ASN1:NULL"),
         "at most 12288 bytes": made("1.2.3.4=ASN1:UTF8:" + "x" * (12 << 10)),  # LIMIT_ROOT_CERT
         "expires too soon": made(days=300),
-        "use 2048 to 8192": made(key=("-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024")),  # LIMIT_ROOT_KEY_BITS
+        "use 2048 to 8192": made(key=("-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024")),
+        "has 8200 bits": (good.cert, huge_rsa_key(8200)),  # LIMIT_ROOT_KEY_BITS
         "not supported": made(key=("-algorithm", "ED25519")),
     }.items():
         with pytest.raises(Refused, match=reason) as refusal:
