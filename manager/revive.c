@@ -243,8 +243,7 @@ static int cluster_renew(const struct cluster *old, const struct revive_self *se
 		changes_update(out, &old->o, &c->o, self->now_ns);
 		return 0;
 	}
-	/* Its first node has no certificate to show an external CA, and no other node to convince.
-	 */
+	/* A separate swarm has no client certificate for an external CA, so it gets a new root. */
 	if (!trust_issuer_key(c)->n && rotate_reset(c, self->now_ns, e) < 0) {
 		object_free(&c->o);
 		return e->code;

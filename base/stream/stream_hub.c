@@ -316,8 +316,8 @@ void stream_hub_set_identity(struct stream_hub *h, struct tls_identity *id)
 
 	h->identity = id ? tls_identity_ref(id) : NULL;
 	tls_identity_unref(old);
-	DL_FOREACH (h->streams,
-		    s) { /* streams that are not open yet are checked with their hello */
+	/* Streams that are not open yet are checked when their hello arrives. */
+	DL_FOREACH (h->streams, s) {
 		if (s->state == STREAM_OPEN && stream_root_check(s, &e) < 0)
 			stream_close(s, e.code, e.msg);
 	}

@@ -43,11 +43,10 @@ static int ca_flags_check(const struct flags *f, struct err *e)
 				       "`--%s` flag requires the `--rotate` flag to update the CA",
 				       names[i]);
 	if (external && !cert)
-		return err_set(
-			e, -EINVAL,
-			"rotating to an external CA requires its root certificate in --ca-cert; to "
-			"add an "
-			"external CA for the current root, use 'shoal swarm update --external-ca'");
+		return err_set(e, -EINVAL,
+			       "rotating to an external CA requires its root certificate in "
+			       "--ca-cert; to add an external CA for the current root, use 'shoal "
+			       "swarm update --external-ca'");
 	if (!cert && flag_is_set(f, "ca-key"))
 		return err_set(e, -EINVAL, "--ca-key requires --ca-cert");
 	return 0;
@@ -214,7 +213,13 @@ static int ca_run(struct cli *c, const struct flags *f, struct err *e)
 	if (flag_true(f, "detach"))
 		return 0;
 	rc = rotation_wait(c, quiet, e);
-	return rc == 1 && !quiet ? ca_root_print(c, e) : rc;
+	if (rc != 1 || quiet)
+		return rc;
+	if (isatty(fileno(c->err)))
+		(void)fprintf(c->err, "If the root has changed, so have the join tokens, and older "
+				      "backups can no longer take over the nodes. Take a new one "
+				      "with 'shoal swarm backup'.\n");
+	return ca_root_print(c, e);
 }
 
 int cli_swarm_ca(struct cli *c, const struct flags *f)

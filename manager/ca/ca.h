@@ -45,8 +45,7 @@ int ca_issue(const struct ca *ca, const char *csr_pem, size_t csr_len,
  */
 int ca_cluster_issue(const struct cluster *c, const char *csr, const struct cert_request *what,
 		     char **ret, struct err *e);
-/* Returns the PEM chain that a node with the PEM certificate `leaf` presents. The caller frees it.
- */
+/* Returns the PEM chain for a node's PEM certificate `leaf`. The caller frees it. */
 char *ca_chain(const struct cluster *c, const char *leaf);
 /*
  * Checks that the swarm's issuer signed `leaf`, and that nodes accept it before, during and after

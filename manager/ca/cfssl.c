@@ -66,8 +66,7 @@ static char *body_text(json_t *common, const struct external_ca *ca)
 	return text;
 }
 
-/* Returns the server's reason as an error. It ends up in logs and terminals, so it is made plain.
- */
+/* Returns the server's reason as an error, in printable ASCII for logs and terminals. */
 static int refusal_error(int status, const json_t *response, struct err *e)
 {
 	const json_t *first = json_array_get(json_object_get(response, "errors"), 0);

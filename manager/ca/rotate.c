@@ -145,8 +145,7 @@ static int rotation_start(struct cluster *c, const struct ca *current, const str
 	return cert_store(cross, &c->rotation->cross, e);
 }
 
-/* A known root that comes without its key keeps the stored one, unless an external CA takes over.
- */
+/* A known root without its key keeps the stored key, unless an external CA takes over. */
 static int key_follow(const struct cluster *c, const char *root, const struct pkey *given,
 		      struct bytes *stored, struct err *e)
 {

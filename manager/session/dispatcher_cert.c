@@ -26,7 +26,9 @@ static void cert_refuse(struct session *s, bool committed, const struct err *why
 	struct session_cert answer = {
 		.status = why->code, .message = (char *)(uintptr_t)err_text(why), .roots = roots};
 
-	log_warn("cannot renew the certificate of node %s: %s", s->node, err_text(why));
+	if (!s->cert_refused) /* every node retries while an external CA is down */
+		log_warn("cannot renew the certificate of node %s: %s", s->node, err_text(why));
+	s->cert_refused = true;
 	session_send(s, SESSION_CERT, &session_cert_table, &answer);
 	str_set(&s->cert_csr, NULL);
 }
@@ -56,6 +58,7 @@ static void cert_send(struct session *s, const struct node *n, const char *chain
 	}
 	session_send(s, SESSION_CERT, &session_cert_table, &cert);
 	table_done(&session_cert_table, &cert);
+	s->cert_refused = false;
 	str_set(&s->cert_csr, NULL);
 }
 

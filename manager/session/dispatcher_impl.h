@@ -87,6 +87,7 @@ struct session {
 	struct manager_call *cert_call;
 	struct issuing *issuing;
 	enum node_role cert_role; /* of the certificate that is being issued */
+	bool cert_refused;        /* the previous request failed, and that was logged */
 	struct session_trust trust;
 	struct session_leases leases;
 	struct session_traces traces;

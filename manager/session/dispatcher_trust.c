@@ -134,7 +134,9 @@ void dispatcher_trust_event(struct dispatcher *d, const struct cluster *old,
 	if (!manager_is_leading(d->manager))
 		return;
 	if (strcmp(str_or_empty(old->root_cert), str_or_empty(cur->root_cert)) != 0)
-		log_info("the root rotation is complete, and the join tokens have changed");
+		log_info("the root rotation is complete, and the join tokens have changed; take a "
+			 "new backup, because nodes reject a manager that is restored from before "
+			 "the rotation");
 	else if (strcmp(trust_issuer(old), trust_issuer(cur)) != 0)
 		log_info("a root rotation %s", cur->rotation ? "has started" : "was cancelled");
 }

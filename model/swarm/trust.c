@@ -98,8 +98,7 @@ void trust_describe(const struct cluster *c, struct tls_info *ret)
 	issuer_describe(issuer, ret);
 }
 
-/* Prefers the root to its cross-signed copy, whose subject an external CA may encode differently.
- */
+/* Prefers the root to its cross-signed copy, whose subject an external CA may have re-encoded. */
 static const struct cert *issuer_find(const struct certs *roots, const struct certs *chain)
 {
 	const struct certs leaf = {chain->v, 1};
