@@ -283,6 +283,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 			  err_text(&e));
 		return;
 	}
+	daemon_tls_compare(d->tls, &d->options.tls, &o.tls);
 	engine_registry_set(d->engine, &o.registry);
 	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
 		log_set_level(level);

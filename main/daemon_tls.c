@@ -10,14 +10,18 @@
 #include "base/file.h"
 #include "base/http/http_peer.h"
 #include "base/limits/crypt.h"
+#include "base/limits/http_tls.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
 
 /* Polling follows symbolic links and replaced directories, which inotify does not. */
 #define POLL_MS 1000
+#define EXPIRY_CHECK_MS 60000
+#define DAY_NS (86400 * NS_PER_SEC)
 
 enum { FILE_CERT, FILE_KEY, FILE_CA, FILE_COUNT };
+enum validity { VALID, NOT_YET_VALID, EXPIRES_SOON, EXPIRED };
 
 struct daemon_tls {
 	const struct tls_options *options;
@@ -25,8 +29,11 @@ struct daemon_tls {
 	struct api_auth *auth;
 	struct certs chain, roots;
 	struct err pair_error, roots_error; /* of the last reload; the code is 0 after a success */
+	const char *changed;                /* a flag whose new value awaits a restart, or NULL */
+	enum validity chain_logged, roots_logged;
 	uv_fs_poll_t polls[FILE_COUNT];
-	unsigned polls_open;
+	uv_timer_t expiry;
+	unsigned handles; /* that are not closed yet */
 };
 
 /* ---- Settings ---- */
@@ -78,6 +85,98 @@ int daemon_tls_complete(struct tls_options *o, struct err *e)
 	return 0;
 }
 
+/* Returns a flag whose value differs, or NULL. */
+static const char *options_difference(const struct tls_options *a, const struct tls_options *b)
+{
+	if (a->swarm != b->swarm)
+		return "--tls-swarm";
+	if (is_true(a->verify) != is_true(b->verify))
+		return "--tlsverify";
+	if (a->enabled != b->enabled)
+		return "--tls";
+	if (strcmp(str_or_empty(a->ca), str_or_empty(b->ca)) != 0)
+		return "--tlscacert";
+	if (strcmp(str_or_empty(a->cert), str_or_empty(b->cert)) != 0)
+		return "--tlscert";
+	if (strcmp(str_or_empty(a->key), str_or_empty(b->key)) != 0)
+		return "--tlskey";
+	for (size_t i = 0; i < MAX_OF(a->names.n, b->names.n); i++)
+		if (a->names.n != b->names.n || strcmp(a->names.v[i], b->names.v[i]) != 0)
+			return "--tls-san";
+	return NULL;
+}
+
+/* ---- Expiry ---- */
+
+/* Describes any result but VALID in `e`. Short-lived certificates get a shorter notice. */
+static enum validity validity_of(const char *flag, const char *path, const struct cert *c,
+				 struct err *e)
+{
+	const struct cert_info *info = cert_info(c);
+	int64_t now_ns = clock_wall_ns();
+	int64_t notice_ns = MIN_OF(LIMIT_TLS_EXPIRY_NOTICE_DAYS * DAY_NS,
+				   info->not_after_ns / 5 - info->not_before_ns / 5);
+	char when[TIME_TEXT_MAX];
+
+	time_format(info->not_after_ns, when);
+	if (now_ns >= info->not_after_ns) {
+		(void)err_set(e, -EKEYEXPIRED,
+			      "%s %s expired at %s: renew it, or check this host's clock", flag,
+			      path, when);
+		return EXPIRED;
+	}
+	if (now_ns < info->not_before_ns) {
+		(void)err_set(e, -EKEYEXPIRED, "%s %s is not valid yet: check this host's clock",
+			      flag, path);
+		return NOT_YET_VALID;
+	}
+	if (now_ns < info->not_after_ns - notice_ns)
+		return VALID;
+	(void)err_set(e, -EKEYEXPIRED, "%s %s expires at %s: renew it", flag, path, when);
+	return EXPIRES_SOON;
+}
+
+/* A chain lasts as long as the certificate that expires first. */
+static enum validity chain_validity(const char *path, const struct certs *chain, struct err *e)
+{
+	const struct cert *first = NULL;
+
+	for (size_t i = 0; i < chain->n; i++)
+		if (!first || cert_info(chain->v[i])->not_after_ns < cert_info(first)->not_after_ns)
+			first = chain->v[i];
+	if (!first)
+		return VALID;
+	return validity_of(first == chain->v[0] ? "--tlscert" : "a CA certificate in --tlscert",
+			   path, first, e);
+}
+
+/* A bundle may keep an expired CA beside its successor, so the one that expires last counts. */
+static enum validity roots_validity(const char *path, const struct certs *roots, struct err *e)
+{
+	const struct cert *last = NULL;
+
+	for (size_t i = 0; i < roots->n; i++)
+		if (!last || cert_info(roots->v[i])->not_after_ns > cert_info(last)->not_after_ns)
+			last = roots->v[i];
+	return last ? validity_of("--tlscacert", path, last, e) : VALID;
+}
+
+static void validity_log(enum validity *logged, enum validity now, const struct err *e)
+{
+	if (now != VALID && now != *logged)
+		log_warn("%s", err_text(e));
+	*logged = now;
+}
+
+static void expiry_log(uv_timer_t *timer)
+{
+	struct daemon_tls *t = timer->data;
+	struct err chain = ERR_INIT, roots = ERR_INIT;
+
+	validity_log(&t->chain_logged, chain_validity(t->options->cert, &t->chain, &chain), &chain);
+	validity_log(&t->roots_logged, roots_validity(t->options->ca, &t->roots, &roots), &roots);
+}
+
 /* ---- Files ---- */
 
 static int pem_read(const char *flag, const char *path, struct buf *ret, struct err *e)
@@ -107,17 +206,6 @@ static int certs_load(const char *flag, const char *path, struct buf *text, stru
 	return rc;
 }
 
-static int expiry_check(const char *flag, const char *path, const struct cert *c, struct err *e)
-{
-	char when[TIME_TEXT_MAX];
-
-	if (clock_wall_ns() < cert_info(c)->not_after_ns)
-		return 0;
-	time_format(cert_info(c)->not_after_ns, when);
-	return err_set(e, -EKEYEXPIRED, "%s %s expired at %s: renew it, or check this host's clock",
-		       flag, path, when);
-}
-
 static void certs_swap(struct certs *a, struct certs *b)
 {
 	struct certs was = *a;
@@ -126,19 +214,23 @@ static void certs_swap(struct certs *a, struct certs *b)
 	*b = was;
 }
 
+/* An expired certificate never replaces a valid one, but it must not keep the node from starting.
+ */
 static int pair_load(struct daemon_tls *t, struct err *e)
 {
 	const struct tls_options *o = t->options;
 	auto_buf text = BUF_SECRET(LIMIT_PEM), key = BUF_SECRET(LIMIT_PEM);
 	auto_certs chain = {0};
+	struct err expiry = ERR_INIT;
 	int rc = certs_load("--tlscert", o->cert, &text, &chain, e);
 
 	if (rc == 0)
 		rc = pem_read("--tlskey", o->key, &key, e);
-	if (rc == 0)
-		rc = expiry_check("--tlscert", o->cert, chain.v[0], e);
 	if (rc < 0)
 		return rc;
+	if (t->chain.n > 0 && chain_validity(o->cert, &t->chain, NULL) != EXPIRED &&
+	    chain_validity(o->cert, &chain, &expiry) == EXPIRED)
+		return err_set(e, expiry.code, "%s", err_text(&expiry));
 	rc = http_server_certificate(t->server, text.p, key.p, e);
 	if (rc == -ENOKEY)
 		return err_wrap(e, "--tlskey %s", o->key);
@@ -146,27 +238,17 @@ static int pair_load(struct daemon_tls *t, struct err *e)
 		return err_wrap(e, "--tlscert %s and --tlskey %s", o->cert, o->key);
 	if (rc < 0)
 		return err_wrap(e, "--tlscert %s", o->cert);
-	if (clock_wall_ns() < cert_info(chain.v[0])->not_before_ns)
-		log_warn("--tlscert %s is not valid yet: check this host's clock", o->cert);
 	certs_swap(&t->chain, &chain);
 	return 0;
 }
 
-/* A bundle may keep an expired CA beside its successor. */
+/* An expired CA does replace a valid one, which the operator may have removed on purpose. */
 static int roots_load(struct daemon_tls *t, struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_PEM);
 	auto_certs roots = {0};
 	int rc = certs_load("--tlscacert", t->options->ca, &text, &roots, e);
-	const struct cert *latest = NULL;
 
-	if (rc < 0)
-		return rc;
-	latest = roots.v[0];
-	for (size_t i = 1; i < roots.n; i++)
-		if (cert_info(roots.v[i])->not_after_ns > cert_info(latest)->not_after_ns)
-			latest = roots.v[i];
-	rc = expiry_check("--tlscacert", t->options->ca, latest, e);
 	if (rc == 0)
 		certs_swap(&t->roots, &roots);
 	return rc;
@@ -199,6 +281,7 @@ static void reload(struct daemon_tls *t, bool pair)
 		return;
 	}
 	log_info("reloaded %s from %s", what, pair ? t->options->cert : t->options->ca);
+	expiry_log(&t->expiry);
 	auth_update(t);
 }
 
@@ -208,6 +291,17 @@ void daemon_tls_reload(struct daemon_tls *t)
 		reload(t, true);
 	if (t && t->options->ca)
 		reload(t, false);
+}
+
+void daemon_tls_compare(struct daemon_tls *t, const struct tls_options *running,
+			const struct tls_options *wanted)
+{
+	const char *flag = options_difference(running, wanted);
+
+	if (flag)
+		log_warn("the new value of %s is not in effect: restart shoald to apply it", flag);
+	if (t)
+		t->changed = flag;
 }
 
 static void on_file_changed(uv_fs_poll_t *poll, int status, const uv_stat_t *was,
@@ -233,15 +327,16 @@ int daemon_tls_open(uv_loop_t *loop, struct http_server *server, const struct tl
 	*ret = t = xcalloc(1, sizeof *t);
 	t->options = o;
 	t->server = server;
-	for (; t->polls_open < FILE_COUNT; t->polls_open++) {
-		uv_fs_poll_t *poll = &t->polls[t->polls_open];
-
-		(void)uv_fs_poll_init(loop, poll);
-		poll->data = t;
-		if (paths[t->polls_open])
-			(void)uv_fs_poll_start(poll, on_file_changed, paths[t->polls_open],
-					       POLL_MS);
+	t->handles = FILE_COUNT + 1;
+	for (size_t i = 0; i < FILE_COUNT; i++) {
+		(void)uv_fs_poll_init(loop, &t->polls[i]);
+		t->polls[i].data = t;
+		if (paths[i])
+			(void)uv_fs_poll_start(&t->polls[i], on_file_changed, paths[i], POLL_MS);
 	}
+	(void)uv_timer_init(loop, &t->expiry);
+	t->expiry.data = t;
+	(void)uv_timer_start(&t->expiry, expiry_log, 0, EXPIRY_CHECK_MS);
 	rc = http_server_use_tls(server, e);
 	if (rc == 0 && o->cert)
 		rc = pair_load(t, e);
@@ -271,14 +366,18 @@ static void warning_add(struct strs *to, const char *what, const char *why)
 void daemon_tls_warnings(const struct daemon_tls *t, struct strs *ret)
 {
 	const char *trouble = t ? api_auth_trouble(t->auth) : NULL;
-	struct err e = ERR_INIT;
+	struct err chain = ERR_INIT, roots = ERR_INIT;
 
 	if (!t)
 		return;
 	if (trouble)
 		warning_add(ret, "the API has no current certificate from the swarm", trouble);
-	if (t->chain.n > 0 && expiry_check("--tlscert", t->options->cert, t->chain.v[0], &e) < 0)
-		warning_add(ret, "clients cannot verify the API", err_text(&e));
+	if (chain_validity(t->options->cert, &t->chain, &chain) != VALID)
+		warning_add(ret, "the API's certificate", err_text(&chain));
+	if (roots_validity(t->options->ca, &t->roots, &roots) != VALID)
+		warning_add(ret, "the CA for API clients", err_text(&roots));
+	if (t->changed)
+		warning_add(ret, "restart shoald to apply a changed setting", t->changed);
 	if (t->pair_error.code < 0)
 		warning_add(ret, "the API keeps its previous certificate",
 			    err_text(&t->pair_error));
@@ -287,11 +386,11 @@ void daemon_tls_warnings(const struct daemon_tls *t, struct strs *ret)
 			    err_text(&t->roots_error));
 }
 
-static void on_poll_closed(uv_handle_t *handle)
+static void on_handle_closed(uv_handle_t *handle)
 {
 	struct daemon_tls *t = handle->data;
 
-	if (--t->polls_open > 0)
+	if (--t->handles > 0)
 		return;
 	certs_done(&t->chain);
 	certs_done(&t->roots);
@@ -300,6 +399,9 @@ static void on_poll_closed(uv_handle_t *handle)
 
 void daemon_tls_close(struct daemon_tls *t)
 {
-	for (size_t i = 0; t && i < FILE_COUNT; i++)
-		uv_close((uv_handle_t *)&t->polls[i], on_poll_closed);
+	if (!t)
+		return;
+	for (size_t i = 0; i < FILE_COUNT; i++)
+		uv_close((uv_handle_t *)&t->polls[i], on_handle_closed);
+	uv_close((uv_handle_t *)&t->expiry, on_handle_closed);
 }

@@ -23,6 +23,9 @@ int daemon_tls_open(uv_loop_t *loop, struct http_server *server, const struct tl
 /* Supplies `auth` with the CAs, now and after each reload. */
 void daemon_tls_attach(struct daemon_tls *t, struct api_auth *auth);
 void daemon_tls_reload(struct daemon_tls *t);
-/* Appends warnings for `info` about the certificate. */
+/* Warns if `wanted` differs from `running`, because new settings need a restart. */
+void daemon_tls_compare(struct daemon_tls *t, const struct tls_options *running,
+			const struct tls_options *wanted);
+/* Appends warnings for `info` about the certificates and the settings. */
 void daemon_tls_warnings(const struct daemon_tls *t, struct strs *ret);
 void daemon_tls_close(struct daemon_tls *t);

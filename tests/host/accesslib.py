@@ -210,7 +210,7 @@ def tls_daemon(root, *flags, operator=False, swarm=True, image=True):
     """
     (root / "daemon.json").write_text("{}")
     d = TlsDaemon(root)
-    d.flags = ["-H", f"tcp://0.0.0.0:{PORT}", *map(str, flags)]
+    d.flags = ["-H", f"tcp://0.0.0.0:{PORT}"]
     if operator:
         d.operator = OperatorCa(root / "operator")
         cert, key = d.operator.server()
@@ -218,6 +218,7 @@ def tls_daemon(root, *flags, operator=False, swarm=True, image=True):
         d.flags += ["--tlsverify", "--tlscacert", d.operator.pem, "--tlscert", cert, "--tlskey", key]
     else:
         d.flags += ["--tls-swarm", "--tls-san", ADDRESSES[1]]
+    d.flags += map(str, flags)
     d.start()
     try:
         if image:

@@ -1,5 +1,6 @@
 """The API's TLS settings and certificate files: errors at startup, and reloading."""
 
+import datetime
 import http.client
 import json
 import signal
@@ -15,6 +16,8 @@ from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
+LIMIT_TLS_EXPIRY_NOTICE_DAYS = 14
+
 
 @pytest.fixture(scope="module")
 def ca(tmp_path_factory):
@@ -23,6 +26,12 @@ def ca(tmp_path_factory):
     made.server("other")
     made.server("expired", days=-1)
     made.server("weak", key="weak")
+    (made.root / "index").touch()
+    (made.root / "ca.cnf").write_text("[ca]\ndefault_ca=a\n[a]\nserial=n\ndatabase=index\npolicy=p\n[p]\ncommonName=supplied\n")
+    start = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=77)
+    made.run("ca", "-batch", "-config", "ca.cnf", "-cert", "ca.crt", "-keyfile", "ca.key", "-md", "sha256", "-notext",
+             "-rand_serial", "-outdir", ".", "-in", "good.csr", "-out", "aging.crt",
+             "-startdate", f"{start:%y%m%d%H%M%SZ}", "-days", str(LIMIT_TLS_EXPIRY_NOTICE_DAYS - 1))
     made.run("pkey", "-in", "good.key", "-aes128", "-passout", "pass:secret", "-out", "encrypted.key")
     made.run("x509", "-in", "good.crt", "-outform", "DER", "-out", "der.crt")
     pem = (made.root / "good.crt").read_text()
@@ -65,18 +74,26 @@ def test_contradictory_settings_are_refused(tmp_path, settings, flags, advice):
     ("--tlscert", "cut-chain.crt", "invalid PEM certificate"),
     ("--tlscert", "huge.crt", "is larger than"),
     ("--tlscert", "good.key", "invalid PEM certificate"),
-    ("--tlscert", "expired.crt", "expired at"),
     ("--tlscert", "weak.crt", "key too small"),
     ("--tlskey", "other.key", "does not match"),
     ("--tlskey", "encrypted.key", "is encrypted"),
     ("--tlskey", "good.crt", "no valid private key"),
     ("--tlscacert", "missing.crt", "No such file"),
-    ("--tlscacert", "expired.crt", "expired at"),
 ])
 def test_an_unusable_file_is_named_at_startup(ca, plain, flag, file, message):
     files = {"--tlscacert": "ca.crt", "--tlscert": "good.crt", "--tlskey": "good.key", flag: file}
     said = plain.refused("--config-file", "/dev/null", "--tlsverify", *(f"{f}={ca.root}/{n}" for f, n in files.items()))
     assert f"{flag} {ca.root}/{file}" in said and message in said
+
+
+@pytest.mark.parametrize("name, key, message", [("expired", "expired", "expired at"), ("aging", "good", "expires at")])
+def test_expiry_is_a_warning_and_the_daemon_starts(ca, tmp_path, name, key, message):
+    file = ca.root / f"{name}.crt"
+    with accesslib.tls_daemon(tmp_path, "--bridge=none", f"--tlscacert={file}", f"--tlscert={file}",
+                              f"--tlskey={ca.root}/{key}.key", operator=True, swarm=False, image=False) as d:
+        for warning in f"--tlscert {file} {message}", f"--tlscacert {file} {message}":
+            assert warning in str(d.local("GET", "/info").json["Warnings"])
+            wait_for("the warning is logged", lambda w=warning: w in d.log.read_text())
 
 
 def test_the_default_files_are_those_of_dockerd(plain, monkeypatch):
@@ -122,6 +139,22 @@ def test_a_renewal_is_noticed_and_half_of_it_changes_nothing(daemon):
     assert "does not match" not in daemon.run("info").stderr
     assert accesslib.exchange(kept, "GET", "/access/ca").json["Certificates"] == ca.pem.read_text()
     kept.close()
+
+
+def test_an_expired_certificate_does_not_replace_a_valid_one(daemon):
+    ca, before = daemon.operator, served_name(daemon)
+    for name, target in zip(("server.crt", "server.key"), ca.server("stale", days=-1)):
+        link(ca.root / name, target)
+    wait_for("the warning", lambda: "expired at" in str(daemon.local("GET", "/info").json["Warnings"]))
+    assert served_name(daemon) == before
+
+
+def test_sighup_reports_a_setting_that_needs_a_restart(plain):
+    (plain.dir / "daemon.json").write_text(json.dumps({"tls-swarm": True}))
+    plain.start("--config-file", str(plain.dir / "daemon.json"))
+    (plain.dir / "daemon.json").write_text(json.dumps({"tls-swarm": True, "tlscacert": "/a"}))
+    plain.process.send_signal(signal.SIGHUP)
+    wait_for("the warning", lambda: b"changed setting: --tlscacert" in plain.get("/info")[1])
 
 
 @pytest.mark.parametrize("key, version", [("p384", ssl.TLSVersion.TLSv1_2), ("rsa", ssl.TLSVersion.TLSv1_2),
