@@ -114,6 +114,10 @@ static void call_reject(struct call *c, int rc, const struct err *e)
 		call_refuse(c, 401,
 			    "authentication required: send a valid API token or client certificate",
 			    err_text(e));
+	else if (rc == -EMFILE)
+		call_refuse(c, 503,
+			    "too many API connections are open: close some, or try again later",
+			    err_text(e));
 	else
 		call_refuse(c, 503,
 			    "cannot verify credentials at the moment: try again, or use another "

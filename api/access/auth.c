@@ -47,15 +47,17 @@ int64_t auth_now_ns(struct api_auth *a)
 
 /* Authentication */
 
-static void request_admit(struct api_req *r, const struct credentials *c,
-			  const struct access_token *token)
+static int request_admit(struct api_req *r, const struct credentials *c,
+			 const struct access_token *token, struct err *e)
 {
 	if (token)
 		api_req_identify(r, CALLER_TOKEN, token->spec.name, token);
 	else
 		api_req_identify(r, CALLER_CERTIFICATE, cert_info(c->chain->v[0])->common_name,
 				 NULL);
-	pass_attach(&c->pass, r);
+	if (pass_attach(&c->pass, r) < 0)
+		return err_set(e, -EMFILE, "too many connections are open");
+	return 0;
 }
 
 static int no_manager(const struct api_auth *a, struct err *e)
@@ -77,7 +79,7 @@ int auth_decide(struct api_auth *a, struct api_req *r, struct err *e)
 	if (rc == 0)
 		rc = credentials_prove(a, &c, &token, e);
 	if (rc == 0)
-		request_admit(r, &c, token);
+		rc = request_admit(r, &c, token, e);
 	return rc;
 }
 
@@ -97,7 +99,7 @@ static int tokens_check(struct api_auth *a, struct api_req *r, struct credential
 		return rc;
 	/* End a known client's probation, so that a flood cannot evict it during an election. */
 	if (rc == 0 && recent)
-		pass_attach(&c->pass, r);
+		(void)pass_attach(&c->pass, r); /* request_admit() tries again */
 	/* All failures wait alike, so that their latency does not tell them apart. */
 	return auth_barrier_wait(a, r, rc == 0, e);
 }
@@ -112,7 +114,7 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 	if (rc == 0 && pass_has_token(&c.pass))
 		rc = tokens_check(a, r, &c, &token, e);
 	if (rc == 0)
-		request_admit(r, &c, token);
+		rc = request_admit(r, &c, token, e);
 	return rc;
 }
 
@@ -151,7 +153,7 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 		const struct pass farewell = {.until_ns = clock_wall_ns() +
 							  LIMIT_TOKEN_FAREWELL_MS * NS_PER_MS};
 
-		pass_attach(&farewell, r);
+		(void)pass_attach(&farewell, r);
 		http_reply_header(r->http, "Connection", "close");
 	}
 	return 0;

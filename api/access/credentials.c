@@ -207,13 +207,13 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 	return 0;
 }
 
-void pass_attach(const struct pass *p, struct api_req *r)
+int pass_attach(const struct pass *p, struct api_req *r)
 {
 	char label[sizeof *p + sizeof "-9223372036854775808"];
 
 	(void)snprintf(label, sizeof label, "%s/%s/%s/%" PRId64, p->bearer, p->holder, p->root,
 		       p->until_ns);
-	http_req_admit(r->http, label);
+	return http_req_admit(r->http, label);
 }
 
 /* Copies the label's next member into the zeroed `ret`, and returns the rest of the label. */

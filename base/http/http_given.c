@@ -33,8 +33,7 @@ static bool is_same_file(const char *a, const char *b)
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Returns the port, and sets the address. IPv4 is mapped, except that both wildcards become "::".
- */
+/* Returns the port and sets the address. IPv4 is mapped, but both wildcards become "::". */
 static in_port_t endpoint_of(const struct sockaddr *addr, struct in6_addr *ret)
 {
 	const struct sockaddr_in *v4 = (const struct sockaddr_in *)addr;

@@ -62,8 +62,7 @@ static int handshake_continue(struct http_tunnel *t)
 	}
 	if (t->result <= 0)
 		return 0;
-	/* Nothing answers the last message, and Nagle's algorithm may hold the request until its
-	 * ACK. */
+	/* Nagle's algorithm may hold the request back until the last message is acknowledged. */
 	(void)setsockopt(t->client.fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 	t->stage = TUNNEL_OPEN;
 	t->received = 0;

@@ -54,6 +54,10 @@ struct http_header {
 #define HTTP_LINGERS 64
 #define HTTP_HEADERS_MAX 8
 #define HTTP_GIVEN_FIRST 3 /* the first descriptor that systemd passes */
+#define HTTP_FULL_RESPONSE                                          \
+	"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n" \
+	"Content-Type: application/json\r\n\r\n"                    \
+	"{\"message\":\"the daemon has too many connections; try again later\"}\n"
 
 struct http_server {
 	uv_loop_t *loop;

@@ -21,7 +21,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-#define LISTEN_BACKLOG 512
+#define LISTEN_BACKLOG 4096 /* holds a burst of clients; net.core.somaxconn may lower it */
 #define ACCEPTS_PER_TURN 64
 #define LIVE_LOOK_MS 20
 
@@ -193,6 +193,18 @@ static void tune_tcp(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
 }
 
+/* Streams are never evicted, so read-only clients could otherwise lock the administrator out. */
+static bool read_only_is_full(const struct http_server *s)
+{
+	unsigned count = 0;
+
+	for (const struct http_conn *c = s->conns; c; c = c->next)
+		count += c->origin->peer.transport == HTTP_UNIX_READ_ONLY;
+	for (const struct http_origin *o = s->adopting; o; o = o->next)
+		count += o->peer.transport == HTTP_UNIX_READ_ONLY;
+	return count >= s->opts.clients_max / LIMIT_HTTP_READ_ONLY_PART;
+}
+
 /* Accepts one connection. Returns 1 if there may be more, or 0 to stop for now. */
 static int accept_one(struct http_listener *l)
 {
@@ -219,6 +231,12 @@ static int accept_one(struct http_listener *l)
 		tune_tcp(fd);
 	if (l->transport == HTTP_TLS) {
 		http_tls_accept(s->tls, fd, &addr);
+		return 1;
+	}
+	if (l->transport == HTTP_UNIX_READ_ONLY && read_only_is_full(s)) {
+		(void)send(fd, HTTP_FULL_RESPONSE, strlen(HTTP_FULL_RESPONSE), MSG_NOSIGNAL);
+		(void)shutdown(fd, SHUT_WR);
+		http_server_linger(s, fd);
 		return 1;
 	}
 	origin = http_origin_new(l->transport, fd, &addr);

@@ -70,16 +70,20 @@ const struct http_peer *http_req_peer(const struct http_req *req)
 	return &req->origin->peer;
 }
 
-void http_req_admit(struct http_req *req, const char *credential)
+int http_req_admit(struct http_req *req, const char *credential)
 {
 	struct http_origin *o = req->origin;
+	bool first = o->tunnel && !o->tunnel->admitted;
 
 	if (o->peer.transport != HTTP_TLS)
-		return;
+		return 0;
+	if (first && !http_tls_may_admit(o->tunnel->tls, credential))
+		return -EMFILE;
 	if (!o->credential || strcmp(o->credential, credential) != 0)
 		str_set(&o->credential, credential);
-	if (o->tunnel && !o->tunnel->admitted)
+	if (first)
 		http_tunnel_admit(o->tunnel);
+	return 0;
 }
 
 void http_req_on_reply(struct http_req *req, void (*replied)(void *arg, int status), void *arg)

@@ -4,7 +4,8 @@
  * Connections on probation have a pool of their own and a deadline. When the pool is full, a new
  * client replaces the slowest one from the address that has the most connections in it, so that
  * neither idle connections nor a flood from one host lock anybody out. Admitted connections are
- * limited too, which leaves client slots and descriptors for the Unix sockets.
+ * limited too, which leaves client slots and descriptors for the Unix sockets, and no credential
+ * may take all of them.
  */
 #include "base/http/http_tls.h"
 
@@ -19,7 +20,7 @@
 
 #define SWEEP_MS 1000
 #define RESUME_MS 20
-#define EVICT_AGE_MS 100               /* a client's time before it may be evicted */
+#define EVICT_AGE_MS 100               /* a client's time before eviction in a flood */
 #define VERDICT_MS 1000                /* more than authentication usually takes */
 #define PENDING_MAX (2 * TUNNEL_BLOCK) /* a block with its overhead, and a record or an alert */
 
@@ -95,6 +96,7 @@ void http_tunnel_admit(struct http_tunnel *t)
 	probation_leave(t);
 	DL_APPEND(t->tls->admitted, t);
 	t->tls->admitted_count++;
+	t->tls->evictions -= t->tls->evictions > 0;
 	t->admitted = true;
 	t->held = false;
 	if (t->session)
@@ -180,13 +182,14 @@ static bool is_readable(int fd)
 }
 
 /*
- * A burst of real clients should wait in the backlog, so the first eviction needs much patience.
- * Input that is waiting shows that the event loop was slow, and not the client.
+ * A burst of real clients should wait in the backlog, even if some are slow, whereas a flood must
+ * be drained quickly. A flood shows in that far more connections are evicted than admitted. Input
+ * that is waiting shows that the event loop was slow, and not the client.
  */
 static bool tunnel_is_slow(const struct http_tunnel *t, uint64_t now_ms)
 {
-	unsigned patience_ms =
-		now_ms < t->tls->flooded_until_ms ? EVICT_AGE_MS : LIMIT_TLS_PATIENCE_MS;
+	bool flood = t->tls->evictions > t->tls->probation_count / 2;
+	unsigned patience_ms = flood ? EVICT_AGE_MS : LIMIT_TLS_PATIENCE_MS;
 
 	return client_delay_ms(t, now_ms) >= patience_ms &&
 	       !((t->client.events & EPOLLIN) && is_readable(t->client.fd));
@@ -208,8 +211,11 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 		    (t->siblings == victim->siblings &&
 		     client_delay_ms(t, now_ms) > client_delay_ms(victim, now_ms)))
 			victim = t;
+	if (now_ms - tls->evicted_ms > LIMIT_TLS_PROBATION_MS)
+		tls->evictions = 0;
 	if (tunnel_is_slow(victim, now_ms)) {
-		tls->flooded_until_ms = now_ms + LIMIT_TLS_PROBATION_MS;
+		tls->evictions = MIN_OF(tls->evictions + 1, tls->probation_count);
+		tls->evicted_ms = now_ms;
 		http_tunnel_close(victim);
 		return true;
 	}
@@ -219,28 +225,36 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 	return false;
 }
 
-bool http_tls_may_attach(struct http_tls *tls)
+/* Closes the admitted tunnel that has been idle longest. Returns false if there is none. */
+static bool idle_evict(struct http_tls *tls)
 {
-	const struct http_server *s = tls->server;
 	const struct http_conn *oldest = NULL;
-	uint64_t now_ms = http_now_ms();
 
-	if (s->closing || http_server_full(s))
-		return false;
-	if (tls->admitted_count <
-	    limit_of(LIMIT_TLS_ADMITTED, s->opts.clients_max / 2, LIMIT_TLS_ADMITTED_FILES))
-		return true;
-	for (const struct http_conn *c = s->conns; c; c = c->next) {
+	for (const struct http_conn *c = tls->server->conns; c; c = c->next) {
 		const struct http_tunnel *t = c->origin->tunnel;
 
 		if (t && t->admitted && t->out.len == 0 && !c->req && !c->handed_over &&
-		    now_ms - c->since_ms >= EVICT_AGE_MS &&
-		    (!oldest || c->since_ms < oldest->since_ms))
+		    (!oldest || c->since_ms <= oldest->since_ms))
 			oldest = c;
 	}
-	if (oldest)
-		http_tunnel_close(oldest->origin->tunnel);
-	return oldest != NULL;
+	/* Its last response may not have been forwarded yet. */
+	if (!oldest || is_readable(oldest->origin->tunnel->inner.fd))
+		return false;
+	http_tunnel_close(oldest->origin->tunnel);
+	return true;
+}
+
+/* A credential's share shrinks with the free slots, so each leaves some for the next. */
+bool http_tls_may_admit(struct http_tls *tls, const char *credential)
+{
+	unsigned limit = limit_of(LIMIT_TLS_ADMITTED, tls->server->opts.clients_max / 2,
+				  LIMIT_TLS_ADMITTED_FILES);
+	unsigned unused = limit - MIN_OF(limit, tls->admitted_count), own = 0;
+	const struct http_tunnel *t;
+
+	DL_FOREACH (tls->admitted, t)
+		own += strcmp(t->origin->credential, credential) == 0;
+	return own < LIMIT_TLS_CREDENTIAL_SHARE * unused || idle_evict(tls);
 }
 
 /* A request that awaits its admission has the time of any other, since its handler must respond. */
@@ -304,8 +318,7 @@ static void on_ready(uv_poll_t *handle, int status, int events)
 	if (!tls->forwarded)
 		return;
 	http_server_run(tls->server);
-	/* A short chunked response ends in the library's next run, and then needs only one packet.
-	 */
+	/* A short chunked response ends in the library's next run, and so fits in one packet. */
 	if (uv_is_active((uv_handle_t *)&tls->server->mhd_soon))
 		http_server_run(tls->server);
 	events_handle(tls);

@@ -69,7 +69,8 @@ struct http_tls {
 	uv_timer_t sweep, resume;
 	struct http_tunnel *probation, *admitted, *queue;
 	unsigned probation_count, admitted_count, jobs;
-	uint64_t flooded_until_ms; /* evictions are quick until then */
+	unsigned evictions;  /* recent ones from probation, less the admissions since */
+	uint64_t evicted_ms; /* time of the last one */
 	size_t long_targets;
 	bool paused;    /* the TLS listeners wait for room on probation */
 	bool forwarded; /* the library has new input */
@@ -85,8 +86,8 @@ struct http_tls {
 bool http_tls_has_room(struct http_tls *tls, int listener);
 /* Starts a tunnel, which owns `fd`. */
 void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr);
-/* Returns whether another tunnel may reach the server, after evicting an idle one if necessary. */
-bool http_tls_may_attach(struct http_tls *tls);
+/* Returns whether a tunnel with `credential` may be admitted, after evicting one if necessary. */
+bool http_tls_may_admit(struct http_tls *tls, const char *credential);
 /* Starts the periodic check of deadlines, which stops by itself. */
 void http_tls_sweep(struct http_tls *tls);
 /* Closes the tunnels that carry no request; with `force`, all of them. */

@@ -63,11 +63,7 @@ static int socket_flush(const struct tunnel_socket *s, struct buf *b)
 
 static int tunnel_refuse(struct http_tunnel *t)
 {
-	static const char response[] =
-		"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n"
-		"Content-Type: application/json\r\n\r\n"
-		"{\"message\":\"the daemon has too many connections; try again later\"}\n";
-	int rc = tls_accepted_write(t->session, response, strlen(response));
+	int rc = tls_accepted_write(t->session, HTTP_FULL_RESPONSE, strlen(HTTP_FULL_RESPONSE));
 
 	tls_accepted_end(t->session);
 	t->stage = TUNNEL_ENDING;
@@ -78,7 +74,7 @@ static int tunnel_attach(struct http_tunnel *t)
 {
 	int pair[2];
 
-	if (!http_tls_may_attach(t->tls) ||
+	if (t->tls->server->closing || http_server_full(t->tls->server) ||
 	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) < 0)
 		return -EAGAIN;
 	t->inner.fd = pair[0];

@@ -1,6 +1,8 @@
 """What a TLS client can cost the daemon before it is authenticated, while valid clients are served."""
 
+import asyncio
 import contextlib
+import math
 import os
 import re
 import resource
@@ -13,14 +15,17 @@ from pathlib import Path
 import accesslib
 import needs
 import pytest
+import shoaldlib
 from enginelib import SHOALD
-from netnslib import read
+from netnslib import network_of, read
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
 LIMIT_TLS_PROBATION, LIMIT_TLS_PROBATION_FILES = 256, 16
 LIMIT_TLS_ADMITTED, LIMIT_TLS_ADMITTED_FILES = 512, 10
+LIMIT_TLS_CREDENTIAL_SHARE = 3
+LIMIT_HTTP_CLIENTS, LIMIT_HTTP_READ_ONLY_PART = 1024, 4
 LIMIT_TLS_PROBATION_MS = 10000
 LIMIT_TLS_HANDSHAKE_BYTES = 64 << 10
 LIMIT_TLS_HANDSHAKE_JOBS = 2
@@ -36,7 +41,8 @@ def daemon(tmp_path_factory):
     if hard < 16384:
         pytest.skip("needs 16384 descriptors")
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    with accesslib.tls_daemon(tmp_path_factory.mktemp("probation"), "--bridge=none", image=False) as d:
+    root = tmp_path_factory.mktemp("probation")
+    with accesslib.tls_daemon(root, "--bridge=none", f"--read-only-socket={root}/ro.sock", image=False) as d:
         d.valid, d.anonymous = d.remote(d.token("valid", "admin")), d.remote()
         d.files = files(d)
         yield d
@@ -93,6 +99,24 @@ def hold(daemon, held, count, first=b"", source="127.0.0.2"):
     return made
 
 
+@pytest.mark.slow
+def test_a_burst_of_valid_clients_waits_in_the_backlog(daemon, held):
+    """It comes first, because the daemon is impatient for a while after a flood."""
+    async def ping():
+        reader, writer = await asyncio.open_connection("127.0.0.1", accesslib.PORT, ssl=daemon.valid.context)
+        writer.write(f"GET /_ping HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {daemon.valid.token}\r\n\r\n".encode())
+        return await reader.readline(), writer
+
+    async def burst():
+        results = await asyncio.gather(*(ping() for _ in range(800)))
+        for _, writer in results:
+            writer.transport.abort()
+        return {status for status, _ in results}
+
+    with network_of(daemon.host.pid):
+        assert asyncio.run(burst()) == {b"HTTP/1.1 200 OK\r\n"}
+
+
 @pytest.mark.parametrize("scarce", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_5000_idle_connections(daemon, held, scarce, request):
     limit = request.getfixturevalue("few_files") // LIMIT_TLS_PROBATION_FILES if scarce else LIMIT_TLS_PROBATION
@@ -104,6 +128,7 @@ def test_5000_idle_connections(daemon, held, scarce, request):
     assert SANITIZED or memory(daemon) - before < 4 << 20
 
 
+@pytest.mark.slow
 def test_a_flood_of_stalled_handshakes_does_not_evict_a_slow_client_elsewhere(daemon, held):
     slow, before, hello = held.enter_context(daemon.valid.connection().sock), memory(daemon), client_hello()
     for first in hello[:40], hello:
@@ -182,20 +207,30 @@ def test_long_urls_share_a_budget(daemon, held):
 
 
 @pytest.mark.parametrize("scarce", [True, pytest.param(False, marks=pytest.mark.slow)])
-def test_authenticated_clients_leave_room_for_the_unix_socket(daemon, held, scarce, request):
+def test_authenticated_clients_leave_room_for_others(daemon, held, scarce, request):
     limit = request.getfixturevalue("few_files") // LIMIT_TLS_ADMITTED_FILES if scarce else LIMIT_TLS_ADMITTED
     idle = held.enter_context(contextlib.closing(daemon.valid.connection()))
     assert accesslib.exchange(idle, "GET", "/_ping", None, daemon.valid.headers).status == 200
     streams = []
-
-    def one_more():
-        streams.append(held.enter_context(daemon.valid.stream("/events")))
-        return sum(s.status == 200 for s in streams) == limit
-
-    wait_for("the limit is reached", one_more, 120, every=0)
+    while len(streams) < limit and (stream := held.enter_context(daemon.valid.stream("/events"))).status == 200:
+        streams.append(stream)
+    assert len(streams) == math.ceil(limit * LIMIT_TLS_CREDENTIAL_SHARE / (LIMIT_TLS_CREDENTIAL_SHARE + 1))
+    assert stream.status == 503 and b"too many" in stream.read()
     assert is_closed(idle.sock)
-    assert daemon.valid.request("GET", "/_ping").status == 503
+    assert daemon.anonymous.request("GET", "/_ping").status == 401
+    assert daemon.remote(daemon.token(f"other-{limit}", "read")).request("GET", "/_ping").status == 200
     assert daemon.local("GET", "/services").status == 200
+
+
+def test_read_only_clients_leave_room_for_the_administrator(daemon, held):
+    def stream():
+        c = held.enter_context(contextlib.closing(shoaldlib.Connection(daemon.root / "ro.sock")))
+        c.request("GET", "/events")
+        return held.enter_context(c.getresponse()).status
+
+    assert {stream() for _ in range(LIMIT_HTTP_CLIENTS // LIMIT_HTTP_READ_ONLY_PART)} == {200}
+    assert stream() == 503
+    assert_serves(daemon)
 
 
 def test_failed_handshakes_are_logged_sparingly(daemon, held):

@@ -107,7 +107,7 @@ static void admit(struct http_req *req)
 {
 	assert_int_equal(http_req_peer(req)->transport, HTTP_TLS);
 	assert_non_null(strstr(http_req_peer(req)->address, "127.0.0.1:"));
-	http_req_admit(req, http_req_path(req));
+	assert_int_equal(http_req_admit(req, http_req_path(req)), 0);
 	rep(req, 200, "welcome");
 }
 
@@ -162,7 +162,7 @@ static void a_body_waits_for_admission(void **state)
 	tls_send(c, "hello");
 	fix_settle(30);
 	assert_int_equal(F.done, 0);
-	http_req_admit(F.req, "a");
+	assert_int_equal(http_req_admit(F.req, "a"), 0);
 	tls_expect(c, "hello");
 	tls_drop(c);
 	stop();
@@ -239,7 +239,7 @@ static void on_lost(struct http_hijack *h, void *data)
 
 static void hijack(struct http_req *req)
 {
-	http_req_admit(req, "a");
+	assert_int_equal(http_req_admit(req, "a"), 0);
 	http_reply_hijack(
 		req, "raw",
 		&(struct http_hijack_cb){
@@ -303,23 +303,58 @@ static bool is_closed(int fd)
 	return poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) == 1;
 }
 
+/* One slow client is no flood, so the next one gets just as much time. */
 static void the_slowest_connection_makes_room(void **state)
 {
 	uint64_t start_ms = clock_mono_ms();
-	int first, second;
+	int first, second, third;
 	SSL *c;
 
 	start(admit, 8, 0); /* two connections on probation */
 	first = cl_open_tcp();
-	fix_settle(5);
+	fix_settle(LIMIT_TLS_PATIENCE_MS / 2);
 	second = cl_open_tcp();
 	c = tls_open();
 	assert_true(clock_mono_ms() - start_ms >= LIMIT_TLS_PATIENCE_MS);
 	assert_true(is_closed(first));
-	assert_false(is_closed(second));
+	third = cl_open_tcp();
+	fix_settle(100);
+	assert_true(!is_closed(second) ||
+		    clock_mono_ms() - start_ms >= LIMIT_TLS_PATIENCE_MS * 3 / 2);
 	close(first);
 	close(second);
+	close(third);
 	tls_drop(c);
+	stop();
+}
+
+static void admit_or_refuse(struct http_req *req)
+{
+	if (http_req_admit(req, http_req_path(req)) < 0)
+		rep(req, 503, "full");
+	else
+		http_reply_hijack(req, "raw",
+				  &(struct http_hijack_cb){.opened = on_opened,
+							   .read = on_read,
+							   .eof = on_eof,
+							   .lost = on_lost});
+}
+
+static void one_credential_leaves_room_for_another(void **state)
+{
+	SSL *all[LIMIT_TLS_CREDENTIAL_SHARE + 2];
+
+	start(admit_or_refuse, 2 * (LIMIT_TLS_CREDENTIAL_SHARE + 1), 0);
+	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+		all[i] = tls_open();
+		tls_send(all[i], i <= LIMIT_TLS_CREDENTIAL_SHARE
+					 ? GET
+					 : "GET /b HTTP/1.1\r\nHost: x\r\n\r\n");
+		tls_expect(all[i],
+			   i == LIMIT_TLS_CREDENTIAL_SHARE ? "HTTP/1.1 503" : "HTTP/1.1 200");
+	}
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		tls_drop(all[i]);
 	stop();
 }
 
@@ -363,6 +398,7 @@ int main(void)
 		TEST(the_client_may_send_after_the_servers_end),
 		TEST(a_slow_client_gets_everything_and_a_stalled_one_is_cut_off),
 		TEST(the_slowest_connection_makes_room),
+		TEST(one_credential_leaves_room_for_another),
 		TEST(probation_has_a_deadline),
 		TEST(the_server_stops_in_the_middle_of_handshakes),
 	};
