@@ -173,9 +173,11 @@ struct raft_node {
 		uint64_t id, heard_ms;
 		unsigned kib;
 	} capacity[LIMIT_MANAGERS]; /* free log space, as last reported by each member */
-	/* On the leader: the commit index last sent to each member in `told_term`. */
-	struct {
-		uint64_t id, index;
+	/* On the leader: what was last sent to each member in `told_term`. */
+	struct node_told {
+		uint64_t id;
+		uint64_t commit;
+		uint64_t first; /* index of the first entry in the last message that had any */
 	} told[LIMIT_MANAGERS];
 	uint64_t told_term;
 	struct node_proposal proposal;
@@ -207,6 +209,8 @@ void node_io_maybe_closed(struct raft_node *n);
 
 /* raft_tell.c */
 void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries);
+/* Returns whether an AppendEntries starts with the same entry as the last one to that member. */
+bool node_told_already(struct raft_node *n, const struct raft_message *m);
 void node_tell(struct raft_node *n);
 /* Sends an empty AppendEntries whose previous entry is at `index` and `term`. */
 void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term);

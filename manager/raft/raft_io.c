@@ -317,13 +317,15 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 /*
  * Sends an AppendEntries as one or more self-contained frames, up to LIMIT_RAFT_SEND bytes; the
  * rest is sent later. Under backpressure it sends only a heartbeat, because libraft resends entries
- * until they are acknowledged and the copies would pile up.
+ * until they are acknowledged and the copies would pile up. While libraft probes a member, it
+ * repeats the same entries with every heartbeat, which alone can keep a slow link saturated.
  */
 static void send_append(struct raft_node *n, const struct raft_message *m, struct buf *frame)
 {
 	const struct raft_append_entries *ae = &m->append_entries;
 	const struct raft_transport *t = &n->transport;
-	bool full = ae->n_entries > 0 && t->is_busy && t->is_busy(t->arg, m->server_address);
+	bool full = ae->n_entries > 0 && t->is_busy &&
+		    t->is_busy(t->arg, m->server_address, node_told_already(n, m));
 	size_t sent = 0;
 	unsigned first = 0;
 

@@ -237,12 +237,12 @@ static void link_send(void *arg, const char *node, const void *p, size_t n)
 		stream_push(s);
 }
 
-static bool link_is_busy(void *arg, const char *node)
+static bool link_is_busy(void *arg, const char *node, bool repeat)
 {
 	const struct peer *p = link_peer_find(arg, node);
 	struct stream *s = p ? peer_stream(p) : NULL;
 
-	return s && !stream_writable(s);
+	return s && (!stream_writable(s) || (repeat && stream_queued(s) > 0));
 }
 
 /* Snapshots */

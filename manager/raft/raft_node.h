@@ -70,8 +70,11 @@ struct raft_transport {
 	void *arg;
 	/* Sends one frame of at most LIMIT_FRAME bytes, which it must copy. */
 	void (*send)(void *arg, const char *peer, const void *p, size_t n);
-	/* Returns whether the send queue to `peer` is full (backpressure). May be NULL. */
-	bool (*is_busy)(void *arg, const char *peer);
+	/*
+	 * Returns whether entries for `peer` have to wait (backpressure): if its send queue is full
+	 * or, for a `repeat` of the last entries, not empty. May be NULL.
+	 */
+	bool (*is_busy)(void *arg, const char *peer, bool repeat);
 	/*
 	 * Takes ownership of `out` and sends its frames on a separate connection as that drains.
 	 * The connection must stay open until end_snapshot(); if it closes earlier, the snapshot is

@@ -13,8 +13,8 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 
-/* Returns the slot for the commit index last sent to a member, or NULL if the table is full. */
-static uint64_t *mark_of(struct raft_node *n, uint64_t id)
+/* Returns the record of what was last sent to a member, or NULL if the table is full. */
+static struct node_told *mark_of(struct raft_node *n, uint64_t id)
 {
 	if (n->told_term != n->raft.current_term) {
 		n->told_term = n->raft.current_term;
@@ -24,19 +24,29 @@ static uint64_t *mark_of(struct raft_node *n, uint64_t id)
 		if (n->told[i].id == 0)
 			n->told[i].id = id;
 		if (n->told[i].id == id)
-			return &n->told[i].index;
+			return &n->told[i];
 	}
 	return NULL;
 }
 
-/* Records the commit index that an outgoing AppendEntries with `entries` entries conveys. */
+/* Records an outgoing AppendEntries, of which `entries` entries were sent. */
 void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries)
 {
-	uint64_t *mark = mark_of(n, m->server_id);
+	const struct raft_append_entries *ae = &m->append_entries;
+	struct node_told *mark = mark_of(n, m->server_id);
 
-	if (mark)
-		*mark = MIN_OF(m->append_entries.leader_commit,
-			       m->append_entries.prev_log_index + entries);
+	if (!mark)
+		return;
+	mark->commit = MIN_OF(ae->leader_commit, ae->prev_log_index + entries);
+	if (entries > 0)
+		mark->first = ae->prev_log_index + 1;
+}
+
+bool node_told_already(struct raft_node *n, const struct raft_message *m)
+{
+	const struct node_told *mark = mark_of(n, m->server_id);
+
+	return mark && mark->first == m->append_entries.prev_log_index + 1;
 }
 
 void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term)
@@ -68,12 +78,12 @@ void node_tell(struct raft_node *n)
 		return;
 	for (unsigned i = 0; i < r->configuration.n; i++) {
 		const struct raft_server *to = &r->configuration.servers[i];
-		const uint64_t *mark;
+		const struct node_told *mark;
 
 		if (to->id == r->id || raft_match_index(r, to->id, &match) != 0 || match != last)
 			continue;
 		mark = mark_of(n, to->id);
-		if (mark && *mark < last)
+		if (mark && mark->commit < last)
 			node_tell_at(n, to, last, r->current_term);
 	}
 }

@@ -64,7 +64,7 @@ struct rig {
 	bool (*prepare)(void *arg);
 	uint64_t (*step)(void *arg, struct proposal *p, uint64_t term);
 	void (*send)(void *arg, const char *peer, const void *p, size_t len); /* NULL: in memory */
-	bool (*is_busy)(void *arg, const char *peer);
+	bool (*is_busy)(void *arg, const char *peer, bool repeat);
 	struct rig_node nodes[RIG_NODES];
 	struct rig_packet *first, **last;
 	unsigned slow_ms; /* delay per snapshot chunk; 0 sends all at once */

@@ -224,6 +224,7 @@ static struct {
 	struct rig_packet *first, **last;
 	size_t waiting, most;
 	size_t credit;
+	unsigned stall; /* deliveries to skip once a large message is waiting */
 	uv_timer_t timer;
 } link_1;
 
@@ -232,6 +233,10 @@ static void link_deliver(uv_timer_t *timer)
 	struct rig_packet *packet;
 
 	(void)timer;
+	if (link_1.stall > 0 && link_1.waiting >= LINK_BYTES) {
+		link_1.stall--;
+		return;
+	}
 	link_1.credit = link_1.first ? link_1.credit + LINK_BYTES : 0;
 	while ((packet = link_1.first) && link_1.credit >= packet->len) {
 		link_1.credit -= packet->len;
@@ -264,10 +269,11 @@ static void link_send(void *arg, const char *peer, const void *p, size_t len)
 	link_1.most = MAX_OF(link_1.most, link_1.waiting);
 }
 
-static bool link_is_busy(void *arg, const char *peer)
+static bool link_is_busy(void *arg, const char *peer, bool repeat)
 {
 	(void)peer;
-	return ((struct rig_node *)arg)->place == 0 && link_1.waiting >= LIMIT_STREAM_HIGH;
+	return ((struct rig_node *)arg)->place == 0 &&
+	       link_1.waiting >= (repeat ? 1 : LIMIT_STREAM_HIGH);
 }
 
 static int setup_link(void **state)
@@ -277,6 +283,7 @@ static int setup_link(void **state)
 	rig_init(&group, dir);
 	group.send = link_send;
 	group.is_busy = link_is_busy;
+	memset(&link_1, 0, sizeof(link_1));
 	link_1.last = &link_1.first;
 	(void)uv_timer_init(&group.loop, &link_1.timer);
 	(void)uv_timer_start(&link_1.timer, link_deliver, LINK_MS, LINK_MS);
@@ -295,20 +302,33 @@ static int teardown_link(void **state)
 	return teardown(state);
 }
 
-/* 30 MB are sent, LIMIT_RAFT_SEND at a time. libraft resends until it gets the first response. */
-static void entries_do_not_pile_up_before_a_slow_connection(void **state)
+static void catch_up_over_link(unsigned entries, size_t len)
 {
 	struct err e = ERR_INIT;
 
 	assert_ok(rig_start(&group, 0, true, &e), &e);
 	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
-	put_many(60, 500000);
+	put_many(entries, len);
 	assert_ok(rig_start(&group, 1, false, &e), &e);
 	assert_ok(raft_node_add(group.nodes[0].raft, 101, group.nodes[1].name, NULL, NULL, &e), &e);
 	assert_true(rig_until(&group, all_vote, TEST_DEADLINE_MS));
 	assert_true(rig_until(&group, all_have, TEST_DEADLINE_MS));
 	assert_true(raft_node_is_leader(group.nodes[0].raft));
+}
+
+/* 30 MB are sent, LIMIT_RAFT_SEND at a time. libraft resends until it gets the first response. */
+static void entries_do_not_pile_up_before_a_slow_connection(void **state)
+{
+	catch_up_over_link(60, 500000);
 	assert_in_range(link_1.most, 1, LIMIT_RAFT_SEND + LIMIT_STREAM_HIGH + LIMIT_FRAME);
+}
+
+/* Several copies would fit into the queue, and delay everything behind them. */
+static void queued_entries_are_not_repeated(void **state)
+{
+	link_1.stall = 30;
+	catch_up_over_link(1, LINK_BYTES);
+	assert_in_range(link_1.most, LINK_BYTES, 3 * LINK_BYTES);
 }
 
 int main(void)
@@ -324,6 +344,8 @@ int main(void)
 						setup_large, teardown),
 		cmocka_unit_test_setup_teardown(entries_do_not_pile_up_before_a_slow_connection,
 						setup_link, teardown_link),
+		cmocka_unit_test_setup_teardown(queued_entries_are_not_repeated, setup_link,
+						teardown_link),
 	};
 
 	return RUN_TESTS(tests);
