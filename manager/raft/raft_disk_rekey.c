@@ -35,27 +35,28 @@ bool raft_disk_has_old_records(const struct raft_disk *d)
 	return d->old_records;
 }
 
-/* Deletes a file if the snapshot replaces it. Returns true if it stays and may hold old records. */
-static bool file_purge(const struct raft_disk *d, int dirfd, const char *name,
-		       const struct raft_snapshot *snapshot)
+/*
+ * Deletes a file if the snapshot replaces it. Returns 0, 1 if the file is still needed and may hold
+ * old records, or -1 if it cannot be deleted.
+ */
+static int file_purge(const struct raft_disk *d, int dirfd, const char *name,
+		      const struct raft_snapshot *snapshot)
 {
 	unsigned long long a, b;
 	int end = 0;
 
 	if (sscanf(name, "snapshot-%llu-%llu-", &a, &b) == 2)
-		return (a != snapshot->term || b != snapshot->index) &&
-		       unlinkat(dirfd, name, 0) < 0;
+		return a == snapshot->term && b == snapshot->index ? 0 : unlinkat(dirfd, name, 0);
 	if (sscanf(name, "%llu-%llu%n", &a, &b, &end) != 2 || name[end])
-		return false;
-	if (b <= snapshot->index && unlinkat(dirfd, name, 0) == 0)
-		return false;
-	return a <= d->old_last;
+		return 0;
+	return b <= snapshot->index ? unlinkat(dirfd, name, 0) : a <= d->old_last;
 }
 
 /*
  * raft_uv closes its open segments before it stores a snapshot, so they hold no old records. A
  * closed segment that extends past the snapshot has to wait for the next one. Segments are deleted
- * in name order, which keeps the remaining ones contiguous.
+ * in name order and only up to the first failure, because an open segment does not record its first
+ * index: after a gap, its entries would be numbered wrongly and could not be decrypted.
  */
 void disk_purge(struct raft_disk *d, const struct raft_snapshot *snapshot)
 {
@@ -63,11 +64,14 @@ void disk_purge(struct raft_disk *d, const struct raft_snapshot *snapshot)
 	struct dirent **v;
 	int n = fd < 0 ? -1 : scandir(d->dir, &v, NULL, alphasort);
 	bool left = false;
+	int rc = 0;
 
 	if (n < 0)
 		return;
 	for (int i = 0; i < n; i++) {
-		left = file_purge(d, fd, v[i]->d_name, snapshot) || left;
+		if (rc >= 0)
+			rc = file_purge(d, fd, v[i]->d_name, snapshot);
+		left = left || rc != 0;
 		free(v[i]);
 	}
 	free(v);

@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
 #include "manager/raft/raft_disk_read.h"
 #include "manager/raft/raft_genesis.h"
@@ -16,6 +17,18 @@
 #include "unit/timing.h"
 
 static char dir[64];
+static bool first_segment_stays;
+static unsigned unlinks_failed;
+
+/* Deleting a file can need free space on a copy-on-write file system. */
+int unlinkat(int at, const char *name, int flags)
+{
+	if (!first_segment_stays || !strstr(name, "0000000000000001-"))
+		return (int)syscall(SYS_unlinkat, at, name, flags);
+	unlinks_failed++;
+	errno = ENOSPC;
+	return -1;
+}
 
 static int setup(void **state)
 {
@@ -358,6 +371,39 @@ static void a_replaced_key_is_soon_unnecessary(void **state)
 	rig_done(&r);
 }
 
+static bool an_unlink_has_failed(struct rig *r)
+{
+	return unlinks_failed > 0;
+}
+
+static void a_segment_that_cannot_be_deleted_leaves_no_gap(void **state)
+{
+	struct err e = ERR_INIT;
+	struct buf want;
+	struct found f;
+	struct rig r;
+
+	log_make(&r, 3, 100, &want);
+	restart(&r, &want); /* closes the first segment */
+	put_many(&r, 3, 100);
+	key_set(&r, seal_key_next(r.key));
+	assert_ok(raft_disk_rekey(r.nodes[0].disk, r.key, &e), &e);
+	first_segment_stays = true;
+	raft_node_request_snapshot(r.nodes[0].raft);
+	assert_true(rig_until(&r, an_unlink_has_failed, TEST_DEADLINE_MS));
+	first_segment_stays = false;
+	assert_true(raft_disk_has_old_records(r.nodes[0].disk));
+	put_many(&r, 1, 100);
+	f = read_log(r.nodes[0].dir, r.key); /* as after a crash, with an open segment */
+	assert_ok(f.rc, &f.err);
+	assert_int_equal(f.log.damage.code, 0);
+	assert_int_equal(f.changes, 7);
+	buf_done(&f.state);
+	assert_true(rig_until(&r, old_records_are_gone, TEST_DEADLINE_MS));
+	buf_done(&want);
+	rig_done(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -371,6 +417,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_log_begins_with_a_given_state, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_replaced_key_is_soon_unnecessary, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(a_segment_that_cannot_be_deleted_leaves_no_gap,
+						setup, teardown),
 	};
 
 	return RUN_TESTS(tests);
