@@ -30,8 +30,7 @@
 #define IDENTITY_PURPOSE "shoal node key"
 #define BEFORE_PURPOSE "shoal previous unlock key"
 
-/* Keys come from other nodes. Copying each into exactly SEAL_KEY_LEN bytes makes any length safe.
- */
+/* Copies a key into exactly SEAL_KEY_LEN bytes, whatever length another node has sent. */
 static void key_set(struct bytes *dst, const void *p, size_t n)
 {
 	struct bytes old = *dst;
@@ -230,15 +229,20 @@ static void before_load(int dirfd, struct swarm_wrap *w)
 
 /*
  * A file with a flipped bit cannot be told from one with another key. The key that opens raft.key
- * is therefore always accepted, since a recovery can rebuild identity.pem from the log.
+ * is therefore always accepted, since a recovery can rebuild identity.pem from the log. So is the
+ * key that opens identity.pem, unless an interrupted change explains why the files differ.
  */
 static bool key_fits(int dirfd, const char *dir, bool uses_log, const struct swarm_wrap *w)
 {
-	struct seal_key *key = NULL;
-	bool opens_log = uses_log && raft_key_open(dirfd, RAFT_KEY_FILE, w, &key, NULL) == 0;
+	auto_buf cert = BUF_INIT(LIMIT_FILE_SMALL), key = BUF_SECRET(LIMIT_FILE_SMALL);
+	struct seal_key *raft_key = NULL;
+	bool opens_log = uses_log && raft_key_open(dirfd, RAFT_KEY_FILE, w, &raft_key, NULL) == 0;
+	bool opens_identity = identity_open(dirfd, dir, w, &cert, &key, NULL) == 0;
+	bool changing = faccessat(dirfd, BEFORE_FILE, F_OK, 0) == 0;
 
-	seal_key_unref(key);
-	return opens_log || !needs_another_key(dirfd, dir, uses_log, w);
+	seal_key_unref(raft_key);
+	return opens_log || (opens_identity && !changing) ||
+	       !needs_another_key(dirfd, dir, uses_log, w);
 }
 
 int swarm_keys_unlock(const char *dir, bool uses_log, const uint8_t *key, struct swarm_wrap *ret)

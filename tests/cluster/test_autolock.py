@@ -270,6 +270,12 @@ def test_tasks_keep_their_network_and_secrets_while_locked(make_cluster):
         resolver.wait_answered()
     assert not resolver.failures and served()
 
+    assert restart(swarm, "m1") == "locked"
+    docker(swarm, "m1", "stop", "-t", "0", task["Status"]["ContainerStatus"]["ContainerID"])
+    assert not running(swarm, "m1")
+    unlock(swarm, "m1", key)
+    wait_for("the task is replaced", lambda: running(swarm, "m1"))
+
     docker(swarm, "m1", "run", "-d", "--name", "alone", "--restart", "always", "--network", "sea", IMAGE)
     swarm.tool("crash", "m1")
     swarm.tool("start", "m1")
@@ -278,6 +284,20 @@ def test_tasks_keep_their_network_and_secrets_while_locked(make_cluster):
     wait_for("the container runs again", lambda: swarm.get("m1", "/containers/alone/json")["State"]["Pid"])
     wait_for("the service runs again", lambda: running(swarm, "m1"))
     wait_for("both nodes serve the port", served, passing=(OSError,))
+
+
+@pytest.mark.slow
+def test_a_damaged_raft_key_is_reported_after_unlocking(make_cluster):
+    swarm = make_cluster(1, 0)
+    key = set_autolock(swarm, "m1", True)
+    swarm.tool("kill", "m1")
+    path = directory(swarm, "m1") / "raft.key"
+    text = path.read_text()
+    path.write_text(text[:-2] + ("1" if text[-2] == "0" else "0") + "\n")
+    swarm.tool("start", "m1")
+    assert refusal(swarm, "m1", "POST", "/swarm/unlock", {"UnlockKey": WRONG}).status == 401
+    unlock(swarm, "m1", key)
+    assert "raft.key is damaged" in info(swarm, "m1")["Error"]
 
 
 @pytest.mark.slow

@@ -219,6 +219,23 @@ static void only_the_right_key_unlocks(void **state)
 	files_remove(data);
 }
 
+/* A flipped bit in raft.key looks the same as another unlock key. */
+static void a_damaged_raft_key_does_not_reject_the_right_key(void **state)
+{
+	struct seal_key *data = files_create(&first), *back = NULL;
+	struct swarm_wrap w = {0};
+	struct err e = ERR_INIT;
+
+	assert_ok(seal_key_store(data, fd, "raft.key", (uint8_t[SEAL_KEY_LEN]){0}, &e), &e);
+	assert_int_equal(swarm_keys_unlock(dir, true, second.p, &w), -ENOKEY);
+	assert_int_equal(swarm_keys_unlock(dir, true, first.p, &w), 0);
+	assert_ok(swarm_keys_rewrap(dir, &w, &e), &e);
+	assert_int_equal(swarm_raft_key_load(dir, &w, &back, &e), -ENOKEY);
+	assert_non_null(strstr(e.msg, "raft.key is damaged"));
+	swarm_wrap_done(&w);
+	files_remove(data);
+}
+
 static void an_archive_with_an_unknown_key_is_left_alone(void **state)
 {
 	struct seal_key *data = files_create(&none), *back = NULL;
@@ -239,6 +256,7 @@ int main(void)
 		TEST(a_rotation_survives_every_crash),
 		TEST(turning_off_survives_every_crash),
 		TEST(only_the_right_key_unlocks),
+		TEST(a_damaged_raft_key_does_not_reject_the_right_key),
 		TEST(an_archive_with_an_unknown_key_is_left_alone),
 	};
 
