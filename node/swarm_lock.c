@@ -90,7 +90,8 @@ static int key_follow(struct swarm *s, struct err *e)
 		log_info("%s",
 			 c->unlock_key.n
 				 ? "this manager's keys are now encrypted with the swarm's "
-				   "current unlock key"
+				   "current unlock key; if you have not stored it, run `shoal "
+				   "swarm unlock-key` before this daemon restarts"
 				 : "autolock is off: this manager's keys are no longer encrypted");
 	return rc;
 }
