@@ -4,6 +4,9 @@
  * The first byte selects whether the rest replaces the handshake or follows it as plaintext, and
  * the size of the pieces in which it arrives. No request is admitted, so at most one may reach the
  * handler, and the connection must end.
+ *
+ * Run libFuzzer with -detect_leaks=0, which leaves only the check at exit. Each thread's random
+ * generator is in OpenSSL's locked heap, which LeakSanitizer does not scan.
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -27,7 +27,8 @@ def ca(tmp_path_factory):
     made.server("expired", days=-1)
     made.server("weak", key="weak")
     (made.root / "index").touch()
-    (made.root / "ca.cnf").write_text("[ca]\ndefault_ca=a\n[a]\nserial=n\ndatabase=index\npolicy=p\n[p]\ncommonName=supplied\n")
+    (made.root / "ca.cnf").write_text("[ca]\ndefault_ca=a\n[a]\nserial=n\ndatabase=index\npolicy=p\n"
+                                      "[p]\ncommonName=supplied\n")
     start = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=77)
     made.run("ca", "-batch", "-config", "ca.cnf", "-cert", "ca.crt", "-keyfile", "ca.key", "-md", "sha256", "-notext",
              "-rand_serial", "-outdir", ".", "-in", "good.csr", "-out", "aging.crt",

@@ -25,7 +25,7 @@ pytestmark = needs.ENGINE
 LIMIT_TLS_PROBATION, LIMIT_TLS_PROBATION_FILES = 256, 16
 LIMIT_TLS_ADMITTED, LIMIT_TLS_ADMITTED_FILES = 512, 10
 LIMIT_TLS_CREDENTIAL_SHARE = 3
-LIMIT_HTTP_CLIENTS, LIMIT_HTTP_READ_ONLY_PART = 1024, 4
+LIMIT_HTTP_READ_ONLY_PART = 4  # of 1024 connections
 LIMIT_TLS_PROBATION_MS = 10000
 LIMIT_TLS_HANDSHAKE_BYTES = 64 << 10
 LIMIT_TLS_HANDSHAKE_JOBS = 2
@@ -228,7 +228,7 @@ def test_read_only_clients_leave_room_for_the_administrator(daemon, held):
         c.request("GET", "/events")
         return held.enter_context(c.getresponse()).status
 
-    assert {stream() for _ in range(LIMIT_HTTP_CLIENTS // LIMIT_HTTP_READ_ONLY_PART)} == {200}
+    assert {stream() for _ in range(1024 // LIMIT_HTTP_READ_ONLY_PART)} == {200}
     assert stream() == 503
     assert_serves(daemon)
 
