@@ -41,7 +41,7 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:271 log-shorter:20 hearsay:45 leave-unheard:1 snapshot-anew:227
+foreach(found group-forgotten:271 log-shorter:13 hearsay:51 leave-unheard:1 snapshot-anew:62
 		secrets-stay:1 phantom-task:3 blind-recovery:25 copy-takes-over:46 removed-leads:294
 		stall-kills:21 takeover-rival:4 promoted-plain:17)
 	string(REPLACE ":" ";" found ${found})

@@ -230,6 +230,7 @@ static void on_closed(void *arg)
 {
 	struct host *h = arg;
 
+	h->swarm = NULL; /* it is freed when this returns */
 	host_call(h, 0, stopped_fire, h);
 }
 
