@@ -22,7 +22,7 @@ foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raf
 		raft_node_is_current swarm_role_suspected manager_leave node_send_wanted
 		swarm_state_log_forget work_reconcile swarm_preflight_check swarm_yield revive_renew
 		swarm_founder_check manager_probe_start stall_measure swarm_preflight_number
-		swarm_lock_certified)
+		swarm_lock_certified rotate_plan)
 	target_link_options(shoal-sim-daemon PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()
@@ -41,9 +41,9 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:271 log-shorter:13 hearsay:51 leave-unheard:1 snapshot-anew:62
-		secrets-stay:1 phantom-task:3 blind-recovery:25 copy-takes-over:46 removed-leads:294
-		stall-kills:21 takeover-rival:4 promoted-plain:17)
+foreach(found group-forgotten:271 log-shorter:6 hearsay:51 leave-unheard:1 snapshot-anew:62
+		secrets-stay:1 phantom-task:11 blind-recovery:25 copy-takes-over:46 removed-leads:294
+		stall-kills:33 takeover-rival:4 promoted-plain:16 root-key-stays:19)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)

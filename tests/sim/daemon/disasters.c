@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/swarm/trust.h"
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 
@@ -16,6 +17,7 @@
 static struct {
 	struct host_copy *copies[SIM_NODES]; /* the latest copy of each host */
 	struct buf backup;
+	bool keyless;     /* only external CAs have the keys of the backup's roots */
 	unsigned removed; /* bitmask of hosts whose node was removed */
 } kept;
 
@@ -112,9 +114,11 @@ static int backup_sink(void *arg, const void *p, size_t n)
 static void backup_take(struct story *s, const struct host *h)
 {
 	struct store *store = manager_store(h->manager);
+	const struct cluster *c = store_cluster(store);
 	struct store_pin *pin = store_pin(store);
 
 	sim_trace(&s->rig->sim, "a backup is taken on %s", h->node.name);
+	kept.keyless = c && !c->root_key.n && !trust_issuer_key(c)->n;
 	buf_reset(&kept.backup);
 	(void)store_pin_encode(pin, backup_sink, &kept.backup);
 	store_unpin(store, pin);
@@ -386,10 +390,13 @@ static void strangers_destroy(struct story *s)
 	}
 }
 
-/* A single takeover must reunite the swarm, whatever recoveries came before. */
+/*
+ * A single takeover must reunite the swarm, whatever recoveries came before. A backup without a
+ * root key cannot take over, so the operator restores it as a separate swarm if no manager is left.
+ */
 static void take_over(struct story *s)
 {
-	struct host *h = sim_once_in(&s->rig->sim, 2) ? host_any(s, may_win) : NULL;
+	struct host *h = kept.keyless || sim_once_in(&s->rig->sim, 2) ? host_any(s, may_win) : NULL;
 
 	if (h && perform(s, h, REQUEST_RECOVER, true)) {
 		winner = h;
@@ -403,7 +410,7 @@ static void take_over(struct story *s)
 		}
 	}
 	winner = h = spare(s);
-	if (!restore(s, h, true))
+	if (!restore(s, h, !kept.keyless))
 		sim_fail(&s->rig->sim, "a backup cannot be restored: %s",
 			 s->asks[s->n_requests - 1].why);
 }

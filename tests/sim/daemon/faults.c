@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "manager/store/store.h"
+#include "sim/daemon/cfssl.h"
 #include "sim/daemon/story.h"
 
 #define NIGHT_S 1200 /* longest total outage; certificates are valid for an hour */
@@ -185,6 +186,8 @@ void fault_begin(struct story *s)
 	if (!h)
 		return;
 	s->troubled = true;
+	if (s->external && sim_once_in(sim, 3))
+		cfssl_fault();
 	if (s->mood == MOOD_CLOCKS && sim_once_in(sim, 2))
 		fault_clock(s, h);
 	else if (s->mood == MOOD_CLOCKS && sim_once_in(sim, 2))
@@ -224,6 +227,7 @@ void faults_end(struct story *s)
 		if (!host_is_up(h))
 			host_start(h);
 	}
+	cfssl_repair();
 	s->troubled = false;
 	s->well_since = s->rig->sim.now;
 }

@@ -7,9 +7,11 @@
 
 #include "agent/session/manager_probe.h"
 #include "agent/worker/worker_impl.h"
+#include "base/crypt/secret_memory.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
+#include "manager/ca/rotate.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
 #include "manager/session/stall.h"
@@ -31,6 +33,7 @@ static const char *const names[FLAWS] = {
 	[FLAW_STALL_KILLS] = "stall-kills",
 	[FLAW_TAKEOVER_RIVAL] = "takeover-rival",
 	[FLAW_PROMOTED_PLAIN] = "promoted-plain",
+	[FLAW_ROOT_KEY_STAYS] = "root-key-stays",
 };
 
 enum flaw flaw_named(const char *name)
@@ -218,4 +221,19 @@ void __wrap_swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t 
 {
 	if (flaw != FLAW_PROMOTED_PLAIN || role != ROLE_MANAGER)
 		__real_swarm_lock_certified(s, role, raft_id, key, version);
+}
+
+int __real_rotate_plan(struct cluster *c, bool force, int64_t now_ns, struct err *e);
+int __wrap_rotate_plan(struct cluster *c, bool force, int64_t now_ns, struct err *e);
+int __wrap_rotate_plan(struct cluster *c, bool force, int64_t now_ns, struct err *e)
+{
+	size_t n = flaw == FLAW_ROOT_KEY_STAYS ? c->root_key.n : 0;
+	struct bytes key = {n ? secret_copy(c->root_key.p, n) : NULL, n};
+	int rc = __real_rotate_plan(c, force, now_ns, e);
+
+	if (c->root_key.n)
+		secret_free(key.p, key.n);
+	else
+		c->root_key = key;
+	return rc;
 }

@@ -21,6 +21,7 @@ enum flaw {
 	FLAW_STALL_KILLS,     /* a manager's stall counts against the workers */
 	FLAW_TAKEOVER_RIVAL,  /* a takeover's generation number is only its backup's plus one */
 	FLAW_PROMOTED_PLAIN,  /* a promoted manager ignores the unlock key in its certificate */
+	FLAW_ROOT_KEY_STAYS,  /* the state keeps a root key that was left to an external CA */
 	FLAWS
 };
 

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "manager/store/store.h"
+#include "sim/daemon/cfssl.h"
 #include "sim/daemon/story.h"
 
 #define FORM_MS 10000
@@ -85,6 +86,7 @@ static struct story *story_new(struct rig *r)
 	s->mood = (enum mood)sim_random(&r->sim, MOODS + 2); /* favour disasters, which vary most */
 	s->mood = MIN_OF(s->mood, MOOD_DISASTERS);
 	s->keys = s->mood == MOOD_KEYS || sim_once_in(&r->sim, 2);
+	s->external = s->keys && sim_once_in(&r->sim, 2);
 	s->members = n;
 	if (s->mood == MOOD_DISASTERS)
 		n += SPARES;
@@ -121,6 +123,7 @@ static void form(struct story *s)
 	init->spec.raft.log_entries_for_slow_followers = 1 + sim_random(&s->rig->sim, 20);
 	if (s->mood == MOOD_CLOCKS)
 		init->spec.ca.node_cert_expiry = CERT_NODE_MIN_NS;
+	cfssl_life_set(init->spec.ca.node_cert_expiry);
 	init->spec.encryption.auto_lock = s->keys && sim_once_in(sim, 2);
 	request_begin(init);
 	must(s, init, "init");
@@ -132,6 +135,8 @@ static void form(struct story *s)
 				   s->mood >= MOOD_STALLS ? i < managers : !sim_once_in(sim, 4)),
 		     "join");
 	must(s, services_start(s, s->rig->hosts[0]), "the first service");
+	if (s->external && sim_once_in(sim, 2))
+		rotation_request(s->rig->hosts[0], external_rotate);
 	if (s->mood >= MOOD_STALLS) /* wait until all managers vote and all tasks run */
 		rig_run(s->rig, sim->now + 3000 * SIM_MS);
 }
@@ -189,6 +194,8 @@ static void keys(struct story *s, int steps)
 
 		if (h && sim_once_in(sim, 3))
 			host_restart(h);
+		else if (s->external && sim_once_in(sim, 4))
+			cfssl_fault();
 		else
 			(void)keys_act(s);
 		pause_some(s);

@@ -14,6 +14,8 @@
 
 struct preparing {
 	struct host *host;
+	ca_choice choose;
+	const char *name;
 	struct cluster_spec spec;
 };
 
@@ -26,13 +28,12 @@ static void prepared(void *arg, const struct ca_change *change, const struct err
 	struct control_request r = {.op = CONTROL_CLUSTER_UPDATE, .cluster = &p->spec};
 
 	if (!change)
-		sim_trace(&rig->sim, "the root cannot be rotated: %s", err_text(e));
+		sim_trace(&rig->sim, "cannot %s: %s", p->name, err_text(e));
 	if (a) {
 		r.version = change->base;
 		a->request = table_dup(&control_request_table, &r);
 		a->request->ca = table_dup(&ca_change_table, change);
-		(void)snprintf(a->told, sizeof a->told, "%s",
-			       change->rotation ? "rotate the root" : "cancel the root rotation");
+		(void)snprintf(a->told, sizeof a->told, "%s", p->name);
 		request_begin(a);
 	}
 	table_done(&cluster_spec_table, &p->spec);
@@ -41,35 +42,55 @@ static void prepared(void *arg, const struct ca_change *change, const struct err
 
 static void prepare_fire(void *arg)
 {
-	struct host *h = arg;
+	struct preparing *p = arg;
+	struct host *h = p->host;
 	const struct store *store = host_manages(h) && !h->restarts ? swarm_store(h->swarm) : NULL;
 	const struct cluster *c = store ? store_cluster(store) : NULL;
-	struct preparing *p;
 
-	if (!c)
-		return;
-	n_requested++;
-	p = xcalloc(1, sizeof *p);
-	p->host = h;
-	p->spec.encryption.auto_lock = c->spec.encryption.auto_lock;
-	p->spec.ca.force_rotate = c->spec.ca.force_rotate;
-	if (c->rotation && sim_once_in(&rig->sim, 2)) {
-		p->spec.ca.signing_cert = xstrdup(c->root_cert);
-		p->spec.ca.signing_key = xstrndup((const char *)c->root_key.p, c->root_key.n);
-	} else {
-		p->spec.ca.force_rotate++;
+	if (c) {
+		p->spec.encryption.auto_lock = c->spec.encryption.auto_lock;
+		p->spec.ca.force_rotate = c->spec.ca.force_rotate;
+		p->name = p->choose(c, &p->spec.ca);
 	}
+	if (!p->name) {
+		free(p);
+		return;
+	}
+	n_requested++;
 	(void)ca_update_begin(h->manager, &p->spec.ca, prepared, p);
+}
+
+void rotation_request(struct host *h, ca_choice choose)
+{
+	struct preparing *p = xcalloc(1, sizeof *p);
+
+	*p = (struct preparing){.host = h, .choose = choose};
+	host_call(h, 0, prepare_fire, p);
+}
+
+static const char *rotate_or_cancel(const struct cluster *c, struct ca_settings *ret)
+{
+	if (!c->rotation || !sim_once_in(&rig->sim, 2)) {
+		ret->force_rotate++;
+		return "rotate the root";
+	}
+	ret->signing_cert = xstrdup(c->root_cert);
+	if (c->root_key.n)
+		ret->signing_key = xstrndup((const char *)c->root_key.p, c->root_key.n);
+	return "cancel the root rotation";
 }
 
 struct ask *keys_act(struct story *s)
 {
 	struct host *h = host_any(s, host_manages);
+	struct sim *sim = &s->rig->sim;
 
-	if (h && sim_once_in(&s->rig->sim, 2))
+	if (!h)
+		return NULL;
+	if (sim_once_in(sim, s->external ? 4 : 2))
 		return autolock_change(s, h);
-	if (h)
-		host_call(h, 0, prepare_fire, h);
+	rotation_request(h,
+			 s->external && sim_once_in(sim, 2) ? external_change : rotate_or_cancel);
 	return NULL;
 }
 
@@ -87,6 +108,8 @@ void rotation_unblock(struct story *s, struct host *leader, host_filter counts)
 	const struct node *n;
 	struct store_walk w;
 
+	if (store && !s->forks && external_locks_out(store_cluster(store)))
+		rotation_request(leader, external_supply);
 	if (!store || !store_cluster(store)->rotation)
 		return;
 	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {

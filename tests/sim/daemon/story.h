@@ -46,6 +46,7 @@ struct story {
 	unsigned members; /* the hosts that form the swarm; the others are spares */
 	unsigned builds;  /* number of image builds so far */
 	bool keys;        /* operators also use autolock and rotate the root */
+	bool external;    /* they also use external CAs */
 	bool forks;       /* several swarms may exist, so there is no single truth */
 	struct truth truth;
 	void (*record)(struct sim *s); /* sim_node.c's checks after each event */
@@ -122,10 +123,27 @@ const char *autolock_unrest(const struct host *h, const struct cluster *c);
 /* ---- rotation.c ---- */
 /* Changes autolock, or starts or cancels a root rotation. May return NULL in any case. */
 struct ask *keys_act(struct story *s);
-/* During a rotation, removes a node of the leader's swarm that is on no host that `counts`. */
+/* Fills in the settings that an operator requests for `c`. Returns the request's name, or NULL. */
+typedef const char *(*ca_choice)(const struct cluster *c, struct ca_settings *ret);
+/* Changes the swarm's CA through the manager `h`. */
+void rotation_request(struct host *h, ca_choice choose);
+/*
+ * Supplies the root's key if all managers' certificates have expired and only an external CA has
+ * it. During a rotation, removes a node of the leader's swarm that is on no host that `counts`.
+ */
 void rotation_unblock(struct story *s, struct host *leader, host_filter counts);
 /* Returns true if root rotations have left two nodes without mutual trust. */
 bool rotation_separates(const struct host *a, const struct host *b);
+
+/* ---- external.c ---- */
+/* Choices for rotation_request(): a new external root, the issuer's key, or any change. */
+const char *external_rotate(const struct cluster *c, struct ca_settings *ret);
+const char *external_supply(const struct cluster *c, struct ca_settings *ret);
+const char *external_change(const struct cluster *c, struct ca_settings *ret);
+/* Returns true if only an external CA can sign, and no manager has a valid certificate for it. */
+bool external_locks_out(const struct cluster *c);
+/* Checks the root keys in the host's state, after each event. Accepts NULL. */
+void external_look(const struct host *h);
 
 /* ---- disasters.c ---- */
 void disasters_run(struct story *s, int steps);

@@ -46,6 +46,7 @@ void truth_look(struct sim *s)
 {
 	const struct host *h = host_running();
 
+	external_look(h);
 	if (story->forks) {
 		lineages_look(s);
 		return;
