@@ -68,6 +68,20 @@ def npm_modules(package):
     return _cached(f"npm-{package}", install) / "node_modules"
 
 
+def release_programs(commit):
+    """Returns the directory with the programs of an earlier release of Shoal, built from the repository's history."""
+    def install(directory):
+        source = directory / "source"
+        source.mkdir(parents=True)
+        _run("git", "archive", "--output", source / "source.tar", commit, cwd=Path(__file__).parent.parent)
+        _run("tar", "-xf", "source.tar", cwd=source)
+        _run(source / "deploy/build")
+        (source / "build/bin").rename(directory / "bin")
+        shutil.rmtree(source)
+
+    return _cached(f"shoal-{commit}", install) / "bin"
+
+
 def _debian_mirror():
     return _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
 

@@ -53,7 +53,7 @@ def preload(folder, source):
 class FaultCluster(Cluster):
     """A cluster whose daemons can be started with a library under them."""
 
-    def __init__(self, managers, workers, *flags, **options):
+    def __init__(self, managers, workers, *flags, shoald=BIN / "shoald", **options):
         self.preloads = Path(tempfile.mkdtemp(prefix="shoal-preload-", dir="/var/tmp"))
         wrapper = self.preloads / "shoald"
         # A host is known by its name; the wrapper's process becomes the daemon's.
@@ -61,7 +61,7 @@ class FaultCluster(Cluster):
             "#!/bin/sh\n"
             f'env="{self.preloads}/$(uname -n).env"\n'
             '[ ! -e "$env" ] || { set -a; . "$env"; }\n'
-            f'exec "{BIN}/shoald" "$@"\n'
+            f'exec "{shoald}" "$@"\n'
         )
         wrapper.chmod(0o755)
         super().__init__(managers, workers, *flags, shoald=wrapper, **options)
