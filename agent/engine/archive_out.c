@@ -100,10 +100,11 @@ static void open_done(struct job *j)
 {
 	struct engine_archive *a = container_of(j, struct engine_archive, job);
 	struct err e = j->err;
+	int status = j->status; /* the callback may start the next job, which overwrites it */
 
 	a->busy = false;
-	a->opened(a->arg, j->status, j->status < 0 ? NULL : a, j->status < 0 ? &e : NULL);
-	if (j->status < 0)
+	a->opened(a->arg, status, status < 0 ? NULL : a, status < 0 ? &e : NULL);
+	if (status < 0)
 		engine_archive_close(a);
 }
 

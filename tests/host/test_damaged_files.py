@@ -1,5 +1,7 @@
 """Each test damages a file in the data root, reads the daemon's advice, follows it and checks the stated cost."""
 
+import contextlib
+import http.client
 import os
 import shutil
 
@@ -9,6 +11,7 @@ import pytest
 from disklib import own_daemon
 from enginelib import IMAGE, shims, state
 from shimlib import is_gone
+from shoaldlib import Connection
 from waiting import wait_for
 
 pytestmark = needs.ENGINE + [pytest.mark.slow]
@@ -195,6 +198,18 @@ def test_volume_json(host):
     assert f"{about} is damaged" in said and "delete that file" in said
     about.unlink()
     assert host.docker(*read) == "precious"
+
+
+def test_a_save_that_fails_at_once_ends_its_response(host):
+    """The error can arrive while the daemon is still starting the response, so it takes many attempts."""
+    (host.root / "other.tar").write_bytes(imagelib.image("other:1", b"content"))
+    host.docker("load", "-i", host.root / "other.tar")
+    (host.root / "data/layers/2/diff/file").write_text("damaged")
+    cut_off = (http.client.HTTPException, ConnectionError)
+    for _ in range(300):
+        with contextlib.closing(Connection(host.sock)) as c, pytest.raises(cut_off):
+            c.request("GET", "/images/get?names=other:1")
+            c.getresponse().read()
 
 
 @pytest.mark.parametrize("file", ["recipe", "diff/file"])
