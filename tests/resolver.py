@@ -3,6 +3,7 @@ Watches a container's name resolution from outside while a test disturbs its dae
 """
 
 import collections
+import contextlib
 import ctypes
 import socket
 import struct
@@ -11,6 +12,8 @@ import threading
 from waiting import wait_for
 
 _setns = ctypes.CDLL(None, use_errno=True).setns
+
+RESEND_S = 15
 
 
 def udp_socket_in(pid):
@@ -25,6 +28,15 @@ def udp_socket_in(pid):
 def query(name):
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     return b"\0\1\1\0\0\1" + bytes(6) + labels + b"\0\0\1\0\1"
+
+
+def exchange(sock, name):
+    """Repeats the query once, as resolvers do, because a daemon can be killed between reading and answering it."""
+    with contextlib.suppress(TimeoutError):
+        sock.sendto(query(name), ("127.0.0.11", 53))
+        return sock.recv(512)
+    sock.sendto(query(name), ("127.0.0.11", 53))
+    return sock.recv(512)
 
 
 class Resolver:
@@ -57,12 +69,11 @@ class Resolver:
 
     def ask(self, sock, name, count):
         with sock:
-            sock.settimeout(30)
+            sock.settimeout(RESEND_S)
             # timing: the pace of the loop
             while not self.stopping.wait(0.005):
-                sock.sendto(query(name), ("127.0.0.11", 53))
                 try:
-                    _, flags, _, records = struct.unpack("!4H", sock.recv(512)[:8])
+                    _, flags, _, records = struct.unpack("!4H", exchange(sock, name)[:8])
                     problem = None if (flags & 15, records) == (0, count) else f"rcode {flags & 15}, {records} records"
                 except OSError as error:
                     problem = repr(error)

@@ -131,7 +131,7 @@ const struct unsupported_command cli_unsupported_commands[] = {
 	 "use the registry's website, such as https://hub.docker.com, or 'podman search TERM'"},
 	{"manifest, trust", "use a tool such as skopeo or cosign"},
 	{"context create, context export, context import, context inspect, context rm, context "
-	 "update, context use",
+	 "remove, context update, context use",
 	 "manage contexts with 'docker context', or select the daemon with --host or SHOAL_HOST"},
 	{"volume update", "it applies only to cluster volumes, which Shoal does not have"},
 	{"plugin",

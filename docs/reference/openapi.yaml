@@ -789,7 +789,9 @@ components:
       type: object
       properties:
         ID: {type: string}
+        Version: {type: object, properties: {Index: {type: integer, format: int64, description: Once it is replicated}}}
         CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
         Caller:
           type: object
           properties:

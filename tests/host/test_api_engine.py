@@ -307,7 +307,7 @@ def test_info_and_version(daemon):
 
 def test_not_there_is_said_by_name(daemon, name):
     daemon.docker("create", "--name", name, IMAGE)
-    for args in (["swarm", "unlock-key"], ["plugin", "rm", "none"]):
+    for args in (["plugin", "enable", "none"], ["plugin", "rm", "none"]):
         result = daemon.run(*args)
         assert result.returncode != 0 and "not implemented" in result.stderr, args
 

@@ -125,14 +125,19 @@ def assert_no_leak(admin, text, also=()):
 
 def readable(caller):
     """Returns the text of all that the caller can read about the swarm's objects."""
-    paths = ["/info", "/version", "/swarm", "/nodes", "/services?status=1", "/v1.25/networks"]
+    texts = [caller.text(path) for path in ("/info", "/version", "/swarm", "/nodes", "/services?status=1",
+                                            "/v1.25/networks")]
     for kind in KINDS:
-        paths.append(f"/{kind}")
-        for item in caller.get(f"/{kind}"):
-            paths.append(f"/v1.55/{kind}/{id_of(item)}?verbose=1&insertDefaults=1")
+        texts.append(caller.text(f"/{kind}"))
+        for item in json.loads(texts[-1]):
+            paths = [f"/v1.55/{kind}/{id_of(item)}?verbose=1&insertDefaults=1"]
             if kind in ("services", "tasks"):
                 paths.append(f"/{kind}/{id_of(item)}/logs?stdout=1&stderr=1&details=1")
-    return "\n".join(caller.text(path) for path in paths) + caller.past_events()
+            for status, text in (caller.ask("GET", path) for path in paths):
+                # The tasks of a removed service can be deleted at any moment.
+                assert status == 200 or id_of(item) not in map(id_of, caller.get(f"/{kind}")), text
+                texts.append(text)
+    return "\n".join(texts) + caller.past_events()
 
 
 def watched(admin, caller):
@@ -199,8 +204,11 @@ def test_plans_and_autoscaling_are_those_of_the_own_stack(host, admin, shop):
         assert_no_leak(admin, text)
     host.docker("service", "rm", rival)
     for body, path in [({"Remove": ["bank_web"]}, "/plan"), ({"Services": ["bank_web"], "Index": 1}, "/plan/check")]:
-        missing = shop.ask("POST", path, json.dumps(body).replace("bank_web", "bank_none").encode())
-        assert shop.ask("POST", path, body) == (missing[0], missing[1].replace("bank_none", "bank_web"))
+        def looks_missing():
+            missing = shop.ask("POST", path, json.dumps(body).replace("bank_web", "bank_none").encode())
+            return shop.ask("POST", path, body) == (missing[0], missing[1].replace("bank_none", "bank_web"))
+
+        wait_for("equal answers, with no change of the swarm between them", looks_missing)
     plan = publisher.post("/plan", {"Services": [scaled]})
     assert [service["Name"] for service in plan["Services"]] == ["shop_scaled"]
     publisher.post("/services/create", scaled)
