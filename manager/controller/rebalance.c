@@ -241,7 +241,8 @@ static bool may_leave(void *arg, const char *node)
 		if (strcmp(t->service, s->svc->o.id) != 0 || !task_is_live(t))
 			continue;
 		if (!service_task_is_current(s->step->store, s->svc, t)) {
-			s->stale = true;
+			/* An update that continued past a failure leaves old tasks for good. */
+			s->stale = !service_update_is_over(s->svc);
 			continue;
 		}
 		if (t->status.state == TASK_RUNNING && t->desired == TASK_RUNNING &&

@@ -88,6 +88,18 @@ static size_t count_moving(const struct position_look *l, const struct slot *slo
 	return n;
 }
 
+/*
+ * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
+ * did and was superseded before the task came up.
+ */
+static bool is_mine(const struct position_look *l, const struct task *t)
+{
+	const struct update_mark *m = t->update;
+
+	return m && (m->run == l->svc->update.number ||
+		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(l, t)));
+}
+
 /* Finds the best wanted task that is up to date, and the best one that is outdated. */
 static void wanted_pair(const struct position_look *l, const struct slot *slot,
 			const struct task **ret_new, const struct task **ret_old)
@@ -106,18 +118,9 @@ static void wanted_pair(const struct position_look *l, const struct slot *slot,
 	/* Keep the old task only while it is live and the new one is not running yet. */
 	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
-}
-
-/*
- * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
- * did and was superseded before the task came up.
- */
-static bool is_mine(const struct position_look *l, const struct task *t)
-{
-	const struct update_mark *m = t->update;
-
-	return m && (m->run == l->svc->update.number ||
-		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(l, t)));
+	/* A new task that has exited, and that this run does not monitor, will never take over. */
+	if (*ret_new && *ret_old && task_has_finished(*ret_new) && !is_mine(l, *ret_new))
+		*ret_new = NULL;
 }
 
 /* Returns the newest task that this run monitors, preferring wanted ones, or NULL. */

@@ -390,6 +390,12 @@ static void heal(struct controllers *c)
 	c->fate = NULL;
 }
 
+/* A move is abandoned when the task that it was to replace completes, for example. */
+static bool is_abandoned(const struct task *t)
+{
+	return t->move && t->move->failed && !t->move->up;
+}
+
 /* Returns true if the task is the last of its slot or node, and its policy allows no restart. */
 static bool has_ended(struct controllers *c, const struct task *t)
 {
@@ -401,12 +407,14 @@ static bool has_ended(struct controllers *c, const struct task *t)
 	restart_rules_of(&s->spec.task, &rules);
 	if (task_is_wanted(t) || t->desired == TASK_REMOVE)
 		return false;
-	if (!task_has_finished(t) && rules.condition != RESTART_NONE)
+	if (!task_has_finished(t) && rules.condition != RESTART_NONE &&
+	    !(rules.condition != RESTART_ANY && is_abandoned(t)))
 		return false;
 	store_walk_service_tasks(&w, c->store, t->service);
 	while ((other = store_walk_next(&w)))
 		if (task_same_place(t, other) && task_iteration(t) == task_iteration(other) &&
-		    other->desired != TASK_REMOVE && other->o.created > t->o.created)
+		    other->desired != TASK_REMOVE && other->o.created > t->o.created &&
+		    !is_abandoned(other))
 			return false;
 	return true;
 }
@@ -489,7 +497,12 @@ static void check_job(struct controllers *c, const struct service *s)
 
 static void check_replicated(struct controllers *c, const struct service *s)
 {
+	struct update_rules rules;
+
 	assert_int_equal(slots_filled(c, s->o.id), service_replicas(&s->spec));
+	update_rules_of(s->spec.update, &rules);
+	if (rules.start_first && s->update.failed)
+		return; /* a task whose replacement failed keeps running */
 	for (uint64_t slot = 1; slot < 16; slot++)
 		if (task_in(c, s->o.id, slot))
 			assert_true(
@@ -680,6 +693,7 @@ static void random_lives(void **state)
 		one_life(only_seed, STEPS * 10);
 		return;
 	}
+	one_life(493130, STEPS); /* rebalances a service whose update left an old task */
 	for (uint64_t first = test_seed(), seed = first; seed - first < SEEDS; seed++) {
 		print_message("seed %" PRIu64 "\n", seed);
 		one_life(seed, STEPS);

@@ -437,6 +437,32 @@ static void what_the_enforcer_moves_is_no_failure(void **state)
 	controllers_free(c);
 }
 
+/* A new task has failed beside the old one, and is still wanted when the next run begins. */
+static void an_exited_task_of_an_earlier_run_is_not_waited_for(void **state)
+{
+	struct controllers *c = nodes(1);
+	struct store_walk w;
+	struct task *exited;
+	struct service *s;
+
+	web_add(c, 1, "pause", "start-first");
+	service_force(c, "web");
+	(void)controllers_settle(c);
+	store_walk_service_tasks(&w, c->store, "web");
+	(void)store_walk_next(&w); /* the old task comes first */
+	exited = object_clone(store_walk_next(&w));
+	exited->update->failed = exited->ended = c->now;
+	exited->status.state = TASK_FAILED;
+	controllers_update(c, exited);
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	s->update.number++;
+	controllers_update(c, s);
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_state(c, UPDATE_COMPLETED);
+	assert_int_equal(running_with(c, 1), 1);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -453,6 +479,7 @@ int main(void)
 		TEST(nothing_keeps_a_drained_node),
 		TEST(a_held_update_keeps_no_drained_node),
 		TEST(what_the_enforcer_moves_is_no_failure),
+		TEST(an_exited_task_of_an_earlier_run_is_not_waited_for),
 	};
 
 	return RUN_TESTS(tests);
