@@ -41,7 +41,7 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:271 log-shorter:6 hearsay:51 leave-unheard:1 snapshot-anew:62
+foreach(found group-forgotten:310 log-shorter:6 hearsay:73 leave-unheard:1 snapshot-anew:227
 		secrets-stay:1 phantom-task:11 blind-recovery:25 copy-takes-over:46 removed-leads:294
 		stall-kills:33 takeover-rival:4 promoted-plain:16 root-key-stays:19)
 	string(REPLACE ":" ";" found ${found})
