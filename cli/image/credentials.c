@@ -175,8 +175,9 @@ int credentials_proxies(struct cli *c, struct strmap *ret, struct err *e)
 	struct config_file f;
 	int rc = cli_endpoint_get(c, &endpoint, e);
 
-	if (rc == 0)
-		rc = config_file_read(c, &f, e);
+	if (rc < 0)
+		return rc;
+	rc = config_file_read(c, &f, e);
 	if (rc < 0)
 		return rc;
 	all = json_object_get(f.root, "proxies");

@@ -55,7 +55,7 @@ struct node_description {
 	struct resources resources;
 	struct engine_description engine;
 	struct tls_info tls;
-	struct bytes trust; /* the trust digest of what it has stored on disk (trust.h) */
+	struct bytes trust;       /* the trust digest of what it has stored on disk (trust.h) */
 	uint32_t session_version; /* the agent's protocol version */
 	bool privileged_tasks;    /* the operator allows privileged tasks */
 	struct strs task_devices; /* paths of the devices that tasks may use */
