@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/store/store.h"
+#include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 struct story *story;
@@ -225,10 +226,27 @@ static const char *host_unrest(const struct truth *t, const struct host *h,
 	return autolock_unrest(h, cluster);
 }
 
+/* Returns true if the host was removed and has missed a root rotation, so it trusts no manager. */
+static bool is_left_behind(const struct host *h)
+{
+	if (truth_node(&story->truth, host_node(h)))
+		return false;
+	for (unsigned i = 0; i < rig->n_hosts; i++) {
+		const struct host *other = rig->hosts[i];
+		const struct cluster *c = truth_votes(other) && other->manager
+						  ? store_cluster(manager_store(other->manager))
+						  : NULL;
+
+		if (c && strstr(str_or_empty(h->swarm->state.roots), c->root_cert))
+			return false;
+	}
+	return true;
+}
+
 /* A node that finds no manager keeps running its tasks. */
 bool host_is_reached(const struct host *h)
 {
-	return !*host_node(h) || !is_lost(h);
+	return !*host_node(h) || !(is_lost(h) || is_left_behind(h));
 }
 
 const char *truth_unrest(struct story *s)
