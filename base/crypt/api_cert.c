@@ -36,22 +36,6 @@ static bool subject_add(X509 *x, const char *field, const char *text)
 						   (const uint8_t *)text, -1, -1, 0) == 1;
 }
 
-static bool extension_put(X509 *x, X509 *issuer, int nid, const char *value)
-{
-	X509_EXTENSION *ext;
-	X509V3_CTX ctx;
-	bool ok;
-
-	if (!value)
-		return true;
-	X509V3_set_ctx_nodb(&ctx);
-	X509V3_set_ctx(&ctx, issuer, x, NULL, NULL, 0);
-	ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
-	ok = ext && X509_add_ext(x, ext, -1) == 1;
-	X509_EXTENSION_free(ext);
-	return ok;
-}
-
 static bool profile_fill(X509 *x, X509 *issuer, const struct profile *p)
 {
 	uint64_t serial = random_u64() | 1ull << 63;
@@ -64,14 +48,16 @@ static bool profile_fill(X509 *x, X509 *issuer, const struct profile *p)
 	       subject_add(x, "O", p->organization) && subject_add(x, "OU", p->unit) &&
 	       subject_add(x, "CN", p->common_name) &&
 	       X509_set_issuer_name(x, X509_get_subject_name(issuer)) == 1 &&
-	       extension_put(x, issuer, NID_basic_constraints,
-			     ca ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
-	       extension_put(x, issuer, NID_key_usage,
-			     ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
-	       extension_put(x, issuer, NID_subject_key_identifier, "hash") &&
-	       extension_put(x, issuer, NID_authority_key_identifier, ca ? NULL : "keyid:always") &&
-	       extension_put(x, issuer, NID_ext_key_usage, p->purpose) &&
-	       extension_put(x, issuer, NID_subject_alt_name, p->names);
+	       x509_extension_add(x, issuer, NID_basic_constraints,
+				  ca ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
+	       x509_extension_add(x, issuer, NID_key_usage,
+				  ca ? "critical,keyCertSign,cRLSign"
+				     : "critical,digitalSignature") &&
+	       x509_extension_add(x, issuer, NID_subject_key_identifier, "hash") &&
+	       x509_extension_add(x, issuer, NID_authority_key_identifier,
+				  ca ? NULL : "keyid:always") &&
+	       x509_extension_add(x, issuer, NID_ext_key_usage, p->purpose) &&
+	       x509_extension_add(x, issuer, NID_subject_alt_name, p->names);
 }
 
 /* The certificate is self-signed if `ca` has none yet. */

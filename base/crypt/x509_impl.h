@@ -6,7 +6,7 @@
 #pragma once
 
 #include <openssl/evp.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 
 #include "base/crypt/x509.h"
 
@@ -40,3 +40,20 @@ int cert_verify_error(int reason, const struct cert_info *info, struct err *e);
  */
 int chain_verify(X509_STORE_CTX *ctx, const struct certs *chain, const struct certs *roots);
 bool evp_is_p256(const EVP_PKEY *k);
+
+/* Adds an extension in the syntax of x509v3_config(5), or nothing if `value` is NULL. */
+static inline bool x509_extension_add(X509 *x, X509 *issuer, int nid, const char *value)
+{
+	X509_EXTENSION *ext;
+	X509V3_CTX ctx;
+	bool ok;
+
+	if (!value)
+		return true;
+	X509V3_set_ctx_nodb(&ctx);
+	X509V3_set_ctx(&ctx, issuer, x, NULL, NULL, 0);
+	ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
+	ok = ext && X509_add_ext(x, ext, -1) == 1;
+	X509_EXTENSION_free(ext);
+	return ok;
+}

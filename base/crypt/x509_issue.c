@@ -122,20 +122,6 @@ static bool name_add(X509_NAME *name, const char *field, const char *text)
 					  0) == 1;
 }
 
-static bool extension_add(X509 *x, X509 *issuer, int nid, const char *value)
-{
-	X509V3_CTX ctx;
-	X509_EXTENSION *ext;
-	bool ok;
-
-	X509V3_set_ctx_nodb(&ctx);
-	X509V3_set_ctx(&ctx, issuer, x, NULL, NULL, 0);
-	ext = X509V3_EXT_conf_nid(NULL, &ctx, nid, value);
-	ok = ext && X509_add_ext(x, ext, -1) == 1;
-	X509_EXTENSION_free(ext);
-	return ok;
-}
-
 /* Adds the issuer's key ID, if it has one, to tell apart roots with the same subject. */
 static bool authority_add(X509 *x, X509 *issuer)
 {
@@ -154,9 +140,9 @@ static bool root_fill(X509 *x, const struct pkey *k, const char *name, int64_t n
 	       times_set(x, from, from + CERT_ROOT_NS) && X509_set_pubkey(x, k->evp) == 1 &&
 	       name_add(X509_get_subject_name(x), "CN", name) &&
 	       X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
-	       extension_add(x, x, NID_basic_constraints, "critical,CA:TRUE") &&
-	       extension_add(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
-	       extension_add(x, x, NID_subject_key_identifier, "hash") &&
+	       x509_extension_add(x, x, NID_basic_constraints, "critical,CA:TRUE") &&
+	       x509_extension_add(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+	       x509_extension_add(x, x, NID_subject_key_identifier, "hash") &&
 	       X509_sign(x, k->evp, EVP_sha256()) > 0;
 }
 
@@ -227,10 +213,10 @@ static bool node_names(X509 *x, const struct cert_request *what)
 
 	return name_add(name, "O", what->cluster_id) && name_add(name, "OU", role) &&
 	       name_add(name, "CN", what->node_id) &&
-	       extension_add(x, NULL, NID_subject_alt_name, alt) &&
+	       x509_extension_add(x, NULL, NID_subject_alt_name, alt) &&
 	       /* Only a manager's certificate allows server authentication. */
-	       extension_add(x, NULL, NID_ext_key_usage,
-			     manager ? "serverAuth,clientAuth" : "clientAuth");
+	       x509_extension_add(x, NULL, NID_ext_key_usage,
+				  manager ? "serverAuth,clientAuth" : "clientAuth");
 }
 
 static bool node_fill(X509 *x, const struct pkey *key, const struct cert *issuer,
@@ -246,9 +232,9 @@ static bool node_fill(X509 *x, const struct pkey *key, const struct cert *issuer
 	return X509_set_version(x, X509_VERSION_3) == 1 && serial_set(x) == 0 &&
 	       times_set(x, from, to) && X509_set_pubkey(x, csr->evp) == 1 &&
 	       X509_set_issuer_name(x, X509_get_subject_name(issuer->x)) == 1 &&
-	       extension_add(x, issuer->x, NID_basic_constraints, "critical,CA:FALSE") &&
-	       extension_add(x, issuer->x, NID_key_usage, "critical,digitalSignature") &&
-	       extension_add(x, issuer->x, NID_subject_key_identifier, "hash") &&
+	       x509_extension_add(x, issuer->x, NID_basic_constraints, "critical,CA:FALSE") &&
+	       x509_extension_add(x, issuer->x, NID_key_usage, "critical,digitalSignature") &&
+	       x509_extension_add(x, issuer->x, NID_subject_key_identifier, "hash") &&
 	       authority_add(x, issuer->x) && node_names(x, what) &&
 	       X509_sign(x, key->evp, EVP_sha256()) > 0;
 }
