@@ -60,7 +60,7 @@ int64_t tokens_now_ns(struct manager *m)
 	return manager_is_leading(m) ? manager_now_ns(m) : clock_wall_ns();
 }
 
-/* A whole token also refers to itself, so that whoever finds a leaked one can revoke it. */
+/* Accepts the token's text in place of its name, so that an admin can revoke a leaked one. */
 static const char *token_ref(const struct api_req *r, char id[ID_CLUSTER_LEN + 1])
 {
 	uint8_t hash[SHA256_LEN];

@@ -17,7 +17,7 @@ struct coalescer {
 	LIST_OF(struct tally) callers[AUDIT_LOCAL_CLASSES];
 };
 
-/* Returns true if the record is to be written now, and false if it has been counted instead. */
+/* Returns true if the caller must write the record now, or false if it was only counted. */
 bool coalescer_admit(struct coalescer *c, enum audit_class cls, const struct audit_record *r);
 /* Calls `emit` with a record for each count, and resets the counts but not the budgets. */
 void coalescer_flush(struct coalescer *c,

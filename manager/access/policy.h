@@ -2,7 +2,7 @@
  * The policy: which specifications a scoped token may write.
  *
  * A field that is set must be on a list of permitted fields, and some values need a grant. The
- * checks apply to a whole specification and not to what a request changes, because whoever can
+ * checks apply to a whole specification and not to what a request changes, because a token that can
  * change a service's image gets everything else that the service has.
  *
  * `t` must be a scoped token unless a function says otherwise. The specifications need not be
