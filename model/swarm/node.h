@@ -63,6 +63,7 @@ struct node_description {
 	/* it is about to leave or shut down, and gets no new connections or tasks */
 	bool withdrawn;
 	struct tunnel_end *tunnel; /* in an agent's report, NULL means unchanged */
+	char *disk_pressure;       /* why it is short of disk space; NULL if it is not */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;
