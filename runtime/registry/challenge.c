@@ -1,5 +1,5 @@
 /*
- * The parser for WWW-Authenticate headers. See challenge.h.
+ * The parsers for WWW-Authenticate and Link headers. See challenge.h.
  */
 #include "runtime/registry/challenge.h"
 
@@ -102,4 +102,19 @@ bool challenge_read(const char *value, struct challenge *ret)
 		found = true;
 	}
 	return found;
+}
+
+char *link_next(const char *value)
+{
+	for (const char *start = strchr(value, '<'), *end; start && (end = strchr(start, '>'));) {
+		const char *next = strchr(end, '<');
+		auto_free char *parameters = xstrndup(end, strcspn(end, "<"));
+		const char *rel = strcasestr(parameters, "rel=");
+
+		/* Like Docker's client, accept a link that names no relation. */
+		if (!rel || strcasestr(rel, "next"))
+			return xstrndup(start + 1, (size_t)(end - start - 1));
+		start = next;
+	}
+	return NULL;
 }

@@ -1,7 +1,7 @@
 /*
- * The parser for WWW-Authenticate headers.
+ * The parsers for WWW-Authenticate and Link headers.
  *
- * The header says which authentication scheme a registry requires and where to get a token. See RFC
+ * The former says which authentication scheme a registry requires and where to get a token. See RFC
  * 9110 §11.6.1 and the token flow of the distribution specification.
  */
 #pragma once
@@ -21,3 +21,6 @@ struct challenge {
  */
 bool challenge_read(const char *value, struct challenge *ret);
 void challenge_done(struct challenge *c);
+
+/* Returns the target with the relation "next" in a Link header (RFC 8288), or NULL. Free it. */
+char *link_next(const char *value);

@@ -69,6 +69,7 @@ void response_done(struct response *a)
 {
 	free(a->type);
 	free(a->location);
+	free(a->link);
 	free(a->digest);
 	free(a->range);
 	challenge_done(&a->challenge);
@@ -112,6 +113,9 @@ static size_t on_header(char *p, size_t size, size_t n, void *arg)
 		(void)challenge_read(text, &a->challenge);
 	} else if (header_is(p, n, "Retry-After", &text)) {
 		a->wait_s = *text >= '0' && *text <= '9' ? strtol(text, NULL, 10) : -1;
+	} else if (header_is(p, n, "Link", &text)) {
+		if (!a->link)
+			a->link = link_next(text);
 	} else if (header_is(p, n, "Content-Range", &text)) {
 		if (strncasecmp(text, "bytes ", 6) == 0)
 			a->from = strtoull(text + 6, NULL, 10);
@@ -411,7 +415,7 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 {
 	struct running r = {.conn = conn, .x = x, .ret = ret, .e = e};
 	struct curl_slist *headers = headers_of(x);
-	auto_free char *location = NULL;
+	auto_free char *location = NULL, *link = NULL;
 	curl_off_t length = -1;
 	CURLcode rc;
 
@@ -425,6 +429,8 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 	(void)curl_easy_getinfo(conn->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
 	location = TAKE_PTR(ret->location);
 	ret->location = location_whole(x->url, location);
+	link = TAKE_PTR(ret->link);
+	ret->link = location_whole(x->url, link);
 	ret->length = length;
 	if (rc == CURLE_OK)
 		return 0;

@@ -52,8 +52,10 @@ struct exchange {
 
 struct response {
 	int status;
+	char code[48]; /* the registry's error code, such as "NAME_UNKNOWN"; see request.h */
 	char *type;
 	char *location; /* absolute, even if the registry sent a relative URL */
+	char *link;     /* the absolute URL of the next page (Link, rel="next"), or NULL */
 	char *digest;
 	char *range;    /* the bytes of an upload that the registry has received */
 	int64_t length; /* Content-Length, or -1 */

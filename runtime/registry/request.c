@@ -261,7 +261,7 @@ static const struct field refusal_fields[] = {
 static TABLE_DEFINE(refusal, refusal_fields);
 
 /* Extracts the registry's error message, or makes one up from the status. */
-static void refusal_message(const struct response *a, char *ret, size_t max)
+static void refusal_message(struct response *a, char *ret, size_t max)
 {
 	struct refusal r = {0};
 
@@ -276,10 +276,12 @@ static void refusal_message(const struct response *a, char *ret, size_t max)
 		return;
 	if (r.errors.n && str_is_set(r.errors.v[0].message))
 		(void)snprintf(ret, max, "%.300s", r.errors.v[0].message);
+	if (r.errors.n)
+		(void)snprintf(a->code, sizeof a->code, "%s", str_or_empty(r.errors.v[0].code));
 	table_done(&refusal_table, &r);
 }
 
-static int refused(const struct response *a, struct err *e)
+static int refused(struct response *a, struct err *e)
 {
 	char message[320];
 
@@ -325,8 +327,12 @@ static int request_endpoint(struct request *a, struct response *ret)
 			return 0;
 		if (rc == 0) {
 			wait_s = ret->wait_s;
+			struct response kept = {.status = ret->status};
+
 			rc = refused(ret, a->e);
+			memcpy(kept.code, ret->code, sizeof kept.code);
 			response_done(ret);
+			*ret = kept;
 		} else if (a->x.take || a->x.sends || rc == -ETIMEDOUT) {
 			return rc; /* the caller knows where to resume */
 		}

@@ -34,6 +34,8 @@ struct registry_conn *repository_conn(struct repository *repo, struct cancel *ca
  *
  * Returns 0 for a response with a status below 300; free it with response_done(). Errors: -ENOENT,
  * -EACCES, -EDQUOT (rate limited), -EREMOTEIO (server error), or one from registry_conn_exchange().
+ * After an error, `ret` has nothing to free, but `ret->status` is the registry's HTTP status (0 if
+ * it sent none) and `ret->code` its error code (or "").
  * A broken transfer that uses x->take or x->sends is not retried, because only the caller knows
  * where to resume.
  */
