@@ -94,6 +94,27 @@ static int addr_each(int nl, struct addr_walk *w, struct err *e)
 	return nl_dump(nl, &b, addr_take, w, e);
 }
 
+struct wanted {
+	const struct net_prefix *address;
+	bool found;
+};
+
+static void wanted_note(void *arg, const struct net_prefix *p, bool lent)
+{
+	struct wanted *w = arg;
+
+	(void)lent;
+	w->found |= p->len == w->address->len && net_ip_equal(&p->ip, &w->address->ip);
+}
+
+int link_addr_has(int nl, int index, const struct net_prefix *p, struct err *e)
+{
+	struct wanted w = {.address = p};
+	int rc = addr_each(nl, &(struct addr_walk){index, p->ip.family, wanted_note, &w}, e);
+
+	return rc < 0 ? rc : w.found;
+}
+
 struct others {
 	struct nl_batch *b; /* collects the delete requests */
 	int index;

@@ -31,19 +31,29 @@ static void parse_vxlan(const struct nlattr *data, struct link *l)
 		nl_ip(a[IFLA_VXLAN_LOCAL] != NULL ? a[IFLA_VXLAN_LOCAL] : a[IFLA_VXLAN_LOCAL6]);
 }
 
-static int link_parse(const struct nlmsghdr *m, struct link *l)
+static void parse_port(const struct nlattr *data, struct link *l)
+{
+	const struct nlattr *a[IFLA_BRPORT_MAX + 1];
+
+	nl_parse(nl_data(data), nl_len(data), a, IFLA_BRPORT_MAX);
+	l->isolated = nl_u8(a[IFLA_BRPORT_ISOLATED]);
+	l->hairpin = nl_u8(a[IFLA_BRPORT_MODE]);
+}
+
+int link_parse(const struct nlmsghdr *m, struct link *l)
 {
 	const struct ifinfomsg *ifi = NLMSG_DATA(m);
 	const struct nlattr *a[IFLA_MAX + 1], *info[IFLA_INFO_MAX + 1];
 	size_t head = NLMSG_SPACE(sizeof(*ifi));
 
-	if (m->nlmsg_type != RTM_NEWLINK || m->nlmsg_len < head)
+	if ((m->nlmsg_type != RTM_NEWLINK && m->nlmsg_type != RTM_DELLINK) || m->nlmsg_len < head)
 		return -EBADMSG;
 	*l = (struct link){.index = ifi->ifi_index, .flags = ifi->ifi_flags};
 	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFLA_MAX);
 	l->master = (int)nl_u32(a[IFLA_MASTER]);
 	l->peer = (int)nl_u32(a[IFLA_LINK]);
 	l->mtu = nl_u32(a[IFLA_MTU]);
+	l->group = nl_u32(a[IFLA_GROUP]);
 	l->operstate = nl_u8(a[IFLA_OPERSTATE]);
 	nl_str(a[IFLA_IFNAME], l->name, sizeof(l->name));
 	nl_str(a[IFLA_IFALIAS], l->alias, sizeof(l->alias));
@@ -55,6 +65,8 @@ static int link_parse(const struct nlmsghdr *m, struct link *l)
 	nl_str(info[IFLA_INFO_KIND], l->kind, sizeof(l->kind));
 	if (strcmp(l->kind, "vxlan") == 0 && info[IFLA_INFO_DATA] != NULL)
 		parse_vxlan(info[IFLA_INFO_DATA], l);
+	if (info[IFLA_INFO_SLAVE_DATA] != NULL)
+		parse_port(info[IFLA_INFO_SLAVE_DATA], l);
 	return 0;
 }
 
@@ -112,12 +124,19 @@ static int each_message(void *arg, const struct nlmsghdr *m)
 
 int link_each(int nl, link_fn fn, void *arg, struct err *e)
 {
+	return link_each_port(nl, 0, fn, arg, e);
+}
+
+int link_each_port(int nl, int master, link_fn fn, void *arg, struct err *e)
+{
 	struct each each = {fn, arg};
 	struct ifinfomsg ifi = {0};
 	auto_batch b;
 
 	nl_batch_init(&b);
 	nl_begin(&b, "list the network interfaces", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
+	if (master != 0)
+		nl_attr_u32(&b, IFLA_MASTER, (uint32_t)master);
 	nl_attr_u32(&b, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
 	nl_end(&b);
 	return nl_dump(nl, &b, each_message, &each, e);

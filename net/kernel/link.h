@@ -23,6 +23,8 @@ struct link {
 	unsigned flags;    /* IFF_* */
 	uint8_t operstate; /* RFC 2863 */
 	unsigned mtu;
+	uint32_t group;
+	bool isolated, hairpin; /* options of a bridge port */
 	char name[IF_NAMESIZE];
 	char kind[16]; /* "bridge", "veth", "vxlan", ... */
 	char alias[LINK_ALIAS_MAX];
@@ -32,6 +34,8 @@ struct link {
 	struct net_ip vxlan_local;
 };
 
+/* Parses an RTM_NEWLINK or RTM_DELLINK message. Returns 0 or -EBADMSG. */
+int link_parse(const struct nlmsghdr *m, struct link *l);
 /* Looks up a link by name or index. Returns -ENODEV, without setting `e`, if there is none. */
 int link_get(int nl, const char *name, struct link *ret, struct err *e);
 int link_get_index(int nl, int index, struct link *ret, struct err *e);
@@ -39,6 +43,8 @@ int link_get_index(int nl, int index, struct link *ret, struct err *e);
 /* A NULL link means that the dump restarts, as for nl_message_fn. */
 typedef int (*link_fn)(void *arg, const struct link *l);
 int link_each(int nl, link_fn fn, void *arg, struct err *e);
+/* Like link_each(), but only for the ports of the bridge with the index `master`. */
+int link_each_port(int nl, int master, link_fn fn, void *arg, struct err *e);
 
 /* Returns -EINVAL unless `name` is a valid interface name that is safe in an nftables script. */
 int link_name_check(const char *name, struct err *e);
@@ -78,6 +84,8 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e);
 
 /* Appends a request that adds an address to a link. */
 void link_addr_add(struct nl_batch *b, int index, const struct net_prefix *p);
+/* Returns 1 if the link has this address and prefix length, 0 if not, or -errno. */
+int link_addr_has(int nl, int index, const struct net_prefix *p, struct err *e);
 /* Removes all addresses of `family` except link-local ones and `keep`, whose family may be 0. */
 int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *keep, struct err *e);
 /* Like link_addr_only(), but keeps `n` addresses. */
