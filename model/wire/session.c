@@ -153,6 +153,8 @@ static const struct field session_peer_fields[] = {
 	FIELD_LIST(T, 16, kept, NULL, 0, port_config),
 	FIELD_BOOL(T, 17, paused, NULL, 0),
 	FIELD_PTR(T, 18, ingress, NULL, 0, network),
+	FIELD_STRS(T, 19, sources, NULL, 0),
+	FIELD_U32(T, 20, uplink_mtu, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

@@ -211,6 +211,8 @@ extern const struct table session_secret_table;
 #define SESSION_MESH "mesh"
 /* The key of the entry in that table that carries the ingress network. */
 #define SESSION_INGRESS "ingress"
+/* The key of the entry in that table that carries the smallest uplink MTU of all nodes. */
+#define SESSION_UPLINKS "uplinks"
 
 /* How a task is chosen for a new connection. These numbers are on the wire. Never change them. */
 enum balance_method { BALANCE_IN_TURN, BALANCE_BY_SOURCE, BALANCE_LEAST_USED };
@@ -231,8 +233,9 @@ extern const struct table session_frontend_table;
 
 /*
  * An entry in a peer table, usually a task. An entry for a service sets only `task` and `frontend`,
- * one for a mesh node only `task`, `tunnel` and `node_number`, and the one for the ingress network
- * only `task` and `ingress`, so older agents ignore them.
+ * one for a mesh node only `task`, `tunnel`, `sources` and `node_number`, the one for the ingress
+ * network only `task` and `ingress`, and SESSION_UPLINKS only `task` and `uplink_mtu`, so older
+ * agents ignore them.
  */
 struct session_peer {
 	char *task; /* the key: the ID of the task, service or node */
@@ -255,6 +258,9 @@ struct session_peer {
 	/* in the mesh's table: targets that differ from the frontend's */
 	LIST_OF(struct port_config) kept;
 	struct network *ingress;
+	/* CIDR: where the node's tunnel packets may come from, besides `tunnel` */
+	struct strs sources;
+	uint32_t uplink_mtu;
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;
