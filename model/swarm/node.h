@@ -63,7 +63,9 @@ struct node_description {
 	/* it is about to leave or shut down, and gets no new connections or tasks */
 	bool withdrawn;
 	struct tunnel_end *tunnel; /* in an agent's report, NULL means unchanged */
-	char *disk_pressure;       /* why it is short of disk space; NULL if it is not */
+	char *disk_pressure;       /* what its disk is short of (disk_pressure.h), or NULL */
+	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 from earlier releases */
+	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;
