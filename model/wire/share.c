@@ -30,6 +30,8 @@ static const struct field share_report_fields[] = {
 	FIELD_STR(T, 12, task, NULL, 0),
 	FIELD_PTR(T, 13, image, NULL, 0, image_pin),
 	FIELD_U32(T, 14, registry, NULL, 0),
+	FIELD_STRS(T, 15, ids, NULL, 0),
+	FIELD_STR(T, 16, seeker, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(share_report, share_report_fields, TABLE_REST(share_report));
@@ -55,6 +57,7 @@ static const struct field share_order_fields[] = {
 	FIELD_BYTES(T, 9, registry_auth, NULL, FIELD_SECRET),
 	FIELD_PTR(T, 10, image, NULL, 0, image_pin),
 	FIELD_STRS(T, 11, keep, NULL, 0),
+	FIELD_STR(T, 12, seeker, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(share_order, share_order_fields, TABLE_REST(share_order));

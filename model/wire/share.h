@@ -20,6 +20,13 @@
  * The same two messages carry the requests that pin a tag (manager/session/pinning.h) and that
  * protect images from a prune. A request is repeated until a response with the same `query`
  * arrives.
+ *
+ * Before a node garbage-collects its copy of an image that no registry is known to have, it makes
+ * sure that a manager still has the original, which a user put there:
+ *
+ * Node                       Leader                      Managers' agents
+ *   report SEEKS_ORIGINALS ->  order FIND_ORIGINALS    ->
+ *                          <-  order ORIGINALS         <-  report HAS_ORIGINALS
  */
 #pragma once
 
@@ -49,10 +56,12 @@ enum share_state {
 	SHARE_LACKS = 0, /* it neither has the image nor wants it */
 	SHARE_HAS = 1,
 	SHARE_PENDING = 2,
-	SHARE_FAILED = 3,    /* its download failed */
-	SHARE_NEEDS_PIN = 4, /* request: which image should `task` run? */
-	SHARE_PRUNES = 5,    /* request: which images do services refer to? */
-	SHARE_FOUND = 6,     /* response to SHARE_SURVEY or SHARE_INSPECT */
+	SHARE_FAILED = 3,          /* its download failed */
+	SHARE_NEEDS_PIN = 4,       /* request: which image should `task` run? */
+	SHARE_PRUNES = 5,          /* request: which images do services refer to? */
+	SHARE_FOUND = 6,           /* response to SHARE_SURVEY or SHARE_INSPECT */
+	SHARE_SEEKS_ORIGINALS = 7, /* request: of which `ids` does a manager have the original? */
+	SHARE_HAS_ORIGINALS = 8,   /* response to SHARE_FIND_ORIGINALS */
 };
 
 /* Why a registry did not resolve a tag. These numbers are on the wire. Never change them. */
@@ -84,6 +93,8 @@ struct share_report {
 	char *task;
 	struct image_pin *image; /* with FOUND; NULL if nothing was found */
 	uint32_t registry;       /* with FOUND for INSPECT: enum share_registry */
+	struct strs ids;         /* with SEEKS_ORIGINALS and HAS_ORIGINALS: image IDs */
+	char *seeker;            /* with HAS_ORIGINALS: the node that asked */
 	struct table_rest *rest;
 };
 extern const struct table share_report_table;
@@ -91,14 +102,16 @@ extern const struct table share_report_table;
 /* These numbers are on the wire. Never change them. A node ignores unknown ones. */
 enum share_kind {
 	SHARE_WAIT = 0,
-	SHARE_LOOKUP = 1,   /* report whether you have the image */
-	SHARE_RESOLVE = 2,  /* no manager has the tag, so resolve it at the registry */
-	SHARE_REGISTRY = 3, /* pull from the registry */
-	SHARE_TAKE = 4,     /* download from `sources`; this also authorizes them to send */
-	SHARE_SURVEY = 5,   /* request: which local image has this tag, or does `task` run? */
-	SHARE_INSPECT = 6,  /* request: which digest does this tag have in its registry? */
-	SHARE_PINNED = 7,   /* response to SHARE_NEEDS_PIN */
-	SHARE_KEEP = 8,     /* response to SHARE_PRUNES */
+	SHARE_LOOKUP = 1,         /* report whether you have the image */
+	SHARE_RESOLVE = 2,        /* no manager has the tag, so resolve it at the registry */
+	SHARE_REGISTRY = 3,       /* pull from the registry */
+	SHARE_TAKE = 4,           /* download from `sources`; this also authorizes them to send */
+	SHARE_SURVEY = 5,         /* request: which local image has this tag, or does `task` run? */
+	SHARE_INSPECT = 6,        /* request: which digest does this tag have in its registry? */
+	SHARE_PINNED = 7,         /* response to SHARE_NEEDS_PIN */
+	SHARE_KEEP = 8,           /* response to SHARE_PRUNES */
+	SHARE_FIND_ORIGINALS = 9, /* request: of which images in `keep` do you have the original? */
+	SHARE_ORIGINALS = 10,     /* one manager's response to SHARE_SEEKS_ORIGINALS */
 };
 
 struct share_source {
@@ -120,7 +133,8 @@ struct share_order {
 	char *task;
 	struct bytes registry_auth; /* with INSPECT */
 	struct image_pin *image;    /* with PINNED; NULL if the tag could not be resolved */
-	struct strs keep;           /* with KEEP: names and IDs */
+	struct strs keep;           /* with KEEP: names and IDs; with later kinds: IDs */
+	char *seeker;               /* with FIND_ORIGINALS: the node that asked */
 	struct table_rest *rest;
 };
 extern const struct table share_order_table;
