@@ -17,6 +17,7 @@
 
 struct builds;         /* private to agent/build */
 struct containers;     /* private to agent/container */
+struct disk;           /* private to agent/image */
 struct networks;       /* private to agent/network */
 struct pulls;          /* private to agent/image */
 struct share;          /* private to agent/share */
@@ -58,6 +59,7 @@ struct engine {
 	struct containers *containers;
 	struct pulls *pulls;
 	struct share *share;
+	struct disk *disk;
 	struct builds *builds;
 
 	struct container_entry *by_id;   /* created containers */

@@ -57,19 +57,20 @@ void image_store_close(struct image_store *store);
 
 /* An image, for list and inspect. Free it with table_done(&image_table, ...). */
 struct image {
-	char *id;                   /* the digest of the configuration */
-	struct strs repo_tags;      /* familiar: "busybox:latest" */
-	struct strs repo_digests;   /* familiar: "busybox@sha256:..." */
-	int64_t created_ns;         /* 0 if the configuration has no time */
-	int64_t tagged_ns;          /* when it was last tagged here; 0 if never */
-	int64_t named_ns;           /* image_get() only: when the requested tag was set */
-	int64_t size;               /* total bytes of the files in all layers */
-	int64_t shared_size;        /* bytes shared with other images; -1 if not computed */
-	int64_t n_containers;       /* containers that use it, running or not */
-	struct strs containers;     /* their IDs; only in lists with `details` */
-	char *manifest_digest;      /* NULL if it has no manifest */
-	int64_t manifest_size;      /* in bytes */
-	char *config_text;          /* the original JSON; NULL in lists */
+	char *id;                 /* the digest of the configuration */
+	struct strs repo_tags;    /* familiar: "busybox:latest" */
+	struct strs repo_digests; /* familiar: "busybox@sha256:..." */
+	int64_t created_ns;       /* 0 if the configuration has no time */
+	int64_t tagged_ns;        /* when it was last tagged here; 0 if never */
+	int64_t named_ns;         /* image_get() only: when the requested tag was set */
+	int64_t size;             /* total bytes of the files in all layers */
+	int64_t blob_size;        /* lists only: bytes of the original blobs that its layers keep */
+	int64_t shared_size;      /* bytes of both shared with other images; -1 if not computed */
+	int64_t n_containers;     /* containers that use it, running or not */
+	struct strs containers;   /* their IDs; only in lists with `details` */
+	char *manifest_digest;    /* NULL if it has no manifest */
+	int64_t manifest_size;    /* in bytes */
+	char *config_text;        /* the original JSON; NULL in lists */
 	struct image_config config; /* the parsed configuration */
 };
 extern const struct table image_table;
@@ -123,7 +124,8 @@ struct image_remove_options {
 	struct strs running;
 	/*
 	 * An optional image ID that guards against races. The removal fails with -ENOENT if `ref`
-	 * no longer refers to this image, or if `ref` is an ID and the image now has a name.
+	 * no longer refers to this image, or if `ref` is an ID and the image now has a name. An
+	 * image that a task holds then keeps all its names.
 	 */
 	const char *still;
 };
@@ -132,13 +134,15 @@ struct image_removed {
 	struct strs untagged; /* familiar names, in the order of removal */
 	struct strs deleted;  /* the image ID, then the chain IDs of the deleted layers */
 	char *id;             /* the image that `ref` referred to */
+	int64_t bytes;        /* the files and blobs of the deleted layers */
 };
 extern const struct table image_removed_table;
 
 /*
  * Implements DELETE /images/{name}. A name is untagged, and the image is deleted with its last
- * name. `force` is required to remove an image that a container uses, or to remove by ID an image
- * with several names. The image of a running container can at most be untagged.
+ * name. `force` is required to remove an image that a container uses or a task holds
+ * (store_hold.h), or to remove by ID an image with several names. The image of a running container
+ * can at most be untagged.
  *
  * Returns 0, -ENOENT, or -EBUSY for a conflict (HTTP 409).
  */
@@ -181,7 +185,7 @@ int image_layer_write(struct image_store *store, const char *id, size_t at, int 
 
 /* ---- Disk usage and history ---- */
 
-/* The store's disk usage. `layers_size` is in bytes and counts each layer once. */
+/* The store's disk usage. `layers_size` is in bytes and counts each layer and its blob once. */
 struct image_usage {
 	int64_t layers_size;
 	int64_t n_layers;
@@ -228,8 +232,9 @@ struct image_pruned {
 };
 extern const struct table image_pruned_table;
 /*
- * Removes, one at a time, the matching images that no container uses. An image that gains a
- * container or a name meanwhile is kept. `ret` lists what was removed, even after an error.
+ * Removes, one at a time, the matching images that no container uses and no task holds. An image
+ * that gains a container or a name meanwhile is kept. `ret` lists what was removed, even after an
+ * error.
  */
 int image_prune(struct image_store *store, const struct image_prune_options *options,
 		struct image_pruned *ret, struct err *e);
