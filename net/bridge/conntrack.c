@@ -39,17 +39,22 @@ static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
 	const struct nlattr *proto = inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_PROTO);
 	const struct nlattr *tcp = inner(a[CTA_PROTOINFO], CTA_PROTOINFO_TCP);
 	uint8_t number = nl_u8(inner(proto, CTA_PROTO_NUM));
+	uint32_t status = ntohl(nl_u32(a[CTA_STATUS]));
 
 	*ret = (struct flow){
 		.protocol = number == IPPROTO_TCP   ? NET_PORT_TCP
 			    : number == IPPROTO_UDP ? NET_PORT_UDP
 						    : NET_PORT_SCTP,
+		.from = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
+				    v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
 		.asked = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
 				     v6 ? CTA_IP_V6_DST : CTA_IP_V4_DST)),
 		.port = ntohs(nl_u16(inner(proto, CTA_PROTO_DST_PORT))),
 		.end = nl_ip(inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_IP),
 				   v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
-		.answered = ntohl(nl_u32(a[CTA_STATUS])) & IPS_SEEN_REPLY,
+		.snat = status & IPS_SRC_NAT,
+		.dnat = status & IPS_DST_NAT,
+		.answered = status & IPS_SEEN_REPLY,
 		.ended = nl_u8(inner(tcp, CTA_PROTOINFO_TCP_STATE)) > TCP_CONNTRACK_ESTABLISHED,
 	};
 	return number == IPPROTO_TCP || number == IPPROTO_UDP || number == IPPROTO_SCTP;

@@ -11,9 +11,11 @@
 
 struct flow {
 	enum net_port_protocol protocol;
+	struct net_ip from;  /* the original source */
 	struct net_ip asked; /* the original destination */
 	uint16_t port;
 	struct net_ip end; /* the destination after NAT */
+	bool snat, dnat;   /* NAT has changed the source, or the destination */
 	bool answered;
 	bool ended; /* a TCP connection that is closing or closed */
 };
