@@ -100,7 +100,7 @@ static TABLE_DEFINE(manifests_view, manifests_view_fields, .transparent = true);
 struct image_item {
 	struct image image;
 	int64_t created;
-	int64_t shared_size;
+	int64_t size, shared_size; /* on disk, including the blobs */
 	struct manifests_view *manifests;
 };
 #define T struct image_item
@@ -110,8 +110,8 @@ static const struct field image_item_fields[] = {
 	FIELD_STRS(T, 0, image.repo_tags, "RepoTags", 0),
 	FIELD_STRS(T, 0, image.repo_digests, "RepoDigests", 0),
 	FIELD_I64(T, 0, created, "Created", 0),
-	FIELD_I64(T, 0, image.size, "Size", 0),
-	FIELD_I64(T, 0, image.size, "VirtualSize", 0),
+	FIELD_I64(T, 0, size, "Size", 0),
+	FIELD_I64(T, 0, size, "VirtualSize", 0),
 	FIELD_I64(T, 0, shared_size, "SharedSize", 0),
 	FIELD_STRMAP(T, 0, image.config.config.labels, "Labels", 0),
 	FIELD_I64(T, 0, image.n_containers, "Containers", 0),
@@ -123,12 +123,14 @@ static TABLE_DEFINE(image_item, image_item_fields);
 /* Requires an image that has a manifest. Others are listed with none. */
 static void manifest_fill(const struct image *image, struct manifest_view *ret)
 {
+	int64_t content = image->manifest_size + image->blob_size;
+
 	*ret = (struct manifest_view){
 		.id = image->manifest_digest,
 		.descriptor = {(char *)"application/vnd.oci.image.manifest.v1+json",
 			       image->manifest_digest, image->manifest_size},
 		.available = true,
-		.size = {image->size + image->manifest_size, image->manifest_size},
+		.size = {image->size + content, content},
 		.kind = (char *)"image",
 		.image = {.platform = {image->config.architecture, image->config.os,
 				       image->config.variant},
@@ -147,6 +149,7 @@ void images_list_item(const struct image *image, bool shared, bool manifests, in
 	/* As in Docker, SharedSize is -1 unless it was requested. */
 	struct image_item item = {.image = *image,
 				  .created = image->created_ns / NS_PER_SEC,
+				  .size = image->size + image->blob_size,
 				  .shared_size = shared ? image->shared_size : -1,
 				  .manifests = manifests ? &all : NULL};
 

@@ -120,7 +120,8 @@ static struct df_summary df_summarize(const struct df *d)
 
 	if (d->part == DF_IMAGES) {
 		LIST_EACH (image, &d->images.images)
-			summary_add(&s, image->n_containers > 0, image->size - image->shared_size);
+			summary_add(&s, image->n_containers > 0,
+				    image->size + image->blob_size - image->shared_size);
 		s.size = d->usage.layers_size;
 	} else if (d->part == DF_CONTAINERS) {
 		LIST_EACH (size, &d->sizes.list)

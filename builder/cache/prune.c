@@ -79,7 +79,7 @@ static void layer_describe(const struct cache_layer *layer, struct build_usage *
 	ret->description = first ? xstrdup(first->stamp.description)
 				 : xasprintf("layer %s", layer->stored.diff_id);
 	ret->in_use = layer->n_users > 0;
-	ret->size = layer->stored.size;
+	ret->size = layer->stored.size + layer->stored.blob_size;
 	ret->created_ns = first ? first->stamp.created_ns : 0;
 	for (const struct cache_record *r = first; r; r = r->next) {
 		ret->last_used_ns = MAX_OF(ret->last_used_ns, r->stamp.last_used_ns);
@@ -335,7 +335,7 @@ static int64_t bytes_at_most(const struct build_cache *cache)
 	int64_t bytes = 0;
 
 	for (const struct cache_layer *layer = cache->layers; layer; layer = layer->hh.next)
-		bytes += layer->stored.size;
+		bytes += layer->stored.size + layer->stored.blob_size;
 	for (const struct dir_entry *dir = cache->dirs; dir; dir = dir->next)
 		bytes += dir->size;
 	return bytes;

@@ -24,7 +24,8 @@ static int layer_describe(struct image_store *store, struct cached_layer *layer,
 {
 	auto_stmt *st = NULL;
 	int rc = db_prepare(store->db,
-			    "SELECT l.size, l.chain, p.chain, l.diff FROM layers l"
+			    "SELECT l.size, l.chain, p.chain, l.diff, b.blob_size"
+			    " FROM layers l LEFT JOIN layer_blobs b ON b.n = l.n"
 			    " LEFT JOIN layers p ON p.n = l.parent WHERE l.n = ?1",
 			    &st, e);
 
@@ -35,6 +36,7 @@ static int layer_describe(struct image_store *store, struct cached_layer *layer,
 	if (rc != DB_ROW)
 		return rc;
 	layer->size = db_int(st, 0);
+	layer->blob_size = db_int(st, 4);
 	column_digest(st, 1, layer->chain);
 	column_digest(st, 2, layer->parent);
 	column_digest(st, 3, layer->diff_id);

@@ -11,7 +11,8 @@
 
 struct cached_layer {
 	int64_t number;
-	int64_t size; /* total bytes of its files */
+	int64_t size;      /* total bytes of its files */
+	int64_t blob_size; /* bytes of its original blob; 0 if it keeps none */
 	char chain[DIGEST_TEXT_LEN + 1];
 	char parent[DIGEST_TEXT_LEN + 1]; /* a chain ID, or "" */
 	char diff_id[DIGEST_TEXT_LEN + 1];

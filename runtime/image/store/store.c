@@ -63,8 +63,8 @@ static const char *const store_schema[] = {
 };
 
 /*
- * Tables that releases without a builder can ignore, so they do not change the schema's version.
- * Such a release may delete the layers that they refer to.
+ * Tables that earlier releases can ignore, so they do not change the schema's version. Such a
+ * release may delete the layers that they refer to.
  */
 static const char store_extras[] =
 	/* The images of a name that was built for several platforms. */
@@ -77,7 +77,23 @@ static const char store_extras[] =
 	") STRICT;"
 	"CREATE TRIGGER IF NOT EXISTS name_moved AFTER UPDATE OF image ON names"
 	" WHEN old.image != new.image"
-	" BEGIN UPDATE name_platforms SET ref = NULL WHERE ref = old.ref; END;";
+	" BEGIN UPDATE name_platforms SET ref = NULL WHERE ref = old.ref; END;"
+	/* The bytes of each layer's blob. store_recover() adds the rows that are missing. */
+	"CREATE TABLE IF NOT EXISTS layer_blobs ("
+	" n INTEGER PRIMARY KEY REFERENCES layers (n) ON DELETE CASCADE,"
+	" blob_size INTEGER NOT NULL"
+	") STRICT;"
+	/* The images that may be garbage-collected. store_task.c explains the triggers. */
+	"CREATE TABLE IF NOT EXISTS task_images ("
+	" id TEXT NOT NULL PRIMARY KEY REFERENCES images (id) ON DELETE CASCADE,"
+	" used_ns INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;"
+	"CREATE TRIGGER IF NOT EXISTS image_added_again AFTER UPDATE OF manifest ON images"
+	" BEGIN DELETE FROM task_images WHERE id = new.id; END;"
+	"CREATE TRIGGER IF NOT EXISTS image_named AFTER INSERT ON names WHEN new.tagged_ns != 0"
+	" BEGIN DELETE FROM task_images WHERE id = new.image; END;"
+	"CREATE TRIGGER IF NOT EXISTS image_named_again AFTER UPDATE ON names"
+	" WHEN new.tagged_ns != 0 BEGIN DELETE FROM task_images WHERE id = new.image; END;";
 
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
 					  "containers and all files are kept, but "
@@ -232,6 +248,7 @@ int image_store_open(const char *data_root, struct image_store **ret, struct err
 	store->root = xstrdup(data_root);
 	store->root_fd = store->layers_fd = store->lock_fd = -1;
 	pthread_mutex_init(&store->lock, NULL);
+	pthread_mutex_init(&store->holds_lock, NULL);
 	pthread_cond_init(&store->unpacked, NULL);
 	rc = store_setup(store, e);
 	if (rc < 0) {
@@ -252,6 +269,7 @@ void image_store_close(struct image_store *store)
 	fd_close_at(&store->root_fd);
 	pthread_cond_destroy(&store->unpacked);
 	pthread_mutex_destroy(&store->lock);
+	pthread_mutex_destroy(&store->holds_lock);
 	strs_done(&store->busy);
 	strs_done(&store->arriving);
 	strs_done(&store->unrecorded);

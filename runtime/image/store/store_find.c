@@ -17,6 +17,7 @@ static const struct field image_fields[] = {
 	FIELD_TIME(struct image, 0, tagged_ns, "Tagged", 0),
 	FIELD_I64(struct image, 0, named_ns, NULL, 0),
 	FIELD_I64(struct image, 0, size, "Size", 0),
+	FIELD_I64(struct image, 0, blob_size, NULL, 0),
 	FIELD_I64(struct image, 0, shared_size, "SharedSize", 0),
 	FIELD_I64(struct image, 0, n_containers, "Containers", 0),
 	FIELD_STRS(struct image, 0, containers, "ContainerIds", FIELD_OMIT),
@@ -37,7 +38,8 @@ static int no_such_image(const char *text, struct err *e)
 	auto_ref ref = {0};
 	auto_free char *name = NULL;
 
-	if (image_ref_parse(text, &ref, NULL) == 0)
+	/* An ID would parse as the tag of a repository "sha256". */
+	if (!digest_valid(text) && image_ref_parse(text, &ref, NULL) == 0)
 		image_ref_default_tag(&ref);
 	name = ref.path ? image_ref_familiar(&ref) : xstrdup(text);
 	return err_set(e, -ENOENT, "No such image: %.300s", name);
@@ -375,6 +377,8 @@ static int list_run(struct image_store *store, const struct image_filters *f,
 			*e = ERR_INIT;
 		}
 		rc = fill_names(store, f ? &f->reference : NULL, &image, e);
+		if (rc == 0)
+			rc = store_blob_size(store, &image, e);
 		if (rc == 0 && list_wants(f, bounds, &image))
 			*LIST_ADD(&ret->images) = image;
 		else
@@ -407,4 +411,20 @@ int image_id(struct image_store *store, const char *ref, char ret[DIGEST_TEXT_LE
 	bool by_id;
 
 	return store_find(held, ref, ret, &by_id, e);
+}
+
+int store_ids_of(struct image_store *store, const struct strs *refs, struct strmap *ret,
+		 struct err *e)
+{
+	STRS_EACH (ref, refs) {
+		char id[DIGEST_TEXT_LEN + 1];
+		struct err why = ERR_INIT;
+		int rc = image_id(store, ref, id, &why);
+
+		if (rc == 0)
+			strmap_set(ret, id, "");
+		else if (rc != -ENOENT && rc != -EINVAL)
+			return err_set(e, rc, "%s", err_text(&why));
+	}
+	return 0;
 }

@@ -34,6 +34,13 @@
 	" UNION SELECT layer FROM name_platforms WHERE layer IS NOT NULL AND ref IS NOT NULL"  \
 	" UNION SELECT parent FROM layers JOIN used USING (n) WHERE parent IS NOT NULL)"
 
+/* SQL: the layers with their bytes on disk, which are their files and their blob. */
+#define LAYERS_ON_DISK                                                                        \
+	"(SELECT n, size + coalesce(blob_size, 0) AS size FROM layers LEFT JOIN layer_blobs " \
+	"USING (n))"
+
+struct unused_image;
+
 struct image_store {
 	char *root; /* absolute */
 	int root_fd;
@@ -41,12 +48,14 @@ struct image_store {
 	int lock_fd; /* holds the lock that excludes other processes */
 	struct db *db;
 	pthread_mutex_t lock;
-	pthread_cond_t unpacked; /* broadcast when an entry leaves `busy` */
-	struct strs busy;        /* chain IDs of the layers being unpacked */
-	struct strs arriving;    /* those of `busy` that are still downloading */
-	LIST_OF(int64_t) pins;   /* layers that must not be deleted, one entry per pin */
-	int64_t last_layer;      /* the highest layer number ever used */
-	struct strs unrecorded;  /* see image_store_unrecorded() */
+	pthread_cond_t unpacked;    /* broadcast when an entry leaves `busy` */
+	struct strs busy;           /* chain IDs of the layers being unpacked */
+	struct strs arriving;       /* those of `busy` that are still downloading */
+	LIST_OF(int64_t) pins;      /* layers that must not be deleted, one entry per pin */
+	int64_t last_layer;         /* the highest layer number ever used */
+	struct strs unrecorded;     /* see image_store_unrecorded() */
+	pthread_mutex_t holds_lock; /* protects only `holds`, and may be taken under `lock` */
+	struct image_hold *holds;
 };
 
 struct image_store *store_lock(struct image_store *store);
@@ -60,8 +69,15 @@ void store_unlock_at(struct image_store **store);
  */
 int store_find(struct image_store *store, const char *text, char ret_id[DIGEST_TEXT_LEN + 1],
 	       bool *ret_by_id, struct err *e);
+/* Adds the IDs of the existing images among `refs` to the keys of `ret`. Takes the lock itself. */
+int store_ids_of(struct image_store *store, const struct strs *refs, struct strmap *ret,
+		 struct err *e);
 /* Finds the number of the image's top layer. Returns -ENOENT if there is no such image. */
 int store_image_layer(struct image_store *store, const char *id, int64_t *ret_layer, struct err *e);
+/* Fills in the image's `blob_size`. */
+int store_blob_size(struct image_store *store, struct image *image, struct err *e);
+/* Sums the bytes on disk of all layers, including those that only the build cache keeps. */
+int store_layers_size(struct image_store *store, int64_t *ret, struct err *e);
 /* Fills in `shared_size` and `containers` for all images in the list. */
 int store_list_details(struct image_store *store, struct image_list *list, struct err *e);
 /* Returns whether the labels match the filter `want`, which is "k" or "k=v". */
@@ -70,6 +86,19 @@ bool label_matches(const struct strmap *labels, const char *want);
 int store_names(struct image_store *store, const char *id, struct strs *ret, struct err *e);
 /* Assigns a full name to an image, moving it if necessary. Runs in the caller's transaction. */
 int store_name_put(struct image_store *store, const char *text, const char *id, struct err *e);
+
+/* ---- Task images (store_task.c, store_hold.c) ---- */
+
+/* Returns 1 if the image exists and is not a task image, 0 if not, or -errno. */
+int store_is_users(struct image_store *store, const char *id, struct err *e);
+/* Records the image as a task image that was just used. Call it after naming the image. */
+int store_task_image_put(struct image_store *store, const char *id, struct err *e);
+/* Records that the container's task images were in use until now. */
+int store_task_images_used(struct image_store *store, const char *container, struct err *e);
+/* Returns 0 if the image is still as image_list_unused() found it, and otherwise -EBUSY. */
+int store_check_unused(struct image_store *store, const struct unused_image *image, struct err *e);
+/* Returns whether a reference of any hold resolves to the image. */
+bool store_is_held(struct image_store *store, const char *id);
 
 /* ---- Layers (store_layers.c) ---- */
 
@@ -97,6 +126,8 @@ int layer_add(struct image_store *store, const struct layer_needed *needed, int6
 	      int64_t *ret, struct err *e);
 /* Finds and pins a layer. Returns 1 if it exists, 0 if not, or -errno. Takes the lock itself. */
 int layer_find(struct image_store *store, const char *chain_id, int64_t *ret, struct err *e);
+/* Records the size of the layer's blob, which is 0 if it keeps none. */
+int layer_blob_record(struct image_store *store, int64_t layer, struct err *e);
 /* Releases one pin. Takes the lock itself. */
 void layer_unpin(struct image_store *store, int64_t layer);
 
@@ -118,7 +149,7 @@ void store_collect_now(struct image_store *store);
 int store_discard(struct image_store *store, const struct layer_numbers *gone, struct strs *trash,
 		  struct err *e);
 
-/* Deletes a container's row, which pins its layers. */
+/* Deletes a container's row, which pins its layers and marks its image as in use. */
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e);
 
 /* ---- Recovery (store_recover.c, which defines "disposable") ---- */

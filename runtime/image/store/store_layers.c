@@ -164,6 +164,24 @@ static int layer_insert(struct image_store *store, const struct layer_needed *ne
 	return 0;
 }
 
+int layer_blob_record(struct image_store *store, int64_t layer, struct err *e)
+{
+	auto_free char *path = xasprintf("%lld/blob", (long long)layer);
+	auto_stmt *st = NULL;
+	struct stat blob;
+	int rc = db_prepare(store->db,
+			    "INSERT OR REPLACE INTO layer_blobs (n, blob_size) VALUES (?1, ?2)",
+			    &st, e);
+
+	if (rc < 0)
+		return rc;
+	if (fstatat(store->layers_fd, path, &blob, AT_SYMLINK_NOFOLLOW) < 0)
+		blob.st_size = 0;
+	db_bind_int(st, 1, layer);
+	db_bind_int(st, 2, blob.st_size);
+	return db_run(st, e);
+}
+
 /* Inserts the layer's row and renames its directory into place, or does neither. */
 static int layer_publish(struct image_store *store, const struct layer_needed *needed, int64_t size,
 			 int64_t *ret, struct err *e)
@@ -182,7 +200,9 @@ static int layer_publish(struct image_store *store, const struct layer_needed *n
 		return rc;
 	if (renameat(needed->work_dir, needed->work, store->layers_fd, name) < 0)
 		return err_sys(e, "cannot move layer %s into place", needed->diff_id);
-	rc = db_commit(&tx, e);
+	rc = layer_blob_record(store, *ret, e);
+	if (rc == 0)
+		rc = db_commit(&tx, e);
 	if (rc < 0)
 		(void)renameat(store->layers_fd, name, needed->work_dir, needed->work);
 	return rc;
@@ -385,9 +405,11 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_go
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "DELETE FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER, &st,
-			    e);
+	int rc = store_task_images_used(store, container, e);
 
+	if (rc == 0)
+		rc = db_prepare(store->db, "DELETE FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER,
+				&st, e);
 	if (rc < 0)
 		return rc;
 	db_bind_text(st, 1, container);

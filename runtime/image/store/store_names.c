@@ -8,11 +8,13 @@
 #include "base/clock.h"
 #include "runtime/image/store/store_built.h"
 #include "runtime/image/store/store_impl.h"
+#include "runtime/image/store/store_task.h"
 
 static const struct field image_removed_fields[] = {
 	FIELD_STRS(struct image_removed, 0, untagged, "Untagged", 0),
 	FIELD_STRS(struct image_removed, 0, deleted, "Deleted", 0),
 	FIELD_STR(struct image_removed, 0, id, "Id", 0),
+	FIELD_I64(struct image_removed, 0, bytes, NULL, 0),
 };
 TABLE_DEFINE(image_removed, image_removed_fields);
 
@@ -90,6 +92,7 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 struct removing {
 	struct image_store *store;
 	const struct image_remove_options *options;
+	const struct unused_image *unused; /* set for garbage collection */
 	char id[DIGEST_TEXT_LEN + 1];
 	struct strs names; /* in full form */
 	struct strs containers;
@@ -239,8 +242,11 @@ static int removing_by_name(struct removing *r, const char *given)
 static int removing_delete(struct removing *r, struct layer_numbers *ret_gone)
 {
 	auto_stmt *st = NULL;
+	int64_t before = 0, after = 0;
 	int rc = removing_untag_all(r);
 
+	if (rc == 0)
+		rc = store_layers_size(r->store, &before, r->e);
 	if (rc == 0)
 		rc = db_prepare(r->store->db, "DELETE FROM images WHERE id = ?1", &st, r->e);
 	if (rc < 0)
@@ -248,7 +254,12 @@ static int removing_delete(struct removing *r, struct layer_numbers *ret_gone)
 	db_bind_text(st, 1, r->id);
 	rc = db_run(st, r->e);
 	strs_add(&r->ret->deleted, r->id);
-	return rc < 0 ? rc : store_layers_collect(r->store, ret_gone, &r->ret->deleted, r->e);
+	if (rc == 0)
+		rc = store_layers_collect(r->store, ret_gone, &r->ret->deleted, r->e);
+	if (rc == 0)
+		rc = store_layers_size(r->store, &after, r->e);
+	r->ret->bytes = before - after;
+	return rc;
 }
 
 static bool removing_is_used(const struct removing *r)
@@ -274,6 +285,14 @@ static int removing_run(struct removing *r, const char *given, struct layer_numb
 	if (r->options->still &&
 	    (strcmp(r->options->still, r->id) != 0 || (by_id && r->names.n > 0)))
 		return err_set(r->e, -ENOENT, "%.200s now refers to a different image", given);
+	/* Users may remove a spare name of a held image, as of one that a container uses. */
+	if (!r->options->force && (by_id || r->options->still || names_are_single(&r->names)) &&
+	    store_is_held(r->store, r->id))
+		return conflict(r, true, "being used by a task that is starting", NULL);
+	if (r->unused) {
+		rc = store_check_unused(r->store, r->unused, r->e);
+		return rc < 0 ? rc : removing_delete(r, ret_gone);
+	}
 	if (by_id) {
 		names_count = !names_are_single(&r->names);
 	} else {
@@ -303,24 +322,40 @@ static int removing_locked(struct removing *r, const char *given, struct strs *t
 	return rc;
 }
 
+static int removing_perform(struct removing *r, const char *given)
+{
+	struct strs trash = {0};
+	int rc;
+
+	*r->ret = (struct image_removed){0};
+	rc = removing_locked(r, given, &trash);
+	if (rc == 0)
+		rc = trash_remove(r->store, &trash, r->e);
+	strs_done(&trash);
+	strs_done(&r->names);
+	strs_done(&r->containers);
+	if (rc < 0)
+		table_done(&image_removed_table, r->ret);
+	return rc;
+}
+
+static const struct image_remove_options no_options;
+
 int image_remove(struct image_store *store, const char *ref,
 		 const struct image_remove_options *options, struct image_removed *ret,
 		 struct err *e)
 {
-	static const struct image_remove_options none;
 	struct removing r = {
-		.store = store, .options = options ? options : &none, .ret = ret, .e = e};
-	struct strs trash = {0};
-	int rc;
+		.store = store, .options = options ? options : &no_options, .ret = ret, .e = e};
 
-	*ret = (struct image_removed){0};
-	rc = removing_locked(&r, ref, &trash);
-	if (rc == 0)
-		rc = trash_remove(store, &trash, e);
-	strs_done(&trash);
-	strs_done(&r.names);
-	strs_done(&r.containers);
-	if (rc < 0)
-		table_done(&image_removed_table, ret);
-	return rc;
+	return removing_perform(&r, ref);
+}
+
+int image_collect(struct image_store *store, const struct unused_image *image,
+		  struct image_removed *ret, struct err *e)
+{
+	struct removing r = {
+		.store = store, .options = &no_options, .unused = image, .ret = ret, .e = e};
+
+	return removing_perform(&r, image->id);
 }

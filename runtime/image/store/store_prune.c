@@ -3,8 +3,6 @@
  *
  * Each removal is a separate image_remove() transaction, so other operations can run in between.
  */
-#include <string.h>
-
 #include "runtime/image/store/store_impl.h"
 
 static const struct field removed_list_fields[] = {
@@ -21,37 +19,10 @@ TABLE_DEFINE(image_pruned, image_pruned_fields);
 struct pruning {
 	struct image_store *store;
 	const struct image_prune_options *options;
-	struct strmap sizes; /* layer sizes by chain ID */
-	struct strmap kept;  /* IDs of the images in `options->keep` */
+	struct strmap kept; /* IDs of the images in `options->keep` */
 	struct image_pruned *ret;
 	struct err *e;
 };
-
-static int layer_sizes_by_chain(struct pruning *p)
-{
-	auto_store_lock *held = store_lock(p->store);
-	auto_stmt *st = NULL;
-	int rc = db_prepare(held->db, "SELECT chain, size FROM layers ORDER BY chain", &st, p->e);
-
-	while (rc >= 0 && (rc = db_step(st, p->e)) == DB_ROW)
-		strmap_set(&p->sizes, db_text(st, 0), db_text(st, 1));
-	return rc;
-}
-
-static int prune_find_kept(struct pruning *p)
-{
-	STRS_EACH (name, &p->options->keep) {
-		char id[DIGEST_TEXT_LEN + 1];
-		struct err why = ERR_INIT;
-		int rc = image_id(p->store, name, id, &why);
-
-		if (rc == 0)
-			strmap_set(&p->kept, id, "");
-		else if (rc != -ENOENT && rc != -EINVAL)
-			return err_set(p->e, rc, "%s", err_text(&why));
-	}
-	return 0;
-}
 
 static bool prune_wants(const struct pruning *p, const struct image *image)
 {
@@ -86,11 +57,7 @@ static int prune_name(struct pruning *p, const char *id, const char *ref)
 	}
 	if (rc < 0)
 		return rc;
-	STRS_EACH (gone, &removed.deleted) {
-		const char *size = strmap_get(&p->sizes, gone);
-
-		p->ret->bytes += size ? strtoll(size, NULL, 10) : 0;
-	}
+	p->ret->bytes += removed.bytes;
 	*LIST_ADD(&p->ret->removed.v) = removed;
 	return 0;
 }
@@ -118,16 +85,13 @@ int image_prune(struct image_store *store, const struct image_prune_options *opt
 	int rc;
 
 	*ret = (struct image_pruned){0};
-	rc = layer_sizes_by_chain(&p);
+	rc = image_list(store, NULL, &all, p.e);
 	if (rc == 0)
-		rc = image_list(store, NULL, &all, p.e);
-	if (rc == 0)
-		rc = prune_find_kept(&p);
+		rc = store_ids_of(store, &options->keep, &p.kept, p.e);
 	for (size_t i = 0; rc == 0 && i < all.images.n; i++)
 		if (prune_wants(&p, &all.images.v[i]))
 			rc = prune_image(&p, &all.images.v[i]);
 	table_done(&image_list_table, &all);
-	strmap_done(&p.sizes);
 	strmap_done(&p.kept);
 	return rc;
 }

@@ -147,6 +147,22 @@ static int recover_snapshots(struct image_store *store, struct err *e)
 	return rc;
 }
 
+/* Measures the blobs of layers that an earlier release added. A failure only affects reports. */
+static void recover_blob_sizes(struct image_store *store)
+{
+	auto_tx tx = {0};
+	auto_stmt *st = NULL;
+	int rc = db_begin(store->db, &tx, NULL);
+
+	if (rc == 0)
+		rc = db_prepare(store->db, "SELECT n FROM layers EXCEPT SELECT n FROM layer_blobs",
+				&st, NULL);
+	while (rc >= 0 && (rc = db_step(st, NULL)) == DB_ROW)
+		rc = layer_blob_record(store, db_int(st, 0), NULL);
+	if (rc == 0)
+		(void)db_commit(&tx, NULL);
+}
+
 int store_recover(struct image_store *store, struct err *e)
 {
 	auto_tx tx = {0};
@@ -163,7 +179,10 @@ int store_recover(struct image_store *store, struct err *e)
 		rc = store_each_entry(store, DIR_INGEST, recover_ingest, e);
 	if (rc == 0)
 		rc = store_each_entry(store, DIR_LAYERS, recover_layer, e);
-	return rc < 0 ? rc : recover_marks(store, e);
+	if (rc < 0)
+		return rc;
+	recover_blob_sizes(store);
+	return recover_marks(store, e);
 }
 
 const struct strs *image_store_unrecorded(const struct image_store *store)

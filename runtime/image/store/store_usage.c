@@ -14,7 +14,8 @@ int image_usage(struct image_store *store, struct image_usage *ret, struct err *
 	int rc = db_prepare(held->db,
 			    WITH_USED_LAYERS
 			    " SELECT coalesce(sum(size), 0), (SELECT count(*) FROM layers),"
-			    " (SELECT count(*) FROM images) FROM layers JOIN used USING (n)",
+			    " (SELECT count(*) FROM images) FROM " LAYERS_ON_DISK
+			    " JOIN used USING (n)",
 			    &st, e);
 
 	if (rc == 0)
@@ -23,6 +24,39 @@ int image_usage(struct image_store *store, struct image_usage *ret, struct err *
 		return rc;
 	*ret = (struct image_usage){
 		.layers_size = db_int(st, 0), .n_layers = db_int(st, 1), .n_images = db_int(st, 2)};
+	return 0;
+}
+
+int store_layers_size(struct image_store *store, int64_t *ret, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(store->db, "SELECT sum(size) FROM " LAYERS_ON_DISK, &st, e);
+
+	if (rc == 0)
+		rc = db_step(st, e);
+	if (rc < 0)
+		return rc;
+	*ret = db_int(st, 0);
+	return 0;
+}
+
+int store_blob_size(struct image_store *store, struct image *image, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(
+		store->db,
+		"WITH RECURSIVE chain (n) AS (SELECT layer FROM images WHERE id = ?1 UNION ALL"
+		" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+		" SELECT sum(blob_size) FROM chain JOIN layer_blobs USING (n)",
+		&st, e);
+
+	if (rc < 0)
+		return rc;
+	db_bind_text(st, 1, image->id);
+	rc = db_step(st, e);
+	if (rc < 0)
+		return rc;
+	image->blob_size = db_int(st, 0);
 	return 0;
 }
 
@@ -36,7 +70,8 @@ static int shared_sizes(struct image_store *store, struct strmap *ret, struct er
 		" SELECT id, layer FROM images WHERE layer IS NOT NULL UNION ALL"
 		" SELECT id, parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL),"
 		" shared (n) AS (SELECT n FROM chain GROUP BY n HAVING count(*) > 1)"
-		" SELECT id, sum(size) FROM chain JOIN shared USING (n) JOIN layers USING (n)"
+		" SELECT id, sum(size) FROM chain JOIN shared USING (n) JOIN " LAYERS_ON_DISK
+		" USING (n)"
 		" GROUP BY id ORDER BY id",
 		&st, e);
 

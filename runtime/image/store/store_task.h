@@ -1,0 +1,42 @@
+/*
+ * Task images, which are the only images that garbage collection may remove.
+ *
+ * A task image came into the store through a task's pull, and no user has touched it since. It
+ * becomes a user's image for good when it is loaded, built, imported, committed, pulled, pushed or
+ * tagged. Images from releases that did not record their origin are users' images.
+ */
+#pragma once
+
+#include "runtime/image/store/store.h"
+
+/* Makes the image a user's. Returns -ENOENT if there is no image with this ID. */
+int image_claim(struct image_store *store, const char *id, struct err *e);
+/* Adds the full name `name` to an image for a task's pull. A task image stays one. */
+int image_name_for_task(struct image_store *store, const char *id, const char *name, struct err *e);
+/* Adds those of `ids` that are users' images to `ret`. */
+int image_originals(struct image_store *store, const struct strs *ids, struct strs *ret,
+		    struct err *e);
+
+/* A task image that no container uses. */
+struct unused_image {
+	char id[DIGEST_TEXT_LEN + 1];
+	int64_t used_ns;  /* when it was pulled, or when its last container was removed */
+	bool in_registry; /* it has a registry's digest */
+};
+struct unused_images {
+	struct unused_image *v;
+	size_t n;
+};
+
+/*
+ * Lists the unused task images, least recently used first, except those that a name or ID in `keep`
+ * refers to. `keep` may be NULL. The caller frees `ret->v`, also after an error.
+ */
+int image_list_unused(struct image_store *store, const struct strs *keep, struct unused_images *ret,
+		      struct err *e);
+/*
+ * Removes a listed image with all its names. Returns -EBUSY if a task holds it, or if it has been
+ * used or claimed since it was listed, and -ENOENT if it is gone.
+ */
+int image_collect(struct image_store *store, const struct unused_image *image,
+		  struct image_removed *ret, struct err *e);
