@@ -36,6 +36,24 @@ struct net_kept_target {
 	struct net_service_port port;
 };
 
+/* A subnet that a task is attached to. It would not reply to a client there through the host. */
+struct net_task_subnet {
+	struct net_ip task;
+	struct net_prefix subnet;
+};
+
+/* An address of the host, and the interface that has it. */
+struct net_link_address {
+	struct net_ip ip;
+	int index;
+	char device[NET_IFNAME_MAX];
+};
+
+struct net_link_addresses {
+	struct net_link_address *v;
+	size_t n;
+};
+
 /* A service in one address family. */
 struct net_service {
 	uint8_t family;
@@ -50,10 +68,14 @@ struct net_service {
 	struct net_backends nodes;
 	LIST_OF(struct net_service_port) ports;
 	LIST_OF(struct net_kept_target) kept;
-	LIST_OF(struct net_prefix) on; /* host addresses to publish on; must not overlap */
+	LIST_OF(struct net_prefix) on;   /* host addresses to publish on; must not overlap */
+	struct net_link_addresses links; /* the host's addresses in `on`, unless that is all */
+	LIST_OF(struct net_task_subnet) attached; /* those of one task must not overlap */
 	bool translate;
 };
 void net_service_free(struct net_service *s);
+/* Returns whether the service is published on only some addresses, and `ip` is among them. */
+bool net_service_is_restricted_to(const struct net_service *s, const struct net_ip *ip);
 
 struct net_services {
 	struct net_service **v;

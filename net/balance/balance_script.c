@@ -32,7 +32,17 @@ void net_service_free(struct net_service *s)
 	free(s->ports.v);
 	free(s->kept.v);
 	free(s->on.v);
+	free(s->links.v);
+	free(s->attached.v);
 	free(s);
+}
+
+bool net_service_is_restricted_to(const struct net_service *s, const struct net_ip *ip)
+{
+	LIST_EACH (on, &s->on)
+		if (on->len && net_prefix_contains(on, ip))
+			return true;
+	return false;
 }
 
 static const char *family_word(uint8_t family)

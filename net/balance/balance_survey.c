@@ -8,7 +8,7 @@
 #include "net/bridge/conntrack.h"
 #include "net/balance/mesh.h"
 #include "net/kernel/netns.h"
-#include "net/kernel/probe.h"
+#include "net/kernel/policy.h"
 
 /*
  * What a client connects to: a virtual IP, or a port on any address of a family. As a hash key, it
@@ -30,7 +30,7 @@ struct service_port {
 struct survey {
 	struct service_port *service_ports;
 	struct net_loads *loads;
-	struct net_ips own; /* the namespace's addresses */
+	struct local_prefixes own;
 };
 
 static int load_order(const void *a, const void *b)
@@ -88,7 +88,7 @@ static bool service_port_is_at(const struct survey *y, const struct service_port
 			       const struct net_ip *ip)
 {
 	for (size_t i = 0; d->open && i < d->open->on.n; i++)
-		if (net_prefix_contains(&d->open->on.v[i], ip) && net_ips_have(&y->own, ip))
+		if (net_prefix_contains(&d->open->on.v[i], ip) && local_prefixes_have(&y->own, ip))
 			return true;
 	return net_mesh_is_pair(ip);
 }
@@ -129,12 +129,11 @@ int net_balance_survey(int netns_fd, const struct net_services *services, struct
 	int rc = netns_enter(&visit, netns_fd, e);
 
 	if (rc == 0)
-		rc = net_addresses(-1, &y.own, e);
-	if (rc < 0)
-		return rc;
+		rc = local_prefixes_list(&y.own, e);
 	LIST_EACH (s, services)
 		service_add(&y, *s);
-	rc = conntrack_each(flow_judge, &y, e);
+	if (rc == 0)
+		rc = conntrack_each(flow_judge, &y, e);
 	d = y.service_ports;
 	HASH_CLEAR(hh, y.service_ports);
 	for (; d; d = next) {

@@ -1,8 +1,8 @@
 /*
  * The routing mesh's nftables rules, in the host's namespace and on the mesh overlay's bridge.
  *
- * Connection marks are left free for the host's own firewall. The mesh's connections are recognised
- * by their pair address instead.
+ * The mesh's connections are recognised by their pair address, so that connection marks stay free
+ * for the host's own firewall.
  */
 #include "net/balance/mesh.h"
 
@@ -13,6 +13,7 @@
 #include "net/balance/balance_script.h"
 #include "net/bridge/bridge.h"
 #include "net/bridge/conntrack.h"
+#include "net/bridge/detour.h"
 #include "net/kernel/link.h"
 #include "net/firewall/loopback6.h"
 #include "net/balance/mesh_link.h"
@@ -52,6 +53,10 @@ static void translated_rules(const char *statement, struct buf *ret)
  *
  * The lookup in ports_on uses `ct protocol`, because nftables 1.0.6 mishandles `meta l4proto` in a
  * key with intervals.
+ *
+ * A task would reply directly to a client in one of its own subnets, so such a client appears as
+ * the task's gateway. Source routing (source_routes.h) replaces the mark, which is then looked up
+ * again.
  */
 static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
@@ -77,7 +82,16 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		      "chain published_ports {\n"
 		      "  meta mark set meta l4proto . th dport map @ports goto select_node\n"
 		      "  meta mark set $ip daddr . ct protocol . th dport map @ports_on "
-		      "goto select_node; }\n");
+		      "goto select_address; }\n");
+	/* Linux accepts a packet for any of its addresses on any interface. A listed one must not.
+	 */
+	buf_addf(
+		ret,
+		"chain select_address { meta iif 0 goto select_node; iifgroup %u goto select_node\n"
+		"  meta mark . $ip daddr @link_addresses meta mark . $ip daddr . iifname != @links "
+		"meta mark set 0 accept\n"
+		"  goto select_node; }\n",
+		LINK_GROUP);
 	buf_addf(ret,
 		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
 		 "  iifname \"%s\" goto exit_node\n"
@@ -85,33 +99,51 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		 "chain nat_output { type nat hook output priority -101;\n"
 		 "  fib daddr type local goto published_ports; }\n"
 		 "chain nat_postrouting { type nat hook postrouting priority 80;\n"
-		 "  oifname != \"%s\" accept\n",
+		 "  oifname \"%s\" goto translate_client\n"
+		 "  ct status dnat $ip daddr . $ip saddr @attached masquerade\n"
+		 "  ct mark " DETOUR_MARK " masquerade; }\n"
+		 "chain translate_client {\n"
+		 "  ct mark != 0 meta mark set meta l4proto . th dport map @ports\n"
+		 "  ct mark != 0 meta mark set ct original $ip daddr . ct protocol . th dport "
+		 "map @ports_on\n",
 		 site->device, loopback, site->device);
 	translated_rules(snat, ret);
-	buf_adds(ret, "}\n");
+	buf_adds(ret, "  ct mark " DETOUR_MARK " masquerade; }\n");
 }
 
-/* Marks the mesh's packets for policy routing, and drops all other traffic on its interface. */
-static void filter_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+/* Returns a match for the pair addresses whose exit node is this one. The caller frees it. */
+static char *exit_match(const struct mesh_site *site, uint8_t family)
 {
 	const struct net_ip entries = net_mesh_pair(family, MESH_NODE_MASK, 0);
 	const struct net_ip base = net_mesh_pair(family, 0, 0);
 	struct net_ip mask = {.family = family};
 	char mask_text[NET_IP_TEXT], here[NET_IP_TEXT];
-	auto_free char *exits = NULL;
 
 	for (unsigned i = 0; i < net_ip_size(family); i++)
 		mask.b[i] = (uint8_t) ~(entries.b[i] ^ base.b[i]);
-	exits = xasprintf("ct original $ip daddr & %s == %s", net_ip_format(&mask, mask_text),
-			  pair_text(family, 0, site->mesh->number, here));
+	return xasprintf("$ip daddr & %s == %s", net_ip_format(&mask, mask_text),
+			 pair_text(family, 0, site->mesh->number, here));
+}
+
+/*
+ * Marks the mesh's packets for policy routing, and drops all other traffic on its interface. A
+ * firewall's reverse path filter must see the mark on requests and must not see it on replies, so
+ * the former are marked before its chains and the latter after them.
+ */
+static void filter_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	auto_free char *exits = exit_match(site, family);
+
 	buf_addf(ret,
-		 "chain mark_reply { ct direction reply %s meta mark set 0x%x; }\n"
+		 "chain mark_reply { ct direction reply ct original %s meta mark set 0x%x; }\n"
 		 "chain mesh_in { ct direction reply accept\n"
-		 "  %s meta mark set 0x%x accept; drop; }\n",
-		 exits, MARK_ANSWER, exits, MARK_ASKED);
+		 "  ct original %s meta mark set 0x%x accept; drop; }\n",
+		 exits, MARK_MESH, exits, MARK_MESH);
 	buf_addf(ret,
 		 "chain mangle_prerouting { type filter hook prerouting priority -90;\n"
-		 "  iifname \"%s\" goto mesh_in; ct status dnat goto mark_reply; }\n"
+		 "  iifname \"%s\" goto mesh_in; }\n"
+		 "chain mangle_replies { type filter hook prerouting priority 100;\n"
+		 "  ct status dnat iifname != \"%s\" goto mark_reply; }\n"
 		 "chain mangle_output { type route hook output priority -140;\n"
 		 "  ct state related goto mark_reply\n"
 		 "  meta l4proto { icmp, icmpv6 } goto mark_reply; }\n"
@@ -119,19 +151,23 @@ static void filter_chains(const struct mesh_site *site, uint8_t family, struct b
 		 "  ct status dnat accept; meta iif 0 accept; drop; }\n"
 		 "chain filter_postrouting { type filter hook postrouting priority 0;\n"
 		 "  oifname \"%s\" goto mesh_out; }\n",
-		 site->device, site->device);
+		 site->device, site->device, site->device);
 }
 
+/* The first chain also marks requests for the filter of ip6tables and of firewalld before 1.0. */
 static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
 {
+	auto_free char *exits = exit_match(site, AF_INET6);
+
 	buf_addf(ret,
-		 "chain loopback6_filter { type filter hook prerouting priority raw;\n"
+		 "chain loopback6_filter { type filter hook prerouting priority -301;\n"
+		 "  iifname \"%s\" %s meta mark set 0x%x\n"
 		 "  ip6 daddr " LOOPBACK6_STAND_IN " drop; }\n"
 		 "chain loopback6_rewrite { type filter hook prerouting priority -80;\n"
 		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_STAND_IN "; }\n"
 		 "chain loopback6_restore { type filter hook input priority raw;\n"
 		 "  ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1; }\n",
-		 site->device);
+		 site->device, exits, MARK_MESH, site->device);
 }
 
 /*
@@ -166,6 +202,9 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "map ports_on { type $addr . inet_proto . inet_service : mark; flags interval; }\n"
 		 "map exits { type inet_proto . inet_service : mark; }\n"
 		 "map targets { type inet_proto . inet_service : inet_service; }\n"
+		 "set attached { type $addr . $addr; flags interval; }\n"
+		 "set link_addresses { type mark . $addr; }\n"
+		 "set links { type mark . $addr . ifname; }\n"
 		 "set here { type mark; }\n"
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
@@ -196,6 +235,21 @@ static void port_items(const struct net_service *s, const struct net_service_por
 	}
 }
 
+static void address_items(const struct net_service *s, struct balance_items *ret)
+{
+	char ip[NET_IP_TEXT], subnet[NET_PREFIX_TEXT];
+
+	LIST_EACH (a, &s->attached)
+		balance_item(ret, "attached", "%s . %s", net_ip_format(&a->task, ip),
+			     net_prefix_format(&a->subnet, subnet));
+	LIST_EACH (a, &s->links) {
+		net_ip_format(&a->ip, ip);
+		balance_item(ret, "link_addresses", "0x%x . %s", MARK_NODES + s->number, ip);
+		balance_item(ret, "links", "0x%x . %s . \"%s\"", MARK_NODES + s->number, ip,
+			     a->device);
+	}
+}
+
 static void mesh_items(const struct net_service *s, struct balance_items *ret)
 {
 	const struct balance_pool nodes = {.name = "nodes",
@@ -221,6 +275,7 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 			     k->port.target);
 	LIST_EACH (p, &s->ports)
 		port_items(s, p, ret);
+	address_items(s, ret);
 	balance_pool(ret, s, &nodes);
 	if (s->tasks.n)
 		balance_pool(ret, s, s->kept.n ? &mixed : &tasks);
@@ -260,6 +315,25 @@ static int ports_forget(const struct net_change *c, struct err *e)
 	return rc;
 }
 
+static int links_fill(const struct net_services *services, struct err *e)
+{
+	struct net_link_addresses all = {0};
+	bool restricted = false;
+	int rc;
+
+	LIST_EACH (s, services)
+		restricted |= (*s)->on.n && (*s)->on.v[0].len;
+	rc = restricted ? net_link_addresses(&all, e) : 0;
+	LIST_EACH (s, services) {
+		(*s)->links.n = 0;
+		LIST_EACH (a, &all)
+			if (net_service_is_restricted_to(*s, &a->ip))
+				*LIST_ADD(&(*s)->links) = *a;
+	}
+	free(all.v);
+	return rc;
+}
+
 int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
 		    struct err *e)
 {
@@ -270,6 +344,8 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
+	if (rc == 0)
+		rc = links_fill(&c->is, e);
 	net_mesh_device(h, own.device);
 	balance_script(h->tag, &site, c, &script);
 	if (rc == 0 && c->whole)

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "net/balance/balance.h"
+#include "net/kernel/drift.h"
 #include "net/overlay/overlay.h"
 
 #define NET_MESH "mesh" /* the overlay's ID; its VNI is NET_MESH_VNI */
@@ -42,10 +43,18 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uin
 		   size_t n, struct err *e);
 /*
  * Applies the change atomically; established connections are kept. A full rewrite also sets up the
- * host's interface and routes.
+ * host's interface and routes. Fills in the `links` of the services in c->is.
  */
 int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
 		    struct err *e);
+/* Checks and repairs the host's interface, its sysctls and routes, and the policy rules. */
+int net_mesh_check(const struct net_host *h, const struct net_mesh *m, struct net_drift *d,
+		   struct err *e);
+/*
+ * Lists the addresses of this thread's namespace, except those of the loopback and of dummy links.
+ * The caller frees ret->v.
+ */
+int net_link_addresses(struct net_link_addresses *ret, struct err *e);
 /* Returns whether the mesh's nftables rules are still present on the host. */
 bool net_mesh_stands(const struct net_host *h);
 /* Removes the mesh and its overlay. Returns 0 if it is already gone. */

@@ -6,7 +6,6 @@
  */
 #include "net/balance/mesh_link.h"
 
-#include <linux/fib_rules.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
@@ -15,11 +14,17 @@
 
 #include "net/firewall/loopback6.h"
 #include "net/kernel/netns.h"
+#include "net/kernel/policy.h"
 #include "net/overlay/segment.h"
 
 #define NODE_BITS 14
-#define ROUTES 29544u        /* the mesh's routing table; scripts in deploy/ also use it */
-#define PRIORITY_LAST 32768u /* after the kernel's default rules */
+#define ROUTES 29544u /* the mesh's routing table; scripts in deploy/ also use it */
+
+/*
+ * The interface's IPv4 sysctls that must be on. With the first, the reverse path filter finds its
+ * route by MARK_MESH, so rp_filter may have any value. The others are for the host as a client.
+ */
+static const char *const switches[] = {"src_valid_mark", "accept_local", "route_localnet"};
 
 struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)
 {
@@ -102,22 +107,14 @@ static int port_make(const struct segment *seg, const char *device, const struct
 	return nl_send(seg->nl, &b, e);
 }
 
-/*
- * Relaxes source checks, because a client may be one that the host has no route to, or the host
- * itself.
- */
 static int device_tune(const char *device, bool ipv6, struct err *e)
 {
-	static const char *const settings[][2] = {{"rp_filter", "2"},
-						  {"src_valid_mark", "1"},
-						  {"accept_local", "1"},
-						  {"route_localnet", "1"}};
 	int rc = link_ip6_set(device, ipv6, e);
 
-	for (size_t i = 0; i < ARRAY_LEN(settings) && rc == 0; i++) {
-		auto_free char *key = xasprintf("ipv4/conf/%s/%s", device, settings[i][0]);
+	for (size_t i = 0; i < ARRAY_LEN(switches) && rc == 0; i++) {
+		auto_free char *key = xasprintf("ipv4/conf/%s/%s", device, switches[i]);
 
-		rc = sysctl_write(key, settings[i][1], e);
+		rc = sysctl_write(key, "1", e);
 	}
 	return rc;
 }
@@ -180,58 +177,93 @@ static void route_add(struct nl_batch *b, int index, const struct net_prefix *to
 	nl_end(b);
 }
 
-/* The rules claim to be the kernel's, so that systemd-networkd does not remove them as foreign. */
-static void policy_rule(struct nl_batch *b, bool add, uint8_t family, uint32_t priority,
-			uint32_t mark)
+static struct net_prefix own_address(uint8_t family, uint32_t number)
 {
-	struct fib_rule_hdr rule = {.family = family, .action = FR_ACT_TO_TBL};
+	return (struct net_prefix){net_mesh_pair(family, number, 0),
+				   (uint8_t)(net_ip_size(family) * 8)};
+}
 
-	nl_begin(b, "change the routing policy", add ? EEXIST : ENOENT,
-		 add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE | (mark ? NLM_F_EXCL : 0) : 0,
-		 &rule, sizeof rule);
-	nl_attr_u32(b, FRA_PRIORITY, priority);
-	nl_attr_u32(b, FRA_TABLE, mark ? ROUTES : RT_TABLE_LOCAL);
-	nl_attr_u8(b, FRA_PROTOCOL, RTPROT_KERNEL);
-	if (mark)
-		nl_attr_u32(b, FRA_FWMARK, mark);
-	nl_end(b);
+/* Returns the pair addresses of all exit nodes, as seen from this entry node. */
+static struct net_prefix exits_prefix(uint8_t family, uint32_t number)
+{
+	struct net_prefix exits = own_address(family, number);
+
+	exits.len -= NODE_BITS;
+	return exits;
+}
+
+static bool is_mesh_rule(const struct policy_rule *rule)
+{
+	return rule->table == ROUTES || rule->mark == MARK_MESH;
 }
 
 /*
- * A reply must go back to the entry node even if the client is this host, so our rule has to
- * precede the rule for the local table. Rules of equal priority apply in creation order, and
- * deletion removes the first match. Adding a copy of the local rule and then deleting one therefore
- * moves it behind ours without a gap. If another program has moved that rule elsewhere, only our
- * copy is deleted.
+ * Lists our rules as they are and as they must be, in order:
+ * - A marked packet from the mesh goes to this host or to a task.
+ * - Any other lookup with the mark leads into the mesh. That serves the replies, and the reverse
+ *   path filter's check of the requests.
+ * - The kernel's rule for the local table comes only then, because the client may be this host. It
+ *   is left alone if another program has moved it to a later priority.
+ * - Pair addresses lead into the mesh, whatever the host's own rules say.
  */
-static void policy_add(struct nl_batch *b, uint8_t family)
+static int policy_read(int nl, const struct link *device, const struct net_prefix *exits,
+		       struct policy_rules *was, struct policy_rules *is, struct err *e)
 {
-	policy_rule(b, true, family, 0, MARK_ANSWER);
-	policy_rule(b, true, family, 0, 0);
-	policy_rule(b, false, family, 0, 0);
-	if (family == AF_INET) /* needed only by the reverse path filter */
-		policy_rule(b, true, family, PRIORITY_LAST, MARK_ASKED);
+	static const uint32_t tables[] = {RT_TABLE_LOCAL, RT_TABLE_MAIN, ROUTES};
+	const uint8_t family = exits->ip.family;
+	auto_policy all = {0};
+	bool has_local = false;
+	int rc = policy_list(nl, family, &all, e);
+
+	LIST_EACH (rule, &all) {
+		bool local = rule->table == RT_TABLE_LOCAL && !rule->priority && !rule->mark &&
+			     !rule->from.len && !rule->to.len && !*rule->iif && !rule->other;
+
+		has_local |= local;
+		if (local || is_mesh_rule(rule))
+			*LIST_ADD(was) = *rule;
+	}
+	for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+		struct policy_rule rule = {.family = family, .table = tables[i], .mark = MARK_MESH};
+
+		if (rule.table != ROUTES)
+			memcpy(rule.iif, device->name, sizeof rule.iif);
+		*LIST_ADD(is) = rule;
+	}
+	if (has_local)
+		*LIST_ADD(is) = (struct policy_rule){.family = family, .table = RT_TABLE_LOCAL};
+	*LIST_ADD(is) = (struct policy_rule){
+		.family = family, .priority = 1, .table = ROUTES, .to = *exits};
+	return rc;
 }
 
-static int routes_make(int nl, int index, uint8_t family, uint32_t number, struct err *e)
+static int routes_make(int nl, const struct link *device, uint8_t family, uint32_t number,
+		       struct err *e)
 {
 	static const struct net_ip gateway6 = {AF_INET6, {0xfe, 0x80, [15] = 1}};
 	const struct net_ip gateway =
 		family == AF_INET ? net_mesh_pair(family, number, MESH_NODE_MASK) : gateway6;
-	const struct net_prefix own = {net_mesh_pair(family, number, 0),
-				       (uint8_t)(net_ip_size(family) * 8)};
-	const struct net_prefix exits = {own.ip, own.len - NODE_BITS};
+	const struct net_prefix own = own_address(family, number);
+	const struct net_prefix exits = exits_prefix(family, number);
+	auto_policy was = {0}, is = {0};
 	auto_batch b = {0};
-	int rc = link_addr_only(nl, index, family, &own, e);
+	int rc = link_addr_only(nl, device->index, family, &own, e);
 
 	if (rc < 0)
 		return rc;
 	nl_batch_init(&b);
-	link_addr_add(&b, index, &own);
-	route_add(&b, index, &exits, &gateway, RT_TABLE_MAIN);
-	route_add(&b, index, &(struct net_prefix){0}, &gateway, ROUTES);
-	policy_add(&b, family);
-	return nl_send(nl, &b, e);
+	link_addr_add(&b, device->index, &own);
+	route_add(&b, device->index, &exits, &gateway, RT_TABLE_MAIN);
+	route_add(&b, device->index, &(struct net_prefix){0}, &gateway, ROUTES);
+	rc = nl_send(nl, &b, e);
+	if (rc == 0)
+		rc = policy_read(nl, device, &exits, &was, &is, e);
+	return rc < 0 || policy_equal(&was, &is) ? rc : policy_replace(nl, &was, &is, e);
+}
+
+static bool carries_ipv6(const struct net_mesh *m, const struct link *device)
+{
+	return m->ipv6 && device->mtu >= NET_MTU_MIN_IP6;
 }
 
 int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct err *e)
@@ -245,25 +277,132 @@ int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct er
 	if (rc == -ENODEV)
 		return err_set(e, rc, "one of the mesh's interfaces was removed");
 	if (rc == 0)
-		rc = routes_make(nl, device.index, AF_INET, m->number, e);
-	if (rc < 0 || !m->ipv6 || device.mtu < NET_MTU_MIN_IP6)
+		rc = routes_make(nl, &device, AF_INET, m->number, e);
+	if (rc < 0 || !carries_ipv6(m, &device))
 		return rc;
-	rc = routes_make(nl, device.index, AF_INET6, m->number, e);
+	rc = routes_make(nl, &device, AF_INET6, m->number, e);
 	return rc < 0 ? rc : loopback6_allow(device.name, true, e);
 }
 
 int mesh_policy_remove(struct err *e)
 {
 	auto_close int nl = -1;
-	auto_batch b = {0};
 	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 
-	if (rc < 0)
-		return rc;
-	nl_batch_init(&b);
-	policy_rule(&b, false, AF_INET, 0, MARK_ANSWER);
-	policy_rule(&b, false, AF_INET, PRIORITY_LAST, MARK_ASKED);
-	policy_rule(&b, false, AF_INET6, 0, MARK_ANSWER);
-	rc = nl_send(nl, &b, e);
-	return rc == -EAFNOSUPPORT ? 0 : rc;
+	for (int v6 = 0; v6 < 2 && rc == 0; v6++) {
+		auto_policy all = {0}, ours = {0};
+
+		rc = policy_list(nl, v6 ? AF_INET6 : AF_INET, &all, e);
+		LIST_EACH (rule, &all)
+			if (is_mesh_rule(rule))
+				*LIST_ADD(&ours) = *rule;
+		if (rc == 0)
+			rc = policy_replace(nl, &ours, &(struct policy_rules){0}, e);
+	}
+	return rc;
+}
+
+/* ---- Drift ---- */
+
+/* Checks the veth pair. Returns 1 if it must be set up again, 0 if not, or -errno. */
+static int device_check(const struct net_host *h, const struct net_mesh *m, int nl,
+			struct net_drift *d, struct link *ret, struct err *e)
+{
+	char name[NET_IFNAME_MAX], alias[LINK_ALIAS_MAX];
+	struct link_want outer = {.name = name,
+				  .alias = alias,
+				  .flags = IFF_NOARP,
+				  .group = LINK_GROUP,
+				  .mac = net_mesh_mac(m->number)};
+	struct link_want inner = {.name = MESH_PORT, .label = "the routing mesh's bridge port"};
+	auto_segment seg = SEGMENT_INIT;
+	struct link bridge, port = {0};
+	int rc = segment_open(h, &(struct net_segment){.overlay = NET_MESH}, &seg, e);
+
+	if (rc == 0)
+		rc = link_get(seg.nl, OVERLAY_BRIDGE, &bridge, e);
+	if (rc < 0) /* a missing namespace or bridge is for the overlay's check to report */
+		return rc == -ENOENT || rc == -ENODEV ? 0 : rc;
+	net_mesh_device(h, name);
+	link_alias(h, "mesh", NET_MESH, alias);
+	outer.mtu = inner.mtu = bridge.mtu;
+	inner.master = bridge.index;
+	rc = drift_link(d, nl, &outer, ret, e);
+	if (rc == 0)
+		rc = drift_link(d, seg.nl, &inner, &port, e);
+	if (rc == -ENODEV) {
+		auto_free char *object = xasprintf("interface %s", name);
+
+		*ret = (struct link){0};
+		return drift_found(d, object, "is missing");
+	}
+	if (rc == 0 && !port.hairpin)
+		return drift_found(d, inner.label, "is not in hairpin mode");
+	return rc;
+}
+
+static int route_check(int nl, const struct link *device, uint32_t table,
+		       const struct net_prefix *to, struct net_drift *d, struct err *e)
+{
+	char text[NET_PREFIX_TEXT];
+	auto_free char *object =
+		xasprintf("the routing mesh's route to %s", net_prefix_format(to, text));
+	int rc = route_exists(nl, table, device->index, to, e);
+
+	return rc ? MIN_OF(rc, 0) : drift_found(d, object, "is missing");
+}
+
+/* Returns 1 if the family's address, routes and rules must be set up again, 0 if not, or -errno. */
+static int routes_check(int nl, const struct link *device, uint8_t family, uint32_t number,
+			struct net_drift *d, struct err *e)
+{
+	const struct net_prefix own = own_address(family, number), all = {.ip.family = family};
+	const struct net_prefix exits = exits_prefix(family, number);
+	auto_free char *policy =
+		xasprintf("the routing mesh's IPv%d policy rules", family == AF_INET ? 4 : 6);
+	auto_free char *address =
+		xasprintf("the IPv%d address of %s", family == AF_INET ? 4 : 6, device->name);
+	struct net_prefix stand_in;
+	auto_policy was = {0}, is = {0};
+	int rc = link_addr_has(nl, device->index, &own, e);
+
+	if (rc <= 0)
+		return rc < 0 ? rc : drift_found(d, address, "is missing");
+	rc = route_check(nl, device, RT_TABLE_MAIN, &exits, d, e);
+	if (rc == 0)
+		rc = route_check(nl, device, ROUTES, &all, d, e);
+	if (rc == 0 && family == AF_INET6 &&
+	    net_prefix_parse(LOOPBACK6_STAND_IN "/128", &stand_in) == 0)
+		rc = route_check(nl, device, RT_TABLE_LOCAL, &stand_in, d, e);
+	if (rc == 0)
+		rc = policy_read(nl, device, &exits, &was, &is, e);
+	if (rc == 0 && !policy_equal(&was, &is))
+		return drift_found(d, policy, "are missing or out of order");
+	return rc;
+}
+
+int net_mesh_check(const struct net_host *h, const struct net_mesh *m, struct net_drift *d,
+		   struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	auto_close int nl = -1;
+	struct link device = {0};
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	if (rc == 0)
+		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+	if (rc == 0)
+		rc = device_check(h, m, nl, d, &device, e);
+	if (device.index)
+		drift_watch(d, device.index);
+	for (size_t i = 0; i < ARRAY_LEN(switches) && rc == 0 && device.index; i++) {
+		auto_free char *key = xasprintf("ipv4/conf/%s/%s", device.name, switches[i]);
+
+		rc = drift_sysctl(d, key, 1, e);
+	}
+	if (rc == 0 && device.index)
+		rc = routes_check(nl, &device, AF_INET, m->number, d, e);
+	if (rc == 0 && carries_ipv6(m, &device))
+		rc = routes_check(nl, &device, AF_INET6, m->number, d, e);
+	return rc > 0 ? mesh_link_make(h, m, e) : rc;
 }

@@ -7,10 +7,9 @@
 
 #include "net/balance/mesh.h"
 
-#define MESH_PORT "host0"       /* the interface's peer, on the overlay's bridge */
-#define MESH_NODE_MASK 0x3fffu  /* the bits of a node number; all ones is the gateway */
-#define MARK_ANSWER 0x73680002u /* marks a reply on its way back to the entry node */
-#define MARK_ASKED 0x73680003u  /* marks a packet that came from an entry node */
+#define MESH_PORT "host0"      /* the interface's peer, on the overlay's bridge */
+#define MESH_NODE_MASK 0x3fffu /* the bits of a node number; all ones is the gateway */
+#define MARK_MESH 0x73680002u  /* on an exit node, marks packets from and to an entry node */
 
 /* Creates or updates the interface, its routes and the policy routing rules. */
 int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct err *e);

@@ -9,6 +9,7 @@
 #include "net/balance/vip.h"
 
 #include <linux/if_link.h>
+#include <string.h>
 
 #include "base/limits/balancer.h"
 #include "base/limits/network.h"
@@ -118,23 +119,68 @@ static int router_address(const struct net_vips *v, bool v6, struct err *e)
 	return nl_send(nl, &b, e);
 }
 
+static const struct {
+	const char *key;
+	bool on;
+} router_settings[] = {
+	{"ipv4/ip_forward", true},
+	{"ipv4/conf/" OVERLAY_BRIDGE "/forwarding", true},
+	{"ipv4/conf/all/rp_filter", false},
+	{"ipv4/conf/" OVERLAY_BRIDGE "/rp_filter", false},
+	{"ipv4/conf/all/send_redirects", false},
+	{"ipv4/conf/" OVERLAY_BRIDGE "/send_redirects", false},
+	{"ipv6/conf/all/forwarding", true},
+	/* Otherwise an out-of-window segment passes untranslated and provokes a reset. */
+	{"netfilter/nf_conntrack_tcp_be_liberal", true},
+};
+
 static int router_make(const struct net_vips *v, bool v6, struct err *e)
 {
-	static const char *const settings[][2] = {
-		{"ipv4/ip_forward", "1"},
-		{"ipv4/conf/all/rp_filter", "0"},
-		{"ipv4/conf/" OVERLAY_BRIDGE "/rp_filter", "0"},
-		{"ipv4/conf/all/send_redirects", "0"},
-		{"ipv4/conf/" OVERLAY_BRIDGE "/send_redirects", "0"},
-		{"ipv6/conf/all/forwarding", "1"},
-		/* Otherwise an out-of-window segment passes untranslated and provokes a reset. */
-		{"netfilter/nf_conntrack_tcp_be_liberal", "1"},
-	};
 	int rc = v6 ? link_ip6_set(OVERLAY_BRIDGE, true, e) : 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(settings) && (rc == 0 || rc == -ENOENT); i++)
-		rc = sysctl_write(settings[i][0], settings[i][1], e);
+	for (size_t i = 0; i < ARRAY_LEN(router_settings) && (rc == 0 || rc == -ENOENT); i++)
+		rc = sysctl_write(router_settings[i].key, router_settings[i].on ? "1" : "0", e);
 	return rc < 0 && rc != -ENOENT ? rc : router_address(v, v6, e);
+}
+
+/* Returns 1 if the router in this thread's namespace is complete, 0 if not, or -errno. */
+static int router_is_whole(const struct net_vips *v, int nl, const struct link *bridge,
+			   struct err *e)
+{
+	int rc = memcmp(&bridge->mac, &NET_VIP_MAC, sizeof bridge->mac) == 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(router_settings) && rc > 0; i++) {
+		int now = sysctl_read(router_settings[i].key);
+
+		rc = now < 0 || now == router_settings[i].on;
+	}
+	for (size_t i = 0; i < v->gateways.n && rc > 0; i++)
+		rc = link_addr_has(nl, bridge->index, &v->gateways.v[i], e);
+	return rc;
+}
+
+int net_vips_check(const struct net_host *h, const struct net_vips *v, struct net_drift *d,
+		   struct err *e)
+{
+	auto_free char *object = xasprintf("the router of overlay %.12s", v->overlay);
+	auto_segment seg = SEGMENT_INIT;
+	auto_visit visit = NETNS_VISIT_INIT;
+	struct link bridge;
+	bool v6 = false;
+	int rc = segment_open(h, &(struct net_segment){.overlay = v->overlay}, &seg, e);
+
+	if (rc == 0)
+		rc = link_get(seg.nl, OVERLAY_BRIDGE, &bridge, e);
+	if (rc == 0)
+		rc = netns_enter(&visit, seg.netns, e);
+	if (rc < 0) /* a missing namespace or bridge is for the overlay's check to report */
+		return rc == -ENOENT || rc == -ENODEV ? 0 : rc;
+	LIST_EACH (gateway, &v->gateways)
+		v6 |= gateway->ip.family == AF_INET6;
+	rc = router_is_whole(v, seg.nl, &bridge, e);
+	if (rc == 0 && drift_found(d, object, "has lost an address or a sysctl"))
+		return router_make(v, v6, e);
+	return MIN_OF(rc, 0);
 }
 
 int net_vips_change(const struct net_host *h, const struct net_vips *v, const struct net_change *c,

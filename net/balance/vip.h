@@ -8,6 +8,7 @@
 #pragma once
 
 #include "net/balance/balance.h"
+#include "net/kernel/drift.h"
 #include "net/overlay/overlay.h"
 
 struct net_vips {
@@ -18,3 +19,6 @@ struct net_vips {
 /* Applies the change atomically. Established connections stay with their tasks. */
 int net_vips_change(const struct net_host *h, const struct net_vips *v, const struct net_change *c,
 		    struct err *e);
+/* Checks and repairs the addresses and sysctls of the overlay's router. */
+int net_vips_check(const struct net_host *h, const struct net_vips *v, struct net_drift *d,
+		   struct err *e);

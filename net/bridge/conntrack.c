@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "net/kernel/netlink.h"
-#include "net/kernel/probe.h"
+#include "net/kernel/policy.h"
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
 #define INNER_MAX 4 /* the highest nested attribute type that is used */
@@ -118,7 +118,7 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 struct ports {
 	const struct net_port *v;
 	size_t n;
-	struct net_ips own; /* the host's addresses */
+	struct local_prefixes own;
 };
 
 static bool is_to_port(void *arg, const struct flow *f)
@@ -134,7 +134,7 @@ static bool is_to_port(void *arg, const struct flow *f)
 		     net_ip_equal(&p->host_ip, &f->asked)))
 			/* Skip flows to the same port on another host. */
 			return !net_ip_equal(&f->asked, &f->end) || net_ip_is_loopback(&f->asked) ||
-			       net_ips_have(&ports->own, &f->asked);
+			       local_prefixes_have(&ports->own, &f->asked);
 	}
 	return false;
 }
@@ -149,7 +149,7 @@ int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
 		udp |= v[i].protocol == NET_PORT_UDP;
 	if (!udp)
 		return 0;
-	rc = net_addresses(-1, &ports.own, e);
+	rc = local_prefixes_list(&ports.own, e);
 	if (rc == 0)
 		rc = conntrack_each(is_to_port, &ports, e);
 	free(ports.own.v);

@@ -116,6 +116,8 @@ static void add_base(struct buf *s, const char *tag)
 			"ipv4_addr . inet_service; }"},
 		{"map", "ports_at6 { type ipv6_addr . inet_proto . inet_service : "
 			"ipv6_addr . inet_service; }"},
+		{"set", "attached4 { type ipv4_addr . ipv4_addr; flags interval; }"},
+		{"set", "attached6 { type ipv6_addr . ipv6_addr; flags interval; }"},
 		{"chain", "dnat_ports"},
 		{"chain", "dnat_in { type nat hook prerouting priority dstnat; }"},
 		{"chain", "dnat_out { type nat hook output priority -100; }"},
@@ -136,6 +138,8 @@ static void add_base(struct buf *s, const char *tag)
 		"dnat_post ip6 saddr ::1 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip saddr @subnets4 oifname @bridges ct status dnat masquerade",
 		"dnat_post ip6 saddr @subnets6 oifname @bridges ct status dnat masquerade",
+		"dnat_post ct status dnat ip daddr . ip saddr @attached4 masquerade",
+		"dnat_post ct status dnat ip6 daddr . ip6 saddr @attached6 masquerade",
 		"localnet iifname @bridges ip daddr 127.0.0.0/8 drop",
 		"localnet ip saddr 127.0.0.0/8 iifname @borrowed drop",
 		"localnet ip6 daddr ::1 iif != lo drop",
@@ -153,10 +157,15 @@ static void add_base(struct buf *s, const char *tag)
 static void add_element(struct buf *s, const char *verb, const char *tag, const struct net_port *p)
 {
 	bool one = !net_port_is_everywhere(p), six = p->to.family == AF_INET6;
-	char at[NET_IP_TEXT], to[NET_IP_TEXT];
+	char at[NET_IP_TEXT], to[NET_IP_TEXT], subnet[NET_PREFIX_TEXT];
 
 	net_ip_format(&p->to, to);
 	buf_addf(s, "%s element inet shoal_%s ", verb, tag);
+	if (p->attached.ip.family) {
+		buf_addf(s, "attached%d { %s . %s }\n", six ? 6 : 4, to,
+			 net_prefix_format(&p->attached, subnet));
+		return;
+	}
 	if (!p->host_port) {
 		buf_addf(s, "direct%d { %s . %s . %u }\n", six ? 6 : 4, to, protocols[p->protocol],
 			 p->to_port);
@@ -208,6 +217,26 @@ static bool translates(const struct net_port *v, size_t n, uint8_t family)
 	return false;
 }
 
+/* Another thread has just created the chains, or a crash has left an element. */
+static int ports_replace(const struct net_host *h, const struct net_port *v, size_t n,
+			 struct err *e)
+{
+	int rc = net_ports_remove(h, v, n, e);
+
+	if (rc == 0)
+		rc = run_elements("add", h->tag, false, v, n, e);
+	if (rc != -EEXIST)
+		return rc;
+	/* An attached subnet overlaps one that the container joined earlier. Do without it. */
+	rc = 0;
+	for (size_t i = 0; i < n && rc == 0; i++) {
+		rc = run_elements("add", h->tag, false, &v[i], 1, e);
+		if (rc == -EEXIST && v[i].attached.ip.family)
+			rc = 0;
+	}
+	return rc;
+}
+
 int net_ports_add(const struct net_host *h, const char *bridge, const struct net_port *v, size_t n,
 		  struct err *e)
 {
@@ -221,10 +250,8 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 	rc = run_elements("add", h->tag, false, v, n, e);
 	if (rc == -ENOENT)
 		rc = run_elements("add", h->tag, true, v, n, e);
-	/* another thread has just created the chains, or a crash left an element */
 	if (rc == -EEXIST)
-		rc = net_ports_remove(h, v, n, e) < 0 ? e->code
-						      : run_elements("add", h->tag, false, v, n, e);
+		rc = ports_replace(h, v, n, e);
 	if (rc == 0 && translates(v, n, AF_INET))
 		rc = link_ip4_switch(bridge, "route_localnet", true, e);
 	if (rc == 0 && translates(v, n, AF_INET6))
@@ -250,4 +277,21 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++)
 		rc = run_elements("delete", h->tag, false, &v[i], 1, e);
 	return forget(rc == -ENOENT ? 0 : rc, v, n, e);
+}
+
+static bool flow_is_of(void *arg, const struct flow *f)
+{
+	const struct net_ip *ip = &((const struct net_ip *)arg)[f->from.family == AF_INET6];
+
+	return (f->protocol == NET_PORT_UDP || !f->answered) &&
+	       (net_ip_equal(&f->from, ip) || net_ip_equal(&f->end, ip));
+}
+
+int net_flows_forget(const struct net_host *h, const struct net_prefix ips[2], struct err *e)
+{
+	struct net_ip own[] = {ips[0].ip, ips[1].ip};
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	return rc < 0 ? rc : conntrack_each(flow_is_of, own, e);
 }

@@ -26,6 +26,12 @@ struct net_port {
 	uint16_t host_port;
 	struct net_ip to; /* the container's address */
 	uint16_t to_port;
+	/*
+	 * If set, this is no port, and only `to` applies: the container is also attached to this
+	 * subnet, and would not reply to a client there through the host. Such clients appear as
+	 * its gateway. The subnets of one container must not overlap.
+	 */
+	struct net_prefix attached;
 };
 
 #define NET_PORT_ANY6 ((struct net_ip){.family = AF_INET6})
@@ -56,3 +62,10 @@ void net_port_name_user(const struct net_host *h, const struct net_port *p, stru
 int net_ports_add(const struct net_host *h, const char *bridge, const struct net_port *v, size_t n,
 		  struct err *e);
 int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t n, struct err *e);
+
+/*
+ * Deletes the UDP flows and connection attempts from and to a container's IPv4 and IPv6 address.
+ * Call it once its endpoint is gone. A flow that the container began would otherwise keep capturing
+ * its peer's datagrams to a published port.
+ */
+int net_flows_forget(const struct net_host *h, const struct net_prefix ips[2], struct err *e);

@@ -353,6 +353,7 @@ struct balancer_work *balancer_work_begin(struct balancer *b)
 	}
 	w->change = c;
 	b->whole = false;
+	b->changing = true;
 	return w;
 }
 
@@ -382,6 +383,7 @@ bool balancer_work_end(struct balancer *b, struct balancer_work *w)
 	if (!settled)
 		log_info("network %s: %s; rewriting all its rules", b->net->pub.name,
 			 err_text(&w->err));
+	b->changing = false;
 	b->whole |= w->status < 0;
 	for (size_t i = 0; w->status == 0 && i < b->opening.n; i++)
 		served_set(b, b->opening.v[i], true);

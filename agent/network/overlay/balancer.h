@@ -64,6 +64,7 @@ struct balancer {
 	bool inherited;     /* the kernel may have services from a previous daemon */
 	struct err failure; /* the error of the last whole change */
 	uint64_t again_ms;  /* loop time of the next retry; 0 if none */
+	bool changing;      /* a change is between its begin and its end */
 	bool surveying;
 };
 
@@ -107,6 +108,15 @@ struct net_backend balancer_end(const struct session_peer *task, const struct ne
 struct balancer_work *balancer_work_begin(struct balancer *b);
 void balancer_work_run(struct balancer_work *w, const struct net_host *h);
 bool balancer_work_end(struct balancer *b, struct balancer_work *w);
+
+/* balancer_vip.c */
+struct net_vips;
+/* Appends the addresses of the overlay's router to ret->gateways. */
+void balancer_gateways(const struct engine_network_live *net, struct net_vips *ret);
+
+/* balancer_check.c */
+/* Returns the drift check of a network's router for virtual IPs, or NULL if it has none. */
+struct net_check *balancer_check_new(struct engine_network_live *net);
 
 /* balancer_tick.c */
 /* Sets *at to `ms` from now, and schedules the balancers' timer for that time. */

@@ -38,6 +38,16 @@ static bool vip_describe(struct engine_network_live *net, const struct balanced 
 	return true;
 }
 
+void balancer_gateways(const struct engine_network_live *net, struct net_vips *ret)
+{
+	struct net_prefix gateway;
+
+	LIST_EACH (pool, &net->pub.ipam.config)
+		if (net_prefix_parse(str_or_empty(pool->subnet), &gateway) == 0 &&
+		    net_ip_parse(str_or_empty(pool->gateway), &gateway.ip) == 0)
+			*LIST_ADD(&ret->gateways) = gateway;
+}
+
 struct vip_work {
 	struct balancer_work work;
 	char id[ID_HOST_LEN + 1];
@@ -52,7 +62,6 @@ static int vip_run(struct balancer_work *w, const struct net_host *h, struct err
 /* A network's router is created only with its first virtual IP. */
 static struct balancer_work *vip_begin(struct engine_network_live *net, const struct net_change *c)
 {
-	struct net_prefix gateway;
 	struct vip_work *w;
 
 	if (!c->was.n && !c->is.n && !(c->whole && net->balancer->inherited))
@@ -61,10 +70,7 @@ static struct balancer_work *vip_begin(struct engine_network_live *net, const st
 	w->work.run = vip_run;
 	(void)snprintf(w->id, sizeof w->id, "%s", net->pub.id);
 	w->vips.overlay = w->id;
-	LIST_EACH (pool, &net->pub.ipam.config)
-		if (net_prefix_parse(str_or_empty(pool->subnet), &gateway) == 0 &&
-		    net_ip_parse(str_or_empty(pool->gateway), &gateway.ip) == 0)
-			*LIST_ADD(&w->vips.gateways) = gateway;
+	balancer_gateways(net, &w->vips);
 	return &w->work;
 }
 

@@ -14,6 +14,7 @@
 #include "agent/network/overlay/mesh_await.h"
 #include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/state/endpoint_subnets.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
@@ -36,6 +37,14 @@ struct mesh {
 struct engine_network_live *mesh_network(const struct networks *nets)
 {
 	return nets->mesh->net;
+}
+
+struct net_mesh mesh_self(const struct networks *nets)
+{
+	struct net_mesh self = nets->mesh->self;
+
+	self.data_ip = nets->data_ip;
+	return self;
 }
 
 static bool is_node(const struct session_peer *p)
@@ -85,9 +94,17 @@ static enum task_rank task_rank(const struct balanced *s, const struct session_p
 	return RANK_NONE;
 }
 
-static void mesh_task_add(const struct session_peer *task, const struct net_ip *ip,
-			  struct net_service *ret)
+/* The task must have an address from mesh_task_address(). */
+static void mesh_task_add(struct networks *nets, const struct session_peer *task,
+			  const struct net_ip *ip, struct net_service *ret)
 {
+	const struct container *c = engine_container_of_task(nets->engine, task->task);
+	const struct net_sandbox *sandbox = sandbox_find(nets, c->id);
+	struct net_prefix subnet;
+
+	for (size_t i = 0; i < sandbox->eps.n; i++)
+		if (endpoints_subnet(sandbox->eps.v, sandbox->eps.n, i, ip->family, &subnet))
+			*LIST_ADD(&ret->attached) = (struct net_task_subnet){*ip, subnet};
 	*LIST_ADD(&ret->tasks) = balancer_end(task, ip, true);
 	LIST_EACH (p, &task->kept)
 		*LIST_ADD(&ret->kept) = (struct net_kept_target){*ip, mesh_port_of(p)};
@@ -102,7 +119,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 		if (overlay_is_here(nets, *task) &&
 		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
 		    task_rank(s, *task, &ip) == rank)
-			mesh_task_add(*task, &ip, ret);
+			mesh_task_add(nets, *task, &ip, ret);
 }
 
 /* A node whose entry has not arrived yet is assumed to be reachable. */
@@ -234,11 +251,10 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, const s
 		return NULL;
 	w = xcalloc(1, sizeof *w);
 	*w = (struct mesh_work){.work.run = mesh_run,
-				.self = m->self,
+				.self = mesh_self(net->nets),
 				.check = m->check && !c->whole,
 				.passes = &net->nets->passes,
 				.ports = &m->ports};
-	w->self.data_ip = net->nets->data_ip;
 	if (c->whole || m->nodes_changed)
 		overlay_table_each(net->table, node_note, w);
 	m->nodes_changed = m->check = false;

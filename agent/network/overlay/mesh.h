@@ -8,12 +8,15 @@
 #pragma once
 
 #include "agent/network/state/state.h"
-#include "net/balance/balance.h"
+#include "net/balance/mesh.h"
 
 /* Call before the stored tables are loaded. */
 void mesh_open(struct networks *nets);
 void mesh_free(struct networks *nets);
 struct engine_network_live *mesh_network(const struct networks *nets);
+struct net_mesh mesh_self(const struct networks *nets);
+/* Returns the drift check of the mesh's interface and routing, or NULL if they are not set up. */
+struct net_check *mesh_check_new(struct engine_network_live *net);
 
 /*
  * Called at startup. Configures the mesh from its stored table, and returns whether the previous
@@ -29,7 +32,7 @@ void mesh_settle(struct networks *nets);
 /* Retries failed changes, including ports that other programs were holding. */
 void mesh_again(struct networks *nets);
 
-/* Reports that a running container's default route has moved, or that it has started listening. */
+/* Reports that a running container's networks have changed, or that it has started listening. */
 void mesh_sandbox_changed(struct net_sandbox *sandbox);
 /* Reports that another program has removed our rules, or may have if `surely` is false. */
 void mesh_rules_lost(struct networks *nets, bool surely);
