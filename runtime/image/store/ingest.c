@@ -151,10 +151,13 @@ static int index_put(struct image_store *store, const char *text, struct err *e)
 
 static int publish_one(struct image_store *store, const struct ingest_image *image, struct err *e)
 {
-	int rc = image_put(store, image, e);
+	int users = image->for_task ? store_is_users(store, image->id, e) : 1;
+	int rc = users < 0 ? users : image_put(store, image, e);
 
 	for (size_t i = 0; rc == 0 && i < image->names->n; i++)
 		rc = store_name_put(store, image->names->v[i], image->id, e);
+	if (rc == 0 && !users)
+		rc = store_task_image_put(store, image->id, e);
 	return rc == 0 && image->index ? index_put(store, image->index, e) : rc;
 }
 
@@ -170,10 +173,10 @@ static bool row_exists(struct image_store *store, const char *sql, const char *i
 	return db_step(st, NULL) == DB_ROW;
 }
 
-/* Returns whether the store has the image with this manifest and these names. */
+/* Returns whether the store has the image as a user's, with this manifest and these names. */
 static bool is_published(struct image_store *store, const struct ingest_image *image)
 {
-	bool same = !image->index &&
+	bool same = !image->index && store_is_users(store, image->id, NULL) > 0 &&
 		    row_exists(store, "SELECT 1 FROM images WHERE id = ?1 AND ?2 IN ('', manifest)",
 			       image->id, str_or_empty(image->manifest_digest));
 
