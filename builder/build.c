@@ -32,17 +32,11 @@ static int platforms_normalize(struct strs *platforms, struct err *e)
 	STRS_EACH (text, &given) {
 		struct image_platform platform = {0};
 		auto_free char *usual = NULL;
-		bool malformed;
 
 		if (image_platform_read(text, &platform, e) < 0)
 			return e->code;
-		malformed = strchr(str_or_empty(platform.variant), '/');
 		usual = image_platform_text(&platform);
 		table_done(&image_platform_table, &platform);
-		if (malformed)
-			return err_set(e, -EINVAL,
-				       "invalid platform \"%.60s\": expected os/arch[/variant]",
-				       text);
 		if (!strs_has(platforms, usual))
 			strs_add(platforms, usual);
 	}

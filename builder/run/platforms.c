@@ -113,16 +113,20 @@ void run_emulated_platforms(const char *binfmt_dir, struct strs *ret)
 			platform_add(ret, elf_platforms[i].name);
 }
 
-/* The levels of the x86-64 psABI are told apart by their most recent features. */
 static void platforms_add_native_variants(struct strs *ret)
 {
 #ifdef __x86_64__
-	if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("popcnt"))
-		platform_add(ret, "linux/amd64/v2");
-	if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2"))
-		platform_add(ret, "linux/amd64/v3");
-	if (__builtin_cpu_supports("avx512vl") && __builtin_cpu_supports("avx512bw"))
-		platform_add(ret, "linux/amd64/v4");
+	static const char *const variants[] = {"v2", "v3", "v4"};
+	struct image_platform native;
+
+	image_platform_native(&native);
+	for (size_t i = 0; i < ARRAY_LEN(variants); i++) {
+		auto_free char *name = xasprintf("linux/amd64/%s", variants[i]);
+
+		if (strcmp(variants[i], str_or_empty(native.variant)) <= 0)
+			platform_add(ret, name);
+	}
+	table_done(&image_platform_table, &native);
 	if (access("/proc/sys/abi/vsyscall32", F_OK) == 0) /* the kernel runs 32-bit programs */
 		platform_add(ret, "linux/386");
 #endif
@@ -153,7 +157,9 @@ bool run_platform_is_supported(const char *platform)
 	STRS_EACH (name, &names) {
 		struct image_platform host = {0};
 
+		/* Not every 64-bit host runs 32-bit programs. */
 		supported |= image_platform_read(name, &host, NULL) == 0 &&
+			     strcmp(host.architecture, program.architecture) == 0 &&
 			     image_platform_score(&host, &program) > 0;
 		table_done(&image_platform_table, &host);
 	}

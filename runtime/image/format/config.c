@@ -3,9 +3,11 @@
  */
 #include "runtime/image/format/config.h"
 
-#include <string.h>
+#include <strings.h>
 
+#include "base/clock.h"
 #include "base/limits/image.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/image/format/platform.h"
 #include "runtime/image/format/reference.h"
 
@@ -78,14 +80,53 @@ static const struct field config_fields[] = {
 };
 TABLE_DEFINE(image_config, config_fields);
 
+/* Returns the member `name`, in any case, or NULL. */
+static json_t *member_of(json_t *object, const char *name)
+{
+	json_t *value, *ret = NULL;
+	const char *key;
+
+	json_object_foreach (object, key, value)
+		if (strcasecmp(key, name) == 0)
+			ret = value;
+	return ret;
+}
+
+/* Go has times from year 0 to 9999. One that does not fit in 64-bit nanoseconds counts as unset. */
+static void created_repair(json_t *object)
+{
+	json_t *created = member_of(object, "created");
+	int64_t ns;
+
+	if (json_is_string(created) && time_parse(json_string_value(created), &ns) < 0)
+		(void)json_string_set(created, "0001-01-01T00:00:00Z");
+}
+
+static int config_parse(const char *text, size_t n, struct image_config *ret, struct err *e)
+{
+	json_auto_t *root = image_json_parse(text, n, e);
+	json_t *history = member_of(root, "history");
+
+	if (!root)
+		return -EINVAL;
+	if (json_is_object(root) && !json_is_object(member_of(root, "rootfs")))
+		return err_set(e, -EINVAL, "it has no rootfs, so this is probably not an image");
+	created_repair(root);
+	for (size_t i = 0; i < json_array_size(history); i++)
+		created_repair(json_array_get(history, i));
+	if (json_read_value(&image_config_table, root, ret, e) < 0)
+		return -EINVAL;
+	/* Docker ignores the type, and assumes Linux. */
+	str_set(&ret->rootfs.type, "layers");
+	if (!str_is_set(ret->os))
+		str_set(&ret->os, "linux");
+	return 0;
+}
+
 static int config_check(const struct image_config *c, struct err *e)
 {
 	const struct image_rootfs *rootfs = &c->rootfs;
 
-	if (!rootfs->type)
-		return err_set(e, -EINVAL, "it has no rootfs, so this is probably not an image");
-	if (strcmp(rootfs->type, "layers") != 0)
-		return err_set(e, -EINVAL, "unknown rootfs type \"%.60s\"", rootfs->type);
 	if (rootfs->diff_ids.n > LIMIT_IMAGE_LAYERS)
 		return err_set(e, -EMSGSIZE, "it has %zu layers, but at most %d can be mounted",
 			       rootfs->diff_ids.n, LIMIT_IMAGE_LAYERS);
@@ -102,7 +143,7 @@ int image_config_read(const char *text, size_t n, struct image_config *ret, stru
 	if (n > LIMIT_IMAGE_CONFIG)
 		return err_set(e, -EMSGSIZE, "the image configuration is larger than %u bytes",
 			       LIMIT_IMAGE_CONFIG);
-	rc = json_read(&image_config_table, text, n, ret, e);
+	rc = config_parse(text, n, ret, e);
 	if (rc == 0) {
 		rc = config_check(ret, e);
 		if (rc < 0)

@@ -75,8 +75,8 @@ extern const struct table image_config_table;
 extern const struct table image_run_table;
 
 /*
- * Parses and validates a configuration. Its rootfs must be of type "layers" and have at most
- * LIMIT_IMAGE_LAYERS sha256 diff IDs. Returns 0, -EINVAL or -EMSGSIZE. On success, free `ret` with
- * table_done(&image_config_table, ret).
+ * Parses and validates a configuration, as leniently as Docker does (see image_json.h). It must
+ * have a rootfs with at most LIMIT_IMAGE_LAYERS sha256 diff IDs. Returns 0, -EINVAL or -EMSGSIZE.
+ * On success, free `ret` with table_done(&image_config_table, ret).
  */
 int image_config_read(const char *text, size_t n, struct image_config *ret, struct err *e);

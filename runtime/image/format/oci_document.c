@@ -4,6 +4,9 @@
 #include "runtime/image/format/oci_document.h"
 
 #include <string.h>
+#include <strings.h>
+
+#include "base/mem.h"
 
 #define REFERENCE_TYPE "vnd.docker.reference.type"
 
@@ -32,9 +35,18 @@ static bool type_is_one_of(const char *type, const char *const *all)
 	if (!type || !*type)
 		return true;
 	for (; *all; all++)
-		if (strcmp(*all, type) == 0)
+		if (strcasecmp(*all, type) == 0)
 			return true;
 	return false;
+}
+
+/* Older registries and clients recorded the type that a web server had guessed. */
+static bool type_is_generic(const char *type)
+{
+	static const char *const all[] = {"application/octet-stream", "application/json",
+					  "text/html", NULL};
+
+	return type_is_one_of(type, all);
 }
 
 static bool type_is_document(const char *type)
@@ -61,11 +73,29 @@ static bool type_is_config(const char *type)
 	return type_is_one_of(type, all);
 }
 
+static bool type_is_layer(const char *type)
+{
+	if (type_is_generic(type))
+		return true;
+	return !strcasestr(type, "+encrypted") &&
+	       (strcasestr(type, "tar") || strcasestr(type, "vnd.oci.image.") ||
+		strcasestr(type, "vnd.docker."));
+}
+
+const char *oci_document_type(const struct oci_document *d, const char *content_type)
+{
+	if (str_is_set(d->media_type))
+		return d->media_type;
+	if (str_is_set(content_type) && type_is_document(content_type))
+		return content_type;
+	return d->config || d->layers.n ? OCI_MANIFEST_TYPE : OCI_INDEX_TYPE;
+}
+
 /* Attestations are recognised by their platform or an annotation, other artifacts by their type. */
 bool oci_is_image(const struct oci_descriptor *d)
 {
-	return type_is_document(d->media_type) && type_is_config(d->artifact_type) &&
-	       !strmap_get(&d->annotations, REFERENCE_TYPE) &&
+	return (type_is_document(d->media_type) || type_is_generic(d->media_type)) &&
+	       type_is_config(d->artifact_type) && !strmap_get(&d->annotations, REFERENCE_TYPE) &&
 	       !(d->platform && d->platform->os && strcmp(d->platform->os, "unknown") == 0);
 }
 
@@ -73,13 +103,20 @@ const char *oci_foreign_type(const struct oci_document *manifest)
 {
 	if (!type_is_document(manifest->media_type))
 		return manifest->media_type;
-	if (manifest->config && !type_is_config(manifest->config->media_type))
+	if (manifest->config && !type_is_config(manifest->config->media_type) &&
+	    !type_is_generic(manifest->config->media_type))
 		return manifest->config->media_type;
-	/* Some signatures have an image configuration. All real layer types contain "tar". */
+	/* Some signatures have an image configuration. */
 	LIST_EACH (layer, &manifest->layers)
-		if (layer->media_type && *layer->media_type && !strstr(layer->media_type, "tar"))
+		if (!type_is_layer(layer->media_type))
 			return layer->media_type;
 	return NULL;
+}
+
+static bool states_platform(const struct oci_descriptor *d)
+{
+	return d->platform &&
+	       (str_is_set(d->platform->os) || str_is_set(d->platform->architecture));
 }
 
 const struct oci_descriptor *oci_best(const struct oci_document *index,
@@ -93,7 +130,7 @@ const struct oci_descriptor *oci_best(const struct oci_document *index,
 
 		if (!oci_is_image(d) || (tried && tried[d - index->manifests.v]))
 			continue;
-		score = d->platform ? image_platform_score(wants, d->platform) : 1;
+		score = states_platform(d) ? image_platform_rank(wants, d->platform) : 1;
 		if (score > best_score) {
 			best = d;
 			best_score = score;

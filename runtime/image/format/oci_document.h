@@ -43,13 +43,18 @@ struct oci_document {
 extern const struct table oci_descriptor_table;
 extern const struct table oci_document_table;
 
+/*
+ * Returns the document's media type. OCI documents need not state one; then it is `content_type` if
+ * that is the type of a manifest or an index, and otherwise follows from the document's members.
+ */
+const char *oci_document_type(const struct oci_document *d, const char *content_type);
 /* Returns whether the descriptor refers to an image, and not an attestation, signature or chart. */
 bool oci_is_image(const struct oci_descriptor *d);
 /* Returns the media type that shows that a manifest is not an image's, or NULL if it is one. */
 const char *oci_foreign_type(const struct oci_document *manifest);
 /*
- * Returns the index entry that best matches the platform, or NULL if none does. Skips entries whose
- * flag is set in `tried`, which may be NULL.
+ * Returns the index entry that best matches the platform, or NULL if none does. An entry without a
+ * platform is the last resort. Skips entries whose flag is set in `tried`, which may be NULL.
  */
 const struct oci_descriptor *oci_best(const struct oci_document *index,
 				      const struct image_platform *wants, const bool *tried);
