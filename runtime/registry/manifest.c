@@ -1,15 +1,15 @@
 /*
- * Fetching and verifying manifests, indexes and tag lists. See manifest.h.
+ * Fetching and verifying manifests and indexes. See manifest.h.
  */
 #include "runtime/registry/manifest.h"
 
 #include <string.h>
 
 #include "base/limits/image.h"
+#include "base/limits/pull.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/format/image_json.h"
 
-#define DEPTH 4 /* maximum nesting of indexes */
-#define TAGS_PAGE "1000"
 #define ACCEPT                                                   \
 	"application/vnd.oci.image.index.v1+json, "              \
 	"application/vnd.oci.image.manifest.v1+json, "           \
@@ -22,23 +22,6 @@ void manifest_done(struct manifest *m)
 	free(m->index);
 	table_done(&oci_document_table, &m->document);
 	*m = (struct manifest){0};
-}
-
-int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
-		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
-{
-	auto_free char *what = xasprintf("manifests/%s", tag);
-	const struct exchange x = {.method = "HEAD", .accept = ACCEPT};
-	struct response a;
-	int rc = repository_request(repo, conn, what, &x, &a, e);
-
-	if (rc < 0)
-		return rc;
-	rc = a.digest && digest_valid(a.digest);
-	if (rc)
-		memcpy(ret, a.digest, DIGEST_TEXT_LEN + 1);
-	response_done(&a);
-	return rc;
 }
 
 static int document_check(const struct response *a, const struct oci_document *d, const char *tag,
@@ -60,6 +43,16 @@ static int document_check(const struct response *a, const struct oci_document *d
 	return 0;
 }
 
+static int manifest_not_found(const struct repository *repo, const char *tag, struct err *e)
+{
+	const struct image_ref ref = {.domain = repo->domain, .path = repo->path};
+	auto_free char *name = image_ref_familiar_name(&ref);
+
+	(void)err_wrap(e, "manifest for %s%c%s not found", name, digest_valid(tag) ? '@' : ':',
+		       tag);
+	return -ENOENT;
+}
+
 /* Fetches one manifest or index. `ret->digest` is computed from the bytes received. */
 static int document_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 			struct manifest *ret, struct err *e)
@@ -69,42 +62,26 @@ static int document_get(struct repository *repo, struct registry_conn *conn, con
 	struct response a;
 	int rc = repository_request(repo, conn, what, &x, &a, e);
 
+	if (rc == -ENOENT)
+		return manifest_not_found(repo, tag, e);
 	if (rc < 0)
 		return rc;
 	digest_of(buf_text(&a.text), a.text.len, ret->digest);
 	if (digest_valid(tag) && strcmp(tag, ret->digest) != 0)
 		rc = err_set(e, -EBADMSG, "digest mismatch: the registry sent %s for manifest %s",
 			     ret->digest, tag);
-	if (rc == 0 &&
-	    json_read(&oci_document_table, buf_text(&a.text), a.text.len, &ret->document, NULL) < 0)
+	if (rc == 0 && image_json_read(&oci_document_table, buf_text(&a.text), a.text.len,
+				       &ret->document, NULL) < 0)
 		rc = err_set(e, -EINVAL, "%s: expected a manifest, but the registry sent %.100s",
 			     tag, str_or_empty(a.type));
 	if (rc == 0)
 		rc = document_check(&a, &ret->document, tag, e);
-	if (rc == 0 && !ret->document.media_type) /* optional in OCI; use Content-Type */
-		ret->document.media_type = TAKE_PTR(a.type);
+	if (rc == 0 && !str_is_set(ret->document.media_type))
+		str_set(&ret->document.media_type, oci_document_type(&ret->document, a.type));
 	ret->text = a.text;
 	a.text = (struct buf){0};
 	response_done(&a);
 	return rc;
-}
-
-static int none_fits(const struct oci_document *index, const struct image_platform *platform,
-		     struct err *e)
-{
-	auto_free char *text = image_platform_text(platform);
-	auto_buf offered = BUF_INIT(256);
-
-	LIST_EACH (d, &index->manifests) {
-		auto_free char *one =
-			d->platform && oci_is_image(d) ? image_platform_text(d->platform) : NULL;
-
-		if (one)
-			(void)buf_addf(&offered, " %s", one);
-	}
-	return err_set(e, -ENOENT,
-		       "no matching manifest for %s in the manifest list entries, only for:%s",
-		       text, offered.len ? buf_text(&offered) : " nothing");
 }
 
 static int image_check(const struct oci_document *d, const char *tag, struct err *e)
@@ -132,39 +109,150 @@ int manifest_top(struct repository *repo, struct registry_conn *conn, const char
 	return rc;
 }
 
+int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
+		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+{
+	auto_free char *what = xasprintf("manifests/%s", tag);
+	const struct exchange x = {.method = "HEAD", .accept = ACCEPT};
+	struct err why = ERR_INIT;
+	struct response a = {0};
+	struct manifest m;
+	int rc = repository_request(repo, conn, what, &x, &a, &why);
+
+	if (rc == 0) {
+		rc = a.digest && digest_valid(a.digest);
+		if (rc)
+			memcpy(ret, a.digest, DIGEST_TEXT_LEN + 1);
+		response_done(&a);
+		return rc;
+	}
+	if (a.status == 0)
+		return err_set(e, rc, "%s", why.msg);
+	/* The reason for a refusal is in the body, and some registries do not implement HEAD. */
+	rc = manifest_top(repo, conn, tag, &m, e);
+	if (rc < 0)
+		return rc;
+	memcpy(ret, m.digest, DIGEST_TEXT_LEN + 1);
+	manifest_done(&m);
+	return 1;
+}
+
+/* ---- Choosing from an index ---- */
+
+struct search {
+	struct repository *repo;
+	struct registry_conn *conn;
+	const char *tag;
+	const struct image_platform *platform;
+	unsigned documents; /* fetched so far */
+	struct buf offered; /* the platforms that did not match */
+};
+
+static bool is_index(const struct oci_document *d)
+{
+	return d->manifests.n > 0 || (!d->config && d->layers.n == 0 && !oci_foreign_type(d));
+}
+
+static int index_search(struct search *s, const struct oci_document *index, struct manifest *ret,
+			struct err *e);
+
+/* Returns 1 if the entry leads to a manifest for the platform, 0 if not, or -errno. */
+static int entry_search(struct search *s, const struct oci_descriptor *d, struct manifest *ret,
+			struct err *e)
+{
+	struct manifest m = {0};
+	int rc;
+
+	if (!digest_valid(str_or_empty(d->digest)))
+		return err_set(e, -EINVAL, "the index of %s has an entry without a sha256 digest",
+			       s->tag);
+	if (++s->documents > LIMIT_INDEX_DOCUMENTS)
+		return err_set(e, -EMSGSIZE,
+			       "the index of %s has more than %d nested documents: pull the image "
+			       "by its own digest",
+			       s->tag, LIMIT_INDEX_DOCUMENTS);
+	rc = document_get(s->repo, s->conn, d->digest, &m, e);
+	if (rc == 0 && !is_index(&m.document)) {
+		*ret = m;
+		return 1;
+	}
+	if (rc == 0)
+		rc = index_search(s, &m.document, ret, e);
+	manifest_done(&m);
+	return rc;
+}
+
+/* Tries the matching entries, best first. Returns as entry_search() does. */
+static int index_search(struct search *s, const struct oci_document *index, struct manifest *ret,
+			struct err *e)
+{
+	auto_free bool *tried = xcalloc(index->manifests.n + 1, sizeof *tried);
+	const struct oci_descriptor *best;
+
+	while ((best = oci_best(index, s->platform, tried))) {
+		int rc = entry_search(s, best, ret, e);
+
+		if (rc != 0)
+			return rc;
+		tried[best - index->manifests.v] = true;
+	}
+	LIST_EACH (d, &index->manifests) {
+		auto_free char *text = d->platform ? image_platform_text(d->platform) : NULL;
+
+		if (text && oci_is_image(d) && !tried[d - index->manifests.v])
+			(void)buf_addf(&s->offered, " %s", text);
+	}
+	return 0;
+}
+
+static int none_fits(const struct search *s, struct err *e)
+{
+	struct image_platform shown = *s->platform, native;
+	auto_free char *text = NULL;
+
+	image_platform_native(&native);
+	if (table_equal(&image_platform_table, &native, &shown) &&
+	    strcmp(shown.architecture, "amd64") == 0)
+		shown.variant = NULL; /* Docker's message omits the level of the host's CPU */
+	table_done(&image_platform_table, &native);
+	text = image_platform_text(&shown);
+	return err_set(e, -ENOENT,
+		       "no matching manifest for %s in the manifest list entries, only for:%s",
+		       text, s->offered.len ? buf_text(&s->offered) : " nothing");
+}
+
+/* Replaces the index in `m` by its manifest for the platform. */
+static int index_follow(struct search *s, struct manifest *m, struct err *e)
+{
+	struct manifest found = {0};
+	int rc = index_search(s, &m->document, &found, e);
+
+	if (rc <= 0)
+		return rc < 0 ? rc : none_fits(s, e);
+	memcpy(found.top, m->top, sizeof found.top);
+	found.index = buf_take(&m->text);
+	manifest_done(m);
+	*m = found;
+	return 0;
+}
+
 int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 const struct image_platform *platform, struct manifest *ret, struct err *e)
 {
-	int rc;
+	struct search s = {repo, conn, tag, platform, .offered = BUF_INIT(256)};
+	int rc = manifest_top(repo, conn, tag, ret, e);
 
-	*ret = (struct manifest){0};
-	rc = document_get(repo, conn, tag, ret, e);
-	memcpy(ret->top, ret->digest, sizeof ret->top);
-	for (int depth = 0; rc == 0 && ret->document.manifests.n > 0; depth++) {
-		const struct oci_descriptor *d = oci_best(&ret->document, platform, NULL);
-		struct manifest next = {0};
-
-		if (!d || depth >= DEPTH) {
-			rc = none_fits(&ret->document, platform, e);
-			break;
-		}
-		if (!digest_valid(str_or_empty(d->digest))) {
-			rc = err_set(e, -EINVAL,
-				     "the index of %s has an entry without a sha256 digest", tag);
-			break;
-		}
-		rc = document_get(repo, conn, d->digest, &next, e);
-		memcpy(next.top, ret->top, sizeof next.top);
-		next.index = ret->index ? TAKE_PTR(ret->index) : buf_take(&ret->text);
-		manifest_done(ret);
-		*ret = next;
-	}
+	if (rc == 0 && is_index(&ret->document))
+		rc = index_follow(&s, ret, e);
 	if (rc == 0)
 		rc = image_check(&ret->document, tag, e);
 	if (rc < 0)
 		manifest_done(ret);
+	buf_done(&s.offered);
 	return rc;
 }
+
+/* ---- Blobs ---- */
 
 int manifest_blob(struct repository *repo, struct registry_conn *conn,
 		  const struct oci_descriptor *d, struct buf *ret, struct err *e)
@@ -178,8 +266,10 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 		return err_set(e, -EINVAL, "unsupported digest %.100s: only sha256 is supported",
 			       str_or_empty(d->digest));
 	rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
-	if (rc < 0)
+	if (rc < 0) {
+		(void)err_wrap(e, "error pulling image configuration %s", d->digest);
 		return rc;
+	}
 	digest_of(buf_text(&a.text), a.text.len, digest);
 	*ret = a.text;
 	a.text = (struct buf){0};
@@ -190,52 +280,18 @@ int manifest_blob(struct repository *repo, struct registry_conn *conn,
 	return 0;
 }
 
-struct tag_list {
-	struct strs tags;
-};
-static const struct field tag_list_fields[] = {
-	FIELD_STRS(struct tag_list, 0, tags, "tags", 0),
-};
-static TABLE_DEFINE(tag_list, tag_list_fields);
-
-/* Fetches the page that follows the tag `last`, or the first page if `last` is NULL. */
-static int tags_page(struct repository *repo, struct registry_conn *conn, const char *last,
-		     struct tag_list *ret, struct err *e)
+int manifest_blob_size(struct repository *repo, struct registry_conn *conn, const char *digest,
+		       int64_t *ret, struct err *e)
 {
-	auto_free char *what = last ? xasprintf("tags/list?n=" TAGS_PAGE "&last=%s", last)
-				    : xstrdup("tags/list?n=" TAGS_PAGE);
+	auto_free char *what = xasprintf("blobs/%s", digest);
 	struct response a;
-	int rc = repository_request(repo, conn, what, &(struct exchange){0}, &a, e);
+	int rc = repository_request(repo, conn, what, &(struct exchange){.method = "HEAD"}, &a, e);
 
-	if (rc < 0)
+	if (rc < 0) {
+		(void)err_wrap(e, "cannot get the size of layer %s", digest);
 		return rc;
-	rc = json_read(&tag_list_table, buf_text(&a.text), a.text.len, ret, e);
-	response_done(&a);
-	return rc;
-}
-
-int manifest_tags(struct repository *repo, struct registry_conn *conn, struct strs *ret,
-		  struct err *e)
-{
-	bool more = true;
-
-	while (more && ret->n <= LIMIT_REPOSITORY_TAGS) {
-		struct tag_list page = {0};
-		size_t before = ret->n;
-		int rc = tags_page(repo, conn, ret->n ? ret->v[ret->n - 1] : NULL, &page, e);
-
-		if (rc < 0)
-			return rc;
-		STRS_EACH (tag, &page.tags)
-			if (ret->n <= LIMIT_REPOSITORY_TAGS && !strs_has(ret, tag))
-				strs_add(ret, tag);
-		more = ret->n > before; /* a short page need not be the last one */
-		table_done(&tag_list_table, &page);
 	}
-	if (ret->n > LIMIT_REPOSITORY_TAGS)
-		return err_set(
-			e, -EMSGSIZE,
-			"the repository has more than %d tags: pull the tags that you need by name",
-			LIMIT_REPOSITORY_TAGS);
+	*ret = a.length;
+	response_done(&a);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * Fetching and verifying manifests, indexes and tag lists.
+ * Fetching and verifying manifests and indexes.
  *
  * These functions resolve a name to an image. Every `tag` parameter also accepts a digest. This
  * header is private to runtime/registry.
@@ -20,8 +20,8 @@ struct manifest {
 void manifest_done(struct manifest *m);
 
 /*
- * Resolves `tag` to a digest with a HEAD request. Returns 1 on success, 0 if the registry does not
- * report a digest, or -errno.
+ * Resolves `tag` to a digest with a HEAD request, or with GET if the registry refuses that. Returns
+ * 1 on success, 0 if the registry does not report a digest, or -errno.
  */
 int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
 		    char ret[DIGEST_TEXT_LEN + 1], struct err *e);
@@ -34,6 +34,6 @@ int manifest_get(struct repository *repo, struct registry_conn *conn, const char
 /* Fetches a small blob, such as a configuration, into memory and verifies its digest. */
 int manifest_blob(struct repository *repo, struct registry_conn *conn,
 		  const struct oci_descriptor *d, struct buf *ret, struct err *e);
-/* Lists all tags of the repository, following pagination. */
-int manifest_tags(struct repository *repo, struct registry_conn *conn, struct strs *ret,
-		  struct err *e);
+/* Asks the registry for the size of a blob. `*ret` is -1 if the response has no length. */
+int manifest_blob_size(struct repository *repo, struct registry_conn *conn, const char *digest,
+		       int64_t *ret, struct err *e);

@@ -3,9 +3,8 @@
  *
  * Each tag is taken from the first source that has it: other nodes, the store, the registry.
  */
-#include <string.h>
-
 #include "runtime/registry/pull_impl.h"
+#include "runtime/registry/tags.h"
 
 int pull_new(struct image_store *store, struct registry *registry, struct fetcher *fetcher,
 	     const char *ref, const struct pull_options *options, struct pull **ret, struct err *e)
@@ -13,7 +12,9 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 	struct pull *p = xcalloc(1, sizeof *p);
 	int rc = image_ref_parse(ref, &p->ref, e);
 
-	if (rc == 0)
+	if (rc == 0 && options->native && !options->platform)
+		image_platform_native(&p->platform);
+	else if (rc == 0)
 		rc = image_platform_read(options->platform, &p->platform, e);
 	if (rc < 0) {
 		image_ref_done(&p->ref);
@@ -84,20 +85,17 @@ const char *pull_tag(const struct pull *p)
 	return p->ref.digest ? p->ref.digest : p->ref.tag;
 }
 
-int pull_error(struct pull *p, const char *tag, int rc, struct err *e)
+int pull_error(struct pull *p, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
 	struct err why = *e;
 
-	if (rc == -EACCES)
+	if (rc == -EACCES && !p->failed[0])
 		return err_set(
 			e, rc,
 			"pull access denied for %s, repository does not exist or may require "
 			"'docker login': %.250s",
 			name, err_text(&why));
-	if (rc == -ENOENT && !strstr(why.msg, "no matching manifest"))
-		return err_set(e, rc, "manifest for %s%c%s not found: %.250s", name,
-			       digest_valid(tag) ? '@' : ':', tag, err_text(&why));
 	return request_advise(rc, e);
 }
 
@@ -112,21 +110,25 @@ static int pull_one(struct pull *p, const char *tag, struct err *e)
 	p->n_last = 0;
 	(void)pthread_mutex_unlock(&p->lock);
 	rc = p->supply ? pull_from_nodes(p, tag, e) : SUPPLY_REGISTRY;
+	p->failed[0] = '\0';
 	if (rc == SUPPLY_REGISTRY && p->by_id)
 		return err_set(e, -ENOENT, "No such image: sha256:%s: load it on a node", tag);
 	if (rc == SUPPLY_REGISTRY && (rc = pull_from_store(p, tag, e)) == 0)
 		rc = pull_from_registry(p, tag, e);
-	return rc < 0 ? pull_error(p, tag, rc, e) : 0;
+	return rc < 0 ? pull_error(p, rc, e) : 0;
 }
 
 static int pull_all(struct pull *p, struct strs *tags, struct err *e)
 {
-	int rc = manifest_tags(&p->repo, p->conn, tags, e);
+	auto_free char *name = image_ref_familiar_name(&p->ref);
+	int rc = tags_list(&p->repo, p->conn, tags, e);
 
 	if (rc == 0 && tags->n == 0)
 		rc = err_set(e, -ENOENT, "the repository has no tags");
+	if (rc == -ENOENT)
+		return err_wrap(e, "repository %s not found", name);
 	if (rc < 0)
-		return pull_error(p, "*", rc, e);
+		return pull_error(p, rc, e);
 	for (size_t i = 0; rc == 0 && i < tags->n; i++)
 		rc = pull_one(p, tags->v[i], e);
 	return rc;

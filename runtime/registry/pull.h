@@ -17,6 +17,8 @@ struct pull_options {
 	const char *platform; /* such as "linux/arm64"; NULL for the host's */
 	const struct registry_login *login;
 	bool all_tags;
+	bool native; /* without `platform`, prefer the highest variant that this host's CPU supports
+		      */
 	bool shared; /* a task's image, which may come from other nodes */
 };
 

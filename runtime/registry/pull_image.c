@@ -7,8 +7,6 @@
 #include "runtime/image/format/digest.h"
 #include "runtime/registry/pull_impl.h"
 
-/* ---- One image ---- */
-
 /* Builds the image's names: one with the tag, unless that is a digest, and one with `digest`. */
 static void names_of(const struct pull *p, const char *tag, const char *digest, struct strs *ret)
 {
@@ -94,12 +92,11 @@ static int image_ingest(struct pull *p, struct ingest *in, const struct pending_
 /* A single-platform image is pulled even if another platform was requested. Warn about that. */
 static void platform_note(struct pull *p, const struct image_config *config)
 {
-	const struct image_platform is = {
-		.os = config->os, .architecture = config->architecture, .variant = config->variant};
+	const struct image_platform is = image_platform_of(config);
 	struct pull_result *result = &p->results.v[p->results.n - 1];
 	auto_free char *wanted = NULL, *found = NULL;
 
-	if (!p->has_platform || image_platform_score(&p->platform, &is) > 0)
+	if (!p->has_platform || image_platform_suits(&p->platform, config))
 		return;
 	wanted = image_platform_text(&p->platform);
 	found = image_platform_text(&is);
@@ -116,7 +113,9 @@ int pull_image(struct pull *p, const struct pending_image *b, struct err *e)
 
 	if (rc < 0)
 		return rc;
-	rc = ingest_open(p->store, &in, e);
+	rc = image_platform_check_os(&config, e);
+	if (rc == 0)
+		rc = ingest_open(p->store, &in, e);
 	if (rc == 0) {
 		pull_layers_set(p, b->offer.layers.v, &config.rootfs.diff_ids);
 		rc = image_ingest(p, in, b, config.created_ns, e);
@@ -141,6 +140,12 @@ int pull_manifest_offer(struct pull *p, struct manifest *m, struct image_offer *
 	if (strlen(buf_text(&text)) != text.len)
 		return err_set(e, -EINVAL, "the image configuration of %s contains a NUL byte",
 			       m->digest);
+	/* Docker ignores the sizes, so some tools leave them out or write -1. */
+	LIST_EACH (d, &m->document.layers)
+		if (rc == 0 && d->size <= 0 && digest_valid(d->digest))
+			rc = manifest_blob_size(&p->repo, p->conn, d->digest, &d->size, e);
+	if (rc < 0)
+		return rc;
 	ret->config = buf_take(&text);
 	ret->manifest = buf_take(&m->text);
 	ret->index = TAKE_PTR(m->index);
@@ -165,22 +170,31 @@ int pull_from_registry(struct pull *p, const char *tag, struct err *e)
 	return rc;
 }
 
-static bool image_is_ours(struct pull *p, const char *name, char ret[DIGEST_TEXT_LEN + 1])
-{
-	struct image image;
-	bool ret_ours;
+/* ---- From the store ---- */
 
-	if (image_get(p->store, name, &image, NULL) < 0)
+/*
+ * Returns whether the stored image `name` is the one that `digest` leads to on the pull's platform,
+ * and sets its ID. An index covers several platforms, and the store may have another one's image.
+ */
+static bool stored_image_fits(struct pull *p, const char *name, const char *digest,
+			      char ret[DIGEST_TEXT_LEN + 1])
+{
+	auto_free char *platform = image_platform_text(&p->platform);
+	const struct offer_request request = {.ref = name, .digest = digest, .platform = platform};
+	struct image_config config = {0};
+	struct image_offer stored;
+	bool fits;
+
+	if (offer_find(p->store, &request, &stored, NULL, NULL) < 0)
 		return false;
-	/* An index digest covers several platforms, so check which one we have. */
-	ret_ours = image_platform_score(
-			   &p->platform,
-			   &(struct image_platform){.os = image.config.os,
-						    .architecture = image.config.architecture,
-						    .variant = image.config.variant}) > 0;
-	memcpy(ret, image.id, DIGEST_TEXT_LEN + 1);
-	table_done(&image_table, &image);
-	return ret_ours;
+	digest_of(stored.config, strlen(stored.config), ret);
+	/* A full pull warns about an image for another platform than the requested one. */
+	fits = !p->has_platform ||
+	       (image_config_read(stored.config, strlen(stored.config), &config, NULL) == 0 &&
+		image_platform_suits(&p->platform, &config));
+	table_done(&image_config_table, &config);
+	table_done(&image_offer_table, &stored);
+	return fits;
 }
 
 int pull_from_store(struct pull *p, const char *tag, struct err *e)
@@ -196,7 +210,7 @@ int pull_from_store(struct pull *p, const char *tag, struct err *e)
 	if (rc <= 0)
 		return rc;
 	names_of(p, tag, digest, &names);
-	rc = image_is_ours(p, names.v[names.n - 1], id);
+	rc = stored_image_fits(p, names.v[names.n - 1], digest, id);
 	if (rc && names.n > 1 &&
 	    (image_id(p->store, names.v[0], named, NULL) < 0 || strcmp(named, id) != 0)) {
 		rc = image_tag(p->store, names.v[1], names.v[0], e);

@@ -59,7 +59,7 @@ struct pending_image {
 /* Returns the requested digest, or else the tag. */
 const char *pull_tag(const struct pull *p);
 /* Completes the message of an error for the user. Returns `rc`. */
-int pull_error(struct pull *p, const char *tag, int rc, struct err *e);
+int pull_error(struct pull *p, int rc, struct err *e);
 
 /* ---- pull_layers.c ---- */
 

@@ -149,6 +149,8 @@ int pull_layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, stru
 				memcpy(p->failed, l->blob->digest, sizeof p->failed);
 				if (rc == -EBADMSG)
 					fetch_mark_corrupt(l->fetch);
+				if (rc != -ECANCELED && e && !strstr(e->msg, p->failed))
+					(void)err_wrap(e, "cannot pull layer %s", p->failed);
 				return rc;
 			}
 			layer_set_progress(p, l, PULL_DONE, 0, 0);

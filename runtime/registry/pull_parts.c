@@ -34,7 +34,7 @@ int pull_resolve(struct pull *p, char digest[DIGEST_TEXT_LEN + 1], struct image_
 	p->conn = repository_conn(&p->repo, &p->cancel);
 	rc = resolve_run(p, digest, ret, e);
 	registry_conn_free(TAKE_PTR(p->conn));
-	return rc < 0 ? pull_error(p, pull_tag(p), rc, e) : rc;
+	return rc < 0 ? pull_error(p, rc, e) : rc;
 }
 
 int pull_document(struct pull *p, struct oci_document *ret, char **ret_config, struct err *e)
@@ -53,7 +53,7 @@ int pull_document(struct pull *p, struct oci_document *ret, char **ret_config, s
 	}
 	manifest_done(&m);
 	registry_conn_free(conn);
-	return rc < 0 ? pull_error(p, pull_tag(p), rc, e) : 0;
+	return rc < 0 ? pull_error(p, rc, e) : 0;
 }
 
 int pull_layers(struct pull *p, const struct pull_chain *chain, struct err *e)

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/limits/image.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/registry/registry_impl.h"
 #include "runtime/registry/upload.h"
 
@@ -196,7 +197,7 @@ static int push_offer_known(struct pusher *w, struct upload *u, struct err *e)
 	const struct oci_descriptor *original = w->layer->original;
 	struct outgoing_blob known = {0};
 
-	if (original) {
+	if (original && original->size > 0) {
 		int rc;
 
 		(void)snprintf(known.digest, sizeof known.digest, "%s", original->digest);
@@ -445,8 +446,8 @@ static int push_image(struct push *p, struct repository *repo, struct registry_c
 	int rc;
 
 	if (image->manifest)
-		(void)json_read(&oci_document_table, image->manifest, strlen(image->manifest),
-				&stored, NULL);
+		(void)image_json_read(&oci_document_table, image->manifest, strlen(image->manifest),
+				      &stored, NULL);
 	layers_set(p, image, &stored);
 	rc = push_layers(p, e);
 	if (rc == 0)
