@@ -29,7 +29,8 @@ struct engine_pull_ops {
 };
 
 /*
- * Starts or joins a pull. Returns -EINVAL for an invalid reference, or -EAGAIN beyond LIMIT_PULLS.
+ * Starts, queues or joins a pull. Returns -EINVAL for an invalid reference, or -EAGAIN if the queue
+ * is full.
  */
 int engine_image_pull(struct engine *e, const char *ref, const struct pull_options *options,
 		      const struct engine_pull_ops *ops, void *arg, struct engine_pull **ret,

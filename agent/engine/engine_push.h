@@ -18,7 +18,7 @@ struct engine_push_ops {
 
 /*
  * Pushes one tag, or all tags of a repository. Returns -EINVAL for an invalid reference, or -EAGAIN
- * if too many pushes are in progress.
+ * if the queue of pushes is full.
  */
 int engine_image_push(struct engine *e, const char *ref, const struct registry_login *login,
 		      const struct engine_push_ops *ops, void *arg, struct engine_push **ret,

@@ -25,6 +25,7 @@ struct pull_work {
 	struct transfer transfer;
 	char key[DIGEST_TEXT_LEN + 1];
 	struct pull *pull;
+	char *shared_ref;      /* the reference, if other nodes may supply the image */
 	struct supply *supply; /* other nodes as a source, or NULL */
 	struct engine_pull *lookers;
 };
@@ -89,6 +90,15 @@ static void work_look(struct transfer *t)
 	pull_view_done(&view);
 }
 
+/* Other nodes may wait for this pull once they know of it, so a queued one is not announced. */
+static void work_begin(struct transfer *t)
+{
+	struct pull_work *w = work_of(t);
+
+	w->supply = w->shared_ref ? pending_pull(t->all->engine->share, w->shared_ref) : NULL;
+	pull_supply(w->pull, w->supply);
+}
+
 static int work_run(struct transfer *t, struct err *e)
 {
 	int rc = pull_run(work_of(t)->pull, e);
@@ -131,11 +141,13 @@ static void work_ended(struct transfer *t, int status, struct err *e)
 static void work_destroy(struct transfer *t)
 {
 	pull_free(work_of(t)->pull);
+	free(work_of(t)->shared_ref);
 	free(work_of(t));
 }
 
 static const struct transfer_class pulling = {
 	.action = "pull",
+	.begin = work_begin,
 	.run = work_run,
 	.cancel = work_cancel,
 	.look = work_look,
@@ -148,9 +160,10 @@ static void key_of(const char *ref, const struct pull_options *o, char ret[DIGES
 {
 	const struct registry_login *l = o->login;
 	auto_free char *text = xasprintf(
-		"%s\n%s\n%d%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
-		o->shared, l ? str_or_empty(l->username) : "", l ? str_or_empty(l->password) : "",
-		l ? str_or_empty(l->identity_token) : "", l ? str_or_empty(l->registry_token) : "");
+		"%s\n%s\n%d%d%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
+		o->native, o->shared, l ? str_or_empty(l->username) : "",
+		l ? str_or_empty(l->password) : "", l ? str_or_empty(l->identity_token) : "",
+		l ? str_or_empty(l->registry_token) : "");
 
 	digest_of(text, strlen(text), ret);
 	explicit_bzero(text, strlen(text));
@@ -179,8 +192,7 @@ static int work_new(struct pulls *p, const char *ref, const struct pull_options 
 	w = xcalloc(1, sizeof *w);
 	w->pull = pull;
 	memcpy(w->key, key, sizeof w->key);
-	w->supply = options->shared ? pending_pull(p->engine->share, ref) : NULL;
-	pull_supply(pull, w->supply);
+	w->shared_ref = options->shared ? xstrdup(ref) : NULL;
 	transfer_start(&p->works, &pulling, &w->transfer);
 	*ret = w;
 	return 0;
@@ -217,5 +229,5 @@ void engine_image_pull_leave(struct engine_pull *p)
 	for (struct engine_pull *other = w->lookers; other; other = other->next)
 		if (other->ops)
 			return;
-	work_cancel(&w->transfer);
+	transfer_cancel(&w->transfer);
 }

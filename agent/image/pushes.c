@@ -96,5 +96,5 @@ int engine_image_push(struct engine *e, const char *ref, const struct registry_l
 void engine_image_push_leave(struct engine_push *p)
 {
 	p->ops = NULL;
-	push_cancel(p->push);
+	transfer_cancel(&p->transfer);
 }

@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/limits/image.h"
+#include "base/limits/pull.h"
 
 #define LOOK_MS 100
 
@@ -35,12 +36,31 @@ static void transfer_closed(uv_handle_t *h)
 	engine_release(e);
 }
 
+static void transfer_begin(struct transfer *t)
+{
+	t->state = TRANSFER_RUNNING;
+	t->all->waiting--;
+	t->all->running++;
+	if (t->kind->begin)
+		t->kind->begin(t);
+	(void)uv_timer_start(&t->timer, transfer_look, LOOK_MS, LOOK_MS);
+	engine_job_start(t->all->engine, &t->job, JOB_THREAD);
+}
+
+static void transfers_advance(struct transfers *all)
+{
+	for (struct transfer *t = all->first; t && all->running < LIMIT_PULLS; t = t->next)
+		if (t->state == TRANSFER_WAITING)
+			transfer_begin(t);
+}
+
 static void transfer_ended(struct job *j)
 {
 	struct transfer *t = container_of(j, struct transfer, job);
 
-	LL_DELETE(t->all->first, t);
-	t->all->n--;
+	DL_DELETE(t->all->first, t);
+	t->all->running -= t->state == TRANSFER_RUNNING;
+	transfers_advance(t->all);
 	t->kind->look(t);
 	t->kind->ended(t, j->status, j->status < 0 ? &j->err : NULL);
 	uv_close((uv_handle_t *)&t->timer, transfer_closed);
@@ -50,9 +70,10 @@ int transfers_admit(const struct transfers *all, const struct transfer_class *ki
 {
 	if (all->engine->closing)
 		return err_set(e, -ESHUTDOWN, "the daemon is shutting down");
-	if (all->n >= LIMIT_PULLS)
-		return err_set(e, -EAGAIN, "%d images are already being %sed: try again later",
-			       LIMIT_PULLS, kind->action);
+	if (all->waiting >= LIMIT_TRANSFERS_WAITING)
+		return err_set(e, -EAGAIN,
+			       "%d images are already waiting to be %sed: try again later",
+			       LIMIT_TRANSFERS_WAITING, kind->action);
 	return 0;
 }
 
@@ -62,18 +83,35 @@ void transfer_start(struct transfers *all, const struct transfer_class *kind, st
 
 	*t = (struct transfer){
 		.kind = kind, .all = all, .job = {.run = transfer_run, .done = transfer_ended}};
-	LL_PREPEND(all->first, t);
-	all->n++;
+	DL_APPEND(all->first, t);
+	all->waiting++;
 	engine_hold(all->engine);
 	(void)uv_timer_init(loop, &t->timer);
-	(void)uv_timer_start(&t->timer, transfer_look, LOOK_MS, LOOK_MS);
-	engine_job_start(all->engine, &t->job, JOB_THREAD);
+	transfers_advance(all);
+}
+
+static void transfer_dropped(uv_timer_t *timer)
+{
+	struct transfer *t = container_of(timer, struct transfer, timer);
+
+	t->job.status = err_set(&t->job.err, -ECANCELED, "the %s was cancelled", t->kind->action);
+	transfer_ended(&t->job);
+}
+
+void transfer_cancel(struct transfer *t)
+{
+	t->kind->cancel(t);
+	if (t->state != TRANSFER_WAITING)
+		return;
+	t->state = TRANSFER_DROPPED;
+	t->all->waiting--;
+	(void)uv_timer_start(&t->timer, transfer_dropped, 0, 0);
 }
 
 void transfers_cancel(struct transfers *all)
 {
 	for (struct transfer *t = all->first; t; t = t->next)
-		t->kind->cancel(t);
+		transfer_cancel(t);
 }
 
 void transfer_labels_read(struct transfer *t, const char *name)

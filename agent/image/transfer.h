@@ -2,7 +2,8 @@
  * The common part of pulls and pushes.
  *
  * A transfer runs on its own thread, is polled for progress ten times a second, and emits an event
- * per image. Call these functions on the event loop.
+ * per image. Beyond LIMIT_PULLS, transfers wait in the order of their arrival. Call these functions
+ * on the event loop.
  */
 #pragma once
 
@@ -13,7 +14,8 @@ struct engine;
 struct transfer;
 
 struct transfer_class {
-	const char *action;                            /* the action of its events */
+	const char *action;                /* the action of its events */
+	void (*begin)(struct transfer *t); /* called before run(), on the event loop; may be NULL */
 	int (*run)(struct transfer *t, struct err *e); /* called on the transfer's thread */
 	void (*cancel)(struct transfer *t);
 	void (*look)(struct transfer *t);
@@ -25,23 +27,32 @@ struct transfer_class {
 /* The transfers of one kind that are in progress. */
 struct transfers {
 	struct engine *engine;
-	struct transfer *first;
-	unsigned n;
+	struct transfer *first; /* running or waiting, oldest first */
+	unsigned running, waiting;
+};
+
+enum transfer_state {
+	TRANSFER_WAITING,
+	TRANSFER_RUNNING,
+	TRANSFER_DROPPED, /* cancelled while it waited */
 };
 
 struct transfer {
 	const struct transfer_class *kind;
 	struct transfers *all;
-	struct transfer *next;
+	struct transfer *prev, *next;
+	enum transfer_state state;
 	struct job job;
 	uv_timer_t timer;
 	struct event_labels labels; /* see transfer_labels_read() */
 };
 
-/* Checks whether another transfer may start. Returns 0, -EAGAIN or -ESHUTDOWN. */
+/* Checks whether another transfer may start or wait. Returns 0, -EAGAIN or -ESHUTDOWN. */
 int transfers_admit(const struct transfers *all, const struct transfer_class *kind, struct err *e);
-/* Starts the transfer, which holds the engine until it is destroyed. */
+/* Starts or queues the transfer, which holds the engine until it is destroyed. */
 void transfer_start(struct transfers *all, const struct transfer_class *kind, struct transfer *t);
+/* Cancels a running or waiting transfer. ended() is called later, never from this call. */
+void transfer_cancel(struct transfer *t);
 void transfers_cancel(struct transfers *all);
 /* Reads an image's labels for its event. Call this one on the transfer's thread. */
 void transfer_labels_read(struct transfer *t, const char *name);
