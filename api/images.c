@@ -113,20 +113,25 @@ static void tagged(void *arg, int status, const struct err *e)
 		api_reply_empty(r, 201);
 }
 
+char *images_name_join(const char *name, const char *tag)
+{
+	const char *digest = name + strcspn(name, "@");
+	const char *slash = memrchr(name, '/', (size_t)(digest - name));
+	const char *end = slash ? slash : name;
+
+	end += strcspn(end, ":@");
+	if (!str_is_set(tag))
+		return xstrdup(name);
+	if (strchr(tag, ':'))
+		return xasprintf("%.*s@%s", (int)(end - name), name, tag);
+	return xasprintf("%.*s:%s%s", (int)(end - name), name, tag, digest);
+}
+
 char *images_name_arg(const struct api_req *r)
 {
 	const char *repo = http_req_arg(r->http, "repo");
-	const char *tag = http_req_arg(r->http, "tag");
-	const char *last;
 
-	if (!repo || !*repo)
-		return NULL;
-	if (!tag || !*tag)
-		return xstrdup(repo);
-	/* As in Docker, ?tag= replaces a tag in ?repo=. */
-	last = strrchr(repo, '/') ? strrchr(repo, '/') : repo;
-	last += strchr(last, '@') ? strlen(last) : strcspn(last, ":");
-	return xasprintf("%.*s:%s", (int)(last - repo), repo, tag);
+	return str_is_set(repo) ? images_name_join(repo, http_req_arg(r->http, "tag")) : NULL;
 }
 
 static void image_tag_handler(struct api_req *r)

@@ -23,6 +23,11 @@ void images_if_platform(struct api_req *r, const char *ref, void (*then)(struct 
 void images_list_item(const struct image *image, bool shared, bool manifests, int minor,
 		      struct buf *ret);
 
+/*
+ * Applies ?tag= to a name, as Docker does: a tag replaces the name's tag, and a digest replaces its
+ * tag and digest. `tag` may be NULL or empty. The caller frees the result.
+ */
+char *images_name_join(const char *name, const char *tag);
 /* Returns the name from ?repo= and ?tag=, or NULL if there is no repo. The caller frees it. */
 char *images_name_arg(const struct api_req *r);
 

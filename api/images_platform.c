@@ -39,8 +39,12 @@ int images_platform(struct api_req *r, char **ret, struct err *e)
 	if (json_field_check(text, strlen(text), "the value", e) < 0 ||
 	    json_read(&platform_arg_table, text, strlen(text), &p, e) < 0)
 		return err_wrap(e, "invalid platform");
-	*ret = p.variant && *p.variant ? xasprintf("%s/%s/%s", p.os, p.architecture, p.variant)
-				       : xasprintf("%s/%s", p.os, p.architecture);
+	if (!*p.architecture) /* `shoal` passes on a single word, such as "arm64", as the OS */
+		*ret = xstrdup(p.os);
+	else if (str_is_set(p.variant))
+		*ret = xasprintf("%s/%s/%s", p.os, p.architecture, p.variant);
+	else
+		*ret = xasprintf("%s/%s", p.os, p.architecture);
 	table_done(&platform_arg_table, &p);
 	return 0;
 }

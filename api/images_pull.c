@@ -143,15 +143,14 @@ static void pull_free_state(void *state)
 	free(p);
 }
 
-/* Joins ?fromImage= and ?tag= as Docker does. The tag may be a digest. */
+/* Joins ?fromImage= and ?tag=. Like Docker, this ignores a colon at the end of the name. */
 static char *reference_of(const struct api_req *r)
 {
-	const char *image = http_req_arg(r->http, "fromImage");
-	const char *tag = http_req_arg(r->http, "tag");
+	const char *given = str_or_empty(http_req_arg(r->http, "fromImage"));
+	size_t n = strlen(given);
+	auto_free char *image = xstrndup(given, n - (n > 0 && given[n - 1] == ':'));
 
-	if (!str_is_set(tag) || !image)
-		return xstrdup(image);
-	return xasprintf("%s%c%s", image, strchr(tag, ':') ? '@' : ':', tag);
+	return images_name_join(image, http_req_arg(r->http, "tag"));
 }
 
 void image_pull_handler(struct api_req *r)
@@ -160,11 +159,11 @@ void image_pull_handler(struct api_req *r)
 	struct pulling *p;
 	auto_free char *ref = reference_of(r);
 	const char *image = http_req_arg(r->http, "fromImage");
-	const char *tag = http_req_arg(r->http, "tag"),
-		   *platform = http_req_arg(r->http, "platform");
+	const char *platform = http_req_arg(r->http, "platform");
 	const char *auth = http_req_header(r->http, "X-Registry-Auth");
 	struct registry_login login;
-	struct pull_options options = {.platform = str_is_set(platform) ? platform : NULL};
+	struct pull_options options = {.platform = str_is_set(platform) ? platform : NULL,
+				       .native = true};
 	int rc;
 
 	if (!str_is_set(image)) {
@@ -179,8 +178,7 @@ void image_pull_handler(struct api_req *r)
 	if (registry_login_read(auth, &login, NULL) == 0 && auth)
 		options.login = &login;
 	/* No tag means all tags, as in `docker pull -a`. Otherwise clients always send one. */
-	options.all_tags = !str_is_set(tag) && !strchr(image, '@') &&
-			   !strchr(strrchr(image, '/') ? strrchr(image, '/') : image, ':');
+	options.all_tags = !strpbrk(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ":@");
 	rc = engine_image_pull(r->ctx, ref, &options, &ops, p, &p->pull, &r->err);
 	registry_login_done(&login);
 	if (rc < 0)

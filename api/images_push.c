@@ -126,9 +126,7 @@ static int push_refers(struct pushing *p, const char *ref, struct err *e)
 
 static char *push_ref(const struct api_req *r)
 {
-	const char *tag = http_req_arg(r->http, "tag");
-
-	return str_is_set(tag) ? xasprintf("%s:%s", r->vars[0], tag) : xstrdup(r->vars[0]);
+	return images_name_join(r->vars[0], http_req_arg(r->http, "tag"));
 }
 
 static void push_begin(struct api_req *r)
@@ -141,9 +139,10 @@ static void push_begin(struct api_req *r)
 
 	p->out.r = r;
 	api_req_own(r, p, push_gone, push_free_state);
-	rc = registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, &r->err);
-	if (rc == 0)
-		rc = push_refers(p, ref, &r->err);
+	/* Clients must send the header, so some send a placeholder. Docker ignores a malformed one.
+	 */
+	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
+	rc = push_refers(p, ref, &r->err);
 	if (rc == 0)
 		rc = engine_image_push(r->ctx, ref, &login, &ops, p, &p->push, &r->err);
 	registry_login_done(&login);
