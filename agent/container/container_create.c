@@ -97,40 +97,36 @@ static void failed_later(struct deferred *d)
 
 /* ---- The job ---- */
 
-static int check_platform(struct create *cr, const struct image *image, struct err *err)
+/* Refuses an image for another platform than the requested one. Without a request, only warns. */
+static int check_platform(struct create *cr, const struct image_config *config, struct err *err)
 {
-	struct image_platform wants = {0};
-	struct image_platform has = {.os = image->config.os,
-				     .architecture = image->config.architecture,
-				     .variant = image->config.variant};
-	int rc;
+	struct image_platform is = image_platform_of(config), host;
 
-	if (!cr->platform || !*cr->platform)
-		return 0;
-	rc = image_platform_read(cr->platform, &wants, err);
-	if (rc == 0 && image_platform_score(&wants, &has) <= 0) {
-		auto_free char *text = image_platform_text(&has);
+	if (str_is_set(cr->platform))
+		return image_platform_check(cr->platform, config, cr->c->config.image, err);
+	image_platform_native(&host);
+	if (!image_platform_suits(&host, config)) {
+		auto_free char *image = image_platform_text(&is);
+		auto_free char *detected = image_platform_text(&host);
+		auto_free char *warning = xasprintf(
+			"The requested image's platform (%.100s) does not match the detected host "
+			"platform (%s) and no specific platform was requested",
+			image, detected);
 
-		rc = err_set(err, -ENOENT,
-			     "image with reference %.200s was found but its platform (%s) does not "
-			     "match the specified platform (%.64s)",
-			     cr->c->config.image, text, cr->platform);
+		strs_add(&cr->warnings, warning);
 	}
-	table_done(&image_platform_table, &wants);
-	return rc;
+	table_done(&image_platform_table, &host);
+	return 0;
 }
 
 static int use_image(struct create *cr, const struct image *image, struct err *err)
 {
 	struct container *c = cr->c;
-	struct image_platform p = {.os = image->config.os,
-				   .architecture = image->config.architecture,
-				   .variant = image->config.variant};
-	int rc = check_platform(cr, image, err);
+	int rc = check_platform(cr, &image->config, err);
 
 	if (rc < 0)
 		return rc;
-	c->platform = xstrdup(str_is_set(p.os) ? p.os : "linux");
+	c->platform = xstrdup(image->config.os);
 	c->image_id = xstrdup(image->id);
 	container_config_merge(&c->config, &image->config.config);
 	container_ports_name(&c->config, &c->host);

@@ -15,7 +15,10 @@ static void take_text(char **user, const char *image)
 		str_set(user, image);
 }
 
-/* Appends the image's items that the user's list lacks. An item's key ends at any of `key_end`. */
+/*
+ * Appends the image's items whose keys the user's list lacks. A key ends at any of `key_end`. Items
+ * that the image repeats are all kept.
+ */
 static void add_missing(struct strs *user, const struct strs *image, const char *key_end)
 {
 	auto_strset keys = {0};
@@ -25,7 +28,7 @@ static void add_missing(struct strs *user, const struct strs *image, const char 
 	STRS_EACH (item, user)
 		(void)strset_add(&keys, item, strcspn(item, key_end));
 	STRS_EACH (item, image)
-		if (strset_add(&keys, item, strcspn(item, key_end)))
+		if (!strset_has(&keys, item, strcspn(item, key_end)))
 			strs_add(user, item);
 }
 

@@ -46,6 +46,24 @@ static bool has_env(const struct strs *list, const char *env)
 	return false;
 }
 
+/* Adds the variables that are not in `skip`. Of several values for one name, the last wins. */
+static void env_add(const struct strs *list, const struct strset *skip, struct spec_strs *ret)
+{
+	auto_free bool *wins = xcalloc(list->n + 1, sizeof *wins);
+	auto_strset seen = {0};
+
+	for (size_t i = list->n; i-- > 0;) {
+		const char *env = list->v[i];
+		size_t n = strcspn(env, "=");
+
+		/* "NAME" alone only removes a default. */
+		wins[i] = env[n] && !strset_has(skip, env, n) && strset_add(&seen, env, n);
+	}
+	for (size_t i = 0; i < list->n; i++)
+		if (wins[i])
+			spec_strs_add(ret, list->v[i]);
+}
+
 void container_env(const struct container_config *c, bool tty, const struct strs *over,
 		   struct spec_strs *ret)
 {
@@ -62,13 +80,8 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 	for (size_t i = 0; i < ARRAY_LEN(first); i++)
 		if (first[i] && !has_env(&c->env, first[i]) && !has_env(over, first[i]))
 			spec_strs_add(ret, first[i]);
-	/* "NAME" alone removes a variable. */
-	STRS_EACH (env, &c->env)
-		if (strchr(env, '=') && !strset_has(&overridden, env, strcspn(env, "=")))
-			spec_strs_add(ret, env);
-	STRS_EACH (env, over)
-		if (strchr(env, '='))
-			spec_strs_add(ret, env);
+	env_add(&c->env, &overridden, ret);
+	env_add(over, &(struct strset){0}, ret);
 }
 
 static int cap_of(const char *name, struct err *e)
@@ -520,8 +533,8 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 	s->overlay.work = xstrdup(in->snapshot->work);
 	/* Override the kernel's default, so that a directory has the same path in every layer. */
 	s->overlay.options = xstrdup("redirect_dir=off");
-	if (str_is_set(c->config.user))
-		s->user = xstrdup(c->config.user);
+	/* Root is looked up like any other user, which gives it its supplementary groups. */
+	s->user = xstrdup(str_is_set(c->config.user) ? c->config.user : "0");
 	STRS_EACH (group, &c->host.group_add)
 		spec_strs_add(&s->group_add, group);
 	return 0;
