@@ -61,7 +61,9 @@ static const char *helper_of(const struct config_file *f, const char *server)
 		json_string_value(json_object_get(json_object_get(f->root, "credHelpers"), server));
 	const char *all = json_string_value(json_object_get(f->root, "credsStore"));
 
-	return own && *own ? own : all && *all ? all : NULL;
+	if (own) /* an empty name exempts the server from "credsStore" */
+		return *own ? own : NULL;
+	return str_is_set(all) ? all : NULL;
 }
 
 /* Matches an "auths" key to a server. Old clients wrote "host:5000" as "https://host:5000/v1/". */
@@ -119,19 +121,35 @@ static void entry_read(const json_t *entry, struct credentials *ret)
 		mem_burn(text, n);
 }
 
+struct helper_login {
+	char *username, *secret;
+};
+static const struct field helper_login_fields[] = {
+	FIELD_STR(struct helper_login, 0, username, "Username", 0),
+	FIELD_STR(struct helper_login, 0, secret, "Secret", 0),
+};
+static TABLE_DEFINE(helper_login, helper_login_fields);
+
 static int helper_get(const char *helper, const char *server, struct credentials *ret,
 		      struct err *e)
 {
 	auto_buf answer = BUF_SECRET(LIMIT_FILE_SMALL);
 	int rc = helper_request(helper, "get", server, &answer, e);
-	json_t *root;
+	struct helper_login login = {0};
 
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	root = json_loadb(buf_text(&answer), answer.len, 0, NULL);
-	ret->username = member(root, "Username");
-	ret->password = member(root, "Secret");
-	json_decref(root);
+	/* The parser's message could quote the secret. */
+	if (json_read(&helper_login_table, buf_text(&answer), answer.len, &login, NULL) < 0)
+		return err_set(e, -EPROTO,
+			       "docker-credential-%s get did not print credentials in JSON",
+			       helper);
+	if (!str_is_set(login.secret)) { /* some helpers report missing credentials this way */
+		table_done(&helper_login_table, &login);
+		return 0;
+	}
+	ret->username = TAKE_PTR(login.username);
+	ret->password = TAKE_PTR(login.secret);
 	if (ret->username && strcmp(ret->username, TOKEN_USER) == 0) {
 		burn(&ret->username);
 		ret->identity_token = TAKE_PTR(ret->password);
@@ -155,6 +173,8 @@ int credentials_get(const struct cli *c, const char *server, struct credentials 
 		rc = helper_get(helper, server, ret, e);
 	else if (entry)
 		entry_read(entry, ret);
+	if (helper && rc == 0) /* helpers do not store this kind of token */
+		ret->registry_token = member(entry, "registrytoken");
 	config_file_done(&f);
 	return rc;
 }
@@ -212,6 +232,9 @@ static int helper_put(const char *helper, const char *server, const struct crede
 
 	burn(&text);
 	json_decref(root);
+	if (rc == -ENOENT)
+		return err_set(e, rc, "docker-credential-%s store failed: credentials not found",
+			       helper);
 	return rc;
 }
 

@@ -11,7 +11,7 @@
 
 /*
  * Runs the helper `name` with the action `what` and appends its output to `ret`. Returns -ENOENT if
- * it has no such credentials.
+ * it has no such credentials, or -ETIMEDOUT after LIMIT_CREDENTIAL_HELPER_S.
  */
 int helper_request(const char *name, const char *what, const char *input, struct buf *ret,
 		   struct err *e);

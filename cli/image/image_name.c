@@ -8,6 +8,7 @@
 #include "base/mem.h"
 
 #define HUB "docker.io"
+#define HUB_LEGACY "index.docker.io"
 
 /* Returns true if the first `n` bytes are a registry host rather than a Docker Hub namespace. */
 static bool is_registry(const char *name, size_t n)
@@ -29,7 +30,8 @@ void image_name_read(const char *text, struct image_name *ret)
 		*colon = '\0';
 	}
 	first = strcspn(name, "/");
-	if (is_registry(name, first) && strncmp(name, HUB "/", sizeof HUB) != 0) {
+	if (is_registry(name, first) && strncmp(name, HUB "/", sizeof HUB) != 0 &&
+	    strncmp(name, HUB_LEGACY "/", sizeof HUB_LEGACY) != 0) {
 		ret->whole = xstrdup(name);
 		ret->server = xstrndup(name, first);
 		return;

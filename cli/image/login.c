@@ -28,12 +28,10 @@ static const struct field login_body_fields[] = {
 static TABLE_DEFINE(login_body, login_body_fields);
 
 struct login_answer {
-	char *status;
 	char *identity_token;
 };
 #define T struct login_answer
 static const struct field login_answer_fields[] = {
-	FIELD_STR(T, 0, status, "Status", 0),
 	FIELD_STR(T, 0, identity_token, "IdentityToken", 0),
 };
 #undef T
@@ -121,12 +119,13 @@ static int login_try(struct cli *c, const char *server, struct credentials *who,
 	if (rc < 0)
 		return rc;
 	if (answer.identity_token && *answer.identity_token) { /* replaces the password */
+		if (who->identity_token)
+			mem_burn(who->identity_token, strlen(who->identity_token));
 		who->identity_token = TAKE_PTR(answer.identity_token);
 		if (who->password)
 			mem_burn(who->password, strlen(who->password));
 		who->password = NULL;
 	}
-	(void)fprintf(c->out, "%s\n", answer.status ? answer.status : "Login Succeeded");
 	table_done(&login_answer_table, &answer);
 	return 0;
 }
@@ -177,6 +176,8 @@ int cli_login(struct cli *c, const struct flags *f)
 	if (rc == 0 && (who.username || who.password || !login_known(c, server)))
 		rc = login_new(c, server, &who, &e);
 	credentials_done(&who);
+	if (rc == 0)
+		(void)fputs("Login Succeeded\n", c->out);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
