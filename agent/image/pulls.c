@@ -160,8 +160,8 @@ static void key_of(const char *ref, const struct pull_options *o, char ret[DIGES
 {
 	const struct registry_login *l = o->login;
 	auto_free char *text = xasprintf(
-		"%s\n%s\n%d%d%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
-		o->native, o->shared, l ? str_or_empty(l->username) : "",
+		"%s\n%s\n%d%d%d%d\n%s\n%s\n%s\n%s", ref, str_or_empty(o->platform), o->all_tags,
+		o->native, o->for_task, o->shared, l ? str_or_empty(l->username) : "",
 		l ? str_or_empty(l->password) : "", l ? str_or_empty(l->identity_token) : "",
 		l ? str_or_empty(l->registry_token) : "");
 

@@ -23,6 +23,7 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 	}
 	p->by_id = options->shared && digest_valid(ref);
 	p->all_tags = options->all_tags;
+	p->for_task = options->for_task;
 	p->has_platform = options->platform != NULL;
 	if (!p->all_tags)
 		image_ref_default_tag(&p->ref);

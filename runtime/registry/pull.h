@@ -19,7 +19,8 @@ struct pull_options {
 	bool all_tags;
 	bool native; /* without `platform`, prefer the highest variant that this host's CPU supports
 		      */
-	bool shared; /* a task's image, which may come from other nodes */
+	bool for_task; /* the image may be garbage-collected (store_task.h) */
+	bool shared;   /* a task's image, which may come from other nodes */
 };
 
 /* Creates a pull, copying `ref` and `options`. Returns -EINVAL for an invalid reference. */

@@ -5,6 +5,7 @@
 
 #include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/store/store_task.h"
 #include "runtime/registry/pull_impl.h"
 
 /* Builds the image's names: one with the tag, unless that is a digest, and one with `digest`. */
@@ -58,7 +59,8 @@ static int image_publish(struct pull *p, struct ingest *in, const struct pending
 					   .manifest_n = strlen(str_or_empty(o->manifest)),
 					   .index = o->index,
 					   .names = &names,
-					   .layer = top};
+					   .layer = top,
+					   .for_task = p->for_task};
 	int rc;
 
 	digest_of(image.config_text, image.config_n, id);
@@ -211,9 +213,12 @@ int pull_from_store(struct pull *p, const char *tag, struct err *e)
 		return rc;
 	names_of(p, tag, digest, &names);
 	rc = stored_image_fits(p, names.v[names.n - 1], digest, id);
+	if (rc && !p->for_task && image_claim(p->store, id, NULL) < 0)
+		rc = 0; /* it has just been garbage-collected */
 	if (rc && names.n > 1 &&
 	    (image_id(p->store, names.v[0], named, NULL) < 0 || strcmp(named, id) != 0)) {
-		rc = image_tag(p->store, names.v[1], names.v[0], e);
+		rc = p->for_task ? image_name_for_task(p->store, id, names.v[0], e)
+				 : image_tag(p->store, names.v[1], names.v[0], e);
 		rc = rc < 0 ? rc : 2;
 	}
 	if (rc > 0) {
