@@ -35,6 +35,7 @@ int archive_image_add(struct archive_images *ret, struct buf *config,
 {
 	char id[DIGEST_TEXT_LEN + 1];
 	struct archive_image *image;
+	int rc;
 
 	digest_of(buf_text(config), config->len, id);
 	LIST_EACH (known, &ret->images) {
@@ -53,7 +54,8 @@ int archive_image_add(struct archive_images *ret, struct buf *config,
 	image->config_n = config->len;
 	image->config_text = buf_take(config);
 	*ret_image = image;
-	return image_config_read(image->config_text, image->config_n, &image->config, e);
+	rc = image_config_read(image->config_text, image->config_n, &image->config, e);
+	return rc < 0 ? rc : image_platform_check_os(&image->config, e);
 }
 
 int archive_image_name(struct archive_image *image, const char *name, struct err *e)

@@ -8,6 +8,7 @@
 
 #include "base/limits/image.h"
 #include "runtime/image/archive/manifest_impl.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"
 
 #define INDEX_DEPTH 4 /* maximum nesting of indexes */
@@ -45,7 +46,7 @@ static int oci_document_read(struct oci_reading *r, const struct archive_member 
 
 	if (rc < 0)
 		return rc;
-	rc = json_read(&oci_document_table, buf_text(ret_text), ret_text->len, ret, r->e);
+	rc = image_json_read(&oci_document_table, buf_text(ret_text), ret_text->len, ret, r->e);
 	if (rc == 0 && ret->schema_version != 2) {
 		rc = err_set(r->e, -EINVAL, "schemaVersion is %lld instead of 2",
 			     (long long)ret->schema_version);

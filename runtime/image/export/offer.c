@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "runtime/image/format/digest.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"
 #include "runtime/image/store/store_impl.h"
 
@@ -45,7 +46,7 @@ static bool document_leads_on(const char *text, const struct image_offer *o, con
 	struct oci_document d = {0};
 	bool ret = false;
 
-	if (json_read(&oci_document_table, text, strlen(text), &d, NULL) < 0)
+	if (image_json_read(&oci_document_table, text, strlen(text), &d, NULL) < 0)
 		return false;
 	if (d.manifests.n == 0) {
 		ret = d.config && text_has_digest(o->config, d.config->digest);

@@ -11,6 +11,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/layer.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"
 #include "runtime/image/export/save_impl.h"
 
@@ -139,7 +140,7 @@ static bool manifest_fits(const struct saved_image *image)
 	bool fits;
 
 	if (!image->manifest ||
-	    json_read(&oci_document_table, image->manifest, image->manifest_n, &is, NULL) < 0)
+	    image_json_read(&oci_document_table, image->manifest, image->manifest_n, &is, NULL) < 0)
 		return false;
 	fits = is.layers.n == image->layers.n;
 	for (size_t i = 0; fits && i < is.layers.n; i++)

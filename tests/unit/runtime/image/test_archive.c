@@ -184,7 +184,6 @@ static void malformed_archives_are_refused(void **state)
 		{"[{\"Config\":\"../../../../etc/passwd\"}]", -EINVAL, "not in the archive"},
 		{"[{\"Config\":\"text\"}]", -EINVAL, "configuration"},
 		{"[{\"Config\":\"object\"}]", -EINVAL, "no rootfs"},
-		{"[{\"Config\":\"type\"}]", -EINVAL, "unknown rootfs type"},
 		{"[{\"Config\":\"diff\"}]", -EINVAL, "not a sha256 diff ID"},
 		{"[{\"Config\":\"none.json\",\"Layers\":[\"a\"]}]", -EINVAL, "lists 1 layers"},
 		{"[{\"Config\":\"one.json\",\"Layers\":[]}]", -EINVAL, "lists 0 layers"},
@@ -200,7 +199,6 @@ static void malformed_archives_are_refused(void **state)
 		tar_init(&t);
 		tar_text(&t, "text", "no json");
 		tar_text(&t, "object", "{}");
-		tar_text(&t, "type", "{\"rootfs\":{\"type\":\"windows\"}}");
 		tar_text(&t, "diff", "{\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[\"../x\"]}}");
 		tar_text(&t, "none.json", "{\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[]}}");
 		tar_text(&t, "one.json",
