@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/path/path_pattern.h"
 #include "base/strset.h"
 
 static void take_text(char **user, const char *image)
@@ -15,12 +16,10 @@ static void take_text(char **user, const char *image)
 		str_set(user, image);
 }
 
-/*
- * Appends the image's items whose keys the user's list lacks. A key ends at any of `key_end`. Items
- * that the image repeats are all kept.
- */
+/* Appends the image's items that the user's list lacks. An item's key ends at any of `key_end`. */
 static void add_missing(struct strs *user, const struct strs *image, const char *key_end)
 {
+	bool all = user->n == 0; /* as in Docker, only then are repeated keys kept */
 	auto_strset keys = {0};
 
 	if (!image->n)
@@ -28,8 +27,22 @@ static void add_missing(struct strs *user, const struct strs *image, const char 
 	STRS_EACH (item, user)
 		(void)strset_add(&keys, item, strcspn(item, key_end));
 	STRS_EACH (item, image)
-		if (!strset_has(&keys, item, strcspn(item, key_end)))
+		if (all || strset_add(&keys, item, strcspn(item, key_end)))
 			strs_add(user, item);
+}
+
+/* A mount's target must not contain "..", but Docker accepts that in an image. */
+static void merge_volumes(struct strs *user, const struct strs *image)
+{
+	struct strs paths = {0};
+
+	STRS_EACH (path, image) {
+		auto_free char *absolute = xasprintf("/%s", path);
+
+		*LIST_ADD(&paths) = strstr(path, "..") ? path_normalize(absolute) : xstrdup(path);
+	}
+	add_missing(user, &paths, "");
+	strs_done(&paths);
 }
 
 /* Merges two sorted maps in one pass. The user's values win. */
@@ -95,7 +108,7 @@ void container_config_merge(struct container_config *c, const struct image_run *
 	take_text(&c->working_dir, image->working_dir);
 	take_text(&c->stop_signal, image->stop_signal);
 	add_missing(&c->exposed_ports, &image->exposed_ports, "");
-	add_missing(&c->volumes, &image->volumes, "");
+	merge_volumes(&c->volumes, &image->volumes);
 	merge_health(&c->healthcheck, image->healthcheck);
 	if (c->shell.n == 0)
 		STRS_EACH (word, &image->shell)

@@ -17,6 +17,7 @@
 #include "agent/container/spec/seccomp_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/run_dir.h"
+#include "base/path/path_pattern.h"
 #include "base/strset.h"
 #include "model/swarm/mount.h"
 #include "model/host/proxy.h"
@@ -60,7 +61,7 @@ static void env_add(const struct strs *list, const struct strset *skip, struct s
 		wins[i] = env[n] && !strset_has(skip, env, n) && strset_add(&seen, env, n);
 	}
 	for (size_t i = 0; i < list->n; i++)
-		if (wins[i])
+		if (wins[i] && strcmp(list->v[i], "HOME=") != 0) /* the user's home replaces it */
 			spec_strs_add(ret, list->v[i]);
 }
 
@@ -192,8 +193,10 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 	spec_strs_add(&s->process.args, c->path);
 	STRS_EACH (arg, &c->args)
 		spec_strs_add(&s->process.args, arg);
-	if (str_is_set(c->config.working_dir))
-		str_set(&s->process.cwd, c->config.working_dir);
+	if (str_is_set(c->config.working_dir)) {
+		free(s->process.cwd);
+		s->process.cwd = path_normalize(c->config.working_dir);
+	}
 	s->process.terminal = c->config.tty;
 	if (c->config.tty)
 		set_console_size(c, &s->process);

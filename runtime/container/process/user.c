@@ -5,6 +5,7 @@
  */
 #include "runtime/container/process/user.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -76,6 +77,11 @@ static bool next_line(struct piece *text, struct piece fields[LINE_FIELDS], size
 	line = (struct piece){text->p, end ? (size_t)(end - text->p) : text->n};
 	text->n -= end ? line.n + 1 : line.n;
 	text->p += end ? line.n + 1 : line.n;
+	/* Like Docker, ignore indentation and the carriage returns of files written on Windows. */
+	while (line.n && isspace((unsigned char)line.p[line.n - 1]))
+		line.n--;
+	while (line.n && isspace((unsigned char)line.p[0]))
+		line = (struct piece){line.p + 1, line.n - 1};
 	while (n < LINE_FIELDS) {
 		const char *colon = line.n ? memchr(line.p, ':', line.n) : NULL;
 		size_t k = colon ? (size_t)(colon - line.p) : line.n;
