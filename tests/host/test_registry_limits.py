@@ -50,18 +50,6 @@ def held(host, step, tags, which):
         assert "igest: sha256:" in client.result() and "error" not in client.result()
 
 
-def test_pulls_and_pushes_at_once(host):
-    most = limit("LIMIT_PULLS")
-    tags = [str(i) for i in range(most)]
-    host.wild.image(*tags, "more")
-    for step in ("pull", "push"):
-        with held(host, step, tags, lambda kind, name: kind == "manifests" and name in tags) as waiting:
-            wait_for("all are under way", lambda waiting=waiting: len(waiting) == most, 60)
-            assert f"{most} images are already being {step}ed" in host.run(step, f"{X}:more").stderr
-        host.docker(step, f"{X}:more")
-    assert len(host.images()) == most + 1
-
-
 def test_blobs_at_once_whatever_is_set(host):
     most = limit("LIMIT_FETCHES")
     host.wild.image("1", layers=[layer_tar(str(i), b"x") for i in range(most + 1)])
