@@ -20,10 +20,6 @@
 #define LIMIT_RELAY_CONNECTIONS 8192    /* concurrent PROXY protocol connections per container */
 #define LIMIT_DNS_RECORDS 2048          /* addresses returned for one name */
 #define LIMIT_DNS_UPSTREAMS 8           /* upstream servers of a container */
-#define LIMIT_DNS_INFLIGHT 1024         /* forwarded queries in flight for all containers */
-#define LIMIT_DNS_SANDBOX_INFLIGHT 256  /* forwarded queries in flight for one container */
-#define LIMIT_DNS_CLIENTS 32            /* TCP connections to one container's DNS server */
-#define LIMIT_DNS_IDLE_MS 10000         /* idle timeout of such a connection */
 #define LIMIT_RESOLV_CONF (64u << 10)   /* bytes of a resolv.conf, hosts or hostname file */
 #define LIMIT_NETWORK_NAME 128          /* characters of a local network's name */
 #define LIMIT_CONTAINER_LINKS 64        /* links of a container in one network */

@@ -2,12 +2,13 @@
  * TCP connections from containers to the embedded DNS server.
  *
  * Each message is preceded by its length (RFC 1035, section 4.2.2). Reading stops while a query is
- * outstanding, which limits what a client can make us buffer.
+ * outstanding, which limits what a client can make us buffer. Connections beyond the limit wait in
+ * the listen backlog, and those that have been answered then get a short idle timeout (RFC 7766,
+ * section 6.2.3).
  */
 #include <string.h>
 
 #include "net/dns/dns_private.h"
-#include "base/limits/network.h"
 
 struct dns_client {
 	LIST_ENTRY(dns_client) link;
@@ -16,6 +17,7 @@ struct dns_client {
 	uv_timer_t idle;
 	unsigned handles; /* libuv handles that are still open */
 	bool waiting;     /* a query is being resolved or its response written */
+	bool answered;    /* it has had a response, and has sent nothing since */
 	bool closing;
 	struct buf in;
 	uint8_t *out;
@@ -23,6 +25,7 @@ struct dns_client {
 };
 
 static void step(struct dns_client *c);
+static void accept_pending(struct dns_sandbox *d);
 
 static void on_closed(uv_handle_t *h)
 {
@@ -33,6 +36,7 @@ static void on_closed(uv_handle_t *h)
 		buf_done(&c->in);
 		free(c->out);
 		free(c);
+		accept_pending(d);
 	}
 	dns_sandbox_unref(d);
 }
@@ -44,6 +48,7 @@ void dns_client_close(struct dns_client *c)
 	c->closing = true;
 	LIST_REMOVE(c, link);
 	c->sandbox->client_count--;
+	c->sandbox->server->client_count--;
 	dns_forward_cancel(c->sandbox, c);
 	uv_close((uv_handle_t *)&c->tcp, on_closed);
 	uv_close((uv_handle_t *)&c->idle, on_closed);
@@ -56,14 +61,17 @@ static void on_idle(uv_timer_t *t)
 
 static void be_idle(struct dns_client *c)
 {
-	(void)uv_timer_start(&c->idle, on_idle, c->sandbox->idle_ms, 0);
+	bool displaced = c->answered && c->sandbox->accept_pending;
+
+	(void)uv_timer_start(&c->idle, on_idle,
+			     displaced ? LIMIT_DNS_BUSY_IDLE_MS : c->sandbox->idle_ms, 0);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 {
 	struct dns_client *c = h->data;
 
-	*buf = uv_buf_init((char *)c->sandbox->server->in, sizeof(c->sandbox->server->in));
+	*buf = uv_buf_init((char *)c->sandbox->server->in, LIMIT_DNS_QUERY);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -74,6 +82,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		dns_client_close(c);
 		return;
 	}
+	c->answered = false;
 	be_idle(c);
 	step(c);
 }
@@ -103,6 +112,7 @@ void dns_client_send(struct dns_client *c, const uint8_t *p, size_t n)
 	memcpy(c->out + 2, p, n);
 	buf = uv_buf_init((char *)c->out, (unsigned)(2 + n));
 	c->write.data = c;
+	c->answered = true;
 	be_idle(c); /* also disconnects a client that does not read its response */
 	if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &buf, 1, on_written) < 0)
 		dns_client_close(c);
@@ -118,7 +128,12 @@ static void step(struct dns_client *c)
 
 	if (c->closing || c->waiting)
 		return;
-	if (c->in.len < 2 || c->in.len < 2 + (n = (size_t)(p[0] << 8 | p[1]))) {
+	n = c->in.len >= 2 ? (size_t)(p[0] << 8 | p[1]) : 0;
+	if (n > LIMIT_DNS_QUERY) {
+		dns_client_close(c);
+		return;
+	}
+	if (c->in.len < 2 + n) {
 		(void)uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
 		return;
 	}
@@ -127,8 +142,45 @@ static void step(struct dns_client *c)
 	message = xmemdup(p + 2, n);
 	buf_shift(&c->in, 2 + n);
 	c->waiting = true;
+	c->answered = false;
 	/* This ends in dns_client_send() and on_written(), or in the client being closed. */
 	dns_handle(c->sandbox, &r, message, n);
+}
+
+static bool has_room(const struct dns_sandbox *d)
+{
+	return d->client_count < LIMIT_DNS_CLIENTS_SHARE ||
+	       (d->client_count < LIMIT_DNS_SANDBOX_CLIENTS &&
+		d->server->client_count < LIMIT_DNS_CLIENTS);
+}
+
+/* libuv stops polling a listener until the connection that it announced has been accepted. */
+static void accept_pending(struct dns_sandbox *d)
+{
+	struct dns_client *c;
+
+	if (!d->accept_pending || d->closing || !has_room(d))
+		return;
+	d->accept_pending = false;
+	c = xcalloc(1, sizeof(*c));
+	c->sandbox = d;
+	/* Room for one query plus whatever arrived in the same read. */
+	buf_init(&c->in, 2 * (2 + LIMIT_DNS_QUERY));
+	(void)uv_tcp_init(d->server->loop, &c->tcp);
+	(void)uv_timer_init(d->server->loop, &c->idle);
+	c->tcp.data = c->idle.data = c;
+	c->handles = 2;
+	d->handles += 2;
+	d->server->handles += 2;
+	LIST_INSERT_HEAD(&d->clients, c, link);
+	d->client_count++;
+	d->server->client_count++;
+	if (uv_accept((uv_stream_t *)&d->tcp, (uv_stream_t *)&c->tcp) < 0) {
+		dns_client_close(c);
+		return;
+	}
+	be_idle(c);
+	step(c);
 }
 
 void dns_client_accept(uv_stream_t *listener, int status)
@@ -138,23 +190,11 @@ void dns_client_accept(uv_stream_t *listener, int status)
 
 	if (status < 0)
 		return;
-	c = xcalloc(1, sizeof(*c));
-	c->sandbox = d;
-	/* Room for one query plus whatever arrived in the same read. */
-	buf_init(&c->in, 2 * (2 + DNS_MESSAGE_MAX));
-	(void)uv_tcp_init(d->server->loop, &c->tcp);
-	(void)uv_timer_init(d->server->loop, &c->idle);
-	c->tcp.data = c->idle.data = c;
-	c->handles = 2;
-	d->handles += 2;
-	d->server->handles += 2;
-	LIST_INSERT_HEAD(&d->clients, c, link);
-	d->client_count++;
-	if (uv_accept(listener, (uv_stream_t *)&c->tcp) < 0 ||
-	    d->client_count > LIMIT_DNS_CLIENTS) {
-		dns_client_close(c);
+	d->accept_pending = true;
+	accept_pending(d);
+	if (!d->accept_pending)
 		return;
-	}
-	be_idle(c);
-	step(c);
+	LIST_FOREACH (c, &d->clients, link)
+		if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
+			be_idle(c);
 }

@@ -4,23 +4,29 @@
  * To resist spoofing, each attempt uses a random ID and its own connected socket with an ephemeral
  * port. A response is accepted only from that server, on that port, with that ID and the same
  * question.
+ *
+ * The servers are always tried in their order, because the first may know names that the others do
+ * not. One that is silent gets only a few queries and a short timeout until it answers again.
  */
 #include <linux/sockios.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
 #include "base/id.h"
-#include "base/limits/network.h"
 #include "net/dns/dns_private.h"
 #include "net/kernel/netns.h"
 
 #define DNS_PORT 53
+#define SILENT_TIMEOUT_DIVISOR 8 /* half a second by default */
 
 struct try;
 
 struct dns_forward {
-	LIST_ENTRY(dns_forward) link;
+	TAILQ_ENTRY(dns_forward) link;
 	struct dns_sandbox *sandbox;
+	struct dns_queue *queue;
+	bool running;
+	uint64_t received_ms;
 	struct dns_reply reply;
 	uint16_t client_id; /* the ID in the client's query */
 	size_t next;        /* index of the next upstream to try */
@@ -42,6 +48,8 @@ try {
 	uv_timer_t timer;
 	unsigned handles;
 	bool tcp;
+	size_t upstream;    /* its index */
+	uint64_t responses; /* that server's count when the attempt began */
 	uv_connect_t connect;
 	uv_write_t write;
 	struct buf in; /* TCP only */
@@ -49,6 +57,7 @@ try {
 };
 
 static void request_next(struct dns_forward *f);
+static void on_timeout(uv_timer_t *timer);
 
 static void on_closed(uv_handle_t *h)
 {
@@ -75,12 +84,22 @@ static void try_end(struct dns_forward *f)
 	uv_close((uv_handle_t *)&t->timer, on_closed);
 }
 
+static void forward_unlink(struct dns_forward *f)
+{
+	if (f->running) {
+		TAILQ_REMOVE(&f->queue->running, f, link);
+		f->queue->inflight--;
+		f->sandbox->server->inflight--;
+	} else {
+		TAILQ_REMOVE(&f->queue->waiting, f, link);
+		f->sandbox->waiting_bytes -= sizeof(*f) + f->n;
+	}
+}
+
 static void forward_free(struct dns_forward *f)
 {
 	try_end(f);
-	LIST_REMOVE(f, link);
-	f->sandbox->inflight--;
-	f->sandbox->server->inflight--;
+	forward_unlink(f);
 	free(f);
 }
 
@@ -90,41 +109,130 @@ static void put_id(uint8_t *p, uint16_t id)
 	p[1] = (uint8_t)id;
 }
 
-/* Replies SERVFAIL after all upstreams have failed. */
-static void give_up(struct dns_forward *f)
+/*
+ * Frees the query and replies with `p`, or with SERVFAIL if that is NULL. The reply comes last,
+ * because a failed write closes a TCP client, which cancels that client's queries.
+ */
+static void forward_finish(struct dns_forward *f, uint8_t *p, size_t n)
 {
-	put_id(f->query, f->client_id);
-	dns_reply_error(f->sandbox, &f->reply, f->query, f->n, DNS_SERVFAIL);
-	forward_free(f);
+	try_end(f);
+	forward_unlink(f);
+	put_id(p != NULL ? p : f->query, f->client_id);
+	if (p != NULL)
+		dns_reply_send(f->sandbox, &f->reply, p, n);
+	else
+		dns_reply_error(f->sandbox, &f->reply, f->query, f->n, DNS_SERVFAIL);
+	free(f);
+}
+
+static bool queue_has_room(const struct dns_sandbox *d, const struct dns_queue *q)
+{
+	unsigned most = q == &d->tcp_queue ? LIMIT_DNS_SANDBOX_STREAMS : LIMIT_DNS_SANDBOX_INFLIGHT;
+
+	return q->inflight < LIMIT_DNS_INFLIGHT_SHARE ||
+	       (q->inflight < most && d->server->inflight < LIMIT_DNS_INFLIGHT);
+}
+
+/* Starts waiting queries while there is room. Every callback that can end a query calls it last. */
+static void queue_run(struct dns_sandbox *d, struct dns_queue *q)
+{
+	struct dns_forward *f;
+
+	while ((f = TAILQ_FIRST(&q->waiting)) != NULL && queue_has_room(d, q)) {
+		if (uv_now(d->server->loop) - f->received_ms > LIMIT_DNS_QUEUE_MS) {
+			forward_finish(f, NULL, 0);
+			continue;
+		}
+		forward_unlink(f);
+		f->running = true;
+		TAILQ_INSERT_TAIL(&q->running, f, link);
+		q->inflight++;
+		d->server->inflight++;
+		request_next(f);
+	}
+}
+
+static void cancel_in(struct dns_forwards *list, const struct dns_client *client)
+{
+	for (struct dns_forward *f = TAILQ_FIRST(list), *next; f != NULL; f = next) {
+		next = TAILQ_NEXT(f, link);
+		if (client == NULL || f->reply.client == client)
+			forward_free(f);
+	}
 }
 
 void dns_forward_cancel(struct dns_sandbox *d, const struct dns_client *client)
 {
-	struct dns_forward *f = LIST_FIRST(&d->forwards), *next;
+	unsigned inflight = d->tcp_queue.inflight;
 
-	for (; f != NULL; f = next) {
-		next = LIST_NEXT(f, link);
-		if (client == NULL || f->reply.client == client)
-			forward_free(f);
+	cancel_in(&d->tcp_queue.waiting, client);
+	cancel_in(&d->tcp_queue.running, client);
+	if (client == NULL) {
+		cancel_in(&d->udp_queue.waiting, NULL);
+		cancel_in(&d->udp_queue.running, NULL);
+	} else if (d->tcp_queue.inflight < inflight) {
+		queue_run(d, &d->tcp_queue);
 	}
+}
+
+/* Returns whether the upstream is silent and a later one is not. */
+static bool is_bypassed(const struct dns_forward *f, size_t upstream)
+{
+	const struct dns_health *health = f->queue->health;
+
+	for (size_t i = upstream + 1; health[upstream].silent && i < f->sandbox->upstream_count;
+	     i++)
+		if (!health[i].silent)
+			return true;
+	return false;
+}
+
+/* Shortens the wait of the other attempts at an upstream that has just become silent. */
+static void hurry(const struct try *t)
+{
+	uint64_t short_ms = t->forward->sandbox->timeout_ms / SILENT_TIMEOUT_DIVISOR;
+	struct dns_forward *f;
+
+	TAILQ_FOREACH (f, &t->forward->queue->running, link)
+		if (f->try->upstream == t->upstream &&
+		    uv_timer_get_due_in(&f->try->timer) > short_ms)
+			(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
+}
+
+/* Ends an attempt that got no response, and goes on with the next upstream. */
+static void try_failed(struct try *t)
+{
+	struct dns_sandbox *d = t->forward->sandbox;
+	struct dns_queue *q = t->forward->queue;
+	struct dns_health *health = &q->health[t->upstream];
+
+	if (!health->silent && health->responses == t->responses) {
+		health->silent = true;
+		if (is_bypassed(t->forward, t->upstream))
+			hurry(t);
+	}
+	request_next(t->forward);
+	queue_run(d, q);
 }
 
 /* Relays a response to the client, or tries the next upstream after SERVFAIL or REFUSED. */
 static void take_answer(struct try *t, uint8_t *p, size_t n)
 {
 	struct dns_forward *f = t->forward;
+	struct dns_sandbox *d = f->sandbox;
+	struct dns_queue *q = f->queue;
 	unsigned rcode;
 
 	if (!dns_answers(f->query, f->n, p, n))
 		return; /* not a response to our query; keep waiting */
+	q->health[t->upstream].responses++;
+	q->health[t->upstream].silent = false;
 	rcode = p[3] & 0x0f;
-	if (rcode == DNS_SERVFAIL || rcode == DNS_REFUSED) {
+	if (rcode == DNS_SERVFAIL || rcode == DNS_REFUSED)
 		request_next(f);
-		return;
-	}
-	put_id(p, f->client_id);
-	dns_reply_send(f->sandbox, &f->reply, p, n);
-	forward_free(f);
+	else
+		forward_finish(f, p, n);
+	queue_run(d, q);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
@@ -142,7 +250,7 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
 	if (t->forward == NULL || n == 0)
 		return;
 	if (n < 0) /* for example, ICMP port unreachable */
-		request_next(t->forward);
+		try_failed(t);
 	else if (!(flags & UV_UDP_PARTIAL))
 		take_answer(t, (uint8_t *)buf->base, (size_t)n);
 }
@@ -155,7 +263,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 	if (t->forward == NULL)
 		return;
 	if (n < 0 || buf_add(&t->in, buf->base, (size_t)n) < 0) {
-		request_next(t->forward);
+		try_failed(t);
 		return;
 	}
 	if (t->in.len < 2)
@@ -165,7 +273,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		return;
 	if (t->in.len > 2 + want ||
 	    !dns_answers(t->forward->query, t->forward->n, (uint8_t *)t->in.p + 2, want))
-		request_next(t->forward);
+		try_failed(t);
 	else
 		take_answer(t, (uint8_t *)t->in.p + 2, want);
 }
@@ -175,7 +283,7 @@ static void on_written(uv_write_t *w, int status)
 	struct try *t = w->data;
 
 	if (status < 0 && t->forward != NULL)
-		request_next(t->forward);
+		try_failed(t);
 }
 
 static void on_connected(uv_connect_t *c, int status)
@@ -193,7 +301,7 @@ static void on_connected(uv_connect_t *c, int status)
 	t->write.data = t;
 	if (status < 0 || uv_read_start((uv_stream_t *)&t->u.tcp, on_alloc, on_read) < 0 ||
 	    uv_write(&t->write, (uv_stream_t *)&t->u.tcp, &buf, 1, on_written) < 0)
-		request_next(f);
+		try_failed(t);
 }
 
 static void on_timeout(uv_timer_t *timer)
@@ -201,7 +309,7 @@ static void on_timeout(uv_timer_t *timer)
 	struct try *t = timer->data;
 
 	if (t->forward != NULL)
-		request_next(t->forward);
+		try_failed(t);
 }
 
 /*
@@ -253,7 +361,7 @@ static int try_send(struct try *t, const struct dns_upstream *to)
 	return rc;
 }
 
-static struct try *try_new(struct dns_forward *f)
+static struct try *try_new(struct dns_forward *f, size_t upstream)
 {
 	struct dns_server *s = f->sandbox->server;
 	struct try *t = xcalloc(1, sizeof(*t));
@@ -261,6 +369,8 @@ static struct try *try_new(struct dns_forward *f)
 	t->forward = f;
 	t->server = s;
 	t->tcp = f->reply.client != NULL;
+	t->upstream = upstream;
+	t->responses = f->queue->health[upstream].responses;
 	buf_init(&t->in, 2 + DNS_MESSAGE_MAX);
 	if (t->tcp)
 		(void)uv_tcp_init(s->loop, &t->u.tcp);
@@ -273,45 +383,67 @@ static struct try *try_new(struct dns_forward *f)
 	return t;
 }
 
+static unsigned tries_at(const struct dns_queue *q, size_t upstream)
+{
+	const struct dns_forward *f;
+	unsigned n = 0;
+
+	TAILQ_FOREACH (f, &q->running, link)
+		n += f->try != NULL && f->try->upstream == upstream;
+	return n;
+}
+
+/* The servers before the last share one timeout, because resolvers give up after five seconds. */
+static uint64_t try_timeout_ms(const struct dns_forward *f, size_t upstream)
+{
+	const struct dns_sandbox *d = f->sandbox;
+
+	if (is_bypassed(f, upstream))
+		return d->timeout_ms / SILENT_TIMEOUT_DIVISOR;
+	return upstream + 1 < d->upstream_count ? d->timeout_ms / (d->upstream_count - 1)
+						: d->timeout_ms;
+}
+
 static void request_next(struct dns_forward *f)
 {
 	struct dns_sandbox *d = f->sandbox;
 
-	for (;;) {
+	while (f->next < d->upstream_count) {
+		size_t upstream = f->next++;
 		uint16_t id;
 
 		try_end(f);
-		if (f->next >= d->upstream_count) {
-			give_up(f);
-			return;
-		}
+		if (is_bypassed(f, upstream) &&
+		    tries_at(f->queue, upstream) >= LIMIT_DNS_SILENT_TRIES)
+			continue;
 		random_bytes(&id, sizeof(id));
 		put_id(f->query, id);
-		f->try = try_new(f);
-		(void)uv_timer_start(&f->try->timer, on_timeout, d->timeout_ms, 0);
-		if (try_send(f->try, &d->upstreams[f->next++]) >= 0)
+		f->try = try_new(f, upstream);
+		(void)uv_timer_start(&f->try->timer, on_timeout, try_timeout_ms(f, upstream), 0);
+		if (try_send(f->try, &d->upstreams[upstream]) >= 0)
 			return;
 	}
+	forward_finish(f, NULL, 0);
 }
 
 void dns_forward_start(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p, size_t n)
 {
+	struct dns_queue *q = r->client != NULL ? &d->tcp_queue : &d->udp_queue;
 	struct dns_forward *f;
 
-	if (d->server->inflight >= LIMIT_DNS_INFLIGHT ||
-	    d->inflight >= LIMIT_DNS_SANDBOX_INFLIGHT) {
+	if (d->waiting_bytes + sizeof(*f) + n > LIMIT_DNS_QUEUE) {
 		dns_reply_error(d, r, p, n, DNS_SERVFAIL);
 		return;
 	}
-	f = xmalloc(sizeof(*f) + n);
-	memset(f, 0, sizeof(*f));
+	f = xcalloc(1, sizeof(*f) + n);
 	f->sandbox = d;
+	f->queue = q;
+	f->received_ms = uv_now(d->server->loop);
 	f->reply = *r;
 	f->n = n;
 	memcpy(f->query, p, n);
 	f->client_id = (uint16_t)(p[0] << 8 | p[1]);
-	LIST_INSERT_HEAD(&d->forwards, f, link);
-	d->inflight++;
-	d->server->inflight++;
-	request_next(f);
+	TAILQ_INSERT_TAIL(&q->waiting, f, link);
+	d->waiting_bytes += sizeof(*f) + n;
+	queue_run(d, q);
 }

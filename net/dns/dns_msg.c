@@ -135,6 +135,7 @@ static int read_records(struct reader *r, unsigned count, struct dns_query *q)
 		if (!root || q->edns)
 			return -EBADMSG;
 		q->edns = true;
+		q->edns_version = rr[5];
 		if (get16(rr + 2) > DNS_UDP_MIN)
 			q->udp_size = get16(rr + 2);
 	}
@@ -261,13 +262,15 @@ void dns_answer_init(struct dns_answer *a, uint8_t *p, size_t max, const struct 
 		     const uint8_t *query, enum dns_rcode rcode)
 {
 	assert(max >= (size_t)DNS_HEADER + q->question_len + DNS_OPT_LEN);
-	*a = (struct dns_answer){.p = p, .max = max, .edns = q->edns};
+	*a = (struct dns_answer){
+		.p = p, .max = max, .edns = q->edns, .extended_rcode = (uint8_t)(rcode >> 4)};
 	/* Reserve space for the EDNS record, which must survive truncation. */
 	if (q->edns)
 		a->max -= DNS_OPT_LEN;
 	memset(p, 0, DNS_HEADER);
 	put16(p, q->id);
-	put16(p + 2, FLAG_QR | (q->flags & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | FLAG_RA | rcode);
+	put16(p + 2,
+	      FLAG_QR | (q->flags & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | FLAG_RA | (rcode & 0x0f));
 	put16(p + 4, q->question_len > 0);
 	memcpy(p + DNS_HEADER, query + DNS_HEADER, q->question_len);
 	a->len = (size_t)DNS_HEADER + q->question_len;
@@ -381,6 +384,7 @@ size_t dns_answer_finish(struct dns_answer *a)
 		put16(a->p + 2, get16(a->p + 2) | FLAG_TC);
 	if (a->edns) {
 		memcpy(a->p + a->len, opt, sizeof(opt));
+		a->p[a->len + 5] = a->extended_rcode;
 		a->len += sizeof(opt);
 	}
 	return a->len;

@@ -39,6 +39,7 @@ enum dns_rcode {
 	DNS_NXDOMAIN = 3,
 	DNS_NOTIMP = 4,
 	DNS_REFUSED = 5,
+	DNS_BADVERS = 16, /* its upper bits are in the EDNS record */
 };
 
 struct dns_query {
@@ -49,6 +50,7 @@ struct dns_query {
 	char name[DNS_NAME_TEXT]; /* lower case, no trailing dot; the root is "" */
 	uint16_t question_len;    /* bytes in the question section, which follows the header */
 	bool edns;
+	uint8_t edns_version;
 	uint16_t udp_size; /* the client's UDP limit in bytes; at least 512 */
 };
 
@@ -79,6 +81,7 @@ struct dns_answer {
 	uint16_t answers;
 	uint16_t extras; /* records in the additional section */
 	bool edns;
+	uint8_t extended_rcode;
 	bool truncated;
 };
 

@@ -9,13 +9,14 @@
 #include <sys/queue.h>
 
 #include "base/buf.h"
+#include "base/limits/dns.h"
 #include "base/limits/network.h"
 #include "net/dns/dns_server.h"
 
 struct dns_client;
 struct dns_forward;
 LIST_HEAD(dns_clients, dns_client);
-LIST_HEAD(dns_forwards, dns_forward);
+TAILQ_HEAD(dns_forwards, dns_forward);
 LIST_HEAD(dns_sandboxes, dns_sandbox);
 
 struct dns_server {
@@ -24,6 +25,7 @@ struct dns_server {
 	/* open libuv handles, including those of sandboxes, clients and forwards */
 	unsigned handles;
 	unsigned inflight; /* forwarded queries */
+	unsigned client_count;
 	bool closing;
 	dns_close_fn closed;
 	void *closed_arg;
@@ -31,6 +33,19 @@ struct dns_server {
 	struct dns_service services[LIMIT_DNS_RECORDS];
 	uint8_t in[DNS_MESSAGE_MAX + 1];      /* shared receive buffer */
 	uint8_t out[2 + DNS_MESSAGE_MAX + 1]; /* the response being built, at offset 2 */
+};
+
+/* What queries have shown about an upstream server. */
+struct dns_health {
+	uint64_t responses;
+	bool silent; /* an attempt failed, and the server has answered nothing since it began */
+};
+
+/* A container's forwarded queries over one protocol. Some wait only while others are in flight. */
+struct dns_queue {
+	struct dns_forwards running, waiting;
+	unsigned inflight;
+	struct dns_health health[LIMIT_DNS_UPSTREAMS];
 };
 
 struct dns_sandbox {
@@ -42,8 +57,9 @@ struct dns_sandbox {
 	bool closing;
 	struct dns_clients clients;
 	unsigned client_count;
-	struct dns_forwards forwards;
-	unsigned inflight;
+	bool accept_pending; /* libuv holds a connection for which there is no room yet */
+	struct dns_queue udp_queue, tcp_queue;
+	size_t waiting_bytes;
 	dns_lookup_fn lookup;
 	void *arg;
 	struct dns_upstream upstreams[LIMIT_DNS_UPSTREAMS];
@@ -71,8 +87,8 @@ void dns_handle_closed(struct dns_server *s);
 void dns_sandbox_unref(struct dns_sandbox *d);
 
 /*
- * Forwards a query to each upstream in turn. Replies SERVFAIL if too many queries are in flight or
- * all upstreams fail.
+ * Forwards a query to each upstream in turn, once there is room among the queries in flight.
+ * Replies SERVFAIL if the queue is full or all upstreams fail.
  */
 void dns_forward_start(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p,
 		       size_t n);

@@ -8,11 +8,11 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/limits/network.h"
 #include "net/dns/dns_private.h"
 
-#define TIMEOUT_MS 4000 /* per upstream, as in Docker */
+#define TIMEOUT_MS 4000 /* as in Docker */
 #define CLASS_IN 1
+#define RECEIVE_BUFFER (2 << 20) /* bytes; holds a burst of some thousand queries */
 
 void dns_records_add(struct dns_records *r, const struct net_ip *ip)
 {
@@ -184,6 +184,8 @@ void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t 
 			dns_client_close(r->client);
 		return;
 	}
+	if (rc == 0 && q.edns_version != 0) /* RFC 6891, section 6.1.3 */
+		rc = DNS_BADVERS;
 	if (rc > 0) {
 		answer(d, r, &q, p, &none, (enum dns_rcode)rc);
 		return;
@@ -238,6 +240,8 @@ static int set_options(struct dns_sandbox *d, const struct dns_sandbox_options *
 	for (size_t i = 0; i < o->upstream_count; i++)
 		if (!o->internal || o->upstreams[i].inside)
 			d->upstreams[d->upstream_count++] = o->upstreams[i];
+	memset(d->udp_queue.health, 0, sizeof(d->udp_queue.health));
+	memset(d->tcp_queue.health, 0, sizeof(d->tcp_queue.health));
 	d->keep_single = o->keep_single;
 	d->timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : TIMEOUT_MS;
 	d->idle_ms = o->idle_ms != 0 ? o->idle_ms : LIMIT_DNS_IDLE_MS;
@@ -255,7 +259,8 @@ static int start(struct dns_sandbox *d, int *udp_fd, int *tcp_fd)
 	int rc = uv_udp_open(&d->udp, *udp_fd);
 
 	if (rc == 0) {
-		(void)TAKE_FD(*udp_fd);
+		(void)setsockopt(TAKE_FD(*udp_fd), SOL_SOCKET, SO_RCVBUFFORCE,
+				 &(int){RECEIVE_BUFFER}, sizeof(int));
 		rc = uv_udp_recv_start(&d->udp, on_alloc, on_datagram);
 	}
 	if (rc == 0 && *tcp_fd >= 0) {
@@ -263,9 +268,15 @@ static int start(struct dns_sandbox *d, int *udp_fd, int *tcp_fd)
 		if (rc < 0)
 			return rc;
 		(void)TAKE_FD(*tcp_fd);
-		rc = uv_listen((uv_stream_t *)&d->tcp, LIMIT_DNS_CLIENTS, dns_client_accept);
+		rc = uv_listen((uv_stream_t *)&d->tcp, SOMAXCONN, dns_client_accept);
 	}
 	return rc;
+}
+
+static void queue_init(struct dns_queue *q)
+{
+	TAILQ_INIT(&q->running);
+	TAILQ_INIT(&q->waiting);
 }
 
 int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
@@ -281,7 +292,8 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 	}
 	d->server = s;
 	LIST_INIT(&d->clients);
-	LIST_INIT(&d->forwards);
+	queue_init(&d->udp_queue);
+	queue_init(&d->tcp_queue);
 	LIST_INSERT_HEAD(&s->sandboxes, d, link);
 	(void)uv_udp_init(s->loop, &d->udp); /* these two open no socket and cannot fail */
 	(void)uv_tcp_init(s->loop, &d->tcp);

@@ -63,7 +63,7 @@ struct dns_sandbox_options {
 	size_t upstream_count;
 	bool internal;    /* only on internal networks: use only `inside` upstreams */
 	bool keep_single; /* the user set ndots: do not forward single-label A and AAAA queries */
-	unsigned timeout_ms; /* per upstream; 0 means 4000 */
+	unsigned timeout_ms; /* for the last upstream, and for all before it; 0 means 4000 */
 	unsigned idle_ms;    /* idle timeout of TCP connections; 0 means LIMIT_DNS_IDLE_MS */
 };
 

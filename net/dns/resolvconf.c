@@ -117,12 +117,12 @@ static bool is_stub(const struct resolv_conf *r)
 	return r->server_count == 1 && net_ip_equal(&r->servers[0], &stub);
 }
 
-int resolv_read_host(struct resolv_conf *ret, struct err *e)
+int resolv_read_host(bool reaches_stub, struct resolv_conf *ret, struct err *e)
 {
 	struct resolv_conf behind = RESOLV_INIT;
 	int rc = read_one(HOST_FILE, ret, e);
 
-	if (rc < 0 || !is_stub(ret))
+	if (rc < 0 || reaches_stub || !is_stub(ret))
 		return rc;
 	rc = read_one(RESOLVED_FILE, &behind, e);
 	if (rc == 0 && behind.server_count > 0) {

@@ -32,10 +32,11 @@ void resolv_parse(const char *text, struct resolv_conf *ret);
 void resolv_done(struct resolv_conf *r);
 
 /*
- * Reads /etc/resolv.conf. If that lists only systemd-resolved's stub (127.0.0.53), reads
- * /run/systemd/resolve/resolv.conf instead. A missing file counts as empty.
+ * Reads /etc/resolv.conf. A missing file counts as empty. If it lists only systemd-resolved's stub
+ * (127.0.0.53) and `reaches_stub` is false, this returns the servers behind the stub instead, which
+ * lack its split DNS.
  */
-int resolv_read_host(struct resolv_conf *ret, struct err *e);
+int resolv_read_host(bool reaches_stub, struct resolv_conf *ret, struct err *e);
 
 /* The values of --dns, --dns-search and --dns-option. An empty list means the host's values. */
 struct resolv_user {

@@ -329,10 +329,14 @@ static int resolv_write(const struct network_files *f, struct err *e)
 		.options = (const char *const *)f->options.v,
 		.option_count = f->options.n,
 	};
-	int rc = resolv_read_host(&host, e);
+	int rc = resolv_read_host(f->embedded || f->of_host, &host, e);
 
 	if (rc < 0)
 		return rc;
+	if (f->of_host && !user.server_count) { /* it can reach servers on the host's loopback */
+		user.servers = host.servers;
+		user.server_count = host.server_count;
+	}
 	if (f->of_host && !f->dns.n && !f->search.n && !f->options.n) {
 		rc = file_read_at(AT_FDCWD, "/etc/resolv.conf", &text);
 		rc = rc == -ENOENT ? 0 : rc;
@@ -413,7 +417,7 @@ int network_dns_read(const struct strs *servers, const struct strs *options,
 		.options = (const char *const *)options->v,
 		.option_count = options->n,
 	};
-	int rc = resolv_read_host(&host, e);
+	int rc = resolv_read_host(true, &host, e);
 
 	if (rc < 0)
 		return rc;

@@ -1,5 +1,5 @@
 /*
- * The fixture for test_dns_server.c.
+ * The fixture for test_dns_server.c and test_dns_load.c.
  *
  * It runs a DNS server on its own event loop with one sandbox on the loopback, and provides a fake
  * upstream and UDP and TCP clients.
@@ -19,7 +19,7 @@ struct site {
 	struct dns_server *server;
 	struct dns_sandbox *sandbox;
 	struct dns_sandbox_options o;
-	struct dns_upstream upstreams[2];
+	struct dns_upstream upstreams[3];
 	struct sockaddr_in udp_at, tcp_at; /* the sandbox's addresses */
 	int upstream;                      /* the fake upstream's UDP socket */
 	int upstream_tcp;
@@ -27,7 +27,7 @@ struct site {
 	unsigned lookups;
 };
 
-static int bound_socket(int type, struct sockaddr_in *ret)
+static inline int bound_socket(int type, struct sockaddr_in *ret)
 {
 	struct sockaddr_in sin = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t len = sizeof(sin);
@@ -41,8 +41,8 @@ static int bound_socket(int type, struct sockaddr_in *ret)
 	return fd;
 }
 
-static enum dns_outcome lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
-			       struct dns_records *ret)
+static inline enum dns_outcome lookup(void *arg, const char *name, uint16_t type,
+				      const struct net_ip *ip, struct dns_records *ret)
 {
 	struct site *s = arg;
 	struct net_ip found = {AF_INET, {10, 0, 0, 2}};
@@ -82,7 +82,7 @@ static enum dns_outcome lookup(void *arg, const char *name, uint16_t type, const
 	return ret->count > 0 ? DNS_FOUND : DNS_UNKNOWN;
 }
 
-static void serve(struct site *s, int udp, int tcp)
+static inline void serve(struct site *s, int udp, int tcp)
 {
 	struct err e = ERR_INIT;
 
@@ -90,7 +90,7 @@ static void serve(struct site *s, int udp, int tcp)
 }
 
 /* Opens the fake upstream's UDP and TCP sockets on one ephemeral port. TCP does not listen yet. */
-static void upstream_open(struct site *s)
+static inline void upstream_open(struct site *s)
 {
 	for (;;) {
 		struct sockaddr_in at = {0};
@@ -109,7 +109,7 @@ static void upstream_open(struct site *s)
 	}
 }
 
-static struct site *site_new(void)
+static inline struct site *site_new(void)
 {
 	struct site *s = xcalloc(1, sizeof(*s));
 	struct err e = ERR_INIT;
@@ -123,24 +123,24 @@ static struct site *site_new(void)
 	return s;
 }
 
-static void update(struct site *s)
+static inline void update(struct site *s)
 {
 	struct err e = ERR_INIT;
 
 	assert_ok(dns_sandbox_update(s->sandbox, &s->o, &e), &e);
 }
 
-static void listen_tcp(struct site *s)
+static inline void listen_tcp(struct site *s)
 {
-	assert_int_equal(listen(s->upstream_tcp, 8), 0);
+	assert_int_equal(listen(s->upstream_tcp, 64), 0);
 }
 
-static void on_server_closed(void *arg)
+static inline void on_server_closed(void *arg)
 {
 	((struct site *)arg)->closed = true;
 }
 
-static void site_free(struct site *s)
+static inline void site_free(struct site *s)
 {
 	dns_server_close(s->server, on_server_closed, s);
 	uv_run(&s->loop, UV_RUN_DEFAULT);
@@ -152,7 +152,7 @@ static void site_free(struct site *s)
 }
 
 /* Runs the event loop until `fd` is readable. Returns false after `wait_ms`. */
-static bool wait_for(struct site *s, int fd, int wait_ms)
+static inline bool wait_for(struct site *s, int fd, int wait_ms)
 {
 	uint64_t end = clock_mono_ms() + (unsigned)wait_ms;
 
@@ -176,7 +176,8 @@ static bool wait_for(struct site *s, int fd, int wait_ms)
 
 #define WAIT_MS 30000
 
-static size_t make_query(uint8_t *p, uint16_t id, const char *name, uint16_t type, uint16_t edns)
+static inline size_t make_query(uint8_t *p, uint16_t id, const char *name, uint16_t type,
+				uint16_t edns)
 {
 	size_t at = 12;
 
@@ -207,7 +208,7 @@ static size_t make_query(uint8_t *p, uint16_t id, const char *name, uint16_t typ
 	return at;
 }
 
-static int udp_client(struct site *s)
+static inline int udp_client(struct site *s)
 {
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -216,7 +217,7 @@ static int udp_client(struct site *s)
 	return fd;
 }
 
-static int tcp_client(struct site *s)
+static inline int tcp_client(struct site *s)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -230,18 +231,19 @@ struct reply {
 	size_t n;
 };
 
-static int rcode_of(const struct reply *r)
+static inline int rcode_of(const struct reply *r)
 {
 	return r->p[3] & 15;
 }
 
-static int answers_of(const struct reply *r)
+static inline int answers_of(const struct reply *r)
 {
 	return r->p[6] << 8 | r->p[7];
 }
 
 /* Sends a query over UDP and waits for the response. */
-static void ask(struct site *s, const char *name, uint16_t type, uint16_t edns, struct reply *r)
+static inline void ask(struct site *s, const char *name, uint16_t type, uint16_t edns,
+		       struct reply *r)
 {
 	static uint16_t id = 100;
 	auto_close int fd = udp_client(s);
@@ -257,7 +259,7 @@ static void ask(struct site *s, const char *name, uint16_t type, uint16_t edns, 
 	assert_true(dns_answers(q, n, r->p, r->n));
 }
 
-static void recv_all(struct site *s, int fd, uint8_t *p, size_t n)
+static inline void recv_all(struct site *s, int fd, uint8_t *p, size_t n)
 {
 	for (size_t at = 0; at < n;) {
 		ssize_t got;
@@ -269,7 +271,7 @@ static void recv_all(struct site *s, int fd, uint8_t *p, size_t n)
 	}
 }
 
-static void tcp_receive(struct site *s, int fd, struct reply *r)
+static inline void tcp_receive(struct site *s, int fd, struct reply *r)
 {
 	uint8_t len[2];
 
@@ -278,7 +280,7 @@ static void tcp_receive(struct site *s, int fd, struct reply *r)
 	recv_all(s, fd, r->p, r->n);
 }
 
-static void tcp_send(int fd, const uint8_t *q, size_t n)
+static inline void tcp_send(int fd, const uint8_t *q, size_t n)
 {
 	uint8_t m[2 + 512] = {(uint8_t)(n >> 8), (uint8_t)n};
 

@@ -1,8 +1,8 @@
 /*
  * Tests the embedded DNS server (net/dns/dns_server.h) over loopback sockets.
  *
- * They cover local names, forwarding to fake and dead upstreams, spoofed responses, TCP, truncation
- * and the limits. The test in a container's namespace needs root.
+ * They cover local names, forwarding to fake and dead upstreams, spoofed responses, TCP and
+ * truncation; test_dns_load.c has the limits. The test in a container's namespace needs root.
  */
 #include "unit/net/dns_site.h"
 #include "base/limits/network.h"
@@ -324,35 +324,6 @@ static void tcp_is_forwarded_by_tcp(void **state)
 	site_free(s);
 }
 
-static void connections_are_bounded(void **state)
-{
-	struct site *s = site_new();
-	int fds[LIMIT_DNS_CLIENTS + 1];
-	struct reply r;
-	uint8_t q[512], c;
-	size_t n = make_query(q, 5, "web", DNS_A, 0);
-
-	for (int i = 0; i < LIMIT_DNS_CLIENTS; i++) {
-		fds[i] = tcp_client(s);
-		tcp_send(fds[i], q, n);
-		tcp_receive(s, fds[i], &r);
-	}
-	fds[LIMIT_DNS_CLIENTS] = tcp_client(s);
-	assert_true(wait_for(s, fds[LIMIT_DNS_CLIENTS], WAIT_MS));
-	assert_int_equal(recv(fds[LIMIT_DNS_CLIENTS], &c, 1, 0), 0);
-	/* Closing one connection makes room for another. */
-	close(fds[0]);
-	for (int tries = 0; tries < 100; tries++)
-		(void)wait_for(s, fds[1], 1);
-	fds[0] = tcp_client(s);
-	tcp_send(fds[0], q, n);
-	tcp_receive(s, fds[0], &r);
-	assert_int_equal(answers_of(&r), 2);
-	for (int i = 0; i <= LIMIT_DNS_CLIENTS; i++)
-		close(fds[i]);
-	site_free(s);
-}
-
 static void a_silent_connection_is_dropped(void **state)
 {
 	struct site *s = site_new();
@@ -367,39 +338,6 @@ static void a_silent_connection_is_dropped(void **state)
 	assert_int_equal(recv(fd, &c, 1, 0), 0);
 	close(fd);
 	site_free(s);
-}
-
-static void questions_in_flight_are_bounded(void **state)
-{
-	struct site *s = site_new();
-	auto_close int fd = udp_client(s);
-	uint8_t q[512], got[512];
-	int size = 4 << 20;
-
-	setsockopt(s->upstream, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
-	for (unsigned i = 0; i < LIMIT_DNS_SANDBOX_INFLIGHT; i++) {
-		size_t n = make_query(q, (uint16_t)i, "www.example.org", DNS_A, 0);
-
-		assert_int_equal(send(fd, q, n, 0), (ssize_t)n);
-		assert_false(wait_for(s, fd, 0));
-	}
-	{
-		size_t n = make_query(q, 0x7777, "www.example.org", DNS_A, 0);
-
-		assert_int_equal(send(fd, q, n, 0), (ssize_t)n);
-		assert_true(wait_for(s, fd, WAIT_MS));
-		assert_int_equal(recv(fd, got, sizeof(got), 0), (ssize_t)n);
-		assert_int_equal(got[0], 0x77);
-		assert_int_equal(got[3] & 15, DNS_SERVFAIL);
-	}
-	/* Our own names are still answered. */
-	{
-		struct reply r;
-
-		ask(s, "web", DNS_A, 0, &r);
-		assert_int_equal(answers_of(&r), 2);
-	}
-	site_free(s); /* with all queries still in flight */
 }
 
 static void a_client_that_leaves_takes_its_question_along(void **state)
@@ -446,6 +384,22 @@ static void garbage_is_dropped_or_refused(void **state)
 	assert_int_equal(recv(tcp, &c, 1, 0), 0);
 	ask(s, "web", DNS_A, 0, &r);
 	assert_int_equal(answers_of(&r), 2);
+	site_free(s);
+}
+
+static void a_later_edns_version_gets_badvers(void **state)
+{
+	struct site *s = site_new();
+	auto_close int fd = udp_client(s);
+	uint8_t q[512], got[512];
+	size_t n = make_query(q, 3, "web", DNS_A, 1232);
+
+	q[n - 5] = 1;
+	assert_int_equal(send(fd, q, n, 0), (ssize_t)n);
+	assert_true(wait_for(s, fd, WAIT_MS));
+	assert_int_equal(recv(fd, got, sizeof(got), 0), (ssize_t)n);
+	assert_int_equal(got[n - 6] << 4 | (got[3] & 15), DNS_BADVERS);
+	assert_int_equal(got[n - 5], 0); /* the version that we support */
 	site_free(s);
 }
 
@@ -531,11 +485,10 @@ int main(void)
 		TEST(a_silent_upstream_times_out),
 		TEST(what_does_not_fit_comes_by_tcp),
 		TEST(tcp_is_forwarded_by_tcp),
-		TEST(connections_are_bounded),
 		TEST(a_silent_connection_is_dropped),
-		TEST(questions_in_flight_are_bounded),
 		TEST(a_client_that_leaves_takes_its_question_along),
 		TEST(garbage_is_dropped_or_refused),
+		TEST(a_later_edns_version_gets_badvers),
 		TEST(too_many_upstreams_are_refused),
 		TEST(a_container_asks_at_port_53),
 	};
