@@ -23,6 +23,7 @@ static const struct {
 		{"Labels of secrets and configs",
 		 "Set these with `--label` of `secret create` or `config create`, or "
 		 "under `labels` of a top-level secret or config in a Compose file."},
+	[LABEL_SCOPE_NODE] = {"Node labels", "Set these with `--label-add` of `node update`."},
 };
 
 void page_labels(struct page *p)

@@ -105,5 +105,10 @@ const struct label_info label_catalogue[] = {
 	{"shoal.rotate", LABEL_SCOPE_SECRET, "`true`, `false`", "`false`",
 	 "Allows the content to change. An update with new content creates a successor under the "
 	 "same name, and services get it when they are next deployed."},
+
+	{"shoal.tunnel.sources", LABEL_SCOPE_NODE,
+	 "Up to 16 addresses or subnets, separated by commas", NULL,
+	 "Further addresses from which the other nodes accept this node's overlay traffic, for "
+	 "routers that translate its source address."},
 	{NULL, SERVICE, NULL, NULL, NULL},
 };

@@ -13,6 +13,7 @@ enum label_scope {
 	LABEL_SCOPE_CONTAINER,
 	LABEL_SCOPE_NETWORK, /* a driver option, strictly speaking */
 	LABEL_SCOPE_SECRET,  /* or a config */
+	LABEL_SCOPE_NODE,
 };
 
 /* The texts may quote literals in backticks. */

@@ -387,6 +387,8 @@ static void every_label_has_been_considered(void **state)
 	for (const struct label_info *l = label_catalogue; l->name; l++) {
 		struct strmap labels = {0};
 
+		if (l->scope == LABEL_SCOPE_NODE) /* scoped tokens cannot update nodes */
+			continue;
 		strmap_set(&labels, l->name, "");
 		if (checks[l->scope](&p, &labels) == -EACCES)
 			buf_addf(&denied, "%s ", l->name);
