@@ -15,6 +15,7 @@
 #define DOC_MAX (256u << 10) /* maximum size of a row, in bytes */
 #define SETTING_NODE "node"
 #define SETTING_DATA_ADDR "data_addr"
+#define SETTING_NAT_ADDR "nat_addr" /* the advertised address; empty unless behind NAT */
 #define SETTING_DATA_PORT "data_port"
 
 #define T struct engine_network
@@ -197,7 +198,7 @@ int network_store_get(struct networks *nets, const char *key, struct buf *ret, s
 int networks_data_read(struct networks *nets, struct err *e)
 {
 	auto_buf addr = BUF_INIT(LIMIT_NETWORK_NAME), port = BUF_INIT(LIMIT_NETWORK_NAME);
-	auto_buf node = BUF_INIT(LIMIT_NETWORK_NAME);
+	auto_buf node = BUF_INIT(LIMIT_NETWORK_NAME), nat = BUF_INIT(LIMIT_NETWORK_NAME);
 	const struct engine_config *config = engine_config_of(nets->engine);
 	int rc = network_store_get(nets, SETTING_DATA_ADDR, &addr, e);
 
@@ -207,10 +208,14 @@ int networks_data_read(struct networks *nets, struct err *e)
 	if (rc < 0)
 		return rc;
 	rc = network_store_get(nets, SETTING_NODE, &node, e);
+	if (rc == 0)
+		rc = network_store_get(nets, SETTING_NAT_ADDR, &nat, e);
 	if (rc < 0)
 		return rc;
 	(void)snprintf(nets->node, sizeof nets->node, "%s", buf_text(&node));
 	(void)net_ip_parse(buf_text(&addr), &nets->data_ip);
+	if (net_ip_parse(buf_text(&nat), &nets->advertised_ip) < 0)
+		nets->advertised_ip = nets->data_ip;
 	nets->host.tunnels = nets->data_ip.family;
 	nets->host.vxlan_port = config->data_port;
 	if (port.len)
@@ -223,6 +228,12 @@ int networks_data_keep(struct networks *nets, struct err *e)
 	char addr[NET_IP_TEXT], port[16];
 	int rc = network_store_set(nets, SETTING_DATA_ADDR, net_ip_format(&nets->data_ip, addr), e);
 
+	if (rc == 0)
+		rc = network_store_set(nets, SETTING_NAT_ADDR,
+				       net_ip_equal(&nets->advertised_ip, &nets->data_ip)
+					       ? ""
+					       : net_ip_format(&nets->advertised_ip, addr),
+				       e);
 	if (rc == 0)
 		rc = network_store_set(nets, SETTING_NODE, nets->node, e);
 	(void)snprintf(port, sizeof port, "%u", nets->host.vxlan_port);

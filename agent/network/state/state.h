@@ -66,7 +66,9 @@ struct engine_network_live {
 	bool raising;    /* an operation is creating its devices */
 	bool dropped;    /* no longer listed; freed after its last operation */
 	struct err up_err;
-	unsigned mtu_max; /* largest overlay MTU that the uplink allowed; 0 if unknown */
+	unsigned mtu_max;   /* largest overlay MTU that the uplink allowed; 0 if unknown */
+	unsigned mtu_limit; /* overlay_mtu_limit() when its devices were last set up */
+	bool repairing;     /* a check of its devices is queued or running */
 	LIST_OF(struct hostnet_subnet) subnets; /* empty if the managers allocate addresses */
 	struct net_prefix gateway[2]; /* of the first IPv4 and IPv6 subnets; family 0 if none */
 	size_t endpoints;
@@ -169,6 +171,15 @@ struct tracing {
 	void *arg;
 };
 
+/* Private to overlay/tunnel_filter.c. The numbers count the versions of the filter. */
+struct tunnel_filter {
+	struct tunnel_source *sources;
+	uint64_t settings; /* a digest of everything but the sources */
+	uint64_t wanted, confirmed;
+	uint64_t written; /* used only on the thread pool, under a lock */
+	struct err failure;
+};
+
 /* Callbacks through which the modules notify the top level, which they must not call directly. */
 struct networks_hooks {
 	/* `busy` has decreased, so a pending shutdown may be able to proceed. */
@@ -191,7 +202,9 @@ struct networks {
 	char tag[NET_TAG_MAX + 1];
 	char *netns_dir;
 	struct net_host host;
-	struct net_ip data_ip; /* this node's data path address; family 0 if not known yet */
+	struct net_ip data_ip; /* the local address of this node's tunnels; family 0 if unknown */
+	struct net_ip advertised_ip; /* where peers send to: `data_ip`, unless behind NAT */
+	struct tunnel_filter tunnel_filter;
 	char node[ID_CLUSTER_LEN + 1]; /* this node's swarm ID */
 	struct mesh *mesh;
 	uv_timer_t tick; /* private to overlay/balancer_tick.c */
