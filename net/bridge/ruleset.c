@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/limits/network.h"
+#include "net/bridge/detour.h"
 #include "net/firewall/guard.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -144,6 +145,7 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 			 tag, tag);
 	for (int i = 0; base_rules[i] != NULL; i++)
 		buf_addf(s, "add rule inet shoal_%s %s\n", tag, base_rules[i]);
+	detour_rules(s, tag, flush);
 }
 
 void nft_base(struct buf *s, const char *tag)

@@ -403,6 +403,21 @@ static struct ports_part *ports_part_new(const struct net_sandbox *sandbox)
 	return p;
 }
 
+/* Returns the part for endpoints that come or go while the ports stay, or NULL. */
+static struct ports_part *attached_part_new(const struct net_sandbox *sandbox,
+					    struct net_ep *const *eps, size_t n)
+{
+	struct ports_part part = {0};
+	struct ports_part *p;
+
+	part.v = sandbox_ports_attached(sandbox, eps, n, &part.n);
+	if (!part.v)
+		return NULL;
+	p = xcalloc(1, sizeof *p);
+	*p = part;
+	return p;
+}
+
 /*
  * Queues the operation on the gateway endpoint's network, so that it runs after the bridge exists.
  */
@@ -426,7 +441,10 @@ static void connect_go(struct connect *n)
 	engine_done done = n->done;
 	void *arg = n->arg;
 	const struct net_ep *gateway = sandbox_gateway_now(n->sandbox);
-	struct ports_part *ports = gateway && !gateway->made ? ports_part_new(n->sandbox) : NULL;
+	struct ports_part *ports =
+		gateway && !gateway->made
+			? ports_part_new(n->sandbox)
+			: attached_part_new(n->sandbox, n->sandbox->eps.v, n->sandbox->eps.n);
 	struct err err;
 	int rc;
 
@@ -499,6 +517,7 @@ struct release_part {
 	struct net_op op;
 	struct release *release;
 	struct net_ep *ep;
+	struct net_prefix ips[2];
 	struct net_segment segment;
 	char id[ID_HOST_LEN + 1];
 	char network[ID_HOST_LEN + 1];
@@ -510,6 +529,8 @@ static void container_release_run(struct net_op *op)
 	struct release_part *p = container_of(op, struct release_part, op);
 
 	op->job.status = net_endpoint_remove(&op->host, &p->segment, p->id, &op->job.err);
+	if (op->job.status == 0 && p->segment.bridge && !p->segment.lan.kind)
+		op->job.status = net_flows_forget(&op->host, p->ips, &op->job.err);
 }
 
 static void container_release_done(struct release *r)
@@ -577,6 +598,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 
 	p->release = r;
 	p->ep = ep;
+	memcpy(p->ips, ep->ip, sizeof p->ips);
 	memcpy(p->id, ep->id, sizeof p->id);
 	(void)snprintf(p->network, sizeof p->network, "%s", ep->net->pub.id);
 	memcpy(p->device, ep->net->settings.device, sizeof p->device);
@@ -623,7 +645,7 @@ void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
 void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
 		    void *arg)
 {
-	release_start(sandbox, NULL, gone, done, arg);
+	release_start(sandbox, attached_part_new(sandbox, gone->v, gone->n), gone, done, arg);
 }
 
 void sandbox_abandon(struct net_sandbox *sandbox)

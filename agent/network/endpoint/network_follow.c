@@ -92,7 +92,7 @@ static void follow_connected(void *arg, int status, const struct err *e)
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
-	if (f->moved)
+	if (f->moved || f->changed)
 		mesh_sandbox_changed(f->sandbox);
 	sandbox_links_set(f->sandbox, f->c);
 	if (!f->changed && !f->gone.n) {

@@ -13,6 +13,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
+#include "agent/network/state/endpoint_subnets.h"
 #include "base/limits/network.h"
 #include "base/limits/resources.h"
 #include "base/parse.h"
@@ -430,11 +431,30 @@ void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c)
 	}
 }
 
+struct net_port *sandbox_ports_attached(const struct net_sandbox *sandbox,
+					struct net_ep *const *eps, size_t n, size_t *ret_n)
+{
+	const struct net_ep *out = sandbox->ports.n ? ports_endpoint(sandbox) : NULL;
+	LIST_OF(struct net_port) all = {0};
+
+	for (int at = 0; out && at < 2; at++) {
+		struct net_port p = {.to = out->ip[at].ip};
+
+		for (size_t i = 0; p.to.family && i < n; i++)
+			if (eps[i] != out && endpoints_subnet(eps, n, i, p.to.family, &p.attached))
+				*LIST_ADD(&all) = p;
+	}
+	*ret_n = all.n;
+	return all.v;
+}
+
 static struct net_port *ports_list(const struct net_sandbox *sandbox, bool relayed, size_t *ret_n,
 				   char *ret_device)
 {
 	const struct net_ep *out = ports_endpoint(sandbox);
 	LIST_OF(struct net_port) all = {0};
+	auto_free struct net_port *attached = NULL;
+	size_t n;
 
 	if (!out)
 		return NULL;
@@ -452,6 +472,9 @@ static struct net_port *ports_list(const struct net_sandbox *sandbox, bool relay
 		p.host_port = 0;
 		*LIST_ADD(&all) = p;
 	}
+	attached = sandbox_ports_attached(sandbox, sandbox->eps.v, sandbox->eps.n, &n);
+	for (size_t i = 0; i < n; i++)
+		*LIST_ADD(&all) = attached[i];
 	*ret_n = all.n;
 	(void)snprintf(ret_device, NET_IFNAME_MAX, "%s", out->net->settings.device);
 	return all.v;

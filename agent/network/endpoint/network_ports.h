@@ -34,6 +34,12 @@ void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
  */
 struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
 				    char *ret_device);
+/*
+ * Lists only the `attached` entries that these endpoints of the sandbox need. The caller frees the
+ * array, which is NULL if there are none.
+ */
+struct net_port *sandbox_ports_attached(const struct net_sandbox *sandbox,
+					struct net_ep *const *eps, size_t n, size_t *ret_n);
 /* Like sandbox_ports_copy(), but includes the ports that the daemon relays from IPv6 to IPv4. */
 struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
 				   char *ret_device);
