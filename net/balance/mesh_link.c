@@ -197,14 +197,22 @@ static bool is_mesh_rule(const struct policy_rule *rule)
 	return rule->table == ROUTES || rule->mark == MARK_MESH;
 }
 
+static bool is_local_rule(const struct policy_rule *rule)
+{
+	return rule->table == RT_TABLE_LOCAL && !rule->mark && !rule->from.len && !rule->to.len &&
+	       !*rule->iif && !rule->other;
+}
+
 /*
  * Lists our rules as they are and as they must be, in order:
  * - A marked packet from the mesh goes to this host or to a task.
  * - Any other lookup with the mark leads into the mesh. That serves the replies, and the reverse
  *   path filter's check of the requests.
- * - The kernel's rule for the local table comes only then, because the client may be this host. It
- *   is left alone if another program has moved it to a later priority.
+ * - The kernel's rule for the local table comes only then, because the client may be this host.
  * - Pair addresses lead into the mesh, whatever the host's own rules say.
+ *
+ * A new rule goes behind those of equal priority. So at priority 0, the lists include the local
+ * rule and the foreign rules after it, which are thereby moved behind ours in their order.
  */
 static int policy_read(int nl, const struct link *device, const struct net_prefix *exits,
 		       struct policy_rules *was, struct policy_rules *is, struct err *e)
@@ -212,17 +220,9 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 	static const uint32_t tables[] = {RT_TABLE_LOCAL, RT_TABLE_MAIN, ROUTES};
 	const uint8_t family = exits->ip.family;
 	auto_policy all = {0};
-	bool has_local = false;
+	bool after_local = false;
 	int rc = policy_list(nl, family, &all, e);
 
-	LIST_EACH (rule, &all) {
-		bool local = rule->table == RT_TABLE_LOCAL && !rule->priority && !rule->mark &&
-			     !rule->from.len && !rule->to.len && !*rule->iif && !rule->other;
-
-		has_local |= local;
-		if (local || is_mesh_rule(rule))
-			*LIST_ADD(was) = *rule;
-	}
 	for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
 		struct policy_rule rule = {.family = family, .table = tables[i], .mark = MARK_MESH};
 
@@ -230,10 +230,21 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 			memcpy(rule.iif, device->name, sizeof rule.iif);
 		*LIST_ADD(is) = rule;
 	}
-	if (has_local)
-		*LIST_ADD(is) = (struct policy_rule){.family = family, .table = RT_TABLE_LOCAL};
-	*LIST_ADD(is) = (struct policy_rule){
-		.family = family, .priority = 1, .table = ROUTES, .to = *exits};
+	LIST_EACH (rule, &all) {
+		bool local = !after_local && is_local_rule(rule);
+		bool moves = (local || after_local) && !rule->priority && !is_mesh_rule(rule);
+
+		if (moves || is_mesh_rule(rule))
+			*LIST_ADD(was) = *rule;
+		if (moves)
+			*LIST_ADD(is) = *rule;
+		if (local)
+			*LIST_ADD(is) = (struct policy_rule){.family = family,
+							     .priority = rule->priority,
+							     .table = ROUTES,
+							     .to = *exits};
+		after_local |= local;
+	}
 	return rc;
 }
 

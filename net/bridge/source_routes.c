@@ -14,7 +14,8 @@
 
 #define MARK_SOURCE 0x73690000u /* the lower half identifies the routing table */
 #define MARK_SOURCE_MASK 0xffff0000u
-#define PRIORITY 2 /* after the local table and the routing mesh's rules */
+/* Just before the main table. A lower one would change the default priority of the host's rules. */
+#define PRIORITY 32765
 
 /* Connections to `local` that arrive through `link` are answered through `table`. */
 struct source_route {

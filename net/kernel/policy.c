@@ -59,6 +59,10 @@ static int rule_take(void *arg, const struct nlmsghdr *m)
 				     .to = {nl_ip(a[FRA_DST]), head->dst_len},
 				     .other = has_other_selector(head, a)};
 	nl_str(a[FRA_IIFNAME], rule->iif, sizeof rule->iif);
+	if (m->nlmsg_len - NLMSG_HDRLEN > sizeof rule->raw)
+		return -EMSGSIZE;
+	rule->raw_len = m->nlmsg_len - NLMSG_HDRLEN;
+	memcpy(rule->raw, head, rule->raw_len);
 	return 0;
 }
 
@@ -93,6 +97,22 @@ bool policy_equal(const struct policy_rules *a, const struct policy_rules *b)
 	return a->n == b->n;
 }
 
+static void rule_describe(struct nl_batch *b, const struct policy_rule *rule)
+{
+	nl_attr_u32(b, FRA_PRIORITY, rule->priority);
+	nl_attr_u32(b, FRA_TABLE, rule->table);
+	/* Claim to be the kernel, so that systemd-networkd does not remove the rule as foreign. */
+	nl_attr_u8(b, FRA_PROTOCOL, RTPROT_KERNEL);
+	if (rule->mark)
+		nl_attr_u32(b, FRA_FWMARK, rule->mark);
+	if (rule->from.len)
+		nl_attr_ip(b, FRA_SRC, &rule->from.ip);
+	if (rule->to.len)
+		nl_attr_ip(b, FRA_DST, &rule->to.ip);
+	if (*rule->iif)
+		nl_attr_str(b, FRA_IIFNAME, rule->iif);
+}
+
 static int rule_send(int nl, struct nl_batch *b, const struct policy_rule *rule, bool add,
 		     struct err *e)
 {
@@ -102,20 +122,12 @@ static int rule_send(int nl, struct nl_batch *b, const struct policy_rule *rule,
 					  .action = FR_ACT_TO_TBL};
 
 	nl_begin(b, "change the routing policy", add ? 0 : ENOENT, add ? RTM_NEWRULE : RTM_DELRULE,
-		 add ? NLM_F_CREATE : 0, &head, sizeof head);
-	nl_attr_u32(b, FRA_PRIORITY, rule->priority);
-	nl_attr_u32(b, FRA_TABLE, rule->table);
-	/* Claim to be the kernel, so that systemd-networkd does not remove the rule as foreign. */
-	if (add)
-		nl_attr_u8(b, FRA_PROTOCOL, RTPROT_KERNEL);
-	if (rule->mark)
-		nl_attr_u32(b, FRA_FWMARK, rule->mark);
-	if (rule->from.len)
-		nl_attr_ip(b, FRA_SRC, &rule->from.ip);
-	if (rule->to.len)
-		nl_attr_ip(b, FRA_DST, &rule->to.ip);
-	if (*rule->iif)
-		nl_attr_str(b, FRA_IIFNAME, rule->iif);
+		 add ? NLM_F_CREATE : 0, rule->raw_len ? (const void *)rule->raw : &head,
+		 rule->raw_len ? rule->raw_len : sizeof head);
+	if (!rule->raw_len)
+		rule_describe(b, rule);
+	else if (!rule->priority) /* the kernel omits 0, but would choose another without it */
+		nl_attr_u32(b, FRA_PRIORITY, 0);
 	nl_end(b);
 	return nl_send_if_full(nl, b, e);
 }

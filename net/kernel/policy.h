@@ -9,6 +9,8 @@
 #include "net/kernel/host.h"
 #include "net/kernel/netlink.h"
 
+#define POLICY_RULE_MAX 320 /* bytes of a rule in netlink; one with every selector has fewer */
+
 /* A rule that looks up `table`. Selectors that are zero match every packet. */
 struct policy_rule {
 	uint8_t family;
@@ -16,6 +18,9 @@ struct policy_rule {
 	struct net_prefix from, to;
 	char iif[NET_IFNAME_MAX];
 	bool other; /* a listed rule has a selector or action that this struct cannot express */
+	/* A listed rule as the kernel sent it, so that any rule can be added again or deleted. */
+	size_t raw_len;
+	uint8_t raw[POLICY_RULE_MAX];
 };
 
 struct policy_rules {
