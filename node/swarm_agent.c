@@ -78,6 +78,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
+	swarm_tunnel_describe(s, d);
 	ret->data_addr = xstrdup(s->state.data_addr);
 	if (s->state.role == ROLE_MANAGER)
 		ret->manager_addr = xstrdup(s->state.advertise_addr);
@@ -163,8 +164,7 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 
 	if (w->data_port && w->data_port != s->state.data_port) {
 		s->state.data_port = w->data_port;
-		engine_overlay_node(s->config.engine, s->state.data_addr,
-				    (uint16_t)s->state.data_port);
+		swarm_tunnel_apply(s);
 	}
 	if (w->managers.n && !managers_same(s, w))
 		managers_keep(s, w);
@@ -427,8 +427,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 
 	swarm_follow_start(s);
 	engine_overlay_self(s->config.engine, s->state.node);
-	engine_overlay_node(s->config.engine, s->state.data_addr,
-			    (uint16_t)(s->state.data_port ? s->state.data_port : DATA_PORT));
+	swarm_tunnel_apply(s);
 	rc = swarm_worker_start(s, e);
 	if (rc < 0)
 		return rc;

@@ -141,8 +141,8 @@ static int follow_host_find(const struct swarm_state *state, char **ret, struct 
 }
 
 /*
- * Determines the data path address, which must be local. The advertise address may not be: it can
- * have disappeared, or belong to a NAT router.
+ * Determines the data path address, which is local unless it is translated (swarm_nat.c). The
+ * advertise address may have disappeared.
  */
 static int data_find(const struct swarm_state *state, const char *host, char **ret, struct err *e)
 {
@@ -150,6 +150,10 @@ static int data_find(const struct swarm_state *state, const char *host, char **r
 
 	if (follow_is_given(state->data_given))
 		return given_find(state->data_given, "--data-path-addr", ret, e);
+	if (state->data_kind == DATA_ADDR_TRANSLATED) {
+		*ret = xstrdup(state->data_addr);
+		return 0;
+	}
 	if (!state->given_known && swarm_address_is_here(state->data_addr))
 		host = state->data_addr;
 	if (swarm_address_is_here(host)) {
@@ -194,7 +198,9 @@ static void moved_take(struct swarm *s, const char *host, const char *data)
 /* Warns once if the data path address is not on this host, which only the operator can fix. */
 static void missing_tell(struct swarm *s)
 {
-	if (!s->state.data_addr || swarm_address_is_here(s->state.data_addr)) {
+	const char *source = swarm_tunnel_source(s);
+
+	if (!source || swarm_address_is_here(source)) {
 		s->missing = ERR_INIT;
 		return;
 	}
@@ -203,9 +209,9 @@ static void missing_tell(struct swarm *s)
 	(void)err_set(&s->missing, -EADDRNOTAVAIL,
 		      "this node's data path address %s is not on this host, so overlay networks "
 		      "do not work here%s",
-		      s->state.data_addr,
-		      follow_is_given(s->state.data_given) ||
-				      follow_is_given(s->state.advertise_given)
+		      source,
+		      !s->source && (follow_is_given(s->state.data_given) ||
+				     follow_is_given(s->state.advertise_given))
 			      ? ". It was set when this node joined the swarm; to change it "
 				"permanently, leave the swarm and join again"
 			      : "; check the host's network configuration");
@@ -257,10 +263,16 @@ static void streams_renew(struct swarm *s)
 static void address_look(struct swarm *s)
 {
 	auto_free char *known = host_known(&s->state);
-	bool here = swarm_address_is_here(known);
+	bool here = swarm_address_is_here(s->source ? s->source : known);
 
 	s->address_left = !here && (s->address_left || s->address_here);
 	s->address_here = here;
+}
+
+static void tunnel_announce(struct swarm *s)
+{
+	swarm_tunnel_apply(s);
+	session_client_describe(s->session);
 }
 
 static void moved_look(struct swarm *s, const char *host, const char *data)
@@ -273,8 +285,8 @@ static void moved_look(struct swarm *s, const char *host, const char *data)
 	if (s->moving_looks < (is_against_name(&s->state, data) ? LOOKS_NAMED : LOOKS))
 		return;
 	moved_take(s, host, data);
-	engine_overlay_node(s->config.engine, s->state.data_addr, (uint16_t)s->state.data_port);
-	session_client_describe(s->session);
+	(void)swarm_tunnel_follow(s, true);
+	tunnel_announce(s);
 }
 
 static void follow_fire(struct world_timer *t)
@@ -288,6 +300,10 @@ static void follow_fire(struct world_timer *t)
 	else
 		str_set(&s->moving_to, NULL);
 	listen_follow(s);
+	if (swarm_tunnel_follow(s, false)) {
+		streams_renew(s);
+		tunnel_announce(s);
+	}
 	if (!s->moving_to)
 		missing_tell(s);
 	world_timer_start(&s->world, t, LOOK_MS);
@@ -297,6 +313,7 @@ void swarm_follow_start(struct swarm *s)
 {
 	auto_free char *host = NULL, *data = NULL;
 
+	(void)swarm_tunnel_follow(s, true);
 	/* At startup nothing uses the old address yet, so switch immediately. */
 	if (!s->done && follow_moved(&s->state, &host, &data, NULL) == 1 && data &&
 	    !is_against_name(&s->state, data))
@@ -315,5 +332,7 @@ void swarm_follow_stop(struct swarm *s)
 	world_timer_stop(&s->world, &s->following);
 	world_timer_stop(&s->world, &s->listening);
 	str_set(&s->moving_to, NULL);
+	str_set(&s->source, NULL);
+	s->uplink_mtu = 0;
 	s->listen_err = s->missing = ERR_INIT;
 }

@@ -97,6 +97,8 @@ struct swarm {
 	unsigned moving_looks;           /* consecutive polls that saw it */
 	bool address_here, address_left; /* present at the last poll; has disappeared */
 	struct err missing;              /* set while the data path address is not on this host */
+	char *source; /* the local address of the tunnels behind NAT; otherwise NULL */
+	unsigned uplink_mtu, mtu_looks; /* 0 if unknown; polls of the host's addresses */
 	struct seal_key *seal_key;
 	struct raft_disk *disk;
 	struct rollback_marks *rollback_marks; /* managers only */
@@ -446,6 +448,21 @@ int swarm_own_manager(const struct swarm *s, char ret[STREAM_ADDRESS_MAX]);
 void swarm_follow_start(struct swarm *s);
 void swarm_follow_init(struct swarm *s);
 void swarm_follow_stop(struct swarm *s);
+
+/* ---- The local end of the tunnels (swarm_nat.c) ---- */
+
+/* Records whether the data path address, which the user has just given, is translated. */
+void swarm_nat_detect(struct swarm_state *state);
+/* Returns the local address of the tunnels, or NULL. */
+const char *swarm_tunnel_source(const struct swarm *s);
+/*
+ * Polls the source address, and the uplink's MTU on some calls or if `now` is set. Returns whether
+ * either has changed.
+ */
+bool swarm_tunnel_follow(struct swarm *s, bool now);
+void swarm_tunnel_describe(const struct swarm *s, struct node_description *ret);
+/* Passes the tunnels' addresses and port to the engine. */
+void swarm_tunnel_apply(struct swarm *s);
 
 /* The session's callbacks (swarm_agent.c). */
 extern const struct session_client_ops swarm_session_ops;

@@ -75,6 +75,7 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 	if (rc == 0)
 		state->data_addr = swarm_address_ip(given ? given : state->advertise_addr);
 	swarm_given_keep(state, listen, advertise, data);
+	swarm_nat_detect(state);
 	return rc;
 }
 

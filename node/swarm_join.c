@@ -300,6 +300,7 @@ static int join_addresses(struct swarm_state *state, const struct swarm_join *r,
 	else if (rc == 0 && r->advertise_addr && *r->advertise_addr)
 		state->data_addr = swarm_address_ip(state->advertise_addr);
 	swarm_given_keep(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
+	swarm_nat_detect(state);
 	return rc;
 }
 

@@ -298,7 +298,9 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 	int rc;
 
 	if (!wanted || !*wanted) {
-		if (swarm_address_is_here(old_ip))
+		if (swarm_address_is_here(old_ip) ||
+		    (state->data_kind == DATA_ADDR_TRANSLATED &&
+		     strcmp(old_ip, str_or_empty(state->data_addr)) == 0))
 			return 0;
 		return err_set(e, -EADDRNOTAVAIL,
 			       "this manager's advertise address %s is no longer on this host; "
@@ -312,6 +314,7 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 	if (!state->data_addr || strcmp(state->data_addr, old_ip) == 0) {
 		free(state->data_addr);
 		state->data_addr = swarm_address_ip(address);
+		swarm_nat_detect(state);
 	}
 	listen_move(state, old_ip, address);
 	str_set(&state->advertise_addr, address);
@@ -341,6 +344,7 @@ static int addresses_set(struct swarm_state *state, const struct swarm_recover *
 		return rc;
 	free(state->data_addr);
 	state->data_addr = swarm_address_ip(given);
+	swarm_nat_detect(state);
 	return 0;
 }
 

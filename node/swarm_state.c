@@ -33,6 +33,7 @@ static const struct table saved_manager_table = {
 #define GONE ".gone" /* suffix of the directory while it is being deleted */
 
 static const char *const role_names[] = {"worker", "manager"};
+static const char *const data_kind_names[] = {"unknown", "local", "translated"};
 
 #define T struct swarm_state
 static const struct field swarm_state_fields[] = {
@@ -44,6 +45,7 @@ static const struct field swarm_state_fields[] = {
 	FIELD_STR(T, 0, listen_addr, "ListenAddr", 0),
 	FIELD_STR(T, 0, advertise_addr, "AdvertiseAddr", 0),
 	FIELD_STR(T, 0, data_addr, "DataAddr", 0),
+	FIELD_ENUM(T, 0, data_kind, "DataKind", 0, data_kind_names),
 	FIELD_STR(T, 0, listen_given, "ListenGiven", 0),
 	FIELD_STR(T, 0, advertise_given, "AdvertiseGiven", 0),
 	FIELD_STR(T, 0, data_given, "DataGiven", 0),

@@ -15,6 +15,9 @@
 #define SWARM_LOG_ASIDE "left"    /* directory of the log of a previous Raft ID */
 #define SWARM_OLD_LOG "raft.old-" /* name prefix of an archived Raft log */
 
+/* Whether the data path address is on this host. Earlier releases did not record that. */
+enum data_addr_kind { DATA_ADDR_UNKNOWN, DATA_ADDR_LOCAL, DATA_ADDR_TRANSLATED };
+
 struct swarm_state {
 	char *node;
 	char *cluster;
@@ -23,7 +26,8 @@ struct swarm_state {
 	uint64_t log_id;      /* Raft ID that owns the log on disk; 0: no log, or `raft_id` */
 	char *listen_addr;    /* "IP:PORT" of the cluster port */
 	char *advertise_addr; /* "IP:PORT" at which other nodes reach it */
-	char *data_addr;      /* IP at which its overlay tunnels end */
+	char *data_addr;      /* IP to which other nodes send overlay traffic */
+	enum data_addr_kind data_kind;
 	/*
 	 * What the user gave for these three: an address or interface, with an optional port. If
 	 * empty, the address follows the host's.

@@ -10,6 +10,7 @@
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
 #include "model/swarm/trust.h"
+#include "model/wire/tunnel_sources.h"
 
 static size_t managers_count(const struct store *view)
 {
@@ -59,6 +60,8 @@ static int node_update_check(struct control *c, const struct node *old,
 			       "has changed since it was read (version %" PRIu64 ", not %" PRIu64
 			       "): read it again",
 			       old->o.id, old->o.version.index, r->version);
+	if (tunnel_sources_check(&r->node->labels, e) < 0)
+		return -EINVAL;
 	if (r->node->role == old->spec.role)
 		return 0;
 	if (r->node->role == ROLE_MANAGER) {

@@ -233,6 +233,7 @@ void netmap_reset(struct netmap *m)
 	m->pin = store_pin(m->store);
 	m->mesh_frontends = 0;
 	netmap_ingress_set(m, store_ingress(m->store));
+	netmap_uplinks_renew(m);
 	m->walked = KIND_SERVICE;
 	store_pin_walk(&m->walk, m->pin, m->walked);
 	if (derive_more(m))

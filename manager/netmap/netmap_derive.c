@@ -3,10 +3,12 @@
  */
 #include <string.h>
 
+#include "base/limits/tunnel.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
 #include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
+#include "model/wire/tunnel_sources.h"
 
 /* Tasks */
 
@@ -87,6 +89,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	struct session_peer peer = task_peer(x);
 
 	peer.tunnel = xstrdup(x->node ? x->node->data_addr : NULL);
+	tunnel_sources_of(x->node, &peer.sources);
 	addresses_announce(&a->addresses, spec && sysctls_disable_ipv6(&spec->sysctls),
 			   &peer.addresses);
 	netmap_names(x->task, x->template, x->node, a, &peer.aliases);
@@ -172,6 +175,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 				     .running = netmap_node_lives(node)};
 	table_copy(&session_peer_table, &peer, &lent);
 	addresses_announce(&cur->addresses, cur->request.ipv6_off, &peer.addresses);
+	tunnel_sources_of(node, &peer.sources);
 	peer.task = xstrdup(lease_key(cur));
 	netmap_put(m, cur->network, &peer);
 }
@@ -180,19 +184,56 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
 {
+	struct session_peer peer;
+
 	if (!n || !m->mesh_frontends || !netmap_node_number(m, n)) {
 		netmap_remove(m, SESSION_MESH, id);
 		return;
 	}
-	netmap_put(m, SESSION_MESH,
-		   &(struct session_peer){.task = xstrdup(id),
-					  .tunnel = xstrdup(n->data_addr),
-					  .node_number = n->number});
+	peer = (struct session_peer){
+		.task = xstrdup(id), .tunnel = xstrdup(n->data_addr), .node_number = n->number};
+	tunnel_sources_of(n, &peer.sources);
+	netmap_put(m, SESSION_MESH, &peer);
+}
+
+#define UPLINK_ANY UINT32_MAX
+
+/*
+ * Returns the node's limit on the swarm's MTU. A live node of an earlier release gives 0, which
+ * lifts the limit: it keeps its own MTU, so lowering the others' would lose its large packets.
+ */
+static uint32_t node_uplink(const struct node *n)
+{
+	if (n && n->description.uplink_mtu)
+		return MAX_OF(n->description.uplink_mtu, (uint32_t)LIMIT_UPLINK_MTU_MIN);
+	return netmap_node_lives(n) && n->description.session_version ? 0 : UPLINK_ANY;
+}
+
+void netmap_uplinks_renew(struct netmap *m)
+{
+	uint32_t least = UPLINK_ANY;
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, m->store, KIND_NODE); least && (n = store_walk_next(&w));)
+		least = MIN_OF(least, node_uplink(n));
+	if (least && least != UPLINK_ANY)
+		netmap_put(m, SESSION_MESH,
+			   &(struct session_peer){.task = xstrdup(SESSION_UPLINKS),
+						  .uplink_mtu = least});
+	else
+		netmap_remove(m, SESSION_MESH, SESSION_UPLINKS);
+}
+
+static bool text_same(const char *a, const char *b)
+{
+	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
 }
 
 static bool node_same_for_tables(const struct node *a, const struct node *b)
 {
-	return strcmp(str_or_empty(a->data_addr), str_or_empty(b->data_addr)) == 0 &&
+	return text_same(a->data_addr, b->data_addr) && text_same(a->status.addr, b->status.addr) &&
+	       text_same(a->description.tunnel_source, b->description.tunnel_source) &&
 	       netmap_node_lives(a) == netmap_node_lives(b) &&
 	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
@@ -206,6 +247,8 @@ static void netmap_node_event(struct netmap *m, const char *id, const struct nod
 	const struct lease *l;
 	struct store_walk w;
 
+	if (node_uplink(old) != node_uplink(cur))
+		netmap_uplinks_renew(m);
 	if (old && cur && node_same_for_tables(old, cur))
 		return;
 	node_entry_renew(m, id, cur);

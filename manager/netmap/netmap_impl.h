@@ -78,6 +78,8 @@ bool netmap_has(const struct netmap *m, const char *network, const char *key);
 void netmap_drop(struct netmap *m, const char *network);
 /* Sets the ingress network, or NULL, in the mesh table. */
 void netmap_ingress_set(struct netmap *m, const struct network *n);
+/* Sets the smallest uplink MTU of all nodes in the mesh table. */
+void netmap_uplinks_renew(struct netmap *m);
 /* Adds a task's DNS names in one network to `ret`, other than its own and its service's name. */
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
 		  const struct attachment *a, struct strs *ret);

@@ -375,13 +375,17 @@ static int default_index(const struct net_host *h, struct err *e)
 
 int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *ret, struct err *e)
 {
+	auto_close int nl = -1;
 	auto_local l = {0};
-	const struct link *link;
+	struct link link;
 	char text[NET_IP_TEXT];
 	int index = 0, rc = net_host_check(h, e);
 
+	/* This is polled, so it avoids listing the links, of which each container adds one. */
 	if (rc == 0)
-		rc = local_read(h, &l, e);
+		rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
+	if (rc == 0)
+		rc = read_addrs(nl, &l, e);
 	if (rc < 0)
 		return rc;
 	for (size_t i = 0; i < l.addr_count && ip->family != 0 && index == 0; i++)
@@ -391,14 +395,15 @@ int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *
 		index = default_index(h, e);
 	if (index < 0)
 		return index;
-	link = link_of(&l, index);
-	if (link == NULL && ip->family != 0)
+	rc = index ? link_get_index(nl, index, &link, e) : -ENODEV;
+	if (rc == -ENODEV && ip->family != 0)
 		return err_set(e, -EADDRNOTAVAIL, "%s is not an address of this host",
 			       net_ip_format(ip, text));
-	if (link == NULL)
+	if (rc == -ENODEV)
 		return err_set(e, -EADDRNOTAVAIL, "this host has no default route");
-	*ret = link->mtu;
-	return 0;
+	if (rc == 0)
+		*ret = link.mtu;
+	return rc;
 }
 
 int net_uplink_name(const struct net_host *h, char ret[NET_IFNAME_MAX], struct err *e)

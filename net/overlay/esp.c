@@ -10,6 +10,9 @@
  * counters may have been lost. A marker state that carries no traffic represents this host's life.
  * A new life begins when the marker is missing (after a reboot or flush) or has another address, or
  * when a state that this life already created is needed again but is gone (esp_ledger.h).
+ *
+ * Behind 1:1 NAT, policies select packets by the address that the peers know, and states have the
+ * local one. ESP does not authenticate the outer header, so it survives the translation.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -62,6 +65,7 @@ struct esp_items {
 struct esp {
 	int nl;
 	uint32_t id;
+	struct net_ip source; /* this host's address in states */
 	struct nl_batch b;
 	struct esp_items have, want;
 	struct esp_ledger ledger;
@@ -259,6 +263,13 @@ static void esp_state_write(struct esp *w, const struct esp_item *x, bool add)
 	nl_attr_u32(&w->b, XFRMA_IF_ID, w->id);
 }
 
+/* Returns the policy with the addresses of its states. */
+static struct esp_item esp_outer(const struct esp *w, struct esp_item policy)
+{
+	*(policy.kind == ESP_POLICY_OUT ? &policy.from : &policy.to) = w->source;
+	return policy;
+}
+
 static void esp_policy_write(struct esp *w, const struct esp_item *x, bool add)
 {
 	uint8_t bits = (uint8_t)(8 * net_ip_size(x->to.family));
@@ -271,9 +282,10 @@ static void esp_policy_write(struct esp *w, const struct esp_item *x, bool add)
 					 .dir = x->kind == ESP_POLICY_OUT ? XFRM_POLICY_OUT
 									  : XFRM_POLICY_IN};
 	struct xfrm_userpolicy_id id = {.sel = p.sel, .dir = p.dir};
-	struct xfrm_user_tmpl chosen = {.id = esp_state_id(x),
+	const struct esp_item outer = esp_outer(w, *x);
+	struct xfrm_user_tmpl chosen = {.id = esp_state_id(&outer),
 					.family = x->to.family,
-					.saddr = p.sel.saddr,
+					.saddr = esp_address(&outer.from),
 					.reqid = x->lives,
 					.mode = XFRM_MODE_TUNNEL,
 					.aalgos = ~0u,
@@ -320,10 +332,10 @@ static int esp_reconcile(struct esp *w, struct err *e)
 
 /* ---- The desired state ---- */
 
-static struct esp_item esp_life(const struct net_ip *addr, uint64_t life)
+static struct esp_item esp_life(const struct net_transit *t, uint64_t life)
 {
-	return (struct esp_item){.from = *addr,
-				 .to = *addr,
+	return (struct esp_item){.from = t->addr,
+				 .to = t->source,
 				 .spi = SPI_LIFE | (uint32_t)(life >> 34),
 				 .lives = (uint32_t)life};
 }
@@ -335,7 +347,7 @@ static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
 	for (size_t i = 0; i < p->key_count; i++) {
 		struct esp_item *state = LIST_ADD(&w->want);
 
-		*state = x;
+		*state = esp_outer(w, x);
 		state->kind = ESP_STATE;
 		state->spi = SPI_PAIR | sender << 16 | (uint16_t)p->keys[i].epoch;
 		state->epoch = p->keys[i].epoch;
@@ -355,7 +367,7 @@ static int esp_life_begin(struct esp *w, const struct net_host *h, struct net_tr
 
 	free(TAKE_PTR(w->want.v));
 	w->want.n = 0;
-	*LIST_ADD(&w->want) = esp_life(&t->addr, next);
+	*LIST_ADD(&w->want) = esp_life(t, next);
 	rc = esp_reconcile(w, e);
 	if (rc < 0)
 		return rc;
@@ -379,8 +391,8 @@ static bool esp_life_goes_on(struct esp *w)
 int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_transit_keys *keys,
 	      struct err *e)
 {
-	struct esp_item life = esp_life(&t->addr, t->life);
-	auto_esp w = {.nl = -1};
+	struct esp_item life = esp_life(t, t->life);
+	auto_esp w = {.nl = -1, .source = t->source};
 	int rc = esp_open(&w, h, e);
 
 	if (rc < 0)
@@ -422,7 +434,7 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 
 int esp_prepare(const struct net_host *h, struct net_transit *t, struct err *e)
 {
-	struct esp_item present = esp_life(&t->addr, t->life);
+	struct esp_item present = esp_life(t, t->life);
 	auto_esp w = {.nl = -1};
 	int rc = esp_open(&w, h, e);
 

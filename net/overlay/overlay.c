@@ -54,17 +54,20 @@ static int check(const struct net_host *h, const struct net_overlay *o, struct e
 	return 0;
 }
 
+unsigned net_overlay_overhead(const struct net_overlay *o)
+{
+	return (o->data_ip.family == AF_INET ? OVERHEAD_IP4 : OVERHEAD_IP6) +
+	       (o->encrypted ? TRANSIT_OVERHEAD(o->data_ip.family) : 0);
+}
+
 int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, unsigned *ret,
 			struct err *e)
 {
-	unsigned overhead = o->data_ip.family == AF_INET ? OVERHEAD_IP4 : OVERHEAD_IP6;
-	unsigned uplink;
+	unsigned overhead = net_overlay_overhead(o), uplink;
 	int rc = net_uplink_mtu(h, &o->data_ip, &uplink, e);
 
 	if (rc < 0)
 		return rc;
-	if (o->encrypted)
-		overhead += TRANSIT_OVERHEAD(o->data_ip.family);
 	*ret = uplink > overhead ? uplink - overhead : 0;
 	return 0;
 }
@@ -77,6 +80,8 @@ static int find_mtu(struct works *w, struct err *e)
 		return rc;
 	if (w->o->mtu != 0)
 		w->mtu = w->o->mtu;
+	else if (w->o->mtu_limit != 0)
+		w->mtu = MIN_OF(w->mtu, w->o->mtu_limit);
 	if (w->mtu < MTU_MIN)
 		return err_set(e, -EINVAL, "an MTU of %u is too small", w->mtu);
 	return 0;
@@ -130,6 +135,12 @@ static int make_bridge(struct works *w, struct link *bridge, struct err *e)
 	return rc < 0 ? rc : link_get(w->nl, OVERLAY_BRIDGE, bridge, e);
 }
 
+/* Inside the transit namespace, a host has the address by which its peers know it. */
+static const struct net_ip *tunnel_local(const struct net_overlay *o)
+{
+	return o->encrypted && o->nat_ip.family ? &o->nat_ip : &o->data_ip;
+}
+
 static void add_tunnel(struct nl_batch *b, const struct works *w)
 {
 	bool ip6 = w->o->data_ip.family == AF_INET6;
@@ -142,7 +153,7 @@ static void add_tunnel(struct nl_batch *b, const struct works *w)
 	nl_nest(b, IFLA_INFO_DATA);
 	nl_attr_u32(b, IFLA_VXLAN_ID, w->o->vni);
 	nl_attr_u16(b, IFLA_VXLAN_PORT, (uint16_t)(w->port >> 8 | w->port << 8));
-	nl_attr_ip(b, ip6 ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, &w->o->data_ip);
+	nl_attr_ip(b, ip6 ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, tunnel_local(w->o));
 	nl_attr_u8(b, IFLA_VXLAN_LEARNING, 0);
 	/* Answer ARP and neighbour solicitations from the table, so that they need no broadcast. */
 	nl_attr_u8(b, IFLA_VXLAN_PROXY, 1);
@@ -154,7 +165,22 @@ static void add_tunnel(struct nl_batch *b, const struct works *w)
 static bool tunnel_fits(const struct works *w, const struct link *l)
 {
 	return strcmp(l->kind, "vxlan") == 0 && l->vni == w->o->vni && l->vxlan_port == w->port &&
-	       net_ip_equal(&l->vxlan_local, &w->o->data_ip);
+	       net_ip_equal(&l->vxlan_local, tunnel_local(w->o));
+}
+
+static int tunnel_note(void *arg, const struct link *l)
+{
+	if (l != NULL && strcmp(l->kind, "vxlan") == 0)
+		*(int *)arg = l->index;
+	return 0;
+}
+
+/* A device that another program has renamed would still hold the VNI. */
+static int renamed_tunnel_delete(const struct works *w, struct err *e)
+{
+	int index = 0, rc = link_each(w->nl, tunnel_note, &index, e);
+
+	return rc < 0 || !index ? rc : link_delete(w->nl, &index, 1, e);
 }
 
 static int make_tunnel(struct works *w, bool *ret_fresh, struct err *e)
@@ -170,7 +196,7 @@ static int make_tunnel(struct works *w, bool *ret_fresh, struct err *e)
 	if (rc == 0 && *ret_fresh)
 		rc = link_delete(w->nl, &tunnel.index, 1, e);
 	else
-		rc = 0;
+		rc = *ret_fresh ? renamed_tunnel_delete(w, e) : 0;
 	if (rc == 0 && *ret_fresh) {
 		add_tunnel(&b, w);
 		rc = nl_send(w->nl_host, &b, e);
@@ -241,11 +267,9 @@ static int make_all(struct works *w, bool *ret_fresh, struct err *e)
 	return rc;
 }
 
-int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
-		       bool *ret_fresh, struct err *e)
+static struct works works_of(const struct net_host *h, const struct net_overlay *o)
 {
-	CLEANUP(works_close)
-	struct works w = {
+	return (struct works){
 		.h = h,
 		.o = o,
 		.netns = -1,
@@ -253,6 +277,13 @@ int net_overlay_create(const struct net_host *h, const struct net_overlay *o, un
 		.nl_host = -1,
 		.port = h->vxlan_port != 0 ? h->vxlan_port : NET_VXLAN_PORT,
 	};
+}
+
+int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
+		       bool *ret_fresh, struct err *e)
+{
+	CLEANUP(works_close)
+	struct works w = works_of(h, o);
 	bool fresh = false;
 	int rc = check(h, o, e);
 
@@ -266,6 +297,43 @@ int net_overlay_create(const struct net_host *h, const struct net_overlay *o, un
 	if (ret_fresh != NULL)
 		*ret_fresh = fresh;
 	return 0;
+}
+
+static int device_check(const struct works *w, const char *name, struct link *ret, struct err *e)
+{
+	int rc = link_get(w->nl, name, ret, e);
+
+	if (rc < 0)
+		return rc == -ENODEV ? err_set(e, -ESTALE, "%s is missing", name) : rc;
+	if (!(ret->flags & IFF_UP))
+		return err_set(e, -ESTALE, "%s is down", name);
+	if (ret->mtu != w->mtu)
+		return err_set(e, -ESTALE, "%s has MTU %u instead of %u", name, ret->mtu, w->mtu);
+	return 0;
+}
+
+int net_overlay_check(const struct net_host *h, const struct net_overlay *o, struct err *e)
+{
+	CLEANUP(works_close)
+	struct works w = works_of(h, o);
+	struct link bridge, tunnel;
+	int rc;
+
+	w.netns = net_overlay_open(h, o->id, e);
+	if (w.netns == -ENOENT)
+		return err_set(e, -ESTALE, "its namespace is missing");
+	rc = w.netns < 0 ? w.netns : nl_open(w.netns, NETLINK_ROUTE, &w.nl, e);
+	if (rc == 0)
+		rc = find_mtu(&w, e);
+	if (rc == 0)
+		rc = device_check(&w, OVERLAY_BRIDGE, &bridge, e);
+	if (rc == 0)
+		rc = device_check(&w, OVERLAY_TUNNEL, &tunnel, e);
+	if (rc == 0 && !tunnel_fits(&w, &tunnel))
+		return err_set(e, -ESTALE, OVERLAY_TUNNEL " has another VNI, port or address");
+	if (rc == 0 && tunnel.master != bridge.index)
+		return err_set(e, -ESTALE, OVERLAY_TUNNEL " is not attached to " OVERLAY_BRIDGE);
+	return rc;
 }
 
 struct found {

@@ -16,8 +16,10 @@
 struct net_overlay {
 	const char *id;        /* the network's ID, in [a-z0-9]; names the namespace's file */
 	uint32_t vni;          /* 1 to 2^24 - 1 */
-	struct net_ip data_ip; /* this node's data path address, the tunnel's source */
+	struct net_ip data_ip; /* the tunnel's source, an address of this host */
+	struct net_ip nat_ip;  /* what 1:1 NAT translates data_ip to; family 0: no NAT */
 	unsigned mtu;          /* inner MTU in bytes; 0: the uplink's minus the overhead */
+	unsigned mtu_limit;    /* caps that default, to suit the other hosts; 0: no cap */
 	bool encrypted;        /* the UDP socket is in the transit namespace (transit.h) */
 };
 
@@ -46,9 +48,29 @@ struct net_peer {
 int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
 		       bool *ret_fresh, struct err *e);
 
+/*
+ * Compares the namespace and its devices with what net_overlay_create() sets up. Returns -ESTALE
+ * and describes the first difference.
+ */
+int net_overlay_check(const struct net_host *h, const struct net_overlay *o, struct err *e);
+
+/* Returns the bytes that the tunnel adds to each packet. Does not block. */
+unsigned net_overlay_overhead(const struct net_overlay *o);
 /* Gets the largest inner MTU that the uplink allows. May return -EADDRNOTAVAIL, as above. */
 int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, unsigned *ret,
 			struct err *e);
+
+/* A local container in an overlay. */
+struct net_overlay_member {
+	char port[NET_IFNAME_MAX]; /* from net_endpoint_name() */
+	int netns_fd;              /* the container's namespace, or -1 to use that of `pid` */
+	int64_t pid;
+};
+
+/* Gives both ends of the members' veth pairs this MTU. Skips those that are not connected. */
+int net_overlay_endpoints_fit(const struct net_host *h, const char *id,
+			      const struct net_overlay_member *members, size_t count, unsigned mtu,
+			      struct err *e);
 
 /* Removes the overlay and its endpoints. Returns 0 if it is already gone. */
 int net_overlay_remove(const struct net_host *h, const char *id, struct err *e);

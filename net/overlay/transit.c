@@ -224,13 +224,14 @@ static int devices_raise(const struct transit *w, const struct net_ip *addr, uns
 	return rc < 0 ? rc : link_addr_only(w->nl, LOOPBACK, addr->family, &own, e);
 }
 
-int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool probe,
-		       struct net_transit *ret, struct err *e)
+int net_transit_create(const struct net_host *h, const struct net_ip *addr,
+		       const struct net_ip *source, bool probe, struct net_transit *ret,
+		       struct err *e)
 {
 	auto_transit w = TRANSIT_INIT(h);
-	struct net_transit t = {.addr = *addr};
+	struct net_transit t = {.addr = *addr, .source = *source};
 	unsigned uplink = 0;
-	int rc = net_uplink_mtu(h, addr, &uplink, e);
+	int rc = net_uplink_mtu(h, source, &uplink, e);
 
 	if (rc == 0)
 		rc = transit_open(&w, e);

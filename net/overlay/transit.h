@@ -4,8 +4,8 @@
  * Their VXLAN sockets are not in the host's namespace but in the transit namespace, whose only
  * routes lead to wg0 (WireGuard) and esp0 (an XFRM interface). Both devices drop packets for which
  * they have no key, so cleartext can neither leave nor enter, even without firewall rules. Hosts
- * have the same addresses inside the namespace as outside, so encrypted and plain overlays use the
- * same peer tables. The agent must not call these functions concurrently.
+ * have their data path addresses inside the namespace, also behind NAT, so encrypted and plain
+ * overlays use the same peer tables. The agent must not call these functions concurrently.
  */
 #pragma once
 
@@ -21,7 +21,8 @@
  * This host's side of the transport. It is stored in the kernel, so it survives a daemon restart.
  */
 struct net_transit {
-	struct net_ip addr;
+	struct net_ip addr;   /* by which the peers know this host */
+	struct net_ip source; /* of the encrypted packets; differs from `addr` behind NAT */
 	uint64_t life; /* random input to all ESP keys; changes when their counters are lost */
 	bool wireguard, esp;
 	uint8_t public_key[NET_KEY_LEN];  /* WireGuard's; only the kernel keeps the private key */
@@ -58,8 +59,9 @@ struct net_transit_keys {
  * loads kernel modules. Returns -EOPNOTSUPP if the kernel supports neither cipher, and -EADDRINUSE
  * if WireGuard's port is taken.
  */
-int net_transit_create(const struct net_host *h, const struct net_ip *addr, bool probe,
-		       struct net_transit *ret, struct err *e);
+int net_transit_create(const struct net_host *h, const struct net_ip *addr,
+		       const struct net_ip *source, bool probe, struct net_transit *ret,
+		       struct err *e);
 /*
  * Replaces the peers; unchanged peers lose no packets. Returns -ESTALE if a later version was
  * already applied, because going back would reuse keys whose counters are gone. Returns -EAGAIN if

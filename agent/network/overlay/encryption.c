@@ -35,7 +35,7 @@ struct encryption {
 
 struct encryption_op {
 	struct net_op op;
-	struct net_ip addr;
+	struct net_ip addr, source;
 	bool probe;
 	bool fresh; /* triggered by a change, not by the periodic timer */
 	struct keyring_plan plan;
@@ -54,12 +54,12 @@ static void encryption_in(struct encryption *c, uint64_t ms)
 static void encryption_make_run(struct net_op *op)
 {
 	struct encryption_op *o = container_of(op, struct encryption_op, op);
-	struct net_overlay any = {.data_ip = o->addr, .encrypted = true};
+	struct net_overlay any = {.data_ip = o->source, .encrypted = true};
 	struct err *e = &op->job.err;
 	int rc = net_overlay_mtu_max(&op->host, &any, &o->mtu_max, e);
 
 	if (rc == 0)
-		rc = net_transit_create(&op->host, &o->addr, o->probe, &o->transit, e);
+		rc = net_transit_create(&op->host, &o->addr, &o->source, o->probe, &o->transit, e);
 	if (rc == 0 && o->plan.life == o->transit.life)
 		rc = net_transit_apply(&op->host, &o->transit, &o->plan.keys, e);
 	op->job.status = rc;
@@ -154,7 +154,8 @@ static void encryption_fire(uv_timer_t *timer)
 		net_op_start_first(nets, &o->op);
 		return;
 	}
-	o->addr = nets->data_ip;
+	o->addr = nets->advertised_ip;
+	o->source = nets->data_ip;
 	o->probe = c->stranger.family || c->failure.code == -EOPNOTSUPP;
 	keyring_plan_make(&c->ring, nets->node, &o->plan);
 	o->op.run = encryption_make_run;

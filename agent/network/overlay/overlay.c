@@ -10,11 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_nat.h"
 #include "agent/network/local/local.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
@@ -52,6 +54,26 @@ bool overlay_is_in_reach(const struct networks *nets, const struct session_peer 
 	return net_ip_parse(str_or_empty(p->tunnel), &ip) == 0 && ip.family == nets->data_ip.family;
 }
 
+struct net_overlay overlay_settings(const struct engine_network_live *net, const char *id)
+{
+	const struct networks *nets = net->nets;
+	struct net_overlay o = {.id = id,
+				.vni = net->pub.vni,
+				.data_ip = nets->data_ip,
+				.encrypted = network_is_encrypted(&net->pub.spec)};
+
+	if (!net_ip_equal(&nets->advertised_ip, &nets->data_ip))
+		o.nat_ip = nets->advertised_ip;
+	overlay_mtu_choose(net, &o);
+	return o;
+}
+
+static bool settings_equal(const struct net_overlay *a, const struct net_overlay *b)
+{
+	return a->vni == b->vni && a->mtu == b->mtu && a->mtu_limit == b->mtu_limit &&
+	       net_ip_equal(&a->data_ip, &b->data_ip) && net_ip_equal(&a->nat_ip, &b->nat_ip);
+}
+
 /* An operation that creates the overlay's devices and applies its table, if there is one yet. */
 
 struct raise_overlay {
@@ -63,12 +85,16 @@ struct raise_overlay {
 	struct net_peers peers;
 	uint64_t version;
 	struct balancer_work *balance;
+	struct tunnel_filter_work filter;
+	struct overlay_members members;
 };
 
 static void raise_fill(struct net_op *op)
 {
 	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
 
+	tunnel_filter_begin(op->nets, &r->filter);
+	overlay_members_get(op->net, &r->members);
 	op->net->balancer->whole = true;
 	if (overlay_table_is_sure(op->net->table))
 		r->balance = balancer_work_begin(op->net->balancer);
@@ -78,6 +104,7 @@ static void raise_run(struct net_op *op)
 {
 	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
 	struct err *e = &op->job.err;
+	unsigned mtu = 0;
 	int rc;
 
 	if (r->overlay.mtu)
@@ -86,7 +113,12 @@ static void raise_run(struct net_op *op)
 		rc = err_set(e, -EAGAIN,
 			     "this node's address for overlay traffic is not known yet");
 	else
-		rc = net_overlay_create(&op->host, &r->overlay, NULL, NULL, e);
+		rc = net_overlay_create(&op->host, &r->overlay, &mtu, NULL, e);
+	if (rc != -EEXIST)
+		tunnel_filter_run(&r->filter, &op->host);
+	if (rc == 0)
+		rc = net_overlay_endpoints_fit(&op->host, r->id, r->members.v, r->members.n, mtu,
+					       e);
 	if (rc == 0 && r->known)
 		rc = net_overlay_peers_apply(&op->host, r->id, r->peers.v, r->peers.n, NULL, e);
 	op->job.status = rc;
@@ -98,13 +130,14 @@ static void raise_end(struct net_op *op)
 {
 	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
 	struct engine_network_live *net = op->net;
-	bool same = net_ip_equal(&r->overlay.data_ip, &net->nets->data_ip) &&
-		    op->host.vxlan_port == net->nets->host.vxlan_port &&
-		    r->overlay.vni == net->pub.vni && r->overlay.mtu == overlay_mtu_asked(net);
+	const struct net_overlay now = overlay_settings(net, r->id);
+	bool same = settings_equal(&r->overlay, &now) &&
+		    op->host.vxlan_port == net->nets->host.vxlan_port;
 	int status = op->job.status;
 
 	net->raising = false;
 	net->mtu_max = r->mtu_max;
+	net->mtu_limit = r->overlay.mtu_limit;
 	net->up = status == 0 && same;
 	if (status < 0 && status != net->up_err.code)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
@@ -114,10 +147,13 @@ static void raise_end(struct net_op *op)
 		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
 	else if (r->known)
 		overlay_table_applied(net->table, r->version, true);
+	tunnel_filter_end(&r->filter);
+	overlay_members_done(&r->members);
 	free(r->peers.v);
 	free(r);
 	if (status == 0 && !same && net->state != NETWORK_REMOVING)
 		hostnet_raise(net);
+	tunnel_filter_sync(net->nets);
 }
 
 struct net_op *overlay_raise_op(struct engine_network_live *net)
@@ -125,11 +161,7 @@ struct net_op *overlay_raise_op(struct engine_network_live *net)
 	struct raise_overlay *r = xcalloc(1, sizeof *r);
 
 	(void)snprintf(r->id, sizeof r->id, "%s", net->pub.id);
-	r->overlay = (struct net_overlay){.id = r->id,
-					  .vni = net->pub.vni,
-					  .data_ip = net->nets->data_ip,
-					  .mtu = overlay_mtu_asked(net)};
-	r->overlay.encrypted = network_is_encrypted(&net->pub.spec);
+	r->overlay = overlay_settings(net, r->id);
 	r->known = overlay_table_peers(net->table, &r->peers);
 	r->version = overlay_table_version(net->table);
 	net->telling = NULL; /* later changes must be queued after this operation */
@@ -168,6 +200,8 @@ static void lower_end(struct net_op *op)
 		hostnet_drop(net);
 	}
 	encryption_look(op->nets);
+	if (!net->dropped) /* otherwise once its table is freed */
+		tunnel_filter_sync(op->nets);
 	free(l);
 }
 
@@ -196,18 +230,27 @@ void overlay_settle(struct engine_network_live *net)
 
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)
 {
+	engine_overlay_node_nat(e, data_addr, data_addr, data_port);
+}
+
+void engine_overlay_node_nat(struct engine *e, const char *advertised, const char *source,
+			     uint16_t data_port)
+{
 	struct networks *nets = engine_networks_of(e);
 	struct engine_network_live *net;
 	struct err err = ERR_INIT;
-	struct net_ip ip = {0};
+	struct net_ip ip, outside;
 
-	if (data_addr)
-		(void)net_ip_parse(data_addr, &ip);
-	if (!ip.family || (net_ip_equal(&ip, &nets->data_ip) && data_port == nets->host.vxlan_port))
+	if (net_ip_parse(str_or_empty(source), &ip) < 0 ||
+	    net_ip_parse(str_or_empty(advertised), &outside) < 0)
 		return;
-	log_debug("overlay networks: this node's tunnel endpoint is now %s, port %u", data_addr,
-		  data_port);
+	if (net_ip_equal(&ip, &nets->data_ip) && net_ip_equal(&outside, &nets->advertised_ip) &&
+	    data_port == nets->host.vxlan_port)
+		return;
+	log_debug("overlay networks: this node's tunnel endpoint is now %s (locally %s), port %u",
+		  advertised, source, data_port);
 	nets->data_ip = ip;
+	nets->advertised_ip = outside;
 	encryption_look(nets);
 	nets->host.vxlan_port = data_port;
 	nets->host.tunnels = true;

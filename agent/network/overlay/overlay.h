@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/network/overlay/overlay_table.h"
+#include "agent/network/state/network_drift.h"
 
 /* overlay.c */
 /* Returns the overlay with this ID, which may be that of the routing mesh, or NULL. */
@@ -22,6 +23,13 @@ bool overlay_is_in_reach(const struct networks *nets, const struct session_peer 
 void overlay_settle(struct engine_network_live *net);
 /* Implements overlay_ops.raise_op. */
 struct net_op *overlay_raise_op(struct engine_network_live *net);
+/* Returns what the overlay's devices should be now. The result borrows `id`. */
+struct net_overlay overlay_settings(const struct engine_network_live *net, const char *id);
+
+/* overlay_check.c */
+/* Returns a check of the overlay's namespace, bridge, tunnel and peers, and of the tunnel filter.
+ */
+struct net_check *overlay_check_new(struct engine_network_live *net);
 
 /* overlay_receive.c */
 /* Applies or defers an update. Returns -ESTALE as engine_overlay_peers() does. */

@@ -10,6 +10,7 @@
 
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "net/balance/mesh.h"
 
@@ -115,7 +116,7 @@ static void reach_family_warn(const struct networks *nets, struct strs *ret)
 	text = xasprintf(
 		"WARNING: cannot create a tunnel from this node's data path address %s to the node "
 		"at %s: give all nodes a --data-path-addr of the same address family",
-		net_ip_format(&nets->data_ip, own), f.tunnel);
+		net_ip_format(&nets->advertised_ip, own), f.tunnel);
 	strs_add(ret, text);
 }
 
@@ -124,4 +125,5 @@ void overlay_reach_warnings(const struct networks *nets, struct strs *ret)
 	reach_overlap_warn(nets, ret);
 	reach_mesh_warn(nets, ret);
 	reach_family_warn(nets, ret);
+	tunnel_filter_warnings(nets, ret);
 }

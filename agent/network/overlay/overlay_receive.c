@@ -9,17 +9,21 @@
  */
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/overlay/tunnel_filter.h"
 
 #define DEFER_MS 1000 /* ten times the longest pause between a manager's updates */
 #define DEFER_MAX 256 /* messages for one network */
 
 static void tell_if_changed(struct engine_network_live *net, struct overlay_delta *d)
 {
-	if (!net->up && !net->raising) /* the table is applied when the devices are created */
+	if (!net->up && !net->raising) { /* the table is applied when the devices are created */
 		overlay_table_applied(net->table, d->version, true);
-	else if (d->whole || d->add.n || d->del.n || d->gone.n ||
-		 d->version != overlay_table_done_version(net->table))
+		tunnel_filter_sync(net->nets);
+	} else if (d->whole || d->add.n || d->del.n || d->gone.n ||
+		   d->version != overlay_table_done_version(net->table)) {
 		overlay_tell(net, d);
+	}
 }
 
 /* Applies one message, or a whole table and its successors. The kernel sees only the result. */
@@ -37,8 +41,10 @@ static int updates_apply(struct engine_network_live *net, const struct session_p
 		if (net == mesh_network(net->nets))
 			mesh_configure(net->nets);
 		tell_if_changed(net, &d);
-		if (net == mesh_network(net->nets))
+		if (net == mesh_network(net->nets)) {
 			mesh_settle(net->nets);
+			overlay_mtu_follow(net->nets);
+		}
 	}
 	overlay_delta_done(&d);
 	return rc;

@@ -1,9 +1,9 @@
 /*
  * Applies an overlay's table to the kernel.
  *
- * Peers are programmed first, and then the backends of services. Changes that arrive while an
- * operation is queued are merged into it, so a slow kernel gets fewer and larger updates. See
- * overlay.h.
+ * The tunnel filter is programmed first, then the peers, and then the backends of services. Changes
+ * that arrive while an operation is queued are merged into it, so a slow kernel gets fewer and
+ * larger updates. See overlay.h.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,6 +11,7 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
 
@@ -20,6 +21,7 @@ struct overlay_tell {
 	LIST_OF(struct overlay_delta) deltas;
 	uint64_t version;
 	struct balancer_work *balance;
+	struct tunnel_filter_work filter;
 	LIST_OF(int64_t) containers; /* the PIDs of their init processes */
 };
 
@@ -50,6 +52,7 @@ static void tell_fill(struct net_op *op)
 		removed += d->del.n;
 		gone += d->gone.n;
 	}
+	tunnel_filter_begin(op->nets, &t->filter);
 	if (gone)
 		containers_note(net, t);
 	if (net->up && overlay_table_is_sure(net->table))
@@ -94,6 +97,7 @@ static void tell_run(struct net_op *op)
 {
 	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
 
+	tunnel_filter_run(&t->filter, &op->host);
 	for (size_t i = 0; i < t->deltas.n && op->job.status == 0; i++)
 		op->job.status = delta_run(t, &t->deltas.v[i], &op->job.err);
 	balancer_work_run(t->balance, &op->host);
@@ -115,6 +119,7 @@ static void overlay_tell_end(struct net_op *op)
 		overlay_sync(net);
 	LIST_EACH (d, &t->deltas)
 		overlay_delta_done(d);
+	tunnel_filter_end(&t->filter);
 	free(t->deltas.v);
 	free(t->containers.v);
 	free(t);

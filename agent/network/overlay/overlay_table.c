@@ -13,6 +13,7 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "base/crypt/crypto.h"
 #include "base/limits/network.h"
@@ -61,6 +62,7 @@ static void table_peer_free(struct overlay_table *t, struct peer *p)
 	balancer_remove(t->net->balancer, &p->s);
 	if (t->net == mesh_network(t->net->nets))
 		mesh_entry_changed(t->net->nets, &p->s, false);
+	tunnel_filter_entry(t->net->nets, &p->s, false);
 	HASH_DEL(t->peers, p);
 	name_holder_done(&p->holder);
 	table_done(&session_peer_table, &p->s);
@@ -73,6 +75,8 @@ static void overlay_table_free(struct overlay_table *t)
 
 	HASH_ITER (hh, t->peers, p, next)
 		table_peer_free(t, p);
+	if (t->net->dropped)
+		tunnel_filter_sync(t->net->nets);
 	overlay_deferred_drop(t->net);
 	balancer_free(TAKE_PTR(t->net->balancer));
 	free(t);
@@ -149,7 +153,7 @@ void overlay_table_places(const struct overlay_table *t, const struct session_pe
 		if (net_prefix_parse(s->frontend->vips.v[i], &address) == 0)
 			*LIST_ADD(ret) = (struct net_peer){.ip = address.ip, .mac = NET_VIP_MAC};
 	if (!s->tunnel || net_ip_parse(s->tunnel, &p.vtep) < 0 ||
-	    net_ip_equal(&p.vtep, &t->net->nets->data_ip))
+	    net_ip_equal(&p.vtep, &t->net->nets->advertised_ip))
 		return;
 	if (!s->node && s->node_number)
 		*LIST_ADD(ret) =
@@ -190,6 +194,7 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	struct net_peers before = {0}, after = {0};
 
 	overlay_table_places(t, s, &after);
+	tunnel_filter_entry(t->net->nets, s, true); /* first, so that unchanged sources stay */
 	if (p) {
 		overlay_table_places(t, &p->s, &before);
 		table_peer_free(t, p);

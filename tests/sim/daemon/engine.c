@@ -5,6 +5,7 @@
  */
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_nat.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
@@ -53,6 +54,11 @@ void engine_encryption_keys(struct engine *e, const struct session_keys *keys)
 }
 
 void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)
+{
+}
+
+void engine_overlay_node_nat(struct engine *e, const char *advertised, const char *source,
+			     uint16_t data_port)
 {
 }
 

@@ -114,6 +114,13 @@ int net_local_address(const struct net_host *unused, const char *text, const cha
 	return net_ip_parse(mine, ret);
 }
 
+int net_uplink_mtu(const struct net_host *unused, const struct net_ip *ip, unsigned *ret,
+		   struct err *e)
+{
+	*ret = 1500;
+	return 0;
+}
+
 int __wrap_swarm_address_towards(const char *address, char **ret, struct err *e);
 int __wrap_swarm_address_towards(const char *address, char **ret, struct err *e)
 {
