@@ -18,6 +18,7 @@ struct network_ref {
 	int64_t created_ns;
 	const struct network_spec *spec;
 	const struct ipam *ipam; /* as allocated */
+	uint32_t vni;            /* 0 unless it is an allocated overlay */
 };
 
 /* Returns the manager's store, or NULL if this node is not a manager or it is not readable now. */

@@ -11,6 +11,8 @@
 #include "api/shape.h"
 #include "base/mem.h"
 
+#define OPTION_VNIS "com.docker.network.driver.overlay.vxlanid_list"
+
 static void ref_of_engine(const struct engine_network *n, struct network_ref *ret)
 {
 	*ret = (struct network_ref){.id = n->id,
@@ -19,7 +21,8 @@ static void ref_of_engine(const struct engine_network *n, struct network_ref *re
 				    .scope = n->scope,
 				    .created_ns = n->created_ns,
 				    .spec = &n->spec,
-				    .ipam = &n->ipam};
+				    .ipam = &n->ipam,
+				    .vni = n->vni};
 }
 
 static void ref_of_store(const struct network *n, struct network_ref *ret)
@@ -31,7 +34,8 @@ static void ref_of_store(const struct network *n, struct network_ref *ret)
 				    .scope = (char *)"swarm",
 				    .created_ns = n->o.created,
 				    .spec = &n->spec,
-				    .ipam = n->ipam.config.n ? &n->ipam : &n->spec.ipam};
+				    .ipam = n->ipam.config.n ? &n->ipam : &n->spec.ipam,
+				    .vni = n->vni};
 }
 
 void networks_walk(struct networks_walk *w, const struct api_req *r)
@@ -200,6 +204,18 @@ static void members_fill(struct engine *e, const char *id, struct network_view *
 	}
 }
 
+/* Docker lists one VNI for each subnet. Here all subnets of an overlay share one. */
+static void options_fill(const struct network_ref *n, struct strmap *ret)
+{
+	auto_free char *vni = xasprintf("%" PRIu32, n->vni);
+
+	*ret = (struct strmap){0};
+	LIST_EACH (option, &n->spec->options)
+		strmap_set(ret, option->key, option->value);
+	if (n->vni)
+		strmap_set(ret, OPTION_VNIS, vni);
+}
+
 void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
 		    struct buf *ret)
 {
@@ -211,6 +227,7 @@ void network_render(struct engine *e, const struct network_ref *n, bool verbose,
 		n->ipam->driver && *n->ipam->driver ? n->ipam->driver : (char *)"default";
 	view.ipam.options = n->ipam->options;
 	memcpy(&view.ipam.config, &n->ipam->config, sizeof view.ipam.config);
+	options_fill(n, &view.spec.options);
 	if (e) {
 		members_fill(e, n->id, &view);
 		overlay_view_fill(e, n->id, verbose, &view.overlay);
@@ -221,6 +238,7 @@ void network_render(struct engine *e, const struct network_ref *n, bool verbose,
 		table_done(&member_view_table, &c->value);
 	}
 	free(view.containers.v);
+	strmap_done(&view.spec.options);
 	table_done(&overlay_view_table, &view.overlay);
 }
 

@@ -40,7 +40,7 @@ ALLOWED = {
     r"bridge\.name": "shoal0 can exist beside docker0",
     r"bridge\.host_binding_ipv4": "it is shown only if it is configured",
     r"lb-overlay": "Shoal needs no endpoint for a load balancer",
-    r"vxlanid_list|DriverState\.Options": "the VXLAN ID is not an option, so options can be copied to a new network",
+    r"DriverState\.Options": "only the network's own endpoint shows the VXLAN ID",
     r"Engine\.Plugins": "the engines have different drivers",
     r"defaults\.job\.Spec\.(Update|Rollback)Config": "a job cannot have them, so the spec could not be sent back",
     r"PortStatus\.Ports": "Docker lists a port twice, once for each address family",
