@@ -7,5 +7,4 @@
 #define LIMIT_COPY_DEPTH 256         /* directory depth below the path that is copied */
 #define LIMIT_COPY_NAMES (64u << 20) /* bytes of the names of the directories being archived */
 #define LIMIT_COPY_LINKS (64u << 20) /* bytes of the paths remembered as hard link targets */
-#define LIMIT_COPY_HEADER (1u << 20) /* bytes of a member's extended header in the client */
 #define LIMIT_COPY_START_MS 10000    /* how long a container's start waits for copies */

@@ -13,7 +13,9 @@
 #include "base/buf.h"
 
 #define TAR_BLOCK 512
-#define TAR_END (2 * TAR_BLOCK) /* zeros that end an archive */
+#define TAR_END (2 * TAR_BLOCK)              /* zeros that end an archive */
+#define TAR_CAPABILITY "security.capability" /* the extended attribute */
+#define TAR_CAPABILITY_MAX 64                /* bytes of its value */
 
 enum tar_type {
 	TAR_FILE = '0',

@@ -271,7 +271,10 @@ static int extract_xattrs(const struct tar_extract *x, int fd, const struct tar_
 	return 0;
 }
 
-/* Applies the owner to `name` in `dir`, or to `dir` itself if `name` is "". */
+/*
+ * Applies the owner to `name` in `dir`, or to `dir` itself if `name` is "". As in Docker, only the
+ * low 32 bits of an ID count, and -1 changes nothing.
+ */
 static int extract_own(const struct tar_extract *x, int dir, const char *name,
 		       const struct tar_member *m, struct err *e)
 {
@@ -347,13 +350,14 @@ static int extract_link_file(const struct tar_extract *x, const char *name)
 int tar_extract_commit(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
 	const struct timespec times[] = {m->mtime, m->mtime};
-	/* chown() comes first, because it clears setuid and capabilities. */
+	/* The order matters: chown() clears setuid and capabilities, and an ACL changes the mode.
+	 */
 	int rc = extract_own(x, x->file, "", m, e);
 
-	if (rc == 0 && (fchmod(x->file, extract_mode(x, m)) < 0 || futimens(x->file, times) < 0))
-		rc = extract_fail(x, "set the mode and time of", e);
 	if (rc == 0)
 		rc = extract_xattrs(x, x->file, m, e);
+	if (rc == 0 && (fchmod(x->file, extract_mode(x, m)) < 0 || futimens(x->file, times) < 0))
+		rc = extract_fail(x, "set the mode and time of", e);
 	if (rc < 0)
 		return rc;
 	if (!*x->draft && extract_link_file(x, x->name) < 0) {
@@ -379,6 +383,35 @@ static int extract_clean(const char *name, struct buf *ret, struct err *e)
 	return 0;
 }
 
+/* Applies the mode and time to a draft that is not open. */
+static int extract_draft_finish(const struct tar_extract *x, const struct tar_member *m, bool link,
+				struct err *e)
+{
+	const struct timespec times[] = {m->mtime, m->mtime};
+
+	if ((!link && fchmodat(x->parent, x->draft, extract_mode(x, m), AT_SYMLINK_NOFOLLOW) < 0) ||
+	    utimensat(x->parent, x->draft, times, AT_SYMLINK_NOFOLLOW) < 0)
+		return extract_fail(x, "set the mode and time of", e);
+	return 0;
+}
+
+/*
+ * Applies a hard link's header to the file, as Docker does. An owner that is already right is not
+ * set again, which would clear the file's capabilities.
+ */
+static int extract_hardlink_finish(const struct tar_extract *x, const struct tar_member *m,
+				   struct err *e)
+{
+	struct stat st;
+	int rc = 0;
+
+	if (fstatat(x->parent, x->draft, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return extract_fail(x, "create", e);
+	if (st.st_uid != (uid_t)m->uid || st.st_gid != (gid_t)m->gid)
+		rc = extract_own(x, x->parent, x->draft, m, e);
+	return rc < 0 ? rc : extract_draft_finish(x, m, S_ISLNK(st.st_mode), e);
+}
+
 static int extract_hardlink(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
 	auto_buf target = BUF_INIT(PATH_MAX - 1);
@@ -396,13 +429,12 @@ static int extract_hardlink(struct tar_extract *x, const struct tar_member *m, s
 	    linkat(dir, slash ? slash + 1 : buf_text(&target), x->parent, x->draft, 0) < 0)
 		return err_code(e, dir < 0 ? dir : -errno, "cannot link %.200s to %.200s",
 				x->path.p, str_or_empty(m->link));
-	return 0;
+	return x->o.owners ? extract_hardlink_finish(x, m, e) : 0;
 }
 
 /* Creates a symbolic link, device or FIFO, none of which can be opened to set its metadata. */
 static int extract_special(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
-	const struct timespec times[] = {m->mtime, m->mtime};
 	mode_t type = m->type == TAR_FIFO          ? S_IFIFO
 		      : m->type == TAR_CHAR_DEVICE ? S_IFCHR
 						   : S_IFBLK;
@@ -411,12 +443,7 @@ static int extract_special(struct tar_extract *x, const struct tar_member *m, st
 		      : mknodat(x->parent, x->draft, type, m->device);
 
 	rc = rc < 0 ? extract_fail(x, "create", e) : extract_own(x, x->parent, x->draft, m, e);
-	if (rc < 0)
-		return rc;
-	if ((!link && fchmodat(x->parent, x->draft, extract_mode(x, m), AT_SYMLINK_NOFOLLOW) < 0) ||
-	    utimensat(x->parent, x->draft, times, AT_SYMLINK_NOFOLLOW) < 0)
-		return extract_fail(x, "set the mode and time of", e);
-	return 0;
+	return rc < 0 ? rc : extract_draft_finish(x, m, link, e);
 }
 
 static int extract_other(struct tar_extract *x, const struct tar_member *m, struct err *e)
@@ -446,9 +473,6 @@ int tar_extract_member(struct tar_extract *x, const struct tar_member *m, int *r
 		return m->type == TAR_DIRECTORY
 			       ? 0
 			       : err_set(e, -EINVAL, "the archive has a file without a name");
-	/* chown() treats the ID -1 as "do not change". */
-	if (m->uid < 0 || m->uid >= UINT32_MAX || m->gid < 0 || m->gid >= UINT32_MAX)
-		return err_set(e, -EINVAL, "%.200s has an invalid UID or GID", x->path.p);
 	rc = extract_locate(x, e);
 	if (rc < 0)
 		return rc;

@@ -23,7 +23,6 @@
 #define SMALL_FILE (32u << 10) /* the largest file that is copied into a piece */
 #define STEPS 4096             /* files examined for one piece */
 #define MQUEUE_MAGIC 0x19800202
-#define CAPABILITY "security.capability"
 
 /* A directory whose entries are being archived. */
 struct pack_dir {
@@ -169,23 +168,24 @@ static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *
 static int pack_file(struct tar_pack *p, int looked, const struct stat *st, struct tar_member m,
 		     struct err *e)
 {
-	char value[64];
-	struct tar_xattr capability = {CAPABILITY, value, 0};
+	char value[TAR_CAPABILITY_MAX];
+	struct tar_xattr capability = {TAR_CAPABILITY, value, 0};
 	auto_close int fd = -1;
 	ssize_t n;
 
+	fd = tar_reopen(looked);
+	if (fd < 0)
+		return err_code(e, fd, "cannot read %.200s", m.name);
+	n = fgetxattr(fd, TAR_CAPABILITY, value, sizeof value);
+	capability.n = n > 0 ? (size_t)n : 0;
+	m.xattrs = &capability;
+	m.n_xattrs = n > 0;
+	/* A hard link repeats them, because Docker's chown of the link clears them. */
 	m.link = tar_links_note(&p->links, st, m.name);
 	if (m.link) {
 		m.type = TAR_HARDLINK;
 		return tar_header_write(&m, &p->piece);
 	}
-	fd = tar_reopen(looked);
-	if (fd < 0)
-		return err_code(e, fd, "cannot read %.200s", m.name);
-	n = fgetxattr(fd, CAPABILITY, value, sizeof value);
-	capability.n = n > 0 ? (size_t)n : 0;
-	m.xattrs = &capability;
-	m.n_xattrs = n > 0;
 	m.size = st->st_size;
 	(void)tar_header_write(&m, &p->piece);
 	if (m.size <= SMALL_FILE)

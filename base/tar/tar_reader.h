@@ -1,23 +1,48 @@
 /*
- * An incremental parser for the archives that daemons send: ustar with pax extended headers.
+ * The tar parser.
+ *
+ * It reads the V7, ustar, star, GNU and pax formats and all of GNU's sparse formats. Where readers
+ * disagree about an archive it follows Go's archive/tar, so that members are what they are in
+ * Docker. Names are bytes, returned as the archive has them, and are not safe to use as paths.
+ *
+ * Content is not copied: the parser returns pointers into the blocks of its input.
  */
 #pragma once
+
+#include <stdbool.h>
 
 #include "base/err.h"
 #include "base/tar/tar.h"
 
 struct tar_reader;
 
-/* A negative result stops the parser. `m` stays valid from begin() to end(). */
-struct tar_reader_ops {
-	int (*begin)(void *arg, const struct tar_member *m, struct err *e);
-	int (*data)(void *arg, const void *p, size_t n, struct err *e);
-	int (*end)(void *arg, const struct tar_member *m, struct err *e);
-};
+/*
+ * Provides the next bytes, which must stay valid until the next call. Returns their number, 0 at
+ * the end, or -errno, which the parser passes on. After -EAGAIN the parser's call can be repeated.
+ */
+typedef ssize_t tar_input_cb(void *arg, const void **ret, struct err *e);
 
-struct tar_reader *tar_reader_new(const struct tar_reader_ops *ops, void *arg);
+struct tar_reader *tar_reader_new(tar_input_cb *input, void *arg);
 void tar_reader_free(struct tar_reader *r); /* accepts NULL */
-/* Parses the next bytes. Returns 0, -EBADMSG, or a callback's error. */
-int tar_reader_feed(struct tar_reader *r, const void *p, size_t n, struct err *e);
-/* Returns -EBADMSG unless the end-of-archive marker has been read. */
-int tar_reader_finish(const struct tar_reader *r, struct err *e);
+
+/*
+ * Skips the rest of the current member. Returns 1 and the next member, which is valid until the
+ * next call, 0 at the end, -EBADMSG, or the input's error. Only a TAR_FILE has a size. The input
+ * may end anywhere between a member's content and the next header, without an end marker.
+ */
+int tar_reader_next(struct tar_reader *r, const struct tar_member **ret, struct err *e);
+/*
+ * Returns the length of the next block of the member's content, 0 at its end, or an error as
+ * above. A sparse member has holes between its blocks, and possibly after the last.
+ */
+ssize_t tar_reader_data(struct tar_reader *r, const void **ret, int64_t *ret_offset, struct err *e);
+
+/* Returns whether the current member is stored as a sparse file. */
+bool tar_reader_is_sparse(const struct tar_reader *r);
+/* Returns the number of bytes parsed. After tar_reader_next(), the content starts there. */
+uint64_t tar_reader_offset(const struct tar_reader *r);
+/*
+ * Skips the member's content without reading it. Returns the number of bytes that the caller must
+ * now skip in its input.
+ */
+uint64_t tar_reader_skip(struct tar_reader *r);

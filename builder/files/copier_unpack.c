@@ -7,22 +7,25 @@
 
 #include "base/file.h"
 #include "base/tar/tar_extract.h"
+#include "base/tar/tar_reader.h"
 #include "builder/files/copier.h"
 #include "runtime/container/root/path.h"
-#include "runtime/image/layer/tar_in.h"
+#include "runtime/image/layer/blob.h"
 #include "runtime/image/layer/tree_impl.h"
 
 struct unpack {
 	const struct copy_options *o;
 	int archive, dest;
-	struct tar_in *in;
+	struct blob *blob;
+	struct tar_reader *in;
 	struct tar_extract *out;
 };
 
 static void unpack_done(struct unpack *u)
 {
 	tar_extract_free(u->out);
-	tar_in_free(u->in);
+	tar_reader_free(u->in);
+	blob_close(u->blob);
 	fd_close_at(&u->archive);
 	fd_close_at(&u->dest);
 }
@@ -53,7 +56,7 @@ static int unpack_content(struct unpack *u, const struct tar_member *m, int fd, 
 	const void *p;
 	ssize_t n;
 
-	while ((n = tar_in_data(u->in, &p, &at, e)) > 0) {
+	while ((n = tar_reader_data(u->in, &p, &at, e)) > 0) {
 		/* A little compressed input can expand for a long time. */
 		int rc = cancel_check(u->o->cancel, e);
 
@@ -110,13 +113,14 @@ static int unpack_all(struct unpack *u, const struct tar_member *m, struct err *
 	u->out = tar_extract_new(&options);
 	do
 		rc = unpack_member(u, *m, e);
-	while (rc == 0 && (rc = tar_in_next(u->in, &m, e)) > 0);
+	while (rc == 0 && (rc = tar_reader_next(u->in, &m, e)) > 0);
 	return rc < 0 ? rc : tar_extract_finish(u->out, e);
 }
 
 int copier_unpack(const struct copy_options *o, const struct files_match *m, struct err *e)
 {
 	CLEANUP(unpack_done) struct unpack u = {.o = o, .archive = -1, .dest = -1};
+	const struct blob_source from = {.read = unpack_read, .arg = &u};
 	const struct tar_member *first;
 	char start[TAR_BLOCK];
 	ssize_t n;
@@ -128,8 +132,10 @@ int copier_unpack(const struct copy_options *o, const struct files_match *m, str
 		return err_code(e, u.archive, "cannot read /%.300s", m->path);
 	/* As in Docker, a file is an archive if its first member can be read, whatever its name. */
 	n = pread(u.archive, start, sizeof start, 0);
-	if (n <= 0 || !tar_in_detect(start, (size_t)n) ||
-	    tar_in_open(unpack_read, &u, &u.in, NULL) < 0 || tar_in_next(u.in, &first, NULL) <= 0)
+	if (n <= 0 || !tar_detect(start, (size_t)n) || blob_open(&from, &u.blob, NULL) < 0)
+		return cancel_check(o->cancel, e);
+	u.in = tar_reader_new(blob_tar_input, u.blob);
+	if (tar_reader_next(u.in, &first, NULL) <= 0)
 		return cancel_check(o->cancel, e);
 	return unpack_all(&u, first, e) < 0 ? err_wrap(e, "cannot extract /%.200s", m->path) : 1;
 }

@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/tar/tar_extract.h"
+#include "base/tar/tar_reader.h"
 #include "runtime/container/root/path.h"
 #include "runtime/image/format/digest.h"
 
@@ -18,7 +19,7 @@
 
 /* A stream whose first bytes have been read ahead, to detect its format. */
 struct input {
-	tar_in_read_cb *read;
+	blob_read_cb *read;
 	void *arg;
 	struct buf head;
 	bool ended;
@@ -27,7 +28,7 @@ struct input {
 struct extraction {
 	const struct build_job *job;
 	struct source_tree *tree;
-	struct tar_in *tar;
+	struct tar_reader *tar;
 	struct tar_extract *files;
 	struct digest *digest;
 	struct buf path;
@@ -94,7 +95,7 @@ static int extract_content(struct extraction *x, const struct tar_member *m, int
 	const void *p;
 	ssize_t n = 0;
 
-	while (rc == 0 && (n = tar_in_data(x->tar, &p, &offset, e)) > 0) {
+	while (rc == 0 && (n = tar_reader_data(x->tar, &p, &offset, e)) > 0) {
 		if (cancel_check(x->job->cancel, e) < 0)
 			return -ECANCELED;
 		if (offset != written && lseek(fd, offset, SEEK_SET) < 0)
@@ -148,7 +149,7 @@ static int extract_members(struct extraction *x, struct err *e)
 	const struct tar_member *m;
 	int rc;
 
-	while ((rc = tar_in_next(x->tar, &m, e)) > 0) {
+	while ((rc = tar_reader_next(x->tar, &m, e)) > 0) {
 		rc = cancel_check(x->job->cancel, e);
 		if (rc == 0)
 			rc = extract_member(x, m, e);
@@ -166,25 +167,27 @@ static int extract(const struct build_job *job, struct input *in, struct source_
 		   struct err *e)
 {
 	struct extraction x = {job, tree, .digest = digest_new(), .path = BUF_INIT(PATH_MAX)};
-	int rc = tar_in_open(input_read, in, &x.tar, e);
+	auto_blob *blob = NULL;
+	int rc = blob_open(&(struct blob_source){.read = input_read, .arg = in}, &blob, e);
 
+	x.tar = tar_reader_new(blob_tar_input, blob);
 	tree->index = filesync_index_open(tree->dir->fd);
 	x.files = tar_extract_new(
 		&(struct tar_extract_options){.open_dir = open_dir, .arg = &x, .owners = true});
 	if (rc == 0)
 		rc = extract_members(&x, e);
 	tar_extract_free(x.files);
-	tar_in_free(x.tar);
+	tar_reader_free(x.tar);
 	digest_free(x.digest);
 	buf_done(&x.path);
 	if (rc < 0) {
 		(void)err_wrap(e, "cannot extract the build context");
-		return e->code = rc == -ENOEXEC || rc == -EBADMSG ? -EINVAL : rc;
+		return e->code = rc == -EBADMSG ? -EINVAL : rc;
 	}
 	return input_drain(in, NULL, TRAILER_MAX, e);
 }
 
-int archive_context(const struct build_job *job, tar_in_read_cb *read_cb, void *arg,
+int archive_context(const struct build_job *job, blob_read_cb *read_cb, void *arg,
 		    struct source_tree **ret, struct buf *ret_text, struct err *e)
 {
 	struct input in = {.read = read_cb, .arg = arg};
@@ -197,7 +200,7 @@ int archive_context(const struct build_job *job, tar_in_read_cb *read_cb, void *
 		rc = input_drain(&in, &head, TAR_BLOCK, e);
 	if (rc < 0)
 		return rc;
-	is_archive = tar_in_detect(buf_text(&head), head.len);
+	is_archive = tar_detect(buf_text(&head), head.len);
 	in.head = head;
 	rc = is_archive ? extract(job, &in, t, e) : input_drain(&in, ret_text, SIZE_MAX, e);
 	if (rc < 0)

@@ -12,6 +12,7 @@
 #include "base/id.h"
 #include "base/limits/build_client.h"
 #include "base/tar/tar.h"
+#include "base/tar/tar_detect.h"
 
 #define DOCKERFILE "Dockerfile"
 #define CANCEL_CHECK_MS 100
@@ -55,21 +56,6 @@ static int stdin_fill(struct buf *ret, size_t enough, struct cancel *cancel, str
 		if (buf_add(ret, chunk, (size_t)n) < 0)
 			return too_large("standard input", e);
 	return n < 0 ? (int)n : 0;
-}
-
-static bool is_archive(const struct buf *head)
-{
-	static const char *const magics[] = {"\x1f\x8b\x08", "BZh", "\3757zXZ", "\x28\xb5\x2f\xfd"};
-	const struct ustar *h = (const struct ustar *)head->p;
-	char sum[sizeof h->checksum + 1] = "";
-
-	for (size_t i = 0; i < ARRAY_LEN(magics); i++)
-		if (strncmp(buf_text(head), magics[i], strlen(magics[i])) == 0)
-			return true;
-	if (head->len < TAR_BLOCK)
-		return false;
-	memcpy(sum, h->checksum, sizeof h->checksum);
-	return strtoull(sum, NULL, 8) == tar_checksum(h);
 }
 
 /* Returns the directory's descriptor, which `in` owns, or -errno. */
@@ -200,7 +186,7 @@ static int stdin_open(struct build_inputs *in, struct build_spec *s, struct canc
 			       "dockerfile");
 	if (stdin_fill(head, TAR_BLOCK, cancel, e) < 0)
 		return e->code;
-	if (is_archive(head)) {
+	if (tar_detect(buf_text(head), head->len)) {
 		id_cluster(id);
 		in->upload_path = xasprintf("/%s", id);
 		url = xasprintf("http://buildkit-session%s", in->upload_path);

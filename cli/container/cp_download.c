@@ -24,6 +24,9 @@ struct cp_receiver {
 	enum cp_kind kind;
 	bool privileged;
 	struct tar_reader *reader; /* NULL if the archive goes to standard output */
+	const void *input;         /* the bytes of the response that it has yet to take */
+	size_t input_n;
+	bool ended;
 	struct err *e;
 
 	/* These are set by the first member. */
@@ -32,8 +35,9 @@ struct cp_receiver {
 	int dir;
 	struct tar_extract *extract;
 
-	char *name; /* the current member's local name */
-	int file;   /* borrowed from `extract`; -1 unless the member is a regular file */
+	const struct tar_member *member; /* the current one; NULL between members */
+	char *name;                      /* its local name */
+	int file; /* borrowed from `extract`; -1 unless the member is a regular file */
 };
 
 /* Opens a directory below the destination, one component at a time. */
@@ -89,20 +93,24 @@ static int receiver_rename(const struct cp_receiver *r, const char *path, char *
 	return 0;
 }
 
-/* Returns the member as it is extracted. */
+/* Returns the member as it is extracted. Of its extended attributes only capabilities remain. */
 static struct tar_member receiver_local(const struct cp_receiver *r, const struct tar_member *m)
 {
 	struct tar_member local = *m;
 
 	local.name = r->name;
-	if (!r->privileged)
-		local.n_xattrs = 0;
+	local.n_xattrs = 0;
+	for (size_t i = 0; r->privileged && i < m->n_xattrs; i++) {
+		if (strcmp(m->xattrs[i].name, TAR_CAPABILITY) == 0) {
+			local.xattrs = &m->xattrs[i];
+			local.n_xattrs = 1;
+		}
+	}
 	return local;
 }
 
-static int receiver_begin(void *arg, const struct tar_member *m, struct err *e)
+static int receiver_begin(struct cp_receiver *r, const struct tar_member *m, struct err *e)
 {
-	struct cp_receiver *r = arg;
 	auto_free char *link = NULL;
 	struct tar_member local;
 	int rc = r->extract ? 0 : receiver_plan(r, m, e);
@@ -129,20 +137,54 @@ static int receiver_begin(void *arg, const struct tar_member *m, struct err *e)
 	return tar_extract_member(r->extract, &local, &r->file, e);
 }
 
-static int receiver_data(void *arg, const void *p, size_t n, struct err *e)
-{
-	const struct cp_receiver *r = arg;
-	int rc = file_write_fd(r->file, p, n);
-
-	return rc < 0 ? err_code(e, rc, "cannot write to %s", r->destination) : 0;
-}
-
-static int receiver_end(void *arg, const struct tar_member *m, struct err *e)
+static ssize_t receiver_input(void *arg, const void **ret, struct err *e)
 {
 	struct cp_receiver *r = arg;
-	const struct tar_member local = receiver_local(r, m);
+	size_t n = r->input_n;
 
+	*ret = r->input;
+	r->input_n = 0;
+	return n ? (ssize_t)n : -EAGAIN;
+}
+
+/* Writes the next block of the current member, or finishes the member. */
+static int receiver_content(struct cp_receiver *r, struct err *e)
+{
+	struct tar_member local;
+	const void *p;
+	int64_t at;
+	ssize_t n = tar_reader_data(r->reader, &p, &at, e);
+	int rc = n > 0 ? file_write_fd(r->file, p, (size_t)n) : 0;
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot write to %s", r->destination);
+	if (n != 0)
+		return n < 0 ? (int)n : 0;
+	local = receiver_local(r, TAKE_PTR(r->member));
 	return r->file < 0 ? 0 : tar_extract_commit(r->extract, &local, e);
+}
+
+static int receiver_next(struct cp_receiver *r, struct err *e)
+{
+	int rc = tar_reader_next(r->reader, &r->member, e);
+
+	r->ended = rc == 0;
+	if (rc <= 0)
+		return rc;
+	if (tar_reader_is_sparse(r->reader))
+		return err_set(e, -EBADMSG, "the archive has a sparse file, which no daemon sends");
+	return receiver_begin(r, r->member, e);
+}
+
+static int receiver_parse(struct cp_receiver *r, const void *p, size_t n)
+{
+	int rc = 0;
+
+	r->input = p;
+	r->input_n = n;
+	while (rc == 0 && !r->ended)
+		rc = r->member ? receiver_content(r, r->e) : receiver_next(r, r->e);
+	return rc == -EAGAIN ? 0 : rc;
 }
 
 static int receiver_take(const void *p, size_t n, void *arg)
@@ -152,7 +194,7 @@ static int receiver_take(const void *p, size_t n, void *arg)
 
 	cp_progress(r->cp, n);
 	if (r->reader)
-		return tar_reader_feed(r->reader, p, n, r->e);
+		return receiver_parse(r, p, n);
 	rc = file_write_fd(STDOUT_FILENO, p, n);
 	return rc < 0 ? err_code(r->e, rc, "cannot write standard output") : 0;
 }
@@ -202,7 +244,6 @@ static int local_destination_find(struct cp_receiver *r, struct err *e)
 
 int cp_download(struct cp *cp, struct err *e)
 {
-	static const struct tar_reader_ops ops = {receiver_begin, receiver_data, receiver_end};
 	struct cp_receiver r = {
 		.cp = cp, .privileged = cp->archive && geteuid() == 0, .e = e, .dir = -1};
 	int rc;
@@ -210,12 +251,12 @@ int cp_download(struct cp *cp, struct err *e)
 	if (strcmp(cp->destination, "-") == 0)
 		return receiver_run(&r, e);
 	r.destination = xstrdup(cp->destination);
-	r.reader = tar_reader_new(&ops, &r);
+	r.reader = tar_reader_new(receiver_input, &r);
 	rc = local_destination_find(&r, e);
 	if (rc == 0)
 		rc = receiver_run(&r, e);
-	if (rc == 0)
-		rc = tar_reader_finish(r.reader, e);
+	if (rc == 0 && !r.ended)
+		rc = err_set(e, -EBADMSG, "the archive is corrupt: it ends too early");
 	if (rc == 0 && r.extract)
 		rc = tar_extract_finish(r.extract, e);
 	tar_extract_free(r.extract);

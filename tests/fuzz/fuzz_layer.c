@@ -30,7 +30,7 @@ static void tar_digest(int dirfd, char ret[DIGEST_TEXT_LEN + 1])
 	ssize_t n = -1;
 
 	*ret = '\0';
-	if (blob_open_file(fd, &blob, NULL) < 0)
+	if (blob_open_file(fd, true, &blob, NULL) < 0)
 		return;
 	while ((n = blob_next(blob, &p, NULL)) > 0 && blob_position(blob) < (1u << 24))
 		digest_add(digest, p, (size_t)n);

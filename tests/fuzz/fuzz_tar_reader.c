@@ -1,7 +1,8 @@
 /*
- * Fuzzes the CLI's tar parser.
+ * Fuzzes the tar parser.
  *
- * The members or the error must be the same however the input is split.
+ * The members or the error must be the same however the input is split and interrupted, and a
+ * member's blocks must be in order and lie within its size.
  */
 #include <assert.h>
 #include <string.h>
@@ -10,36 +11,72 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static int on_data(void *arg, const void *p, size_t n, struct err *e)
-{
-	uint64_t *hash = arg;
+struct input {
+	const uint8_t *p;
+	size_t n, step;
+	bool interrupted;
+	void *block; /* a copy, so that ASan sees a read beyond it */
+};
 
-	for (size_t i = 0; i < n; i++)
-		*hash = *hash * 31 + ((const uint8_t *)p)[i];
-	return 0;
+static ssize_t input_next(void *arg, const void **ret, struct err *e)
+{
+	struct input *in = arg;
+	size_t n = MIN_OF(in->n, in->step);
+
+	in->interrupted = !in->interrupted;
+	if (in->interrupted)
+		return -EAGAIN;
+	if (n == 0)
+		return 0;
+	free(in->block);
+	*ret = in->block = memcpy(xmalloc(n), in->p, n);
+	in->p += n;
+	in->n -= n;
+	return (ssize_t)n;
 }
 
-static int on_member(void *arg, const struct tar_member *m, struct err *e)
+static void hash_add(uint64_t *hash, const void *p, size_t n)
 {
+	for (size_t i = 0; i < n; i++)
+		*hash = *hash * 31 + ((const uint8_t *)p)[i];
+}
+
+static int member_read(struct tar_reader *r, const struct tar_member *m, uint64_t *hash)
+{
+	int64_t at, end = 0;
+	const void *p;
+	ssize_t n;
+
+	assert(m->type >= TAR_FILE && m->type <= TAR_FIFO);
 	assert(m->size >= 0 && (m->type == TAR_FILE || m->size == 0));
+	while ((n = tar_reader_data(r, &p, &at, NULL)) > 0 || n == -EAGAIN) {
+		if (n < 0)
+			continue;
+		assert(at >= end && n <= m->size - at && (at == end || tar_reader_is_sparse(r)));
+		end = at + n;
+		hash_add(hash, p, (size_t)n);
+	}
 	for (size_t i = 0; i < m->n_xattrs; i++)
-		(void)on_data(arg, m->xattrs[i].value, m->xattrs[i].n, e);
-	(void)on_data(arg, m->link, strlen(m->link), e);
-	return on_data(arg, m->name, strlen(m->name) + 1, e);
+		hash_add(hash, m->xattrs[i].value, m->xattrs[i].n);
+	hash_add(hash, m->link, strlen(m->link));
+	hash_add(hash, m->name, strlen(m->name) + 1);
+	return (int)n;
 }
 
 static uint64_t read_in_steps(const uint8_t *p, size_t n, size_t step)
 {
-	static const struct tar_reader_ops ops = {on_member, on_data, on_member};
+	struct input in = {.p = p, .n = n, .step = step};
+	struct tar_reader *r = tar_reader_new(input_next, &in);
+	const struct tar_member *m;
 	uint64_t hash = 0;
-	struct tar_reader *r = tar_reader_new(&ops, &hash);
-	int rc = 0;
+	int rc;
 
-	for (size_t at = 0; at < n && rc == 0; at += step)
-		rc = tar_reader_feed(r, p + at, MIN_OF(step, n - at), NULL);
-	if (rc == 0)
-		rc = tar_reader_finish(r, NULL);
+	do
+		rc = tar_reader_next(r, &m, NULL);
+	while (rc == -EAGAIN || (rc > 0 && (rc = member_read(r, m, &hash)) == 0));
+	assert(rc == 0 || rc == -EBADMSG);
 	tar_reader_free(r);
+	free(in.block);
 	return hash * 2 + (rc < 0);
 }
 

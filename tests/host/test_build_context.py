@@ -254,7 +254,7 @@ def test_concurrent_builds_of_one_directory(daemon, tmp_path):
 @pytest.mark.parametrize("compression", ["", "gz", "bz2", "xz"])
 def test_archive(daemon, compression):
     data = archive({"./Dockerfile": "FROM scratch\nCOPY d hard /c/\n", "d/keep": compression,
-                    "hard": {"type": tarfile.LNKTYPE, "linkname": "d/keep"}}, compression)
+                    "hard": {"type": tarfile.LNKTYPE, "linkname": "d/keep", "uid": 7}}, compression)
     members = built(daemon, "-", data=data)[0]
     assert set(members) == {"keep", "hard"} and members["hard"].uid == 7
     assert members["keep"].pax_headers["content"] == compression.encode()

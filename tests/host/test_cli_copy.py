@@ -157,7 +157,7 @@ def test_a_bad_archive_writes_nothing_outside_the_destination(tmp_path):
 def test_a_broken_download_keeps_the_old_file(tmp_path):
     whole = archive(file("top", BIG[:50_000]))
     assert download(tmp_path, archive(file("top", b"old"))).returncode == 0
-    huge = archive(file("top", pax_headers={"comment": "x" * (1 << 20)}))[:512]  # LIMIT_COPY_HEADER
+    huge = archive(file("top", pax_headers={"comment": "x" * (1 << 20)}))[:512]  # LIMIT_TAR_HEADER
     for body, missing, text in ((whole[:30_000], 1, b"the copy is incomplete"), (whole[:30_000], 0, b"ends too early"),
                                 (BIG[:1024], 0, b"wrong checksum"), (huge, 0, b"too large")):
         done = download(tmp_path, body, missing)

@@ -76,7 +76,8 @@ def test_metadata_and_every_type_survive(daemon, shared, place):
     members = [directory("d", mode=0o2750, uid=5, gid=6),
                file("d/f", mode=0o4711, uid=3_000_000, gid=8, pax_headers={
                    "SCHILY.xattr.security.capability": CAPABILITY, "SCHILY.xattr.trusted.overlay.opaque": "y"}),
-               hardlink("d/h", "d/f"), symlink("d/s", "/" + "x" * 200), file(long), file("d/\udcff", b""),
+               member("d/h", tarfile.LNKTYPE, linkname="d/f", mode=0o4711, uid=3_000_000, gid=8),
+               symlink("d/s", "/" + "x" * 200), file(long), file("d/\udcff", b""),
                member("d/null", tarfile.CHRTYPE, devmajor=1, devminor=3, mode=0o666), member("d/p", tarfile.FIFOTYPE)]
     assert put(daemon, shared, place, archive(*members)) == OK
     got = get(daemon, shared, f"{place}/d")
@@ -273,7 +274,7 @@ def test_names_and_links_stay_inside_the_container(daemon, shared, place, tmp_pa
     (tmp_path / "secret").write_text("host")
     climb = "../" * 20 + str(tmp_path)[1:]
     for one in (file(f"{climb}/new"), file("a/../../new"), hardlink("h", f"{climb}/secret"),
-                hardlink("h", tmp_path / "secret"), file("."), file("f", uid=2**32 - 1)):
+                hardlink("h", tmp_path / "secret"), file(".")):
         assert put(daemon, shared, place, archive(one))[0] == 400, one[0].name
     assert put(daemon, shared, place, archive(
         file(f"{tmp_path}/absolute"), symlink("a", tmp_path), file("a/secret"), symlink("r", climb), file("r/new"),

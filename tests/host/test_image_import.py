@@ -77,7 +77,9 @@ def test_the_sdk_imports(daemon, tar):
 def test_what_leads_out_is_refused_and_leaves_nothing(daemon):
     evil = io.BytesIO()
     with tarfile.open(fileobj=evil, mode="w") as out:
-        member(out, "../../out", b"x")
+        link = tarfile.TarInfo("x")
+        link.type, link.linkname = tarfile.LNKTYPE, "../../../../images.db"
+        out.addfile(link)
     for data in (evil.getvalue(), b"no tar" * 10000):
         with pytest.raises(docker_sdk.errors.APIError):
             daemon.client().api.import_image_from_data(data, repository="evil")

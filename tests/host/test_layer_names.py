@@ -96,13 +96,13 @@ def test_commit_keeps_names(daemon, name):
         os.link(root + b"/f/" + n, root + b"/h/" + n)
     os.setxattr(root + b"/f", "user.a=b", b"\0value")
     os.chown(root + b"/f", 3_000_000, 4_000_000)
-    os.utime(root + b"/f", (-5, -5))
+    os.utime(root + b"/f", (2**33, 2**33))
     daemon.docker("commit", name)
     layer = graph(daemon, name, "layer")
     assert_names_on_disk(layer)
     assert os.getxattr(layer / "f", "user.a=b") == b"\0value"
     about = (layer / "f").stat()
-    assert (about.st_uid, about.st_gid, about.st_mtime) == (3_000_000, 4_000_000, -5)
+    assert (about.st_uid, about.st_gid, about.st_mtime) == (3_000_000, 4_000_000, 2**33)
 
 
 def root_of(daemon, name):

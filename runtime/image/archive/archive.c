@@ -5,7 +5,6 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <locale.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -13,13 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/file.h"
 #include "base/limits/ids.h"
 #include "base/limits/image.h"
 #include "base/mem.h"
+#include "base/tar/tar_extract.h"
+#include "base/tar/tar_reader.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/format/digest.h"
 
@@ -31,50 +29,25 @@
 struct reading {
 	int fd;
 	int dir;
-	int rc;
-	char *block;
-	struct archive *a;
+	struct blob *blob;
+	struct tar_reader *tar;
 	struct digest *digest;
 	struct image_archive *ret;
 	struct err *e;
 	size_t room; /* allocated capacity of the member list */
 	bool stays;  /* members stay in the archive and are not copied */
-	off_t begin; /* the archive's offset in its file; -1 if not seekable */
+	off_t begin; /* the archive's offset in its file; -1 if it is a stream */
 };
 
-static la_ssize_t reading_block(struct archive *a, void *arg, const void **ret)
+static ssize_t reading_stream(void *arg, void *p, size_t max, struct err *e)
 {
-	struct reading *r = arg;
+	const struct reading *r = arg;
 	ssize_t n;
 
 	do
-		n = read(r->fd, r->block, ARCHIVE_BLOCK);
+		n = read(r->fd, p, max);
 	while (n < 0 && errno == EINTR);
-	if (n < 0)
-		r->rc = err_sys(r->e, "cannot read the archive");
-	*ret = r->block;
-	return n;
-}
-
-/* Never seeks past the end. libarchive then reads instead, and detects the truncation. */
-static la_int64_t reading_skip(struct archive *a, void *arg, la_int64_t n)
-{
-	const struct reading *r = arg;
-	struct stat st;
-
-	if (!r->stays || fstat(r->fd, &st) < 0 || n > st.st_size - lseek(r->fd, 0, SEEK_CUR))
-		return 0;
-	return lseek(r->fd, n, SEEK_CUR) < 0 ? 0 : n;
-}
-
-static int reading_failed(struct reading *r)
-{
-	const char *text = archive_error_string(r->a);
-
-	if (r->rc < 0)
-		return r->rc;
-	return err_set(r->e, -EBADMSG, "the archive is corrupt or not a tar: %s",
-		       text ? text : "unknown");
+	return n < 0 ? err_sys(e, "cannot read the archive") : n;
 }
 
 /*
@@ -83,49 +56,26 @@ static int reading_failed(struct reading *r)
  */
 static char *member_name(const char *base, const char *name)
 {
-	auto_free char *whole = NULL;
 	const char *slash = base && *name != '/' ? strrchr(base, '/') : NULL;
-	char *ret, *end;
+	auto_free char *whole =
+		slash ? xasprintf("%.*s/%s", (int)(slash - base), base, name) : xstrdup(name);
+	auto_buf clean = BUF_INIT(strlen(whole));
 
-	whole = slash ? xasprintf("%.*s/%s", (int)(slash - base), base, name) : xstrdup(name);
-	ret = end = xmalloc(strlen(whole) + 1);
-	for (const char *at = whole; *at;) {
-		size_t n = strcspn(at, "/");
-
-		if (n == 2 && memcmp(at, "..", 2) == 0) {
-			while (end > ret && *--end != '/')
-				;
-		} else if (n > 0 && !(n == 1 && *at == '.')) {
-			if (end > ret)
-				*end++ = '/';
-			memcpy(end, at, n);
-			end += n;
-		}
-		at += n;
-		at += *at == '/';
-	}
-	*end = '\0';
-	return ret;
-}
-
-static int member_sparse(const struct archive_member *m, struct err *e)
-{
-	return err_set(e, -EINVAL, "archive member %.200s is a sparse file, which is not supported",
-		       m->name);
+	(void)tar_path_clean(whole, &clean);
+	return xstrdup(buf_text(&clean));
 }
 
 /* Records the position of a member that stays in the archive. members_hash() hashes it later. */
-static int member_note(struct reading *r, struct archive_entry *entry, struct archive_member *m)
+static int member_note(struct reading *r, struct archive_member *m)
 {
+	uint64_t beyond;
+
 	*m->file = '\0';
-	m->start = (uint64_t)(r->begin + archive_filter_bytes(r->a, 0));
-	m->size = (uint64_t)archive_entry_size(entry);
-	if (archive_read_data_skip(r->a) != ARCHIVE_OK)
-		return reading_failed(r);
-	/* Trust the stated size only if the member really occupies that many bytes. */
-	if (archive_entry_sparse_count(entry) > 0 ||
-	    m->size > (uint64_t)(r->begin + archive_filter_bytes(r->a, 0)) - m->start)
-		return member_sparse(m, r->e);
+	m->start = (uint64_t)r->begin + tar_reader_offset(r->tar);
+	beyond = tar_reader_skip(r->tar);
+	if (beyond > 0 && !blob_skip(r->blob, beyond))
+		return err_set(r->e, -EBADMSG, "the archive is corrupt: it ends within %.200s",
+			       m->name);
 	return 0;
 }
 
@@ -134,26 +84,20 @@ static int member_store(struct reading *r, struct archive_member *m)
 {
 	auto_close int fd = openat(r->dir, m->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	const void *p;
-	la_int64_t at;
-	size_t n;
-	int rc;
+	int64_t at;
+	ssize_t n;
 
 	if (fd < 0)
 		return err_sys(r->e, "cannot store a member of the archive");
-	while ((rc = archive_read_data_block(r->a, &p, &n, &at)) == ARCHIVE_OK) {
-		if (n == 0)
-			continue;
-		/* For a sparse member, the file on disk would not match the digest. */
-		if ((uint64_t)at != m->size)
-			return member_sparse(m, r->e);
-		rc = file_write_bulk(fd, p, n);
+	while ((n = tar_reader_data(r->tar, &p, &at, r->e)) > 0) {
+		int rc = file_write_bulk(fd, p, (size_t)n);
+
 		if (rc < 0)
 			return err_code(r->e, rc, "cannot store archive member %.200s", m->name);
-		digest_add(r->digest, p, n);
-		m->size += n;
+		digest_add(r->digest, p, (size_t)n);
 	}
 	digest_end(r->digest, m->digest);
-	return rc == ARCHIVE_EOF ? 0 : reading_failed(r);
+	return (int)n;
 }
 
 /* Verifies a member that is named after its digest. */
@@ -243,37 +187,36 @@ static struct archive_member *member_add(struct reading *r)
 	return m;
 }
 
-static int reading_member(struct reading *r, struct archive_entry *entry)
+static int reading_member(struct reading *r, const struct tar_member *from)
 {
-	const char *name = archive_entry_pathname(entry), *link = archive_entry_hardlink(entry);
-	mode_t type = archive_entry_filetype(entry);
 	struct archive_member *m;
 	int rc;
 
-	if (!name || strlen(name) >= PATH_MAX)
-		return err_set(r->e, -EINVAL,
-			       "the name of an archive member is missing or too long");
-	if (!link && type != AE_IFREG && type != AE_IFLNK)
+	if (strlen(from->name) >= PATH_MAX)
+		return err_set(r->e, -EINVAL, "the name of an archive member is too long");
+	if (from->type != TAR_FILE && from->type != TAR_HARDLINK && from->type != TAR_SYMLINK)
 		return 0;
+	if (tar_reader_is_sparse(r->tar))
+		return err_set(r->e, -EINVAL,
+			       "archive member %.200s is a sparse file, which is not supported",
+			       from->name);
 	if (r->ret->members.n >= LIMIT_ARCHIVE_MEMBERS)
 		return err_set(r->e, -EMSGSIZE, "the archive has more than %d members",
 			       LIMIT_ARCHIVE_MEMBERS);
 	m = member_add(r);
-	m->name = member_name(NULL, name);
+	m->name = member_name(NULL, from->name);
 	m->number = r->ret->members.n;
+	m->size = (uint64_t)from->size;
 	snprintf(m->file, sizeof m->file, "%zu", m->number);
-	if (link) {
-		m->link = member_name(NULL, link);
-	} else if (type == AE_IFLNK) {
-		link = archive_entry_symlink(entry);
-		m->link = member_name(m->name, link && strlen(link) < PATH_MAX ? link : "");
-	} else if (r->stays) {
-		return member_note(r, entry, m);
-	} else {
-		rc = member_store(r, m);
-		return rc < 0 ? rc : member_verify(m, r->e);
+	if (from->type != TAR_FILE) {
+		m->link = member_name(from->type == TAR_SYMLINK ? m->name : NULL,
+				      strlen(from->link) < PATH_MAX ? from->link : "");
+		return 0;
 	}
-	return 0;
+	if (r->stays)
+		return member_note(r, m);
+	rc = member_store(r, m);
+	return rc < 0 ? rc : member_verify(m, r->e);
 }
 
 /* Sorts by name. Among duplicates the last member sorts first, because it overrides the others. */
@@ -287,27 +230,50 @@ static int member_order(const void *a, const void *b)
 	return ma->number < mb->number ? 1 : -1;
 }
 
-static int reading_run(struct reading *r)
+/* Drains the padding of a stream, or the sender would get a broken pipe. */
+static void reading_drain(struct reading *r)
 {
-	struct archive_entry *entry;
-	const void *ignored;
+	auto_free char *block = xmalloc(ARCHIVE_BLOCK);
 	size_t rest = 0;
 	ssize_t n;
+
+	while (rest < ARCHIVE_REST && (n = reading_stream(r, block, ARCHIVE_BLOCK, NULL)) > 0)
+		rest += (size_t)n;
+}
+
+static int reading_open(struct reading *r)
+{
+	struct blob_source from = {.read = reading_stream, .arg = r};
+	struct stat st;
 	int rc;
 
-	if (archive_read_open2(r->a, r, NULL, reading_block, reading_skip, NULL) != ARCHIVE_OK)
-		return reading_failed(r);
-	while ((rc = archive_read_next_header(r->a, &entry)) != ARCHIVE_EOF) {
-		r->stays = r->begin >= 0 && archive_filter_code(r->a, 0) == ARCHIVE_FILTER_NONE;
-		if (rc != ARCHIVE_OK && rc != ARCHIVE_WARN)
-			return reading_failed(r);
-		rc = reading_member(r, entry);
-		if (rc < 0)
-			return rc;
-	}
-	/* Drain the padding, or the sender would get a broken pipe. */
-	while (rest < ARCHIVE_REST && (n = reading_block(r->a, r, &ignored)) > 0)
-		rest += (size_t)n;
+	r->begin = lseek(r->fd, 0, SEEK_CUR);
+	if (r->begin >= 0 && fstat(r->fd, &st) == 0 && S_ISREG(st.st_mode) &&
+	    r->begin <= st.st_size)
+		from = (struct blob_source){.fd = r->fd,
+					    .start = (uint64_t)r->begin,
+					    .size = (uint64_t)(st.st_size - r->begin)};
+	else
+		r->begin = -1;
+	rc = blob_open(&from, &r->blob, r->e);
+	if (rc < 0)
+		return rc;
+	r->tar = tar_reader_new(blob_tar_input, r->blob);
+	r->stays = r->begin >= 0 && blob_compression(r->blob) == TAR_PLAIN;
+	return 0;
+}
+
+static int reading_run(struct reading *r)
+{
+	const struct tar_member *m;
+	int rc = reading_open(r);
+
+	while (rc == 0 && (rc = tar_reader_next(r->tar, &m, r->e)) > 0)
+		rc = reading_member(r, m);
+	if (rc < 0)
+		return rc;
+	if (r->begin < 0)
+		reading_drain(r);
 	if (r->ret->members.n > 0)
 		qsort(r->ret->members.v, r->ret->members.n, sizeof *r->ret->members.v,
 		      member_order);
@@ -316,28 +282,14 @@ static int reading_run(struct reading *r)
 
 int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err *e)
 {
-	locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0), before = (locale_t)0;
 	auto_digest *digest = digest_new();
-	auto_free char *block = xmalloc(ARCHIVE_BLOCK);
-	struct reading r = {
-		.fd = fd, .dir = dirfd, .block = block, .digest = digest, .ret = ret, .e = e};
+	struct reading r = {.fd = fd, .dir = dirfd, .digest = digest, .ret = ret, .e = e};
 	int rc;
 
 	*ret = (struct image_archive){.dir = dirfd, .fd = fd};
-	r.begin = lseek(fd, 0, SEEK_CUR); /* fails for a pipe */
-	if (utf8)
-		before = uselocale(utf8);
-	r.a = archive_read_new();
-	if (!r.a)
-		abort();
-	blob_filters(r.a);
-	(void)archive_read_support_format_tar(r.a);
 	rc = reading_run(&r);
-	(void)archive_read_free(r.a);
-	if (utf8) {
-		(void)uselocale(before);
-		freelocale(utf8);
-	}
+	tar_reader_free(r.tar);
+	blob_close(r.blob);
 	if (rc < 0)
 		image_archive_done(ret);
 	return rc;

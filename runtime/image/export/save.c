@@ -54,18 +54,12 @@ const struct strs *image_saving_ids(const struct image_saving *s)
 
 static int part_begin(struct image_saving *s, const struct saved_part *part, struct err *e)
 {
-	struct archive_entry *entry = archive_entry_new();
+	const struct tar_member m = {
+		.name = part->name, .type = TAR_FILE, .mode = 0644, .size = (int64_t)part->size};
 	char name[LAYER_NAME_MAX];
 	auto_close int dir = -1;
-	int rc;
+	int rc = tar_out_member(s->tar, &m, e);
 
-	archive_entry_set_pathname(entry, part->name);
-	archive_entry_set_filetype(entry, AE_IFREG);
-	archive_entry_set_perm(entry, 0644);
-	archive_entry_set_mtime(entry, 0, 0);
-	archive_entry_set_size(entry, (la_int64_t)part->size);
-	rc = tar_out_member(s->tar, entry, e);
-	archive_entry_free(entry);
 	s->begun = rc == 0;
 	if (rc < 0 || part->text)
 		return rc;

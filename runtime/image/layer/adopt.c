@@ -16,13 +16,13 @@
 #include "base/hash.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
+#include "base/limits/tar.h"
 #include "base/tar/tar.h"
 #include "runtime/image/layer/merged.h"
 #include "runtime/image/layer/recipe.h"
 #include "runtime/image/layer/tree_impl.h"
 
 #define BLOCK (256u << 10)
-#define HEADER_MAX (1u << 20) /* the largest extended header that libarchive reads */
 #define WHITEOUT ".wh."
 #define OVERLAY_XATTR "trusted.overlay."
 
@@ -250,21 +250,33 @@ static int adopt_absent(struct adoption *a, int dir, const char *name, bool is_w
 	return tar_member(a, &(struct tar_member){.name = marker, .type = TAR_FILE});
 }
 
+/* The header repeats the file's capabilities, because Docker's chown of the link clears them. */
+static int adopt_link_member(struct adoption *a, int dir, const char *name, const struct stat *st,
+			     const char *target)
+{
+	auto_free char *path = xasprintf("/proc/self/fd/%d/%s", dir, name);
+	char value[TAR_CAPABILITY_MAX];
+	ssize_t n = lgetxattr(path, TAR_CAPABILITY, value, sizeof value);
+	const struct tar_xattr capability = {TAR_CAPABILITY, value, n > 0 ? (size_t)n : 0};
+	struct tar_member m = member_of(a, st);
+
+	m.type = TAR_HARDLINK;
+	m.link = target;
+	m.xattrs = &capability;
+	m.n_xattrs = n > 0;
+	return tar_member(a, &m);
+}
+
 /* Writes a hard link if the file was written before, and returns 1. Otherwise remembers it. */
-static int adopt_hardlink(struct adoption *a, const struct stat *st)
+static int adopt_hardlink(struct adoption *a, int dir, const char *name, const struct stat *st)
 {
 	struct linked *l;
 
 	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
 	HASH_FIND(hh, a->linked, &st->st_ino, sizeof st->st_ino, l);
 	if (l) {
-		struct tar_member m = member_of(a, st);
-		int rc;
+		int rc = adopt_link_member(a, dir, name, st, l->path);
 
-		m.type = TAR_HARDLINK;
-		m.link = l->path;
-		m.n_xattrs = 0;
-		rc = tar_member(a, &m);
 		return rc < 0 ? rc : 1;
 	}
 	a->linked_bytes += sizeof *l + a->path.len;
@@ -381,7 +393,7 @@ static int adopt_name(struct adoption *a, int dir, const char *name)
 	if (tree_is_whiteout(&st) || S_ISSOCK(st.st_mode))
 		return adopt_absent(a, dir, name, !S_ISSOCK(st.st_mode));
 	if (!S_ISDIR(st.st_mode) && st.st_nlink > 1)
-		rc = adopt_hardlink(a, &st);
+		rc = adopt_hardlink(a, dir, name, &st);
 	if (rc != 0)
 		return MIN_OF(rc, 0);
 	if (S_ISDIR(st.st_mode))
@@ -444,8 +456,8 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 	a->digest = digest_new();
 	buf_init(&a->path, PATH_MAX);
 	buf_init(&a->checked, PATH_MAX);
-	buf_init(&a->header, HEADER_MAX);
-	buf_init(&a->xattr_data, HEADER_MAX);
+	buf_init(&a->header, LIMIT_TAR_HEADER);
+	buf_init(&a->xattr_data, LIMIT_TAR_HEADER);
 	rc = adopt_root(a, root);
 	if (rc == 0)
 		*ret = a->result;

@@ -67,7 +67,8 @@ static int link_dir(struct linking *l, const struct merged_view *view,
 
 	if (from < 0 || fstat(from, &st) < 0)
 		return err_code(l->e, from < 0 ? from : -errno, "cannot open directory /%s", path);
-	meta = (struct tree_meta){st.st_uid, st.st_gid, st.st_mode, st.st_mtim};
+	meta = (struct tree_meta){
+		.uid = st.st_uid, .gid = st.st_gid, .mode = st.st_mode, .mtime = st.st_mtim};
 	if (mkdirat(parent, name->name, 0700) < 0)
 		return err_sys(l->e, "cannot create directory /%s", path);
 	to = openat(parent, name->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

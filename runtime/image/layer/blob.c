@@ -1,123 +1,93 @@
 /*
- * Decompressing a layer blob. See blob.h.
- *
- * gzip is decoded with isa-l, which is about twice as fast as zlib, and zstd with libzstd. Both
- * read to the end of the file, because it may contain several concatenated streams.
+ * Reading a blob and passing it through its decoder. See blob.h.
  */
 #include "runtime/image/layer/blob.h"
 
-#include <string.h>
+#include <assert.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <archive.h>
-#include <isa-l/igzip_lib.h>
-#include <zstd.h>
+#include "runtime/image/layer/decoder.h"
 
 #define BLOB_BLOCK (256u << 10)
-#define MAGIC_MAX 4
 
-enum blob_form { BLOB_PLAIN, BLOB_GZIP, BLOB_ZSTD };
+static const struct decoder *const decoders[] = {
+	[TAR_GZIP] = &decoder_gzip,
+	[TAR_ZSTD] = &decoder_zstd,
+	[TAR_BZIP2] = &decoder_bzip2,
+	[TAR_XZ] = &decoder_xz,
+};
 
 struct blob {
 	struct blob_source from;
-	enum blob_form form;
-	uint64_t position; /* bytes read from the file */
-	uint8_t *in;
-	size_t in_at, in_n;
-	uint8_t *out;
-	bool begun;  /* the first gzip stream has started */
-	bool within; /* in the middle of a compressed stream */
-	struct inflate_state *gzip;
-	ZSTD_DStream *zstd;
+	uint64_t position; /* bytes read from the source */
+	bool ended;        /* the source has no more */
+	uint8_t *block;    /* the latest of them, which `d.in` points into */
+	enum tar_compression compression;
+	void *decoder; /* its state; NULL for an uncompressed blob */
+	struct decoding d;
+	bool broken; /* the decoder has failed, and the rest of the source is discarded */
 };
 
-void blob_filters(struct archive *a)
+static ssize_t blob_read_file(const struct blob *blob, void *p, size_t max, struct err *e)
 {
-	(void)archive_read_support_filter_gzip(a);
-	(void)archive_read_support_filter_zstd(a);
-	(void)archive_read_support_filter_bzip2(a);
-	(void)archive_read_support_filter_xz(a);
-}
-
-/* Reads up to `max` bytes, waiting for the download if necessary. Returns 0 at the end. */
-static ssize_t blob_read(struct blob *blob, void *p, size_t max, struct err *e)
-{
+	const struct blob_arrival *arrival = blob->from.arrival;
+	int64_t size =
+		arrival ? arrival->wait(arrival->arg, blob->position, e) : (int64_t)blob->from.size;
 	ssize_t n;
 
-	if (blob->from.arrival) {
-		int64_t there =
-			blob->from.arrival->wait(blob->from.arrival->arg, blob->position, e);
-
-		if (there < 0)
-			return (ssize_t)there;
-		max = MIN_OF(max, (size_t)((uint64_t)there - blob->position));
-	} else {
-		max = (size_t)MIN_OF((uint64_t)max, blob->from.size - blob->position);
-	}
+	if (size < 0)
+		return (ssize_t)size;
+	max = (size_t)MIN_OF((uint64_t)max, (uint64_t)size - blob->position);
 	do
 		n = pread(blob->from.fd, p, max, (off_t)(blob->from.start + blob->position));
 	while (n < 0 && errno == EINTR);
-	if (n < 0)
-		return err_sys(e, "cannot read the layer");
-	blob->position += (uint64_t)n;
-	return n;
+	return n < 0 ? err_sys(e, "cannot read the archive") : n;
 }
 
-/* Refills the input buffer if it is empty. Returns 1 if there is input, 0 at the end, or -errno. */
-static int blob_fill(struct blob *blob, struct err *e)
+/* Reads until there are `enough` unconsumed bytes or the source ends, waiting if necessary. */
+static int blob_fill(struct blob *blob, size_t enough, struct err *e)
 {
-	ssize_t n;
-
-	if (blob->in_at < blob->in_n)
-		return 1;
-	n = blob_read(blob, blob->in, BLOB_BLOCK, e);
-	if (n < 0)
-		return (int)n;
-	blob->in_at = 0;
-	blob->in_n = (size_t)n;
-	return n > 0;
-}
-
-static enum blob_form form_of(const uint8_t *p, size_t n)
-{
-	if (n >= 2 && p[0] == 0x1f && p[1] == 0x8b)
-		return BLOB_GZIP;
-	if (n >= 4 && (memcmp(p, "\x28\xb5\x2f\xfd", 4) == 0 ||
-		       ((p[0] & 0xf0) == 0x50 && memcmp(p + 1, "\x2a\x4d\x18", 3) == 0)))
-		return BLOB_ZSTD;
-	return BLOB_PLAIN;
-}
-
-static int blob_look(struct blob *blob, struct err *e)
-{
-	/* A download may deliver fewer bytes than the magic number has. */
-	while (blob->in_n < MAGIC_MAX) {
-		ssize_t n = blob_read(blob, blob->in + blob->in_n, BLOB_BLOCK - blob->in_n, e);
+	if (blob->d.in_n == 0)
+		blob->d.in = blob->block;
+	while (blob->d.in_n < enough && !blob->ended) {
+		uint8_t *to = blob->d.in + blob->d.in_n;
+		size_t max = BLOB_BLOCK - (size_t)(to - blob->block);
+		ssize_t n = blob->from.read ? blob->from.read(blob->from.arg, to, max, e)
+					    : blob_read_file(blob, to, max, e);
 
 		if (n < 0)
 			return (int)n;
-		if (n == 0)
-			break;
-		blob->in_n += (size_t)n;
+		blob->ended = n == 0;
+		blob->position += (uint64_t)n;
+		blob->d.in_n += (size_t)n;
 	}
-	blob->form = form_of(blob->in, blob->in_n);
-	if (blob->form == BLOB_PLAIN)
-		return 0;
-	blob->out = xmalloc(BLOB_BLOCK);
-	if (blob->form == BLOB_GZIP) {
-		blob->gzip = xmalloc(sizeof *blob->gzip);
-		return 0;
-	}
-	blob->zstd = ZSTD_createDStream();
-	if (!blob->zstd)
-		abort();
 	return 0;
 }
 
-int blob_open_file(int fd, struct blob **ret, struct err *e)
+int blob_open(const struct blob_source *from, struct blob **ret, struct err *e)
 {
-	struct blob_source from = {.fd = fd};
+	auto_blob *blob = xcalloc(1, sizeof *blob);
+	int rc;
+
+	blob->from = *from;
+	blob->block = xmalloc(BLOB_BLOCK);
+	rc = blob_fill(blob, TAR_MAGIC_MAX, e);
+	if (rc < 0)
+		return rc;
+	blob->compression = tar_compression_of(blob->d.in, blob->d.in_n);
+	if (blob->compression != TAR_PLAIN) {
+		blob->decoder = decoders[blob->compression]->create();
+		blob->d.out = xmalloc(BLOB_BLOCK);
+		blob->d.out_max = BLOB_BLOCK;
+	}
+	*ret = TAKE_PTR(blob);
+	return 0;
+}
+
+int blob_open_file(int fd, bool verified, struct blob **ret, struct err *e)
+{
+	struct blob_source from = {.fd = fd, .verified = verified};
 	struct stat st;
 
 	if (fstat(fd, &st) < 0)
@@ -126,30 +96,14 @@ int blob_open_file(int fd, struct blob **ret, struct err *e)
 	return blob_open(&from, ret, e);
 }
 
-int blob_open(const struct blob_source *from, struct blob **ret, struct err *e)
-{
-	struct blob *blob = xcalloc(1, sizeof *blob);
-	int rc;
-
-	blob->from = *from;
-	blob->in = xmalloc(BLOB_BLOCK);
-	rc = blob_look(blob, e);
-	if (rc < 0) {
-		blob_close(blob);
-		return rc;
-	}
-	*ret = blob;
-	return 0;
-}
-
 void blob_close(struct blob *blob)
 {
 	if (!blob)
 		return;
-	(void)ZSTD_freeDStream(blob->zstd);
-	free(blob->gzip);
-	free(blob->in);
-	free(blob->out);
+	if (blob->decoder)
+		decoders[blob->compression]->destroy(blob->decoder);
+	free(blob->block);
+	free(blob->d.out);
 	free(blob);
 }
 
@@ -159,113 +113,62 @@ void blob_close_at(struct blob **blob)
 	*blob = NULL;
 }
 
-bool blob_is_plain(const struct blob *blob)
+enum tar_compression blob_compression(const struct blob *blob)
 {
-	return blob->form == BLOB_PLAIN;
+	return blob->compression;
 }
 
-static int blob_damaged(const char *why, struct err *e)
+/* Runs the decoder once. Returns the number of bytes that it produced, or -errno. */
+static ssize_t blob_decode(struct blob *blob, struct err *e)
 {
-	return err_set(e, -EBADMSG, "the compressed data is corrupt: %s", why);
-}
-
-static ssize_t blob_next_plain(struct blob *blob, const void **ret, struct err *e)
-{
-	int rc = blob_fill(blob, e);
-
-	if (rc <= 0)
-		return rc;
-	*ret = blob->in + blob->in_at;
-	rc = (int)(blob->in_n - blob->in_at);
-	blob->in_at = blob->in_n;
-	return rc;
-}
-
-/* Starts the next stream. Returns false for trailing garbage, which is ignored as gzip does. */
-static bool gzip_begin(struct blob *blob)
-{
-	const uint8_t *p = blob->in + blob->in_at;
-
-	if (blob->begun && (p[0] != 0x1f || (blob->in_n - blob->in_at > 1 && p[1] != 0x8b)))
-		return false;
-	blob->begun = true;
-	isal_inflate_init(blob->gzip);
-	blob->gzip->crc_flag = ISAL_GZIP;
-	blob->within = true;
-	return true;
-}
-
-static const char *gzip_why(int rc)
-{
-	switch (rc) {
-	case ISAL_INCORRECT_CHECKSUM:
-		return "gzip checksum mismatch";
-	case ISAL_INVALID_WRAPPER:
-	case ISAL_UNSUPPORTED_METHOD:
-		return "invalid gzip header";
-	default:
-		return "invalid gzip stream";
-	}
-}
-
-/* Inflates the available input into `out`. Returns the number of bytes produced. */
-static ssize_t gzip_run(struct blob *blob, struct err *e)
-{
-	struct inflate_state *s = blob->gzip;
+	struct decoding *d = &blob->d;
+	bool at_end = d->in_n == 0;
+	struct err why = ERR_INIT;
 	int rc;
 
-	s->next_in = blob->in + blob->in_at;
-	s->avail_in = (uint32_t)(blob->in_n - blob->in_at);
-	s->next_out = blob->out;
-	s->avail_out = BLOB_BLOCK;
-	rc = isal_inflate(s);
-	blob->in_at = blob->in_n - s->avail_in;
-	if (rc < 0)
-		return blob_damaged(gzip_why(rc), e);
-	if (s->block_state == ISAL_BLOCK_FINISH)
-		blob->within = false;
-	return (ssize_t)(BLOB_BLOCK - s->avail_out);
-}
-
-static ssize_t zstd_run(struct blob *blob, struct err *e)
-{
-	ZSTD_inBuffer in = {.src = blob->in, .size = blob->in_n, .pos = blob->in_at};
-	ZSTD_outBuffer out = {.dst = blob->out, .size = BLOB_BLOCK};
-	size_t rc = ZSTD_decompressStream(blob->zstd, &out, &in);
-
-	if (ZSTD_isError(rc))
-		return blob_damaged(ZSTD_getErrorName(rc), e);
-	blob->in_at = in.pos;
-	blob->within = rc != 0;
-	return (ssize_t)out.pos;
+	d->out_n = 0;
+	rc = decoders[blob->compression]->run(blob->decoder, d, &why);
+	if (rc == 0 && at_end && d->out_n == 0 && d->within)
+		rc = decoder_corrupt("unexpected end of file", &why);
+	blob->broken = rc == -EBADMSG && blob->from.verified;
+	return rc < 0 && !blob->broken ? err_set(e, rc, "%s", err_text(&why)) : (ssize_t)d->out_n;
 }
 
 ssize_t blob_next(struct blob *blob, const void **ret, struct err *e)
 {
-	ssize_t n = 0;
+	struct decoding *d = &blob->d;
+	ssize_t n;
 
-	if (blob->form == BLOB_PLAIN)
-		return blob_next_plain(blob, ret, e);
-	while (n == 0) {
-		int more = blob_fill(blob, e);
-
-		if (more < 0)
-			return more;
-		if (!more && !blob->within)
-			return 0;
-		if (blob->form == BLOB_GZIP && !blob->within && !gzip_begin(blob)) {
-			blob->in_at = blob->in_n;
-			continue;
+	do {
+		n = blob_fill(blob, 1, e);
+		if (n < 0 || (d->in_n == 0 && (!d->within || blob->broken)))
+			return n;
+		*ret = blob->decoder ? d->out : d->in;
+		if (blob->decoder && !blob->broken) {
+			n = blob_decode(blob, e);
+		} else {
+			n = blob->broken ? 0 : (ssize_t)d->in_n;
+			decoding_advance(d, 0);
 		}
-		n = blob->form == BLOB_GZIP ? gzip_run(blob, e) : zstd_run(blob, e);
-		if (n == 0 && !more && blob->within)
-			return blob_damaged("unexpected end of file", e);
-	}
-	*ret = blob->out;
+	} while (n == 0);
 	return n;
+}
+
+ssize_t blob_tar_input(void *blob, const void **ret, struct err *e)
+{
+	return blob_next(blob, ret, e);
 }
 
 uint64_t blob_position(const struct blob *blob)
 {
-	return blob->position - (blob->in_n - blob->in_at);
+	return blob->position - blob->d.in_n;
+}
+
+bool blob_skip(struct blob *blob, uint64_t n)
+{
+	assert(!blob->decoder && !blob->from.read && !blob->from.arrival && blob->d.in_n == 0);
+	if (n > blob->from.size - blob->position)
+		return false;
+	blob->position += n;
+	return true;
 }

@@ -2,7 +2,8 @@
  * Unpacking a layer. See layer.h.
  *
  * The tar is read in one pass. Each block is decompressed, hashed, passed to the recipe writer and
- * parsed by libarchive. The members are created through tree.h.
+ * parsed. The members are created through tree.h. What a member means is defined by dockerd's
+ * overlay2 driver; the README lists the exceptions.
  */
 #include "runtime/image/layer/layer.h"
 
@@ -13,12 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/image.h"
+#include "base/tar/tar_reader.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/recipe.h"
@@ -29,25 +28,26 @@
 #define PROGRESS_MS 200
 /* Writeback is started early for files of at least this size. */
 #define EARLY_BYTES (256 << 10)
+#define MTIME_MAX_S (INT64_MAX / 1000000000) /* in the year 2262 */
 #define WHITEOUT ".wh."
-#define WHITEOUT_META ".wh..wh."
 #define WHITEOUT_OPAQUE ".wh..wh..opq"
 
 struct unpack {
 	const struct layer_job *job;
-	struct archive *a;
+	struct blob_source source;
 	struct blob *blob;
+	struct tar_reader *tar;
 	struct digest *digest; /* NULL if the blob is uncompressed, so its digest is the diff ID */
-	struct recipe_writer *recipe;
+	struct recipe_writer *recipe; /* NULL if the blob will be kept */
+	uint64_t recorded;            /* the offset in the tar that the recipe has reached */
 	struct tree tree;
 	struct buf path;
 	struct buf target;
+	const char *block_end; /* of the latest block, whose offset is `tar_bytes` */
 	uint64_t tar_bytes;
 	uint64_t file_bytes;
 	uint64_t n_members;
-	uint64_t blob_size;
 	uint64_t told_ms;
-	int rc; /* the read error, for which libarchive reports only a generic failure */
 	struct err *e;
 };
 
@@ -58,180 +58,137 @@ static void unpack_tell(struct unpack *u, bool end)
 	if (!u->job->blob->progress)
 		return;
 	/* Report 100% only once, at the end. */
-	if (!end && (now < u->told_ms + PROGRESS_MS || done >= u->blob_size))
+	if (!end && (now < u->told_ms + PROGRESS_MS || done >= u->source.size))
 		return;
 	u->told_ms = now;
-	u->job->blob->progress(u->job->blob->progress_arg, u->job->diff_id, done, u->blob_size);
+	u->job->blob->progress(u->job->blob->progress_arg, u->job->diff_id, done, u->source.size);
 }
 
-/* Reads, hashes and records the next block of the tar. Returns its length, or 0 at the end. */
-static ssize_t unpack_block(struct unpack *u, const void **ret)
+/* Adds the latest block's bytes before the offset `until` to the recipe, unless it has them. */
+static void unpack_record(struct unpack *u, uint64_t until)
 {
-	ssize_t n = blob_next(u->blob, ret, u->e);
+	if (!u->recipe || until <= u->recorded)
+		return;
+	recipe_write_literal(u->recipe, u->block_end - (u->tar_bytes - u->recorded),
+			     (size_t)(until - u->recorded));
+	u->recorded = until;
+}
 
-	if (n <= 0) {
-		u->rc = (int)n;
+/* Reads and hashes the next block of the tar. Returns its length, or 0 at the end. */
+static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
+{
+	struct unpack *u = arg;
+	ssize_t n;
+
+	unpack_record(u, u->tar_bytes);
+	n = blob_next(u->blob, ret, e);
+	if (n <= 0)
 		return n;
-	}
+	u->block_end = (const char *)*ret + n;
 	u->tar_bytes += (uint64_t)n;
-	if (u->tar_bytes > (uint64_t)LIMIT_LAYER_BYTES) {
-		u->rc = err_set(u->e, -EMSGSIZE, "the layer is larger than %lld bytes",
-				LIMIT_LAYER_BYTES);
-		return u->rc;
-	}
+	if (u->tar_bytes > (uint64_t)LIMIT_LAYER_BYTES)
+		return err_set(e, -EMSGSIZE, "the layer is larger than %lld bytes",
+			       LIMIT_LAYER_BYTES);
 	if (u->digest)
 		digest_add(u->digest, *ret, (size_t)n);
-	recipe_add(u->recipe, *ret, (size_t)n, (uint64_t)archive_filter_bytes(u->a, 0));
 	unpack_tell(u, false);
 	return n;
 }
 
-static la_ssize_t unpack_read(struct archive *a, void *arg, const void **ret)
+/* Like Docker, keeps the low 32 bits of IDs, and replaces a time that Go cannot set with 1970. */
+static struct tree_meta member_meta(const struct tar_member *m)
 {
-	ssize_t n = unpack_block(arg, ret);
+	bool settable = m->mtime.tv_sec >= 0 && m->mtime.tv_sec <= MTIME_MAX_S;
 
-	return n < 0 ? ARCHIVE_FATAL : n;
-}
-
-static int unpack_failed(struct unpack *u)
-{
-	const char *text = archive_error_string(u->a);
-
-	if (u->rc < 0)
-		return u->rc;
-	return err_set(u->e, -EBADMSG, "the layer's tar is corrupt: %s", text ? text : "unknown");
-}
-
-static struct tree_meta member_meta(struct archive_entry *entry)
-{
 	return (struct tree_meta){
-		.uid = (uid_t)archive_entry_uid(entry),
-		.gid = (gid_t)archive_entry_gid(entry),
-		.mode = archive_entry_perm(entry),
-		.mtime = {.tv_sec = archive_entry_mtime(entry),
-			  .tv_nsec = archive_entry_mtime_nsec(entry)},
+		.uid = (uid_t)m->uid,
+		.gid = (gid_t)m->gid,
+		.mode = m->mode,
+		.mtime = settable || m->type == TAR_SYMLINK ? m->mtime : (struct timespec){0},
+		.xattrs = m->xattrs,
+		.n_xattrs = m->n_xattrs,
 	};
 }
 
-static int member_xattrs(struct unpack *u, struct archive_entry *entry, int fd)
+static int member_content(struct unpack *u, int fd, int64_t size)
 {
-	const char *name;
-	const void *value;
-	size_t n;
-	int rc = 0;
-
-	archive_entry_xattr_reset(entry);
-	while (rc == 0 && archive_entry_xattr_next(entry, &name, &value, &n) == ARCHIVE_OK)
-		rc = tree_xattr_fd(fd, buf_text(&u->path), name, value, n, u->e);
-	return rc;
-}
-
-/* Copies a file's content. `exact` is false for a sparse member, which has holes between blocks. */
-static int member_content(struct unpack *u, int fd, uint64_t start, bool exact)
-{
-	const void *p;
-	la_int64_t at;
-	size_t n;
-	int rc;
-
-	while ((rc = archive_read_data_block(u->a, &p, &n, &at)) == ARCHIVE_OK) {
-		if (n == 0)
-			continue;
-		if (exact)
-			recipe_match(u->recipe, start + (uint64_t)at, p, n);
-		if (!exact && lseek(fd, at, SEEK_SET) < 0)
-			return err_sys(u->e, "cannot write %s", buf_text(&u->path));
-		rc = exact && u->job->blob->holes ? file_write_sparse(fd, p, n)
-						  : file_write_bulk(fd, p, n);
-		if (rc < 0)
-			return err_code(u->e, rc, "cannot write %s", buf_text(&u->path));
-	}
-	return rc == ARCHIVE_EOF ? 0 : unpack_failed(u);
-}
-
-static int member_file(struct unpack *u, struct archive_entry *entry)
-{
-	uint64_t start = (uint64_t)archive_filter_bytes(u->a, 0);
-	struct tree_meta meta = member_meta(entry);
-	int64_t size = archive_entry_size(entry);
-	bool exact = archive_entry_sparse_count(entry) == 0;
+	bool sparse = tar_reader_is_sparse(u->tar);
 	const char *path = buf_text(&u->path);
-	int fd, rc;
+	const void *p;
+	int64_t at;
+	ssize_t n;
 
-	u->file_bytes += (uint64_t)size;
-	if (size < 0 || u->file_bytes > (uint64_t)LIMIT_LAYER_BYTES)
-		return err_set(u->e, -EMSGSIZE, "the layer's files are larger than %lld bytes",
-			       LIMIT_LAYER_BYTES);
-	rc = tree_file(&u->tree, path, &fd, u->e);
-	if (rc < 0)
-		return rc;
-	if (exact)
-		recipe_file(u->recipe, start, (uint64_t)size, path);
-	rc = member_content(u, fd, start, exact);
-	if (rc == 0 && !exact && ftruncate(fd, size) < 0)
-		rc = err_sys(u->e, "cannot write %s", path);
-	if (rc == 0)
-		rc = tree_file_own(path, fd, &meta, u->e);
-	if (rc == 0)
-		rc = member_xattrs(u, entry, fd);
-	if (rc < 0) {
-		close(fd);
-		return rc;
+	/* The file cannot stand in for a sparse member's bytes, so those go into the recipe. */
+	if (u->recipe && !sparse) {
+		unpack_record(u, tar_reader_offset(u->tar));
+		recipe_write_file(u->recipe, (uint64_t)size, path);
+		u->recorded += (uint64_t)size;
 	}
-	/* Start writeback now, so that the sync before the image is published is short. */
-	if (size >= EARLY_BYTES)
-		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-	return tree_file_end(path, fd, &meta, u->e);
+	while ((n = tar_reader_data(u->tar, &p, &at, u->e)) > 0) {
+		int rc;
+
+		if (sparse && lseek(fd, at, SEEK_SET) < 0)
+			return err_sys(u->e, "cannot write %s", path);
+		rc = !sparse && u->job->blob->holes ? file_write_sparse(fd, p, (size_t)n)
+						    : file_write_bulk(fd, p, (size_t)n);
+		if (rc < 0)
+			return err_code(u->e, rc, "cannot write %s", path);
+	}
+	if (n == 0 && sparse && ftruncate(fd, size) < 0)
+		return err_sys(u->e, "cannot write %s", path);
+	return (int)n;
 }
 
-static int member_dir(struct unpack *u, struct archive_entry *entry)
+static int member_file(struct unpack *u, int64_t size, const struct tree_meta *meta)
 {
-	struct tree_meta meta = member_meta(entry);
+	const char *path = buf_text(&u->path);
 	auto_close int fd = -1;
 	int rc;
 
-	/* Like Docker, ignore the member "./": its mode, owner and ACL do not apply to "/". */
-	if (u->path.len == 0)
-		return 0;
-	rc = tree_dir(&u->tree, buf_text(&u->path), &meta, u->e);
-	if (rc < 0 || archive_entry_xattr_count(entry) == 0)
+	u->file_bytes += (uint64_t)size;
+	if (u->file_bytes > (uint64_t)LIMIT_LAYER_BYTES)
+		return err_set(u->e, -EMSGSIZE, "the layer's files are larger than %lld bytes",
+			       LIMIT_LAYER_BYTES);
+	rc = tree_file(&u->tree, path, &fd, u->e);
+	if (rc == 0)
+		rc = member_content(u, fd, size);
+	if (rc == 0)
+		rc = tree_file_own(path, fd, meta, u->e);
+	if (rc < 0)
 		return rc;
-	rc = tree_dir_open(&u->tree, buf_text(&u->path), &fd, u->e);
-	return rc < 0 ? rc : member_xattrs(u, entry, fd);
+	/* Start writeback now, so that the sync before the image is published is short. */
+	if (size >= EARLY_BYTES)
+		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+	return tree_file_end(path, TAKE_FD(fd), meta, u->e);
 }
 
-static int member_put(struct unpack *u, struct archive_entry *entry)
+static int member_put(struct unpack *u, const struct tar_member *m)
 {
-	const char *path = buf_text(&u->path), *hardlink = archive_entry_hardlink(entry);
-	struct tree_meta meta = member_meta(entry);
-	mode_t type = archive_entry_filetype(entry);
-	const char *target;
+	const struct tree_meta meta = member_meta(m);
+	const char *path = buf_text(&u->path);
 	int rc;
 
-	if (hardlink) {
-		rc = tree_path(hardlink, &u->target, u->e);
+	switch (m->type) {
+	case TAR_FILE:
+		return member_file(u, m->size, &meta);
+	case TAR_DIRECTORY:
+		return tree_dir(&u->tree, path, &meta, u->e);
+	case TAR_HARDLINK:
+		rc = tree_path(m->link, &u->target, u->e);
 		if (rc == 0)
 			rc = tree_resolve(&u->tree, &u->target, u->e);
-		return rc < 0 ? rc : tree_hardlink(&u->tree, path, buf_text(&u->target), u->e);
-	}
-	switch (type) {
-	case AE_IFREG:
-		return member_file(u, entry);
-	case AE_IFDIR:
-		return member_dir(u, entry);
-	case AE_IFLNK:
-		target = archive_entry_symlink(entry);
-		if (!target || *target == '\0')
+		return rc < 0 ? rc
+			      : tree_hardlink(&u->tree, path, buf_text(&u->target), &meta, u->e);
+	case TAR_SYMLINK:
+		if (*m->link == '\0')
 			return err_set(u->e, -EINVAL, "symbolic link %s has an empty target", path);
-		return tree_symlink(&u->tree, path, target, &meta, u->e);
-	case AE_IFCHR:
-	case AE_IFBLK:
-	case AE_IFIFO:
-		return tree_node(&u->tree, path, type,
-				 type == AE_IFIFO ? 0 : archive_entry_rdev(entry), &meta, u->e);
+		return tree_symlink(&u->tree, path, m->link, &meta, u->e);
+	case TAR_CHAR_DEVICE:
+		return tree_node(&u->tree, path, S_IFCHR, m->device, &meta, u->e);
+	case TAR_BLOCK_DEVICE:
+		return tree_node(&u->tree, path, S_IFBLK, m->device, &meta, u->e);
 	default:
-		return err_set(u->e, -EINVAL, "%s has a file type that is not allowed in a layer",
-			       path);
+		return tree_node(&u->tree, path, S_IFIFO, 0, &meta, u->e);
 	}
 }
 
@@ -239,80 +196,63 @@ static int member_put(struct unpack *u, struct archive_entry *entry)
  * Handles a whiteout, which deletes a file of a lower layer. See layer.md in the OCI image
  * specification.
  */
-static int member_whiteout(struct unpack *u, const char *base)
+static int member_whiteout(struct unpack *u, char *base)
 {
-	char *path = u->path.p, *at = path + (base - path);
 	const char *hidden = base + strlen(WHITEOUT);
+	char *path = u->path.p;
 
 	if (strcmp(base, WHITEOUT_OPAQUE) == 0) {
-		*(at > path ? at - 1 : at) = '\0';
+		if (base == path) /* overlayfs has no opaque root */
+			return 0;
+		base[-1] = '\0';
 		return tree_opaque(&u->tree, path, u->e);
 	}
-	if (strncmp(base, WHITEOUT_META, strlen(WHITEOUT_META)) == 0)
-		return 0; /* aufs metadata */
 	if (*hidden == '\0' || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
 		return err_set(u->e, -EINVAL, "invalid whiteout \"%.200s\": it names no file",
 			       path);
-	memmove(at, hidden, strlen(hidden) + 1);
+	memmove(base, hidden, strlen(hidden) + 1);
 	return tree_whiteout(&u->tree, path, u->e);
 }
 
-static int unpack_member(struct unpack *u, struct archive_entry *entry)
+static int unpack_member(struct unpack *u, const struct tar_member *m)
 {
-	const char *name = archive_entry_pathname(entry), *slash, *base;
 	uint64_t max = u->job->max_members ? u->job->max_members : LIMIT_LAYER_ENTRIES;
+	char *base;
 	int rc;
 
 	if (++u->n_members > max)
 		return err_set(u->e, -EMSGSIZE, "the layer has more than %llu members",
 			       (unsigned long long)max);
-	if (!name)
-		return err_set(u->e, -EINVAL, "a member of the layer has no name");
-	/* chown(2) treats the ID -1 as "do not change". */
-	if (archive_entry_uid(entry) < 0 || archive_entry_uid(entry) >= UINT32_MAX ||
-	    archive_entry_gid(entry) < 0 || archive_entry_gid(entry) >= UINT32_MAX)
-		return err_set(u->e, -EINVAL, "member \"%.200s\" has an invalid UID or GID", name);
-	rc = tree_path(name, &u->path, u->e);
-	if (rc < 0)
+	rc = tree_path(m->name, &u->path, u->e);
+	/* Ignore the member "./": its mode, owner and ACL do not apply to "/". */
+	if (rc < 0 || u->path.len == 0)
 		return rc;
-	if (strncmp(buf_text(&u->path), WHITEOUT_META "plnk/", 13) == 0)
-		return 0;
 	rc = tree_resolve(&u->tree, &u->path, u->e);
 	if (rc < 0)
 		return rc;
-	slash = u->path.len ? strrchr(u->path.p, '/') : NULL;
-	base = slash ? slash + 1 : buf_text(&u->path);
+	base = strrchr(u->path.p, '/');
+	base = base ? base + 1 : u->path.p;
 	if (strncmp(base, WHITEOUT, strlen(WHITEOUT)) == 0)
 		return member_whiteout(u, base);
-	return member_put(u, entry);
+	return member_put(u, m);
 }
 
 static int unpack_members(struct unpack *u)
 {
-	struct archive_entry *entry;
+	const struct tar_member *m;
 	const void *ignored;
 	ssize_t n;
-	int rc;
 
-	for (;;) {
-		rc = archive_read_next_header(u->a, &entry);
-		if (rc == ARCHIVE_EOF)
-			break;
-		/*
-		 * Names are bytes. libarchive converts a pax name to the locale's character set,
-		 * which for UTF-8 includes normalization to NFC. The daemon runs in the C locale,
-		 * where a non-ASCII name cannot be converted: it is kept as it is, with a warning.
-		 * The exception is glibc's: it drops U+E0000 to U+E007F from an otherwise ASCII
-		 * name.
-		 */
-		if (rc != ARCHIVE_OK && rc != ARCHIVE_WARN)
-			return unpack_failed(u);
-		rc = unpack_member(u, entry);
+	while ((n = tar_reader_next(u->tar, &m, u->e)) > 0) {
+		int rc = unpack_member(u, m);
+
 		if (rc < 0)
 			return rc;
 	}
+	if (n < 0)
+		return (int)n;
 	/* The bytes after the end-of-archive marker are part of the digest. */
-	while ((n = unpack_block(u, &ignored)) > 0)
+	while ((n = unpack_block(u, &ignored, u->e)) > 0)
 		;
 	return n < 0 ? (int)n : tree_finish(&u->tree, u->e);
 }
@@ -359,17 +299,39 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 	return 0;
 }
 
+/* Stores the decompressed tar as the layer's blob. */
+static int blob_store_plain(struct unpack *u)
+{
+	auto_close int fd = openat(u->job->layer_dir, LAYER_BLOB,
+				   O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	const void *p;
+	ssize_t n;
+
+	if (fd < 0)
+		return err_sys(u->e, "cannot store the layer's blob");
+	blob_close_at(&u->blob);
+	n = blob_open(&u->source, &u->blob, u->e);
+	while (n >= 0 && (n = blob_next(u->blob, &p, u->e)) > 0) {
+		int rc = file_write_bulk(fd, p, (size_t)n);
+
+		if (rc < 0)
+			return err_code(u->e, rc, "cannot store the layer's blob");
+	}
+	return (int)n;
+}
+
 /*
- * Saves what is needed to reproduce the layer. That is the recipe for an uncompressed layer, if one
- * is possible, and otherwise the original blob. Compressing again would not give the same bytes.
+ * Saves what is needed to reproduce the layer. For gzip and zstd that is the original blob, because
+ * compressing again would not give the same bytes. bzip2 and xz have no media type, so such a layer
+ * is kept like an uncompressed one: as a recipe if one is possible, and otherwise as a tar.
  */
 static int unpack_keep(struct unpack *u)
 {
-	int rc = !u->recipe || u->tree.replaced ? -ENOTSUP : recipe_end(u->recipe, u->e);
-
-	if (rc != -ENOTSUP)
-		return rc;
+	if (u->recipe && !u->tree.replaced)
+		return recipe_end(u->recipe, u->e);
 	(void)unlinkat(u->job->layer_dir, RECIPE_NAME, 0);
+	if (u->recipe && blob_compression(u->blob) != TAR_PLAIN)
+		return blob_store_plain(u);
 	if (u->job->blob->arrival)
 		layer_digest_note(u->job->layer_dir, u->job->blob->digest);
 	if (!u->job->blob->file)
@@ -381,11 +343,8 @@ static int unpack_keep(struct unpack *u)
 
 static int unpack_run(struct unpack *u)
 {
-	int rc;
+	int rc = unpack_members(u);
 
-	if (archive_read_open(u->a, u, NULL, unpack_read, NULL) != ARCHIVE_OK)
-		return unpack_failed(u);
-	rc = unpack_members(u);
 	if (rc == 0)
 		rc = unpack_verify(u);
 	return rc < 0 ? rc : unpack_keep(u);
@@ -407,17 +366,20 @@ static int unpack_source(struct unpack *u, int file)
 			return err_sys(u->e, "cannot stat the layer's blob");
 		from.size = (uint64_t)st.st_size;
 	}
-	u->blob_size = from.size;
+	from.verified = true;
+	u->source = from;
 	return blob_open(&from, &u->blob, u->e);
 }
 
 static int unpack_open(struct unpack *u, int file, int *ret_root)
 {
 	int rc = unpack_source(u, file);
+	enum tar_compression compression;
 
 	if (rc < 0)
 		return rc;
-	if (!blob_is_plain(u->blob))
+	compression = blob_compression(u->blob);
+	if (compression != TAR_PLAIN)
 		u->digest = digest_new();
 	if (mkdirat(u->job->layer_dir, LAYER_DIFF, 0700) < 0)
 		return err_sys(u->e, "cannot create the layer's directory");
@@ -425,7 +387,7 @@ static int unpack_open(struct unpack *u, int file, int *ret_root)
 	if (*ret_root < 0)
 		return err_sys(u->e, "cannot open the layer's directory");
 	rc = tree_init(&u->tree, *ret_root, u->job->lowers, u->e);
-	if (rc < 0 || u->digest)
+	if (rc < 0 || compression == TAR_GZIP || compression == TAR_ZSTD)
 		return rc;
 	return recipe_writer_open(u->job->layer_dir, &u->recipe, u->e);
 }
@@ -446,11 +408,7 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 
 	if (job->blob->file && file < 0)
 		return err_sys(e, "cannot open the layer's blob");
-	u.a = archive_read_new();
-	if (!u.a)
-		abort();
-	(void)archive_read_support_format_tar(u.a);
-	(void)archive_read_support_format_empty(u.a);
+	u.tar = tar_reader_new(unpack_block, &u);
 	rc = unpack_open(&u, file, &root);
 	if (rc == 0)
 		rc = unpack_run(&u);
@@ -458,7 +416,7 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 		*ret_size = (int64_t)u.file_bytes;
 		unpack_tell(&u, true);
 	}
-	(void)archive_read_free(u.a);
+	tar_reader_free(u.tar);
 	recipe_writer_close(u.recipe);
 	tree_done(&u.tree);
 	digest_free(u.digest);

@@ -46,7 +46,7 @@ int layer_reader_open(int layer_dir, const char *diff_id, struct layer_reader **
 ssize_t layer_reader_next(struct layer_reader *r, const void **ret, struct err *e);
 void layer_reader_close(struct layer_reader *r); /* accepts NULL */
 
-/* A layer's stored form: its original blob if that was compressed, and otherwise its tar. */
+/* A layer's stored form: its original blob if that was gzip or zstd, and otherwise its tar. */
 /* Describes the layer's stored form. May have to read the whole blob to compute its digest. */
 struct layer_stored {
 	char digest[DIGEST_TEXT_LEN + 1];

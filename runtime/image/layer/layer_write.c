@@ -43,7 +43,7 @@ static struct layer_reader *reader_new(int fd, const char *want)
 int layer_reader_open(int layer_dir, const char *diff_id, struct layer_reader **ret, struct err *e)
 {
 	struct layer_reader *r = reader_new(blob_file_open(layer_dir), diff_id);
-	int rc = r->fd >= 0 ? blob_open_file(r->fd, &r->blob, e)
+	int rc = r->fd >= 0 ? blob_open_file(r->fd, true, &r->blob, e)
 			    : recipe_open(layer_dir, &r->recipe, e);
 
 	if (rc < 0) {
@@ -152,7 +152,6 @@ static int blob_digest(int layer_dir, int fd, char ret[DIGEST_TEXT_LEN + 1], str
 int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, struct err *e)
 {
 	auto_close int fd = blob_file_open(layer_dir);
-	unsigned char magic[2] = {0};
 	auto_blob *blob = NULL;
 	struct stat st;
 	int rc;
@@ -161,16 +160,15 @@ int layer_stored(int layer_dir, const char *diff_id, struct layer_stored *ret, s
 	memcpy(ret->digest, diff_id, sizeof ret->digest);
 	if (fd < 0)
 		return recipe_length(layer_dir, &ret->size, e);
-	rc = blob_open_file(fd, &blob, e);
+	rc = blob_open_file(fd, true, &blob, e);
 	if (rc < 0)
 		return rc;
-	if (fstat(fd, &st) < 0 || pread(fd, magic, sizeof magic, 0) < 0 ||
-	    lseek(fd, 0, SEEK_SET) < 0)
+	if (fstat(fd, &st) < 0)
 		return err_sys(e, "cannot stat the layer's blob");
 	ret->size = (uint64_t)st.st_size;
-	if (blob_is_plain(blob))
+	if (blob_compression(blob) == TAR_PLAIN)
 		return 0;
-	ret->compression = magic[0] == 0x1f ? "gzip" : "zstd";
+	ret->compression = blob_compression(blob) == TAR_GZIP ? "gzip" : "zstd";
 	return blob_digest(layer_dir, fd, ret->digest, e);
 }
 

@@ -4,7 +4,7 @@
  * A recipe is the equivalent of Docker's tar-split data. It holds all bytes of the tar except file
  * contents (that is, headers and padding), and the paths of the files that go between them. A layer
  * can therefore be stored only in unpacked form, and still be saved or pushed under its diff ID. If
- * no recipe is possible (sparse members, duplicate paths), the blob is kept instead.
+ * no recipe is possible (a member replaces an earlier one), the blob is kept instead.
  *
  * The file is compressed with zstd. It starts with "shoal-recipe 1\n", followed by these records,
  * in which numbers are base-128 varints:
@@ -31,20 +31,11 @@ void recipe_writer_close(struct recipe_writer *w);
 void recipe_writer_close_at(struct recipe_writer **w);
 #define auto_recipe_writer CLEANUP(recipe_writer_close_at) struct recipe_writer
 
-/*
- * Adds the next bytes that the tar parser reads. `consumed` is the parser's offset: earlier bytes
- * that are not file content can be written as literals. This function and the next two do nothing
- * if `w` is NULL.
- */
-void recipe_add(struct recipe_writer *w, const void *p, size_t n, uint64_t consumed);
-/* Records that the content of `path` is the `size` bytes at offset `start` of the tar. */
-void recipe_file(struct recipe_writer *w, uint64_t start, uint64_t size, const char *path);
-/* Checks a chunk of that content, as it was unpacked, against the tar. Chunks must be in order. */
-void recipe_match(struct recipe_writer *w, uint64_t at, const void *p, size_t n);
-/* These two replace the three above for a caller that produces the tar itself, in order. */
+/* Adds the next bytes of the tar. */
 void recipe_write_literal(struct recipe_writer *w, const void *p, size_t n);
+/* Records that the next `size` bytes of the tar are the content of `path`. */
 void recipe_write_file(struct recipe_writer *w, uint64_t size, const char *path);
-/* Finishes the recipe. Returns 0, -ENOTSUP if the blob must be kept instead, or a write error. */
+/* Finishes the recipe. Returns 0 or the first write error. */
 int recipe_end(struct recipe_writer *w, struct err *e);
 
 /*

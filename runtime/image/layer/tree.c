@@ -18,6 +18,7 @@
 #include "base/file.h"
 #include "base/limits/image.h"
 #include "base/mem.h"
+#include "base/tar/tar_extract.h"
 #include "runtime/image/layer/tree_impl.h"
 
 int tree_open_below(int dirfd, const char *path, int flags)
@@ -38,23 +39,6 @@ int tree_open_below(int dirfd, const char *path, int flags)
 bool tree_is_whiteout(const struct stat *st)
 {
 	return S_ISCHR(st->st_mode) && st->st_rdev == makedev(0, 0);
-}
-
-/* Gives an implicitly created directory the owner and mode that it has in the lower layers. */
-static int tree_inherit(struct tree *t, int fd, const char *path, struct err *e)
-{
-	struct stat st = {.st_mode = 0755};
-	auto_close int below = tree_look_below(t, path);
-
-	if (below < 0 && below != -ENOENT)
-		return err_code(e, below, "cannot stat directory /%s in the lower layers", path);
-	if (below >= 0 && fstat(below, &st) < 0)
-		return err_sys(e, "cannot stat directory /%s in the lower layers", path);
-	if (below >= 0 && !S_ISDIR(st.st_mode))
-		st = (struct stat){.st_mode = 0755};
-	if (fchown(fd, st.st_uid, st.st_gid) < 0 || fchmod(fd, st.st_mode & 07777) < 0)
-		return err_sys(e, "cannot set the owner and mode of directory %s", path);
-	return 0;
 }
 
 int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e)
@@ -80,49 +64,38 @@ void tree_done(struct tree *t)
 
 int tree_path(const char *name, struct buf *ret, struct err *e)
 {
-	int depth = 0;
+	int depth = 1;
 
-	buf_reset(ret);
-	for (const char *at = name; *at;) {
-		size_t n = strcspn(at, "/");
-
-		if (n == 2 && at[0] == '.' && at[1] == '.')
-			return err_set(e, -EINVAL, "member \"%.200s\" points outside the layer",
-				       name);
-		if (n > 0 && !(n == 1 && at[0] == '.')) {
-			if (++depth > LIMIT_LAYER_DEPTH)
-				return err_set(e, -EINVAL,
-					       "member \"%.200s\" is more than %d directories deep",
-					       name, LIMIT_LAYER_DEPTH);
-			if (ret->len > 0)
-				(void)buf_addc(ret, '/');
-			(void)buf_add(ret, at, n);
-		}
-		at += n;
-		at += *at == '/';
-	}
+	(void)tar_path_clean(name, ret);
 	if (buf_status(ret) < 0 || ret->len >= PATH_MAX - 1)
 		return err_set(e, -EINVAL, "the name of member \"%.200s...\" is too long", name);
+	for (size_t i = 0; i < ret->len; i++)
+		depth += ret->p[i] == '/';
+	if (depth > LIMIT_LAYER_DEPTH)
+		return err_set(e, -EINVAL, "member \"%.200s\" is more than %d directories deep",
+			       name, LIMIT_LAYER_DEPTH);
 	return 0;
 }
 
-/* Creates the directory `name` in `dirfd`. Returns its descriptor or -errno. */
-static int tree_mkdir(struct tree *t, int dirfd, const char *name, const char *path, struct err *e)
+/* Creates the missing parent `name` in `dirfd`. Returns its descriptor or -errno. */
+static int tree_mkdir(int dirfd, const char *name, const char *path, struct err *e)
 {
 	auto_close int fd = -1;
-	int rc;
+	struct stat st;
 
 	if (mkdirat(dirfd, name, 0700) < 0)
 		return err_sys(e, "cannot create directory %s", path);
 	fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd < 0)
+	if (fd < 0 || fstat(fd, &st) < 0)
 		return err_sys(e, "cannot open directory %s", path);
-	rc = tree_inherit(t, fd, path, e);
-	return rc < 0 ? rc : TAKE_FD(fd);
+	/* The setgid bit is inherited from the parent. */
+	if (fchown(fd, 0, 0) < 0 || fchmod(fd, 0755 | (st.st_mode & S_ISGID)) < 0)
+		return err_sys(e, "cannot set the owner and mode of directory %s", path);
+	return TAKE_FD(fd);
 }
 
 /* Opens one path component, creating it if needed. A whiteout becomes an opaque directory. */
-static int tree_step(struct tree *t, int dirfd, const char *name, const char *path, struct err *e)
+static int tree_step(int dirfd, const char *name, const char *path, struct err *e)
 {
 	int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	struct stat st;
@@ -131,7 +104,7 @@ static int tree_step(struct tree *t, int dirfd, const char *name, const char *pa
 	if (fd >= 0)
 		return fd;
 	if (errno == ENOENT)
-		return tree_mkdir(t, dirfd, name, path, e);
+		return tree_mkdir(dirfd, name, path, e);
 	if (errno != ENOTDIR && errno != ELOOP)
 		return err_sys(e, "cannot open directory %s", path);
 	if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
@@ -141,7 +114,7 @@ static int tree_step(struct tree *t, int dirfd, const char *name, const char *pa
 			       "cannot create a member inside %s: it is not a directory", path);
 	if (unlinkat(dirfd, name, 0) < 0)
 		return err_sys(e, "cannot replace %s", path);
-	fd = tree_mkdir(t, dirfd, name, path, e);
+	fd = tree_mkdir(dirfd, name, path, e);
 	if (fd < 0)
 		return fd;
 	rc = tree_set_opaque(fd, path, e);
@@ -165,7 +138,7 @@ static int tree_walk(struct tree *t, const char *path, struct err *e)
 		end = strchr(name, '/');
 		if (end)
 			*end = '\0';
-		next = tree_step(t, at, name, part, e);
+		next = tree_step(at, name, part, e);
 		if (end)
 			*end = '/';
 		if (next < 0)
@@ -221,8 +194,6 @@ int tree_parent(struct tree *t, const char *path, const char **ret_name, struct 
 {
 	const char *slash = strrchr(path, '/');
 
-	if (*path == '\0')
-		return err_set(e, -EINVAL, "the member for the layer's root is not a directory");
 	*ret_name = slash ? slash + 1 : path;
 	return tree_enter(t, path, slash ? (size_t)(slash - path) : 0, e);
 }
@@ -232,19 +203,11 @@ int tree_claim(struct tree *t, const char *name, const char *path, bool dir, str
 	struct stat st;
 
 	if (fstatat(t->parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return errno == ENOENT ? TREE_FREE : err_sys(e, "cannot stat %s", path);
+		return errno == ENOENT ? 0 : err_sys(e, "cannot stat %s", path);
 	if (dir && S_ISDIR(st.st_mode))
-		return TREE_IS_DIR;
-	if (tree_is_whiteout(&st)) {
-		if (unlinkat(t->parent, name, 0) < 0)
-			return err_sys(e, "cannot replace %s", path);
-		return TREE_WAS_HIDDEN;
-	}
-	t->replaced = true;
-	if (!S_ISDIR(st.st_mode)) {
-		if (unlinkat(t->parent, name, 0) < 0)
-			return err_sys(e, "cannot replace %s", path);
-		return TREE_FREE;
-	}
-	return dir_remove(t->parent, name, e);
+		return 1;
+	t->replaced = t->replaced || !tree_is_whiteout(&st);
+	if (S_ISDIR(st.st_mode))
+		return dir_remove(t->parent, name, e);
+	return unlinkat(t->parent, name, 0) < 0 ? err_sys(e, "cannot replace %s", path) : 0;
 }

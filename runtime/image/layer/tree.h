@@ -1,10 +1,10 @@
 /*
  * Creating a layer's files safely from an untrusted tar.
  *
- * Symbolic links in a member's parent path are resolved here, as they would be in a container. The
- * kernel then looks up the result beneath the root without following any link, so nothing is ever
- * opened, changed or removed through one. Whiteouts are converted to their overlayfs form. No other
- * process may modify the directory meanwhile.
+ * This layer's symbolic links in a member's parent path are resolved here, with the layer as the
+ * root. The kernel then looks up the result beneath the root without following any link, so nothing
+ * is ever opened, changed or removed through one. Whiteouts are converted to their overlayfs form.
+ * No other process may modify the directory meanwhile.
  */
 #pragma once
 
@@ -16,6 +16,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/table/table.h"
+#include "base/tar/tar.h"
 
 struct tree {
 	int root;                  /* borrowed */
@@ -24,16 +25,20 @@ struct tree {
 	struct buf parent_path;    /* its path, "" for the root */
 	struct buf dir_times;      /* directory mtimes, applied by tree_finish() */
 	struct buf hiding;         /* directories with whiteouts, checked by tree_finish() */
-	bool hides_all;            /* the root is opaque */
 	bool replaced;             /* a member has overwritten an earlier one */
 };
 
-/* The metadata common to all file types. */
+/*
+ * The metadata common to all file types. The ID -1 leaves the owner or group as it is. Of the
+ * extended attributes, only those that tree_xattr_fd() allows are set.
+ */
 struct tree_meta {
 	uid_t uid;
 	gid_t gid;
 	mode_t mode; /* permissions, including setuid, setgid and sticky */
 	struct timespec mtime;
+	const struct tar_xattr *xattrs;
+	size_t n_xattrs;
 };
 
 /* Initialises `t`, and gives the root directory the owner root:root and the mode 0755. */
@@ -41,30 +46,34 @@ int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e
 void tree_done(struct tree *t);
 
 /*
- * Normalises a member's name for the other functions: no leading "/" or "./", and no empty
- * components. The root is "". Returns -EINVAL if the name contains "..", or is too deep or too
+ * Normalises a member's name for the other functions: no leading "/", and no empty, "." or ".."
+ * components. The root is "", and is its own parent. Returns -EINVAL if the name is too deep or too
  * long.
  */
 int tree_path(const char *name, struct buf *ret, struct err *e);
 /*
- * Resolves symbolic links, of this layer and the lower ones, in all but the last component of
- * `path`. The result stays inside the image's root. Call this before passing a path to the
- * functions below. Returns -EINVAL for a link loop.
+ * Resolves this layer's symbolic links in all but the last component of `path`. The result stays
+ * inside the layer. Call this before passing a path to the functions below, which do not accept the
+ * root. Returns -EINVAL for a link loop.
  */
 int tree_resolve(struct tree *t, struct buf *path, struct err *e);
 
-/* These replace an earlier member at `path`, except that tree_dir() keeps a directory. */
+/*
+ * These replace an earlier member at `path`, except that tree_dir() keeps a directory. Missing
+ * parents are created with the owner root:root and the mode 0755, whatever the lower layers have.
+ */
 int tree_dir(struct tree *t, const char *path, const struct tree_meta *meta, struct err *e);
 int tree_symlink(struct tree *t, const char *path, const char *target, const struct tree_meta *meta,
 		 struct err *e);
-int tree_hardlink(struct tree *t, const char *path, const char *target, struct err *e);
+/* Links to an earlier member of this layer, and applies `meta` to that file. */
+int tree_hardlink(struct tree *t, const char *path, const char *target,
+		  const struct tree_meta *meta, struct err *e);
 /* Creates a special file. `type` is S_IFCHR, S_IFBLK or S_IFIFO. */
 int tree_node(struct tree *t, const char *path, mode_t type, dev_t device,
 	      const struct tree_meta *meta, struct err *e);
 /*
  * Creates an empty file and opens it for writing. After writing, call tree_file_own() to set the
- * owner and mode. Then set extended attributes, because chown would clear capabilities. Finally,
- * tree_file_end() sets the times and closes the file.
+ * owner, extended attributes and mode. Then tree_file_end() sets the times and closes the file.
  */
 int tree_file(struct tree *t, const char *path, int *ret_fd, struct err *e);
 int tree_file_own(const char *path, int fd, const struct tree_meta *meta, struct err *e);
@@ -81,8 +90,6 @@ int tree_opaque(struct tree *t, const char *path, struct err *e);
  */
 int tree_xattr_fd(int fd, const char *path, const char *name, const void *value, size_t n,
 		  struct err *e);
-/* Opens a directory created by tree_dir(), to set its attributes. The caller closes `*ret_fd`. */
-int tree_dir_open(struct tree *t, const char *path, int *ret_fd, struct err *e);
 
 /* Finalises the whiteouts, and then sets the directory mtimes. Call this last. */
 int tree_finish(struct tree *t, struct err *e);

@@ -32,14 +32,14 @@ int tree_parent(struct tree *t, const char *path, const char **ret_name, struct 
 /* Closes the cached t->parent. */
 void tree_forget_parent(struct tree *t);
 
-enum tree_claimed { TREE_FREE, TREE_IS_DIR, TREE_WAS_HIDDEN };
 /*
- * Frees `name` in t->parent for a new member. If `dir` is set, an existing directory is kept.
- * Returns an enum tree_claimed or -errno.
+ * Frees `name` in t->parent for a new member. If `dir` is set, an existing directory is kept, and
+ * the result is 1. Otherwise returns 0 or -errno.
  */
 int tree_claim(struct tree *t, const char *name, const char *path, bool dir, struct err *e);
 
+#define TREE_OPAQUE_XATTR "trusted.overlay.opaque"
 int tree_set_opaque(int fd, const char *path, struct err *e);
 bool tree_is_opaque(int fd);
-/* Emulates an opaque root and removes whiteouts that hide nothing, once all members exist. */
+/* Removes the whiteouts that hide nothing, once all members exist. */
 int tree_hide_end(struct tree *t, struct err *e);

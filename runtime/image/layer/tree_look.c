@@ -1,8 +1,8 @@
 /*
  * Path lookup and symbolic link resolution in a partly unpacked image. See tree.h.
  *
- * Lookups see the current layer and the lower ones as overlayfs would. See "whiteouts and opaque
- * directories" in the kernel's overlayfs documentation.
+ * Lookups see the lower layers as overlayfs would. See "whiteouts and opaque directories" in
+ * the kernel's overlayfs documentation.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -56,8 +56,6 @@ static int look_in(int root, const char *path)
 
 static int look_in_lowers(const struct tree *t, const char *path)
 {
-	if (t->hides_all)
-		return -ENOENT;
 	STRS_EACH (lower, t->lowers) {
 		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		int fd = root < 0 ? -errno : look_in(root, path);
@@ -78,32 +76,22 @@ int tree_look_below(const struct tree *t, const char *path)
 	return look_is_opaque(t->root, path) ? -ENOENT : look_in_lowers(t, path);
 }
 
-/* Looks up `path` in this layer, and then in the lower ones. */
-static int look_at(const struct tree *t, const char *path)
-{
-	int fd = look_in(t->root, path);
-
-	if (fd == -ENOENT)
-		return look_in_lowers(t, path);
-	return fd == -ENOTDIR ? -ENOENT : fd;
-}
-
-/* Reads the target of the link at `path`, or gives "" if there is no link. */
+/* Reads the target of this layer's link at `path`, or gives "" if there is no link. */
 static int look_link(const struct tree *t, const char *path, char ret[PATH_MAX], struct err *e)
 {
-	auto_close int fd = look_at(t, path);
+	auto_close int fd = tree_open_below(t->root, path, O_PATH);
 	struct stat st = {0};
 	ssize_t n = 0;
 
 	*ret = '\0';
-	if (fd == -ENOENT)
+	if (fd == -ENOENT || fd == -ENOTDIR)
 		return 0;
 	if (fd < 0)
-		return err_code(e, fd, "cannot look up /%s in the image", path);
+		return err_code(e, fd, "cannot look up /%s in the layer", path);
 	if (fstat(fd, &st) == 0 && S_ISLNK(st.st_mode))
 		n = readlinkat(fd, "", ret, PATH_MAX - 1);
 	if (n < 0)
-		return err_sys(e, "cannot read symbolic link /%s in the image", path);
+		return err_sys(e, "cannot read symbolic link /%s in the layer", path);
 	ret[n] = '\0';
 	return 0;
 }

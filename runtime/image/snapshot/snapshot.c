@@ -208,11 +208,11 @@ int snapshot_add_image(struct image_store *store, const char *container_id, cons
 
 	if (rc == 0)
 		rc = snapshot_pin(held, key, image_id, &layer, e);
-	if (rc == 0)
-		rc = store_lowers(held, layer, ret, e);
-	if (rc == 0)
-		strs_add(ret, empty);
-	return rc;
+	if (rc < 0)
+		return rc;
+	/* The top layer gives the root its mode, and earlier releases took that from the tar. */
+	strs_add(ret, empty);
+	return store_lowers(held, layer, ret, e);
 }
 
 /*

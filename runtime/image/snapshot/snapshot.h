@@ -34,8 +34,8 @@ int snapshot_get(struct image_store *store, const char *container_id, struct sna
 		 struct err *e);
 
 /*
- * Pins another image, which the container mounts, until snapshot_remove(). Appends its layers,
- * topmost first, and then the empty layer to `ret`, which the caller frees even after a failure.
+ * Pins another image, which the container mounts, until snapshot_remove(). Appends the empty layer
+ * and then its layers, topmost first, to `ret`, which the caller frees even after a failure.
  * This is idempotent. Returns -ENOENT if there is no such image.
  */
 int snapshot_add_image(struct image_store *store, const char *container_id, const char *image_id,

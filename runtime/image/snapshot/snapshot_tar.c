@@ -61,6 +61,9 @@ struct snapshot_tar {
 	size_t linked_bytes;
 	struct buf path, piece;
 	struct tar_out *tar;
+	LIST_OF(struct tar_xattr) xattrs; /* of the current member; they point into the next two */
+	char xattr_names[XATTR_NAMES];
+	struct buf xattr_values;
 	int file;      /* the file whose content is being written, or -1 */
 	uint64_t left; /* bytes of it still to write */
 	char *block;
@@ -141,6 +144,7 @@ int snapshot_tar_open(struct image_store *store, const char *container_id, const
 	t->block = xmalloc(BLOCK);
 	buf_init(&t->path, PATH_MAX - 2);
 	buf_init(&t->piece, LIMIT_HTTP_STREAM);
+	buf_init(&t->xattr_values, LIMIT_HTTP_STREAM);
 	t->tar = tar_out_new(&t->piece);
 	rc = tar_begin(t, init_layer, e);
 	if (rc < 0) {
@@ -153,9 +157,9 @@ int snapshot_tar_open(struct image_store *store, const char *container_id, const
 
 /* ---- Members ---- */
 
-static int member_write(struct snapshot_tar *t, struct archive_entry *entry, struct err *e)
+static int member_write(struct snapshot_tar *t, const struct tar_member *m, struct err *e)
 {
-	int rc = tar_out_member(t->tar, entry, e);
+	int rc = tar_out_member(t->tar, m, e);
 
 	t->n_members += rc == 0;
 	return rc;
@@ -173,19 +177,34 @@ static int write_whiteout(struct snapshot_tar *t, bool opaque, struct err *e)
 	return tar_out_plain(t->tar, name, "", 0, e);
 }
 
-/* Copies the extended attributes that images may have. `fd` must be open for reading. */
-static void take_xattrs(int fd, struct archive_entry *entry)
+/* Gives `m` the extended attributes that images may have. `fd` must be open for reading. */
+static int take_xattrs(struct snapshot_tar *t, int fd, struct tar_member *m, struct err *e)
 {
-	auto_free char *names = xmalloc(XATTR_NAMES), *value = xmalloc(XATTR_NAMES);
-	ssize_t n = flistxattr(fd, names, XATTR_NAMES);
+	ssize_t n = flistxattr(fd, t->xattr_names, sizeof t->xattr_names);
+	size_t at = 0;
 
-	for (const char *name = names; n > 0 && name < names + n; name += strlen(name) + 1) {
+	t->xattrs.n = 0;
+	buf_reset(&t->xattr_values);
+	for (const char *name = t->xattr_names; name - t->xattr_names < n;
+	     name += strlen(name) + 1) {
 		ssize_t size =
-			tree_xattr_allowed(name) ? fgetxattr(fd, name, value, XATTR_NAMES) : -1;
+			tree_xattr_allowed(name) ? fgetxattr(fd, name, t->block, XATTR_NAMES) : -1;
 
-		if (size >= 0)
-			archive_entry_xattr_add_entry(entry, name, value, (size_t)size);
+		if (size < 0)
+			continue;
+		if (buf_add(&t->xattr_values, t->block, (size_t)size) < 0)
+			return err_set(e, -EMSGSIZE,
+				       "the extended attributes of /%.200s are too large",
+				       buf_text(&t->path));
+		*LIST_ADD(&t->xattrs) = (struct tar_xattr){.name = name, .n = (size_t)size};
 	}
+	LIST_EACH (x, &t->xattrs) {
+		x->value = buf_text(&t->xattr_values) + at;
+		at += x->n;
+	}
+	m->xattrs = t->xattrs.v;
+	m->n_xattrs = t->xattrs.n;
+	return 0;
 }
 
 /*
@@ -222,17 +241,17 @@ static int linked_before(struct snapshot_tar *t, const struct stat *st, const ch
 	return 0;
 }
 
-static void entry_fill(struct archive_entry *entry, const char *path, const struct stat *st)
+static struct tar_member member_of(const char *path, const struct stat *st)
 {
-	archive_entry_copy_pathname(entry, path);
-	archive_entry_set_filetype(entry, st->st_mode & S_IFMT);
-	archive_entry_set_perm(entry, st->st_mode & 07777);
-	archive_entry_set_uid(entry, st->st_uid);
-	archive_entry_set_gid(entry, st->st_gid);
-	archive_entry_set_mtime(entry, st->st_mtim.tv_sec, 0);
-	archive_entry_set_size(entry, S_ISREG(st->st_mode) ? st->st_size : 0);
-	if (S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode))
-		archive_entry_set_rdev(entry, st->st_rdev);
+	return (struct tar_member){
+		.name = path,
+		.type = tar_type_of(st->st_mode),
+		.mode = st->st_mode & 07777,
+		.uid = st->st_uid,
+		.gid = st->st_gid,
+		.mtime.tv_sec = st->st_mtim.tv_sec,
+		.device = S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? st->st_rdev : 0,
+	};
 }
 
 /* Reopens the O_PATH descriptor `looked`, even if its name now refers to another file. */
@@ -244,39 +263,39 @@ static int open_same(int looked, int flags)
 	return open(path, flags | O_RDONLY | O_CLOEXEC);
 }
 
+/* A hard link repeats the attributes, because Docker's chown of the link clears capabilities. */
 static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
-		      struct archive_entry *entry, struct err *e)
+		      struct tar_member m, struct err *e)
 {
-	const char *before;
-	int rc = linked_before(t, st, &before, e);
+	auto_close int fd = -1;
+	int rc = linked_before(t, st, &m.link, e);
 
 	if (rc < 0)
 		return rc;
-	if (before) {
-		archive_entry_copy_hardlink(entry, before);
-		archive_entry_set_size(entry, 0);
-		return member_write(t, entry, e);
-	}
 	if (t->made && st->st_size > LIMIT_LAYER_BYTES)
 		return err_set(e, -EMSGSIZE,
 			       "file /%.200s exceeds the layer size limit of %lld bytes (holes "
 			       "count too): remove it first",
 			       buf_text(&t->path), LIMIT_LAYER_BYTES);
 	if (S_ISREG(st->st_mode)) {
-		t->file = open_same(looked, 0);
-		if (t->file < 0)
+		fd = open_same(looked, 0);
+		if (fd < 0)
 			return err_sys(e, "cannot read file /%s", buf_text(&t->path));
-		take_xattrs(t->file, entry);
-		t->left = (uint64_t)st->st_size;
+		rc = take_xattrs(t, fd, &m, e);
+		m.size = m.link ? 0 : st->st_size;
 	}
-	rc = member_write(t, entry, e);
-	if (t->file >= 0 && (t->left == 0 || rc < 0))
-		(void)close(TAKE_FD(t->file));
+	if (m.link)
+		m.type = TAR_HARDLINK;
+	if (rc == 0)
+		rc = member_write(t, &m, e);
+	if (rc == 0 && m.size > 0) {
+		t->file = TAKE_FD(fd);
+		t->left = (uint64_t)m.size;
+	}
 	return rc;
 }
 
-static int write_link(struct snapshot_tar *t, int looked, struct archive_entry *entry,
-		      struct err *e)
+static int write_link(struct snapshot_tar *t, int looked, struct tar_member m, struct err *e)
 {
 	char target[PATH_MAX];
 	ssize_t n = readlinkat(looked, "", target, sizeof target - 1);
@@ -284,8 +303,8 @@ static int write_link(struct snapshot_tar *t, int looked, struct archive_entry *
 	if (n < 0)
 		return err_sys(e, "cannot read symbolic link /%s", buf_text(&t->path));
 	target[n] = '\0';
-	archive_entry_copy_symlink(entry, target);
-	return member_write(t, entry, e);
+	m.link = target;
+	return member_write(t, &m, e);
 }
 
 /* Returns whether the current path is a mount point that the daemon created and the image lacks. */
@@ -304,7 +323,7 @@ static bool is_made(const struct snapshot_tar *t, const struct stat *st)
 }
 
 static int write_folder(struct snapshot_tar *t, int looked, const struct merged_name *name,
-			bool quiet, struct archive_entry *entry, struct err *e)
+			bool quiet, struct tar_member m, struct err *e)
 {
 	auto_close int fd = open_same(looked, O_DIRECTORY);
 	auto_free char *path = xasprintf("%s/", buf_text(&t->path));
@@ -312,10 +331,10 @@ static int write_folder(struct snapshot_tar *t, int looked, const struct merged_
 	int rc = 0;
 
 	if (fd >= 0)
-		take_xattrs(fd, entry);
-	archive_entry_copy_pathname(entry, path);
-	if (!quiet)
-		rc = member_write(t, entry, e);
+		rc = take_xattrs(t, fd, &m, e);
+	m.name = path;
+	if (rc == 0 && !quiet)
+		rc = member_write(t, &m, e);
 	if (rc == 0)
 		rc = folder_enter(t, name->below, &opaque, e);
 	return rc == 0 && t->made && opaque ? write_whiteout(t, true, e) : rc;
@@ -324,10 +343,9 @@ static int write_folder(struct snapshot_tar *t, int looked, const struct merged_
 static int write_looked(struct snapshot_tar *t, int looked, const struct merged_name *name,
 			struct err *e)
 {
-	struct archive_entry *entry;
+	struct tar_member m;
 	struct stat st;
 	bool quiet;
-	int rc = 0;
 
 	if (fstat(looked, &st) < 0)
 		return err_sys(e, "cannot stat /%s", buf_text(&t->path));
@@ -336,16 +354,10 @@ static int write_looked(struct snapshot_tar *t, int looked, const struct merged_
 	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
 	    tree_is_whiteout(&st) || (quiet && !name->below))
 		return 0;
-	entry = archive_entry_new();
-	entry_fill(entry, buf_text(&t->path), &st);
+	m = member_of(buf_text(&t->path), &st);
 	if (S_ISDIR(st.st_mode))
-		rc = write_folder(t, looked, name, quiet, entry, e);
-	else if (S_ISLNK(st.st_mode))
-		rc = write_link(t, looked, entry, e);
-	else
-		rc = write_file(t, looked, &st, entry, e);
-	archive_entry_free(entry);
-	return rc;
+		return write_folder(t, looked, name, quiet, m, e);
+	return S_ISLNK(st.st_mode) ? write_link(t, looked, m, e) : write_file(t, looked, &st, m, e);
 }
 
 static int write_name(struct snapshot_tar *t, const struct merged_name *name, struct err *e)
@@ -463,6 +475,8 @@ void snapshot_tar_close(struct snapshot_tar *t)
 	tar_out_free(t->tar);
 	buf_done(&t->path);
 	buf_done(&t->piece);
+	buf_done(&t->xattr_values);
+	free(t->xattrs.v);
 	free(t->block);
 	free(t->container);
 	free(t);

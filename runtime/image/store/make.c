@@ -10,9 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <archive.h>
-#include <archive_entry.h>
-
 #include "base/file.h"
 #include "base/limits/image.h"
 #include "runtime/image/layer/blob.h"
@@ -21,7 +18,6 @@
 #include "runtime/image/store/store_impl.h"
 
 #define LAYER_FILE "layer.tar"
-#define BLOCK (256u << 10)
 
 struct making {
 	const struct image_make *make;
@@ -32,60 +28,32 @@ struct making {
 };
 
 /* Writes and hashes the decompressed tar. */
-static int layer_copy(struct archive *a, int to, struct digest *digest, struct err *e)
-{
-	uint64_t total = 0;
-	la_int64_t at;
-	const void *p;
-	size_t n;
-	int rc;
-
-	while ((rc = archive_read_data_block(a, &p, &n, &at)) == ARCHIVE_OK) {
-		total += n;
-		if (total > (uint64_t)LIMIT_LAYER_BYTES)
-			return err_set(e, -EMSGSIZE, "the archive is larger than %lld bytes",
-				       LIMIT_LAYER_BYTES);
-		digest_add(digest, p, n);
-		rc = file_write_sparse(to, p, n);
-		if (rc < 0)
-			return err_code(e, rc, "cannot write the layer");
-	}
-	if (rc == ARCHIVE_EOF)
-		return 0;
-	return err_set(e, -EBADMSG, "the compressed data is corrupt: %s", archive_error_string(a));
-}
-
 static int layer_stage(int from, int dir, char ret_digest[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	auto_close int to = openat(dir, LAYER_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	struct archive *a = archive_read_new();
 	auto_digest *digest = digest_new();
-	struct archive_entry *entry;
-	int rc;
+	auto_blob *blob = NULL;
+	uint64_t total = 0;
+	const void *p;
+	ssize_t n;
 
-	if (!a)
-		abort();
-	blob_filters(a);
-	(void)archive_read_support_format_raw(a);
-	(void)archive_read_support_format_empty(a);
-	if (to < 0 || lseek(from, 0, SEEK_SET) < 0) {
-		rc = err_sys(e, "cannot create a file for the layer");
-		(void)archive_read_free(a);
-		return rc;
+	if (to < 0)
+		return err_sys(e, "cannot create a file for the layer");
+	n = blob_open_file(from, false, &blob, e);
+	while (n >= 0 && (n = blob_next(blob, &p, e)) > 0) {
+		int rc;
+
+		total += (uint64_t)n;
+		if (total > (uint64_t)LIMIT_LAYER_BYTES)
+			return err_set(e, -EMSGSIZE, "the archive is larger than %lld bytes",
+				       LIMIT_LAYER_BYTES);
+		digest_add(digest, p, (size_t)n);
+		rc = file_write_sparse(to, p, (size_t)n);
+		if (rc < 0)
+			return err_code(e, rc, "cannot write the layer");
 	}
-	rc = archive_read_open_fd(a, from, BLOCK);
-	if (rc == ARCHIVE_OK)
-		rc = archive_read_next_header(a, &entry);
-	if (rc == ARCHIVE_EOF) /* as in Docker, no data is a layer without files */
-		rc = 0;
-	else if (rc != ARCHIVE_OK)
-		rc = err_set(e, -EBADMSG, "the compressed data is corrupt: %s",
-			     archive_error_string(a));
-	else
-		rc = layer_copy(a, to, digest, e);
-	(void)archive_read_free(a);
 	digest_end(digest, ret_digest);
-	return rc;
+	return (int)n;
 }
 
 /* Checks that the base layers exist, and pins them. */

@@ -219,7 +219,7 @@ static void what_is_no_archive_is_refused(void **state)
 	tar_init(&empty);
 	assert_refused(&empty, -EINVAL, "neither manifest.json");
 	buf_reset(&empty.bytes);
-	assert_refused(&empty, -EBADMSG, "not a tar");
+	assert_refused(&empty, -EINVAL, "neither manifest.json");
 	buf_adds(&empty.bytes, "FROM scratch\n");
 	assert_refused(&empty, -EBADMSG, "not a tar");
 }

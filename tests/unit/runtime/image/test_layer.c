@@ -34,7 +34,11 @@ static void all_kinds_of_files_come_out_as_they_were(void **state)
 	archive_entry_xattr_add_entry(entry, "trusted.overlay.redirect", "/etc", 4);
 	archive_entry_xattr_add_entry(entry, "user.overlay.metacopy", "", 0);
 	tar_put(&t, entry, "setuid", 6);
-	tar_hardlink(&t, "bin/sudo", "bin/su");
+	entry = tar_entry("bin/sudo", AE_IFREG, 04755); /* without the attributes */
+	archive_entry_set_uid(entry, 7);
+	archive_entry_set_gid(entry, 8);
+	archive_entry_set_hardlink(entry, "bin/su");
+	tar_put(&t, entry, NULL, 0);
 	tar_symlink(&t, "bin/sh", "/bin/busybox");
 	tar_node(&t, "null", AE_IFCHR, 1, 3);
 	tar_node(&t, "disk", AE_IFBLK, 7, 200);
@@ -100,11 +104,11 @@ static void inside_link_deep(struct tar *t, const char *outside)
 	tar_dir(t, "a/b/c", 0755);
 	tar_text(t, "a/b/c/pwned", "x");
 }
-static void hostile_dots(struct tar *t, const char *outside)
+static void inside_dots(struct tar *t, const char *outside)
 {
 	tar_text(t, "../../pwned", "x");
 }
-static void hostile_dots_inside(struct tar *t, const char *outside)
+static void inside_dots_inside(struct tar *t, const char *outside)
 {
 	tar_dir(t, "a", 0755);
 	tar_text(t, "a/../../../pwned", "x");
@@ -180,12 +184,12 @@ static void hostile_below_a_file(struct tar *t, const char *outside)
 	tar_text(t, "file", "x");
 	tar_text(t, "file/pwned", "x");
 }
-static void hostile_root_is_a_link(struct tar *t, const char *outside)
+static void inside_root_is_a_link(struct tar *t, const char *outside)
 {
 	tar_symlink(t, "./", outside);
 	tar_text(t, "pwned", "x");
 }
-static void hostile_root_is_a_file(struct tar *t, const char *outside)
+static void inside_root_is_a_file(struct tar *t, const char *outside)
 {
 	tar_text(t, ".", "x");
 }
@@ -203,7 +207,7 @@ static void hostile_missing_hardlink(struct tar *t, const char *outside)
 {
 	tar_hardlink(t, "b", "nothing");
 }
-static void hostile_owner(struct tar *t, const char *outside)
+static void inside_owner(struct tar *t, const char *outside)
 {
 	struct archive_entry *entry = tar_entry("a", AE_IFREG, 04755);
 
@@ -257,8 +261,8 @@ static const struct {
 	CASE(links_in_a_circle),
 	CASE(links_that_grow),
 	CASE(link_below_a_file),
-	CASE(dots),
-	CASE(dots_inside),
+	CASE_TAKEN(dots),
+	CASE_TAKEN(dots_inside),
 	CASE(hardlink_absolute),
 	CASE(hardlink_dots),
 	CASE(hardlink_through_link),
@@ -266,12 +270,12 @@ static const struct {
 	CASE(whiteout_dot),
 	CASE(whiteout_nothing),
 	CASE(below_a_file),
-	CASE(root_is_a_link),
-	CASE(root_is_a_file),
+	CASE_TAKEN(root_is_a_link),
+	CASE_TAKEN(root_is_a_file),
 	CASE(self_link),
 	CASE(dir_hardlink),
 	CASE(missing_hardlink),
-	CASE(owner),
+	CASE_TAKEN(owner),
 	CASE(depth),
 	CASE(name_length),
 	CASE(part_length),

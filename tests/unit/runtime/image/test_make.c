@@ -125,16 +125,16 @@ static void bad_archives_leave_nothing(void **state)
 	auto_place p;
 	struct image_store *store;
 	auto_buf text = BUF_INIT(100000);
-	auto_tar climbs, cut, good;
+	auto_tar dangling, cut, good;
 
 	skip_unless_privileged();
 	place_init(&p);
 	store = store_ok(&p);
 	for (int i = 0; i < 1000; i++)
 		buf_adds(&text, "this is no tar ");
-	tar_init(&climbs);
-	tar_text(&climbs, "../../x", "out");
-	tar_end(&climbs);
+	tar_init(&dangling);
+	tar_hardlink(&dangling, "x", "../../out");
+	tar_end(&dangling);
 	tar_init_filter(&cut, ARCHIVE_FILTER_XZ);
 	tar_text(&cut, "x", "text");
 	tar_end(&cut);
@@ -142,8 +142,8 @@ static void bad_archives_leave_nothing(void **state)
 	tar_init(&good);
 	tar_text(&good, "x", "text");
 	tar_end(&good);
-	refused(store, &text, NULL, -EBADMSG, "tar is corrupt");
-	refused(store, &climbs.bytes, NULL, -EINVAL, "..");
+	refused(store, &text, NULL, -EBADMSG, "not a tar");
+	refused(store, &dangling.bytes, NULL, -EINVAL, "hard link");
 	refused(store, &cut.bytes, NULL, -EBADMSG, "compressed data is corrupt");
 	refused(store, &good.bytes, "Bad Name", -EINVAL, "");
 	refused(store, &good.bytes, "a@sha256:" C1, -EINVAL, "digest");

@@ -198,54 +198,6 @@ static void a_container_sees_the_layers_through_overlayfs(void **state)
 	image_store_close(store);
 }
 
-static void check_bare(const struct place *p)
-{
-	assert_int_equal(n_entries(p, "mnt"), 4);
-	assert_file(p, "mnt/file", "3");
-	assert_int_equal(n_entries(p, "mnt/both"), 1);
-	assert_file(p, "mnt/both/new", "3");
-	assert_file(p, "mnt/lib/f", "3");
-	assert_file(p, "mnt/later", "4");
-}
-
-/* This happens when a whole root file system replaces another. Nothing old may stay visible. */
-static void an_opaque_root_hides_all_below(void **state)
-{
-	auto_place p;
-	auto_sample *s = sample_new();
-	struct err e = ERR_INIT;
-	struct image_store *store;
-	struct snapshot snapshot;
-	struct tar *t = sample_layer(s);
-
-	skip_unless_privileged();
-	place_init(&p);
-	store = store_ok(&p);
-	tar_text(t, "old/file", "1");
-	tar_text(t, "oldest", "1");
-	tar_text(t, "both/old", "1");
-	tar_text(t, "both/oldest", "1");
-	tar_symlink(t, "lib", "old");
-	t = sample_layer(s);
-	tar_text(t, ".wh.old", "");
-	tar_text(t, "file", "2");
-	tar_text(t, "middle", "2");
-	t = sample_layer(s);
-	tar_text(t, "both/.wh.old", "");
-	tar_text(t, "both/new", "3");
-	tar_text(t, ".wh..wh..opq", "");
-	tar_text(t, ".wh.middle", "");
-	tar_text(t, "file", "3");
-	tar_text(t, "lib/f", "3"); /* the lower layer's link is hidden */
-	tar_text(sample_layer(s), "later", "4");
-	sample_end(s, "");
-	load_sample(store, s, "[\"a:1\"]");
-	assert_ok(snapshot_prepare(store, C1, s->id, &snapshot, &e), &e);
-	see_mounted(&p, &snapshot, check_bare);
-	table_done(&snapshot_table, &snapshot);
-	image_store_close(store);
-}
-
 static void images_without_layers_have_an_empty_root(void **state)
 {
 	auto_place p;
@@ -272,7 +224,6 @@ int main(void)
 		TEST(lost_layers_come_back_with_the_image),
 		TEST(a_container_sees_the_layers_through_overlayfs),
 		TEST(only_disposable_layers_without_a_record_are_deleted),
-		TEST(an_opaque_root_hides_all_below),
 		TEST(images_without_layers_have_an_empty_root),
 	};
 
