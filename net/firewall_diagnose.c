@@ -1,7 +1,8 @@
 /*
  * Diagnosis of other firewalls.
  *
- * Evaluates each foreign base chain against one sample packet for each kind of traffic.
+ * Evaluates each foreign base chain against the packets of each kind of traffic that pass its hook.
+ * What is not known about a packet, such as a client's address, is left unknown and never assumed.
  */
 #include "net/firewall_diagnose.h"
 
@@ -10,6 +11,7 @@
 
 #include "base/limits/network.h"
 #include "base/mem.h"
+#include "net/inspect.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/firewall/nft.h"
@@ -17,223 +19,269 @@
 #include "net/overlay/transit.h"
 #include "net/firewall/verdict.h"
 
-#define BRIDGES_MAX 64          /* checked at most; most rules treat all bridges alike */
-#define FAR "203.0.113.1"       /* stands for any external address (RFC 5737) */
-#define FAR6 "2001:db8:ffff::1" /* the same for IPv6 (RFC 3849) */
+#define BRIDGES_MAX 64       /* checked at most; most rules treat all bridges alike */
+#define DNAT_PRIORITY (-100) /* where the kernel translates destinations in prerouting */
+#define CLIENT_PORT 49152    /* stands for a client's ephemeral port (RFC 6335) */
 
-struct finding {
-	const json_t *rules;
-	const struct net_bridge *bridges;
-	size_t count;
-	const char *inbound; /* device to which external clients are forwarded, or NULL */
-	bool inbound_ipv6;
-	char uplink[NET_IFNAME_MAX]; /* "": unknown */
+struct survey {
 	const struct net_host *h;
-	struct net_tunnels tunnels;
-	struct strs *ret;
+	struct net_diagnosis *d;
+	int nl;
+	char tunnels[NET_IFNAME_MAX]; /* the interface of the data path address; "": unknown */
+	char uplink[NET_IFNAME_MAX];  /* the default route's interface; "": unknown */
+	const json_t *rules, *chain;
+	bool dormant; /* the chain's table may be switched off */
 };
 
-static const char *text_at(const json_t *o, const char *key)
+static bool chain_has(const struct survey *s, const char *key, const char *value)
 {
-	const char *text = json_string_value(json_object_get(o, key));
+	return strcmp(verdict_text(s->chain, key), value) == 0;
+}
 
-	return str_or_empty(text);
+/* Returns whether the packet passes the chain's hook, and hides what that hook cannot know yet. */
+static bool hook_sees(const struct survey *s, struct verdict_packet *p)
+{
+	if (chain_has(s, "hook", "prerouting")) {
+		p->out = NULL;
+		p->out_group = 0;
+		return p->in;
+	}
+	if (!p->out)
+		return chain_has(s, "hook", "input");
+	return chain_has(s, "hook", p->in ? "forward" : "output") ||
+	       chain_has(s, "hook", "postrouting");
 }
 
 /*
- * Returns whether the chain drops outgoing traffic from the bridge, or incoming traffic to a
- * published port on it.
+ * Records what the chain does to the packet, and returns whether it certainly drops it. `accept`
+ * lists up to two nftables matches that would let it pass, and `flags` are those of firewall-cmd.
  */
-static bool drops_family(const struct finding *f, const json_t *chain, const struct net_bridge *b,
-			 bool ipv6)
+static bool judge(const struct survey *s, struct verdict_packet p, const char *what,
+		  const char *const accept[2], const char *flags)
 {
-	struct verdict_packet out = {.in = b->name,
-				     .out = f->uplink,
-				     .in_group = b->borrowed ? 0 : LINK_GROUP,
-				     .ipv6 = ipv6,
-				     .from = ipv6 ? b->ip6.ip : b->ip4.ip,
-				     .protocol = ""};
-	struct verdict_packet in = {.in = f->uplink,
-				    .out = b->name,
-				    .out_group = out.in_group,
-				    .ipv6 = ipv6,
-				    .to = out.from,
-				    .protocol = "",
-				    .dnat = b->access.mode[ipv6] != NET_GATEWAY_ROUTED};
+	enum verdict v = hook_sees(s, &p) ? verdict_of(s->rules, s->chain, &p) : VERDICT_PASSES;
+	const char *family = verdict_text(s->chain, "family"),
+		   *name = verdict_text(s->chain, "name"), *table = verdict_text(s->chain, "table");
+	bool drops = v == VERDICT_DROPS && !s->dormant;
+	struct strs *list = drops ? &s->d->drops : &s->d->doubts;
+	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	(void)net_ip_parse(ipv6 ? FAR6 : FAR, &out.to);
-	in.from = out.to;
-	return out.from.family &&
-	       (verdict_drops(f->rules, chain, &out) || verdict_drops(f->rules, chain, &in));
-}
-
-static bool is_firewalld(const json_t *chain)
-{
-	return strcmp(text_at(chain, "table"), "firewalld") == 0;
-}
-
-static void say(struct finding *f, const json_t *chain, const char *what, const char *help)
-{
-	auto_free char *text = xasprintf(
-		"WARNING: %s dropped by chain %s in the host's nftables table %s %s: %s", what,
-		text_at(chain, "name"), text_at(chain, "family"), text_at(chain, "table"), help);
-
-	strs_add(f->ret, text);
+	if (v == VERDICT_PASSES)
+		return false;
+	buf_addf(&text, "chain %s in the host's nftables table %s %s drops %s", name, family, table,
+		 what);
+	if (drops && chain_has(s, "table", "firewalld")) {
+		if (flags)
+			buf_addf(&text,
+				 ": to allow them, run `firewall-cmd --permanent %s` and "
+				 "`firewall-cmd --reload`",
+				 flags);
+	} else if (drops && accept) {
+		for (int i = 0; i < 2 && accept[i]; i++)
+			buf_addf(&text, "%s `nft insert rule %s %s %s %s accept`",
+				 i ? " and" : ": to allow them, run", family, table, name,
+				 accept[i]);
+		buf_adds(&text, ", and change the host's saved ruleset likewise");
+	}
+	if (!strs_has(list, buf_text(&text)))
+		strs_add(list, buf_text(&text));
+	return drops;
 }
 
 /*
- * The suggested rules match the device group, so two rules cover all present and future bridges. A
- * borrowed bridge is not in the group and is matched by name.
+ * Judges a packet that is forwarded to or from our `device`. The suggested rules match the device
+ * group, so they cover all present and future bridges, except borrowed ones.
  */
-static void say_forward(struct finding *f, const json_t *chain, const struct net_bridge *b)
+static bool forward_judge(const struct survey *s, const struct verdict_packet *p,
+			  const char *device, const char *what)
 {
-	const char *family = text_at(chain, "family"), *table = text_at(chain, "table"),
-		   *name = text_at(chain, "name");
-	auto_free char *what = xasprintf("traffic to or from containers on %s is", b->name);
-	auto_free char *match =
-		b->borrowed ? xasprintf("name %s", b->name) : xasprintf("group %u", LINK_GROUP);
-	auto_free char *help =
-		is_firewalld(chain)
-			? xasprintf("to allow it, run `firewall-cmd --permanent --zone=trusted "
-				    "--add-interface=%s` and `firewall-cmd --reload`",
-				    b->name)
-			: xasprintf("to allow it, run `nft insert rule %s %s %s iif%s accept` and "
-				    "`nft insert rule %s %s %s oif%s accept`, and add them to the "
-				    "host's saved ruleset",
-				    family, table, name, match, family, table, name, match);
+	bool advise = chain_has(s, "hook", "forward"), grouped = p->in_group || p->out_group;
+	auto_free char *in =
+		grouped ? xasprintf("iifgroup %u", LINK_GROUP) : xasprintf("iifname %s", device);
+	auto_free char *out = xasprintf("o%s", in + 1);
+	auto_free char *flags = xasprintf("--zone=trusted --add-interface=%s", device);
+	const char *const accept[] = {in, out};
 
-	say(f, chain, what, help);
+	return judge(s, *p, what, advise ? accept : NULL, advise ? flags : NULL);
 }
 
-/* Checks incoming tunnel traffic on a UDP port, or ESP if `port` is 0. */
-static void request_tunnel(struct finding *f, const json_t *chain, unsigned port)
+static bool bridge_judge(const struct survey *s, const struct net_bridge *b, bool ipv6)
 {
-	struct verdict_packet p = {.in = f->uplink,
-				   .ipv6 = f->tunnels.family == AF_INET6,
-				   .protocol = port ? "udp" : "esp",
-				   .port = port};
+	const struct verdict_packet out = {.in = b->name,
+					   .out = s->uplink,
+					   .in_group = b->borrowed ? 0 : LINK_GROUP,
+					   .ipv6 = ipv6,
+					   .from = ipv6 ? b->ip6.ip : b->ip4.ip,
+					   .protocol = ""};
+	const struct verdict_packet in = {.in = s->uplink,
+					  .out = b->name,
+					  .out_group = out.in_group,
+					  .ipv6 = ipv6,
+					  .to = out.from,
+					  .protocol = "",
+					  .dnat = b->access.mode[ipv6] != NET_GATEWAY_ROUTED};
+	auto_free char *from = xasprintf("IPv%d connections from containers on %s to other hosts",
+					 ipv6 ? 6 : 4, b->name);
+	auto_free char *to = xasprintf("IPv%d connections to published ports of containers on %s",
+				       ipv6 ? 6 : 4, b->name);
+
+	return out.from.family && !b->internal &&
+	       (forward_judge(s, &out, b->name, from) ||
+		(chain_has(s, "hook", "forward") && forward_judge(s, &in, b->name, to)));
+}
+
+/* Judges both directions of tunnel traffic on a UDP port, or of ESP if `port` is 0. */
+static void tunnel_judge(const struct survey *s, const struct net_tunnels *t, unsigned port)
+{
+	bool leaving = chain_has(s, "hook", "output") || chain_has(s, "hook", "postrouting");
+	char peer[NET_IP_TEXT];
+	const struct verdict_packet p = {.in = leaving ? NULL : s->tunnels,
+					 .out = leaving ? s->tunnels : NULL,
+					 .ipv6 = t->family == AF_INET6,
+					 .from = leaving ? t->local : t->peer,
+					 .to = leaving ? t->peer : t->local,
+					 .protocol = port ? "udp" : "esp",
+					 .port = port};
 	auto_free char *name = port ? xasprintf("UDP port %u", port) : xstrdup("ESP");
-	auto_free char *flag = port ? xasprintf("port=%u/udp", port) : xstrdup("protocol=esp");
+	auto_free char *flags =
+		port ? xasprintf("--add-port=%u/udp", port) : xstrdup("--add-protocol=esp");
 	auto_free char *match =
 		port ? xasprintf("udp dport %u", port) : xstrdup("meta l4proto esp");
-	auto_free char *what = xasprintf("overlay network traffic from other nodes (%s) is", name);
-	auto_free char *help =
-		is_firewalld(chain) ? xasprintf("to allow it, run `firewall-cmd --permanent "
-						"--add-%s` and `firewall-cmd --reload`",
-						flag)
-				    : xasprintf("to allow it, run `nft insert rule %s %s %s %s "
-						"accept`, and add it to the host's saved ruleset",
-						text_at(chain, "family"), text_at(chain, "table"),
-						text_at(chain, "name"), match);
+	auto_free char *what =
+		xasprintf("overlay network packets (%s) %s %s", name, leaving ? "to" : "from",
+			  t->peer.family ? net_ip_format(&t->peer, peer) : "other nodes");
 
-	if (verdict_drops(f->rules, chain, &p))
-		say(f, chain, what, help);
+	(void)judge(s, p, what, (const char *const[2]){match},
+		    chain_has(s, "hook", "input") ? flags : NULL);
 }
 
-static void request_forward(struct finding *f, const json_t *chain)
+static unsigned group_of(const struct survey *s, const char *device)
 {
-	for (size_t i = 0; i < f->count && i < BRIDGES_MAX; i++) {
-		const struct net_bridge *b = &f->bridges[i];
+	struct link l;
 
-		if (!b->internal &&
-		    (drops_family(f, chain, b, false) || drops_family(f, chain, b, true))) {
-			say_forward(f, chain, b);
-			return;
-		}
+	return device && link_get(s->nl, device, &l, NULL) == 0 &&
+			       strncmp(l.alias, "shoal:", 6) == 0
+		       ? LINK_GROUP
+		       : 0;
+}
+
+static void inbound_judge(const struct survey *s, const struct net_inbound *c)
+{
+	bool early =
+		!c->out || (chain_has(s, "hook", "prerouting") &&
+			    json_integer_value(json_object_get(s->chain, "prio")) <= DNAT_PRIORITY);
+	const struct verdict_packet p = {.in = c->in,
+					 .out = c->out,
+					 .in_group = group_of(s, c->in),
+					 .out_group = group_of(s, c->out),
+					 .ipv6 = c->at.family == AF_INET6,
+					 .to = early ? c->at : c->to,
+					 .protocol = c->protocol,
+					 .port = early ? c->at_port : c->to_port,
+					 .dnat = !early};
+	const struct verdict_packet back = {.in = p.out,
+					    .out = p.in,
+					    .in_group = p.out_group,
+					    .out_group = p.in_group,
+					    .ipv6 = p.ipv6,
+					    .from = c->to,
+					    .protocol = c->protocol,
+					    .port = CLIENT_PORT,
+					    .dnat = true,
+					    .reply = true};
+	auto_free char *what = xasprintf("connections to port %u that arrive on %s", c->at_port,
+					 *c->in ? c->in : "any interface");
+	auto_free char *replies = xasprintf("the replies to %s", what);
+
+	if (!c->out)
+		(void)judge(s, p, what, NULL, NULL);
+	else if (!forward_judge(s, &p, c->out, what))
+		(void)forward_judge(s, &back, c->out, replies);
+}
+
+static void chain_survey(const struct survey *s)
+{
+	const struct net_diagnosis *d = s->d;
+
+	for (size_t i = 0; i < d->n_bridges && i < BRIDGES_MAX; i++)
+		if (bridge_judge(s, &d->bridges[i], false) || bridge_judge(s, &d->bridges[i], true))
+			break;
+	LIST_EACH (t, &d->tunnels) {
+		tunnel_judge(s, t, s->h->vxlan_port ? s->h->vxlan_port : NET_VXLAN_PORT);
+		if (t->wireguard)
+			tunnel_judge(s, t, net_transit_port(s->h));
+		if (t->esp)
+			tunnel_judge(s, t, 0);
 	}
+	LIST_EACH (c, &d->inbound)
+		inbound_judge(s, c);
 }
 
-static void request_inbound(struct finding *f, const json_t *chain)
-{
-	const struct verdict_packet p = {.in = f->uplink,
-					 .out = f->inbound,
-					 .out_group = LINK_GROUP,
-					 .ipv6 = f->inbound_ipv6,
-					 .protocol = "",
-					 .dnat = true};
-
-	if (verdict_drops(f->rules, chain, &p))
-		say_forward(f, chain, &(struct net_bridge){.name = f->inbound});
-}
-
-static void request_input(struct finding *f, const json_t *chain)
-{
-	if (f->tunnels.family)
-		request_tunnel(f, chain, f->h->vxlan_port ? f->h->vxlan_port : NET_VXLAN_PORT);
-	if (f->tunnels.wireguard)
-		request_tunnel(f, chain, net_transit_port(f->h));
-	if (f->tunnels.esp)
-		request_tunnel(f, chain, 0);
-}
-
-/* Skips Shoal's own tables, and the temporary one that drops traffic while firewalld reloads. */
-static bool is_left_out(const char *table)
-{
-	return strncmp(table, "shoal_", 6) == 0 || strncmp(table, "firewalld_", 10) == 0;
-}
-
-static void request_all(struct finding *f)
+/*
+ * Skips Shoal's own tables, and the temporary one that drops traffic while firewalld reloads.
+ * libnftables 1.0.6 garbles the name of a table's only flag, so that may be "dormant".
+ */
+static void ruleset_survey(struct survey *s)
 {
 	const json_t *item;
 	size_t i;
 
-	json_array_foreach (f->rules, i, item) {
-		const json_t *chain = json_object_get(item, "chain");
-		const char *hook = text_at(chain, "hook");
+	json_array_foreach (s->rules, i, item) {
+		const json_t *table = json_object_get(item, "table");
+		const char *name;
 
-		if (is_left_out(text_at(chain, "table")))
-			continue;
-		if (strcmp(hook, "forward") == 0 && f->inbound)
-			request_inbound(f, chain);
-		else if (strcmp(hook, "forward") == 0)
-			request_forward(f, chain);
-		else if (strcmp(hook, "input") == 0)
-			request_input(f, chain);
+		if (table)
+			s->dormant = *verdict_text(table, "flags") &&
+				     strcmp(verdict_text(table, "flags"), "owner") != 0;
+		s->chain = json_object_get(item, "chain");
+		name = verdict_text(s->chain, "table");
+		if (*verdict_text(s->chain, "hook") && !chain_has(s, "type", "nat") &&
+		    strncmp(name, "shoal_", 6) != 0 && strncmp(name, "firewalld_", 10) != 0)
+			chain_survey(s);
 	}
 }
 
-static int firewall_diagnose(struct finding *f, struct err *e)
+int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, struct err *e)
 {
-	const struct net_host *h = f->h;
+	struct survey s = {.h = h, .d = d, .nl = -1};
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	json_t *all = NULL;
-	int rc = net_uplink_name(h, f->uplink, e);
+	int rc = net_uplink_name(h, s.uplink, e);
 
+	if (d->tunnels.n)
+		net_inspect_device(h->netns_fd, &d->tunnels.v[0].local, s.tunnels);
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
+	if (rc == 0)
+		rc = nl_open(-1, NETLINK_ROUTE, &s.nl, e);
 	/* Terse output omits set elements, of which there may be very many. */
 	if (rc == 0)
 		rc = nft_request("list ruleset\n", NFT_CTX_OUTPUT_JSON | NFT_CTX_OUTPUT_TERSE,
 				 &text, e);
-	if (rc == 0 && text.len)
-		all = json_loadb(text.p, text.len, 0, NULL);
-	f->rules = json_object_get(all, "nftables");
-	if (rc == 0)
-		request_all(f);
+	if (rc == 0 && !(all = json_loads(buf_text(&text), 0, NULL)))
+		rc = err_set(e, -EBADMSG, "libnftables did not list the ruleset as valid JSON");
+	s.rules = json_object_get(all, "nftables");
+	ruleset_survey(&s);
 	json_decref(all);
-	return rc < 0 ? err_wrap(e, "cannot check the host's firewall for rules that drop "
-				    "container traffic")
-		      : 0;
+	fd_close_at(&s.nl);
+	return rc < 0 ? err_wrap(e, "cannot read the host's firewall rules") : 0;
 }
 
 int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,
 			  struct net_tunnels tunnels, struct strs *ret, struct err *e)
 {
-	struct finding f = {
-		.bridges = bridges, .count = count, .h = h, .tunnels = tunnels, .ret = ret};
+	struct net_diagnosis d = {.bridges = bridges,
+				  .n_bridges = count,
+				  .tunnels = {.v = &tunnels, .n = tunnels.family != 0}};
+	int rc = net_firewall_examine(h, &d, e);
 
-	return firewall_diagnose(&f, e);
-}
+	STRS_EACH (drop, &d.drops) {
+		auto_free char *text = xasprintf("WARNING: %s", drop);
 
-int net_firewall_diagnose_inbound(const struct net_host *h, const char *device, uint8_t family,
-				  struct net_tunnels tunnels, struct strs *ret, struct err *e)
-{
-	struct finding f = {.inbound = device,
-			    .inbound_ipv6 = family == AF_INET6,
-			    .h = h,
-			    .tunnels = tunnels,
-			    .ret = ret};
-
-	return firewall_diagnose(&f, e);
+		strs_add(ret, text);
+	}
+	strs_done(&d.drops);
+	strs_done(&d.doubts);
+	return rc;
 }

@@ -2,30 +2,40 @@
  * Finds rules in other firewalls that drop Shoal's traffic.
  *
  * A packet passes only if every nftables table accepts it, so Shoal's own rules cannot override
- * such a drop. The agent reports the offending chain, with a command that fixes it, in `docker
- * info`.
+ * such a drop. `docker info` warns of certain drops, and a trace also shows possible ones.
  */
 #pragma once
 
 #include "base/table/table.h"
 #include "net/bridge/bridge.h"
 
-/* The kinds of tunnel traffic that other nodes send to this one. */
+/* The kinds of tunnel traffic between this node and others. */
 struct net_tunnels {
 	uint8_t family; /* of VXLAN and the two below; 0: no tunnels */
 	bool wireguard, esp;
+	struct net_ip local, peer; /* the two ends; family 0: unknown */
 };
 
-/*
- * Appends a warning to `ret` for each foreign chain that drops traffic to or from containers on
- * `bridges`, or tunnel traffic from other nodes. Reads the host's whole ruleset, which takes a few
- * milliseconds.
- */
+/* A connection from another host to a published port, and where this host sends it. */
+struct net_inbound {
+	const char *in, *out; /* interface names; `out` is NULL if the host itself accepts it */
+	const char *protocol;
+	struct net_ip at, to; /* the destination before and after translation */
+	uint16_t at_port, to_port;
+};
+
+/* The traffic to check, and the results. The caller frees those with strs_done(). */
+struct net_diagnosis {
+	const struct net_bridge *bridges;
+	size_t n_bridges;
+	LIST_OF(struct net_tunnels) tunnels;
+	LIST_OF(struct net_inbound) inbound;
+	struct strs drops;  /* a sentence for each chain that certainly drops some of it */
+	struct strs doubts; /* the same for each chain that may */
+};
+
+/* Evaluates the foreign filter chains. Reads the whole ruleset, which takes a few milliseconds. */
+int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, struct err *e);
+/* Appends a warning to `ret` for each certain drop of the bridges' or the tunnels' traffic. */
 int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,
 			  struct net_tunnels tunnels, struct strs *ret, struct err *e);
-/*
- * Like net_firewall_diagnose(), but for external traffic to a published port that is forwarded
- * through `device`. If `device` is NULL, only the tunnels are checked.
- */
-int net_firewall_diagnose_inbound(const struct net_host *h, const char *device, uint8_t family,
-				  struct net_tunnels tunnels, struct strs *ret, struct err *e);

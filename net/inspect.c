@@ -14,28 +14,41 @@
 #include <linux/netfilter/nfnetlink.h>
 
 #include "net/balance/balance_script.h"
+#include "net/balance/mesh.h"
 #include "net/kernel/netns.h"
 #include "net/overlay/segment.h"
 
-int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct err *e)
+unsigned net_inspect_tunnel(int netns_fd)
 {
-	const char *forwarding =
-		family == AF_INET6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward";
-	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int nl = -1;
-	struct link tunnel;
-	int rc = netns_enter(&visit, netns_fd, e);
+	struct link l;
 
-	if (rc == 0)
-		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
-	if (rc < 0)
-		return rc;
-	*ret = (struct net_inspection){.forwards = sysctl_read(forwarding) > 0,
-				       .flows = sysctl_read("netfilter/nf_conntrack_count"),
-				       .flows_max = sysctl_read("netfilter/nf_conntrack_max")};
-	if (link_get(nl, OVERLAY_TUNNEL, &tunnel, NULL) == 0 && (tunnel.flags & IFF_UP))
-		ret->mtu = tunnel.mtu;
-	return 0;
+	if (nl_open(netns_fd, NETLINK_ROUTE, &nl, NULL) < 0 ||
+	    link_get(nl, OVERLAY_TUNNEL, &l, NULL) < 0)
+		return 0;
+	return l.flags & IFF_UP ? l.mtu : 0;
+}
+
+int net_inspect_sysctl(int netns_fd, const char *path)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, netns_fd, NULL);
+
+	return rc < 0 ? rc : sysctl_read(path);
+}
+
+void net_inspect_device(int netns_fd, const struct net_ip *ip, char ret[NET_IFNAME_MAX])
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	struct net_link_addresses all = {0};
+
+	*ret = '\0';
+	if (netns_enter(&visit, netns_fd, NULL) == 0)
+		(void)net_link_addresses(&all, NULL);
+	LIST_EACH (a, &all)
+		if (net_ip_equal(&a->ip, ip))
+			memcpy(ret, a->device, NET_IFNAME_MAX);
+	free(all.v);
 }
 
 struct maps {
@@ -43,8 +56,6 @@ struct maps {
 	const char *table;
 	uint8_t family; /* NFPROTO_* of the table */
 	const struct net_service *service;
-	uint32_t mark;                 /* of the pool whose shares are being read */
-	LIST_OF(struct net_ip) shares; /* indexed by share number; family 0: missing */
 };
 
 static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t message)
@@ -54,13 +65,6 @@ static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t messag
 	nl_batch_init(b);
 	nl_begin(b, "read the load balancer's rules", 0, NFNL_SUBSYS_NFTABLES << 8 | message, 0,
 		 &head, sizeof head);
-}
-
-static void elements_begin(const struct maps *m, struct nl_batch *b, const char *map)
-{
-	maps_begin(m, b, NFT_MSG_GETSETELEM);
-	nl_attr_str(b, NFTA_SET_ELEM_LIST_TABLE, m->table);
-	nl_attr_str(b, NFTA_SET_ELEM_LIST_SET, map);
 }
 
 static int answer_note(void *arg, const struct nlmsghdr *message)
@@ -92,7 +96,9 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 	auto_batch b = {0};
 	int rc;
 
-	elements_begin(m, &b, map);
+	maps_begin(m, &b, NFT_MSG_GETSETELEM);
+	nl_attr_str(&b, NFTA_SET_ELEM_LIST_TABLE, m->table);
+	nl_attr_str(&b, NFTA_SET_ELEM_LIST_SET, map);
 	nl_nest(&b, NFTA_SET_ELEM_LIST_ELEMENTS);
 	nl_nest(&b, NFTA_LIST_ELEM);
 	nl_nest(&b, NFTA_SET_ELEM_KEY);
@@ -107,76 +113,17 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 		       : rc;
 }
 
-/* Returns the value of an element's key or data, or NULL if it has none. */
-static const struct nlattr *element_part(const struct nlattr *element, unsigned type)
+/* The backends' shares change at any time, so only the presence of the first one is checked. */
+static int pool_check(const struct maps *m, uint32_t kind, struct err *e)
 {
-	const struct nlattr *parts[NFTA_SET_ELEM_MAX + 1], *data[NFTA_DATA_MAX + 1];
+	const uint32_t share[2] = {kind + m->service->number, 0};
+	int rc = key_check(m, "ways", share, sizeof *share, e);
 
-	nl_parse(nl_data(element), nl_len(element), parts, NFTA_SET_ELEM_MAX);
-	if (!parts[type])
-		return NULL;
-	nl_parse(nl_data(parts[type]), nl_len(parts[type]), data, NFTA_DATA_MAX);
-	return data[NFTA_DATA_VALUE];
-}
-
-static void share_note(struct maps *m, const struct nlattr *element)
-{
-	const struct nlattr *key = element_part(element, NFTA_SET_ELEM_KEY);
-	uint32_t words[2]; /* the mark and the share number */
-
-	if (!key || nl_len(key) != sizeof words)
-		return;
-	memcpy(words, nl_data(key), sizeof words);
-	if (words[0] == m->mark && words[1] < m->shares.n)
-		m->shares.v[words[1]] = nl_ip(element_part(element, NFTA_SET_ELEM_DATA));
-}
-
-static int shares_note(void *arg, const struct nlmsghdr *message)
-{
-	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
-	const struct nlattr *a[NFTA_SET_ELEM_LIST_MAX + 1], *list;
-
-	if (!message || message->nlmsg_len < head)
-		return 0;
-	nl_parse((const char *)message + head, message->nlmsg_len - head, a,
-		 NFTA_SET_ELEM_LIST_MAX);
-	list = a[NFTA_SET_ELEM_LIST_ELEMENTS];
-	for (size_t at = 0; list && at + NLA_HDRLEN <= nl_len(list);) {
-		const struct nlattr *element = (const void *)((const char *)nl_data(list) + at);
-
-		if (element->nla_len < NLA_HDRLEN || at + element->nla_len > nl_len(list))
-			break;
-		share_note(arg, element);
-		at += NLA_ALIGN(element->nla_len);
-	}
-	return 0;
-}
-
-static int pool_check(struct maps *m, uint32_t kind, const struct net_backends *ends, struct err *e)
-{
-	auto_free uint32_t *wanted = net_shares(ends, m->service->by_source, &m->shares.n);
-	char text[NET_IP_TEXT];
-	auto_batch b = {0};
-	int rc;
-
-	m->mark = kind + m->service->number;
-	m->shares.v = xcalloc(m->shares.n + 1, sizeof *m->shares.v);
-	elements_begin(m, &b, "shares");
-	nl_end(&b);
-	rc = nl_dump(m->nl, &b, shares_note, m, e);
-	for (size_t i = 0; i < m->shares.n && rc == 0; i++) {
-		const struct net_backend *end = &ends->v[wanted[i]];
-
-		if (!(kind == MARK_NODES && end->here) && !net_ip_equal(&end->ip, &m->shares.v[i]))
-			rc = err_set(e, -ESTALE, "nftables map shares has no entry for %s",
-				     net_ip_format(&end->ip, text));
-	}
-	free(TAKE_PTR(m->shares.v));
-	return rc < 0 ? rc : key_check(m, "ways", &m->mark, sizeof m->mark, e);
+	return rc < 0 || kind == MARK_NODES ? rc : key_check(m, "shares", share, sizeof share, e);
 }
 
 /* Each field of a concatenated key is padded to four bytes. */
-static int mesh_port_check(struct maps *m, const struct net_service_port *p,
+static int mesh_port_check(const struct maps *m, const struct net_service_port *p,
 			   const struct net_ip *at, struct err *e)
 {
 	static const uint8_t numbers[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
@@ -194,7 +141,7 @@ static int mesh_port_check(struct maps *m, const struct net_service_port *p,
 	memcpy(key, at->b, size);
 	memcpy(key + size, port, sizeof port);
 	rc = key_check(m, size ? "ports_on" : "ports", key, size + sizeof port, e);
-	return rc < 0 ? rc : pool_check(m, MARK_NODES, &s->nodes, e);
+	return rc < 0 || !s->nodes.n ? rc : pool_check(m, MARK_NODES, e);
 }
 
 int net_inspect_service(const struct net_host *h, int netns_fd, const struct net_service *s,
@@ -214,7 +161,7 @@ int net_inspect_service(const struct net_host *h, int netns_fd, const struct net
 	if (rc == 0)
 		rc = port ? mesh_port_check(&m, port, at, e)
 			  : key_check(&m, "vips", s->vip.b, net_ip_size(s->family), e);
-	return rc < 0 || !s->tasks.n ? rc : pool_check(&m, MARK_TASKS, &s->tasks, e);
+	return rc < 0 || !s->tasks.n ? rc : pool_check(&m, MARK_TASKS, e);
 }
 
 int net_inspect_pair(const struct net_host *h, int netns_fd, const struct net_ip *pair,

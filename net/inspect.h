@@ -7,13 +7,12 @@
 
 #include "net/balance/balance.h"
 
-struct net_inspection {
-	bool forwards;        /* IP forwarding is on for the requested family */
-	int flows, flows_max; /* conntrack entries and their limit; negative: unknown */
-	unsigned mtu;         /* of the overlay's VXLAN device; 0: missing or down */
-};
-/* Reads the state of the network namespace `netns_fd` for one address family. */
-int net_inspect(int netns_fd, uint8_t family, struct net_inspection *ret, struct err *e);
+/* Returns the MTU of the VXLAN device in an overlay's namespace, or 0 if it is missing or down. */
+unsigned net_inspect_tunnel(int netns_fd);
+/* Returns the value of a sysctl under /proc/sys/net in the namespace, or -errno. */
+int net_inspect_sysctl(int netns_fd, const char *path);
+/* Gets the name of the interface that has the address; "" for none, the loopback or a dummy. */
+void net_inspect_device(int netns_fd, const struct net_ip *ip, char ret[NET_IFNAME_MAX]);
 
 /*
  * Checks the load balancer's maps that a new connection would use in the namespace `netns_fd`. If

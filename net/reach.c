@@ -17,8 +17,6 @@
 #define ECHO_SMALL 68u /* bytes; the minimum IPv4 MTU */
 #define IP4_HEADER 20u
 #define IP6_HEADER 40u
-#define SEARCH_ROUNDS 3
-#define SEARCH_SIZES 16 /* sizes tried in parallel in each round */
 
 /* An ICMP or ICMPv6 echo header. `token` covers the identifier and the sequence number. */
 struct echo_head {
@@ -165,25 +163,4 @@ void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms)
 		if (reach_is_connected(&v[i]))
 			v[i].result = connection_end(held[i], now + RESET_MS);
 	}
-}
-
-unsigned net_reach_largest(const struct net_reach *lost, unsigned wait_ms)
-{
-	unsigned fits = ECHO_SMALL, fails = lost->size;
-
-	for (int round = 0; round < SEARCH_ROUNDS && fits + 1 < fails; round++) {
-		struct net_reach v[SEARCH_SIZES];
-		unsigned n;
-
-		for (n = 0; n < SEARCH_SIZES; n++) {
-			v[n] = *lost;
-			v[n].size = fits + (fails - fits) * (n + 1) / (SEARCH_SIZES + 1);
-		}
-		net_reach_all(v, n, wait_ms / SEARCH_ROUNDS);
-		for (; n && v[n - 1].result < 0; n--)
-			fails = v[n - 1].size;
-		if (n)
-			fits = v[n - 1].size;
-	}
-	return fits;
 }

@@ -31,9 +31,3 @@ struct net_reach {
  * watched briefly: one that is reset before it sends any data gets -ECONNRESET.
  */
 void net_reach_all(struct net_reach *v, size_t n, unsigned wait_ms);
-
-/*
- * Returns the largest echo size that gets a reply, given a probe that was too large. The search
- * takes at most `wait_ms`.
- */
-unsigned net_reach_largest(const struct net_reach *lost, unsigned wait_ms);

@@ -87,9 +87,9 @@ static void service_way_add(struct trace_report *report, const struct store *sto
 	if (!serving) {
 		trace_advise(way, "see `shoal service ps %s`", s->spec.name);
 	} else if (report->ways.n == 1) {
-		trace_finding_add(way, "probe", TRACE_NOTE,
-				  "this node has no container in the service's networks, and no "
-				  "matching published port");
+		trace_finding_add(way, "probe", TRACE_UNCHECKED,
+				  "any path, because this node has no container in the service's "
+				  "networks and no matching published port");
 		trace_advise(way, "trace on the client's node, or on %s, which has a task",
 			     str_or_empty(serving->description.hostname));
 	}

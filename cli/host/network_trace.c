@@ -12,10 +12,12 @@ static const struct {
 	const char *words;
 	int status;
 } verdicts[] = {
-	[TRACE_UNKNOWN] = {"cannot be tested", 2},
-	[TRACE_REACHABLE] = {"is reachable", 0},
-	[TRACE_PARTLY] = {"is only partly reachable", 1},
-	[TRACE_UNREACHABLE] = {"is not reachable", 1},
+	[TRACE_UNKNOWN] = {"cannot be tested from this node.", 2},
+	[TRACE_REACHABLE] = {"is reachable from this node, as far as it was checked. Clients "
+			     "elsewhere were not tested.",
+			     0},
+	[TRACE_PARTLY] = {"is only partly reachable from this node.", 1},
+	[TRACE_UNREACHABLE] = {"is not reachable from this node.", 1},
 };
 
 static void way_write(const struct trace_way *way, struct buf *ret)
@@ -58,8 +60,7 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 	} else {
 		LIST_EACH (way, &report.ways)
 			way_write(way, &out);
-		(void)buf_addf(&out, "%s %s from this node.", f->args[0],
-			       verdicts[report.verdict].words);
+		(void)buf_addf(&out, "%s %s", f->args[0], verdicts[report.verdict].words);
 	}
 	(void)fprintf(c->out, "%s\n", buf_text(&out));
 	status = verdicts[report.verdict].status;

@@ -17,6 +17,7 @@ static const struct field trace_hop_fields[] = {
 	FIELD_ENUM(T, 2, state, "State", 0, trace_state_names),
 	FIELD_STR(T, 3, text, "Text", 0),
 	FIELD_STR(T, 4, advice, "Advice", FIELD_OMIT),
+	FIELD_BOOL(T, 5, unchecked, "Unchecked", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(trace_hop, trace_hop_fields, TABLE_REST(trace_hop));
@@ -54,6 +55,7 @@ static const struct field trace_note_fields[] = {
 	FIELD_U32(T, 10, protocol, NULL, 0),
 	FIELD_U32(T, 11, port, NULL, 0),
 	FIELD_LIST(T, 12, hops, NULL, 0, trace_hop),
+	FIELD_BOOL(T, 13, flags_unchecked, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(trace_note, trace_note_fields, TABLE_REST(trace_note));
@@ -103,14 +105,18 @@ int trace_target_parse(const char *text, struct trace_target *ret, struct err *e
 void trace_finding_add(struct trace_way *w, const char *kind, enum trace_state state,
 		       const char *fmt, ...)
 {
+	bool unchecked = state == TRACE_UNCHECKED;
 	char text[SENTENCE_MAX];
 	va_list args;
 
 	va_start(args, fmt);
 	(void)vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
-	*LIST_ADD(&w->hops) =
-		(struct trace_hop){.kind = xstrdup(kind), .state = state, .text = xstrdup(text)};
+	*LIST_ADD(&w->hops) = (struct trace_hop){
+		.kind = xstrdup(kind),
+		.state = unchecked ? TRACE_NOTE : state,
+		.text = xasprintf("%s%s", unchecked ? "not checked: " : "", text),
+		.unchecked = unchecked};
 }
 
 void trace_advise(struct trace_way *w, const char *fmt, ...)

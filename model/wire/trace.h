@@ -24,14 +24,16 @@ struct trace_target {
  */
 int trace_target_parse(const char *text, struct trace_target *ret, struct err *e);
 
-enum trace_state { TRACE_OK, TRACE_NOTE, TRACE_FAILED };
+/* Older clients know only three states, so a hop stores TRACE_UNCHECKED as a flagged note. */
+enum trace_state { TRACE_OK, TRACE_NOTE, TRACE_FAILED, TRACE_UNCHECKED };
 extern const char *const trace_state_names[TRACE_FAILED + 1];
 
 struct trace_hop {
 	char *kind;
 	enum trace_state state;
 	char *text;
-	char *advice; /* NULL if no action is needed */
+	char *advice;   /* NULL unless the finding shows what to do */
+	bool unchecked; /* a note about something that the trace could not check */
 	struct table_rest *rest;
 };
 extern const struct table trace_hop_table;
@@ -72,6 +74,8 @@ struct trace_note {
 	uint32_t protocol;              /* enum port_protocol */
 	uint32_t port;                  /* in the mesh, the published port; 0 for none */
 	LIST_OF(struct trace_hop) hops; /* only in a response */
+	bool flags_unchecked; /* the response flags what was not checked, which older nodes do not
+			       */
 	struct table_rest *rest;
 };
 extern const struct table trace_note_table;

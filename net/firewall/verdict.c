@@ -3,6 +3,7 @@
  */
 #include "net/firewall/verdict.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,7 +13,8 @@
 #define DEPTH_MAX 16 /* the kernel's limit for nested jumps */
 
 enum truth { NO, YES, MAYBE };
-enum outcome { GOES_ON, RETURNS, PASSES, DROPS };
+/* What can become of the packet. Rules and chains yield the set of all possible outcomes. */
+enum { GOES_ON = 1, RETURNS = 2, PASSES = 4, DROPS = 8, UNDECIDED = PASSES | DROPS };
 
 struct judge {
 	const json_t *rules;
@@ -21,7 +23,7 @@ struct judge {
 	unsigned depth, steps;
 };
 
-static const char *text_at(const json_t *o, const char *key)
+const char *verdict_text(const json_t *o, const char *key)
 {
 	const char *text = json_string_value(json_object_get(o, key));
 
@@ -30,30 +32,41 @@ static const char *text_at(const json_t *o, const char *key)
 
 /* ---- Matches ---- */
 
+/* nft prints a protocol or group as a name if the host has one for it, and else as a number. */
+static enum truth number_is(const char *have, const json_t *want)
+{
+	const json_t *range = json_object_get(want, "range");
+	const json_t *low = range ? json_array_get(range, 0) : want;
+	json_int_t n = strtol(have, NULL, 10);
+
+	if (!isdigit((unsigned char)*have) || !json_is_integer(low))
+		return MAYBE;
+	return n >= json_integer_value(low) &&
+			       n <= json_integer_value(range ? json_array_get(range, 1) : want)
+		       ? YES
+		       : NO;
+}
+
 static enum truth text_is(const char *have, const json_t *want)
 {
 	const char *text = json_string_value(want);
-	char number[24];
-	size_t n;
+	size_t n = text ? strlen(text) : 0;
 
-	if (json_is_integer(want)) {
-		(void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(want));
-		text = number;
-	}
-	if (text && !*have) /* unknown interface, but external traffic never uses the loopback */
+	if (!text)
+		return number_is(have, want);
+	if (!*have) /* unknown interface, but external traffic never uses the loopback */
 		return strcmp(text, "lo") == 0 ? NO : MAYBE;
-	if (!text || *text == '@')
+	if (*text == '@')
 		return MAYBE;
-	n = strlen(text);
 	if (n && text[n - 1] == '*')
 		return strncmp(have, text, n - 1) == 0 ? YES : NO;
-	return strcmp(have, text) == 0 ? YES : NO;
+	return strcmp(have, strcmp(text, "default") == 0 ? "0" : text) == 0 ? YES : NO;
 }
 
 static enum truth ip_is(const struct net_ip *have, const json_t *want)
 {
 	const json_t *part = json_object_get(want, "prefix");
-	const char *text = part ? text_at(part, "addr") : json_string_value(want);
+	const char *text = part ? verdict_text(part, "addr") : json_string_value(want);
 	uint8_t bits = (uint8_t)(net_ip_size(have->family) * 8);
 	struct net_prefix p = {.len = bits};
 
@@ -91,14 +104,12 @@ static enum truth meta_is(const struct verdict_packet *p, const char *key, const
 	char group[16];
 
 	if (strcmp(key, "iifname") == 0 || strcmp(key, "iif") == 0)
-		return value_is(p->in, NULL, want);
+		return p->in ? value_is(p->in, NULL, want) : NO;
 	if (strcmp(key, "oifname") == 0 || strcmp(key, "oif") == 0)
 		return p->out ? value_is(p->out, NULL, want) : NO;
 	if (strcmp(key, "iifgroup") == 0 || strcmp(key, "oifgroup") == 0) {
-		unsigned n = *key == 'i' ? p->in_group : p->out_group;
-
-		(void)snprintf(group, sizeof group, "%u", n);
-		return value_is(n ? group : "default", NULL, want);
+		(void)snprintf(group, sizeof group, "%u", *key == 'i' ? p->in_group : p->out_group);
+		return value_is(group, NULL, want);
 	}
 	if (strcmp(key, "l4proto") == 0)
 		return value_is(p->protocol, NULL, want);
@@ -109,7 +120,7 @@ static enum truth meta_is(const struct verdict_packet *p, const char *key, const
 
 static enum truth payload_is(const struct verdict_packet *p, const json_t *left, const json_t *want)
 {
-	const char *protocol = text_at(left, "protocol"), *field = text_at(left, "field");
+	const char *protocol = verdict_text(left, "protocol"), *field = verdict_text(left, "field");
 	bool ip = strcmp(protocol, p->ipv6 ? "ip6" : "ip") == 0;
 	char port[16] = "";
 
@@ -122,6 +133,8 @@ static enum truth payload_is(const struct verdict_packet *p, const json_t *left,
 		return value_is(NULL, &p->to, want);
 	if (ip && strcmp(field, p->ipv6 ? "nexthdr" : "protocol") == 0)
 		return value_is(p->protocol, NULL, want);
+	if (ip || !*protocol || strcmp(protocol, "ether") == 0)
+		return MAYBE;
 	if (*p->protocol && strcmp(protocol, "th") != 0 && strcmp(protocol, p->protocol) != 0)
 		return NO;
 	if (strcmp(field, "dport") != 0 || !p->port)
@@ -134,21 +147,24 @@ static enum truth left_is(const struct verdict_packet *p, const json_t *left, co
 {
 	const json_t *meta = json_object_get(left, "meta"), *ct = json_object_get(left, "ct"),
 		     *payload = json_object_get(left, "payload");
-	const char *key = text_at(ct, "key");
+	const char *key = verdict_text(ct, "key");
 
 	if (meta)
-		return meta_is(p, text_at(meta, "key"), want);
+		return meta_is(p, verdict_text(meta, "key"), want);
 	if (payload)
 		return payload_is(p, payload, want);
-	if (strcmp(key, "state") == 0)
-		return value_is("new", NULL, want);
+	if (strcmp(key, "state") == 0 &&
+	    value_is(p->reply ? "established" : "new", NULL, want) == YES)
+		return YES;
+	if (strcmp(key, "state") == 0) /* another chain may exempt the packet from tracking */
+		return value_is("untracked", NULL, want) == NO ? NO : MAYBE;
 	return strcmp(key, "status") == 0 ? value_is(p->dnat ? "dnat" : "none", NULL, want) : MAYBE;
 }
 
 static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 {
 	enum truth t = left_is(p, json_object_get(match, "left"), json_object_get(match, "right"));
-	const char *op = text_at(match, "op");
+	const char *op = verdict_text(match, "op");
 
 	if (strcmp(op, "!=") == 0)
 		return t == MAYBE ? MAYBE : t == YES ? NO : YES;
@@ -157,57 +173,45 @@ static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 
 /* ---- Rules ---- */
 
-static enum outcome chain_judge(struct judge *j, const char *chain);
+static unsigned chain_judge(struct judge *j, const char *chain);
 
-/* Applies a verdict statement. If the match `t` is uncertain, assumes that the packet passes. */
-static enum outcome verdict_take(struct judge *j, const json_t *statement, enum truth t)
+/* Returns the outcomes of a statement, or 0 if it is not a verdict. */
+static unsigned verdict_take(struct judge *j, const json_t *statement)
 {
 	const json_t *jump = json_object_get(statement, "jump"),
 		     *leave = json_object_get(statement, "goto");
-	enum outcome o = GOES_ON;
+	const char *target = verdict_text(json_object_get(statement, "xt"), "name");
+	unsigned o;
 
-	if (json_object_get(statement, "accept") || json_object_get(statement, "queue"))
+	if (json_object_get(statement, "accept"))
 		return PASSES;
-	if (json_object_get(statement, "drop") || json_object_get(statement, "reject"))
-		return t == YES ? DROPS : GOES_ON;
-	if (json_object_get(statement, "return"))
-		return t == YES ? RETURNS : GOES_ON;
-	if (jump || leave)
-		o = chain_judge(j, text_at(jump ? jump : leave, "target"));
-	if (o == PASSES || (o == DROPS && t == YES))
-		return o;
-	return leave && t == YES ? RETURNS : GOES_ON;
+	if (json_object_get(statement, "drop") || json_object_get(statement, "reject") ||
+	    strcmp(target, "REJECT") == 0)
+		return DROPS;
+	if (json_object_get(statement, "queue") || strcmp(target, "NFQUEUE") == 0)
+		return UNDECIDED;
+	if (!jump && !leave)
+		return json_object_get(statement, "return") ? RETURNS : 0;
+	o = chain_judge(j, verdict_text(jump ? jump : leave, "target"));
+	return jump && (o & RETURNS) ? (o & UNDECIDED) | GOES_ON : o;
 }
 
-static enum outcome map_take(struct judge *j, const json_t *map, enum truth t)
+static unsigned map_take(struct judge *j, const json_t *map)
 {
 	const json_t *pairs = json_object_get(json_object_get(map, "data"), "set"), *pair;
+	unsigned o = pairs ? 0 : UNDECIDED; /* the elements of a named map are not listed */
 	size_t i;
 
-	if (!pairs)
-		return PASSES; /* a named map, whose elements are not in the listing */
 	json_array_foreach (pairs, i, pair) {
 		enum truth hit =
 			left_is(j->p, json_object_get(map, "key"), json_array_get(pair, 0));
-		enum outcome o = GOES_ON;
 
 		if (hit != NO)
-			o = verdict_take(j, json_array_get(pair, 1), hit == YES ? t : MAYBE);
-		if (o != GOES_ON || (hit == YES && t == YES))
+			o |= verdict_take(j, json_array_get(pair, 1));
+		if (hit == YES)
 			return o;
 	}
-	return GOES_ON;
-}
-
-static bool is_verdict(const json_t *statement)
-{
-	static const char *const all[] = {"accept", "drop", "reject", "return",
-					  "jump",   "goto", "queue"};
-
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (json_object_get(statement, all[i]))
-			return true;
-	return false;
+	return o | GOES_ON;
 }
 
 /* Returns whether the statement has no effect on the match or the verdict. */
@@ -217,67 +221,65 @@ static bool is_harmless(const json_t *statement)
 	       json_object_get(statement, "mangle") || json_object_get(statement, "notrack");
 }
 
-static enum outcome rule_judge(struct judge *j, const json_t *rule)
+static unsigned rule_judge(struct judge *j, const json_t *rule)
 {
 	const json_t *statement;
-	enum truth t = YES;
+	unsigned missed = 0; /* GOES_ON once a match is uncertain */
 	size_t i;
 
 	json_array_foreach (json_object_get(rule, "expr"), i, statement) {
 		const json_t *match = json_object_get(statement, "match"),
 			     *map = json_object_get(statement, "vmap");
-		enum truth one = match ? match_is(j->p, match) : MAYBE;
+		enum truth t = match ? match_is(j->p, match) : is_harmless(statement) ? YES : MAYBE;
+		unsigned o = map ? map_take(j, map) : verdict_take(j, statement);
 
-		if (map)
-			return map_take(j, map, t);
-		if (is_verdict(statement))
-			return verdict_take(j, statement, t);
-		if (is_harmless(statement))
-			continue;
-		if (one == NO)
-			return GOES_ON;
-		t = one == MAYBE ? MAYBE : t;
+		if (o)
+			return o | missed;
+		if (t == NO)
+			break;
+		missed |= t == MAYBE ? GOES_ON : 0;
 	}
 	return GOES_ON;
 }
 
-static enum outcome chain_judge(struct judge *j, const char *chain)
+/* A packet that reaches the end of the chain RETURNS. */
+static unsigned chain_judge(struct judge *j, const char *chain)
 {
-	enum outcome o = GOES_ON;
+	unsigned o = GOES_ON;
 	const json_t *item;
 	size_t i;
 
 	if (j->depth == DEPTH_MAX)
-		return PASSES;
+		return UNDECIDED;
 	j->depth++;
 	json_array_foreach (j->rules, i, item) {
 		const json_t *rule = json_object_get(item, "rule");
 
 		if (++j->steps > LIMIT_VERDICT_STEPS)
-			o = PASSES;
-		else if (rule && strcmp(text_at(rule, "chain"), chain) == 0 &&
-			 strcmp(text_at(rule, "table"), j->table) == 0 &&
-			 strcmp(text_at(rule, "family"), j->family) == 0)
-			o = rule_judge(j, rule);
-		if (o != GOES_ON)
+			o = UNDECIDED;
+		else if (rule && strcmp(verdict_text(rule, "chain"), chain) == 0 &&
+			 strcmp(verdict_text(rule, "table"), j->table) == 0 &&
+			 strcmp(verdict_text(rule, "family"), j->family) == 0)
+			o = (o - GOES_ON) | rule_judge(j, rule);
+		if (!(o & GOES_ON))
 			break;
 	}
 	j->depth--;
-	return o;
+	return o & GOES_ON ? (o - GOES_ON) | RETURNS : o;
 }
 
-bool verdict_drops(const json_t *rules, const json_t *chain, const struct verdict_packet *p)
+enum verdict verdict_of(const json_t *rules, const json_t *chain, const struct verdict_packet *p)
 {
 	struct judge j = {.rules = rules,
 			  .p = p,
-			  .family = text_at(chain, "family"),
-			  .table = text_at(chain, "table")};
-	enum outcome o;
+			  .family = verdict_text(chain, "family"),
+			  .table = verdict_text(chain, "table")};
+	unsigned o;
 
 	if (strcmp(j.family, "inet") != 0 && strcmp(j.family, p->ipv6 ? "ip6" : "ip") != 0)
-		return false;
-	o = chain_judge(&j, text_at(chain, "name"));
-	if (o == GOES_ON || o == RETURNS)
-		return strcmp(text_at(chain, "policy"), "drop") == 0;
-	return o == DROPS;
+		return VERDICT_PASSES;
+	o = chain_judge(&j, verdict_text(chain, "name"));
+	if (o & RETURNS)
+		o |= strcmp(verdict_text(chain, "policy"), "drop") == 0 ? DROPS : PASSES;
+	return !(o & DROPS) ? VERDICT_PASSES : o & PASSES ? VERDICT_UNKNOWN : VERDICT_DROPS;
 }

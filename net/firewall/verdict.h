@@ -1,8 +1,8 @@
 /*
  * Predicts whether another firewall's nftables rules would drop a packet.
  *
- * This is a pure evaluator for libnftables' JSON output. Some expressions cannot be evaluated, such
- * as named sets and rate limits, so it reports a drop only if the drop is certain. Internal to net.
+ * This is a pure evaluator for libnftables' JSON output. It cannot evaluate some expressions, such
+ * as named sets and rate limits, so it tells a certain drop from a possible one. Internal to net.
  */
 #pragma once
 
@@ -11,16 +11,21 @@
 
 #include "base/addr.h"
 
-/* The first packet of a connection. Unknown fields are NULL, "" or 0. */
+/* A packet as one hook sees it. Unknown fields are "" or 0. */
 struct verdict_packet {
-	const char *in, *out;         /* interface names; `out` is NULL for local delivery */
+	const char *in, *out;         /* interface names; NULL if the packet has none there */
 	unsigned in_group, out_group; /* their device groups */
 	bool ipv6;
 	struct net_ip from, to;
 	const char *protocol;
 	unsigned port; /* destination port */
-	bool dnat;     /* the destination address was translated */
+	bool dnat;     /* the connection's destination was translated */
+	bool reply;    /* false for the first packet of a connection */
 };
 
-/* Returns whether the base chain drops the packet. `rules` is the JSON array under "nftables". */
-bool verdict_drops(const json_t *rules, const json_t *chain, const struct verdict_packet *p);
+enum verdict { VERDICT_PASSES, VERDICT_UNKNOWN, VERDICT_DROPS };
+
+/* Evaluates a base chain. `rules` is the JSON array under "nftables". */
+enum verdict verdict_of(const json_t *rules, const json_t *chain, const struct verdict_packet *p);
+/* Returns the string under `key`, or "". */
+const char *verdict_text(const json_t *o, const char *key);

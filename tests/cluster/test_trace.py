@@ -88,7 +88,8 @@ def test_every_hop_of_what_works(swarm):
         ["tasks", "port", "tables", "firewall", "tunnel", "mtu", "program", "connection"],
         ["tables", "firewall", "program", "program"]]
     assert [way.get("NodeID") for way in report["Ways"]] == [None, swarm.tasks("m1", "web")[0]["NodeID"]] * 2
-    reached(swarm, "m1", "web:8080", "packets of 1450 bytes reach w2")
+    assert [[h["Kind"] for h in way["Hops"] if h.get("Unchecked")] for way in report["Ways"]] == [["probe"], []] * 2
+    reached(swarm, "m1", "web:8080", "packets of 1450 bytes reach w2", "not checked: the path of clients on other hosts")
     reached(swarm, "w1", "client", "only pings were sent")
     reached(swarm, "w2", "web:81/udp", "listens on port 81")
 
@@ -122,7 +123,7 @@ def test_what_a_node_cannot_know(swarm):
 @pytest.mark.slow
 def test_a_blocked_tunnel_and_the_bound_of_traces(swarm):
     with firewall(swarm, "w2", "input", "udp dport 4789 drop"):
-        text = says(swarm, "w1", "web", "its host answers a ping", f"open UDP port 4789 between {W1} and {W2}", "is not reachable")
+        text = says(swarm, "w1", "web", "its host answers a ping", "is not reachable")
         assert text.count("FAILED tunnel") == 2 and "FAILED program" not in text
         assert text.count("FAILED firewall another program's") == 2 and "inet wall" not in text
         says(swarm, "w2", "client", "FAILED firewall", "nft insert rule inet wall c udp dport 4789 accept")
@@ -149,9 +150,6 @@ def test_hosts_that_do_not_forward(swarm):
         reached(swarm, "m1", "web")
     with firewall(swarm, "w2", "forward", "policy drop"):
         says(swarm, "m1", "web", "as seen from w2", "FAILED firewall", "table inet wall")
-    with fault(host(swarm, "w2"), "sysctl net.ipv4.ip_forward=0", "sysctl net.ipv4.ip_forward=1"):
-        says(swarm, "m1", "web", "ok tunnel", "findings of w2 below", "as seen from w2 ok tables", "FAILED forwarding")
-        says(swarm, "w2", f"{W2}:8080", "FAILED forwarding", "sysctl net.ipv4.ip_forward=1")
 
 
 @pytest.mark.slow
@@ -178,7 +176,7 @@ def test_a_kernel_on_the_other_side_that_has_lost_entries(swarm):
     run(mesh, "nft", f"flush map bridge {table} nodes_ip")
     says(swarm, "m1", "web", "as seen from w2 FAILED tables", "has no entry for the return path")
     run(overlay(swarm, "w2"), "ip", "neigh", "del", task_address(swarm.tasks("m1", "client")[0]), "dev", "vxlan0")
-    says(swarm, "w1", "web:81", f"as seen from {W2} FAILED tables", "restart shoald")
+    says(swarm, "w1", "web:81", f"as seen from {W2} FAILED tables", "for the details")
     swarm.tool("stop", "w2")
     swarm.tool("start", "w2")
     reached(swarm, "w1", "web", f"as seen from {W2} ok tables")
@@ -258,7 +256,7 @@ def test_a_manager_that_stops_during_a_trace_and_a_worker_without_it(swarm):
             wait_for("probes", lambda: "packets 0 " not in run(host(swarm, "w2"), "nft", "list table inet wall"))
             swarm.tool("stop", "m1")
         assert all(line.startswith("time=") for line in (swarm.dir / "m1" / "shoald.log").read_text().splitlines())
-        reached(swarm, "w1", "web", "its tables may be out of date", "its side is unknown: this node has no session")
+        reached(swarm, "w1", "web", "its tables may be out of date", "its side, because this node has no session")
     finally:
         swarm.tool("start", "m1")
         wait_for("the manager answers", lambda: swarm.get("m1", "/services"))

@@ -63,7 +63,8 @@ static void trace_step(void *arg, int status, const struct err *e)
 		struct trace_way *rest = LIST_ADD(&t->report.ways);
 
 		rest->title = xstrdup("Other ports and networks");
-		trace_finding_add(rest, "port", TRACE_NOTE, "%zu more were not tried", t->left_out);
+		trace_finding_add(rest, "port", TRACE_UNCHECKED, "%zu more were not tried",
+				  t->left_out);
 		trace_advise(rest, "specify the port or the address");
 	}
 	t->request.done(t->request.arg, &t->report);
@@ -96,10 +97,6 @@ static void path_run(struct job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 
-	if (p->asked) {
-		path_look_asked(p);
-		return;
-	}
 	path_look(p);
 	if (p->from >= 0)
 		path_probe(p);
@@ -111,10 +108,9 @@ static void path_ended(struct job *job)
 	struct networks *nets = p->trace->nets;
 	const struct engine_network_live *net = overlay_find(nets, p->overlay);
 
-	if (p->discreet)
-		path_withhold(p);
 	if (job->status < 0)
-		trace_finding_add(&p->way, "probe", TRACE_NOTE, "%s", err_text(&job->err));
+		trace_finding_add(&p->way, "probe", TRACE_UNCHECKED, "this path: %s",
+				  err_text(&job->err));
 	if (net && net->up && overlay_table_version(net->table) != p->version) {
 		trace_finding_add(&p->way, "tables", TRACE_NOTE,
 				  "the managers' table changed during the trace");

@@ -5,6 +5,9 @@
  * path copies what it needs from the tables on the event loop. It then inspects the kernel and
  * sends probes on a thread of its own. Meanwhile the nodes that host its ends are asked to inspect
  * their "side" of the path in the same way.
+ *
+ * A finding states only what was read or what a probe showed, and advice follows only from such a
+ * finding. Everything else that could break the path is reported as TRACE_UNCHECKED.
  */
 #pragma once
 
@@ -12,10 +15,7 @@
 #include "agent/engine/job.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
-
-#define TRACE_REWRITE \
-	"restart shoald on this node to rewrite the kernel state; containers keep running"
-#define TRACE_MORE_FLOWS "raise the sysctl net.netfilter.nf_conntrack_max"
+#include "net/balance/mesh.h"
 
 enum path_kind {
 	PATH_OVERLAY, /* from a container to a virtual IP, or directly to tasks */
@@ -35,8 +35,9 @@ struct path_end {
 	bool leads;           /* the first end on its remote node, used to test the tunnel */
 	struct net_ip ip;
 	uint16_t port;
-	int netns;     /* the namespace of a local end, or -1 */
-	bool answered; /* its application answered the probe */
+	int netns;                   /* the namespace of a local end, or -1 */
+	char device[NET_IFNAME_MAX]; /* the host's interface towards the end of a published port */
+	bool answered;               /* its application answered the probe */
 	/* The rest is for remote ends, and is used only on the event loop. */
 	char *task, *node_id;
 	uint64_t question;     /* the number of the pending request; 0 if none */
@@ -51,7 +52,7 @@ struct path {
 	struct net_host host;
 	struct net_ip data_ip;
 	char overlay[ID_HOST_LEN + 1]; /* "" if the path uses no overlay */
-	char device[NET_IFNAME_MAX];   /* the interface that external clients are forwarded to */
+	char device[NET_IFNAME_MAX];   /* where connections to a published port arrive, if known */
 	uint64_t version;              /* the table version that the kernel had at the start */
 	bool encrypted;
 	unsigned mtu;
@@ -63,7 +64,7 @@ struct path {
 	bool shut;    /* the frontend does not forward to the ends, and is not probed */
 	bool relayed; /* the daemon relays it to IPv4, and accepts any connection */
 	struct net_service *service; /* the desired kernel state; NULL without load balancing */
-	bool levelled;               /* weights follow the load, so they cannot be compared */
+	struct net_mesh mesh;        /* this node in the routing mesh */
 	struct net_peers peers;      /* the peers that the kernel must have */
 	LIST_OF(struct path_end) ends;
 	char *client;       /* the table entry that replies go to, or NULL */
@@ -101,8 +102,6 @@ int trace_note_send(struct networks *nets, const struct trace_note *n);
 
 /* Inspects this node's side of another node's path and sends the response. */
 void trace_side_answer(struct networks *nets, const struct trace_note *q);
-/* Removes the details that a worker must not learn from the path's findings. */
-void path_withhold(struct path *p);
 
 /* Adds the paths that lead to the target. */
 void trace_find(struct trace *t);
@@ -119,14 +118,12 @@ void path_cipher_say(struct path *p, const char *node, const char *name);
 /* Returns the sandbox's container, or NULL if it is not running. */
 const struct container *trace_container(const struct net_sandbox *sandbox);
 
-/*
- * The remaining functions run on the path's thread. The first two inspect this node, for its own
- * path and for another node's. The third sends the probes.
- */
+/* The remaining functions run on the path's thread. */
+
+/* Inspects this node, for its own path or another node's. */
 void path_look(struct path *p);
-void path_look_asked(struct path *p);
 void path_probe(struct path *p);
 /* Reports a probe's result for the end's application. Returns true if the end counts as serving. */
 bool path_program(struct path *p, const struct path_end *end, int result);
-/* Reports whether the end is listening, judging only by its sockets. */
-void path_listener(struct path *p, const struct path_end *end);
+/* Reports whether a local end is listening, judging only by its sockets. Returns that state. */
+enum trace_state path_listener(struct path *p, const struct path_end *end);

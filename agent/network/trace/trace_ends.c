@@ -14,7 +14,6 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
-#include "net/balance/mesh.h"
 
 const struct container *trace_container(const struct net_sandbox *sandbox)
 {
@@ -44,6 +43,7 @@ void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const s
 						.ip = *ip,
 						.port = target_at(p, ip),
 						.netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
+	free(sandbox_ports_copy(sandbox, &(size_t){0}, p->ends.v[p->ends.n - 1].device));
 }
 
 /* Returns a display name: the manager's, else the table's, else the ID. The caller frees it. */
@@ -123,6 +123,7 @@ static void remote_add(struct path *p, const struct session_peer *task,
 
 	(void)net_ip_parse(str_or_empty(place->tunnel), &end.tunnel);
 	end.name = xasprintf("%s on %s", p->kind == PATH_MESH ? "a task" : name, end.node);
+	net_mesh_device(&p->host, end.device);
 	LIST_EACH (other, &p->ends)
 		end.leads &= !net_ip_equal(&other->tunnel, &end.tunnel);
 	if (end.leads)
@@ -142,17 +143,14 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 
 	if (sandbox) {
 		path_add_sandbox(p, sandbox, &ip);
-		if (p->asked && p->kind == PATH_MESH) /* only for the bridge name */
-			free(sandbox_ports_copy(sandbox, &(size_t){0}, p->device));
 	} else if (placed && !here) {
 		remote_add(p, task, place, &ip);
 		overlay_table_places(net->table, place, &p->peers);
 	} else {
 		auto_free char *name = called(p, task->task, task->name);
 
-		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s is unreachable: %s", name,
-				  here ? "it is not ready, or has no address on this path"
-				       : "its node has no address on this path");
+		trace_finding_add(&p->way, "tasks", TRACE_UNCHECKED,
+				  "%s, which has no address on this path", name);
 	}
 }
 
@@ -176,17 +174,17 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 				chosen[n++] = task;
 		}
 	if (n == LIMIT_TRACE_TASKS && s->running > n)
-		trace_finding_add(&p->way, "tasks", TRACE_NOTE, "only %zu of them are probed", n);
+		trace_finding_add(&p->way, "tasks", TRACE_UNCHECKED, "all but %zu of them", n);
 	for (size_t i = 0; i < n; i++)
 		path_add_task(p, net, chosen[i]);
 }
 
-/* Reports why a task receives no traffic. A node knows the exact reason only for its own tasks. */
+/* Reports a task that receives no traffic, with the reason if this node knows it. */
 static void idle_say(struct path *p, const struct networks *nets, const struct session_peer *task)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task->task);
 	auto_free char *name = called(p, task->task, c ? c->name : task->name);
-	const char *why = "it is starting, stopping or unhealthy, or its node is down";
+	const char *why = "the managers' table says so";
 
 	if (task->paused)
 		why = "it is paused";
@@ -194,8 +192,6 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 		why = "its container is not running";
 	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
 		why = "it has not passed its health check";
-	else if (c)
-		why = "it is about to stop, or the managers do not know yet that it is running";
 	trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name, why);
 }
 
@@ -213,7 +209,6 @@ void path_add_service(struct path *p, struct engine_network_live *net, const str
 			idle_say(p, net->nets, *task);
 	if (s->frontend) {
 		p->service = balancer_describe(net->balancer, s, p->family);
-		p->levelled = s->frontend->method == BALANCE_LEAST_USED;
 		overlay_table_places(net->table, overlay_table_find(net->table, s->id), &p->peers);
 	}
 	if (p->service || p->kind != PATH_MESH)

@@ -14,7 +14,6 @@
 #include "agent/network/trace/trace.h"
 #include "base/limits/network.h"
 #include "model/swarm/encryption.h"
-#include "net/balance/mesh.h"
 
 #define LABEL_SERVICE_NAME "com.docker.swarm.service.name"
 
@@ -124,6 +123,7 @@ void path_through(struct path *p, const struct engine_network_live *net)
 
 	(void)snprintf(p->overlay, sizeof p->overlay, "%s", net->pub.id);
 	p->version = overlay_table_done_version(net->table);
+	p->mesh = mesh_self(net->nets);
 	p->encrypted = network_is_encrypted(&net->pub.spec);
 	if (e->code)
 		trace_finding_add(&p->way, "tables", TRACE_FAILED, "%s", err_text(e));
@@ -183,22 +183,15 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 		(void)names_lookup(client->sandbox, each, p->family == AF_INET ? DNS_A : DNS_AAAA,
 				   NULL, &found);
 	name_holder_done(&lower);
-	if (!found.count) {
-		trace_finding_add(&p->way, "name", TRACE_FAILED,
-				  "%s has no address while no task receives traffic", name);
-	} else if (found.count > (s->holder.live && s->frontend ? 1 : s->running)) {
-		trace_finding_add(
-			&p->way, "name", TRACE_NOTE,
-			"%s also resolves to other services or containers with that name or alias",
-			name);
-		trace_advise(&p->way, "if that is not intended, rename them");
-	} else if (found.count == 1) {
+	if (found.count == 1)
 		trace_finding_add(&p->way, "name", TRACE_OK, "%s resolves to %s", name,
 				  net_ip_format(ips, text));
-	} else {
-		trace_finding_add(&p->way, "name", TRACE_OK,
-				  "%s resolves to the addresses of %zu tasks", name, found.count);
-	}
+	else
+		trace_finding_add(&p->way, "name", found.count ? TRACE_OK : TRACE_FAILED,
+				  "%s resolves to %zu addresses", name, found.count);
+	if (s->holder.live && s->frontend && found.count > 1)
+		trace_finding_add(&p->way, "name", TRACE_NOTE,
+				  "the service has one virtual IP, so others share its name");
 }
 
 /* Returns the key of the client's table entry, or NULL. The caller frees it. */
@@ -227,8 +220,8 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 		p->way.title = xasprintf("Network %s", net->pub.name);
 		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
 			trace_finding_add(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
-		trace_finding_add(&p->way, "probe", TRACE_NOTE,
-				  "no container on this node is running in it");
+		trace_finding_add(&p->way, "probe", TRACE_UNCHECKED,
+				  "this network, in which this node runs no container");
 		trace_advise(&p->way, "trace on the client's node");
 		return;
 	}
@@ -291,7 +284,6 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 	if (!target->ip.family && s->frontend->ipv6 && p->data_ip.family == AF_INET6)
 		p->family = AF_INET6;
 	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
-	net_mesh_device(&p->host, p->device);
 	p->client = xstrdup(t->nets->node);
 	path_through(p, mesh);
 	path_add_service(p, mesh, s);
@@ -344,7 +336,6 @@ static void sandbox_ports_find(struct trace *t, const struct net_sandbox *sandbo
 		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
 		p->relayed = p->family != v[i].to.family;
 		p->frontend = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
-		memcpy(p->device, device, sizeof device);
 		path_add_sandbox(p, sandbox, &v[i].to);
 	}
 }

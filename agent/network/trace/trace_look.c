@@ -55,154 +55,190 @@ static void port_look(struct path *p)
 	net_ip_format(&p->frontend, at);
 	p->shut = true;
 	if (!own) {
-		trace_finding_add(&p->way, "port", TRACE_NOTE,
-				  "%s is not an address of this node, so no probe is sent to it",
-				  at);
-		trace_advise(&p->way, "trace on the node that has it");
+		trace_finding_add(
+			&p->way, "port", TRACE_UNCHECKED,
+			"%s, which is not an address of this node, so no probe is sent to it", at);
 	} else if (p->kind == PATH_MESH && !p->service) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
 		trace_advise(&p->way, "attach the service to a network that has IPv6");
 	} else if (!is_published_on(p, &p->frontend)) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published on %s",
 				  *at ? at : "any address of this node");
-		trace_advise(&p->way, "use an address listed in the service label " PUBLISH_ON_LABEL
-				      ", or change the label");
+		if (p->service && p->service->on.n && p->service->on.v[0].len)
+			trace_advise(&p->way,
+				     "use an address listed in the service label " PUBLISH_ON_LABEL
+				     ", or change the label");
 	} else if (p->refusal) {
 		trace_finding_add(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
 	} else {
 		trace_finding_add(&p->way, "port", TRACE_OK, "port %u of %s %s port %u",
 				  p->port.published, at,
-				  p->relayed ? "is relayed over IPv4 to" : "is forwarded to",
+				  p->relayed ? "is relayed over IPv4 to" : "is mapped to",
 				  p->port.target);
 		p->shut = false;
+		net_inspect_device(p->host.netns_fd, &p->frontend, p->device);
 	}
 }
 
 /* ---- The kernel's tables ---- */
 
+static int mesh_compare(const struct path *p, struct err *e)
+{
+	struct net_drift d = {0};
+	int rc = net_mesh_check(&p->host, &p->mesh, &d, e);
+
+	if (d.found.n)
+		rc = err_set(e, -ESTALE, "%s", d.found.v[0].text);
+	drift_done(&d);
+	return rc;
+}
+
 static int kernel_compare(struct path *p, int overlay, struct err *e)
 {
 	bool mesh = p->kind == PATH_MESH;
-	struct net_inspection seen = {0};
-	int rc = net_inspect(overlay, p->family, &seen, e);
+	int rc;
 
-	if (rc < 0)
-		return rc;
-	p->mtu = seen.mtu;
-	if (!seen.mtu)
+	p->mtu = net_inspect_tunnel(overlay);
+	if (!p->mtu)
 		return err_set(e, -ESTALE, "the tunnel device is down or missing");
 	rc = net_overlay_peers_check(&p->host, p->overlay, p->peers.v, p->peers.n, e);
+	if (rc == 0 && mesh && p->service)
+		rc = mesh_compare(p, e);
 	if (rc == 0 && p->pair.family)
 		rc = net_inspect_pair(&p->host, overlay, &p->pair, e);
 	if (rc < 0 || !p->service || p->shut)
 		return rc;
-	if (p->levelled)
-		p->service->tasks.n = p->service->nodes.n = 0;
 	return net_inspect_service(&p->host, mesh ? p->host.netns_fd : overlay, p->service,
 				   mesh ? &p->port : NULL, p->asked ? NULL : &p->frontend, e);
 }
 
-static void tables_say(struct path *p, int rc, const struct err *e)
+static void tables_look(struct path *p, int overlay, struct err *e)
 {
+	int rc = overlay < 0 ? overlay : kernel_compare(p, overlay, e);
+
 	if (rc == 0) {
 		trace_finding_add(&p->way, "tables", TRACE_OK,
-				  "the kernel matches the managers' table");
+				  "the kernel has the entries for this path; the MTU is %u",
+				  p->mtu);
 	} else if (rc == -ESTALE || rc == -ENOENT) {
 		trace_finding_add(&p->way, "tables", TRACE_FAILED,
 				  "the kernel differs from the managers' table: %s", err_text(e));
-		trace_advise(&p->way, TRACE_REWRITE);
+		trace_advise(&p->way, "if this persists, restart shoald on this node to rewrite "
+				      "the kernel state; containers keep running");
 	} else {
-		trace_finding_add(&p->way, "tables", TRACE_NOTE, "%s", err_text(e));
+		trace_finding_add(&p->way, "tables", TRACE_UNCHECKED, "%s", err_text(e));
 	}
 }
 
 /* ---- Forwarding and firewalls ---- */
 
-static void router_look(struct path *p, int netns, bool forwards)
+/* IPv4 forwarding is a setting of the interface on which a packet arrives. Returns true if it is
+ * off. */
+static bool forwarding_look(struct path *p, const char *device)
 {
-	bool host = netns == p->host.netns_fd;
-	const char *who = host ? "this host" : "the network's router";
-	struct net_inspection seen;
+	const char *all = p->family == AF_INET ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding";
+	auto_free char *key = p->family == AF_INET && *device
+				      ? xasprintf("ipv4/conf/%s/forwarding", device)
+				      : xstrdup(all);
 
-	if (net_inspect(netns, p->family, &seen, NULL) < 0)
+	if (net_inspect_sysctl(p->host.netns_fd, key) != 0)
+		return false;
+	trace_finding_add(&p->way, "forwarding", TRACE_FAILED,
+			  "this host does not forward packets that arrive on %s",
+			  *device ? device : "its interfaces");
+	trace_advise(&p->way, "run `sysctl net/%s=1`",
+		     net_inspect_sysctl(p->host.netns_fd, all) == 0 ? all : key);
+	return true;
+}
+
+static void conntrack_look(struct path *p, int netns, const char *who)
+{
+	long long flows = net_inspect_sysctl(netns, "netfilter/nf_conntrack_count"),
+		  most = net_inspect_sysctl(netns, "netfilter/nf_conntrack_max");
+
+	if (most <= 0 || flows * 100 < most * FULL_PERCENT)
 		return;
-	if (forwards && !seen.forwards) {
-		trace_finding_add(&p->way, "forwarding", TRACE_FAILED,
-				  "%s has IP forwarding disabled", who);
-		if (host)
-			trace_advise(&p->way,
-				     "run `sysctl net.%s=1`, and check /etc/sysctl.d for a setting "
-				     "that disables it",
-				     p->family == AF_INET ? "ipv4.ip_forward"
-							  : "ipv6.conf.all.forwarding");
-		else
-			trace_advise(&p->way, TRACE_REWRITE);
-	}
-	if (seen.flows_max > 0 && seen.flows * 100LL >= (long long)seen.flows_max * FULL_PERCENT) {
+	trace_finding_add(&p->way, "conntrack", TRACE_FAILED,
+			  "%s tracks %lld connections of at most %lld, so new ones may be dropped",
+			  who, flows, most);
+	trace_advise(&p->way, "raise the sysctl net.netfilter.nf_conntrack_max");
+}
+
+/* Lists the traffic of the path that passes this host's firewall. */
+static void traffic_list(const struct path *p, bool outside, struct net_diagnosis *d)
+{
+	LIST_EACH (peer, &p->peers)
+		if (peer->vtep.family && !p->encrypted)
+			*LIST_ADD(&d->tunnels) = (struct net_tunnels){.family = peer->vtep.family,
+								      .local = p->data_ip,
+								      .peer = peer->vtep};
+	LIST_EACH (end, &p->ends)
+		if (outside)
+			*LIST_ADD(&d->inbound) = (struct net_inbound){
+				.in = p->device,
+				.out = p->relayed ? NULL : end->device,
+				.protocol = net_port_protocol_name(p->port.protocol),
+				.at = p->asked ? p->pair : p->frontend,
+				.to = end->ip,
+				.at_port = p->port.published,
+				.to_port = end->port};
+}
+
+static void firewall_look(struct path *p, bool outside)
+{
+	struct net_diagnosis d = {0};
+	struct err e = ERR_INIT;
+
+	traffic_list(p, outside, &d);
+	if (p->encrypted)
+		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+				  "rules that drop encrypted tunnels");
+	if (!d.tunnels.n && !d.inbound.n)
+		return;
+	if (net_firewall_examine(&p->host, &d, &e) < 0)
+		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED, "%s", err_text(&e));
+	else if (!d.drops.n && !d.doubts.n)
 		trace_finding_add(
-			&p->way, "conntrack", TRACE_FAILED,
-			"%s tracks %d connections of at most %d, so new ones may be dropped", who,
-			seen.flows, seen.flows_max);
-		trace_advise(&p->way, TRACE_MORE_FLOWS);
-	}
+			&p->way, "firewall", TRACE_OK,
+			"no foreign nftables filter chain drops it; NAT and ingress chains, "
+			"iptables-legacy, tc and BPF were not read");
+	STRS_EACH (text, &d.drops)
+		trace_finding_add(&p->way, "firewall", TRACE_FAILED, "%s", text);
+	STRS_EACH (text, &d.doubts)
+		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+				  "whether %s; its rules depend on more than a trace knows, such "
+				  "as the client's address",
+				  text);
+	strs_done(&d.drops);
+	strs_done(&d.doubts);
+	free(d.tunnels.v);
+	free(d.inbound.v);
 }
 
 /*
- * Probes from the host bypass the forward chain, so only the rules show whether external clients
- * pass.
+ * A probe from the host is neither forwarded nor filtered as a client's packet is. So for clients
+ * on other hosts (`outside`), the settings and rules are the only evidence.
  */
-static void firewall_look(struct path *p, bool outside)
-{
-	struct err e = ERR_INIT;
-	struct strs found = {0};
-	struct net_tunnels tunnels = {.family = p->asked && !p->encrypted ? p->data_ip.family : 0};
-
-	LIST_EACH (end, &p->ends)
-		if (end->node && !p->encrypted)
-			tunnels.family = p->data_ip.family;
-	if (!tunnels.family && !outside)
-		return;
-	if (net_firewall_diagnose_inbound(&p->host, outside ? p->device : NULL, p->family, tunnels,
-					  &found, &e) < 0)
-		trace_finding_add(&p->way, "firewall", TRACE_NOTE, "%s", err_text(&e));
-	else if (!found.n)
-		trace_finding_add(&p->way, "firewall", TRACE_OK,
-				  "found no nftables rule on this host that drops it");
-	STRS_EACH (text, &found)
-		trace_finding_add(&p->way, "firewall", TRACE_FAILED, "%s",
-				  text + strlen("WARNING: "));
-	strs_done(&found);
-}
-
-static void tables_look(struct path *p)
-{
-	struct err e = ERR_INIT;
-	auto_close int overlay = net_overlay_open(&p->host, p->overlay, &e);
-
-	tables_say(p, overlay < 0 ? overlay : kernel_compare(p, overlay, &e), &e);
-	if (overlay >= 0 && p->kind == PATH_OVERLAY && p->service)
-		router_look(p, overlay, true);
-}
-
-void path_look_asked(struct path *p)
-{
-	if (!*p->overlay)
-		return;
-	tables_look(p);
-	router_look(p, p->host.netns_fd, p->kind == PATH_MESH);
-	firewall_look(p, *p->device);
-	LIST_EACH (end, &p->ends)
-		path_listener(p, end);
-}
-
 void path_look(struct path *p)
 {
-	bool outside = *p->device && !net_ip_is_loopback(&p->frontend) && !p->relayed;
+	bool published = p->kind == PATH_MESH || p->kind == PATH_PORT, outside;
+	struct err e = ERR_INIT;
+	auto_close int overlay = *p->overlay ? net_overlay_open(&p->host, p->overlay, &e) : -1;
 
-	if (*p->device)
+	if (published && !p->asked)
 		port_look(p);
+	outside = published && !p->shut && !net_ip_is_loopback(&p->frontend);
 	if (*p->overlay)
-		tables_look(p);
-	router_look(p, p->host.netns_fd, outside);
+		tables_look(p, overlay, &e);
+	if (overlay >= 0 && p->kind == PATH_OVERLAY && p->service)
+		conntrack_look(p, overlay, "the network's router");
+	conntrack_look(p, p->host.netns_fd, "this host");
+	if (outside && !p->relayed && !forwarding_look(p, p->device))
+		LIST_EACH (end, &p->ends)
+			if (forwarding_look(p, end->device))
+				break;
 	firewall_look(p, outside);
+	LIST_EACH (end, &p->ends)
+		if (p->asked && end->port && p->port.protocol != NET_PORT_SCTP)
+			(void)path_listener(p, end);
 }

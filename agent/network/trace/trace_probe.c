@@ -8,8 +8,18 @@
 #include "net/overlay/transit.h"
 #include "net/reach.h"
 
+/* Overlay MTUs in bytes that are tried besides the network's own, so that advice is a tested value.
+ */
+static const unsigned smaller_mtus[] = {1450, 1400, 1350, 1280};
+
 /* The probes for one end. All but the first are sent only once per remote node. */
-enum { TO_PROGRAM, SMALL_PING, FULL_PING, HOST_PING, PROBES };
+enum {
+	TO_PROGRAM,
+	HOST_PING,
+	SMALL_PING,
+	FULL_PING,
+	PROBES = FULL_PING + 1 + ARRAY_LEN(smaller_mtus)
+};
 
 static struct net_reach probe_of(const struct path *p, const struct net_ip *to, uint16_t port)
 {
@@ -27,8 +37,12 @@ static void probes_of(const struct path *p, const struct path_end *end, struct n
 	ret[TO_PROGRAM] = probe_of(p, &end->ip, end->port);
 	if (!end->leads)
 		return;
-	ret[SMALL_PING] = ret[FULL_PING] = probe_of(p, &end->ip, 0);
-	ret[FULL_PING].size = p->mtu;
+	for (size_t i = SMALL_PING; i < PROBES; i++) {
+		ret[i] = probe_of(p, &end->ip, 0);
+		ret[i].size = i > FULL_PING    ? MIN_OF(smaller_mtus[i - FULL_PING - 1], p->mtu)
+			      : i == FULL_PING ? p->mtu
+					       : 0;
+	}
 	ret[HOST_PING] = probe_of(p, &end->tunnel, 0);
 	ret[HOST_PING].netns_fd = p->host.netns_fd;
 }
@@ -48,60 +62,47 @@ static bool tunnel_carries(const struct path *p, const struct path_end *end,
 	return false;
 }
 
-static void tunnel_blame(struct path *p, const struct path_end *end, const struct net_reach *r)
+/* Silence does not show where the probes were lost, so this names no cause. */
+static void silence_say(struct path *p, const struct path_end *end, const struct net_reach *r)
 {
 	unsigned vxlan = p->host.vxlan_port ? p->host.vxlan_port : NET_VXLAN_PORT;
-	auto_free char *port =
-		p->encrypted ? xasprintf("UDP port %u and ESP", net_transit_port(&p->host))
-			     : xasprintf("UDP port %u", vxlan);
-	char here[NET_IP_TEXT], there[NET_IP_TEXT];
-	bool lives = r[HOST_PING].result == 0;
+	char there[NET_IP_TEXT];
 
-	trace_finding_add(&p->way, "tunnel", TRACE_FAILED,
-			  "no reply from %s through the tunnel, %s", end->node,
-			  lives ? "although its host answers a ping"
-				: "and its host does not answer a ping");
-	trace_advise(&p->way, "%sopen %s between %s and %s in both directions",
-		     lives ? "" : "check that it is running, and ", port,
-		     net_ip_format(&p->data_ip, here), net_ip_format(&end->tunnel, there));
+	trace_finding_add(
+		&p->way, "tunnel", TRACE_FAILED,
+		"no probe through the tunnel to %s was answered (%s); its host %s a ping at %s",
+		end->node, strerror(-r[SMALL_PING].result),
+		r[HOST_PING].result == 0 ? "answers" : "does not answer",
+		net_ip_format(&end->tunnel, there));
+	trace_finding_add(
+		&p->way, "tunnel", TRACE_UNCHECKED,
+		"whether the network between the hosts carries UDP port %u%s in both directions",
+		p->encrypted ? net_transit_port(&p->host) : vxlan, p->encrypted ? " or ESP" : "");
 }
 
-/*
- * Reports the MTU check. Searching for the largest working size is slow, so it is done once per
- * path.
- */
-static void mtu_say(struct path *p, const struct path_end *end, const struct net_reach *r,
-		    bool *searched)
+static void mtu_say(struct path *p, const struct path_end *end, const struct net_reach *r)
 {
-	unsigned fits;
+	size_t fits = FULL_PING;
 
-	if (r[FULL_PING].result == 0) {
+	while (fits < PROBES && r[fits].result < 0)
+		fits++;
+	if (!p->mtu || r[SMALL_PING].result < 0) {
+		trace_finding_add(&p->way, "mtu", TRACE_UNCHECKED, "whether large packets reach %s",
+				  end->node);
+	} else if (fits < PROBES && r[fits].size == p->mtu) {
 		trace_finding_add(&p->way, "mtu", TRACE_OK,
 				  "packets of %u bytes reach %s and come back", p->mtu, end->node);
-		return;
+	} else {
+		trace_finding_add(&p->way, "mtu", TRACE_FAILED,
+				  "%s answers small pings, but not those of %u bytes", end->node,
+				  p->mtu);
+		if (fits < PROBES)
+			trace_advise(
+				&p->way,
+				"%u bytes get through: allow larger packets between the hosts, or "
+				"recreate the %snetwork with `--opt " OPTION_MTU "=%u`",
+				r[fits].size, p->kind == PATH_MESH ? "ingress " : "", r[fits].size);
 	}
-	if (r[SMALL_PING].result < 0) {
-		trace_finding_add(&p->way, "mtu", TRACE_NOTE,
-				  "unknown for %s, which does not answer pings", end->node);
-		return;
-	}
-	trace_finding_add(&p->way, "mtu", TRACE_FAILED,
-			  "small packets reach %s, but those of %u bytes do not", end->node,
-			  p->mtu);
-	if (*searched)
-		return;
-	*searched = true;
-	fits = net_reach_largest(&r[FULL_PING], LIMIT_TRACE_WAIT_MS);
-	if (p->kind == PATH_MESH)
-		trace_advise(&p->way,
-			     "only %u bytes get through: raise the MTU between the hosts by %u, or "
-			     "lower the MTU of their interfaces by that much and restart shoald",
-			     fits, p->mtu - fits);
-	else
-		trace_advise(&p->way,
-			     "raise the MTU between the hosts by %u, or recreate the network with "
-			     "`--opt " OPTION_MTU "=%u`",
-			     p->mtu - fits, fits);
 }
 
 static void frontend_say(struct path *p, const struct net_reach *r)
@@ -111,27 +112,18 @@ static void frontend_say(struct path *p, const struct net_reach *r)
 	auto_free char *what =
 		r->port ? xasprintf("port %u of %s", r->port, net_ip_format(&r->to, at))
 			: xstrdup(net_ip_format(&r->to, at));
-	bool explained = false;
 
-	LIST_EACH (hop, &p->way.hops)
-		explained |= hop->state == TRACE_FAILED;
-	if (r->result == 0) {
-		trace_finding_add(&p->way, kind, TRACE_OK, "%s answers%s", what,
-				  r->port ? "" : " a ping");
-		return;
-	}
-	if (r->kind == NET_REACH_UDP && r->result == -ETIMEDOUT) {
-		trace_finding_add(&p->way, kind, TRACE_NOTE,
-				  "%s neither answers nor refuses an empty datagram", what);
-		return;
-	}
-	trace_finding_add(&p->way, kind, TRACE_FAILED, "%s: %s", what, strerror(-r->result));
-	if (p->kind == PATH_DIRECT)
-		trace_advise(&p->way, "trace on that node; if it answers there, open the port in "
-				      "the firewalls in between");
-	else if (!explained)
-		trace_advise(&p->way, "look for firewall rules that match this port, here and on "
-				      "the tasks' nodes");
+	if (r->result == 0)
+		trace_finding_add(&p->way, kind, TRACE_OK, "%s answers %s", what,
+				  !r->port                  ? "a ping"
+				  : p->kind == PATH_OVERLAY ? "this container"
+							    : "this host");
+	else if (r->kind == NET_REACH_UDP && r->result == -ETIMEDOUT)
+		trace_finding_add(&p->way, kind, TRACE_UNCHECKED,
+				  "%s, which neither answers nor refuses an empty datagram", what);
+	else
+		trace_finding_add(&p->way, kind, TRACE_FAILED, "%s: %s", what,
+				  strerror(-r->result));
 }
 
 /*
@@ -153,7 +145,6 @@ void path_probe(struct path *p)
 {
 	size_t n = p->ends.n * PROBES, good = 0;
 	auto_free struct net_reach *all = xcalloc(n + 1, sizeof *all);
-	bool searched = false;
 
 	for (size_t i = 0; i < p->ends.n; i++)
 		probes_of(p, &p->ends.v[i], all + i * PROBES);
@@ -165,11 +156,11 @@ void path_probe(struct path *p)
 
 		end->answered = all[i * PROBES + TO_PROGRAM].result == 0;
 		if (end->leads && !tunnel_carries(p, end, all)) {
-			tunnel_blame(p, end, all + i * PROBES);
+			silence_say(p, end, all + i * PROBES);
 		} else if (end->leads) {
 			trace_finding_add(&p->way, "tunnel", TRACE_OK, "%s answers through it",
 					  end->node);
-			mtu_say(p, end, all + i * PROBES, &searched);
+			mtu_say(p, end, all + i * PROBES);
 		}
 	}
 	for (size_t i = 0; i < p->ends.n; i++)
@@ -178,9 +169,15 @@ void path_probe(struct path *p)
 	if (all[n].kind != NET_REACH_NONE)
 		frontend_say(p, &all[n]);
 	if (!p->port.published && p->ends.n) {
-		trace_finding_add(&p->way, "program", TRACE_NOTE,
-				  "no port is known, so only pings were sent");
+		trace_finding_add(&p->way, "program", TRACE_UNCHECKED,
+				  "the application; no port is known, so only pings were sent");
 		trace_advise(&p->way, "add :PORT to probe the application");
 	}
+	trace_finding_add(
+		&p->way, "probe", TRACE_UNCHECKED, "%s",
+		p->kind == PATH_OVERLAY
+			? "other containers as clients, DNS queries, and filters inside containers"
+			: "the path of clients on other hosts, which no probe from this host "
+			  "takes");
 	p->way.answered = is_answered(p, &all[n], good);
 }

@@ -53,26 +53,28 @@ static bool listener_note(void *arg, const struct net_socket *s)
 	return true;
 }
 
-/*
- * Returns 1 if the sockets explain the failure, which is then reported; 0 if the end is listening;
- * and -EIO if they cannot be read.
- */
-static int sockets_blame(struct path *p, const struct path_end *end)
+enum trace_state path_listener(struct path *p, const struct path_end *end)
 {
 	struct listeners l = {.path = p,
 			      .end = end,
 			      .tcp = p->port.protocol == NET_PORT_TCP,
 			      .others = BUF_INIT(LISTED_MAX)};
+	int rc = end->netns < 0 ? -EBADF
+				: net_sockets_each(end->netns, p->port.protocol, AF_INET,
+						   listener_note, &l);
 	auto_free char *others = NULL;
 	char text[NET_IP_TEXT];
 
-	if (net_sockets_each(end->netns, p->port.protocol, AF_INET, listener_note, &l) < 0)
-		return -EIO;
-	(void)net_sockets_each(end->netns, p->port.protocol, AF_INET6, listener_note, &l);
+	if (rc >= 0)
+		(void)net_sockets_each(end->netns, p->port.protocol, AF_INET6, listener_note, &l);
 	others = buf_take(&l.others);
-	if (l.serves)
-		return 0;
-	if (l.only.family) {
+	if (l.serves) {
+		trace_finding_add(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
+				  end->port);
+	} else if (rc < 0 || l.steps > LIMIT_PORT_USER_STEPS) {
+		trace_finding_add(&p->way, "program", TRACE_UNCHECKED, "the sockets of %s",
+				  end->name);
+	} else if (l.only.family) {
 		bool told = !p->discreet || net_ip_is_loopback(&l.only) ||
 			    net_socket_is_everywhere(&(struct net_socket){.ip = l.only});
 
@@ -85,29 +87,11 @@ static int sockets_blame(struct path *p, const struct path_end *end)
 		trace_finding_add(&p->way, "program", TRACE_FAILED,
 				  "%s does not listen on port %u, but on %s", end->name, end->port,
 				  others);
-		trace_advise(&p->way, "use or publish the port that it listens on");
 	} else {
 		trace_finding_add(&p->way, "program", TRACE_FAILED,
 				  "nothing listens on port %u in %s", end->port, end->name);
-		trace_advise(&p->way,
-			     "check its logs; a health check keeps traffic away until it is ready");
 	}
-	return 1;
-}
-
-void path_listener(struct path *p, const struct path_end *end)
-{
-	int rc;
-
-	if (!end->port || p->port.protocol == NET_PORT_SCTP)
-		return;
-	rc = end->netns < 0 ? -EIO : sockets_blame(p, end);
-	if (rc == 0)
-		trace_finding_add(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
-				  end->port);
-	else if (rc < 0)
-		trace_finding_add(&p->way, "program", TRACE_NOTE, "cannot read the sockets of %s",
-				  end->name);
+	return p->way.hops.v[p->way.hops.n - 1].state;
 }
 
 bool path_program(struct path *p, const struct path_end *end, int result)
@@ -121,30 +105,20 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 		return true;
 	}
 	if (result == -ENOSYS) {
-		trace_finding_add(&p->way, "program", TRACE_NOTE, "%s is not probed over SCTP",
-				  end->name);
+		trace_finding_add(&p->way, "program", TRACE_UNCHECKED,
+				  "%s, because SCTP is not probed", end->name);
 		return false;
 	}
-	if (end->port && end->netns >= 0 && sockets_blame(p, end) > 0)
+	if (end->port && !end->node && path_listener(p, end) == TRACE_FAILED)
 		return false;
-	if (p->port.protocol == NET_PORT_UDP && result == -ETIMEDOUT) {
-		trace_finding_add(&p->way, "program", end->node ? TRACE_NOTE : TRACE_OK, "%s %s %s",
-				  end->name, end->node ? "does not refuse datagrams" : "listens",
-				  what);
+	if (p->port.protocol == NET_PORT_UDP && end->port && result == -ETIMEDOUT) {
+		trace_finding_add(
+			&p->way, "program", TRACE_UNCHECKED,
+			"whether datagrams reach %s, which neither answers nor refuses them %s",
+			end->name, what);
 		return true;
 	}
 	trace_finding_add(&p->way, "program", TRACE_FAILED, "%s does not answer %s: %s", end->name,
 			  what, strerror(-result));
-	if (!end->node)
-		trace_advise(&p->way,
-			     "check whether it is overloaded or has its own firewall rules");
-	else if (result == -ECONNREFUSED || result == -ECONNRESET)
-		trace_advise(&p->way,
-			     "it listens on another port, on 127.0.0.1 only, or not at all: see "
-			     "the findings of %s below",
-			     end->node);
-	else
-		trace_advise(&p->way, "the tunnel works, so see the findings of %s below",
-			     end->node);
 	return false;
 }

@@ -27,8 +27,7 @@ int trace_note_send(struct networks *nets, const struct trace_note *n)
 
 static void side_missed(struct path_end *end, const char *why)
 {
-	trace_finding_add(&end->side, "node", TRACE_NOTE, "its side is unknown: %s", why);
-	trace_advise(&end->side, "if a check failed, trace on %s", end->node);
+	trace_finding_add(&end->side, "node", TRACE_UNCHECKED, "its side, because %s", why);
 }
 
 static void side_request(struct path *p, struct path_end *end)
@@ -91,11 +90,14 @@ void trace_request(struct trace *t)
 	(void)uv_timer_start(&t->patience, asking_end, LIMIT_TRACE_REQUEST_MS, 0);
 }
 
-static void printable_make(char *text)
+static char *printable_copy(const char *text)
 {
-	for (; text && *text; text++)
-		if (*text < ' ' || *text > '~')
-			*text = '?';
+	char *copy = xstrdup(text);
+
+	for (char *c = copy; c && *c; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	return copy;
 }
 
 static void side_take(struct path_end *end, const struct trace_note *n)
@@ -104,17 +106,17 @@ static void side_take(struct path_end *end, const struct trace_note *n)
 	for (size_t i = 0; i < n->hops.n && i < (size_t)HOPS_MAX; i++) {
 		const struct trace_hop *hop = &n->hops.v[i];
 
-		trace_finding_add(&end->side, str_or_empty(hop->kind),
-				  hop->state <= TRACE_FAILED ? hop->state : TRACE_NOTE, "%s",
-				  str_or_empty(hop->text));
-		if (hop->advice)
-			trace_advise(&end->side, "%s", hop->advice);
+		*LIST_ADD(&end->side.hops) = (struct trace_hop){
+			.kind = printable_copy(str_or_empty(hop->kind)),
+			.state = hop->state <= TRACE_FAILED ? hop->state : TRACE_NOTE,
+			.text = printable_copy(str_or_empty(hop->text)),
+			.advice = printable_copy(hop->advice),
+			.unchecked = hop->unchecked};
 	}
-	LIST_EACH (hop, &end->side.hops) {
-		printable_make(hop->kind);
-		printable_make(hop->text);
-		printable_make(hop->advice);
-	}
+	if (!n->flags_unchecked)
+		trace_finding_add(&end->side, "node", TRACE_UNCHECKED,
+				  "its routes, its interfaces' settings and its firewall outside "
+				  "the hooks input and forward, because it runs an older release");
 }
 
 static struct path_end *end_awaiting(const struct trace *t, const struct trace_note *n)
@@ -175,8 +177,7 @@ void path_sides_report(struct path *p)
 		if (!end->leads)
 			continue;
 		if (end->question)
-			side_missed(end, "no response in time; it is down, busy or cut off from "
-					 "the managers, or it or a manager is too old");
+			side_missed(end, "no response came in time");
 		side_weigh(p, end);
 		end->side.title = xasprintf("The same path, as seen from %s", end->node);
 		end->side.node = xstrdup(end->node_id);

@@ -11,7 +11,6 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/balancer.h"
-#include "net/balance/mesh.h"
 
 static bool is_own_task(const struct networks *nets, const struct session_peer *task)
 {
@@ -46,7 +45,6 @@ static bool side_exit_find(struct path *p, struct engine_network_live *mesh,
 			continue;
 		p->port = port;
 		p->service = balancer_describe(mesh->balancer, s, p->family);
-		p->levelled = s->frontend->method == BALANCE_LEAST_USED;
 		LIST_EACH (each, &s->tasks)
 			if (balanced_uses(s, *each))
 				side_task_add(p, mesh, *each);
@@ -69,6 +67,7 @@ static bool side_find(struct path *p, struct engine_network_live *net, const str
 						     .published = q->port});
 	if (net == mesh_network(net->nets)) {
 		p->kind = PATH_MESH;
+		net_mesh_device(&p->host, p->device);
 		p->pair = net_mesh_pair(p->family, client->node_number, task->node_number);
 		if (!side_exit_find(p, net, task))
 			return false;
@@ -83,35 +82,32 @@ static bool side_find(struct path *p, struct engine_network_live *net, const str
 }
 
 /* A worker learns which check failed, but nothing about the host's rules, counters or addresses. */
-void path_withhold(struct path *p)
+static void details_withhold(struct trace_way *way)
 {
-	static const struct {
-		const char *kind, *failure, *advice;
-	} plain[] = {
-		{"tables", "the kernel differs from the managers' table", TRACE_REWRITE},
-		{"firewall", "another program's nftables rule drops it",
-		 "`shoal info` on this node names the rule"},
-		{"conntrack", "the conntrack table is full, so new connections may be dropped",
-		 TRACE_MORE_FLOWS},
-		{"encryption", "it cannot encrypt for the tracing node",
-		 "see `shoal info` on this node"},
+	static const char *const plain[][2] = {
+		{"tables", "the kernel differs from the managers' table"},
+		{"firewall", "another program's nftables rule drops it"},
+		{"forwarding", "IP forwarding is disabled"},
+		{"conntrack", "the conntrack table is full, so new connections may be dropped"},
+		{"encryption", "it cannot encrypt for the tracing node"},
 	};
 
-	LIST_EACH (hop, &p->way.hops)
-		for (size_t i = 0; i < ARRAY_LEN(plain); i++) {
-			bool failed = hop->state == TRACE_FAILED;
-
-			if (hop->state == TRACE_OK || strcmp(hop->kind, plain[i].kind) != 0)
-				continue;
-			str_set(&hop->text, failed ? plain[i].failure : "it could not be checked");
-			str_set(&hop->advice, failed ? plain[i].advice : "trace on this node");
-		}
+	LIST_EACH (hop, &way->hops)
+		for (size_t i = 0; i < ARRAY_LEN(plain); i++)
+			if (hop->state != TRACE_OK && strcmp(hop->kind, plain[i][0]) == 0) {
+				str_set(&hop->text, hop->state == TRACE_FAILED
+							    ? plain[i][1]
+							    : "not checked: a part of this hop");
+				str_set(&hop->advice,
+					"trace on a manager or on this node for the details");
+			}
 }
 
 static void side_send(struct networks *nets, const struct trace_note *q, struct trace_way *way)
 {
 	const struct trace_note answer = {.number = q->number,
 					  .answers = true,
+					  .flags_unchecked = true,
 					  .to = q->from,
 					  .network = q->network,
 					  .client = q->client,
@@ -125,6 +121,8 @@ static void side_done(void *arg, struct trace_report *report)
 {
 	struct trace *t = arg;
 
+	if (!t->question->from_manager)
+		details_withhold(&report->ways.v[0]);
 	side_send(t->nets, t->question, &report->ways.v[0]);
 }
 
@@ -132,8 +130,8 @@ static void side_refuse(struct networks *nets, const struct trace_note *q)
 {
 	struct trace_way way = {0};
 
-	trace_finding_add(&way, "node", TRACE_NOTE, "it is busy with other traces");
-	trace_advise(&way, "trace again in a few seconds");
+	trace_finding_add(&way, "node", TRACE_UNCHECKED,
+			  "its side, because it is busy with other traces");
 	side_send(nets, q, &way);
 	table_done(&trace_way_table, &way);
 }
@@ -157,11 +155,9 @@ void trace_side_answer(struct networks *nets, const struct trace_note *q)
 	fd_close_at(&p->from);
 	p->asked = true;
 	p->discreet = !q->from_manager;
-	if (!net || !q->tasks.n || !side_find(p, net, q)) {
-		trace_finding_add(
-			&p->way, "node", TRACE_NOTE,
-			"its copy of the managers' table lacks the client, the task or the port");
-		trace_advise(&p->way, "trace again; if this persists, " TRACE_REWRITE);
-	}
+	if (!net || !q->tasks.n || !side_find(p, net, q))
+		trace_finding_add(&p->way, "node", TRACE_UNCHECKED,
+				  "its side, because its copy of the managers' table lacks the "
+				  "client, the task or the port");
 	trace_start(t);
 }

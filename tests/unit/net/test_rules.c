@@ -175,6 +175,23 @@ static const struct {
 	{FORWARD("drop") "add set inet f lan { type ifname; elements = { shoal0 }; }\n" RULE(
 		 "iifname @lan accept") RULE("oifname @lan accept"),
 	 false},
+	/* The packet may leave a chain before its drop. */
+	{FORWARD("accept") "add chain inet f zone\n" RULE(
+		 "jump zone") "add rule inet f zone tcp dport 1-65535 return\nadd rule inet f zone "
+			      "ct state new drop\n",
+	 false},
+	{FORWARD("accept") "add chain inet f zone\n" RULE("meta l4proto tcp goto zone")
+		 RULE("drop"),
+	 false},
+	/* No sample address stands for the other host. */
+	{FORWARD("accept") RULE("ip daddr 203.0.113.0/24 drop"), false},
+	{FORWARD("drop") "add table inet f { flags dormant; }\n", false},
+	{"add table inet f\nadd chain inet f fw { type filter hook prerouting priority 0; }\n" RULE(
+		 "iifname shoal0 drop"),
+	 true},
+	{"add table inet f\nadd chain inet f fw { type filter hook postrouting priority 0; "
+	 "}\n" RULE("ip saddr 172.30.0.0/16 drop"),
+	 true},
 	{"add table ip6 f\nadd chain ip6 f fw { type filter hook forward priority 0; policy drop; "
 	 "}\n",
 	 false},
@@ -299,7 +316,7 @@ static void firewalld_lets_containers_pass(void **state)
 
 static void a_firewall_before_the_tunnels_is_named(void **state)
 {
-	const struct net_tunnels encrypted = {AF_INET, true, true};
+	const struct net_tunnels encrypted = {.family = AF_INET, .wireguard = true, .esp = true};
 	struct place p = place_new();
 	struct net_bridge a = bridge_a();
 	struct strs says = {0};
@@ -326,6 +343,44 @@ static void a_firewall_before_the_tunnels_is_named(void **state)
 	place_done(&p);
 }
 
+static void tunnels_are_judged_on_their_interface_and_in_every_hook(void **state)
+{
+	static const struct {
+		const char *hook, *rules;
+		size_t warnings;
+	} cases[] = {
+		{"input", "iifname private accept; drop", 0},
+		{"input", "iifname != private accept; drop", 1},
+		{"input", "udp dport 4000-5000 drop", 1},
+		{"input", "udp dport 5000-6000 accept; drop", 1},
+		{"input", "ip saddr 10.9.0.0/24 accept; drop", 0},
+		{"input", "ct state untracked accept; drop", 0},
+		{"prerouting", "udp dport 4789 drop", 1},
+		{"output", "udp dport 4789 drop", 1},
+		{"postrouting", "oifname private drop", 1},
+	};
+	struct net_tunnels tunnels = {.family = AF_INET};
+	struct place p = place_new();
+
+	assert_int_equal(net_ip_parse("10.9.0.1", &tunnels.local), 0);
+	world_run(p.host, "ip link add private type veth peer name other && ip address add "
+			  "10.9.0.1/24 dev private");
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct strs says = {0};
+
+		world_run(p.host,
+			  "nft 'flush ruleset; table inet f { chain c { type filter hook %s "
+			  "priority 0; %s; }; }'",
+			  cases[i].hook, cases[i].rules);
+		assert_int_equal(net_firewall_diagnose(&p.h, NULL, 0, tunnels, &says, NULL), 0);
+		if (says.n != cases[i].warnings)
+			fail_msg("%zu warnings about %s: %s", says.n, cases[i].hook,
+				 cases[i].rules);
+		strs_done(&says);
+	}
+	place_done(&p);
+}
+
 /* The kernel rejects jump loops, but the evaluator must terminate on any input. */
 static void judging_ends(void **state)
 {
@@ -338,13 +393,13 @@ static void judging_ends(void **state)
 				  "policy", "drop");
 	struct verdict_packet packet = {.in = "a", .out = "b", .protocol = ""};
 
-	assert_false(verdict_drops(rules, chain, &packet));
+	assert_int_equal(verdict_of(rules, chain, &packet), VERDICT_UNKNOWN);
 	json_decref(rules);
 	rules = json_array();
-	assert_true(verdict_drops(rules, chain, &packet));
+	assert_int_equal(verdict_of(rules, chain, &packet), VERDICT_DROPS);
 	for (unsigned i = 0; i <= LIMIT_VERDICT_STEPS; i++)
 		assert_int_equal(json_array_append(rules, json_null()), 0);
-	assert_false(verdict_drops(rules, chain, &packet));
+	assert_int_equal(verdict_of(rules, chain, &packet), VERDICT_UNKNOWN);
 	json_decref(rules);
 	json_decref(chain);
 }
@@ -361,6 +416,7 @@ int main(void)
 		TEST(iptables_blocks_only_until_it_is_passed),
 		TEST(firewalld_lets_containers_pass),
 		TEST(a_firewall_before_the_tunnels_is_named),
+		TEST(tunnels_are_judged_on_their_interface_and_in_every_hook),
 	};
 	int rc;
 
