@@ -1,1 +1,1 @@
-shoal_library(image DEPS model base ARCHIVE ISAL ZSTD LZMA BZip2::BZip2)
+shoal_library(image DEPS model base ISAL ZSTD LZMA BZip2::BZip2)

@@ -172,7 +172,7 @@ ONLY = [
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
     (re.compile(r"^curl/"), ["runtime/registry", "node/external_ca"]),
     (re.compile(r"^yaml\.h"), ["cli/compose", "agent/container/spec/cdi_yaml"]),
-    (re.compile(r"^(archive|archive_entry|zstd)\.h|^isa-l/"), ["runtime/image", "agent"]),
+    (re.compile(r"^(bzlib|lzma|zstd|zstd_errors)\.h|^isa-l/"), ["runtime/image"]),
 ]
 # And what these folders never use: the freestanding ones and the pure one.
 NEVER = [
