@@ -327,7 +327,7 @@ static int device_check(const struct net_host *h, const struct net_mesh *m, int 
 				  .mac = net_mesh_mac(m->number)};
 	struct link_want inner = {.name = MESH_PORT, .label = "the routing mesh's bridge port"};
 	auto_segment seg = SEGMENT_INIT;
-	struct link bridge, port = {0};
+	struct link bridge = {0}, port = {0};
 	int rc = segment_open(h, &(struct net_segment){.overlay = NET_MESH}, &seg, e);
 
 	if (rc == 0)

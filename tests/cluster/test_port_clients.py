@@ -172,6 +172,19 @@ def test_a_load_balancers_address(swarm, how, address):
             shell(swarm, node, "ip " + how.replace("add ", "del ").format(ipaddress.ip_interface(address)))
 
 
+@pytest.mark.parametrize("family, public", [(4, "198.51.100.8"), (6, "2001:db8:8::8")])
+def test_nat_in_front(swarm, family, public):
+    hub, table = host(swarm, "hub"), "ip6" if family == 6 else "ip"
+    for node, port in WAYS:
+        run(hub, "nft", f"table {table} front {{ chain c {{ type nat hook output priority -100; "
+                        f"{table} daddr {public} dnat to {address_of(node, family)}; }}; }}")
+        try:
+            with routed_to(swarm, node, public):
+                assert client_seen(hub, public, port) in (HUB, HUB6)
+        finally:
+            run(hub, "nft", f"delete table {table} front")
+
+
 @contextlib.contextmanager
 def second_interface(swarm, node):
     """The node's eth1 leads to the hub, and has 198.51.100.2 and 2001:db8:1::2."""
