@@ -97,7 +97,8 @@ static void path_run(struct job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 
-	path_look(p);
+	if (!p->asked || *p->overlay)
+		path_look(p);
 	if (p->from >= 0)
 		path_probe(p);
 }

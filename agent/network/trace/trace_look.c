@@ -10,6 +10,7 @@
 #include "model/wire/frontend.h"
 #include "net/firewall_diagnose.h"
 #include "net/inspect.h"
+#include "net/overlay/tunnel_filter.h"
 
 #define FULL_PERCENT 98 /* a full conntrack table keeps evicting, so it stays just under 100% */
 
@@ -132,8 +133,7 @@ static void tables_look(struct path *p, int overlay, struct err *e)
 
 /* ---- Forwarding and firewalls ---- */
 
-/* IPv4 forwarding is a setting of the interface on which a packet arrives. Returns true if it is
- * off. */
+/* Returns true if forwarding is off. For IPv4, the interface on which a packet arrives decides. */
 static bool forwarding_look(struct path *p, const char *device)
 {
 	const char *all = p->family == AF_INET ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding";
@@ -187,6 +187,8 @@ static void traffic_list(const struct path *p, bool outside, struct net_diagnosi
 static void firewall_look(struct path *p, bool outside)
 {
 	struct net_diagnosis d = {0};
+	struct net_ips refused = {0};
+	char ip[NET_IP_TEXT];
 	struct err e = ERR_INIT;
 
 	traffic_list(p, outside, &d);
@@ -209,6 +211,12 @@ static void firewall_look(struct path *p, bool outside)
 				  "whether %s; its rules depend on more than a trace knows, such "
 				  "as the client's address",
 				  text);
+	if (d.tunnels.n && net_tunnel_filter_refused(&p->host, &refused, NULL) == 0 && refused.n)
+		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+				  "whether %s, whose tunnel packets this node recently refused, is "
+				  "a node's address",
+				  net_ip_format(refused.v, ip));
+	free(refused.v);
 	strs_done(&d.drops);
 	strs_done(&d.doubts);
 	free(d.tunnels.v);
