@@ -14,6 +14,7 @@
 #include "agent/container/containers.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
+#include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/network/network.h"
 #include "agent/volume/plugins.h"
@@ -36,6 +37,7 @@ static void engine_free(struct engine *e)
 	events_done(e);
 	volume_claims_free(e->volumes);
 	volume_plugins_free(e);
+	disk_free(e->disk);
 	pulls_free(e->pulls);
 	image_store_close(e->images);
 	fd_close_at(&e->shim_binary);
@@ -95,6 +97,7 @@ void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
 	e->closing = true;
 	builds_close(e);
 	containers_close(e);
+	disk_close(e->disk);
 	pulls_close(e->pulls);
 	volume_plugins_close(e);
 	engine_release(e);
@@ -249,6 +252,7 @@ static int open_parts(struct engine *e, struct err *err)
 			"images.db to use it, or delete it once all containers have been restarted",
 			e->config.data_root, name);
 	e->pulls = pulls_new(e);
+	e->disk = disk_new(e);
 	rc = containers_open(e, err);
 	if (rc < 0)
 		return rc;
@@ -307,6 +311,7 @@ void engine_info(struct engine *e, struct engine_info *ret)
 {
 	strs_done(&e->warnings);
 	network_warnings(e, &e->warnings);
+	disk_warnings(e->disk, &e->warnings);
 	*ret = (struct engine_info){.data_root = e->config.data_root,
 				    .id = e->id,
 				    .cgroup_version = e->cgroup_version,

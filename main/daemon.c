@@ -17,6 +17,7 @@
 #include "base/http/http_peer.h"
 #include "base/log.h"
 #include "builder/builder.h"
+#include "main/daemon_disk.h"
 
 #define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
 
@@ -139,6 +140,16 @@ static char *program_path(const char *given, const char *name)
 	return xasprintf("%s/%s", exe, name);
 }
 
+/* Applies the engine's settings that can be reloaded. They have been validated. */
+static void engine_configure(struct engine *engine, const struct daemon_options *o)
+{
+	struct disk_settings disk;
+
+	engine_registry_set(engine, &o->registry);
+	if (daemon_disk_read(o, &disk, NULL) == 0)
+		engine_disk_set(engine, &disk);
+}
+
 static int open_engine(struct daemon *d, struct err *e)
 {
 	const struct daemon_options *o = &d->options;
@@ -165,7 +176,7 @@ static int open_engine(struct daemon *d, struct err *e)
 	if (rc == 0)
 		rc = engine_open(&d->engine, &config, e);
 	if (rc == 0)
-		engine_registry_set(d->engine, &o->registry);
+		engine_configure(d->engine, o);
 	return rc;
 }
 
@@ -262,8 +273,9 @@ static void daemon_tell_reload(struct daemon *d)
 }
 
 /*
- * Reloads the TLS files, the registry settings, the log level and the build cache's limit. The rows
- * of main/daemon_flags.c that have `reloads` set must match what is applied here.
+ * Reloads the TLS files, the registry and image garbage collection settings, the log level and the
+ * build cache's limit. The rows of main/daemon_flags.c that have `reloads` set must match what is
+ * applied here.
  */
 static void daemon_on_hangup(uv_signal_t *s, int number)
 {
@@ -284,13 +296,14 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 		return;
 	}
 	daemon_tls_compare(d->tls, &d->options.tls, &o.tls);
-	engine_registry_set(d->engine, &o.registry);
+	engine_configure(d->engine, &o);
 	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
 		log_set_level(level);
 	if (daemon_build_cache_max(&o, &cache_max, NULL) == 0)
 		build_cache_limit(builder_cache(engine_builder(d->engine)), cache_max);
 	table_done(&daemon_options_table, &o);
-	log_info("reloaded the registry settings, the log level and the build cache's limit");
+	log_info("reloaded the settings of registries, image garbage collection, the log level and "
+		 "the build cache");
 	daemon_tell_reload(d);
 }
 

@@ -65,6 +65,20 @@
 	  .help = "Allow swarm tasks to use this host device") \
 	X(STR, image_sharing, "image-sharing", "image-sharing", .arg = "on|off", \
 	  .by_default = "on", .help = "Download images from other nodes and serve them in turn") \
+	X(STR, image_gc, "image-gc", "image-gc", .arg = "on|off", .by_default = "on", \
+	  .reloads = true, .help = "Garbage-collect unused images that were pulled for tasks") \
+	X(OPT_I64, image_gc_high, "image-gc-high-threshold", "image-gc-high-threshold", \
+	  .arg = "PERCENT", .by_default = "85", .reloads = true, \
+	  .help = "Disk usage at which image garbage collection and the low space warning begin") \
+	X(OPT_I64, image_gc_low, "image-gc-low-threshold", "image-gc-low-threshold", \
+	  .arg = "PERCENT", .by_default = "5 less than the high threshold", .reloads = true, \
+	  .help = "Disk usage below which image garbage collection and the warning end") \
+	X(STR, image_gc_min_age, "image-gc-min-age", "image-gc-min-age", .arg = "DURATION", \
+	  .by_default = "2m", .reloads = true, \
+	  .help = "Time for which an image must be unused before it is garbage-collected") \
+	X(STR, image_gc_max_age, "image-gc-max-age", "image-gc-max-age", .arg = "DURATION", \
+	  .by_default = "none", .reloads = true, \
+	  .help = "Time after which an unused image is garbage-collected at any disk usage") \
 	X(BOOL, init, "init", "init", \
 	  .help = "Run an init process in containers that do not specify otherwise") \
 	X(STR, init_path, "init-path", "init-path", .arg = "PROGRAM", \

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/text/encoding.h"
 #include "main/daemon_defaults.h"
+#include "main/daemon_disk.h"
 #include "main/daemon_docker.h"
 #include "main/daemon_flags.h"
 #include "main/daemon_tls.h"
@@ -62,6 +63,10 @@ static int set_field(struct daemon_options *o, const struct daemon_flag *flag, c
 		strs_add(at, value);
 		return 0;
 	default:
+		if (f->type == FIELD_TYPE_OPT_I64) {
+			free(*(int64_t **)at);
+			at = *(int64_t **)at = xmalloc(sizeof(int64_t));
+		}
 		errno = 0;
 		*(int64_t *)at = strtoll(value, &end, 10);
 		if (errno || *end || !*value)
@@ -80,6 +85,8 @@ static bool options_is_given(const struct daemon_options *o, const struct field 
 		return *(const bool *)at;
 	case FIELD_TYPE_OPT_BOOL:
 		return *(bool *const *)at != NULL;
+	case FIELD_TYPE_OPT_I64:
+		return *(int64_t *const *)at != NULL;
 	case FIELD_TYPE_STR:
 		return *(char *const *)at != NULL;
 	case FIELD_TYPE_STRS:
@@ -434,6 +441,8 @@ static int options_check(const struct daemon_options *o, struct err *e)
 	if (options_roots_check(o, e) < 0)
 		return -EINVAL;
 	if (options_dns_check(&o->dns, e) < 0 || options_defaults_check(o, e) < 0)
+		return -EINVAL;
+	if (daemon_disk_read(o, &(struct disk_settings){0}, e) < 0)
 		return -EINVAL;
 	if (network_config_check(&o->network, e) < 0)
 		return -EINVAL;

@@ -62,6 +62,10 @@ struct daemon_options {
 	struct strs cdi_spec_dirs;
 	char *build_cache_max; /* a size or "unlimited" */
 	struct strs build_deny;
+	/* Image garbage collection, which daemon_disk_read() parses. NULL selects the default. */
+	char *image_gc;
+	int64_t *image_gc_high, *image_gc_low;
+	char *image_gc_min_age, *image_gc_max_age;
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;

@@ -63,6 +63,14 @@ void image_event_removed(struct engine *e, const struct event_labels *l,
 		image_event(e, l, "delete", r->deleted.v[0], r->deleted.v[0]);
 }
 
+void image_event_collected(struct engine *e, const struct image_removed *r, const char *reason)
+{
+	struct strmap_entry attribute = {(char *)"gc", (char *)(uintptr_t)reason};
+	struct image image = {.id = r->id, .config.config.labels = {&attribute, 1}};
+
+	image_event_removed(e, &(struct event_labels){{&image, 1}}, r);
+}
+
 char *image_name_shown(const char *name)
 {
 	auto_ref ref = {0};

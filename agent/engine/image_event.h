@@ -21,6 +21,8 @@ void image_event(struct engine *e, const struct event_labels *l, const char *act
 /* Emits the "untag" and "delete" events for a removal. `l` may be NULL. */
 void image_event_removed(struct engine *e, const struct event_labels *l,
 			 const struct image_removed *r);
+/* Emits the same events for garbage collection, with the reason in the attribute "gc". */
+void image_event_collected(struct engine *e, const struct image_removed *r, const char *reason);
 /* Emits a "tag" event for the image, unless `name` is NULL. */
 void image_event_named(struct engine *e, const struct event_labels *l, const char *id,
 		       const char *name);

@@ -11,6 +11,7 @@
 #include "base/limits/share.h"
 
 #define REPEAT_MS 250
+#define ORIGINALS_MS 1000 /* managers that have none do not respond */
 
 struct share_query {
 	struct share *share;
@@ -86,10 +87,36 @@ bool share_request_keep(struct share *h, share_answered done, void *arg)
 	return h->link.hub && query_start(h, SHARE_PRUNES, NULL, LIMIT_SHARE_LOOKUP_MS, done, arg);
 }
 
+bool share_request_originals(struct share *h, const struct strs *ids, share_answered done,
+			     void *arg)
+{
+	struct share_query *q;
+
+	if (!h->link.hub)
+		return false;
+	q = query_start(h, SHARE_SEEKS_ORIGINALS, NULL, ORIGINALS_MS, done, arg);
+	STRS_EACH (id, ids)
+		strs_add(&q->request.ids, id);
+	return true;
+}
+
+/* Adds one manager's response to the others. Returns true once all images are confirmed. */
+static bool originals_add(struct share_query *q, const struct share_order *o)
+{
+	if (!q->response)
+		q->response = xcalloc(1, sizeof *q->response);
+	STRS_EACH (id, &q->request.ids)
+		if (strs_has(&o->keep, id) && !strs_has(&q->response->keep, id))
+			strs_add(&q->response->keep, id);
+	return q->response->keep.n == q->request.ids.n;
+}
+
 static bool query_matches(const struct share_report *request, const struct share_order *o)
 {
 	if (request->state == SHARE_PRUNES)
 		return o->kind == SHARE_KEEP && o->query == request->query;
+	if (request->state == SHARE_SEEKS_ORIGINALS)
+		return o->kind == SHARE_ORIGINALS && o->query == request->query;
 	return o->kind == SHARE_PINNED && strcmp(str_or_empty(o->task), request->task) == 0;
 }
 
@@ -99,7 +126,10 @@ void queries_answer(struct share *h, const struct share_order *o)
 		next = q->next;
 		if (!query_matches(&q->request, o))
 			continue;
-		q->response = table_dup(&share_order_table, o);
+		if (o->kind != SHARE_ORIGINALS)
+			q->response = table_dup(&share_order_table, o);
+		else if (!originals_add(q, o))
+			continue;
 		engine_share_cancel(q);
 	}
 }

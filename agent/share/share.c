@@ -172,7 +172,9 @@ void engine_share_order(struct engine *e, const struct share_order *o)
 {
 	if (o->kind == SHARE_SURVEY || o->kind == SHARE_INSPECT)
 		survey_answer(e->share, o);
-	else if (o->kind == SHARE_PINNED || o->kind == SHARE_KEEP)
+	else if (o->kind == SHARE_FIND_ORIGINALS)
+		originals_answer(e->share, o);
+	else if (o->kind == SHARE_PINNED || o->kind == SHARE_KEEP || o->kind == SHARE_ORIGINALS)
 		queries_answer(e->share, o);
 	else
 		transfer_ordered(e->share, o);

@@ -24,3 +24,9 @@ void pending_pull_end(struct supply *s, int status, struct err *e);
 
 /* Asks which images a prune must keep. Outside a swarm it returns false and never calls `done`. */
 bool share_request_keep(struct share *h, share_answered done, void *arg);
+/*
+ * Asks of which images a manager has the original, and returns like share_request_keep(). The
+ * response has their IDs in `keep`, and is NULL if no manager confirmed any.
+ */
+bool share_request_originals(struct share *h, const struct strs *ids, share_answered done,
+			     void *arg);

@@ -92,9 +92,11 @@ int take_blob(struct supply *s, const struct supply_part *part, struct cancel *c
 void grant_give(struct share *h, const struct share_order *o);
 void grants_expire(struct share *h, uint64_t now_ms);
 
-/* ---- query.c and survey.c; on the event loop, without the lock ---- */
+/* ---- query.c, survey.c and originals.c; on the event loop, without the lock ---- */
 
-/* Handles SHARE_PINNED and SHARE_KEEP. */
+/* Handles SHARE_PINNED, SHARE_KEEP and SHARE_ORIGINALS. */
 void queries_answer(struct share *h, const struct share_order *o);
 /* Handles SHARE_SURVEY and SHARE_INSPECT. */
 void survey_answer(struct share *h, const struct share_order *o);
+/* Handles SHARE_FIND_ORIGINALS. */
+void originals_answer(struct share *h, const struct share_order *order);

@@ -40,6 +40,7 @@ struct run_op {
 	const struct vault *vault;
 	int64_t grace_ns;
 	struct task_image *image; /* set while the image is being found or pulled */
+	struct image_hold hold;   /* protects the images until the container does */
 	bool given_up;
 	struct deferred later; /* defers a result that is already known */
 	int status;
@@ -136,6 +137,7 @@ static void run_op_end(struct run_op *op, int status, const struct err *e)
 	struct runner_state state = state_of(op->runner, runner_container_of_task(op));
 	struct run_op *next;
 
+	image_hold_release(op->runner->engine->images, &op->hold);
 	run_op_unlink(op);
 	next = op_of_task(op->runner, op->id);
 	if (next)
@@ -259,7 +261,7 @@ static void runner_prepare(struct run_op *op)
 		runner_create(op, NULL); /* reports what is missing */
 	else
 		op->image = task_image_need(op->runner->engine, op->task, op->tpl,
-					    &op->runner->node, &ops, op);
+					    &op->runner->node, &op->hold, &ops, op);
 }
 
 /* This also cancels preparations that are queued behind one of the previous worker. */

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_share.h"
@@ -38,6 +39,9 @@ struct task_image {
 	struct registry_login login;
 	struct share_query *query;
 	struct engine_pull *pull;
+	struct image_hold *hold;
+	struct disk_room room; /* at the start of the pull */
+	uint64_t download;     /* bytes of the layers that the pull lacked */
 	enum image_source source;
 	struct job tagging;
 	bool shared, given_up;
@@ -65,6 +69,7 @@ static void image_next_mounted(struct task_image *i)
 	table_free(&image_pin_table, TAKE_PTR(i->pin));
 	i->source = SOURCE_UNPINNED;
 	i->shared = false;
+	i->download = 0;
 	i->err = ERR_INIT;
 	image_look_for(i, NULL);
 }
@@ -73,6 +78,7 @@ static void image_end(struct task_image *i)
 {
 	struct engine *e = i->engine;
 
+	image_hold_add(e->images, i->hold, i->id); /* its name may move */
 	if (i->status == 0 && i->mounted.n) {
 		image_next_mounted(i);
 		return;
@@ -110,6 +116,13 @@ static int image_unwanted(struct task_image *i)
 	return err_set(&i->err, -ECANCELED, "the operation was cancelled");
 }
 
+static const char *image_local_ref(const struct task_image *i)
+{
+	if (!i->pin)
+		return i->ref;
+	return i->pin->id ? i->pin->id : i->by_digest;
+}
+
 /* ---- Pulling ---- */
 
 static void image_say(struct task_image *i, unsigned percent)
@@ -128,8 +141,6 @@ static void image_looked(void *arg, const struct pull_view *v)
 	uint64_t have = 0, total = 0;
 	unsigned percent;
 
-	if (clock_mono_ms() < i->said_ms + SAY_MS)
-		return;
 	for (size_t n = 0; n < v->n; n++) {
 		bool comes = v->layers[n].phase == PULL_WAITING ||
 			     v->layers[n].phase == PULL_DOWNLOADING ||
@@ -139,7 +150,8 @@ static void image_looked(void *arg, const struct pull_view *v)
 		total += comes ? v->layers[n].total : v->layers[n].done;
 	}
 	percent = total ? (unsigned)(have * 100 / total) : 0;
-	if (percent > i->said_percent)
+	i->download = MAX_OF(i->download, total);
+	if (percent > i->said_percent && clock_mono_ms() >= i->said_ms + SAY_MS)
 		image_say(i, percent);
 }
 
@@ -171,11 +183,14 @@ static void image_pull_failed(struct task_image *i, int status, const char *why)
 		i->status = err_set(&i->err, status, "%.200s; %.200s", before.msg, why);
 	else
 		i->status = err_set(&i->err, status, "%s", why);
-	if (status == -ENOSPC || status == -ECANCELED || status == -EAGAIN) {
+	if (status == -ECANCELED || status == -EAGAIN) {
 		image_end_later(i, status);
 		return;
 	}
-	i->source++;
+	if (status == -ENOSPC) /* try the same source again if garbage collection makes room */
+		engine_disk_pull_failed(i->engine, image_local_ref(i), &i->room, i->download);
+	else
+		i->source++;
 	image_pull_next(i);
 }
 
@@ -194,6 +209,7 @@ static void image_pulled(void *arg, int status, const struct pull_result *result
 		return;
 	}
 	i->status = 0;
+	engine_disk_pull_succeeded(i->engine, image_local_ref(i));
 	if (!i->pin && i->unpinned_task) {
 		/* The registry has recovered, so the tag can be pinned now. */
 		auto_free char *task = TAKE_PTR(i->unpinned_task);
@@ -249,36 +265,51 @@ static bool image_takes_login(const struct task_image *i)
 		image_ref_parse(i->ref, &ref, NULL) == 0 && strcmp(own.domain, ref.domain) == 0);
 }
 
-static void image_pull_next(struct task_image *i)
+/* Returns 0 if the pull should start, and otherwise sets the task's error. */
+static int image_pull_admit(struct task_image *i)
+{
+	struct err why = ERR_INIT;
+	int rc;
+
+	if (i->given_up || i->engine->closing)
+		return image_unwanted(i);
+	rc = engine_disk_admit(i->engine, image_local_ref(i), &i->room, &why);
+	/* After this task's own failure, keep the more detailed error or drop the obsolete one. */
+	if ((rc < 0) != (i->err.code == -ENOSPC))
+		i->err = why;
+	return rc;
+}
+
+static void image_pull_start(void *arg)
 {
 	static const struct registry_login anonymous;
 	static const struct engine_pull_ops ops = {.look = image_looked, .done = image_pulled};
-	struct pull_options options = {.login = image_takes_login(i) ? &i->login : &anonymous};
-	int rc;
+	struct task_image *i = arg;
+	const struct pull_options options = {.login = image_takes_login(i) ? &i->login : &anonymous,
+					     .shared = i->shared && i->source != SOURCE_TAG,
+					     .for_task = true};
+	int rc = image_pull_admit(i);
 
-	while (i->source < SOURCE_END && !image_source_ref(i))
-		i->source++;
-	if (i->source == SOURCE_END) {
-		image_end_later(i, image_unavailable(i));
-		return;
-	}
-	options.shared = i->shared && i->source != SOURCE_TAG;
-	rc = engine_image_pull(i->engine, image_source_ref(i), &options, &ops, i, &i->pull,
-			       &i->err);
+	if (rc == 0)
+		rc = engine_image_pull(i->engine, image_source_ref(i), &options, &ops, i, &i->pull,
+				       &i->err);
 	if (rc < 0)
 		image_end_later(i, rc);
 	else if (!i->said_ms)
 		image_say(i, 0);
 }
 
-/* ---- Looking on this host ---- */
-
-static const char *image_local_ref(const struct task_image *i)
+static void image_pull_next(struct task_image *i)
 {
-	if (!i->pin)
-		return i->ref;
-	return i->pin->id ? i->pin->id : i->by_digest;
+	while (i->source < SOURCE_END && !image_source_ref(i))
+		i->source++;
+	if (i->source == SOURCE_END)
+		image_end_later(i, image_unavailable(i));
+	else if (!engine_disk_make_room(i->engine, image_local_ref(i), image_pull_start, i))
+		image_pull_start(i);
 }
+
+/* ---- Looking on this host ---- */
 
 struct newer_tag {
 	char *warning;
@@ -347,6 +378,8 @@ static void image_look_for(struct task_image *i, const struct image_pin *pin)
 		i->pin = table_dup(&image_pin_table, pin);
 		i->by_digest = image_pin_reference(pin, i->ref);
 	}
+	image_hold_add(i->engine->images, i->hold, image_local_ref(i));
+	image_hold_add(i->engine->images, i->hold, i->pin ? i->pin->loaded_id : NULL);
 	strmap_set(&names, i->ref, "");
 	strmap_set(&names, image_local_ref(i), "");
 	engine_image_ids(i->engine, &names, image_looked_for, i);
@@ -373,7 +406,8 @@ static void image_pinned(void *arg, const struct share_order *response)
 
 struct task_image *task_image_need(struct engine *e, const struct task *t,
 				   const struct template *tpl, const struct task_node *node,
-				   const struct task_image_ops *ops, void *arg)
+				   struct image_hold *hold, const struct task_image_ops *ops,
+				   void *arg)
 {
 	const struct container_spec *spec = tpl->spec.container;
 	auto_free char *platform = image_pin_platform(node->os, node->architecture);
@@ -381,6 +415,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	struct task_image *i = xcalloc(1, sizeof *i);
 
 	i->engine = e;
+	i->hold = hold;
 	i->ops = ops;
 	i->arg = arg;
 	i->ref = xstrdup(spec->image);

@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/worker/task_container.h"
+#include "runtime/image/store/store_hold.h"
 
 struct task_image;
 
@@ -23,10 +24,12 @@ struct task_image_ops {
 
 /*
  * Starts getting the image that the template must name. The handle is valid until `done`, and `t`,
- * `tpl` and `node` are needed only during the call.
+ * `tpl` and `node` are needed only during the call. The images are added to `hold`, which the
+ * caller releases after `done`, once the task has its container.
  */
 struct task_image *task_image_need(struct engine *e, const struct task *t,
 				   const struct template *tpl, const struct task_node *node,
-				   const struct task_image_ops *ops, void *arg);
+				   struct image_hold *hold, const struct task_image_ops *ops,
+				   void *arg);
 /* Cancels it. done() is still called, with -ECANCELED unless the image has just arrived. */
 void task_image_give_up(struct task_image *i);

@@ -9,6 +9,9 @@
 #include "base/limits/daemon.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
+#include "model/swarm/disk_pressure.h"
+
+#define DOCKER_CLI_AGENT "Docker-Client/"
 
 /* Leadership and reachability are not stored. They are this manager's current view. */
 struct managers_seen {
@@ -33,8 +36,14 @@ static void manager_look(struct manager *m, const struct node *n, struct manager
 	seen->reachability = manager_reachability(m, n->o.id);
 }
 
-static void node_write(const struct managers_seen *seen, const struct node *n, struct buf *ret)
+/*
+ * The table of `docker node ls` has no column for a message, and programs compare the values of the
+ * others. So with `for_table`, disk pressure is also appended to the engine version.
+ */
+static void node_write(const struct managers_seen *seen, const struct node *n, bool for_table,
+		       struct buf *ret)
 {
+	auto_free char *version = for_table ? disk_pressure_version(n) : NULL;
 	struct node view = *n; /* shallow copy */
 	struct manager_status status;
 
@@ -46,6 +55,10 @@ static void node_write(const struct managers_seen *seen, const struct node *n, s
 		status.reachability = seen->v[i].reachability;
 		view.manager = &status;
 	}
+	if (version)
+		view.description.engine.version = version;
+	if (!str_is_set(n->status.message))
+		view.status.message = (char *)(uintptr_t)disk_pressure_text(n);
 	(void)json_write(&node_table, &view, ret);
 }
 
@@ -60,7 +73,7 @@ static void nodes_inspect_ready(struct api_req *r, struct manager *m)
 		return;
 	}
 	manager_look(m, (const struct node *)o, &seen);
-	node_write(&seen, (const struct node *)o, &json);
+	node_write(&seen, (const struct node *)o, false, &json);
 	api_reply_json(r, 200, &json);
 }
 
@@ -82,6 +95,7 @@ static bool node_matches(const struct filters *f, const struct node *n)
 struct list_state {
 	struct filters filters;
 	struct managers_seen managers;
+	bool docker_cli;
 };
 
 static void nodes_list_done(void *state)
@@ -99,7 +113,7 @@ static bool nodes_list_write(void *state, const struct store *store, const struc
 
 	if (!node_matches(&l->filters, (const struct node *)o))
 		return false;
-	node_write(&l->managers, (const struct node *)o, ret);
+	node_write(&l->managers, (const struct node *)o, l->docker_cli, ret);
 	return true;
 }
 
@@ -113,6 +127,7 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 				.write = nodes_list_write,
 				.done = nodes_list_done,
 				.state = state};
+	const char *agent = str_or_empty(http_req_header(r->http, "User-Agent"));
 	const struct node *n;
 	struct store_walk w;
 
@@ -121,6 +136,7 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	state->docker_cli = strncmp(agent, DOCKER_CLI_AGENT, strlen(DOCKER_CLI_AGENT)) == 0;
 	store_walk_kind(&w, manager_store(m), KIND_NODE);
 	while ((n = store_walk_next(&w)))
 		manager_look(m, n, &state->managers);

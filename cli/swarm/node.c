@@ -10,6 +10,7 @@
 #include "cli/format/listing.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
+#include "model/swarm/disk_pressure.h"
 
 #define TRIES 5 /* attempts at an update that hits a version conflict */
 
@@ -19,7 +20,8 @@ static const struct column columns[] = {
 	{"Status", "STATUS", true},
 	{"Availability", "AVAILABILITY", true},
 	{"ManagerStatus", "MANAGER STATUS", true},
-	{"EngineVersion", "ENGINE VERSION", true},
+	{".EngineVersion", "ENGINE VERSION", true},
+	{"EngineVersion", "ENGINE VERSION", false},
 	{"ID", "ID", false},
 	{"Self", "SELF", false},
 	{"TLSStatus", "TLS STATUS", false},
@@ -38,6 +40,7 @@ static void node_row_fill(json_t *row, const struct node *n, const struct info_s
 	static const char *const availabilities[] = {"Active", "Pause", "Drain"};
 	static const char *const reached[] = {"Unknown", "Unreachable", "Reachable"};
 	bool here = self->node && strcmp(self->node, n->o.id) == 0;
+	auto_free char *version = disk_pressure_version(n);
 	const char *status = "";
 
 	if (n->manager)
@@ -49,6 +52,7 @@ static void node_row_fill(json_t *row, const struct node *n, const struct info_s
 	cell_text(row, "Status", states[n->status.state]);
 	cell_text(row, "Availability", availabilities[n->spec.availability]);
 	cell_text(row, "ManagerStatus", status);
+	cell_text(row, ".EngineVersion", version);
 	cell_text(row, "EngineVersion", n->description.engine.version);
 	cell_text(row, "TLSStatus", node_tls_status(&n->description.tls, &self->cluster.tls));
 }

@@ -115,10 +115,16 @@ void service_image_revision_set(const struct store *view, const struct service *
 		spec->image_revision = service_image_revision_next(view, s);
 }
 
-static void images_add(struct strmap *to, const char *image, const struct image_pins *pins)
+static void images_add(struct strmap *to, const struct task_spec *spec,
+		       const struct image_pins *pins)
 {
+	const char *image = images_name(spec);
+
 	if (!str_is_set(image))
 		return;
+	LIST_EACH (m, &spec->container->mounts)
+		if (strcmp(str_or_empty(m->type), "image") == 0 && str_is_set(m->source))
+			strmap_set(to, m->source, "");
 	strmap_set(to, image, "");
 	LIST_EACH (pin, &pins->all) {
 		auto_free char *by_digest = image_pin_reference(pin, image);
@@ -141,8 +147,8 @@ void service_images_in_use(const struct store *view, struct strmap *ret)
 		if (s->pending_delete)
 			continue;
 		if (t)
-			images_add(ret, images_name(&t->spec), &t->images);
+			images_add(ret, &t->spec, &t->images);
 		if (s->previous_spec)
-			images_add(ret, images_name(&s->previous_spec->task), &s->previous_images);
+			images_add(ret, &s->previous_spec->task, &s->previous_images);
 	}
 }

@@ -139,6 +139,32 @@ static bool node_may_have(const struct store *store, const char *node, const cha
 	return false;
 }
 
+/* Passes a node's request on to the managers' agents. Workers are too many to ask. */
+static void originals_request(struct sharing *h, const struct share_report *r)
+{
+	struct share_order o = {
+		.kind = SHARE_FIND_ORIGINALS, .query = r->query, .keep = r->ids, .seeker = r->node};
+	const struct node *n;
+	struct store_walk w;
+
+	store_walk_kind(&w, manager_store(h->manager), KIND_NODE);
+	while ((n = store_walk_next(&w))) {
+		o.node = (char *)(uintptr_t)n->o.id;
+		if (n->spec.role == ROLE_MANAGER && node_may_answer(n))
+			order_give(h, &o);
+	}
+}
+
+static void originals_respond(struct sharing *h, const struct node *from,
+			      const struct share_report *r)
+{
+	const struct share_order o = {
+		.kind = SHARE_ORIGINALS, .node = r->seeker, .query = r->query, .keep = r->ids};
+
+	if (from->spec.role == ROLE_MANAGER && r->seeker)
+		order_give(h, &o);
+}
+
 static void report_track(struct sharing *h, struct share_report *r)
 {
 	const struct store *store = manager_store(h->manager);
@@ -147,6 +173,14 @@ static void report_track(struct sharing *h, struct share_report *r)
 
 	if (!n)
 		return;
+	if (r->state == SHARE_SEEKS_ORIGINALS) {
+		originals_request(h, r);
+		return;
+	}
+	if (r->state == SHARE_HAS_ORIGINALS) {
+		originals_respond(h, n, r);
+		return;
+	}
 	if (r->state == SHARE_PENDING && !node_may_have(store, r->node, r->name.ref)) {
 		order_registry(h, r);
 		r->state = SHARE_LACKS;

@@ -90,10 +90,8 @@ static const char store_extras[] =
 	") STRICT, WITHOUT ROWID;"
 	"CREATE TRIGGER IF NOT EXISTS image_added_again AFTER UPDATE OF manifest ON images"
 	" BEGIN DELETE FROM task_images WHERE id = new.id; END;"
-	"CREATE TRIGGER IF NOT EXISTS image_named AFTER INSERT ON names WHEN new.tagged_ns != 0"
-	" BEGIN DELETE FROM task_images WHERE id = new.image; END;"
-	"CREATE TRIGGER IF NOT EXISTS image_named_again AFTER UPDATE ON names"
-	" WHEN new.tagged_ns != 0 BEGIN DELETE FROM task_images WHERE id = new.image; END;";
+	"CREATE TRIGGER IF NOT EXISTS image_named AFTER UPDATE OF tagged_ns ON images"
+	" WHEN new.tagged_ns != 0 BEGIN DELETE FROM task_images WHERE id = new.id; END;";
 
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
 					  "containers and all files are kept, but "

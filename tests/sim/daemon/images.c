@@ -6,6 +6,7 @@
  */
 #include <stdio.h>
 
+#include "agent/engine/engine_disk.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
@@ -56,4 +57,13 @@ void engine_share_order(struct engine *e, const struct share_order *o)
 int engine_share_accept(struct engine *e, struct stream *stream, struct err *err)
 {
 	return err_set(err, -EACCES, "image transfers are not simulated");
+}
+
+void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+}
+
+const char *engine_disk_pressure(const struct engine *e)
+{
+	return NULL;
 }

@@ -1,0 +1,51 @@
+/*
+ * Keeping the data root's file system from filling up.
+ *
+ * In a swarm, the engine measures the disk usage periodically, garbage-collects task images
+ * (runtime/image/store/store_task.h) and reports disk pressure (model/swarm/disk_pressure.h). Call
+ * this on the event loop.
+ */
+#pragma once
+
+#include "agent/engine/engine.h"
+#include "base/clock.h"
+
+struct disk_settings {
+	bool collect;      /* if false, the thresholds only decide about disk pressure */
+	int64_t high, low; /* percent of the bytes or inodes at which collection starts, and ends */
+	int64_t min_age_ns; /* an image that was used more recently is never collected */
+	int64_t max_age_ns; /* an image that was unused for longer is always collected; 0: none */
+};
+#define DISK_SETTINGS_DEFAULT    \
+	((struct disk_settings){ \
+		.collect = true, .high = 85, .low = 80, .min_age_ns = 120 * NS_PER_SEC})
+
+/* Replaces the settings, starting with the next measurement. */
+void engine_disk_set(struct engine *e, const struct disk_settings *settings);
+/* Starts the measurements, or stops them if `changed` is NULL. It is told of a new pressure. */
+void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg);
+/* Returns the pressure to report in the node's description, or NULL. The string is constant. */
+const char *engine_disk_pressure(const struct engine *e);
+
+/* ---- Room for a task's pull. `image` is the same text for every pull of one image. ---- */
+
+/* What is available on the file system. */
+struct disk_room {
+	uint64_t bytes, inodes;
+};
+
+/*
+ * Collects images if the disk is nearly full or this image did not fit before. Returns true if it
+ * will call `done` afterwards, and false if there is nothing to wait for.
+ */
+bool engine_disk_make_room(struct engine *e, const char *image, void (*done)(void *arg), void *arg);
+/*
+ * Decides whether to start the pull, and measures the room that it has. Returns -ENOSPC if the
+ * image recently did not fit into about as much.
+ */
+int engine_disk_admit(struct engine *e, const char *image, struct disk_room *ret, struct err *err);
+/* Records that the pull failed for lack of space. `download` is in bytes, and 0 if unknown. */
+void engine_disk_pull_failed(struct engine *e, const char *image, const struct disk_room *had,
+			     uint64_t download);
+/* Forgets an earlier failure. */
+void engine_disk_pull_succeeded(struct engine *e, const char *image);

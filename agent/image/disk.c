@@ -1,0 +1,184 @@
+/*
+ * The disk monitor. See agent/engine/engine_disk.h.
+ *
+ * Each change of the reported pressure costs a Raft write. So the pressure begins at the high
+ * threshold and ends below the low one, and either must hold for several measurements. That also
+ * gives the collector time to resolve it first.
+ */
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "agent/image/disk_impl.h"
+#include "base/log.h"
+#include "base/timers.h"
+#include "model/swarm/disk_pressure.h"
+
+#define CHECK_MS 5000
+#define CHECKS_TO_BEGIN 3
+#define CHECKS_TO_END 6
+#define CHECKS_PER_PAUSE 6
+
+static uint64_t disk_check_ms(void)
+{
+	return (uint64_t)timer_ms(TIMER_DISK_CHECK, CHECK_MS);
+}
+
+uint64_t disk_pause_ms(void)
+{
+	return CHECKS_PER_PAUSE * disk_check_ms();
+}
+
+static struct disk_sample disk_read(const struct disk *d)
+{
+	struct statvfs fs;
+
+	if (fstatvfs(d->engine->lock, &fs) < 0)
+		return (struct disk_sample){0};
+	return (struct disk_sample){.used = {(uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize,
+					     fs.f_files - fs.f_ffree},
+				    .free = {(uint64_t)fs.f_bavail * fs.f_frsize, fs.f_favail}};
+}
+
+/* A file system without a limit reports zeros, as Btrfs does for inodes. */
+static int64_t disk_percent(const struct disk_sample *s, const char *resource)
+{
+	bool inodes = strcmp(resource, DISK_PRESSURE_INODES) == 0;
+	double used = (double)(inodes ? s->used.inodes : s->used.bytes);
+	double total = used + (double)(inodes ? s->free.inodes : s->free.bytes);
+
+	return total > 0 ? (int64_t)(used * 100 / total) : 0;
+}
+
+const char *disk_reaches(const struct disk_sample *s, int64_t percent)
+{
+	if (disk_percent(s, DISK_PRESSURE_SPACE) >= percent)
+		return DISK_PRESSURE_SPACE;
+	return disk_percent(s, DISK_PRESSURE_INODES) >= percent ? DISK_PRESSURE_INODES : NULL;
+}
+
+struct disk_sample disk_measure(struct disk *d)
+{
+	struct disk_sample s = disk_read(d);
+
+	d->full = disk_reaches(&s, d->full ? d->settings.low : d->settings.high);
+	return s;
+}
+
+/* ---- Pressure ---- */
+
+/* Returns the pressure according to this sample alone. */
+static const char *pressure_of(const struct disk *d, const struct disk_sample *s)
+{
+	if (d->pressure && disk_percent(s, d->pressure) >= d->settings.low)
+		return d->pressure;
+	return disk_reaches(s, d->settings.high);
+}
+
+static char *pressure_describe(const struct disk *d, const struct disk_sample *s,
+			       const char *pressure)
+{
+	return xasprintf("low disk space: the file system of %s has %d%% of its %s in use; remove "
+			 "what 'docker system df' shows as reclaimable, or enlarge it",
+			 d->engine->config.data_root, (int)disk_percent(s, pressure), pressure);
+}
+
+static void pressure_set(struct disk *d, const struct disk_sample *s, const char *pressure)
+{
+	auto_free char *text = pressure ? pressure_describe(d, s, pressure) : NULL;
+
+	if (text)
+		log_warn("%s", text);
+	else if (d->pressure)
+		log_info("the file system of %s has enough space again",
+			 d->engine->config.data_root);
+	d->pressure = pressure;
+	d->streak = 0;
+}
+
+void disk_warnings(const struct disk *d, struct strs *ret)
+{
+	const struct disk_sample s = disk_read(d);
+	const char *pressure = pressure_of(d, &s);
+	auto_free char *text = pressure ? pressure_describe(d, &s, pressure) : NULL;
+
+	if (text)
+		*LIST_ADD(ret) = xasprintf("WARNING: %s", text);
+}
+
+const char *engine_disk_pressure(const struct engine *e)
+{
+	return e->disk->pressure;
+}
+
+/* ---- Periodic measurements ---- */
+
+static void disk_check(uv_timer_t *timer)
+{
+	struct disk *d = timer->data;
+	const struct disk_sample s = disk_measure(d);
+	const char *pressure = pressure_of(d, &s);
+
+	if (d->settings.collect && (d->full || d->settings.max_age_ns))
+		disk_collect(d);
+	d->streak = pressure == d->pressure ? 0 : d->streak + 1;
+	if (d->streak < (d->pressure ? CHECKS_TO_END : CHECKS_TO_BEGIN))
+		return;
+	pressure_set(d, &s, pressure);
+	d->changed(d->changed_arg);
+}
+
+static void disk_timer_closed(uv_handle_t *timer)
+{
+	const struct disk *d = timer->data;
+
+	free(timer);
+	engine_release(d->engine);
+}
+
+void disk_close(struct disk *d)
+{
+	if (!d->timer)
+		return;
+	engine_hold(d->engine);
+	uv_close((uv_handle_t *)TAKE_PTR(d->timer), disk_timer_closed);
+}
+
+void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+	struct disk *d = e->disk;
+	struct disk_sample s;
+
+	disk_close(d);
+	if (!changed || e->closing)
+		return;
+	d->changed = changed;
+	d->changed_arg = arg;
+	/* Do not wait for a streak, or each restart of the daemon would interrupt the pressure. */
+	s = disk_measure(d);
+	pressure_set(d, &s, pressure_of(d, &s));
+	d->timer = xmalloc(sizeof *d->timer);
+	(void)uv_timer_init(e->config.loop, d->timer);
+	d->timer->data = d;
+	(void)uv_timer_start(d->timer, disk_check, disk_check_ms(), disk_check_ms());
+}
+
+void engine_disk_set(struct engine *e, const struct disk_settings *settings)
+{
+	e->disk->settings = *settings;
+}
+
+struct disk *disk_new(struct engine *e)
+{
+	struct disk *d = xcalloc(1, sizeof *d);
+
+	d->engine = e;
+	d->settings = DISK_SETTINGS_DEFAULT;
+	return d;
+}
+
+void disk_free(struct disk *d)
+{
+	if (d)
+		disk_failed_pulls_free(d);
+	free(d);
+}

@@ -1,0 +1,13 @@
+/*
+ * The disk monitor's life cycle, for agent/host.c. Its interface is agent/engine/engine_disk.h.
+ */
+#pragma once
+
+#include "agent/engine/engine_disk.h"
+
+struct disk *disk_new(struct engine *e);
+/* Stops the measurements. A collection ends after its current step, and holds the engine. */
+void disk_close(struct disk *d);
+void disk_free(struct disk *d); /* accepts NULL */
+/* Measures the disk, and adds a warning for `docker info` if it is nearly full. */
+void disk_warnings(const struct disk *d, struct strs *ret);

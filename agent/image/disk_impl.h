@@ -1,0 +1,70 @@
+/*
+ * State shared by the disk monitor (disk.c), the garbage collector (disk_collect.c) and the
+ * admission of pulls (disk_room.c).
+ */
+#pragma once
+
+#include "agent/engine/engine_impl.h"
+#include "agent/image/disk.h"
+
+/* A measurement. `used` excludes what is reserved for root, as in df(1). */
+struct disk_sample {
+	struct disk_room used, free;
+};
+
+/* A caller that waits for the end of a collection. */
+struct disk_waiter {
+	struct disk_waiter *next;
+	void (*done)(void *arg);
+	void *arg;
+};
+
+/* What pulls need of a collection, besides getting below the low threshold. */
+struct disk_demand {
+	uint64_t bytes; /* that should be free; UINT64_MAX collects everything */
+	struct disk_waiter *waiters;
+};
+
+/* Summarizes the candidates of a collection, to tell whether they have changed. */
+struct disk_candidates {
+	size_t n;
+	int64_t newest_ns;
+};
+
+struct disk {
+	struct engine *engine;
+	struct disk_settings settings;
+	/* disk.c */
+	uv_timer_t *timer; /* NULL outside a swarm */
+	void (*changed)(void *arg);
+	void *changed_arg;
+	bool full; /* usage has reached the high threshold, and not fallen below the low one */
+	const char *pressure; /* as reported */
+	unsigned streak;      /* consecutive measurements that contradict `pressure` */
+	/* disk_collect.c */
+	bool collecting;
+	struct disk_demand demand;   /* for the next collection */
+	struct disk_candidates kept; /* those that the last collection could not remove */
+	uint64_t kept_until_ms;      /* when to ask the managers about them again */
+	bool unanswered;             /* no manager responded to the last collection */
+	/* disk_room.c */
+	struct failed_pull *failed; /* oldest first */
+};
+
+/* ---- disk.c ---- */
+
+/* Measures the file system, and updates `full`. A failure yields an empty sample. */
+struct disk_sample disk_measure(struct disk *d);
+/* Returns the resource of which at least `percent` is used, as a DISK_PRESSURE_*, or NULL. */
+const char *disk_reaches(const struct disk_sample *s, int64_t percent);
+/* Returns how long to wait before repeating something that failed under the same conditions. */
+uint64_t disk_pause_ms(void);
+
+/* ---- disk_collect.c ---- */
+
+/* Starts a collection for `d->demand`, unless one is running. That one then starts the next. */
+void disk_collect(struct disk *d);
+
+/* ---- disk_room.c ---- */
+
+void disk_failed_pulls_free(struct disk *d);

@@ -1,0 +1,53 @@
+/*
+ * Tells another node of which images this manager's node has the original. See model/wire/share.h.
+ */
+#include "agent/share/share_impl.h"
+#include "runtime/image/store/store_task.h"
+
+struct originals_job {
+	struct job job;
+	struct share *share;
+	struct share_order order;
+	struct strs found;
+};
+
+static void originals_run(struct job *j)
+{
+	struct originals_job *o = container_of(j, struct originals_job, job);
+
+	j->status = image_originals(o->share->engine->images, &o->order.keep, &o->found, &j->err);
+}
+
+static void originals_done(struct job *j)
+{
+	struct originals_job *o = container_of(j, struct originals_job, job);
+	struct engine *e = o->share->engine;
+	const struct share_report report = {.name = {.ref = SHARE_UNUSED, .platform = SHARE_UNUSED},
+					    .state = SHARE_HAS_ORIGINALS,
+					    .query = o->order.query,
+					    .ids = o->found,
+					    .seeker = o->order.seeker};
+
+	if (o->found.n)
+		(void)share_report(o->share, &report);
+	table_done(&share_order_table, &o->order);
+	strs_done(&o->found);
+	free(o);
+	engine_release(e);
+}
+
+void originals_answer(struct share *h, const struct share_order *order)
+{
+	struct originals_job *o;
+
+	/* An original that this node would not send is no substitute for a copy. */
+	if (h->link.off || h->engine->closing)
+		return;
+	o = xcalloc(1, sizeof *o);
+	o->share = h;
+	o->job.run = originals_run;
+	o->job.done = originals_done;
+	table_copy(&share_order_table, &o->order, order);
+	engine_hold(h->engine);
+	engine_job_start(h->engine, &o->job, JOB_POOL);
+}

@@ -1,0 +1,52 @@
+/*
+ * Parsing of the daemon's settings for image garbage collection. See daemon_disk.h.
+ */
+#include "main/daemon_disk.h"
+
+#include <inttypes.h>
+
+static int age_read(const char *flag, const char *text, int64_t *ret_ns, struct err *e)
+{
+	if (text && (duration_parse(text, ret_ns) < 0 || *ret_ns < 0 || *ret_ns > NS_SPAN_MAX))
+		return err_set(e, -EINVAL, "%s takes a duration such as 2m or 168h, not \"%.64s\"",
+			       flag, text);
+	return 0;
+}
+
+static int thresholds_read(const struct daemon_options *o, struct disk_settings *s, struct err *e)
+{
+	int64_t gap = s->high - s->low;
+
+	if (o->image_gc_high)
+		s->high = *o->image_gc_high;
+	if (s->high < 2 || s->high > 100)
+		return err_set(
+			e, -EINVAL,
+			"--image-gc-high-threshold takes a percentage from 2 to 100, not %" PRId64,
+			s->high);
+	s->low = o->image_gc_low ? *o->image_gc_low : MAX_OF(s->high - gap, (int64_t)1);
+	if (s->low < 1 || s->low >= s->high)
+		return err_set(e, -EINVAL,
+			       "--image-gc-low-threshold must be at least 1 and below "
+			       "--image-gc-high-threshold (%" PRId64 "), not %" PRId64,
+			       s->high, s->low);
+	return 0;
+}
+
+int daemon_disk_read(const struct daemon_options *o, struct disk_settings *ret, struct err *e)
+{
+	struct disk_settings s = DISK_SETTINGS_DEFAULT;
+	int on = share_setting_read("--image-gc", o->image_gc, e);
+
+	if (on < 0 || thresholds_read(o, &s, e) < 0 ||
+	    age_read("--image-gc-min-age", o->image_gc_min_age, &s.min_age_ns, e) < 0 ||
+	    age_read("--image-gc-max-age", o->image_gc_max_age, &s.max_age_ns, e) < 0)
+		return -EINVAL;
+	if (s.max_age_ns && s.max_age_ns < s.min_age_ns)
+		return err_set(e, -EINVAL,
+			       "--image-gc-max-age must not be less than --image-gc-min-age, whose "
+			       "default is 2m");
+	s.collect = on;
+	*ret = s;
+	return 0;
+}
