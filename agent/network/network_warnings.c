@@ -102,6 +102,7 @@ bool network_look(struct networks *nets)
 			l->tunnels.family = nets->data_ip.family;
 	if (mesh_network(nets)->balancer->frontends > 0)
 		l->tunnels.family = nets->data_ip.family;
+	l->tunnels.local = nets->data_ip;
 	l->tunnels.wireguard = encryption_uses(nets, NET_WIREGUARD);
 	l->tunnels.esp = encryption_uses(nets, NET_ESP);
 	l->probe = !w->probed;
