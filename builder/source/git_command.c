@@ -15,6 +15,7 @@
 #include "base/text/base64.h"
 #include "runtime/container/process/program.h"
 #include "runtime/container/spec/defaults.h"
+#include "runtime/registry/proxy.h"
 
 #define LINE_MAX_BYTES 4096
 
@@ -118,18 +119,20 @@ static int config_set(struct git_command *g, const struct git_url *url, struct e
 	return rc;
 }
 
-static void proxies_set(struct git_command *g)
+static void proxies_set(struct git_command *g, const struct git_url *url)
 {
 	struct registry_settings settings = {0};
-	const struct registry_proxies *p = &settings.proxies;
+	auto_free char *http = NULL, *https = NULL, *bypass = NULL;
 
 	registry_settings_get(g->job->host->registry, &settings);
-	if (str_is_set(p->http))
-		*LIST_ADD(&g->env) = xasprintf("http_proxy=%s", p->http);
-	if (str_is_set(p->https))
-		*LIST_ADD(&g->env) = xasprintf("https_proxy=%s", p->https);
-	*LIST_ADD(&g->env) =
-		xasprintf("no_proxy=localhost,127.0.0.0/8,::1,%s", str_or_empty(p->none));
+	http = proxy_url(settings.proxies.http);
+	https = proxy_url(settings.proxies.https);
+	bypass = proxy_bypass_list(&settings.proxies, url->origin);
+	if (http)
+		*LIST_ADD(&g->env) = xasprintf("http_proxy=%s", http);
+	if (https)
+		*LIST_ADD(&g->env) = xasprintf("https_proxy=%s", https);
+	*LIST_ADD(&g->env) = xasprintf("no_proxy=%s", bypass);
 	table_done(&registry_settings_table, &settings);
 }
 
@@ -164,7 +167,7 @@ int git_command_init(struct git_command *g, const struct build_job *job, struct 
 	strs_add(&g->env, container_defaults.path_env);
 	for (size_t i = 0; i < ARRAY_LEN(fixed_env); i++)
 		strs_add(&g->env, fixed_env[i]);
-	proxies_set(g);
+	proxies_set(g, url);
 	rc = config_set(g, url, e);
 	if (rc == 0)
 		rc = agent_set(g, e);

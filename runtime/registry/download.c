@@ -1,21 +1,20 @@
 /*
  * Downloading a URL with libcurl. See download.h.
  *
- * Redirects are followed here, because each scheme has a proxy of its own.
+ * Redirects are followed here, because the proxy depends on the URL.
  */
 #include "runtime/registry/download.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include <curl/curl.h>
 
 #include "base/limits/build_source.h"
+#include "runtime/registry/proxy.h"
 
 #define CONNECT_S 30L
 #define RECEIVE (256L << 10)   /* size of libcurl's receive buffer */
 #define DISCARD_MAX (1u << 20) /* bytes of the body of a redirect or an error */
-#define DIRECT "localhost,127.0.0.0/8,::1"
 
 struct transfer {
 	const struct download *d;
@@ -57,13 +56,12 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 	return cancel_check(t->cancel, NULL) < 0;
 }
 
-static void options_set(struct transfer *t, const struct registry_proxies *proxies)
+static void options_set(struct transfer *t)
 {
-	auto_free char *direct = xasprintf(DIRECT ",%s", str_or_empty(proxies->none));
 	CURL *c = t->easy;
 
 	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, direct);
+	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, "");
 	(void)curl_easy_setopt(c, CURLOPT_USERAGENT, "shoal/" SHOAL_VERSION);
 	(void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L);
@@ -82,20 +80,21 @@ static void options_set(struct transfer *t, const struct registry_proxies *proxi
 
 static int perform(struct transfer *t, const char *url, const struct registry_proxies *proxies)
 {
-	bool tls = strncasecmp(url, "https:", 6) == 0;
+	struct origin origin;
+	auto_free char *proxy =
+		origin_parse(url, &origin) == 0 ? proxy_for(proxies, &origin) : NULL;
 	CURLcode rc;
 
 	t->discarded = 0;
 	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
-	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY,
-			       str_or_empty(tls ? proxies->https : proxies->http));
+	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
 	rc = curl_easy_perform(t->easy);
 	if (t->rc < 0 || rc == CURLE_OK || t->discarded > DISCARD_MAX)
 		return t->rc;
 	if (rc == CURLE_ABORTED_BY_CALLBACK)
 		return cancel_check(t->cancel, t->e);
 	return err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
-		       *t->why ? t->why : curl_easy_strerror(rc));
+		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
 }
 
 static int follow(struct transfer *t, const struct registry_proxies *proxies)
@@ -137,7 +136,7 @@ int registry_download(struct registry *r, const struct download *d, struct cance
 	if (!t.easy)
 		abort();
 	registry_settings_get(r, &settings);
-	options_set(&t, &settings.proxies);
+	options_set(&t);
 	if (condition)
 		(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, &header);
 	rc = follow(&t, &settings.proxies);

@@ -3,24 +3,23 @@
  */
 #include "runtime/registry/exchange.h"
 
-#include <dirent.h>
-#include <fcntl.h>
-#include <limits.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <curl/curl.h>
 
-#include "base/file.h"
+#include "base/clock.h"
 #include "base/limits/image.h"
+#include "base/limits/registry.h"
+#include "runtime/registry/certs.h"
+#include "runtime/registry/proxy.h"
 
-#define CONNECT_S 15L
-#define STALL_S 30L          /* default inactivity timeout */
 #define RECEIVE (256L << 10) /* size of libcurl's receive buffer */
-#define CA_MAX (4u << 20)    /* maximum bytes of one host's CA certificates */
-/* As in Go, requests to the local host never use a proxy. */
-#define DIRECT "localhost,127.0.0.0/8,::1"
+#define KEEPALIVE_S 10L      /* between TCP keepalive probes */
 
 struct registry_conn {
 	CURL *easy;
@@ -34,6 +33,15 @@ struct running {
 	struct registry_conn *conn;
 	const struct exchange *x;
 	struct response *ret;
+	struct origin origin;
+	struct registry_certs certs;
+	char *proxy;        /* or NULL */
+	bool connected;     /* including TLS and a proxy's tunnel */
+	bool responding;    /* the final response has begun */
+	bool truncated;     /* the body of an error response was too long */
+	int idle_s;         /* the timeout that has expired, or 0 */
+	uint64_t active_ms; /* when data last moved */
+	curl_off_t uploaded;
 	uint64_t n_sent; /* bytes of the request body handed to libcurl */
 	int rc;          /* the error from `take`, or from reading the request body */
 	struct err *e;
@@ -98,6 +106,25 @@ static bool header_is(const char *line, size_t n, const char *name, char **ret)
 	return true;
 }
 
+static int status_of(struct running *r)
+{
+	long status = 0;
+
+	(void)curl_easy_getinfo(r->conn->easy, CURLINFO_RESPONSE_CODE, &status);
+	return (int)status;
+}
+
+/* Parses Retry-After, which is a number of seconds or a date. Returns -1 if it is neither. */
+static int64_t wait_of(const char *text)
+{
+	time_t when;
+
+	if (*text >= '0' && *text <= '9')
+		return strtoll(text, NULL, 10);
+	when = curl_getdate(text, NULL);
+	return when < 0 ? -1 : MAX_OF((int64_t)(when - time(NULL)), (int64_t)1);
+}
+
 static size_t on_header(char *p, size_t size, size_t n, void *arg)
 {
 	struct running *r = arg;
@@ -105,6 +132,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *arg)
 	auto_free char *text = NULL;
 
 	n *= size;
+	r->active_ms = clock_mono_ms();
+	r->responding = r->connected && status_of(r) >= 200;
 	if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* drop a proxy's or "100 Continue" headers */
 		response_done(a);
 		*a = (struct response){
@@ -112,7 +141,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *arg)
 	} else if (header_is(p, n, "WWW-Authenticate", &text)) {
 		(void)challenge_read(text, &a->challenge);
 	} else if (header_is(p, n, "Retry-After", &text)) {
-		a->wait_s = *text >= '0' && *text <= '9' ? strtol(text, NULL, 10) : -1;
+		a->wait_s = wait_of(text);
 	} else if (header_is(p, n, "Link", &text)) {
 		if (!a->link)
 			a->link = link_next(text);
@@ -128,14 +157,6 @@ static size_t on_header(char *p, size_t size, size_t n, void *arg)
 	return n;
 }
 
-static int status_of(struct running *r)
-{
-	long status = 0;
-
-	(void)curl_easy_getinfo(r->conn->easy, CURLINFO_RESPONSE_CODE, &status);
-	return (int)status;
-}
-
 static size_t on_body(char *p, size_t size, size_t n, void *arg)
 {
 	struct running *r = arg;
@@ -143,14 +164,15 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
 	n *= size;
 	if (r->x->take && status_of(r) < 300) {
 		r->rc = r->x->take(r->x->arg, p, n);
-		return r->rc < 0 ? 0 : n;
+	} else if (buf_add(&r->ret->text, p, n) < 0) {
+		r->truncated = status_of(r) >= 300;
+		r->rc = r->truncated ? 0
+				     : err_set(r->e, -EMSGSIZE,
+					       "the response from %s is larger than %u bytes",
+					       r->origin.name, LIMIT_IMAGE_CONFIG);
 	}
-	/* The body of an error response may be truncated. */
-	if (buf_add(&r->ret->text, p, n) < 0 && status_of(r) < 300) {
-		r->rc = -EMSGSIZE;
-		return 0;
-	}
-	return n;
+	r->active_ms = clock_mono_ms();
+	return r->rc < 0 || r->truncated ? 0 : n;
 }
 
 static size_t on_read(char *p, size_t size, size_t n, void *arg)
@@ -182,61 +204,65 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
 	return r->n_sent == (uint64_t)offset ? CURL_SEEKFUNC_OK : CURL_SEEKFUNC_FAIL;
 }
 
-static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+/* libcurl calls this at least once a second. Its own timeout cannot tell a wait from a stall. */
+static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t uploaded)
+{
+	struct running *r = arg;
+	uint64_t now = clock_mono_ms();
+	int idle_s = policy_idle_s(r->x->method, !r->responding && uploaded >= r->x->size);
+
+	(void)a, (void)b, (void)c;
+	if (!r->connected || uploaded != r->uploaded)
+		r->active_ms = now;
+	r->uploaded = uploaded;
+	if (now - r->active_ms > (uint64_t)idle_s * 1000)
+		r->idle_s = idle_s;
+	return r->idle_s || cancel_is_signaled(r->conn->cancel);
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl defines the signature */
+static int on_connected(void *arg, char *remote, char *local, int remote_port, int local_port)
 {
 	struct running *r = arg;
 
-	(void)a, (void)b, (void)c, (void)d;
-	return cancel_is_signaled(r->conn->cancel);
+	(void)remote, (void)local, (void)remote_port, (void)local_port;
+	r->connected = true;
+	r->active_ms = clock_mono_ms();
+	return CURL_PREREQFUNC_OK;
+}
+
+/* With keepalive probes, this detects a dead peer long before the wait for a response ends. */
+static int on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	const unsigned ms = LIMIT_REGISTRY_STALL_S * 1000;
+
+	(void)arg, (void)purpose;
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+	return CURL_SOCKOPT_OK;
 }
 
 /* ---- Building the request ---- */
 
-/*
- * Loads a host's directory in certs.d. Each NAME.crt is trusted in addition to the system's CAs;
- * NAME.cert and NAME.key are a client certificate.
- */
-static void trust(struct running *r, const char *dir_path)
+static void tls_set(const struct running *r, CURL *c)
 {
-	auto_buf all = BUF_INIT(CA_MAX);
-	DIR *dir = opendir(dir_path);
-	struct curl_blob blob;
+	const struct registry_certs *certs = &r->certs;
+	struct curl_blob blob = {.data = certs->authorities.p,
+				 .len = certs->authorities.len,
+				 .flags = CURL_BLOB_COPY};
 
-	if (!dir)
-		return;
-	for (struct dirent *d; (d = readdir(dir));) {
-		auto_buf text = BUF_INIT(CA_MAX);
-		auto_free char *path = xasprintf("%s/%s", dir_path, d->d_name);
-		const char *dot = strrchr(d->d_name, '.');
-
-		if (dot && strcmp(dot, ".crt") == 0 && file_read_at(AT_FDCWD, path, &text) == 0) {
-			(void)buf_add(&all, text.p, text.len);
-			(void)buf_addc(&all, '\n');
-		} else if (dot && strcmp(dot, ".cert") == 0) {
-			auto_free char *key = xasprintf("%s/%.*s.key", dir_path,
-							(int)(dot - d->d_name), d->d_name);
-
-			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLCERT, path);
-			(void)curl_easy_setopt(r->conn->easy, CURLOPT_SSLKEY, key);
-		}
+	if (r->x->unverified) {
+		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
+		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
 	}
-	(void)closedir(dir);
-	blob = (struct curl_blob){.data = all.p, .len = all.len, .flags = CURL_BLOB_COPY};
-	if (all.len)
-		(void)curl_easy_setopt(r->conn->easy, CURLOPT_CAINFO_BLOB, &blob);
-}
-
-static void proxy(struct running *r)
-{
-	const struct registry_proxies *p = &r->conn->settings->proxies;
-	bool tls = strncmp(r->x->url, "https:", 6) == 0;
-	auto_free char *direct =
-		xasprintf(DIRECT "%s%s", str_is_set(p->none) ? "," : "", str_or_empty(p->none));
-
-	/* "" disables proxies. The settings have already read the environment, by Go's rules. */
-	(void)curl_easy_setopt(r->conn->easy, CURLOPT_PROXY,
-			       str_or_empty(tls ? p->https : p->http));
-	(void)curl_easy_setopt(r->conn->easy, CURLOPT_NOPROXY, direct);
+	if (blob.len) { /* the system's CA directory stays in use */
+		(void)curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &blob);
+		(void)curl_easy_setopt(c, CURLOPT_PROXY_CAINFO_BLOB, &blob);
+	}
+	if (certs->cert) {
+		(void)curl_easy_setopt(c, CURLOPT_SSLCERT, certs->cert);
+		(void)curl_easy_setopt(c, CURLOPT_SSLKEY, certs->key);
+		(void)curl_easy_setopt(c, CURLOPT_KEYPASSWD, ""); /* never prompt for one */
+	}
 }
 
 static struct curl_slist *header_add(struct curl_slist *all, const char *name, const char *value)
@@ -300,9 +326,13 @@ static void options_set(struct running *r, CURL *c)
 	/* do not wait for a pending DNS lookup */
 	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, r->conn->why);
-	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
-	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, x->stall_s ? x->stall_s : STALL_S);
+	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, (long)LIMIT_REGISTRY_CONNECT_S);
+	(void)curl_easy_setopt(c, CURLOPT_TCP_KEEPALIVE, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_TCP_KEEPIDLE, KEEPALIVE_S);
+	(void)curl_easy_setopt(c, CURLOPT_TCP_KEEPINTVL, KEEPALIVE_S);
+	(void)curl_easy_setopt(c, CURLOPT_SOCKOPTFUNCTION, on_socket);
+	(void)curl_easy_setopt(c, CURLOPT_PREREQFUNCTION, on_connected);
+	(void)curl_easy_setopt(c, CURLOPT_PREREQDATA, r);
 	(void)curl_easy_setopt(c, CURLOPT_BUFFERSIZE, RECEIVE);
 	(void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
 	(void)curl_easy_setopt(c, CURLOPT_HEADERDATA, r);
@@ -312,54 +342,19 @@ static void options_set(struct running *r, CURL *c)
 	(void)curl_easy_setopt(c, CURLOPT_XFERINFODATA, r);
 	(void)curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
 	/* CURLOPT_RESUME_FROM would fail on an error response or a redirect that has a body. */
-	if (x->from) {
-		auto_free char *range = xasprintf("%llu-", (unsigned long long)x->from);
+	if (x->from && *x->from) {
+		auto_free char *range = xasprintf("%llu-", (unsigned long long)*x->from);
 
 		(void)curl_easy_setopt(c, CURLOPT_RANGE, range);
 	}
-	if (x->unverified) {
-		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
-		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
-	}
-	if (x->certs)
-		trust(r, x->certs);
-	proxy(r);
+	/* Empty strings keep libcurl from reading the environment. */
+	(void)curl_easy_setopt(c, CURLOPT_PROXY, str_or_empty(r->proxy));
+	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, "");
+	tls_set(r, c);
 	body_set(r, c);
 }
 
 /* ---- Results and errors ---- */
-
-static int code_of(CURLcode rc)
-{
-	switch (rc) {
-	case CURLE_ABORTED_BY_CALLBACK:
-		return -ECANCELED;
-	case CURLE_COULDNT_RESOLVE_HOST:
-	case CURLE_COULDNT_RESOLVE_PROXY:
-		return -EHOSTUNREACH;
-	case CURLE_COULDNT_CONNECT:
-		return -ECONNREFUSED;
-	case CURLE_PEER_FAILED_VERIFICATION:
-		return -EKEYREJECTED;
-	case CURLE_OPERATION_TIMEDOUT:
-		return -ETIMEDOUT;
-	case CURLE_SSL_CONNECT_ERROR:
-	case CURLE_UNSUPPORTED_PROTOCOL:
-	case CURLE_WEIRD_SERVER_REPLY:
-	case CURLE_URL_MALFORMAT:
-		return -EPROTO;
-	default:
-		return -ECONNRESET;
-	}
-}
-
-static char *host_of(const char *url)
-{
-	const char *host = strstr(url, "://");
-
-	host = host ? host + 3 : url;
-	return xstrndup(host, strcspn(host, "/?"));
-}
 
 /* Resolves a Location header against `base`. Returns NULL if it is missing or invalid. */
 static char *location_whole(const char *base, const char *location)
@@ -376,64 +371,158 @@ static char *location_whole(const char *base, const char *location)
 	return ret;
 }
 
-static int failed(struct running *r, CURLcode rc)
+static int fail(struct running *r, enum failure_kind kind, int code)
 {
-	const char *why = *r->conn->why ? r->conn->why : curl_easy_strerror(rc);
-	auto_free char *host = host_of(r->x->url);
-	int code = code_of(rc);
+	r->ret->failure.kind = kind;
+	return code;
+}
 
-	if (r->rc == -EMSGSIZE)
-		return err_set(r->e, r->rc, "the response from %s is larger than %u bytes", host,
-			       LIMIT_IMAGE_CONFIG);
-	if (r->rc < 0)
-		return r->rc; /* the callback has set the message */
-	switch (code) {
-	case -ECANCELED:
-		return err_set(r->e, code, "the operation was cancelled");
-	case -EHOSTUNREACH:
-		return err_set(
-			r->e, code,
-			"cannot resolve registry %s: check its name and the DNS configuration",
-			host);
-	case -EKEYREJECTED:
-		return err_set(r->e, code,
-			       "the certificate of %s is not trusted (%s): put its CA certificate "
-			       "in %s/%s/ca.crt",
-			       host, why, r->conn->settings->certs, host);
-	case -EPROTO:
-		return err_set(r->e, code,
-			       "registry %s: %s (a registry that uses plain HTTP must be listed in "
-			       "insecure-registries)",
-			       host, why);
-	default:
-		return err_set(r->e, code, "registry %s: %s", host, why);
+static int tunnel_failed(struct running *r, long status)
+{
+	if (status == 407)
+		return fail(r, FAILURE_FINAL, err_set(r->e, -EPROTO, PROXY_LOGIN_MESSAGE));
+	return fail(r, status >= 500 ? FAILURE_CONNECT : FAILURE_PROXY,
+		    err_set(r->e, -EPROTO,
+			    "the proxy returned HTTP status %ld for a connection to %s: check the "
+			    "name, or add it to no-proxy",
+			    status, r->origin.name));
+}
+
+/* Returns 0 if TLS is not the cause. libcurl reports some causes only in OpenSSL's words. */
+static int tls_failed(struct running *r, CURLcode rc, const char *why)
+{
+	const char *host = r->origin.name, *dir = r->conn->settings->certs;
+	const char *alert = strstr(why, " alert ");
+
+	if (rc == CURLE_PEER_FAILED_VERIFICATION)
+		return fail(r, FAILURE_UNTRUSTED,
+			    err_set(r->e, -EKEYREJECTED,
+				    "the certificate of %s is not trusted (%s): put its CA "
+				    "certificate in %s/%s/ca.crt",
+				    host, why, dir, host));
+	if (rc == CURLE_SSL_CERTPROBLEM || rc == CURLE_SSL_CACERT_BADFILE ||
+	    (rc == CURLE_BAD_FUNCTION_ARGUMENT && r->certs.cert))
+		return err_set(r->e, -EINVAL, "cannot use the certificates for %s in %s: %s", host,
+			       dir, why);
+	if (alert && (strstr(alert, "certificate") || strstr(alert, "unknown ca") ||
+		      strstr(alert, "handshake failure"))) {
+		r->ret->connected = true;
+		return err_set(r->e, -EPROTO,
+			       "%s refused the TLS connection (%s): if it requires a client "
+			       "certificate, put a valid client.cert and client.key in %s/%s",
+			       host, alert + 1, dir, host);
 	}
+	if (rc == CURLE_SSL_CONNECT_ERROR &&
+	    (strstr(why, "wrong version number") || strstr(why, "packet length too long")))
+		return fail(r, FAILURE_NOT_TLS,
+			    err_set(r->e, -EPROTO,
+				    "registry %s: the server does not use TLS (a registry that "
+				    "uses plain HTTP must be listed in insecure-registries)",
+				    host));
+	return 0;
+}
+
+static int connection_failed(struct running *r, CURLcode rc, const char *why)
+{
+	const char *host = r->origin.name, *via = r->proxy ? " (through the proxy)" : "";
+	int code = rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET;
+
+	switch (rc) {
+	case CURLE_COULDNT_RESOLVE_HOST:
+		return fail(r, FAILURE_NAME,
+			    err_set(r->e, -EHOSTUNREACH,
+				    "cannot resolve registry %s: check its name and the DNS "
+				    "configuration",
+				    host));
+	case CURLE_COULDNT_RESOLVE_PROXY:
+		return fail(r, FAILURE_NAME,
+			    err_set(r->e, -EHOSTUNREACH,
+				    "registry %s: %s: check the daemon's proxy settings", host,
+				    why));
+	case CURLE_UNSUPPORTED_PROTOCOL:
+	case CURLE_WEIRD_SERVER_REPLY:
+	case CURLE_URL_MALFORMAT:
+		return err_set(r->e, -EPROTO, "registry %s%s: %s", host, via, why);
+	case CURLE_COULDNT_CONNECT:
+		code = -ECONNREFUSED;
+		r->connected = false; /* libcurl was replacing a connection that had been closed */
+		break;
+	default:
+		break;
+	}
+	return fail(r, r->connected ? FAILURE_BROKEN : FAILURE_CONNECT,
+		    err_set(r->e, code, "registry %s%s: %s", host, via, why));
+}
+
+static int failed(struct running *r, CURLcode result)
+{
+	const char *why = proxy_safe_message(r->conn->why, curl_easy_strerror(result));
+	bool served = r->x->take && r->responding && r->ret->status < 300;
+	long tunnel = 0;
+	int rc;
+
+	response_done(r->ret);
+	r->ret->connected = r->connected;
+	r->ret->failure.served = served;
+	if (r->rc < 0) /* the callback has set the message */
+		return fail(r, FAILURE_LOCAL, r->rc);
+	if (r->idle_s)
+		return fail(r, r->responding ? FAILURE_BROKEN : FAILURE_SILENT,
+			    err_set(r->e, -ETIMEDOUT, "registry %s: no data for %d seconds",
+				    r->origin.name, r->idle_s));
+	if (result == CURLE_ABORTED_BY_CALLBACK)
+		return fail(r, FAILURE_LOCAL,
+			    err_set(r->e, -ECANCELED, "the operation was cancelled"));
+	(void)curl_easy_getinfo(r->conn->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
+	if (tunnel >= 300)
+		return tunnel_failed(r, tunnel);
+	rc = tls_failed(r, result, why);
+	return rc < 0 ? rc : connection_failed(r, result, why);
+}
+
+static int perform(struct running *r)
+{
+	struct curl_slist *headers = headers_of(r->x);
+	struct response *ret = r->ret;
+	CURL *c = r->conn->easy;
+	auto_free char *location = NULL, *link = NULL;
+	curl_off_t length = -1;
+	CURLcode rc;
+
+	*r->conn->why = '\0';
+	options_set(r, c);
+	(void)curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
+	rc = curl_easy_perform(c);
+	headers_free(headers);
+	ret->status = status_of(r);
+	if (rc != CURLE_OK && !r->truncated)
+		return failed(r, rc);
+	(void)curl_easy_getinfo(c, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+	location = TAKE_PTR(ret->location);
+	ret->location = location_whole(r->x->url, location);
+	link = TAKE_PTR(ret->link);
+	ret->link = location_whole(r->x->url, link);
+	ret->length = length;
+	ret->connected = true;
+	return 0;
 }
 
 int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 			   struct response *ret, struct err *e)
 {
 	struct running r = {.conn = conn, .x = x, .ret = ret, .e = e};
-	struct curl_slist *headers = headers_of(x);
-	auto_free char *location = NULL, *link = NULL;
-	curl_off_t length = -1;
-	CURLcode rc;
+	int rc;
 
 	*ret = (struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
-	*conn->why = '\0';
-	options_set(&r, conn->easy);
-	(void)curl_easy_setopt(conn->easy, CURLOPT_HTTPHEADER, headers);
-	rc = curl_easy_perform(conn->easy);
-	headers_free(headers);
-	ret->status = status_of(&r);
-	(void)curl_easy_getinfo(conn->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
-	location = TAKE_PTR(ret->location);
-	ret->location = location_whole(x->url, location);
-	link = TAKE_PTR(ret->link);
-	ret->link = location_whole(x->url, link);
-	ret->length = length;
-	if (rc == CURLE_OK)
-		return 0;
-	response_done(ret);
-	return failed(&r, rc);
+	if (origin_parse(x->url, &r.origin) < 0)
+		return err_set(e, -EPROTO, "the request has no valid HTTP or HTTPS URL");
+	if (x->authorization && strpbrk(x->authorization, "\r\n"))
+		return err_set(e, -EPROTO, "the token for %s contains a line break", r.origin.name);
+	r.proxy = proxy_for(&conn->settings->proxies, &r.origin);
+	rc = registry_certs_load(conn->settings->certs, &r.origin, x->registry, &r.certs, e);
+	if (rc == 0)
+		rc = perform(&r);
+	registry_certs_done(&r.certs);
+	free(r.proxy);
+	return rc;
 }

@@ -13,9 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/id.h"
 #include "base/limits/image.h"
-#include "base/stream/backoff.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/ingest.h"
 #include "runtime/registry/request.h"
@@ -23,14 +21,19 @@
 
 #define FLUSH_BYTES (2u << 20)
 
+/* A repository that should have the blob. */
+struct blob_source {
+	struct blob_source *next;
+	struct repository repo;
+};
+
 /* The download of one blob. */
 struct blob_fetch {
 	struct blob_fetch *next;
 	struct fetcher *fetcher;
 	char digest[DIGEST_TEXT_LEN + 1];
-	struct image_ref ref;
-	struct registry_login creds;
-	struct supply *supply; /* we hold a reference; may be NULL */
+	struct blob_source *sources; /* all have the same registry and credentials */
+	struct supply *supply;       /* we hold a reference; may be NULL */
 	size_t layer;
 	struct cancel cancel; /* signaled when the last user leaves */
 	unsigned users;
@@ -91,8 +94,13 @@ static void blob_fetch_free(struct blob_fetch *b)
 	fd_close_at(&b->fd);
 	digest_free(b->hash);
 	cancel_done(&b->cancel);
-	image_ref_done(&b->ref);
-	registry_login_done(&b->creds);
+	while (b->sources) {
+		struct blob_source *source = b->sources;
+
+		b->sources = source->next;
+		repository_close(&source->repo);
+		free(source);
+	}
 	if (b->supply)
 		b->supply->release(b->supply);
 	free(b);
@@ -208,7 +216,7 @@ static int blob_verify(struct blob_fetch *b)
 static int blob_request(struct blob_fetch *b, struct repository *repo, struct registry_conn *conn)
 {
 	auto_free char *what = xasprintf("blobs/%s", b->digest);
-	const struct exchange x = {.from = b->have, .take = blob_take, .arg = b};
+	const struct exchange x = {.from = &b->have, .once = true, .take = blob_take, .arg = b};
 	bool whole;
 	int rc;
 
@@ -221,45 +229,51 @@ static int blob_request(struct blob_fetch *b, struct repository *repo, struct re
 		return err_set(&b->err, -EBADMSG,
 			       "the registry has only %llu of the declared %llu bytes of blob %s",
 			       (unsigned long long)b->have, (unsigned long long)b->size, b->digest);
-	if (b->have < b->size)
-		return err_set(&b->err, -ECONNRESET,
-			       "the connection was lost after %llu of %llu bytes",
-			       (unsigned long long)b->have, (unsigned long long)b->size);
-	return 0;
+	if (b->have == b->size)
+		return 0;
+	b->response.failure = (struct failure){.kind = FAILURE_BROKEN, .served = true};
+	return err_set(&b->err, -ECONNRESET, "the connection was lost after %llu of %llu bytes",
+		       (unsigned long long)b->have, (unsigned long long)b->size);
 }
 
-static int blob_from_registry(struct blob_fetch *b)
+static int blob_from_repository(struct blob_fetch *b, struct repository *repo)
 {
-	struct backoff backoff = {.min_ms = 500, .max_ms = 10000};
-	struct repository repo;
-	struct registry_conn *conn;
-	int64_t tries = 0;
+	struct registry_conn *conn = repository_conn(repo, &b->cancel);
+	struct retry retry = {0};
 	int rc = 0;
 
-	repository_open(&repo, b->fetcher->registry, &b->ref, &b->creds, false);
-	conn = repository_conn(&repo, &b->cancel);
-	while (b->have < b->size) {
+	while (rc == 0 && b->have < b->size) {
 		uint64_t before = b->have;
 
 		blob_set_state(b, FETCH_RUNNING);
-		b->err = ERR_INIT;
-		rc = blob_request(b, &repo, conn);
-		if (rc == 0 || !request_is_retryable(rc))
+		if (blob_request(b, repo, conn) == 0)
 			break;
-		if (b->have > before) { /* progress resets the retry budget */
-			tries = 0;
-			backoff_reset(&backoff);
-		}
-		if (++tries >= repo.settings.attempts)
-			break;
-		blob_set_state(b, FETCH_PAUSED);
-		rc = cancel_wait(&b->cancel, backoff_next_ms(&backoff, random_u64()), &b->err);
-		if (rc < 0)
-			break;
+		if (b->have > before) /* progress resets the retry budget */
+			retry = (struct retry){0};
+		if (policy_is_transient(&b->response.failure))
+			blob_set_state(b, FETCH_PAUSED);
+		rc = repository_retry(repo, conn, &retry, &b->response.failure, &b->err);
 	}
 	registry_conn_free(conn);
-	repository_close(&repo);
 	return rc;
+}
+
+/* A repository that lacks the blob or denies access must not fail the pulls from other ones. */
+static int blob_from_registry(struct blob_fetch *b)
+{
+	for (struct blob_source *source = b->sources;;) {
+		int rc = blob_from_repository(b, &source->repo);
+
+		if (rc == 0 || b->response.failure.kind != FAILURE_STATUS)
+			return rc;
+		(void)pthread_mutex_lock(&b->fetcher->lock);
+		source = source->next;
+		if (!source) /* under the same lock, so that no pull joins in between */
+			b->state = FETCH_FAILED;
+		(void)pthread_mutex_unlock(&b->fetcher->lock);
+		if (!source)
+			return rc;
+	}
 }
 
 /* Tries other nodes first. The registry resumes at the offset where they stopped. */
@@ -356,9 +370,6 @@ static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_s
 		b->supply->hold(b->supply);
 	b->size = size;
 	memcpy(b->digest, digest, sizeof b->digest);
-	image_ref_copy(from->ref, &b->ref);
-	if (from->creds)
-		table_copy(&registry_login_table, &b->creds, from->creds);
 	(void)snprintf(b->file, sizeof b->file, "blob-%u", ++f->files);
 	cancel_init(&b->cancel);
 	while (*end)
@@ -367,14 +378,27 @@ static struct blob_fetch *blob_fetch_new(struct fetcher *f, const struct fetch_s
 	return b;
 }
 
-/* Finds a download of the blob that can still succeed. */
-static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest, uint64_t size)
+/* Finds a download of the blob that can still succeed: any, or one that `repo` may share. */
+static struct blob_fetch *blob_fetch_find(struct fetcher *f, const char *digest, uint64_t size,
+					  const struct repository *repo)
 {
 	for (struct blob_fetch *b = f->blobs; b; b = b->next)
 		if (strcmp(b->digest, digest) == 0 && b->size == size && b->state != FETCH_FAILED &&
-		    b->users > 0 && !b->corrupt)
+		    b->users > 0 && !b->corrupt &&
+		    (!repo || repository_same_user(repo, &b->sources->repo)))
 			return b;
 	return NULL;
+}
+
+static void blob_source_add(struct blob_fetch *b, const struct repository *repo)
+{
+	struct blob_source **end = &b->sources;
+
+	for (; *end; end = &(*end)->next)
+		if (strcmp((*end)->repo.path, repo->path) == 0)
+			return;
+	*end = xcalloc(1, sizeof **end);
+	repository_share(&(*end)->repo, repo);
 }
 
 /* The caller holds the lock. */
@@ -385,8 +409,9 @@ static int fetch_join(struct fetcher *f, const struct fetch_source *from, const 
 
 	if (!f->scratch && ingest_open(f->store, &f->scratch, e) < 0)
 		return e->code;
-	b = blob_fetch_find(f, digest, size);
+	b = blob_fetch_find(f, digest, size, from->repo);
 	*ret = b ? b : blob_fetch_new(f, from, digest, size);
+	blob_source_add(*ret, from->repo);
 	(*ret)->users++;
 	return b ? 0 : fetcher_add_thread(f, e);
 }
@@ -417,7 +442,7 @@ struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
 	struct fetch x = {.cancel = cancel};
 
 	(void)pthread_mutex_lock(&f->lock);
-	x.blob = blob_fetch_find(f, digest, size);
+	x.blob = blob_fetch_find(f, digest, size, NULL);
 	if (x.blob)
 		x.blob->users++;
 	(void)pthread_mutex_unlock(&f->lock);

@@ -1,9 +1,9 @@
 /*
  * Blob downloads for pulls.
  *
- * The fetcher downloads each blob once, however many pulls need it, and limits the number of
- * concurrent downloads. It resumes after a broken connection. A blob can be read while it is still
- * downloading. A struct fetch is one pull's handle on a download.
+ * The fetcher downloads a blob once for all pulls from one registry with the same credentials, and
+ * limits the number of concurrent downloads. It resumes after a broken connection. A blob can be
+ * read while it is still downloading. A struct fetch is one pull's handle on a download.
  */
 #pragma once
 
@@ -14,6 +14,7 @@
 
 struct fetcher;
 struct fetch;
+struct repository;
 
 /* Creates a fetcher. Its files are in a temporary directory of the store, removed with it. */
 struct fetcher *fetcher_new(struct image_store *store, struct registry *registry);
@@ -24,20 +25,19 @@ void fetcher_wake(struct fetcher *f);
 
 /* Where to download a blob from, and with which credentials. */
 struct fetch_source {
-	const struct image_ref *ref;
-	const struct registry_login *creds; /* or NULL */
-	struct supply *supply;              /* tried before the registry, or NULL */
-	size_t layer;                       /* the blob's index in the image, for `supply` */
+	const struct repository *repo; /* the download joins its operation */
+	struct supply *supply;         /* tried before the registry, or NULL */
+	size_t layer;                  /* the blob's index in the image, for `supply` */
 };
 
 /*
- * Starts a download, or joins a running download of the same blob. `cancel` interrupts only this
- * caller's waits. Returns -EINVAL unless the digest is sha256. Call fetch_end() on `*ret` even
- * after an error.
+ * Starts a download, or joins a running one with the same registry and credentials. `cancel`
+ * interrupts only this caller's waits. Returns -EINVAL unless the digest is sha256. Call
+ * fetch_end() on `*ret` even after an error.
  */
 int fetch_begin(struct fetcher *f, const struct fetch_source *from, const char *digest,
 		uint64_t size, struct cancel *cancel, struct fetch **ret, struct err *e);
-/* Joins an existing download. Returns NULL if there is none. */
+/* Joins any existing download of the blob. Returns NULL if there is none. */
 struct fetch *fetch_watch(struct fetcher *f, const char *digest, uint64_t size,
 			  struct cancel *cancel);
 /* Releases the handle, which may be NULL. Releasing the last one cancels the download. */

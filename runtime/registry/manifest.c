@@ -113,7 +113,7 @@ int manifest_digest(struct repository *repo, struct registry_conn *conn, const c
 		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
-	const struct exchange x = {.method = "HEAD", .accept = ACCEPT};
+	const struct exchange x = {.method = "HEAD", .accept = ACCEPT, .once = true};
 	struct err why = ERR_INIT;
 	struct response a = {0};
 	struct manifest m;
@@ -126,8 +126,10 @@ int manifest_digest(struct repository *repo, struct registry_conn *conn, const c
 		response_done(&a);
 		return rc;
 	}
-	if (a.status == 0)
+	if (a.status == 0 && !policy_is_transient(&a.failure))
 		return err_set(e, rc, "%s", why.msg);
+	/* The GET is the retry. If the policy allows none, it still fetches the reason. */
+	(void)repository_retry(repo, conn, &(struct retry){0}, &a.failure, &why);
 	/* The reason for a refusal is in the body, and some registries do not implement HEAD. */
 	rc = manifest_top(repo, conn, tag, &m, e);
 	if (rc < 0)

@@ -29,13 +29,9 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 		image_ref_default_tag(&p->ref);
 	p->store = store;
 	p->fetcher = fetcher;
-	if (options->login) {
-		table_copy(&registry_login_table, &p->creds, options->login);
-		p->has_creds = true;
-	}
 	(void)pthread_mutex_init(&p->lock, NULL);
 	cancel_init(&p->cancel);
-	repository_open(&p->repo, registry, &p->ref, p->has_creds ? &p->creds : NULL, false);
+	repository_open(&p->repo, registry, &p->ref, options->login, false);
 	*ret = p;
 	return 0;
 }
@@ -56,7 +52,6 @@ void pull_free(struct pull *p)
 	repository_close(&p->repo);
 	cancel_done(&p->cancel);
 	(void)pthread_mutex_destroy(&p->lock);
-	registry_login_done(&p->creds);
 	table_done(&image_platform_table, &p->platform);
 	image_ref_done(&p->ref);
 	free(p);

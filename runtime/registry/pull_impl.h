@@ -25,8 +25,7 @@ struct pull {
 	struct fetcher *fetcher;
 	struct image_ref ref;
 	struct image_platform platform;
-	struct registry_login creds;
-	bool has_creds, all_tags, has_platform, for_task;
+	bool all_tags, has_platform, for_task;
 	struct cancel cancel;
 	struct repository repo;
 	struct registry_conn *conn;

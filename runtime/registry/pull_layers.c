@@ -90,8 +90,7 @@ static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t to
 
 int pull_layers_begin(struct pull *p, struct ingest *in, struct supply *supply, struct err *e)
 {
-	struct fetch_source from = {
-		.ref = &p->ref, .creds = p->has_creds ? &p->creds : NULL, .supply = supply};
+	struct fetch_source from = {.repo = &p->repo, .supply = supply};
 	bool below = true; /* false after the first missing layer: those above are missing too */
 
 	for (size_t i = 0; i < p->n; i++) {

@@ -115,6 +115,7 @@ void push_view_done(struct push_view *v)
 
 struct pusher {
 	struct push *push;
+	const struct repository *parent;
 	struct repository repo;
 	struct registry_conn *conn;
 	struct layer *layer;
@@ -276,7 +277,7 @@ static void *pusher_run(void *arg)
 	struct pusher *w = arg;
 	struct push *p = w->push;
 
-	repository_open(&w->repo, p->registry, &p->ref, p->has_creds ? &p->creds : NULL, true);
+	repository_share(&w->repo, w->parent);
 	w->conn = repository_conn(&w->repo, &p->cancel);
 	while ((w->layer = push_next(p))) {
 		struct err e = ERR_INIT;
@@ -296,13 +297,13 @@ static void *pusher_run(void *arg)
 	return NULL;
 }
 
-static int push_layers(struct push *p, struct err *e)
+static int push_layers(struct push *p, const struct repository *repo, struct err *e)
 {
 	struct pusher workers[LIMIT_PUSHERS];
 	size_t n = 0;
 
 	while (n < MIN_OF(p->n, (size_t)LIMIT_PUSHERS)) {
-		workers[n] = (struct pusher){.push = p};
+		workers[n] = (struct pusher){.push = p, .parent = repo};
 		if (pthread_create(&workers[n].thread, NULL, pusher_run, &workers[n]) != 0)
 			break;
 		n++;
@@ -321,32 +322,17 @@ static int push_layers(struct push *p, struct err *e)
 static int push_config(struct repository *repo, struct registry_conn *conn,
 		       const struct outgoing_image *image, struct err *e)
 {
-	auto_free char *url = NULL;
-	struct response a;
+	struct upload u = {.repo = repo,
+			   .conn = conn,
+			   .digest = image->id,
+			   .size = strlen(image->config),
+			   .text = image->config};
 	int rc = upload_has(repo, conn, image->id, e);
 
-	if (rc != 0)
-		return rc < 0 ? rc : 0;
-	rc = repository_request(repo, conn, "blobs/uploads/",
-				&(struct exchange){.method = "POST", .text = ""}, &a, e);
-	if (rc < 0)
-		return rc;
-	url = a.location ? xasprintf("%s%cdigest=%s", a.location,
-				     strchr(a.location, '?') ? '&' : '?', image->id)
-			 : NULL;
-	response_done(&a);
-	if (!url)
-		return err_set(e, -EPROTO, "the registry did not return an upload URL");
-	rc = repository_request(repo, conn, NULL,
-				&(struct exchange){.method = "PUT",
-						   .url = url,
-						   .type = "application/octet-stream",
-						   .text = image->config,
-						   .size = (int64_t)strlen(image->config)},
-				&a, e);
 	if (rc == 0)
-		response_done(&a);
-	return rc;
+		rc = upload_run(&u, e);
+	upload_done(&u);
+	return rc < 0 ? rc : 0;
 }
 
 /* Returns whether the manifest lists exactly the blobs that the registry now has. */
@@ -449,7 +435,7 @@ static int push_image(struct push *p, struct repository *repo, struct registry_c
 		(void)image_json_read(&oci_document_table, image->manifest, strlen(image->manifest),
 				      &stored, NULL);
 	layers_set(p, image, &stored);
-	rc = push_layers(p, e);
+	rc = push_layers(p, repo, e);
 	if (rc == 0)
 		rc = push_config(repo, conn, image, e);
 	if (rc == 0)

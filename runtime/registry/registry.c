@@ -5,7 +5,6 @@
 
 #include <curl/curl.h>
 
-#include "base/limits/image.h"
 #include "base/text/base64.h"
 #include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
@@ -34,6 +33,18 @@ void registry_login_done(struct registry_login *creds)
 	table_done(&registry_login_table, creds);
 }
 
+void registry_login_digest(const struct registry_login *creds, char ret[DIGEST_TEXT_LEN + 1])
+{
+	const char *parts[] = {creds->username, creds->password, creds->identity_token,
+			       creds->registry_token};
+	struct digest *d = digest_new();
+
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+		digest_add(d, str_or_empty(parts[i]), strlen(str_or_empty(parts[i])) + 1);
+	digest_end(d, ret);
+	digest_free(d);
+}
+
 int registry_login_read(const char *header, struct registry_login *ret, struct err *e)
 {
 	size_t n = 0;
@@ -58,6 +69,7 @@ struct registry *registry_new(void)
 	(void)pthread_mutex_init(&r->lock, NULL);
 	(void)pthread_cond_init(&r->upload_ended, NULL);
 	r->tokens = tokens_new();
+	r->tls_hosts = tokens_new();
 	registry_settings_fill(&r->settings);
 	return r;
 }
@@ -68,7 +80,7 @@ void registry_free(struct registry *r)
 		return;
 	tokens_free(r->tokens);
 	table_done(&registry_settings_table, &r->settings);
-	strs_done(&r->plain);
+	tokens_free(r->tls_hosts);
 	(void)pthread_cond_destroy(&r->upload_ended);
 	(void)pthread_mutex_destroy(&r->lock);
 	free(r);
@@ -81,8 +93,8 @@ void registry_set(struct registry *r, const struct registry_settings *settings)
 	table_done(&registry_settings_table, &r->settings);
 	table_copy(&registry_settings_table, &r->settings, settings);
 	registry_settings_fill(&r->settings);
-	strs_done(&r->plain);
 	(void)pthread_mutex_unlock(&r->lock);
+	tokens_clear(r->tls_hosts);
 }
 
 void registry_settings_get(struct registry *r, struct registry_settings *ret)
@@ -122,26 +134,6 @@ void registry_upload_wake(struct registry *r)
 	(void)pthread_mutex_unlock(&r->lock);
 }
 
-bool registry_is_plain(struct registry *r, const char *domain)
-{
-	bool ret;
-
-	(void)pthread_mutex_lock(&r->lock);
-	ret = strs_has(&r->plain, domain);
-	(void)pthread_mutex_unlock(&r->lock);
-	return ret;
-}
-
-void registry_note_plain(struct registry *r, const char *domain)
-{
-	(void)pthread_mutex_lock(&r->lock);
-	if (r->plain.n >= LIMIT_TOKENS)
-		strs_done(&r->plain);
-	if (!strs_has(&r->plain, domain))
-		strs_add(&r->plain, domain);
-	(void)pthread_mutex_unlock(&r->lock);
-}
-
 /* Extracts the domain. Clients refer to Docker Hub as "https://index.docker.io/v1/". */
 static char *domain_of_server(const char *server)
 {
@@ -150,9 +142,8 @@ static char *domain_of_server(const char *server)
 
 	host = host ? host + 3 : str_or_empty(server);
 	ret = xstrndup(host, strcspn(host, "/"));
-	if (!*ret || strcmp(ret, "index.docker.io") == 0 ||
-	    strcmp(ret, "registry-1.docker.io") == 0)
-		return xstrdup("docker.io");
+	if (!*ret || strcmp(ret, "index.docker.io") == 0 || strcmp(ret, REGISTRY_HUB_HOST) == 0)
+		return xstrdup(REGISTRY_HUB);
 	return TAKE_PTR(ret);
 }
 
@@ -172,6 +163,8 @@ int registry_check_login(struct registry *r, const struct registry_login *creds,
 	rc = repository_request(&repo, conn, "", &(struct exchange){0}, &a, e);
 	if (rc == 0)
 		response_done(&a);
+	else
+		burn(ret_identity);
 	registry_conn_free(conn);
 	repository_close(&repo);
 	free(ref.domain);

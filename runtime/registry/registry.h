@@ -2,7 +2,7 @@
  * The registry client's shared state.
  *
  * One struct registry serves all registries. It holds the settings, caches tokens and remembers
- * which registries use plain HTTP. The agent creates it, and several threads may use it at once.
+ * which registries use HTTPS. The agent creates it, and several threads may use it at once.
  */
 #pragma once
 

@@ -3,14 +3,15 @@
  */
 #pragma once
 
+#include "runtime/image/format/digest.h"
 #include "runtime/registry/registry.h"
 #include "runtime/registry/token.h"
 
 struct registry {
 	pthread_mutex_t lock;
 	struct registry_settings settings; /* protected by the lock */
-	struct strs plain;                 /* domains that use plain HTTP; protected by the lock */
 	struct tokens *tokens;
+	struct tokens *tls_hosts;    /* the keys are registries that have recently used HTTPS */
 	pthread_cond_t upload_ended; /* also broadcast when a push is cancelled */
 	unsigned uploads;            /* in progress; protected by the lock */
 };
@@ -21,6 +22,5 @@ void registry_upload_end(struct registry *r);
 /* Wakes the threads that wait for a slot, so that they check for cancellation. */
 void registry_upload_wake(struct registry *r);
 
-/* Returns whether the domain is known to support only plain HTTP. */
-bool registry_is_plain(struct registry *r, const char *domain);
-void registry_note_plain(struct registry *r, const char *domain);
+/* Computes a digest that identifies the credentials. */
+void registry_login_digest(const struct registry_login *creds, char ret[DIGEST_TEXT_LEN + 1]);

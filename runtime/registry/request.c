@@ -1,56 +1,280 @@
 /*
- * Authentication, redirects, retries and endpoint fallback. See request.h.
+ * Operations, the order of their endpoints, and retries. See request.h.
  */
 #include "runtime/registry/request.h"
 
-#include <fcntl.h>
-#include <stdio.h>
+#include <netdb.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/id.h"
-#include "base/stream/backoff.h"
+#include "base/log.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/registry/operation.h"
+#include "runtime/registry/proxy.h"
 #include "runtime/registry/registry_impl.h"
 
-#define REDIRECTS 10
-#define WAIT_MAX_S 60 /* the longest Retry-After that we honour */
+/* ---- Operations ---- */
+
+static struct endpoint *registry_endpoint(const struct operation *op)
+{
+	return &op->endpoints.list.v[op->endpoints.list.n - 1];
+}
+
+static void repository_join(struct repository *repo, struct operation *op)
+{
+	const struct registry_login *c = &op->creds;
+	bool has_creds = str_is_set(c->username) || str_is_set(c->identity_token) ||
+			 str_is_set(c->registry_token);
+
+	op->references++;
+	*repo = (struct repository){.operation = op,
+				    .domain = op->domain,
+				    .path = op->path,
+				    .creds = has_creds ? c : NULL};
+}
 
 void repository_open(struct repository *repo, struct registry *r, const struct image_ref *ref,
 		     const struct registry_login *creds, bool push)
 {
-	*repo = (struct repository){
-		.registry = r,
-		.domain = xstrdup(ref->domain),
-		.path = xstrdup(ref->path),
-		.creds = creds && (str_is_set(creds->username) ||
-				   str_is_set(creds->identity_token) ||
-				   str_is_set(creds->registry_token))
-				 ? creds
-				 : NULL,
-		.push = push,
-	};
-	registry_settings_get(r, &repo->settings);
-	registry_endpoints_of(&repo->settings, ref->domain, push, &repo->endpoints);
+	struct operation *op = xcalloc(1, sizeof *op);
+
+	op->registry = r;
+	op->domain = xstrdup(ref->domain);
+	op->path = xstrdup(ref->path);
+	op->push = push;
+	if (creds)
+		table_copy(&registry_login_table, &op->creds, creds);
+	registry_settings_get(r, &op->settings);
+	policy_endpoints(&op->settings, ref->domain, push, &op->endpoints);
+	repository_join(repo, op);
+}
+
+void repository_share(struct repository *repo, const struct repository *from)
+{
+	repository_join(repo, from->operation);
 }
 
 void repository_close(struct repository *repo)
 {
-	registry_endpoints_done(&repo->endpoints);
-	table_done(&registry_settings_table, &repo->settings);
-	free(repo->domain);
-	free(repo->path);
+	struct operation *op = repo->operation;
+
 	*repo = (struct repository){0};
+	if (!op || --op->references > 0)
+		return;
+	endpoints_done(&op->endpoints);
+	table_done(&registry_settings_table, &op->settings);
+	registry_login_done(&op->creds);
+	free(op->domain);
+	free(op->path);
+	free(op);
+}
+
+bool repository_same_user(const struct repository *a, const struct repository *b)
+{
+	char first[DIGEST_TEXT_LEN + 1], second[DIGEST_TEXT_LEN + 1];
+
+	registry_login_digest(&a->operation->creds, first);
+	registry_login_digest(&b->operation->creds, second);
+	return strcmp(a->domain, b->domain) == 0 && strcmp(first, second) == 0;
 }
 
 struct registry_conn *repository_conn(struct repository *repo, struct cancel *cancel)
 {
-	return registry_conn_new(&repo->settings, cancel);
+	return registry_conn_new(&repo->operation->settings, cancel);
 }
 
-bool request_is_retryable(int code)
+/* ---- One endpoint ---- */
+
+/*
+ * Marks the endpoint as insecure if its name resolves into an insecure subnet. This is done only
+ * after a failure, so that it costs other registries nothing.
+ */
+static void endpoint_resolve(const struct registry_settings *s, struct endpoint *ep)
 {
-	return code == -ECONNRESET || code == -EREMOTEIO || code == -EDQUOT || code == -ETIMEDOUT;
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	auto_free char *proxy = proxy_for(&s->proxies, &ep->origin);
+	struct addrinfo *all = NULL;
+	struct net_ip ip;
+
+	/* A host behind a proxy often has no DNS, and would wait for the lookup to time out. */
+	if ((!proxy || s->insecure.n) && getaddrinfo(ep->origin.host, NULL, &hints, &all) == 0) {
+		for (const struct addrinfo *one = all; one; one = one->ai_next)
+			if (net_ip_from_sockaddr(one->ai_addr, &ip, NULL) == 0 &&
+			    policy_is_insecure_address(s, &ip))
+				ep->state |= ENDPOINT_INSECURE;
+		freeaddrinfo(all);
+	}
+	ep->state |= ENDPOINT_RESOLVED;
+}
+
+/* Repeats the attempt over HTTP. `ret` and `e` hold the failure over HTTPS. */
+static int request_plain(struct attempt *a, struct response *ret, struct err *e)
+{
+	struct tokens *tls_hosts = a->repo->operation->registry->tls_hosts;
+	struct endpoint *ep = a->endpoint;
+	const struct response https = *ret;
+	const struct err why = *e;
+	auto_free char *recent = NULL;
+	int rc;
+
+	if (https.failure.kind == FAILURE_NOT_TLS)
+		tokens_drop(tls_hosts, ep->origin.name);
+	recent = tokens_get(tls_hosts, ep->origin.name);
+	if (recent)
+		ep->state |= ENDPOINT_TLS_RECENT;
+	a->base = ep->plain_base;
+	rc = attempt_run(a, ret, e);
+	if (rc == 0 || ret->failure.kind == FAILURE_STATUS)
+		ep->state |= ENDPOINT_PLAIN;
+	if (rc == 0 || policy_plain_failure_counts(&https.failure, &ret->failure, *ret->code))
+		return rc;
+	*ret = https;
+	*e = why;
+	return why.code;
+}
+
+static int request_endpoint(struct attempt *a, struct endpoint *ep, struct response *ret,
+			    struct err *e)
+{
+	unsigned before = ep->state;
+	bool plain = a->what && (before & ENDPOINT_PLAIN) && !(before & ENDPOINT_TLS);
+	int rc;
+
+	a->endpoint = ep;
+	a->base = plain ? ep->plain_base : ep->base;
+	rc = attempt_run(a, ret, e);
+	if (rc < 0 && policy_should_resolve(ep, &ret->failure))
+		endpoint_resolve(&a->repo->operation->settings, ep);
+	if (rc < 0 && ret->failure.kind == FAILURE_UNTRUSTED &&
+	    (ep->state & ~before & ENDPOINT_INSECURE))
+		rc = attempt_run(a, ret, e);
+	if (rc < 0 && a->what && !plain && policy_should_try_plain(ep, &ret->failure))
+		rc = request_plain(a, ret, e);
+	return rc;
+}
+
+/* ---- All endpoints ---- */
+
+/* The last failure of a mirror in one round. */
+struct mirror_failure {
+	const struct endpoint *endpoint;
+	struct failure failure;
+	struct err err;
+};
+
+/* Returns 0, -errno if the request has failed for good, or 1 to go on to the next endpoint. */
+static int request_mirror(struct attempt *a, struct endpoint *ep, struct mirror_failure *last,
+			  struct response *ret, struct err *e)
+{
+	bool head = a->x->method && strcmp(a->x->method, "HEAD") == 0;
+	int rc = request_endpoint(a, ep, ret, e);
+	enum mirror_verdict verdict;
+
+	if (rc == 0) {
+		ep->state &= ~(unsigned)ENDPOINT_DEMOTED;
+		return 0;
+	}
+	verdict = policy_after_mirror(&ret->failure, head);
+	if (verdict == MIRROR_STOP)
+		return rc;
+	if (verdict == MIRROR_DEMOTE &&
+	    !(atomic_fetch_or(&ep->state, ENDPOINT_DEMOTED) & ENDPOINT_DEMOTED))
+		log_warn("registry mirror %s failed for %s; trying the next endpoint: %s", ep->base,
+			 a->repo->path, err_text(e));
+	if (!last->endpoint || !policy_is_transient(&last->failure))
+		*last = (struct mirror_failure){ep, ret->failure, *e};
+	return 1;
+}
+
+/* Tries the mirrors, the registry, and then those mirrors that had failed in earlier requests. */
+static int request_round(struct attempt *a, struct response *ret, struct err *e)
+{
+	const struct operation *op = a->repo->operation;
+	struct endpoint *mirrors = op->endpoints.list.v;
+	size_t n = op->endpoints.list.n - 1;
+	auto_free bool *skipped = xcalloc(n + 1, sizeof *skipped);
+	struct mirror_failure last = {0};
+	struct response failed;
+	struct err why;
+	int rc;
+
+	for (size_t i = 0; i < n; i++) {
+		skipped[i] = mirrors[i].state & ENDPOINT_DEMOTED;
+		if (!skipped[i] && (rc = request_mirror(a, &mirrors[i], &last, ret, e)) <= 0)
+			return rc;
+	}
+	rc = request_endpoint(a, registry_endpoint(op), ret, e);
+	if (rc == 0 || ret->failure.kind == FAILURE_LOCAL)
+		return rc;
+	failed = *ret;
+	why = *e;
+	for (size_t i = 0; i < n; i++)
+		if (skipped[i] && policy_mirror_is_needed(&mirrors[i], &failed.failure) &&
+		    (rc = request_mirror(a, &mirrors[i], &last, ret, e)) <= 0)
+			return rc;
+	*ret = failed;
+	*e = why;
+	if (!last.endpoint || (last.err.code == -ENOENT && failed.status))
+		return why.code;
+	if (policy_is_transient(&last.failure) &&
+	    policy_mirror_is_needed(last.endpoint, &failed.failure))
+		ret->failure = last.failure;
+	return err_set(e, why.code, "%.250s; mirror %.80s: %.170s", why.msg,
+		       last.endpoint->origin.name, last.err.msg);
+}
+
+/* A URL from an earlier response belongs to the endpoint that sent it, and to no other. */
+static struct endpoint *endpoint_of_url(const struct operation *op, const char *url)
+{
+	struct origin origin;
+
+	if (origin_parse(url, &origin) == 0)
+		LIST_EACH (ep, &op->endpoints.list)
+			if (origin_equal(&ep->origin, &origin))
+				return ep;
+	return registry_endpoint(op);
+}
+
+/* ---- Retries ---- */
+
+int repository_retry(struct repository *repo, struct registry_conn *conn, struct retry *retry,
+		     const struct failure *f, struct err *e)
+{
+	const struct operation *op = repo->operation;
+	int64_t ms =
+		policy_retry_ms(retry, f, op->settings.attempts, clock_mono_ms(), random_u64());
+	const struct err why = *e;
+
+	if (ms >= 0) {
+		/* The registry may come back with TLS. */
+		registry_endpoint(op)->state &= ~(unsigned)ENDPOINT_PLAIN;
+		return cancel_wait(registry_conn_cancel(conn), (uint64_t)ms, e);
+	}
+	if (f->kind == FAILURE_STATUS && f->wait_s > 0 && policy_is_transient(f))
+		return err_set(e, why.code, "%.330s; it asks to retry after %lld seconds", why.msg,
+			       (long long)f->wait_s);
+	return why.code;
+}
+
+int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
+		       const struct exchange *x, struct response *ret, struct err *e)
+{
+	struct attempt a = {.repo = repo, .conn = conn, .what = what, .x = x};
+	struct err own = ERR_INIT, *why = e ? e : &own;
+	struct retry retry = {0};
+
+	for (;;) {
+		int rc = what ? request_round(&a, ret, why)
+			      : request_endpoint(&a, endpoint_of_url(repo->operation, x->url), ret,
+						 why);
+
+		if (rc == 0 || x->once)
+			return rc;
+		rc = repository_retry(repo, conn, &retry, &ret->failure, why);
+		if (rc < 0)
+			return rc;
+	}
 }
 
 int request_advise(int code, struct err *e)
@@ -74,337 +298,4 @@ int request_advise(int code, struct err *e)
 		if (all[i].code == -code)
 			return err_set(e, code, "%.380s (%s)", err_text(&why), all[i].advice);
 	return code;
-}
-
-/* ---- One request ---- */
-
-struct request {
-	struct repository *repo;
-	struct registry_conn *conn;
-	const struct registry_endpoint *endpoint;
-	struct exchange x;
-	char *url, *certs;
-	struct err *e;
-};
-
-/* Copies the "host:port" part of a URL. */
-static void host_copy(const char *url, char *ret, size_t max)
-{
-	const char *host = strstr(url, "://");
-
-	host = host ? host + 3 : url;
-	(void)snprintf(ret, max, "%.*s", (int)strcspn(host, "/?"), host);
-}
-
-static bool is_same_host(const char *a, const char *b)
-{
-	char host_a[256], host_b[256];
-
-	host_copy(a, host_a, sizeof host_a);
-	host_copy(b, host_b, sizeof host_b);
-	return strcmp(host_a, host_b) == 0 &&
-	       strncmp(a, b, strcspn(a, ":")) == 0; /* the schemes must match too */
-}
-
-/* Returns the certs.d directory for the URL's host, or NULL if there is none. */
-static char *certs_of(const struct registry_settings *s, const char *url)
-{
-	char host[256];
-	struct stat st;
-	auto_free char *path = NULL;
-
-	host_copy(url, host, sizeof host);
-	if (!*host || *host == '.')
-		return NULL;
-	path = xasprintf("%s/%s", s->certs, host);
-	return stat(path, &st) == 0 && S_ISDIR(st.st_mode) ? TAKE_PTR(path) : NULL;
-}
-
-static char *scope_of(const struct repository *repo)
-{
-	if (!repo->path)
-		return NULL;
-	return xasprintf("repository:%s:%s%s%s%s", repo->path, repo->push ? "pull,push" : "pull",
-			 repo->from ? " repository:" : "", str_or_empty(repo->from),
-			 repo->from ? ":pull" : "");
-}
-
-/* Builds the token cache key from the endpoint, the scope and a hash of the credentials. */
-static char *token_key(const struct request *a)
-{
-	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
-	auto_free char *scope = scope_of(a->repo);
-	auto_free char *who = NULL;
-	char digest[DIGEST_TEXT_LEN + 1];
-
-	if (!creds)
-		return xasprintf("%s %s", a->endpoint->base, str_or_empty(scope));
-	who = xasprintf("%s:%s:%s", str_or_empty(creds->username), str_or_empty(creds->password),
-			str_or_empty(creds->identity_token));
-	digest_of(who, strlen(who), digest);
-	explicit_bzero(who, strlen(who));
-	return xasprintf("%s %s %s", a->endpoint->base, str_or_empty(scope), digest);
-}
-
-/* Answers the challenge with a new Authorization value and caches it. Returns NULL on error. */
-static char *token_renew(struct request *a, const struct challenge *c, const char *key)
-{
-	const struct registry_login *creds = a->endpoint->mirror ? NULL : a->repo->creds;
-	auto_free char *scope = scope_of(a->repo),
-		       *certs = certs_of(&a->repo->settings, c->realm ? c->realm : a->url);
-	char *ret = NULL;
-	int64_t seconds = 0;
-
-	tokens_drop(a->repo->registry->tokens, key);
-	if (token_fetch(a->conn, c, creds, scope ? scope : c->scope, a->endpoint->unverified, certs,
-			&ret, &seconds, a->repo->ret_identity, a->e) < 0)
-		return NULL;
-	tokens_put(a->repo->registry->tokens, key, ret, seconds);
-	return ret;
-}
-
-static char *token_given(struct request *a, const char *key)
-{
-	const struct registry_login *creds = a->repo->creds;
-
-	if (creds && str_is_set(creds->registry_token) && !a->endpoint->mirror)
-		return xasprintf("Bearer %s", creds->registry_token);
-	return a->repo->ret_identity ? NULL : tokens_get(a->repo->registry->tokens, key);
-}
-
-/* Sends the request, and once more with a new token after a 401. Returns 0 for any status. */
-static int request_authenticated(struct request *a, struct response *ret)
-{
-	auto_free char *key = token_key(a);
-	char *token = token_given(a, key);
-	int rc;
-
-	a->x.authorization = token;
-	rc = registry_conn_exchange(a->conn, &a->x, ret, a->e);
-	if (rc == 0 && ret->status == 401 && (ret->challenge.bearer || a->repo->creds)) {
-		struct challenge c = ret->challenge;
-
-		ret->challenge = (struct challenge){0};
-		response_done(ret);
-		token_free(token);
-		a->x.authorization = token = token_renew(a, &c, key);
-		challenge_done(&c);
-		rc = token ? registry_conn_exchange(a->conn, &a->x, ret, a->e) : a->e->code;
-		if (rc == 0 && ret->status == 401)
-			tokens_drop(a->repo->registry->tokens, key);
-	}
-	token_free(token);
-	a->x.authorization = NULL;
-	return rc;
-}
-
-static bool is_redirect(const struct response *a)
-{
-	return (a->status == 301 || a->status == 302 || a->status == 303 || a->status == 307 ||
-		a->status == 308) &&
-	       a->location;
-}
-
-/* Follows redirects. Credentials are sent only to the registry's own host. */
-static int request_follow_redirects(struct request *a, struct response *ret)
-{
-	/*
-	 * An upload URL may be on another host from the start. After the first request to another
-	 * host, no later one carries credentials.
-	 */
-	bool same = is_same_host(a->endpoint->base, a->url);
-	int rc = same ? request_authenticated(a, ret)
-		      : registry_conn_exchange(a->conn, &a->x, ret, a->e);
-
-	for (int i = 0; rc == 0 && is_redirect(ret); i++) {
-		char *next = TAKE_PTR(ret->location);
-
-		same = same && is_same_host(a->url, next);
-		response_done(ret);
-		if (strncmp(a->url, "https:", 6) == 0 && strncmp(next, "https:", 6) != 0 &&
-		    !a->endpoint->unverified) {
-			rc = err_set(a->e, -EPROTO, "refusing a redirect from HTTPS to %.200s",
-				     next);
-			free(next);
-			return rc;
-		}
-		free(a->url);
-		a->x.url = a->url = next;
-		free(a->certs);
-		a->x.certs = a->certs = certs_of(&a->repo->settings, next);
-		if (i >= REDIRECTS)
-			return err_set(a->e, -ELOOP, "too many redirects (limit %d)", REDIRECTS);
-		rc = same ? request_authenticated(a, ret)
-			  : registry_conn_exchange(a->conn, &a->x, ret, a->e);
-	}
-	return rc;
-}
-
-/* ---- Error responses ---- */
-
-struct refusal_error {
-	char *code;
-	char *message;
-};
-static const struct field refusal_error_fields[] = {
-	FIELD_STR(struct refusal_error, 0, code, "code", 0),
-	FIELD_STR(struct refusal_error, 0, message, "message", 0),
-};
-static TABLE_DEFINE(refusal_error, refusal_error_fields);
-
-struct refusal {
-	LIST_OF(struct refusal_error) errors;
-};
-static const struct field refusal_fields[] = {
-	FIELD_LIST(struct refusal, 0, errors, "errors", 0, refusal_error),
-};
-static TABLE_DEFINE(refusal, refusal_fields);
-
-/* Extracts the registry's error message, or makes one up from the status. */
-static void refusal_message(struct response *a, char *ret, size_t max)
-{
-	struct refusal r = {0};
-
-	/* A response to HEAD has no body. */
-	(void)snprintf(ret, max,
-		       a->status == 404   ? "manifest unknown"
-		       : a->status == 401 ? "authentication required"
-		       : a->status == 403 ? "requested access to the resource is denied"
-					  : "the registry returned HTTP status %d",
-		       a->status);
-	if (json_read(&refusal_table, buf_text(&a->text), a->text.len, &r, NULL) < 0)
-		return;
-	if (r.errors.n && str_is_set(r.errors.v[0].message))
-		(void)snprintf(ret, max, "%.300s", r.errors.v[0].message);
-	if (r.errors.n)
-		(void)snprintf(a->code, sizeof a->code, "%s", str_or_empty(r.errors.v[0].code));
-	table_done(&refusal_table, &r);
-}
-
-static int refused(struct response *a, struct err *e)
-{
-	char message[320];
-
-	refusal_message(a, message, sizeof message);
-	switch (a->status) {
-	case 401:
-	case 403:
-		return err_set(e, -EACCES, "%s", message);
-	case 404:
-		return err_set(e, -ENOENT, "%s", message);
-	case 413:
-		return err_set(e, -EMSGSIZE, "%s", message);
-	case 429:
-		return err_set(e, -EDQUOT, "toomanyrequests: %s", message);
-	default:
-		return err_set(e, a->status >= 500 ? -EREMOTEIO : -EPROTO, "%s", message);
-	}
-}
-
-/* ---- Retries and fallback ---- */
-
-static int wait_before(struct cancel *cancel, struct backoff *b, int64_t asked_s, struct err *e)
-{
-	uint64_t ms = backoff_next_ms(b, random_u64());
-
-	if (asked_s >= 0)
-		ms = (uint64_t)MIN_OF(asked_s, WAIT_MAX_S) * 1000;
-	return cancel_wait(cancel, ms, e);
-}
-
-static int request_endpoint(struct request *a, struct response *ret)
-{
-	struct backoff b = {.min_ms = 500, .max_ms = 10000};
-	auto_free char *first = xstrdup(a->url);
-	int rc;
-
-	for (int64_t n = 1;; n++) {
-		int64_t wait_s = -1;
-
-		*a->e = ERR_INIT;
-		rc = request_follow_redirects(a, ret);
-		if (rc == 0 && ret->status < 300)
-			return 0;
-		if (rc == 0) {
-			wait_s = ret->wait_s;
-			struct response kept = {.status = ret->status};
-
-			rc = refused(ret, a->e);
-			memcpy(kept.code, ret->code, sizeof kept.code);
-			response_done(ret);
-			*ret = kept;
-		} else if (a->x.take || a->x.sends || rc == -ETIMEDOUT) {
-			return rc; /* the caller knows where to resume */
-		}
-		/* Do not retry an upload here; the caller resumes from the registry's offset. */
-		if (!request_is_retryable(rc) || a->x.sends || n >= a->repo->settings.attempts)
-			return rc;
-		if (wait_before(registry_conn_cancel(a->conn), &b, wait_s, a->e) < 0)
-			return -ECANCELED;
-		free(a->url);
-		a->x.url = a->url = xstrdup(first);
-		free(a->certs);
-		a->x.certs = a->certs = certs_of(&a->repo->settings, first);
-	}
-}
-
-static int request_at(struct repository *repo, struct registry_conn *conn,
-		      const struct registry_endpoint *endpoint, const char *what,
-		      const struct exchange *x, struct response *ret, struct err *e)
-{
-	struct request a = {.repo = repo, .conn = conn, .endpoint = endpoint, .x = *x, .e = e};
-	int rc;
-
-	if (!what)
-		a.url = xstrdup(x->url);
-	else if (repo->path)
-		a.url = xasprintf("%s/v2/%s/%s", endpoint->base, repo->path, what);
-	else
-		a.url = xasprintf("%s/v2/", endpoint->base);
-	a.certs = certs_of(&repo->settings, a.url);
-	a.x.url = a.url;
-	a.x.certs = a.certs;
-	a.x.unverified = endpoint->unverified;
-	rc = request_endpoint(&a, ret);
-	free(a.url);
-	free(a.certs);
-	return rc;
-}
-
-/*
- * Whether to try the next endpoint: always after a mirror, and HTTP after HTTPS failed to connect.
- */
-static bool should_try_next(const struct registry_endpoint *endpoint, int rc)
-{
-	if (rc == -ECANCELED)
-		return false;
-	return endpoint->mirror || rc == -EPROTO || rc == -ECONNREFUSED || rc == -ECONNRESET;
-}
-
-int repository_request(struct repository *repo, struct registry_conn *conn, const char *what,
-		       const struct exchange *x, struct response *ret, struct err *e)
-{
-	struct err own = ERR_INIT, *why = e ? e : &own;
-	size_t n = repo->endpoints.list.n;
-	int rc = -ENOENT;
-
-	for (size_t i = 0; i < n; i++) {
-		const struct registry_endpoint *endpoint = &repo->endpoints.list.v[i];
-		bool plain = strncmp(endpoint->base, "http:", 5) == 0 && !endpoint->mirror;
-		struct err first = *why;
-
-		/* Skip HTTPS if the registry is already known not to support it. */
-		if (!plain && !endpoint->mirror && i + 1 < n &&
-		    registry_is_plain(repo->registry, repo->domain))
-			continue;
-		rc = request_at(repo, conn, endpoint, what, x, ret, why);
-		if (rc == 0 && plain)
-			registry_note_plain(repo->registry, repo->domain);
-		/* If HTTP could not connect either, the HTTPS error is more useful. */
-		if (rc < 0 && plain && first.code && (rc == -ECONNREFUSED || rc == -EPROTO))
-			*why = first, rc = first.code;
-		if (rc == 0 || i + 1 == n || !should_try_next(endpoint, rc))
-			break;
-	}
-	return rc;
 }

@@ -1,5 +1,5 @@
 /*
- * Defaults, validation and endpoint selection for the registry settings. See settings.h.
+ * Defaults and validation of the registry settings. See settings.h.
  */
 #include "runtime/registry/settings.h"
 
@@ -9,8 +9,6 @@
 #include "base/addr.h"
 #include "base/mem.h"
 
-#define HUB "docker.io"
-#define HUB_HOST "registry-1.docker.io"
 #define DOWNLOADS 3
 #define UPLOADS 5
 #define ATTEMPTS 5
@@ -63,8 +61,7 @@ static bool is_url(const char *text)
 	return *host && *host != '/' && !strpbrk(host, "@?# \t\r\n");
 }
 
-/* Strips the scheme from an entry of insecure-registries, as dockerd does. */
-static const char *insecure_of(const char *text)
+const char *registry_insecure_entry(const char *text)
 {
 	const char *host = strstr(text, "://");
 
@@ -73,7 +70,7 @@ static const char *insecure_of(const char *text)
 
 static bool is_host_or_subnet(const char *text)
 {
-	const char *host = insecure_of(text);
+	const char *host = registry_insecure_entry(text);
 	struct net_prefix subnet;
 
 	if (host != text && strncasecmp(text, "http://", 7) != 0 &&
@@ -114,75 +111,4 @@ int registry_settings_check(const struct registry_settings *s, struct err *e)
 				       "HOST[:PORT] or ADDRESS/BITS",
 				       host);
 	return check_numbers(s, e);
-}
-
-/* Returns the host of "host:port" or "[::1]:port". */
-static char *host_of(const char *domain)
-{
-	const char *end;
-
-	if (*domain == '[') {
-		end = strchr(domain, ']');
-		return xstrndup(domain + 1, end ? (size_t)(end - domain - 1) : strlen(domain + 1));
-	}
-	return xstrndup(domain, strcspn(domain, ":"));
-}
-
-/* A registry is insecure if it is on the loopback interface or listed in insecure-registries. */
-static bool is_insecure(const struct registry_settings *s, const char *domain)
-{
-	auto_free char *host = host_of(domain);
-	struct net_prefix subnet;
-	struct net_ip ip;
-	bool is_ip = net_ip_parse(host, &ip) == 0;
-
-	if (strcmp(host, "localhost") == 0 || (is_ip && net_ip_is_loopback(&ip)))
-		return true;
-	STRS_EACH (text, &s->insecure) {
-		const char *named = insecure_of(text);
-
-		if (strcmp(named, domain) == 0 || strcmp(named, host) == 0)
-			return true;
-		if (is_ip && net_prefix_parse(named, &subnet) == 0 &&
-		    net_prefix_contains(&subnet, &ip))
-			return true;
-	}
-	return false;
-}
-
-static void endpoint_add(struct registry_endpoints *ret, char *base, bool unverified, bool mirror)
-{
-	struct registry_endpoint *endpoint = LIST_ADD(&ret->list);
-	size_t n = strlen(base);
-
-	while (n > 0 && base[n - 1] == '/')
-		base[--n] = '\0';
-	*endpoint = (struct registry_endpoint){base, unverified, mirror};
-}
-
-void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
-			   struct registry_endpoints *ret)
-{
-	bool hub = strcmp(domain, HUB) == 0, insecure = is_insecure(s, domain);
-
-	*ret = (struct registry_endpoints){0};
-	if (hub && !push) {
-		STRS_EACH (mirror, &s->mirrors) {
-			const char *host = strstr(mirror, "://") + 3;
-			auto_free char *at = xstrndup(host, strcspn(host, "/"));
-
-			endpoint_add(ret, xstrdup(mirror), is_insecure(s, at), true);
-		}
-	}
-	endpoint_add(ret, xasprintf("https://%s", hub ? HUB_HOST : domain), insecure, false);
-	if (insecure)
-		endpoint_add(ret, xasprintf("http://%s", domain), true, false);
-}
-
-void registry_endpoints_done(struct registry_endpoints *endpoints)
-{
-	LIST_EACH (endpoint, &endpoints->list)
-		free(endpoint->base);
-	free(endpoints->list.v);
-	*endpoints = (struct registry_endpoints){0};
 }

@@ -1,5 +1,5 @@
 /*
- * The operator's registry settings, and the endpoints that follow from them.
+ * The operator's registry settings.
  *
  * The settings cover mirrors, insecure registries, proxies and concurrency limits. Their names are
  * those of dockerd's daemon.json. Nothing here does I/O.
@@ -8,6 +8,9 @@
 
 #include "base/table/table.h"
 #include "runtime/image/format/reference.h"
+
+#define REGISTRY_HUB "docker.io"
+#define REGISTRY_HUB_HOST "registry-1.docker.io"
 
 struct registry_proxies {
 	char *http;
@@ -30,17 +33,5 @@ extern const struct table registry_settings_table;
 void registry_settings_fill(struct registry_settings *s);
 /* Validates the settings. Returns 0 or -EINVAL. */
 int registry_settings_check(const struct registry_settings *s, struct err *e);
-
-/* One URL at which a registry can be reached. */
-struct registry_endpoint {
-	char *base;      /* "https://host:port", plus a mirror's path; no trailing slash */
-	bool unverified; /* skip TLS certificate verification */
-	bool mirror;
-};
-struct registry_endpoints {
-	LIST_OF(struct registry_endpoint) list;
-};
-/* Lists the endpoints for `domain` in the order to try them. Pushes do not use mirrors. */
-void registry_endpoints_of(const struct registry_settings *s, const char *domain, bool push,
-			   struct registry_endpoints *ret);
-void registry_endpoints_done(struct registry_endpoints *endpoints);
+/* Strips the scheme from an entry of insecure-registries, as dockerd does. */
+const char *registry_insecure_entry(const char *text);

@@ -85,7 +85,8 @@ static int page_next(struct listing *l, struct err *e)
 				    &(struct exchange){.url = l->link}, &a, e);
 
 	/* A registry that refuses `last` has links, so the page without one was complete. */
-	if (rc < 0 && last && a.status && (l->page_n < PAGE_TAGS || !request_is_retryable(rc))) {
+	if (rc < 0 && last && a.status &&
+	    (l->page_n < PAGE_TAGS || !policy_is_transient(&a.failure))) {
 		*e = ERR_INIT;
 		return 0;
 	}

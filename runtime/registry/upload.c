@@ -9,11 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/id.h"
-#include "base/stream/backoff.h"
-
-#define PIECE (32u << 20)  /* chunk size after a rejection */
-#define FINISH_STALL_S 300 /* the registry may take this long to verify the blob */
+#define PIECE (32u << 20) /* chunk size after a rejection */
 
 int upload_has(struct repository *repo, struct registry_conn *conn, const char *digest,
 	       struct err *e)
@@ -62,11 +58,24 @@ int upload_mount(struct upload *u, const char *from, struct err *e)
 	return rc;
 }
 
+/* Makes one attempt. upload_run() retries, because only it knows where to resume. */
+static int upload_request(struct upload *u, const char *what, struct exchange *x,
+			  struct response *ret, struct err *e)
+{
+	int rc;
+
+	x->once = true;
+	x->upload = true;
+	rc = repository_request(u->repo, u->conn, what, x, ret, e);
+	u->failure = ret->failure;
+	return rc;
+}
+
 static int upload_begin(struct upload *u, struct err *e)
 {
 	struct response a;
-	int rc = repository_request(u->repo, u->conn, "blobs/uploads/",
-				    &(struct exchange){.method = "POST", .text = ""}, &a, e);
+	int rc = upload_request(u, "blobs/uploads/",
+				&(struct exchange){.method = "POST", .text = ""}, &a, e);
 
 	if (rc < 0)
 		return rc;
@@ -87,24 +96,23 @@ static bool upload_range(const struct response *a, uint64_t *ret)
 }
 
 /* Queries the offset after an error. If the registry has lost the session, the upload restarts. */
-static void upload_resume(struct upload *u)
+static int upload_resume(struct upload *u, struct err *e)
 {
-	const struct exchange x = {.url = u->url};
 	struct response a;
 	uint64_t at;
-	bool known = false;
+	int rc = upload_request(u, NULL, &(struct exchange){.url = u->url}, &a, e);
+	bool known = rc == 0 && upload_range(&a, &at) && at <= u->size;
 
-	if (!u->url || repository_request(u->repo, u->conn, NULL, &x, &a, NULL) < 0) {
-		upload_done(u);
-		return;
-	}
-	known = upload_range(&a, &at) && at <= u->size;
+	/* A 500 may be all that a registry without this request has to say. */
+	if (rc < 0 && policy_is_transient(&u->failure) && a.status != 500)
+		return rc;
 	upload_follow(u, &a);
 	response_done(&a);
 	if (known)
 		u->at = at;
 	else
 		upload_done(u);
+	return 0;
 }
 
 static void upload_sent(void *arg, uint64_t n)
@@ -137,7 +145,7 @@ static int upload_piece(struct upload *u, struct err *e)
 		       (unsigned long long)(u->at + n - 1));
 	if (n < u->size) /* some registries do not support Content-Range */
 		x.range = range;
-	rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
+	rc = upload_request(u, NULL, &x, &a, e);
 	if (rc < 0)
 		return rc;
 	upload_follow(u, &a);
@@ -150,10 +158,13 @@ static int upload_finish(struct upload *u, struct err *e)
 {
 	auto_free char *url =
 		xasprintf("%s%cdigest=%s", u->url, strchr(u->url, '?') ? '&' : '?', u->digest);
-	const struct exchange x = {
-		.method = "PUT", .url = url, .text = "", .stall_s = FINISH_STALL_S};
+	struct exchange x = {.method = "PUT",
+			     .url = url,
+			     .type = u->text ? "application/octet-stream" : NULL,
+			     .text = str_or_empty(u->text),
+			     .size = u->text ? (int64_t)u->size : 0};
 	struct response a;
-	int rc = repository_request(u->repo, u->conn, NULL, &x, &a, e);
+	int rc = upload_request(u, NULL, &x, &a, e);
 
 	if (rc == 0)
 		response_done(&a);
@@ -162,36 +173,47 @@ static int upload_finish(struct upload *u, struct err *e)
 
 static int upload_try(struct upload *u, struct err *e)
 {
-	int rc = u->url ? 0 : upload_begin(u, e);
+	int rc = u->url && u->unsure ? upload_resume(u, e) : 0;
 
-	while (rc == 0 && u->at < u->size)
+	if (rc == 0 && !u->url)
+		rc = upload_begin(u, e);
+	while (rc == 0 && !u->text && u->at < u->size)
 		rc = upload_piece(u, e);
 	return rc < 0 ? rc : upload_finish(u, e);
 }
 
+/* Returns whether the registry has lost the session, or disagrees about a resumed one. */
+static bool upload_is_lost(const struct upload *u)
+{
+	int status = u->failure.kind == FAILURE_STATUS ? u->failure.status : 0;
+
+	return u->url && (status == 404 || status == 416 || (status == 400 && u->unsure));
+}
+
 int upload_run(struct upload *u, struct err *e)
 {
-	struct backoff backoff = {.min_ms = 500, .max_ms = 10000};
-	int64_t tries = 0;
+	struct retry retry = {0};
+	uint64_t most = 0;
 
 	for (;;) {
-		uint64_t before = u->at;
 		struct err why = ERR_INIT;
 		int rc = upload_try(u, &why);
+		bool lost = upload_is_lost(u);
 
 		if (rc == 0)
 			return 0;
-		if (rc == -EMSGSIZE && !u->piece)
-			u->piece = PIECE;
-		else if (!request_is_retryable(rc) || ++tries >= u->repo->settings.attempts)
-			return err_set(e, rc, "%s", err_text(&why));
-		else if (cancel_wait(registry_conn_cancel(u->conn),
-				     backoff_next_ms(&backoff, random_u64()), e) < 0)
-			return -ECANCELED;
-		upload_resume(u);
-		if (u->at > before) {
-			tries = 0;
-			backoff_reset(&backoff);
+		if (u->at > most) { /* progress resets the retry budget */
+			most = u->at;
+			retry = (struct retry){0};
 		}
+		if (lost) /* a new session is worth as many attempts as a server error */
+			u->failure.status = 500;
+		if (lost || u->text)
+			upload_done(u);
+		u->unsure = u->url != NULL;
+		if (rc == -EMSGSIZE && !u->piece && !u->text)
+			u->piece = PIECE;
+		else if ((rc = repository_retry(u->repo, u->conn, &retry, &u->failure, &why)) < 0)
+			return err_set(e, rc, "%s", err_text(&why));
 	}
 }

@@ -1,5 +1,5 @@
 /*
- * Tests for runtime/registry: challenges, credentials, endpoint selection and the token cache.
+ * Tests for runtime/registry: challenges, credentials and the token cache.
  */
 #include "unit/test.h"
 
@@ -45,45 +45,6 @@ static void challenges_are_read_as_registries_write_them(void **state)
 		assert_string_equal(str_or_empty(c.scope), str_or_empty(rows[i].scope));
 		challenge_done(&c);
 	}
-}
-
-static void want_ends(const struct registry_settings *s, const char *domain, bool push,
-		      const char *want)
-{
-	struct registry_endpoints endpoints;
-	auto_buf text = BUF_INIT(1024);
-
-	registry_endpoints_of(s, domain, push, &endpoints);
-	LIST_EACH (endpoint, &endpoints.list)
-		(void)buf_addf(&text, "%s%s ", endpoint->base, endpoint->unverified ? "!" : "");
-	assert_string_equal(buf_text(&text), want);
-	registry_endpoints_done(&endpoints);
-}
-
-static void who_is_asked_and_how(void **state)
-{
-	struct registry_settings s = {0};
-	struct err e = ERR_INIT;
-
-	want_ends(&s, "docker.io", false, "https://registry-1.docker.io ");
-	want_ends(&s, "r.example:5000", false, "https://r.example:5000 ");
-	want_ends(&s, "localhost:5000", false, "https://localhost:5000! http://localhost:5000! ");
-	want_ends(&s, "127.0.0.9", true, "https://127.0.0.9! http://127.0.0.9! ");
-	want_ends(&s, "[::1]:5000", true, "https://[::1]:5000! http://[::1]:5000! ");
-	strs_add(&s.mirrors, "https://m.example/hub/");
-	strs_add(&s.insecure, "10.1.0.0/16");
-	strs_add(&s.insecure, "old.example");
-	assert_int_equal(registry_settings_check(&s, &e), 0);
-	want_ends(&s, "docker.io", false, "https://m.example/hub https://registry-1.docker.io ");
-	want_ends(&s, "docker.io", true, "https://registry-1.docker.io ");
-	want_ends(&s, "r.example", false, "https://r.example ");
-	want_ends(&s, "10.1.2.3:80", false, "https://10.1.2.3:80! http://10.1.2.3:80! ");
-	want_ends(&s, "10.2.2.3", false, "https://10.2.2.3 ");
-	want_ends(&s, "old.example:1", false, "https://old.example:1! http://old.example:1! ");
-	strs_add(&s.mirrors, "m.example");
-	assert_int_equal(registry_settings_check(&s, &e), -EINVAL);
-	assert_non_null(strstr(e.msg, "\"m.example\""));
-	table_done(&registry_settings_table, &s);
 }
 
 static void logins_come_in_either_alphabet(void **state)
@@ -139,7 +100,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(challenges_are_read_as_registries_write_them),
-		TEST(who_is_asked_and_how),
 		TEST(logins_come_in_either_alphabet),
 		TEST(tokens_are_kept_within_a_bound),
 	};
