@@ -38,7 +38,8 @@ def sites(swarm, apart=True):
 
 
 def source_of(swarm, node):
-    return swarm.get("m1", f"/nodes/{swarm.node_id(node)}")["Description"].get("TunnelSource")
+    described = (n["Description"] for n in swarm.get("m1", "/nodes"))
+    return next((d.get("TunnelSource") for d in described if d.get("Hostname") == node), None)
 
 
 def assert_mesh(swarm, nodes, port):
@@ -94,7 +95,9 @@ def test_mixed_sites_survive_restarts_and_new_private_addresses(make_cluster):
         translate(swarm, private)
         wait_for(f"{node} reports its address", lambda n=node: source_of(swarm, n) == private[n], 60)
     hub_as_client(swarm)
-    assert_connected(swarm, tasks)
+    # A node may have counted as down meanwhile, and then has a new task.
+    wait_for("all nodes are ready", lambda: {n["Status"]["State"] for n in swarm.get("m1", "/nodes")} == {"ready"})
+    assert_connected(swarm, {n: swarm.wait_running("m1", f"on-{n}", 1)[0] for n in swarm.nodes})
     assert_mesh(swarm, swarm.nodes, 8000)
     assert_stays("the public address", lambda: swarm.get("w1", "/info")["Swarm"]["NodeAddr"] == PUBLIC["w1"], 35)
 
