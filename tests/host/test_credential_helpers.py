@@ -159,12 +159,13 @@ def test_a_layer_is_mounted_or_else_uploaded(host, tmp_path, source, outcome):
     registry.push(make_layers(host.root, "app:1", [1000 + len(source)]), f"{source}/app:1",
                   f"--dest-creds={USER}:{PASSWORD}")
     user("pull", origin)
+    digest = registry.digest(f"{source}/app:1", f"--creds={USER}:{PASSWORD}")
     if source == "deleted":
         for link in registry.root.glob("data/**/deleted/app/_layers/*/*/link"):
             link.unlink()
     host.docker("tag", origin, copy)
     text = user("push", copy)
-    assert outcome in text and registry.digest(f"{source}/app:1", f"--creds={USER}:{PASSWORD}") in text
+    assert outcome in text and digest in text
     assert f"from={source}" in registry.log()
     host.forget(origin, copy)
     user("pull", copy)

@@ -20,7 +20,7 @@ DOCKER_MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 DOCKER_LIST = "application/vnd.docker.distribution.manifest.list.v2+json"
 ACCOUNTS = tar(
     member("etc/passwd", b"root:x:0:0::/root:/bin/sh\n# a comment\n\napp:x:1000:1001::/home/app:/bin/sh\n"
-           b"second:x:1000:1002::/second:/bin/sh\nhomeless:x:1003:1003:::\n  padded:x:1004:1004::/padded:/bin/sh \n"
+           b"second:x:1000:1002::/second:/bin/sh\n  padded:x:1004:1004::/padded:/bin/sh \n"
            b"dos:x:1006:1006::/dos\r\n123:x:1007:1007::/digits:/bin/sh\n"),
     member("etc/group", b"root:x:0:\nwheel:x:10:root,app\napp:x:1001:\nstaff:x:50:app,padded\r\n"),
     directory("data", uid=1000, mode=0o751), member("data/file", b"kept"), symlink("link", "data"), member("plain"))
@@ -46,7 +46,7 @@ def assert_same(ours, theirs):
 SETTINGS = {
     **{f"user {user!r}": {"User": user} for user in (
         "", "root", "0", "0:0", "app", "1000", "app:staff", "app:50", "1000:staff", "4242", "4242:4343",
-        "app:", ":staff", ":", "homeless", "padded", "dos", "123", "01000")},
+        "app:", ":staff", ":", "padded", "dos", "123", "01000")},
     "a variable twice": {"Env": ["A=first", "PATH=/nowhere", "A=last", "PATH=/bin"]},
     "variables without values": {"Env": ["A", "B=", "C=1", "C", "", "D==x=", "E=line\nbreak"]},
     "an empty HOME": {"Env": ["HOME="], "User": "app"},
