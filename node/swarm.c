@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_plugins.h"
 #include "base/clock.h"
@@ -361,6 +362,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	engine_leases_attach(s->config.engine, NULL, NULL);
 	engine_encryption_detach(s->config.engine);
 	engine_volume_drivers_watch(s->config.engine, NULL, NULL);
+	engine_disk_watch(s->config.engine, NULL, NULL);
 	engine_share_detach(s->config.engine);
 	engine_trace_attach(s->config.engine, NULL, NULL);
 	engine_overlay_watch(s->config.engine, NULL, NULL);

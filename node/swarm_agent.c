@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_plugins.h"
 #include "base/log.h"
@@ -75,6 +76,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	plugin_add(&d->engine, "Network", "overlay");
 	STRS_EACH (driver, engine_volume_drivers(s->config.engine))
 		plugin_add(&d->engine, "Volume", driver);
+	d->disk_pressure = xstrdup(engine_disk_pressure(s->config.engine));
 	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
@@ -441,6 +443,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_encryption_attach(s->config.engine, on_host_changed, s);
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
+	engine_disk_watch(s->config.engine, on_host_changed, s);
 	engine_trace_attach(s->config.engine, on_trace_send, s);
 	swarm_call_start(s);
 	return 0;
