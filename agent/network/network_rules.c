@@ -52,6 +52,15 @@ static void rules_tell(struct networks *nets)
 		 "restored them");
 }
 
+static void restore_free(struct restore *r)
+{
+	free(r->bridges);
+	free(r->ports);
+	net_members_done(&r->rules.members);
+	strs_done(&r->texts);
+	free(r);
+}
+
 static void rules_restore_run(struct net_op *op)
 {
 	struct restore *r = container_of(op, struct restore, op);
@@ -72,11 +81,11 @@ static void restore_end(struct net_op *op)
 	}
 	if (op->job.status > 0 && !r->quiet)
 		rules_tell(op->nets);
-	free(r->bridges);
-	free(r->ports);
-	net_members_done(&r->rules.members);
-	strs_done(&r->texts);
-	free(r);
+	if (op->job.status > 0) {
+		network_flows_forget(op->nets);
+		network_reconcile_all(op->nets);
+	}
+	restore_free(r);
 }
 
 struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n)
@@ -113,6 +122,33 @@ static void restore_fill(struct net_op *op)
 	r->rules.guard = op->nets->rules.watch.guard;
 	r->rules.ports = r->ports = network_ports_copy(op->nets, &r->rules.port_count);
 	network_members_copy(op->nets, &r->rules.members);
+}
+
+static void flows_forget_run(struct net_op *op)
+{
+	struct restore *r = container_of(op, struct restore, op);
+
+	op->job.status = net_rules_flows_forget(&op->host, &r->rules, &op->job.err);
+}
+
+static void flows_forget_end(struct net_op *op)
+{
+	if (op->job.status < 0)
+		log_warn("networks: %s", err_text(&op->job.err));
+	restore_free(container_of(op, struct restore, op));
+}
+
+/* Reading a large conntrack table is slow, so this is not part of the exclusive operation. */
+void network_flows_forget(struct networks *nets)
+{
+	struct restore *r;
+
+	if (!nets->sandboxes || nets->closing)
+		return;
+	r = xcalloc(1, sizeof *r);
+	r->op = (struct net_op){
+		.fill = restore_fill, .run = flows_forget_run, .end = flows_forget_end};
+	net_op_start(nets, NULL, &r->op);
 }
 
 static void rules_restore_start(struct networks *nets)
@@ -206,6 +242,8 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 	if (nets->closing)
 		return;
 	net_watch_read(&k->watch, &k->due);
+	if (k->due.others || k->due.lost)
+		network_upkeep(nets, true);
 	act(nets);
 	(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
 }

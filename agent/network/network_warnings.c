@@ -155,6 +155,9 @@ void network_warnings(struct engine *e, struct strs *ret)
 	if (net_is_crowded())
 		strs_add(ret, "WARNING: the conntrack table is nearly full and new connections may "
 			      "be dropped: raise net.netfilter.nf_conntrack_max");
+	STRS_EACH (limit, &engine_networks_of(e)->upkeep.warnings)
+		strs_add(ret, limit);
+	network_reconcile_warnings(engine_networks_of(e), ret);
 	balancers_warn(engine_networks_of(e), ret);
 	encryption_warnings(engine_networks_of(e), ret);
 	overlay_mtu_warnings(engine_networks_of(e), ret);

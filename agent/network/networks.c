@@ -334,6 +334,7 @@ static const struct networks_hooks hooks = {
 	.idle = networks_idle,
 	.rules_look = network_rules_look,
 	.rules_renew = network_rules_renew,
+	.check = network_reconcile,
 };
 
 int networks_open(struct engine *e, struct err *err)
@@ -356,7 +357,7 @@ int networks_open(struct engine *e, struct err *err)
 		.netns_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC),
 		.tag = nets->tag,
 		.netns_dir = nets->netns_dir,
-		.forward_guard = true};
+		.forward_guard = !network_config_of(e)->forward_no_drop};
 	engine_networks_set(e, nets);
 	mesh_open(nets);
 	rc = nets->host.netns_fd < 0 ? err_sys(err, "cannot open the host's network namespace") : 0;
@@ -377,13 +378,19 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
+	timer_open(nets, &nets->reconciler.next);
+	timer_open(nets, &nets->reconciler.period);
 	relay6to4_set_serve(nets);
+	network_upkeep_open(nets);
 	network_rules_open(nets);
 	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
 	running_restore(nets);
 	network_sweep(nets);
 	raise_all(nets);
+	network_flows_forget(nets);
+	network_upkeep(nets, true);
+	network_reconcile_open(nets);
 	return 0;
 }
 
@@ -423,6 +430,8 @@ static void networks_idle(struct networks *nets)
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->relay6to4, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);
+	network_reconcile_close(nets, networks_on_handle_closed);
+	network_upkeep_close(nets, networks_on_handle_closed);
 }
 
 void networks_close(struct engine *e, void (*done)(void *arg), void *arg)

@@ -26,5 +26,23 @@ void network_rules_close(struct networks *nets, uv_close_cb closed);
 void network_rules_look(struct networks *nets);
 void network_rules_renew(struct networks *nets);
 
+/* Deletes the conntrack entries of flows that began while the firewall rules were missing. */
+void network_flows_forget(struct networks *nets);
+
+/* Starts and stops repairing the kernel state that other programs change. */
+void network_reconcile_open(struct networks *nets);
+void network_reconcile_close(struct networks *nets, uv_close_cb closed);
+/* Schedules a check of one network, as networks_hooks.check, or a thorough one of all. */
+void network_reconcile(struct engine_network_live *net);
+void network_reconcile_all(struct networks *nets);
+/* Appends the warnings of `info` about repairs that fail or do not last. */
+void network_reconcile_warnings(const struct networks *nets, struct strs *ret);
+
+/* Starts and stops maintaining the forward guard and the kernel's limits. */
+void network_upkeep_open(struct networks *nets);
+void network_upkeep_close(struct networks *nets, uv_close_cb closed);
+/* Updates both. Set `rules_changed` if another program may have changed its firewall rules. */
+void network_upkeep(struct networks *nets, bool rules_changed);
+
 /* Starts the checks behind the warnings of `info`. Returns false if it must be retried later. */
 bool network_look(struct networks *nets);

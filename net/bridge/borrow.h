@@ -24,5 +24,8 @@ int borrow_return(const struct net_bridge *b, int nl, struct err *e);
 
 /* Returns the host's address on the bridge (`at` 0: IPv4, 1: IPv6), or family 0. In bridge.c. */
 struct net_prefix bridge_address(const struct net_bridge *b, int at);
+/* These return the MAC address, which is zero if any will do, and the MTU of our own bridge. */
+struct net_mac bridge_mac(const struct net_bridge *b);
+unsigned bridge_mtu(const struct net_bridge *b);
 /* Undoes the settings that make published ports reachable on loopback addresses. In publish.c. */
 int ports_loopback_close(const char *device, struct err *e);

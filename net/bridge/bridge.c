@@ -6,7 +6,6 @@
  */
 #include "net/bridge/bridge.h"
 
-#include <dirent.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <stdio.h>
@@ -64,16 +63,28 @@ static int find_own(const struct net_host *h, const struct net_bridge *b, int nl
 	return 0;
 }
 
+struct net_mac bridge_mac(const struct net_bridge *b)
+{
+	if (b->ip4.ip.family == 0 && b->ip6.ip.family == 0)
+		return (struct net_mac){0};
+	return net_mac_from_ip(b->ip4.ip.family != 0 ? &b->ip4.ip : &b->ip6.ip);
+}
+
+unsigned bridge_mtu(const struct net_bridge *b)
+{
+	return b->mtu != 0 ? b->mtu : MTU_DEFAULT;
+}
+
 static void add_device(struct nl_batch *batch, const struct net_bridge *b)
 {
-	struct net_mac mac = net_mac_from_ip(b->ip4.ip.family != 0 ? &b->ip4.ip : &b->ip6.ip);
+	struct net_mac mac = bridge_mac(b);
 
 	link_add_begin(batch, "create a bridge", 0, b->name);
 	/*
 	 * Without a fixed MAC address it changes with the ports, which invalidates neighbour
 	 * caches.
 	 */
-	if (b->ip4.ip.family != 0 || b->ip6.ip.family != 0)
+	if (!net_mac_is_zero(&mac))
 		nl_attr(batch, IFLA_ADDRESS, &mac, sizeof(mac));
 	nl_nest(batch, IFLA_LINKINFO);
 	nl_attr_str(batch, IFLA_INFO_KIND, "bridge");
@@ -95,7 +106,7 @@ static int make_device(const struct net_host *h, const struct net_bridge *b, int
 	link_set_begin(&batch, "set up a bridge", l->index, b->name, 0);
 	nl_attr(&batch, IFLA_IFALIAS, alias, strlen(alias));
 	nl_attr_u32(&batch, IFLA_GROUP, LINK_GROUP);
-	nl_attr_u32(&batch, IFLA_MTU, b->mtu != 0 ? b->mtu : MTU_DEFAULT);
+	nl_attr_u32(&batch, IFLA_MTU, bridge_mtu(b));
 	nl_end(&batch);
 	rc = nl_send(nl, &batch, e);
 	return rc < 0 ? rc : link_get(nl, b->name, l, e);
@@ -128,50 +139,6 @@ static int set_addresses(const struct net_bridge *b, int nl, int index, struct e
 	if (ip6.ip.family != 0)
 		link_addr_add(&batch, index, &ip6);
 	return nl_send(nl, &batch, e);
-}
-
-/*
- * With forwarding on, the kernel ignores router advertisements unless accept_ra is 2. The host
- * would then lose the IPv6 default route that it learned from them.
- */
-static int keep_host_routes(struct err *e)
-{
-	DIR *dir = opendir("/proc/sys/net/ipv6/conf");
-	struct dirent *d;
-	char path[300];
-	int rc = 0;
-
-	while (dir != NULL && rc == 0 && (d = readdir(dir)) != NULL) {
-		if (d->d_name[0] == '.' || strcmp(d->d_name, "all") == 0)
-			continue;
-		snprintf(path, sizeof(path), "ipv6/conf/%s/forwarding", d->d_name);
-		if (sysctl_read(path) != 0) /* the interface already ignores them */
-			continue;
-		snprintf(path, sizeof(path), "ipv6/conf/%s/accept_ra", d->d_name);
-		if (sysctl_read(path) == 1)
-			rc = sysctl_write(path, "2", e);
-		if (rc == -ENOENT) /* the interface has just been removed */
-			rc = 0;
-	}
-	if (dir != NULL)
-		closedir(dir);
-	return rc;
-}
-
-int net_forward_on(const struct net_host *h, uint8_t family, struct err *e)
-{
-	const char *key = family == AF_INET ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding";
-	int rc = 0;
-
-	if (sysctl_read(key) != 0)
-		return 0;
-	if (h->forward_guard)
-		rc = nft_guard_add(h, family, e);
-	if (rc == 0 && family == AF_INET6)
-		rc = keep_host_routes(e);
-	if (rc == 0)
-		rc = sysctl_write(key, "1", e);
-	return rc == -ENOENT ? err_set(e, rc, "this kernel does not support IP forwarding") : rc;
 }
 
 static int raise_own(const struct net_host *h, const struct net_bridge *b, int nl, struct err *e)

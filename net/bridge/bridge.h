@@ -9,6 +9,7 @@
 
 #include "base/limits/network.h"
 #include "base/addr.h"
+#include "net/bridge/forwarding.h"
 #include "net/kernel/host.h"
 
 /* How one address family of a bridge is connected to external networks (Docker's gateway modes). */
@@ -59,10 +60,3 @@ int net_bridge_create(const struct net_host *h, const struct net_bridge *b, stru
  * this network is left alone, and a borrowed one is only released.
  */
 int net_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
-
-/*
- * Enables forwarding for one family in the calling thread's namespace, after adding the forward
- * guard if net_host.forward_guard is set. Interfaces that accepted router advertisements continue
- * to do so.
- */
-int net_forward_on(const struct net_host *h, uint8_t family, struct err *e);

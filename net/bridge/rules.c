@@ -7,7 +7,9 @@
 
 #include "base/limits/network.h"
 #include "net/bridge/borrow.h"
+#include "net/bridge/conntrack.h"
 #include "net/kernel/link.h"
+#include "net/kernel/probe.h"
 #include "net/kernel/netns.h"
 #include "net/bridge/ruleset.h"
 #include "net/firewall/hairpin.h"
@@ -125,4 +127,57 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 		rc = openings_route(&r->members, e);
 	}
 	return rc < 0 ? err_wrap(e, "cannot restore the nftables rules of Shoal's networks") : 1;
+}
+
+/* ---- Flows that began while the rules were missing ---- */
+
+struct untranslated {
+	const struct net_rules *rules;
+	struct net_ips own; /* the host's addresses */
+};
+
+static bool is_to_port(const struct untranslated *u, const struct flow *f)
+{
+	for (size_t i = 0; i < u->rules->port_count; i++) {
+		const struct net_port *p = &u->rules->ports[i];
+
+		if (p->host_port && p->host_port == f->port && p->protocol == f->protocol &&
+		    p->to.family == f->asked.family &&
+		    (net_port_is_everywhere(p) || net_ip_equal(&p->host_ip, &f->asked)))
+			return net_ip_is_loopback(&f->asked) || net_ips_have(&u->own, &f->asked);
+	}
+	return false;
+}
+
+static bool is_from_bridge(const struct untranslated *u, const struct flow *f)
+{
+	for (size_t i = 0; i < u->rules->bridge_count; i++) {
+		const struct net_bridge *b = &u->rules->bridges[i];
+		const struct net_prefix *subnet = f->from.family == AF_INET ? &b->ip4 : &b->ip6;
+
+		if (b->masquerade && net_prefix_contains(subnet, &f->from))
+			return !net_prefix_contains(subnet, &f->asked);
+	}
+	return false;
+}
+
+/* A flow that has been answered works as it is, and NAT would now change its addresses. */
+static bool is_untranslated(void *arg, const struct flow *f)
+{
+	return !f->answered && !f->snat && !f->dnat &&
+	       (is_to_port(arg, f) || is_from_bridge(arg, f));
+}
+
+int net_rules_flows_forget(const struct net_host *h, const struct net_rules *r, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	struct untranslated u = {.rules = r};
+	int rc = netns_enter(&visit, h->netns_fd, e);
+
+	if (rc == 0)
+		rc = net_addresses(-1, &u.own, e);
+	if (rc == 0)
+		rc = conntrack_each(is_untranslated, &u, e);
+	free(u.own.v);
+	return rc < 0 ? err_wrap(e, "cannot reset the flows that began without Shoal's rules") : 0;
 }

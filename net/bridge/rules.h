@@ -58,3 +58,10 @@ struct net_rules {
  */
 int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool if_broken,
 		      struct err *e);
+
+/*
+ * Deletes the conntrack entries of flows that began while the table was missing: those to published
+ * ports and those that leave a bridge. NAT is decided at a flow's first packet, so they would stay
+ * untranslated for as long as they send. Uses only the bridges and ports of `r`.
+ */
+int net_rules_flows_forget(const struct net_host *h, const struct net_rules *r, struct err *e);

@@ -3,8 +3,6 @@
  */
 #include "net/bridge/ruleset.h"
 
-#include <pthread.h>
-
 #include "base/limits/network.h"
 #include "net/bridge/detour.h"
 #include "net/firewall/guard.h"
@@ -250,12 +248,14 @@ int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, stru
 /*
  * The guard accepts established and DNAT connections of other software, such as dockerd. It also
  * accepts traffic from other bridges, because br_netfilter passes bridged frames through this hook.
- * It ignores a family whose forwarding we did not enable.
+ * It ignores a family whose forwarding we did not enable. Its accept rules cannot override the
+ * drops of the chain `forward`, which protects the containers.
  */
 static void add_guard(struct buf *s, const struct net_host *h)
 {
 	bool four = guard_is_kept(h, AF_INET), six = guard_is_kept(h, AF_INET6);
 	const char *tag = h->tag;
+	struct strs exemptions = {0};
 
 	buf_addf(s,
 		 "add chain inet shoal_%s " NFT_GUARD " "
@@ -269,27 +269,35 @@ static void add_guard(struct buf *s, const struct net_host *h)
 	buf_addf(s, "add rule inet shoal_%s guard ct status dnat accept\n", tag);
 	buf_addf(s, "add rule inet shoal_%s guard ip daddr . oifname @guests4 accept\n", tag);
 	buf_addf(s, "add rule inet shoal_%s guard ip6 daddr . oifname @guests6 accept\n", tag);
+	guard_exemptions(h, &exemptions);
+	STRS_EACH (condition, &exemptions)
+		buf_addf(s, "add rule inet shoal_%s guard %s accept\n", tag, condition);
+	strs_done(&exemptions);
 	buf_addf(s,
 		 "add rule inet shoal_%s guard iifgroup != %u oifgroup != %u "
 		 "meta iifkind != \"bridge\" drop\n",
 		 tag, LINK_GROUP, LINK_GROUP);
 }
 
-int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e)
+int nft_guard_add(const struct net_host *h, struct err *e)
 {
-	/* Two bridges may be created concurrently, and the last writer must see both families. */
-	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
-	int rc;
 
-	pthread_mutex_lock(&lock);
-	guard_keep(h, family);
 	add_base(&s, h->tag, true);
 	add_forgery(&s, h);
 	add_guard(&s, h);
+	return run(&s, e);
+}
+
+int nft_guard_remove(const struct net_host *h, struct err *e)
+{
+	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+	int rc;
+
+	buf_addf(&s, "flush chain inet shoal_%s " NFT_GUARD "\n", h->tag);
+	buf_addf(&s, "delete chain inet shoal_%s " NFT_GUARD "\n", h->tag);
 	rc = run(&s, e);
-	pthread_mutex_unlock(&lock);
-	return rc;
+	return rc == -ENOENT ? 0 : rc;
 }
 
 static bool guard_exists(const struct net_host *h)
@@ -360,8 +368,8 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 		nft_ports(&s, h->tag, r->ports, r->port_count);
 	if (!forwards)
 		guard_forget(h);
-	else if (r->guard || guard_exists(h) || guard_is_kept(h, AF_INET) ||
-		 guard_is_kept(h, AF_INET6))
+	else if (h->forward_guard && (r->guard || guard_is_kept(h, AF_INET) ||
+				      guard_is_kept(h, AF_INET6) || guard_exists(h)))
 		add_guard(&s, h);
 	return run(&s, e);
 }

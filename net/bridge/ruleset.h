@@ -20,8 +20,9 @@
 int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fresh, struct err *e);
 int nft_bridge_remove(const struct net_host *h, const struct net_bridge *b, struct err *e);
 int nft_members_set(const struct net_host *h, const struct net_members *m, struct err *e);
-/* Adds the forward guard for one family; see net_host.forward_guard. */
-int nft_guard_add(const struct net_host *h, uint8_t family, struct err *e);
+/* Write and remove the forward guard, for the families in net/firewall/guard.h's record. */
+int nft_guard_add(const struct net_host *h, struct err *e);
+int nft_guard_remove(const struct net_host *h, struct err *e);
 /*
  * Replaces the table with `r`, keeping an existing forward guard. Removes the table if there is no
  * bridge, port or routing mesh.

@@ -16,9 +16,11 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/kernel/link.h"
@@ -29,8 +31,13 @@
 #define FIREWALLD_TIMEOUT_S "20" /* timeout of firewall-cmd, in seconds */
 #define ZONE_CONFLICT 18 /* firewall-cmd's exit status if the device is already in another zone */
 
-/* Runs a program and returns its exit status, or -errno (-ENOENT if it is not installed). */
-static int run(char *const *argv)
+static const char *const programs[] = {"/usr/sbin/iptables", "/usr/sbin/ip6tables"};
+
+/*
+ * Runs a program and returns its exit status, or -errno (-ENOENT if it is not installed). Its
+ * output goes to `out`, or nowhere if that is -1.
+ */
+static int run_into(char *const *argv, int out)
 {
 	char *envp[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
 	posix_spawn_file_actions_t actions;
@@ -44,6 +51,8 @@ static int run(char *const *argv)
 	posix_spawn_file_actions_init(&actions);
 	for (int fd = 0; fd < 3; fd++)
 		posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
+	if (out >= 0)
+		posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
 	posix_spawnattr_init(&attr);
 	posix_spawnattr_setsigmask(&attr, &none);
 	posix_spawnattr_setsigdefault(&attr, &all);
@@ -57,6 +66,23 @@ static int run(char *const *argv)
 		if (errno != EINTR)
 			return -errno;
 	return WIFEXITED(status) ? WEXITSTATUS(status) : -EIO;
+}
+
+static int run(char *const *argv)
+{
+	return run_into(argv, -1);
+}
+
+int net_foreign_rules(uint8_t family, struct buf *ret)
+{
+	char *argv[] = {(char *)programs[family == AF_INET6], (char *)"-w", (char *)"5",
+			(char *)"-S", NULL};
+	auto_close int out = memfd_create("iptables", MFD_CLOEXEC);
+	int rc = out < 0 ? -errno : run_into(argv, out);
+
+	if (rc != 0)
+		return rc < 0 ? rc : -EIO;
+	return lseek(out, 0, SEEK_SET) < 0 ? -errno : file_read_fd(out, ret);
 }
 
 /*
@@ -102,7 +128,6 @@ static int accept_in(const char *program, const char *side, struct err *e)
 
 int net_foreign_iptables(const struct net_host *h, struct err *e)
 {
-	static const char *const programs[] = {"/usr/sbin/iptables", "/usr/sbin/ip6tables"};
 	static const char *const sides[] = {"--src-group", "--dst-group"};
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);

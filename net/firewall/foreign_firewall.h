@@ -9,6 +9,7 @@
 
 #include <stddef.h>
 
+#include "base/buf.h"
 #include "net/kernel/host.h"
 
 /*
@@ -18,6 +19,12 @@
  * installed.
  */
 int net_foreign_iptables(const struct net_host *h, struct err *e);
+
+/*
+ * Appends the output of `iptables -S` or `ip6tables -S` in the calling thread's namespace. Returns
+ * -ENOENT if the program is not installed.
+ */
+int net_foreign_rules(uint8_t family, struct buf *ret);
 
 /*
  * Adds the devices that are in no zone yet to firewalld's `trusted` zone, if firewalld has an

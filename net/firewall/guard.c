@@ -14,7 +14,10 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/limits/network.h"
 #include "base/mem.h"
+#include "net/firewall/exemptions.h"
+#include "net/firewall/foreign_firewall.h"
 
 #define GUARD_TEXT_MAX 256
 
@@ -40,9 +43,13 @@ static char *here(void)
 	return xasprintf("%" PRIuMAX " %s", (uintmax_t)st.st_ino, buf_text(&boot));
 }
 
-void guard_keep(const struct net_host *h, uint8_t family)
+static char *routers_path(const struct net_host *h)
 {
-	auto_free char *path = path_of(h, family), *text = here();
+	return h->netns_dir ? xasprintf("%s/forward-routers", h->netns_dir) : NULL;
+}
+
+static void record_write(const struct net_host *h, const char *path, const char *text)
+{
 	auto_close int fd = -1;
 
 	if (!path || !text || dir_make(h->netns_dir, 0700, NULL) < 0)
@@ -53,10 +60,20 @@ void guard_keep(const struct net_host *h, uint8_t family)
 		(void)file_write_fd(fd, text, strlen(text));
 }
 
+void guard_keep(const struct net_host *h, uint8_t family)
+{
+	auto_free char *path = path_of(h, family), *text = here();
+
+	record_write(h, path, text);
+}
+
 void guard_forget(const struct net_host *h)
 {
 	static const uint8_t families[] = {AF_UNSPEC, AF_INET, AF_INET6};
+	auto_free char *routers = routers_path(h);
 
+	if (routers)
+		(void)unlink(routers);
 	for (size_t i = 0; i < ARRAY_LEN(families); i++) {
 		auto_free char *path = path_of(h, families[i]);
 
@@ -77,4 +94,48 @@ static bool is_written(const struct net_host *h, uint8_t family)
 bool guard_is_kept(const struct net_host *h, uint8_t family)
 {
 	return is_written(h, family) || is_written(h, AF_UNSPEC);
+}
+
+void guard_release(const struct net_host *h, uint8_t family)
+{
+	auto_free char *own = path_of(h, family), *both = path_of(h, AF_UNSPEC);
+
+	if (!own || !both)
+		return;
+	if (is_written(h, AF_UNSPEC))
+		guard_keep(h, family == AF_INET ? AF_INET6 : AF_INET);
+	(void)unlink(both);
+	(void)unlink(own);
+}
+
+void guard_exemptions(const struct net_host *h, struct strs *ret)
+{
+	static const uint8_t families[] = {AF_INET, AF_INET6};
+
+	for (size_t i = 0; i < ARRAY_LEN(families); i++) {
+		auto_buf rules = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+		if (guard_is_kept(h, families[i]) && net_foreign_rules(families[i], &rules) == 0)
+			net_exemptions_parse(buf_text(&rules), families[i], ret);
+	}
+}
+
+/* The names follow the text that identifies the namespace and the boot. */
+void guard_routers_keep(const struct net_host *h, const char *names)
+{
+	auto_free char *path = routers_path(h), *place = here();
+	auto_free char *text = place ? xasprintf("%s%s", place, names) : NULL;
+
+	record_write(h, path, text);
+}
+
+char *guard_routers(const struct net_host *h)
+{
+	auto_free char *path = routers_path(h), *place = here();
+	auto_buf kept = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	if (!path || !place || file_read_at(AT_FDCWD, path, &kept) < 0 ||
+	    strncmp(buf_text(&kept), place, strlen(place)) != 0)
+		return NULL;
+	return xstrdup(buf_text(&kept) + strlen(place));
 }

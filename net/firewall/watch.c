@@ -50,6 +50,16 @@ static bool is_text(const struct nlattr *a, const char *text)
 	return a && nl_len(a) == strlen(text) + 1 && memcmp(nl_data(a), text, nl_len(a)) == 0;
 }
 
+/* Our tables are named shoal_TAG, or shoal_TAG_ and a suffix. */
+static bool is_own_table(const struct net_watch *w, const struct nlattr *a)
+{
+	const size_t n = strlen(w->table);
+
+	return is_text(a, w->table) ||
+	       (a && nl_len(a) > n && memcmp(nl_data(a), w->table, n) == 0 &&
+		((const char *)nl_data(a))[n] == '_');
+}
+
 static void transaction_end(struct net_watch *w, const struct nlattr *who,
 			    struct net_rules_seen *seen)
 {
@@ -75,7 +85,7 @@ static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules
 		return;
 	nl_parse((const char *)m + head, m->nlmsg_len - head, a, WATCH_ATTRS);
 	/* the table name is attribute 1 in all object messages */
-	ours = is_text(a[NFTA_TABLE_NAME], w->table);
+	ours = is_own_table(w, a[NFTA_TABLE_NAME]);
 	switch (NFNL_MSG_TYPE(m->nlmsg_type)) {
 	case NFT_MSG_NEWGEN:
 		transaction_end(w, a[NFTA_GEN_PROC_NAME], seen);

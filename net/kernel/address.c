@@ -165,6 +165,15 @@ static void loan_note(void *arg, const struct net_prefix *p, bool lent)
 		l->others = true;
 }
 
+bool link_addr_needs_loan(int nl, int index, const struct net_prefix *p)
+{
+	struct loan has = {.address = p};
+
+	return addr_each(nl, &(struct addr_walk){index, p->ip.family, loan_note, &has}, NULL) ==
+		       0 &&
+	       !has.lent && !has.others;
+}
+
 int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e)
 {
 	struct loan has = {.address = p};

@@ -15,10 +15,8 @@
 
 void drift_done(struct net_drift *d)
 {
-	LIST_EACH (f, &d->found) {
-		free(f->object);
+	LIST_EACH (f, &d->found)
 		free(f->text);
-	}
 	free(d->found.v);
 	free(d->watched.v);
 	strs_done(&d->held);
@@ -27,16 +25,16 @@ void drift_done(struct net_drift *d)
 
 bool drift_found(struct net_drift *d, const char *object, const char *format, ...)
 {
-	bool repair = d->repair && !strs_has(&d->held, object);
+	struct drift_finding *f = LIST_ADD(&d->found);
 	char statement[STATEMENT_MAX];
 	va_list args;
 
 	va_start(args, format);
 	(void)vsnprintf(statement, sizeof statement, format, args);
 	va_end(args);
-	*LIST_ADD(&d->found) = (struct drift_finding){
-		xstrdup(object), xasprintf("%s %s", object, statement), repair};
-	return repair;
+	f->text = xasprintf("%s %s", object, statement);
+	f->repaired = d->repair && !strs_has(&d->held, f->text);
+	return f->repaired;
 }
 
 void drift_watch(struct net_drift *d, int index)

@@ -11,8 +11,7 @@
 #include "net/kernel/link.h"
 
 struct drift_finding {
-	char *object;  /* what differs, such as "interface shoal0"; the key for backoff */
-	char *text;    /* the whole statement, such as "interface shoal0 is down" */
+	char *text;    /* such as "interface shoal0 is down"; also the key for backoff */
 	bool repaired; /* drift_found() returned true */
 };
 
@@ -20,7 +19,7 @@ struct drift_finding {
 struct net_drift {
 	bool repair;
 	bool thorough;    /* also compare large tables, such as an overlay's peers */
-	struct strs held; /* objects that must not be repaired now, because of backoff */
+	struct strs held; /* findings that must not be repaired now, because of backoff */
 	LIST_OF(struct drift_finding) found;
 	LIST_OF(int) watched; /* see drift_watch() */
 };

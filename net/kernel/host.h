@@ -32,6 +32,7 @@ struct net_host {
 	 * not Shoal's, like dockerd with ip-forward-no-drop=false.
 	 */
 	bool forward_guard;
+	struct net_forward_watch *forward_watch; /* see net/bridge/forwarding.h; may be NULL */
 };
 
 /* Validates the tag, which goes into nftables scripts. Returns 0 or -EINVAL. */

@@ -306,10 +306,10 @@ int link_ip6_set(const char *name, bool on, struct err *e)
 	return rc < 0 ? rc : set_one(name, "disable_ipv6", "0", e);
 }
 
-/* The kernel treats any non-zero value as on. Other programs write 1, so 2 marks our setting. */
 int link_ip4_switch(const char *name, const char *key, bool on, struct err *e)
 {
 	auto_free char *path = xasprintf("ipv4/conf/%s/%s", name, key);
+	auto_free char *value = xasprintf("%d", on ? LINK_SWITCH_ON : 0);
 
-	return sysctl_read(path) == (on ? 0 : 2) ? sysctl_write(path, on ? "2" : "0", e) : 0;
+	return sysctl_read(path) == (on ? 0 : LINK_SWITCH_ON) ? sysctl_write(path, value, e) : 0;
 }

@@ -15,6 +15,8 @@
 #define LINK_ALIAS_MAX 256 /* bytes in an alias, including the NUL */
 /* The device group of all bridges of all Shoal daemons: "sh" followed by a version. */
 #define LINK_GROUP 0x73680001u
+/* The kernel treats any non-zero sysctl as on. Other programs write 1, so 2 marks our setting. */
+#define LINK_SWITCH_ON 2
 
 struct link {
 	int index;
@@ -97,6 +99,8 @@ int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *
  * family is 0.
  */
 int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e);
+/* Returns whether link_addr_lend() would add the address. */
+bool link_addr_needs_loan(int nl, int index, const struct net_prefix *p);
 /* Appends a request that sets the default route. An all-zero gateway gives a device route. */
 void link_default_route(struct nl_batch *b, int index, const struct net_ip *gateway);
 

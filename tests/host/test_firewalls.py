@@ -187,11 +187,9 @@ def test_who_drops_what_containers_send_is_named_with_what_helps(daemon):
 
 
 @pytest.mark.usefixtures("outside")
-def test_what_the_host_does_not_do_for_networks_is_said_in_info(daemon):
+def test_forwarding_that_is_switched_off_comes_back(daemon):
     assert reaches_outside(daemon)  # so the daemon has switched forwarding on
     on_host(daemon, "sh", "-ec", "echo 0 >/proc/sys/net/ipv4/ip_forward")
-    try:
-        assert wait_for("a warning", lambda: warnings(daemon, "forward")) == ["WARNING: IPv4 forwarding is disabled"]
-    finally:
-        on_host(daemon, "sh", "-ec", "echo 1 >/proc/sys/net/ipv4/ip_forward")
+    wait_for("forwarding", lambda: on_host(daemon, "cat", "/proc/sys/net/ipv4/ip_forward") == "1\n")
+    assert reaches_outside(daemon)
     assert not warnings(daemon, "forward")

@@ -63,6 +63,8 @@ void sandbox_prepare(struct networks *nets, struct container *c, engine_done don
  */
 void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
 		     engine_done done, void *arg);
+/* Queues the creation of an endpoint's devices again, after another program has deleted them. */
+void ep_recreate(struct net_ep *ep);
 /* Stops forwarding the published ports, which stay reserved. */
 void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg);
 /* Removes and frees the endpoints that sandbox_settle() returned. `gone` must not be empty. */

@@ -5,6 +5,7 @@
  * namespace exists, and everything is released when it exits. A container has one such step in
  * progress at a time. See container.h and endpoint.h.
  */
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -243,6 +244,8 @@ static int connect_finish(struct connect *n, struct err *e)
 		LIST_EACH (ep, &n->sandbox->eps) {
 			if (!(*ep)->hidden && !(*ep)->announced && !n->sandbox->silent)
 				network_tell((*ep)->net, "connect", n->c->id);
+			if (!(*ep)->made)
+				n->nets->hooks->check((*ep)->net);
 			(*ep)->made = (*ep)->announced = true;
 		}
 	}
@@ -318,14 +321,14 @@ static void container_part_end(struct net_op *op)
 	free(p);
 }
 
-static void part_start(struct connect *n, struct net_ep *ep)
+/* Describes the endpoint of container `c`, whose namespace `netns` must stay open meanwhile. */
+static struct connect_part *part_new(const struct container *c, int netns, const struct net_ep *ep)
 {
 	struct connect_part *p = xcalloc(1, sizeof *p);
 	struct engine_network_live *net = ep->net;
-	const struct endpoint_settings *s = settings_of(n->c, net->pub.id);
+	const struct endpoint_settings *s = settings_of(c, net->pub.id);
 	bool overlay = hostnet_is(net, "overlay");
 
-	p->connect = n;
 	memcpy(p->id, ep->id, sizeof p->id);
 	(void)snprintf(p->network, sizeof p->network, "%s", net->pub.id);
 	memcpy(p->device, net->settings.device, sizeof p->device);
@@ -337,7 +340,7 @@ static void part_start(struct connect *n, struct net_ep *ep)
 					  .lan = net->settings.lan};
 	p->endpoint = (struct net_endpoint){
 		.id = p->id,
-		.netns_fd = n->netns,
+		.netns_fd = netns,
 		.ifname = p->ifname,
 		.mac = ep->mac,
 		.ip4 = ep->ip[0],
@@ -350,15 +353,53 @@ static void part_start(struct connect *n, struct net_ep *ep)
 	for (size_t i = 0; s && s->ipam && i < s->ipam->link_local.n && i < LIMIT_LINK_LOCAL; i++)
 		(void)net_ip_parse(s->ipam->link_local.v[i], &p->endpoint.link_local[i]);
 	if (ep->gateway)
-		(void)proxy_label_read(&n->c->config.labels, &p->proxy, NULL);
+		(void)proxy_label_read(&c->config.labels, &p->proxy, NULL);
 	if (ep == sandbox_way_out(ep->sandbox, 0))
 		p->endpoint.gateway4 = ep_router(ep, 0);
 	if (ep == sandbox_way_out(ep->sandbox, 1))
 		p->endpoint.gateway6 = ep_router(ep, 1);
 	p->op.run = part_run;
+	return p;
+}
+
+static void part_start(struct connect *n, struct net_ep *ep)
+{
+	struct connect_part *p = part_new(n->c, n->netns, ep);
+
+	p->connect = n;
 	p->op.end = container_part_end;
-	hostnet_raise(net);
-	net_op_start(n->nets, net, &p->op);
+	hostnet_raise(ep->net);
+	net_op_start(n->nets, ep->net, &p->op);
+}
+
+static void recreate_end(struct net_op *op)
+{
+	struct connect_part *p = container_of(op, struct connect_part, op);
+
+	if (op->job.status < 0)
+		log_warn("network %s: %s", op->net->pub.name, err_text(&op->job.err));
+	close(p->endpoint.netns_fd);
+	strmap_done(&p->sysctls);
+	free(p);
+}
+
+void ep_recreate(struct net_ep *ep)
+{
+	struct networks *nets = ep->sandbox->nets;
+	struct connect_part *p;
+	struct container *c;
+	int netns;
+
+	if (engine_container_find(nets->engine, ep->sandbox->id, &c, NULL) < 0)
+		return;
+	netns = fcntl(ep->sandbox->netns, F_DUPFD_CLOEXEC,
+		      0); /* the container may exit meanwhile */
+	if (netns < 0)
+		return;
+	p = part_new(c, netns, ep);
+	p->op.alone = true; /* its removal must not overtake it */
+	p->op.end = recreate_end;
+	net_op_start(nets, ep->net, &p->op);
 }
 
 /* Adds or removes port forwarding. The rules refer to an address, so they need no endpoint. */

@@ -18,6 +18,7 @@ struct network_config {
 	char *fixed_cidr[2]; /* the range for containers, or the subnet if `bip` is not set */
 	char *gateway[2];    /* the containers' default router, if that is not the host */
 	bool ipv6;
+	bool forward_no_drop; /* no forward guard; see net_host.forward_guard */
 	bool *icc, *masquerade, *ip6tables;
 	char *ip; /* the default host address for published ports */
 	int64_t mtu;

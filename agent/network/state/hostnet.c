@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 
 #include "agent/network/state/network_op.h"
 #include "base/clock.h"
@@ -22,6 +23,7 @@ struct engine_network_live *hostnet_new(struct networks *nets, const char *id, c
 	net->pub.driver = xstrdup(driver);
 	net->pub.scope = xstrdup(scope);
 	net->pub.live = net;
+	net->drift = (struct drift_state){.awaits_op = true, .monitor = -1};
 	HASH_ADD_KEYPTR(hh, nets->nets, net->pub.id, strlen(net->pub.id), net);
 	return net;
 }
@@ -35,12 +37,24 @@ void hostnet_pools_free(struct engine_network_live *net)
 	memset(net->gateway, 0, sizeof net->gateway);
 }
 
+/* A child process may briefly share the socket, and closing would then leave it in the set. */
+void hostnet_monitor_close(struct engine_network_live *net)
+{
+	if (net->drift.monitor >= 0)
+		(void)epoll_ctl(net->nets->reconciler.epoll, EPOLL_CTL_DEL, net->drift.monitor,
+				NULL);
+	fd_close_at(&net->drift.monitor);
+}
+
 void hostnet_free(struct engine_network_live *net)
 {
 	hostnet_pools_free(net);
 	if (net->table)
 		net->ops->table_free(net->table);
 	names_done(&net->names);
+	hostnet_monitor_close(net);
+	free(net->drift.watched.v);
+	drift_log_done(&net->drift.log);
 	table_done(&engine_network_table, &net->pub);
 	free(net);
 }
@@ -356,7 +370,7 @@ void hostnet_raise(struct engine_network_live *net)
 		return;
 	op = local ? raise_local_op(net) : net->ops->raise_op(net);
 	op->alone = true;
-	net->raising = true;
+	net->raising = net->drift.awaits_op = true;
 	net_op_start(net->nets, net, op);
 }
 

@@ -28,6 +28,8 @@ int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_
 void hostnet_drop(struct engine_network_live *net);
 /* Frees a network that is not in nets->nets and has no operations. */
 void hostnet_free(struct engine_network_live *net);
+/* Stops reading the notifications of an overlay's namespace. */
+void hostnet_monitor_close(struct engine_network_live *net);
 bool hostnet_is(const struct engine_network_live *net, const char *driver);
 /* Whether this host allocates the network's addresses, as for bridge, macvlan and ipvlan. */
 bool hostnet_is_local(const struct engine_network_live *net);

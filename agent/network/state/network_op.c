@@ -74,6 +74,8 @@ static void net_op_done(struct job *j)
 	} else if (nets->first_op && !nets->flying) {
 		op_launch(nets->first_op);
 	}
+	if (net && !aside && net->drift.awaits_op)
+		nets->hooks->check(net);
 	if (net) {
 		/* Decrement only now, so that the network survives if `end` drops it. */
 		--*(aside ? &net->aside : &net->running);

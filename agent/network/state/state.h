@@ -11,6 +11,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/engine/engine_trace.h"
+#include "agent/network/state/drift_log.h"
 #include "agent/network/state/network_names.h"
 #include "agent/network/state/network_options.h"
 #include "base/db/db.h"
@@ -54,6 +55,18 @@ struct overlay_updates {
 	size_t n;
 };
 
+/* How one network is checked for drift. Private to network_reconcile.c, but see `awaits_op`. */
+struct drift_state {
+	uint64_t due_ms;      /* loop time of the next check; 0 if none is due */
+	uint64_t checked_ms;  /* loop time of the last one */
+	bool thorough;        /* the next one is */
+	bool busy;            /* one is queued or running */
+	bool awaits_op;       /* call networks_hooks.check after the network's next operation */
+	int monitor;          /* notifications from an overlay's namespace, or -1 */
+	LIST_OF(int) watched; /* see drift_watch() */
+	struct drift_log log;
+};
+
 /* A network on this host. */
 struct engine_network_live {
 	struct engine_network pub;
@@ -68,7 +81,6 @@ struct engine_network_live {
 	struct err up_err;
 	unsigned mtu_max;   /* largest overlay MTU that the uplink allowed; 0 if unknown */
 	unsigned mtu_limit; /* overlay_mtu_limit() when its devices were last set up */
-	bool repairing;     /* a check of its devices is queued or running */
 	LIST_OF(struct hostnet_subnet) subnets; /* empty if the managers allocate addresses */
 	struct net_prefix gateway[2]; /* of the first IPv4 and IPv6 subnets; family 0 if none */
 	size_t endpoints;
@@ -86,6 +98,7 @@ struct engine_network_live {
 	bool changed;           /* the table has changed since the last write began */
 	bool told;              /* the managers have assigned it since startup */
 	uint64_t heard_version; /* last table version received for a non-overlay network */
+	struct drift_state drift;
 	struct net_op *first, *last;
 	unsigned running, aside;
 	bool running_alone;
@@ -151,6 +164,28 @@ struct rules_keep {
 	uint64_t told_ms;          /* loop time of the last warning; 0 if none */
 };
 
+/* Private to network_reconcile.c. */
+struct reconciler {
+	int epoll;   /* of `monitor` and those of the overlays; -1 if not open */
+	int monitor; /* notifications from the host's namespace */
+	uv_poll_t poll;
+	uv_timer_t next;  /* starts the checks that are due */
+	uint64_t next_ms; /* loop time at which it fires, if it is active */
+	uv_timer_t period;
+	unsigned periods;
+	bool looking; /* a check that only reports is running */
+};
+
+/* Private to network_upkeep.c. */
+struct upkeep {
+	struct net_forward_watch forward;
+	uv_poll_t poll;
+	bool running, again;
+	bool rules_changed; /* since the last run began */
+	bool failing;       /* updating the guard fails, and this has been logged */
+	struct strs warnings;
+};
+
 /* The results of the checks in network_warnings.c. */
 struct network_warnings {
 	struct net_features features;
@@ -188,6 +223,8 @@ struct networks_hooks {
 	void (*rules_look)(struct networks *nets);
 	/* `host` has changed, so the nftables rules must be rewritten. */
 	void (*rules_renew)(struct networks *nets);
+	/* The network has new devices, which must be checked for drift from now on. */
+	void (*check)(struct engine_network_live *net);
 };
 
 /* All networks and sandboxes of one engine. */
@@ -223,6 +260,8 @@ struct networks {
 	struct tracing tracing;
 	bool had_members; /* per-container rules have been written since startup */
 	struct rules_keep rules;
+	struct reconciler reconciler;
+	struct upkeep upkeep;
 	struct network_warnings warnings;
 	/* the running or waiting net_op_start_first() operation, or NULL */
 	struct net_op *first_op;

@@ -1,0 +1,107 @@
+/*
+ * Maintains the host's settings that are no drift when they change: the forward guard, which
+ * follows the operator's own forwarding (net/bridge/forwarding.h), and the limits of the neighbour
+ * tables (net/kernel/capacity.h).
+ */
+#include <string.h>
+
+#include "agent/network/networks.h"
+#include "agent/network/state/network_op.h"
+#include "base/log.h"
+#include "net/kernel/capacity.h"
+#include "net/kernel/netns.h"
+
+struct upkeep_op {
+	struct net_op op;
+	bool rules_changed;
+	struct strs warnings;
+};
+
+static void on_sysctl_written(uv_poll_t *poll, int status, int events)
+{
+	(void)status;
+	(void)events;
+	(void)uv_poll_stop(poll); /* until the operation has read the events */
+	network_upkeep(poll->data, false);
+}
+
+static void upkeep_run(struct net_op *op)
+{
+	struct upkeep_op *u = container_of(op, struct upkeep_op, op);
+	auto_visit visit = NETNS_VISIT_INIT;
+
+	op->job.status = netns_enter(&visit, op->host.netns_fd, &op->job.err);
+	if (op->job.status < 0)
+		return;
+	op->job.status = net_guard_update(&op->host, u->rules_changed, &op->job.err);
+	if (net_neighbour_limits_raise(NET_SYSCTL_DIR))
+		log_info("networks: raised the limits of the kernel's neighbour tables");
+	net_neighbour_warn(AF_INET, net_neighbour_usage(AF_INET), &u->warnings);
+	net_neighbour_warn(AF_INET6, net_neighbour_usage(AF_INET6), &u->warnings);
+}
+
+static void upkeep_end(struct net_op *op)
+{
+	struct upkeep_op *u = container_of(op, struct upkeep_op, op);
+	struct networks *nets = op->nets;
+	struct upkeep *k = &nets->upkeep;
+
+	if (op->job.status < 0 && !k->failing)
+		log_warn("networks: %s", err_text(&op->job.err));
+	k->failing = op->job.status < 0;
+	STRS_EACH (text, &u->warnings)
+		if (!strs_has(&k->warnings, text))
+			log_warn("networks: %s", text + strlen("WARNING: "));
+	strs_done(&k->warnings);
+	k->warnings = u->warnings;
+	k->running = false;
+	free(u);
+	if (k->forward.fd >= 0 && !nets->closing)
+		(void)uv_poll_start(&k->poll, UV_READABLE, on_sysctl_written);
+	if (k->again)
+		network_upkeep(nets, false);
+}
+
+void network_upkeep(struct networks *nets, bool rules_changed)
+{
+	struct upkeep *k = &nets->upkeep;
+	struct upkeep_op *u;
+
+	k->rules_changed |= rules_changed;
+	k->again = k->running;
+	if (k->running || nets->closing)
+		return;
+	u = xcalloc(1, sizeof *u);
+	u->op = (struct net_op){.run = upkeep_run, .end = upkeep_end};
+	u->rules_changed = k->rules_changed;
+	k->rules_changed = false;
+	k->running = true;
+	net_op_start(nets, NULL, &u->op);
+}
+
+void network_upkeep_open(struct networks *nets)
+{
+	struct upkeep *k = &nets->upkeep;
+	struct err e = ERR_INIT;
+
+	nets->host.forward_watch = &k->forward;
+	if (net_forward_watch_open(&k->forward, &e) < 0) {
+		log_info("networks: %s; to make this host a router, set ip-forward-no-drop",
+			 err_text(&e));
+		return;
+	}
+	(void)uv_poll_init(nets->loop, &k->poll, k->forward.fd);
+	k->poll.data = nets;
+	nets->handles++;
+	uv_unref((uv_handle_t *)&k->poll);
+}
+
+void network_upkeep_close(struct networks *nets, uv_close_cb closed)
+{
+	struct upkeep *k = &nets->upkeep;
+
+	if (k->forward.fd >= 0)
+		uv_close((uv_handle_t *)&k->poll, closed);
+	net_forward_watch_close(&k->forward);
+	strs_done(&k->warnings);
+}
