@@ -309,7 +309,7 @@ def test_a_flow_that_the_old_server_began_moves_on(swarm, kind, family):
         stop()
         start()
         try:
-            wait_for("the new server answers", lambda: talk(flow), 20)
+            wait_for("the new server answers", lambda: talk(flow))
         finally:
             stop()
 
