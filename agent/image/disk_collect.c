@@ -64,7 +64,7 @@ static void collection_end(struct collection *c)
 }
 
 /* Ends the collection, and spares the managers the same requests for a while. */
-static void collection_exhausted(struct collection *c)
+static void collection_rest(struct collection *c)
 {
 	c->disk->kept = c->candidates;
 	c->disk->kept_until_ms = clock_mono_ms() + disk_pause_ms();
@@ -166,10 +166,8 @@ static void collection_next(struct collection *c)
 		const struct unused_image *image = &c->images.v[c->at];
 
 		c->reason = collection_reason(c, image);
-		if (!c->reason) {
-			collection_end(c);
-			return;
-		}
+		if (!c->reason)
+			break;
 		if (image->in_registry || strs_has(&c->originals, image->id)) {
 			collection_job(c, JOB_LONG, collection_remove_run, collection_remove_done);
 			return;
@@ -177,7 +175,7 @@ static void collection_next(struct collection *c)
 		if (c->at >= c->asked && collection_ask_originals(c))
 			return;
 	}
-	collection_exhausted(c);
+	collection_rest(c);
 }
 
 /* ---- Listing ---- */
@@ -209,11 +207,7 @@ static void collection_unwanted_listed(struct job *j)
 
 	collection_list_narrow(c);
 	c->expected = disk_measure(c->disk);
-	/* If services name the images that gave the reason, the managers have no more to say. */
-	if (c->images.n && collection_reason(c, &c->images.v[0]))
-		collection_next(c);
-	else
-		collection_exhausted(c);
+	collection_next(c);
 }
 
 static void collection_keep_known(void *arg, const struct share_order *response)
@@ -225,7 +219,7 @@ static void collection_keep_known(void *arg, const struct share_order *response)
 			 "use; check that the managers are reachable, upgraded and have a quorum");
 	c->disk->unanswered = !response;
 	if (!response) {
-		collection_exhausted(c);
+		collection_rest(c);
 		return;
 	}
 	STRS_EACH (name, &response->keep)
