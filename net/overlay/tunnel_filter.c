@@ -49,17 +49,24 @@ static void sets_add(const struct net_host *h, const struct net_tunnel_filter *f
 		buf_addf(ret, "flush set " TABLE " %s\n", h->tag, replaced[i]);
 }
 
+/* Appends the command `verb` for all VNIs, if there are any. */
+static void vnis_add(const char *verb, const struct net_host *h, const struct net_tunnel_filter *f,
+		     struct buf *ret)
+{
+	if (!f->vnis.n)
+		return;
+	buf_addf(ret, "%s element " TABLE " vnis {", verb, h->tag);
+	LIST_EACH (vni, &f->vnis)
+		buf_addf(ret, " %u,", *vni);
+	buf_adds(ret, " }\n");
+}
+
 static void elements_add(const struct net_host *h, const struct net_tunnel_filter *f,
 			 struct buf *ret)
 {
 	char text[NET_IP_TEXT];
 
-	if (f->vnis.n) {
-		buf_addf(ret, "add element " TABLE " vnis {", h->tag);
-		LIST_EACH (vni, &f->vnis)
-			buf_addf(ret, " %u,", *vni);
-		buf_adds(ret, " }\n");
-	}
+	vnis_add("add", h, f, ret);
 	buf_addf(ret, "add element " TABLE " nodes%d { %s", h->tag, family_digit(f),
 		 net_ip_format(&f->local, text));
 	LIST_EACH (p, &f->sources)
@@ -157,8 +164,7 @@ static bool has_vnis(const struct net_host *h, const struct net_tunnel_filter *f
 	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 
-	LIST_EACH (vni, &f->vnis)
-		buf_addf(&script, "get element " TABLE " vnis { %u }\n", h->tag, *vni);
+	vnis_add("get", h, f, &script);
 	return netns_enter(&visit, h->netns_fd, NULL) == 0 && nft_run(buf_text(&script), NULL) == 0;
 }
 

@@ -1,7 +1,6 @@
 """Who may send to the VXLAN port, and the repair of an overlay's devices. The hub plays a host outside the swarm."""
 
 import ipaddress
-import socket
 import struct
 
 import pytest

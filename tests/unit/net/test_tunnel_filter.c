@@ -1,0 +1,70 @@
+/*
+ * Tests the tunnel filter (net/overlay/tunnel_filter.h) with the largest swarm, in both families.
+ */
+#include "unit/net/world.h"
+
+#include "base/limits/balancer.h"
+#include "net/overlay/tunnel_filter.h"
+
+static void the_largest_swarm_fits_and_is_replaced(const char *local)
+{
+	const struct net_host h = {.netns_fd = world_netns(), .tag = "a", .netns_dir = world_dir};
+	struct net_tunnel_filter all = {.local = ip_of(local)}, few;
+	const unsigned size = net_ip_size(all.local.family);
+	struct net_ips refused = {0};
+	struct err e = ERR_INIT;
+
+	for (uint32_t vni = 4095; vni < 4095 + 200; vni++)
+		*LIST_ADD(&all.vnis) = vni;
+	for (unsigned i = 0; i < LIMIT_MESH_NODES; i++) {
+		struct net_prefix *p = LIST_ADD(&all.sources);
+
+		*p = (struct net_prefix){all.local, (uint8_t)(8 * size)};
+		p->ip.b[size - 2] = (uint8_t)(i >> 8);
+		p->ip.b[size - 1] = (uint8_t)i;
+	}
+	few = all;
+	few.vnis.n = few.sources.n = 1;
+	assert_false(net_tunnel_filter_stands(&h, &few));
+	assert_ok(net_tunnel_filter_set(&h, &all, &e), &e);
+	few.additive = true;
+	assert_ok(net_tunnel_filter_set(&h, &few, &e), &e);
+	assert_true(net_tunnel_filter_stands(&h, &all));
+	few.additive = false;
+	assert_ok(net_tunnel_filter_set(&h, &few, &e), &e);
+	assert_true(net_tunnel_filter_stands(&h, &few));
+	assert_false(net_tunnel_filter_stands(&h, &all));
+	few.vnis.n = 2;
+	assert_false(net_tunnel_filter_stands(&h, &few));
+	assert_ok(net_tunnel_filter_refused(&h, &refused, &e), &e);
+	assert_int_equal(refused.n, 0);
+	few.vnis.n = 0;
+	assert_ok(net_tunnel_filter_set(&h, &few, &e), &e);
+	assert_int_equal(net_tunnel_filter_refused(&h, &refused, &e), -ENOENT);
+	net_tunnel_filter_done(&all);
+}
+
+static void over_ipv4(void **state)
+{
+	the_largest_swarm_fits_and_is_replaced("10.1.0.1");
+}
+
+static void over_ipv6(void **state)
+{
+	the_largest_swarm_fits_and_is_replaced("fd00::1");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(over_ipv4),
+		TEST(over_ipv6),
+	};
+	int rc;
+
+	if (!world_begin())
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	rc = RUN_TESTS(tests);
+	world_end();
+	return rc;
+}
