@@ -313,11 +313,11 @@ void swarm_follow_start(struct swarm *s)
 {
 	auto_free char *host = NULL, *data = NULL;
 
-	(void)swarm_tunnel_follow(s, true);
 	/* At startup nothing uses the old address yet, so switch immediately. */
 	if (!s->done && follow_moved(&s->state, &host, &data, NULL) == 1 && data &&
 	    !is_against_name(&s->state, data))
 		moved_take(s, host, data);
+	(void)swarm_tunnel_follow(s, true);
 	world_timer_start(&s->world, &s->following, LOOK_MS);
 }
 
