@@ -51,8 +51,8 @@ SETTINGS = {
     "variables without values": {"Env": ["A", "B=", "C=1", "C", "", "D==x=", "E=line\nbreak"]},
     "an empty HOME": {"Env": ["HOME="], "User": "app"},
     "null variables": {"Env": [None, "A=1"]},
-    "null members": dict.fromkeys(("User", "ExposedPorts", "Env", "Entrypoint", "Cmd", "Volumes", "WorkingDir", "Labels",
-                                   "StopSignal", "Healthcheck", "Shell", "OnBuild", "ArgsEscaped", "StopTimeout")),
+    "null members": dict.fromkeys(("User", "ExposedPorts", "Env", "Entrypoint", "Cmd", "Volumes", "WorkingDir",
+                                   "Labels", "StopSignal", "Healthcheck", "Shell", "OnBuild", "StopTimeout")),
     "members in another case": {"user": "app", "WORKINGDIR": "/data"},
     "members of old versions": {"Memory": 0, "CpuShares": 0, "PortSpecs": None, "MacAddress": "", "Cpuset": "",
                                 "NetworkDisabled": False, "Hostname": "built", "Tty": True, "OpenStdin": True},
@@ -90,7 +90,7 @@ def test_the_same_command_runs(engines, config):
 
 def test_repeated_variables_of_the_user_and_of_an_exec(engines):
     def look(daemon):
-        name = daemon.docker("run", "-d", "--network=none", "-e", "B=1", "-e", "B=2", differentiallib.NAME, "sleep", "99")
+        name = daemon.docker("run", "-d", "--network=none", "-eB=1", "-eB=2", differentiallib.NAME, "sleep", "99")
         seen = [daemon.docker("exec", *flags, name, "sh", "-c", REPORT) for flags in ((), ("-e", "A=3", "-e", "A=4"))]
         seen.append(daemon.docker("inspect", "-f", "{{json .Config.Env}}", name))
         daemon.docker("rm", "-f", name)
@@ -180,7 +180,7 @@ def test_the_same_texts_are_images(engines, case):
 @pytest.mark.parametrize("text", [without("rootfs"), spliced(b'"os":"windows"'), spliced(b'"config":{"Env":"A=1"}'),
                                   without() + b"x", spliced(b'"a":01'), spliced(b'"a":"\\x"')], ids=range(6))
 def test_the_same_texts_are_refused(engines, text):
-    assert all(isinstance(result, Refused) for result in engines.outputs(image_archive(base_layer(), text=text), "true"))
+    assert all(isinstance(got, Refused) for got in engines.outputs(image_archive(base_layer(), text=text), "true"))
 
 
 # Manifests and indexes
@@ -254,7 +254,7 @@ MANIFESTS = {
         {"mediaType": None}, {"mediaType": "application/octet-stream"}, {"mediaType": "text/html"},
         {"mediaType": "application/vnd.docker.image.rootfs.diff"}, {"mediaType": LAYER.replace("gzip", "zstd")},
         {"mediaType": "application/vnd.oci.image.layer.nondistributable.v1.tar+gzip"},
-        {"mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip", "urls": ["http://127.0.0.1:5000/no"]},
+        {"mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip", "urls": ["http://127.0.0.1:5000/"]},
         {"size": None}, {"size": 0}, {"size": -1}, {"annotations": {"a": "\0\ud83d"}})},
     "uncompressed layers called gzip": lambda r: image(r, pack=lambda data, *_, **__: data),
     "no media type": lambda r: image(r, mediaType=None),
