@@ -141,6 +141,8 @@
 	  .help = "IPv6 default gateway of containers on the default bridge") \
 	X(OPT_BOOL, network.ip6tables, "ip6tables", "ip6tables", .arg = "true|false", \
 	  .by_default = "true", .help = "Filter and masquerade the IPv6 traffic of bridge networks") \
+	X(BOOL, network.forward_no_drop, "ip-forward-no-drop", "ip-forward-no-drop", \
+	  .help = "After enabling IP forwarding, do not drop traffic between the host's other interfaces") \
 	X(BOOL, network.ipv6, "ipv6", "ipv6", .help = "Enable IPv6 on the default bridge") \
 	X(OPT_BOOL, network.icc, "icc", "icc", .arg = "true|false", .by_default = "true", \
 	  .help = "Allow traffic between containers on the default bridge") \
