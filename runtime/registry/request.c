@@ -125,13 +125,14 @@ static int request_plain(struct attempt *a, struct response *ret, struct err *e)
 		ep->state |= ENDPOINT_TLS_RECENT;
 	a->base = ep->plain_base;
 	rc = attempt_run(a, ret, e);
+	if (rc < 0 && !policy_plain_failure_counts(&https.failure, &ret->failure, *ret->code)) {
+		*ret = https;
+		*e = why;
+		return why.code;
+	}
 	if (rc == 0 || ret->failure.kind == FAILURE_STATUS)
 		ep->state |= ENDPOINT_PLAIN;
-	if (rc == 0 || policy_plain_failure_counts(&https.failure, &ret->failure, *ret->code))
-		return rc;
-	*ret = https;
-	*e = why;
-	return why.code;
+	return rc;
 }
 
 static int request_endpoint(struct attempt *a, struct endpoint *ep, struct response *ret,

@@ -317,6 +317,7 @@ def test_a_slow_registry(host):
 
 
 def test_a_circle_of_redirects(host):
+    """It ends at LIMIT_REGISTRY_REDIRECTS."""
     host.wild.image("1")
     host.wild.rules = [led_to(host)]
     host.other.rules = [lambda request, kind, name: request.answer(

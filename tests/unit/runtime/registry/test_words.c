@@ -1,11 +1,12 @@
 /*
- * Tests for runtime/registry: challenges, credentials and the token cache.
+ * Tests for runtime/registry: challenges, links, error texts, credentials and the token cache.
  */
 #include "unit/test.h"
 
 #include "base/limits/image.h"
 #include "base/mem.h"
 #include "runtime/registry/challenge.h"
+#include "runtime/registry/refusal.h"
 #include "runtime/registry/registry.h"
 #include "runtime/registry/token.h"
 
@@ -44,6 +45,45 @@ static void challenges_are_read_as_registries_write_them(void **state)
 		assert_string_equal(str_or_empty(c.service), str_or_empty(rows[i].service));
 		assert_string_equal(str_or_empty(c.scope), str_or_empty(rows[i].scope));
 		challenge_done(&c);
+	}
+}
+
+static void the_next_page_is_found(void **state)
+{
+	static const char *const rows[][2] = {
+		{"</b?n=1,2>; rel=\"next\"", "/b?n=1,2"},
+		{"</a>; rel=prev, </b>; REL=next", "/b"},
+		{"</a>; rel=\"prev\"", ""},
+		{"</a", ""},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		auto_free char *link = link_next(rows[i][0]);
+
+		assert_string_equal(str_or_empty(link), rows[i][1]);
+	}
+}
+
+static void error_texts_are_extracted(void **state)
+{
+	static const char *const rows[][3] = {
+		{"{\"errors\":[{\"code\":\"A\",\"message\":\"a\",\"detail\":\"b\"},{\"code\":\"C\"}"
+		 "]}",
+		 "A", "a: b: C"},
+		{"{\"errors\":[{\"code\":404,\"message\":\"a\",\"detail\":{}}]}", "", "a"},
+		{"{\"error\":\"denied\",\"error_description\":\"expired\"}", "", "denied: expired"},
+		{"<Error><Message>too late</Message></Error>", "", "too late"},
+		{"<html><TITLE>Blocked</TITLE>", "", "Blocked"},
+		{"<html>", "", ""},
+		{" a\r\n\033[2J\xc2\x9b\xff \xc3\xa9\n", "", "a [2J \xc3\xa9"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct refusal r;
+
+		refusal_read(rows[i][0], strlen(rows[i][0]), &r);
+		assert_string_equal(r.code, rows[i][1]);
+		assert_string_equal(r.text, rows[i][2]);
 	}
 }
 
@@ -100,6 +140,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(challenges_are_read_as_registries_write_them),
+		TEST(the_next_page_is_found),
+		TEST(error_texts_are_extracted),
 		TEST(logins_come_in_either_alphabet),
 		TEST(tokens_are_kept_within_a_bound),
 	};

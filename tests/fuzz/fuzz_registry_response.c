@@ -1,0 +1,30 @@
+/*
+ * Fuzzes the parsers of what a registry sends besides documents: headers, URLs and error bodies.
+ */
+#include <assert.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "runtime/registry/challenge.h"
+#include "runtime/registry/origin.h"
+#include "runtime/registry/refusal.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	auto_free char *text = xstrndup((const char *)data, size);
+	struct challenge c = {0};
+	struct origin origin;
+	struct refusal r;
+
+	(void)challenge_read(text, &c);
+	challenge_done(&c);
+	free(link_next(text));
+	(void)origin_parse(text, &origin);
+	refusal_read(text, strlen(text), &r);
+	for (const char *p = r.text; *p; p++)
+		assert((unsigned char)*p >= ' ');
+	return 0;
+}
