@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/limits/registry.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/registry/operation.h"
@@ -28,10 +29,12 @@ static void tls_note(const struct attempt *a)
 {
 	struct endpoint *ep = a->endpoint;
 	unsigned before = atomic_fetch_or(&ep->state, ENDPOINT_TLS);
+	char now[24];
 
-	if (!(before & ENDPOINT_TLS) && ep->plain_base)
-		tokens_put(a->repo->operation->registry->tls_hosts, ep->origin.name, "",
-			   LIMIT_REGISTRY_TLS_MEMORY_S);
+	if ((before & ENDPOINT_TLS) || !ep->plain_base)
+		return;
+	(void)snprintf(now, sizeof now, "%llu", (unsigned long long)clock_mono_ms());
+	tokens_put(a->repo->operation->registry->tls_hosts, ep->origin.name, now, INT32_MAX);
 }
 
 /* Performs `x` with the endpoint's TLS settings. `target` is the origin of its URL. */

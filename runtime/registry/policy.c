@@ -134,6 +134,11 @@ bool policy_mirror_is_needed(const struct endpoint *mirror, const struct failure
 
 /* ---- Credentials and redirects ---- */
 
+bool policy_tls_is_recent(uint64_t age_ms)
+{
+	return age_ms < LIMIT_REGISTRY_TLS_MEMORY_S * 1000ULL;
+}
+
 bool policy_login_applies(const struct endpoint *ep, const struct origin *target)
 {
 	unsigned state = ep->state;

@@ -88,6 +88,8 @@ bool policy_mirror_is_needed(const struct endpoint *mirror, const struct failure
 
 /* ---- Credentials and redirects ---- */
 
+/* Returns whether a TLS handshake `age_ms` ago still keeps credentials off plain HTTP. */
+bool policy_tls_is_recent(uint64_t age_ms);
 /* Returns whether the user's credentials may answer a challenge from `target`. */
 bool policy_login_applies(const struct endpoint *ep, const struct origin *target);
 /* Returns whether they may go to `realm`, the token server that `challenger` has named. */

@@ -11,7 +11,7 @@ struct registry {
 	pthread_mutex_t lock;
 	struct registry_settings settings; /* protected by the lock */
 	struct tokens *tokens;
-	struct tokens *tls_hosts;    /* the keys are registries that have recently used HTTPS */
+	struct tokens *tls_hosts;    /* when each registry last answered HTTPS, in milliseconds */
 	pthread_cond_t upload_ended; /* also broadcast when a push is cancelled */
 	unsigned uploads;            /* in progress; protected by the lock */
 };

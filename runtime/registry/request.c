@@ -121,7 +121,7 @@ static int request_plain(struct attempt *a, struct response *ret, struct err *e)
 	if (https.failure.kind == FAILURE_NOT_TLS)
 		tokens_drop(tls_hosts, ep->origin.name);
 	recent = tokens_get(tls_hosts, ep->origin.name);
-	if (recent)
+	if (recent && policy_tls_is_recent(clock_mono_ms() - strtoull(recent, NULL, 10)))
 		ep->state |= ENDPOINT_TLS_RECENT;
 	a->base = ep->plain_base;
 	rc = attempt_run(a, ret, e);

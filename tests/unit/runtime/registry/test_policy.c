@@ -129,7 +129,6 @@ static void a_failed_mirror_is_passed_or_demoted(void **state)
 
 static void credentials_stay_with_their_origin(void **state)
 {
-	/* ENDPOINT_TLS_RECENT lasts for LIMIT_REGISTRY_TLS_MEMORY_S. */
 	static const struct {
 		const char *domain, *url;
 		unsigned index, state;
@@ -162,6 +161,12 @@ static void credentials_stay_with_their_origin(void **state)
 			fail_msg("row %zu", i);
 		endpoints_done(&all);
 	}
+}
+
+static void https_is_remembered_for_a_while(void **state)
+{
+	assert_true(policy_tls_is_recent(LIMIT_REGISTRY_TLS_MEMORY_S * 1000ULL - 1));
+	assert_false(policy_tls_is_recent(LIMIT_REGISTRY_TLS_MEMORY_S * 1000ULL));
 }
 
 static void token_servers_and_redirects(void **state)
@@ -247,6 +252,7 @@ int main(void)
 		TEST(http_follows_only_a_failed_handshake),
 		TEST(a_failed_mirror_is_passed_or_demoted),
 		TEST(credentials_stay_with_their_origin),
+		TEST(https_is_remembered_for_a_while),
 		TEST(token_servers_and_redirects),
 		TEST(retries_end),
 		TEST(a_response_may_take_longer_than_a_stall),
