@@ -60,7 +60,7 @@ exec env -i PATH="$PATH" ASAN_OPTIONS="$ASAN_OPTIONS" unshare --mount sh -ec '
     def reload(self, **settings):
         """Applies the settings, whose names have `_` for `-`. All others get their defaults."""
         def reloads():
-            return self.log.read_text().count("reloaded the registry settings")
+            return self.log.read_text().count("reloaded the ")
 
         before = reloads()
         self.configure(**{**DEFAULTS, **{key.replace("_", "-"): value for key, value in settings.items()}})
