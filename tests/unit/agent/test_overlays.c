@@ -517,7 +517,7 @@ static void a_third_node_neither_asks_nor_answers_in_a_trace(void **state)
 	assert_non_null(strstr(note_wait(1)->hops.v[0].text, "lacks the client"));
 	str_set(&note_wait(1)->from, "node2");
 	engine_trace_noted(p.e[0], note_wait(1));
-	trace_end(&p, "no response in time");
+	trace_end(&p, "no response came in time");
 }
 
 static void questions_are_bounded_and_the_first_answer_counts(void **state)
@@ -532,7 +532,7 @@ static void questions_are_bounded_and_the_first_answer_counts(void **state)
 	engine_trace_noted(p.e[0], note_wait(1));
 	assert_string_equal(note_wait(LIMIT_TRACE_SIDES + 1)->hops.v[0].kind, "tables");
 	engine_trace_noted(p.e[0], note_wait(2));
-	trace_end(&p, "?t is busy");
+	trace_end(&p, "?ot checked: its side, because it is busy");
 }
 
 static void a_trace_tells_of_missing_keys(void **state)
