@@ -356,7 +356,7 @@ def test_what_stops_ipv6_is_named_in_info(site):
     site.host.sh("nft 'add table ip6 mine; add chain ip6 mine fw { type filter hook forward priority 0; };"
                  "add rule ip6 mine fw ip6 saddr fd00::/8 drop'; echo 0 >/proc/sys/net/ipv6/conf/all/forwarding")
     wait_for("a warning", lambda: "table ip6 mine" in warnings())
-    assert "IPv6 forwarding is disabled" in warnings()
-    site.host.sh("echo 1 >/proc/sys/net/ipv6/conf/all/forwarding;" + ";".join(re.findall("`(nft .*?)`", warnings())))
+    wait_for("forwarding to be restored", lambda: "IPv6 forwarding is disabled" not in warnings())
+    site.host.sh(";".join(re.findall("`(nft .*?)`", warnings())))
     assert box.seen_as(FAR[6])
     site.host.sh("nft delete table ip6 mine")

@@ -111,6 +111,7 @@ def test_a_repair_that_fails_is_reported_and_retried(site):
     site.daemon.process.send_signal(signal.SIGCONT)
     wait_for("a warning", lambda: "drift0 already exists" in warnings(site))
     site.host.sh("ip link del drift0")
+    # timing: one step of a poll
     wait_for("the network", lambda: box.seen_as(FAR[4], seconds=1) == HOST[4] and "drift0" not in warnings(site))
 
 
@@ -121,6 +122,7 @@ def test_the_operators_bridge_and_a_parent_interface_may_be_recreated(site):
     guest = site.box(site.network("--subnet", "10.79.0.0/24", "-o", "com.docker.network.bridge.name=mine"))
     lan = site.box(site.network("-d", "macvlan", "--subnet", "10.80.0.0/24", "-o", "parent=lan0"))
     site.host.sh(f"ip link del mine; ip link del lan0; {create}")
+    # timing: one step of a poll
     wait_for("the bridge's container", lambda: site.host.seen_as(guest.ip[4], seconds=1))
     wait_for("the macvlan device", lambda: lan.ip[4] in lan.sh("ip addr"))
     site.empty()
@@ -131,7 +133,7 @@ def udp(place, version, port=0):
     with network_of(place.pid):
         s = socket.socket(socket.AF_INET if version == 4 else socket.AF_INET6, socket.SOCK_DGRAM)
     s.bind(("", port))
-    s.settimeout(0.1)
+    s.settimeout(0.1)  # timing: one step of a poll
     return s
 
 
@@ -165,3 +167,18 @@ def test_flows_that_begin_without_the_rules_recover(site, version, restart):
                 site.daemon.process.send_signal(signal.SIGCONT)
         wait_for("the flow to the port", lambda: arrives_from(client, (HOST[version], 5001), server))
         wait_for("the outgoing flow", lambda: arrives_from(caller, (FAR[version], 5002), called) == HOST[version])
+
+
+@pytest.mark.slow
+def test_the_routes_of_a_routing_daemon_do_not_wake_the_daemon(site):
+    def wakeups():
+        with open(f"/proc/{site.daemon.process.pid}/status", encoding="ascii") as status:
+            return next(int(line.split()[1]) for line in status if line.startswith("voluntary"))
+
+    box, _ = start(site)
+    before = wakeups()
+    site.host.sh("""awk 'BEGIN { for (i = 0; i < 50000; i++) print "route replace 100.64." int(i / 256) "." i % 256 \\
+        " dev wire0 proto bgp" }' | ip -batch -""")
+    assert wakeups() - before < 200
+    assert_repaired(site, box, "ip route del 10.77.0.0/24")
+    site.host.sh("ip route flush proto bgp")

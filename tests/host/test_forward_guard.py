@@ -33,6 +33,7 @@ def fixture_laptop(site):
 
 
 def assert_routed(laptop, version):
+    # timing: one step of a poll
     wait_for("forwarding", lambda: laptop.seen_as(FAR[version], seconds=0.5) == LAPTOP[version])
     assert laptop.is_kept_from(laptop.box.ip[version])
 
