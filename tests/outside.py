@@ -107,7 +107,7 @@ def debian_archive(*packages):
     return _cached("-".join(["debootstrap", *packages]), install) / "root.tar"
 
 
-def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-compose")):
+def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-compose"), dependencies=False):
     mirror = _debian_mirror()
     for name in ("lists/partial", "archives/partial", "empty"):
         (directory / name).mkdir(parents=True)
@@ -117,7 +117,12 @@ def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-co
                 "Dir::State::Lists": directory / "lists", "Dir::Cache": directory, "APT::Sandbox::User": "root"}
     apt = ["apt-get", *(f"--option={key}={value}" for key, value in settings.items())]
     _run(*apt, "update")
-    _run(*apt, "download", *packages, cwd=directory)
+    if dependencies:  # with an empty status file, apt takes nothing as installed
+        (directory / "status").touch()
+        _run(*apt, f"--option=Dir::State::Status={directory}/status", f"--option=Dir::Cache::Archives={directory}",
+             "install", "-y", "--download-only", "--no-install-recommends", *packages)
+    else:
+        _run(*apt, "download", *packages, cwd=directory)
     for package in directory.glob("*.deb"):
         _run("dpkg-deb", "--extract", package, directory)
         package.unlink()
@@ -127,6 +132,12 @@ def docker_26():
     """Returns a PATH that starts with Debian 13's dockerd 26.1, containerd and docker-compose 2.26."""
     directory = _cached("docker-26", _unpack_debian_13)
     return f"{directory}/usr/sbin:{directory}/usr/bin:{os.environ['PATH']}"
+
+
+def debian_13_libraries(*packages):
+    """Returns a directory with the packages of Debian 13 and all that they depend on, including the dynamic loader."""
+    directory = _cached("-".join(["debian-13", *packages]), lambda into: _unpack_debian_13(into, packages, True))
+    return directory / f"usr/lib/{os.uname().machine}-linux-gnu"
 
 
 def docker_plugin(name, newest=False):
