@@ -167,7 +167,8 @@ FACES = {"api": re.compile(r"^(agent/engine/engine|manager/manager)(?!_impl)(_\w
 # Headers of the system that only these folders use. The rest (tests, bench) is free.
 ONLY = [
     (re.compile(r"^(netlink/|libmnl/|nftables/|linux/(rt)?netlink\.h|linux/if_link\.h)"), ["net"]),
-    (re.compile(r"^seccomp\.h|^linux/(seccomp|filter|audit)\.h"), ["runtime/container"]),
+    (re.compile(r"^seccomp\.h|^linux/(seccomp|audit)\.h"), ["runtime/container"]),
+    (re.compile(r"^linux/filter\.h"), ["runtime/container", "net/kernel"]),
     (re.compile(r"^raft(\.h|/)"), ["manager"]),
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
     (re.compile(r"^curl/"), ["runtime/registry", "node/external_ca"]),
