@@ -19,7 +19,7 @@
 #define LIMIT_TRACES 4                 /* concurrent traces on a node; each path has a thread */
 #define LIMIT_TRACE_WAYS 8             /* paths (networks and ports) that one trace follows */
 #define LIMIT_TRACE_TASKS 16           /* tasks probed, or listed as idle, on each path */
-#define LIMIT_TRACE_WAIT_MS 2000    /* wait for replies to probes, and again for the MTU search */
+#define LIMIT_TRACE_WAIT_MS 2000    /* wait for replies to probes */
 #define LIMIT_TRACE_REQUEST_MS 3000 /* concurrent wait for other nodes to report their side */
 #define LIMIT_TRACE_SIDES 16        /* such requests that a node serves at once, one thread each */
 #define LIMIT_TRACE_NOTE 16384      /* bytes of a trace request or response */

@@ -660,7 +660,8 @@ components:
           enum: [unknown, reachable, partly, unreachable]
           description: |
             `reachable` if the target answered on a path and no hop failed, `partly` if it answered and a hop failed,
-            `unreachable` if a hop failed and it never answered, and `unknown` otherwise.
+            `unreachable` if a hop failed and it never answered, and `unknown` otherwise. It covers only probes from
+            this node, and the hops that were checked.
         Ways:
           type: array
           description: The paths to the target that were checked.
@@ -681,6 +682,7 @@ components:
         State: {type: string, enum: [ok, note, failed]}
         Text: {type: string}
         Advice: {type: string, description: What to do about the finding.}
+        Unchecked: {type: boolean, description: The note names something that was not checked.}
 
     WatchEvent:
       type: object

@@ -5,9 +5,9 @@ import socket
 import enginelib
 import needs
 import pytest
+from dnslib import QUERY, Box, answer_to, serve_one
 from enginelib import IMAGE
 from netnslib import network_of
-from test_dns import QUERY, Box, answer_to, serve_one
 
 pytestmark = needs.ENGINE
 
