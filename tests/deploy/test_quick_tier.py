@@ -49,6 +49,7 @@ FEATURES = {
     "nodes behind NAT": "cluster/test_nat.py::test_overlays_and_the_mesh_work_through_nat",
     "registries": "host/test_registry_policy.py::test_certificates_apply_to_token_server_and_storage",
     "garbage collection": "cluster/test_image_gc.py::test_the_least_recently_used_images_go_until_the_low_threshold",
+    "repair of kernel state": "host/test_drift.py::test_a_deleted_bridge_comes_back_with_its_containers",
     "run": "host/test_cli_daemon.py::test_run_gives_the_output_and_the_status",
     "exec": "host/test_exec.py::test_output_status_and_input",
     "attach": "host/test_cli_attached.py::test_attach",
