@@ -4,6 +4,10 @@
 #include "main/daemon_disk.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+
+/* Raises the default high threshold to 100%, so that tests do not depend on the host's disk. */
+#define FULL_OK_VARIABLE "SHOAL_TEST_DISK_FULL_OK"
 
 static int age_read(const char *flag, const char *text, int64_t *ret_ns, struct err *e)
 {
@@ -19,6 +23,8 @@ static int thresholds_read(const struct daemon_options *o, struct disk_settings 
 
 	if (o->image_gc_high)
 		s->high = *o->image_gc_high;
+	else if (getenv(FULL_OK_VARIABLE))
+		s->high = 100;
 	if (s->high < 2 || s->high > 100)
 		return err_set(
 			e, -EINVAL,

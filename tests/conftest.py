@@ -17,6 +17,8 @@ NOBODY = "http://127.0.0.1:9"  # the port that discards
 os.environ.update(HTTP_PROXY=NOBODY, HTTPS_PROXY=NOBODY, NO_PROXY="")
 # Each daemon looks for volume plugins below its own exec root, never in the host's directories.
 os.environ["SHOAL_TEST_PLUGIN_ROOT"] = "root"
+# A nearly full disk on this host causes neither warnings nor image garbage collection.
+os.environ["SHOAL_TEST_DISK_FULL_OK"] = "1"
 
 
 @pytest.hookimpl(trylast=True)

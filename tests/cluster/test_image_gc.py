@@ -40,8 +40,8 @@ class Worker:
         return Path(f"/proc/{self.swarm.daemon('w1')}/root{self.swarm.dir}/w1/data")
 
     def configure(self, **settings):
-        settings = {"image_gc_min_age": "0s", **settings}
-        text = json.dumps({key.replace("_", "-"): value for key, value in settings.items()})
+        settings = {"image_gc_min_age": "0s", "image_gc_high_threshold": 85, **settings}
+        text = json.dumps({key.replace("_", "-"): value for key, value in settings.items() if value is not None})
         (self.swarm.dir / "w1/daemon.json").write_text(text)
         before = self.swarm.log("w1").count("reloaded the settings")
         os.kill(self.swarm.daemon("w1"), signal.SIGHUP)
@@ -263,6 +263,12 @@ def test_a_node_reports_low_space_once(w1):
     assert "low disk space" not in w1.docker("w1", "info") + w1.docker("m1", "node", "ls")
 
 
+def test_the_daemons_of_other_tests_accept_a_nearly_full_disk(w1):
+    w1.configure(image_gc_high_threshold=None)
+    w1.fill(90)
+    assert "low disk space" not in w1.docker("w1", "info")
+
+
 def many_files(n):
     data = io.BytesIO()
     with tarfile.open(fileobj=data, mode="w") as tar:
@@ -335,7 +341,8 @@ def test_reported_sizes_include_the_blobs(w1):
 @pytest.mark.parametrize("flag", ["image-gc=no", "image-gc-high-threshold=0", "image-gc-high-threshold=101",
                                   "image-gc-low-threshold=0", "image-gc-low-threshold=85", "image-gc-min-age=2",
                                   "image-gc-min-age=-1s", "image-gc-max-age=1m"])
-def test_an_invalid_setting_is_refused_by_name(flag):
+def test_an_invalid_setting_is_refused_by_name(flag, monkeypatch):
+    monkeypatch.delenv("SHOAL_TEST_DISK_FULL_OK")
     done = subprocess.run([BIN / "shoald", "--validate", "--config-file=/dev/null", f"--{flag}"], capture_output=True,
                           text=True, timeout=LONG_S, check=False)
     assert done.returncode and f"--{flag.partition('=')[0]} " in done.stderr
