@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_nat.h"
+#include "base/limits/tunnel.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/kernel/probe.h"
@@ -148,8 +149,7 @@ bool swarm_tunnel_follow(struct swarm *s, bool now)
 void swarm_tunnel_describe(const struct swarm *s, struct node_description *ret)
 {
 	ret->tunnel_source = xstrdup(s->source);
-	/* 0 would mark this node as one of an earlier release. */
-	ret->uplink_mtu = s->uplink_mtu ? s->uplink_mtu : UINT16_MAX;
+	ret->uplink_mtu = s->uplink_mtu ? s->uplink_mtu : UPLINK_MTU_UNKNOWN;
 }
 
 void swarm_tunnel_apply(struct swarm *s)

@@ -6,6 +6,7 @@
 #include "base/addr.h"
 #include "base/limits/balancer.h"
 #include "base/limits/resources.h"
+#include "base/limits/tunnel.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
@@ -58,6 +59,7 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 static void description_take(struct node_description *to, const struct node_description *said)
 {
 	struct tunnel_end *tunnel = said->tunnel ? NULL : TAKE_PTR(to->tunnel);
+	uint32_t uplink_mtu = to->uplink_mtu;
 	struct generics offered = {0};
 
 	table_done(&node_description_table, to);
@@ -66,6 +68,9 @@ static void description_take(struct node_description *to, const struct node_desc
 		to->tunnel = tunnel;
 	else if (!tunnel_end_is_sound(said->tunnel))
 		table_free(&tunnel_end_table, TAKE_PTR(to->tunnel));
+	/* A node that starts before its data path interface must not change the swarm's MTU. */
+	if (said->uplink_mtu == UPLINK_MTU_UNKNOWN && uplink_mtu)
+		to->uplink_mtu = uplink_mtu;
 	generics_believe(&said->resources.generic, &offered);
 	generics_done(&to->resources.generic);
 	to->resources.generic = offered;

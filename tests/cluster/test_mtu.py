@@ -38,6 +38,24 @@ def test_running_tasks_follow_the_smallest_uplink(make_cluster):
     wait_mtu(tasks, 8950)
 
 
+def test_a_node_that_starts_before_its_data_path_keeps_its_mtu(make_cluster):
+    swarm = make_cluster(1, 1, formed=False)
+    address = route_through_hub(swarm, "m1", "10.201.0")
+    route_through_hub(swarm, "w1", "10.202.0")
+    sh(swarm, "w1", "ip link add vpn mtu 1420 up type veth; ip addr add 10.203.0.1/24 dev vpn")
+    found(swarm, address)
+    join(swarm, "w1", address, DataPathAddr="10.203.0.1")
+    path = f"/nodes/{swarm.node_id('w1')}"
+    wait_for("the uplink's MTU", lambda: swarm.get("m1", path)["Description"].get("UplinkMTU") == 1420)
+    swarm.tool("kill", "w1")
+    # The new address shows when the manager has the new daemon's description.
+    sh(swarm, "w1", "ip link del vpn; ip addr flush eth0; ip addr add 10.202.0.2/24 dev eth0; "
+                    "ip route add default via 10.202.0.254")
+    swarm.tool("start", "w1")
+    wait_for("the new session", lambda: swarm.get("m1", path)["Status"]["Addr"] == "10.202.0.2")
+    assert swarm.get("m1", path)["Description"]["UplinkMTU"] == 1420
+
+
 @pytest.mark.slow
 def test_small_uplinks_restarts_and_a_configured_mtu(make_cluster):
     swarm = make_cluster(1, 2, formed=False)
