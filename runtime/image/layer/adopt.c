@@ -363,8 +363,9 @@ static int adopt_dir(struct adoption *a, int dir, const char *name, const struct
 
 static int adopt_time(struct adoption *a, int dir, const char *name, const struct stat *st)
 {
-	const struct timespec times[2] = {{.tv_sec = layer_time(a, st)},
-					  {.tv_sec = layer_time(a, st)}};
+	const struct timespec times[2] = {
+		{.tv_sec = layer_time(a, st)},
+		tree_mtime((struct timespec){.tv_sec = layer_time(a, st)}, S_ISLNK(st->st_mode))};
 
 	/* A directory's time may have changed since `st`, through the removal of an entry. */
 	if (!S_ISDIR(st->st_mode) && st->st_mtim.tv_sec == times[1].tv_sec &&

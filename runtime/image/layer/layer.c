@@ -28,7 +28,6 @@
 #define PROGRESS_MS 200
 /* Writeback is started early for files of at least this size. */
 #define EARLY_BYTES (256 << 10)
-#define MTIME_MAX_S (INT64_MAX / 1000000000) /* in the year 2262 */
 #define WHITEOUT ".wh."
 #define WHITEOUT_OPAQUE ".wh..wh..opq"
 
@@ -95,16 +94,14 @@ static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 	return n;
 }
 
-/* Like Docker, keeps the low 32 bits of IDs, and replaces a time that Go cannot set with 1970. */
+/* Like Docker, keeps the low 32 bits of IDs. */
 static struct tree_meta member_meta(const struct tar_member *m)
 {
-	bool settable = m->mtime.tv_sec >= 0 && m->mtime.tv_sec <= MTIME_MAX_S;
-
 	return (struct tree_meta){
 		.uid = (uid_t)m->uid,
 		.gid = (gid_t)m->gid,
 		.mode = m->mode,
-		.mtime = settable || m->type == TAR_SYMLINK ? m->mtime : (struct timespec){0},
+		.mtime = tree_mtime(m->mtime, m->type == TAR_SYMLINK),
 		.xattrs = m->xattrs,
 		.n_xattrs = m->n_xattrs,
 	};

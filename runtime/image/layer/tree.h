@@ -41,6 +41,9 @@ struct tree_meta {
 	size_t n_xattrs;
 };
 
+/* Returns the time that a member gets on disk. As in Docker, one that Go cannot set is 1970. */
+struct timespec tree_mtime(struct timespec mtime, bool symlink);
+
 /* Initialises `t`, and gives the root directory the owner root:root and the mode 0755. */
 int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e);
 void tree_done(struct tree *t);

@@ -12,6 +12,15 @@
 #include "base/mem.h"
 #include "runtime/image/layer/tree_impl.h"
 
+#define MTIME_MAX_S (INT64_MAX / 1000000000) /* in the year 2262 */
+
+struct timespec tree_mtime(struct timespec mtime, bool symlink)
+{
+	bool settable = mtime.tv_sec >= 0 && mtime.tv_sec <= MTIME_MAX_S;
+
+	return settable || symlink ? mtime : (struct timespec){0};
+}
+
 static void times_of(const struct tree_meta *meta, struct timespec ret[2])
 {
 	ret[0] = meta->mtime;
