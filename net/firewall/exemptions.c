@@ -18,6 +18,8 @@
 struct rule {
 	const char *chain, *target;
 	char *condition;
+	bool partial;    /* `condition` lacks something, so it matches more than the rule */
+	bool leaves;     /* a packet that matches does not see the rest of the chain */
 	bool irrelevant; /* it matches only packets that the guard accepts anyway */
 };
 
@@ -27,6 +29,7 @@ struct ruleset {
 	struct strs found;
 	size_t steps;
 	bool exceeded;
+	bool drops; /* the policy of FORWARD is DROP */
 };
 
 /* Returns the next word and terminates it in place, or NULL. A word may be in double quotes. */
@@ -43,83 +46,121 @@ static char *word_next(char **rest)
 	return *word ? word : NULL;
 }
 
-static void interface_add(struct buf *s, const char *key, const char *op, const char *name)
+/* These functions append one condition, and return false if they cannot translate it. */
+
+static bool interface_add(struct buf *s, const char *key, const char *op, const char *name)
 {
 	const size_t n = strcspn(name, "+");
 	auto_free char *stem = xstrndup(name, n);
 
-	if (link_name_check(stem, NULL) == 0 && strlen(name) <= MIN_OF(n + 1, IF_NAMESIZE - 1u))
-		buf_addf(s, " %s %s\"%s%s\"", key, op, stem, name[n] ? "*" : "");
+	if (link_name_check(stem, NULL) < 0 || strlen(name) > MIN_OF(n + 1, IF_NAMESIZE - 1u))
+		return false;
+	buf_addf(s, " %s %s\"%s%s\"", key, op, stem, name[n] ? "*" : "");
+	return true;
 }
 
-static void address_add(struct buf *s, uint8_t family, const char *key, const char *op,
+static bool address_add(struct buf *s, uint8_t family, const char *key, const char *op,
 			const char *value)
 {
 	char text[NET_PREFIX_TEXT];
 	struct net_prefix p;
 
 	if (net_prefix_parse(value, &p) < 0 || p.ip.family != family)
-		return;
+		return false;
 	p = net_prefix_subnet(&p);
 	buf_addf(s, " %s %s %s%s", family == AF_INET ? "ip" : "ip6", key, op,
 		 net_prefix_format(&p, text));
+	return true;
 }
 
 /* The comparisons are raw, because nft refuses contradictory protocols, as a jump may produce. */
-static void protocol_add(struct buf *s, const char *op, const char *name)
+static bool protocol_add(struct buf *s, const char *op, const char *name)
 {
 	static const struct {
 		const char *name;
 		int number;
-	} known[] = {{"icmp", 1}, {"tcp", 6}, {"udp", 17}, {"ipv6-icmp", 58}, {"sctp", 132}};
+	} known[] = {{"icmp", 1}, {"tcp", 6}, {"udp", 17},       {"gre", 47},
+		     {"esp", 50}, {"ah", 51}, {"ipv6-icmp", 58}, {"sctp", 132}};
+	char *end;
+	long number = strtol(name, &end, 10);
 
+	if (*end)
+		number = 0;
 	for (size_t i = 0; i < ARRAY_LEN(known); i++)
 		if (strcmp(name, known[i].name) == 0)
-			buf_addf(s, " meta l4proto %s{ %d, 255 }", op, known[i].number);
+			number = known[i].number;
+	if (number < 1 || number > 254)
+		return false;
+	buf_addf(s, " meta l4proto %s{ %ld, 255 }", op, number);
+	return true;
 }
 
-static void port_add(struct buf *s, const char *op, const char *value)
+/* `value` is a comma-separated list of ports and ranges, at bit `offset` of the header. */
+static bool ports_add(struct buf *s, unsigned offset, const char *op, const char *value)
 {
+	auto_buf list = BUF_INIT(LIMIT_NFT_SCRIPT);
 	char *end;
-	unsigned long first = strtoul(value, &end, 10), last = first;
 
-	if (*end == ':')
-		last = strtoul(end + 1, &end, 10);
-	if (*end || first > last || last > UINT16_MAX)
-		return;
-	buf_addf(s, " @th,16,16 %s%lu", op, first);
-	if (last > first)
-		buf_addf(s, "-%lu", last);
+	for (const char *at = value;; at = end + 1) {
+		unsigned long first = strtoul(at, &end, 10), last = first;
+
+		if (*end == ':')
+			last = strtoul(end + 1, &end, 10);
+		if (end == at || (*end && *end != ',') || first > last || last > UINT16_MAX)
+			return false;
+		buf_addf(&list, "%s%lu", at == value ? "" : ", ", first);
+		if (last > first)
+			buf_addf(&list, "-%lu", last);
+		if (!*end)
+			break;
+	}
+	buf_addf(s, " @th,%u,16 %s{ %s }", offset, op, buf_text(&list));
+	return true;
+}
+
+/* `words` begins and ends with a space. */
+static bool is_one_of(const char *word, const char *words)
+{
+	auto_free char *padded = xasprintf(" %s ", word);
+
+	return strstr(words, padded);
 }
 
 static bool is_irrelevant(const char *option, const char *value)
 {
-	if (strcmp(option, "--ctstate") == 0 || strcmp(option, "--state") == 0)
+	if (is_one_of(option, " --ctstate --state "))
 		return !strstr(value, "NEW");
-	if (strcmp(option, "--src-group") == 0 || strcmp(option, "--dst-group") == 0)
-		return strtoul(value, NULL, 0) == LINK_GROUP;
-	return false;
+	return is_one_of(option, " --src-group --dst-group ") &&
+	       strtoul(value, NULL, 0) == LINK_GROUP;
 }
 
-static void option_take(struct rule *r, struct buf *s, uint8_t family, bool negated,
+/* Returns whether the option was understood. */
+static bool option_take(struct rule *r, struct buf *s, uint8_t family, bool negated,
 			const char *option, const char *value)
 {
 	const char *op = negated ? "!= " : "";
 
-	if (strcmp(option, "-A") == 0)
+	if (strcmp(option, "-A") == 0) {
 		r->chain = value;
-	else if (strcmp(option, "-j") == 0 || strcmp(option, "-g") == 0)
+		return true;
+	}
+	if (is_one_of(option, " -j -g ")) {
 		r->target = value;
-	else if (strcmp(option, "-i") == 0 || strcmp(option, "-o") == 0)
-		interface_add(s, option[1] == 'i' ? "iifname" : "oifname", op, value);
-	else if (strcmp(option, "-s") == 0 || strcmp(option, "-d") == 0)
-		address_add(s, family, option[1] == 's' ? "saddr" : "daddr", op, value);
-	else if (strcmp(option, "-p") == 0)
-		protocol_add(s, op, value);
-	else if (strcmp(option, "--dport") == 0)
-		port_add(s, op, value);
-	else
-		r->irrelevant |= !negated && is_irrelevant(option, value);
+		r->leaves = option[1] == 'g' || strcmp(value, "RETURN") == 0;
+		return true;
+	}
+	if (is_one_of(option, " -i -o "))
+		return interface_add(s, option[1] == 'i' ? "iifname" : "oifname", op, value);
+	if (is_one_of(option, " -s -d "))
+		return address_add(s, family, option[1] == 's' ? "saddr" : "daddr", op, value);
+	if (strcmp(option, "-p") == 0)
+		return protocol_add(s, op, value);
+	if (is_one_of(option, " --sport --sports --dport --dports "))
+		return ports_add(s, option[2] == 's' ? 0 : 16, op, value);
+	if (strcmp(option, "-m") == 0)
+		return is_one_of(value, " comment conntrack state multiport tcp udp sctp ");
+	r->irrelevant |= !negated && is_irrelevant(option, value);
+	return !negated && is_one_of(option, " --comment --ctstate --state ");
 }
 
 /* The rule points into `line`. */
@@ -130,20 +171,34 @@ static void line_take(struct ruleset *set, char *line)
 	bool negated = false, negate_next = false;
 	struct rule r = {0};
 
+	set->drops |= strcmp(line, "-P FORWARD DROP") == 0;
 	while ((word = word_next(&line))) {
 		if (*word == '-') {
+			r.partial |= option != NULL; /* the previous one had no value */
 			option = word;
 			negated = negate_next;
 			r.irrelevant |= !negated && strcmp(word, "--physdev-is-bridged") == 0;
 		} else if (option && strcmp(word, "!") != 0) {
-			option_take(&r, &condition, set->family, negated, TAKE_PTR(option), word);
+			r.partial |= !option_take(&r, &condition, set->family, negated,
+						  TAKE_PTR(option), word);
 		}
 		negate_next = strcmp(word, "!") == 0;
 	}
 	if (!r.chain || !r.target || r.irrelevant)
 		return;
+	r.partial |= option != NULL;
 	r.condition = xstrdup(buf_text(&condition));
 	*LIST_ADD(&set->rules) = r;
+}
+
+static void exemption_add(struct ruleset *set, const char *condition)
+{
+	if (strs_has(&set->found, condition))
+		return;
+	if (set->found.n < LIMIT_GUARD_EXEMPTIONS)
+		strs_add(&set->found, condition);
+	else
+		set->exceeded = true;
 }
 
 /* `outer` is the condition under which a packet enters the chain. */
@@ -159,12 +214,15 @@ static void chain_walk(struct ruleset *set, const char *chain, const char *outer
 		if (strcmp(r->chain, chain) != 0 || strcmp(r->target, "DROP") == 0 ||
 		    strcmp(r->target, "REJECT") == 0)
 			continue;
-		condition = xasprintf("%s%s", outer, r->condition);
-		if (strcmp(r->target, "ACCEPT") != 0)
+		if (set->drops || !r->partial)
+			condition = xasprintf("%s%s", outer, r->condition);
+		if (condition && strcmp(r->target, "ACCEPT") == 0)
+			exemption_add(set, condition);
+		else if (condition)
 			chain_walk(set, r->target, condition, depth + 1);
-		else if (!strs_has(&set->found, condition))
-			strs_add(&set->found, condition);
-		set->exceeded |= set->found.n > LIMIT_GUARD_EXEMPTIONS;
+		/* The conditions of later rules would also match the packets that left here. */
+		if (r->leaves && !set->drops)
+			return;
 	}
 }
 
@@ -177,10 +235,12 @@ void net_exemptions_parse(const char *rules, uint8_t family, struct strs *ret)
 	for (char *rest = copy; rest;)
 		line_take(&set, strsep(&rest, "\n"));
 	chain_walk(&set, "FORWARD", all, 0);
-	if (set.exceeded)
-		strs_add(ret, all);
-	for (size_t i = 0; !set.exceeded && i < set.found.n; i++)
-		strs_add(ret, set.found.v[i]);
+	if (set.exceeded && set.drops) {
+		strs_done(&set.found);
+		strs_add(&set.found, all);
+	}
+	STRS_EACH (condition, &set.found)
+		strs_add(ret, condition);
 	LIST_EACH (r, &set.rules)
 		free(r->condition);
 	free(set.rules.v);

@@ -43,6 +43,8 @@ def test_an_accept_rule_in_iptables_opens_what_it_names(site, laptop, version):
     iptables = "iptables" if version == 4 else "ip6tables"
     site.host.sh(f"""{iptables} -N vpn; {iptables} -A FORWARD -i vpn+ -p tcp -j vpn
         {iptables} -A vpn -p udp --dport 53 -j ACCEPT; {iptables} -A vpn ! -p tcp -j ACCEPT
+        {iptables} -A vpn -m mark --mark 7 -j ACCEPT
+        {iptables} -A vpn -p tcp -m multiport --dports 81,82:90,85 -m tcp --sport 1:9 -j ACCEPT
         {iptables} -A vpn -i other0 -p icmp -j ACCEPT; {iptables} -A vpn -p tcp ! --dport 1:1024 -j ACCEPT""")
     wait_for("the exemptions", lambda: "other0" in site.host.sh("nft list ruleset").partition("chain guard")[2]
              .partition(" drop")[0])
