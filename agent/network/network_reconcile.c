@@ -226,8 +226,7 @@ static void pass_start(struct engine_network_live *net, bool repair, bool thorou
 	net_op_start(net->nets, net, &p->op);
 }
 
-/* Starts the check that is due first. They run one at a time, to leave the thread pool to others.
- */
+/* Starts the check that is due first. One runs at a time, to keep the thread pool free. */
 static void on_next(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;

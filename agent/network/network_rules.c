@@ -235,6 +235,7 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 {
 	struct networks *nets = poll->data;
 	struct rules_keep *k = &nets->rules;
+	bool others;
 
 	(void)status; /* an error here is an overrun, which net_watch_read() reports */
 	(void)events;
@@ -242,9 +243,11 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 	if (nets->closing)
 		return;
 	net_watch_read(&k->watch, &k->due);
-	if (k->due.others || k->due.lost)
-		network_upkeep(nets, true);
+	others = k->due.others || k->due.lost;
 	act(nets);
+	/* This comes second, or restoring our table would wait for it to run iptables. */
+	if (others)
+		network_upkeep(nets, true);
 	(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
 }
 

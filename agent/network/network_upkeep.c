@@ -1,7 +1,6 @@
 /*
- * Maintains the host's settings that are no drift when they change: the forward guard, which
- * follows the operator's own forwarding (net/bridge/forwarding.h), and the limits of the neighbour
- * tables (net/kernel/capacity.h).
+ * Maintains the host's settings that follow the operator's changes: the forward guard
+ * (net/bridge/forwarding.h) and the limits of the neighbour tables (net/kernel/capacity.h).
  */
 #include <string.h>
 

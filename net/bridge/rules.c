@@ -9,8 +9,8 @@
 #include "net/bridge/borrow.h"
 #include "net/bridge/conntrack.h"
 #include "net/kernel/link.h"
-#include "net/kernel/probe.h"
 #include "net/kernel/netns.h"
+#include "net/kernel/policy.h"
 #include "net/bridge/ruleset.h"
 #include "net/firewall/hairpin.h"
 #include "net/firewall/nft.h"
@@ -133,7 +133,7 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 
 struct untranslated {
 	const struct net_rules *rules;
-	struct net_ips own; /* the host's addresses */
+	struct local_prefixes own;
 };
 
 static bool is_to_port(const struct untranslated *u, const struct flow *f)
@@ -144,7 +144,8 @@ static bool is_to_port(const struct untranslated *u, const struct flow *f)
 		if (p->host_port && p->host_port == f->port && p->protocol == f->protocol &&
 		    p->to.family == f->asked.family &&
 		    (net_port_is_everywhere(p) || net_ip_equal(&p->host_ip, &f->asked)))
-			return net_ip_is_loopback(&f->asked) || net_ips_have(&u->own, &f->asked);
+			return net_ip_is_loopback(&f->asked) ||
+			       local_prefixes_have(&u->own, &f->asked);
 	}
 	return false;
 }
@@ -175,7 +176,7 @@ int net_rules_flows_forget(const struct net_host *h, const struct net_rules *r, 
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
 	if (rc == 0)
-		rc = net_addresses(-1, &u.own, e);
+		rc = local_prefixes_list(&u.own, e);
 	if (rc == 0)
 		rc = conntrack_each(is_untranslated, &u, e);
 	free(u.own.v);
