@@ -15,6 +15,8 @@
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
 #define INNER_MAX 4 /* the highest nested attribute type that is used */
+/* Selects the source address in a CTA_FILTER (Linux 5.8). No public header defines it. */
+#define FILTER_IP_SRC 1u
 
 struct walk {
 	bool (*fn)(void *arg, const struct flow *f);
@@ -89,9 +91,29 @@ static int flow_seen(void *arg, const struct nlmsghdr *m)
 	return nl_send_if_full(w->fd, &w->gone, NULL);
 }
 
-int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e)
+/* The flows that the kernel is asked to list. An older kernel may list more. */
+struct filter {
+	uint8_t family;
+	const struct net_ip *source; /* an IPv4 address, or NULL for any */
+	bool reply;                  /* `source` is that of the replies */
+};
+
+static void filter_add(struct nl_batch *b, const struct filter *f)
 {
-	static const struct nfgenmsg all = {.nfgen_family = AF_UNSPEC, .version = NFNETLINK_V0};
+	nl_nest(b, f->reply ? CTA_TUPLE_REPLY : CTA_TUPLE_ORIG);
+	nl_nest(b, CTA_TUPLE_IP);
+	nl_attr_ip(b, CTA_IP_V4_SRC, f->source);
+	nl_unnest(b);
+	nl_unnest(b);
+	nl_nest(b, CTA_FILTER);
+	nl_attr_u32(b, f->reply ? CTA_FILTER_REPLY_FLAGS : CTA_FILTER_ORIG_FLAGS, FILTER_IP_SRC);
+	nl_unnest(b);
+}
+
+static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const struct flow *f),
+		      void *arg, struct err *e)
+{
+	const struct nfgenmsg head = {.nfgen_family = filter->family, .version = NFNETLINK_V0};
 	struct walk w = {.fn = fn, .arg = arg};
 	auto_close int fd = -1, gone_fd = -1;
 	auto_batch ask = {0};
@@ -104,8 +126,10 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 	nl_batch_init(&ask);
 	nl_batch_init(&w.gone);
 	w.fd = gone_fd;
-	nl_begin(&ask, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &all,
-		 sizeof all);
+	nl_begin(&ask, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &head,
+		 sizeof head);
+	if (filter->source)
+		filter_add(&ask, filter);
 	nl_end(&ask);
 	rc = nl_dump(fd, &ask, flow_seen, &w, e);
 	if (rc == 0)
@@ -113,6 +137,32 @@ int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struc
 	nl_batch_done(&w.gone);
 	/* Ignore a kernel without ctnetlink, where nothing can be done. */
 	return rc == -EINVAL || rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT ? 0 : rc;
+}
+
+int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e)
+{
+	return flows_each(&(struct filter){.family = AF_UNSPEC}, fn, arg, e);
+}
+
+static bool is_of_address(void *arg, const struct flow *f)
+{
+	return (f->protocol == NET_PORT_UDP || !f->answered) &&
+	       (net_ip_equal(&f->from, arg) || net_ip_equal(&f->end, arg));
+}
+
+/*
+ * A busy host has a million entries, so the kernel selects them. IPv6 entries are selected only by
+ * family, because the kernel's filter cannot be relied on to compare IPv6 addresses correctly.
+ */
+int conntrack_forget_address(struct net_ip ip, struct err *e)
+{
+	int rc;
+
+	if (ip.family == AF_INET6)
+		return flows_each(&(struct filter){.family = AF_INET6}, is_of_address, &ip, e);
+	rc = flows_each(&(struct filter){AF_INET, &ip, false}, is_of_address, &ip, e);
+	return rc < 0 ? rc
+		      : flows_each(&(struct filter){AF_INET, &ip, true}, is_of_address, &ip, e);
 }
 
 struct ports {

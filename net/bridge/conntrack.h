@@ -23,5 +23,8 @@ struct flow {
 /* Calls `fn` for each TCP, UDP and SCTP flow, and deletes those for which it returns true. */
 int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e);
 
+/* Deletes the UDP flows and the unanswered connection attempts from and to an address. */
+int conntrack_forget_address(struct net_ip ip, struct err *e);
+
 /* Deletes the flows to the UDP ports in `v`. */
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e);

@@ -279,19 +279,13 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 	return forget(rc == -ENOENT ? 0 : rc, v, n, e);
 }
 
-static bool flow_is_of(void *arg, const struct flow *f)
-{
-	const struct net_ip *ip = &((const struct net_ip *)arg)[f->from.family == AF_INET6];
-
-	return (f->protocol == NET_PORT_UDP || !f->answered) &&
-	       (net_ip_equal(&f->from, ip) || net_ip_equal(&f->end, ip));
-}
-
 int net_flows_forget(const struct net_host *h, const struct net_prefix ips[2], struct err *e)
 {
-	struct net_ip own[] = {ips[0].ip, ips[1].ip};
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	return rc < 0 ? rc : conntrack_each(flow_is_of, own, e);
+	for (size_t i = 0; i < 2 && rc == 0; i++)
+		if (ips[i].ip.family)
+			rc = conntrack_forget_address(ips[i].ip, e);
+	return rc;
 }
