@@ -83,8 +83,7 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		      "  meta mark set meta l4proto . th dport map @ports goto select_node\n"
 		      "  meta mark set $ip daddr . ct protocol . th dport map @ports_on "
 		      "goto select_address; }\n");
-	/* Linux accepts a packet for any of its addresses on any interface. A listed one must not.
-	 */
+	/* Linux accepts any of its addresses on any interface. Confine a listed one to its own. */
 	buf_addf(
 		ret,
 		"chain select_address { meta iif 0 goto select_node; iifgroup %u goto select_node\n"

@@ -213,13 +213,17 @@ static bool is_local_rule(const struct policy_rule *rule)
  *
  * A new rule goes behind those of equal priority. So at priority 0, the lists include the local
  * rule and the foreign rules after it, which are thereby moved behind ours in their order.
+ *
+ * Because of our rules, the kernel gives priority 0 to a rule that is added without one, and puts
+ * it behind the earlier ones instead of ahead of them. wg-quick would then send even local subnets
+ * into its tunnel, so its "lookup main suppress_prefixlength 0" is moved ahead of those rules.
  */
 static int policy_read(int nl, const struct link *device, const struct net_prefix *exits,
 		       struct policy_rules *was, struct policy_rules *is, struct err *e)
 {
 	static const uint32_t tables[] = {RT_TABLE_LOCAL, RT_TABLE_MAIN, ROUTES};
 	const uint8_t family = exits->ip.family;
-	auto_policy all = {0};
+	auto_policy all = {0}, last = {0};
 	bool after_local = false;
 	int rc = policy_list(nl, family, &all, e);
 
@@ -233,11 +237,14 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 	LIST_EACH (rule, &all) {
 		bool local = !after_local && is_local_rule(rule);
 		bool moves = (local || after_local) && !rule->priority && !is_mesh_rule(rule);
+		bool early = local || (rule->skips_default && rule->table == RT_TABLE_MAIN);
 
 		if (moves || is_mesh_rule(rule))
 			*LIST_ADD(was) = *rule;
-		if (moves)
+		if (moves && early)
 			*LIST_ADD(is) = *rule;
+		else if (moves)
+			*LIST_ADD(&last) = *rule;
 		if (local)
 			*LIST_ADD(is) = (struct policy_rule){.family = family,
 							     .priority = rule->priority,
@@ -245,6 +252,8 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 							     .to = *exits};
 		after_local |= local;
 	}
+	LIST_EACH (rule, &last)
+		*LIST_ADD(is) = *rule;
 	return rc;
 }
 

@@ -58,6 +58,7 @@ static int rule_take(void *arg, const struct nlmsghdr *m)
 				     .from = {nl_ip(a[FRA_SRC]), head->src_len},
 				     .to = {nl_ip(a[FRA_DST]), head->dst_len},
 				     .other = has_other_selector(head, a)};
+	rule->skips_default = a[FRA_SUPPRESS_PREFIXLEN] && nl_u32(a[FRA_SUPPRESS_PREFIXLEN]) == 0;
 	nl_str(a[FRA_IIFNAME], rule->iif, sizeof rule->iif);
 	if (m->nlmsg_len - NLMSG_HDRLEN > sizeof rule->raw)
 		return -EMSGSIZE;
@@ -90,8 +91,9 @@ bool policy_equal(const struct policy_rules *a, const struct policy_rules *b)
 		const struct policy_rule *x = &a->v[i], *y = &b->v[i];
 
 		if (x->priority != y->priority || x->table != y->table || x->mark != y->mark ||
-		    x->other != y->other || strcmp(x->iif, y->iif) != 0 ||
-		    !prefix_equal(&x->from, &y->from) || !prefix_equal(&x->to, &y->to))
+		    x->other != y->other || x->skips_default != y->skips_default ||
+		    strcmp(x->iif, y->iif) != 0 || !prefix_equal(&x->from, &y->from) ||
+		    !prefix_equal(&x->to, &y->to))
 			return false;
 	}
 	return a->n == b->n;

@@ -18,6 +18,7 @@ struct policy_rule {
 	struct net_prefix from, to;
 	char iif[NET_IFNAME_MAX];
 	bool other; /* a listed rule has a selector or action that this struct cannot express */
+	bool skips_default; /* a listed rule has `suppress_prefixlength 0` */
 	/* A listed rule as the kernel sent it, so that any rule can be added again or deleted. */
 	size_t raw_len;
 	uint8_t raw[POLICY_RULE_MAX];

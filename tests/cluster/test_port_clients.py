@@ -258,6 +258,22 @@ def test_a_listed_address_is_served_only_on_its_interface(swarm):
     wait_answered(swarm, 4)
 
 
+def test_the_rules_of_wg_quick_get_their_usual_order(swarm):
+    def in_order(ip):
+        rules = shell(swarm, "w1", f"{ip} rule")
+        return rules.count("lookup 51820") == 1 and "lookup 51820" in rules.partition("suppress_prefixlength 0")[2]
+
+    for ip in ("ip -4", "ip -6"):
+        shell(swarm, "w1", f"""{ip} rule add not fwmark 51820 table 51820
+                               {ip} rule add table main suppress_prefixlength 0""")
+        try:
+            wait_for("the main table comes first", lambda: in_order(ip))
+        finally:
+            shell(swarm, "w1", f"{ip} rule delete table 51820; {ip} rule delete table main suppress_prefixlength 0")
+    for family in (4, 6):
+        wait_answered(swarm, family)
+
+
 @pytest.mark.parametrize("damage", [
     "ip link del $mesh", "ip link set $mesh down", "ip address flush dev $mesh", "ip route flush dev $mesh",
     "ip route flush table 29544; ip -6 route flush table 29544", "ip -6 route del local 100::1 dev $mesh",
