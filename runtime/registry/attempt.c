@@ -18,7 +18,8 @@ struct hop {
 	char *url;
 	struct origin origin;
 	unsigned redirects;
-	bool foreign;                       /* it, or a hop before it, has left the endpoint */
+	bool foreign; /* it, or a hop before it, has left the endpoint */
+	bool verify;  /* it takes the Docker Hub login to a mirror's token server */
 	const struct registry_login *creds; /* NULL if there are none, or they do not apply */
 	struct err *e;
 };
@@ -37,6 +38,15 @@ static void tls_note(const struct attempt *a)
 	tokens_put(a->repo->operation->registry->tls_hosts, ep->origin.name, now, INT32_MAX);
 }
 
+static void served_note(const struct attempt *a)
+{
+	struct endpoint *ep = a->endpoint;
+
+	if (!(atomic_fetch_or(&ep->state, ENDPOINT_SERVED) & ENDPOINT_SERVED))
+		tokens_put(a->repo->operation->registry->known_hosts, ep->origin.name, "",
+			   INT32_MAX);
+}
+
 /* Performs `x` with the endpoint's TLS settings. `target` is the origin of its URL. */
 static int hop_exchange(const struct hop *h, const struct origin *target, struct exchange *x,
 			struct response *ret)
@@ -45,7 +55,9 @@ static int hop_exchange(const struct hop *h, const struct origin *target, struct
 	int rc;
 
 	x->registry = &ep->origin;
-	x->unverified = ep->state & ENDPOINT_INSECURE;
+	x->unverified =
+		(ep->state & ENDPOINT_INSECURE) && (!h->verify || origin_is_loopback(target));
+	x->brief = h->a->repo->brief;
 	rc = registry_conn_exchange(h->a->conn, x, ret, h->e);
 	if (ret->connected && target->tls && origin_equal(target, &ep->origin))
 		tls_note(h->a);
@@ -213,7 +225,7 @@ static int token_fetch(const struct hop *h, const struct challenge *c,
 {
 	const struct repository *repo = h->a->repo;
 	auto_free char *scope = h->foreign && c->scope ? NULL : scope_of(repo);
-	struct hop t = {.a = h->a, .e = h->e};
+	struct hop t = {.a = h->a, .verify = creds && h->a->endpoint->mirror, .e = h->e};
 	struct token_request request;
 	int rc;
 
@@ -405,7 +417,7 @@ int attempt_run(const struct attempt *a, struct response *ret, struct err *e)
 	if (rc == 0)
 		rc = hops_run(&h, blob, ret);
 	if (rc == 0 && (ret->status < 300 || ret->status == 404))
-		ep->state |= ENDPOINT_SERVED;
+		served_note(a);
 	if (rc == 0 && ret->status >= 300)
 		rc = refused(ret, h.foreign ? h.origin.name : NULL, e);
 	if (rc == -EACCES && a->repo->creds && !h.creds && (!h.foreign || ret->status != 403))

@@ -7,18 +7,19 @@
 #pragma once
 
 #include "base/buf.h"
+#include "base/err.h"
 #include "runtime/registry/origin.h"
 
 struct registry_certs {
 	struct buf authorities; /* in PEM format */
 	char *cert, *key;       /* the paths of the client certificate, or NULL */
+	struct err skipped;     /* why a file could not be used, if `code` is set */
 };
 
 /*
- * Loads the certificates for a request to `target` on behalf of `registry`. The CAs of both are
- * trusted, and the target's own client certificate is preferred. Call registry_certs_done() in any
- * case.
+ * Loads the directories of `target` and `registry` below `root`. Skips unreadable files and
+ * incomplete pairs, which the connection may not need. Free `ret` with registry_certs_done().
  */
-int registry_certs_load(const char *root, const struct origin *target,
-			const struct origin *registry, struct registry_certs *ret, struct err *e);
+void registry_certs_load(const char *root, const struct origin *target,
+			 const struct origin *registry, struct registry_certs *ret);
 void registry_certs_done(struct registry_certs *c);

@@ -209,7 +209,8 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 {
 	struct running *r = arg;
 	uint64_t now = clock_mono_ms();
-	int idle_s = policy_idle_s(r->x->method, !r->responding && uploaded >= r->x->size);
+	bool awaiting = !r->x->brief && !r->responding && uploaded >= r->x->size;
+	int idle_s = policy_idle_s(r->x->method, awaiting);
 
 	(void)a, (void)b, (void)c;
 	if (!r->connected || uploaded != r->uploaded)
@@ -477,6 +478,11 @@ static int failed(struct running *r, CURLcode result)
 	if (tunnel >= 300)
 		return tunnel_failed(r, tunnel);
 	rc = tls_failed(r, result, why);
+	if (rc < 0 && r->certs.skipped.code) {
+		const struct err tls = *r->e;
+
+		return err_set(r->e, rc, "%.200s; %.300s", r->certs.skipped.msg, tls.msg);
+	}
 	return rc < 0 ? rc : connection_failed(r, result, why);
 }
 
@@ -507,6 +513,31 @@ static int perform(struct running *r)
 	return 0;
 }
 
+/*
+ * Repeats an exchange that could not connect through a proxy whose setting has no port. Earlier
+ * releases used libcurl's default of 1080. Keeps the first error unless that port has a proxy.
+ */
+static int perform_at_old_port(const struct running *first, int rc)
+{
+	auto_free char *proxy = proxy_at_old_port(&first->conn->settings->proxies, &first->origin);
+	const struct response failure = *first->ret;
+	const struct err why = *first->e;
+	struct running r = *first;
+	int second;
+
+	if (!proxy)
+		return rc;
+	r.proxy = proxy;
+	*r.ret =
+		(struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
+	second = perform(&r);
+	if (second == 0 || r.ret->failure.kind != FAILURE_CONNECT)
+		return second;
+	*r.ret = failure;
+	*r.e = why;
+	return rc;
+}
+
 int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 			   struct response *ret, struct err *e)
 {
@@ -519,9 +550,12 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 	if (x->authorization && strpbrk(x->authorization, "\r\n"))
 		return err_set(e, -EPROTO, "the token for %s contains a line break", r.origin.name);
 	r.proxy = proxy_for(&conn->settings->proxies, &r.origin);
-	rc = registry_certs_load(conn->settings->certs, &r.origin, x->registry, &r.certs, e);
-	if (rc == 0)
-		rc = perform(&r);
+	registry_certs_load(conn->settings->certs, &r.origin, x->registry, &r.certs);
+	rc = perform(&r);
+	if (rc < 0 && r.proxy && !ret->connected &&
+	    (ret->failure.kind == FAILURE_CONNECT || ret->failure.kind == FAILURE_PROXY) &&
+	    !r.n_sent)
+		rc = perform_at_old_port(&r, rc);
 	registry_certs_done(&r.certs);
 	free(r.proxy);
 	return rc;

@@ -30,6 +30,7 @@ struct exchange {
 	const char *url;
 	const struct origin *registry; /* whose directory in certs.d applies, besides the URL's */
 	bool unverified;               /* skip TLS certificate verification */
+	bool brief;                    /* wait no longer for a response than during a stall */
 	const char *accept;            /* or NULL */
 	const char *authorization;     /* the header's value, or NULL */
 	const uint64_t *from;          /* request the body from this offset on, or NULL */
@@ -58,8 +59,7 @@ struct exchange {
 
 struct response {
 	int status;
-	char code[REFUSAL_CODE]; /* the registry's error code, such as "NAME_UNKNOWN"; see request.h
-				  */
+	char code[REFUSAL_CODE]; /* the registry's error code, such as "NAME_UNKNOWN" */
 	char *type;
 	char *location; /* absolute, even if the registry sent a relative URL */
 	char *link;     /* the absolute URL of the next page (Link, rel="next"), or NULL */

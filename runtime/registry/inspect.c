@@ -97,6 +97,10 @@ int registry_inspect(struct registry *r, const char *text, const struct registry
 		return rc;
 	image_ref_default_tag(&ref);
 	repository_open(&repo, r, &ref, creds, false);
+	/* `service create` waits for this, and works without it. Managers set their own deadline.
+	 */
+	repo.no_restart_wait = true;
+	repo.brief = !with_id;
 	conn = repository_conn(&repo, cancel);
 	rc = inspect(&repo, conn, ref.digest ? ref.digest : ref.tag, with_id, &found, e);
 	registry_conn_free(conn);

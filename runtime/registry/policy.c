@@ -70,8 +70,11 @@ void policy_endpoints(const struct registry_settings *s, const char *domain, boo
 	}
 	for (size_t i = 0; !push && i < s->mirrors.n; i++)
 		endpoint_add(s, ret, xstrdup(s->mirrors.v[i]))->mirror = true;
-	/* No setting and no DNS response makes Docker Hub insecure. */
-	endpoint_add(s, ret, xstrdup("https://" REGISTRY_HUB_HOST))->state = ENDPOINT_RESOLVED;
+	/* No DNS response makes Docker Hub insecure, only the entry "docker.io". */
+	ep = endpoint_add(s, ret, xstrdup("https://" REGISTRY_HUB_HOST));
+	ep->state = ENDPOINT_RESOLVED;
+	if (is_listed(s, &(struct origin){.host = REGISTRY_HUB}))
+		ep->state |= ENDPOINT_INSECURE;
 }
 
 void endpoints_done(struct endpoints *endpoints)
@@ -192,7 +195,8 @@ bool policy_is_transient(const struct failure *f)
 	switch (f->kind) {
 	case FAILURE_NAME:
 	case FAILURE_CONNECT:
-		return f->served; /* otherwise the name is wrong, or the registry is down */
+		/* Otherwise the name is wrong, or the registry is down. */
+		return f->served || f->restarting;
 	case FAILURE_BROKEN:
 	case FAILURE_SILENT:
 		return true;

@@ -32,9 +32,10 @@ enum failure_kind {
 
 struct failure {
 	enum failure_kind kind;
-	int status;     /* FAILURE_STATUS: of the registry or its token server */
-	int64_t wait_s; /* FAILURE_STATUS: Retry-After, or -1 */
-	bool served;    /* the endpoint has served this operation before */
+	int status;      /* FAILURE_STATUS: of the registry or its token server */
+	int64_t wait_s;  /* FAILURE_STATUS: Retry-After, or -1 */
+	bool served;     /* the endpoint has served this operation before */
+	bool restarting; /* it refuses connections, but has served an earlier operation */
 };
 
 /* ---- Endpoints ---- */

@@ -67,7 +67,7 @@ static bool is_bypassed(const struct registry_proxies *p, const struct origin *t
 	return origin_is_loopback(target);
 }
 
-char *proxy_url(const char *setting)
+static char *url_with_port(const char *setting, const char *default_port)
 {
 	const char *text = str_or_empty(setting), *mark = strstr(text, "://");
 	const char *user = mark ? mark + 3 : text, *at = strrchr(user, '@');
@@ -85,9 +85,22 @@ char *proxy_url(const char *setting)
 		(void)(*c == '@' && c != at ? buf_adds(&url, "%40") : buf_addc(&url, *c));
 	(void)buf_adds(&url, address);
 	host_port_split(address, &parts);
-	if (!parts.port && strcasecmp(scheme, "http") == 0) /* libcurl would use port 1080 */
-		(void)buf_adds(&url, ":80");
+	if (!parts.port && strcasecmp(scheme, "http") == 0)
+		(void)buf_adds(&url, default_port);
 	return buf_take(&url);
+}
+
+char *proxy_url(const char *setting)
+{
+	return url_with_port(setting, ":80");
+}
+
+char *proxy_at_old_port(const struct registry_proxies *p, const struct origin *target)
+{
+	const char *setting = target->tls ? p->https : p->http;
+	auto_free char *now = proxy_url(setting), *old = url_with_port(setting, ":1080");
+
+	return old && strcmp(now, old) != 0 ? TAKE_PTR(old) : NULL;
 }
 
 char *proxy_for(const struct registry_proxies *p, const struct origin *target)

@@ -14,6 +14,8 @@
  * contain a password. The caller frees it.
  */
 char *proxy_for(const struct registry_proxies *p, const struct origin *target);
+/* Returns the URL with port 1080 if the setting is an HTTP proxy without a port, or else NULL. */
+char *proxy_at_old_port(const struct registry_proxies *p, const struct origin *target);
 /* Rewrites a proxy setting so that libcurl reads it as Go does. Returns NULL if it is unset. */
 char *proxy_url(const char *setting);
 /*

@@ -32,6 +32,7 @@ int pull_new(struct image_store *store, struct registry *registry, struct fetche
 	(void)pthread_mutex_init(&p->lock, NULL);
 	cancel_init(&p->cancel);
 	repository_open(&p->repo, registry, &p->ref, options->login, false);
+	p->repo.no_restart_wait = options->for_task; /* a task has a restart policy */
 	*ret = p;
 	return 0;
 }

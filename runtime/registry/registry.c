@@ -70,6 +70,7 @@ struct registry *registry_new(void)
 	(void)pthread_cond_init(&r->upload_ended, NULL);
 	r->tokens = tokens_new();
 	r->tls_hosts = tokens_new();
+	r->known_hosts = tokens_new();
 	registry_settings_fill(&r->settings);
 	return r;
 }
@@ -81,6 +82,7 @@ void registry_free(struct registry *r)
 	tokens_free(r->tokens);
 	table_done(&registry_settings_table, &r->settings);
 	tokens_free(r->tls_hosts);
+	tokens_free(r->known_hosts);
 	(void)pthread_cond_destroy(&r->upload_ended);
 	(void)pthread_mutex_destroy(&r->lock);
 	free(r);

@@ -12,6 +12,7 @@ struct registry {
 	struct registry_settings settings; /* protected by the lock */
 	struct tokens *tokens;
 	struct tokens *tls_hosts;    /* when each registry last answered HTTPS, in milliseconds */
+	struct tokens *known_hosts;  /* the registries that have served this daemon */
 	pthread_cond_t upload_ended; /* also broadcast when a push is cancelled */
 	unsigned uploads;            /* in progress; protected by the lock */
 };

@@ -239,14 +239,28 @@ static struct endpoint *endpoint_of_url(const struct operation *op, const char *
 
 /* ---- Retries ---- */
 
+/* A timeout does not count, because each attempt would take that long again. */
+static bool is_restarting(const struct repository *repo, const struct failure *f, int code)
+{
+	const struct operation *op = repo->operation;
+	auto_free char *known = NULL;
+
+	if (repo->no_restart_wait || f->kind != FAILURE_CONNECT || code == -ETIMEDOUT)
+		return false;
+	known = tokens_get(op->registry->known_hosts, registry_endpoint(op)->origin.name);
+	return known != NULL;
+}
+
 int repository_retry(struct repository *repo, struct registry_conn *conn, struct retry *retry,
 		     const struct failure *f, struct err *e)
 {
 	const struct operation *op = repo->operation;
-	int64_t ms =
-		policy_retry_ms(retry, f, op->settings.attempts, clock_mono_ms(), random_u64());
 	const struct err why = *e;
+	int64_t ms;
 
+	if (repo->brief && f->kind == FAILURE_SILENT)
+		return why.code;
+	ms = policy_retry_ms(retry, f, op->settings.attempts, clock_mono_ms(), random_u64());
 	if (ms >= 0) {
 		/* The registry may come back with TLS. */
 		registry_endpoint(op)->state &= ~(unsigned)ENDPOINT_PLAIN;
@@ -270,6 +284,7 @@ int repository_request(struct repository *repo, struct registry_conn *conn, cons
 			      : request_endpoint(&a, endpoint_of_url(repo->operation, x->url), ret,
 						 why);
 
+		ret->failure.restarting = is_restarting(repo, &ret->failure, rc);
 		if (rc == 0 || x->once)
 			return rc;
 		rc = repository_retry(repo, conn, &retry, &ret->failure, why);

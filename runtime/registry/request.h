@@ -17,7 +17,9 @@ struct repository {
 	char *path;                         /* NULL for requests to the registry itself */
 	const struct registry_login *creds; /* or NULL */
 	const char *from;                   /* the source repository during a blob mount, or NULL */
-	char **ret_identity; /* for `docker login`: receives the identity token, if any */
+	char **ret_identity;  /* for `docker login`: receives the identity token, if any */
+	bool no_restart_wait; /* fail at once if the operation's first connection is refused */
+	bool brief;           /* give up on a silent registry after LIMIT_REGISTRY_STALL_S */
 };
 
 /* Begins an operation on the repository of `ref`, without blocking. `creds` is copied, or NULL. */
@@ -33,8 +35,8 @@ struct registry_conn *repository_conn(struct repository *repo, struct cancel *ca
 
 /*
  * Requests the path `what` (such as "manifests/latest") in the repository, or x->url if `what` is
- * NULL. Sets x->authorization, x->registry and x->unverified itself. Transient failures are retried
- * unless x->once is set.
+ * NULL. Sets x->authorization, x->registry, x->unverified and x->brief itself. Transient failures
+ * are retried unless x->once is set.
  *
  * Returns 0 for a response with a status below 300; free it with response_done(). Errors: -ENOENT,
  * -EACCES, -EDQUOT (rate limited), -EREMOTEIO (server error), or one from registry_conn_exchange().

@@ -91,6 +91,23 @@ def test_unusable_client_certificates_are_named(site):
     assert f"missing key {key}" in error(site, "pull", f"{R}/x:1")
 
 
+def test_unusable_files_that_are_not_needed_are_skipped(site):
+    image(Server(site, 443))
+    site.trust(R)
+    directory = site.root / "certs.d" / R
+    (directory / "ca.key").write_text("unused")
+    (directory / "old.cert").write_text("unused")
+    (directory / "gone.crt").symlink_to("nowhere")
+    site.shoal("pull", f"{R}/x:1")
+
+
+def test_docker_hub_can_be_listed_as_insecure(site):
+    image(Server(site, 443))
+    assert "is not trusted" in error(site, "pull", "x:1")
+    site.reload(insecure_registries=["docker.io"])
+    site.shoal("pull", "x:1")
+
+
 def test_a_name_in_an_insecure_subnet(site):
     image(Server(site, 5000, tls=False))
     image(Server(site, 5443))
@@ -270,6 +287,16 @@ def test_a_mirror_gets_the_login_only_if_it_needs_it_and_is_verified(site, token
     assert "credentials are not sent to http://mirror.corp.test:5000" in site.log.read_text()
 
 
+def test_the_token_server_of_a_local_mirror_must_be_verified(site, token):
+    site.reload(registry_mirrors=["https://localhost:5443"])
+    site.log_in(HUB_LOGIN)
+    mirror, auth = Server(site, 5443), Server(site, 9000)
+    mirror.rules = [bearer("https://auth.corp.test:9000/token", token)]
+    auth.rules = [lambda request, *_: request.refuse(401, "log in")]
+    error(site, "pull", "x:1")
+    assert auth.asked and not auth.authorizations()
+
+
 def test_a_broken_mirror_is_asked_once(site):
     origin, mirror = hub(site), Server(site, 5443)
     site.reload(registry_mirrors=[f"https://{MIRROR}"])
@@ -290,6 +317,15 @@ def test_a_mirror_is_retried_if_the_registry_is_unreachable(site):
 
 
 # Proxies
+
+
+@pytest.mark.parametrize("port", [80, 1080])
+def test_a_proxy_without_a_port(site, port):
+    """The proxy answers as the registry, whose own port is closed."""
+    site.reload(insecure_registries=[R], proxies={"http-proxy": ADDRESS})
+    proxy = Server(site, port, tls=False)
+    proxy.rules = [lambda request, *_: request.refuse(412, "seen by the proxy")]
+    assert "seen by the proxy" in error(site, "pull", f"{R}:5001/x:1")
 
 
 def test_a_proxy_that_requires_a_login(site):
@@ -395,6 +431,31 @@ def test_a_cut_upload_to_a_real_registry(site, tmp_path, cut_after):
     assert cuts
     site.shoal("image", "prune", "--all", "--force")
     site.shoal("pull", "localhost:5443/x:1")
+
+
+def test_a_known_registry_may_refuse_the_first_connection(site):
+    site.reload(max_download_attempts=8)
+    registry = Server(site, 5000, tls=False)
+    pulled(site, registry, "localhost:5000/x:1")
+    image(registry)
+    registry.close()
+    with ThreadPoolExecutor() as pool:
+        client = pool.submit(site.shoal, "pull", "localhost:5000/x:1")
+        let_pass(1, "the outage")
+        registry.start(False)
+        client.result()
+
+
+@pytest.mark.slow
+def test_inspection_gives_up_on_a_silent_registry(site):
+    registry, done = Server(site, 5000, tls=False), threading.Event()
+    registry.rules = [lambda *_: done.wait(100)]
+    try:
+        reply = site.inside("curl", "-sm", "55", "--unix-socket", site.sock,
+                            "http://localhost/distribution/localhost:5000/x:1/json")
+    finally:
+        done.set()
+    assert b"no data for 30 seconds" in reply
 
 
 @pytest.mark.slow
