@@ -102,11 +102,26 @@ static int hide_check_dir(struct tree *t, const char *path, struct err *e)
 	return rc;
 }
 
+static int path_compare(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
 int tree_hide_end(struct tree *t, struct err *e)
 {
+	auto_free const char **paths = NULL;
+	size_t n = 0;
 	int rc = 0;
 
-	for (size_t at = 0; rc == 0 && at < t->hiding.len; at += strlen(t->hiding.p + at) + 1)
-		rc = hide_check_dir(t, t->hiding.p + at, e);
+	for (size_t at = 0; at < t->hiding.len; at++)
+		n += t->hiding.p[at] == '\0';
+	paths = xcalloc(n + 1, sizeof *paths);
+	for (size_t i = 0, at = 0; i < n; at += strlen(paths[i++]) + 1)
+		paths[i] = t->hiding.p + at;
+	/* A directory is listed each time that the tar returns to it, but is checked only once. */
+	qsort(paths, n, sizeof *paths, path_compare);
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		if (i == 0 || strcmp(paths[i], paths[i - 1]) != 0)
+			rc = hide_check_dir(t, paths[i], e);
 	return rc;
 }

@@ -92,6 +92,36 @@ static void whiteouts_that_hide_nothing_are_left_out(void **state)
 	strs_done(&lowers);
 }
 
+/* As in a tar that is sorted by the names of the deleted files, such as an updated node_modules. */
+static void whiteouts_may_alternate_between_directories(void **state)
+{
+	auto_place p;
+	auto_tar base, t;
+	struct strs lowers = {0};
+	clock_t before;
+
+	skip_unless_privileged();
+	place_init(&p);
+	tar_init(&base);
+	tar_init(&t);
+	for (int i = 0; i < 1000; i++) {
+		auto_free char *a = xasprintf("a/%d", i), *hide_a = xasprintf("a/.wh.%d", i);
+		auto_free char *hide_b = xasprintf("b/.wh.%d", i);
+
+		tar_text(&base, a, "");
+		tar_text(&t, hide_a, "");
+		tar_text(&t, hide_b, "");
+	}
+	stack(&p, "base", &base, &lowers);
+	before = clock();
+	stack(&p, "l", &t, &lowers);
+	/* It takes about 0.1 s of CPU time, and 14 s if each return to a directory checks it. */
+	assert_true(clock() - before < 4 * CLOCKS_PER_SEC);
+	assert_true(is_whiteout_at(&p, "l/diff/a/999"));
+	assert_false(exists(&p, "l/diff/b/999"));
+	strs_done(&lowers);
+}
+
 static void only_links_of_the_same_layer_are_followed(void **state)
 {
 	auto_place p;
@@ -174,6 +204,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(whiteouts_become_overlays),
 		TEST(whiteouts_that_hide_nothing_are_left_out),
+		TEST(whiteouts_may_alternate_between_directories),
 		TEST(only_links_of_the_same_layer_are_followed),
 		TEST(missing_parents_belong_to_root),
 	};
