@@ -279,12 +279,17 @@ int user_resolve(int root_fd, const char *user, const char *const *groups, struc
 {
 	auto_buf passwd = BUF_INIT(LIMIT_PASSWD);
 	auto_buf group = BUF_INIT(LIMIT_PASSWD);
-	int rc = user_read_file(root_fd, "/etc/passwd", &passwd, e);
+	bool optional = strcmp(str_or_empty(user), "0") == 0;
+	int rc = user_read_file(root_fd, "/etc/passwd", &passwd, optional ? NULL : e);
 
-	if (rc < 0)
+	if (rc < 0 && !optional)
 		return rc;
-	rc = user_read_file(root_fd, "/etc/group", &group, e);
 	if (rc < 0)
+		buf_done(&passwd);
+	rc = user_read_file(root_fd, "/etc/group", &group, optional ? NULL : e);
+	if (rc < 0 && !optional)
 		return rc;
+	if (rc < 0)
+		buf_done(&group);
 	return user_resolve_text(passwd.p, passwd.len, group.p, group.len, user, groups, ret, e);
 }

@@ -28,7 +28,8 @@ void user_info_done(struct user_info *u);
  * Resolves `user` in the root file system `root_fd`. It takes Docker's forms: "", "name", "uid",
  * "name:group", "uid:gid" and so on. `groups` is NULL or a NULL-terminated list of additional names
  * or numbers (--group-add). A numeric string is always an ID, never a name (CVE-2016-3697). Missing
- * files count as empty. Free `ret` with user_info_done().
+ * files count as empty. So do unreadable ones for "0", the default user, because a container may
+ * have /dev/null or a directory mounted there. Free `ret` with user_info_done().
  *
  * Returns -EINVAL for bad syntax or an ID above Docker's limit of 2^31-1, and -ENOENT for an
  * unknown name, with Docker's message "unable to find user x: no matching entries in passwd file".

@@ -142,6 +142,8 @@ static void files_are_opened_inside_the_root(void **state)
 	/* Reject FIFOs, which would block, and oversized files. */
 	assert_int_equal(mkfifoat(root, "etc/group", 0644), 0);
 	assert_int_equal(user_resolve(root, "me", NULL, &u, &e), -EINVAL);
+	assert_ok(user_resolve(root, "0", NULL, &u, &e), &e); /* the default user needs no files */
+	user_info_done(&u);
 	assert_int_equal(unlinkat(root, "etc/group", 0), 0);
 	fd = openat(root, "etc/group", O_WRONLY | O_CREAT, 0644);
 	assert_int_equal(ftruncate(fd, LIMIT_PASSWD + 1), 0);
