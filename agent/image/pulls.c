@@ -180,13 +180,17 @@ static struct pull_work *work_find(struct pulls *p, const char *key)
 static int work_new(struct pulls *p, const char *ref, const struct pull_options *options,
 		    const char *key, struct pull_work **ret, struct err *e)
 {
+	struct pull_options o = *options;
 	struct pull_work *w;
 	struct pull *pull;
 	int rc = transfers_admit(&p->works, &pulling, e);
 
 	if (rc < 0)
 		return rc;
-	rc = pull_new(p->engine->images, p->registry, p->fetcher, ref, options, &pull, e);
+	/* In a swarm, a service may be pinned to this image and run it on nodes with older CPUs. */
+	if (share_is_attached(p->engine->share))
+		o.native = false;
+	rc = pull_new(p->engine->images, p->registry, p->fetcher, ref, &o, &pull, e);
 	if (rc < 0)
 		return rc;
 	w = xcalloc(1, sizeof *w);

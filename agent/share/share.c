@@ -219,6 +219,13 @@ struct share *share_new(struct engine *e, struct fetcher *fetcher)
 	return h;
 }
 
+bool share_is_attached(struct share *share)
+{
+	auto_share_lock *h = share_lock(share);
+
+	return h->link.report != NULL;
+}
+
 static void share_handle_closed(uv_handle_t *handle)
 {
 	const struct share *h = handle->data;

@@ -17,6 +17,9 @@ void share_close(struct share *h);
 /* Call this after freeing the fetcher. Accepts NULL. */
 void share_free(struct share *h);
 
+/* Returns whether this node is in a swarm, even if it does not share images. */
+bool share_is_attached(struct share *h);
+
 /* Registers a pending pull and returns its supply, or NULL if this node does not share images. */
 struct supply *pending_pull(struct share *h, const char *ref);
 /* Ends and releases a pending pull. On failure, adds to `e` why other nodes did not deliver. */

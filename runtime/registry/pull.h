@@ -17,8 +17,7 @@ struct pull_options {
 	const char *platform; /* such as "linux/arm64"; NULL for the host's */
 	const struct registry_login *login;
 	bool all_tags;
-	bool native; /* without `platform`, prefer the highest variant that this host's CPU supports
-		      */
+	bool native;   /* without `platform`, prefer the highest variant that the CPU supports */
 	bool for_task; /* the image may be garbage-collected (store_task.h) */
 	bool shared;   /* a task's image, which may come from other nodes */
 };
