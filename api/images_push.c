@@ -139,8 +139,7 @@ static void push_begin(struct api_req *r)
 
 	p->out.r = r;
 	api_req_own(r, p, push_gone, push_free_state);
-	/* Clients must send the header, so some send a placeholder. Docker ignores a malformed one.
-	 */
+	/* Like Docker, ignore a malformed header: some clients send a placeholder. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
 	rc = push_refers(p, ref, &r->err);
 	if (rc == 0)

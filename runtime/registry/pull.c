@@ -3,6 +3,8 @@
  *
  * Each tag is taken from the first source that has it: other nodes, the store, the registry.
  */
+#include <ctype.h>
+
 #include "runtime/registry/pull_impl.h"
 #include "runtime/registry/tags.h"
 
@@ -85,8 +87,13 @@ const char *pull_tag(const struct pull *p)
 int pull_error(struct pull *p, int rc, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(&p->ref);
-	struct err why = *e;
+	struct err why;
 
+	/* The message may quote the registry's documents, and is shown at a terminal. */
+	for (char *c = e->msg; *c; c++)
+		if (iscntrl((unsigned char)*c))
+			*c = '?';
+	why = *e;
 	if (rc == -EACCES && !p->failed[0])
 		return err_set(
 			e, rc,

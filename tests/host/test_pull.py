@@ -143,6 +143,34 @@ def test_a_foreign_platform_causes_warnings(host):
     host.shoal("save", "--platform=s390x", "-o", host.root / "saved.tar", f"{X}:1")
 
 
+def test_control_characters_in_documents_reach_no_terminal(host):
+    host.fake.image("1", architecture="a\x1b[2J")
+    assert "actual: linux/a?[2J" in host.docker("pull", "--platform=s390x", f"{X}:1")
+    host.fake.image("1", change=lambda manifest: manifest["config"].update(mediaType="a\x1b[2J"))
+    assert "its media type is a?[2J" in refusal(host, f"{X}:1")
+
+
+@pytest.mark.skipif(os.uname().machine != "x86_64", reason="needs an amd64 host")
+def test_a_swarm_node_pulls_the_variant_that_all_nodes_can_run(host):
+    baseline, newer = entry(host, "amd64", None, 100), entry(host, "amd64", "v2", 200)
+    index(host, baseline, newer)
+    host.docker("swarm", "init", "--advertise-addr=127.0.0.1")
+    try:
+        wait_for("the node is ready", lambda: "Ready" in host.docker("node", "ls"))
+        host.docker("pull", f"{X}:1")
+        assert_has(host, baseline)
+    finally:
+        host.docker("swarm", "leave", "--force")
+    host.docker("pull", f"{X}:1")
+    assert_has(host, newer)
+
+
+def test_root_needs_no_account_files(host):
+    accounts = tar(member("etc/passwd/file", b""), member("etc/group/file", b""))
+    seen = observe(host, image_archive(base_layer(), accounts), lambda daemon: output(daemon, "id", "-u"))
+    assert seen.split() == ["0"]
+
+
 def test_root_has_its_groups_and_the_last_variable_wins(host):
     accounts = tar(member("etc/passwd", b"root:x:0:0::/root:/bin/sh\n"), member("etc/group", b"wheel:x:10:root\r\n"))
     config = {"Env": ["PATH=/bin", "A=first", "A=last", "HOME="], "WorkingDir": "/a/../b", "Volumes": {"/a/../c": {}}}

@@ -198,10 +198,15 @@ int image_platform_rank(const struct image_platform *wants, const struct image_p
 char *image_platform_text(const struct image_platform *p)
 {
 	bool variant = str_is_set(p->variant);
+	char *text = xasprintf("%s/%s%s%s", os_of(p),
+			       str_is_set(p->architecture) ? p->architecture : "unknown",
+			       variant ? "/" : "", variant ? p->variant : "");
 
-	return xasprintf("%s/%s%s%s", os_of(p),
-			 str_is_set(p->architecture) ? p->architecture : "unknown",
-			 variant ? "/" : "", variant ? p->variant : "");
+	/* An image can state any text, and warnings show it at a terminal. */
+	for (char *c = text; *c; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	return text;
 }
 
 /* ---- Images ---- */
