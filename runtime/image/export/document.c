@@ -7,6 +7,7 @@
 
 #include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/format/image_json.h"
 
 #define DOCKER_MANIFEST "application/vnd.docker.distribution.manifest.v2+json"
 #define DOCKER_INDEX "application/vnd.docker.distribution.manifest.list.v2+json"
@@ -109,8 +110,8 @@ int documents_index(struct documents *d, const struct outgoing_item *item, struc
 		struct oci_descriptor entry = d->manifests.v[i].descriptor;
 		struct image_platform platform = {0};
 
-		(void)json_read(&image_platform_table, image->config, strlen(image->config),
-				&platform, NULL);
+		(void)image_json_read(&image_platform_table, image->config, strlen(image->config),
+				      &platform, NULL);
 		entry.platform = &platform;
 		entry.annotations = image->style.descriptor;
 		(void)buf_adds(&text, i ? "," : "");

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/limits/image.h"
+#include "runtime/image/format/image_json.h"
 #include "runtime/image/format/platform.h"
 #include "runtime/image/store/store_impl.h"
 
@@ -53,7 +54,7 @@ size_t built_images_visible(const struct built_images *images)
 		int score;
 
 		/* A configuration has the members of a platform at its top level. */
-		(void)json_read(&image_platform_table, text, strlen(text), &is, NULL);
+		(void)image_json_read(&image_platform_table, text, strlen(text), &is, NULL);
 		score = image_platform_score(&host, &is);
 		table_done(&image_platform_table, &is);
 		if (score > best_score) {
