@@ -86,6 +86,7 @@ static void on_period(uv_timer_t *timer)
 	struct networks *nets = timer->data;
 	const bool thorough = ++nets->reconciler.periods % THOROUGH_EVERY == 0;
 
+	network_rules_retry(nets);
 	if (!thorough && !nets->sandboxes && !mesh_network(nets)->up)
 		return;
 	for (struct engine_network_live *net = NULL; (net = network_next(nets, net));) {

@@ -170,6 +170,7 @@ static void rules_restore_start(struct networks *nets)
 struct pass {
 	struct net_op op;
 	bool iptables, firewalld;
+	bool retry; /* the failure of firewall-cmd has been logged */
 	struct strs devices;
 };
 
@@ -181,8 +182,11 @@ static void foreign_rules_run(struct net_op *op)
 	if (p->iptables && net_foreign_iptables(&op->host, &e) < 0)
 		log_warn("networks: %s", err_text(&e));
 	if (p->firewalld && net_foreign_firewalld(&op->host, (const char *const *)p->devices.v,
-						  p->devices.n, &e) < 0)
-		log_warn("networks: %s", err_text(&e));
+						  p->devices.n, &e) < 0) {
+		if (!p->retry)
+			log_warn("networks: %s", err_text(&e));
+		atomic_store(&op->nets->zone_missing, true);
+	}
 }
 
 static void foreign_rules_done(struct net_op *op)
@@ -202,6 +206,7 @@ static void foreign_rules_start(struct networks *nets)
 
 	p->iptables = k->due.forward;
 	p->firewalld = k->due.firewalld;
+	p->retry = p->firewalld && atomic_exchange(&nets->zone_missing, false);
 	for (net = nets->nets; net; net = net->hh.next)
 		if (hostnet_is(net, "bridge") && hostnet_has_pools(net) && !net->pub.borrowed)
 			strs_add(&p->devices, net->settings.device);
@@ -270,6 +275,14 @@ void network_rules_look(struct networks *nets)
 	nets->rules.due.others = true;
 	if (!nets->closing && !uv_is_active((uv_handle_t *)&nets->rules.pause))
 		(void)uv_timer_start(&nets->rules.pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
+}
+
+void network_rules_retry(struct networks *nets)
+{
+	if (!atomic_load(&nets->zone_missing))
+		return;
+	nets->rules.due.firewalld = true;
+	network_rules_look(nets);
 }
 
 void network_rules_renew(struct networks *nets)

@@ -328,8 +328,10 @@ static void raise_bridge_run(struct net_op *op)
 	/* we do not own it, so leave its zone alone */
 	if (op->job.status < 0 || r->devices.bridge.borrowed)
 		return;
-	if (net_foreign_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0)
+	if (net_foreign_firewalld(&op->host, &r->devices.bridge.name, 1, &e) < 0) {
 		log_warn("networks: %s", err_text(&e));
+		atomic_store(&op->nets->zone_missing, true);
+	}
 }
 
 static void raise_local_end(struct net_op *op)

@@ -250,9 +250,10 @@ struct networks {
 	uv_poll_t relay6to4; /* polls relay6to4_set */
 	struct engine_network_live *nets;
 	struct net_sandbox *sandboxes;
-	atomic_bool passes;      /* Shoal's accept rules have been added to iptables */
-	size_t leaving;          /* pending removals of endpoints or ports */
-	struct prepare *waiters; /* containers waiting for one of those */
+	atomic_bool passes;       /* Shoal's accept rules have been added to iptables */
+	atomic_bool zone_missing; /* firewall-cmd failed for a bridge, and must be tried again */
+	size_t leaving;           /* pending removals of endpoints or ports */
+	struct prepare *waiters;  /* containers waiting for one of those */
 	struct network_waiter *gateway_waiters;
 	struct leases *leases; /* with its timer, private to endpoint/network_leases.c */
 	uv_timer_t lease_timer;
