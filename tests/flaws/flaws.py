@@ -97,8 +97,7 @@ FLAWS = [
          "host/test_cve.py::test_devices_are_not_made_through_a_link"),
     Flaw("CVE-2014-6407", UNPACK, "unit_runtime_image_test_layer"),
     Flaw("CVE-2014-9357", UNPACK + [Edit(
-        "runtime/image/layer/tree.c", "if (n == 2 && at[0] == '.' && at[1] == '.')\n\t\t\treturn",
-        "if (0)\n\t\t\treturn")], "unit_runtime_image_test_layer"),
+        "base/tar/tar_extract.c", "if (n == 2 && path[0] == '.' && path[1] == '.') {", "if (0) {")], "unit_runtime_image_test_layer"),
     # What is read-only in /proc stays writable.
     Flaw("CVE-2015-3630", [Edit(
         RUNTIME + "root/rootfs_mask.c", "i < l->readonly_paths.n", "i < 0 * l->readonly_paths.n")],
