@@ -51,11 +51,11 @@ def settle(root):
         (root / folder / ".updated").touch()  # the first boot has nothing to catch up with
 
 
-def make(release):
+def make(release, more):
     def make_it(into):
         root, apt = into / "root", apt_of(release, into)
         vmimage.call("debootstrap", "--variant=minbase", "--include=" +
-                     ",".join(PACKAGES + RELEASES[release]), release, root,
+                     ",".join([*PACKAGES, *RELEASES[release], *more]), release, root,
                      vmimage.mirror(vmimage.codename()))
         version = vmimage.make_kernel(into, root, apt)
         vmimage.copy_boot_modules(into, root, version, BOOT_MODULES)
@@ -74,13 +74,13 @@ def make(release):
     return make_it
 
 
-def recipe(release):
-    return RECIPE, release, PACKAGES, RELEASES.get(release), BOOT_MODULES, DISK
+def recipe(release, more=()):
+    return RECIPE, release, PACKAGES + list(more), RELEASES.get(release), BOOT_MODULES, DISK
 
 
-def image(release):
-    """The folder with vmlinuz, boot/*.ko and the disk, which is not to be written to."""
-    return vmimage.kept(recipe(release), make(release))
+def image(release, more=()):
+    """The folder with vmlinuz, boot/*.ko and the disk, which is not to be written to. `more`: further packages."""
+    return vmimage.kept(recipe(release, more), make(release, more))
 
 
 def make_packages(into):

@@ -29,17 +29,20 @@ class Host(vmlib.Machine):
     def __init__(self, work, number):
         super().__init__(work, processors=1, words="mitigations=off cryptomgr.notests")
         self.name, self.number = work.name, number
-        self.line = None
+        self.line = self.process = None
 
     def switch_on(self, stack, wire, *more):
         self.work.mkdir()
-        image = self.prepare(["check_remote:serve"])
+        with wire:
+            self.launch(stack, self.prepare(["check_remote:serve"]), f"socket,id=wire,fd={wire.fileno()}", wire, *more)
+
+    def launch(self, stack, image, netdev, wire, *more):
         ours, theirs = socket.socketpair()
-        with ours, theirs, wire, open(self.work / "qemu.log", "wb") as log:
-            process = stack.enter_context(subprocess.Popen(
+        with ours, theirs, open(self.work / "qemu.log", "wb") as log:
+            self.process = process = stack.enter_context(subprocess.Popen(
                 [*self.command(image, self.work / "results"),
                  "-chardev", f"socket,id=calls,fd={theirs.fileno()}", "-serial", "chardev:calls",
-                 "-netdev", f"socket,id=wire,fd={wire.fileno()}",
+                 "-netdev", netdev,
                  "-device", f"virtio-net-pci,netdev=wire,romfile=,mac=02:00:00:00:00:0{self.number}", *more],
                 pass_fds=(theirs.fileno(), wire.fileno()), stdin=subprocess.DEVNULL, stdout=log, stderr=log))
             stack.callback(process.kill)

@@ -151,17 +151,21 @@ def pour(where, address, port, seconds):
         return total / (time.monotonic() - begun)
 
 
-def check_serve():
+def serve(functions):
     with open("/dev/ttyS2", "rb") as calls, open("/dev/ttyS2", "w", encoding="ascii") as answers:
         tty.setraw(calls)
         print("{}", file=answers, flush=True)
         for line in calls:
             name, *arguments = json.loads(line)
             try:
-                answer = {"value": globals()[name](*arguments)}
+                answer = {"value": functions[name](*arguments)}
             except Exception:  # pylint: disable=broad-except
                 answer = {"error": traceback.format_exc()}
             print(json.dumps(answer), file=answers, flush=True)
+
+
+def check_serve():
+    serve(globals())
 
 
 check_serve.seconds = 3600
