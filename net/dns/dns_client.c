@@ -194,7 +194,7 @@ void dns_client_accept(uv_stream_t *listener, int status)
 	accept_pending(d);
 	if (!d->accept_pending)
 		return;
-	LIST_FOREACH (c, &d->clients, link)
-		if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
-			be_idle(c);
+	LIST_FOREACH(c, &d->clients, link)
+	if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
+		be_idle(c);
 }

@@ -193,10 +193,9 @@ static void hurry(const struct try *t)
 	uint64_t short_ms = t->forward->sandbox->timeout_ms / SILENT_TIMEOUT_DIVISOR;
 	struct dns_forward *f;
 
-	TAILQ_FOREACH (f, &t->forward->queue->running, link)
-		if (f->try->upstream == t->upstream &&
-		    uv_timer_get_due_in(&f->try->timer) > short_ms)
-			(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
+	TAILQ_FOREACH(f, &t->forward->queue->running, link)
+	if (f->try->upstream == t->upstream && uv_timer_get_due_in(&f->try->timer) > short_ms)
+		(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
 }
 
 /* Ends an attempt that got no response, and goes on with the next upstream. */
@@ -388,8 +387,8 @@ static unsigned tries_at(const struct dns_queue *q, size_t upstream)
 	const struct dns_forward *f;
 	unsigned n = 0;
 
-	TAILQ_FOREACH (f, &q->running, link)
-		n += f->try != NULL && f->try->upstream == upstream;
+	TAILQ_FOREACH(f, &q->running, link)
+	n += f->try != NULL && f->try->upstream == upstream;
 	return n;
 }
 
