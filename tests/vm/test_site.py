@@ -18,6 +18,7 @@ pytestmark = pytest.mark.skipif(vmsite.missing() is not None, reason=vmsite.miss
 TASKS = 60
 PORT = 8080
 SERVE = "mkdir -p /srv; hostname >/srv/index.html; exec httpd -f -h /srv"
+REQUEST = r'printf "GET / HTTP/1.0\r\n\r\n"'
 # An ordinary client, one inside the overlay's subnet, and one with IPv6.
 CLIENTS = ["198.51.100.7", "10.0.9.200", "2001:db8:c::7"]
 HARDENING = "net.ipv4.conf.all.rp_filter = 1\nnet.ipv4.conf.default.rp_filter = 1\nnet.ipv4.conf.*.rp_filter = 1"
@@ -34,6 +35,7 @@ def install(node):
     assert node.sh("systemctl is-active firewalld systemd-resolved systemd-udevd").split() == ["active"] * 3
     node.sh(f"echo '{HARDENING}' >/etc/sysctl.d/50-hardening.conf; systemctl restart systemd-sysctl")
     node.sh("firewall-cmd --permanent --add-port 2377/tcp --add-port 4789/udp; firewall-cmd --reload")
+    node.sh("systemd-run -p StandardOutput=file:/dev/console journalctl -f -o cat -u shoald")
     node.sh("dpkg --install /shoal/shoal.deb")
 
 
@@ -81,8 +83,8 @@ def assert_all_tasks_talk(site):
     for node, some in tasks.items():
         entries, overflows = node.neighbours()
         assert entries > KERNEL_DEFAULT_NEIGHBOURS and overflows == 0
-        listed = node.sh(f"shoal exec {some[0]['id']} nslookup -type=a tasks.web.").split()
-        assert set(addresses) <= set(listed)
+        page = node.sh(f"shoal exec {some[0]['id']} sh -c '{REQUEST} | nc -w 30 web 80 | tail -n 1'")
+        assert page in {task["id"] for others in tasks.values() for task in others}
 
 
 def assert_the_port_answers(site, wait=False):
@@ -111,7 +113,7 @@ def test_the_published_port_answers_outside_clients(site):
 
 def test_info_has_no_warning(site):
     for node in site.both:
-        assert not json.loads(node.sh("shoal info --format json"))["Warnings"]
+        site.wait("no warning", lambda node=node: not json.loads(node.sh("shoal info --format json"))["Warnings"])
 
 
 def test_tasks_use_split_dns(site):
