@@ -186,7 +186,6 @@ static void accept_pending(struct dns_sandbox *d)
 void dns_client_accept(uv_stream_t *listener, int status)
 {
 	struct dns_sandbox *d = listener->data;
-	struct dns_client *c;
 
 	if (status < 0)
 		return;
@@ -194,7 +193,7 @@ void dns_client_accept(uv_stream_t *listener, int status)
 	accept_pending(d);
 	if (!d->accept_pending)
 		return;
-	LIST_FOREACH(c, &d->clients, link)
-	if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
-		be_idle(c);
+	for (struct dns_client *c = LIST_FIRST(&d->clients); c != NULL; c = LIST_NEXT(c, link))
+		if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
+			be_idle(c);
 }

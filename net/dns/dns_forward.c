@@ -8,6 +8,7 @@
  * The servers are always tried in their order, because the first may know names that the others do
  * not. One that is silent gets only a few queries and a short timeout until it answers again.
  */
+#include <assert.h>
 #include <linux/sockios.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -139,16 +140,16 @@ static void queue_run(struct dns_sandbox *d, struct dns_queue *q)
 	struct dns_forward *f;
 
 	while ((f = TAILQ_FIRST(&q->waiting)) != NULL && queue_has_room(d, q)) {
-		if (uv_now(d->server->loop) - f->received_ms > LIMIT_DNS_QUEUE_MS) {
-			forward_finish(f, NULL, 0);
-			continue;
-		}
 		forward_unlink(f);
+		assert(TAILQ_FIRST(&q->waiting) != f);
 		f->running = true;
 		TAILQ_INSERT_TAIL(&q->running, f, link);
 		q->inflight++;
 		d->server->inflight++;
-		request_next(f);
+		if (uv_now(d->server->loop) - f->received_ms > LIMIT_DNS_QUEUE_MS)
+			forward_finish(f, NULL, 0);
+		else
+			request_next(f);
 	}
 }
 
@@ -191,11 +192,12 @@ static bool is_bypassed(const struct dns_forward *f, size_t upstream)
 static void hurry(const struct try *t)
 {
 	uint64_t short_ms = t->forward->sandbox->timeout_ms / SILENT_TIMEOUT_DIVISOR;
-	struct dns_forward *f;
+	struct dns_forward *f = TAILQ_FIRST(&t->forward->queue->running);
 
-	TAILQ_FOREACH(f, &t->forward->queue->running, link)
-	if (f->try->upstream == t->upstream && uv_timer_get_due_in(&f->try->timer) > short_ms)
-		(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
+	for (; f != NULL; f = TAILQ_NEXT(f, link))
+		if (f->try->upstream == t->upstream &&
+		    uv_timer_get_due_in(&f->try->timer) > short_ms)
+			(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
 }
 
 /* Ends an attempt that got no response, and goes on with the next upstream. */
@@ -384,11 +386,11 @@ static struct try *try_new(struct dns_forward *f, size_t upstream)
 
 static unsigned tries_at(const struct dns_queue *q, size_t upstream)
 {
-	const struct dns_forward *f;
+	const struct dns_forward *f = TAILQ_FIRST(&q->running);
 	unsigned n = 0;
 
-	TAILQ_FOREACH(f, &q->running, link)
-	n += f->try != NULL && f->try->upstream == upstream;
+	for (; f != NULL; f = TAILQ_NEXT(f, link))
+		n += f->try != NULL && f->try->upstream == upstream;
 	return n;
 }
 

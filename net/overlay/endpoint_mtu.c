@@ -29,7 +29,7 @@ static int inner_fit(const struct net_overlay_member *m, const struct link *oute
 	auto_free char *path = xasprintf("/proc/%lld/ns/net", (long long)m->pid);
 	auto_close int opened = m->netns_fd < 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 	auto_close int nl = -1;
-	struct link inner;
+	struct link inner = {0};
 	int rc;
 
 	if (m->netns_fd < 0 && opened < 0)

@@ -277,6 +277,7 @@ static inline void tcp_receive(struct site *s, int fd, struct reply *r)
 
 	recv_all(s, fd, len, 2);
 	r->n = (size_t)(len[0] << 8 | len[1]);
+	assert_true(r->n >= DNS_HEADER);
 	recv_all(s, fd, r->p, r->n);
 }
 

@@ -40,7 +40,7 @@ static void another_sandbox(struct site *s)
 /* Puts a server before the others, and returns its socket. */
 static int prepend_upstream(struct site *s)
 {
-	struct sockaddr_in at;
+	struct sockaddr_in at = {0};
 	int fd = bound_socket(SOCK_DGRAM, &at);
 
 	enlarge(fd);
