@@ -123,7 +123,7 @@ static void pass_fill(struct net_op *op)
 		drift_log_hold(&net->drift.log, &p->drift, uv_now(op->nets->loop));
 }
 
-/* Subscribes anew for each check, because an overlay's namespace may have been replaced. */
+/* Resubscribes for each check, because an overlay's namespace may have been replaced. */
 static void pass_run(struct net_op *op)
 {
 	struct pass *p = container_of(op, struct pass, op);

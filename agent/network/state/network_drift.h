@@ -3,8 +3,8 @@
  *
  * A module creates the check on the event loop, with copies of its inputs. A check that only
  * reports runs beside the network's other operations, so it may see a change half done. One that
- * repairs is created anew and runs alone in the network's queue. Only networks that are up are
- * checked.
+ * repairs is created separately and runs alone in the network's queue. Only networks that are up
+ * are checked.
  */
 #pragma once
 
@@ -17,7 +17,7 @@ struct net_check {
 		   struct err *e);
 	/*
 	 * Runs on the event loop, even if `run` did not, and frees `c`. It may queue repairs that
-	 * `run` has decided on but cannot make, such as hostnet_raise_again().
+	 * `run` has chosen but cannot perform, such as hostnet_raise_again().
 	 */
 	void (*end)(struct net_check *c, struct engine_network_live *net);
 };
