@@ -9,6 +9,12 @@ endif()
 add_subdirectory(unit)
 add_subdirectory(host)
 
+# Each tests/growth/test_NAME.c is a unit test that counts the work of operations at two sizes.
+add_library(growth_work STATIC growth/work.c)
+target_include_directories(growth_work PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+shoal_tests(growth LIBS growth_work shoal_api shoal_agent shoal_manager shoal_net shoal_image
+	shoal_container shoal_scheduler shoal_model shoal_base)
+
 # Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
 # the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a
 # libFuzzer program to run manually: build-fuzz/bin/fuzz_NAME tests/fuzz/corpus/NAME.
