@@ -27,17 +27,18 @@ class Measure:
     How a measure is taken: `hosts` managers of its own (0: a socket of the API is enough), `alone`
     where the peer has nothing of the kind. `workers` says for the sizes how many join the managers.
     `balanced`: it sends traffic through a balancer, which dockerd has only with IPVS.
+    `on_request`: it takes so long that it runs only when it is named.
     """
 
-    def __init__(self, function, hosts, rounds, alone, workers, balanced):
+    def __init__(self, function, hosts, rounds, alone, workers, balanced, on_request=False):
         self.function, self.hosts, self.rounds, self.alone = function, hosts, rounds, alone
-        self.workers, self.balanced = workers, balanced
+        self.workers, self.balanced, self.on_request = workers, balanced, on_request
         self.help = function.__doc__
 
 
-def measure(hosts, rounds, alone=False, workers=lambda _: 0, balanced=False):
+def measure(hosts, rounds, alone=False, workers=lambda _: 0, balanced=False, on_request=False):
     def add(function):
-        MEASURES[function.__name__] = Measure(function, hosts, rounds, alone, workers, balanced)
+        MEASURES[function.__name__] = Measure(function, hosts, rounds, alone, workers, balanced, on_request)
         return function
     return add
 

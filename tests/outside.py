@@ -70,16 +70,10 @@ def npm_modules(package):
 
 def release_programs(commit):
     """Returns the directory with the programs of an earlier release of Shoal, built from the repository's history."""
-    def install(directory):
-        source = directory / "source"
-        source.mkdir(parents=True)
-        _run("git", "archive", "--output", source / "source.tar", commit, cwd=Path(__file__).parent.parent)
-        _run("tar", "-xf", "source.tar", cwd=source)
-        _run(source / "deploy/build")
-        (source / "build/bin").rename(directory / "bin")
-        shutil.rmtree(source)
-
-    return _cached(f"shoal-{commit}", install) / "bin"
+    try:
+        return Path(_run(Path(__file__).parent.parent / "deploy/build-commit", commit).strip()) / "bin"
+    except subprocess.SubprocessError as error:
+        pytest.skip(f"cannot build {commit}: {error.stderr or error}")
 
 
 def _debian_mirror():

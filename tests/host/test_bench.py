@@ -21,19 +21,12 @@ pytestmark = needs.ROOT + [pytest.mark.skipif(not (BUILD / "bench/bench_services
 sys.path.insert(0, str(TOP / "bench"))
 sys.dont_write_bytecode = True
 
-import agents  # noqa: E402, F401
-import balancing  # noqa: E402, F401
-import copying  # noqa: E402, F401
+import catalog  # noqa: E402
 import engines  # noqa: E402
-import images  # noqa: E402, F401
-import log_throughput  # noqa: E402, F401
 import reaching  # noqa: E402
-import recovery  # noqa: E402, F401
-import remote_api  # noqa: E402, F401
-import resolving  # noqa: E402, F401
-import services  # noqa: E402, F401
-import sharing  # noqa: E402, F401
 from measures import FIGURES, MEASURES, p99  # noqa: E402
+
+catalog.load()
 
 UNDER_WRK = {name for name in FIGURES if name.startswith(reaching.ORDERS)}
 
@@ -97,6 +90,22 @@ def test_a_socket_is_measured():
     finally:
         hosts.down()
     assert figures.keys() == {"load_before_service", "service_create", "service_running"}
+
+
+def test_the_short_form_marks_a_slower_build(tmp_path):
+    """The other build is this one, and this one gets a client that is slow to start."""
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bench").symlink_to(BUILD / "bench")
+    for program in (BUILD / "bin").glob("shoal?*"):
+        shutil.copy(program, tmp_path / "bin")
+    (tmp_path / "bin/shoal").write_text(f'#!/bin/sh\n[ "$1" != --version ] || sleep 1\nexec {BUILD}/bin/shoal "$@"\n')
+    (tmp_path / "bin/shoal").chmod(0o755)
+    done = subprocess.run([TOP / "bench/run", "--short", "--brief", "--build", tmp_path, "--against", BUILD, "version"],
+                          env={name: value for name, value in os.environ.items() if name != "DOCKER_HOST"},
+                          capture_output=True, text=True, timeout=300, check=False)
+    assert done.returncode == 1, done.stderr
+    _, row, summary = done.stdout.splitlines()
+    assert row.startswith("version ") and row.endswith(" WORSE") and summary.endswith(": 1 of 1")
 
 
 def test_unknown_measure():
