@@ -5,12 +5,17 @@
  * DOCKER_HOST must be a Unix socket, by default Shoal's, and any engine that manages a swarm will
  * do. It is written in C because a scripted client would compete with the engine for CPU.
  *
- * usage: bench_services [SECONDS [CLIENTS]]
+ * With "etcd", the socket is that of an etcd member. The clients then put the same specifications
+ * under the same names through its JSON gateway, and leave them there.
+ *
+ * usage: bench_services [SECONDS [CLIENTS [etcd]]]
  */
+#include <openssl/evp.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -21,6 +26,9 @@
 #define CLIENTS_MAX 256
 #define SECONDS 5
 #define WARM_UP 12 /* services that each client creates before measuring */
+#define NAME_SIZE 64
+#define SPEC_SIZE 256
+#define BASE64_SIZE(n) (((n) + 2) / 3 * 4 + 1)
 #define BODY_MAX 512
 
 struct client {
@@ -31,23 +39,39 @@ struct client {
 	int64_t span_ns;
 };
 
-static bool service_create(struct client *c, unsigned number)
+static bool is_etcd;
+static int pid; /* makes the names unique */
+
+static bool etcd_put(struct client *c, const char *name, const char *spec)
 {
+	unsigned char key[BASE64_SIZE(NAME_SIZE)], value[BASE64_SIZE(SPEC_SIZE)];
 	char body[BODY_MAX];
 
-	(void)snprintf(body, sizeof body,
-		       "{\"Name\":\"bench-%d-%d-%u\",\"Mode\":{\"Replicated\":{\"Replicas\":0}},"
+	(void)EVP_EncodeBlock(key, (const unsigned char *)name, (int)strlen(name));
+	(void)EVP_EncodeBlock(value, (const unsigned char *)spec, (int)strlen(spec));
+	(void)snprintf(body, sizeof body, "{\"key\":\"%s\",\"value\":\"%s\"}", key, value);
+	return engine_socket_ask(&c->socket, "POST", "/v3/kv/put", body) == 200;
+}
+
+static bool service_create(struct client *c, unsigned number)
+{
+	char name[NAME_SIZE], spec[SPEC_SIZE];
+
+	(void)snprintf(name, sizeof name, "bench-%d-%d-%u", pid, c->number, number);
+	(void)snprintf(spec, sizeof spec,
+		       "{\"Name\":\"%s\",\"Mode\":{\"Replicated\":{\"Replicas\":0}},"
 		       "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"none:1\"}}}",
-		       (int)getpid(), c->number, number);
-	return engine_socket_ask(&c->socket, "POST", "/services/create", body) == 201;
+		       name);
+	if (is_etcd)
+		return etcd_put(c, name, spec);
+	return engine_socket_ask(&c->socket, "POST", "/services/create", spec) == 201;
 }
 
 static void service_remove(struct client *c, unsigned number)
 {
 	char path[BODY_MAX];
 
-	(void)snprintf(path, sizeof path, "/services/bench-%d-%d-%u", (int)getpid(), c->number,
-		       number);
+	(void)snprintf(path, sizeof path, "/services/bench-%d-%d-%u", pid, c->number, number);
 	engine_socket_must(&c->socket, 200, "DELETE", path, NULL);
 }
 
@@ -94,6 +118,8 @@ int main(int argc, char **argv)
 
 	if (count < 1 || count > CLIENTS_MAX)
 		engine_die("CLIENTS", "must be between 1 and 256");
+	is_etcd = argc > 3 && strcmp(argv[3], "etcd") == 0;
+	pid = (int)getpid();
 	engine_socket_init();
 	for (int i = 0; i < count; i++) {
 		engine_socket_open(&clients[i].socket);
@@ -106,7 +132,12 @@ int main(int argc, char **argv)
 			engine_die("cannot create a service", clients[i].socket.answer);
 		rate += clients[i].made * (double)NS_PER_SEC / (double)clients[i].span_ns;
 	}
+	if (is_etcd) {
+		(void)printf("etcd_puts %.0f puts/s\n", rate);
+		return 0;
+	}
 	(void)printf("services_created %.0f services/s\n", rate);
+	(void)fflush(stdout);
 	run(clients, count, remove_all);
 	return 0;
 }
