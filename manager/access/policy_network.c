@@ -4,6 +4,7 @@
  * A network is shared if a grant, and not the token's stacks, gives access to it. Aliases and
  * hostnames are DNS names there, with which a service could attract the traffic of others.
  */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/encryption.h"
 #include "model/value/endpoint_options.h"
 
@@ -22,16 +24,29 @@ static const char *short_name(const struct policy *p)
 	return p->name + strlen(p->stack) + 1;
 }
 
+static bool is_namesake(const struct policy *p, const struct service *svc)
+{
+	return svc && strcasecmp(svc->spec.name, short_name(p)) == 0 &&
+	       !access_owns(p->token, p->store, &svc->o);
+}
+
 const struct service *policy_namesake_find(const struct policy *p)
 {
+	auto_free char *lower = NULL;
 	const struct service *svc;
-	struct store_walk w;
+	struct store_search w;
 
 	if (!grants_have(&p->token->spec, GRANT_NETWORK))
 		return NULL;
-	for (store_walk_kind(&w, p->store, KIND_SERVICE); (svc = store_walk_next(&w));)
-		if (strcasecmp(svc->spec.name, short_name(p)) == 0 &&
-		    !access_owns(p->token, p->store, &svc->o))
+	lower = xstrdup(short_name(p));
+	for (char *at = lower; *at; at++)
+		*at = (char)tolower((unsigned char)*at);
+	svc = (const struct service *)store_named(p->store, KIND_SERVICE, lower);
+	if (is_namesake(p, svc))
+		return svc;
+	store_search_start(&w, p->store, store_range_text(KIND_SERVICE, INDEX_FOLDED_NAME, lower));
+	while ((svc = store_search_next(&w)))
+		if (is_namesake(p, svc))
 			return svc;
 	return NULL;
 }

@@ -9,6 +9,7 @@
 #include "base/addr.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/store/store_index.h"
 
 /*
  * Rejects a MAC address that another endpoint would derive from its IP address, because this
@@ -64,7 +65,7 @@ static bool lease_is_dropped(const struct changes *out, const struct lease *l)
 static const struct lease *lease_mac_holder(const struct control *c, const struct lease *l)
 {
 	const struct lease *other;
-	struct store_walk w;
+	struct store_search w;
 
 	LIST_EACH (change, c->out) {
 		other = (const struct lease *)change->object;
@@ -72,7 +73,8 @@ static const struct lease *lease_mac_holder(const struct control *c, const struc
 		    lease_macs_clash(l, other))
 			return other;
 	}
-	for (store_walk_kind(&w, c->view, KIND_LEASE); (other = store_walk_next(&w));)
+	store_search_start(&w, c->view, store_range_text(KIND_LEASE, INDEX_NETWORK, l->network));
+	while ((other = store_search_next(&w)))
 		if (lease_macs_clash(l, other) && !lease_is_dropped(c->out, other))
 			return other;
 	return NULL;
@@ -191,9 +193,10 @@ int control_node_leases(struct control *c, const struct control_request *r, stru
 int control_leases_none(const struct store *view, const char *network, struct err *e)
 {
 	const struct lease *l;
-	struct store_walk w;
+	struct store_search w;
 
-	for (store_walk_kind(&w, view, KIND_LEASE); (l = store_walk_next(&w));) {
+	store_search_start(&w, view, store_range_text(KIND_LEASE, INDEX_NETWORK, network));
+	while ((l = store_search_next(&w))) {
 		const struct node *n = strcmp(str_or_empty(l->network), network) == 0
 					       ? store_node(view, l->node)
 					       : NULL;

@@ -8,6 +8,7 @@
 #include "manager/control/control.h"
 #include "manager/control/control_subnets.h"
 #include "manager/rules/ingress.h"
+#include "manager/store/store_index.h"
 
 static int control_network_spec_check(const struct network_spec *s, struct err *e)
 {
@@ -119,12 +120,12 @@ int control_network_create(struct control *c, const struct control_request *r, s
 static const struct service *network_user(const struct store *view, const char *network)
 {
 	const struct service *s;
-	struct store_walk w;
+	struct store_search w;
 
-	store_walk_kind(&w, view, KIND_SERVICE);
-	while ((s = store_walk_next(&w)))
+	store_search_start(&w, view, store_range_text(KIND_SERVICE, INDEX_NETWORK, network));
+	while ((s = store_search_next(&w)))
 		LIST_EACH (a, &s->spec.task.networks)
-			if (!s->pending_delete && strcmp(a->target, network) == 0)
+			if (strcmp(a->target, network) == 0)
 				return s;
 	return NULL;
 }

@@ -9,17 +9,18 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/trust.h"
 #include "model/wire/tunnel_sources.h"
 
 static size_t managers_count(const struct store *view)
 {
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 	size_t count = 0;
 
-	store_walk_kind(&w, view, KIND_NODE);
-	while ((n = store_walk_next(&w)))
+	store_search_start(&w, view, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
 		count += n->spec.role == ROLE_MANAGER;
 	return count;
 }

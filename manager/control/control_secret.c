@@ -12,6 +12,8 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"
+#include "manager/store/idset.h"
+#include "manager/store/store_index.h"
 
 static bool secret_name_is_valid(const char *name)
 {
@@ -212,16 +214,7 @@ int control_secret_update(struct control *c, const struct control_request *r, st
 	return secret_change(c, (const struct secret *)o, r->secret, e);
 }
 
-/* Returns whether `id` is the object `o` or one of its predecessors. */
-static bool is_version_of(const struct store *view, const struct object *o, const char *id)
-{
-	const struct object *other = store_get(view, o->kind, id);
-
-	return other && (other == o || secret_goes_by(other, object_name(o)));
-}
-
-static bool secret_service_uses(const struct store *view, const struct service *s,
-				const struct object *o)
+static bool secret_service_uses(const struct service *s, const struct object *o)
 {
 	const struct container_spec *c = s->spec.task.container;
 
@@ -229,55 +222,89 @@ static bool secret_service_uses(const struct store *view, const struct service *
 		return false;
 	if (o->kind == KIND_SECRET) {
 		LIST_EACH (ref, &c->secrets)
-			if (is_version_of(view, o, ref->id))
+			if (strcmp(ref->id, o->id) == 0)
 				return true;
 		return false;
 	}
 	LIST_EACH (ref, &c->configs)
-		if (is_version_of(view, o, ref->id))
+		if (strcmp(ref->id, o->id) == 0)
 			return true;
 	return false;
+}
+
+/* Starts a search for the versions that `o` has superseded, which are called NAME@ID. */
+static void predecessors_search(struct store_search *w, const struct store *view,
+				const struct object *o)
+{
+	auto_free char *prefix = xasprintf("%s@", object_name(o));
+
+	store_search_start(w, view, store_range_prefix(o->kind, INDEX_NAME, prefix));
+}
+
+/* Adds the services that use `o` to `seen`, and their names to `names` until that is full. */
+static void secret_users_add(const struct control *c, const struct object *o, struct idset *seen,
+			     struct buf *names)
+{
+	const struct service *s;
+	struct store_search w;
+
+	store_search_start(&w, c->view, store_range_text(KIND_SERVICE, INDEX_FILE, o->id));
+	while (buf_status(names) == 0 && (s = store_search_next(&w)))
+		if (secret_service_uses(s, o) && idset_add(seen, s->o.id))
+			(void)buf_addf(names, "%s%s", names->len ? ", " : "",
+				       access_name(c->token, c->view, &s->o));
+}
+
+/* Refuses if a service uses the object or one of its predecessors. */
+static int secret_unused_check(const struct control *c, const struct object *o, struct err *e)
+{
+	auto_buf names = BUF_INIT(400);
+	const struct object *other;
+	struct idset users = {0};
+	struct store_search w;
+	size_t n;
+
+	secret_users_add(c, o, &users, &names);
+	for (predecessors_search(&w, c->view, o); (other = store_search_next(&w));)
+		if (secret_goes_by(other, object_name(o)))
+			secret_users_add(c, other, &users, &names);
+	n = idset_count(&users);
+	idset_done(&users);
+	if (!n)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "rpc error: code = InvalidArgument desc = %s '%s' is in use by the "
+		       "following service%s: %s",
+		       object_kind_name(o->kind), object_name(o), n > 1 ? "s" : "",
+		       buf_text(&names));
 }
 
 /* Deletes the object and its predecessors. The controller collects any that do not fit. */
 static void secret_delete(struct control *c, const struct object *o)
 {
 	const struct object *other;
-	struct store_walk w;
+	struct store_search w;
 
 	changes_delete(c->out, o);
-	store_walk_kind(&w, c->view, o->kind);
-	while (changes_fit(c->out) && (other = store_walk_next(&w)))
+	predecessors_search(&w, c->view, o);
+	while (changes_fit(c->out) && (other = store_search_next(&w)))
 		if (other != o && secret_goes_by(other, object_name(o)))
 			changes_delete(c->out, other);
 }
 
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e)
 {
-	auto_buf users = BUF_INIT(400);
-	const struct service *s;
 	const struct object *o;
 	enum object_kind kind = (enum object_kind)r->kind;
-	struct store_walk w;
-	size_t n = 0;
 	int rc;
 
 	if (!kind_is_known(kind))
 		return not_a_kind(e);
 	rc = store_resolve(c->view, kind, r->id, &o, e);
+	if (rc == 0)
+		rc = secret_unused_check(c, o, e);
 	if (rc < 0)
 		return rc;
-	store_walk_kind(&w, c->view, KIND_SERVICE);
-	while ((s = store_walk_next(&w)))
-		if (secret_service_uses(c->view, s, o))
-			(void)buf_addf(&users, "%s%s", n++ ? ", " : "",
-				       access_name(c->token, c->view, &s->o));
-	if (n)
-		return err_set(e, -EINVAL,
-			       "rpc error: code = InvalidArgument desc = %s '%s' is in use by the "
-			       "following service%s: %s",
-			       object_kind_name(kind), object_name(o), n > 1 ? "s" : "",
-			       buf_text(&users));
 	secret_delete(c, o);
 	str_set(&c->answer->id, o->id);
 	return 0;

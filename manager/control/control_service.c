@@ -94,20 +94,20 @@ static int service_name_check(const struct store *view, const char *name, const 
 static int ports_check(const struct control *c, const struct service_spec *spec, const char *self,
 		       struct err *e)
 {
-	const struct port_config *port;
+	struct port_config port;
 	const struct service *holder = service_port_holder(c->view, spec, self, &port);
 	const char *mode;
 
 	if (!holder)
 		return 0;
-	mode = port->mode == PUBLISH_HOST ? "a host-published" : "an ingress";
+	mode = port.mode == PUBLISH_HOST ? "a host-published" : "an ingress";
 	if (!access_sees(c->token, c->view, &holder->o))
 		return err_set(e, -EINVAL,
 			       "port '%" PRIu32 "' is already in use outside this token's stacks",
-			       port->published);
+			       port.published);
 	return err_set(e, -EINVAL,
 		       "port '%" PRIu32 "' is already in use by service '%s' (%s) as %s port",
-		       port->published, holder->spec.name, holder->o.id, mode);
+		       port.published, holder->spec.name, holder->o.id, mode);
 }
 
 #define DROP_EMPTY(type, p)                                        \

@@ -7,6 +7,7 @@
 
 #include "base/addr.h"
 #include "manager/access/access.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/ipam.h"
 
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
@@ -49,12 +50,54 @@ static int subnet_apart_check(const struct ipam_pool *config, const struct net_p
 	return 0;
 }
 
+/* Checks `mine` for overlap with the networks that have a subnet which begins inside `where`. */
+static int subnet_others_check(const struct control *c, const struct ipam_pool *config,
+			       const struct net_prefix *mine, const struct net_prefix *where,
+			       struct err *e)
+{
+	const struct network *other;
+	struct store_search w;
+
+	store_search_start(&w, c->view, store_range_within(KIND_NETWORK, where));
+	while ((other = store_search_next(&w))) {
+		int rc =
+			subnet_apart_check(config, mine, &other->spec, network_ipam_held(other), e);
+
+		if (rc < 0 && !access_sees(c->token, c->view, &other->o))
+			return err_set(e, rc,
+				       "subnet %s overlaps a network outside this token's stacks: "
+				       "choose another",
+				       config->subnet);
+		if (rc < 0)
+			return rc;
+	}
+	return 0;
+}
+
+/* A subnet that overlaps `mine` begins inside it, or where one of its supernets begins. */
+static int subnet_free_check(const struct control *c, const struct ipam_pool *config,
+			     const struct net_prefix *mine, struct err *e)
+{
+	struct net_prefix super = net_prefix_subnet(mine);
+	int rc = subnet_others_check(c, config, mine, &super, e);
+
+	while (rc == 0 && super.len > 0) {
+		struct net_prefix start = {super.ip, (uint8_t)(8 * net_ip_size(super.ip.family))};
+
+		super.len--;
+		super = net_prefix_subnet(&super);
+		if (net_ip_equal(&super.ip, &start.ip))
+			continue;
+		start.ip = super.ip;
+		rc = subnet_others_check(c, config, mine, &start, e);
+	}
+	return rc;
+}
+
 static int subnet_named_check(const struct control *c, const struct network_spec *s,
 			      const struct ipam_pool *config, struct err *e)
 {
-	const struct network *other;
 	struct net_prefix mine;
-	struct store_walk w;
 	int rc;
 
 	if (!subnet_in_effect(s, config, &mine))
@@ -62,21 +105,7 @@ static int subnet_named_check(const struct control *c, const struct network_spec
 	rc = ipam_pool_room_check(config, e);
 	if (rc == 0)
 		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
-	store_walk_kind(&w, c->view, KIND_NETWORK);
-	while (rc == 0 && (other = store_walk_next(&w))) {
-		/* The ingress network gives up all subnets but those in its spec. */
-		const struct ipam *theirs =
-			other->vni && !other->spec.ingress ? &other->ipam : &other->spec.ipam;
-
-		if (!other->pending_delete)
-			rc = subnet_apart_check(config, &mine, &other->spec, theirs, e);
-		if (rc < 0 && !access_sees(c->token, c->view, &other->o))
-			return err_set(e, rc,
-				       "subnet %s overlaps a network outside this token's stacks: "
-				       "choose another",
-				       config->subnet);
-	}
-	return rc;
+	return rc < 0 ? rc : subnet_free_check(c, config, &mine, e);
 }
 
 static int subnets_families_check(const struct network_spec *s, struct err *e)
@@ -113,14 +142,14 @@ void control_subnets_warn(const struct store *view, const struct network_spec *s
 {
 	struct net_prefix subnet;
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 	struct net_ip ip;
 
 	LIST_EACH (config, &s->ipam.config) {
 		if (!subnet_in_effect(s, config, &subnet))
 			continue;
-		store_walk_kind(&w, view, KIND_NODE);
-		while ((n = store_walk_next(&w))) {
+		store_search_start(&w, view, store_range_within(KIND_NODE, &subnet));
+		while ((n = store_search_next(&w))) {
 			if (net_ip_parse(n->data_addr, &ip) < 0 ||
 			    !net_prefix_contains(&subnet, &ip))
 				continue;

@@ -4,6 +4,7 @@
 #include "manager/rules/ingress.h"
 
 #include "base/mem.h"
+#include "manager/store/store_index.h"
 #include "model/wire/frontend.h"
 
 bool ingress_is_needed(const struct service_spec *spec)
@@ -84,10 +85,11 @@ int ingress_create_check(const struct store *s, const struct network_spec *spec,
 int ingress_remove_check(const struct store *s, struct err *e)
 {
 	const struct service *svc;
-	struct store_walk w;
+	struct store_search w;
 
-	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));)
-		if (!svc->pending_delete && ingress_is_needed(&svc->spec))
+	store_search_start(&w, s, store_range_port_mode(PUBLISH_INGRESS));
+	while ((svc = store_search_next(&w)))
+		if (ingress_is_needed(&svc->spec))
 			return err_set(
 				e, -EBUSY,
 				"rpc error: code = FailedPrecondition desc = ingress network "

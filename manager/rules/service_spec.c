@@ -13,6 +13,7 @@
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_targets.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/schedule.h"
 #include "scheduler/constraint.h"
 
@@ -175,46 +176,42 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 
 /* ---- Checks against the store ---- */
 
-/* Two services may share a host-mode port, because the scheduler keeps their tasks apart. */
-static bool port_conflicts(const struct endpoint_spec *mine, const struct port_config *theirs)
+/* Returns a service other than `self` that requests or holds exactly this port, or NULL. */
+static const struct service *port_holder(const struct store *view, const struct port_config *p,
+					 const char *self)
 {
-	LIST_EACH (p, &mine->ports)
-		if (p->published && p->published == theirs->published &&
-		    p->protocol == theirs->protocol &&
-		    (p->mode != PUBLISH_HOST || theirs->mode != PUBLISH_HOST))
-			return true;
-	return false;
-}
+	const struct service *other;
+	struct store_search w;
 
-static const struct port_config *port_taken(const struct endpoint_spec *mine,
-					    const struct service *other)
-{
-	LIST_EACH (theirs, &other->endpoint.ports)
-		if (port_conflicts(mine, theirs))
-			return theirs;
-	if (other->spec.endpoint)
-		LIST_EACH (theirs, &other->spec.endpoint->ports)
-			if (port_conflicts(mine, theirs))
-				return theirs;
+	for (store_search_start(&w, view, store_range_port(p)); (other = store_search_next(&w));)
+		if (!self || strcmp(other->o.id, self) != 0)
+			return other;
 	return NULL;
 }
 
+/* Two services may share a host-mode port, because the scheduler keeps their tasks apart. */
 const struct service *service_port_holder(const struct store *view, const struct service_spec *spec,
-					  const char *self, const struct port_config **ret_port)
+					  const char *self, struct port_config *ret_port)
 {
-	const struct service *other;
-	struct store_walk w;
-
 	if (!spec->endpoint)
 		return NULL;
-	store_walk_kind(&w, view, KIND_SERVICE);
-	while ((other = store_walk_next(&w))) {
-		/* A service that is being removed has released its ports. */
-		if ((self && strcmp(other->o.id, self) == 0) || other->pending_delete)
+	LIST_EACH (p, &spec->endpoint->ports) {
+		struct port_config theirs = {.protocol = p->protocol,
+					     .published = p->published,
+					     .mode = PUBLISH_INGRESS};
+		const struct service *holder;
+
+		if (!p->published)
 			continue;
-		*ret_port = port_taken(spec->endpoint, other);
-		if (*ret_port)
-			return other;
+		holder = port_holder(view, &theirs, self);
+		if (!holder && p->mode != PUBLISH_HOST) {
+			theirs.mode = PUBLISH_HOST;
+			holder = port_holder(view, &theirs, self);
+		}
+		if (holder) {
+			*ret_port = theirs;
+			return holder;
+		}
 	}
 	return NULL;
 }
@@ -248,7 +245,7 @@ static int names_check(const struct store *view, const struct service_spec *s, s
 
 int service_previous_holds(const struct store *view, const struct service *s, struct err *e)
 {
-	const struct port_config *port;
+	struct port_config port;
 	int rc;
 
 	if (!s->previous_spec)
@@ -260,7 +257,7 @@ int service_previous_holds(const struct store *view, const struct service *s, st
 		return rc;
 	/* The message is shown to all who see this service, so it does not name the other one. */
 	return err_set(e, -EINVAL, "port '%" PRIu32 "' is already in use by another service",
-		       port->published);
+		       port.published);
 }
 
 /* ---- Templates and tasks ---- */

@@ -41,11 +41,11 @@ struct object *service_template_make(const struct service *s, int64_t now_ns);
  */
 int service_previous_holds(const struct store *view, const struct service *s, struct err *e);
 /*
- * Returns another service that uses a port that the spec publishes, and that service's port, or
+ * Returns another service that uses a port that the spec publishes, and how it uses the port, or
  * NULL. `self` is the ID of the spec's own service, or NULL.
  */
 const struct service *service_port_holder(const struct store *view, const struct service_spec *spec,
-					  const char *self, const struct port_config **ret_port);
+					  const char *self, struct port_config *ret_port);
 
 /*
  * Gets the task's template as it is sent to the agent, with the service's current labels. `ret`

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
 #include "manager/store/store_owned.h"
+#include "manager/store/store_terms.h"
 
 #define COLLECT_BUDGET 4000 /* tree nodes freed per call; takes well under a millisecond */
 
@@ -163,6 +164,7 @@ void store_roots_put(struct store_roots *r, const struct object *old, const stru
 	tree_change(&r->names, &order_name, store_has_name, old, cur);
 	tree_change(&r->service_tasks, &order_service_task, has_service, old, cur);
 	tree_change(&r->node_tasks, &order_node_task, store_has_node, old, cur);
+	store_terms_put(&r->terms, old, cur);
 	if (cur)
 		*kind = tree_put(*kind, &order_id, cur);
 	else
@@ -177,6 +179,7 @@ struct store_roots store_roots_ref(const struct store_roots *r)
 	tree_ref(r->names);
 	tree_ref(r->service_tasks);
 	tree_ref(r->node_tasks);
+	tree_ref(r->terms);
 	return *r;
 }
 
@@ -187,6 +190,7 @@ void store_roots_unref(struct store_roots *r)
 	tree_unref(r->names);
 	tree_unref(r->service_tasks);
 	tree_unref(r->node_tasks);
+	tree_unref(r->terms);
 	*r = (struct store_roots){0};
 }
 
@@ -197,6 +201,7 @@ void store_roots_discard(struct store_roots *r, struct tree **garbage)
 	tree_discard(garbage, r->names);
 	tree_discard(garbage, r->service_tasks);
 	tree_discard(garbage, r->node_tasks);
+	tree_discard(garbage, r->terms);
 	*r = (struct store_roots){0};
 }
 

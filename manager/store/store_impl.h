@@ -11,6 +11,7 @@ struct store_roots {
 	struct tree *names;             /* by (kind, name) */
 	struct tree *service_tasks;     /* by (service, template version, ID) */
 	struct tree *node_tasks;        /* by (node, ID) */
+	struct tree *terms;             /* see store_index.h */
 	uint64_t version;
 };
 

@@ -2,7 +2,7 @@
  * Resolving a user-supplied ID, name or ID prefix to an object.
  */
 #include "base/mem.h"
-#include "manager/store/store.h"
+#include "manager/store/store_index.h"
 
 #include <errno.h>
 #include <string.h>
@@ -15,12 +15,10 @@ static size_t resolve_find_prefix(const struct store *view, enum object_kind kin
 	const struct object *o;
 	struct store_walk w;
 
-	store_walk_kind(&w, view, kind);
-	while ((o = store_walk_next(&w)) && n < 2) {
-		if (strncmp(o->id, prefix, len) == 0) {
-			*ret = o;
-			n++;
-		}
+	store_walk_kind_after(&w, view, kind, prefix);
+	while (n < 2 && (o = store_walk_next(&w)) && strncmp(o->id, prefix, len) == 0) {
+		*ret = o;
+		n++;
 	}
 	return n;
 }
@@ -30,11 +28,11 @@ static const struct object *node_by_hostname(const struct store *view, const cha
 {
 	const struct object *found = NULL;
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 
 	*ret_n = 0;
-	store_walk_kind(&w, view, KIND_NODE);
-	while ((n = store_walk_next(&w))) {
+	store_search_start(&w, view, store_range_text(KIND_NODE, INDEX_NAME, name));
+	while (*ret_n < 2 && (n = store_search_next(&w))) {
 		if (n->description.hostname && strcmp(n->description.hostname, name) == 0) {
 			found = &n->o;
 			(*ret_n)++;
@@ -66,11 +64,8 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 
 const struct network *store_ingress(const struct store *s)
 {
-	const struct network *n;
-	struct store_walk w;
+	struct store_search w;
 
-	for (store_walk_kind(&w, s, KIND_NETWORK); (n = store_walk_next(&w));)
-		if (network_is_ingress(n))
-			return n;
-	return NULL;
+	store_search_start(&w, s, store_range_all(KIND_NETWORK, INDEX_INGRESS));
+	return store_search_next(&w);
 }

@@ -86,3 +86,8 @@ bool network_subnet_is_movable(const struct network *n, const struct ipam_pool *
 			return false;
 	return true;
 }
+
+const struct ipam *network_ipam_held(const struct network *n)
+{
+	return n->vni && !n->spec.ingress ? &n->ipam : &n->spec.ipam;
+}

@@ -79,3 +79,8 @@ bool network_is_ingress(const struct network *n);
  * ingress network that the user did not specify.
  */
 bool network_subnet_is_movable(const struct network *n, const struct ipam_pool *config);
+/*
+ * Returns the subnets that `n` keeps other networks from using: the allocated ones, or those of its
+ * spec until it has any. The ingress network gives up all but those of its spec.
+ */
+const struct ipam *network_ipam_held(const struct network *n);

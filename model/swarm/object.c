@@ -115,6 +115,8 @@ void object_unref(const struct object *o)
 
 void object_free(struct object *o)
 {
-	if (o)
+	if (o && o->kind == KIND_NONE) /* an entry of the store's index, which is one allocation */
+		free(o);
+	else if (o)
 		table_free(object_table(o->kind), o);
 }

@@ -1,0 +1,80 @@
+/*
+ * Finding objects by their contents.
+ *
+ * A term is one searchable property of an object, such as a label, a published port or a subnet.
+ * The store keeps the terms of all objects except tasks in one persistent tree, so forks and pins
+ * have the index that belongs to their state. A range is a query for adjacent entries of that tree,
+ * or of the trees of IDs and names. Finding its start or counting it takes O(log n).
+ *
+ * A range yields candidates. It has every object that matches, but long texts are hashed or
+ * truncated, so the caller must check each candidate. Candidates of one exact term are in ID order.
+ */
+#pragma once
+
+#include "base/addr.h"
+#include "manager/store/store.h"
+
+#define STORE_TERM_MAX 72 /* bytes */
+
+enum store_index {
+	INDEX_ID,
+	INDEX_NAME,         /* for a node, its hostname */
+	INDEX_LABEL,        /* the labels in an object's spec */
+	INDEX_ENGINE_LABEL, /* nodes */
+	INDEX_FOLDED_NAME,  /* services whose name has upper-case letters, by its lower-case form */
+	INDEX_NETWORK,      /* services and leases, by a network's ID */
+	INDEX_FILE,         /* services and templates, by the ID of a secret or config */
+	INDEX_PORT,         /* services */
+	INDEX_SUBNET,       /* networks */
+	INDEX_ADDRESS,      /* nodes */
+	INDEX_MANAGER,      /* nodes that have the manager role or a manager's status */
+	INDEX_INGRESS,      /* the ingress network */
+	INDEX_REMOVED,      /* services that are marked for deletion */
+};
+
+/* A plain value that refers to nothing else. */
+struct store_range {
+	enum object_kind kind;
+	enum store_index index;
+	unsigned bits; /* entries must have this many leading bits in common with `key` */
+	uint8_t key[STORE_TERM_MAX];
+};
+
+/* Selects all objects in an index. With INDEX_ID, those are all objects of the kind. */
+struct store_range store_range_all(enum object_kind kind, enum store_index index);
+/* Selects by a whole ID or name, or by the text that the index describes above. */
+struct store_range store_range_text(enum object_kind kind, enum store_index index,
+				    const char *text);
+/* Selects by the beginning of an ID or name. */
+struct store_range store_range_prefix(enum object_kind kind, enum store_index index,
+				      const char *prefix);
+/* Selects by a label in the form "KEY" or "KEY=VALUE". */
+struct store_range store_range_label(enum object_kind kind, enum store_index index,
+				     const char *label);
+/*
+ * Selects the services that request or hold a port with the mode, protocol and published number of
+ * `p`. Services that are marked for deletion have none. This range is exact.
+ */
+struct store_range store_range_port(const struct port_config *p);
+/* Selects the services with any port in this mode. A service appears once for each such port. */
+struct store_range store_range_port_mode(enum publish_mode mode);
+/*
+ * Selects the networks with a subnet that begins inside `p`, or the nodes with an address inside
+ * it. An object appears once for each of them.
+ */
+struct store_range store_range_within(enum object_kind kind, const struct net_prefix *p);
+
+size_t store_range_count(const struct store *s, const struct store_range *r);
+
+/*
+ * An iterator over the candidates of a range. As with struct store_walk, the store must not change
+ * and no cleanup is needed. It must not be moved once it is started.
+ */
+struct store_search {
+	const struct store *store;
+	struct store_range range;
+	struct tree_walk tree;
+};
+void store_search_start(struct store_search *w, const struct store *s, struct store_range r);
+/* Returns the next candidate, or NULL at the end. */
+const void *store_search_next(struct store_search *w);
