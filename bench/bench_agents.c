@@ -13,6 +13,10 @@
  * expect N   assigned TIME    N tasks are assigned
  *            running TIME     N tasks are running
  * cut        cut NODE TASKS   the agent with the most tasks has gone silent
+ * census     census RUNNING STARTED DIGEST LOST
+ *                             once all agents have their assignments: the tasks that run and that
+ *                             ever ran, a digest of the former's IDs, and the sessions lost so far
+ * empty      empty TIME       once no agent has a task
  * upgrade    (none)           the agents report this version's feature level from now on
  *
  * TIME is the wall clock in nanoseconds.
@@ -42,6 +46,7 @@ struct crowd {
 	bool said_open;
 	size_t expect; /* task count to wait for, or 0 */
 	bool said_assigned, said_running;
+	bool census_due, empty_due;
 	char *token;
 	struct join_token pin;
 	struct buf csr;
@@ -73,6 +78,15 @@ static void on_moved(struct sim_fleet *f)
 	if (!c->said_open && f->open == c->n) {
 		c->said_open = true;
 		say_time("open");
+	}
+	if (c->census_due && f->current == c->n) {
+		c->census_due = false;
+		(void)printf("census %zu %zu %" PRIu64 " %zu\n", f->running, f->started, f->digest,
+			     f->lost);
+	}
+	if (c->empty_due && !f->held) {
+		c->empty_due = false;
+		say_time("empty");
 	}
 	if (!c->expect)
 		return;
@@ -185,7 +199,8 @@ static void upgrade_all(struct crowd *c)
 {
 	c->fleet.feature_level = FEATURE_LEVEL;
 	for (size_t i = 0; i < c->n; i++)
-		session_client_describe(c->agents[i].session);
+		if (c->agents[i].session)
+			session_client_describe(c->agents[i].session);
 }
 
 static void command(struct crowd *c, const char *line)
@@ -193,6 +208,12 @@ static void command(struct crowd *c, const char *line)
 	if (strncmp(line, "expect ", 7) == 0) {
 		c->expect = strtoul(line + 7, NULL, 10);
 		c->said_assigned = c->said_running = false;
+		on_moved(&c->fleet);
+	} else if (strcmp(line, "census") == 0) {
+		c->census_due = true;
+		on_moved(&c->fleet);
+	} else if (strcmp(line, "empty") == 0) {
+		c->empty_due = true;
 		on_moved(&c->fleet);
 	} else if (strcmp(line, "cut") == 0) {
 		cut_one(c);

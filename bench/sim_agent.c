@@ -4,27 +4,29 @@
 #include "sim_agent.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <uthash.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/swarm/cluster.h"
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
 
 #define CPUS 4
+#define UPLINK_MTU 1500
 #define MEMORY (8LL << 30)
 
 struct sim_task {
 	char id[ID_CLUSTER_LEN + 1];
 	enum task_state state, goal;
+	int64_t changed_ns; /* when it reached that state */
+	uint8_t container[ID_HOST_LEN / 2];
 	unsigned round;
 	bool wanted, gone;
 	UT_hash_handle hh;
 };
-
-static const char container_id[] =
-	"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /* ---- Tasks ---- */
 
@@ -55,6 +57,8 @@ static void count(struct sim_agent *a, const struct sim_task *t, bool was_wanted
 	a->assigned += wanted - was_wanted;
 	f->assigned += wanted - was_wanted;
 	a->running += running - was_running;
+	f->started += running && !was_running;
+	f->digest += (running - was_running) * t->hh.hashv;
 	f->running += running - was_running;
 	f->moved(f);
 }
@@ -64,18 +68,27 @@ static bool is_running(const struct sim_task *t)
 	return t->wanted && !t->gone && t->state == TASK_RUNNING;
 }
 
+static void task_report(struct sim_agent *a, const struct sim_task *t)
+{
+	char id[ID_HOST_LEN + 1];
+	struct container_status container = {.container = id, .pid = 1000 + t->container[0]};
+	struct task_status status = {.timestamp = t->changed_ns, .state = t->state};
+
+	status.message = (char *)(uintptr_t)task_state_name(t->state);
+	if (t->state >= TASK_STARTING) {
+		hex_encode(t->container, sizeof t->container, id);
+		status.container = &container;
+	}
+	session_client_report(a->session, t->id, &status);
+}
+
 static void task_step(struct sim_agent *a, struct sim_task *t)
 {
-	struct container_status container = {.container = (char *)(uintptr_t)container_id,
-					     .pid = 1000};
-	struct task_status status = {.timestamp = clock_wall_ns()};
 	bool ran = is_running(t);
 
-	t->state = status.state = state_next(t);
-	status.message = (char *)(uintptr_t)task_state_name(t->state);
-	if (t->state >= TASK_STARTING)
-		status.container = &container;
-	session_client_report(a->session, t->id, &status);
+	t->state = state_next(t);
+	t->changed_ns = clock_wall_ns();
+	task_report(a, t);
 	count(a, t, t->wanted && !t->gone, ran);
 }
 
@@ -99,9 +112,20 @@ static void task_forget(struct sim_agent *a, struct sim_task *t)
 	bool wanted = t->wanted, ran = is_running(t);
 
 	t->gone = true;
+	a->fleet->held--;
 	count(a, t, wanted, ran);
 	HASH_DEL(a->tasks, t);
 	free(t);
+}
+
+/* Derives a distinct container ID from the task's, without the cost of real randomness. */
+static void container_id_choose(struct sim_task *t)
+{
+	unsigned short seed[3] = {0};
+
+	memcpy(seed, &t->hh.hashv, sizeof t->hh.hashv);
+	for (size_t i = 0; i < sizeof t->container; i += sizeof(int32_t))
+		memcpy(t->container + i, &(int32_t){(int32_t)jrand48(seed)}, sizeof(int32_t));
 }
 
 static void task_take(struct sim_agent *a, const struct task *from)
@@ -114,7 +138,10 @@ static void task_take(struct sim_agent *a, const struct task *from)
 		t = xcalloc(1, sizeof *t);
 		(void)snprintf(t->id, sizeof t->id, "%s", from->o.id);
 		t->state = from->status.state;
+		t->changed_ns = from->status.timestamp;
 		HASH_ADD_STR(a->tasks, id, t);
+		container_id_choose(t);
+		a->fleet->held++;
 	}
 	wanted = t->wanted;
 	ran = is_running(t);
@@ -131,6 +158,13 @@ static void task_take(struct sim_agent *a, const struct task *from)
 }
 
 /* ---- The session ---- */
+
+static void current_set(struct sim_agent *a, bool current)
+{
+	a->fleet->current += (size_t)current - a->current;
+	a->current = current;
+	a->fleet->moved(a->fleet);
+}
 
 static void on_assign(void *arg, const struct session_assign *message)
 {
@@ -150,6 +184,7 @@ static void on_assign(void *arg, const struct session_assign *message)
 		if (t->round != a->round)
 			task_forget(a, t);
 	a->round++;
+	current_set(a, true);
 }
 
 static void plugin_add(struct engine_description *e, const char *type, const char *name)
@@ -180,6 +215,11 @@ static void on_describe(void *arg, struct session_open *ret)
 	trust_digest_of(a->roots, a->chain, d->trust.p);
 	d->feature_level = a->fleet->feature_level;
 	d->session_version = STREAM_VERSION_MAX;
+	if (d->feature_level >= FEATURE_NETWORKING)
+		d->uplink_mtu = UPLINK_MTU;
+	if (a->mesh_version)
+		*LIST_ADD(&ret->known) = (struct session_known){.network = xstrdup(SESSION_MESH),
+								.version = a->mesh_version};
 }
 
 static void on_connected(void *arg, bool connected)
@@ -188,7 +228,11 @@ static void on_connected(void *arg, bool connected)
 
 	a->renewing = false;
 	a->fleet->open += connected ? 1 : -(size_t)1;
-	a->fleet->moved(a->fleet);
+	a->fleet->lost += !connected;
+	current_set(a, false);
+	if (connected) /* like worker_report_all() */
+		for (const struct sim_task *t = a->tasks; t; t = t->hh.next)
+			task_report(a, t);
 }
 
 static void on_welcome(void *arg, const struct session_welcome *w)
@@ -213,8 +257,13 @@ static void on_secret(void *arg, const struct session_secret *s)
 
 static int on_peers(void *arg, const struct session_peers *p)
 {
-	(void)arg;
-	(void)p;
+	struct sim_agent *a = arg;
+
+	if (p->more || p->digest.n || !p->version)
+		return 0;
+	if (strcmp(str_or_empty(p->network), SESSION_MESH) == 0)
+		a->mesh_version = p->version;
+	session_client_applied(a->session, p->network, p->version);
 	return 0;
 }
 

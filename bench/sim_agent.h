@@ -18,8 +18,13 @@ struct sim_task;
 /* Settings and counters shared by all agents. Only the event loop modifies them. */
 struct sim_fleet {
 	uv_loop_t *loop;
-	uint64_t step_ms;                   /* delay between task states */
-	size_t open;                        /* open sessions */
+	uint64_t step_ms; /* delay between task states */
+	size_t open;      /* open sessions */
+	size_t current;   /* those of them that have received a complete set of assignments */
+	size_t lost;      /* sessions that have ended */
+	size_t held;      /* tasks, wanted or not */
+	size_t started;   /* tasks that have ever been running */
+	uint64_t digest;  /* the sum of the hashes of the running tasks' IDs */
 	size_t assigned, running;           /* wanted tasks, and how many of them are running */
 	struct pkey *key;                   /* shared by all agents */
 	const char *csr;                    /* PEM, for that key */
@@ -32,8 +37,10 @@ struct sim_agent {
 	struct sim_fleet *fleet;
 	char id[ID_CLUSTER_LEN + 1];
 	char hostname[32];
-	char *chain, *roots; /* PEM */
-	bool renewing;       /* it has requested a certificate in this session */
+	char *chain, *roots;   /* PEM */
+	bool renewing;         /* it has requested a certificate in this session */
+	bool current;          /* it has received a complete set of assignments in this session */
+	uint64_t mesh_version; /* of its table of the routing mesh; 0 if it has none */
 	struct stream_hub *hub;
 	struct session_client *session;
 	struct sim_task *tasks;
