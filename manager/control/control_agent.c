@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
+#include "manager/store/store_index.h"
 
 /*
  * Returns true if the report is newer than the stored status. States only advance, and reports of
@@ -78,6 +79,27 @@ static void description_take(struct node_description *to, const struct node_desc
 		free(to->task_devices.v[--to->task_devices.n]);
 }
 
+/* Returns whether nodes have all 2^`bits` numbers from `first` on, which is a multiple of that. */
+static bool node_numbers_are_taken(const struct store *view, uint32_t first, unsigned bits)
+{
+	struct store_range nodes = store_range_number(first, bits);
+
+	return store_range_count(view, &nodes) >= (size_t)1 << bits;
+}
+
+/* Returns the first unused number from `number` on, or 0. It skips whole blocks of used ones. */
+static uint32_t node_number_from(const struct store *view, uint32_t number)
+{
+	while (number <= LIMIT_MESH_NODES && node_numbers_are_taken(view, number, 0)) {
+		unsigned bits = 0;
+
+		while (number % (2u << bits) == 0 && node_numbers_are_taken(view, number, bits + 1))
+			bits++;
+		number += 1u << bits;
+	}
+	return number <= LIMIT_MESH_NODES ? number : 0;
+}
+
 /*
  * Returns an unused node number, or 0 if none is left. The search starts at the store version,
  * which only increases. This avoids reusing a removed node's number at once, while connections may
@@ -85,20 +107,10 @@ static void description_take(struct node_description *to, const struct node_desc
  */
 static uint32_t node_number_choose(const struct store *view)
 {
-	auto_free bool *taken = xcalloc(LIMIT_MESH_NODES + 1, sizeof *taken);
-	const struct node *n;
-	struct store_walk w;
+	uint32_t number =
+		node_number_from(view, 1 + (uint32_t)(store_version(view) % LIMIT_MESH_NODES));
 
-	for (store_walk_kind(&w, view, KIND_NODE); (n = store_walk_next(&w));)
-		if (n->number <= LIMIT_MESH_NODES)
-			taken[n->number] = true;
-	for (uint32_t i = 0; i < LIMIT_MESH_NODES; i++) {
-		uint32_t number = 1 + (uint32_t)((store_version(view) + i) % LIMIT_MESH_NODES);
-
-		if (!taken[number])
-			return number;
-	}
-	return 0;
+	return number ? number : node_number_from(view, 1);
 }
 
 /*

@@ -132,6 +132,8 @@ void alloc_unmark(struct controller_allocator *c, size_t from)
 			(void)addr_pool_drop(mark->pool, &mark->ip);
 		else
 			alloc_number_drop(mark->numbers, mark->key, NULL);
+		if (mark->numbers == &c->ports)
+			c->ports_full[mark->key >> 16] = false;
 	}
 }
 
@@ -145,6 +147,30 @@ static struct alloc_blocked *blocked_find(const struct controller_allocator *c, 
 	return b;
 }
 
+static void blocked_free(struct controller_allocator *c, struct alloc_blocked *b)
+{
+	HASH_DEL(c->blocked, b);
+	free(b->id);
+	free(b->why);
+	free(b);
+}
+
+/* Retries what waits for a blocked object, so that it proceeds or reports the new reason. */
+static void blocked_users_wake(struct controller_allocator *c, const struct store *s,
+			       const struct object *o)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (o->kind != KIND_SERVICE) {
+		c->freed = true;
+		return;
+	}
+	for (store_walk_service_tasks(&w, s, o->id); (t = store_walk_next(&w));)
+		if (idset_remove(&c->waiting, t->o.id))
+			(void)idset_add(&c->tasks, t->o.id);
+}
+
 void alloc_block(struct controller_allocator *c, const struct controller_step *step,
 		 const struct object *o, const char *why)
 {
@@ -156,23 +182,20 @@ void alloc_block(struct controller_allocator *c, const struct controller_step *s
 		HASH_ADD_KEYPTR(hh, c->blocked, b->id, strlen(b->id), b);
 	}
 	if (!b->why || strcmp(b->why, why) != 0) {
-		c->freed = true; /* make waiting tasks report the new reason */
+		blocked_users_wake(c, step->store, o);
 		decision_log(step, o, "cannot be allocated: %s", why);
 	}
 	str_set(&b->why, why);
 }
 
-void alloc_unblock(struct controller_allocator *c, const char *id)
+void alloc_unblock(struct controller_allocator *c, const struct store *s, const struct object *o)
 {
-	struct alloc_blocked *b = blocked_find(c, id);
+	struct alloc_blocked *b = blocked_find(c, o->id);
 
 	if (!b)
 		return;
-	c->freed = true;
-	HASH_DEL(c->blocked, b);
-	free(b->id);
-	free(b->why);
-	free(b);
+	blocked_free(c, b);
+	blocked_users_wake(c, s, o);
 }
 
 const char *alloc_why(const struct controller_allocator *c, const char *id)
@@ -209,7 +232,8 @@ static void alloc_waiting_wake(struct controller_allocator *c, const struct stor
 	c->freed = false;
 	c->retry_ns = now_ns + RETRY_NS;
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
-		(void)idset_add(&c->dirty_services, b->id);
+		(void)idset_add(store_network(s, b->id) ? &c->dirty_networks : &c->dirty_services,
+				b->id);
 	IDSET_EACH (entry, &c->waiting) {
 		(void)idset_add(store_service(s, entry->id) ? &c->dirty_services : &c->tasks,
 				entry->id);
@@ -230,7 +254,7 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &looks))
 		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &looks);
 	alloc_unmark(c, 0);
-	c->n_new_subnets = 0;
+	alloc_subnets_unmark(c, 0);
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
 	    idset_count(&c->leases) || idset_count(&c->tasks) || c->ingress_due)
 		return step->now_ns;
@@ -266,7 +290,8 @@ static void allocator_end(struct controller *controller)
 	HASH_ITER (hh, c->networks, n, next)
 		alloc_network_free(c, n);
 	HASH_ITER (hh, c->blocked, b, next_b)
-		alloc_unblock(c, b->id);
+		blocked_free(c, b);
+	subnet_set_done(&c->subnets);
 	numbers_clear(&c->vnis);
 	numbers_clear(&c->ports);
 	idset_done(&c->dirty_networks);

@@ -17,7 +17,9 @@
 #pragma once
 
 #include "manager/controller/controller_impl.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/ipam.h"
+#include "model/swarm/subnet_set.h"
 
 #define VNI_FIRST 4096
 #define VNI_LAST ((1u << 24) - 1)
@@ -63,6 +65,8 @@ struct controller_allocator {
 	struct alloc_network *networks;
 	struct alloc_number *vnis;
 	struct alloc_number *ports; /* ingress ports, keyed by protocol << 16 | port */
+	bool ports_full[PROTOCOLS]; /* no dynamic port was free, and none was released since */
+	struct subnet_set subnets;  /* in use and not movable, including `new_subnets` */
 	uint32_t next_vni;
 	uint32_t next_port[PROTOCOLS];
 	struct net_prefix last_subnet[2]; /* IPv4 and IPv6; family 0 if none yet */
@@ -77,7 +81,7 @@ struct controller_allocator {
 	struct idset tasks;   /* NEW tasks, and tasks whose ingress address is outdated */
 	struct idset waiting; /* tasks and services to retry when something is freed */
 	struct alloc_blocked *blocked;
-	bool freed;
+	bool freed; /* something was released since blocked objects were last retried */
 	int64_t retry_ns;
 
 	struct alloc_mark *marks;
@@ -106,10 +110,19 @@ bool alloc_address_fixed(struct controller_allocator *c, struct addr_pool *pool,
 			 const struct net_ip *ip);
 /* Releases the marks from index `from` on. */
 void alloc_unmark(struct controller_allocator *c, size_t from);
+/*
+ * Returns whether this step has allocated anything. A failure is then not final, because the batch
+ * may be lost, and no event would report that these resources are free again.
+ */
+static inline bool alloc_is_tentative(const struct controller_allocator *c)
+{
+	return c->n_marks > 0;
+}
 /* Records why an object cannot be allocated. It is retried when something is freed. */
 void alloc_block(struct controller_allocator *c, const struct controller_step *step,
 		 const struct object *o, const char *why);
-void alloc_unblock(struct controller_allocator *c, const char *id);
+/* Forgets why `o` was blocked, if it was. */
+void alloc_unblock(struct controller_allocator *c, const struct store *s, const struct object *o);
 /* Returns why the object is blocked, or NULL if it is not. */
 const char *alloc_why(const struct controller_allocator *c, const char *id);
 /*
@@ -130,10 +143,9 @@ void alloc_network_turn(struct controller_allocator *c, const struct network *ne
 int alloc_network_assign(struct controller_allocator *c, const struct controller_step *step,
 			 struct network *net, struct err *e);
 /* Appends an unused subnet to the ingress network. Returns false if there is none. */
-bool alloc_network_grow(const struct controller_allocator *c, const struct store *s,
-			struct network *net);
-/* Returns whether the subnet overlaps one that is in use and not movable. */
-bool alloc_subnet_is_taken(const struct controller_allocator *c, const struct net_prefix *subnet);
+bool alloc_network_grow(struct controller_allocator *c, const struct store *s, struct network *net);
+/* Releases the subnets allocated in this step, from index `from` on. */
+void alloc_subnets_unmark(struct controller_allocator *c, size_t from);
 /* Each alloc_x_step() returns true if the object must stay dirty although nothing changed. */
 bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id);

@@ -54,10 +54,11 @@ static void users_mark(struct controller_allocator *c, const struct store *s)
 static bool managers_know_ingress(const struct store *s)
 {
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 	bool any = false;
 
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));) {
+	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w))) {
 		if (n->spec.role != ROLE_MANAGER)
 			continue;
 		if (n->description.feature_level < FEATURE_INGRESS)
@@ -130,13 +131,13 @@ void alloc_ingress_node_event(struct controller_allocator *c, const struct node 
 /* Removes the subnets that another network uses too. Only movable ones can be affected. */
 static void subnets_give_up(const struct controller_allocator *c, struct network *net)
 {
-	struct net_prefix subnet;
+	struct net_prefix subnet, other;
 	size_t kept = 0;
 
 	LIST_EACH (config, &net->ipam.config) {
 		if (network_subnet_is_movable(net, config) &&
 		    net_prefix_parse(config->subnet, &subnet) == 0 &&
-		    alloc_subnet_is_taken(c, &subnet))
+		    subnet_set_overlaps(&c->subnets, &subnet, &other))
 			table_done(&ipam_pool_table, config);
 		else
 			net->ipam.config.v[kept++] = *config;
@@ -298,9 +299,14 @@ static void task_address_hold(struct controller_allocator *c, const struct task 
 void alloc_ingress_task_event(struct controller_allocator *c, const struct store *s,
 			      const struct task *old, const struct task *cur)
 {
-	task_address_hold(c, old, false);
-	task_address_hold(c, cur, true);
-	c->freed |= task_address_held(old) && !task_address_held(cur);
+	const char *had = task_address_held(old), *has = task_address_held(cur);
+
+	if (!had || !has || strcmp(had, has) != 0 ||
+	    strcmp(old->ingress->network, cur->ingress->network) != 0) {
+		task_address_hold(c, old, false);
+		task_address_hold(c, cur, true);
+	}
+	c->freed |= had && !has;
 	if ((!old || old->status.state < TASK_PENDING) && task_is_outdated(c, s, cur))
 		(void)idset_add(&c->tasks, cur->o.id);
 }

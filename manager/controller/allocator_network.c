@@ -23,8 +23,18 @@ static bool alloc_network_is_overlay(const struct network *n)
 	return !str_is_set(n->spec.driver) || strcmp(n->spec.driver, "overlay") == 0;
 }
 
+/* Adds the subnets that no other network may use to the allocator's set, or removes them. */
+static void subnets_hold(struct controller_allocator *c, const struct alloc_network *n, bool hold)
+{
+	for (size_t i = 0; i < n->n_pools && !n->removed; i++)
+		if (!n->movable[i])
+			(hold ? subnet_set_add : subnet_set_remove)(&c->subnets,
+								    addr_pool_subnet(n->pools[i]));
+}
+
 void alloc_network_free(struct controller_allocator *c, struct alloc_network *n)
 {
+	subnets_hold(c, n, false);
 	HASH_DEL(c->networks, n);
 	for (size_t i = 0; i < n->n_pools; i++)
 		addr_pool_free(n->pools[i]);
@@ -87,6 +97,7 @@ static void alloc_network_add(struct controller_allocator *c, const struct netwo
 	n->removed = net->pending_delete;
 	if (net->vni) {
 		pools_renew(n, net);
+		subnets_hold(c, n, true);
 		alloc_number_take(&c->vnis, net->vni, net->o.id);
 		c->next_vni = net->vni + 1;
 		alloc_network_turn(c, net);
@@ -94,7 +105,18 @@ static void alloc_network_add(struct controller_allocator *c, const struct netwo
 	HASH_ADD_KEYPTR(hh, c->networks, n->id, strlen(n->id), n);
 }
 
-static void network_remove(struct controller_allocator *c, const struct network *net)
+static void alloc_network_change(struct controller_allocator *c, struct alloc_network *n,
+				 const struct network *net)
+{
+	subnets_hold(c, n, false);
+	n->removed = net->pending_delete;
+	if (net->spec.ingress)
+		pools_renew(n, net);
+	subnets_hold(c, n, true);
+}
+
+static void network_remove(struct controller_allocator *c, const struct store *s,
+			   const struct network *net)
 {
 	struct alloc_network *n = alloc_network_find(c, net->o.id);
 
@@ -102,16 +124,7 @@ static void network_remove(struct controller_allocator *c, const struct network 
 		alloc_number_drop(&c->vnis, n->vni, net->o.id);
 	if (n)
 		alloc_network_free(c, n);
-	alloc_unblock(c, net->o.id);
-}
-
-/* Marks blocked networks and services dirty, since they may be allocatable now. */
-static void blocked_retry(struct controller_allocator *c)
-{
-	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next) {
-		(void)idset_add(&c->dirty_networks, b->id);
-		(void)idset_add(&c->dirty_services, b->id);
-	}
+	alloc_unblock(c, s, &net->o);
 }
 
 void alloc_network_event(struct controller *controller, const struct store *s,
@@ -121,29 +134,28 @@ void alloc_network_event(struct controller *controller, const struct store *s,
 		container_of(controller, struct controller_allocator, controller);
 	struct alloc_network *n = cur ? alloc_network_find(c, cur->o.id) : NULL;
 
-	c->freed = true;
-	blocked_retry(c);
+	/* Any other change only takes subnets, which lets no blocked object proceed. */
+	c->freed |= !cur || cur->pending_delete || cur->spec.ingress;
 	if (!cur)
-		network_remove(c, old);
+		network_remove(c, s, old);
 	else if (n)
-		n->removed = cur->pending_delete;
+		alloc_network_change(c, n, cur);
 	else if (cur->vni || !alloc_network_is_overlay(cur))
 		alloc_network_add(c, cur);
 	else
 		(void)idset_add(&c->dirty_networks, cur->o.id);
-	if (n && cur->spec.ingress)
-		pools_renew(n, cur);
 	alloc_ingress_network_event(c, s, old, cur);
 }
 
 int alloc_network_missing(const struct controller_allocator *c, const struct store *s,
 			  const char *id, struct err *e)
 {
+	const struct network *net = store_network(s, id);
 	const char *why = alloc_why(c, id);
 
 	if (why)
 		return err_set(e, -ENOSPC, "%s", why);
-	if (store_network(s, id) && idset_has(&c->dirty_networks, id))
+	if (net && !net->pending_delete)
 		return err_set(e, -EAGAIN, "network %s is being allocated", id);
 	return err_set(e, -ENOENT, "network %s was removed", id);
 }
@@ -168,65 +180,52 @@ void alloc_network_hold(struct controller_allocator *c, const char *network, con
 
 /* ---- Subnets ---- */
 
-struct alloc_subnets {
-	struct net_prefix *v;
-	size_t n;
+void alloc_subnets_unmark(struct controller_allocator *c, size_t from)
+{
+	while (c->n_new_subnets > from)
+		subnet_set_remove(&c->subnets, &c->new_subnets[--c->n_new_subnets]);
+}
+
+/* What a new subnet should not overlap, although no network has a claim to it. */
+struct alloc_shunned {
+	const struct store *store;      /* containers cannot reach a node inside their own subnet */
+	const struct network *ingress;  /* may be NULL */
+	const struct net_prefix *first; /* the subnet that is kept for that network; may be NULL */
 };
 
-static void alloc_subnets_done(struct alloc_subnets *list)
+/* Returns whether `subnet` overlaps something shunned, and sets `ret` to the prefix to skip. */
+static bool subnet_is_shunned(const struct alloc_shunned *x, const struct net_prefix *subnet,
+			      struct net_prefix *ret)
 {
-	free(list->v);
-}
+	struct store_range nodes = store_range_within(KIND_NODE, subnet);
 
-#define auto_subnets CLEANUP(alloc_subnets_done) struct alloc_subnets
-
-/* Appends every subnet in use that is not movable, including those allocated in this step. */
-static void alloc_subnets_taken(const struct controller_allocator *c, struct alloc_subnets *list)
-{
-	for (const struct alloc_network *net = c->networks; net; net = net->hh.next)
-		for (size_t i = 0; i < net->n_pools && !net->removed; i++)
-			if (!net->movable[i])
-				*LIST_ADD(list) = *addr_pool_subnet(net->pools[i]);
-	for (size_t i = 0; i < c->n_new_subnets; i++)
-		*LIST_ADD(list) = c->new_subnets[i];
-}
-
-static void alloc_subnets_of_network(const struct network *net, struct alloc_subnets *list)
-{
-	struct net_prefix subnet;
-
-	for (size_t i = 0; net && i < net->ipam.config.n; i++)
-		if (net_prefix_parse(net->ipam.config.v[i].subnet, &subnet) == 0)
-			*LIST_ADD(list) = subnet;
-}
-
-bool alloc_subnet_is_taken(const struct controller_allocator *c, const struct net_prefix *subnet)
-{
-	auto_subnets taken = {0};
-
-	alloc_subnets_taken(c, &taken);
-	LIST_EACH (other, &taken)
-		if (net_prefix_overlap(other, subnet))
+	for (size_t i = 0; x->ingress && i < x->ingress->ipam.config.n; i++)
+		if (net_prefix_parse(x->ingress->ipam.config.v[i].subnet, ret) == 0 &&
+		    net_prefix_overlap(ret, subnet))
 			return true;
-	return false;
+	*ret = *subnet;
+	return (x->first && net_prefix_overlap(x->first, subnet)) ||
+	       store_range_count(x->store, &nodes) > 0;
 }
 
-/* Appends the nodes' addresses. Containers cannot reach a host inside their own subnet. */
-static void alloc_subnets_of_nodes(const struct store *s, struct alloc_subnets *list)
+/* Finds a free subnet that is not shunned. The set holds the skipped prefixes meanwhile. */
+static bool subnet_unshunned_next(struct controller_allocator *c, const struct alloc_shunned *x,
+				  const struct default_pools *pools, uint8_t len,
+				  const struct net_prefix *after, struct net_prefix *ret)
 {
-	const struct node *n;
-	struct store_walk w;
-	struct net_ip ip;
+	LIST_OF(struct net_prefix) skipped = {0};
+	struct net_prefix skip;
+	bool found;
 
-	store_walk_kind(&w, s, KIND_NODE);
-	while ((n = store_walk_next(&w))) {
-		const char *addresses[] = {n->status.addr, n->data_addr};
-
-		for (size_t i = 0; i < ARRAY_LEN(addresses); i++)
-			if (net_ip_parse(addresses[i], &ip) == 0)
-				*LIST_ADD(list) = (struct net_prefix){
-					ip, (uint8_t)(8 * net_ip_size(ip.family))};
+	while ((found = subnet_set_next(&c->subnets, pools->v, pools->n, len, after, ret)) &&
+	       subnet_is_shunned(x, ret, &skip)) {
+		subnet_set_add(&c->subnets, &skip);
+		*LIST_ADD(&skipped) = skip;
 	}
+	LIST_EACH (p, &skipped)
+		subnet_set_remove(&c->subnets, p);
+	free(skipped.v);
+	return found;
 }
 
 /* Returns the most recently allocated subnet of a family, or NULL. */
@@ -235,9 +234,9 @@ static const struct net_prefix *alloc_subnet_last(const struct controller_alloca
 {
 	const struct net_prefix *last = &c->last_subnet[family == AF_INET6];
 
-	for (size_t i = 0; i < c->n_new_subnets; i++)
+	for (size_t i = c->n_new_subnets; i-- > 0;)
 		if (c->new_subnets[i].ip.family == family)
-			last = &c->new_subnets[i];
+			return &c->new_subnets[i];
 	return last->ip.family ? last : NULL;
 }
 
@@ -245,24 +244,21 @@ static const struct net_prefix *alloc_subnet_last(const struct controller_alloca
  * Chooses a free subnet from the default pools. The first subnet, the movable subnets of the
  * ingress network, and subnets that contain a node's address are used only as a last resort.
  */
-static int alloc_network_subnet_choose(const struct controller_allocator *c, const struct store *s,
+static int alloc_network_subnet_choose(struct controller_allocator *c, const struct store *s,
 				       bool ingress, uint8_t family, struct net_prefix *ret,
 				       struct err *e)
 {
 	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
-	auto_subnets shunned = {0}, taken = {0};
+	struct alloc_shunned shunned = {.store = s, .ingress = store_network(s, c->ingress)};
 	struct default_pools pools;
+	struct net_prefix first;
 
 	default_pools_of(store_cluster(s), family, &pools);
-	alloc_subnets_taken(c, &shunned);
-	alloc_subnets_of_nodes(s, &shunned);
-	alloc_subnets_of_network(store_network(s, str_or_empty(c->ingress)), &shunned);
+	first = (struct net_prefix){pools.v[0].ip, pools.len};
 	if (!ingress)
-		*LIST_ADD(&shunned) = (struct net_prefix){pools.v[0].ip, pools.len};
-	if (subnet_next(pools.v, pools.n, pools.len, shunned.v, shunned.n, after, ret))
-		return 0;
-	alloc_subnets_taken(c, &taken);
-	if (subnet_next(pools.v, pools.n, pools.len, taken.v, taken.n, after, ret))
+		shunned.first = &first;
+	if (subnet_unshunned_next(c, &shunned, &pools, pools.len, after, ret) ||
+	    subnet_set_next(&c->subnets, pools.v, pools.n, pools.len, after, ret))
 		return 0;
 	return err_set(e, -ENOSPC,
 		       "no free /%u subnet is left in the swarm's address pools: remove unused "
@@ -285,10 +281,9 @@ static int gateway_fill(struct ipam_pool *config, struct err *e)
 }
 
 /* Each subnet is twice as large as the one before if possible, so that the list stays short. */
-bool alloc_network_grow(const struct controller_allocator *c, const struct store *s,
-			struct network *net)
+bool alloc_network_grow(struct controller_allocator *c, const struct store *s, struct network *net)
 {
-	auto_subnets shunned = {0};
+	const struct alloc_shunned shunned = {.store = s, .ingress = net};
 	struct default_pools pools;
 	char text[NET_PREFIX_TEXT];
 	struct net_prefix subnet;
@@ -296,11 +291,8 @@ bool alloc_network_grow(const struct controller_allocator *c, const struct store
 	size_t len;
 
 	default_pools_of(store_cluster(s), AF_INET, &pools);
-	alloc_subnets_taken(c, &shunned);
-	alloc_subnets_of_nodes(s, &shunned);
-	alloc_subnets_of_network(net, &shunned);
 	len = pools.len - MIN_OF(net->ipam.config.n, (size_t)pools.len);
-	while (!subnet_next(pools.v, pools.n, (uint8_t)len, shunned.v, shunned.n, NULL, &subnet))
+	while (!subnet_unshunned_next(c, &shunned, &pools, (uint8_t)len, NULL, &subnet))
 		if (++len > pools.len)
 			return false;
 	config = LIST_ADD(&net->ipam.config);
@@ -313,19 +305,17 @@ static int alloc_network_subnet_check(const struct controller_allocator *c,
 				      const struct ipam_pool *config, struct net_prefix *ret,
 				      struct err *e)
 {
-	auto_subnets taken = {0};
 	char text[NET_PREFIX_TEXT];
+	struct net_prefix other;
 	int rc = ipam_pool_check(config, e);
 
 	if (rc < 0)
 		return rc;
 	(void)net_prefix_parse(config->subnet, ret);
 	*ret = net_prefix_subnet(ret);
-	alloc_subnets_taken(c, &taken);
-	LIST_EACH (other, &taken)
-		if (net_prefix_overlap(other, ret))
-			return err_set(e, -EEXIST, "subnet %s overlaps with %s of another network",
-				       config->subnet, net_prefix_format(other, text));
+	if (subnet_set_overlaps(&c->subnets, ret, &other))
+		return err_set(e, -EEXIST, "subnet %s overlaps with %s of another network",
+			       config->subnet, net_prefix_format(&other, text));
 	return 0;
 }
 
@@ -351,6 +341,7 @@ static int pool_fill(struct controller_allocator *c, const struct store *s,
 		return rc;
 	c->new_subnets = xreallocarray(c->new_subnets, c->n_new_subnets + 1, sizeof subnet);
 	c->new_subnets[c->n_new_subnets++] = subnet;
+	subnet_set_add(&c->subnets, &subnet);
 	return 0;
 }
 
@@ -415,7 +406,7 @@ int alloc_network_assign(struct controller_allocator *c, const struct controller
 	int rc = alloc_network_fill(c, step->store, net, e);
 
 	if (rc < 0) {
-		c->n_new_subnets = subnets;
+		alloc_subnets_unmark(c, subnets);
 		net->vni = 0;
 		table_done(&ipam_table, &net->ipam);
 		net->ipam = (struct ipam){0};
@@ -444,9 +435,9 @@ bool alloc_network_step(struct controller_allocator *c, struct controller_step *
 	if (alloc_network_assign(c, step, net, &e) < 0) {
 		alloc_block(c, step, &old->o, e.msg);
 		object_free(&net->o);
-		return false;
+		return alloc_is_tentative(c);
 	}
-	alloc_unblock(c, id);
+	alloc_unblock(c, step->store, &old->o);
 	changes_update(step->out, &old->o, &net->o, step->now_ns);
 	return false;
 }

@@ -8,6 +8,7 @@
 
 #include "manager/controller/allocator.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/port_index.h"
 
 static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 {
@@ -33,6 +34,7 @@ static void endpoint_hold(struct controller_allocator *c, const struct service *
 			alloc_number_take(&c->ports, key, svc->o.id);
 		else
 			alloc_number_drop(&c->ports, key, svc->o.id);
+		c->ports_full[p->protocol] &= hold;
 	}
 }
 
@@ -45,18 +47,17 @@ void alloc_service_event(struct controller *controller, const struct store *s,
 	bool same = had && has && table_equal(&endpoint_table, &old->endpoint, &cur->endpoint);
 
 	assert(old || cur);
-	if (had && !same)
+	if (had && !same) {
 		endpoint_hold(c, old, false);
+		c->freed |= old->endpoint.vips.n || old->endpoint.ports.n;
+	}
 	if (has && !same)
 		endpoint_hold(c, cur, true);
 	alloc_ingress_service_event(c, s, old, cur);
-	c->freed = true;
-	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
-		(void)idset_add(&c->dirty_services, b->id);
-	if (cur)
+	if (has)
 		(void)idset_add(&c->dirty_services, cur->o.id);
 	else
-		alloc_unblock(c, old->o.id);
+		alloc_unblock(c, s, old ? &old->o : &cur->o);
 }
 
 /* Adds the service's virtual IPs in one network, keeping any that it already has. */
@@ -104,49 +105,74 @@ static int vips_fill(struct controller_allocator *c, const struct store *s,
 	return 0;
 }
 
-/* Returns true if the spec explicitly publishes this port, so it must not be auto-assigned. */
-static bool port_is_named(const struct service *svc, enum port_protocol protocol, uint32_t port)
+/* The state of assigning one service's ports. */
+struct alloc_ports {
+	const struct service *service;
+	struct port_index named; /* what the spec publishes explicitly, so is never auto-assigned */
+	bool *spent;             /* for each current port: it cannot be assigned (again) */
+	size_t first;            /* all ports before this index are spent */
+};
+
+static void alloc_ports_init(struct alloc_ports *x, const struct service *svc)
 {
-	LIST_EACH (p, &svc->spec.endpoint->ports)
-		if (p->protocol == protocol && p->published == port && p->mode == PUBLISH_INGRESS)
-			return true;
-	return false;
+	const struct endpoint_spec *spec = svc->spec.endpoint;
+
+	*x = (struct alloc_ports){.service = svc,
+				  .named = port_index_of(spec->ports.v, spec->ports.n),
+				  .spent = xcalloc(svc->endpoint.ports.n + 1, sizeof *x->spent)};
+	for (size_t i = 0; i < svc->endpoint.ports.n; i++) {
+		const struct port_config *had = &svc->endpoint.ports.v[i];
+
+		x->spent[i] = had->mode != PUBLISH_INGRESS ||
+			      port_index_has(&x->named, had->protocol, had->published);
+	}
+}
+
+static void alloc_ports_done(struct alloc_ports *x)
+{
+	port_index_done(&x->named);
+	free(x->spent);
 }
 
 /* Returns the port that was previously auto-assigned for the same target, or 0. */
-static uint32_t alloc_service_port_before(const struct service *old, const struct port_config *want,
-					  const struct endpoint *so_far)
+static uint32_t alloc_service_port_before(struct alloc_ports *x, const struct port_config *want)
 {
-	LIST_EACH (had, &old->endpoint.ports) {
-		bool given = false;
+	const struct endpoint *old = &x->service->endpoint;
 
-		if (had->mode != want->mode || had->protocol != want->protocol ||
-		    had->target != want->target ||
-		    port_is_named(old, had->protocol, had->published))
+	while (x->first < old->ports.n && x->spent[x->first])
+		x->first++;
+	for (size_t i = x->first; i < old->ports.n; i++) {
+		const struct port_config *had = &old->ports.v[i];
+
+		if (x->spent[i] || had->protocol != want->protocol || had->target != want->target)
 			continue;
-		LIST_EACH (p, &so_far->ports)
-			given |= p->protocol == had->protocol && p->published == had->published;
-		if (!given)
-			return had->published;
+		x->spent[i] = true;
+		return had->published;
 	}
 	return 0;
 }
 
 /* Returns the next free port in the dynamic range, or 0 if there is none. */
-static uint32_t port_choose(struct controller_allocator *c, const struct service *svc,
+static uint32_t port_choose(struct controller_allocator *c, const struct alloc_ports *x,
 			    enum port_protocol protocol)
 {
 	uint32_t port = c->next_port[protocol];
+	bool full = true;
 
+	if (c->ports_full[protocol])
+		return 0;
 	for (uint32_t tries = 0; tries <= PORT_LAST - PORT_FIRST; tries++, port++) {
 		if (port < PORT_FIRST || port > PORT_LAST)
 			port = PORT_FIRST;
-		if (alloc_number_find(c->ports, port_key(protocol, port)) ||
-		    port_is_named(svc, protocol, port))
+		if (alloc_number_find(c->ports, port_key(protocol, port)))
+			continue;
+		full = false;
+		if (port_index_has(&x->named, protocol, port))
 			continue;
 		c->next_port[protocol] = port + 1;
 		return port;
 	}
+	c->ports_full[protocol] = full;
 	return 0;
 }
 
@@ -158,19 +184,19 @@ static bool alloc_service_may_name(const struct service *svc, const struct servi
 	return !stack || (others && strcmp(stack, others) == 0);
 }
 
-static int port_fill(struct controller_allocator *c, const struct store *s,
-		     const struct service *old, struct endpoint *ret, struct port_config *p,
-		     struct err *e)
+static int port_fill(struct controller_allocator *c, const struct store *s, struct alloc_ports *x,
+		     struct port_config *p, struct err *e)
 {
+	const struct service *old = x->service;
 	const struct alloc_number *holder;
 	const struct service *other;
 
 	if (p->mode != PUBLISH_INGRESS)
 		return 0;
 	if (!p->published)
-		p->published = alloc_service_port_before(old, p, ret);
+		p->published = alloc_service_port_before(x, p);
 	if (!p->published)
-		p->published = port_choose(c, old, p->protocol);
+		p->published = port_choose(c, x, p->protocol);
 	if (!p->published)
 		return err_set(e, -ENOSPC, "no free %s port is left between %d and %d",
 			       port_protocol_name(p->protocol), PORT_FIRST, PORT_LAST);
@@ -194,21 +220,21 @@ static int port_fill(struct controller_allocator *c, const struct store *s,
 static int alloc_service_ports_fill(struct controller_allocator *c, const struct store *s,
 				    const struct service *old, struct endpoint *ret, struct err *e)
 {
-	if (!old->spec.endpoint)
-		return 0;
-	LIST_EACH (want, &old->spec.endpoint->ports) {
-		struct port_config p;
-		int rc;
+	struct alloc_ports x;
+	int rc = 0;
 
-		table_copy(&port_config_table, &p, want);
-		rc = port_fill(c, s, old, ret, &p, e);
-		if (rc < 0) {
-			table_done(&port_config_table, &p);
-			return rc;
-		}
-		*LIST_ADD(&ret->ports) = p;
+	if (!old->spec.endpoint || !old->spec.endpoint->ports.n)
+		return 0;
+	alloc_ports_init(&x, old);
+	ret->ports.v = xcalloc(old->spec.endpoint->ports.n, sizeof *ret->ports.v);
+	for (size_t i = 0; rc == 0 && i < old->spec.endpoint->ports.n; i++) {
+		struct port_config *p = &ret->ports.v[ret->ports.n++];
+
+		table_copy(&port_config_table, p, &old->spec.endpoint->ports.v[i]);
+		rc = port_fill(c, s, &x, p, e);
 	}
-	return 0;
+	alloc_ports_done(&x);
+	return rc;
 }
 
 static void endpoint_say(const struct controller_step *step, const struct service *svc)
@@ -241,12 +267,12 @@ bool alloc_service_step(struct controller_allocator *c, struct controller_step *
 	if (rc < 0)
 		alloc_unmark(c, marks);
 	if (rc == 0)
-		alloc_unblock(c, id);
+		alloc_unblock(c, step->store, &old->o);
 	else if (rc != -EAGAIN)
 		alloc_block(c, step, &old->o, e.msg);
 	if (rc < 0 || table_equal(&endpoint_table, &endpoint, &old->endpoint)) {
 		table_done(&endpoint_table, &endpoint);
-		return rc == -EAGAIN;
+		return rc == -EAGAIN || (rc < 0 && alloc_is_tentative(c));
 	}
 	edit = object_clone(&old->o);
 	table_done(&endpoint_table, &edit->endpoint);

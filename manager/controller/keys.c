@@ -11,6 +11,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/encryption.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/store/store_index.h"
 
 struct controller_keys {
 	struct controller controller;
@@ -21,14 +22,13 @@ struct controller_keys {
 /* Returns the shortest rotation period of any encrypted network. */
 static int64_t keys_period(const struct store *s)
 {
-	int64_t shortest = NS_SPAN_MAX, ns;
+	int64_t shortest = NS_SPAN_MAX;
 	const struct network *n;
-	struct store_walk w;
+	struct store_search w;
 
-	store_walk_kind(&w, s, KIND_NETWORK);
-	while ((n = store_walk_next(&w)))
-		if (network_is_encrypted(&n->spec) && network_key_period(&n->spec, &ns, NULL) == 0)
-			shortest = MIN_OF(shortest, ns);
+	store_search_start(&w, s, store_range_all(KIND_NETWORK, INDEX_KEY_PERIOD));
+	if ((n = store_search_next(&w)))
+		(void)network_key_period(&n->spec, &shortest, NULL);
 	return shortest;
 }
 

@@ -105,11 +105,13 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 
 static void task_entries_put(struct netmap *m, const struct task *t)
 {
-	const struct placed_task x = {t, store_service(m->store, str_or_empty(t->service)),
-				      store_template(m->store, t->service, t->template_version),
-				      store_node(m->store, t->node)};
+	struct placed_task x = {.task = t, .service = store_service(m->store, t->service)};
 	struct session_peer peer;
 
+	if (t->networks.n || service_in_mesh(x.service)) {
+		x.template = store_template(m->store, t->service, t->template_version);
+		x.node = store_node(m->store, t->node);
+	}
 	LIST_EACH (a, &t->networks)
 		task_network_put(m, &x, a);
 	if (!service_in_mesh(x.service) || (x.template && task_spec_on_host(&x.template->spec))) {
@@ -141,17 +143,26 @@ static bool task_is_attached(const struct task *t, const char *network)
 	return false;
 }
 
+/* Returns whether a listed task has only moved on towards running, which no entry shows. */
+static bool task_same_for_tables(const struct task *old, const struct task *cur)
+{
+	return old->status.state < cur->status.state && cur->status.state < TASK_RUNNING &&
+	       old->desired == cur->desired && old->status.paused == cur->status.paused;
+}
+
 static void netmap_task_event(struct netmap *m, const struct task *old, const struct task *cur)
 {
-	bool is = task_has_place(cur);
+	bool was = task_has_place(old), is = task_has_place(cur);
 
-	if (old)
+	if (was ? is && task_same_for_tables(old, cur) : !is)
+		return;
+	if (was)
 		LIST_EACH (a, &old->networks)
 			if (!is || !task_is_attached(cur, a->network))
 				netmap_remove(m, a->network, old->o.id);
 	if (is)
 		task_entries_put(m, cur);
-	else if (old)
+	else
 		netmap_remove(m, SESSION_MESH, old->o.id);
 }
 
@@ -209,20 +220,51 @@ static uint32_t node_uplink(const struct node *n)
 	return netmap_node_lives(n) && n->description.session_version ? 0 : UPLINK_ANY;
 }
 
-void netmap_uplinks_renew(struct netmap *m)
+static void uplinks_count(struct netmap *m, uint32_t uplink)
 {
-	uint32_t least = UPLINK_ANY;
-	const struct node *n;
-	struct store_walk w;
+	if (uplink < m->uplink_least) {
+		m->uplink_least = uplink;
+		m->uplink_nodes = 0;
+	}
+	m->uplink_nodes += uplink == m->uplink_least;
+}
 
-	for (store_walk_kind(&w, m->store, KIND_NODE); least && (n = store_walk_next(&w));)
-		least = MIN_OF(least, node_uplink(n));
+static void uplinks_entry_renew(struct netmap *m)
+{
+	uint32_t least = m->uplink_least;
+
 	if (least && least != UPLINK_ANY)
 		netmap_put(m, SESSION_MESH,
 			   &(struct session_peer){.task = xstrdup(SESSION_UPLINKS),
 						  .uplink_mtu = least});
 	else
 		netmap_remove(m, SESSION_MESH, SESSION_UPLINKS);
+}
+
+void netmap_uplinks_renew(struct netmap *m)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	m->uplink_least = UPLINK_ANY;
+	m->uplink_nodes = 0;
+	m->uplinks_version = store_version(m->store);
+	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
+		uplinks_count(m, node_uplink(n));
+	uplinks_entry_renew(m);
+}
+
+/* Reads all nodes only when the last one with the smallest uplink has lost it. */
+static void uplinks_change(struct netmap *m, uint32_t old, uint32_t cur)
+{
+	/* The store already had the whole batch when the nodes were last read. */
+	if (old == cur || m->uplinks_version == store_version(m->store))
+		return;
+	uplinks_count(m, cur);
+	if (old == m->uplink_least && old != UPLINK_ANY && --m->uplink_nodes == 0)
+		netmap_uplinks_renew(m);
+	else
+		uplinks_entry_renew(m);
 }
 
 static bool text_same(const char *a, const char *b)
@@ -241,21 +283,25 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
 
-static void netmap_node_event(struct netmap *m, const char *id, const struct node *old,
-			      const struct node *cur)
+/* Renews the entries of a node and of everything on it. `n` is NULL if it was removed. */
+static void node_entries_renew(struct netmap *m, const char *id, const struct node *n)
 {
 	const struct lease *l;
 	struct store_walk w;
 
-	if (node_uplink(old) != node_uplink(cur))
-		netmap_uplinks_renew(m);
-	if (old && cur && node_same_for_tables(old, cur))
-		return;
-	node_entry_renew(m, id, cur);
+	node_entry_renew(m, id, n);
 	for (store_walk_node_leases(&w, m->store, id); (l = store_walk_next(&w));)
 		netmap_lease_event(m, l, l);
 	store_walk_node_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);
+}
+
+static void netmap_node_event(struct netmap *m, const char *id, const struct node *old,
+			      const struct node *cur)
+{
+	uplinks_change(m, node_uplink(old), node_uplink(cur));
+	if (!old || !cur || !node_same_for_tables(old, cur))
+		node_entries_renew(m, id, cur);
 }
 
 /* The ingress network, which is an entry in the mesh table and has no table of its own */
@@ -286,7 +332,7 @@ static void netmap_network_event(struct netmap *m, const struct network *old,
 		return;
 	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
 		if (node_ignores_ingress(n))
-			netmap_node_event(m, n->o.id, NULL, n);
+			node_entries_renew(m, n->o.id, n);
 }
 
 /* Services */

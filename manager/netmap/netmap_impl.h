@@ -52,8 +52,11 @@ struct netmap {
 	const struct world *world; /* NULL makes all work synchronous */
 	struct net *nets;
 	uint64_t changes;
-	size_t mesh_frontends; /* number of services in the mesh table */
-	bool mesh_encrypted;   /* the ingress network is encrypted */
+	size_t mesh_frontends;    /* number of services in the mesh table */
+	bool mesh_encrypted;      /* the ingress network is encrypted */
+	uint32_t uplink_least;    /* the smallest uplink MTU of any node */
+	size_t uplink_nodes;      /* how many nodes have it */
+	uint64_t uplinks_version; /* the store version at which all nodes were last read */
 	void (*ready)(void *arg);
 	void *arg;
 	/* The state of a reset in progress, which walks the store as it was at the start. */

@@ -17,6 +17,7 @@
 #include "model/wire/frontend.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
+#include "model/swarm/port_index.h"
 #include "model/swarm/schedule.h"
 #include "model/swarm/swap.h"
 #include "scheduler/constraint.h"
@@ -86,13 +87,15 @@ static int placement_check(const struct placement *p, struct err *e)
 	return rc;
 }
 
-static bool port_is_twice(const struct endpoint_spec *spec, const struct port_config *p)
+static int ports_distinct_check(const struct endpoint_spec *spec, struct err *e)
 {
-	for (const struct port_config *other = spec->ports.v; other < p; other++)
-		if (p->published && other->published == p->published &&
-		    other->protocol == p->protocol)
-			return true;
-	return false;
+	auto_port_index ports = port_index_of(spec->ports.v, spec->ports.n);
+	const struct port_config *twice = port_index_duplicate(&ports);
+
+	if (!twice)
+		return 0;
+	return err_set(e, -EINVAL, "EndpointSpec: duplicate published ports provided: %" PRIu32,
+		       twice->published);
 }
 
 /* A global service's new task runs on the old one's node, where the host port is still in use. */
@@ -127,11 +130,9 @@ static int ports_check(const struct service_spec *s, struct err *e)
 				       ": the target port must be between 1 and %d, and the "
 				       "published port at most %d",
 				       p->published, p->target, PORT_MAX, PORT_MAX);
-		if (port_is_twice(spec, p))
-			return err_set(e, -EINVAL,
-				       "EndpointSpec: duplicate published ports provided: %" PRIu32,
-				       p->published);
 	}
+	if (spec->ports.n > 1 && ports_distinct_check(spec, e) < 0)
+		return -EINVAL;
 	if (spec->ports.n && spec->mode == ENDPOINT_DNSRR)
 		LIST_EACH (p, &spec->ports) {
 			if (p->mode == PUBLISH_INGRESS)

@@ -5,24 +5,34 @@
 
 #include "base/limits/balancer.h"
 #include "manager/rules/service_spec.h"
+#include "model/swarm/port_index.h"
 #include "model/wire/frontend.h"
+
+/* Returns the port of the routing mesh that has the number of `like`, or NULL. */
+static const struct port_config *mesh_port_find(const struct port_index *x,
+						const struct port_config *like)
+{
+	return like->mode == PUBLISH_INGRESS ? port_index_find(x, like, PUBLISH_INGRESS) : NULL;
+}
 
 static void template_keep(struct service *s, const struct service *old, const struct template *t,
 			  size_t *room)
 {
-	const struct kept_targets *before;
+	auto_port_index before = {0}, published = {0};
+	const struct kept_targets *old_kept;
 	struct kept_targets kept = {0};
 
 	if (!t || service_template_fit(s, t) != TEMPLATE_DIFFERS)
 		return;
-	before = frontend_kept(old, t->template_version);
+	old_kept = frontend_kept(old, t->template_version);
+	before = port_index_of(old_kept->ports.v, old_kept->ports.n);
+	published = port_index_of(old->endpoint.ports.v, old->endpoint.ports.n);
 	kept.template_version = t->template_version;
 	LIST_EACH (p, &s->spec.endpoint->ports) {
-		const struct port_config *had =
-			frontend_port_find(before->ports.v, before->ports.n, p);
+		const struct port_config *had = mesh_port_find(&before, p);
 
 		if (!had)
-			had = frontend_port_find(old->endpoint.ports.v, old->endpoint.ports.n, p);
+			had = mesh_port_find(&published, p);
 		if (had && had->target != p->target && kept.ports.n < *room)
 			*LIST_ADD(&kept.ports) = (struct port_config){.protocol = p->protocol,
 								      .published = p->published,
@@ -38,6 +48,7 @@ void service_targets_change(struct service *s, const struct store *view)
 	const struct service *old = store_service(view, s->o.id);
 	const struct endpoint_spec *asked = s->spec.endpoint;
 	size_t room = LIMIT_KEPT_TARGETS;
+	auto_port_index wanted = {0};
 	const struct template *t;
 	struct store_walk w;
 
@@ -55,9 +66,9 @@ void service_targets_change(struct service *s, const struct store *view)
 		if (t->template_version != old->template_version)
 			template_keep(s, old, t, &room);
 	/* The allocator would do this one write later, which is too late for a rollback. */
+	wanted = port_index_of(asked->ports.v, asked->ports.n);
 	LIST_EACH (p, &s->endpoint.ports) {
-		const struct port_config *now =
-			frontend_port_find(asked->ports.v, asked->ports.n, p);
+		const struct port_config *now = mesh_port_find(&wanted, p);
 
 		if (now)
 			p->target = now->target;

@@ -26,8 +26,11 @@ enum store_index {
 	INDEX_FILE,         /* services and templates, by the ID of a secret or config */
 	INDEX_PORT,         /* services */
 	INDEX_SUBNET,       /* networks */
+	INDEX_KEY_PERIOD,   /* encrypted networks, in the order of their key period */
 	INDEX_ADDRESS,      /* nodes */
+	INDEX_NUMBER,       /* nodes, by their number in the routing mesh */
 	INDEX_MANAGER,      /* nodes that have the manager role or a manager's status */
+	INDEX_DOWN,         /* nodes that are down */
 	INDEX_INGRESS,      /* the ingress network */
 	INDEX_REMOVED,      /* services that are marked for deletion */
 };
@@ -63,6 +66,8 @@ struct store_range store_range_port_mode(enum publish_mode mode);
  * it. An object appears once for each of them.
  */
 struct store_range store_range_within(enum object_kind kind, const struct net_prefix *p);
+/* Selects the nodes whose number is `number` but for the lowest `ignored` bits. It is exact. */
+struct store_range store_range_number(uint32_t number, unsigned ignored);
 
 size_t store_range_count(const struct store *s, const struct store_range *r);
 

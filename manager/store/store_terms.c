@@ -8,9 +8,11 @@
 #include "manager/store/store_terms.h"
 
 #include <ctype.h>
+#include <endian.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/swarm/encryption.h"
 #include "model/swarm/secret.h"
 
 #define TERM_BITS_MIN 64
@@ -24,6 +26,13 @@ static void key_add(struct store_range *r, const void *p, size_t n)
 	n = MIN_OF(n, sizeof r->key - r->bits / 8);
 	memcpy(r->key + r->bits / 8, p, n);
 	r->bits += 8 * (unsigned)n;
+}
+
+static void key_number_add(struct store_range *r, uint32_t number)
+{
+	uint32_t big_endian = htobe32(number);
+
+	key_add(r, &big_endian, sizeof big_endian);
 }
 
 /* Appends `bytes` bytes of the FNV-1a hash of `text`, ignoring case if `fold` is set. */
@@ -98,11 +107,9 @@ struct store_range store_range_port_mode(enum publish_mode mode)
 struct store_range store_range_port(const struct port_config *p)
 {
 	struct store_range r = store_range_port_mode(p->mode);
-	const uint8_t b[] = {(uint8_t)p->protocol, (uint8_t)(p->published >> 24),
-			     (uint8_t)(p->published >> 16), (uint8_t)(p->published >> 8),
-			     (uint8_t)p->published};
 
-	key_add(&r, b, sizeof b);
+	key_add(&r, &(uint8_t){(uint8_t)p->protocol}, 1);
+	key_number_add(&r, p->published);
 	return r;
 }
 
@@ -123,6 +130,15 @@ struct store_range store_range_within(enum object_kind kind, const struct net_pr
 	struct store_range r = address_range(kind, &subnet.ip);
 
 	r.bits -= 8 * (unsigned)sizeof p->ip.b - p->len;
+	return r;
+}
+
+struct store_range store_range_number(uint32_t number, unsigned ignored)
+{
+	struct store_range r = store_range_all(KIND_NODE, INDEX_NUMBER);
+
+	key_number_add(&r, number);
+	r.bits -= ignored;
 	return r;
 }
 
@@ -192,10 +208,23 @@ static void service_terms(const struct service *s, struct store_terms *ret)
 		term_add(ret, store_range_port(p));
 }
 
+static void key_period_terms(const struct network *n, struct store_terms *ret)
+{
+	struct store_range term = store_range_all(KIND_NETWORK, INDEX_KEY_PERIOD);
+	int64_t ns;
+
+	if (!network_is_encrypted(&n->spec) || network_key_period(&n->spec, &ns, NULL) < 0)
+		return;
+	key_number_add(&term, (uint32_t)(ns >> 32));
+	key_number_add(&term, (uint32_t)ns);
+	term_add(ret, term);
+}
+
 static void network_terms(const struct network *n, struct store_terms *ret)
 {
 	struct net_prefix subnet;
 
+	key_period_terms(n, ret);
 	if (n->pending_delete)
 		return;
 	label_terms(KIND_NETWORK, INDEX_LABEL, &n->spec.labels, ret);
@@ -217,6 +246,10 @@ static void node_terms(const struct node *n, struct store_terms *ret)
 	text_terms(KIND_NODE, INDEX_NAME, str_or_empty(n->description.hostname), ret);
 	label_terms(KIND_NODE, INDEX_LABEL, &n->spec.labels, ret);
 	label_terms(KIND_NODE, INDEX_ENGINE_LABEL, &n->description.engine.labels, ret);
+	if (n->status.state == NODE_DOWN)
+		term_add(ret, store_range_all(KIND_NODE, INDEX_DOWN));
+	if (n->number)
+		term_add(ret, store_range_number(n->number, 0));
 	if (n->spec.role == ROLE_MANAGER || n->manager)
 		term_add(ret, store_range_all(KIND_NODE, INDEX_MANAGER));
 	for (size_t i = 0; i < ARRAY_LEN(addresses); i++)

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "model/swarm/subnet_set.h"
 
 #define PAGE_BITS 4096
 #define WORD_BITS 64
@@ -83,8 +84,9 @@ static void bit_set(struct addr_pool *p, uint32_t i, bool on)
 {
 	uint64_t **page = &p->pages[i / PAGE_BITS];
 
-	if (!*page)
-		*page = xcalloc(PAGE_BITS / WORD_BITS, sizeof(uint64_t));
+	if (!*page) /* a small subnet needs only part of a page */
+		*page = xcalloc((MIN_OF(p->size, PAGE_BITS) + WORD_BITS - 1) / WORD_BITS,
+				sizeof(uint64_t));
 	if (on)
 		(*page)[i % PAGE_BITS / WORD_BITS] |= (uint64_t)1 << i % WORD_BITS;
 	else
@@ -427,88 +429,16 @@ int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
 	return 0;
 }
 
-static int prefix_compare(const void *pa, const void *pb)
-{
-	const struct net_prefix *a = pa, *b = pb;
-
-	return net_ip_compare(&a->ip, &b->ip);
-}
-
-/* Returns the last address of the subnet. */
-static struct net_ip prefix_last(const struct net_prefix *p)
-{
-	struct net_ip ip = net_prefix_subnet(p).ip;
-	unsigned bits = host_bits(p);
-
-	for (unsigned i = net_ip_size(ip.family); bits > 0; bits -= MIN_OF(bits, 8u))
-		ip.b[--i] |= (uint8_t)(0xff >> (8 - MIN_OF(bits, 8u)));
-	return ip;
-}
-
-/* Returns false on overflow. */
-static bool ip_increment(struct net_ip *ip)
-{
-	for (unsigned i = net_ip_size(ip->family); i > 0; i--)
-		if (++ip->b[i - 1])
-			return true;
-	return false;
-}
-
-/* Rounds `ip` up to the start of a subnet of prefix length `len`. Returns false on overflow. */
-static bool align_up(struct net_ip *ip, uint8_t len)
-{
-	struct net_prefix p = {.ip = *ip, .len = len};
-	struct net_prefix base = net_prefix_subnet(&p);
-
-	if (net_ip_equal(&base.ip, ip))
-		return true;
-	*ip = prefix_last(&p);
-	return ip_increment(ip);
-}
-
-/* Searches one pool, starting at `from`. `taken` is sorted, and its prefixes may be nested. */
-static bool subnet_find(const struct net_prefix *pool, uint8_t len, const struct net_prefix *taken,
-			size_t n_taken, const struct net_ip *from, struct net_prefix *ret)
-{
-	struct net_prefix at = {.ip = *from, .len = len};
-
-	if (len < pool->len || !align_up(&at.ip, len))
-		return false;
-	for (size_t i = 0; i < n_taken; i++) {
-		struct net_ip last;
-
-		if (!net_prefix_overlap(&at, &taken[i]))
-			continue;
-		last = prefix_last(&taken[i]);
-		if (!ip_increment(&last) || !align_up(&last, len))
-			return false;
-		at.ip = last;
-	}
-	if (!net_prefix_contains(pool, &at.ip))
-		return false;
-	*ret = at;
-	return true;
-}
-
 bool subnet_next(const struct net_prefix *pools, size_t n_pools, uint8_t len,
-		 struct net_prefix *taken, size_t n_taken, const struct net_prefix *after,
+		 const struct net_prefix *taken, size_t n_taken, const struct net_prefix *after,
 		 struct net_prefix *ret)
 {
-	if (n_taken)
-		qsort(taken, n_taken, sizeof *taken, prefix_compare);
-	for (size_t i = 0; i < n_pools; i++) {
-		struct net_prefix pool = net_prefix_subnet(&pools[i]);
-		struct net_ip from = pool.ip;
+	struct subnet_set set = {0};
+	bool found;
 
-		if (after && net_prefix_overlap(after, &pool)) {
-			from = prefix_last(after);
-			if (ip_increment(&from) && net_prefix_contains(&pool, &from) &&
-			    subnet_find(&pool, len, taken, n_taken, &from, ret))
-				return true;
-			from = pool.ip;
-		}
-		if (subnet_find(&pool, len, taken, n_taken, &from, ret))
-			return true;
-	}
-	return false;
+	for (size_t i = 0; i < n_taken; i++)
+		subnet_set_add(&set, &taken[i]);
+	found = subnet_set_next(&set, pools, n_pools, len, after, ret);
+	subnet_set_done(&set);
+	return found;
 }

@@ -65,11 +65,7 @@ bool network_spec_has_family(const struct network_spec *s, uint8_t family);
 /* Returns the family of the subnet. An unspecified subnet is IPv4 if the network has IPv4. */
 uint8_t ipam_pool_family(const struct ipam_pool *config, const struct network_spec *s);
 
-/*
- * Finds a subnet of prefix length `len` in `pools` that overlaps nothing in `taken`. Within a pool,
- * the search starts after `after`, which may be NULL, and wraps around. Sorts `taken` in place.
- * Returns false if there is no free subnet.
- */
+/* Like subnet_set_next() in subnet_set.h, for a set that is given as an array. */
 bool subnet_next(const struct net_prefix *pools, size_t n_pools, uint8_t len,
-		 struct net_prefix *taken, size_t n_taken, const struct net_prefix *after,
+		 const struct net_prefix *taken, size_t n_taken, const struct net_prefix *after,
 		 struct net_prefix *ret);
