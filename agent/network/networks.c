@@ -18,6 +18,7 @@
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"
 #include "base/clock.h"
@@ -376,6 +377,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->keep);
 	timer_open(nets, &nets->defer);
 	timer_open(nets, &nets->tick);
+	timer_open(nets, &nets->flow_cleanup.pause);
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
 	timer_open(nets, &nets->reconciler.next);
@@ -423,6 +425,7 @@ static void networks_idle(struct networks *nets)
 	if (!nets->closing || nets->busy || uv_is_closing((uv_handle_t *)&nets->settle))
 		return;
 	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->flow_cleanup.pause, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
 	encryption_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
@@ -441,6 +444,7 @@ void networks_close(struct engine *e, void (*done)(void *arg), void *arg)
 	nets->closing = true;
 	nets->closed = done;
 	nets->closed_arg = arg;
+	flow_cleanup_hurry(nets);
 	for (struct engine_network_live *net = nets->nets; net; net = net->hh.next)
 		network_removal_resume(net);
 	overlay_keep_all(nets);

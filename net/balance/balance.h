@@ -108,9 +108,10 @@ struct net_loads {
 };
 
 /*
- * Counts the connections to each backend of these services in a namespace. The caller frees ret->v.
- * Also deletes UDP flows and unanswered connection attempts whose backend is gone, so that their
- * next packet is balanced again.
+ * Deletes the UDP flows and unanswered connection attempts whose backend is gone from these
+ * services in a namespace, so that their next packet is balanced again. Lists all backends in
+ * `ret`; the caller frees ret->v. Their numbers of connections are right only with `count`, which
+ * reads every entry of the namespace.
  */
-int net_balance_survey(int netns_fd, const struct net_services *services, struct net_loads *ret,
-		       struct err *e);
+int net_balance_survey(int netns_fd, const struct net_services *services, bool count,
+		       struct net_loads *ret, struct err *e);

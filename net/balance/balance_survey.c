@@ -117,23 +117,36 @@ static bool flow_judge(void *arg, const struct flow *f)
 		load = bsearch(&end, y->loads->v + d->first, d->n, sizeof end, load_order);
 	if (load)
 		load->connections += !f->ended;
-	return !load && (f->protocol == NET_PORT_UDP || !f->answered);
+	return !load && flow_is_movable(f);
 }
 
-int net_balance_survey(int netns_fd, const struct net_services *services, struct net_loads *ret,
-		       struct err *e)
+/* A virtual IP takes all protocols. */
+static bool takes_udp(const struct net_service *s)
+{
+	LIST_EACH (p, &s->ports)
+		if (p->protocol == NET_PORT_UDP)
+			return true;
+	return s->vip.family;
+}
+
+int net_balance_survey(int netns_fd, const struct net_services *services, bool count,
+		       struct net_loads *ret, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	struct survey y = {.loads = ret};
 	struct service_port *d, *next;
+	bool udp[2] = {false, false};
 	int rc = netns_enter(&visit, netns_fd, e);
 
 	if (rc == 0)
 		rc = local_prefixes_list(&y.own, e);
-	LIST_EACH (s, services)
+	LIST_EACH (s, services) {
 		service_add(&y, *s);
+		udp[(*s)->family == AF_INET6] |= takes_udp(*s);
+	}
 	if (rc == 0)
-		rc = conntrack_each(flow_judge, &y, e);
+		rc = count ? conntrack_each(flow_judge, &y, e)
+			   : conntrack_each_movable(udp, flow_judge, &y, e);
 	d = y.service_ports;
 	HASH_CLEAR(hh, y.service_ports);
 	for (; d; d = next) {

@@ -1,8 +1,12 @@
 /*
  * Lists and deletes connection tracking entries through ctnetlink.
+ *
+ * Each listing scans the kernel's whole hash table, which all namespaces share. That takes
+ * milliseconds even if nothing is found, and each entry that is copied out adds microseconds.
  */
 #include "net/bridge/conntrack.h"
 
+#include <limits.h>
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
@@ -10,13 +14,17 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "net/kernel/netlink.h"
+#include "net/kernel/netns.h"
 #include "net/kernel/policy.h"
 
 #define MESSAGE(type) (uint16_t)(NFNL_SUBSYS_CTNETLINK << 8 | (type))
 #define INNER_MAX 4 /* the highest nested attribute type that is used */
-/* Selects the source address in a CTA_FILTER (Linux 5.8). No public header defines it. */
+/* These select parts of a tuple in a CTA_FILTER (Linux 5.8). No public header defines them. */
 #define FILTER_IP_SRC 1u
+#define FILTER_PROTO_NUM 8u
+#define FEW_FLOWS 2000 /* copying this many entries costs about as much as a second scan */
 
 struct walk {
 	bool (*fn)(void *arg, const struct flow *f);
@@ -96,18 +104,42 @@ struct filter {
 	uint8_t family;
 	const struct net_ip *source; /* an IPv4 address, or NULL for any */
 	bool reply;                  /* `source` is that of the replies */
+	bool udp;                    /* needs a family */
+	bool unanswered;
 };
 
 static void filter_add(struct nl_batch *b, const struct filter *f)
 {
+	if (f->unanswered) {
+		nl_attr_u32(b, CTA_STATUS, 0);
+		nl_attr_u32(b, CTA_STATUS_MASK, htonl(IPS_SEEN_REPLY));
+	}
+	if (!f->source && !f->udp)
+		return;
 	nl_nest(b, f->reply ? CTA_TUPLE_REPLY : CTA_TUPLE_ORIG);
-	nl_nest(b, CTA_TUPLE_IP);
-	nl_attr_ip(b, CTA_IP_V4_SRC, f->source);
-	nl_unnest(b);
+	if (f->source) {
+		nl_nest(b, CTA_TUPLE_IP);
+		nl_attr_ip(b, CTA_IP_V4_SRC, f->source);
+		nl_unnest(b);
+	}
+	if (f->udp) {
+		nl_nest(b, CTA_TUPLE_PROTO);
+		nl_attr_u8(b, CTA_PROTO_NUM, IPPROTO_UDP);
+		nl_unnest(b);
+	}
 	nl_unnest(b);
 	nl_nest(b, CTA_FILTER);
-	nl_attr_u32(b, f->reply ? CTA_FILTER_REPLY_FLAGS : CTA_FILTER_ORIG_FLAGS, FILTER_IP_SRC);
+	nl_attr_u32(b, f->reply ? CTA_FILTER_REPLY_FLAGS : CTA_FILTER_ORIG_FLAGS,
+		    (f->source ? FILTER_IP_SRC : 0) | (f->udp ? FILTER_PROTO_NUM : 0));
 	nl_unnest(b);
+}
+
+/* Returns the number of entries in this thread's namespace, or INT_MAX if it is unknown. */
+static int flows_count(void)
+{
+	int n = sysctl_read("netfilter/nf_conntrack_count");
+
+	return n < 0 ? INT_MAX : n;
 }
 
 static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const struct flow *f),
@@ -128,8 +160,7 @@ static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const s
 	w.fd = gone_fd;
 	nl_begin(&ask, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &head,
 		 sizeof head);
-	if (filter->source)
-		filter_add(&ask, filter);
+	filter_add(&ask, filter);
 	nl_end(&ask);
 	rc = nl_dump(fd, &ask, flow_seen, &w, e);
 	if (rc == 0)
@@ -141,28 +172,66 @@ static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const s
 
 int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e)
 {
-	return flows_each(&(struct filter){.family = AF_UNSPEC}, fn, arg, e);
+	return flows_count() ? flows_each(&(struct filter){.family = AF_UNSPEC}, fn, arg, e) : 0;
 }
 
-static bool is_of_address(void *arg, const struct flow *f)
-{
-	return (f->protocol == NET_PORT_UDP || !f->answered) &&
-	       (net_ip_equal(&f->from, arg) || net_ip_equal(&f->end, arg));
-}
-
-/*
- * A busy host has a million entries, so the kernel selects them. IPv6 entries are selected only by
- * family, because the kernel's filter cannot be relied on to compare IPv6 addresses correctly.
- */
-int conntrack_forget_address(struct net_ip ip, struct err *e)
+int conntrack_each_movable(const bool udp[2], bool (*fn)(void *arg, const struct flow *f),
+			   void *arg, struct err *e)
 {
 	int rc;
 
-	if (ip.family == AF_INET6)
-		return flows_each(&(struct filter){.family = AF_INET6}, is_of_address, &ip, e);
-	rc = flows_each(&(struct filter){AF_INET, &ip, false}, is_of_address, &ip, e);
-	return rc < 0 ? rc
-		      : flows_each(&(struct filter){AF_INET, &ip, true}, is_of_address, &ip, e);
+	if (flows_count() <= FEW_FLOWS)
+		return conntrack_each(fn, arg, e);
+	rc = flows_each(&(struct filter){.unanswered = true}, fn, arg, e);
+	for (int v6 = 0; v6 < 2 && rc == 0; v6++)
+		if (udp[v6])
+			rc = flows_each(
+				&(struct filter){.family = v6 ? AF_INET6 : AF_INET, .udp = true},
+				fn, arg, e);
+	return rc;
+}
+
+struct addresses {
+	const struct net_ip *v; /* sorted */
+	size_t n;
+};
+
+static int address_order(const void *a, const void *b)
+{
+	return net_ip_compare(a, b);
+}
+
+static bool is_of_addresses(void *arg, const struct flow *f)
+{
+	const struct addresses *ips = arg;
+
+	return flow_is_movable(f) &&
+	       (bsearch(&f->from, ips->v, ips->n, sizeof *ips->v, address_order) ||
+		bsearch(&f->end, ips->v, ips->n, sizeof *ips->v, address_order));
+}
+
+/*
+ * The kernel can select the flows of one IPv4 address, which is cheapest on a host with many UDP
+ * flows. Its filter cannot be relied on to compare IPv6 addresses correctly.
+ */
+int conntrack_forget_addresses(const struct net_ip *ips, size_t n, struct err *e)
+{
+	auto_free struct net_ip *sorted = xcalloc(n + 1, sizeof *sorted);
+	struct addresses all = {sorted, n};
+	bool families[2] = {false, false};
+	int rc = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		sorted[i] = ips[i];
+		families[ips[i].family == AF_INET6] = true;
+	}
+	qsort(sorted, n, sizeof *sorted, address_order);
+	if (n > 1 || families[1] || flows_count() <= FEW_FLOWS)
+		return conntrack_each_movable(families, is_of_addresses, &all, e);
+	for (int reply = 0; n && reply < 2 && rc == 0; reply++)
+		rc = flows_each(&(struct filter){.family = AF_INET, .source = ips, .reply = reply},
+				is_of_addresses, &all, e);
+	return rc;
 }
 
 struct ports {

@@ -23,8 +23,25 @@ struct flow {
 /* Calls `fn` for each TCP, UDP and SCTP flow, and deletes those for which it returns true. */
 int conntrack_each(bool (*fn)(void *arg, const struct flow *f), void *arg, struct err *e);
 
-/* Deletes the UDP flows and the unanswered connection attempts from and to an address. */
-int conntrack_forget_address(struct net_ip ip, struct err *e);
+/*
+ * Returns whether the flow is "movable": a UDP flow or an unanswered connection attempt. Once its
+ * entry is deleted, it can continue with another destination.
+ */
+static inline bool flow_is_movable(const struct flow *f)
+{
+	return f->protocol == NET_PORT_UDP || !f->answered;
+}
+
+/*
+ * Like conntrack_each(), but much faster on a busy host, because it may skip all flows except the
+ * unanswered ones and the UDP flows of the families in `udp` (IPv4, IPv6). It may report a flow
+ * twice.
+ */
+int conntrack_each_movable(const bool udp[2], bool (*fn)(void *arg, const struct flow *f),
+			   void *arg, struct err *e);
+
+/* Deletes the movable flows from and to the addresses. */
+int conntrack_forget_addresses(const struct net_ip *ips, size_t n, struct err *e);
 
 /* Deletes the flows to the UDP ports in `v`. */
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e);

@@ -279,13 +279,10 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 	return forget(rc == -ENOENT ? 0 : rc, v, n, e);
 }
 
-int net_flows_forget(const struct net_host *h, const struct net_prefix ips[2], struct err *e)
+int net_flows_forget(const struct net_host *h, const struct net_ip *ips, size_t n, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	for (size_t i = 0; i < 2 && rc == 0; i++)
-		if (ips[i].ip.family)
-			rc = conntrack_forget_address(ips[i].ip, e);
-	return rc;
+	return rc < 0 ? rc : conntrack_forget_addresses(ips, n, e);
 }

@@ -64,8 +64,8 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t n, struct err *e);
 
 /*
- * Deletes the UDP flows and connection attempts from and to a container's IPv4 and IPv6 address.
- * Call it once its endpoint is gone. A flow that the container began would otherwise keep capturing
- * its peer's datagrams to a published port.
+ * Deletes the UDP flows and connection attempts from and to the addresses of containers.
+ * Call it once their endpoints are gone. A flow that a container began would otherwise keep
+ * capturing its peer's datagrams to a published port.
  */
-int net_flows_forget(const struct net_host *h, const struct net_prefix ips[2], struct err *e);
+int net_flows_forget(const struct net_host *h, const struct net_ip *ips, size_t n, struct err *e);

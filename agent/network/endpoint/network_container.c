@@ -16,6 +16,7 @@
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
+#include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
@@ -61,6 +62,7 @@ static void container_prepare_wait(struct prepare *p)
 		at = &(*at)->next;
 	p->next = NULL;
 	*at = p;
+	flow_cleanup_hurry(p->op.nets);
 }
 
 static void prepare_go(struct prepare *p)
@@ -558,7 +560,7 @@ struct release_part {
 	struct net_op op;
 	struct release *release;
 	struct net_ep *ep;
-	struct net_prefix ips[2];
+	struct flow_cleanup_request flows;
 	struct net_segment segment;
 	char id[ID_HOST_LEN + 1];
 	char network[ID_HOST_LEN + 1];
@@ -570,8 +572,6 @@ static void container_release_run(struct net_op *op)
 	struct release_part *p = container_of(op, struct release_part, op);
 
 	op->job.status = net_endpoint_remove(&op->host, &p->segment, p->id, &op->job.err);
-	if (op->job.status == 0 && p->segment.bridge && !p->segment.lan.kind)
-		op->job.status = net_flows_forget(&op->host, p->ips, &op->job.err);
 }
 
 static void container_release_done(struct release *r)
@@ -617,19 +617,31 @@ static void ports_remove_end(struct net_op *op)
 	free(p);
 }
 
+static void release_finish(struct flow_cleanup_request *flows)
+{
+	struct release_part *p = container_of(flows, struct release_part, flows);
+	struct engine_network_live *net = p->ep->net;
+	struct release *r = p->release;
+
+	net->leaving--;
+	if (hostnet_has_members(net))
+		network_members_sync(net->nets, NULL, NULL);
+	ep_release(p->ep);
+	network_removal_resume(net);
+	free(p);
+	release_part_done(r);
+}
+
 static void release_end(struct net_op *op)
 {
 	struct release_part *p = container_of(op, struct release_part, op);
-	struct release *r = p->release;
 
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
-	op->net->leaving--;
-	if (hostnet_has_members(op->net))
-		network_members_sync(op->nets, NULL, NULL);
-	ep_release(p->ep);
-	free(p);
-	release_part_done(r);
+	if (op->job.status == 0 && p->segment.bridge && !p->segment.lan.kind)
+		flow_cleanup_add(op->nets, &p->flows, p->release->done || op->net->removal);
+	else
+		release_finish(&p->flows);
 }
 
 static void release_part_start(struct release *r, struct net_ep *ep)
@@ -639,7 +651,8 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 
 	p->release = r;
 	p->ep = ep;
-	memcpy(p->ips, ep->ip, sizeof p->ips);
+	memcpy(p->flows.ips, ep->ip, sizeof p->flows.ips);
+	p->flows.done = release_finish;
 	memcpy(p->id, ep->id, sizeof p->id);
 	(void)snprintf(p->network, sizeof p->network, "%s", ep->net->pub.id);
 	memcpy(p->device, ep->net->settings.device, sizeof p->device);
@@ -652,7 +665,6 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	if (!ep->hidden && !r->sandbox->silent && (ep->announced || r->sandbox->leaving))
 		network_tell(ep->net, "disconnect", r->sandbox->id);
 	net_op_start(r->sandbox->nets, ep->net, &p->op);
-	network_removal_resume(ep->net);
 }
 
 /* Either `ports` may be NULL or `eps` may be empty, but not both. */

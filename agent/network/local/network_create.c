@@ -9,6 +9,7 @@
 
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
+#include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
@@ -375,9 +376,9 @@ void engine_network_remove(struct engine *e, const char *ref, engine_done done, 
 	r = xcalloc(1, sizeof *r);
 	r->done = done;
 	r->arg = arg;
-	/* Wait until the removals of all remaining endpoints are ahead of us in the queue. */
-	if (net->endpoints > net->leaving) {
+	if (net->endpoints) { /* they are being removed, or are about to be */
 		net->removal = r;
+		flow_cleanup_hurry(nets);
 		return;
 	}
 	m = xcalloc(1, sizeof *m);

@@ -45,8 +45,14 @@ struct survey_op {
 	char overlay[ID_HOST_LEN + 1]; /* empty for the host's namespace */
 	LIST_OF(struct balanced *) of;
 	struct net_services services;
+	bool count;             /* one of the services needs its connections counted */
 	struct net_loads loads; /* in the order of `of` */
 };
+
+static bool is_counted(const struct balanced *s)
+{
+	return s->frontend && s->frontend->method == BALANCE_LEAST_USED;
+}
 
 static void survey_fill(struct net_op *op)
 {
@@ -57,6 +63,7 @@ static void survey_fill(struct net_op *op)
 			continue;
 		s->survey_ms = 0;
 		*LIST_ADD(&y->of) = s;
+		y->count |= is_counted(s);
 		for (size_t i = 0; i < ARRAY_LEN(s->held); i++)
 			if (s->held[i])
 				*LIST_ADD(&y->services) = s->held[i];
@@ -72,8 +79,9 @@ static void survey_run(struct net_op *op)
 	if (*y->overlay && fd < 0)
 		op->job.status = fd;
 	else if (y->services.n)
-		op->job.status = net_balance_survey(*y->overlay ? fd : op->host.netns_fd,
-						    &y->services, &y->loads, &op->job.err);
+		op->job.status =
+			net_balance_survey(*y->overlay ? fd : op->host.netns_fd, &y->services,
+					   y->count, &y->loads, &op->job.err);
 }
 
 static void survey_end(struct net_op *op)
@@ -86,7 +94,7 @@ static void survey_end(struct net_op *op)
 		log_warn("network %s: %s", op->net->pub.name, err_text(&op->job.err));
 	LIST_EACH (each, &y->of) {
 		struct balanced *s = *each;
-		bool counts = s->frontend && s->frontend->method == BALANCE_LEAST_USED;
+		bool counts = y->count && is_counted(s);
 
 		s->loads.n = 0;
 		for (; s->numbered && at < y->loads.n && y->loads.v[at].service == s->number; at++)

@@ -215,6 +215,15 @@ struct tunnel_filter {
 	struct err failure;
 };
 
+/* Private to flow_cleanup.c. */
+struct flow_cleanup {
+	struct flow_cleanup_request *waiting;
+	bool urgent;      /* one of those is */
+	bool running;     /* a pass is queued or running */
+	uint64_t next_ms; /* loop time at which the pause ends */
+	uv_timer_t pause;
+};
+
 /* Callbacks through which the modules notify the top level, which they must not call directly. */
 struct networks_hooks {
 	/* `busy` has decreased, so a pending shutdown may be able to proceed. */
@@ -254,6 +263,7 @@ struct networks {
 	atomic_bool zone_missing; /* firewall-cmd failed for a bridge, and must be tried again */
 	size_t leaving;           /* pending removals of endpoints or ports */
 	struct prepare *waiters;  /* containers waiting for one of those */
+	struct flow_cleanup flow_cleanup;
 	struct network_waiter *gateway_waiters;
 	struct leases *leases; /* with its timer, private to endpoint/network_leases.c */
 	uv_timer_t lease_timer;
