@@ -10,6 +10,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_parts.h"
+#include "agent/engine/engine_running.h"
 #include "agent/network/network.h"
 #include "base/log.h"
 
@@ -185,7 +186,7 @@ void engine_container_follow(struct engine *e, struct container *c)
 void engine_leases_end(struct engine *e)
 {
 	size_t n;
-	auto_free struct container **all = engine_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(e, &n);
 	const struct engine_network *net;
 
 	for (size_t i = 0; i < n; i++) {

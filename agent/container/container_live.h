@@ -101,6 +101,7 @@ void container_event_with(struct container_live *l, const char *action, const st
 /* ---- container_store.c ---- */
 
 int containers_load(struct engine *e, struct err *err);
+/* Stores the record and updates the index. Call it after every change of the status. */
 int container_store(struct container_live *l, struct err *err);
 /* Like container_store(), but only logs a failure. */
 void container_save(struct container_live *l);

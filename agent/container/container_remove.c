@@ -88,13 +88,9 @@ static void removal_done(struct job *j)
 
 static bool is_used_by_another(struct engine *e, const struct container *c, const char *volume)
 {
-	CONTAINERS_EACH (entry, e) {
-		if (entry->c == c)
-			continue;
-		LIST_EACH (m, &entry->c->mounts)
-			if (m->name && strcmp(m->name, volume) == 0)
-				return true;
-	}
+	MULTIMAP_EACH (user, &e->by_volume, volume)
+		if (user->object != c)
+			return true;
 	return false;
 }
 

@@ -162,6 +162,7 @@ static void note_start(struct container *c, int64_t started_ns)
 	c->restart_count = c->status == CONTAINER_RESTARTING ? c->restart_count + 1 : 0;
 	c->status = CONTAINER_RUNNING;
 	c->started_ns = started_ns;
+	container_index_update(c->live->engine, &c->live->entry);
 }
 
 static void note_late_start(struct container_live *l, const struct shim_exit *exit)

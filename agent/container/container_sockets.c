@@ -13,6 +13,7 @@
 
 #include "agent/container/container_op.h"
 #include "agent/engine/engine_sockets.h"
+#include "agent/engine/engine_running.h"
 #include "base/log.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/path.h"
@@ -201,7 +202,7 @@ static void remount_queue(struct container *c, const struct strs *paths)
 void engine_sockets_remount(struct engine *e, const struct strs *paths)
 {
 	size_t n;
-	auto_free struct container **all = engine_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(e, &n);
 
 	for (size_t i = 0; i < n; i++)
 		if (all[i]->status == CONTAINER_RUNNING)

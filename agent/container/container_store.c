@@ -54,6 +54,7 @@ int container_store(struct container_live *l, struct err *err)
 	auto_buf doc = BUF_INIT(DOC_MAX);
 	int rc = json_write(&container_table, l->c, &doc);
 
+	container_index_update(l->engine, &l->entry);
 	if (rc < 0)
 		return err_set(err, rc, "the container's configuration is too large to store");
 	rc = !l->entry.created ? db_room(l->engine->containers->db, doc.len, err) : 0;

@@ -416,19 +416,19 @@ struct release {
 	struct engine *engine;
 	char *name, *dir;
 	uint64_t starts;
-	bool overtaken;
+	bool unused; /* no container used the volume when the job began */
+	bool again;  /* it may have to be unmounted, once its users are checked */
 };
 
 static void release_start(struct release *r);
 
 static bool is_used(struct engine *e, const char *name)
 {
-	CONTAINERS_EACH (entry, e) {
-		if (!entry->c->live->dirty)
-			continue;
-		LIST_EACH (m, &entry->c->mounts)
-			if (m->name && strcmp(m->name, name) == 0)
-				return true;
+	MULTIMAP_EACH (user, &e->by_volume, name) {
+		const struct container *c = user->object;
+
+		if (c->live->dirty)
+			return true;
 	}
 	return false;
 }
@@ -441,13 +441,16 @@ static bool volumes_is_overtaken(void *arg)
 	return atomic_load(&r->engine->containers->starts) != r->starts;
 }
 
+/* The first run only looks for a device, because most volumes have none but may have many users. */
 static void volumes_release_run(struct job *j)
 {
 	struct release *r = container_of(j, struct release, job);
 
-	if (volume_has_device(r->dir))
-		j->status = volume_unmount_unless(r->dir, volumes_is_overtaken, r, &j->err);
-	r->overtaken = j->status == 1;
+	r->again = volume_has_device(r->dir);
+	if (!r->again || !r->unused)
+		return;
+	j->status = volume_unmount_unless(r->dir, volumes_is_overtaken, r, &j->err);
+	r->again = j->status == 1;
 }
 
 static void volumes_release_done(struct job *j)
@@ -457,7 +460,8 @@ static void volumes_release_done(struct job *j)
 
 	if (j->status < 0)
 		log_warn("volume %s: %s", r->name, err_text(&j->err));
-	if (r->overtaken && !e->closing && !is_used(e, r->name)) {
+	if (r->again && !(e->closing && r->unused) && !is_used(e, r->name)) {
+		r->unused = true;
 		release_start(r);
 		return;
 	}
@@ -509,7 +513,7 @@ void container_volumes_release(struct engine *e, const struct container *c, cons
 	LIST_EACH (m, &c->mounts) {
 		struct release *r;
 
-		if (!mount_is_local_volume(m) || is_used(e, m->name))
+		if (!mount_is_local_volume(m))
 			continue;
 		r = xcalloc(1, sizeof *r);
 		r->engine = e;

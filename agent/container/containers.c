@@ -106,14 +106,13 @@ void containers_restore(struct engine *e)
 
 void containers_count(const struct engine *e, struct engine_info *ret)
 {
-	CONTAINERS_EACH (entry, e) {
-		ret->total++;
+	ret->total = ret->stopped = HASH_CNT(hh_id, e->by_id);
+	for (const struct container_entry *entry = e->running; entry; entry = entry->next) {
+		ret->stopped--;
 		if (entry->c->paused)
 			ret->paused++;
-		else if (container_is_running(entry->c))
-			ret->running++;
 		else
-			ret->stopped++;
+			ret->running++;
 	}
 }
 

@@ -1,21 +1,57 @@
 /*
- * The index of this host's containers, by name and by ID.
+ * The index of this host's containers, by name, ID, task and volume.
  *
  * agent/container maintains it. The network, volume and image modules query it.
  */
+#include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_running.h"
+
+#define ID_PREFIX_LEN 3 /* characters of an ID that are indexed */
+
+static void id_prefix_of(const char *id, char ret[ID_PREFIX_LEN + 1])
+{
+	(void)snprintf(ret, ID_PREFIX_LEN + 1, "%.*s", ID_PREFIX_LEN, id);
+}
 
 void container_index_add(struct engine *e, struct container_entry *entry)
 {
 	HASH_ADD_KEYPTR(hh_name, e->by_name, entry->c->name, strlen(entry->c->name), entry);
 }
 
+static void running_set(struct engine *e, struct container_entry *entry, bool running)
+{
+	if (running && !entry->prev) {
+		DL_APPEND(e->running, entry);
+	} else if (!running && entry->prev) {
+		DL_DELETE(e->running, entry);
+		entry->prev = entry->next = NULL;
+	}
+}
+
+void container_index_update(struct engine *e, struct container_entry *entry)
+{
+	running_set(e, entry, entry->created && container_is_running(entry->c));
+}
+
 void container_index_show(struct engine *e, struct container_entry *entry)
 {
+	struct container *c = entry->c;
+	char prefix[ID_PREFIX_LEN + 1];
+
 	entry->created = true;
-	HASH_ADD_KEYPTR(hh_id, e->by_id, entry->c->id, strlen(entry->c->id), entry);
+	HASH_ADD_KEYPTR(hh_id, e->by_id, c->id, strlen(c->id), entry);
+	id_prefix_of(c->id, prefix);
+	multimap_add(&e->by_id_prefix, prefix, c, &entry->links);
+	if (c->task)
+		multimap_add(&e->by_task, c->task, c, &entry->links);
+	LIST_EACH (m, &c->mounts)
+		if (m->name)
+			multimap_add(&e->by_volume, m->name, c, &entry->links);
+	container_index_update(e, entry);
 }
 
 void container_index_rename(struct engine *e, struct container_entry *entry, const char *name)
@@ -30,6 +66,9 @@ void container_index_remove(struct engine *e, struct container_entry *entry)
 	HASH_DELETE(hh_name, e->by_name, entry);
 	if (entry->created)
 		HASH_DELETE(hh_id, e->by_id, entry);
+	entry->created = false;
+	multimap_remove(&entry->links);
+	running_set(e, entry, false);
 }
 
 struct container *container_by_id(const struct engine *e, const char *id)
@@ -48,24 +87,39 @@ struct container *container_by_name(const struct engine *e, const char *name)
 	return entry ? entry->c : NULL;
 }
 
-/* Finds a container by ID prefix. Sets *ret to NULL if there is none; -EINVAL if ambiguous. */
-static int find_by_prefix(struct engine *e, const char *ref, struct container **ret,
-			  struct err *err)
+/* Sets *found to `c` if its ID begins with `ref`. Returns false if another one's does too. */
+static bool prefix_match(struct container *c, const char *ref, struct container **found)
 {
+	if (strncmp(c->id, ref, strlen(ref)) != 0)
+		return true;
+	if (*found)
+		return false;
+	*found = c;
+	return true;
+}
+
+/* Finds a container by ID prefix. Sets *ret to NULL if there is none; false if it is ambiguous. */
+static bool find_by_prefix(struct engine *e, const char *ref, struct container **ret)
+{
+	char prefix[ID_PREFIX_LEN + 1];
 	size_t n = strlen(ref);
 
 	*ret = NULL;
-	if (!n)
-		return 0;
-	CONTAINERS_EACH (entry, e) {
-		if (strncmp(entry->c->id, ref, n) != 0)
-			continue;
-		if (*ret)
-			return err_set(err, -EINVAL,
-				       "multiple IDs found with provided prefix: %.64s", ref);
-		*ret = entry->c;
+	if (!n || strspn(ref, "0123456789abcdef") != n)
+		return true;
+	if (n >= ID_PREFIX_LEN) {
+		id_prefix_of(ref, prefix);
+		MULTIMAP_EACH (link, &e->by_id_prefix, prefix)
+			if (!prefix_match(link->object, ref, ret))
+				return false;
+		return true;
 	}
-	return 0;
+	/* Among many containers, such a short prefix soon turns out to be ambiguous. */
+	CONTAINERS_EACH (entry, e) {
+		if (!prefix_match(entry->c, ref, ret))
+			return false;
+	}
+	return true;
 }
 
 int engine_container_find(struct engine *e, const char *ref, struct container **ret,
@@ -80,12 +134,8 @@ int engine_container_find(struct engine *e, const char *ref, struct container **
 		if (named && named->created)
 			c = named->c;
 	}
-	if (!c) {
-		int rc = find_by_prefix(e, ref, &c, err);
-
-		if (rc < 0)
-			return rc;
-	}
+	if (!c && !find_by_prefix(e, ref, &c))
+		return err_set(err, -EINVAL, "multiple IDs found with provided prefix: %.64s", ref);
 	if (!c)
 		return err_set(err, -ENOENT, "No such container: %.255s", ref);
 	*ret = c;
@@ -94,11 +144,7 @@ int engine_container_find(struct engine *e, const char *ref, struct container **
 
 struct container *engine_container_of_task(struct engine *e, const char *task)
 {
-	CONTAINERS_EACH (entry, e) {
-		if (entry->c->task && strcmp(entry->c->task, task) == 0)
-			return entry->c;
-	}
-	return NULL;
+	return multimap_first(&e->by_task, task);
 }
 
 static int container_by_age(const void *a, const void *b)
@@ -118,6 +164,23 @@ struct container **engine_containers(struct engine *e, size_t *ret_n)
 	CONTAINERS_EACH (entry, e) {
 		v[i++] = entry->c;
 	}
+	qsort(v, n, sizeof *v, container_by_age);
+	*ret_n = n;
+	return v;
+}
+
+struct container **engine_running_containers(struct engine *e, size_t *ret_n)
+{
+	const struct container_entry *entry;
+	struct container **v;
+	size_t n;
+
+	DL_COUNT(e->running, entry, n);
+	v = xcalloc(n + 1, sizeof *v);
+	n = 0;
+	for (entry = e->running; entry; entry = entry->next)
+		if (container_is_running(entry->c))
+			v[n++] = entry->c;
 	qsort(v, n, sizeof *v, container_by_age);
 	*ret_n = n;
 	return v;

@@ -14,6 +14,7 @@
 #include "agent/engine/job.h"
 #include "base/hash.h"
 #include "base/limits/engine.h"
+#include "base/multimap.h"
 
 struct builds;         /* private to agent/build */
 struct containers;     /* private to agent/container */
@@ -41,6 +42,8 @@ struct container_entry {
 	struct container *c;
 	bool created; /* it is visible; until then only its name is reserved */
 	UT_hash_handle hh_id, hh_name;
+	struct multimap_links links;
+	struct container_entry *prev, *next; /* in the list of running containers, or NULL */
 };
 
 struct engine {
@@ -64,6 +67,9 @@ struct engine {
 
 	struct container_entry *by_id;   /* created containers */
 	struct container_entry *by_name; /* also includes those being created */
+	struct container_entry *running; /* created containers that are running or restarting */
+	/* These lead to the struct container of created containers. */
+	struct multimap by_id_prefix, by_task, by_volume;
 
 	uv_async_t wake;
 	struct deferred *deferred, **deferred_end;
@@ -107,6 +113,8 @@ void events_done(struct engine *e); /* frees the retained events */
 void container_index_add(struct engine *e, struct container_entry *entry);
 /* Marks the container as created, so that lookups and listings include it. */
 void container_index_show(struct engine *e, struct container_entry *entry);
+/* Updates the list of running containers after a change of the container's status. */
+void container_index_update(struct engine *e, struct container_entry *entry);
 void container_index_rename(struct engine *e, struct container_entry *entry, const char *name);
 void container_index_remove(struct engine *e, struct container_entry *entry);
 /* Returns the container with this full ID, or NULL. */

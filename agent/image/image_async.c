@@ -277,10 +277,8 @@ void engine_image_remove(struct engine *e, const char *ref, bool force, engine_i
 	struct image_job *i = image_job_new(e, ref, arg);
 
 	i->remove.force = force;
-	CONTAINERS_EACH (entry, e) {
-		if (container_is_running(entry->c))
-			strs_add(&i->remove.running, entry->c->id);
-	}
+	for (const struct container_entry *entry = e->running; entry; entry = entry->next)
+		strs_add(&i->remove.running, entry->c->id);
 	i->cb.removed = done;
 	image_job_start(i, remove_run, remove_done);
 }

@@ -327,19 +327,12 @@ void engine_volume_create(struct engine *e, const struct volume *spec, engine_vo
 
 bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
 {
-	bool used = volume_claims_users(e->volumes, name, ret);
+	bool claimed = volume_claims_users(e->volumes, name, ret);
+	const struct multimap_link *first = multimap_find(&e->by_volume, name);
 
-	CONTAINERS_EACH (entry, e) {
-		LIST_EACH (m, &entry->c->mounts) {
-			if (!m->name || strcmp(m->name, name) != 0)
-				continue;
-			used = true;
-			if (ret)
-				strs_add(ret, entry->c->id);
-			break;
-		}
-	}
-	return used;
+	for (const struct multimap_link *user = first; ret && user; user = user->next)
+		strs_add(ret, ((const struct container *)user->object)->id);
+	return claimed || first;
 }
 
 int64_t volume_bytes(const char *dir)

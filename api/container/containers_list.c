@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_running.h"
 #include "api/container/containers.h"
 #include "api/container/containers_ports.h"
 #include "base/clock.h"
@@ -194,9 +195,10 @@ static bool exited_matches(const struct filters *f, const struct container *c)
 {
 	char code[16];
 
+	if (!filters_has(f, "exited"))
+		return true;
 	snprintf(code, sizeof code, "%d", (int)c->exit_code);
-	return !filters_has(f, "exited") ||
-	       (!containers_is_running(c) && c->started_ns && filters_match(f, "exited", code));
+	return !containers_is_running(c) && c->started_ns && filters_match(f, "exited", code);
 }
 
 static bool network_matches(const struct filters *f, const struct container *c)
@@ -224,9 +226,12 @@ static bool volume_matches(const struct filters *f, const struct container *c)
 
 static bool containers_name_matches(const struct filters *f, const struct container *c)
 {
-	auto_free char *full = xasprintf("/%s", c->name);
+	auto_free char *full = NULL;
 
-	return filters_match_name(f, "name", c->name) || filters_match_name(f, "name", full);
+	if (filters_match_name(f, "name", c->name))
+		return true;
+	full = xasprintf("/%s", c->name);
+	return filters_match_name(f, "name", full);
 }
 
 static bool ancestor_matches(const struct list_state *l, const struct container *c)
@@ -336,8 +341,10 @@ static void list_choose(struct list_state *l)
 {
 	struct strmap names = {0};
 	bool open = !l->before;
+	bool running_only = !l->all && l->limit <= 0 && !l->before && !l->since;
 	size_t n;
-	auto_free struct container **all = engine_containers(l->r->ctx, &n);
+	auto_free struct container **all = running_only ? engine_running_containers(l->r->ctx, &n)
+							: engine_containers(l->r->ctx, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		if (l->since && strcmp(all[i]->id, l->since) == 0)

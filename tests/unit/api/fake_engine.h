@@ -11,6 +11,7 @@
 #include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
+#include "agent/engine/engine_running.h"
 #include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_copy.h"
@@ -131,6 +132,18 @@ struct container **engine_containers(struct engine *e, size_t *ret_n)
 	all[0] = &E.web;
 	all[1] = &E.old;
 	*ret_n = 2;
+	return all;
+}
+
+struct container **engine_running_containers(struct engine *e, size_t *ret_n)
+{
+	size_t n;
+	struct container **all = engine_containers(e, &n);
+
+	*ret_n = 0;
+	for (size_t i = 0; i < n; i++)
+		if (all[i]->status == CONTAINER_RUNNING || all[i]->status == CONTAINER_RESTARTING)
+			all[(*ret_n)++] = all[i];
 	return all;
 }
 
