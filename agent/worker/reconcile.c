@@ -81,8 +81,7 @@ bool work_is_held(struct work *work)
 			 "running",
 			 (unsigned)(BOOT_WAIT_MS / 1000));
 	w->hold_logged = true;
-	work->due_ms = w->hold_ms;
-	worker_timer_arm(w);
+	work_schedule(work, w->hold_ms);
 	return true;
 }
 

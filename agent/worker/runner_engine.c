@@ -21,8 +21,7 @@ struct runner_engine {
 	struct task_node node; /* owns its strings */
 	struct engine_watch watch;
 	struct port_status ports; /* storage for the most recently reported state */
-	/* A queue in request order. The first operation of each task is running. */
-	struct run_op *ops, **ops_end;
+	struct multimap ops;      /* by task, in request order; each task's first one is running */
 	runner_changed changed;
 	void *changed_arg;
 };
@@ -30,7 +29,7 @@ struct runner_engine {
 /* A queued operation. Its borrowed pointers are valid until `done`. */
 struct run_op {
 	struct runner_engine *runner;
-	struct run_op *next;
+	struct multimap_links links;
 	char id[ID_CLUSTER_LEN + 1]; /* task ID */
 	void (*run)(struct run_op *op);
 	runner_done done;
@@ -112,23 +111,7 @@ static struct container *runner_container_of_task(const struct run_op *op)
 /* Returns the task's first operation, or NULL. */
 static struct run_op *op_of_task(const struct runner_engine *r, const char *id)
 {
-	struct run_op *op = r->ops;
-
-	while (op && strcmp(op->id, id) != 0)
-		op = op->next;
-	return op;
-}
-
-static void run_op_unlink(struct run_op *op)
-{
-	struct runner_engine *r = op->runner;
-	struct run_op **at = &r->ops;
-
-	while (*at != op)
-		at = &(*at)->next;
-	*at = op->next;
-	if (!*at)
-		r->ops_end = at;
+	return multimap_first(&r->ops, id);
 }
 
 /* Starts the next operation first, because `done` may free an idle runner. */
@@ -138,7 +121,7 @@ static void run_op_end(struct run_op *op, int status, const struct err *e)
 	struct run_op *next;
 
 	image_hold_release(op->runner->engine->images, &op->hold);
-	run_op_unlink(op);
+	multimap_remove(&op->links);
 	next = op_of_task(op->runner, op->id);
 	if (next)
 		next->run(next);
@@ -176,8 +159,7 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 
 	op->runner = r;
 	memcpy(op->id, task, strnlen(task, ID_CLUSTER_LEN));
-	*r->ops_end = op;
-	r->ops_end = &op->next;
+	multimap_add(&r->ops, op->id, op, &op->links);
 	if (!waits)
 		op->run(op);
 }
@@ -269,8 +251,10 @@ static void run_give_up(void *arg, const char *task)
 {
 	const struct runner_engine *r = arg;
 
-	for (struct run_op *op = r->ops; op; op = op->next) {
-		if (strcmp(op->id, task) != 0 || op->run != runner_prepare)
+	MULTIMAP_EACH (link, &r->ops, task) {
+		struct run_op *op = link->object;
+
+		if (op->run != runner_prepare)
 			continue;
 		op->given_up = true;
 		if (op->image)
@@ -382,13 +366,9 @@ static void run_watch(void *arg, runner_changed changed, void *changed_arg)
 
 static void run_list(void *arg, struct strs *ret)
 {
-	struct runner_engine *r = arg;
-	size_t n;
-	auto_free struct container **all = engine_containers(r->engine, &n);
+	const struct runner_engine *r = arg;
 
-	for (size_t i = 0; i < n; i++)
-		if (all[i]->task)
-			strs_add(ret, all[i]->task);
+	multimap_keys(&r->engine->by_task, ret);
 }
 
 static const struct runner_ops ops = {
@@ -433,7 +413,6 @@ struct runner_engine *runner_engine_new(struct engine *e, const struct task_node
 	struct runner_engine *r = xcalloc(1, sizeof *r);
 
 	r->engine = e;
-	r->ops_end = &r->ops;
 	r->node = (struct task_node){.id = xstrdup(node->id),
 				     .hostname = xstrdup(node->hostname),
 				     .os = xstrdup(node->os),

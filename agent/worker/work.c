@@ -68,11 +68,10 @@ static void container_note(struct work *work, const struct runner_state *state)
 
 static void work_later(struct work *work, uint64_t ms)
 {
-	work->due_ms = uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1);
-	worker_timer_arm(work->worker);
+	work_schedule(work, uv_now(work->worker->config.loop) + MAX_OF(ms, (uint64_t)1));
 }
 
-static bool work_is_wanted(const struct work *work)
+bool work_is_wanted(const struct work *work)
 {
 	return !work->record.gone && task_is_wanted(&work->record.task);
 }
@@ -298,14 +297,16 @@ static void work_op_done(void *arg, int status, const struct runner_state *state
 			 const struct err *e)
 {
 	struct work *work = arg;
+	struct worker *w = work->worker;
 	enum work_op op = work->op;
 
 	work->op = OP_NONE;
 	work->waits_for_secret = false;
-	if (work->worker->closing) {
+	if (w->closing) {
 		work_free(work);
 		return;
 	}
+	worker_batch_begin(w);
 	switch (op) {
 	case OP_PREPARE:
 		work_prepared(work, status, state, e);
@@ -323,8 +324,9 @@ static void work_op_done(void *arg, int status, const struct runner_state *state
 		break;
 	}
 	if (task_state_final(status_of(work)->state))
-		worker_vault_prune(work->worker);
+		worker_vault_prune(w);
 	work_step(work);
+	worker_batch_end(w);
 }
 
 /* ---- Choosing the next operation ---- */

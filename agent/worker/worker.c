@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strset.h"
 
 #define T struct work_record
 static const struct field work_record_fields[] = {
@@ -20,7 +21,6 @@ static const struct field work_record_fields[] = {
 #undef T
 TABLE_DEFINE(work_record, work_record_fields, TABLE_REST(work_record));
 
-static void worker_free(struct worker *w);
 static void worker_fire(uv_timer_t *t);
 
 struct work *work_find(const struct worker *w, const char *task)
@@ -44,6 +44,8 @@ struct work *work_add(struct worker *w, const char *id)
 static void work_drop(struct worker *w, struct work *work)
 {
 	HASH_DEL(w->works, work); /* NOLINT(clang-analyzer-unix.Malloc): still in the table */
+	multimap_remove(&work->links);
+	work_unbatch(work);
 	table_done(&work_record_table, &work->record);
 	free(work->exit_error);
 	free(work);
@@ -67,9 +69,9 @@ void work_free(struct work *work)
 	if (!w->closing)
 		work_forget(work);
 	work_drop(w, work);
-	if (w->closing && !w->works)
-		worker_free(w);
-	else if (!w->closing)
+	if (w->closing)
+		worker_free_if_idle(w);
+	else
 		leave_check(w);
 }
 
@@ -86,6 +88,16 @@ void worker_timer_arm(struct worker *w)
 	(void)uv_timer_start(&w->timer, worker_fire, due > now ? due - now : 0, 0);
 }
 
+void work_schedule(struct work *work, uint64_t due_ms)
+{
+	struct worker *w = work->worker;
+	uint64_t now = uv_now(w->config.loop), delay = due_ms > now ? due_ms - now : 0;
+
+	work->due_ms = due_ms;
+	if (!uv_is_active((uv_handle_t *)&w->timer) || delay < uv_timer_get_due_in(&w->timer))
+		(void)uv_timer_start(&w->timer, worker_fire, delay, 0);
+}
+
 static void worker_fire(uv_timer_t *t)
 {
 	struct worker *w = t->data;
@@ -100,18 +112,6 @@ static void worker_fire(uv_timer_t *t)
 }
 
 /* ---- Networks ---- */
-
-static bool worker_network_used(const struct worker *w, const char *id)
-{
-	struct work *work, *next;
-
-	HASH_ITER (hh, w->works, work, next)
-		if (!task_state_final(work->record.task.status.state))
-			LIST_EACH (a, &work->record.task.networks)
-				if (strcmp(a->network, id) == 0)
-					return true;
-	return false;
-}
 
 static void network_tell(struct worker *w, const struct network *n)
 {
@@ -137,21 +137,8 @@ static void network_drop(struct worker *w, const char *id)
 static bool secret_used(void *arg, const char *id)
 {
 	const struct worker *w = arg;
-	struct work *work, *next;
 
-	HASH_ITER (hh, w->works, work, next) {
-		const struct container_spec *c = work->record.template.spec.container;
-
-		if (!c || work->record.gone || task_state_final(work->record.task.status.state))
-			continue;
-		LIST_EACH (r, &c->secrets)
-			if (strcmp(r->id, id) == 0)
-				return true;
-		LIST_EACH (r, &c->configs)
-			if (strcmp(r->id, id) == 0)
-				return true;
-	}
-	return false;
+	return multimap_find(&w->by_secret, id) != NULL;
 }
 
 void worker_vault_prune(struct worker *w)
@@ -161,40 +148,55 @@ void worker_vault_prune(struct worker *w)
 
 void worker_secret(struct worker *w, const struct session_secret *s)
 {
-	struct work *work, *next;
+	LIST_OF(struct work *) waiting = {0};
 
 	if (w->leaving || !secret_used(w, s->id))
 		return;
 	vault_put(w->vault, s);
-	HASH_ITER (hh, w->works, work, next) {
-		if (!work->waits_for_secret)
-			continue;
-		work->due_ms = 0;
-		work_step(work);
+	MULTIMAP_EACH (user, &w->by_secret, s->id)
+		if (((const struct work *)user->object)->waits_for_secret)
+			*LIST_ADD(&waiting) = user->object;
+	LIST_EACH (work, &waiting) {
+		(*work)->due_ms = 0;
+		work_step(*work);
 	}
+	free(waiting.v);
 }
 
 /* ---- Assignments ---- */
 
-static const struct template *template_in(const struct session_assign *a, const struct task *t)
+/* A set of assignments, with its templates and networks indexed. */
+struct assignments {
+	struct multimap templates, networks;
+	struct multimap_links links;
+};
+
+static void assignments_index(struct assignments *ret, const struct session_assign *a)
 {
-	LIST_EACH (tpl, &a->templates)
-		if (strcmp(tpl->service, t->service) == 0 &&
-		    tpl->template_version == t->template_version)
-			return tpl;
-	return NULL;
+	LIST_EACH (tpl, &a->templates) {
+		auto_free char *key = worker_template_key(tpl->service, tpl->template_version);
+
+		multimap_add(&ret->templates, key, tpl, &ret->links);
+	}
+	LIST_EACH (n, &a->networks)
+		if (n->o.id)
+			multimap_add(&ret->networks, n->o.id, n, &ret->links);
+}
+
+static const struct template *template_in(const struct assignments *a, const struct task *t)
+{
+	auto_free char *key = worker_template_key(t->service, t->template_version);
+
+	return multimap_first(&a->templates, key);
 }
 
 /* The managers send a template only once, so later tasks find it in an earlier task's record. */
 static const struct template *template_known(const struct worker *w, const struct task *t)
 {
-	struct work *work, *next;
+	auto_free char *key = worker_template_key(t->service, t->template_version);
+	const struct work *work = multimap_first(&w->by_template, key);
 
-	HASH_ITER (hh, w->works, work, next)
-		if (strcmp(work->record.task.service, t->service) == 0 &&
-		    work->record.task.template_version == t->template_version)
-			return &work->record.template;
-	return NULL;
+	return work ? &work->record.template : NULL;
 }
 
 static bool task_is_sound(const struct task *t)
@@ -202,7 +204,7 @@ static bool task_is_sound(const struct task *t)
 	return t->o.id && strlen(t->o.id) == ID_CLUSTER_LEN && t->service && t->node;
 }
 
-static void worker_task_add(struct worker *w, const struct session_assign *a, const struct task *t)
+static void worker_task_add(struct worker *w, const struct assignments *a, const struct task *t)
 {
 	const struct template *tpl = template_in(a, t);
 	struct work *work;
@@ -231,9 +233,8 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
 	table_copy(&task_table, &work->record.task, t);
 	table_copy(&template_table, &work->record.template, tpl);
 	LIST_EACH (at, &t->networks)
-		LIST_EACH (n, &a->networks)
-			if (strcmp(n->o.id, at->network) == 0)
-				table_copy(&network_table, LIST_ADD(&work->record.networks), n);
+		MULTIMAP_EACH (n, &a->networks, at->network)
+			table_copy(&network_table, LIST_ADD(&work->record.networks), n->object);
 	work_save(work);
 }
 
@@ -241,7 +242,7 @@ static void worker_task_add(struct worker *w, const struct session_assign *a, co
  * Replaces the task with the managers' version. The local status is kept, unless the managers have
  * a later one that this node reported and then lost.
  */
-static void task_update(struct work *work, const struct session_assign *a, const struct task *t)
+static void task_update(struct work *work, const struct assignments *a, const struct task *t)
 {
 	const struct template *tpl = template_in(a, t);
 	struct task_status own = work->record.task.status;
@@ -272,14 +273,6 @@ static void task_update(struct work *work, const struct session_assign *a, const
 					    &work->record.task.status);
 }
 
-static bool assigned(const struct session_assign *a, const char *id)
-{
-	LIST_EACH (t, &a->tasks)
-		if (t->o.id && strcmp(t->o.id, id) == 0)
-			return true;
-	return false;
-}
-
 static void work_gone(struct work *work)
 {
 	log_debug("task %s is marked for removal", work->id);
@@ -290,11 +283,15 @@ static void work_gone(struct work *work)
 /* Removes the tasks that a complete set of assignments omits, and ends the wait for a manager. */
 static void assign_complete(struct worker *w, const struct session_assign *a)
 {
+	auto_strset assigned = {0};
 	struct work *work, *next;
 
 	w->assigned = true;
+	LIST_EACH (t, &a->tasks)
+		if (t->o.id)
+			(void)strset_add(&assigned, t->o.id, strlen(t->o.id));
 	HASH_ITER (hh, w->works, work, next) {
-		if (!assigned(a, work->id))
+		if (!strset_has(&assigned, work->id, strlen(work->id)))
 			work_gone(work);
 		if (work->due_ms == w->hold_ms)
 			work->due_ms = 0;
@@ -303,22 +300,22 @@ static void assign_complete(struct worker *w, const struct session_assign *a)
 	worker_orphans_add(w);
 }
 
-static void assign_apply(struct worker *w, const struct session_assign *a)
+static void assign_record(struct worker *w, const struct session_assign *a)
 {
-	struct work *work, *next;
+	struct assignments index = {0};
+	struct work *work;
 
-	LIST_EACH (n, &a->networks)
-		if (n->o.id)
-			network_tell(w, n);
+	assignments_index(&index, a);
 	LIST_EACH (t, &a->tasks) {
 		if (!task_is_sound(t))
 			continue;
 		work = work_find(w, t->o.id);
 		if (work)
-			task_update(work, a, t);
+			task_update(work, &index, t);
 		else
-			worker_task_add(w, a, t);
+			worker_task_add(w, &index, t);
 	}
+	multimap_remove(&index.links);
 	STRS_EACH (id, &a->gone_tasks) {
 		work = work_find(w, id);
 		if (work)
@@ -326,14 +323,44 @@ static void assign_apply(struct worker *w, const struct session_assign *a)
 	}
 	if (a->complete)
 		assign_complete(w, a);
-	/* Stop tasks first, to free resources for those that start. */
-	HASH_ITER (hh, w->works, work, next)
-		if (work->record.gone || !task_is_wanted(&work->record.task))
-			work_step(work);
-	HASH_ITER (hh, w->works, work, next)
+}
+
+static void step_if(struct work *work, bool wanted)
+{
+	if (work && work_is_wanted(work) == wanted)
 		work_step(work);
+}
+
+/* Advances either the wanted or the unwanted tasks among those that the assignments concern. */
+static void assign_step(struct worker *w, const struct session_assign *a, bool wanted)
+{
+	struct work *work, *next;
+
+	if (a->complete) {
+		HASH_ITER (hh, w->works, work, next)
+			step_if(work, wanted);
+		return;
+	}
+	LIST_EACH (t, &a->tasks)
+		if (task_is_sound(t))
+			step_if(work_find(w, t->o.id), wanted);
+	STRS_EACH (id, &a->gone_tasks)
+		step_if(work_find(w, id), wanted);
+}
+
+static void assign_apply(struct worker *w, const struct session_assign *a)
+{
+	LIST_EACH (n, &a->networks)
+		if (n->o.id)
+			network_tell(w, n);
+	worker_batch_begin(w);
+	assign_record(w, a);
+	/* Stop tasks first, to free resources for those that start. */
+	assign_step(w, a, false);
+	assign_step(w, a, true);
+	worker_batch_end(w);
 	STRS_EACH (id, &a->gone_networks)
-		if (!worker_network_used(w, id))
+		if (!multimap_find(&w->by_network, id))
 			network_drop(w, id);
 	worker_vault_prune(w);
 }
@@ -485,28 +512,24 @@ static void worker_timer_closed(uv_handle_t *h)
 	free(w);
 }
 
-/* Frees the worker once its timer is closed. */
-static void worker_free(struct worker *w)
+void worker_free_if_idle(struct worker *w)
 {
-	uv_close((uv_handle_t *)&w->timer, worker_timer_closed);
+	if (w->closing && !w->works && !w->checkpointing)
+		uv_close((uv_handle_t *)&w->timer, worker_timer_closed);
 }
 
 /* If operations are in progress, the last one to complete frees the worker. */
 void worker_close(struct worker *w)
 {
 	struct work *work, *next;
-	bool any = false;
 
 	w->closing = true;
 	w->config.runner.ops->watch(w->config.runner.arg, NULL, NULL);
 	(void)uv_timer_stop(&w->timer);
-	HASH_ITER (hh, w->works, work, next)
-		any |= work->op != OP_NONE;
 	HASH_ITER (hh, w->works, work, next) {
 		if (work->op != OP_NONE)
 			continue;
 		work_drop(w, work);
 	}
-	if (!any)
-		worker_free(w);
+	worker_free_if_idle(w);
 }

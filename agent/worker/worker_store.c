@@ -7,7 +7,9 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include <utlist.h>
 
+#include "agent/engine/job.h"
 #include "agent/worker/worker_impl.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -40,12 +42,14 @@ static void row_load(struct worker *w, struct db_stmt *st)
 	work->worker = w;
 	memcpy(work->id, id, strlen(id) + 1);
 	HASH_ADD_STR(w->works, id, work);
+	work_index(work);
 }
 
 static int store_load(struct worker *w, struct err *e)
 {
 	struct db_options options = {.migrations = migrations,
-				     .n_migrations = ARRAY_LEN(migrations)};
+				     .n_migrations = ARRAY_LEN(migrations),
+				     .manual_checkpoint = true};
 	auto_stmt *st = NULL;
 	int rc = db_open(w->config.db_path, &options, &w->db, e);
 
@@ -75,6 +79,43 @@ int worker_store_open(struct worker *w, struct err *e)
 	}
 	*e = ERR_INIT;
 	return store_load(w, e);
+}
+
+/* Checkpoints wait for the disk, so they run on the thread pool. */
+struct worker_checkpoint {
+	struct job job;
+	struct worker *worker;
+	const char *path; /* borrowed from the database, which stays open meanwhile */
+};
+
+static void worker_checkpoint_run(struct job *j)
+{
+	j->status = db_checkpoint(container_of(j, struct worker_checkpoint, job)->path, &j->err);
+}
+
+static void worker_checkpoint_done(struct job *j)
+{
+	auto_free struct worker_checkpoint *c = container_of(j, struct worker_checkpoint, job);
+
+	if (j->status < 0)
+		log_warn("%s", err_text(&j->err));
+	c->worker->checkpointing = false;
+	worker_free_if_idle(c->worker);
+}
+
+static void worker_checkpoint_when_due(struct worker *w)
+{
+	struct worker_checkpoint *c;
+
+	if (w->checkpointing || w->closing || !db_checkpoint_due(w->db))
+		return;
+	c = xcalloc(1, sizeof *c);
+	c->job.run = worker_checkpoint_run;
+	c->job.done = worker_checkpoint_done;
+	c->worker = w;
+	c->path = db_path(w->db);
+	w->checkpointing = true;
+	job_start(w->config.loop, &c->job);
 }
 
 /* Encodes the record without its registry credentials, which the next session resends. */
@@ -108,12 +149,55 @@ static int record_put(struct work *work, struct err *e)
 	return db_run(st, e);
 }
 
-void work_save(struct work *work)
+static void work_store(struct work *work)
 {
 	struct err e = ERR_INIT;
 
 	if (record_put(work, &e) < 0)
 		log_error("cannot store the assignment of task %s: %s", work->id, e.msg);
+}
+
+void work_save(struct work *work)
+{
+	struct worker *w = work->worker;
+
+	work_index(work);
+	if (!w->batching) {
+		work_store(work);
+		worker_checkpoint_when_due(w);
+	} else if (!work->prev) {
+		DL_APPEND(w->unsaved, work);
+	}
+}
+
+void work_unbatch(struct work *work)
+{
+	if (!work->prev)
+		return;
+	DL_DELETE(work->worker->unsaved, work);
+	work->prev = work->next = NULL;
+}
+
+void worker_batch_begin(struct worker *w)
+{
+	w->batching = true;
+}
+
+void worker_batch_end(struct worker *w)
+{
+	struct err e = ERR_INIT;
+	auto_tx tx = {0};
+
+	w->batching = false;
+	if (w->unsaved && w->unsaved->next) /* If this fails, each row is a transaction. */
+		(void)db_begin(w->db, &tx, NULL);
+	while (w->unsaved) {
+		work_store(w->unsaved);
+		work_unbatch(w->unsaved);
+	}
+	if (tx.db && db_commit(&tx, &e) < 0)
+		log_error("cannot store the assignments of tasks: %s", err_text(&e));
+	worker_checkpoint_when_due(w);
 }
 
 static int record_delete(struct work *work, struct err *e)
@@ -133,4 +217,5 @@ void work_forget(struct work *work)
 
 	if (record_delete(work, &e) < 0)
 		log_error("cannot remove task %s from the database: %s", work->id, e.msg);
+	worker_checkpoint_when_due(work->worker);
 }
