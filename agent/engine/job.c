@@ -68,7 +68,7 @@ static void *job_thread_run(void *arg)
 }
 
 /* done() may free the job, so it is called only after the handle has been closed. */
-static void job_thread_closed(uv_handle_t *h)
+static void job_handle_closed(uv_handle_t *h)
 {
 	struct job *j = h->data;
 
@@ -80,7 +80,7 @@ static void job_thread_finished(uv_async_t *finished)
 	struct job *j = finished->data;
 
 	(void)pthread_join(j->thread, NULL);
-	uv_close((uv_handle_t *)finished, job_thread_closed);
+	uv_close((uv_handle_t *)finished, job_handle_closed);
 }
 
 static void job_thread_start(uv_loop_t *loop, struct job *j)
@@ -94,11 +94,24 @@ static void job_thread_start(uv_loop_t *loop, struct job *j)
 	if (rc == 0)
 		return;
 	j->status = err_code(&j->err, -rc, "cannot create a thread");
-	uv_close((uv_handle_t *)&j->finished, job_thread_closed);
+	uv_close((uv_handle_t *)&j->finished, job_handle_closed);
+}
+
+/* The loop calls back for a closed handle before it next waits, and that needs no system call. */
+static void job_empty_start(uv_loop_t *loop, struct job *j)
+{
+	if (uv_async_init(loop, &j->finished, NULL) < 0)
+		abort();
+	j->finished.data = j;
+	uv_close((uv_handle_t *)&j->finished, job_handle_closed);
 }
 
 void job_start(uv_loop_t *loop, struct job *j)
 {
+	if (!j->run) {
+		job_empty_start(loop, j);
+		return;
+	}
 	switch (j->mode) {
 	case JOB_POOL:
 		job_pool_start(loop, j);

@@ -52,7 +52,7 @@ struct job {
 
 /*
  * Starts the job in its mode. done() is always called, and never from within this call. If a thread
- * cannot be created, run() is skipped and status and err hold the reason. Aborts if the loop is
- * closed.
+ * cannot be created, run() is skipped and status and err hold the reason. A job without run() uses
+ * no thread. Aborts if the loop is closed.
  */
 void job_start(uv_loop_t *loop, struct job *j);

@@ -9,6 +9,7 @@
  */
 #include <string.h>
 #include <sys/epoll.h>
+#include <utlist.h>
 
 #include "agent/network/endpoint/network_drift.h"
 #include "agent/network/networks.h"
@@ -58,13 +59,27 @@ static void wake_at(struct networks *nets, uint64_t at_ms)
 	(void)uv_timer_start(&r->next, on_next, at_ms > now ? at_ms - now : 0, 0);
 }
 
+/* Searches from the end of the list, because a new time is usually the latest. */
+static void due_insert(struct engine_network_live *net, uint64_t at_ms)
+{
+	struct reconciler *r = &net->nets->reconciler;
+	struct engine_network_live *after = r->due ? r->due->drift.prev : NULL;
+
+	while (after && after->drift.due_ms > at_ms)
+		after = after == r->due ? NULL : after->drift.prev;
+	net->drift.due_ms = at_ms;
+	DL_APPEND_ELEM2(r->due, after, net, drift.prev, drift.next);
+}
+
 static void due_at(struct engine_network_live *net, uint64_t at_ms)
 {
 	struct drift_state *s = &net->drift;
 
 	at_ms = MAX_OF(at_ms, s->checked_ms + PAUSE_MS);
-	if (!s->due_ms || at_ms < s->due_ms)
-		s->due_ms = at_ms;
+	if (!s->due_ms || at_ms < s->due_ms) {
+		hostnet_check_cancel(net);
+		due_insert(net, at_ms);
+	}
 	wake_at(net->nets, s->due_ms);
 }
 
@@ -231,15 +246,13 @@ static void pass_start(struct engine_network_live *net, bool repair, bool thorou
 static void on_next(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
-	struct engine_network_live *first = NULL;
+	struct engine_network_live *first = nets->reconciler.due;
 	bool thorough;
 
 	if (nets->closing || nets->reconciler.looking)
 		return;
-	for (struct engine_network_live *net = NULL; (net = network_next(nets, net));)
-		if (net->drift.due_ms && !net->drift.busy &&
-		    (!first || net->drift.due_ms < first->drift.due_ms))
-			first = net;
+	while (first && (first->drift.busy || first->dropped))
+		first = first->drift.next;
 	if (!first)
 		return;
 	if (first->drift.due_ms > uv_now(nets->loop)) {
@@ -247,7 +260,7 @@ static void on_next(uv_timer_t *timer)
 		return;
 	}
 	thorough = first->drift.thorough;
-	first->drift.due_ms = 0;
+	hostnet_check_cancel(first);
 	first->drift.checked_ms = uv_now(nets->loop);
 	first->drift.thorough = false;
 	nets->reconciler.looking = true;

@@ -145,10 +145,9 @@ static void endpoint_note(struct network_check *c, const struct net_ep *ep)
 
 static void endpoints_note(struct network_check *c, const struct engine_network_live *net)
 {
-	for (const struct net_sandbox *s = net->nets->sandboxes; s; s = s->hh.next)
-		LIST_EACH (ep, &s->eps)
-			if ((*ep)->net == net && (*ep)->made && s->netns >= 0)
-				endpoint_note(c, *ep);
+	for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
+		if (ep->made && ep->sandbox->netns >= 0 && ep_is_attached(ep))
+			endpoint_note(c, ep);
 }
 
 static void bridge_note(struct network_check *c, struct engine_network_live *net)
@@ -185,8 +184,7 @@ struct net_check *network_check_new(struct engine_network_live *net)
 	} else {
 		c->segment = (struct net_segment){.bridge = c->device, .lan = net->settings.lan};
 	}
-	if (net->endpoints)
-		endpoints_note(c, net);
+	endpoints_note(c, net);
 	/* The operator's bridge is left alone while no container uses it. */
 	if (hostnet_is(net, "bridge") && (!net->pub.borrowed || c->endpoints.n))
 		bridge_note(c, net);

@@ -164,8 +164,10 @@ void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c)
 {
 	struct container_link link;
 
-	strs_done(&sandbox->linked);
-	network_links_names(c, &sandbox->linked);
+	multimap_remove(&sandbox->linked);
+	STRS_EACH (text, &c->host.links)
+		if (link_parse(text, &link))
+			multimap_add(&sandbox->nets->by_link, link.name, sandbox, &sandbox->linked);
 	strmap_done(&sandbox->links);
 	LIST_EACH (s, &c->networks.endpoints)
 		STRS_EACH (text, &s->value.links)
@@ -178,11 +180,12 @@ void links_tell(struct networks *nets, const struct container *c)
 {
 	struct container *from;
 
-	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
-	     sandbox = sandbox->hh.next)
-		if (strs_has(&sandbox->linked, c->name) &&
-		    engine_container_find(nets->engine, sandbox->id, &from, NULL) == 0)
+	MULTIMAP_EACH (link, &nets->by_link, c->name) {
+		const struct net_sandbox *sandbox = link->object;
+
+		if (engine_container_find(nets->engine, sandbox->id, &from, NULL) == 0)
 			engine_container_follow(nets->engine, from);
+	}
 }
 
 /* Environment variables */

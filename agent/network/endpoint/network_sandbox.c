@@ -6,6 +6,7 @@
  */
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_leases.h"
@@ -30,6 +31,7 @@ static void ep_unname(struct net_ep *ep)
 static void ep_free(struct net_ep *ep)
 {
 	ep_unname(ep);
+	DL_DELETE(ep->net->eps, ep);
 	ep->net->endpoints--;
 	free(ep);
 }
@@ -56,7 +58,7 @@ void sandbox_free(struct net_sandbox *sandbox)
 	sandbox_ports_drop(sandbox);
 	fd_close_at(&sandbox->netns);
 	strmap_done(&sandbox->links);
-	strs_done(&sandbox->linked);
+	multimap_remove(&sandbox->linked);
 	strs_done(&sandbox->unlinked);
 	HASH_DEL(sandbox->nets->sandboxes, sandbox);
 	free(sandbox->eps.v);

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 #include <sys/epoll.h>
 
 #include "agent/network/state/network_op.h"
@@ -46,8 +47,16 @@ void hostnet_monitor_close(struct engine_network_live *net)
 	fd_close_at(&net->drift.monitor);
 }
 
+void hostnet_check_cancel(struct engine_network_live *net)
+{
+	if (net->drift.due_ms)
+		DL_DELETE2(net->nets->reconciler.due, net, drift.prev, drift.next);
+	net->drift.due_ms = 0;
+}
+
 void hostnet_free(struct engine_network_live *net)
 {
+	hostnet_check_cancel(net);
 	hostnet_pools_free(net);
 	if (net->table)
 		net->ops->table_free(net->table);

@@ -30,6 +30,8 @@ void hostnet_drop(struct engine_network_live *net);
 void hostnet_free(struct engine_network_live *net);
 /* Stops reading the notifications of an overlay's namespace. */
 void hostnet_monitor_close(struct engine_network_live *net);
+/* Takes the network out of the list of those with a drift check due. */
+void hostnet_check_cancel(struct engine_network_live *net);
 bool hostnet_is(const struct engine_network_live *net, const char *driver);
 /* Whether this host allocates the network's addresses, as for bridge, macvlan and ipvlan. */
 bool hostnet_is_local(const struct engine_network_live *net);

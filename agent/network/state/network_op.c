@@ -28,7 +28,7 @@ static void op_launch(struct net_op *op)
 	op->host = nets->host;
 	if (op->fill)
 		op->fill(op);
-	op->job.run = net_op_run;
+	op->job.run = op->run ? net_op_run : NULL;
 	op->job.done = net_op_done;
 	job_start(nets->loop, &op->job);
 }
@@ -125,11 +125,6 @@ struct reply {
 	void *arg;
 };
 
-static void nothing_run(struct net_op *op)
-{
-	(void)op;
-}
-
 static void reply_end(struct net_op *op)
 {
 	struct reply *r = container_of(op, struct reply, op);
@@ -145,7 +140,6 @@ void network_reply(struct networks *nets, engine_done done, void *arg, int statu
 
 	r->done = done;
 	r->arg = arg;
-	r->op.run = nothing_run;
 	r->op.end = reply_end;
 	r->op.job.status = status;
 	if (e)

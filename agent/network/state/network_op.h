@@ -21,7 +21,7 @@ struct net_op {
 	bool alone;
 	bool aside;                      /* bypasses the queue, but keeps `net` from being freed */
 	void (*fill)(struct net_op *op); /* on the event loop, just before `run`; optional */
-	void (*run)(struct net_op *op);  /* on the thread pool; sets job.status and job.err */
+	void (*run)(struct net_op *op);  /* on the pool; sets job.status and job.err; optional */
 	void (*end)(struct net_op *op);  /* on the event loop; may free or reuse `op` */
 	struct net_op *next;
 };

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 struct net_sandbox *sandbox_find(const struct networks *nets, const char *container)
 {
@@ -36,9 +37,18 @@ struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_li
 	(void)snprintf(ep->id, sizeof ep->id, "%s", id);
 	ep->sandbox = sandbox;
 	ep->net = net;
+	DL_APPEND(net->eps, ep);
 	net->endpoints++;
 	*LIST_ADD(&sandbox->eps) = ep;
 	return ep;
+}
+
+bool ep_is_attached(const struct net_ep *ep)
+{
+	LIST_EACH (own, &ep->sandbox->eps)
+		if (*own == ep)
+			return true;
+	return false;
 }
 
 void ep_ifname_set(struct net_ep *ep, const char *chosen)

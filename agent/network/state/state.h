@@ -19,6 +19,7 @@
 #include "base/id.h"
 #include "base/limits/ids.h"
 #include "base/limits/network.h"
+#include "base/multimap.h"
 #include "model/swarm/ipam.h"
 #include "net/bridge/bridge.h"
 #include "net/bridge/publish.h"
@@ -65,6 +66,7 @@ struct drift_state {
 	int monitor;          /* notifications from an overlay's namespace, or -1 */
 	LIST_OF(int) watched; /* see drift_watch() */
 	struct drift_log log;
+	struct engine_network_live *prev, *next; /* in reconciler.due while `due_ms` is set */
 };
 
 /* A network on this host. */
@@ -83,6 +85,7 @@ struct engine_network_live {
 	unsigned mtu_limit; /* overlay_mtu_limit() when its devices were last set up */
 	LIST_OF(struct hostnet_subnet) subnets; /* empty if the managers allocate addresses */
 	struct net_prefix gateway[2]; /* of the first IPv4 and IPv6 subnets; family 0 if none */
+	struct net_ep *eps;           /* a list of all its endpoints */
 	size_t endpoints;
 	size_t leaving;          /* endpoints that are being removed */
 	struct removal *removal; /* a removal waiting for disconnects to take effect */
@@ -120,6 +123,7 @@ struct net_ep {
 	struct net_mac mac;          /* if zero, it is derived from the IP address */
 	bool named;                  /* `holder` is in the network's name index */
 	struct name_holder holder;
+	struct net_ep *prev, *next; /* in net->eps */
 };
 
 /* A host port that is forwarded to a container. */
@@ -137,8 +141,8 @@ struct net_sandbox {
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
 	uint64_t awaited_ms, look_ms; /* wait start and next poll (mesh_await.c) */
-	struct strmap links;  /* maps a lowercase alias to the name that DNS looks up instead */
-	struct strs linked;   /* names of the linked containers in its hosts file */
+	struct strmap links; /* maps a lowercase alias to the name that DNS looks up instead */
+	struct multimap_links linked; /* in nets->by_link */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
 	struct dns_sandbox *dns;
 	LIST_OF(struct net_published) ports;
@@ -169,8 +173,9 @@ struct reconciler {
 	int epoll;   /* of `monitor` and those of the overlays; -1 if not open */
 	int monitor; /* notifications from the host's namespace */
 	uv_poll_t poll;
-	uv_timer_t next;  /* starts the checks that are due */
-	uint64_t next_ms; /* loop time at which it fires, if it is active */
+	struct engine_network_live *due; /* the networks with a check due, earliest first */
+	uv_timer_t next;                 /* starts the checks that are due */
+	uint64_t next_ms;                /* loop time at which it fires, if it is active */
 	uv_timer_t period;
 	unsigned periods;
 	bool looking; /* a check that only reports is running */
@@ -259,7 +264,9 @@ struct networks {
 	uv_poll_t relay6to4; /* polls relay6to4_set */
 	struct engine_network_live *nets;
 	struct net_sandbox *sandboxes;
-	atomic_bool passes;       /* Shoal's accept rules have been added to iptables */
+	struct multimap
+		by_link;    /* sandboxes by the linked containers' names in their hosts files */
+	atomic_bool passes; /* Shoal's accept rules have been added to iptables */
 	atomic_bool zone_missing; /* firewall-cmd failed for a bridge, and must be tried again */
 	size_t leaving;           /* pending removals of endpoints or ports */
 	struct prepare *waiters;  /* containers waiting for one of those */
