@@ -12,12 +12,12 @@
 struct turns {
 	uv_prepare_t prepare; /* runs just before the loop polls for I/O */
 	uint64_t since_ms;    /* start of the current minute */
-	uint64_t longest_ns;  /* longest turn in the current minute */
+	uint64_t longest_ms;  /* longest turn in the current minute */
 };
 
 /*
- * Starts monitoring. Once a minute it logs the longest turn, if that took 20 ms or more. At debug
- * level it also logs each such turn at once.
+ * Starts monitoring. It logs a turn of 20 ms or more if that is the longest of its minute so far.
+ * At debug level it also logs the others.
  */
 void turns_watch(struct turns *t, uv_loop_t *loop);
 void turns_stop(struct turns *t);
