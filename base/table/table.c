@@ -105,9 +105,10 @@ void table_done(const struct table *t, void *obj)
 {
 	struct table_rest **rest = table_rest_at(t, obj);
 
-	for (size_t i = 0; i < t->n_fields; i++)
-		field_done(&t->fields[i], obj);
-	if (rest) {
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++)
+		if (!field_is_zero(f, obj))
+			field_done(f, obj);
+	if (rest && *rest) {
 		free(*rest);
 		*rest = NULL;
 	}
@@ -199,8 +200,9 @@ void table_copy(const struct table *t, void *dst, const void *src)
 	struct table_rest **from = table_rest_at(t, src);
 
 	memset(dst, 0, t->size);
-	for (size_t i = 0; i < t->n_fields; i++)
-		field_copy(&t->fields[i], dst, src);
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++)
+		if (!field_is_zero(f, src))
+			field_copy(f, dst, src);
 	if (from && *from)
 		*table_rest_at(t, dst) = xmemdup(*from, sizeof **from + (*from)->n);
 }

@@ -19,6 +19,23 @@ static inline void *field_at(const struct field *f, const void *obj)
 	return (char *)(uintptr_t)obj + f->offset;
 }
 
+/*
+ * Returns true if the field is zero or NULL, which most fields are. Such a field owns no memory and
+ * is not encoded. An embedded struct never counts as zero.
+ */
+static inline bool field_is_zero(const struct field *f, const void *obj)
+{
+	const unsigned narrow = 1u << FIELD_TYPE_I32 | 1u << FIELD_TYPE_U32 | 1u << FIELD_TYPE_ENUM;
+	const unsigned special = narrow | 1u << FIELD_TYPE_BOOL | 1u << FIELD_TYPE_OBJ;
+	const void *at = field_at(f, obj);
+
+	if (!(special >> f->type & 1))
+		return *(const uint64_t *)at == 0; /* a number, a pointer, or the start of a list */
+	if (narrow >> f->type & 1)
+		return *(const uint32_t *)at == 0;
+	return f->type == FIELD_TYPE_BOOL && !*(const bool *)at;
+}
+
 /* Returns the size of a MAP_OF entry: the key and the value, padded to pointer alignment. */
 static inline size_t map_entry_size(const struct table *sub)
 {

@@ -10,9 +10,13 @@
 
 #include "base/mem.h"
 #include "base/table/table_impl.h"
+#include "base/table/table_packed.h"
 
 #define TLV_DEPTH 24         /* nesting depth of structs */
 #define TLV_REST (64u << 10) /* bytes of unknown fields kept in one struct */
+
+#define VARINT_MAX 10   /* bytes */
+#define PACKED_MAX 2048 /* bytes of a packed struct with everything that it points to */
 
 enum tlv_wire { TLV_VARINT = 0, TLV_FIXED64 = 1, TLV_BYTES = 2 };
 
@@ -26,77 +30,108 @@ static int64_t unzigzag(uint64_t v)
 	return (int64_t)(v >> 1) ^ -(int64_t)(v & 1);
 }
 
-void tlv_varint_write(struct buf *ret, uint64_t v)
+static inline char *varint_put(char *at, uint64_t v)
 {
-	uint8_t out[10];
-	size_t n = 0;
-
-	while (v >= 0x80) {
-		out[n++] = (uint8_t)(v | 0x80);
-		v >>= 7;
-	}
-	out[n++] = (uint8_t)v;
-	(void)buf_add(ret, out, n);
+	for (; v >= 0x80; v >>= 7)
+		*at++ = (char)(v | 0x80);
+	*at++ = (char)v;
+	return at;
 }
 
-int tlv_varint_read(const uint8_t **p, const uint8_t *end, uint64_t *ret)
+/* Returns true if `n` bytes can be appended without buf_add(). The caller then writes the NUL. */
+static inline bool has_room(const struct buf *b, size_t n)
 {
+	return !b->failed && b->len + n < b->cap && b->len + n <= b->max;
+}
+
+static inline void end_set(struct buf *b, char *end)
+{
+	*end = '\0';
+	b->len = (size_t)(end - b->p);
+}
+
+static __attribute__((noinline)) void varint_add(struct buf *ret, uint64_t v)
+{
+	char out[VARINT_MAX];
+
+	(void)buf_add(ret, out, (size_t)(varint_put(out, v) - out));
+}
+
+void tlv_varint_write(struct buf *ret, uint64_t v)
+{
+	if (has_room(ret, VARINT_MAX))
+		end_set(ret, varint_put(ret->p + ret->len, v));
+	else
+		varint_add(ret, v);
+}
+
+static inline int varint_read(const uint8_t **p, const uint8_t *end, uint64_t *ret)
+{
+	const uint8_t *at = *p;
 	uint64_t v = 0;
 
-	for (unsigned shift = 0; shift < 64 && *p < end; shift += 7) {
-		uint8_t c = *(*p)++;
+	for (unsigned shift = 0; shift < 64 && at < end; shift += 7) {
+		uint8_t c = *at++;
 
-		if (shift == 63 && c > 1)
-			return -EBADMSG;
 		v |= (uint64_t)(c & 0x7f) << shift;
-		if (!(c & 0x80)) {
-			*ret = v;
-			return 0;
-		}
+		if (c & 0x80)
+			continue;
+		if (shift == 63 && c > 1)
+			break;
+		*p = at;
+		*ret = v;
+		return 0;
 	}
 	return -EBADMSG;
 }
 
-static void tag_write(struct buf *ret, unsigned number, enum tlv_wire wire)
+int tlv_varint_read(const uint8_t **p, const uint8_t *end, uint64_t *ret)
 {
-	tlv_varint_write(ret, (uint64_t)number << 3 | wire);
+	return varint_read(p, end, ret);
+}
+
+/* Writes a field's tag and the varint after it, which is its value or its length. */
+static void head_write(struct buf *ret, unsigned number, enum tlv_wire wire, uint64_t v)
+{
+	uint64_t tag = (uint64_t)number << 3 | wire;
+
+	if (has_room(ret, 2 * (size_t)VARINT_MAX)) {
+		end_set(ret, varint_put(varint_put(ret->p + ret->len, tag), v));
+	} else {
+		varint_add(ret, tag);
+		varint_add(ret, v);
+	}
 }
 
 static void bytes_write(struct buf *ret, unsigned number, const void *p, size_t n)
 {
-	tag_write(ret, number, TLV_BYTES);
-	tlv_varint_write(ret, n);
-	(void)buf_add(ret, p, n);
+	head_write(ret, number, TLV_BYTES, n);
+	if (has_room(ret, n))
+		end_set(ret, mempcpy(ret->p + ret->len, p, n));
+	else
+		(void)buf_add(ret, p, n);
 }
 
 /* Reserves one byte for the length of what follows; most structs are shorter than 128 bytes. */
 static size_t length_begin(struct buf *ret, unsigned number)
 {
-	tag_write(ret, number, TLV_BYTES);
-	(void)buf_addc(ret, 0);
+	head_write(ret, number, TLV_BYTES, 0);
 	return ret->len;
 }
 
 static void length_end(struct buf *ret, size_t start)
 {
-	uint8_t head[10];
-	size_t n, extra = 0;
+	size_t n = ret->len - start, extra = 0;
 
-	if (ret->failed)
+	for (size_t v = n; v >= 0x80; v >>= 7)
+		extra++;
+	if (ret->failed || (extra && buf_reserve(ret, extra) < 0))
 		return;
-	n = ret->len - start;
-	for (uint64_t v = n;; v >>= 7) {
-		head[extra++] = (uint8_t)(v & 0x7f) | (v >= 0x80 ? 0x80 : 0);
-		if (v < 0x80)
-			break;
+	if (extra) {
+		memmove(ret->p + start + extra, ret->p + start, n);
+		end_set(ret, ret->p + ret->len + extra);
 	}
-	if (extra > 1) {
-		if (buf_reserve(ret, extra - 1) < 0)
-			return;
-		memmove(ret->p + start + extra - 1, ret->p + start, n);
-		ret->len += extra - 1;
-	}
-	memcpy(ret->p + start - 1, head, extra);
+	(void)varint_put(ret->p + start - 1, n);
 }
 
 static void struct_write(const struct table *t, const void *obj, struct buf *ret);
@@ -123,8 +158,7 @@ static void embedded_write(struct buf *ret, const struct field *f, const void *o
 
 static void varint_field(struct buf *ret, unsigned number, uint64_t v)
 {
-	tag_write(ret, number, TLV_VARINT);
-	tlv_varint_write(ret, v);
+	head_write(ret, number, TLV_VARINT, v);
 }
 
 static void list_write(const struct field *f, const struct table_list *list, struct buf *ret)
@@ -202,8 +236,6 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 	const char *s = f->type >= FIELD_TYPE_STR ? *(char *const *)at : NULL;
 	const struct strs *list = at;
 
-	if (f->flags & FIELD_SECRET)
-		ret->secret = true;
 	switch (f->type) {
 	case FIELD_TYPE_STR:
 	case FIELD_TYPE_RAW:
@@ -216,7 +248,7 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 		break;
 	case FIELD_TYPE_DOUBLE:
 		if (*(const double *)at != 0) {
-			tag_write(ret, f->number, TLV_FIXED64);
+			tlv_varint_write(ret, (uint64_t)f->number << 3 | TLV_FIXED64);
 			(void)buf_add(ret, at, 8);
 		}
 		break;
@@ -253,9 +285,14 @@ static void struct_write(const struct table *t, const void *obj, struct buf *ret
 {
 	struct table_rest **rest = table_rest_at(t, obj);
 
-	for (size_t i = 0; i < t->n_fields; i++)
-		if (t->fields[i].number)
-			field_write(&t->fields[i], obj, ret);
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++) {
+		if (!f->number)
+			continue;
+		if (f->flags & FIELD_SECRET)
+			ret->secret = true;
+		if (!field_is_zero(f, obj))
+			field_write(f, obj, ret);
+	}
 	if (rest && *rest)
 		(void)buf_add(ret, (*rest)->p, (*rest)->n);
 }
@@ -275,17 +312,17 @@ struct tlv_item {
 	size_t n;
 };
 
-static int item_read(const uint8_t **p, const uint8_t *end, struct tlv_item *ret)
+static inline int item_read(const uint8_t **p, const uint8_t *end, struct tlv_item *ret)
 {
 	uint64_t tag, n;
 
 	*ret = (struct tlv_item){0};
-	if (tlv_varint_read(p, end, &tag) < 0 || tag >> 3 == 0 || tag >> 3 > UINT16_MAX)
+	if (varint_read(p, end, &tag) < 0 || tag >> 3 == 0 || tag >> 3 > UINT16_MAX)
 		return -EBADMSG;
 	ret->number = (unsigned)(tag >> 3);
 	ret->wire = (enum tlv_wire)(tag & 7);
 	if (ret->wire == TLV_VARINT)
-		return tlv_varint_read(p, end, &ret->value);
+		return varint_read(p, end, &ret->value);
 	if (ret->wire == TLV_FIXED64) {
 		if (end - *p < 8)
 			return -EBADMSG;
@@ -293,7 +330,7 @@ static int item_read(const uint8_t **p, const uint8_t *end, struct tlv_item *ret
 		*p += 8;
 		return 0;
 	}
-	if (ret->wire != TLV_BYTES || tlv_varint_read(p, end, &n) < 0 || n > (uint64_t)(end - *p))
+	if (ret->wire != TLV_BYTES || varint_read(p, end, &n) < 0 || n > (uint64_t)(end - *p))
 		return -EBADMSG;
 	ret->p = *p;
 	ret->n = (size_t)n;
@@ -308,7 +345,8 @@ static int text_read(const struct tlv_item *item, char **ret)
 	if (memchr(item->p, '\0', item->n))
 		return -EBADMSG;
 	free(*ret);
-	*ret = xstrndup((const char *)item->p, item->n);
+	*ret = xmalloc(item->n + 1);
+	*(char *)mempcpy(*ret, item->p, item->n) = '\0';
 	return 0;
 }
 
@@ -465,15 +503,16 @@ static int rest_keep(const struct table *t, void *obj, const uint8_t *p, size_t 
 }
 
 /* Finds the row with this number. The search starts at `*hint`, since fields come in order. */
-static const struct field *field_numbered(const struct table *t, unsigned number, size_t *hint)
+static inline const struct field *field_numbered(const struct table *t, unsigned number,
+						 size_t *hint)
 {
-	for (size_t i = 0; i < t->n_fields; i++) {
-		size_t at = (*hint + i) % t->n_fields;
-
+	for (size_t left = t->n_fields, at = *hint; left > 0; left--) {
 		if (t->fields[at].number == number) {
 			*hint = at;
 			return &t->fields[at];
 		}
+		if (++at == t->n_fields)
+			at = 0;
 	}
 	return NULL;
 }
@@ -494,6 +533,7 @@ static void maps_sort(const struct table *t, void *obj)
 static int struct_read(const struct table *t, const uint8_t *p, size_t n, void *ret, int depth)
 {
 	const uint8_t *end = p + n;
+	bool has_maps = false;
 	size_t hint = 0;
 	int rc = 0;
 
@@ -508,10 +548,11 @@ static int struct_read(const struct table *t, const uint8_t *p, size_t n, void *
 		if (rc < 0)
 			break;
 		f = field_numbered(t, item.number, &hint);
+		has_maps |= f && (f->type == FIELD_TYPE_MAP || f->type == FIELD_TYPE_STRMAP);
 		rc = f ? field_read(f, &item, ret, depth)
 		       : rest_keep(t, ret, start, (size_t)(p - start));
 	}
-	if (rc == 0)
+	if (rc == 0 && has_maps)
 		maps_sort(t, ret);
 	return rc;
 }
@@ -525,4 +566,125 @@ int tlv_read(const struct table *t, const void *p, size_t n, void *ret, struct e
 		return err_set(e, rc, "a stored %s is damaged (%zu bytes)", t->name, n);
 	}
 	return 0;
+}
+
+/* ---- Decoding into a single allocation ---- */
+
+/*
+ * The struct is decoded into `bytes`, and then copied into an allocation of the right size. Each of
+ * its pointers is noted, so that it can be adjusted.
+ */
+struct packer {
+	_Alignas(max_align_t) char bytes[PACKED_MAX];
+	size_t used;
+	uint16_t pointers[PACKED_MAX / sizeof(void *)]; /* offsets into `bytes` */
+	size_t n_pointers;
+};
+
+/* Allocates uninitialised memory for `*pointer`, which must be unset. Returns NULL on failure. */
+static inline void *packer_take(struct packer *k, void *pointer, size_t size, size_t align)
+{
+	size_t at = (k->used + align - 1) & ~(align - 1);
+
+	if (*(void **)pointer || size > PACKED_MAX - at)
+		return NULL;
+	k->used = at + size;
+	k->pointers[k->n_pointers++] = (uint16_t)((char *)pointer - k->bytes);
+	return *(void **)pointer = k->bytes + at;
+}
+
+static bool text_pack(struct packer *k, const struct tlv_item *item, char **ret)
+{
+	if (memchr(item->p, '\0', item->n) || !packer_take(k, ret, item->n + 1, 1))
+		return false;
+	*(char *)mempcpy(*ret, item->p, item->n) = '\0';
+	return true;
+}
+
+static bool struct_pack(struct packer *k, const struct table *t, const uint8_t *p, size_t n,
+			void *ret, int depth);
+
+/* Packs a list whose first item has been read, and advances `*p` past the others. */
+static bool list_pack(struct packer *k, const struct field *f, struct tlv_item item,
+		      const uint8_t **p, const uint8_t *end, struct table_list *list, int depth)
+{
+	size_t size = f->sub ? f->sub->size : sizeof(char *), n = 1;
+	struct tlv_item next;
+
+	for (const uint8_t *at = *p;
+	     item_read(&at, end, &next) == 0 && next.number == f->number && next.wire == TLV_BYTES;)
+		n++;
+	if (!packer_take(k, &list->v, n * size, sizeof(void *)))
+		return false;
+	memset(list->v, 0, n * size);
+	for (; list->n < n; list->n++) {
+		void *at = list->v + list->n * size;
+
+		if (list->n > 0)
+			(void)item_read(p, end, &item);
+		if (f->sub ? !struct_pack(k, f->sub, item.p, item.n, at, depth + 1)
+			   : !text_pack(k, &item, at))
+			return false;
+	}
+	return true;
+}
+
+static bool field_pack(struct packer *k, const struct field *f, const struct tlv_item *item,
+		       void *at, int depth)
+{
+	switch (f->type) {
+	case FIELD_TYPE_STR:
+		return text_pack(k, item, at);
+	case FIELD_TYPE_OBJ:
+		return struct_pack(k, f->sub, item->p, item->n, at, depth + 1);
+	case FIELD_TYPE_PTR:
+		at = packer_take(k, at, f->sub->size, sizeof(void *));
+		return at && struct_pack(k, f->sub, item->p, item->n, memset(at, 0, f->sub->size),
+					 depth + 1);
+	default:
+		return f->type < FIELD_TYPE_STR && f->type != FIELD_TYPE_DOUBLE &&
+		       number_read(f, item, at) == 0;
+	}
+}
+
+static bool struct_pack(struct packer *k, const struct table *t, const uint8_t *p, size_t n,
+			void *ret, int depth)
+{
+	const uint8_t *end = p + n;
+	bool ok = depth <= TLV_DEPTH;
+	size_t hint = 0;
+
+	while (ok && p < end) {
+		const struct field *f;
+		struct tlv_item item;
+
+		f = item_read(&p, end, &item) == 0 ? field_numbered(t, item.number, &hint) : NULL;
+		if (!f || item.wire != field_wire(f) || (f->flags & FIELD_SECRET))
+			return false;
+		if (f->type == FIELD_TYPE_LIST || f->type == FIELD_TYPE_STRS)
+			ok = list_pack(k, f, item, &p, end, field_at(f, ret), depth);
+		else
+			ok = field_pack(k, f, &item, field_at(f, ret), depth);
+	}
+	return ok;
+}
+
+void *tlv_read_packed(const struct table *t, const void *p, size_t n)
+{
+	struct packer k;
+	char *ret;
+
+	if (t->size > PACKED_MAX)
+		return NULL;
+	k.used = t->size;
+	k.n_pointers = 0;
+	if (!struct_pack(&k, t, p, n, memset(k.bytes, 0, t->size), 0))
+		return NULL;
+	ret = xmemdup(k.bytes, k.used);
+	for (size_t i = 0; i < k.n_pointers; i++) {
+		char **pointer = (char **)(ret + k.pointers[i]);
+
+		*pointer = ret + (*pointer - k.bytes);
+	}
+	return ret;
 }

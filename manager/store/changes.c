@@ -27,7 +27,8 @@ void changes_truncate(struct changes *c, size_t n)
 		struct change *last = &c->v[--c->n];
 
 		c->bytes -= last->bytes;
-		free(last->id);
+		if (!last->object)
+			free(last->id);
 		object_unref(last->object);
 	}
 }
@@ -40,14 +41,18 @@ void changes_done(struct changes *c)
 	changes_init(c);
 }
 
-static struct change *change_add(struct changes *c, enum change_op op, enum object_kind kind,
-				 const char *id, uint64_t expect)
+/* Appends a change that takes ownership of the object or, for a delete, of the ID. */
+static struct change *change_add(struct changes *c, struct change change)
 {
 	if (c->n == c->cap) {
 		c->cap = MAX_OF(c->cap * 2, (size_t)16);
 		c->v = xreallocarray(c->v, c->cap, sizeof *c->v);
 	}
-	c->v[c->n] = (struct change){.op = op, .kind = kind, .id = xstrdup(id), .expect = expect};
+	if (change.object) {
+		change.kind = change.object->kind;
+		change.id = change.object->id;
+	}
+	c->v[c->n] = change;
 	return &c->v[c->n++];
 }
 
@@ -81,27 +86,40 @@ static void change_measure(struct changes *c, struct change *change)
 
 void changes_create(struct changes *c, struct object *object)
 {
-	struct change *change = change_add(c, CHANGE_CREATE, object->kind, object->id, 0);
-
-	change->object = object;
-	change_measure(c, change);
+	change_measure(c, change_add(c, (struct change){.op = CHANGE_CREATE, .object = object}));
 }
 
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns)
 {
-	struct change *change =
-		change_add(c, CHANGE_UPDATE, old->kind, old->id, old->version.index);
+	struct change change = {
+		.op = CHANGE_UPDATE, .expect = old->version.index, .object = object};
 
 	assert(old->kind == object->kind && strcmp(old->id, object->id) == 0);
 	object->updated = now_ns;
-	change->object = object;
-	change_measure(c, change);
+	change_measure(c, change_add(c, change));
 }
 
 void changes_delete(struct changes *c, const struct object *old)
 {
-	change_measure(c, change_add(c, CHANGE_DELETE, old->kind, old->id, old->version.index));
+	struct change change = {.op = CHANGE_DELETE,
+				.kind = old->kind,
+				.expect = old->version.index,
+				.id = xstrdup(old->id)};
+
+	change_measure(c, change_add(c, change));
+}
+
+void changes_replace(struct changes *c, size_t i, struct object *object)
+{
+	struct change *change = &c->v[i];
+
+	assert(change->kind == object->kind && strcmp(change->id, object->id) == 0);
+	object_unref(change->object);
+	change->object = object;
+	change->id = object->id;
+	c->bytes -= change->bytes;
+	change_measure(c, change);
 }
 
 bool changes_fit(const struct changes *c)
@@ -146,10 +164,10 @@ static int changes_bytes_read(const uint8_t **p, const uint8_t *end, const uint8
 	return 0;
 }
 
-static int object_decode(const uint8_t **p, const uint8_t *end, struct change *change,
-			 struct err *e)
+/* Decodes the object of a change for `id`, which is not NUL-terminated. */
+static int change_object_decode(const uint8_t **p, const uint8_t *end, const char *id,
+				size_t id_len, struct change *change, struct err *e)
 {
-	const struct table *table = object_table(change->kind);
 	struct object *o;
 	const uint8_t *at;
 	size_t n;
@@ -157,18 +175,15 @@ static int object_decode(const uint8_t **p, const uint8_t *end, struct change *c
 
 	if (changes_bytes_read(p, end, &at, &n) < 0)
 		return err_set(e, -EBADMSG, "batch of changes is truncated");
-	o = xcalloc(1, table->size);
-	rc = tlv_read(table, at, n, o, e);
-	o->kind = change->kind;
-	o->refs = 1;
-	if (rc == 0 && (!o->id || strcmp(o->id, change->id) != 0))
-		rc = err_set(e, -EBADMSG,
-			     "batch of changes is corrupt: the change for %s contains a different "
-			     "object",
-			     change->id);
-	if (rc < 0) {
-		object_free(o);
+	rc = object_decode(change->kind, at, n, &o, e);
+	if (rc < 0)
 		return rc;
+	if (!o->id || strlen(o->id) != id_len || memcmp(o->id, id, id_len) != 0) {
+		object_free(o);
+		return err_set(e, -EBADMSG,
+			       "batch of changes is corrupt: the change for %.*s contains a "
+			       "different object",
+			       (int)id_len, id);
 	}
 	change->object = o;
 	return 0;
@@ -177,10 +192,10 @@ static int object_decode(const uint8_t **p, const uint8_t *end, struct change *c
 static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *ret, struct err *e)
 {
 	uint64_t op, kind, expect;
-	auto_free char *id = NULL;
-	struct change *change;
+	struct change change;
 	const uint8_t *at;
 	size_t n;
+	int rc = 0;
 
 	if (tlv_varint_read(p, end, &op) < 0 || tlv_varint_read(p, end, &kind) < 0 ||
 	    tlv_varint_read(p, end, &expect) < 0 || changes_bytes_read(p, end, &at, &n) < 0)
@@ -189,9 +204,15 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 	    n == 0 || memchr(at, '\0', n))
 		return err_set(e, -EBADMSG,
 			       "batch of changes has an invalid operation, kind or ID");
-	id = xstrndup((const char *)at, n);
-	change = change_add(ret, (enum change_op)op, (enum object_kind)kind, id, expect);
-	return op == CHANGE_DELETE ? 0 : object_decode(p, end, change, e);
+	change = (struct change){
+		.op = (enum change_op)op, .kind = (enum object_kind)kind, .expect = expect};
+	if (op == CHANGE_DELETE)
+		change.id = xstrndup((const char *)at, n);
+	else
+		rc = change_object_decode(p, end, (const char *)at, n, &change, e);
+	if (rc == 0)
+		(void)change_add(ret, change);
+	return rc;
 }
 
 int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err *e)

@@ -21,7 +21,7 @@ struct change {
 	enum change_op op;
 	enum object_kind kind;
 	uint64_t expect;       /* required version of the stored object; 0 for a create */
-	char *id;              /* owned */
+	char *id;              /* the object's; owned for a delete */
 	struct object *object; /* the new object (holds a reference); NULL for a delete */
 	size_t bytes;          /* estimated encoded size */
 };
@@ -48,6 +48,8 @@ void changes_create(struct changes *c, struct object *object);
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns);
 void changes_delete(struct changes *c, const struct object *old);
+/* Replaces the new object of change `i` with another version of it, and takes ownership of that. */
+void changes_replace(struct changes *c, size_t i, struct object *object);
 
 /* Returns true if more changes fit within LIMIT_BATCH and LIMIT_ENTRY, with a safety margin. */
 bool changes_fit(const struct changes *c);

@@ -65,17 +65,28 @@ void store_walk_kind(struct store_walk *w, const struct store *s, enum object_ki
 void store_walk_kind_after(struct store_walk *w, const struct store *s, enum object_kind kind,
 			   const char *id);
 void store_walk_service_tasks(struct store_walk *w, const struct store *s, const char *service);
+void store_walk_template_tasks(struct store_walk *w, const struct store *s, const char *service,
+			       uint64_t template_version);
 void store_walk_node_tasks(struct store_walk *w, const struct store *s, const char *node);
 void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node);
 void store_walk_service_templates(struct store_walk *w, const struct store *s, const char *service);
 /* Returns the next object, or NULL at the end. */
 const void *store_walk_next(struct store_walk *w);
 
-/* These count tasks in O(log n). */
-size_t store_service_task_count(const struct store *s, const char *service);
-size_t store_node_task_count(const struct store *s, const char *node);
-/* Counts the tasks that use a template. An unused one can go once its service has a newer one. */
-size_t store_template_users(const struct store *s, const char *service, uint64_t template_version);
+struct task_counts {
+	size_t tasks;
+	size_t wanted;  /* see task_is_wanted() */
+	size_t running; /* wanted and in state RUNNING, even if the node is down */
+};
+/* These count tasks without visiting them. The first visits each template that has tasks. */
+struct task_counts store_service_counts(const struct store *s, const char *service);
+struct task_counts store_template_counts(const struct store *s, const char *service,
+					 uint64_t template_version);
+struct task_counts store_node_counts(const struct store *s, const char *node);
+#define store_service_task_count(s, service) store_service_counts(s, service).tasks
+#define store_node_task_count(s, node) store_node_counts(s, node).tasks
+/* An unused template can go once its service has a newer one. */
+#define store_template_users(s, service, version) store_template_counts(s, service, version).tasks
 
 /*
  * Finds an object by full ID, name (hostname for a node) or unique ID prefix. Returns -ENOENT if
@@ -96,6 +107,8 @@ struct store_watch {
 	void (*changed)(void *arg, const struct object *old, const struct object *cur);
 	/* Called once per batch, last. If `swapped` is set, any object may have changed. */
 	void (*applied)(void *arg, uint64_t version, bool swapped);
+	/* Called when a fork, pin or swap has left garbage. It should schedule store_collect(). */
+	void (*garbage)(void *arg);
 	void *arg;
 	struct store_watch *next; /* private to the store */
 };
@@ -129,10 +142,13 @@ void store_apply_changes(struct store *s, const struct changes *c, struct store_
  * first. Free it with store_free().
  */
 struct store *store_fork(const struct store *s);
-/* Applies the changes from index `from` on to a fork, atomically. */
+/*
+ * Applies the changes from index `from` on to a fork, atomically. Staging tasks is cheapest if they
+ * are only looked up by ID afterwards, and not iterated or counted.
+ */
 void store_stage(struct store *fork, const struct changes *c, size_t from,
 		 struct store_result *ret);
-/* store_rewind() returns a fork to its state at the last store_mark(), or at its creation. */
+/* store_rewind() undoes what was staged since the last store_mark(), or since the fork. */
 void store_mark(struct store *fork);
 void store_rewind(struct store *fork);
 

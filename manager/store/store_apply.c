@@ -1,5 +1,7 @@
 /*
  * Applying batches of changes, atomically and deterministically.
+ *
+ * Changes are made in place and recorded in a log. If one is rejected, the log undoes the others.
  */
 #include <stdio.h>
 #include <string.h>
@@ -7,26 +9,49 @@
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
 
-/* The old and new objects of a batch, kept alive until the watchers have been notified. */
-struct applied {
-	struct {
-		const struct object *old, *cur;
-	} * v;
-	size_t n;
-};
+/* ---- The log ---- */
 
-static void applied_done(struct applied *a)
+static void store_log_add(struct store_log *log, const struct object *old, const struct object *cur)
 {
-	for (size_t i = 0; i < a->n; i++) {
-		object_unref(a->v[i].old);
-		object_unref(a->v[i].cur);
+	if (log->n == log->cap) {
+		log->cap = MAX_OF(log->cap * 2, (size_t)16);
+		log->v = xreallocarray(log->v, log->cap, sizeof *log->v);
 	}
-	free(a->v);
+	log->v[log->n++] = (struct store_logged){object_ref(old), object_ref(cur)};
 }
 
-static const struct object *roots_get(const struct store *s, const struct change *c)
+static void store_log_cut(struct store_log *log, size_t n)
 {
-	return store_get(s, c->kind, c->id);
+	for (size_t i = n; i < log->n; i++) {
+		object_unref(log->v[i].old);
+		object_unref(log->v[i].cur);
+	}
+	log->n = n;
+}
+
+void store_log_done(struct store_log *log)
+{
+	store_log_cut(log, 0);
+	free(log->v);
+	*log = (struct store_log){0};
+}
+
+/* ---- Changes ---- */
+
+static void store_put(struct store *s, const struct object *old, const struct object *cur)
+{
+	if (s->origin && (cur ? cur : old)->kind == KIND_TASK)
+		store_defer(s, old, cur);
+	else
+		store_roots_put(&s->now, old, cur);
+}
+
+/* Undoes the logged changes from index `from` on. */
+static void changes_undo(struct store *s, struct store_log *log, size_t from)
+{
+	for (size_t i = log->n; i > from; i--)
+		store_put(s, log->v[i - 1].cur, log->v[i - 1].old);
+	store_log_cut(log, from);
 }
 
 /* Returns true if another object of the same kind already has the new name. */
@@ -50,33 +75,33 @@ static enum store_verdict change_judge(const struct store *s, const struct chang
 	return apply_name_is_taken(s, c) ? STORE_EXISTS : STORE_APPLIED;
 }
 
-/* Applies the changes at version s->now.version. The caller restores the roots on rejection. */
+/* Applies and logs the changes at version s->now.version, or none of them. */
 static enum store_verdict changes_apply(struct store *s, const struct changes *c, size_t from,
-					struct applied *done, struct store_result *ret)
+					struct store_log *log, struct store_result *ret)
 {
+	size_t logged = log->n;
+
+	*ret = (struct store_result){.version = s->now.version};
 	for (size_t i = from; i < c->n; i++) {
 		const struct change *change = &c->v[i];
-		const struct object *old = roots_get(s, change);
+		const struct object *old = store_get(s, change->kind, change->id);
 
 		ret->verdict = change_judge(s, change, old);
 		if (ret->verdict != STORE_APPLIED) {
 			ret->change = i;
 			(void)snprintf(ret->id, sizeof ret->id, "%s", change->id);
-			return ret->verdict;
+			changes_undo(s, log, logged);
+			break;
 		}
 		if (change->object)
 			change->object->version.index = s->now.version;
-		if (done) {
-			done->v[done->n].old = object_ref(old);
-			done->v[done->n++].cur = object_ref(change->object);
-		}
-		store_roots_put(&s->now, old, change->object);
+		store_log_add(log, old, change->object);
+		store_put(s, old, change->object);
 	}
-	ret->version = s->now.version;
-	return ret->verdict = STORE_APPLIED;
+	return ret->verdict;
 }
 
-static void watches_tell(struct store *s, const struct applied *done, bool swapped)
+static void watches_tell(struct store *s, const struct store_log *done, bool swapped)
 {
 	struct store_watch *next;
 
@@ -94,20 +119,14 @@ static void watches_tell(struct store *s, const struct applied *done, bool swapp
 
 void store_apply_changes(struct store *s, const struct changes *c, struct store_result *ret)
 {
-	struct store_roots before = store_roots_ref(&s->now);
-	struct applied done = {.v = xcalloc(c->n, sizeof *done.v)};
+	struct store_log done = {0};
 
-	*ret = (struct store_result){.version = before.version};
 	s->now.version++;
-	if (changes_apply(s, c, 0, &done, ret) == STORE_APPLIED) {
-		store_roots_discard(&before, &s->garbage);
+	if (changes_apply(s, c, 0, &done, ret) == STORE_APPLIED)
 		watches_tell(s, &done, false);
-	} else {
-		store_roots_unref(&s->now);
-		s->now = before;
-		ret->version = before.version;
-	}
-	applied_done(&done);
+	else
+		ret->version = --s->now.version;
+	store_log_done(&done);
 	(void)store_collect(s);
 }
 
@@ -126,22 +145,24 @@ int store_apply(struct store *s, const void *p, size_t n, struct store_result *r
 
 void store_stage(struct store *fork, const struct changes *c, size_t from, struct store_result *ret)
 {
-	struct store_roots before = store_roots_ref(&fork->now);
+	(void)changes_apply(fork, c, from, &fork->staged, ret);
+}
 
-	*ret = (struct store_result){.version = before.version};
-	if (changes_apply(fork, c, from, NULL, ret) == STORE_APPLIED) {
-		store_roots_unref(&before);
-	} else {
-		store_roots_unref(&fork->now);
-		fork->now = before;
-	}
+void store_mark(struct store *fork)
+{
+	store_log_cut(&fork->staged, 0);
+}
+
+void store_rewind(struct store *fork)
+{
+	changes_undo(fork, &fork->staged, 0);
 }
 
 void store_swap(struct store *s, struct store_load *l)
 {
 	struct store_roots loaded = store_load_take(l);
 
-	store_roots_discard(&s->now, &s->garbage);
+	store_discard(s, &s->now);
 	s->now = loaded;
 	watches_tell(s, NULL, true);
 }

@@ -9,23 +9,55 @@
 struct store_roots {
 	struct tree *kinds[KIND_LIMIT]; /* by ID */
 	struct tree *names;             /* by (kind, name) */
-	struct tree *service_tasks;     /* by (service, template version, ID) */
-	struct tree *node_tasks;        /* by (node, ID) */
+	struct tree *service_tasks;     /* see store_tasks.c */
+	struct tree *node_tasks;        /* see store_tasks.c */
 	struct tree *terms;             /* see store_index.h */
 	uint64_t version;
 };
 
+/* A list of changes that have been made, for undoing them or telling watchers. */
+struct store_log {
+	struct store_logged {
+		const struct object *old, *cur; /* each holds a reference, or is NULL */
+	} * v;
+	size_t n, cap;
+};
+
+/* A fork's changes of tasks that its indexes lack; see store_fork.c. Both trees are by ID. */
+struct store_deferred {
+	struct tree *put, *deleted;
+};
+
 struct store {
 	struct store_roots now;
-	struct store_roots mark; /* forks only: the state that store_rewind() restores */
-	bool fork;
 	struct store_watch *watches;
+	bool freed; /* an origin's struct remains until its last fork is freed */
+
+	/* Only for an origin, which is a store that is not a fork. */
+	size_t forks;
 	struct tree *garbage;
+
+	/* Only for a fork. */
+	struct store *origin;
+	struct store_log staged; /* since the last store_mark() */
+	struct store_deferred deferred;
 };
 
 struct store_pin {
 	struct store_roots roots;
 };
+
+extern const struct tree_order store_order_id;
+/* Looks up an object in a tree of that order. */
+const struct object *store_find_id(const struct tree *t, const char *id);
+
+/* Returns the roots, after bringing the indexes of that kind up to date with deferred changes. */
+const struct store_roots *store_roots_of(const struct store *s, enum object_kind kind);
+/* Like store_roots_put() for a task on a fork, but defers the change. */
+void store_defer(struct store *fork, const struct object *old, const struct object *cur);
+/* Drops roots that were taken from `s`, and frees a first piece of the resulting garbage. */
+void store_discard(struct store *s, struct store_roots *r);
+void store_log_done(struct store_log *log);
 
 /* Returns a copy of the roots, with a new reference to each tree. */
 struct store_roots store_roots_ref(const struct store_roots *r);
@@ -35,6 +67,9 @@ void store_roots_discard(struct store_roots *r, struct tree **garbage);
 
 /* Replaces `old` with `cur` in every index. One of them may be NULL. */
 void store_roots_put(struct store_roots *r, const struct object *old, const struct object *cur);
+
+/* The part of store_roots_put() that maintains the tasks by service and by node. */
+void store_tasks_put(struct store_roots *r, const struct task *old, const struct task *cur);
 
 /* Moves the roots out of a finished load, leaving it empty. */
 struct store_roots store_load_take(struct store_load *l);

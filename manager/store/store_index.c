@@ -162,7 +162,7 @@ static const struct tree *range_tree(const struct store *s, const struct store_r
 {
 	if (r->index == INDEX_ID) {
 		*ret = (struct tree_key){.match = match_id_range, .key = r};
-		return s->now.kinds[r->kind];
+		return store_roots_of(s, r->kind)->kinds[r->kind];
 	}
 	if (r->index == INDEX_NAME && r->kind != KIND_NODE) {
 		*ret = (struct tree_key){.match = match_name_range, .key = r};

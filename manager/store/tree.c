@@ -1,18 +1,47 @@
 /*
- * A persistent weight-balanced tree with path copying.
+ * A persistent B+ tree with path copying. See tree.h.
+ *
+ * A node is "owned" if the caller has its only reference, and may therefore modify it.
  */
-#include "manager/store/tree.h"
+#include "manager/store/tree_impl.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/mem.h"
 
-#define WEIGHT_DELTA 3
-#define WEIGHT_GAMMA 2
+#define CACHE_LINE 64
+#define WALK_AHEAD 4 /* entries by which an iteration prefetches objects */
 
-static size_t weight(const struct tree *t)
+/* ---- Nodes ---- */
+
+static size_t tree_node_bytes(bool leaf, size_t capacity)
 {
-	return tree_size(t) + 1;
+	return sizeof(struct tree) +
+	       capacity * (sizeof(struct tree_entry) + (leaf ? 0 : sizeof(struct tree *)));
+}
+
+static struct tree *tree_node_new(bool leaf, uint16_t capacity)
+{
+	struct tree *t = xmalloc(tree_node_bytes(leaf, capacity));
+
+	*t = (struct tree){.refs = 1, .capacity = capacity, .leaf = leaf};
+	return t;
+}
+
+/* Returns a child, and loads its entries in parallel instead of one by one during the search. */
+static struct tree *child_fetch(const struct tree *t, unsigned i)
+{
+	struct tree *child = tree_children(t)[i];
+
+	for (size_t at = 0; at < tree_node_bytes(true, TREE_WIDTH); at += CACHE_LINE)
+		__builtin_prefetch((const char *)child + at);
+	return child;
+}
+
+size_t tree_size(const struct tree *t)
+{
+	return t ? t->size : 0;
 }
 
 struct tree *tree_ref(struct tree *t)
@@ -22,83 +51,88 @@ struct tree *tree_ref(struct tree *t)
 	return t;
 }
 
-void tree_unref(struct tree *t)
-{
-	while (t && --t->refs == 0) {
-		struct tree *right = t->right;
-
-		tree_unref(t->left);
-		object_unref(t->object);
-		free(t);
-		t = right;
-	}
-}
-
-static void size_update(struct tree *t)
-{
-	t->size = (unsigned)(tree_size(t->left) + tree_size(t->right) + 1);
-}
-
-/* Copy on write: returns `t` if it is unshared, otherwise a copy. The result is "owned". */
+/* Copy on write: returns `t` if it is unshared, otherwise an owned copy. */
 static struct tree *tree_own(struct tree *t)
 {
 	struct tree *copy;
 
 	if (t->refs == 1)
 		return t;
-	copy = xmalloc(sizeof *copy);
-	*copy = *t;
+	copy = xmemdup(t, tree_node_bytes(t->leaf, t->capacity));
 	copy->refs = 1;
-	tree_ref(copy->left);
-	tree_ref(copy->right);
-	object_ref(copy->object);
+	for (unsigned i = 0; i < t->n; i++) {
+		if (t->leaf)
+			object_ref(t->entries[i].object);
+		else
+			tree_ref(tree_children(t)[i]);
+	}
 	t->refs--;
 	return copy;
 }
 
-/* Both rotations take an owned node and return an owned one. */
-static struct tree *rotate_left(struct tree *t)
+static struct tree *child_own(struct tree *t, unsigned i)
 {
-	struct tree *r = tree_own(t->right);
-
-	t->right = r->left;
-	r->left = t;
-	size_update(t);
-	size_update(r);
-	return r;
+	return tree_children(t)[i] = tree_own(child_fetch(t, i));
 }
 
-static struct tree *rotate_right(struct tree *t)
-{
-	struct tree *l = tree_own(t->left);
+/* ---- Freeing ---- */
 
-	t->left = l->right;
-	l->right = t;
-	size_update(t);
-	size_update(l);
-	return l;
+void tree_discard(struct tree **garbage, struct tree *t)
+{
+	if (!t || --t->refs > 0)
+		return;
+	t->next_garbage = *garbage;
+	*garbage = t;
 }
 
-/* Rebalances an owned node after one of its subtrees grew or shrank by one node. */
-static struct tree *balance(struct tree *t)
+static void entry_discard(struct tree **garbage, const struct object *o)
 {
-	size_update(t);
-	if (weight(t->right) > WEIGHT_DELTA * weight(t->left)) {
-		if (weight(t->right->left) >= WEIGHT_GAMMA * weight(t->right->right)) {
-			t->right = tree_own(t->right);
-			t->right = rotate_right(t->right);
-		}
-		return rotate_left(t);
+	struct tree_nest *nest = (struct tree_nest *)(uintptr_t)o;
+
+	if (o->kind != TREE_NEST || o->refs > 1) {
+		object_unref(o);
+		return;
 	}
-	if (weight(t->left) > WEIGHT_DELTA * weight(t->right)) {
-		if (weight(t->left->right) >= WEIGHT_GAMMA * weight(t->left->left)) {
-			t->left = tree_own(t->left);
-			t->left = rotate_left(t->left);
-		}
-		return rotate_right(t);
-	}
-	return t;
+	tree_discard(garbage, nest->tree);
+	free(nest);
 }
+
+bool tree_collect(struct tree **garbage, size_t budget)
+{
+	for (size_t released = 0; *garbage && released < budget;) {
+		struct tree *t = *garbage;
+
+		*garbage = t->next_garbage;
+		for (unsigned i = 0; i < t->n; i++) {
+			if (t->leaf)
+				entry_discard(garbage, t->entries[i].object);
+			else
+				tree_discard(garbage, tree_children(t)[i]);
+		}
+		released += t->n;
+		free(t);
+	}
+	return *garbage != NULL;
+}
+
+void tree_unref(struct tree *t)
+{
+	struct tree *garbage = NULL;
+
+	tree_discard(&garbage, t);
+	(void)tree_collect(&garbage, SIZE_MAX);
+}
+
+static void entry_unref(const struct object *o)
+{
+	struct tree *garbage = NULL;
+
+	entry_discard(&garbage, o);
+	if (garbage)
+		(void)tree_collect(&garbage, SIZE_MAX);
+}
+
+/* ---- Searching ---- */
 
 uint64_t tree_text_rank(const char *text)
 {
@@ -110,131 +144,43 @@ uint64_t tree_text_rank(const char *text)
 	return left == 8 ? 0 : rank << 8 * left;
 }
 
-/* An object that is being inserted or removed, with its rank. */
-struct placing {
-	const struct tree_order *order;
-	const struct object *object;
-	uint64_t rank;
+/* Compares an entry with a key. The result is that of a tree_match. */
+static inline int entry_side(const struct tree_entry *e, const struct tree_key *key)
+{
+	if (key->ranked && e->rank != key->rank)
+		return e->rank < key->rank ? -1 : 1;
+	return key->match(e->object, key->key);
+}
+
+/* Where a key belongs in a node. */
+struct tree_place {
+	unsigned before; /* the number of entries that precede the matches */
+	bool matches;    /* the entry after those is a match */
 };
 
-static struct placing placing_of(const struct tree_order *order, const struct object *o)
+static inline struct tree_place tree_search(const struct tree *t, const struct tree_key *key)
 {
-	return (struct placing){order, o, order->rank ? order->rank(o) : 0};
-}
+	struct tree_place place = {0};
+	unsigned end = t->n;
 
-/* Compares the object with node `t`. Negative means that it belongs to the left. */
-static int placing_side(const struct placing *p, const struct tree *t)
-{
-	if (p->rank != t->rank)
-		return p->rank < t->rank ? -1 : 1;
-	return p->order->compare(p->object, t->object);
-}
+	while (place.before < end) {
+		unsigned middle = (place.before + end) / 2;
+		int side = entry_side(&t->entries[middle], key);
 
-static struct tree *node_new(const struct placing *p)
-{
-	struct tree *t = xmalloc(sizeof *t);
-
-	*t = (struct tree){.refs = 1, .size = 1, .object = object_ref(p->object), .rank = p->rank};
-	return t;
-}
-
-static struct tree *placed_put(struct tree *t, const struct placing *p)
-{
-	int side;
-
-	if (!t)
-		return node_new(p);
-	t = tree_own(t);
-	side = placing_side(p, t);
-	if (side == 0) {
-		const struct object *old = t->object;
-
-		t->object = object_ref(p->object);
-		object_unref(old);
-		return t;
+		if (side < 0) {
+			place.before = middle + 1;
+		} else {
+			end = middle;
+			place.matches = side == 0;
+		}
 	}
-	if (side < 0)
-		t->left = placed_put(t->left, p);
-	else
-		t->right = placed_put(t->right, p);
-	return balance(t);
+	return place;
 }
 
-struct tree *tree_put(struct tree *t, const struct tree_order *order, const struct object *o)
+/* Returns the child of a branch that holds the key's only match, or would hold it. */
+static unsigned place_child(struct tree_place place)
 {
-	struct placing p = placing_of(order, o);
-
-	return placed_put(t, &p);
-}
-
-/* Detaches the smallest node, owned, into *ret_first. Returns the rest of the tree. */
-static struct tree *first_take(struct tree *t, struct tree **ret_first)
-{
-	struct tree *rest;
-
-	t = tree_own(t);
-	if (!t->left) {
-		rest = t->right;
-		t->right = NULL;
-		*ret_first = t;
-		return rest;
-	}
-	t->left = first_take(t->left, ret_first);
-	return balance(t);
-}
-
-/* Frees one owned node and returns its subtrees, joined. */
-static struct tree *tree_node_remove(struct tree *t)
-{
-	struct tree *left = t->left, *right = t->right, *first;
-
-	object_unref(t->object);
-	free(t);
-	if (!left || !right)
-		return left ? left : right;
-	right = first_take(right, &first);
-	first->left = left;
-	first->right = right;
-	return balance(first);
-}
-
-static struct tree *placed_remove(struct tree *t, const struct placing *p)
-{
-	int side;
-
-	t = tree_own(t);
-	side = placing_side(p, t);
-	if (side == 0)
-		return tree_node_remove(t);
-	if (side < 0)
-		t->left = placed_remove(t->left, p);
-	else
-		t->right = placed_remove(t->right, p);
-	return balance(t);
-}
-
-struct tree *tree_remove(struct tree *t, const struct tree_order *order, const struct object *o)
-{
-	struct placing p = placing_of(order, o);
-	const struct tree *at = t;
-
-	/* Search first, to avoid copying a path when the object is absent. */
-	while (at) {
-		int side = placing_side(&p, at);
-
-		if (side == 0)
-			return placed_remove(t, &p);
-		at = side < 0 ? at->left : at->right;
-	}
-	return t;
-}
-
-/* Compares a node with a key. The result is that of a tree_match. */
-static int node_side(const struct tree *t, const struct tree_key *key)
-{
-	if (key->ranked && t->rank != key->rank)
-		return t->rank < key->rank ? -1 : 1;
-	return key->match(t->object, key->key);
+	return place.matches || place.before == 0 ? place.before : place.before - 1;
 }
 
 const struct object *tree_find(const struct tree *t, const struct tree_key *key)
@@ -242,115 +188,322 @@ const struct object *tree_find(const struct tree *t, const struct tree_key *key)
 	const struct object *found = NULL;
 
 	while (t) {
-		int side = node_side(t, key);
+		struct tree_place place = tree_search(t, key);
 
-		if (side == 0)
-			found = t->object;
-		t = side >= 0 ? t->left : t->right;
+		if (place.matches)
+			found = t->entries[place.before].object;
+		t = t->leaf || place.before == 0 ? NULL : child_fetch(t, place.before - 1);
 	}
 	return found;
 }
 
-/* Counts the objects that precede the matches. If `after` is set, includes the matches. */
-static size_t count_before(const struct tree *t, const struct tree_key *key, bool after)
+struct object *tree_find_unshared(struct tree *t, const struct tree_key *key)
+{
+	struct tree_place place;
+	struct object *o;
+
+	while (t && t->refs == 1 && !t->leaf)
+		t = child_fetch(t, place_child(tree_search(t, key)));
+	if (!t || t->refs > 1)
+		return NULL;
+	place = tree_search(t, key);
+	o = place.matches ? (struct object *)(uintptr_t)t->entries[place.before].object : NULL;
+	return o && o->refs == 1 ? o : NULL;
+}
+
+/* Returns the number of objects below the node's entries from `from` up to `to`. */
+static unsigned entries_size(const struct tree *t, unsigned from, unsigned to)
+{
+	unsigned size = 0;
+
+	if (t->leaf)
+		return to - from;
+	for (unsigned i = from; i < to; i++)
+		size += tree_children(t)[i]->size;
+	return size;
+}
+
+/* Counts the objects that precede the matches. */
+static size_t count_before(const struct tree *t, const struct tree_key *key)
 {
 	size_t n = 0;
 
 	while (t) {
-		int side = node_side(t, key);
+		unsigned before = tree_search(t, key).before;
 
-		if (side < 0 || (after && side == 0)) {
-			n += tree_size(t->left) + 1;
-			t = t->right;
-		} else {
-			t = t->left;
-		}
+		if (t->leaf || before == 0)
+			return n + before;
+		n += entries_size(t, 0, before - 1);
+		t = tree_children(t)[before - 1];
 	}
 	return n;
 }
 
-size_t tree_count(const struct tree *t, const struct tree_key *key)
+/* A match for the objects that follow all matches of another key. */
+static int match_later(const struct object *o, const void *arg)
 {
-	return count_before(t, key, true) - count_before(t, key, false);
+	const struct tree_key *key = arg;
+
+	return key->match(o, key->key) > 0 ? 1 : -1;
 }
 
-static void walk_push_left(struct tree_walk *w, const struct tree *t)
+size_t tree_count(const struct tree *t, const struct tree_key *key)
 {
-	for (; t; t = t->left) {
-		assert(w->depth < TREE_DEPTH);
-		w->path[w->depth++] = t;
+	const struct tree_key later = {match_later, key, key->ranked, key->rank};
+
+	return count_before(t, &later) - count_before(t, key);
+}
+
+/* ---- Changing ---- */
+
+/* Opens a gap of `n` entries at index `at` of an owned node. */
+static void entries_open(struct tree *t, unsigned at, unsigned n)
+{
+	memmove(t->entries + at + n, t->entries + at, (t->n - at) * sizeof *t->entries);
+	if (!t->leaf)
+		memmove(tree_children(t) + at + n, tree_children(t) + at,
+			(t->n - at) * sizeof(struct tree *));
+	t->n += n;
+}
+
+/* Takes `n` entries at index `at` out of an owned node, without releasing them. */
+static void entries_close(struct tree *t, unsigned at, unsigned n)
+{
+	t->n -= n;
+	memmove(t->entries + at, t->entries + at + n, (t->n - at) * sizeof *t->entries);
+	if (!t->leaf)
+		memmove(tree_children(t) + at, tree_children(t) + at + n,
+			(t->n - at) * sizeof(struct tree *));
+}
+
+/* Moves `n` entries between two owned nodes of the same level. */
+static void entries_move(struct tree *to, unsigned to_at, struct tree *from, unsigned from_at,
+			 unsigned n)
+{
+	unsigned size = entries_size(from, from_at, from_at + n);
+
+	entries_open(to, to_at, n);
+	memcpy(to->entries + to_at, from->entries + from_at, n * sizeof *to->entries);
+	if (!to->leaf)
+		memcpy(tree_children(to) + to_at, tree_children(from) + from_at,
+		       n * sizeof(struct tree *));
+	entries_close(from, from_at, n);
+	to->size += size;
+	from->size -= size;
+}
+
+static void child_insert(struct tree *t, unsigned at, struct tree *child)
+{
+	entries_open(t, at, 1);
+	t->entries[at] = child->entries[0];
+	tree_children(t)[at] = child;
+}
+
+/* Moves the second half of a full, owned child into a new child. */
+static void child_split(struct tree *t, unsigned i)
+{
+	struct tree *child = tree_children(t)[i];
+	struct tree *right = tree_node_new(child->leaf, TREE_WIDTH);
+
+	entries_move(right, 0, child, TREE_WIDTH / 2, TREE_WIDTH / 2);
+	child_insert(t, i + 1, right);
+}
+
+/* Merges the children `i` and `i + 1`, or evens them out if they do not fit into one node. */
+static void children_even(struct tree *t, unsigned i)
+{
+	struct tree *left = child_own(t, i), *right = child_own(t, i + 1);
+	unsigned n = left->n + right->n;
+
+	if (n < TREE_WIDTH) {
+		entries_move(left, left->n, right, 0, right->n);
+		entries_close(t, i + 1, 1);
+		free(right);
+		return;
 	}
+	if (left->n < n / 2)
+		entries_move(left, left->n, right, 0, n / 2 - left->n);
+	else
+		entries_move(right, 0, left, n / 2, left->n - n / 2);
+	t->entries[i + 1] = right->entries[0];
+}
+
+/* The search key for the object that equals another one. */
+struct tree_equal {
+	struct tree_key key;
+	const struct tree_order *order;
+	const struct object *object;
+};
+
+static int match_equal(const struct object *o, const void *arg)
+{
+	const struct tree_equal *equal = arg;
+
+	return o == equal->object ? 0 : equal->order->compare(o, equal->object);
+}
+
+static void equal_init(struct tree_equal *ret, const struct tree_order *order,
+		       const struct object *o)
+{
+	*ret = (struct tree_equal){
+		{match_equal, ret, true, order->rank ? order->rank(o) : 0}, order, o};
+}
+
+/* Puts the object below an owned node, which may become full. Returns the one it replaced. */
+static const struct object *tree_node_put(struct tree *t, const struct tree_equal *equal)
+{
+	struct tree_place place = tree_search(t, &equal->key);
+	const struct object *old = NULL;
+
+	if (t->leaf) {
+		if (place.matches)
+			old = t->entries[place.before].object;
+		else
+			entries_open(t, place.before, 1);
+		t->entries[place.before] =
+			(struct tree_entry){equal->key.rank, object_ref(equal->object)};
+	} else {
+		unsigned i = place_child(place);
+		struct tree *child = child_own(t, i);
+
+		old = tree_node_put(child, equal);
+		t->entries[i] = child->entries[0];
+		if (child->n == TREE_WIDTH)
+			child_split(t, i);
+	}
+	t->size += !old;
+	return old;
+}
+
+/* Returns the owned root, with space for another entry. */
+static struct tree *root_own(struct tree *t)
+{
+	if (!t)
+		return tree_node_new(true, 2);
+	t = tree_own(t);
+	if (t->n < t->capacity)
+		return t;
+	t->capacity *= 2;
+	return xrealloc(t, tree_node_bytes(true, t->capacity));
+}
+
+struct tree *tree_put(struct tree *t, const struct tree_order *order, const struct object *o)
+{
+	const struct object *old;
+	struct tree_equal equal;
+	struct tree *root;
+
+	equal_init(&equal, order, o);
+	t = root_own(t);
+	old = tree_node_put(t, &equal);
+	if (old)
+		entry_unref(old);
+	if (t->n < TREE_WIDTH)
+		return t;
+	root = tree_node_new(false, TREE_WIDTH);
+	root->size = t->size;
+	child_insert(root, 0, t);
+	child_split(root, 0);
+	return root;
+}
+
+/* Takes the object out from below an owned node. Returns it with its reference, or NULL. */
+static const struct object *tree_node_remove(struct tree *t, const struct tree_equal *equal)
+{
+	struct tree_place place = tree_search(t, &equal->key);
+	const struct object *old = NULL;
+
+	if (!t->leaf) {
+		unsigned i = place_child(place);
+		struct tree *child = child_own(t, i);
+
+		old = tree_node_remove(child, equal);
+		t->entries[i] = child->entries[0];
+		if (child->n < TREE_WIDTH_MIN)
+			children_even(t, i > 0 ? i - 1 : 0);
+	} else if (place.matches) {
+		old = t->entries[place.before].object;
+		entries_close(t, place.before, 1);
+	}
+	t->size -= old != NULL;
+	return old;
+}
+
+struct tree *tree_remove(struct tree *t, const struct tree_order *order, const struct object *o)
+{
+	const struct object *old;
+	struct tree_equal equal;
+	struct tree *root;
+
+	if (!t)
+		return NULL;
+	equal_init(&equal, order, o);
+	t = tree_own(t);
+	old = tree_node_remove(t, &equal);
+	if (old)
+		entry_unref(old);
+	if (t->n > (t->leaf ? 0 : 1))
+		return t;
+	root = t->leaf ? NULL : tree_children(t)[0];
+	free(t);
+	return root;
+}
+
+/* ---- Iterating ---- */
+
+static void walk_push(struct tree_walk *w, const struct tree *t, unsigned next)
+{
+	assert(w->depth < TREE_DEPTH);
+	w->path[w->depth] = t;
+	w->next[w->depth++] = (uint8_t)next;
 }
 
 void tree_walk_start(struct tree_walk *w, const struct tree *t, const struct tree_key *key)
 {
-	w->depth = 0;
+	w->depth = w->nest_depth = 0;
 	w->key = key ? *key : (struct tree_key){0};
-	if (!key) {
-		walk_push_left(w, t);
-		return;
-	}
 	while (t) {
-		if (node_side(t, key) < 0) {
-			t = t->right;
+		unsigned before = key ? tree_search(t, key).before : 0;
+
+		walk_push(w, t, before);
+		t = t->leaf || before == 0 ? NULL : child_fetch(t, before - 1);
+	}
+}
+
+const struct object *tree_walk_next_entry(struct tree_walk *w)
+{
+	while (w->depth > 0) {
+		const struct tree *t = w->path[w->depth - 1];
+		unsigned i = w->next[w->depth - 1]++;
+
+		if (i == t->n) {
+			if (--w->depth == w->nest_depth)
+				w->nest_depth = 0;
+		} else if (!t->leaf) {
+			walk_push(w, child_fetch(t, i), 0);
+		} else if (!w->nest_depth && w->key.match &&
+			   entry_side(&t->entries[i], &w->key) > 0) {
+			w->depth = 0;
 		} else {
-			assert(w->depth < TREE_DEPTH);
-			w->path[w->depth++] = t;
-			t = t->left;
+			if (i + WALK_AHEAD < t->n)
+				__builtin_prefetch(t->entries[i + WALK_AHEAD].object);
+			return t->entries[i].object;
 		}
 	}
+	return NULL;
 }
 
 const struct object *tree_walk_next(struct tree_walk *w)
 {
-	const struct tree *t;
+	const struct object *o;
 
-	if (w->depth == 0)
-		return NULL;
-	t = w->path[--w->depth];
-	if (w->key.match && node_side(t, &w->key) > 0) {
-		w->depth = 0;
-		return NULL;
-	}
-	walk_push_left(w, t->right);
-	return t->object;
-}
+	while ((o = tree_walk_next_entry(w)) && o->kind == TREE_NEST) {
+		const struct tree *nested = ((const struct tree_nest *)o)->tree;
 
-void tree_discard(struct tree **garbage, struct tree *t)
-{
-	if (!t)
-		return;
-	if (t->refs > 1) {
-		t->refs--;
-		return;
-	}
-	/* The garbage list is linked through `left`, so rotate right until that pointer is free. */
-	while (t->left) {
-		struct tree *l = t->left;
-
-		if (l->refs > 1) {
-			l->refs--;
-			t->left = NULL;
-			break;
+		if (nested) {
+			w->nest_depth = w->depth;
+			walk_push(w, nested, 0);
 		}
-		t->left = l->right;
-		l->right = t;
-		t = l;
 	}
-	t->left = *garbage;
-	*garbage = t;
-}
-
-bool tree_collect(struct tree **garbage, size_t budget)
-{
-	while (*garbage && budget-- > 0) {
-		struct tree *t = *garbage;
-		struct tree *right = t->right;
-
-		*garbage = t->left;
-		object_unref(t->object);
-		free(t);
-		tree_discard(garbage, right);
-	}
-	return *garbage != NULL;
+	return o;
 }

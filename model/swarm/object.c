@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/table/table_packed.h"
 #include "model/swarm/audit.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/lease.h"
@@ -98,6 +99,30 @@ void *object_clone(const struct object *src)
 	return o;
 }
 
+int object_decode(enum object_kind kind, const void *p, size_t n, struct object **ret,
+		  struct err *e)
+{
+	const struct table *table = object_table(kind);
+	/* Tasks are by far the most numerous objects, and those that change most often. */
+	struct object *o = kind == KIND_TASK ? tlv_read_packed(table, p, n) : NULL;
+	int rc;
+
+	if (o) {
+		o->packed = true;
+	} else {
+		o = xcalloc(1, table->size);
+		rc = tlv_read(table, p, n, o, e);
+		if (rc < 0) {
+			free(o);
+			return rc;
+		}
+	}
+	o->kind = kind;
+	o->refs = 1;
+	*ret = o;
+	return 0;
+}
+
 const struct object *object_ref(const struct object *o)
 {
 	if (o)
@@ -115,7 +140,7 @@ void object_unref(const struct object *o)
 
 void object_free(struct object *o)
 {
-	if (o && o->kind == KIND_NONE) /* an entry of the store's index, which is one allocation */
+	if (o && (o->packed || o->kind == KIND_NONE)) /* the latter is an entry of a store index */
 		free(o);
 	else if (o)
 		table_free(object_table(o->kind), o);

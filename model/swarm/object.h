@@ -41,6 +41,7 @@ struct object {
 	struct version version; /* the store version of the last change; set when it is applied */
 	int64_t created;        /* the proposer's wall clock, in ns */
 	int64_t updated;
+	bool packed; /* it is a single allocation; see object_decode() */
 };
 
 /* The first rows of every kind's field table. Field numbers 1 to 9 are reserved for them. */
@@ -63,6 +64,12 @@ const char *object_name(const struct object *o);
 void *object_new(enum object_kind kind, const char *id, int64_t now_ns);
 /* Returns a deep copy with one reference, which may be modified before it is stored. */
 void *object_clone(const struct object *o);
+/*
+ * Decodes the output of tlv_write() into a new object with one reference. Returns -EBADMSG if the
+ * data is corrupt. The object must not be modified, because it may be packed into one allocation.
+ */
+int object_decode(enum object_kind kind, const void *p, size_t n, struct object **ret,
+		  struct err *e);
 /*
  * Take and drop a reference, on the event loop's thread only. Dropping the last one frees the
  * object. Both accept NULL.

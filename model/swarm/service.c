@@ -345,9 +345,18 @@ bool endpoint_host_ports_equal(const struct endpoint_spec *a, const struct endpo
 	}
 }
 
+/* This runs for most changes of a task, so it avoids snprintf(). */
 void template_id(const char *service, uint64_t template_version, char ret[TEMPLATE_ID_MAX])
 {
-	(void)snprintf(ret, TEMPLATE_ID_MAX, "%.40s.%" PRIu64, service, template_version);
+	char *at = mempcpy(ret, service, strnlen(service, 40));
+
+	*at++ = '.';
+	for (uint64_t rest = template_version; rest >= 10; rest /= 10)
+		at++;
+	at[1] = '\0';
+	do
+		*at-- = (char)('0' + template_version % 10);
+	while ((template_version /= 10) > 0);
 }
 
 void restart_rules_of(const struct task_spec *spec, struct restart_rules *ret)

@@ -8,10 +8,10 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "manager/store/tree.h"
+#include "manager/store/tree_impl.h"
 
-#define KEYS 300
-#define ROUNDS 4000
+#define KEYS 3000 /* enough for three levels */
+#define ROUNDS 30000
 #define KEPT 16
 
 static struct object *pool[KEYS];
@@ -33,23 +33,26 @@ static int prefix(const struct object *o, const void *key)
 	return strncmp(o->id, key, strlen(key));
 }
 
-/* Checks order, sizes and balance; returns the height. */
-static unsigned check(const struct tree *t)
+/* Checks order, sizes and fill; returns the height. */
+static unsigned check(const struct tree *t, bool root)
 {
-	unsigned l, r;
-	size_t wl, wr;
+	unsigned height = 0, size = 0;
 
 	if (!t)
 		return 0;
-	l = check(t->left);
-	r = check(t->right);
-	wl = tree_size(t->left) + 1;
-	wr = tree_size(t->right) + 1;
-	assert_int_equal(t->size, wl + wr - 1);
-	assert_true(wl <= 3 * wr && wr <= 3 * wl);
-	assert_true(!t->left || by_id(t->left->object, t->object) < 0);
-	assert_true(!t->right || by_id(t->right->object, t->object) > 0);
-	return 1 + (l > r ? l : r);
+	assert_in_range(t->n, root ? 1 + !t->leaf : TREE_WIDTH_MIN, TREE_WIDTH - 1);
+	for (unsigned i = 0; i < t->n; i++) {
+		const struct tree *child = t->leaf ? NULL : tree_children(t)[i];
+		unsigned below = check(child, false);
+
+		assert_true(i == 0 || below == height);
+		assert_true(i == 0 || by_id(t->entries[i - 1].object, t->entries[i].object) < 0);
+		assert_true(!child || t->entries[i].object == child->entries[0].object);
+		height = below;
+		size += child ? child->size : 1;
+	}
+	assert_int_equal(t->size, size);
+	return height + 1;
 }
 
 static void assert_is(const struct tree *t, const bool *have)
@@ -58,7 +61,7 @@ static void assert_is(const struct tree *t, const bool *have)
 	const struct object *o;
 	size_t i = 0, n = 0;
 
-	(void)check(t);
+	(void)check(t, true);
 	tree_walk_start(&w, t, NULL);
 	while ((o = tree_walk_next(&w))) {
 		while (!have[i])
@@ -89,14 +92,15 @@ static void versions_stay_as_they_were(void **state)
 		seed = seed * 1664525 + 1013904223;
 		k = (seed >> 8) % KEYS;
 		slot = (seed >> 20) % KEPT;
-		if ((seed >> 28) % 2) {
+		/* The tree grows in the first half, and shrinks in the second. */
+		if (seed >> 27 < (round < ROUNDS / 2 ? 24 : 1)) {
 			now = tree_put(now, &order, pool[k]);
 			have[k] = true;
 		} else {
 			now = tree_remove(now, &order, pool[k]);
 			have[k] = false;
 		}
-		if (round % 7 == 0) {
+		if (round % 97 == 0) {
 			if (kept[slot])
 				assert_is(kept[slot], had[slot]);
 			if (round % 2)
@@ -107,14 +111,18 @@ static void versions_stay_as_they_were(void **state)
 			memcpy(had[slot], have, sizeof have);
 			(void)tree_collect(&garbage, 5);
 		}
-		if (round % 50 == 0)
+		if (round % 500 == 0)
 			assert_is(now, have);
 	}
 	for (size_t i = 0; i < KEPT; i++) {
 		assert_is(kept[i], had[i]);
 		tree_discard(&garbage, kept[i]);
 	}
-	tree_unref(now);
+	for (size_t i = 0; i < KEYS; i++) {
+		now = tree_remove(now, &order, pool[i]);
+		(void)check(now, true);
+	}
+	assert_null(now);
 	while (tree_collect(&garbage, 3))
 		;
 	for (size_t i = 0; i < KEYS; i++) {
