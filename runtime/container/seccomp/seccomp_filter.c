@@ -1,8 +1,8 @@
 /*
  * Compiling seccomp policies to BPF.
  *
- * A filter is a short prefilter (seccomp_prefilter.c) followed by libseccomp's program. See
- * seccomp_filter.h.
+ * A filter is a short prefilter (seccomp_prefilter.c) followed by libseccomp's program. The two
+ * are then shortened together (seccomp_ranges.h). See seccomp_filter.h.
  */
 #include "runtime/container/seccomp/seccomp_filter.h"
 
@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "runtime/container/process/apart.h"
 #include "runtime/container/seccomp/seccomp_prefilter.h"
+#include "runtime/container/seccomp/seccomp_ranges.h"
 #include "runtime/container/seccomp/seccomp_table.h"
 
 struct compiler {
@@ -136,7 +137,7 @@ static int add_default_rule(struct compiler *c, const struct seccomp_rule *r, st
 	return 0;
 }
 
-int seccomp_default_compile(uint64_t caps, struct buf *ret, struct err *e)
+int seccomp_default_compile_long(uint64_t caps, struct buf *ret, struct err *e)
 {
 	CLEANUP(compiler_done) struct compiler c;
 	int rc = compiler_init(&c, SCMP_ACT_ERRNO(EPERM), e);
@@ -150,6 +151,15 @@ int seccomp_default_compile(uint64_t caps, struct buf *ret, struct err *e)
 		rc = add_default_rule(&c, r, e);
 	}
 	return rc < 0 ? rc : export(&c, true, ret, e);
+}
+
+int seccomp_default_compile(uint64_t caps, struct buf *ret, struct err *e)
+{
+	int rc = seccomp_default_compile_long(caps, ret, e);
+
+	if (rc == 0)
+		seccomp_ranges_shorten(ret);
+	return rc;
 }
 
 static const char *const action_names[] = {
@@ -401,5 +411,8 @@ int seccomp_spec_compile(const struct spec_seccomp *s, struct buf *ret, unsigned
 	rc = check_notify(s, ret_flags, e);
 	if (rc < 0)
 		return rc;
-	return may_have_no_end(s) ? policy_compile_apart(&p, ret, e) : policy_compile(&p, ret, e);
+	rc = may_have_no_end(s) ? policy_compile_apart(&p, ret, e) : policy_compile(&p, ret, e);
+	if (rc == 0)
+		seccomp_ranges_shorten(ret);
+	return rc;
 }

@@ -14,8 +14,8 @@
 #include "runtime/container/spec/spec.h"
 
 /*
- * Compiles Docker's default policy for the capability mask `caps` (see caps.h) and appends the
- * struct sock_filter array to `ret`, whose limit should be SECCOMP_BPF_MAX.
+ * Compiles Docker's default policy for the capability mask `caps` (see caps.h) and stores the
+ * struct sock_filter array in `ret`, which must be empty. Its limit should be SECCOMP_BPF_MAX.
  */
 int seccomp_default_compile(uint64_t caps, struct buf *ret, struct err *e);
 /*

@@ -8,8 +8,11 @@
 #include <seccomp.h>
 #include <stdint.h>
 
+#include "base/buf.h"
+#include "base/err.h"
+
 /* Part of a cached filter's file name. Increment it whenever the table or the compiler changes. */
-#define SECCOMP_DEFAULT_VERSION 2
+#define SECCOMP_DEFAULT_VERSION 3
 
 enum seccomp_on {
 	SECCOMP_ON_AMD64 = 1,
@@ -42,3 +45,6 @@ struct seccomp_young {
 
 extern const struct seccomp_rule seccomp_default_rules[];
 extern const struct seccomp_young seccomp_young[];
+
+/* Like seccomp_default_compile(), without shortening the program. Exported for tests. */
+int seccomp_default_compile_long(uint64_t caps, struct buf *ret, struct err *e);
