@@ -18,13 +18,14 @@
 #include "base/id.h"
 #include "base/limits/daemon.h"
 
-#define FILE_READ_STEP (64u << 10)
-#define DIR_REMOVE_DEPTH 64 /* directories open at once during a removal */
+#define FILE_READ_FIRST (8u << 10) /* bytes; a buffer then doubles as needed */
+#define FILE_READ_LEAST 512        /* free bytes below which it grows before a read */
+#define DIR_REMOVE_DEPTH 64        /* directories open at once during a removal */
 
 int file_read_fd(int fd, struct buf *ret)
 {
 	for (;;) {
-		size_t room = MIN_OF((size_t)FILE_READ_STEP, ret->max - ret->len);
+		size_t room = ret->max - ret->len;
 		ssize_t n;
 		char probe;
 
@@ -35,8 +36,10 @@ int file_read_fd(int fd, struct buf *ret)
 			if (n > 0)
 				return -EMSGSIZE;
 		} else {
-			(void)buf_reserve(ret, room);
-			n = read(fd, ret->p + ret->len, room);
+			if (ret->cap - ret->len <= FILE_READ_LEAST &&
+			    buf_reserve(ret, MIN_OF(room, (size_t)FILE_READ_FIRST)) < 0)
+				return -EMSGSIZE;
+			n = read(fd, ret->p + ret->len, MIN_OF(room, ret->cap - ret->len - 1));
 		}
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -186,6 +189,10 @@ int dir_make(const char *path, mode_t mode, struct err *e)
 	auto_free char *copy = xstrdup(path);
 	struct stat st;
 
+	/* The parents usually exist. */
+	if (mkdir(path, mode) == 0 ||
+	    (errno == EEXIST && stat(path, &st) == 0 && S_ISDIR(st.st_mode)))
+		return 0;
 	for (char *s = copy + (*copy == '/');; s++) {
 		char c = *s;
 
