@@ -227,14 +227,32 @@ static int cgroup_step(int h, int at, const char *name, bool *ret_made, struct e
 }
 
 /*
+ * Opens the directory at which cgroup_walk() begins, and stores the rest of the path. That is the
+ * cgroup's parent if it exists, unless the ancestors have to be prepared for a new cgroup.
+ */
+static int walk_begin(const struct cgroup *c, int h, int root_fd, bool creates,
+		      const char **ret_rest)
+{
+	const char *last = strrchr(c->path, '/');
+	auto_free char *parent = xstrndup(c->path, (size_t)(last - c->path));
+	bool prepares = creates && (h == CGROUP_UNIFIED || h == CGROUP_CPUSET);
+	int fd = *parent && !prepares ? openat(root_fd, parent + 1,
+					       O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW)
+				      : -1;
+
+	*ret_rest = fd < 0 ? c->path : last;
+	return fd < 0 ? fcntl(root_fd, F_DUPFD_CLOEXEC, 3) : fd;
+}
+
+/*
  * Opens c->path in hierarchy `h`. If `ret_had` is given, creates missing cgroups and stores the
  * length of the prefix that already existed. A failure removes whatever was created.
  */
 static int cgroup_walk(struct cgroup *c, int h, int root_fd, size_t *ret_had, struct err *e)
 {
-	auto_close int at = fcntl(root_fd, F_DUPFD_CLOEXEC, 3);
-	const char *p = c->path;
-	size_t had = strlen(p);
+	const char *p;
+	auto_close int at = walk_begin(c, h, root_fd, ret_had != NULL, &p);
+	size_t had = strlen(c->path);
 
 	while (at >= 0 && *p) {
 		size_t n = strcspn(++p, "/");
@@ -343,6 +361,20 @@ int cgroup_create_held(const char *root, const char *path, const struct spec_res
 		       struct cgroup *ret, struct err *e)
 {
 	return cgroup_make(root, path, r, true, ret, e);
+}
+
+int cgroup_open_controller(const char *root, const char *path, int hierarchy, bool *ret_v2)
+{
+	auto_free char *clean = NULL;
+	auto_free char *dir = NULL;
+	int fd, rc = cgroup_path_clean(path, &clean, NULL);
+
+	if (rc < 0)
+		return rc;
+	*ret_v2 = is_v2(root);
+	dir = xasprintf("%s/%s%s", root, *ret_v2 ? "." : v1_names[hierarchy], clean);
+	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+	return fd < 0 ? -errno : fd;
 }
 
 int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct err *e)

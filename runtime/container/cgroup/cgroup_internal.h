@@ -17,6 +17,12 @@ int cgroup_read(int dir, const char *file, char *ret, size_t size);
 /* Returns the number that follows `key` in a flat-keyed file, or `missing`. */
 uint64_t cgroup_read_key(int dir, const char *file, const char *key, uint64_t missing);
 
+/*
+ * Opens the directory that has the files of one controller, given by its v1 hierarchy. Returns a
+ * descriptor or -errno.
+ */
+int cgroup_open_controller(const char *root, const char *path, int hierarchy, bool *ret_v2);
+
 /* Returns true if `cpuset` is neither NULL nor the "\n" that clears a set. */
 bool cgroup_is_set(const char *cpuset);
 /*

@@ -36,21 +36,21 @@ static int listen_v1(int dir, struct cgroup_oom *ret)
 
 int cgroup_oom_open(const char *root, const char *path, struct cgroup_oom *ret)
 {
-	struct cgroup c;
-	int rc = cgroup_open(root, path, &c, NULL);
+	bool v2 = false;
+	auto_close int dir = cgroup_open_controller(root, path, CGROUP_MEMORY, &v2);
+	int rc;
 
 	*ret = CGROUP_OOM_INIT;
-	if (rc < 0)
-		return rc;
-	if (c.v2) {
+	if (dir < 0)
+		return dir;
+	if (v2) {
 		ret->urgent = true;
-		ret->event = openat(c.dir[CGROUP_UNIFIED], "memory.events", O_RDONLY | O_CLOEXEC);
+		ret->event = openat(dir, "memory.events", O_RDONLY | O_CLOEXEC);
 		ret->file = ret->event;
 		rc = ret->event < 0 ? -errno : 0;
 	} else {
-		rc = c.dir[CGROUP_MEMORY] < 0 ? -ENOENT : listen_v1(c.dir[CGROUP_MEMORY], ret);
+		rc = listen_v1(dir, ret);
 	}
-	cgroup_done(&c);
 	if (rc < 0)
 		cgroup_oom_close(ret);
 	return rc;

@@ -56,6 +56,11 @@ void cgroup_v2_enable_controllers(int dir)
 
 	if (cgroup_read(dir, "cgroup.controllers", text, sizeof(text)) <= 0)
 		return;
+	/* Even a write that changes nothing takes the global lock and visits all descendants. */
+	if (cgroup_read(dir, "cgroup.subtree_control", all, sizeof(all)) > 0 &&
+	    strcmp(all, text) == 0)
+		return;
+	all[0] = 0;
 	for (char *p = text; (p = strtok_r(p, " \n", &save)) && n < sizeof(all) - NAME_LEN_MAX;
 	     p = NULL)
 		n += (size_t)snprintf(all + n, NAME_LEN_MAX, "%s+%.28s", n ? " " : "", p);
