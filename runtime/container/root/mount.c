@@ -213,10 +213,17 @@ static int set_param(int fs, const char *type, const char *param, struct err *e)
 	return 0;
 }
 
-static int mount_finish(int fs, const char *type, uint64_t attrs, struct err *e)
+int mount_create(int fs, const char *type, const struct spec_strs *params, uint64_t attrs,
+		 struct err *e)
 {
 	int fd;
 
+	for (size_t i = 0; params && i < params->n; i++) {
+		int rc = set_param(fs, type, params->v[i], e);
+
+		if (rc < 0)
+			return rc;
+	}
 	if (fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
 		return fs_error(fs, type, e);
 	fd = fsmount(fs, FSMOUNT_CLOEXEC, (unsigned int)attrs);
@@ -232,13 +239,7 @@ int mount_new(const char *type, const char *source, const struct spec_strs *para
 		return err_sys(e, "cannot mount %s", type);
 	if (source && fsconfig(fs, FSCONFIG_SET_STRING, "source", source, 0) < 0)
 		return fs_error(fs, type, e);
-	for (size_t i = 0; params && i < params->n; i++) {
-		int rc = set_param(fs, type, params->v[i], e);
-
-		if (rc < 0)
-			return rc;
-	}
-	return mount_finish(fs, type, attrs, e);
+	return mount_create(fs, type, params, attrs, e);
 }
 
 int mount_clone_path(const char *path, bool recursive, struct err *e)

@@ -42,6 +42,9 @@ int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, s
  */
 int mount_new(const char *type, const char *source, const struct spec_strs *params, uint64_t attrs,
 	      struct err *e);
+/* The same for a context `fs` from fsopen(), which the caller keeps. */
+int mount_create(int fs, const char *type, const struct spec_strs *params, uint64_t attrs,
+		 struct err *e);
 /* Returns the name of the i-th known option, or NULL past the last. Used by `features`. */
 const char *mount_option_name(size_t i);
 /* Creates a detached bind mount of a host path. Returns a descriptor or -errno. */

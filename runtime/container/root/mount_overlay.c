@@ -26,18 +26,6 @@
 
 /* ---- One fsconfig() call per layer ---- */
 
-/*
- * Probes for "lowerdir+". Kernels before 6.5 accept any option here and fail only at mount time, so
- * also check that a made-up option is rejected.
- */
-static bool takes_layers(void)
-{
-	auto_close int fs = fsopen("overlay", FSOPEN_CLOEXEC);
-
-	return fs >= 0 && fsconfig(fs, FSCONFIG_SET_FLAG, "shoal-tries", NULL, 0) < 0 &&
-	       fsconfig(fs, FSCONFIG_SET_STRING, "lowerdir+", "/", 0) == 0;
-}
-
 static bool is_short(const char *path)
 {
 	return !path || strlen(path) <= FSCONFIG_TEXT_MAX;
@@ -51,6 +39,24 @@ static bool all_short(const struct mount_layers *o)
 	return is_short(o->upper) && is_short(o->work);
 }
 
+/*
+ * Returns a file system context that has the top layer, or -1 if the layers cannot be added one by
+ * one. Kernels before 6.5 accept any option here and fail only at mount time, so also check that a
+ * made-up option is rejected. A separate context for probing would cost an RCU grace period.
+ */
+static int open_by_layers(const struct mount_layers *o)
+{
+	auto_close int fs = o->lower.n && all_short(o) ? fsopen("overlay", FSOPEN_CLOEXEC) : -1;
+	char complaint[256];
+
+	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_FLAG, "shoal-tries", NULL, 0) == 0)
+		return -1;
+	(void)!read(fs, complaint, sizeof(complaint)); /* or it would explain a later error */
+	if (fsconfig(fs, FSCONFIG_SET_STRING, "lowerdir+", o->lower.v[0], 0) < 0)
+		return -1;
+	return TAKE_FD(fs);
+}
+
 static void add_param(struct spec_strs *to, const char *name, const char *value)
 {
 	auto_free char *text = xasprintf("%s=%s", name, value);
@@ -58,13 +64,13 @@ static void add_param(struct spec_strs *to, const char *name, const char *value)
 	spec_strs_add(to, text);
 }
 
-static int overlay_by_layers(const struct mount_layers *o, struct err *e)
+static int overlay_by_layers(int fs, const struct mount_layers *o, struct err *e)
 {
 	auto_free char *options = xstrdup(str_or_empty(o->options));
 	struct spec_strs params = {0};
 	int fd;
 
-	for (size_t i = 0; i < o->lower.n; i++)
+	for (size_t i = 1; i < o->lower.n; i++)
 		add_param(&params, "lowerdir+", o->lower.v[i]);
 	if (o->upper) {
 		add_param(&params, "upperdir", o->upper);
@@ -73,7 +79,7 @@ static int overlay_by_layers(const struct mount_layers *o, struct err *e)
 	for (char *save = NULL, *one = strtok_r(options, ",", &save); one;
 	     one = strtok_r(NULL, ",", &save))
 		spec_strs_add(&params, one);
-	fd = mount_new("overlay", NULL, &params, 0, e);
+	fd = mount_create(fs, "overlay", &params, 0, e);
 	spec_strs_done(&params);
 	return fd;
 }
@@ -169,9 +175,11 @@ static int overlay_by_text(const struct mount_layers *o, struct err *e)
 
 int mount_overlay(const struct mount_layers *o, struct err *e)
 {
+	auto_close int fs = open_by_layers(o);
+
 	if (o->lower.n == 0)
 		return err_set(e, -EINVAL, "an overlay needs at least one layer");
-	return all_short(o) && takes_layers() ? overlay_by_layers(o, e) : overlay_by_text(o, e);
+	return fs >= 0 ? overlay_by_layers(fs, o, e) : overlay_by_text(o, e);
 }
 
 /* ---- Mounting from the daemon's thread pool ---- */
@@ -228,8 +236,8 @@ static int apart_duplicate(int root, void *arg, struct err *e)
 
 int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e)
 {
-	auto_close int fd = o->lower.n && all_short(o) && takes_layers()
-				    ? overlay_by_layers(o, e)
+	auto_close int fs = open_by_layers(o);
+	auto_close int fd = fs >= 0 ? overlay_by_layers(fs, o, e)
 				    : mount_overlay_apart(o, dir, apart_duplicate, NULL, e);
 	int rc;
 
