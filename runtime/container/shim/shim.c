@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <link.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -71,16 +70,19 @@ static void close_others(const struct given *g)
 static int become_daemon(const struct given *g, struct err *e)
 {
 	auto_close int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-	pid_t pid;
 
 	if (null < 0)
 		return err_sys(e, "cannot open /dev/null");
-	pid = fork();
-	if (pid < 0)
-		return err_sys(e, "cannot fork");
-	if (pid > 0)
-		_exit(0);
-	(void)setsid();
+	/* shim_detach(), which passes the lock, has already made us an orphan in a new session. */
+	if (g->lock < 0 || getsid(0) != getpid()) {
+		pid_t pid = fork();
+
+		if (pid < 0)
+			return err_sys(e, "cannot fork");
+		if (pid > 0)
+			_exit(0);
+		(void)setsid();
+	}
 	for (int i = 0; i < 3; i++)
 		if (dup2(null, i) < 0)
 			return err_sys(e, "cannot redirect stdio to /dev/null");
@@ -144,7 +146,7 @@ static int open_signals(struct shim *s, struct err *e)
 	sigemptyset(&set);
 	sigaddset(&set, SIGCHLD);
 	sigaddset(&set, SIGTERM);
-	if (sigprocmask(SIG_BLOCK, &set, NULL) < 0)
+	if (sigprocmask(SIG_SETMASK, &set, NULL) < 0)
 		return err_sys(e, "cannot block signals");
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	return s->signals < 0 ? err_sys(e, "cannot create a signalfd") : 0;
@@ -289,31 +291,6 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 	return rc;
 }
 
-/*
- * Drops the binary's read-only pages to reduce RSS. The event loop faults in the few that it needs.
- */
-static int drop_code(struct dl_phdr_info *info, size_t size, void *data)
-{
-	long page = sysconf(_SC_PAGESIZE);
-
-	for (int i = 0; i < info->dlpi_phnum; i++) {
-		const ElfW(Phdr) *ph = &info->dlpi_phdr[i];
-		uintptr_t from = info->dlpi_addr + ph->p_vaddr;
-		uintptr_t to = from + ph->p_memsz;
-
-		from &= ~(uintptr_t)(page - 1);
-		if (ph->p_type == PT_LOAD && !(ph->p_flags & PF_W))
-			(void)madvise((void *)from, to - from, MADV_DONTNEED);
-	}
-	return 1; /* stop after the first object, which is the executable */
-}
-
-static void shim_shrink(void)
-{
-	(void)malloc_trim(0);
-	(void)dl_iterate_phdr(drop_code, NULL);
-}
-
 static void shim_init(struct shim *s)
 {
 	*s = (struct shim){
@@ -390,6 +367,6 @@ int shim_main(int argc, char **argv)
 		close(TAKE_FD(s.target));
 	if (given.channel >= 0)
 		tell_ready(&s, given.channel);
-	shim_shrink();
+	(void)malloc_trim(0);
 	return shim_loop(&s);
 }

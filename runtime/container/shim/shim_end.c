@@ -77,13 +77,13 @@ static int exit_text(const struct shim *s, struct buf *b)
 /*
  * No fsync: a clean shutdown flushes the file, and after a host crash it would be outdated anyway.
  */
-static void write_at(int dir, const struct buf *b)
+static bool write_at(int dir, const struct buf *b)
 {
 	auto_close int fd = openat(dir, "exit.json.tmp",
 				   O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	if (fd >= 0 && file_write_fd(fd, b->p, b->len) == 0)
-		(void)renameat(dir, "exit.json.tmp", dir, "exit.json");
+	return fd >= 0 && file_write_fd(fd, b->p, b->len) == 0 &&
+	       renameat(dir, "exit.json.tmp", dir, "exit.json") == 0;
 }
 
 static int open_kept(const struct shim *s)
@@ -98,9 +98,10 @@ void end_write(struct shim *s)
 
 	if (exit_text(s, &b) < 0)
 		return;
-	if (kept >= 0)
-		write_at(kept, &b);
-	write_at(s->dir, &b);
+	/* If both directories are on one file system, one file serves both. */
+	if (kept < 0 || !write_at(kept, &b) ||
+	    linkat(kept, "exit.json", s->dir, "exit.json", 0) < 0)
+		(void)write_at(s->dir, &b);
 }
 
 void end_forget(struct shim *s)

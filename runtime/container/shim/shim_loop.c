@@ -6,9 +6,11 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -23,7 +25,8 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim_launch.h"
 
-#define FIXED 8 /* polled descriptors that are not peers */
+#define FIXED 8        /* polled descriptors that are not peers */
+#define SETTLE_MS 1000 /* after which the container is expected to run for long */
 #define REMOVE_TRIES 50
 #define REMOVE_PAUSE_NS (2 * NS_PER_MS)
 
@@ -285,8 +288,39 @@ static bool all_sent(const struct shim *s)
 	return true;
 }
 
+/*
+ * Drops the binary's read-only pages to reduce RSS. The event loop faults in the few that it needs.
+ */
+static int drop_code(struct dl_phdr_info *info, size_t size, void *data)
+{
+	long page = sysconf(_SC_PAGESIZE);
+
+	for (int i = 0; i < info->dlpi_phnum; i++) {
+		const ElfW(Phdr) *ph = &info->dlpi_phdr[i];
+		uintptr_t from = info->dlpi_addr + ph->p_vaddr;
+		uintptr_t to = from + ph->p_memsz;
+
+		from &= ~(uintptr_t)(page - 1);
+		if (ph->p_type == PT_LOAD && !(ph->p_flags & PF_W))
+			(void)madvise((void *)from, to - from, MADV_DONTNEED);
+	}
+	return 1; /* stop after the first object, which is the executable */
+}
+
+/* Runs the loop for SETTLE_MS first, since a start and an early exit still need the code. */
+static void loop_settle(struct shim *s)
+{
+	uint64_t now = clock_mono_ms(), end = now + SETTLE_MS;
+
+	for (; !s->exited && !s->ending && now < end; now = clock_mono_ms())
+		loop_turn(s, (int)(end - now));
+	if (!s->exited)
+		(void)dl_iterate_phdr(drop_code, NULL);
+}
+
 int shim_loop(struct shim *s)
 {
+	loop_settle(s);
 	while (!s->exited)
 		loop_turn(s, end_step(s));
 	/* Drain the pipes, but only for a limited time, in case another process keeps them open. */

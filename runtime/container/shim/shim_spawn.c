@@ -9,14 +9,12 @@
 #include <jansson.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -26,9 +24,8 @@
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/root/mount.h"
-#include "runtime/container/root/path.h"
-#include "runtime/container/launch/self.h"
 #include "runtime/container/shim/shim_client.h"
+#include "runtime/container/shim/shim_detach.h"
 #include "runtime/container/spec/spec.h"
 
 #define KILL_ROUNDS 8
@@ -43,45 +40,6 @@ int shim_binary_open(const char *path, struct err *e)
 	if (rc < 0)
 		return e && e->code ? rc : err_code(e, rc, "cannot protect %s", path);
 	return TAKE_FD(fd);
-}
-
-/* posix_spawn() uses vfork() semantics, so other threads' locks and memory are not copied. */
-static int shim_spawn_process(int binary_fd, const char *dir, int channel, int lock, int target,
-			      pid_t *ret, struct err *e)
-{
-	/* Pick descriptor numbers that collide with neither the binary nor those being passed. */
-	int as = MAX_OF(MAX_OF(channel, target), MAX_OF(binary_fd, lock)) + 1;
-	const int given[] = {channel, lock, target};
-	char path[64], number[ARRAY_LEN(given)][16];
-	char *argv[] = {(char *)"shoal-shim",          (char *)dir, number[0], number[1],
-			target < 0 ? NULL : number[2], NULL};
-	char files[SELF_FILES_TEXT];
-	char *envp[] = {files, NULL};
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attr;
-	sigset_t none, all;
-	int rc;
-
-	path_fd_text(binary_fd, path);
-	self_files_given(files);
-	if (!*files)
-		envp[0] = NULL;
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawn_file_actions_init(&actions);
-	for (int i = 0; i < (int)ARRAY_LEN(given); i++) {
-		snprintf(number[i], sizeof(number[i]), "%d", as + i);
-		if (given[i] >= 0)
-			posix_spawn_file_actions_adddup2(&actions, given[i], as + i);
-	}
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	rc = posix_spawn(ret, path, &actions, &attr, argv, envp);
-	posix_spawn_file_actions_destroy(&actions);
-	posix_spawnattr_destroy(&attr);
-	return rc ? err_code(e, -rc, "cannot execute the shim") : 0;
 }
 
 /* Kills a shim that hangs during creation. The container's init dies with it. */
@@ -174,7 +132,6 @@ static int spawn_connected(int binary_fd, const char *dir, int target, struct sh
 {
 	auto_close int lock = take_lock(dir);
 	int pair[2];
-	pid_t pid;
 	int rc;
 
 	shim_client_init(c);
@@ -185,12 +142,8 @@ static int spawn_connected(int binary_fd, const char *dir, int target, struct sh
 		return err_sys(e, "cannot create a socket pair");
 	c->fd = pair[0];
 	(void)fcntl(c->fd, F_SETFL, O_NONBLOCK);
-	rc = shim_spawn_process(binary_fd, dir, pair[1], lock, target, &pid, e);
+	rc = shim_detach(binary_fd, dir, pair[1], lock, target, e);
 	close(pair[1]);
-	/* The spawned process forks and exits at once, and the shim is reparented to init. */
-	if (rc == 0)
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
 	return rc;
 }
 
