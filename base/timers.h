@@ -19,12 +19,13 @@ enum timer_id {
 	TIMER_CERT_CHECK, /* interval of the check for certificate renewal */
 	/* delay before cluster time follows a system clock that was set back */
 	TIMER_CLOCK_CONFIRM,
-	TIMER_DISK_CHECK,     /* interval at which the data root's disk usage is measured */
-	TIMER_MANAGER_CALL,   /* interval of a manager's attempts to reach lost nodes */
-	TIMER_NO_SESSION_LOG, /* time without a session before the node logs why */
-	TIMER_PLUGIN_CALL,    /* time that a volume plugin has for a call */
-	TIMER_RECONCILE,      /* interval at which tasks are reconciled with their containers */
-	TIMER_WORKER_LISTEN,  /* time without a manager before a worker accepts calls from one */
+	TIMER_DISK_CHECK,      /* interval at which the data root's disk usage is measured */
+	TIMER_MANAGER_CALL,    /* interval of a manager's attempts to reach lost nodes */
+	TIMER_NO_SESSION_LOG,  /* time without a session before the node logs why */
+	TIMER_OVERLAY_UNMOUNT, /* time for which the overlays of exited containers are collected */
+	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
+	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
+	TIMER_WORKER_LISTEN,   /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,
 };
 

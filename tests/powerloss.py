@@ -4,7 +4,7 @@ Power loss for tests: a file system whose unsynced data can really be discarded.
 SIGKILL leaves the page cache intact, so it cannot show a missing fsync. A Disk is ext4 on a loop device, and cut()
 stops it with the shutdown ioctl, after which nothing more is written. Used by tests/host and tests/cluster.
 
-Always cut the disk before killing processes: when a container exits, unmounting its overlay syncs the file system.
+Always cut the disk before killing processes: after a container's exit, unmounting its overlay syncs the file system.
 """
 
 import os
