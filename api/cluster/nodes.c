@@ -124,12 +124,13 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 					   "membership", "node.label", NULL};
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct api_list list = {.kind = KIND_NODE,
+				.filters = &state->filters,
 				.write = nodes_list_write,
 				.done = nodes_list_done,
 				.state = state};
 	const char *agent = str_or_empty(http_req_header(r->http, "User-Agent"));
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 
 	if (filters_read(r->query, keys, &state->filters, &r->err) < 0) {
 		free(state);
@@ -137,8 +138,8 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 		return;
 	}
 	state->docker_cli = strncmp(agent, DOCKER_CLI_AGENT, strlen(DOCKER_CLI_AGENT)) == 0;
-	store_walk_kind(&w, manager_store(m), KIND_NODE);
-	while ((n = store_walk_next(&w)))
+	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
 		manager_look(m, n, &state->managers);
 	api_list_reply(r, m, &list);
 }

@@ -158,8 +158,11 @@ static void secrets_list_reply(struct api_req *r, struct manager *m, enum object
 {
 	static const char *const keys[] = {"id", "name", "names", "label", NULL};
 	struct filters *f = xcalloc(1, sizeof *f);
-	struct api_list list = {
-		.kind = kind, .write = secrets_list_write, .done = secrets_list_done, .state = f};
+	struct api_list list = {.kind = kind,
+				.filters = f,
+				.write = secrets_list_write,
+				.done = secrets_list_done,
+				.state = f};
 
 	if (filters_read(r->query, keys, f, &r->err) < 0) {
 		free(f);

@@ -463,6 +463,7 @@ static void services_list_ready(struct api_req *r, struct manager *m)
 	static const char *const keys[] = {"id", "name", "label", "mode", "runtime", NULL};
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct api_list list = {.kind = KIND_SERVICE,
+				.filters = &state->filters,
 				.prepare = services_list_prepare,
 				.write = services_list_write,
 				.done = services_list_done,

@@ -1,23 +1,16 @@
 /*
  * Helpers for the swarm's handlers. See swarm.h.
  *
- * They wait for a readable manager, execute control requests and stream lists.
+ * They wait for a readable manager and execute control requests.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
-#include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-
-/* Limits on how much of a list is rendered in one event-loop iteration. */
-#define LIST_PIECE (32u << 10)
-#define LIST_LOOKED 2000 /* objects, including those filtered out */
-#define LIST_TURN_MS 3
 
 /* Returns this node's manager. If there is none, responds with an error and returns NULL. */
 static struct manager *own_manager(struct api_req *r)
@@ -262,110 +255,4 @@ int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e)
 	if (*end || errno || text[0] == '-')
 		return err_set(e, -EINVAL, "invalid swarm object version \"%.40s\"", text);
 	return 0;
-}
-
-/* Listing */
-
-void api_version_header(struct api_req *r, struct manager *m)
-{
-	auto_free char *text = xasprintf("%" PRIu64, store_version(manager_store(m)));
-
-	http_reply_header(r->http, "X-Shoal-Version", text);
-}
-
-struct list_pull {
-	struct api_list list;
-	const struct access_token *token; /* the caller's, or NULL */
-	struct store *view;               /* a snapshot from the time of the request */
-	char *last;                       /* the ID of the last object visited */
-	bool opened;                      /* "[" has been written */
-	bool any;                         /* an object has been written */
-	bool ended;
-};
-
-static void common_list_free(void *data)
-{
-	struct list_pull *p = data;
-
-	store_free(p->view);
-	if (p->token)
-		object_unref(&p->token->o);
-	if (p->list.done)
-		p->list.done(p->list.state);
-	free(p->last);
-	free(p);
-}
-
-static bool common_turn_is_over(uint64_t begin_ms)
-{
-	return clock_mono_ms() - begin_ms >= LIST_TURN_MS;
-}
-
-/* Returns false if the preparation must continue in the next event-loop iteration. */
-static bool common_list_prepare(struct list_pull *p, const struct object *o, uint64_t begin_ms)
-{
-	while (p->list.prepare && !p->list.prepare(p->list.state, p->view, o))
-		if (common_turn_is_over(begin_ms))
-			return false;
-	return true;
-}
-
-/* Appends the object if it passes the filters. Returns false if it must be visited again. */
-static bool common_list_add(struct list_pull *p, const struct object *o, uint64_t begin_ms,
-			    struct buf *out)
-{
-	size_t mark = out->len;
-
-	if (!access_sees(p->token, p->view, o))
-		return true;
-	if (!common_list_prepare(p, o, begin_ms))
-		return false;
-	if (p->any)
-		(void)buf_addc(out, ',');
-	if (p->list.write(p->list.state, p->view, o, out))
-		p->any = true;
-	else
-		out->len = mark;
-	return true;
-}
-
-static int common_list_more(void *data, struct buf *out)
-{
-	struct list_pull *p = data;
-	const struct object *o = NULL;
-	struct store_walk w;
-	uint64_t begin_ms = clock_mono_ms();
-	size_t looked = 0;
-
-	if (p->ended)
-		return 0;
-	if (!p->opened)
-		(void)buf_addc(out, '[');
-	p->opened = true;
-	store_walk_kind_after(&w, p->view, p->list.kind, str_or_empty(p->last));
-	while (out->len < LIST_PIECE && (o = store_walk_next(&w)) &&
-	       common_list_add(p, o, begin_ms, out)) {
-		str_set(&p->last, o->id);
-		if (++looked >= LIST_LOOKED || common_turn_is_over(begin_ms))
-			break;
-	}
-	if (!o) {
-		p->ended = true;
-		(void)buf_adds(out, "]\n");
-	}
-	return buf_status(out) < 0 ? -EMSGSIZE : 1;
-}
-
-void api_list_reply(struct api_req *r, struct manager *m, const struct api_list *list)
-{
-	struct list_pull *p = xcalloc(1, sizeof *p);
-	struct http_pull pull = {.pull = common_list_more, .done = common_list_free, .data = p};
-
-	p->list = *list;
-	p->token = r->token;
-	if (p->token)
-		(void)object_ref(&p->token->o);
-	p->view = store_fork(manager_store(m));
-	api_version_header(r, m);
-	http_reply_pull(r->http, 200, "application/json", &pull);
 }

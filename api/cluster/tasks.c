@@ -242,8 +242,8 @@ static void task_inspect(struct api_req *r)
 
 struct list_state {
 	struct filters filters;
-	struct strs services; /* the filter values, resolved to full IDs */
-	struct strs nodes;
+	struct idset services; /* the values of these two filters */
+	struct idset nodes;
 	struct spec_text *specs;
 	bool by_date, up_to_date;
 };
@@ -253,8 +253,8 @@ static void tasks_list_done(void *state)
 	struct list_state *s = state;
 
 	filters_done(&s->filters);
-	strs_done(&s->services);
-	strs_done(&s->nodes);
+	idset_done(&s->services);
+	idset_done(&s->nodes);
 	specs_clear(&s->specs);
 	free(s);
 }
@@ -283,16 +283,22 @@ static bool tasks_labels_match(const struct filters *f, const struct store *stor
 			       const struct task *t)
 {
 	static const struct strmap none;
-	const struct service *s = store_service(store, t->service);
 	const struct template *tpl;
+	const struct service *s;
 
 	if (!filters_has(f, "label"))
 		return true;
+	s = store_service(store, t->service);
 	tpl = s ? NULL : store_template(store, t->service, t->template_version);
 	return filters_match_labels(f, "label",
 				    s     ? &s->spec.labels
 				    : tpl ? &tpl->service_labels
 					  : &none);
+}
+
+static bool tasks_owner_matches(const struct idset *wanted, const char *id)
+{
+	return !idset_count(wanted) || (id && idset_has(wanted, id));
 }
 
 static bool tasks_list_write(void *state, const struct store *store, const struct object *o,
@@ -303,8 +309,8 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 
 	if (!filters_match_prefix(&l->filters, "id", o->id) ||
 	    !filters_match(&l->filters, "desired-state", task_state_name(t->desired)) ||
-	    (l->services.n && !strs_has(&l->services, t->service)) ||
-	    (l->nodes.n && (!t->node || !strs_has(&l->nodes, t->node))) ||
+	    !tasks_owner_matches(&l->services, t->service) ||
+	    !tasks_owner_matches(&l->nodes, t->node) ||
 	    !tasks_name_matches(&l->filters, store, t) ||
 	    !tasks_labels_match(&l->filters, store, t) ||
 	    (l->by_date && is_up_to_date(store, t) != l->up_to_date))
@@ -314,20 +320,21 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 }
 
 /*
- * Resolves a filter's names and ID prefixes to full IDs. An unknown value is an error, because an
+ * Replaces a filter's names and ID prefixes with full IDs. An unknown value is an error, because an
  * empty list would suggest that nothing is running.
  */
-static int tasks_resolve(struct api_req *r, struct manager *m, const struct filters *f,
-			 enum object_kind kind, struct strs *ret)
+static int tasks_resolve(struct api_req *r, struct manager *m, struct filters *f,
+			 enum object_kind kind, struct idset *ret)
 {
-	const char *value;
-
-	for (size_t i = 0; (value = filters_value(f, object_kind_name(kind), i)); i++) {
+	for (size_t i = 0; i < f->count; i++) {
 		const struct object *o;
 
-		if (api_resolve(r, m, kind, value, &o) < 0)
+		if (strcmp(f->v[i].key, object_kind_name(kind)) != 0)
+			continue;
+		if (api_resolve(r, m, kind, f->v[i].value, &o) < 0)
 			return r->err.code;
-		strs_add(ret, o->id);
+		str_set(&f->v[i].value, o->id);
+		(void)idset_add(ret, o->id);
 	}
 	return 0;
 }
@@ -362,6 +369,7 @@ static void tasks_list_ready(struct api_req *r, struct manager *m)
 {
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct api_list list = {.kind = KIND_TASK,
+				.filters = &state->filters,
 				.write = tasks_list_write,
 				.done = tasks_list_done,
 				.state = state};

@@ -70,7 +70,7 @@ static bool nodes_own_find(const struct api_req *r, const char *name, struct net
 	    !access_sees_named(r->token, KIND_NETWORK, name, NULL))
 		return false;
 	networks_walk(&w, &host);
-	while (!found && networks_next(&w, ret))
+	while (!found && networks_next_local(&w, ret))
 		found = strcmp(ret->scope, "local") == 0 && strcmp(ret->name, name) == 0;
 	networks_walk_done(&w);
 	if (found) {
@@ -94,7 +94,7 @@ static int networks_find(struct api_req *r, const char *scope, struct network_re
 
 	if (scope && strcmp(scope, "swarm") == 0 && nodes_own_find(r, text, ret))
 		return 0;
-	networks_walk(&w, r);
+	networks_walk_like(&w, r, text);
 	while (*text && networks_next(&w, &ref))
 		if (!scope || !*scope || strcmp(scope, ref.scope) == 0)
 			found_try(&f, &ref, text);
@@ -149,40 +149,117 @@ static int networks_list_parse(struct api_req *r, struct filters *f, bool *ret_d
 	return rc;
 }
 
+struct networks_list {
+	struct filters filters;
+	bool dangling;
+	int minor;
+	struct engine *engine;
+	struct engine *members; /* the same, or NULL if the caller may not see the host */
+	struct buf local;       /* the JSON of the networks that are not in the store */
+};
+
+static void networks_list_free(void *state)
+{
+	struct networks_list *l = state;
+
+	filters_done(&l->filters);
+	buf_done(&l->local);
+	free(l);
+}
+
+static bool networks_list_wants(const struct networks_list *l, const struct network_ref *n)
+{
+	return networks_passes(&l->filters, n) &&
+	       (!filters_has(&l->filters, "dangling") ||
+		l->dangling ==
+			(!is_builtin(n) && !n->spec->ingress && !network_in_use(l->engine, n->id)));
+}
+
+static void networks_list_render(const struct networks_list *l, const struct network_ref *n,
+				 struct buf *ret)
+{
+	network_render(l->minor < 28 ? l->members : NULL, n, false, l->minor, ret);
+}
+
+static bool networks_list_write(void *state, const struct store *store, const struct object *o,
+				struct buf *ret)
+{
+	const struct networks_list *l = state;
+	const struct network *network = (const struct network *)o;
+	struct network_ref n;
+
+	network_ref_of(l->members, network, &n);
+	if (network->pending_delete || !networks_list_wants(l, &n))
+		return false;
+	networks_list_render(l, &n, ret);
+	return true;
+}
+
+/* Renders the networks that are not in the store. Returns whether there is a store. */
+static bool networks_list_local(struct networks_list *l, const struct api_req *r)
+{
+	struct networks_walk w;
+	struct network_ref n;
+
+	networks_walk(&w, r);
+	while (w.store ? networks_next_local(&w, &n) : networks_next(&w, &n)) {
+		if (!networks_list_wants(l, &n))
+			continue;
+		if (l->local.len)
+			(void)buf_addc(&l->local, ',');
+		networks_list_render(l, &n, &l->local);
+	}
+	networks_walk_done(&w);
+	return w.store;
+}
+
+/* The store's networks follow the host's. They are streamed, because there may be many. */
+static void networks_list_send(struct networks_list *l, struct api_req *r, bool streams)
+{
+	struct api_swarm *swarm = r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	if (streams) {
+		api_list_reply(r, m,
+			       &(struct api_list){.kind = KIND_NETWORK,
+						  .filters = &l->filters,
+						  .first = buf_text(&l->local),
+						  .write = networks_list_write,
+						  .done = networks_list_free,
+						  .state = l});
+		return;
+	}
+	(void)buf_addf(&json, "[%s]", buf_text(&l->local));
+	networks_list_free(l);
+	if (m)
+		api_version_header(r, m);
+	api_reply_json(r, 200, &json);
+}
+
 static void networks_list_reply(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
-	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	struct filters f = {0};
-	struct networks_walk w;
-	struct network_ref n;
-	bool dangling = false;
+	struct networks_list *l = xmalloc(sizeof *l);
+	bool streams = false;
+	int rc;
 
-	if (networks_list_parse(r, &f, &dangling) < 0) {
-		filters_done(&f);
-		api_reply_error(r, &r->err);
+	*l = (struct networks_list){.minor = r->minor,
+				    .engine = swarm->engine,
+				    .members = members_engine(r),
+				    .local = BUF_INIT(LIMIT_HTTP_ANSWER)};
+	rc = networks_list_parse(r, &l->filters, &l->dangling);
+	if (rc == 0)
+		streams = networks_list_local(l, r);
+	if (rc == 0 && buf_status(&l->local) < 0)
+		rc = err_set(&r->err, -EMSGSIZE,
+			     "the list of this host's networks is too large: use a filter");
+	if (rc == 0) {
+		networks_list_send(l, r, streams);
 		return;
 	}
-	(void)buf_addc(&json, '[');
-	networks_walk(&w, r);
-	while (networks_next(&w, &n)) {
-		if (!networks_passes(&f, &n))
-			continue;
-		if (filters_has(&f, "dangling") &&
-		    dangling != (!is_builtin(&n) && !n.spec->ingress &&
-				 !network_in_use(swarm->engine, n.id)))
-			continue;
-		if (json.len > 1)
-			(void)buf_addc(&json, ',');
-		network_render(r->minor < 28 ? members_engine(r) : NULL, &n, false, r->minor,
-			       &json);
-	}
-	networks_walk_done(&w);
-	filters_done(&f);
-	(void)buf_addc(&json, ']');
-	if (swarm->manager(swarm->arg))
-		api_version_header(r, swarm->manager(swarm->arg));
-	api_reply_json(r, 200, &json);
+	networks_list_free(l);
+	api_reply_error(r, &r->err);
 }
 
 static void networks_list_ready(struct api_req *r, struct manager *m)
@@ -272,7 +349,7 @@ static bool name_taken(const struct api_req *r, const char *name)
 	struct network_ref n;
 	bool taken = false;
 
-	networks_walk(&w, r);
+	networks_walk_like(&w, r, name);
 	while (networks_next(&w, &n))
 		taken = taken || strcmp(n.name, name) == 0;
 	networks_walk_done(&w);

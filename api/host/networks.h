@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "api/cluster/selection.h"
 #include "api/cluster/swarm.h"
 #include "model/swarm/network.h"
 
@@ -30,15 +31,22 @@ const struct store *networks_store(struct api_swarm *swarm);
  */
 struct networks_walk {
 	const struct access_token *token; /* the caller's, or NULL */
+	struct engine *engine;            /* NULL if the caller may not see the host's networks */
 	const struct engine_network **local;
 	size_t n, at;
-	const struct store *store; /* NULL if this node has none */
-	struct store_walk walk;
+	const struct store *store;     /* NULL if this node has none */
+	struct selection swarm;        /* only with a store */
 	const struct network *ingress; /* without a store: the only swarm network left to return */
 };
 void networks_walk(struct networks_walk *w, const struct api_req *r);
+/* Like networks_walk(), but may skip networks that have neither this name nor this ID prefix. */
+void networks_walk_like(struct networks_walk *w, const struct api_req *r, const char *ref);
+/* Returns the next of the host's networks that the store does not have, or false. */
+bool networks_next_local(struct networks_walk *w, struct network_ref *ret);
 bool networks_next(struct networks_walk *w, struct network_ref *ret);
 void networks_walk_done(struct networks_walk *w);
+/* Describes a network of the store. With `e`, a node-local one is shown as it is on this host. */
+void network_ref_of(struct engine *e, const struct network *n, struct network_ref *ret);
 
 /* POST /networks/prune, in networks_prune.c. */
 void network_prune_handler(struct api_req *r);

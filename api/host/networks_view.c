@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_running.h"
 #include "api/host/networks_overlay.h"
 #include "api/shape.h"
 #include "base/mem.h"
@@ -44,12 +45,20 @@ void networks_walk(struct networks_walk *w, const struct api_req *r)
 
 	*w = (struct networks_walk){.token = r->token, .store = networks_store(swarm)};
 	if (w->store)
-		store_walk_kind(&w->walk, w->store, KIND_NETWORK);
+		selection_init(&w->swarm, w->store, KIND_NETWORK);
 	if (access_is_scoped(w->token))
 		return;
+	w->engine = swarm->engine;
 	w->local = engine_networks(swarm->engine, &w->n);
 	if (!w->store)
 		w->ingress = engine_mesh_ingress(swarm->engine);
+}
+
+void networks_walk_like(struct networks_walk *w, const struct api_req *r, const char *ref)
+{
+	networks_walk(w, r);
+	if (w->store)
+		selection_by_reference(&w->swarm, ref);
 }
 
 /* The store's copy of a swarm network is newer than the engine's, and takes precedence. */
@@ -59,17 +68,21 @@ static bool in_store(const struct networks_walk *w, const char *id)
 }
 
 /* For a node-local swarm network, only the engine knows this node's subnets and options. */
-static void ref_as_made_here(const struct networks_walk *w, struct network_ref *ref)
+void network_ref_of(struct engine *e, const struct network *n, struct network_ref *ret)
 {
-	for (size_t i = 0; i < w->n; i++)
-		if (strcmp(w->local[i]->id, ref->id) == 0 && w->local[i]->ipam.config.n)
-			ref_of_engine(w->local[i], ref);
+	auto_free const struct engine_network **local = NULL;
+	size_t n_local = 0;
+
+	ref_of_store(n, ret);
+	if (e && network_driver_is_local(ret->driver))
+		local = engine_networks(e, &n_local);
+	for (size_t i = 0; i < n_local; i++)
+		if (strcmp(local[i]->id, n->o.id) == 0 && local[i]->ipam.config.n)
+			ref_of_engine(local[i], ret);
 }
 
-bool networks_next(struct networks_walk *w, struct network_ref *ret)
+bool networks_next_local(struct networks_walk *w, struct network_ref *ret)
 {
-	const struct network *n;
-
 	while (w->at < w->n) {
 		const struct engine_network *local = w->local[w->at++];
 
@@ -78,19 +91,37 @@ bool networks_next(struct networks_walk *w, struct network_ref *ret)
 		ref_of_engine(local, ret);
 		return true;
 	}
+	return false;
+}
+
+static const struct network *swarm_network_next(struct networks_walk *w)
+{
+	const struct object *o = NULL;
+
+	if (!w->store)
+		return TAKE_PTR(w->ingress);
+	while (!o && selection_step(&w->swarm, &o))
+		;
+	return (const struct network *)o;
+}
+
+bool networks_next(struct networks_walk *w, struct network_ref *ret)
+{
+	const struct network *n;
+
+	if (networks_next_local(w, ret))
+		return true;
 	do
-		n = w->store ? store_walk_next(&w->walk) : TAKE_PTR(w->ingress);
+		n = swarm_network_next(w);
 	while (n && (n->pending_delete || !access_sees(w->token, w->store, &n->o)));
-	if (!n)
-		return false;
-	ref_of_store(n, ret);
-	if (network_driver_is_local(ret->driver))
-		ref_as_made_here(w, ret);
-	return true;
+	if (n)
+		network_ref_of(w->engine, n, ret);
+	return n;
 }
 
 void networks_walk_done(struct networks_walk *w)
 {
+	selection_done(&w->swarm);
 	free(w->local);
 }
 
@@ -109,7 +140,7 @@ static const struct endpoint_settings *endpoint_in(const struct container *c, co
 bool network_in_use(struct engine *e, const char *id)
 {
 	size_t n;
-	auto_free struct container **all = engine_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(e, &n);
 	bool used = false;
 
 	for (size_t i = 0; i < n; i++)
@@ -187,7 +218,7 @@ static char *network_cidr(const char *ip, int64_t prefix)
 static void members_fill(struct engine *e, const char *id, struct network_view *ret)
 {
 	size_t n;
-	auto_free struct container **all = engine_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(e, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		const struct endpoint_settings *at = endpoint_in(all[i], id);

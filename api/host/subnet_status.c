@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "agent/engine/engine_running.h"
 #include "api/error.h"
 #include "base/mem.h"
 #include "model/swarm/ipam.h"
@@ -93,7 +94,7 @@ static bool objects_count(struct counting *c)
 static void containers_count(struct counting *c, struct engine *e)
 {
 	size_t n;
-	auto_free struct container **all = engine_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(e, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		LIST_EACH (at, &all[i]->networks.endpoints) {

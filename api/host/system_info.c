@@ -89,14 +89,13 @@ static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_
 	const struct store *store = manager_store(m);
 	const struct cluster *c = store_cluster(store);
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 
 	ret->control = true;
-	store_walk_kind(&w, store, KIND_NODE);
-	while ((n = store_walk_next(&w))) {
-		ret->nodes++;
+	ret->nodes = (int64_t)store_count(store, KIND_NODE);
+	store_search_start(&w, store, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
 		ret->managers += n->spec.role == ROLE_MANAGER;
-	}
 	if (!c)
 		return;
 	*room = (struct info_cluster){.c = *c,

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "manager/member/manager_impl.h"
+#include "manager/store/store_index.h"
 
 #define LOOK_MS 5000
 #define ABSENT_NS (30 * NS_PER_SEC) /* counted from when the node joined */
@@ -61,15 +62,15 @@ static void look_fire(struct world_timer *t)
 	struct manager *m = container_of(t, struct manager, absent);
 	struct control_request r = {.op = CONTROL_NODE_LEAVE};
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 	int64_t now;
 
 	if (!replica_is_leading(m->replica) || m->closing)
 		return;
 	world_timer_start(m->config.world, t, LOOK_MS);
 	now = manager_now_ns(m);
-	store_walk_kind(&w, manager_store(m), KIND_NODE);
-	while (!m->absent_call && (n = store_walk_next(&w))) {
+	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
+	while (!m->absent_call && (n = store_search_next(&w))) {
 		if (!absent_is_gone(m, n, now))
 			continue;
 		log_warn("node %s is a manager but %s: demoting it to a worker and marking it "

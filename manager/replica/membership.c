@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/store/store_index.h"
 
 #define MEMBERSHIP_RETRY_MS 500
 #define UNVOTE_MS 10000    /* how long membership_unvote() waits for other changes */
@@ -77,13 +78,15 @@ static const struct node *candidate_after(struct membership *m, const char *afte
 					  const struct raft_member *v, size_t n)
 {
 	const struct node *node;
-	struct store_walk w;
+	struct store_search w;
 
-	store_walk_kind_after(&w, replica_store(m->replica), KIND_NODE, after);
-	while ((node = store_walk_next(&w))) {
+	store_search_start(&w, replica_store(m->replica),
+			   store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((node = store_search_next(&w))) {
 		const struct raft_member *member;
 
-		if (!membership_is_manager(node) || strcmp(node->o.id, m->unvote.node) == 0)
+		if (strcmp(node->o.id, after) <= 0 || !membership_is_manager(node) ||
+		    strcmp(node->o.id, m->unvote.node) == 0)
 			continue;
 		member = membership_member_of(v, n, node->manager->raft_id);
 		if ((!member || member->role != RAFT_NODE_VOTER) &&
