@@ -12,9 +12,12 @@
 #include "base/mem.h"
 #include "manager/rules/service_images.h"
 #include "manager/share/resolution.h"
+#include "manager/store/store_index.h"
 
 #define TICK_MS 100
-#define STARTS_PER_STEP 32 /* each start walks all nodes */
+#define GATHER_MS 20 /* for which templates are collected after others, to share their surveys */
+#define STARTS_PER_STEP 32      /* jobs that one step starts for templates */
+#define TEMPLATES_PER_STEP 1000 /* templates that one step examines */
 
 /* The resolution of one template's tag for one platform. */
 struct pin_job {
@@ -22,6 +25,8 @@ struct pin_job {
 	struct pinning *pinning;
 	struct pin_job *prev, *next;
 	char template[TEMPLATE_ID_MAX];
+	char *image;          /* the template's tag */
+	struct idset sharers; /* other new templates that take the result of this job's survey */
 	uint64_t query;
 	uint64_t check;     /* the template's image_check if this job runs that check, else 0 */
 	struct idset tasks; /* tasks whose agents are waiting for SHARE_PINNED */
@@ -38,6 +43,7 @@ struct pinning {
 	struct pin_job *jobs;
 	unsigned n_jobs;
 	struct idset changed; /* templates that may need a job */
+	uint64_t examine_ms;  /* the earliest time to examine them */
 	uint64_t last_query;
 	bool leading;
 };
@@ -61,9 +67,10 @@ static bool node_knows_pins(const struct node *n)
 static bool managers_know_pins(const struct store *store)
 {
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 
-	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));)
+	store_search_start(&w, store, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
 		if (n->spec.role == ROLE_MANAGER && n->status.state != NODE_DOWN &&
 		    !node_knows_pins(n))
 			return false;
@@ -91,21 +98,30 @@ static void pinned_send(struct pinning *p, const struct task *t, const struct im
 
 /* Jobs */
 
+/* Adds the node to `ret` if it belongs to the survey of the managers, or else of the workers. */
+static void surveyed_add(struct manager *m, const struct node *n, bool managers, struct idset *ret)
+{
+	/* A manager that has just failed must not delay every deployment. */
+	bool first = n->spec.role == ROLE_MANAGER &&
+		     manager_reachability(m, n->o.id) == REACHABILITY_REACHABLE;
+
+	if (first == managers && node_knows_pins(n) &&
+	    (first || n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN))
+		(void)idset_add(ret, n->o.id);
+}
+
 static void pin_job_nodes(struct resolution *r, bool managers, struct idset *ret)
 {
 	struct manager *m = container_of(r, struct pin_job, resolution)->pinning->manager;
+	struct store_search among_managers;
+	struct store_walk among_all;
 	const struct node *n;
-	struct store_walk w;
 
-	for (store_walk_kind(&w, manager_store(m), KIND_NODE); (n = store_walk_next(&w));) {
-		/* A manager that has just failed must not delay every deployment. */
-		bool first = n->spec.role == ROLE_MANAGER &&
-			     manager_reachability(m, n->o.id) == REACHABILITY_REACHABLE;
-
-		if (first == managers && node_knows_pins(n) &&
-		    (first || n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN))
-			(void)idset_add(ret, n->o.id);
-	}
+	store_search_start(&among_managers, manager_store(m),
+			   store_range_all(KIND_NODE, INDEX_MANAGER));
+	store_walk_kind(&among_all, manager_store(m), KIND_NODE);
+	while ((n = managers ? store_search_next(&among_managers) : store_walk_next(&among_all)))
+		surveyed_add(m, n, managers, ret);
 }
 
 static void pin_job_request(struct resolution *r, enum share_kind kind, const char *node,
@@ -187,6 +203,7 @@ static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 		return NULL;
 	j = xcalloc(1, sizeof *j);
 	j->pinning = p;
+	j->image = xstrdup(t->spec.container->image);
 	j->check = check;
 	/* Late responses to an earlier leader must not match. */
 	j->query = p->last_query = MAX_OF(p->last_query + 1, store_version(store) << 16);
@@ -215,6 +232,8 @@ static void pin_job_free(struct pin_job *j)
 	j->pinning->n_jobs--;
 	resolution_done(&j->resolution);
 	idset_done(&j->tasks);
+	idset_done(&j->sharers);
+	free(j->image);
 	free(j);
 }
 
@@ -250,17 +269,83 @@ static void pin_job_commit(struct pin_job *j)
 	j->call = manager_control(m, &r, pin_job_committed, j);
 }
 
+/* Shared surveys */
+
+/* Returns whether the job's result depends only on the managers' images, not on its template. */
+static bool pin_job_is_general(const struct pin_job *j)
+{
+	return j->resolution.managers_only && !j->resolution.previous && !j->resolution.task;
+}
+
+/*
+ * Lets a template without pins take the result of a job for the same tag. Only a job that has not
+ * sent its survey yet qualifies, because an image may have been loaded just before the template was
+ * created. Such jobs are the last in the list. Returns false if there is none.
+ */
+static bool survey_join(struct pinning *p, const struct template *t, const char *platform)
+{
+	const struct container_spec *c = t->spec.container;
+
+	if (!p->jobs || pin_previous(manager_store(p->manager), t, platform))
+		return false;
+	for (struct pin_job *j = p->jobs->prev; j->resolution.phase == RESOLUTION_NEW;
+	     j = j->prev) {
+		if (pin_job_is_general(j) && strcmp(j->image, c->image) == 0 &&
+		    j->resolution.registry_first == !share_is_allowed(&c->labels)) {
+			(void)idset_add(&j->sharers, t->o.id);
+			return true;
+		}
+		if (j == p->jobs)
+			break;
+	}
+	return false;
+}
+
+/* Starts a job that commits `pin` for a template. Returns false if there are too many jobs. */
+static bool sharer_pin(struct pinning *p, const char *id, const char *platform,
+		       const struct image_pin *pin)
+{
+	const struct template *t = template_with_tag(p, id);
+	struct pin_job *j;
+
+	if (!t || t->images.all.n)
+		return true;
+	j = pin_job_get(p, t, platform, 0);
+	if (j && j->resolution.phase == RESOLUTION_NEW && pin_job_is_general(j))
+		resolution_finish(&j->resolution, pin);
+	return j != NULL;
+}
+
+/* Passes the job's result on to its sharers. Without a general result, they start over. */
+static void sharers_release(struct pin_job *j)
+{
+	const struct resolution *r = &j->resolution;
+	bool decided = r->phase == RESOLUTION_DONE && pin_job_is_general(j);
+
+	if (j->sharers.head && (!decided || r->result)) {
+		IDSET_EACH (id, &j->sharers) {
+			if (!decided || !sharer_pin(j->pinning, id->id, r->platform, r->result))
+				(void)idset_add(&j->pinning->changed, id->id);
+		}
+		pinning_wake(j->pinning);
+	}
+	idset_done(&j->sharers);
+}
+
+/* Steps */
+
 /* Returns true when the job has finished. */
 static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 {
 	struct pinning *p = j->pinning;
 	const struct template *t = template_with_tag(p, j->template);
+	bool resolved = t && !j->committing && resolution_step(&j->resolution, now_ms);
 	const struct image_pin *pin;
 
-	if (!t)
-		return true;
-	if (j->committing || !resolution_step(&j->resolution, now_ms))
-		return false;
+	if (!t || resolved || !pin_job_is_general(j))
+		sharers_release(j);
+	if (!resolved)
+		return !t;
 	if (!j->finished && (j->check || j->resolution.result)) {
 		pin_job_commit(j);
 		return false;
@@ -276,23 +361,41 @@ static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 }
 
 /* Starts the jobs that a template needs before any task asks. Returns false to be retried later. */
-static bool template_jobs_start(struct pinning *p, const char *id)
+static bool template_jobs_start(struct pinning *p, const char *id, const char *platform)
 {
-	const struct store *store = manager_store(p->manager);
-	const struct node *self = store_node(store, manager_self(p->manager));
 	const struct template *t = template_with_tag(p, id);
-	auto_free char *platform = self ? node_pin_platform(self) : NULL;
 	bool started = true;
 
-	if (!t || !self || !managers_know_pins(store))
+	if (!t)
 		return true;
 	if (!t->images.all.n) /* A template of an earlier release waits until a task asks. */
-		return !t->images.image || pin_job_get(p, t, platform, 0);
+		return !t->images.image || survey_join(p, t, platform) ||
+		       pin_job_get(p, t, platform, 0);
 	if (t->image_check)
 		LIST_EACH (pin, &t->images.all)
 			started &= pin_job_get(p, t, pin->platform ? pin->platform : platform,
 					       t->image_check) != NULL;
 	return started;
+}
+
+/* Starts the jobs for the next changed templates. */
+static void templates_examine(struct pinning *p)
+{
+	const struct store *store = manager_store(p->manager);
+	const struct node *self = store_node(store, manager_self(p->manager));
+	auto_free char *platform = self ? node_pin_platform(self) : NULL;
+	unsigned examined = 0, jobs_max = p->n_jobs + STARTS_PER_STEP;
+
+	if (!self || !managers_know_pins(store)) {
+		idset_done(&p->changed);
+		return;
+	}
+	IDSET_EACH (id, &p->changed) {
+		if (examined++ == TEMPLATES_PER_STEP || p->n_jobs >= jobs_max ||
+		    !template_jobs_start(p, id->id, platform))
+			break;
+		(void)idset_remove(&p->changed, id->id);
+	}
 }
 
 static void pinning_clear(struct pinning *p)
@@ -311,21 +414,22 @@ static void pinning_step(struct world_timer *timer)
 	struct pinning *p = container_of(timer, struct pinning, step);
 	const struct world *world = manager_world(p->manager);
 	struct pin_job *j, *next;
-	unsigned starts = 0;
+	uint64_t now_ms = world_mono_ms(world);
 
 	if (!manager_is_leading(p->manager)) {
 		pinning_clear(p);
 		return;
 	}
-	if (p->jobs || p->changed.head)
-		world_timer_start(world, timer, TICK_MS);
-	IDSET_EACH (id, &p->changed) {
-		if (starts++ == STARTS_PER_STEP || !template_jobs_start(p, id->id))
-			break;
-		(void)idset_remove(&p->changed, id->id);
+	if (p->changed.head && now_ms >= p->examine_ms) {
+		p->examine_ms = now_ms + GATHER_MS;
+		templates_examine(p);
 	}
+	if (p->changed.head)
+		world_timer_start(world, timer, p->examine_ms - now_ms);
+	else if (p->jobs)
+		world_timer_start(world, timer, TICK_MS);
 	DL_FOREACH_SAFE (p->jobs, j, next) {
-		if (pin_job_step(j, world_mono_ms(world)))
+		if (pin_job_step(j, now_ms))
 			pin_job_free(j);
 	}
 }
@@ -420,8 +524,9 @@ static void pinning_on_changed(void *arg, const struct object *old, const struct
 
 	if (cur && cur->kind == KIND_TEMPLATE && (!old || t->image_check) &&
 	    manager_is_leading(p->manager) && template_with_tag(p, cur->id)) {
+		if (!p->changed.head) /* otherwise a step is already scheduled */
+			pinning_wake(p);
 		(void)idset_add(&p->changed, cur->id);
-		pinning_wake(p);
 	}
 }
 

@@ -9,7 +9,8 @@
  *
  * manager/share/resolution.h decides which nodes to ask and which image wins. The leader also
  * surveys the managers as soon as a template is created, so that the pin of a loaded image is
- * committed while the first tasks are scheduled. Only the pin is stored: agents repeat their
+ * committed while the first tasks are scheduled. Templates that are created together and name the
+ * same tag share one such survey. Only the pin is stored: agents repeat their
  * requests to a new leader. sharing.c is the only caller.
  */
 #pragma once

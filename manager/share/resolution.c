@@ -23,7 +23,7 @@ void resolution_done(struct resolution *r)
 	free(r->task_node);
 }
 
-static void resolution_finish(struct resolution *r, const struct image_pin *result)
+void resolution_finish(struct resolution *r, const struct image_pin *result)
 {
 	r->result = table_dup(&image_pin_table, result);
 	r->phase = RESOLUTION_DONE;

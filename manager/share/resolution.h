@@ -58,5 +58,7 @@ void resolution_done(struct resolution *r);
 void resolution_report(struct resolution *r, const struct share_report *found, bool manager);
 /* Sends due requests and handles timeouts. Call it a few times a second until it returns true. */
 bool resolution_step(struct resolution *r, uint64_t now_ms);
+/* Ends the resolution with a copy of `result`, which is NULL if the tag was not found. */
+void resolution_finish(struct resolution *r, const struct image_pin *result);
 /* Returns true if the result is a different image from the previous one. */
 bool resolution_moved(const struct resolution *r);
