@@ -123,6 +123,7 @@ void http_conn_suspend(struct http_conn *c, uint32_t events)
 {
 	if (c->suspended)
 		return;
+	http_conn_unpark(c);
 	c->suspended = true;
 	MHD_suspend_connection(c->mhd);
 	http_watch_start(c->server, &c->watch, events);
@@ -130,6 +131,8 @@ void http_conn_suspend(struct http_conn *c, uint32_t events)
 
 void http_conn_resume(struct http_conn *c)
 {
+	if (c->parked)
+		http_server_kick(c->server);
 	if (!c->suspended)
 		return;
 	c->suspended = false;
@@ -144,7 +147,7 @@ void http_conn_cut(struct http_conn *c)
 		return;
 	if (c->req)
 		c->req->cut = true;
-	if (c->suspended && c->target.state != HTTP_TARGET_READING)
+	if (c->parked || (c->suspended && c->target.state != HTTP_TARGET_READING))
 		http_conn_resume(c);
 	else
 		shutdown(c->fd, SHUT_RDWR);

@@ -88,6 +88,11 @@ struct http_server {
 	unsigned uploads;             /* requests whose bodies are being read */
 	struct http_linger lingers[HTTP_LINGERS];
 	size_t lingers_count;
+	unsigned parked;      /* connections; see http_park.c */
+	unsigned active_runs; /* consecutive runs in which others were active beside them */
+	bool completed;  /* a request has ended in this run, and its connection may have more input
+			  */
+	uint64_t run_ms; /* when the last run of the library began */
 	bool closing, stopped;
 	bool running;     /* inside the library */
 	bool again;       /* run the library again immediately */
@@ -116,6 +121,7 @@ struct http_conn {
 	int saved_fd, sink_fd; /* while the descriptor is swapped for a hijack without upgrade */
 	uint64_t since_ms;     /* start of the current idle or header period */
 	bool suspended;
+	bool parked;      /* see http_park.c */
 	bool handed_over; /* hijacked; the socket is now shared with the hijack */
 };
 
@@ -150,6 +156,7 @@ struct http_req {
 	void (*replied)(void *arg, int status);
 	void *replied_arg;
 
+	uint64_t park_end_ms; /* until when it may be parked, or 0 before the first time */
 	unsigned refs;
 	bool expects;   /* the client waits for "100 Continue" */
 	bool broken;    /* close the connection after the response, without reading the body */
@@ -235,6 +242,15 @@ void http_conn_suspend(struct http_conn *c, uint32_t events);
 void http_conn_resume(struct http_conn *c);
 /* Closes the connection as soon as possible and aborts its request. */
 void http_conn_cut(struct http_conn *c);
+
+/* http_park.c */
+/* Makes a complete request wait for its response. Call it instead of queuing one. */
+void http_conn_park(struct http_conn *c);
+void http_conn_unpark(struct http_conn *c);
+/* Passes the responses of parked connections to the library. Call it before each run. */
+void http_parked_answer(struct http_server *s);
+/* Call it after each run with the library's delay until the next. Returns the delay to use. */
+uint64_t http_parked_settle(struct http_server *s, uint64_t ms);
 
 /* http_target.c */
 void http_target_open(struct http_conn *c);

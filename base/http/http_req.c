@@ -68,6 +68,8 @@ void http_conn_drop_req(struct http_conn *c)
 
 	if (!req)
 		return;
+	http_conn_unpark(c);
+	c->server->completed = true;
 	c->req = NULL;
 	c->suspended = false;
 	c->since_ms = http_now_ms();
@@ -132,7 +134,7 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	req->refs++;
 	if (req->origin->tunnel && http_origin_on_probation(req->origin))
 		http_tunnel_hold(req->origin->tunnel);
-	snprintf(req->method, sizeof(req->method), "%s", method);
+	memcpy(req->method, method, strnlen(method, sizeof req->method - 1));
 	req->content_length = content_length(req);
 	req->expects = http_req_header(req, "Expect") != NULL;
 	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade");
@@ -181,6 +183,7 @@ enum MHD_Result http_req_headers(struct http_req *req, const char *method, const
 
 enum MHD_Result http_req_complete(struct http_req *req)
 {
+	http_conn_unpark(req->conn);
 	if (req->cut)
 		return MHD_NO;
 	req->all_here = true;
@@ -194,7 +197,7 @@ enum MHD_Result http_req_complete(struct http_req *req)
 		http_body_deliver(req, 0);
 	switch (req->kind) {
 	case HTTP_ANSWER_NONE:
-		http_conn_suspend(req->conn, EPOLLRDHUP);
+		http_conn_park(req->conn);
 		return MHD_YES;
 	case HTTP_ANSWER_HIJACK:
 		return http_hijack_queue(req);

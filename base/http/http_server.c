@@ -31,25 +31,37 @@ static void next_turn(struct http_server *s)
 	(void)uv_idle_start(&s->mhd_soon, on_mhd_soon);
 }
 
-void http_server_run(struct http_server *s)
+/* Returns the milliseconds until the library must run again, or UINT64_MAX if only events matter.
+ */
+static uint64_t library_delay_ms(struct http_server *s)
 {
 	MHD_UNSIGNED_LONG_LONG ms = 0;
+
+	return MHD_get_timeout(s->mhd, &ms) == MHD_YES ? ms : UINT64_MAX;
+}
+
+void http_server_run(struct http_server *s)
+{
+	uint64_t ms;
 
 	if (s->running || s->stopped)
 		return;
 	s->running = true;
-	s->again = false;
+	s->again = s->completed = false;
+	s->run_ms = http_now_ms();
 	if (s->uploads)
 		http_uploads_look(s);
 	http_targets_poll(s);
+	http_parked_answer(s);
 	MHD_run(s->mhd);
 	http_conns_adopted(s);
 	s->running = false;
 	uv_timer_stop(&s->mhd_timer);
 	(void)uv_idle_stop(&s->mhd_soon);
-	if (s->again || (MHD_get_timeout(s->mhd, &ms) == MHD_YES && ms == 0))
+	ms = http_parked_settle(s, library_delay_ms(s));
+	if (s->again || ms == 0)
 		next_turn(s);
-	else if (ms > 0)
+	else if (ms != UINT64_MAX)
 		uv_timer_start(&s->mhd_timer, on_mhd_timer, ms, 0);
 	http_server_settle(s);
 }

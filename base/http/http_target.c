@@ -139,8 +139,10 @@ char *http_target_take(struct http_conn *c, const char *start)
 {
 	struct buf *tail = &c->target.tail;
 	bool fits = buf_status(tail) == 0 && strlen(start) + tail->len <= LIMIT_HTTP_TARGET;
-	char *target = fits ? xasprintf("%s%s", start, buf_text(tail)) : NULL;
+	char *target = NULL;
 
+	if (fits)
+		target = tail->len ? xasprintf("%s%s", start, buf_text(tail)) : xstrdup(start);
 	buf_done(tail);
 	*tail = BUF_INIT(LIMIT_HTTP_TARGET);
 	return target;
