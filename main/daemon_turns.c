@@ -16,7 +16,7 @@
 static void on_turn(uv_prepare_t *prepare)
 {
 	struct turns *t = prepare->data;
-	uint64_t now_ms = uv_now(prepare->loop), took_ms = turn_spent_ns() / NS_PER_MS;
+	uint64_t now_ms = uv_now(prepare->loop), took_ms = turn_begin() / NS_PER_MS;
 
 	if (now_ms - t->since_ms >= MINUTE_MS) {
 		t->longest_ms = 0;
@@ -30,7 +30,6 @@ static void on_turn(uv_prepare_t *prepare)
 	} else if (took_ms >= LONG_MS) {
 		log_debug("busy for %" PRIu64 " ms at a stretch", took_ms);
 	}
-	turn_begin();
 }
 
 void turns_watch(struct turns *t, uv_loop_t *loop)
@@ -39,7 +38,7 @@ void turns_watch(struct turns *t, uv_loop_t *loop)
 	t->prepare.data = t;
 	t->longest_ms = 0;
 	t->since_ms = uv_now(loop);
-	turn_begin();
+	(void)turn_begin();
 	(void)uv_prepare_start(&t->prepare, on_turn);
 	uv_unref((uv_handle_t *)&t->prepare);
 }

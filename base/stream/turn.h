@@ -7,9 +7,10 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
-/* Marks the start of an iteration on this thread. */
-void turn_begin(void);
-/* Returns the thread's CPU time since turn_begin(), or 0 if that was never called. */
-uint64_t turn_spent_ns(void);
+/* Marks the start of an iteration on this thread. Returns the last one's CPU time, or 0. */
+uint64_t turn_begin(void);
+/* Returns whether the iteration has used at least `ns` of CPU time; false before turn_begin(). */
+bool turn_has_spent(uint64_t ns);

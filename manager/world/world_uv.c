@@ -150,7 +150,7 @@ static void loop_work(void *arg, struct world_work *work)
 static bool loop_busy(void *arg)
 {
 	(void)arg;
-	return turn_spent_ns() >= BUSY_NS;
+	return turn_has_spent(BUSY_NS);
 }
 
 void world_uv_init(struct world *w, uv_loop_t *loop)
