@@ -33,14 +33,14 @@ static void horizon_id(enum audit_class cls, int64_t now_ns, char ret[AUDIT_ID_L
 	audit_id(cls, now_ns + LIMIT_AUDIT_AHEAD_S * NS_PER_SEC, 0, ret);
 }
 
-bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
+static bool class_wants(const struct store *view, enum audit_class cls, const char *id,
+			int64_t now_ns)
 {
-	enum audit_class cls = audit_id_class(id);
 	char horizon[AUDIT_ID_LEN + 1];
 	const struct object *oldest;
 	struct store_walk w;
 
-	if (cls == AUDIT_CLASSES || store_get(view, KIND_AUDIT, id))
+	if (store_get(view, KIND_AUDIT, id))
 		return false;
 	if (cls == AUDIT_SWARM || class_count(view, cls) < quotas[cls])
 		return true;
@@ -48,6 +48,13 @@ bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
 	oldest = store_walk_next(&w);
 	horizon_id(cls, now_ns, horizon);
 	return strcmp(id, oldest->id) > 0 || strcmp(oldest->id, horizon) > 0;
+}
+
+bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
+{
+	enum audit_class cls = audit_id_class(id);
+
+	return cls != AUDIT_CLASSES && class_wants(view, cls, id, now_ns);
 }
 
 /*
@@ -86,8 +93,8 @@ void audit_log_add(const struct store *view, enum audit_class cls, const struct 
 	for (size_t i = 0; i < n; i++) {
 		struct audit_record *r;
 
-		if (audit_id_class(v[i].o.id) != cls || !audit_log_wants(view, v[i].o.id, now_ns) ||
-		    is_repeated(v, i))
+		if (audit_id_class(v[i].o.id) != cls ||
+		    !class_wants(view, cls, v[i].o.id, now_ns) || is_repeated(v, i))
 			continue;
 		r = table_dup(&audit_record_table, &v[i]);
 		r->o.kind = KIND_AUDIT;

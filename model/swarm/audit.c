@@ -3,15 +3,16 @@
  */
 #include "model/swarm/audit.h"
 
-#include <inttypes.h>
-#include <stdio.h>
+#include <endian.h>
 #include <string.h>
 
+#include "base/id.h"
 #include "base/limits/audit.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
 
 #define KEY_AT 2 /* offset of an ID's key */
+#define HEX64_LEN 16
 #define ELLIPSIS "..."
 #define WORD_ENDS " \t\r\n\"'"
 
@@ -48,10 +49,19 @@ const char *audit_class_prefix(enum audit_class cls)
 	return prefixes[cls];
 }
 
+static void hex64_write(uint64_t value, char ret[HEX64_LEN + 1])
+{
+	uint64_t big_endian = htobe64(value);
+
+	hex_encode((const uint8_t *)&big_endian, sizeof big_endian, ret);
+}
+
 void audit_id(enum audit_class cls, int64_t time_ns, uint64_t serial, char ret[AUDIT_ID_LEN + 1])
 {
-	(void)snprintf(ret, AUDIT_ID_LEN + 1, "%c.%016" PRIx64 "%016" PRIx64,
-		       *audit_class_prefix(cls), (uint64_t)MAX_OF(time_ns, 0), serial);
+	ret[0] = *audit_class_prefix(cls);
+	ret[1] = '.';
+	hex64_write((uint64_t)MAX_OF(time_ns, 0), ret + KEY_AT);
+	hex64_write(serial, ret + KEY_AT + HEX64_LEN);
 }
 
 enum audit_class audit_id_class(const char *id)
@@ -73,17 +83,24 @@ int audit_id_compare(const char *a, const char *b)
 
 /* Texts */
 
+/* Returns whether the text begins like a token or an unlock key. */
+static bool is_credential_mark(const char *text)
+{
+	return text[0] == 'S' &&
+	       (strncmp(text, "SWMTKN-", 7) == 0 || strncmp(text, "SWMKEY-", 7) == 0 ||
+		strncmp(text, "SHLTKN-", 7) == 0);
+}
+
 /*
  * Recognises a credential that a client has put where a name belongs: a token, an unlock key, or
  * the USER:PASSWORD@ of a URL, which differs from NAME:TAG@DIGEST only in what follows.
  */
 static bool word_is_credential(const char *word, size_t n)
 {
-	static const char *const marks[] = {"SWMTKN-", "SWMKEY-", "SHLTKN-"};
 	const char *at = memchr(word, '@', n);
 
-	for (size_t i = 0; i < ARRAY_LEN(marks); i++)
-		if (memmem(word, n, marks[i], strlen(marks[i])))
+	for (size_t i = 0; i < n; i++)
+		if (is_credential_mark(word + i))
 			return true;
 	return at && memchr(word, ':', (size_t)(at - word)) && strncmp(at, "@sha256:", 8) != 0 &&
 	       strncmp(at, "@sha512:", 8) != 0;
@@ -110,12 +127,24 @@ static void characters_add(struct buf *out, const char *text, size_t n)
 	}
 }
 
+/* Recognises most of the texts that need no change: short, printable ASCII without credentials. */
+static bool text_is_plain(const char *text, size_t max)
+{
+	size_t n = 0;
+
+	while (text[n] >= ' ' && text[n] < 0x7f && text[n] != '@' && !is_credential_mark(text + n))
+		n++;
+	return n > 0 && n <= max && !text[n];
+}
+
 static void text_clean(char **text, size_t max)
 {
 	auto_buf out = BUF_INIT(max);
 	size_t n;
 
-	for (const char *at = str_or_empty(*text); *at && !out.failed; at += n) {
+	if (!*text || text_is_plain(*text, max))
+		return;
+	for (const char *at = *text; *at && !out.failed; at += n) {
 		n = MAX_OF(strcspn(at, WORD_ENDS), (size_t)1);
 		if (word_is_credential(at, n))
 			(void)buf_adds(&out, "[redacted]");
