@@ -52,7 +52,9 @@ static bool router_pattern_match(const struct pattern *p, const char *path, size
 {
 	size_t after_len, n;
 
-	if (strncmp(path, p->text, p->before_len) != 0)
+	/* The first letter rules out most routes without a call. */
+	if (len < p->before_len || path[1] != p->text[1] ||
+	    memcmp(path, p->text, p->before_len) != 0)
 		return false;
 	if (!p->after)
 		return len == p->before_len;
@@ -118,8 +120,8 @@ static struct entry *router_entry_find(struct api_router *r, const char *method,
 		const char *var = NULL;
 		size_t var_len = 0;
 
-		if (strcmp(e->method, method) != 0 ||
-		    !router_pattern_match(&e->pattern, path, len, &var, &var_len))
+		if (!router_pattern_match(&e->pattern, path, len, &var, &var_len) ||
+		    strcmp(e->method, method) != 0)
 			continue;
 		if (found && (e->pattern.after || !found->pattern.after))
 			continue;

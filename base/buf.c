@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define BUF_CAP_MIN 64
+#define SHORT_TEXT 256 /* a longer text is formatted twice, to measure it first */
 
 void buf_init(struct buf *b, size_t max_bytes)
 {
@@ -62,6 +63,12 @@ static void buf_grow(struct buf *b, size_t cap)
 	b->cap = cap;
 }
 
+/* Returns whether `n` more bytes fit without growing the buffer, which is the common case. */
+static bool buf_has_room(const struct buf *b, size_t n)
+{
+	return !b->failed && b->len < b->cap && n < b->cap - b->len && b->len + n <= b->max;
+}
+
 int buf_reserve(struct buf *b, size_t n)
 {
 	size_t need, cap;
@@ -81,12 +88,15 @@ int buf_reserve(struct buf *b, size_t n)
 
 int buf_add(struct buf *b, const void *p, size_t n)
 {
-	if (buf_reserve(b, n) < 0)
+	char *to;
+
+	if (!buf_has_room(b, n) && buf_reserve(b, n) < 0)
 		return -EMSGSIZE;
-	if (n)
-		memcpy(b->p + b->len, p, n);
+	to = b->p + b->len;
 	b->len += n;
-	b->p[b->len] = '\0';
+	if (n)
+		memcpy(to, p, n);
+	to[n] = '\0';
 	return 0;
 }
 
@@ -103,23 +113,32 @@ int buf_adds(struct buf *b, const char *s)
 
 int buf_addc(struct buf *b, char c)
 {
-	return buf_add(b, &c, 1);
+	if (!buf_has_room(b, 1) && buf_reserve(b, 1) < 0)
+		return -EMSGSIZE;
+	b->p[b->len++] = c;
+	b->p[b->len] = '\0';
+	return 0;
 }
 
 int buf_vaddf(struct buf *b, const char *fmt, va_list args)
 {
+	char text[SHORT_TEXT];
 	va_list again;
 	int n;
 
 	va_copy(again, args);
-	n = vsnprintf(NULL, 0, fmt, args);
-	if (n >= 0 && buf_reserve(b, (size_t)n) == 0) {
+	n = vsnprintf(text, sizeof text, fmt, args);
+	if (n < 0) {
+		b->failed = true;
+	} else if ((size_t)n < sizeof text) {
+		(void)buf_add(b, text, (size_t)n);
+	} else if (buf_reserve(b, (size_t)n) == 0) {
 		(void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, again);
 		b->len += (size_t)n;
-	} else {
-		b->failed = true;
 	}
 	va_end(again);
+	if (b->secret)
+		explicit_bzero(text, sizeof text);
 	return buf_status(b);
 }
 

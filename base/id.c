@@ -10,6 +10,10 @@
 
 #include "base/mem.h"
 
+/* The most digits whose value, shifted by a byte, fits in 64 bits; and 36 to that power. */
+#define BASE36_GROUP_DIGITS 10
+#define BASE36_GROUP UINT64_C(3656158440062976)
+
 void random_bytes(void *p, size_t n)
 {
 	char *at = p;
@@ -34,22 +38,31 @@ uint64_t random_u64(void)
 	return v;
 }
 
+/* Divides a big-endian number by BASE36_GROUP in place, and returns the remainder. */
+static uint64_t group_take(uint8_t *number, size_t n)
+{
+	uint64_t rest = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		rest = rest << 8 | number[i];
+		number[i] = (uint8_t)(rest / BASE36_GROUP);
+		rest %= BASE36_GROUP;
+	}
+	return rest;
+}
+
 void id_base36(const uint8_t *bytes, size_t n, char *ret, size_t len)
 {
 	static const char digits[] = "0123456789abcdefghijklmnopqrstuvwxyz";
 	auto_free uint8_t *work = xmemdup(bytes, n);
+	uint64_t group = 0;
 
 	ret[len] = '\0';
-	for (size_t at = len; at-- > 0;) {
-		unsigned rest = 0;
-
-		for (size_t i = 0; i < n; i++) {
-			unsigned v = rest * 256 + work[i];
-
-			work[i] = (uint8_t)(v / 36);
-			rest = v % 36;
-		}
-		ret[at] = digits[rest];
+	for (size_t done = 0; done < len; done++) {
+		if (done % BASE36_GROUP_DIGITS == 0)
+			group = group_take(work, n);
+		ret[len - 1 - done] = digits[group % 36];
+		group /= 36;
 	}
 	explicit_bzero(work, n); /* the input may be a join token's secret */
 }

@@ -24,6 +24,8 @@
 #define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
 #define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
 #define CLOCK_MS 5000                  /* how often the leader checks the cluster time */
+#define ID_RANDOM_BYTES 16
+#define IDS_AT_ONCE 64 /* IDs whose random bytes are fetched with one system call */
 
 struct replica {
 	const struct world *world;
@@ -42,6 +44,8 @@ struct replica {
 	int64_t too_large_ns;     /* when the "too large" error was last logged */
 	struct store_watch watch;
 	struct world_timer collect;
+	uint8_t random[IDS_AT_ONCE][ID_RANDOM_BYTES]; /* for the next IDs */
+	size_t random_left;
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
@@ -54,11 +58,13 @@ struct view {
 
 static void replica_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 {
-	const struct replica *r = arg;
-	uint8_t bytes[16];
+	struct replica *r = arg;
 
-	world_random(r->world, bytes, sizeof bytes);
-	id_base36(bytes, sizeof bytes, ret, ID_CLUSTER_LEN);
+	if (r->random_left == 0) {
+		world_random(r->world, r->random, sizeof r->random);
+		r->random_left = IDS_AT_ONCE;
+	}
+	id_base36(r->random[--r->random_left], ID_RANDOM_BYTES, ret, ID_CLUSTER_LEN);
 }
 
 /* Building proposals */
