@@ -66,7 +66,7 @@ struct image {
 	int64_t size;             /* total bytes of the files in all layers */
 	int64_t blob_size;        /* lists only: bytes of the original blobs that its layers keep */
 	int64_t shared_size;      /* bytes of both shared with other images; -1 if not computed */
-	int64_t n_containers;     /* containers that use it, running or not */
+	int64_t n_containers;     /* its containers, running or not; -1 except in lists */
 	struct strs containers;   /* their IDs; only in lists with `details` */
 	char *manifest_digest;    /* NULL if it has no manifest */
 	int64_t manifest_size;    /* in bytes */

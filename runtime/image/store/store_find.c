@@ -191,11 +191,12 @@ static int fill_names(struct image_store *store, const struct strs *patterns, st
 	return rc;
 }
 
-#define IMAGE_COLUMNS                                                      \
-	"SELECT id, created_ns, tagged_ns, size, manifest, data,"          \
-	" (SELECT count(DISTINCT substr(container, 1, 64)) FROM snapshots" \
-	" WHERE snapshots.image = images.id),"                             \
-	" (SELECT length(data) FROM content c WHERE c.digest = manifest)"  \
+#define IMAGE_CONTAINERS                                                  \
+	"(SELECT count(DISTINCT substr(container, 1, 64)) FROM snapshots" \
+	" WHERE snapshots.image = images.id)"
+#define IMAGE_COLUMNS(containers)                                                 \
+	"SELECT id, created_ns, tagged_ns, size, manifest, data, " containers "," \
+	" (SELECT length(data) FROM content c WHERE c.digest = manifest)"         \
 	" FROM images JOIN content ON content.digest = images.id"
 
 /* Unlike in Docker, an image can be removed before its children. They then have no parent. */
@@ -264,7 +265,7 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 
 	*ret = (struct image){0};
 	if (rc == 0)
-		rc = db_prepare(held->db, IMAGE_COLUMNS " WHERE id = ?1", &st, e);
+		rc = db_prepare(held->db, IMAGE_COLUMNS("-1") " WHERE id = ?1", &st, e);
 	if (rc < 0)
 		return rc;
 	db_bind_text(st, 1, id);
@@ -366,7 +367,8 @@ static int list_run(struct image_store *store, const struct image_filters *f,
 		    const struct list_bounds *bounds, struct image_list *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, IMAGE_COLUMNS " ORDER BY created_ns DESC, id", &st, e);
+	int rc = db_prepare(
+		store->db, IMAGE_COLUMNS(IMAGE_CONTAINERS) " ORDER BY created_ns DESC, id", &st, e);
 
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW) {
 		struct image image = {0};

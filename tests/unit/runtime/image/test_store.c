@@ -252,7 +252,6 @@ static void removing_follows_the_engines_rules(void **state)
 			 -EBUSY);
 	assert_int_equal(remove_is(store, s->id, true, C1, "", 0, "cannot be forced"), -EBUSY);
 	assert_ok(image_get(store, "a:1", &image, &e), &e); /* a failed removal untags nothing */
-	assert_int_equal(image.n_containers, 1);
 	table_done(&image_table, &image);
 	/* Forcing by name only untags the image of a running container. */
 	assert_int_equal(remove_is(store, "a:1", true, C1, "a:1 ", 0, NULL), 0);
