@@ -17,7 +17,6 @@
 #include "manager/session/service_logs.h"
 #include "manager/session/task_exec.h"
 #include "manager/store/history.h"
-#include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 
 /* Starts a manager from its stored Raft log. */

@@ -19,7 +19,7 @@ void selection_init(struct selection *x, const struct store *s, enum object_kind
 void selection_done(struct selection *x)
 {
 	free(x->ranges.v);
-	idset_done(&x->seen);
+	strset_done(&x->seen);
 }
 
 /* ---- Choosing ---- */
@@ -177,7 +177,7 @@ bool selection_step(struct selection *x, const struct object **ret)
 		store_search_start(&x->search, x->store, x->ranges.v[x->at++]);
 	o = store_search_next(&x->search);
 	x->searching = o != NULL;
-	if (!o || (x->narrowed && !idset_add(&x->seen, o->id)))
+	if (!o || (x->narrowed && !strset_add(&x->seen, o->id, strlen(o->id))))
 		return true;
 	x->in_tasks = o->kind != x->kind;
 	if (!x->in_tasks)

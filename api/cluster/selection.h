@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/query.h"
+#include "base/strset.h"
 #include "manager/manager.h"
 
 struct selection_ranges {
@@ -21,10 +22,10 @@ struct selection {
 	enum object_kind kind;
 	/* For tasks, a range of services or nodes stands for the tasks of these owners. */
 	struct selection_ranges ranges;
-	size_t cost;       /* the estimated number of objects to visit */
-	bool narrowed;     /* the ranges are not simply all objects, and may overlap */
-	struct idset seen; /* if so, the objects that they have yielded */
-	size_t at;         /* the next range to search */
+	size_t cost;        /* the estimated number of objects to visit */
+	bool narrowed;      /* the ranges are not simply all objects, and may overlap */
+	struct strset seen; /* if so, the objects that they have yielded */
+	size_t at;          /* the next range to search */
 	bool searching;
 	struct store_search search;
 	bool in_tasks;

@@ -15,6 +15,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/strset.h"
 #include "model/wire/frontend.h"
 
 /* Networks within a task use swarmkit's format, in which drivers are objects. All is borrowed. */
@@ -242,8 +243,8 @@ static void task_inspect(struct api_req *r)
 
 struct list_state {
 	struct filters filters;
-	struct idset services; /* the values of these two filters */
-	struct idset nodes;
+	struct strset services; /* the values of these two filters */
+	struct strset nodes;
 	struct spec_text *specs;
 	bool by_date, up_to_date;
 };
@@ -253,8 +254,8 @@ static void tasks_list_done(void *state)
 	struct list_state *s = state;
 
 	filters_done(&s->filters);
-	idset_done(&s->services);
-	idset_done(&s->nodes);
+	strset_done(&s->services);
+	strset_done(&s->nodes);
 	specs_clear(&s->specs);
 	free(s);
 }
@@ -296,9 +297,9 @@ static bool tasks_labels_match(const struct filters *f, const struct store *stor
 					  : &none);
 }
 
-static bool tasks_owner_matches(const struct idset *wanted, const char *id)
+static bool tasks_owner_matches(const struct strset *wanted, const char *id)
 {
-	return !idset_count(wanted) || (id && idset_has(wanted, id));
+	return !wanted->items || (id && strset_has(wanted, id, strlen(id)));
 }
 
 static bool tasks_list_write(void *state, const struct store *store, const struct object *o,
@@ -324,7 +325,7 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
  * empty list would suggest that nothing is running.
  */
 static int tasks_resolve(struct api_req *r, struct manager *m, struct filters *f,
-			 enum object_kind kind, struct idset *ret)
+			 enum object_kind kind, struct strset *ret)
 {
 	for (size_t i = 0; i < f->count; i++) {
 		const struct object *o;
@@ -334,7 +335,7 @@ static int tasks_resolve(struct api_req *r, struct manager *m, struct filters *f
 		if (api_resolve(r, m, kind, f->v[i].value, &o) < 0)
 			return r->err.code;
 		str_set(&f->v[i].value, o->id);
-		(void)idset_add(ret, o->id);
+		(void)strset_add(ret, f->v[i].value, strlen(o->id));
 	}
 	return 0;
 }
