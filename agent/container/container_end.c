@@ -11,6 +11,7 @@
 #include "agent/container/container_view.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
+#include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
@@ -49,6 +50,7 @@ static void cleanup_run(struct job *j)
 {
 	struct cleanup *c = container_of(j, struct cleanup, job);
 
+	overlay_holds_trim(c->live->engine->containers->overlays, c->live->c->id);
 	j->status = run_dir_volumes_unmount(c->dir, c->mounts, &j->err);
 	if (j->status == 0)
 		j->status = run_dir_remove(c->dir, &j->err);
@@ -62,6 +64,7 @@ static void cleanup_done(struct job *j)
 		log_warn("cannot remove the runtime directory of container %s: %s", c->live->c->id,
 			 err_text(&j->err));
 	c->live->dirty = false;
+	overlay_holds_retire(c->live->engine->containers->overlays, c->live->c->id);
 	container_volumes_tell(c->live, false);
 	container_volumes_release(c->live->engine, c->live->c, c->live->c->id, cleanup_end, c);
 }

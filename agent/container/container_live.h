@@ -17,6 +17,7 @@ struct container_view;
 struct exec_live;
 struct link;
 struct op;
+struct overlay_holds;
 struct sync_waiter;
 struct walk;
 
@@ -30,6 +31,7 @@ struct containers {
 	struct exec_live *execs; /* by ID */
 	struct walk *walks;      /* a queue; the first is running */
 	unsigned n_copies;       /* copies in progress */
+	struct overlay_holds *overlays;
 	_Atomic uint64_t starts; /* counts container starts */
 };
 

@@ -13,6 +13,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
+#include "agent/engine/overlay_holds.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -27,6 +28,8 @@ struct restore {
 	struct op op;
 	struct job job;
 	char *dir, *group;
+	const char *id; /* borrowed */
+	struct overlay_holds *overlays;
 	bool looked; /* already examined synchronously */
 	enum found found;
 	bool frozen;
@@ -87,6 +90,7 @@ static void container_restore_run(struct job *j)
 	if (restore_look(r, &err) == 0 && r->found == FOUND_RUNNING) {
 		r->frozen = cgroup_frozen_at(CGROUP_ROOT, r->group);
 		(void)cgroup_oom_open(CGROUP_ROOT, r->group, &r->oom);
+		overlay_holds_take(r->overlays, r->id, (pid_t)r->state.pid, r->fds.pid);
 		return;
 	}
 	if (r->found != FOUND_CREATED && shim_exit_read(r->dir, &r->exit, NULL) == 0) {
@@ -279,6 +283,8 @@ void container_restore(struct container_live *l)
 	r->op.free = restore_free;
 	r->dir = TAKE_PTR(dir);
 	r->group = container_group(l);
+	r->id = l->c->id;
+	r->overlays = l->engine->containers->overlays;
 	r->fds = SHIM_FDS_INIT;
 	r->oom = CGROUP_OOM_INIT;
 	shim_client_init(&r->client);

@@ -21,6 +21,7 @@
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
 #include "agent/container/spec/log_attributes.h"
+#include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"
@@ -263,14 +264,17 @@ static void start_spawn_run(struct job *j)
 	const struct engine *e = s->op.live->engine;
 	auto_free char *group = container_cgroup_path(s->copy, e->config.cgroup_parent);
 
+	overlay_holds_release(e->containers->overlays, s->copy->id);
 	j->status = container_volumes_acquire(e, s->copy, s->copy->id, &j->err);
 	if (j->status == 0)
 		j->status = start_prepare_files(s, &j->err);
 	if (j->status == 0)
 		j->status = shim_spawn(e->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
 				       &s->fds, &j->err);
-	if (j->status == 0)
-		(void)cgroup_oom_open(CGROUP_ROOT, group, &s->oom);
+	if (j->status < 0)
+		return;
+	(void)cgroup_oom_open(CGROUP_ROOT, group, &s->oom);
+	overlay_holds_take(e->containers->overlays, s->copy->id, (pid_t)s->state.pid, s->fds.pid);
 }
 
 static void start_prepared(void *arg, int status, const struct err *err)

@@ -18,6 +18,7 @@
 #include "agent/container/container_make.h"
 #include "agent/container/container_view.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/engine/overlay_holds.h"
 #include "base/file.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
@@ -175,6 +176,7 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		return rc;
+	overlay_holds_release(engine->containers->overlays, c->id);
 	rc = dir_make(mount_point, 0700, e);
 	if (rc == 0)
 		rc = mount_overlay_apart(&shim.overlay, mount_point, assemble,

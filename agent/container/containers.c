@@ -13,6 +13,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/container_watch.h"
 #include "agent/container/exec_live.h"
+#include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
 #include "base/file.h"
@@ -66,6 +67,7 @@ int containers_open(struct engine *e, struct err *err)
 
 	e->containers = xcalloc(1, sizeof *e->containers);
 	e->containers->leaving.engine = e;
+	e->containers->overlays = overlay_holds_new(e);
 	rc = db_open(path, &options, &e->containers->db, err);
 	if (rc == 0)
 		rc = containers_load(e, err);
@@ -211,6 +213,7 @@ static void container_let_go(struct container_live *l)
 void containers_let_go(struct engine *e)
 {
 	attaches_end(&e->containers->leaving);
+	overlay_holds_close(e->containers->overlays);
 	CONTAINERS_EACH (entry, e) {
 		container_let_go(entry->c->live);
 	}
@@ -233,6 +236,7 @@ void containers_free(struct engine *e)
 	CONTAINERS_EACH (entry, e) {
 		container_free(entry->c->live);
 	}
+	overlay_holds_free(e->containers->overlays);
 	db_close(e->containers->db);
 	free(e->containers);
 }
