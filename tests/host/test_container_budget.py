@@ -1,0 +1,67 @@
+"""
+One container's life stays within a budget of processes and system calls, so that its cost cannot grow unnoticed.
+
+The count covers the shim and the container's init until it executes the program. It leaves out what depends on the
+layout of the host's cgroups. The budget has about a tenth to spare, for kernels that have more paths to mask or mount
+the overlay in another way. Raise it only for a feature that every container needs.
+"""
+
+import collections
+import re
+import shutil
+import subprocess
+
+import needs
+import pytest
+import shimlib
+from enginelib import IMAGE
+from waiting import wait_for
+
+pytestmark = needs.ENGINE + [
+    pytest.mark.skipif(not shutil.which("strace"), reason="needs strace"),
+    pytest.mark.skipif(shimlib.SHIM.exists() and b"__asan_init" in shimlib.SHIM.read_bytes(),
+                       reason="a sanitizer's memory is not the shim's")]
+
+PROCESSES = 3  # the shim, the process that detaches it, and the init
+MEMORY_COPIES = 1  # processes that get a copy of their parent's memory: the init
+SYSTEM_CALLS = 570
+
+
+def live(api):
+    # The tmpfs replaces the mounts of the host's cgroup hierarchies.
+    settings = api.create_host_config(network_mode="none", tmpfs={"/sys/fs/cgroup": ""})
+    container = api.create_container(IMAGE, ["/bin/true"], host_config=settings)
+    api.start(container)
+    assert api.wait(container)["StatusCode"] == 0
+    api.remove_container(container)
+
+
+def test_the_cost_of_one_container(daemon, tmp_path):
+    def traces():
+        return [file.read_text() for file in tmp_path.glob("trace.*")]
+
+    def shim_trace():
+        return next((text for text in traces() if '["shoal-shim"' in text and "exit_group(" in text), None)
+
+    api = daemon.client().api
+    live(api)  # the first container also compiles the seccomp filter
+    command = ["strace", "-ff", "-y", "-o", tmp_path / "trace", "-e", "signal=none", "-p", str(daemon.process.pid)]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
+        try:
+            assert "attached" in strace.stderr.readline()
+            live(api)
+            wait_for("the shim has exited", shim_trace)
+        finally:
+            strace.terminate()
+            strace.communicate()
+
+    created = [line for line in re.findall(r"^(?:clone3?|v?fork)\(.*", "".join(traces()), re.M)
+               if "CLONE_THREAD" not in line]
+    assert len(created) <= PROCESSES, created
+    assert sum("CLONE_VM" not in line for line in created) <= MEMORY_COPIES, created
+
+    init, = (text.split('execve("/bin/true"')[0] for text in traces() if 'execve("/bin/true"' in text)
+    calls = collections.Counter(line.split("(")[0] for line in (shim_trace() + init).splitlines()
+                                if not re.search(r"/sys/fs/cgroup|bpf", line))
+    print(calls.total(), "system calls")
+    assert calls.total() <= SYSTEM_CALLS, calls
