@@ -335,7 +335,7 @@ static int snapshot_forget(struct image_store *store, const char *container, str
 	if (rc == 0)
 		rc = db_commit(&tx, e);
 	if (rc == 0)
-		rc = store_discard(held, &gone, trash, e);
+		rc = store_layers_discard(held, &gone, trash, e);
 	free(gone.n.v);
 	return rc;
 }

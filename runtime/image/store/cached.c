@@ -147,7 +147,7 @@ int cached_layers_drop(struct image_store *store, const struct cached_numbers *l
 	if (rc == 0)
 		rc = db_commit(&tx, e);
 	if (rc == 0)
-		rc = store_discard(held, &gone, trash, e);
+		rc = store_layers_discard(held, &gone, trash, e);
 	free(gone.n.v);
 	return rc;
 }

@@ -241,7 +241,7 @@ void store_collect_now(struct image_store *store)
 	/* Ignore errors: the next collection or daemon start finds the same layers. */
 	if (db_begin(store->db, &tx, NULL) == 0 &&
 	    store_layers_collect(store, &gone, NULL, NULL) == 0 && db_commit(&tx, NULL) == 0)
-		(void)store_discard(store, &gone, &trash, NULL);
+		(void)store_layers_discard(store, &gone, &trash, NULL);
 	db_rollback(&tx);
 	store_unlock_at(&store);
 	free(gone.n.v);

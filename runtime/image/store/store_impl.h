@@ -146,8 +146,8 @@ int store_layers_forget_unused(struct image_store *store, struct err *e);
 /* Collects and deletes unreferenced layers, after pins were released. Takes the lock itself. */
 void store_collect_now(struct image_store *store);
 /* Moves the collected layers to the trash after the commit, and adds their new names to `trash`. */
-int store_discard(struct image_store *store, const struct layer_numbers *gone, struct strs *trash,
-		  struct err *e);
+int store_layers_discard(struct image_store *store, const struct layer_numbers *gone,
+			 struct strs *trash, struct err *e);
 
 /* Deletes a container's row, which pins its layers and marks its image as in use. */
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e);

@@ -425,8 +425,8 @@ int store_layers_forget_unused(struct image_store *store, struct err *e)
 	return rc;
 }
 
-int store_discard(struct image_store *store, const struct layer_numbers *gone, struct strs *trash,
-		  struct err *e)
+int store_layers_discard(struct image_store *store, const struct layer_numbers *gone,
+			 struct strs *trash, struct err *e)
 {
 	int rc = 0;
 

@@ -317,7 +317,7 @@ static int removing_locked(struct removing *r, const char *given, struct strs *t
 	if (rc == 0)
 		rc = db_commit(&tx, r->e);
 	if (rc == 0)
-		rc = store_discard(held, &gone, trash, r->e);
+		rc = store_layers_discard(held, &gone, trash, r->e);
 	free(gone.n.v);
 	return rc;
 }
