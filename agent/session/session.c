@@ -35,6 +35,7 @@ struct pending {
 	char task[ID_CLUSTER_LEN + 1];
 	struct task_status status;
 	uint64_t sequence; /* the batch that carries it, or 0 if unsent */
+	bool failed;       /* the manager could not commit that batch */
 	uint64_t sent_ms;
 	uint64_t since_ms; /* when the task first had an unsent status */
 	UT_hash_handle hh;
@@ -62,7 +63,8 @@ struct session_client {
 	uint64_t assigned_version; /* the store version of the latest assignments */
 	struct pending *pending;
 	unsigned handles;
-	bool may_withdraw; /* the manager supports withdrawal */
+	bool hears_failures; /* the manager reports batches that fail; see struct session_open */
+	bool may_withdraw;   /* the manager supports withdrawal */
 	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
 	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;
@@ -110,6 +112,8 @@ static bool is_passing(enum task_state state)
 /* Returns when the status is due to be sent or resent. */
 static uint64_t pending_due_ms(const struct session_client *c, const struct pending *p)
 {
+	if (p->sequence && c->hears_failures && !p->failed) /* a response is still to come */
+		return p->sent_ms + (uint64_t)BEATS_LOST * c->heartbeat_ms + RETRY_MAX_MS;
 	if (p->sequence)
 		return p->sent_ms + c->retry_ms;
 	return p->since_ms + (is_passing(p->status.state) ? PASSING_MS : 0);
@@ -138,6 +142,7 @@ static void session_flush_fire(uv_timer_t *t)
 			r->task = p->task;
 			r->status = p->status;
 			p->sequence = message.sequence;
+			p->failed = false;
 			p->sent_ms = now;
 		}
 		next_ms = MIN_OF(next_ms, pending_due_ms(c, p));
@@ -235,6 +240,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 				table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
 	}
 	c->may_withdraw = w.withdraws;
+	c->hears_failures = w.reports_failures;
 	if (!c->open)
 		session_established(c);
 	c->config.ops->welcome(c->config.arg, &w);
@@ -248,10 +254,16 @@ static void session_taken_read(struct session_client *c, const struct frame_view
 
 	if (!frame_read(c, f, &session_taken_table, &taken))
 		return;
-	HASH_ITER (hh, c->pending, p, next)
-		if (p->sequence == taken.sequence)
+	HASH_ITER (hh, c->pending, p, next) {
+		if (p->sequence == taken.sequence && taken.failed)
+			p->failed = true;
+		else if (p->sequence == taken.sequence)
 			pending_free(c, p);
-	c->retry_ms = RETRY_MIN_MS;
+	}
+	if (taken.failed && !c->closing)
+		flush_within(c, 0);
+	if (!taken.failed)
+		c->retry_ms = RETRY_MIN_MS;
 	table_done(&session_taken_table, &taken);
 }
 
@@ -559,7 +571,7 @@ static void open_send(struct session_client *c, enum session_frame type)
 	struct session_open open = {0};
 
 	c->config.ops->describe(c->config.arg, &open);
-	open.seeks = true;
+	open.seeks = open.patient = true;
 	open.assigned_version = c->assigned_version;
 	open.description.withdrawn = c->going != GOING_NOT;
 	session_message_send(c, type, &session_open_table, &open);

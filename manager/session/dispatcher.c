@@ -84,7 +84,7 @@ void session_welcome(struct session *s, enum session_frame type)
 	struct session_welcome w = {.heartbeat_ms = (uint32_t)dispatcher_beat_ms(s->dispatcher),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
-	w.leases = w.withdraws = true;
+	w.leases = w.withdraws = w.reports_failures = true;
 	w.version = store_version(store);
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c) {
@@ -131,20 +131,17 @@ static void flush_arm(struct dispatcher *d, uint64_t at_ms)
 static void queue_add(struct dispatcher *d, struct session *s)
 {
 	s->queued = true;
-	s->queue_next = NULL;
-	*d->queue_end = s;
-	d->queue_end = &s->queue_next;
+	d->n_queued++;
+	DL_APPEND2(d->queue, s, queue_prev, queue_next);
 }
 
-static struct session *dispatcher_queue_pop(struct dispatcher *d)
+static void session_unqueue(struct session *s)
 {
-	struct session *s = d->queue;
-
-	d->queue = s->queue_next;
-	if (!d->queue)
-		d->queue_end = &d->queue;
+	if (!s->queued)
+		return;
 	s->queued = false;
-	return s;
+	s->dispatcher->n_queued--;
+	DL_DELETE2(s->dispatcher->queue, s, queue_prev, queue_next);
 }
 
 /* Changes are batched for longer if there are many sessions or the agent is still busy. */
@@ -158,7 +155,8 @@ static unsigned session_pace_ms(const struct session *s)
 
 uint64_t session_due_ms(const struct session *s)
 {
-	if (s->complete_due || s->dirty || s->leases.due || s->welcome_due || !s->last_tables_ms)
+	if (s->complete_due || s->assign == ASSIGN_DUE || s->leases.due || s->welcome_due ||
+	    !s->last_tables_ms)
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
 }
@@ -173,15 +171,17 @@ static void dispatcher_flush_fire(struct world_timer *t)
 {
 	struct dispatcher *d = container_of(t, struct dispatcher, flush);
 	uint64_t now = dispatcher_now_ms(d), next = UINT64_MAX;
-	unsigned turn = 0, waiting = HASH_COUNT(d->sessions);
+	size_t waiting = d->n_queued;
+	unsigned turn = 0;
 	bool over = false;
 
 	d->flush_at_ms = 0;
 	d->turn_bytes = 0;
 	while (d->queue && waiting-- > 0 && !over) {
-		struct session *s = dispatcher_queue_pop(d);
+		struct session *s = d->queue;
 		uint64_t due = session_due_ms(s);
 
+		session_unqueue(s);
 		if (due > now) { /* not due yet; others in the queue may be */
 			next = MIN_OF(next, due);
 			queue_add(d, s);
@@ -203,25 +203,12 @@ void session_queue(struct session *s)
 	flush_arm(s->dispatcher, session_due_ms(s));
 }
 
-static void session_unqueue(struct session *s)
-{
-	struct dispatcher *d = s->dispatcher;
-	struct session **at = &d->queue;
-
-	if (!s->queued)
-		return;
-	s->queued = false;
-	while (*at != s)
-		at = &(*at)->queue_next;
-	*at = s->queue_next;
-	for (d->queue_end = &d->queue; *d->queue_end;)
-		d->queue_end = &(*d->queue_end)->queue_next;
-}
-
 /* Detaches a session that has closed or been replaced, or whose dispatcher is being freed. */
 static void session_detach(struct session *s)
 {
 	session_unqueue(s);
+	session_pace_clear(s);
+	session_reports_drop(s);
 	HASH_DEL(s->dispatcher->sessions, s);
 	names_clear(&s->dirty);
 	names_clear(&s->secrets);
@@ -288,6 +275,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	session_trust_described(s, &open.description.trust);
 	session_seen(s, &open);
 	s->seeks = open.seeks;
+	s->reports.patient = open.patient;
 	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
 	if (!s->opened) {
 		s->opened = s->complete_due = true;
@@ -309,17 +297,6 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 	s->complete_due = true;
 	table_done(&session_open_table, &open);
 	session_queue(s);
-}
-
-static void status_read(struct session *s, const struct frame_view *f)
-{
-	struct session_status status = {0};
-
-	if (tlv_read(&session_status_table, f->payload, f->len, &status, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "malformed message");
-	else
-		session_reported(s, &status);
-	table_done(&session_status_table, &status);
 }
 
 static void cert_read_request(struct session *s, const struct frame_view *f)
@@ -366,10 +343,11 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		dispatcher_open_read(s, f);
 		break;
 	case SESSION_BEAT:
+		session_acks_send(s);
 		(void)stream_send_copy(stream, SESSION_BEAT, NULL, 0);
 		break;
 	case SESSION_STATUS:
-		status_read(s, f);
+		session_status_read(s, f);
 		break;
 	case SESSION_APPLIED:
 		session_applied(s, f);
@@ -390,6 +368,7 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		share_read(s, f);
 		break;
 	case SESSION_LEAVE:
+		session_reports_send(s); /* the leader orphans the tasks that have not ended */
 		session_leaves(s);
 		break;
 	default: /* from a later version */
@@ -497,19 +476,19 @@ static void session_host_check(struct dispatcher *d, const struct node *old, con
 static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 				  const struct node *cur)
 {
-	struct session *s, *next;
-	bool all = managers_changed(old, cur);
+	struct session *own = cur ? dispatcher_session_of(d, cur->o.id) : NULL;
 
 	session_host_check(d, old, cur);
-	if (cur && dispatcher_has(d, cur->o.id))
+	if (own)
 		draining_withdraw(d->draining, cur);
-	HASH_ITER (hh, d->sessions, s, next) {
-		bool own = cur && strcmp(s->node, cur->o.id) == 0 && old &&
-			   (dispatcher_member_of(old) != dispatcher_member_of(cur) ||
-			    !table_equal(&node_spec_table, &old->spec, &cur->spec));
-
-		if (s->opened && (all || own))
-			welcome_soon(s);
+	if (managers_changed(old, cur)) {
+		for (struct session *s = d->sessions; s; s = s->hh.next)
+			if (s->opened)
+				welcome_soon(s);
+	} else if (own && own->opened && old &&
+		   (dispatcher_member_of(old) != dispatcher_member_of(cur) ||
+		    !table_equal(&node_spec_table, &old->spec, &cur->spec))) {
+		welcome_soon(own);
 	}
 }
 
@@ -684,7 +663,6 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	struct dispatcher *d = xcalloc(1, sizeof *d);
 
 	d->manager = m;
-	d->queue_end = &d->queue;
 	d->netmap = netmap_new(manager_store(m), manager_world(m), on_tables_ready, d);
 	d->liveness = liveness_new(m);
 	dispatcher_hosts_init(d);
@@ -706,6 +684,7 @@ void dispatcher_free(struct dispatcher *d)
 	store_watch_remove(manager_store(d->manager), &d->watch);
 	world_timer_stop(manager_world(d->manager), &d->flush);
 	world_timer_stop(manager_world(d->manager), &d->check);
+	world_timer_stop(manager_world(d->manager), &d->pace.timer);
 	HASH_ITER (hh, d->sessions, s, next)
 		session_replace(s, -ESHUTDOWN, "this manager is shutting down");
 	reports_clear(d);

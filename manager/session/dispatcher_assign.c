@@ -56,19 +56,28 @@ static bool change_concerns(const struct task *old, const struct task *cur)
 	       !old->node != !cur->node || (old->node && strcmp(old->node, cur->node) != 0);
 }
 
+static bool task_uses_networks(const struct task *t)
+{
+	return t && t->networks.n && (!task_state_final(t->status.state) || t->evicted);
+}
+
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur)
 {
 	const char *node = cur && cur->node ? cur->node : old ? old->node : NULL;
+	bool concerns = change_concerns(old, cur);
+	bool releases = task_uses_networks(old) && (concerns || !task_uses_networks(cur));
 	struct session *s;
 
-	if (!node || !change_concerns(old, cur))
+	if (!node || (!concerns && !releases))
 		return;
 	HASH_FIND_STR(d->sessions, node, s);
 	if (!s || !s->opened)
 		return;
+	s->prune_due |= releases;
+	if (!concerns)
+		return;
 	names_add(&s->dirty, (cur ? cur : old)->o.id);
-	s->measure_due = true;
-	session_queue(s);
+	session_pace(s);
 }
 
 /* Agents store the pins, so that they can restart a task without a manager. */
@@ -90,7 +99,7 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 			continue;
 		s->templates_due = true;
 		names_add(&s->dirty, t->o.id);
-		session_queue(s);
+		session_pace(s);
 	}
 }
 
@@ -244,46 +253,61 @@ static void assign_task(struct assign *a, const struct task *t)
 	assign_count(a, &task_table, t);
 }
 
-/* Adds the networks of the node's leases to `used`, and to the message if the leases are due. */
-static void assign_leases(struct assign *a, struct name **used)
+/* Adds the networks of the node's leases to the message if the leases are due. */
+static void assign_leases(struct assign *a)
 {
 	struct session *s = a->session;
 	const struct lease *l;
 	struct store_walk w;
 
-	s->leases.due |= a->message.complete && s->leases.asked;
+	if (!a->message.complete && !s->leases.due)
+		return;
+	s->leases.due |= s->leases.asked != 0;
 	for (store_walk_node_leases(&w, a->store, s->node); (l = store_walk_next(&w));) {
-		s->leases.due |= a->message.complete;
-		if (!l->addresses.n)
-			continue;
-		names_add(used, l->network);
-		if (s->leases.due)
+		s->leases.due = true;
+		if (l->addresses.n)
 			assign_network(a, l->network);
 	}
+}
+
+/* Returns 1 if the session has the network and it had not been marked as used yet. */
+static unsigned net_mark(struct session *s, const char *id)
+{
+	struct session_net *n;
+
+	HASH_FIND_STR(s->nets, id, n);
+	if (!n || n->used)
+		return 0;
+	n->used = true;
+	return 1;
 }
 
 /* Withdraws the networks in which the node no longer has a live task or a lease. */
 static void networks_prune(struct assign *a)
 {
+	struct session *s = a->session;
+	unsigned unmarked = HASH_COUNT(s->nets) - net_mark(s, SESSION_MESH);
 	struct session_net *n, *next;
-	struct name *used = NULL;
+	const struct lease *l;
 	const struct task *t;
 	struct store_walk w;
 
-	assign_leases(a, &used);
-	store_walk_node_tasks(&w, a->store, a->session->node);
-	while ((t = store_walk_next(&w)))
-		if (!task_state_final(t->status.state) || t->evicted)
+	for (store_walk_node_leases(&w, a->store, s->node); unmarked && (l = store_walk_next(&w));)
+		if (l->addresses.n)
+			unmarked -= net_mark(s, l->network);
+	for (store_walk_node_tasks(&w, a->store, s->node); unmarked && (t = store_walk_next(&w));)
+		if (task_uses_networks(t))
 			LIST_EACH (at, &t->networks)
-				names_add(&used, at->network);
-	HASH_ITER (hh, a->session->nets, n, next) {
-		if (names_has(used, n->id) || strcmp(n->id, SESSION_MESH) == 0)
+				unmarked -= net_mark(s, at->network);
+	HASH_ITER (hh, s->nets, n, next) {
+		if (n->used) {
+			n->used = false;
 			continue;
+		}
 		strs_add(&a->message.gone_networks, n->id);
-		HASH_DEL(a->session->nets, n);
+		HASH_DEL(s->nets, n);
 		free(n);
 	}
-	names_clear(&used);
 }
 
 static void complete_fill(struct assign *a)
@@ -308,6 +332,7 @@ static void incremental_fill(struct assign *a)
 	HASH_ITER (hh, s->dirty, n, next) {
 		const struct task *t = store_task(a->store, n->text);
 
+		session_measure_task_changed(s, t);
 		if (task_is_for(t, s->node))
 			assign_task(a, t);
 		else
@@ -326,10 +351,13 @@ static void assignments_send(struct session *s)
 		complete_fill(&a);
 	else
 		incremental_fill(&a);
-	networks_prune(&a);
+	assign_leases(&a);
+	if (s->complete_due || s->leases.due || s->prune_due)
+		networks_prune(&a);
 	assign_send(&a, false);
 	s->version = a.message.results_in;
-	s->complete_due = s->templates_due = false;
+	s->complete_due = s->templates_due = s->prune_due = false;
+	session_pace_clear(s);
 	/* the session may have fewer tables to confirm now */
 	draining_progress(s->dispatcher->draining);
 	names_clear(&s->dirty);
@@ -398,12 +426,12 @@ static void digests_send(struct session *s)
 
 void session_flush(struct session *s)
 {
-
 	if (!s->opened || !stream_writable(s->stream))
 		return; /* the drain callback queues it again */
 	if (s->welcome_due)
 		session_welcome(s, SESSION_MANAGERS);
 	s->welcome_due = false;
+	session_acks_send(s);
 	session_keys_send(s);
 	s->measure_due |= s->complete_due;
 	if (s->complete_due || s->leases.due || s->dirty)

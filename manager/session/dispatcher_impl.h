@@ -6,7 +6,9 @@
 #pragma once
 
 #include <uthash.h>
+#include <utlist.h>
 
+#include "base/limits/dispatcher.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/draining.h"
 #include "manager/session/hosts.h"
@@ -27,6 +29,7 @@ struct session_net {
 	char id[ID_CLUSTER_LEN + 1];
 	uint64_t version;
 	uint64_t applied; /* the version that it has confirmed applying to its kernel */
+	bool used;        /* a mark that is set only within networks_prune() */
 	UT_hash_handle hh;
 };
 
@@ -55,6 +58,35 @@ struct dispatcher_trust {
 	uint64_t warn_ms;           /* when to log next which nodes block a rotation */
 };
 
+/* Private to dispatcher_status.c, except that SESSION_OPEN sets `patient`. */
+struct session_reports {
+	bool patient;                /* see struct session_open */
+	bool paused;                 /* its stream is paused, because `bytes` is too large */
+	size_t bytes;                /* of its reports that are not committed yet */
+	struct report *waiting;      /* those that wait for space in the window */
+	struct session *prev, *next; /* in the window's `waiting` */
+	unsigned n_acks;
+	uint64_t acks[LIMIT_STATUS_ACKS]; /* committed sequence numbers that it has not been sent */
+};
+struct report_window {
+	struct report *reports; /* those that are with the leader */
+	size_t bytes;
+	struct session *waiting; /* sessions that have more */
+	bool filling;
+};
+
+/* Private to dispatcher_pace.c. */
+struct assign_pace {
+	struct session *waiting;
+	uint64_t spent; /* what the token bucket lacks */
+	uint64_t refilled_ms;
+	unsigned calm_ticks; /* since a task last changed */
+	struct world_timer timer;
+};
+
+/* Whether a session has changed tasks, and whether they wait for dispatcher_pace.c. */
+enum assign_state { ASSIGN_NONE, ASSIGN_WAITS, ASSIGN_DUE };
+
 struct session {
 	struct dispatcher *dispatcher;
 	struct stream *stream;
@@ -72,6 +104,9 @@ struct session {
 	bool digests_due;        /* its tables' digests must be sent */
 	bool welcome_due;        /* the contents of the welcome message have changed */
 	struct name *dirty;      /* tasks that have changed */
+	enum assign_state assign;
+	struct session *pace_prev, *pace_next;
+	bool prune_due;          /* a task has stopped using its networks */
 	bool templates_due;      /* send the dirty tasks' templates too, for their new pins */
 	bool measure_due;        /* the set of tasks to measure may have changed */
 	bool measures;           /* it is currently asked to measure at least one task */
@@ -93,10 +128,9 @@ struct session {
 	struct session_traces traces;
 	bool left; /* it is leaving the swarm, so further messages are ignored */
 	struct manager_call *leave_call;
-	unsigned reports; /* status batches not yet committed */
-	bool paused;
+	struct session_reports reports;
 	bool queued; /* in the dispatcher's queue of sessions to flush */
-	struct session *queue_next;
+	struct session *queue_prev, *queue_next;
 	UT_hash_handle hh;
 };
 
@@ -108,7 +142,9 @@ struct dispatcher {
 	struct liveness *liveness;
 	struct draining *draining;
 	struct session *sessions; /* one per node, by node ID */
-	struct session *queue, **queue_end;
+	struct session *queue;
+	size_t n_queued;
+	struct assign_pace pace;
 	struct world_timer flush, check;
 	uint64_t flush_at_ms;       /* when `flush` fires; 0 if it is not running */
 	uint64_t untouched_from_ms; /* since when there has been no leader; 0 if there is one */
@@ -116,12 +152,12 @@ struct dispatcher {
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
 	uint64_t last_serial;
-	struct hosts *hosts;    /* hosts being probed (dispatcher_hosts.c) */
-	unsigned looks;         /* number of host checks so far */
-	bool alert;             /* a session's host is silent, so check all of them every time */
-	size_t turn_bytes;      /* table bytes queued in this event-loop iteration */
-	struct loads *loads;    /* measurements waiting to go to the leader */
-	struct report *reports; /* status batches in flight (dispatcher_report.c) */
+	struct hosts *hosts; /* hosts being probed (dispatcher_hosts.c) */
+	unsigned looks;      /* number of host checks so far */
+	bool alert;          /* a session's host is silent, so check all of them every time */
+	size_t turn_bytes;   /* table bytes queued in this event-loop iteration */
+	struct loads *loads; /* measurements waiting to go to the leader */
+	struct report_window window;
 };
 
 /* Encodes and sends one message. Closes the session if it cannot be queued. */
@@ -162,12 +198,21 @@ void session_seen_send(struct session *s);
 void session_seen_drop(struct session *s);
 /* Asks a new leader to number the nodes that a leader of an older version left unnumbered. */
 void sessions_number(struct dispatcher *d);
-/* Forwards task statuses to the leader, and acknowledges them once they are committed. */
-void session_reported(struct session *s, const struct session_status *status);
+/* Forwards task statuses to the leader, and acknowledges them (dispatcher_status.c). */
+void session_status_read(struct session *s, const struct frame_view *f);
+/* Sends the deferred acknowledgements. Call it when another message is sent anyway. */
+void session_acks_send(struct session *s);
+/* Send the session's waiting statuses regardless of the window, or drop them. */
+void session_reports_send(struct session *s);
+void session_reports_drop(struct session *s);
 void reports_clear(struct dispatcher *d);
+/* Queues a session whose tasks have changed, now or when its turn comes (dispatcher_pace.c). */
+void session_pace(struct session *s);
+/* Call when the session's assignments have been sent, or it has ended. */
+void session_pace_clear(struct session *s);
 /* Schedules a flush of the session, subject to pacing. */
 void session_queue(struct session *s);
-/* Returns when the session may be flushed. Assignments are due immediately; tables are paced. */
+/* Returns when the session may be flushed. Only tables make it wait here. */
 uint64_t session_due_ms(const struct session *s);
 /* Sends everything that is due, with assignments before tables (dispatcher_assign.c). */
 void session_flush(struct session *s);
@@ -182,6 +227,7 @@ void session_keys_send(struct session *s);
 /* Load measurements for autoscaling (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);
+void session_measure_task_changed(struct session *s, const struct task *t);
 void session_measure_send(struct session *s);
 void session_measured(struct session *s, const struct session_measured *m);
 /* Forwards the measurements collected since the last call to the leader. */

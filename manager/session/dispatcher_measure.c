@@ -56,6 +56,15 @@ void measure_service_changed(struct dispatcher *d, const struct service *old,
 	}
 }
 
+/* `t` is NULL if the task has been deleted. */
+void session_measure_task_changed(struct session *s, const struct task *t)
+{
+	const struct store *store = manager_store(s->dispatcher->manager);
+
+	if (s->measures || (t && measure_is_scaled(store_service(store, t->service))))
+		s->measure_due = true;
+}
+
 /* Finds or adds the service's group. `services` holds the service IDs, parallel to m->groups. */
 static struct session_measure_group *
 measure_group_of(struct session_measure *m, struct strs *services, const struct service *s)

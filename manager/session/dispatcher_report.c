@@ -1,16 +1,11 @@
 /*
- * Forwards node descriptions and task statuses from agents to the leader.
+ * Forwards node descriptions from agents to the leader.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
-
-#define REPORTS_MAX 16 /* batches in flight per agent before its stream is paused */
-
-/* Node descriptions */
 
 void session_seen_drop(struct session *s)
 {
@@ -78,90 +73,5 @@ void sessions_number(struct dispatcher *d)
 		/* The next periodic check sends it. */
 		if (s->balances && !s->seen && !s->left && n && !n->number)
 			s->seen = table_dup(&control_request_table, &r);
-	}
-}
-
-/* Task statuses */
-
-/* A batch of statuses that is in flight to the leader. */
-struct report {
-	struct dispatcher *dispatcher;
-	char node[ID_CLUSTER_LEN + 1];
-	uint64_t serial; /* identifies the session, which may have been replaced since */
-	uint64_t sequence;
-	struct manager_call *call;
-	struct report *prev, *next;
-};
-
-static void report_unlink(struct report *r)
-{
-	if (r->prev)
-		r->prev->next = r->next;
-	else
-		r->dispatcher->reports = r->next;
-	if (r->next)
-		r->next->prev = r->prev;
-}
-
-static void report_done(void *arg, int status, const struct control_answer *answer,
-			const struct err *e)
-{
-	struct report *r = arg;
-	struct session *s;
-
-	(void)answer;
-	HASH_FIND_STR(r->dispatcher->sessions, r->node, s);
-	if (s && s->serial == r->serial) {
-		struct session_taken taken = {.sequence = r->sequence};
-
-		s->reports--;
-		if (status == 0)
-			session_send(s, SESSION_STATUS_TAKEN, &session_taken_table, &taken);
-		else
-			log_debug("cannot store the task statuses of node %s: %s", r->node,
-				  e ? err_text(e) : ""); /* the agent will resend them */
-		if (s->paused && s->reports < REPORTS_MAX / 2) {
-			s->paused = false;
-			stream_resume(s->stream);
-		}
-	}
-	report_unlink(r);
-	free(r);
-}
-
-void session_reported(struct session *s, const struct session_status *status)
-{
-	struct dispatcher *d = s->dispatcher;
-	struct control_request request = {.op = CONTROL_TASK_STATUS, .id = s->node};
-	struct manager_call *call;
-	struct report *r = xcalloc(1, sizeof *r);
-
-	*r = (struct report){.dispatcher = d,
-			     .serial = s->serial,
-			     .sequence = status->sequence,
-			     .next = d->reports};
-	(void)snprintf(r->node, sizeof r->node, "%s", s->node);
-	if (r->next)
-		r->next->prev = r;
-	d->reports = r;
-	if (++s->reports >= REPORTS_MAX && !s->paused) {
-		s->paused = true;
-		stream_pause(s->stream);
-	}
-	request.reports.v = status->reports.v; /* borrowed */
-	request.reports.n = status->reports.n;
-	call = manager_control(d->manager, &request, report_done, r);
-	if (call) /* otherwise it has already completed and `r` is freed */
-		r->call = call;
-}
-
-void reports_clear(struct dispatcher *d)
-{
-	while (d->reports) {
-		struct report *r = d->reports;
-
-		d->reports = r->next;
-		manager_cancel(r->call);
-		free(r);
 	}
 }

@@ -12,6 +12,7 @@
 #include "manager/rules/node_cert.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/autolock.h"
 #include "model/swarm/trust.h"
 
@@ -72,11 +73,11 @@ static void join_reply(struct join *j, int status, const char *message)
 void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n)
 {
 	const struct node *n;
-	struct store_walk w;
+	struct store_search w;
 	LIST_OF(struct session_manager) list = {0};
 
-	store_walk_kind(&w, s, KIND_NODE);
-	while ((n = store_walk_next(&w))) {
+	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w))) {
 		struct session_manager *m;
 
 		if (n->spec.role != ROLE_MANAGER || !n->manager || !n->manager->addr)

@@ -21,6 +21,7 @@ static const struct field session_open_fields[] = {
 	FIELD_BYTES(T, 6, held_key, NULL, 0),
 	FIELD_PTR(T, 7, generation, NULL, 0, generation),
 	FIELD_U64(T, 8, assigned_version, NULL, 0),
+	FIELD_BOOL(T, 9, patient, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_open, session_open_fields, TABLE_REST(session_open));
@@ -46,6 +47,7 @@ static const struct field session_welcome_fields[] = {
 	FIELD_U64(T, 47, version, NULL, 0),
 	FIELD_BYTES(T, 48, trust, NULL, 0),
 	FIELD_BOOL(T, 49, external_ca, NULL, 0),
+	FIELD_BOOL(T, 50, reports_failures, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));
@@ -100,6 +102,7 @@ TABLE_DEFINE(session_status, session_status_fields, TABLE_REST(session_status));
 #define T struct session_taken
 static const struct field session_taken_fields[] = {
 	FIELD_U64(T, 1, sequence, NULL, 0),
+	FIELD_BOOL(T, 2, failed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_taken, session_taken_fields, TABLE_REST(session_taken));

@@ -15,7 +15,7 @@
  *                        <-  KEYS          while the node has encrypted networks
  *   BEAT                 ->                answered by BEAT
  *   STATUS n             ->
- *                        <-  STATUS_TAKEN  once the statuses up to n are committed
+ *                        <-  STATUS_TAKEN  once the statuses of n are committed
  *                        <-  MEASURE       the tasks of autoscaled services
  *   MEASURED             ->                periodically
  *   LEASES               ->                overlay endpoints for standalone containers
@@ -93,6 +93,11 @@ struct session_open {
 	struct bytes held_key;         /* SHA-256 of the key of its current certificate */
 	struct generation *generation; /* the node's generation; NULL from earlier releases */
 	uint64_t assigned_version;     /* the store version of its latest assignments, or 0 */
+	/*
+	 * The agent understands session_taken.failed. If the welcome has `reports_failures`, it
+	 * does not expect SESSION_STATUS_TAKEN before the response to its next heartbeat.
+	 */
+	bool patient;
 	struct table_rest *rest;
 };
 extern const struct table session_open_table;
@@ -122,7 +127,8 @@ struct session_welcome {
 	uint64_t version;             /* the store version that `managers` comes from */
 	/* If set, the trust digest that the node should have (model/swarm/trust.h). */
 	struct bytes trust;
-	bool external_ca; /* certificates may take longer to issue than an agent waits */
+	bool external_ca;      /* certificates may take longer to issue than an agent waits */
+	bool reports_failures; /* this manager supports session_open.patient */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;
@@ -149,6 +155,7 @@ extern const struct table session_status_table;
 
 struct session_taken {
 	uint64_t sequence;
+	bool failed; /* the statuses may not have been committed, so the agent must resend them */
 	struct table_rest *rest;
 };
 extern const struct table session_taken_table;

@@ -40,8 +40,11 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames;
-	unsigned welcomes;                  /* updated welcome messages */
-	uint64_t assigned_version;          /* sent when it opens a session */
+	bool patient;                                 /* see struct session_open */
+	unsigned taken, failed;                       /* responses to its statuses */
+	unsigned assign_frames, tasks, gone_networks; /* what its assignments have held */
+	unsigned welcomes;                            /* updated welcome messages */
+	uint64_t assigned_version;                    /* sent when it opens a session */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
 	struct session_withdrawn withdrawn; /* as last received */
 } * agents;
@@ -120,6 +123,19 @@ static inline void port_add(struct service *s, uint32_t port)
 	*LIST_ADD(&s->endpoint.ports) = (struct port_config){.target = 80, .published = port};
 }
 
+/* Returns a new task of service 0 that is in no network. */
+static inline struct task *plain_task_make(unsigned i, unsigned node)
+{
+	struct task *t = make(KIND_TASK, TASK(i));
+
+	t->service = xstrdup(SERVICE(0));
+	t->node = xstrdup(NODE(node));
+	t->template_version = 1;
+	t->status.state = TASK_ASSIGNED;
+	t->desired = TASK_RUNNING;
+	return t;
+}
+
 static inline struct task *task_make(unsigned i, unsigned service, unsigned node)
 {
 	auto_free char *address = xasprintf("10.1.%u.%u/8", i / 250, i % 250 + 1);
@@ -175,12 +191,21 @@ static inline void agent_describe(struct agent *a, uint16_t type)
 	struct session_known known[TABLES];
 	struct session_open open = {.description = n->description,
 				    .known.v = known,
+				    .patient = a->patient,
 				    .assigned_version = a->assigned_version};
 
 	for (int i = 0; i < TABLES; i++)
 		if (a->tables[i].version)
 			known[open.known.n++] = agent_known(a, i);
 	agent_say(a, type, &session_open_table, &open);
+}
+
+static inline void agent_report(struct agent *a, unsigned task, struct task_status status)
+{
+	struct session_report report = {.task = TASK(task), .status = status};
+
+	agent_say(a, SESSION_STATUS, &session_status_table,
+		  &(struct session_status){.sequence = 1, .reports = {&report, 1}});
 }
 
 static inline void agent_close(unsigned i)
@@ -304,9 +329,19 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		assert_int_equal(
 			tlv_read(&session_withdrawn_table, f->payload, f->len, &a->withdrawn, NULL),
 			0);
+	if (f->type == SESSION_STATUS_TAKEN) {
+		struct session_taken taken = {0};
+
+		assert_int_equal(tlv_read(&session_taken_table, f->payload, f->len, &taken, NULL),
+				 0);
+		*(taken.failed ? &a->failed : &a->taken) += 1;
+	}
 	if (f->type != SESSION_ASSIGN)
 		return;
 	assert_int_equal(tlv_read(&session_assign_table, f->payload, f->len, &m, NULL), 0);
+	a->assign_frames++;
+	a->tasks += (unsigned)m.tasks.n;
+	a->gone_networks += (unsigned)m.gone_networks.n;
 	LIST_EACH (t, &m.tasks) {
 		if (task_is_live(t))
 			continue;
@@ -411,6 +446,7 @@ static inline void rig_stop(void)
 	for (size_t i = 0; i < ARRAY_LEN(parsed); i++)
 		parsed_drop(&parsed[i]);
 	changes_done(&staged);
+	free(rig.held.v);
 	free(rig.mail.v);
 	free(rig.work.v);
 	free(TAKE_PTR(agents));

@@ -27,6 +27,7 @@ struct stream {
 	void *data;
 	struct stream_peer peer;
 	int *close_code; /* if set, any close code is allowed and stored here */
+	bool paused;
 };
 
 struct forward {
@@ -46,6 +47,14 @@ struct letter {
 	struct manager *manager;
 };
 
+/* A request with task statuses that the test completes itself. */
+struct held_call {
+	control_done done;
+	void *arg;
+	char node[ID_CLUSTER_LEN + 1];
+	size_t statuses;
+};
+
 static struct {
 	struct world world;
 	struct manager managers[RIG_MANAGERS], *leader;
@@ -60,6 +69,8 @@ static struct {
 	LIST_OF(struct world_work *) work;
 	LIST_OF(struct letter) mail;
 	size_t note_bytes;
+	bool holds; /* requests with task statuses go to `held` instead of succeeding at once */
+	LIST_OF(struct held_call) held;
 } rig;
 
 /* ---- The manager ---- */
@@ -123,7 +134,13 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	const struct control_answer answer = {0};
 
 	(void)m;
-	(void)r;
+	if (rig.holds && r->op == CONTROL_TASK_STATUS) {
+		struct held_call *call = LIST_ADD(&rig.held);
+
+		*call = (struct held_call){.done = done, .arg = arg, .statuses = r->reports.n};
+		(void)snprintf(call->node, sizeof call->node, "%s", r->id);
+		return (struct manager_call *)&rig.held; /* manager_cancel() ignores it */
+	}
 	if (done)
 		done(arg, 0, &answer, NULL);
 	return NULL;
@@ -241,12 +258,12 @@ bool stream_writable(const struct stream *s)
 
 void stream_pause(struct stream *s)
 {
-	(void)s;
+	s->paused = true;
 }
 
 void stream_resume(struct stream *s)
 {
-	(void)s;
+	s->paused = false;
 }
 
 void stream_close(struct stream *s, int code, const char *reason)
