@@ -197,16 +197,15 @@ static int object_load(struct store_load *l, uint64_t kind, uint64_t version, co
 
 	if (kind >= KIND_LIMIT)
 		return load_damaged(e, "invalid object kind");
-	o = xcalloc(1, object_table((enum object_kind)kind)->size);
-	rc = tlv_read(object_table((enum object_kind)kind), p, n, o, e);
-	o->kind = (enum object_kind)kind;
-	o->refs = 1;
+	rc = object_decode((enum object_kind)kind, p, n, &o, e);
+	if (rc < 0)
+		return rc;
 	o->version.index = version;
-	if (rc == 0 && !o->id)
-		rc = load_damaged(e, "an object has no ID");
-	if (rc == 0) {
+	if (o->id) {
 		store_roots_put(&l->roots, NULL, o);
 		l->count++;
+	} else {
+		rc = load_damaged(e, "an object has no ID");
 	}
 	object_unref(o);
 	return rc;
