@@ -9,6 +9,7 @@
 
 #include "agent/engine/job.h"
 #include "base/crypt/secret_memory.h"
+#include "base/libcurl.h"
 #include "base/limits/ca.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
@@ -90,9 +91,13 @@ static void posting_run(struct job *j)
 	struct curl_slist headers = {(char *)"Content-Type: application/json", &expect};
 	char why[CURL_ERROR_SIZE] = "";
 	CURLcode code = CURLE_FAILED_INIT;
-	CURL *c = curl_easy_init();
 	long status = 0;
+	CURL *c;
 
+	j->status = libcurl_load(&j->err);
+	if (j->status < 0)
+		return;
+	c = curl_easy_init();
 	if (c && posting_prepare(p, c)) {
 		(void)curl_easy_setopt(c, CURLOPT_HTTPHEADER, &headers);
 		(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, why);
@@ -108,7 +113,6 @@ static void posting_done(struct job *j)
 	struct posting *p = container_of(j, struct posting, job);
 
 	postings--;
-	curl_global_cleanup();
 	if (!atomic_load(&p->cancelled))
 		p->done(p->arg, j->status, &p->response, &j->err);
 	secret_free(p->key.p, p->key.n);
@@ -133,10 +137,6 @@ static void *posting_start(void *arg, const char *url, const char *root, const c
 	if (postings >= LIMIT_EXTERNAL_CA_REQUESTS) {
 		(void)err_set(e, -EAGAIN, "this manager already has %d requests in progress",
 			      LIMIT_EXTERNAL_CA_REQUESTS);
-		return NULL;
-	}
-	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { /* reference counted */
-		(void)err_set(e, -EIO, "cannot initialize libcurl");
 		return NULL;
 	}
 	p = xcalloc(1, sizeof *p);

@@ -1,1 +1,1 @@
-shoal_library(registry DEPS image model base CURL)
+shoal_library(registry DEPS image model base)

@@ -9,6 +9,7 @@
 
 #include <curl/curl.h>
 
+#include "base/libcurl.h"
 #include "base/limits/build_source.h"
 #include "runtime/registry/proxy.h"
 
@@ -128,11 +129,14 @@ int registry_download(struct registry *r, const struct download *d, struct cance
 		      struct download_result *ret, struct err *e)
 {
 	auto_free char *condition = d->etag ? xasprintf("If-None-Match: %s", d->etag) : NULL;
-	struct transfer t = {.d = d, .cancel = cancel, .easy = curl_easy_init(), .e = e};
+	struct transfer t = {.d = d, .cancel = cancel, .e = e};
 	struct curl_slist header = {.data = condition};
 	struct registry_settings settings = {0};
-	int rc;
+	int rc = libcurl_load(e);
 
+	if (rc < 0)
+		return rc;
+	t.easy = curl_easy_init();
 	if (!t.easy)
 		abort();
 	registry_settings_get(r, &settings);

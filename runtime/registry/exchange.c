@@ -22,7 +22,7 @@
 #define KEEPALIVE_S 10L      /* between TCP keepalive probes */
 
 struct registry_conn {
-	CURL *easy;
+	CURL *easy; /* NULL before the first exchange */
 	struct cancel *cancel;
 	const struct registry_settings *settings;
 	char why[CURL_ERROR_SIZE];
@@ -52,9 +52,6 @@ struct registry_conn *registry_conn_new(const struct registry_settings *settings
 {
 	struct registry_conn *conn = xcalloc(1, sizeof *conn);
 
-	conn->easy = curl_easy_init();
-	if (!conn->easy)
-		abort();
 	conn->cancel = cancel;
 	conn->settings = settings;
 	return conn;
@@ -549,6 +546,10 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 		return err_set(e, -EPROTO, "the request has no valid HTTP or HTTPS URL");
 	if (x->authorization && strpbrk(x->authorization, "\r\n"))
 		return err_set(e, -EPROTO, "the token for %s contains a line break", r.origin.name);
+	if (!conn->easy)
+		conn->easy = curl_easy_init();
+	if (!conn->easy)
+		abort();
 	r.proxy = proxy_for(&conn->settings->proxies, &r.origin);
 	registry_certs_load(conn->settings->certs, &r.origin, x->registry, &r.certs);
 	rc = perform(&r);

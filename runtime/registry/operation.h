@@ -3,14 +3,17 @@
  */
 #pragma once
 
+#include <pthread.h>
+
 #include "runtime/registry/request.h"
 
-/* Only the reference count and the endpoints' states change. */
+/* Once the endpoints are listed, only their states and the reference count change. */
 struct operation {
 	atomic_uint references;
 	struct registry *registry;
 	struct registry_settings settings; /* a copy from the time it began */
-	struct endpoints endpoints;
+	pthread_mutex_t listing;
+	struct endpoints endpoints; /* empty before the first request */
 	struct registry_login creds;
 	char *domain, *path;
 	bool push;

@@ -3,8 +3,6 @@
  */
 #include <string.h>
 
-#include <curl/curl.h>
-
 #include "base/text/base64.h"
 #include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
@@ -64,8 +62,6 @@ struct registry *registry_new(void)
 {
 	struct registry *r = xcalloc(1, sizeof *r);
 
-	if (curl_global_init(CURL_GLOBAL_DEFAULT) != 0)
-		abort();
 	(void)pthread_mutex_init(&r->lock, NULL);
 	(void)pthread_cond_init(&r->upload_ended, NULL);
 	r->tokens = tokens_new();
@@ -86,7 +82,6 @@ void registry_free(struct registry *r)
 	(void)pthread_cond_destroy(&r->upload_ended);
 	(void)pthread_mutex_destroy(&r->lock);
 	free(r);
-	curl_global_cleanup();
 }
 
 void registry_set(struct registry *r, const struct registry_settings *settings)

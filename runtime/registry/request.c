@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/libcurl.h"
 #include "base/log.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/registry/operation.h"
@@ -15,6 +16,20 @@
 #include "runtime/registry/registry_impl.h"
 
 /* ---- Operations ---- */
+
+/* This needs libcurl, so it cannot be done in repository_open(), which the event loop calls. */
+static int endpoints_list(struct operation *op, struct err *e)
+{
+	int rc = libcurl_load(e);
+
+	if (rc < 0)
+		return rc;
+	(void)pthread_mutex_lock(&op->listing);
+	if (op->endpoints.list.n == 0)
+		policy_endpoints(&op->settings, op->domain, op->push, &op->endpoints);
+	(void)pthread_mutex_unlock(&op->listing);
+	return 0;
+}
 
 static struct endpoint *registry_endpoint(const struct operation *op)
 {
@@ -46,7 +61,7 @@ void repository_open(struct repository *repo, struct registry *r, const struct i
 	if (creds)
 		table_copy(&registry_login_table, &op->creds, creds);
 	registry_settings_get(r, &op->settings);
-	policy_endpoints(&op->settings, ref->domain, push, &op->endpoints);
+	(void)pthread_mutex_init(&op->listing, NULL);
 	repository_join(repo, op);
 }
 
@@ -63,6 +78,7 @@ void repository_close(struct repository *repo)
 	if (!op || --op->references > 0)
 		return;
 	endpoints_done(&op->endpoints);
+	(void)pthread_mutex_destroy(&op->listing);
 	table_done(&registry_settings_table, &op->settings);
 	registry_login_done(&op->creds);
 	free(op->domain);
@@ -279,6 +295,10 @@ int repository_request(struct repository *repo, struct registry_conn *conn, cons
 	struct err own = ERR_INIT, *why = e ? e : &own;
 	struct retry retry = {0};
 
+	if (endpoints_list(repo->operation, why) < 0) {
+		*ret = (struct response){.failure.kind = FAILURE_LOCAL};
+		return why->code;
+	}
 	for (;;) {
 		int rc = what ? request_round(&a, ret, why)
 			      : request_endpoint(&a, endpoint_of_url(repo->operation, x->url), ret,

@@ -31,7 +31,7 @@ def build(tmp_path_factory):
     loader = [shutil.copy(next(libraries.glob("ld-linux*")), programs), "--library-path", str(libraries)]
     (programs / "shoald").write_text(f'#!/bin/sh\nexec {shlex.join([*loader, str(SHOALD)])} "$@"\n')
     (programs / "shoald").chmod(0o755)
-    loaded = subprocess.check_output([*loader, "--list", SHOALD], text=True)
+    loaded = subprocess.check_output([*loader, "--preload", "libcurl.so.4", "--list", SHOALD], text=True)
     assert all(f"{libraries}/{name}.so" in loaded for name in ("libcurl", "libzstd", "liblzma", "libssl")), loaded
     return programs.parent
 

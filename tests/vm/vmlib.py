@@ -51,7 +51,9 @@ def checks(*files):
 
 def copy_libraries(program, into):
     # ldd fails for a static program, which needs none.
-    for line in subprocess.run(["ldd", program], capture_output=True, text=True, check=False).stdout.splitlines():
+    later = {"LD_PRELOAD": "libcurl.so.4"} if os.path.basename(program) == "shoald" else {}  # loaded on first use
+    listed = subprocess.run(["ldd", program], env=os.environ | later, capture_output=True, text=True, check=False)
+    for line in listed.stdout.splitlines():
         words = line.split()
         if len(words) > 2 and words[1] == "=>" and not words[0].startswith(LIBC):
             shutil.copy(words[2], into / words[0])
