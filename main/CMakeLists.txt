@@ -55,6 +55,14 @@ endif()
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)
 
+# Packing the relocations of the tables saves the loader from reading 24 bytes for each pointer.
+include(CheckLinkerFlag)
+check_linker_flag(C "LINKER:--fatal-warnings,-z,pack-relative-relocs" SHOAL_HAS_RELR)
+if(SHOAL_HAS_RELR)
+	target_link_options(shoald PRIVATE LINKER:-z,pack-relative-relocs)
+	target_link_options(shoal PRIVATE LINKER:-z,pack-relative-relocs)
+endif()
+
 # The build runs the generator, and an instrumented program does not start on every kernel.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_RACES AND NOT SHOAL_FUZZ)
 	add_subdirectory(reference)
