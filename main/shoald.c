@@ -5,7 +5,6 @@
  * components.
  */
 #include <fcntl.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/timers.h"
 #include "main/daemon.h"
@@ -62,19 +62,10 @@ static void open_standard_streams(void)
 		close(fd);
 }
 
-/*
- * Disables malloc's fastbins, so that small chunks are coalesced as they are freed. Otherwise that
- * work is deferred until a large chunk is freed, which stalls a manager with 100,000 tasks for up
- * to 10 ms.
- */
-static void malloc_steadily(void)
-{
-	(void)mallopt(M_MXFAST, 0);
-}
-
 static int shoald_run(struct daemon *d)
 {
 	struct err e = ERR_INIT;
+	struct heap_trimmer trimmer;
 	struct turns turns;
 
 	if (uv_loop_init(&d->loop) < 0)
@@ -85,8 +76,10 @@ static int shoald_run(struct daemon *d)
 		daemon_stop(d);
 	}
 	turns_watch(&turns, &d->loop); /* after startup, which may take long */
+	heap_trimmer_start(&trimmer, &d->loop);
 	while (uv_run(&d->loop, UV_RUN_DEFAULT))
 		;
+	heap_trimmer_stop(&trimmer);
 	turns_stop(&turns);
 	(void)uv_run(&d->loop, UV_RUN_DEFAULT);
 	(void)uv_loop_close(&d->loop);
@@ -109,7 +102,7 @@ int main(int argc, char **argv)
 	enum daemon_request ask;
 
 	open_standard_streams();
-	malloc_steadily();
+	heap_configure();
 	d.argc = argc;
 	d.argv = argv;
 	if (daemon_options_read(argc, argv, &d.options, &ask, &e) < 0 ||

@@ -1,0 +1,154 @@
+/*
+ * malloc's settings, and trimming in quiet periods. See heap.h.
+ */
+#include "base/heap.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "base/limits/heap.h"
+#include "base/mem.h"
+
+#define ARENAS 8
+#define MMAP_BYTES (4 << 20)     /* allocations of this size get their own mapping */
+#define TOP_BYTES (8 << 20)      /* free space at an arena's end that makes it shrink */
+#define PAD_BYTES (128 << 10)    /* free space that it then keeps; glibc's default */
+#define SHRINK_BYTES (128 << 10) /* only freeing 64 KB or more makes an arena shrink */
+
+#define QUIET_US                                                                        \
+	(HEAP_CHECK_MS * 1000 / 20) /* CPU time between two checks that counts as quiet \
+				     */
+#define WORK_US 1000000             /* CPU time after which a trim is worthwhile */
+#define WORK_FAULTS 256             /* the same in page faults */
+
+static void top_keep(int threshold, int pad)
+{
+	(void)mallopt(M_TRIM_THRESHOLD, threshold);
+	(void)mallopt(M_TOP_PAD, pad);
+}
+
+void heap_configure(void)
+{
+	/*
+	 * Without fastbins, small chunks are coalesced as they are freed. Otherwise that work is
+	 * deferred until a large chunk is freed, which stalls a manager with 100,000 tasks for up
+	 * to 10 ms.
+	 */
+	(void)mallopt(M_MXFAST, 0);
+	/* By default there are eight arenas for each CPU, and each keeps up to 64 MB. */
+	(void)mallopt(M_ARENA_MAX, ARENAS);
+	(void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
+	top_keep(TOP_BYTES, PAD_BYTES);
+}
+
+/* ---- Trimming ---- */
+
+/* Returns the resident memory that no file backs, or UINT64_MAX if it is unknown. */
+static uint64_t anonymous_bytes(void)
+{
+	auto_close int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+	char text[128] = "", *rest;
+	uint64_t resident, shared;
+
+	if (fd < 0 || read(fd, text, sizeof text - 1) <= 0)
+		return UINT64_MAX;
+	(void)strtoull(text, &rest, 10);
+	resident = strtoull(rest, &rest, 10);
+	shared = strtoull(rest, &rest, 10);
+	return (resident - shared) * (uint64_t)getpagesize();
+}
+
+/*
+ * malloc_trim() skips the free space at the end of all arenas but the main one. Only free() shrinks
+ * those, and a thread cannot choose its arena. New threads get the unused arenas first and then all
+ * arenas in turn, so a chain of twice as many threads as there are arenas visits each.
+ */
+static void *arenas_shrink(void *arg)
+{
+	void *volatile block = malloc(SHRINK_BYTES);
+	unsigned *threads_left = arg;
+	pthread_t next;
+
+	free(block);
+	if (--*threads_left > 0 && pthread_create(&next, NULL, arenas_shrink, threads_left) == 0)
+		(void)pthread_join(next, NULL);
+	return NULL;
+}
+
+bool heap_trim(void)
+{
+	unsigned threads = 2 * ARENAS;
+
+	if (anonymous_bytes() > LIMIT_HEAP_TRIM)
+		return false;
+	top_keep(0, 0);
+	(void)arenas_shrink(&threads);
+	top_keep(TOP_BYTES, PAD_BYTES);
+	(void)malloc_trim(0);
+	return true;
+}
+
+/* ---- When to trim ---- */
+
+/* Work after a trim has to fault its pages in again, so a token bucket keeps trims rare. */
+bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now)
+{
+	bool quiet = now.cpu_us - t->checked.cpu_us < QUIET_US;
+	bool worked = now.cpu_us - t->trimmed.cpu_us >= WORK_US ||
+		      now.faults - t->trimmed.faults >= WORK_FAULTS;
+
+	t->checked = now;
+	t->debt_ms = MAX_OF(t->debt_ms - HEAP_CHECK_MS, (int64_t)0);
+	if (!quiet || !worked || t->debt_ms > (int64_t)(LIMIT_HEAP_TRIMS - 1) * LIMIT_HEAP_TRIM_MS)
+		return false;
+	t->debt_ms += LIMIT_HEAP_TRIM_MS;
+	t->trimmed = now;
+	return true;
+}
+
+static struct heap_usage usage_now(void)
+{
+	struct rusage u = {0};
+
+	(void)getrusage(RUSAGE_SELF, &u);
+	return (struct heap_usage){.cpu_us = (u.ru_utime.tv_sec + u.ru_stime.tv_sec) * 1000000LL +
+					     u.ru_utime.tv_usec + u.ru_stime.tv_usec,
+				   .faults = u.ru_minflt};
+}
+
+static void trim_run(uv_work_t *work)
+{
+	(void)heap_trim();
+}
+
+static void trim_done(uv_work_t *work, int status)
+{
+	struct heap_trimmer *t = container_of(work, struct heap_trimmer, work);
+
+	t->trimmed = usage_now(); /* the trim's own page faults are no reason for another */
+	t->trimming = false;
+}
+
+static void on_check(uv_timer_t *timer)
+{
+	struct heap_trimmer *t = container_of(timer, struct heap_trimmer, timer);
+
+	if (!t->trimming && heap_trimmer_check(t, usage_now()))
+		t->trimming = uv_queue_work(timer->loop, &t->work, trim_run, trim_done) == 0;
+}
+
+void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop)
+{
+	*t = (struct heap_trimmer){0};
+	(void)uv_timer_init(loop, &t->timer);
+	(void)uv_timer_start(&t->timer, on_check, HEAP_CHECK_MS, HEAP_CHECK_MS);
+	uv_unref((uv_handle_t *)&t->timer);
+}
+
+void heap_trimmer_stop(struct heap_trimmer *t)
+{
+	uv_close((uv_handle_t *)&t->timer, NULL);
+}

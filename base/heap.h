@@ -1,0 +1,42 @@
+/*
+ * Returning freed memory to the kernel.
+ *
+ * glibc's malloc spreads threads over arenas, and each arena keeps freed memory for reuse. That
+ * saves page faults during a burst of work: one nftables transaction touches 2 MB. But it leaves a
+ * daemon as large as the sum of the peaks of all its arenas. So the memory is kept while the
+ * process is busy, and is trimmed once it is quiet.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <uv.h>
+
+#define HEAP_CHECK_MS 250
+
+/* What the process has used since it started. */
+struct heap_usage {
+	int64_t cpu_us, faults;
+};
+
+struct heap_trimmer {
+	uv_timer_t timer;
+	uv_work_t work;
+	struct heap_usage checked, trimmed; /* at the last check, and at the last trim */
+	int64_t debt_ms;                    /* grows with each trim, and shrinks with time */
+	bool trimming;
+};
+
+/* Configures malloc for a long-running process. Call it before any thread is created. */
+void heap_configure(void);
+/*
+ * Returns the free memory of all arenas to the kernel. It blocks, and it locks each arena for a
+ * time that grows with its size, so it does nothing above LIMIT_HEAP_TRIM and returns false.
+ */
+bool heap_trim(void);
+
+/* Trims in quiet periods. It does not keep the loop alive. Run the loop again after stopping it. */
+void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop);
+void heap_trimmer_stop(struct heap_trimmer *t);
+/* Records the check that is made every HEAP_CHECK_MS, and returns whether to trim now. */
+bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now);

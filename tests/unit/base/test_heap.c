@@ -1,0 +1,119 @@
+/*
+ * Tests of base/heap.h: that trimming reaches all arenas, and when it happens.
+ */
+#include <malloc.h>
+#include <pthread.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/heap.h"
+#include "base/limits/heap.h"
+#include "base/mem.h"
+#include "unit/test.h"
+
+#define THREADS 24
+#define BURST (2 << 20)
+#define BUSY_US (HEAP_CHECK_MS * 1000)
+
+static char *bursts[THREADS];
+static pthread_barrier_t all_allocated;
+
+static void *burst_run(void *arg)
+{
+	char **block = arg;
+
+	*block = xmalloc(BURST);
+	explicit_bzero(*block, BURST);
+	(void)pthread_barrier_wait(&all_allocated);
+	free(*block);
+	return NULL;
+}
+
+/* Counts the bursts whose middle page is still resident. */
+static unsigned bursts_resident(void)
+{
+	unsigned n = 0;
+
+	for (size_t i = 0; i < THREADS; i++) {
+		char *middle = bursts[i] + BURST / 2;
+		unsigned char resident = 0;
+
+		middle -= (uintptr_t)middle % (size_t)getpagesize();
+		n += mincore(middle, 1, &resident) == 0 && resident & 1;
+	}
+	return n;
+}
+
+static void all_arenas_keep_freed_memory_until_they_are_trimmed(void **state)
+{
+	pthread_t threads[THREADS];
+
+	heap_configure();
+	assert_int_equal(pthread_barrier_init(&all_allocated, NULL, THREADS), 0);
+	for (size_t i = 0; i < THREADS; i++)
+		assert_int_equal(pthread_create(&threads[i], NULL, burst_run, &bursts[i]), 0);
+	for (size_t i = 0; i < THREADS; i++)
+		assert_int_equal(pthread_join(threads[i], NULL), 0);
+	if (mallinfo2().arena == 0) /* a sanitizer has replaced malloc */
+		return;
+	assert_in_range(bursts_resident(), THREADS / 2, THREADS);
+	assert_true(heap_trim());
+	assert_int_equal(bursts_resident(), 0);
+}
+
+static void a_large_heap_is_not_trimmed(void **state)
+{
+	void *p = mmap(NULL, LIMIT_HEAP_TRIM, PROT_READ | PROT_WRITE,
+		       MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+
+	assert_true(p != MAP_FAILED);
+	assert_false(heap_trim());
+	assert_int_equal(munmap(p, LIMIT_HEAP_TRIM), 0);
+	assert_true(heap_trim());
+}
+
+static bool check_after(struct heap_trimmer *t, int64_t cpu_us, int64_t faults)
+{
+	return heap_trimmer_check(
+		t, (struct heap_usage){t->checked.cpu_us + cpu_us, t->checked.faults + faults});
+}
+
+static void a_trim_follows_work_once_the_process_is_quiet(void **state)
+{
+	struct heap_trimmer t = {0};
+
+	assert_false(check_after(&t, 0, 0));
+	assert_false(check_after(&t, BUSY_US, 1000));
+	assert_true(check_after(&t, 100, 0));
+	assert_false(check_after(&t, 100, 1));
+	/* Removing objects takes time, but no new pages. */
+	for (int i = 0; i < 10; i++)
+		assert_false(check_after(&t, BUSY_US, 0));
+	assert_true(check_after(&t, 100, 0));
+}
+
+static void trims_are_rate_limited(void **state)
+{
+	const int periods = 5;
+	struct heap_trimmer t = {0};
+	int trims = 0;
+
+	for (int i = 0; i < LIMIT_HEAP_TRIMS; i++)
+		assert_true(check_after(&t, 0, 1000));
+	for (int i = 0; i < periods * LIMIT_HEAP_TRIM_MS / HEAP_CHECK_MS; i++)
+		trims += check_after(&t, 0, 1000);
+	assert_int_equal(trims, periods);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(all_arenas_keep_freed_memory_until_they_are_trimmed),
+		TEST(a_large_heap_is_not_trimmed),
+		TEST(a_trim_follows_work_once_the_process_is_quiet),
+		TEST(trims_are_rate_limited),
+	};
+
+	return RUN_TESTS(tests);
+}
