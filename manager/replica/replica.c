@@ -44,6 +44,7 @@ struct replica {
 	int64_t too_large_ns;     /* when the "too large" error was last logged */
 	struct store_watch watch;
 	struct world_timer collect;
+	bool collecting;                              /* that timer is running */
 	uint8_t random[IDS_AT_ONCE][ID_RANDOM_BYTES]; /* for the next IDs */
 	size_t random_left;
 	void (*closed)(void *arg);
@@ -370,8 +371,18 @@ static void collect_fire(struct world_timer *t)
 {
 	struct replica *r = container_of(t, struct replica, collect);
 
-	if (store_collect(r->store))
+	r->collecting = store_collect(r->store);
+	if (r->collecting)
 		world_timer_start(r->world, t, COLLECT_MS);
+}
+
+static void replica_store_garbage(void *arg)
+{
+	struct replica *r = arg;
+
+	if (!r->collecting)
+		world_timer_start(r->world, &r->collect, COLLECT_MS);
+	r->collecting = true;
 }
 
 static void replica_store_applied(void *arg, uint64_t version, bool swapped)
@@ -379,10 +390,8 @@ static void replica_store_applied(void *arg, uint64_t version, bool swapped)
 	struct replica *r = arg;
 
 	(void)version;
-	if (!swapped)
-		return;
-	snapshots_set(r);
-	world_timer_start(r->world, &r->collect, COLLECT_MS);
+	if (swapped)
+		snapshots_set(r);
 }
 
 /* The state machine */
@@ -428,7 +437,6 @@ static void state_unpin(void *arg, void *pin)
 	struct replica *r = arg;
 
 	store_unpin(r->store, pin);
-	world_timer_start(r->world, &r->collect, COLLECT_MS);
 }
 
 static int state_prepare(void *arg, const void *p, size_t n, void **ret, struct err *e)
@@ -546,8 +554,10 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 	r->events = config->events;
 	r->store = store_new();
 	r->collect.fire = collect_fire;
-	r->watch = (struct store_watch){
-		.changed = replica_store_changed, .applied = replica_store_applied, .arg = r};
+	r->watch = (struct store_watch){.changed = replica_store_changed,
+					.applied = replica_store_applied,
+					.garbage = replica_store_garbage,
+					.arg = r};
 	store_watch_add(r->store, &r->watch);
 	rc = proposer_new(&r->proposer, r->world, &ops);
 	if (rc == 0)
