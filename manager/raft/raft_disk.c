@@ -334,14 +334,26 @@ struct disk_put {
 	struct raft_buffer buf;
 };
 
+static void put_free_run(uv_work_t *work)
+{
+	free(container_of(work, struct disk_put, work)->buf.base);
+}
+
+static void put_freed(uv_work_t *work, int cancelled)
+{
+	(void)cancelled;
+	free(container_of(work, struct disk_put, work));
+}
+
 static void put_finish(struct disk_put *p, int status)
 {
 	struct raft_io_snapshot_put *req = p->req;
 	raft_io_snapshot_put_cb cb = p->cb;
 
 	seal_key_unref(p->key);
-	free(p->buf.base);
-	free(p);
+	/* Unmapping hundreds of megabytes would stall the event loop. */
+	if (uv_queue_work(p->disk->loop, &p->work, put_free_run, put_freed) != 0)
+		abort();
 	cb(req, status);
 }
 

@@ -13,7 +13,19 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/store/changes.h"
 
-static _Thread_local bool copying_secrets; /* raft_uv also allocates on the thread pool */
+#define FREED_AT_ONCE (1u << 20) /* bytes; zeroing more would stall the event loop */
+
+/* Memory whose freeing is deferred. Each block starts with a pointer to the next. */
+struct garbage {
+	void *blocks;
+	size_t bytes;
+	unsigned depth; /* of calls to raft_heap_defer_begin() */
+	struct world_work work;
+};
+
+/* These are per thread, because raft_uv also allocates on the thread pool. */
+static _Thread_local bool copying_secrets;
+static _Thread_local struct garbage *collecting;
 
 static void *heap_malloc(void *data, size_t size)
 {
@@ -28,8 +40,15 @@ static void heap_free(void *data, void *p)
 		secret_free(p, 0);
 		return;
 	}
-	if (p)
-		explicit_bzero(p, malloc_usable_size(p)); /* it may be a snapshot with secrets */
+	if (!p)
+		return;
+	if (collecting && malloc_usable_size(p) >= sizeof(void *)) {
+		*(void **)p = collecting->blocks;
+		collecting->blocks = p;
+		collecting->bytes += malloc_usable_size(p);
+		return;
+	}
+	explicit_bzero(p, malloc_usable_size(p)); /* it may be a snapshot with secrets */
 	free(p);
 }
 
@@ -93,6 +112,53 @@ void *raft_heap_new(size_t n, bool secret)
 void raft_heap_secret(bool secret)
 {
 	copying_secrets = secret;
+}
+
+static void garbage_run(struct world_work *work)
+{
+	struct garbage *g = container_of(work, struct garbage, work);
+
+	while (g->blocks) {
+		void *p = g->blocks;
+
+		g->blocks = *(void **)p;
+		heap_free(NULL, p);
+	}
+}
+
+static void garbage_done(struct world_work *work)
+{
+	free(container_of(work, struct garbage, work));
+}
+
+void raft_heap_defer_begin(void)
+{
+	if (!collecting)
+		collecting = xcalloc(1, sizeof(*collecting));
+	collecting->depth++;
+}
+
+void raft_heap_defer_end(const struct world *world)
+{
+	struct garbage *g = collecting;
+
+	if (--g->depth > 0)
+		return;
+	collecting = NULL;
+	g->work = (struct world_work){.run = garbage_run, .done = garbage_done};
+	if (g->bytes > FREED_AT_ONCE) {
+		world_work(world, &g->work);
+		return;
+	}
+	garbage_run(&g->work);
+	garbage_done(&g->work);
+}
+
+void raft_heap_free_later(const struct world *world, void *p)
+{
+	raft_heap_defer_begin();
+	heap_free(NULL, p);
+	raft_heap_defer_end(world);
 }
 
 bool raft_entry_is_secret(const void *p, size_t n)

@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 struct raft_entry;
+struct world;
 
 /* Installs the allocator in libraft. Idempotent. */
 void raft_heap_use(void);
@@ -18,6 +19,14 @@ void raft_heap_use(void);
 void *raft_heap_new(size_t n, bool secret);
 /* While `secret` is set, raft_malloc() on this thread returns locked memory. */
 void raft_heap_secret(bool secret);
+/*
+ * Between these calls, raft_free() on this thread only collects the memory. If that is much, it is
+ * then zeroed and freed on the thread pool. The calls may be nested.
+ */
+void raft_heap_defer_begin(void);
+void raft_heap_defer_end(const struct world *world);
+/* Like raft_free() between those two calls. */
+void raft_heap_free_later(const struct world *world, void *p);
 /* Returns whether an entry of `n` bytes, including its envelope (raft_impl.h), contains secrets. */
 bool raft_entry_is_secret(const void *p, size_t n);
 /*

@@ -63,6 +63,7 @@ struct node_take {
 	bool busy;
 	void *pin;
 	struct buf bytes;
+	size_t expected; /* an estimate of its size, which is rather too large */
 	int status;
 	struct world_work work;
 	unsigned trailing;
@@ -116,6 +117,14 @@ struct node_send {
 	struct raft_io_snapshot_get get;
 	uint64_t count;
 	struct node_transfer to[LIMIT_MANAGERS];
+};
+
+/* Entries that a follower knows to be committed, but has not told libraft about. */
+struct node_backlog {
+	uint64_t term, leader; /* the leader that said so, by its Raft ID */
+	char peer[ID_CLUSTER_LEN + 1];
+	uint64_t index, index_term; /* the last of the entries */
+	struct world_timer timer;
 };
 
 struct raft_node {
@@ -187,6 +196,7 @@ struct raft_node {
 	struct node_take take;
 	struct node_install install;
 	struct node_send send;
+	struct node_backlog backlog;
 	struct {
 		uint64_t index, term;
 	} last_snapshot; /* the last stored snapshot */
@@ -214,6 +224,12 @@ bool node_told_already(struct raft_node *n, const struct raft_message *m);
 void node_tell(struct raft_node *n);
 /* Sends an empty AppendEntries whose previous entry is at `index` and `term`. */
 void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term);
+
+/* raft_backlog.c */
+/* Lowers the commit index of a message that commits too much at once, and schedules the rest. */
+void node_backlog_split(struct raft_node *n, const char *peer, struct raft_msg *msg);
+bool node_has_backlog(const struct raft_node *n);
+void node_backlog_stop(struct raft_node *n);
 
 /* raft_snapshot.c */
 void node_fsm_init(struct raft_node *n);

@@ -353,6 +353,7 @@ void raft_node_close(struct raft_node *n, void (*done)(void *arg), void *arg)
 		proposal_lost(n);
 	node_change_fail(n, -EINPROGRESS);
 	node_send_stop(n);
+	node_backlog_stop(n);
 	raft_close(&n->raft, node_on_closed);
 }
 

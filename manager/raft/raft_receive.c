@@ -284,6 +284,7 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 	node_enter(n);
 	begin_at_snapshot(n, &msg);
 	keep_commit_index(n, &msg);
+	node_backlog_split(n, peer, &msg);
 	settle_open_change(n, &msg);
 	raft_heap_secret(msg.secret);
 	receive_as_voter(n, &msg);

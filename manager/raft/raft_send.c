@@ -11,21 +11,20 @@
 #include "base/limits/raft.h"
 #include "base/limits/stream.h"
 #include "base/mem.h"
+#include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 
 #define CHUNK (128u << 10) /* bytes per frame; each frame also serves as a heartbeat */
 #define PACE 10000         /* slowest expected install rate, in bytes per millisecond */
 #define PAUSE_MS 100       /* backoff before the third attempt; doubles after that */
 #define PAUSE_DOUBLINGS 4
-#define FREED_AT_ONCE (1u << 20) /* bytes; zeroing more would stall the event loop */
-#define LATELY_MS 3000           /* keep log entries for members heard from within this time */
+#define LATELY_MS 3000 /* keep log entries for members heard from within this time */
 
 /* A snapshot in memory, shared by all of its transfers. */
 struct node_source {
 	unsigned refs;
 	struct raft_install_snapshot head;
 	const struct world *world;
-	struct world_work freeing;
 };
 
 struct raft_snapshot_out {
@@ -37,28 +36,13 @@ struct raft_snapshot_out {
 	size_t offset;
 };
 
-static void freeing_run(struct world_work *work)
-{
-	raft_free(container_of(work, struct node_source, freeing)->head.data.base);
-}
-
-static void freeing_done(struct world_work *work)
-{
-	free(container_of(work, struct node_source, freeing));
-}
-
 static void source_unref(struct node_source *s)
 {
 	if (!s || --s->refs > 0)
 		return;
 	raft_configuration_close(&s->head.conf);
-	s->freeing = (struct world_work){.run = freeing_run, .done = freeing_done};
-	if (s->head.data.len > FREED_AT_ONCE) {
-		world_work(s->world, &s->freeing);
-		return;
-	}
-	freeing_run(&s->freeing);
-	freeing_done(&s->freeing);
+	raft_heap_free_later(s->world, s->head.data.base);
+	free(s);
 }
 
 /* Takes ownership of `snapshot`. */

@@ -88,6 +88,22 @@ uint64_t raft_size_since(const struct raft_size *s)
 	return s->bytes - s->snapshot;
 }
 
+uint64_t raft_size_until(const struct raft_size *s, uint64_t index)
+{
+	return MAX_OF(bytes_at(s, index), s->snapshot) - s->snapshot;
+}
+
+uint64_t raft_size_reach(const struct raft_size *s, uint64_t index, uint64_t bytes)
+{
+	uint64_t end = bytes_at(s, index) + bytes;
+
+	if (s->bytes <= end)
+		return MAX_OF(s->last, index);
+	for (size_t i = mark_before(s, index); i < s->count && s->marks[i].bytes <= end; i++)
+		index = s->marks[i].index;
+	return index;
+}
+
 unsigned raft_size_trailing(const struct raft_size *s, uint64_t index, uint64_t bytes)
 {
 	uint64_t end = bytes_at(s, index);

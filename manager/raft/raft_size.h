@@ -41,6 +41,10 @@ void raft_size_truncate(struct raft_size *s, uint64_t index);
 void raft_size_snapshot(struct raft_size *s, uint64_t index);
 /* Returns the bytes appended since the last snapshot. */
 uint64_t raft_size_since(const struct raft_size *s);
+/* Returns the bytes between the last snapshot and `index`, rounded to a mark. */
+uint64_t raft_size_until(const struct raft_size *s, uint64_t index);
+/* Returns the last index such that the entries after `index` fit in `bytes`, rounded to a mark. */
+uint64_t raft_size_reach(const struct raft_size *s, uint64_t index, uint64_t bytes);
 /* Returns how many entries ending at `index` fit in `bytes`, rounded to a mark; at least 1. */
 unsigned raft_size_trailing(const struct raft_size *s, uint64_t index, uint64_t bytes);
 /* Records that the entries up to and including `index` were compacted away. */

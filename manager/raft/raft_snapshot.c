@@ -14,6 +14,7 @@
 #include "base/limits/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/raft/raft_heap.h"
 
 /* Taking a snapshot */
 
@@ -58,12 +59,19 @@ static bool another_is_sent(const struct raft_node *n)
 	       raft_size_since(&n->size) < 2 * snapshot_bound(n);
 }
 
+/* A snapshot cannot replace unapplied entries, which would therefore trigger one after another. */
+static bool is_mostly_backlog(const struct raft_node *n)
+{
+	return node_has_backlog(n) &&
+	       raft_size_until(&n->size, n->raft.commit_index) < snapshot_bound(n);
+}
+
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
 	struct raft_node *n = fsm->data;
 	unsigned trailing;
 
-	if (group_is_behind(n) || another_is_sent(n))
+	if (group_is_behind(n) || another_is_sent(n) || is_mostly_backlog(n))
 		return RAFT_BUSY;
 	/* Convert the byte limit on the trailing log to the entry count that libraft needs. */
 	node_snapshot_set_interval(n);
@@ -72,6 +80,9 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	if (n->trailing > 0)
 		trailing = (unsigned)MIN_OF(n->trailing, (uint64_t)trailing);
 	raft_set_snapshot_trailing(&n->raft, trailing);
+	/* The state cannot have grown by much more than the log. */
+	n->take.expected = MIN_OF(n->size.snapshot_bytes + raft_size_since(&n->size),
+				  (uint64_t)LIMIT_SNAPSHOT);
 	raft_size_snapshot(&n->size, raft_last_applied(&n->raft));
 	n->take.pin = n->state.snapshot_pin(n->state.arg);
 	/* The buffer is filled in later, on the thread pool; see node_snapshot_put(). */
@@ -115,7 +126,9 @@ static void take_finish(struct raft_node *n, int status)
 
 	t->busy = false;
 	node_enter(n);
+	raft_heap_defer_begin(); /* libraft frees the compacted entries */
 	t->cb(t->req, status);
+	raft_heap_defer_end(n->world);
 	node_leave(n);
 }
 
@@ -213,8 +226,8 @@ int node_snapshot_put(struct raft_node *n, unsigned trailing, struct raft_io_sna
 	t->cb = cb;
 	t->work = (struct world_work){.run = take_run, .done = take_done};
 	t->bytes = BUF_SECRET(LIMIT_SNAPSHOT);
-	/* Reserve a little more than the last snapshot's size, to avoid copying as it grows. */
-	(void)buf_reserve(&t->bytes, MIN_OF(n->size.snapshot_bytes / 8 * 9, LIMIT_SNAPSHOT));
+	/* Growing would hold two copies for a moment, whereas unused pages take no memory. */
+	(void)buf_reserve(&t->bytes, t->expected);
 	n->jobs++;
 	world_work(n->world, &t->work);
 	return 0;
@@ -241,7 +254,8 @@ void node_install_drop(struct raft_node *n)
 	if (in->prepared)
 		n->state.restore_discard(n->state.arg, in->prepared);
 	raft_msg_done(&in->begin);
-	buf_done(&in->bytes);
+	if (in->bytes.p)
+		raft_heap_free_later(n->world, buf_take(&in->bytes));
 	memset(in, 0, sizeof(*in));
 }
 
@@ -330,7 +344,9 @@ static void on_install_put(struct raft_io_snapshot_put *put, int status)
 	if (status != 0 && status != RAFT_CANCELED)
 		node_fatal(n, "storing a snapshot from the leader", NULL);
 	node_enter(n);
+	raft_heap_defer_begin(); /* libraft frees the whole log */
 	cb(req, status);
+	raft_heap_defer_end(n->world);
 	node_leave(n);
 	if (n->install.stage == INSTALL_STORING)
 		node_install_drop(n);

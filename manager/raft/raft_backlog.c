@@ -1,0 +1,97 @@
+/*
+ * Applies a follower's backlog over several event-loop iterations.
+ *
+ * libraft applies all committed entries as soon as it learns of them. After a restart that is the
+ * whole log since the last snapshot, which takes seconds in a large swarm. The commit index in an
+ * AppendEntries is therefore lowered to one slice beyond our own. The remainder is the backlog, and
+ * a timer commits it slice by slice, with empty messages that the leader could have sent itself.
+ */
+#include <string.h>
+
+#include "base/mem.h"
+#include "manager/raft/raft_impl.h"
+
+#define SLICE_MARKS 4 /* the size of a slice, in marks of raft_size.h: 256 KiB by default */
+
+/* Returns the highest commit index that one iteration should reach. It is above the current one. */
+static uint64_t slice_end(const struct raft_node *n)
+{
+	uint64_t from = n->raft.commit_index;
+
+	return MAX_OF(raft_size_reach(&n->size, from, SLICE_MARKS * n->size.step), from + 1);
+}
+
+static bool is_within_slice(const struct raft_node *n, const struct raft_append_entries *ae)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < ae->n_entries; i++)
+		bytes += ae->entries[i].buf.len + RAFT_SIZE_ENTRY;
+	return bytes <= SLICE_MARKS * n->size.step;
+}
+
+bool node_has_backlog(const struct raft_node *n)
+{
+	const struct node_backlog *b = &n->backlog;
+	const struct raft *r = &n->raft;
+
+	/* If we have the entry that the leader named, our log matches its log up to there (§5.3).
+	 */
+	return b->index > r->commit_index && r->state == RAFT_FOLLOWER &&
+	       r->current_term == b->term && r->follower_state.current_leader.id == b->leader &&
+	       !r->snapshot.installing && node_log_term(r, b->index) == b->index_term;
+}
+
+static void backlog_fire(struct world_timer *t)
+{
+	struct raft_node *n = container_of(t, struct raft_node, backlog.timer);
+	const struct node_backlog *b = &n->backlog;
+	struct raft_message m = {
+		.type = RAFT_APPEND_ENTRIES, .server_id = b->leader, .server_address = b->peer};
+	raft_time heard = n->raft.election_timer_start;
+
+	if (!node_has_backlog(n))
+		return;
+	m.append_entries =
+		(struct raft_append_entries){.term = b->term,
+					     .prev_log_index = b->index,
+					     .prev_log_term = b->index_term,
+					     .leader_commit = MIN_OF(b->index, slice_end(n))};
+	world_timer_start(n->world, t, 0);
+	node_enter(n);
+	n->recv(&n->io, &m);
+	n->raft.election_timer_start = heard; /* the message is no sign that the leader is alive */
+	node_leave(n);
+}
+
+void node_backlog_split(struct raft_node *n, const char *peer, struct raft_msg *msg)
+{
+	struct raft_append_entries *ae = &msg->message.append_entries;
+	struct node_backlog *b = &n->backlog;
+	uint64_t committed;
+
+	if (msg->kind != RAFT_MSG_APPEND)
+		return;
+	committed = MIN_OF(ae->leader_commit, ae->prev_log_index + ae->n_entries);
+	if (committed <= slice_end(n) || (slice_end(n) >= n->size.last && is_within_slice(n, ae)))
+		return;
+	ae->leader_commit = slice_end(n);
+	b->term = ae->term;
+	b->leader = msg->from;
+	(void)snprintf(b->peer, sizeof(b->peer), "%s", peer);
+	b->index = committed;
+	if (committed > ae->prev_log_index)
+		b->index_term = ae->entries[committed - ae->prev_log_index - 1].term;
+	else if (node_log_term(&n->raft, ae->prev_log_index) == ae->prev_log_term)
+		b->index_term = node_log_term(&n->raft, committed);
+	else
+		b->index = 0; /* libraft will reject the message */
+	b->timer.fire = backlog_fire;
+	world_timer_start(n->world, &b->timer, 0);
+}
+
+void node_backlog_stop(struct raft_node *n)
+{
+	if (n->backlog.timer.fire)
+		world_timer_stop(n->world, &n->backlog.timer);
+}

@@ -1,0 +1,118 @@
+/*
+ * Tests that a follower applies a long log over many event-loop iterations (raft_backlog.c).
+ */
+#include "unit/test.h"
+
+#include <fcntl.h>
+
+#include "manager/raft/raft_impl.h"
+#include "unit/manager/raft_rig.h"
+#include "unit/timing.h"
+
+#define ENTRIES 60
+#define ENTRY_BYTES 50000
+#define SLICE_BYTES (400u << 10) /* a slice, and the rounding to marks */
+
+static char dir[64];
+static struct rig group;
+static struct rig_node *follower;
+
+static int setup(void **state)
+{
+	auto_free char *bytes = xcalloc(1, ENTRY_BYTES);
+	struct err e = ERR_INIT;
+
+	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-backlog-XXXXXX");
+	assert_non_null(mkdtemp(dir));
+	rig_init(&group, dir);
+	group.options.election_ms = 5000; /* no election may interrupt, however busy the host is */
+	for (unsigned i = 0; i < RIG_NODES; i++)
+		assert_ok(rig_start(&group, i, i == 0, &e), &e);
+	assert_true(rig_until(&group, rig_is_formed, TEST_DEADLINE_MS));
+	follower = &group.nodes[2];
+	group.nodes[1].cut = true; /* so that the follower has to store each entry */
+	for (unsigned i = 0; i < ENTRIES; i++) {
+		bytes[0] = (char)i;
+		assert_int_equal(
+			rig_put(&group, rig_leader(&group), bytes, ENTRY_BYTES, TEST_DEADLINE_MS),
+			0);
+	}
+	group.nodes[1].cut = false;
+	rig_stop(&group, 2);
+	rig_deliver(&group.idle);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	rig_done(&group);
+	return dir_remove(AT_FDCWD, dir, NULL);
+}
+
+/* Restarts the follower, and partitions it as soon as it has heard of the commit index. */
+static void restart_with_backlog(void)
+{
+	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
+	struct err e = ERR_INIT;
+
+	assert_ok(rig_start(&group, 2, false, &e), &e);
+	while (!follower->state.len && clock_mono_ms() < end)
+		(void)uv_run(&group.loop, UV_RUN_ONCE);
+	assert_in_range(follower->state.len, 1, ENTRIES * ENTRY_BYTES / 2);
+	follower->cut = true;
+}
+
+static void a_backlog_is_applied_in_slices_without_the_leader(void **state)
+{
+	raft_time heard;
+
+	restart_with_backlog();
+	heard = follower->raft->raft.election_timer_start;
+	while (follower->changes < ENTRIES) {
+		size_t before = follower->state.len;
+
+		assert_false(raft_node_is_current(follower->raft));
+		(void)uv_run(&group.loop, UV_RUN_NOWAIT);
+		assert_in_range(follower->state.len - before, 1, SLICE_BYTES);
+	}
+	assert_memory_equal(follower->state.p, group.nodes[0].state.p, group.nodes[0].state.len);
+	assert_int_equal(follower->raft->raft.election_timer_start, heard);
+}
+
+static void a_node_with_a_backlog_may_close(void **state)
+{
+	restart_with_backlog();
+	rig_stop(&group, 2);
+}
+
+static bool has_caught_up(struct rig *r)
+{
+	return follower->changes == ENTRIES && follower->raft->last_snapshot.index > 0;
+}
+
+static void a_backlog_triggers_no_snapshot_until_enough_is_applied(void **state)
+{
+	struct raft_node_stats stats;
+
+	group.options.snapshot_bytes = ENTRIES * ENTRY_BYTES * 2 / 3;
+	restart_with_backlog();
+	assert_true(rig_until(&group, has_caught_up, TEST_DEADLINE_MS));
+	raft_node_stats(follower->raft, &stats);
+	assert_int_equal(follower->tried, 1);
+	assert_true(stats.snapshot_index >= ENTRIES / 2);
+}
+
+#define BACKLOG_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		BACKLOG_TEST(a_backlog_is_applied_in_slices_without_the_leader),
+		BACKLOG_TEST(a_node_with_a_backlog_may_close),
+		BACKLOG_TEST(a_backlog_triggers_no_snapshot_until_enough_is_applied),
+	};
+	int failed = RUN_TESTS(tests);
+
+	uv_library_shutdown();
+	return failed;
+}
