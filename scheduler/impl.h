@@ -18,7 +18,7 @@ struct sched_port {
 struct sched_node {
 	char *id;
 	const struct node *n; /* NULL if unknown or removed; tasks may still hold resources */
-	uint64_t serial;      /* never reused; sort key for a service's counts */
+	uint64_t serial;      /* never reused; the last tie-breaker */
 	uint64_t hash;        /* hash of the ID, for breaking ties */
 	uint32_t index;       /* index into scheduler.nodes and the scratch arrays */
 	uint32_t active;      /* tasks that should be running here */
@@ -31,6 +31,7 @@ struct sched_node {
 	struct generics generic_free; /* generic resources still available */
 	struct sched_port *ports;
 	size_t n_ports;
+	struct sched_node *next_in_bucket; /* see struct sched_loads */
 	UT_hash_handle hh;
 };
 
@@ -49,7 +50,7 @@ struct sched_failures {
 
 struct sched_service {
 	char *id;
-	struct sched_count *counts; /* sorted by node serial */
+	struct sched_count *counts; /* a hash table, whose unused entries are zero */
 	size_t n_counts, cap_counts;
 	struct sched_failures *failures;
 	size_t n_failures;
@@ -64,13 +65,30 @@ struct sched_placed {
 		size_t fitting;       /* number of eligible nodes */
 		uint32_t same, total; /* the node's prior task counts: of this service, overall */
 		bool failing;
+		bool shortlisted; /* more nodes may be eligible */
 	} why;
+};
+
+/* The known nodes by task count; see shortlist.c. It is built on demand, and otherwise zero. */
+struct sched_loads {
+	struct sched_bucket {
+		struct sched_node *first;
+		bool stale;
+	} * buckets;
+	size_t n;
+	uint32_t *lowest; /* a binary tree: the root is at 1, and bucket i at n + i */
+	uint32_t *stale;  /* the buckets whose entry in `lowest` may be outdated */
+	size_t n_stale;
 };
 
 struct scheduler {
 	struct sched_node *by_id;
 	struct sched_node **nodes; /* by index; unused entries are NULL */
 	size_t n_nodes, cap_nodes;
+	size_t n_known; /* nodes whose `n` is set */
+	struct sched_loads loads;
+	bool no_shortlists; /* for tests, which compare the results */
+	size_t work;        /* see scheduler_work() */
 	uint64_t serial;
 	struct sched_service *services;
 	struct sched_placed *placed; /* tentative placements, undone by scheduler_rollback() */
@@ -134,6 +152,17 @@ void sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why);
 
 uint64_t sched_hash(const char *text);
 uint64_t sched_mix(uint64_t x);
+/* Returns the value that breaks ties between nodes in a placement with this seed. */
+uint64_t sched_tie(const struct scheduler *s, const struct sched_node *node, uint64_t seed);
+/* Notes that the node's task count or readiness has changed. */
+void sched_loads_touch(struct sched_loads *l, const struct sched_node *node);
+void sched_loads_done(struct sched_loads *l);
+
+/* Returns the number of the service's active tasks on the node. `service` may be NULL. */
+uint32_t sched_count_of(const struct sched_service *service, const struct sched_node *node);
+void sched_count_add(struct sched_service *service, struct sched_node *node);
+void sched_count_remove(struct sched_service *service, const struct sched_node *node);
+
 /* Sifts entry `i` down in a heap of `n` entries. */
 void sched_heap_sink(struct sched_rank *heap, size_t n, size_t i);
 /* Returns true if the template failed SCHED_FAILURES times on the node within the window. */

@@ -97,8 +97,8 @@ bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t
 		return false;
 	gains = xcalloc(max, sizeof *gains);
 	placing_init(s, g, sched_hash(g->service), now_ns, &p);
-	for (size_t i = 0; i < max; i++)
-		if (may_be_left(service->counts[i].node->n) &&
+	for (size_t i = 0; i < service->cap_counts; i++)
+		if (service->counts[i].node && may_be_left(service->counts[i].node->n) &&
 		    node_gain(&p, service->counts[i].node, &gains[n]))
 			n++;
 	qsort(gains, n, sizeof *gains, by_gain);

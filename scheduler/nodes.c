@@ -129,6 +129,7 @@ void scheduler_free(struct scheduler *s)
 		node_free(s, node);
 	for (size_t i = 0; i < s->n_placed; i++)
 		given_free(&s->placed[i]);
+	sched_loads_done(&s->loads);
 	free(s->nodes);
 	free(s->placed);
 	free(s->scratch);
@@ -163,6 +164,11 @@ void scheduler_node_set(struct scheduler *s, const struct node *n)
 {
 	struct sched_node *node = node_get(s, n->o.id);
 
+	if (!node->n) {
+		s->n_known++;
+		sched_loads_done(&s->loads);
+	}
+	sched_loads_touch(&s->loads, node);
 	node->n = n;
 	node_refresh(node);
 	generics_refresh(node);
@@ -172,8 +178,10 @@ void scheduler_node_remove(struct scheduler *s, const char *id)
 {
 	struct sched_node *node = sched_node_find(s, id);
 
-	if (!node)
+	if (!node || !node->n)
 		return;
+	s->n_known--;
+	sched_loads_done(&s->loads);
 	node->n = NULL;
 	node_refresh(node);
 	generics_refresh(node);
@@ -182,54 +190,12 @@ void scheduler_node_remove(struct scheduler *s, const char *id)
 		node_free(s, node);
 }
 
-/* Returns the index of the node's count, or the index at which to insert it. */
-static size_t count_find(const struct sched_service *service, const struct sched_node *node)
-{
-	size_t lo = 0, hi = service->n_counts;
-
-	while (lo < hi) {
-		size_t mid = (lo + hi) / 2;
-
-		if (service->counts[mid].node->serial < node->serial)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
-}
-
-static void count_add(struct sched_service *service, struct sched_node *node)
-{
-	size_t at = count_find(service, node);
-
-	if (at < service->n_counts && service->counts[at].node == node) {
-		service->counts[at].active++;
-		return;
-	}
-	if (service->n_counts == service->cap_counts) {
-		service->cap_counts = service->cap_counts ? service->cap_counts * 2 : 1;
-		service->counts = xreallocarray(service->counts, service->cap_counts,
-						sizeof *service->counts);
-	}
-	memmove(service->counts + at + 1, service->counts + at,
-		(service->n_counts - at) * sizeof *service->counts);
-	service->counts[at] = (struct sched_count){.node = node, .active = 1};
-	service->n_counts++;
-}
-
 static void count_remove(struct scheduler *s, const char *id, const struct sched_node *node)
 {
 	struct sched_service *service = sched_service_find(s, id);
-	size_t at;
 
 	assert(service);
-	at = count_find(service, node);
-	assert(at < service->n_counts && service->counts[at].node == node);
-	if (--service->counts[at].active)
-		return;
-	service->n_counts--;
-	memmove(service->counts + at, service->counts + at + 1,
-		(service->n_counts - at) * sizeof *service->counts);
+	sched_count_remove(service, node);
 	if (!service->n_counts && !service->n_failures)
 		service_free(s, service);
 }
@@ -293,7 +259,8 @@ void sched_hold_on(struct scheduler *s, const struct sched_group *g, struct sche
 	node->held++;
 	if (active) {
 		node->active++;
-		count_add(service_get(s, g->service), node);
+		sched_loads_touch(&s->loads, node);
+		sched_count_add(service_get(s, g->service), node);
 	}
 }
 
@@ -312,6 +279,7 @@ static void release_on(struct scheduler *s, const struct sched_group *g, struct 
 	if (active) {
 		assert(node->active > 0);
 		node->active--;
+		sched_loads_touch(&s->loads, node);
 		count_remove(s, g->service, node);
 	}
 	if (!node->held && !node->n)
@@ -327,8 +295,14 @@ void scheduler_release(struct scheduler *s, const struct sched_group *g, const c
 	release_on(s, g, at, active);
 }
 
+size_t scheduler_work(const struct scheduler *s)
+{
+	return s->work;
+}
+
 void scheduler_rollback(struct scheduler *s)
 {
+	s->work = 0;
 	while (s->n_placed > 0) {
 		struct sched_placed *p = &s->placed[--s->n_placed];
 

@@ -77,7 +77,6 @@ static void scratch_reserve(struct scheduler *s, struct placing *p)
 	p->leaves = (struct spread_branch **)(p->heap + s->n_nodes);
 	p->same = (uint32_t *)(p->leaves + s->n_nodes);
 	p->failing = (bool *)(p->same + s->n_nodes);
-	memset(p->same, 0, s->n_nodes * (sizeof(uint32_t) + sizeof(bool)));
 }
 
 static void history_fill(const struct scheduler *s, const struct sched_group *g, int64_t now_ns,
@@ -85,20 +84,21 @@ static void history_fill(const struct scheduler *s, const struct sched_group *g,
 {
 	const struct sched_service *service = sched_service_find(s, g->service);
 
+	if (s->n_nodes)
+		memset(p->same, 0, s->n_nodes * (sizeof(uint32_t) + sizeof(bool)));
 	if (!service)
 		return;
-	for (size_t i = 0; i < service->n_counts; i++)
-		p->same[service->counts[i].node->index] = service->counts[i].active;
+	for (size_t i = 0; i < service->cap_counts; i++)
+		if (service->counts[i].node)
+			p->same[service->counts[i].node->index] = service->counts[i].active;
 	for (size_t i = 0; i < service->n_failures; i++)
 		p->failing[service->failures[i].node->index] |=
 			sched_is_failing(&service->failures[i], g->template_version, now_ns);
 }
 
 /* Finds the leaf of each eligible node. Tasks on all nodes count towards the branch totals. */
-static void leaves_find(const struct scheduler *s, const struct sched_group *g, uint64_t seed,
-			struct placing *p)
+static void leaves_find(const struct scheduler *s, struct placing *p)
 {
-	spread_init(&p->tree, g->spec->placement, seed);
 	for (size_t i = 0; i < s->n_nodes; i++) {
 		struct sched_node *node = s->nodes[i];
 
@@ -123,20 +123,31 @@ static void heap_build(const struct scheduler *s, uint64_t seed, struct placing 
 							 .failing = p->failing[i],
 							 .same = p->same[i],
 							 .total = s->nodes[i]->active,
-							 .tie = sched_mix(seed ^ s->nodes[i]->hash),
+							 .tie = sched_tie(s, s->nodes[i], seed),
 							 .node = s->nodes[i],
 						 });
-	spread_ready(&p->tree);
 }
 
 void placing_init(struct scheduler *s, const struct sched_group *g, uint64_t seed, int64_t now_ns,
 		  struct placing *p)
 {
+	size_t listed;
+
 	sched_needs_init(&p->needs, g);
 	scratch_reserve(s, p);
-	history_fill(s, g, now_ns, p);
-	leaves_find(s, g, seed, p);
-	heap_build(s, seed, p);
+	spread_init(&p->tree, g->spec->placement, seed);
+	listed = p->tasks ? sched_shortlist(s, p, p->tasks, seed, now_ns) : 0;
+	if (listed) {
+		p->shortlisted = true;
+		p->tree.root.n = p->tree.root.room = listed;
+		spread_layout(&p->tree, p->heap);
+	} else {
+		history_fill(s, g, now_ns, p);
+		leaves_find(s, p);
+		heap_build(s, seed, p);
+		s->work += s->n_nodes;
+	}
+	spread_ready(&p->tree);
 }
 
 void placing_done(struct placing *p)
@@ -180,9 +191,9 @@ void scheduler_reason(const struct scheduler *s, size_t i, struct buf *ret)
 
 	assert(s->last_placed + i < s->n_placed);
 	(void)buf_addf(ret,
-		       "of %zu eligible%s, with %" PRIu32 " tasks of the service and %" PRIu32
+		       "of %s%zu eligible%s, with %" PRIu32 " tasks of the service and %" PRIu32
 		       " in total%s",
-		       p->why.fitting,
+		       p->why.shortlisted ? "at least " : "", p->why.fitting,
 		       placement && placement->preferences.n ? " and by placement preferences" : "",
 		       p->why.same, p->why.total,
 		       p->why.failing ? ", although the service keeps failing there" : "");
@@ -202,7 +213,8 @@ static const char *heap_take(struct scheduler *s, const struct sched_group *g, s
 	placed->why.same = top->same;
 	placed->why.total = top->total;
 	placed->why.failing = top->failing;
-	top->same = ++p->same[node->index];
+	placed->why.shortlisted = p->shortlisted;
+	p->same[node->index] = ++top->same;
 	top->total = node->active;
 	spread_took(leaf, sched_still_fits(&p->needs, node, top->same));
 	return node->id;
@@ -223,17 +235,17 @@ static void explain_all(const struct scheduler *s, struct placing *p, struct buf
 	sched_explain(p->refused, why);
 }
 
-size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *const *tasks,
-		       size_t n, int64_t now_ns, const char **ret_nodes, struct buf *why)
+size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *seed, size_t n,
+		       int64_t now_ns, const char **ret_nodes, struct buf *why)
 {
-	struct placing p = {0};
+	struct placing p = {.tasks = n};
 	struct spread_branch *leaf;
 	size_t placed = 0;
 
 	s->last_placed = s->n_placed;
 	if (!n)
 		return 0;
-	placing_init(s, g, sched_hash(g->service) ^ sched_hash(tasks[0]), now_ns, &p);
+	placing_init(s, g, sched_hash(g->service) ^ sched_hash(seed), now_ns, &p);
 	while (placed < n && (leaf = spread_best(&p.tree)))
 		ret_nodes[placed++] = heap_take(s, g, &p, leaf);
 	if (placed < n)
@@ -251,11 +263,10 @@ bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const 
 
 	s->last_placed = s->n_placed;
 	sched_needs_init(&p.needs, g);
-	if (node && node->n) {
-		scratch_reserve(s, &p);
-		history_fill(s, g, 0, &p);
-		f = sched_filter_node(&p.needs, node, p.same[node->index]);
-	}
+	if (node && node->n)
+		f = sched_filter_node(&p.needs, node,
+				      sched_count_of(sched_service_find(s, g->service), node));
+	s->work++;
 	if (f == FILTER_NONE) {
 		placed_note(s, g, &p.needs, node);
 	} else {

@@ -58,13 +58,13 @@ void scheduler_failed(struct scheduler *s, const char *service, uint64_t templat
 		      const char *node, int64_t at_ns);
 
 /*
- * Places up to `n` tasks, given by ID, in order, and returns how many were placed. ret_nodes[i]
+ * Places up to `n` tasks and returns how many were placed. `seed` breaks ties. ret_nodes[i]
  * receives the node's ID, which is valid until the nodes change. If a task is left over, `why`
  * explains it in Swarm's words: "no suitable node (insufficient resources on 2 nodes; ...)".
  * Placements hold their resources until scheduler_rollback().
  */
-size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *const *tasks,
-		       size_t n, int64_t now_ns, const char **ret_nodes, struct buf *why);
+size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *seed, size_t n,
+		       int64_t now_ns, const char **ret_nodes, struct buf *why);
 
 /* Places one task on a given node. Returns false, and explains in `why`, if it does not fit. */
 bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const char *node,
@@ -97,6 +97,9 @@ const struct generics *scheduler_given(const struct scheduler *s, size_t i);
  * nodes were eligible, and how many tasks this one had.
  */
 void scheduler_reason(const struct scheduler *s, size_t i, struct buf *ret);
+
+/* Returns how many nodes the placements have examined since the last scheduler_rollback(). */
+size_t scheduler_work(const struct scheduler *s);
 
 /*
  * Undoes all placements, whose groups must still be valid. The caller reports the ones that were

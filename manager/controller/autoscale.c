@@ -25,15 +25,25 @@
 #define PERIOD_NS (timer_ms(TIMER_AUTOSCALE, LIMIT_AUTOSCALE_MS) * NS_PER_MS)
 #define STALE_NS (LIMIT_AUTOSCALE_STALE * LIMIT_AUTOSCALE_MS * NS_PER_MS)
 
+/* A tally of a service's measurements that is under way. A large service takes several steps. */
+struct census {
+	struct store *view; /* a fork, if the tally takes more than one step */
+	struct store_walk tasks;
+	struct autoscale_evaluate look;
+	uint64_t wanted; /* live tasks so far */
+	char *trouble;   /* as in struct scaler */
+};
+
 /* The state of one autoscaled service. */
 struct scaler {
 	struct autoscale_window down, up;
 	int64_t looked_ns;
 	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
-	uint64_t replicas; /* the count after the last evaluation */
-	bool held;         /* suspended during an update */
-	char *trouble;     /* why one of the tasks has no measurement */
+	uint64_t replicas;     /* the count after the last evaluation */
+	bool held;             /* suspended during an update */
+	char *trouble;         /* why one of the tasks has no measurement */
+	struct census *census; /* NULL between evaluations */
 	UT_hash_handle hh;
 	char id[];
 };
@@ -66,6 +76,15 @@ static struct scaler *scaler_get(struct controller_autoscale *c, const char *id)
 	return s;
 }
 
+static void census_drop(struct scaler *s)
+{
+	if (!s || !s->census)
+		return;
+	store_free(s->census->view);
+	free(s->census->trouble);
+	free(TAKE_PTR(s->census));
+}
+
 static void scaler_drop(struct controller_autoscale *c, struct scaler *s)
 {
 	if (!s)
@@ -73,13 +92,14 @@ static void scaler_drop(struct controller_autoscale *c, struct scaler *s)
 	HASH_DEL(c->scalers, s);
 	autoscale_window_clear(&s->down);
 	autoscale_window_clear(&s->up);
+	census_drop(s);
 	free(s->trouble);
 	free(s);
 }
 
 /* ---- Collecting measurements ---- */
 
-static void autoscale_task_count(struct scaler *s, const struct autoscale *a, const struct task *t,
+static void autoscale_task_count(struct census *s, const struct autoscale *a, const struct task *t,
 				 const struct measure *m, int64_t now_ns)
 {
 	bool runs = t->status.state == TASK_RUNNING;
@@ -106,32 +126,45 @@ static void autoscale_task_count(struct scaler *s, const struct autoscale *a, co
 	}
 }
 
-/* Tallies the measurements of the service's tasks. Returns the number of tasks visited. */
-static size_t service_look(struct scaler *s, const struct controller_step *step,
-			   const struct service *svc, const struct autoscale *a)
+static void census_begin(struct scaler *s, const struct store *store, const struct service *svc)
 {
-	uint64_t wanted = 0;
-	const struct task *t;
-	struct store_walk w;
-	size_t n = 0;
+	struct census *census = s->census = xcalloc(1, sizeof *census);
 
-	s->look = (struct autoscale_evaluate){.replicas = service_replicas(&svc->spec)};
-	free(TAKE_PTR(s->trouble));
-	store_walk_service_tasks(&w, step->store, svc->o.id);
-	while ((t = store_walk_next(&w))) {
-		n++;
-		if (!task_is_wanted(t) || task_state_final(t->status.state))
-			continue;
-		wanted++;
-		autoscale_task_count(
-			s, a, t,
-			step->measures ? measures_get(step->measures, t->o.id, step->now_ns) : NULL,
-			step->now_ns);
+	census->look.replicas = service_replicas(&svc->spec);
+	if (store_service_task_count(store, s->id) > CONTROLLER_LOOKS)
+		census->view = store_fork(store);
+	store_walk_service_tasks(&census->tasks, census->view ? census->view : store, s->id);
+}
+
+/*
+ * Tallies the measurements of further tasks, and counts them in *looks. Returns true once the
+ * scaler has the result.
+ */
+static bool service_look(struct scaler *s, const struct controller_step *step,
+			 const struct autoscale *a, size_t *looks)
+{
+	struct census *census = s->census;
+	const struct task *t;
+
+	while ((t = store_walk_next(&census->tasks))) {
+		if (task_is_wanted(t) && !task_state_final(t->status.state)) {
+			census->wanted++;
+			autoscale_task_count(
+				census, a, t,
+				step->measures ? measures_get(step->measures, t->o.id, step->now_ns)
+					       : NULL,
+				step->now_ns);
+		}
+		if (++*looks > CONTROLLER_LOOKS && census->view)
+			return false;
 	}
+	s->look = census->look;
 	for (int k = 0; k < AUTOSCALE_KINDS; k++) /* tasks that have not been created yet */
-		if (wanted < s->look.replicas)
-			s->look.tally[k].coming += s->look.replicas - wanted;
-	return n;
+		if (census->wanted < s->look.replicas)
+			s->look.tally[k].coming += s->look.replicas - census->wanted;
+	str_set(&s->trouble, census->trouble);
+	census_drop(s);
+	return true;
 }
 
 /* ---- Deciding ---- */
@@ -222,28 +255,31 @@ static bool autoscale_is_scaled(const struct service *svc, struct autoscale *ret
 	       autoscale_read(&svc->spec.labels, ret, NULL) == 0;
 }
 
-/* Returns the amount of work done, for the step's budget. */
-static size_t autoscale_service_step(struct controller_autoscale *c, struct controller_step *step,
-				     const char *id)
+static void autoscale_service_step(struct controller_autoscale *c, struct controller_step *step,
+				   const char *id, size_t *looks)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct autoscale a;
 	struct scaler *s;
 	bool anew;
-	size_t n;
 	uint64_t to;
 
 	if (!autoscale_is_scaled(svc, &a)) {
 		wakes_clear(&c->wakes, id);
 		scaler_drop(c, scaler_find(c, id));
-		return 1;
+		return;
 	}
 	s = scaler_get(c, id);
 	anew = !s->looked_ns || s->replicas != service_replicas(&svc->spec) ||
 	       step->now_ns - s->looked_ns > STALE_NS;
 	if (!anew && step->now_ns - s->looked_ns < PERIOD_NS)
-		return 1; /* a wake-up is already scheduled */
-	n = service_look(s, step, svc, &a);
+		return; /* a wake-up is already scheduled */
+	if (!s->census)
+		census_begin(s, step->store, svc);
+	if (!service_look(s, step, &a, looks)) {
+		step->behind = true;
+		return;
+	}
 	wakes_set(&c->wakes, id, step->now_ns + PERIOD_NS);
 	s->looked_ns = step->now_ns;
 	s->replicas = s->look.replicas;
@@ -251,15 +287,14 @@ static size_t autoscale_service_step(struct controller_autoscale *c, struct cont
 	if (anew || s->held)
 		windows_restart(s, &a, step->now_ns);
 	if (!s->replicas)
-		return n;
+		return;
 	autoscale_assess(&a, &s->look, &s->verdict);
 	if (s->held)
-		return n;
+		return;
 	to = stabilised(s, &a, step->now_ns);
 	to = autoscale_clamp(&a, to);
 	if (to != s->replicas && controller_is_current(step, &svc->o))
 		autoscale_decide(step, svc, s, &a, to);
-	return n;
 }
 
 static int64_t autoscale_step(struct controller *controller, struct controller_step *step)
@@ -272,9 +307,9 @@ static int64_t autoscale_step(struct controller *controller, struct controller_s
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 			return step->now_ns;
-		looks += autoscale_service_step(c, step, entry->id);
+		autoscale_service_step(c, step, entry->id, &looks);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
@@ -288,6 +323,7 @@ static void autoscale_service_event(struct controller *controller, const struct 
 		container_of(controller, struct controller_autoscale, controller);
 	const struct service *svc = cur ? cur : old;
 
+	census_drop(scaler_find(c, svc->o.id)); /* it may be for other targets or replicas */
 	if (autoscale_is_set(&svc->spec.labels) || scaler_find(c, svc->o.id))
 		(void)idset_add(&c->dirty, svc->o.id);
 }

@@ -6,6 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "manager/store/store_owned.h"
+
 struct controller *(*const controller_makers[CONTROLLER_COUNT])(void) = {
 	[CONTROLLER_STICKY] = controller_sticky_new,
 	[CONTROLLER_REPLICATED] = controller_replicated_new,
@@ -41,6 +43,30 @@ void controller_free(struct controller *c)
 {
 	c->class->done(c);
 	free(c);
+}
+
+static bool only_creates_tasks(const struct changes *c)
+{
+	for (size_t i = 0; i < c->n; i++)
+		if (c->v[i].op != CHANGE_CREATE || c->v[i].kind != KIND_TASK)
+			return false;
+	return c->n > 0;
+}
+
+int64_t controller_run(struct controller *c, struct controller *const *controllers, size_t n,
+		       struct controller_step *step)
+{
+	int64_t request;
+
+	assert(step->out->n == 0);
+	request = c->class->step(c, step);
+	/* Other changes in the batch could affect the decisions, and have had no events yet. */
+	if (!only_creates_tasks(step->out))
+		return request;
+	for (size_t i = 0; i < n; i++)
+		if (controllers[i]->class->advance)
+			controllers[i]->class->advance(controllers[i], step);
+	return request;
 }
 
 void controller_event(struct controller *c, const struct store *s, const struct object *old,
@@ -81,36 +107,82 @@ static void controller_forget(struct controller *c)
 		class->init(c);
 }
 
-/* Replays one object to one controller, or advances to the next kind or controller. */
-static void derive_one(struct controller *c, const struct store *s, struct controller_derive *at)
+/* Returns the index of the kind in the class's `derives`, or else their number. */
+static size_t derives_find(const struct controller_class *class, enum object_kind kind)
 {
-	const struct controller_class *class = c->class;
+	size_t i = 0;
+
+	while (i < CONTROLLER_DERIVES_MAX && class->derives[i] != KIND_NONE &&
+	       class->derives[i] != kind)
+		i++;
+	return i;
+}
+
+/*
+ * Replays one object to one controller, or advances to the next kind. Returns false once the
+ * controller has seen all its kinds that come before or after the tasks, depending on the phase.
+ */
+static bool derive_object(struct controller *c, const struct store *s, struct controller_derive *at)
+{
+	size_t tasks = derives_find(c->class, KIND_TASK);
+	bool after = at->phase == DERIVE_AFTER_TASKS;
+	size_t kind = at->kind + (after ? tasks + 1 : 0);
 	const struct object *o;
 
-	if (!at->walking && at->kind == 0)
+	if (!after && !at->walking && kind == 0)
 		controller_forget(c);
-	if (at->kind == CONTROLLER_DERIVES_MAX || class->derives[at->kind] == KIND_NONE) {
-		if (class->derived)
-			class->derived(c, s);
-		at->controller++;
-		at->kind = 0;
-		return;
+	if (kind >= (after ? derives_find(c->class, KIND_NONE) : tasks)) {
+		if (after && c->class->derived)
+			c->class->derived(c, s);
+		return false;
 	}
 	if (!at->walking)
-		store_walk_kind(&at->walk, s, class->derives[at->kind]);
+		store_walk_kind(&at->walk, s, c->class->derives[kind]);
 	o = store_walk_next(&at->walk);
 	at->walking = o != NULL;
 	at->kind += !o;
 	if (o)
 		controller_event(c, s, NULL, o);
+	return true;
+}
+
+/*
+ * Replays one task to all controllers that derive from tasks, so that it is loaded from memory only
+ * once. Returns false if none is left.
+ */
+static bool derive_task(struct controller *const *controllers, size_t n, const struct store *s,
+			struct controller_derive *at)
+{
+	const struct task *t;
+
+	if (!at->walking) {
+		assert(n <= 64);
+		for (size_t i = 0; i < n; i++)
+			if (derives_find(controllers[i]->class, KIND_TASK) <
+			    derives_find(controllers[i]->class, KIND_NONE))
+				at->want_tasks |= (uint64_t)1 << i;
+		store_walk_tasks_by_service(&at->walk, s);
+	}
+	t = store_walk_next(&at->walk);
+	for (size_t i = 0; t && i < n; i++)
+		if (at->want_tasks >> i & 1)
+			controllers[i]->class->task(controllers[i], s, NULL, t);
+	return at->walking = t != NULL;
 }
 
 bool controller_derive(struct controller *const *controllers, size_t n, const struct store *s,
 		       struct controller_derive *at)
 {
-	for (size_t i = 0; i < CONTROLLER_DERIVE_OBJECTS && at->controller < n; i++)
-		derive_one(controllers[at->controller], s, at);
-	return at->controller < n;
+	for (size_t i = 0; i < CONTROLLER_DERIVE_OBJECTS && at->phase != DERIVE_DONE; i++) {
+		if (at->phase == DERIVE_TASKS) {
+			at->phase += !derive_task(controllers, n, s, at);
+		} else if (!derive_object(controllers[at->controller], s, at)) {
+			at->kind = 0;
+			at->controller = (at->controller + 1) % n;
+			at->phase += at->controller == 0;
+		}
+	}
+	return at->phase != DERIVE_DONE;
 }
 
 void controller_reset(struct controller *c, const struct store *s)

@@ -81,6 +81,12 @@ struct controller_class {
 	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.
 	 */
 	int64_t (*step)(struct controller *c, struct controller_step *step);
+	/*
+	 * Optional. Called when another controller's step has only created tasks. It may modify
+	 * them as its own next step would, and must then call changes_edited(). A task that it
+	 * leaves alone is handled in a later step, like any other.
+	 */
+	void (*advance)(struct controller *c, struct controller_step *step);
 };
 struct controller {
 	const struct controller_class *class;
@@ -89,13 +95,22 @@ struct controller {
 struct controller *controller_new(const struct controller_class *class);
 void controller_free(struct controller *c);
 /*
+ * Runs a step of `c` on an empty batch, and returns the step's result. If it has only created
+ * tasks, all controllers may advance them. A task is then stored with its addresses and its node,
+ * which saves two changes and two Raft entries.
+ */
+int64_t controller_run(struct controller *c, struct controller *const *controllers, size_t n,
+		       struct controller_step *step);
+/*
  * Discards the controllers' state and derives it from the store again, after a leader election or a
  * store swap. The work is incremental so that a large store does not block the event loop. Zero
  * `at`, then call controller_derive() until it returns false. The store must not change in between.
  */
 #define CONTROLLER_DERIVE_OBJECTS 1000 /* objects per call */
 struct controller_derive {
+	enum { DERIVE_BEFORE_TASKS, DERIVE_TASKS, DERIVE_AFTER_TASKS, DERIVE_DONE } phase;
 	size_t controller, kind;
+	uint64_t want_tasks; /* a bit for each controller */
 	bool walking;
 	struct store_walk walk;
 };

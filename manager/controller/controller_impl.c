@@ -21,7 +21,7 @@ void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
 {
 	const char *due;
 
-	while ((due = wakes_due(wakes, now_ns))) {
+	for (size_t i = 0; i < CONTROLLER_LOOKS && (due = wakes_due(wakes, now_ns)); i++) {
 		(void)idset_add(dirty, due);
 		wakes_clear(wakes, due);
 	}
@@ -37,19 +37,26 @@ void controller_task_desire(struct controller_step *step, const struct task *t,
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
+void controller_status_set(const struct controller_step *step, struct task *t,
+			   enum task_writer writer, enum task_state state, const char *message,
+			   const char *err)
+{
+	assert(task_transition_allowed(writer, t->status.state, state));
+	t->status.state = state;
+	t->status.timestamp = step->now_ns;
+	if (task_state_final(state))
+		t->ended = step->now_ns;
+	str_set(&t->status.message, message);
+	str_set(&t->status.err, err);
+}
+
 struct task *controller_task_status(struct controller_step *step, const struct task *t,
 				    enum task_writer writer, enum task_state state,
 				    const char *message, const char *err)
 {
 	struct task *edit = object_clone(&t->o);
 
-	assert(task_transition_allowed(writer, t->status.state, state));
-	edit->status.state = state;
-	edit->status.timestamp = step->now_ns;
-	if (task_state_final(state))
-		edit->ended = step->now_ns;
-	str_set(&edit->status.message, message);
-	str_set(&edit->status.err, err);
+	controller_status_set(step, edit, writer, state, message, err);
 	return edit;
 }
 

@@ -60,11 +60,15 @@ static inline bool controller_is_clean(struct controller_step *step, size_t befo
 void decision_log_line(const struct controller_step *step, const struct object *o, const char *fmt,
 		       ...) __attribute__((format(printf, 3, 4)));
 
-/* Moves the IDs that are due from `wakes` to `dirty`. */
+/* Moves the IDs that are due from `wakes` to `dirty`, but no more than a step examines. */
 void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns);
 /* Adds a change that advances the task's desired state. */
 void controller_task_desire(struct controller_step *step, const struct task *t,
 			    enum task_state desired);
+/* Sets the status of a task that is not stored yet. */
+void controller_status_set(const struct controller_step *step, struct task *t,
+			   enum task_writer writer, enum task_state state, const char *message,
+			   const char *err);
 /* Returns a copy of the task with a new status, for passing to changes_update(). */
 struct task *controller_task_status(struct controller_step *step, const struct task *t,
 				    enum task_writer writer, enum task_state state,

@@ -5,7 +5,11 @@
  * free resources, and shuts down tasks on nodes that no longer qualify. A paused node keeps its
  * tasks. The restart supervisor handles failed tasks and nodes that are down or drained; this
  * controller creates a new task when such a node returns.
+ *
+ * The unit of work is a pair of a service and a node. A dirty service or node makes all its pairs
+ * dirty, and a task only its own.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "manager/controller/controller_impl.h"
@@ -16,6 +20,7 @@ struct controller_global {
 	struct idset all;      /* all global services and jobs */
 	struct idset services; /* dirty: reconcile on every node */
 	struct idset nodes;    /* dirty: reconcile every service */
+	struct idset pairs;    /* dirty: "SERVICE@NODE" */
 };
 
 static void slot_desire(struct controller_step *step, const struct slot *slot,
@@ -54,8 +59,8 @@ static void task_make(struct controller_step *step, const struct service *svc,
 }
 
 /* Reconciles one service on one node. */
-static void pair_step(struct controller_global *c, struct controller_step *step,
-		      const struct service *svc, const struct node *n)
+static void pair_reconcile(struct controller_global *c, struct controller_step *step,
+			   const struct service *svc, const struct node *n)
 {
 	const struct slot *slot = slots_at_node(&c->slots, svc->o.id, n->o.id);
 	const struct task *newest = controller_slot_current(svc, slot);
@@ -82,65 +87,59 @@ static void pair_step(struct controller_global *c, struct controller_step *step,
 	}
 }
 
-/* Removes all of the service's tasks, or only those on removed nodes. */
-static void tasks_remove(struct controller_global *c, struct controller_step *step, const char *id,
-			 bool gone_nodes_alone, size_t start)
+static void pair_step(struct controller_global *c, struct controller_step *step, const char *key)
 {
-	const struct slot_service *tasks = slots_find(&c->slots, id);
+	const char *node = strchr(key, '@') + 1;
+	auto_free char *service = xstrndup(key, (size_t)(node - 1 - key));
+	const struct service *svc = store_service(step->store, service);
+	const struct node *n = store_node(step->store, node);
+	const struct slot *slot = slots_at_node(&c->slots, service, node);
 
-	if (!tasks)
-		return;
-	for (struct slot_node *at = tasks->nodes; at && controller_fits(step, start);
-	     at = at->hh.next)
-		if (!gone_nodes_alone || !store_node(step->store, at->id))
-			slot_desire(step, &at->slot, TASK_REMOVE);
+	/* A removed node will never report again, so its tasks go like those of a removed service.
+	 */
+	if (!svc || svc->pending_delete || !n) {
+		if (slot)
+			slot_desire(step, slot, TASK_REMOVE);
+	} else if (service_is_global(&svc->spec)) {
+		pair_reconcile(c, step, svc, n);
+	}
 }
 
-static void global_service_step(struct controller_global *c, struct controller_step *step,
-				const char *id, size_t start)
+static void pair_mark(struct controller_global *c, const char *service, const char *node)
 {
-	const struct service *svc = store_service(step->store, id);
+	char key[IDSET_ID_MAX];
+
+	(void)snprintf(key, sizeof key, "%.30s@%.30s", service, node);
+	(void)idset_add(&c->pairs, key);
+}
+
+static void service_pairs_mark(struct controller_global *c, const struct store *s, const char *id)
+{
+	const struct slot_service *tasks = slots_find(&c->slots, id);
 	const struct node *n;
 	struct store_walk w;
 
-	if (!svc || svc->pending_delete) {
-		tasks_remove(c, step, id, false, start);
-		return;
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
+		pair_mark(c, id, n->o.id);
+	for (struct slot_node *at = tasks ? tasks->nodes : NULL; at; at = at->hh.next)
+		pair_mark(c, id, at->id);
+}
+
+/* Turns dirty nodes and services into dirty pairs, until there are enough for a step. */
+static void pairs_mark(struct controller_global *c, const struct store *s)
+{
+	size_t looks = idset_count(&c->pairs);
+
+	while (c->nodes.head && looks < CONTROLLER_LOOKS) {
+		IDSET_EACH (service, &c->all)
+			pair_mark(c, service->id, c->nodes.head->id);
+		idset_drop(&c->nodes, c->nodes.head);
+		looks += 1 + idset_count(&c->all);
 	}
-	if (!service_is_global(&svc->spec))
-		return;
-	tasks_remove(c, step, id, true, start);
-	store_walk_kind(&w, step->store, KIND_NODE);
-	while (controller_fits(step, start) && (n = store_walk_next(&w)))
-		pair_step(c, step, svc, n);
-}
-
-/* Removes the service's tasks from a removed node, which will never report again. */
-static void node_empty(struct controller_global *c, struct controller_step *step,
-		       const char *service, const char *node)
-{
-	const struct slot *slot = slots_at_node(&c->slots, service, node);
-
-	if (slot)
-		slot_desire(step, slot, TASK_REMOVE);
-}
-
-static void node_step(struct controller_global *c, struct controller_step *step, const char *id,
-		      size_t start)
-{
-	const struct node *n = store_node(step->store, id);
-
-	IDSET_EACH (entry, &c->all) {
-		const struct service *svc = store_service(step->store, entry->id);
-
-		if (!controller_fits(step, start))
-			return;
-		if (!svc || svc->pending_delete)
-			continue;
-		if (n)
-			pair_step(c, step, svc, n);
-		else
-			node_empty(c, step, entry->id, id);
+	while (c->services.head && looks < CONTROLLER_LOOKS) {
+		service_pairs_mark(c, s, c->services.head->id);
+		idset_drop(&c->services, c->services.head);
+		looks += 1 + store_count(s, KIND_NODE);
 	}
 }
 
@@ -148,30 +147,19 @@ static int64_t global_step(struct controller *controller, struct controller_step
 {
 	struct controller_global *c =
 		container_of(controller, struct controller_global, controller);
-	struct idset *const sets[] = {&c->nodes, &c->services};
 	size_t start = step->out->n, looks = 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
-		IDSET_EACH (entry, sets[i]) {
-			size_t before = step->out->n;
+	pairs_mark(c, step->store);
+	IDSET_EACH (entry, &c->pairs) {
+		size_t before = step->out->n;
 
-			/*
-			 * A dirty node and a dirty service could create the same task, so handle
-			 * only one of the two sets per batch.
-			 */
-			if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS ||
-			    (i == 1 && step->out->n > start && idset_count(&c->nodes)))
-				return step->now_ns;
-			looks += 1 + store_count(step->store, i ? KIND_NODE : KIND_SERVICE);
-			if (i)
-				global_service_step(c, step, entry->id, start);
-			else
-				node_step(c, step, entry->id, start);
-			if (controller_is_clean(step, before))
-				(void)idset_remove(sets[i], entry->id);
-		}
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+			break;
+		pair_step(c, step, entry->id);
+		if (controller_is_clean(step, before))
+			idset_drop(&c->pairs, entry);
 	}
-	return idset_count(&c->nodes) || idset_count(&c->services) ? step->now_ns : CONTROLLER_IDLE;
+	return c->pairs.head || c->nodes.head || c->services.head ? step->now_ns : CONTROLLER_IDLE;
 }
 
 /* ---- Events ---- */
@@ -186,8 +174,15 @@ static void global_task_event(struct controller *controller, const struct store 
 	if (!t->global)
 		return;
 	slots_event(&c->slots, old, cur);
-	if (!old || !cur || old->desired != cur->desired)
-		(void)idset_add(&c->services, t->service);
+	if (!old || !cur || old->desired != cur->desired || task_state_final(cur->status.state))
+		pair_mark(c, t->service, t->node);
+}
+
+/* Returns true if only the service's status has changed, as it often does during an update. */
+static bool service_asks_the_same(const struct service *old, const struct service *cur)
+{
+	return old && cur && !cur->job && old->pending_delete == cur->pending_delete &&
+	       table_equal(&service_spec_table, &old->spec, &cur->spec);
 }
 
 static void global_service_event(struct controller *controller, const struct store *s,
@@ -197,7 +192,7 @@ static void global_service_event(struct controller *controller, const struct sto
 		container_of(controller, struct controller_global, controller);
 	const struct service *svc = cur ? cur : old;
 
-	if (!service_is_global(&svc->spec))
+	if (!service_is_global(&svc->spec) || service_asks_the_same(old, cur))
 		return;
 	(void)idset_add(&c->services, svc->o.id);
 	if (cur)
@@ -212,7 +207,8 @@ static void global_node_event(struct controller *controller, const struct store 
 	struct controller_global *c =
 		container_of(controller, struct controller_global, controller);
 
-	(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
+	if (idset_count(&c->all))
+		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 
 static void global_done(struct controller *controller)
@@ -224,6 +220,7 @@ static void global_done(struct controller *controller)
 	idset_done(&c->all);
 	idset_done(&c->services);
 	idset_done(&c->nodes);
+	idset_done(&c->pairs);
 }
 
 /* Nodes need no replay, because a dirty service is reconciled on every node. */

@@ -15,12 +15,17 @@ static void holds_group_of(const struct template *template, struct sched_group *
 				    .endpoint = template->endpoint};
 }
 
+static bool task_occupies_node(const struct task *t)
+{
+	return t && t->node && t->status.state >= TASK_ASSIGNED && !task_is_over(t);
+}
+
 bool controller_task_holds(const struct store *s, const struct task *t, struct sched_group *ret,
 			   bool *ret_active)
 {
 	const struct template *template;
 
-	if (!t || !t->node || t->status.state < TASK_ASSIGNED || task_is_over(t))
+	if (!task_occupies_node(t))
 		return false;
 	template = store_template(s, t->service, t->template_version);
 	if (!template)
@@ -31,10 +36,30 @@ bool controller_task_holds(const struct store *s, const struct task *t, struct s
 	return true;
 }
 
-void controller_task_failed(struct scheduler *s, const struct task *t)
+static bool task_has_failed(const struct task *t)
 {
-	if (t->node && task_has_finished(t) && t->status.state != TASK_COMPLETE)
-		scheduler_failed(s, t->service, t->template_version, t->node, task_ended_ns(t));
+	return t && t->node && task_has_finished(t) && t->status.state != TASK_COMPLETE;
+}
+
+bool controller_holds_event(struct scheduler *sched, const struct store *s, const struct task *old,
+			    const struct task *cur)
+{
+	struct sched_group g;
+	bool active, had;
+
+	if (task_occupies_node(old) && task_occupies_node(cur) &&
+	    task_is_live(old) == task_is_live(cur))
+		return false; /* the common case for an agent's status report */
+	if (controller_task_holds(s, cur, &g, &active))
+		scheduler_hold(sched, &g, cur->node, active);
+	had = controller_task_holds(s, old, &g, &active);
+	if (had)
+		scheduler_release(sched, &g, old->node, active);
+	/* This includes failures replayed from before this manager became leader. */
+	if (task_has_failed(cur) && !(old && task_state_final(old->status.state)))
+		scheduler_failed(sched, cur->service, cur->template_version, cur->node,
+				 task_ended_ns(cur));
+	return had;
 }
 
 /* Returns true if the task needs networking features that an older node would reject or ignore. */

@@ -15,8 +15,12 @@
  */
 bool controller_task_holds(const struct store *s, const struct task *t, struct sched_group *ret,
 			   bool *ret_active);
-/* Reports the task to the scheduler if it failed or was rejected. */
-void controller_task_failed(struct scheduler *s, const struct task *t);
+/*
+ * Reports a change of a task to the scheduler: what it holds now, and whether it has failed.
+ * Returns true if it has released anything.
+ */
+bool controller_holds_event(struct scheduler *sched, const struct store *s, const struct task *old,
+			    const struct task *cur);
 /* Describes a template's tasks as a group to be placed. */
 void controller_template_group(const struct store *s, const struct template *template,
 			       struct sched_group *ret);

@@ -6,24 +6,21 @@
  */
 #pragma once
 
-#include "base/hash.h"
 #include "base/id.h"
 #include "base/limits/autoscale.h"
 #include "base/limits/ids.h"
+#include "manager/store/idset.h"
 #include "model/value/autoscale.h"
 
 struct measure {
-	char task[ID_CLUSTER_LEN + 1];
 	int64_t at_ns;
 	bool has[AUTOSCALE_KINDS];
 	int64_t value[AUTOSCALE_KINDS]; /* from 0 to LIMIT_METRIC_VALUE */
-	char error[LIMIT_AUTOSCALE_ERROR + 1];
-	UT_hash_handle hh;
+	char error[];                   /* at most LIMIT_AUTOSCALE_ERROR characters */
 };
 
 struct measures {
-	struct measure *by_task;
-	int64_t pruned_ns;
+	struct idset tasks; /* each points to its struct measure; the oldest comes first */
 };
 
 /* Replaces the task's measurements. Values that are out of range count as missing. */

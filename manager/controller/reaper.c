@@ -37,6 +37,7 @@ struct controller_reaper {
 	struct idset nodes;     /* removed */
 	struct network_use *uses;
 	int64_t due_ns; /* time of the next pass; 0 if nothing is dirty */
+	char *scanned;  /* the last task checked against a new history limit; NULL when all are */
 };
 
 static bool task_has_ended(const struct store *s, const struct task *t)
@@ -208,6 +209,19 @@ static void node_reap(struct controller_reaper *c, struct controller_step *step,
 		task_mark(c, step->store, t);
 }
 
+/* Checks further tasks against a new history limit. */
+static void histories_scan(struct controller_reaper *c, const struct store *s)
+{
+	auto_free char *after = TAKE_PTR(c->scanned);
+	const struct task *t = NULL;
+	struct store_walk w;
+
+	store_walk_kind_after(&w, s, KIND_TASK, after);
+	for (size_t i = 0; i < CONTROLLER_LOOKS && (t = store_walk_next(&w)); i++)
+		task_mark(c, s, t);
+	c->scanned = t ? xstrdup(t->o.id) : NULL;
+}
+
 static size_t dirty_count(const struct controller_reaper *c)
 {
 	return idset_count(&c->tasks) + idset_count(&c->histories) + idset_count(&c->templates) +
@@ -236,10 +250,8 @@ static void entry_reap(struct controller_reaper *c, struct idset *set, const cha
 		(void)idset_remove(set, id);
 }
 
-static int64_t reaper_step(struct controller *controller, struct controller_step *step)
+static int64_t dirty_reap(struct controller_reaper *c, struct controller_step *step)
 {
-	struct controller_reaper *c =
-		container_of(controller, struct controller_reaper, controller);
 	struct idset *const sets[] = {&c->nodes,    &c->tasks,     &c->histories,
 				      &c->services, &c->templates, &c->networks};
 	size_t start = step->out->n, looks = 0, n = dirty_count(c);
@@ -256,11 +268,25 @@ static int64_t reaper_step(struct controller *controller, struct controller_step
 		IDSET_EACH (entry, sets[i]) {
 			if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 				return step->now_ns;
+			if (sets[i] == &c->nodes)
+				looks += store_node_task_count(step->store, entry->id);
 			entry_reap(c, sets[i], entry->id, step, start);
 		}
 	}
 	c->due_ns = dirty_count(c) ? step->now_ns + REAP_DELAY_NS : 0;
 	return c->due_ns ? c->due_ns : CONTROLLER_IDLE;
+}
+
+static int64_t reaper_step(struct controller *controller, struct controller_step *step)
+{
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
+	int64_t next;
+
+	if (c->scanned)
+		histories_scan(c, step->store);
+	next = dirty_reap(c, step);
+	return c->scanned ? step->now_ns : next;
 }
 
 /* ---- Events ---- */
@@ -277,6 +303,8 @@ static void networks_mark(struct controller_reaper *c, const struct store *s, co
 static void task_uses(struct controller_reaper *c, const struct store *s, const struct task *old,
 		      const struct task *cur)
 {
+	if (old && cur && old->status.state >= TASK_PENDING)
+		return; /* its networks do not change any more */
 	if (cur)
 		LIST_EACH (a, &cur->networks)
 			network_use_add(c, a->network, true);
@@ -303,6 +331,7 @@ static void reaper_task_event(struct controller *controller, const struct store 
 			history_mark(c, cur); /* the previous newest task may now be deleted */
 		return;
 	}
+	(void)idset_remove(&c->tasks, old->o.id);
 	template_id(old->service, old->template_version, key);
 	(void)idset_add(&c->templates, key);
 	if (!slots_find(&c->slots, old->service))
@@ -372,14 +401,9 @@ static void reaper_cluster_event(struct controller *controller, const struct sto
 {
 	struct controller_reaper *c =
 		container_of(controller, struct controller_reaper, controller);
-	const struct task *t;
-	struct store_walk w;
 
-	if (!old || !cur || cluster_task_history(old) == cluster_task_history(cur))
-		return;
-	store_walk_kind(&w, s, KIND_TASK);
-	while ((t = store_walk_next(&w)))
-		task_mark(c, s, t);
+	if (old && cur && cluster_task_history(old) != cluster_task_history(cur))
+		str_set(&c->scanned, "");
 }
 
 static void reaper_done(struct controller *controller)
@@ -393,6 +417,7 @@ static void reaper_done(struct controller *controller)
 		free(use->id);
 		free(use);
 	}
+	free(c->scanned);
 	slots_done(&c->slots);
 	idset_done(&c->tasks);
 	idset_done(&c->histories);

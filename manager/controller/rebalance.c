@@ -381,20 +381,9 @@ static void rebalance_task_event(struct controller *controller, const struct sto
 {
 	struct controller_rebalance *c =
 		container_of(controller, struct controller_rebalance, controller);
-	struct sched_group held, holds;
-	bool was_active = false, is_active = false;
-	bool had = controller_task_holds(s, old, &held, &was_active);
-	bool has = controller_task_holds(s, cur, &holds, &is_active);
 	const struct task *t = cur ? cur : old;
 
-	if (cur && has && !(had && was_active == is_active))
-		scheduler_hold(c->s, &holds, cur->node, is_active);
-	if (old && had && !(has && was_active == is_active))
-		scheduler_release(c->s, &held, old->node, was_active);
-	/* This includes failures replayed from before this manager became leader. */
-	if (cur && task_state_final(cur->status.state) &&
-	    !(old && task_state_final(old->status.state)))
-		controller_task_failed(c->s, cur);
+	(void)controller_holds_event(c->s, s, old, cur);
 	assert(t);
 	if (cur && move_is_unsettled(cur))
 		(void)idset_add(&c->coming, cur->o.id);

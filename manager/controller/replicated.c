@@ -8,51 +8,20 @@
  */
 #include "manager/controller/replicated.h"
 
-#include <string.h>
+struct controller_replicated {
+	struct controller controller;
+	struct slots slots;
+	struct idset dirty;   /* services */
+	struct idset shrinks; /* services that are being scaled down, with their struct shrink */
+};
 
-void slot_plan_add(struct slot_plan *p, uint64_t slot)
+static void shrink_drop(struct controller_replicated *c, struct idset_entry *entry)
 {
-	if ((p->n & (p->n - 1)) == 0)
-		p->v = xreallocarray(p->v, p->n ? p->n * 2 : 1, sizeof *p->v);
-	p->v[p->n++] = slot;
-}
-
-void slot_plan_done(struct slot_plan *p)
-{
-	free(p->v);
-	*p = (struct slot_plan){0};
-}
-
-static struct replicated_service *service_find(const struct controller_replicated *c,
-					       const char *id)
-{
-	struct replicated_service *r;
-
-	HASH_FIND(hh, c->services, id, strlen(id), r);
-	return r;
-}
-
-static struct replicated_service *replicated_service_get(struct controller_replicated *c,
-							 const char *id)
-{
-	struct replicated_service *r = service_find(c, id);
-
-	if (r)
-		return r;
-	r = xcalloc(1, sizeof *r);
-	r->id = xstrdup(id);
-	HASH_ADD_KEYPTR(hh, c->services, r->id, strlen(r->id), r);
-	return r;
-}
-
-static void service_drop(struct controller_replicated *c, struct replicated_service *r)
-{
-	if (!r)
+	if (!entry)
 		return;
-	HASH_DEL(c->services, r);
-	slot_plan_done(&r->shrink);
-	free(r->id);
-	free(r);
+	shrink_done(entry->pointer);
+	free(entry->pointer);
+	idset_drop(&c->shrinks, entry);
 }
 
 /* Marks every task in the slot for removal, including its history. */
@@ -66,9 +35,9 @@ static void slot_empty(const struct slot *slot, struct controller_step *step)
 	}
 }
 
-static void empty_all(const struct slot_service *tasks, struct controller_step *step, size_t start)
+static void empty_all(struct slot_service *tasks, struct controller_step *step, size_t start)
 {
-	for (size_t i = 0; i < tasks->n && controller_fits(step, start); i++)
+	for (size_t i = slots_first_used(tasks); i < tasks->n && controller_fits(step, start); i++)
 		if (tasks->v[i].kept)
 			slot_empty(&tasks->v[i], step);
 }
@@ -78,31 +47,39 @@ static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t n
 	return number < tasks->n && tasks->v[number].kept ? &tasks->v[number] : NULL;
 }
 
-/* Scales down. The list of slots is reused across steps as long as it matches the excess. */
-static void replicated_shrink(struct replicated_service *r, const struct slot_service *tasks,
-			      size_t excess, struct controller_step *step, size_t start)
+/* Scales down. The chosen slots are used across steps until the replica count changes. */
+static void replicated_shrink(struct shrink *s, const struct slot_service *tasks, size_t want,
+			      struct controller_step *step, size_t start, size_t *looks)
 {
-	struct slot_plan *p = &r->shrink;
-	size_t left = 0;
+	size_t excess = tasks->used - want;
 
-	while (p->pos < p->n && !plan_slot(tasks, p->v[p->pos]))
-		p->pos++;
-	for (size_t i = p->pos; i < p->n; i++)
-		left += plan_slot(tasks, p->v[i]) != NULL;
-	if (left != excess) {
-		slot_plan_done(p);
-		replicated_choose(tasks, excess, p);
+	while (s->chosen && s->removed < s->n && !plan_slot(tasks, s->chosen[s->removed]))
+		s->removed++;
+	if (s->chosen && (s->replicas != want || s->removed == s->n))
+		shrink_done(s);
+	if (!s->chosen) {
+		if (!shrink_read(s, tasks, looks)) {
+			step->behind = true;
+			return;
+		}
+		shrink_choose(s, excess);
+		s->replicas = want;
+		step->behind = s->n > 0; /* they may have been emptied while others were read */
 	}
-	for (size_t i = p->pos; i < p->n && controller_fits(step, start); i++)
-		if (plan_slot(tasks, p->v[i]))
-			slot_empty(plan_slot(tasks, p->v[i]), step);
+	for (size_t i = s->removed; i < s->n && excess && controller_fits(step, start); i++) {
+		if (plan_slot(tasks, s->chosen[i])) {
+			slot_empty(plan_slot(tasks, s->chosen[i]), step);
+			excess--;
+		}
+	}
 }
 
 /* Scales up by creating tasks in the lowest free slots. */
-static void grow(const struct slot_service *tasks, const struct service *svc, size_t missing,
+static void grow(struct slot_service *tasks, const struct service *svc, size_t missing,
 		 struct controller_step *step, size_t start)
 {
-	for (uint64_t slot = 1; missing && controller_fits(step, start); slot++) {
+	for (uint64_t slot = tasks ? slots_first_free(tasks) : 1;
+	     missing && controller_fits(step, start); slot++) {
 		const struct slot *had = tasks && slot < tasks->n ? &tasks->v[slot] : NULL;
 		bool busy;
 
@@ -122,28 +99,28 @@ static void grow(const struct slot_service *tasks, const struct service *svc, si
 
 /* Makes one kind of change per step, so that no task is changed twice in a batch. */
 static void replicated_service_step(struct controller_replicated *c, const char *id,
-				    struct controller_step *step, size_t start)
+				    struct controller_step *step, size_t start, size_t *looks)
 {
 	const struct service *svc = store_service(step->store, id);
-	const struct slot_service *tasks = slots_find(&c->slots, id);
+	struct slot_service *tasks = slots_find(&c->slots, id);
+	bool removed = !svc || svc->pending_delete;
 	size_t used = tasks ? tasks->used : 0, want;
-	struct replicated_service *r;
+	struct idset_entry *shrink;
 
-	if (!svc || svc->pending_delete) {
-		if (tasks)
-			empty_all(tasks, step, start);
+	if (!removed && !svc->spec.mode.replicated)
+		return;
+	want = removed ? 0 : service_replicas(&svc->spec);
+	if (used > want && want > 0) {
+		shrink = idset_put(&c->shrinks, id);
+		if (!shrink->pointer)
+			shrink->pointer = xcalloc(1, sizeof(struct shrink));
+		replicated_shrink(shrink->pointer, tasks, want, step, start, looks);
 		return;
 	}
-	if (!svc->spec.mode.replicated)
-		return;
-	r = replicated_service_get(c, id);
-	want = service_replicas(&svc->spec);
-	if (used > want) {
-		replicated_shrink(r, tasks, used - want, step, start);
-		return;
-	}
-	slot_plan_done(&r->shrink);
-	if (used < want)
+	shrink_drop(c, idset_find(&c->shrinks, id));
+	if (used > want)
+		empty_all(tasks, step, start);
+	else if (used < want)
 		grow(tasks, svc, want - used, step, start);
 }
 
@@ -158,7 +135,7 @@ static int64_t replicated_step(struct controller *controller, struct controller_
 
 		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
 			return step->now_ns;
-		replicated_service_step(c, entry->id, step, start);
+		replicated_service_step(c, entry->id, step, start, &looks);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
@@ -182,21 +159,17 @@ static void replicated_service_event(struct controller *controller, const struct
 {
 	struct controller_replicated *c =
 		container_of(controller, struct controller_replicated, controller);
-	const char *id = (cur ? cur : old)->o.id;
 
-	if (!cur)
-		service_drop(c, service_find(c, id));
-	(void)idset_add(&c->dirty, id);
+	(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
 }
 
 static void replicated_done(struct controller *controller)
 {
 	struct controller_replicated *c =
 		container_of(controller, struct controller_replicated, controller);
-	struct replicated_service *r, *next;
 
-	HASH_ITER (hh, c->services, r, next)
-		service_drop(c, r);
+	IDSET_EACH (entry, &c->shrinks)
+		shrink_drop(c, entry);
 	idset_done(&c->dirty);
 	slots_done(&c->slots);
 }

@@ -5,27 +5,19 @@
 
 #include "manager/controller/controller_impl.h"
 
-/* An ordered list of slots to process, with a cursor. */
-struct slot_plan {
-	uint64_t *v;
-	size_t n, pos;
+/* The state of one scale-down. It starts zeroed, reads the slots, and then chooses among them. */
+struct shrink {
+	size_t read; /* the next slot to read */
+	struct shrink_candidate *candidates;
+	struct idset nodes; /* of the candidates, with their numbers */
+	uint32_t *chosen;   /* slots in removal order; NULL until they have been chosen */
+	size_t n;           /* the number of candidates, and later of chosen slots */
+	size_t removed;     /* the chosen slots before this index are empty */
+	uint64_t replicas;  /* the count for which they were chosen */
 };
 
-struct replicated_service {
-	char *id;
-	struct slot_plan shrink;
-	UT_hash_handle hh;
-};
-
-struct controller_replicated {
-	struct controller controller;
-	struct slots slots;
-	struct idset dirty; /* services */
-	struct replicated_service *services;
-};
-
-void slot_plan_add(struct slot_plan *p, uint64_t slot);
-void slot_plan_done(struct slot_plan *p);
-
-/* Chooses `excess` slots to remove and appends them to `ret` in removal order. */
-void replicated_choose(const struct slot_service *service, size_t excess, struct slot_plan *ret);
+/* Reads further slots, and counts them in *looks. Returns false if it needs another step. */
+bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *looks);
+/* Chooses `excess` of the slots that were read. */
+void shrink_choose(struct shrink *s, size_t excess);
+void shrink_done(struct shrink *s);

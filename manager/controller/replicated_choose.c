@@ -2,20 +2,20 @@
  * Choosing the slots to remove when scaling down.
  *
  * Tasks without a node go first. Next come tasks on the nodes with the most replicas, so that the
- * remaining ones stay balanced. On a tie, tasks that are not running go before those that are.
+ * remaining ones stay balanced. On a tie, tasks that are not running go before those that are, and
+ * then higher slots before lower ones.
+ *
+ * Reading the tasks of a large service takes several steps. What is needed of each is noted in a
+ * compact array, which is then sorted in linear time.
  */
 #include "base/mem.h"
 #include "manager/controller/replicated.h"
 
-#include <endian.h>
-#include <string.h>
-
-struct candidate {
-	uint64_t slot;
-	const char *node; /* node of the newest wanted task, or NULL */
-	uint64_t head;    /* first bytes of `node` as an integer, for fast comparison */
+struct shrink_candidate {
+	uint32_t slot;
+	uint32_t node; /* the number of the newest wanted task's node, from 1; 0 if it has none */
+	uint32_t rank; /* higher ranks are removed first */
 	bool running;
-	size_t copy; /* this is the n-th replica on its node, counting from 1 */
 };
 
 static bool choose_runs(const struct slot *slot)
@@ -27,68 +27,74 @@ static bool choose_runs(const struct slot *slot)
 	return false;
 }
 
-static uint64_t head_of(const char *node)
+static void candidate_add(struct shrink *s, size_t number, const struct slot *slot)
 {
-	uint64_t head = 0;
+	const struct task *t = slot_wanted(slot);
+	struct idset_entry *node = t && t->node ? idset_put(&s->nodes, t->node) : NULL;
 
-	(void)memccpy(&head, str_or_empty(node), '\0', sizeof head);
-	return be64toh(head);
+	if (node && !node->number)
+		node->number = idset_count(&s->nodes);
+	if ((s->n & (s->n - 1)) == 0)
+		s->candidates =
+			xreallocarray(s->candidates, s->n ? s->n * 2 : 1, sizeof *s->candidates);
+	s->candidates[s->n++] = (struct shrink_candidate){.slot = (uint32_t)number,
+							  .node = node ? (uint32_t)node->number : 0,
+							  .running = choose_runs(slot)};
 }
 
-/* Groups by node for numbering. Running tasks get the lowest numbers. */
-static int by_node(const void *pa, const void *pb)
+bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *looks)
 {
-	const struct candidate *a = pa, *b = pb;
-	int nodes;
-
-	if (a->head != b->head)
-		return a->head < b->head ? -1 : 1;
-	nodes = strcmp(str_or_empty(a->node), str_or_empty(b->node));
-	if (nodes)
-		return nodes;
-	if (a->running != b->running)
-		return a->running ? -1 : 1;
-	return a->slot < b->slot ? -1 : a->slot > b->slot;
-}
-
-/* Sorts in removal order. */
-static int by_worth(const void *pa, const void *pb)
-{
-	const struct candidate *a = pa, *b = pb;
-
-	if (!a->node != !b->node)
-		return a->node ? 1 : -1;
-	if (a->node && a->copy != b->copy)
-		return a->copy > b->copy ? -1 : 1;
-	if (a->running != b->running)
-		return a->running ? 1 : -1;
-	return a->slot > b->slot ? -1 : a->slot < b->slot;
-}
-
-void replicated_choose(const struct slot_service *service, size_t excess, struct slot_plan *ret)
-{
-	struct candidate *v = xcalloc(service->used, sizeof *v);
-	size_t n = 0;
-
-	for (size_t i = 1; i < service->n; i++) {
-		const struct slot *slot = &service->v[i];
-		const struct task *t = slot->kept ? slot_wanted(slot) : NULL;
-
-		if (!slot->kept)
-			continue;
-		v[n++] = (struct candidate){.slot = i,
-					    .node = t ? t->node : NULL,
-					    .head = head_of(t ? t->node : NULL),
-					    .running = choose_runs(slot)};
+	for (s->read = MAX_OF(s->read, 1); s->read < service->n; s->read++) {
+		if (++*looks > CONTROLLER_LOOKS)
+			return false;
+		if (service->v[s->read].kept)
+			candidate_add(s, s->read, &service->v[s->read]);
 	}
-	qsort(v, n, sizeof *v, by_node);
-	for (size_t i = 0; i < n; i++) {
-		bool next = i && v[i].node && v[i - 1].node && !strcmp(v[i].node, v[i - 1].node);
+	return true;
+}
 
-		v[i].copy = next ? v[i - 1].copy + 1 : 1;
+/*
+ * Ranks the candidates and returns the number of ranks. The replicas on a node are numbered from 1,
+ * the running ones first. Each number has two ranks, and those without a node share the top two.
+ */
+static size_t candidates_rank(struct shrink *s)
+{
+	auto_free uint32_t *replicas = xcalloc(idset_count(&s->nodes) + 1, sizeof *replicas);
+	uint32_t top = (uint32_t)s->n + 1;
+
+	for (uint32_t idle = 0; idle <= 1; idle++) {
+		for (size_t i = 0; i < s->n; i++) {
+			struct shrink_candidate *c = &s->candidates[i];
+
+			if (c->running == !idle)
+				c->rank = 2 * (c->node ? ++replicas[c->node] : top) + idle;
+		}
 	}
-	qsort(v, n, sizeof *v, by_worth);
-	for (size_t i = 0; i < MIN_OF(n, excess); i++)
-		slot_plan_add(ret, v[i].slot);
-	free(v);
+	return 2 * (size_t)top + 2;
+}
+
+void shrink_choose(struct shrink *s, size_t excess)
+{
+	size_t ranks = candidates_rank(s);
+	auto_free uint32_t *ends = xcalloc(ranks, sizeof *ends);
+
+	/* A counting sort: ends[r] becomes the number of candidates with at least that rank. */
+	for (size_t i = 0; i < s->n; i++)
+		ends[s->candidates[i].rank]++;
+	for (size_t rank = ranks - 1; rank > 0; rank--)
+		ends[rank - 1] += ends[rank];
+	s->chosen = xcalloc(s->n, sizeof *s->chosen);
+	for (size_t i = 0; i < s->n; i++)
+		s->chosen[--ends[s->candidates[i].rank]] = s->candidates[i].slot;
+	s->n = MIN_OF(s->n, excess);
+	free(TAKE_PTR(s->candidates));
+	idset_done(&s->nodes);
+}
+
+void shrink_done(struct shrink *s)
+{
+	free(s->candidates);
+	free(s->chosen);
+	idset_done(&s->nodes);
+	*s = (struct shrink){0};
 }

@@ -27,9 +27,10 @@
 struct controller_restart {
 	struct controller controller;
 	struct slots slots;
-	struct idset tasks; /* dirty */
-	struct idset nodes; /* dirty: down, drained, removed, or back from being down */
-	struct wakes wakes; /* by task: restart delays and other timeouts */
+	struct idset tasks;  /* dirty */
+	struct idset nodes;  /* dirty: down, drained, removed, or back from being down */
+	struct wakes wakes;  /* by task: restart delays and other timeouts */
+	struct idset coming; /* wanted tasks that an update has created, and that do not run */
 	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
 	char looked[ID_CLUSTER_LEN + 1];
 	bool is_stuck;
@@ -192,8 +193,6 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
 			    const struct service *svc)
 {
-	const struct task *t;
-	struct store_walk w;
 	int64_t due;
 
 	/* Cache the result, because all of its tasks on drained nodes ask in the same step. */
@@ -202,10 +201,13 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 	(void)snprintf(c->looked, sizeof c->looked, "%s", svc->o.id);
 	c->looked_ns = step->now_ns;
 	c->is_stuck = false;
-	store_walk_service_tasks(&w, step->store, svc->o.id);
-	while (!c->is_stuck && (t = store_walk_next(&w)))
-		c->is_stuck = t->template_version == svc->template_version && t->update &&
-			      task_is_wanted(t) && task_is_stuck(step, svc, t, &due);
+	for (struct idset_entry *at = c->coming.head; at && !c->is_stuck; at = at->next) {
+		const struct task *t = store_task(step->store, at->id);
+
+		c->is_stuck = t && strcmp(t->service, svc->o.id) == 0 &&
+			      t->template_version == svc->template_version && task_is_wanted(t) &&
+			      task_is_stuck(step, svc, t, &due);
+	}
 	return c->is_stuck;
 }
 
@@ -414,6 +416,9 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 	size_t start = step->out->n, looks = 0;
 
 	IDSET_EACH (node, &c->nodes) {
+		if (idset_count(&c->tasks) > CONTROLLER_LOOKS || looks > CONTROLLER_LOOKS / 2)
+			break;
+		looks += 1 + store_node_task_count(step->store, node->id);
 		node_spread(c, step->store, node->id);
 		(void)idset_remove(&c->nodes, node->id);
 	}
@@ -427,7 +432,9 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->tasks, entry->id);
 	}
-	return idset_count(&c->tasks) ? step->now_ns : wakes_next(&c->wakes);
+	if (idset_count(&c->tasks) || idset_count(&c->nodes))
+		return step->now_ns;
+	return wakes_next(&c->wakes);
 }
 
 static bool needs_look(const struct store *s, const struct task *old, const struct task *t)
@@ -448,6 +455,10 @@ static void restart_task_event(struct controller *controller, const struct store
 	const struct slot *slot;
 
 	slots_event(&c->slots, old, cur);
+	if (cur && cur->update && task_is_wanted(cur) && cur->status.state != TASK_RUNNING)
+		(void)idset_add(&c->coming, t->o.id);
+	else if (t->update)
+		(void)idset_remove(&c->coming, t->o.id);
 	if (cur && needs_look(s, old, cur))
 		(void)idset_add(&c->tasks, cur->o.id);
 	if (cur && !task_is_over(cur) && task_is_wanted(cur))
@@ -477,6 +488,7 @@ static void restart_done(struct controller *controller)
 	slots_done(&c->slots);
 	idset_done(&c->tasks);
 	idset_done(&c->nodes);
+	idset_done(&c->coming);
 	wakes_done(&c->wakes);
 }
 

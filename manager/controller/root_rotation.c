@@ -12,20 +12,24 @@
 
 struct controller_root_rotation {
 	struct controller controller;
-	bool clean; /* nothing has changed since a step found nothing to do */
+	bool clean;      /* nothing has changed since a step found nothing to do */
+	char *waits_for; /* the node that the last check found unready, or NULL */
 };
 
-static bool nodes_are_ready(const struct store *s)
+static bool nodes_are_ready(struct controller_root_rotation *c, const struct store *s)
 {
+	const struct node *n = store_node(s, c->waits_for);
 	uint8_t digest[SHA256_LEN];
-	const struct node *n;
 	struct store_walk w;
 
 	trust_digest(store_cluster(s), digest);
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
-		if (!trust_is(&n->description.trust, digest))
-			return false;
-	return true;
+	if (n && !trust_is(&n->description.trust, digest))
+		return false;
+	store_walk_kind(&w, s, KIND_NODE);
+	while ((n = store_walk_next(&w)) && trust_is(&n->description.trust, digest))
+		;
+	str_set(&c->waits_for, n ? n->o.id : NULL);
+	return !n;
 }
 
 static int rotation_finish(struct controller_step *step, const struct cluster *old)
@@ -58,7 +62,7 @@ static int64_t root_rotation_step(struct controller *controller, struct controll
 
 	if (!cluster || !cluster->rotation || c->clean)
 		return CONTROLLER_IDLE;
-	c->clean = !nodes_are_ready(step->store) ||
+	c->clean = !nodes_are_ready(c, step->store) ||
 		   (changes_fit(step->out) && rotation_finish(step, cluster) < 0);
 	return c->clean ? CONTROLLER_IDLE : step->now_ns;
 }
@@ -77,6 +81,7 @@ static void root_rotation_node(struct controller *controller, const struct store
 
 static void root_rotation_done(struct controller *controller)
 {
+	free(container_of(controller, struct controller_root_rotation, controller)->waits_for);
 }
 
 static const struct controller_class root_rotation_class = {

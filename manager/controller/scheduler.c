@@ -17,12 +17,15 @@
 
 /* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)
+/* A step places no further group once it has examined this many nodes. */
+#define STEP_NODES 50000
 
 /* The pending tasks of one template. */
 struct pending_group {
 	char *key;
 	struct idset tasks;
-	char *said; /* the explanation that all of these tasks already have, or NULL */
+	char *said; /* the explanation that the tasks before `unexplained` have, or NULL */
+	struct idset_entry *unexplained; /* NULL if all have it */
 	UT_hash_handle hh;
 };
 
@@ -74,18 +77,26 @@ static void pending_add(struct controller_scheduler *c, const struct task *t)
 	}
 	if (!idset_add(&g->tasks, t->o.id))
 		return;
-	str_set(&g->said, NULL);
+	if (!g->unexplained)
+		g->unexplained = idset_find(&g->tasks, t->o.id);
 	(void)idset_add(&c->fresh, key);
 }
 
 static void pending_remove(struct controller_scheduler *c, const struct task *t)
 {
 	char key[TEMPLATE_ID_MAX];
+	struct idset_entry *entry;
 	struct pending_group *g;
 
 	template_id(t->service, t->template_version, key);
 	g = group_find(c, key);
-	if (g && idset_remove(&g->tasks, t->o.id) && !idset_count(&g->tasks))
+	entry = g ? idset_find(&g->tasks, t->o.id) : NULL;
+	if (!entry)
+		return;
+	if (g->unexplained == entry)
+		g->unexplained = entry->next;
+	idset_drop(&g->tasks, entry);
+	if (!idset_count(&g->tasks))
 		group_free(c, g);
 }
 
@@ -96,22 +107,8 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 {
 	struct controller_scheduler *c =
 		container_of(controller, struct controller_scheduler, controller);
-	struct sched_group held, holds;
-	bool was_active = false, is_active = false;
-	bool had = controller_task_holds(s, old, &held, &was_active);
-	bool has = controller_task_holds(s, cur, &holds, &is_active);
 
-	if (had && has && was_active == is_active)
-		return; /* the common case for an agent's status report */
-	if (has)
-		scheduler_hold(c->s, &holds, cur->node, is_active);
-	if (had)
-		scheduler_release(c->s, &held, old->node, was_active);
-	c->freed |= had;
-	/* This includes failures replayed from before this manager became leader. */
-	if (cur && task_state_final(cur->status.state) &&
-	    !(old && task_state_final(old->status.state)))
-		controller_task_failed(c->s, cur);
+	c->freed |= controller_holds_event(c->s, s, old, cur);
 	if (task_is_pending(old) && !task_is_pending(cur))
 		pending_remove(c, old);
 	if (task_is_pending(cur))
@@ -120,15 +117,22 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 
 /* ---- Placement ---- */
 
+static void task_node_set(const struct controller_step *step, struct task *t, const char *node,
+			  const struct generics *given)
+{
+	controller_status_set(step, t, WRITER_SCHEDULER, TASK_ASSIGNED,
+			      "scheduler assigned task to node", NULL);
+	str_set(&t->node, node);
+	generics_done(&t->generic);
+	generics_add(&t->generic, given);
+}
+
 static void task_assign(struct controller_step *step, const struct task *t, const char *node,
 			const struct generics *given)
 {
-	struct task *edit = controller_task_status(step, t, WRITER_SCHEDULER, TASK_ASSIGNED,
-						   "scheduler assigned task to node", NULL);
+	struct task *edit = object_clone(&t->o);
 
-	str_set(&edit->node, node);
-	generics_done(&edit->generic);
-	generics_add(&edit->generic, given);
+	task_node_set(step, edit, node, given);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
@@ -228,53 +232,61 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 static void group_explain(struct pending_group *p, struct controller_step *step, const char *why,
 			  bool with_node, size_t start)
 {
-	size_t before = step->out->n;
+	size_t before = step->out->n, looks = 0;
 
-	if (p->said && strcmp(p->said, why) == 0)
-		return;
-	IDSET_EACH (entry, &p->tasks) {
+	if (!p->said || strcmp(p->said, why) != 0) {
+		str_set(&p->said, why);
+		p->unexplained = p->tasks.head;
+	}
+	for (struct idset_entry *entry = p->unexplained; entry; entry = entry->next) {
 		const struct task *t = store_task(step->store, entry->id);
 
-		if (!controller_fits(step, start))
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS) {
+			step->behind = true;
 			return;
+		}
 		if (task_is_pending(t) && (with_node || (!t->node && !slot_node(step, t))))
 			task_explain(step, t, why);
+		if (step->out->n == before) /* a change may yet be lost */
+			p->unexplained = entry->next;
 	}
-	if (step->out->n == before)
-		str_set(&p->said, why);
 }
 
-/* Assigns task `i` of the last scheduler_place() call. */
-static void task_take(const struct controller_scheduler *c, struct controller_step *step,
-		      const struct task *t, const char *node, size_t i)
+/* Logs the decision for task `i` of the last scheduler_place() call. */
+static void choice_say(const struct controller_scheduler *c, const struct controller_step *step,
+		       const struct task *t, const char *node, size_t i)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
-	task_assign(step, t, node, scheduler_given(c->s, i));
 	if (step->say)
 		scheduler_reason(c->s, i, &why);
 	decision_log(step, &t->o, "is assigned to node %s: the best %s", node, buf_text(&why));
+}
+
+/* Calls scheduler_place() for `n` tasks, of which `first` is the first. */
+static size_t nodes_choose(struct controller_scheduler *c, const struct controller_step *step,
+			   const struct sched_group *g, const struct task *first, size_t n,
+			   const char **ret_nodes, struct buf *why)
+{
+	char seed[48];
+
+	/* Break ties by slot instead of the random task ID, so that a plan can predict the node. */
+	(void)snprintf(seed, sizeof seed, "%" PRIu64 ".%" PRIu64, first->slot, first->restarts);
+	return scheduler_place(c->s, g, seed, n, step->now_ns, ret_nodes, why);
 }
 
 static void tasks_place(struct controller_scheduler *c, struct controller_step *step,
 			const struct sched_group *g, struct pending_group *p,
 			const struct task **tasks, size_t n, size_t start)
 {
-	auto_free const char **ids = xcalloc(n, sizeof(char *));
 	auto_free const char **nodes = xcalloc(n, sizeof(char *));
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
-	char first[48];
-	size_t placed;
+	size_t placed = nodes_choose(c, step, g, tasks[0], n, nodes, &why);
 
-	for (size_t i = 0; i < n; i++)
-		ids[i] = tasks[i]->o.id;
-	/* Break ties by slot instead of the random task ID, so that a plan can predict the node. */
-	(void)snprintf(first, sizeof first, "%" PRIu64 ".%" PRIu64, tasks[0]->slot,
-		       tasks[0]->restarts);
-	ids[0] = first;
-	placed = scheduler_place(c->s, g, ids, n, step->now_ns, nodes, &why);
-	for (size_t i = 0; i < placed && changes_fit(step->out); i++)
-		task_take(c, step, tasks[i], nodes[i], i);
+	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
+		task_assign(step, tasks[i], nodes[i], scheduler_given(c->s, i));
+		choice_say(c, step, tasks[i], nodes[i], i);
+	}
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
 		if (slot_node(step, tasks[i]))
 			task_explain(step, tasks[i], buf_text(&why));
@@ -354,7 +366,8 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 		struct pending_group *g = group_find(c, entry->id);
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
+		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50 ||
+		    scheduler_work(c->s) > STEP_NODES)
 			break;
 		group_place(c, step, g, start);
 		if (controller_is_clean(step, before))
@@ -364,6 +377,74 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 	if (idset_count(&c->fresh))
 		return step->now_ns;
 	return c->groups && c->freed ? c->retry_ns : CONTROLLER_IDLE;
+}
+
+/* ---- Placing tasks in the batch that creates them ---- */
+
+static struct task *task_created(const struct controller_step *step, size_t i)
+{
+	return (struct task *)step->out->v[i].object;
+}
+
+/* Counts the tasks from change `from` on that can be placed together on any nodes. */
+static size_t created_alike(const struct controller_step *step, size_t from)
+{
+	const struct task *first = task_created(step, from);
+	size_t end = from;
+
+	for (; end < step->out->n; end++) {
+		const struct task *t = task_created(step, end);
+
+		if (!task_is_pending(t) || t->node ||
+		    t->template_version != first->template_version ||
+		    strcmp(t->service, first->service) != 0)
+			break;
+	}
+	return end - from;
+}
+
+/* Places `n` such tasks. Those that must wait or find no node stay pending. */
+static void created_place(struct controller_scheduler *c, struct controller_step *step, size_t from,
+			  size_t n)
+{
+	const struct task *first = task_created(step, from);
+	const struct service *svc = store_service(step->store, first->service);
+	const struct template *template =
+		store_template(step->store, first->service, first->template_version);
+	auto_free const char **nodes = xcalloc(n, sizeof(char *));
+	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
+	struct sched_group g;
+	size_t placed;
+
+	if (!svc || !template || service_holds(svc, first->template_version) ||
+	    sticky_mode_of(&svc->spec.labels) != STICKY_OFF)
+		return;
+	controller_template_group(step->store, template, &g);
+	placed = nodes_choose(c, step, &g, first, n, nodes, &why);
+	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
+		task_node_set(step, task_created(step, from + i), nodes[i],
+			      scheduler_given(c->s, i));
+		changes_edited(step->out, from + i);
+		choice_say(c, step, task_created(step, from + i), nodes[i], i);
+	}
+}
+
+static void scheduler_advance(struct controller *controller, struct controller_step *step)
+{
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
+
+	scheduler_waiting_wake(c, step->now_ns);
+	if (idset_count(&c->fresh))
+		return; /* older tasks have the first choice */
+	for (size_t from = 0; from < step->out->n && scheduler_work(c->s) <= STEP_NODES;) {
+		size_t n = created_alike(step, from);
+
+		if (n)
+			created_place(c, step, from, n);
+		from += MAX_OF(n, (size_t)1);
+	}
+	scheduler_rollback(c->s);
 }
 
 /* ---- Events ---- */
@@ -435,6 +516,7 @@ static const struct controller_class scheduler_class = {
 	.node = scheduler_node_event,
 	.service = scheduler_service_event,
 	.step = scheduler_step,
+	.advance = scheduler_advance,
 };
 
 struct controller *controller_scheduler_new(void)

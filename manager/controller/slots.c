@@ -151,14 +151,35 @@ static void slot_count(struct slot_service *service, struct slot *slot, const st
 	slot->wanted += task_is_wanted(t) ? (uint64_t)sign : 0;
 	service->used += (size_t)(slot->kept > 0) - (size_t)used;
 	service->doubled += (size_t)(slot->wanted > 1) - (size_t)doubled;
+	if (used && !slot->kept)
+		service->free_from = MIN_OF(service->free_from, t->slot);
+	if (!used && slot->kept)
+		service->used_from = MIN_OF(service->used_from, t->slot);
+}
+
+size_t slots_first_free(struct slot_service *service)
+{
+	size_t i = MAX_OF(service->free_from, 1);
+
+	while (i < service->n && service->v[i].kept)
+		i++;
+	return service->free_from = i;
+}
+
+size_t slots_first_used(struct slot_service *service)
+{
+	while (service->used_from < service->n && !service->v[service->used_from].kept)
+		service->used_from++;
+	return service->used_from;
 }
 
 static void slots_task_add(struct slots *s, const struct task *t)
 {
 	struct slot_service *service = slots_service_get(s, t->service);
+	struct slot *slot = slot_get(service, t);
 
-	slot_insert(slot_get(service, t), t);
-	slot_count(service, slot_get(service, t), t, 1);
+	slot_insert(slot, t);
+	slot_count(service, slot, t, 1);
 	service->tasks++;
 }
 

@@ -31,10 +31,11 @@ struct slot_service {
 	char *id;
 	struct slot *v; /* indexed by slot number */
 	size_t n;
-	struct slot_node *nodes; /* for a global service */
-	size_t tasks;            /* total number of tasks */
-	size_t used;             /* number of occupied slots */
-	size_t doubled;          /* number of slots with more than one wanted task */
+	struct slot_node *nodes;     /* for a global service */
+	size_t tasks;                /* total number of tasks */
+	size_t used;                 /* number of occupied slots */
+	size_t doubled;              /* number of slots with more than one wanted task */
+	size_t free_from, used_from; /* where the searches for the first such slot resume */
 	UT_hash_handle hh;
 };
 
@@ -53,6 +54,10 @@ const struct slot *slots_at(const struct slots *s, const char *service, uint64_t
 const struct slot *slots_at_node(const struct slots *s, const char *service, const char *node);
 /* Returns the task's slot. May return NULL if the task's events have not been delivered yet. */
 const struct slot *slots_of(const struct slots *s, const struct task *t);
+
+/* These return the lowest free slot from 1 on, and the lowest occupied one or `service->n`. */
+size_t slots_first_free(struct slot_service *service);
+size_t slots_first_used(struct slot_service *service);
 
 /* Returns the slot's task `i`. Tasks are ordered oldest first. */
 static inline const struct task *slot_task(const struct slot *slot, size_t i)

@@ -28,6 +28,23 @@ static void update_drop(struct controller_update *c, struct update *u)
 	free(u);
 }
 
+/* Returns true if nothing is left to replace or monitor. */
+static bool update_is_quiet(const struct update *u)
+{
+	bool ret = u->searched && !u->open && !idset_count(&u->touched);
+
+	for (size_t i = 0; i < QUEUES; i++)
+		ret = ret && !idset_count(&u->queue[i]);
+	return ret;
+}
+
+/* Returns true if a change of the spec, such as scaling, cannot have outdated any position. */
+static bool update_stays_quiet(const struct update *u, const struct service *svc)
+{
+	return svc->spec.mode.replicated && u->template_version == svc->template_version &&
+	       service_update_is_over(svc) && update_is_quiet(u);
+}
+
 /* Returns the service's working state, which is reset if the run or the spec has changed. */
 static struct update *update_get(struct controller_update *c, const struct service *svc)
 {
@@ -37,12 +54,14 @@ static struct update *update_get(struct controller_update *c, const struct servi
 		u = xcalloc(1, sizeof *u);
 		u->id = xstrdup(svc->o.id);
 		HASH_ADD_KEYPTR(hh, c->updates, u->id, strlen(u->id), u);
-	} else if (u->run == svc->update.number && u->spec_version == svc->spec_version) {
+	} else if (u->run == svc->update.number &&
+		   (u->spec_version == svc->spec_version || update_stays_quiet(u, svc))) {
 		return u;
 	}
 	update_clear(u);
 	u->run = svc->update.number;
 	u->spec_version = svc->spec_version;
+	u->template_version = svc->template_version;
 	return u;
 }
 
@@ -117,17 +136,15 @@ static int64_t update_controller_step(struct controller *controller, struct cont
 	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
 
-/* Returns true if nothing is left to replace or monitor. */
-static bool update_is_quiet(const struct update *u)
+/* Returns true if a new task is the only one in its position, and no concern of an update. */
+static bool task_is_first(const struct controller_update *c, const struct update *u,
+			  const struct task *t)
 {
-	bool ret = u->searched && !u->open && !idset_count(&u->touched);
-
-	for (size_t i = 0; i < QUEUES; i++)
-		ret = ret && !idset_count(&u->queue[i]);
-	return ret;
+	return !t->update && t->template_version == u->template_version &&
+	       slots_of(&c->slots, t)->n == 1;
 }
 
-/* Once a replicated service has converged, only new tasks and duplicates trigger a recheck. */
+/* Once a replicated service has converged, only successors and duplicates trigger a recheck. */
 static void update_task_event(struct controller *controller, const struct store *s,
 			      const struct task *old, const struct task *cur)
 {
@@ -139,10 +156,13 @@ static void update_task_event(struct controller *controller, const struct store 
 	char key[IDSET_ID_MAX];
 
 	slots_event(&c->slots, old, cur);
-	if (!u || !position_key(t, key))
+	if (!u)
 		return;
-	tasks = slots_find(&c->slots, t->service);
-	if (old && t->slot && !(tasks && tasks->doubled) && update_is_quiet(u))
+	tasks = old && t->slot ? slots_find(&c->slots, t->service) : NULL;
+	if (update_is_quiet(u) &&
+	    (old ? t->slot && !(tasks && tasks->doubled) : task_is_first(c, u, t)))
+		return;
+	if (!position_key(t, key))
 		return;
 	(void)idset_add(&u->touched, key);
 	(void)idset_add(&c->dirty, t->service);
@@ -157,6 +177,10 @@ static void update_service_event(struct controller *controller, const struct sto
 
 	if (!old || !cur || old->update.number != cur->update.number)
 		update_drop(c, update_find(c, id));
+	if (cur && cur->spec.mode.global)
+		(void)idset_add(&c->global, id);
+	else
+		(void)idset_remove(&c->global, id);
 	(void)idset_add(&c->dirty, id);
 }
 
@@ -184,17 +208,16 @@ static void update_node_event(struct controller *controller, const struct store 
 {
 	struct controller_update *c =
 		container_of(controller, struct controller_update, controller);
-	struct update *u, *next;
-	const struct slot_service *tasks;
 
 	if (!cur || (old && old->status.state == cur->status.state &&
 		     table_equal(&node_spec_table, &old->spec, &cur->spec)))
 		return;
 	if (!old || old->spec.availability != cur->spec.availability)
 		slots_touch(c, s, cur->o.id);
-	HASH_ITER (hh, c->updates, u, next) {
-		tasks = slots_find(&c->slots, u->id);
-		if (!tasks || !tasks->nodes)
+	IDSET_EACH (entry, &c->global) {
+		struct update *u = update_find(c, entry->id);
+
+		if (!u || !slots_find(&c->slots, u->id))
 			continue;
 		(void)idset_add(&u->touched, cur->o.id);
 		(void)idset_add(&c->dirty, u->id);
@@ -210,6 +233,7 @@ static void update_done(struct controller *controller)
 	HASH_ITER (hh, c->updates, u, next)
 		update_drop(c, u);
 	idset_done(&c->dirty);
+	idset_done(&c->global);
 	wakes_done(&c->wakes);
 	slots_done(&c->slots);
 }

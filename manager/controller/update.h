@@ -82,7 +82,7 @@ enum queue { QUEUE_LEAVING, QUEUE_IDLE, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
 /* The updater's working state for one service. It is discarded when a new run starts. */
 struct update {
 	char *id;
-	uint64_t run, spec_version;
+	uint64_t run, spec_version, template_version;
 	bool searched; /* the initial scan of all positions is complete */
 	size_t pos;    /* scan cursor: the next slot */
 	char *node;    /* scan cursor of a global service: the last node */
@@ -100,8 +100,9 @@ struct update {
 struct controller_update {
 	struct controller controller;
 	struct slots slots;
-	struct idset dirty; /* services */
-	struct wakes wakes; /* by service */
+	struct idset dirty;  /* services */
+	struct wakes wakes;  /* by service */
+	struct idset global; /* global services */
 	struct update *updates;
 };
 

@@ -6,22 +6,20 @@
 #include <string.h>
 
 /* Orders by time, then by ID, so that the result does not depend on insertion order. */
-static bool wake_before(const struct wake *a, const struct wake *b)
+static bool wake_before(struct wake a, struct wake b)
 {
-	return a->at_ns != b->at_ns ? a->at_ns < b->at_ns : strcmp(a->id, b->id) < 0;
+	return a.at_ns != b.at_ns ? a.at_ns < b.at_ns : strcmp(a.entry->id, b.entry->id) < 0;
 }
 
-static void heap_put(struct wakes *w, size_t place, struct wake *wake)
+static void heap_put(struct wakes *w, size_t place, struct wake wake)
 {
 	w->heap[place] = wake;
-	wake->place = place;
+	wake.entry->number = place;
 }
 
-/* Sifts the entry at `place` up or down to restore the heap order. */
-static void heap_fix(struct wakes *w, size_t place)
+/* Puts a wake-up at `place`, and sifts it up or down to restore the heap order. */
+static void heap_fix(struct wakes *w, size_t place, struct wake moving)
 {
-	struct wake *moving = w->heap[place];
-
 	while (place > 0 && wake_before(moving, w->heap[(place - 1) / 2])) {
 		heap_put(w, place, w->heap[(place - 1) / 2]);
 		place = (place - 1) / 2;
@@ -41,63 +39,44 @@ static void heap_fix(struct wakes *w, size_t place)
 	heap_put(w, place, moving);
 }
 
-static struct wake *wake_find(const struct wakes *w, const char *id)
-{
-	struct wake *wake;
-
-	HASH_FIND(hh, w->by_id, id, strlen(id), wake);
-	return wake;
-}
-
 void wakes_set(struct wakes *w, const char *id, int64_t at_ns)
 {
-	struct wake *wake = wake_find(w, id);
-	size_t n = strlen(id);
+	struct idset_entry *entry = idset_put(&w->ids, id);
 
-	if (!wake) {
-		wake = xmalloc(sizeof *wake + n + 1);
-		memcpy(wake->id, id, n + 1);
-		HASH_ADD_KEYPTR(hh, w->by_id, wake->id, n, wake);
+	if (idset_count(&w->ids) > w->n) {
 		if (w->n == w->cap) {
 			w->cap = w->cap ? w->cap * 2 : 16;
-			w->heap = xreallocarray(w->heap, w->cap, sizeof(struct wake *));
+			w->heap = xreallocarray(w->heap, w->cap, sizeof *w->heap);
 		}
-		heap_put(w, w->n++, wake);
+		entry->number = w->n++;
 	}
-	wake->at_ns = at_ns;
-	heap_fix(w, wake->place);
+	heap_fix(w, entry->number, (struct wake){at_ns, entry});
 }
 
 void wakes_clear(struct wakes *w, const char *id)
 {
-	struct wake *wake = wake_find(w, id);
-	size_t place;
+	struct idset_entry *entry = idset_find(&w->ids, id);
 
-	if (!wake)
+	if (!entry)
 		return;
-	place = wake->place;
-	HASH_DEL(w->by_id, wake);
-	free(wake);
-	if (place != --w->n) {
-		heap_put(w, place, w->heap[w->n]);
-		heap_fix(w, place);
-	}
+	if (entry->number != --w->n)
+		heap_fix(w, entry->number, w->heap[w->n]);
+	idset_drop(&w->ids, entry);
 }
 
 int64_t wakes_next(const struct wakes *w)
 {
-	return w->n ? w->heap[0]->at_ns : INT64_MAX;
+	return w->n ? w->heap[0].at_ns : INT64_MAX;
 }
 
 const char *wakes_due(const struct wakes *w, int64_t now_ns)
 {
-	return wakes_next(w) <= now_ns && w->n ? w->heap[0]->id : NULL;
+	return wakes_next(w) <= now_ns && w->n ? w->heap[0].entry->id : NULL;
 }
 
 void wakes_done(struct wakes *w)
 {
-	while (w->n)
-		wakes_clear(w, w->heap[w->n - 1]->id);
+	idset_done(&w->ids);
 	free(w->heap);
 	*w = (struct wakes){0};
 }

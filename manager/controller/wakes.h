@@ -10,18 +10,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/hash.h"
+#include "manager/store/idset.h"
 
 struct wake {
 	int64_t at_ns;
-	size_t place; /* index in the heap */
-	UT_hash_handle hh;
-	char id[];
+	struct idset_entry *entry; /* its number is the index in the heap */
 };
 
 struct wakes {
-	struct wake *by_id;
-	struct wake **heap;
+	struct idset ids;
+	struct wake *heap;
 	size_t n, cap;
 };
 

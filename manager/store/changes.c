@@ -110,16 +110,10 @@ void changes_delete(struct changes *c, const struct object *old)
 	change_measure(c, change_add(c, change));
 }
 
-void changes_replace(struct changes *c, size_t i, struct object *object)
+void changes_edited(struct changes *c, size_t i)
 {
-	struct change *change = &c->v[i];
-
-	assert(change->kind == object->kind && strcmp(change->id, object->id) == 0);
-	object_unref(change->object);
-	change->object = object;
-	change->id = object->id;
-	c->bytes -= change->bytes;
-	change_measure(c, change);
+	c->bytes -= c->v[i].bytes;
+	change_measure(c, &c->v[i]);
 }
 
 bool changes_fit(const struct changes *c)

@@ -48,8 +48,8 @@ void changes_create(struct changes *c, struct object *object);
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns);
 void changes_delete(struct changes *c, const struct object *old);
-/* Replaces the new object of change `i` with another version of it, and takes ownership of that. */
-void changes_replace(struct changes *c, size_t i, struct object *object);
+/* Updates the size estimate after the object of change `i` has been modified. */
+void changes_edited(struct changes *c, size_t i);
 
 /* Returns true if more changes fit within LIMIT_BATCH and LIMIT_ENTRY, with a safety margin. */
 bool changes_fit(const struct changes *c);

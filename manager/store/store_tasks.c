@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
+#include "manager/store/store_owned.h"
 
 /* The tasks of one template or node. A group is never empty. */
 struct task_group {
@@ -134,6 +135,11 @@ static void groups_walk(struct store_walk *w, const struct tree *index, tree_mat
 	w->key = wanted;
 	key = group_key(match, &w->key);
 	tree_walk_start(&w->tree, index, &key);
+}
+
+void store_walk_tasks_by_service(struct store_walk *w, const struct store *s)
+{
+	tree_walk_start(&w->tree, store_roots_of(s, KIND_TASK)->service_tasks, NULL);
 }
 
 void store_walk_service_tasks(struct store_walk *w, const struct store *s, const char *service)

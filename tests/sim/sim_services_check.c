@@ -40,7 +40,7 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 	if (!old) {
 		if (new->move &&new->o.version.index > m->services->highest)
 			check_move(m, new);
-		if (new->status.state != TASK_NEW)
+		if (new->status.state > TASK_ASSIGNED)
 			sim_fail(s, "task %s is created in state %s", new->o.id,
 				 task_state_name(new->status.state));
 		return;

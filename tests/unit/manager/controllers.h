@@ -57,7 +57,8 @@ struct controllers {
 	const char *speaker;     /* the controller whose batch is being applied, or NULL */
 	struct strs addresses;   /* scratch space for the checks */
 	bool ticks;              /* advance the clock by 1 ns after each batch */
-	bool many_leaders;       /* simulate a leader change after each controller's batch */
+	bool advances;     /* tasks may be allocated and placed in the batch that creates them */
+	bool many_leaders; /* simulate a leader change after each controller's batch */
 	/*
 	 * Returns the state that a task's agent reports next. If NULL, tasks run and jobs complete.
 	 */
@@ -90,7 +91,8 @@ static inline void controllers_changed(void *arg, const struct object *old,
 	struct controllers *c = arg;
 
 	if ((new ? new : old)->kind == KIND_TASK)
-		check_task(c->store, (const struct task *)old, (const struct task *)new);
+		check_task(c->store, c->advances, (const struct task *)old,
+			   (const struct task *)new);
 	if ((new ? new : old)->kind == KIND_SERVICE)
 		check_service((const struct service *)old, (const struct service *)new);
 	for (int i = 0; i < CONTROLLERS; i++)
@@ -166,7 +168,8 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 	int64_t request;
 
 	changes_init(&batch);
-	request = c->controller[which]->class->step(c->controller[which], &step);
+	request = controller_run(c->controller[which], c->controller, c->advances ? CONTROLLERS : 0,
+				 &step);
 	if (ret_wish)
 		*ret_wish = request;
 	if (!batch.n) {

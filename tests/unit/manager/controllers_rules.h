@@ -14,7 +14,8 @@
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
 
-static inline void check_task(const struct store *s, const struct task *old, const struct task *new)
+static inline void check_task(const struct store *s, bool advances, const struct task *old,
+			      const struct task *new)
 {
 	if (!new) {
 		assert_true(task_state_final(old->status.state) ||
@@ -22,7 +23,7 @@ static inline void check_task(const struct store *s, const struct task *old, con
 		return;
 	}
 	if (!old) {
-		assert_int_equal(new->status.state, TASK_NEW);
+		assert_true(new->status.state <= (advances ? TASK_ASSIGNED : TASK_NEW));
 		return;
 	}
 	assert_true(new->status.state >= old->status.state);

@@ -288,7 +288,7 @@ static void lost_step(struct controllers *c)
 	struct controller *controller = c->controller[controllers_random(c, SERVICE_CONTROLLERS)];
 
 	changes_init(&batch);
-	(void)controller->class->step(controller, &step);
+	(void)controller_run(controller, c->controller, CONTROLLERS, &step);
 	changes_done(&batch);
 }
 
@@ -647,6 +647,7 @@ static void one_life(uint64_t seed, size_t steps)
 	size_t batches;
 
 	c->ticks = true;
+	c->advances = seed % 2;
 	c->fate = random_fate;
 	history_limit_set(c, (int64_t)controllers_random(c, 4));
 	for (int i = 0; i < NETWORKS; i++) {

@@ -32,7 +32,7 @@ static void what_is_old_says_nothing(void **state)
 	assert_null(measures_get(&m, "b", 1000));
 	/* Adding a measurement prunes the stale ones. */
 	put(&m, "b", 5, NULL, 2000 + 2 * STALE);
-	assert_int_equal(HASH_COUNT(m.by_task), 1);
+	assert_int_equal(idset_count(&m.tasks), 1);
 	measures_clear(&m);
 	assert_null(measures_get(&m, "b", 2000 + 2 * STALE));
 }
@@ -53,7 +53,7 @@ static void what_is_out_of_range_is_absent(void **state)
 	assert_int_equal(strlen(measures_get(&m, "a", 1)->error), LIMIT_AUTOSCALE_ERROR);
 	put(&m, "a-name-that-is-longer-than-any-id", 1, NULL, 1);
 	put(&m, NULL, 1, NULL, 1);
-	assert_int_equal(HASH_COUNT(m.by_task), 1);
+	assert_int_equal(idset_count(&m.tasks), 1);
 	measures_clear(&m);
 }
 

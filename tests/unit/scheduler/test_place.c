@@ -78,7 +78,7 @@ static const char *place_as(struct world *w, const char *task, int64_t now)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	const char *node = NULL;
-	size_t n = scheduler_place(w->s, &w->group, &task, 1, now, &node, &why);
+	size_t n = scheduler_place(w->s, &w->group, task, 1, now, &node, &why);
 
 	snprintf(w->why, sizeof w->why, "%s", buf_text(&why));
 	return n ? node : NULL;
@@ -107,7 +107,7 @@ static void give(struct node *n, const char *text)
 static void generic_resources_are_given_and_come_back(void **state)
 {
 	struct world *w = *state;
-	const char *tasks[] = {"a", "b", "c"}, *nodes[3];
+	const char *nodes[3];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	struct generics given = {0};
 	struct sched_group held;
@@ -122,7 +122,7 @@ static void generic_resources_are_given_and_come_back(void **state)
 		assert_int_equal(generics_parse(&request, &w->reservations.generic, NULL), 0);
 		strs_done(&request);
 	}
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 3, 0, nodes, &why), 2);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 3, 0, nodes, &why), 2);
 	assert_string_equal(nodes[0], "n1");
 	assert_string_equal(scheduler_given(w->s, 0)->v[0].named->value, "u1");
 	assert_string_equal(scheduler_given(w->s, 1)->v[0].named->value, "u2");
@@ -140,7 +140,7 @@ static void generic_resources_are_given_and_come_back(void **state)
 	assert_false(scheduler_place_on(w->s, &w->group, "n1", &why));
 	scheduler_rollback(w->s);
 	scheduler_release(w->s, &held, "n1", true);
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 3, 0, nodes, &why), 2);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 3, 0, nodes, &why), 2);
 	scheduler_rollback(w->s);
 	generics_done(&given);
 	generics_done(&w->reservations.generic);
@@ -234,13 +234,13 @@ static void ports_of_the_host(void **state)
 {
 	struct world *w = *state;
 	struct port_config *p = LIST_ADD(&w->endpoint.ports);
-	const char *tasks[NODES + 1] = {"a", "b", "c", "d", "e"}, *nodes[NODES + 1];
+	const char *nodes[NODES + 1];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
 	p->mode = PUBLISH_HOST;
 	p->target = 80;
 	p->published = 8080;
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, NODES + 1, 0, nodes, &why), NODES);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", NODES + 1, 0, nodes, &why), NODES);
 	assert_string_equal(buf_text(&why),
 			    "no suitable node (host-mode port already in use on 4 nodes)");
 	for (int i = 0; i < NODES; i++)
@@ -256,11 +256,11 @@ static void ports_of_the_host(void **state)
 static void replicas_a_node(void **state)
 {
 	struct world *w = *state;
-	const char *tasks[9] = {"a", "b", "c", "d", "e", "f", "g", "h", "i"}, *nodes[9];
+	const char *nodes[9];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
 	w->placement.max_replicas = 2;
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 9, 0, nodes, &why), 8);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 9, 0, nodes, &why), 8);
 	assert_string_equal(buf_text(&why),
 			    "no suitable node (max replicas per node limit exceed)");
 }
@@ -278,17 +278,17 @@ static void spread_by_service_then_total(void **state)
 {
 	struct world *w = *state;
 	struct sched_group other = w->group;
-	const char *tasks[8] = {"a", "b", "c", "d", "e", "f", "g", "h"}, *nodes[8];
+	const char *nodes[8];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
 	other.service = "other";
 	for (int i = 0; i < 3; i++)
 		scheduler_hold(w->s, &other, "n0", true);
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 3, 0, nodes, &why), 3);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 3, 0, nodes, &why), 3);
 	assert_int_equal(count_on(nodes, 3, "n0"), 0);
 	scheduler_rollback(w->s);
 	/* The task count of the service takes priority over the node's total. */
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 8, 0, nodes, &why), 8);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 8, 0, nodes, &why), 8);
 	for (int i = 0; i < NODES; i++)
 		assert_int_equal(count_on(nodes, 8, w->nodes[i]->o.id), 2);
 	/* A task that is shutting down keeps its resources but is not counted for spreading. */
@@ -304,23 +304,21 @@ static void spread_by_service_then_total(void **state)
 static void resources_run_out_and_come_back(void **state)
 {
 	struct world *w = *state;
-	const char *tasks[20], *nodes[20];
+	const char *nodes[20];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
-	for (int i = 0; i < 20; i++)
-		tasks[i] = "t";
 	w->reservations.nano_cpus = CPU;
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 20, 0, nodes, &why), 4 * NODES);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 20, 0, nodes, &why), 4 * NODES);
 	assert_string_equal(buf_text(&why), "no suitable node (insufficient resources on 4 nodes)");
 	scheduler_rollback(w->s);
 	buf_reset(&why);
 	for (int i = 0; i < 15; i++)
 		scheduler_hold(w->s, &w->group, w->nodes[i % NODES]->o.id, true);
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 2, 0, nodes, &why), 1);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 2, 0, nodes, &why), 1);
 	assert_string_equal(nodes[0], "n3");
 	scheduler_rollback(w->s);
 	scheduler_release(w->s, &w->group, "n1", true);
-	assert_int_equal(scheduler_place(w->s, &w->group, tasks, 2, 0, nodes, &why), 2);
+	assert_int_equal(scheduler_place(w->s, &w->group, "a", 2, 0, nodes, &why), 2);
 }
 
 static void failing_nodes_come_last(void **state)
@@ -427,14 +425,12 @@ static void label(struct world *w, int node, const char *key, const char *value)
 /* Places `n` tasks in one call. Returns the number placed, and the count per node in `ret`. */
 static size_t place_many(struct world *w, size_t n, size_t ret[NODES])
 {
-	const char *tasks[32], *nodes[32];
+	const char *nodes[32];
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	size_t placed;
 
 	assert_in_range(n, 1, 32);
-	for (size_t i = 0; i < n; i++)
-		tasks[i] = "t";
-	placed = scheduler_place(w->s, &w->group, tasks, n, 0, nodes, &why);
+	placed = scheduler_place(w->s, &w->group, "a", n, 0, nodes, &why);
 	for (int i = 0; i < NODES; i++)
 		ret[i] = count_on(nodes, placed, w->nodes[i]->o.id);
 	snprintf(w->why, sizeof w->why, "%s", buf_text(&why));
