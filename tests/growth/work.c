@@ -27,7 +27,9 @@ void work_begin(void)
 {
 	if (!SANITIZED && !RUNNING_ON_VALGRIND)
 		fail_msg("main() must call work_run_counted() first");
-	CALLGRIND_ZERO_STATS;
+	/* CALLGRIND_ZERO_STATS would leave some of the earlier counts in the next totals. */
+	CALLGRIND_DUMP_STATS;
+	profiles_written++;
 }
 
 struct work work_end(void)
