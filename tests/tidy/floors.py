@@ -171,7 +171,7 @@ ONLY = [
     (re.compile(r"^linux/filter\.h"), ["runtime/container", "net/kernel"]),
     (re.compile(r"^raft(\.h|/)"), ["manager"]),
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
-    (re.compile(r"^curl/"), ["runtime/registry", "node/external_ca"]),
+    (re.compile(r"^curl/"), ["base/libcurl", "runtime/registry", "node/external_ca"]),
     (re.compile(r"^yaml\.h"), ["cli/compose", "agent/container/spec/cdi_yaml"]),
     (re.compile(r"^(bzlib|lzma|zstd|zstd_errors)\.h|^isa-l/"), ["runtime/image"]),
 ]
