@@ -355,6 +355,7 @@ static const struct controller_class allocator_class = {
 	.node = allocator_node_event,
 	.cluster = alloc_ingress_cluster_event,
 	.step = allocator_step,
+	.advance = alloc_tasks_advance,
 };
 
 struct controller *controller_allocator_new(void)

@@ -163,6 +163,7 @@ bool alloc_service_step(struct controller_allocator *c, struct controller_step *
 void alloc_task_event(struct controller *controller, const struct store *s, const struct task *old,
 		      const struct task *cur);
 bool alloc_task_step(struct controller_allocator *c, struct controller_step *step, const char *id);
+void alloc_tasks_advance(struct controller *controller, struct controller_step *step);
 
 /* allocator_ingress.c */
 /*

@@ -6,6 +6,8 @@
 
 #include "manager/controller/allocator.h"
 
+#define PENDING_MESSAGE "pending task scheduling"
+
 static bool task_is_new(const struct task *t)
 {
 	return t && t->status.state == TASK_NEW && task_is_wanted(t);
@@ -123,8 +125,8 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 		alloc_ingress_task_step(c, step, t);
 		return false;
 	}
-	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_PENDING,
-				      "pending task scheduling", NULL);
+	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_PENDING, PENDING_MESSAGE,
+				      NULL);
 	rc = networks_fill(c, step->store, edit, &e);
 	if (rc == 0) {
 		changes_update(step->out, &t->o, &edit->o, step->now_ns);
@@ -136,4 +138,31 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	if (rc != -EAGAIN)
 		task_wait(c, step, t, e.msg);
 	return rc == -EAGAIN;
+}
+
+void alloc_tasks_advance(struct controller *controller, struct controller_step *step)
+{
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
+
+	if (idset_count(&c->dirty_networks) || idset_count(&c->tasks))
+		return; /* those come first */
+	for (size_t i = 0; i < step->out->n && changes_fit(step->out); i++) {
+		struct task *t = (struct task *)step->out->v[i].object;
+		struct err e = ERR_INIT;
+
+		if (networks_fill(c, step->store, t, &e) < 0) {
+			/* Leave it and the later ones to a step, which can make them wait. */
+			LIST_EACH (a, &t->networks)
+				table_done(&attachment_table, a);
+			free(TAKE_PTR(t->networks.v));
+			t->networks.n = 0;
+			break;
+		}
+		controller_status_set(step, t, WRITER_ALLOCATOR, TASK_PENDING, PENDING_MESSAGE,
+				      NULL);
+		changes_edited(step->out, i);
+		networks_say(step, t);
+	}
+	alloc_unmark(c, 0);
 }

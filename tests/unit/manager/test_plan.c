@@ -453,7 +453,7 @@ static void begins_in_pieces(void **state)
 	assert_ok(plan_new(c->store, c->now, &p, &e), &e);
 	for (bool more = true; more; n++)
 		more = plan_step(p);
-	assert_in_range(n, 5 * 6, 1000);
+	assert_in_range(n, 5, 1000);
 	plan_report_make(p, &r);
 	plan_free(p);
 	table_done(&plan_report_table, &r);
