@@ -272,7 +272,7 @@ static bool time_is_right(struct replica *r, struct controller_step *step)
 static int64_t controller_request(struct replica *r, struct controller *controller,
 				  struct controller_step *step)
 {
-	int64_t request = controller->class->step(controller, step);
+	int64_t request = controller_run(controller, r->controllers, CONTROLLER_COUNT, step);
 
 	if (!changes_overflow(step->out))
 		return request;
