@@ -105,6 +105,7 @@ struct http_server {
 struct http_target {
 	enum { HTTP_TARGET_NONE, HTTP_TARGET_BEGUN, HTTP_TARGET_READING, HTTP_TARGET_READ } state;
 	struct buf tail;
+	bool seen;  /* idle_fd has reported input during the current request */
 	bool muted; /* the connection is disabled in idle_fd */
 };
 

@@ -45,7 +45,7 @@ void http_target_reset(struct http_conn *c)
 {
 	if (c->target.muted)
 		target_watch(c, EPOLL_CTL_MOD, EPOLLIN);
-	c->target.muted = false;
+	c->target.seen = c->target.muted = false;
 	c->target.state = HTTP_TARGET_NONE;
 }
 
@@ -128,6 +128,10 @@ void http_targets_poll(struct http_server *s)
 
 		if (!c->req && !c->handed_over && c->target.state < HTTP_TARGET_READING) {
 			target_peek(c);
+		} else if (!c->target.seen) {
+			/* Often the response is out, and the library ends the request in this run.
+			 */
+			c->target.seen = true;
 		} else if (!c->target.muted) {
 			c->target.muted = true;
 			target_watch(c, EPOLL_CTL_MOD, EPOLLONESHOT);
