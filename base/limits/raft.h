@@ -9,6 +9,7 @@
 #define LIMIT_MANAGERS 32               /* members of the Raft group */
 #define LIMIT_HOSTS_ASKED 256           /* hosts that one manager probes for liveness */
 #define LIMIT_BATCH 10000               /* changes in a Raft entry */
+#define LIMIT_ENTRY_WRITES 1000         /* changes by writes after which no more join the entry */
 #define LIMIT_PROPOSALS 10000           /* writes waiting to be proposed */
 #define LIMIT_OLD_LOGS 3                /* archived Raft logs kept after a recovery */
 #define LIMIT_ANCESTORS 16              /* earlier generations that a swarm remembers */

@@ -77,6 +77,7 @@ static void manager_call_free(struct manager_call *c)
 
 	world_timer_stop(m->config.world, &c->timer);
 	m->calls_waiting -= c->state == CALL_CONNECT;
+	m->calls_behind -= c->state == CALL_CATCHUP;
 	if (c->unvoting)
 		membership_unvote_end(m->membership);
 	if (m->calls_next == c)
@@ -239,13 +240,17 @@ static int call_yield(struct manager_call *c, const struct control_request *r, s
 	return 1;
 }
 
+static void served(void *arg, int status, const struct control_answer *answer, const struct err *e);
+
 static int call_write(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	c->state = CALL_WRITE;
 	if (!c->request)
 		c->request = table_dup(&control_request_table, r);
-	c->op = (struct replica_op){
-		.build = call_build, .done = call_written, .answer = &c->answer};
+	c->op = (struct replica_op){.build = call_build,
+				    .done = call_written,
+				    .answer = &c->answer,
+				    .client = r->caller && c->done != served};
 	return replica_write(c->manager->replica, &c->op, e);
 }
 
@@ -322,6 +327,14 @@ static void catch_up_late(struct world_timer *t)
 	call_end(c, rc, &e);
 }
 
+static void call_catch_up(struct manager_call *c, uint64_t timeout_ms)
+{
+	c->state = CALL_CATCHUP;
+	c->manager->calls_behind++;
+	c->timer.fire = catch_up_late;
+	world_timer_start(c->manager->config.world, &c->timer, timeout_ms);
+}
+
 static int stops(struct err *e)
 {
 	return err_set(e, -EAGAIN,
@@ -358,10 +371,7 @@ static void call_answered(void *arg, int status, const struct control_answer *an
 	/* A leader that is demoted hands over first, which closes the connection to it. */
 	if (status == -EINPROGRESS && request_demotes(c->request) && !c->manager->closing) {
 		c->confirming = true;
-		c->state = CALL_CATCHUP;
-		c->timer.fire = catch_up_late;
-		world_timer_start(c->manager->config.world, &c->timer,
-				  demotion_is_applied(c) ? 0 : LEADER_MS);
+		call_catch_up(c, demotion_is_applied(c) ? 0 : LEADER_MS);
 		return;
 	}
 	if (status < 0 || answer->version <= store_version(manager_store(c->manager))) {
@@ -371,16 +381,14 @@ static void call_answered(void *arg, int status, const struct control_answer *an
 		return;
 	}
 	table_copy(&control_answer_table, &c->answer, answer);
-	c->state = CALL_CATCHUP;
-	c->timer.fire = catch_up_late;
-	world_timer_start(c->manager->config.world, &c->timer, CATCH_UP_MS);
+	call_catch_up(c, CATCH_UP_MS);
 }
 
 void manager_calls_applied(struct manager *m, uint64_t version)
 {
 	struct manager_call *c = m->calls;
 
-	for (; c; c = m->calls_next) { /* a callback may cancel other calls */
+	for (; c && m->calls_behind; c = m->calls_next) { /* a callback may cancel other calls */
 		m->calls_next = c->next;
 		if (c->state == CALL_CATCHUP &&
 		    (c->confirming ? demotion_is_applied(c) : c->answer.version <= version))

@@ -31,6 +31,7 @@ struct manager {
 	struct manager_call *calls;
 	struct manager_call *calls_next; /* the next call in an iteration over `calls` */
 	unsigned calls_waiting;          /* calls waiting for a connection to the leader */
+	unsigned calls_behind;           /* calls waiting for their entry to be applied here */
 	struct world_timer stopping;     /* ends the wait for a leadership transfer at shutdown */
 	struct world_timer yielding;     /* transfers leadership so that this node can be removed */
 	struct manager_leaving *leaving;

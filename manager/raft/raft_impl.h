@@ -189,6 +189,7 @@ struct raft_node {
 		uint64_t first; /* index of the first entry in the last message that had any */
 	} told[LIMIT_MANAGERS];
 	uint64_t told_term;
+	bool entry_expected; /* see raft_node_expect_entry() */
 	struct node_proposal proposal;
 	struct node_change change;
 	struct raft_size size;

@@ -189,6 +189,11 @@ typedef void (*raft_propose_cb)(void *arg, int status, uint64_t version, const s
  */
 int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propose_cb cb, void *arg,
 		      struct err *e);
+/*
+ * Says whether a proposal is about to follow. While one is, the leader sends no message just to
+ * announce its commit index, because the entry will carry it.
+ */
+void raft_node_expect_entry(struct raft_node *n, bool expected);
 
 typedef void (*raft_change_done)(void *arg, int status, const struct err *e);
 

@@ -71,7 +71,7 @@ void node_tell(struct raft_node *n)
 	raft_index last, match;
 
 	/* Once an entry of this term has been applied, the last entry must be of this term too. */
-	if (r->state != RAFT_LEADER || n->applied_term != r->current_term)
+	if (r->state != RAFT_LEADER || n->applied_term != r->current_term || n->entry_expected)
 		return;
 	last = raft_last_index(r);
 	if (r->commit_index != last)
@@ -86,4 +86,14 @@ void node_tell(struct raft_node *n)
 		if (mark && mark->commit < last)
 			node_tell_at(n, to, last, r->current_term);
 	}
+}
+
+void raft_node_expect_entry(struct raft_node *n, bool expected)
+{
+	bool withdrawn = n->entry_expected && !expected;
+
+	n->entry_expected = expected;
+	/* Inside the node, node_poll() does it. */
+	if (withdrawn && !n->inside && !n->polling && !n->closing)
+		node_tell(n);
 }

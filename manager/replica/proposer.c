@@ -3,6 +3,11 @@
  *
  * A write waits, is in flight, and then completes. A write that does not fit in the entry, or was
  * rejected together with others, returns to the front of the queue.
+ *
+ * Clients that write concurrently tend to send their next write as soon as the last is answered. If
+ * the next entry left at once, they would split into two groups that take turns, and each write
+ * would wait for two entries. So after such a burst the proposer "gathers": it waits briefly until
+ * the answered clients are back, like the group commit of a database.
  */
 #include "manager/replica/proposer.h"
 
@@ -16,6 +21,9 @@
 #define STEP_SHARE 2
 #define RETRY_MS 1000
 #define PUT_OFF_MOST 3 /* event-loop iterations for which an entry may be deferred */
+#define GATHER_MS 2    /* the longest wait for answered clients */
+#define GATHER_MIN 3   /* concurrent writes that make a burst */
+#define GATHER_MAX 32  /* writes that are worth an entry without waiting for more */
 
 enum place { PLACE_NONE, PLACE_WAITING, PLACE_FLYING };
 
@@ -52,6 +60,8 @@ struct proposer {
 	struct world_timer turn_timer;
 	enum turn turn;
 	unsigned put_off; /* how many times the next entry has been deferred */
+	struct world_timer gather_timer;
+	size_t gather; /* the number of waiting writes that ends the gathering, or 0 */
 };
 
 /* Circular lists of writes and readers */
@@ -155,6 +165,34 @@ static void on_turn_timer(struct world_timer *t)
 		p->turn = TURN_ANY;
 }
 
+static void gather_end(struct proposer *p)
+{
+	p->gather = 0;
+	world_timer_stop(p->world, &p->gather_timer);
+}
+
+static void on_gather_timer(struct world_timer *t)
+{
+	struct proposer *p = container_of(t, struct proposer, gather_timer);
+
+	gather_end(p);
+	proposer_run(p);
+}
+
+/* Starts gathering if the writes in flight, which are about to be answered, are part of a burst. */
+static void gather_begin(struct proposer *p)
+{
+	size_t expected = p->waits;
+
+	for (const struct proposer_write *w = p->sent.next; w != &p->sent; w = w->next)
+		expected += w->client;
+	expected = MIN_OF(expected, (size_t)GATHER_MAX);
+	if (expected < GATHER_MIN || expected <= p->waits)
+		return;
+	p->gather = expected;
+	world_timer_start(p->world, &p->gather_timer, GATHER_MS);
+}
+
 int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops)
 {
 	struct proposer *p = xcalloc(1, sizeof(*p));
@@ -168,6 +206,7 @@ int proposer_new(struct proposer **ret, const struct world *world, const struct 
 	p->step_timer.fire = on_step_timer;
 	p->retry_timer.fire = on_retry_timer;
 	p->turn_timer.fire = on_turn_timer;
+	p->gather_timer.fire = on_gather_timer;
 	buf_init(&p->proposal.bytes, LIMIT_ENTRY);
 	*ret = p;
 	return 0;
@@ -197,6 +236,7 @@ void proposer_free(struct proposer *p)
 	world_timer_stop(p->world, &p->step_timer);
 	world_timer_stop(p->world, &p->retry_timer);
 	world_timer_stop(p->world, &p->turn_timer);
+	gather_end(p);
 	(void)err_set(&e, -EINPROGRESS,
 		      "the manager shut down before the write was confirmed: its outcome is "
 		      "unknown; check whether it took effect before trying again");
@@ -261,15 +301,32 @@ static bool build_write(struct proposer *p, struct proposer_write *w)
 	return true;
 }
 
+/* Lets the event loop poll its sockets before the next entry is built. */
+static void build_put_off(struct proposer *p)
+{
+	p->turn = TURN_NEXT;
+	p->put_off = 0;
+	world_timer_start(p->world, &p->turn_timer, 0);
+}
+
 static void build_writes(struct proposer *p)
 {
+	size_t work = 0;
+
 	while (p->waiting.next != &p->waiting && p->leader) {
 		struct proposer_write *w = p->waiting.next;
+		unsigned before = p->proposal.changes;
 
-		if (w->alone && p->proposal.changes > 0)
+		if (work >= LIMIT_ENTRY_WRITES) {
+			if (before == 0) /* no entry's result will restart the proposer */
+				build_put_off(p);
+			return;
+		}
+		if (w->alone && before > 0)
 			return;
 		if (!build_write(p, w))
 			return;
+		work += MAX_OF(p->proposal.changes - before, 1u);
 		/*
 		 * `w` may have been freed by now. If it joined the entry, it is the last in `sent`.
 		 */
@@ -380,6 +437,8 @@ static void on_proposed(void *arg, int status, uint64_t version, const struct er
 		return;
 	/* Hold back what the callbacks submit. It would otherwise get this entry's result. */
 	p->running = true;
+	if (status == 0)
+		gather_begin(p);
 	entry_ended(p, flying, status, version, e);
 	p->running = running;
 	proposer_run(p);
@@ -486,14 +545,17 @@ static bool proposer_piece(struct proposer *p)
 	return p->prepared;
 }
 
-/* Defers building if this iteration is already long, for example from applying the last entry. */
+/*
+ * Defers building while gathering, or if this iteration is already long, for example from applying
+ * the last entry.
+ */
 static bool may_build(struct proposer *p)
 {
-	if (p->turn == TURN_ANY && world_is_busy(p->world)) {
-		p->turn = TURN_NEXT;
-		p->put_off = 0;
-		world_timer_start(p->world, &p->turn_timer, 0);
-	}
+	if (p->waits < p->gather && p->readers.next == &p->readers)
+		return false;
+	gather_end(p);
+	if (p->turn == TURN_ANY && world_is_busy(p->world))
+		build_put_off(p);
 	if (p->turn == TURN_NEXT)
 		return false;
 	p->turn = TURN_ANY;
@@ -531,6 +593,8 @@ static void proposer_run(struct proposer *p)
 		run_once(p);
 	} while (p->again && p->flying == FLY_NOTHING);
 	p->running = false;
+	if (p->node && !p->closing)
+		raft_node_expect_entry(p->node, p->gather || (p->turn == TURN_NEXT && p->waits));
 }
 
 void proposer_leadership(struct proposer *p, bool leader, uint64_t term)
@@ -543,6 +607,7 @@ void proposer_leadership(struct proposer *p, bool leader, uint64_t term)
 	if (!leader) {
 		world_timer_stop(p->world, &p->step_timer);
 		world_timer_stop(p->world, &p->retry_timer);
+		gather_end(p);
 		refuse_waiting(
 			p, -EHOSTUNREACH,
 			"this manager is no longer the leader: nothing was written; try again");

@@ -69,6 +69,7 @@ struct replica_op {
 	int (*build)(struct replica_op *op, struct control *c, struct err *e);
 	void (*done)(struct replica_op *op, int status, uint64_t version, const struct err *e);
 	struct control_answer *answer; /* may be NULL */
+	bool client;                   /* see struct proposer_write */
 	struct proposer_write write;   /* private */
 	struct replica *replica;       /* private */
 };

@@ -79,7 +79,7 @@ static void note_done(struct proposer_write *w, int status, uint64_t version, co
 	answered++;
 }
 
-static void note_write(struct note *n, size_t len)
+static void note_write_as(struct note *n, size_t len, bool client)
 {
 	struct err e = ERR_INIT;
 
@@ -87,7 +87,13 @@ static void note_write(struct note *n, size_t len)
 	n->len = len;
 	n->write.build = note_build;
 	n->write.done = note_done;
+	n->write.client = client;
 	assert_ok(proposer_write(proposer(), &n->write, &e), &e);
+}
+
+static void note_write(struct note *n, size_t len)
+{
+	note_write_as(n, len, false);
 }
 
 static unsigned wanted;
@@ -301,6 +307,88 @@ static void a_write_from_a_callback_waits_for_its_own_entry(void **state)
 	assert_int_equal(followup.version, 2);
 }
 
+static void (*real_timer_start)(void *arg, struct world_timer *t, uint64_t delay_ms);
+
+/* Stretches the wait for clients, so that it ends only when they are back. */
+static void patient_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+{
+	real_timer_start(arg, t, delay_ms * TEST_DEADLINE_MS);
+}
+
+static void timers_stretch(void)
+{
+	real_timer_start = rig.world.timer_start;
+	rig.world.timer_start = patient_timer_start;
+}
+
+static void the_next_entry_waits_for_the_clients_of_a_burst(void **state)
+{
+	struct note notes[8], again;
+
+	answered = 0;
+	timers_stretch();
+	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)
+		note_write_as(&notes[i], 8, true);
+	wait_for(1);
+	assert_int_equal(notes[1].builds, 0);
+	note_write_as(&again, 8, true);
+	wait_for(ARRAY_LEN(notes) + 1);
+	assert_int_equal(again.version, notes[1].version);
+}
+
+static void clients_that_do_not_return_are_not_awaited_for_long(void **state)
+{
+	struct note notes[8];
+
+	answered = 0;
+	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)
+		note_write_as(&notes[i], 8, true);
+	wait_for(ARRAY_LEN(notes));
+}
+
+static void a_sole_client_and_a_reader_never_wait(void **state)
+{
+	struct reader reader = {.read.done = on_seen};
+	struct note notes[8];
+
+	answered = 0;
+	timers_stretch();
+	for (unsigned i = 0; i < ARRAY_LEN(notes); i++) {
+		note_write_as(&notes[i], 8, true);
+		assert_int_equal(notes[i].builds, 1);
+		wait_for(i + 1);
+	}
+	answered = 0;
+	for (unsigned i = 0; i < ARRAY_LEN(notes); i++)
+		note_write_as(&notes[i], 8, true);
+	wait_for(1);
+	assert_int_equal(proposer_read(proposer(), &reader.read, NULL), 0);
+	assert_int_equal(notes[1].builds, 1);
+	wait_for(ARRAY_LEN(notes) + 1);
+}
+
+/* Neither accepted nor rejected writes can make an iteration of the event loop long. */
+static void one_iteration_builds_a_limited_number_of_writes(void **state)
+{
+	size_t n = 2 * LIMIT_ENTRY_WRITES + 2;
+	auto_free struct note *notes = xcalloc(n, sizeof *notes);
+
+	answered = 0;
+	for (size_t i = 0; i < n; i++)
+		note_write(&notes[i], 8);
+	wait_for((unsigned)n);
+	assert_int_equal(notes[LIMIT_ENTRY_WRITES].version, notes[1].version);
+	assert_int_equal(notes[LIMIT_ENTRY_WRITES + 1].version, notes[1].version + 1);
+
+	answered = 0;
+	for (size_t i = 0; i < n; i++) {
+		note_write(&notes[i], 8);
+		notes[i].build_status = -EINVAL;
+	}
+	wait_for(1 + LIMIT_ENTRY_WRITES);
+	wait_for((unsigned)n);
+}
+
 static void what_waits_is_answered_when_the_manager_stops(void **state)
 {
 	struct note notes[3];
@@ -412,6 +500,14 @@ int main(void)
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(the_queue_is_bounded, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_turn_builds_nothing_more, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_next_entry_waits_for_the_clients_of_a_burst,
+						setup, teardown),
+		cmocka_unit_test_setup_teardown(clients_that_do_not_return_are_not_awaited_for_long,
+						setup, teardown),
+		cmocka_unit_test_setup_teardown(a_sole_client_and_a_reader_never_wait, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(one_iteration_builds_a_limited_number_of_writes,
+						setup, teardown),
 		cmocka_unit_test_setup_teardown(readers_share_a_barrier, setup, teardown),
 		cmocka_unit_test_setup_teardown(what_waits_is_answered_when_the_manager_stops,
 						setup, teardown),

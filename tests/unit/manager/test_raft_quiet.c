@@ -374,6 +374,20 @@ static void test_write_after_silence(void **state)
 	assert_true(raft_node_is_leader(members[0].raft));
 }
 
+/* The commit index waits for an expected entry, but is sent at once if none follows after all. */
+static void test_commit_index_waits_for_an_expected_entry(void **state)
+{
+	struct err e = ERR_INIT;
+
+	raft_node_expect_entry(members[0].raft, true);
+	assert_ok(raft_node_propose(members[0].raft, "x", 1, on_written, NULL, &e), &e);
+	settle();
+	assert_int_equal(members[1].applied + 1, members[0].applied);
+	raft_node_expect_entry(members[0].raft, false);
+	settle();
+	assert_int_equal(members[1].applied, members[0].applied);
+}
+
 /* One unreachable follower must not slow down the others. */
 static void test_write_while_one_is_away(void **state)
 {
@@ -480,6 +494,8 @@ static void test_a_starved_leader_leads_on(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_commit_index_waits_for_an_expected_entry,
+						setup, teardown),
 		cmocka_unit_test_setup_teardown(test_write_after_silence, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_write_while_one_is_away, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_leader_alone_steps_down, setup, teardown),
