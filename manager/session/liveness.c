@@ -29,7 +29,8 @@
 struct seen {
 	char node[ID_CLUSTER_LEN + 1];
 	uint64_t at_ms;
-	bool reported;                /* its last heartbeat has been reported to the leader */
+	uint64_t found_ms; /* when a scan first found it, if it had not been heard from by then */
+	bool reported;     /* its last heartbeat has been reported to the leader */
 	char via[ID_CLUSTER_LEN + 1]; /* the manager that last heard from it; empty if unknown */
 	uint64_t silent_ms;   /* when its host was last reported silent; reset by a heartbeat */
 	uint64_t suspect_ms;  /* likewise, for a silence that is only long enough to be suspect */
@@ -267,8 +268,13 @@ static bool liveness_node_is_lost(struct liveness *l, const struct node *n, stru
 
 	if (n->status.state == NODE_DOWN)
 		return false;
+	if (!s && n->status.state == NODE_UNKNOWN) { /* it may have joined a moment ago */
+		s = seen_get(l, n->o.id);
+		s->found_ms = now;
+	}
 	if (!s || s->at_ms < l->since_ms)
-		return now - l->since_ms > LOST_BEATS_NEW_LEADER * beat;
+		return now - MAX_OF(l->since_ms, s ? s->found_ms : 0) >
+		       LOST_BEATS_NEW_LEADER * beat;
 	/* it was heard from while UNKNOWN was being committed */
 	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);

@@ -284,6 +284,22 @@ static void test_three_beats(void **state)
 	assert_int_equal(f->m.asked[CONTROL_NODE_SEEN], 1);
 }
 
+static void test_a_joining_node_has_time_to_open_its_session(void **state)
+{
+	struct fixture *f = *state;
+	struct node *n;
+
+	liveness_leading(f->l, true);
+	pass(f, 20 * BEAT_MS, NODE);
+	n = object_new(KIND_NODE, OTHER, f->m.leader_ns);
+	n->status.state = NODE_UNKNOWN;
+	change(&f->m, NULL, &n->o);
+	pass(f, 6 * BEAT_MS, NODE);
+	assert_int_equal(state_of(f, OTHER), NODE_UNKNOWN);
+	pass(f, BEAT_MS, NODE);
+	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
+}
+
 /* A new leader waits six heartbeat periods, and ignores what it heard as a follower. */
 static void test_new_leader_is_patient(void **state)
 {
@@ -759,6 +775,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		EACH(test_what_has_left_is_no_news),
 		EACH(test_three_beats),
+		EACH(test_a_joining_node_has_time_to_open_its_session),
 		EACH(test_new_leader_is_patient),
 		EACH(test_a_stalled_leader_blames_no_node),
 		EACH(test_a_short_stall_is_only_subtracted),
