@@ -103,40 +103,38 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 	}
 }
 
-/* The message being built. Its objects are borrowed from the store. */
+/*
+ * The message being built. Its objects are encoded as they are added, because the concatenation of
+ * encoded messages is the encoding of one message with all their list items.
+ */
 struct assign {
 	struct session *session;
 	const struct store *store;
-	struct session_assign message;
-	size_t bytes;
-	struct buf scratch;
+	struct session_assign message; /* the remaining fields */
+	struct buf bytes;
 	struct name *sent; /* templates and networks already in this message */
 };
 
+static void assign_add(struct assign *a, const struct session_assign *part)
+{
+	(void)tlv_write(&session_assign_table, part, &a->bytes); /* assign_send() sees a failure */
+}
+
 static void assign_send(struct assign *a, bool more)
 {
-	struct buf bytes = BUF_INIT(LIMIT_FRAME);
 	struct frame *f = NULL;
 
 	a->message.more = more;
-	if (tlv_write(&session_assign_table, &a->message, &bytes) == 0)
-		f = frame_take(SESSION_ASSIGN, &bytes);
+	assign_add(a, &a->message);
+	if (buf_status(&a->bytes) == 0)
+		f = frame_take(SESSION_ASSIGN, &a->bytes);
 	if (!f || stream_send(a->session->stream, f) < 0)
 		stream_close(a->session->stream, -ENOBUFS, "cannot send assignments");
 	frame_unref(f);
-	buf_done(&bytes);
-	a->message.tasks.n = a->message.templates.n = a->message.networks.n = 0;
+	buf_done(&a->bytes);
 	strs_done(&a->message.gone_tasks);
 	strs_done(&a->message.gone_networks);
 	names_clear(&a->sent);
-	a->bytes = 0;
-}
-
-static void assign_count(struct assign *a, const struct table *t, const void *obj)
-{
-	buf_reset(&a->scratch);
-	(void)tlv_write(t, obj, &a->scratch);
-	a->bytes += a->scratch.len;
 }
 
 static struct session_net *session_net_get(struct session *s, const char *id)
@@ -160,8 +158,8 @@ static void assign_network(struct assign *a, const char *id)
 		return;
 	(void)session_net_get(a->session, id);
 	names_add(&a->sent, id);
-	*LIST_ADD(&a->message.networks) = *network;
-	assign_count(a, &network_table, network);
+	assign_add(a,
+		   &(struct session_assign){.networks = {(struct network *)(uintptr_t)network, 1}});
 }
 
 static void assign_template(struct assign *a, const struct task *t)
@@ -172,8 +170,7 @@ static void assign_template(struct assign *a, const struct task *t)
 		return;
 	names_add(&a->sent, tpl.o.id);
 	tpl.pins_on_request = true;
-	*LIST_ADD(&a->message.templates) = tpl;
-	assign_count(a, &template_table, &tpl);
+	assign_add(a, &(struct session_assign){.templates = {&tpl, 1}});
 }
 
 static void secret_want(void *arg, const char *id)
@@ -238,7 +235,9 @@ static struct task task_as_told(struct session *s, const struct task *t)
  */
 static void assign_task(struct assign *a, const struct task *t)
 {
-	if (a->bytes > ASSIGN_BYTES)
+	struct task told = task_as_told(a->session, t);
+
+	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {
 		assign_template(a, t);
@@ -249,8 +248,7 @@ static void assign_task(struct assign *a, const struct task *t)
 	if (!task_is_over(t))
 		LIST_EACH (at, &t->networks)
 			assign_network(a, at->network);
-	*LIST_ADD(&a->message.tasks) = task_as_told(a->session, t);
-	assign_count(a, &task_table, t);
+	assign_add(a, &(struct session_assign){.tasks = {&told, 1}});
 }
 
 /* Adds the networks of the node's leases to the message if the leases are due. */
@@ -344,7 +342,7 @@ static void assignments_send(struct session *s)
 {
 	struct assign a = {.session = s,
 			   .store = manager_store(s->dispatcher->manager),
-			   .scratch = BUF_INIT(LIMIT_FRAME)};
+			   .bytes = BUF_INIT(LIMIT_FRAME)};
 
 	a.message.results_in = store_version(a.store);
 	if (s->complete_due)
@@ -361,10 +359,6 @@ static void assignments_send(struct session *s)
 	/* the session may have fewer tables to confirm now */
 	draining_progress(s->dispatcher->draining);
 	names_clear(&s->dirty);
-	free(a.message.tasks.v);
-	free(a.message.templates.v);
-	free(a.message.networks.v);
-	buf_done(&a.scratch);
 }
 
 static void peers_send(void *arg, struct frame *f)

@@ -61,6 +61,7 @@ struct dispatcher_trust {
 /* Private to dispatcher_status.c, except that SESSION_OPEN sets `patient`. */
 struct session_reports {
 	bool patient;                /* see struct session_open */
+	bool all_new;                /* it has finished repeating its statuses */
 	bool paused;                 /* its stream is paused, because `bytes` is too large */
 	size_t bytes;                /* of its reports that are not committed yet */
 	struct report *waiting;      /* those that wait for space in the window */

@@ -120,9 +120,13 @@ static void window_fill(struct dispatcher *d)
 	w->filling = false;
 }
 
-/* Drops the statuses that are already committed. An agent repeats all of them in a new session. */
-static void committed_drop(const struct store *store, struct session_status *status)
+/*
+ * Drops the statuses that are already committed. An agent repeats all of them when a session
+ * starts, so this stops looking after the first report without any.
+ */
+static void committed_drop(struct session *s, struct session_status *status)
 {
+	const struct store *store = manager_store(s->dispatcher->manager);
 	size_t kept = 0;
 
 	LIST_EACH (report, &status->reports) {
@@ -134,6 +138,7 @@ static void committed_drop(const struct store *store, struct session_status *sta
 		else
 			status->reports.v[kept++] = *report;
 	}
+	s->reports.all_new = kept == status->reports.n;
 	status->reports.n = kept;
 }
 
@@ -147,7 +152,8 @@ void session_status_read(struct session *s, const struct frame_view *f)
 		report_free(r);
 		return;
 	}
-	committed_drop(manager_store(d->manager), &r->status);
+	if (!s->reports.all_new)
+		committed_drop(s, &r->status);
 	if (!r->status.reports.n) {
 		session_ack(s, r->status.sequence);
 		report_free(r);
