@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <uthash.h>
+#include <utlist.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -25,6 +26,7 @@ struct sim_task {
 	uint8_t container[ID_HOST_LEN / 2];
 	unsigned round;
 	bool wanted, gone;
+	struct sim_task *prev, *next; /* in the agent's `moving`; otherwise `prev` is NULL */
 	UT_hash_handle hh;
 };
 
@@ -92,18 +94,25 @@ static void task_step(struct sim_agent *a, struct sim_task *t)
 	count(a, t, t->wanted && !t->gone, ran);
 }
 
+static void task_settle(struct sim_agent *a, struct sim_task *t)
+{
+	if (t->prev)
+		DL_DELETE(a->moving, t);
+	t->prev = NULL;
+}
+
 static void step_fire(uv_timer_t *timer)
 {
 	struct sim_agent *a = timer->data;
 	struct sim_task *t, *next;
-	bool more = false;
 
-	HASH_ITER (hh, a->tasks, t, next) {
+	DL_FOREACH_SAFE (a->moving, t, next) {
 		if (!is_there(t))
 			task_step(a, t);
-		more = more || !is_there(t);
+		if (is_there(t))
+			task_settle(a, t);
 	}
-	if (more)
+	if (a->moving)
 		(void)uv_timer_start(timer, step_fire, a->fleet->step_ms, 0);
 }
 
@@ -114,6 +123,7 @@ static void task_forget(struct sim_agent *a, struct sim_task *t)
 	t->gone = true;
 	a->fleet->held--;
 	count(a, t, wanted, ran);
+	task_settle(a, t);
 	HASH_DEL(a->tasks, t);
 	free(t);
 }
@@ -153,7 +163,9 @@ static void task_take(struct sim_agent *a, const struct task *from)
 	count(a, t, wanted, ran);
 	if (!is_there(t) && t->state < TASK_PREPARING)
 		task_step(a, t); /* a real worker starts at once */
-	if (!is_there(t) && !uv_is_active((uv_handle_t *)&a->step))
+	if (!is_there(t) && !t->prev)
+		DL_APPEND(a->moving, t);
+	if (a->moving && !uv_is_active((uv_handle_t *)&a->step))
 		(void)uv_timer_start(&a->step, step_fire, a->fleet->step_ms, 0);
 }
 
@@ -210,7 +222,7 @@ static void on_describe(void *arg, struct session_open *ret)
 	plugin_add(&d->engine, "Network", "bridge");
 	plugin_add(&d->engine, "Network", "overlay");
 	plugin_add(&d->engine, "Volume", "local");
-	trust_describe_node(a->roots, a->chain, &d->tls);
+	table_copy(&tls_info_table, &d->tls, &a->tls);
 	d->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
 	trust_digest_of(a->roots, a->chain, d->trust.p);
 	d->feature_level = a->fleet->feature_level;
@@ -288,6 +300,8 @@ static void identity_set(struct sim_agent *a, const char *chain_pem, const char 
 	}
 	str_set(&a->chain, chain_pem);
 	str_set(&a->roots, roots_pem);
+	table_done(&tls_info_table, &a->tls);
+	trust_describe_node(a->roots, a->chain, &a->tls);
 	stream_hub_set_identity(a->hub, id);
 	tls_identity_unref(id);
 }

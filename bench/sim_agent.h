@@ -38,12 +38,14 @@ struct sim_agent {
 	char id[ID_CLUSTER_LEN + 1];
 	char hostname[32];
 	char *chain, *roots;   /* PEM */
+	struct tls_info tls;   /* derived from them, which is slow */
 	bool renewing;         /* it has requested a certificate in this session */
 	bool current;          /* it has received a complete set of assignments in this session */
 	uint64_t mesh_version; /* of its table of the routing mesh; 0 if it has none */
 	struct stream_hub *hub;
 	struct session_client *session;
 	struct sim_task *tasks;
+	struct sim_task *moving;  /* those of them that have not reached their desired state */
 	size_t assigned, running; /* this agent's share of the fleet's counters */
 	unsigned round;           /* number of complete assignment sets received */
 	uv_timer_t step;
