@@ -72,13 +72,20 @@ struct worker {
 };
 
 /* ---- worker_store.c ---- */
+
+/* Loads and indexes the stored tasks. */
 int worker_store_open(struct worker *w, struct err *e);
+/* Stores the tasks in `unsaved`, which must not be empty. */
+void worker_store_write(struct worker *w);
+void work_forget(struct work *work);
+
+/* ---- worker_batch.c ---- */
+
 /*
  * Indexes and stores the task's record. Call it after every change. A failure is only logged: the
  * task continues, and the managers resend it after a restart.
  */
 void work_save(struct work *work);
-void work_forget(struct work *work);
 /*
  * Between these calls, work_save() only notes the task. The second one stores the last state of
  * each in one transaction, and must come before control returns to the event loop.

@@ -157,44 +157,16 @@ static void work_store(struct work *work)
 		log_error("cannot store the assignment of task %s: %s", work->id, e.msg);
 }
 
-void work_save(struct work *work)
-{
-	struct worker *w = work->worker;
-
-	work_index(work);
-	if (!w->batching) {
-		work_store(work);
-		worker_checkpoint_when_due(w);
-	} else if (!work->prev) {
-		DL_APPEND(w->unsaved, work);
-	}
-}
-
-void work_unbatch(struct work *work)
-{
-	if (!work->prev)
-		return;
-	DL_DELETE(work->worker->unsaved, work);
-	work->prev = work->next = NULL;
-}
-
-void worker_batch_begin(struct worker *w)
-{
-	w->batching = true;
-}
-
-void worker_batch_end(struct worker *w)
+void worker_store_write(struct worker *w)
 {
 	struct err e = ERR_INIT;
 	auto_tx tx = {0};
+	struct work *work;
 
-	w->batching = false;
-	if (w->unsaved && w->unsaved->next) /* If this fails, each row is a transaction. */
+	if (w->unsaved->next) /* If this fails, each row is a transaction. */
 		(void)db_begin(w->db, &tx, NULL);
-	while (w->unsaved) {
-		work_store(w->unsaved);
-		work_unbatch(w->unsaved);
-	}
+	DL_FOREACH (w->unsaved, work)
+		work_store(work);
 	if (tx.db && db_commit(&tx, &e) < 0)
 		log_error("cannot store the assignments of tasks: %s", err_text(&e));
 	worker_checkpoint_when_due(w);

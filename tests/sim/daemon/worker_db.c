@@ -39,6 +39,7 @@ static void entry_apply(struct worker *w, const char *id, const void *p, size_t 
 int worker_store_open(struct worker *w, struct err *e)
 {
 	auto_buf journal = BUF_INIT(SIM_FILE_MAX);
+	struct work *work, *next;
 	size_t at = 0;
 
 	(void)file_read_at(AT_FDCWD, w->config.db_path, &journal);
@@ -51,6 +52,8 @@ int worker_store_open(struct worker *w, struct err *e)
 		entry_apply(w, (const char *)head + 4, head + HEAD, n);
 		at += HEAD + n;
 	}
+	HASH_ITER (hh, w->works, work, next)
+		work_index(work);
 	host_running()->db_synced = at;
 	if (at < journal.len && truncate(w->config.db_path, (off_t)at) < 0)
 		return err_sys(e, "cannot truncate %s", w->config.db_path);
@@ -75,9 +78,10 @@ static void entry_append(const struct work *work, bool with_record)
 	(void)file_write_fd(fd, entry.p, entry.len);
 }
 
-void work_save(struct work *work)
+void worker_store_write(struct worker *w)
 {
-	entry_append(work, true);
+	for (const struct work *work = w->unsaved; work; work = work->next)
+		entry_append(work, true);
 }
 
 void work_forget(struct work *work)
