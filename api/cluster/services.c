@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/service_status.h"
 #include "api/cluster/spec_compat.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
@@ -11,22 +12,6 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/nickname.h"
-
-#define COUNTED_AT_ONCE 100 /* tasks counted between checks of the clock */
-
-struct service_status {
-	uint64_t running;
-	uint64_t desired;
-	uint64_t completed;
-};
-#define T struct service_status
-static const struct field service_status_fields[] = {
-	FIELD_U64(T, 0, running, "RunningTasks", 0),
-	FIELD_U64(T, 0, desired, "DesiredTasks", 0),
-	FIELD_U64(T, 0, completed, "CompletedTasks", 0),
-};
-#undef T
-static TABLE_DEFINE(service_status, service_status_fields);
 
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {
@@ -51,58 +36,6 @@ static const struct field service_view_fields[] = {
 };
 #undef T
 static TABLE_DEFINE(service_view, service_view_fields);
-
-/* Counts only a job's current iteration. A global service's desired count is its wanted tasks. */
-static void services_task_count(const struct store *store, const struct service *s,
-				const struct task *t, struct service_status *ret)
-{
-	bool wanted = task_is_wanted(t);
-
-	if (task_iteration(t) != service_iteration(s))
-		return;
-	if (t->status.state == TASK_RUNNING && wanted) {
-		const struct node *n = t->node ? store_node(store, t->node) : NULL;
-
-		/* A task with a local volume stays wanted for a while on a node that is down. */
-		ret->running += !n || n->status.state != NODE_DOWN;
-	}
-	if (service_is_job(&s->spec) && t->status.state == TASK_COMPLETE)
-		ret->completed++;
-	else if (service_is_global(&s->spec))
-		ret->desired += wanted;
-}
-
-/* One service may own every task in the swarm, so its tasks are counted in batches. */
-struct counting {
-	const struct service *service; /* NULL before the first service */
-	const struct store *store;
-	struct store_walk tasks;
-	struct service_status found;
-};
-
-static void counting_start(struct counting *c, const struct store *store, const struct service *s)
-{
-	c->service = s;
-	c->store = store;
-	c->found = (struct service_status){.desired = s->spec.mode.replicated_job
-							      ? job_concurrency(&s->spec)
-							      : service_replicas(&s->spec)};
-	store_walk_service_tasks(&c->tasks, store, s->o.id);
-}
-
-/* Counts one batch. Returns true when all tasks are counted. */
-static bool counting_more(struct counting *c)
-{
-	const struct task *t;
-
-	for (unsigned i = 0; i < COUNTED_AT_ONCE; i++) {
-		t = store_walk_next(&c->tasks);
-		if (!t)
-			return true;
-		services_task_count(c->store, c->service, t, &c->found);
-	}
-	return false;
-}
 
 /* Shows networks in the deprecated Networks field if the client set them there. */
 static void networks_place(struct service_spec *spec)
@@ -406,7 +339,7 @@ static void service_autoscale(struct api_req *r)
 struct list_state {
 	struct filters filters;
 	bool status;
-	struct counting counting; /* for the next service to be written */
+	struct status_counter counter; /* for the next service to be written */
 };
 
 static void services_list_done(void *state)
@@ -414,6 +347,7 @@ static void services_list_done(void *state)
 	struct list_state *s = state;
 
 	filters_done(&s->filters);
+	status_counter_done(&s->counter);
 	free(s);
 }
 
@@ -440,9 +374,7 @@ static bool services_list_prepare(void *state, const struct store *store, const 
 
 	if (!l->status || !services_list_wants(l, s))
 		return true;
-	if (l->counting.service != s)
-		counting_start(&l->counting, store, s);
-	return counting_more(&l->counting);
+	return status_counter_step(&l->counter, store, s);
 }
 
 static bool services_list_write(void *state, const struct store *store, const struct object *o,
@@ -454,7 +386,7 @@ static bool services_list_write(void *state, const struct store *store, const st
 	(void)store;
 	if (!services_list_wants(l, s))
 		return false;
-	service_write(s, l->status ? &l->counting.found : NULL, ret);
+	service_write(s, l->status ? &l->counter.found : NULL, ret);
 	return true;
 }
 
