@@ -56,6 +56,7 @@ static struct update *update_get(struct controller_update *c, const struct servi
 		HASH_ADD_KEYPTR(hh, c->updates, u->id, strlen(u->id), u);
 	} else if (u->run == svc->update.number &&
 		   (u->spec_version == svc->spec_version || update_stays_quiet(u, svc))) {
+		u->spec_version = svc->spec_version;
 		return u;
 	}
 	update_clear(u);
