@@ -2,7 +2,8 @@
  * The init layer: /.dockerenv and /etc/mtab, which programs expect in every Docker container.
  *
  * All containers share one such directory as a read-only overlay layer. Its files are therefore
- * not in the writable layer, from which `diff` and `commit` read.
+ * not in the writable layer, from which `diff` and `commit` read. It also has the mount points of
+ * the generated files in /etc, so that a start need not create them in each writable layer.
  */
 #include <fcntl.h>
 #include <pthread.h>
@@ -21,20 +22,28 @@ static bool init_layer_sync(int dir, const char *name)
 	return fd >= 0 && fsync(fd) == 0;
 }
 
+static bool init_layer_add_file(int dir, const char *name, mode_t mode)
+{
+	auto_close int fd = openat(dir, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+	return fd >= 0 && fchmod(fd, mode) == 0 && fsync(fd) == 0;
+}
+
 /* Sets each mode explicitly, so that the daemon's umask has no effect. */
 static int init_layer_fill(const char *path, struct err *e)
 {
 	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	auto_close int file = -1;
 
 	if (dir < 0)
 		return err_sys(e, "cannot open %s", path);
-	file = openat(dir, ".dockerenv", O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-	if (file < 0 || fchmod(file, 0755) < 0 ||
+	if (!init_layer_add_file(dir, ".dockerenv", 0755) ||
 	    (mkdirat(dir, "etc", 0700) < 0 && errno != EEXIST) ||
 	    fchmodat(dir, "etc", 0755, 0) < 0 ||
 	    (symlinkat("/proc/mounts", dir, "etc/mtab") < 0 && errno != EEXIST) ||
-	    fsync(file) < 0 || !init_layer_sync(dir, "etc") || fsync(dir) < 0)
+	    !init_layer_add_file(dir, "etc/hosts", 0644) ||
+	    !init_layer_add_file(dir, "etc/hostname", 0644) ||
+	    !init_layer_add_file(dir, "etc/resolv.conf", 0644) || !init_layer_sync(dir, "etc") ||
+	    fsync(dir) < 0)
 		return err_sys(e, "cannot create the init layer %s", path);
 	return 0;
 }

@@ -5,8 +5,8 @@
 #include "base/limits/engine.h"
 
 /*
- * Docker keeps these mount points in a separate init layer. Shoal's runtime creates the missing
- * ones in the writable layer, so they must not count as changes.
+ * Docker keeps all of these mount points in its init layer. Shoal's runtime creates those that the
+ * container lacks in the writable layer, so they must not count as changes.
  */
 const char *const container_made[] = {
 	"dev",          "dev/console",     "dev/pts", "dev/shm", "etc", "etc/hosts",
