@@ -37,6 +37,7 @@ int unmade_begin(const struct container *c, const char *dir, struct err *e)
 	auto_free char *hidden = hidden_dir(dir);
 	auto_free char *path = xasprintf("%s/" UNMADE, hidden);
 	auto_buf names = BUF_INIT(NAMES_MAX);
+	auto_close int fd = -1;
 	int rc = dir_make(hidden, 0710, e);
 
 	LIST_EACH (m, &c->mounts)
@@ -44,7 +45,8 @@ int unmade_begin(const struct container *c, const char *dir, struct err *e)
 			(void)buf_addf(&names, "%s\n", m->name);
 	if (rc < 0)
 		return rc;
-	rc = file_write_passing(AT_FDCWD, path, names.p, names.len, 0600);
+	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	rc = fd < 0 ? -errno : file_write_fd(fd, names.p, names.len);
 	if (rc < 0)
 		return err_code(e, rc, "cannot write %s", path);
 	return rename(hidden, dir) < 0 ? err_sys(e, "cannot create %s", dir) : 0;

@@ -342,7 +342,7 @@ static int snapshot_forget(struct image_store *store, const char *container, str
 
 int snapshot_remove(struct image_store *store, const char *container_id, struct err *e)
 {
-	static const char *const parts[] = {"upper", "upper.new", "work"};
+	static const char *const parts[] = {"upper", "upper.new", "work/work", "work"};
 	struct strs trash = {0};
 	int rc = container_check(container_id, e);
 
@@ -352,7 +352,8 @@ int snapshot_remove(struct image_store *store, const char *container_id, struct 
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(parts); i++) {
 		auto_free char *path = xasprintf(DIR_CONTAINERS "/%s/%s", container_id, parts[i]);
 
-		rc = trash_move(store, store->root_fd, path, &trash, e);
+		if (unlinkat(store->root_fd, path, AT_REMOVEDIR) < 0 && errno != ENOENT)
+			rc = trash_move(store, store->root_fd, path, &trash, e);
 	}
 	if (rc == 0) {
 		auto_free char *path = xasprintf(DIR_CONTAINERS "/%s", container_id);
