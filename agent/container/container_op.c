@@ -98,12 +98,23 @@ static void op_synced(void *arg, int status, const struct err *err)
 	op_finish(op, status, err);
 }
 
+static void op_failed_synced(void *arg, int status, const struct err *err)
+{
+	if (status < 0)
+		log_error("%s", err_text(err));
+}
+
 void op_end(struct op *op, int status, const struct err *err)
 {
 	struct container_live *l = op->live;
+	bool unsynced = l->unsynced && !l->removed;
 
-	if (status == 0 && l->unsynced && !l->removed)
+	/* If nobody awaits this operation, the next one's sync serves both. */
+	if (unsynced && status == 0 && (op->done || !op->next)) {
 		engine_container_sync(l->engine, l->c, op_synced, op);
-	else
-		op_finish(op, status, err);
+		return;
+	}
+	if (unsynced && status < 0)
+		containers_sync(l->engine, op_failed_synced, NULL);
+	op_finish(op, status, err);
 }
