@@ -3,12 +3,15 @@
  */
 #include "net/kernel/link.h"
 
+#include <fcntl.h>
 #include <linux/if_link.h>
+#include <linux/ipv6.h>
 #include <linux/rtnetlink.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/utsname.h>
 
 #include "base/clock.h"
 #include "base/id.h"
@@ -40,6 +43,21 @@ static void parse_port(const struct nlattr *data, struct link *l)
 	l->hairpin = nl_u8(a[IFLA_BRPORT_MODE]);
 }
 
+static bool parse_ip6_disabled(const struct nlattr *families)
+{
+	const struct nlattr *family[AF_INET6 + 1], *a[IFLA_INET6_CONF + 1];
+	int32_t conf[DEVCONF_DISABLE_IPV6 + 1];
+
+	nl_parse(nl_data(families), nl_len(families), family, AF_INET6);
+	if (family[AF_INET6] == NULL)
+		return false;
+	nl_parse(nl_data(family[AF_INET6]), nl_len(family[AF_INET6]), a, IFLA_INET6_CONF);
+	if (a[IFLA_INET6_CONF] == NULL || nl_len(a[IFLA_INET6_CONF]) < sizeof(conf))
+		return false;
+	memcpy(conf, nl_data(a[IFLA_INET6_CONF]), sizeof(conf));
+	return conf[DEVCONF_DISABLE_IPV6] != 0;
+}
+
 int link_parse(const struct nlmsghdr *m, struct link *l)
 {
 	const struct ifinfomsg *ifi = NLMSG_DATA(m);
@@ -55,6 +73,7 @@ int link_parse(const struct nlmsghdr *m, struct link *l)
 	l->mtu = nl_u32(a[IFLA_MTU]);
 	l->group = nl_u32(a[IFLA_GROUP]);
 	l->operstate = nl_u8(a[IFLA_OPERSTATE]);
+	l->ip6_disabled = a[IFLA_AF_SPEC] != NULL && parse_ip6_disabled(a[IFLA_AF_SPEC]);
 	nl_str(a[IFLA_IFNAME], l->name, sizeof(l->name));
 	nl_str(a[IFLA_IFALIAS], l->alias, sizeof(l->alias));
 	if (a[IFLA_ADDRESS] != NULL && nl_len(a[IFLA_ADDRESS]) == sizeof(l->mac))
@@ -304,6 +323,36 @@ int link_ip6_set(const char *name, bool on, struct err *e)
 	if (rc == 0)
 		rc = set_one(name, "accept_dad", "0", e);
 	return rc < 0 ? rc : set_one(name, "disable_ipv6", "0", e);
+}
+
+/* Before Linux 6.9, a write to the namespace's default spins just as one to an interface does. */
+static bool ip6_default_is_lockless(void)
+{
+	struct utsname host;
+
+	return uname(&host) == 0 && strverscmp(host.release, "6.9") >= 0;
+}
+
+int link_ip6_default_suspend(int netns_fd)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	auto_close int fd = -1;
+	char value;
+
+	if (!ip6_default_is_lockless() || netns_enter(&visit, netns_fd, NULL) < 0)
+		return -1;
+	fd = open("/proc/sys/net/ipv6/conf/default/disable_ipv6", O_RDWR | O_CLOEXEC);
+	if (fd < 0 || pread(fd, &value, 1, 0) != 1 || value != '0' || pwrite(fd, "1", 1, 0) != 1)
+		return -1;
+	return TAKE_FD(fd);
+}
+
+void link_ip6_default_resume(int suspended)
+{
+	if (suspended < 0)
+		return;
+	(void)!pwrite(suspended, "0", 1, 0);
+	close(suspended);
 }
 
 int link_ip4_switch(const char *name, const char *key, bool on, struct err *e)

@@ -26,6 +26,7 @@ struct link {
 	uint8_t operstate; /* RFC 2863 */
 	unsigned mtu;
 	uint32_t group;
+	bool ip6_disabled;      /* its sysctl disable_ipv6 is set */
 	bool isolated, hairpin; /* options of a bridge port */
 	char name[IF_NAMESIZE];
 	char kind[16]; /* "bridge", "veth", "vxlan", ... */
@@ -109,6 +110,13 @@ void link_default_route(struct nl_batch *b, int index, const struct net_ip *gate
  * are ignored, so that a neighbour cannot become the default router.
  */
 int link_ip6_set(const char *name, bool on, struct err *e);
+/*
+ * Makes the interfaces that are created in the namespace begin with IPv6 disabled, until the result
+ * is passed to link_ip6_default_resume(). That saves link_ip6_set(), which spins for as long as
+ * other threads hold the kernel's RTNL lock. It may have no effect, so check `ip6_disabled`.
+ */
+int link_ip6_default_suspend(int netns_fd);
+void link_ip6_default_resume(int suspended);
 /*
  * Turns a boolean IPv4 sysctl of an interface on, or turns it off if we turned it on. A missing
  * interface is not an error.

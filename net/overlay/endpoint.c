@@ -8,6 +8,7 @@
 
 #include <linux/if_bridge.h>
 #include <linux/if_link.h>
+#include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
 #include <stdio.h>
@@ -96,6 +97,17 @@ static bool is_whole(const struct pair *p, const struct net_mac *mac)
 	       memcmp(&p->inner.mac, mac, sizeof(*mac)) == 0;
 }
 
+/*
+ * A veth device uses one queue. By default the kernel registers one for each CPU, and then waits
+ * for an RCU grace period to take the others out of use.
+ */
+static void add_end(struct nl_batch *b, unsigned mtu)
+{
+	nl_attr_u32(b, IFLA_MTU, mtu);
+	nl_attr_u32(b, IFLA_NUM_TX_QUEUES, 1);
+	nl_attr_u32(b, IFLA_NUM_RX_QUEUES, 1);
+}
+
 static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const char *name,
 		     unsigned mtu)
 {
@@ -107,7 +119,7 @@ static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const ch
 	link_add_begin(b, "create a veth pair", 0, name);
 	if (ep->borrower)
 		nl_attr(b, IFLA_ADDRESS, &highest, sizeof(highest));
-	nl_attr_u32(b, IFLA_MTU, mtu);
+	add_end(b, mtu);
 	nl_nest(b, IFLA_LINKINFO);
 	nl_attr_str(b, IFLA_INFO_KIND, "veth");
 	nl_nest(b, IFLA_INFO_DATA);
@@ -115,7 +127,7 @@ static void add_pair(struct nl_batch *b, const struct net_endpoint *ep, const ch
 	nl_raw(b, &ifi, sizeof(ifi));
 	nl_attr_str(b, IFLA_IFNAME, ep->ifname);
 	nl_attr(b, IFLA_ADDRESS, &mac, sizeof(mac));
-	nl_attr_u32(b, IFLA_MTU, mtu);
+	add_end(b, mtu);
 	nl_attr_u32(b, IFLA_NET_NS_FD, (uint32_t)ep->netns_fd);
 	nl_unnest(b);
 	nl_unnest(b);
@@ -160,14 +172,21 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
  * Neighbour solicitation interval in milliseconds. This host answers for remote containers too, so
  * if three attempts get no reply, the address does not exist.
  */
-#define ARP_MS "300"
+#define ARP_MS 300
 
-static int set_patience(const char *family, const char *ifname, struct err *e)
+static void set_patience(struct nl_batch *b, uint8_t family, int index)
 {
-	auto_free char *key = xasprintf("%s/neigh/%s/retrans_time_ms", family, ifname);
-	int rc = sysctl_write(key, ARP_MS, e);
+	const struct ndtmsg table = {.ndtm_family = family};
+	const uint64_t ms = ARP_MS;
 
-	return rc == -ENOENT ? 0 : rc;
+	nl_begin(b, "set an endpoint's neighbour solicitation interval", ENOENT, RTM_SETNEIGHTBL, 0,
+		 &table, sizeof(table));
+	nl_attr_str(b, NDTA_NAME, family == AF_INET ? "arp_cache" : "ndisc_cache");
+	nl_nest(b, NDTA_PARMS);
+	nl_attr_u32(b, NDTPA_IFINDEX, (uint32_t)index);
+	nl_attr(b, NDTPA_RETRANS_TIME, &ms, sizeof(ms));
+	nl_unnest(b);
+	nl_end(b);
 }
 
 #define INNER_ADDRESSES (2 + LIMIT_LINK_LOCAL)
@@ -191,40 +210,48 @@ static bool inner_addresses(const struct net_endpoint *ep, struct net_prefix ret
 	return six;
 }
 
-static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, bool bridged,
-		     struct err *e)
+/* Comes before new ones are added: the kernel also drops an address's secondaries and routes. */
+static int remove_old_addresses(const struct net_endpoint *ep, int nl, int index, struct err *e)
+{
+	struct net_prefix all[INNER_ADDRESSES];
+	int rc;
+
+	(void)inner_addresses(ep, all);
+	rc = link_addrs_only(nl, index, AF_INET, all, ARRAY_LEN(all), e);
+	return rc < 0 ? rc : link_addr_only(nl, index, AF_INET6, &ep->ip6, e);
+}
+
+static int set_inner_ip6(const struct net_endpoint *ep, bool on, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter(&visit, ep->netns_fd, e);
+
+	return rc < 0 ? rc : link_ip6_set(ep->ifname, on, e);
+}
+
+enum inner_kind { INNER_LAN, INNER_OLD_VETH, INNER_NEW_VETH };
+
+static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, enum inner_kind kind,
+		     struct err *e)
+{
 	auto_batch b;
 	struct link inner;
 	struct net_prefix all[INNER_ADDRESSES];
 	bool six = inner_addresses(ep, all);
-	int rc = netns_enter(&visit, ep->netns_fd, e);
+	int rc = link_get(nl, ep->ifname, &inner, e);
 
 	nl_batch_init(&b);
-	if (rc < 0)
-		return rc;
 	/* Do this before the link is up, so that it never acts on a router advertisement. */
-	rc = link_ip6_set(ep->ifname, six, e);
+	if (rc == 0 && (six || !inner.ip6_disabled))
+		rc = set_inner_ip6(ep, six, e);
+	if (rc == 0 && kind != INNER_NEW_VETH)
+		rc = remove_old_addresses(ep, nl, inner.index, e);
 	if (rc < 0)
 		return rc;
-	rc = bridged ? set_patience("ipv4", ep->ifname, e) : 0;
-	if (rc == 0 && bridged && ep->ip6.ip.family != 0)
-		rc = set_patience("ipv6", ep->ifname, e);
-	if (rc < 0)
-		return rc;
-	rc = link_get(nl, ep->ifname, &inner, e);
-	if (rc < 0)
-		return rc;
-	/*
-	 * Remove old addresses first: the kernel also drops their secondary addresses and routes.
-	 */
-	rc = link_addrs_only(nl, inner.index, AF_INET, all, ARRAY_LEN(all), e);
-	if (rc < 0)
-		return rc;
-	rc = link_addr_only(nl, inner.index, AF_INET6, &ep->ip6, e);
-	if (rc < 0)
-		return rc;
+	if (kind != INNER_LAN)
+		set_patience(&b, AF_INET, inner.index);
+	if (kind != INNER_LAN && ep->ip6.ip.family != 0)
+		set_patience(&b, AF_INET6, inner.index);
 	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
 	nl_end(&b);
 	link_set_begin(&b, "bring up an endpoint", inner.index, ep->ifname, IFF_UP);
@@ -274,6 +301,16 @@ static int find_bridge(const struct net_segment *s, int nl, struct link *ret, st
 	return rc;
 }
 
+static int send_new_pair(const struct net_endpoint *ep, int nl, struct nl_batch *b, struct err *e)
+{
+	struct net_prefix all[INNER_ADDRESSES];
+	int suspended = inner_addresses(ep, all) ? -1 : link_ip6_default_suspend(ep->netns_fd);
+	int rc = nl_send(nl, b, e);
+
+	link_ip6_default_resume(suspended);
+	return rc;
+}
+
 static int connect_pair(const struct net_host *h, const struct net_segment *s,
 			const struct net_endpoint *ep, struct err *e)
 {
@@ -284,6 +321,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	struct link bridge;
 	struct pair pair;
 	unsigned mtu;
+	bool is_new;
 	int rc = segment_open(h, s, &seg, e);
 
 	nl_batch_init(&b);
@@ -305,12 +343,13 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 			       "host is %u; raise the MTU of the host's interface or disable IPv6",
 			       NET_MTU_MIN_IP6, mtu);
 	net_endpoint_name(ep->id, name);
-	if (pair.outer.index == 0)
+	is_new = pair.outer.index == 0;
+	if (is_new)
 		add_pair(&b, ep, name, mtu);
 	set_outer(&b, h, ep, name, &bridge, ep->borrower ? bridge.mtu : mtu);
-	rc = nl_send(seg.nl, &b, e);
+	rc = is_new ? send_new_pair(ep, seg.nl, &b, e) : nl_send(seg.nl, &b, e);
 	if (rc == 0)
-		rc = set_inner(ep, nl_inner, mtu, true, e);
+		rc = set_inner(ep, nl_inner, mtu, is_new ? INNER_NEW_VETH : INNER_OLD_VETH, e);
 	if (rc == 0)
 		rc = find_outer(h, seg.nl, ep->id, &pair.outer, e);
 	if (rc < 0)
@@ -335,7 +374,7 @@ static int connect_lan(const struct net_host *h, const struct net_lan *l,
 	}
 	if (rc == 0)
 		rc = lan_device_create(h, l, ep, &mac, nl, e);
-	return rc < 0 ? rc : set_inner(&inner, nl, l->mtu, false, e);
+	return rc < 0 ? rc : set_inner(&inner, nl, l->mtu, INNER_LAN, e);
 }
 
 int net_endpoint_create(const struct net_host *h, const struct net_segment *s,

@@ -87,6 +87,9 @@ static void the_container_side_is_as_docker_makes_it(void **state)
 	/* CVE-2024-32473 and CVE-2020-13401 */
 	world_hides(c, "inet6", "ip addr show eth0");
 	world_shows(c, "1", "cat /proc/sys/net/ipv6/conf/eth0/disable_ipv6");
+	world_shows(c, "0", "cat /proc/sys/net/ipv6/conf/default/disable_ipv6");
+	world_shows(c, "300", "cat /proc/sys/net/ipv4/neigh/eth0/retrans_time_ms");
+	world_shows(c, "numtxqueues 1 ", "ip -d link show eth0");
 	world_shows(p.host, "1", "cat /proc/sys/net/ipv6/conf/shoal0/disable_ipv6");
 	world_hides(p.host, "inet6", "ip addr show veth1111111");
 	world_shows(p.host, "master shoal0", "ip link show veth1111111");
