@@ -90,9 +90,8 @@ struct http_server {
 	size_t lingers_count;
 	unsigned parked;      /* connections; see http_park.c */
 	unsigned active_runs; /* consecutive runs in which others were active beside them */
-	bool completed;  /* a request has ended in this run, and its connection may have more input
-			  */
-	uint64_t run_ms; /* when the last run of the library began */
+	bool completed;       /* a request ended in this run, so more input may be buffered */
+	uint64_t run_ms;      /* when the last run of the library began */
 	bool closing, stopped;
 	bool running;     /* inside the library */
 	bool again;       /* run the library again immediately */

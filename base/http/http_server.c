@@ -31,8 +31,7 @@ static void next_turn(struct http_server *s)
 	(void)uv_idle_start(&s->mhd_soon, on_mhd_soon);
 }
 
-/* Returns the milliseconds until the library must run again, or UINT64_MAX if only events matter.
- */
+/* Returns the time until the library must run again, or UINT64_MAX if only events matter. */
 static uint64_t library_delay_ms(struct http_server *s)
 {
 	MHD_UNSIGNED_LONG_LONG ms = 0;

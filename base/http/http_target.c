@@ -129,8 +129,7 @@ void http_targets_poll(struct http_server *s)
 		if (!c->req && !c->handed_over && c->target.state < HTTP_TARGET_READING) {
 			target_peek(c);
 		} else if (!c->target.seen) {
-			/* Often the response is out, and the library ends the request in this run.
-			 */
+			/* Often the library ends the request in this very run. */
 			c->target.seen = true;
 		} else if (!c->target.muted) {
 			c->target.muted = true;
