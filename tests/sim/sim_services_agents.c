@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/store/idset.h"
 
 struct container {
 	char task[ID_CLUSTER_LEN + 1];
@@ -32,6 +33,7 @@ struct agent {
 	struct container *containers;
 	size_t n, cap;
 	struct agent_secrets secrets;
+	struct idset ended; /* tasks for which it has ever reported a final state */
 };
 
 int agent_place(const char *node)
@@ -107,6 +109,13 @@ bool agent_runs(const struct services *v, const struct task *t)
 		place < 0 ? NULL : container_of_task(&v->agents[place], t->o.id);
 
 	return c && c->state == TASK_RUNNING && !v->agents[place].down;
+}
+
+bool agent_has_reported_end(const struct services *v, const struct task *t)
+{
+	int place = t->node ? agent_place(t->node) : -1;
+
+	return place >= 0 && idset_has(&v->agents[place].ended, t->o.id);
 }
 
 static void container_step(struct agent *a, struct container *c, const struct store *view,
@@ -310,6 +319,8 @@ static struct call *report_make(struct agent *a)
 
 		if (c->state <= c->reported)
 			continue;
+		if (task_state_final(c->state))
+			(void)idset_add(&a->ended, c->task);
 		r = LIST_ADD(&call->request.reports);
 		r->task = xstrdup(c->task);
 		r->status.state = c->state;
@@ -456,6 +467,7 @@ void agents_free(struct services *v)
 {
 	for (unsigned i = 0; i < SVC_AGENTS; i++) {
 		free(v->agents[i].containers);
+		idset_done(&v->agents[i].ended);
 		secrets_forget(&v->agents[i].secrets);
 	}
 	free(v->agents);

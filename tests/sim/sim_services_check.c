@@ -32,7 +32,8 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 
 	if (!new) {
 		if (!task_is_over(old) && old->node && store_node(store, old->node) &&
-		    old->status.state >= TASK_ASSIGNED)
+		    old->status.state >= TASK_ASSIGNED &&
+		    !(old->desired == TASK_REMOVE && agent_has_reported_end(m->services, old)))
 			sim_fail(s, "task %s is removed in state %s", old->o.id,
 				 task_state_name(old->status.state));
 		return;

@@ -161,6 +161,7 @@ void slots_service_changed(struct services *v, const struct service *old,
 void slots_free(struct services *v);
 /* Returns true if the task's container is really running, whatever the store says. */
 bool agent_runs(const struct services *v, const struct task *t);
+bool agent_has_reported_end(const struct services *v, const struct task *t);
 
 /* ---- Secrets and configs ---- */
 struct call *secret_call(struct services *v, const struct store *view);
