@@ -233,8 +233,13 @@ static void cluster_add(struct leader *l)
 /* Adds the report that the task's container runs, or has exited. */
 static void agent_report(struct leader *l, const struct task *old, struct changes *c)
 {
-	struct task *t = object_clone(&old->o);
+	struct task *t;
 
+	if (old->desired == TASK_REMOVE) { /* as control_task_status() does */
+		changes_delete(c, &old->o);
+		return;
+	}
+	t = object_clone(&old->o);
 	t->status.state = task_is_wanted(t) ? t->desired : TASK_SHUTDOWN;
 	str_set(&t->status.message, task_state_name(t->status.state));
 	if (!t->status.container) {
@@ -402,6 +407,7 @@ int main(int argc, char **argv)
 				      "and a multiple of 100 tasks\n");
 		return 2;
 	}
+	(void)setvbuf(stdout, NULL, _IOLBF, 0);
 	bench_alone("placement_groups_of_100", GROUP);
 	bench_alone("placement_groups_of_1", 1);
 	bench_controllers("services_of_100", n_tasks / GROUP);

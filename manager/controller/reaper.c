@@ -4,6 +4,7 @@
  * It deletes tasks that are marked for removal and have exited, finished tasks beyond the history
  * limit, and unused templates. It also deletes services and networks that are marked for deletion,
  * once nothing uses them. It never deletes a task that may still be running on a node of the swarm.
+ * A task that exits after it was marked for removal is deleted earlier, by control_task_status().
  */
 #include <inttypes.h>
 #include <stdio.h>
