@@ -42,6 +42,11 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
 		    !report_is_news(old, &report->status))
 			continue;
+		/* The reaper would delete it at once, so storing the status would be wasted. */
+		if (old->desired == TASK_REMOVE && task_state_final(report->status.state)) {
+			changes_delete(c->out, &old->o);
+			continue;
+		}
 		t = object_clone(&old->o);
 		if (old->evicted) {
 			t->evicted = false; /* keep the enforcer's REJECTED status */

@@ -488,6 +488,21 @@ static void agents_speak_for_their_own_tasks_and_only_upwards(void **state)
 	store_free(s);
 }
 
+static void a_removed_task_is_deleted_when_its_agent_reports_its_end(void **state)
+{
+	struct store *s = with_cluster();
+
+	task_add(s, "mine", "self", TASK_STARTING)->desired = TASK_REMOVE;
+	task_add(s, "theirs", "other", TASK_RUNNING)->desired = TASK_REMOVE;
+	assert_ok(report(s, "self", "mine", TASK_RUNNING, 5), &last);
+	assert_int_equal(store_task(s, "mine")->status.state, TASK_RUNNING);
+	assert_ok(report(s, "self", "mine", TASK_SHUTDOWN, 6), &last);
+	assert_null(store_task(s, "mine"));
+	assert_ok(report(s, "self", "theirs", TASK_SHUTDOWN, 6), &last);
+	assert_non_null(store_task(s, "theirs"));
+	store_free(s);
+}
+
 /* The enforcer's REJECTED status stays. The agent's report only shows that the container exited. */
 static void an_evicted_task_is_over_when_its_agent_says_so(void **state)
 {
@@ -748,6 +763,7 @@ int main(void)
 		TEST(the_nodes_own_networks_are_named_as_they_are),
 		TEST(ids_may_be_cut_short_while_they_are_clear),
 		TEST(agents_speak_for_their_own_tasks_and_only_upwards),
+		TEST(a_removed_task_is_deleted_when_its_agent_reports_its_end),
 		TEST(an_evicted_task_is_over_when_its_agent_says_so),
 		TEST(a_report_that_comes_twice_changes_nothing),
 		TEST(a_node_that_leaves_is_down_and_its_tasks_are_nobodys),
