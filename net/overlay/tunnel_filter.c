@@ -101,11 +101,21 @@ static void chains_add(const struct net_host *h, const struct net_tunnel_filter 
 		 v, ip, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, v);
 }
 
+static int script_run(const struct net_host *h, struct buf *script, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = buf_status(script) < 0 ? err_set(e, -E2BIG, "there are too many nodes")
+					: netns_enter(&visit, h->netns_fd, e);
+
+	if (rc == 0 && script->len)
+		rc = nft_run(buf_text(script), e);
+	return rc < 0 ? err_wrap(e, "cannot restrict tunnel traffic to the swarm's nodes") : 0;
+}
+
 int net_tunnel_filter_set(const struct net_host *h, const struct net_tunnel_filter *f,
 			  struct err *e)
 {
 	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);
-	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = net_host_check(h, e);
 
 	if (rc < 0)
@@ -117,11 +127,32 @@ int net_tunnel_filter_set(const struct net_host *h, const struct net_tunnel_filt
 	} else {
 		buf_addf(&script, "add table " TABLE "\ndelete table " TABLE "\n", h->tag, h->tag);
 	}
-	rc = buf_status(&script) < 0 ? err_set(e, -E2BIG, "there are too many nodes")
-				     : netns_enter(&visit, h->netns_fd, e);
-	if (rc == 0)
-		rc = nft_run(buf_text(&script), e);
-	return rc < 0 ? err_wrap(e, "cannot restrict tunnel traffic to the swarm's nodes") : 0;
+	return script_run(h, &script, e);
+}
+
+static void node_add(const char *verb, const struct net_host *h, const struct net_tunnel_filter *f,
+		     const struct net_ip *ip, struct buf *ret)
+{
+	char text[NET_IP_TEXT];
+
+	buf_addf(ret, "%s element " TABLE " nodes%d { %s }\n", verb, h->tag, family_digit(f),
+		 net_ip_format(ip, text));
+}
+
+int net_tunnel_filter_change(const struct net_host *h, const struct net_tunnel_filter *f,
+			     const struct net_tunnel_change *v, size_t n, struct err *e)
+{
+	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	for (size_t i = 0; i < n && (f->vnis.n || f->additive); i++) {
+		if (v[i].ip.family != f->local.family || net_ip_equal(&v[i].ip, &f->local))
+			continue;
+		/* Add before deleting, because deleting a missing element would fail. */
+		node_add("add", h, f, &v[i].ip, &script);
+		if (!v[i].allowed && !f->additive)
+			node_add("delete", h, f, &v[i].ip, &script);
+	}
+	return script_run(h, &script, e);
 }
 
 /* Appends nftables' listing of one chain or set. */

@@ -22,6 +22,18 @@ void net_tunnel_filter_done(struct net_tunnel_filter *f);
 /* Writes the filter atomically. Without VNIs, removes it unless it is additive. */
 int net_tunnel_filter_set(const struct net_host *h, const struct net_tunnel_filter *f,
 			  struct err *e);
+
+/* A single address that starts or stops being a source. */
+struct net_tunnel_change {
+	struct net_ip ip;
+	bool allowed;
+};
+/*
+ * Applies the changes atomically, in their order, to the filter that was written from `f`, whose
+ * `sources` are not used. An additive filter loses no address.
+ */
+int net_tunnel_filter_change(const struct net_host *h, const struct net_tunnel_filter *f,
+			     const struct net_tunnel_change *v, size_t n, struct err *e);
 /* Returns whether the kernel has the filter's rules, and at least its VNIs and addresses. */
 bool net_tunnel_filter_stands(const struct net_host *h, const struct net_tunnel_filter *f);
 /*

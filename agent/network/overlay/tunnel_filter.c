@@ -2,7 +2,9 @@
  * Derives the tunnel filter from the overlays and their tables. See tunnel_filter.h.
  *
  * Operations of different overlays run concurrently, each with its own copy of the filter. Version
- * numbers keep an older copy from overwriting a newer one.
+ * numbers keep an older copy from overwriting a newer one. A version that only adds or removes one
+ * address is also entered in a log. If the log covers all unconfirmed versions, only it is copied
+ * and applied, so that a node's arrival does not rewrite the addresses of all others.
  */
 #include "agent/network/overlay/tunnel_filter.h"
 
@@ -25,6 +27,36 @@ struct tunnel_source {
 
 static pthread_mutex_t write_lock = PTHREAD_MUTEX_INITIALIZER;
 
+/* Begins a version that requires the whole filter to be written. */
+static void version_whole(struct tunnel_filter *f)
+{
+	f->wanted++;
+	free(TAKE_PTR(f->log.v));
+	f->log.n = 0;
+}
+
+/* The log is given up once it would be as long as the list of sources. */
+static void version_source(struct tunnel_filter *f, const struct net_prefix *p, bool comes)
+{
+	if (p->len != 8 * net_ip_size(p->ip.family) || f->log.n >= HASH_COUNT(f->sources)) {
+		version_whole(f);
+		return;
+	}
+	f->wanted++;
+	*LIST_ADD(&f->log) = (struct net_tunnel_change){p->ip, comes};
+}
+
+static void version_confirm(struct tunnel_filter *f, uint64_t version)
+{
+	size_t keep = (size_t)(f->wanted - version);
+
+	f->confirmed = version;
+	if (keep >= f->log.n)
+		return;
+	memmove(f->log.v, f->log.v + f->log.n - keep, keep * sizeof *f->log.v);
+	f->log.n = keep;
+}
+
 static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bool comes)
 {
 	struct tunnel_source *s;
@@ -34,14 +66,14 @@ static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bo
 		s = xcalloc(1, sizeof *s);
 		s->prefix = *p;
 		HASH_ADD(hh, f->sources, prefix, sizeof s->prefix, s);
-		f->wanted++;
+		version_source(f, p, true);
 	}
 	if (comes) {
 		s->entries++;
 	} else if (--s->entries == 0) {
 		HASH_DEL(f->sources, s);
 		free(s);
-		f->wanted++;
+		version_source(f, p, false);
 	}
 }
 
@@ -114,12 +146,19 @@ static void work_fill(struct networks *nets, bool always, struct tunnel_filter_w
 
 	settings_get(nets, &ret->filter);
 	settings = settings_digest(nets, &ret->filter);
-	f->wanted += settings != f->settings;
+	if (settings != f->settings)
+		version_whole(f);
 	f->settings = settings;
 	if (f->wanted == f->confirmed && !always)
 		return;
+	ret->nets = nets;
 	ret->of = f;
 	ret->version = f->wanted;
+	if (!always && f->confirmed + f->log.n == f->wanted) {
+		LIST_EACH (change, &f->log)
+			*LIST_ADD(&ret->log) = *change;
+		return;
+	}
 	for (const struct tunnel_source *s = f->sources; s; s = s->hh.next)
 		*LIST_ADD(&ret->filter.sources) = s->prefix;
 }
@@ -129,10 +168,15 @@ void tunnel_filter_begin(struct networks *nets, struct tunnel_filter_work *ret)
 	work_fill(nets, false, ret);
 }
 
-/* The caller holds write_lock. */
+/* The caller holds write_lock. Another operation may have written the start of the log. */
 static void work_write(struct tunnel_filter_work *w, const struct net_host *h)
 {
-	if (net_tunnel_filter_set(h, &w->filter, &w->err) == 0)
+	size_t left = (size_t)(w->version - w->of->written);
+	int rc = w->log.n ? net_tunnel_filter_change(h, &w->filter, w->log.v + w->log.n - left,
+						     left, &w->err)
+			  : net_tunnel_filter_set(h, &w->filter, &w->err);
+
+	if (rc == 0)
 		w->of->written = w->version;
 	w->ran = true;
 }
@@ -151,14 +195,19 @@ void tunnel_filter_end(struct tunnel_filter_work *w)
 {
 	struct tunnel_filter *f = w->of;
 
-	if (w->ran && w->version >= f->confirmed) {
+	if (w->log.n && w->err.code) { /* another program may have removed the filter */
+		log_info("%s; rewriting the filter", err_text(&w->err));
+		version_whole(f);
+		tunnel_filter_sync(w->nets);
+	} else if (w->ran && w->version >= f->confirmed) {
 		if (w->err.code && !f->failure.code)
 			log_warn("%s", err_text(&w->err));
 		f->failure = w->err;
 		if (!w->err.code)
-			f->confirmed = w->version;
+			version_confirm(f, w->version);
 	}
 	net_tunnel_filter_done(&w->filter);
+	free(w->log.v);
 }
 
 struct filter_op {

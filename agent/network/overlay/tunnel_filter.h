@@ -16,9 +16,12 @@ void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bo
 
 /* One version of the filter, as part of an operation. A zeroed one does nothing. */
 struct tunnel_filter_work {
+	struct networks *nets;
 	struct tunnel_filter *of;
 	uint64_t version;
 	struct net_tunnel_filter filter;
+	/* If not empty, the last versions up to `version`; `filter` then has no sources. */
+	LIST_OF(struct net_tunnel_change) log;
 	bool ran;
 	struct err err;
 };

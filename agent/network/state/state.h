@@ -29,6 +29,7 @@
 #include "net/kernel/probe.h"
 #include "net/overlay/endpoint.h"
 #include "net/overlay/overlay.h"
+#include "net/overlay/tunnel_filter.h"
 
 struct networks;
 struct net_sandbox;
@@ -216,7 +217,8 @@ struct tunnel_filter {
 	struct tunnel_source *sources;
 	uint64_t settings; /* a digest of everything but the sources */
 	uint64_t wanted, confirmed;
-	uint64_t written; /* used only on the thread pool, under a lock */
+	LIST_OF(struct net_tunnel_change) log; /* the last versions, up to `wanted` */
+	uint64_t written;                      /* used only on the thread pool, under a lock */
 	struct err failure;
 };
 

@@ -54,11 +54,35 @@ static void over_ipv6(void **state)
 	the_largest_swarm_fits_and_is_replaced("fd00::1");
 }
 
+static void single_addresses_come_and_go(void **state)
+{
+	const struct net_host h = {.netns_fd = world_netns(), .tag = "a", .netns_dir = world_dir};
+	const struct net_tunnel_change changes[] = {
+		{ip_of("10.1.0.2"), true}, {ip_of("10.1.0.3"), true},  {ip_of("10.1.0.3"), false},
+		{ip_of("10.1.0.3"), true}, {ip_of("10.1.0.4"), false}, {ip_of("10.1.0.1"), false},
+		{ip_of("fd00::2"), true},  {ip_of("10.1.0.2"), false}};
+	const char *list = "nft list set inet shoal_a_tunnels nodes4";
+	struct net_tunnel_filter f = {.local = ip_of("10.1.0.1"), .additive = true};
+	struct err e = ERR_INIT;
+
+	*LIST_ADD(&f.vnis) = 4097;
+	assert_int_equal(net_tunnel_filter_change(&h, &f, changes, 1, &e), -ENOENT);
+	e = (struct err)ERR_INIT;
+	assert_ok(net_tunnel_filter_set(&h, &f, &e), &e);
+	assert_ok(net_tunnel_filter_change(&h, &f, changes, ARRAY_LEN(changes), &e), &e);
+	world_shows(h.netns_fd, "10.1.0.2", "%s", list);
+	f.additive = false;
+	assert_ok(net_tunnel_filter_change(&h, &f, changes, ARRAY_LEN(changes), &e), &e);
+	world_shows(h.netns_fd, "{ 10.1.0.1, 10.1.0.3 }", "%s", list);
+	net_tunnel_filter_done(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(over_ipv4),
 		TEST(over_ipv6),
+		TEST(single_addresses_come_and_go),
 	};
 	int rc;
 
