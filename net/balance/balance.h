@@ -17,6 +17,7 @@ struct net_backend {
 	uint64_t key;    /* the same on every node, so that all hash a client to the same backend */
 	uint32_t weight; /* at least 1 */
 	bool here;       /* on this node */
+	uint32_t turn;   /* from 1; see net_turns_assign() */
 };
 
 struct net_backends {
@@ -82,6 +83,9 @@ struct net_services {
 	size_t n;
 };
 
+/* Returns whether any of the services is published on only some of the host's addresses. */
+bool net_services_are_restricted(const struct net_services *services);
+
 /* The old (`was`) and new (`is`) state of the services that changed. */
 struct net_change {
 	bool whole; /* full rewrite: `is` lists all services, and `was` is not used */
@@ -94,6 +98,13 @@ struct net_change {
  * possible move.
  */
 uint32_t *net_shares(const struct net_backends *ends, bool by_source, size_t *ret_n);
+
+/*
+ * Gives each backend its turn, which net_shares() follows if the weights are equal. As many as
+ * possible keep their turn in `was`, so that adding or removing one changes only a few shares. Both
+ * lists must be sorted by address.
+ */
+void net_turns_assign(struct net_backends *ends, const struct net_backends *was);
 
 /* The number of connections to one backend. */
 struct net_load {

@@ -45,6 +45,14 @@ bool net_service_is_restricted_to(const struct net_service *s, const struct net_
 	return false;
 }
 
+bool net_services_are_restricted(const struct net_services *services)
+{
+	LIST_EACH (s, services)
+		if ((*s)->on.n && (*s)->on.v[0].len)
+			return true;
+	return false;
+}
+
 static const char *family_word(uint8_t family)
 {
 	return family == AF_INET6 ? "ip6" : "ip";
@@ -113,7 +121,7 @@ void balance_pool(struct balance_items *items, const struct net_service *s,
 	if (n)
 		way_add(items, s, pool, n);
 	else
-		balance_item(items, "ways", "0x%x : jump no_backends", pool->mark);
+		balance_item(items, "empty", "0x%x", pool->mark);
 	for (size_t i = 0; i < n; i++) {
 		const struct net_backend *end = &pool->ends->v[shares[i]];
 
@@ -201,6 +209,11 @@ static void items_write(struct writer *w, const struct balance_items *items,
 	line_end(w);
 }
 
+/*
+ * Whenever a jump is added to `ways`, the kernel checks all of its elements, so empty pools are in
+ * a plain set. select_backend looks up twice, because a packet that races with a commit may find
+ * nothing.
+ */
 static void base_write(struct writer *w, const struct balance_site *site, uint8_t family)
 {
 	auto_buf own = BUF_INIT(LIMIT_NFT_SCRIPT);
@@ -210,7 +223,11 @@ static void base_write(struct writer *w, const struct balance_site *site, uint8_
 	balance_text(w->script, family,
 		     "map ways { type mark : verdict; }\n"
 		     "map shares { typeof meta mark . numgen inc mod 2 : $ip daddr; }\n"
-		     "chain no_backends { meta l4proto tcp reject with tcp reset; reject; }\n");
+		     "set empty { type mark; }\n"
+		     "chain no_backends { meta l4proto tcp reject with tcp reset; reject; }\n"
+		     "chain select_backend {\n"
+		     "  meta mark vmap @ways; meta mark @empty goto no_backends\n"
+		     "  meta mark vmap @ways; meta mark @empty goto no_backends; drop; }\n");
 	balance_text(w->script, family, buf_text(&own));
 	buf_adds(w->script, "}\n");
 }

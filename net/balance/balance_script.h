@@ -36,14 +36,17 @@ struct balance_pool {
 	const char *before, *after; /* rule text around the chosen address; NULL: "dnat to", "" */
 	bool skip_here; /* omit local backends, so that their shares return to the calling chain */
 };
-/* Adds the pool's chain and its `ways` and `shares` elements. An empty pool rejects connections. */
+/* Adds the pool's chain and its elements. An empty pool rejects connections. */
 void balance_pool(struct balance_items *items, const struct net_service *s,
 		  const struct balance_pool *pool);
 
 /* The parts of the ruleset that are specific to a site. */
 struct balance_site {
 	const void *arg;
-	/* Appends the site's sets and chains inside a table block. May use $ip and $addr. */
+	/*
+	 * Appends the site's sets and chains inside a table block. May use $ip and $addr, and send
+	 * marked packets to the chain select_backend.
+	 */
 	void (*base)(const void *arg, uint8_t family, struct buf *ret);
 	void (*items)(const struct net_service *s, struct balance_items *ret);
 	bool has[2]; /* has an IPv4, an IPv6 table; may change only in a full rewrite */

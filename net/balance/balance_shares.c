@@ -41,20 +41,76 @@ static uint32_t *weights_reduce(const struct net_backends *ends, size_t *ret_sum
 	return weights;
 }
 
-/*
- * Interleaved weighted round-robin: the first rounds contain only the heaviest backends. Each node
- * starts with a local backend, so that not all nodes pick the same one after a change.
- */
+/* Each node starts with a local backend, so that not all nodes pick the same one after a change. */
+static size_t first_backend(const struct net_backends *ends)
+{
+	size_t first = 0;
+
+	for (size_t i = 0; i < ends->n; i++) {
+		if (ends->v[i].here && ends->v[i].turn == 1)
+			return i;
+		first = ends->v[i].here ? i : first;
+	}
+	return first;
+}
+
+/* Copies the turns that are still in range from `was`, and marks them in `taken`. */
+static void turns_keep(struct net_backends *ends, const struct net_backends *was, bool *taken)
+{
+	size_t at = 0;
+
+	LIST_EACH (end, ends) {
+		while (at < was->n && net_ip_compare(&was->v[at].ip, &end->ip) < 0)
+			at++;
+		end->turn = at < was->n && net_ip_equal(&was->v[at].ip, &end->ip)
+				    ? was->v[at++].turn
+				    : 0;
+		if (end->turn > ends->n)
+			end->turn = 0;
+		taken[end->turn] = true;
+	}
+}
+
+void net_turns_assign(struct net_backends *ends, const struct net_backends *was)
+{
+	auto_free bool *taken = xcalloc(ends->n + 1, sizeof *taken);
+	struct net_backend *leader = NULL, *local;
+	uint32_t turn = 0;
+	size_t first;
+
+	if (!ends->n)
+		return;
+	turns_keep(ends, was, taken);
+	first = first_backend(ends);
+	for (size_t i = 0; i < ends->n; i++) {
+		struct net_backend *end = &ends->v[(first + i) % ends->n];
+
+		while (!end->turn)
+			end->turn = taken[++turn] ? 0 : turn;
+		if (end->turn == 1)
+			leader = end;
+	}
+	local = &ends->v[first];
+	if (leader && local->here) {
+		leader->turn = local->turn;
+		local->turn = 1;
+	}
+}
+
+/* Interleaved weighted round-robin: the first rounds contain only the heaviest backends. */
 static uint32_t *shares_in_turn(const struct net_backends *ends, size_t *ret_n)
 {
 	auto_free uint32_t *weights = weights_reduce(ends, ret_n);
 	uint32_t *shares = xcalloc(*ret_n, sizeof *shares), most = 0;
-	size_t n = 0, first = 0;
+	size_t n = 0, first = first_backend(ends);
 
-	for (size_t i = 0; i < ends->n; i++) {
-		most = MAX_OF(most, weights[i]);
-		first = ends->v[i].here ? i : first;
+	if (*ret_n == ends->n && ends->v[0].turn) {
+		for (size_t i = 0; i < ends->n; i++)
+			shares[ends->v[i].turn - 1] = (uint32_t)i;
+		return shares;
 	}
+	for (size_t i = 0; i < ends->n; i++)
+		most = MAX_OF(most, weights[i]);
 	for (uint32_t round = most; round > 0; round--)
 		for (size_t i = 0; i < ends->n; i++)
 			if (weights[(first + i) % ends->n] >= round)

@@ -72,7 +72,6 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 						    : pair_text(family, m->number, 0, seen));
 
 	buf_adds(ret,
-		 "chain select_backend { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
 		 "chain exit_node { meta l4proto { icmp, icmpv6 } goto exit_ping\n"
 		 "  meta mark set meta l4proto . th dport map @exits goto select_backend; drop; }\n"
 		 "chain select_node { meta mark != @here goto select_backend\n"
@@ -285,14 +284,11 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 		balance_item(ret, "translated", "0x%x", nodes.mark);
 }
 
-static bool has_udp_port(const struct net_services *services, const struct net_service_port *port)
+static int port_order(const void *pa, const void *pb)
 {
-	LIST_EACH (s, services)
-		LIST_EACH (p, &(*s)->ports)
-			if (p->protocol == NET_PORT_UDP && p->published == port->published &&
-			    p->target == port->target)
-				return true;
-	return false;
+	const struct net_service_port *a = pa, *b = pb;
+
+	return a->published != b->published ? a->published - b->published : a->target - b->target;
 }
 
 /*
@@ -302,27 +298,32 @@ static bool has_udp_port(const struct net_services *services, const struct net_s
 static int ports_forget(const struct net_change *c, struct err *e)
 {
 	LIST_OF(struct net_port) gone = {0};
+	LIST_OF(struct net_service_port) kept = {0};
 	int rc;
 
+	LIST_EACH (s, &c->is)
+		LIST_EACH (p, &(*s)->ports)
+			if (p->protocol == NET_PORT_UDP)
+				*LIST_ADD(&kept) = *p;
+	if (kept.n)
+		qsort(kept.v, kept.n, sizeof *kept.v, port_order);
 	LIST_EACH (s, &c->was)
 		LIST_EACH (p, &(*s)->ports)
-			if (p->protocol == NET_PORT_UDP && !has_udp_port(&c->is, p))
+			if (p->protocol == NET_PORT_UDP &&
+			    !(kept.n && bsearch(p, kept.v, kept.n, sizeof *p, port_order)))
 				*LIST_ADD(&gone) = (struct net_port){.protocol = p->protocol,
 								     .host_port = p->published};
 	rc = conntrack_forget(gone.v, gone.n, e);
 	free(gone.v);
+	free(kept.v);
 	return rc;
 }
 
 static int links_fill(const struct net_services *services, struct err *e)
 {
 	struct net_link_addresses all = {0};
-	bool restricted = false;
-	int rc;
+	int rc = net_services_are_restricted(services) ? net_link_addresses(&all, e) : 0;
 
-	LIST_EACH (s, services)
-		restricted |= (*s)->on.n && (*s)->on.v[0].len;
-	rc = restricted ? net_link_addresses(&all, e) : 0;
 	LIST_EACH (s, services) {
 		(*s)->links.n = 0;
 		LIST_EACH (a, &all)
@@ -360,18 +361,23 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 	return rc < 0 ? err_wrap(e, "cannot publish the services' ports") : 0;
 }
 
-static void nodes_map(const struct net_mesh *m, uint8_t family, const uint32_t *nodes, size_t n,
-		      const char *table, struct buf *ret)
+static void node_write(const struct net_mesh *m, uint32_t node, bool keep, const char *table,
+		       struct buf *ret)
 {
-	for (size_t i = 0; i < n; i++) {
-		const struct net_mac mac = net_mesh_mac(nodes[i]);
-		char to[NET_IP_TEXT], from[NET_IP_TEXT], text[NET_MAC_TEXT];
+	const struct net_mac mac = net_mesh_mac(node);
+	char to[NET_IP_TEXT], from[NET_IP_TEXT], text[NET_MAC_TEXT];
 
-		net_mac_format(&mac, text);
-		buf_addf(ret, "add element %s nodes_%s { %s : %s, %s : %s }\n", table,
-			 family == AF_INET ? "ip" : "ip6",
-			 pair_text(family, m->number, nodes[i], to), text,
-			 pair_text(family, nodes[i], m->number, from), text);
+	net_mac_format(&mac, text);
+	for (int v6 = 0; v6 <= m->ipv6; v6++) {
+		const char *map = v6 ? "nodes_ip6" : "nodes_ip";
+
+		pair_text(v6 ? AF_INET6 : AF_INET, m->number, node, to);
+		pair_text(v6 ? AF_INET6 : AF_INET, node, m->number, from);
+		/* Add before deleting, because deleting a missing element would fail. */
+		buf_addf(ret, "add element %s %s { %s : %s, %s : %s }\n", table, map, to, text,
+			 from, text);
+		if (!keep)
+			buf_addf(ret, "delete element %s %s { %s, %s }\n", table, map, to, from);
 	}
 }
 
@@ -379,17 +385,10 @@ static void nodes_map(const struct net_mesh *m, uint8_t family, const uint32_t *
  * The bridge accepts only packets with a pair address and no IPv4 loopback address. This holds even
  * if the host's own rules are flushed.
  */
-int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uint32_t *nodes,
-		   size_t n, struct err *e)
+static void bridge_table(const char *table, struct buf *ret)
 {
-	auto_free char *table = xasprintf("bridge shoal_%s", h->tag);
-	auto_close int netns = net_overlay_open(h, NET_MESH, e);
-	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
-	auto_visit visit = NETNS_VISIT_INIT;
-	int rc = netns < 0 ? netns : netns_enter(&visit, netns, e);
-
-	buf_addf(&script, "add table %s\ndelete table %s\ntable %s {\n", table, table, table);
-	buf_adds(&script,
+	buf_addf(ret, "add table %s\ndelete table %s\ntable %s {\n", table, table, table);
+	buf_adds(ret,
 		 "map nodes_ip { type ipv4_addr : ether_addr; }\n"
 		 "map nodes_ip6 { type ipv6_addr : ether_addr; }\n"
 		 "chain set_dest_mac {\n"
@@ -403,9 +402,23 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uin
 		 "  ip saddr 240.0.0.0/4 ip daddr != 127.0.0.0/8 accept\n"
 		 "  ip6 daddr fd73:686f:616c::/96 accept\n"
 		 "  ip6 saddr fd73:686f:616c::/96 accept; }\n}\n");
-	nodes_map(m, AF_INET, nodes, n, table, &script);
-	if (m->ipv6)
-		nodes_map(m, AF_INET6, nodes, n, table, &script);
+}
+
+int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m,
+		   const struct net_mesh_nodes *nodes, struct err *e)
+{
+	auto_free char *table = xasprintf("bridge shoal_%s", h->tag);
+	auto_close int netns = net_overlay_open(h, NET_MESH, e);
+	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns < 0 ? netns : netns_enter(&visit, netns, e);
+
+	if (nodes->whole)
+		bridge_table(table, &script);
+	LIST_EACH (node, &nodes->add)
+		node_write(m, *node, true, table, &script);
+	LIST_EACH (node, &nodes->del)
+		node_write(m, *node, false, table, &script);
 	if (rc == 0)
 		rc = balance_run(&script, e);
 	return rc < 0 ? err_wrap(e, "cannot set the nodes of the routing mesh") : 0;

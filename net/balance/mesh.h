@@ -38,9 +38,14 @@ struct net_mac net_mesh_mac(uint32_t node);
 /* Formats the name of the host's mesh interface. */
 void net_mesh_device(const struct net_host *h, char ret[NET_IFNAME_MAX]);
 
-/* Sets the numbers of all nodes in the mesh, including this one. */
-int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m, const uint32_t *nodes,
-		   size_t n, struct err *e);
+/* The numbers of the nodes that join and leave the mesh. */
+struct net_mesh_nodes {
+	bool whole; /* full rewrite: `add` lists all nodes, including this one */
+	LIST_OF(uint32_t) add, del;
+};
+/* Applies the change atomically. It is no error if a node is already present, or already absent. */
+int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m,
+		   const struct net_mesh_nodes *nodes, struct err *e);
 /*
  * Applies the change atomically; established connections are kept. A full rewrite also sets up the
  * host's interface and routes. Fills in the `links` of the services in c->is.

@@ -19,16 +19,11 @@
 
 #define CLIENT_KEPT "6d" /* longer than conntrack keeps an idle connection */
 
-/*
- * select_backend looks up twice, because a packet that races with a commit may find no share. A
- * task that is balanced to itself is masqueraded, since it would drop a packet from its own
- * address.
- */
+/* A task that is balanced to itself is masqueraded, or it would drop packets from its address. */
 static void vip_base(const void *arg, uint8_t family, struct buf *ret)
 {
 	buf_adds(ret, "map vips { type $addr : mark; }\n"
 		      "set selves { type $addr . $addr; }\n"
-		      "chain select_backend { meta mark vmap @ways; meta mark vmap @ways; drop; }\n"
 		      "chain prerouting { type nat hook prerouting priority dstnat;\n"
 		      "  meta mark set $ip daddr map @vips goto select_backend; }\n"
 		      "chain postrouting { type nat hook postrouting priority srcnat;\n"

@@ -4,6 +4,7 @@
 #include "agent/network/overlay/balancer.h"
 
 #include <string.h>
+#include <utlist.h>
 
 #include "base/limits/balancer.h"
 #include "base/log.h"
@@ -21,6 +22,8 @@ struct balancer *balancer_new(struct engine_network_live *net, const struct bala
 static void balanced_free(struct balancer *b, struct balanced *s)
 {
 	HASH_DEL(b->services, s);
+	if (s->survey_ms)
+		DL_DELETE(b->surveyed, s);
 	net_service_free(s->held[0]);
 	net_service_free(s->held[1]);
 	free(s->loads.v);
@@ -215,7 +218,7 @@ static void ends_level(struct net_backends *ends, const struct net_backends *inn
 }
 
 static void ends_settle(const struct balanced *s, struct net_backends *ends,
-			const struct net_backends *inner)
+			const struct net_backends *was, const struct net_backends *inner)
 {
 	if (s->frontend->local_first)
 		ends_keep_local(ends);
@@ -223,10 +226,13 @@ static void ends_settle(const struct balanced *s, struct net_backends *ends,
 		qsort(ends->v, ends->n, sizeof *ends->v, end_order);
 	if (s->frontend->method == BALANCE_LEAST_USED)
 		ends_level(ends, inner, &s->loads);
+	net_turns_assign(ends, was);
 }
 
 struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family)
 {
+	static const struct net_service none;
+	const struct net_service *was = s->held[FAMILY_AT(family)];
 	struct net_service *ret = xcalloc(1, sizeof *ret);
 
 	ret->family = family;
@@ -236,20 +242,25 @@ struct net_service *balancer_describe(struct balancer *b, const struct balanced 
 		return NULL;
 	}
 	ret->by_source = s->frontend->method == BALANCE_BY_SOURCE;
-	ends_settle(s, &ret->tasks, NULL);
-	ends_settle(s, &ret->nodes, &ret->tasks);
+	was = was ? was : &none;
+	ends_settle(s, &ret->tasks, &was->tasks, NULL);
+	ends_settle(s, &ret->nodes, &was->nodes, &ret->tasks);
 	return ret;
 }
 
 /* Assigns the lowest free number, because services with low numbers get round-robin balancing. */
 static void number_take(struct balancer *b, struct balanced *s)
 {
-	bool *at = b->numbers.n ? memchr(b->numbers.v, false, b->numbers.n) : NULL;
+	size_t at = b->numbers_full;
 
-	if (!at)
-		at = LIST_ADD(&b->numbers);
-	*at = s->numbered = true;
-	s->number = (uint32_t)(at - b->numbers.v);
+	while (at < b->numbers.n && b->numbers.v[at])
+		at++;
+	if (at == b->numbers.n)
+		(void)LIST_ADD(&b->numbers);
+	b->numbers.v[at] = s;
+	b->numbers_full = at + 1;
+	s->numbered = true;
+	s->number = (uint32_t)at;
 }
 
 static bool ends_lost(const struct net_backends *was, const struct net_backends *is)
@@ -302,11 +313,11 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 		if (is)
 			*LIST_ADD(&c->is) = is;
 		if (is && (c->whole || flows_may_misroute(was, is)))
-			balancer_later(b, &s->survey_ms, LIMIT_BALANCE_IN_FLIGHT_MS);
+			balancer_survey_later(b, s, LIMIT_BALANCE_IN_FLIGHT_MS);
 		s->held[v6] = is;
 	}
 	if (s->frontend && s->frontend->method == BALANCE_LEAST_USED && !s->survey_ms)
-		balancer_later(b, &s->survey_ms, LIMIT_BALANCE_COUNT_MS);
+		balancer_survey_later(b, s, LIMIT_BALANCE_COUNT_MS);
 }
 
 /* Call after all services are described, so that no number is reused within one change. */
@@ -315,8 +326,11 @@ static void service_settle(struct balancer *b, struct balanced *s)
 	s->dirty = false;
 	if (s->frontend)
 		return;
-	if (s->numbered)
-		b->numbers.v[s->number] = s->numbered = false;
+	if (s->numbered) {
+		s->numbered = false;
+		b->numbers.v[s->number] = NULL;
+		b->numbers_full = MIN_OF(b->numbers_full, (size_t)s->number);
+	}
 	if (!s->tasks.n)
 		balanced_free(b, s);
 }

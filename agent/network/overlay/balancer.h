@@ -28,7 +28,8 @@ struct balanced {
 	struct net_service *held[2]; /* IPv4 and IPv6 state in the kernel; read by operations */
 	/* connection counts from the last survey, for least-used balancing */
 	struct net_loads loads;
-	uint64_t survey_ms; /* loop time of the next survey; 0 if none */
+	uint64_t survey_ms;           /* loop time of the next survey; 0 if none */
+	struct balanced *prev, *next; /* in `surveyed` while `survey_ms` is set */
 	bool dirty;
 	UT_hash_handle hh;
 };
@@ -58,7 +59,9 @@ struct balancer {
 	struct balanced *services;
 	LIST_OF(struct balanced *) dirty;
 	LIST_OF(struct balanced *) opening; /* become `served` if the current change succeeds */
-	LIST_OF(bool) numbers;              /* which service numbers are in use */
+	LIST_OF(struct balanced *) numbers; /* the service with each number, or NULL */
+	size_t numbers_full;                /* no number below this one is free */
+	struct balanced *surveyed;          /* a list of the services that await a survey */
 	size_t frontends;
 	bool whole;         /* the kernel's state is unknown, so the next change must be whole */
 	bool inherited;     /* the kernel may have services from a previous daemon */
@@ -121,3 +124,5 @@ struct net_check *balancer_check_new(struct engine_network_live *net);
 /* balancer_tick.c */
 /* Sets *at to `ms` from now, and schedules the balancers' timer for that time. */
 void balancer_later(struct balancer *b, uint64_t *at, unsigned ms);
+/* Schedules the service's next survey for `ms` from now. */
+void balancer_survey_later(struct balancer *b, struct balanced *s, unsigned ms);

@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
@@ -29,6 +30,13 @@ void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)
 {
 	*at = uv_now(b->net->nets->loop) + ms;
 	tick_at(b->net->nets, *at);
+}
+
+void balancer_survey_later(struct balancer *b, struct balanced *s, unsigned ms)
+{
+	if (!s->survey_ms)
+		DL_APPEND(b->surveyed, s);
+	balancer_later(b, &s->survey_ms, ms);
 }
 
 /* Whether `at_ms` has passed. If it is in the future, schedules the timer for it. */
@@ -57,10 +65,13 @@ static bool is_counted(const struct balanced *s)
 static void survey_fill(struct net_op *op)
 {
 	struct survey_op *y = container_of(op, struct survey_op, op);
+	struct balancer *b = op->net->balancer;
 
-	for (struct balanced *s = op->net->balancer->services; s; s = s->hh.next) {
+	for (struct balanced *s = b->surveyed, *next; s; s = next) {
+		next = s->next;
 		if (!is_due(op->nets, s->survey_ms))
 			continue;
+		DL_DELETE(b->surveyed, s);
 		s->survey_ms = 0;
 		*LIST_ADD(&y->of) = s;
 		y->count |= is_counted(s);
@@ -128,7 +139,7 @@ static void balancer_tick(struct balancer *b)
 {
 	struct networks *nets = b->net->nets;
 
-	for (struct balanced *s = b->services; s && !b->surveying; s = s->hh.next)
+	for (struct balanced *s = b->surveyed; s && !b->surveying; s = s->next)
 		if (is_due(nets, s->survey_ms))
 			survey_start(b);
 	if (!is_due(nets, b->again_ms))

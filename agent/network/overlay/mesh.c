@@ -23,13 +23,20 @@
 #include "net/balance/mesh.h"
 #include "net/firewall/foreign_firewall.h"
 
+struct mesh_node {
+	unsigned entries; /* the table entries with this number */
+	bool changed;     /* since the last change began */
+};
+
 struct mesh {
 	struct engine_network_live *net;
 	struct engine_watch watch;
 	struct net_mesh self;
-	bool made;                     /* it may have devices or rules in the kernel */
-	bool nodes_changed, check;     /* flags for the next change */
-	struct mesh_port *ports;       /* used only on the thread pool */
+	bool made;  /* it may have devices or rules in the kernel */
+	bool check; /* the next change must check that the rules are still there */
+	LIST_OF(struct mesh_node) nodes; /* indexed by node number */
+	LIST_OF(uint32_t) nodes_changed;
+	struct mesh_ports ports;       /* used only on the thread pool */
 	struct mesh_refusals refusals; /* from the last change */
 	struct strs refused, warnings; /* IDs of services with a closed port, and their warnings */
 };
@@ -130,18 +137,36 @@ static bool node_is_in_reach(const struct engine_network_live *net, const char *
 	return !node || overlay_is_in_reach(net->nets, node);
 }
 
-/* A node's weight is the sum of its tasks' weights. */
 static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
 {
-	LIST_EACH (end, &ret->nodes) {
-		if (end->key != node)
-			continue;
-		end->weight += weight;
-		return;
-	}
 	*LIST_ADD(&ret->nodes) =
-		(struct net_backend){net_mesh_pair(ret->family, m->self.number, node), node, weight,
-				     node == m->self.number};
+		(struct net_backend){.ip = net_mesh_pair(ret->family, m->self.number, node),
+				     .key = node,
+				     .weight = weight,
+				     .here = node == m->self.number};
+}
+
+static int node_order(const void *pa, const void *pb)
+{
+	const struct net_backend *a = pa, *b = pb;
+
+	return (a->key > b->key) - (a->key < b->key);
+}
+
+/* Merges the backends of each node. A node's weight is the sum of its tasks' weights. */
+static void nodes_merge(struct net_backends *nodes)
+{
+	size_t n = 0;
+
+	if (nodes->n)
+		qsort(nodes->v, nodes->n, sizeof *nodes->v, node_order);
+	LIST_EACH (end, nodes) {
+		if (n && nodes->v[n - 1].key == end->key)
+			nodes->v[n - 1].weight += end->weight;
+		else
+			nodes->v[n++] = *end;
+	}
+	nodes->n = n;
 }
 
 /* Adds a prefix to ret->on. Of overlapping prefixes, only the widest is kept. */
@@ -203,6 +228,7 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 		    !overlay_is_here(net->nets, task) && node_is_in_reach(net, task->node))
 			node_add(m, task->node_number, MAX_OF(task->weight, 1u), ret);
 	}
+	nodes_merge(&ret->nodes);
 	return true;
 }
 
@@ -212,9 +238,9 @@ struct mesh_work {
 	struct balancer_work work;
 	struct net_mesh self;
 	bool check;
-	LIST_OF(uint32_t) nodes; /* empty if the nodes have not changed */
+	struct net_mesh_nodes nodes;
 	atomic_bool *passes;
-	struct mesh_port **ports;
+	struct mesh_ports *ports;
 	struct mesh_refusals refusals;
 };
 
@@ -229,17 +255,27 @@ static int mesh_run(struct balancer_work *work, const struct net_host *h, struct
 		return err_set(e, -ENOENT, "another program removed its rules");
 	if (!atomic_exchange(w->passes, true) && net_foreign_iptables(h, e) < 0)
 		log_warn("networks: %s", err_text(e));
-	if (w->nodes.n)
-		rc = net_mesh_nodes(h, &w->self, w->nodes.v, w->nodes.n, e);
+	if (w->nodes.whole || w->nodes.add.n || w->nodes.del.n)
+		rc = net_mesh_nodes(h, &w->self, &w->nodes, e);
 	return rc < 0 ? rc : net_mesh_change(h, &w->self, &work->change, e);
 }
 
-static void node_note(void *arg, const struct session_peer *p)
+static void nodes_take(struct mesh *m, bool whole, struct net_mesh_nodes *ret)
 {
-	struct mesh_work *w = arg;
-
-	if (is_node(p))
-		*LIST_ADD(&w->nodes) = p->node_number;
+	ret->whole = whole;
+	for (uint32_t node = 0; whole && node < m->nodes.n; node++)
+		if (m->nodes.v[node].entries)
+			*LIST_ADD(&ret->add) = node;
+	LIST_EACH (node, &m->nodes_changed) {
+		m->nodes.v[*node].changed = false;
+		if (whole)
+			continue;
+		if (m->nodes.v[*node].entries)
+			*LIST_ADD(&ret->add) = *node;
+		else if (*node != m->self.number)
+			*LIST_ADD(&ret->del) = *node;
+	}
+	m->nodes_changed.n = 0;
 }
 
 static struct balancer_work *mesh_begin(struct engine_network_live *net, const struct net_change *c)
@@ -255,9 +291,8 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, const s
 				.check = m->check && !c->whole,
 				.passes = &net->nets->passes,
 				.ports = &m->ports};
-	if (c->whole || m->nodes_changed)
-		overlay_table_each(net->table, node_note, w);
-	m->nodes_changed = m->check = false;
+	nodes_take(m, c->whole, &w->nodes);
+	m->check = false;
 	return &w->work;
 }
 
@@ -279,18 +314,17 @@ static void refusal_name_container(const struct networks *nets, struct mesh_refu
 /* Adds one warning per service, for its first closed port, and logs it if it is new. */
 static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const struct strs *told)
 {
-	for (const struct balanced *s = m->net->balancer->services; s; s = s->hh.next) {
-		auto_free char *text = NULL;
+	const struct balancer *b = m->net->balancer;
+	const struct balanced *s = r->service < b->numbers.n ? b->numbers.v[r->service] : NULL;
+	auto_free char *text = NULL;
 
-		if (!s->frontend || !s->frontend->names.n || !s->numbered ||
-		    s->number != r->service || strs_has(&m->refused, s->id))
-			continue;
-		text = xasprintf("WARNING: service %s: %s", s->frontend->names.v[0], r->why);
-		if (!strs_has(told, text))
-			log_warn("%s", text + strlen("WARNING: "));
-		strs_add(&m->warnings, text);
-		strs_add(&m->refused, s->id);
-	}
+	if (!s || !s->frontend || !s->frontend->names.n || strs_has(&m->refused, s->id))
+		return;
+	text = xasprintf("WARNING: service %s: %s", s->frontend->names.v[0], r->why);
+	if (!strs_has(told, text))
+		log_warn("%s", text + strlen("WARNING: "));
+	strs_add(&m->warnings, text);
+	strs_add(&m->refused, s->id);
 }
 
 static void mesh_end(struct engine_network_live *net, struct balancer_work *work)
@@ -310,7 +344,8 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 	strs_done(&told);
 	mesh_refusals_done(&m->refusals);
 	m->refusals = w->refusals;
-	free(w->nodes.v);
+	free(w->nodes.add.v);
+	free(w->nodes.del.v);
 	free(w);
 }
 
@@ -415,12 +450,26 @@ void mesh_again(struct networks *nets)
 
 /* ---- Events ---- */
 
+static void node_count(struct mesh *m, uint32_t number, bool comes)
+{
+	struct mesh_node *node;
+
+	while (m->nodes.n <= number)
+		*LIST_ADD(&m->nodes) = (struct mesh_node){0};
+	node = &m->nodes.v[number];
+	node->entries = comes ? node->entries + 1 : node->entries - 1;
+	if (!node->changed)
+		*LIST_ADD(&m->nodes_changed) = number;
+	node->changed = true;
+}
+
 void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes)
 {
 	struct mesh *m = nets->mesh;
 	struct net_mesh self = m->self;
 
-	m->nodes_changed |= is_node(p);
+	if (is_node(p))
+		node_count(m, p->node_number, comes);
 	if (comes && is_node(p) && strcmp(p->task, nets->node) == 0)
 		self.number = p->node_number;
 	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
@@ -536,5 +585,7 @@ void mesh_free(struct networks *nets)
 	mesh_refusals_done(&m->refusals);
 	strs_done(&m->refused);
 	strs_done(&m->warnings);
+	free(m->nodes.v);
+	free(m->nodes_changed.v);
 	free(m);
 }

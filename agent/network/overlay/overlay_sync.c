@@ -22,6 +22,7 @@ struct overlay_tell {
 	uint64_t version;
 	struct balancer_work *balance;
 	struct tunnel_filter_work filter;
+	struct net_ips gone;         /* of all deltas */
 	LIST_OF(int64_t) containers; /* the PIDs of their init processes */
 };
 
@@ -30,37 +31,36 @@ static void containers_note(struct engine_network_live *net, struct overlay_tell
 {
 	struct container *c;
 
-	for (struct net_sandbox *sandbox = net->nets->sandboxes; sandbox;
-	     sandbox = sandbox->hh.next)
-		LIST_EACH (ep, &sandbox->eps)
-			if ((*ep)->net == net && !sandbox->leaving &&
-			    engine_container_find(net->nets->engine, sandbox->id, &c, NULL) == 0 &&
-			    c->pid > 0)
-				*LIST_ADD(&t->containers) = c->pid;
+	for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
+		if (!ep->sandbox->leaving &&
+		    engine_container_find(net->nets->engine, ep->sandbox->id, &c, NULL) == 0 &&
+		    c->pid > 0)
+			*LIST_ADD(&t->containers) = c->pid;
 }
 
 static void tell_fill(struct net_op *op)
 {
 	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
 	struct engine_network_live *net = op->net;
-	size_t added = 0, removed = 0, gone = 0;
+	size_t added = 0, removed = 0;
 
 	if (net->telling == t)
 		net->telling = NULL;
 	LIST_EACH (d, &t->deltas) {
 		added += d->add.n;
 		removed += d->del.n;
-		gone += d->gone.n;
+		LIST_EACH (ip, &d->gone)
+			*LIST_ADD(&t->gone) = *ip;
 	}
 	tunnel_filter_begin(op->nets, &t->filter);
-	if (gone)
+	if (t->gone.n)
 		containers_note(net, t);
 	if (net->up && overlay_table_is_sure(net->table))
 		t->balance = balancer_work_begin(net->balancer);
 	if (t->deltas.n)
 		log_debug("overlay network %s: applying version %" PRIu64
 			  " (%zu peers added, %zu removed); %zu containers flush %zu addresses",
-			  net->pub.name, t->version, added, removed, t->containers.n, gone);
+			  net->pub.name, t->version, added, removed, t->containers.n, t->gone.n);
 }
 
 /*
@@ -75,11 +75,8 @@ static void containers_forget(struct overlay_tell *t)
 		auto_free char *path = xasprintf("/proc/%lld/ns/net", (long long)*pid);
 		auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-		LIST_EACH (d, &t->deltas)
-			if (fd >= 0 && d->gone.n &&
-			    net_neighbours_flush(fd, d->gone.v, d->gone.n, &e) < 0)
-				log_debug("cannot flush stale neighbours of a container: %s",
-					  err_text(&e));
+		if (fd >= 0 && net_neighbours_flush(fd, t->gone.v, t->gone.n, &e) < 0)
+			log_debug("cannot flush stale neighbours of a container: %s", err_text(&e));
 	}
 }
 
@@ -121,6 +118,7 @@ static void overlay_tell_end(struct net_op *op)
 		overlay_delta_done(d);
 	tunnel_filter_end(&t->filter);
 	free(t->deltas.v);
+	free(t->gone.v);
 	free(t->containers.v);
 	free(t);
 }

@@ -178,13 +178,29 @@ void overlay_table_places(const struct overlay_table *t, const struct session_pe
 	}
 }
 
-static bool is_in(const struct net_peers *list, const struct net_peer *p)
+static int peer_order(const void *pa, const void *pb)
 {
-	LIST_EACH (other, list)
-		if (net_ip_equal(&other->ip, &p->ip) &&
-		    memcmp(&other->mac, &p->mac, sizeof p->mac) == 0)
-			return true;
-	return false;
+	const struct net_peer *a = pa, *b = pb;
+	int order = net_ip_compare(&a->ip, &b->ip);
+
+	return order ? order : memcmp(&a->mac, &b->mac, sizeof a->mac);
+}
+
+/* Removes the peers that are also in `keep` from `list`. */
+static void peers_subtract(struct net_peers *list, const struct net_peers *keep)
+{
+	auto_free struct net_peer *sorted = NULL;
+	size_t n = 0;
+
+	if (!list->n || !keep->n)
+		return;
+	sorted = xcalloc(keep->n, sizeof *sorted);
+	memcpy(sorted, keep->v, keep->n * sizeof *sorted);
+	qsort(sorted, keep->n, sizeof *sorted, peer_order);
+	LIST_EACH (p, list)
+		if (!bsearch(p, sorted, keep->n, sizeof *sorted, peer_order))
+			list->v[n++] = *p;
+	list->n = n;
 }
 
 static struct peer *peer_put(struct overlay_table *t, const struct session_peer *s,
@@ -206,9 +222,9 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	if (t->net == mesh_network(t->net->nets))
 		mesh_entry_changed(t->net->nets, &p->s, true);
 	peer_name(t, p);
+	peers_subtract(&before, &after);
 	LIST_EACH (old, &before)
-		if (!is_in(&after, old))
-			*LIST_ADD(&d->del) = *old;
+		*LIST_ADD(&d->del) = *old;
 	LIST_EACH (place, &after)
 		*LIST_ADD(&d->add) = *place;
 	free(before.v);
@@ -232,20 +248,6 @@ static void table_peer_drop(struct overlay_table *t, const char *task, struct ov
 	overlay_table_places(t, &p->s, &d->del);
 	peer_gone(p, d);
 	table_peer_free(t, p);
-}
-
-/*
- * Drops deletions of peers that are also added, so that an address that moved between tasks
- * survives.
- */
-static void delta_settle(struct overlay_delta *d)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < d->del.n; i++)
-		if (!is_in(&d->add, &d->del.v[i]))
-			d->del.v[n++] = d->del.v[i];
-	d->del.n = n;
 }
 
 void overlay_delta_done(struct overlay_delta *d)
@@ -377,7 +379,7 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 		(void)peer_put(t, s, d);
 	t->version = t->last = m->version;
 	t->sure = true;
-	delta_settle(d);
+	peers_subtract(&d->del, &d->add); /* so that an address that moved between tasks survives */
 	return 0;
 }
 

@@ -21,7 +21,7 @@ static struct net_backends ends_of(unsigned first, unsigned n)
 	struct net_backends ends = {0};
 
 	for (unsigned i = first; i < first + n; i++)
-		*LIST_ADD(&ends) = (struct net_backend){ip_at(i), i, 1, i % 3 == 0};
+		*LIST_ADD(&ends) = (struct net_backend){ip_at(i), i, 1, i % 3 == 0, 0};
 	return ends;
 }
 
@@ -73,6 +73,36 @@ static void sources_move_only_to_a_new_end(void **state)
 	for (uint32_t end = 0; end < 8; end++)
 		assert_in_range(shares_of(after, n, end), n / 8 * 3 / 4, n / 8 * 5 / 4);
 	free(ends.v);
+}
+
+static void turns_stay_and_a_local_backend_leads(void **state)
+{
+	struct net_backends was = {0};
+
+	for (unsigned step = 0, seed = 1; step < 200; step++) {
+		struct net_backends all = ends_of(1, 12), is = {all.v, 0};
+		size_t n, moved = 0, local = 0;
+		auto_free uint32_t *shares = NULL;
+
+		LIST_EACH (end, &all)
+			if (rand_r(&seed) % 3)
+				is.v[is.n++] = *end;
+		net_turns_assign(&is, &was);
+		shares = net_shares(&is, false, &n);
+		assert_int_equal(n, is.n);
+		LIST_EACH (end, &is) {
+			assert_int_equal(shares_of(shares, n, (uint32_t)(end - is.v)), 1);
+			local += end->here;
+			LIST_EACH (old, &was)
+				moved += old->key == end->key && old->turn <= n &&
+					 old->turn != end->turn;
+		}
+		assert_in_range(moved, 0, 2);
+		assert_true(!local || is.v[shares[0]].here);
+		free(was.v);
+		was = is;
+	}
+	free(was.v);
 }
 
 static void the_last_pair_is_no_broadcast(void **state)
@@ -178,6 +208,7 @@ int main(void)
 		TEST(weights_keep_their_proportions),
 		TEST(shares_are_bounded_and_leave_nobody_out),
 		TEST(sources_move_only_to_a_new_end),
+		TEST(turns_stay_and_a_local_backend_leads),
 		TEST(the_last_pair_is_no_broadcast),
 		TEST(changes_end_where_a_whole_table_does),
 		TEST(rules_do_not_grow_with_services),
