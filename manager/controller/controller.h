@@ -33,6 +33,7 @@ struct controller_step {
 	void (*say)(const char *line);
 	struct changes *out; /* add changes while changes_fit(); leave the rest for the next step */
 	bool behind;         /* set by the controller when its events lag behind `store` */
+	bool planning;       /* time is simulated, so work must not be postponed to save CPU time */
 };
 
 struct controller;

@@ -4,16 +4,21 @@
  * It records in the service's gate which dependencies are unmet (manager/rules/service_depends.h),
  * and opens the gate for the current template once all are met. Until then the scheduler places
  * none of its tasks, and the updater replaces none. A waiting service is reevaluated whenever a
- * dependency changes.
+ * dependency changes. That reads all tasks of the dependencies, so the service then rests for a
+ * time that grows with their number.
  */
 #include <string.h>
 
+#include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_depends.h"
 #include "model/swarm/depends.h"
 
 /* Maximum length of the description of unmet dependencies, which appears in task status. */
 #define WHY_MAX 512
+/* A service rests if its dependencies have more than REST_TASKS tasks, for REST_TASK_NS each. */
+#define REST_TASKS 1000
+#define REST_TASK_NS (NS_PER_MS / 100)
 
 /* The services that wait for the service with this name, which need not exist. */
 struct awaited {
@@ -26,6 +31,8 @@ struct controller_depends {
 	struct controller controller;
 	struct idset dirty; /* services */
 	struct awaited *awaited;
+	struct wakes rests;     /* services that are not evaluated before that time */
+	struct idset postponed; /* those of them that became dirty meanwhile */
 };
 
 static void depends_await(struct controller_depends *c, const char *name, const char *service)
@@ -95,23 +102,56 @@ static void gate_set(struct controller_step *step, const struct service *svc, co
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
-static void depends_service_step(struct controller_depends *c, struct controller_step *step,
-				 const char *id)
+static size_t dependencies_size(const struct store *s, const struct depends *d)
+{
+	size_t tasks = 0;
+
+	for (size_t i = 0; i < d->n; i++) {
+		const struct object *svc = store_named(s, KIND_SERVICE, d->v[i].service);
+
+		tasks += svc ? store_service_task_count(s, svc->id) : 0;
+	}
+	return tasks;
+}
+
+/* Evaluates one service. Returns the number of tasks that this has read. */
+static size_t depends_service_step(struct controller_depends *c, struct controller_step *step,
+				   const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
 	auto_buf why = BUF_INIT(WHY_MAX);
 	struct depends d = {0};
+	size_t tasks;
 
 	if (!svc || svc->pending_delete || !depends_is_set(&svc->spec) ||
 	    (svc->gate && svc->gate->open == svc->template_version))
-		return;
+		return 0;
+	if (idset_has(&c->rests.ids, id)) {
+		(void)idset_add(&c->postponed, id);
+		return 0;
+	}
 	if (service_is_held(svc)) /* false during a rollback, which never waits */
 		service_depends_evaluate(step->store, svc, &why);
-	if (why.len && depends_read(&svc->spec, &d, NULL) == 0)
-		for (size_t i = 0; i < d.n; i++)
+	if (depends_read(&svc->spec, &d, NULL) == 0)
+		for (size_t i = 0; why.len && i < d.n; i++)
 			depends_await(c, d.v[i].service, id);
+	tasks = dependencies_size(step->store, &d);
 	depends_done(&d);
+	if (why.len && tasks > REST_TASKS && !step->planning)
+		wakes_set(&c->rests, id, step->now_ns + (int64_t)tasks * REST_TASK_NS);
 	gate_set(step, svc, why.len ? buf_text(&why) : NULL);
+	return tasks;
+}
+
+static void rests_end(struct controller_depends *c, int64_t now_ns)
+{
+	const char *id;
+
+	while ((id = wakes_due(&c->rests, now_ns))) {
+		if (idset_remove(&c->postponed, id))
+			(void)idset_add(&c->dirty, id);
+		wakes_clear(&c->rests, id);
+	}
 }
 
 static int64_t depends_step(struct controller *controller, struct controller_step *step)
@@ -120,16 +160,17 @@ static int64_t depends_step(struct controller *controller, struct controller_ste
 		container_of(controller, struct controller_depends, controller);
 	size_t start = step->out->n, looks = 0;
 
+	rests_end(c, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
+		if (!controller_fits(step, start) || looks >= CONTROLLER_LOOKS)
 			return step->now_ns;
-		depends_service_step(c, step, entry->id);
+		looks += 50 + depends_service_step(c, step, entry->id);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : CONTROLLER_IDLE;
+	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->rests);
 }
 
 static void depends_service_event(struct controller *controller, const struct store *s,
@@ -169,6 +210,8 @@ static void depends_end(struct controller *controller)
 
 	HASH_ITER (hh, c->awaited, a, next)
 		awaited_free(c, a);
+	wakes_done(&c->rests);
+	idset_done(&c->postponed);
 	idset_done(&c->dirty);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/limits/autoscale.h"
 #include "manager/controller/controller_impl.h"
+#include "model/swarm/depends.h"
 
 #define MANY (2 * CONTROLLER_LOOKS + 100)
 #define NODES 10
@@ -152,6 +153,26 @@ static void a_new_leader_continues_a_large_job(void **state)
 	large_free(l);
 }
 
+static void a_large_dependency_is_evaluated_at_intervals(void **state)
+{
+	struct large *l = large_new(NODES);
+	struct service *app = service_make(l->c, "app", 1);
+
+	service_add(l->c, web_make(l->c));
+	while (large_step(l, REPLICATED))
+		;
+	strmap_set(&app->spec.labels, DEPENDS_LABEL, "web:service_healthy");
+	service_add(l->c, app);
+	assert_int_equal(steps_until_change(l, DEPENDS), 1);
+	large_settle(l);
+	assert_running(l->c, "web", MANY);
+	assert_running(l->c, "app", 0);
+	l->c->now += NS_PER_SEC;
+	large_settle(l);
+	assert_running(l->c, "app", 1);
+	large_free(l);
+}
+
 static void a_set_keeps_its_order_while_it_grows(void **state)
 {
 	struct idset set = {0};
@@ -181,6 +202,7 @@ int main(void)
 		TEST(autoscaling_tallies_in_several_steps),
 		TEST(all_waiting_tasks_get_a_new_reason),
 		TEST(a_new_leader_continues_a_large_job),
+		TEST(a_large_dependency_is_evaluated_at_intervals),
 		TEST(a_set_keeps_its_order_while_it_grows),
 	};
 
