@@ -4,6 +4,9 @@
  * The range is divided into cells, and each allocation takes the first run of cells that fits, so
  * the used part stays at the start. Only that part is accessible and locked. It grows in steps and
  * shrinks when much of it is free, so the kernel needs few mappings however many secrets there are.
+ *
+ * A hole is a run of free cells that is followed by an allocation. Adjacent holes are merged. The
+ * search for a hole skips each group of cells in which none that is long enough begins.
  */
 #include "base/crypt/secret_memory.h"
 
@@ -19,18 +22,20 @@
 
 #define CELL 128u
 #define CELLS (LIMIT_SECRET_MEMORY / CELL)
+#define GROUP 128u      /* cells */
+#define HOLE (1u << 31) /* marks a hole's length in `runs` */
 #define STEP (64u << 10)
 #define SPARE (1u << 20) /* free bytes at the end that trigger shrinking */
 
 static struct {
 	pthread_mutex_t lock;
 	uint8_t *range;
-	/* an allocation's length in cells, at its first and last cell; otherwise 0 */
+	/* the length in cells of an allocation or hole, at its first and last cell; otherwise 0 */
 	uint32_t *runs;
-	size_t low;    /* all cells below this are in use */
-	size_t top;    /* all cells from here on are free */
-	size_t open;   /* bytes that can be accessed */
-	size_t locked; /* bytes that are locked */
+	uint32_t *longest; /* for each group: no hole that begins in it is longer */
+	size_t top;        /* all cells from here on are free */
+	size_t open;       /* bytes that can be accessed */
+	size_t locked;     /* bytes that are locked */
 	size_t ordinary;
 	void (*tell)(int why);
 } m = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -50,28 +55,58 @@ static bool lay_out(void)
 	if (m.range)
 		return true;
 	if (!m.runs)
-		m.runs = reserve(CELLS * sizeof(*m.runs), PROT_READ | PROT_WRITE);
+		m.runs = reserve((CELLS + CELLS / GROUP) * sizeof(*m.runs), PROT_READ | PROT_WRITE);
 	range = m.runs ? reserve(LIMIT_SECRET_MEMORY, PROT_NONE) : NULL;
 	if (!range)
 		return false;
+	m.longest = m.runs + CELLS;
 	(void)madvise(range, LIMIT_SECRET_MEMORY, MADV_DONTDUMP);
 	__atomic_store_n(&m.range, range,
 			 __ATOMIC_RELEASE); /* secret_owns() reads it without the lock */
 	return true;
 }
 
-/* Returns the start of the first `n` free cells, or of the free tail, which may be too short. */
+static void hole_add(size_t at, size_t n)
+{
+	m.runs[at] = m.runs[at + n - 1] = (uint32_t)n | HOLE;
+	m.longest[at / GROUP] = MAX_OF(m.longest[at / GROUP], (uint32_t)n);
+}
+
+/* Returns the length of the hole whose first or last cell is `at`, or 0 if there is none. */
+static size_t hole_length(size_t at)
+{
+	return m.runs[at] & HOLE ? m.runs[at] & ~HOLE : 0;
+}
+
+/* Removes the hole that begins at `at`, and returns its length. Returns 0 if there is none. */
+static size_t hole_remove(size_t at)
+{
+	size_t n = hole_length(at);
+
+	if (n)
+		m.runs[at] = m.runs[at + n - 1] = 0;
+	return n;
+}
+
+/* Returns the start of the first hole of `n` cells, or of the free tail, which may be too short. */
 static size_t room_find(size_t n)
 {
-	size_t from = m.low;
+	for (size_t group = 0; group * GROUP < m.top; group++) {
+		size_t longest = 0;
 
-	for (size_t i = from; i < m.top && i - from < n;) {
-		if (m.runs[i])
-			from = i += m.runs[i];
-		else
-			i++;
+		if (m.longest[group] < n)
+			continue;
+		for (size_t i = group * GROUP; i < (group + 1) * GROUP; i++) {
+			/* Only a hole's first cell can follow an allocation. */
+			if (!hole_length(i) || (i > 0 && (!m.runs[i - 1] || hole_length(i - 1))))
+				continue;
+			if (hole_length(i) >= n)
+				return i;
+			longest = MAX_OF(longest, hole_length(i));
+		}
+		m.longest[group] = (uint32_t)longest;
 	}
-	return from;
+	return m.top;
 }
 
 static size_t steps_up(size_t bytes)
@@ -117,7 +152,7 @@ static void give_back(void)
 
 static void *piece_make(size_t n, int *ret_why)
 {
-	size_t cells = (MAX_OF(n, (size_t)1) + CELL - 1) / CELL, at;
+	size_t cells = (MAX_OF(n, (size_t)1) + CELL - 1) / CELL, at, hole;
 
 	if (cells > CELLS || !lay_out())
 		return NULL;
@@ -125,10 +160,11 @@ static void *piece_make(size_t n, int *ret_why)
 	if (at > CELLS - cells || !open_up_to((at + cells) * CELL))
 		return NULL;
 	*ret_why = lock_more();
+	hole = hole_remove(at);
+	if (hole > cells)
+		hole_add(at + cells, hole - cells);
 	m.runs[at] = m.runs[at + cells - 1] = (uint32_t)cells;
 	m.top = MAX_OF(m.top, at + cells);
-	if (at == m.low)
-		m.low = at + cells;
 	return m.range + at * CELL;
 }
 
@@ -178,7 +214,7 @@ static size_t cell_of(const void *p)
 {
 	size_t offset = (size_t)((const uint8_t *)p - m.range), at = offset / CELL;
 
-	assert(offset % CELL == 0 && at < m.top && m.runs[at]);
+	assert(offset % CELL == 0 && at < m.top && m.runs[at] && !hole_length(at));
 	return at;
 }
 
@@ -194,13 +230,16 @@ size_t secret_size(const void *p)
 
 static void piece_free(void *p)
 {
-	size_t at = cell_of(p), n = m.runs[at];
+	size_t at = cell_of(p), n = m.runs[at], end = at + n;
 
 	explicit_bzero(p, n * CELL); /* this also zeroes the next allocation here */
-	m.runs[at] = m.runs[at + n - 1] = 0;
-	m.low = MIN_OF(m.low, at);
-	while (m.top > 0 && !m.runs[m.top - 1])
-		m.top--;
+	m.runs[at] = m.runs[end - 1] = 0;
+	if (at > 0 && hole_length(at - 1))
+		at -= hole_remove(at - hole_length(at - 1));
+	if (end < m.top)
+		hole_add(at, end + hole_remove(end) - at);
+	else
+		m.top = at;
 	give_back();
 }
 
