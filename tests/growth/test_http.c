@@ -17,6 +17,8 @@
  * setsockopt() calls. The event loop's share is less than two.
  */
 #define SYSCALLS_PER_REQUEST 9
+/* The usual margin would hide a walk, because clearing the library's buffer dominates the count. */
+#define IDLE_PERCENT 102
 
 static struct http_req *waiting[CLIENTS];
 static bool clocks_stopped;
@@ -99,7 +101,7 @@ static void test_a_deferred_response_needs_few_system_calls(void **state)
 
 static void test_idle_connections_cost_a_request_little(void **state)
 {
-	assert_work_constant(round_beside(20), round_beside(20 * WORK_GROWTH));
+	assert_work_within(round_beside(20), round_beside(20 * WORK_GROWTH), IDLE_PERCENT);
 }
 
 int main(int argc, char **argv)
