@@ -12,6 +12,7 @@
 
 #define SMALL ((size_t)50)
 #define LARGE (SMALL * WORK_GROWTH)
+#define JSON_PERCENT (WORK_GROWTH * 120) /* the usual margin would hide a walk over the labels */
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
 /* JSON */
