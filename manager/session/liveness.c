@@ -261,20 +261,14 @@ static bool reporter_is_silent(struct liveness *l, const struct seen *s)
 	       liveness_now_ms(l) - via->reported_ms > REPORT_BEATS * liveness_beat_ms(l);
 }
 
-/* Here and below, `s` is NULL if the node has never been heard from. */
 static bool liveness_node_is_lost(struct liveness *l, const struct node *n, struct seen *s)
 {
 	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
 
 	if (n->status.state == NODE_DOWN)
 		return false;
-	if (!s && n->status.state == NODE_UNKNOWN) { /* it may have joined a moment ago */
-		s = seen_get(l, n->o.id);
-		s->found_ms = now;
-	}
-	if (!s || s->at_ms < l->since_ms)
-		return now - MAX_OF(l->since_ms, s ? s->found_ms : 0) >
-		       LOST_BEATS_NEW_LEADER * beat;
+	if (s->at_ms < l->since_ms)
+		return now - MAX_OF(l->since_ms, s->found_ms) > LOST_BEATS_NEW_LEADER * beat;
 	/* it was heard from while UNKNOWN was being committed */
 	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);
@@ -400,12 +394,9 @@ static bool node_is_given_up(struct liveness *l, const struct node *n, struct se
 			     int64_t now_ns)
 {
 	if (n->status.state != NODE_DOWN) {
-		if (s)
-			s->down_ns = 0;
+		s->down_ns = 0;
 		return false;
 	}
-	if (!s)
-		s = seen_get(l, n->o.id);
 	if (!s->down_ns)
 		s->down_ns = n->o.updated;
 	return now_ns - s->down_ns > ORPHAN_NS && node_has_live_tasks(l, n->o.id);
@@ -423,6 +414,10 @@ static void node_look(struct liveness *l, const struct node *n, int64_t now_ns)
 {
 	struct seen *s = seen_find(l, n->o.id);
 
+	if (!s) { /* it may have joined a moment ago */
+		s = seen_get(l, n->o.id);
+		s->found_ms = liveness_now_ms(l);
+	}
 	if (liveness_node_is_lost(l, n, s)) {
 		log_warn("node %s (%s) is down: no heartbeat", n->o.id,
 			 str_or_empty(n->description.hostname));

@@ -286,6 +286,7 @@ static void test_three_beats(void **state)
 
 static void test_a_joining_node_has_time_to_open_its_session(void **state)
 {
+	const char *described = "3333333333333333333333333";
 	struct fixture *f = *state;
 	struct node *n;
 
@@ -294,10 +295,13 @@ static void test_a_joining_node_has_time_to_open_its_session(void **state)
 	n = object_new(KIND_NODE, OTHER, f->m.leader_ns);
 	n->status.state = NODE_UNKNOWN;
 	change(&f->m, NULL, &n->o);
+	/* A follower has stored this one's description, but not reported its heartbeat yet. */
+	add_node(&f->m, described);
 	pass(f, 6 * BEAT_MS, NODE);
-	assert_int_equal(state_of(f, OTHER), NODE_UNKNOWN);
+	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 0);
 	pass(f, BEAT_MS, NODE);
 	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
+	assert_int_equal(state_of(f, described), NODE_DOWN);
 }
 
 /* A new leader waits six heartbeat periods, and ignores what it heard as a follower. */
