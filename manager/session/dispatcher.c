@@ -602,7 +602,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 	struct dispatcher *d = container_of(t, struct dispatcher, check);
 	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * dispatcher_beat_ms(d);
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
-	bool stalled = stall_measure(&d->stall, now) > 0;
+	bool stalled = stall_measure(&d->stall, now) > 0, alert = d->alert;
 	struct session *s, *next;
 	struct err e = ERR_INIT;
 	int rc = manager_readable(d->manager, &e);
@@ -612,6 +612,8 @@ static void dispatcher_check_fire(struct world_timer *t)
 		d->untouched_from_ms = 0;
 	else if (!d->untouched_from_ms)
 		d->untouched_from_ms = now;
+	d->alert = false;
+	d->looks++;
 	HASH_ITER (hh, d->sessions, s, next) {
 		session_seen_send(s);
 		if (stalled) /* The agent's heartbeats may be waiting in the socket. */
@@ -622,6 +624,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 			stream_close(s->stream, -ETIMEDOUT, "no heartbeat");
 		else if (digest && s->opened)
 			digests_soon(s);
+		session_host_look(s, now, alert);
 	}
 	if (digest) {
 		d->last_digest_ms = now;

@@ -25,7 +25,7 @@
  * lost packets do not count as silence. Only agents that would have failed over to another manager
  * by now (`seeks`) are checked.
  */
-static void session_listen(struct session *s, uint64_t now, bool alert)
+void session_host_look(struct session *s, uint64_t now, bool alert)
 {
 	struct dispatcher *d = s->dispatcher;
 	uint64_t ms;
@@ -156,14 +156,6 @@ static void host_silent(void *arg, const char *node, uint64_t ms)
 
 void dispatcher_hosts_look(struct dispatcher *d)
 {
-	uint64_t now = world_mono_ms(manager_world(d->manager));
-	struct session *s, *next;
-	bool alert = d->alert;
-
-	d->alert = false;
-	d->looks++;
-	HASH_ITER (hh, d->sessions, s, next)
-		session_listen(s, now, alert);
 	managers_listen(d);
 	hosts_look(d->hosts);
 }

@@ -56,6 +56,7 @@ struct session_trust {
 struct dispatcher_trust {
 	uint8_t wanted[SHA256_LEN]; /* the swarm's trust digest at the last check */
 	uint64_t warn_ms;           /* when to log next which nodes block a rotation */
+	bool settled; /* no session was outdated at the last check, or has described itself since */
 };
 
 /* Private to dispatcher_status.c, except that SESSION_OPEN sets `patient`. */
@@ -187,6 +188,8 @@ void session_trace_read(struct session *s, const struct frame_view *f);
 void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
 /* Detection of silent hosts, which runs in every periodic check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
+void session_host_look(struct session *s, uint64_t now, bool alert);
+/* Checks the hosts that have no session. Call it after session_host_look() for all sessions. */
 void dispatcher_hosts_look(struct dispatcher *d);
 /* Starts probing the host of a session that has ended, since the host may be down too. */
 void session_host_request(struct session *s);

@@ -19,6 +19,7 @@
 
 void session_trust_described(struct session *s, const struct bytes *digest)
 {
+	s->dispatcher->trust.settled = false;
 	s->trust.known = digest->n == SHA256_LEN;
 	if (s->trust.known)
 		memcpy(s->trust.has, digest->p, SHA256_LEN);
@@ -45,7 +46,12 @@ static void renewals_request(struct dispatcher *d, uint64_t now, bool changed)
 {
 	unsigned running = 0;
 
+	if (d->trust.settled && !changed)
+		return;
+	d->trust.settled = true;
 	for (struct session *s = d->sessions; s; s = s->hh.next) {
+		if (is_outdated(d, s))
+			d->trust.settled = false;
 		if (changed || !is_outdated(d, s))
 			s->trust.asked_ms = 0;
 		running += s->trust.asked_ms && now - s->trust.asked_ms < RENEWAL_MS;
