@@ -215,7 +215,6 @@ static int fill_row(struct image_store *store, struct db_stmt *st, bool whole, s
 	const char *text = db_blob(st, 5, &n);
 	int rc;
 
-	ret->id = xstrdup(db_text(st, 0));
 	ret->created_ns = db_int(st, 1);
 	ret->tagged_ns = db_int(st, 2);
 	ret->size = db_int(st, 3);
@@ -272,6 +271,7 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 	rc = db_step(st, e);
 	if (rc == DB_DONE)
 		return no_such_image(ref, e);
+	ret->id = xstrdup(id);
 	if (rc == DB_ROW)
 		rc = fill_row(held, st, true, ret, e);
 	if (rc == 0)
@@ -342,25 +342,51 @@ bool label_matches(const struct strmap *labels, const char *want)
 	return value && (!equals || strcmp(value, equals + 1) == 0);
 }
 
+static bool list_wants_names(const struct image_filters *f, const struct image *image)
+{
+	if (!f)
+		return true;
+	if (f->reference.n > 0 && image->repo_tags.n + image->repo_digests.n == 0)
+		return false;
+	return !f->dangling || *f->dangling != (image->repo_tags.n > 0); /* as for a prune */
+}
+
 static bool list_wants(const struct image_filters *f, const struct list_bounds *bounds,
 		       const struct image *image)
 {
-	bool named = image->repo_tags.n + image->repo_digests.n > 0;
-
 	if (!f)
 		return true;
 	if (bounds->any_before && image->created_ns >= bounds->before_ns)
 		return false;
 	if (bounds->any_since && image->created_ns <= bounds->since_ns)
 		return false;
-	if (f->reference.n > 0 && !named)
-		return false;
-	if (f->dangling && *f->dangling == (image->repo_tags.n > 0)) /* as for a prune */
-		return false;
 	STRS_EACH (want, &f->label)
 		if (!label_matches(&image->config.config.labels, want))
 			return false;
 	return true;
+}
+
+/*
+ * Reads the image in the current row. Returns 1 if it passes the filters, 0 if not, or -errno. The
+ * names come first, because parsing the configuration takes most of the time.
+ */
+static int list_read(struct image_store *store, struct db_stmt *st, const struct image_filters *f,
+		     const struct list_bounds *bounds, struct image *ret, struct err *e)
+{
+	struct err why = ERR_INIT;
+	int rc;
+
+	ret->id = xstrdup(db_text(st, 0));
+	rc = fill_names(store, f ? &f->reference : NULL, ret, e);
+	if (rc < 0 || !list_wants_names(f, ret))
+		return rc;
+	/* A damaged image is still listed, so that it can be removed. */
+	if (fill_row(store, st, false, ret, &why) < 0)
+		log_warn("image %s: %s", ret->id, err_text(&why));
+	if (!list_wants(f, bounds, ret))
+		return 0;
+	rc = store_blob_size(store, ret, e);
+	return rc < 0 ? rc : 1;
 }
 
 static int list_run(struct image_store *store, const struct image_filters *f,
@@ -373,15 +399,8 @@ static int list_run(struct image_store *store, const struct image_filters *f,
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW) {
 		struct image image = {0};
 
-		/* still list it, so that it can be removed */
-		if (fill_row(store, st, false, &image, e) < 0) {
-			log_warn("image %s: %s", image.id, err_text(e));
-			*e = ERR_INIT;
-		}
-		rc = fill_names(store, f ? &f->reference : NULL, &image, e);
-		if (rc == 0)
-			rc = store_blob_size(store, &image, e);
-		if (rc == 0 && list_wants(f, bounds, &image))
+		rc = list_read(store, st, f, bounds, &image, e);
+		if (rc > 0)
 			*LIST_ADD(&ret->images) = image;
 		else
 			table_done(&image_table, &image);
