@@ -18,11 +18,9 @@
 #define PAD_BYTES (128 << 10)    /* free space that it then keeps; glibc's default */
 #define SHRINK_BYTES (128 << 10) /* only freeing 64 KB or more makes an arena shrink */
 
-#define QUIET_US                                                                        \
-	(HEAP_CHECK_MS * 1000 / 20) /* CPU time between two checks that counts as quiet \
-				     */
-#define WORK_US 1000000             /* CPU time after which a trim is worthwhile */
-#define WORK_FAULTS 256             /* the same in page faults */
+#define QUIET_US (HEAP_CHECK_MS * 50) /* CPU time between two checks that is quiet: 5 % */
+#define WORK_US 1000000               /* CPU time after which a trim is worthwhile */
+#define WORK_FAULTS 256               /* the same in page faults */
 
 static void top_keep(int threshold, int pad)
 {

@@ -13,7 +13,7 @@
 #include "unit/test.h"
 
 #define THREADS 24
-#define BURST (2 << 20)
+#define BURST (1 << 20)
 #define BUSY_US (HEAP_CHECK_MS * 1000)
 
 static char *bursts[THREADS];
@@ -109,8 +109,9 @@ static void trims_are_rate_limited(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(all_arenas_keep_freed_memory_until_they_are_trimmed),
+		/* This comes first, because a sanitizer keeps what the next test frees. */
 		TEST(a_large_heap_is_not_trimmed),
+		TEST(all_arenas_keep_freed_memory_until_they_are_trimmed),
 		TEST(a_trim_follows_work_once_the_process_is_quiet),
 		TEST(trims_are_rate_limited),
 	};
