@@ -17,7 +17,7 @@ pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with 
 LIBRARIES = {
     "shoald": "bz2 c crypto isal jansson lzma m microhttpd nftables nghttp2 pcre2-8 raft seccomp sqlite3 ssl uv "
               "yaml-0 z zstd",
-    "shoal": "c crypto jansson nghttp2 pcre2-8 yaml-0",
+    "shoal": "c crypto jansson nghttp2 yaml-0",
 }
 IDLE_KB = 8000  # a manager has about 7,000
 USED_KB = 10000  # and about 8,500 after it has run containers
