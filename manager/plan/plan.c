@@ -225,7 +225,8 @@ static bool plan_controllers_step(struct plan *p, int64_t *ret_next)
 					       .now_ns = p->now,
 					       .new_id = new_id,
 					       .new_id_arg = p,
-					       .out = &c};
+					       .out = &c,
+					       .planning = true};
 		int64_t request;
 
 		changes_init(&c);
