@@ -10,6 +10,12 @@
 #include "manager/netmap/netmap.h"
 #include "manager/world/world.h"
 
+/* Most tables have a few entries, and uthash's default would cost 512 bytes for each table. */
+#undef HASH_INITIAL_NUM_BUCKETS
+#undef HASH_INITIAL_NUM_BUCKETS_LOG2
+#define HASH_INITIAL_NUM_BUCKETS 2U
+#define HASH_INITIAL_NUM_BUCKETS_LOG2 1U
+
 /* A table entry. `peer` is immutable, so the thread pool can read it while holding a reference. */
 struct entry {
 	unsigned refs; /* used only on the event loop */
@@ -67,7 +73,7 @@ struct netmap {
 };
 
 #define RING 4096     /* changes remembered per network */
-#define RING_MIN 4    /* initial ring capacity; it doubles up to RING */
+#define RING_MIN 1    /* initial ring capacity; it doubles up to RING */
 #define RING_NEAR 512 /* a delta must have fewer changes than this */
 
 /* Returns the number of ring items after `version`, capped at RING_NEAR. */
