@@ -8,6 +8,7 @@
 
 #include <valgrind/callgrind.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/limits/resources.h"
 #include "manager/control/control.h"
 #include "manager/netmap/netmap.h"
@@ -19,6 +20,7 @@
 #define REPEATS 4
 #define FIRST_PORT 1024
 #define SPARE_PORT 40000
+#define LARGE_SECRET 1024 /* bytes */
 
 /* Visiting an object takes more instructions than this, however little is done with it. */
 #define VISIT_INSTRUCTIONS 15
@@ -428,6 +430,29 @@ static void test_node(void **state)
 	assert_life_constant(node_join, node_update, node_remove);
 }
 
+/* A small hole before `n` secrets must not make a larger allocation visit them all. */
+static struct work locked_memory_after(unsigned n)
+{
+	auto_free void **held = xcalloc(n, sizeof(void *));
+	struct work work;
+
+	for (unsigned i = 0; i < n; i++)
+		held[i] = secret_new(1);
+	secret_free(TAKE_PTR(held[0]), 1);
+	secret_free(secret_new(LARGE_SECRET), LARGE_SECRET);
+	work_begin();
+	secret_free(secret_new(LARGE_SECRET), LARGE_SECRET);
+	work = work_end();
+	for (unsigned i = 0; i < n; i++)
+		secret_free(held[i], 1);
+	return work;
+}
+
+static void test_locked_memory(void **state)
+{
+	assert_work_constant(locked_memory_after(SMALL), locked_memory_after(LARGE));
+}
+
 /* ---- Port ranges ---- */
 
 static struct work range_life(uint32_t first, uint32_t n)
@@ -471,6 +496,7 @@ int main(int argc, char **argv)
 		TEST(test_network_with_subnet),
 		TEST(test_secret_and_config),
 		TEST(test_node),
+		TEST(test_locked_memory),
 		TEST(test_range_of_fixed_ports),
 		TEST(test_range_of_chosen_ports),
 	};
