@@ -76,6 +76,7 @@ def test_dpkg_is_told_of_libraries_and_settings(package):
     file, root, control = package
     needs = run("dpkg-deb", "-f", file, "Depends")
     assert {"libc6", "libraft0", "iproute2", "nftables"} <= set(re.findall(r"[\w.+-]+(?= \(|,|$)", needs))
+    assert re.search(r"\blibcurl4\S* \(>= ", needs)  # loaded on first use, so dpkg-shlibdeps does not list it
     assert (control / "conffiles").read_text() == "/etc/shoal/daemon.json\n"
     assert (root / "etc/shoal/daemon.json").stat().st_mode & 0o777 == 0o644
 
