@@ -95,7 +95,6 @@ static int run_under_callgrind(const char *program, const char *directory)
 			      "--quiet",
 			      "--vgdb=no",
 			      "--read-inline-info=no",
-			      "--dump-line=no",
 			      "--collect-systime=yes",
 			      out,
 			      program,
