@@ -10,8 +10,8 @@
 
 /*
  * Like tlv_read(), but returns a packed struct. Release it with free() alone, and copy it with
- * table_dup() to change it. Only small structs of integers, strings, lists and other such structs
- * can be packed. Returns NULL for anything else, including secrets, unknown fields and corrupt
- * data; the caller then uses tlv_read().
+ * table_dup() to change it. Only small structs of integers, strings, lists, string maps and other
+ * such structs can be packed. Returns NULL for anything else, including secrets, unknown fields and
+ * corrupt data; the caller then uses tlv_read().
  */
 void *tlv_read_packed(const struct table *t, const void *p, size_t n);

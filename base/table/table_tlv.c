@@ -402,6 +402,16 @@ static int list_read(const struct field *f, const struct tlv_item *item, void *a
 	}
 }
 
+static void optional_read(const struct field *f, uint64_t v, void *ret)
+{
+	if (f->type == FIELD_TYPE_OPT_BOOL)
+		*(bool *)ret = v != 0;
+	else if (f->type == FIELD_TYPE_OPT_I64)
+		*(int64_t *)ret = unzigzag(v);
+	else
+		*(uint64_t *)ret = v;
+}
+
 static int number_read(const struct field *f, const struct tlv_item *item, void *at)
 {
 	uint64_t v = item->value;
@@ -427,12 +437,7 @@ static int number_read(const struct field *f, const struct tlv_item *item, void 
 	default:
 		free(*(void **)at);
 		*(void **)at = xcalloc(1, 8);
-		if (f->type == FIELD_TYPE_OPT_BOOL)
-			**(bool **)at = v != 0;
-		else if (f->type == FIELD_TYPE_OPT_I64)
-			**(int64_t **)at = unzigzag(v);
-		else
-			**(uint64_t **)at = v;
+		optional_read(f, v, *(void **)at);
 		return 0;
 	}
 }
@@ -604,15 +609,18 @@ static bool text_pack(struct packer *k, const struct tlv_item *item, char **ret)
 static bool struct_pack(struct packer *k, const struct table *t, const uint8_t *p, size_t n,
 			void *ret, int depth);
 
-/* Packs a list whose first item has been read, and advances `*p` past the others. */
-static bool list_pack(struct packer *k, const struct field *f, struct tlv_item item,
+/*
+ * Packs a list whose first item has been read, and advances `*p` past the others. The items are
+ * structs if `sub` is set, and otherwise strings.
+ */
+static bool list_pack(struct packer *k, const struct table *sub, struct tlv_item item,
 		      const uint8_t **p, const uint8_t *end, struct table_list *list, int depth)
 {
-	size_t size = f->sub ? f->sub->size : sizeof(char *), n = 1;
+	size_t size = sub ? sub->size : sizeof(char *), n = 1;
 	struct tlv_item next;
 
-	for (const uint8_t *at = *p;
-	     item_read(&at, end, &next) == 0 && next.number == f->number && next.wire == TLV_BYTES;)
+	for (const uint8_t *at = *p; item_read(&at, end, &next) == 0 &&
+				     next.number == item.number && next.wire == TLV_BYTES;)
 		n++;
 	if (!packer_take(k, &list->v, n * size, sizeof(void *)))
 		return false;
@@ -622,10 +630,26 @@ static bool list_pack(struct packer *k, const struct field *f, struct tlv_item i
 
 		if (list->n > 0)
 			(void)item_read(p, end, &item);
-		if (f->sub ? !struct_pack(k, f->sub, item.p, item.n, at, depth + 1)
-			   : !text_pack(k, &item, at))
+		if (sub ? !struct_pack(k, sub, item.p, item.n, at, depth + 1)
+			: !text_pack(k, &item, at))
 			return false;
 	}
+	return true;
+}
+
+static const struct field strmap_entry_fields[] = {
+	FIELD_STR(struct strmap_entry, 1, key, "Key", 0),
+	FIELD_STR(struct strmap_entry, 2, value, "Value", 0),
+};
+static TABLE_DEFINE(strmap_entry, strmap_entry_fields);
+
+/* Returns whether tlv_read() would neither fill in nor reorder any of the entries. */
+static bool strmap_is_normal(const struct strmap *m)
+{
+	for (size_t i = 0; i < m->n; i++)
+		if (!m->v[i].key || !m->v[i].value ||
+		    (i > 0 && strcmp(m->v[i - 1].key, m->v[i].key) >= 0))
+			return false;
 	return true;
 }
 
@@ -641,6 +665,13 @@ static bool field_pack(struct packer *k, const struct field *f, const struct tlv
 		at = packer_take(k, at, f->sub->size, sizeof(void *));
 		return at && struct_pack(k, f->sub, item->p, item->n, memset(at, 0, f->sub->size),
 					 depth + 1);
+	case FIELD_TYPE_OPT_BOOL:
+	case FIELD_TYPE_OPT_I64:
+	case FIELD_TYPE_OPT_U64:
+		at = packer_take(k, at, sizeof(uint64_t), sizeof(uint64_t));
+		if (at)
+			optional_read(f, item->value, at);
+		return at;
 	default:
 		return f->type < FIELD_TYPE_STR && f->type != FIELD_TYPE_DOUBLE &&
 		       number_read(f, item, at) == 0;
@@ -662,7 +693,11 @@ static bool struct_pack(struct packer *k, const struct table *t, const uint8_t *
 		if (!f || item.wire != field_wire(f) || (f->flags & FIELD_SECRET))
 			return false;
 		if (f->type == FIELD_TYPE_LIST || f->type == FIELD_TYPE_STRS)
-			ok = list_pack(k, f, item, &p, end, field_at(f, ret), depth);
+			ok = list_pack(k, f->sub, item, &p, end, field_at(f, ret), depth);
+		else if (f->type == FIELD_TYPE_STRMAP)
+			ok = list_pack(k, &strmap_entry_table, item, &p, end, field_at(f, ret),
+				       depth) &&
+			     strmap_is_normal(field_at(f, ret));
 		else
 			ok = field_pack(k, f, &item, field_at(f, ret), depth);
 	}

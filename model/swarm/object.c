@@ -103,8 +103,7 @@ int object_decode(enum object_kind kind, const void *p, size_t n, struct object 
 		  struct err *e)
 {
 	const struct table *table = object_table(kind);
-	/* Tasks are by far the most numerous objects, and those that change most often. */
-	struct object *o = kind == KIND_TASK ? tlv_read_packed(table, p, n) : NULL;
+	struct object *o = tlv_read_packed(table, p, n);
 	int rc;
 
 	if (o) {
