@@ -66,6 +66,12 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 		if (other == t || has_waited(t) || !same_slot(t, other) ||
 		    is_abandoned(v, other->o.id) || !agent_runs(v, other))
 			continue;
+		/*
+		 * An agent that has lost its records can run a task again after it has reported the
+		 * task's end, if it reads from a manager that lags. The leader cannot know that.
+		 */
+		if (agent_has_reported_end(v, other))
+			continue;
 		/* With start-first, tasks that are being stopped do not count. */
 		if (!beside || (task_is_wanted(other) && ++others > 1)) {
 			sim_fail(v->sim,
