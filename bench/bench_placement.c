@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/heap.h"
 #include "base/limits/ids.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
@@ -407,6 +408,7 @@ int main(int argc, char **argv)
 				      "and a multiple of 100 tasks\n");
 		return 2;
 	}
+	heap_configure(); /* as in the daemon */
 	(void)setvbuf(stdout, NULL, _IOLBF, 0);
 	bench_alone("placement_groups_of_100", GROUP);
 	bench_alone("placement_groups_of_1", 1);
