@@ -21,9 +21,12 @@
 #define STEP_SHARE 2
 #define RETRY_MS 1000
 #define PUT_OFF_MOST 3 /* event-loop iterations for which an entry may be deferred */
-#define GATHER_MS 2    /* the longest wait for answered clients */
-#define GATHER_MIN 3   /* concurrent writes that make a burst */
-#define GATHER_MAX 32  /* writes that are worth an entry without waiting for more */
+
+#define GATHER_MIN 3      /* concurrent writes that make a burst */
+#define GATHER_MAX 32     /* writes that are worth an entry without waiting for more */
+#define GATHER_MS 2       /* the wait for answered clients, without the time to answer them */
+#define GATHER_MAX_MS 6   /* the longest wait, with that time */
+#define ANSWERS_PER_MS 16 /* a low estimate */
 
 enum place { PLACE_NONE, PLACE_WAITING, PLACE_FLYING };
 
@@ -182,15 +185,17 @@ static void on_gather_timer(struct world_timer *t)
 /* Starts gathering if the writes in flight, which are about to be answered, are part of a burst. */
 static void gather_begin(struct proposer *p)
 {
-	size_t expected = p->waits;
+	size_t clients = 0, expected;
 
 	for (const struct proposer_write *w = p->sent.next; w != &p->sent; w = w->next)
-		expected += w->client;
-	expected = MIN_OF(expected, (size_t)GATHER_MAX);
+		clients += w->client;
+	expected = MIN_OF(p->waits + clients, (size_t)GATHER_MAX);
 	if (expected < GATHER_MIN || expected <= p->waits)
 		return;
 	p->gather = expected;
-	world_timer_start(p->world, &p->gather_timer, GATHER_MS);
+	/* A wait that ends before the answers are out yields one tiny entry and one huge one. */
+	world_timer_start(p->world, &p->gather_timer,
+			  MIN_OF(GATHER_MS + clients / ANSWERS_PER_MS, (size_t)GATHER_MAX_MS));
 }
 
 int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops)

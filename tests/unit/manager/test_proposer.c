@@ -336,6 +336,37 @@ static void the_next_entry_waits_for_the_clients_of_a_burst(void **state)
 	assert_int_equal(again.version, notes[1].version);
 }
 
+static uint64_t delays_seen; /* a bit for each delay below 64 ms */
+
+static void noting_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+{
+	if (delay_ms < 64)
+		delays_seen |= UINT64_C(1) << delay_ms;
+	real_timer_start(arg, t, delay_ms);
+}
+
+/* Returns whether a burst of `n` writes, all in one entry, starts a timer of `delay_ms`. */
+static bool burst_waits(unsigned n, unsigned delay_ms)
+{
+	auto_free struct note *notes = xcalloc(n + 1, sizeof *notes);
+
+	answered = 0;
+	delays_seen = 0;
+	note_write(&notes[n], 8);
+	for (unsigned i = 0; i < n; i++)
+		note_write_as(&notes[i], 8, true);
+	wait_for(n + 1);
+	return delays_seen >> delay_ms & 1;
+}
+
+static void the_wait_grows_with_the_burst_up_to_a_limit(void **state)
+{
+	real_timer_start = rig.world.timer_start;
+	rig.world.timer_start = noting_timer_start;
+	assert_true(burst_waits(32, 4));
+	assert_true(burst_waits(320, 6));
+}
+
 static void clients_that_do_not_return_are_not_awaited_for_long(void **state)
 {
 	struct note notes[8];
@@ -502,6 +533,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_long_turn_builds_nothing_more, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_next_entry_waits_for_the_clients_of_a_burst,
 						setup, teardown),
+		cmocka_unit_test_setup_teardown(the_wait_grows_with_the_burst_up_to_a_limit, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(clients_that_do_not_return_are_not_awaited_for_long,
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_sole_client_and_a_reader_never_wait, setup,
