@@ -475,16 +475,18 @@ static struct work range_life(uint32_t first, uint32_t n)
 }
 
 #define RANGE (LIMIT_SERVICE_PORTS / WORK_GROWTH)
+/* Each port takes so much work that the usual limit would miss a quadratic comparison. */
+#define RANGE_PERCENT (WORK_GROWTH * 110)
 
 static void test_range_of_fixed_ports(void **state)
 {
-	assert_work_linear(range_life(SPARE_PORT, RANGE),
-			   range_life(SPARE_PORT, RANGE * WORK_GROWTH));
+	assert_work_within(range_life(SPARE_PORT, RANGE),
+			   range_life(SPARE_PORT, RANGE * WORK_GROWTH), RANGE_PERCENT);
 }
 
 static void test_range_of_chosen_ports(void **state)
 {
-	assert_work_linear(range_life(0, RANGE), range_life(0, RANGE * WORK_GROWTH));
+	assert_work_within(range_life(0, RANGE), range_life(0, RANGE * WORK_GROWTH), RANGE_PERCENT);
 }
 
 int main(int argc, char **argv)
