@@ -74,6 +74,8 @@ struct report_window {
 	struct report *reports; /* those that are with the leader */
 	size_t bytes;
 	struct session *waiting; /* sessions that have more */
+	size_t decoded;          /* bytes since `timer` last fired */
+	struct world_timer timer;
 	bool filling;
 };
 

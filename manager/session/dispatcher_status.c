@@ -3,7 +3,7 @@
  *
  * A report is one message of statuses. Only a window of LIMIT_STATUS_WINDOW is with the leader at a
  * time, so that thousands of agents cannot fill its queue of writes ahead of the clients. The other
- * reports wait here, and their sessions are served round-robin.
+ * reports wait here undecoded, and their sessions are served round-robin.
  */
 #include <stdio.h>
 #include <string.h>
@@ -12,12 +12,14 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 
-#define REPORT_OVERHEAD 256 /* bytes added to a report's size, for the cost of a request */
+#define REPORT_OVERHEAD 256     /* bytes added to a report's size, for the cost of a request */
+#define TURN_BYTES (128u << 10) /* of reports that one event-loop iteration decodes */
 
 struct report {
 	struct dispatcher *dispatcher;
 	char node[ID_CLUSTER_LEN + 1];
-	uint64_t serial; /* identifies the session, which may have been replaced since */
+	uint64_t serial;     /* identifies the session, which may have been replaced since */
+	struct frame *frame; /* until it is decoded into `status` */
 	struct session_status status;
 	size_t bytes;
 	struct manager_call *call;
@@ -26,6 +28,7 @@ struct report {
 
 static void report_free(struct report *r)
 {
+	frame_unref(r->frame);
 	table_done(&session_status_table, &r->status);
 	free(r);
 }
@@ -87,39 +90,6 @@ static void report_done(void *arg, int status, const struct control_answer *answ
 	window_fill(d);
 }
 
-/* Sends the session's oldest waiting report, and moves the session to the end of the queue. */
-static void session_report_send(struct session *s)
-{
-	struct dispatcher *d = s->dispatcher;
-	struct report *r = s->reports.waiting;
-	struct control_request request = {.op = CONTROL_TASK_STATUS, .id = s->node};
-	struct manager_call *call;
-
-	DL_DELETE(s->reports.waiting, r);
-	DL_DELETE2(d->window.waiting, s, reports.prev, reports.next);
-	if (s->reports.waiting)
-		DL_APPEND2(d->window.waiting, s, reports.prev, reports.next);
-	DL_APPEND(d->window.reports, r);
-	d->window.bytes += r->bytes;
-	request.reports.v = r->status.reports.v; /* borrowed */
-	request.reports.n = r->status.reports.n;
-	call = manager_control(d->manager, &request, report_done, r);
-	if (call) /* otherwise it has already completed and `r` is freed */
-		r->call = call;
-}
-
-static void window_fill(struct dispatcher *d)
-{
-	struct report_window *w = &d->window;
-
-	if (w->filling) /* a request has completed synchronously */
-		return;
-	w->filling = true;
-	while (w->waiting && w->bytes < LIMIT_STATUS_WINDOW)
-		session_report_send(w->waiting);
-	w->filling = false;
-}
-
 /*
  * Drops the statuses that are already committed. An agent repeats all of them when a session
  * starts, so this stops looking after the first report without any.
@@ -142,23 +112,87 @@ static void committed_drop(struct session *s, struct session_status *status)
 	status->reports.n = kept;
 }
 
+/* Returns false if the report has nothing for the leader. It is then finished. */
+static bool report_decode(struct session *s, struct report *r)
+{
+	int rc =
+		tlv_read(&session_status_table, r->frame->payload, r->frame->len, &r->status, NULL);
+
+	frame_unref(TAKE_PTR(r->frame));
+	if (rc < 0) {
+		stream_close(s->stream, -EPROTO, "malformed message");
+		return false;
+	}
+	if (!s->reports.all_new)
+		committed_drop(s, &r->status);
+	if (!r->status.reports.n)
+		session_report_ended(s, r, true);
+	return r->status.reports.n > 0;
+}
+
+/* Sends the session's oldest waiting report, and moves the session to the end of the queue. */
+static void session_report_send(struct session *s)
+{
+	struct dispatcher *d = s->dispatcher;
+	struct report *r = s->reports.waiting;
+	struct control_request request = {.op = CONTROL_TASK_STATUS, .id = s->node};
+	struct manager_call *call;
+
+	DL_DELETE(s->reports.waiting, r);
+	DL_DELETE2(d->window.waiting, s, reports.prev, reports.next);
+	if (s->reports.waiting)
+		DL_APPEND2(d->window.waiting, s, reports.prev, reports.next);
+	if (!report_decode(s, r)) {
+		report_free(r);
+		return;
+	}
+	DL_APPEND(d->window.reports, r);
+	d->window.bytes += r->bytes;
+	request.reports.v = r->status.reports.v; /* borrowed */
+	request.reports.n = r->status.reports.n;
+	call = manager_control(d->manager, &request, report_done, r);
+	if (call) /* otherwise it has already completed and `r` is freed */
+		r->call = call;
+}
+
+static void window_fire(struct world_timer *t)
+{
+	struct dispatcher *d = container_of(t, struct dispatcher, window.timer);
+
+	d->window.decoded = 0;
+	window_fill(d);
+}
+
+/*
+ * The window alone does not limit an iteration: when a manager dies, its agents repeat all their
+ * statuses to the others at once, and those reports never enter the window.
+ */
+static void window_fill(struct dispatcher *d)
+{
+	struct report_window *w = &d->window;
+
+	if (w->filling) /* a request has completed synchronously */
+		return;
+	if (w->decoded >= TURN_BYTES) /* the timer is running */
+		return;
+	w->filling = true;
+	while (w->waiting && w->bytes < LIMIT_STATUS_WINDOW && w->decoded < TURN_BYTES) {
+		w->decoded += w->waiting->reports.waiting->bytes;
+		session_report_send(w->waiting);
+	}
+	w->filling = false;
+	if (w->decoded >= TURN_BYTES) {
+		w->timer.fire = window_fire;
+		world_timer_start(manager_world(d->manager), &w->timer, 0);
+	}
+}
+
 void session_status_read(struct session *s, const struct frame_view *f)
 {
 	struct dispatcher *d = s->dispatcher;
 	struct report *r = xcalloc(1, sizeof *r);
 
-	if (tlv_read(&session_status_table, f->payload, f->len, &r->status, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "malformed message");
-		report_free(r);
-		return;
-	}
-	if (!s->reports.all_new)
-		committed_drop(s, &r->status);
-	if (!r->status.reports.n) {
-		session_ack(s, r->status.sequence);
-		report_free(r);
-		return;
-	}
+	r->frame = frame_copy(f->type, f->payload, f->len);
 	r->dispatcher = d;
 	memcpy(r->node, s->node, sizeof r->node);
 	r->serial = s->serial;
@@ -194,6 +228,7 @@ void reports_clear(struct dispatcher *d)
 {
 	struct report *r, *next;
 
+	world_timer_stop(manager_world(d->manager), &d->window.timer);
 	DL_FOREACH_SAFE (TAKE_PTR(d->window.reports), r, next) {
 		manager_cancel(r->call);
 		report_free(r);

@@ -131,7 +131,7 @@ static void statuses_wait_for_the_window(void **state)
 	held_end(0);
 	assert_string_equal(rig.held.v[window - 1].node, NODE(1));
 
-	while (rig.held.n)
+	for (; rig.held.n; turns(0))
 		held_end(0);
 	assert_false(agents[0].stream.paused);
 	turns(RIG_BEAT_MS + 1000);
@@ -227,6 +227,41 @@ static void a_committed_status_does_not_go_to_the_leader(void **state)
 	rig_stop();
 }
 
+/* Committed statuses never fill the window, so another limit must end the iteration. */
+static void repeated_statuses_take_several_iterations(void **state)
+{
+	unsigned sent = 0;
+
+	swarm_start(1);
+	plain_task_make(0, 0)->status = failure;
+	commit();
+	agents[0].patient = false;
+	agent_open(0, 0);
+	for (; !agents[0].stream.paused; sent++) {
+		assert_true(sent < LIMIT_STATUS_QUEUE / 100);
+		agent_report(&agents[0], 0, failure);
+	}
+	mail_deliver();
+	assert_in_range(agents[0].taken, 1, sent / 2);
+	turns(10);
+	assert_int_equal(agents[0].taken, sent);
+	assert_false(agents[0].stream.paused);
+	rig_stop();
+}
+
+static void a_malformed_report_ends_its_session(void **state)
+{
+	int code = 0;
+
+	swarm_start(1);
+	agents[0].stream.close_code = &code;
+	agents[0].stream.ops->recv(&agents[0].stream,
+				   &(struct frame_view){SESSION_STATUS, 1, (const uint8_t *)"\xff"},
+				   agents[0].stream.data);
+	assert_int_equal(code, -EPROTO);
+	rig_stop();
+}
+
 /* The task's end is not echoed to its agent, so the network goes with the next assignments. */
 static void a_network_is_withdrawn_after_its_last_task(void **state)
 {
@@ -257,6 +292,8 @@ int main(void)
 		TEST(acknowledgements_travel_with_other_messages),
 		TEST(an_older_agent_gets_successes_at_once_and_no_failures),
 		TEST(a_committed_status_does_not_go_to_the_leader),
+		TEST(repeated_statuses_take_several_iterations),
+		TEST(a_malformed_report_ends_its_session),
 		TEST(a_network_is_withdrawn_after_its_last_task),
 	};
 
