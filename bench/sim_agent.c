@@ -342,7 +342,7 @@ static const struct session_client_ops session_ops = {
 
 void sim_agent_start(struct sim_agent *a, const struct join_answer *joined)
 {
-	struct stream_hub_conf conf = {0};
+	struct stream_hub_conf conf = {.machine = {.host = random_u64() | 1, .boot = 1}};
 	struct session_client_config session = {
 		.loop = a->fleet->loop, .node = a->id, .ops = &session_ops, .arg = a};
 
