@@ -534,8 +534,12 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 		spec_strs_add(&s->overlay.lower, lower);
 	s->overlay.upper = xstrdup(in->snapshot->upper);
 	s->overlay.work = xstrdup(in->snapshot->work);
-	/* Override the kernel's default, so that a directory has the same path in every layer. */
-	s->overlay.options = xstrdup("redirect_dir=off");
+	/*
+	 * Override the kernel's defaults. Without redirects, a directory has the same path in every
+	 * layer. With an index, the mount would fail while the previous run's overlay is still
+	 * being unmounted, which a killed daemon or a shim that is being spawned can delay.
+	 */
+	s->overlay.options = xstrdup("redirect_dir=off,index=off");
 	/* Root is looked up like any other user, which gives it its supplementary groups. */
 	s->user = xstrdup(str_is_set(c->config.user) ? c->config.user : "0");
 	STRS_EACH (group, &c->host.group_add)
