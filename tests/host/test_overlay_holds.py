@@ -11,7 +11,7 @@ import needs
 import powerloss
 import pytest
 from disklib import kill_everything, own_daemon
-from enginelib import IMAGE
+from enginelib import IMAGE, kill
 
 pytestmark = needs.ENGINE + [pytest.mark.timers("overlay-unmount=1h")]
 
@@ -76,3 +76,17 @@ def test_a_restarted_daemon_holds_the_running_containers(host):
     host.docker("kill", "running")
     host.docker("wait", "running")
     assert holds(host) == 1
+
+
+@pytest.mark.parametrize("how", ["stopped", "killed"])
+def test_the_exit_of_the_daemon_syncs_what_it_held(host, how):
+    host.docker("run", "--name", how, "--network", "none", IMAGE, "sh", "-c", "echo run >>/runs; cat /runs")
+    if how == "killed":
+        kill(host)
+    else:
+        host.stop()
+    host.disk.cut()
+    kill_everything(host)
+    host.disk.power_on()
+    host.start()
+    assert host.docker("start", "--attach", how).split() == ["run", "run"]
