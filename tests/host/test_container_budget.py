@@ -24,7 +24,7 @@ pytestmark = needs.ENGINE + [
 
 PROCESSES = 3  # the shim, the process that detaches it, and the init
 MEMORY_COPIES = 1  # processes that get a copy of their parent's memory: the init
-SYSTEM_CALLS = 570
+SYSTEM_CALLS = 550
 
 
 def live(api):
