@@ -1,8 +1,8 @@
 """
 A daemon takes over the nftables tables of release 0.1.0, whose chains have other names, while traffic flows.
 
-The two releases write the same rules, so the test recreates the old state by renaming the chains while the daemons are
-down.
+The first test recreates the old state by renaming the chains while the daemons are down. The second starts with the
+programs of an earlier release, whose tables also lack sets that the daemon now uses.
 """
 
 import concurrent.futures
@@ -10,10 +10,13 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import threading
 from pathlib import Path
 
+import outside
 import pytest
+from swarmlib import BIN
 from trafficlib import (HUB, answering, ask, dial, host, ids, inside, node_address, published, run, talk, vip,
                         wait_reached)
 from waiting import assert_stays, wait_for
@@ -153,3 +156,35 @@ def test_old_chains_are_renamed_under_traffic(make_cluster, how):
             assert ask(host(swarm, "hub"), node_address(node), 8081).client == HUB
             assert_upgraded(node)
         wait_reached(more, inside(tasks[0]), vip(swarm, "later"), 80)
+
+
+@pytest.mark.slow
+@pytest.mark.peers
+def test_the_tables_of_a_release_are_replaced_under_traffic(make_cluster, tmp_path):
+    def install(source):
+        for program in source.glob("shoal*"):
+            (tmp_path / program.name).unlink(missing_ok=True)
+            shutil.copy(program, tmp_path)
+
+    install(outside.release_programs("c94a4e5"))
+    swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    answering(swarm, "idle", 0, ["net"], published(8081))
+    tasks = answering(swarm, "web", 3, ["net"], published(8080))
+    endpoints = [(host(swarm, "hub"), node_address(node), 8080) for node in swarm.nodes]
+    endpoints += [(inside(task), vip(swarm, "web"), 80) for task in tasks]
+    for endpoint in endpoints:
+        wait_reached(tasks, *endpoint)
+    install(BIN)
+
+    with traffic(tasks, endpoints):
+        for port, node in enumerate(("m1", "w1"), 8082):
+            swarm.tool("kill", node)
+            swarm.tool("start", node)
+            swarm.leader()
+            more = answering(swarm, f"after-{node}", 2, ["net"], published(port))
+            wait_reached(more, inside(tasks[0]), vip(swarm, f"after-{node}"), 80)
+            for entry in swarm.nodes:
+                wait_reached(more, host(swarm, "hub"), node_address(entry), port)
+                with pytest.raises(ConnectionRefusedError):
+                    dial(host(swarm, "hub"), node_address(entry), 8081)
