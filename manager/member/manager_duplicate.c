@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/manager.h"
 #include "manager/member/manager_impl.h"
 
 #define ALIVE_MS 1800  /* a live host acknowledges keepalives every second */
@@ -44,7 +45,10 @@ static const char *holder_find(struct manager *m, const struct stream_peer *peer
 
 	if (strcmp(peer->node_id, m->node) == 0)
 		return machines_differ(&m->config.machine, &peer->machine) ? "this host" : NULL;
-	stream_hub_each(m->config.hub, peer->node_id, stream_check, &search);
+	/* This visits all streams, so skip it for a worker that has none here. */
+	if (!n || n->manager || n->spec.role == ROLE_MANAGER ||
+	    manager_has_session(m, peer->node_id))
+		stream_hub_each(m->config.hub, peer->node_id, stream_check, &search);
 	if (search.address)
 		return search.address;
 	/*
