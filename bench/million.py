@@ -151,10 +151,12 @@ def run(target: Any) -> dict[str, float]:
                       "million_longest_turn": longest_turn_ms(logs)}
 
 
-@measure(hosts=3, rounds=1, alone=True, on_request=True)
 def million(target: Any) -> Iterator[dict[str, float]]:
     """1,000,000 tasks on 10,000 simulated agents: creation, the leader's death, and removal"""
     yield {}  # a run is too long to repeat as a warm-up
     while True:
         yield run(target)
         alone_again(target.hosts.api(wait_leader(target.hosts), CALL_S))
+
+
+measure(hosts=3, rounds=1, alone=True, on_request=True)(million)

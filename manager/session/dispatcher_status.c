@@ -139,6 +139,7 @@ static void session_report_send(struct session *s)
 	struct manager_call *call;
 
 	DL_DELETE(s->reports.waiting, r);
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the list contains `s` */
 	DL_DELETE2(d->window.waiting, s, reports.prev, reports.next);
 	if (s->reports.waiting)
 		DL_APPEND2(d->window.waiting, s, reports.prev, reports.next);
