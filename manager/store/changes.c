@@ -52,6 +52,7 @@ static struct change *change_add(struct changes *c, struct change change)
 		change.kind = change.object->kind;
 		change.id = change.object->id;
 	}
+	assert(change.id);
 	c->v[c->n] = change;
 	return &c->v[c->n++];
 }
