@@ -346,7 +346,7 @@ static void noting_timer_start(void *arg, struct world_timer *t, uint64_t delay_
 }
 
 /* Returns whether a burst of `n` writes, all in one entry, starts a timer of `delay_ms`. */
-static bool burst_waits(unsigned n, unsigned delay_ms)
+static bool burst_starts_timer(unsigned n, unsigned delay_ms)
 {
 	auto_free struct note *notes = xcalloc(n + 1, sizeof *notes);
 
@@ -363,8 +363,8 @@ static void the_wait_grows_with_the_burst_up_to_a_limit(void **state)
 {
 	real_timer_start = rig.world.timer_start;
 	rig.world.timer_start = noting_timer_start;
-	assert_true(burst_waits(32, 4));
-	assert_true(burst_waits(320, 6));
+	assert_true(burst_starts_timer(32, 4));
+	assert_true(burst_starts_timer(320, 6));
 }
 
 static void clients_that_do_not_return_are_not_awaited_for_long(void **state)
