@@ -18,6 +18,7 @@ from measures import FIGURES, measure, since_ms, status_kb, wait_leader, write_a
 REPLICAS = 1000  # of each service, at most
 LEAST_SERVICES = 10
 CALL_S = 120
+HEARTBEAT_NS = 5 * 10**9
 SETTLE_S, BRIEF_SETTLE_S = 32, 0  # a new leader declares a node down after six heartbeats of 5 s
 
 FIGURES.update({
@@ -129,10 +130,19 @@ def longest_turn_ms(logs: str) -> float:
     return float(max(map(int, re.findall(r"busy for (\d+) ms at a stretch", logs)), default=TURN_MS))
 
 
+def reset(api: Any) -> None:
+    """Undoes what an earlier measure left in this swarm: dead agents, which would get tasks, and a short heartbeat."""
+    alone_again(api)
+    swarm = api.ask("GET", "/swarm")
+    swarm["Spec"]["Dispatcher"]["HeartbeatPeriod"] = HEARTBEAT_NS
+    api.ask("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
+
+
 def run(target: Any) -> dict[str, float]:
     hosts = target.hosts
-    offsets = [node.log.stat().st_size for node in hosts.nodes]
     leader = wait_leader(hosts)
+    reset(hosts.api(leader, CALL_S))
+    offsets = [node.log.stat().st_size for node in hosts.nodes]
     drain(hosts.api(leader, CALL_S))
     crowd = Crowd(target, target.sizes.agents)
     try:
@@ -156,7 +166,6 @@ def million(target: Any) -> Iterator[dict[str, float]]:
     yield {}  # a run is too long to repeat as a warm-up
     while True:
         yield run(target)
-        alone_again(target.hosts.api(wait_leader(target.hosts), CALL_S))
 
 
 measure(hosts=3, rounds=1, alone=True, on_request=True)(million)
