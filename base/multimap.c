@@ -78,8 +78,9 @@ void *multimap_first(const struct multimap *m, const char *key)
 	return link ? link->object : NULL;
 }
 
-void multimap_keys(const struct multimap *m, struct strs *ret)
+const char *multimap_key_next(const struct multimap *m, const char *key)
 {
-	for (const struct multimap_key *key = m->keys; key; key = key->hh.next)
-		strs_add(ret, key->text);
+	const struct multimap_key *next = key ? multimap_key_find(m, key)->hh.next : m->keys;
+
+	return next ? next->text : NULL;
 }

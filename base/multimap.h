@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "base/table/table.h"
-
 struct multimap {
 	struct multimap_key *keys;
 };
@@ -38,8 +36,8 @@ void multimap_remove(struct multimap_links *links);
 const struct multimap_link *multimap_find(const struct multimap *m, const char *key);
 /* Returns the oldest object under `key`, or NULL. */
 void *multimap_first(const struct multimap *m, const char *key);
-/* Appends copies of all keys. */
-void multimap_keys(const struct multimap *m, struct strs *ret);
+/* Iterates over the keys, oldest first. Start with NULL; it returns NULL after the last. */
+const char *multimap_key_next(const struct multimap *m, const char *key);
 
 /* Iterates over the links under a key. The body must not change the map. */
 #define MULTIMAP_EACH(link, m, key) \

@@ -368,7 +368,8 @@ static void run_list(void *arg, struct strs *ret)
 {
 	const struct runner_engine *r = arg;
 
-	multimap_keys(&r->engine->by_task, ret);
+	for (const char *task = NULL; (task = multimap_key_next(&r->engine->by_task, task));)
+		strs_add(ret, task);
 }
 
 static const struct runner_ops ops = {
