@@ -14,6 +14,11 @@ add_library(growth_work STATIC growth/work.c)
 target_include_directories(growth_work PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 shoal_tests(growth LIBS growth_work shoal_api shoal_agent shoal_manager shoal_net shoal_image
 	shoal_container shoal_scheduler shoal_model shoal_base)
+if(TARGET unit_growth_test_containers)
+	target_compile_definitions(unit_growth_test_containers PRIVATE SHIM_PATH="/dev/null"
+		MKIMAGE_PATH="${CMAKE_CURRENT_SOURCE_DIR}/growth/empty-image")
+	target_link_options(unit_growth_test_containers PRIVATE -Wl,--wrap=shim_binary_open)
+endif()
 
 # Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
 # the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a
