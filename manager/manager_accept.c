@@ -20,7 +20,7 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 		return err_set(e, -EAGAIN, "this manager is shutting down");
 	rc = manager_peer_check(m, peer, e);
 	if (rc == 0)
-		rc = manager_duplicate_check(m, peer, e);
+		rc = manager_duplicate_check(m, peer, manager_has_session(m, peer->node_id), e);
 	if (rc < 0)
 		return rc;
 	/* Send the agent elsewhere if this manager cannot serve it. */

@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/manager.h"
 #include "manager/member/manager_impl.h"
 
 #define ALIVE_MS 1800  /* a live host acknowledges keepalives every second */
@@ -38,7 +37,8 @@ static bool stream_check(struct stream *s, void *data)
 }
 
 /* Returns the address of another machine that currently has this node's identity, or NULL. */
-static const char *holder_find(struct manager *m, const struct stream_peer *peer, const char *ip)
+static const char *holder_find(struct manager *m, const struct stream_peer *peer, bool has_session,
+			       const char *ip)
 {
 	const struct node *n = store_node(manager_store(m), peer->node_id);
 	struct search search = {.peer = peer};
@@ -46,8 +46,7 @@ static const char *holder_find(struct manager *m, const struct stream_peer *peer
 	if (strcmp(peer->node_id, m->node) == 0)
 		return machines_differ(&m->config.machine, &peer->machine) ? "this host" : NULL;
 	/* This visits all streams, so skip it for a worker that has none here. */
-	if (!n || n->manager || n->spec.role == ROLE_MANAGER ||
-	    manager_has_session(m, peer->node_id))
+	if (!n || n->manager || n->spec.role == ROLE_MANAGER || has_session)
 		stream_hub_each(m->config.hub, peer->node_id, stream_check, &search);
 	if (search.address)
 		return search.address;
@@ -62,7 +61,8 @@ static const char *holder_find(struct manager *m, const struct stream_peer *peer
 	return NULL;
 }
 
-int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, struct err *e)
+int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, bool has_session,
+			    struct err *e)
 {
 	char ip[STREAM_ADDRESS_MAX];
 	const struct node *n;
@@ -71,7 +71,7 @@ int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, s
 	if (!peer->machine.host || peer->purpose == STREAM_JOIN || peer->purpose == STREAM_DATA)
 		return 0;
 	stream_address_ip(peer->address, ip);
-	holder = holder_find(m, peer, ip);
+	holder = holder_find(m, peer, has_session, ip);
 	if (!holder)
 		return 0;
 	n = store_node(manager_store(m), peer->node_id);

@@ -65,8 +65,12 @@ struct manager {
  * or -EAGAIN if this manager is too far behind to tell.
  */
 int manager_peer_check(const struct manager *m, const struct stream_peer *peer, struct err *e);
-/* Returns 0, or SESSION_DUPLICATE if another machine already has that node's identity. */
-int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, struct err *e);
+/*
+ * Returns 0, or SESSION_DUPLICATE if another machine already has that node's identity.
+ * `has_session` says whether the node has a session with this manager.
+ */
+int manager_duplicate_check(struct manager *m, const struct stream_peer *peer, bool has_session,
+			    struct err *e);
 /* Returns whether both the peer's certificate and the store say that it is a manager. */
 bool manager_peer_is_manager(const struct manager *m, const struct stream_peer *peer);
 /*
