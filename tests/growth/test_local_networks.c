@@ -12,7 +12,7 @@
 
 #define SANDBOXES 200
 #define PORTS 80
-#define PORTS_PERCENT (WORK_GROWTH * 120)
+#define PORTS_PERCENT (WORK_GROWTH * 110)
 #define NETWORKS 50
 /* A start costs as much as a walk over thousands of sandboxes, so the usual limit misses one. */
 #define START_PERCENT 105
