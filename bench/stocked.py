@@ -116,7 +116,6 @@ def daemon_costs(hosts: dict[str, Host], idle_s: float) -> dict[str, float]:
     return found
 
 
-@measure(hosts=1, rounds=1, alone=True, on_request=True)
 def stocked(target: Any) -> Iterator[dict[str, float]]:
     """one operation, the idle daemon and its startup with 20,000 stopped containers, and with 20"""
     with contextlib.ExitStack() as stack:
@@ -129,3 +128,6 @@ def stocked(target: Any) -> Iterator[dict[str, float]]:
             target.wait_calm()
             yield {**operation_costs(hosts["few"], hosts["many"], TURNS_BRIEF if target.brief else TURNS),
                    **daemon_costs(hosts, IDLE_BRIEF_S if target.brief else IDLE_S)}
+
+
+measure(hosts=1, rounds=1, alone=True, on_request=True)(stocked)
