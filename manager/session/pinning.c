@@ -301,17 +301,21 @@ static bool survey_join(struct pinning *p, const struct template *t, const char 
 	return false;
 }
 
-/* Starts a job that commits `pin` for a template. Returns false if there are too many jobs. */
+/*
+ * Starts a job that commits `pin` for a template. Returns false if there are too many jobs. A job
+ * that the template already has is left alone, because it and its sharers need a later survey.
+ */
 static bool sharer_pin(struct pinning *p, const char *id, const char *platform,
 		       const struct image_pin *pin)
 {
 	const struct template *t = template_with_tag(p, id);
+	unsigned jobs_before = p->n_jobs;
 	struct pin_job *j;
 
 	if (!t || t->images.all.n)
 		return true;
 	j = pin_job_get(p, t, platform, 0);
-	if (j && j->resolution.phase == RESOLUTION_NEW && pin_job_is_general(j))
+	if (j && p->n_jobs > jobs_before && pin_job_is_general(j))
 		resolution_finish(&j->resolution, pin);
 	return j != NULL;
 }

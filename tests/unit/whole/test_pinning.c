@@ -11,7 +11,9 @@
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define OLD_ID "sha256:1111111111111111111111111111111111111111111111111111111111111111"
 #define NEW_ID "sha256:2222222222222222222222222222222222222222222222222222222222222222"
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
 #define SURVEYS_MAX 64
+#define PAUSE_MS 40 /* longer than the leader collects templates */
 
 static struct rig *rig;
 static struct host *host;
@@ -96,6 +98,7 @@ static int services_build(struct replica_op *op, struct control *c, struct err *
 		struct service_spec spec;
 
 		spec_of(&spec, name, 0);
+		strmap_set(&spec.labels, STACK_IMAGE_LABEL, "busybox");
 		table_done(&control_answer_table, c->answer);
 		assert_ok(control_build(c,
 					&(struct control_request){.op = CONTROL_SERVICE_CREATE,
@@ -165,6 +168,50 @@ static void test_a_later_service_does_not_join_a_survey_in_progress(void **state
 	RIG_UNTIL(rig, pinned_to(OLD_ID) == 3 && pinned_to(NEW_ID) == 5);
 }
 
+/* Redeploys web1, which gives it a job of its own, and creates services that join that job. */
+static int redeployment_build(struct replica_op *op, struct control *c, struct err *e)
+{
+	const struct object *o;
+	struct service_spec spec;
+
+	assert_ok(store_resolve(c->view, KIND_SERVICE, "web1", &o, e), e);
+	spec_of(&spec, "web1", 0);
+	strmap_set(&spec.labels, STACK_IMAGE_LABEL, "busybox");
+	assert_ok(control_build(c,
+				&(struct control_request){.op = CONTROL_SERVICE_UPDATE,
+							  .id = TEXT("web1"),
+							  .version = o->version.index,
+							  .service = &spec},
+				e),
+		  e);
+	table_done(&service_spec_table, &spec);
+	return services_build(op, c, e);
+}
+
+static void redeployment_done(struct replica_op *op, int status, uint64_t version,
+			      const struct err *e)
+{
+	assert_int_equal(status, 0);
+	survey_answer_with(0, OLD_ID);
+}
+
+static void test_an_earlier_survey_does_not_reach_a_service_through_a_sharer(void **state)
+{
+	struct batch b = {
+		.op = {.build = redeployment_build, .done = redeployment_done, .answer = &b.answer},
+		.prefix = "late",
+		.count = 5};
+
+	services_create("web", 2);
+	RIG_UNTIL(rig, surveys == 1);
+	RIG_RUN_MS(rig, PAUSE_MS);
+	assert_int_equal(replica_write(host->manager->replica, &b.op, NULL), 0);
+	RIG_UNTIL(rig, surveys > 1);
+	survey_answer_with(1, NEW_ID);
+	RIG_UNTIL(rig, pinned_to(NEW_ID) >= 5);
+	table_done(&control_answer_table, &b.answer);
+}
+
 static void test_the_others_start_over_if_the_first_service_is_removed(void **state)
 {
 	struct control_request removal = {.op = CONTROL_SERVICE_REMOVE, .id = TEXT("web0")};
@@ -186,6 +233,9 @@ int main(void)
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			test_a_later_service_does_not_join_a_survey_in_progress, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			test_an_earlier_survey_does_not_reach_a_service_through_a_sharer, setup,
+			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_the_others_start_over_if_the_first_service_is_removed, setup,
 			teardown),
