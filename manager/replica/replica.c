@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/crypt/secret_memory.h"
 #include "base/id.h"
 #include "base/limits/ids.h"
 #include "base/limits/raft.h"
@@ -26,6 +27,7 @@
 #define CLOCK_MS 5000                  /* how often the leader checks the cluster time */
 #define ID_RANDOM_BYTES 16
 #define IDS_AT_ONCE 64 /* IDs whose random bytes are fetched with one system call */
+#define ID_POOL_BYTES ((size_t)IDS_AT_ONCE * ID_RANDOM_BYTES)
 
 struct replica {
 	const struct world *world;
@@ -44,9 +46,10 @@ struct replica {
 	int64_t too_large_ns;     /* when the "too large" error was last logged */
 	struct store_watch watch;
 	struct world_timer collect;
-	bool collecting;                              /* that timer is running */
-	uint8_t random[IDS_AT_ONCE][ID_RANDOM_BYTES]; /* for the next IDs */
-	size_t random_left;
+	bool collecting; /* that timer is running */
+	/* Bytes for the next IDs. Secret, because keys and join tokens derive from IDs. */
+	uint8_t *random;
+	size_t random_left; /* bytes */
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
@@ -62,10 +65,12 @@ static void replica_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 	struct replica *r = arg;
 
 	if (r->random_left == 0) {
-		world_random(r->world, r->random, sizeof r->random);
-		r->random_left = IDS_AT_ONCE;
+		world_random(r->world, r->random, ID_POOL_BYTES);
+		r->random_left = ID_POOL_BYTES;
 	}
-	id_base36(r->random[--r->random_left], ID_RANDOM_BYTES, ret, ID_CLUSTER_LEN);
+	r->random_left -= ID_RANDOM_BYTES;
+	id_base36(r->random + r->random_left, ID_RANDOM_BYTES, ret, ID_CLUSTER_LEN);
+	explicit_bzero(r->random + r->random_left, ID_RANDOM_BYTES);
 }
 
 /* Building proposals */
@@ -570,6 +575,7 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 		free(r);
 		return rc;
 	}
+	r->random = secret_new(ID_POOL_BYTES);
 	proposer_attach(r->proposer, r->raft);
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		r->controllers[i] = controller_makers[i]();
@@ -596,12 +602,14 @@ static void raft_closed(void *arg)
 	/* Free the proposer only now, because Raft may complete its proposal while closing. */
 	proposer_attach(r->proposer, NULL);
 	proposer_free(r->proposer);
-	world_timer_stop(r->world, &r->collect);
 	world_timer_stop(r->world, &r->clock);
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		controller_free(r->controllers[i]);
 	measures_clear(&r->measures);
 	store_free(r->store);
+	/* Stop it last, because freeing a controller's fork of the store can start it. */
+	world_timer_stop(r->world, &r->collect);
+	secret_free(r->random, ID_POOL_BYTES);
 	free(r);
 	if (closed)
 		closed(closed_arg);
