@@ -163,7 +163,8 @@ void selection_by_reference(struct selection *x, const char *ref)
 
 /* ---- Reading ---- */
 
-bool selection_step(struct selection *x, const struct object **ret)
+/* Takes one step through the ranges, and yields objects in the order of their indexes. */
+static bool ranges_step(struct selection *x, const struct object **ret)
 {
 	const struct object *o;
 
@@ -187,4 +188,56 @@ bool selection_step(struct selection *x, const struct object **ret)
 	else
 		store_walk_service_tasks(&x->tasks, x->store, o->id);
 	return true;
+}
+
+static bool id_precedes(const struct object *a, const struct object *b)
+{
+	return strcmp(a->id, b->id) < 0;
+}
+
+static void found_push(struct selection_heap *h, const struct object *o)
+{
+	size_t at = h->n++;
+
+	if (at == h->cap) {
+		h->cap = MAX_OF(2 * h->cap, (size_t)16);
+		h->v = xreallocarray(h->v, h->cap, sizeof(struct object *));
+	}
+	for (; at > 0 && id_precedes(o, h->v[(at - 1) / 2]); at = (at - 1) / 2)
+		h->v[at] = h->v[(at - 1) / 2];
+	h->v[at] = o;
+}
+
+/* Removes and returns the object with the lowest ID. The heap must not be empty. */
+static const struct object *found_pop(struct selection_heap *h)
+{
+	const struct object *first = h->v[0], *last = h->v[--h->n];
+	size_t at = 0;
+
+	for (size_t child = 1; child < h->n; at = child, child = 2 * at + 1) {
+		if (child + 1 < h->n && id_precedes(h->v[child + 1], h->v[child]))
+			child++;
+		if (!id_precedes(h->v[child], last))
+			break;
+		h->v[at] = h->v[child];
+	}
+	h->v[at] = last;
+	return first;
+}
+
+bool selection_step(struct selection *x, const struct object **ret)
+{
+	const struct object *o;
+
+	if (!x->narrowed)
+		return ranges_step(x, ret);
+	*ret = NULL;
+	if (ranges_step(x, &o)) {
+		if (o)
+			found_push(&x->found, o);
+		return true;
+	}
+	if (x->found.n)
+		*ret = found_pop(&x->found);
+	return *ret;
 }

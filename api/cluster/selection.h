@@ -3,7 +3,7 @@
  *
  * An object must pass every filter, so the candidates for any one filter are enough. A selection
  * takes the filter with the fewest candidates in the store's indexes. It may yield objects that do
- * not match, so the caller still applies all filters. Without filters, objects come in ID order.
+ * not match, so the caller still applies all filters. Objects always come in ID order.
  */
 #pragma once
 
@@ -14,6 +14,12 @@
 struct selection_ranges {
 	struct store_range *v;
 	size_t n;
+};
+
+/* A binary min-heap by ID. Unlike qsort(), it sorts in steps that do not block the event loop. */
+struct selection_heap {
+	const struct object **v;
+	size_t n, cap;
 };
 
 /* The store must not change while a selection exists. The selection must not be moved. */
@@ -30,6 +36,8 @@ struct selection {
 	struct store_search search;
 	bool in_tasks;
 	struct store_walk tasks;
+	struct selection_heap
+		found; /* if narrowed, collects all candidates before any is yielded */
 };
 
 /* Selects all objects of a kind. */

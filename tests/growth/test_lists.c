@@ -26,7 +26,7 @@ static int stores_stop(void **state)
 
 /* ---- Filters ---- */
 
-/* A list, and the numbers of the objects that it must yield: `first` and the following ones. */
+/* A list, and the numbers of the objects that it must yield: `first` and on, in this order. */
 struct list {
 	enum object_kind kind;
 	const char *filters;
@@ -39,7 +39,6 @@ static struct work list_in(const struct store *s, const struct list *l)
 {
 	static const char *const keys[] = {"id",   "name", "names",   "label", "node.label",
 					   "role", "node", "service", NULL};
-	bool seen[LARGE] = {false};
 	struct err e = ERR_INIT;
 	const struct object *o;
 	struct selection x;
@@ -62,9 +61,7 @@ static struct work list_in(const struct store *s, const struct list *l)
 		for (size_t k = 0; k < 5; k++)
 			i = 10 * i + (unsigned)(o->id[k] - '0');
 		assert_int_equal(o->kind, l->kind);
-		assert_in_range(i, l->first, l->first + l->count - 1);
-		assert_false(seen[i]);
-		seen[i] = true;
+		assert_int_equal(i, l->first + count);
 		count++;
 	}
 	selection_done(&x);
@@ -102,6 +99,12 @@ static void test_by_name(void **state)
 	assert_filter_constant(KIND_NODE, "{\"name\":[\"s1_\"]}", 10, 10);
 	assert_filter_constant(KIND_TASK, "{\"name\":[\"s1_\"]}", 10, 10);
 	assert_filter_constant(KIND_TASK, "{\"name\":[\"s1_12.13\"]}", 12, 1);
+}
+
+static void test_order_is_by_id(void **state)
+{
+	assert_filter_constant(KIND_SERVICE, "{\"name\":[\"s3_\",\"s1_\",\"s2_\"]}", 10, 30);
+	assert_filter_constant(KIND_TASK, "{\"name\":[\"s1_15\",\"s1_\"]}", 10, 10);
 }
 
 static void test_by_reference(void **state)
@@ -218,15 +221,11 @@ static void test_status_of_all_services(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(test_by_id_prefix),
-		TEST(test_by_name),
-		TEST(test_by_reference),
-		TEST(test_by_the_rarest_label),
-		TEST(test_by_role),
-		TEST(test_tasks_by_owner),
-		TEST(test_by_token),
-		TEST(test_without_a_filter),
-		TEST(test_status_of_a_large_service),
+		TEST(test_by_id_prefix),           TEST(test_by_name),
+		TEST(test_order_is_by_id),         TEST(test_by_reference),
+		TEST(test_by_the_rarest_label),    TEST(test_by_role),
+		TEST(test_tasks_by_owner),         TEST(test_by_token),
+		TEST(test_without_a_filter),       TEST(test_status_of_a_large_service),
 		TEST(test_status_of_all_services),
 	};
 
