@@ -256,4 +256,4 @@ def network_memory(target: Any) -> Iterator[dict[str, float]]:
         yield figures
 
 
-measure(hosts=1, rounds=1, alone=True)(network_memory)
+measure(hosts=1, rounds=1, alone=True, on_request=True)(network_memory)
