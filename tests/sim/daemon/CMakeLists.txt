@@ -41,9 +41,9 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:310 log-shorter:6 hearsay:73 leave-unheard:1 snapshot-anew:227
-		secrets-stay:1 phantom-task:11 blind-recovery:25 copy-takes-over:46 removed-leads:294
-		stall-kills:33 takeover-rival:4 promoted-plain:16 root-key-stays:19)
+foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snapshot-anew:569
+		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:451
+		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)
