@@ -5,6 +5,7 @@
  * calls, bytes of netlink requests and bytes of nftables scripts. The scripts are not run here;
  * test_nftables.c counts that.
  */
+#include "growth/inline_pool.h"
 #include "growth/work.h"
 #include "unit/agent/networks_rig.h"
 
@@ -20,7 +21,6 @@
 #define NEW 5000u /* the index of what is added */
 #define FIRST_PORT 10000u
 #define RANGE 20u
-#define ATTEMPTS 4
 
 static atomic_size_t script_bytes, netlink_bytes;
 
@@ -131,6 +131,21 @@ static struct session_peers message_of(const struct agent *a)
 				      .version = a->version + 1};
 }
 
+static void do_nothing(uv_timer_t *timer)
+{
+}
+
+/* The kernel reports link changes up to a second late, which could fall within a count. */
+static void handle_suspend(uv_handle_t *handle, void *arg)
+{
+	if (!uv_is_active(handle))
+		return;
+	if (handle->type == UV_POLL)
+		(void)uv_poll_stop((uv_poll_t *)handle);
+	if (handle->type == UV_TIMER)
+		(void)uv_timer_start((uv_timer_t *)handle, do_nothing, UINT32_MAX, 0);
+}
+
 /* Applies and frees the message. Counts its cost unless `ret` is NULL. */
 static void agent_apply(struct agent *a, struct session_peers *m, struct cost *ret)
 {
@@ -138,6 +153,7 @@ static void agent_apply(struct agent *a, struct session_peers *m, struct cost *r
 	struct balancer *b = overlay_find(nets, a->table)->balancer;
 
 	b->surveying = true; /* so that no survey starts */
+	uv_walk(&rig_loop, handle_suspend, NULL);
 	script_bytes = netlink_bytes = 0;
 	if (ret)
 		work_begin();
@@ -149,10 +165,6 @@ static void agent_apply(struct agent *a, struct session_peers *m, struct cost *r
 	assert_false(b->whole);
 	(void)uv_timer_stop(&nets->tick);
 	table_done(&session_peers_table, m);
-}
-
-static void do_nothing(uv_timer_t *timer)
-{
 }
 
 /* Keeps the periodic work, which reads whole tables, from starting during a count. */
@@ -262,37 +274,28 @@ static void assert_bytes_constant(const struct cost *small, const struct cost *l
 	assert_true(large->netlink <= small->netlink);
 }
 
-static bool change_is_constant(struct agent *small, struct agent *large, change_fn *change)
+static void assert_change_constant(struct agent *small, struct agent *large, change_fn *change)
 {
 	struct cost of_small[2], of_large[2];
-	bool constant = true;
 
+	/* The first round is not counted, because it may grow hash tables and arrays. */
+	add_and_remove(small, change, NULL);
+	add_and_remove(large, change, NULL);
 	add_and_remove(small, change, of_small);
 	add_and_remove(large, change, of_large);
 	for (int removal = 0; removal < 2; removal++) {
 		assert_bytes_constant(&of_small[removal], &of_large[removal]);
-		constant &= work_within(of_small[removal].work, of_large[removal].work,
-					WORK_CONSTANT_PERCENT);
+		assert_work_constant(of_small[removal].work, of_large[removal].work);
 	}
-	return constant;
 }
 
-/*
- * A change is so cheap that growing an array or starting a thread can outweigh the margin. That
- * does not recur, whereas a walk over the table does, so a change gets several attempts.
- */
 static void assert_changes_constant(const char *table)
 {
 	change_fn *const changes[] = {one_task, one_service, one_range, one_node};
 	struct agent small = agent_among(table, SMALL), large = agent_among(table, LARGE);
 
-	for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
-		add_and_remove(&small, changes[i], NULL);
-		add_and_remove(&large, changes[i], NULL);
-		for (int attempt = 1; !change_is_constant(&small, &large, changes[i]); attempt++)
-			if (attempt == ATTEMPTS)
-				fail_msg("change %zu does too much work in a large table", i);
-	}
+	for (size_t i = 0; i < ARRAY_LEN(changes); i++)
+		assert_change_constant(&small, &large, changes[i]);
 	agent_free(&small);
 	agent_free(&large);
 }
