@@ -6,8 +6,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
+#include "runtime/image/store/store_count.h"
 
 struct image_job {
 	struct job job;
@@ -21,12 +23,14 @@ struct image_job {
 	union {
 		struct image_loaded loaded;
 		struct image_list list;
+		int64_t count;
 		struct image image;
 		struct image_removed removed;
 	} ret;
 	union {
 		engine_loaded loaded;
 		engine_images_listed listed;
+		engine_images_counted counted;
 		engine_image_got got;
 		engine_images_named named;
 		engine_image_removed removed;
@@ -156,6 +160,29 @@ void engine_image_list(struct engine *e, struct image_filters *filters, engine_i
 	*filters = (struct image_filters){0};
 	i->cb.listed = done;
 	image_job_start(i, list_run, list_done);
+}
+
+static void image_count_run(struct job *j)
+{
+	struct image_job *i = image_job_of(j);
+
+	j->status = image_count(i->engine->images, &i->ret.count, &j->err);
+}
+
+static void image_count_done(struct job *j)
+{
+	struct image_job *i = image_job_of(j);
+
+	i->cb.counted(i->arg, j->status, i->ret.count, err_of(j));
+	image_job_free(i);
+}
+
+void engine_image_count(struct engine *e, engine_images_counted done, void *arg)
+{
+	struct image_job *i = image_job_new(e, NULL, arg);
+
+	i->cb.counted = done;
+	image_job_start(i, image_count_run, image_count_done);
 }
 
 static void get_run(struct job *j)

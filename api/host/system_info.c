@@ -11,6 +11,7 @@
 #include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_devices.h"
+#include "agent/engine/engine_image_count.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -455,8 +456,7 @@ static void info_reply(void *arg, const struct strs *devices)
 	table_done(&tls_info_table, &room.tls);
 }
 
-static void images_counted(void *arg, int status, const struct image_list *list,
-			   const struct err *e)
+static void images_counted(void *arg, int status, int64_t n, const struct err *e)
 {
 	struct api_req *r = arg;
 	struct api_swarm *swarm = r->ctx;
@@ -467,14 +467,13 @@ static void images_counted(void *arg, int status, const struct image_list *list,
 		return;
 	}
 	state = xmalloc(sizeof *state);
-	*state = (struct info_state){r, (int64_t)list->images.n};
+	*state = (struct info_state){r, n};
 	engine_devices_list(swarm->engine, info_reply, state);
 }
 
 void system_info_handler(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
-	struct image_filters all = {0};
 
-	engine_image_list(swarm->engine, &all, images_counted, r);
+	engine_image_count(swarm->engine, images_counted, r);
 }

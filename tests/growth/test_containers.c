@@ -152,6 +152,7 @@ static const struct {
 	{"POST /networks/none/connect", "{\"Container\":\"two\"}", 200},
 	{"GET /containers/0123456789ab/json", "", 404},
 	{"GET /containers/json", "", 200},
+	{"GET /info", "", 200},
 	{"DELETE /containers/two?v=1", "", 204},
 };
 
@@ -255,9 +256,15 @@ static bool no_swarm(void *arg)
 	return false;
 }
 
+static void no_status(void *arg, struct swarm_status *ret)
+{
+	ret->local_state = "inactive";
+}
+
 static int setup(void **state)
 {
-	static struct api_swarm swarm = {.manager = no_manager, .active = no_swarm};
+	static struct api_swarm swarm = {
+		.manager = no_manager, .active = no_swarm, .status = no_status};
 	struct http_server_opts options = {.request = api_router_request};
 	struct err e = ERR_INIT;
 	auto_free char *url = NULL;
@@ -266,6 +273,7 @@ static int setup(void **state)
 	options.data = router = api_router_new();
 	api_containers_add(router, rig.engine);
 	api_volumes_add(router, rig.engine);
+	api_system_add(router, rig.engine, &swarm);
 	api_networks_add(router, rig.engine, &swarm);
 	(void)snprintf(address.sun_path, sizeof address.sun_path, "%s/api.sock", rig.dir);
 	url = xasprintf("unix://%s", address.sun_path);

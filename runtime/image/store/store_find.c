@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/limits/ids.h"
 #include "base/log.h"
+#include "runtime/image/store/store_count.h"
 #include "runtime/image/store/store_impl.h"
 
 static const struct field image_fields[] = {
@@ -423,6 +424,18 @@ int image_list(struct image_store *store, const struct image_filters *filters,
 	if (rc < 0)
 		table_done(&image_list_table, ret);
 	return rc;
+}
+
+int image_count(struct image_store *store, int64_t *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_stmt *st = NULL;
+	int rc = db_prepare(held->db, "SELECT count(*) FROM images", &st, e);
+
+	if (rc == 0)
+		rc = db_step(st, e);
+	*ret = rc == DB_ROW ? db_int(st, 0) : 0;
+	return rc < 0 ? rc : 0;
 }
 
 int image_id(struct image_store *store, const char *ref, char ret[DIGEST_TEXT_LEN + 1],
