@@ -98,6 +98,11 @@ static void op_synced(void *arg, int status, const struct err *err)
 	op_finish(op, status, err);
 }
 
+static void op_unchanged_synced(void *arg, int status, const struct err *err)
+{
+	op_finish(arg, status < 0 ? status : -EALREADY, err);
+}
+
 static void op_failed_synced(void *arg, int status, const struct err *err)
 {
 	if (status < 0)
@@ -112,6 +117,11 @@ void op_end(struct op *op, int status, const struct err *err)
 	/* If nobody awaits this operation, the next one's sync serves both. */
 	if (unsynced && status == 0 && (op->done || !op->next)) {
 		engine_container_sync(l->engine, l->c, op_synced, op);
+		return;
+	}
+	/* "Already stopped" and "already started" confirm a state, so it must be durable too. */
+	if (unsynced && status == -EALREADY && op->done) {
+		engine_container_sync(l->engine, l->c, op_unchanged_synced, op);
 		return;
 	}
 	if (unsynced && status < 0)

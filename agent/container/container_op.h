@@ -22,6 +22,8 @@ void op_queue(struct container_live *l, struct op *op, engine_done done, void *a
 void op_go_on(struct op *op, struct op *next);
 /*
  * Ends `op`, calls back and starts the next operation. If it succeeded and the record of a durable
- * container has changed, that happens after a sync; until then `op` stays first in the queue.
+ * container has changed, that happens after a sync; until then `op` stays first in the queue. The
+ * same holds for -EALREADY. An operation without a callback leaves its sync to the next in the
+ * queue.
  */
 void op_end(struct op *op, int status, const struct err *err);
