@@ -70,6 +70,27 @@ def test_an_unusual_etc_keeps_its_mode(daemon, name):
     assert daemon.docker("run", "--rm", image, "stat", "-c", "%a", "/etc", "/etc/mtab") == "775\n777"
 
 
+@pytest.mark.parametrize("change", [
+    "ln -s /run/missing/resolv.conf /copy/etc/resolv.conf",
+    "ln -s /run/missing/resolv.conf /copy/etc/resolv.conf && chown 7:7 /copy/etc",
+    "mv /copy/etc /copy/config && ln -s config /copy/etc",
+])
+def test_generated_files_are_mounted_in_an_unusual_etc(daemon, name, change):
+    script = f"mkdir -p /copy/etc && cp -a /bin /copy && {change} && tar -cf /root.tar -C /copy ."
+    daemon.docker("run", "--name", name, IMAGE, "sh", "-c", script)
+    api = daemon.client().api
+    with tarfile.open(fileobj=io.BytesIO(b"".join(api.get_archive(name, "/root.tar")[0]))) as tar:
+        api.import_image_from_data(tar.extractfile("root.tar").read(), repository=name)
+    shown = daemon.docker("run", "--rm", "--read-only", "-h", "own", "--dns", "192.0.2.1", name,
+                          "/bin/cat", "/etc/hostname", "/etc/resolv.conf")
+    assert shown.startswith("own\n") and "192.0.2.1" in shown
+
+
+def test_an_export_has_empty_mount_points(daemon):
+    exported = names_in(daemon.client().api.export(create(daemon, {})))
+    assert [exported[f"etc/{file}"].size for file in ("hosts", "hostname", "resolv.conf")] == [0, 0, 0]
+
+
 def image_of_layers(daemon, tag, count):
     """Loads the test image with as many more layers as make `count`. Layer N adds the file /N."""
     def add(tar, member, data):
