@@ -488,6 +488,9 @@ static void on_leadership(void *arg, bool leader, uint64_t term)
 	r->derive = (struct controller_derive){0};
 	if (r->leading) {
 		r->leading = false;
+		/* An unfinished tally holds a fork, which would keep all deleted objects alive. */
+		controller_free(r->controllers[CONTROLLER_AUTOSCALE]);
+		r->controllers[CONTROLLER_AUTOSCALE] = controller_autoscale_new();
 		if (r->events.leading)
 			r->events.leading(r->events.arg, false);
 	}
