@@ -67,8 +67,10 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 		    is_abandoned(v, other->o.id) || !agent_runs(v, other))
 			continue;
 		/*
-		 * An agent that has lost its records can run a task again after it has reported the
-		 * task's end, if it reads from a manager that lags. The leader cannot know that.
+		 * An agent without a record of an ended task runs it again if it reads from a
+		 * manager that lags and still has the task as ASSIGNED. The leader cannot know
+		 * that. A real agent avoids such managers, except in its first session after a
+		 * restart.
 		 */
 		if (agent_has_reported_end(v, other))
 			continue;
