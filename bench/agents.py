@@ -52,16 +52,16 @@ class Crowd:
             ["nsenter", f"--net={hosts.dir / 'ns/hub.net'}", str(target.build / "bench/bench_agents"),
              str(count), hosts.api().ask("GET", "/swarm")["JoinTokens"]["Worker"],
              *(f"{node.address}:2377" for node in hosts.nodes)],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)  # select() cannot see a buffered line
 
     def tell(self, line):
-        self.process.stdin.write(line + "\n")
+        self.process.stdin.write(f"{line}\n".encode())
 
     def hear(self, word):
         """The values of the next line, which has to begin so."""
         if not select.select([self.process.stdout], [], [], SAID_S)[0]:
             raise TimeoutError(f"bench_agents: no \"{word}\" within {SAID_S} s")
-        said, *values = self.process.stdout.readline().split() or ["its end"]
+        said, *values = self.process.stdout.readline().decode().split() or ["its end"]
         if said != word:
             raise RuntimeError(f"bench_agents: \"{word}\" was expected: {said} {values}")
         return values
