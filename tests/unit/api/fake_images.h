@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_build_cache.h"
 #include "builder/cache/cache.h"
 #include "agent/engine/engine_digest.h"
@@ -38,6 +39,11 @@ void engine_image_list(struct engine *e, struct image_filters *filters, engine_i
 	free(filters->dangling);
 	memset(filters, 0, sizeof *filters);
 	done(arg, E.status, &list, fake_failure());
+}
+
+void engine_image_count(struct engine *e, engine_images_counted done, void *arg)
+{
+	done(arg, E.status, 1, fake_failure());
 }
 
 void engine_image_get(struct engine *e, const char *ref, engine_image_got done, void *arg)
