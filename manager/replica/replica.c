@@ -25,6 +25,8 @@
 #define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
 #define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
 #define CLOCK_MS 5000                  /* how often the leader checks the cluster time */
+#define PREPARE_MS 12     /* time per event-loop iteration in which a new leader reads the store */
+#define PREPARE_SLICES 32 /* the most slices in that time, which matters if it is simulated */
 #define ID_RANDOM_BYTES 16
 #define IDS_AT_ONCE 64 /* IDs whose random bytes are fetched with one system call */
 #define ID_POOL_BYTES ((size_t)IDS_AT_ONCE * ID_RANDOM_BYTES)
@@ -204,10 +206,11 @@ int replica_barrier(struct replica *r, struct proposer_read *read, struct err *e
 
 void replica_measured(struct replica *r, const struct task_load *loads, size_t n)
 {
-	int64_t now = step_time(r);
+	int64_t now;
 
 	if (!r->leading)
 		return;
+	now = step_time(r);
 	for (size_t i = 0; i < n; i++)
 		if (loads[i].task && store_task(r->store, loads[i].task))
 			measures_put(&r->measures, &loads[i], now);
@@ -225,18 +228,28 @@ int replica_autoscale(const struct replica *r, const char *service, struct autos
 
 /* Controllers */
 
+/* Reads the next slice of the store. Returns true while there is more. */
+static bool lead_read(struct replica *r)
+{
+	return timekeeper_read(&r->time, r->store) ||
+	       controller_derive(r->controllers, CONTROLLER_COUNT, r->store, &r->derive);
+}
+
 /*
- * Initialises a new leader's controllers from the store, one slice per call. With 100,000 tasks,
- * doing it all at once would block heartbeats long enough to trigger another election.
+ * Initialises a new leader's time and controllers from the store, over several calls. With 100,000
+ * tasks, doing it all at once would block heartbeats long enough to trigger another election. All
+ * writes wait for it, so each call takes about as long as the rest of a busy event-loop iteration.
  */
 static bool lead_prepare(void *arg)
 {
 	struct replica *r = arg;
+	uint64_t end_ms = world_mono_ms(r->world) + PREPARE_MS;
 
 	if (r->closing)
 		return true;
-	if (controller_derive(r->controllers, CONTROLLER_COUNT, r->store, &r->derive))
-		return false;
+	for (unsigned slices = 1; lead_read(r); slices++)
+		if (slices == PREPARE_SLICES || world_mono_ms(r->world) >= end_ms)
+			return false;
 	if (r->leading) /* reinitialised after the cluster time was set back */
 		return true;
 	r->leading = true;

@@ -22,22 +22,36 @@ void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns)
 void timekeeper_reset(struct timekeeper *t)
 {
 	t->timed = false;
+	t->read_kinds = 0;
+	t->read_after[0] = '\0';
+	t->now_ns = 0;
 	t->ahead_ms = 0;
 	t->back_ns = 0;
 }
 
-/* Returns the latest update time among the kinds of object that have deadlines. */
-static int64_t written_time(const struct store *s)
+/* The time starts at the latest update among the kinds of object that have deadlines. */
+bool timekeeper_read(struct timekeeper *t, const struct store *s)
 {
 	static const enum object_kind kinds[] = {KIND_TASK, KIND_SERVICE, KIND_NODE};
+	char after[sizeof t->read_after];
 	const struct object *o;
 	struct store_walk w;
-	int64_t ret = 0;
+	unsigned looks = 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-		for (store_walk_kind(&w, s, kinds[i]); (o = store_walk_next(&w));)
-			ret = MAX_OF(ret, o->updated);
-	return ret;
+	if (t->timed)
+		return false;
+	for (; t->read_kinds < ARRAY_LEN(kinds); t->read_kinds++, t->read_after[0] = '\0') {
+		memcpy(after, t->read_after, sizeof after);
+		store_walk_kind_after(&w, s, kinds[t->read_kinds], after);
+		while ((o = store_walk_next(&w))) {
+			t->now_ns = MAX_OF(t->now_ns, o->updated);
+			if (++looks < LOOKS)
+				continue;
+			(void)snprintf(t->read_after, sizeof t->read_after, "%s", o->id);
+			return true;
+		}
+	}
+	return false;
 }
 
 static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
@@ -59,7 +73,8 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 	int64_t clocks_ns;
 
 	if (!t->timed) {
-		t->now_ns = written_time(s);
+		while (timekeeper_read(t, s))
+			;
 		t->mono_ms = mono_ms;
 		t->timed = true;
 	}

@@ -25,6 +25,8 @@ struct timekeeper {
 	const struct world *world;
 	struct clocks clocks;
 	bool timed;          /* `now_ns` has been initialised in this term */
+	size_t read_kinds;   /* until then: how many kinds of object have been read */
+	char read_after[64]; /* the ID of the last object read of the next kind */
 	int64_t now_ns;      /* the last time returned */
 	uint64_t mono_ms;    /* the monotonic time at that moment */
 	int64_t ahead_ns;    /* how far it is ahead of the managers' clocks */
@@ -38,6 +40,11 @@ struct timekeeper {
 void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns);
 /* Call when leadership changes. The next timekeeper_now() starts from the store's timestamps. */
 void timekeeper_reset(struct timekeeper *t);
+/*
+ * Reads the next slice of those timestamps, so that timekeeper_now() need not read them all at
+ * once. Returns true while there are more.
+ */
+bool timekeeper_read(struct timekeeper *t, const struct store *s);
 /* Returns the cluster time in nanoseconds since the epoch. */
 int64_t timekeeper_now(struct timekeeper *t, const struct store *s);
 

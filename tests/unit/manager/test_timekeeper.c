@@ -153,6 +153,30 @@ static void what_was_written_for_later_comes_back(void **state)
 	controllers_free(c);
 }
 
+static void the_latest_timestamp_is_found_in_slices(void **state)
+{
+	struct timekeeper t = begin();
+	struct controllers *c = controllers_new(1);
+	unsigned slices = 1;
+	char id[16];
+
+	for (unsigned i = 0; i < NODES; i++) {
+		c->now = START_NS + (i == NODES - 1 ? HOUR_NS : 0);
+		(void)snprintf(id, sizeof id, "n%04u", i);
+		node_add(c, id, 8 * CPU, 8 * GIB);
+	}
+	while (timekeeper_read(&t, c->store))
+		slices++;
+	assert_in_range(slices, 2, 10);
+	assert_true(off(&t, c->store, START_NS) == HOUR_NS);
+	assert_false(timekeeper_read(&t, c->store));
+	/* The next term starts over, and the time is right even if it is needed early. */
+	timekeeper_reset(&t);
+	assert_true(timekeeper_read(&t, c->store));
+	assert_true(off(&t, c->store, START_NS) == HOUR_NS);
+	controllers_free(c);
+}
+
 static void a_clock_that_was_never_set_is_not_believed(void **state)
 {
 	struct timekeeper t = begin();
@@ -173,6 +197,7 @@ int main(void)
 		cmocka_unit_test(of_two_the_one_that_went_on_counts),
 		cmocka_unit_test(alone_it_follows_its_clock),
 		cmocka_unit_test(what_was_written_for_later_comes_back),
+		cmocka_unit_test(the_latest_timestamp_is_found_in_slices),
 		cmocka_unit_test(a_clock_that_was_never_set_is_not_believed),
 	};
 
