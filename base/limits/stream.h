@@ -20,5 +20,7 @@
 #define LIMIT_RAFT_DEAD_MS 3000           /* the same between managers */
 #define LIMIT_STREAM_REASON 480           /* bytes of the reason for closing a stream */
 #define LIMIT_STREAM_BACKLOG 1024         /* listen backlog for connections awaiting a handshake */
+#define LIMIT_SESSION_FLUSHES 256 /* sessions that a manager writes to per event-loop iteration */
+#define LIMIT_SESSION_READ_MS 10  /* CPU time of an iteration after which sessions are not read */
 /* The lifetime of a stream whose peer's certificate has expired or is not yet valid. */
 #define LIMIT_UNTIMELY_MS 60000

@@ -140,6 +140,9 @@ size_t stream_hub_handshakes(const struct stream_hub *h);
  */
 void stream_hub_each(struct stream_hub *h, const char *node_id,
 		     bool (*fn)(struct stream *s, void *data), void *data);
+/* Calls `fn` for each open Raft or control stream, without visiting the others. */
+void stream_hub_each_link(struct stream_hub *h, void (*fn)(struct stream *s, void *data),
+			  void *data);
 /*
  * Closes all streams to a node in any state, after its removal or a role change. Queued frames are
  * dropped and the peer is sent the reason. Returns the number of streams closed.

@@ -32,24 +32,32 @@ bool hub_turn_is_long(const struct stream_hub *h)
 }
 
 /*
- * Flushes the streams that are dirty now; later ones wait for the next iteration. They stay on one
- * list throughout, because handling a frame may close any other stream.
+ * Flushes up to `most` of the streams that are in the list now; others wait for the next iteration.
+ * They stay in the list until their turn, because handling a frame may close any other stream.
  */
-static void hub_flush(uv_idle_t *idle)
+static void streams_flush(struct stream **list, size_t most)
 {
-	struct stream_hub *h = idle->data;
 	struct stream *s;
-	size_t n;
+	size_t n = 0;
 
-	DL_COUNT2(h->dirty, s, n, dirty_next);
-	for (; n > 0 && (s = h->dirty); n--) {
-		DL_DELETE2(h->dirty, s, dirty_prev, dirty_next);
-		s->dirty = false;
+	for (s = *list; s && n < most; s = s->dirty_next)
+		n++;
+	for (; n > 0 && (s = *list); n--) {
+		DL_DELETE2(*list, s, dirty_prev, dirty_next);
+		s->dirty = NULL;
 		if (s->resume)
 			stream_dispatch_kept(s);
 		stream_flush(s);
 	}
-	if (!h->dirty)
+}
+
+static void hub_flush(uv_idle_t *idle)
+{
+	struct stream_hub *h = idle->data;
+
+	streams_flush(&h->dirty, SIZE_MAX);
+	streams_flush(&h->dirty_sessions, LIMIT_SESSION_FLUSHES);
+	if (!h->dirty && !h->dirty_sessions)
 		(void)uv_idle_stop(idle);
 }
 
@@ -59,10 +67,10 @@ void stream_mark_dirty(struct stream *s)
 
 	if (s->dirty || s->state == STREAM_CLOSED)
 		return;
-	s->dirty = true;
-	if (!h->dirty)
+	if (!h->dirty && !h->dirty_sessions)
 		(void)uv_idle_start(&h->idle, hub_flush);
-	DL_APPEND2(h->dirty, s, dirty_prev, dirty_next);
+	s->dirty = stream_is_served_session(s) ? &h->dirty_sessions : &h->dirty;
+	DL_APPEND2(*s->dirty, s, dirty_prev, dirty_next);
 }
 
 /* Closes a stream that missed its deadline or, if `slow`, stalled while others were waiting. */
@@ -238,7 +246,9 @@ static void stream_forget(struct stream *s)
 
 	DL_DELETE(h->streams, s);
 	if (s->dirty)
-		DL_DELETE2(h->dirty, s, dirty_prev, dirty_next);
+		DL_DELETE2(*s->dirty, s, dirty_prev, dirty_next);
+	if (s->link_prev)
+		DL_DELETE2(h->links, s, link_prev, link_next);
 	h->count--;
 	h->accepted -= s->accepted;
 	h->joins -= s->joining;
@@ -365,6 +375,18 @@ void stream_hub_each(struct stream_hub *h, const char *node_id,
 		if (s->state == STREAM_OPEN &&
 		    (!node_id || strcmp(s->peer.node_id, node_id) == 0) && !fn(s, data))
 			return;
+	}
+}
+
+void stream_hub_each_link(struct stream_hub *h, void (*fn)(struct stream *s, void *data),
+			  void *data)
+{
+	struct stream *s;
+
+	DL_FOREACH2(h->links, s, link_next)
+	{
+		if (s->state == STREAM_OPEN)
+			fn(s, data);
 	}
 }
 

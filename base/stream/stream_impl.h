@@ -30,7 +30,9 @@ struct frame_queue {
 
 struct stream {
 	struct stream *prev, *next;             /* of hub->streams */
-	struct stream *dirty_prev, *dirty_next; /* of hub->dirty */
+	struct stream *dirty_prev, *dirty_next; /* of `*dirty` */
+	struct stream **dirty; /* the hub's list in which it waits to be flushed, or NULL */
+	struct stream *link_prev, *link_next;   /* of hub->links; otherwise `link_prev` is NULL */
 	struct stream *timed_prev, *timed_next; /* of hub->timed */
 	struct stream_hub *hub;
 	struct stream_listener *listener; /* set until the stream is accepted */
@@ -68,17 +70,19 @@ struct stream {
 	bool shut;   /* close_notify and FIN have been queued */
 	bool paused, reading, resume;
 	bool want_drain;
-	bool dirty, timed, handle_closed;
+	bool timed, handle_closed;
 };
 
 struct stream_hub {
 	uv_loop_t *loop;
 	struct stream_hub_conf conf;
 	struct tls_identity *identity;
-	struct stream *streams, *dirty, *timed;
+	struct stream *streams, *timed;
+	struct stream *dirty, *dirty_sessions; /* see stream_is_served_session() */
+	struct stream *links; /* the Raft and control streams that have been opened */
 	struct stream_listener *listeners;
 	size_t count, accepted, open, handshakes, slots, joins;
-	uv_idle_t idle;    /* runs while `dirty` holds streams */
+	uv_idle_t idle;    /* runs while any stream is dirty */
 	uv_timer_t tick;   /* runs while `timed` holds streams */
 	uv_timer_t expiry; /* fires at the next certificate expiry */
 	int64_t expiry_ns; /* wall time of that expiry, or INT64_MAX */
@@ -108,6 +112,15 @@ struct stream_listener {
 #define STREAM_OUT_TURN (1u << 20)     /* bytes that one stream may send per loop iteration */
 #define TLS_RECORD (16u << 10)
 #define FRAME_COST 64 /* overhead counted for each queued frame */
+
+/*
+ * A manager serves thousands of sessions. Only some of them are read and flushed in each event-loop
+ * iteration, and all other streams go first.
+ */
+static inline bool stream_is_served_session(const struct stream *s)
+{
+	return s->accepted && s->peer.purpose == STREAM_SESSION;
+}
 
 /* stream_hub.c */
 struct stream *stream_new(struct stream_hub *h, bool accepted);

@@ -9,7 +9,9 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
+#include "base/stream/turn.h"
 
 /* Returns how many bytes of the first frame fill whole records without copying. 0 means pack it. */
 static size_t head_direct(const struct stream *s, const struct frame *f, const uint8_t **ret)
@@ -211,11 +213,22 @@ void stream_push(struct stream *s)
 		stream_flush(s);
 }
 
+/* Stops reading and delivering frames until the hub next flushes the stream. */
+static void stream_put_off(struct stream *s)
+{
+	stream_read_off(s);
+	s->resume = true;
+	stream_mark_dirty(s);
+}
+
+/* With an empty buffer, libuv reads nothing and reports UV_ENOBUFS. */
 static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 {
 	struct stream *s = handle->data;
+	bool waits = s->state == STREAM_OPEN && stream_is_served_session(s) &&
+		     turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS);
 
-	*ret = uv_buf_init((char *)s->hub->in, STREAM_IN_SIZE);
+	*ret = uv_buf_init((char *)s->hub->in, waits ? 0 : STREAM_IN_SIZE);
 }
 
 /* The peer disconnected without close_notify. */
@@ -234,6 +247,10 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 
 	if (n == 0)
 		return;
+	if (n == UV_ENOBUFS && b->len == 0) {
+		stream_put_off(s);
+		return;
+	}
 	if (n < 0) {
 		stream_lost(s, (int)n);
 		return;
@@ -284,9 +301,7 @@ static bool dispatch_put_off(struct stream *s)
 {
 	if (s->state != STREAM_OPEN || s->paused || !hub_turn_is_long(s->hub))
 		return false;
-	stream_read_off(s);
-	s->resume = true;
-	stream_mark_dirty(s);
+	stream_put_off(s);
 	return true;
 }
 

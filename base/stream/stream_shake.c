@@ -172,6 +172,8 @@ static void stream_opened(struct stream *s)
 	s->was_open = true;
 	h->handshakes--;
 	h->open++;
+	if (s->peer.purpose == STREAM_RAFT || s->peer.purpose == STREAM_CONTROL)
+		DL_APPEND2(h->links, s, link_prev, link_next);
 	s->reader.max = s->joining ? LIMIT_JOIN_FRAME : LIMIT_FRAME;
 	if (s->joining)
 		stream_set_deadline(s, LIMIT_JOIN_MS);

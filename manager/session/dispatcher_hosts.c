@@ -33,7 +33,9 @@ void session_host_look(struct session *s, uint64_t now, bool alert)
 	if (!s->opened || !s->seeks || s->left ||
 	    (!s->silent_from_ms && !alert && (s->serial + d->looks) % LOOKS_A_ROUND != 0))
 		return;
-	ms = stream_silence_ms(s->stream);
+	ms = now - s->last_beat_ms;
+	if (ms >= LIVENESS_SUSPECT_MS) /* otherwise the system call is unnecessary */
+		ms = stream_silence_ms(s->stream);
 	if (ms < LIVENESS_SUSPECT_MS) {
 		s->silent_from_ms = 0;
 	} else if (!s->silent_from_ms) {
@@ -64,14 +66,11 @@ void session_host_request(struct session *s)
 
 /* Managers */
 
-static bool stream_listen_to(struct stream *s, void *data)
+static void stream_listen_to(struct stream *s, void *data)
 {
-	const struct stream_peer *peer = stream_peer(s);
 	struct dispatcher *d = data;
 
-	if (peer->purpose == STREAM_RAFT || peer->purpose == STREAM_CONTROL)
-		hosts_heard(d->hosts, peer->node_id, stream_silence_ms(s));
-	return true;
+	hosts_heard(d->hosts, stream_peer(s)->node_id, stream_silence_ms(s));
 }
 
 /* Tells the leader which managers' hosts respond to us, in case only the leader has lost one. */
@@ -103,7 +102,7 @@ static void managers_listen(struct dispatcher *d)
 		if (node && node->manager && node->manager->addr && strcmp(v[i].node, self) != 0)
 			hosts_watch(d->hosts, v[i].node, node->manager->addr, MANAGER_WATCH_MS);
 	}
-	stream_hub_each(manager_hub(d->manager), NULL, stream_listen_to, d);
+	stream_hub_each_link(manager_hub(d->manager), stream_listen_to, d);
 	if (d->looks % LOOKS_A_ROUND == 0 && !manager_is_leading(d->manager))
 		present_tell(d, v, n);
 }

@@ -6,6 +6,10 @@
  */
 #include "unit/base/stream_rig.h"
 
+#include "base/clock.h"
+#include "base/limits/stream.h"
+#include "base/stream/turn.h"
+
 #define FRAMES 20
 #define BUSY_US 6000 /* longer than the time allowed for one event-loop iteration */
 
@@ -91,12 +95,93 @@ static void a_frame_that_waited_may_end_another_stream(void **state)
 	rig_done(r);
 }
 
+#define SESSIONS (LIMIT_SESSION_FLUSHES + 10)
+
+static void sessions_are_flushed_in_slices_and_hold_up_no_other_stream(void **state)
+{
+	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
+	auto_free struct end *ends = xcalloc(SESSIONS + 1, sizeof *ends);
+	size_t waiting = 0;
+
+	for (size_t i = 0; i <= SESSIONS; i++)
+		(void)rig_pair(r, &ends[i], i < SESSIONS ? STREAM_SESSION : STREAM_RAFT);
+	for (size_t i = 0; i <= SESSIONS; i++)
+		assert_int_equal(stream_send_copy(r->at_server[i].s, 1, "x", 1), 0);
+	(void)uv_run(&r->loop, UV_RUN_NOWAIT);
+	assert_int_equal(stream_queued(r->at_server[SESSIONS].s), 0);
+	for (size_t i = 0; i < SESSIONS; i++)
+		waiting += stream_queued(r->at_server[i].s) > 0;
+	assert_int_equal(waiting, SESSIONS - LIMIT_SESSION_FLUSHES);
+	for (size_t i = 0; i <= SESSIONS; i++)
+		RIG_UNTIL(r, ends[i].frames == 1);
+	rig_done(r);
+}
+
+static void link_count(struct stream *s, void *data)
+{
+	++*(size_t *)data;
+}
+
+static void only_open_raft_and_control_streams_are_links(void **state)
+{
+	static const enum stream_purpose purposes[] = {STREAM_RAFT, STREAM_SESSION, STREAM_CONTROL,
+						       STREAM_RAFT};
+	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
+	struct end ends[ARRAY_LEN(purposes)] = {0};
+	size_t n = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(ends); i++)
+		(void)rig_pair(r, &ends[i], purposes[i]);
+	stream_close(ends[0].s, 0, NULL);
+	RIG_UNTIL(r, ends[0].closed && r->at_server[0].closed);
+	stream_hub_each_link(r->server, link_count, &n);
+	assert_int_equal(n, 2);
+	stream_hub_each_link(r->client, link_count, &n);
+	assert_int_equal(n, 4);
+	rig_done(r);
+}
+
+static void turn_restart(uv_prepare_t *prepare)
+{
+	(void)turn_begin();
+}
+
+/* The fixture's iterations are not marked, so they count as one until `prepare` is started. */
+static void sessions_are_not_read_in_a_long_iteration(void **state)
+{
+	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
+	struct end agent = {0}, *session = rig_pair(r, &agent, STREAM_SESSION);
+	struct end member = {0}, *raft = rig_pair(r, &member, STREAM_RAFT);
+	uv_prepare_t prepare;
+
+	(void)turn_begin();
+	while (!turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS))
+		;
+	send_and_close(&agent);
+	for (size_t i = 1; i <= FRAMES; i++) {
+		assert_int_equal(stream_send_copy(member.s, 1, "x", 1), 0);
+		RIG_UNTIL(r, raft->frames == i);
+	}
+	assert_int_equal(session->frames, 0);
+	(void)uv_prepare_init(&r->loop, &prepare);
+	(void)uv_prepare_start(&prepare, turn_restart);
+	RIG_UNTIL(r, session->closed);
+	assert_int_equal(session->frames, FRAMES);
+	assert_int_equal(session->why.code, -ECANCELED);
+	uv_close((uv_handle_t *)&prepare, NULL);
+	rig_done(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(what_was_put_off_comes_before_the_end),
 		TEST(what_a_paused_owner_has_not_read_comes_before_the_end),
 		TEST(a_frame_that_waited_may_end_another_stream),
+		TEST(sessions_are_flushed_in_slices_and_hold_up_no_other_stream),
+		TEST(only_open_raft_and_control_streams_are_links),
+		TEST(sessions_are_not_read_in_a_long_iteration), /* last: it starts the turn clock
+								  */
 	};
 
 	return RIG_RUN(tests);

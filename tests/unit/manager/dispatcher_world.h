@@ -297,11 +297,10 @@ void stream_probe_cancel(struct stream_probe *p)
 	(void)p;
 }
 
-void stream_hub_each(struct stream_hub *h, const char *node_id,
-		     bool (*fn)(struct stream *s, void *data), void *data)
+void stream_hub_each_link(struct stream_hub *h, void (*fn)(struct stream *s, void *data),
+			  void *data)
 {
 	(void)h;
-	(void)node_id;
 	(void)fn;
 	(void)data;
 }
