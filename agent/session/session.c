@@ -62,6 +62,7 @@ struct session_client {
 	uint64_t sequence;
 	uint64_t assigned_version; /* the store version of the latest assignments */
 	struct pending *pending;
+	uint64_t reported_ms; /* when statuses were last sent */
 	unsigned handles;
 	bool hears_failures; /* the manager reports batches that fail; see struct session_open */
 	bool may_withdraw;   /* the manager supports withdrawal */
@@ -151,6 +152,7 @@ static void session_flush_fire(uv_timer_t *t)
 		c->retry_ms = MIN_OF(2 * c->retry_ms, (uint64_t)RETRY_MAX_MS);
 	if (message.reports.n) {
 		c->sequence++;
+		c->reported_ms = now;
 		session_message_send(c, SESSION_STATUS, &session_status_table, &message);
 	}
 	if (c->pending) /* some statuses are delayed, unacknowledged or did not fit */
@@ -608,16 +610,25 @@ static const struct dialer_ops dialer_ops_of_session = {
 	.lost = session_lost,
 };
 
+/*
+ * A manager counts statuses as a heartbeat. While messages flow in both directions, a heartbeat is
+ * therefore due only a period after the last of them.
+ */
 static void beat_fire(uv_timer_t *t)
 {
 	struct session_client *c = t->data;
 	uint64_t now = uv_now(c->config.loop);
+	uint64_t due_ms = MIN_OF(c->reported_ms, c->heard_ms) + c->heartbeat_ms;
 	struct stream *s = stream_of(c);
 
 	if (!s)
 		return;
 	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms) {
 		stream_close(s, -ETIMEDOUT, "the manager stopped responding");
+		return;
+	}
+	if (c->reported_ms && due_ms > now) {
+		(void)uv_timer_start(t, beat_fire, due_ms - now, c->heartbeat_ms);
 		return;
 	}
 	if (!c->beat_ms)
@@ -631,6 +642,8 @@ static bool manager_is_silent(struct session_client *c)
 {
 	struct stream *s = stream_of(c);
 
+	if (uv_now(c->config.loop) - c->heard_ms < QUIET_MS) /* this saves a system call */
+		return false;
 	return s && (stream_silence_ms(s) >= QUIET_MS ||
 		     (c->beat_ms && uv_now(c->config.loop) - c->beat_ms >= STALLED_MS));
 }
