@@ -6,6 +6,7 @@
 #include "agent/container/spec/container_spec.h"
 
 #include <ctype.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "agent/container/spec/apparmor.h"
@@ -470,16 +471,20 @@ char *container_cgroup_path(const struct container *c, const char *parent)
 /* As in Docker, any user in a private network namespace may ping and bind ports below 1024. */
 static void set_net_sysctls(const struct host_config *h, struct spec *s)
 {
-	static const struct {
+	static struct {
 		const char *key, *value, *path;
+		atomic_bool exists; /* kept, because a lookup visits the sysctl of each namespace */
 	} all[] = {{"net.ipv4.ip_unprivileged_port_start", "0",
-		    "/proc/sys/net/ipv4/ip_unprivileged_port_start"},
+		    "/proc/sys/net/ipv4/ip_unprivileged_port_start", false},
 		   {"net.ipv4.ping_group_range", "0 2147483647",
-		    "/proc/sys/net/ipv4/ping_group_range"}};
+		    "/proc/sys/net/ipv4/ping_group_range", false}};
 
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (!strmap_get(&h->sysctls, all[i].key) && access(all[i].path, F_OK) == 0)
+	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+		if (!all[i].exists && access(all[i].path, F_OK) == 0)
+			all[i].exists = true;
+		if (all[i].exists && !strmap_get(&h->sysctls, all[i].key))
 			spec_pairs_add(&s->linux_.sysctl, all[i].key, all[i].value);
+	}
 }
 
 static void set_strings(const struct strs *from, struct spec_strs *to)
