@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define THREAD_CACHE_MAX 1024 /* bytes of the largest allocation that malloc caches per thread */
+
 static void *mem_or_abort(void *p)
 {
 	if (!p) {
@@ -24,8 +26,17 @@ void *xmalloc(size_t size)
 	return mem_or_abort(malloc(size ? size : 1));
 }
 
+/* glibc's calloc() bypasses the thread cache before version 2.41, but its malloc() does not. */
 void *xcalloc(size_t count, size_t size)
 {
+	size_t bytes;
+
+	if (!__builtin_mul_overflow(count, size, &bytes) && bytes <= THREAD_CACHE_MAX) {
+		void *p = xmalloc(bytes);
+
+		explicit_bzero(p, bytes); /* a compiler would turn memset() back into calloc() */
+		return p;
+	}
 	return mem_or_abort(calloc(count ? count : 1, size ? size : 1));
 }
 
