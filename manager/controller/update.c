@@ -81,6 +81,17 @@ static void service_parts(struct update_step *s)
 		update_go_on(s);
 }
 
+/* Returns false if the service cannot need the updater until its spec changes. */
+static bool service_needs_state(const struct controller_update *c, const struct service *svc)
+{
+	if (!svc || svc->pending_delete)
+		return false;
+	if (!svc->spec.mode.replicated)
+		return svc->spec.mode.global != NULL;
+	return service_replicas(&svc->spec) > 0 || !service_update_is_over(svc) ||
+	       slots_find(&c->slots, svc->o.id);
+}
+
 static void update_service_step(struct controller_update *c, const char *id,
 				struct controller_step *step, size_t start, size_t *looks)
 {
@@ -88,7 +99,7 @@ static void update_service_step(struct controller_update *c, const char *id,
 	struct update_step s = {.c = c, .step = step, .start = start, .looks = looks, .svc = svc};
 	bool back;
 
-	if (!svc || svc->pending_delete || (!svc->spec.mode.replicated && !svc->spec.mode.global)) {
+	if (!service_needs_state(c, svc)) {
 		update_drop(c, update_find(c, id));
 		return;
 	}
