@@ -9,6 +9,7 @@
 
 #include "base/limits/raft.h"
 #include "base/mem.h"
+#include "base/table/table_packed.h"
 #include "manager/control/control_audit.h"
 #include "manager/member/manager_impl.h"
 #include "manager/replica/membership.h"
@@ -42,6 +43,7 @@ struct manager_call {
 	control_done done; /* NULL once cancelled or completed */
 	void *arg;
 	struct control_request *request; /* a copy, made if the request has to wait here */
+	bool packed;                     /* that copy is a single allocation */
 	struct control_answer answer;
 	struct replica_op op;
 	struct proposer_read read;
@@ -71,6 +73,16 @@ static struct manager_call *call_new(struct manager *m, control_done done, void 
 	return c;
 }
 
+static void request_keep(struct manager_call *c, const struct control_request *r)
+{
+	if (c->request)
+		return;
+	c->request = table_dup_packed(&control_request_table, r);
+	c->packed = c->request != NULL;
+	if (!c->packed)
+		c->request = table_dup(&control_request_table, r);
+}
+
 static void manager_call_free(struct manager_call *c)
 {
 	struct manager *m = c->manager;
@@ -88,7 +100,10 @@ static void manager_call_free(struct manager_call *c)
 		c->prev->next = c->next;
 	if (c->next)
 		c->next->prev = c->prev;
-	table_free(&control_request_table, c->request);
+	if (c->packed)
+		free(c->request);
+	else
+		table_free(&control_request_table, c->request);
 	table_done(&control_answer_table, &c->answer);
 	free(c);
 }
@@ -245,8 +260,7 @@ static void served(void *arg, int status, const struct control_answer *answer, c
 static int call_write(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	c->state = CALL_WRITE;
-	if (!c->request)
-		c->request = table_dup(&control_request_table, r);
+	request_keep(c, r);
 	c->op = (struct replica_op){.build = call_build,
 				    .done = call_written,
 				    .answer = &c->answer,
@@ -279,8 +293,7 @@ static int call_unvote(struct manager_call *c, const struct control_request *r, 
 	rc = membership_unvote(c->manager->membership, n->o.id, call_unvoted, c, e);
 	if (rc < 0)
 		return rc;
-	if (!c->request)
-		c->request = table_dup(&control_request_table, r);
+	request_keep(c, r);
 	c->state = CALL_UNVOTE;
 	c->unvoting = true;
 	return 1;
@@ -435,8 +448,7 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 		return err_set(e, -EAGAIN,
 			       "too many requests are waiting for the leader: try again");
 	c->state = CALL_CONNECT;
-	if (!c->request)
-		c->request = table_dup(&control_request_table, r);
+	request_keep(c, r);
 	c->timer.fire = connect_late;
 	m->calls_waiting++;
 	world_timer_start(m->config.world, &c->timer, CONNECT_MS);
@@ -567,7 +579,7 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	c->state = CALL_SENT;
 	c->reading = r->op == CONTROL_BARRIER;
 	if (request_demotes(r))
-		c->request = table_dup(&control_request_table, r);
+		request_keep(c, r);
 	rc = call_route(c, r, &e);
 	if (rc < 0)
 		rc = call_wait(c, r, rc, &e);

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/table/table.h"
+#include "base/table/table_packed.h"
 
 enum color { COLOR_NONE, COLOR_RED, COLOR_BLUE };
 static const char *const color_names[] = {"", "red", "blue"};
@@ -335,6 +335,46 @@ static void maps_keep_their_order(void **state)
 	strmap_done(&m);
 }
 
+static void a_packed_copy_shares_nothing(void **state)
+{
+	struct tree t = {0}, want = {0}, *packed;
+
+	read_full(&t);
+	assert_null(table_dup_packed(&tree_table, &t)); /* it has maps */
+	memcpy(&want.named, &t.named, sizeof t.named);
+	memcpy(&want.bindings, &t.bindings, sizeof t.bindings);
+	memset(&t.named, 0, sizeof t.named);
+	memset(&t.bindings, 0, sizeof t.bindings);
+	table_done(&tree_table, &want);
+	assert_int_equal(tlv_read(&leaf_table, "\x78\x01", 2, t.far, NULL),
+			 0); /* an unknown field */
+
+	table_copy(&tree_table, &want, &t);
+	packed = table_dup_packed(&tree_table, &t);
+	t.hidden = xstrdup("secret");
+	assert_null(table_dup_packed(&tree_table, &t));
+	table_done(&tree_table, &t);
+	assert_true(table_equal(&tree_table, packed, &want));
+	assert_null(packed->args.v[packed->args.n]);
+	free(packed);
+	table_done(&tree_table, &want);
+}
+
+/* The parser's memory comes first from an arena and then from the heap. */
+static void json_of_any_size_is_read(void **state)
+{
+	for (int n = 1; n < 20000; n += n / 8 + 1) {
+		auto_free char *text = xasprintf("{\"Text\":\"%0*d\",\"Raw\":[1]}", n, 0);
+		struct tree t = {0};
+
+		assert_int_equal(json_read(&tree_table, text, strlen(text) - 1, &t, NULL), -EINVAL);
+		assert_int_equal(json_read(&tree_table, text, strlen(text), &t, NULL), 0);
+		assert_int_equal(strlen(t.text), n);
+		assert_string_equal(t.raw, "[1]");
+		table_done(&tree_table, &t);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -349,6 +389,8 @@ int main(void)
 		TEST(damaged_bytes_do_no_harm),
 		TEST(the_table_itself_is_sound),
 		TEST(maps_keep_their_order),
+		TEST(a_packed_copy_shares_nothing),
+		TEST(json_of_any_size_is_read),
 	};
 
 	return RUN_TESTS(tests);
