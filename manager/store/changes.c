@@ -15,6 +15,7 @@
 #define CHANGES_FORMAT 1
 /* The size of the next change is unknown, so a step stops this many bytes short of the limit. */
 #define CHANGES_RESERVE (256u << 10)
+#define OBJECT_BYTES_USUAL 1000 /* most encoded objects are smaller */
 
 void changes_init(struct changes *c)
 {
@@ -42,7 +43,7 @@ void changes_done(struct changes *c)
 }
 
 /* Appends a change that takes ownership of the object or, for a delete, of the ID. */
-static struct change *change_add(struct changes *c, struct change change)
+static void change_add(struct changes *c, struct change change)
 {
 	if (c->n == c->cap) {
 		c->cap = MAX_OF(c->cap * 2, (size_t)16);
@@ -53,8 +54,7 @@ static struct change *change_add(struct changes *c, struct change change)
 		change.id = change.object->id;
 	}
 	assert(change.id);
-	c->v[c->n] = change;
-	return &c->v[c->n++];
+	c->v[c->n++] = change;
 }
 
 static int change_encode(const struct change *change, struct buf *scratch, struct buf *ret)
@@ -75,7 +75,6 @@ static int change_encode(const struct change *change, struct buf *scratch, struc
 	return buf_join(ret, scratch);
 }
 
-/* Adds the change to the running size estimate, which tells a step when to stop. */
 static void change_measure(struct changes *c, struct change *change)
 {
 	buf_reset(&c->scratch);
@@ -85,9 +84,22 @@ static void change_measure(struct changes *c, struct change *change)
 	c->bytes += change->bytes;
 }
 
+/*
+ * Returns the size estimate, which tells a step when to stop. Most builders never ask for it, so
+ * changes are measured only now. Those that have not been are the last ones, and have 0 bytes.
+ */
+static size_t changes_bytes(const struct changes *batch)
+{
+	struct changes *c = (struct changes *)(uintptr_t)batch; /* its contents stay the same */
+
+	for (size_t i = c->n; i > 0 && !c->v[i - 1].bytes; i--)
+		change_measure(c, &c->v[i - 1]);
+	return c->bytes;
+}
+
 void changes_create(struct changes *c, struct object *object)
 {
-	change_measure(c, change_add(c, (struct change){.op = CHANGE_CREATE, .object = object}));
+	change_add(c, (struct change){.op = CHANGE_CREATE, .object = object});
 }
 
 void changes_update(struct changes *c, const struct object *old, struct object *object,
@@ -98,7 +110,7 @@ void changes_update(struct changes *c, const struct object *old, struct object *
 
 	assert(old->kind == object->kind && strcmp(old->id, object->id) == 0);
 	object->updated = now_ns;
-	change_measure(c, change_add(c, change));
+	change_add(c, change);
 }
 
 void changes_delete(struct changes *c, const struct object *old)
@@ -108,11 +120,13 @@ void changes_delete(struct changes *c, const struct object *old)
 				.expect = old->version.index,
 				.id = xstrdup(old->id)};
 
-	change_measure(c, change_add(c, change));
+	change_add(c, change);
 }
 
 void changes_edited(struct changes *c, size_t i)
 {
+	if (!c->v[i].bytes)
+		return;
 	c->bytes -= c->v[i].bytes;
 	change_measure(c, &c->v[i]);
 }
@@ -121,18 +135,19 @@ bool changes_fit(const struct changes *c)
 {
 	if (c->one_only)
 		return c->n == 0;
-	return c->n < LIMIT_BATCH && c->bytes + CHANGES_RESERVE < LIMIT_ENTRY;
+	return c->n < LIMIT_BATCH && changes_bytes(c) + CHANGES_RESERVE < LIMIT_ENTRY;
 }
 
 bool changes_overflow(const struct changes *c)
 {
-	return c->n > LIMIT_BATCH || c->bytes >= LIMIT_ENTRY;
+	return c->n > LIMIT_BATCH || changes_bytes(c) >= LIMIT_ENTRY;
 }
 
 int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
 {
 	auto_buf scratch = BUF_INIT(LIMIT_ENTRY);
 
+	(void)buf_reserve(&scratch, OBJECT_BYTES_USUAL);
 	if (ret->len == 0)
 		(void)buf_addc(ret, CHANGES_FORMAT);
 	for (size_t i = from; i < c->n; i++)
@@ -206,7 +221,7 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 	else
 		rc = change_object_decode(p, end, (const char *)at, n, &change, e);
 	if (rc == 0)
-		(void)change_add(ret, change);
+		change_add(ret, change);
 	return rc;
 }
 
