@@ -3,6 +3,10 @@
  *
  * Templates are recorded too, although watchers never see them, so that the memory which task
  * entries keep alive through their templates counts towards the limit.
+ *
+ * Most services and networks are superseded right after their creation, when the allocator updates
+ * them. An object that only the ring still holds is therefore replaced by its encoding, which is
+ * several times smaller, and is decoded again if a client reads that far back.
  */
 #include "manager/store/history.h"
 
@@ -14,8 +18,17 @@
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 
-#define TASK_BYTES 1024 /* approximate size of a task */
+#define SMALL_BYTES 1024 /* approximate size of a task or another packed object */
 #define OBJECT_BYTES 512
+#define ENCODE_AFTER 128 /* later changes after which an entry's object may be encoded */
+
+/* An encoded object. It is one allocation of KIND_NONE, and `o` has the object's version. */
+struct encoded {
+	struct object o;
+	enum object_kind kind;
+	uint32_t n;
+	char bytes[];
+};
 
 struct history {
 	struct store *store;
@@ -62,11 +75,43 @@ static void forget_first(struct history *h)
 
 static size_t history_size_of(struct history *h, const struct object *o)
 {
-	if (o->kind == KIND_TASK)
-		return TASK_BYTES;
+	if (o->kind == KIND_TASK || o->packed)
+		return SMALL_BYTES;
 	buf_reset(&h->scratch);
 	(void)tlv_write(object_table(o->kind), o, &h->scratch);
 	return OBJECT_BYTES + h->scratch.len;
+}
+
+/* Only packed objects qualify, as they hold no secrets. Tasks are too small to be worth it. */
+static void entry_encode(struct history *h, struct history_entry *e)
+{
+	const struct object *o = e->o;
+	struct encoded *encoded;
+
+	if (o->refs > 1 || !o->packed || o->kind == KIND_TASK)
+		return;
+	buf_reset(&h->scratch);
+	if (tlv_write(object_table(o->kind), o, &h->scratch) < 0)
+		return;
+	encoded = xmalloc(sizeof *encoded + h->scratch.len);
+	*encoded = (struct encoded){.o = {.refs = 1, .version = o->version},
+				    .kind = o->kind,
+				    .n = (uint32_t)h->scratch.len};
+	memcpy(encoded->bytes, h->scratch.p, encoded->n);
+	e->o = &encoded->o;
+	object_unref(o);
+}
+
+static void entry_decode(struct history_entry *e)
+{
+	const struct encoded *encoded = (const struct encoded *)e->o;
+	struct object *o;
+
+	if (object_decode(encoded->kind, encoded->bytes, encoded->n, &o, NULL) < 0)
+		abort(); /* entry_encode() wrote these bytes */
+	o->version = encoded->o.version;
+	e->o = o;
+	object_unref(&encoded->o);
 }
 
 /* Returns a copy of a secret or config without its payload. */
@@ -153,6 +198,8 @@ static void history_add(struct history *h, enum history_action action, const str
 		e->bytes += history_size_of(h, e->before);
 	}
 	h->bytes += e->bytes;
+	if (h->end - h->first > ENCODE_AFTER)
+		entry_encode(h, entry_at(h, h->end - 1 - ENCODE_AFTER));
 }
 
 /* ---- Store callbacks ---- */
@@ -295,7 +342,11 @@ int history_find(const struct history *h, uint64_t version, uint64_t *ret_place,
 
 const struct history_entry *history_at(const struct history *h, uint64_t place)
 {
-	return place >= h->first && place < h->end ? entry_at(h, place) : NULL;
+	struct history_entry *e = place >= h->first && place < h->end ? entry_at(h, place) : NULL;
+
+	if (e && e->o->kind == KIND_NONE)
+		entry_decode(e);
+	return e;
 }
 
 uint64_t history_end(const struct history *h)

@@ -87,6 +87,7 @@ static void change_one(struct store *s, struct changes *c, unsigned n)
 /* Applies one batch of changes, each to a different object. */
 static void change_some(struct store *s)
 {
+	auto_buf bytes = BUF_INIT(LIMIT_ENTRY);
 	struct store_result r;
 	struct changes c;
 	unsigned n = 1 + draw(5), first = draw(OBJECTS);
@@ -94,7 +95,9 @@ static void change_some(struct store *s)
 	changes_init(&c);
 	for (unsigned i = 0; i < n; i++)
 		change_one(s, &c, (first + i) % OBJECTS);
-	store_apply_changes(s, &c, &r);
+	/* Decoded objects are packed, and the history encodes only those. */
+	assert_int_equal(changes_encode(&c, &bytes), 0);
+	assert_int_equal(store_apply(s, bytes.p, bytes.len, &r, NULL), 0);
 	changes_done(&c);
 }
 
@@ -321,6 +324,31 @@ static void what_is_forgotten(void **state)
 	store_free(s);
 }
 
+/* The late watcher gets superseded objects that the history has kept encoded. */
+static void old_changes_read_like_new_ones(void **state)
+{
+	auto_buf at_once = BUF_INIT(64u << 20), later = BUF_INIT(64u << 20);
+	struct store *s = store_new();
+	struct history *h = history_new(s);
+	struct filters none = {0};
+	struct watcher prompt, late;
+
+	seed = 17;
+	assert_int_equal(watcher_begin(&prompt, s, h, NULL, 0, &none, &at_once, NULL), 0);
+	assert_int_equal(watcher_begin(&late, s, h, NULL, 0, &none, &later, NULL), 0);
+	for (int i = 0; i < 500; i++) {
+		change_some(s);
+		(void)watcher_lines(&prompt, SIZE_MAX, &at_once);
+	}
+	while (watcher_lines(&late, SIZE_MAX, &later))
+		;
+	assert_string_equal(buf_text(&later), buf_text(&at_once));
+	watcher_done(&prompt);
+	watcher_done(&late);
+	history_free(h);
+	store_free(s);
+}
+
 /* With large objects the byte limit evicts changes long before the count limit does. */
 static void bounded_in_bytes(void **state)
 {
@@ -501,6 +529,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(listed_and_watched_is_what_is_there),
 		TEST(what_is_forgotten),
+		TEST(old_changes_read_like_new_ones),
 		TEST(bounded_in_bytes),
 		TEST(a_batch_beyond_the_bound),
 		TEST(a_snapshot),
