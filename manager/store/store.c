@@ -57,7 +57,7 @@ static int compare_name(const struct object *a, const struct object *b)
 	return by_kind ? by_kind : strcmp(object_name(a), object_name(b));
 }
 
-static const struct tree_order order_name = {compare_name, rank_of_name};
+const struct tree_order store_order_name = {compare_name, rank_of_name};
 
 static int match_name(const struct object *o, const void *key)
 {
@@ -87,9 +87,9 @@ static void names_put(struct tree **names, const struct object *old, const struc
 	bool was = store_has_name(old), is = store_has_name(cur);
 
 	if (was && (!is || compare_name(old, cur) != 0))
-		*names = tree_remove(*names, &order_name, old);
+		*names = tree_remove(*names, &store_order_name, old);
 	if (is)
-		*names = tree_put(*names, &order_name, cur);
+		*names = tree_put(*names, &store_order_name, cur);
 }
 
 void store_roots_put(struct store_roots *r, const struct object *old, const struct object *cur)
@@ -150,27 +150,30 @@ const struct object *store_find_id(const struct tree *t, const char *id)
 
 const struct object *store_get(const struct store *s, enum object_kind kind, const char *id)
 {
-	const struct object *deferred;
+	const struct object *deferred = NULL;
 
-	if (!id)
+	if (!id || (kind == KIND_TASK && store_find_id(s->deferred.deleted, id)))
 		return NULL;
-	if (kind == KIND_TASK) {
+	if (kind == KIND_TASK)
 		deferred = store_find_id(s->deferred.put, id);
-		if (deferred || store_find_id(s->deferred.deleted, id))
-			return deferred;
-	}
-	return store_find_id(s->now.kinds[kind], id);
+	else if (kind == KIND_SERVICE)
+		deferred = store_find_id(s->deferred.services, id);
+	else if (kind == KIND_TEMPLATE)
+		deferred = store_find_id(s->deferred.templates, id);
+	return deferred ? deferred : store_find_id(s->now.kinds[kind], id);
 }
 
 const struct object *store_named(const struct store *s, enum object_kind kind, const char *name)
 {
 	struct name_key wanted = {kind, name};
 	struct tree_key key = {.match = match_name, .key = &wanted, .ranked = true};
+	const struct object *deferred;
 
 	if (!name)
 		return NULL;
 	key.rank = rank_name(kind, name);
-	return tree_find(s->now.names, &key);
+	deferred = tree_find(s->deferred.names, &key);
+	return deferred ? deferred : tree_find(s->now.names, &key);
 }
 
 size_t store_count(const struct store *s, enum object_kind kind)

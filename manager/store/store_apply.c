@@ -40,8 +40,8 @@ void store_log_done(struct store_log *log)
 
 static void store_put(struct store *s, const struct object *old, const struct object *cur)
 {
-	if (s->origin && (cur ? cur : old)->kind == KIND_TASK)
-		store_defer(s, old, cur);
+	if (s->origin)
+		store_fork_put(s, old, cur);
 	else
 		store_roots_put(&s->now, old, cur);
 }

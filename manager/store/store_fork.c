@@ -7,6 +7,9 @@
  * A leader stages every status report on a fork, where each would copy a path in three large trees
  * that are discarded a moment later. A fork therefore defers changes of tasks: it collects them in
  * two small trees, and merges them into the indexes only if somebody iterates or counts tasks.
+ *
+ * New services and their templates are deferred in the same way, until somebody iterates or counts
+ * them, searches an index, or updates or deletes a service or template.
  */
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
@@ -55,6 +58,9 @@ void store_free(struct store *s)
 	store_log_done(&s->staged);
 	tree_unref(s->deferred.put);
 	tree_unref(s->deferred.deleted);
+	tree_unref(s->deferred.services);
+	tree_unref(s->deferred.templates);
+	tree_unref(s->deferred.names);
 	store_discard(s, &s->now);
 	if (s != origin) {
 		origin->forks--;
@@ -66,21 +72,26 @@ void store_free(struct store *s)
 
 /* ---- Forks ---- */
 
+/* Returns new references to the roots, after merging all deferred changes. */
+static struct store_roots roots_complete(const struct store *s)
+{
+	(void)store_roots_shared(s);
+	return store_roots_ref(store_roots_of(s, KIND_TASK));
+}
+
 struct store *store_fork(const struct store *s)
 {
 	struct store *fork = store_new();
 
 	fork->origin = origin_of((struct store *)(uintptr_t)s);
 	fork->origin->forks++;
-	fork->now = store_roots_ref(store_roots_of(s, KIND_TASK));
+	fork->now = roots_complete(s);
 	fork->now.version++; /* the version that the Raft entry will get */
 	return fork;
 }
 
-void store_defer(struct store *fork, const struct object *old, const struct object *cur)
+static void task_defer(struct store_deferred *d, const struct object *old, const struct object *cur)
 {
-	struct store_deferred *d = &fork->deferred;
-
 	if (cur) {
 		d->deleted = tree_remove(d->deleted, &store_order_id, cur);
 		d->put = tree_put(d->put, &store_order_id, cur);
@@ -90,25 +101,58 @@ void store_defer(struct store *fork, const struct object *old, const struct obje
 	}
 }
 
-/* Merges one tree of deferred tasks into the indexes, and frees it. */
-static void deferred_merge(struct store_roots *r, struct tree *tasks, bool deleted)
+void store_fork_put(struct store *fork, const struct object *old, const struct object *cur)
+{
+	enum object_kind kind = (cur ? cur : old)->kind;
+	struct store_deferred *d = &fork->deferred;
+
+	if (kind == KIND_TASK) {
+		task_defer(d, old, cur);
+	} else if (kind == KIND_TEMPLATE && !old) {
+		d->templates = tree_put(d->templates, &store_order_id, cur);
+	} else if (kind == KIND_SERVICE && !old && object_name(cur)) {
+		d->services = tree_put(d->services, &store_order_id, cur);
+		d->names = tree_put(d->names, &store_order_name, cur);
+	} else {
+		(void)store_roots_of(fork, kind);
+		store_roots_put(&fork->now, old, cur);
+	}
+}
+
+/* Merges one tree of deferred objects into the indexes, and frees it. */
+static void deferred_merge(struct store_roots *r, struct tree *objects, bool deleted)
 {
 	const struct object *o;
 	struct tree_walk w;
 
-	for (tree_walk_start(&w, tasks, NULL); (o = tree_walk_next(&w));) {
-		const struct object *old = store_find_id(r->kinds[KIND_TASK], o->id);
+	for (tree_walk_start(&w, objects, NULL); (o = tree_walk_next(&w));) {
+		const struct object *old = store_find_id(r->kinds[o->kind], o->id);
 
 		if (old || !deleted)
 			store_roots_put(r, old, deleted ? NULL : o);
 	}
-	tree_unref(tasks);
+	tree_unref(objects);
+}
+
+/* Merges both kinds at once, so that no later merge changes a tree that is being iterated. */
+const struct store_roots *store_roots_shared(const struct store *s)
+{
+	struct store *fork = (struct store *)(uintptr_t)s; /* its contents stay the same */
+
+	if (s->deferred.services || s->deferred.templates) {
+		deferred_merge(&fork->now, TAKE_PTR(fork->deferred.services), false);
+		deferred_merge(&fork->now, TAKE_PTR(fork->deferred.templates), false);
+		tree_unref(TAKE_PTR(fork->deferred.names));
+	}
+	return &s->now;
 }
 
 const struct store_roots *store_roots_of(const struct store *s, enum object_kind kind)
 {
 	struct store *fork = (struct store *)(uintptr_t)s; /* its contents stay the same */
 
+	if (kind == KIND_SERVICE || kind == KIND_TEMPLATE)
+		return store_roots_shared(s);
 	if (kind == KIND_TASK && (s->deferred.put || s->deferred.deleted)) {
 		deferred_merge(&fork->now, TAKE_PTR(fork->deferred.put), false);
 		deferred_merge(&fork->now, TAKE_PTR(fork->deferred.deleted), true);
@@ -122,7 +166,7 @@ struct store_pin *store_pin(struct store *s)
 {
 	struct store_pin *pin = xcalloc(1, sizeof *pin);
 
-	pin->roots = store_roots_ref(store_roots_of(s, KIND_TASK));
+	pin->roots = roots_complete(s);
 	return pin;
 }
 

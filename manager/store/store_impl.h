@@ -23,9 +23,11 @@ struct store_log {
 	size_t n, cap;
 };
 
-/* A fork's changes of tasks that its indexes lack; see store_fork.c. Both trees are by ID. */
+/* A fork's changes that its indexes lack; see store_fork.c. */
 struct store_deferred {
-	struct tree *put, *deleted;
+	struct tree *put, *deleted;        /* tasks, by ID */
+	struct tree *services, *templates; /* new ones, by ID */
+	struct tree *names;                /* those services by name */
 };
 
 struct store {
@@ -47,14 +49,16 @@ struct store_pin {
 	struct store_roots roots;
 };
 
-extern const struct tree_order store_order_id;
-/* Looks up an object in a tree of that order. */
+extern const struct tree_order store_order_id, store_order_name;
+/* Looks up an object in a tree that is ordered by ID. */
 const struct object *store_find_id(const struct tree *t, const char *id);
 
 /* Returns the roots, after bringing the indexes of that kind up to date with deferred changes. */
 const struct store_roots *store_roots_of(const struct store *s, enum object_kind kind);
-/* Like store_roots_put() for a task on a fork, but defers the change. */
-void store_defer(struct store *fork, const struct object *old, const struct object *cur);
+/* The same for `names` and `terms`, which all kinds but tasks share. */
+const struct store_roots *store_roots_shared(const struct store *s);
+/* Like store_roots_put() on a fork, but defers the change if it can. */
+void store_fork_put(struct store *fork, const struct object *old, const struct object *cur);
 /* Drops roots that were taken from `s`, and frees a first piece of the resulting garbage. */
 void store_discard(struct store *s, struct store_roots *r);
 void store_log_done(struct store_log *log);

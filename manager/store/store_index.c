@@ -166,11 +166,11 @@ static const struct tree *range_tree(const struct store *s, const struct store_r
 	}
 	if (r->index == INDEX_NAME && r->kind != KIND_NODE) {
 		*ret = (struct tree_key){.match = match_name_range, .key = r};
-		return s->now.names;
+		return store_roots_shared(s)->names;
 	}
 	*ret = (struct tree_key){
 		.match = match_term, .key = r, .ranked = r->bits >= 64, .rank = key_rank(r->key)};
-	return s->now.terms;
+	return store_roots_shared(s)->terms;
 }
 
 size_t store_range_count(const struct store *s, const struct store_range *r)

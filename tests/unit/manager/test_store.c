@@ -12,7 +12,7 @@
 
 #include "base/limits/raft.h"
 #include "base/mem.h"
-#include "manager/store/store.h"
+#include "manager/store/store_index.h"
 
 #define ID "%025d"
 
@@ -211,6 +211,55 @@ static void watchers_hear_of_what_was_applied(void **state)
 	changes_create(&c, &service_make(6, "six")->o);
 	assert_int_equal(apply(s, &c), STORE_APPLIED);
 	assert_int_equal(told.batches, 1);
+	store_free(s);
+}
+
+static enum store_verdict service_stage(struct store *fork, int n, const char *name)
+{
+	struct service *s = service_make(n, name);
+	struct store_result r;
+	struct changes c;
+
+	strmap_set(&s->spec.labels, "new", "yes");
+	changes_init(&c);
+	changes_create(&c, &s->o);
+	store_mark(fork);
+	store_stage(fork, &c, 0, &r);
+	changes_done(&c);
+	return r.verdict;
+}
+
+/* Each reader comes right after another service was staged, which the fork has deferred. */
+static void every_reader_of_a_fork_sees_new_services(void **state)
+{
+	struct store_range label = store_range_label(KIND_SERVICE, INDEX_LABEL, "new");
+	struct store_range names = store_range_prefix(KIND_SERVICE, INDEX_NAME, "new");
+	struct store *s = filled(), *fork = store_fork(s), *second;
+	struct store_walk w;
+
+	assert_int_equal(service_stage(fork, 3, "new3"), STORE_APPLIED);
+	assert_int_equal(service_stage(fork, 3, "other"), STORE_EXISTS);
+	assert_int_equal(service_stage(fork, 4, "new3"), STORE_EXISTS);
+	assert_int_equal(service_stage(fork, 4, "web"), STORE_EXISTS);
+	assert_int_equal(store_count(fork, KIND_SERVICE), 3);
+	assert_int_equal(service_stage(fork, 4, "new4"), STORE_APPLIED);
+	assert_int_equal(store_range_count(fork, &label), 2);
+	assert_int_equal(service_stage(fork, 5, "new5"), STORE_APPLIED);
+	assert_int_equal(store_range_count(fork, &names), 3);
+	assert_int_equal(service_stage(fork, 6, "new6"), STORE_APPLIED);
+	store_walk_kind(&w, fork, KIND_SERVICE);
+	assert_int_equal(walk_count(&w), 6);
+	assert_int_equal(service_stage(fork, 7, "new7"), STORE_APPLIED);
+	second = store_fork(fork);
+	assert_non_null(store_named(second, KIND_SERVICE, "new7"));
+	store_free(second);
+
+	assert_int_equal(service_stage(fork, 8, "new8"), STORE_APPLIED);
+	store_rewind(fork);
+	assert_null(store_named(fork, KIND_SERVICE, "new8"));
+	assert_int_equal(service_stage(fork, 8, "new8"), STORE_APPLIED);
+	assert_int_equal(store_count(s, KIND_SERVICE), 2);
+	store_free(fork);
 	store_free(s);
 }
 
@@ -453,6 +502,7 @@ int main(void)
 		TEST(a_rename_moves_the_name),
 		TEST(watchers_hear_of_what_was_applied),
 		TEST(a_fork_is_apart_and_goes_back),
+		TEST(every_reader_of_a_fork_sees_new_services),
 		TEST(pieces_are_the_snapshot_of_the_moment_they_began),
 		TEST(a_snapshot_is_of_its_moment_and_comes_back),
 		TEST(a_large_snapshot_comes_back_in_one_piece),
