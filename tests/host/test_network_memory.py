@@ -13,8 +13,8 @@ SANITIZED = SHOALD.exists() and re.search(b"__[at]san_init", SHOALD.read_bytes()
 pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with sanitizers")]
 
 FIRST, COUNTED = 20, 400
-# About 10 KB at this size, of which half is in the Raft log, the watch history and the audit log.
-EACH_KB = 12
+# About 8 KB at this size, of which half is in the Raft log, the watch history and the audit log.
+EACH_KB = 10
 IMAGE = "example.invalid/web@sha256:" + "0" * 64  # never pulled or resolved: it has a digest and no task
 
 
