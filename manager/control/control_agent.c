@@ -185,6 +185,8 @@ int control_nodes_lost(struct control *c, const struct control_request *r, struc
 	STRS_EACH (id, &r->ids) {
 		const struct node *n = store_node(c->view, id);
 
+		if (!changes_fit(c->out)) /* the leader repeats the request for the rest */
+			break;
 		if (n && n->status.state != NODE_DOWN)
 			node_state_set(c, n, NODE_DOWN, "heartbeat failure");
 	}

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "base/limits/liveness.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/stall.h"
@@ -58,9 +59,11 @@ struct liveness {
 	uint64_t led_until_ms;        /* when its leadership ended; 0 if it has not */
 	struct world_timer timer;
 	struct stall_watch stall;
-	uint64_t since_ms;   /* on the leader: missed heartbeats count from here */
-	bool soon;           /* the timer is set to SOON_MS */
-	bool self_suspected; /* most hosts went silent, and some still are */
+	uint64_t since_ms;    /* on the leader: missed heartbeats count from here */
+	uint64_t returned_ms; /* when a node was last heard from that had to find a manager */
+	bool soon;            /* the timer is set to SOON_MS */
+	bool self_suspected;  /* most hosts went silent, and some still are */
+	bool more_lost;       /* the last request to mark nodes down was full */
 	struct look look;
 	struct manager_call *losing, *orphaning; /* requests in flight */
 };
@@ -129,6 +132,8 @@ static void timer_soon(struct liveness *l)
 
 static void heard(struct liveness *l, struct seen *s, const char *via)
 {
+	if (s->excused || s->at_ms < l->since_ms)
+		l->returned_ms = liveness_now_ms(l);
 	s->at_ms = liveness_now_ms(l);
 	s->silent_ms = s->suspect_ms = 0;
 	s->excused = false;
@@ -261,6 +266,18 @@ static bool reporter_is_silent(struct liveness *l, const struct seen *s)
 	       liveness_now_ms(l) - via->reported_ms > REPORT_BEATS * liveness_beat_ms(l);
 }
 
+/*
+ * Returns whether a node that has had to find a manager since `from_ms` has run out of time. The
+ * handshakes of thousands of agents can take long, so the time is extended while others arrive.
+ */
+static bool return_is_overdue(struct liveness *l, uint64_t from_ms)
+{
+	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
+	bool arriving = now - l->returned_ms <= beat;
+
+	return now - from_ms > (arriving ? LIMIT_RETURN_BEATS : LOST_BEATS_NEW_LEADER) * beat;
+}
+
 static bool liveness_node_is_lost(struct liveness *l, const struct node *n, struct seen *s)
 {
 	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
@@ -268,13 +285,13 @@ static bool liveness_node_is_lost(struct liveness *l, const struct node *n, stru
 	if (n->status.state == NODE_DOWN)
 		return false;
 	if (s->at_ms < l->since_ms)
-		return now - MAX_OF(l->since_ms, s->found_ms) > LOST_BEATS_NEW_LEADER * beat;
+		return return_is_overdue(l, MAX_OF(l->since_ms, s->found_ms));
 	/* it was heard from while UNKNOWN was being committed */
 	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);
 	/* If its manager has failed, the agent needs time to notice and move to another. */
 	s->excused = s->excused || reporter_is_silent(l, s);
-	return now - s->at_ms > (s->excused ? LOST_BEATS_NEW_LEADER : LOST_BEATS) * beat;
+	return s->excused ? return_is_overdue(l, s->at_ms) : now - s->at_ms > LOST_BEATS * beat;
 }
 
 static bool is_fresh(struct liveness *l, uint64_t at_ms)
@@ -346,6 +363,8 @@ static void silence_judge(struct liveness *l)
 	    (look->suspected + unheard(l)) * 2 > look->others)
 		return;
 	STRS_EACH (id, &look->silent) {
+		if (look->lost.n == LIMIT_NODES_LOST)
+			return;
 		log_warn("node %s is down: its host is not responding", id);
 		strs_add(&look->lost, id);
 	}
@@ -356,10 +375,11 @@ static void liveness_lost_done(void *arg, int status, const struct control_answe
 {
 	struct liveness *l = arg;
 
-	(void)status;
 	(void)answer;
 	(void)e;
 	l->losing = NULL;
+	if (status == 0 && l->more_lost)
+		timer_soon(l);
 }
 
 static void orphaned_done(void *arg, int status, const struct control_answer *answer,
@@ -419,6 +439,8 @@ static void node_look(struct liveness *l, const struct node *n, int64_t now_ns)
 		s->found_ms = liveness_now_ms(l);
 	}
 	if (liveness_node_is_lost(l, n, s)) {
+		if (l->losing || l->look.lost.n == LIMIT_NODES_LOST)
+			return; /* a later scan finds it again */
 		log_warn("node %s (%s) is down: no heartbeat", n->o.id,
 			 str_or_empty(n->description.hostname));
 		strs_add(&l->look.lost, n->o.id);
@@ -452,8 +474,10 @@ static void look_judge(struct liveness *l)
 	silence_judge(l);
 	lost.ids = l->look.lost; /* borrowed */
 	orphans.ids = l->look.orphans;
-	if (lost.ids.n && !l->losing)
+	if (lost.ids.n && !l->losing) {
+		l->more_lost = lost.ids.n == LIMIT_NODES_LOST;
 		l->losing = manager_control(l->manager, &lost, liveness_lost_done, l);
+	}
 	if (orphans.ids.n && !l->orphaning)
 		l->orphaning = manager_control(l->manager, &orphans, orphaned_done, l);
 	look_clear(&l->look);
@@ -504,7 +528,8 @@ static void liveness_timer_fire(struct world_timer *t)
 		liveness_timer_start(l, 0);
 		return;
 	}
-	timer_arm(l);
+	if (!l->soon)
+		timer_arm(l);
 }
 
 void liveness_period_changed(struct liveness *l)

@@ -4,6 +4,8 @@
 #include "unit/manager/liveness_rig.h"
 
 /* A heartbeat from just before a node left is not reported as a sign of life. */
+#include "base/limits/liveness.h"
+
 static void test_what_has_left_is_no_news(void **state)
 {
 	struct fixture *f = *state;
@@ -54,6 +56,55 @@ static void test_a_joining_node_has_time_to_open_its_session(void **state)
 	pass(f, BEAT_MS, NODE);
 	assert_int_equal(state_of(f, OTHER), NODE_DOWN);
 	assert_int_equal(state_of(f, described), NODE_DOWN);
+}
+
+/* Each heartbeat period, one more node reaches the new leader. NODE never does. */
+static void nodes_return(struct fixture *f, unsigned n)
+{
+	char ids[2 * LIMIT_RETURN_BEATS][ID_CLUSTER_LEN + 1];
+
+	for (unsigned i = 0; i < n; i++) {
+		(void)snprintf(ids[i], sizeof ids[i], "9%024u", i);
+		add_node(&f->m, ids[i]);
+	}
+	liveness_leading(f->l, true);
+	for (unsigned i = 0; i < n; i++) {
+		for (unsigned back = 0; back <= i; back++)
+			liveness_beat(f->l, ids[back]);
+		pass(f, BEAT_MS, NULL);
+		assert_int_equal(state_of(f, NODE),
+				 i < LIMIT_RETURN_BEATS ? NODE_READY : NODE_DOWN);
+	}
+}
+
+static void test_a_node_has_time_while_others_are_returning(void **state)
+{
+	struct fixture *f = *state;
+
+	nodes_return(f, 10);
+	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 0);
+	pass(f, BEAT_MS, NULL);
+	assert_int_equal(state_of(f, NODE), NODE_DOWN);
+}
+
+static void test_returning_nodes_do_not_excuse_a_node_forever(void **state)
+{
+	nodes_return(*state, LIMIT_RETURN_BEATS + 1);
+}
+
+static void test_many_lost_nodes_take_several_writes(void **state)
+{
+	struct fixture *f = *state;
+	char id[ID_CLUSTER_LEN + 1];
+
+	for (unsigned i = 0; i < 2 * LIMIT_NODES_LOST; i++) {
+		(void)snprintf(id, sizeof id, "9%024u", i);
+		add_node(&f->m, id);
+	}
+	liveness_leading(f->l, true);
+	pass(f, 7 * BEAT_MS, NULL);
+	assert_int_equal(f->m.asked[CONTROL_NODES_LOST], 3);
+	assert_int_equal(state_of(f, id), NODE_DOWN);
 }
 
 /* A new leader waits six heartbeat periods, and ignores what it heard as a follower. */
@@ -533,6 +584,9 @@ int main(void)
 		EACH(test_three_beats),
 		EACH(test_a_joining_node_has_time_to_open_its_session),
 		EACH(test_new_leader_is_patient),
+		EACH(test_a_node_has_time_while_others_are_returning),
+		EACH(test_returning_nodes_do_not_excuse_a_node_forever),
+		EACH(test_many_lost_nodes_take_several_writes),
 		EACH(test_a_stalled_leader_blames_no_node),
 		EACH(test_a_short_stall_is_only_subtracted),
 		EACH(test_the_nodes_of_a_stalled_follower_get_time_to_move),
