@@ -16,7 +16,6 @@ struct sched_port {
 };
 
 struct sched_node {
-	char *id;
 	const struct node *n; /* NULL if unknown or removed; tasks may still hold resources */
 	uint64_t serial;      /* never reused; the last tie-breaker */
 	uint64_t hash;        /* hash of the ID, for breaking ties */
@@ -33,6 +32,7 @@ struct sched_node {
 	size_t n_ports;
 	struct sched_node *next_in_bucket; /* see struct sched_loads */
 	UT_hash_handle hh;
+	char id[];
 };
 
 /* The number of a service's active tasks on one node. */

@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/hash_sparse.h"
+
 struct scheduler *scheduler_new(void)
 {
 	return xcalloc(1, sizeof(struct scheduler));
@@ -49,8 +51,8 @@ static struct sched_node *node_get(struct scheduler *s, const char *id)
 
 	if (node)
 		return node;
-	node = xcalloc(1, sizeof *node);
-	node->id = xstrdup(id);
+	node = xcalloc(1, sizeof *node + strlen(id) + 1);
+	memcpy(node->id, id, strlen(id) + 1);
 	node->serial = ++s->serial;
 	node->hash = sched_hash(id);
 	node->index = index_take(s);
@@ -102,7 +104,6 @@ static void node_free(struct scheduler *s, struct sched_node *node)
 {
 	HASH_DEL(s->by_id, node);
 	s->nodes[node->index] = NULL;
-	free(node->id);
 	free(node->ports);
 	generics_done(&node->generic_held);
 	generics_done(&node->generic_free);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash_sparse.h"
 #include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"

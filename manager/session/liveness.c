@@ -11,6 +11,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "base/hash_sparse.h"
 #include "base/limits/liveness.h"
 #include "base/log.h"
 #include "base/mem.h"
