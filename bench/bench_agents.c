@@ -35,14 +35,15 @@
 #include "model/value/token.h"
 #include "sim_agent.h"
 
-#define JOINS 32 /* concurrent joins */
+#define JOINS 32          /* concurrent joins */
+#define JOIN_RETRIES 2000 /* in total */
 #define STEP_MS 10
 #define LINE 256
 
 struct crowd {
 	struct sim_fleet fleet;
 	struct sim_agent *agents;
-	size_t n, begun, joined;
+	size_t n, begun, joined, retries;
 	bool said_open;
 	size_t expect; /* task count to wait for, or 0 */
 	bool said_assigned, said_running;
@@ -106,9 +107,10 @@ struct joining {
 	struct crowd *crowd;
 	struct sim_agent *agent;
 	bool answered;
+	bool again; /* the managers had no leader, and have written nothing */
 };
 
-static void join_begin(struct crowd *c);
+static void join_begin(struct crowd *c, size_t number);
 
 static void join_recv(struct stream *s, const struct frame_view *f, void *data)
 {
@@ -119,6 +121,13 @@ static void join_recv(struct stream *s, const struct frame_view *f, void *data)
 
 	if (tlv_read(&join_answer_table, f->payload, f->len, &answer, &e) < 0)
 		die("joining", &e);
+	if ((answer.status == -EHOSTUNREACH || answer.status == -EAGAIN) &&
+	    c->retries++ < JOIN_RETRIES) {
+		j->again = true;
+		table_done(&join_answer_table, &answer);
+		stream_close(s, 0, NULL);
+		return;
+	}
 	if (answer.status < 0) {
 		(void)err_set(&e, answer.status, "%s", answer.message);
 		die("joining", &e);
@@ -137,11 +146,13 @@ static void join_closed(struct stream *s, const struct err *why, void *data)
 	struct crowd *c = j->crowd;
 
 	(void)s;
-	if (!j->answered)
+	if (j->again)
+		join_begin(c, (size_t)(j->agent - c->agents));
+	else if (!j->answered)
 		die("joining", why);
+	else if (c->begun < c->n)
+		join_begin(c, c->begun++);
 	free(j);
-	if (c->begun < c->n)
-		join_begin(c);
 }
 
 static void join_open(struct stream *s, void *data)
@@ -163,9 +174,8 @@ static const struct stream_ops join_ops = {
 	.closed = join_closed,
 };
 
-static void join_begin(struct crowd *c)
+static void join_begin(struct crowd *c, size_t number)
 {
-	size_t number = c->begun++;
 	struct joining *j = xcalloc(1, sizeof *j);
 	struct stream_target target = {.address = c->addresses[number % c->n_addresses],
 				       .purpose = STREAM_JOIN,
@@ -298,6 +308,6 @@ int main(int argc, char **argv)
 	descriptors_allow();
 	crowd_init(c, argv, argc - 3);
 	while (c->begun < c->n && c->begun < JOINS)
-		join_begin(c);
+		join_begin(c, c->begun++);
 	return uv_run(c->fleet.loop, UV_RUN_DEFAULT);
 }
