@@ -69,6 +69,7 @@ struct stream {
 	bool broken; /* a write failed; only the remaining input matters */
 	bool shut;   /* close_notify and FIN have been queued */
 	bool paused, reading, resume;
+	bool read_put_off; /* its last read was deferred, so the next one must not be */
 	bool want_drain;
 	bool timed, handle_closed;
 };

@@ -225,10 +225,11 @@ static void stream_put_off(struct stream *s)
 static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 {
 	struct stream *s = handle->data;
-	bool waits = s->state == STREAM_OPEN && stream_is_served_session(s) &&
-		     turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS);
 
-	*ret = uv_buf_init((char *)s->hub->in, waits ? 0 : STREAM_IN_SIZE);
+	s->read_put_off = !s->read_put_off && s->state == STREAM_OPEN &&
+			  stream_is_served_session(s) &&
+			  turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS);
+	*ret = uv_buf_init((char *)s->hub->in, s->read_put_off ? 0 : STREAM_IN_SIZE);
 }
 
 /* The peer disconnected without close_notify. */
@@ -247,7 +248,7 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 
 	if (n == 0)
 		return;
-	if (n == UV_ENOBUFS && b->len == 0) {
+	if (n == UV_ENOBUFS && s->read_put_off) {
 		stream_put_off(s);
 		return;
 	}

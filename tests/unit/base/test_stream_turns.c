@@ -141,34 +141,23 @@ static void only_open_raft_and_control_streams_are_links(void **state)
 	rig_done(r);
 }
 
-static void turn_restart(uv_prepare_t *prepare)
-{
-	(void)turn_begin();
-}
-
-/* The fixture's iterations are not marked, so they count as one until `prepare` is started. */
-static void sessions_are_not_read_in_a_long_iteration(void **state)
+/* The fixture does not mark its iterations, so all of them count as one long one. */
+static void a_session_is_read_later_in_a_long_iteration_but_is_not_starved(void **state)
 {
 	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
 	struct end agent = {0}, *session = rig_pair(r, &agent, STREAM_SESSION);
 	struct end member = {0}, *raft = rig_pair(r, &member, STREAM_RAFT);
-	uv_prepare_t prepare;
 
 	(void)turn_begin();
 	while (!turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS))
 		;
+	assert_int_equal(stream_send_copy(member.s, 1, "x", 1), 0);
 	send_and_close(&agent);
-	for (size_t i = 1; i <= FRAMES; i++) {
-		assert_int_equal(stream_send_copy(member.s, 1, "x", 1), 0);
-		RIG_UNTIL(r, raft->frames == i);
-	}
+	RIG_UNTIL(r, raft->frames == 1);
 	assert_int_equal(session->frames, 0);
-	(void)uv_prepare_init(&r->loop, &prepare);
-	(void)uv_prepare_start(&prepare, turn_restart);
 	RIG_UNTIL(r, session->closed);
 	assert_int_equal(session->frames, FRAMES);
 	assert_int_equal(session->why.code, -ECANCELED);
-	uv_close((uv_handle_t *)&prepare, NULL);
 	rig_done(r);
 }
 
@@ -180,8 +169,8 @@ int main(void)
 		TEST(a_frame_that_waited_may_end_another_stream),
 		TEST(sessions_are_flushed_in_slices_and_hold_up_no_other_stream),
 		TEST(only_open_raft_and_control_streams_are_links),
-		TEST(sessions_are_not_read_in_a_long_iteration), /* last: it starts the turn clock
-								  */
+		/* This must be last, because turn_begin() cannot be undone. */
+		TEST(a_session_is_read_later_in_a_long_iteration_but_is_not_starved),
 	};
 
 	return RIG_RUN(tests);
