@@ -24,6 +24,7 @@ LIFE_S, BRIEF_LIFE_S = 300, 1
 TURN_MS = 20
 SAID_EACH_S = 60  # how often a daemon says that its loop was busy
 POLL_S = 0.05
+SAMPLED_NODES = 50  # whose tasks must be gone before all tasks are listed
 NS = 10**9
 
 FIGURES.update({
@@ -215,6 +216,10 @@ def longest_turn_ms(hosts, since):
 def gone(api, made):
     for service in made:
         api.ask("DELETE", f"/services/{service}")
+    # Listing thousands of tasks again and again would take the leader more time than removing them.
+    for node in api.ask("GET", "/nodes")[-SAMPLED_NODES:]:
+        path = "/tasks?filters=" + urllib.parse.quote(json.dumps({"node": [node["ID"]]}))
+        wait_until("a node's tasks are gone", lambda: not api.ask("GET", path), POLL_S)
     wait_until("the tasks are gone", lambda: not api.ask("GET", "/tasks"), 0.2)
 
 
