@@ -283,7 +283,6 @@ static void crowd_init(struct crowd *c, char **argv, int managers)
 	c->agents = xcalloc(c->n, sizeof *c->agents);
 	c->fleet = (struct sim_fleet){
 		.loop = uv_default_loop(), .step_ms = STEP_MS, .moved = on_moved};
-	(void)uv_timer_init(c->fleet.loop, &c->fleet.step);
 	buf_init(&c->csr, LIMIT_FILE_SMALL);
 	if (join_token_parse(c->token, &c->pin, &e) < 0 || pkey_new(&c->fleet.key, &e) < 0 ||
 	    csr_new(c->fleet.key, &c->csr, &e) < 0)

@@ -101,44 +101,19 @@ static void task_settle(struct sim_agent *a, struct sim_task *t)
 	t->prev = NULL;
 }
 
-static void step_fire(uv_timer_t *timer);
-
-static void step_schedule(struct sim_agent *a)
+static void step_fire(uv_timer_t *timer)
 {
-	struct sim_fleet *f = a->fleet;
-
-	if (!a->moving || a->prev)
-		return;
-	if (!f->stepping)
-		(void)uv_timer_start(&f->step, step_fire, f->step_ms, 0);
-	a->step_at_ms = uv_now(f->loop) + f->step_ms;
-	DL_APPEND(f->stepping, a);
-}
-
-static void agent_step(struct sim_agent *a)
-{
+	struct sim_agent *a = timer->data;
 	struct sim_task *t, *next;
 
-	DL_DELETE(a->fleet->stepping, a);
-	a->prev = NULL;
 	DL_FOREACH_SAFE (a->moving, t, next) {
 		if (!is_there(t))
 			task_step(a, t);
 		if (is_there(t))
 			task_settle(a, t);
 	}
-	step_schedule(a);
-}
-
-static void step_fire(uv_timer_t *timer)
-{
-	struct sim_fleet *f = container_of(timer, struct sim_fleet, step);
-	uint64_t now = uv_now(f->loop);
-
-	while (f->stepping && f->stepping->step_at_ms <= now)
-		agent_step(f->stepping);
-	if (f->stepping)
-		(void)uv_timer_start(timer, step_fire, f->stepping->step_at_ms - now, 0);
+	if (a->moving)
+		(void)uv_timer_start(timer, step_fire, a->fleet->step_ms, 0);
 }
 
 static void task_forget(struct sim_agent *a, struct sim_task *t)
@@ -190,7 +165,8 @@ static void task_take(struct sim_agent *a, const struct task *from)
 		task_step(a, t); /* a real worker starts at once */
 	if (!is_there(t) && !t->prev)
 		DL_APPEND(a->moving, t);
-	step_schedule(a);
+	if (a->moving && !uv_is_active((uv_handle_t *)&a->step))
+		(void)uv_timer_start(&a->step, step_fire, a->fleet->step_ms, 0);
 }
 
 /* ---- The session ---- */
@@ -373,6 +349,8 @@ void sim_agent_start(struct sim_agent *a, const struct join_answer *joined)
 	a->hub = session.hub = stream_hub_new(a->fleet->loop, &conf);
 	(void)snprintf(a->id, sizeof a->id, "%s", joined->node);
 	identity_set(a, joined->cert, joined->roots);
+	(void)uv_timer_init(a->fleet->loop, &a->step);
+	a->step.data = a;
 	a->session = session_client_new(&session, joined->managers.v, joined->managers.n);
 }
 
@@ -387,6 +365,7 @@ void sim_agent_cut(struct sim_agent *a)
 {
 	struct sim_task *t, *next;
 
+	(void)uv_timer_stop(&a->step);
 	stream_hub_each(a->hub, NULL, stream_cut, NULL);
 	session_client_close(a->session, session_closed, a);
 	HASH_ITER (hh, a->tasks, t, next)

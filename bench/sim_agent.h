@@ -13,22 +13,18 @@
 #include "base/id.h"
 #include "model/wire/join.h"
 
-struct sim_agent;
 struct sim_task;
 
 /* Settings and counters shared by all agents. Only the event loop modifies them. */
 struct sim_fleet {
 	uv_loop_t *loop;
-	uint64_t step_ms;           /* delay between task states */
-	struct sim_agent *stepping; /* agents with moving tasks, in the order of their next step */
-	uv_timer_t
-		step;   /* for the first of them; a timer for each would cost more than the steps */
-	size_t open;    /* open sessions */
-	size_t current; /* those of them that have received a complete set of assignments */
-	size_t lost;    /* sessions that have ended */
-	size_t held;    /* tasks, wanted or not */
-	size_t started; /* tasks that have ever been running */
-	uint64_t digest;                    /* the sum of the hashes of the running tasks' IDs */
+	uint64_t step_ms; /* delay between task states */
+	size_t open;      /* open sessions */
+	size_t current;   /* those of them that have received a complete set of assignments */
+	size_t lost;      /* sessions that have ended */
+	size_t held;      /* tasks, wanted or not */
+	size_t started;   /* tasks that have ever been running */
+	uint64_t digest;  /* the sum of the hashes of the running tasks' IDs */
 	size_t assigned, running;           /* wanted tasks, and how many of them are running */
 	struct pkey *key;                   /* shared by all agents */
 	const char *csr;                    /* PEM, for that key */
@@ -52,8 +48,7 @@ struct sim_agent {
 	struct sim_task *moving;  /* those of them that have not reached their desired state */
 	size_t assigned, running; /* this agent's share of the fleet's counters */
 	unsigned round;           /* number of complete assignment sets received */
-	uint64_t step_at_ms;
-	struct sim_agent *prev, *next; /* in the fleet's `stepping`; otherwise `prev` is NULL */
+	uv_timer_t step;
 };
 
 /* Opens a session to one of the managers in the answer to its join. `a` must not move afterwards.
