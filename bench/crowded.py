@@ -227,7 +227,8 @@ measure(hosts=1, rounds=9, alone=True, on_request=True)(crowded)
 # Memory
 
 NETWORKS_FEW = 1000  # The Raft log, the watch history and the audit log still have every change.
-SETTLE_S = 2  # A daemon returns freed memory once it has been quiet for a while.
+SETTLE_S = 12  # A quiet daemon returns freed memory within LIMIT_HEAP_TRIM_MS.
+SETTLE_BRIEF_S = 4
 FIGURES["network_memory_few"] = FIGURES["network_memory_many"] = ("KB", statistics.median)
 
 
@@ -240,7 +241,7 @@ def network_memory(target: Any) -> Iterator[dict[str, float]]:
             hosts = engines.Hosts(1, target.daemon)
             stack.callback(hosts.down)
             api, pid = hosts.api(), hosts.processes(hosts.nodes[0], hosts.daemon)[0]
-            time.sleep(SETTLE_S)
+            time.sleep(SETTLE_BRIEF_S if target.brief else SETTLE_S)
             before = status_kb(pid, "status", "VmRSS")
             for figure, count in counts.items():
                 for i in range(made, count):

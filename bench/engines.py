@@ -4,6 +4,7 @@ by deploy/cluster, of shoald or of the peer's dockerd, whose flags are the same.
 is measured.
 """
 
+import contextlib
 import http.client
 import json
 import os
@@ -211,8 +212,12 @@ class Hosts:
 
     def processes(self, node, name):
         """The ids of a host's processes of that name (as far as the kernel keeps it)."""
-        return [pid for pid in node.members()
-                if Path(f"/proc/{pid}/comm").read_text().strip() == name[:15]]
+        found = []
+        for pid in node.members():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                if Path(f"/proc/{pid}/comm").read_text().strip() == name[:15]:
+                    found.append(pid)
+        return found
 
 
 def peer_daemon():

@@ -36,7 +36,7 @@ HEADLINES = (
     Headline("containers", 1, 2, ("container_bridge", "containers_by_16", "exec")),
     Headline("dns", 3, 0, ("dns_answers",)),
     Headline("lists", 1, 1, ("services_list", "tasks_list")),
-    Headline("replicated", 3, 1, ("services_replicated",)),
+    Headline("writes", 2, 1, ("services_by_16", "services_by_64")),
     Headline("vip", 15, 0, ("remote_vip_connections", "mesh_connections")),
 )
 
