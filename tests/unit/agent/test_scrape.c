@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <netinet/in.h>
 
+#include "agent/engine/engine_impl.h"
 #include "agent/session/measure.h"
 #include "agent/session/scrape.h"
 #include "base/limits/autoscale.h"
@@ -266,6 +267,8 @@ static void wait_calls(unsigned n)
 static void tasks_make(struct container **v, struct session_measure_group *g, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
+		struct container_entry *entry;
+
 		assert_ok(rig_create("{\"Image\":\"busybox\",\"HostConfig\":{\"NetworkMode\":"
 				     "\"host\"}}",
 				     NULL),
@@ -274,6 +277,9 @@ static void tasks_make(struct container **v, struct session_measure_group *g, si
 		v[i]->task = xasprintf("%025zu", i);
 		v[i]->status = CONTAINER_RUNNING;
 		v[i]->pid = getpid();
+		HASH_FIND(hh_id, rig.engine->by_id, v[i]->id, strlen(v[i]->id), entry);
+		assert_non_null(entry);
+		multimap_add(&rig.engine->by_task, v[i]->task, v[i], &entry->links);
 		strs_add(&g->tasks, v[i]->task);
 	}
 }
