@@ -19,6 +19,7 @@ void selection_init(struct selection *x, const struct store *s, enum object_kind
 void selection_done(struct selection *x)
 {
 	free(x->ranges.v);
+	free(x->found.v);
 	strset_done(&x->seen);
 }
 

@@ -36,8 +36,7 @@ struct selection {
 	struct store_search search;
 	bool in_tasks;
 	struct store_walk tasks;
-	struct selection_heap
-		found; /* if narrowed, collects all candidates before any is yielded */
+	struct selection_heap found; /* if narrowed, all candidates, before any is yielded */
 };
 
 /* Selects all objects of a kind. */
