@@ -43,6 +43,7 @@ static void streams_flush(struct stream **list, size_t most)
 	for (s = *list; s && n < most; s = s->dirty_next)
 		n++;
 	for (; n > 0 && (s = *list); n--) {
+		assert(s->dirty_next || s->dirty_prev == s); /* the head's `prev` is the tail */
 		DL_DELETE2(*list, s, dirty_prev, dirty_next);
 		s->dirty = NULL;
 		if (s->resume)
