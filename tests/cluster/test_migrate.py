@@ -429,6 +429,8 @@ def test_a_plugin_volume_and_a_log_driver(swarms, tmp_path):
         wait_for("no mounts", lambda: not any(plugin.mounts for plugin in plugins.values()))
         assert not plugins[node].called("Remove")
         for swarm in (old, new):
+            wait_for("no container uses the volume",
+                     lambda: not swarm.get(node, '/containers/json?all=1&filters={"volume":["disk"]}'))
             swarm.ask(node, "DELETE", "/volumes/disk?force=1")
 
 
