@@ -22,20 +22,20 @@ static const struct audited {
 	int status;
 	const char *operation, *config_operation; /* for a caller that names none */
 } audited[CONTROL_OP_MAX] = {
-	[CONTROL_SERVICE_CREATE] = {KIND_SERVICE, 201, "ServiceCreate"},
-	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate"},
-	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete"},
-	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance"},
-	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate"},
-	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete"},
-	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate"},
-	[CONTROL_NETWORK_REMOVE] = {KIND_NETWORK, 204, "NetworkDelete"},
-	[CONTROL_CLUSTER_UPDATE] = {KIND_CLUSTER, 200, "SwarmUpdate"},
+	[CONTROL_SERVICE_CREATE] = {KIND_SERVICE, 201, "ServiceCreate", NULL},
+	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate", NULL},
+	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete", NULL},
+	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance", NULL},
+	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate", NULL},
+	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete", NULL},
+	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate", NULL},
+	[CONTROL_NETWORK_REMOVE] = {KIND_NETWORK, 204, "NetworkDelete", NULL},
+	[CONTROL_CLUSTER_UPDATE] = {KIND_CLUSTER, 200, "SwarmUpdate", NULL},
 	[CONTROL_SECRET_CREATE] = {KIND_SECRET, 201, "SecretCreate", "ConfigCreate"},
 	[CONTROL_SECRET_UPDATE] = {KIND_SECRET, 200, "SecretUpdate", "ConfigUpdate"},
 	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
-	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate"},
-	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete"},
+	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate", NULL},
+	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 };
 
 bool control_is_audited(uint32_t op)

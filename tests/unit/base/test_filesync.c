@@ -82,7 +82,8 @@ static int receive(struct rig_sender *sender, const struct filesync_filter *filt
 static int try_sync(const struct filesync_filter *filter, bool indexed)
 {
 	auto_close int from = open("from", O_RDONLY | O_DIRECTORY);
-	struct rig_sender sender = {.source = {&(struct filesync_root){.dir = from}, 1}};
+	struct rig_sender sender = {
+		.source = {.roots = &(struct filesync_root){.dir = from}, .n_roots = 1}};
 
 	return receive(&sender, filter, indexed);
 }
@@ -234,7 +235,7 @@ static void merges_without_an_index(void **state)
 	      "to/linux_amd64/d");
 	auto_close int x = open("from/x", O_RDONLY), y = open("from/y", O_RDONLY);
 	struct filesync_root roots[] = {{x, "linux_amd64"}, {y, "linux_arm64"}};
-	struct rig_sender sender = {.source = {roots, 2}};
+	struct rig_sender sender = {.source = {.roots = roots, .n_roots = 2}};
 
 	assert_ok(receive(&sender, NULL, false), &e);
 	assert_string_equal(shell("ls outside; cat to/linux_amd64/d/g to/*/f to/mine"),

@@ -148,8 +148,8 @@ static const char *const harmless[] = {
 	"'Networks':[{'Target':'$shop_net'}]",
 	SECRET("$shop_key", "shop_key"),
 	CONFIG("$shop_conf", "shop_conf"),
-	"'Labels':{'traefik.enable':'true','shoal.depends_on':'shop_db:service_healthy'},'EndpointSpec':{'Mode':'dnsrr'},"
-	"'UpdateConfig':{'Order':'start-first','FailureAction':'rollback'},'RollbackConfig':{'Parallelism':2}",
+	("'Labels':{'traefik.enable':'true','shoal.depends_on':'shop_db:service_healthy'},'EndpointSpec':{'Mode':'dnsrr'},"
+	 "'UpdateConfig':{'Order':'start-first','FailureAction':'rollback'},'RollbackConfig':{'Parallelism':2}"),
 	"'Mode':{'Global':{}}",
 	"'Mode':{'ReplicatedJob':{'MaxConcurrent':2}},'Labels':{'shoal.cron':'@daily'}",
 };

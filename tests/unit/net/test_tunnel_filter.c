@@ -54,6 +54,8 @@ static void over_ipv6(void **state)
 	the_largest_swarm_fits_and_is_replaced("fd00::1");
 }
 
+#define LIST_NODES "nft list set inet shoal_a_tunnels nodes4"
+
 static void single_addresses_come_and_go(void **state)
 {
 	const struct net_host h = {.netns_fd = world_netns(), .tag = "a", .netns_dir = world_dir};
@@ -61,7 +63,6 @@ static void single_addresses_come_and_go(void **state)
 		{ip_of("10.1.0.2"), true}, {ip_of("10.1.0.3"), true},  {ip_of("10.1.0.3"), false},
 		{ip_of("10.1.0.3"), true}, {ip_of("10.1.0.4"), false}, {ip_of("10.1.0.1"), false},
 		{ip_of("fd00::2"), true},  {ip_of("10.1.0.2"), false}};
-	const char *list = "nft list set inet shoal_a_tunnels nodes4";
 	struct net_tunnel_filter f = {.local = ip_of("10.1.0.1"), .additive = true};
 	struct err e = ERR_INIT;
 
@@ -70,10 +71,10 @@ static void single_addresses_come_and_go(void **state)
 	e = (struct err)ERR_INIT;
 	assert_ok(net_tunnel_filter_set(&h, &f, &e), &e);
 	assert_ok(net_tunnel_filter_change(&h, &f, changes, ARRAY_LEN(changes), &e), &e);
-	world_shows(h.netns_fd, "10.1.0.2", "%s", list);
+	world_shows(h.netns_fd, "10.1.0.2", LIST_NODES);
 	f.additive = false;
 	assert_ok(net_tunnel_filter_change(&h, &f, changes, ARRAY_LEN(changes), &e), &e);
-	world_shows(h.netns_fd, "{ 10.1.0.1, 10.1.0.3 }", "%s", list);
+	world_shows(h.netns_fd, "{ 10.1.0.1, 10.1.0.3 }", LIST_NODES);
 	net_tunnel_filter_done(&f);
 }
 

@@ -327,6 +327,7 @@ static void a_vanished_client_cancels_the_build(void **state)
 {
 	auto_grpc_call *solve = solve_start("b", "wait", NULL);
 
+	assert_non_null(solve);
 	await(&building);
 	grpc_conn_shutdown(conn);
 	await(&build_freed);
@@ -380,6 +381,7 @@ static void a_waiting_build_can_be_cancelled(void **state)
 	struct grpc_call *solve;
 	auto_grpc_call *status = flood_start(&solve);
 
+	assert_non_null(status);
 	grpc_call_free(solve);
 	await(&build_freed);
 }
