@@ -183,6 +183,9 @@ static void on_assign(void *arg, const struct session_assign *message)
 	struct sim_agent *a = arg;
 	struct sim_task *t, *next;
 
+	if (message->complete && !a->partial)
+		a->round++;
+	a->partial = message->more;
 	LIST_EACH (task, &message->tasks)
 		task_take(a, task);
 	STRS_EACH (id, &message->gone_tasks) {
@@ -195,7 +198,6 @@ static void on_assign(void *arg, const struct session_assign *message)
 	HASH_ITER (hh, a->tasks, t, next)
 		if (t->round != a->round)
 			task_forget(a, t);
-	a->round++;
 	current_set(a, true);
 }
 

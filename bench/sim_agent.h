@@ -47,7 +47,8 @@ struct sim_agent {
 	struct sim_task *tasks;
 	struct sim_task *moving;  /* those of them that have not reached their desired state */
 	size_t assigned, running; /* this agent's share of the fleet's counters */
-	unsigned round;           /* number of complete assignment sets received */
+	unsigned round;           /* number of complete assignment sets begun */
+	bool partial;             /* more frames of the same set follow */
 	uv_timer_t step;
 };
 
