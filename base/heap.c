@@ -1,5 +1,5 @@
 /*
- * malloc's settings, and trimming in quiet periods. See heap.h.
+ * malloc's settings, trimming in quiet periods, and huge pages for a large heap. See heap.h.
  */
 #include "base/heap.h"
 
@@ -7,20 +7,25 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "base/limits/heap.h"
 #include "base/mem.h"
 
 #define ARENAS 8
-#define MMAP_BYTES (4 << 20)     /* allocations of this size get their own mapping */
-#define TOP_BYTES (8 << 20)      /* free space at an arena's end that makes it shrink */
-#define PAD_BYTES (128 << 10)    /* free space that it then keeps; glibc's default */
-#define SHRINK_BYTES (128 << 10) /* only freeing 64 KB or more makes an arena shrink */
+#define MMAP_BYTES (4 << 20)      /* allocations of this size get their own mapping */
+#define TOP_BYTES (8 << 20)       /* free space at an arena's end that makes it shrink */
+#define PAD_BYTES (128 << 10)     /* free space that it then keeps; glibc's default */
+#define SHRINK_BYTES (128 << 10)  /* only freeing 64 KB or more makes an arena shrink */
+#define HUGE_PAD_BYTES (16 << 20) /* the step in which a large heap grows */
 
 #define QUIET_US (HEAP_CHECK_MS * 50) /* CPU time between two checks that is quiet: 5 % */
 #define WORK_US 1000000               /* CPU time after which a trim is worthwhile */
 #define WORK_FAULTS 256               /* the same in page faults */
+
+static char *heap_start; /* of the main arena */
 
 static void top_keep(int threshold, int pad)
 {
@@ -40,6 +45,34 @@ void heap_configure(void)
 	(void)mallopt(M_ARENA_MAX, ARENAS);
 	(void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
 	top_keep(TOP_BYTES, PAD_BYTES);
+	heap_start = sbrk(0);
+}
+
+/* ---- Huge pages ---- */
+
+/* Returns the size of the main arena if it is too large to be trimmed, or else 0. */
+static size_t large_heap_bytes(void)
+{
+	size_t bytes = heap_start ? (size_t)((char *)sbrk(0) - heap_start) : 0;
+
+	return bytes > LIMIT_HEAP_TRIM ? bytes : 0;
+}
+
+/*
+ * The kernel uses a huge page only for an advised range that has not been touched yet, so the heap
+ * grows in large steps. Finding a huge page may require compaction. The newest step is therefore
+ * populated here, before the event loop needs it. Failures only cost speed.
+ */
+void heap_use_huge_pages(void)
+{
+	size_t page = (size_t)getpagesize(), bytes = large_heap_bytes() / page * page;
+	char *start = heap_start - (uintptr_t)heap_start % page;
+
+	if (!bytes)
+		return;
+	top_keep(2 * HUGE_PAD_BYTES, HUGE_PAD_BYTES);
+	if (madvise(start, bytes, MADV_HUGEPAGE) == 0)
+		(void)madvise(start + bytes - HUGE_PAD_BYTES, HUGE_PAD_BYTES, MADV_POPULATE_WRITE);
 }
 
 /* ---- Trimming ---- */
@@ -89,7 +122,7 @@ bool heap_trim(void)
 	return true;
 }
 
-/* ---- When to trim ---- */
+/* ---- The periodic check ---- */
 
 /* Work after a trim has to fault its pages in again, so a token bucket keeps trims rare. */
 bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now)
@@ -122,20 +155,31 @@ static void trim_run(uv_work_t *work)
 	(void)heap_trim();
 }
 
-static void trim_done(uv_work_t *work, int status)
+static void huge_run(uv_work_t *work)
+{
+	heap_use_huge_pages();
+}
+
+static void work_done(uv_work_t *work, int status)
 {
 	struct heap_trimmer *t = container_of(work, struct heap_trimmer, work);
 
 	t->trimmed = usage_now(); /* the trim's own page faults are no reason for another */
-	t->trimming = false;
+	t->working = false;
 }
 
 static void on_check(uv_timer_t *timer)
 {
 	struct heap_trimmer *t = container_of(timer, struct heap_trimmer, timer);
+	size_t large = large_heap_bytes();
 
-	if (!t->trimming && heap_trimmer_check(t, usage_now()))
-		t->trimming = uv_queue_work(timer->loop, &t->work, trim_run, trim_done) == 0;
+	if (t->working)
+		return;
+	if (large > t->large_bytes)
+		t->working = uv_queue_work(timer->loop, &t->work, huge_run, work_done) == 0;
+	else if (heap_trimmer_check(t, usage_now()))
+		t->working = uv_queue_work(timer->loop, &t->work, trim_run, work_done) == 0;
+	t->large_bytes = large;
 }
 
 void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop)

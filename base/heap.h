@@ -1,10 +1,13 @@
 /*
- * Returning freed memory to the kernel.
+ * Returning freed memory to the kernel, and huge pages for large heaps.
  *
  * glibc's malloc spreads threads over arenas, and each arena keeps freed memory for reuse. That
  * saves page faults during a burst of work: one nftables transaction touches 2 MB. But it leaves a
  * daemon as large as the sum of the peaks of all its arenas. So the memory is kept while the
  * process is busy, and is trimmed once it is quiet.
+ *
+ * A heap above LIMIT_HEAP_TRIM is never trimmed. It belongs to a manager of a large swarm, whose
+ * accesses are scattered, so it gets transparent huge pages instead, which save TLB misses.
  */
 #pragma once
 
@@ -24,7 +27,8 @@ struct heap_trimmer {
 	uv_work_t work;
 	struct heap_usage checked, trimmed; /* at the last check, and at the last trim */
 	int64_t debt_ms;                    /* grows with each trim, and shrinks with time */
-	bool trimming;
+	size_t large_bytes;                 /* the size of a large heap at the last check */
+	bool working;
 };
 
 /* Configures malloc for a long-running process. Call it before any thread is created. */
@@ -34,8 +38,13 @@ void heap_configure(void);
  * time that grows with its size, so it does nothing above LIMIT_HEAP_TRIM and returns false.
  */
 bool heap_trim(void);
+/* Requests huge pages for the main arena if it is above LIMIT_HEAP_TRIM. It blocks. */
+void heap_use_huge_pages(void);
 
-/* Trims in quiet periods. It does not keep the loop alive. Run the loop again after stopping it. */
+/*
+ * Calls the two functions above when they are due. It does not keep the loop alive. Run the loop
+ * again after stopping it.
+ */
 void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop);
 void heap_trimmer_stop(struct heap_trimmer *t);
 /* Records the check that is made every HEAP_CHECK_MS, and returns whether to trim now. */

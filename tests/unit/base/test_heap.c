@@ -1,8 +1,9 @@
 /*
- * Tests of base/heap.h: that trimming reaches all arenas, and when it happens.
+ * Tests of base/heap.h: that trimming reaches all arenas, when it happens, and huge pages.
  */
 #include <malloc.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -73,6 +74,40 @@ static void a_large_heap_is_not_trimmed(void **state)
 	assert_true(heap_trim());
 }
 
+static bool heap_is_advised(void)
+{
+	FILE *f = fopen("/proc/self/smaps", "re");
+	bool in_heap = false, advised = false;
+	char line[512];
+
+	assert_non_null(f);
+	while (fgets(line, sizeof line, f)) {
+		in_heap |= strstr(line, "[heap]") != NULL;
+		if (strncmp(line, "VmFlags:", 8) != 0)
+			continue;
+		advised |= in_heap && strstr(line, " hg");
+		in_heap = false;
+	}
+	(void)fclose(f);
+	return advised;
+}
+
+static void only_a_large_heap_gets_huge_pages(void **state)
+{
+	void *blocks[LIMIT_HEAP_TRIM / BURST + 1];
+
+	heap_configure();
+	heap_use_huge_pages();
+	assert_false(heap_is_advised());
+	for (size_t i = 0; i < ARRAY_LEN(blocks); i++)
+		blocks[i] = xmalloc(2 * BURST);
+	heap_use_huge_pages();
+	if (mallinfo2().arena != 0 && access("/sys/kernel/mm/transparent_hugepage", F_OK) == 0)
+		assert_true(heap_is_advised());
+	for (size_t i = 0; i < ARRAY_LEN(blocks); i++)
+		free(blocks[i]);
+}
+
 static bool check_after(struct heap_trimmer *t, int64_t cpu_us, int64_t faults)
 {
 	return heap_trimmer_check(
@@ -112,6 +147,7 @@ int main(void)
 		/* This comes first, because a sanitizer keeps what the next test frees. */
 		TEST(a_large_heap_is_not_trimmed),
 		TEST(all_arenas_keep_freed_memory_until_they_are_trimmed),
+		TEST(only_a_large_heap_gets_huge_pages),
 		TEST(a_trim_follows_work_once_the_process_is_quiet),
 		TEST(trims_are_rate_limited),
 	};
