@@ -267,3 +267,4 @@ def agents(target):
             life = BRIEF_LIFE_S if brief else LIFE_S
     finally:
         crowd.close()
+        alone_again(hosts.api(wait_leader(hosts), 120))  # later measures use the same swarm

@@ -131,8 +131,7 @@ def longest_turn_ms(logs: str) -> float:
 
 
 def reset(api: Any) -> None:
-    """Undoes what an earlier measure left in this swarm: dead agents, which would get tasks, and a short heartbeat."""
-    alone_again(api)
+    """Undoes the short heartbeat that an earlier measure may have left in this swarm."""
     swarm = api.ask("GET", "/swarm")
     swarm["Spec"]["Dispatcher"]["HeartbeatPeriod"] = HEARTBEAT_NS
     api.ask("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
@@ -155,10 +154,11 @@ def run(target: Any) -> dict[str, float]:
         logs = "".join(node.log.read_bytes()[offset:].decode() for node, offset in zip(hosts.nodes, offsets))
     finally:
         crowd.close()
+    peak = max(memory_mb(node, "VmHWM") for node in hosts.nodes)
+    alone_again(hosts.api(wait_leader(hosts), CALL_S))  # later measures use the same swarm
     if down := re.findall(r"node \S+ (?:\(sim-\d+\) is down|is down: its host).*", logs):
         raise RuntimeError(f"{len(down)} nodes were wrongly declared down, such as: {down[0]}")
-    return figures | {"million_managers_peak": max(memory_mb(node, "VmHWM") for node in hosts.nodes),
-                      "million_longest_turn": longest_turn_ms(logs)}
+    return figures | {"million_managers_peak": peak, "million_longest_turn": longest_turn_ms(logs)}
 
 
 def million(target: Any) -> Iterator[dict[str, float]]:

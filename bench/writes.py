@@ -76,7 +76,7 @@ def etcd_member(node: Any, nodes: list[Any]) -> Iterator[Any]:
     directory.mkdir()
     with open(directory / "log", "wb") as log:
         process = subprocess.Popen(
-            [*node.enter(), "env", f"--chdir={directory}", str(ETCD), "--name", node.name, "--data-dir", "data",
+            [*node.enter(), "env", "-i", f"--chdir={directory}", str(ETCD), "--name", node.name, "--data-dir", "data",
              "--listen-client-urls", f"unix://{ETCD_SOCKET}", "--advertise-client-urls", f"unix://{ETCD_SOCKET}",
              "--listen-peer-urls", peer_url(node), "--initial-advertise-peer-urls", peer_url(node),
              "--initial-cluster", ",".join(f"{member.name}={peer_url(member)}" for member in nodes)],
