@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "api/error.h"
+#include "base/clock.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
 #include "base/limits/token.h"
@@ -23,6 +24,7 @@ struct call {
 	const struct call_hooks *hooks;
 	const struct http_peer *peer;
 	const char *message; /* see call_explain() */
+	int64_t begin_ns;    /* 0 unless requests are measured */
 	void *state;
 	void (*gone)(struct api_req *r);
 	void (*done)(void *state);
@@ -92,6 +94,9 @@ static void call_replied(void *arg, int status)
 		access_token_redact(c->r.subject);
 	if (c->hooks->answered)
 		c->hooks->answered(c->hooks->answered_arg, &o);
+	if (c->hooks->measured && c->begin_ns)
+		c->hooks->measured(c->hooks->measured_arg, c->r.name, status,
+				   clock_mono_ns() - c->begin_ns);
 }
 
 /* Refusals before authentication */
@@ -381,7 +386,9 @@ void call_start(struct http_req *req, const struct call_hooks *hooks, const stru
 	if (strcmp(http_req_method(req), "GET") != 0)
 		call_node_fill(c);
 	http_req_own(req, c, call_gone, call_done);
-	if (hooks->answered)
+	if (hooks->measured)
+		c->begin_ns = clock_mono_ns();
+	if (hooks->answered || hooks->measured)
 		http_req_on_reply(req, call_replied, c);
 	if (c->peer->transport == HTTP_TLS)
 		call_from_tls(c);

@@ -14,6 +14,8 @@ struct call_hooks {
 	void *node_arg;
 	void (*answered)(void *arg, const struct api_outcome *o);
 	void *answered_arg;
+	api_measured_fn measured;
+	void *measured_arg;
 };
 
 /* What a request's method and path refer to. */

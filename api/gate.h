@@ -54,3 +54,11 @@ struct api_outcome {
 /* Calls `answered` once for each request, when its response starts. NULL removes the observer. */
 void api_router_observe(struct api_router *r,
 			void (*answered)(void *arg, const struct api_outcome *o), void *arg);
+
+/*
+ * Calls `measured` once for each request, with the time until its response starts. `route` is NULL
+ * if none matches. NULL removes the callback.
+ */
+typedef void (*api_measured_fn)(void *arg, const struct api_route_name *route, int status,
+				int64_t ns);
+void api_router_measure(struct api_router *r, api_measured_fn measured, void *arg);

@@ -181,6 +181,12 @@ void api_router_observe(struct api_router *r,
 	r->hooks.answered_arg = arg;
 }
 
+void api_router_measure(struct api_router *r, api_measured_fn measured, void *arg)
+{
+	r->hooks.measured = measured;
+	r->hooks.measured_arg = arg;
+}
+
 void api_router_headers(struct http_server *s)
 {
 	http_server_header(s, "Server", "Shoal/" SHOAL_VERSION " (linux)");

@@ -25,6 +25,7 @@ enum timer_id {
 	TIMER_OVERLAY_UNMOUNT, /* time for which the overlays of exited containers are collected */
 	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
+	TIMER_USAGE,           /* interval of a node's usage reports */
 	TIMER_WORKER_LISTEN,   /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,
 };

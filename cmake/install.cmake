@@ -3,6 +3,7 @@
 include(GNUInstallDirs)
 install(TARGETS shoald shoal shoal-shim shoal-init shoal-log shoal-oci RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES deploy/shoal.slice deploy/shoald.socket DESTINATION lib/systemd/system)
+install(DIRECTORY deploy/monitoring DESTINATION share/shoal)
 install(FILES deploy/host/90-shoal.conf DESTINATION lib/sysctl.d)
 install(FILES deploy/host/05-shoal.link deploy/host/05-shoal.network DESTINATION lib/systemd/network)
 install(FILES deploy/host/85-shoal.rules DESTINATION lib/udev/rules.d)

@@ -42,6 +42,7 @@ static void on_manager(void *arg, struct manager *m)
 		d->swarm_events = swarm_events_attach(d->engine, manager_store(m), m);
 	api_auth_manager(d->auth, m);
 	api_audit_manager(d->audit, m);
+	api_metrics_manager(d->metrics, m);
 }
 
 static void plain_tcp_log(void *unused, const char *address)
@@ -84,6 +85,15 @@ static int listen_read_only(struct daemon *d, struct err *e)
 	return 0;
 }
 
+static int listen_metrics(struct daemon *d, struct err *e)
+{
+	const char *address = d->options.metrics_addr;
+
+	if (str_is_set(address) && api_metrics_listen(&d->loop, address, &d->metrics, e) < 0)
+		return err_wrap(e, "--metrics-addr %s", address);
+	return 0;
+}
+
 static int listen_all(struct daemon *d, struct err *e)
 {
 	struct http_server_opts opts = {.request = api_router_request};
@@ -106,7 +116,7 @@ static int listen_all(struct daemon *d, struct err *e)
 	rc = listen_read_only(d, e);
 	if (rc == 0 && d->options.docker_socket)
 		daemon_docker_socket_listen(d);
-	return rc;
+	return rc == 0 ? listen_metrics(d, e) : rc;
 }
 
 static void socket_path_add(void *paths, const char *path)
@@ -235,6 +245,24 @@ static void open_auth(struct daemon *d)
 	daemon_tls_attach(d->tls, d->auth);
 }
 
+static void own_certificates(void *arg, struct usage_host *ret)
+{
+	swarm_certificates(arg, ret);
+}
+
+static void open_metrics(struct daemon *d)
+{
+	if (!d->metrics)
+		return;
+	api_metrics_start(d->metrics, &(struct api_metrics_config){.router = d->router,
+								   .engine = d->engine,
+								   .swarm = swarm_api(d->swarm),
+								   .iterations = &d->turns.all,
+								   .certificates = own_certificates,
+								   .arg = d->swarm});
+	log_info("serving metrics at http://%s/metrics", d->options.metrics_addr);
+}
+
 static void daemon_withdrawn(void *arg)
 {
 	struct daemon *d = arg;
@@ -352,6 +380,7 @@ int daemon_start(struct daemon *d, struct err *e)
 	swarm_api(d->swarm)->warnings = info_warnings;
 	swarm_api(d->swarm)->warnings_arg = d;
 	open_auth(d);
+	open_metrics(d);
 	daemon_notify("READY=1");
 	STRS_EACH (host, &d->options.hosts)
 		log_info("shoald %s serves the API on %s%s", SHOAL_VERSION, host,
@@ -427,6 +456,7 @@ void daemon_stop(struct daemon *d)
 {
 	d->stopping = true;
 	daemon_tls_close(TAKE_PTR(d->tls));
+	api_metrics_close(TAKE_PTR(d->metrics));
 	(void)uv_timer_start(&d->deadline, on_deadline,
 			     (uint64_t)d->options.shutdown_timeout * 1000, 0);
 	if (d->server)

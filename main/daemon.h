@@ -11,10 +11,12 @@
 #include "agent/engine/engine.h"
 #include "api/audit/audit.h"
 #include "api/host/ping.h"
+#include "api/metrics/metrics.h"
 #include "api/router.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
 #include "main/daemon_tls.h"
+#include "main/daemon_turns.h"
 #include "node/swarm.h"
 
 struct swarm_events;
@@ -34,6 +36,8 @@ struct daemon {
 	struct http_server *server;
 	struct daemon_tls *tls; /* both are NULL unless TCP listeners speak TLS */
 	struct api_auth *auth;
+	struct api_metrics *metrics; /* NULL without --metrics-addr */
+	struct turns turns;
 	struct api_ping ping;
 	struct engine *engine;
 	struct swarm *swarm;

@@ -66,7 +66,6 @@ const struct docker_setting daemon_docker_settings[] = {
 	 REFUSE},
 	{"live-restore", {"true"}, "containers always keep running when the daemon stops", WARN},
 	{"log-format", {"\"text\""}, "the daemon always logs in logfmt", WARN},
-	{"metrics-addr", {NULL}, "Shoal serves no metrics", WARN},
 	{"min-api-version",
 	 {NULL},
 	 "the oldest API version is fixed; shoal version shows it",

@@ -16,8 +16,10 @@
 static void on_turn(uv_prepare_t *prepare)
 {
 	struct turns *t = prepare->data;
-	uint64_t now_ms = uv_now(prepare->loop), took_ms = turn_begin() / NS_PER_MS;
+	uint64_t now_ms = uv_now(prepare->loop), took_ns = turn_begin(),
+		 took_ms = took_ns / NS_PER_MS;
 
+	histogram_add(&t->all, (int64_t)took_ns);
 	if (now_ms - t->since_ms >= MINUTE_MS) {
 		t->longest_ms = 0;
 		t->since_ms = now_ms;

@@ -9,10 +9,13 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "base/histogram.h"
+
 struct turns {
 	uv_prepare_t prepare; /* runs just before the loop polls for I/O */
 	uint64_t since_ms;    /* start of the current minute */
 	uint64_t longest_ms;  /* longest turn in the current minute */
+	struct histogram all;
 };
 
 /*

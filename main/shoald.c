@@ -66,7 +66,6 @@ static int shoald_run(struct daemon *d)
 {
 	struct err e = ERR_INIT;
 	struct heap_trimmer trimmer;
-	struct turns turns;
 
 	if (uv_loop_init(&d->loop) < 0)
 		return 1;
@@ -75,12 +74,12 @@ static int shoald_run(struct daemon *d)
 		d->exit_code = 1;
 		daemon_stop(d);
 	}
-	turns_watch(&turns, &d->loop); /* after startup, which may take long */
+	turns_watch(&d->turns, &d->loop); /* after startup, which may take long */
 	heap_trimmer_start(&trimmer, &d->loop);
 	while (uv_run(&d->loop, UV_RUN_DEFAULT))
 		;
 	heap_trimmer_stop(&trimmer);
-	turns_stop(&turns);
+	turns_stop(&d->turns);
 	(void)uv_run(&d->loop, UV_RUN_DEFAULT);
 	(void)uv_loop_close(&d->loop);
 	if (d->router)

@@ -442,3 +442,8 @@ bool manager_has_session(struct manager *m, const char *node)
 {
 	return dispatcher_has(m->services->dispatcher, node);
 }
+
+const struct usage *manager_usage(const struct manager *m)
+{
+	return m->services->usage;
+}

@@ -16,6 +16,7 @@
 #include "manager/rules/service_spec.h"
 #include "manager/session/service_logs.h"
 #include "manager/session/task_exec.h"
+#include "manager/session/usage.h"
 #include "manager/store/history.h"
 #include "manager/store/store_index.h"
 
@@ -40,3 +41,5 @@ int manager_accept(struct manager *m, struct stream *s, const struct stream_peer
 bool manager_has_session(struct manager *m, const char *node);
 /* Returns the history of recent changes to the store. */
 struct history *manager_history(struct manager *m);
+/* Returns the recent usage of tasks, services and nodes, or NULL if the manager is closing. */
+const struct usage *manager_usage(const struct manager *m);

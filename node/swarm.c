@@ -81,11 +81,11 @@ static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
 
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
-	struct stream_hub_conf conf = {.features = STREAM_FEATURE_ROLLBACK_MARKS |
-						   STREAM_FEATURE_SHARING |
-						   STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING,
-				       .excuse = on_excuse,
-				       .data = s};
+	struct stream_hub_conf conf = {
+		.features = STREAM_FEATURE_ROLLBACK_MARKS | STREAM_FEATURE_SHARING |
+			    STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING | STREAM_FEATURE_USAGE,
+		.excuse = on_excuse,
+		.data = s};
 	struct tls_identity *identity = NULL;
 	int rc = swarm_state_identity(&s->state, &identity, e);
 
@@ -328,6 +328,8 @@ static void stop_manager(void *arg)
 		data_logs_free(TAKE_PTR(s->logs));
 	if (s->execs)
 		data_execs_free(TAKE_PTR(s->execs));
+	if (s->usage)
+		usage_reporter_free(TAKE_PTR(s->usage));
 	if (s->measurer)
 		measurer_free(TAKE_PTR(s->measurer));
 	if (s->worker)

@@ -52,3 +52,5 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg);
 struct api_swarm *swarm_api(struct swarm *s);
 /* Returns the value of the Swarm header of /_ping, as a static string. */
 const char *swarm_ping(struct swarm *s);
+/* Fills in the validity of this node's certificate and of the root, if it is in a swarm. */
+void swarm_certificates(struct swarm *s, struct usage_host *ret);

@@ -342,6 +342,7 @@ const struct session_client_ops swarm_session_ops = {
 	.certificate = on_certificate,
 	.data = on_data,
 	.measure = on_measure,
+	.usage = swarm_usage_requested,
 	.share = on_share_order,
 	.leases = on_leases,
 	.trace = on_trace_note,
@@ -436,6 +437,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->logs = data_logs_new(s->config.engine, s->hub);
 	s->execs = data_execs_new(s->config.engine, s->hub);
 	s->measurer = measurer_new(s->config.engine, on_measured, s);
+	s->usage = usage_reporter_new(s->config.engine, swarm_usage_reported, s);
 	s->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);

@@ -11,6 +11,7 @@
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
 #include "agent/session/session.h"
+#include "agent/session/usage_reporter.h"
 #include "agent/worker/runner_engine.h"
 #include "agent/worker/worker.h"
 #include "node/swarm.h"
@@ -122,6 +123,7 @@ struct swarm {
 	struct data_logs *logs;
 	struct data_execs *execs;
 	struct measurer *measurer;
+	struct usage_reporter *usage;
 	struct recovering *recovering; /* set while the components stop for a recovery */
 	struct joining *joining;       /* set while a join request is in progress */
 	unsigned reads; /* pending log reads, joins and restores, which delay freeing the swarm */
@@ -500,3 +502,8 @@ void swarm_given_renew(struct swarm_state *state, const char *listen, const char
 		       const char *data);
 /* Determines this host's source IP for reaching `address` ("IP:PORT"). The caller frees *ret. */
 int swarm_address_towards(const char *address, char **ret, struct err *e);
+
+/* ---- Usage reports (swarm_usage.c). `arg` is the swarm. ---- */
+
+void swarm_usage_requested(void *arg);
+void swarm_usage_reported(void *arg, struct usage_report *report);

@@ -34,6 +34,7 @@ struct create {
 	struct job job;
 	struct deferred deferred;
 	struct engine *engine;
+	int64_t begin_ns;
 	struct container *c; /* owned by the job while it runs, except for the name */
 	struct container_live *live;
 	char *platform, *image_id;
@@ -219,10 +220,12 @@ static void create_answer(void *arg, int status, const struct err *err)
 {
 	struct create *cr = arg;
 
-	if (status < 0)
+	if (status < 0) {
 		cr->done(cr->arg, status, NULL, NULL, err);
-	else
+	} else {
+		engine_action_add(cr->engine, ACTION_CONTAINER_CREATE, cr->begin_ns);
 		cr->done(cr->arg, 0, cr->c, &cr->warnings, NULL);
+	}
 	create_free(cr);
 }
 
@@ -404,6 +407,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 	engine_defaults_apply(e, in->spec);
 	rc = container_check(in->spec, &cr->err);
 	cr->engine = e;
+	cr->begin_ns = clock_mono_ns();
 	cr->done = done;
 	cr->arg = arg;
 	cr->c = take_spec(in->spec);

@@ -84,6 +84,8 @@ static void result_take(struct monitor *m, int exit_code)
 	bool changed = health_add(h, check_of(m), l->c->started_ns, &result);
 	auto_free char *action = NULL;
 
+	l->engine->counters.health_checks++;
+	l->engine->counters.health_checks_failed += lost || exit_code != 0;
 	/* A new log entry alone is not worth a database write. */
 	if (changed || h->streak != streak)
 		container_save(l);

@@ -72,7 +72,8 @@ struct container_live {
 	struct monitor *monitor; /* health check state while it runs */
 	struct sampler *sampler; /* set while a client follows its statistics */
 	struct oom_watch *oom;   /* watches for OOM kills while it runs */
-	bool mounted;            /* the "mount" events of its volumes were emitted */
+	uint64_t oom_kills;
+	bool mounted; /* the "mount" events of its volumes were emitted */
 };
 
 /* ---- container_live.c ---- */

@@ -25,6 +25,7 @@ void container_oom_tell(struct container_live *l)
 		l->c->oom_killed = true;
 		container_save(l);
 	}
+	l->oom_kills++;
 	container_event(l, "oom", NULL, NULL);
 }
 

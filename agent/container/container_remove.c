@@ -165,7 +165,7 @@ static void queue(struct container_live *l, bool force, bool volumes, engine_don
 void engine_container_remove(struct engine *e, struct container *c, bool force, bool volumes,
 			     engine_done done, void *arg)
 {
-	(void)e;
+	engine_action_time(e, ACTION_CONTAINER_DELETE, &done, &arg);
 	if (force)
 		container_hasten(c->live, SIGKILL, 0);
 	queue(c->live, force, volumes, done, arg);

@@ -484,14 +484,14 @@ void engine_container_start_files(struct engine *e, struct container *c, struct 
 {
 	struct start *s = start_new();
 
-	(void)e;
+	engine_action_time(e, ACTION_CONTAINER_START, &done, &arg);
 	s->files = files;
 	op_queue(c->live, &s->op, done, arg);
 }
 
 void engine_container_start(struct engine *e, struct container *c, engine_done done, void *arg)
 {
-	(void)e;
+	engine_action_time(e, ACTION_CONTAINER_START, &done, &arg);
 	/* A user's start resets the restart count. */
 	c->live->restart_delay_ms = 0;
 	if (c->status != CONTAINER_RUNNING)

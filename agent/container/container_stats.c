@@ -4,20 +4,16 @@
  * One sampler per container reads its usage once a second on the thread pool, for all subscribers.
  * It exists while there are subscribers, and may outlive the container by one sample.
  */
-#include <fcntl.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "agent/container/host_use.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/limits/stats.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define INTERVAL_MS 1000
-#define PROC_MAX (1u << 20) /* largest /proc file that is read, in bytes */
 
 struct engine_stats {
 	struct sampler *sampler;
@@ -42,47 +38,15 @@ struct sampler {
 
 /* ---- The job ---- */
 
-/* Reads the host's CPUs, memory and CPU time. Guest time is skipped, as user time includes it. */
 static void read_host(struct engine_sample *s)
 {
-	auto_buf text = BUF_INIT(PROC_MAX);
-	uint64_t t[7] = {0};
 	long page = sysconf(_SC_PAGESIZE), pages = sysconf(_SC_PHYS_PAGES);
+	struct host_use host;
 
-	s->cpus = (uint32_t)MAX_OF(sysconf(_SC_NPROCESSORS_ONLN), 1L);
+	host_cpu_read(&host);
+	s->cpus = host.cpus;
+	s->system_ns = host.total_ns;
 	s->host_memory = (uint64_t)MAX_OF(page, 0L) * (uint64_t)MAX_OF(pages, 0L);
-	if (file_read_at(AT_FDCWD, "/proc/stat", &text) < 0)
-		return;
-	if (sscanf(buf_text(&text),
-		   "cpu %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64
-		   " %" SCNu64,
-		   &t[0], &t[1], &t[2], &t[3], &t[4], &t[5], &t[6]) != 7)
-		return;
-	for (size_t i = 0; i < ARRAY_LEN(t); i++)
-		s->system_ns += t[i];
-	s->system_ns *= NS_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK);
-}
-
-static void read_nets(int64_t pid, struct engine_sample *s)
-{
-	auto_free char *path = xasprintf("/proc/%lld/net/dev", (long long)pid);
-	auto_buf text = BUF_INIT(PROC_MAX);
-
-	if (file_read_at(AT_FDCWD, path, &text) < 0)
-		return;
-	for (const char *p = buf_text(&text); *p && s->n_nets < LIMIT_STATS_NETS;
-	     p += strcspn(p, "\n"), p += *p == '\n') {
-		struct engine_net_use *n = &s->nets[s->n_nets];
-
-		*n = (struct engine_net_use){0};
-		if (sscanf(p,
-			   " %15[^: ]: %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64
-			   " %*u %*u %*u %*u %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64,
-			   n->name, &n->rx_bytes, &n->rx_packets, &n->rx_errors, &n->rx_dropped,
-			   &n->tx_bytes, &n->tx_packets, &n->tx_errors, &n->tx_dropped) == 9 &&
-		    strcmp(n->name, "lo") != 0)
-			s->n_nets++;
-	}
 }
 
 static void sample_run(struct job *j)
@@ -100,7 +64,7 @@ static void sample_run(struct job *j)
 	cgroup_done(&g);
 	read_host(to);
 	if (s->pid)
-		read_nets(s->pid, to);
+		to->n_nets = net_use_read(s->pid, to->nets);
 	to->read_ns = clock_wall_ns();
 	to->running = true;
 }

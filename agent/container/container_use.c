@@ -1,98 +1,133 @@
 /*
- * Reads the CPU and memory usage of task containers, all in one job.
+ * Reads the usage of the host and of many containers, all in one job. See engine_usage.h.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "agent/container/container_live.h"
-#include "agent/container/spec/container_spec.h"
+#include "agent/container/host_use.h"
 #include "base/clock.h"
-#include "runtime/container/cgroup/cgroup.h"
+
+/* Where the job finds one container's usage. */
+struct use_source {
+	char *group;
+	unsigned parts; /* of enum cgroup_usage_part */
+	int64_t pid;    /* 0 if its network is not read */
+};
 
 struct usage_job {
 	struct job job;
 	struct engine *engine;
-	struct container_uses uses;
-	struct strs groups; /* the cgroup of each entry in `uses` */
-	engine_used done;
+	int data_root;
+	struct engine_usage usage;
+	LIST_OF(struct use_source) sources; /* parallel to usage.containers */
+	engine_used done;                   /* NULL if it was cancelled */
 	void *arg;
 };
 
-/* As in `docker stats`, inactive page cache is not counted. */
-static uint64_t memory_of(const struct cgroup_stats *s)
+static void use_read(const struct cgroup_reader *reader, const struct use_source *source,
+		     struct container_use *use)
 {
-	uint64_t idle = 0;
+	struct engine_net_use nets[LIMIT_STATS_NETS];
 
-	for (size_t i = 0; i < s->n_raw; i++) {
-		if (strcmp(s->raw[i].key, "total_inactive_file") == 0) {
-			idle = s->raw[i].value;
-			break;
-		}
-		if (strcmp(s->raw[i].key, "inactive_file") == 0)
-			idle = s->raw[i].value;
-	}
-	return s->memory.usage > idle ? s->memory.usage - idle : 0;
+	use->known = cgroup_usage_read(reader, source->group, source->parts, &use->cgroup) == 0;
+	use->mono_ns = clock_mono_ns();
+	if (use->known && source->pid)
+		use->nets.n = net_use_read(source->pid, nets);
+	if (use->nets.n)
+		use->nets.v = xmemdup(nets, use->nets.n * sizeof *nets);
 }
 
-static void using_run(struct job *j)
+static void usage_job_run(struct job *j)
 {
 	struct usage_job *u = container_of(j, struct usage_job, job);
-	struct cgroup_stats *stats = xcalloc(1, sizeof *stats);
-	struct cgroup g;
+	struct cgroup_reader reader;
 
-	for (size_t i = 0; i < u->uses.n; i++) {
-		struct container_use *use = &u->uses.v[i];
-
-		if (cgroup_open(CGROUP_ROOT, u->groups.v[i], &g, NULL) < 0)
-			continue; /* the container has exited */
-		*stats = (struct cgroup_stats){0};
-		cgroup_stats_read(&g, stats);
-		cgroup_done(&g);
-		use->mono_ns = clock_mono_ns();
-		use->cpu_ns = stats->cpu_total_ns;
-		use->memory = memory_of(stats);
-		use->known = true;
-	}
-	free(stats);
+	host_use_read(u->data_root, &u->usage.host);
+	cgroup_reader_open(&reader, CGROUP_ROOT);
+	for (size_t i = 0; i < u->sources.n; i++)
+		use_read(&reader, &u->sources.v[i], &u->usage.containers.v[i]);
+	cgroup_reader_close(&reader);
 }
 
-static void using_done(struct job *j)
+static void usage_job_done(struct job *j)
 {
 	struct usage_job *u = container_of(j, struct usage_job, job);
 	struct engine *e = u->engine;
 
-	u->done(u->arg, &u->uses);
-	LIST_EACH (use, &u->uses) {
-		free(use->task);
-		free(use->container);
-	}
-	free(u->uses.v);
-	strs_done(&u->groups);
+	if (u->done)
+		u->done(u->arg, &u->usage);
+	LIST_EACH (use, &u->usage.containers)
+		free(use->nets.v);
+	LIST_EACH (source, &u->sources)
+		free(source->group);
+	free(u->usage.containers.v);
+	free(u->sources.v);
 	free(u);
 	engine_release(e);
 }
 
-void engine_container_uses(struct engine *e, const struct strs *tasks, engine_used done, void *arg)
+/* Traffic in a shared namespace belongs to its owner, and would otherwise be counted twice. */
+static bool has_own_network(const struct container *c)
+{
+	const char *mode = str_or_empty(c->host.network_mode);
+
+	return strcmp(mode, "host") != 0 && strcmp(mode, "none") != 0 &&
+	       strncmp(mode, "container:", strlen("container:")) != 0;
+}
+
+static void use_add(struct usage_job *u, const struct usage_request *request,
+		    const struct container *c)
+{
+	struct use_source *source;
+	struct container_use *use;
+
+	if (!c || c->status != CONTAINER_RUNNING || (request->tasks_only && !c->task))
+		return;
+	if (request->max && u->sources.n == request->max) {
+		u->usage.omitted++;
+		return;
+	}
+	use = LIST_ADD(&u->usage.containers);
+	(void)snprintf(use->container, sizeof use->container, "%s", c->id);
+	(void)snprintf(use->task, sizeof use->task, "%s", str_or_empty(c->task));
+	use->started_ns = c->started_ns;
+	use->oom_kills = c->live->oom_kills;
+	source = LIST_ADD(&u->sources);
+	source->group = container_group(c->live);
+	if (!request->details)
+		return;
+	source->parts = CGROUP_USAGE_IO | CGROUP_USAGE_THREADS;
+	if (c->host.nano_cpus > 0 || c->host.cpu_quota > 0)
+		source->parts |= CGROUP_USAGE_THROTTLING;
+	source->pid = has_own_network(c) ? c->pid : 0;
+}
+
+struct usage_job *engine_usage_read(struct engine *e, const struct usage_request *request,
+				    engine_used done, void *arg)
 {
 	struct usage_job *u = xcalloc(1, sizeof *u);
 
 	u->engine = e;
+	u->data_root = e->lock;
 	u->done = done;
 	u->arg = arg;
-	STRS_EACH (task, tasks) {
-		const struct container *c = engine_container_of_task(e, task);
-		auto_free char *group = NULL;
-		struct container_use *use;
-
-		if (!c || c->status != CONTAINER_RUNNING)
-			continue;
-		group = container_group(c->live);
-		strs_add(&u->groups, group);
-		use = LIST_ADD(&u->uses);
-		use->task = xstrdup(task);
-		use->container = xstrdup(c->id);
+	if (request->tasks) {
+		STRS_EACH (task, request->tasks)
+			use_add(u, request, engine_container_of_task(e, task));
+	} else {
+		for (const struct container_entry *entry = e->running; entry; entry = entry->next)
+			use_add(u, request, entry->c);
 	}
-	u->job.run = using_run;
-	u->job.done = using_done;
+	u->job.run = usage_job_run;
+	u->job.done = usage_job_done;
 	engine_hold(e);
 	job_start(e->config.loop, &u->job);
+	return u;
+}
+
+void engine_usage_cancel(struct usage_job *job)
+{
+	if (job)
+		job->done = NULL;
 }

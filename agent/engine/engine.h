@@ -430,22 +430,6 @@ struct engine_stats *engine_stats(struct engine *e, struct container *c,
 /* Ends the subscription. No more callbacks are made. May be called from a callback. */
 void engine_stats_close(struct engine_stats *s);
 
-/* The resource usage of a task's container. `known` is false if it exited before the reading. */
-struct container_use {
-	char *task, *container;
-	bool known;
-	int64_t mono_ns; /* time of the reading, on the monotonic clock */
-	uint64_t cpu_ns;
-	uint64_t memory; /* bytes, excluding reclaimable page cache */
-};
-struct container_uses {
-	struct container_use *v;
-	size_t n;
-};
-typedef void (*engine_used)(void *arg, const struct container_uses *uses);
-/* Reads the usage of the running tasks among `tasks` (IDs, copied), in one job. */
-void engine_container_uses(struct engine *e, const struct strs *tasks, engine_used done, void *arg);
-
 /* ---- Images: runtime/image/store/store.h, run on the thread pool ---- */
 
 typedef void (*engine_loaded)(void *arg, int status, const struct image_loaded *loaded,

@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_usage.h"
 #include "agent/engine/job.h"
 #include "base/hash.h"
 #include "base/limits/engine.h"
@@ -78,6 +79,7 @@ struct engine {
 	size_t events_at, n_events; /* index of the oldest, and count */
 	unsigned n_archives;        /* open archives */
 	struct job_queue long_jobs;
+	struct engine_counters counters;
 	struct engine_watch *watches, *watch_next; /* watch_next is the cursor during delivery */
 
 	unsigned holds; /* jobs, handles and operations that engine_close() waits for */
@@ -100,6 +102,13 @@ void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode);
 int engine_defer_open(struct engine *e, struct err *err);
 
 void events_done(struct engine *e); /* frees the retained events */
+
+/* ---- counters.c ---- */
+
+/* Records an action that began at `begin_ns` on the monotonic clock, and has just succeeded. */
+void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns);
+/* Wraps a callback, unless it is NULL, so that it records the action. It must be called once. */
+void engine_action_time(struct engine *e, enum engine_action action, engine_done *done, void **arg);
 
 /* ---- container_index.c ---- */
 

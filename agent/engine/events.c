@@ -57,6 +57,7 @@ void engine_event(struct engine *e, const struct engine_event *ev)
 		e->events_at = (e->events_at + 1) % LIMIT_EVENTS;
 	else
 		e->n_events++;
+	e->counters.events++;
 	kept_done(k);
 	k->event = (struct engine_event){.type = xstrdup(ev->type),
 					 .action = xstrdup(ev->action),

@@ -147,6 +147,7 @@ static void work_destroy(struct transfer *t)
 
 static const struct transfer_class pulling = {
 	.action = "pull",
+	.metric = ACTION_IMAGE_PULL,
 	.begin = work_begin,
 	.run = work_run,
 	.cancel = work_cancel,

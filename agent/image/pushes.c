@@ -66,6 +66,7 @@ static void pushing_destroy(struct transfer *t)
 
 static const struct transfer_class pushing = {
 	.action = "push",
+	.metric = ACTION_IMAGE_PUSH,
 	.run = pushing_run,
 	.cancel = pushing_cancel,
 	.look = pushing_look,

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "agent/engine/engine_impl.h"
+#include "base/clock.h"
 #include "base/limits/image.h"
 #include "base/limits/pull.h"
 
@@ -58,6 +59,8 @@ static void transfer_ended(struct job *j)
 {
 	struct transfer *t = container_of(j, struct transfer, job);
 
+	if (j->status == 0)
+		engine_action_add(t->all->engine, t->kind->metric, t->begin_ns);
 	DL_DELETE(t->all->first, t);
 	t->all->running -= t->state == TRANSFER_RUNNING;
 	transfers_advance(t->all);
@@ -81,8 +84,10 @@ void transfer_start(struct transfers *all, const struct transfer_class *kind, st
 {
 	uv_loop_t *loop = all->engine->config.loop;
 
-	*t = (struct transfer){
-		.kind = kind, .all = all, .job = {.run = transfer_run, .done = transfer_ended}};
+	*t = (struct transfer){.kind = kind,
+			       .all = all,
+			       .begin_ns = clock_mono_ns(),
+			       .job = {.run = transfer_run, .done = transfer_ended}};
 	DL_APPEND(all->first, t);
 	all->waiting++;
 	engine_hold(all->engine);

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_usage.h"
 #include "agent/engine/image_event.h"
 #include "agent/engine/job.h"
 
@@ -14,7 +15,8 @@ struct engine;
 struct transfer;
 
 struct transfer_class {
-	const char *action;                /* the action of its events */
+	const char *action; /* the action of its events */
+	enum engine_action metric;
 	void (*begin)(struct transfer *t); /* called before run(), on the event loop; may be NULL */
 	int (*run)(struct transfer *t, struct err *e); /* called on the transfer's thread */
 	void (*cancel)(struct transfer *t);
@@ -42,6 +44,7 @@ struct transfer {
 	struct transfers *all;
 	struct transfer *prev, *next;
 	enum transfer_state state;
+	int64_t begin_ns; /* when it was requested */
 	struct job job;
 	uv_timer_t timer;
 	struct event_labels labels; /* see transfer_labels_read() */

@@ -210,19 +210,19 @@ static void use_take(struct item *item, const struct container_use *u)
 
 	if (!u->known || strcmp(u->container, k->container) != 0)
 		return;
-	number_set(&item->load.value[AUTOSCALE_MEMORY], (double)u->memory);
-	if (k->cpu_at_ns && u->cpu_ns >= k->cpu_ns && since < INTERVAL_MIN_NS)
+	number_set(&item->load.value[AUTOSCALE_MEMORY], (double)u->cgroup.working_set);
+	if (k->cpu_at_ns && u->cgroup.cpu_ns >= k->cpu_ns && since < INTERVAL_MIN_NS)
 		return;
-	if (k->cpu_at_ns && u->cpu_ns >= k->cpu_ns)
+	if (k->cpu_at_ns && u->cgroup.cpu_ns >= k->cpu_ns)
 		number_set(&item->load.value[AUTOSCALE_CPU],
-			   (double)(u->cpu_ns - k->cpu_ns) * NS_PER_SEC / (double)since);
-	k->cpu_ns = u->cpu_ns;
+			   (double)(u->cgroup.cpu_ns - k->cpu_ns) * NS_PER_SEC / (double)since);
+	k->cpu_ns = u->cgroup.cpu_ns;
 	k->cpu_at_ns = u->mono_ns;
 }
 
 static void measurer_gone(struct measurer *m);
 
-static void on_used(void *arg, const struct container_uses *uses)
+static void on_used(void *arg, const struct engine_usage *usage)
 {
 	struct measurer *m = arg;
 	size_t at = 0;
@@ -233,9 +233,9 @@ static void on_used(void *arg, const struct container_uses *uses)
 		return;
 	}
 	/* Results are in request order. Ignore them if their round has already ended. */
-	for (size_t i = 0; m->using_for == m->round && i < m->n && at < uses->n; i++)
-		if (strcmp(m->items[i].load.task, uses->v[at].task) == 0)
-			use_take(&m->items[i], &uses->v[at++]);
+	for (size_t i = 0; m->using_for == m->round && i < m->n && at < usage->containers.n; i++)
+		if (strcmp(m->items[i].load.task, usage->containers.v[at].task) == 0)
+			use_take(&m->items[i], &usage->containers.v[at++]);
 	round_check(m);
 }
 
@@ -286,7 +286,8 @@ static void round_begin(struct measurer *m)
 	if (used.n && !m->using) {
 		m->using = true;
 		m->using_for = m->round;
-		engine_container_uses(m->engine, &used, on_used, m);
+		(void)engine_usage_read(m->engine, &(struct usage_request){.tasks = &used}, on_used,
+					m);
 	}
 	strs_done(&used);
 	scrapes_start(m);

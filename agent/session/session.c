@@ -5,81 +5,31 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <uthash.h>
 
-#include "agent/session/manager_probe.h"
+#include "agent/session/session_impl.h"
 #include "base/limits/balancer.h"
 #include "base/limits/stream.h"
-#include "base/stream/dialer.h"
 #include "base/id.h"
 #include "base/mem.h"
 
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000
-#define BEATS_LOST 3
-#define RETRY_MIN_MS 500   /* initial delay before an unacknowledged batch is resent */
-#define RETRY_MAX_MS 8000  /* the delay doubles up to this */
-#define PASSING_MS 100     /* see is_passing() */
-#define REPORTS_BATCH 2000 /* statuses per frame */
-#define HEARTBEAT_MS 5000  /* the default until a manager sets it */
-#define LISTEN_MS 1000     /* interval between checks that the manager is responding */
-#define QUIET_MS 1800      /* silence until others are probed; a live host responds every second */
-#define STALLED_MS 2500    /* wait for a heartbeat response until others are probed */
-#define LEAVE_MS 2000      /* wait for a manager to acknowledge that this node leaves */
+#define HEARTBEAT_MS 5000 /* the default until a manager sets it */
+#define LISTEN_MS 1000    /* interval between checks that the manager is responding */
+#define QUIET_MS 1800     /* silence until others are probed; a live host responds every second */
+#define STALLED_MS 2500   /* wait for a heartbeat response until others are probed */
+#define LEAVE_MS 2000     /* wait for a manager to acknowledge that this node leaves */
 /* The delay between requests for full peer tables. It doubles while they keep being needed. */
 #define RESYNC_MIN_MS 100
 #define RESYNC_MAX_MS 5000
-
-/* A task's latest status, until a manager acknowledges it. */
-struct pending {
-	char task[ID_CLUSTER_LEN + 1];
-	struct task_status status;
-	uint64_t sequence; /* the batch that carries it, or 0 if unsent */
-	bool failed;       /* the manager could not commit that batch */
-	uint64_t sent_ms;
-	uint64_t since_ms; /* when the task first had an unsent status */
-	UT_hash_handle hh;
-};
-
-struct session_client {
-	struct session_client_config config;
-	char node[ID_CLUSTER_LEN + 1];
-	struct dialer dialer;
-	uv_timer_t beat, flush, leave, listen, resync;
-	uint64_t resync_ms, resync_pause_ms; /* time and backoff of the last resync request */
-	struct manager_probe manager_probe;
-	size_t probed; /* index of the next manager to probe */
-	/* The manager that responded to a probe and is tried next, or "". */
-	char better[ID_CLUSTER_LEN + 1];
-	LIST_OF(struct session_manager) managers;
-	size_t next; /* index of the next manager to try */
-	char address[STREAM_ADDRESS_MAX];
-	bool open; /* the manager has sent its welcome, and this node has accepted it */
-	bool closing;
-	uint32_t heartbeat_ms;
-	uint64_t heard_ms, retry_ms;
-	uint64_t beat_ms; /* when the oldest unanswered heartbeat was sent; 0: there is none */
-	uint64_t sequence;
-	uint64_t assigned_version; /* the store version of the latest assignments */
-	struct pending *pending;
-	uint64_t reported_ms; /* when statuses were last sent */
-	unsigned handles;
-	bool hears_failures; /* the manager reports batches that fail; see struct session_open */
-	bool may_withdraw;   /* the manager supports withdrawal */
-	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
-	void (*left)(void *arg); /* set while waiting for one of these steps */
-	void *left_arg;
-	void (*done)(void *arg);
-	void *done_arg;
-};
 
 static struct stream *stream_of(struct session_client *c)
 {
 	return dialer_stream(&c->dialer);
 }
 
-static void session_message_send(struct session_client *c, enum session_frame type,
-				 const struct table *t, const void *message)
+void session_message_send(struct session_client *c, enum session_frame type, const struct table *t,
+			  const void *message)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 	struct stream *s = stream_of(c);
@@ -91,115 +41,10 @@ static void session_message_send(struct session_client *c, enum session_frame ty
 		stream_close(s, -ENOBUFS, "the manager is not reading messages fast enough");
 }
 
-/* ---- Task statuses ---- */
-
-static void session_unsend(struct session_client *c)
-{
-	struct pending *p, *next;
-
-	HASH_ITER (hh, c->pending, p, next)
-		p->sequence = 0;
-}
-
-/*
- * Returns whether a task usually leaves this state within milliseconds. Such a status is delayed by
- * PASSING_MS so that the next can replace it, because each report costs a Raft write.
- */
-static bool is_passing(enum task_state state)
-{
-	return state < TASK_RUNNING && state != TASK_READY;
-}
-
-/* Returns when the status is due to be sent or resent. */
-static uint64_t pending_due_ms(const struct session_client *c, const struct pending *p)
-{
-	if (p->sequence && c->hears_failures && !p->failed) /* a response is still to come */
-		return p->sent_ms + (uint64_t)BEATS_LOST * c->heartbeat_ms + RETRY_MAX_MS;
-	if (p->sequence)
-		return p->sent_ms + c->retry_ms;
-	return p->since_ms + (is_passing(p->status.state) ? PASSING_MS : 0);
-}
-
-static void session_flush_fire(uv_timer_t *t)
-{
-	struct session_client *c = t->data;
-	struct session_status message = {.sequence = c->sequence + 1};
-	uint64_t now = uv_now(c->config.loop), next_ms = UINT64_MAX;
-	struct pending *p, *next;
-	bool again = false;
-
-	if (!c->open || c->closing)
-		return;
-	HASH_ITER (hh, c->pending, p, next) {
-		struct session_report *r;
-
-		if (message.reports.n >= REPORTS_BATCH) {
-			next_ms = now;
-			break;
-		}
-		if (pending_due_ms(c, p) <= now) {
-			again = again || p->sequence;
-			r = LIST_ADD(&message.reports); /* borrowed */
-			r->task = p->task;
-			r->status = p->status;
-			p->sequence = message.sequence;
-			p->failed = false;
-			p->sent_ms = now;
-		}
-		next_ms = MIN_OF(next_ms, pending_due_ms(c, p));
-	}
-	if (again)
-		c->retry_ms = MIN_OF(2 * c->retry_ms, (uint64_t)RETRY_MAX_MS);
-	if (message.reports.n) {
-		c->sequence++;
-		c->reported_ms = now;
-		session_message_send(c, SESSION_STATUS, &session_status_table, &message);
-	}
-	if (c->pending) /* some statuses are delayed, unacknowledged or did not fit */
-		(void)uv_timer_start(t, session_flush_fire, next_ms - now, 0);
-	free(message.reports.v);
-}
-
-/* Schedules a flush. Even 0 goes through the timer, so that simultaneous changes share a batch. */
-static void flush_within(struct session_client *c, uint64_t ms)
-{
-	if (!uv_is_active((uv_handle_t *)&c->flush) || uv_timer_get_due_in(&c->flush) > ms)
-		(void)uv_timer_start(&c->flush, session_flush_fire, ms, 0);
-}
-
-static void pending_free(struct session_client *c, struct pending *p)
-{
-	HASH_DEL(c->pending, p);
-	table_done(&task_status_table, &p->status);
-	free(p);
-}
-
-void session_client_report(struct session_client *c, const char *task,
-			   const struct task_status *status)
-{
-	struct pending *p;
-
-	if (c->closing || strlen(task) > ID_CLUSTER_LEN)
-		return;
-	HASH_FIND_STR(c->pending, task, p);
-	if (!p) {
-		p = xcalloc(1, sizeof *p);
-		(void)snprintf(p->task, sizeof p->task, "%s", task);
-		HASH_ADD_STR(c->pending, task, p);
-	}
-	table_done(&task_status_table, &p->status);
-	table_copy(&task_status_table, &p->status, status);
-	if (p->sequence || !p->since_ms)
-		p->since_ms = uv_now(c->config.loop);
-	p->sequence = 0;
-	if (c->open)
-		flush_within(c, is_passing(status->state) ? PASSING_MS : 0);
-}
-
 /* ---- Messages from the manager ---- */
 
-static bool frame_read(struct session_client *c, const struct frame_view *f, const struct table *t,
-		       void *ret)
+bool session_frame_read(struct session_client *c, const struct frame_view *f, const struct table *t,
+			void *ret)
 {
 	if (tlv_read(t, f->payload, f->len, ret, NULL) == 0)
 		return true;
@@ -211,10 +56,8 @@ static void session_established(struct session_client *c)
 {
 	c->open = true;
 	c->next = 0;
-	session_unsend(c);
-	c->retry_ms = RETRY_MIN_MS;
+	session_statuses_resend(c);
 	c->config.ops->connected(c->config.arg, true);
-	flush_within(c, 0);
 }
 
 static void welcome_read(struct session_client *c, const struct frame_view *f)
@@ -222,7 +65,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 	struct session_welcome w = {0};
 	struct err e = ERR_INIT;
 
-	if (!frame_read(c, f, &session_welcome_table, &w))
+	if (!session_frame_read(c, f, &session_welcome_table, &w))
 		return;
 	if (c->config.ops->judge && c->config.ops->judge(c->config.arg, &w, &e) < 0) {
 		table_done(&session_welcome_table, &w);
@@ -249,31 +92,11 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_welcome_table, &w);
 }
 
-static void session_taken_read(struct session_client *c, const struct frame_view *f)
-{
-	struct session_taken taken = {0};
-	struct pending *p, *next;
-
-	if (!frame_read(c, f, &session_taken_table, &taken))
-		return;
-	HASH_ITER (hh, c->pending, p, next) {
-		if (p->sequence == taken.sequence && taken.failed)
-			p->failed = true;
-		else if (p->sequence == taken.sequence)
-			pending_free(c, p);
-	}
-	if (taken.failed && !c->closing)
-		flush_within(c, 0);
-	if (!taken.failed)
-		c->retry_ms = RETRY_MIN_MS;
-	table_done(&session_taken_table, &taken);
-}
-
 static void assign_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_assign a = {0};
 
-	if (!frame_read(c, f, &session_assign_table, &a))
+	if (!session_frame_read(c, f, &session_assign_table, &a))
 		return;
 	c->assigned_version = a.results_in;
 	c->config.ops->assign(c->config.arg, &a);
@@ -284,7 +107,7 @@ static void secret_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_secret s = {0};
 
-	if (!frame_read(c, f, &session_secret_table, &s))
+	if (!session_frame_read(c, f, &session_secret_table, &s))
 		return;
 	if (s.id)
 		c->config.ops->secret(c->config.arg, &s);
@@ -327,7 +150,7 @@ static void peers_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_peers p = {0};
 
-	if (!frame_read(c, f, &session_peers_table, &p))
+	if (!session_frame_read(c, f, &session_peers_table, &p))
 		return;
 	if (c->config.ops->peers(c->config.arg, &p) == -ESTALE)
 		resync_soon(c);
@@ -338,7 +161,7 @@ static void keys_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_keys k = {0};
 
-	if (!c->config.ops->keys || !frame_read(c, f, &session_keys_table, &k))
+	if (!c->config.ops->keys || !session_frame_read(c, f, &session_keys_table, &k))
 		return;
 	c->config.ops->keys(c->config.arg, &k);
 	table_done(&session_keys_table, &k);
@@ -348,7 +171,7 @@ static void cert_read_answer(struct session_client *c, const struct frame_view *
 {
 	struct session_cert cert = {0};
 
-	if (!frame_read(c, f, &session_cert_table, &cert))
+	if (!session_frame_read(c, f, &session_cert_table, &cert))
 		return;
 	c->config.ops->certificate(c->config.arg, &cert);
 	table_done(&session_cert_table, &cert);
@@ -358,7 +181,7 @@ static void measure_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_measure m = {0};
 
-	if (!c->config.ops->measure || !frame_read(c, f, &session_measure_table, &m))
+	if (!c->config.ops->measure || !session_frame_read(c, f, &session_measure_table, &m))
 		return;
 	c->config.ops->measure(c->config.arg, &m);
 	table_done(&session_measure_table, &m);
@@ -368,7 +191,7 @@ static void session_data_read(struct session_client *c, const struct frame_view 
 {
 	struct data_request r = {0};
 
-	if (!c->config.ops->data || !frame_read(c, f, &data_request_table, &r))
+	if (!c->config.ops->data || !session_frame_read(c, f, &data_request_table, &r))
 		return;
 	c->config.ops->data(c->config.arg, &r);
 	table_done(&data_request_table, &r);
@@ -378,7 +201,7 @@ static void lease_list_read(struct session_client *c, const struct frame_view *f
 {
 	struct lease_list l = {0};
 
-	if (!c->config.ops->leases || !frame_read(c, f, &lease_list_table, &l))
+	if (!c->config.ops->leases || !session_frame_read(c, f, &lease_list_table, &l))
 		return;
 	c->config.ops->leases(c->config.arg, &l);
 	table_done(&lease_list_table, &l);
@@ -388,7 +211,7 @@ static void order_read(struct session_client *c, const struct frame_view *f)
 {
 	struct share_order o = {0};
 
-	if (!c->config.ops->share || !frame_read(c, f, &share_order_table, &o))
+	if (!c->config.ops->share || !session_frame_read(c, f, &share_order_table, &o))
 		return;
 	c->config.ops->share(c->config.arg, &o);
 	table_done(&share_order_table, &o);
@@ -440,7 +263,7 @@ static void withdrawn_read(struct session_client *c, const struct frame_view *f)
 	struct session_withdrawn w = {0};
 
 	if (c->going != GOING_WITHDRAWS || !c->left || c->closing ||
-	    !frame_read(c, f, &session_withdrawn_table, &w))
+	    !session_frame_read(c, f, &session_withdrawn_table, &w))
 		return;
 	c->going = GOING_SETTLES;
 	(void)uv_timer_start(&c->leave, left_fire,
@@ -509,6 +332,10 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_TRACE:
 		trace_note_read(c, f);
+		break;
+	case SESSION_USAGE:
+		if (c->open && !c->closing && c->config.ops->usage)
+			c->config.ops->usage(c->config.arg);
 		break;
 	case SESSION_SHARE:
 		order_read(c, f);
@@ -697,6 +524,14 @@ void session_client_measured(struct session_client *c, const struct session_meas
 		session_message_send(c, SESSION_MEASURED, &session_measured_table, m);
 }
 
+void session_client_usage(struct session_client *c, const struct usage_report *r)
+{
+	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+
+	if (s && stream_peer(s)->features & STREAM_FEATURE_USAGE && stream_writable(s))
+		session_message_send(c, SESSION_USAGE, &usage_report_table, r);
+}
+
 void session_client_leases(struct session_client *c, const struct lease_requests *w)
 {
 	if (c->open && !c->closing)
@@ -738,7 +573,6 @@ struct session_client *session_client_new(const struct session_client_config *co
 	for (size_t i = 0; i < n; i++)
 		table_copy(&session_manager_table, LIST_ADD(&c->managers), &managers[i]);
 	c->heartbeat_ms = HEARTBEAT_MS;
-	c->retry_ms = RETRY_MIN_MS;
 	(void)uv_timer_init(config->loop, &c->beat);
 	(void)uv_timer_init(config->loop, &c->flush);
 	(void)uv_timer_init(config->loop, &c->leave);
@@ -760,8 +594,7 @@ static void handle_gone(struct session_client *c)
 {
 	if (--c->handles > 0)
 		return;
-	while (c->pending)
-		pending_free(c, c->pending);
+	session_statuses_free(c);
 	LIST_EACH (m, &c->managers)
 		table_done(&session_manager_table, m);
 	free(c->managers.v);

@@ -11,6 +11,7 @@
 
 #include "base/stream/stream.h"
 #include "model/wire/session.h"
+#include "model/wire/usage.h"
 
 struct session_client;
 
@@ -43,6 +44,8 @@ struct session_client_ops {
 	void (*certificate)(void *arg, const struct session_cert *c);
 	/* Sets what to measure. An empty request stops measuring. May be NULL. */
 	void (*measure)(void *arg, const struct session_measure *m);
+	/* A manager requests session_client_usage(). May be NULL. */
+	void (*usage)(void *arg);
 	/* A manager requests a data stream (model/wire/data.h). May be NULL. */
 	void (*data)(void *arg, const struct data_request *r);
 	/* Delivers an image sharing order (model/wire/share.h). May be NULL. */
@@ -88,6 +91,8 @@ void session_client_withdraw(struct session_client *c, void (*done)(void *arg), 
 void session_client_leave(struct session_client *c, void (*left)(void *arg), void *arg);
 /* Sends measurements. Without a session they are dropped, since the next report follows soon. */
 void session_client_measured(struct session_client *c, const struct session_measured *m);
+/* Sends the requested usage report, or drops it without a session or under backpressure. */
+void session_client_usage(struct session_client *c, const struct usage_report *r);
 /* Sends lease requests, or drops them without a session. The caller retries. */
 void session_client_leases(struct session_client *c, const struct lease_requests *w);
 /* Sends a report, or drops it without a session. Returns -ENOTSUP if the manager is too old. */

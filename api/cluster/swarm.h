@@ -127,6 +127,7 @@ void api_services_add(struct api_router *r, struct api_swarm *swarm);
 void api_tasks_add(struct api_router *r, struct api_swarm *swarm);
 void api_secrets_add(struct api_router *r, struct api_swarm *swarm);
 void api_nodes_add(struct api_router *r, struct api_swarm *swarm);
+void api_usage_add(struct api_router *r, struct api_swarm *swarm);
 void api_watch_add(struct api_router *r, struct api_swarm *swarm);
 
 void api_plans_add(struct api_router *r, struct api_swarm *swarm);

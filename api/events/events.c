@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_usage.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/events/event_view.h"
@@ -37,6 +38,7 @@ static void listen_stop(struct listening *l)
 {
 	if (l->watching)
 		engine_watch_remove(l->engine, &l->watch);
+	engine_counters(l->engine)->subscribers -= l->watching;
 	l->watching = false;
 	if (l->until)
 		uv_close((uv_handle_t *)TAKE_PTR(l->until), events_timer_closed);
@@ -150,6 +152,7 @@ static void events_handler(struct api_req *r)
 	l->watch = (struct engine_watch){.event = events_on_event, .arg = l};
 	engine_watch_add(l->engine, &l->watch);
 	l->watching = true;
+	engine_counters(l->engine)->subscribers++;
 	if (l->until_ns)
 		until_start(l, now_ns);
 }

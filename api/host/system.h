@@ -16,3 +16,5 @@
 
 void system_info_handler(struct api_req *r);
 void system_df_handler(struct api_req *r);
+/* Returns a value from os-release without its quotes, or NULL. The caller frees it. */
+char *os_release(const char *key);

@@ -234,8 +234,7 @@ static const struct field info_view_fields[] = {
 #undef T
 static TABLE_DEFINE(info_view, info_view_fields);
 
-/* Returns a value from os-release without its quotes, or NULL. The caller frees it. */
-static char *os_release(const char *key)
+char *os_release(const char *key)
 {
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
 	size_t n = strlen(key);

@@ -48,6 +48,7 @@ enum stream_purpose {
 #define STREAM_FEATURE_SHARING 2u        /* image sharing (model/wire/share.h) */
 #define STREAM_FEATURE_DRAINING 4u       /* connection draining (model/wire/draining.h) */
 #define STREAM_FEATURE_TRACING 8u        /* network traces (model/wire/trace.h) */
+#define STREAM_FEATURE_USAGE 16u         /* usage reports (model/wire/usage.h) */
 
 /* The protocol versions that this build supports. Peers use the highest one they share. */
 #define STREAM_VERSION_MIN 1

@@ -257,6 +257,7 @@ static const struct flag service_logs_flags[] = {
 	{"timestamps", 't', FLAG_BOOL, "Show timestamps"},
 	{"until", 0, FLAG_STRING, "Show logs before a timestamp or relative time (e.g. 42m)"},
 };
+static const struct flag usage_flags[] = {FORMAT};
 static const struct flag watch_flags[] = {
 	FILTER,
 	{"from", 0, FLAG_STRING,
@@ -415,6 +416,8 @@ static const struct command commands[] = {
 	 cli_node_ps, F(task_flags), 0, -1, false},
 	{"node rm", "node remove", "[OPTIONS] NODE [NODE...]",
 	 "Remove one or more nodes from the swarm", cli_node_rm, F(node_rm_flags), 1, -1, false},
+	{"node stats", NULL, "[OPTIONS] [NODE...]", "Show the CPU, memory and disk usage of nodes",
+	 cli_node_stats, F(usage_flags), 0, -1, false},
 	{"node update", NULL, "[OPTIONS] NODE", "Update a node",
 	 cli_node_update, F(node_update_flags), 1, 1, false},
 
@@ -451,6 +454,9 @@ static const struct command commands[] = {
 	 cli_service_rollback, F(rollback_flags), 1, 1, false},
 	{"service scale", NULL, "[OPTIONS] SERVICE=REPLICAS [SERVICE=REPLICAS...]",
 	 "Scale one or multiple replicated services", cli_service_scale, F(scale_flags), 1, -1, false},
+	{"service stats", NULL, "[OPTIONS] [SERVICE...]",
+	 "Show the CPU and memory usage of all services, or of the given services' tasks",
+	 cli_service_stats, F(usage_flags), 0, -1, false},
 	{"service update", NULL, "[OPTIONS] SERVICE", "Update a service",
 	 cli_service_update, F(update_flags), 1, 1, false},
 

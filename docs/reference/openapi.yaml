@@ -202,6 +202,89 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /usage/nodes:
+    get:
+      operationId: NodeUsageList
+      summary: List the current usage of nodes
+      responses:
+        "200":
+          description: One entry for each node, without its history.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Usage"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /usage/nodes/{id}:
+    get:
+      operationId: NodeUsage
+      summary: Show a node's usage and its recent history
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: The node's usage.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Usage"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /usage/services:
+    get:
+      operationId: ServiceUsageList
+      summary: List the current usage of services
+      responses:
+        "200":
+          description: One entry for each service, without its history.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Usage"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /usage/services/{id}:
+    get:
+      operationId: ServiceUsage
+      summary: Show a service's usage and its recent history
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: The service's usage.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Usage"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /usage/tasks:
+    get:
+      operationId: TaskUsageList
+      summary: List the current usage of running tasks
+      parameters:
+        - {name: filters, in: query, description: The keys `service` and `node` take full IDs., schema: {type: string}}
+      responses:
+        "200":
+          description: One entry for each task, without its history.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Usage"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /usage/tasks/{id}:
+    get:
+      operationId: TaskUsage
+      summary: Show a task's usage and its recent history
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          description: The task's usage.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Usage"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /watch:
     get:
       operationId: Watch
@@ -683,6 +766,41 @@ components:
         Text: {type: string}
         Advice: {type: string, description: What to do about the finding.}
         Unchecked: {type: boolean, description: The note names something that was not checked.}
+
+    Usage:
+      type: object
+      properties:
+        ID: {type: string}
+        Name: {type: string}
+        ServiceID: {type: string, description: Tasks only.}
+        NodeID: {type: string, description: Tasks only.}
+        Hostname: {type: string, description: Tasks only.}
+        RunningTasks: {type: integer, description: Services and nodes only.}
+        MaxNanoCPUs: {type: integer, description: A task's limit or a node's capacity.}
+        MaxMemoryBytes: {type: integer, description: A task's limit or a node's capacity.}
+        Current: {$ref: "#/components/schemas/UsageSample"}
+        Host:
+          type: object
+          description: Nodes only.
+          properties:
+            DiskBytes: {type: integer}
+            DiskAvailableBytes: {type: integer}
+            Certificate: {$ref: "#/components/schemas/Validity"}
+            RootCertificate: {$ref: "#/components/schemas/Validity"}
+        History: {type: array, items: {$ref: "#/components/schemas/UsageSample"}}
+
+    UsageSample:
+      type: object
+      properties:
+        Time: {type: string, format: date-time}
+        NanoCPUs: {type: integer, description: The average since the previous sample. Absent if that is unknown.}
+        MemoryBytes: {type: integer}
+
+    Validity:
+      type: object
+      properties:
+        NotBefore: {type: string, format: date-time}
+        NotAfter: {type: string, format: date-time}
 
     WatchEvent:
       type: object

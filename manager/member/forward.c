@@ -105,6 +105,8 @@ static unsigned note_feature(unsigned type)
 {
 	if (type == FORWARD_SHARING)
 		return STREAM_FEATURE_SHARING;
+	if (type == FORWARD_USAGE)
+		return STREAM_FEATURE_USAGE;
 	if (type == FORWARD_TRACING)
 		return STREAM_FEATURE_TRACING;
 	return type == FORWARD_DRAINING ? STREAM_FEATURE_DRAINING : 0;

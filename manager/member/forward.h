@@ -53,7 +53,12 @@ int forward_request_write(uint64_t id, const struct control_request *r, struct b
 void forward_cancel(struct forward *f, uint64_t id);
 
 /* The frame types of notes. They are on the wire, so never renumber them. */
-enum forward_note { FORWARD_SHARING = 3, FORWARD_DRAINING = 4, FORWARD_TRACING = 5 };
+enum forward_note {
+	FORWARD_SHARING = 3,
+	FORWARD_DRAINING = 4,
+	FORWARD_TRACING = 5,
+	FORWARD_USAGE = 6
+};
 /*
  * Send a note to the leader, or to all followers. It is dropped if the stream is down or under
  * backpressure (-EAGAIN), or if the peer is too old for this kind of note (-ENOTSUP).

@@ -38,6 +38,7 @@ enum change_kind {
 struct node_proposal {
 	bool busy;
 	bool applied;
+	uint64_t begin_ms;
 	uint64_t nonce;
 	uint64_t term;
 	int status;
@@ -61,6 +62,7 @@ struct node_change {
 /* A snapshot in progress: pinned on the event loop, encoded on the thread pool, then stored. */
 struct node_take {
 	bool busy;
+	uint64_t begin_ms;
 	void *pin;
 	struct buf bytes;
 	size_t expected; /* an estimate of its size, which is rather too large */
@@ -156,6 +158,7 @@ struct raft_node {
 	/* The state last reported to the manager */
 	bool leader;
 	uint64_t term;
+	struct raft_node_counters counters;
 	char leader_node[ID_CLUSTER_LEN + 1];
 	uint64_t applied;
 	uint64_t members_index;

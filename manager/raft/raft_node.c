@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "base/clock.h"
 #include "base/frame.h"
 #include "base/limits/daemon.h"
 #include "base/limits/raft.h"
@@ -46,6 +47,9 @@ static void proposal_finish(struct raft_node *n, int status, const struct err *e
 	raft_propose_cb cb = p->cb;
 
 	p->busy = false;
+	if (p->applied)
+		histogram_add(&n->counters.proposals,
+			      (int64_t)(world_mono_ms(n->world) - p->begin_ms) * NS_PER_MS);
 	cb(p->arg, status, p->version, e);
 }
 
@@ -96,6 +100,7 @@ static bool poll_leader(struct raft_node *n)
 	if (strcmp(str_or_empty(leader), n->leader_node) == 0)
 		return false;
 	(void)snprintf(n->leader_node, sizeof(n->leader_node), "%s", str_or_empty(leader));
+	n->counters.leader_changes += leader != NULL;
 	/*
 	 * Drop a partial snapshot only for a different leader; a briefly silent one may finish it.
 	 */
@@ -443,6 +448,11 @@ size_t raft_node_members(const struct raft_node *n, const struct raft_member **r
 	return n->member_count;
 }
 
+const struct raft_node_counters *raft_node_counters(const struct raft_node *n)
+{
+	return &n->counters;
+}
+
 void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret)
 {
 	struct raft *r = (struct raft *)&n->raft;
@@ -541,6 +551,7 @@ int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propo
 		return rc;
 	memset(own, 0, sizeof(*own));
 	own->busy = true;
+	own->begin_ms = world_mono_ms(n->world);
 	own->nonce = world_random_u64(n->world);
 	own->term = n->raft.current_term;
 	own->cb = cb;

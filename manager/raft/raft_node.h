@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/histogram.h"
 #include "base/limits/ids.h"
 #include "manager/world/world.h"
 
@@ -242,3 +243,11 @@ struct raft_node_stats {
 };
 
 void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret);
+
+/* All of them start at 0 with the node. Durations have a resolution of a millisecond. */
+struct raft_node_counters {
+	uint64_t leader_changes;    /* how often a leader became known */
+	struct histogram proposals; /* from proposing an entry until it is applied */
+	struct histogram snapshots; /* from starting a snapshot until it is on disk */
+};
+const struct raft_node_counters *raft_node_counters(const struct raft_node *n);

@@ -5,6 +5,7 @@
  * received snapshot is decoded on the thread pool before it is passed to libraft, so that the
  * restore callback only has to swap the state in.
  */
+#include "base/clock.h"
 #include "manager/raft/raft_impl.h"
 
 #include <limits.h>
@@ -84,6 +85,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	n->take.expected = MIN_OF(n->size.snapshot_bytes + raft_size_since(&n->size),
 				  (uint64_t)LIMIT_SNAPSHOT);
 	raft_size_snapshot(&n->size, raft_last_applied(&n->raft));
+	n->take.begin_ms = world_mono_ms(n->world);
 	n->take.pin = n->state.snapshot_pin(n->state.arg);
 	/* The buffer is filled in later, on the thread pool; see node_snapshot_put(). */
 	*bufs = raft_calloc(1, sizeof(**bufs));
@@ -125,6 +127,9 @@ static void take_finish(struct raft_node *n, int status)
 	struct node_take *t = &n->take;
 
 	t->busy = false;
+	if (status == 0)
+		histogram_add(&n->counters.snapshots,
+			      (int64_t)(world_mono_ms(n->world) - t->begin_ms) * NS_PER_MS);
 	node_enter(n);
 	raft_heap_defer_begin(); /* libraft frees the compacted entries */
 	t->cb(t->req, status);

@@ -13,6 +13,7 @@
 #include "manager/session/join.h"
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
+#include "manager/session/usage.h"
 
 /* The interval between table updates to one session. It grows with the number of sessions. */
 #define FLUSH_PACE_MS 100u
@@ -356,6 +357,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 	case SESSION_MEASURED:
 		measured_read(s, f);
 		break;
+	case SESSION_USAGE:
+		session_usage_read(s, f);
+		break;
 	case SESSION_CERT_REQUEST:
 		cert_read_request(s, f);
 		break;
@@ -602,6 +606,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 {
 	struct dispatcher *d = container_of(t, struct dispatcher, check);
 	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * dispatcher_beat_ms(d);
+	uint64_t usage_ms = usage_period_ms(manager_store(d->manager));
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
 	bool stalled = stall_measure(&d->stall, now) > 0, alert = d->alert;
 	struct session *s, *next;
@@ -626,6 +631,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 		else if (digest && s->opened)
 			digests_soon(s);
 		session_host_look(s, now, alert);
+		session_usage_check(s, now, usage_ms);
 	}
 	if (digest) {
 		d->last_digest_ms = now;

@@ -79,6 +79,8 @@ void dispatcher_noted(struct dispatcher *d, bool from_leader, const struct frame
 {
 	if (f->type == FORWARD_TRACING)
 		dispatcher_trace_noted(d, from_leader, f);
+	else if (f->type == FORWARD_USAGE)
+		dispatcher_usage_noted(d, from_leader, f);
 	else
 		draining_noted(d->draining, from_leader, f);
 }

@@ -114,6 +114,8 @@ struct session {
 	bool templates_due;      /* send the dirty tasks' templates too, for their new pins */
 	bool measure_due;        /* the set of tasks to measure may have changed */
 	bool measures;           /* it is currently asked to measure at least one task */
+	uint64_t usage_due_ms;   /* when to request its next usage report */
+	bool usage_requested;    /* that report is outstanding */
 	struct name *secrets;    /* secrets and configs waiting to be sent */
 	uint64_t keys_epoch;     /* epoch of the keys that it was sent; 0 if none */
 	uint64_t keys_confirmed; /* the epoch in its last description */
@@ -244,3 +246,8 @@ void session_welcome(struct session *s, enum session_frame type);
 /* Resets the session's tables to those that the agent says it has, plus the mesh table. */
 void session_nets_set(struct session *s, const struct session_open *open);
 void session_nets_clear(struct session *s);
+
+/* Usage reports (dispatcher_usage.c). */
+void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms);
+void session_usage_read(struct session *s, const struct frame_view *f);
+void dispatcher_usage_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);

@@ -12,11 +12,13 @@
 #include "manager/session/service_logs.h"
 #include "manager/session/sharing.h"
 #include "manager/session/task_exec.h"
+#include "manager/session/usage.h"
 
 struct services *services_open(struct manager *m)
 {
 	struct services *s = xcalloc(1, sizeof *s);
 
+	s->usage = usage_new(manager_store(m));
 	s->dispatcher = dispatcher_new(m);
 	s->joins = join_service_new(m);
 	s->data = data_broker_new(m);
@@ -33,6 +35,7 @@ void services_close(struct services *s, void (*done)(void *arg), void *arg)
 	task_execs_free(s->execs);
 	data_broker_close(s->data, done, arg);
 	dispatcher_free(s->dispatcher);
+	usage_free(TAKE_PTR(s->usage));
 }
 
 void services_free(struct services *s)

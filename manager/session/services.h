@@ -1,7 +1,8 @@
 /*
  * The services that a manager runs on top of its replica.
  *
- * They handle agent sessions, joins, data streams, service logs, exec in tasks and image sharing.
+ * They handle agent sessions, joins, data streams, service logs, exec in tasks, image sharing
+ * and usage reports.
  * manager/manager.c opens and closes them, and they find each other through manager_services().
  */
 #pragma once
@@ -15,6 +16,7 @@ struct services {
 	struct service_logs *logs; /* list of active log readers */
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
+	struct usage *usage;
 };
 
 struct services *services_open(struct manager *m);

@@ -18,6 +18,8 @@
  *                        <-  STATUS_TAKEN  once the statuses of n are committed
  *                        <-  MEASURE       the tasks of autoscaled services
  *   MEASURED             ->                periodically
+ *                        <-  USAGE         periodically
+ *   USAGE                ->                the usage of the node and its tasks
  *   LEASES               ->                overlay endpoints for standalone containers
  *                        <-  LEASES        whenever they change
  *   CERT_REQUEST         ->                for renewal, or after a change of role or root
@@ -74,6 +76,8 @@ enum session_frame {
 	SESSION_SHARE = 27,
 	SESSION_TRACE = 36,     /* a trace_note to or from another node (model/wire/trace.h) */
 	SESSION_WITHDRAWN = 28, /* a session_withdrawn, to the agent */
+	/* No payload to the agent, and a usage_report from it (model/wire/usage.h). */
+	SESSION_USAGE = 37,
 };
 
 /* The version of a network's peer table that the agent has. */

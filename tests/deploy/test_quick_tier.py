@@ -45,6 +45,8 @@ FEATURES = {
     "macvlan and ipvlan": "host/test_macvlan.py::test_containers_stand_in_the_lan",
     "IPv6": "cluster/test_ipv6.py::test_tasks_find_and_reach_each_other",
     "names": "cluster/test_names.py::test_an_alias_has_tasks",
+    "metrics": "cluster/test_monitoring.py::test_metrics_describe_services_and_containers",
+    "usage": "cluster/test_monitoring.py::test_every_manager_knows_the_usage_of_all_tasks",
     "tracing": "cluster/test_trace.py::test_every_hop_of_what_works",
     "nodes behind NAT": "cluster/test_nat.py::test_overlays_and_the_mesh_work_through_nat",
     "registries": "host/test_registry_policy.py::test_certificates_apply_to_token_server_and_storage",

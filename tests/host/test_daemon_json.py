@@ -48,6 +48,7 @@ def test_every_key_of_dockerd_may_be_empty(tmp_path, empty):
     {"default-address-pools": [{"Base": "10.10.0.0/16", "Size": 24}]},
     {"host-gateway-ip": "10.1.1.1"},
     {"runtimes": {"nvidia": {"path": "nvidia-container-runtime", "args": []}}, "default-runtime": "nvidia"},
+    {"metrics-addr": "127.0.0.1:9323"},
     {"default-runtime": "runc", "seccomp-profile": "unconfined"},
     {"exec-opts": ["native.cgroupdriver=systemd"], "cgroup-parent": "limited.slice"},
 ], ids=json.dumps)
@@ -57,7 +58,6 @@ def test_accepted(tmp_path, settings):
 
 
 @pytest.mark.parametrize("settings, warning", [
-    ({"metrics-addr": "127.0.0.1:9323"}, "ignoring the setting metrics-addr"),
     ({"storage-driver": "btrfs"}, "always uses overlayfs"),
     ({"live-restore": False}, "always keep running"),
     ({"runtimes": {"kata": {"runtimeType": "io.containerd.kata.v2"}}}, "ignoring the runtime kata"),

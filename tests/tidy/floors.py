@@ -142,6 +142,7 @@ ROOMS = {
         "audit": [".", "cluster"],
         "host": [".", "cluster", "container", "build"],
         "events": [".", "cluster", "host"],
+        "metrics": [".", "cluster", "host"],
     },
     "cli": {
         ".": [],

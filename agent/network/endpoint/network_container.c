@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_impl.h"
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
@@ -143,6 +144,7 @@ static void prepare_start(struct networks *nets, struct container *c, bool write
 
 void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg)
 {
+	engine_action_time(e, ACTION_NETWORK_ALLOCATE, &done, &arg);
 	prepare_start(engine_networks_of(e), c, !network_container_owner(c), done, arg);
 }
 
@@ -519,6 +521,7 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 	struct connect *n = xcalloc(1, sizeof *n);
 	struct err err = ERR_INIT;
 
+	engine_action_time(nets->engine, ACTION_NETWORK_CONNECT, &done, &arg);
 	*n = (struct connect){.nets = nets,
 			      .sandbox = sandbox,
 			      .c = c,
@@ -722,6 +725,7 @@ void network_container_release(struct engine *e, struct container *c, engine_don
 	struct networks *nets = engine_networks_of(e);
 	bool leased = leases_return(nets, c, true);
 
+	engine_action_time(e, ACTION_NETWORK_RELEASE, &done, &arg);
 	network_container_idle(e, c);
 	if (leased) /* the user may remove the network or reuse the address next */
 		leases_await(nets, done, arg);

@@ -94,7 +94,7 @@ void cgroup_done(struct cgroup *c)
 	c->path = c->root = NULL;
 }
 
-static bool is_v2(const char *root)
+bool cgroup_root_is_v2(const char *root)
 {
 	auto_free char *file = xasprintf("%s/cgroup.controllers", root);
 
@@ -106,12 +106,13 @@ const char *cgroup_home(const char *root)
 	auto_free char *slice = xasprintf("%s/shoal.slice", root);
 
 	/* Use a child of the slice, so that systemd cannot disable the controllers in use there. */
-	return is_v2(root) && access(slice, F_OK) == 0 ? "/shoal.slice/containers" : "/shoal";
+	return cgroup_root_is_v2(root) && access(slice, F_OK) == 0 ? "/shoal.slice/containers"
+								   : "/shoal";
 }
 
 static void cgroup_clear(struct cgroup *c, const char *root)
 {
-	*c = (struct cgroup){.root = xstrdup(root), .v2 = is_v2(root)};
+	*c = (struct cgroup){.root = xstrdup(root), .v2 = cgroup_root_is_v2(root)};
 	for (int i = 0; i < CGROUP_HIERARCHIES; i++)
 		c->dir[i] = c->parent[i] = -1;
 }
@@ -164,7 +165,7 @@ static bool cgroup_is_wanted(int h, bool v2, const struct spec_resources *r)
 	}
 }
 
-static int open_root(const char *root, int h, bool v2)
+int cgroup_root_open(const char *root, int h, bool v2)
 {
 	auto_free char *path = v2 ? xstrdup(root)
 				  : xasprintf("%s/%s", root, v1_names[h] ? v1_names[h] : "unified");
@@ -294,7 +295,7 @@ static int check_empty(const struct cgroup *c, int h, struct err *e)
 
 static int cgroup_make_in(struct cgroup *c, int h, bool held, size_t *ret_had, struct err *e)
 {
-	auto_close int root_fd = open_root(c->root, h, c->v2);
+	auto_close int root_fd = cgroup_root_open(c->root, h, c->v2);
 	struct err why = ERR_INIT;
 	int rc;
 
@@ -339,7 +340,8 @@ static int cgroup_make(const char *root, const char *path, const struct spec_res
 			  : cgroup_v1_set_devices(&c, r, e);
 	if (rc < 0) {
 		for (int h = 0; h < CGROUP_HIERARCHIES; h++) {
-			auto_close int root_fd = c.dir[h] < 0 ? -1 : open_root(root, h, c.v2);
+			auto_close int root_fd =
+				c.dir[h] < 0 ? -1 : cgroup_root_open(root, h, c.v2);
 
 			if (root_fd >= 0)
 				unmake(root_fd, c.path, had[h]);
@@ -371,7 +373,7 @@ int cgroup_open_controller(const char *root, const char *path, int hierarchy, bo
 
 	if (rc < 0)
 		return rc;
-	*ret_v2 = is_v2(root);
+	*ret_v2 = cgroup_root_is_v2(root);
 	dir = xasprintf("%s/%s%s", root, *ret_v2 ? "." : v1_names[hierarchy], clean);
 	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	return fd < 0 ? -errno : fd;
@@ -389,7 +391,7 @@ int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct e
 		return rc;
 	for (int h = 0; h < CGROUP_HIERARCHIES; h++) {
 		auto_close int root_fd =
-			cgroup_is_wanted(h, c.v2, NULL) ? open_root(root, h, c.v2) : -1;
+			cgroup_is_wanted(h, c.v2, NULL) ? cgroup_root_open(root, h, c.v2) : -1;
 
 		if (root_fd >= 0 && cgroup_walk(&c, h, root_fd, NULL, NULL) == 0)
 			any = true;

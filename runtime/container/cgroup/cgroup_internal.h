@@ -9,6 +9,11 @@
 
 #define CGROUP_VALUE_MAX 4096
 
+/* Returns whether `root` is a v2 file system, as opposed to a directory of v1 hierarchies. */
+bool cgroup_root_is_v2(const char *root);
+/* Opens the root of a hierarchy. The result is negative if the host lacks it. */
+int cgroup_root_open(const char *root, int h, bool v2);
+
 /* Writes `value` to a cgroup file. The error message names the file and the value. */
 int cgroup_write(int dir, const char *file, const char *value, struct err *e);
 int cgroup_write_num(int dir, const char *file, int64_t value, struct err *e);

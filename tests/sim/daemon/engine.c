@@ -11,6 +11,7 @@
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
+#include "agent/session/usage_reporter.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
@@ -126,6 +127,20 @@ void measurer_set(struct measurer *m, const struct session_measure *what)
 void measurer_free(struct measurer *m)
 {
 	free(m);
+}
+
+struct usage_reporter *usage_reporter_new(struct engine *e, usage_reported_fn reported, void *arg)
+{
+	return xcalloc(1, 1);
+}
+
+void usage_reporter_request(struct usage_reporter *r)
+{
+}
+
+void usage_reporter_free(struct usage_reporter *r)
+{
+	free(r);
 }
 
 struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)

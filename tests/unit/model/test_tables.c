@@ -4,6 +4,7 @@
  * Every table must be valid, and its field numbers must match field_numbers.txt, so that a released
  * number is never reused. Add a line to that file for each new field.
  */
+#include "model/wire/usage.h"
 #include "unit/test.h"
 
 #include <fcntl.h>
@@ -35,7 +36,7 @@ static const struct table *const messages[] = {
 	&session_measured_table, &autoscale_view_table,
 	&lease_requests_table,   &lease_list_table,
 	&trace_note_table,       &session_withdrawn_table,
-	&kept_targets_table,
+	&usage_report_table,     &kept_targets_table,
 };
 
 static void tables_are_sound(void **state)

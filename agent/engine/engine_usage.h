@@ -1,0 +1,78 @@
+/*
+ * The resource usage of the host and of many containers, and counters of the engine's own work.
+ *
+ * Autoscaling, the swarm's usage samples and the metrics all read usage through this interface.
+ */
+#pragma once
+
+#include "agent/engine/engine.h"
+#include "base/histogram.h"
+#include "base/limits/ids.h"
+#include "runtime/container/cgroup/cgroup_usage.h"
+
+/* ---- Usage ---- */
+
+/* `known` is false if the container exited before the reading. */
+struct container_use {
+	char container[ID_HOST_LEN + 1];
+	char task[ID_CLUSTER_LEN + 1]; /* "" for a standalone container */
+	bool known;
+	int64_t started_ns;
+	int64_t mono_ns;    /* time of the reading, on the monotonic clock */
+	uint64_t oom_kills; /* since this daemon started */
+	struct cgroup_usage cgroup;
+	LIST_OF(struct engine_net_use)
+	nets; /* empty unless it has a network namespace of its own */
+};
+
+/* Values that cannot be read are 0. */
+struct host_use {
+	uint32_t cpus;
+	uint64_t busy_ns, total_ns; /* CPU time since boot, summed over the CPUs */
+	uint64_t memory, memory_available;
+	uint64_t disk, disk_available, inodes, inodes_available; /* of the data root */
+	uint64_t connections, connections_max;                   /* in the conntrack table */
+};
+
+struct engine_usage {
+	struct host_use host;
+	LIST_OF(struct container_use) containers;
+	size_t omitted; /* running containers beyond the request's `max` */
+};
+
+struct usage_request {
+	const struct strs *tasks; /* only these tasks, in this order; may be NULL */
+	bool tasks_only;          /* omit standalone containers */
+	bool details;             /* also read throttling, block I/O, threads and networks */
+	size_t max;               /* containers; 0 means all */
+};
+
+typedef void (*engine_used)(void *arg, const struct engine_usage *usage);
+/* Reads the usage of running containers in one job. The result is valid until `done` is called. */
+struct usage_job *engine_usage_read(struct engine *e, const struct usage_request *request,
+				    engine_used done, void *arg);
+/* Suppresses the callback. `job` may be NULL. */
+void engine_usage_cancel(struct usage_job *job);
+
+/* ---- Counters ---- */
+
+enum engine_action {
+	ACTION_CONTAINER_CREATE,
+	ACTION_CONTAINER_START,
+	ACTION_CONTAINER_DELETE,
+	ACTION_NETWORK_ALLOCATE,
+	ACTION_NETWORK_CONNECT,
+	ACTION_NETWORK_RELEASE,
+	ACTION_IMAGE_PULL,
+	ACTION_IMAGE_PUSH,
+	ENGINE_ACTIONS,
+};
+
+/* All of them start at 0 with the daemon. */
+struct engine_counters {
+	struct histogram actions[ENGINE_ACTIONS]; /* the durations of those that succeeded */
+	uint64_t health_checks, health_checks_failed;
+	uint64_t events;
+	unsigned subscribers; /* current clients of GET /events */
+};
+struct engine_counters *engine_counters(struct engine *e);

@@ -1,0 +1,58 @@
+/*
+ * Internals shared by the files of the agent's session (session.h).
+ */
+#pragma once
+
+#include "agent/session/manager_probe.h"
+#include "agent/session/session.h"
+#include "base/stream/dialer.h"
+
+#define BEATS_LOST 3
+
+struct session_client {
+	struct session_client_config config;
+	char node[ID_CLUSTER_LEN + 1];
+	struct dialer dialer;
+	uv_timer_t beat, flush, leave, listen, resync;
+	uint64_t resync_ms, resync_pause_ms; /* time and backoff of the last resync request */
+	struct manager_probe manager_probe;
+	size_t probed; /* index of the next manager to probe */
+	/* The manager that responded to a probe and is tried next, or "". */
+	char better[ID_CLUSTER_LEN + 1];
+	LIST_OF(struct session_manager) managers;
+	size_t next; /* index of the next manager to try */
+	char address[STREAM_ADDRESS_MAX];
+	bool open; /* the manager has sent its welcome, and this node has accepted it */
+	bool closing;
+	uint32_t heartbeat_ms;
+	uint64_t heard_ms, retry_ms;
+	uint64_t beat_ms; /* when the oldest unanswered heartbeat was sent; 0: there is none */
+	uint64_t sequence;
+	uint64_t assigned_version; /* the store version of the latest assignments */
+	struct pending *pending;
+	uint64_t reported_ms; /* when statuses were last sent */
+	unsigned handles;
+	bool hears_failures; /* the manager reports batches that fail; see struct session_open */
+	bool may_withdraw;   /* the manager supports withdrawal */
+	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
+	void (*left)(void *arg); /* set while waiting for one of these steps */
+	void *left_arg;
+	void (*done)(void *arg);
+	void *done_arg;
+};
+
+/* ---- session.c ---- */
+
+/* Encodes and sends one message. Closes the session if it cannot be queued. */
+void session_message_send(struct session_client *c, enum session_frame type, const struct table *t,
+			  const void *message);
+/* Decodes a frame. If it is malformed, closes the session and returns false. */
+bool session_frame_read(struct session_client *c, const struct frame_view *f, const struct table *t,
+			void *ret);
+
+/* ---- session_status.c ---- */
+
+/* Sends all unacknowledged statuses again, at the start of a session. */
+void session_statuses_resend(struct session_client *c);
+void session_taken_read(struct session_client *c, const struct frame_view *f);
+void session_statuses_free(struct session_client *c);

@@ -1,0 +1,64 @@
+/*
+ * Builds usage reports. See usage_reporter.h.
+ */
+#include "agent/session/usage_reporter.h"
+
+#include "agent/engine/engine_usage.h"
+#include "base/clock.h"
+#include "base/limits/monitoring.h"
+#include "base/mem.h"
+
+struct usage_reporter {
+	struct engine *engine;
+	struct usage_job *job;
+	usage_reported_fn reported;
+	void *arg;
+};
+
+static void reporter_on_usage(void *arg, const struct engine_usage *usage)
+{
+	const struct host_use *host = &usage->host;
+	struct usage_reporter *r = arg;
+	int64_t now_ns = clock_wall_ns();
+	struct usage_report report = {
+		.node = {.age_ms = host->total_ns / host->cpus / NS_PER_MS,
+			 .cpu_ns = host->busy_ns,
+			 .memory = host->memory - MIN_OF(host->memory, host->memory_available)},
+		.host = {.disk = host->disk, .disk_available = host->disk_available}};
+
+	r->job = NULL;
+	LIST_EACH (use, &usage->containers) {
+		/* A long job must not add its own duration to the ages. */
+		int64_t age_ns = now_ns - (clock_mono_ns() - use->mono_ns) - use->started_ns;
+
+		if (use->known)
+			*LIST_ADD(&report.tasks) = (struct usage_sample){
+				.id = (char *)(uintptr_t)use->task, /* borrowed */
+				.age_ms = (uint64_t)MAX_OF(age_ns, (int64_t)0) / NS_PER_MS,
+				.cpu_ns = use->cgroup.cpu_ns,
+				.memory = use->cgroup.working_set};
+	}
+	r->reported(r->arg, &report);
+	free(report.tasks.v);
+}
+
+struct usage_reporter *usage_reporter_new(struct engine *e, usage_reported_fn reported, void *arg)
+{
+	const struct usage_reporter r = {.engine = e, .reported = reported, .arg = arg};
+
+	return xmemdup(&r, sizeof r);
+}
+
+void usage_reporter_request(struct usage_reporter *r)
+{
+	const struct usage_request request = {.tasks_only = true, .max = LIMIT_USAGE_TASKS};
+
+	if (!r->job)
+		r->job = engine_usage_read(r->engine, &request, reporter_on_usage, r);
+}
+
+void usage_reporter_free(struct usage_reporter *r)
+{
+	engine_usage_cancel(r->job);
+	free(r);
+}

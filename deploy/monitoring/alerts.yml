@@ -1,0 +1,98 @@
+# Prometheus alerting rules for Shoal. They expect every daemon to be scraped in the job "shoal".
+groups:
+  - name: shoal-cluster
+    rules:
+      - alert: ShoalDaemonDown
+        expr: up{job="shoal"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus cannot scrape shoald on {{ $labels.instance }}.
+          description: Its containers may still run. Check the host and `systemctl status shoald`.
+      - alert: ShoalNoLeader
+        expr: shoal_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The manager on {{ $labels.instance }} has no contact with a leader.
+          description: >-
+            Without a quorum, tasks keep running but nothing is rescheduled. Bring the other managers back, or run
+            `shoal swarm recover`.
+      - alert: ShoalManagerUnreachable
+        expr: shoal_raft_reachable_voters < shoal_raft_voters
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Only {{ $value }} managers answer the leader.
+          description: Further failures may cost the quorum. `shoal node ls` shows which managers are unreachable.
+      - alert: ShoalLeaderChangesOften
+        expr: increase(shoal_raft_leader_changes_total[15m]) > 4
+        labels: {severity: warning}
+        annotations:
+          summary: The manager on {{ $labels.instance }} has seen more than four elections in 15 minutes.
+          description: Check the latency of the managers' disks and of the network between them.
+      - alert: ShoalNodeDown
+        expr: max by (job, node_id, hostname) (shoal_node_ready) == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.hostname }} is not ready.
+          description: Check the host. If it is gone for good, run `shoal node rm {{ $labels.node_id }}`.
+      - alert: ShoalNodeDiskPressure
+        expr: max by (job, node_id, hostname) (shoal_node_disk_pressure) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The data root of node {{ $labels.hostname }} is nearly full.
+          description: Run `shoal system df` on that node, and remove what is not needed.
+      - alert: ShoalCertificateExpiresSoon
+        expr: >-
+          shoal_certificate_not_after_timestamp_seconds - time()
+          < 0.1 * (shoal_certificate_not_after_timestamp_seconds - shoal_certificate_not_before_timestamp_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate on {{ $labels.instance }} has under a tenth of its life left.
+          description: >-
+            A node renews its certificate by itself, and `shoal info` there says why it cannot. Replace the root with
+            `shoal swarm ca --rotate`.
+      - alert: ShoalConntrackTableNearlyFull
+        expr: shoal_conntrack_entries > 0.9 * shoal_conntrack_entries_limit
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The connection tracking table on {{ $labels.instance }} is nearly full.
+          description: The kernel drops new connections when it is full. Raise net.netfilter.nf_conntrack_max.
+
+  # These aggregate over the managers, so that a change of leader does not restart an alert.
+  - name: shoal-services
+    rules:
+      - alert: ShoalServiceMissingReplicas
+        expr: >-
+          max by (job, service, stack) (shoal_service_ready_tasks)
+          < max by (job, service, stack) (shoal_service_desired_tasks)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Service {{ $labels.service }} has only {{ $value }} ready tasks.
+          description: "`shoal service ps --no-trunc {{ $labels.service }}` shows why."
+      - alert: ShoalServiceTasksFailing
+        expr: sum by (job, service, stack) (increase(shoal_service_task_failures_total[10m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: More than three tasks of service {{ $labels.service }} have failed in 10 minutes.
+          description: See `shoal service ps --no-trunc {{ $labels.service }}` and the service's logs.
+      - alert: ShoalUpdatePaused
+        expr: max by (job, service, stack) (shoal_service_update_state{state=~"paused|rollback_paused"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The update or rollback of service {{ $labels.service }} is paused.
+          description: Fix the cause and update the service again, or run `shoal service rollback {{ $labels.service }}`.
+      - alert: ShoalJobFailed
+        expr: >-
+          max by (job, service, stack) (shoal_job_failed_tasks > 0 and shoal_job_completed_tasks == 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The latest run of job {{ $labels.service }} has failed tasks and no successful one.
+          description: See `shoal service logs {{ $labels.service }}`.

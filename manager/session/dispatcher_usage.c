@@ -1,0 +1,71 @@
+/*
+ * Requests usage reports from the agents, and shares them with the other managers.
+ *
+ * A follower sends a report to the leader, which relays it to all followers. Reports may be lost.
+ */
+#include <string.h>
+
+#include "base/limits/stream.h"
+#include "base/mem.h"
+#include "manager/session/dispatcher_impl.h"
+#include "manager/session/services.h"
+#include "manager/session/usage.h"
+
+#define SPREAD_MS 250 /* between the first requests to sessions that open together */
+
+void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
+{
+	if (!s->opened || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
+		return;
+	if (!s->usage_due_ms)
+		s->usage_due_ms = now_ms + s->serial * SPREAD_MS % period_ms;
+	if (now_ms < s->usage_due_ms || !stream_writable(s->stream))
+		return;
+	s->usage_due_ms = MAX_OF(s->usage_due_ms, now_ms - SPREAD_MS) + period_ms;
+	s->usage_requested = true;
+	(void)stream_send_copy(s->stream, SESSION_USAGE, NULL, 0);
+}
+
+static void usage_report_keep(struct manager *m, const struct usage_report *report)
+{
+	usage_add(manager_services(m)->usage, report, world_wall_ns(manager_world(m)));
+}
+
+/* A report that was not requested is ignored, which limits the rate of a node's reports. */
+void session_usage_read(struct session *s, const struct frame_view *f)
+{
+	struct manager *m = s->dispatcher->manager;
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	struct usage_report report = {0};
+
+	if (!s->usage_requested || f->len > LIMIT_USAGE_REPORT ||
+	    tlv_read(&usage_report_table, f->payload, f->len, &report, NULL) < 0)
+		return;
+	s->usage_requested = false;
+	str_set(&report.node.id, s->node);
+	str_set(&report.manager, manager_self(m));
+	usage_report_keep(m, &report);
+	if (tlv_write(&usage_report_table, &report, &bytes) == 0) {
+		if (manager_is_leading(m))
+			forward_note_followers(manager_forward(m), FORWARD_USAGE, bytes.p,
+					       bytes.len);
+		else
+			(void)forward_note_leader(manager_forward(m), FORWARD_USAGE, bytes.p,
+						  bytes.len);
+	}
+	table_done(&usage_report_table, &report);
+}
+
+void dispatcher_usage_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f)
+{
+	struct usage_report report = {0};
+
+	if (tlv_read(&usage_report_table, f->payload, f->len, &report, NULL) < 0)
+		return;
+	if (strcmp(str_or_empty(report.manager), manager_self(d->manager)) != 0)
+		usage_report_keep(d->manager, &report);
+	if (!from_leader && manager_is_leading(d->manager))
+		forward_note_followers(manager_forward(d->manager), FORWARD_USAGE, f->payload,
+				       f->len);
+	table_done(&usage_report_table, &report);
+}

@@ -1,0 +1,271 @@
+/*
+ * The recent usage of tasks, services and nodes. See usage.h.
+ */
+#include "manager/session/usage.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/limits/ids.h"
+#include "base/mem.h"
+#include "base/timers.h"
+
+#define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
+/* Far above any real host. They keep one node's false report from overflowing a service's sums. */
+#define NANO_CPUS_MAX (100000 * (uint64_t)NS_PER_SEC)
+#define MEMORY_MAX (1ull << 47)
+
+enum usage_kind { USAGE_TASK, USAGE_SERVICE, USAGE_NODE, USAGE_KINDS };
+
+struct usage_slot {
+	struct usage_entry entry;
+	char id[ID_CLUSTER_LEN + 1];
+	UT_hash_handle hh;
+};
+
+struct usage {
+	struct store *store;
+	struct store_watch watch;
+	struct usage_slot *slots[USAGE_KINDS];
+	size_t histories[USAGE_KINDS];
+	int64_t now_ns; /* of the latest report */
+	uint64_t period_ms;
+};
+
+uint64_t usage_period_ms(const struct store *s)
+{
+	uint64_t for_tasks = store_count(s, KIND_TASK) * 1000 / LIMIT_USAGE_RATE;
+	uint64_t for_nodes = store_count(s, KIND_NODE) * 1000 / LIMIT_USAGE_NODE_RATE;
+	uint64_t needed = MAX_OF(for_tasks, for_nodes);
+
+	return MAX_OF(needed, (uint64_t)timer_ms(TIMER_USAGE, LIMIT_USAGE_PERIOD_MS));
+}
+
+/* ---- Entries ---- */
+
+static enum usage_kind usage_kind_of(const struct object *o)
+{
+	switch (o->kind) {
+	case KIND_TASK:
+		return USAGE_TASK;
+	case KIND_SERVICE:
+		return USAGE_SERVICE;
+	default:
+		return o->kind == KIND_NODE ? USAGE_NODE : USAGE_KINDS;
+	}
+}
+
+static struct usage_entry *usage_entry_find(const struct usage *u, enum usage_kind kind,
+					    const char *id)
+{
+	struct usage_slot *slot;
+
+	HASH_FIND_STR(u->slots[kind], id, slot);
+	return slot ? &slot->entry : NULL;
+}
+
+const struct usage_entry *usage_find(const struct usage *u, const struct object *o)
+{
+	enum usage_kind kind = usage_kind_of(o);
+
+	return kind == USAGE_KINDS ? NULL : usage_entry_find(u, kind, o->id);
+}
+
+static struct usage_entry *usage_entry_get(struct usage *u, enum usage_kind kind, const char *id)
+{
+	struct usage_entry *e = usage_entry_find(u, kind, id);
+
+	if (!e) {
+		struct usage_slot *slot = xcalloc(1, sizeof *slot);
+
+		(void)snprintf(slot->id, sizeof slot->id, "%s", id);
+		HASH_ADD_STR(u->slots[kind], id, slot);
+		e = &slot->entry;
+	}
+	if (!e->history && u->histories[kind] < LIMIT_USAGE_HISTORIES) {
+		e->history = xcalloc(1, sizeof *e->history);
+		u->histories[kind]++;
+	}
+	return e;
+}
+
+static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage_entry *e)
+{
+	struct usage_slot *slot = container_of(e, struct usage_slot, entry);
+
+	HASH_DEL(u->slots[kind], slot); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
+	u->histories[kind] -= e->history != NULL;
+	free(e->history);
+	free(e->host);
+	free(slot);
+}
+
+/* Adds the current values to the history. With `merge`, they replace a point of the same period. */
+static void usage_entry_record(const struct usage *u, struct usage_entry *e, bool merge)
+{
+	uint64_t period_s = MAX_OF(u->period_ms / 1000, (uint64_t)1);
+	uint32_t time_s = (uint32_t)(u->now_ns / NS_PER_SEC);
+	struct usage_history *h = e->history;
+
+	e->time_ns = u->now_ns;
+	if (!h)
+		return;
+	if (merge && h->n && usage_history_at(h, h->n - 1)->time_s / period_s == time_s / period_s)
+		h->n--;
+	if (h->n == LIMIT_USAGE_POINTS)
+		h->first = (h->first + 1) % LIMIT_USAGE_POINTS;
+	else
+		h->n++;
+	h->points[(h->first + h->n - 1) % LIMIT_USAGE_POINTS] = (struct usage_point){
+		.time_s = time_s,
+		.cpus = e->cpu_known ? (float)e->nano_cpus / (float)NS_PER_SEC : NAN,
+		.memory = (float)e->memory};
+}
+
+/*
+ * CPU usage is the average since the previous sample. Without one, the average since the start is
+ * used if that was recent, so that a new task has a value at once.
+ */
+static void usage_entry_sample(const struct usage *u, struct usage_entry *e,
+			       const struct usage_sample *s)
+{
+	bool follows = e->time_ns && s->age_ms >= e->age_ms && s->cpu_ns >= e->cpu_ns;
+	uint64_t ms = s->age_ms - (follows ? e->age_ms : 0);
+	double ns = (double)(s->cpu_ns - (follows ? e->cpu_ns : 0));
+
+	e->cpu_known = ms >= AVERAGE_MIN_MS && (follows || ms <= 2 * u->period_ms);
+	e->nano_cpus =
+		e->cpu_known ? (uint64_t)MIN_OF(ns * 1000 / (double)ms, (double)NANO_CPUS_MAX) : 0;
+	e->memory = MIN_OF(s->memory, (uint64_t)MEMORY_MAX);
+	e->age_ms = s->age_ms;
+	e->cpu_ns = s->cpu_ns;
+	usage_entry_record(u, e, false);
+}
+
+/* ---- Reports ---- */
+
+static void usage_task_add(struct usage *u, const char *node, const struct usage_sample *s)
+{
+	const struct task *t = s->id ? store_task(u->store, s->id) : NULL;
+	struct usage_entry *task, *service;
+
+	if (!t || t->status.state < TASK_ASSIGNED || t->status.state > TASK_RUNNING ||
+	    strcmp(str_or_empty(t->node), node) != 0 || !store_service(u->store, t->service))
+		return;
+	task = usage_entry_get(u, USAGE_TASK, t->o.id);
+	service = usage_entry_get(u, USAGE_SERVICE, t->service);
+	service->nano_cpus -= task->nano_cpus;
+	service->memory -= task->memory;
+	usage_entry_sample(u, task, s);
+	service->nano_cpus += task->nano_cpus;
+	service->memory += task->memory;
+	service->cpu_known |= task->cpu_known;
+	usage_entry_record(u, service, true);
+}
+
+void usage_add(struct usage *u, const struct usage_report *report, int64_t now_ns)
+{
+	const struct node *n = report->node.id ? store_node(u->store, report->node.id) : NULL;
+	const struct usage_host *host = &report->host;
+	struct usage_entry *e;
+
+	if (!n || n->status.state == NODE_DOWN)
+		return;
+	u->now_ns = now_ns;
+	u->period_ms = usage_period_ms(u->store);
+	e = usage_entry_get(u, USAGE_NODE, n->o.id);
+	usage_entry_sample(u, e, &report->node);
+	if (!e->host)
+		e->host = xmalloc(sizeof *e->host);
+	*e->host = (struct usage_host){
+		/* without unknown fields */
+		.disk = host->disk,
+		.disk_available = host->disk_available,
+		.certificate = {.not_before = host->certificate.not_before,
+				.not_after = host->certificate.not_after},
+		.root = {.not_before = host->root.not_before, .not_after = host->root.not_after}};
+	for (size_t i = 0; i < report->tasks.n && i < LIMIT_USAGE_TASKS; i++)
+		usage_task_add(u, n->o.id, &report->tasks.v[i]);
+}
+
+/* ---- Changes to the store ---- */
+
+static void usage_task_end(struct usage *u, const struct task *t)
+{
+	struct usage_entry *task = usage_entry_find(u, USAGE_TASK, t->o.id), *service;
+
+	if (!task || !task->time_ns)
+		return;
+	service = usage_entry_find(u, USAGE_SERVICE, t->service);
+	if (service) {
+		service->nano_cpus -= task->nano_cpus;
+		service->memory -= task->memory;
+		usage_entry_record(u, service, true);
+	}
+	task->time_ns = 0;
+	task->nano_cpus = task->memory = 0;
+}
+
+static void usage_node_end(struct usage *u, const char *id)
+{
+	struct usage_entry *e = usage_entry_find(u, USAGE_NODE, id);
+	const struct task *t;
+	struct store_walk w;
+
+	if (!e || !e->time_ns)
+		return;
+	e->time_ns = 0;
+	for (store_walk_node_tasks(&w, u->store, id); (t = store_walk_next(&w));)
+		usage_task_end(u, t);
+}
+
+static void usage_on_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	enum usage_kind kind = old ? usage_kind_of(old) : USAGE_KINDS;
+	struct usage *u = arg;
+	struct usage_entry *e;
+
+	if (kind == USAGE_KINDS || !u->slots[kind])
+		return;
+	if (kind == USAGE_TASK &&
+	    (!cur || task_state_final(((const struct task *)cur)->status.state)))
+		usage_task_end(u, (const struct task *)old);
+	if (kind == USAGE_NODE && (!cur || ((const struct node *)cur)->status.state == NODE_DOWN))
+		usage_node_end(u, old->id);
+	if (!cur && (e = usage_entry_find(u, kind, old->id)))
+		usage_entry_free(u, kind, e);
+}
+
+static void usage_clear(struct usage *u)
+{
+	for (enum usage_kind kind = 0; kind < USAGE_KINDS; kind++)
+		while (u->slots[kind])
+			usage_entry_free(u, kind, &u->slots[kind]->entry);
+}
+
+static void usage_on_applied(void *arg, uint64_t version, bool swapped)
+{
+	if (swapped) /* a snapshot may have deleted any object */
+		usage_clear(arg);
+}
+
+struct usage *usage_new(struct store *s)
+{
+	struct usage *u = xcalloc(1, sizeof *u);
+
+	u->store = s;
+	u->watch = (struct store_watch){
+		.changed = usage_on_changed, .applied = usage_on_applied, .arg = u};
+	store_watch_add(s, &u->watch);
+	return u;
+}
+
+void usage_free(struct usage *u)
+{
+	store_watch_remove(u->store, &u->watch);
+	usage_clear(u);
+	free(u);
+}

@@ -1,0 +1,52 @@
+/*
+ * The recent CPU and memory usage of the swarm's tasks, services and nodes.
+ *
+ * Every manager has all reports (model/wire/usage.h), and keeps the result only in memory. An entry
+ * lives as long as its object, so the history of a failed task or node remains available. A
+ * service's usage is the sum of the latest samples of its running tasks.
+ */
+#pragma once
+
+#include "base/limits/monitoring.h"
+#include "manager/store/store.h"
+#include "model/wire/usage.h"
+
+/* Single precision is enough for a graph, and halves the history's size. */
+struct usage_point {
+	uint32_t time_s;
+	float cpus; /* NAN if unknown */
+	float memory;
+};
+
+struct usage_history {
+	unsigned first, n;
+	struct usage_point points[LIMIT_USAGE_POINTS]; /* a ring */
+};
+
+struct usage_entry {
+	bool cpu_known;
+	int64_t time_ns; /* of the current values; 0 if there are none */
+	uint64_t nano_cpus, memory;
+	uint64_t age_ms, cpu_ns;       /* the counters of the latest sample */
+	struct usage_host *host;       /* nodes only */
+	struct usage_history *history; /* NULL beyond LIMIT_USAGE_HISTORIES */
+};
+
+struct usage;
+
+/* Creates an empty table, which follows the store until it is freed. */
+struct usage *usage_new(struct store *s);
+void usage_free(struct usage *u);
+
+/* Returns the time between two reports of a node, which grows with the swarm. */
+uint64_t usage_period_ms(const struct store *s);
+/* Records a report. Samples of tasks that do not run on its node are ignored. */
+void usage_add(struct usage *u, const struct usage_report *report, int64_t now_ns);
+/* Returns the entry of a task, service or node, or NULL. It is valid until the next change. */
+const struct usage_entry *usage_find(const struct usage *u, const struct object *o);
+
+/* Returns a history's point, counting from the oldest. */
+static inline const struct usage_point *usage_history_at(const struct usage_history *h, unsigned i)
+{
+	return &h->points[(h->first + i) % LIMIT_USAGE_POINTS];
+}

@@ -1,0 +1,68 @@
+/*
+ * Field tables for resource usage. See usage.h.
+ */
+#include "model/wire/usage.h"
+
+#define T struct usage_sample
+static const struct field usage_sample_fields[] = {
+	FIELD_STR(T, 1, id, NULL, 0),
+	FIELD_U64(T, 2, age_ms, NULL, 0),
+	FIELD_U64(T, 3, cpu_ns, NULL, 0),
+	FIELD_U64(T, 4, memory, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(usage_sample, usage_sample_fields, TABLE_REST(usage_sample));
+
+#define T struct usage_validity
+static const struct field usage_validity_fields[] = {
+	FIELD_TIME(T, 1, not_before, "NotBefore", FIELD_OMIT),
+	FIELD_TIME(T, 2, not_after, "NotAfter", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(usage_validity, usage_validity_fields, TABLE_REST(usage_validity));
+
+#define T struct usage_host
+static const struct field usage_host_fields[] = {
+	FIELD_U64(T, 1, disk, "DiskBytes", 0),
+	FIELD_U64(T, 2, disk_available, "DiskAvailableBytes", 0),
+	FIELD_OBJ(T, 3, certificate, "Certificate", 0, usage_validity),
+	FIELD_OBJ(T, 4, root, "RootCertificate", 0, usage_validity),
+};
+#undef T
+TABLE_DEFINE(usage_host, usage_host_fields, TABLE_REST(usage_host));
+
+#define T struct usage_report
+static const struct field usage_report_fields[] = {
+	FIELD_OBJ(T, 1, node, NULL, 0, usage_sample),
+	FIELD_OBJ(T, 2, host, NULL, 0, usage_host),
+	FIELD_LIST(T, 3, tasks, NULL, 0, usage_sample),
+	FIELD_STR(T, 4, manager, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(usage_report, usage_report_fields, TABLE_REST(usage_report));
+
+#define T struct usage_point_view
+static const struct field usage_point_view_fields[] = {
+	FIELD_TIME(T, 0, time, "Time", 0),
+	FIELD_OPT_U64(T, 0, nano_cpus, "NanoCPUs", FIELD_OMIT),
+	FIELD_U64(T, 0, memory, "MemoryBytes", 0),
+};
+#undef T
+TABLE_DEFINE(usage_point_view, usage_point_view_fields);
+
+#define T struct usage_view
+static const struct field usage_view_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, service, "ServiceID", FIELD_OMIT),
+	FIELD_STR(T, 0, node, "NodeID", FIELD_OMIT),
+	FIELD_STR(T, 0, hostname, "Hostname", FIELD_OMIT),
+	FIELD_OPT_U64(T, 0, tasks, "RunningTasks", FIELD_OMIT),
+	FIELD_U64(T, 0, max_nano_cpus, "MaxNanoCPUs", FIELD_OMIT),
+	FIELD_U64(T, 0, max_memory, "MaxMemoryBytes", FIELD_OMIT),
+	FIELD_PTR(T, 0, current, "Current", FIELD_OMIT, usage_point_view),
+	FIELD_PTR(T, 0, host, "Host", FIELD_OMIT, usage_host),
+	FIELD_LIST(T, 0, history, "History", FIELD_OMIT, usage_point_view),
+};
+#undef T
+TABLE_DEFINE(usage_view, usage_view_fields);

@@ -1,0 +1,66 @@
+/*
+ * The resource usage of a swarm's tasks, services and nodes.
+ *
+ * A manager asks each of its agents for a report from time to time (SESSION_USAGE), and passes the
+ * report on to the other managers (FORWARD_USAGE). Reports have counters, so an agent keeps no
+ * state for them. Managers derive rates and keep a short history in memory
+ * (manager/session/usage.h).
+ */
+#pragma once
+
+#include "base/table/table.h"
+
+/* The counters of one task's container, or of a whole host. */
+struct usage_sample {
+	char *id;        /* of the task or node */
+	uint64_t age_ms; /* the time over which `cpu_ns` has accumulated */
+	uint64_t cpu_ns;
+	uint64_t memory; /* bytes, without reclaimable page cache */
+	struct table_rest *rest;
+};
+extern const struct table usage_sample_table;
+
+/* A certificate's validity period. Both times are 0 if it is unknown. */
+struct usage_validity {
+	int64_t not_before, not_after;
+	struct table_rest *rest;
+};
+extern const struct table usage_validity_table;
+
+/* What else an operator needs to know about a node, and what changes too often for the store. */
+struct usage_host {
+	uint64_t disk, disk_available; /* bytes of the data root's file system */
+	struct usage_validity certificate, root;
+	struct table_rest *rest;
+};
+extern const struct table usage_host_table;
+
+struct usage_report {
+	struct usage_sample node; /* the agent's manager sets its ID */
+	struct usage_host host;
+	LIST_OF(struct usage_sample) tasks; /* at most LIMIT_USAGE_TASKS */
+	char *manager;                      /* the ID of the agent's manager, which sets it */
+	struct table_rest *rest;
+};
+extern const struct table usage_report_table;
+
+/* ---- Responses of GET /usage ---- */
+
+struct usage_point_view {
+	int64_t time;
+	uint64_t *nano_cpus; /* NULL until there are two samples */
+	uint64_t memory;
+};
+extern const struct table usage_point_view_table;
+
+struct usage_view {
+	char *id, *name;
+	char *service, *node, *hostname; /* tasks only */
+	uint64_t *tasks;                 /* services and nodes: the running tasks */
+	/* A task's limits, or a node's capacity. 0 means that there is none. */
+	uint64_t max_nano_cpus, max_memory;
+	struct usage_point_view *current; /* NULL without a sample */
+	struct usage_host *host;          /* nodes only */
+	LIST_OF(struct usage_point_view) history;
+};
+extern const struct table usage_view_table;

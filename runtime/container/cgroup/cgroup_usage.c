@@ -1,0 +1,126 @@
+/*
+ * The main resource counters of many cgroups. See cgroup_usage.h.
+ */
+#include "runtime/container/cgroup/cgroup_usage.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "runtime/container/cgroup/cgroup_internal.h"
+
+#define NS_PER_US 1000
+
+/* One cgroup, and the file of it that was read last. */
+struct usage_source {
+	const struct cgroup_reader *reader;
+	const char *path;
+	char text[CGROUP_VALUE_MAX];
+};
+
+void cgroup_reader_open(struct cgroup_reader *r, const char *root)
+{
+	r->v2 = cgroup_root_is_v2(root);
+	for (int h = 0; h < CGROUP_HIERARCHIES; h++)
+		r->roots[h] =
+			r->v2 == (h == CGROUP_UNIFIED) ? cgroup_root_open(root, h, r->v2) : -1;
+}
+
+void cgroup_reader_close(struct cgroup_reader *r)
+{
+	for (int h = 0; h < CGROUP_HIERARCHIES; h++)
+		fd_close_at(&r->roots[h]);
+}
+
+/* Reads a file into s->text, which is empty if that fails. */
+static bool source_load(struct usage_source *s, int hierarchy, const char *file)
+{
+	int root = s->reader->roots[s->reader->v2 ? CGROUP_UNIFIED : hierarchy];
+	char path[PATH_MAX];
+	int n = snprintf(path, sizeof path, "./%s/%s", s->path, file);
+
+	s->text[0] = '\0';
+	return root >= 0 && n < PATH_MAX && cgroup_read(root, path, s->text, sizeof s->text) >= 0;
+}
+
+static uint64_t source_number(struct usage_source *s, int hierarchy, const char *file)
+{
+	return source_load(s, hierarchy, file) ? strtoull(s->text, NULL, 10) : 0;
+}
+
+/* Sums the numbers that follow `key` wherever it begins a word, which is once for each device. */
+static uint64_t source_sum(const struct usage_source *s, const char *key)
+{
+	uint64_t sum = 0;
+
+	for (const char *p = s->text; (p = strstr(p, key)); p++)
+		if (p == s->text || p[-1] == '\n' || p[-1] == ' ')
+			sum += strtoull(p + strlen(key), NULL, 10);
+	return sum;
+}
+
+static bool cpu_usage_read(struct usage_source *s, unsigned parts, struct cgroup_usage *ret)
+{
+	bool v2 = s->reader->v2;
+
+	if (!source_load(s, CGROUP_CPUACCT, v2 ? "cpu.stat" : "cpuacct.usage"))
+		return false;
+	ret->cpu_ns = v2 ? source_sum(s, "usage_usec ") * NS_PER_US : strtoull(s->text, NULL, 10);
+	if (parts & CGROUP_USAGE_THROTTLING && (v2 || source_load(s, CGROUP_CPU, "cpu.stat"))) {
+		ret->periods = source_sum(s, "nr_periods ");
+		ret->throttled_periods = source_sum(s, "nr_throttled ");
+	}
+	return true;
+}
+
+static bool memory_usage_read(struct usage_source *s, struct cgroup_usage *ret)
+{
+	bool v2 = s->reader->v2;
+	uint64_t inactive;
+
+	ret->memory =
+		source_number(s, CGROUP_MEMORY, v2 ? "memory.current" : "memory.usage_in_bytes");
+	if (!source_load(s, CGROUP_MEMORY, "memory.stat"))
+		return false;
+	ret->rss = source_sum(s, v2 ? "anon " : "total_rss ");
+	ret->cache = source_sum(s, v2 ? "file " : "total_cache ");
+	inactive = source_sum(s, v2 ? "inactive_file " : "total_inactive_file ");
+	ret->working_set = ret->memory - MIN_OF(ret->memory, inactive);
+	return true;
+}
+
+static void io_usage_read(struct usage_source *s, struct cgroup_usage *ret)
+{
+	bool v2 = s->reader->v2;
+
+	(void)source_load(s, CGROUP_BLKIO, v2 ? "io.stat" : "blkio.throttle.io_serviced_recursive");
+	ret->reads = source_sum(s, v2 ? "rios=" : "Read ");
+	ret->writes = source_sum(s, v2 ? "wios=" : "Write ");
+	if (!ret->reads && !ret->writes)
+		return;
+	if (!v2)
+		(void)source_load(s, CGROUP_BLKIO, "blkio.throttle.io_service_bytes_recursive");
+	ret->read_bytes = source_sum(s, v2 ? "rbytes=" : "Read ");
+	ret->written_bytes = source_sum(s, v2 ? "wbytes=" : "Write ");
+}
+
+int cgroup_usage_read(const struct cgroup_reader *r, const char *path, unsigned parts,
+		      struct cgroup_usage *ret)
+{
+	struct cgroup_usage usage = {0};
+	struct usage_source s;
+	bool found;
+
+	s.reader = r;
+	s.path = path;
+	found = cpu_usage_read(&s, parts, &usage);
+	if (!memory_usage_read(&s, &usage) && !found)
+		return -ENOENT;
+	if (parts & CGROUP_USAGE_IO)
+		io_usage_read(&s, &usage);
+	if (parts & CGROUP_USAGE_THREADS)
+		usage.threads = source_number(&s, CGROUP_PIDS, "pids.current");
+	*ret = usage;
+	return 0;
+}

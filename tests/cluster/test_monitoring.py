@@ -1,0 +1,180 @@
+"""Metrics and usage samples of a real swarm, as curl, `shoal` and Prometheus see them."""
+
+import json
+import re
+import subprocess
+
+import outside
+import pytest
+from swarmlib import BIN, Refused
+from waiting import wait_for
+
+PORT = 9323
+pytestmark = [pytest.mark.swarm(3, 1, f"--metrics-addr=:{PORT}"), pytest.mark.timers("usage=500ms")]
+
+MONITORING = BIN.parent.parent / "deploy/monitoring"
+MB = 1 << 20
+BUSY = ["sh", "-c", "trap exit TERM; while :; do :; done"]
+HOLDS_20_MB = ["sh", "-c", "head -c 20971520 /dev/zero >/dev/shm/held; trap exit TERM; sleep 600 & wait"]
+LINE = re.compile(r'(\w+)(?:\{((?:\w+="(?:[^"\\\n]|\\["\\n])*",?)*)\})? (\S+)')
+
+
+def scrape_text(swarm, node):
+    return swarm.inside(node, "curl", "-sfm", "30", "--noproxy", "*", f"http://127.0.0.1:{PORT}/metrics")
+
+
+def scrape(swarm, node):
+    """Returns a function that gives the values of the series with a name and some labels. Checks the format."""
+    series, current, described = {}, None, set()
+    for line in scrape_text(swarm, node).split("\n")[:-1]:
+        if line.startswith("# TYPE "):
+            current = line.split()[2]
+            assert current not in described
+            described.add(current)
+        elif not line.startswith("# HELP "):
+            name, labels, value = LINE.fullmatch(line).groups()
+            assert name in (current, f"{current}_bucket", f"{current}_sum", f"{current}_count")
+            key = name, frozenset(re.findall(r'(\w+)="((?:[^"\\]|\\.)*)"', labels or ""))
+            assert key not in series
+            series[key] = float(value)
+    return lambda wanted, **labels: [v for (n, has), v in series.items() if n == wanted and has >= set(labels.items())]
+
+
+def shoal(swarm, node, *args):
+    return subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket(node)}", *args], text=True, capture_output=True)
+
+
+def current(swarm, via, path):
+    return swarm.get(via, f"/usage/{path}").get("Current", {})
+
+
+def on_worker(**more):
+    return {"Placement": {"Constraints": ["node.role==worker"]}, **more}
+
+
+def test_every_manager_knows_the_usage_of_all_tasks(swarm, mended):
+    held = swarm.service("m1", "held", 3, HOLDS_20_MB, Resources={"Limits": {"MemoryBytes": 64 * MB}})
+    swarm.service("m1", "busy", 1, BUSY, **on_worker(Resources={"Limits": {"NanoCPUs": 50_000_000}}))
+    for via in swarm.managers:
+        wait_for("memory", lambda: 60 * MB < current(swarm, via, "services/held").get("MemoryBytes", 0) < 75 * MB)
+        wait_for("CPU", lambda: 1e7 < current(swarm, via, "services/busy").get("NanoCPUs", 0) < 1e8)
+    tasks = swarm.get("m2", "/usage/tasks", service=held)
+    assert sorted(t["Name"][:6] for t in tasks) == ["held.1", "held.2", "held.3"]
+    assert {t["MaxMemoryBytes"] for t in tasks} == {64 * MB}
+    wait_for("a history", lambda: len(swarm.get("m3", f"/usage/tasks/{tasks[0]['ID']}").get("History", [])) > 2)
+
+    assert re.search(r"NAME +TASKS +CPU % +MEM USAGE\nbusy +1 +[\d.]+% +\S+B\nheld +3 +[\d.]+% +\S+MiB\n",
+                     shoal(swarm, "m2", "service", "stats").stdout)
+    assert re.search(r"\nheld\.1\.\w+ +[mw]\d +[\d.]+% +2\S+MiB / 64MiB\n",
+                     shoal(swarm, "m2", "service", "stats", "held").stdout)
+    nodes = shoal(swarm, "m3", "node", "stats", "--format", "{{.Name}} {{.MemUsage}} {{.DiskUsage}}").stdout
+    assert re.fullmatch(r"([mw]\d \S+B / \S+B \S+B / \S+B\n){4}", nodes)
+    assert shoal(swarm, "m3", "node", "stats", "--format={{.Name}}", "self", "w1").stdout == "m3\nw1\n"
+
+    swarm.scale("m1", held, 1)
+    wait_for("the sum follows", lambda: current(swarm, "m3", "services/held")["MemoryBytes"] < 25 * MB)
+
+
+def test_usage_of_what_does_not_exist(swarm):
+    missing = shoal(swarm, "m1", "service", "stats", "nothing")
+    assert (missing.returncode, missing.stdout) == (1, "") and "nothing" in missing.stderr
+    assert "not a swarm manager" in shoal(swarm, "w1", "node", "stats").stderr
+    with pytest.raises(Refused, match="invalid filter"):
+        swarm.get("m1", "/usage/nodes", service="x")
+
+
+def test_metrics_describe_services_and_containers(swarm, mended):
+    leader = swarm.leader()
+    follower = next(m for m in swarm.managers if m != leader)
+    swarm.service(leader, "web", 2, HOLDS_20_MB, **on_worker(Resources={"Reservations": {"MemoryBytes": 32 * MB}}))
+    swarm.service(leader, "huge", 1, Resources={"Reservations": {"MemoryBytes": 1 << 50}})
+    once = {"RestartPolicy": {"Condition": "none"}}
+    swarm.service(leader, "good", {"ReplicatedJob": {}}, ["true"], **once)
+    swarm.service(leader, "bad", {"ReplicatedJob": {}}, ["false"], **once)
+
+    def settled():
+        m = scrape(swarm, leader)
+        return (m("shoal_service_ready_tasks", service="web") == [2] and m("shoal_job_completed_tasks", service="good")
+                == m("shoal_job_failed_tasks", service="bad") == [1] and m)
+
+    m = wait_for("the tasks have their states", settled)
+    assert m("shoal_service_desired_tasks", service="huge") == m("shoal_service_pending_tasks", service="huge") == [1]
+    assert m("shoal_service_task_failures_total", service="bad") == [1]
+    assert len(m("shoal_job_last_success_timestamp_seconds")) == 1
+    assert m("shoal_node_memory_reserved_bytes", hostname="w1") == [64 * MB]
+    assert m("shoal_raft_reachable_voters") == [3] and len(m("shoal_raft_member_lag_entries")) == 2
+    assert m("shoal_api_requests_total", route="ServiceCreate", code="2xx")[0] >= 4
+    assert m("swarm_raft_transaction_latency_seconds_count")[0] >= 4
+
+    m = scrape(swarm, follower)
+    assert m("swarm_manager_leader") == [0] and m("swarm_manager_nodes", state="ready") == [4]
+    assert not m("shoal_service_desired_tasks") and not m("shoal_node_ready")
+
+    web = {"container_label_com_docker_swarm_service_name": "web"}
+    wait_for("memory", lambda: min(scrape(swarm, "w1")("container_memory_working_set_bytes", **web)) > 20 * MB)
+    m = scrape(swarm, "w1")
+    assert m("swarm_node_manager") == [0] and not m("swarm_manager_nodes")
+    assert m("container_tasks_state", state="running", **web) == [2, 2]
+    assert min(m("container_cpu_usage_seconds_total", **web)) > 0
+    assert m("engine_daemon_container_actions_seconds_count", action="start")[0] >= 2
+    assert len(m("shoal_certificate_not_after_timestamp_seconds")) == 2
+
+
+def test_labels_are_escaped_and_cut(swarm, mended):
+    stack = 'a"} 1\nfake{\\' + "é" * 200
+    swarm.service("m1", "odd", 0)
+    swarm.update("m1", "/services/odd", {"Labels": {"com.docker.stack.namespace": stack}})
+    cut = r'a\"} 1\nfake{\\' + "é" * 121
+    text = scrape_text(swarm, swarm.leader())
+    assert f'shoal_service_desired_tasks{{service="odd",stack="{cut}é' in text and "é" * 123 not in text
+    assert scrape(swarm, swarm.leader())("shoal_service_desired_tasks", service="odd") == [0]
+
+
+def test_the_port_serves_nothing_else(swarm):
+    def status(*args):
+        return swarm.inside("m1", "curl", "-so/dev/null", "-w%{http_code}", "--noproxy", "*", *args)
+
+    assert status(f"http://127.0.0.1:{PORT}/containers/json") == "404"
+    assert status("-XPOST", f"http://127.0.0.1:{PORT}/metrics") == "405"
+
+
+@pytest.mark.peers
+def test_prometheus_scrapes_the_swarm_and_alerts_when_a_node_is_lost(make_cluster, tmp_path):
+    prometheus, promtool = (outside.debian_program("prometheus", name) for name in ("prometheus", "promtool"))
+    swarm = make_cluster(1, 1, f"--metrics-addr=:{PORT}")
+    swarm.service("m1", "web", 2)
+    swarm.wait_running("m1", "web", 2)
+
+    lint = subprocess.run([promtool, "check", "metrics"], input=scrape_text(swarm, "m1"), text=True,
+                          capture_output=True)
+    # Some of dockerd's own names break promtool's conventions.
+    assert all(re.match(r"(swarm_manager|engine_daemon)_\w+_total non-counter", line)
+               for line in lint.stderr.splitlines()), lint.stderr
+    subprocess.run([promtool, "check", "rules", MONITORING / "alerts.yml"], check=True)
+
+    targets = [f"{swarm.get(node, '/info')['Swarm']['NodeAddr']}:{PORT}" for node in ("m1", "w1")]
+    (tmp_path / "settings").write_text(json.dumps({
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+        "rule_files": [str(MONITORING / "alerts.yml")],
+        "scrape_configs": [{"job_name": "shoal", "static_configs": [{"targets": targets}]}]}))
+    hub = ["nsenter", f"--net={swarm.dir}/ns/hub.net"]
+
+    def query(expression):
+        done = subprocess.run([*hub, "curl", "-s", "--noproxy", "*", "--data-urlencode", f"query={expression}",
+                               "http://127.0.0.1:9090/api/v1/query"], text=True, capture_output=True)
+        return json.loads(done.stdout)["data"]["result"] if done.stdout.startswith("{") else []
+
+    with subprocess.Popen([*hub, prometheus, f"--config.file={tmp_path}/settings", "--log.level=error",
+                           f"--storage.tsdb.path={tmp_path}/data", "--web.listen-address=127.0.0.1:9090"]) as server:
+        try:
+            wait_for("both daemons are scraped", lambda: len(query("up == 1")) == 2, 60)
+            for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]:
+                for target in panel["targets"]:
+                    wait_for(f"{panel['title']} has data", lambda: query(target["expr"].replace("$stack", ".*")))
+            assert not query('ALERTS{alertname!~"ShoalNodeDiskPressure"}')
+            swarm.fast_heartbeats("m1")
+            swarm.kill_now("w1")
+            wait_for("the alert fires",
+                     lambda: query('ALERTS{alertname="ShoalNodeDown",hostname="w1",alertstate="firing"}'), 120, 1)
+        finally:
+            server.kill()
