@@ -150,3 +150,4 @@ CLI_HANDLER(cli_token_inspect);
 CLI_HANDLER(cli_token_ls);
 CLI_HANDLER(cli_token_rm);
 CLI_HANDLER(cli_audit);
+CLI_HANDLER(cli_ui);

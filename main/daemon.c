@@ -12,6 +12,7 @@
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
 #include "api/events/swarm_events.h"
+#include "api/ui/ui.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/http/http_peer.h"
@@ -96,7 +97,8 @@ static int listen_metrics(struct daemon *d, struct err *e)
 
 static int listen_all(struct daemon *d, struct err *e)
 {
-	struct http_server_opts opts = {.request = api_router_request};
+	struct http_server_opts opts = {.request = d->options.ui ? api_ui_request
+								 : api_router_request};
 	int rc;
 
 	d->router = api_router_new();

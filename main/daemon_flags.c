@@ -50,6 +50,8 @@
 	  .help = "Use TLS with a certificate from the swarm, while this node is a manager") \
 	X(STRS, tls.names, "tls-sans", "tls-san", .arg = "NAME", \
 	  .help = "Further DNS name or IP address for the certificate of --tls-swarm") \
+	X(BOOL, ui, "ui", "ui", \
+	  .help = "Serve the web UI on the TLS sockets; its users log in with an API token") \
 	X(STR, metrics_addr, "metrics-addr", "metrics-addr", .arg = "HOST:PORT", \
 	  .help = "Address on which to serve Prometheus metrics, without authentication") \
 	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \

@@ -438,6 +438,10 @@ static int options_check(const struct daemon_options *o, struct err *e)
 		return err_set(e, -EINVAL,
 			       "--data-path-port must be from 0 to 65535, and --shutdown-timeout, "
 			       "--election-ms and --heartbeat-ms must not be negative");
+	if (o->ui && !o->tls.enabled)
+		return err_set(e, -EINVAL,
+			       "--ui needs TLS: add --tls-swarm or --tlsverify, or use `shoal ui`, "
+			       "which needs no setting");
 	if (options_roots_check(o, e) < 0)
 		return -EINVAL;
 	if (options_dns_check(&o->dns, e) < 0 || options_defaults_check(o, e) < 0)

@@ -32,6 +32,7 @@ struct daemon_options {
 	bool docker_socket; /* also listen at DAEMON_DOCKER_SOCKET */
 	char *read_only_socket, *read_only_group;
 	struct tls_options tls;
+	bool ui;            /* TLS listeners serve the web UI to browsers */
 	char *metrics_addr; /* "HOST:PORT"; NULL or "" serves no metrics */
 	char *log_level;
 	bool debug;

@@ -10,6 +10,7 @@
 #include "api/build/prune.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
+#include "api/ui/ui.h"
 #include "main/daemon.h"
 
 void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
@@ -37,4 +38,5 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_watch_add(d->router, swarm);
 	api_audit_add(d->router, d->audit);
 	api_tokens_add(d->router, swarm);
+	api_ui_add(d->router);
 }

@@ -14,6 +14,7 @@
 #include "base/http/http_peer.h"
 
 #define BEARER "Bearer"
+#define PROTOCOL_BEARER ", bearer."
 
 /* Certificates */
 
@@ -119,6 +120,19 @@ static int bearer_read(const char *header, struct credentials *ret, struct err *
 	return 0;
 }
 
+/* A browser cannot set Authorization for a WebSocket, so it offers the token as its last protocol.
+ */
+static int protocol_read(const char *protocols, struct credentials *ret, struct err *e)
+{
+	const char *text = strstr(str_or_empty(protocols), PROTOCOL_BEARER);
+
+	if (text &&
+	    access_token_parse(text + strlen(PROTOCOL_BEARER), ret->pass.bearer, ret->hash) < 0)
+		return err_set(e, -EKEYREJECTED,
+			       "the WebSocket protocol \"bearer.\" has no API token");
+	return 0;
+}
+
 int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *ret, struct err *e)
 {
 	const char *header = http_req_header(r->http, "Authorization");
@@ -127,7 +141,8 @@ int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *
 	*ret = (struct credentials){.chain = &http_req_peer(r->http)->chain};
 	if (http_req_is_gone(r->http)) /* its headers are gone too */
 		return err_set(e, -ECANCELED, "the client disconnected");
-	rc = header ? bearer_read(header, ret, e) : 0;
+	rc = header ? bearer_read(header, ret, e)
+		    : protocol_read(http_req_header(r->http, "Sec-WebSocket-Protocol"), ret, e);
 	if (rc < 0)
 		return rc;
 	if (ret->chain->n > 0)

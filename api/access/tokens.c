@@ -244,9 +244,18 @@ static const char *own_node(void *arg)
 	return status.node;
 }
 
+/* A caller without a token is described like one, with its role and without limits. */
+static void self_inspect(struct api_req *r)
+{
+	const struct access_token_spec own = {.name = r->caller.name, .role = r->role};
+
+	api_reply_table(r, 200, &access_token_spec_table, r->token ? &r->token->spec : &own);
+}
+
 void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 {
 	static const struct api_route routes[] = {
+		{"GET", "/access/self", self_inspect, API_BODY_NONE, 0, 0},
 		{"GET", "/tokens", token_list, API_BODY_NONE, 0, 0},
 		{"POST", "/tokens/create", token_create, API_BODY_JSON, 0, 0},
 		{"GET", "/tokens/{id}", token_inspect, API_BODY_NONE, 0, 0},

@@ -18,8 +18,9 @@ static const char *const harmless_posts[] = {
 	"ServiceCreatePlan", "ServiceUpdatePlan", "Plan",       "PlanCheck",    NULL};
 
 /* These use GET, but reveal a credential or a container's files, or write to its input. */
-static const char *const sensitive_gets[] = {"SwarmUnlockkey", "ContainerArchive",
-					     "ContainerExport", "ContainerAttachWebsocket", NULL};
+static const char *const sensitive_gets[] = {"SwarmUnlockkey",  "ContainerArchive",
+					     "ContainerExport", "ContainerAttachWebsocket",
+					     "ExecWebsocket",   NULL};
 
 static bool is_listed(const char *const *list, const char *name)
 {

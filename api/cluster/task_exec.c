@@ -12,7 +12,9 @@
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"
 #include "api/container/exec.h"
+#include "api/container/websocket.h"
 #include "api/engine_api.h"
+#include "base/http/http_direct.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
 #include "base/limits/stream.h"
@@ -26,6 +28,7 @@ struct joined {
 	bool raw;    /* the output is not framed */
 	bool leaves; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
+	struct websocket *ws; /* NULL unless the client uses WebSocket */
 	bool output_over;
 	struct buf out; /* output that did not fit into the client's queue */
 };
@@ -34,8 +37,14 @@ static void joined_free(struct joined *j)
 {
 	if (j->x)
 		task_exec_leave(TAKE_PTR(j->x));
+	if (j->h && j->ws) {
+		buf_reset(&j->out);
+		websocket_close_add(&j->out, WEBSOCKET_NORMAL);
+		(void)http_hijack_write(j->h, j->out.p, j->out.len);
+	}
 	if (j->h)
 		http_hijack_close(TAKE_PTR(j->h));
+	free(j->ws);
 	buf_done(&j->out);
 	free(j);
 }
@@ -46,6 +55,10 @@ static void exec_out_add(struct joined *j, int stream, const void *p, size_t n)
 {
 	uint8_t head[FRAME_HEAD];
 
+	if (j->ws) {
+		websocket_message_add(&j->out, false, p, n);
+		return;
+	}
 	containers_frame_head(head, stream == 2 ? ENGINE_STDERR : ENGINE_STDOUT, n);
 	if (!j->raw)
 		(void)buf_add(&j->out, head, sizeof head);
@@ -107,7 +120,10 @@ static void hijack_opened(struct http_hijack *h, void *data)
 		joined_free(j);
 		return;
 	}
-	containers_hijack_cut(h, j->raw);
+	if (j->ws)
+		(void)exec_out_flush(j); /* the handshake */
+	else
+		containers_hijack_cut(h, j->raw);
 	if (j->output_over) {
 		if (exec_out_flush(j))
 			joined_free(j);
@@ -135,6 +151,24 @@ static void hijack_read(struct http_hijack *h, const void *p, size_t n, void *da
 	j->output_over = true;
 	if (exec_out_flush(j))
 		joined_free(j);
+}
+
+/* A client that does not read gets no pongs. */
+static void hijack_websocket_read(struct http_hijack *h, const void *p, size_t n, void *data)
+{
+	size_t room = n + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
+	struct websocket_input in = {.payload = BUF_INIT(room), .pongs = BUF_INIT(room)};
+	struct joined *j = data;
+	unsigned closing = websocket_read(j->ws, p, n, &in);
+
+	if (in.pongs.len)
+		(void)http_hijack_write(h, in.pongs.p, in.pongs.len);
+	if (in.payload.len)
+		hijack_read(h, in.payload.p, in.payload.len, j); /* it has no detach keys */
+	if (closing)
+		joined_free(j);
+	buf_done(&in.payload);
+	buf_done(&in.pongs);
 }
 
 static void hijack_eof(struct http_hijack *h, void *data)
@@ -186,8 +220,8 @@ static void exec_on_opened(void *arg, int status, const struct err *e)
 	struct api_req *r = TAKE_PTR(j->r);
 	struct joined **state = api_req_state(r);
 	const struct http_hijack_cb cb = {.opened = hijack_opened,
-					  .read = hijack_read,
-					  .eof = hijack_eof,
+					  .read = j->ws ? hijack_websocket_read : hijack_read,
+					  .eof = j->ws ? hijack_lost : hijack_eof,
 					  .drain = hijack_drain,
 					  .lost = hijack_lost,
 					  .data = j};
@@ -199,7 +233,10 @@ static void exec_on_opened(void *arg, int status, const struct err *e)
 		api_reply_error(r, e);
 		return;
 	}
-	http_reply_hijack(r->http, containers_stream_type(r, j->raw), &cb);
+	if (j->ws)
+		http_reply_bare(r->http, &cb);
+	else
+		http_reply_hijack(r->http, containers_stream_type(r, j->raw), &cb);
 }
 
 static void exec_attach(struct api_req *r, struct task_exec *x, const struct exec_start_args *args)
@@ -210,18 +247,21 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 						 .end = exec_on_end};
 	struct joined *j = xcalloc(1, sizeof *j), **state;
 
-	if (task_exec_start(x, false, args->rows, args->cols, &ops, j, &r->err) < 0) {
-		free(j);
+	j->out = BUF_INIT(LIMIT_HTTP_STREAM + LIMIT_FRAME);
+	if (strcmp(r->route->method, "GET") == 0)
+		j->ws = xcalloc(1, sizeof *j->ws);
+	if ((j->ws && websocket_accept(r->http, &j->out, &r->err) < 0) ||
+	    task_exec_start(x, false, args->rows, args->cols, &ops, j, &r->err) < 0) {
+		joined_free(j);
 		api_reply_error(r, &r->err);
 		return;
 	}
 	j->r = r;
 	j->x = x;
 	j->raw = x->config.tty && args->tty;
-	j->leaves = x->config.tty;
+	j->leaves = x->config.tty && !j->ws;
 	/* validated at creation */
 	(void)detach_keys_read(x->config.detach_keys, &j->keys, &r->err);
-	j->out = BUF_INIT(LIMIT_HTTP_STREAM + LIMIT_FRAME);
 	state = xcalloc(1, sizeof *state);
 	*state = j;
 	api_req_own(r, state, start_gone, free);
@@ -315,6 +355,29 @@ static void exec_start(struct api_req *r)
 		exec_attach(r, x, &args);
 }
 
+static void exec_websocket_local(struct api_req *r)
+{
+	api_reply_fail(
+		r, -ENOENT,
+		"No such exec instance in a task: %.64s; create one with POST /tasks/{id}/exec",
+		r->vars[0]);
+}
+
+static void exec_websocket(struct api_req *r)
+{
+	struct task_exec *x = exec_find(r, exec_websocket_local);
+	int64_t rows = 0, cols = 0;
+
+	if (!x)
+		return;
+	if (http_req_arg(r->http, "h") && containers_size_args(r, &rows, &cols) < 0)
+		api_reply_error(r, &r->err);
+	else
+		exec_attach(
+			r, x,
+			&(struct exec_start_args){.rows = (uint32_t)rows, .cols = (uint32_t)cols});
+}
+
 static void exec_resize(struct api_req *r)
 {
 	struct task_exec *x = exec_find(r, exec_resize_handler);
@@ -354,6 +417,7 @@ static const struct api_route routes[] = {
 	{"POST", "/tasks/{id}/exec", exec_create, API_BODY_JSON, 0, 0},
 	{"POST", "/exec/{id}/start", exec_start, API_BODY_JSON, 0, 0},
 	{"POST", "/exec/{id}/resize", exec_resize, API_BODY_NONE, 0, 0},
+	{"GET", "/exec/{id}/ws", exec_websocket, API_BODY_NONE, 0, 0},
 	{"GET", "/exec/{id}/json", exec_inspect, API_BODY_NONE, 0, 0},
 };
 

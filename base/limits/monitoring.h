@@ -1,5 +1,5 @@
 /*
- * Limits of metrics and usage samples.
+ * Limits of metrics, usage samples and `shoal ui`.
  */
 #pragma once
 
@@ -17,3 +17,8 @@
 #define LIMIT_USAGE_REPORT (512u << 10) /* bytes of that report */
 #define LIMIT_USAGE_POINTS 120          /* samples in one history */
 #define LIMIT_USAGE_HISTORIES 10000     /* tasks, services and nodes, each, that have a history */
+
+#define LIMIT_UI_CONNECTIONS 64   /* to the loopback port */
+#define LIMIT_UI_HEAD (32u << 10) /* bytes of a request's line and headers */
+#define LIMIT_UI_IDLE_MS 30000    /* silence of a connection that has not shown the session key */
+#define LIMIT_UI_LOGIN_MS 300000  /* validity of a login link */

@@ -257,6 +257,10 @@ static const struct flag service_logs_flags[] = {
 	{"timestamps", 't', FLAG_BOOL, "Show timestamps"},
 	{"until", 0, FLAG_STRING, "Show logs before a timestamp or relative time (e.g. 42m)"},
 };
+static const struct flag ui_flags[] = {
+	{"no-open", 0, FLAG_BOOL, "Only print the login link, without starting a browser"},
+	{"port", 'p', FLAG_UINT, "Port on 127.0.0.1 to listen on (default: a free one)"},
+};
 static const struct flag usage_flags[] = {FORMAT};
 static const struct flag watch_flags[] = {
 	FILTER,
@@ -517,6 +521,9 @@ static const struct command commands[] = {
 	 cli_token_ls, F(token_ls_flags), 0, 0, false},
 	{"token rm", "token remove", "TOKEN [TOKEN...]", "Revoke one or more API tokens",
 	 cli_token_rm, NO_FLAGS, 1, -1, false},
+
+	{"ui", NULL, "[OPTIONS]", "Open the web UI through this connection to a manager", cli_ui,
+	 F(ui_flags), 0, 0, false},
 
 	{"watch", NULL, "[OPTIONS]", "Stream changes to the swarm's state as JSON lines",
 	 cli_watch, F(watch_flags), 0, 0, false},

@@ -285,6 +285,44 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /access/self:
+    get:
+      operationId: AccessSelf
+      summary: Show the caller's name, role and stacks
+      responses:
+        "200":
+          description: The specification of the caller's token. A caller without one has only a name and a role.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TokenSpec"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /exec/{id}/ws:
+    get:
+      operationId: ExecWebsocket
+      summary: Start an exec in a task over WebSocket
+      description: Messages carry the standard input, and the merged output. `h` and `w` are the terminal's size.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: h, in: query, schema: {type: integer}}
+        - {name: w, in: query, schema: {type: integer}}
+      responses:
+        "101": {description: The command has started.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /ui/{path}:
+    get:
+      operationId: UIFile
+      summary: Get a file of the web UI
+      description: The page is `index.html`. The names of the other files change between releases.
+      parameters:
+        - {name: path, in: path, required: true, schema: {type: string}}
+      responses:
+        "200": {description: The file.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /watch:
     get:
       operationId: Watch

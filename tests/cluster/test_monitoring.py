@@ -1,5 +1,6 @@
 """Metrics and usage samples of a real swarm, as curl, `shoal` and Prometheus see them."""
 
+import contextlib
 import json
 import re
 import subprocess
@@ -7,12 +8,15 @@ import subprocess
 import outside
 import pytest
 from swarmlib import BIN, Refused
+from trafficlib import dial, host, node_address
 from waiting import wait_for
 
 PORT = 9323
 pytestmark = [pytest.mark.swarm(3, 1, f"--metrics-addr=:{PORT}"), pytest.mark.timers("usage=500ms")]
 
 MONITORING = BIN.parent.parent / "deploy/monitoring"
+CURL = "curl", "-sfm", "30", "--noproxy", "*", f"http://127.0.0.1:{PORT}/metrics"
+CLIENTS = 16  # LIMIT_METRICS_CLIENTS
 MB = 1 << 20
 BUSY = ["sh", "-c", "trap exit TERM; while :; do :; done"]
 HOLDS_20_MB = ["sh", "-c", "head -c 20971520 /dev/zero >/dev/shm/held; trap exit TERM; sleep 600 & wait"]
@@ -20,7 +24,7 @@ LINE = re.compile(r'(\w+)(?:\{((?:\w+="(?:[^"\\\n]|\\["\\n])*",?)*)\})? (\S+)')
 
 
 def scrape_text(swarm, node):
-    return swarm.inside(node, "curl", "-sfm", "30", "--noproxy", "*", f"http://127.0.0.1:{PORT}/metrics")
+    return swarm.inside(node, *CURL)
 
 
 def scrape(swarm, node):
@@ -136,6 +140,20 @@ def test_the_port_serves_nothing_else(swarm):
 
     assert status(f"http://127.0.0.1:{PORT}/containers/json") == "404"
     assert status("-XPOST", f"http://127.0.0.1:{PORT}/metrics") == "405"
+
+
+def test_idle_connections_are_limited(swarm):
+    held = [dial(host(swarm, "hub"), node_address("w1"), PORT) for _ in range(CLIENTS + 1)]
+    try:
+        held[-1].sendall(b"GET /metrics HTTP/1.1\r\nHost: w1\r\n\r\n")
+        held[-1].settimeout(1)
+        with contextlib.suppress(TimeoutError, ConnectionError):
+            assert not held[-1].recv(100).startswith(b"HTTP/1.1 200")
+        assert swarm.get("w1", "/info")["Name"] == "w1"
+    finally:
+        for connection in held:
+            connection.close()
+    wait_for("it serves again", lambda: "swarm_node_info" in swarm.inside("w1", *CURL, check=False))
 
 
 @pytest.mark.peers

@@ -24,7 +24,7 @@ TABLE = [
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
-        GET /usage/tasks, GET /usage/tasks/{id},
+        GET /usage/tasks, GET /usage/tasks/{id}, GET /access/self, GET /ui/{path},
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json"""),
     (HOST_READERS, """
@@ -39,7 +39,7 @@ TABLE = [
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
         POST /tasks/{id}/exec, POST /exec/{id}/start, POST /exec/{id}/resize, GET /exec/{id}/json,
-        GET /distribution/{name}/json"""),
+        GET /exec/{id}/ws, GET /distribution/{name}/json"""),
     (ADMIN, """
         POST /containers/create, POST /containers/prune, DELETE /containers/{id}, POST /containers/{id}/start,
         POST /containers/{id}/stop, POST /containers/{id}/restart, POST /containers/{id}/kill,

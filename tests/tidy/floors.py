@@ -143,6 +143,7 @@ ROOMS = {
         "host": [".", "cluster", "container", "build"],
         "events": [".", "cluster", "host"],
         "metrics": [".", "cluster", "host"],
+        "ui": ["."],
     },
     "cli": {
         ".": [],
@@ -158,6 +159,7 @@ ROOMS = {
         "build": [".", "format", "spec", "image"],
         "stack": [".", "format", "image", "compose", "service", "build"],
         "migrate": [".", "image", "container"],
+        "ui": ["."],
         "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
                     "stack", "migrate", "build"],
     },

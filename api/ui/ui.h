@@ -1,0 +1,17 @@
+/*
+ * Serves the files of the web UI under /ui/.
+ *
+ * The files contain nothing about the swarm. The UI gets everything from the public API, with its
+ * user's credentials. `shoal ui` fetches the files like any other route. A browser that connects
+ * directly has no credentials until the login page has loaded, so --ui serves them to anyone.
+ */
+#pragma once
+
+#include "api/router.h"
+
+void api_ui_add(struct api_router *r);
+/*
+ * Replaces api_router_request() for --ui. On TLS connections, it serves the files without
+ * credentials, and refuses all requests that another site has made a browser send.
+ */
+void api_ui_request(struct http_req *req, void *router);

@@ -1,0 +1,107 @@
+"""Headless Chromium in a test's network namespace, and `shoal ui` beside it."""
+
+import contextlib
+import ctypes
+import os
+import subprocess
+
+import outside
+import pytest
+from swarmlib import BIN
+from trafficlib import host
+from waiting import wait_for
+
+# Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
+FIND = """const scope = [...document.querySelectorAll("dialog[open]")].pop() ?? document;
+          return [...scope.querySelectorAll(arguments[0])].find(e => e.textContent.trim() === arguments[1]);"""
+
+
+@contextlib.contextmanager
+def in_hub(swarm):
+    """Moves this thread, and the processes that it starts, to the network outside of all nodes."""
+    libc = ctypes.CDLL(None)
+    with open("/proc/thread-self/ns/net") as own, open(host(swarm, "hub")) as hub:
+        assert libc.setns(hub.fileno(), 0) == 0
+        try:
+            yield
+        finally:
+            assert libc.setns(own.fileno(), 0) == 0
+
+
+@contextlib.contextmanager
+def shoal_ui(*options, env=None):
+    """Yields the process, whose output has a login link on each line."""
+    with subprocess.Popen([BIN / "shoal", *options, "ui", "--no-open"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True, env={**os.environ, **(env or {})}) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+class Browser:
+    def __init__(self, directory):
+        webdriver = pytest.importorskip("selenium.webdriver", reason="needs the package python3-selenium")
+        self.errors = pytest.importorskip("selenium.common.exceptions")
+        options = webdriver.ChromeOptions()
+        options.binary_location = str(outside.debian_program("chromium", "chromium"))
+        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--no-proxy-server", "--window-size=1280,900",
+                     "--disable-background-networking", "--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*.*.*.*",
+                     f"--user-data-dir={directory}/profile"):
+            options.add_argument(flag)
+        options.accept_insecure_certs = True
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        options.ignore_local_proxy_environment_variables()
+        service = webdriver.chrome.service.Service(str(outside.debian_program("chromium-driver", "chromedriver")))
+        self.driver = webdriver.Chrome(service=service, options=options)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *_):
+        """Fails for any error in the page's console, except for failed requests."""
+        log = self.driver.get_log("browser")
+        self.driver.quit()
+        errors = [entry["message"] for entry in log if entry["level"] == "SEVERE" and entry["source"] != "network"]
+        assert not errors, errors
+
+    def run(self, script, *args):
+        return self.driver.execute_script(script, *args)
+
+    def text(self):
+        return self.run("return document.body.innerText")
+
+    def sees(self, *texts, seconds=30):
+        wait_for(f"the page shows {texts}", lambda: all(t in self.text() for t in texts), seconds, show=self.text)
+
+    def loses(self, text, seconds=30):
+        wait_for(f"the page stops showing {text}", lambda: text not in self.text(), seconds, show=self.text)
+
+    def click(self, text, what="a, button"):
+        def clicked():
+            # The page may change between finding the element and clicking it.
+            with contextlib.suppress(self.errors.StaleElementReferenceException,
+                                     self.errors.ElementClickInterceptedException):
+                return (element := self.run(FIND, what, text)) and not element.click()
+
+        wait_for(f"{text} is clicked", clicked, show=self.text)
+
+    def type(self, selector, text):
+        field = wait_for(selector, lambda: self.run("return document.querySelector(arguments[0])", selector))
+        field.clear()
+        field.send_keys(text)
+
+    def act(self, button, confirmation=None, value=None):
+        """Clicks a button, fills in its dialog and confirms it."""
+        self.click(button, "button")
+        if value is not None:
+            self.type("dialog [name=value]", value)
+        self.click(confirmation or button, "button")
+
+    def done(self):
+        wait_for("the dialogs close", lambda: not self.run("return document.querySelector('dialog')"), show=self.text)
+
+    def screenshot(self, name):
+        """Saves one if SHOAL_SCREENSHOTS names a directory."""
+        if directory := os.environ.get("SHOAL_SCREENSHOTS"):
+            self.driver.save_screenshot(f"{directory}/{name}.png")

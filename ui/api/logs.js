@@ -1,0 +1,42 @@
+/** Decodes a log stream whose entries have timestamps and details. */
+import { chunks } from "./client.js";
+
+const HEADER = 8;
+const LINE_MAX = 4096;
+const ENTRY = /^(\d{4}-\S+) \S*com\.docker\.swarm\.task\.id=(\w+)\S* ?/;
+// eslint-disable-next-line no-control-regex
+const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f]/g;
+
+/** @typedef {{time: string, task: string, text: string, stderr: boolean}} Entry `time` is "" for a notice. */
+
+/** @param {string} line @param {boolean} stderr @returns {Entry} */
+function entry(line, stderr) {
+  const [prefix = "", time = "", task = ""] = ENTRY.exec(line) ?? [];
+  const text = line.slice(prefix.length, prefix.length + LINE_MAX).replace(TERMINAL_CODES, "").trimEnd();
+  return { time, task, stderr, text: line.length > prefix.length + LINE_MAX ? `${text}…` : text };
+}
+
+/**
+ * The log of a service with a terminal has lines, and any other has frames.
+ * @param {Response} response
+ */
+export async function* entries(response) {
+  const framed = response.headers.get("Content-Type") === "application/vnd.docker.multiplexed-stream";
+  const decoder = new TextDecoder();
+  let data = new Uint8Array();
+  for await (const chunk of chunks(response)) {
+    const joined = new Uint8Array(data.length + chunk.length);
+    joined.set(data);
+    joined.set(chunk, data.length);
+    data = joined;
+    const batch = [];
+    while (data.length > HEADER) {
+      const end = framed ? HEADER + new DataView(data.buffer, data.byteOffset).getUint32(4)
+        : data.indexOf(10) + 1 || (data.length > 2 * LINE_MAX ? data.length : Infinity);
+      if (end > data.length) break;
+      batch.push(entry(decoder.decode(data.subarray(framed ? HEADER : 0, end)), framed && data[0] !== 1));
+      data = data.subarray(end);
+    }
+    yield batch;
+  }
+}

@@ -1,0 +1,90 @@
+// The parts of the Engine API's objects that the UI reads. This file is only for the type checker.
+
+type Labels = Record<string, string>;
+interface Stored { ID: string; Version: { Index: number }; CreatedAt: string; UpdatedAt: string }
+interface Resources { NanoCPUs?: number; MemoryBytes?: number }
+
+interface TaskSpec {
+  ContainerSpec: { Image: string; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] };
+  Resources?: { Limits?: Resources; Reservations?: Resources };
+  Placement?: { Constraints?: string[] };
+  Networks?: { Target: string }[];
+  ForceUpdate?: number;
+}
+interface ServiceSpec {
+  Name: string;
+  Labels?: Labels;
+  TaskTemplate: TaskSpec;
+  Networks?: { Target: string }[];
+  Mode: { Replicated?: { Replicas?: number }; Global?: {}; ReplicatedJob?: { TotalCompletions?: number }; GlobalJob?: {} };
+}
+interface Service extends Stored {
+  Spec: ServiceSpec;
+  PreviousSpec?: ServiceSpec;
+  Endpoint?: {
+    Ports?: { PublishedPort?: number; TargetPort: number; Protocol: string }[];
+    VirtualIPs?: { NetworkID: string }[];
+  };
+  UpdateStatus?: { State: string; StartedAt: string; CompletedAt?: string; Message?: string };
+  RebalanceStatus?: { State: string; Message?: string };
+  Autoscale?: { Reason?: string };
+  JobStatus?: { JobIteration: { Index: number }; Schedule?: { Decision?: string } };
+}
+interface Task extends Stored {
+  ServiceID: string;
+  NodeID?: string;
+  Slot?: number;
+  Spec: TaskSpec;
+  DesiredState: string;
+  Status: {
+    Timestamp: string; State: string; Message?: string; Err?: string;
+    ContainerStatus?: { ContainerID?: string; ExitCode?: number };
+  };
+  NoTraffic?: string;
+  JobIteration?: { Index: number };
+  NetworksAttachments?: { Network: { Spec: { Name: string } }; Addresses?: string[] }[];
+}
+interface NodeSpec { Role: string; Availability: string; Labels?: Labels }
+interface SwarmNode extends Stored {
+  Spec: NodeSpec;
+  Description?: {
+    Hostname?: string; Resources?: Resources; DiskPressure?: string;
+    Platform?: { OS?: string; Architecture?: string }; Engine?: { EngineVersion?: string };
+  };
+  Status: { State: string; Message?: string; Addr?: string };
+  ManagerStatus?: { Leader?: boolean; Reachability?: string };
+}
+interface Network { Id: string; Name: string; Scope: string; Created: string; Ingress?: boolean }
+interface StoredFile extends Stored { Spec: { Name: string } }
+interface Named { ID: string; Name: string; CreatedAt: string; Builtin?: boolean }
+
+interface Sample { Time: string; NanoCPUs?: number; MemoryBytes: number }
+interface Validity { NotBefore?: string; NotAfter?: string }
+interface Usage {
+  ID: string;
+  MaxNanoCPUs?: number;
+  MaxMemoryBytes?: number;
+  Current?: Sample;
+  History?: Sample[];
+  Host?: { DiskBytes: number; DiskAvailableBytes: number; Certificate: Validity; RootCertificate: Validity };
+}
+interface Identity { Name?: string; Role: string; Stacks?: string[] }
+interface Plan {
+  Index: number;
+  Duration: number;
+  Services: {
+    Create: number; Replace: number; Stay: number; Remove: number; Waiting: number; Message?: string;
+    Tasks?: { Err?: string }[];
+  }[];
+}
+interface EngineEvent { Type: string; Action: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }
+interface AuditRecord extends Stored {
+  Caller: { Kind: string; Name?: string; Address?: string; Operation?: string };
+  Object?: string; Detail?: string; Message?: string; Status: number;
+}
+
+type Tone = "good" | "warn" | "bad" | "busy" | "idle";
+interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string }
+
+/** Opens a page and returns its view function. `signal` is aborted when the user leaves the page. */
+type Page = (id: string, tab: string, signal: AbortSignal) => () => import("../lib/dom.js").Content[];

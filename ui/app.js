@@ -1,0 +1,143 @@
+/** The entry point: signing in, the frame around the pages, and the choice of the page. */
+import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
+import { follow, staleness, state } from "./api/state.js";
+import { h, render } from "./lib/dom.js";
+import { clock, errorText } from "./lib/format.js";
+import { onRedraw, parameter, redraw, route, setParameter } from "./lib/route.js";
+import { problems } from "./model/problems.js";
+import { activity } from "./pages/activity.js";
+import { brand, login } from "./pages/login.js";
+import { node, nodes } from "./pages/nodes.js";
+import { overview } from "./pages/overview.js";
+import { resources } from "./pages/resources.js";
+import { search, searchResults } from "./pages/search.js";
+import { service, services } from "./pages/services.js";
+import { task } from "./pages/task.js";
+import { badge, button, empty, missing } from "./parts/widgets.js";
+
+/** @type {{section: string, title?: string, list?: Page, item?: Page}[]} */
+const SECTIONS = [
+  { section: "", title: "Overview", list: overview },
+  { section: "services", title: "Services", list: services, item: service },
+  { section: "nodes", title: "Nodes", list: nodes, item: node },
+  { section: "networks", title: "Networks", list: resources("network", "Networks") },
+  { section: "secrets", title: "Secrets", list: resources("secret", "Secrets") },
+  { section: "configs", title: "Configs", list: resources("config", "Configs") },
+  { section: "activity", title: "Activity", list: activity, item: activity },
+  { section: "tasks", item: task },
+  { section: "search", list: search },
+];
+
+const root = /** @type {HTMLElement} */ (document.getElementById("app"));
+const searchInput = () => /** @type {HTMLElement} */ (document.getElementById("search"));
+/** @type {AbortController | null} Set while the user is signed in. */
+let session = null;
+let loginError = "";
+/** @type {{path: string, view: ReturnType<Page>, closer: AbortController} | null} */
+let page = null;
+
+function currentPage() {
+  const { path, section, id, tab } = route();
+  if (page?.path !== path) {
+    const entry = SECTIONS.find(s => s.section === section);
+    const open = /^\w*$/.test(id) && (id ? entry?.item : entry?.list);
+    const closer = new AbortController();
+    page?.closer.abort();
+    page = { path, closer, view: open ? open(id, tab, closer.signal) : () => missing("page") };
+  }
+  return page;
+}
+
+function switchTheme() {
+  const { dataset } = document.documentElement;
+  const dark = dataset.theme ? dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  localStorage.setItem("theme", dataset.theme = dark ? "light" : "dark");
+}
+
+function signOut() {
+  setCredential("");
+  location.reload();
+}
+
+function topbar() {
+  const searching = route().section === "search";
+  const { Name, Role } = state.identity;
+  /** @param {any} event */
+  const oninput = ({ target }) => {
+    if (route().section !== "search") location.hash = "#/search";
+    setParameter("q", target.value);
+  };
+  /** @param {Event} event */
+  const onsubmit = event => {
+    event.preventDefault();
+    const [first] = searchResults();
+    if (!first) return;
+    /** @type {HTMLFormElement} */ (event.target).reset();
+    location.hash = first.href;
+  };
+  return h("header.topbar", null,
+    h("form", { role: "search", onsubmit }, h("input", { id: "search", type: "search", autocomplete: "off", oninput,
+      placeholder: "Search names and IDs (press /)", "aria-label": "Search", value: searching ? parameter("q") : "" })),
+    staleness() ? badge("warn", "Stale") : badge("good", "Live"),
+    h("span.muted", null, Name ? `${Name} (${Role})` : Role),
+    button("Theme", switchTheme), direct && credential() && button("Sign out", signOut));
+}
+
+function draw() {
+  if (state.failure?.status === 401 && session) {
+    session.abort();
+    page?.closer.abort();
+    session = page = state.failure = null;
+    loginError = "The session has ended.";
+  }
+  if (!session) return render(root, login(loginError, token => { setCredential(token); signIn(); }));
+  const { path, view } = currentPage();
+  const found = state.revision ? problems() : [];
+  const stale = staleness();
+  const link = (/** @type {typeof SECTIONS[0]} */ { section, title }) => title &&
+    h("a", { href: `#/${section}`, "aria-current": section === route().section && "page" }, title,
+      !section && found.length > 0 && badge(found[0].tone, String(found.length)));
+  const previous = root.querySelector("main");
+  render(root, h("div.shell", null,
+    h("aside.sidebar", null, h("nav", { "aria-label": "Sections" }, brand(), SECTIONS.map(link))),
+    h("div", null, topbar(),
+      h("div", { role: "status" }, state.revision > 0 && stale &&
+        h("p.banner.warn", null, `This page shows the state of ${clock(state.confirmed || Date.now())}. ${stale}`)),
+      h("main", { key: path, tabindex: -1 }, ...state.revision ? view() : [empty(state.watch.error || "Loading…")]))));
+  const main = root.querySelector("main");
+  if (previous && main !== previous && route().section !== "search") {
+    main?.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }
+}
+
+async function signIn() {
+  const code = /^#login=(\w+)$/.exec(location.hash)?.[1];
+  loginError = "";
+  try {
+    if (code) {
+      history.replaceState(null, "", "#/");
+      await redeem(code).catch(error => { loginError = errorText(error); });
+    }
+    // Over TLS, the browser may have a client certificate instead.
+    state.identity = await get("/access/self");
+    session?.abort();
+    session = new AbortController();
+    follow(session.signal);
+  } catch (error) {
+    const refused = error instanceof ApiError && error.status === 401;
+    loginError = loginError || (!refused ? errorText(error) : direct && credential() ? "This token is not valid." : "");
+    if (refused) setCredential("");
+  }
+  onRedraw(draw);
+  redraw();
+}
+
+document.documentElement.dataset.theme = localStorage.getItem("theme") ?? "";
+addEventListener("hashchange", () => location.hash.startsWith("#login=") ? signIn() : redraw());
+addEventListener("keydown", event => {
+  if (event.key !== "/" || /** @type {Element} */ (event.target).closest("input, textarea, dialog")) return;
+  event.preventDefault();
+  searchInput()?.focus();
+});
+signIn();

@@ -1,0 +1,98 @@
+/** What follows from the copy of the swarm's state: names, relations and counts. */
+import { state } from "../api/state.js";
+
+const ENDED = new Set(["complete", "shutdown", "failed", "rejected", "orphaned"]);
+
+/** @type {Map<string, Task[]>} */
+let tasksByOwner = new Map();
+let indexed = -1;
+
+/**
+ * Returns the tasks of a service or node.
+ * @param {string} id
+ */
+export function tasksOf(id) {
+  if (indexed !== state.revision) {
+    indexed = state.revision;
+    tasksByOwner = new Map();
+    for (const task of state.task.values()) {
+      for (const owner of [task.ServiceID, task.NodeID ?? ""]) {
+        if (!tasksByOwner.get(owner)?.push(task)) tasksByOwner.set(owner, [task]);
+      }
+    }
+  }
+  return tasksByOwner.get(id) ?? [];
+}
+
+/** @param {Task} task */
+export const isWanted = task => ["running", "ready", "complete"].includes(task.DesiredState);
+/** @param {Task} task */
+export const isLive = task => isWanted(task) && !ENDED.has(task.Status.State);
+/** @param {Task} task */
+export const hasFailed = task => task.Status.State === "failed" || task.Status.State === "rejected";
+/** @param {Task} task */
+export const isRunning = task =>
+  isWanted(task) && task.Status.State === "running" && state.node.get(task.NodeID ?? "")?.Status.State !== "down";
+
+/** @param {Service} service */
+export const stackOf = service => service.Spec.Labels?.["com.docker.stack.namespace"] ?? "";
+
+/** @param {string | undefined} id */
+export const nodeName = id => state.node.get(id ?? "")?.Description?.Hostname ?? id ?? "";
+
+/** @param {Task} task */
+export function taskName(task) {
+  return `${state.service.get(task.ServiceID)?.Spec.Name ?? task.ServiceID}.${task.Slot ?? nodeName(task.NodeID)}`;
+}
+
+/** @param {Task} task @returns {Tone} */
+export function taskTone(task) {
+  if (hasFailed(task)) return "bad";
+  if (!isLive(task)) return "idle";
+  if (isRunning(task)) return task.NoTraffic ? "warn" : "good";
+  return task.Status.Err || task.Status.State === "running" ? "warn" : "busy";
+}
+
+/** @param {SwarmNode} node @returns {{tone: Tone, text: string}} */
+export function nodeStatus(node) {
+  if (node.Status.State !== "ready") return { tone: node.Status.State === "down" ? "bad" : "warn", text: node.Status.State };
+  if (node.Spec.Availability !== "active") return { tone: "idle", text: node.Spec.Availability };
+  return node.Description?.DiskPressure ? { tone: "warn", text: "disk full" } : { tone: "good", text: "ready" };
+}
+
+/** @param {SwarmNode} node */
+export const nodeRole = node => state.managers.get(node.ID)?.ManagerStatus?.Leader ? "leader" : node.Spec.Role;
+
+/**
+ * For a job, `has` counts the completed tasks of its latest run.
+ * @param {Service} service
+ */
+export function replicas(service) {
+  const { Mode } = service.Spec;
+  const job = Boolean(Mode.ReplicatedJob || Mode.GlobalJob);
+  const tasks = tasksOf(service.ID).filter(t => !job || t.JobIteration?.Index === service.JobStatus?.JobIteration.Index);
+  const has = tasks.filter(job ? t => t.Status.State === "complete" : isRunning).length;
+  const wants = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions
+    ?? (job ? new Set(tasks.map(t => t.NodeID)).size : tasks.filter(isWanted).length);
+  return { job, tasks, has, wants };
+}
+
+/** @param {Service} service */
+export const isUpdating = service => ["updating", "rollback_started"].includes(service.UpdateStatus?.State ?? "");
+
+/**
+ * Returns the IDs of the networks, secrets and configs that a service uses.
+ * @param {Service} service
+ */
+export function resourcesOf({ Spec, Endpoint }) {
+  const { ContainerSpec, Networks = Spec.Networks ?? [] } = Spec.TaskTemplate;
+  return new Set([
+    ...Networks.map(n => n.Target), ...(Endpoint?.VirtualIPs ?? []).map(ip => ip.NetworkID),
+    ...(ContainerSpec.Secrets ?? []).map(s => s.SecretID), ...(ContainerSpec.Configs ?? []).map(c => c.ConfigID),
+  ]);
+}
+
+/** @param {string} node @param {keyof Resources} resource */
+export function reserved(node, resource) {
+  return tasksOf(node).filter(isLive).reduce((sum, t) => sum + (t.Spec.Resources?.Reservations?.[resource] ?? 0), 0);
+}

@@ -1,0 +1,20 @@
+/** What a visitor without a valid credential sees. */
+import { direct } from "../api/client.js";
+import { h } from "../lib/dom.js";
+import { field } from "../parts/dialog.js";
+
+export const brand = () => h("div.brand", null,
+  h("img", { src: new URL("../icon.svg", import.meta.url).href, alt: "", width: 28, height: 28 }), "Shoal");
+
+/** @param {string} error @param {(token: string) => void} signIn */
+export function login(error, signIn) {
+  /** @param {Event} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    signIn(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value")).trim());
+  }
+  return h("form.panel.login", { onsubmit }, brand(), error && h("p.error", { role: "alert" }, error), direct
+    ? [field("API token", { type: "password", required: true, autofocus: true, pattern: "\\s*[\\w\\-]+\\s*" }),
+      h("button.primary", null, "Sign in"), h("p.muted", null, "An admin creates one with ", h("code", null, "shoal token create"), ".")]
+    : h("p", null, "Press Enter in the terminal that runs ", h("code", null, "shoal ui"), " to get a new login link."));
+}

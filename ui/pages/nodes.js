@@ -1,0 +1,68 @@
+/** The list of nodes, and one node. */
+import { state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, sortedBy } from "../lib/format.js";
+import { filter } from "../lib/route.js";
+import { nodeProblems } from "../model/problems.js";
+import { isRunning, nodeName, nodeRole, nodeStatus, reserved, tasksOf } from "../model/swarm.js";
+import { nodeActions } from "../parts/actions.js";
+import { taskPanel } from "../parts/tasks.js";
+import { usageCharts } from "../parts/usage.js";
+import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, problemPanel, table } from "../parts/widgets.js";
+
+/** @param {SwarmNode} node */
+export function cpuMeter(node, prefix = "") {
+  const used = state.usage.get(node.ID)?.Current?.NanoCPUs;
+  const total = node.Description?.Resources?.NanoCPUs ?? 0;
+  return meter(prefix + (used === undefined ? "–" : `${Math.round(100 * used / total)}% of ${count(total / 1e9, "core")}`), used ?? 0, total);
+}
+
+/** @param {SwarmNode} node */
+export function memoryMeter(node, prefix = "") {
+  const used = state.usage.get(node.ID)?.Current?.MemoryBytes;
+  const total = node.Description?.Resources?.MemoryBytes ?? 0;
+  return meter(prefix + (used === undefined ? "–" : `${bytes(used)} of ${bytes(total)}`), used ?? 0, total);
+}
+
+/** @param {SwarmNode} node */
+function diskMeter(node) {
+  const host = state.usage.get(node.ID)?.Host;
+  if (!host) return meter("–", 0, 0);
+  return meter(`${bytes(host.DiskAvailableBytes)} free`, host.DiskBytes - host.DiskAvailableBytes, host.DiskBytes);
+}
+
+/** @param {SwarmNode} node */
+const statusBadge = node => badge(nodeStatus(node).tone, nodeStatus(node).text);
+/** @param {SwarmNode} node */
+const labelsOf = node => Object.entries(node.Spec.Labels ?? {}).map(label => label.join("="));
+
+/** @type {Page} */
+export const nodes = () => () => {
+  const matches = filter();
+  const found = [...state.node.values()].filter(n => matches(nodeName(n.ID), n.ID, n.Spec.Role, nodeStatus(n).text, ...labelsOf(n)));
+  return [heading("Nodes", null, filterInput("Filter nodes")), panel("", table(sortedBy(found, n => nodeName(n.ID)), "No node matches.", {
+    Node: n => nodeLink(n.ID), Status: statusBadge, Role: nodeRole, Tasks: n => tasksOf(n.ID).filter(isRunning).length,
+    CPU: n => cpuMeter(n), Memory: n => memoryMeter(n), Disk: diskMeter, Version: n => n.Description?.Engine?.EngineVersion,
+  }))];
+};
+
+/** @type {Page} */
+export function node(id, tab, signal) {
+  const charts = usageCharts(`nodes/${id}`, signal);
+  const tasks = taskPanel("node", id, signal);
+  return () => {
+    const n = state.node.get(id);
+    if (!n) return missing("node");
+    const { Resources = {}, Platform, Engine } = n.Description ?? {};
+    const expires = state.usage.get(id)?.Host?.Certificate.NotAfter;
+    return [heading(nodeName(id), statusBadge(n), nodeActions(n)), problemPanel(nodeProblems(n)), charts(), tasks(),
+      panel("Details", facts({
+        ID: h("code", null, id), Role: nodeRole(n), Availability: n.Spec.Availability, Address: n.Status.Addr,
+        Platform: Platform?.OS && `${Platform.OS}/${Platform.Architecture}`, Version: Engine?.EngineVersion,
+        "Reserved CPUs": `${reserved(id, "NanoCPUs") / 1e9} of ${count((Resources.NanoCPUs ?? 0) / 1e9, "CPU")}`,
+        "Reserved memory": `${bytes(reserved(id, "MemoryBytes"))} of ${bytes(Resources.MemoryBytes)}`,
+        Disk: diskMeter(n), "Certificate expires": expires && new Date(expires).toLocaleString(),
+        Labels: labelsOf(n).map(label => h("pre", null, label)),
+      }))];
+  };
+}

@@ -1,0 +1,95 @@
+/** The list of services by stack, and one service. */
+import { state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { bytes, cpu, imageName, sortedBy } from "../lib/format.js";
+import { filter } from "../lib/route.js";
+import { differences } from "../model/diff.js";
+import { serviceProblems } from "../model/problems.js";
+import { isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
+import { serviceActions } from "../parts/actions.js";
+import { logPanel } from "../parts/logs.js";
+import { taskPanel } from "../parts/tasks.js";
+import { usageCharts } from "../parts/usage.js";
+import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, missing, panel, problemPanel, serviceLink,
+  table, tabs } from "../parts/widgets.js";
+
+/** @param {Service} service */
+function statusBadge(service) {
+  const { job, has, wants } = replicas(service);
+  const tone = serviceProblems(service)[0]?.tone ?? (has < wants || isUpdating(service) ? "busy" : wants ? "good" : "idle");
+  return badge(tone, `${has}/${wants} ${job ? "completed" : isUpdating(service) ? "updating" : "running"}`);
+}
+
+/** @param {Service} service */
+const ports = service => (service.Endpoint?.Ports ?? [])
+  .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
+/** @param {Service} service */
+const imageOf = service => imageName(service.Spec.TaskTemplate.ContainerSpec.Image);
+/** @param {string} stack */
+const stackLink = stack => stack && h("a", { href: `#/services?q=${encodeURIComponent(`stack:${stack}`)}` }, stack);
+
+/** @type {Page} */
+export const services = () => () => {
+  const matches = filter();
+  const found = [...state.service.values()].filter(s => matches(s.Spec.Name, s.ID, `stack:${stackOf(s)}`, imageOf(s)));
+  const sorted = sortedBy(sortedBy(found, s => s.Spec.Name), stackOf);
+  return [heading("Services", null, filterInput("Filter services")), panel("", table(sorted,
+    state.service.size ? "No service matches." : "There are no services. Deploy some with shoal stack deploy.", {
+      Stack: s => stackLink(stackOf(s)), Service: s => serviceLink(s.ID), Status: statusBadge,
+      Image: s => h("code", null, imageOf(s)), Ports: ports,
+      CPU: s => cpu(state.usage.get(s.ID)?.Current?.NanoCPUs), Memory: s => bytes(state.usage.get(s.ID)?.Current?.MemoryBytes),
+    }))];
+};
+
+/**
+ * A task counts as updated if it was created since the update began.
+ * @param {Service} service
+ */
+function progress(service) {
+  const { UpdateStatus: update, RebalanceStatus: rebalance } = service;
+  if (rebalance?.State === "moving") return panel("Rebalancing", empty(rebalance.Message ?? ""));
+  if (!update || !isUpdating(service)) return null;
+  const { tasks, wants } = replicas(service);
+  const done = Math.min(wants, tasks.filter(t => isRunning(t) && Date.parse(t.CreatedAt) >= Date.parse(update.StartedAt)).length);
+  return panel(update.State === "updating" ? "Updating" : "Rolling back",
+    h("div.padded", null, meter(`${done} of ${wants} tasks replaced`, done, wants, "busy")));
+}
+
+/** @param {Service} service */
+function details(service) {
+  const { Spec, UpdateStatus: update } = service;
+  const uses = (/** @type {"network" | "secret" | "config"} */ kind) => [...resourcesOf(service)]
+    .flatMap(id => state[kind].get(id) ?? []).map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
+  return panel("Details", facts({
+    ID: h("code", null, service.ID), Stack: stackLink(stackOf(service)), Image: h("code", null, Spec.TaskTemplate.ContainerSpec.Image),
+    Ports: ports(service), Constraints: Spec.TaskTemplate.Placement?.Constraints?.map(c => h("pre", null, c)),
+    Networks: uses("network"), Secrets: uses("secret"), Configs: uses("config"),
+    "Latest update": update && [`${update.Message ?? update.State}, started `, ago(update.StartedAt)],
+    "Latest rebalance": service.RebalanceStatus?.Message, Autoscaling: service.Autoscale?.Reason,
+    Schedule: service.JobStatus?.Schedule?.Decision, Created: ago(service.CreatedAt),
+  }));
+}
+
+/** @param {string} id @param {string} tab @param {AbortSignal} signal @returns {(s: Service) => import("../lib/dom.js").Content[]} */
+function tabView(id, tab, signal) {
+  if (tab === "logs") return logPanel(`services/${id}`, signal);
+  if (tab === "spec") {
+    return s => [
+      panel("Changes from the previous specification", s.PreviousSpec ? changeTable(differences(s.PreviousSpec, s.Spec))
+        : empty("There is no previous specification.")),
+      panel("Specification", h("pre.padded", null, JSON.stringify(s.Spec, null, 2)))];
+  }
+  const charts = usageCharts(`services/${id}`, signal);
+  const tasks = taskPanel("service", id, signal);
+  return s => [problemPanel(serviceProblems(s)), progress(s), charts(), tasks(), details(s)];
+}
+
+/** @type {Page} */
+export function service(id, tab, signal) {
+  const view = tabView(id, tab, signal);
+  return () => {
+    const s = state.service.get(id);
+    return s ? [heading(s.Spec.Name, statusBadge(s), serviceActions(s)),
+      tabs(`services/${id}`, { "": "Tasks", logs: "Logs", spec: "Specification" }), ...view(s)] : missing("service");
+  };
+}

@@ -1,0 +1,113 @@
+/**
+ * Small parts that many pages use.
+ * @typedef {import("../lib/dom.js").Content} Content
+ */
+import { state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { age, count, duration } from "../lib/format.js";
+import { parameter, route, setParameter } from "../lib/route.js";
+import { nodeName } from "../model/swarm.js";
+
+const ROWS = 100; // that a list shows at first
+const PROBLEMS = 8;
+
+/** @param {Tone} tone @param {string} text */
+export const badge = (tone, text) => h(`span.badge.${tone}`, null, text);
+/** @param {string} text */
+export const empty = text => h("p.padded.muted", null, text);
+/** @param {string} title @param {...Content} content */
+export const panel = (title, ...content) =>
+  h("section.panel", null, title && h("header", null, h("h2", null, title)), ...content);
+/** @param {string} time */
+export const ago = time => h("time", { datetime: time, title: new Date(time).toLocaleString() }, `${duration(age(time))} ago`);
+/** @param {string | undefined} id */
+export const nodeLink = id => id && h("a", { href: `#/nodes/${id}` }, nodeName(id));
+/** @param {string} id */
+export const serviceLink = id => h("a", { href: `#/services/${id}` }, state.service.get(id)?.Spec.Name ?? id);
+/** @param {string} text @param {() => void} onclick @param {string} [kind] */
+export const button = (text, onclick, kind = "") => h(`button.${kind}`, { type: "button", key: text, onclick }, text);
+
+/** @param {string} title @param {Content} [status] @param {...Content} controls */
+export function heading(title, status, ...controls) {
+  document.title = `${title} · Shoal`;
+  return h("div.row.heading", null, h("div.row", null, h("h1", null, title), status), h("div.row", null, ...controls));
+}
+
+/** @param {string} kind */
+export const missing = kind => [heading("Not found"), panel("", empty(`This ${kind} does not exist, or it was removed.`))];
+
+/** @param {string} base @param {Record<string, string>} names The titles by the last part of the path. */
+export function tabs(base, names) {
+  const current = route().path.slice(base.length + 1);
+  return h("nav.tabs", null, Object.entries(names).map(([tab, title]) =>
+    h("a", { href: `#/${base}/${tab}`, "aria-current": tab === current && "page" }, title)));
+}
+
+/** @param {string} label */
+export function filterInput(label) {
+  return h("input", { type: "search", placeholder: label, "aria-label": label, value: parameter("q"),
+    oninput: (/** @type {any} */ event) => setParameter("q", event.target.value) });
+}
+
+/**
+ * Returns the first items of a long list, and a button that shows more.
+ * @template T @param {T[]} all
+ */
+export function firstOf(all, first = ROWS) {
+  const more = Number(parameter("more")) || 0;
+  const shown = all.slice(0, first + more * 5 * ROWS);
+  const rest = shown.length < all.length && h("p.padded", null,
+    button(`Show more of ${all.length - shown.length}`, () => setParameter("more", String(more + 1))));
+  return { shown, rest };
+}
+
+/**
+ * @template T
+ * @param {T[]} items @param {string} whenEmpty
+ * @param {Record<string, (item: T) => Content>} columns The cells by the column's title.
+ * @param {(item: T) => boolean} [isPast]
+ */
+export function table(items, whenEmpty, columns, isPast) {
+  if (!items.length) return empty(whenEmpty);
+  const { shown, rest } = firstOf(items);
+  const row = (/** @type {T} */ item) => h(isPast?.(item) ? "tr.past" : "tr", { key: Reflect.get(Object(item), "ID") },
+    Object.values(columns).map(cell => h("td", null, cell(item))));
+  return h("div.scroll", null, h("table", null,
+    h("thead", null, h("tr", null, Object.keys(columns).map(title => h("th", { scope: "col" }, title)))),
+    h("tbody", null, shown.map(row))), rest);
+}
+
+/**
+ * Omits the entries without a value.
+ * @param {Record<string, Content>} entries
+ */
+export function facts(entries) {
+  return h("dl.padded", null, Object.entries(entries).filter(([, value]) => Array.isArray(value) ? value.length : value)
+    .flatMap(([name, value]) => [h("dt", null, name), h("dd", null, value)]));
+}
+
+/** @param {string} label @param {number} used @param {number} total @param {Tone} [tone] */
+export function meter(label, used, total, tone) {
+  const share = total ? Math.min(1, used / total) : 0;
+  return h(`div.meter.${tone ?? (share > 0.9 ? "warn" : "busy")}`, null, label,
+    h("svg", { "aria-hidden": "true" }, h("rect", { width: `${(100 * share).toFixed(1)}%`, height: "100%" })));
+}
+
+/** @param {Problem[]} problems */
+export function problemPanel(problems) {
+  const { shown, rest } = firstOf(problems, PROBLEMS);
+  const item = (/** @type {Problem} */ p) => h("li.problem", null,
+    badge(p.tone, p.tone === "bad" ? "Critical" : "Warning"), h("h3", null, h("a", { href: p.href }, p.title)),
+    h("p", null, p.reason),
+    h("p.muted", null, p.advice.split("`").map((text, i) => i % 2 ? h("code", null, text) : text)));
+  return problems.length > 0 && panel(count(problems.length, "problem"), h("ul", null, shown.map(item)), rest);
+}
+
+/** @param {{path: string, before?: string, after?: string}[]} changes */
+export function changeTable(changes) {
+  return table(changes, "Nothing differs.", {
+    Field: change => h("code", null, change.path.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
+    From: change => h("del.bad", null, h("pre", null, change.before ?? "–")),
+    To: change => h("ins.good", null, h("pre", null, change.after ?? "–")),
+  });
+}
