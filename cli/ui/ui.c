@@ -10,7 +10,6 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/monitoring.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/ui/ui_server.h"
@@ -51,17 +50,12 @@ static int ui_listen(unsigned *port, struct err *e)
 	return TAKE_FD(fd);
 }
 
-/* Replaces the login link and prints it. The code is in the fragment, which is never sent. */
+/* Replaces the login link and prints it. */
 static void ui_link_renew(struct cli *c, struct ui_server *s, bool open)
 {
-	auto_free char *link = NULL;
+	auto_free char *link = ui_server_link(s, (int64_t)clock_mono_ms());
 	pid_t pid;
 
-	(void)pthread_mutex_lock(&s->lock);
-	id_host(s->code);
-	s->code_until_ms = clock_mono_ms() + LIMIT_UI_LOGIN_MS;
-	link = xasprintf("http://127.0.0.1:%u/ui/#login=%s", s->port, s->code);
-	(void)pthread_mutex_unlock(&s->lock);
 	(void)fprintf(c->out, "%s\n", link);
 	(void)fflush(c->out);
 	if (open) /* if that fails, the user still has the link */

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/http/http_client_dial.h"
+#include "base/id.h"
 #include "base/limits/monitoring.h"
 #include "base/mem.h"
 #include "cli/ui/ui_request.h"
@@ -57,13 +58,26 @@ static bool secret_matches(const char secret[ID_HOST_LEN + 1], const char *given
 	return difference == 0;
 }
 
+/* The code is in the fragment, which browsers never send. */
+char *ui_server_link(struct ui_server *s, int64_t now_ms)
+{
+	char *link;
+
+	(void)pthread_mutex_lock(&s->lock);
+	id_host(s->code);
+	s->code_until_ms = now_ms + LIMIT_UI_LOGIN_MS;
+	link = xasprintf("http://127.0.0.1:%u/ui/#login=%s", s->port, s->code);
+	(void)pthread_mutex_unlock(&s->lock);
+	return link;
+}
+
 static bool ui_login(struct ui_connection *c, const char *code)
 {
 	struct ui_server *s = c->server;
 	bool valid;
 
 	(void)pthread_mutex_lock(&s->lock);
-	valid = secret_matches(s->code, code) && clock_mono_ms() < s->code_until_ms;
+	valid = secret_matches(s->code, code) && (int64_t)clock_mono_ms() < s->code_until_ms;
 	if (valid)
 		s->code[0] = '\0';
 	(void)pthread_mutex_unlock(&s->lock);

@@ -20,8 +20,10 @@ struct ui_server {
 
 	pthread_mutex_t lock;       /* for the following */
 	char code[ID_HOST_LEN + 1]; /* "" once it is used */
-	uint64_t code_until_ms;
+	int64_t code_until_ms;
 };
 
+/* Replaces the login code, and returns its link. The caller frees that. */
+char *ui_server_link(struct ui_server *s, int64_t now_ms);
 /* Serves a connection on threads of its own, or closes it if there are too many. Takes `fd`. */
 void ui_server_accept(struct ui_server *s, int fd);

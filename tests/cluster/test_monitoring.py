@@ -2,8 +2,11 @@
 
 import contextlib
 import json
+import os
 import re
+import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import outside
 import pytest
@@ -17,6 +20,9 @@ pytestmark = [pytest.mark.swarm(3, 1, f"--metrics-addr=:{PORT}"), pytest.mark.ti
 MONITORING = BIN.parent.parent / "deploy/monitoring"
 CURL = "curl", "-sfm", "30", "--noproxy", "*", f"http://127.0.0.1:{PORT}/metrics"
 CLIENTS = 16  # LIMIT_METRICS_CLIENTS
+READS = 4  # LIMIT_METRICS_READS
+IDLE_S = 90  # LIMIT_METRICS_IDLE_MS
+OBJECTS = 20_000  # LIMIT_METRICS_OBJECTS
 MB = 1 << 20
 BUSY = ["sh", "-c", "trap exit TERM; while :; do :; done"]
 HOLDS_20_MB = ["sh", "-c", "head -c 20971520 /dev/zero >/dev/shm/held; trap exit TERM; sleep 600 & wait"]
@@ -146,7 +152,7 @@ def test_idle_connections_are_limited(swarm):
     held = [dial(host(swarm, "hub"), node_address("w1"), PORT) for _ in range(CLIENTS + 1)]
     try:
         held[-1].sendall(b"GET /metrics HTTP/1.1\r\nHost: w1\r\n\r\n")
-        held[-1].settimeout(1)
+        held[-1].settimeout(1)  # timing: no response is expected, so a longer wait would only slow the test
         with contextlib.suppress(TimeoutError, ConnectionError):
             assert not held[-1].recv(100).startswith(b"HTTP/1.1 200")
         assert swarm.get("w1", "/info")["Name"] == "w1"
@@ -154,6 +160,34 @@ def test_idle_connections_are_limited(swarm):
         for connection in held:
             connection.close()
     wait_for("it serves again", lambda: "swarm_node_info" in swarm.inside("w1", *CURL, check=False))
+
+
+def test_simultaneous_scrapes_are_limited(swarm):
+    def statuses():
+        held = [dial(host(swarm, "hub"), node_address("w1"), PORT) for _ in range(2 * READS)]
+        os.kill(swarm.daemon("w1"), signal.SIGSTOP)
+        for connection in held:
+            connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: w1\r\nConnection: close\r\n\r\n")
+        os.kill(swarm.daemon("w1"), signal.SIGCONT)
+        found = [int(connection.makefile("rb").read().split()[1]) for connection in held]
+        for connection in held:
+            connection.close()
+        return sorted(found)
+
+    wait_for("the surplus is refused", lambda: statuses() == [200] * READS + [503] * READS)
+
+
+@pytest.mark.slow
+def test_series_and_stalled_scrapers_are_limited(make_cluster):
+    swarm = make_cluster(1, 0, f"--metrics-addr=:{PORT}")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda i: swarm.service("m1", f"s{i}", 0), range(OBJECTS + 1)))
+    text = scrape_text(swarm, "m1")
+    assert text.count("\nshoal_service_desired_tasks{") == OBJECTS and "\nshoal_metrics_omitted_objects 1\n" in text
+    with dial(host(swarm, "hub"), node_address("m1"), PORT) as stalled:
+        stalled.sendall(b"GET /metr")
+        stalled.settimeout(IDLE_S + 30)
+        assert b" 200 " not in stalled.makefile("rb").read()
 
 
 @pytest.mark.peers

@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.swarm(1, 1, *FLAGS), pytest.mark.timers("usage=1s")]
 MARKUP = "<img src=x onerror=alert(1)>"
 TALKS = ["sh", "-c", f"trap exit TERM; echo 'hello {MARKUP}'; echo other line; sleep 600 & wait"]
 CONNECTIONS = 64  # LIMIT_UI_CONNECTIONS
+IDLE_S = 30  # LIMIT_UI_IDLE_MS
 HEAD = 32 << 10  # LIMIT_UI_HEAD
 
 
@@ -114,6 +115,14 @@ def test_the_loopback_port_admits_only_the_holder_of_the_link(swarm):
         assert idle[-1].recv(1) == b""
         for s in idle:
             s.close()
+
+
+@pytest.mark.slow
+def test_the_loopback_port_closes_a_silent_connection(swarm):
+    with in_hub(swarm), shoal_ui(*own_socket(swarm)) as ui:
+        link = urllib.parse.urlsplit(ui.stdout.readline())
+        with socket.create_connection((link.hostname, link.port), IDLE_S + 30) as silent:
+            assert silent.recv(1) == b""
 
 
 def test_the_tls_port_serves_only_files_without_a_token(swarm):

@@ -132,7 +132,25 @@ static void reports_histories_and_the_sample_rate_are_limited(void **state)
 	assert_int_equal(usage_period_ms(c->store), PERIOD);
 	assert_int_equal(timers_configure("usage=1s", NULL), 0);
 	assert_int_equal(usage_period_ms(c->store), tasks * 1000 / LIMIT_USAGE_RATE);
+	for (unsigned i = 1; i < 3 * LIMIT_USAGE_NODE_RATE; i++) {
+		auto_free char *id = xasprintf("more%u", i);
+
+		node_add(c, id, 0, 0);
+	}
+	assert_int_equal(usage_period_ms(c->store), 3000);
 	swarm_end();
+}
+
+static void the_largest_report_of_an_agent_is_not_too_large(void **state)
+{
+	char id[] = "0123456789012345678901234";
+	struct usage_report r = {.node = {id, UINT64_MAX, UINT64_MAX, UINT64_MAX}};
+	auto_buf bytes = BUF_INIT(LIMIT_USAGE_REPORT);
+
+	for (size_t i = 0; i < LIMIT_USAGE_TASKS; i++)
+		*LIST_ADD(&r.tasks) = r.node;
+	assert_int_equal(tlv_write(&usage_report_table, &r, &bytes), 0);
+	free(r.tasks.v);
 }
 
 int main(void)
@@ -143,6 +161,7 @@ int main(void)
 		TEST(ended_tasks_and_lost_nodes_leave_the_sum),
 		TEST(a_history_keeps_the_latest_points),
 		TEST(reports_histories_and_the_sample_rate_are_limited),
+		TEST(the_largest_report_of_an_agent_is_not_too_large),
 	};
 
 	return RUN_TESTS(tests);
