@@ -145,7 +145,7 @@ const struct api_route_name api_all_routes[] = {
 	{"GET", "/access/ca", "AccessCA", API_READ},
 	{"POST", "/access/ca/rotate", "AccessCARotate", API_ADMIN},
 	{"GET", "/access/self", "AccessSelf", API_READ},
-	{"GET", "/ui/{path:.*}", "UIFile", API_READ},
+	{"GET", "/ui/{name:.*}", "UIFile", API_READ},
 	{"GET", "/audit", "Audit", API_ADMIN},
 	{"POST", "/session", "Session", API_ADMIN},
 	{"POST", "/grpc", "Grpc", API_ADMIN},

@@ -1,8 +1,9 @@
 /*
- * The counters of the engine's own work. See engine_usage.h.
+ * Timing of the engine's actions. See engine_usage.h.
  */
-#include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_usage.h"
 #include "base/clock.h"
+#include "base/mem.h"
 
 struct timed_action {
 	struct engine *engine;
@@ -12,14 +13,9 @@ struct timed_action {
 	void *arg;
 };
 
-struct engine_counters *engine_counters(struct engine *e)
-{
-	return &e->counters;
-}
-
 void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns)
 {
-	histogram_add(&e->counters.actions[action], clock_mono_ns() - begin_ns);
+	histogram_add(&engine_counters(e)->actions[action], clock_mono_ns() - begin_ns);
 }
 
 static void timed_action_done(void *arg, int status, const struct err *e)

@@ -56,6 +56,11 @@ uv_loop_t *engine_loop(struct engine *e)
 	return e->config.loop;
 }
 
+struct engine_counters *engine_counters(struct engine *e)
+{
+	return &e->counters;
+}
+
 struct networks *engine_networks_of(struct engine *e)
 {
 	return e->networks;

@@ -103,13 +103,6 @@ int engine_defer_open(struct engine *e, struct err *err);
 
 void events_done(struct engine *e); /* frees the retained events */
 
-/* ---- counters.c ---- */
-
-/* Records an action that began at `begin_ns` on the monotonic clock, and has just succeeded. */
-void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns);
-/* Wraps a callback, unless it is NULL, so that it records the action. It must be called once. */
-void engine_action_time(struct engine *e, enum engine_action action, engine_done *done, void **arg);
-
 /* ---- container_index.c ---- */
 
 /* Iterates over all created containers. The body may remove the current one. */

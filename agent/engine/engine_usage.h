@@ -76,3 +76,7 @@ struct engine_counters {
 	unsigned subscribers; /* current clients of GET /events */
 };
 struct engine_counters *engine_counters(struct engine *e);
+/* Records an action that began at `begin_ns` on the monotonic clock, and has just succeeded. */
+void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns);
+/* Wraps a callback, unless it is NULL, so that it records the action. It must be called once. */
+void engine_action_time(struct engine *e, enum engine_action action, engine_done *done, void **arg);

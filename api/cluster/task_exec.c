@@ -163,8 +163,8 @@ static void hijack_websocket_read(struct http_hijack *h, const void *p, size_t n
 
 	if (in.pongs.len)
 		(void)http_hijack_write(h, in.pongs.p, in.pongs.len);
-	if (in.payload.len)
-		hijack_read(h, in.payload.p, in.payload.len, j); /* it has no detach keys */
+	if (in.payload.len && j->x && task_exec_write(j->x, in.payload.p, in.payload.len) == 1)
+		http_hijack_pause(h, true);
 	if (closing)
 		joined_free(j);
 	buf_done(&in.payload);

@@ -168,10 +168,12 @@ void api_metrics_start(struct api_metrics *m, const struct api_metrics_config *c
 
 void api_metrics_close(struct api_metrics *m)
 {
+	struct scrape_request *s, *next;
+
 	if (!m)
 		return;
-	while (m->scrapes)
-		metrics_refuse(scrape_request_end(m->scrapes), 503, "the daemon is shutting down");
+	DL_FOREACH_SAFE (m->scrapes, s, next)
+		metrics_refuse(scrape_request_end(s), 503, "the daemon is shutting down");
 	api_metrics_manager(m, NULL);
 	request_metrics_stop(m);
 	m->config.engine = NULL;

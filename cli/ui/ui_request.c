@@ -86,7 +86,8 @@ int ui_request_parse(char *head, struct ui_request *ret, struct buf *ret_headers
 
 		line = ui_line_next(&head);
 		name = strsep(&line, ":");
-		if (!line || ui_header_take(name, line + strspn(line, " "), &r, ret_headers) < 0)
+		if (!name || !line ||
+		    ui_header_take(name, line + strspn(line, " "), &r, ret_headers) < 0)
 			return -EINVAL;
 	}
 	*ret = r;

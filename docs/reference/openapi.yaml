@@ -311,13 +311,13 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
-  /ui/{path}:
+  /ui/{name}:
     get:
       operationId: UIFile
       summary: Get a file of the web UI
       description: The page is `index.html`. The names of the other files change between releases.
       parameters:
-        - {name: path, in: path, required: true, schema: {type: string}}
+        - {name: name, in: path, required: true, schema: {type: string}}
       responses:
         "200": {description: The file.}
         "404": {$ref: "#/components/responses/NotFound"}

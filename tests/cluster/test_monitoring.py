@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import select
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -148,18 +149,11 @@ def test_the_port_serves_nothing_else(swarm):
     assert status("-XPOST", f"http://127.0.0.1:{PORT}/metrics") == "405"
 
 
-def test_idle_connections_are_limited(swarm):
-    held = [dial(host(swarm, "hub"), node_address("w1"), PORT) for _ in range(CLIENTS + 1)]
-    try:
-        held[-1].sendall(b"GET /metrics HTTP/1.1\r\nHost: w1\r\n\r\n")
-        held[-1].settimeout(1)  # timing: no response is expected, so a longer wait would only slow the test
-        with contextlib.suppress(TimeoutError, ConnectionError):
-            assert not held[-1].recv(100).startswith(b"HTTP/1.1 200")
-        assert swarm.get("w1", "/info")["Name"] == "w1"
-    finally:
-        for connection in held:
-            connection.close()
-    wait_for("it serves again", lambda: "swarm_node_info" in swarm.inside("w1", *CURL, check=False))
+def test_idle_connections_make_way_for_a_scraper(swarm):
+    with contextlib.ExitStack() as stack:
+        held = [stack.enter_context(dial(host(swarm, "hub"), node_address("w1"), PORT)) for _ in range(CLIENTS)]
+        assert "swarm_node_info" in scrape_text(swarm, "w1")
+        assert select.select(held, [], [], 30)[0][0].recv(1) == b""
 
 
 def test_simultaneous_scrapes_are_limited(swarm):

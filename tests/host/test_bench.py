@@ -56,9 +56,14 @@ def test_every_figure_is_printed():
     figures = bench(*measures)
     for name in measures:
         assert figures.pop(f"load_before_{name}")[1] == "load"
-    assert figures.keys() == FIGURES.keys() - UNDER_WRK
+    clients = {"_buildx": "docker-buildx", "compose_": "docker-compose"}
+    left_out = {name for name in FIGURES for mark, client in clients.items()
+                if mark in name and not shutil.which(client)}
+    assert figures.keys() == FIGURES.keys() - UNDER_WRK - left_out
     for name, (value, unit) in figures.items():
-        assert value > 0 and unit == FIGURES[name][0], name
+        # No task restarts, and at these sizes a difference of two memory readings may have any sign.
+        may_be_0 = name.startswith(("network_memory", "rotation_tasks_restarted", "build_memory_growth"))
+        assert (value > 0 or may_be_0) and unit == FIGURES[name][0], name
     assert figures["service_create"] < figures["service_running"]
     assert figures["failover_write"] < figures["failover_running"]
     assert hosts_left() <= before

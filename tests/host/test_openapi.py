@@ -48,7 +48,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
         parameters = {resolved(parameter)["name"] for parameter in operation.get("parameters", [])}
         assert {*re.findall(r"(\w+)=", query), *(headers or {})} <= parameters
         content = resolved(operation["responses"][str(status)]).get("content", {})
-        with response_to(swarm, method, f"{path.format(id=target)}?{query}", body, headers) as response:
+        with response_to(swarm, method, f"{path.format(id=target, name=target)}?{query}", body, headers) as response:
             assert response.status == status, (name, response.read())
             if status < 300:
                 succeeded.add(name)
@@ -79,7 +79,19 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ServiceRebalance", 200, query="stop=false")
     call("ServiceRebalance", 404, target="missing")
     assert call("ServiceAutoscale", 200)["Max"] == 1
-    call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})
+    created = call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})["Id"]
+    call("ExecWebsocket", 404, target="missing", query="h=24&w=80")
+    with response_to(swarm, "GET", f"/exec/{created}/ws", headers={
+            "Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
+            "Sec-WebSocket-Key": "A" * 22 + "=="}) as response:
+        assert response.status == 101
+        succeeded.add("ExecWebsocket")
+    wait_for("the node is sampled", lambda: "Host" in call("NodeUsageList", 200)[0])
+    for kind in "Node", "Service", "Task":
+        call(f"{kind}Usage", 200, target=call(f"{kind}UsageList", 200)[0]["ID"])
+        call(f"{kind}Usage", 404, target="missing")
+    assert call("AccessSelf", 200)["Role"] == "admin"
+    assert b"<title>Shoal" in call("UIFile", 200, target="index.html")
     call("TaskExec", 403, target="web.1", body={"Cmd": ["true"], "Privileged": True})
     assert call("NetworkTrace", 200, query="target=web")["Ways"]
     call("NetworkTrace", 404, query="target=missing")

@@ -24,7 +24,7 @@ TABLE = [
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
-        GET /usage/tasks, GET /usage/tasks/{id}, GET /access/self, GET /ui/{path},
+        GET /usage/tasks, GET /usage/tasks/{id}, GET /access/self, GET /ui/{name},
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json"""),
     (HOST_READERS, """

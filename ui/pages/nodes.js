@@ -14,7 +14,8 @@ import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, pr
 export function cpuMeter(node, prefix = "") {
   const used = state.usage.get(node.ID)?.Current?.NanoCPUs;
   const total = node.Description?.Resources?.NanoCPUs ?? 0;
-  return meter(prefix + (used === undefined ? "–" : `${Math.round(100 * used / total)}% of ${count(total / 1e9, "core")}`), used ?? 0, total);
+  const label = used === undefined ? "–" : `${Math.round(100 * used / total)}% of ${count(total / 1e9, "core")}`;
+  return meter(prefix + label, used ?? 0, total);
 }
 
 /** @param {SwarmNode} node */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_usage.h"
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_usage.h"
 #include "unit/net/world.h"
 
 #include "agent/engine/engine_defaults.h"
@@ -16,6 +17,7 @@
 #include "agent/network/state/sandbox.h"
 
 struct engine {
+	struct engine_counters counters;
 	struct engine_config config;
 	struct networks *networks;
 	struct container *containers[64];
@@ -26,6 +28,11 @@ struct engine {
 };
 
 static uv_loop_t rig_loop;
+
+struct engine_counters *engine_counters(struct engine *e)
+{
+	return &e->counters;
+}
 
 struct networks *engine_networks_of(struct engine *e)
 {

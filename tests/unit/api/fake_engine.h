@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_usage.h"
 #include "unit/base/http_fixture.h"
 
 #include "agent/engine/engine_apparmor.h"
@@ -105,6 +106,13 @@ static void fake_stop(void)
 {
 	buf_done(&E.input);
 	buf_done(&E.archive);
+}
+
+struct engine_counters *engine_counters(struct engine *e)
+{
+	static struct engine_counters counters;
+
+	return &counters;
 }
 
 uv_loop_t *engine_loop(struct engine *e)
