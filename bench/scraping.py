@@ -13,6 +13,7 @@ from measures import FIGURES, create_running, measure, status_kb
 
 CONTAINERS, CONTAINERS_BRIEF = 1000, 5
 SCRAPES = 10
+TRIM_S = 12  # until the daemon has returned the memory that loading the image took
 INTERVAL_MS = 15_000
 ADDRESS = "127.0.0.1:9323"
 
@@ -38,6 +39,7 @@ def scraping(target: Any) -> Iterator[dict[str, float]]:
         clock = ~pid << 3 | 2  # the CPU time of all its threads, as in clock_getcpuclockid(3)
         containers = CONTAINERS_BRIEF if target.brief else CONTAINERS
         scrape(hosts)
+        time.sleep(0 if target.brief else TRIM_S)
         memory = status_kb(pid, "status", "VmRSS") / 1000
         create_running(api, api.image(), containers)
         while True:

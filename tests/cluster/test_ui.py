@@ -35,6 +35,18 @@ def sign_in(page, node, bearer):
     page.type("[name=value]", bearer + "\n")
 
 
+def terminal_exits_with_42(page):
+    page.click("Terminal")
+    page.click("Connect")
+    keys = wait_for("a terminal", lambda: page.run("return document.querySelector('.xterm textarea:focus')"))
+    wait_for("the socket has opened",
+             lambda: page.run("return performance.getEntriesByType('resource').some(r => /resize/.test(r.name))"))
+    keys.send_keys("stty size\n")
+    page.screenshot("terminal")
+    keys.send_keys("exit $((6 * 7))\n")
+    page.sees("exited with status 42")
+
+
 def test_an_admin_finds_a_problem_and_uses_a_service(swarm, mended, tmp_path):
     swarm.service("m1", "web", 2, TALKS)
     swarm.service("m1", "huge", 1, Resources={"Reservations": {"MemoryBytes": 1 << 50}})
@@ -59,15 +71,7 @@ def test_an_admin_finds_a_problem_and_uses_a_service(swarm, mended, tmp_path):
         assert not page.run("return document.querySelector('main img')")
 
         page.click("web.1")
-        page.click("Terminal")
-        page.click("Connect")
-        keys = wait_for("a terminal", lambda: page.run("return document.querySelector('.xterm textarea:focus')"))
-        wait_for("the socket has opened",
-                 lambda: page.run("return performance.getEntriesByType('resource').some(r => /resize/.test(r.name))"))
-        keys.send_keys("stty size\n")
-        page.screenshot("terminal")
-        keys.send_keys("exit $((6 * 7))\n")
-        page.sees("exited with status 42")
+        terminal_exits_with_42(page)
 
 
 def test_the_loopback_port_admits_only_the_holder_of_the_link(swarm):
@@ -162,7 +166,7 @@ def test_a_stack_token_through_the_cli_and_a_log_that_floods(swarm, mended, tmp_
         page.click("shop_flood.2")
         page.click("Terminal")
         page.click("Connect")
-        page.sees("permission denied")
+        page.sees("token shop needs the grant exec")
         ui.kill()
         page.sees("Stale", "The daemon does not respond")
 
@@ -247,6 +251,19 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.click("Logs")
         page.sees("hello")
         page.screenshot("logs")
+        page.click("Services")
+        page.click("shop_cache")
+        page.click("shop_cache.1")
+        terminal_exits_with_42(page)
+
+        page.click("Services")
+        page.click("shop_cache")
+        swarm.update(via, "/services/shop_cache",
+                     lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(Command=["false"]))
+        page.sees("The update of shop_cache is paused", "non-zero exit (1)")
+        page.act("Roll back")
+        page.sees("2/2 running", seconds=90)
+        page.done()
 
         page.click("Nodes")
         page.click("w1")
@@ -272,7 +289,7 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.sees("token ops", "SecretDelete")
         page.screenshot("audit")
 
-        page.click("Overview1")
+        page.driver.get(f"https://{node_address(via)}:{PORT}/ui/#/")
         swarm.kill_now("w2")
         page.sees("Node w2 is down", seconds=60)
         page.screenshot("overview")
@@ -291,6 +308,10 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.click("Sign out")
         page.type("[name=value]", reader + "\n")
         page.sees("viewer (read)")
+        for section in "Networks", "Secrets", "Configs", "Activity":
+            page.click(section)
+            wait_for(section, lambda: page.driver.title.startswith(section))
+            assert "Remove" not in page.text() and "Audit log" not in page.text()
         for section, item in ("Nodes", "w1"), ("Services", "shop_api"):
             page.click(section)
             page.click(item)

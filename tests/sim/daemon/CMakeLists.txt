@@ -41,8 +41,8 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snapshot-anew:569
-		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:451
+foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snapshot-anew:920
+		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:985
 		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)

@@ -1,0 +1,62 @@
+/*
+ * Tests of cgroup_usage.h with the files of cgroup v2, which the usual test host does not have.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "runtime/container/cgroup/cgroup_usage.h"
+#include "unit/test.h"
+
+static void put(int dir, const char *name, const char *text)
+{
+	assert_int_equal(file_write_passing(dir, name, text, strlen(text), 0600), 0);
+}
+
+static void v2_files_are_read_by_whole_keys(void **state)
+{
+	const unsigned all = CGROUP_USAGE_THROTTLING | CGROUP_USAGE_IO | CGROUP_USAGE_THREADS;
+	char path[] = "/tmp/shoal-usage-XXXXXX";
+	auto_close int root = open(mkdtemp(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const struct cgroup_reader reader = {.v2 = true, .roots[CGROUP_UNIFIED] = root};
+	struct cgroup_usage u;
+
+	assert_int_equal(mkdirat(root, "c", 0700), 0);
+	put(root, "c/cpu.stat",
+	    "usage_usec 7\nuser_usec 5\ncore_sched.force_idle_usec 0\nnr_periods 4\nnr_throttled "
+	    "3\n");
+	put(root, "c/memory.current", "1000\n");
+	put(root, "c/memory.stat",
+	    "anon 600\nfile 300\nfile_mapped 9\ninactive_anon 50\ninactive_file 200\n"
+	    "active_file 100\nworkingset_refault_file 8\n");
+	put(root, "c/io.stat",
+	    "8:0 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=0 dios=0\n"
+	    "8:16 rbytes=30 wbytes=40 rios=3 wios=4 dbytes=0 dios=0\n");
+	put(root, "c/pids.current", "6\n");
+	assert_int_equal(cgroup_usage_read(&reader, "/c", all, &u), 0);
+	assert_memory_equal(&u,
+			    (&(struct cgroup_usage){.cpu_ns = 7000,
+						    .memory = 1000,
+						    .working_set = 800,
+						    .rss = 600,
+						    .cache = 300,
+						    .periods = 4,
+						    .throttled_periods = 3,
+						    .reads = 4,
+						    .writes = 6,
+						    .read_bytes = 40,
+						    .written_bytes = 60,
+						    .threads = 6}),
+			    sizeof u);
+	assert_int_equal(cgroup_usage_read(&reader, "/gone", all, &u), -ENOENT);
+	assert_int_equal(dir_remove(AT_FDCWD, path, NULL), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {TEST(v2_files_are_read_by_whole_keys)};
+
+	return RUN_TESTS(tests);
+}
