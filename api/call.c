@@ -119,6 +119,8 @@ static void call_reject(struct call *c, int rc, const struct err *e)
 		call_refuse(c, 401,
 			    "authentication required: send a valid API token or client certificate",
 			    err_text(e));
+	else if (rc == -EXDEV)
+		call_refuse(c, 403, "requests from other sites are not allowed", err_text(e));
 	else if (rc == -EMFILE)
 		call_refuse(c, 503,
 			    "too many API connections are open: close some, or try again later",

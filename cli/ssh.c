@@ -91,6 +91,7 @@ static _Noreturn void ssh_exec(char *const *argv, int fd)
 {
 	(void)signal(SIGINT, SIG_IGN);
 	(void)signal(SIGQUIT, SIG_IGN);
+	(void)signal(SIGCHLD, SIG_DFL); /* `shoal ui` ignores it */
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
 		(void)execvp(argv[0], argv);
@@ -120,8 +121,9 @@ static int ssh_failed(const char *url, pid_t pid, struct err *e)
 	const char *why = "`shoal system dial-stdio` failed on the server";
 	int status = 0;
 
-	(void)waitpid(pid, &status, 0);
-	if (WEXITSTATUS(status) == EXIT_NO_SSH)
+	if (waitpid(pid, &status, 0) < 0)
+		why = "ssh has exited; its messages say why";
+	else if (WEXITSTATUS(status) == EXIT_NO_SSH)
 		why = "cannot run ssh; install an SSH client";
 	else if (WEXITSTATUS(status) == EXIT_NOT_FOUND)
 		why = "the server has no `shoal` in its PATH";

@@ -262,7 +262,7 @@ static void open_metrics(struct daemon *d)
 								   .iterations = &d->turns.all,
 								   .certificates = own_certificates,
 								   .arg = d->swarm});
-	log_info("serving metrics at http://%s/metrics", d->options.metrics_addr);
+	log_info("serving metrics on %s", d->options.metrics_addr);
 }
 
 static void daemon_withdrawn(void *arg)

@@ -18,6 +18,7 @@
 #include "base/limits/resources.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/text/encoding.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_disk.h"
@@ -400,6 +401,23 @@ static int read_only_socket_check(const struct daemon_options *o, struct err *e)
 	return 0;
 }
 
+/* Checks the form only. The host is resolved when the daemon starts to listen. */
+static int metrics_address_check(const char *address, struct err *e)
+{
+	const char *colon = address ? strrchr(address, ':') : NULL;
+	uint16_t first, last;
+
+	if (!str_is_set(address))
+		return 0;
+	if (colon && port_range_parse(colon + 1, NULL, &first, &last) == 0 && !strchr(colon, '-') &&
+	    (address[0] == '[' ? colon[-1] == ']' : address + strcspn(address, ":/ ") == colon))
+		return 0;
+	return err_set(e, -EINVAL,
+		       "--metrics-addr \"%.255s\" is not HOST:PORT; write it like 10.0.0.1:9323, "
+		       "[::1]:9323 or :9323",
+		       address);
+}
+
 static int options_check(const struct daemon_options *o, struct err *e)
 {
 	const struct {
@@ -442,7 +460,7 @@ static int options_check(const struct daemon_options *o, struct err *e)
 		return err_set(e, -EINVAL,
 			       "--ui needs TLS: add --tls-swarm or --tlsverify, or use `shoal ui`, "
 			       "which needs no setting");
-	if (options_roots_check(o, e) < 0)
+	if (options_roots_check(o, e) < 0 || metrics_address_check(o->metrics_addr, e) < 0)
 		return -EINVAL;
 	if (options_dns_check(&o->dns, e) < 0 || options_defaults_check(o, e) < 0)
 		return -EINVAL;

@@ -1,6 +1,6 @@
 /** The entry point: signing in, the frame around the pages, and the choice of the page. */
 import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
-import { follow, staleness, state } from "./api/state.js";
+import { follow, forget, staleness, state } from "./api/state.js";
 import { h, render } from "./lib/dom.js";
 import { clock, errorText } from "./lib/format.js";
 import { onRedraw, parameter, redraw, route, setParameter } from "./lib/route.js";
@@ -54,6 +54,14 @@ function switchTheme() {
   localStorage.setItem("theme", dataset.theme = dark ? "light" : "dark");
 }
 
+function endSession() {
+  session?.abort();
+  page?.closer.abort();
+  session = page = null;
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  forget();
+}
+
 function signOut() {
   setCredential("");
   location.reload();
@@ -85,29 +93,30 @@ function topbar() {
 
 function draw() {
   if (state.failure?.status === 401 && session) {
-    session.abort();
-    page?.closer.abort();
-    session = page = state.failure = null;
+    endSession();
     loginError = "The session has ended.";
   }
   if (!session) return render(root, login(loginError, token => { setCredential(token); signIn(); }));
   const { path, view } = currentPage();
-  const found = state.revision ? problems() : [];
+  const found = state.loaded ? problems() : [];
   const stale = staleness();
   const link = (/** @type {typeof SECTIONS[0]} */ { section, title }) => title &&
     h("a", { href: `#/${section}`, "aria-current": section === route().section && "page" }, title,
       !section && found.length > 0 && badge(found[0].tone, String(found.length)));
   const previous = root.querySelector("main");
+  const focused = document.activeElement;
   render(root, h("div.shell", null,
     h("aside.sidebar", null, h("nav", { "aria-label": "Sections" }, brand(), SECTIONS.map(link))),
     h("div", null, topbar(),
-      h("div", { role: "status" }, state.revision > 0 && stale &&
+      h("div", { role: "status" }, state.loaded && stale &&
         h("p.banner.warn", null, `This page shows the state of ${clock(state.confirmed || Date.now())}. ${stale}`)),
-      h("main", { key: path, tabindex: -1 }, ...state.revision ? view() : [empty(state.watch.error || "Loading…")]))));
+      h("main", { key: path, tabindex: -1 }, ...state.loaded ? view() : [empty(state.watch.error || "Loading…")]))));
   const main = root.querySelector("main");
   if (previous && main !== previous && route().section !== "search") {
     main?.focus({ preventScroll: true });
     scrollTo(0, 0);
+  } else if (focused && !focused.isConnected) {
+    main?.focus({ preventScroll: true });
   }
 }
 
@@ -121,7 +130,7 @@ async function signIn() {
     }
     // Over TLS, the browser may have a client certificate instead.
     state.identity = await get("/access/self");
-    session?.abort();
+    endSession();
     session = new AbortController();
     follow(session.signal);
   } catch (error) {

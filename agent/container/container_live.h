@@ -73,7 +73,10 @@ struct container_live {
 	struct sampler *sampler; /* set while a client follows its statistics */
 	struct oom_watch *oom;   /* watches for OOM kills while it runs */
 	uint64_t oom_kills;
-	bool mounted; /* the "mount" events of its volumes were emitted */
+	struct {
+		int64_t wall_ns, mono_ns;
+	} usage_start; /* its start on both clocks, as of the first reading of its usage */
+	bool mounted;  /* the "mount" events of its volumes were emitted */
 };
 
 /* ---- container_live.c ---- */

@@ -4,6 +4,7 @@
  * Each kill becomes an "oom" event. If one is missed here, the shim's exit message reports it.
  */
 #include "agent/container/container_watch.h"
+#include "agent/engine/engine_usage.h"
 
 /* Delay before the counter is read again, doubled each time. cgroup v1 updates it late. */
 #define LOOK_MS 5
@@ -26,6 +27,7 @@ void container_oom_tell(struct container_live *l)
 		container_save(l);
 	}
 	l->oom_kills++;
+	engine_counters(l->engine)->oom_events++;
 	container_event(l, "oom", NULL, NULL);
 }
 

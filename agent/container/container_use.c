@@ -76,6 +76,19 @@ static bool has_own_network(const struct container *c)
 	       strncmp(mode, "container:", strlen("container:")) != 0;
 }
 
+/* Converts each start only once, so that a later step of the wall clock distorts no rate. */
+static int64_t started_mono_ns(const struct container *c)
+{
+	struct container_live *l = c->live;
+	int64_t age_ns = clock_wall_ns() - c->started_ns;
+
+	if (l->usage_start.wall_ns != c->started_ns) {
+		l->usage_start.wall_ns = c->started_ns;
+		l->usage_start.mono_ns = clock_mono_ns() - MAX_OF(age_ns, (int64_t)0);
+	}
+	return l->usage_start.mono_ns;
+}
+
 static void use_add(struct usage_job *u, const struct usage_request *request,
 		    const struct container *c)
 {
@@ -92,6 +105,7 @@ static void use_add(struct usage_job *u, const struct usage_request *request,
 	(void)snprintf(use->container, sizeof use->container, "%s", c->id);
 	(void)snprintf(use->task, sizeof use->task, "%s", str_or_empty(c->task));
 	use->started_ns = c->started_ns;
+	use->started_mono_ns = started_mono_ns(c);
 	use->oom_kills = c->live->oom_kills;
 	source = LIST_ADD(&u->sources);
 	source->group = container_group(c->live);

@@ -5,6 +5,7 @@
  * command. This file also handles the shim's later messages.
  */
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -387,4 +388,24 @@ void engine_exec_resize(struct engine *e, struct engine_exec *exec, int rows, in
 	r->arg = arg;
 	engine_hold(e);
 	link_request(x->link, SHIM_RESIZE, v, ARRAY_LEN(v), exec_resized, r);
+}
+
+/* ---- Hanging up ---- */
+
+static void exec_hung_up(void *arg, int status, int exit_code, const struct err *err)
+{
+	/* A failure means that the process has exited. */
+}
+
+void engine_exec_hang_up(struct engine *e, const char *id)
+{
+	const uint32_t v[] = {SIGHUP, false};
+	struct engine_exec *exec;
+	struct exec_live *x;
+
+	if (engine_exec_find(e, id, &exec, NULL) < 0)
+		return;
+	x = container_of(exec, struct exec_live, x);
+	if (x->link)
+		link_request(x->link, SHIM_KILL, v, ARRAY_LEN(v), exec_hung_up, NULL);
 }

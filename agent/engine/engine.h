@@ -342,6 +342,8 @@ void engine_exec_start(struct engine *e, struct engine_exec *x, engine_done done
 /* Resizes its terminal, even before the start. Fails with -ESRCH if it has exited. */
 void engine_exec_resize(struct engine *e, struct engine_exec *x, int rows, int cols,
 			engine_done done, void *arg);
+/* Sends SIGHUP to the exec's process, if that exists and is running. */
+void engine_exec_hang_up(struct engine *e, const char *id);
 /* Appends the IDs of the container's execs to `ret`, oldest first. */
 void engine_exec_ids(const struct container *c, struct strs *ret);
 

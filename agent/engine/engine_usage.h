@@ -17,7 +17,7 @@ struct container_use {
 	char container[ID_HOST_LEN + 1];
 	char task[ID_CLUSTER_LEN + 1]; /* "" for a standalone container */
 	bool known;
-	int64_t started_ns;
+	int64_t started_ns, started_mono_ns;
 	int64_t mono_ns;    /* time of the reading, on the monotonic clock */
 	uint64_t oom_kills; /* since this daemon started */
 	struct cgroup_usage cgroup;
@@ -72,7 +72,7 @@ enum engine_action {
 struct engine_counters {
 	struct histogram actions[ENGINE_ACTIONS]; /* the durations of those that succeeded */
 	uint64_t health_checks, health_checks_failed;
-	uint64_t events;
+	uint64_t events, oom_events;
 	unsigned subscribers; /* current clients of GET /events */
 };
 struct engine_counters *engine_counters(struct engine *e);

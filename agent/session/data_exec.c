@@ -3,7 +3,8 @@
  *
  * The caller is authenticated as a manager twice: the request arrives in this node's session, and
  * the stream's peer has a manager's certificate. It can reach only task containers, and gets no
- * privileges beyond the service's. As with a local client, the process outlives its caller.
+ * privileges beyond the service's. As with a local client, the process outlives its caller, unless
+ * that has asked for a hangup.
  */
 #include "agent/session/data_exec.h"
 
@@ -25,7 +26,7 @@ struct call {
 	struct engine_attach *attach;
 	struct starting *starting; /* set while the start is in progress */
 	char id[ID_HOST_LEN + 1];  /* exec ID, or "" until it is created */
-	bool tty, input, detach;
+	bool tty, input, detach, hang_up;
 	bool opened, over;
 	size_t untaken; /* bytes of input that are not acknowledged yet */
 };
@@ -33,6 +34,8 @@ struct call {
 /* A start cannot be cancelled, so it may outlive the call. */
 struct starting {
 	struct call *call; /* NULL once the call is gone */
+	struct engine *engine;
+	char *hang_up; /* the exec's ID, if the call is gone and the process must be hung up */
 };
 
 struct data_execs {
@@ -137,6 +140,9 @@ static void exec_on_started(void *arg, int status, const struct err *e)
 	struct starting *s = arg;
 	struct call *c = s->call;
 
+	if (s->hang_up)
+		engine_exec_hang_up(s->engine, s->hang_up);
+	free(s->hang_up);
 	free(s);
 	if (!c)
 		return;
@@ -202,6 +208,7 @@ static int exec_dial(struct call *c, const struct data_exec *asked, struct err *
 		return e->code;
 	memcpy(c->id, x->id, sizeof c->id);
 	c->detach = asked->detach;
+	c->hang_up = asked->hang_up;
 	c->tty = x->config.tty;
 	c->input = x->config.attach_stdin && !c->detach;
 	if (c->input)
@@ -248,6 +255,7 @@ static void exec_read(struct call *c, const struct frame_view *f)
 		}
 		c->starting = xcalloc(1, sizeof *c->starting);
 		c->starting->call = c;
+		c->starting->engine = c->engine;
 		engine_exec_start(c->engine, x, exec_on_started, c->starting);
 	}
 	table_done(&data_exec_table, &asked);
@@ -300,6 +308,11 @@ static void exec_on_recv(struct stream *s, const struct frame_view *f, void *dat
 
 static void exec_call_stop(struct call *c)
 {
+	if (c->hang_up && c->starting)
+		c->starting->hang_up = xstrdup(c->id);
+	else if (c->hang_up)
+		engine_exec_hang_up(c->engine, c->id);
+	c->hang_up = false;
 	if (c->starting)
 		c->starting->call = NULL;
 	c->starting = NULL;

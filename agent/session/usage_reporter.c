@@ -19,7 +19,6 @@ static void reporter_on_usage(void *arg, const struct engine_usage *usage)
 {
 	const struct host_use *host = &usage->host;
 	struct usage_reporter *r = arg;
-	int64_t now_ns = clock_wall_ns();
 	struct usage_report report = {
 		.node = {.age_ms = host->total_ns / host->cpus / NS_PER_MS,
 			 .cpu_ns = host->busy_ns,
@@ -28,13 +27,11 @@ static void reporter_on_usage(void *arg, const struct engine_usage *usage)
 
 	r->job = NULL;
 	LIST_EACH (use, &usage->containers) {
-		/* A long job must not add its own duration to the ages. */
-		int64_t age_ns = now_ns - (clock_mono_ns() - use->mono_ns) - use->started_ns;
-
 		if (use->known)
 			*LIST_ADD(&report.tasks) = (struct usage_sample){
 				.id = (char *)(uintptr_t)use->task, /* borrowed */
-				.age_ms = (uint64_t)MAX_OF(age_ns, (int64_t)0) / NS_PER_MS,
+				.age_ms =
+					(uint64_t)(use->mono_ns - use->started_mono_ns) / NS_PER_MS,
 				.cpu_ns = use->cgroup.cpu_ns,
 				.memory = use->cgroup.working_set};
 	}

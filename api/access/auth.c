@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/http/http_peer.h"
 #include "base/limits/token.h"
+#include "base/mem.h"
 
 #define TICK_MS 1000 /* interval of the check of open connections */
 
@@ -104,13 +105,37 @@ static int tokens_check(struct api_auth *a, struct api_req *r, struct credential
 	return auth_barrier_wait(a, r, rc == 0, e);
 }
 
+/*
+ * A browser attaches its client certificate to the requests of any site. The server's certificate
+ * already ties Host to this daemon. Chromium's WebSockets lack Sec-Fetch-Site, and WebSocket
+ * libraries send arbitrary origins, so there only User-Agent, which a page cannot set, tells them
+ * apart.
+ */
+static bool request_is_cross_site(const struct http_req *req)
+{
+	const char *origin = http_req_header(req, "Origin");
+	const char *site = http_req_header(req, "Sec-Fetch-Site");
+	const char *agent = str_or_empty(http_req_header(req, "User-Agent"));
+	auto_free char *own = NULL;
+
+	if (site)
+		return strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
+	if (!origin || strncmp(agent, "Mozilla/", strlen("Mozilla/")) != 0)
+		return false;
+	own = xasprintf("https://%s", str_or_empty(http_req_header(req, "Host")));
+	return strcmp(origin, own) != 0;
+}
+
 static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 {
 	struct api_auth *a = arg;
 	const struct access_token *token = NULL;
 	struct credentials c;
-	int rc = credentials_read(a, r, &c, e);
+	int rc;
 
+	if (request_is_cross_site(r->http))
+		return err_set(e, -EXDEV, "a browser sent the request for another site");
+	rc = credentials_read(a, r, &c, e);
 	if (rc == 0 && pass_has_token(&c.pass))
 		rc = tokens_check(a, r, &c, &token, e);
 	if (rc == 0)

@@ -28,7 +28,7 @@ static const struct metric container_metrics[] = {
 	[MEMORY_LIMIT] = {"container_spec_memory_limit_bytes", METRIC_GAUGE,
 		"The memory limit, or 0 without one.", NULL},
 	[OOM_EVENTS] = {"container_oom_events_total", METRIC_COUNTER,
-		"Processes killed for lack of memory.", NULL},
+		"Times that the kernel killed processes for lack of memory.", NULL},
 	[FS_READS] = {"container_fs_reads_total", METRIC_COUNTER, "Reads from block devices.", NULL},
 	[FS_WRITES] = {"container_fs_writes_total", METRIC_COUNTER, "Writes to block devices.", NULL},
 	[FS_READ_BYTES] = {"container_fs_reads_bytes_total", METRIC_COUNTER,

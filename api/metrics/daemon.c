@@ -101,6 +101,9 @@ static void engine_metrics_write(struct engine *e, struct buf *out)
 		       (double)c->health_checks);
 	metric_counter(out, "engine_daemon_health_checks_failed_total",
 		       "Health checks that have failed.", (double)c->health_checks_failed);
+	metric_counter(out, "shoal_container_oom_events_total",
+		       "OOM kills in all containers, including those that have exited.",
+		       (double)c->oom_events);
 	metric_counter(out, "engine_daemon_events_total", "Events emitted.", (double)c->events);
 	metric_gauge(out, "engine_daemon_events_subscribers_total", "Current clients of /events.",
 		     c->subscribers);
@@ -238,6 +241,13 @@ void daemon_metrics_write(const struct api_metrics *m, const struct host_use *ho
 	host_metrics_write(host, out);
 	certificate_metrics_write(m, out);
 	membership_write(m, out);
-	if (m->manager)
-		raft_metrics_write(m->manager, out);
+	if (!m->manager)
+		return;
+	raft_metrics_write(m->manager, out);
+	metric_histogram(out, "swarm_store_write_tx_latency_seconds",
+			 "Time from queueing a write on the leader until it is applied.",
+			 manager_write_latency(m->manager));
+	metric_histogram(out, "swarm_dispatcher_scheduling_delay_seconds",
+			 "Time from a task's creation until it runs, measured by the leader.",
+			 &m->scheduling_delays);
 }

@@ -16,6 +16,7 @@ struct api_metrics {
 	struct manager *manager; /* NULL unless this node runs one */
 	struct store_watch watch;
 	struct service_failures *failures;
+	struct histogram scheduling_delays; /* from a task's creation until it runs */
 };
 
 /* ---- requests.c: API requests by route ---- */
@@ -35,7 +36,7 @@ void daemon_metrics_write(const struct api_metrics *m, const struct host_use *ho
 void container_metrics_collect(struct engine *e, const struct engine_usage *usage,
 			       struct metric_table *ret, struct metric_table *ret_interfaces);
 
-/* ---- failures.c: task failures, counted while this manager leads ---- */
+/* ---- task_events.c: counted while this manager leads ---- */
 
 uint64_t service_failures(const struct api_metrics *m, const char *service);
 

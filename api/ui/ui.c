@@ -102,24 +102,10 @@ void api_ui_add(struct api_router *r)
 	api_router_add(r, routes, ARRAY_LEN(routes), NULL);
 }
 
-/*
- * A browser attaches a client certificate to the requests of any site. Other clients send neither
- * header. The server's certificate already ties Host to this daemon.
- */
-static bool request_is_cross_site(const struct http_req *req)
-{
-	const char *origin = http_req_header(req, "Origin");
-	const char *site = http_req_header(req, "Sec-Fetch-Site");
-	auto_free char *own = xasprintf("https://%s", str_or_empty(http_req_header(req, "Host")));
-
-	return (origin && strcmp(origin, own) != 0) ||
-	       (site && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0);
-}
-
 void api_ui_request(struct http_req *req, void *router)
 {
-	bool tls = http_req_peer(req)->transport == HTTP_TLS;
-	bool get = tls && strcmp(http_req_method(req), "GET") == 0;
+	bool get = http_req_peer(req)->transport == HTTP_TLS &&
+		   strcmp(http_req_method(req), "GET") == 0;
 	const char *path = http_req_path(req);
 	const struct ui_file *f = NULL;
 
@@ -130,8 +116,6 @@ void api_ui_request(struct http_req *req, void *router)
 	} else if (get && (strcmp(path, "/") == 0 || strcmp(path, "/ui") == 0)) {
 		http_reply_header(req, "Location", UI_PREFIX);
 		http_reply(req, 302, NULL, NULL);
-	} else if (tls && request_is_cross_site(req)) {
-		http_reply_error(req, 403, "requests from other sites are not allowed");
 	} else {
 		api_router_request(req, router);
 	}

@@ -10,8 +10,5 @@
 #include "api/router.h"
 
 void api_ui_add(struct api_router *r);
-/*
- * Replaces api_router_request() for --ui. On TLS connections, it serves the files without
- * credentials, and refuses all requests that another site has made a browser send.
- */
+/* Replaces api_router_request() for --ui, and serves the files over TLS without credentials. */
 void api_ui_request(struct http_req *req, void *router);

@@ -53,7 +53,7 @@ static int ui_listen(unsigned *port, struct err *e)
 /* Replaces the login link and prints it. */
 static void ui_link_renew(struct cli *c, struct ui_server *s, bool open)
 {
-	auto_free char *link = ui_server_link(s, (int64_t)clock_mono_ms());
+	auto_free char *link = ui_server_link(s, (int64_t)clock_mono_ms(), open);
 	pid_t pid;
 
 	(void)fprintf(c->out, "%s\n", link);
@@ -103,8 +103,7 @@ int cli_ui(struct cli *c, const struct flags *f)
 	server.endpoint = c->endpoint;
 	id_host(server.key);
 	(void)signal(SIGPIPE, SIG_IGN);
-	(void)signal(SIGCHLD,
-		     SIG_IGN); /* nothing waits for xdg-open, or for each connection's ssh */
+	(void)signal(SIGCHLD, SIG_IGN); /* nothing waits for xdg-open or ssh */
 	(void)signal(SIGTTIN, SIG_IGN); /* keep serving as a background job */
 	(void)fprintf(c->err,
 		      "Open this link, which works once. Press Enter for another, or Ctrl-C to "

@@ -16,6 +16,7 @@
 #include "base/id.h"
 #include "base/limits/monitoring.h"
 #include "base/mem.h"
+#include "cli/ui/ui_peer.h"
 #include "cli/ui/ui_request.h"
 
 #define RELAY_BLOCK (32u << 10)
@@ -59,13 +60,14 @@ static bool secret_matches(const char secret[ID_HOST_LEN + 1], const char *given
 }
 
 /* The code is in the fragment, which browsers never send. */
-char *ui_server_link(struct ui_server *s, int64_t now_ms)
+char *ui_server_link(struct ui_server *s, int64_t now_ms, bool exposed)
 {
 	char *link;
 
 	(void)pthread_mutex_lock(&s->lock);
 	id_host(s->code);
 	s->code_until_ms = now_ms + LIMIT_UI_LOGIN_MS;
+	s->code_exposed = exposed;
 	link = xasprintf("http://127.0.0.1:%u/ui/#login=%s", s->port, s->code);
 	(void)pthread_mutex_unlock(&s->lock);
 	return link;
@@ -74,13 +76,17 @@ char *ui_server_link(struct ui_server *s, int64_t now_ms)
 static bool ui_login(struct ui_connection *c, const char *code)
 {
 	struct ui_server *s = c->server;
-	bool valid;
+	bool valid, foreign;
 
 	(void)pthread_mutex_lock(&s->lock);
 	valid = secret_matches(s->code, code) && (int64_t)clock_mono_ms() < s->code_until_ms;
-	if (valid)
+	foreign = valid && s->code_exposed && !ui_peer_is_user(c->browser);
+	if (valid && !foreign)
 		s->code[0] = '\0';
 	(void)pthread_mutex_unlock(&s->lock);
+	if (foreign)
+		return ui_respond(c, "403 Forbidden", "message",
+				  "This login link works only for the user who runs shoal ui.");
 	if (valid)
 		return ui_respond(c, "200 OK", "Key", s->key);
 	return ui_respond(c, "401 Unauthorized", "message",

@@ -1,4 +1,7 @@
 # Prometheus alerting rules for Shoal. They expect every daemon to be scraped in the job "shoal".
+#
+# Only the leader exports the series of nodes and services, so they disappear briefly during an election. The rules
+# therefore look back one minute and aggregate over the managers, which keeps an alert from starting over.
 groups:
   - name: shoal-cluster
     rules:
@@ -32,14 +35,14 @@ groups:
           summary: The manager on {{ $labels.instance }} has seen more than four elections in 15 minutes.
           description: Check the latency of the managers' disks and of the network between them.
       - alert: ShoalNodeDown
-        expr: max by (job, node_id, hostname) (shoal_node_ready) == 0
+        expr: min by (job, node_id, hostname) (last_over_time(shoal_node_ready[1m])) == 0
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.hostname }} is not ready.
           description: Check the host. If it is gone for good, run `shoal node rm {{ $labels.node_id }}`.
       - alert: ShoalNodeDiskPressure
-        expr: max by (job, node_id, hostname) (shoal_node_disk_pressure) == 1
+        expr: max by (job, node_id, hostname) (last_over_time(shoal_node_disk_pressure[1m])) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -64,13 +67,12 @@ groups:
           summary: The connection tracking table on {{ $labels.instance }} is nearly full.
           description: The kernel drops new connections when it is full. Raise net.netfilter.nf_conntrack_max.
 
-  # These aggregate over the managers, so that a change of leader does not restart an alert.
   - name: shoal-services
     rules:
       - alert: ShoalServiceMissingReplicas
         expr: >-
-          max by (job, service, stack) (shoal_service_ready_tasks)
-          < max by (job, service, stack) (shoal_service_desired_tasks)
+          max by (job, service, stack) (last_over_time(shoal_service_ready_tasks[1m]))
+          < max by (job, service, stack) (last_over_time(shoal_service_desired_tasks[1m]))
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -83,16 +85,18 @@ groups:
           summary: More than three tasks of service {{ $labels.service }} have failed in 10 minutes.
           description: See `shoal service ps --no-trunc {{ $labels.service }}` and the service's logs.
       - alert: ShoalUpdatePaused
-        expr: max by (job, service, stack) (shoal_service_update_state{state=~"paused|rollback_paused"}) == 1
+        expr: >-
+          max by (job, service, stack) (last_over_time(shoal_service_update_state{state=~"paused|rollback_paused"}[1m]))
         labels: {severity: warning}
         annotations:
           summary: The update or rollback of service {{ $labels.service }} is paused.
           description: Fix the cause and update the service again, or run `shoal service rollback {{ $labels.service }}`.
-      - alert: ShoalJobFailed
+      - alert: ShoalJobFailed # Each run starts again at 0, so a frequent job needs a longer window.
         expr: >-
-          max by (job, service, stack) (shoal_job_failed_tasks > 0 and shoal_job_completed_tasks == 0)
+          max by (job, service, stack) (max_over_time(shoal_job_failed_tasks[5m])) > 0
+          unless max by (job, service, stack) (max_over_time(shoal_job_completed_tasks[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The latest run of job {{ $labels.service }} has failed tasks and no successful one.
+          summary: Job {{ $labels.service }} has failed, and has not succeeded since.
           description: See `shoal service logs {{ $labels.service }}`.

@@ -53,6 +53,11 @@ struct raft_node *manager_raft(struct manager *m)
 	return replica_raft(m->replica);
 }
 
+const struct histogram *manager_write_latency(const struct manager *m)
+{
+	return replica_write_latency(m->replica);
+}
+
 enum node_reachability manager_reachability(struct manager *m, const char *node)
 {
 	if (strcmp(node, m->node) == 0 || raft_link_is_up(m->link, node))

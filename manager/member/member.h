@@ -135,6 +135,8 @@ struct stream_hub *manager_hub(const struct manager *m);
 /* Returns the cluster time. Call only on the leader. */
 int64_t manager_now_ns(struct manager *m);
 struct raft_node *manager_raft(struct manager *m);
+/* See proposer_write_latency(). */
+const struct histogram *manager_write_latency(const struct manager *m);
 struct forward *manager_forward(const struct manager *m);
 /* Returns the services (manager/session/services.h), which use this to find each other. */
 struct services *manager_services(const struct manager *m);

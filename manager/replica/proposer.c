@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/limits/raft.h"
 #include "base/mem.h"
 
@@ -65,6 +66,7 @@ struct proposer {
 	unsigned put_off; /* how many times the next entry has been deferred */
 	struct world_timer gather_timer;
 	size_t gather; /* the number of waiting writes that ends the gathering, or 0 */
+	struct histogram write_latency;
 };
 
 /* Circular lists of writes and readers */
@@ -108,6 +110,9 @@ static void answer_write(struct proposer *p, struct proposer_write *w, int statu
 		p->waits--;
 	write_pull(w);
 	w->place = PLACE_NONE;
+	if (status == 0)
+		histogram_add(&p->write_latency,
+			      (int64_t)(world_mono_ms(p->world) - w->queued_ms) * NS_PER_MS);
 	w->done(w, status, version, e);
 }
 
@@ -645,6 +650,7 @@ int proposer_write(struct proposer *p, struct proposer_write *w, struct err *e)
 		return rc;
 	w->place = PLACE_WAITING;
 	w->alone = false;
+	w->queued_ms = world_mono_ms(p->world);
 	p->waits++;
 	write_push(&p->waiting, w, false);
 	proposer_run(p);
@@ -705,4 +711,9 @@ bool proposer_ready(const struct proposer *p)
 size_t proposer_waiting(const struct proposer *p)
 {
 	return p->waits;
+}
+
+const struct histogram *proposer_write_latency(const struct proposer *p)
+{
+	return &p->write_latency;
 }

@@ -70,6 +70,7 @@ struct proposer_write {
 	int place;                          /* private: waiting or in flight */
 	bool alone;                         /* private: must be retried in an entry of its own */
 	unsigned changes;                   /* private: the number of changes that it added */
+	uint64_t queued_ms;                 /* private */
 };
 
 /* A reader waiting for a barrier. The caller must keep it valid until `done` is called. */
@@ -114,3 +115,5 @@ void proposer_wake(struct proposer *p);
 bool proposer_ready(const struct proposer *p);
 /* Returns the number of queued writes and readers. */
 size_t proposer_waiting(const struct proposer *p);
+/* Returns how long the successful writes took, including their time in the queue. */
+const struct histogram *proposer_write_latency(const struct proposer *p);

@@ -660,6 +660,11 @@ struct raft_node *replica_raft(struct replica *r)
 	return r->raft;
 }
 
+const struct histogram *replica_write_latency(const struct replica *r)
+{
+	return proposer_write_latency(r->proposer);
+}
+
 bool replica_is_leading(const struct replica *r)
 {
 	return r->leading;

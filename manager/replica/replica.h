@@ -53,6 +53,7 @@ void replica_close(struct replica *r, void (*done)(void *arg), void *arg);
 /* Returns the applied state. The caller may add watches but must not modify it. */
 struct store *replica_store(struct replica *r);
 struct raft_node *replica_raft(struct replica *r);
+const struct histogram *replica_write_latency(const struct replica *r);
 /* Returns the cluster time (manager/replica/timekeeper.h). Call only on the leader. */
 int64_t replica_now_ns(struct replica *r);
 /* Records another manager's wall clock. */

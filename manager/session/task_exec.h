@@ -52,6 +52,7 @@ struct task_exec {
 	char *token;                   /* the ID of the token that created it, or NULL */
 	struct exec_config config;
 	enum task_exec_state state;
+	bool hang_up;  /* set before the start: send SIGHUP if the client or this manager is lost */
 	bool has_code; /* `exit_code` is valid */
 	int32_t exit_code;
 	char *error; /* why it failed or was lost; otherwise NULL */

@@ -287,7 +287,8 @@ void live_taken(struct data_open_request *a, struct stream *s)
 	const struct data_exec asked = {.config = {(uint8_t *)x->request.p, x->request.len},
 					.rows = x->rows,
 					.cols = x->cols,
-					.detach = x->detach};
+					.detach = x->detach,
+					.hang_up = x->v.hang_up};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 	x->stream = s;

@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/clock.h"
 #include "base/hash.h"
@@ -14,6 +15,7 @@
 #include "base/timers.h"
 
 #define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
+#define PERIODS_VALID 3    /* for which a node's report counts as current */
 /* Far above any real host. They keep one node's false report from overflowing a service's sums. */
 #define NANO_CPUS_MAX (100000 * (uint64_t)NS_PER_SEC)
 #define MEMORY_MAX (1ull << 47)
@@ -24,6 +26,7 @@ struct usage_slot {
 	struct usage_entry entry;
 	char id[ID_CLUSTER_LEN + 1];
 	UT_hash_handle hh;
+	struct usage_slot *prev, *next; /* in `ended`, if `prev` is set */
 };
 
 struct usage {
@@ -31,7 +34,10 @@ struct usage {
 	struct store_watch watch;
 	struct usage_slot *slots[USAGE_KINDS];
 	size_t histories[USAGE_KINDS];
-	int64_t now_ns; /* of the latest report */
+	struct usage_slot
+		*ended;     /* tasks that have a history but no current values, oldest first */
+	int64_t expired_ns; /* the time of the latest search for outdated reports */
+	int64_t now_ns;     /* of the latest report or expiry */
 	uint64_t period_ms;
 };
 
@@ -74,6 +80,28 @@ const struct usage_entry *usage_find(const struct usage *u, const struct object 
 	return kind == USAGE_KINDS ? NULL : usage_entry_find(u, kind, o->id);
 }
 
+static void usage_ended_remove(struct usage *u, struct usage_entry *e)
+{
+	struct usage_slot *slot = container_of(e, struct usage_slot, entry);
+
+	if (slot->prev)
+		DL_DELETE(u->ended, slot);
+	slot->prev = NULL;
+}
+
+/* At the limit, a running task takes over the history of the task that ended first. */
+static void usage_history_provide(struct usage *u, enum usage_kind kind, struct usage_entry *e)
+{
+	if (u->histories[kind] < LIMIT_USAGE_HISTORIES) {
+		e->history = xcalloc(1, sizeof *e->history);
+		u->histories[kind]++;
+	} else if (kind == USAGE_TASK && u->ended) {
+		e->history = TAKE_PTR(u->ended->entry.history);
+		e->history->n = 0;
+		usage_ended_remove(u, &u->ended->entry);
+	}
+}
+
 static struct usage_entry *usage_entry_get(struct usage *u, enum usage_kind kind, const char *id)
 {
 	struct usage_entry *e = usage_entry_find(u, kind, id);
@@ -85,10 +113,9 @@ static struct usage_entry *usage_entry_get(struct usage *u, enum usage_kind kind
 		HASH_ADD_STR(u->slots[kind], id, slot);
 		e = &slot->entry;
 	}
-	if (!e->history && u->histories[kind] < LIMIT_USAGE_HISTORIES) {
-		e->history = xcalloc(1, sizeof *e->history);
-		u->histories[kind]++;
-	}
+	usage_ended_remove(u, e);
+	if (!e->history)
+		usage_history_provide(u, kind, e);
 	return e;
 }
 
@@ -96,6 +123,7 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 {
 	struct usage_slot *slot = container_of(e, struct usage_slot, entry);
 
+	usage_ended_remove(u, e);
 	HASH_DEL(u->slots[kind], slot); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
 	u->histories[kind] -= e->history != NULL;
 	free(e->history);
@@ -207,6 +235,8 @@ static void usage_task_end(struct usage *u, const struct task *t)
 	}
 	task->time_ns = 0;
 	task->nano_cpus = task->memory = 0;
+	if (task->history)
+		DL_APPEND(u->ended, container_of(task, struct usage_slot, entry));
 }
 
 static void usage_node_end(struct usage *u, const char *id)
@@ -220,6 +250,19 @@ static void usage_node_end(struct usage *u, const char *id)
 	e->time_ns = 0;
 	for (store_walk_node_tasks(&w, u->store, id); (t = store_walk_next(&w));)
 		usage_task_end(u, t);
+}
+
+void usage_expire(struct usage *u, int64_t now_ns)
+{
+	uint64_t period_ms = MAX_OF(usage_period_ms(u->store), (uint64_t)LIMIT_USAGE_PERIOD_MS);
+	int64_t period_ns = (int64_t)period_ms * NS_PER_MS;
+
+	if (llabs(now_ns - u->expired_ns) < period_ns)
+		return;
+	u->expired_ns = u->now_ns = now_ns;
+	for (struct usage_slot *node = u->slots[USAGE_NODE]; node; node = node->hh.next)
+		if (llabs(now_ns - node->entry.time_ns) > PERIODS_VALID * period_ns)
+			usage_node_end(u, node->id);
 }
 
 static void usage_on_changed(void *arg, const struct object *old, const struct object *cur)

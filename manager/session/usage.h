@@ -42,6 +42,8 @@ void usage_free(struct usage *u);
 uint64_t usage_period_ms(const struct store *s);
 /* Records a report. Samples of tasks that do not run on its node are ignored. */
 void usage_add(struct usage *u, const struct usage_report *report, int64_t now_ns);
+/* Drops the current values of nodes whose reports have stopped. It is cheap to call often. */
+void usage_expire(struct usage *u, int64_t now_ns);
 /* Returns the entry of a task, service or node, or NULL. It is valid until the next change. */
 const struct usage_entry *usage_find(const struct usage *u, const struct object *o);
 

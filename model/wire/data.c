@@ -49,6 +49,7 @@ static const struct field data_exec_fields[] = {
 	FIELD_U32(T, 2, rows, NULL, 0),
 	FIELD_U32(T, 3, cols, NULL, 0),
 	FIELD_BOOL(T, 4, detach, NULL, 0),
+	FIELD_BOOL(T, 5, hang_up, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(data_exec, data_exec_fields, TABLE_REST(data_exec));

@@ -107,6 +107,7 @@ struct data_exec {
 	struct bytes config;
 	uint32_t rows, cols; /* the terminal's size; 0 uses the size in `config` */
 	bool detach;         /* it gets no input, and its output is discarded */
+	bool hang_up;        /* it gets SIGHUP if the stream ends first */
 	struct table_rest *rest;
 };
 extern const struct table data_exec_table;

@@ -8,7 +8,8 @@ import subprocess
 import outside
 import pytest
 from swarmlib import BIN
-from trafficlib import host
+from tokenlib import PORT
+from trafficlib import host, node_address
 from waiting import wait_for
 
 # Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
@@ -28,11 +29,20 @@ def in_hub(swarm):
             assert libc.setns(own.fileno(), 0) == 0
 
 
+def own_socket(swarm, node="m1"):
+    return "-H", f"unix://{swarm.socket(node)}"
+
+
+def sign_in(page, node, bearer):
+    page.driver.get(f"https://{node_address(node)}:{PORT}/")
+    page.type("[name=value]", bearer + "\n")
+
+
 @contextlib.contextmanager
-def shoal_ui(*options, env=None):
+def shoal_ui(*options, env=None, opens=False):
     """Yields the process, whose output has a login link on each line."""
-    with subprocess.Popen([BIN / "shoal", *options, "ui", "--no-open"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          text=True, env={**os.environ, **(env or {})}) as process:
+    with subprocess.Popen([BIN / "shoal", *options, "ui", f"--no-open={not opens}"], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, text=True, env={**os.environ, **(env or {})}) as process:
         try:
             yield process
         finally:
@@ -100,6 +110,16 @@ class Browser:
 
     def done(self):
         wait_for("the dialogs close", lambda: not self.run("return document.querySelector('dialog')"), show=self.text)
+
+    def terminal(self):
+        """Opens a shell from a task's page, and returns the element that takes its keys."""
+        self.run("performance.clearResourceTimings()")
+        self.click("Terminal")
+        self.click("Connect")
+        keys = wait_for("a terminal", lambda: self.run("return document.querySelector('.xterm textarea:focus')"))
+        wait_for("the socket has opened",
+                 lambda: self.run("return performance.getEntriesByType('resource').some(r => /resize/.test(r.name))"))
+        return keys
 
     def screenshot(self, name):
         """Saves one if SHOAL_SCREENSHOTS names a directory."""

@@ -21,6 +21,11 @@ TOOL = TOP / "deploy/cluster"
 IMAGE = "sample:1"
 
 
+def resident_mb(pid):
+    """Returns a process's anonymous memory."""
+    return int(Path(f"/proc/{pid}/status").read_text().partition("RssAnon:")[2].split()[0]) / 1024
+
+
 class Refused(NotYet):
     """An answer of 400 or above; wait_for() asks again."""
 

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
 import select
 import signal
@@ -11,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import outside
 import pytest
-from swarmlib import BIN, Refused
+from swarmlib import BIN, Refused, resident_mb
 from trafficlib import dial, host, node_address
 from waiting import wait_for
 
@@ -24,6 +25,7 @@ CLIENTS = 16  # LIMIT_METRICS_CLIENTS
 READS = 4  # LIMIT_METRICS_READS
 IDLE_S = 90  # LIMIT_METRICS_IDLE_MS
 OBJECTS = 20_000  # LIMIT_METRICS_OBJECTS
+STALLED_MB = 6  # what a stalled scrape of that many services may hold
 MB = 1 << 20
 BUSY = ["sh", "-c", "trap exit TERM; while :; do :; done"]
 HOLDS_20_MB = ["sh", "-c", "head -c 20971520 /dev/zero >/dev/shm/held; trap exit TERM; sleep 600 & wait"]
@@ -116,6 +118,9 @@ def test_metrics_describe_services_and_containers(swarm, mended):
     assert m("shoal_raft_reachable_voters") == [3] and len(m("shoal_raft_member_lag_entries")) == 2
     assert m("shoal_api_requests_total", route="ServiceCreate", code="2xx")[0] >= 4
     assert m("swarm_raft_transaction_latency_seconds_count")[0] >= 4
+    assert m("swarm_store_write_tx_latency_seconds_count")[0] >= 4
+    assert m("swarm_dispatcher_scheduling_delay_seconds_bucket", le="60")[0] >= 2
+    assert m("swarm_dispatcher_scheduling_delay_seconds_sum")[0] > 0
 
     m = scrape(swarm, follower)
     assert m("swarm_manager_leader") == [0] and m("swarm_manager_nodes", state="ready") == [4]
@@ -129,6 +134,13 @@ def test_metrics_describe_services_and_containers(swarm, mended):
     assert min(m("container_cpu_usage_seconds_total", **web)) > 0
     assert m("engine_daemon_container_actions_seconds_count", action="start")[0] >= 2
     assert len(m("shoal_certificate_not_after_timestamp_seconds")) == 2
+
+
+def test_an_oom_kill_is_counted_after_its_container_has_exited(swarm, mended):
+    before, = scrape(swarm, "w1")("shoal_container_oom_events_total")
+    swarm.service("m1", "hog", 1, ["tail", "/dev/zero"], **on_worker(
+        Resources={"Limits": {"MemoryBytes": 16 * MB}}, RestartPolicy={"Condition": "none"}))
+    wait_for("the kill", lambda: scrape(swarm, "w1")("shoal_container_oom_events_total")[0] > before)
 
 
 def test_labels_are_escaped_and_cut(swarm, mended):
@@ -178,6 +190,13 @@ def test_series_and_stalled_scrapers_are_limited(make_cluster):
         list(pool.map(lambda i: swarm.service("m1", f"s{i}", 0), range(OBJECTS + 1)))
     text = scrape_text(swarm, "m1")
     assert text.count("\nshoal_service_desired_tasks{") == OBJECTS and "\nshoal_metrics_omitted_objects 1\n" in text
+    before = resident_mb(swarm.daemon("m1"))
+    with contextlib.ExitStack() as stack:
+        for _ in range(CLIENTS):
+            slow = stack.enter_context(dial(host(swarm, "hub"), node_address("m1"), PORT))
+            slow.sendall(b"GET /metrics HTTP/1.1\r\nHost: m1\r\n\r\n")
+            assert b"shoal_service_desired_tasks" in slow.makefile("rb").read(MB // 4)
+        assert resident_mb(swarm.daemon("m1")) - before < CLIENTS * STALLED_MB
     with dial(host(swarm, "hub"), node_address("m1"), PORT) as stalled:
         stalled.sendall(b"GET /metr")
         stalled.settimeout(IDLE_S + 30)
@@ -197,6 +216,7 @@ def test_prometheus_scrapes_the_swarm_and_alerts_when_a_node_is_lost(make_cluste
     assert all(re.match(r"(swarm_manager|engine_daemon)_\w+_total non-counter", line)
                for line in lint.stderr.splitlines()), lint.stderr
     subprocess.run([promtool, "check", "rules", MONITORING / "alerts.yml"], check=True)
+    subprocess.run([promtool, "test", "rules", pathlib.Path(__file__).with_name("alerts_test.yml")], check=True)
 
     targets = [f"{swarm.get(node, '/info')['Swarm']['NodeAddr']}:{PORT}" for node in ("m1", "w1")]
     (tmp_path / "settings").write_text(json.dumps({

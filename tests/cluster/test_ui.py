@@ -1,18 +1,13 @@
-"""The web UI in headless Chromium, and the guards of the ports that serve it."""
+"""The web UI's pages and actions in headless Chromium."""
 
 import base64
-import http.client
-import json
-import re
-import socket
 import subprocess
 import time
-import urllib.parse
 
 import pytest
-from browserlib import Browser, in_hub, shoal_ui
+from browserlib import Browser, in_hub, own_socket, shoal_ui, sign_in
 from swarmlib import BIN, IMAGE
-from tokenlib import LISTEN, PORT, Client, token
+from tokenlib import LISTEN, PORT, token
 from trafficlib import node_address
 from waiting import check_latency, wait_for
 
@@ -21,26 +16,10 @@ pytestmark = [pytest.mark.swarm(1, 1, *FLAGS), pytest.mark.timers("usage=1s")]
 
 MARKUP = "<img src=x onerror=alert(1)>"
 TALKS = ["sh", "-c", f"trap exit TERM; echo 'hello {MARKUP}'; echo other line; sleep 600 & wait"]
-CONNECTIONS = 64  # LIMIT_UI_CONNECTIONS
-IDLE_S = 30  # LIMIT_UI_IDLE_MS
-HEAD = 32 << 10  # LIMIT_UI_HEAD
-
-
-def own_socket(swarm, node="m1"):
-    return "-H", f"unix://{swarm.socket(node)}"
-
-
-def sign_in(page, node, bearer):
-    page.driver.get(f"https://{node_address(node)}:{PORT}/")
-    page.type("[name=value]", bearer + "\n")
 
 
 def terminal_exits_with_42(page):
-    page.click("Terminal")
-    page.click("Connect")
-    keys = wait_for("a terminal", lambda: page.run("return document.querySelector('.xterm textarea:focus')"))
-    wait_for("the socket has opened",
-             lambda: page.run("return performance.getEntriesByType('resource').some(r => /resize/.test(r.name))"))
+    keys = page.terminal()
     keys.send_keys("stty size\n")
     page.screenshot("terminal")
     keys.send_keys("exit $((6 * 7))\n")
@@ -72,75 +51,6 @@ def test_an_admin_finds_a_problem_and_uses_a_service(swarm, mended, tmp_path):
 
         page.click("web.1")
         terminal_exits_with_42(page)
-
-
-def test_the_loopback_port_admits_only_the_holder_of_the_link(swarm):
-    with in_hub(swarm), shoal_ui(*own_socket(swarm)) as ui:
-        link = urllib.parse.urlsplit(ui.stdout.readline().strip())
-
-        def ask(method, path, **headers):
-            connection = http.client.HTTPConnection(link.netloc, timeout=30)
-            connection.request(method, path, headers=headers)
-            with connection.getresponse() as response:
-                return response.status, response.read(), response.headers
-
-        def raw(data):
-            with socket.create_connection((link.hostname, link.port), 30) as s:
-                s.sendall(data)
-                return s.makefile("rb").read()
-
-        code = {"Authorization": "Bearer " + link.fragment.removeprefix("login=")}
-        assert ask("POST", "/ui/login", Origin="http://example.test", **code)[0] == 403
-        assert ask("GET", "/info", **code)[0] == 401
-        key = {"Authorization": "Bearer " + json.loads(ask("POST", "/ui/login", **code)[1])["Key"]}
-        assert ask("POST", "/ui/login", **code)[0] == ask("POST", "/ui/login")[0] == 401
-
-        assert ask("GET", "/info", **key)[0] == 200
-        assert ask("GET", "/info", Host=f"example.test:{link.port}", **key)[0] == 403
-        assert ask("GET", "/info", Origin="http://127.0.0.1:1", **key)[0] == 403
-        for path in "/info", "/ui/../info", "/ui/%2e%2e/info":
-            assert ask("GET", path)[0] == 401
-        status, body, headers = ask("GET", "/ui/")
-        assert status == 200 and b"<title>" in body and "default-src 'none'" in headers["Content-Security-Policy"]
-
-        # Neither a body nor a later request on a connection for a file reaches the API unchecked.
-        hidden = f"GET /version HTTP/1.1\r\nHost: {link.netloc}\r\n\r\n".encode()
-        for header in ("", f"Content-Length: {len(hidden)}\r\n", "Transfer-Encoding: chunked\r\n",
-                       "Upgrade: websocket\r\n"):
-            answer = raw(f"GET /ui/ HTTP/1.1\r\nHost: {link.netloc}\r\n{header}\r\n".encode() + hidden)
-            assert re.search(rb"HTTP/1.1 40[01]", answer) and b"ApiVersion" not in answer
-        assert raw(b"GET /" + b"a" * (HEAD - 5)) == b""
-
-        ui.stdin.write("\n")
-        ui.stdin.flush()
-        assert ask("POST", "/ui/login", Authorization="Bearer " + ui.stdout.readline().strip().split("=")[1])[0] == 200
-
-        idle = [socket.create_connection((link.hostname, link.port), 30) for _ in range(CONNECTIONS + 1)]
-        assert idle[-1].recv(1) == b""
-        for s in idle:
-            s.close()
-
-
-@pytest.mark.slow
-def test_the_loopback_port_closes_a_silent_connection(swarm):
-    with in_hub(swarm), shoal_ui(*own_socket(swarm)) as ui:
-        link = urllib.parse.urlsplit(ui.stdout.readline())
-        with socket.create_connection((link.hostname, link.port), IDLE_S + 30) as silent:
-            assert silent.recv(1) == b""
-
-
-def test_the_tls_port_serves_only_files_without_a_token(swarm):
-    def status(client, path, **headers):
-        with client.connect("m1") as s:
-            lines = "".join(f"{name}: {value}\r\n" for name, value in {**client.headers, **headers}.items())
-            s.sendall(f"GET {path} HTTP/1.1\r\nHost: m1:{PORT}\r\n{lines}\r\n".encode())
-            return int(s.recv(4096).split()[1])
-
-    nobody, reader = Client(swarm), Client(swarm, token(swarm, "guards", "read"))
-    assert [status(nobody, path) for path in ("/ui/", "/ui/nothing", "/access/self")] == [200, 401, 401]
-    assert status(reader, "/access/self", Origin=f"https://m1:{PORT}") == 200
-    assert status(reader, "/access/self", Origin="https://example.test") == 403
-    assert status(reader, "/access/self", **{"Sec-Fetch-Site": "cross-site"}) == 403
 
 
 @pytest.mark.slow

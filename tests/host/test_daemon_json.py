@@ -48,7 +48,7 @@ def test_every_key_of_dockerd_may_be_empty(tmp_path, empty):
     {"default-address-pools": [{"Base": "10.10.0.0/16", "Size": 24}]},
     {"host-gateway-ip": "10.1.1.1"},
     {"runtimes": {"nvidia": {"path": "nvidia-container-runtime", "args": []}}, "default-runtime": "nvidia"},
-    {"metrics-addr": "127.0.0.1:9323"},
+    *({"metrics-addr": address} for address in ("127.0.0.1:9323", ":9323", "[fe80::1%eth0]:9323", "node-1.lan:9323")),
     {"default-runtime": "runc", "seccomp-profile": "unconfined"},
     {"exec-opts": ["native.cgroupdriver=systemd"], "cgroup-parent": "limited.slice"},
 ], ids=json.dumps)
@@ -92,6 +92,9 @@ def test_ignored_with_a_warning(tmp_path, settings, warning):
     ({"default-address-pools": [{"base": "230.0.0.0/16", "size": 24}]}, "multicast"),
     ({"default-gateway": "10.0.0.2"}, "set --bip"),
     ({"bip": "10.0.0.1/24", "default-gateway": "10.1.0.2"}, "not within the subnet"),
+    *(({"metrics-addr": address}, "is not HOST:PORT") for address in (
+        "9323", "localhost", "localhost:", ":65536", ":93x", "tcp://127.0.0.1:9323", "::1:9323", "[::1:9323", "a b:1")),
+    ({"ui": True}, "--ui needs TLS"),
     ({"cgroup-parent": "a--b.slice"}, "not a valid name of a systemd slice"),
 ], ids=json.dumps)
 def test_refused_with_advice(tmp_path, settings, advice):
@@ -104,6 +107,15 @@ def test_dockers_directories_are_refused(tmp_path, key, mark):
     (tmp_path / mark).parent.mkdir(parents=True, exist_ok=True)
     (tmp_path / mark).touch()
     assert "belongs to Docker" in validate(tmp_path, {key: str(tmp_path)}).stderr
+
+
+def test_a_metrics_port_that_is_taken_stops_the_start(tmp_path):
+    daemon = Daemon(tmp_path)
+    try:
+        message = daemon.refused("--host", "tcp://0.0.0.0:9323", "--tls-swarm", "--metrics-addr", ":9323")
+    finally:
+        daemon.end()
+    assert "--metrics-addr :9323" in message and "already in use" in message
 
 
 def test_flags_and_completed_values_appear_in_info(tmp_path):

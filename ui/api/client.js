@@ -74,9 +74,21 @@ export async function get(path, signal) {
 export async function getExact(path) {
   const raw = Reflect.get(JSON, "rawJSON");
   /** @type {(key: string, value: any, context?: {source: string}) => any} */
-  const exact = (key, value, context) =>
-    raw && Number.isInteger(value) && !Number.isSafeInteger(value) ? raw(context?.source) : value;
+  const exact = (key, value, context) => {
+    if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
+    if (!raw) throw new Error(`This browser would round the field ${key}. Use a newer browser, or the CLI.`);
+    return raw(context?.source);
+  };
   return JSON.parse(await (await request("GET", path)).text(), exact);
+}
+
+/**
+ * Sends a change, and returns the daemon's warnings about it.
+ * @param {string} path @param {unknown} body @returns {Promise<string[]>}
+ */
+export async function change(path, body) {
+  const text = await (await request("POST", path, { body })).text();
+  return (text && JSON.parse(text).Warnings) || [];
 }
 
 /** @param {Record<string, string>} values */

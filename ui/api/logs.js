@@ -4,6 +4,7 @@ import { chunks } from "./client.js";
 const HEADER = 8;
 const LINE_MAX = 4096;
 const ENTRY = /^(\d{4}-\S+) \S*com\.docker\.swarm\.task\.id=(\w+)\S* ?/;
+const BEFORE_ENTRY = /(?=\d{4}-\d\d-\d\dT[\d:.]+Z \S{0,200}com\.docker\.swarm\.task\.id=)/;
 // eslint-disable-next-line no-control-regex
 const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f]/g;
 
@@ -17,12 +18,14 @@ function entry(line, stderr) {
 }
 
 /**
- * The log of a service with a terminal has lines, and any other has frames.
+ * The log of a service with a terminal has lines, and any other has frames. A task's last line may lack its newline.
  * @param {Response} response
  */
 export async function* entries(response) {
   const framed = response.headers.get("Content-Type") === "application/vnd.docker.multiplexed-stream";
   const decoder = new TextDecoder();
+  /** @param {Uint8Array} line */
+  const unframed = line => decoder.decode(line).split(BEFORE_ENTRY).map(text => entry(text, false));
   let data = new Uint8Array();
   for await (const chunk of chunks(response)) {
     const joined = new Uint8Array(data.length + chunk.length);
@@ -34,9 +37,11 @@ export async function* entries(response) {
       const end = framed ? HEADER + new DataView(data.buffer, data.byteOffset).getUint32(4)
         : data.indexOf(10) + 1 || (data.length > 2 * LINE_MAX ? data.length : Infinity);
       if (end > data.length) break;
-      batch.push(entry(decoder.decode(data.subarray(framed ? HEADER : 0, end)), framed && data[0] !== 1));
+      if (framed) batch.push(entry(decoder.decode(data.subarray(HEADER, end)), data[0] !== 1));
+      else batch.push(...unframed(data.subarray(0, end)));
       data = data.subarray(end);
     }
     yield batch;
   }
+  if (!framed && data.length) yield unframed(data);
 }

@@ -24,8 +24,9 @@ export const state = {
   /** @type {string[]} */ warnings: [],
   /** @type {Identity} */ identity: { Role: "read" },
   /** @type {ApiError | null} Why the latest request for the managers' status failed. */ failure: null,
-  /** When that request last succeeded. */ confirmed: 0,
-  /** Counts the changes to the objects. It is 0 until they are listed. */ revision: 0,
+  /** When the copy was last known to be current. */ confirmed: 0,
+  /** Whether the objects have been listed. */ loaded: false,
+  /** Counts the changes to the objects. */ revision: 0,
   watching: false,
   watch: { error: "", interrupt: () => {} },
 };
@@ -51,13 +52,18 @@ function store(kind, o) {
   }
 }
 
+/** @param {number[]} replicas Of each service. */
+function checkSize(replicas) {
+  if (replicas.reduce((sum, n) => sum + n, 0) <= TASKS_MAX) return;
+  version = 0;
+  throw new Error(`The web UI shows at most ${TASKS_MAX} tasks. Use a token that is limited to some stacks.`);
+}
+
 /** @param {AbortSignal} signal */
 async function listAll(signal) {
   /** @type {{ServiceStatus: {DesiredTasks: number}}[]} */
   const sizes = await get("/services?status=true", signal);
-  if (sizes.reduce((sum, s) => sum + s.ServiceStatus.DesiredTasks, 0) > TASKS_MAX) {
-    throw new Error(`The web UI shows at most ${TASKS_MAX} tasks. Use a token that is limited to some stacks.`);
-  }
+  checkSize(sizes.map(s => s.ServiceStatus.DesiredTasks));
   const lists = await Promise.all(KINDS.map(async kind => {
     const response = await request("GET", `/${kind}s`, { signal });
     return { kind, version: Number(response.headers.get("X-Shoal-Version")), objects: await response.json() };
@@ -69,6 +75,7 @@ async function listAll(signal) {
   }
   version = Math.min(...Object.values(listed));
   state.revision++;
+  state.loaded = true;
 }
 
 /** @param {{version: number, action: string, kind?: Kind, id: string, last?: boolean, object: any}} line */
@@ -78,6 +85,7 @@ function apply(line) {
     else store(line.kind, line.object);
     state.revision++;
   }
+  if (line.kind === "service") checkSize([...state.service.values()].map(s => s.Spec.Mode.Replicated?.Replicas ?? 0));
   if (line.last || line.action === "progress") version = line.version;
   redraw();
 }
@@ -88,6 +96,7 @@ async function watch(signal) {
     if (!version) await listAll(signal);
     const response = await request("GET", `/watch?from=${version}`, { signal });
     state.watching = true;
+    state.confirmed = state.confirmed || Date.now();
     await readLines(response, apply);
   } catch (error) {
     // The history is gone, or the swarm was restored to an earlier version.
@@ -105,7 +114,7 @@ async function readStatus() {
     state.managers = new Map(managers.map(node => [node.ID, node]));
     if (state.failure) state.watch.interrupt(); // its connection may have died silently
     state.failure = null;
-    state.confirmed = Date.now();
+    if (state.watching) state.confirmed = Date.now();
   } catch (error) {
     state.failure = error instanceof ApiError ? error : new ApiError(0, "The daemon does not respond.");
   }
@@ -115,6 +124,13 @@ async function readUsage() {
   const [nodes, services, info] = await Promise.all(["/usage/nodes", "/usage/services", "/info"].map(path => get(path)));
   state.usage = new Map([...nodes, ...services].map(usage => [usage.ID, usage]));
   state.warnings = info.Warnings ?? [];
+}
+
+/** Drops everything, because the next user may be allowed to see less or more. */
+export function forget() {
+  for (const kind of [...KINDS, .../** @type {const} */ (["managers", "usage"])]) state[kind].clear();
+  Object.assign(state, { warnings: [], failure: null, confirmed: 0, loaded: false, revision: state.revision + 1 });
+  version = 0;
 }
 
 /** @param {AbortSignal} signal */

@@ -7,7 +7,8 @@ interface Resources { NanoCPUs?: number; MemoryBytes?: number }
 interface TaskSpec {
   ContainerSpec: { Image: string; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] };
   Resources?: { Limits?: Resources; Reservations?: Resources };
-  Placement?: { Constraints?: string[] };
+  Placement?: { Constraints?: string[]; Platforms?: unknown[] };
+  LogDriver?: { Name?: string; Options?: Labels };
   Networks?: { Target: string }[];
   ForceUpdate?: number;
 }
@@ -71,9 +72,10 @@ interface Usage {
 interface Identity { Name?: string; Role: string; Stacks?: string[] }
 interface Plan {
   Index: number;
+  Complete: boolean;
   Duration: number;
   Services: {
-    Create: number; Replace: number; Stay: number; Remove: number; Waiting: number; Message?: string;
+    Create: number; Replace: number; Stay: number; Remove: number; Waiting: number; UpdateState?: string; Message?: string;
     Tasks?: { Err?: string }[];
   }[];
 }

@@ -27,19 +27,20 @@ const adviceFor = reason => ADVICE.find(([pattern]) => pattern.test(reason))?.[1
 const failureText = task => `${task.Status.Err || task.Status.Message} (on ${nodeName(task.NodeID)})`;
 
 /**
- * Returns "" while the missing tasks are simply starting.
- * @param {Task[]} tasks @param {Task | undefined} failed
+ * Returns "" while the missing tasks are simply starting, or a job is still at work.
+ * @param {Task[]} tasks @param {Task | undefined} failed @param {boolean} job
  */
-function whyMissing(tasks, failed) {
+function whyMissing(tasks, failed, job) {
   const waiting = tasks.filter(task => isLive(task) && !isRunning(task));
   const blocked = waiting.find(task => task.Status.Err);
   const lost = waiting.find(task => task.Status.State === "running");
   const slow = waiting.find(task => age(task.CreatedAt) > SLOW_START_MS);
   if (blocked) return blocked.Status.Err ?? "";
   if (lost) return `A task's node ${nodeName(lost.NodeID)} is down.`;
+  if (job && tasks.some(isRunning)) return "";
   if (failed && (!waiting.length || age(failed.UpdatedAt) < RECENT_MS)) return failureText(failed);
   if (slow) return `A task is still ${slow.Status.State} after ${duration(age(slow.CreatedAt))}: ${slow.Status.Message}`;
-  return !waiting.length && tasks.some(task => task.Status.State === "complete")
+  return !job && !waiting.length && tasks.some(task => task.Status.State === "complete")
     ? "Its tasks have exited, and the restart policy does not replace them." : "";
 }
 
@@ -50,7 +51,7 @@ export function serviceProblems(service) {
   const failed = tasks.filter(hasFailed).sort((a, b) => b.Version.Index - a.Version.Index);
   const recent = failed.filter(task => age(task.UpdatedAt) < RECENT_MS);
   const update = service.UpdateStatus;
-  const reason = has < wants ? whyMissing(tasks, failed[0]) : "";
+  const reason = has < wants ? whyMissing(tasks, failed[0], job) : "";
   const cause = failed.length ? failureText(failed[0]) : update?.Message ?? "";
   /** @type {Omit<Problem, "href">[]} */
   const found = [];
@@ -64,6 +65,9 @@ export function serviceProblems(service) {
   if (reason) {
     found.push({ tone: has || job ? "warn" : "bad", reason, advice: adviceFor(reason),
       title: job ? `Job ${Name} has not completed` : `${Name} runs ${has} of ${count(wants, "replica")}` });
+  } else if (service.Spec.Mode.Global && !tasks.length && age(service.UpdatedAt) > SLOW_START_MS) {
+    found.push({ tone: "warn", title: `${Name} runs on no node`, reason: "No active node meets its constraints.",
+      advice: adviceFor("constraints") });
   } else if (!job && !found.length && recent.length >= FAILURES_IN_A_LOOP) {
     found.push({ tone: "warn", title: `Tasks of ${Name} keep failing`, reason: cause, advice: adviceFor(cause) });
   }

@@ -1,5 +1,6 @@
 /** What follows from the copy of the swarm's state: names, relations and counts. */
 import { state } from "../api/state.js";
+import { imageName } from "../lib/format.js";
 
 const ENDED = new Set(["complete", "shutdown", "failed", "rejected", "orphaned"]);
 
@@ -37,6 +38,9 @@ export const isRunning = task =>
 /** @param {Service} service */
 export const stackOf = service => service.Spec.Labels?.["com.docker.stack.namespace"] ?? "";
 
+/** @param {Service} service */
+export const imageOf = service => imageName(service.Spec.TaskTemplate.ContainerSpec.Image);
+
 /** @param {string | undefined} id */
 export const nodeName = id => state.node.get(id ?? "")?.Description?.Hostname ?? id ?? "";
 
@@ -63,6 +67,30 @@ export function nodeStatus(node) {
 /** @param {SwarmNode} node */
 export const nodeRole = node => state.managers.get(node.ID)?.ManagerStatus?.Leader ? "leader" : node.Spec.Role;
 
+/** @param {Service | undefined} service */
+export const isGlobal = service => Boolean(service?.Spec.Mode.Global || service?.Spec.Mode.GlobalJob);
+
+/**
+ * Counts the nodes that should run a global service: those that have a task of it, and those where its latest task has
+ * failed without being replaced.
+ * @param {Service} service @param {Task[]} tasks
+ */
+function globalNodes(service, tasks) {
+  const since = Date.parse(service.UpdateStatus?.StartedAt ?? service.CreatedAt);
+  const nodes = new Set(tasks.filter(isWanted).map(task => task.NodeID));
+  /** @type {Map<string, Task>} */
+  const latest = new Map();
+  for (const task of tasks) {
+    const other = latest.get(task.NodeID ?? "");
+    if (!other || Date.parse(task.CreatedAt) > Date.parse(other.CreatedAt)) latest.set(task.NodeID ?? "", task);
+  }
+  for (const [id, task] of latest) {
+    const node = state.node.get(id);
+    if (hasFailed(task) && Date.parse(task.CreatedAt) >= since && node && nodeStatus(node).tone === "good") nodes.add(id);
+  }
+  return nodes.size;
+}
+
 /**
  * For a job, `has` counts the completed tasks of its latest run.
  * @param {Service} service
@@ -73,7 +101,7 @@ export function replicas(service) {
   const tasks = tasksOf(service.ID).filter(t => !job || t.JobIteration?.Index === service.JobStatus?.JobIteration.Index);
   const has = tasks.filter(job ? t => t.Status.State === "complete" : isRunning).length;
   const wants = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions
-    ?? (job ? new Set(tasks.map(t => t.NodeID)).size : tasks.filter(isWanted).length);
+    ?? (job ? new Set(tasks.map(t => t.NodeID)).size : globalNodes(service, tasks));
   return { job, tasks, has, wants };
 }
 
@@ -82,7 +110,7 @@ export const isUpdating = service => ["updating", "rollback_started"].includes(s
 
 /**
  * Returns the IDs of the networks, secrets and configs that a service uses.
- * @param {Service} service
+ * @param {Pick<Service, "Spec" | "Endpoint">} service
  */
 export function resourcesOf({ Spec, Endpoint }) {
   const { ContainerSpec, Networks = Spec.Networks ?? [] } = Spec.TaskTemplate;

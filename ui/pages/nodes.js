@@ -40,7 +40,7 @@ const labelsOf = node => Object.entries(node.Spec.Labels ?? {}).map(label => lab
 /** @type {Page} */
 export const nodes = () => () => {
   const matches = filter();
-  const found = [...state.node.values()].filter(n => matches(nodeName(n.ID), n.ID, n.Spec.Role, nodeStatus(n).text, ...labelsOf(n)));
+  const found = [...state.node.values()].filter(n => matches(nodeName(n.ID), n.Spec.Role, nodeStatus(n).text, ...labelsOf(n)));
   return [heading("Nodes", null, filterInput("Filter nodes")), panel("", table(sortedBy(found, n => nodeName(n.ID)), "No node matches.", {
     Node: n => nodeLink(n.ID), Status: statusBadge, Role: nodeRole, Tasks: n => tasksOf(n.ID).filter(isRunning).length,
     CPU: n => cpuMeter(n), Memory: n => memoryMeter(n), Disk: diskMeter, Version: n => n.Description?.Engine?.EngineVersion,

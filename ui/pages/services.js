@@ -1,11 +1,11 @@
 /** The list of services by stack, and one service. */
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { bytes, cpu, imageName, sortedBy } from "../lib/format.js";
-import { filter } from "../lib/route.js";
+import { bytes, cpu, sortedBy } from "../lib/format.js";
+import { filter, parameter } from "../lib/route.js";
 import { differences } from "../model/diff.js";
 import { serviceProblems } from "../model/problems.js";
-import { isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
+import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
 import { logPanel } from "../parts/logs.js";
 import { taskPanel } from "../parts/tasks.js";
@@ -23,15 +23,14 @@ function statusBadge(service) {
 /** @param {Service} service */
 const ports = service => (service.Endpoint?.Ports ?? [])
   .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
-/** @param {Service} service */
-const imageOf = service => imageName(service.Spec.TaskTemplate.ContainerSpec.Image);
 /** @param {string} stack */
 const stackLink = stack => stack && h("a", { href: `#/services?q=${encodeURIComponent(`stack:${stack}`)}` }, stack);
 
 /** @type {Page} */
 export const services = () => () => {
   const matches = filter();
-  const found = [...state.service.values()].filter(s => matches(s.Spec.Name, s.ID, `stack:${stackOf(s)}`, imageOf(s)));
+  const stack = /^stack:(.+)/.exec(parameter("q"))?.[1];
+  const found = [...state.service.values()].filter(s => stack ? stackOf(s) === stack : matches(s.Spec.Name, stackOf(s), imageOf(s)));
   const sorted = sortedBy(sortedBy(found, s => s.Spec.Name), stackOf);
   return [heading("Services", null, filterInput("Filter services")), panel("", table(sorted,
     state.service.size ? "No service matches." : "There are no services. Deploy some with shoal stack deploy.", {
@@ -72,7 +71,7 @@ function details(service) {
 
 /** @param {string} id @param {string} tab @param {AbortSignal} signal @returns {(s: Service) => import("../lib/dom.js").Content[]} */
 function tabView(id, tab, signal) {
-  if (tab === "logs") return logPanel(`services/${id}`, signal);
+  if (tab === "logs") return logPanel("service", id, signal);
   if (tab === "spec") {
     return s => [
       panel("Changes from the previous specification", s.PreviousSpec ? changeTable(differences(s.PreviousSpec, s.Spec))

@@ -19,7 +19,7 @@ const details = t => panel("Details", facts({
 
 /** @type {Page} */
 export function task(id, tab, signal) {
-  const own = tab === "logs" ? logPanel(`tasks/${id}`, signal) : tab === "terminal" && may.deploy() && terminalPanel(id, signal);
+  const own = tab === "logs" ? logPanel("task", id, signal) : tab === "terminal" && may.deploy() && terminalPanel(id, signal);
   const charts = own ? () => null : usageCharts(`tasks/${id}`, signal);
   return () => {
     const t = state.task.get(id);

@@ -1,53 +1,98 @@
 /** The buttons that change services and nodes. The daemon checks every permission again. */
-import { ApiError, getExact, request } from "../api/client.js";
-import { may } from "../api/state.js";
+import { ApiError, change, getExact, request } from "../api/client.js";
+import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { count, duration } from "../lib/format.js";
+import { count, duration, imageName } from "../lib/format.js";
 import { differences } from "../model/diff.js";
-import { isLive, nodeName, replicas, tasksOf } from "../model/swarm.js";
+import { isGlobal, isLive, nodeName, replicas, tasksOf } from "../model/swarm.js";
 import { ask, field } from "./dialog.js";
 import { button, changeTable, facts } from "./widgets.js";
+
+/** @typedef {import("./dialog.js").Question} Question */
 
 const ATTEMPTS = 5;
 /** @param {string} content */
 const text = content => h("p", null, content);
+/** @param {unknown} error */
+const isOutdated = error => error instanceof ApiError && /out of sequence|new plan/.test(error.message);
+
+/** @param {string} path @param {unknown} spec @returns {Promise<Question | void>} */
+async function write(path, spec) {
+  const warnings = await change(path, spec);
+  if (warnings.length) return { title: "Updated, with a warning", body: warnings.map(text) };
+}
 
 /**
- * Reads an object, changes its specification and writes it back, again if it has changed in between.
- * @param {string} path @param {(spec: any) => void} change
+ * Runs `step` again if what it has read is outdated by the time that it writes.
+ * @param {() => Promise<Question | void>} step
  */
-async function update(path, change, query = "") {
+async function retrying(step) {
   for (let attempt = 1; ; attempt++) {
-    const { Spec, Version } = await getExact(path);
-    change(Spec);
     try {
-      return await request("POST", `${path}/update?version=${Version.Index}${query}`, { body: Spec });
+      return await step();
     } catch (error) {
-      if (attempt === ATTEMPTS || !(error instanceof ApiError && error.message.includes("out of sequence"))) throw error;
+      if (attempt === ATTEMPTS || !isOutdated(error)) throw error;
     }
   }
 }
 
+/** @param {string} path @param {(spec: any) => void} edit */
+const update = (path, edit) => retrying(async () => {
+  const { Spec, Version } = await getExact(path);
+  edit(Spec);
+  return write(`${path}/update?version=${Version.Index}`, Spec);
+});
+
+/** @param {ServiceSpec} spec @param {string} image */
+function setImage({ TaskTemplate: { ContainerSpec, Placement } }, image) {
+  const [[name, digest], [oldName, oldDigest]] = [image, ContainerSpec.Image].map(reference => reference.split("@"));
+  if (digest && digest === oldDigest && name !== oldName) {
+    throw new Error(`This digest belongs to ${oldName}, which would keep running. Remove the digest.`);
+  }
+  if (image !== ContainerSpec.Image) delete Placement?.Platforms; // they describe the old image
+  ContainerSpec.Image = image;
+}
+
+/** @param {Plan} plan */
+function planFacts({ Services: [effect], Duration, Complete }) {
+  return {
+    Replaces: count(effect.Replace, "task"), Creates: effect.Create && count(effect.Create, "task"),
+    Removes: effect.Remove && count(effect.Remove, "task"), Keeps: effect.Stay && count(effect.Stay, "task"),
+    "Without a node": effect.Waiting && `${count(effect.Waiting, "task")}: ${effect.Tasks?.find(t => t.Err)?.Err ?? ""}`,
+    "Takes at least": duration(Duration / 1e6), "Does not complete": effect.UpdateState !== "completed" && effect.Message,
+    Note: !Complete && "The simulation took too many steps, so this plan is incomplete.",
+  };
+}
+
 /**
- * Shows the plan, and applies it only if it is still current.
- * @param {string} path @param {string} image
+ * Computes the plan, and applies it if it equals the one that the user has confirmed. Any task that restarts outdates a
+ * plan's check index, so the confirmed plan itself would often be refused.
+ * @param {string} path @param {string} image @param {string} [confirmed]
+ * @returns {Promise<Question | void>}
  */
-async function planImage(path, image) {
+const changeImage = (path, image, confirmed) => retrying(async () => {
   /** @type {Service} */
   const { Spec, Version } = await getExact(path);
   const before = Spec.TaskTemplate.ContainerSpec.Image;
-  Spec.TaskTemplate.ContainerSpec.Image = image;
+  setImage(Spec, image);
   /** @type {Plan} */
   const plan = await (await request("POST", `${path}/plan?version=${Version.Index}`, { body: Spec })).json();
-  const [effect] = plan.Services;
-  ask({ title: `Update ${Spec.Name}?`, action: "Update",
-    body: [changeTable([{ path: "Image", before, after: image }]), facts({
-      Replaces: count(effect.Replace, "task"), Creates: effect.Create && count(effect.Create, "task"),
-      Removes: effect.Remove && count(effect.Remove, "task"), Keeps: effect.Stay && count(effect.Stay, "task"),
-      "Without a node": effect.Waiting && `${count(effect.Waiting, "task")}: ${effect.Tasks?.find(t => t.Err)?.Err ?? ""}`,
-      "Takes at least": duration(plan.Duration / 1e6) })],
-    run: () => request("POST", `${path}/update?version=${Version.Index}&check=${plan.Index}`, { body: Spec }) });
-}
+  const { Create, Replace, Stay, Remove, Waiting } = plan.Services[0];
+  const effect = [before, Create + Replace, Stay, Remove, Waiting].join();
+  if (effect === confirmed) return write(`${path}/update?version=${Version.Index}&check=${plan.Index}`, Spec);
+  return { title: `Update ${Spec.Name}?`, action: "Update", run: () => changeImage(path, image, effect),
+    body: [confirmed && h("p.error", { role: "alert" }, "The swarm has changed, so nothing was updated. This is the new plan."),
+      changeTable([{ path: "Image", before, after: image }]), facts(planFacts(plan))] };
+});
+
+/**
+ * Sends the version that the user has seen, so that it cannot undo a later update instead.
+ * @param {Service} service
+ */
+const rollBack = ({ ID, Version, Spec }) => write(`/services/${ID}/update?version=${Version.Index}&rollback=previous`,
+  { Name: Spec.Name }).catch(error => {
+  throw isOutdated(error) ? new Error("The service has changed meanwhile. Close this dialog and check again.") : error;
+});
 
 /** @param {Service} service */
 export function serviceActions(service) {
@@ -56,26 +101,23 @@ export function serviceActions(service) {
   const path = `/services/${service.ID}`;
   return may.deploy() && [
     Mode.Replicated && button("Scale", () => ask({ title: `Scale ${Name}`, action: "Scale",
-      body: field("Replicas", { type: "number", min: 0, required: true, value: wants }),
+      body: [field("Replicas", { type: "number", min: 0, required: true, value: wants }),
+        service.Autoscale && h("p.muted", null, "This service is autoscaled, so the number may change again.")],
       run: value => update(path, spec => { spec.Mode.Replicated.Replicas = Number(value); }) })),
     button("Change image", () => ask({ title: `Change the image of ${Name}`, action: "Show plan",
-      body: field("Image", { required: true, value: TaskTemplate.ContainerSpec.Image }),
-      run: value => planImage(path, value.trim()) })),
+      body: field("Image", { required: true, value: imageName(TaskTemplate.ContainerSpec.Image) }),
+      run: value => changeImage(path, value.trim()) })),
     button(job ? "Run again" : "Restart", () => ask({ title: job ? `Run ${Name} again?` : `Restart ${Name}?`,
       action: job ? "Run" : "Restart", body: text(job ? "This starts a new run of the job."
         : `This replaces ${count(wants, "task")}, following the service's update settings.`),
       run: () => update(path, spec => { spec.TaskTemplate.ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1; }) })),
-    // A rollback must not undo a later update that the user has not seen.
     service.PreviousSpec && button("Roll back", () => ask({ title: `Roll back ${Name}?`, action: "Roll back",
-      body: changeTable(differences(service.Spec, service.PreviousSpec)),
-      run: () => update(path, spec => {
-        if (differences(spec, service.Spec).some(d => d.before !== undefined && d.after !== undefined)) {
-          throw new Error("The service has changed meanwhile. Close this dialog and check again.");
-        }
-      }, "&rollback=previous") })),
+      body: [changeTable(differences(service.Spec, service.PreviousSpec)),
+        job && !service.JobStatus?.Schedule && text("This also starts a new run of the job.")],
+      run: () => rollBack(service) })),
     Mode.Replicated && button("Rebalance", () => ask({ title: `Rebalance ${Name}?`, action: "Rebalance",
       body: text("This moves tasks until they are spread evenly. Each replacement starts before the old task stops."),
-      run: () => request("POST", `${path}/rebalance`) })),
+      run: () => write(`${path}/rebalance`, undefined) })),
     button("Remove", () => ask({ title: `Remove service ${Name}?`, action: "Remove", danger: true,
       body: text("Its tasks stop, and their logs are deleted. This cannot be undone."),
       run: () => request("DELETE", path).then(() => { location.hash = "#/services"; }) }), "danger"),
@@ -98,19 +140,26 @@ function labelEdit(before, edited) {
   };
 }
 
+/** @param {string} node */
+function drainEffect(node) {
+  const tasks = tasksOf(node).filter(isLive);
+  const bound = tasks.filter(task => isGlobal(state.service.get(task.ServiceID))).length;
+  return `This stops ${count(tasks.length, "task")}. Other nodes replace them${bound ? `, except for ${bound} of global services` : ""}.`;
+}
+
 /** @param {SwarmNode} node */
 export function nodeActions(node) {
   const name = nodeName(node.ID);
   const path = `/nodes/${node.ID}`;
   const labels = node.Spec.Labels ?? {};
   /** @param {string} action @param {string} availability @param {string} effect */
-  const change = (action, availability, effect) => node.Spec.Availability !== availability &&
+  const setAvailability = (action, availability, effect) => node.Spec.Availability !== availability &&
     button(action, () => ask({ title: `${action} node ${name}?`, action, body: text(effect), danger: availability === "drain",
       run: () => update(path, spec => { spec.Availability = availability; }) }));
   return may.administer() && [
-    change("Activate", "active", "It gets new tasks again. Running tasks move to it only when you rebalance."),
-    change("Pause", "pause", "Its tasks keep running, but it gets no new ones."),
-    change("Drain", "drain", `This stops ${count(tasksOf(node.ID).filter(isLive).length, "task")}, which other nodes replace.`),
+    setAvailability("Activate", "active", "It gets new tasks again. Running tasks move to it only when you rebalance."),
+    setAvailability("Pause", "pause", "Its tasks keep running, but it gets no new ones."),
+    setAvailability("Drain", "drain", drainEffect(node.ID)),
     button("Edit labels", () => ask({ title: `Labels of node ${name}`, action: "Save",
       body: [field("One NAME=VALUE on each line", { rows: 6, value: Object.entries(labels).map(l => l.join("=")).join("\n") }, "textarea"),
         h("p.muted", null, "Tasks whose constraints no longer match will be stopped.")],

@@ -1,33 +1,61 @@
 /** The dialog that precedes every action. */
 import { h, render } from "../lib/dom.js";
 import { errorText } from "../lib/format.js";
-import { button } from "./widgets.js";
 
 /**
- * Asks first, and stays open with the reason if `run` fails. `title` must name the action's target.
- * @param {object} options
- * @param {string} options.title @param {import("../lib/dom.js").Content} options.body @param {string} options.action
- * @param {boolean} [options.danger] @param {(value: string) => Promise<unknown>} options.run Gets the field's value.
+ * @typedef {object} Question
+ * @property {string} title It must name the action's target.
+ * @property {import("../lib/dom.js").Content} body
+ * @property {string} [action] Without one, the dialog only informs.
+ * @property {boolean} [danger]
+ * @property {(value: string) => Promise<Question | void>} [run] Gets the field's value, and may return what to show next.
  */
-export function ask({ title, body, action, danger, run }) {
-  const dialog = document.body.appendChild(document.createElement("dialog"));
-  /** @param {boolean} busy @param {string} [error] */
-  const draw = (busy, error) => render(dialog, h("form", { onsubmit },
-    h("h2", null, title), body, error && h("p.error", { role: "alert" }, error),
-    h("footer.row", null, button("Cancel", () => dialog.close()),
-      h(danger ? "button.primary.danger" : "button.primary", { disabled: busy }, action))));
 
-  /** @param {Event} event */
-  function onsubmit(event) {
-    const value = new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value");
-    event.preventDefault();
-    draw(true);
-    run(String(value ?? "")).then(() => dialog.close(), error => draw(false, errorText(error)));
+/**
+ * Asks first, and stays open with the reason if the action fails. A request cannot be taken back, so the dialog cannot
+ * be cancelled while it runs.
+ * @param {Question} question
+ */
+export function ask(question) {
+  const dialog = document.body.appendChild(document.createElement("dialog"));
+  let busy = false;
+
+  /** @param {string} [error] */
+  function draw(error) {
+    const { title, body, action, danger } = question;
+    dialog.setAttribute("aria-label", title);
+    render(dialog, h("form", { key: question, onsubmit },
+      h("h2", null, title), body, error && h("p.error", { role: "alert" }, error),
+      h("footer.row", null,
+        h("button", { type: "button", disabled: busy, onclick: () => dialog.close() }, action ? "Cancel" : "Close"),
+        action && h(danger ? "button.primary.danger" : "button.primary", { disabled: busy }, action))));
+    if (!dialog.contains(document.activeElement)) /** @type {HTMLElement} */ (dialog.querySelector("[name], button")).focus();
   }
 
-  dialog.setAttribute("aria-label", title);
-  dialog.onclose = () => dialog.remove();
-  draw(false);
+  /** @param {Event} event */
+  async function onsubmit(event) {
+    const value = new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value");
+    let error = "";
+    event.preventDefault();
+    busy = true;
+    draw();
+    try {
+      const next = await question.run?.(String(value ?? ""));
+      if (!next) return dialog.close();
+      question = next;
+    } catch (failure) {
+      error = errorText(failure);
+    }
+    busy = false;
+    draw(error);
+  }
+
+  dialog.addEventListener("cancel", event => busy && event.preventDefault());
+  dialog.onclose = () => {
+    dialog.remove();
+    if (document.activeElement === document.body) document.querySelector("main")?.focus({ preventScroll: true });
+  };
+  draw();
   dialog.showModal();
 }
 

@@ -5,7 +5,7 @@ import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { clock } from "../lib/format.js";
 import { filter, redraw } from "../lib/route.js";
-import { taskName } from "../model/swarm.js";
+import { isLive, nodeName, taskName, tasksOf } from "../model/swarm.js";
 import { button, filterInput } from "./widgets.js";
 
 const TAIL = 200; // lines of each task, at the start
@@ -28,10 +28,22 @@ function download(lines) {
 }
 
 /**
- * Returns the view.
- * @param {string} path @param {AbortSignal} signal
+ * Explains why tasks are missing from the log, which the stream does not say.
+ * @param {Task[]} tasks
  */
-export function logPanel(path, signal) {
+function omissions(tasks) {
+  const down = new Set(tasks.map(t => t.NodeID ?? "").filter(id => state.node.get(id)?.Status.State === "down"));
+  const driver = tasks.filter(isLive).map(t => t.Spec.LogDriver).find(d => d?.Name === "none" || d?.Options?.["cache-disabled"] === "true");
+  return [driver && `The log driver ${driver.Name} keeps no lines on the node.`,
+    down.size > 0 && `The lines of nodes that are down are missing: ${[...down].slice(0, 10).map(nodeName).join(", ")}.`]
+    .map(text => text && h("p.muted", null, text));
+}
+
+/**
+ * Returns the view.
+ * @param {"service" | "task"} kind @param {string} id @param {AbortSignal} signal
+ */
+export function logPanel(kind, id, signal) {
   /** @type {Line[]} */
   let lines = [];
   /** @type {Line[] | null} */
@@ -41,16 +53,23 @@ export function logPanel(path, signal) {
   let key = 0;
   const stream = repeat(signal, async attempt => {
     const before = seen;
-    const response = await request("GET", `/${path}/logs?${QUERY}`, { signal: attempt });
+    const resumed = new Set();
+    const response = await request("GET", `/${kind}s/${id}/logs?${QUERY}`, { signal: attempt });
     seen = new Map([...before].filter(([task]) => !task || state.task.has(task)));
     stream.error = "";
     for await (const batch of entries(response)) {
       for (const entry of batch) {
         const mark = entry.time || entry.text;
         const task = state.task.get(entry.task);
-        if (mark <= (before.get(entry.task) ?? "")) continue;
+        const name = task ? taskName(task) : entry.task;
+        const last = before.get(entry.task) ?? "";
+        if (entry.task && last && mark > last && !resumed.has(entry.task)) {
+          lines.push({ ...entry, key: key++, name, stderr: true, text: "[Lines are missing here: the page was hidden or disconnected.]" });
+        }
+        resumed.add(entry.task);
+        if (mark <= last) continue;
         seen.set(entry.task, mark);
-        lines.push({ ...entry, key: key++, name: task ? taskName(task) : entry.task });
+        lines.push({ ...entry, key: key++, name });
       }
       if (lines.length > KEPT) lines = lines.slice(-KEPT);
       redraw();
@@ -65,6 +84,7 @@ export function logPanel(path, signal) {
         button("Download", () => download(found)),
         h("span.muted", null, found.length > SHOWN ? `Showing the last ${SHOWN} of ${found.length} lines.` : "")),
       stream.error && h("p.error", { role: "alert" }, `${stream.error} Retrying.`),
+      omissions(kind === "service" ? tasksOf(id) : [state.task.get(id) ?? []].flat()),
       h("div.panel.log", { tabindex: 0, "aria-label": "Log" },
         h("div", null, found.length ? found.slice(-SHOWN).map(lineView) : h("p.muted", null, "There are no lines."))),
     ];

@@ -6,6 +6,8 @@ import { redraw } from "../lib/route.js";
 import { badge } from "./widgets.js";
 
 const SHELL = "command -v bash >/dev/null && exec bash || exec sh";
+const PENDING_MAX = 1 << 20; // characters of output that wait for the emulator
+const FRAME_MAX = 32 << 10; // of those, what it gets for each frame
 const FONT = { fontFamily: "ui-monospace, 'DejaVu Sans Mono', Consolas, monospace", fontSize: 13 };
 
 /** @type {Promise<unknown> | undefined} */
@@ -17,14 +19,27 @@ function load(tag, props) {
     onload, onerror: () => reject(new Error("Cannot load the terminal. Was shoald built with Debian's node-xterm?")) })));
 }
 
+/**
+ * The emulator takes all other keys, so Shift+Tab moves the focus out of it.
+ * @param {KeyboardEvent} event
+ */
+function isForTerminal(event) {
+  if (event.key !== "Tab" || !event.shiftKey) return true;
+  event.preventDefault();
+  /** @type {HTMLElement} */ (document.querySelector(".tabs [aria-current]")).focus();
+  return false;
+}
+
 /** @param {HTMLElement} host @param {AbortSignal} signal */
 async function openEmulator(host, signal) {
   const url = (/** @type {string} */ name) => new URL(`../${name}`, import.meta.url).href;
   loading = loading ?? Promise.all([load("script", { src: url("xterm.js") }), load("link", { rel: "stylesheet", href: url("xterm.css") })]);
   await loading.catch(error => { loading = undefined; throw error; });
+  signal.throwIfAborted();
   const terminal = new (Reflect.get(window, "Terminal"))({ ...FONT, cursorBlink: true, theme: { background: "#0b1015" } });
   host.replaceChildren();
   terminal.open(host);
+  terminal.attachCustomKeyEventHandler(isForTerminal);
   const observer = new ResizeObserver(() => {
     const screen = /** @type {HTMLElement} */ (host.querySelector(".xterm-screen"));
     const columns = Math.floor((host.clientWidth - 16) / screen.offsetWidth * terminal.cols);
@@ -37,21 +52,43 @@ async function openEmulator(host, signal) {
 }
 
 /**
+ * Returns a function that takes output. A WebSocket has no backpressure and the emulator's queue has no limit, so the
+ * oldest output of a flood is dropped here.
+ * @param {any} terminal @param {AbortSignal} signal
+ */
+function writer(terminal, signal) {
+  let pending = "";
+  function flush() {
+    if (signal.aborted) return;
+    terminal.write(pending.slice(0, FRAME_MAX));
+    pending = pending.slice(FRAME_MAX);
+    if (pending) requestAnimationFrame(flush);
+  }
+  return (/** @type {string} */ text) => {
+    if (text && !pending) requestAnimationFrame(flush);
+    pending += text;
+    if (pending.length > PENDING_MAX) pending = `\r\n[Output was dropped here.]\r\n${pending.slice(-PENDING_MAX / 2)}`;
+  };
+}
+
+/**
  * Runs a command until it ends, and returns how it ended.
  * @param {any} terminal @param {string} task @param {string[]} Cmd @param {AbortSignal} signal
  */
 async function run(terminal, task, Cmd, signal) {
   const body = { Cmd, Tty: true, AttachStdin: true, AttachStdout: true, AttachStderr: true, Env: ["TERM=xterm-256color"] };
   const { Id } = await (await request("POST", `/tasks/${task}/exec`, { body })).json();
+  signal.throwIfAborted();
   // A WebSocket cannot have an Authorization header, so the credential is offered as a subprotocol.
   const socket = new WebSocket(`${location.origin.replace("http", "ws")}/v1.51/exec/${Id}/ws?h=${terminal.rows}&w=${terminal.cols}`,
     credential() ? ["shoal.exec", `bearer.${credential()}`] : ["shoal.exec"]);
   const decoder = new TextDecoder();
+  const write = writer(terminal, signal);
   const resize = () => request("POST", `/exec/${Id}/resize?h=${terminal.rows}&w=${terminal.cols}`).catch(() => {});
   const send = (/** @type {string} */ data) => socket.readyState === WebSocket.OPEN && socket.send(data);
   socket.binaryType = "arraybuffer";
   socket.onopen = resize;
-  socket.onmessage = event => terminal.write(decoder.decode(event.data, { stream: true }));
+  socket.onmessage = event => write(decoder.decode(event.data, { stream: true }));
   if (terminal.onData) { // xterm.js 4 and later
     terminal.onData(send);
     terminal.onResize(resize);
@@ -95,7 +132,8 @@ export function terminalPanel(task, signal) {
     h("form.row", { onsubmit },
       h("input", { name: "command", placeholder: "Shell, or a command", "aria-label": "Command", disabled: connected }),
       h("button.primary", { disabled: connected }, "Connect"),
-      connected ? badge("good", "connected") : h("span.muted", { role: "status" }, message)),
+      connected && badge("good", "connected"),
+      h("span.muted", { role: "status" }, connected ? "Shift+Tab leaves the terminal." : message)),
     h("div.screen", null, h("div", { id: "terminal", foreign: true })),
   ];
 }

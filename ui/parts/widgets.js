@@ -57,7 +57,7 @@ export function firstOf(all, first = ROWS) {
   const more = Number(parameter("more")) || 0;
   const shown = all.slice(0, first + more * 5 * ROWS);
   const rest = shown.length < all.length && h("p.padded", null,
-    button(`Show more of ${all.length - shown.length}`, () => setParameter("more", String(more + 1))));
+    h("button", { onclick: () => setParameter("more", String(more + 1)) }, `Show more of ${all.length - shown.length}`));
   return { shown, rest };
 }
 

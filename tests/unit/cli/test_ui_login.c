@@ -15,7 +15,7 @@ static struct ui_server server = {.port = 1, .key = "key", .lock = PTHREAD_MUTEX
 
 static bool login_succeeds(int64_t age_ms)
 {
-	auto_free char *link = ui_server_link(&server, (int64_t)clock_mono_ms() - age_ms);
+	auto_free char *link = ui_server_link(&server, (int64_t)clock_mono_ms() - age_ms, false);
 	auto_free char *request = xasprintf("POST /ui/login HTTP/1.1\r\nHost: localhost:1\r\n"
 					    "Authorization: Bearer %s\r\n\r\n",
 					    strchr(link, '=') + 1);

@@ -9,9 +9,11 @@
 
 #include "unit/manager/dispatcher_world.h"
 
+#include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/limits/network.h"
 #include "base/limits/stream.h"
+#include "manager/session/usage.h"
 #include "model/wire/frontend.h"
 
 #define NET "net0000000000000000000000"
@@ -39,7 +41,7 @@ static struct agent {
 	double stop_ms; /* when it was last told so */
 	double table_ms;
 	size_t table_bytes;
-	unsigned key_frames;
+	unsigned key_frames, usage_requests;
 	bool patient;                                 /* see struct session_open */
 	unsigned taken, failed;                       /* responses to its statuses */
 	unsigned assign_frames, tasks, gone_networks; /* what its assignments have held */
@@ -321,6 +323,7 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 	}
 	a->welcomes += f->type == SESSION_MANAGERS;
 	a->key_frames += f->type == SESSION_KEYS;
+	a->usage_requests += f->type == SESSION_USAGE;
 	if (f->type == SESSION_TRACE) {
 		assert_null(a->trace_note);
 		a->trace_note = frame_ref(f);
@@ -396,11 +399,17 @@ static inline void turns(uint64_t ms)
 	rig.now_ms = MAX_OF(rig.now_ms, (double)end);
 }
 
+static inline int64_t wall_ns(void *arg)
+{
+	return (int64_t)rig.now_ms * NS_PER_MS;
+}
+
 /* Creates the network and the nodes. No agent has a session yet. */
 static inline void rig_start(unsigned nodes)
 {
 	memset(&rig, 0, sizeof rig);
 	rig.world = (struct world){.mono_ms = mono_ms,
+				   .wall_ns = wall_ns,
 				   .timer_start = timer_start,
 				   .timer_stop = timer_stop,
 				   .work = work};
@@ -408,6 +417,7 @@ static inline void rig_start(unsigned nodes)
 	rig.leader = &rig.managers[RIG_MANAGERS - 1];
 	for (size_t i = 0; i < RIG_MANAGERS; i++) {
 		rig.managers[i].store = store_new();
+		rig.managers[i].services.usage = usage_new(rig.managers[i].store);
 		rig.managers[i].dispatcher = dispatcher_new(&rig.managers[i]);
 	}
 	agents = xcalloc(nodes, sizeof *agents);
@@ -431,6 +441,7 @@ static inline void rig_stop(void)
 	mail_deliver();
 	for (size_t i = 0; i < RIG_MANAGERS; i++) {
 		dispatcher_free(rig.managers[i].dispatcher);
+		usage_free(rig.managers[i].services.usage);
 		store_free(rig.managers[i].store);
 	}
 	pool_run();

@@ -38,6 +38,7 @@ struct manager {
 	struct store *store;
 	struct dispatcher *dispatcher;
 	struct forward forward;
+	struct services services;
 };
 
 /* A frame in flight to an agent's stream or to a manager. */
@@ -87,8 +88,11 @@ const struct world *manager_world(struct manager *m)
 
 const char *manager_self(const struct manager *m)
 {
-	(void)m;
-	return "self000000000000000000000";
+	static const char *const ids[RIG_MANAGERS] = {"self000000000000000000000",
+						      "self000000000000000000001",
+						      "self000000000000000000002"};
+
+	return ids[m - rig.managers];
 }
 
 struct stream_hub *manager_hub(const struct manager *m)
@@ -122,10 +126,7 @@ struct raft_node *manager_raft(struct manager *m)
 
 struct services *manager_services(const struct manager *m)
 {
-	static struct services none;
-
-	(void)m;
-	return &none;
+	return &rig.managers[m - rig.managers].services;
 }
 
 struct manager_call *manager_control(struct manager *m, const struct control_request *r,

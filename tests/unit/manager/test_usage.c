@@ -141,6 +141,28 @@ static void reports_histories_and_the_sample_rate_are_limited(void **state)
 	swarm_end();
 }
 
+static void a_running_task_takes_the_history_of_an_ended_one(void **state)
+{
+	const struct usage_entry *e;
+	const struct task *t;
+	struct store_walk w;
+	size_t restarted = 0;
+
+	swarm_start(LIMIT_USAGE_HISTORIES + 1);
+	report("n1", 1, 1000, 0, 1);
+	report("n1", 1 + LIMIT_USAGE_TASKS, 1000, 0, 1);
+	usage_expire(usage, report_ns + 4 * PERIOD * NS_PER_MS);
+	assert_int_equal(web()->memory, 0);
+	report("n1", 0, 2000, 0, 9);
+	for (store_walk_kind(&w, c->store, KIND_TASK); (t = store_walk_next(&w));) {
+		e = usage_find(usage, &t->o);
+		assert_true(!e->time_ns || e->history);
+		restarted += e->time_ns && e->history->n == 1;
+	}
+	assert_int_not_equal(restarted, 0);
+	swarm_end();
+}
+
 static void the_largest_report_of_an_agent_is_not_too_large(void **state)
 {
 	char id[] = "0123456789012345678901234";
@@ -161,6 +183,7 @@ int main(void)
 		TEST(ended_tasks_and_lost_nodes_leave_the_sum),
 		TEST(a_history_keeps_the_latest_points),
 		TEST(reports_histories_and_the_sample_rate_are_limited),
+		TEST(a_running_task_takes_the_history_of_an_ended_one),
 		TEST(the_largest_report_of_an_agent_is_not_too_large),
 	};
 

@@ -50,10 +50,10 @@ class Engine(shoaldlib.Daemon):
 
 
 @contextlib.contextmanager
-def engine():
+def engine(*flags):
     d = Engine(pathlib.Path(tempfile.mkdtemp(dir="/run")))
     try:
-        d.start()
+        d.start(*flags)
         d.call("POST", "/images/load", pathlib.Path("/shoal/image.tar").read_bytes())
         yield d
         left = [p for p in (CGROUP / shoaldlib.CGROUP).glob("*") if p.is_dir()]

@@ -12,6 +12,7 @@ from guestlib import keys, read, wait_for
 import shoaldlib
 
 BUSY = "dd if=/dev/zero bs=1000000 count=20 > /dev/shm/x; while :; do :; done"
+SCRAPE = "ip link set lo up; busybox wget -qO- http://127.0.0.1:9323/metrics"
 
 
 @contextlib.contextmanager
@@ -154,6 +155,22 @@ def check_stats():
         assert total <= int(keys(here / "cpu.stat")["usage_usec"]) * 1000
         assert "percpu_usage" not in cpu["cpu_usage"]
         assert set(s["blkio_stats"]) >= {"io_service_bytes_recursive", "io_serviced_recursive"}
+
+
+def check_metrics():
+    with engine("--metrics-addr=127.0.0.1:9323") as d, \
+            running(d, ["sh", "-c", BUSY], Memory=64 * MB, NanoCpus=200000000) as ident:
+        here = d.group(ident)
+        wait_for(lambda: int(keys(here / "memory.stat")["shmem"]) >= 20000000 and read(here / "pids.current") == "1" and
+                 keys(here / "cpu.stat")["nr_throttled"] != "0", 90)
+        before = int(keys(here / "cpu.stat")["usage_usec"])
+        text = subprocess.check_output(["nsenter", "-n", "-t", str(d.process.pid), "sh", "-c", SCRAPE], text=True)
+        m = {line.split("{")[0]: float(line.split()[-1]) for line in text.splitlines() if ident in line}
+        assert before <= m["container_cpu_usage_seconds_total"] * 1e6 + 1 <= int(keys(here / "cpu.stat")["usage_usec"]) + 2
+        assert 0 < m["container_cpu_cfs_throttled_periods_total"] <= m["container_cpu_cfs_periods_total"]
+        assert 20000000 < m["container_memory_working_set_bytes"] <= m["container_memory_usage_bytes"] < 64 * MB
+        assert m["container_memory_cache"] >= 20000000 > m["container_memory_rss"] > 0
+        assert (m["container_tasks_state"], m["container_oom_events_total"]) == (1, 0)
 
 
 def check_stats_follow():

@@ -1,5 +1,6 @@
 /*
- * Counts each service's failed tasks, because the store keeps only the latest few.
+ * Counts what the store does not keep: each service's failed tasks, and how long tasks took to
+ * start.
  *
  * Only the leader counts, so that a manager that replays its log counts nothing twice. A new leader
  * starts at 0, which Prometheus treats as a counter reset.
@@ -38,36 +39,43 @@ static void failures_drop(struct api_metrics *m, struct service_failures *f)
 	free(f);
 }
 
-static bool object_is_failed_task(const struct object *o)
+static bool task_has_failed(const struct task *t)
 {
-	const struct task *t = (const struct task *)o;
-
-	return o && o->kind == KIND_TASK && task_has_finished(t) &&
-	       t->status.state != TASK_COMPLETE;
+	return t && task_has_finished(t) && t->status.state != TASK_COMPLETE;
 }
 
-static void failures_on_changed(void *arg, const struct object *old, const struct object *cur)
+static void failure_count(struct api_metrics *m, const char *service)
 {
-	const struct task *t = (const struct task *)cur;
-	struct api_metrics *m = arg;
-	struct service_failures *f;
+	struct service_failures *f = failures_find(m, service);
 
-	if (!cur && old->kind == KIND_SERVICE && (f = failures_find(m, old->id)))
-		failures_drop(m, f);
-	if (!object_is_failed_task(cur) || object_is_failed_task(old) ||
-	    !manager_is_leading(m->manager) ||
-	    !store_service(manager_store(m->manager), t->service))
+	if (!store_service(manager_store(m->manager), service))
 		return;
-	f = failures_find(m, t->service);
 	if (!f) {
 		f = xcalloc(1, sizeof *f);
-		(void)snprintf(f->service, sizeof f->service, "%s", t->service);
+		(void)snprintf(f->service, sizeof f->service, "%s", service);
 		HASH_ADD_STR(m->failures, service, f);
 	}
 	f->n++;
 }
 
-static void failures_on_applied(void *arg, uint64_t version, bool swapped)
+static void events_on_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	const struct task *before = (const struct task *)old, *t = (const struct task *)cur;
+	struct api_metrics *m = arg;
+	struct service_failures *f;
+
+	if (!cur && old->kind == KIND_SERVICE && (f = failures_find(m, old->id)))
+		failures_drop(m, f);
+	if (!cur || cur->kind != KIND_TASK || !manager_is_leading(m->manager))
+		return;
+	if (task_has_failed(t) && !task_has_failed(before))
+		failure_count(m, t->service);
+	if (before && before->status.state < TASK_RUNNING && t->status.state == TASK_RUNNING)
+		histogram_add(&m->scheduling_delays,
+			      MAX_OF(cur->updated - cur->created, (int64_t)0));
+}
+
+static void events_on_applied(void *arg, uint64_t version, bool swapped)
 {
 	struct api_metrics *m = arg;
 
@@ -81,10 +89,10 @@ void api_metrics_manager(struct api_metrics *m, struct manager *manager)
 		return;
 	if (m->manager)
 		store_watch_remove(manager_store(m->manager), &m->watch);
-	failures_on_applied(m, 0, true);
+	events_on_applied(m, 0, true);
 	m->manager = manager;
 	m->watch = (struct store_watch){
-		.changed = failures_on_changed, .applied = failures_on_applied, .arg = m};
+		.changed = events_on_changed, .applied = events_on_applied, .arg = m};
 	if (manager)
 		store_watch_add(manager_store(manager), &m->watch);
 }
