@@ -12,6 +12,10 @@ from tokenlib import PORT
 from trafficlib import host, node_address
 from waiting import wait_for
 
+# The driver is installed here, because a test's namespace cannot reach the packages.
+FIREFOX = os.environ.get("SHOAL_BROWSER") == "firefox" and outside.conda_program("geckodriver", "bin/geckodriver")
+TAB, ENTER, SHIFT, ESCAPE = "\ue004", "\ue007", "\ue008", "\ue00c"
+
 # Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
 FIND = """const scope = [...document.querySelectorAll("dialog[open]")].pop() ?? document;
           return [...scope.querySelectorAll(arguments[0])].find(e => e.textContent.trim() === arguments[1]);"""
@@ -35,7 +39,7 @@ def own_socket(swarm, node="m1"):
 
 def sign_in(page, node, bearer):
     page.driver.get(f"https://{node_address(node)}:{PORT}/")
-    page.type("[name=value]", bearer + "\n")
+    page.type("[name=value]", bearer + ENTER)
 
 
 @contextlib.contextmanager
@@ -49,28 +53,46 @@ def shoal_ui(*options, env=None, opens=False):
             process.kill()
 
 
+def chromium(webdriver, directory):
+    options = webdriver.ChromeOptions()
+    options.binary_location = str(outside.debian_program("chromium", "chromium"))
+    for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--no-proxy-server", "--window-size=1280,900",
+                 "--disable-background-networking", "--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*.*.*.*",
+                 f"--user-data-dir={directory}/profile"):
+        options.add_argument(flag)
+    options.accept_insecure_certs = True
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    options.ignore_local_proxy_environment_variables()
+    service = webdriver.chrome.service.Service(str(outside.debian_program("chromium-driver", "chromedriver")))
+    return webdriver.Chrome(service=service, options=options)
+
+
+def firefox(webdriver, directory):
+    options = webdriver.FirefoxOptions()
+    options.binary_location = str(outside.debian_program("firefox-esr", "firefox-esr"))
+    for flag in "--headless", "--width=1280", "--height=900":
+        options.add_argument(flag)
+    options.set_preference("network.proxy.type", 0)
+    options.accept_insecure_certs = True
+    options.ignore_local_proxy_environment_variables()
+    service = webdriver.firefox.service.Service(str(FIREFOX), log_path=f"{directory}/geckodriver.log")
+    return webdriver.Firefox(service=service, options=options)
+
+
 class Browser:
+    """Chromium, or Firefox with SHOAL_BROWSER=firefox."""
+
     def __init__(self, directory):
         webdriver = pytest.importorskip("selenium.webdriver", reason="needs the package python3-selenium")
         self.errors = pytest.importorskip("selenium.common.exceptions")
-        options = webdriver.ChromeOptions()
-        options.binary_location = str(outside.debian_program("chromium", "chromium"))
-        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--no-proxy-server", "--window-size=1280,900",
-                     "--disable-background-networking", "--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*.*.*.*",
-                     f"--user-data-dir={directory}/profile"):
-            options.add_argument(flag)
-        options.accept_insecure_certs = True
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        options.ignore_local_proxy_environment_variables()
-        service = webdriver.chrome.service.Service(str(outside.debian_program("chromium-driver", "chromedriver")))
-        self.driver = webdriver.Chrome(service=service, options=options)
+        self.driver = (firefox if FIREFOX else chromium)(webdriver, directory)
 
     def __enter__(self):
         return self
 
     def __exit__(self, failure, *_):
         """Fails for any error in the page's console, except for failed requests."""
-        log = self.driver.get_log("browser")
+        log = [] if FIREFOX else self.driver.get_log("browser")
         self.driver.quit()
         errors = [entry["message"] for entry in log if entry["level"] == "SEVERE" and entry["source"] != "network"]
         assert not errors, errors
@@ -109,7 +131,7 @@ class Browser:
         self.click(confirmation or button, "button")
 
     def done(self):
-        wait_for("the dialogs close", lambda: not self.run("return document.querySelector('dialog')"), show=self.text)
+        wait_for("the dialogs close", lambda: self.run("return !document.querySelector('dialog')"), show=self.text)
 
     def terminal(self):
         """Opens a shell from a task's page, and returns the element that takes its keys."""

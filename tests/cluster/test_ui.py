@@ -5,7 +5,7 @@ import subprocess
 import time
 
 import pytest
-from browserlib import Browser, in_hub, own_socket, shoal_ui, sign_in
+from browserlib import ENTER, FIREFOX, Browser, in_hub, own_socket, shoal_ui, sign_in
 from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, PORT, token
 from trafficlib import node_address
@@ -20,9 +20,9 @@ TALKS = ["sh", "-c", f"trap exit TERM; echo 'hello {MARKUP}'; echo other line; s
 
 def terminal_exits_with_42(page):
     keys = page.terminal()
-    keys.send_keys("stty size\n")
+    keys.send_keys("stty size" + ENTER)
     page.screenshot("terminal")
-    keys.send_keys("exit $((6 * 7))\n")
+    keys.send_keys("exit $((6 * 7))" + ENTER)
     page.sees("exited with status 42")
 
 
@@ -37,7 +37,7 @@ def test_an_admin_finds_a_problem_and_uses_a_service(swarm, mended, tmp_path):
                         ".reduce((n, r) => n + r.encodedBodySize, 0)") < 90_000
 
         page.driver.switch_to.active_element.send_keys("/")
-        page.driver.switch_to.active_element.send_keys("web\n")
+        page.driver.switch_to.active_element.send_keys("web" + ENTER)
         page.sees("2/2 running")
         page.act("Scale", value="3")
         page.sees("3/3 running", "web.3")
@@ -82,6 +82,7 @@ def test_a_stack_token_through_the_cli_and_a_log_that_floods(swarm, mended, tmp_
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(bool(FIREFOX), reason="it uses Chromium's debugging protocol")
 def test_the_overview_of_a_large_swarm(make_cluster, tmp_path):
     """1,000 simulated nodes run 10,000 tasks."""
     swarm = make_cluster(1, 0)
@@ -216,7 +217,7 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.loses("reports")
 
         page.click("Sign out")
-        page.type("[name=value]", reader + "\n")
+        page.type("[name=value]", reader + ENTER)
         page.sees("viewer (read)")
         for section in "Networks", "Secrets", "Configs", "Activity":
             page.click(section)

@@ -5,7 +5,7 @@ import re
 import shutil
 
 import pytest
-from browserlib import Browser, in_hub, own_socket, shoal_ui, sign_in
+from browserlib import ENTER, ESCAPE, SHIFT, TAB, Browser, in_hub, own_socket, shoal_ui, sign_in
 from swarmlib import IMAGE
 from tokenlib import LISTEN, token
 from waiting import wait_for
@@ -14,7 +14,6 @@ FLAGS = LISTEN, "--tls-swarm", "--ui"
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0, *FLAGS), pytest.mark.timers("usage=1s")]
 
 TASKS = 200_000  # TASKS_MAX in ui/api/state.js
-TAB, ENTER, SHIFT, ESCAPE = "\ue004", "\ue007", "\ue008", "\ue00c"
 DISK = shutil.disk_usage("/var/tmp")
 ONCE = {"RestartPolicy": {"Condition": "none"}}
 
@@ -58,7 +57,8 @@ def test_expiring_certificates_are_problems(swarm, page):
     page.sees("Overview")
     host = wait_for("a sample", lambda: swarm.get("m1", "/usage/nodes/m1").get("Host"))
     assert "certificate" not in page.text()
-    page.run("const now = Date.parse(arguments[0]) - 86400e3; Date.now = () => now", host["RootCertificate"]["NotAfter"])
+    page.run("const now = Date.parse(arguments[0]) - 86400e3; window.Date.now = () => now",
+             host["RootCertificate"]["NotAfter"])
     page.sees("The certificate of m1 was not renewed", "It has expired", "root certificate needs replacing",
               "It expires in 24 h")
 
@@ -78,9 +78,9 @@ def test_a_new_tag_does_not_keep_the_old_digest(swarm, page):
     open_service(page, "pinned")
     page.click("Change image")
     assert page.run("return document.querySelector('dialog input').value") == "shop/web:1"
-    page.type("dialog input", f"shop/web:2{digest}\n")
+    page.type("dialog input", f"shop/web:2{digest}" + ENTER)
     page.sees("This digest belongs to shop/web:1")
-    page.type("dialog input", "shop/web:2\n")
+    page.type("dialog input", "shop/web:2" + ENTER)
     page.sees("Update pinned?")
     edit_container(swarm, "pinned", Image="shop/web:3")
     page.click("Update")
@@ -130,7 +130,7 @@ def test_the_next_user_sees_nothing_of_the_previous_one(swarm, mended, tmp_path)
         page.sees("payroll")
         swarm.ask("m1", "DELETE", "/tokens/first")
         page.sees("The session has ended")
-        page.type("[name=value]", token(swarm, "second", "read", Stacks=["shop"]) + "\n")
+        page.type("[name=value]", token(swarm, "second", "read", Stacks=["shop"]) + ENTER)
         page.sees("second (read)", "There are no services")
 
 
@@ -168,7 +168,7 @@ def test_a_terminal_survives_a_flood_and_its_shell_ends_with_the_page(swarm, pag
     open_service(page, "web")
     page.click("web.1")
     keys = page.terminal()
-    keys.send_keys("yes\n")
+    keys.send_keys("yes" + ENTER)
     wait_for("the flood begins", floods)
     keys.send_keys(SHIFT + TAB)
     assert not page.run("return document.activeElement.closest('.xterm')")

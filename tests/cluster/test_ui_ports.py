@@ -44,7 +44,8 @@ def test_the_loopback_port_relays_through_ssh(swarm, tmp_path):
     script(tmp_path / "ssh", f"exec {BIN}/shoal -H unix://{swarm.socket('m1')} system dial-stdio")
     with in_hub(swarm), shoal_ui("-H", "ssh://m1", env={"PATH": str(tmp_path)}) as ui:
         link = ui.stdout.readline()
-        command = ["curl", "-s", "--noproxy", "*", "--oauth2-bearer", log_in(link)["Key"], link.split("ui/")[0] + "nodes"]
+        url = urllib.parse.urljoin(link, "/nodes")
+        command = ["curl", "-s", "--noproxy", "*", "--oauth2-bearer", log_in(link)["Key"], url]
         assert json.loads(subprocess.check_output(command))[0]["Description"]["Hostname"] == "m1"
         script(tmp_path / "ssh", "exit 255")
         assert "ssh has exited" in json.loads(subprocess.check_output(command))["message"]
@@ -135,3 +136,16 @@ def test_the_tls_port_serves_only_files_without_a_token(swarm):
     assert status(reader, "/access/self", Origin="https://example.test", **browser) == 403
     assert status(reader, "/access/self", Origin="http://localhost") == 200  # as WebSocket libraries send it
     assert status(reader, "/access/self", **{"Sec-Fetch-Site": "cross-site"}) == 403
+
+
+def test_a_stack_token_sees_only_the_usage_of_its_stack(swarm, mended):
+    hidden = swarm.service("m1", "bank_db", 1)
+    swarm.service("m1", "shop_web", 0)
+    swarm.update("m1", "/services/shop_web", {"Labels": {"com.docker.stack.namespace": "shop"}})
+    task, = swarm.wait_running("m1", "bank_db", 1)
+    shop = Client(swarm, token(swarm, "usage", "read", Stacks=["shop"]))
+    assert [service["Name"] for service in json.loads(shop.ask("m1", "GET", "/usage/services")[2])] == ["shop_web"]
+    for query in "", "?filters=" + urllib.parse.quote(json.dumps({"service": [hidden]})):
+        assert json.loads(shop.ask("m1", "GET", f"/usage/tasks{query}")[2]) == []
+    for path in f"services/{hidden}", f"tasks/{task['ID']}":
+        assert shop.ask("m1", "GET", f"/usage/{path}")[0] == 404
