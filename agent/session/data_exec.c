@@ -4,7 +4,7 @@
  * The caller is authenticated as a manager twice: the request arrives in this node's session, and
  * the stream's peer has a manager's certificate. It can reach only task containers, and gets no
  * privileges beyond the service's. As with a local client, the process outlives its caller, unless
- * that has asked for a hangup.
+ * the request has `hang_up`.
  */
 #include "agent/session/data_exec.h"
 

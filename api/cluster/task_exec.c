@@ -250,8 +250,7 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 	j->out = BUF_INIT(LIMIT_HTTP_STREAM + LIMIT_FRAME);
 	if (strcmp(r->route->method, "GET") == 0)
 		j->ws = xcalloc(1, sizeof *j->ws);
-	/* Users close a browser's tab without ending its shell, and nothing can attach to it again.
-	 */
+	/* Users close a tab without ending its shell, and nothing can attach to that again. */
 	if (x->state == TASK_EXEC_CREATED)
 		x->hang_up = j->ws && x->config.tty;
 	if ((j->ws && websocket_accept(r->http, &j->out, &r->err) < 0) ||
