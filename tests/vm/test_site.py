@@ -34,7 +34,9 @@ def install(node):
     assert node.sh("sysctl -n net.ipv4.neigh.default.gc_thresh3") == str(KERNEL_DEFAULT_NEIGHBOURS)
     assert node.sh("systemctl is-active firewalld systemd-resolved systemd-udevd").split() == ["active"] * 3
     node.sh(f"echo '{HARDENING}' >/etc/sysctl.d/50-hardening.conf; systemctl restart systemd-sysctl")
-    node.sh("firewall-cmd --permanent --add-port 2377/tcp --add-port 4789/udp; firewall-cmd --reload")
+    # A reload of both emulated machines at once can exceed D-Bus's timeout.
+    for scope in "", "--permanent":
+        node.sh(f"firewall-cmd {scope} --add-port 2377/tcp --add-port 4789/udp")
     node.sh("systemd-run -p StandardOutput=file:/dev/console journalctl -f -o cat -u shoald")
     node.sh("dpkg --install /shoal/shoal.deb")
 
