@@ -1,5 +1,7 @@
 /** The URL's fragment, "#/section/id/tab?q=filter", and requests to draw the page again. */
 
+const GATHER_MS = 12; // one write causes several changes within this time, which are then drawn together
+
 /** @type {() => void} */
 let draw = () => {};
 let scheduled = false;
@@ -19,7 +21,7 @@ export function redraw() {
     scheduled = false;
     draw();
     earliest = performance.now() + Math.max(40, performance.now() - begin);
-  }, earliest - performance.now());
+  }, Math.max(GATHER_MS, earliest - performance.now()));
 }
 
 export function route() {
