@@ -156,7 +156,9 @@ def test_top(daemon, paused):
     rows = daemon.docker("top", paused).splitlines()
     assert rows[0].split()[:3] == ["UID", "PID", "PPID"] and rows[0].split()[-1] == "CMD"
     pid = state(daemon, paused)["Pid"]
-    assert [r.split()[1] for r in rows[1:] if "trap" in r] == [str(pid)] and len(rows) <= 3
+    # A child that was paused before its exec has the shell's command line too.
+    shells = [r.split()[1] for r in rows[1:] if "trap" in r and r.split()[2] != str(pid)]
+    assert shells == [str(pid)] and len(rows) <= 3
     top = daemon.client().containers.get(paused).top(ps_args="-o pid,user,args")
     assert top["Titles"] == ["PID", "USER", "COMMAND"]
     assert [p for p in top["Processes"] if p[0] == str(pid)][0][1] == "root"
