@@ -169,7 +169,10 @@ def test_a_terminal_survives_a_flood_and_its_shell_ends_with_the_page(swarm, pag
     page.click("web.1")
     keys = page.terminal()
     page.run("""const {prototype} = window.Terminal, write = prototype.write;
-        prototype.write = function (text) { window.dropped ||= text.includes("was dropped"); write.call(this, text); }""")
+        prototype.write = function (text) {
+            window.dropped ||= text.includes("was dropped");
+            write.call(this, text);
+        }""")
     keys.send_keys("yes" + ENTER)
     wait_for("output is dropped", lambda: page.run("return window.dropped"))
     assert floods()
