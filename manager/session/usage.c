@@ -15,7 +15,7 @@
 #include "base/timers.h"
 
 #define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
-#define PERIODS_VALID 3    /* for which a node's report counts as current */
+#define PERIODS_VALID 3    /* periods after which a node's report expires */
 /* Far above any real host. They keep one node's false report from overflowing a service's sums. */
 #define NANO_CPUS_MAX (100000 * (uint64_t)NS_PER_SEC)
 #define MEMORY_MAX (1ull << 47)
@@ -34,8 +34,8 @@ struct usage {
 	struct store_watch watch;
 	struct usage_slot *slots[USAGE_KINDS];
 	size_t histories[USAGE_KINDS];
-	struct usage_slot
-		*ended;     /* tasks that have a history but no current values, oldest first */
+	/* Tasks that have a history but no current values, oldest first. */
+	struct usage_slot *ended;
 	int64_t expired_ns; /* the time of the latest search for outdated reports */
 	int64_t now_ns;     /* of the latest report or expiry */
 	uint64_t period_ms;
