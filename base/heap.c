@@ -23,7 +23,7 @@
 
 #define QUIET_US (HEAP_CHECK_MS * 50) /* CPU time between two checks that is quiet: 5 % */
 #define WORK_US 1000000               /* CPU time after which a trim is worthwhile */
-#define WORK_FAULTS 256               /* the same in page faults */
+#define WORK_FAULTS 256               /* the same in page faults; a trim itself causes about 40 */
 
 static char *heap_start; /* of the main arena */
 
@@ -124,7 +124,10 @@ bool heap_trim(void)
 
 /* ---- The periodic check ---- */
 
-/* Work after a trim has to fault its pages in again, so a token bucket keeps trims rare. */
+/*
+ * Work after a trim has to fault its pages in again, so a token bucket keeps trims rare. Work that
+ * is blocked looks quiet, and may free its memory after the trim, so the last trim is repeated.
+ */
 bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now)
 {
 	bool quiet = now.cpu_us - t->checked.cpu_us < QUIET_US;
@@ -133,9 +136,14 @@ bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now)
 
 	t->checked = now;
 	t->debt_ms = MAX_OF(t->debt_ms - HEAP_CHECK_MS, (int64_t)0);
-	if (!quiet || !worked || t->debt_ms > (int64_t)(LIMIT_HEAP_TRIMS - 1) * LIMIT_HEAP_TRIM_MS)
+	t->since_trim_ms += HEAP_CHECK_MS;
+	if (!quiet || t->debt_ms > (int64_t)(LIMIT_HEAP_TRIMS - 1) * LIMIT_HEAP_TRIM_MS)
+		return false;
+	if (!worked && !(t->repeat && t->since_trim_ms >= HEAP_REPEAT_MS))
 		return false;
 	t->debt_ms += LIMIT_HEAP_TRIM_MS;
+	t->since_trim_ms = 0;
+	t->repeat = worked;
 	t->trimmed = now;
 	return true;
 }
@@ -164,7 +172,6 @@ static void work_done(uv_work_t *work, int status)
 {
 	struct heap_trimmer *t = container_of(work, struct heap_trimmer, work);
 
-	t->trimmed = usage_now(); /* the trim's own page faults are no reason for another */
 	t->working = false;
 }
 

@@ -16,6 +16,7 @@
 #include <uv.h>
 
 #define HEAP_CHECK_MS 250
+#define HEAP_REPEAT_MS 10000 /* the time after which the last trim is repeated once */
 
 /* What the process has used since it started. */
 struct heap_usage {
@@ -27,7 +28,9 @@ struct heap_trimmer {
 	uv_work_t work;
 	struct heap_usage checked, trimmed; /* at the last check, and at the last trim */
 	int64_t debt_ms;                    /* grows with each trim, and shrinks with time */
-	size_t large_bytes;                 /* the size of a large heap at the last check */
+	int64_t since_trim_ms;
+	size_t large_bytes; /* the size of a large heap at the last check */
+	bool repeat;        /* the last trim has yet to be repeated */
 	bool working;
 };
 

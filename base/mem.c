@@ -5,8 +5,10 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #define THREAD_CACHE_MAX 1024 /* bytes of the largest allocation that malloc caches per thread */
 
@@ -24,6 +26,17 @@ static void *mem_or_abort(void *p)
 void *xmalloc(size_t size)
 {
 	return mem_or_abort(malloc(size ? size : 1));
+}
+
+/* malloc() may return pages that an earlier allocation made resident, so they are released. */
+void *xmalloc_sparse(size_t size)
+{
+	char *p = xmalloc(size);
+	size_t page = (size_t)getpagesize(), head = -(uintptr_t)p % page;
+
+	if (size >= head + page)
+		(void)madvise(p + head, (size - head) / page * page, MADV_DONTNEED);
+	return p;
 }
 
 /* glibc's calloc() bypasses the thread cache before version 2.41, but its malloc() does not. */

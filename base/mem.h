@@ -45,6 +45,8 @@ void *xmemdup(const void *p, size_t size);
 char *xstrdup(const char *s);
 char *xstrndup(const char *s, size_t n);
 char *xasprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* Like xmalloc(), for a large, long-lived block. Its pages become resident only when used. */
+void *xmalloc_sparse(size_t size);
 
 /* Frees `*dst` and replaces it with a copy of `s`, which may be NULL. */
 void str_set(char **dst, const char *s);

@@ -298,8 +298,8 @@ struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf 
 		h->conf.handshake_ms = LIMIT_HANDSHAKE_MS;
 	h->expiry_ns = INT64_MAX;
 	buf_init(&h->out, OUT_MAX);
-	h->in = xmalloc(STREAM_IN_SIZE);
-	h->plain = xmalloc(STREAM_PLAIN_SIZE);
+	h->in = xmalloc_sparse(STREAM_IN_SIZE);
+	h->plain = xmalloc_sparse(STREAM_PLAIN_SIZE);
 	(void)uv_idle_init(loop, &h->idle);
 	(void)uv_timer_init(loop, &h->tick);
 	(void)uv_timer_init(loop, &h->expiry);

@@ -264,8 +264,7 @@ struct history *history_new(struct store *s)
 	struct history *h = xcalloc(1, sizeof *h);
 
 	h->store = s;
-	/* Not zeroed, so that its pages become resident only as they are used. */
-	h->ring = xreallocarray(NULL, LIMIT_WATCH_CHANGES, sizeof *h->ring);
+	h->ring = xmalloc_sparse(LIMIT_WATCH_CHANGES * sizeof *h->ring);
 	h->oldest = h->version = store_version(s);
 	h->scratch = BUF_INIT(LIMIT_JSON_BODY);
 	h->watch = (struct store_watch){

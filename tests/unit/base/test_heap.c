@@ -63,6 +63,24 @@ static void all_arenas_keep_freed_memory_until_they_are_trimmed(void **state)
 	assert_int_equal(bursts_resident(), 0);
 }
 
+static void a_sparse_block_is_not_resident_even_if_its_memory_was_used_before(void **state)
+{
+	size_t page = (size_t)getpagesize();
+	unsigned char resident = 1;
+	char *block;
+
+	heap_configure();
+	block = xmalloc(2 * BURST);
+	explicit_bzero(block, 2 * BURST);
+	free(block);
+	block = xmalloc_sparse(BURST);
+	assert_int_equal(mincore(block + BURST / 2 - (uintptr_t)block % page, 1, &resident), 0);
+	assert_int_equal(resident & 1, 0);
+	explicit_bzero(block, BURST);
+	free(block);
+	free(xmalloc_sparse(1));
+}
+
 static void a_large_heap_is_not_trimmed(void **state)
 {
 	void *p = mmap(NULL, LIMIT_HEAP_TRIM, PROT_READ | PROT_WRITE,
@@ -128,6 +146,20 @@ static void a_trim_follows_work_once_the_process_is_quiet(void **state)
 	assert_true(check_after(&t, 100, 0));
 }
 
+/* Work that waits for the kernel looks quiet, and frees its memory after the trim. */
+static void the_last_trim_is_repeated_once(void **state)
+{
+	struct heap_trimmer t = {0};
+
+	assert_true(check_after(&t, 0, 1000));
+	for (int i = 1; i < HEAP_REPEAT_MS / HEAP_CHECK_MS; i++)
+		assert_false(check_after(&t, 0, 0));
+	assert_false(check_after(&t, BUSY_US, 0));
+	assert_true(check_after(&t, 0, 0));
+	for (int i = 0; i < 10 * HEAP_REPEAT_MS / HEAP_CHECK_MS; i++)
+		assert_false(check_after(&t, 0, 0));
+}
+
 static void trims_are_rate_limited(void **state)
 {
 	const int periods = 5;
@@ -147,8 +179,10 @@ int main(void)
 		/* This comes first, because a sanitizer keeps what the next test frees. */
 		TEST(a_large_heap_is_not_trimmed),
 		TEST(all_arenas_keep_freed_memory_until_they_are_trimmed),
+		TEST(a_sparse_block_is_not_resident_even_if_its_memory_was_used_before),
 		TEST(only_a_large_heap_gets_huge_pages),
 		TEST(a_trim_follows_work_once_the_process_is_quiet),
+		TEST(the_last_trim_is_repeated_once),
 		TEST(trims_are_rate_limited),
 	};
 
