@@ -13,6 +13,7 @@
 #include "manager/member/member.h"
 #include "manager/plan/plan.h"
 #include "manager/rules/plan_index.h"
+#include "manager/rules/service_global.h"
 #include "manager/rules/service_spec.h"
 #include "manager/session/service_logs.h"
 #include "manager/session/task_exec.h"

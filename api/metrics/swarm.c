@@ -99,6 +99,7 @@ struct swarm_metrics {
 	bool leads;
 	enum swarm_phase phase;
 	struct store_walk walk;
+	unsigned visits; /* in this event-loop iteration */
 	struct status_counter counter;
 	const struct service *counting; /* the service whose tasks `counter` is counting */
 	struct metric_table services, nodes;
@@ -196,13 +197,16 @@ static void service_metrics_add(struct swarm_metrics *s, const struct service *s
 		v[JOB_LAST_RUN] = (double)service->job->last_execution / NS_PER_SEC;
 }
 
-static void task_count_for_service(const struct object_row *row, const struct task *t, bool runs)
+static void task_count_for_service(struct swarm_metrics *s, const struct object_row *row,
+				   const struct task *t, bool runs)
 {
 	const struct service *service = (const struct service *)row->object;
 	double *v = row->values, ended_s = (double)task_ended_ns(t) / NS_PER_SEC;
 
 	v[SERVICE_READY] += runs && !t->status.paused && !t->status.unhealthy;
 	v[SERVICE_PENDING] += task_is_wanted(t) && t->status.state < TASK_ASSIGNED;
+	if (t->global && !service_is_job(&service->spec))
+		v[SERVICE_DESIRED] += global_task_is_unreplaced(s->view, service, t, &s->visits);
 	if (!service_is_job(&service->spec) || !task_has_finished(t))
 		return;
 	if (t->status.state != TASK_COMPLETE)
@@ -231,7 +235,7 @@ static void task_metrics_add(struct swarm_metrics *s, const struct task *t)
 
 	s->task_states[MIN_OF(t->status.state, (enum task_state)TASK_ORPHANED)]++;
 	if (service)
-		task_count_for_service(service, t, runs);
+		task_count_for_service(s, service, t, runs);
 	if (node && up && t->status.state >= TASK_ASSIGNED && !task_is_over(t))
 		task_count_for_node(s, node->values, t);
 	if (node)
@@ -297,7 +301,7 @@ static void swarm_metrics_step(struct swarm_metrics *s, struct buf *out)
 
 bool swarm_metrics_write(struct swarm_metrics *s, struct buf *out, size_t enough)
 {
-	for (unsigned i = 0; i < VISITS_AT_ONCE && s->phase != PHASE_WRITE; i++)
+	for (s->visits = 0; s->visits < VISITS_AT_ONCE && s->phase != PHASE_WRITE; s->visits++)
 		swarm_metrics_step(s, out);
 	return s->phase == PHASE_WRITE && metric_table_write(&s->nodes, out, enough) &&
 	       metric_table_write(&s->services, out, enough);

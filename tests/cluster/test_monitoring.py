@@ -136,6 +136,29 @@ def test_metrics_describe_services_and_containers(swarm, mended):
     assert len(m("shoal_certificate_not_after_timestamp_seconds")) == 2
 
 
+def test_a_failed_global_task_stays_desired_while_its_node_is_eligible(swarm, mended):
+    def counts(name):
+        m = scrape(swarm, swarm.leader())
+        return m("shoal_service_ready_tasks", service=name) + m("shoal_service_desired_tasks", service=name)
+
+    def ended(name, states):
+        wait_for(f"{name} has ended", lambda: states == sorted(
+            t["Status"]["State"] for t in swarm.tasks("m1", name, False) if t["DesiredState"] == "shutdown"))
+
+    swarm.update("m1", "/nodes/w1", {"Labels": {"agent": "yes"}})
+    where = {"Constraints": ["node.labels.agent==yes"]}
+    swarm.service("m1", "dead", {"Global": {}}, ["false"], Placement=where,
+                  RestartPolicy={"Condition": "any", "Delay": 1, "MaxAttempts": 1})
+    swarm.service("m1", "done", {"Global": {}}, ["true"], Placement=where, RestartPolicy={"Condition": "none"})
+    ended("dead", ["failed", "failed"])
+    ended("done", ["complete"])
+    wait_for("one task is missing", lambda: counts("dead") == [0, 1])
+    assert counts("done") == [0, 0]
+    for change, desired in ({"Availability": "pause"}, 0), ({"Availability": "active"}, 1), ({"Labels": {}}, 0):
+        swarm.update("m1", "/nodes/w1", change)
+        wait_for(f"{desired} are desired", lambda: counts("dead") == [0, desired])
+
+
 def test_an_oom_kill_is_counted_after_its_container_has_exited(swarm, mended):
     before, = scrape(swarm, "w1")("shoal_container_oom_events_total")
     swarm.service("m1", "hog", 1, ["tail", "/dev/zero"], **on_worker(
