@@ -166,7 +166,10 @@ static void a_running_task_takes_the_history_of_an_ended_one(void **state)
 static void the_largest_report_of_an_agent_is_not_too_large(void **state)
 {
 	char id[] = "0123456789012345678901234";
-	struct usage_report r = {.node = {id, UINT64_MAX, UINT64_MAX, UINT64_MAX}};
+	struct usage_report r = {.node = {.id = id,
+					  .age_ms = UINT64_MAX,
+					  .cpu_ns = UINT64_MAX,
+					  .memory = UINT64_MAX}};
 	auto_buf bytes = BUF_INIT(LIMIT_USAGE_REPORT);
 
 	for (size_t i = 0; i < LIMIT_USAGE_TASKS; i++)
