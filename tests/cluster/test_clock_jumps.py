@@ -99,6 +99,23 @@ def test_a_restart_without_managers_does_not_wait_for_a_clock_that_went_back(swa
     jump(swarm, 0)
 
 
+def test_a_jump_does_not_distort_the_cpu_usage_of_a_task(swarm):
+    def next_sample(last):
+        return wait_for("a sample", lambda: (now := swarm.get("m1", f"/usage/tasks/{task['ID']}").get("Current", {}))
+                        != last and "NanoCPUs" in now and now)
+
+    service = swarm.service("m1", "busy", 1, ["sh", "-c", "trap exit TERM; while :; do :; done"],
+                            Resources={"Limits": {"NanoCPUs": 10**8}}, **ON_W1)
+    task, = swarm.wait_running("m1", service, 1)
+    sample = next_sample({})
+    jump(swarm, 7)
+    for _ in range(2):  # The first may have been taken before the jump.
+        sample = next_sample(sample)
+        assert 10**6 < sample["NanoCPUs"] < 2 * 10**8
+    swarm.ask("m1", "DELETE", f"/services/{service}")
+    jump(swarm, 0)
+
+
 @pytest.mark.destructive
 def test_an_old_certificate_is_renewed(swarm):
     """At four fifths of its life at the latest: 72 of 90 days."""

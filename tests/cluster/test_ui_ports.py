@@ -3,6 +3,7 @@
 import http.client
 import json
 import re
+import select
 import socket
 import subprocess
 import urllib.parse
@@ -49,6 +50,26 @@ def test_the_loopback_port_relays_through_ssh(swarm, tmp_path):
         assert json.loads(subprocess.check_output(command))[0]["Description"]["Hostname"] == "m1"
         script(tmp_path / "ssh", "exit 255")
         assert "ssh has exited" in json.loads(subprocess.check_output(command))["message"]
+
+
+@pytest.mark.slow
+def test_a_terminal_that_is_closed_while_it_starts_leaves_no_process(swarm, mended):
+    """The delays cover the moments before, during and after the start of the process."""
+    def ps():
+        return swarm.exec_in(task, "ps", "-o", "stat,args").stdout
+
+    swarm.service("m1", "web", 1)
+    task, = swarm.wait_running("m1", "web", 1)
+    body = {"Cmd": ["sleep", "777"], "Tty": True, "AttachStdin": True, "AttachStdout": True}
+    for step in range(100):
+        exec_id = swarm.ask("m1", "POST", f"/tasks/{task['ID']}/exec", body)["Id"]
+        with socket.socket(socket.AF_UNIX) as s:
+            s.connect(str(swarm.socket("m1")))
+            s.sendall(f"GET /exec/{exec_id}/ws HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+                      f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {'A' * 22}==\r\n\r\n".encode())
+            if select.select([s], [], [], step / 2000 if step < 99 else 30)[0]:
+                assert s.recv(12) == b"HTTP/1.1 101"
+    wait_for("all have ended", lambda: not re.search(r"(?m)^[^Z].* sleep 777$", ps()), show=ps)
 
 
 @pytest.mark.slow
