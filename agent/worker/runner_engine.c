@@ -78,6 +78,19 @@ static const char *awaited_of(const struct container *c)
 	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
 }
 
+/* Skips empty output, such as that of a check that was killed with its container. */
+static const char *health_output_of(const struct container *c)
+{
+	const char *output = NULL;
+
+	if (!c->health)
+		return NULL;
+	LIST_EACH (result, &c->health->log)
+		if (result->exit_code != 0 && str_is_set(result->output))
+			output = result->output;
+	return output;
+}
+
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
 	bool running;
@@ -98,6 +111,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.error = str_is_set(c->error) ? c->error
 			 : c->oom_killed      ? "out of memory"
 					      : NULL,
+		.health_output = running ? NULL : health_output_of(c),
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,
 	};

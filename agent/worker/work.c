@@ -10,8 +10,10 @@
 
 #include "agent/worker/worker_impl.h"
 #include "base/clock.h"
+#include "base/limits/service.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text/utf8.h"
 
 #define RETRY_MS 1000 /* delay before a transient failure is retried */
 
@@ -80,6 +82,18 @@ static void op_stop(struct work *work);
 
 /* ---- Exits ---- */
 
+/* Keeps the end of the output, where a command usually reports its error. */
+static void health_output_note(struct work *work, const char *output)
+{
+	struct container_status *c = status_of(work)->container;
+	size_t n = output ? strlen(output) : 0;
+
+	if (!c || !n)
+		return;
+	free(c->health_output);
+	c->health_output = utf8_repair(output + n - MIN_OF(n, (size_t)LIMIT_TASK_HEALTH_OUTPUT));
+}
+
 static void exit_report(struct work *work, const struct runner_state *state)
 {
 	auto_free char *err = NULL;
@@ -88,6 +102,7 @@ static void exit_report(struct work *work, const struct runner_state *state)
 	if (work->stopping || !work_is_wanted(work)) {
 		work_status(work, TASK_SHUTDOWN, "shutdown", NULL);
 	} else if (work->unhealthy) {
+		health_output_note(work, state->health_output);
 		err = xasprintf("task: non-zero exit (%d): unhealthy container", state->exit_code);
 		work_status(work, TASK_FAILED, "started", err);
 	} else if (state->exit_code == 0 && !state->error) {

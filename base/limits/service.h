@@ -6,6 +6,7 @@
 #define LIMIT_DATA_PENDING_STREAMS 64 /* streams per node that have not presented a ticket */
 #define LIMIT_DATA_REQUESTS 4096      /* pending stream requests from another manager */
 #define LIMIT_TASK_EXECS 1024         /* task execs that one manager tracks */
+#define LIMIT_TASK_HEALTH_OUTPUT 512  /* bytes of health check output in a task's status */
 #define LIMIT_EXEC_CONFIG (1u << 20)  /* bytes of an exec's command and environment, as JSON */
 #define LIMIT_EXEC_INPUT (256u << 10) /* bytes of unacknowledged input of an exec */
 #define LIMIT_EXEC_OPEN_MS 10000      /* wait for the node to start an exec */

@@ -22,6 +22,7 @@ static const struct field container_status_fields[] = {
 	FIELD_STR(T, 1, container, "ContainerID", 0),
 	FIELD_I64(T, 2, pid, "PID", 0),
 	FIELD_I64(T, 3, exit_code, "ExitCode", 0),
+	FIELD_STR(T, 4, health_output, "HealthOutput", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(container_status, container_status_fields, TABLE_REST(container_status));

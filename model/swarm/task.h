@@ -41,6 +41,7 @@ struct container_status {
 	char *container;
 	int64_t pid;
 	int64_t exit_code;
+	char *health_output; /* of a failed health check, if the task has failed as unhealthy */
 	struct table_rest *rest;
 };
 extern const struct table container_status_table;

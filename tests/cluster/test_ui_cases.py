@@ -14,6 +14,7 @@ FLAGS = LISTEN, "--tls-swarm", "--ui"
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0, *FLAGS), pytest.mark.timers("usage=1s")]
 
 TASKS = 200_000  # TASKS_MAX in ui/api/state.js
+LINE = 4096  # LINE_MAX in ui/api/logs.js
 DISK = shutil.disk_usage("/var/tmp")
 ONCE = {"RestartPolicy": {"Condition": "none"}}
 
@@ -50,6 +51,25 @@ def test_a_dead_global_service_is_a_problem_and_a_working_job_is_not(swarm, page
     page.run("location.hash = '#/'")
     page.sees("agent runs 0 of 1 replica", "non-zero exit (1)")
     assert "batch" not in page.text()
+
+
+def test_a_global_service_without_a_node_becomes_a_problem(swarm, page):
+    swarm.service("m1", "agent", {"Global": {}}, Placement={"Constraints": ["node.labels.absent==yes"]})
+    page.sees("1 service")
+    assert "runs on no node" not in page.text()
+    page.run("const now = Date.now; Date.now = () => now() + 120e3")
+    page.sees("agent runs on no node", "No active node meets its constraints")
+
+
+def test_an_unhealthy_task_shows_the_output_of_its_check(swarm, page):
+    swarm.service("m1", "sick", 1, **ONCE, ContainerSpec={
+        "Image": IMAGE, "Command": ["sleep", "600"], "StopGracePeriod": 1, "Healthcheck": {
+            "Test": ["CMD-SHELL", "echo '<b>no</b> database'; false"], "Interval": 10**8, "Retries": 1}})
+    page.sees("unhealthy container", "Open a failed task")
+    open_service(page, "sick")
+    page.click("↳ sick.1")
+    page.sees("Health check\n<b>no</b> database")
+    page.screenshot("health")
 
 
 def test_expiring_certificates_are_problems(swarm, page):
@@ -120,6 +140,36 @@ def test_scaling_shows_warnings_and_keeps_large_integers(swarm, page):
     page.click("Close")
     page.done()
     assert container_spec(swarm, "auto")["Ulimits"] == limits
+
+
+def test_an_old_browser_refuses_to_round_large_integers(swarm, page):
+    limits = [{"Name": "memlock", "Soft": 2**62 + 1, "Hard": 2**62 + 1}]
+    swarm.service("m1", "exact", 0, ContainerSpec={"Image": IMAGE, "Ulimits": limits})
+    open_service(page, "exact")
+    page.run("delete JSON.rawJSON")
+    page.act("Scale", value="1")
+    page.sees("This browser would round the field")
+    assert swarm.get("m1", "/services/exact")["Spec"]["Mode"] == {"Replicated": {"Replicas": 0}}
+
+
+def test_the_audit_page_shows_the_warning_of_the_daemon(page):
+    page.run("""const real = fetch;
+        window.fetch = async (url, options) => {
+            const response = await real(url, options);
+            return url.includes("/audit") ? new Response(response.body, {headers: {"X-Shoal-Warning": "No quorum"}})
+                : response;
+        }""")
+    page.click("Activity")
+    page.click("Audit log")
+    page.sees("No quorum")
+
+
+def test_a_long_log_line_is_cut(swarm, page):
+    swarm.service("m1", "wide", 1, ["sh", "-c", f"printf '%0{LINE}d\\n%0{LINE}dX\\n' 1 2"], **ONCE)
+    open_service(page, "wide")
+    page.click("Logs")
+    page.sees("0" * (LINE - 1) + "2…")
+    assert "0" * (LINE - 1) + "1\n" in page.text()
 
 
 def test_the_next_user_sees_nothing_of_the_previous_one(swarm, mended, tmp_path):

@@ -4,10 +4,11 @@ healthy, one that becomes unhealthy has failed and is replaced, and the start pe
 """
 
 import json
+import subprocess
 
 import needs
 import pytest
-from enginelib import IMAGE
+from enginelib import BUILD, IMAGE
 from servicelib import tasks
 from waiting import wait_for
 
@@ -64,6 +65,19 @@ def test_one_that_never_gets_healthy(daemon, service):
     box = service("--health-cmd", "false", "--health-retries", "2", "--restart-condition", "none")
     t = first(daemon, box, "failed")
     assert "unhealthy container" in t["Status"]["Err"]
+    assert "HealthOutput" not in t["Status"]["ContainerStatus"]
+
+
+def test_a_failed_task_keeps_the_end_of_its_health_output(daemon, service):
+    kept = 512  # LIMIT_TASK_HEALTH_OUTPUT
+    box = service("--health-cmd", r"printf '%01000d\377 refused' 0; false", "--health-retries", "1",
+                  "--restart-condition", "none")
+    t = first(daemon, box, "failed")
+    output = "0" * (kept - 9) + "\ufffd refused"
+    assert t["Status"]["ContainerStatus"]["HealthOutput"] == output
+    assert output + "\n" == subprocess.check_output(
+        [BUILD / "bin/shoal", "-H", f"unix://{daemon.sock}", "inspect", "--format",
+         "{{.Status.ContainerStatus.HealthOutput}}", t["ID"]], text=True)
 
 
 @pytest.mark.docker_cli(26)

@@ -14,7 +14,7 @@ const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f]/g;
 function entry(line, stderr) {
   const [prefix = "", time = "", task = ""] = ENTRY.exec(line) ?? [];
   const text = line.slice(prefix.length, prefix.length + LINE_MAX).replace(TERMINAL_CODES, "").trimEnd();
-  return { time, task, stderr, text: line.length > prefix.length + LINE_MAX ? `${text}…` : text };
+  return { time, task, stderr, text: line.trimEnd().length > prefix.length + LINE_MAX ? `${text}…` : text };
 }
 
 /**

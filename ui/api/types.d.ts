@@ -39,7 +39,7 @@ interface Task extends Stored {
   DesiredState: string;
   Status: {
     Timestamp: string; State: string; Message?: string; Err?: string;
-    ContainerStatus?: { ContainerID?: string; ExitCode?: number };
+    ContainerStatus?: { ContainerID?: string; ExitCode?: number; HealthOutput?: string };
   };
   NoTraffic?: string;
   JobIteration?: { Index: number };

@@ -15,8 +15,8 @@ const ADVICE = [
   [/port.*in use/, "Publish another port, or run fewer replicas than there are nodes."],
   [/no suitable node/, "Add a node, or activate one that is paused or drained."],
   [/image|manifest|pull|registry/i, "Check the image's name, and the credentials for its registry."],
+  [/unhealthy|health check/, "Open a failed task to see the output of its health check."],
   [/out of memory|\(137\)/i, "The process was killed. If it ran out of memory, raise the service's limit."],
-  [/unhealthy|health check/, "Check the service's health check and its logs."],
   [/node .* is down/, "Bring the node back."],
 ];
 

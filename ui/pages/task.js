@@ -10,7 +10,8 @@ import { ago, badge, facts, heading, missing, nodeLink, panel, serviceLink, tabs
 /** @param {Task} t */
 const details = t => panel("Details", facts({
   Error: t.Status.Err && h("span.error", null, t.Status.Err), "No traffic": t.NoTraffic,
-  State: [`${t.Status.Message ?? t.Status.State}, `, ago(t.Status.Timestamp)], "Desired state": t.DesiredState,
+  "Health check": t.Status.ContainerStatus?.HealthOutput && h("pre", null, t.Status.ContainerStatus.HealthOutput),
+  State: [`${isLive(t) && t.Status.Message || t.Status.State}, `, ago(t.Status.Timestamp)], "Desired state": t.DesiredState,
   "Exit status": !isLive(t) && String(t.Status.ContainerStatus?.ExitCode ?? ""),
   Service: serviceLink(t.ServiceID), Node: nodeLink(t.NodeID), Image: h("code", null, t.Spec.ContainerSpec?.Image),
   Addresses: t.NetworksAttachments?.map(a => h("div", null, `${a.Addresses?.join(", ") ?? ""} in ${a.Network.Spec.Name}`)),

@@ -16,7 +16,7 @@ function chart(title, samples, field, format, usage) {
   const limit = field === "NanoCPUs" ? usage?.MaxNanoCPUs : usage?.MaxMemoryBytes;
   const header = h("header", null, h("h2", null, title),
     h("span", null, format(usage?.Current?.[field]), limit ? h("span.muted", null, ` of ${format(limit)}`) : null));
-  if (points.length < 2) return h("section.panel", null, header, empty("Waiting for samples."));
+  if (points.length < 2) return h("section.panel", null, header, empty("There are too few samples for a graph."));
 
   const [first, last] = [points[0].t, points[points.length - 1].t];
   const peak = Math.max(...points.map(p => p.v));
