@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import re
 import select
 import socket
@@ -9,7 +10,7 @@ import subprocess
 import urllib.parse
 
 import pytest
-from browserlib import in_hub, own_socket, shoal_ui
+from browserlib import ENTER, Browser, in_hub, own_socket, shoal_ui
 from swarmlib import BIN, resident_mb
 from tokenlib import LISTEN, PORT, Client, token
 from waiting import assert_stays, wait_for
@@ -50,6 +51,36 @@ def test_the_loopback_port_relays_through_ssh(swarm, tmp_path):
         assert json.loads(subprocess.check_output(command))[0]["Description"]["Hostname"] == "m1"
         script(tmp_path / "ssh", "exit 255")
         assert "ssh has exited" in json.loads(subprocess.check_output(command))["message"]
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not os.path.exists("/usr/sbin/sshd"), reason="needs openssh-server")
+def test_a_browser_uses_the_ui_through_openssh(swarm, mended, tmp_path):
+    for key in "host", "user":
+        subprocess.check_call(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / key])
+    (tmp_path / "config").write_text(
+        f"ListenAddress 127.0.0.1:2222\nHostKey {tmp_path}/host\nAuthorizedKeysFile {tmp_path}/user.pub\n"
+        f"StrictModes no\nPidFile none\nUsePAM yes\nLogLevel ERROR\n"
+        f"ForceCommand {BIN}/shoal -H unix://{swarm.socket('m1')} system dial-stdio\n")
+    script(tmp_path / "ssh", f'exec /usr/bin/ssh -F none -i {tmp_path}/user -o StrictHostKeyChecking=accept-new '
+                             f'-o UserKnownHostsFile={tmp_path}/known "$@"')
+    server = ["unshare", "--mount", "sh", "-c",
+              f"mount -t tmpfs none /run && mkdir /run/sshd && exec /usr/sbin/sshd -D -e -f {tmp_path}/config"]
+    swarm.service("m1", "web", 1)
+    with in_hub(swarm), subprocess.Popen(server) as sshd:
+        try:
+            wait_for("sshd listens", lambda: subprocess.check_output(["ss", "-Hltn", "sport = 2222"]))
+            with (shoal_ui("-H", "ssh://root@127.0.0.1:2222", env={"PATH": str(tmp_path)}) as ui,
+                  Browser(tmp_path) as page):
+                page.driver.get(ui.stdout.readline())
+                page.click("Services")
+                page.click("web")
+                page.sees("1/1 running")
+                page.click("web.1")
+                page.terminal().send_keys("exit 7" + ENTER)
+                page.sees("The command exited with status 7")
+        finally:
+            sshd.kill()
 
 
 @pytest.mark.slow
