@@ -36,6 +36,14 @@ def live(api):
     api.remove_container(container)
 
 
+def created_processes(folder):
+    """Returns the calls that created a process. The daemon lists the host's firewall rules at times of its own."""
+    traces = {file.suffix[1:]: file.read_text() for file in folder.glob("trace.*")}
+    calls = re.findall(r"^((?:clone3?|v?fork)\(.*) = (\d+)$", "\n".join(traces.values()), re.M)
+    return [call for call, child in calls if "CLONE_THREAD" not in call
+            and not re.search(r'^execve\("[^"]*/ip6?tables", .*"-S"\]', traces.get(child, ""), re.M)]
+
+
 def test_the_cost_of_one_container(daemon, tmp_path):
     def traces():
         return [file.read_text() for file in tmp_path.glob("trace.*")]
@@ -55,9 +63,8 @@ def test_the_cost_of_one_container(daemon, tmp_path):
             strace.terminate()
             strace.communicate()
 
-    created = [line for line in re.findall(r"^(?:clone3?|v?fork)\(.*", "".join(traces()), re.M)
-               if "CLONE_THREAD" not in line]
-    assert len(created) <= PROCESSES, created
+    created = created_processes(tmp_path)
+    assert len(created) == PROCESSES, created
     assert sum("CLONE_VM" not in line for line in created) <= MEMORY_COPIES, created
 
     init, = (text.split('execve("/bin/true"')[0] for text in traces() if 'execve("/bin/true"' in text)
