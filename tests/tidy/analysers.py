@@ -76,6 +76,8 @@ def select(root, build, changed=None):
     """
     # A source of several programs is judged once: twice in one process, and va_start() is overlooked.
     entries = {Path(entry["file"]): entry for entry in json.loads((build / "compile_commands.json").read_text())}
+    # Generated sources hold only data, and do not exist because nothing is built here.
+    entries = {path: entry for path, entry in entries.items() if not path.is_relative_to(build)}
     if changed is not None:
         entries = {path: entries[path] for path in affected(root, entries, {root / path for path in changed})}
     selected = build / "selected"

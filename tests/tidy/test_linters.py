@@ -84,6 +84,6 @@ def test_an_unknown_commit_selects_everything(tmp_path):
 def test_a_changed_header_is_checked_through_one_includer(tmp_path, changed, expected):
     write(tmp_path, {"a.c": '#include "b.h"\n', "b.c": '#include "b.h"\n', "c.c": "", "b.h": '#include "deep.h"\n',
                      "deep.h": "", "build/compile_commands.json": json.dumps(
-                         [{"file": str(tmp_path / name)} for name in ("a.c", "b.c", "c.c", "c.c")])})
+                         [{"file": str(tmp_path / name)} for name in ("a.c", "b.c", "c.c", "c.c", "build/made.c")])})
     _, entries = analysers.select(tmp_path, tmp_path / "build", None if changed is None else map(Path, changed.split()))
     assert [Path(entry["file"]).name for entry in entries] == expected.split()
