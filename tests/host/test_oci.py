@@ -242,10 +242,13 @@ def test_a_signal_never_goes_to_a_reused_pid(oci, rootfs):
     pid = oci.state(ident)["pid"]
     os.kill(pid, signal.SIGKILL)
     assert is_gone(pid)
+    state = oci.root / ident / "state.json"
+    text = json.loads(state.read_text())
+    # Start times have the resolution of a clock tick. The kernel takes longer than that to reuse a PID.
+    wait_for("the next clock tick",
+             lambda: time.clock_gettime(time.CLOCK_BOOTTIME) * os.sysconf("SC_CLK_TCK") > text["startTime"] + 1)
     other = subprocess.Popen(["sleep", "1000"])
     try:
-        state = oci.root / ident / "state.json"
-        text = json.loads(state.read_text())
         text["pid"] = other.pid
         state.write_text(json.dumps(text))
         assert oci.state(ident)["status"] == "stopped"
