@@ -21,11 +21,10 @@ struct runner_state {
 	bool unhealthy, paused;
 	const char *container; /* container ID */
 	int64_t pid;
-	int exit_code;     /* valid after an exit */
-	const char *error; /* the reason for the exit, if more than the code is known */
-	const char
-		*health_output; /* after an exit, that of the last failed health check, or NULL */
-	int64_t finished_ns;    /* wall clock */
+	int exit_code;             /* valid after an exit */
+	const char *error;         /* the reason for the exit, if more than the code is known */
+	const char *health_output; /* of the last failed check, after an exit; or NULL */
+	int64_t finished_ns;       /* wall clock */
 	const struct port_status *ports; /* ports published on this node, or NULL */
 	const char *doing;               /* a progress message, during a slow preparation */
 };
