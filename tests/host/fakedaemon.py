@@ -144,7 +144,7 @@ ANSWERS = {
     "GET /nodes/" + NODE: node(NODE, "node2", True),
     "GET /info": {"Swarm": {"NodeID": NODE, "LocalNodeState": "active"}, "NCPU": 2,
                   "ServerVersion": "28.2.2", "MemTotal": 1 << 30, "Name": "host"},
-    "GET /version": {"Version": "0.2.0", "ApiVersion": "1.51", "MinAPIVersion": "1.24",
+    "GET /version": {"Version": "0.3.0", "ApiVersion": "1.51", "MinAPIVersion": "1.24",
                      "Os": "linux", "Arch": "amd64", "KernelVersion": "6.1"},
     "GET /services": [service("web10", "x" * 25, 1), service("web2", SERVICE, 2)],
     "GET /services/" + SERVICE: service("web2", SERVICE, 2),

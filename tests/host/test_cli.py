@@ -225,7 +225,7 @@ def test_inspect_and_its_templates(daemon):
 
 def test_version_and_info(daemon):
     assert "API version:      1.51 (minimum version 1.24)" in shoal(daemon, "version").stdout
-    assert shoal(daemon, "version", "-f", "{{.Server.Version}}").stdout == "0.2.0\n"
+    assert shoal(daemon, "version", "-f", "{{.Server.Version}}").stdout == "0.3.0\n"
     info = shoal(daemon, "info").stdout
     assert " Swarm: active\n" in info and " Total Memory: 1GiB\n" in info
     assert daemon.requests()[-1] == "GET /info"
