@@ -45,7 +45,8 @@ def _cached(name, install):
 def debian_program(package, program):
     """Returns the path of a program of an installed package. `program` is a name or a pattern for an absolute path."""
     found = shutil.which(program) or program.startswith("/") and max(Path("/").glob(program[1:]), default=None)
-    return Path(found or pytest.skip(f"needs the package {package}"))
+    path = Path(found or pytest.skip(f"needs the package {package}"))
+    return path.readlink() if str(path.parent) == os.environ["PATH"] else path  # see runner/programs.py
 
 
 def conda_program(package, program):

@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from runner import parts
+from runner import parts, programs
 from runner.jobs import TOP, Job, Queue, default_capacity
 from runner.report import Report
 from runner.results import SKIPPED, Case
@@ -60,10 +60,18 @@ def expected_skips():
     return [line for line in EXPECTED_SKIPS.read_text().splitlines() if line and not line.startswith("#")]
 
 
-def install(args):
-    groups = parts.package_groups(args.parts, args.tier == "full")
+def install(groups):
     if subprocess.run([TOP / "deploy/deps", "--for", ",".join(groups)], stdin=subprocess.DEVNULL).returncode:
         print("Not all packages could be installed. Tests that need a missing one are skipped.", flush=True)
+
+
+def hide_undeclared_programs(groups, directory):
+    """Makes `directory` the PATH of the tests."""
+    if not shutil.which("dpkg-query"):
+        print("This host has no dpkg, so the tests can run programs that deploy/deps does not declare.", flush=True)
+        return
+    programs.link_declared(groups, directory)
+    os.environ["PATH"] = str(directory)
 
 
 def set_environment(args):
@@ -88,14 +96,18 @@ def plan_jobs(args, scratch, report):
 def main(argv=None):
     args = arguments(argv)
     report = Report(expected_skips() if args.strict else None)
-    install(args)
+    groups = parts.package_groups(args.parts, args.tier == "full")
+    install(groups)
     set_environment(args)
     scratch = Path(tempfile.mkdtemp(prefix="shoal-test-"))
     (scratch / "logs").mkdir()
     queue = Queue(scratch / "logs", report.add, args.jobs, args.minutes * 60)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, queue.interrupt)
-    queue.run(plan_jobs(args, scratch, report))
+    jobs = plan_jobs(args, scratch, report)
+    with tempfile.TemporaryDirectory(prefix="shoal-path-") as directory:
+        hide_undeclared_programs(groups, Path(directory))
+        queue.run(jobs)
     # A mount that a test left behind could lead the removal to files outside the directory.
     if report.succeeded() and str(scratch) not in Path("/proc/self/mountinfo").read_text():
         shutil.rmtree(scratch, ignore_errors=True)

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import signal
 import sys
 import threading
@@ -57,10 +58,12 @@ def execute(tmp_path):
 @pytest.fixture
 def main(monkeypatch, capsys, tmp_path):
     """Runs deploy/test with one part that consists of the jobs; returns the exit status and the lines printed."""
-    def call(*listed, words=(), part=None):
+    def call(*listed, words=(), part=None, hide=False):
         part = part or (lambda plan: plan.jobs.extend(listed))
         monkeypatch.setattr(parts, "PARTS", {"part": part})
-        monkeypatch.setattr(run, "install", lambda args: None)
+        monkeypatch.setattr(run, "install", lambda groups: None)
+        if not hide:  # It takes half a second.
+            monkeypatch.setattr(run, "hide_undeclared_programs", lambda *_: None)
         monkeypatch.setattr(run.signal, "signal", lambda *_: None)
         monkeypatch.setattr(run.tempfile, "tempdir", str(tmp_path))
         monkeypatch.setattr(os, "environ", dict(os.environ))
@@ -146,6 +149,21 @@ def test_the_quick_tier_installs_no_linter_emulator_or_peer():
     assert parts.package_groups(parts.QUICK_PARTS, False) == ["daemon", "unit"]
     assert parts.package_groups(["gcc"], True) == ["unit"]
     assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "lint", "slow", "unit", "vm"]
+
+
+@pytest.mark.skipif(not shutil.which("dpkg-query"), reason="needs dpkg")
+@pytest.mark.parametrize("program, last_line", [
+    ("sed", "1 passed, 0 failed, 0 skipped"),  # essential
+    ("cc", "1 passed, 0 failed, 0 skipped"),  # an alternative that a declared package provides
+    ("ld", "1 passed, 0 failed, 0 skipped"),  # from a dependency of a declared package
+    ("strace", "0 passed, 1 failed, 0 skipped"),  # installed, but for another group
+    ("local-tool", "0 passed, 1 failed, 0 skipped"),
+])
+def test_a_test_can_run_only_the_programs_that_its_tier_declares(main, tmp_path, monkeypatch, program, last_line):
+    (tmp_path / "local-tool").symlink_to("/bin/true")
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    assert shutil.which(program)
+    assert main(shell("test", f"{program} --version"), hide=True)[1][-1] == last_line
 
 
 def test_jobs_run_side_by_side(execute, tmp_path):

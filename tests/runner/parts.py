@@ -7,6 +7,7 @@ A part runs at one of two depths. `quick` leaves out the pytest tests that are m
 
 import importlib.util
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -67,7 +68,8 @@ class Plan:
             argv = ["deploy/build", "--tests", "--werror", "--dir", directory, *(options or ("--cc", "gcc"))]
             self.builds[directory, target] = self.add(
                 part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
-                needs=earlier, load=load, rank=rank)
+                # CMake stores the paths of its tools, and the tests' PATH lasts for only one run.
+                env={"PATH": os.environ["PATH"]}, needs=earlier, load=load, rank=rank)
         return self.builds[directory, target]
 
     def programs(self):
