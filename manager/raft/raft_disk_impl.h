@@ -43,7 +43,7 @@ void disk_watch(struct raft_disk *d);
 /* Logs that `what` failed and exits the process. `why` may be NULL. */
 void disk_fatal(const struct raft_disk *d, const char *what, const char *why)
 	__attribute__((noreturn));
-/* Returns whether the disk lacks space for another log segment. */
+/* Returns whether the disk lacks space or inodes for another log segment. */
 bool disk_is_full(const struct raft_disk *d);
 /* Returns the free space for the log, in KiB. */
 unsigned short disk_capacity(struct raft_disk *d);

@@ -21,11 +21,14 @@
 #define RESERVE_BYTES (256u << 10)
 /* Space for raft_uv's next segment, plus a margin. */
 #define FULL_BYTES (10u << 20)
+/* Inodes for its preallocated segments and a snapshot's two files, plus a margin. */
+#define FULL_INODES 8
 #define SEGMENT_KIB 8192 /* raft_uv's segment size */
 #define WARN_EVERY_MS 60000
-#define FULL_TEXT                                                                          \
-	"the disk of %s is full: this manager cannot store changes until space is freed; " \
-	"the swarm accepts writes only while a majority of its managers can store them"
+#define FULL_TEXT                                                                               \
+	"the disk of %s is full: this manager cannot store changes until space or "             \
+	"inodes are freed; the swarm accepts writes only while a majority of its managers can " \
+	"store them"
 
 void disk_fatal(const struct raft_disk *d, const char *what, const char *why)
 {
@@ -39,7 +42,10 @@ bool disk_is_full(const struct raft_disk *d)
 {
 	struct statvfs st;
 
-	return statvfs(d->dir, &st) == 0 && st.f_bavail * st.f_frsize < FULL_BYTES;
+	if (statvfs(d->dir, &st) < 0)
+		return false;
+	/* File systems that allocate inodes on demand, such as btrfs, report a total of 0. */
+	return st.f_bavail * st.f_frsize < FULL_BYTES || (st.f_files && st.f_favail < FULL_INODES);
 }
 
 static void speak_of_full(struct raft_disk *d)

@@ -15,6 +15,7 @@ from waiting import wait_for
 pytestmark = pytest.mark.slow
 
 DISK_MB = 192
+INODES = 500
 CALLS = ("pwritev", "fsync", "fallocate", "ftruncate", "rename")
 BIG = 400000  # bytes of a write that soon fills the log's files that were made ahead
 LINE = 100_000  # a program takes no longer ones
@@ -28,7 +29,7 @@ class DiskCluster(FaultCluster):
         try:
             for node in self.nodes:
                 self.inside(node, "mkdir", "-m", "700", self.disk(node))
-                size = f"size={DISK_MB}m,mode=700"
+                size = f"size={DISK_MB}m,nr_inodes={INODES},mode=700"
                 self.inside(node, "mount", "-t", "tmpfs", "-o", size, "tmpfs", self.disk(node))
             self.form()
         except BaseException:
@@ -58,8 +59,12 @@ class DiskCluster(FaultCluster):
         free = self.inside(node, "df", "--output=avail", self.disk(node)).split()[-1]
         assert int(free) < 100, free
 
+    def fill_inodes(self, node):
+        self.inside(node, "sh", "-c", f"seq -f '{self.disk(node)}/filler-%g' {INODES} | xargs touch", check=False)
+        assert self.inside(node, "df", "--output=iavail", self.disk(node)).split()[-1] == "0"
+
     def make_room(self, node):
-        self.inside(node, "rm", "-f", f"{self.disk(node)}/filler")
+        self.inside(node, "sh", "-c", f"rm -f {self.disk(node)}/filler*")
 
     def write_big(self, node, name):
         big = [f"FILL{n}={'x' * LINE}" for n in range(BIG // LINE)]
@@ -132,11 +137,15 @@ def write_again(swarm, node, name):
     wait_for(f"{node} accepts writes again", lambda: swarm.service(node, name, 0), 30)
 
 
-def test_a_full_disk_refuses_writes_and_goes_on_when_there_is_room(lone):
+FILLS = pytest.mark.parametrize("fill", [DiskCluster.fill, DiskCluster.fill_inodes], ids=["bytes", "inodes"])
+
+
+@FILLS
+def test_a_full_disk_refuses_writes_and_goes_on_when_there_is_room(lone, fill):
     service = lone.service("m1", "steady", 3)
     lone.wait_running("m1", service, 3)
     before = lone.running("m1", service)
-    lone.fill("m1")
+    fill(lone, "m1")
     accepted, refusal = write_until_refused(lone, "m1", "full")
     assert "disk" in refusal.message and "full" in refusal.message, refusal
     assert lone.names("m1") == accepted | {"steady"}, "reads go on"
@@ -153,17 +162,18 @@ def test_a_full_disk_refuses_writes_and_goes_on_when_there_is_room(lone):
     wait_for("the same tasks", lambda: lone.running("m1", service) == before)
 
 
-def test_a_manager_that_starts_on_a_full_disk_goes_on_when_there_is_room(lone):
+@FILLS
+def test_a_manager_that_starts_on_a_full_disk_goes_on_when_there_is_room(lone, fill):
     """It cannot lead before it can write, as a new leader first writes an entry of its own."""
     service = lone.service("m1", "steady", 2)
     lone.wait_running("m1", service, 2)
     before = lone.running("m1", service)
-    lone.fill("m1")
+    fill(lone, "m1")
     accepted, _ = write_until_refused(lone, "m1", "before")
     lone.kill_now("m1")
     lone.wait_ended("m1")
     said = len(lone.log("m1"))
-    lone.fill("m1")
+    fill(lone, "m1")
     lone.tool("start", "m1")
     full = f"{lone.disk('m1')}/raft is full"
     wait_for("the log says so", lambda: full in lone.log("m1")[said:], 30)
