@@ -48,5 +48,6 @@ int64_t clocks_time(const struct clocks *c, int64_t own_ns, int64_t swarm_ns, ui
 		v[n++] = swarm_ns;
 	qsort(v, n, sizeof *v, time_compare);
 	middle = v[n / 2];
-	return MIN_OF(MAX_OF(own_ns, middle - CLOCKS_NEAR_NS), middle + CLOCKS_NEAR_NS);
+	return own_ns >= middle - CLOCKS_NEAR_NS && own_ns <= middle + CLOCKS_NEAR_NS ? own_ns
+										      : middle;
 }

@@ -11,8 +11,8 @@
 
 #include "base/limits/raft.h"
 
-/* The maximum distance from the median of the managers' clocks. */
-#define CLOCKS_NEAR_NS (10 * 1000000000LL)
+/* This close to the median, a manager's own clock is more precise than the others' readings. */
+#define CLOCKS_NEAR_NS 1000000000LL
 /* How long a reading stays valid. */
 #define CLOCKS_HEARD_MS (10 * 60 * 1000)
 
@@ -27,8 +27,8 @@ struct clocks {
 /* Records another manager's clock reading, replacing the oldest one if the table is full. */
 void clocks_hear(struct clocks *c, uint64_t member, int64_t wall_ns, uint64_t mono_ms);
 /*
- * Returns `own_ns`, clamped to within CLOCKS_NEAR_NS of the median clock. With an even number of
- * clocks, the current cluster time `swarm_ns` breaks the tie; two managers could not otherwise tell
- * whose clock has jumped.
+ * Returns `own_ns` if it is within CLOCKS_NEAR_NS of the median clock, and otherwise the median.
+ * With an even number of clocks, the current cluster time `swarm_ns` breaks the tie; two managers
+ * could not otherwise tell whose clock has jumped.
  */
 int64_t clocks_time(const struct clocks *c, int64_t own_ns, int64_t swarm_ns, uint64_t mono_ms);

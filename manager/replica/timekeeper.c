@@ -65,12 +65,12 @@ static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
 
 /*
  * This never goes backwards, even if the previous leader's clock was ahead, because stored
- * deadlines would then be delayed by the difference.
+ * deadlines would then be delayed by the difference. It runs slower instead.
  */
 int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 {
 	uint64_t mono_ms = world_mono_ms(t->world);
-	int64_t clocks_ns;
+	int64_t clocks_ns, elapsed_ns;
 
 	if (!t->timed) {
 		while (timekeeper_read(t, s))
@@ -78,9 +78,12 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 		t->mono_ms = mono_ms;
 		t->timed = true;
 	}
-	t->now_ns += (int64_t)(mono_ms - t->mono_ms) * NS_PER_MS;
+	elapsed_ns = (int64_t)(mono_ms - t->mono_ms) * NS_PER_MS;
+	t->now_ns += elapsed_ns;
 	t->mono_ms = mono_ms;
 	clocks_ns = clocks_time(&t->clocks, world_wall_ns(t->world), t->now_ns, mono_ms);
+	if (clocks_ns >= TIMEKEEPER_FLOOR_NS && t->now_ns - clocks_ns < TIMEKEEPER_AHEAD_NS)
+		t->now_ns -= elapsed_ns / TIMEKEEPER_SLEW;
 	t->now_ns = MAX_OF(t->now_ns, clocks_ns);
 	ahead_note(t, clocks_ns);
 	return t->now_ns;

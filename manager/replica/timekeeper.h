@@ -2,9 +2,9 @@
  * Cluster time: the time that the leader writes into the store and uses for deadlines.
  *
  * It advances with the monotonic clock, whatever this host's wall clock does, and stays close to
- * the median of the managers' clocks. It goes backwards only if it is found to be far ahead of
- * them, and the timestamps in the store are then moved back with it. The replica calls this on the
- * event loop.
+ * the median of the managers' clocks. While it is ahead of them, it runs slower. It goes backwards
+ * only if it is found to be far ahead, and the timestamps in the store are then moved back with it.
+ * The replica calls this on the event loop.
  */
 #pragma once
 
@@ -14,6 +14,8 @@
 #include "manager/replica/clocks.h"
 #include "manager/world/world.h"
 
+/* While the cluster time is ahead, it loses one second in this many. */
+#define TIMEKEEPER_SLEW 10
 /* The cluster time is set back once it has been this far ahead for this long. */
 #define TIMEKEEPER_AHEAD_NS (60 * 1000000000LL)
 #define TIMEKEEPER_SURE_MS 10000

@@ -78,6 +78,47 @@ static void of_two_the_one_that_went_on_counts(void **state)
 	store_free(s);
 }
 
+/* Scheduled jobs would otherwise start early for as long as that manager leads. */
+static void a_leader_whose_clock_is_ahead_uses_the_median(void **state)
+{
+	for (unsigned managers = 2; managers <= 3; managers++) {
+		struct timekeeper t = begin();
+		struct store *s = store_new();
+
+		for (unsigned other = 2; other <= managers; other++)
+			timekeeper_hear(&t, other, START_NS);
+		assert_true(off(&t, s, START_NS) == 0);
+		wall_ns += 9 * NS_PER_SEC;
+		for (int64_t i = 1; i <= 100; i++) {
+			pass(NS_PER_SEC);
+			assert_true(off(&t, s, START_NS + i * NS_PER_SEC) == 0);
+			wall_ns += i == 50 ? HOUR_NS : 0;
+		}
+		store_free(s);
+	}
+}
+
+static void a_small_lead_is_given_up_without_going_back(void **state)
+{
+	struct timekeeper t = begin();
+	struct store *s = store_new();
+	int64_t before;
+
+	wall_ns += 10 * NS_PER_SEC;
+	before = timekeeper_now(&t, s);
+	wall_ns = START_NS;
+	for (unsigned i = 0; i < 10 * TIMEKEEPER_SLEW; i++) {
+		assert_true(off(&t, s, wall_ns) > 0);
+		pass(NS_PER_SEC);
+		assert_true(timekeeper_now(&t, s) > before);
+		before = t.now_ns;
+	}
+	assert_true(off(&t, s, wall_ns) == 0);
+	pass(HOUR_NS);
+	assert_true(off(&t, s, wall_ns) == 0);
+	store_free(s);
+}
+
 static void alone_it_follows_its_clock(void **state)
 {
 	struct timekeeper t = begin();
@@ -195,6 +236,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_clock_of_three_that_jumps_moves_little),
 		cmocka_unit_test(of_two_the_one_that_went_on_counts),
+		cmocka_unit_test(a_leader_whose_clock_is_ahead_uses_the_median),
+		cmocka_unit_test(a_small_lead_is_given_up_without_going_back),
 		cmocka_unit_test(alone_it_follows_its_clock),
 		cmocka_unit_test(what_was_written_for_later_comes_back),
 		cmocka_unit_test(the_latest_timestamp_is_found_in_slices),
