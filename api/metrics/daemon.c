@@ -184,19 +184,20 @@ static void raft_members_write(struct manager *manager, uint64_t last_index, str
 	static const struct metric lag = {"shoal_raft_member_lag_entries", METRIC_GAUGE,
 					  "Entries that another manager has not acknowledged.",
 					  NULL};
+	const struct raft_node *raft = manager_raft(manager);
 	const struct raft_member *members;
-	size_t n = raft_node_members(manager_raft(manager), &members), voters = 0, reachable = 0;
+	size_t n = raft_node_members(raft, &members), voters = 0, reachable = 0;
 
 	metric_header_write(out, &lag);
 	for (size_t i = 0; i < n; i++) {
-		uint64_t has = raft_node_acknowledged(manager_raft(manager), members[i].id);
+		uint64_t has = raft_node_acknowledged(raft, members[i].id);
 		bool self = strcmp(members[i].node, manager_self(manager)) == 0;
 		auto_buf labels = METRIC_LABELS;
 
 		if (members[i].role == RAFT_NODE_VOTER) {
 			voters++;
-			reachable +=
-				self || raft_node_is_answered(manager_raft(manager), members[i].id);
+			reachable += (self || raft_node_is_answered(raft, members[i].id)) &&
+				     raft_node_can_store(raft, members[i].id);
 		}
 		metric_label_add(&labels, "node_id", members[i].node);
 		if (!self)
@@ -205,7 +206,8 @@ static void raft_members_write(struct manager *manager, uint64_t last_index, str
 	}
 	metric_gauge(out, "shoal_raft_voters", "Managers that count towards the quorum.",
 		     (double)voters);
-	metric_gauge(out, "shoal_raft_reachable_voters", "Those of them that answer the leader.",
+	metric_gauge(out, "shoal_raft_reachable_voters",
+		     "Those of them that answer the leader and have space for its entries.",
 		     (double)reachable);
 }
 

@@ -7,6 +7,7 @@
 #define LIMIT_SNAPSHOT (1u << 30)       /* bytes of a snapshot of the store */
 #define LIMIT_RAFT_SEND (8u << 20)      /* bytes of entries sent to one follower at once */
 #define LIMIT_MANAGERS 32               /* members of the Raft group */
+#define LIMIT_ELECTION_MS 5000          /* election timeout that a starved manager adapts to */
 #define LIMIT_HOSTS_ASKED 256           /* hosts that one manager probes for liveness */
 #define LIMIT_BATCH 10000               /* changes in a Raft entry */
 #define LIMIT_ENTRY_WRITES 1000         /* changes by writes after which no more join the entry */

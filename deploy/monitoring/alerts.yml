@@ -26,8 +26,10 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Only {{ $value }} managers answer the leader.
-          description: Further failures may cost the quorum. `shoal node ls` shows which managers are unreachable.
+          summary: Only {{ $value }} managers answer the leader and can store changes.
+          description: >-
+            Further failures may cost the quorum. `shoal node ls` shows which managers are unreachable or low on disk
+            space.
       - alert: ShoalLeaderChangesOften
         expr: increase(shoal_raft_leader_changes_total[15m]) > 4
         labels: {severity: warning}

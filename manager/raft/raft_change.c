@@ -73,7 +73,7 @@ static void poll_transfer(struct raft_node *n)
 	if (n->raft.state == RAFT_LEADER) {
 		(void)err_set(&e, -ETIMEDOUT,
 			      "cannot transfer leadership within %u ms: no voter caught up in time",
-			      n->options.election_ms);
+			      n->raft.election_timeout);
 		change_finish(n, e.code, &e);
 	} else if (n->change.then != CHANGE_NONE) {
 		(void)err_set(&e, -EAGAIN,

@@ -12,6 +12,7 @@
 #include "manager/raft/raft_msg.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/raft_size.h"
+#include "manager/raft/raft_timeout.h"
 
 /*
  * Each entry starts with an envelope: u8 version, u8 kind, u16 zero, u32 length, u64 nonce, u64
@@ -165,11 +166,13 @@ struct raft_node {
 	struct raft_member members[LIMIT_MANAGERS];
 	size_t member_count;
 
-	uint64_t contact_ms; /* when the leader was last heard from; 0 if never */
-	uint64_t led_ms;     /* when this node was last the leader; 0 if never */
-	uint64_t begun_ms;   /* when this node started */
-	uint64_t ticked_ms;  /* time of the last tick; 0 before the first */
-	bool hearing;        /* the last tick was late and was skipped; see hears_first() */
+	uint64_t contact_ms;         /* when the leader was last heard from; 0 if never */
+	uint64_t led_ms;             /* when this node was last the leader; 0 if never */
+	uint64_t begun_ms;           /* when this node started */
+	uint64_t ticked_ms;          /* time of the last tick; 0 before the first */
+	bool hearing;                /* the last tick was late and was skipped; see hears_first() */
+	unsigned tick_ms;            /* the interval between ticks */
+	struct raft_timeout timeout; /* determines raft.election_timeout */
 	/* The last term in which this node was the leader, and when that began. */
 	uint64_t led_term, led_since_ms;
 	/*

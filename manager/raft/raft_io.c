@@ -171,7 +171,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 static void be_patient(struct raft_node *n)
 {
 	struct raft *r = &n->raft;
-	uint64_t now = world_mono_ms(n->world), patience = n->options.election_ms;
+	uint64_t now = world_mono_ms(n->world), patience = r->election_timeout;
 
 	if (r->state != RAFT_LEADER)
 		return;
@@ -200,11 +200,29 @@ static bool hears_first(struct raft_node *n)
 	return n->hearing;
 }
 
+static void election_timeout_adapt(struct raft_node *n)
+{
+	uint64_t now = world_mono_ms(n->world), due = n->ticked_ms + n->tick_ms;
+	unsigned ms = raft_timeout_update(&n->timeout, n->options.election_ms,
+					  n->ticked_ms && now > due ? now - due : 0, now);
+
+	if (ms == n->raft.election_timeout)
+		return;
+	if (n->raft.election_timeout == n->options.election_ms)
+		log_info("raft: the daemon was repeatedly stalled for %u ms or more; raising the "
+			 "election timeout from %u ms while that lasts",
+			 n->timeout.second_ms, n->options.election_ms);
+	raft_set_election_timeout(&n->raft, ms);
+}
+
 static void io_on_tick(struct raft_io *disk)
 {
 	struct raft_node *n = disk->data;
 
-	if (n->closing || hears_first(n))
+	if (n->closing)
+		return;
+	election_timeout_adapt(n);
+	if (hears_first(n))
 		return;
 	be_patient(n);
 	node_enter(n);
@@ -229,7 +247,8 @@ static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, ra
 	n->tick = tick;
 	n->recv = recv;
 	n->begun_ms = world_mono_ms(n->world);
-	return n->disk->start(n->disk, MAX_OF(msecs / 2, 1u), io_on_tick, io_on_recv);
+	n->tick_ms = MAX_OF(msecs / 2, 1u);
+	return n->disk->start(n->disk, n->tick_ms, io_on_tick, io_on_recv);
 }
 
 static int io_bootstrap(struct raft_io *io, const struct raft_configuration *conf)

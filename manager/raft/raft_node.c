@@ -394,7 +394,7 @@ int raft_node_available(const struct raft_node *n, struct err *e)
 			       "this manager has just started and has not caught up yet");
 	if (raft_node_is_leader(n))
 		return 0;
-	if (raft_node_leader(n) && now - n->contact_ms < n->options.election_ms)
+	if (raft_node_leader(n) && now - n->contact_ms < n->raft.election_timeout)
 		return 0;
 	if (heard == 0)
 		return err_set(e, -EHOSTUNREACH,
@@ -429,7 +429,8 @@ bool raft_node_is_answered(const struct raft_node *n, uint64_t id)
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++)
 		if (n->capacity[i].id == id)
 			last = MAX_OF(last, n->capacity[i].heard_ms);
-	return world_mono_ms(n->world) < last + SILENT_ELECTIONS * (uint64_t)n->options.election_ms;
+	return world_mono_ms(n->world) <
+	       last + SILENT_ELECTIONS * (uint64_t)n->raft.election_timeout;
 }
 
 uint64_t raft_node_acknowledged(const struct raft_node *n, uint64_t id)
@@ -483,6 +484,11 @@ static unsigned capacity_of(const struct raft_node *n, uint64_t id)
 			return n->capacity[i].kib;
 	}
 	return UINT_MAX;
+}
+
+bool raft_node_can_store(const struct raft_node *n, uint64_t id)
+{
+	return capacity_of(n, id) >= CAPACITY_BATCH_KIB;
 }
 
 static bool has_room(const struct raft_node *n, unsigned kib)

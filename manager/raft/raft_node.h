@@ -99,7 +99,7 @@ void raft_snapshot_out_free(struct raft_snapshot_out *out);
 
 /* A zero field selects the default. */
 struct raft_node_options {
-	unsigned election_ms;  /* default 300 */
+	unsigned election_ms;  /* the minimum, see raft_timeout.h; default 300 */
 	unsigned heartbeat_ms; /* default 50 */
 	/*
 	 * How long a member may take to install a snapshot, plus an allowance for its size, before
@@ -178,6 +178,8 @@ bool raft_node_is_current(const struct raft_node *n);
  * a dead peer by seconds.
  */
 bool raft_node_is_answered(const struct raft_node *n, uint64_t id);
+/* On the leader: returns false if a member has reported that its disk is full. */
+bool raft_node_can_store(const struct raft_node *n, uint64_t id);
 
 /* `status` is 0, the error from `apply`, or -EINPROGRESS (leadership lost, outcome unknown). */
 typedef void (*raft_propose_cb)(void *arg, int status, uint64_t version, const struct err *e);

@@ -175,7 +175,7 @@ static void receive_as_voter(struct raft_node *n, struct raft_msg *msg)
 		return;
 	}
 	if (n->raft.state == RAFT_FOLLOWER && n->raft.follower_state.current_leader.id &&
-	    world_mono_ms(n->world) - n->contact_ms >= n->options.election_ms) {
+	    world_mono_ms(n->world) - n->contact_ms >= n->raft.election_timeout) {
 		raft_free(n->raft.follower_state.current_leader.address);
 		n->raft.follower_state.current_leader.address = NULL;
 		n->raft.follower_state.current_leader.id = 0;

@@ -11,8 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "manager/raft/raft_node.h"
+#include "manager/raft/raft_timeout.h"
 
 #define NODES 3
 #define ELECTION_MS 300
@@ -491,6 +493,90 @@ static void test_a_starved_leader_leads_on(void **state)
 	hear();
 }
 
+static struct member *leader_find(void)
+{
+	for (unsigned i = 0; i < NODES; i++)
+		if (!members[i].cut && raft_node_is_leader(members[i].raft))
+			return &members[i];
+	return NULL;
+}
+
+static void stall(struct member *m, unsigned ms)
+{
+	m->starved = true;
+	pass(ms);
+	wake(m);
+	hear();
+}
+
+/* Stalls the two connected members in turn, for up to three election timeouts. */
+static void starve(unsigned rounds)
+{
+	for (unsigned i = 0; i < rounds; i++) {
+		uint16_t random;
+
+		numbers(NULL, &random, sizeof(random));
+		stall(&members[i % 2], random % (3 * ELECTION_MS));
+		pass(HEARTBEAT_MS);
+	}
+}
+
+/* Returns the time until the others have replaced a leader that is cut off. */
+static unsigned failover_ms(void)
+{
+	unsigned ms = 0;
+
+	assert_non_null(leader_find());
+	leader_find()->cut = true;
+	for (; !leader_find() && ms < 10 * LIMIT_ELECTION_MS; ms++)
+		pass(1);
+	return ms;
+}
+
+static void test_a_starved_group_keeps_its_leader_and_recovers_its_fast_failover(void **state)
+{
+	uint64_t term;
+
+	members[2].cut = true;
+	starve(20);
+	pass(2 * LIMIT_ELECTION_MS);
+	term = term_of(&members[0]);
+	starve(500);
+	assert_int_equal(term_of(&members[0]), term);
+	assert_non_null(leader_find());
+
+	members[2].cut = false;
+	pass(5 * RAFT_STALL_HALF_LIFE_MS);
+	assert_in_range(failover_ms(), 1, 2 * ELECTION_MS + HEARTBEAT_MS);
+}
+
+static void test_one_long_pause_does_not_delay_a_failover(void **state)
+{
+	stall(&members[1], 60000);
+	pass(4 * HEARTBEAT_MS);
+	assert_in_range(failover_ms(), 1, 2 * ELECTION_MS + HEARTBEAT_MS);
+}
+
+static void test_the_election_timeout_grows_only_to_its_limit(void **state)
+{
+	struct raft_timeout t = {0};
+
+	assert_int_equal(raft_timeout_update(&t, ELECTION_MS, UINT64_MAX, 1), ELECTION_MS);
+	assert_int_equal(raft_timeout_update(&t, ELECTION_MS, UINT64_MAX, 2), LIMIT_ELECTION_MS);
+	assert_int_equal(raft_timeout_update(&t, 2 * LIMIT_ELECTION_MS, 0, 3),
+			 2 * LIMIT_ELECTION_MS);
+}
+
+static void test_a_member_with_a_full_disk_cannot_store(void **state)
+{
+	members[1].disk.capacity = 0;
+	pass(2 * HEARTBEAT_MS);
+	assert_true(raft_node_is_answered(members[0].raft, 2));
+	assert_false(raft_node_can_store(members[0].raft, 2));
+	assert_true(raft_node_can_store(members[0].raft, 1));
+	assert_true(raft_node_can_store(members[0].raft, 3));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -502,6 +588,14 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_a_starved_follower_hears_first, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(test_a_starved_leader_leads_on, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			test_a_starved_group_keeps_its_leader_and_recovers_its_fast_failover, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(test_one_long_pause_does_not_delay_a_failover,
+						setup, teardown),
+		cmocka_unit_test(test_the_election_timeout_grows_only_to_its_limit),
+		cmocka_unit_test_setup_teardown(test_a_member_with_a_full_disk_cannot_store, setup,
+						teardown),
 	};
 
 	return RUN_TESTS(tests);
