@@ -96,7 +96,7 @@ static void bit_set(struct addr_pool *p, uint32_t i, bool on)
 /* The network address is reserved, and in IPv4 the broadcast address too. */
 static bool is_reserved(const struct addr_pool *p, uint32_t i)
 {
-	if (host_bits(&p->subnet) < 2)
+	if (host_bits(&p->subnet) < 2 || !net_ip_equal(&p->base, &p->subnet.ip))
 		return false;
 	return i == 0 ||
 	       (p->subnet.ip.family == AF_INET && host_bits(&p->subnet) <= 24 && i == p->size - 1);
@@ -310,7 +310,8 @@ static int gateway_take(struct addr_pool *p, const struct ipam_pool *config, str
 		if (rc < 0)
 			return rc;
 	} else {
-		ip = ip_at(p, host_bits(&p->subnet) < 2 ? 0 : 1);
+		ip = p->subnet.ip;
+		ip_low_set(&ip, ip_low(&ip) + (host_bits(&p->subnet) >= 2));
 	}
 	if (addr_pool_take(p, &ip))
 		p->used--;

@@ -98,6 +98,24 @@ static void a_new_counter_goes_on_after_the_highest(void **state)
 	}
 }
 
+static void a_range_far_into_the_subnet_does_not_move_the_gateway(void **state)
+{
+	struct ipam_pool config = {.subnet = (char *)(uintptr_t) "fd00::/64",
+				   .range = (char *)(uintptr_t) "fd00::1:0:0/127"};
+	struct net_ip first = ip("fd00::1"), a;
+	struct net_prefix gateway;
+	struct err e = ERR_INIT;
+	struct addr_pool *p;
+
+	assert_ok(addr_pool_of(&p, &config, &gateway, &e), &e);
+	assert_true(net_ip_equal(&gateway.ip, &first));
+	assert_false(addr_pool_take(p, &first));
+	expect_next(p, "fd00::1:0:0");
+	expect_next(p, "fd00::1:0:1");
+	assert_false(addr_pool_next(p, &a));
+	addr_pool_free(p);
+}
+
 static void range_gateway_and_auxiliary(void **state)
 {
 	struct ipam_pool config = {.subnet = (char *)(uintptr_t) "10.1.0.0/24",
@@ -246,6 +264,7 @@ int main(void)
 		TEST(in_turn_and_to_the_end),
 		TEST(what_was_freed_comes_last),
 		TEST(a_new_counter_goes_on_after_the_highest),
+		TEST(a_range_far_into_the_subnet_does_not_move_the_gateway),
 		TEST(range_gateway_and_auxiliary),
 		TEST(what_is_wrong_is_named),
 		TEST(small_and_wide_and_ipv6),
