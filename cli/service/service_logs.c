@@ -129,8 +129,8 @@ static int logs_take(const void *p, size_t n, void *data)
 			return err_set(&s->e, -EPROTO, "the daemon sent an invalid log stream");
 		if (left < DEMUX_HEAD + len)
 			break;
-		text = xstrndup((const char *)head + DEMUX_HEAD, len);
-		if (entry_print(s, head[0], text, strlen(text)) < 0)
+		text = memcpy(xcalloc(1, len + 1), head + DEMUX_HEAD, len); /* it may contain NUL */
+		if (entry_print(s, head[0], text, len) < 0)
 			return s->e.code;
 		used += DEMUX_HEAD + len;
 	}

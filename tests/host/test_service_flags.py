@@ -306,7 +306,7 @@ def test_lists_of_tasks_are_dockers(daemon, monkeypatch, args):
 
 class LogHandler(Handler):
     LINE = ("com.docker.swarm.node.id=" + NODE + ",com.docker.swarm.service.id=" + SERVICE +
-            ",com.docker.swarm.task.id=" + "t1" + "a" * 23 + ",tag=x,zone=b hello there\n").encode()
+            ",com.docker.swarm.task.id=" + "t1" + "a" * 23 + ",tag=x,zone=b hello\0there\n").encode()
 
     def do_GET(self):  # noqa: N802
         if "/logs" not in self.path:
@@ -328,5 +328,5 @@ def test_lines_of_logs_are_dockers(daemon, monkeypatch, flags):
     monkeypatch.setitem(ANSWERS, "GET /tasks/" + found["ID"], found)
     theirs, ours = (run(program, daemon, "service", "logs", *flags, "web2")
                     for program in ("docker", SHOAL))
-    assert theirs.stdout.endswith(" hello there\n"), theirs.stderr
+    assert theirs.stdout.endswith(" hello\0there\n"), theirs.stderr
     assert ours.stdout == theirs.stdout
