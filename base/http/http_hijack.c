@@ -16,6 +16,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
+#include "base/http/http_tls.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -26,6 +27,7 @@ enum hijack_end { HIJACK_OPEN, HIJACK_END_ASKED, HIJACK_ENDED };
 
 struct http_hijack {
 	struct http_server *server;
+	struct http_origin *origin;
 	struct http_hijack *prev, *next;
 	union {
 		uv_stream_t stream;
@@ -73,6 +75,7 @@ static void hijack_free(struct http_hijack *h)
 	buf_done(&h->early);
 	buf_done(&h->cut);
 	fd_close_at(&h->fd);
+	http_origin_unref(h->origin);
 	free(h);
 }
 
@@ -119,10 +122,19 @@ static void on_handle_closed(uv_handle_t *handle)
 	}
 }
 
+/* Lets a TLS client see that the output is incomplete. */
+static void mark_truncated(const struct http_hijack *h)
+{
+	if (h->origin->tunnel)
+		h->origin->tunnel->truncated = true;
+}
+
 static void close_now(struct http_hijack *h)
 {
 	if (uv_is_closing((uv_handle_t *)&h->timer))
 		return;
+	if (h->first)
+		mark_truncated(h);
 	if (h->server)
 		http_watch_stop(h->server, &h->watch);
 	uv_close((uv_handle_t *)&h->timer, on_handle_closed);
@@ -411,6 +423,14 @@ static bool say_cut(struct http_hijack *h)
 	return true;
 }
 
+/* Ends a stream that is in use because the server is stopping. */
+static void interrupt(struct http_hijack *h)
+{
+	if (!say_cut(h) && !h->closing && h->end == HIJACK_OPEN)
+		mark_truncated(h);
+	tell_end(h);
+}
+
 void http_hijack_end(struct http_hijack *h)
 {
 	if (h->end != HIJACK_OPEN || h->lost || h->closing)
@@ -493,6 +513,7 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 	struct http_hijack *h = xcalloc(1, sizeof(*h));
 
 	h->server = req->server;
+	h->origin = http_origin_ref(req->origin);
 	h->cb = req->hijack;
 	h->fd = fd;
 	h->last = &h->first;
@@ -510,10 +531,8 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 		write_head(h, req);
 	h->cb.opened(h, h->cb.data);
 	h->open = true;
-	if (h->server->closing) {
-		(void)say_cut(h);
-		tell_end(h);
-	}
+	if (h->server->closing)
+		interrupt(h);
 	if (!h->paused && !h->closing)
 		uv_timer_start(&h->timer, on_start, 0, 0);
 }
@@ -638,10 +657,8 @@ void http_hijack_stop_all(struct http_server *s, bool force)
 
 	for (struct http_hijack *h = s->hijacks; h; h = next) {
 		next = h->next;
-		if (!h->closing) {
-			(void)say_cut(h);
-			tell_end(h);
-		}
+		if (!h->closing)
+			interrupt(h);
 		if (h->closing && h->end == HIJACK_ENDED)
 			close_now(h);
 		else if (force && h->closing && say_cut(h))

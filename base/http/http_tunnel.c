@@ -3,7 +3,7 @@
  *
  * Each direction holds at most one block that its receiver has not taken, and reads no more until
  * that is gone. Each also ends by itself: close_notify, or a bare FIN, becomes a shutdown() of the
- * socket pair, and the server's shutdown() becomes close_notify.
+ * socket pair, and the server's shutdown() becomes close_notify unless its output is truncated.
  */
 #include "base/http/http_tls.h"
 
@@ -196,6 +196,8 @@ static int inner_read(struct http_tunnel *t)
 		n = recv(t->inner.fd, plain, TUNNEL_BLOCK, 0);
 		if (n < 0 && would_block())
 			break;
+		if (n <= 0 && t->truncated)
+			return -ECONNABORTED;
 		if (n <= 0) { /* an error means only that the server has left input unread */
 			t->inner.eof = true;
 			tls_accepted_end(t->session);

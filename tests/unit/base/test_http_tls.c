@@ -293,14 +293,29 @@ static void a_slow_client_gets_everything_and_a_stalled_one_is_cut_off(void **st
 		http_hijack_close(F.hijack);
 		if (stalled)
 			stop();
-		/* How a stream that was cut off ends depends on the room in the kernel's buffers.
-		 */
-		assert_true(tls_ends_cleanly(c, &b) || stalled);
+		assert_int_equal(tls_ends_cleanly(c, &b), !stalled);
 		assert_int_equal(b.len == sent, !stalled);
 		tls_drop(c);
 		if (!stalled)
 			stop();
 	}
+}
+
+/* A raw stream has no framing, so only a missing close_notify shows that it is incomplete. */
+static void a_stream_that_the_shutdown_interrupts_does_not_end_cleanly(void **state)
+{
+	auto_buf b = BUF_INIT(1 << 20);
+	SSL *c;
+
+	start(hijack, 0, 0);
+	c = tls_open();
+	tls_send(c, GET);
+	tls_expect(c, "\r\n\r\n");
+	assert_int_equal(http_hijack_write(F.hijack, "begun", 5), 0);
+	stop();
+	assert_false(tls_ends_cleanly(c, &b));
+	assert_string_equal(buf_text(&b), "begun");
+	tls_drop(c);
 }
 
 static bool is_closed(int fd)
@@ -402,6 +417,7 @@ int main(void)
 		TEST(disconnect_goes_by_the_latest_label),
 		TEST(the_client_may_send_after_the_servers_end),
 		TEST(a_slow_client_gets_everything_and_a_stalled_one_is_cut_off),
+		TEST(a_stream_that_the_shutdown_interrupts_does_not_end_cleanly),
 		TEST(the_slowest_connection_makes_room),
 		TEST(one_credential_leaves_room_for_another),
 		TEST(probation_has_a_deadline),
