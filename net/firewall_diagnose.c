@@ -30,7 +30,6 @@ struct survey {
 	char tunnels[NET_IFNAME_MAX]; /* the interface of the data path address; "": unknown */
 	char uplink[NET_IFNAME_MAX];  /* the default route's interface; "": unknown */
 	const json_t *rules, *chain;
-	bool dormant; /* the chain's table may be switched off */
 };
 
 static bool chain_has(const struct survey *s, const char *key, const char *value)
@@ -62,7 +61,7 @@ static bool judge(const struct survey *s, struct verdict_packet p, const char *w
 	enum verdict v = hook_sees(s, &p) ? verdict_of(s->rules, s->chain, &p) : VERDICT_PASSES;
 	const char *family = verdict_text(s->chain, "family"),
 		   *name = verdict_text(s->chain, "name"), *table = verdict_text(s->chain, "table");
-	bool drops = v == VERDICT_DROPS && !s->dormant;
+	bool drops = v == VERDICT_DROPS;
 	struct strs *list = drops ? &s->d->drops : &s->d->doubts;
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 
@@ -217,13 +216,26 @@ static void chain_survey(const struct survey *s)
 		inbound_judge(s, c);
 }
 
+/* libnftables lists one flag as a string, and several as an array. */
+static bool table_is_dormant(const json_t *table)
+{
+	const json_t *flag;
+	size_t i;
+
+	json_array_foreach (json_object_get(table, "flags"), i, flag)
+		if (strcmp(str_or_empty(json_string_value(flag)), "dormant") == 0)
+			return true;
+	return strcmp(verdict_text(table, "flags"), "dormant") == 0;
+}
+
 /*
- * Skips Shoal's own tables, and the temporary one that drops traffic while firewalld reloads.
- * libnftables 1.0.6 garbles the name of a table's only flag, so that may be "dormant".
+ * Skips dormant tables, Shoal's own, and the temporary one that drops traffic while firewalld
+ * reloads.
  */
 static void ruleset_survey(struct survey *s)
 {
 	const json_t *item;
+	bool dormant = false;
 	size_t i;
 
 	json_array_foreach (s->rules, i, item) {
@@ -231,11 +243,10 @@ static void ruleset_survey(struct survey *s)
 		const char *name;
 
 		if (table)
-			s->dormant = *verdict_text(table, "flags") &&
-				     strcmp(verdict_text(table, "flags"), "owner") != 0;
+			dormant = table_is_dormant(table);
 		s->chain = json_object_get(item, "chain");
 		name = verdict_text(s->chain, "table");
-		if (*verdict_text(s->chain, "hook") && !chain_has(s, "type", "nat") &&
+		if (!dormant && *verdict_text(s->chain, "hook") && !chain_has(s, "type", "nat") &&
 		    strncmp(name, "shoal_", 6) != 0 && strncmp(name, "firewalld_", 10) != 0)
 			chain_survey(s);
 	}

@@ -4,15 +4,12 @@
  * Every error message names the path of the offending member.
  */
 #include <errno.h>
-#include <malloc.h>
-#include <pthread.h>
 #include <strings.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/table/json_memory.h"
 #include "base/table/table_impl.h"
-
-#define ARENA_BYTES 8192
 
 /* The path from the root to the current value, as a list on the stack. */
 struct json_path {
@@ -454,58 +451,14 @@ int json_read_value(const struct table *t, const json_t *value, void *ret, struc
 	return rc;
 }
 
-/*
- * jansson makes several allocations for each value. While json_read() parses, the first of them
- * come from an arena on its stack, which suffices for a typical request.
- */
-struct arena {
-	_Alignas(max_align_t) char bytes[ARENA_BYTES];
-	size_t used;
-	bool open;
-};
-
-static _Thread_local struct arena *thread_arena;
-
-static void *json_malloc(size_t size)
-{
-	const size_t align = _Alignof(max_align_t);
-	struct arena *a = thread_arena;
-	void *p;
-
-	if (!a || !a->open || size >= ARENA_BYTES - a->used)
-		return malloc(size);
-	p = a->bytes + a->used;
-	a->used += (size + align - 1) / align * align;
-	return p;
-}
-
-/* Wipes what jansson frees, because it copies parts of JSON texts that may contain secrets. */
-static void json_free(void *p)
-{
-	if (!p || (thread_arena && (uintptr_t)p - (uintptr_t)thread_arena->bytes < ARENA_BYTES))
-		return;
-	explicit_bzero(p, malloc_usable_size(p));
-	free(p);
-}
-
-static pthread_once_t json_memory = PTHREAD_ONCE_INIT;
-
-static void json_memory_set(void)
-{
-	json_set_alloc_funcs(json_malloc, json_free);
-}
-
 int json_read(const struct table *t, const char *text, size_t n, void *ret, struct err *e)
 {
-	struct arena arena;
+	struct json_arena arena;
 	json_error_t why;
 	json_t *value;
 	int rc;
 
-	(void)pthread_once(&json_memory, json_memory_set);
-	arena.used = 0;
-	arena.open = true;
-	thread_arena = &arena;
+	json_arena_begin(&arena);
 	value = json_loadb(text, n, JSON_DECODE_ANY, &why);
 	arena.open = false; /* what jansson allocates from here on may become part of `ret` */
 	if (value)
@@ -514,7 +467,6 @@ int json_read(const struct table *t, const char *text, size_t n, void *ret, stru
 		rc = err_set(e, -EINVAL, "invalid JSON: %s (line %d, column %d)", why.text,
 			     why.line, why.column);
 	json_decref(value);
-	thread_arena = NULL;
-	explicit_bzero(arena.bytes, arena.used);
+	json_arena_end(&arena);
 	return rc;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/table/json_memory.h"
 
 /* libnftables' parser has global state, so only one transaction may run at a time. */
 static pthread_mutex_t nft_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -74,7 +75,10 @@ static void *question_run(void *arg)
 		return NULL;
 	}
 	(void)prctl(PR_SET_NAME, NFT_THREAD);
+	/* libnftables 1.0.6 frees the only flag of a table before it writes the flag as JSON. */
+	json_free_defer_begin();
 	q->rc = context_request(ctx, q);
+	json_free_defer_end();
 	if (apart)
 		(void)fcntl(first, F_DUPFD_CLOEXEC, 0);
 	nft_ctx_free(ctx);

@@ -235,6 +235,24 @@ static void who_blocks_is_named_as_the_traffic_shows(void **state)
 	place_done(&p);
 }
 
+/* libnftables 1.0.6 reads freed memory when it lists a table with exactly one flag as JSON. */
+static void a_dormant_table_blocks_nothing_and_hides_no_other(void **state)
+{
+	const char *chain = "chain fw { type filter hook forward priority 0; policy drop; };";
+	struct place p = place_new();
+	struct net_bridge a = bridge_a();
+	struct strs says = {0};
+
+	bridge_make(&p, &a);
+	world_run(p.host, "nft 'table inet off { flags dormant; %s }'", chain);
+	assert_int_equal(found(&p, &a, true, &says), 0);
+	world_run(p.host, "nft 'table inet on { %s }'", chain);
+	assert_int_equal(found(&p, &a, true, &says), 1);
+	assert_non_null(strstr(says.v[0], "table inet on "));
+	strs_done(&says);
+	place_done(&p);
+}
+
 static void iptables_blocks_only_until_it_is_passed(void **state)
 {
 	struct place p = place_new();
@@ -411,6 +429,7 @@ int main(void)
 		TEST(the_table_comes_back_whole),
 		TEST(a_change_after_a_flush_does_not_hide_it),
 		TEST(the_guard_comes_back_with_the_next_daemon),
+		TEST(a_dormant_table_blocks_nothing_and_hides_no_other),
 		TEST(who_blocks_is_named_as_the_traffic_shows),
 		TEST(iptables_blocks_only_until_it_is_passed),
 		TEST(firewalld_lets_containers_pass),

@@ -1,0 +1,77 @@
+/*
+ * jansson's allocator; see json_memory.h.
+ */
+#include "base/table/json_memory.h"
+
+#include <jansson.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/table/table.h"
+
+static pthread_once_t installed = PTHREAD_ONCE_INIT;
+static _Thread_local struct json_arena *arena;
+static _Thread_local bool deferring;
+static _Thread_local LIST_OF(void *) deferred;
+
+static void *json_malloc(size_t size)
+{
+	const size_t align = _Alignof(max_align_t);
+	struct json_arena *a = arena;
+	void *p;
+
+	if (!a || !a->open || size >= JSON_ARENA_BYTES - a->used)
+		return malloc(size);
+	p = a->bytes + a->used;
+	a->used += (size + align - 1) / align * align;
+	return p;
+}
+
+static void json_free(void *p)
+{
+	if (!p || (arena && (uintptr_t)p - (uintptr_t)arena->bytes < JSON_ARENA_BYTES))
+		return;
+	if (deferring) {
+		*LIST_ADD(&deferred) = p;
+		return;
+	}
+	explicit_bzero(p, malloc_usable_size(p));
+	free(p);
+}
+
+static void install(void)
+{
+	json_set_alloc_funcs(json_malloc, json_free);
+}
+
+void json_arena_begin(struct json_arena *a)
+{
+	(void)pthread_once(&installed, install);
+	a->used = 0;
+	a->open = true;
+	arena = a;
+}
+
+void json_arena_end(struct json_arena *a)
+{
+	arena = NULL;
+	explicit_bzero(a->bytes, a->used);
+}
+
+void json_free_defer_begin(void)
+{
+	(void)pthread_once(&installed, install);
+	deferring = true;
+}
+
+void json_free_defer_end(void)
+{
+	deferring = false;
+	LIST_EACH (p, &deferred)
+		json_free(*p);
+	free(deferred.v);
+	memset(&deferred, 0, sizeof(deferred));
+}
