@@ -89,9 +89,9 @@ def test_without_masquerading_and_neighbours(site):
 
 def test_a_network_with_ipv6_alone(site):
     site.shoal("network", "create", "--ipv4=false", "--ipv6", "--subnet", "fd00:1::/64",
-               "--ip-range", "fd00:1::7:0:0:0/80", "--aux-address", "printer=fd00:1::7:0:0:2", "six")
+               "--ip-range", "fd00:1::7:0:0:0/80", "--aux-address", "printer=fd00:1::7:0:0:0", "six")
     box, named = site.box("six", "-p", "8080:80"), site.box("six", "--ip6", "fd00:1::9:0:0:3")
-    assert box.ip == {4: "", 6: "fd00:1::7:0:0:3"} and box.ports == {"80/tcp": [("::", "8080")]}
+    assert box.ip == {4: "", 6: "fd00:1::7:0:0:1"} and box.ports == {"80/tcp": [("::", "8080")]}
     assert site.far.seen_as(HOST[6], 8080) == FAR[6] and named.seen_as(box.ip[6]) == "fd00:1::9:0:0:3"
     four = site.box(site.network())
     site.daemon.docker("network", "connect", "six", four.name)
