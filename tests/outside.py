@@ -93,7 +93,7 @@ def debian_archive(*packages):
         # debootstrap cannot resolve alternative dependencies, so apt installs the packages. No service may start.
         (root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")
         (root / "usr/sbin/policy-rc.d").chmod(0o755)
-        _run(*apart, "chroot", root, "env", "DEBIAN_FRONTEND=noninteractive",
+        _run(*apart, "chroot", root, "/usr/bin/env", "PATH=/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
              "apt-get", "install", "-y", "--no-install-recommends", *packages)
         _run("tar", "-C", root, "--exclude=./var/cache/apt/*", "--exclude=./var/lib/apt/lists/*", "--numeric-owner",
              "-cf", directory / "root.tar", ".")

@@ -81,6 +81,11 @@ def set_environment(args):
     if args.reverse:
         os.environ["SHOAL_TEST_REVERSE"] = "1"
     os.environ.setdefault("PYTHONHASHSEED", "0")
+    # Each file of tests is a process. These halve its start: the libraries are compiled once, and the docker SDK does
+    # not load setuptools where Python still has distutils.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    if sys.version_info < (3, 12):
+        os.environ.setdefault("SETUPTOOLS_USE_DISTUTILS", "stdlib")
 
 
 def plan_jobs(args, scratch, report):

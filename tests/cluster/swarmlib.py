@@ -215,5 +215,6 @@ class Cluster:
         node = self.node_name(task["NodeID"], via)
         pid = task["Status"]["ContainerStatus"]["PID"]
         return self.tool(
-            "in", node, "nsenter", "-t", str(pid), "-n", "-m", "-u", "-p", *command, check=False
+            "in", node, "nsenter", "-t", str(pid), "-n", "-m", "-u", "-p",
+            "/bin/busybox", "env", "PATH=/usr/bin:/bin", *command, check=False
         )

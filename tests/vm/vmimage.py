@@ -49,7 +49,7 @@ def cannot_build():
         return subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
 
     if not works("unshare", "--mount", "sh", "-ec",
-                 "mount -t proc proc /proc; mount -t tmpfs probe /tmp; mknod /tmp/null c 1 3; chroot / true"):
+                 "mount -t proc proc /proc; mount -t tmpfs probe /tmp; mknod /tmp/null c 1 3; chroot / /bin/true"):
         return "cannot build the VM image: root may not mount, create devices or chroot here"
     try:
         url = mirror(codename())
@@ -64,6 +64,8 @@ def cannot_build():
 
 def call(*argv, **kw):
     kw.setdefault("stdin", subprocess.DEVNULL)
+    # The runner's PATH does not exist inside a chroot.
+    kw.setdefault("env", {**os.environ, "PATH": os.environ["PATH"] + ":/usr/sbin:/usr/bin"})
     r = subprocess.run([str(a) for a in argv], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                        text=True, timeout=MAKE_S, check=False, **kw)
     assert r.returncode == 0, "%s failed with %d:\n%s" % (argv[0], r.returncode, r.stdout[-3000:])
