@@ -101,7 +101,10 @@ void credentials_forget(struct api_auth *a);
 bool pass_has_token(const struct pass *p);
 /* Returns 0, -EKEYREJECTED if the pass is no longer valid, or -EAGAIN if that is unknown. */
 int pass_check(struct api_auth *a, const struct pass *p, struct err *e);
-/* Admits the request's connection with this pass. Returns 0, or -EMFILE if there is no room. */
+/*
+ * Admits the request's connection with this pass. Returns 0, or -EMFILE if there is no room. A pass
+ * without credentials can only replace an earlier one.
+ */
 int pass_attach(const struct pass *p, struct api_req *r);
 /* The callback for http_server_disconnect(). `arg` is the struct api_auth. */
 bool pass_is_revoked(void *arg, const char *label);

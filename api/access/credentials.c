@@ -157,7 +157,8 @@ static const struct access_token *token_live(struct api_auth *a, const char *id,
 		(const struct access_token *)store_get(manager_store(a->manager), KIND_TOKEN, id);
 
 	if (!t)
-		(void)err_set(e, -EKEYREJECTED, "the token is unknown or was revoked");
+		(void)err_set(e, -EKEYREJECTED,
+			      "the token with the ID %s is unknown or was revoked", id);
 	else if (t->expires && access_token_expired(t, auth_now_ns(a)))
 		(void)err_set(e, -EKEYREJECTED, "token %s has expired", t->spec.name);
 	else
@@ -222,13 +223,21 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 	return 0;
 }
 
+/* A token has one share of the connections, in whichever form it is presented. */
+static const char *pass_account(const struct pass *p, const char *label)
+{
+	if (pass_has_token(p))
+		return p->bearer[0] ? p->bearer : p->holder;
+	return p->root[0] ? label : NULL;
+}
+
 int pass_attach(const struct pass *p, struct api_req *r)
 {
 	char label[sizeof *p + sizeof "-9223372036854775808"];
 
 	(void)snprintf(label, sizeof label, "%s/%s/%s/%" PRId64, p->bearer, p->holder, p->root,
 		       p->until_ns);
-	return http_req_admit(r->http, label);
+	return http_req_admit(r->http, label, pass_account(p, label));
 }
 
 /* Copies the label's next member into the zeroed `ret`, and returns the rest of the label. */

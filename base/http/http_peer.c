@@ -57,6 +57,7 @@ void http_origin_unref(struct http_origin *o)
 		return;
 	certs_done(&o->peer.chain);
 	free(o->credential);
+	free(o->account);
 	free(o);
 }
 
@@ -70,15 +71,18 @@ const struct http_peer *http_req_peer(const struct http_req *req)
 	return &req->origin->peer;
 }
 
-int http_req_admit(struct http_req *req, const char *credential)
+int http_req_admit(struct http_req *req, const char *credential, const char *account)
 {
 	struct http_origin *o = req->origin;
 	bool first = o->tunnel && !o->tunnel->admitted;
+	bool moves = account && (!o->account || strcmp(o->account, account) != 0);
 
 	if (o->peer.transport != HTTP_TLS)
 		return 0;
-	if (first && !http_tls_may_admit(o->tunnel->tls, credential))
+	if (moves && o->tunnel && !http_tls_may_admit(o->tunnel->tls, account))
 		return -EMFILE;
+	if (moves)
+		str_set(&o->account, account);
 	if (!o->credential || strcmp(o->credential, credential) != 0)
 		str_set(&o->credential, credential);
 	if (first)

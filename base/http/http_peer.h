@@ -45,10 +45,13 @@ const struct http_peer *http_req_peer(const struct http_req *req);
 /*
  * Ends the probation of the request's TLS connection, and labels the connection with a copy of
  * `credential` for http_server_disconnect(). The label replaces that of an earlier request, and
- * stays through a hijack or an upgrade. It does nothing on other transports. Returns -EMFILE if
- * there is no room for another connection with this label; the request must then be refused.
+ * stays through a hijack or an upgrade. It does nothing on other transports.
+ *
+ * The connection counts towards the share of `account`, which is the same for all credentials of
+ * one client. NULL keeps the account of an admitted connection. Returns -EMFILE if the account may
+ * not have another connection; the request must then be refused.
  */
-int http_req_admit(struct http_req *req, const char *credential);
+int http_req_admit(struct http_req *req, const char *credential, const char *account);
 /* Closes each admitted connection for which `revoked` returns true, whatever it is doing. */
 void http_server_disconnect(struct http_server *s,
 			    bool (*revoked)(void *arg, const char *credential), void *arg);

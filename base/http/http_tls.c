@@ -225,8 +225,11 @@ bool http_tls_has_room(struct http_tls *tls, int listener)
 	return false;
 }
 
-/* Closes the admitted tunnel that has been idle longest. Returns false if there is none. */
-static bool idle_evict(struct http_tls *tls)
+/*
+ * Closes the admitted tunnel that has been idle longest, among those of `account` unless that is
+ * NULL. Returns false if there is none.
+ */
+static bool idle_evict(struct http_tls *tls, const char *account)
 {
 	const struct http_conn *oldest = NULL;
 
@@ -234,6 +237,7 @@ static bool idle_evict(struct http_tls *tls)
 		const struct http_tunnel *t = c->origin->tunnel;
 
 		if (t && t->admitted && t->out.len == 0 && !c->req && !c->handed_over &&
+		    (!account || strcmp(c->origin->account, account) == 0) &&
 		    (!oldest || c->since_ms <= oldest->since_ms))
 			oldest = c;
 	}
@@ -244,17 +248,23 @@ static bool idle_evict(struct http_tls *tls)
 	return true;
 }
 
-/* A credential's share shrinks with the free slots, so each leaves some for the next. */
+/*
+ * An account's share shrinks with the free slots, so each leaves some for the next. Beyond that it
+ * can take the slots of idle tunnels, but only up to the share that it has on an unused server.
+ */
 bool http_tls_may_admit(struct http_tls *tls, const char *credential)
 {
 	unsigned limit = limit_of(LIMIT_TLS_ADMITTED, tls->server->opts.clients_max / 2,
 				  LIMIT_TLS_ADMITTED_FILES);
 	unsigned unused = limit - MIN_OF(limit, tls->admitted_count), own = 0;
+	bool takes_any;
 	const struct http_tunnel *t;
 
 	DL_FOREACH (tls->admitted, t)
-		own += strcmp(t->origin->credential, credential) == 0;
-	return own < LIMIT_TLS_CREDENTIAL_SHARE * unused || idle_evict(tls);
+		own += strcmp(t->origin->account, credential) == 0;
+	takes_any = own < LIMIT_TLS_CREDENTIAL_SHARE * (limit - own);
+	return own < LIMIT_TLS_CREDENTIAL_SHARE * unused ||
+	       idle_evict(tls, takes_any ? NULL : credential);
 }
 
 /* A request that awaits its admission has the time of any other, since its handler must respond. */
