@@ -68,6 +68,44 @@ static const char *outcome_object(const struct api_outcome *o)
 	return object;
 }
 
+/* Returns the kind of object that the route's {id} refers to in the store, or KIND_NONE. */
+static enum object_kind route_kind(const struct api_route_name *route)
+{
+	static const struct {
+		const char *prefix;
+		enum object_kind kind;
+	} kinds[] = {{"/services/{", KIND_SERVICE}, {"/networks/{", KIND_NETWORK},
+		     {"/secrets/{", KIND_SECRET},   {"/configs/{", KIND_CONFIG},
+		     {"/nodes/{", KIND_NODE},       {"/tokens/{", KIND_TOKEN}};
+
+	for (size_t i = 0; route && i < ARRAY_LEN(kinds); i++)
+		if (strncmp(route->pattern, kinds[i].prefix, strlen(kinds[i].prefix)) == 0)
+			return kinds[i].kind;
+	return KIND_NONE;
+}
+
+/*
+ * Files the record under the name and the ID of its object, as the leader does for successful
+ * writes. Only admins read the log, so the object may be one that the caller does not see.
+ */
+static void record_identify(const struct api_audit *a, const struct api_req *req,
+			    struct audit_record *r)
+{
+	const struct store *store = a->manager ? manager_store(a->manager) : NULL;
+	enum object_kind kind = route_kind(req->name);
+	const struct object *o;
+	const char *name;
+
+	if (!store || kind == KIND_NONE || !req->vars[0] ||
+	    (access_resolve(req->token, store, kind, req->vars[0], &o, NULL) < 0 &&
+	     store_resolve(store, kind, req->vars[0], &o, NULL) < 0))
+		return;
+	name = kind == KIND_NODE ? ((const struct node *)o)->description.hostname : object_name(o);
+	if (name && strcmp(name, o->id) != 0) /* the name of an object that is being removed */
+		str_set(&r->object, name);
+	str_set(&r->object_id, o->id);
+}
+
 /*
  * An error message may quote any value of the request. Only the refusals of access control are
  * written not to, and they never go to an admin. Of other messages, known phrases are kept.
@@ -154,6 +192,8 @@ static void on_answered(void *arg, const struct api_outcome *o)
 		r.object = xstrdup(outcome_object(o));
 	if (*o->req->subject_id)
 		r.object_id = xstrdup(o->req->subject_id);
+	else if (cls == AUDIT_ERROR)
+		record_identify(a, o->req, &r);
 	r.message = xstrdup(outcome_message(o));
 	audit_record_clean(&r);
 	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, &r))

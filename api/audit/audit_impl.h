@@ -14,7 +14,10 @@ struct replicator {
 	struct manager_call *call;
 	struct journal_position done[AUDIT_LOCAL_CLASSES]; /* the store has what precedes these */
 	struct journal_position sent[AUDIT_LOCAL_CLASSES]; /* the end of the current batch */
-	bool more;                                         /* the batch left records behind */
+	/* Where reading failed and went on behind the fault, if `skipped` is set. */
+	struct journal_position gap[AUDIT_LOCAL_CLASSES];
+	bool skipped[AUDIT_LOCAL_CLASSES];
+	bool more;         /* the batch left records behind */
 	bool added;        /* a record was added while the batch was in flight */
 	unsigned failures; /* consecutive */
 };

@@ -95,27 +95,35 @@ int journal_append(struct journal *j, const struct buf *line)
 
 /* Reading */
 
-int journal_reader_open(struct journal_reader *r, const struct journal *j, struct err *e)
+/* Returns a descriptor or -errno. It does not wait if somebody has put a FIFO there. */
+static int file_open(const char *path, off_t *ret_size)
 {
-	*r = (struct journal_reader){
-		.at.file = j->rotations, .first = j->rotations, .fds = {-1, -1}};
-	for (size_t i = 0; i < ARRAY_LEN(r->fds); i++) {
-		struct stat st;
+	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	struct stat st;
 
-		r->fds[i] = open(j->paths[i], O_RDONLY | O_CLOEXEC);
-		if (r->fds[i] < 0 && errno == ENOENT)
-			continue;
-		if (r->fds[i] < 0 || fstat(r->fds[i], &st) < 0)
-			return err_sys(e, "cannot read the audit log %s", j->paths[i]);
-		r->sizes[i] = st.st_size;
+	if (fd < 0 || fstat(fd, &st) < 0)
+		return -errno;
+	if (!S_ISREG(st.st_mode))
+		return S_ISDIR(st.st_mode) ? -EISDIR : -EINVAL;
+	*ret_size = st.st_size;
+	return TAKE_FD(fd);
+}
+
+void journal_reader_open(struct journal_reader *r, const struct journal *j)
+{
+	*r = (struct journal_reader){.at.file = j->rotations, .first = j->rotations};
+	for (size_t i = 0; i < ARRAY_LEN(r->fds); i++) {
+		r->paths[i] = xstrdup(j->paths[i]);
+		r->fds[i] = file_open(j->paths[i], &r->sizes[i]);
 	}
-	return 0;
 }
 
 void journal_reader_close(struct journal_reader *r)
 {
-	for (size_t i = 0; i < ARRAY_LEN(r->fds); i++)
+	for (size_t i = 0; i < ARRAY_LEN(r->fds); i++) {
 		fd_close_at(&r->fds[i]);
+		free(TAKE_PTR(r->paths[i]));
+	}
 }
 
 void journal_seek(struct journal_reader *r, struct journal_position to)
@@ -141,6 +149,8 @@ static int line_next(struct journal_reader *r)
 	size_t file = (size_t)(r->at.file - r->first);
 	const char *end;
 
+	if (r->fds[file] < 0)
+		return r->fds[file] == -ENOENT ? 0 : r->fds[file];
 	while (!(end = memchr(r->chunk + r->chunk_at, '\n', r->chunk_len))) {
 		size_t left;
 		ssize_t n;
@@ -175,15 +185,30 @@ static bool line_identify(struct journal_reader *r)
 	return audit_id_class(r->id) < AUDIT_LOCAL_CLASSES;
 }
 
-int journal_next(struct journal_reader *r)
+static void file_skip(struct journal_reader *r, int error)
+{
+	size_t file = (size_t)(r->at.file - r->first);
+
+	if (r->failure.code == 0) {
+		(void)err_code(&r->failure, error, "cannot read the audit log %s", r->paths[file]);
+		r->failed_at = r->at;
+	}
+	journal_seek(r, (struct journal_position){r->at.file, r->sizes[file]});
+}
+
+bool journal_next(struct journal_reader *r)
 {
 	for (;;) {
 		int rc = line_next(r);
 
-		if (rc == 0 && r->at.file == r->first)
+		if (rc < 0)
+			file_skip(r, rc);
+		if (rc > 0 && line_identify(r))
+			return true;
+		if (rc <= 0 && r->at.file != r->first)
+			return false;
+		if (rc <= 0)
 			journal_seek(r, (struct journal_position){.file = r->first + 1});
-		else if (rc <= 0 || line_identify(r))
-			return rc;
 	}
 }
 

@@ -33,14 +33,20 @@ struct journal_position {
 	off_t offset;
 };
 
-/* Reads the records that existed when it was opened, regardless of later appends and rotations. */
+/*
+ * Reads the records that existed when it was opened, regardless of later appends and rotations. It
+ * skips the rest of a file that it cannot read, so that the fault hides no other record.
+ */
 struct journal_reader {
 	char id[AUDIT_ID_LEN + 1];  /* of the current record */
 	struct journal_position at; /* just after the current record */
+	struct err failure;         /* the first fault; its code is 0 if there was none */
+	struct journal_position failed_at;
 
 	/* Private. */
+	char *paths[2];
 	uint64_t first; /* the number of the previous file */
-	int fds[2];
+	int fds[2];     /* -errno if the file could not be opened */
 	off_t sizes[2];
 	const char *line;
 	size_t line_len;
@@ -48,12 +54,12 @@ struct journal_reader {
 	size_t chunk_at, chunk_len; /* the bytes at `at` */
 };
 
-/* Opens a reader at the beginning. Returns 0 or -errno; it must be closed in either case. */
-int journal_reader_open(struct journal_reader *r, const struct journal *j, struct err *e);
+/* Opens a reader at the beginning. It must be closed. */
+void journal_reader_open(struct journal_reader *r, const struct journal *j);
 void journal_reader_close(struct journal_reader *r);
 /* Moves to a position, or to the beginning if that has been rotated out. */
 void journal_seek(struct journal_reader *r, struct journal_position to);
-/* Advances to the next record, skipping damaged lines. Returns 1, 0 at the end, or -errno. */
-int journal_next(struct journal_reader *r);
+/* Advances to the next record, skipping damaged lines. Returns false at the end. */
+bool journal_next(struct journal_reader *r);
 /* Parses the current record into the zeroed `ret`. Returns 0 or -EINVAL. */
 int journal_record(const struct journal_reader *r, struct audit_record *ret);

@@ -134,17 +134,15 @@ static int listing_more(void *state, struct buf *out)
 		return 0;
 	while (!l->ended && out->len < PIECE_BYTES && clock_mono_ms() - begin_ms < PIECE_MS) {
 		const char *id = NULL;
-		int rc = audit_merge_next(l->merge, &id);
+		bool more = audit_merge_next(l->merge, &id);
 
-		if (rc < 0)
-			return rc;
 		if (id) {
 			record_take(l, id, out);
-		} else if (rc == 0 && l->counting) {
+		} else if (!more && l->counting) {
 			l->counting = false;
 			l->surplus -= l->tail;
 			audit_merge_rewind(l->merge);
-		} else if (rc == 0) {
+		} else if (!more) {
 			l->ended = true;
 			(void)buf_adds(out, l->opened ? "]\n" : "[]\n");
 		}
@@ -192,12 +190,14 @@ static void listing_start(struct listing *l)
 	struct api_audit *a = r->ctx;
 	const struct store *store = a->manager ? manager_store(a->manager) : NULL;
 	const char *warning = listing_warning(a, store && nodes_examine(l, store));
+	struct err skipped = ERR_INIT;
+	auto_free char *both = NULL;
 
 	audit_counts_record(a);
-	if (audit_merge_open(&l->merge, store, a->journals, &r->err) < 0) {
-		api_reply_fail(r, -EIO, "%s", err_text(&r->err));
-		return;
-	}
+	l->merge = audit_merge_open(store, a->journals, &skipped);
+	if (skipped.code)
+		warning = both = xasprintf("%s, so some of this node's records may be missing%s%s",
+					   skipped.msg, warning ? "; " : "", str_or_empty(warning));
 	if (warning)
 		http_reply_header(r->http, "X-Shoal-Warning", warning);
 	l->counting = l->tail >= 0;

@@ -24,24 +24,25 @@ struct audit_merge {
 	struct audit_record parsed;
 };
 
-int audit_merge_open(struct audit_merge **ret, const struct store *store,
-		     const struct journal journals[AUDIT_LOCAL_CLASSES], struct err *e)
+struct audit_merge *audit_merge_open(const struct store *store,
+				     const struct journal journals[AUDIT_LOCAL_CLASSES],
+				     struct err *ret_skipped)
 {
 	struct audit_merge *m = xcalloc(1, sizeof *m);
 
 	m->view = store ? store_fork(store) : store_new();
 	for (size_t i = 0; i < AUDIT_LOCAL_CLASSES; i++) {
-		int rc = journal_reader_open(&m->readers[i], &journals[i], e);
+		struct journal_reader *reader = &m->readers[i];
 
-		m->sources[AUDIT_CLASSES + i].reader = &m->readers[i];
-		if (rc < 0) {
-			audit_merge_close(m);
-			return rc;
-		}
+		journal_reader_open(reader, &journals[i]);
+		m->sources[AUDIT_CLASSES + i].reader = reader;
+		while (journal_next(reader)) /* a warning must precede the list */
+			continue;
+		if (reader->failure.code)
+			*ret_skipped = reader->failure;
 	}
 	audit_merge_rewind(m);
-	*ret = m;
-	return 0;
+	return m;
 }
 
 void audit_merge_close(struct audit_merge *m)
@@ -69,39 +70,33 @@ void audit_merge_rewind(struct audit_merge *m)
 	}
 }
 
-static int source_advance(struct source *s)
+static void source_advance(struct source *s)
 {
-	int rc;
-
 	s->taken = false;
-	if (!s->reader) {
-		s->stored = store_walk_next(&s->walk);
-		s->id = s->stored ? s->stored->o.id : NULL;
-		return 0;
+	if (s->reader) {
+		s->id = journal_next(s->reader) ? s->reader->id : NULL;
+		return;
 	}
-	rc = journal_next(s->reader);
-	s->id = rc > 0 ? s->reader->id : NULL;
-	return rc;
+	s->stored = store_walk_next(&s->walk);
+	s->id = s->stored ? s->stored->o.id : NULL;
 }
 
-int audit_merge_next(struct audit_merge *m, const char **ret_id)
+bool audit_merge_next(struct audit_merge *m, const char **ret_id)
 {
 	struct source *first = NULL;
 
 	for (struct source *s = m->sources; s < m->sources + SOURCES; s++) {
-		int rc = s->taken ? source_advance(s) : 0;
-
-		if (rc < 0)
-			return rc;
+		if (s->taken)
+			source_advance(s);
 		if (s->id && (!first || audit_id_compare(s->id, first->id) < 0))
 			first = s;
 	}
 	if (!first)
-		return 0;
+		return false;
 	first->taken = true;
 	m->current = first;
 	*ret_id = first->reader && store_get(m->view, KIND_AUDIT, first->id) ? NULL : first->id;
-	return 1;
+	return true;
 }
 
 const struct audit_record *audit_merge_record(struct audit_merge *m)

@@ -11,16 +11,20 @@
 
 struct audit_merge;
 
-/* Opens an iterator before the first record. `store` may be NULL. Returns 0 or -errno. */
-int audit_merge_open(struct audit_merge **ret, const struct store *store,
-		     const struct journal journals[AUDIT_LOCAL_CLASSES], struct err *e);
+/*
+ * Opens an iterator before the first record. `store` may be NULL. Local records that cannot be read
+ * are left out, and `ret_skipped` then says why.
+ */
+struct audit_merge *audit_merge_open(const struct store *store,
+				     const struct journal journals[AUDIT_LOCAL_CLASSES],
+				     struct err *ret_skipped);
 /* Accepts NULL. */
 void audit_merge_close(struct audit_merge *m);
 void audit_merge_rewind(struct audit_merge *m);
 /*
- * Takes one step. Returns 0 at the end, -errno, or 1 and the next record's ID. The ID is NULL if
+ * Takes one step. Returns false at the end, or true and the next record's ID. The ID is NULL if
  * the step skipped a duplicate, and is valid until the next step.
  */
-int audit_merge_next(struct audit_merge *m, const char **ret_id);
+bool audit_merge_next(struct audit_merge *m, const char **ret_id);
 /* Returns the current record, which is valid until the next step, or NULL if it is damaged. */
 const struct audit_record *audit_merge_record(struct audit_merge *m);

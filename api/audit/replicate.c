@@ -47,28 +47,41 @@ static void batch_done(void *arg, int status, const struct control_answer *answe
 		batch_schedule(r, r->more ? 1 : DELAY_MS);
 }
 
+/* Returns to the records that were skipped, once they can be read. */
+static void gap_retry(struct api_audit *a, enum audit_class cls)
+{
+	struct replicator *r = &a->replicator;
+	struct journal_reader reader;
+
+	journal_reader_open(&reader, &a->journals[cls]);
+	journal_seek(&reader, r->gap[cls]);
+	(void)journal_next(&reader);
+	if (reader.failure.code == 0) {
+		r->done[cls] = r->gap[cls];
+		r->skipped[cls] = false;
+	}
+	journal_reader_close(&reader);
+}
+
 /* Adds the next records of one class to the request, and notes where they end. */
-static int batch_fill(struct api_audit *a, enum audit_class cls, struct control_request *request,
-		      struct err *e)
+static void batch_fill(struct api_audit *a, enum audit_class cls, struct control_request *request)
 {
 	const struct store *store = manager_store(a->manager);
 	struct replicator *r = &a->replicator;
 	int64_t now_ns = clock_wall_ns();
 	struct journal_reader reader;
-	int rc = journal_reader_open(&reader, &a->journals[cls], e);
+	bool more = true;
 
-	if (rc < 0) {
-		journal_reader_close(&reader);
-		return rc;
-	}
+	if (r->skipped[cls])
+		gap_retry(a, cls);
+	journal_reader_open(&reader, &a->journals[cls]);
 	journal_seek(&reader, r->done[cls]);
-	rc = 1;
 	for (size_t looked = 0; looked < LOOKED && request->records.n < LIMIT_AUDIT_BATCH;
 	     looked++) {
 		struct audit_record record = {0};
 
-		rc = journal_next(&reader);
-		if (rc <= 0)
+		more = journal_next(&reader);
+		if (!more)
 			break;
 		if (!audit_log_wants(store, reader.id, now_ns) ||
 		    journal_record(&reader, &record) < 0)
@@ -77,11 +90,15 @@ static int batch_fill(struct api_audit *a, enum audit_class cls, struct control_
 			record.caller.node = xstrdup(manager_self(a->manager));
 		*LIST_ADD(&request->records) = record;
 	}
-	r->more |= rc > 0;
+	r->more |= more;
 	r->sent[cls] = reader.at;
+	if (reader.failure.code && !r->skipped[cls]) {
+		log_warn("%s; its records are replicated once it is repaired",
+			 err_text(&reader.failure));
+		r->gap[cls] = reader.failed_at;
+		r->skipped[cls] = true;
+	}
 	journal_reader_close(&reader);
-	return rc < 0 ? err_code(e, rc, "cannot read the audit log in %s", a->journals[cls].dir)
-		      : 0;
 }
 
 static void batch_start(uv_timer_t *t)
@@ -95,7 +112,7 @@ static void batch_start(uv_timer_t *t)
 	r->more = r->added = false;
 	/* Successful requests go last, because only their rate is unlimited. */
 	for (enum audit_class cls = AUDIT_LOCAL_CLASSES; rc == 0 && cls > 0; cls--)
-		rc = batch_fill(a, cls - 1, &request, &e);
+		batch_fill(a, cls - 1, &request);
 	if (rc == 0 && request.records.n > 0)
 		r->call = manager_control(a->manager, &request, batch_done, r);
 	else
@@ -119,5 +136,6 @@ void audit_replicate_reset(struct api_audit *a)
 	manager_cancel(TAKE_PTR(r->call));
 	(void)uv_timer_stop(&r->timer);
 	memset(r->done, 0, sizeof r->done);
+	memset(r->skipped, 0, sizeof r->skipped);
 	r->failures = 0;
 }

@@ -110,6 +110,23 @@ def test_every_kind_of_caller(manager):
         assert d.local("GET", f"/audit?{query}").status == 400
 
 
+def test_a_refusal_is_filed_under_the_objects_name_and_id(manager):
+    d = manager
+    token = d.token("intern", "deploy", stacks=["shop"])
+    ask = d.remote(token).request
+    own = d.local("POST", "/services/create", service("shop_api")).json["ID"]
+    foreign = d.local("POST", "/secrets/create", {"Name": "bank_key", "Data": "MQ=="}).json["ID"]
+    assert ask("POST", f"/services/{own}/update?version=1", service("shop_api", OomScoreAdj=-1)).status == 403
+    assert ask("DELETE", f"/secrets/{foreign[:12]}").status == 404
+    for name, ident, status in ("shop_api", own, 403), ("bank_key", foreign, 404):
+        assert [(r["ObjectID"], r["Status"]) for r in audit(d.sock, object=name, caller="intern")] == [(ident, status)]
+
+    assert d.local("DELETE", "/tokens/intern").status == 204
+    assert ask("GET", "/tasks").status == 401
+    revoked, = audit(d.sock, object="intern", operation="TokenDelete")
+    assert revoked["ObjectID"] in audit(d.sock, operation="TaskList")[-1]["Message"]
+
+
 def test_a_containers_records_have_its_name_and_its_id(manager):
     d = manager
     ident = d.docker("run", "-d", "--network", "none", "--name", "job", IMAGE, "sleep", "600").strip()
@@ -241,6 +258,33 @@ def test_a_record_that_cannot_be_stored_goes_to_the_daemons_log(manager):
     finally:
         (d.root / "aside").rename(current)
     assert any("No space left" in line and "no-space" in line for line in d.log.read_text().splitlines())
+
+
+@pytest.mark.slow
+def test_an_unreadable_file_holds_up_no_other_record(manager):
+    d = manager
+    current, previous = (d.root / "data" / "audit" / name for name in ("host.log", "host.log.1"))
+
+    def wait_replicated(volume):
+        wait_for(f"the record of {volume} is in the store", lambda: any(
+            r["Version"] for r in audit(d.sock, object=volume)))
+
+    previous.symlink_to(previous.name)
+    d.stop()
+    d.start()  # replication begins with the previous file again
+    try:
+        d.docker("volume", "create", "beside")
+        wait_replicated("beside")
+        assert str(previous) in d.local("GET", "/audit").headers["X-Shoal-Warning"]
+        hidden = json.loads(current.read_text().splitlines()[-1])
+        hidden.update(ID=hidden["ID"][:-16] + "0" * 16, Object="hidden")
+        (d.root / "repaired").write_text(json.dumps(hidden, separators=(",", ":")) + "\n")
+        (d.root / "repaired").rename(previous)
+        d.docker("volume", "create", "later")
+        wait_replicated("hidden")
+        assert "X-Shoal-Warning" not in d.local("GET", "/audit").headers
+    finally:
+        previous.unlink()
 
 
 def test_a_locked_manager_records_attempts_to_unlock_it(tmp_path):

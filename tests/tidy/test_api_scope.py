@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 # A function, what handlers call instead, and the files that implement that or act for the daemon itself.
 BYPASSES = [
-    ("store_resolve", "api_resolve()", set()),
+    ("store_resolve", "api_resolve()", {"api/audit/audit.c"}),
     ("manager_control", "api_control() or api_control_send()",
      {"api/cluster/swarm_common.c", "api/access/api_ca.c", "api/audit/replicate.c"}),
     ("engine_networks", "networks_walk()", {"api/host/networks_view.c"}),

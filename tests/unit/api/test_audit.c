@@ -52,7 +52,7 @@ static int read_up_to(struct journal_reader *reader, int last)
 {
 	int first = 0, n = 0;
 
-	for (; journal_next(reader) > 0; n++) {
+	for (; journal_next(reader); n++) {
 		struct audit_record r = {0};
 
 		assert_int_equal(journal_record(reader, &r), 0);
@@ -70,7 +70,7 @@ static int read_from(struct journal_position *at, int last)
 	struct journal_reader reader;
 	int first;
 
-	assert_int_equal(journal_reader_open(&reader, &journal, NULL), 0);
+	journal_reader_open(&reader, &journal);
 	journal_seek(&reader, *at);
 	first = read_up_to(&reader, last);
 	*at = reader.at;
@@ -88,7 +88,7 @@ static void positions_and_readers_survive_rotations(void **state)
 	assert_int_equal(add(n), 0);
 	assert_int_equal(read_from(&at, 1), 1);
 	early = at;
-	assert_int_equal(journal_reader_open(&snapshot, &journal, NULL), 0);
+	journal_reader_open(&snapshot, &journal);
 	for (uint64_t round = 1; round <= 3; round++) {
 		int first = n + 1;
 
@@ -127,6 +127,26 @@ static void damage_spoils_no_other_record(void **state)
 	assert_int_equal(dir_remove(AT_FDCWD, journal.dir, NULL), 0);
 	assert_int_equal(add(4), 0);
 	assert_int_equal(read_from(&at, 4), 4);
+}
+
+static void an_unreadable_file_hides_no_other(void **state)
+{
+	struct journal_reader reader;
+	int n = 0;
+
+	while (journal.rotations == 0)
+		assert_int_equal(add(++n), 0);
+	journal_reader_open(&reader, &journal);
+	(void)close(reader.fds[0]); /* reading it fails, although it could be opened */
+	reader.fds[0] = open(top, O_RDONLY | O_CLOEXEC);
+	assert_int_equal(read_up_to(&reader, n), n);
+	assert_non_null(strstr(reader.failure.msg, "test.log.1"));
+
+	assert_int_equal(unlink(journal.paths[0]), 0);
+	assert_int_equal(mkfifo(journal.paths[0], 0600), 0);
+	journal_reader_open(&reader, &journal);
+	assert_int_equal(read_up_to(&reader, n), n);
+	assert_int_equal(reader.failure.code, -EINVAL);
 }
 
 struct sum {
@@ -179,6 +199,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(positions_and_readers_survive_rotations,
 						journal_setup, journal_teardown),
 		cmocka_unit_test_setup_teardown(damage_spoils_no_other_record, journal_setup,
+						journal_teardown),
+		cmocka_unit_test_setup_teardown(an_unreadable_file_hides_no_other, journal_setup,
 						journal_teardown),
 		TEST(floods_are_counted),
 	};
