@@ -37,12 +37,14 @@ static TABLE_DEFINE(token_body, token_body_fields);
 struct token_created {
 	char *id, *text;
 	int64_t expires;
+	struct strs warnings;
 };
 #define T struct token_created
 static const struct field token_created_fields[] = {
 	FIELD_STR(T, 0, id, "ID", 0),
 	FIELD_STR(T, 0, text, "Token", 0),
 	FIELD_TIME(T, 0, expires, "ExpiresAt", FIELD_OMIT),
+	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(token_created, token_created_fields);
@@ -133,6 +135,7 @@ static void creation_answered(void *arg, int status, const struct control_answer
 	/* The token is missing only if this manager lags or stops, or it was revoked at once. */
 	o = m ? store_get(manager_store(m), KIND_TOKEN, answer->id) : NULL;
 	created.id = answer->id;
+	created.warnings = answer->warnings;
 	created.expires = o ? ((const struct access_token *)o)->expires : 0;
 	(void)snprintf(c->text, sizeof c->text, ACCESS_TOKEN_PREFIX "%s-%s", answer->id, c->secret);
 	(void)json_write(&token_created_table, &created, &json);

@@ -86,6 +86,7 @@ static int token_hand_over(struct cli *c, const struct http_answer *a, struct ce
 			   struct err *e)
 {
 	json_auto_t *token = json_loadb(buf_text(&a->body), a->body.len, 0, NULL);
+	const json_t *warnings = view_at(token, "Warnings");
 
 	if (!*view_text(token, "Token"))
 		return err_set(e, -EBADMSG, "the daemon's response has no token");
@@ -95,6 +96,9 @@ static int token_hand_over(struct cli *c, const struct http_answer *a, struct ce
 	if (fprintf(c->out, "%s\n", view_text(token, "Token")) < 0 || fflush(c->out) != 0)
 		return err_sys(e, "cannot print the token");
 	dir->keep = true;
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		(void)fprintf(c->err, "WARNING: %s\n",
+			      str_or_empty(json_string_value(json_array_get(warnings, i))));
 	return 0;
 }
 

@@ -65,6 +65,21 @@ static size_t tokens_prune(struct control *c)
 	return store_count(c->view, KIND_TOKEN) - pruned;
 }
 
+static void grants_warn(const struct access_token_spec *spec, struct strs *warnings)
+{
+	STRS_EACH (grant, &spec->grants) {
+		auto_free char *text = NULL;
+
+		if (!grant_gives_root(grant))
+			continue;
+		text = xasprintf(
+			"the grant %s can give root on the nodes, so protect token %s like "
+			"an admin token",
+			grant, spec->name);
+		strs_add(warnings, text);
+	}
+}
+
 int control_token_create(struct control *c, const struct control_request *r, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
@@ -94,6 +109,7 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
 	t->expires = r->token->expires ? c->now_ns + r->token->expires : 0;
 	changes_create(c->out, &t->o);
+	grants_warn(&t->spec, &c->answer->warnings);
 	str_set(&c->answer->id, id);
 	return 0;
 }

@@ -5,6 +5,7 @@
  */
 #include "model/swarm/grant.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <strings.h>
 
@@ -298,6 +299,110 @@ bool grants_cover(const struct access_token_spec *spec, enum grant g, const char
 			return true;
 	}
 	return false;
+}
+
+bool grants_cover_registry(const struct access_token_spec *spec, const char *registry)
+{
+	auto_free char *wanted = xasprintf("%s/", registry);
+
+	STRS_EACH (text, &spec->grants) {
+		const char *tail = grant_tail(text, &kinds[GRANT_IMAGE]);
+		auto_free char *prefix = tail && *tail ? image_prefix(tail + 1) : NULL;
+
+		if (prefix && has_prefix(prefix, wanted))
+			return true;
+	}
+	return false;
+}
+
+/* ---- Grants that give root ---- */
+
+/* Read-only, these reveal no credential and hold no socket. The patterns are for fnmatch(). */
+static const char *const harmless_binds[] = {"bind-ro=/etc/localtime",  "bind-ro=/etc/timezone",
+					     "bind-ro=/etc/hostname",   "bind-ro=/etc/ssl/certs",
+					     "bind-ro=/usr/share",      "bind-ro=/etc/os-release",
+					     "bind-ro=/etc/machine-id", NULL};
+/* These count together with everything below them. */
+static const char *const system_paths[] = {
+	"/bin",     "/boot",      "/dev",           "/etc",
+	"/lib",     "/lib64",     "/proc",          "/root",
+	"/run",     "/sbin",      "/sys",           "/usr",
+	"/var/run", "/var/spool", "/var/lib/shoal", "/var/lib/docker",
+	NULL};
+/* These have a system path or a user's keys below them, or are the socket of a daemon. */
+static const char *const root_paths[] = {"/",
+					 "/home",
+					 "/var",
+					 "/var/lib",
+					 "*/docker.sock",
+					 "*/shoal.sock",
+					 "*/containerd.sock",
+					 "*/podman.sock",
+					 NULL};
+static const char *const root_devices[] = {
+	"/dev/[hsv]d[a-z]*", "/dev/xvd*",  "/dev/nvme*",  "/dev/mmcblk*", "/dev/dm-*",
+	"/dev/md*",          "/dev/loop*", "/dev/mapper", "/dev/disk",    "/dev/block",
+	"/dev/root",         "/dev/mem",   "/dev/kmem",   "/dev/port",    NULL};
+static const char *const root_capabilities[] = {"ALL",        "BPF",       "DAC_READ_SEARCH",
+						"MAC_ADMIN",  "SYS_ADMIN", "SYS_BOOT",
+						"SYS_MODULE", "SYS_RAWIO", NULL};
+
+static bool matches_any(const char *text, const char *const *patterns, int flags)
+{
+	while (*patterns && fnmatch(*patterns, text, flags) != 0)
+		patterns++;
+	return *patterns;
+}
+
+/* Returns a copy of "NAME=PATH" without repeated or final slashes. The caller frees it. */
+static char *slashes_trim(const char *text)
+{
+	char *ret = xstrdup(text), *to = ret;
+
+	for (; *text; text++)
+		if (*text != '/' || (text[1] != '/' && (text[1] || to[-1] == '=')))
+			*to++ = *text;
+	*to = '\0';
+	return ret;
+}
+
+static bool path_gives_root(enum grant g, const char *text)
+{
+	auto_free char *trimmed = slashes_trim(text);
+	const char *path = strchr(trimmed, '=') + 1;
+
+	if (g == GRANT_DEVICE)
+		return strcmp(path, "/dev") == 0 ||
+		       matches_any(path, root_devices, FNM_LEADING_DIR);
+	return !matches_any(trimmed, harmless_binds, FNM_LEADING_DIR) &&
+	       (matches_any(path, system_paths, FNM_LEADING_DIR) ||
+		matches_any(path, root_paths, 0));
+}
+
+bool grant_gives_root(const char *text)
+{
+	enum grant g = 0;
+	const char *value = strchr(text, '=');
+
+	while (g < GRANT_MAX && !grant_tail(text, &kinds[g]))
+		g++;
+	if (!value)
+		return g == GRANT_PRIVILEGED;
+	value++;
+	switch (g) {
+	case GRANT_BIND:
+	case GRANT_BIND_RO:
+	case GRANT_DEVICE:
+		return path_gives_root(g, text);
+	case GRANT_CAPABILITY:
+		return matches_any(capability_bare(value), root_capabilities, FNM_CASEFOLD);
+	case GRANT_NETWORK:
+		return strcmp(value, "host") == 0;
+	case GRANT_VOLUME_DRIVER:
+		return pattern_covers(value, "local");
+	default:
+		return false;
+	}
 }
 
 /* ---- Validation ---- */

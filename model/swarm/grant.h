@@ -46,6 +46,11 @@ bool grants_have(const struct access_token_spec *spec, enum grant g);
 /* Returns whether a grant of this kind covers `value`, which is NULL for a kind without values. */
 bool grants_cover(const struct access_token_spec *spec, enum grant g, const char *value);
 
+/* Returns whether the grant, such as "bind-ro=/", lets its holder become root on the nodes. */
+bool grant_gives_root(const char *text);
+/* Returns whether an image= grant covers any repository of the registry, such as "docker.io". */
+bool grants_cover_registry(const struct access_token_spec *spec, const char *registry);
+
 /*
  * Returns the full name of an image's repository, such as "docker.io/library/nginx", or NULL if
  * `image` is malformed or could be an image ID. The caller frees it.

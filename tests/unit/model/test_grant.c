@@ -147,6 +147,47 @@ static void a_scope_has_limits(void **state)
 	table_done(&access_token_spec_table, &spec);
 }
 
+static void grants_that_give_root_are_recognised(void **state)
+{
+	static const char *const root[] = {"privileged",
+					   "bind-ro=/",
+					   "bind=//",
+					   "bind=/var/run/docker.sock",
+					   "bind-ro=/srv/run/shoal.sock",
+					   "bind-ro=//etc/",
+					   "bind=/etc/localtime",
+					   "bind=/var/lib/shoal/swarm",
+					   "bind-ro=/var//lib",
+					   "device=/dev/sda1",
+					   "device=/dev/mapper/root",
+					   "capability=cap_sys_admin",
+					   "capability=ALL",
+					   "volume-driver=local",
+					   "volume-driver=*",
+					   "network=host"};
+	static const char *const other[] = {"exec",
+					    "bind=/srv",
+					    "bind=/etcetera",
+					    "bind=/var/lib/mysql",
+					    "bind=/home/shop/data",
+					    "bind-ro=/etc/localtime",
+					    "bind-ro=/usr/share/zoneinfo",
+					    "device=/dev/fuse",
+					    "capability=NET_ADMIN",
+					    "volume-driver=rclone",
+					    "network=*",
+					    "bind",
+					    "later=/"};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(root); i++)
+		if (!grant_gives_root(root[i]))
+			fail_msg("%s is not recognised", root[i]);
+	for (size_t i = 0; i < ARRAY_LEN(other); i++)
+		if (grant_gives_root(other[i]))
+			fail_msg("%s does not give root", other[i]);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -154,6 +195,7 @@ int main(void)
 		TEST(malformed_grants_are_refused),
 		TEST(grants_cover_their_values),
 		TEST(a_scope_has_limits),
+		TEST(grants_that_give_root_are_recognised),
 	};
 
 	return RUN_TESTS(tests);
