@@ -35,7 +35,16 @@ static const char *service_stack(const struct store *s, const char *id,
 	return template ? strmap_get(&template->service_labels, LABEL_STACK) : NULL;
 }
 
-static const char *object_stack(const struct store *s, const struct object *o)
+/* Only the current version can be relabelled, so its label counts for the earlier ones. */
+static const char *superseded_stack(const struct store *s, const struct object *o)
+{
+	auto_free char *name = xstrndup(object_name(o), strcspn(object_name(o), "@"));
+	const struct object *current = store_named(s, o->kind, name);
+
+	return access_stack_of(current ? current : o);
+}
+
+const char *access_owner(const struct store *s, const struct object *o)
 {
 	const struct template *template = (const struct template *)o;
 	const struct task *task = (const struct task *)o;
@@ -45,12 +54,14 @@ static const char *object_stack(const struct store *s, const struct object *o)
 	if (o->kind == KIND_TASK)
 		return service_stack(s, task->service,
 				     store_template(s, task->service, task->template_version));
+	if ((o->kind == KIND_SECRET || o->kind == KIND_CONFIG) && secret_is_superseded(o))
+		return superseded_stack(s, o);
 	return access_stack_of(o);
 }
 
 bool access_owns(const struct access_token *t, const struct store *s, const struct object *o)
 {
-	const char *stack = object_stack(s, o);
+	const char *stack = access_owner(s, o);
 
 	return stack && strs_has(&t->spec.stacks, stack);
 }
@@ -98,7 +109,7 @@ bool access_sees_named(const struct access_token *t, enum object_kind kind, cons
 bool access_sees(const struct access_token *t, const struct store *s, const struct object *o)
 {
 	return !access_is_scoped(t) ||
-	       access_sees_named(t, o->kind, object_name(o), object_stack(s, o));
+	       access_sees_named(t, o->kind, object_name(o), access_owner(s, o));
 }
 
 const char *access_name(const struct access_token *t, const struct store *s, const struct object *o)

@@ -2,8 +2,9 @@
  * What a token that is limited to stacks may see and change.
  *
  * An object belongs to the stack that its label com.docker.stack.namespace names. Tasks and
- * templates belong to the stack of their service. These functions are pure, and allow everything
- * if the token is NULL or not scoped; the role of a route is checked before them.
+ * templates belong to the stack of their service, and the earlier versions of a rotated secret or
+ * config to that of its current version. These functions are pure, and allow everything if the
+ * token is NULL or not scoped; the role of a route is checked before them.
  */
 #pragma once
 
@@ -30,6 +31,8 @@ const char *access_name(const struct access_token *t, const struct store *s,
 			const struct object *o);
 /* Checks an image reference against the token's image= grants, if any. Returns 0 or -EACCES. */
 int access_image_check(const struct access_token *t, const char *image, struct err *e);
+/* Like access_image_check(), for any image of a registry, such as "docker.io". */
+int access_registry_check(const struct access_token *t, const char *registry, struct err *e);
 /*
  * Returns whether the registry credentials that are stored in `from` may be used for `to`, which
  * brings none. A scoped token may use them only for the repositories that `from` names.
@@ -43,8 +46,10 @@ bool access_keeps_login(const struct access_token *t, const struct container_spe
 int access_exec_check(const struct access_token *t, const struct store *s, const struct task *task,
 		      struct err *e);
 
-/* Returns the stack that a service, network, secret or config belongs to, or NULL. */
+/* Returns the stack that the label of a service, network, secret or config names, or NULL. */
 const char *access_stack_of(const struct object *o);
+/* Returns the stack that any object belongs to, or NULL. */
+const char *access_owner(const struct store *s, const struct object *o);
 /* Returns whether the object belongs to one of the stacks of `t`, which must be scoped. */
 bool access_owns(const struct access_token *t, const struct store *s, const struct object *o);
 /* Returns whether `name` has the form STACK_NAME. */

@@ -24,6 +24,15 @@ int access_image_check(const struct access_token *t, const char *image, struct e
 	return err_set(e, -EACCES, "this image needs the grant image=%.200s", repository);
 }
 
+int access_registry_check(const struct access_token *t, const char *registry, struct err *e)
+{
+	if (!access_is_scoped(t) || !grants_have(&t->spec, GRANT_IMAGE) ||
+	    grants_cover_registry(&t->spec, registry))
+		return 0;
+	return err_set(e, -EACCES, "the registry %.200s needs the grant image=%.200s", registry,
+		       registry);
+}
+
 /* Appends the image's repository, or the reference itself if it names none. */
 static void repository_add(const char *image, struct strs *ret)
 {

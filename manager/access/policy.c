@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
+#include "manager/rules/service_images.h"
 
 int policy_refuse(struct policy *p, const char *member, const char *format, ...)
 {
@@ -36,13 +37,16 @@ int policy_need(struct policy *p, const char *member, enum grant g, const char *
 {
 	const char *template = value ? strstr(value, "{{") : NULL;
 	size_t n = template ? (size_t)(template - value) : strlen(str_or_empty(value));
+	auto_free char *grant = NULL;
 
 	if (grants_cover(&p->token->spec, g, value))
 		return 0;
 	/* Only a wildcard covers all that a template may expand to. */
-	return policy_refuse(p, member, "needs the grant %s%s%.*s%s", grant_name(g),
-			     value ? "=" : "", (int)MIN_OF(n, 200), str_or_empty(value),
-			     template ? "*" : "");
+	grant = xasprintf("%s%s%.*s%s", grant_name(g), value ? "=" : "", (int)MIN_OF(n, 200),
+			  str_or_empty(value), template ? "*" : "");
+	return policy_refuse(
+		p, member, "needs the grant %s%s", grant,
+		grant_gives_root(grant) ? " (warning: that grant can give root on the nodes)" : "");
 }
 
 int policy_unknown_object(struct policy *p, enum grant g, const char *ref)
@@ -86,10 +90,16 @@ int policy_service_check(const struct access_token *t, const struct store *s,
 	struct policy p = {.token = t, .store = s, .kind = KIND_SERVICE, .service = spec, .e = e};
 	int rc = ownership_check(&p, spec->name, &spec->labels);
 
-	if (rc < 0)
-		return rc;
-	p.namesake = policy_namesake_find(&p);
-	return policy_fields_check(&p, &service_spec_table, spec);
+	return rc < 0 ? rc : policy_fields_check(&p, &service_spec_table, spec);
+}
+
+bool policy_tasks_stay(const struct service_spec *old, const struct service_spec *spec)
+{
+	struct task_spec task = spec->task; /* shallow copy */
+
+	task.image_revision = old->task.image_revision;
+	task.isolated = old->task.isolated;
+	return task_specs_compatible(&old->task, &task);
 }
 
 int policy_network_check(const struct access_token *t, const struct network_spec *spec,
@@ -108,6 +118,25 @@ int policy_secret_check(const struct access_token *t, enum object_kind kind,
 	int rc = ownership_check(&p, spec->name, &spec->labels);
 
 	return rc < 0 ? rc : policy_fields_check(&p, &secret_spec_table, spec);
+}
+
+/* Docker's CLI prints these fields as they are, also on an admin's terminal. */
+int policy_printable(struct policy *p, const void *value)
+{
+	for (const unsigned char *c = *(unsigned char *const *)value; *c; c++)
+		if (c[0] < ' ' || c[0] == 0x7f || (c[0] == 0xc2 && c[1] < 0xa0))
+			return policy_refuse(p, "", "must not contain control characters");
+	return 0;
+}
+
+int policy_all_printable(struct policy *p, const void *value)
+{
+	const struct strs *texts = value;
+
+	for (size_t i = 0; i < texts->n; i++)
+		if (policy_printable(p, &texts->v[i]) < 0)
+			return -EACCES;
+	return 0;
 }
 
 /* A template can read only the secrets, configs and environment of its own task. */

@@ -29,6 +29,14 @@ int policy_change_check(const struct access_token *t, const struct store *s,
 			const struct change *change, bool rollback, struct err *e);
 
 /*
+ * A task without networks would join "bridge", which needs a grant. Returns the value that
+ * spec->task.isolated must have when the token, which may be any or NULL, creates a service or
+ * replaces `old`. Only a scoped token that changes the tasks changes that value.
+ */
+bool policy_isolates(const struct access_token *t, const struct service_spec *old,
+		     const struct service_spec *spec);
+
+/*
  * Volumes are local to nodes, so the leader can check only their names. It sets a mount's `owner`
  * to make the node check the volume itself. These two functions accept any token, or NULL.
  *

@@ -26,7 +26,7 @@ int policy_target_check(const struct access_token *t, const struct store *s, con
 
 	if (!name || !access_owns(t, s, o))
 		return change_refuse(t, o, "it is only shared with the token's stacks", e);
-	if (strcmp(name, o->id) != 0 && !access_name_in_stack(name, access_stack_of(o)))
+	if (strcmp(name, o->id) != 0 && !access_name_in_stack(name, access_owner(s, o)))
 		return change_refuse(t, o,
 				     "its name does not begin with that of its stack and \"_\", so "
 				     "only an admin may",

@@ -11,7 +11,7 @@ int policy_image(struct policy *p, const void *value)
 {
 	const char *image = *(char *const *)value;
 
-	return policy_image_check(p, "", image);
+	return policy_printable(p, value) < 0 ? -EACCES : policy_image_check(p, "", image);
 }
 
 int policy_image_check(struct policy *p, const char *member, const char *image)

@@ -3,7 +3,8 @@
  *
  * The check follows the field tables, so a field that is added to one is denied until it gets a row
  * here. Before you add a row, ask whether any value of the field reaches the host or another stack.
- * If so, give it a check and describe it in docs/operating/permissions.md.
+ * If so, give it a check and describe it in docs/operating/permissions.md. Empty fields are not
+ * checked, so ask the same about the field's default; README.md lists the defaults that matter.
  */
 #include <stdio.h>
 #include <string.h>
@@ -43,11 +44,13 @@ static const struct rule rules[] = {
 
 	FREE(endpoint_spec, mode),
 	CHECK(endpoint_spec, ports, policy_port),
-	FREE(port_config, name), FREE(port_config, protocol), FREE(port_config, target),
+	CHECK(port_config, name, policy_printable),
+	FREE(port_config, protocol), FREE(port_config, target),
 	FREE(port_config, published), FREE(port_config, mode),
 
 	FREE(task_spec, container), FREE(task_spec, resources), FREE(task_spec, restart),
 	FREE(task_spec, placement), FREE(task_spec, force_update), FREE(task_spec, image_revision),
+	FREE(task_spec, isolated), /* see policy_isolates() */
 	CHECK(task_spec, runtime, policy_runtime),
 	CHECK(task_spec, networks, policy_attachment),
 	CHECK(task_spec, log_driver, policy_log_driver),
@@ -55,7 +58,8 @@ static const struct rule rules[] = {
 	/* Each field that holds a driver checks its name and options. */
 	FREE(driver, name), FREE(driver, options),
 
-	FREE(network_attachment, target), FREE(network_attachment, aliases),
+	FREE(network_attachment, target),
+	CHECK(network_attachment, aliases, policy_all_printable),
 	CHECK(network_attachment, driver_opts, policy_endpoint_options),
 
 	FREE(resource_needs, limits), FREE(resource_needs, reservations),
@@ -80,7 +84,8 @@ static const struct rule rules[] = {
 	FREE(container_spec, stop_grace), FREE(container_spec, healthcheck),
 	FREE(container_spec, hosts), FREE(container_spec, dns), FREE(container_spec, cap_drop),
 	FREE(container_spec, privileges), FREE(container_spec, registry_auth),
-	FREE(container_spec, hostname), /* policy_attachment() checks it for shared networks */
+	/* policy_attachment() also checks it for shared networks. */
+	CHECK(container_spec, hostname, policy_printable),
 	CHECK(container_spec, image, policy_image),
 	CHECK(container_spec, labels, policy_container_labels),
 	CHECK(container_spec, mounts, policy_mount),
@@ -100,8 +105,8 @@ static const struct rule rules[] = {
 
 	FREE(secret_ref, file), FREE(secret_ref, id), FREE(secret_ref, name),
 	FREE(config_ref, file), FREE(config_ref, id), FREE(config_ref, name),
-	FREE(file_target, name), FREE(file_target, uid), FREE(file_target, gid),
-	FREE(file_target, mode),
+	CHECK(file_target, name, policy_printable),
+	FREE(file_target, uid), FREE(file_target, gid), FREE(file_target, mode),
 
 	FREE(privileges, no_new_privileges), FREE(privileges, selinux),
 	CHECK(selinux_context, disable, policy_selinux_disable),
@@ -111,7 +116,8 @@ static const struct rule rules[] = {
 	FREE(apparmor_opts, mode),
 
 	/* policy_mount() checks these together. */
-	FREE(mount, type), FREE(mount, source), FREE(mount, target), FREE(mount, read_only),
+	CHECK(mount, source, policy_printable), CHECK(mount, target, policy_printable),
+	FREE(mount, type), FREE(mount, read_only),
 	FREE(mount, consistency), FREE(mount, bind), FREE(mount, volume), FREE(mount, tmpfs),
 	FREE(mount, image), FREE(mount, owner),
 	FREE(mount_bind, propagation), FREE(mount_bind, non_recursive),

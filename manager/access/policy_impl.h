@@ -16,7 +16,6 @@ struct policy {
 	const char *name;                   /* of the object */
 	const char *stack;                  /* that its label names */
 	const struct service_spec *service; /* NULL for other kinds */
-	const struct service *namesake;     /* from policy_namesake_find() */
 	char path[POLICY_PATH_MAX];         /* the current field, such as "Networks[0].Target" */
 	struct err *e;
 };
@@ -58,10 +57,10 @@ policy_check policy_image, policy_isolation, policy_runtime, policy_capabilities
 policy_check policy_mount;
 policy_check policy_attachment, policy_endpoint_options, policy_port;
 policy_check policy_network_driver, policy_network_options, policy_ipam_driver, policy_subnet;
-policy_check policy_templating;
+policy_check policy_templating, policy_printable, policy_all_printable;
 
-/* Returns a foreign service whose name is that of p->service without its stack, or NULL. */
-const struct service *policy_namesake_find(const struct policy *p);
+/* Returns whether the update from `old` to `spec` keeps the running tasks. */
+bool policy_tasks_stay(const struct service_spec *old, const struct service_spec *spec);
 /* Returns the source of a volume that should have an owner but has none, or NULL. */
 const char *policy_volume_unclaimed(const struct access_token *t, const struct task_spec *spec);
 /* Returns whether the service's labels decide what the mount refers to, through a template. */

@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
-#include "manager/rules/service_images.h"
 #include "model/swarm/mount.h"
 #include "model/value/volume_driver.h"
 
@@ -142,14 +141,6 @@ static void owners_read(const struct service_spec *spec, struct strmap *ret)
 			strmap_set(ret, m->source, str_or_empty(m->owner));
 }
 
-static bool tasks_stay(const struct service_spec *old, const struct service_spec *spec)
-{
-	struct task_spec task = spec->task; /* shallow copy */
-
-	task.image_revision = old->task.image_revision;
-	return task_specs_compatible(&old->task, &task);
-}
-
 void policy_volumes_claim(const struct access_token *t, const struct service_spec *old,
 			  struct service_spec *spec)
 {
@@ -170,7 +161,7 @@ void policy_volumes_claim(const struct access_token *t, const struct service_spe
 	LIST_EACH (m, &c->mounts)
 		if (!needs_owner(t, m))
 			str_set(&m->owner, NULL);
-	if (old && tasks_stay(old, spec))
+	if (old && policy_tasks_stay(old, spec))
 		return;
 	LIST_EACH (m, &c->mounts)
 		if (needs_owner(t, m))

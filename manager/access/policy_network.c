@@ -14,6 +14,7 @@
 #include "manager/access/policy_impl.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/encryption.h"
+#include "model/swarm/lease.h"
 #include "model/value/endpoint_options.h"
 
 /* ---- Names in shared networks ---- */
@@ -24,69 +25,67 @@ static const char *short_name(const struct policy *p)
 	return p->name + strlen(p->stack) + 1;
 }
 
-static bool is_namesake(const struct policy *p, const struct service *svc)
+static bool is_foreign_service(const struct policy *p, const struct service *svc, const char *name)
 {
-	return svc && strcasecmp(svc->spec.name, short_name(p)) == 0 &&
+	return svc && strcasecmp(svc->spec.name, name) == 0 &&
 	       !access_owns(p->token, p->store, &svc->o);
 }
 
-const struct service *policy_namesake_find(const struct policy *p)
+/* Returns whether a foreign service or a standalone container has the name, in any network. */
+static bool name_is_taken(const struct policy *p, const char *name)
 {
-	auto_free char *lower = NULL;
+	auto_free char *lower = xstrdup(name);
 	const struct service *svc;
+	const struct lease *lease;
 	struct store_search w;
 
-	if (!grants_have(&p->token->spec, GRANT_NETWORK))
-		return NULL;
-	lower = xstrdup(short_name(p));
 	for (char *at = lower; *at; at++)
 		*at = (char)tolower((unsigned char)*at);
 	svc = (const struct service *)store_named(p->store, KIND_SERVICE, lower);
-	if (is_namesake(p, svc))
-		return svc;
-	store_search_start(&w, p->store, store_range_text(KIND_SERVICE, INDEX_FOLDED_NAME, lower));
+	if (is_foreign_service(p, svc, name))
+		return true;
+	store_search_start(&w, p->store, store_range_text(KIND_SERVICE, INDEX_FOLDED_NAME, name));
 	while ((svc = store_search_next(&w)))
-		if (is_namesake(p, svc))
-			return svc;
-	return NULL;
-}
-
-static bool namesake_is_in(const struct policy *p, const struct network *n)
-{
-	if (p->namesake)
-		LIST_EACH (a, &p->namesake->spec.task.networks)
-			if (strcmp(str_or_empty(a->target), n->o.id) == 0)
-				return true;
+		if (is_foreign_service(p, svc, name))
+			return true;
+	store_search_start(&w, p->store, store_range_text(KIND_LEASE, INDEX_FOLDED_NAME, name));
+	while ((lease = store_search_next(&w)))
+		if (strcasecmp(lease->request.name, name) == 0)
+			return true;
 	return false;
 }
 
-/* `stack deploy` makes the short name an alias in every network, so that needs no grant. */
-static bool dns_name_is_free(const struct policy *p, const struct network *n, const char *name)
+/*
+ * `stack deploy` makes the short name an alias in every network, so that needs no grant. The first
+ * label of a name counts too, because of SERVICE.SLOT and NAME.NETWORK.
+ */
+static bool dns_name_is_free(const struct policy *p, const char *name)
 {
-	return access_name_in_stack(name, p->stack) ||
-	       (strcmp(name, short_name(p)) == 0 && !namesake_is_in(p, n));
+	auto_free char *first = xstrndup(name, strcspn(name, "."));
+
+	return (access_name_in_stack(name, p->stack) || strcmp(name, short_name(p)) == 0) &&
+	       !name_is_taken(p, first) && !(name[strlen(first)] && name_is_taken(p, name));
 }
 
-static bool hostname_is_free(const struct policy *p, const struct network *n, const char *name)
+static bool hostname_is_free(const struct policy *p, const char *name)
 {
 	static const char *const own[] = {"{{.Service.Name}}", "{{.Task.Name}}"};
 
 	for (size_t i = 0; i < ARRAY_LEN(own); i++)
 		if (strncmp(name, own[i], strlen(own[i])) == 0)
 			return true;
-	return dns_name_is_free(p, n, name);
+	return dns_name_is_free(p, name);
 }
 
-static int dns_names_check(struct policy *p, const struct network_attachment *a,
-			   const struct network *n)
+static int dns_names_check(struct policy *p, const struct network_attachment *a)
 {
 	const struct container_spec *c = p->service->task.container;
 
 	STRS_EACH (alias, &a->aliases)
-		if (!dns_name_is_free(p, n, alias) &&
+		if (!dns_name_is_free(p, alias) &&
 		    policy_need(p, ".Aliases", GRANT_ALIAS, alias) < 0)
 			return -EACCES;
-	if (!c || !str_is_set(c->hostname) || hostname_is_free(p, n, c->hostname))
+	if (!c || !str_is_set(c->hostname) || hostname_is_free(p, c->hostname))
 		return 0;
 	return policy_need(p, " is shared, so ContainerSpec.Hostname", GRANT_ALIAS, c->hostname);
 }
@@ -108,7 +107,15 @@ int policy_attachment(struct policy *p, const void *value)
 	if (strcmp(str_or_empty(n->spec.driver), "overlay") != 0 &&
 	    policy_need(p, ".Target", GRANT_NETWORK, n->spec.name) < 0)
 		return -EACCES;
-	return access_owns(p->token, p->store, o) ? 0 : dns_names_check(p, a, n);
+	return access_owns(p->token, p->store, o) ? 0 : dns_names_check(p, a);
+}
+
+bool policy_isolates(const struct access_token *t, const struct service_spec *old,
+		     const struct service_spec *spec)
+{
+	if (!access_is_scoped(t) || spec->task.networks.n || (old && policy_tasks_stay(old, spec)))
+		return spec->task.isolated;
+	return !grants_cover(&t->spec, GRANT_NETWORK, "bridge");
 }
 
 static int endpoint_sysctls_check(struct policy *p, const char *list)

@@ -1,6 +1,7 @@
 /*
  * Requests that create and remove swarm-scoped networks.
  */
+#include <ctype.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -10,15 +11,32 @@
 #include "manager/rules/ingress.h"
 #include "manager/store/store_index.h"
 
+/*
+ * Docker's CLI prints names as they are, so they have no control characters. Swarm accepts only DNS
+ * labels; earlier releases accepted any name, so an admin may still use other characters.
+ */
+static int network_name_check(const char *name, bool scoped, struct err *e)
+{
+	if (!str_is_set(name) || strlen(name) > NAME_MAX_LEN)
+		return err_set(e, -EINVAL,
+			       "invalid network name \"%.80s\": it must have 1 to 63 characters",
+			       str_or_empty(name));
+	for (const unsigned char *c = (const unsigned char *)name; *c; c++)
+		if (c[0] <= ' ' || c[0] == 0x7f || (c[0] == 0xc2 && c[1] <= 0xa0) ||
+		    (scoped && !isalnum(*c) && !strchr("-_.", *c)))
+			return err_set(
+				e, -EINVAL,
+				"invalid network name: it has the byte 0x%02x after \"%.*s\"; "
+				"use letters, digits, '-', '_' and '.'",
+				*c, (int)((const char *)c - name), name);
+	return 0;
+}
+
 static int control_network_spec_check(const struct network_spec *s, struct err *e)
 {
 	static const char *const reserved[] = {"bridge", "host", "none", "default", "container"};
 	int64_t period;
 
-	if (!str_is_set(s->name) || strlen(s->name) > NAME_MAX_LEN)
-		return err_set(e, -EINVAL,
-			       "invalid network name \"%.80s\": it must have 1 to 63 characters",
-			       str_or_empty(s->name));
 	for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
 		if (strcmp(s->name, reserved[i]) == 0)
 			return err_set(e, -EPERM,
@@ -84,7 +102,9 @@ int control_network_create(struct control *c, const struct control_request *r, s
 
 	if (!r->network)
 		return err_set(e, -EINVAL, "the network's specification is missing");
-	rc = control_network_spec_check(r->network, e);
+	rc = network_name_check(r->network->name, access_is_scoped(c->token), e);
+	if (rc == 0)
+		rc = control_network_spec_check(r->network, e);
 	local = network_driver_is_local(r->network->driver);
 	if (rc == 0 && r->network->ingress)
 		rc = ingress_create_check(c->view, r->network, e);

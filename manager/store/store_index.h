@@ -21,7 +21,7 @@ enum store_index {
 	INDEX_NAME,         /* for a node, its hostname */
 	INDEX_LABEL,        /* the labels in an object's spec */
 	INDEX_ENGINE_LABEL, /* nodes */
-	INDEX_FOLDED_NAME,  /* services whose name has upper-case letters, by its lower-case form */
+	INDEX_FOLDED_NAME,  /* ignoring case: leases, and services whose name has upper case */
 	INDEX_NETWORK,      /* services and leases, by a network's ID */
 	INDEX_FILE,         /* services and templates, by the ID of a secret or config */
 	INDEX_PORT,         /* services */

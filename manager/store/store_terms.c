@@ -278,6 +278,8 @@ void store_terms_of(const struct object *o, struct store_terms *ret)
 		break;
 	case KIND_LEASE:
 		text_terms(o->kind, INDEX_NETWORK, ((const struct lease *)o)->network, ret);
+		text_terms(o->kind, INDEX_FOLDED_NAME, ((const struct lease *)o)->request.name,
+			   ret);
 		break;
 	default:
 		break;

@@ -107,6 +107,7 @@ static const struct field task_spec_fields[] = {
 	FIELD_LIST(T, 9, networks, "Networks", FIELD_OMIT, network_attachment),
 	FIELD_PTR(T, 10, log_driver, "LogDriver", FIELD_OMIT, driver),
 	FIELD_U64(T, 11, image_revision, NULL, 0),
+	FIELD_BOOL(T, 12, isolated, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task_spec, task_spec_fields, TABLE_REST(task_spec));

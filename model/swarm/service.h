@@ -287,6 +287,12 @@ struct task_spec {
 	 * Managers increment this to replace tasks whose tag has moved. The API does not show it.
 	 */
 	uint64_t image_revision;
+	/*
+	 * Without networks, the tasks join the gateway bridge, whose members cannot reach each
+	 * other, instead of "bridge". Managers set it for scoped tokens. The API neither shows nor
+	 * accepts it.
+	 */
+	bool isolated;
 	struct table_rest *rest;
 };
 extern const struct table task_spec_table;

@@ -205,19 +205,44 @@ static void errors_name_no_foreign_object(void **state)
 	assert_null(strstr(last.msg, "/24"));
 }
 
-static void a_short_name_cannot_shadow_a_foreign_service(void **state)
+static void a_refusal_warns_of_a_grant_that_gives_root(void **state)
 {
-	const char *spec = SHOP_WEB(TASK("'Networks':[{'Target':'proxy','Aliases':['web']}],"
-					 "'ContainerSpec':{'Hostname':'{{.Task.Name}}'}"));
-
 	(void)state;
 	rig_up();
-	(void)token_put("ci", ACCESS_DEPLOY, "network=proxy");
-	assert_done(deploy(ADMIN, "{'Name':'Web'," IN("") "}"));
-	assert_done(deploy("ci", spec));
-	assert_done(deploy(
-		ADMIN, "{'Name':'Web'," IN("") "," TASK("'Networks':[{'Target':'proxy'}]") "}"));
-	assert_fails(deploy("ci", spec), -EACCES, "alias=web");
+	assert_fails(deploy("ci", SHOP_WEB(BIND_ETC)), -EACCES, "grant bind=/etc (warning: ");
+	assert_fails(deploy("ci", SHOP_WEB(MOUNT("'Type':'bind','Source':'/srv'"))), -EACCES,
+		     "grant bind=/srv");
+	assert_null(strstr(last.msg, "warning"));
+}
+
+static void earlier_versions_of_a_secret_follow_it_into_a_stack(void **state)
+{
+	const char *outside = "{'Name':'shop_pass','Labels':{'shoal.rotate':'true'}}";
+	const char *inside =
+		"{'Name':'shop_pass','Labels':{'shoal.rotate':'true','" LABEL_STACK "':'shop'}}";
+	const char *spec = SHOP_WEB(CONTAINER("'Secrets':[{'SecretID':'$shop_pass','SecretName':'"
+					      "shop_pass','File':{'Name':'a'}}]"));
+
+	(void)state;
+	for (int rotates = 0; rotates < 2; rotates++) { /* with the label, or before it */
+		auto_free char *first = NULL;
+
+		rig_up();
+		assert_done(secret_put(ADMIN, KIND_SECRET, outside, "1"));
+		first = xstrdup(id_of("shop_pass"));
+		assert_done(deploy(ADMIN, spec));
+		assert_done(secret_put(ADMIN, KIND_SECRET, rotates ? inside : outside, "2"));
+		assert_done(secret_put(ADMIN, KIND_SECRET, inside, "2"));
+		assert_done(deploy("ci", spec));
+		assert_done(roll_back("ci"));
+
+		assert_done(secret_put(ADMIN, KIND_SECRET, outside, "2"));
+		assert_fails(on_object("ci", CONTROL_SECRET_REMOVE, first), -ENOENT, "not found");
+		assert_done(secret_put(ADMIN, KIND_SECRET, inside, "2"));
+		assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
+		assert_done(on_object("ci", CONTROL_SECRET_REMOVE, rotates ? "shop_pass" : first));
+		assert_null(store_get(store, KIND_SECRET, first));
+	}
 }
 
 static void secrets_rotate_within_a_stack(void **state)
@@ -479,7 +504,8 @@ int main(void)
 		TEST(foreign_objects_are_missing),
 		TEST(shared_objects_cannot_be_changed),
 		TEST(errors_name_no_foreign_object),
-		TEST(a_short_name_cannot_shadow_a_foreign_service),
+		TEST(a_refusal_warns_of_a_grant_that_gives_root),
+		TEST(earlier_versions_of_a_secret_follow_it_into_a_stack),
 		TEST(secrets_rotate_within_a_stack),
 		TEST(a_stored_login_stays_with_its_repository),
 		TEST(an_automatic_rollback_restores_no_older_privilege),

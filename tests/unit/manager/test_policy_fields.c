@@ -116,6 +116,12 @@ static const struct row {
 	{CONTAINER("'Image':'cafe'"), "Image", NULL, "image=docker.io", "not an image ID"},
 	{CONTAINER("'Image':'sha256:cafe'"), "Image", NULL, "image=docker.io", "not an image ID"},
 
+	{CONTAINER("'Image':'a\\u001b[2J'"), "Image", NULL, "", "control characters"},
+	{CONTAINER("'Hostname':'a\\u009b'"), "Hostname", NULL, "", "control characters"},
+	{VOLUME("shop_\\n"), "Mounts[0].Source", NULL, "volume=*", "control characters"},
+	{NETWORK("'Target':'shop_net','Aliases':['a','b\\r']"), "Aliases", NULL, "alias=*", "control characters"},
+	{PORT("'Name':'\\u007f'"), "Ports[0].Name", NULL, "publish=0", "control characters"},
+
 	{"'Labels':{'shoal.depends_on':'blog_db:service_started'}", "Labels[shoal.depends_on]", NULL, "", NULL},
 	{"'Labels':{'shoal.depends_on':'blog_none:service_started'}", "Labels[shoal.depends_on]", NULL, "", NULL},
 	{"'Labels':{'shoal.depends_on':'shop_x_db:service_started'}", "Labels[shoal.depends_on]", NULL, "", NULL},
