@@ -67,7 +67,7 @@ static void row_address(struct net_ep *ep, int at, const char *text)
 {
 	if (!text || !*text || net_prefix_parse(text, &ep->ip[at]) < 0)
 		return;
-	if (at == 1 && ep->hidden)
+	if (at == 1 && (ep->hidden || hostnet_name_is_gateway(ep->net->pub.name)))
 		(void)network_gateway_add_ip6(ep->net);
 	(void)hostnet_address_take(ep->net, &ep->ip[at].ip);
 }

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "base/mem.h"
+#include "model/swarm/grant.h"
 #include "model/swarm/network.h"
 #include "model/value/placeholder.h"
 #include "model/value/volume_driver.h"
@@ -126,7 +128,10 @@ static void task_labels_fill(const struct expansion *x, struct strmap *labels)
 {
 	const struct container_spec *s = x->template->spec.container;
 	auto_free char *name = task_container_name(x->template->service_name, x->task);
+	const char *stack = strmap_get(&x->template->service_labels, LABEL_STACK);
 
+	if (stack) /* the order of DNS lookups depends on it, and only `stack deploy` repeats it */
+		strmap_set(labels, LABEL_STACK, stack);
 	for (size_t i = 0; i < s->labels.n; i++)
 		strmap_set(labels, s->labels.v[i].key, s->labels.v[i].value);
 	strmap_set(labels, "com.docker.swarm.task", "");
@@ -241,10 +246,12 @@ static void hosts_fill(const struct strs *hosts, struct strs *extra)
 
 /*
  * Overlays are not set here, because the allocator has put them in the task. A task without any
- * network joins "bridge".
+ * network joins "bridge", or the gateway bridge if it is isolated.
  */
 static void task_network_fill(const struct task_spec *spec, struct container_create *ret)
 {
+	if (spec->isolated && !spec->networks.n)
+		str_set(&ret->host.network_mode, NETWORK_GATEWAY);
 	LIST_EACH (a, &spec->networks) {
 		if (network_is_nodes_own(a->target))
 			str_set(&ret->host.network_mode, a->target);

@@ -346,7 +346,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	is_new = pair.outer.index == 0;
 	if (is_new)
 		add_pair(&b, ep, name, mtu);
-	set_outer(&b, h, ep, name, &bridge, ep->borrower ? bridge.mtu : mtu);
+	set_outer(&b, h, ep, name, &bridge, ep->borrower ? bridge.mtu : MAX_OF(mtu, bridge.mtu));
 	rc = is_new ? send_new_pair(ep, seg.nl, &b, e) : nl_send(seg.nl, &b, e);
 	if (rc == 0)
 		rc = set_inner(ep, nl_inner, mtu, is_new ? INNER_NEW_VETH : INNER_OLD_VETH, e);

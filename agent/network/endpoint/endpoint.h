@@ -19,6 +19,8 @@ struct net_eps {
  * is still missing.
  */
 int network_container_find(struct networks *nets, struct container *c, struct err *e);
+/* Puts an isolated task on the current gateway bridge, which must be ready. */
+void network_container_isolate(struct networks *nets, struct container *c);
 
 /* network_sandbox.c */
 

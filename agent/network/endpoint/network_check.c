@@ -14,6 +14,7 @@
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/endpoint/network_shared.h"
 #include "agent/network/state/hostnet.h"
+#include "agent/network/state/sandbox.h"
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "model/host/proxy.h"
@@ -352,6 +353,21 @@ int network_container_find(struct networks *nets, struct container *c, struct er
 	return 0;
 }
 
+void network_container_isolate(struct networks *nets, struct container *c)
+{
+	const struct engine_network_live *net = hostnet_gateway(nets);
+
+	if (!net)
+		return;
+	for (size_t i = c->networks.endpoints.n; i-- > 0;) {
+		const char *name = c->networks.endpoints.v[i].key;
+
+		if (strcmp(name, net->pub.name) != 0 && hostnet_name_is_gateway(name))
+			network_take_out(c, i);
+	}
+	(void)network_put(c, net);
+}
+
 int network_container_check(struct engine *e, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err)
 {
@@ -362,6 +378,8 @@ int network_container_check(struct engine *e, struct container *c,
 		return rc;
 	if (network_container_owner(c))
 		return shared_resolve(nets, c, err);
+	if (container_is_isolated(c)) /* the gateway bridge may not exist before its start */
+		return 0;
 	if (n > 0) {
 		rc = names_resolve(nets, c, true, err);
 		return rc < 0 ? rc : task_networks(nets, c, endpoints, n, err);

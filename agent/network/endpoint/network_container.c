@@ -24,6 +24,7 @@
 #include "base/limits/network.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
+#include "net/bridge/borrow.h"
 #include "net/firewall/proxy.h"
 #include "net/kernel/sysctls.h"
 
@@ -66,13 +67,21 @@ static void container_prepare_wait(struct prepare *p)
 	flow_cleanup_hurry(p->op.nets);
 }
 
+static bool prepare_isolates(const struct prepare *p)
+{
+	return p->writes && container_is_isolated(p->c);
+}
+
 static void prepare_go(struct prepare *p)
 {
 	struct networks *nets = p->op.nets;
 	struct err e = ERR_INIT;
 	struct net_sandbox *sandbox = NULL;
-	int rc = network_container_find(nets, p->c, &e);
+	int rc;
 
+	if (prepare_isolates(p))
+		network_container_isolate(nets, p->c);
+	rc = network_container_find(nets, p->c, &e);
 	if (rc == 0)
 		rc = sandbox_reserve(nets, p->c, &sandbox, &e);
 	if ((rc == -ENOSPC || rc == -EADDRINUSE) && nets->leaving) {
@@ -124,7 +133,8 @@ static void prepare_begin(struct prepare *p)
 	}
 	if (!network_swarm_want(nets, p->c, prepare_awaited, p))
 		return;
-	if (!container_needs_gateway(nets, p->c) || network_gateway_want(nets, prepare_awaited, p))
+	if (!(prepare_isolates(p) || container_needs_gateway(nets, p->c)) ||
+	    network_gateway_want(nets, prepare_awaited, p))
 		prepare_go(p);
 }
 
@@ -325,6 +335,19 @@ static void container_part_end(struct net_op *op)
 	free(p);
 }
 
+/* Returns the MTU of the container's interface, or 0 for that of the network's bridge. */
+static unsigned ep_mtu(const struct net_ep *ep)
+{
+	const struct engine_network_live *replaced = ep_replaced_network(ep);
+	struct net_bridge bridge;
+
+	if (replaced) {
+		hostnet_bridge(ep->net, &bridge);
+		return MIN_OF(replaced->settings.mtu, bridge_mtu(&bridge));
+	}
+	return ep->net->pub.borrowed ? ep->net->settings.mtu : 0;
+}
+
 /* Describes the endpoint of container `c`, whose namespace `netns` must stay open meanwhile. */
 static struct connect_part *part_new(const struct container *c, int netns, const struct net_ep *ep)
 {
@@ -349,7 +372,7 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 		.mac = ep->mac,
 		.ip4 = ep->ip[0],
 		.ip6 = ep->ip[1],
-		.mtu = net->pub.borrowed ? net->settings.mtu : 0,
+		.mtu = ep_mtu(ep),
 		.borrower = net->pub.borrowed,
 		.isolated = !overlay && !net->settings.icc,
 		.hairpin = !overlay && ep->sandbox->ports.n > 0,

@@ -254,6 +254,15 @@ static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both
 	return rc;
 }
 
+/* Returns the host address for ports that name none. It has family 0 for all addresses. */
+static struct net_ip ep_binding(const struct net_ep *ep)
+{
+	const struct engine_network_live *replaced = ep_replaced_network(ep);
+
+	return replaced && replaced->settings.binding.family ? replaced->settings.binding
+							     : ep->net->settings.binding;
+}
+
 static int hold_request(void *arg, struct port_request *w, struct err *e)
 {
 	struct net_sandbox *sandbox = arg;
@@ -266,7 +275,7 @@ static int hold_request(void *arg, struct port_request *w, struct err *e)
 	int rc, at;
 
 	if (w->no_address && ep)
-		p->host_ip = ep->net->settings.binding;
+		p->host_ip = ep_binding(ep);
 	if (w->no_address && !p->host_ip.family && !has[0])
 		p->host_ip = NET_PORT_ANY6;
 	both = w->no_address && !p->host_ip.family && has[1];
@@ -309,7 +318,7 @@ static int hold_again(void *arg, struct port_request *w, struct err *e)
 	const struct held_before *h = arg;
 	const struct net_ep *ep = ports_endpoint(h->sandbox);
 	bool asked = port_needs_relay6to4(ep, &w->port) &&
-		     (ep->net->settings.binding.family == AF_INET6 ||
+		     (ep_binding(ep).family == AF_INET6 ||
 		      each_port(h->c, names_ipv6, &w->port, NULL) > 0);
 
 	return hold_at(h->sandbox, &w->port, asked, e);

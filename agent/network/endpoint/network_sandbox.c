@@ -17,6 +17,7 @@
 #include "agent/network/state/network_store.h"
 #include "agent/network/state/sandbox.h"
 #include "base/log.h"
+#include "model/swarm/grant.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/sysctls.h"
 
@@ -60,6 +61,7 @@ void sandbox_free(struct net_sandbox *sandbox)
 	strmap_done(&sandbox->links);
 	multimap_remove(&sandbox->linked);
 	strs_done(&sandbox->unlinked);
+	free(sandbox->stack);
 	HASH_DEL(sandbox->nets->sandboxes, sandbox);
 	free(sandbox->eps.v);
 	free(sandbox);
@@ -173,7 +175,8 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 	bool ipv6_off = sysctls_disable_ipv6(&c->host.sysctls);
 
 	for (int at = 0; rc == 0 && at < (ipv6_off ? 1 : 2); at++) {
-		if (at == 1 && ep->hidden && !network_gateway_offer_ip6(ep))
+		if (at == 1 && (ep->hidden || ep_replaced_network(ep)) &&
+		    !network_gateway_offer_ip6(ep))
 			break;
 		if (hostnet_has_family(ep->net, at))
 			rc = pool_take(ep, at, c, s, e);
@@ -487,9 +490,13 @@ int sandbox_reserve(struct networks *nets, const struct container *c, struct net
 	bool is_new = !sandbox_find(nets, c->id);
 	struct net_sandbox *sandbox = sandbox_get(nets, c->id);
 	size_t had = sandbox->eps.n;
-	int rc = sandbox_fill(sandbox, c, e);
-	struct net_ep *gateway = is_new ? sandbox_gateway_next(sandbox, c) : NULL;
+	struct net_ep *gateway;
+	int rc;
 
+	str_set(&sandbox->stack, c->task ? strmap_get(&c->config.labels, LABEL_STACK) : NULL);
+	sandbox->isolated = container_is_isolated(c);
+	rc = sandbox_fill(sandbox, c, e);
+	gateway = is_new ? sandbox_gateway_next(sandbox, c) : NULL;
 	if (gateway)
 		gateway->gateway = true;
 	for (size_t i = had; rc == 0 && i < sandbox->eps.n; i++)
@@ -581,7 +588,9 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 	char id[13];
 
 	ep_unname(ep);
-	if (!ep->net->dns || !s)
+	/* All tasks search the gateway bridge, so an isolated one must have no names in it. */
+	if (!ep->net->dns || !s ||
+	    (ep->sandbox->isolated && hostnet_name_is_gateway(ep->net->pub.name)))
 		return;
 	strs_done(&s->dns_names);
 	(void)snprintf(id, sizeof id, "%.12s", c->id);

@@ -495,7 +495,8 @@ bool network_gateway_add_ip6(struct engine_network_live *net)
 
 bool network_gateway_offer_ip6(const struct net_ep *ep)
 {
-	bool wanted = false;
+	const struct engine_network_live *replaced = ep_replaced_network(ep);
+	bool wanted = replaced && hostnet_has_family(replaced, 1);
 
 	LIST_EACH (other, &ep->sandbox->eps)
 		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family;

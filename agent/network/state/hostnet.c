@@ -157,6 +157,11 @@ int hostnet_configure(struct engine_network_live *net, struct err *e)
 	return rc;
 }
 
+bool hostnet_name_is_gateway(const char *name)
+{
+	return strcmp(name, NETWORK_GATEWAY) == 0 || strcmp(name, NETWORK_GATEWAY_CUSTOM) == 0;
+}
+
 struct engine_network_live *hostnet_gateway(const struct networks *nets)
 {
 	struct engine_network_live *net = hostnet_by_name(nets, NETWORK_GATEWAY_CUSTOM);

@@ -19,6 +19,8 @@ int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, 
 /* These return the network with exactly this ID or name, or NULL. */
 struct engine_network_live *hostnet_find(const struct networks *nets, const char *id);
 struct engine_network_live *hostnet_by_name(const struct networks *nets, const char *name);
+/* Whether a network of this name is a gateway bridge. */
+bool hostnet_name_is_gateway(const char *name);
 /* Returns the gateway bridge for new endpoints, which may not be ready yet, or NULL. */
 struct engine_network_live *hostnet_gateway(const struct networks *nets);
 /* Finds a network by ID, name or ID prefix. Returns -ENOENT, or -EINVAL if `ref` is ambiguous. */

@@ -12,6 +12,7 @@
 
 #include "agent/network/state/state.h"
 #include "base/strset.h"
+#include "model/swarm/grant.h"
 
 #define ADDRESS_SIGN '@'
 
@@ -278,21 +279,24 @@ static enum dns_outcome names_better(enum dns_outcome a, enum dns_outcome b)
 	return a == DNS_NO_NAME ? a : b;
 }
 
-enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
-			      struct dns_records *ret)
+static bool network_is_in_stack(const struct engine_network_live *net, const char *stack)
 {
-	const struct net_sandbox *sandbox = arg;
+	return str_is_set(stack) &&
+	       strcmp(str_or_empty(strmap_get(&net->pub.spec.labels, LABEL_STACK)), stack) == 0;
+}
+
+/* Searches either the networks of the sandbox's stack or its others. The first answer wins. */
+static enum dns_outcome names_search(const struct net_sandbox *sandbox, bool own, const char *name,
+				     uint16_t type, const struct net_ip *ip,
+				     struct dns_records *ret)
+{
 	enum dns_outcome outcome = DNS_UNKNOWN;
 
-	if (type != DNS_PTR && *name == ADDRESS_SIGN)
-		return DNS_UNKNOWN;
-	if (type != DNS_PTR && strmap_get(&sandbox->links, name))
-		name = strmap_get(&sandbox->links, name);
 	LIST_EACH (ep, &sandbox->eps) {
 		const struct engine_network_live *net = (*ep)->net;
 		enum dns_outcome here;
 
-		if (!net->dns)
+		if (!net->dns || network_is_in_stack(net, sandbox->stack) != own)
 			continue;
 		if (type == DNS_PTR) {
 			here = pointer(net, ip, ret);
@@ -302,8 +306,44 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 				here = names_services(net, name, ret);
 		}
 		outcome = names_better(outcome, here);
-		if (outcome == DNS_FOUND) /* the first network with an answer wins */
+		if (outcome == DNS_FOUND)
 			break;
 	}
 	return outcome;
+}
+
+/* Returns whether a name for a service's tasks refers to a service in the stack's networks. */
+static bool stack_has_service(const struct net_sandbox *sandbox, const char *name, uint16_t type)
+{
+	const char *dot = strchr(name, '.');
+
+	if (type == DNS_SRV && *name == '_' && dot)
+		dot = strchr(dot + 1, '.');
+	else if (strncmp(name, "tasks.", strlen("tasks.")) != 0)
+		return false;
+	LIST_EACH (ep, &sandbox->eps)
+		if (dot && network_is_in_stack((*ep)->net, sandbox->stack) &&
+		    names_entry_find(&(*ep)->net->names, dot + 1))
+			return true;
+	return false;
+}
+
+/*
+ * A name that a task's own stack has is never looked up in other networks, even while it has no
+ * addresses. Another stack could otherwise receive the connections whenever a service restarts.
+ */
+enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
+			      struct dns_records *ret)
+{
+	const struct net_sandbox *sandbox = arg;
+	enum dns_outcome outcome;
+
+	if (type != DNS_PTR && *name == ADDRESS_SIGN)
+		return DNS_UNKNOWN;
+	if (type != DNS_PTR && strmap_get(&sandbox->links, name))
+		name = strmap_get(&sandbox->links, name);
+	outcome = names_search(sandbox, true, name, type, ip, ret);
+	if (outcome != DNS_UNKNOWN || (type != DNS_PTR && stack_has_service(sandbox, name, type)))
+		return outcome;
+	return names_search(sandbox, false, name, type, ip, ret);
 }

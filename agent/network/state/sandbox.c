@@ -7,6 +7,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agent/network/state/hostnet.h"
+
 struct net_sandbox *sandbox_find(const struct networks *nets, const char *container)
 {
 	struct net_sandbox *sandbox;
@@ -68,6 +70,18 @@ struct endpoint_settings *settings_of(const struct container *c, const char *net
 			return s;
 	}
 	return NULL;
+}
+
+bool container_is_isolated(const struct container *c)
+{
+	return c->task && strcmp(str_or_empty(c->host.network_mode), NETWORK_GATEWAY) == 0;
+}
+
+const struct engine_network_live *ep_replaced_network(const struct net_ep *ep)
+{
+	return ep->sandbox->isolated && hostnet_name_is_gateway(ep->net->pub.name)
+		       ? hostnet_by_name(ep->sandbox->nets, "bridge")
+		       : NULL;
 }
 
 struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox)

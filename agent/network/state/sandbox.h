@@ -24,6 +24,15 @@ void ep_ifname_set(struct net_ep *ep, const char *chosen);
 /* Returns the entry of c->networks for the network with this ID, or NULL. */
 struct endpoint_settings *settings_of(const struct container *c, const char *network);
 
+/*
+ * Whether the container is a task that has the gateway bridge in place of "bridge". Its endpoint
+ * there is not hidden, and follows the daemon's settings for "bridge": IPv6, the MTU, and the
+ * default address of published ports.
+ */
+bool container_is_isolated(const struct container *c);
+/* Returns the network "bridge" if the endpoint takes the place of one there, or else NULL. */
+const struct engine_network_live *ep_replaced_network(const struct net_ep *ep);
+
 /* Returns the endpoint that has the default route, or NULL. */
 struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox);
 /*

@@ -146,6 +146,8 @@ struct net_sandbox {
 	struct multimap_links linked; /* in nets->by_link */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
 	struct dns_sandbox *dns;
+	char *stack;   /* a task's stack, whose networks its DNS searches first; or NULL */
+	bool isolated; /* see container_is_isolated() */
 	LIST_OF(struct net_published) ports;
 	struct net_port refused; /* the port in use at the last attempt; host_port 0 if none */
 	bool ports_held;         /* all of `ports` are reserved */
