@@ -10,6 +10,7 @@
 #include "base/addr.h"
 #include "base/mem.h"
 #include "manager/manager.h"
+#include "model/swarm/grant.h"
 
 /* ---- Logging in ---- */
 
@@ -38,10 +39,39 @@ static void logged_in(void *arg, int status, const char *identity, const struct 
 	const struct login_view view = {.identity = (char *)(uintptr_t)identity,
 					.status = (char *)"Login Succeeded"};
 
-	if (status < 0)
+	if (status < 0 && access_is_scoped(r->token)) /* see inspected() */
+		api_reply_status(r, 401,
+				 "cannot log in to the registry: check its name and the "
+				 "credentials, and that the manager can reach the registry");
+	else if (status < 0)
 		refusal_reply(r, e);
 	else
 		api_reply_table(r, 200, &login_view_table, &view);
+}
+
+/*
+ * A scoped token may log in to the registries of the images that it may deploy. The server is
+ * replaced with the name that was checked.
+ */
+static int login_check(struct api_req *r, struct registry_login *login)
+{
+	const char *host = strstr(str_or_empty(login->server), "://");
+	auto_free char *image = NULL, *repository = NULL;
+
+	if (!access_is_scoped(r->token))
+		return 0;
+	host = host ? host + 3 : str_or_empty(login->server);
+	image = xasprintf("%.*s/any", (int)strcspn(host, "/"), host);
+	if (*image == '/' || strcmp(image, "registry-1.docker.io/any") == 0)
+		str_set(&image, "any");
+	repository = grant_image_repository(image);
+	/* A host without a dot or a port would count as a namespace of Docker Hub. */
+	if (!repository ||
+	    (strcmp(repository, "docker.io/library/any") != 0 && strcmp(repository, image) != 0))
+		return err_set(&r->err, -EINVAL, "invalid serveraddress: it must be HOST[:PORT]");
+	repository[strcspn(repository, "/")] = '\0';
+	str_set(&login->server, repository);
+	return access_registry_check(r->token, repository, &r->err);
 }
 
 void registry_auth_handler(struct api_req *r)
@@ -49,7 +79,8 @@ void registry_auth_handler(struct api_req *r)
 	struct registry_login login = {0};
 
 	r->body->secret = true;
-	if (r->body->len && api_req_read(r, &registry_login_table, &login, &r->err) < 0)
+	if ((r->body->len && api_req_read(r, &registry_login_table, &login, &r->err) < 0) ||
+	    login_check(r, &login) < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_registry_login(r->ctx, &login, logged_in, r);

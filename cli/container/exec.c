@@ -74,15 +74,20 @@ static int exec_create_in(struct cli *c, enum place place, const char *name,
 				   : rc;
 }
 
-/* Creates the exec. Tries a local container first, then a task if `name` could be SERVICE.SLOT. */
+/*
+ * Creates the exec. Tries a local container first, then a task if `name` could be SERVICE.SLOT. A
+ * deploy token is refused all containers, but may have a grant for tasks.
+ */
 static int exec_create(struct cli *c, enum place place, const char *name,
 		       const struct exec_config *config, struct id_view *ret, struct err *e)
 {
 	int rc = exec_create_in(c, place, name, config, ret, e);
 	struct err other = ERR_INIT;
 
-	if (rc != -ENOENT || place == IN_TASK || !strchr(name, '.'))
+	if ((rc != -ENOENT && rc != -EPERM) || place == IN_TASK || !strchr(name, '.'))
 		return rc;
+	if (rc == -EPERM)
+		return exec_create_in(c, IN_TASK, name, config, ret, e);
 	rc = exec_create_in(c, IN_TASK, name, config, ret, &other);
 	if (rc < 0)
 		(void)err_set(

@@ -13,7 +13,7 @@ import needs
 import pluginlib
 import pytest
 import scopelib
-from enginelib import IMAGE
+from enginelib import BUILD, IMAGE
 from fakeregistry import FakeRegistry
 from waiting import wait_for
 
@@ -243,6 +243,42 @@ def test_an_ordinary_deployment_causes_no_refusal(d, stack, loaded_image, tmp_pa
         run("stack", command, stack)
     records = [r for r in d.local("GET", "/audit").json if r["Caller"].get("Name") == stack]
     assert records and not [r for r in records if r["Status"] in (401, 403)]
+
+
+def test_exec_finds_a_task_by_its_slot(d, stack):
+    ci = client(d, stack, "exec")
+    assert ci.request("POST", "/services/create", spec_of(stack, 1)).status == 201
+    wait_task(d, stack, "running")
+    assert ci.shoal("exec", f"{stack}_web.1", "echo", "ran") == "ran"
+    assert "needs the grant exec" in client(d, stack).run(BUILD / "bin/shoal", "exec", f"{stack}_web.1", "true").stderr
+
+
+def test_a_token_logs_in_to_the_registries_of_its_images(d, stack):
+    def login(server, *grants):
+        return client(d, stack, *grants).request(
+            "POST", "/auth", {"username": "ci", "password": "right", "serveraddress": server})
+
+    with contextlib.ExitStack() as ends:
+        registry = FakeRegistry(scopelib.Host(d, None, ends), 5001)
+        answer = [200]
+        registry.rules.append(lambda request, *_: request.answer(answer[0], b"internal text") or True)
+        assert login(registry.name, "image=127.0.0.1:500", "image=nginx").status == 403
+        assert login(f"127.0.0.1:500@{registry.name}", "image=127.0.0.1:500").status == 400
+        assert not registry.asked
+        assert login(registry.name).status == 200
+        assert login(f"https://{registry.name}/v2/", f"image={registry.name}/shop/").status == 200
+        client(d, stack).docker("login", "-u", "ci", "--password-stdin", registry.name, input="right")
+        answer[0] = 404
+        failed = login(registry.name)
+    assert failed.status == 401 and failed[:2] == login(registry.name)[:2]  # the port is closed now
+
+
+def test_creating_a_token_warns_of_grants_that_give_root(d, stack):
+    done = d.remote(d.token(stack, "admin")).run(
+        BUILD / "bin/shoal", "token", "create", f"{stack}-ci", "--role=deploy", f"--stack={stack}", "--grant=bind=/srv",
+        "--grant=bind-ro=/")
+    assert done.stdout.startswith("SHLTKN-") and len(done.stdout.splitlines()) == 1
+    assert done.stderr.startswith("WARNING: the grant bind-ro=/ can give root") and "/srv" not in done.stderr
 
 
 def test_a_token_sees_no_image_of_the_host(d, stack):
