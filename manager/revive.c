@@ -101,6 +101,7 @@ static int64_t last_change(const struct store *s)
 
 void revive_describe(const struct store *s, const char *node, struct recovery_report *ret)
 {
+	const struct object *token;
 	const struct node *n;
 	struct store_walk w;
 
@@ -112,6 +113,8 @@ void revive_describe(const struct store *s, const char *node, struct recovery_re
 					    .secrets = store_count(s, KIND_SECRET),
 					    .configs = store_count(s, KIND_CONFIG)};
 	ret->last_change = last_change(s);
+	for (store_walk_kind(&w, s, KIND_TOKEN); (token = store_walk_next(&w));)
+		strs_add(&ret->tokens, object_name(token));
 	store_walk_kind(&w, s, KIND_NODE);
 	while ((n = store_walk_next(&w))) {
 		struct recovery_manager *m;

@@ -270,7 +270,7 @@ static const struct stream_ops call_ops = {
 	.closed = call_closed,
 };
 
-static char *call_address(const struct node *n)
+char *swarm_call_address(const struct node *n)
 {
 	const char *ip = n->status.addr ? n->status.addr : n->data_addr;
 
@@ -283,7 +283,7 @@ static char *call_address(const struct node *n)
 
 static void node_call(struct swarm *s, struct call_round *r, const struct node *n)
 {
-	auto_free char *address = call_address(n);
+	auto_free char *address = swarm_call_address(n);
 	struct stream_target target = {.address = address,
 				       .purpose = STREAM_CALL,
 				       .node_id = n->o.id,

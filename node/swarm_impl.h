@@ -251,6 +251,7 @@ struct swarm_preflight {
 	bool removed;  /* this node was removed */
 	bool original; /* another host runs a manager with this node's ID */
 	struct strs running, present; /* see struct revive_self */
+	struct strs rejecting;        /* IDs of the nodes that have another root */
 	uint64_t number, takeover;    /* highest values seen */
 	struct stream_hub *hub;
 	void (*done)(struct swarm_preflight *p);
@@ -261,6 +262,8 @@ struct swarm_preflight {
  */
 int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store,
 			    const struct swarm_state *self, int64_t now_ns, struct err *e);
+/* Adds up to LIMIT_CALLS workers to the query, to learn whether they trust the state's root. */
+void swarm_preflight_add_workers(struct swarm_preflight *p, const struct store *store);
 /* Queries the managers and calls `done` from the event loop within about LIMIT_SURVEY_MS. */
 void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_preflight *p));
 /* Returns 0 if the swarm has really lost its quorum, or else -EBUSY. */
@@ -297,8 +300,10 @@ void swarm_found(struct swarm *s, struct swarm_founding *f,
 
 struct survey_answer {
 	char *node;
-	struct call_card *card; /* NULL: no response */
+	struct call_card *card; /* NULL: no response from a manager */
+	bool responded;         /* any node responded */
 	bool refused;           /* its host refused the connection */
+	bool rejected;          /* it and this node do not accept each other's certificates */
 	bool removed;           /* it reports that this node was removed */
 };
 struct survey {
@@ -315,6 +320,9 @@ struct survey {
 };
 /* Queries all managers except this host in parallel, waiting up to LIMIT_SURVEY_MS. */
 void swarm_survey(const struct survey *what);
+
+/* Returns the address at which a node accepts calls, or NULL. The caller frees it. */
+char *swarm_call_address(const struct node *n);
 
 /* ---- Other generations (swarm_generation.c, swarm_yield.c, swarm_removed.c) ---- */
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/raft.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 #include "manager/inventory.h"
@@ -51,6 +52,21 @@ int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store
 	return 0;
 }
 
+void swarm_preflight_add_workers(struct swarm_preflight *p, const struct store *store)
+{
+	size_t most = p->asker.managers.n + LIMIT_CALLS;
+	const struct node *n;
+	struct store_walk w;
+
+	store_walk_kind(&w, store, KIND_NODE);
+	while (p->asker.managers.n < most && (n = store_walk_next(&w))) {
+		auto_free char *address = swarm_call_address(n);
+
+		if (!n->manager && n->status.state == NODE_READY)
+			target_add(&p->asker, n->o.id, address);
+	}
+}
+
 static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
 {
 	const struct call_card *card = a->card;
@@ -92,6 +108,9 @@ static void surveyed(void *arg, const struct survey_answer *v, size_t n)
 			p->removed = p->removed || v[i].removed;
 		if (v[i].card || v[i].refused)
 			strs_add(&p->present, v[i].node);
+		if (v[i].rejected)
+			strs_add(&p->rejecting, v[i].node);
+		p->report->accepting += v[i].responded;
 	}
 	p->quorum = p->running.n && p->running.n + (p->swarm->manager != NULL) > p->managers / 2;
 	LIST_EACH (m, &p->report->given_up)
@@ -162,5 +181,6 @@ void swarm_preflight_done(struct swarm_preflight *p)
 	table_done(&inventory_table, &p->inventory);
 	strs_done(&p->running);
 	strs_done(&p->present);
+	strs_done(&p->rejecting);
 	free(p->leader);
 }

@@ -61,6 +61,10 @@ static void restore_founded(void *arg, const struct err *e)
 	if (r->err.code == 0 && r->report.auto_lock)
 		log_warn("the restored swarm has the unlock key from the time of the backup; run "
 			 "`shoal swarm unlock-key` and store it before this daemon restarts");
+	if (r->err.code == 0 && r->report.tokens.n)
+		log_warn("the backup's %zu API tokens are valid again, even if they were revoked "
+			 "since; check them with `shoal token ls`",
+			 r->report.tokens.n);
 	restoring_end(r);
 	if (s->changing)
 		swarm_stop(s, restore_undone);
@@ -85,6 +89,12 @@ static void restore_decide(struct swarm_preflight *p)
 
 	s->reads--;
 	r->report.leader = xstrdup(p->leader);
+	STRS_EACH (id, &p->rejecting) {
+		const struct node *n = store_node(r->what.store, id);
+
+		strs_add(&r->report.rejecting,
+			 n && n->description.hostname ? n->description.hostname : id);
+	}
 	swarm_preflight_number(p, !r->what.beside);
 	if (restore_check(r, &r->err) < 0 || r->dry_run) {
 		restoring_end(r);
@@ -141,6 +151,8 @@ void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recover
 		return;
 	}
 	r->swarm->reads++;
+	if (request->take_over && request->dry_run)
+		swarm_preflight_add_workers(&r->preflight, r->what.store);
 	if (request->take_over)
 		swarm_preflight_run(&r->preflight, restore_decide);
 	else /* a separate swarm contacts none of the old nodes */

@@ -58,6 +58,7 @@ static void query_recv(struct stream *stream, const struct frame_view *f, void *
 	struct call_card card = {0};
 
 	stream_close(stream, 0, NULL);
+	a->responded = true;
 	if (stream_peer(stream)->role != CERT_ROLE_MANAGER || f->type != CALL_CARD ||
 	    tlv_read(&call_card_table, f->payload, f->len, &card, NULL) < 0)
 		return;
@@ -74,6 +75,7 @@ static void query_closed(struct stream *stream, const struct err *why, void *dat
 	q->stream = NULL;
 	q->answer->refused = why->code == -ECONNREFUSED;
 	q->answer->removed = q->answer->removed || swarm_refusal_is_removal(v->self, why);
+	q->answer->rejected = why->code == -EKEYREJECTED && !q->answer->removed;
 	if (--v->open == 0)
 		survey_end(v);
 }

@@ -393,9 +393,40 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 	return rc;
 }
 
+/* Nodes that have finished a root rotation reject a manager that is restored from before it. */
+static void root_warn(struct cli *c, const struct flags *f, const struct recovery_report *r)
+{
+	if (r->rejecting.n)
+		(void)fprintf(
+			c->out,
+			"\n"
+			"WARNING: running nodes reject this backup's root certificate, so they "
+			"cannot be taken over.\n"
+			"The root was rotated since the backup, or they are in another swarm. "
+			"Restore a newer backup,\n"
+			"or make them leave and join again.\n");
+	else if (flag_true(f, "take-over") && flag_true(f, "dry-run") && !r->accepting)
+		(void)fprintf(c->out,
+			      "\n"
+			      "No node responded. If the root was rotated since the backup, "
+			      "running nodes will reject it.\n");
+}
+
+static void tokens_warn(struct cli *c, const struct recovery_report *r)
+{
+	if (r->tokens.n)
+		(void)fprintf(c->out,
+			      "\n"
+			      "WARNING: a restore makes the backup's API tokens valid again, even "
+			      "if they were revoked since.\n"
+			      "Check them with `token ls`, and revoke them with `token rm`.\n");
+}
+
 static void restore_print(struct cli *c, const struct flags *f, const struct recovery_report *r)
 {
 	report_kept(c, r);
+	report_names(c, "API tokens:   ", &r->tokens);
+	report_names(c, "Rejected by:  ", &r->rejecting);
 	report_lost(c, r, !flag_true(f, "dry-run"));
 	if (flag_true(f, "take-over"))
 		(void)fprintf(
@@ -412,9 +443,11 @@ static void restore_print(struct cli *c, const struct flags *f, const struct rec
 			"`swarm join-token --rotate`.\n"
 			"  * API tokens that were revoked since are valid again. Check them with "
 			"`token ls`.\n");
+	tokens_warn(c, r);
+	root_warn(c, f, r);
 	if (flag_true(f, "dry-run")) {
-		(void)fprintf(c->out, "\n"
-				      "The backup is intact. Nothing was changed.\n");
+		(void)fprintf(c->out, "\nThe backup is intact%s. Nothing was changed.\n",
+			      r->rejecting.n ? ", but running nodes would reject it" : "");
 		return;
 	}
 	(void)fprintf(c->out,

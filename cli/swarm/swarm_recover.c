@@ -79,6 +79,14 @@ void report_lost(struct cli *c, const struct recovery_report *r, bool done)
 									      : "");
 }
 
+void report_names(struct cli *c, const char *label, const struct strs *names)
+{
+	for (size_t i = 0; i < names->n; i++)
+		(void)fprintf(c->out, "%s%s", i ? ", " : label, names->v[i]);
+	if (names->n)
+		(void)fputc('\n', c->out);
+}
+
 /* Prints how far behind this manager's log may be. */
 static void print_standing(struct cli *c, const struct recovery_report *r)
 {
@@ -175,6 +183,9 @@ int cli_swarm_recover(struct cli *c, const struct flags *f)
 	print_standing(c, &report);
 	print_managers(c, &report, !flag_true(f, "dry-run"));
 	report_lost(c, &report, !flag_true(f, "dry-run"));
+	if (!report.led || flag_true(f, "force"))
+		report_names(c, "API tokens:   valid, even if another manager has revoked them: ",
+			     &report.tokens);
 	print_next(c, &report, flag_true(f, "dry-run"));
 	rc = report_unlock_key(c, f, &report, &e);
 	table_done(&recovery_report_table, &report);

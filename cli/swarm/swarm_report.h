@@ -10,6 +10,8 @@
 void report_kept(struct cli *c, const struct recovery_report *r);
 /* Prints the changes that a take-over would lose or, if `done` is set, has lost. */
 void report_lost(struct cli *c, const struct recovery_report *r, bool done);
+/* Prints a line of `label` and the names, unless there are none. */
+void report_names(struct cli *c, const char *label, const struct strs *names);
 /* Prints the unlock key of a swarm that has one. After a restore, it is the key of the backup. */
 int report_unlock_key(struct cli *c, const struct flags *f, const struct recovery_report *r,
 		      struct err *e);

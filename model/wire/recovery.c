@@ -51,6 +51,9 @@ static const struct field recovery_report_fields[] = {
 	FIELD_STR(T, 0, compared, "ComparedWith", FIELD_OMIT),
 	FIELD_LIST(T, 0, lost, "Lost", FIELD_OMIT, recovery_loss),
 	FIELD_BOOL(T, 0, auto_lock, "AutoLock", FIELD_OMIT),
+	FIELD_STRS(T, 0, tokens, "Tokens", FIELD_OMIT),
+	FIELD_U64(T, 0, accepting, "Accepting", FIELD_OMIT),
+	FIELD_STRS(T, 0, rejecting, "Rejecting", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(recovery_report, recovery_report_fields);

@@ -56,5 +56,9 @@ struct recovery_report {
 	char *compared; /* the leader of the running swarm that `lost` refers to, or NULL */
 	LIST_OF(struct recovery_loss) lost;
 	bool auto_lock; /* the state has an unlock key, which its managers need after a restart */
+	struct strs tokens; /* the names of the state's API tokens */
+	/* Of the running nodes that a take-over has queried: */
+	uint64_t accepting;    /* how many trust the state's root certificate */
+	struct strs rejecting; /* the hostnames of those that do not */
 };
 extern const struct table recovery_report_table;

@@ -1,6 +1,7 @@
 """Rotation of the swarm's root certificate, while nodes fail, restart, join and change their roles."""
 
 import base64
+import re
 import ssl
 
 import docker as docker_py
@@ -230,6 +231,12 @@ def test_recovery_and_restore_during_a_rotation(make_cluster):
     wait_rotated(swarm, "m3")
     wait_connected(swarm, "m3", "m1", "m3", "w1", "w2")
 
+    def rehearse(backup):
+        return succeed(swarm, "m4", *restore, "--take-over", "--dry-run", backup)
+
+    assert "No node responded" in rehearse(early)  # workers that have a manager accept no calls
     swarm.tool("kill", "m3")
+    wait_for("the workers reject the early backup", lambda: re.search("Rejected by: .*w1", rehearse(early)))
+    assert "but running nodes would reject it" in rehearse(early) and "reject" not in rehearse(during)
     succeed(swarm, "m4", *restore, "--take-over", early)
     wait_error(swarm, "m4", "If the root was rotated")

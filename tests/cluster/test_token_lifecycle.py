@@ -47,7 +47,7 @@ def test_tokens_survive_restart_unlock_recovery_and_restore(make_cluster, tmp_pa
     shoal(swarm, "m1", "swarm", "backup", "--key-file", tmp_path / "key", tmp_path / "backup")
     swarm.tool("kill", "m1", "m2")
     swarm.tool("start", "m1")
-    shoal(swarm, "m1", "swarm", "recover", "--force")
+    assert "has revoked them: ci" in shoal(swarm, "m1", "swarm", "recover", "--force")
     accepted("m1")
     shoal(swarm, "m1", "swarm", "update", "--autolock=true")
     key = swarm.get("m1", "/swarm/unlockkey")
@@ -55,7 +55,8 @@ def test_tokens_survive_restart_unlock_recovery_and_restore(make_cluster, tmp_pa
     swarm.tool("start", "m1")
     swarm.ask("m1", "POST", "/swarm/unlock", key)
     accepted("m1")
-    shoal(swarm, "m3", "swarm", "restore", "--key-file", tmp_path / "key", tmp_path / "backup")
+    restored = shoal(swarm, "m3", "swarm", "restore", "--key-file", tmp_path / "key", tmp_path / "backup")
+    assert "API tokens:   ci\n" in restored and "even if they were revoked" in restored
     accepted("m3")
 
 
