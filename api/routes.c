@@ -48,7 +48,7 @@ const struct api_route_name api_all_routes[] = {
 	{"DELETE", "/images/{name:.*}", "ImageDelete", API_ADMIN},
 	{"GET", "/images/search", "ImageSearch", API_ADMIN},
 	{"POST", "/images/prune", "ImagePrune", API_ADMIN},
-	{"POST", "/auth", "SystemAuth", API_ADMIN},
+	{"POST", "/auth", "SystemAuth", API_DEPLOY},
 	{"GET", "/info", "SystemInfo", API_READ},
 	{"GET", "/version", "SystemVersion", API_READ},
 	{"GET", "/_ping", "SystemPing", API_READ},

@@ -465,6 +465,7 @@ paths:
                   ID: {type: string}
                   Token: {type: string, pattern: "^SHLTKN-1-[0-9a-z]{25}-[0-9a-z]{50}$"}
                   ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
+                  Warnings: {type: array, items: {type: string}, description: One for each grant that can give root.}
         "400": {$ref: "#/components/responses/Invalid"}
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
@@ -911,6 +912,9 @@ components:
               Addr: {type: string}
               Reachable: {type: boolean, description: "Whether it responds now, and so may have newer changes."}
         Copy: {type: boolean, description: "The state is a copy, so the original swarm's nodes are not contacted."}
+        Tokens: {type: array, items: {type: string}, description: The names of the API tokens in the state.}
+        Accepting: {type: integer, description: How many of the queried nodes trust the state's root certificate.}
+        Rejecting: {type: array, items: {type: string}, description: "In a restore, the hostnames of those that do not."}
         ComparedWith: {type: string, description: The leader of the running swarm that `Lost` refers to.}
         Lost:
           type: array

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
+#include "manager/control/control_isolation.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_autoscale.h"
@@ -317,6 +318,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	table_copy(&service_spec_table, &s->spec, r->service);
 	rc = spec_prepare(c, &s->spec, NULL, e);
 	policy_volumes_claim(c->token, NULL, &s->spec);
+	control_isolation_update(c, NULL, &s->spec);
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
 	if (rc == 0)
@@ -397,6 +399,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 	if (rc < 0)
 		return rc;
 	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
+	control_isolation_roll_back(c, &s->spec, s->previous_spec);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -496,6 +499,7 @@ static int service_spec_update(struct control *c, struct service *s,
 	auth_keep(c, s, r->auth_before, &spec);
 	rc = spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
+	control_isolation_update(c, &s->spec, &spec);
 	if (rc == 0)
 		rc = size_check(&spec, &s->spec, e);
 	if (rc == 0)

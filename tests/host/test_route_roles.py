@@ -39,7 +39,7 @@ TABLE = [
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
         POST /tasks/{id}/exec, POST /exec/{id}/start, POST /exec/{id}/resize, GET /exec/{id}/json,
-        GET /exec/{id}/ws, GET /distribution/{name}/json"""),
+        GET /exec/{id}/ws, GET /distribution/{name}/json, POST /auth"""),
     (ADMIN, """
         POST /containers/create, POST /containers/prune, DELETE /containers/{id}, POST /containers/{id}/start,
         POST /containers/{id}/stop, POST /containers/{id}/restart, POST /containers/{id}/kill,
@@ -48,7 +48,7 @@ TABLE = [
         POST /containers/{id}/attach, GET /containers/{id}/attach/ws, GET /containers/{id}/export,
         HEAD /containers/{id}/archive, GET /containers/{id}/archive, PUT /containers/{id}/archive,
         POST /images/create, POST /images/load, POST /images/prune, POST /images/{name}/push, POST /images/{name}/tag,
-        DELETE /images/{name}, GET /images/get, GET /images/{name}/get, GET /images/search, POST /commit, POST /auth,
+        DELETE /images/{name}, GET /images/get, GET /images/{name}/get, GET /images/search, POST /commit,
         POST /build, POST /build/prune, POST /session, POST /grpc,
         POST /volumes/create, POST /volumes/prune, PUT /volumes/{name}, DELETE /volumes/{name},
         POST /networks/prune, POST /networks/trace, POST /networks/{id}/connect, POST /networks/{id}/disconnect,

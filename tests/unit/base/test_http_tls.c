@@ -107,7 +107,7 @@ static void admit(struct http_req *req)
 {
 	assert_int_equal(http_req_peer(req)->transport, HTTP_TLS);
 	assert_non_null(strstr(http_req_peer(req)->address, "127.0.0.1:"));
-	assert_int_equal(http_req_admit(req, http_req_path(req)), 0);
+	assert_int_equal(http_req_admit(req, http_req_path(req), http_req_path(req)), 0);
 	rep(req, 200, "welcome");
 }
 
@@ -162,7 +162,7 @@ static void a_body_waits_for_admission(void **state)
 	tls_send(c, "hello");
 	fix_settle(30);
 	assert_int_equal(F.done, 0);
-	assert_int_equal(http_req_admit(F.req, "a"), 0);
+	assert_int_equal(http_req_admit(F.req, "a", "a"), 0);
 	tls_expect(c, "hello");
 	tls_drop(c);
 	stop();
@@ -239,7 +239,7 @@ static void on_lost(struct http_hijack *h, void *data)
 
 static void hijack(struct http_req *req)
 {
-	assert_int_equal(http_req_admit(req, "a"), 0);
+	assert_int_equal(http_req_admit(req, "a", "a"), 0);
 	http_reply_hijack(
 		req, "raw",
 		&(struct http_hijack_cb){
@@ -348,10 +348,15 @@ static void the_slowest_connection_makes_room(void **state)
 	stop();
 }
 
+/* The path is the credential, and its first letter the account. "idle" in it asks for no stream. */
 static void admit_or_refuse(struct http_req *req)
 {
-	if (http_req_admit(req, http_req_path(req)) < 0)
+	const char *path = http_req_path(req), account[] = {path[1], '\0'};
+
+	if (http_req_admit(req, path, account) < 0)
 		rep(req, 503, "full");
+	else if (strstr(path, "idle"))
+		rep(req, 200, "welcome");
 	else
 		http_reply_hijack(req, "raw",
 				  &(struct http_hijack_cb){.opened = on_opened,
@@ -375,6 +380,34 @@ static void one_credential_leaves_room_for_another(void **state)
 	}
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
 		tls_drop(all[i]);
+	stop();
+}
+
+static SSL *tls_get(SSL *c, const char *path, const char *expected)
+{
+	auto_free char *request = xasprintf("GET %s HTTP/1.1\r\nHost: x\r\n\r\n", path);
+
+	tls_send(c, request);
+	tls_expect(c, expected);
+	return c;
+}
+
+static void an_account_cannot_exceed_its_share(void **state)
+{
+	SSL *held[LIMIT_TLS_CREDENTIAL_SHARE], *other;
+
+	start(admit_or_refuse, 2 * (LIMIT_TLS_CREDENTIAL_SHARE + 1), 0);
+	for (size_t i = 0; i < ARRAY_LEN(held); i++)
+		held[i] =
+			tls_get(tls_open(), i % 2 ? "/a-header" : "/a-certificate", "HTTP/1.1 200");
+	tls_drop(tls_get(tls_open(), "/a-both", "HTTP/1.1 503"));
+
+	other = tls_get(tls_open(), "/b-idle", "welcome");
+	tls_drop(
+		tls_get(tls_open(), "/a-header", "HTTP/1.1 503")); /* and evicts no other account */
+	tls_drop(tls_get(other, "/a-header", "HTTP/1.1 503"));     /* nor moves to it */
+	for (size_t i = 0; i < ARRAY_LEN(held); i++)
+		tls_drop(held[i]);
 	stop();
 }
 
@@ -420,6 +453,7 @@ int main(void)
 		TEST(a_stream_that_the_shutdown_interrupts_does_not_end_cleanly),
 		TEST(the_slowest_connection_makes_room),
 		TEST(one_credential_leaves_room_for_another),
+		TEST(an_account_cannot_exceed_its_share),
 		TEST(probation_has_a_deadline),
 		TEST(the_server_stops_in_the_middle_of_handshakes),
 	};
