@@ -149,7 +149,7 @@ static bool ports_read(const char *text, struct ports *ret)
 	const char *colon = strrchr(text, ':'), *end, *protocol;
 	uint16_t first, last;
 
-	if (port_range_parse(colon ? colon + 1 : text, &end, &first, &last) < 0 || first == 0 ||
+	if (port_range_parse(colon ? colon + 1 : text, &end, &first, &last) < 0 ||
 	    (*end && *end != '/'))
 		return false;
 	protocol = *end == '/' && end[1] ? end + 1 : "tcp";
@@ -345,16 +345,17 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 		const char *text = instruction_flag(in, flags[i].name);
 		int64_t *ns = flags[i].value;
 
-		if (text && (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < min_ns)))
+		if (str_is_set(text) &&
+		    (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < min_ns)))
 			return err_set(e, -EINVAL,
 				       "invalid value for HEALTHCHECK flag: --%s=%.60s; write a "
 				       "duration of at least 1ms, such as 30s",
 				       flags[i].name, text);
 	}
-	if (!retries)
+	if (!str_is_set(retries))
 		return 0;
 	h->retries = strtoll(retries, &end, 10);
-	if (!*retries || *end || h->retries < 0 || (h->retries > INT32_MAX && !in->lenient))
+	if (*end || h->retries < 0 || (h->retries > INT32_MAX && !in->lenient))
 		return err_set(e, -EINVAL, "invalid value for HEALTHCHECK flag: --retries=%.60s",
 			       retries);
 	return 0;

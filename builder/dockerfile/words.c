@@ -8,6 +8,8 @@
 
 #include "base/hash.h"
 #include "base/limits/build_language.h"
+#include "base/text/pattern.h"
+#include "base/text/utf8.h"
 #include "builder/dockerfile/wildcard.h"
 
 struct words_var {
@@ -124,6 +126,19 @@ static int put_text(struct reading *r, const char *text)
 	return text ? put(r, text, strlen(text)) : 0;
 }
 
+/* Returns the length of the first character if it is a Unicode letter, a digit or '_', or 0. */
+static size_t name_character(const char *text)
+{
+	char character[5] = "";
+	size_t n;
+
+	if (isascii((unsigned char)*text))
+		return isalnum((unsigned char)*text) || *text == '_';
+	n = utf8_length((const unsigned char *)text, strnlen(text, sizeof character - 1));
+	memcpy(character, text, n);
+	return pattern_fits("(*UTF)[\\p{L}\\p{Nd}]", character) ? n : 0;
+}
+
 /* As in a shell, a number or one of the special parameters, such as "?", is a name of its own. */
 static size_t name_length(const char *text)
 {
@@ -133,8 +148,8 @@ static size_t name_length(const char *text)
 		return n;
 	if (*text && strchr("@*#?-$!", *text))
 		return 1;
-	while (isalnum((unsigned char)text[n]) || text[n] == '_')
-		n++;
+	for (size_t more; (more = name_character(text + n));)
+		n += more;
 	return n;
 }
 

@@ -29,6 +29,11 @@ static void becomes(const char *before, const char *changes, const char *want)
 static void each_instruction_changes_its_part(void **state)
 {
 	becomes("{}", "CMD [\"a\", \"b c\"]", "{\"Cmd\":[\"a\",\"b c\"]}");
+	becomes("{}", "EXPOSE 0", "{\"ExposedPorts\":{\"0/tcp\":{}}}");
+	becomes("{}", "HEALTHCHECK --interval= --timeout= --retries= CMD a",
+		"{\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"a\"]}}");
+	becomes("{}", "ENV é=1 名前٣=2\nENV A=${é}$名前٣€$éx",
+		"{\"Env\":[\"é=1\",\"名前٣=2\",\"A=12€\"]}");
 	becomes("{}", "cmd a b", "{\"Cmd\":[\"/bin/sh\",\"-c\",\"a b\"]}");
 	becomes("{\"Shell\":[\"/x\"]}", "CMD a [b]",
 		"{\"Cmd\":[\"/x\",\"a [b]\"],\"Shell\":[\"/x\"]}");
@@ -125,7 +130,6 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("ENV a=${b", "invalid variable reference");
 	refused("ENV a=${b:?c}", "b: c");
 	refused("ENV a=${b:c}", "unsupported modifier");
-	refused("EXPOSE 0", "invalid port");
 	refused("EXPOSE 9-8", "invalid port");
 	refused("EXPOSE 1-99999999999999999999", "invalid port");
 	refused("EXPOSE 80/x", "invalid port");
@@ -135,7 +139,7 @@ static void what_makes_no_sense_is_refused(void **state)
 	refused("HEALTHCHECK", "requires at least one argument");
 	refused("HEALTHCHECK CMD", "requires NONE, or CMD");
 	refused("HEALTHCHECK --interval=x NONE", "invalid value");
-	refused("HEALTHCHECK --retries= NONE", "invalid value");
+	refused("HEALTHCHECK --retries=x NONE", "invalid value");
 	refused("HEALTHCHECK --x NONE", "unknown HEALTHCHECK flag");
 	refused("VOLUME [\"\"]", "empty string");
 }
