@@ -78,11 +78,21 @@ static bool chmod_symbolic(const char *at, mode_t *mode)
 	return true;
 }
 
+static bool chmod_is_octal(const char *text)
+{
+	return text && *text && !text[strspn(text, "01234567")];
+}
+
+mode_t chmod_new_directory(const char *text)
+{
+	return chmod_is_octal(text) ? (mode_t)(strtoul(text, NULL, 8) & 0777) : 0755;
+}
+
 bool chmod_apply(const char *text, mode_t *mode)
 {
 	unsigned long octal = strtoul(text, NULL, 8);
 
-	if (!*text || text[strspn(text, "01234567")])
+	if (!chmod_is_octal(text))
 		return chmod_symbolic(text, mode);
 	*mode = (*mode & S_IFMT) | (mode_t)(octal & 07777);
 	return octal <= 07777;

@@ -2,8 +2,8 @@
  * Copying files and directories. See copier.h.
  *
  * Links in the destination's own path are followed. Below it none is: a file replaces a link, and a
- * directory cannot. Nothing else uses the destination during the copy, and it is discarded after a
- * failure, so files are written in place.
+ * directory cannot, except with `through_links`. Nothing else uses the destination during the copy,
+ * and it is discarded after a failure, so files are written in place.
  */
 #include "builder/files/copier.h"
 
@@ -16,6 +16,7 @@
 #include "base/tar/tar_walk.h"
 #include "builder/files/chmod.h"
 #include "builder/files/walk.h"
+#include "runtime/container/root/path.h"
 #include "runtime/image/layer/tree_impl.h"
 
 #define SLICE (16 << 20)     /* bytes copied between two checks for cancellation and free space */
@@ -28,7 +29,8 @@ struct copier {
 
 	char *path; /* the real path of the current file */
 	const char *name;
-	char *dir_path;
+	char *dir_path; /* of its directory, before links are followed */
+	char *dir_real;
 	int dir;
 	int file; /* the current file or directory while it is open */
 };
@@ -38,6 +40,7 @@ static void copier_done(struct copier *c)
 	free(c->top);
 	free(c->path);
 	free(c->dir_path);
+	free(c->dir_real);
 	tar_links_done(&c->links);
 	fd_close_at(&c->dir);
 	fd_close_at(&c->file);
@@ -49,25 +52,41 @@ static int copier_failed(const struct copier *c, const char *action, struct err 
 	return err_sys(e, "cannot %s /%.300s", action, c->path);
 }
 
+/* Makes `path` the current directory. */
+static int copier_enter(struct copier *c, const char *path, struct err *e)
+{
+	str_set(&c->dir_path, path);
+	str_set(&c->dir_real, path);
+	fd_close_at(&c->dir);
+	c->dir = root_open(c->o->root, path, O_PATH | O_DIRECTORY);
+	if (c->dir == -ELOOP && c->o->through_links) {
+		free(TAKE_PTR(c->dir_real));
+		if (root_resolve(c->o->root, path, &c->dir_real, e) < 0)
+			return -EINVAL;
+		c->dir = root_open(c->o->root, c->dir_real, O_PATH | O_DIRECTORY);
+	}
+	return c->dir < 0 ? err_code(e, c->dir, "cannot open directory /%.300s", path) : 0;
+}
+
 /* Makes `path`, which is relative to the match, the current file. */
 static int copier_locate(struct copier *c, const char *path, struct err *e)
 {
-	auto_free char *dir_path = NULL;
+	const char *name;
+	auto_free char *joined = root_join(c->top, path), *dir_path = root_split(joined, &name);
+	int rc = 0;
 
 	fd_close_at(&c->file);
-	free(c->path);
-	c->path = root_join(c->top, path);
-	dir_path = root_split(c->path, &c->name);
-	c->name = *c->name ? c->name : ".";
-	if (strlen(c->path) >= PATH_MAX)
+	if (strlen(joined) >= PATH_MAX)
 		return err_set(e, -ENAMETOOLONG, "the path /%.200s... is longer than %d bytes",
-			       c->path, PATH_MAX - 1);
-	if (c->dir_path && strcmp(dir_path, c->dir_path) == 0)
-		return 0;
-	str_set(&c->dir_path, dir_path);
-	fd_close_at(&c->dir);
-	c->dir = root_open(c->o->root, dir_path, O_PATH | O_DIRECTORY);
-	return c->dir < 0 ? err_code(e, c->dir, "cannot open directory /%.300s", dir_path) : 0;
+			       joined, PATH_MAX - 1);
+	if (!c->dir_path || strcmp(dir_path, c->dir_path) != 0)
+		rc = copier_enter(c, dir_path, e);
+	if (rc < 0)
+		return rc;
+	free(c->path);
+	c->path = root_join(c->dir_real, name);
+	c->name = *name ? c->path + strlen(c->path) - strlen(name) : ".";
+	return 0;
 }
 
 /* Removes the file that has the current name, if there is one. */
@@ -230,6 +249,14 @@ static int copier_special(const struct copier *c, const struct files_entry *f, s
 	return rc < 0 ? copier_failed(c, "create", e) : 0;
 }
 
+/* Returns whether the current name is a directory, or a link that leads to one. */
+static bool copier_finds_directory(const struct copier *c)
+{
+	auto_close int fd = path_open(c->o->root, c->path, O_PATH | O_DIRECTORY, 0);
+
+	return fd >= 0;
+}
+
 static int copier_directory(struct copier *c, const struct files_entry *f, struct err *e)
 {
 	bool created = mkdirat(c->dir, c->name, 0700) == 0;
@@ -237,8 +264,17 @@ static int copier_directory(struct copier *c, const struct files_entry *f, struc
 	if (!created && errno != EEXIST)
 		return copier_failed(c, "create directory", e);
 	c->file = openat(c->dir, c->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (c->file < 0 && (errno == ENOTDIR || errno == ELOOP))
-		return err_set(e, -ENOTDIR, "cannot copy to non-directory: /%.300s", c->path);
+	if (c->file < 0 && (errno == ENOTDIR || errno == ELOOP)) {
+		int rc;
+
+		if (!c->o->through_links || !*f->path)
+			return err_set(e, -ENOTDIR, "cannot copy to non-directory: /%.300s",
+				       c->path);
+		if (copier_finds_directory(c))
+			return 0;
+		rc = copier_clear(c, e);
+		return rc < 0 ? rc : copier_directory(c, f, e);
+	}
 	if (c->file < 0)
 		return copier_failed(c, "open directory", e);
 	if (!*f->path && !c->o->with_top)
@@ -292,7 +328,10 @@ static int copier_prepare(struct copier *c, const char *source, bool directory, 
 	into = into || existing >= 0 || (directory && existing == -ENOENT);
 	name = strrchr(source, '/') ? strrchr(source, '/') + 1 : source;
 	c->top = root_join(dest, into && !directory ? name : "");
-	return existing >= 0 ? 0 : root_make_dir(o->root, into ? dest : parent, &o->owner, e);
+	if (existing >= 0)
+		return 0;
+	return root_make_dir(o->root, into ? dest : parent, chmod_new_directory(o->chmod),
+			     &o->owner, e);
 }
 
 int copier_match(const struct copy_options *o, const struct files_match *m, struct err *e)

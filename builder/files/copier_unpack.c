@@ -104,7 +104,7 @@ static int unpack_all(struct unpack *u, const struct tar_member *m, struct err *
 	int rc = root_resolve(u->o->root, u->o->dest, &dest, e);
 
 	if (rc == 0)
-		rc = root_make_dir(u->o->root, dest, &u->o->owner, e);
+		rc = root_make_dir(u->o->root, dest, 0755, &u->o->owner, e);
 	if (rc < 0)
 		return rc;
 	u->dest = root_open(u->o->root, dest, O_PATH | O_DIRECTORY);

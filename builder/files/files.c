@@ -8,6 +8,7 @@
 
 #include "builder/files/chmod.h"
 #include "builder/files/copier.h"
+#include "runtime/container/root/path.h"
 
 /* A COPY or ADD that is running. */
 struct copy_step {
@@ -15,8 +16,9 @@ struct copy_step {
 	const struct plan_copy *copy;
 	struct build_vertex *vertex;
 	struct copy_options options;
-	bool unpack;   /* the current item may be an archive */
-	bool unpacked; /* an archive has been extracted */
+	size_t matches; /* of all items so far */
+	bool unpack;    /* the current item may be an archive */
+	bool unpacked;  /* an archive has been extracted */
 };
 
 static void copy_warn(const struct copy_step *s, const char *message)
@@ -29,6 +31,7 @@ static int copy_match(void *arg, const struct files_match *m, struct err *e)
 	struct copy_step *s = arg;
 	int rc = s->unpack ? copier_unpack(&s->options, m, e) : 0;
 
+	s->matches++;
 	s->unpacked |= rc > 0;
 	return rc == 0 ? copier_match(&s->options, m, e) : MIN_OF(rc, 0);
 }
@@ -36,8 +39,10 @@ static int copy_match(void *arg, const struct files_match *m, struct err *e)
 static int copy_item(struct copy_step *s, const struct plan_copy_item *item,
 		     const struct build_tree *tree, struct err *e)
 {
-	if (!tree)
+	if (!tree) {
+		s->matches++;
 		return copier_document(&s->options, &item->file, e);
+	}
 	s->unpack = item->unpack;
 	return files_select(&(struct files_selection){.root = tree->root,
 						      .path = item->path,
@@ -66,6 +71,24 @@ static int copy_owner(struct copy_step *s, struct err *e)
 	return 0;
 }
 
+/* Unlike BuildKit, the classic builder fails if there is no source, or one overwrites another. */
+static int copy_check_classic(const struct copy_step *s, struct err *e)
+{
+	auto_close int dest = path_open(s->options.root, s->copy->dest, O_PATH | O_DIRECTORY, 0);
+
+	if (s->matches == 0)
+		return err_set(e, -ENOENT,
+			       "no source files were specified: nothing matches %.200s; check the "
+			       "pattern and .dockerignore",
+			       s->copy->items.v[0].path);
+	if (s->matches > 1 && dest < 0)
+		return err_set(e, -ENOTDIR,
+			       "cannot copy %zu sources to %.200s: with more than one source file, "
+			       "the destination must be a directory and end with a /",
+			       s->matches, s->copy->dest);
+	return 0;
+}
+
 static int copy_items(struct copy_step *s, const struct build_tree *const *trees,
 		      struct build_workspace *w, struct err *e)
 {
@@ -76,12 +99,15 @@ static int copy_items(struct copy_step *s, const struct build_tree *const *trees
 	s->options = (struct copy_options){.root = root,
 					   .upper = upper,
 					   .dest = copy->dest,
+					   .through_links = copy->classic,
 					   .chmod = str_is_set(copy->chmod) ? copy->chmod : NULL,
 					   .cancel = s->job->cancel};
 	if (rc == 0)
 		rc = copy_owner(s, e);
 	for (size_t i = 0; rc == 0 && i < copy->items.n; i++)
 		rc = copy_item(s, &copy->items.v[i], trees[i], e);
+	if (rc == 0 && copy->classic)
+		rc = copy_check_classic(s, e);
 	if (s->unpacked && (s->options.chmod || copy->exclude.n))
 		copy_warn(s, "--chmod and --exclude do not apply to the members of an archive; "
 			     "extract it in another stage, and use COPY --from");
@@ -119,7 +145,7 @@ static int mkdir_in(struct build_workspace *w, const struct plan_mkdir *mkdir, s
 		rc = root_owner(root, mkdir->user, &owner, e);
 	if (rc == 0)
 		rc = root_resolve(root, mkdir->path, &real, e);
-	return rc != 0 ? rc : root_make_dir(root, real, &owner, e);
+	return rc != 0 ? rc : root_make_dir(root, real, 0755, &owner, e);
 }
 
 int files_mkdir(const struct build_job *job, const struct plan_mkdir *mkdir,

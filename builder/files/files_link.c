@@ -10,6 +10,7 @@
 
 #include "base/limits/copy.h"
 #include "base/tar/tar_walk.h"
+#include "builder/files/chmod.h"
 #include "builder/files/files.h"
 #include "builder/files/root.h"
 #include "builder/files/walk.h"
@@ -40,8 +41,9 @@ static bool dest_fits(const struct plan_copy *copy, int below)
 
 	if (root_owner(below, copy->chown, &owner, NULL) < 0)
 		return false;
-	const struct stat created = {
-		.st_mode = S_IFDIR | 0755, .st_uid = owner.uid, .st_gid = owner.gid};
+	const struct stat created = {.st_mode = S_IFDIR | chmod_new_directory(copy->chmod),
+				     .st_uid = owner.uid,
+				     .st_gid = owner.gid};
 
 	for (const char *name = strtok_r(names, "/", &rest); name;
 	     name = strtok_r(NULL, "/", &rest)) {

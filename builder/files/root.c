@@ -84,7 +84,25 @@ int root_resolve(int root, const char *path, char **ret, struct err *e)
 	return 0;
 }
 
-int root_make_dir(int root, const char *real, const struct files_owner *owner, struct err *e)
+/* Creates a directory regardless of the umask. Returns a descriptor of it, or -errno. */
+static int root_make_one(int parent, const char *name, mode_t mode, const struct files_owner *owner)
+{
+	auto_close int dir = mkdirat(parent, name, mode) < 0
+				     ? -errno
+				     : root_open(parent, name, O_RDONLY | O_DIRECTORY);
+	struct stat st;
+
+	if (dir < 0)
+		return dir;
+	/* The directory keeps a setgid bit that it has inherited. */
+	if ((owner->set && fchown(dir, owner->uid, owner->gid) < 0) || fstat(dir, &st) < 0 ||
+	    fchmod(dir, mode | (st.st_mode & S_ISGID)) < 0)
+		return -errno;
+	return TAKE_FD(dir);
+}
+
+int root_make_dir(int root, const char *real, mode_t mode, const struct files_owner *owner,
+		  struct err *e)
 {
 	auto_free char *names = xstrdup(real);
 	auto_close int dir = root_open(root, "", O_PATH);
@@ -95,14 +113,8 @@ int root_make_dir(int root, const char *real, const struct files_owner *owner, s
 		auto_close int parent = dir;
 
 		dir = root_open(parent, name, O_PATH | O_DIRECTORY);
-		if (dir != -ENOENT)
-			continue;
-		if (mkdirat(parent, name, 0755) < 0 ||
-		    (owner->set &&
-		     fchownat(parent, name, owner->uid, owner->gid, AT_SYMLINK_NOFOLLOW) < 0))
-			dir = -errno;
-		else
-			dir = root_open(parent, name, O_PATH | O_DIRECTORY);
+		if (dir == -ENOENT)
+			dir = root_make_one(parent, name, mode, owner);
 	}
 	return dir < 0 ? err_code(e, dir, "cannot create directory /%.200s", real) : 0;
 }

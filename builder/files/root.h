@@ -32,8 +32,9 @@ char *root_split(const char *path, const char **ret_name);
 int root_resolve(int root, const char *path, char **ret, struct err *e);
 /* Opens a real path. Returns a descriptor or -errno. */
 int root_open(int root, const char *real, int flags);
-/* Creates what is missing of the directory at a real path, with mode 0755, for `owner`. */
-int root_make_dir(int root, const char *real, const struct files_owner *owner, struct err *e);
+/* Creates what is missing of the directory at a real path, with `mode`, for `owner`. */
+int root_make_dir(int root, const char *real, mode_t mode, const struct files_owner *owner,
+		  struct err *e);
 
 /*
  * Resolves "user[:group]", which may be NULL. Without a group, a name gets its primary group and a

@@ -64,11 +64,18 @@ static int variable_set(struct planner *p, const char *name, const char *value)
 	return lexer_spend(&p->lexer, strlen(text), p->e);
 }
 
+/* In a classic build, a variable of the image or of an ENV takes precedence over an argument. */
+static bool is_shadowed(const struct planner *p, const struct draft *d, const char *name)
+{
+	return d && p->request->classic && words_vars_get(&d->editor.env, name);
+}
+
 /*
- * Declares "name[=default]" among the lexer's variables. Returns the name and the expanded default,
- * which is NULL if there is none.
+ * Declares "name[=default]" among the lexer's variables. `d` is NULL before the first FROM. Returns
+ * the name and the expanded default, which is NULL if there is none.
  */
-static int declare(struct planner *p, const char *word, char **ret_name, char **ret_default)
+static int declare(struct planner *p, const struct draft *d, const char *word, char **ret_name,
+		   char **ret_default)
 {
 	const char *equals = strchr(word, '='), *value;
 	int rc;
@@ -85,7 +92,7 @@ static int declare(struct planner *p, const char *word, char **ret_name, char **
 		return rc;
 	if (!value)
 		value = equals ? *ret_default : words_vars_get(&p->global_vars, *ret_name);
-	return value ? variable_set(p, *ret_name, value) : 0;
+	return value && !is_shadowed(p, d, *ret_name) ? variable_set(p, *ret_name, value) : 0;
 }
 
 int arg_plan(struct planner *p, struct draft *d, const struct instruction *in,
@@ -96,13 +103,14 @@ int arg_plan(struct planner *p, struct draft *d, const struct instruction *in,
 	(void)buf_adds(&history, "ARG");
 	STRS_EACH (word, &in->args) {
 		auto_free char *name = NULL, *fallback = NULL;
-		int rc = declare(p, word, &name, &fallback);
+		int rc = declare(p, d, word, &name, &fallback);
 
 		if (rc < 0)
 			return rc;
 		(void)buf_addf(&history, " %s%s%s", name, fallback ? "=" : "",
 			       str_or_empty(fallback));
-		*LIST_ADD(&d->declared) = TAKE_PTR(name);
+		if (!is_shadowed(p, d, name))
+			*LIST_ADD(&d->declared) = TAKE_PTR(name);
 	}
 	step->history = xstrdup(buf_text(&history));
 	return 0;
@@ -156,7 +164,7 @@ static int global_declare(struct planner *p, const struct instruction *in)
 	for (size_t i = 0; rc == 0 && i < in->args.n; i++) {
 		auto_free char *name = NULL, *fallback = NULL;
 
-		rc = declare(p, in->args.v[i], &name, &fallback);
+		rc = declare(p, NULL, in->args.v[i], &name, &fallback);
 		if (rc == 0 && strcmp(name, EPOCH_NAME) == 0)
 			rc = epoch_set(p, words_vars_get(&p->global_vars, name));
 	}

@@ -205,6 +205,7 @@ int copy_plan(struct planner *p, struct draft *d, const struct instruction *in,
 	int rc;
 
 	step->copy = c.copy = xcalloc(1, sizeof *c.copy);
+	c.copy->classic = p->request->classic;
 	rc = flags_read(&c);
 	/* As in BuildKit, heredocs come after all other sources. */
 	for (size_t i = 0; rc == 0 && i < in->args.n - 1; i++) {

@@ -61,6 +61,7 @@ struct plan_copy {
 	char *chmod; /* octal or symbolic, or NULL */
 	struct strs exclude;
 	bool link, parents;
+	bool classic; /* the rules of Docker's classic builder apply */
 };
 
 enum plan_mount_type {
@@ -93,6 +94,7 @@ struct plan_run {
 	struct strs proxy_env; /* proxy settings, which are not part of the cache key */
 	char *user;            /* may be NULL */
 	char *cwd;
+	struct strs volumes; /* directories that a classic build creates if they are missing */
 	/* A here-document with a "#!" line, which is mounted as the executable /dev/pipes/NAME. */
 	struct plan_file script;
 	LIST_OF(struct plan_mount) mounts;

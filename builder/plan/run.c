@@ -142,5 +142,8 @@ int run_plan(struct planner *p, struct draft *d, const struct instruction *in,
 		return rc;
 	run->user = str_is_set(config->user) ? xstrdup(config->user) : NULL;
 	run->cwd = config_path(config->working_dir, "");
-	return strings_spend(p, &run->args);
+	for (size_t i = 0; p->request->classic && i < config->volumes.n; i++)
+		*LIST_ADD(&run->volumes) = config_path(NULL, config->volumes.v[i]);
+	rc = strings_spend(p, &run->volumes);
+	return rc < 0 ? rc : strings_spend(p, &run->args);
 }

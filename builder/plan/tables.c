@@ -55,6 +55,7 @@ static const struct field plan_copy_fields[] = {
 	FIELD_STRS(T, 5, exclude, "exclude", FIELD_OMIT),
 	FIELD_BOOL(T, 6, link, "link", FIELD_OMIT),
 	FIELD_BOOL(T, 7, parents, "parents", FIELD_OMIT),
+	FIELD_BOOL(T, 8, classic, "classic", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_copy, plan_copy_fields);
@@ -89,6 +90,7 @@ static const struct field plan_run_fields[] = {
 	FIELD_LIST(T, 6, mounts, "mounts", FIELD_OMIT, plan_mount),
 	FIELD_ENUM(T, 7, network, "network", FIELD_OMIT, networks),
 	FIELD_BOOL(T, 8, insecure, "insecure", FIELD_OMIT),
+	FIELD_STRS(T, 9, volumes, "volumes", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_run, plan_run_fields);

@@ -45,7 +45,7 @@ struct run_stubs {
 	struct strs lowers; /* the step's lower directories, including the stubs */
 };
 
-/* Creates the missing mount points and working directory. `ret` must be zeroed. */
+/* Creates the missing mount points, working directory and volumes. `ret` must be zeroed. */
 int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct err *e);
 /* Removes the stubs that the step has copied to `upper` but left empty. */
 void run_stubs_remove(const struct run_stubs *stubs, const char *upper);

@@ -8,6 +8,8 @@
  *
  * The extra directory is written through an overlay of its own. The kernel then resolves the
  * image's symlinks, and gives the stubs' parents their owners, modes and extended attributes.
+ *
+ * A missing working directory or volume is created in the same way, but is kept in the layer.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -25,18 +27,20 @@ struct stub {
 
 struct stubs {
 	LIST_OF(struct stub) missing;
-	const char *cwd;       /* NULL unless it is missing */
-	struct strs cwd_paths; /* the directories that were created for it */
-	struct strs *paths;    /* see struct run_stubs */
-	int image;             /* the root before the step */
-	int root;              /* the overlay through which stubs are created */
-	int upper;             /* its upper directory */
+	const char *cwd;     /* NULL unless it is missing */
+	struct strs volumes; /* those that are missing */
+	struct strs kept;    /* the directories that were created for these two */
+	struct strs *paths;  /* see struct run_stubs */
+	int image;           /* the root before the step */
+	int root;            /* the overlay through which stubs are created */
+	int upper;           /* its upper directory */
 };
 
 static void stubs_done(struct stubs *s)
 {
 	free(s->missing.v);
-	strs_done(&s->cwd_paths);
+	strs_done(&s->volumes);
+	strs_done(&s->kept);
 	fd_close_at(&s->root);
 	fd_close_at(&s->upper);
 	fd_close_at(&s->image);
@@ -55,6 +59,17 @@ static void stub_require(struct stubs *s, const char *path, mode_t mode)
 {
 	if (stub_is_missing(s, path))
 		*LIST_ADD(&s->missing) = (struct stub){path, mode};
+}
+
+static bool stubs_is_covered(const struct run_mounts *m, const char *path)
+{
+	LIST_EACH (mount, &m->list) {
+		size_t n = strlen(mount->target);
+
+		if (strncmp(path, mount->target, n) == 0 && (!path[n] || path[n] == '/'))
+			return true;
+	}
+	return false;
 }
 
 static void stubs_find(struct stubs *s, const struct run_mounts *m)
@@ -76,6 +91,9 @@ static void stubs_find(struct stubs *s, const struct run_mounts *m)
 	}
 	if (str_is_set(cwd) && stub_is_missing(s, cwd))
 		s->cwd = cwd;
+	STRS_EACH (volume, &m->step->run->volumes)
+		if (stub_is_missing(s, volume) && !stubs_is_covered(m, volume))
+			strs_add(&s->volumes, volume);
 }
 
 /* ---- Creating it ---- */
@@ -109,7 +127,7 @@ static int stubs_settle_children(struct stubs *s, const char *path, const struct
 
 /*
  * Walks what has been created or copied up, and gives the image's directories their times back.
- * With an `owner`, the new entries are the working directory and its parents; otherwise, stubs.
+ * With an `owner`, the new entries are directories to keep; otherwise, they are stubs.
  */
 static int stubs_settle(struct stubs *s, const char *path, const struct user_info *owner)
 {
@@ -118,10 +136,10 @@ static int stubs_settle(struct stubs *s, const char *path, const struct user_inf
 	auto_close int now = -1;
 	struct stat st;
 
-	if (rc < 0)
+	if (rc < 0 || strs_has(&s->kept, path))
 		return rc;
-	if (before < 0 && !strs_has(&s->cwd_paths, path))
-		strs_add(owner ? &s->cwd_paths : s->paths, path);
+	if (before < 0)
+		strs_add(owner ? &s->kept : s->paths, path);
 	if (before < 0 && !owner)
 		return 0;
 	now = path_open(s->root, path, O_RDONLY | O_DIRECTORY, PATH_NO_LINKS);
@@ -150,6 +168,21 @@ static int stubs_create_cwd(struct stubs *s, const char *user, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot create the working directory %.200s", s->cwd) : 0;
 }
 
+static int stubs_create_volumes(struct stubs *s, struct err *e)
+{
+	int rc;
+
+	STRS_EACH (volume, &s->volumes) {
+		auto_close int fd = path_make_dir(s->root, volume, 0);
+
+		if (fd < 0)
+			return err_code(e, fd, "cannot create the directory of VOLUME %.200s",
+					volume);
+	}
+	rc = s->volumes.n ? stubs_settle(s, "", &(struct user_info){0}) : 0;
+	return rc < 0 ? err_code(e, rc, "cannot create the directories of VOLUME") : 0;
+}
+
 static int stubs_create(struct stubs *s, struct build_workspace *w, const char *user, struct err *e)
 {
 	int rc = workspace_mount(w, &s->root, e);
@@ -159,7 +192,9 @@ static int stubs_create(struct stubs *s, struct build_workspace *w, const char *
 	s->upper = open(w->upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (s->upper < 0)
 		return err_sys(e, "cannot open %s", w->upper);
-	rc = s->cwd ? stubs_create_cwd(s, user, e) : 0;
+	rc = stubs_create_volumes(s, e);
+	if (rc == 0 && s->cwd)
+		rc = stubs_create_cwd(s, user, e);
 	if (rc < 0)
 		return rc;
 	LIST_EACH (stub, &s->missing) {
@@ -175,33 +210,24 @@ static int stubs_create(struct stubs *s, struct build_workspace *w, const char *
 	return rc < 0 ? err_code(e, rc, "cannot create the mount points") : 0;
 }
 
-/* The working directory belongs in the layer, so have the kernel copy it up from the stubs. */
-static int stubs_keep_cwd(const struct build_workspace *w, const struct strs *lowers,
-			  const char *cwd, struct err *e)
+/* These directories belong in the layer, so have the kernel copy them up from the stubs. */
+static int stubs_keep(const struct build_workspace *w, const struct strs *lowers,
+		      const struct strs *dirs, struct err *e)
 {
 	struct build_workspace with_stubs = *w;
-	int root = -1, fd, rc;
+	auto_close int root = -1;
+	int rc;
 
 	with_stubs.lowers = *lowers;
 	rc = workspace_mount(&with_stubs, &root, e);
-	if (rc < 0)
-		return rc;
-	fd = path_open(root, cwd, O_RDONLY | O_DIRECTORY, 0);
-	rc = fd < 0 ? fd : futimens(fd, NULL) < 0 ? -errno : 0;
-	fd_close_at(&fd);
-	fd_close_at(&root);
-	return rc < 0 ? err_code(e, rc, "cannot create the working directory %.200s", cwd) : 0;
-}
+	for (size_t i = 0; rc == 0 && i < dirs->n; i++) {
+		auto_close int fd = path_open(root, dirs->v[i], O_RDONLY | O_DIRECTORY, 0);
 
-static bool stubs_is_covered(const struct run_mounts *m, const char *path)
-{
-	LIST_EACH (mount, &m->list) {
-		size_t n = strlen(mount->target);
-
-		if (strncmp(path, mount->target, n) == 0 && (!path[n] || path[n] == '/'))
-			return true;
+		if (fd < 0 || futimens(fd, NULL) < 0)
+			rc = err_code(e, fd < 0 ? fd : -errno, "cannot create the directory %.200s",
+				      dirs->v[i]);
 	}
-	return false;
+	return rc;
 }
 
 int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct err *e)
@@ -214,7 +240,7 @@ int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct e
 	if (rc < 0)
 		return rc;
 	stubs_find(&s, m);
-	if (s.missing.n || s.cwd) {
+	if (s.missing.n || s.cwd || s.volumes.n) {
 		rc = workspace_open(w->lease, &w->parent, &ret->workspace, e);
 		if (rc == 0)
 			rc = stubs_create(&s, &ret->workspace, m->step->run->user, e);
@@ -224,9 +250,9 @@ int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct e
 	}
 	STRS_EACH (lower, &w->lowers)
 		strs_add(&ret->lowers, lower);
-	if (!s.cwd || stubs_is_covered(m, s.cwd))
-		return 0;
-	return stubs_keep_cwd(w, &ret->lowers, s.cwd, e);
+	if (s.cwd && !stubs_is_covered(m, s.cwd))
+		strs_add(&s.volumes, s.cwd);
+	return s.volumes.n ? stubs_keep(w, &ret->lowers, &s.volumes, e) : 0;
 }
 
 /* ---- After the step ---- */

@@ -43,9 +43,7 @@ CASES = {
     "COPY --chown=app:web tree/sub x": {"x": "dir 755 1200:1400", "x/c.md": "644 1200:1400 c"},
     "COPY --chown=1200 a.txt .": {"a.txt": "644 1200:1200 a"},
     "COPY --chown=5:web a.txt .": {"a.txt": "644 5:1400 a"},
-    "COPY --chmod=600 a.txt x/": {"x": DIR, "x/a.txt": "600 0:0 a"},
-    "COPY --chmod=700 tree x": {"x": DIR, "x/sub": "dir 700 0:0", "x/sub/c.md": "700 0:0 c",
-                                "x/run.sh": "700 0:0 #!", "x/link": TREE["link"]},
+    "COPY --chmod=600 a.txt ./": {"a.txt": "600 0:0 a"},
     "COPY --chmod=4755 --chown=1:2 a.txt .": {"a.txt": "4755 1:2 a"},
     "COPY --from=base /s .": {"d": "dir 1700 7:8", "d/f": "6750 7:8 f", "d/h": "6750 7:8 f", "d/p": "fifo 640 0:0",
                               "d/null": "char 600 0:0", "d/l": "7:8 -> /s/d/f"},
@@ -76,9 +74,15 @@ CASES = {
     "USER app\nWORKDIR x/y\nUSER root": {"x": APP_DIR, "x/y": APP_DIR},
     "RUN ln -s real l\nWORKDIR l/x": {"l": "0:0 -> real", "real": DIR, "real/x": DIR},
 }
+NOT_CLASSIC = {"COPY none* x/", "COPY --link none* x/", "COPY *.txt last"}  # see test_build_classic_rules.py
 # dockerd 26.1 is too old for these.
 NEWER_CASES = {
     "COPY a.txt x/.": {"x": DIR, "x/a.txt": FILE + "a"},
+    "COPY --chmod=770 a.txt x/y/": {"x": "dir 770 0:0", "x/y": "dir 770 0:0", "x/y/a.txt": "770 0:0 a"},
+    "COPY --chmod=700 tree x": {"x": "dir 700 0:0", "x/sub": "dir 700 0:0", "x/sub/c.md": "700 0:0 c",
+                                "x/run.sh": "700 0:0 #!", "x/link": TREE["link"]},
+    "COPY --link --chmod=4777 a.txt x/": {"x": "dir 777 0:0", "x/a.txt": "4777 0:0 a"},
+    "COPY --chmod=go= a.txt x/": {"x": DIR, "x/a.txt": "600 0:0 a"},
     "COPY --chmod=go-rX,u+x tree .": {**TREE, "sub": "dir 700 0:0", "sub/c.md": "700 0:0 c", "run.sh": "700 0:0 #!"},
     "COPY --parents tree/sub/c.md a.txt ./": {"tree": DIR, "tree/sub": TREE["sub"], "tree/sub/c.md": FILE + "c",
                                               "a.txt": FILE + "a"},
@@ -181,7 +185,8 @@ def check_errors(daemon, context, client):
 
 @pytest.mark.parametrize("client", CLIENTS[:3])
 def test_cases(daemon, context, client):
-    check_cases(daemon, context, CASES, client)
+    cases = {case: files for case, files in CASES.items() if client != "classic" or case not in NOT_CLASSIC}
+    check_cases(daemon, context, cases, client)
     check_cases(daemon, context, NEWER_CASES, client)
 
 
@@ -214,14 +219,15 @@ def test_a_cached_linked_layer_is_only_used_where_it_fits(daemon, context):
         assert described(image_files(daemon, "linked")["p"]) == f"dir {mode} 0:0"
 
 
-def test_only_selected_files_invalidate_a_step(daemon, context):
+@pytest.mark.parametrize("client", CLIENTS[:2])
+def test_only_selected_files_invalidate_a_step(daemon, context, client):
     steps = ["COPY *.txt /", "COPY --exclude=sub tree /t", "COPY tree /u"]
     write_tree(context, {"Dockerfile": "\n".join(["FROM scratch", *steps, ""])})
-    build(daemon, context)
+    build(daemon, context, client=client)
     os.utime(context / "a.txt", (1, 1))
     write_tree(context, {"tree/sub/c.md": "changed"})
-    assert cached_steps(build(daemon, context)) == set(steps[:2])
-    assert cached_steps(build(daemon, context, client="classic")) == set(steps)
+    assert cached_steps(build(daemon, context, client=client)) == set(steps[:2])
+    assert cached_steps(build(daemon, context, client=client)) == set(steps)
 
 
 def test_an_archive_stays_in_its_destination(daemon, tmp_path):
