@@ -13,5 +13,6 @@
 #define LIMIT_BUILD_DEFINITION (32u << 20) /* bytes of a Dockerfile and its ignore file */
 #define LIMIT_DOWNLOAD_REDIRECTS 10        /* redirects of one download */
 #define LIMIT_DOWNLOAD_STALL_S 300         /* without data from an HTTP or git server */
+#define LIMIT_GIT_ATTEMPTS 5               /* to fetch a ref that moves meanwhile */
 #define LIMIT_GIT_OUTPUT (1u << 20)        /* bytes that a git command prints as its result */
 #define LIMIT_SSH_AGENT_CONNECTIONS 64     /* open at once on one forwarded agent socket */

@@ -48,6 +48,13 @@ static char *ref_find(const char *list, const char *name, const char *suffix)
 							: NULL;
 }
 
+static void ref_forget(struct checkout *c)
+{
+	free(TAKE_PTR(c->commit));
+	free(TAKE_PTR(c->full_ref));
+	free(TAKE_PTR(c->tag));
+}
+
 static int ref_resolve(struct checkout *c, struct err *e)
 {
 	static const char *const prefixes[] = {"", "refs/", "refs/heads/", "refs/tags/"};
@@ -194,7 +201,9 @@ static int checkout_open(struct checkout *c, const char *shown, struct source_tr
 	int rc = source_tree_open(c->git.job, &options, &t, e);
 
 	if (rc == 0 && t->dir->fresh) {
+		c->git.disk = t->dir->fd;
 		rc = work_tree_create(c, t->dir, e);
+		c->git.disk = -1;
 		if (rc == 0)
 			rc = work_tree_publish(c, t, e);
 	}
@@ -208,6 +217,38 @@ static int checkout_open(struct checkout *c, const char *shown, struct source_tr
 	return 0;
 }
 
+/* Resolves the ref again, and returns whether it now names another commit. */
+static bool ref_has_moved(struct checkout *c)
+{
+	auto_free char *before = TAKE_PTR(c->commit);
+	struct err ignored = ERR_INIT;
+
+	ref_forget(c);
+	return ref_resolve(c, &ignored) == 0 && strcmp(c->commit, before) != 0;
+}
+
+/* Someone may push between the two requests, so that the fetch lacks the commit. */
+static int checkout_latest(struct checkout *c, const char *checksum, const char *shown,
+			   struct source_tree **ret, struct err *e)
+{
+	int rc = ref_resolve(c, e);
+
+	if (rc < 0)
+		return rc;
+	for (int i = 0; i < LIMIT_GIT_ATTEMPTS; i++) {
+		rc = checksum_check(c, checksum, e);
+		if (rc == 0)
+			rc = checksum_check(c, c->url.checksum, e);
+		if (rc == 0)
+			rc = checkout_open(c, shown, ret, e);
+		if (rc != -EREMOTEIO || !ref_has_moved(c))
+			return rc;
+	}
+	return err_set(e, -EAGAIN,
+		       "the ref moved during each of %d attempts; build again, or name a commit",
+		       LIMIT_GIT_ATTEMPTS);
+}
+
 int git_fetch(const struct build_job *job, struct build_vertex *v, const char *url,
 	      const char *checksum, bool keep_git_dir, struct source_tree **ret, struct err *e)
 {
@@ -219,17 +260,9 @@ int git_fetch(const struct build_job *job, struct build_vertex *v, const char *u
 	if (rc == 0)
 		rc = git_command_init(&c.git, job, v, &c.url, e);
 	if (rc == 0)
-		rc = ref_resolve(&c, e);
-	if (rc == 0)
-		rc = checksum_check(&c, checksum, e);
-	if (rc == 0)
-		rc = checksum_check(&c, c.url.checksum, e);
-	if (rc == 0)
-		rc = checkout_open(&c, shown, ret, e);
+		rc = checkout_latest(&c, checksum, shown, ret, e);
 	git_command_done(&c.git);
 	git_url_done(&c.url);
-	free(c.commit);
-	free(c.full_ref);
-	free(c.tag);
+	ref_forget(&c);
 	return rc < 0 ? err_wrap(e, "cannot fetch %.200s", shown) : 0;
 }

@@ -1,5 +1,8 @@
 /*
  * Running the host's git. See git_command.h.
+ *
+ * git and its helpers run in the process group of a guard: a shell that waits for the end of a pipe
+ * from the daemon, and then kills the group. So none of them outlives a daemon that is killed.
  */
 #include "builder/source/git_command.h"
 
@@ -8,9 +11,13 @@
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 
+#include "base/clock.h"
 #include "base/crypt/secret_memory.h"
+#include "base/file.h"
+#include "base/limits/build_run.h"
 #include "base/limits/build_source.h"
 #include "base/text/base64.h"
 #include "runtime/container/process/program.h"
@@ -18,6 +25,7 @@
 #include "runtime/registry/proxy.h"
 
 #define LINE_MAX_BYTES 4096
+#define DISK_CHECK_MS 50
 
 /* The host's own keys are not used. A host key is verified if /etc/ssh/ssh_known_hosts has one. */
 #define SSH_COMMAND                                                                               \
@@ -157,8 +165,8 @@ int git_command_init(struct git_command *g, const struct build_job *job, struct 
 {
 	int rc;
 
-	*g = (struct git_command){job, v, LIMIT_DOWNLOAD_STALL_S, program_find("git"),
-				  .agent_dir = -1};
+	*g = (struct git_command){
+		job, v, LIMIT_DOWNLOAD_STALL_S, program_find("git"), .agent_dir = -1, .disk = -1};
 	if (!g->program)
 		return err_set(
 			e, -ENOSYS,
@@ -190,7 +198,8 @@ void git_command_done(struct git_command *g)
 
 struct process {
 	struct git_command *g;
-	pid_t pid;
+	pid_t pid, guard; /* the guard's ID is also that of the process group */
+	int guard_pipe;
 	struct pollfd pipes[2]; /* its standard output and error */
 	struct buf *output;
 	struct buf line;
@@ -198,13 +207,49 @@ struct process {
 	struct buf failure; /* the first line that reports one */
 };
 
+/* Spawns a process in the guard's group, or in a new one if there is no guard yet. */
+static int group_spawn(const struct process *p, const char *const *argv, char *const *env,
+		       const posix_spawn_file_actions_t *actions, pid_t *ret)
+{
+	posix_spawnattr_t attr;
+	sigset_t none, all;
+	int rc;
+
+	sigemptyset(&none);
+	sigfillset(&all);
+	posix_spawnattr_init(&attr);
+	posix_spawnattr_setsigmask(&attr, &none);
+	posix_spawnattr_setsigdefault(&attr, &all);
+	posix_spawnattr_setpgroup(&attr, p->guard);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+						POSIX_SPAWN_SETPGROUP);
+	rc = posix_spawn(ret, argv[0], actions, &attr, (char *const *)argv, env);
+	posix_spawnattr_destroy(&attr);
+	return -rc;
+}
+
+static int guard_spawn(struct process *p)
+{
+	static const char *const argv[] = {"/bin/sh", "-c", "read _; kill -s KILL 0", NULL};
+	posix_spawn_file_actions_t actions;
+	int rc, ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	p->guard_pipe = ends[1];
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, ends[0], STDIN_FILENO);
+	rc = group_spawn(p, argv, (char *const[]){NULL}, &actions, &p->guard);
+	posix_spawn_file_actions_destroy(&actions);
+	close(ends[0]);
+	return rc;
+}
+
 static int process_spawn(struct process *p, const char *dir, const char *const *args)
 {
 	const char *argv[16] = {p->g->program};
 	auto_close int out = -1, err = -1;
 	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attr;
-	sigset_t none, all;
 	int rc, ends[2];
 
 	for (size_t n = 1; *args && n < ARRAY_LEN(argv) - 1;)
@@ -215,29 +260,46 @@ static int process_spawn(struct process *p, const char *dir, const char *const *
 		p->pipes[i] = (struct pollfd){.fd = ends[0], .events = POLLIN};
 		*(i ? &err : &out) = ends[1];
 	}
-	sigemptyset(&none);
-	sigfillset(&all);
 	posix_spawn_file_actions_init(&actions);
 	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
 	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
 	posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
 	posix_spawn_file_actions_addchdir_np(&actions, dir);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-						POSIX_SPAWN_SETSID);
-	rc = posix_spawn(&p->pid, argv[0], &actions, &attr, (char *const *)argv, p->g->env.v);
+	rc = group_spawn(p, argv, p->g->env.v, &actions, &p->pid);
 	posix_spawn_file_actions_destroy(&actions);
-	posix_spawnattr_destroy(&attr);
-	return -rc;
+	return rc;
 }
 
 static void process_kill(void *arg)
 {
 	const struct process *p = arg;
 
-	(void)kill(-p->pid, SIGKILL);
+	(void)kill(-p->guard, SIGKILL);
+}
+
+static void guard_stop(struct process *p)
+{
+	if (p->guard > 0) {
+		process_kill(p);
+		while (waitpid(p->guard, NULL, 0) < 0 && errno == EINTR)
+			;
+	}
+	fd_close_at(&p->guard_pipe);
+}
+
+/* Leaves the same reserve of space and inodes as a RUN step does. */
+static int disk_check(const struct git_command *g, struct err *e)
+{
+	struct statvfs disk;
+
+	if (g->disk < 0 || fstatvfs(g->disk, &disk) < 0)
+		return 0;
+	if (file_room(g->disk, 0) == -ENOSPC ||
+	    (disk.f_files && disk.f_favail < LIMIT_BUILD_SPARE_INODES))
+		return err_set(e, -ENOSPC,
+			       "no space left on device: the disk of the data root is full; free "
+			       "some space, for example with `shoal builder prune`");
+	return 0;
 }
 
 static void line_end(struct process *p)
@@ -267,11 +329,17 @@ static void messages_add(struct process *p, const char *data, size_t n)
 
 static int process_read(struct process *p, struct err *e)
 {
+	uint64_t output_ms = clock_mono_ms();
+
 	while (p->pipes[0].fd >= 0 || p->pipes[1].fd >= 0) {
 		struct pollfd polled[] = {p->pipes[0], p->pipes[1]};
-		int ready = poll(polled, ARRAY_LEN(polled), p->g->stall_s * 1000);
+		int ready = poll(polled, ARRAY_LEN(polled), DISK_CHECK_MS);
 
-		if (ready == 0)
+		if (disk_check(p->g, e) < 0)
+			return -ENOSPC;
+		if (ready > 0)
+			output_ms = clock_mono_ms();
+		else if (clock_mono_ms() - output_ms >= (uint64_t)p->g->stall_s * 1000)
 			return err_set(e, -ETIMEDOUT, "git made no progress for %d seconds",
 				       p->g->stall_s);
 		for (int i = 0; ready > 0 && i < 2; i++) {
@@ -304,11 +372,9 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 	rc = process_read(p, e);
 	if (rc < 0)
 		process_kill(p);
-	/* The process ID stays reserved until the watch, which uses it, has ended. */
-	while (waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOWAIT) < 0 && errno == EINTR)
+	while (waitid(P_PID, (id_t)p->pid, &info, WEXITED) < 0 && errno == EINTR)
 		;
 	cancel_unwatch(&watch);
-	(void)waitpid(p->pid, NULL, 0);
 	if (rc == 0)
 		rc = cancel_check(cancel, e);
 	if (rc < 0 || (info.si_code == CLD_EXITED && info.si_status == 0))
@@ -321,13 +387,17 @@ int git_command_run(struct git_command *g, const char *dir, const char *const *a
 		    struct buf *ret, struct err *e)
 {
 	struct process p = {.g = g,
+			    .guard_pipe = -1,
 			    .pipes = {{.fd = -1}, {.fd = -1}},
 			    .output = ret,
 			    .line = BUF_INIT(LINE_MAX_BYTES),
 			    .failure = BUF_INIT(LINE_MAX_BYTES)};
-	int rc = process_spawn(&p, dir, args);
+	int rc = guard_spawn(&p);
 
+	if (rc == 0)
+		rc = process_spawn(&p, dir, args);
 	rc = rc < 0 ? err_code(e, rc, "cannot execute %s", g->program) : process_wait(&p, *args, e);
+	guard_stop(&p);
 	fd_close_at(&p.pipes[0].fd);
 	fd_close_at(&p.pipes[1].fd);
 	buf_done(&p.line);

@@ -18,6 +18,7 @@ struct git_command {
 	struct strs env;
 	struct ssh_socket *agent;
 	int agent_dir;
+	int disk; /* borrowed; git is killed if this file system runs out of space. May be -1 */
 };
 
 /* Finds git, and asks the client for credentials. Call git_command_done() in any case. */

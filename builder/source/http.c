@@ -9,15 +9,19 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/limits/build_source.h"
 #include "builder/common/url.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/layer/blob.h"
 #include "runtime/registry/download.h"
+#include "runtime/registry/origin.h"
 
 #define DRAFT_FILE "download"
 #define RECORD_FILE "record" /* the content's digest, directly followed by its ETag */
 #define RECORD_MAX 4096
+#define AUTHORIZATION_MAX (64u << 10)
 #define REPORT_MS 100
 
 struct fetch {
@@ -52,6 +56,41 @@ static int on_body(void *arg, const void *p, size_t n, int64_t total, struct err
 	return 0;
 }
 
+static int draft_create(struct fetch *f, struct err *e)
+{
+	(void)unlinkat(f->tree->dir->fd, DRAFT_FILE, 0);
+	f->fd = openat(f->tree->dir->fd, DRAFT_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	return f->fd < 0 ? err_sys(e, "cannot store the file") : 0;
+}
+
+/* Replaces a draft that has the Content-Encoding gzip with its content. */
+static int draft_decode(struct fetch *f, struct err *e)
+{
+	auto_close int encoded = TAKE_FD(f->fd);
+	auto_blob *blob = NULL;
+	char unused[DIGEST_TEXT_LEN + 1];
+	const void *p;
+	ssize_t n;
+
+	digest_end(f->hash, unused);
+	if (draft_create(f, e) < 0 || blob_open_file(encoded, false, &blob, e) < 0)
+		return e->code;
+	if (blob_compression(blob) != TAR_GZIP)
+		return err_set(e, -EBADMSG,
+			       "the server sent Content-Encoding: gzip, but the file is not in "
+			       "that format");
+	while ((n = blob_next(blob, &p, e)) > 0) {
+		int rc = file_write_bulk(f->fd, p, (size_t)n);
+
+		if (rc < 0)
+			return err_code(e, rc, "cannot store the file");
+		if (cancel_check(f->job->cancel, e) < 0)
+			return -ECANCELED;
+		digest_add(f->hash, p, (size_t)n);
+	}
+	return n < 0 ? err_wrap(e, "cannot decode the Content-Encoding gzip") : 0;
+}
+
 /* Replaces the cache's copy with the draft. */
 static int draft_publish(struct fetch *f, const struct download_result *result, struct err *e)
 {
@@ -69,27 +108,63 @@ static int draft_publish(struct fetch *f, const struct download_result *result, 
 	return rc < 0 ? err_code(e, rc, "cannot store the file") : 0;
 }
 
+/* Writes the Authorization header if the client has a secret for the URL's host. */
+static int authorization_find(const struct build_job *job, const char *url, struct buf *ret,
+			      struct err *e)
+{
+	/* As in BuildKit, a token takes precedence over a header. */
+	static const struct {
+		const char *prefix, *scheme;
+	} kinds[] = {{"HTTP_AUTH_TOKEN_", "Bearer "}, {"HTTP_AUTH_HEADER_", ""}};
+	const struct build_client *c = job->client;
+	struct origin origin;
+
+	if (!c->ops->secret || origin_parse(url, &origin) < 0)
+		return 0;
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+		auto_free char *id = xasprintf("%s%s", kinds[i].prefix, origin.host);
+		struct bytes secret = {0};
+		int rc = c->ops->secret(c, id, job->cancel, &secret, e);
+
+		if (rc < 0 && rc != -ENOENT)
+			return rc;
+		if (secret.n == 0)
+			continue;
+		(void)buf_addf(ret, "Authorization: %s", kinds[i].scheme);
+		rc = buf_add(ret, secret.p, secret.n);
+		secret_free(secret.p, secret.n);
+		buf_cut(ret, strcspn(buf_text(ret), "\r\n"));
+		return rc < 0 ? err_set(e, -EMSGSIZE, "the secret %s is too long for a header", id)
+			      : 0;
+	}
+	return 0;
+}
+
 static int fetch_request(struct fetch *f, const char *url, const char *etag, struct err *e)
 {
-	const struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f};
-	auto_close int fd = openat(f->tree->dir->fd, DRAFT_FILE,
-				   O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f, NULL};
+	auto_buf authorization = BUF_SECRET(AUTHORIZATION_MAX);
 	auto_digest *hash = digest_new();
 	struct download_result result = {0};
-	int rc;
+	int rc = authorization_find(f->job, url, &authorization, e);
 
-	if (fd < 0)
-		return err_sys(e, "cannot store the file");
-	f->fd = fd;
+	if (rc == 0)
+		rc = draft_create(f, e);
+	if (rc < 0)
+		return rc;
+	d.authorization = authorization.len ? authorization.p : NULL;
 	f->hash = hash;
 	rc = registry_download(f->job->host->registry, &d, f->job->cancel, &result, e);
 	f->status.completed = true;
 	if (f->status.current)
 		progress_status(f->job->progress, f->vertex, &f->status);
+	if (rc == 0 && result.gzip && f->status.current)
+		rc = draft_decode(f, e);
 	if (rc == 0 && result.status / 100 == 2)
 		rc = draft_publish(f, &result, e);
 	else if (rc == 0 && (result.status != 304 || !etag))
 		rc = err_set(e, -EINVAL, "invalid response status %d", result.status);
+	fd_close_at(&f->fd);
 	(void)unlinkat(f->tree->dir->fd, DRAFT_FILE, 0);
 	free(result.etag);
 	return rc;
@@ -136,7 +211,8 @@ int http_fetch(const struct build_job *job, struct build_vertex *v, const char *
 	       const char *filename, const char *checksum, struct source_tree **ret, struct err *e)
 {
 	auto_free char *shown = url_redact(url), *description = xasprintf("http url %s", shown);
-	auto_free char *key = xasprintf("%s\n%s", filename, url);
+	/* The prefix excludes the copies of 0.2.0 and older, which may still be encoded. */
+	auto_free char *key = xasprintf("decoded\n%s\n%s", filename, url);
 	const struct cache_dir_options options = {CACHE_DIR_HTTP, key, description,
 						  .sharing = CACHE_PRIVATE};
 	struct fetch f = {job, v, NULL, filename, checksum, .status.name = "downloading:"};

@@ -21,6 +21,7 @@ struct transfer {
 	const struct download *d;
 	struct cancel *cancel;
 	CURL *easy;
+	struct curl_slist condition, authorization; /* the request's headers */
 	size_t discarded;
 	int rc; /* the error from `take` */
 	struct err *e;
@@ -79,6 +80,19 @@ static void options_set(struct transfer *t)
 	(void)curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
 }
 
+static void headers_set(struct transfer *t, const struct origin *target)
+{
+	struct curl_slist *headers = t->condition.data ? &t->condition : NULL;
+	struct origin first;
+
+	if (t->d->authorization && origin_parse(t->d->url, &first) == 0 &&
+	    strcmp(first.host, target->host) == 0 && (target->tls || !first.tls)) {
+		t->authorization = (struct curl_slist){(char *)t->d->authorization, headers};
+		headers = &t->authorization;
+	}
+	(void)curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, headers);
+}
+
 static int perform(struct transfer *t, const char *url, const struct registry_proxies *proxies)
 {
 	struct origin origin;
@@ -87,6 +101,7 @@ static int perform(struct transfer *t, const char *url, const struct registry_pr
 	CURLcode rc;
 
 	t->discarded = 0;
+	headers_set(t, &origin);
 	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
 	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
 	rc = curl_easy_perform(t->easy);
@@ -116,21 +131,24 @@ static int follow(struct transfer *t, const struct registry_proxies *proxies)
 
 static void result_fill(const struct transfer *t, struct download_result *ret)
 {
-	struct curl_header *etag;
+	struct curl_header *header;
 	curl_off_t modified = -1;
 
 	(void)curl_easy_getinfo(t->easy, CURLINFO_FILETIME_T, &modified);
 	*ret = (struct download_result){.status = status_of(t), .modified_s = MAX_OF(modified, 0)};
-	if (curl_easy_header(t->easy, "ETag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK)
-		ret->etag = xstrdup(etag->value);
+	if (curl_easy_header(t->easy, "ETag", 0, CURLH_HEADER, -1, &header) == CURLHE_OK)
+		ret->etag = xstrdup(header->value);
+	/* libcurl's own decoding would fail on the other values, which servers do send. */
+	if (curl_easy_header(t->easy, "Content-Encoding", 0, CURLH_HEADER, -1, &header) ==
+	    CURLHE_OK)
+		ret->gzip = strcasecmp(header->value, "gzip") == 0;
 }
 
 int registry_download(struct registry *r, const struct download *d, struct cancel *cancel,
 		      struct download_result *ret, struct err *e)
 {
 	auto_free char *condition = d->etag ? xasprintf("If-None-Match: %s", d->etag) : NULL;
-	struct transfer t = {.d = d, .cancel = cancel, .e = e};
-	struct curl_slist header = {.data = condition};
+	struct transfer t = {.d = d, .cancel = cancel, .condition.data = condition, .e = e};
 	struct registry_settings settings = {0};
 	int rc = libcurl_load(e);
 
@@ -141,8 +159,6 @@ int registry_download(struct registry *r, const struct download *d, struct cance
 		abort();
 	registry_settings_get(r, &settings);
 	options_set(&t);
-	if (condition)
-		(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, &header);
 	rc = follow(&t, &settings.proxies);
 	if (rc == 0)
 		result_fill(&t, ret);

@@ -14,12 +14,15 @@ struct download {
 	/* Receives the body of a successful response. `total` is its length, or 0 if unknown. */
 	int (*take)(void *arg, const void *p, size_t n, int64_t total, struct err *e);
 	void *arg;
+	/* The whole header, or NULL. It follows no redirect to another host or to plain HTTP. */
+	const char *authorization;
 };
 
 struct download_result {
 	int status;
 	char *etag;         /* may be NULL; the caller frees it */
 	int64_t modified_s; /* Last-Modified, or 0 */
+	bool gzip;          /* the body has this Content-Encoding, and was not decoded */
 };
 
 /* Follows redirects, and returns 0 for a response with any other status. Messages omit the URL. */

@@ -32,6 +32,7 @@ BUILDKIT_CLIENTS = [client for client in CLIENTS if client != "classic"]
 COPY_ALL = "FROM scratch\nCOPY . /c/\n"
 LIMIT_BUILD_DEFINITION = 32 << 20
 LIMIT_DOWNLOAD_REDIRECTS = 10
+LIMIT_GIT_ATTEMPTS = 5
 LIMIT_GIT_OUTPUT = 1 << 20
 MODIFIED = 1600000000
 GIT_ENV = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1", "GIT_ALLOW_PROTOCOL": "file",
@@ -103,6 +104,10 @@ class Handler(BaseHTTPRequestHandler):
             self.reply(401)
         elif hops := re.match(r"/redirect/(\d+)(/.*)", path):
             self.reply(302, b"moved", Location=f"/redirect/{int(hops[1]) - 1}{hops[2]}" if hops[1] != "1" else hops[2])
+        elif path.startswith("/to/"):
+            self.reply(302, Location="http://" + path.removeprefix("/to/"))
+        elif query.startswith("encoding="):
+            self.reply(200, body, **{"Content-Encoding": query.partition("=")[2]})
         elif path == "/truncated":
             self.reply(200, b"half", **{"Content-Length": 8})
         elif body is None and ".git/" in path:
@@ -122,6 +127,8 @@ class Handler(BaseHTTPRequestHandler):
                "CONTENT_TYPE": self.headers["Content-Type"] or "",
                "GIT_PROTOCOL": "" if "old" in path else self.headers["Git-Protocol"] or ""}
         request = self.rfile.read(int(self.headers["Content-Length"] or 0))
+        if self.command == "GET":
+            self.server.on_git()
         head, body = subprocess.run(["git", "http-backend"], env=env, input=request, capture_output=True, check=False,
                                     timeout=60).stdout.split(b"\r\n\r\n", 1)
         headers = dict(line.split(": ", 1) for line in head.decode().split("\r\n"))
@@ -134,6 +141,7 @@ def serve(daemon, root):
     server.socket = listen_in(f"/proc/{daemon.host.pid}/ns/net", "127.0.0.1", 0)
     server.host = f"127.0.0.1:{server.socket.getsockname()[1]}"
     server.url, server.root, server.files, server.requests, server.logins = f"http://{server.host}", root, {}, [], []
+    server.on_git = lambda: None  # called at the start of each git command
     threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
     return server
 
@@ -374,6 +382,31 @@ def test_checksum(daemon, tmp_path, web):
     assert len(web.requests) == 2
 
 
+def test_a_download_is_decoded_only_if_its_encoding_is_gzip(daemon, tmp_path, web):
+    text = "line\n" * 100000
+    web.files.update({"/f": gzip.compress(text.encode()), "/plain": b"plain", "/cut": gzip.compress(b"x" * 99)[:-6]})
+    checksum = f"--checksum=sha256:{hashlib.sha256(text.encode()).hexdigest()}"
+    assert contents(daemon, add(tmp_path, f"{checksum} {web.url}/f?encoding=gzip")) == {"f": text}
+    assert built(daemon, add(tmp_path, f"{web.url}/f"))[0]["f"].pax_headers["content"] == web.files["/f"]
+    assert contents(daemon, add(tmp_path, f"{web.url}/plain?encoding=aws-chunked")) == {"plain": "plain"}
+    for name in ("plain", "cut"):
+        assert "Content-Encoding" in build(daemon, add(tmp_path, f"{web.url}/{name}?encoding=gzip"), fails=True)
+
+
+@pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
+def test_a_download_logs_in_with_the_secret_for_its_host(daemon, tmp_path, web, client):
+    write_tree(tmp_path, {"TOKEN": "s3cret\n", "HEADER": "Custom s3cret"})
+    web.files["/private"] = b"1"
+    for kind, login in (("TOKEN", "Bearer s3cret"), ("HEADER", "Custom s3cret")):
+        web.logins[:] = [login]
+        secret = ("--secret", f"id=HTTP_AUTH_{kind}_127.0.0.1,src={tmp_path}/{kind}")
+        context = add(tmp_path, f"{web.url}/to/{web.host}/private")
+        assert contents(daemon, context, *secret, client=client) == {"private": "1"}
+    other = web.host.replace("127.0.0.1", "localhost")
+    for url in (f"http://{other}/private", f"{web.url}/to/{other}/private"):
+        assert "status 401" in build(daemon, add(tmp_path, url), *secret, client=client, fails=True)
+
+
 def test_failed_downloads(daemon, tmp_path, web):
     for path, message in {"/absent": "invalid response status 404", "/truncated": "cannot download",
                           f"/redirect/{LIMIT_DOWNLOAD_REDIRECTS + 1}/file": "too many redirects"}.items():
@@ -553,6 +586,50 @@ def test_git_stops_when_the_client_leaves(daemon, tmp_path):
                 client.kill()
                 while connection.recv(4096):
                     pass
+
+
+@needs_git
+def test_git_stops_when_the_daemon_is_killed(tmp_path):
+    with contextlib.closing(Host(tmp_path)) as host, host.listen("127.0.0.1") as silent:
+        silent.settimeout(60)
+        with start(host, "shoal", "build", f"http://127.0.0.1:{silent.getsockname()[1]}/r.git"):
+            with silent.accept()[0] as connection:  # from git-remote-http, which is a child of git
+                connection.settimeout(60)
+                enginelib.kill(host)
+                try:
+                    while connection.recv(4096):
+                        pass
+                finally:
+                    host.start()
+
+
+@needs_git
+@pytest.mark.parametrize("pushes", [2, 1000])
+def test_git_follows_a_branch_that_moves_during_the_fetch(daemon, tmp_path, web, pushes):
+    versions = [commit(tmp_path / "r.git", {"f": "0"})]
+
+    def push():
+        if len(versions) <= pushes:
+            versions.append(commit(tmp_path / "r.git", {"f": str(len(versions))}))
+
+    web.on_git = push
+    context = add(tmp_path, f"{web.url}/r.git#main")
+    if pushes < LIMIT_GIT_ATTEMPTS:
+        assert contents(daemon, context) == {"f": str(pushes)}
+    else:
+        assert f"moved during each of {LIMIT_GIT_ATTEMPTS} attempts" in build(daemon, context, fails=True)
+
+
+@needs_git
+def test_git_leaves_the_reserve_of_the_disk(tmp_path):
+    """The checkout fits on the disk, but not beside the reserve."""
+    (tmp_path / "host").mkdir()
+    with host_in_memory(tmp_path / "host", "32m") as host, serve(host, tmp_path) as server:
+        commit(tmp_path / "r.git", {"Dockerfile": "FROM scratch\nCOPY Dockerfile /c/\n"})
+        assert list(contents(host, f"{server.url}/r.git")) == ["Dockerfile"]
+        commit(tmp_path / "r.git", {"large": b"x" * (shutil.disk_usage(tmp_path / "host/data").free - (512 << 10))})
+        assert "the disk of the data root is full" in build(host, f"{server.url}/r.git", fails=True)
+        server.shutdown()
 
 
 # ---- Large inputs and a full disk ----
