@@ -3,6 +3,7 @@ Single containers in attachable overlays, on managers and on workers that have n
 """
 
 import json
+import os
 import subprocess
 import uuid
 
@@ -83,6 +84,22 @@ def test_a_container_on_a_worker(swarm, net):
     docker(swarm, "w2", *twin)
     run(swarm, "w2", "heir", "--network", net, "--ip", "10.77.0.9")
     assert "Address already in use" in refusal(swarm, "w1", "start", "two")
+
+
+@pytest.mark.slow
+def test_a_build_step_forgets_a_removed_neighbour(swarm, net, tmp_path):
+    """The kernel would keep the entry as STALE, with its link-layer address."""
+    run(swarm, "w1", "peer", "--network", net, "--ip", "10.77.0.9")
+    (tmp_path / "Dockerfile").write_text(f"""FROM {IMAGE}
+RUN for _ in $(seq 20); do timeout 3 wget -qO- http://10.77.0.9/ && break; sleep 1; done; \\
+    ip neigh | grep '10.77.0.9 .*lladdr' || exit; \\
+    for _ in $(seq 300); do ip neigh | grep -q '10.77.0.9 .*lladdr' || exit 0; sleep 0.1; done; false
+""")
+    argv = ["docker", "-H", f"unix://{swarm.socket('m1')}", "build", "--network", net, tmp_path]
+    with subprocess.Popen(argv, env={**os.environ, "DOCKER_BUILDKIT": "0"}, stdout=subprocess.PIPE, text=True) as build:
+        assert any(line.startswith("10.77.0.9 dev") for line in build.stdout)
+        docker(swarm, "w1", "rm", "-f", "peer")
+        assert "Successfully built" in build.communicate(timeout=120)[0]
 
 
 @pytest.mark.slow

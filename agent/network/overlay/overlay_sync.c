@@ -22,20 +22,16 @@ struct overlay_tell {
 	uint64_t version;
 	struct balancer_work *balance;
 	struct tunnel_filter_work filter;
-	struct net_ips gone;         /* of all deltas */
-	LIST_OF(int64_t) containers; /* the PIDs of their init processes */
+	struct net_ips gone;     /* of all deltas */
+	LIST_OF(int) containers; /* descriptors of their network namespaces */
 };
 
-/* Lists the containers in this network, whose neighbour caches may hold removed addresses. */
+/* Lists the containers and build steps whose neighbour caches may hold removed addresses. */
 static void containers_note(struct engine_network_live *net, struct overlay_tell *t)
 {
-	struct container *c;
-
 	for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
-		if (!ep->sandbox->leaving &&
-		    engine_container_find(net->nets->engine, ep->sandbox->id, &c, NULL) == 0 &&
-		    c->pid > 0)
-			*LIST_ADD(&t->containers) = c->pid;
+		if (!ep->sandbox->leaving && ep->sandbox->netns >= 0)
+			*LIST_ADD(&t->containers) = fcntl(ep->sandbox->netns, F_DUPFD_CLOEXEC, 0);
 }
 
 static void tell_fill(struct net_op *op)
@@ -63,17 +59,13 @@ static void tell_fill(struct net_op *op)
 			  net->pub.name, t->version, added, removed, t->containers.n, t->gone.n);
 }
 
-/*
- * Flushes the removed addresses from the containers' neighbour caches. If a container has exited
- * and its PID was reused, the other process only has to resolve those addresses again.
- */
+/* Flushes the removed addresses from the containers' neighbour caches. */
 static void containers_forget(struct overlay_tell *t)
 {
 	struct err e = ERR_INIT;
 
-	LIST_EACH (pid, &t->containers) {
-		auto_free char *path = xasprintf("/proc/%lld/ns/net", (long long)*pid);
-		auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+	LIST_EACH (netns, &t->containers) {
+		auto_close int fd = TAKE_FD(*netns);
 
 		if (fd >= 0 && net_neighbours_flush(fd, t->gone.v, t->gone.n, &e) < 0)
 			log_debug("cannot flush stale neighbours of a container: %s", err_text(&e));
@@ -119,6 +111,8 @@ static void overlay_tell_end(struct net_op *op)
 	tunnel_filter_end(&t->filter);
 	free(t->deltas.v);
 	free(t->gone.v);
+	LIST_EACH (netns, &t->containers)
+		fd_close_at(netns);
 	free(t->containers.v);
 	free(t);
 }
