@@ -8,10 +8,13 @@
 
 #include <string.h>
 
+#include "base/id.h"
 #include "builder/common/request.h"
+#include "model/buildkit/content.h"
 #include "model/buildkit/session.h"
 
 #define CHUNK_MAX (256u << 10) /* bytes in one message of a stream */
+#define CHUNKS_AHEAD 16 /* messages of a blob that are sent before the first is acknowledged */
 
 /* Wraps an array of alternating keys and values. */
 #define METADATA(array) (&(const struct strs){(char **)(array), ARRAY_LEN(array)})
@@ -74,6 +77,11 @@ static int stream_finish(struct build_stream *stream, struct err *e)
 	return grpc_call_finish(container_of(stream, struct call_stream, stream)->call, e);
 }
 
+static void stream_close_write(struct build_stream *stream)
+{
+	grpc_close_send(container_of(stream, struct call_stream, stream)->call);
+}
+
 static void stream_free(struct build_stream *stream)
 {
 	struct call_stream *s = container_of(stream, struct call_stream, stream);
@@ -93,7 +101,8 @@ static int stream_open(const struct build_client *c, const char *path, const str
 	if (rc < 0)
 		return rc;
 	s = xmalloc(sizeof *s);
-	*s = (struct call_stream){.stream = {stream_read, stream_write, stream_finish, stream_free},
+	*s = (struct call_stream){.stream = {stream_read, stream_write, stream_finish, stream_free,
+					     stream_close_write},
 				  .call = call};
 	*ret = &s->stream;
 	return 0;
@@ -208,6 +217,80 @@ static int client_output_dir(const struct build_client *c, size_t output,
 	return rc < 0 ? rc : grpc_call_finish(call, e);
 }
 
+/* ---- Cache directories ---- */
+
+static int blob_call(const struct build_client *c, const char *path, const struct build_blob *blob,
+		     struct cancel *cancel, struct grpc_call **ret, struct err *e)
+{
+	auto_free char *store = xasprintf(BK_LOCAL_STORE "%s", blob->dir);
+	const char *metadata[] = {BK_STORE_ID, store};
+
+	return grpc_call_start(c->arg, path, METADATA(metadata), cancel, ret, e);
+}
+
+static int client_blob_exists(const struct build_client *c, const struct build_blob *blob,
+			      struct cancel *cancel, struct err *e)
+{
+	struct bk_content_info info = {0};
+	auto_grpc_call *call = NULL;
+	int rc = blob_call(c, BK_CONTENT_INFO, blob, cancel, &call, e);
+
+	if (rc == 0)
+		rc = grpc_exchange(call, &bk_name_table, &(struct bk_name){(char *)blob->digest},
+				   &bk_content_info_table, &info, e);
+	if (rc == 0)
+		rc = info.blob.size == blob->size;
+	table_done(&bk_content_info_table, &info);
+	return rc == -ENOENT ? 0 : rc;
+}
+
+static int client_blob_read(const struct build_client *c, const struct build_blob *blob,
+			    int (*take)(void *arg, const void *p, size_t n, struct err *e),
+			    void *arg, struct cancel *cancel, struct err *e)
+{
+	const struct bk_content_read request = {.digest = (char *)blob->digest};
+	struct bk_content_data chunk = {0};
+	auto_grpc_call *call = NULL;
+	int rc = blob_call(c, BK_CONTENT_READ, blob, cancel, &call, e);
+
+	if (rc < 0)
+		return rc;
+	rc = grpc_send(call, &bk_content_read_table, &request, e);
+	grpc_close_send(call);
+	while (rc == 0 && (rc = grpc_receive(call, &bk_content_data_table, &chunk, e)) > 0) {
+		rc = chunk.data.n ? take(arg, chunk.data.p, chunk.data.n, e) : 0;
+		table_done(&bk_content_data_table, &chunk);
+	}
+	return rc < 0 ? rc : grpc_call_finish(call, e);
+}
+
+static int client_blob_write(const struct build_client *c, const struct build_blob *blob,
+			     int (*fill)(void *arg, void *p, size_t n, int64_t at, struct err *e),
+			     void *arg, struct cancel *cancel, struct err *e)
+{
+	auto_free uint8_t *chunk = xmalloc(CHUNK_MAX);
+	char ref[ID_CLUSTER_LEN + 1]; /* unique, since other builds may write the same blob */
+	struct bk_content_write m = {BK_WRITE_DATA,        ref, blob->size,
+				     (char *)blob->digest, 0,   {chunk, 0}};
+	auto_grpc_call *call = NULL;
+	int rc = blob_call(c, BK_CONTENT_WRITE, blob, cancel, &call, e);
+
+	id_cluster(ref);
+	for (size_t sent = 0; rc >= 0 && m.action != BK_WRITE_COMMIT; sent++) {
+		m.offset += (int64_t)m.data.n;
+		m.data.n = (size_t)MIN_OF(blob->size - m.offset, (int64_t)CHUNK_MAX);
+		m.action = m.data.n ? BK_WRITE_DATA : BK_WRITE_COMMIT;
+		rc = m.data.n ? fill(arg, chunk, m.data.n, m.offset, e) : 0;
+		if (rc == 0)
+			rc = grpc_send(call, &bk_content_write_table, &m, e);
+		if (rc == 0 && sent >= CHUNKS_AHEAD)
+			rc = grpc_receive(call, NULL, NULL, e);
+	}
+	if (rc >= 0)
+		rc = grpc_call_finish(call, e);
+	return rc == -EEXIST ? 0 : rc;
+}
+
 const struct build_client_ops session_client_ops = {
 	.sync = client_sync,
 	.upload = client_upload,
@@ -217,4 +300,7 @@ const struct build_client_ops session_client_ops = {
 	.ssh_open = client_ssh_open,
 	.output_file = client_output_file,
 	.output_dir = client_output_dir,
+	.blob_exists = client_blob_exists,
+	.blob_read = client_blob_read,
+	.blob_write = client_blob_write,
 };

@@ -19,6 +19,14 @@ struct build_stream {
 	/* Ends the output, and waits until the client has accepted it. */
 	int (*finish)(struct build_stream *s, struct err *e);
 	void (*free)(struct build_stream *s);
+	/* Ends the output without waiting. Only the stream of an SSH agent needs to have this. */
+	void (*close_write)(struct build_stream *s);
+};
+
+/* A blob in one of the client's cache directories. */
+struct build_blob {
+	const char *dir, *digest;
+	int64_t size;
 };
 
 struct build_client;
@@ -50,6 +58,17 @@ struct build_client_ops {
 	int (*output_dir)(const struct build_client *c, size_t output,
 			  const struct filesync_source *source, struct cancel *cancel,
 			  struct err *e);
+	/* Returns 1 if the directory has a blob with this digest and size, 0 if not, or -errno. */
+	int (*blob_exists)(const struct build_client *c, const struct build_blob *blob,
+			   struct cancel *cancel, struct err *e);
+	/* Passes the blob's bytes to `take`. The caller must verify their digest and size. */
+	int (*blob_read)(const struct build_client *c, const struct build_blob *blob,
+			 int (*take)(void *arg, const void *p, size_t n, struct err *e), void *arg,
+			 struct cancel *cancel, struct err *e);
+	/* Stores the blob, of which `fill` provides the `n` bytes at offset `at`. */
+	int (*blob_write)(const struct build_client *c, const struct build_blob *blob,
+			  int (*fill)(void *arg, void *p, size_t n, int64_t at, struct err *e),
+			  void *arg, struct cancel *cancel, struct err *e);
 };
 
 struct build_client {

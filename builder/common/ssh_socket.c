@@ -7,6 +7,7 @@
 #include "builder/common/ssh_socket.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -72,6 +73,19 @@ static void conn_relay_requests(struct ssh_conn *c)
 	explicit_bzero(data, sizeof data); /* ssh-add sends private keys */
 }
 
+/*
+ * A peer that has only shut down its output still expects the responses. This waits until it closes
+ * the connection, or until conn_abort() is called, as it is after the last response.
+ */
+static void conn_drain(struct ssh_conn *c)
+{
+	struct pollfd hangup = {.fd = c->fd};
+
+	c->stream->close_write(c->stream);
+	while (poll(&hangup, 1, -1) < 0 && errno == EINTR)
+		;
+}
+
 static void *conn_run(void *arg)
 {
 	struct ssh_conn *c = arg;
@@ -82,6 +96,7 @@ static void *conn_run(void *arg)
 	if (client->ops->ssh_open(client, c->socket->id, &c->cancel, &c->stream, &e) == 0) {
 		if (pthread_create(&responses, NULL, conn_relay_responses, c) == 0) {
 			conn_relay_requests(c);
+			conn_drain(c);
 			conn_abort(c);
 			pthread_join(responses, NULL);
 		}

@@ -4,6 +4,7 @@
 #include "unit/test.h"
 
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -21,6 +22,8 @@ static struct build_client client;
 static const struct build_job job = {
 	.client = &client, .host = &host, .progress = &progress, .cancel = &cancel};
 
+static bool echo_late; /* the agent responds only after the last request */
+
 /* An agent that echoes what it is sent. */
 struct echo {
 	struct build_stream stream;
@@ -30,12 +33,21 @@ struct echo {
 
 static ssize_t echo_read(struct build_stream *s, void *p, size_t n, struct err *err)
 {
-	return read(((struct echo *)s)->fds[0], p, n);
+	struct pollfd ended = {.fd = ((struct echo *)s)->fds[0], .events = POLLRDHUP};
+
+	if (echo_late)
+		(void)poll(&ended, 1, -1);
+	return read(ended.fd, p, n);
 }
 
 static int echo_write(struct build_stream *s, const void *p, size_t n, struct err *err)
 {
 	return send(((struct echo *)s)->fds[1], p, n, MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+static void echo_close_write(struct build_stream *s)
+{
+	(void)shutdown(((struct echo *)s)->fds[1], SHUT_WR);
 }
 
 static void echo_cancel(void *arg)
@@ -64,7 +76,8 @@ static int agent_open(const struct build_client *c, const char *id, struct cance
 {
 	struct echo *echo = xcalloc(1, sizeof *echo);
 
-	echo->stream = (struct build_stream){echo_read, echo_write, NULL, echo_free};
+	echo->stream =
+		(struct build_stream){echo_read, echo_write, NULL, echo_free, echo_close_write};
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, echo->fds) < 0)
 		abort();
 	cancel_watch(stop, &echo->watch, echo_cancel, echo);
@@ -97,15 +110,22 @@ static int teardown(void **state)
 	return rmdir(host.run_dir);
 }
 
+static int agent_connect(const struct ssh_socket *s)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	(void)snprintf(address.sun_path, sizeof address.sun_path, "%s", ssh_socket_path(s));
+	assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
+	return fd;
+}
+
 /* Connects to the socket, and returns whether a byte is echoed. */
 static bool echoes(const struct ssh_socket *s, int *ret_fd)
 {
-	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	char byte;
 
-	(void)snprintf(address.sun_path, sizeof address.sun_path, "%s", ssh_socket_path(s));
-	*ret_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	assert_int_equal(connect(*ret_fd, (struct sockaddr *)&address, sizeof address), 0);
+	*ret_fd = agent_connect(s);
 	return send(*ret_fd, "x", 1, MSG_NOSIGNAL) == 1 && read(*ret_fd, &byte, 1) == 1;
 }
 
@@ -128,6 +148,22 @@ static void forwards_a_limited_number_of_connections(void **state)
 		assert_true(read(fds[i], &byte, 1) <= 0);
 		close(fds[i]);
 	}
+}
+
+static void delivers_responses_after_a_half_close(void **state)
+{
+	auto_close int fd = -1;
+	struct ssh_socket *s;
+	char data[8];
+
+	echo_late = true;
+	assert_ok(ssh_socket_open(&job, "default", geteuid(), getegid(), 0600, &s, &e), &e);
+	fd = agent_connect(s);
+	assert_int_equal(send(fd, "abc", 3, MSG_NOSIGNAL), 3);
+	assert_int_equal(shutdown(fd, SHUT_WR), 0);
+	assert_int_equal(recv(fd, data, sizeof data, MSG_WAITALL), 3);
+	ssh_socket_close(s);
+	echo_late = false;
 }
 
 /* Returns the URL of a server on loopback that never responds. */
@@ -176,6 +212,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(forwards_a_limited_number_of_connections),
+		TEST(delivers_responses_after_a_half_close),
 		TEST(gives_up_a_stalled_download),
 		TEST(gives_up_a_stalled_git),
 	};
