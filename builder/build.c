@@ -5,6 +5,7 @@
 
 #include "base/limits/build.h"
 #include "builder/builder_impl.h"
+#include "builder/export/relax.h"
 #include "builder/solve/solve.h"
 #include "runtime/image/format/platform.h"
 
@@ -100,11 +101,28 @@ static int explained(struct build *b, int rc, struct err *e)
 	return rc;
 }
 
+/* Reports and removes the request's warnings. Clients show only those that have a vertex. */
+static void warnings_report(struct build *b)
+{
+	struct build_vertex *v;
+
+	if (b->request.warnings.n == 0)
+		return;
+	v = progress_start(&b->progress,
+			   progress_add(&b->progress, "[internal] check build options"));
+	STRS_EACH (message, &b->request.warnings)
+		progress_warn(&b->progress, v, &(struct build_warning){.message = message});
+	(void)progress_end(&b->progress, v, 0, NULL);
+	strs_done(&b->request.warnings);
+}
+
 int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 {
-	int rc =
-		solve(&b->job, &b->request.epoch_s, b->builder->shared, &b->result, &b->failure, e);
+	int rc;
 
+	relax_insecure(b->job.host->registry, &b->request.cache_from, &b->request.warnings);
+	warnings_report(b);
+	rc = solve(&b->job, &b->request.epoch_s, b->builder->shared, &b->result, &b->failure, e);
 	if (rc == 0)
 		*ret = &b->result;
 	return explained(b, rc, e);
@@ -113,6 +131,9 @@ int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 int build_export(struct build *b, const struct build_exports *exports, struct strmap *ret,
 		 struct err *e)
 {
+	relax_insecure(b->job.host->registry, &exports->outputs, &b->request.warnings);
+	relax_insecure(b->job.host->registry, &exports->cache_to, &b->request.warnings);
+	warnings_report(b);
 	return explained(b, export_result(&b->job, &b->result, exports, ret, e), e);
 }
 

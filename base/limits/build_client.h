@@ -10,4 +10,5 @@
 #define LIMIT_CLIENT_LOG_TAIL 10             /* lines of a failed step that are repeated */
 #define LIMIT_CLIENT_LOG_PENDING (64u << 10) /* bytes held back while another step is shown */
 #define LIMIT_CLIENT_WARNINGS 100            /* warnings that are printed */
+#define LIMIT_CLIENT_CACHE_LOCK_MS 10000     /* wait for the index of a local cache */
 #define LIMIT_CLIENT_STATUS_MS 3000          /* wait for the last progress after a build ends */

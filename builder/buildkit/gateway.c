@@ -16,6 +16,14 @@ static const char *const gateway_caps[] = {
 	"proto.refarray", "reference.output", "gateway.evaluate",
 };
 
+/*
+ * buildx silently drops a cache whose type is not announced, and so the user would get no warning
+ * that we skip it. Without "exporter.image.attestations", it does not ask for provenance by
+ * default.
+ */
+static const char *const llb_caps[] = {"exporter.multiple", "cache.gha", "cache.s3",
+				       "cache.azblob"};
+
 /* What buildx needs to read a URL through LLB. It reports our reason if they are disabled. */
 static const char *const disabled_llb_caps[] = {
 	"constraints",
@@ -46,9 +54,9 @@ int gateway_ping(struct grpc_call *call, void *table, struct err *e)
 		*LIST_ADD(&pong.llb_caps) =
 			(struct bk_capability){.id = xstrdup(disabled_llb_caps[i]),
 					       .disabled_reason = xstrdup(LLB_REFUSAL)};
-	/* Without "exporter.image.attestations", clients do not ask for provenance by default. */
-	*LIST_ADD(&pong.llb_caps) =
-		(struct bk_capability){.id = xstrdup("exporter.multiple"), .enabled = true};
+	for (size_t i = 0; i < ARRAY_LEN(llb_caps); i++)
+		*LIST_ADD(&pong.llb_caps) =
+			(struct bk_capability){.id = xstrdup(llb_caps[i]), .enabled = true};
 	rc = grpc_send(call, &bk_pong_table, &pong, e);
 	table_done(&bk_pong_table, &pong);
 	return rc;

@@ -18,6 +18,7 @@
 #include "builder/buildkit/excerpt.h"
 #include "builder/buildkit/options.h"
 #include "builder/buildkit/session.h"
+#include "builder/export/relax.h"
 
 /* ---- The table ---- */
 
@@ -182,6 +183,9 @@ int solve_build(struct solve *s, const struct bk_gateway_request *gateway,
 	int rc = options_read_request(&s->request, gateway, &request, e);
 
 	s->built = true;
+	request.warnings = s->warnings;
+	s->warnings = (struct strs){0};
+	relax_caches(&request.cache_from, RELAX_IMPORTS, &request.warnings);
 	if (rc == 0 && str_is_set(s->request.source_policy_session))
 		rc = session_policy_check(s->request.source_policy_session, &s->cancel, e);
 	if (rc == 0 && str_is_set(s->request.session))
@@ -218,6 +222,7 @@ static int solve_run(struct solve *s, struct build_exports *exports, struct strm
 	const struct build_result *result;
 	int rc = options_read_exports(&s->request, exports, e);
 
+	relax_caches(&exports->cache_to, RELAX_EXPORTS, &s->warnings);
 	if (rc == 0)
 		rc = export_check(exports, e);
 	if (rc == 0)
@@ -238,6 +243,7 @@ static void solve_end(struct solve *s)
 	status_close(&s->status);
 	build_free(TAKE_PTR(s->build));
 	session_unref(TAKE_PTR(s->session));
+	strs_done(&s->warnings);
 	table_done(&bk_result_table, &s->result);
 	table_done(&bk_solve_request_table, &s->request);
 }

@@ -23,6 +23,7 @@ struct solve {
 
 	/* Held while the build runs. It protects the following members. */
 	pthread_mutex_t lock;
+	struct strs warnings;            /* about its exports, until the build takes them */
 	struct bk_solve_request request; /* empty once `ended` is set */
 	struct session *session;
 	struct build *build;

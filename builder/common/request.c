@@ -56,6 +56,7 @@ static const struct field build_request_fields[] = {
 	FIELD_BOOL(T, 0, no_cache, NULL, 0),
 	FIELD_STRS(T, 0, no_cache_stages, NULL, 0),
 	FIELD_OBJ(T, 0, cache_from, NULL, 0, build_targets),
+	FIELD_STRS(T, 0, warnings, NULL, 0),
 	FIELD_BOOL(T, 0, refuse_policy_file, NULL, 0),
 	FIELD_BOOL(T, 0, classic, NULL, 0),
 	FIELD_BOOL(T, 0, squash, NULL, 0),

@@ -58,6 +58,7 @@ struct build_request {
 	bool no_cache; /* for all stages */
 	struct strs no_cache_stages;
 	struct build_targets cache_from;
+	struct strs warnings;    /* about options that were dropped; the build reports them */
 	bool refuse_policy_file; /* fail if a remote context has a policy for its Dockerfile */
 
 	/* Build one stage at a time, and report every instruction, as the classic API does. */

@@ -1,5 +1,5 @@
 /*
- * Exporting the cache of a build, inline or to a registry. See cache_index.h.
+ * Exporting the cache of a build, inline, to a registry or to the client. See cache_index.h.
  *
  * The entries are indexed in the order of their keys, so that the result does not depend on which
  * of several parallel stages finished first.
@@ -10,8 +10,10 @@
 #include "base/limits/build_export.h"
 #include "base/limits/image.h"
 #include "builder/export/cache_index.h"
+#include "builder/export/local_cache.h"
 #include "builder/export/options.h"
 #include "builder/export/transfer.h"
+#include "model/buildkit/content.h"
 #include "runtime/image/store/ingest.h"
 
 struct layer_number {
@@ -134,45 +136,76 @@ int cache_export_inline(const struct build_job *job, const struct build_result *
 	return indexing_run(&x, result, false, ret, e);
 }
 
-static int registry_push(const struct build_job *job, const struct build_result *result,
-			 const struct cache_export *options, struct build_vertex *v, struct err *e)
+/* Returns the full reference of the cache, which the caller frees. */
+static char *cache_name(const struct cache_export *options)
+{
+	auto_ref ref = {0};
+
+	if (options->local || image_ref_parse(options->ref, &ref, NULL) < 0)
+		return xstrdup(options->ref);
+	image_ref_default_tag(&ref);
+	return image_ref_text(&ref);
+}
+
+static int cache_push(const struct build_job *job, const struct build_result *result,
+		      const struct cache_export *options, struct build_vertex *v,
+		      struct documents *ret, struct err *e)
 {
 	CLEANUP(indexing_done) struct indexing x = {.job = job};
-	CLEANUP(documents_done) struct documents documents = {0};
 	auto_buf index = BUF_INIT(LIMIT_IMAGE_CONFIG);
 	struct outgoing_artifact artifact = {.config_type = CACHE_CONFIG_TYPE,
 					     .style = &options->style,
 					     .chains = &x.chains,
 					     .diff_ids = &x.diff_ids};
-	auto_free char *name = NULL;
-	auto_ref ref = {0};
+	auto_free char *name = cache_name(options);
 	struct outgoing *o = NULL;
-	int rc = image_ref_parse(options->ref, &ref, e);
+	int rc = indexing_run(&x, result, options->max, &index, e);
 
-	if (rc == 0)
-		rc = indexing_run(&x, result, options->max, &index, e);
 	artifact.config = buf_text(&index);
 	if (rc == 0)
 		rc = outgoing_open_artifact(job->host->store, &artifact, &o, e);
 	if (rc < 0)
 		return rc;
 	progress_note(job->progress, v, "preparing build cache for export");
-	image_ref_default_tag(&ref);
-	name = image_ref_text(&ref);
-	rc = build_push(job, o, name, v, &documents, e);
+	rc = build_push(job, o, name, v, ret, e);
 	outgoing_close(o);
 	return rc;
+}
+
+/* Exports on a vertex of its own. Returns 1, 0 after an error that is to be ignored, or -errno. */
+static int cache_export_run(const struct build_job *job, const struct build_result *result,
+			    const struct cache_export *options, struct documents *ret,
+			    struct err *e)
+{
+	struct build_vertex *v = progress_add(job->progress, "exporting cache to %s",
+					      options->local ? "client directory" : "registry");
+	struct err why = ERR_INIT;
+	int rc = cache_push(job, result, options, progress_start(job->progress, v), ret, &why);
+
+	if (progress_end(job->progress, v, rc, &why) == 0)
+		return 1;
+	return options->ignore_error && rc != -ECANCELED ? 0 : err_set(e, rc, "%s", err_text(&why));
 }
 
 int cache_export_registry(const struct build_job *job, const struct build_result *result,
 			  const struct cache_export *options, struct err *e)
 {
-	struct build_vertex *v = progress_add(job->progress, "exporting cache to registry");
-	struct err why = ERR_INIT;
-	int rc = registry_push(job, result, options, progress_start(job->progress, v), &why);
+	CLEANUP(documents_done) struct documents documents = {0};
+	int rc = cache_export_run(job, result, options, &documents, e);
 
-	if (progress_end(job->progress, v, rc, &why) == 0 ||
-	    (options->ignore_error && rc != -ECANCELED))
-		return 0;
-	return err_set(e, rc, "%s", err_text(&why));
+	return MIN_OF(rc, 0);
+}
+
+int cache_export_local(const struct build_job *job, const struct build_result *result,
+		       const struct cache_export *options, struct strmap *response, struct err *e)
+{
+	CLEANUP(documents_done) struct documents documents = {0};
+	auto_buf text = BUF_INIT(LIMIT_IMAGE_CONFIG);
+	int rc = cache_export_run(job, result, options, &documents, e);
+
+	if (rc <= 0)
+		return rc;
+	(void)json_write(&oci_descriptor_table, &documents_top(&documents)->descriptor, &text);
+	strmap_set(response, BK_CACHE_MANIFEST, buf_text(&text));
+	return 0;
 }

@@ -55,11 +55,12 @@ static int attr_unknown(const struct strmap_entry *a, struct err *e)
 	return err_set(e, -ENOSYS, "the attribute \"%.100s\" is not supported; remove it", a->key);
 }
 
+/* Only the daemon's settings make a registry insecure. See relax_insecure(). */
 static int registry_attr(const struct strmap_entry *a, struct err *e)
 {
-	if (!attr_is(a, "registry.insecure"))
-		return 0;
-	return attr_only(a, false, "add the registry to the daemon's insecure-registries", e);
+	bool value;
+
+	return attr_is(a, "registry.insecure") ? attr_bool(a, &value, e) : 0;
 }
 
 /* ---- How layers and manifests are encoded ---- */
@@ -324,17 +325,32 @@ void output_done(struct output *o)
 
 /* ---- Remote caches ---- */
 
-static int cache_ref(const struct build_target *target, const char **ret, struct err *e)
+static bool is_type(const char *type, const char *name)
+{
+	return strcmp(str_or_empty(type), name) == 0;
+}
+
+static int cache_ref(const struct build_target *target, const char *dir_key, const char **ret,
+		     struct err *e)
 {
 	*ret = strmap_get(&target->attrs, "ref");
 	if (!str_is_set(*ret))
-		return err_set(e, -EINVAL, "a registry cache needs the attribute ref");
+		return err_set(e, -EINVAL, "a %s cache needs the attribute %s", target->type,
+			       is_type(target->type, "local") ? dir_key : "ref");
 	return 0;
 }
 
-static int cache_export_attr(const struct strmap_entry *a, bool is_inline, struct cache_export *c,
-			     struct err *e)
+/* The client handles these. */
+static int local_attr(const struct strmap_entry *a)
 {
+	return attr_is(a, "dest") || attr_is(a, "src") || attr_is(a, "tag") ||
+	       attr_is(a, "digest") || attr_is(a, "reset");
+}
+
+static int cache_known_attr(const struct strmap_entry *a, const char *type, struct cache_export *c,
+			    struct err *e)
+{
+	bool is_inline = is_type(type, "inline");
 	int rc;
 
 	if (attr_is(a, "ignore-error"))
@@ -354,16 +370,33 @@ static int cache_export_attr(const struct strmap_entry *a, bool is_inline, struc
 	if (attr_is(a, "image-manifest") || attr_is(a, "oci-mediatypes"))
 		return attr_only(a, true, "a cache is always an OCI image manifest", e);
 	rc = style_attr(a, &c->style, e);
-	return rc ? rc : registry_attr(a, e);
+	if (rc == 0)
+		rc = is_type(type, "local") ? local_attr(a) : registry_attr(a, e);
+	return rc;
+}
+
+static int cache_attr(const struct strmap_entry *a, const char *type, struct cache_export *c,
+		      struct err *e)
+{
+	int rc = cache_known_attr(a, type, c, e);
+
+	return rc == 0 ? attr_unknown(a, e) : MIN_OF(rc, 0);
+}
+
+int cache_attr_check(const char *type, const struct strmap_entry *a, struct err *e)
+{
+	auto_cache_export unused = {0};
+
+	return cache_attr(a, type, &unused, e);
 }
 
 static int cache_export_ref(const struct build_target *target, struct cache_export *ret,
 			    struct err *e)
 {
 	auto_ref ref = {0};
-	int rc = cache_ref(target, &ret->ref, e);
+	int rc = cache_ref(target, "dest", &ret->ref, e);
 
-	if (rc == 0)
+	if (rc == 0 && !ret->local)
 		rc = image_ref_parse(ret->ref, &ref, e);
 	if (rc == 0 && ref.digest)
 		return err_set(e, -EINVAL, "the ref \"%.200s\" must not have a digest", ret->ref);
@@ -373,19 +406,15 @@ static int cache_export_ref(const struct build_target *target, struct cache_expo
 int cache_export_read(const struct build_target *target, struct cache_export *ret, struct err *e)
 {
 	const char *type = str_or_empty(target->type);
-	bool is_inline = strcmp(type, "inline") == 0;
+	bool is_inline = is_type(type, "inline");
 	int rc = 0;
 
-	if (!is_inline && strcmp(type, "registry") != 0)
-		return err_set(e, -ENOSYS,
-			       "cannot export a cache of type \"%.60s\"; use inline or registry",
-			       type);
+	ret->local = is_type(type, "local");
+	if (!is_inline && !ret->local && !is_type(type, "registry"))
+		return err_set(e, -ENOSYS, "cannot export a cache of type \"%.60s\"", type);
 	ret->style.oci = true;
-	for (size_t i = 0; rc >= 0 && i < target->attrs.n; i++) {
-		rc = cache_export_attr(&target->attrs.v[i], is_inline, ret, e);
-		if (rc == 0)
-			rc = attr_unknown(&target->attrs.v[i], e);
-	}
+	for (size_t i = 0; rc == 0 && i < target->attrs.n; i++)
+		rc = cache_attr(&target->attrs.v[i], type, ret, e);
 	if (rc >= 0 && !is_inline)
 		rc = cache_export_ref(target, ret, e);
 	return rc < 0 ? err_wrap(e, "cache export") : 0;
@@ -402,17 +431,11 @@ int cache_import_read(const struct build_target *target, const char **ret, struc
 	auto_cache_export written = {0};
 	int rc;
 
-	if (strcmp(type, "registry") != 0)
-		return err_set(e, -ENOSYS,
-			       "cannot import a cache of type \"%.60s\"; use registry, which also "
-			       "reads an image's inline cache",
-			       type);
-	rc = cache_ref(target, ret, e);
+	if (!is_type(type, "registry") && !is_type(type, "local"))
+		return err_set(e, -ENOSYS, "cannot import a cache of type \"%.60s\"", type);
+	rc = cache_ref(target, "src", ret, e);
 	/* People often give --cache-from the value of --cache-to. Any format can be read. */
-	for (size_t i = 0; rc >= 0 && i < target->attrs.n; i++) {
-		rc = cache_export_attr(&target->attrs.v[i], false, &written, e);
-		if (rc == 0)
-			rc = attr_unknown(&target->attrs.v[i], e);
-	}
+	for (size_t i = 0; rc == 0 && i < target->attrs.n; i++)
+		rc = cache_attr(&target->attrs.v[i], type, &written, e);
 	return rc < 0 ? err_wrap(e, "cache import") : 0;
 }

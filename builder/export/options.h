@@ -1,8 +1,8 @@
 /*
  * The attributes of outputs and remote caches, with BuildKit's names.
  *
- * An attribute that is unknown or not implemented is an error. This header is private to
- * builder/export.
+ * An attribute that is unknown or not implemented is an error, unless relax.h has removed it. This
+ * header is private to builder/export.
  */
 #pragma once
 
@@ -41,6 +41,7 @@ void output_done(struct output *o);
 
 struct cache_export {
 	const char *ref; /* borrowed from the target; NULL for an inline cache */
+	bool local;      /* `ref` is a directory of the client; see local_cache.h */
 	bool max;        /* all steps, and not only those of the final stage */
 	bool ignore_error;
 	struct image_style style;
@@ -50,6 +51,9 @@ struct cache_export {
 int cache_export_read(const struct build_target *target, struct cache_export *ret, struct err *e);
 void cache_export_done(struct cache_export *c);
 #define auto_cache_export CLEANUP(cache_export_done) struct cache_export
+
+/* Validates one attribute of a cache. Returns -ENOSYS if it is not supported. */
+int cache_attr_check(const char *type, const struct strmap_entry *a, struct err *e);
 
 /* Parses a target of --cache-from, and returns its reference, which it owns. */
 int cache_import_read(const struct build_target *target, const char **ret, struct err *e);

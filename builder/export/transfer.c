@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "builder/export/local_cache.h"
+
 #define REPORT_MS 100
 
 struct reporter {
@@ -68,9 +70,14 @@ int build_pull_open(const struct build_job *job, const char *ref, const char *pl
 	CLEANUP(registry_login_done) struct registry_login login = {0};
 	const struct pull_options options = {.platform = platform, .login = &login};
 	const struct build_host *host = job->host;
-	int rc = login_for(job, ref, &login, e);
+	int rc;
 
 	ret->job = job;
+	if (local_cache_is_ref(ref)) {
+		ret->local = ref;
+		return 0;
+	}
+	rc = login_for(job, ref, &login, e);
 	if (rc == 0)
 		rc = pull_new(host->store, host->registry, host->fetcher, ref, &options, &ret->pull,
 			      e);
@@ -84,6 +91,14 @@ void build_pull_done(struct build_pull *p)
 	cancel_unwatch(&p->watch);
 	pull_free(p->pull);
 	*p = (struct build_pull){0};
+}
+
+int build_pull_document(struct build_pull *p, struct oci_document *ret, char **ret_config,
+			struct err *e)
+{
+	if (p->local)
+		return local_cache_document(p->job, p->local, ret, ret_config, e);
+	return pull_document(p->pull, ret, ret_config, e);
 }
 
 struct downloads {
@@ -122,6 +137,8 @@ int build_pull_layers(struct build_pull *p, const struct pull_chain *chain,
 	struct reporter reporter;
 	int rc;
 
+	if (p->local)
+		return local_cache_layers(p->job, p->local, chain, vertex, e);
 	for (size_t i = 0; i < n; i++)
 		shown[i] = (struct build_status){.name = chain->blobs[i].digest,
 						 .total = chain->blobs[i].size};
@@ -189,8 +206,11 @@ int build_push(const struct build_job *job, struct outgoing *o, const char *name
 	struct uploads u = {.job = job, .vertex = vertex, .status.name = label};
 	struct cancel_watch watch = {0};
 	struct reporter reporter;
-	int rc = login_for(job, name, &login, e);
+	int rc;
 
+	if (local_cache_is_ref(name))
+		return local_cache_write(job, o, name, vertex, ret, e);
+	rc = login_for(job, name, &login, e);
 	if (rc == 0)
 		rc = push_new(job->host->store, job->host->registry, name, &login, &u.push, e);
 	if (rc < 0)

@@ -13,6 +13,7 @@
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "model/buildkit/content.h"
 
 #define UPLOAD_CHUNK (64u << 10)
 
@@ -181,6 +182,9 @@ static const struct grpc_method session_methods[] = {
 	{BK_SSH_CHECK, session_ssh_check},
 	{BK_SSH_FORWARD, session_ssh_forward},
 	{BK_FILE_SEND, output_receive},
+	{BK_CONTENT_INFO, session_content_info},
+	{BK_CONTENT_READ, session_content_read},
+	{BK_CONTENT_WRITE, session_content_write},
 	{"/grpc.health.v1.Health/Check", health_check},
 	{0},
 };
@@ -267,5 +271,5 @@ int client_session_close(struct client_session *s, int rc, struct err *e)
 	}
 	free(s->outputs);
 	build_inputs_close(&s->inputs);
-	return rc;
+	return rc < 0 ? rc : session_content_finish(s, e);
 }

@@ -52,3 +52,10 @@ int build_connect(const struct cli *c, const char *path, const char *const *head
 /* The handlers in session_ssh.c */
 int session_ssh_check(struct grpc_call *call, void *session, struct err *e);
 int session_ssh_forward(struct grpc_call *call, void *session, struct err *e);
+
+/* The handlers in session_content.c */
+int session_content_info(struct grpc_call *call, void *session, struct err *e);
+int session_content_read(struct grpc_call *call, void *session, struct err *e);
+int session_content_write(struct grpc_call *call, void *session, struct err *e);
+/* Records the manifest that the build has exported in the indexes of its local caches. */
+int session_content_finish(const struct client_session *s, struct err *e);

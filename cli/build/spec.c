@@ -14,6 +14,8 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/limits/build_client.h"
+#include "base/parse.h"
+#include "cli/build/cache_dir.h"
 #include "cli/build/spec_impl.h"
 #include "cli/spec/spec_parse.h"
 
@@ -260,8 +262,11 @@ int build_spec_ssh(struct build_spec *s, const char *text, struct err *e)
 
 /* ---- Remote caches ---- */
 
-static int cache_parse(const char *text, struct bk_target *ret, struct err *e)
+/* `dir_key` is the attribute that names the directory of a local cache. */
+static int cache_parse(const char *text, const char *dir_key, struct bk_target *ret, struct err *e)
 {
+	const char *reset;
+
 	if (!strchr(text, '=')) {
 		ret->type = xstrdup("registry");
 		strmap_set(&ret->attrs, "ref", text);
@@ -271,18 +276,28 @@ static int cache_parse(const char *text, struct bk_target *ret, struct err *e)
 		return err_wrap(e, "invalid cache %s", text);
 	if (!ret->type)
 		return err_set(e, -EINVAL, "invalid cache %s: type is required", text);
-	if (strcmp(ret->type, "local") == 0)
-		return err_set(e, -ENOSYS,
-			       "the cache type local is not supported; use registry or inline");
+	if (strcmp(ret->type, "local") != 0)
+		return 0;
+	if (!str_is_set(strmap_get(&ret->attrs, dir_key)))
+		return err_set(e, -EINVAL, "invalid cache %s: the type local needs %s=DIRECTORY",
+			       text, dir_key);
+	reset = strmap_get(&ret->attrs, "reset");
+	if (reset && bool_parse(reset, &(bool){false}) < 0)
+		return err_set(e, -EINVAL, "invalid cache %s: reset must be true or false", text);
 	return 0;
 }
 
 int build_spec_cache_from(struct build_spec *s, const char *text, struct err *e)
 {
-	return *text ? cache_parse(text, LIST_ADD(&s->request.cache.imports), e) : 0;
+	struct bk_target *cache = *text ? LIST_ADD(&s->request.cache.imports) : NULL;
+	int rc = cache ? cache_parse(text, "src", cache, e) : 0;
+
+	if (cache && rc == 0 && strcmp(cache->type, "local") == 0)
+		cache_dir_resolve(cache);
+	return rc;
 }
 
 int build_spec_cache_to(struct build_spec *s, const char *text, struct err *e)
 {
-	return *text ? cache_parse(text, LIST_ADD(&s->request.cache.exports), e) : 0;
+	return *text ? cache_parse(text, "dest", LIST_ADD(&s->request.cache.exports), e) : 0;
 }

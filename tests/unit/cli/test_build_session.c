@@ -4,6 +4,7 @@
 #include "unit/test.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
@@ -11,6 +12,9 @@
 #include "base/filesync/filesync.h"
 #include "base/http/http_client_dial.h"
 #include "cli/build/session.h"
+#include "model/buildkit/content.h"
+
+#define TEXT_DIGEST "sha256:982d9e3eb996f559e633f4d194def3761d909f5a3b647d1a851fead67c32c9d1"
 
 static struct {
 	char dir[32];
@@ -62,6 +66,8 @@ static int setup(void **state)
 	assert_ok(build_spec_secret(&rig.spec, "id=given,src=context/file", &e), &e);
 	assert_ok(build_spec_ssh(&rig.spec, "given=agent", &e), &e);
 	assert_ok(build_spec_output(&rig.spec, "type=tar,dest=out.tar", &e), &e);
+	assert_ok(build_spec_cache_from(&rig.spec, "type=local,src=from", &e), &e);
+	assert_ok(build_spec_cache_to(&rig.spec, "type=local,dest=to", &e), &e);
 	assert_ok(build_spec_finish(&rig.spec, true, false, &e), &e);
 	assert_ok(client_session_open(&rig.session, &rig.cli, &rig.spec, NULL, NULL, &e), &e);
 	assert_ok(client_session_start(&rig.session, &e), &e);
@@ -182,6 +188,43 @@ static void test_outputs(void **state)
 	assert_int_equal(output_send("0"), -EREMOTEIO);
 }
 
+static int blob_write(const char *store, const char *digest)
+{
+	const struct bk_content_write m = {
+		BK_WRITE_COMMIT, (char *)"ref", 4, (char *)digest, 0, {(uint8_t *)"text", 4}};
+	auto_grpc_call *call = start(BK_CONTENT_WRITE, BK_STORE_ID, store);
+
+	return grpc_exchange(call, &bk_content_write_table, &m, NULL, NULL, &e);
+}
+
+static int blob_read(const char *store, const char *digest)
+{
+	auto_grpc_call *call = start(BK_CONTENT_READ, BK_STORE_ID, store);
+
+	return grpc_exchange(call, &bk_content_read_table,
+			     &(struct bk_content_read){.digest = (char *)digest}, NULL, NULL, &e);
+}
+
+static void test_cache_directories(void **state)
+{
+	assert_int_equal(blob_write("local:from", TEXT_DIGEST), -ENOENT);
+	assert_int_equal(blob_write("local:context", TEXT_DIGEST), -ENOENT);
+	assert_int_equal(blob_write("local:to", "sha256:../../../neighbour"), -EREMOTEIO);
+	assert_int_equal(
+		blob_write(
+			"local:to",
+			"sha256:0000000000000000000000000000000000000000000000000000000000000000"),
+		-EREMOTEIO);
+	assert_int_equal(blob_read("local:to", TEXT_DIGEST), -ENOENT);
+	assert_ok(blob_write("local:to", TEXT_DIGEST), &e);
+	assert_ok(blob_read("local:to", TEXT_DIGEST), &e);
+	assert_int_equal(blob_read("local:to", "sha256:../../../neighbour"), -EREMOTEIO);
+	assert_int_equal(rename("to", "other"), 0);
+	assert_int_equal(blob_read("local:other", TEXT_DIGEST), -ENOENT);
+	assert_int_equal(rename("other", "from"), 0);
+	assert_ok(blob_read("local:from", TEXT_DIGEST), &e);
+}
+
 #define RIG_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -191,6 +234,7 @@ int main(void)
 		RIG_TEST(test_secrets_agents_and_uploads),
 		RIG_TEST(test_an_agent_is_relayed_until_it_closes),
 		RIG_TEST(test_outputs),
+		RIG_TEST(test_cache_directories),
 	};
 
 	return RUN_TESTS(tests);

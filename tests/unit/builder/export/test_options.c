@@ -4,6 +4,7 @@
 #include "base/limits/build_export.h"
 #include "builder/export/export.h"
 #include "builder/export/options.h"
+#include "builder/export/relax.h"
 #include "builder/export/remote_cache.h"
 #include "unit/test.h"
 
@@ -121,7 +122,6 @@ static void test_outputs_are_refused_by_name(void **state)
 	output_refused("oci tar=false", -ENOSYS, "tar=false is not supported");
 	output_refused("oci push=true", -ENOSYS, "push=true is not supported");
 	output_refused("image compression=estargz", -ENOSYS, "compression=estargz");
-	output_refused("image registry.insecure=true", -ENOSYS, "insecure-registries");
 	output_refused("image source-date-epoch=1", -ENOSYS, "SOURCE_DATE_EPOCH");
 	output_refused("image name=a name-canonical=true", -ENOSYS, "name-canonical=true");
 	output_refused("image load=false", -ENOSYS, "store=false");
@@ -133,6 +133,7 @@ static void test_outputs_are_refused_by_name(void **state)
 
 static void test_invalid_values_are_refused(void **state)
 {
+	output_refused("image registry.insecure=maybe", -EINVAL, "expected true or false");
 	output_refused("image push=maybe", -EINVAL, "expected true or false");
 	output_refused("image compression-level=10", -EINVAL, "0 to 9");
 	output_refused("image compression=zstd compression-level=1x", -EINVAL, "0 to 22");
@@ -149,7 +150,7 @@ static void test_invalid_values_are_refused(void **state)
 
 static void test_caches_are_refused_by_name(void **state)
 {
-	auto_target local = target_of("local src=x"), odd = target_of("registry ref=a scope=b");
+	auto_target local = target_of("local"), odd = target_of("registry ref=a scope=b");
 	struct err e = ERR_INIT;
 	const char *ref;
 
@@ -160,8 +161,32 @@ static void test_caches_are_refused_by_name(void **state)
 	cache_refused("registry ref=A", -EINVAL, "cache export");
 	cache_refused("registry ref=a mode=all", -EINVAL, "min or max");
 	cache_refused("registry ref=a image-manifest=false", -ENOSYS, "image-manifest=false");
-	assert_refusal(cache_import_read(&local, &ref, &e), &e, -ENOSYS, "type \"local\"");
+	assert_refusal(cache_import_read(&local, &ref, &e), &e, -EINVAL, "needs the attribute src");
 	assert_refusal(cache_import_read(&odd, &ref, &e), &e, -ENOSYS, "\"scope\"");
+}
+
+static void test_unsupported_cache_options_become_warnings(void **state)
+{
+	static const char *const given[] = {
+		"gha token=a", "inline mode=max",
+		"registry ref=a image-manifest=false compression=estargz scope=b mode=max",
+		"local dest=x"};
+	struct build_exports exports = {0};
+	struct build_targets *caches = &exports.cache_to;
+	CLEANUP(strs_done) struct strs warnings = {0};
+	struct err e = ERR_INIT;
+
+	for (size_t i = 0; i < ARRAY_LEN(given); i++)
+		*LIST_ADD(&caches->list) = target_of(given[i]);
+	relax_caches(caches, RELAX_EXPORTS, &warnings);
+	assert_ok(export_check(&exports, &e), &e);
+	assert_int_equal(warnings.n, 5);
+	assert_int_equal(caches->list.n, 3);
+	assert_string_equal(strmap_get(&caches->list.v[1].attrs, "mode"), "max");
+	*LIST_ADD(&caches->list) = target_of("local ref=a");
+	relax_caches(caches, RELAX_EXPORTS, &warnings);
+	assert_refusal(export_check(&exports, &e), &e, -EINVAL, "needs the attribute dest");
+	table_done(&build_targets_table, caches);
 }
 
 static void test_names_are_limited(void **state)
@@ -202,6 +227,7 @@ int main(void)
 		TEST(test_outputs_are_refused_by_name),
 		TEST(test_invalid_values_are_refused),
 		TEST(test_caches_are_refused_by_name),
+		TEST(test_unsupported_cache_options_become_warnings),
 		TEST(test_names_are_limited),
 		TEST(test_outputs_and_caches_are_limited),
 	};
