@@ -10,6 +10,7 @@
 
 #include "builder/export/transfer.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/store/ingest.h"
 
 struct resolving {
 	const struct build_job *job;
@@ -18,6 +19,7 @@ struct resolving {
 	struct image_platform platform;
 	char key[DIGEST_TEXT_LEN + 1];
 	char *other_platform; /* that of a local image that was passed over */
+	bool unpublished;     /* that image was neither pulled nor pushed */
 	/* The result. */
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_config config;
@@ -30,11 +32,16 @@ static struct image_platform platform_of(const struct image_config *config)
 	return (struct image_platform){config->os, config->architecture, config->variant};
 }
 
-static bool resolving_suits(const struct resolving *r, const struct image_config *config)
+static int resolving_score(const struct resolving *r, const struct image_config *config)
 {
 	const struct image_platform is = platform_of(config);
 
-	return image_platform_score(&r->platform, &is) > 0;
+	return image_platform_score(&r->platform, &is);
+}
+
+static bool resolving_suits(const struct resolving *r, const struct image_config *config)
+{
+	return resolving_score(r, config) > 0;
 }
 
 /* ---- From the image store ---- */
@@ -66,6 +73,55 @@ static bool local_suits(const struct resolving *r, const struct image_config *co
 	return request->classic && request->platforms.n == 0 && is_host;
 }
 
+/* Sets the result's configuration to the best of the item, if that scores above `score`. */
+static bool kept_choose(struct resolving *r, const struct outgoing_item *item, int score)
+{
+	bool found = false;
+
+	LIST_EACH (image, &item->images) {
+		struct image_config config = {0};
+
+		if (image_config_read(image->config, strlen(image->config), &config, NULL) == 0 &&
+		    resolving_score(r, &config) > score) {
+			score = resolving_score(r, &config);
+			table_done(&image_config_table, &r->config);
+			table_copy(&image_config_table, &r->config, &config);
+			found = true;
+		}
+		table_done(&image_config_table, &config);
+	}
+	return found;
+}
+
+/*
+ * Looks among the platforms that the name keeps (see store_built.h) for an image that suits better
+ * than `visible`. Returns 1 if it has found one, 0 if not, or -errno.
+ */
+static int kept_find(struct resolving *r, const struct image *visible, struct err *e)
+{
+	auto_free char *name = r->ref.path && !r->ref.digest ? image_ref_text(&r->ref) : NULL;
+	int rc, score = resolving_score(r, &visible->config);
+	char chain[DIGEST_TEXT_LEN + 1] = "";
+	struct outgoing *o = NULL;
+	size_t n;
+
+	if (!name || score >= image_platform_score(&r->platform, &r->platform))
+		return 0;
+	rc = outgoing_open(r->job->host->store, name, &o, e);
+	if (rc < 0)
+		return rc == -ENOENT ? 0 : rc; /* the name may be a short ID */
+	if (kept_choose(r, outgoing_items(o, &n), score)) {
+		STRS_EACH (diff_id, &r->config.rootfs.diff_ids)
+			ingest_chain(chain, diff_id);
+		rc = *chain ? lease_chain(r->job->lease, chain, &r->state, e) : 1;
+		if (rc == 0)
+			rc = err_set(e, -EUCLEAN, "the layers of %s are missing; build it again",
+				     name);
+	}
+	outgoing_close(o);
+	return rc;
+}
+
 /* Returns 1 if the store has a suitable image, 0 if it must be pulled, or -errno. */
 static int local_find(struct resolving *r, const char *given, struct err *e)
 {
@@ -74,6 +130,8 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 	int rc = image_get(r->job->host->store, given, &image, &why);
 	bool must = !r->ref.path; /* no registry has an image by its ID */
 
+	if (rc == 0)
+		rc = kept_find(r, &image, &why);
 	if (rc == 0 && (must || local_suits(r, &image.config))) {
 		rc = lease_image(r->job->lease, image.id, &r->state, &why);
 		if (rc == 0) {
@@ -85,6 +143,7 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 		const struct image_platform is = platform_of(&image.config);
 
 		r->other_platform = image_platform_text(&is);
+		r->unpublished = image.repo_digests.n == 0;
 	}
 	table_done(&image_table, &image);
 	if (rc == -ENOENT && !must)
@@ -184,7 +243,46 @@ static int pulled_resolve(struct resolving *r, struct err *e)
 	return rc;
 }
 
+/*
+ * Moves the store's tag to the image that a classic build has pulled, if the next build would
+ * otherwise go back to the older one.
+ */
+static int pulled_retag(const struct resolving *r, struct err *e)
+{
+	const struct build_host *host = r->job->host;
+	auto_free char *name = image_ref_familiar(&r->ref),
+		       *repository = image_ref_familiar_name(&r->ref);
+	auto_free char *platform = image_platform_text(&r->platform);
+	auto_build_pull p = {0};
+	struct image image;
+	bool outdated = image_get(host->store, name, &image, NULL) == 0 &&
+			local_suits(r, &image.config) &&
+			!table_equal(&image_config_table, &image.config, &r->config);
+	int rc;
+
+	table_done(&image_table, &image);
+	if (!outdated)
+		return 0;
+	rc = build_pull_open(r->job, name, platform, &p, e);
+	if (rc == 0)
+		rc = pull_run(p.pull, e);
+	if (rc == 0)
+		host->image_event(host->arg, "pull", name, repository);
+	return rc;
+}
+
 /* ---- The result ---- */
+
+/* The platforms of a result may otherwise have different versions of their base unnoticed. */
+static void resolving_warn_mixed(const struct resolving *r, const char *given)
+{
+	auto_free char *platform = image_platform_text(&r->platform);
+	auto_free char *message = xasprintf("the local image %s is for %s, so the image for %s "
+					    "comes from the registry and may be another version",
+					    given, r->other_platform, platform);
+
+	progress_warn(r->job->progress, r->vertex, &(struct build_warning){.message = message});
+}
 
 /* As in BuildKit, an image that exists for only one platform is used whatever that is. */
 static void resolving_warn(const struct resolving *r, const char *given)
@@ -225,6 +323,8 @@ static int resolving_run(struct resolving *r, const char *given, const char *pla
 		rc = local_find(r, given, e);
 	if (rc == 0)
 		rc = pulled_resolve(r, e);
+	if (rc >= 0 && r->job->request->classic && r->job->request->pull && !r->ref.digest)
+		rc = pulled_retag(r, e);
 	if (rc < 0 && r->other_platform)
 		return err_wrap(e, "the local image is for %s, and the pull for %s failed",
 				r->other_platform, platform ? platform : "this host");
@@ -243,6 +343,8 @@ int base_image_resolve(const struct build_job *job, const char *ref, const char 
 	} else {
 		if (!resolving_suits(&r, &r.config))
 			resolving_warn(&r, ref);
+		else if (r.unpublished)
+			resolving_warn_mixed(&r, ref);
 		*ret_config = r.config;
 		*ret_state = r.state;
 		ret_state->created_ns = 0;
