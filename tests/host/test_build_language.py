@@ -59,6 +59,7 @@ SAMPLES = {
     "heredocs": f"""
         FROM {IMAGE}
         ARG V=v
+        RUN mkdir /out
         COPY --chmod=600 <<ONE <<-"TWO" /out/
         '$V' "$V" \\$V a\\b
         ONE

@@ -144,6 +144,8 @@ STYLES = {
         COPY <<'EOF' /etc/nginx/conf.d/site.conf
         server { listen 80; root /var/www/html; location / { try_files $uri /index.html; } }
         EOF
+        # dockerd 26.1 would not apply --chmod to a directory that COPY creates.
+        RUN install -d -o www-data -g www-data /var/www/html
         COPY --chown=www-data:www-data --chmod=0750 public /var/www/html
         EXPOSE 80/tcp 443
         STOPSIGNAL SIGQUIT
