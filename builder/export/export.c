@@ -6,6 +6,7 @@
 #include "base/limits/build_export.h"
 #include "base/parse.h"
 #include "builder/export/cache_index.h"
+#include "builder/export/local_cache.h"
 #include "builder/export/output.h"
 
 static const struct {
@@ -85,6 +86,8 @@ static int export_cache(const struct exporting *x, const struct build_target *ta
 	auto_cache_export cache = {0};
 	int rc = cache_export_read(target, &cache, e);
 
+	if (rc == 0 && cache.local)
+		return cache_export_local(x->job, x->result, &cache, x->response, e);
 	return rc == 0 && cache.ref ? cache_export_registry(x->job, x->result, &cache, e) : rc;
 }
 

@@ -147,7 +147,7 @@ static int importing_document(struct importing *m, const char *ref, struct oci_d
 	int rc = build_pull_open(m->job, ref, NULL, &p, e);
 
 	if (rc == 0)
-		rc = pull_document(p.pull, ret, &config, e);
+		rc = build_pull_document(&p, ret, &config, e);
 	return rc == 0 && config ? importing_manifest(m, ret, config, e) : rc;
 }
 

@@ -108,9 +108,13 @@ static int each_port(const struct container *c, port_fn *fn, void *arg, struct e
 	for (size_t i = 0; rc == 0 && i < h->port_bindings.n; i++)
 		rc = each_binding(h->port_bindings.v[i].key, &h->port_bindings.v[i].value, fn, arg,
 				  e);
-	for (size_t i = 0; rc == 0 && h->publish_all && i < c->config.exposed_ports.n; i++)
-		if (!MAP_GET(&h->port_bindings, c->config.exposed_ports.v[i]))
-			rc = one_binding(c->config.exposed_ports.v[i], &anywhere, fn, arg, e);
+	for (size_t i = 0; rc == 0 && h->publish_all && i < c->config.exposed_ports.n; i++) {
+		const char *key = c->config.exposed_ports.v[i];
+
+		/* An image may expose port 0, on which nothing can listen. */
+		if (!MAP_GET(&h->port_bindings, key) && strncmp(key, "0/", 2) != 0)
+			rc = one_binding(key, &anywhere, fn, arg, e);
+	}
 	return rc;
 }
 
