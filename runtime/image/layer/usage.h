@@ -8,7 +8,7 @@
 #include "base/err.h"
 
 /*
- * Adds the sizes of the files under `name` to `*ret`, in bytes. Each hard link is counted
- * separately. A missing directory is empty.
+ * Adds the sizes of the files under `name` to `*ret`, in bytes. A file with several hard links
+ * is counted once. A missing directory is empty.
  */
 int dir_usage(int dirfd, const char *name, int64_t *ret, struct err *e);
