@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/tar/tar_walk.h"
 #include "builder/files/files.h"
 #include "builder/files/root.h"
 #include "builder/files/walk.h"
@@ -20,6 +21,7 @@ struct summary {
 	const struct files_match *match;
 	bool with_top; /* the metadata of a matching directory itself counts */
 	struct digest *all, *content;
+	struct tar_links links; /* of the current match, as in a copy */
 	char *block;
 };
 
@@ -72,11 +74,16 @@ static int summary_visit(void *arg, const struct files_entry *f, struct err *e)
 	struct summary *s = arg;
 	const struct stat *st = &f->st;
 	bool device = S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode);
+	const char *first = S_ISREG(st->st_mode) ? tar_links_note(&s->links, st, f->path) : NULL;
 	char text[PATH_MAX];
 	ssize_t n;
 	int rc;
 
 	summary_add(s, 'p', f->path, strlen(f->path));
+	if (first) {
+		summary_add(s, 'h', first, strlen(first));
+		return 0;
+	}
 	if (!*f->path && S_ISDIR(st->st_mode) && !s->with_top)
 		return 0;
 	n = snprintf(text, sizeof text, "%o %u %u %llu", st->st_mode, st->st_uid, st->st_gid,
@@ -95,10 +102,13 @@ static int summary_visit(void *arg, const struct files_entry *f, struct err *e)
 static int summary_match(void *arg, const struct files_match *m, struct err *e)
 {
 	struct summary *s = arg;
+	int rc;
 
 	s->match = m;
 	summary_add(s, 'm', m->path, strlen(m->path));
-	return files_walk(m, &(struct files_visitor){.visit = summary_visit, .arg = s}, e);
+	rc = files_walk(m, &(struct files_visitor){.visit = summary_visit, .arg = s}, e);
+	tar_links_done(&s->links);
+	return rc;
 }
 
 static int summary_run(struct summary s, struct files_selection selection,
