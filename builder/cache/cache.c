@@ -48,6 +48,15 @@ void cache_stamp_use(struct cache_stamp *stamp)
 	stamp->dirty = true;
 }
 
+/* The layers of a removed image are no longer shared, so they now count towards the limit. */
+static void on_removal(void *arg)
+{
+	auto_cache_lock *held = cache_lock(arg);
+
+	if (access(held->path, F_OK) == 0 && cache_load(held, NULL) == 0)
+		cache_schedule(held, 0);
+}
+
 int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_cache **ret,
 		     struct err *e)
 {
@@ -58,9 +67,11 @@ int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_
 	cache->max_bytes = max_bytes;
 	cache->fd = -1;
 	pthread_mutex_init(&cache->maintenance, NULL);
+	pthread_mutex_init(&cache->exporting, NULL);
 	pthread_mutex_init(&cache->lock, NULL);
 	pthread_cond_init(&cache->dir_changed, NULL);
 	pthread_cond_init(&cache->work, NULL);
+	cached_watch_removals(store, on_removal, cache);
 	*ret = cache;
 	return 0;
 }
@@ -135,6 +146,7 @@ void build_cache_close(struct build_cache *cache)
 {
 	if (!cache)
 		return;
+	cached_watch_removals(cache->store, NULL, NULL);
 	if (cache->loaded) {
 		cache_lock(cache)->stopping = true;
 		pthread_cond_signal(&cache->work);
@@ -147,6 +159,7 @@ void build_cache_close(struct build_cache *cache)
 	pthread_cond_destroy(&cache->work);
 	pthread_cond_destroy(&cache->dir_changed);
 	pthread_mutex_destroy(&cache->lock);
+	pthread_mutex_destroy(&cache->exporting);
 	pthread_mutex_destroy(&cache->maintenance);
 	free(cache->path);
 	free(cache);
@@ -161,15 +174,19 @@ int build_lease_open(struct build_cache *cache, struct build_lease **ret, struct
 		return rc;
 	*ret = xcalloc(1, sizeof **ret);
 	(*ret)->cache = cache;
+	DL_APPEND(cache->leases, *ret);
 	return 0;
 }
 
 void build_lease_close(struct build_lease *lease)
 {
-	auto_cache_lock *held = lease ? cache_lock(lease->cache) : NULL;
+	auto_cache_lock *held = NULL;
 
 	if (!lease)
 		return;
+	lease_steps_done(lease);
+	held = cache_lock(lease->cache);
+	DL_DELETE(held->leases, lease);
 	LIST_EACH (layer, &lease->layers) {
 		assert((*layer)->n_users > 0);
 		(*layer)->n_users--;

@@ -4,6 +4,10 @@
  * A state is a root file system, that is, a chain of layers in the image store. A record maps a
  * cache key to a state and keeps its layers. A lease belongs to one build and protects everything
  * that the build has used from removal. All functions block, and any thread may call them.
+ *
+ * A step's layer is a draft if its files have other times than its tar, or if its parent is a
+ * draft. The store has it under an ID of its own, so that no image uses it. Exporting a state
+ * creates the layers that unpacking its tars would create.
  */
 #pragma once
 
@@ -15,9 +19,14 @@ struct build_lease;
 
 /* A plain value, valid as long as the lease that returned it. Zeroed, it is the empty state. */
 struct build_state {
-	char chain[DIGEST_TEXT_LEN + 1]; /* the chain ID of its top layer, or "" */
-	int64_t layer;                   /* that layer's number in the store */
-	int64_t created_ns;              /* when the step that produced it ran; 0 for an image */
+	char chain[DIGEST_TEXT_LEN +
+		   1];      /* its top layer's chain ID or, for a draft, own ID; or "" */
+	int64_t layer;      /* that layer's number in the store */
+	int64_t created_ns; /* when the step that produced it ran; 0 for an image */
+	char exported[DIGEST_TEXT_LEN + 1]; /* the chain ID of its tars, or "" */
+	/* Identifies the instructions and inputs that led to it, or is "". Only the solver uses it.
+	 */
+	char origin[DIGEST_TEXT_LEN + 1];
 };
 
 /* ---- The cache ---- */
@@ -27,7 +36,7 @@ int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_
 		     struct err *e);
 void build_cache_close(struct build_cache *cache); /* all leases must be closed */
 /*
- * Sets the size above which entries are evicted after a build: 0 for the default, or -1 for no
+ * Sets the size above which entries are evicted: 0 for the default, or -1 for no
  * limit. This does not block.
  */
 void build_cache_limit(struct build_cache *cache, int64_t max_bytes);
@@ -80,6 +89,29 @@ int lease_chain(struct build_lease *lease, const char *chain, struct build_state
 int lease_diff_ids(struct build_lease *lease, const struct build_state *state, struct strs *ret,
 		   struct err *e);
 /*
+ * Makes the lease's later mounts of this state, and its workspaces on it, show the times that the
+ * steps wrote. Otherwise they may show those of the tars. If a layer has been exported, the files
+ * whose times differ are copied, once for all builds.
+ */
+int lease_exact_times(struct build_lease *lease, const struct build_state *state,
+		      struct cancel *cancel, struct err *e);
+/* Declares that no step uses the lease's mounts any more, so that exports need not copy files. */
+void lease_steps_done(struct build_lease *lease);
+/*
+ * Returns the state whose files are those of the tars, which is the one that an image can use. The
+ * files are moved there, or copied if the steps of any lease use them.
+ */
+int lease_export(struct build_lease *lease, const struct build_state *state, struct cancel *cancel,
+		 struct build_state *ret, struct err *e);
+/*
+ * Continues `parent` with the state `imported`, which a step has produced on another host and whose
+ * tars have lost the exact times. Its new files get times that keep them newer than those of
+ * `parent`. `epoch_s` is as for workspace_commit().
+ */
+int lease_import(struct build_lease *lease, const struct build_state *parent,
+		 const struct build_state *imported, const int64_t *epoch_s,
+		 struct build_state *ret, struct err *e);
+/*
  * Mounts the state read-only, without attaching it anywhere, and returns its root in `*ret_root`,
  * which the caller closes. Appends its directories, topmost first and at least two, to `ret_layers`
  * unless that is NULL.
@@ -92,7 +124,7 @@ int lease_mount(struct build_lease *lease, const struct build_state *state, int 
  */
 int lease_stack(struct build_lease *lease, const struct build_state *parent,
 		const struct build_state *top, struct build_state *ret, struct err *e);
-/* Merges the layers of `state` above its ancestor `base` into one. */
+/* Exports `state`, and merges its layers above its ancestor `base` into one. */
 int lease_squash(struct build_lease *lease, const struct build_state *base,
 		 const struct build_state *state, struct build_state *ret, struct err *e);
 
@@ -128,7 +160,7 @@ int workspace_open(struct build_lease *lease, const struct build_state *parent,
 int workspace_mount(struct build_workspace *w, int *ret_root, struct err *e);
 /*
  * Turns the upper directory into a layer without copying it. If the step changed nothing, the
- * result has the parent's layers. Times after `*epoch_s` are set to it, unless that is NULL.
+ * result has the parent's layers. Its tar has no time after `*epoch_s`, unless that is NULL.
  */
 int workspace_commit(struct build_workspace *w, const int64_t *epoch_s, struct cancel *cancel,
 		     struct build_state *ret, struct err *e);
@@ -138,7 +170,13 @@ void workspace_close(struct build_workspace *w);
 
 /* ---- Directories ---- */
 
-enum cache_dir_type { CACHE_DIR_MOUNT, CACHE_DIR_LOCAL, CACHE_DIR_GIT, CACHE_DIR_HTTP };
+enum cache_dir_type {
+	CACHE_DIR_MOUNT,
+	CACHE_DIR_LOCAL,
+	CACHE_DIR_GIT,
+	CACHE_DIR_HTTP,
+	CACHE_DIR_TIMES
+};
 
 /* What happens if a directory is already open. */
 enum cache_sharing {

@@ -2,7 +2,7 @@
  * The internals of the build cache. README.md describes the design.
  *
  * The caller must hold `cache->lock`, unless a comment says otherwise. Locks are taken in the order
- * `maintenance`, `lock`, and then that of the image store.
+ * `maintenance` or `exporting`, `lock`, and then that of the image store.
  */
 #pragma once
 
@@ -20,13 +20,19 @@ struct cache_stamp {
 	bool dirty; /* the database has older values */
 };
 
-/* A layer that the cache has pinned. It exists while it has records, children or users. */
+/* A layer that the cache has pinned. It exists while it has records, children, drafts or users. */
 struct cache_layer {
-	struct cached_layer stored;   /* zeroed for the empty state */
-	struct cache_layer *parent;   /* NULL for a bottom layer and for the empty state */
-	unsigned depth;               /* the number of layers in its chain */
+	struct cached_layer stored; /* zeroed for the empty state */
+	struct cache_layer *parent; /* NULL for a bottom layer and for the empty state */
+	unsigned depth;             /* the number of layers in its chain */
+	char exported[DIGEST_TEXT_LEN +
+		      1];             /* see build_state; a draft has another `stored.chain` */
+	struct cache_layer *moved_to; /* the exported layer that has this draft's files */
+	ino_t family;   /* the inode of a draft's list of times, which stacked copies share */
+	bool has_times; /* that list is not empty */
 	struct cache_record *records; /* oldest first */
 	size_t n_children;
+	size_t n_drafts;         /* whose files have moved here */
 	size_t n_users;          /* references from leases */
 	bool kept;               /* it is on disk, and the store keeps it across restarts */
 	struct cache_item *item; /* only while a listing exists */
@@ -62,6 +68,7 @@ struct build_cache {
 	char *path;
 	_Atomic int64_t max_bytes;   /* see build_cache_limit() */
 	pthread_mutex_t maintenance; /* serializes the deleting and syncing */
+	pthread_mutex_t exporting;   /* serializes the moving of drafts */
 	pthread_mutex_t lock;
 	pthread_cond_t dir_changed; /* a directory was closed or became ready */
 	pthread_cond_t work;        /* wakes the worker */
@@ -72,6 +79,7 @@ struct build_cache {
 	struct cache_layer *layers;   /* by chain ID */
 	struct cache_record *records; /* by key */
 	struct dir_entry *dirs;       /* oldest first */
+	struct build_lease *leases;
 	bool marked; /* the marker on disk says that this process modifies directories */
 
 	pthread_t worker;
@@ -87,10 +95,20 @@ struct lease_dir {
 	char key[DIGEST_TEXT_LEN + 1];
 };
 
+/* A copy of a draft's files with their exact times. */
+struct lease_copy {
+	const struct cache_layer *draft;
+	bool whole; /* it replaces the layer, instead of being mounted on top of it */
+	struct cache_dir *dir;
+};
+
 struct build_lease {
 	struct build_cache *cache;
 	LIST_OF(struct cache_layer *) layers;
 	LIST_OF(struct lease_dir) dirs;
+	LIST_OF(struct lease_copy) copies;
+	LIST_OF(ino_t) families; /* of the drafts whose own files it uses */
+	struct build_lease *prev, *next;
 };
 
 /* ---- cache.c ---- */
@@ -144,7 +162,9 @@ int index_flush(struct build_cache *cache, struct err *e);
 /* Finds a layer, or adds it and its ancestors from the store. Returns 1, 0 if absent, or -errno. */
 int cache_layer_get(struct build_cache *cache, const char *chain, struct cache_layer **ret,
 		    struct err *e);
-/* Removes a layer that has neither children nor users, with its records. */
+/* Returns whether other layers or leases refer to the layer. */
+bool cache_layer_is_needed(const struct cache_layer *layer);
+/* Removes a layer that is not needed, with its records. */
 void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer);
 /* Removes the layer and then its ancestors, as far as nothing refers to them. Accepts NULL. */
 void cache_layer_release(struct build_cache *cache, struct cache_layer *layer);
@@ -156,7 +176,36 @@ void cache_record_free(struct build_cache *cache, struct cache_record *record);
 /* Like cache_record_free(), but also releases the layer. */
 void cache_record_release(struct build_cache *cache, struct cache_record *record);
 /* Returns a leased state's layer, or NULL if it is empty. Its chain is constant. Takes the lock. */
-const struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state);
+struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state);
+
+/* ---- workspace.c: these take the lock themselves ---- */
+
+/* An empty file that marks the directory of a layer with a canonical tar. See stack_create(). */
+#define CANONICAL "canonical"
+
+/* Opens the directory that will become the layer's. Returns a descriptor or -errno. */
+int workspace_layer_open(const struct build_workspace *w, struct err *e);
+/* Moves the complete layer into the store under the ID `layer->chain`, and leases it. */
+int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
+		      struct build_state *ret, struct err *e);
+
+/* ---- drafts.c ---- */
+
+bool layer_is_draft(const struct cache_layer *layer);
+/* Returns the path of `name` in a layer's directory. The caller frees it. Needs no lock. */
+char *layer_path(const struct build_cache *cache, const struct cache_layer *layer,
+		 const char *name);
+/* Reads the state of a new entry from the disk. Returns 1, 0 if its files are lost, or -errno. */
+int draft_load(struct build_cache *cache, struct cache_layer *draft, struct err *e);
+/* The rest take the lock themselves. */
+/* Returns the layer that has the files of `layer`, and keeps them there for the lease's steps. */
+const struct cache_layer *lease_files(struct build_lease *lease, const struct cache_layer *layer);
+/* Appends the directories that a mount of `top` needs, topmost first. `top` may be NULL. */
+void lease_lowers(struct build_lease *lease, const struct cache_layer *top, struct strs *ret);
+/* Gives the directories that a step has copied up from exported drafts their exact times. */
+int drafts_restore_dirs(const struct build_workspace *w, struct err *e);
+/* Marks the empty workspace as a draft whose files are in its exported layer. */
+int draft_mark_moved(const struct build_workspace *w, struct err *e);
 
 /* ---- dirs.c ---- */
 

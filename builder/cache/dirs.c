@@ -14,6 +14,9 @@
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/usage.h"
 
+/* Change this if the cache mounts that an earlier release has filled must not be used. */
+#define MOUNT_VERSION "2:"
+
 struct dir_handle {
 	struct cache_dir dir;
 	struct build_cache *cache;
@@ -178,7 +181,9 @@ static int opening_run(struct opening *o, struct dir_handle *h, struct err *e)
 static int dir_open_keyed(struct build_lease *lease, const struct cache_dir_options *options,
 			  struct cancel *cancel, struct dir_handle *h, struct err *e)
 {
-	auto_free char *text = xasprintf("%d %s", options->type, options->key);
+	auto_free char *text =
+		xasprintf("%s%d %s", options->type == CACHE_DIR_MOUNT ? MOUNT_VERSION : "",
+			  options->type, options->key);
 	struct opening o = {.lease = lease, .options = options};
 	struct cancel_watch watch = {0};
 	int rc;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/build_cache.h"
 #include "builder/cache/cache_impl.h"
+#include "runtime/image/store/ingest.h"
 
 /* ---- Layers ---- */
 
@@ -40,22 +41,37 @@ int cache_layer_get(struct build_cache *cache, const char *chain, struct cache_l
 	layer->stored = stored;
 	layer->parent = parent;
 	layer->depth = parent ? parent->depth + 1 : *chain != '\0';
-	if (parent)
+	if (parent) {
 		parent->n_children++;
+		memcpy(layer->exported, parent->exported, sizeof layer->exported);
+	}
+	if (*chain)
+		ingest_chain(layer->exported, stored.diff_id);
 	HASH_ADD_STR(cache->layers, stored.chain, layer);
+	if (layer_is_draft(layer) && (rc = draft_load(cache, layer, e)) <= 0) {
+		cache_layer_release(cache, layer);
+		return rc;
+	}
 	*ret = layer;
 	return 1;
 }
 
+bool cache_layer_is_needed(const struct cache_layer *layer)
+{
+	return layer->n_children > 0 || layer->n_drafts > 0 || layer->n_users > 0;
+}
+
 void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer)
 {
-	assert(layer->n_children == 0 && layer->n_users == 0);
+	assert(!cache_layer_is_needed(layer));
 	while (layer->records) {
 		index_delete_record(cache, layer->records->key);
 		cache_record_free(cache, layer->records);
 	}
 	if (layer->parent)
 		layer->parent->n_children--;
+	if (layer->moved_to)
+		layer->moved_to->n_drafts--;
 	if (layer->depth > 0)
 		*LIST_ADD(&cache->released.list) = layer->stored.number;
 	HASH_DEL(cache->layers, layer);
@@ -64,10 +80,19 @@ void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer)
 
 void cache_layer_release(struct build_cache *cache, struct cache_layer *layer)
 {
-	while (layer && !layer->records && layer->n_children == 0 && layer->n_users == 0) {
-		struct cache_layer *parent = layer->parent;
+	while (layer && !layer->records && !cache_layer_is_needed(layer)) {
+		struct cache_layer *parent = layer->parent, *moved_to = layer->moved_to;
 
 		cache_layer_remove(cache, layer);
+		if (moved_to) {
+			/* The parent may also be that of the exported layer, and must outlive this.
+			 */
+			if (parent)
+				parent->n_users++;
+			cache_layer_release(cache, moved_to);
+			if (parent)
+				parent->n_users--;
+		}
 		layer = parent;
 	}
 }
@@ -82,6 +107,7 @@ static struct build_state lease_hold(struct build_lease *lease, struct cache_lay
 	layer->n_users++;
 	*LIST_ADD(&lease->layers) = layer;
 	memcpy(state.chain, layer->stored.chain, sizeof state.chain);
+	memcpy(state.exported, layer->exported, sizeof state.exported);
 	return state;
 }
 
@@ -112,10 +138,10 @@ int lease_image(struct build_lease *lease, const char *id, struct build_state *r
 	return MIN_OF(rc, 0);
 }
 
-const struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state)
+struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state)
 {
 	auto_cache_lock *held = cache_lock(lease->cache);
-	const struct cache_layer *layer = *state->chain ? layer_find(held, state->chain) : NULL;
+	struct cache_layer *layer = *state->chain ? layer_find(held, state->chain) : NULL;
 
 	assert(layer || !*state->chain);
 	return layer;

@@ -2,7 +2,8 @@
  * Listing, pruning and evicting the entries of the cache. See cache.h.
  *
  * Users see one entry for each layer and each directory. A layer counts as used whenever a layer on
- * top of it is, so in the order of last use every layer comes before its parent.
+ * top of it is, so in the order of last use every layer comes before its parent. An exported
+ * layer is shown as part of the drafts whose files it has, and comes after them.
  */
 #include <string.h>
 #include <sys/statvfs.h>
@@ -36,6 +37,7 @@ struct cache_item {
 	struct build_usage usage;
 	struct cache_layer *layer; /* or else `dir` */
 	struct dir_entry *dir;
+	bool hidden; /* an exported layer that its drafts stand for */
 };
 
 /* All entries, least recently used first. It is valid while the lock is held. */
@@ -66,6 +68,7 @@ static void layer_id(const struct cache_layer *layer, char ret[ID_CLUSTER_LEN + 
 
 static void layer_describe(const struct cache_layer *layer, struct build_usage *ret)
 {
+	const struct cache_layer *files = layer->moved_to ? layer->moved_to : layer;
 	const struct cache_record *first = layer->records;
 	char id[ID_CLUSTER_LEN + 1];
 
@@ -79,7 +82,7 @@ static void layer_describe(const struct cache_layer *layer, struct build_usage *
 	ret->description = first ? xstrdup(first->stamp.description)
 				 : xasprintf("layer %s", layer->stored.diff_id);
 	ret->in_use = layer->n_users > 0;
-	ret->size = layer->stored.size + layer->stored.blob_size;
+	ret->size = files->stored.size + files->stored.blob_size;
 	ret->created_ns = first ? first->stamp.created_ns : 0;
 	for (const struct cache_record *r = first; r; r = r->next) {
 		ret->last_used_ns = MAX_OF(ret->last_used_ns, r->stamp.last_used_ns);
@@ -92,7 +95,8 @@ static void dir_describe(const struct dir_entry *dir, struct build_usage *ret)
 	static const char *const types[] = {[CACHE_DIR_MOUNT] = "exec.cachemount",
 					    [CACHE_DIR_LOCAL] = "source.local",
 					    [CACHE_DIR_GIT] = "source.git.checkout",
-					    [CACHE_DIR_HTTP] = "regular"};
+					    [CACHE_DIR_HTTP] = "regular",
+					    [CACHE_DIR_TIMES] = "regular"};
 
 	*ret = (struct build_usage){
 		.id = xstrdup(dir->id),
@@ -108,25 +112,45 @@ static void dir_describe(const struct dir_entry *dir, struct build_usage *ret)
 	};
 }
 
-/* Passes the use of each layer on to its ancestors. A parent is listed before its children. */
-static void listing_inherit(struct listing *l)
+static void usage_inherit(const struct build_usage *from, const struct cache_layer *to)
+{
+	struct build_usage *usage = to ? &to->item->usage : NULL;
+
+	if (!usage)
+		return;
+	usage->in_use |= from->in_use;
+	usage->last_used_ns = MAX_OF(usage->last_used_ns, from->last_used_ns);
+	if (usage->created_ns == 0)
+		usage->created_ns = from->created_ns;
+}
+
+/*
+ * Passes the use of the drafts, or of the other entries, on to the layers that they need. A parent
+ * is listed before its children.
+ */
+static void listing_inherit(struct listing *l, bool drafts)
 {
 	for (size_t i = l->items.n; i-- > 0;) {
 		const struct cache_layer *layer = l->items.v[i].layer;
-		struct build_usage *own = &l->items.v[i].usage, *parent;
+		struct build_usage *own = &l->items.v[i].usage;
 
+		if (drafts != (layer && layer_is_draft(layer)))
+			continue;
 		if (own->last_used_ns == 0) /* a running build has not recorded it yet */
 			own->last_used_ns = clock_wall_ns();
 		if (own->created_ns == 0)
 			own->created_ns = own->last_used_ns;
-		if (!layer || !layer->parent)
-			continue;
-		parent = &layer->parent->item->usage;
-		parent->in_use |= own->in_use;
-		parent->last_used_ns = MAX_OF(parent->last_used_ns, own->last_used_ns);
-		if (parent->created_ns == 0)
-			parent->created_ns = own->created_ns;
+		if (layer) {
+			usage_inherit(own, layer->parent);
+			usage_inherit(own, layer->moved_to);
+		}
 	}
+}
+
+/* Returns a number that is higher for a layer than for those that it needs. */
+static int item_rank(const struct cache_item *item)
+{
+	return item->layer ? 2 * (int)item->layer->depth + layer_is_draft(item->layer) : 0;
 }
 
 static int item_compare(const void *a, const void *b)
@@ -135,7 +159,7 @@ static int item_compare(const void *a, const void *b)
 
 	if (x->usage.last_used_ns != y->usage.last_used_ns)
 		return x->usage.last_used_ns < y->usage.last_used_ns ? -1 : 1;
-	return (y->layer ? (int)y->layer->depth : 0) - (x->layer ? (int)x->layer->depth : 0);
+	return item_rank(y) - item_rank(x);
 }
 
 static size_t dirs_count(const struct build_cache *cache)
@@ -160,13 +184,18 @@ static int listing_init(struct build_cache *cache, struct listing *ret, struct e
 		layer->item = &ret->items.v[ret->items.n++];
 		layer->item->layer = layer;
 		layer_describe(layer, &layer->item->usage);
-		layer->item->usage.shared = cached_numbers_has(&shared, layer->stored.number);
+		layer->item->usage.shared = cached_numbers_has(
+			&shared, (layer->moved_to ? layer->moved_to : layer)->stored.number);
+		layer->item->hidden = layer->n_drafts > 0 && !layer->records;
+		if (layer->item->hidden)
+			layer->item->usage.size = 0;
 	}
 	for (struct dir_entry *dir = cache->dirs; dir; dir = dir->next) {
 		ret->items.v[ret->items.n].dir = dir;
 		dir_describe(dir, &ret->items.v[ret->items.n++].usage);
 	}
-	listing_inherit(ret);
+	listing_inherit(ret, true);
+	listing_inherit(ret, false);
 	qsort(ret->items.v, ret->items.n, sizeof *ret->items.v, item_compare);
 	LIST_EACH (item, &ret->items)
 		ret->bytes += item->usage.shared ? 0 : item->usage.size;
@@ -177,7 +206,7 @@ static int listing_init(struct build_cache *cache, struct listing *ret, struct e
 /* Moves the item's description to `ret`, unless that is NULL. */
 static void item_report(struct cache_item *item, struct build_usages *ret)
 {
-	if (!ret)
+	if (!ret || item->hidden)
 		return;
 	*LIST_ADD(&ret->list) = item->usage;
 	item->usage = (struct build_usage){0};
@@ -261,7 +290,7 @@ static int prune_run(struct build_cache *cache, const struct build_prune *which,
 		/* A layer without records was only kept for the layers on top of it. */
 		bool useless = item->layer && !item->layer->records;
 
-		if (item->usage.in_use || (item->layer && item->layer->n_children > 0))
+		if (item->usage.in_use || (item->layer && cache_layer_is_needed(item->layer)))
 			continue;
 		if (!useless && !(eligible && all.bytes > target && item_matches(item, which)))
 			continue;

@@ -1,9 +1,9 @@
 /*
  * The cache's background thread.
  *
- * It deletes directories as soon as they are discarded. After each build, and from time to time
- * during a long one, it also does the "maintenance": it measures directories, evicts entries and
- * syncs new layers.
+ * It deletes directories as soon as they are discarded. After each build, from time to time
+ * during a long one, and when an image is removed, it also does the "maintenance": it measures
+ * directories, evicts entries and syncs new layers.
  */
 #include <time.h>
 
@@ -106,7 +106,8 @@ void cache_collect(struct build_cache *cache)
 static void layers_unkept(struct build_cache *cache, struct cached_numbers *ret)
 {
 	for (struct cache_layer *l = cache->layers; l; l = l->hh.next)
-		if (!l->kept && l->depth > 0 && (l->records || l->n_children > 0))
+		if (!l->kept && l->depth > 0 &&
+		    (l->records || l->n_children > 0 || l->n_drafts > 0))
 			*LIST_ADD(&ret->list) = l->stored.number;
 	cached_numbers_sort(ret);
 }

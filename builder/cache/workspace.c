@@ -15,26 +15,17 @@
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/image/layer/adopt.h"
 #include "runtime/image/layer/layer.h"
+#include "runtime/image/layer/times.h"
 #include "runtime/image/store/ingest.h"
 
 /* Without "volatile", each unmount would sync the whole file system. */
 #define WORKSPACE_OPTIONS ADOPT_OVERLAY_OPTIONS ",volatile"
-/* An empty file that marks the directory of a layer with a canonical tar. See stack_create(). */
-#define CANONICAL "canonical"
 
 static void add_layer_path(struct build_cache *cache, int64_t number, struct strs *ret)
 {
 	auto_free char *path = cached_layer_path(cache->store, number);
 
 	strs_add(ret, path);
-}
-
-/* Appends the directories from `top` down to, but without, its ancestor `base`. */
-static void add_layer_paths(struct build_cache *cache, const struct cache_layer *top,
-			    const struct cache_layer *base, struct strs *ret)
-{
-	for (; top && top != base; top = top->parent)
-		add_layer_path(cache, top->stored.number, ret);
 }
 
 /* ---- Mounts ---- */
@@ -59,7 +50,7 @@ int lease_mount(struct build_lease *lease, const struct build_state *state, int 
 	int rc;
 
 	/* An overlay without an upper directory needs two different lower ones. */
-	add_layer_paths(lease->cache, lease_layer(lease, state), NULL, &layers);
+	lease_lowers(lease, lease_layer(lease, state), &layers);
 	if (layers.n < 2)
 		add_layer_path(lease->cache, 0, &layers);
 	if (layers.n < 2)
@@ -106,7 +97,7 @@ int workspace_open(struct build_lease *lease, const struct build_state *parent,
 	w.upper = xasprintf("%s/diff", layer);
 	w.work = xasprintf("%s/work", w.dir);
 	w.options = xstrdup(WORKSPACE_OPTIONS);
-	add_layer_paths(lease->cache, lease_layer(lease, parent), NULL, &w.lowers);
+	lease_lowers(lease, lease_layer(lease, parent), &w.lowers);
 	if (w.lowers.n == 0)
 		add_layer_path(lease->cache, 0, &w.lowers);
 	if (mkdir(layer, 0700) < 0 || mkdir(w.upper, 0755) < 0 || chmod(w.upper, 0755) < 0 ||
@@ -131,14 +122,20 @@ void workspace_close(struct build_workspace *w)
 	*w = (struct build_workspace){0};
 }
 
-/* Moves the workspace's complete layer into the store, and leases it. */
-static int workspace_publish(struct build_workspace *w, const char *diff_id, int64_t size,
-			     struct build_state *ret, struct err *e)
+int workspace_layer_open(const struct build_workspace *w, struct err *e)
+{
+	auto_free char *dir = workspace_layer_dir(w);
+	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 ? err_sys(e, "cannot open directory %s", dir) : fd;
+}
+
+int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
+		      struct build_state *ret, struct err *e)
 {
 	const struct cache_layer *parent = lease_layer(w->lease, &w->parent);
 	struct image_store *store = w->lease->cache->store;
 	auto_free char *dir = workspace_layer_dir(w);
-	struct cached_layer layer = {.size = size};
 	int rc;
 
 	if (parent && parent->depth >= LIMIT_IMAGE_LAYERS)
@@ -146,45 +143,52 @@ static int workspace_publish(struct build_workspace *w, const char *diff_id, int
 			       "max depth exceeded: an image can have at most %d layers; combine "
 			       "instructions, or copy the files into a new stage",
 			       LIMIT_IMAGE_LAYERS);
-	memcpy(layer.diff_id, diff_id, sizeof layer.diff_id);
-	memcpy(layer.chain, w->parent.chain, sizeof layer.chain);
-	ingest_chain(layer.chain, diff_id);
-	rc = cached_layer_add(store, dir, w->parent.layer, &layer, e);
+	rc = cached_layer_add(store, dir, w->parent.layer, layer, e);
 	if (rc < 0)
 		return rc;
-	rc = lease_chain(w->lease, layer.chain, ret, e);
-	cached_layer_unpin(store, layer.number);
+	rc = lease_chain(w->lease, layer->chain, ret, e);
+	cached_layer_unpin(store, layer->number);
+	if (rc == 0 && access(dir, F_OK) == 0) {
+		/* The ID is that of a draft whose files were lost in a crash. */
+		id_host(layer->chain + strlen("sha256:"));
+		return workspace_publish(w, layer, ret, e);
+	}
 	if (rc == 0)
-		return err_set(e, -EUCLEAN, "the files of layer %s have disappeared", diff_id);
+		return err_set(e, -EUCLEAN, "the files of layer %s have disappeared",
+			       layer->diff_id);
 	return MIN_OF(rc, 0);
 }
 
-/* Describes the workspace for adopt.h. The caller closes `ret->layer_dir`. */
-static int workspace_job(const struct build_workspace *w, struct adopt_job *ret, struct err *e)
+/* Publishes an adopted layer. Equal tars can have other exact times, so those make its ID unique.
+ */
+static int adopted_publish(struct build_workspace *w, const struct adopted *adopted,
+			   struct build_state *ret, struct err *e)
 {
-	auto_free char *dir = workspace_layer_dir(w);
+	struct cached_layer layer = {.size = adopted->size};
 
-	ret->lowers = &w->lowers;
-	ret->layer_dir = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	return ret->layer_dir < 0 ? err_sys(e, "cannot open directory %s", dir) : 0;
+	memcpy(layer.diff_id, adopted->diff_id, sizeof layer.diff_id);
+	memcpy(layer.chain, w->parent.chain, sizeof layer.chain);
+	ingest_chain(layer.chain, layer.diff_id);
+	if (adopted->n_times > 0)
+		id_host(layer.chain + strlen("sha256:"));
+	return workspace_publish(w, &layer, ret, e);
 }
 
 int workspace_commit(struct build_workspace *w, const int64_t *epoch_s, struct cancel *cancel,
 		     struct build_state *ret, struct err *e)
 {
-	struct adopt_job job = {.epoch_s = epoch_s, .cancel = cancel};
+	auto_close int dir = workspace_layer_open(w, e);
+	const struct adopt_job job = {dir, &w->lowers, epoch_s, cancel};
 	struct build_state state = w->parent;
 	struct adopted adopted;
-	int rc = workspace_job(w, &job, e);
+	int rc = dir < 0 ? dir : drafts_restore_dirs(w, e);
 
-	if (rc < 0)
-		return rc;
-	rc = layer_adopt(&job, &adopted, e);
+	if (rc == 0)
+		rc = layer_adopt(&job, &adopted, e);
 	if (rc == 0) /* without the mark, stacking is only slower */
-		(void)mknodat(job.layer_dir, CANONICAL, S_IFREG | 0600, 0);
-	close(job.layer_dir);
+		(void)mknodat(dir, CANONICAL, S_IFREG | 0600, 0);
 	if (rc == 0 && adopted.n_members > 0)
-		rc = workspace_publish(w, adopted.diff_id, adopted.size, &state, e);
+		rc = adopted_publish(w, &adopted, &state, e);
 	if (rc < 0)
 		return rc;
 	state.created_ns = clock_wall_ns();
@@ -198,17 +202,15 @@ int workspace_commit(struct build_workspace *w, const int64_t *epoch_s, struct c
 static int workspace_link(struct build_workspace *w, const struct cache_layer *top,
 			  const struct cache_layer *base, struct err *e)
 {
-	struct adopt_job job = {0};
-	struct strs layers = {0};
-	int rc = workspace_job(w, &job, e);
+	auto_close int dir = workspace_layer_open(w, e);
+	CLEANUP(strs_done) struct strs layers = {0};
 
-	if (rc < 0)
-		return rc;
-	add_layer_paths(w->lease->cache, top, base, &layers);
-	rc = layer_link_files(&job, &layers, e);
-	strs_done(&layers);
-	close(job.layer_dir);
-	return rc;
+	if (dir < 0)
+		return dir;
+	for (; top && top != base; top = top->parent)
+		add_layer_path(w->lease->cache, top->stored.number, &layers);
+	return layer_link_files(&(struct adopt_job){.layer_dir = dir, .lowers = &w->lowers},
+				&layers, e);
 }
 
 /* Fills the workspace by unpacking the tar of the layer in the directory `from`. */
@@ -237,27 +239,53 @@ static int workspace_unpack(struct build_workspace *w, int from, const char *dif
  * imported cache, depends on the links and directories below it, and has to be unpacked again.
  * Otherwise a later pull could find wrong files under the chain ID.
  */
-static int stack_create(struct build_lease *lease, const struct build_state *parent,
-			const struct cache_layer *top, struct build_state *ret, struct err *e)
+static int stack_files(struct build_workspace *w, const struct cache_layer *top, int64_t *size,
+		       struct err *e)
 {
-	auto_free char *from = cached_layer_path(lease->cache->store, top->stored.number);
-	auto_free char *path = xasprintf("%s/..", from);
+	auto_free char *from = layer_path(w->lease->cache, top, "diff");
+	auto_free char *path = layer_path(w->lease->cache, top, ".");
 	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int64_t size = top->stored.size;
-	auto_workspace w = {0};
-	int rc = dir < 0 ? err_sys(e, "cannot open layer %s", top->stored.diff_id)
-			 : workspace_open(lease, parent, &w, e);
+	int rc;
 
-	if (rc < 0)
-		return rc;
-	if (faccessat(dir, CANONICAL, F_OK, 0) < 0) {
-		rc = workspace_unpack(&w, dir, top->stored.diff_id, &size, e);
-	} else {
-		rc = workspace_link(&w, top, top->parent, e);
-		if (rc == 0)
-			rc = layer_link_tar(from, w.upper, e);
-	}
-	return rc < 0 ? rc : workspace_publish(&w, top->stored.diff_id, size, ret, e);
+	if (dir < 0)
+		return err_sys(e, "cannot open layer %s", top->stored.diff_id);
+	if (faccessat(dir, CANONICAL, F_OK, 0) < 0)
+		return workspace_unpack(w, dir, top->stored.diff_id, size, e);
+	rc = workspace_link(w, top, top->parent, e);
+	return rc < 0 ? rc : layer_link_tar(from, w->upper, e);
+}
+
+/* Gives the workspace the list of times of `top`, which makes them a family, or an empty one. */
+static int stack_times(const struct build_workspace *w, const struct cache_layer *top,
+		       struct err *e)
+{
+	auto_free char *from = layer_path(w->lease->cache, top, TIMES_NAME);
+	auto_free char *to = xasprintf("%s/layer/" TIMES_NAME, w->dir);
+
+	if ((top->has_times ? link(from, to) : mknod(to, S_IFREG | 0600, 0)) < 0)
+		return err_sys(e, "cannot create %s", to);
+	return 0;
+}
+
+static int stack_create(struct build_lease *lease, const struct build_state *parent,
+			const struct cache_layer *top, struct cached_layer *layer,
+			struct build_state *ret, struct err *e)
+{
+	char chain[DIGEST_TEXT_LEN + 1];
+	struct build_state exported;
+	auto_workspace w = {0};
+	int found, rc;
+
+	memcpy(chain, parent->exported, sizeof chain);
+	ingest_chain(chain, layer->diff_id);
+	found = lease_chain(lease, chain, &exported, e);
+	rc = found < 0 ? found : workspace_open(lease, parent, &w, e);
+	if (rc == 0)
+		rc = found ? draft_mark_moved(&w, e)
+			   : stack_files(&w, lease_files(lease, top), &layer->size, e);
+	if (rc == 0)
+		rc = stack_times(&w, top, e);
+	return rc < 0 ? rc : workspace_publish(&w, layer, ret, e);
 }
 
 int lease_stack(struct build_lease *lease, const struct build_state *parent,
@@ -265,15 +293,20 @@ int lease_stack(struct build_lease *lease, const struct build_state *parent,
 {
 	const struct cache_layer *layer = lease_layer(lease, top);
 	struct build_state state = *parent;
-	char chain[DIGEST_TEXT_LEN + 1];
 	int rc = 0;
 
-	if (layer) {
-		memcpy(chain, parent->chain, sizeof chain);
-		ingest_chain(chain, layer->stored.diff_id);
-		rc = lease_chain(lease, chain, &state, e);
+	if (layer && !layer->parent && !*parent->chain) {
+		state = *top;
+	} else if (layer) {
+		struct cached_layer stacked = layer->stored;
+
+		memcpy(stacked.chain, parent->chain, sizeof stacked.chain);
+		ingest_chain(stacked.chain, stacked.diff_id);
+		if (layer->has_times)
+			ingest_chain(stacked.chain, top->chain);
+		rc = lease_chain(lease, stacked.chain, &state, e);
 		if (rc == 0)
-			rc = stack_create(lease, parent, layer, &state, e);
+			rc = stack_create(lease, parent, layer, &stacked, &state, e);
 	}
 	if (rc < 0)
 		return rc;
@@ -285,22 +318,27 @@ int lease_stack(struct build_lease *lease, const struct build_state *parent,
 int lease_squash(struct build_lease *lease, const struct build_state *base,
 		 const struct build_state *state, struct build_state *ret, struct err *e)
 {
-	const struct cache_layer *top = lease_layer(lease, state),
-				 *bottom = lease_layer(lease, base);
-	int64_t created_ns = state->created_ns;
+	const struct cache_layer *top, *bottom;
+	struct build_state below, whole;
 	auto_workspace w = {0};
-	int rc;
+	int rc = lease_export(lease, base, NULL, &below, e);
 
+	if (rc == 0)
+		rc = lease_export(lease, state, NULL, &whole, e);
+	if (rc < 0)
+		return rc;
+	top = lease_layer(lease, &whole);
+	bottom = lease_layer(lease, &below);
 	if (top == bottom || (top && top->parent == bottom)) {
-		*ret = *state;
+		*ret = whole;
 		return 0;
 	}
-	rc = workspace_open(lease, base, &w, e);
+	rc = workspace_open(lease, &below, &w, e);
 	if (rc == 0)
 		rc = workspace_link(&w, top, bottom, e);
 	if (rc == 0)
 		rc = workspace_commit(&w, NULL, NULL, ret, e);
 	if (rc == 0)
-		ret->created_ns = created_ns;
+		ret->created_ns = whole.created_ns;
 	return rc;
 }

@@ -18,6 +18,7 @@ static TABLE_DEFINE(cache_layer, cache_layer_fields);
 static const struct field cache_record_fields[] = {
 	FIELD_U32(struct cache_record, 0, layer, "layer", 0),
 	FIELD_TIME(struct cache_record, 0, created_ns, "created", FIELD_OMIT),
+	FIELD_STR(struct cache_record, 0, origin, "origin", FIELD_OMIT),
 };
 static TABLE_DEFINE(cache_record, cache_record_fields);
 
@@ -52,8 +53,11 @@ static int index_check(const struct cache_index *index, size_t n_blobs, struct e
 		return err_set(e, -EMSGSIZE, "it has more than %d layers or %d records",
 			       LIMIT_REMOTE_CACHE_LAYERS, LIMIT_REMOTE_CACHE_RECORDS);
 	LIST_EACH (record, &index->records)
-		if (record->value.layer > index->layers.n || record->value.created_ns < 0)
-			return err_set(e, -EINVAL, "a record has an invalid layer or time");
+		if (record->value.layer > index->layers.n || record->value.created_ns < 0 ||
+		    (record->value.origin && !digest_valid(record->value.origin)))
+			return err_set(
+				e, -EINVAL,
+				"a record has an invalid layer or time, or an invalid origin");
 	return index_check_layers(index, n_blobs, e);
 }
 

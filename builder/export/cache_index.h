@@ -22,6 +22,7 @@ struct cache_layer {
 struct cache_record {
 	uint32_t layer;
 	int64_t created_ns;
+	char *origin; /* see build_state; may be NULL */
 };
 
 struct cache_index {

@@ -92,11 +92,15 @@ static int prepare(const struct exporting *x, struct prepared *ret, struct err *
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < x->result->images.n; i++) {
+		const struct build_image *image = &x->result->images.v[i];
 		struct built_image *built = LIST_ADD(&ret->images.list);
+		struct build_state exported;
 
 		table_copy(&image_style_table, &built->style, &x->output->style);
 		built->style.indexed = x->indexed;
-		rc = config_write(x, &x->result->images.v[i], &built->config, e);
+		rc = lease_export(x->job->lease, &image->state, x->job->cancel, &exported, e);
+		if (rc == 0)
+			rc = config_write(x, image, &built->config, e);
 	}
 	/* The attributes are sorted, so one for a platform overrides one for all platforms. */
 	for (size_t i = 0; rc == 0 && i < x->output->annotations.n; i++)

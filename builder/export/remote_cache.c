@@ -344,6 +344,8 @@ static int restoring_run(struct restoring *r, const struct cache_record *record,
 		rc = r->source->local.n ? restoring_local(r, chain, e)
 					: restoring_remote(r, vertex, e);
 	r->state.created_ns = record->created_ns;
+	if (record->origin)
+		memcpy(r->state.origin, record->origin, sizeof r->state.origin);
 	return rc < 0 ? rc : 0;
 }
 

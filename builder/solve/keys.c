@@ -1,9 +1,11 @@
 /*
  * Cache keys.
  *
- * A key is a digest of the state below a step, the step itself, and its inputs. Files from a source
- * always count by their content. Files from a stage count in one of the ways of enum key_kind. A
- * stage's definition is a digest of its base and of all its steps with their inputs.
+ * A step's key is a digest of its stage's key so far, the step itself, and its inputs. Files from a
+ * source always count by their content. Files from a stage count in one of the ways of enum
+ * key_kind. A stage's key is a digest of its base and of each step's origin and layers. A step's
+ * origin is its key by content, whichever key has found its result. A stage's definition is a
+ * digest of its base and of all its steps with their inputs.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +16,7 @@
 #include "runtime/image/format/digest.h"
 
 /* Change this if a step would now give another result than it did in an earlier release. */
-#define KEY_VERSION "shoal-build-1"
+#define KEY_VERSION "shoal-build-2"
 
 bool step_changes_files(const struct plan_step *step)
 {
@@ -31,6 +33,13 @@ size_t step_input_count(const struct plan_step *step)
 struct plan_input step_input(const struct plan_step *step, size_t i)
 {
 	return step->run ? step->run->mounts.v[i].input : step->copy->items.v[i].input;
+}
+
+const char *step_metadata(const struct solver *s, const struct plan_step *step)
+{
+	if (!s->job->request->classic || step_changes_files(step))
+		return NULL;
+	return step->history ? step->history : step->instruction;
 }
 
 /* Adds a string with its terminator, so that neighbouring strings cannot be confused. */
@@ -137,12 +146,12 @@ static int add_content(struct digest *d, struct solver *s, const struct plan_ste
 	return 0;
 }
 
-/* Returns whether input `i` is a whole root file system, which would be slow to read. */
-static bool mounts_whole_stage(const struct plan_step *step, size_t i)
+bool step_mounts_whole_stage(const struct plan_step *step, size_t i)
 {
 	const char *source = step->run ? str_or_empty(step->run->mounts.v[i].source) : NULL;
 
-	return source && source[strspn(source, "/.")] == '\0';
+	return source && step_input(step, i).kind == PLAN_STAGE &&
+	       source[strspn(source, "/.")] == '\0';
 }
 
 /* For KEY_DEFINITION, the stages that the step reads must have their definitions. */
@@ -162,8 +171,8 @@ static int add_inputs(struct digest *d, struct solver *s, const struct plan_step
 			add_text(d, "");
 		else if (from_stage && kind == KEY_DEFINITION)
 			add_text(d, s->stages[input.index].definition.text);
-		else if (from_stage && (kind == KEY_LAYERS || mounts_whole_stage(step, i)))
-			add_text(d, s->stages[input.index].state.chain);
+		else if (from_stage && (kind == KEY_LAYERS || step_mounts_whole_stage(step, i)))
+			add_text(d, s->stages[input.index].key.text);
 		else
 			rc = add_content(d, s, step, i, e);
 	}
@@ -200,9 +209,12 @@ static int stage_define(struct solver *s, struct solver_stage *stage, struct err
 		plan->base.kind == PLAN_STAGE ? &s->stages[plan->base.index] : NULL;
 	auto_digest *d = digest_new();
 
-	add_text(d, base ? base->definition.text : plan->image.chain);
+	add_text(d, base ? base->definition.text : plan->image.exported);
+	add_text(d, base ? "" : plan->image.origin);
 	stage->uncacheable = plan->no_cache || (base && base->uncacheable);
 	LIST_EACH (step, &plan->steps) {
+		if (step_metadata(s, step))
+			add_text(d, step_metadata(s, step));
 		if (!step_changes_files(step))
 			continue;
 		add_step(d, s->job->request, plan, step);
@@ -250,19 +262,29 @@ static int inputs_define(struct solver *s, const struct plan_step *step, struct 
 	return rc;
 }
 
-int step_key(struct solver *s, const struct plan_stage *stage, const struct plan_step *step,
-	     const struct build_state *parent, enum key_kind kind, struct cache_key *ret,
-	     struct err *e)
+int step_key(const struct solver_stage *stage, const struct plan_step *step, enum key_kind kind,
+	     struct cache_key *ret, struct err *e)
 {
+	struct solver *s = stage->solver;
 	auto_digest *d = digest_new();
 	int rc = kind == KEY_DEFINITION ? inputs_define(s, step, e) : 0;
 
 	if (rc < 0)
 		return rc;
-	add_text(d, step->copy && step->copy->link ? "" : parent->chain);
-	add_step(d, s->job->request, stage, step);
+	add_text(d, step->copy && step->copy->link ? "" : stage->key.text);
+	add_step(d, s->job->request, stage->plan, step);
 	rc = add_inputs(d, s, step, kind, e);
 	if (rc == 0)
 		digest_end(d, ret->text);
 	return rc;
+}
+
+void stage_key_extend(struct solver_stage *stage, const char *origin)
+{
+	auto_digest *d = digest_new();
+
+	add_text(d, stage->key.text);
+	add_text(d, origin);
+	add_text(d, stage->state.exported);
+	digest_end(d, stage->key.text);
 }

@@ -47,7 +47,7 @@ static void history_add(const struct build_request *request, const struct solver
 	for (size_t at = 0; at < stage->plan->steps.n; at++) {
 		const struct plan_step *plan = &stage->plan->steps.v[at];
 		const struct solver_step *step = &stage->steps[at];
-		bool adds_layer = strcmp(step->state.chain, below->chain) != 0;
+		bool adds_layer = strcmp(step->state.exported, below->exported) != 0;
 
 		below = &step->state;
 		/* A cached step, such as COPY --link, may be older than the steps below it. */
@@ -73,8 +73,8 @@ static int image_squash(const struct solver *s, const struct build_state *base,
 		return e->code;
 	*LIST_ADD(&image->config.history) = (struct image_history){
 		.created_ns = image->config.created_ns,
-		.comment = xasprintf("merge %s to %s", full.chain, base->chain),
-		.empty_layer = strcmp(image->state.chain, base->chain) == 0,
+		.comment = xasprintf("merge %s to %s", full.exported, base->exported),
+		.empty_layer = strcmp(image->state.exported, base->exported) == 0,
 	};
 	return 0;
 }
@@ -100,6 +100,7 @@ static int image_assemble(const struct solver *s, uint32_t target, struct build_
 		history_add(request, lineage.stages.v[i], config);
 	if (request->squash && image_squash(s, &first->from.state, image, e) < 0)
 		return e->code;
+	memcpy(image->state.origin, stage->key.text, sizeof image->state.origin);
 	str_set(&config->rootfs.type, "layers");
 	strs_done(&config->rootfs.diff_ids);
 	return lease_diff_ids(s->job->lease, &image->state, &config->rootfs.diff_ids, e);

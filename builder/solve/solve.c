@@ -1,6 +1,7 @@
 /*
  * The phases of a build: loading the Dockerfile, planning, and running the stages.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "builder/export/base_image.h"
@@ -21,14 +22,21 @@ static int prior_result_resolve(const struct build_job *job, const char *key, co
 {
 	auto_free char *for_platform = xasprintf("%s::%s", key, platform);
 	const struct build_prior_result *prior = MAP_GET(&job->request->inputs, for_platform);
+	auto_free char *chain = NULL;
+	char *origin;
 	int rc = 1;
 
 	if (!prior)
 		prior = MAP_GET(&job->request->inputs, key);
 	if (!prior)
 		return err_set(e, -ENOENT, "the client did not send the build input %s", key);
-	if (str_is_set(prior->chain))
-		rc = lease_chain(job->lease, prior->chain, &ret->state, e);
+	chain = xstrdup(str_or_empty(prior->chain)); /* "CHAIN@ORIGIN" */
+	origin = strchr(chain, '@');
+	if (origin)
+		*origin++ = '\0';
+	if (*chain)
+		rc = lease_chain(job->lease, chain, &ret->state, e);
+	(void)snprintf(ret->state.origin, sizeof ret->state.origin, "%s", str_or_empty(origin));
 	if (rc == 0)
 		return err_set(e, -ENOENT,
 			       "the result of the target %s is no longer in the build cache; "
@@ -105,6 +113,7 @@ static int dockerfile_run(struct solver *s, const struct build_dockerfile *file,
 	*epoch_s = TAKE_PTR(plan.epoch_s);
 	s->plan = &plan;
 	rc = solver_run(s, e);
+	lease_steps_done(s->job->lease);
 	if (rc == 0)
 		rc = solver_result(s, ret, e);
 	solver_done(s);

@@ -16,7 +16,7 @@ struct cache_key {
 
 /* How a key identifies the files that a step reads from other stages. */
 enum key_kind {
-	KEY_LAYERS,     /* by the stages' chain IDs */
+	KEY_LAYERS,     /* by the stages' own keys, which cover their steps and layers */
 	KEY_DEFINITION, /* by the stages' definitions, which are known without building them */
 	KEY_CONTENT,    /* by the digests of the selected files */
 	KEY_KINDS,
@@ -38,6 +38,8 @@ struct solver_stage {
 	struct solver_step from;
 	struct solver_step *steps;
 	struct build_state state; /* after the last step so far */
+	struct cache_key key;     /* covers its steps so far, their inputs and their layers */
+	bool forced;              /* one of those steps has run because of --no-cache */
 
 	/* Protected by `lock`. */
 	size_t next;   /* the index of the current step */
@@ -113,13 +115,18 @@ bool step_changes_files(const struct plan_step *step);
 /* A step's inputs are the items of a copy, or the mounts of a RUN. */
 size_t step_input_count(const struct plan_step *step);
 struct plan_input step_input(const struct plan_step *step, size_t i);
+/* Returns whether input `i` is a stage's whole root file system, which would be slow to read. */
+bool step_mounts_whole_stage(const struct plan_step *step, size_t i);
 /*
- * Computes one of the keys of a step on top of `parent`. Except for KEY_DEFINITION, the stages that
- * the step reads must be finished.
+ * Computes one of the keys of the stage's next step. Except for KEY_DEFINITION, the stages that the
+ * step reads must be finished.
  */
-int step_key(struct solver *s, const struct plan_stage *stage, const struct plan_step *step,
-	     const struct build_state *parent, enum key_kind kind, struct cache_key *ret,
-	     struct err *e);
+int step_key(const struct solver_stage *stage, const struct plan_step *step, enum key_kind kind,
+	     struct cache_key *ret, struct err *e);
+/* Extends the stage's key with its current layers, and with the `origin` that led to them. */
+void stage_key_extend(struct solver_stage *stage, const char *origin);
+/* Returns what a step that changes no files adds to the keys of later steps, or NULL. */
+const char *step_metadata(const struct solver *s, const struct plan_step *step);
 /* Returns whether a stage that the step reads depends on --no-cache. Needs its KEY_DEFINITION. */
 bool step_reads_uncacheable(struct solver *s, const struct plan_step *step);
 

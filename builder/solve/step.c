@@ -1,6 +1,7 @@
 /*
  * Solving the steps of a stage: each is found in the cache, or executed and recorded.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "builder/files/files.h"
@@ -32,8 +33,46 @@ static int key_compute(struct attempt *a, enum key_kind kind, struct err *e)
 {
 	if (a->step->keys[kind].text[0])
 		return 0;
-	return step_key(a->solver, a->stage->plan, a->plan, &a->stage->state, kind,
-			&a->step->keys[kind], e);
+	return step_key(a->stage, a->plan, kind, &a->step->keys[kind], e);
+}
+
+/* Returns whether --no-cache applies to the step or to one before it. Its inputs are finished. */
+static bool is_forced(const struct attempt *a)
+{
+	const struct plan_step *plan = a->plan;
+
+	for (size_t i = 0; i < step_input_count(plan); i++)
+		if (step_mounts_whole_stage(plan, i) &&
+		    a->solver->stages[step_input(plan, i).index].forced)
+			return true;
+	return a->stage->plan->no_cache || (a->stage->forced && !(plan->copy && plan->copy->link));
+}
+
+static int lookup_local(struct attempt *a, const char *key, struct err *e)
+{
+	struct build_state *recorded = &a->step->recorded;
+	auto_free char *origin = NULL;
+	int rc = lease_lookup_text(a->solver->job->lease, key, recorded,
+				   reads_stages(a->plan) ? &origin : NULL, e);
+
+	(void)snprintf(recorded->origin, sizeof recorded->origin, "%s", str_or_empty(origin));
+	return rc;
+}
+
+static int lookup_remote(struct attempt *a, const char *key, struct err *e)
+{
+	static const struct build_state empty;
+	const struct build_job *job = a->solver->job;
+	const struct build_state *parent =
+		a->plan->copy && a->plan->copy->link ? &empty : &a->stage->state;
+	struct build_state imported, *recorded = &a->step->recorded;
+	int rc = remote_cache_lookup(a->solver->remote, key, a->step->vertex, &imported, e);
+
+	if (rc != CACHE_HIT)
+		return rc;
+	rc = lease_import(job->lease, parent, &imported, job->request->epoch_s, recorded, e);
+	memcpy(recorded->origin, imported.origin, sizeof recorded->origin);
+	return rc < 0 ? rc : CACHE_HIT;
 }
 
 /* Looks up one key: first in the local cache if `local` is set, and then in the imported ones. */
@@ -43,15 +82,15 @@ static int lookup(struct attempt *a, enum key_kind kind, bool local, struct err 
 	const char *key = a->step->keys[kind].text;
 	int rc = key_compute(a, kind, e);
 
-	if (rc < 0 || a->stage->plan->no_cache)
+	if (rc < 0)
 		return rc;
-	if (kind == KEY_DEFINITION && step_reads_uncacheable(s, a->plan))
+	if (kind == KEY_DEFINITION ? a->stage->plan->no_cache || a->stage->forced ||
+					     step_reads_uncacheable(s, a->plan)
+				   : is_forced(a))
 		return CACHE_MISS;
-	rc = local ? lease_lookup(s->job->lease, key, &a->step->recorded, e) : CACHE_MISS;
+	rc = local ? lookup_local(a, key, e) : CACHE_MISS;
 	a->known[kind] = rc == CACHE_HIT;
-	if (rc == CACHE_MISS && s->remote)
-		rc = remote_cache_lookup(s->remote, key, a->step->vertex, &a->step->recorded, e);
-	return rc;
+	return rc == CACHE_MISS && s->remote ? lookup_remote(a, key, e) : rc;
 }
 
 /* Calls `wait` for each stage that the step reads. Returns the lowest result, and at most 1. */
@@ -125,6 +164,8 @@ static int execute(struct attempt *a, struct err *e)
 		if (solver_input_tree(a->solver, step_input(plan, i), &trees[i], e) < 0)
 			return e->code;
 	(void)progress_start(job->progress, a->step->vertex);
+	if (plan->run && lease_exact_times(job->lease, parent, job->cancel, e) < 0)
+		return e->code;
 	if (plan->run)
 		return run_execute(job, &run, result, &a->exit_code, e);
 	if (plan->copy)
@@ -132,15 +173,24 @@ static int execute(struct attempt *a, struct err *e)
 	return files_mkdir(job, plan->mkdir, parent, result, e);
 }
 
-/* Records the result under the keys that the local cache lacks. */
+/*
+ * Records the result under the keys that the local cache lacks. The records of a step with several
+ * keys hold its origin, because a later hit may not know the key by content.
+ */
 static int record(struct attempt *a, struct err *e)
 {
-	int rc = reads_stages(a->plan) ? key_compute(a, KEY_DEFINITION, e) : 0;
+	const struct cache_key *keys = a->step->keys;
+	struct build_state *recorded = &a->step->recorded;
+	bool several = reads_stages(a->plan);
+	int rc = several ? key_compute(a, KEY_DEFINITION, e) : 0;
 
+	if (!several || keys[KEY_CONTENT].text[0])
+		memcpy(recorded->origin, keys[KEY_CONTENT].text, sizeof recorded->origin);
 	for (size_t kind = 0; rc == 0 && kind < KEY_KINDS; kind++)
-		if (a->step->keys[kind].text[0] && !a->known[kind])
-			rc = lease_record(a->solver->job->lease, a->step->keys[kind].text,
-					  &a->step->recorded, a->plan->instruction, e);
+		if (keys[kind].text[0] && !a->known[kind])
+			rc = lease_record_text(a->solver->job->lease, keys[kind].text, recorded,
+					       a->plan->instruction,
+					       several ? recorded->origin : NULL, e);
 	return rc;
 }
 
@@ -152,7 +202,9 @@ static int execute_once(struct attempt *a, struct err *e)
 	auto_key_claim claim = {0};
 	int rc;
 
-	if (!a->stage->plan->no_cache) {
+	if (is_forced(a)) {
+		a->stage->forced = true;
+	} else {
 		rc = key_claim(s->shared, key, s->job->cancel, &claim, e);
 		if (rc == 0)
 			rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
@@ -211,6 +263,37 @@ static int link_step_solve(struct attempt *a, struct err *e)
 	return files_step_solve(&ordinary, e);
 }
 
+/* Solves an instruction that changes no files. In a classic build, later steps depend on it. */
+static int metadata_step_solve(struct attempt *a, const struct solver_step *previous, struct err *e)
+{
+	struct solver_stage *stage = a->stage;
+	struct build_lease *lease = a->solver->job->lease;
+	const char *text = step_metadata(a->solver, a->plan);
+	bool follows_hit = previous->vertex && previous->vertex->cached;
+	struct build_state state;
+	int rc;
+
+	if (!text)
+		return follows_hit;
+	stage_key_extend(stage, text);
+	/* The record only tells the client whether it has built this instruction before. */
+	rc = stage->plan->no_cache || stage->forced
+		     ? CACHE_MISS
+		     : lease_lookup(lease, stage->key.text, &state, e);
+	if (rc != CACHE_MISS)
+		return rc;
+	rc = lease_record(lease, stage->key.text, &stage->state, a->plan->instruction, e);
+	return rc < 0 ? rc : follows_hit && a->solver->remote;
+}
+
+/* Returns the key by content, which is the only key of a step that reads no stage. */
+static const char *step_origin(const struct solver_step *step)
+{
+	if (step->recorded.origin[0])
+		return step->recorded.origin;
+	return step->keys[step->keys[KEY_DEFINITION].text[0] ? KEY_DEFINITION : KEY_LAYERS].text;
+}
+
 /* Gives a classic build's step the digest that stands in for an intermediate image's ID. */
 static void result_set(struct solver_step *step, const struct solver_step *previous)
 {
@@ -219,7 +302,7 @@ static void result_set(struct solver_step *step, const struct solver_step *previ
 	if (previous)
 		digest_add(d, previous->result.text, DIGEST_TEXT_LEN);
 	digest_add(d, step->vertex->name, strlen(step->vertex->name));
-	digest_add(d, step->state.chain, strlen(step->state.chain));
+	digest_add(d, step->state.exported, strlen(step->state.exported));
 	digest_end(d, step->result.text);
 	step->vertex->result = step->result.text;
 }
@@ -238,8 +321,8 @@ static int step_solve(struct solver_stage *stage, size_t at)
 		rc = link_step_solve(&a, &e);
 	else if (rc == 0 && step_changes_files(a.plan))
 		rc = files_step_solve(&a, &e);
-	else if (rc == 0 && previous->vertex && previous->vertex->cached)
-		rc = CACHE_HIT;
+	else if (rc == 0)
+		rc = metadata_step_solve(&a, previous, &e);
 	if (rc == STAGE_NOT_NEEDED)
 		return rc;
 	if (rc < 0) {
@@ -250,6 +333,8 @@ static int step_solve(struct solver_stage *stage, size_t at)
 	}
 
 	stage->state = step->state;
+	if (step_changes_files(a.plan))
+		stage_key_extend(stage, step_origin(step));
 	(void)pthread_mutex_lock(&s->lock);
 	stage->next = at + 1;
 	(void)pthread_mutex_unlock(&s->lock);
@@ -270,6 +355,7 @@ static int base_wait(struct solver_stage *stage, struct err *e)
 
 	if (stage->plan->base.kind != PLAN_STAGE) {
 		stage->state = stage->plan->image;
+		stage_key_extend(stage, stage->state.origin);
 		return 0;
 	}
 	base = &stage->solver->stages[stage->plan->base.index];
@@ -283,6 +369,8 @@ static int base_wait(struct solver_stage *stage, struct err *e)
 	if (rc < 0)
 		return rc;
 	stage->state = base->state;
+	stage->key = base->key;
+	stage->forced = base->forced;
 	return 0;
 }
 

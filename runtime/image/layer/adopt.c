@@ -20,6 +20,7 @@
 #include "base/tar/tar.h"
 #include "runtime/image/layer/merged.h"
 #include "runtime/image/layer/recipe.h"
+#include "runtime/image/layer/times.h"
 #include "runtime/image/layer/tree_impl.h"
 
 #define BLOCK (256u << 10)
@@ -39,6 +40,7 @@ struct adoption {
 	struct tree tree; /* for lookups in the lower layers */
 	struct digest *digest;
 	struct recipe_writer *recipe;
+	struct times_list times;
 	struct buf path;                  /* of the current file */
 	struct buf header;                /* bytes of the tar that are not yet hashed */
 	struct buf checked;               /* scratch space for tree_path() */
@@ -119,7 +121,7 @@ static int tar_content(struct adoption *a, int fd, uint64_t size)
 	return rc;
 }
 
-/* Returns the time that the file has in the layer. */
+/* Returns the time that the file has in the tar. */
 static time_t layer_time(const struct adoption *a, const struct stat *st)
 {
 	const int64_t *epoch_s = a->job->epoch_s;
@@ -361,17 +363,21 @@ static int adopt_dir(struct adoption *a, int dir, const char *name, const struct
 	return rc < 0 ? rc : adopt_content(a, fd);
 }
 
+/* Lists the file if unpacking the tar would give it another time. */
 static int adopt_time(struct adoption *a, int dir, const char *name, const struct stat *st)
 {
-	const struct timespec times[2] = {
-		{.tv_sec = layer_time(a, st)},
-		tree_mtime((struct timespec){.tv_sec = layer_time(a, st)}, S_ISLNK(st->st_mode))};
+	const struct timespec tar =
+		tree_mtime((struct timespec){.tv_sec = layer_time(a, st)}, S_ISLNK(st->st_mode));
 
+	if (st->st_mtim.tv_sec != tar.tv_sec || st->st_mtim.tv_nsec != 0) {
+		times_add(&a->times, &(struct times_entry){path_of(a), S_ISDIR(st->st_mode),
+							   st->st_mtim, tar.tv_sec});
+		a->result.n_times++;
+	}
 	/* A directory's time may have changed since `st`, through the removal of an entry. */
-	if (!S_ISDIR(st->st_mode) && st->st_mtim.tv_sec == times[1].tv_sec &&
-	    st->st_mtim.tv_nsec == 0)
-		return 0;
-	if (utimensat(dir, name, times, AT_SYMLINK_NOFOLLOW) < 0)
+	if (S_ISDIR(st->st_mode) &&
+	    utimensat(dir, name, (const struct timespec[]){st->st_atim, st->st_mtim},
+		      AT_SYMLINK_NOFOLLOW) < 0)
 		return err_sys(a->e, "cannot set the modification time of /%s", path_of(a));
 	return 0;
 }
@@ -396,7 +402,7 @@ static int adopt_name(struct adoption *a, int dir, const char *name)
 	if (!S_ISDIR(st.st_mode) && st.st_nlink > 1)
 		rc = adopt_hardlink(a, dir, name, &st);
 	if (rc != 0)
-		return MIN_OF(rc, 0);
+		return rc < 0 ? rc : adopt_time(a, dir, name, &st);
 	if (S_ISDIR(st.st_mode))
 		rc = adopt_dir(a, dir, name, &st);
 	else if (S_ISREG(st.st_mode))
@@ -433,7 +439,11 @@ static int adopt_root(struct adoption *a, int root)
 	if (rc == 0)
 		rc = recipe_writer_open(a->job->layer_dir, &a->recipe, a->e);
 	if (rc == 0)
+		rc = times_create(a->job->layer_dir, &a->times, a->e);
+	if (rc == 0)
 		rc = adopt_content(a, root);
+	if (rc == 0)
+		rc = times_finish(&a->times, a->e);
 	if (rc < 0)
 		return rc;
 	(void)tar_zeros_write(TAR_END, &a->header);
@@ -467,6 +477,7 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 		free(l);
 	}
 	recipe_writer_close(a->recipe);
+	times_close(&a->times);
 	digest_free(a->digest);
 	tree_done(&a->tree);
 	buf_done(&a->path);

@@ -318,6 +318,7 @@ static int snapshot_outlives_image(struct image_store *store, const char *contai
 	return rc < 0 ? rc : rc == DB_ROW;
 }
 
+/* Deletes the container's row. Returns what snapshot_outlives_image() did before, or -errno. */
 static int snapshot_forget(struct image_store *store, const char *container, struct strs *trash,
 			   struct err *e)
 {
@@ -337,7 +338,7 @@ static int snapshot_forget(struct image_store *store, const char *container, str
 	if (rc == 0)
 		rc = store_layers_discard(held, &gone, trash, e);
 	free(gone.n.v);
-	return rc;
+	return rc < 0 ? rc : outlives;
 }
 
 int snapshot_remove(struct image_store *store, const char *container_id, struct err *e)
@@ -349,6 +350,10 @@ int snapshot_remove(struct image_store *store, const char *container_id, struct 
 	if (rc < 0)
 		return rc;
 	rc = snapshot_forget(store, container_id, &trash, e);
+	if (rc > 0) {
+		store_notify_removal(store);
+		rc = 0;
+	}
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(parts); i++) {
 		auto_free char *path = xasprintf(DIR_CONTAINERS "/%s/%s", container_id, parts[i]);
 

@@ -82,7 +82,7 @@ int cached_layer_add(struct image_store *store, const char *dir, int64_t parent,
 					    .work = dir};
 	int rc = fd < 0 ? -errno : layer_dir_mark_disposable(fd);
 
-	if (rc < 0)
+	if (rc < 0 && rc != -EEXIST)
 		return err_code(e, rc, "cannot create a file in the layer's directory");
 	return layer_add(store, &needed, layer->size, &layer->number, e);
 }
@@ -174,6 +174,22 @@ int cached_layers_kept(struct image_store *store, struct cached_numbers *ret, st
 int cached_layers_shared(struct image_store *store, struct cached_numbers *ret, struct err *e)
 {
 	return select_numbers(store, WITH_USED_LAYERS " SELECT n FROM used ORDER BY n", ret, e);
+}
+
+void cached_watch_removals(struct image_store *store, void (*removed)(void *arg), void *arg)
+{
+	pthread_mutex_lock(&store->watch_lock);
+	store->on_removal = removed;
+	store->on_removal_arg = arg;
+	pthread_mutex_unlock(&store->watch_lock);
+}
+
+void store_notify_removal(struct image_store *store)
+{
+	pthread_mutex_lock(&store->watch_lock);
+	if (store->on_removal)
+		store->on_removal(store->on_removal_arg);
+	pthread_mutex_unlock(&store->watch_lock);
 }
 
 static int number_compare(const void *a, const void *b)

@@ -52,6 +52,11 @@ int cached_layers_drop(struct image_store *store, const struct cached_numbers *l
 int cached_layers_kept(struct image_store *store, struct cached_numbers *ret, struct err *e);
 /* Appends the layers that images or containers use, in ascending order. */
 int cached_layers_shared(struct image_store *store, struct cached_numbers *ret, struct err *e);
+/*
+ * Has the store call `removed` whenever images or containers may have stopped using a layer. It is
+ * called without the store's lock and may block. NULL ends the calls, and waits for a running one.
+ */
+void cached_watch_removals(struct image_store *store, void (*removed)(void *arg), void *arg);
 void cached_numbers_sort(struct cached_numbers *numbers);
 /* Returns whether the sorted list has this number. */
 bool cached_numbers_has(const struct cached_numbers *sorted, int64_t number);

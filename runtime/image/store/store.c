@@ -247,6 +247,7 @@ int image_store_open(const char *data_root, struct image_store **ret, struct err
 	store->root_fd = store->layers_fd = store->lock_fd = -1;
 	pthread_mutex_init(&store->lock, NULL);
 	pthread_mutex_init(&store->holds_lock, NULL);
+	pthread_mutex_init(&store->watch_lock, NULL);
 	pthread_cond_init(&store->unpacked, NULL);
 	rc = store_setup(store, e);
 	if (rc < 0) {
@@ -268,6 +269,7 @@ void image_store_close(struct image_store *store)
 	pthread_cond_destroy(&store->unpacked);
 	pthread_mutex_destroy(&store->lock);
 	pthread_mutex_destroy(&store->holds_lock);
+	pthread_mutex_destroy(&store->watch_lock);
 	strs_done(&store->busy);
 	strs_done(&store->arriving);
 	strs_done(&store->unrecorded);

@@ -56,6 +56,9 @@ struct image_store {
 	struct strs unrecorded;     /* see image_store_unrecorded() */
 	pthread_mutex_t holds_lock; /* protects only `holds`, and may be taken under `lock` */
 	struct image_hold *holds;
+	pthread_mutex_t watch_lock; /* protects the next two, and is never taken under `lock` */
+	void (*on_removal)(void *arg);
+	void *on_removal_arg;
 };
 
 struct image_store *store_lock(struct image_store *store);
@@ -86,6 +89,10 @@ bool label_matches(const struct strmap *labels, const char *want);
 int store_names(struct image_store *store, const char *id, struct strs *ret, struct err *e);
 /* Assigns a full name to an image, moving it if necessary. Runs in the caller's transaction. */
 int store_name_put(struct image_store *store, const char *text, const char *id, struct err *e);
+
+/* Notifies the build cache of a removal; see cached_watch_removals(). Call this without the lock.
+ */
+void store_notify_removal(struct image_store *store);
 
 /* ---- Task images (store_task.c, store_hold.c) ---- */
 

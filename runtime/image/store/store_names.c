@@ -329,8 +329,10 @@ static int removing_perform(struct removing *r, const char *given)
 
 	*r->ret = (struct image_removed){0};
 	rc = removing_locked(r, given, &trash);
-	if (rc == 0)
+	if (rc == 0) {
+		store_notify_removal(r->store);
 		rc = trash_remove(r->store, &trash, r->e);
+	}
 	strs_done(&trash);
 	strs_done(&r->names);
 	strs_done(&r->containers);

@@ -122,6 +122,17 @@ static inline struct build_state recorded(const char *key, const struct build_st
 	return state;
 }
 
+/* Ends the build's steps, and exports a state. */
+static inline struct build_state exported(const struct build_state *state)
+{
+	struct build_state result;
+
+	lease_steps_done(rig.lease);
+	ok(lease_export(rig.lease, state, NULL, &result, &e));
+	assert_string_equal(result.chain, state->exported);
+	return result;
+}
+
 /* Asserts that a script succeeds in the state's root. */
 static inline void check(const struct build_state *state, const char *script)
 {

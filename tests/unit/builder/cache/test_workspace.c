@@ -41,8 +41,9 @@ static void tree_describe(char *dir, struct buf *ret)
 }
 
 /* Asserts that the top layer's tar has its diff ID, and that unpacking it gives the same files. */
-static void assert_round_trip(const struct build_state *state)
+static void assert_round_trip(const struct build_state *draft)
 {
+	const struct build_state image = exported(draft), *state = &image;
 	auto_free char *diff = cached_layer_path(rig.store, state->layer);
 	auto_free char *dir = xasprintf("%s/..", diff);
 	auto_free char *copy_diff = xasprintf("%s/copy/diff", rig.place.dir);
@@ -131,8 +132,8 @@ static void equal_steps_share_one_layer(void **state)
 
 	ok(step_try(&empty, "mkdir d; echo 1 >d/a; echo 2 >d/b; touch -d @5 old", &epoch_s, &a));
 	ok(step_try(&empty, "touch -d @5 old; mkdir d; echo 2 >d/b; echo 1 >d/a", &epoch_s, &b));
-	assert_string_equal(a.chain, b.chain);
-	assert_int_equal(n_entries(&rig.place, "layers"), 2);
+	a = exported(&a);
+	assert_int_equal(exported(&b).layer, a.layer);
 	check(&a, "test \"$(stat -c %Y d d/a old | xargs)\" = '1000000000 1000000000 5'");
 }
 
@@ -245,9 +246,9 @@ static void stacking_keeps_the_diff_id_up_to_the_layer_limit(void **state)
 	assert_int_equal(again.layer, stacked.layer);
 	check(&stacked, "test \"$(ls d | xargs)\" = 'a b'");
 	ok(lease_diff_ids(rig.lease, &stacked, &ids, &e));
-	assert_string_equal(ids.v[1], top.chain);
+	assert_string_equal(ids.v[1], top.exported);
 	layer = openat(rig.place.fd, "layers/3", O_RDONLY | O_CLOEXEC);
-	ok(layer_write(layer, top.chain, tar, &e));
+	ok(layer_write(layer, top.exported, tar, &e));
 	strs_done(&ids);
 	ok(lease_stack(rig.lease, &base, &empty, &again, &e));
 	assert_string_equal(again.chain, base.chain);
@@ -266,6 +267,7 @@ static void squashing_keeps_what_is_visible(void **state)
 	struct strs ids = {0};
 
 	top = step(&top, "mkdir a; touch a/2 b/2; ln a/2 a/3; rm temporary; chmod 700 c");
+	lease_steps_done(rig.lease);
 	ok(lease_squash(rig.lease, &base, &top, &squashed, &e));
 	ok(lease_diff_ids(rig.lease, &squashed, &ids, &e));
 	assert_int_equal(ids.n, 2);

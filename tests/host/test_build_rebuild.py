@@ -1,0 +1,343 @@
+"""
+A build from the cache gives the same files as one without it.
+
+The seeded tests generate a Dockerfile, build it, change one input and build it again. The result must equal that of
+--no-cache, and the steps that run again must be those that dockerd 26.1 runs.
+"""
+
+import io
+import json
+import os
+import random
+import re
+import signal
+import subprocess
+import tarfile
+import uuid
+
+import buildlib
+import cgrouplib
+import imagelib
+import needs
+import outside
+import pytest
+from apilib import Dockerd
+from buildlib import cached_steps, inspect, output_of, write_tree
+from disklib import own_daemon
+from enginelib import IMAGE, TOP
+from waiting import chosen_seed, wait_for
+
+pytestmark = needs.ENGINE
+
+EPOCH = 1700000000
+WITH_EPOCH = f"--build-arg=SOURCE_DATE_EPOCH={EPOCH}"
+RANDOM = "cat /proc/sys/kernel/random/uuid"
+MB = 1 << 20
+
+
+def build(daemon, context, *flags, **options):
+    return buildlib.build(daemon, context, "--network=none", *flags, **options)
+
+
+def unique():
+    return "u" + uuid.uuid4().hex[:10]
+
+
+def project(directory, *lines, **files):
+    """Writes a context whose Dockerfile shares no step with other tests."""
+    return write_tree(directory, {"Dockerfile": "\n".join([f"FROM {IMAGE}", f"WORKDIR /{directory.name}", *lines]),
+                                  **files})
+
+
+def make(source, target):
+    """Returns a command that copies `source` unless `target` is up to date. busybox's -nt ignores nanoseconds."""
+    return f'if [ "$(stat -c %y {source})" ">" "$(stat -c %y {target})" ]; then cp {source} {target}; fi'
+
+
+def prune(daemon):
+    return buildlib.command(daemon, "shoal", "builder", "prune", "-af")
+
+
+# ---- Generated Dockerfiles ----
+
+# Each pattern has at most one input: a file, a build argument or a comment. It may leave a result in the file {out}.
+PATTERNS = [
+    ["COPY {file} {out}"],
+    ["COPY --link {file} {out}"],
+    ["ADD {file} {out}.added", "RUN cat /*.out {out}.added | md5sum >{out}"],
+    ["ARG {argument}", "RUN echo ${argument} >{out}"],
+    ["RUN echo {comment}"],
+    ["RUN --mount=type=bind,source={file},target=/in cp /in {out}"],
+    ["RUN --mount=type=bind,source={file},target=/in {cache} cp /in /cache/built", "RUN {cache} cp /cache/built {out}"],
+    ["COPY {file} {out}.c", "RUN {cache} " + make("{out}.c", "/cache/built") + "; cp /cache/built {out}"],
+    ["RUN echo dummy >{out}", "COPY {file} {out}.c", "RUN touch {out}.c", "RUN " + make("{out}.c", "{out}")],
+    ["COPY {file} {out}.c", "RUN echo {comment}", "RUN stat -c %y {out}.c >{out}"],
+]
+STAGE_PATTERNS = [
+    ["COPY --from={stage} /sum {out}"],
+    ["RUN --mount=from={stage},source=/sum,target=/in {cache} cp /in /cache/built",
+     "RUN {cache} cp /cache/built {out}"],
+    ["RUN --mount=from={stage},target=/in {cache} cp /in/sum /cache/built", "RUN {cache} cp /cache/built {out}"],
+]
+
+
+class Generated:
+    """A random Dockerfile in which every stage contributes to the last one."""
+
+    def __init__(self, directory, seed):
+        self.chance, self.directory, self.name = random.Random(seed), directory, unique()
+        self.epoch = self.chance.random() < 0.5
+        self.values, self.stages = {}, []
+        for number in range(self.chance.randint(1, 3)):
+            inherits = number > 0 and self.chance.random() < 0.3
+            patterns = self.chance.sample(PATTERNS, 3)
+            if number > 0 and not inherits:
+                patterns.insert(self.chance.randrange(4), self.chance.choice(STAGE_PATTERNS))
+            lines = [f"FROM {f's{number - 1}' if inherits else IMAGE} AS s{number}",
+                     f"RUN echo {self.name} >/{number}.out"]
+            for position, pattern in enumerate(patterns):
+                lines += self.instantiate(pattern, f"{number}_{position}", f"s{number - 1}")
+            self.stages.append([*lines, f"RUN cat /*.out | md5sum >/sum # {number}"])
+        for name in self.values:
+            self.set(name, "first")
+
+    def instantiate(self, pattern, suffix, stage):
+        inputs = {kind: f"{kind}{suffix}" for kind in ("file", "argument", "comment")}
+        lines = [line.format(out=f"/{suffix}.out", stage=stage, **inputs,
+                             cache=f"--mount=type=cache,id={self.name}{suffix},target=/cache") for line in pattern]
+        self.values.update({name: None for name in inputs.values() if any(name in line for line in lines)})
+        return lines
+
+    def expanded(self, line):
+        return re.sub(r"comment\w+", lambda match: f"{match[0]} {self.values[match[0]]}", line)
+
+    def set(self, name, value):
+        self.values[name] = value
+        write_tree(self.directory, {"Dockerfile": self.text(), **({name: value} if name.startswith("file") else {})})
+
+    def text(self):
+        return "\n".join(self.expanded(line) for stage in self.stages for line in stage)
+
+    def change(self):
+        """Gives one input a value that it has not had before, and returns its name."""
+        name = self.chance.choice(sorted(self.values))
+        self.set(name, self.values[name] + "-changed")
+        return name
+
+    def runs_after(self, name):
+        """Returns the RUN instructions of the input's stage, from its first use on."""
+        stage = next(lines for lines in self.stages if any(name in line for line in lines))
+        first = next(at for at, line in enumerate(stage) if name in line)
+        return {self.expanded(line) for line in stage[first:] if line.startswith("RUN")}
+
+    def build(self, daemon, *flags, client="shoal"):
+        """Builds the image, and returns the RUN instructions that were executed."""
+        arguments = [f"--build-arg={name}={value}" for name, value in self.values.items() if name[0] == "a"]
+        output = build(daemon, self.directory, "-t", self.name, *arguments, *[WITH_EPOCH] * self.epoch, *flags,
+                       client=client)
+        shown = set(re.findall(r"^#\d+ \[[^\]]*\] (RUN .*)$", output, re.M)) - cached_steps(output)
+        # The display has the values of build arguments.
+        return {re.sub(r"echo first\S* >/(\w+)\.out", r"echo $argument\1 >/\1.out", line) for line in shown}
+
+    def files(self, daemon):
+        return output_of(daemon, self.name, "sh", "-c", "grep . /sum /*.out")
+
+
+@pytest.mark.parametrize("number", [pytest.param(n, marks=[pytest.mark.slow] * (n >= 3)) for n in range(40)])
+def test_a_rebuild_gives_the_same_files_as_no_cache(daemon, tmp_path, number):
+    generated = Generated(tmp_path, f"{chosen_seed()} {number}")
+    generated.build(daemon)
+    for _ in range(2):
+        changed = generated.change()
+        print(f"{generated.text()}\nchanged: {changed}; epoch: {generated.epoch}")
+        assert generated.build(daemon) >= generated.runs_after(changed)
+        files, image = generated.files(daemon), inspect(daemon, generated.name)["Id"]
+        assert generated.build(daemon) == set() and inspect(daemon, generated.name)["Id"] == image
+        generated.build(daemon, "--no-cache")
+        assert generated.files(daemon) == files and "dummy" not in files
+        assert not generated.epoch or inspect(daemon, generated.name)["Id"] == image
+
+
+@pytest.fixture(scope="module")
+def dockerd(tmp_path_factory):
+    peer = Dockerd(tmp_path_factory.mktemp("peer"), outside.docker_26())
+    subprocess.run([TOP / "deploy/mkimage", IMAGE, peer.root / "image.tar"], check=True, timeout=60)
+    peer.start()
+    try:
+        peer.docker("load", "-i", str(peer.root / "image.tar"))
+        yield peer
+    finally:
+        peer.run("system", "prune", "-af", timeout=300)
+        peer.stop()
+        cgrouplib.remove_tree(f"{peer.cgroup}/buildkit")
+        peer.close()
+
+
+@pytest.mark.peers
+@pytest.mark.parametrize("number", range(12))
+def test_the_same_steps_run_again_as_in_dockerd(daemon, dockerd, tmp_path, number):
+    generated = Generated(tmp_path, f"{chosen_seed()} {number}")
+    assert generated.build(daemon, client="buildx") == generated.build(dockerd, client="buildx")
+    for _ in range(2):
+        changed = generated.change()
+        print(f"{generated.text()}\nchanged: {changed}; epoch: {generated.epoch}")
+        ours, theirs = (generated.build(engine, client="buildx") for engine in (daemon, dockerd))
+        # For a mount of a whole stage, dockerd compares the files, and Shoal the instructions.
+        if changed.startswith("comment") and re.search(r"from=s\d,target", generated.text()):
+            assert ours >= theirs
+        else:
+            assert ours == theirs
+        assert generated.files(daemon) == generated.files(dockerd)
+
+
+# ---- Keys ----
+
+@pytest.mark.parametrize("second_stage", ["FROM first\nRUN", f"FROM {IMAGE}\nRUN --mount=from=first,target=/first"],
+                         ids=["base", "mount"])
+def test_a_stage_that_writes_nothing_invalidates_its_users(daemon, tmp_path, second_stage):
+    name = unique()
+    cache = f"--mount=type=cache,id={name},target=/cache"
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE} AS first\n"
+                          f"RUN --mount=target=/src {cache} cat /src/main /proc/sys/kernel/random/uuid >/cache/app\n"
+                          f"{second_stage} {cache} cp /cache/app /"})
+
+    def app(main, *flags):
+        build(daemon, write_tree(tmp_path, {"main": main + "\n"}), "-t", name, *flags)
+        return output_of(daemon, name, "cat", "/app").split()
+
+    old, new = app("old"), app("newer")
+    assert (old[0], new[0]) == ("old", "newer")
+    assert app("newer", "--no-cache-filter=first") != new
+
+
+@pytest.mark.peers
+def test_a_bake_target_that_writes_nothing_invalidates_its_users(daemon, tmp_path):
+    name = unique()
+    cache = f"--mount=type=cache,id={name},target=/cache"
+    targets = {"first": {"dockerfile": "first"}, "default": {"contexts": {"first": "target:first"}, "tags": [name]}}
+    write_tree(tmp_path, {"first": f"FROM {IMAGE}\nRUN --mount=target=/src {cache} cp /src/main /cache",
+                          "Dockerfile": f"FROM first\nRUN {cache} cp /cache/main /",
+                          "docker-bake.json": json.dumps({"target": targets})})
+    for main in ("old", "newer"):
+        buildlib.command(daemon, "buildx", "buildx", "bake", cwd=write_tree(tmp_path, {"main": main}))
+        assert output_of(daemon, name, "cat", "/main") == main
+
+
+def test_an_imported_cache_is_used_only_up_to_an_edited_step(daemon, tmp_path):
+    name, first, last = unique(), f"RUN {RANDOM} >first", f"RUN {RANDOM} >last"
+    build(daemon, project(tmp_path, first, "RUN echo Monday", last), "-t", name, "--cache-to=type=inline")
+    prune(daemon)
+    output = build(daemon, project(tmp_path, first, "RUN echo Friday", last), "--cache-from", name)
+    assert cached_steps(output) & {first, last} == {first}
+
+
+@pytest.mark.parametrize("instruction", ["LABEL a={}", "EXPOSE {}", "CMD {}", "ARG A={}", "ENV A={}", "LABEL a=$B"])
+def test_metadata_invalidates_later_steps_only_in_a_classic_build(daemon, tmp_path, instruction):
+    def cached(value, client):
+        project(tmp_path, "ARG B", instruction.format(value), "COPY file .", file="1")
+        output = build(daemon, tmp_path, f"--build-arg=B={value}", client=client)
+        return cached_steps(output) & {"ARG B", instruction.format(value), "COPY file ."}
+
+    assert cached(1, "classic") == set()
+    assert cached(2, "classic") == {"ARG B"}
+    assert len(cached(2, "classic")) == 3
+    cached(3, "shoal")
+    assert cached(4, "shoal") == {"COPY file ."}
+
+
+def test_new_hard_links_invalidate_a_copy(daemon, tmp_path):
+    name, context = unique(), project(tmp_path, "COPY files .", **{"files/a": "same", "files/b": "same"})
+
+    def inodes():
+        build(daemon, context, "-t", name)
+        return len(set(output_of(daemon, name, "stat", "-c%i", "a", "b").split()))
+
+    assert inodes() == 2
+    (context / "files/b").unlink()
+    os.link(context / "files/a", context / "files/b")
+    assert inodes() == 1
+
+
+# ---- Times ----
+
+def timed_context(directory, *last):
+    """A context that brings files with the time EPOCH + 1.25 into a stage in each possible way."""
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w", format=tarfile.PAX_FORMAT) as tar:
+        member = tarfile.TarInfo("added")
+        member.mtime = EPOCH + 1.25
+        tar.addfile(member)
+    write_tree(directory, {"archive": archive.getvalue(), "tree/dir/file": directory.name, "Dockerfile": "\n".join([
+        f"FROM {IMAGE} AS first", "COPY tree /tree", "FROM first", "COPY tree/dir/file /t/copied", "ADD archive /t/",
+        "COPY --from=first /tree /t/staged", "COPY --link tree /t/linked", "RUN cp -a /tree /run-tree", *last])})
+    for name in ("tree/dir/file", "tree/dir"):
+        os.utime(directory / name, ns=(0, EPOCH * 10**9 + 1_250_000_000))
+    return directory
+
+
+TIMED = "/tree/dir /tree/dir/file /t/copied /t/added /t/staged/dir /t/staged/dir/file /t/linked/dir /t/linked/dir/file"
+
+
+@pytest.mark.parametrize("flags, exported", [((), "21.000000000"), ((WITH_EPOCH,), "20.000000000")],
+                         ids=["plain", "epoch"])
+def test_steps_see_exact_times_and_images_those_of_their_tars(tmp_path, flags, exported):
+    def seconds(text):
+        return set(re.findall(r"22:13:(\S+)", text))
+
+    def check(round_name):
+        context = timed_context(tmp_path / "context", "RUN --mount=from=first,target=/m --mount=target=/c "
+                                f"stat -c %y {TIMED} /m/tree/dir/file /c/tree/dir/file >/seen # {round_name}")
+        output = build(host, context, "-t", "timed", *flags)
+        assert seconds(output_of(host, "timed", "cat", "/seen")) == {"21.250000000"}
+        assert seconds(output_of(host, "timed", "stat", "-c%y", *TIMED.split())) == {exported}
+        return cached_steps(output)
+
+    def described():
+        return output_of(host, "timed", "sh", "-c", "find /t /tree /seen | sort | xargs stat -c '%n %y'")
+
+    with own_daemon(tmp_path) as host:
+        check("built")
+        host.stop()
+        host.start()
+        assert "RUN cp -a /tree /run-tree" in check("cached")
+        before, archive = described(), imagelib.saved(host, "timed")
+        host.docker("rmi", "timed")
+        host.docker("image", "prune", "-f")
+        wait_for("the cache is empty", lambda: prune(host) and not os.listdir(tmp_path / "data/layers")[2:])
+        list(host.client().api.load_image(archive))
+        assert described() == before
+
+
+@pytest.mark.parametrize("flags", [(), (WITH_EPOCH,)], ids=["plain", "epoch"])
+def test_imported_steps_keep_their_order_in_time(daemon, tmp_path, flags):
+    name, steps = unique(), ["RUN echo dummy >app", "COPY main .", "RUN touch main"]
+    build(daemon, project(tmp_path, *steps, main="real"), "-t", name, "--cache-to=type=inline", *flags)
+    prune(daemon)
+    project(tmp_path, *steps, "RUN " + make("main", "app"))
+    assert cached_steps(build(daemon, tmp_path, "-t", name, "--cache-from", name, *flags)) >= set(steps)
+    assert output_of(daemon, name, "cat", "app") == "real"
+
+
+# ---- Sizes ----
+
+def test_removing_images_evicts_their_layers_from_the_cache(tmp_path):
+    def size():
+        return sum(entry["Size"] for entry in host.client().df()["BuildCache"] if not entry["Shared"])
+
+    with own_daemon(tmp_path) as host:
+        (tmp_path / "daemon.json").write_text('{"build-cache-max": "1.5MB"}')
+        host.process.send_signal(signal.SIGHUP)
+        wait_for("the daemon reloads", lambda: "reloaded" in host.log.read_text())
+        for number in range(4):
+            build(host, project(tmp_path / "context", f"RUN head -c {MB} /dev/urandom >{number}"), "-t", "app")
+        host.stop()
+        host.start()
+        host.docker("image", "prune", "-f")
+        wait_for("one unused layer is left", lambda: len(list(tmp_path.glob("data/layers/*/diff/context/?"))) == 2)
+        assert MB <= size() <= 1.5 * MB
+
+
+def test_a_containers_size_counts_a_hard_linked_file_once(daemon):
+    name = unique()
+    daemon.docker("run", "--name", name, "--network=none", IMAGE, "sh", "-c", f"head -c {MB} /dev/zero >/a; ln /a /b")
+    assert json.loads(daemon.docker("container", "inspect", "--size", name))[0]["SizeRw"] == MB
