@@ -19,13 +19,11 @@ struct build_lease;
 
 /* A plain value, valid as long as the lease that returned it. Zeroed, it is the empty state. */
 struct build_state {
-	char chain[DIGEST_TEXT_LEN +
-		   1];      /* its top layer's chain ID or, for a draft, own ID; or "" */
-	int64_t layer;      /* that layer's number in the store */
-	int64_t created_ns; /* when the step that produced it ran; 0 for an image */
+	char chain[DIGEST_TEXT_LEN + 1];    /* its top layer's chain ID or draft ID, or "" */
+	int64_t layer;                      /* that layer's number in the store */
+	int64_t created_ns;                 /* when the step that produced it ran; 0 for an image */
 	char exported[DIGEST_TEXT_LEN + 1]; /* the chain ID of its tars, or "" */
-	/* Identifies the instructions and inputs that led to it, or is "". Only the solver uses it.
-	 */
+	/* For the solver: a digest of the instructions and inputs that led to it, or "". */
 	char origin[DIGEST_TEXT_LEN + 1];
 };
 

@@ -25,8 +25,8 @@ struct cache_layer {
 	struct cached_layer stored; /* zeroed for the empty state */
 	struct cache_layer *parent; /* NULL for a bottom layer and for the empty state */
 	unsigned depth;             /* the number of layers in its chain */
-	char exported[DIGEST_TEXT_LEN +
-		      1];             /* see build_state; a draft has another `stored.chain` */
+	/* See build_state. A draft has another `stored.chain`. */
+	char exported[DIGEST_TEXT_LEN + 1];
 	struct cache_layer *moved_to; /* the exported layer that has this draft's files */
 	ino_t family;   /* the inode of a draft's list of times, which stacked copies share */
 	bool has_times; /* that list is not empty */
@@ -180,7 +180,7 @@ struct cache_layer *lease_layer(struct build_lease *lease, const struct build_st
 
 /* ---- workspace.c: these take the lock themselves ---- */
 
-/* An empty file that marks the directory of a layer with a canonical tar. See stack_create(). */
+/* An empty file that marks the directory of a layer with a canonical tar. See stack_files(). */
 #define CANONICAL "canonical"
 
 /* Opens the directory that will become the layer's. Returns a descriptor or -errno. */

@@ -89,34 +89,35 @@ static bool lease_uses(const struct build_lease *lease, const struct cache_layer
 
 const struct cache_layer *lease_files(struct build_lease *lease, const struct cache_layer *layer)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	struct build_cache *cache = cache_lock(lease->cache);
 
 	if (layer->moved_to)
-		return layer->moved_to;
-	if (layer_is_draft(layer) && !lease_uses(lease, layer))
+		layer = layer->moved_to;
+	else if (layer_is_draft(layer) && !lease_uses(lease, layer))
 		*LIST_ADD(&lease->families) = layer->family;
+	cache_unlock_at(&cache);
 	return layer;
 }
 
 void lease_steps_done(struct build_lease *lease)
 {
-	struct build_lease old = {.cache = cache_lock(lease->cache)};
+	struct build_cache *cache = cache_lock(lease->cache);
+	struct lease_copy *copies = TAKE_PTR(lease->copies.v);
+	size_t n = lease->copies.n;
 
-	old.copies = lease->copies;
-	free(lease->families.v);
-	memset(&lease->copies, 0, sizeof lease->copies);
-	memset(&lease->families, 0, sizeof lease->families);
-	cache_unlock_at(&old.cache);
-	LIST_EACH (copy, &old.copies)
-		cache_dir_close(copy->dir, false);
-	free(old.copies.v);
+	free(TAKE_PTR(lease->families.v));
+	lease->copies.n = lease->families.n = 0;
+	cache_unlock_at(&cache);
+	for (size_t i = 0; i < n; i++)
+		cache_dir_close(copies[i].dir, false);
+	free(copies);
 }
 
 /* Returns whether any files of the layer may lack their exact times. */
 static bool times_are_changed(struct build_cache *cache, const struct cache_layer *layer)
 {
-	auto_free char *path = layer_path(cache, layer, TIMES_NAME);
 	auto_cache_lock *held = cache_lock(cache);
+	auto_free char *path = layer_path(held, layer, TIMES_NAME);
 	struct stat st;
 
 	return layer->has_times &&
@@ -139,12 +140,13 @@ static const char *copy_link(bool whole)
 
 static bool lease_has_copy(struct build_lease *lease, const struct cache_layer *draft, bool whole)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	struct build_cache *cache = cache_lock(lease->cache);
+	bool found = false;
 
 	LIST_EACH (copy, &lease->copies)
-		if (copy->draft == draft && copy->whole == whole)
-			return true;
-	return false;
+		found |= copy->draft == draft && copy->whole == whole;
+	cache_unlock_at(&cache);
+	return found;
 }
 
 void lease_lowers(struct build_lease *lease, const struct cache_layer *top, struct strs *ret)
@@ -207,7 +209,6 @@ static int copy_open(struct build_lease *lease, struct lease_copy copy, struct c
 	auto_free char *description = xasprintf("exact file times for layer %s", stored->diff_id);
 	const struct cache_dir_options options = {CACHE_DIR_TIMES, key, description,
 						  .sharing = CACHE_SHARED};
-	auto_cache_lock *held = NULL;
 	int rc = cache_dir_open(lease, &options, cancel, &copy.dir, e);
 
 	if (rc == 0 && copy.dir->fresh)
@@ -216,8 +217,9 @@ static int copy_open(struct build_lease *lease, struct lease_copy copy, struct c
 		cache_dir_close(copy.dir, true);
 		return err_wrap(e, "cannot restore the file times of a cached step");
 	}
-	held = cache_lock(lease->cache);
+	cache_lock(lease->cache);
 	*LIST_ADD(&lease->copies) = copy;
+	cache_unlock_at(&lease->cache);
 	return 0;
 }
 
@@ -349,7 +351,7 @@ static int layer_export(struct build_lease *lease, struct cache_layer *layer, st
 		rc = layer_export(lease, layer->parent, cancel, &parent, e);
 	if (rc == 0)
 		rc = workspace_open(lease, &parent, &w, e);
-	return rc < 0 ? rc : draft_export(&w, layer, cancel, ret, e);
+	return rc != 0 ? rc : draft_export(&w, layer, cancel, ret, e);
 }
 
 int lease_export(struct build_lease *lease, const struct build_state *state, struct cancel *cancel,

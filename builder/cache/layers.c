@@ -74,6 +74,7 @@ void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer)
 		layer->moved_to->n_drafts--;
 	if (layer->depth > 0)
 		*LIST_ADD(&cache->released.list) = layer->stored.number;
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the table contains the layer */
 	HASH_DEL(cache->layers, layer);
 	free(layer);
 }
@@ -85,8 +86,7 @@ void cache_layer_release(struct build_cache *cache, struct cache_layer *layer)
 
 		cache_layer_remove(cache, layer);
 		if (moved_to) {
-			/* The parent may also be that of the exported layer, and must outlive this.
-			 */
+			/* The exported layer may have the same parent. */
 			if (parent)
 				parent->n_users++;
 			cache_layer_release(cache, moved_to);

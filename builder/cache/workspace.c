@@ -159,8 +159,7 @@ int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
 	return MIN_OF(rc, 0);
 }
 
-/* Publishes an adopted layer. Equal tars can have other exact times, so those make its ID unique.
- */
+/* Publishes an adopted layer. It gets a random ID if its tar does not determine its times. */
 static int adopted_publish(struct build_workspace *w, const struct adopted *adopted,
 			   struct build_state *ret, struct err *e)
 {
@@ -279,10 +278,13 @@ static int stack_create(struct build_lease *lease, const struct build_state *par
 	memcpy(chain, parent->exported, sizeof chain);
 	ingest_chain(chain, layer->diff_id);
 	found = lease_chain(lease, chain, &exported, e);
-	rc = found < 0 ? found : workspace_open(lease, parent, &w, e);
-	if (rc == 0)
-		rc = found ? draft_mark_moved(&w, e)
-			   : stack_files(&w, lease_files(lease, top), &layer->size, e);
+	if (found < 0)
+		return found;
+	rc = workspace_open(lease, parent, &w, e);
+	if (rc != 0)
+		return rc;
+	rc = found ? draft_mark_moved(&w, e)
+		   : stack_files(&w, lease_files(lease, top), &layer->size, e);
 	if (rc == 0)
 		rc = stack_times(&w, top, e);
 	return rc < 0 ? rc : workspace_publish(&w, layer, ret, e);
@@ -325,7 +327,7 @@ int lease_squash(struct build_lease *lease, const struct build_state *base,
 
 	if (rc == 0)
 		rc = lease_export(lease, state, NULL, &whole, e);
-	if (rc < 0)
+	if (rc != 0)
 		return rc;
 	top = lease_layer(lease, &whole);
 	bottom = lease_layer(lease, &below);

@@ -90,8 +90,7 @@ int store_names(struct image_store *store, const char *id, struct strs *ret, str
 /* Assigns a full name to an image, moving it if necessary. Runs in the caller's transaction. */
 int store_name_put(struct image_store *store, const char *text, const char *id, struct err *e);
 
-/* Notifies the build cache of a removal; see cached_watch_removals(). Call this without the lock.
- */
+/* Calls the function of cached_watch_removals(). Call this without the lock. */
 void store_notify_removal(struct image_store *store);
 
 /* ---- Task images (store_task.c, store_hold.c) ---- */
