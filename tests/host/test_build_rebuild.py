@@ -17,6 +17,7 @@ import uuid
 
 import buildlib
 import cgrouplib
+import enginelib
 import imagelib
 import needs
 import outside
@@ -258,6 +259,22 @@ def test_new_hard_links_invalidate_a_copy(daemon, tmp_path):
     assert inodes() == 1
 
 
+@pytest.mark.slow
+def test_the_cache_of_0_2_0_is_not_used_and_can_be_pruned(tmp_path, monkeypatch):
+    context = project(tmp_path / "context", "RUN --mount=type=cache,target=/c echo run >>/c/log; cp /c/log .")
+    monkeypatch.setattr(enginelib, "SHOALD", outside.release_programs("4b21d13e") / "shoald")
+    with own_daemon(tmp_path) as host:
+        build(host, context, "-t", "old", "--cache-to=type=inline")
+        host.stop()
+        monkeypatch.undo()
+        host.start()
+        assert cached_steps(build(host, context, "-t", "new", "--cache-from=old")) == set()
+        assert output_of(host, "old", "cat", "log") == output_of(host, "new", "cat", "log") == "run"
+        host.docker("rmi", "old", "new")
+        wait_for("the cache is empty", lambda: prune(host) and not host.client().df()["BuildCache"])
+        assert sorted(os.listdir(tmp_path / "data/layers")) == ["0", "1"]
+
+
 # ---- Times ----
 
 def timed_context(directory, *last):
@@ -278,8 +295,8 @@ def timed_context(directory, *last):
 TIMED = "/tree/dir /tree/dir/file /t/copied /t/added /t/staged/dir /t/staged/dir/file /t/linked/dir /t/linked/dir/file"
 
 
-@pytest.mark.parametrize("flags, exported", [((), "21.000000000"), ((WITH_EPOCH,), "20.000000000")],
-                         ids=["plain", "epoch"])
+@pytest.mark.parametrize("flags, exported", [
+    pytest.param((), "21.000000000", marks=pytest.mark.slow), ((WITH_EPOCH,), "20.000000000")], ids=["plain", "epoch"])
 def test_steps_see_exact_times_and_images_those_of_their_tars(tmp_path, flags, exported):
     def seconds(text):
         return set(re.findall(r"22:13:(\S+)", text))
