@@ -27,7 +27,8 @@ static void ref_describe(const struct build_image *image, struct bk_ref *ret)
 
 	ret->id = xstrdup(image->platform);
 	op->source = xcalloc(1, sizeof *op->source);
-	op->source->identifier = xasprintf(SCHEME "%s", image->state.chain);
+	op->source->identifier = xasprintf(SCHEME "%s%s%s", image->state.chain,
+					   *image->state.origin ? "@" : "", image->state.origin);
 	op_digest(op, digest);
 	MAP_PUT(&graph->metadata, digest);
 	op = LIST_ADD(&graph->ops);
@@ -67,8 +68,7 @@ const char *result_chain(const struct bk_definition *definition)
 	id = str_or_empty(definition->ops.v[0].source->identifier);
 	if (strncmp(id, SCHEME, strlen(SCHEME)) != 0)
 		return NULL;
-	id += strlen(SCHEME);
-	return !*id || digest_valid(id) ? id : NULL;
+	return id + strlen(SCHEME);
 }
 
 static bool metadata_has(const struct bk_result *result, const struct bk_metadata *wanted)

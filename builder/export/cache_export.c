@@ -79,8 +79,11 @@ static int indexing_entry(struct indexing *x, const struct build_cache_entry *en
 	const int64_t *epoch_s = x->job->request->epoch_s;
 	CLEANUP(strs_done) struct strs diff_ids = {0};
 	struct cache_record record = {.created_ns = entry->state.created_ns};
+	struct build_state exported;
 	int rc = lease_diff_ids(x->job->lease, &entry->state, &diff_ids, e);
 
+	if (rc == 0 && !x->image)
+		rc = lease_export(x->job->lease, &entry->state, x->job->cancel, &exported, e);
 	if (rc < 0)
 		return rc;
 	STRS_EACH (diff_id, &diff_ids)
@@ -89,6 +92,7 @@ static int indexing_entry(struct indexing *x, const struct build_cache_entry *en
 	if (epoch_s && record.created_ns / NS_PER_SEC >= *epoch_s)
 		record.created_ns = *epoch_s * NS_PER_SEC;
 	record.layer = indexing_layers(x, &diff_ids);
+	record.origin = entry->state.origin[0] ? xstrdup(entry->state.origin) : NULL;
 	*MAP_PUT(&x->index.records, entry->key) = record;
 	if (x->index.layers.n > LIMIT_REMOTE_CACHE_LAYERS ||
 	    x->index.records.n > LIMIT_REMOTE_CACHE_RECORDS)
