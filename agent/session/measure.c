@@ -316,8 +316,13 @@ void measurer_set(struct measurer *m, const struct session_measure *what)
 	table_done(&session_measure_table, &m->wanted);
 	table_copy(&session_measure_table, &m->wanted, what);
 	m->changed = true;
-	if (!uv_is_active((uv_handle_t *)&m->timer) && what->groups.n)
+	if (!what->groups.n)
+		return;
+	if (!uv_is_active((uv_handle_t *)&m->timer))
 		(void)uv_timer_start(&m->timer, measurer_on_tick, 0, period);
+	else if (period != uv_timer_get_repeat(&m->timer))
+		(void)uv_timer_start(&m->timer, measurer_on_tick,
+				     MIN_OF(uv_timer_get_due_in(&m->timer), period), period);
 }
 
 struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)

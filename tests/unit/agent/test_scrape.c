@@ -236,7 +236,7 @@ static void what_is_no_answer_is_named(void **state)
 
 struct measured {
 	bool done;
-	size_t loads, errors;
+	size_t loads, errors, rounds;
 };
 
 static void measured(void *arg, const struct session_measured *m)
@@ -244,6 +244,7 @@ static void measured(void *arg, const struct session_measured *m)
 	struct measured *got_all = arg;
 
 	got_all->done = true;
+	got_all->rounds++;
 	got_all->loads = m->loads.n;
 	LIST_EACH (l, &m->loads)
 		got_all->errors += l->error != NULL;
@@ -322,6 +323,31 @@ static void so_many_at_the_same_time(void **state)
 	}
 }
 
+static void a_new_period_applies_at_once(void **state)
+{
+	struct session_measure what = {.period_ms = 60000};
+	struct session_measure_group *g = LIST_ADD(&what.groups);
+	struct measured all = {0};
+	struct measurer *m = measurer_new(rig.engine, measured, &all);
+	struct container *c;
+
+	(void)state;
+	g->use = true;
+	tasks_make(&c, g, 1);
+	measurer_set(m, &what);
+	rig_until(&all.done);
+	all.done = false;
+	what.period_ms = 500;
+	measurer_set(m, &what);
+	rig_until(&all.done); /* times out long before the old period ends */
+	assert_int_equal(all.rounds, 2);
+	measurer_free(m);
+	table_done(&session_measure_table, &what);
+	c->status = CONTAINER_CREATED;
+	c->pid = 0;
+	assert_ok(rig_remove(c, false), &rig.err);
+}
+
 static int scrape_setup(void **state)
 {
 	(void)rig_setup(state);
@@ -342,7 +368,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(headers_are_bounded),      TEST(a_body_is_bounded),
 		TEST(time_is_bounded),          TEST(what_is_no_answer_is_named),
-		TEST(so_many_at_the_same_time),
+		TEST(so_many_at_the_same_time), TEST(a_new_period_applies_at_once),
 	};
 
 	if (!is_privileged())
