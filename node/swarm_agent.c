@@ -77,6 +77,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	STRS_EACH (driver, engine_volume_drivers(s->config.engine))
 		plugin_add(&d->engine, "Volume", driver);
 	d->disk_pressure = xstrdup(engine_disk_pressure(s->config.engine));
+	d->disk_unwritable = engine_disk_is_unwritable(s->config.engine);
 	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
@@ -104,6 +105,7 @@ static void on_describe(void *arg, struct session_open *ret)
 	swarm_describe(s, ret);
 	swarm_cert_key(s, &ret->held_key);
 	ret->generation = table_dup(&generation_table, swarm_generation(s));
+	ret->assigned_version = worker_assigned_version(s->worker);
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
 	/* Report the overlay table versions that we have, so that the manager sends only deltas. */
@@ -357,6 +359,11 @@ static void on_report(void *arg, const char *task, const struct task_status *sta
 		session_client_report(s->session, task, status);
 }
 
+static const char *on_generation(void *arg)
+{
+	return swarm_generation(arg)->id;
+}
+
 static void on_network(void *arg, const struct network *n)
 {
 	engine_overlay_set(((struct swarm *)arg)->config.engine, n);
@@ -398,6 +405,7 @@ int swarm_worker_start(struct swarm *s, struct err *e)
 	struct worker_config worker = {.loop = s->config.loop,
 				       .db_path = path,
 				       .arg = s,
+				       .generation = on_generation,
 				       .report = on_report,
 				       .network_set = on_network,
 				       .network_gone = on_network_gone};

@@ -168,6 +168,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 
 	if (!node->ready)
 		return FILTER_READY;
+	if (node->n->description.disk_unwritable)
+		return FILTER_DISK;
 	if (!resources_fit(needs, node))
 		return FILTER_RESOURCES;
 	if (!plugins_fit(spec, node->n))
@@ -216,6 +218,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		const char *before, *after;
 	} texts[FILTER_MAX] = {
 		[FILTER_READY] = {"", " not available for new tasks"},
+		[FILTER_DISK] = {"disk read-only or out of inodes on ", ""},
 		[FILTER_RESOURCES] = {"insufficient resources on ", ""},
 		[FILTER_PLUGIN] = {"missing plugin on ", ""},
 		[FILTER_PRIVILEGED] = {"privileged tasks not permitted on ", ""},

@@ -114,6 +114,7 @@ struct sched_needs {
 /* The filters, in evaluation order. The first to reject a node is reported as the reason. */
 enum sched_filter {
 	FILTER_READY,
+	FILTER_DISK,
 	FILTER_RESOURCES,
 	FILTER_PLUGIN,
 	FILTER_PRIVILEGED,

@@ -26,6 +26,8 @@ void engine_disk_set(struct engine *e, const struct disk_settings *settings);
 void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg);
 /* Returns the pressure to report in the node's description, or NULL. The string is constant. */
 const char *engine_disk_pressure(const struct engine *e);
+/* Returns whether that pressure keeps the node from creating containers. */
+bool engine_disk_is_unwritable(const struct engine *e);
 
 /* ---- Room for a task's pull. `image` is the same text for every pull of one image. ---- */
 

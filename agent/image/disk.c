@@ -4,11 +4,17 @@
  * Each change of the reported pressure costs a Raft write. So the pressure begins at the high
  * threshold and ends below the low one, and either must hold for several measurements. That also
  * gives the collector time to resolve it first.
+ *
+ * A fault makes the disk unwritable: it is read-only, or has no free inodes. Every task would be
+ * rejected, so a fault is reported at the first measurement, whatever the thresholds are.
  */
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
 #include "agent/image/disk_impl.h"
+#include "base/limits/worker.h"
 #include "base/log.h"
 #include "base/timers.h"
 #include "model/swarm/disk_pressure.h"
@@ -16,6 +22,7 @@
 #define CHECK_MS 5000
 #define CHECKS_TO_BEGIN 3
 #define CHECKS_TO_END 6
+#define CHECKS_TO_END_FAULT 2
 #define CHECKS_PER_PAUSE 6
 
 static uint64_t disk_check_ms(void)
@@ -64,6 +71,69 @@ struct disk_sample disk_measure(struct disk *d)
 	return s;
 }
 
+/* ---- Faults ---- */
+
+/*
+ * Opens the lock file for writing, which changes nothing on the disk. The mount's flags are not
+ * enough, because ext4 and XFS can refuse all writes after an error without setting them.
+ */
+static bool disk_is_read_only(const struct disk *d)
+{
+	auto_close int fd = -1;
+	char path[32];
+
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", d->engine->lock);
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	return fd < 0 && (errno == EROFS || errno == EIO);
+}
+
+/* Returns the fault according to this sample alone. */
+static const char *fault_of(const struct disk *d, const struct disk_sample *s)
+{
+	if (disk_is_read_only(d))
+		return DISK_PRESSURE_READ_ONLY;
+	return s->used.inodes && s->free.inodes < LIMIT_TASK_FREE_INODES ? DISK_PRESSURE_INODES
+									 : NULL;
+}
+
+static char *fault_describe(const struct disk *d, const char *fault)
+{
+	if (strcmp(fault, DISK_PRESSURE_INODES) == 0)
+		return xasprintf("low disk space: the file system of %s has no free inodes, so "
+				 "this node cannot create containers; remove what 'docker system "
+				 "df' shows as reclaimable, or enlarge it",
+				 d->engine->config.data_root);
+	return xasprintf("read-only disk: the file system of %s refuses writes, so this node "
+			 "cannot create containers; check the kernel's log, repair the file "
+			 "system and mount it read-write",
+			 d->engine->config.data_root);
+}
+
+/* Returns whether the reported fault has changed. */
+static bool fault_update(struct disk *d, const struct disk_sample *s)
+{
+	const char *fault = fault_of(d, s);
+	auto_free char *text = NULL;
+
+	d->fault_streak =
+		strcmp(str_or_empty(fault), str_or_empty(d->fault)) == 0 ? 0 : d->fault_streak + 1;
+	if (d->fault_streak < (fault ? 1 : CHECKS_TO_END_FAULT))
+		return false;
+	d->fault = fault;
+	d->fault_streak = 0;
+	text = fault ? fault_describe(d, fault) : NULL;
+	if (text)
+		log_warn("%s", text);
+	else
+		log_info("the file system of %s is writable again", d->engine->config.data_root);
+	return true;
+}
+
+bool engine_disk_is_unwritable(const struct engine *e)
+{
+	return e->disk->fault != NULL;
+}
+
 /* ---- Pressure ---- */
 
 /* Returns the pressure according to this sample alone. */
@@ -98,8 +168,10 @@ static void pressure_set(struct disk *d, const struct disk_sample *s, const char
 void disk_warnings(const struct disk *d, struct strs *ret)
 {
 	const struct disk_sample s = disk_read(d);
-	const char *pressure = pressure_of(d, &s);
-	auto_free char *text = pressure ? pressure_describe(d, &s, pressure) : NULL;
+	const char *fault = fault_of(d, &s), *pressure = pressure_of(d, &s);
+	auto_free char *text = fault      ? fault_describe(d, fault)
+			       : pressure ? pressure_describe(d, &s, pressure)
+					  : NULL;
 
 	if (text)
 		*LIST_ADD(ret) = xasprintf("WARNING: %s", text);
@@ -107,7 +179,7 @@ void disk_warnings(const struct disk *d, struct strs *ret)
 
 const char *engine_disk_pressure(const struct engine *e)
 {
-	return e->disk->pressure;
+	return e->disk->fault ? e->disk->fault : e->disk->pressure;
 }
 
 /* ---- Periodic measurements ---- */
@@ -118,6 +190,8 @@ static void disk_check(uv_timer_t *timer)
 	const struct disk_sample s = disk_measure(d);
 	const char *pressure = pressure_of(d, &s);
 
+	if (fault_update(d, &s))
+		d->changed(d->changed_arg);
 	if (d->settings.collect && (d->full || d->settings.max_age_ns))
 		disk_collect(d);
 	d->streak = pressure == d->pressure ? 0 : d->streak + 1;
@@ -155,6 +229,7 @@ void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
 	d->changed_arg = arg;
 	/* Do not wait for a streak, or each restart of the daemon would interrupt the pressure. */
 	s = disk_measure(d);
+	(void)fault_update(d, &s);
 	pressure_set(d, &s, pressure_of(d, &s));
 	d->timer = xmalloc(sizeof *d->timer);
 	(void)uv_timer_init(e->config.loop, d->timer);

@@ -40,7 +40,9 @@ struct disk {
 	void *changed_arg;
 	bool full; /* usage has reached the high threshold, and not fallen below the low one */
 	const char *pressure; /* as reported */
-	unsigned streak;      /* consecutive measurements that contradict `pressure` */
+	const char *fault; /* the pressure that makes the disk unwritable, as reported; or NULL */
+	unsigned streak;   /* consecutive measurements that contradict `pressure` */
+	unsigned fault_streak; /* and those that contradict `fault` */
 	/* disk_collect.c */
 	bool collecting;
 	struct disk_demand demand;   /* for the next collection */

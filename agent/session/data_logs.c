@@ -4,7 +4,8 @@
  * Each task has a feed. Existing lines are sent first, merged by time, and new ones follow if
  * requested. A feed reads its log in a single pass for both, because it could not resume by
  * timestamp: all parts of a long line have the time of the first, so stdout and stderr entries are
- * not ordered by time. A feed waits for a container that does not exist yet.
+ * not ordered by time. A feed waits for a container that does not exist yet. Each container that a
+ * task has kept from a local restart has a feed of its own.
  */
 #include "agent/session/data_logs.h"
 
@@ -13,7 +14,9 @@
 
 #include "agent/session/data_line.h"
 #include "base/limits/stream.h"
+#include "base/limits/worker.h"
 #include "base/mem.h"
+#include "model/swarm/task.h"
 
 enum feed_state {
 	FEED_WAITING, /* waiting for the task's container */
@@ -25,6 +28,7 @@ enum feed_state {
 struct feed {
 	struct data_call *call;
 	char *task;
+	unsigned kept; /* the number of a kept container, or 0 for the task's current one */
 	int64_t since; /* as in struct data_task */
 	uint64_t skip; /* entries that are still to be skipped */
 	bool tail;     /* send only the last lines */
@@ -182,10 +186,20 @@ static void feed_begin(struct feed *f, struct container *c)
 		f->state = FEED_ENDED;
 }
 
+static struct container *logs_container(struct engine *e, const char *task, unsigned kept)
+{
+	char id[TASK_KEPT_ID_MAX];
+
+	if (!kept)
+		return engine_container_of_task(e, task);
+	task_kept_id(task, kept, id);
+	return engine_container_of_task(e, id);
+}
+
 static void feed_look(struct feed *f)
 {
-	struct container *c = engine_container_of_task(f->call->engine, f->task);
-	bool waits = f->call->line.request.follow && !f->final;
+	struct container *c = logs_container(f->call->engine, f->task, f->kept);
+	bool waits = f->call->line.request.follow && !f->final && !f->kept;
 
 	if (c && (c->started_ns || !waits))
 		feed_begin(f, c);
@@ -271,6 +285,27 @@ static void logs_on_closed(struct stream *s, const struct err *why, void *data)
 	logs_call_free(c);
 }
 
+static void feeds_create(struct data_call *c, const struct data_request *r)
+{
+	LIST_OF(struct feed) feeds = {0};
+
+	LIST_EACH (t, &r->tasks) {
+		for (unsigned kept = 0; kept <= LIMIT_TASK_KEPT; kept++) {
+			if (kept && !logs_container(c->engine, str_or_empty(t->task), kept))
+				continue;
+			*LIST_ADD(&feeds) = (struct feed){.call = c,
+							  .task = xstrdup(str_or_empty(t->task)),
+							  .kept = kept,
+							  .since = t->since,
+							  .skip = t->skip,
+							  .final = t->final,
+							  .tail = !r->all && t->skip == 0};
+		}
+	}
+	c->feeds = feeds.n ? feeds.v : xcalloc(1, sizeof *c->feeds);
+	c->n = feeds.n;
+}
+
 void data_logs_request(struct data_logs *d, const struct data_request *r)
 {
 	static const struct stream_ops ops = {.open = logs_on_open,
@@ -283,14 +318,7 @@ void data_logs_request(struct data_logs *d, const struct data_request *r)
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->engine = d->engine;
-	c->feeds = xcalloc(r->tasks.n + 1, sizeof *c->feeds);
-	LIST_EACH (t, &r->tasks)
-		c->feeds[c->n++] = (struct feed){.call = c,
-						 .task = xstrdup(str_or_empty(t->task)),
-						 .since = t->since,
-						 .skip = t->skip,
-						 .final = t->final,
-						 .tail = !r->all && t->skip == 0};
+	feeds_create(c, r);
 	if (data_line_dial(&d->lines, &c->line, r, &ops) < 0) { /* the manager retries */
 		feeds_stop(c);
 		logs_call_free(c);

@@ -98,7 +98,8 @@ static void assign_read(struct session_client *c, const struct frame_view *f)
 
 	if (!session_frame_read(c, f, &session_assign_table, &a))
 		return;
-	c->assigned_version = a.results_in;
+	if (!a.more)
+		c->assigned_version = a.results_in;
 	c->config.ops->assign(c->config.arg, &a);
 	table_done(&session_assign_table, &a);
 }
@@ -401,7 +402,9 @@ static void open_send(struct session_client *c, enum session_frame type)
 
 	c->config.ops->describe(c->config.arg, &open);
 	open.seeks = open.patient = true;
-	open.assigned_version = c->assigned_version;
+	open.version_stored = !c->assigned_version;
+	if (c->assigned_version)
+		open.assigned_version = c->assigned_version;
 	open.description.withdrawn = c->going != GOING_NOT;
 	session_message_send(c, type, &session_open_table, &open);
 	table_done(&session_open_table, &open);

@@ -16,7 +16,10 @@
 struct session_client;
 
 struct session_client_ops {
-	/* Fills in the node's current description, which the session frees. */
+	/*
+	 * Fills in the node's current description, which the session frees. Its `assigned_version`
+	 * applies until this client has received assignments.
+	 */
 	void (*describe)(void *arg, struct session_open *ret);
 	void (*connected)(void *arg, bool connected);
 	/*

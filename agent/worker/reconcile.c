@@ -5,6 +5,7 @@
  * changes, through a power cut or a restored copy, and an event can be missed. So no status is
  * trusted: every task is compared with its container when the daemon starts, when a manager sends
  * a complete set of assignments, and periodically. An orphan is a task container without a record.
+ * Nothing shows which assignments it came from, so it is stopped but never removed.
  */
 #include <string.h>
 
@@ -18,20 +19,27 @@
 #define RECONCILE_SHARES 10 /* tasks are compared in batches, to keep each step short */
 #define BOOT_WAIT_MS ((uint64_t)timer_ms(TIMER_BOOT_WAIT, LIMIT_BOOT_WAIT_MS))
 
-static struct runner_state container_inspect(const struct work *work)
+/* Adds the failures to the task's history that a crash of the daemon or the host kept from it. */
+static void history_reconcile(struct work *work)
 {
-	const struct runner *runner = &work->worker->config.runner;
-	struct runner_state state = {0};
+	const struct task_status *status = &work->record.task.status;
+	bool changed;
 
-	runner->ops->inspect(runner->arg, work->id, &state);
-	return state;
+	if (task_state_final(status->state))
+		return;
+	changed = work->record.exit && work_inspect(work, work->id).running &&
+		  work_history_commit(work);
+	if (work_history_recover(work) || changed)
+		work_status(work, status->state, WORK_RESTARTED, NULL);
 }
 
 void work_reconcile(struct work *work)
 {
 	const struct task_status *status = &work->record.task.status;
-	struct runner_state state = container_inspect(work);
+	struct runner_state state;
 
+	history_reconcile(work);
+	state = work_inspect(work, work->id);
 	work->stale = false;
 	work->prepared = state.exists;
 	if (state.started && status->state < TASK_STARTING) /* the record lost its latest changes */
@@ -45,7 +53,7 @@ void work_reconcile(struct work *work)
 	} else if (state.started) {
 		work_exited(work, &state);
 	} else {
-		if (!work->record.gone)
+		if (!work->record.gone && !work->record.exit)
 			log_warn("task %s was recorded as %s, but its container is gone", work->id,
 				 task_state_name(status->state));
 		work_exited(work, &WORK_CONTAINER_GONE);
@@ -60,7 +68,7 @@ void worker_resume(struct worker *w)
 	w->hold_ms = now + BOOT_WAIT_MS;
 	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
 	HASH_ITER (hh, w->works, work, next) {
-		work->survived = container_inspect(work).running;
+		work->survived = work_inspect(work, work->id).running;
 		work->stale = true;
 		work_step(work);
 	}
@@ -85,26 +93,53 @@ bool work_is_held(struct work *work)
 	return true;
 }
 
+static void orphan_add(struct worker *w, const char *id)
+{
+	struct work *work = work_add(w, id);
+
+	work->record.task.o.id = xstrdup(id);
+	work->record.task.service = xstrdup("");
+	work->record.task.status.state = TASK_RUNNING;
+	work_gone(work, !w->leaving);
+	work_step(work);
+}
+
 void worker_orphans_add(struct worker *w)
 {
-	struct strs tasks = {0};
+	const struct runner *runner = &w->config.runner;
+	struct strs ids = {0};
 
-	w->config.runner.ops->list(w->config.runner.arg, &tasks);
-	STRS_EACH (id, &tasks) {
-		struct work *work;
+	runner->ops->list(runner->arg, &ids);
+	STRS_EACH (id, &ids) {
+		auto_free char *task = xstrndup(id, strcspn(id, ".")); /* it may be a kept ID */
+		struct runner_state state = {0};
 
-		if (strlen(id) != ID_CLUSTER_LEN || work_find(w, id))
+		if (strlen(task) != ID_CLUSTER_LEN || work_find(w, task))
 			continue;
-		log_warn("removing the container of task %s, which is not assigned to this node",
-			 id);
-		work = work_add(w, id);
-		work->record.gone = true;
-		work->record.task.o.id = xstrdup(id);
-		work->record.task.service = xstrdup("");
-		work->record.task.status.state = TASK_RUNNING;
+		runner->ops->inspect(runner->arg, task, &state);
+		if (state.running || w->leaving)
+			orphan_add(w, task);
+	}
+	strs_done(&ids);
+}
+
+/*
+ * An orphan or a doubted task may be one that a lagging manager does not have yet. Managers of
+ * earlier releases do not confirm that they are up to date, so they get some time to catch up.
+ */
+void worker_orphans_check(struct worker *w)
+{
+	struct work *work, *next;
+
+	if (!w->assigned || (!w->confirmed && uv_now(w->config.loop) < w->hold_ms))
+		return;
+	HASH_ITER (hh, w->works, work, next) {
+		if (!work->doubted || work->record.gone)
+			continue;
+		work_gone(work, true);
 		work_step(work);
 	}
-	strs_done(&tasks);
+	worker_orphans_add(w);
 }
 
 void worker_reconcile_some(struct worker *w)
@@ -124,9 +159,6 @@ void worker_reconcile_some(struct worker *w)
 		work->stale = true;
 		work_step(work);
 	}
-	/*
-	 * Until a manager has responded, a container without a record may belong to a wanted task.
-	 */
-	if (share == 0 && w->assigned)
-		worker_orphans_add(w);
+	if (share == 0)
+		worker_orphans_check(w);
 }

@@ -4,6 +4,8 @@
  * A runner prepares, starts, stops and removes a task's container. runner_engine.c implements it,
  * and tests supply their own. A task has one operation at a time. Each completes exactly once, from
  * the event loop, never synchronously.
+ *
+ * `remove` and `inspect` also accept a kept ID (task_kept_id()) in place of a task's ID.
  */
 #pragma once
 
@@ -58,16 +60,22 @@ struct runner_ops {
 	/* Sends the stop signal, then SIGKILL after the grace period. It is idempotent. */
 	void (*stop)(void *arg, const char *task, int64_t grace_ns, runner_done done,
 		     void *done_arg);
-	/* Removes the container, killing it first if necessary. It is idempotent. */
+	/*
+	 * Moves the task's exited container to the unused ID `kept`, with its log and volumes, so
+	 * that `prepare` creates a new one.
+	 */
+	void (*keep)(void *arg, const char *task, const char *kept, runner_done done,
+		     void *done_arg);
+	/*
+	 * Removes the container with its log and anonymous volumes, killing it first if necessary.
+	 * It is idempotent.
+	 */
 	void (*remove)(void *arg, const char *task, runner_done done, void *done_arg);
 	/* Gets the container's current state, synchronously. */
 	void (*inspect)(void *arg, const char *task, struct runner_state *ret);
 	/* Sets the callback for state changes. */
 	void (*watch)(void *arg, runner_changed changed, void *changed_arg);
-	/*
-	 * Appends the IDs of all tasks that have a container, including those unknown to the
-	 * worker.
-	 */
+	/* Appends the task ID or kept ID of each task container, even if the worker lacks it. */
 	void (*list)(void *arg, struct strs *ret);
 };
 

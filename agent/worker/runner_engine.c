@@ -11,9 +11,11 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_task.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "base/id.h"
+#include "base/log.h"
 #include "base/mem.h"
 
 struct runner_engine {
@@ -30,7 +32,8 @@ struct runner_engine {
 struct run_op {
 	struct runner_engine *runner;
 	struct multimap_links links;
-	char id[ID_CLUSTER_LEN + 1]; /* task ID */
+	char id[TASK_KEPT_ID_MAX]; /* a task ID or a kept ID */
+	char kept[TASK_KEPT_ID_MAX];
 	void (*run)(struct run_op *op);
 	runner_done done;
 	void *done_arg;
@@ -172,7 +175,7 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 	bool waits = op_of_task(r, task);
 
 	op->runner = r;
-	memcpy(op->id, task, strnlen(task, ID_CLUSTER_LEN));
+	memcpy(op->id, task, strnlen(task, sizeof op->id - 1));
 	multimap_add(&r->ops, op->id, op, &op->links);
 	if (!waits)
 		op->run(op);
@@ -346,6 +349,25 @@ static void run_stop(void *arg, const char *task, int64_t grace_ns, runner_done 
 	run_op_queue(arg, task, &op);
 }
 
+static void runner_keep(struct run_op *op)
+{
+	struct container *c = runner_container_of_task(op);
+
+	if (!c)
+		op_later(op, 0);
+	else
+		engine_container_set_aside(op->runner->engine, c, op->kept, runner_op_done, op);
+}
+
+static void run_keep(void *arg, const char *task, const char *kept, runner_done done,
+		     void *done_arg)
+{
+	struct run_op op = {.run = runner_keep, .done = done, .done_arg = done_arg};
+
+	memcpy(op.kept, kept, strnlen(kept, sizeof op.kept - 1));
+	run_op_queue(arg, task, &op);
+}
+
 static void discard(struct run_op *op)
 {
 	struct container *c = runner_container_of_task(op);
@@ -391,11 +413,19 @@ static const struct runner_ops ops = {
 	.give_up = run_give_up,
 	.start = run_start,
 	.stop = run_stop,
+	.keep = run_keep,
 	.remove = run_remove,
 	.inspect = run_inspect,
 	.watch = run_watch,
 	.list = run_list,
 };
+
+static void kept_stopped(void *arg, int status, const struct err *e)
+{
+	(void)arg;
+	if (status < 0 && status != -EALREADY)
+		log_warn("cannot stop an earlier container of a task: %s", err_text(e));
+}
 
 static void runner_on_change(void *arg, const struct container *c)
 {
@@ -404,6 +434,10 @@ static void runner_on_change(void *arg, const struct container *c)
 
 	if (!r->changed || !c->task)
 		return;
+	/* Someone has started a kept container, which has the addresses of its successor. */
+	if (strlen(c->task) > ID_CLUSTER_LEN && c->status == CONTAINER_RUNNING)
+		engine_container_stop(r->engine, engine_container_of_task(r->engine, c->task), 0,
+				      ENGINE_GRACE_OWN, kept_stopped, NULL);
 	state = state_of(r, c);
 	r->changed(r->changed_arg, c->task, &state);
 }

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/text/utf8.h"
 
+#define UNHEALTHY "unhealthy container"
 #define RETRY_MS 1000 /* delay before a transient failure is retried */
 
 static struct task_status *status_of(struct work *work)
@@ -33,17 +34,27 @@ void work_status(struct work *work, enum task_state state, const char *message, 
 
 	if (!task_transition_allowed(WRITER_AGENT, s->state, state))
 		return;
+	if (task_state_final(state))
+		(void)work_history_commit(work);
 	s->state = state;
 	s->unhealthy = state == TASK_RUNNING && work->unhealthy;
 	s->paused = state == TASK_RUNNING && work->paused;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
-	str_set(&s->err, err);
+	free(s->err);
+	s->err = work_history_error(s, err);
 	log_debug("task %s: %s, %s%s%s", work->id, task_state_names[state], message,
 		  err ? ": " : "", str_or_empty(err));
 	work_save(work);
 	if (!work->worker->closing && !work->record.gone)
 		work->worker->config.report(work->worker->config.arg, work->id, s);
+}
+
+/* Reports why the task has to wait, unless its status already begins with that. */
+static void work_waits(struct work *work, const char *message, const struct err *e)
+{
+	if (strncmp(str_or_empty(status_of(work)->err), err_text(e), strlen(err_text(e))) != 0)
+		work_status(work, status_of(work)->state, message, err_text(e));
 }
 
 static void container_note(struct work *work, const struct runner_state *state)
@@ -94,26 +105,24 @@ static void health_output_note(struct work *work, const char *output)
 	c->health_output = utf8_repair(output + n - MIN_OF(n, (size_t)LIMIT_TASK_HEALTH_OUTPUT));
 }
 
+/* Reports an exit that the worker did not cause by shutting the task down. */
+static void finish_report(struct work *work, int64_t exit_code, const char *reason)
+{
+	auto_free char *err = exit_code || reason ? work_exit_text(exit_code, reason) : NULL;
+
+	work_status(work, err ? TASK_FAILED : TASK_COMPLETE, err ? "started" : "finished", err);
+}
+
 static void exit_report(struct work *work, const struct runner_state *state)
 {
-	auto_free char *err = NULL;
-
 	container_note(work, state);
 	if (work->stopping || !work_is_wanted(work)) {
 		work_status(work, TASK_SHUTDOWN, "shutdown", NULL);
-	} else if (work->unhealthy) {
-		health_output_note(work, state->health_output);
-		err = xasprintf("task: non-zero exit (%d): unhealthy container", state->exit_code);
-		work_status(work, TASK_FAILED, "started", err);
-	} else if (state->exit_code == 0 && !state->error) {
-		work_status(work, TASK_COMPLETE, "finished", NULL);
-	} else {
-		err = str_is_set(state->error)
-			      ? xasprintf("task: non-zero exit (%d): %s", state->exit_code,
-					  state->error)
-			      : xasprintf("task: non-zero exit (%d)", state->exit_code);
-		work_status(work, TASK_FAILED, "started", err);
+		return;
 	}
+	if (work->unhealthy)
+		health_output_note(work, state->health_output);
+	finish_report(work, state->exit_code, work->unhealthy ? UNHEALTHY : state->error);
 }
 
 /* Returns whether this node restarts the container, as it does while no manager is reachable. */
@@ -140,12 +149,15 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 	return false;
 }
 
-/* Schedules the container to be recreated for the same task. The exit is not reported. */
+/* Schedules a new container for the same task. The exit enters its history when that starts. */
 static void restart_begin(struct work *work, const struct runner_state *state, int64_t delay_ns)
 {
-	work->restart = RESTART_REMOVE;
-	work->exit_code = state->exit_code;
-	str_set(&work->exit_error, state->error);
+	struct task_exit x = work_exit_of(state);
+
+	if (work->unhealthy)
+		x.err = (char *)UNHEALTHY;
+	work->restart = RESTART_KEEP;
+	work->record.exit = table_dup(&task_exit_table, &x);
 	work->unhealthy = false;
 	work->record.local_restarts++;
 	log_debug("task %s exited with code %d: no manager is reachable, so this node restarts it "
@@ -159,15 +171,26 @@ static void restart_begin(struct work *work, const struct runner_state *state, i
 /* Reports the exit that this node was about to handle, now that a manager is reachable. */
 static void restart_hand_over(struct work *work)
 {
-	struct runner_state state = {.exit_code = work->exit_code, .error = work->exit_error};
+	struct task_exit *x = TAKE_PTR(work->record.exit);
 
-	if (state.exit_code != 0 && !state.error)
-		state.error = "exited while no manager was reachable";
 	work->restart = RESTART_NO;
 	work->due_ms = 0;
-	if (!task_state_final(status_of(work)->state))
-		exit_report(work, &state);
+	if (x && !task_state_final(status_of(work)->state))
+		finish_report(work, x->exit_code,
+			      x->err || !x->exit_code ? x->err
+						      : "exited while no manager was reachable");
+	table_free(&task_exit_table, x);
 	worker_vault_prune(work->worker);
+}
+
+/* Returns whether the previous daemon had already begun to restart the task after this exit. */
+static bool restart_was_interrupted(const struct work *work, const struct runner_state *state)
+{
+	const struct task_exit *x = work->record.exit;
+
+	return x && (!state->started ||
+		     (x->at == state->finished_ns &&
+		      strcmp(str_or_empty(x->container), str_or_empty(state->container)) == 0));
 }
 
 void work_exited(struct work *work, const struct runner_state *state)
@@ -180,6 +203,12 @@ void work_exited(struct work *work, const struct runner_state *state)
 		return;
 	if (!state->exists)
 		state = &gone;
+	if (restart_was_interrupted(work, state)) {
+		work->restart = RESTART_KEEP;
+		work_step(work);
+		return;
+	}
+	(void)work_history_commit(work);
 	if (restarts_here(work, state->exit_code, &delay))
 		restart_begin(work, state, delay);
 	else
@@ -237,8 +266,8 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 		if (again)
 			log_debug("cannot prepare task %s for its restart yet: %s", work->id,
 				  err_text(e));
-		else if (strcmp(str_or_empty(status_of(work)->err), err_text(e)) != 0)
-			work_status(work, status_of(work)->state, "preparing", err_text(e));
+		else
+			work_waits(work, "preparing", e);
 		work_later(work, RETRY_MS);
 		return;
 	}
@@ -257,14 +286,13 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	bool again = work->restart != RESTART_NO;
 
 	if (status == -ENOKEY) { /* worker_secret() retries when the secret arrives */
-		if (strcmp(str_or_empty(status_of(work)->err), err_text(e)) != 0)
-			work_status(work, status_of(work)->state, "waiting for its secrets",
-				    err_text(e));
+		work_waits(work, "waiting for its secrets", e);
 		work->waits_for_secret = true;
 		work_later(work, RETRY_MS);
 		return;
 	}
 	work->restart = RESTART_NO;
+	(void)work_history_commit(work);
 	container_note(work, state);
 	work->unhealthy = status == 0 && state->unhealthy;
 	work->paused = status == 0 && state->paused;
@@ -276,8 +304,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 		work_status(work, TASK_STARTING,
 			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);
 	else
-		work_status(work, TASK_RUNNING,
-			    again ? "restarted while no manager was reachable" : "started", NULL);
+		work_status(work, TASK_RUNNING, again ? WORK_RESTARTED : "started", NULL);
 }
 
 static void work_stopped(struct work *work, int status, const struct runner_state *state,
@@ -294,6 +321,16 @@ static void work_stopped(struct work *work, int status, const struct runner_stat
 		exit_report(work, state ? state : &gone);
 }
 
+/* If the container could not be kept, it is started again. */
+static void work_kept(struct work *work, int status, const struct err *e)
+{
+	if (status < 0)
+		log_warn("cannot set the exited container of task %s aside: %s", work->id,
+			 err_text(e));
+	work->prepared = false;
+	work->restart = RESTART_PREPARE;
+}
+
 static void work_removed(struct work *work, int status, const struct err *e)
 {
 	if (status < 0) {
@@ -302,10 +339,7 @@ static void work_removed(struct work *work, int status, const struct err *e)
 		return;
 	}
 	work->prepared = false;
-	if (work->restart == RESTART_REMOVE)
-		work->restart = RESTART_PREPARE;
-	else
-		work->removed = true;
+	work->removed = true;
 }
 
 static void work_op_done(void *arg, int status, const struct runner_state *state,
@@ -331,6 +365,9 @@ static void work_op_done(void *arg, int status, const struct runner_state *state
 		break;
 	case OP_STOP:
 		work_stopped(work, status, state, e);
+		break;
+	case OP_KEEP:
+		work_kept(work, status, e);
 		break;
 	case OP_REMOVE:
 		work_removed(work, status, e);
@@ -370,17 +407,22 @@ static void op_stop(struct work *work)
 				   work_op_done, work);
 }
 
-static void op_remove(struct work *work)
+static void op_remove(struct work *work, const char *id)
 {
 	work->op = OP_REMOVE;
-	runner_of(work)->ops->remove(runner_of(work)->arg, work->id, work_op_done, work);
+	runner_of(work)->ops->remove(runner_of(work)->arg, id, work_op_done, work);
 }
 
-/* Shuts the task down: stops its container, and removes it once the managers remove the task. */
+/*
+ * Shuts the task down: stops its container, and removes all of its containers once the managers
+ * remove the task. Nothing else in the worker removes a container.
+ */
 static void step_down(struct work *work)
 {
 	enum task_state state = status_of(work)->state;
-	bool remove = work->record.gone || work->record.task.desired == TASK_REMOVE;
+	bool remove = (work->record.gone && !work->record.spared) ||
+		      work->record.task.desired == TASK_REMOVE;
+	char kept[TASK_KEPT_ID_MAX];
 
 	if (!task_state_final(state)) {
 		if (state >= TASK_STARTING) {
@@ -390,20 +432,32 @@ static void step_down(struct work *work)
 		work_status(work, TASK_SHUTDOWN, "shutdown before it was started", NULL);
 	}
 	if (remove && !work->removed)
-		op_remove(work);
+		op_remove(work, work->id);
+	else if (remove && work_kept_find(work, true, kept))
+		op_remove(work, kept);
 	else if (work->record.gone)
 		work_free(work);
 }
 
-/* Restarts the task locally: removes its container, recreates it and starts it. */
+/*
+ * Restarts the task locally: keeps its exited container, and creates and starts a new one. If it
+ * already keeps LIMIT_TASK_KEPT containers, the exited one is started again instead.
+ */
 static void step_restart(struct work *work)
 {
-	if (work->restart == RESTART_REMOVE)
-		op_remove(work);
-	else if (work->restart == RESTART_PREPARE)
-		op_prepare(work);
-	else
+	char kept[TASK_KEPT_ID_MAX];
+
+	if (work->restart == RESTART_START) {
 		op_start(work);
+	} else if (work->restart == RESTART_KEEP && work_inspect(work, work->id).started &&
+		   work_kept_find(work, false, kept)) {
+		work->op = OP_KEEP;
+		runner_of(work)->ops->keep(runner_of(work)->arg, work->id, kept, work_op_done,
+					   work);
+	} else {
+		work->restart = RESTART_PREPARE;
+		op_prepare(work);
+	}
 }
 
 static void step_up(struct work *work)

@@ -14,9 +14,14 @@
 
 #define T struct work_record
 static const struct field work_record_fields[] = {
-	FIELD_OBJ(T, 1, task, NULL, 0, task),         FIELD_OBJ(T, 2, template, NULL, 0, template),
-	FIELD_LIST(T, 3, networks, NULL, 0, network), FIELD_BOOL(T, 4, gone, NULL, 0),
+	FIELD_OBJ(T, 1, task, NULL, 0, task),
+	FIELD_OBJ(T, 2, template, NULL, 0, template),
+	FIELD_LIST(T, 3, networks, NULL, 0, network),
+	FIELD_BOOL(T, 4, gone, NULL, 0),
 	FIELD_U64(T, 5, local_restarts, NULL, 0),
+	FIELD_BOOL(T, 6, spared, NULL, 0),
+	FIELD_OBJ(T, 7, seen, NULL, 0, assign_position),
+	FIELD_PTR(T, 8, exit, NULL, 0, task_exit),
 };
 #undef T
 TABLE_DEFINE(work_record, work_record_fields, TABLE_REST(work_record));
@@ -47,7 +52,6 @@ static void work_drop(struct worker *w, struct work *work)
 	multimap_remove(&work->links);
 	work_unbatch(work);
 	table_done(&work_record_table, &work->record);
-	free(work->exit_error);
 	free(work);
 }
 
@@ -167,6 +171,7 @@ void worker_secret(struct worker *w, const struct session_secret *s)
 
 /* A set of assignments, with its templates and networks indexed. */
 struct assignments {
+	const struct session_assign *message;
 	struct multimap templates, networks;
 	struct multimap_links links;
 };
@@ -214,8 +219,6 @@ static void worker_task_add(struct worker *w, const struct assignments *a, const
 	/* The managers wait for confirmation that an evicted task is gone from this node. */
 	if (t->evicted && task_state_final(t->status.state))
 		w->config.report(w->config.arg, t->o.id, &t->status);
-	if (task_state_final(t->status.state))
-		return;
 	/*
 	 * Managers omit the template of a task that this node has reported on, so we have lost it.
 	 */
@@ -224,18 +227,28 @@ static void worker_task_add(struct worker *w, const struct assignments *a, const
 						   .timestamp = clock_wall_ns(),
 						   .err = (char *)"its container is gone"};
 
-		if (t->status.state > TASK_ASSIGNED)
+		if (t->status.state > TASK_ASSIGNED && !task_state_final(t->status.state))
 			w->config.report(w->config.arg, t->o.id, &failed);
 		return;
 	}
 	work = work_add(w, t->o.id);
-	work->stale = t->status.state > TASK_ASSIGNED; /* this node lost its record */
+	work->stale = true; /* this node may have lost the record, and still have a container */
+	position_set(w, a->message, &work->record.seen);
 	table_copy(&task_table, &work->record.task, t);
 	table_copy(&template_table, &work->record.template, tpl);
 	LIST_EACH (at, &t->networks)
 		MULTIMAP_EACH (n, &a->networks, at->network)
 			table_copy(&network_table, LIST_ADD(&work->record.networks), n->object);
 	work_save(work);
+}
+
+/* Takes over the managers' history of local restarts if the record has lost some of it. */
+static void restarts_adopt(struct task_status *own, const struct task_status *theirs)
+{
+	if (!theirs->restarts || (own->restarts && own->restarts->count >= theirs->restarts->count))
+		return;
+	table_free(&local_restarts_table, own->restarts);
+	own->restarts = table_dup(&local_restarts_table, theirs->restarts);
 }
 
 /*
@@ -256,9 +269,12 @@ static void task_update(struct work *work, const struct assignments *a, const st
 		work->stale = true;
 	} else {
 		table_done(&task_status_table, &work->record.task.status);
+		restarts_adopt(&own, &t->status);
 		work->record.task.status = own;
 	}
-	work->record.gone = false;
+	work->record.gone = work->record.spared = false;
+	work->position_unknown = work->doubted = false;
+	position_set(work->worker, a->message, &work->record.seen);
 	if (tpl) { /* restores the credentials, which are not stored */
 		table_done(&template_table, &work->record.template);
 		table_copy(&template_table, &work->record.template, tpl);
@@ -273,36 +289,60 @@ static void task_update(struct work *work, const struct assignments *a, const st
 					    &work->record.task.status);
 }
 
-static void work_gone(struct work *work)
+void work_gone(struct work *work, bool spared)
 {
-	log_debug("task %s is marked for removal", work->id);
+	if (spared)
+		log_warn("task %s is not assigned to this node, but there is no order to remove "
+			 "it: its container is stopped and kept; remove it with `shoal rm -v` once "
+			 "you do not need its data",
+			 work->id);
+	else
+		log_debug("task %s is marked for removal", work->id);
 	work->record.gone = true;
+	work->record.spared = spared;
 	work_save(work);
 }
 
-/* Removes the tasks that a complete set of assignments omits, and ends the wait for a manager. */
+/* Handles a task that `a` omits. Its containers are removed only if that proves its deletion. */
+static void work_omitted(struct work *work, const struct session_assign *a)
+{
+	const struct worker *w = work->worker;
+	bool deleted;
+
+	work->doubted = work->position_unknown && a->complete && !w->confirmed;
+	if (work->record.gone || work->doubted)
+		return;
+	deleted = position_precedes(w, &w->seen, a) && position_precedes(w, &work->record.seen, a);
+	/* Managers stop a task before they delete it, unless its node has been down for a day. */
+	if (a->complete && work_is_wanted(work) && work->record.task.status.state == TASK_RUNNING)
+		deleted = false;
+	work_gone(work, !deleted);
+}
+
+/* Drops the tasks that a complete set of assignments omits, and ends the wait for a manager. */
 static void assign_complete(struct worker *w, const struct session_assign *a)
 {
 	auto_strset assigned = {0};
 	struct work *work, *next;
 
 	w->assigned = true;
+	w->confirmed = w->confirmed || a->confirmed;
 	LIST_EACH (t, &a->tasks)
 		if (t->o.id)
 			(void)strset_add(&assigned, t->o.id, strlen(t->o.id));
 	HASH_ITER (hh, w->works, work, next) {
 		if (!strset_has(&assigned, work->id, strlen(work->id)))
-			work_gone(work);
+			work_omitted(work, a);
 		if (work->due_ms == w->hold_ms)
 			work->due_ms = 0;
 		work->stale = true;
 	}
-	worker_orphans_add(w);
+	worker_orphans_check(w);
 }
 
 static void assign_record(struct worker *w, const struct session_assign *a)
 {
-	struct assignments index = {0};
+	struct assignments index = {.message = a};
 	struct work *work;
 
 	assignments_index(&index, a);
@@ -319,10 +359,12 @@ static void assign_record(struct worker *w, const struct session_assign *a)
 	STRS_EACH (id, &a->gone_tasks) {
 		work = work_find(w, id);
 		if (work)
-			work_gone(work);
+			work_omitted(work, a);
 	}
 	if (a->complete)
 		assign_complete(w, a);
+	position_set(w, a, &w->seen);
+	w->seen_unsaved = true;
 }
 
 static void step_if(struct work *work, bool wanted)
@@ -379,6 +421,10 @@ static void assign_merge(struct session_assign *to, const struct session_assign 
 	STRS_EACH (id, &from->gone_networks)
 		strs_add(&to->gone_networks, id);
 	to->complete |= from->complete;
+	to->results_in = from->results_in;
+	to->confirmed = from->confirmed;
+	to->sender = from->sender;
+	to->alone_from = from->alone_from;
 }
 
 void worker_assign(struct worker *w, const struct session_assign *a)
@@ -427,8 +473,8 @@ void worker_drop_tasks(struct worker *w)
 	struct work *work, *next;
 
 	HASH_ITER (hh, w->works, work, next)
-		if (!work->record.gone)
-			work_gone(work);
+		if (!work->record.gone || w->leaving)
+			work_gone(work, !w->leaving);
 	HASH_ITER (hh, w->works, work, next)
 		work_step(work);
 	worker_orphans_add(w);
@@ -485,11 +531,13 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 		HASH_ITER (hh, w->works, work, next) {
 			work_drop(w, work);
 		}
+		table_done(&assign_position_table, &w->seen);
 		db_close(w->db);
 		vault_free(w->vault);
 		free(w);
 		return rc;
 	}
+	positions_complete(w);
 	(void)uv_timer_init(config->loop, &w->timer);
 	w->timer.data = w;
 	config->runner.ops->watch(config->runner.arg, runner_says_changed, w);
@@ -506,6 +554,7 @@ static void worker_timer_closed(uv_handle_t *h)
 	struct worker *w = h->data;
 
 	table_done(&session_assign_table, &w->pending);
+	table_done(&assign_position_table, &w->seen);
 	strs_done(&w->networks);
 	vault_free(w->vault);
 	db_close(w->db);

@@ -21,6 +21,8 @@ struct worker_config {
 	struct runner runner;
 	const char *db_path; /* path of its database; used only during worker_open() */
 	void *arg;
+	/* Returns the ID of the generation that the node follows. Either may be NULL. */
+	const char *(*generation)(void *arg);
 	/* Reports a task's new status. `status` is valid during the callback. */
 	void (*report)(void *arg, const char *task, const struct task_status *status);
 	/* Called before a network's first task is prepared, and once no task uses it. */
@@ -44,11 +46,13 @@ void worker_secret(struct worker *w, const struct session_secret *s);
 void worker_connected(struct worker *w, bool connected);
 /* Reports the current status of every task, for a new session. */
 void worker_report_all(struct worker *w);
-/* Stops and removes all tasks, because the managers no longer assign them to this host. */
+/* Stops all tasks, because the managers refuse this host. Their containers are not removed. */
 void worker_drop_tasks(struct worker *w);
 /* Stops and removes all tasks because the node is leaving the swarm, then calls `done`. */
 void worker_leave(struct worker *w, void (*done)(void *arg), void *arg);
 
+/* Returns the store version of the latest assignments in the current generation, or 0. */
+uint64_t worker_assigned_version(const struct worker *w);
 size_t worker_task_count(const struct worker *w);
 /* Returns the task's borrowed status, or NULL if the task is unknown. */
 const struct task_status *worker_status(const struct worker *w, const char *task);

@@ -35,8 +35,9 @@ void worker_batch_begin(struct worker *w)
 void worker_batch_end(struct worker *w)
 {
 	w->batching = false;
-	if (w->unsaved)
+	if (w->unsaved || w->seen_unsaved)
 		worker_store_write(w);
+	w->seen_unsaved = false;
 	while (w->unsaved)
 		work_unbatch(w->unsaved);
 }

@@ -10,18 +10,30 @@
 #include "base/id.h"
 #include "base/multimap.h"
 
-enum work_op { OP_NONE, OP_PREPARE, OP_START, OP_STOP, OP_REMOVE };
+enum work_op { OP_NONE, OP_PREPARE, OP_START, OP_STOP, OP_KEEP, OP_REMOVE };
 
 /* The next step of a local restart, which happens while no manager is reachable. */
-enum work_restart { RESTART_NO, RESTART_REMOVE, RESTART_PREPARE, RESTART_START };
+enum work_restart { RESTART_NO, RESTART_KEEP, RESTART_PREPARE, RESTART_START };
+
+/* The state of the swarm that assignments came from. See position.c. */
+struct assign_position {
+	char *generation; /* its ID */
+	uint64_t version; /* the store version */
+	uint64_t sender;  /* see struct session_assign */
+	struct table_rest *rest;
+};
+extern const struct table assign_position_table;
 
 /* A task as it is stored on disk. */
 struct work_record {
 	struct task task;
 	struct template template;
 	LIST_OF(struct network) networks;
-	bool gone;               /* the managers have deleted it, so stop and remove it */
-	uint64_t local_restarts; /* local restarts since a manager was last reachable */
+	bool gone;   /* it is no longer assigned, so stop and forget it */
+	bool spared; /* it is gone without a proof of its deletion, so its containers stay */
+	struct assign_position seen; /* of the last assignments that had it */
+	struct task_exit *exit;      /* the exit that a local restart is handling, or NULL */
+	uint64_t local_restarts;     /* local restarts since a manager was last reachable */
 	struct table_rest *rest;
 };
 extern const struct table work_record_table;
@@ -36,13 +48,13 @@ struct work {
 	bool unhealthy;            /* it is stopped for being unhealthy, so its exit is a failure */
 	bool paused;               /* its container is paused */
 	bool prepared;             /* its container exists */
-	bool removed;              /* its container was removed */
+	bool removed;              /* its current container was removed */
 	bool waits_for_secret;     /* its start is waiting only for a secret or config */
 	bool stale;                /* it must be compared with its container before the next step */
 	bool survived;             /* its container was running when the daemon started */
+	bool position_unknown;     /* its record is from an earlier release */
+	bool doubted;              /* and a manager that may be lagging has omitted it */
 	enum work_restart restart;
-	int exit_code; /* exit code of the container that the restart replaces */
-	char *exit_error;
 	uint64_t due_ms; /* loop time of the next attempt, or 0 */
 	struct multimap_links links;
 	struct work *prev, *next; /* in the list of unsaved tasks, or NULL */
@@ -52,8 +64,10 @@ struct work {
 struct worker {
 	struct worker_config config;
 	struct db *db;
-	bool batching;        /* work_save() only adds to `unsaved` */
-	struct work *unsaved; /* the tasks that changed in the current batch */
+	bool batching;               /* work_save() only adds to `unsaved` */
+	struct work *unsaved;        /* the tasks that changed in the current batch */
+	struct assign_position seen; /* of the latest assignments */
+	bool seen_unsaved;
 	bool checkpointing;
 	uv_timer_t timer;
 	struct work *works;
@@ -63,6 +77,7 @@ struct worker {
 	struct vault *vault;  /* the tasks' secrets and configs */
 	bool connected, closing, leaving;
 	bool assigned;    /* a manager has sent a complete set of assignments */
+	bool confirmed;   /* and has confirmed that it was up to date */
 	uint64_t hold_ms; /* no task starts until then, unless a manager responds first */
 	bool hold_logged;
 	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
@@ -73,9 +88,9 @@ struct worker {
 
 /* ---- worker_store.c ---- */
 
-/* Loads and indexes the stored tasks. */
+/* Loads `seen`, and loads and indexes the stored tasks. */
 int worker_store_open(struct worker *w, struct err *e);
-/* Stores the tasks in `unsaved`, which must not be empty. */
+/* Stores the tasks in `unsaved`, and `seen` if it is unsaved. */
 void worker_store_write(struct worker *w);
 void work_forget(struct work *work);
 
@@ -102,6 +117,37 @@ void work_index(struct work *work);
 /* Returns the key of a service's template in an index. The caller frees it. */
 char *worker_template_key(const char *service, uint64_t version);
 
+/* ---- position.c ---- */
+
+/* Sets *ret, which must be zeroed or valid, to the position of `a`. */
+void position_set(const struct worker *w, const struct session_assign *a,
+		  struct assign_position *ret);
+/* Returns whether `a` comes from the state at `p`, or from a later one that descends from it. */
+bool position_precedes(const struct worker *w, const struct assign_position *p,
+		       const struct session_assign *a);
+/* Marks the records of an earlier release, which have no position, and sets their generation. */
+void positions_complete(struct worker *w);
+
+/* ---- work_history.c ---- */
+
+/* Returns the state of the container with the task's ID or one of its kept IDs. */
+struct runner_state work_inspect(const struct work *work, const char *id);
+/* Finds the task's first kept ID that has a container, or with !`exists`, that has none. */
+bool work_kept_find(const struct work *work, bool exists, char ret[TASK_KEPT_ID_MAX]);
+/* Returns the exit that `state` describes, with borrowed strings. */
+struct task_exit work_exit_of(const struct runner_state *state);
+/* Returns Swarm's error text for an exit. `reason` may be NULL. The caller frees the result. */
+char *work_exit_text(int64_t exit_code, const char *reason);
+/*
+ * These add to the history in the task's status, and return whether they did. The first moves
+ * `record.exit` there, and the second adds the failures of kept containers that the record has
+ * lost.
+ */
+bool work_history_commit(struct work *work);
+bool work_history_recover(struct work *work);
+/* Returns `err` followed by the failures in `s`, or NULL for neither. The caller frees it. */
+char *work_history_error(const struct task_status *s, const char *err);
+
 /* ---- reconcile.c ---- */
 
 /* Compares a stale task with its container, corrects its status, and calls work_step(). */
@@ -110,8 +156,10 @@ void work_reconcile(struct work *work);
 void worker_resume(struct worker *w);
 /* Returns whether the task must wait for a manager before it starts, and if so sets its timer. */
 bool work_is_held(struct work *work);
-/* Adds a task marked for removal for each task container that has no record. */
+/* Stops the task containers that have no record, and removes them if the node is leaving. */
 void worker_orphans_add(struct worker *w);
+/* Stops the orphans and the doubted tasks, if the assignments are recent enough for that. */
+void worker_orphans_check(struct worker *w);
 /* Compares the next batch of tasks, if it is due. */
 void worker_reconcile_some(struct worker *w);
 
@@ -120,7 +168,9 @@ void worker_reconcile_some(struct worker *w);
 struct work *work_find(const struct worker *w, const char *task);
 /* Adds a task with an empty record. `id` has ID_CLUSTER_LEN characters. */
 struct work *work_add(struct worker *w, const char *id);
-/* Returns whether the task should run: it is neither marked for removal nor to be shut down. */
+/* Marks a task that is no longer assigned. With `spared`, its containers will not be removed. */
+void work_gone(struct work *work, bool spared);
+/* Returns whether the task should run: it is neither gone nor to be shut down. */
 bool work_is_wanted(const struct work *work);
 /* Stores and reports a new status, unless the task is already past that state. */
 void work_status(struct work *work, enum task_state state, const char *message, const char *err);
@@ -141,6 +191,7 @@ void work_health(struct work *work, const struct runner_state *state);
 /* Reports `text` as the progress of a slow preparation. */
 void work_doing(struct work *work, const char *text);
 
+#define WORK_RESTARTED "restarted while no manager was reachable"
 /* The state of a task whose container does not exist, or never ran. */
 #define WORK_CONTAINER_GONE \
 	((struct runner_state){.exit_code = -1, .error = "its container is gone"})

@@ -1,5 +1,6 @@
 /*
- * The worker's database, with one binary-encoded row per task.
+ * The worker's database, with one binary-encoded row per task, and one for the position of the
+ * latest assignments.
  *
  * It is a cache of the managers' state and is not synced. reconcile.c repairs what power loss
  * discards.
@@ -18,6 +19,7 @@
 
 static const char *const migrations[] = {
 	"CREATE TABLE work (id TEXT NOT NULL PRIMARY KEY, record BLOB NOT NULL) STRICT;",
+	"CREATE TABLE position (id INTEGER PRIMARY KEY, record BLOB NOT NULL) STRICT;",
 };
 
 /* An unreadable task must not keep the others from running. The managers resend it. */
@@ -45,6 +47,22 @@ static void row_load(struct worker *w, struct db_stmt *st)
 	work_index(work);
 }
 
+/* An unreadable position counts as unknown. */
+static int position_load(struct worker *w, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(w->db, "SELECT record FROM position", &st, e);
+	const void *p;
+	size_t n;
+
+	if (rc < 0 || (rc = db_step(st, e)) != DB_ROW)
+		return rc;
+	p = db_blob(st, 0, &n);
+	if (tlv_read(&assign_position_table, p, n, &w->seen, NULL) < 0)
+		table_done(&assign_position_table, &w->seen);
+	return 0;
+}
+
 static int store_load(struct worker *w, struct err *e)
 {
 	struct db_options options = {.migrations = migrations,
@@ -57,7 +75,7 @@ static int store_load(struct worker *w, struct err *e)
 		rc = db_prepare(w->db, "SELECT id, record FROM work", &st, e);
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW)
 		row_load(w, st);
-	return rc;
+	return rc < 0 ? rc : position_load(w, e);
 }
 
 int worker_store_open(struct worker *w, struct err *e)
@@ -157,14 +175,29 @@ static void work_store(struct work *work)
 		log_error("cannot store the assignment of task %s: %s", work->id, e.msg);
 }
 
+static int position_put(struct worker *w, struct err *e)
+{
+	auto_buf bytes = BUF_INIT(RECORD_MAX);
+	auto_stmt *st = NULL;
+	int rc = db_prepare(w->db, "INSERT OR REPLACE INTO position VALUES (1, ?1)", &st, e);
+
+	if (rc < 0)
+		return rc;
+	(void)tlv_write(&assign_position_table, &w->seen, &bytes);
+	db_bind_blob(st, 1, buf_text(&bytes), bytes.len);
+	return db_run(st, e);
+}
+
 void worker_store_write(struct worker *w)
 {
 	struct err e = ERR_INIT;
 	auto_tx tx = {0};
 	struct work *work;
 
-	if (w->unsaved->next) /* If this fails, each row is a transaction. */
-		(void)db_begin(w->db, &tx, NULL);
+	if (w->unsaved && (w->unsaved->next || w->seen_unsaved))
+		(void)db_begin(w->db, &tx, NULL); /* If this fails, each row is a transaction. */
+	if (w->seen_unsaved && position_put(w, &e) < 0)
+		log_error("cannot store the version of the assignments: %s", err_text(&e));
 	DL_FOREACH (w->unsaved, work)
 		work_store(work);
 	if (tx.db && db_commit(&tx, &e) < 0)

@@ -61,15 +61,17 @@ static const struct metric service_metrics[] = {
 };
 
 enum {
-	NODE_IS_READY, NODE_IS_ACTIVE, NODE_PRESSURE, NODE_TASKS, NODE_CPUS, NODE_CPUS_RESERVED,
-	NODE_CPUS_USED, NODE_MEMORY, NODE_MEMORY_RESERVED, NODE_MEMORY_USED,
+	NODE_IS_READY, NODE_IS_ACTIVE, NODE_PRESSURE, NODE_UNWRITABLE, NODE_TASKS, NODE_CPUS,
+	NODE_CPUS_RESERVED, NODE_CPUS_USED, NODE_MEMORY, NODE_MEMORY_RESERVED, NODE_MEMORY_USED,
 };
 static const struct metric node_metrics[] = {
 	[NODE_IS_READY] = {"shoal_node_ready", METRIC_GAUGE, "Whether the node is ready.", NULL},
 	[NODE_IS_ACTIVE] = {"shoal_node_active", METRIC_GAUGE,
 		"Whether the node is neither paused nor drained.", NULL},
 	[NODE_PRESSURE] = {"shoal_node_disk_pressure", METRIC_GAUGE,
-		"Whether the node's data root is short of space or inodes.", NULL},
+		"Whether the node's data root is short of space or inodes, or read-only.", NULL},
+	[NODE_UNWRITABLE] = {"shoal_node_disk_unwritable", METRIC_GAUGE,
+		"Whether the node gets no tasks because its data root is unwritable.", NULL},
 	[NODE_TASKS] = {"shoal_node_running_tasks", METRIC_GAUGE, "Tasks that run on the node.", NULL},
 	[NODE_CPUS] = {"shoal_node_cpu_capacity_cores", METRIC_GAUGE, "CPUs of the node.", NULL},
 	[NODE_CPUS_RESERVED] = {"shoal_node_cpu_reserved_cores", METRIC_GAUGE,
@@ -164,6 +166,7 @@ static void node_metrics_add(struct swarm_metrics *s, const struct node *n)
 	v[NODE_IS_ACTIVE] = n->spec.availability == AVAILABILITY_ACTIVE;
 	v[NODE_PRESSURE] =
 		n->status.state == NODE_READY && str_is_set(n->description.disk_pressure);
+	v[NODE_UNWRITABLE] = n->status.state == NODE_READY && n->description.disk_unwritable;
 	v[NODE_CPUS] = (double)n->description.resources.nano_cpus / NS_PER_SEC;
 	v[NODE_MEMORY] = (double)n->description.resources.memory;
 	v[NODE_TASKS] = v[NODE_CPUS_RESERVED] = v[NODE_MEMORY_RESERVED] = 0;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash_sparse.h"
+#include "base/id.h"
 #include "base/limits/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -217,6 +218,7 @@ static void session_detach(struct session *s)
 	names_clear(&s->keys_dirty);
 	session_nets_clear(s);
 	session_seen_drop(s);
+	session_confirm_clear(s);
 	session_cert_clear(s);
 	manager_cancel(TAKE_PTR(s->leases.call));
 	session_leave_clear(s);
@@ -246,6 +248,11 @@ static bool generation_refuse(struct session *s, const struct generation *theirs
 	return true;
 }
 
+void session_lag_close(struct session *s)
+{
+	stream_close(s->stream, -EAGAIN, "this manager has not caught up with the leader yet");
+}
+
 /*
  * A lagging follower would make the agent stop tasks that the follower has not seen yet. The
  * leader's state is authoritative even if it is older, as it is after a restore.
@@ -256,8 +263,37 @@ static bool lag_refuse(struct session *s, uint64_t assigned_version)
 
 	if (manager_is_leading(m) || store_version(manager_store(m)) >= assigned_version)
 		return false;
-	stream_close(s->stream, -EAGAIN, "this manager has not caught up with the leader yet");
+	session_lag_close(s);
 	return true;
+}
+
+void session_described(struct session *s, const struct session_open *open)
+{
+	session_keys_described(s, open->description.tunnel);
+	session_trust_described(s, &open->description.trust);
+	session_seen(s, open);
+	s->seeks = open->seeks;
+	s->reports.patient = open->patient;
+	s->balances = open->description.feature_level >= FEATURE_NETWORKING;
+	if (!s->opened) {
+		s->opened = s->complete_due = true;
+		/*
+		 * Verify the agent's tables: a manager of another version may have derived them
+		 * differently.
+		 */
+		s->digests_due = open->known.n > 0;
+		draining_session_open(s->dispatcher->draining);
+		log_debug("node %s opened a session from %s", s->node,
+			  stream_peer(s->stream)->address);
+		session_welcome(s, SESSION_WELCOME);
+		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
+	}
+	if (open->description.withdrawn) /* it may have withdrawn through another manager */
+		draining_withdraw(s->dispatcher->draining,
+				  store_node(manager_store(s->dispatcher->manager), s->node));
+	session_nets_set(s, open);
+	s->complete_due = true;
+	session_queue(s);
 }
 
 static void dispatcher_open_read(struct session *s, const struct frame_view *f)
@@ -268,37 +304,12 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		stream_close(s->stream, -EPROTO, "malformed message");
 		return;
 	}
-	if (generation_refuse(s, open.generation) || lag_refuse(s, open.assigned_version)) {
-		table_done(&session_open_table, &open);
-		return;
+	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version)) {
+		session_heard(s);
+		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))
+			session_described(s, &open);
 	}
-	session_heard(s);
-	session_keys_described(s, open.description.tunnel);
-	session_trust_described(s, &open.description.trust);
-	session_seen(s, &open);
-	s->seeks = open.seeks;
-	s->reports.patient = open.patient;
-	s->balances = open.description.feature_level >= FEATURE_NETWORKING;
-	if (!s->opened) {
-		s->opened = s->complete_due = true;
-		/*
-		 * Verify the agent's tables: a manager of another version may have derived them
-		 * differently.
-		 */
-		s->digests_due = open.known.n > 0;
-		draining_session_open(s->dispatcher->draining);
-		log_debug("node %s opened a session from %s", s->node,
-			  stream_peer(s->stream)->address);
-		session_welcome(s, SESSION_WELCOME);
-		data_session_open(manager_services(s->dispatcher->manager)->data, s->node);
-	}
-	if (open.description.withdrawn) /* it may have withdrawn through another manager */
-		draining_withdraw(s->dispatcher->draining,
-				  store_node(manager_store(s->dispatcher->manager), s->node));
-	session_nets_set(s, &open);
-	s->complete_due = true;
 	table_done(&session_open_table, &open);
-	session_queue(s);
 }
 
 static void cert_read_request(struct session *s, const struct frame_view *f)
@@ -501,6 +512,7 @@ void dispatcher_members(struct dispatcher *d)
 {
 	struct session *s, *next;
 
+	dispatcher_origin_update(d);
 	HASH_ITER (hh, d->sessions, s, next) {
 		const struct node *n = store_node(manager_store(d->manager), s->node);
 
@@ -621,6 +633,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 	d->alert = false;
 	d->looks++;
 	HASH_ITER (hh, d->sessions, s, next) {
+		session_confirm_check(s, now);
 		session_seen_send(s);
 		if (stalled) /* The agent's heartbeats may be waiting in the socket. */
 			s->last_beat_ms = now;
@@ -647,6 +660,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 
 void dispatcher_leading(struct dispatcher *d, bool leading)
 {
+	dispatcher_origin_update(d);
 	liveness_leading(d->liveness, leading);
 	draining_leader_changed(d->draining);
 	sessions_number(d);
@@ -656,6 +670,7 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 {
 	struct session *s, *next;
 
+	dispatcher_origin_update(d);
 	liveness_leader(d->liveness, other);
 	draining_leader_changed(d->draining);
 	sessions_number(d);
@@ -674,6 +689,7 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	struct dispatcher *d = xcalloc(1, sizeof *d);
 
 	d->manager = m;
+	d->origin.id = random_u64() | 1;
 	d->netmap = netmap_new(manager_store(m), manager_world(m), on_tables_ready, d);
 	d->liveness = liveness_new(m);
 	dispatcher_hosts_init(d);

@@ -345,6 +345,9 @@ static void assignments_send(struct session *s)
 			   .bytes = BUF_INIT(LIMIT_FRAME)};
 
 	a.message.results_in = store_version(a.store);
+	a.message.confirmed = s->confirm.done;
+	a.message.sender = s->dispatcher->origin.id;
+	a.message.alone_from = s->dispatcher->origin.alone_from;
 	if (s->complete_due)
 		complete_fill(&a);
 	else

@@ -79,6 +79,18 @@ struct report_window {
 	bool filling;
 };
 
+/* Private to dispatcher_confirm.c, except that assignments report `done`, `id` and `alone_from`. */
+struct session_confirm {
+	struct session_open *open; /* the agent's latest description, while it waits */
+	struct manager_call *call;
+	uint64_t deadline_ms;
+	bool done;
+};
+struct dispatcher_origin {
+	uint64_t id, alone_from; /* see `sender` and `alone_from` in struct session_assign */
+	bool shared;             /* there has been another manager */
+};
+
 /* Private to dispatcher_pace.c. */
 struct assign_pace {
 	struct session *waiting;
@@ -129,6 +141,7 @@ struct session {
 	struct issuing *issuing;
 	enum node_role cert_role; /* of the certificate that is being issued */
 	bool cert_refused;        /* the previous request failed, and that was logged */
+	struct session_confirm confirm;
 	struct session_trust trust;
 	struct session_leases leases;
 	struct session_traces traces;
@@ -157,6 +170,7 @@ struct dispatcher {
 	uint64_t last_digest_ms;
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
+	struct dispatcher_origin origin;
 	uint64_t last_serial;
 	struct hosts *hosts; /* hosts being probed (dispatcher_hosts.c) */
 	unsigned looks;      /* number of host checks so far */
@@ -169,6 +183,20 @@ struct dispatcher {
 /* Encodes and sends one message. Closes the session if it cannot be queued. */
 void session_send(struct session *s, enum session_frame type, const struct table *t,
 		  const void *message);
+/* Applies the agent's description, and opens the session if it is the first one. */
+void session_described(struct session *s, const struct session_open *open);
+/* Closes the session because this manager is behind, so that the agent tries another one. */
+void session_lag_close(struct session *s);
+/*
+ * Returns true if the session needs a read barrier before it opens (dispatcher_confirm.c). It then
+ * copies `open`, and passes it to session_described() once the barrier has succeeded.
+ */
+bool session_confirm_defers(struct session *s, const struct session_open *open, uint64_t now_ms);
+/* Retries a barrier that has failed, or closes the session after LIMIT_SESSION_CONFIRM_MS. */
+void session_confirm_check(struct session *s, uint64_t now_ms);
+void session_confirm_clear(struct session *s);
+/* Call when the leader or the members have changed. */
+void dispatcher_origin_update(struct dispatcher *d);
 /* Handles a request for a new certificate (dispatcher_cert.c). */
 void session_cert_requested(struct session *s, const struct session_cert_request *r);
 void session_cert_clear(struct session *s);

@@ -13,6 +13,10 @@ const char *disk_pressure_text(const struct node *n)
 
 	if (n->status.state != NODE_READY || !str_is_set(pressure))
 		return NULL;
+	if (n->description.disk_unwritable)
+		return strcmp(pressure, DISK_PRESSURE_INODES) == 0
+			       ? "low disk space: no free inodes"
+			       : "read-only disk";
 	return strcmp(pressure, DISK_PRESSURE_INODES) == 0 ? "low disk space: inodes"
 							   : "low disk space";
 }

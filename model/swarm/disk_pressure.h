@@ -1,8 +1,9 @@
 /*
- * Disk pressure: the file system of a node's data root is nearly full.
+ * Disk pressure: the file system of a node's data root is nearly full, or read-only.
  *
  * A node's description names the resource that is short, and has no measurements, so it changes
- * only when the pressure begins or ends.
+ * only when the pressure begins or ends. A disk that is read-only or has no free inodes is also
+ * unwritable, and its node gets no new tasks.
  */
 #pragma once
 
@@ -10,6 +11,7 @@
 
 #define DISK_PRESSURE_SPACE "space"
 #define DISK_PRESSURE_INODES "inodes"
+#define DISK_PRESSURE_READ_ONLY "read-only"
 
 /*
  * Returns a few constant words for users, or NULL if the node is not ready or reports no pressure.

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -34,6 +35,24 @@ static const struct field port_status_fields[] = {
 #undef T
 TABLE_DEFINE(port_status, port_status_fields, TABLE_REST(port_status));
 
+#define T struct task_exit
+static const struct field task_exit_fields[] = {
+	FIELD_TIME(T, 1, at, "ExitedAt", FIELD_OMIT),
+	FIELD_I64(T, 2, exit_code, "ExitCode", 0),
+	FIELD_STR(T, 3, err, "Err", FIELD_OMIT),
+	FIELD_STR(T, 4, container, "ContainerID", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(task_exit, task_exit_fields, TABLE_REST(task_exit));
+
+#define T struct local_restarts
+static const struct field local_restarts_fields[] = {
+	FIELD_U64(T, 1, count, "Count", 0),
+	FIELD_LIST(T, 2, failures, "Failures", FIELD_OMIT, task_exit),
+};
+#undef T
+TABLE_DEFINE(local_restarts, local_restarts_fields, TABLE_REST(local_restarts));
+
 #define T struct task_status
 static const struct field task_status_fields[] = {
 	FIELD_TIME(T, 1, timestamp, "Timestamp", 0),
@@ -44,6 +63,7 @@ static const struct field task_status_fields[] = {
 	FIELD_PTR(T, 6, ports, "PortStatus", FIELD_OMIT, port_status),
 	FIELD_BOOL(T, 7, unhealthy, NULL, 0),
 	FIELD_BOOL(T, 8, paused, NULL, 0),
+	FIELD_PTR(T, 9, restarts, "LocalRestarts", FIELD_OMIT, local_restarts),
 };
 #undef T
 TABLE_DEFINE(task_status, task_status_fields, TABLE_REST(task_status));
@@ -166,4 +186,9 @@ char *task_container_name(const char *service_name, const struct task *t)
 	auto_free char *name = task_name(service_name, t);
 
 	return xasprintf("%s.%s", name, t->o.id);
+}
+
+void task_kept_id(const char *task, unsigned n, char ret[TASK_KEPT_ID_MAX])
+{
+	(void)snprintf(ret, TASK_KEPT_ID_MAX, "%.28s.%u", task, n);
 }

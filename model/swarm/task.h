@@ -53,15 +53,34 @@ struct port_status {
 };
 extern const struct table port_status_table;
 
+/* An exit of one of a task's containers. */
+struct task_exit {
+	int64_t at; /* by the node's wall clock; 0 if unknown */
+	int64_t exit_code;
+	char *err;       /* the reason, if more than the code is known */
+	char *container; /* NULL if the container had disappeared */
+	struct table_rest *rest;
+};
+extern const struct table task_exit_table;
+
+/* The restarts that a task's node has made itself, while no manager was reachable. */
+struct local_restarts {
+	uint64_t count;
+	LIST_OF(struct task_exit) failures; /* the last LIMIT_TASK_EXITS, oldest first */
+	struct table_rest *rest;
+};
+extern const struct table local_restarts_table;
+
 struct task_status {
 	int64_t timestamp;
 	enum task_state state;
 	char *message;
 	char *err;
 	struct container_status *container;
-	struct port_status *ports; /* NULL if it publishes no host-mode ports */
-	bool unhealthy;            /* it was running, and its node is stopping it as unhealthy */
-	bool paused;               /* it is running, but its container is frozen */
+	struct port_status *ports;       /* NULL if it publishes no host-mode ports */
+	struct local_restarts *restarts; /* NULL if there were none */
+	bool unhealthy; /* it was running, and its node is stopping it as unhealthy */
+	bool paused;    /* it is running, but its container is frozen */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;
@@ -193,3 +212,10 @@ static inline bool task_is_over(const struct task *t)
  * Returns the container's name: "NAME.SLOT.ID", or "NAME.NODE.ID" for slot 0. The caller frees it.
  */
 char *task_container_name(const char *service_name, const struct task *t);
+
+/*
+ * Formats "ID.N", under which a node keeps an exited container of a task that it has restarted
+ * itself. `n` is from 1 to LIMIT_TASK_KEPT.
+ */
+#define TASK_KEPT_ID_MAX 40
+void task_kept_id(const char *task, unsigned n, char ret[TASK_KEPT_ID_MAX]);

@@ -22,6 +22,7 @@ static const struct field session_open_fields[] = {
 	FIELD_PTR(T, 7, generation, NULL, 0, generation),
 	FIELD_U64(T, 8, assigned_version, NULL, 0),
 	FIELD_BOOL(T, 9, patient, NULL, 0),
+	FIELD_BOOL(T, 10, version_stored, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_open, session_open_fields, TABLE_REST(session_open));
@@ -118,6 +119,9 @@ static const struct field session_assign_fields[] = {
 	FIELD_LIST(T, 7, networks, NULL, 0, network),
 	FIELD_STRS(T, 8, gone_tasks, NULL, 0),
 	FIELD_STRS(T, 9, gone_networks, NULL, 0),
+	FIELD_BOOL(T, 10, confirmed, NULL, 0),
+	FIELD_U64(T, 11, sender, NULL, 0),
+	FIELD_U64(T, 12, alone_from, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_assign, session_assign_fields, TABLE_REST(session_assign));

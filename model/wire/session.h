@@ -102,6 +102,8 @@ struct session_open {
 	 * does not expect SESSION_STATUS_TAKEN before the response to its next heartbeat.
 	 */
 	bool patient;
+	/* `assigned_version` was read from disk, so a power cut may have lowered it. */
+	bool version_stored;
 	struct table_rest *rest;
 };
 extern const struct table session_open_table;
@@ -180,6 +182,14 @@ struct session_assign {
 	LIST_OF(struct network) networks;
 	struct strs gone_tasks;
 	struct strs gone_networks;
+	bool confirmed;  /* the manager had every committed change when the session opened */
+	uint64_t sender; /* random, and new whenever the manager starts; 0 from earlier releases */
+	/*
+	 * If the sender has been the only manager since it started, the store version that it
+	 * started with; otherwise 0. A higher version from another sender shows that it lost
+	 * changes.
+	 */
+	uint64_t alone_from;
 	struct table_rest *rest;
 };
 extern const struct table session_assign_table;

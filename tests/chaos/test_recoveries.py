@@ -1,7 +1,8 @@
 """
 Operators revert, clone and recover nodes at random, daemons stall and a worker loses power, while clients write and
 deploy. No take-over flag is given, and two of the three managers are always intact, so no acknowledged write may be
-lost. In the end tasks and containers must agree, and each service must run one image.
+lost. In the end tasks and containers must agree, and each service must run one image. A worker must still have
+the container and the anonymous volume of a task that nobody has removed, and the task's crash must be in its history.
 """
 
 import contextlib
@@ -12,8 +13,8 @@ import time
 import powerloss
 import pytest
 from breaking import wait_between
-from recoverylib import (TIMERS, copy_put, copy_take, form, info, join, lose_power, move_to_disk, shoal, succeed,
-                         task_containers, wait_true_status)
+from recoverylib import (TIMERS, copy_put, copy_take, form, info, join, lose_power, move_to_disk, on, running,
+                         shoal, succeed, task_containers, wait_true_status)
 from swarmlib import IMAGE, TOP, Refused
 from waiting import wait_for
 
@@ -120,6 +121,29 @@ def all_manage_as(swarm, manager):
     return [n["ManagerStatus"]["Reachability"] for n in nodes if "ManagerStatus" in n] == ["reachable"] * 3
 
 
+def crash_without_managers(swarm):
+    """Crashes the task of a new service on w1 while that node has no session. Returns its ID and container."""
+    succeed(swarm, "m1", "swarm", "update", "--task-history-limit=-1")
+    swarm.service("m1", "db", 1, **on("w1"), ContainerSpec={
+        "Image": IMAGE, "Mounts": [{"Type": "volume", "Target": "/data"}], "StopGracePeriod": 0})
+    task = swarm.wait_running("m1", "db", 1)[0]
+    container = task["Status"]["ContainerStatus"]["ContainerID"]
+    succeed(swarm, "w1", "exec", container, "sh", "-c", "echo rows >/data/table")
+    swarm.tool("partition", "w1")
+    swarm.tool("stop", "w1")
+    swarm.tool("start", "w1")
+    succeed(swarm, "w1", "kill", container)
+    wait_for("w1 restarts the task", lambda: task["ID"] in running(swarm, "w1"))
+    swarm.tool("heal")
+    return task["ID"], container
+
+
+def assert_crash_is_kept(swarm, task, container):
+    assert "non-zero exit (137)" in swarm.get("m1", f"/tasks/{task}")["Status"]["Err"]
+    assert swarm.get("w1", f"/containers/{container}/json")["State"]["ExitCode"] == 137
+    assert [file.read_text() for file in swarm.dir.glob("w1/data/volumes/*/_data/table")] == ["rows\n"]
+
+
 def test_no_write_is_lost_and_the_status_is_true(make_cluster, chance, seconds):
     powerloss.skip_unless_possible()
     swarm = make_cluster(4, 2, formed=False)
@@ -127,6 +151,7 @@ def test_no_write_is_lost_and_the_status_is_true(make_cluster, chance, seconds):
         form(swarm, *MEMBERS)
         swarm.service("m1", "web", REPLICAS)
         history = History(swarm, chance, disk, min(60, seconds / 2))
+        crashed = crash_without_managers(swarm)
         begin = time.monotonic()
         while time.monotonic() < begin + seconds:
             for operation in chance.sample(history.operations(), len(history.operations())):
@@ -137,9 +162,10 @@ def test_no_write_is_lost_and_the_status_is_true(make_cluster, chance, seconds):
                 history.rest()
         assert history.acknowledged
         assert history.acknowledged <= {c["Spec"]["Name"] for c in swarm.get("m1", "/configs?consistent=1")}
-        wait_true_status(swarm, "m1", swarm.nodes, REPLICAS, REST_S)
+        wait_true_status(swarm, "m1", swarm.nodes, REPLICAS + 1, REST_S)
+        assert_crash_is_kept(swarm, *crashed)
         images = {}
         for container in task_containers(swarm, *MEMBERS):
             task = swarm.get("m1", f"/tasks/{container['Labels']['com.docker.swarm.task.id']}")
-            images.setdefault(task["Spec"].get("ForceUpdate"), set()).add(container["ImageID"])
+            images.setdefault((task["ServiceID"], task["Spec"].get("ForceUpdate")), set()).add(container["ImageID"])
         assert all(len(ids) == 1 for ids in images.values()), images

@@ -44,10 +44,14 @@ def test_the_only_manager_goes_back_to_an_old_copy(swarm):
     swarm.scale("m1", "web", 0)
     wait_for("the task is forgotten", lambda: not swarm.containers("w1", everything=True))
     swarm.scale("m1", "web", 1)
-    swarm.wait_running("m1", "web", 1)
+    newer = swarm.wait_running("m1", "web", 1)[0]["Status"]["ContainerStatus"]["ContainerID"]
     copy_put(swarm, "m1", copy)
     wait_true_status(swarm, "m1", ["w1"], 1)
     assert running(swarm, "w1") != [first]
+    swarm.ask("m1", "DELETE", "/services/web")
+    wait_for("only the container that the copy never had is left",
+             lambda: [(c["Id"], c["State"]) for c in swarm.containers("w1", everything=True)] == [(newer, "exited")])
+    swarm.ask("w1", "DELETE", f"/containers/{newer}")
 
 
 @pytest.mark.slow

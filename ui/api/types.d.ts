@@ -49,7 +49,7 @@ interface NodeSpec { Role: string; Availability: string; Labels?: Labels }
 interface SwarmNode extends Stored {
   Spec: NodeSpec;
   Description?: {
-    Hostname?: string; Resources?: Resources; DiskPressure?: string;
+    Hostname?: string; Resources?: Resources; DiskPressure?: string; DiskUnwritable?: boolean;
     Platform?: { OS?: string; Architecture?: string }; Engine?: { EngineVersion?: string };
   };
   Status: { State: string; Message?: string; Addr?: string };

@@ -94,6 +94,10 @@ export function nodeProblems(node) {
   if (node.Status.State === "down") {
     found.push({ tone: "bad", title: `Node ${name} is down`, reason: node.Status.Message || "It sends no heartbeats.",
       advice: "Check the host and its daemon. If it is gone for good, remove it with `shoal node rm`." });
+  } else if (node.Description?.DiskUnwritable) {
+    found.push({ tone: "bad", title: `The disk of ${name} is unwritable`,
+      reason: `Its data root ${pressure === "inodes" ? "has no free inodes" : "is read-only"}, so it gets no new tasks.`,
+      advice: "Run `shoal info` on the node, which says what to do." });
   } else if (pressure) {
     found.push({ tone: "warn", title: `The disk of ${name} is nearly full`,
       reason: `Its data root is short of ${pressure}${host ? `; ${bytes(host.DiskAvailableBytes)} are free` : ""}.`,

@@ -61,6 +61,7 @@ export function taskTone(task) {
 export function nodeStatus(node) {
   if (node.Status.State !== "ready") return { tone: node.Status.State === "down" ? "bad" : "warn", text: node.Status.State };
   if (node.Spec.Availability !== "active") return { tone: "idle", text: node.Spec.Availability };
+  if (node.Description?.DiskUnwritable) return { tone: "bad", text: "disk unwritable" };
   return node.Description?.DiskPressure ? { tone: "warn", text: "disk full" } : { tone: "good", text: "ready" };
 }
 

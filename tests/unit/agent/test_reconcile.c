@@ -8,19 +8,13 @@
 
 #include "base/limits/service.h"
 
-static const struct session_assign nothing = {.complete = true};
+static const struct session_assign nothing = {.complete = true, .confirmed = true};
 
 static void assert_failed(const char *task)
 {
 	assert_string_equal(reported_task[(n_reported - 1) % SANDBOXES], task);
 	assert_int_equal(last()->state, TASK_FAILED);
 	assert_non_null(strstr(last()->err, "its container is gone"));
-}
-
-static void reopen_worker(void)
-{
-	close_worker();
-	open_worker();
 }
 
 static void a_running_task_without_record_or_container_fails(void **state)
@@ -43,18 +37,17 @@ static void a_container_without_a_record_is_adopted(void **state)
 	assert_string_equal(last()->err, "task: non-zero exit (3)");
 }
 
-static void a_container_of_no_task_is_removed_once_a_manager_has_answered(void **state)
+static void a_container_of_no_task_is_stopped_once_a_manager_has_answered(void **state)
 {
 	sandbox(TWO)->exists = sandbox(TWO)->running = true;
 	reopen_worker();
 	assert_int_equal(fake.n_ops, 0);
 	worker_assign(worker, &nothing);
 	answer(FAKE_STOP, 0);
-	answer(FAKE_REMOVE, 0);
 	sandbox(ONE)->exists = sandbox(ONE)->running = true; /* appears later, without an event */
 	await_op();
 	answer(FAKE_STOP, 0);
-	answer(FAKE_REMOVE, 0);
+	assert_int_equal(fake.removes, 0);
 	assert_int_equal(worker_task_count(worker), 0);
 }
 
@@ -107,9 +100,7 @@ static void after_a_start_a_dead_task_waits_for_a_manager(void **state)
 	open_worker();
 	await_op();
 	assert_true(uv_now(&loop) - opened_ms >= 200);
-	answer(FAKE_REMOVE, 0);
-	answer(FAKE_PREPARE, 0);
-	answer(FAKE_START, 0);
+	restart_locally();
 }
 
 static void a_task_that_was_ended_meanwhile_does_not_start_again(void **state)
@@ -131,7 +122,7 @@ static void a_local_restart_that_is_stuck_is_reported(void **state)
 	run_to_running(ONE);
 	exits(ONE, 1);
 	await_op();
-	answer(FAKE_REMOVE, 0);
+	answer(FAKE_KEEP, 0);
 	worker_connected(worker, true);
 	answer(FAKE_PREPARE, -ENOENT);
 	assert_int_equal(last()->state, TASK_FAILED);
@@ -142,6 +133,7 @@ static void a_task_that_returns_while_it_is_removed_is_reported(void **state)
 {
 	worker_connected(worker, true);
 	run_to_running(ONE);
+	assign(ONE, TASK_SHUTDOWN, false);
 	worker_assign(worker, &nothing);
 	answer(FAKE_STOP, 0);
 	assign_known(ONE, TASK_RUNNING, TASK_RUNNING, true);
@@ -169,7 +161,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		WORKER_TEST(a_running_task_without_record_or_container_fails),
 		WORKER_TEST(a_container_without_a_record_is_adopted),
-		WORKER_TEST(a_container_of_no_task_is_removed_once_a_manager_has_answered),
+		WORKER_TEST(a_container_of_no_task_is_stopped_once_a_manager_has_answered),
 		WORKER_TEST(a_record_that_lost_its_end_does_not_start_the_task_again),
 		WORKER_TEST(a_vanished_container_is_a_failure_not_a_completion),
 		WORKER_TEST(a_missed_exit_is_found_periodically),

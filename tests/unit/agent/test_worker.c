@@ -18,7 +18,7 @@ static void a_task_runs_and_finishes(void **state)
 	assert_int_equal(last()->state, TASK_STARTING);
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_RUNNING);
-	assert_string_equal(last()->container->container, "c0ffee");
+	assert_string_equal(last()->container->container, "c1");
 	assert_int_equal(last()->container->pid, 42);
 	exits(ONE, 0);
 	assert_int_equal(last()->state, TASK_COMPLETE);
@@ -163,11 +163,12 @@ static void an_unhealthy_one_is_made_anew_without_managers(void **state)
 	assert_int_equal(last()->state, TASK_RUNNING);
 	for (int i = 0; i < 1000 && fake.n_ops == 0; i++)
 		uv_run(&loop, UV_RUN_ONCE);
-	answer(FAKE_REMOVE, 0);
+	answer(FAKE_KEEP, 0);
 	answer(FAKE_PREPARE, 0);
 	sandbox(ONE)->starting = true;
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_RUNNING);
+	assert_non_null(strstr(last()->err, "task: non-zero exit (143): unhealthy container"));
 }
 
 static void a_start_that_fails_is_a_failure(void **state)
@@ -229,6 +230,7 @@ static void remove_and_gone_take_all_away(void **state)
 	worker_assign(worker, &none);
 	assert_int_equal(worker_task_count(worker), 0);
 	run_to_running(TWO);
+	assign(TWO, TASK_SHUTDOWN, false);
 	worker_assign(worker, &none);
 	answer(FAKE_STOP, 0);
 	answer(FAKE_REMOVE, 0);
@@ -291,11 +293,7 @@ static void an_end_while_the_daemon_was_away_is_seen(void **state)
 	sandbox(ONE)->running = false;
 	sandbox(ONE)->exit_code = 0;
 	open_worker(); /* no manager yet, so the restart policy `any` is applied locally */
-	while (fake.n_ops == 0)
-		uv_run(&loop, UV_RUN_ONCE);
-	answer(FAKE_REMOVE, 0);
-	answer(FAKE_PREPARE, 0);
-	answer(FAKE_START, 0);
+	restart_locally();
 	assert_int_equal(last()->state, TASK_RUNNING);
 }
 
@@ -304,11 +302,7 @@ static void without_managers_the_policy_lives(void **state)
 	run_to_running(ONE);
 	exits(ONE, 1);
 	assert_int_equal(worker_status(worker, ONE)->state, TASK_RUNNING);
-	while (fake.n_ops == 0)
-		uv_run(&loop, UV_RUN_ONCE);
-	answer(FAKE_REMOVE, 0);
-	answer(FAKE_PREPARE, 0);
-	answer(FAKE_START, 0);
+	restart_locally();
 	assert_int_equal(last()->state, TASK_RUNNING);
 	assert_true(sandbox(ONE)->running);
 }
@@ -319,16 +313,16 @@ static void a_restart_that_was_cut_short_goes_on(void **state)
 	run_to_running(ONE);
 	exits(ONE, 1);
 	await_op();
-	answer(FAKE_REMOVE, 0);
+	answer(FAKE_KEEP, 0);
 	answer(FAKE_PREPARE, 0);
 	worker_close(worker);
 	answer(FAKE_START, -ESHUTDOWN);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	open_worker();
 	await_op();
-	answer(FAKE_REMOVE, 0);
 	answer(FAKE_PREPARE, 0);
 	answer(FAKE_START, 0);
+	assert_int_equal(last()->restarts->count, 1);
 	assert_int_equal(worker_status(worker, ONE)->state, TASK_RUNNING);
 	assert_true(sandbox(ONE)->running);
 }

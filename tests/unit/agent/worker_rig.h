@@ -18,19 +18,20 @@
 #include "base/mem.h"
 #include "base/timers.h"
 
-#define SANDBOXES 8
+#define SANDBOXES 16
 
 /* The state of a fake container. */
 struct fake_box {
-	char task[32];
+	char task[32], id[16];
+	int64_t finished_ns;
 	bool exists, running, started, starting, unhealthy;
 	int exit_code;
 };
 
 /* A pending operation. */
 struct fake_op {
-	enum { FAKE_PREPARE, FAKE_START, FAKE_STOP, FAKE_REMOVE } kind;
-	char task[32];
+	enum { FAKE_PREPARE, FAKE_START, FAKE_STOP, FAKE_KEEP, FAKE_REMOVE } kind;
+	char task[32], kept[32];
 	runner_done done;
 	void *done_arg;
 };
@@ -42,7 +43,9 @@ static struct fake {
 	runner_changed changed;
 	void *changed_arg;
 	const struct vault *vault;
-	unsigned prepares, given_up, starts, stops, removes;
+	unsigned prepares, given_up, starts, stops, removes, created, exited;
+	const char *generation;
+	struct session_assign header; /* what assign_known() sends besides the task */
 } fake;
 
 static uv_loop_t loop;
@@ -104,6 +107,13 @@ static inline void fake_stop(void *arg, const char *task, int64_t grace, runner_
 	queue(FAKE_STOP, task, done, done_arg);
 }
 
+static inline void fake_keep(void *arg, const char *task, const char *kept, runner_done done,
+			     void *done_arg)
+{
+	queue(FAKE_KEEP, task, done, done_arg);
+	(void)snprintf(fake.ops[fake.n_ops - 1].kept, sizeof fake.ops[0].kept, "%s", kept);
+}
+
 static inline void fake_remove(void *arg, const char *task, runner_done done, void *done_arg)
 {
 	fake.removes++;
@@ -117,14 +127,18 @@ static inline struct runner_state box_state(const struct fake_box *b)
 				     .started = b->started,
 				     .starting = b->starting ? TASK_AWAITS_HEALTH : NULL,
 				     .unhealthy = b->unhealthy,
-				     .container = b->exists ? "c0ffee" : NULL,
+				     .container = b->exists ? b->id : NULL,
+				     .finished_ns = b->finished_ns,
 				     .pid = b->running ? 42 : 0,
 				     .exit_code = b->exit_code};
 }
 
 static inline void fake_inspect(void *arg, const char *task, struct runner_state *ret)
 {
-	*ret = box_state(sandbox(task));
+	*ret = (struct runner_state){0};
+	for (size_t i = 0; i < SANDBOXES; i++)
+		if (strcmp(fake.sandboxes[i].task, task) == 0)
+			*ret = box_state(&fake.sandboxes[i]);
 }
 
 static inline void fake_watch(void *arg, runner_changed changed, void *changed_arg)
@@ -145,6 +159,7 @@ static const struct runner_ops fake_ops = {
 	.give_up = fake_give_up,
 	.start = fake_start,
 	.stop = fake_stop,
+	.keep = fake_keep,
 	.remove = fake_remove,
 	.inspect = fake_inspect,
 	.watch = fake_watch,
@@ -162,8 +177,12 @@ static inline void answer(int kind, int status)
 	assert_true(fake.n_ops > 0);
 	assert_int_equal(op.kind, kind);
 	memmove(&fake.ops[0], &fake.ops[1], --fake.n_ops * sizeof op);
-	if (status == 0 && kind == FAKE_PREPARE)
+	if (status == 0 && kind == FAKE_PREPARE && !b->exists) {
 		b->exists = true;
+		(void)snprintf(b->id, sizeof b->id, "c%u", ++fake.created);
+	}
+	if (status == 0 && kind == FAKE_KEEP)
+		memcpy(b->task, op.kept, sizeof b->task);
 	if (status == 0 && kind == FAKE_START)
 		b->running = b->started = true;
 	if (status == 0 && kind == FAKE_STOP && b->running) {
@@ -184,6 +203,7 @@ static inline void exits(const char *task, int code)
 
 	b->running = false;
 	b->exit_code = code;
+	b->finished_ns = ++fake.exited;
 	state = box_state(b);
 	fake.changed(fake.changed_arg, task, &state);
 }
@@ -214,11 +234,17 @@ static inline void on_network_gone(void *arg, const char *network)
 	networks--;
 }
 
+static inline const char *on_generation(void *arg)
+{
+	return fake.generation;
+}
+
 static inline void open_worker(void)
 {
 	struct worker_config c = {.loop = &loop,
 				  .runner = {.ops = &fake_ops},
 				  .db_path = path_of_db,
+				  .generation = on_generation,
 				  .report = on_report,
 				  .network_set = on_network,
 				  .network_gone = on_network_gone};
@@ -231,6 +257,12 @@ static inline void close_worker(void)
 {
 	worker_close(worker);
 	uv_run(&loop, UV_RUN_DEFAULT);
+}
+
+static inline void reopen_worker(void)
+{
+	close_worker();
+	open_worker();
 }
 
 static inline int setup(void **state)
@@ -283,8 +315,9 @@ static inline void assign_known(const char *id, enum task_state known, enum task
 	struct attachment at = {.network = (char *)"net"};
 	struct task t = {.service = (char *)"svc", .template_version = 3, .node = (char *)"me"};
 	struct network net = {.o = {.id = (char *)"net"}};
-	struct session_assign a = {.complete = complete};
+	struct session_assign a = fake.header;
 
+	a.complete = complete;
 	policy = (struct restart_policy){.delay = &delay};
 	tpl.spec.container = &container;
 	tpl.spec.restart = &policy;
@@ -320,6 +353,23 @@ static inline void await_op(void)
 {
 	while (fake.n_ops == 0)
 		uv_run(&loop, UV_RUN_ONCE);
+}
+
+/* Completes the operations with which the worker gives an exited task a new container. */
+static inline void restart_locally(void)
+{
+	await_op();
+	answer(FAKE_KEEP, 0);
+	answer(FAKE_PREPARE, 0);
+	answer(FAKE_START, 0);
+}
+
+/* Closes the worker, and opens one without a database. */
+static inline void lose_database(void)
+{
+	close_worker();
+	assert_int_equal(unlink(path_of_db), 0);
+	open_worker();
 }
 
 #define WORKER_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)

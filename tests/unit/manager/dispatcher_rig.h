@@ -47,6 +47,8 @@ static struct agent {
 	unsigned assign_frames, tasks, gone_networks; /* what its assignments have held */
 	unsigned welcomes;                            /* updated welcome messages */
 	uint64_t assigned_version;                    /* sent when it opens a session */
+	bool version_stored;
+	struct session_assign header;       /* of its last assignments, without the lists */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
 	struct session_withdrawn withdrawn; /* as last received */
 } * agents;
@@ -194,6 +196,7 @@ static inline void agent_describe(struct agent *a, uint16_t type)
 	struct session_open open = {.description = n->description,
 				    .known.v = known,
 				    .patient = a->patient,
+				    .version_stored = a->version_stored,
 				    .assigned_version = a->assigned_version};
 
 	for (int i = 0; i < TABLES; i++)
@@ -342,6 +345,8 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 	if (f->type != SESSION_ASSIGN)
 		return;
 	assert_int_equal(tlv_read(&session_assign_table, f->payload, f->len, &m, NULL), 0);
+	a->header = (struct session_assign){
+		.confirmed = m.confirmed, .sender = m.sender, .alone_from = m.alone_from};
 	a->assign_frames++;
 	a->tasks += (unsigned)m.tasks.n;
 	a->gone_networks += (unsigned)m.gone_networks.n;

@@ -72,6 +72,8 @@ static struct {
 	size_t note_bytes;
 	bool holds; /* requests with task statuses go to `held` instead of succeeding at once */
 	LIST_OF(struct held_call) held;
+	int barrier_status; /* the result of read barriers */
+	size_t members;     /* the size of the Raft group, for code that only counts them */
 } rig;
 
 /* ---- The manager ---- */
@@ -143,7 +145,7 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 		return (struct manager_call *)&rig.held; /* manager_cancel() ignores it */
 	}
 	if (done)
-		done(arg, 0, &answer, NULL);
+		done(arg, r->op == CONTROL_BARRIER ? rig.barrier_status : 0, &answer, NULL);
 	return NULL;
 }
 
@@ -156,7 +158,7 @@ size_t raft_node_members(const struct raft_node *n, const struct raft_member **r
 {
 	(void)n;
 	*ret = NULL;
-	return 0;
+	return rig.members;
 }
 
 void data_session_open(struct data_broker *b, const char *node)

@@ -3,6 +3,8 @@
  */
 #include "unit/manager/dispatcher_rig.h"
 
+#include "base/limits/dispatcher.h"
+
 #define FOLLOWER 0
 #define LEADER (RIG_MANAGERS - 1)
 
@@ -19,7 +21,7 @@ static int reconnect(unsigned manager, uint64_t ahead)
 	a->tables[OVERLAY].version = a->tables[OVERLAY].wholes = 0;
 	a->stream.close_code = &code;
 	agent_open(0, manager);
-	turns(1000);
+	turns(LIMIT_SESSION_CONFIRM_MS + 1000);
 	a->stream.close_code = NULL;
 	assert_int_equal(a->tables[OVERLAY].wholes, code == 0);
 	return code;
@@ -32,16 +34,78 @@ static void a_follower_refuses_only_while_it_lags(void **state)
 }
 
 /* The leader's store is older than the assignments after a restore from a backup. */
-static void the_leader_never_refuses(void **state)
+static void a_leader_with_an_older_store_must_still_lead(void **state)
 {
 	assert_int_equal(reconnect(LEADER, 1), 0);
+	assert_true(agents[0].header.confirmed);
+	rig.barrier_status = -EHOSTUNREACH;
+	assert_int_equal(reconnect(LEADER, 1), -EAGAIN);
+}
+
+static void only_a_restarted_agent_needs_a_barrier(void **state)
+{
+	uint64_t version = store_version(rig.managers[FOLLOWER].store);
+
+	rig.barrier_status = -EHOSTUNREACH;
+	assert_int_equal(reconnect(FOLLOWER, 0), 0);
+	assert_false(agents[0].header.confirmed);
+	assert_int_equal(reconnect(FOLLOWER, -version), -EAGAIN); /* earlier releases send 0 */
+	agents[0].version_stored = true;
+	assert_int_equal(reconnect(FOLLOWER, 0), -EAGAIN);
+}
+
+static void a_failed_barrier_is_retried(void **state)
+{
+	unsigned before = agents[0].assign_frames;
+
+	rig.barrier_status = -EHOSTUNREACH;
+	agent_open(0, FOLLOWER);
+	turns(LIMIT_SESSION_CONFIRM_MS - 1000);
+	assert_int_equal(agents[0].assign_frames, before);
+	rig.barrier_status = 0;
+	turns(2000);
+	assert_int_equal(agents[0].assign_frames, before + 1);
+	assert_true(agents[0].header.confirmed);
+}
+
+static void with_full_disks_only_the_leader_accepts_a_restarted_agent(void **state)
+{
+	rig.barrier_status = -ENOSPC;
+	agents[0].version_stored = true;
+	assert_int_equal(reconnect(FOLLOWER, 0), -EAGAIN);
+	assert_int_equal(reconnect(LEADER, 0), 0);
+}
+
+static void the_only_manager_reports_the_version_that_it_started_with(void **state)
+{
+	struct dispatcher *d = rig.managers[LEADER].dispatcher;
+	uint64_t first = store_version(rig.managers[LEADER].store);
+
+	rig.members = 1;
+	rig.barrier_status = -EHOSTUNREACH; /* it needs none */
+	dispatcher_members(d);
+	TASK_EDIT(1)->not_before = 1;
+	commit();
+	dispatcher_members(d);
+	assert_int_equal(reconnect(LEADER, 1), 0);
+	assert_true(agents[0].header.confirmed && agents[0].header.sender);
+	assert_int_equal(agents[0].header.alone_from, first);
+	/* Once there has been another manager, an agent may have later versions from that one. */
+	for (rig.members = 2; rig.members > 0; rig.members--)
+		dispatcher_members(d);
+	assert_int_equal(reconnect(LEADER, 0), 0);
+	assert_int_equal(agents[0].header.alone_from, 0);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_follower_refuses_only_while_it_lags),
-		SWARM_TEST(the_leader_never_refuses),
+		SWARM_TEST(a_leader_with_an_older_store_must_still_lead),
+		SWARM_TEST(only_a_restarted_agent_needs_a_barrier),
+		SWARM_TEST(a_failed_barrier_is_retried),
+		SWARM_TEST(with_full_disks_only_the_leader_accepts_a_restarted_agent),
+		SWARM_TEST(the_only_manager_reports_the_version_that_it_started_with),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -209,6 +209,20 @@ static void no_nodes_at_all(void **state)
 	expect_refusal(w, "no suitable node");
 }
 
+static void an_unwritable_disk_gets_no_tasks(void **state)
+{
+	struct world *w = *state;
+
+	for (int i = 0; i < NODES; i++) {
+		w->nodes[i]->description.disk_unwritable = true;
+		scheduler_node_set(w->s, w->nodes[i]);
+	}
+	expect_refusal(w, "no suitable node (disk read-only or out of inodes on 4 nodes)");
+	w->nodes[2]->description.disk_unwritable = false;
+	scheduler_node_set(w->s, w->nodes[2]);
+	assert_string_equal(place(w), "n2");
+}
+
 static void missing_plugin(void **state)
 {
 	struct world *w = *state;
@@ -640,6 +654,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		WTEST(each_filter_says_why),
 		WTEST(no_nodes_at_all),
+		WTEST(an_unwritable_disk_gets_no_tasks),
 		WTEST(generic_resources_are_given_and_come_back),
 		WTEST(rights_need_permission),
 		WTEST(missing_plugin),

@@ -1,0 +1,65 @@
+"""A worker whose data root is read-only or has no free inodes is reported, and gets no tasks until that ends."""
+
+import contextlib
+import os
+from pathlib import Path
+
+import powerloss
+import pytest
+from recoverylib import lose_power, move_to_disk, on, succeed
+from waiting import wait_for
+
+pytestmark = [pytest.mark.timers("disk-check=100ms"), pytest.mark.slow]
+
+LIMIT_TASK_FREE_INODES = 64
+METRICS = "--metrics-addr=:9323"
+
+
+def assert_reported_and_avoided(swarm, words, warning):
+    wait_for("the node is reported", lambda: f"({words})" in succeed(swarm, "m1", "node", "ls"))
+    assert warning in succeed(swarm, "w1", "info")
+    metrics = swarm.inside("m1", "curl", "-sf", "--noproxy", "*", "http://127.0.0.1:9323/metrics").splitlines()
+    for name in ("shoal_node_disk_pressure", "shoal_node_disk_unwritable"):
+        assert [line[-2:] for line in metrics if line.startswith(name) and '"w1"' in line] == [" 1"]
+    swarm.service("m1", "anywhere", 2)
+    swarm.wait_running("m1", "anywhere", 2)
+    assert {t["NodeID"] for t in swarm.tasks("m1", "anywhere", running=False)} == {swarm.node_id("m1")}
+    swarm.service("m1", "there", 1, **on("w1"))
+    wait_for("the task waits", lambda: "disk read-only or out of inodes on 1 node" in
+             succeed(swarm, "m1", "service", "ps", "--no-trunc", "there"))
+
+
+def assert_recovered(swarm):
+    swarm.wait_running("m1", "there", 1)
+    assert len(swarm.tasks("m1", "there", running=False)) == 1
+    assert "disk" not in succeed(swarm, "m1", "node", "ls")
+
+
+def test_a_disk_that_turns_read_only_after_an_error(make_cluster):
+    powerloss.skip_unless_possible()
+    swarm = make_cluster(1, 1, METRICS)
+    with contextlib.closing(move_to_disk(swarm, "w1")) as disk:
+        wait_for("w1 has a session", lambda: swarm.log("w1").count("session with a manager is open") >= 2)
+        swarm.inside("w1", "mount", "-o", "remount,errors=remount-ro", str(disk.path))
+        device = swarm.inside("w1", "findmnt", "-no", "SOURCE", str(disk.path)).split()[-1]
+        Path("/sys/fs/ext4", Path(device).name, "trigger_fs_error").write_text("a test")
+        assert_reported_and_avoided(swarm, "read-only disk", "WARNING: read-only disk")
+        lose_power(swarm, "w1", disk, True)
+        assert_recovered(swarm)
+
+
+def test_a_disk_without_free_inodes(make_cluster):
+    swarm = make_cluster(1, 1, METRICS)
+    data = swarm.dir / "w1/data"
+    swarm.tool("stop", "w1")
+    swarm.inside("w1", "sh", "-euc", f"mv {data} {data}.old; mkdir {data}; "
+                 f"mount -t tmpfs -o nr_inodes=3000 tmpfs {data}; cp -a {data}.old/. {data}")
+    swarm.tool("start", "w1")
+    disk = Path(f"/proc/{swarm.daemon('w1')}/root{data}")
+    files = [disk / f"filler-{i}" for i in range(os.statvfs(disk).f_ffree - (LIMIT_TASK_FREE_INODES - 1))]
+    for file in files:
+        file.touch()
+    assert_reported_and_avoided(swarm, "low disk space: no free inodes", "has no free inodes")
+    for file in files:
+        file.unlink()
+    assert_recovered(swarm)
