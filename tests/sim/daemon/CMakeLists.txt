@@ -22,7 +22,8 @@ foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raf
 		raft_node_is_current swarm_role_suspected manager_leave node_send_wanted
 		swarm_state_log_forget work_reconcile swarm_preflight_check swarm_yield revive_renew
 		swarm_founder_check manager_probe_start stall_measure swarm_preflight_number
-		swarm_lock_certified rotate_plan)
+		swarm_lock_certified rotate_plan changes_update changes_delete worker_assigned_version
+		session_confirm_defers position_precedes work_history_error)
 	target_link_options(shoal-sim-daemon PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()
@@ -43,7 +44,8 @@ if(SHOAL_SANITIZE)
 endif()
 foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snapshot-anew:920
 		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:985
-		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6)
+		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6 lag-removes:167
+		restore-removes:14 restart-removes:5 crash-unreported:5 ended-early:2 disk-unreported:49)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
 	list(GET found 1 seed)

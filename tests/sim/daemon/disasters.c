@@ -54,17 +54,6 @@ static void pass(struct story *s, uint64_t least_ms, uint64_t most_ms)
 	rig_run(s->rig, sim->now + (least_ms + sim_random(sim, most_ms - least_ms + 1)) * SIM_MS);
 }
 
-static void isolate(struct story *s, struct host *h, bool cut)
-{
-	sim_trace(&s->rig->sim, "%s is %s", h->node.name, cut ? "cut off" : "connected again");
-	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
-		if (s->rig->hosts[i] == h)
-			continue;
-		wire_cut(&s->rig->wire, h, s->rig->hosts[i], cut);
-		wire_cut(&s->rig->wire, s->rig->hosts[i], h, cut);
-	}
-}
-
 static void start(struct host *h)
 {
 	if (!host_is_up(h))
@@ -160,21 +149,21 @@ static void clone_start(struct story *s, const struct host *original, bool drill
 	destroy(h);
 	lineage_host_copied(h, original);
 	host_copy_put(h, kept.copies[original->node.place], false);
-	isolate(s, h, cut);
+	host_isolate(s, h, cut);
 	start(h);
 	pass(s, 0, 3000);
 	if (drill)
 		(void)perform(s, h, REQUEST_NEW_CLUSTER, false);
-	isolate(s, h, false);
+	host_isolate(s, h, false);
 }
 
 static void recover_cut_off(struct story *s, struct host *h)
 {
-	isolate(s, h, true);
+	host_isolate(s, h, true);
 	pass(s, 500, 6000);
 	(void)recover_somehow(s, h);
 	pass(s, 0, 6000);
-	isolate(s, h, false);
+	host_isolate(s, h, false);
 }
 
 static bool restore(struct story *s, struct host *h, bool take_over)
@@ -212,10 +201,10 @@ static void removed_returns(struct story *s, struct host *h)
 		lineage_node_removed(h, node);
 	}
 	kept.removed |= 1u << h->node.place; /* even a failed request may have been applied */
-	isolate(s, h, true);
+	host_isolate(s, h, true);
 	start(h);
 	(void)recover_somehow(s, h);
-	isolate(s, h, false);
+	host_isolate(s, h, false);
 	others_off(s, h);
 	pass(s, 5000, 25000);
 	all_start(s);

@@ -1,5 +1,5 @@
 /*
- * Faults of hosts, network links and clocks.
+ * Faults of hosts, disks, containers, network links and clocks.
  */
 #include "base/clock.h"
 #include "manager/store/store.h"
@@ -14,6 +14,11 @@
 #define SLOW_RATE 500000ull /* bytes per second */
 
 #define SLOW_DELAY_US (5 * SIM_MS)
+
+/* A lagging follower receives a backlog of LAG_WRITES writes at LAG_RATE bytes per second. */
+#define LAG_RATE 40000
+#define LAG_WRITES 40
+#define LAG_WRITE_BYTES 4000
 
 static bool is_up(const struct host *h)
 {
@@ -105,13 +110,19 @@ static void fault_night(struct story *s)
 
 static void full_end(void *arg)
 {
-	host_fill(arg, false);
+	host_disk_fault(arg, DISK_HEALTHY);
 }
 
+/* A manager exits if its disk becomes read-only, which is the same as being killed. */
 static void fault_full(struct story *s, struct host *h)
 {
-	sim_trace(&s->rig->sim, "the disk of %s is full", h->node.name);
-	host_fill(h, true);
+	if (sim_once_in(&s->rig->sim, 2)) {
+		host_disk_fault(h, h->manager || sim_once_in(&s->rig->sim, 3) ? DISK_NO_INODES
+									      : DISK_READ_ONLY);
+	} else {
+		sim_trace(&s->rig->sim, "the disk of %s is full", h->node.name);
+		host_fill(h, true);
+	}
 	(void)sim_after(&s->rig->sim, sim_random(&s->rig->sim, 4000 * SIM_MS), NULL, full_end, NULL,
 			h);
 }
@@ -178,6 +189,107 @@ static void fault_container(struct story *s, struct host *h)
 		container_exits(h, c, !sim_once_in(&s->rig->sim, 3));
 }
 
+void host_isolate(struct story *s, struct host *h, bool cut)
+{
+	sim_trace(&s->rig->sim, "%s is %s", h->node.name, cut ? "cut off" : "connected again");
+	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
+		if (s->rig->hosts[i] == h)
+			continue;
+		wire_cut(&s->rig->wire, h, s->rig->hosts[i], cut);
+		wire_cut(&s->rig->wire, s->rig->hosts[i], h, cut);
+	}
+}
+
+static void fault_pass(struct story *s, uint64_t least_ms, uint64_t range_ms)
+{
+	rig_run(s->rig, s->rig->sim.now + (least_ms + sim_random(&s->rig->sim, range_ms)) * SIM_MS);
+}
+
+static bool runs_tasks(const struct host *h)
+{
+	for (const struct sim_container *c = h->containers; c; c = c->next)
+		if (c->running)
+			return host_is_up(h);
+	return false;
+}
+
+/* Crashes containers while no manager is reachable. The restart ends the host's session at once. */
+static void fault_crashes_alone(struct story *s)
+{
+	struct host *h = host_any(s, runs_tasks);
+
+	if (!h)
+		return;
+	host_isolate(s, h, true);
+	host_kill(h, false);
+	host_start(h);
+	for (uint64_t n = 1 + sim_random(&s->rig->sim, 8); n > 0; n--) {
+		fault_pass(s, 200, 400);
+		fault_container(s, h);
+		if (sim_once_in(&s->rig->sim, 4))
+			h->kill_at = 1 + (unsigned)sim_random(&s->rig->sim, 4);
+		fault_pass(s, 1, 300);
+		if (!host_is_up(h))
+			host_start(h);
+	}
+	fault_pass(s, 0, 1000);
+	host_isolate(s, h, false);
+}
+
+static bool is_follower(const struct host *h)
+{
+	return host_manages(h) && !manager_is_leading(h->manager);
+}
+
+static bool is_leader(const struct host *h)
+{
+	return host_manages(h) && manager_is_leading(h->manager);
+}
+
+/*
+ * Lets a follower fall behind while it still hears the leader, replaces tasks, and restarts a
+ * daemon, which may then connect to that follower.
+ */
+static void fault_lag(struct story *s)
+{
+	struct host *h;
+	struct host *leader = host_any(s, is_leader), *follower = host_any(s, is_follower);
+	size_t usual = s->write_bytes;
+
+	if (!leader || !follower)
+		return;
+	sim_trace(&s->rig->sim, "%s falls behind", follower->node.name);
+	s->rig->wire.narrow =
+		(struct wire_narrow){.from = leader, .to = follower, .rate = LAG_RATE};
+	for (int i = 0; i < LAG_WRITES && host_manages(leader); i++) {
+		s->write_bytes = LAG_WRITE_BYTES;
+		(void)client_writes(s, leader);
+		s->write_bytes = usual;
+		fault_pass(s, 5, 1);
+	}
+	if (host_manages(leader))
+		(void)service_redeploy(s, leader, "s1");
+	fault_pass(s, 500, 500);
+	h = host_any(s, runs_tasks);
+	if (h) {
+		host_kill(h, sim_once_in(&s->rig->sim, 4));
+		if (sim_once_in(&s->rig->sim, 3))
+			worker_db_lose(h);
+		host_start(h);
+	}
+	fault_pass(s, 500, 3000);
+	s->rig->wire.narrow = (struct wire_narrow){0};
+}
+
+void fault_mounts(struct story *s, struct host *h)
+{
+	struct sim *sim = &s->rig->sim;
+
+	h->mount_ms = sim_once_in(sim, 3) ? UINT64_MAX : 1 + sim_random(sim, 10000);
+	sim_trace(sim, "the mounts of %s are %s", h->node.name,
+		  h->mount_ms == UINT64_MAX ? "dead" : "slow");
+}
+
 void fault_begin(struct story *s)
 {
 	struct host *h = host_any(s, is_up);
@@ -200,6 +312,12 @@ void fault_begin(struct story *s)
 		host_stall(h, stall_ms(sim));
 	else if (sim_once_in(sim, 10))
 		fault_container(s, h);
+	else if (sim_once_in(sim, 6))
+		fault_crashes_alone(s);
+	else if (sim_once_in(sim, s->mood == MOOD_LINKS ? 3 : 8))
+		fault_lag(s);
+	else if (sim_once_in(sim, 16))
+		fault_mounts(s, h);
 	else if (s->mood != MOOD_DISASTERS && sim_once_in(sim, 12) && may_be_lost(s, h))
 		fault_lost(s, h);
 	else if (sim_once_in(sim, s->mood == MOOD_LINKS ? 2 : 4))
@@ -216,11 +334,11 @@ void faults_end(struct story *s)
 	for (unsigned i = 0; i < s->rig->n_hosts; i++) {
 		struct host *h = s->rig->hosts[i];
 
-		for (unsigned k = 0; k < s->rig->n_hosts; k++)
-			wire_cut(&s->rig->wire, h, s->rig->hosts[k], false);
+		host_isolate(s, h, false);
 		h->place.up_rate = s->mood == MOOD_LINKS ? SLOW_RATE : 0;
 		h->place.delay_us = s->mood == MOOD_LINKS ? SLOW_DELAY_US : 50;
-		host_fill(h, false);
+		host_disk_fault(h, DISK_HEALTHY);
+		h->mount_ms = 0;
 		h->kill_at = 0;
 		host_clock_drift(h, 0);
 		h->node.wall_offset_ns = 0;

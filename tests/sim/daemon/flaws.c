@@ -14,7 +14,9 @@
 #include "manager/ca/rotate.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
+#include "manager/session/dispatcher_impl.h"
 #include "manager/session/stall.h"
+#include "sim/daemon/story.h"
 
 enum flaw flaw;
 
@@ -34,6 +36,12 @@ static const char *const names[FLAWS] = {
 	[FLAW_TAKEOVER_RIVAL] = "takeover-rival",
 	[FLAW_PROMOTED_PLAIN] = "promoted-plain",
 	[FLAW_ROOT_KEY_STAYS] = "root-key-stays",
+	[FLAW_LAG_REMOVES] = "lag-removes",
+	[FLAW_RESTORE_REMOVES] = "restore-removes",
+	[FLAW_RESTART_REMOVES] = "restart-removes",
+	[FLAW_CRASH_UNREPORTED] = "crash-unreported",
+	[FLAW_ENDED_EARLY] = "ended-early",
+	[FLAW_DISK_UNREPORTED] = "disk-unreported",
 };
 
 enum flaw flaw_named(const char *name)
@@ -236,4 +244,40 @@ int __wrap_rotate_plan(struct cluster *c, bool force, int64_t now_ns, struct err
 	else
 		c->root_key = key;
 	return rc;
+}
+
+uint64_t __real_worker_assigned_version(const struct worker *w);
+uint64_t __wrap_worker_assigned_version(const struct worker *w);
+uint64_t __wrap_worker_assigned_version(const struct worker *w)
+{
+	return flaw == FLAW_LAG_REMOVES ? 0 : __real_worker_assigned_version(w);
+}
+
+bool __real_session_confirm_defers(struct session *s, const struct session_open *open,
+				   uint64_t now_ms);
+bool __wrap_session_confirm_defers(struct session *s, const struct session_open *open,
+				   uint64_t now_ms);
+bool __wrap_session_confirm_defers(struct session *s, const struct session_open *open,
+				   uint64_t now_ms)
+{
+	return flaw != FLAW_LAG_REMOVES && __real_session_confirm_defers(s, open, now_ms);
+}
+
+bool __real_position_precedes(const struct worker *w, const struct assign_position *p,
+			      const struct session_assign *a);
+bool __wrap_position_precedes(const struct worker *w, const struct assign_position *p,
+			      const struct session_assign *a);
+bool __wrap_position_precedes(const struct worker *w, const struct assign_position *p,
+			      const struct session_assign *a)
+{
+	if (flaw == FLAW_RESTORE_REMOVES || (flaw == FLAW_LAG_REMOVES && !story->forks))
+		return true;
+	return __real_position_precedes(w, p, a);
+}
+
+char *__real_work_history_error(const struct task_status *s, const char *err);
+char *__wrap_work_history_error(const struct task_status *s, const char *err);
+char *__wrap_work_history_error(const struct task_status *s, const char *err)
+{
+	return flaw == FLAW_CRASH_UNREPORTED ? xstrdup(err) : __real_work_history_error(s, err);
 }

@@ -20,9 +20,9 @@
 #define SILENT_MS 10000 /* time without a leader before an operator recovers the swarm */
 
 static const char *const moods[MOODS] = {
-	[MOOD_ROLES] = "roles", [MOOD_MEMBERS] = "members",    [MOOD_CRASHES] = "crashes",
-	[MOOD_LINKS] = "links", [MOOD_CLOCKS] = "clocks",      [MOOD_STALLS] = "stalls",
-	[MOOD_KEYS] = "keys",   [MOOD_DISASTERS] = "disasters"};
+	[MOOD_ROLES] = "roles", [MOOD_MEMBERS] = "members", [MOOD_CRASHES] = "crashes",
+	[MOOD_LINKS] = "links", [MOOD_CLOCKS] = "clocks",   [MOOD_STALLS] = "stalls",
+	[MOOD_KEYS] = "keys",   [MOOD_STORAGE] = "storage", [MOOD_DISASTERS] = "disasters"};
 
 const char *host_phase(const struct host *h)
 {
@@ -272,6 +272,8 @@ static void play(struct story *s, int steps)
 		stalls(s, steps);
 	else if (s->mood == MOOD_KEYS)
 		keys(s, steps);
+	else if (s->mood == MOOD_STORAGE)
+		storage_run(s, steps);
 	else
 		trouble(s, steps);
 	if (!sim->failure[0])

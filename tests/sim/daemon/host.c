@@ -181,6 +181,7 @@ static void host_ended(struct host *h, bool silent)
 	h->kill_at = 0;
 	h->node.stalled_until = 0;
 	h->runner = NULL;
+	h->disk_changed = NULL;
 	h->share = (struct engine_share_link){0};
 	h->rig->gone(h);
 }

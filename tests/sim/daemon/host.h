@@ -14,6 +14,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine_share.h"
+#include "model/swarm/task.h"
 #include "node/swarm.h"
 #include "sim/daemon/wire.h"
 #include "sim/sim_node.h"
@@ -21,6 +22,7 @@
 #define HOST_PORT "2377"
 #define HOST_DISKS 64
 #define SIM_FILE_MAX (64u << 20) /* bytes */
+#define MOUNT_WAIT_MS 30000      /* after this long, the engine gives up on a mount or an unmount */
 #define HOST_TURN_US 10          /* duration of one event-loop iteration */
 
 /* A Raft log. It belongs to a directory and is deleted with it. */
@@ -32,12 +34,19 @@ struct host_log {
 
 struct sim_container {
 	struct sim_container *next;
-	char task[ID_CLUSTER_LEN + 1];
+	char task[TASK_KEPT_ID_MAX]; /* a task ID or a kept ID */
+	char id[24];
+	char slot[24];  /* "SERVICE.SLOT" */
 	char image[80]; /* the image ID */
 	bool started, running;
+	bool crashed; /* its task's status must show its exit code */
 	int exit_code;
-	uint64_t changed; /* time of the last change, which a power cut may lose if recent */
+	int64_t finished_ns;
+	uint64_t mounted_until; /* when it has released its volumes */
+	uint64_t changed;       /* time of the last change, which a power cut may lose if recent */
 };
+
+enum disk_fault { DISK_HEALTHY, DISK_NO_INODES, DISK_READ_ONLY };
 
 struct host {
 	struct sim_node node; /* name, life, clock and Raft node */
@@ -48,11 +57,15 @@ struct host {
 	struct swarm *swarm;
 	struct manager *manager; /* NULL unless it is running as a manager */
 	uint64_t member;         /* the Raft ID of its most recent log */
-	bool full;               /* its disk is full */
-	bool power;              /* the host is on, even if its daemon is not running */
-	bool restarts;           /* its daemon is stopping, and will start again */
-	bool recovers;           /* it is recovering the swarm, and will found a new Raft group */
-	double drift;            /* seconds that its clock gains per second */
+	bool full;               /* its disk is full, or has a fault */
+	enum disk_fault disk_fault;
+	void (*disk_changed)(void *arg); /* set while the daemon watches its disk */
+	void *disk_arg;
+	uint64_t mount_ms; /* how long the volumes of service s0 take to mount or unmount */
+	bool power;        /* the host is on, even if its daemon is not running */
+	bool restarts;     /* its daemon is stopping, and will start again */
+	bool recovers;     /* it is recovering the swarm, and will found a new Raft group */
+	double drift;      /* seconds that its clock gains per second */
 	uint64_t drift_from;
 	unsigned kill_at; /* if nonzero, kill the daemon just before its Nth next file change */
 	struct host_log logs[HOST_DISKS];
@@ -61,6 +74,7 @@ struct host {
 	struct sim_container *containers;
 	struct runner_engine *runner; /* the running daemon's, or NULL */
 	unsigned stops;               /* number of running containers that its daemon has stopped */
+	unsigned prepares;            /* number of containers that its daemon has tried to create */
 	unsigned image;               /* the build that the services' tag refers to on this host */
 	struct engine_share_link share; /* `report` is NULL while it is detached */
 	size_t db_synced;               /* bytes of worker.db that survive a power cut */
@@ -102,6 +116,8 @@ struct host *host_running(void);
 int64_t host_wall_ns(const struct host *h);
 /* Sets whether the host's disk is full. */
 void host_fill(struct host *h, bool full);
+/* Sets or repairs a fault that also has the effects of a full disk, and notifies the daemon. */
+void host_disk_fault(struct host *h, enum disk_fault fault);
 void host_clock_jump(struct host *h, int64_t by_ns);
 void host_clock_drift(struct host *h, double drift);
 /* Marks a crash point before a file change. Does not return if the daemon is killed here. */
@@ -116,12 +132,13 @@ void host_stall(struct host *h, uint64_t ms);
 /* ---- Containers (containers.c) ---- */
 
 struct sim_container *container_find(const struct host *h, const char *task);
-/* Makes a running container exit. The daemon is notified only if `noticed` is set. */
+/* Makes a running container crash. The daemon is notified only if `noticed` is set. */
 void container_exits(struct host *h, struct sim_container *c, bool noticed);
 /* Kills all containers, and may lose recent changes to their records. */
 void containers_power_off(struct host *h);
 /* Drops some of what was appended to worker.db since it was opened (worker_db.c). */
 void worker_db_power_off(struct host *h);
+void worker_db_lose(const struct host *h);
 
 /* ---- Images (images.c) ---- */
 

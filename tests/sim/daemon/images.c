@@ -1,5 +1,5 @@
 /*
- * Simulated images.
+ * Simulated images, and the monitor of the disk that has them.
  *
  * Each host has one build under the services' tag, and there is no registry. The hosts respond to
  * the leader's surveys, so the managers' own code decides which image a task runs.
@@ -8,6 +8,8 @@
 
 #include "agent/engine/engine_disk.h"
 #include "base/mem.h"
+#include "model/swarm/disk_pressure.h"
+#include "sim/daemon/flaws.h"
 #include "sim/daemon/host.h"
 
 void image_id_format(unsigned build, char ret[80])
@@ -59,11 +61,42 @@ int engine_share_accept(struct engine *e, struct stream *stream, struct err *err
 	return err_set(err, -EACCES, "image transfers are not simulated");
 }
 
+/* ---- The disk monitor ---- */
+
+static void disk_changed_fire(void *arg)
+{
+	const struct host *h = arg;
+
+	if (h->disk_changed)
+		h->disk_changed(h->disk_arg);
+}
+
+void host_disk_fault(struct host *h, enum disk_fault fault)
+{
+	static const char *const texts[] = {"is healthy", "has no free inodes", "is read-only"};
+
+	host_fill(h, fault != DISK_HEALTHY);
+	if (fault == h->disk_fault)
+		return;
+	sim_trace(&h->rig->sim, "the disk of %s %s", h->node.name, texts[fault]);
+	h->disk_fault = fault;
+	host_call(h, 0, disk_changed_fire, h);
+}
+
 void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
 {
+	((struct host *)e)->disk_changed = changed;
+	((struct host *)e)->disk_arg = arg;
+}
+
+bool engine_disk_is_unwritable(const struct engine *e)
+{
+	return ((const struct host *)e)->disk_fault != DISK_HEALTHY && flaw != FLAW_DISK_UNREPORTED;
 }
 
 const char *engine_disk_pressure(const struct engine *e)
 {
-	return NULL;
+	static const char *const names[] = {NULL, DISK_PRESSURE_INODES, DISK_PRESSURE_READ_ONLY};
+
+	return names[((const struct host *)e)->disk_fault];
 }

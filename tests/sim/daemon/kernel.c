@@ -145,11 +145,22 @@ bool __wrap_swarm_address_is_here(const char *ip)
 
 /* ---- Files ---- */
 
+/* Sets errno and returns true if the calling daemon's disk is read-only. */
+static bool disk_is_read_only(void)
+{
+	if (!host_running() || host_running()->disk_fault != DISK_READ_ONLY)
+		return false;
+	errno = EROFS;
+	return true;
+}
+
 int __real_renameat(int from, const char *old, int to, const char *new);
 int __wrap_renameat(int from, const char *old, int to, const char *new);
 int __wrap_renameat(int from, const char *old, int to, const char *new)
 {
 	host_writes();
+	if (disk_is_read_only())
+		return -1;
 	if (host_running())
 		rig->removes(host_running(), old); /* renaming counts as removing */
 	if (host_running() && host_running()->full && strstr(old, ".tmp")) {
@@ -164,7 +175,7 @@ int __wrap_unlinkat(int fd, const char *name, int flags);
 int __wrap_unlinkat(int fd, const char *name, int flags)
 {
 	host_writes();
-	return __real_unlinkat(fd, name, flags);
+	return disk_is_read_only() ? -1 : __real_unlinkat(fd, name, flags);
 }
 
 int __real_mkdir(const char *path, mode_t mode);
@@ -172,6 +183,10 @@ int __wrap_mkdir(const char *path, mode_t mode);
 int __wrap_mkdir(const char *path, mode_t mode)
 {
 	host_writes();
+	if (host_running() && host_running()->disk_fault && access(path, F_OK) < 0) {
+		errno = disk_is_read_only() ? EROFS : ENOSPC;
+		return -1;
+	}
 	return __real_mkdir(path, mode);
 }
 

@@ -33,12 +33,12 @@ static struct ask *service_write(struct story *s, struct host *h, const struct s
 	return a;
 }
 
-static struct ask *service_create(struct story *s, struct host *h, char *name)
+static struct ask *service_create(struct story *s, struct host *h, const char *name)
 {
 	uint64_t replicas = 1 + sim_random(&s->rig->sim, REPLICAS_MAX);
 	int64_t delay = 200 * NS_PER_MS;
 	struct service_spec spec = {
-		.name = name,
+		.name = (char *)(uintptr_t)name,
 		.task = {.container = &(struct container_spec){.image = (char *)SIM_IMAGE},
 			 .restart = &(struct restart_policy){.delay = &delay}},
 		.mode.replicated = &(struct replicated_mode){.replicas = &replicas}};
@@ -48,16 +48,39 @@ static struct ask *service_create(struct story *s, struct host *h, char *name)
 
 struct ask *services_start(struct story *s, struct host *h)
 {
-	return service_create(s, h, (char *)"s0");
+	return service_create(s, h, "s0");
+}
+
+/* Scales the service to `replicas`, or with 0 replaces its tasks. Creates it if it is missing. */
+static struct ask *service_change(struct story *s, struct host *h, const char *name,
+				  uint64_t replicas)
+{
+	const struct service *old =
+		(const struct service *)store_named(manager_store(h->manager), KIND_SERVICE, name);
+	struct service_spec spec;
+	struct ask *a;
+
+	if (!old)
+		return service_create(s, h, name);
+	table_copy(&service_spec_table, &spec, &old->spec);
+	if (replicas)
+		*spec.mode.replicated->replicas = replicas;
+	else
+		spec.task.force_update++;
+	a = service_write(s, h, old, &spec);
+	table_done(&service_spec_table, &spec);
+	return a;
+}
+
+struct ask *service_redeploy(struct story *s, struct host *h, const char *name)
+{
+	return service_change(s, h, name, 0);
 }
 
 struct ask *services_act(struct story *s)
 {
 	struct host *h = host_any(s, host_manages), *loader = host_any(s, host_is_up);
 	struct sim *sim = &s->rig->sim;
-	const struct service *old;
-	struct service_spec spec;
-	struct ask *a;
 	char name[8];
 
 	if (!h)
@@ -67,17 +90,8 @@ struct ask *services_act(struct story *s)
 		sim_trace(sim, "build %u is loaded on %s", loader->image, loader->node.name);
 	}
 	(void)snprintf(name, sizeof name, "s%u", (unsigned)sim_random(sim, SERVICES));
-	old = (const struct service *)store_named(manager_store(h->manager), KIND_SERVICE, name);
-	if (!old)
-		return service_create(s, h, name);
-	table_copy(&service_spec_table, &spec, &old->spec);
-	if (sim_once_in(sim, 2))
-		spec.task.force_update++;
-	else
-		*spec.mode.replicated->replicas = 1 + sim_random(sim, REPLICAS_MAX);
-	a = service_write(s, h, old, &spec);
-	table_done(&service_spec_table, &spec);
-	return a;
+	return service_change(s, h, name,
+			      sim_once_in(sim, 2) ? 0 : 1 + sim_random(sim, REPLICAS_MAX));
 }
 
 /* ---- Convergence ---- */
@@ -160,6 +174,8 @@ const char *tasks_unrest(const struct store *store, host_filter counts)
 	for (unsigned i = 0; i < rig->n_hosts; i++) {
 		const struct host *h = rig->hosts[i];
 
+		if (counts(h) && *crashes_unrest(store, h))
+			return crashes_unrest(store, h);
 		for (const struct sim_container *c = h->containers; c && counts(h); c = c->next) {
 			if (!c->running || is_shown_running(store_task(store, c->task)))
 				continue;

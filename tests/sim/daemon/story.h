@@ -22,6 +22,7 @@ enum mood {
 	MOOD_CLOCKS,    /* clock jumps and expiring certificates */
 	MOOD_STALLS,    /* only stalled managers */
 	MOOD_KEYS,      /* only autolock, root rotations and restarts of daemons */
+	MOOD_STORAGE,   /* only slow and dead mounts, and unwritable disks of workers */
 	MOOD_DISASTERS, /* recoveries, restores, old copies and clones, at any time */
 	MOODS
 };
@@ -105,8 +106,26 @@ struct ask *operator_remove_at(struct story *s, struct host *h, const char *node
 struct ask *services_start(struct story *s, struct host *h);
 /* Loads an image, or creates, scales or updates a service. */
 struct ask *services_act(struct story *s);
+/* Replaces the tasks of the service through the manager `h`, or creates it. */
+struct ask *service_redeploy(struct story *s, struct host *h, const char *name);
 /* Returns "" if the tasks in `store` match the containers on the hosts that `counts` selects. */
 const char *tasks_unrest(const struct store *store, host_filter counts);
+
+/* ---- orders.c ---- */
+/* Notes, after each event of the host, whether it is leaving the swarm. */
+void orders_look(const struct host *h);
+/* Fail the history if the worker has no reason to remove or to stop the container. */
+void orders_check_removal(struct host *h, const struct sim_container *c);
+void orders_check_stop(struct host *h, const struct sim_container *c);
+/* Returns whether a leader has given the task a final status. */
+bool orders_have_ended(const char *task);
+/* Returns "" if `store` shows the crash of each container on the host. */
+const char *crashes_unrest(const struct store *store, const struct host *h);
+
+/* ---- storage.c ---- */
+void storage_run(struct story *s, int steps);
+/* Fails the history if another container of the slot still has its volumes. */
+void storage_check_start(const struct host *h, const struct sim_container *c);
 
 /* ---- autolock.c ---- */
 /* Takes the unlock key, if any, from the host that has created the swarm. */
@@ -189,6 +208,10 @@ void recovery_judge(struct story *s, const struct host *h);
 
 /* ---- faults.c ---- */
 void fault_begin(struct story *s);
+/* Cuts or repairs all links of the host. */
+void host_isolate(struct story *s, struct host *h, bool cut);
 /* Stalls a manager for up to a minute, and returns when it runs again. */
 void fault_manager_stalls(struct story *s);
+/* Makes the mounts of service s0 on the host slow or dead, until `mount_ms` is reset. */
+void fault_mounts(struct story *s, struct host *h);
 void faults_end(struct story *s);

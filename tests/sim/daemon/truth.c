@@ -48,6 +48,8 @@ void truth_look(struct sim *s)
 	const struct host *h = host_running();
 
 	external_look(h);
+	if (h)
+		orders_look(h);
 	if (story->forks) {
 		lineages_look(s);
 		return;

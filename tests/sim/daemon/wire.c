@@ -111,6 +111,14 @@ static void part_move(struct wire_end *to)
 			coming_fire, NULL, to);
 }
 
+/* Returns the rate of the narrow link if `e` sends over it, or else 0. */
+static uint64_t narrow_rate(const struct wire_end *e)
+{
+	const struct wire_narrow *n = &e->host->rig->wire.narrow;
+
+	return n->from == e->host && n->to == e->peer->host ? n->rate : 0;
+}
+
 static void part_send(struct wire_end *e, struct wire_part *p)
 {
 	struct host *from = e->host, *to = e->peer->host;
@@ -118,6 +126,7 @@ static void part_send(struct wire_end *e, struct wire_part *p)
 
 	if (from != to) {
 		at = link_pass(&from->place.up_free, from->place.up_rate, at, p->len);
+		at = link_pass(&from->rig->wire.narrow.free_at, narrow_rate(e), at, p->len);
 		at = link_pass(&to->place.down_free, to->place.down_rate, at, p->len);
 	}
 	p->at = at + wire_delay(&e->host->rig->wire, from, to);
@@ -127,7 +136,8 @@ static void part_send(struct wire_end *e, struct wire_part *p)
 
 static size_t window_of(const struct wire_end *e)
 {
-	uint64_t up = e->host->place.up_rate, down = e->peer->host->place.down_rate;
+	uint64_t up = e->host->place.up_rate;
+	uint64_t down = narrow_rate(e) ? narrow_rate(e) : e->peer->host->place.down_rate;
 	uint64_t rate = up && down ? MIN_OF(up, down) : MAX_OF(up, down);
 
 	if (rate == 0 || e->host == e->peer->host)

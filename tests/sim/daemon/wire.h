@@ -25,9 +25,16 @@ struct wire_place {
 	uint64_t up_free, down_free; /* when the data queued so far will have passed */
 };
 
+/* One direction between two hosts that has less bandwidth than their interfaces. */
+struct wire_narrow {
+	const struct host *from, *to; /* NULL if there is none */
+	uint64_t rate, free_at;       /* as in struct wire_place */
+};
+
 struct wire {
 	struct sim *sim;
 	struct wire_end *ends; /* all ends ever created */
+	struct wire_narrow narrow;
 	uint64_t cut_at[SIM_NODES]
 		       [SIM_NODES]; /* by sender and recipient: when the link was cut, or 0 */
 };

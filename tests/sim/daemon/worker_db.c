@@ -3,7 +3,7 @@
  *
  * Like the real database, it is never synced while the daemon runs, so a power cut keeps only a
  * prefix. An entry is a 4-byte length, a task ID and the task's record, which is empty for a
- * deletion.
+ * deletion. An entry with an empty ID has the position of the latest assignments.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -27,6 +27,11 @@ static void entry_apply(struct worker *w, const char *id, const void *p, size_t 
 {
 	struct work *work = work_find(w, id);
 
+	if (!*id) {
+		table_done(&assign_position_table, &w->seen);
+		(void)tlv_read(&assign_position_table, p, n, &w->seen, NULL);
+		return;
+	}
 	if (!work)
 		work = work_add(w, id);
 	table_done(&work_record_table, &work->record);
@@ -60,19 +65,20 @@ int worker_store_open(struct worker *w, struct err *e)
 	return 0;
 }
 
-static void entry_append(const struct work *work, bool with_record)
+static void entry_append(const char id[ID_CLUSTER_LEN + 1], const struct table *t,
+			 const void *record)
 {
 	auto_buf entry = BUF_INIT(SIM_FILE_MAX);
 	auto_free char *path = journal_path(host_running());
 	auto_close int fd = -1;
 
 	host_writes();
-	if (host_running()->full)
+	if (host_running()->full && host_running()->disk_fault != DISK_NO_INODES)
 		return;
 	(void)buf_add(&entry, "....", 4);
-	(void)buf_add(&entry, work->id, sizeof work->id);
-	if (with_record)
-		(void)tlv_write(&work_record_table, &work->record, &entry);
+	(void)buf_add(&entry, id, ID_CLUSTER_LEN + 1);
+	if (record)
+		(void)tlv_write(t, record, &entry);
 	le32_put((uint8_t *)entry.p, (uint32_t)(entry.len - HEAD));
 	fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 	(void)file_write_fd(fd, entry.p, entry.len);
@@ -80,13 +86,25 @@ static void entry_append(const struct work *work, bool with_record)
 
 void worker_store_write(struct worker *w)
 {
+	static const char no_id[ID_CLUSTER_LEN + 1];
+
+	if (w->seen_unsaved)
+		entry_append(no_id, &assign_position_table, &w->seen);
 	for (const struct work *work = w->unsaved; work; work = work->next)
-		entry_append(work, true);
+		entry_append(work->id, &work_record_table, &work->record);
 }
 
 void work_forget(struct work *work)
 {
-	entry_append(work, false);
+	entry_append(work->id, NULL, NULL);
+}
+
+void worker_db_lose(const struct host *h)
+{
+	auto_free char *path = journal_path(h);
+
+	sim_trace(&h->rig->sim, "%s loses its worker's database", h->node.name);
+	(void)unlink(path);
 }
 
 void worker_db_power_off(struct host *h)
