@@ -198,10 +198,11 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .suspected = on_suspected};
 }
 
-/* Schedules a retry if the start failed on a full disk before the Raft log was opened. */
+/* Schedules a retry if the start failed on a full or read-only disk before the Raft log was opened.
+ */
 static void room_await(struct swarm *s, const struct err *e)
 {
-	if (e->code != -ENOSPC || s->disk)
+	if ((e->code != -ENOSPC && e->code != -EROFS) || s->disk)
 		return;
 	seal_key_unref(TAKE_PTR(s->seal_key));
 	world_timer_start(&s->world, &s->room, ROOM_AGAIN_MS);
