@@ -133,6 +133,9 @@ int container_devices(const struct host_config *h, struct spec *s, struct err *e
 
 static void writable(struct spec_mount *m)
 {
+	if (strcmp(str_or_empty(m->type), "bind") ==
+	    0) /* the user's own, which stays as requested */
+		return;
 	for (size_t i = 0; i < m->options.n; i++)
 		if (strcmp(m->options.v[i], "ro") == 0)
 			str_set(&m->options.v[i], "rw");

@@ -307,14 +307,17 @@ static void drop_replaced_mounts(struct spec *s)
 	memmove(s->mounts.v, s->mounts.v + first, s->mounts.n * sizeof *s->mounts.v);
 }
 
-/* As in Docker, read-only also applies to submounts. */
+/*
+ * As in Docker, read-only also applies to submounts. There is no option "rw", with which some
+ * runtimes make a read-only source writable.
+ */
 static void bind_options(const struct container_mount *m, const struct mount_bind *asked,
 			 struct buf *ret)
 {
 	static const struct mount_bind nothing;
 	const struct mount_bind *b = asked ? asked : &nothing;
 
-	buf_addf(ret, "%s,%s,%s", b->non_recursive ? "bind" : "rbind", m->rw ? "rw" : "ro",
+	buf_addf(ret, "%s%s,%s", b->non_recursive ? "bind" : "rbind", m->rw ? "" : ",ro",
 		 str_is_set(m->propagation) ? m->propagation : "rprivate");
 	if (!m->rw && !b->non_recursive && !b->read_only_non_recursive)
 		buf_adds(ret, ",rro");

@@ -177,6 +177,10 @@ int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, s
 			spec_strs_add(&o.params, name);
 	}
 	o.idmap |= m->uid_maps.n > 0;
+	if (o.bind) {
+		o.clear &= ~(uint64_t)MOUNT_RESTRICTIONS;
+		o.rec_clear &= ~(uint64_t)MOUNT_RESTRICTIONS;
+	}
 	if (mount_check_params(m, &o, e) < 0) {
 		mount_options_done(&o);
 		return -EINVAL;

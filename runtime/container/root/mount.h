@@ -8,9 +8,15 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/mount.h>
 
 #include "base/err.h"
 #include "runtime/container/spec/spec.h"
+
+/* The MOUNT_ATTR_* flags that take a right away. A bind mount keeps those of its source. */
+#define MOUNT_RESTRICTIONS                                                              \
+	(MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC | \
+	 MOUNT_ATTR_NOSYMFOLLOW)
 
 /* The parsed `options` of a mount in config.json. */
 struct mount_options {
@@ -32,7 +38,8 @@ struct mount_options {
 void mount_options_done(struct mount_options *o);
 /*
  * Parses the options of `m`; free them with mount_options_done(). As with mount(2), file system
- * options have no effect on a bind mount.
+ * options have no effect on a bind mount. There, "rw", "suid", "dev" and "exec" only cancel an
+ * earlier option, and never lift a restriction of the source.
  */
 int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, struct err *e);
 
