@@ -35,6 +35,7 @@ struct engine_logs {
 	bool opened, all_read;
 	struct buf text; /* data read; the first `used` bytes were delivered */
 	size_t used;
+	int64_t lines; /* taken from `text` so far */
 
 	uv_fs_event_t watch;
 	bool watching, working, deferring, changed, ended, paused, told, caught_up;
@@ -195,6 +196,11 @@ static bool logs_give(struct engine_logs *l)
 		const char *end = left ? memchr(from, '\n', left) : NULL;
 		int rc;
 
+		/* The container may have written more since the last lines were found. */
+		if (!l->options.follow && l->lines == l->options.tail) {
+			logs_finish(l, NULL);
+			return false;
+		}
 		if (!end) {
 			buf_shift(&l->text, l->used);
 			l->used = 0;
@@ -204,6 +210,7 @@ static bool logs_give(struct engine_logs *l)
 			return true;
 		}
 		l->used += (size_t)(end - from) + 1;
+		l->lines++;
 		rc = give_line(l, from, (size_t)(end - from));
 		if (!l->ops)
 			return false;
