@@ -17,6 +17,7 @@
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/network/network.h"
+#include "agent/volume/mount_call.h"
 #include "agent/volume/plugins.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
@@ -95,6 +96,7 @@ void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
 	e->closed_arg = arg;
 	engine_hold(e);
 	e->closing = true;
+	mount_calls_hurry(true);
 	builds_close(e);
 	containers_close(e);
 	disk_close(e->disk);
@@ -289,6 +291,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 	int rc;
 
 	copy_config(e, config);
+	mount_calls_hurry(false);
 	e->lock = e->shim_binary = -1;
 	e->volumes = volume_claims_new();
 	e->deferred_end = &e->deferred;

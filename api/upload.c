@@ -24,7 +24,6 @@ struct upload {
 	void (*data_free)(void *data);
 	void *data;
 	int fd;
-	uv_work_t write;
 	struct buf filling, writing;
 	int written; /* 0 or -errno, set by the pool thread */
 	bool busy;   /* the pool is writing `writing` */
@@ -54,14 +53,14 @@ static void upload_end(struct upload *u)
 		u->whole_cb(u->r, TAKE_FD(u->fd), u->data);
 }
 
-static void piece_write(uv_work_t *work)
+static void piece_write(void *arg)
 {
-	struct upload *u = container_of(work, struct upload, write);
+	struct upload *u = arg;
 
 	u->written = file_write_bulk(u->fd, u->writing.p, u->writing.len);
 }
 
-static void piece_written(uv_work_t *work, int status);
+static void piece_written(void *arg);
 
 static void piece_begin(struct upload *u)
 {
@@ -71,7 +70,7 @@ static void piece_begin(struct upload *u)
 	u->filling = spare;
 	buf_reset(&u->filling);
 	u->busy = true;
-	(void)uv_queue_work(engine_loop(u->engine), &u->write, piece_write, piece_written);
+	engine_work(u->engine, piece_write, piece_written, u);
 }
 
 /* Called when no write is in progress. Resumes the upload, or finishes it. */
@@ -87,9 +86,9 @@ static void piece_next(struct upload *u)
 		upload_end(u);
 }
 
-static void piece_written(uv_work_t *work, int status)
+static void piece_written(void *arg)
 {
-	struct upload *u = container_of(work, struct upload, write);
+	struct upload *u = arg;
 
 	u->busy = false;
 	if (u->gone) {

@@ -21,11 +21,14 @@ enum timer_id {
 	TIMER_CLOCK_CONFIRM,
 	TIMER_DISK_CHECK,      /* interval at which the data root's disk usage is measured */
 	TIMER_MANAGER_CALL,    /* interval of a manager's attempts to reach lost nodes */
+	TIMER_MOUNT_CALL,      /* time that a user's file system has for an operation */
 	TIMER_NO_SESSION_LOG,  /* time without a session before the node logs why */
 	TIMER_OVERLAY_UNMOUNT, /* time for which the overlays of exited containers are collected */
 	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
+	TIMER_POOL_STALL,      /* time without progress before the thread pool is reported */
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
 	TIMER_USAGE,           /* interval of a node's usage reports */
+	TIMER_VOLUME_RELEASE,  /* time for which a container's exit waits for its volumes */
 	TIMER_WORKER_LISTEN,   /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,
 };

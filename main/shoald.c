@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/engine/job.h"
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
 #include "base/heap.h"
@@ -21,7 +22,6 @@
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
 
-#define POOL_THREADS "32" /* for blocking work such as unpacking, mounting and spawning shims */
 #define HELP_MAX 16384
 
 static void on_loose(int why)
@@ -46,8 +46,6 @@ static void settle_process(const struct daemon_options *o)
 	self_files_raise();
 	secret_unlocked_report(on_loose);
 	crypto_init();
-	/* libuv reads this when the first job creates the thread pool. */
-	(void)setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 0);
 }
 
 /* Ensures that descriptors 0 to 2 are open, so that no file is mistaken for a standard stream. */
@@ -66,9 +64,11 @@ static int shoald_run(struct daemon *d)
 {
 	struct err e = ERR_INIT;
 	struct heap_trimmer trimmer;
+	struct job_pool pool;
 
 	if (uv_loop_init(&d->loop) < 0)
 		return 1;
+	job_pool_open(&pool, &d->loop);
 	if (daemon_start(d, &e) < 0) {
 		log_error("cannot start: %s", err_text(&e));
 		d->exit_code = 1;
@@ -80,6 +80,7 @@ static int shoald_run(struct daemon *d)
 		;
 	heap_trimmer_stop(&trimmer);
 	turns_stop(&d->turns);
+	job_pool_close(&pool);
 	(void)uv_run(&d->loop, UV_RUN_DEFAULT);
 	(void)uv_loop_close(&d->loop);
 	if (d->router)

@@ -137,20 +137,7 @@ int step_dir_fill(const struct step *s, struct err *e)
 	return rc;
 }
 
-static bool step_has_volume(const char *dir, size_t index)
-{
-	auto_free char *path = run_dir_volume(dir, index);
-
-	return access(path, F_OK) == 0;
-}
-
 int step_dir_remove(const char *dir, struct err *e)
 {
-	size_t n = 0;
-	int rc;
-
-	while (step_has_volume(dir, n))
-		n++;
-	rc = run_dir_volumes_unmount(dir, n, e);
-	return rc < 0 ? rc : run_dir_remove(dir, e);
+	return run_dir_remove(dir, e);
 }

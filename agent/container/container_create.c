@@ -15,6 +15,7 @@
 #include "agent/container/container_images.h"
 #include "agent/container/container_make.h"
 #include "agent/container/spec/container_merge.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
@@ -163,13 +164,15 @@ static int make_files(struct create *cr, const char *image, struct err *err)
 	if (rc == 0)
 		rc = container_images_resolve(cr->engine, cr->c, err);
 	if (rc == 0)
+		rc = container_devices_probe(&cr->c->host, err);
+	if (rc == 0)
 		rc = container_volumes_make(cr->engine, cr->c, &cr->made, err);
 	if (rc == 0)
 		rc = snapshot_prepare(cr->engine->images, cr->c->id, image, &snapshot, err);
 	if (rc == 0)
 		rc = container_try(cr->engine, cr->c, &snapshot, cr->dir, err);
 	if (rc == 0)
-		rc = container_volumes_fill(cr->engine, cr->c, &snapshot, err);
+		rc = container_volumes_fill(cr->engine, cr->c, &snapshot, FILL_AT_CREATE, err);
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		create_undo(cr);
@@ -438,8 +441,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 		container_discard_for_v1(&cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(e, cr->c);
-	cr->job.mode = container_volumes_job_mode(e, cr->c);
 	cr->job.run = container_create_run;
 	cr->job.done = create_done;
-	job_start(e->config.loop, &cr->job);
+	container_job_start(e, cr->c, &cr->job);
 }

@@ -3,6 +3,10 @@
  *
  * Whatever the cause, this records the new state, wakes the waiters, applies the restart policy and
  * releases the container's resources.
+ *
+ * Volumes that must be unmounted are released before all that, because whoever learns of the exit
+ * may mount them elsewhere. Until then the stored state is "running", so after a crash the next
+ * daemon finds the exit again and repeats the wait.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -23,7 +27,6 @@ struct cleanup {
 	struct deferred deferred;
 	struct container_live *live;
 	char *dir;
-	size_t mounts; /* number of mounts */
 	void (*done)(void *arg);
 	void *arg;
 };
@@ -51,9 +54,12 @@ static void cleanup_run(struct job *j)
 	struct cleanup *c = container_of(j, struct cleanup, job);
 
 	overlay_holds_trim(c->live->engine->containers->overlays, c->live->c->id);
-	j->status = run_dir_volumes_unmount(c->dir, c->mounts, &j->err);
-	if (j->status == 0)
-		j->status = run_dir_remove(c->dir, &j->err);
+	j->status = run_dir_remove(c->dir, &j->err);
+}
+
+static void cleanup_released(void *cleanup, bool released)
+{
+	cleanup_end(cleanup);
 }
 
 static void cleanup_done(struct job *j)
@@ -65,11 +71,10 @@ static void cleanup_done(struct job *j)
 			 err_text(&j->err));
 	c->live->dirty = false;
 	overlay_holds_retire(c->live->engine->containers->overlays, c->live->c->id);
-	container_volumes_tell(c->live, false);
-	container_volumes_release(c->live->engine, c->live->c, c->live->c->id, cleanup_end, c);
+	container_volumes_release(c->live, cleanup_released, c);
 }
 
-static void released(void *arg, int status, const struct err *err)
+static void cleanup_disconnected(void *arg, int status, const struct err *err)
 {
 	struct cleanup *c = arg;
 
@@ -93,10 +98,9 @@ void container_cleanup(struct container_live *l, void (*done)(void *arg), void *
 		return;
 	}
 	c->dir = container_run_dir(l->engine, l->c->id);
-	c->mounts = l->c->mounts.n;
 	c->job.run = cleanup_run;
 	c->job.done = cleanup_done;
-	network_container_release(l->engine, l->c, released, c);
+	network_container_release(l->engine, l->c, cleanup_disconnected, c);
 }
 
 static void op_cleaned(void *arg)
@@ -171,18 +175,52 @@ static void ended_running(struct container_live *l, const struct container_end *
 		container_queue_remove(l, removing ? c->volumes_go : true);
 }
 
-void container_ended(struct container_live *l, const struct container_end *end)
+static void exit_record(struct container_live *l, const struct container_end *end)
 {
 	struct op *op = TAKE_PTR(l->exit_op);
+
+	l->killing = false;
+	if (l->c->status == CONTAINER_RUNNING || l->removing)
+		ended_running(l, end, op != NULL);
+	if (op)
+		l->exit_then(op);
+}
+
+/* An exit that waits for the release of the container's volumes. */
+struct pending_exit {
+	struct container_live *live;
+	struct container_end end;
+	char *error;
+};
+
+static void exit_released(void *arg, bool released)
+{
+	auto_free struct pending_exit *p = arg;
+	auto_free char *error = p->error;
+	struct container_live *l = p->live;
+
+	l->releasing = false;
+	ops_resume(l);
+	p->end.error = error;
+	if (released || !l->engine->closing)
+		exit_record(l, &p->end);
+}
+
+void container_ended(struct container_live *l, const struct container_end *end)
+{
+	struct pending_exit *p;
 
 	live_timer_stop(l); /* cancels the grace period */
 	health_stop(l);
 	container_oom_end(l);
 	if (l->pidfd >= 0)
 		close(TAKE_FD(l->pidfd));
-	l->killing = false;
-	if (l->c->status == CONTAINER_RUNNING || l->removing)
-		ended_running(l, end, op != NULL);
-	if (op)
-		l->exit_then(op);
+	if (l->c->status != CONTAINER_RUNNING || !container_volumes_need_release(l)) {
+		exit_record(l, end);
+		return;
+	}
+	p = xcalloc(1, sizeof *p);
+	*p = (struct pending_exit){.live = l, .end = *end, .error = xstrdup(end->error)};
+	l->releasing = true;
+	container_volumes_release(l, exit_released, p);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/container/container_log.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
@@ -100,7 +101,7 @@ static void container_on_lost(void *arg)
 	lost->dir = container_run_dir(l->engine, l->c->id);
 	l->lost = true;
 	engine_hold(l->engine);
-	job_start(l->engine->config.loop, &lost->job);
+	container_job_start_alone(l->engine, l->c, &lost->job);
 }
 
 int container_adopt(struct container_live *l, struct shim_client *client)

@@ -41,13 +41,15 @@ struct container_live {
 	struct container_entry entry;
 	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
 	bool removed;
-	bool removing;    /* a forced removal is waiting for it to exit */
-	bool removal_due; /* that removal gave up; remove it when it exits */
+	bool removing;            /* a forced removal is waiting for it to exit */
+	unsigned forced_removals; /* queued or running */
+	bool removal_due;         /* that removal gave up; remove it when it exits */
 
 	struct op *ops, **ops_end; /* a queue; the first is running */
 	struct link *link;         /* connection to its shim, or NULL */
 	char *group;               /* cgroup path; NULL before the first start */
 	bool dirty;                /* it has a runtime directory or endpoints to release */
+	bool uses_volumes;         /* it may have mounted its volumes, and has not released them */
 	struct op *exit_op;        /* the operation that waits for its exit */
 	void (*exit_then)(struct op *op);
 	bool killing;           /* SIGKILL was sent */
@@ -55,8 +57,10 @@ struct container_live {
 	bool thaw_after;        /* a terminating signal arrived during the freeze */
 	bool restoring;         /* reconnecting to its shim after a daemon restart */
 	bool lost;              /* its shim is gone, and its exit status is being determined */
+	bool releasing;  /* it has exited, but counts as running until its volumes are released */
+	bool ops_paused; /* the first operation waits for that */
 
-	uv_timer_t timer; /* the grace period of a stop, or the restart delay */
+	uv_timer_t timer; /* the restart delay, or a timeout of the running operation */
 	bool timer_open;
 	bool restarting; /* the timer is the restart delay */
 	int64_t restart_delay_ms;

@@ -16,6 +16,10 @@ static void op_run_first(struct deferred *d)
 	struct container_live *l = op->live;
 	struct err err = ERR_INIT;
 
+	if (l->releasing) {
+		l->ops_paused = true;
+		return;
+	}
 	if (l->removed)
 		(void)err_set(&err, -ENOENT, "No such container: %s", l->c->id);
 	else if (l->engine->closing)
@@ -32,6 +36,13 @@ static void op_next(struct container_live *l)
 		return;
 	l->ops->deferred.run = op_run_first;
 	engine_defer(l->engine, &l->ops->deferred);
+}
+
+void ops_resume(struct container_live *l)
+{
+	if (l->ops_paused)
+		op_next(l);
+	l->ops_paused = false;
 }
 
 void op_queue(struct container_live *l, struct op *op, engine_done done, void *arg)
@@ -84,7 +95,7 @@ static void op_finish(struct op *op, int status, const struct err *err)
 	if (op->free)
 		op->free(op);
 	free(op);
-	if (l->removed && !l->ops)
+	if (l->removed && !l->ops && !l->view)
 		live_free(l);
 	engine_release(e);
 }

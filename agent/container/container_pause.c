@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_watch.h"
@@ -228,7 +229,8 @@ static void freeze_op(struct op *op)
 	f->job.done = freeze_done;
 	l->freezing = f->frozen;
 	l->thaw_after = false;
-	job_start(e->config.loop, &f->job);
+	container_job_start_alone(e, l->c,
+				  &f->job); /* a process that waits for a mount delays it */
 }
 
 void engine_container_pause(struct engine *e, struct container *c, bool frozen, engine_done done,

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/container/container_view.h"
 #include "agent/container/spec/container_spec.h"
@@ -32,6 +33,7 @@ static void removal_free(struct op *op)
 
 	/* If the operation gave up waiting for the exit, the exit triggers the removal. */
 	op->live->removal_due = op->live->removing && !op->live->removed;
+	op->live->forced_removals -= r->force;
 	free(r->id);
 	free(r->dir);
 	STRS_EACH (name, &r->claimed)
@@ -110,10 +112,9 @@ static void removal_cleaned(void *arg)
 			continue;
 		strs_add(&r->claimed, m->name);
 	}
-	r->job.mode = container_volumes_job_mode(e, l->c);
 	r->job.run = removal_remove;
 	r->job.done = removal_done;
-	job_start(e->config.loop, &r->job);
+	container_job_start_alone(e, l->c, &r->job);
 }
 
 static void removal_stopped(struct op *op)
@@ -158,6 +159,7 @@ static void queue(struct container_live *l, bool force, bool volumes, engine_don
 	r->op.run = removal_run;
 	r->op.free = removal_free;
 	r->force = force;
+	l->forced_removals += force;
 	r->volumes = volumes;
 	op_queue(l, &r->op, done, arg);
 }

@@ -270,7 +270,7 @@ void container_restore(struct container_live *l)
 	struct restore *r;
 	bool died;
 
-	l->dirty = access(dir, F_OK) == 0;
+	l->dirty = l->uses_volumes = access(dir, F_OK) == 0;
 	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
 	if (!l->dirty) {
 		settle_after_boot(l);

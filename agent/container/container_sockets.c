@@ -14,6 +14,7 @@
 #include "agent/container/container_op.h"
 #include "agent/engine/engine_sockets.h"
 #include "agent/engine/engine_running.h"
+#include "agent/volume/mount_call.h"
 #include "base/log.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/path.h"
@@ -48,7 +49,8 @@ static bool is_api_socket(int fd, const struct strs *paths)
 /* Sets m->fd if the source is an API socket. Returns 1 if it is, 0 if not, or -errno. */
 static int socket_clone(struct socket_mount *m, const struct strs *paths)
 {
-	auto_close int source = open(m->source, O_PATH | O_CLOEXEC);
+	auto_close int source =
+		mount_probe(m->source, NULL) < 0 ? -1 : open(m->source, O_PATH | O_CLOEXEC);
 	int rc;
 
 	if (source < 0 || !is_api_socket(source, paths))
@@ -159,8 +161,8 @@ static void remount_op(struct op *op)
 	}
 	r->pidfd = fcntl(op->live->pidfd, F_DUPFD_CLOEXEC, 0);
 	/* A thread of the pool must not change its namespace. */
-	r->job = (struct job){.mode = JOB_THREAD, .run = remount_run, .done = remount_done};
-	job_start(op->live->engine->config.loop, &r->job);
+	r->job = (struct job){.run = remount_run, .done = remount_done};
+	engine_mount_job_start(op->live->engine, &r->job, op->live->c->id);
 }
 
 static void remount_free(struct op *op)

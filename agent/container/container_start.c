@@ -14,6 +14,7 @@
 #include "agent/container/container_images.h"
 #include "agent/container/container_log.h"
 #include "agent/container/container_make.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/container/container_view.h"
 #include "agent/container/spec/apparmor.h"
@@ -28,6 +29,7 @@
 #include "base/clock.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
+#define WATCH_MS 1000  /* interval of start_watch() */
 #define CODE_NOT_STARTED 128
 
 struct start {
@@ -47,6 +49,8 @@ struct start {
 	struct shim_fds fds;
 	struct cgroup_oom oom;
 	struct shim_state state;
+	uint64_t spawned_ms; /* when the shim was ready, or 0 */
+	const char *aborted; /* why start_watch() killed the shim, or NULL */
 	struct err err;
 };
 
@@ -107,8 +111,12 @@ static void start_failed(struct start *s, int code, const struct err *err, int e
 {
 	struct container_live *l = s->op.live;
 
+	live_timer_stop(l);
 	if (err)
 		s->err = *err;
+	if (s->aborted)
+		code = err_set(&s->err, -ETIMEDOUT, "cannot start container %s: %s", l->c->name,
+			       s->aborted);
 	s->err.code = code;
 	l->c->exit_code = exit_code ? exit_code : CODE_NOT_STARTED;
 	if (!l->link && !l->lost) {
@@ -125,6 +133,24 @@ static void start_failed(struct start *s, int code, const struct err *err, int e
 		container_signal(l, SIGKILL, true);
 }
 
+/*
+ * Kills the shim if a mount that has just died keeps the container from being set up or from
+ * executing its command. A forced removal would otherwise wait in the queue behind the start.
+ */
+static void start_watch(uv_timer_t *t)
+{
+	struct container_live *l = t->data;
+	struct start *s = start_of(l->ops);
+	bool late = s->spawned_ms && clock_mono_ms() - s->spawned_ms >= SPAWN_MS;
+
+	if ((late || l->forced_removals) && shim_kill_hard(s->dir, 0))
+		s->aborted = late ? "its command was not executed in time; check that its mounts "
+				    "respond"
+				  : "it is being removed";
+	else
+		live_timer_start(l, start_watch, WATCH_MS);
+}
+
 /* ---- The last step: executing the command ---- */
 
 static void start_started(void *arg, int status, int exit_code, const struct err *err)
@@ -137,6 +163,7 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 		start_failed(s, exit_code ? -ENOEXEC : status, err, exit_code);
 		return;
 	}
+	live_timer_stop(l);
 	c->status = CONTAINER_RUNNING;
 	c->pid = s->state.pid;
 	/* Keep the start time that the shim reported, unless it is not after the previous exit. */
@@ -147,6 +174,7 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 	c->oom_killed = false;
 	c->starts_again = false;
 	str_set(&c->error, "");
+	str_set(&c->unreleased, NULL);
 	health_start(l, true);
 	container_save(l);
 	container_oom_begin(l, &s->oom);
@@ -197,6 +225,7 @@ static void start_spawned(struct job *j)
 	}
 	engine_release(l->engine);
 	if (rc == 0) {
+		s->spawned_ms = clock_mono_ms();
 		l->pidfd = TAKE_FD(s->fds.pid);
 		container_volumes_note(l->c, s->copy);
 		container_volumes_tell(l, true);
@@ -235,7 +264,10 @@ static int start_prepare_files(struct start *s, struct err *e)
 	in.snapshot = &snapshot;
 	in.files = s->files;
 	in.files_dir = s->dir;
-	rc = container_init_layer(engine, &snapshot.lowers, e);
+	if (!s->copy->started_ns)
+		rc = container_volumes_fill(engine, s->copy, &snapshot, FILL_AT_START, e);
+	if (rc == 0)
+		rc = container_init_layer(engine, &snapshot.lowers, e);
 	if (rc == 0)
 		rc = container_spec_make(&in, &spec, &shim, e);
 	table_done(&snapshot_table, &snapshot);
@@ -265,7 +297,9 @@ static void start_spawn_run(struct job *j)
 	auto_free char *group = container_cgroup_path(s->copy, e->config.cgroup_parent);
 
 	overlay_holds_release(e->containers->overlays, s->copy->id);
-	j->status = container_volumes_acquire(e, s->copy, s->copy->id, &j->err);
+	j->status = container_devices_probe(&s->copy->host, &j->err);
+	if (j->status == 0)
+		j->status = container_volumes_acquire(e, s->copy, &j->err);
 	if (j->status == 0)
 		j->status = start_prepare_files(s, &j->err);
 	if (j->status == 0)
@@ -299,11 +333,12 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	l->group = container_cgroup_path(l->c, e->config.cgroup_parent);
 	s->dns = network_container_has_dns(e, l->c);
 	s->dir = container_run_dir(e, l->c->id);
-	s->job.mode = container_volumes_job_mode(e, l->c);
 	s->job.run = start_spawn_run;
 	s->job.done = start_spawned;
 	engine_hold(e);
-	job_start(e->config.loop, &s->job);
+	container_job_start(e, l->c, &s->job);
+	if (s->job.mode == JOB_MOUNT)
+		live_timer_start(l, start_watch, WATCH_MS);
 }
 
 /* ---- Containers that must be running first ---- */
@@ -383,8 +418,7 @@ static void start_networks(void *arg, int status, const struct err *err)
 		start_failed(s, status, err, 0);
 		return;
 	}
-	l->dirty = true;
-	atomic_fetch_add(&l->engine->containers->starts, 1);
+	container_volumes_claim(l);
 	network_container_prepare(l->engine, l->c, start_prepared, s);
 }
 
@@ -411,7 +445,21 @@ static void start_await_donors(void *arg, int status, const struct err *err)
 
 static void start_cleaned(void *arg)
 {
-	start_await_donors(arg, 0, NULL);
+	struct op *op = arg;
+	struct container *c = op->live->c;
+	struct err err;
+
+	if (!op->live->view) {
+		start_await_donors(op, 0, NULL);
+		return;
+	}
+	(void)err_set(&err, -EAGAIN,
+		      "cannot start container %s: a copy of its files is stuck; check that its "
+		      "mounts respond",
+		      c->name);
+	if (c->status == CONTAINER_RESTARTING && !op->live->engine->closing)
+		restart_schedule(op->live, 0);
+	op_end(op, err.code, &err);
 }
 
 static void start_run(struct op *op)

@@ -91,6 +91,7 @@ struct stop {
 	int signal;
 	int64_t grace_ms;
 	bool again;
+	bool was_releasing; /* it was requested while the container still counted as running */
 };
 
 static struct stop *stop_of(struct op *op)
@@ -116,7 +117,7 @@ static void stop_run(struct op *op)
 		if (s->again)
 			op_go_on(op, container_start_again());
 		else
-			op_end(op, -EALREADY, NULL);
+			op_end(op, s->was_releasing ? 0 : -EALREADY, NULL);
 		return;
 	}
 	/* Store the intent, so that a restart completes even if the daemon crashes. */
@@ -137,6 +138,7 @@ static void stop_queue(struct container *c, int signal, int64_t grace_s, bool ag
 	s->signal = signal ? signal : container_stop_signal(c);
 	s->grace_ms = grace_s < 0 ? -1 : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000;
 	s->again = again;
+	s->was_releasing = c->live->releasing;
 	container_hasten(c->live, s->signal, s->grace_ms);
 	op_queue(c->live, &s->op, done, arg);
 }
@@ -300,7 +302,7 @@ void engine_container_kill(struct engine *e, struct container *c, int signal, en
 	struct request *r = request_new(c, signal ? signal : SIGKILL, done, arg);
 
 	(void)e;
-	if (c->live->restoring)
+	if (c->live->restoring || c->live->releasing)
 		container_restored(c->live, kill_restored, r);
 	else
 		kill_now(c, r);

@@ -1,12 +1,12 @@
 /*
  * Lists a container's processes.
  *
- * The host's ps runs on the thread pool, and its output is filtered by the PIDs in the container's
- * cgroup.
+ * The host's ps runs in a job, and its output is filtered by the PIDs in the container's cgroup.
  */
 #include <string.h>
 
 #include "agent/container/container_live.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/spec/container_spec.h"
 #include "base/limits/engine.h"
 #include "runtime/container/cgroup/cgroup.h"
@@ -133,5 +133,5 @@ void engine_container_top(struct engine *e, struct container *c, const char *arg
 	if (t->job.status == 0)
 		t->job.status = ps_args_check(t->args, &t->job.err);
 	engine_hold(e);
-	job_start(e->config.loop, &t->job);
+	container_job_start(e, c, &t->job); /* ps can block on a process that waits for a mount */
 }

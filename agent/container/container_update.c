@@ -9,6 +9,7 @@
 
 #include "agent/container/spec/container_check.h"
 #include "agent/container/container_op.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/container_update_io.h"
 #include "agent/container/spec/container_spec.h"
 #include "base/log.h"
@@ -118,6 +119,10 @@ static int update_apply(struct update *u, struct err *e)
 	int rc = 0;
 
 	if (u->io)
+		rc = container_devices_probe(u->old, e);
+	if (u->io && rc == 0)
+		rc = container_devices_probe(u->next, e);
+	if (u->io && rc == 0)
 		rc = update_io_plan(u->old, u->next, &u->now.block_io, &u->before.block_io, e);
 	if (rc < 0 || !u->group)
 		return rc;
@@ -191,7 +196,7 @@ static void update_keep(struct update *u)
 	}
 	u->job.run = back_run;
 	u->job.done = back_done;
-	job_start(l->engine->config.loop, &u->job);
+	engine_job_start(l->engine, &u->job, JOB_POOL);
 }
 
 static void apply_done(struct job *j)
@@ -237,7 +242,10 @@ static void update_run(struct op *op)
 		u->group = container_group(op->live);
 	u->job.run = apply_run;
 	u->job.done = apply_done;
-	job_start(op->live->engine->config.loop, &u->job);
+	if (u->io) /* it looks up the paths of devices */
+		engine_mount_job_start(op->live->engine, &u->job, c->id);
+	else
+		engine_job_start(op->live->engine, &u->job, JOB_POOL);
 }
 
 void engine_container_update(struct engine *e, struct container *c,

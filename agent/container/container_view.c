@@ -6,6 +6,7 @@
 #include <fcntl.h>
 
 #include "agent/container/container_images.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
 #include "agent/container/container_volumes.h"
 #include "base/clock.h"
@@ -25,7 +26,7 @@ struct container_view {
 	struct op *successor;       /* a request for the next view, which waits for the close */
 	void (*evicted)(void *arg); /* continues a start or removal that waits for the close */
 	void *evicted_arg;
-	_Atomic uint64_t start_ms; /* when a waiting start stops the users, or 0 */
+	_Atomic uint64_t start_ms; /* when a waiting start or unmount stops the users, or 0 */
 	atomic_bool removing;
 };
 
@@ -46,6 +47,11 @@ int container_view_root(const struct container_view *v)
 	return v->root;
 }
 
+unsigned container_view_users(const struct container_view *v)
+{
+	return v->users;
+}
+
 bool container_view_is_mounted(const struct container_live *l)
 {
 	return l->view && l->view->mounted;
@@ -59,8 +65,8 @@ int container_view_check(const struct container_view *v, struct err *e)
 		return err_set(e, -EBUSY, "the container was removed during the copy");
 	if (start_ms && clock_mono_ms() >= start_ms)
 		return err_set(e, -EBUSY,
-			       "the container was started, and the copy did not finish within %d "
-			       "seconds; repeat it",
+			       "the container was started or has stopped, and the copy did not "
+			       "finish within %d seconds; repeat it",
 			       LIMIT_COPY_START_MS / 1000);
 	return 0;
 }
@@ -79,20 +85,25 @@ static void view_close_done(struct job *j)
 {
 	struct container_view *v = container_of(j, struct container_view, job);
 	struct container_live *l = v->live;
+	struct engine *e = l->engine;
 
 	if (v->root >= 0) /* no thread could be created */
 		view_close_run(j);
 	l->view = NULL;
-	if (v->evicted)
+	if (v->evicted) {
+		live_timer_stop(l);
 		container_cleanup(l, v->evicted, v->evicted_arg);
-	else if (v->mounted)
+	} else if (v->mounted && !l->removed) {
 		container_queue_cleanup(l);
+	}
 	if (v->successor)
 		v->successor->run(v->successor);
 	fd_close_at(&v->pidfd);
 	table_free(&container_table, v->copy);
 	free(v);
-	engine_release(l->engine);
+	if (l->removed && !l->ops)
+		live_free(l);
+	engine_release(e);
 }
 
 /* The jobs get their own threads: unmounting an overlay syncs, and a volume may be remote. */
@@ -109,6 +120,27 @@ void container_view_release(struct container_view *v)
 		view_job(v, view_close_run, view_close_done);
 }
 
+void container_view_hasten(struct container_view *v)
+{
+	atomic_store(&v->start_ms, clock_mono_ms() + LIMIT_COPY_START_MS);
+}
+
+/* A copy that waits for a dead mount cannot notice that it must stop. */
+static void view_on_stuck(uv_timer_t *t)
+{
+	struct container_live *l = t->data;
+	struct container_view *v = l->view;
+	void (*evicted)(void *arg) = v->evicted;
+
+	if (!v->users && !atomic_load(&v->removing)) /* it is closing, which syncs the disk */
+		return;
+	v->evicted = NULL;
+	if (atomic_load(&v->removing))
+		container_cleanup(l, evicted, v->evicted_arg);
+	else
+		evicted(v->evicted_arg);
+}
+
 void container_view_evict(struct container_live *l, enum view_eviction why, void (*done)(void *arg),
 			  void *arg)
 {
@@ -123,7 +155,11 @@ void container_view_evict(struct container_live *l, enum view_eviction why, void
 	if (why == VIEW_FOR_REMOVAL)
 		atomic_store(&v->removing, true);
 	else
-		atomic_store(&v->start_ms, clock_mono_ms() + LIMIT_COPY_START_MS);
+		container_view_hasten(v);
+	if (container_has_user_paths(l->c))
+		live_timer_start(l, view_on_stuck,
+				 LIMIT_COPY_ABANDON_MS +
+					 (why == VIEW_FOR_START ? LIMIT_COPY_START_MS : 0));
 }
 
 /* ---- Opening ---- */
@@ -141,7 +177,7 @@ static void view_opened(struct job *j)
 static int view_sources_mount(const struct engine *engine, struct container *copy, struct err *e)
 {
 	auto_free char *dir = container_run_dir(engine, copy->id);
-	int rc = container_volumes_acquire(engine, copy, copy->id, e);
+	int rc = container_volumes_acquire(engine, copy, e);
 
 	if (rc == 0)
 		rc = container_volumes_mount(copy, dir, e);
@@ -167,8 +203,7 @@ static void view_mount_begin(void *arg)
 
 	v->mounted = true;
 	v->copy = table_dup(&container_table, l->c);
-	l->dirty = true;
-	atomic_fetch_add(&l->engine->containers->starts, 1);
+	container_volumes_claim(l);
 	view_job(v, view_mount_run, view_opened);
 }
 

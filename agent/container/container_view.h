@@ -15,7 +15,7 @@ typedef void (*container_view_opened)(void *arg, struct container_view *v, const
 /* Opens the view, in order with the container's other operations. */
 void container_view_open(struct container_live *l, container_view_opened done, void *arg);
 void container_view_release(struct container_view *v);
-/* Returns the container, which exists as long as its view. */
+/* Returns the container, which stays allocated as long as its view, even if it is removed. */
 struct container_live *container_view_live(const struct container_view *v);
 
 /* These two are thread-safe. */
@@ -31,10 +31,15 @@ enum view_eviction {
 };
 /*
  * Waits until the container has no view, and then calls container_cleanup(). Only the running
- * operation may call it.
+ * operation may call it. If the view's users are stuck, a removal goes on without them, and for a
+ * start `done` is called while the container still has the view.
  */
 void container_view_evict(struct container_live *l, enum view_eviction why, void (*done)(void *arg),
 			  void *arg);
+/* Gives the view's users LIMIT_COPY_START_MS to finish. */
+void container_view_hasten(struct container_view *v);
+/* Returns the number of the view's users. */
+unsigned container_view_users(const struct container_view *v);
 /* Returns whether a view depends on the runtime directory and volumes of a stopped container. */
 bool container_view_is_mounted(const struct container_live *l);
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/container_paths.h"
 #include "agent/container/exec_live.h"
 #include "agent/container/spec/exec_spec.h"
 #include "agent/engine/run_dir.h"
@@ -345,7 +346,7 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	s->job.done = exec_spawned;
 	x->busy++;
 	engine_hold(e);
-	job_start(e->config.loop, &s->job);
+	container_job_start(e, x->live->c, &s->job);
 }
 
 /* ---- Resizing ---- */

@@ -62,6 +62,7 @@ static const struct field container_fields[] = {
 	FIELD_BOOL(T, 0, starts_again, "StartsAgain", FIELD_OMIT),
 	FIELD_BOOL(T, 0, volumes_go, "RemovesVolumes", FIELD_OMIT),
 	FIELD_BOOL(T, 0, tmpfs_as_image, "TmpfsAsImage", FIELD_OMIT),
+	FIELD_STR(T, 0, unreleased, "Unreleased", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(container, container_fields);

@@ -89,3 +89,39 @@ void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode)
 	j->queue = &e->long_jobs;
 	job_start(e->config.loop, j);
 }
+
+void engine_mount_job_start(struct engine *e, struct job *j, const char *key)
+{
+	job_start_mount(e->config.loop, &e->mount_jobs, key, j);
+}
+
+struct engine_work {
+	struct job job;
+	void (*run)(void *arg), (*done)(void *arg);
+	void *arg;
+};
+
+static void engine_work_run(struct job *j)
+{
+	const struct engine_work *w = container_of(j, struct engine_work, job);
+
+	w->run(w->arg);
+}
+
+static void engine_work_done(struct job *j)
+{
+	auto_free struct engine_work *w = container_of(j, struct engine_work, job);
+
+	w->done(w->arg);
+}
+
+void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+{
+	struct engine_work *w = xcalloc(1, sizeof *w);
+
+	*w = (struct engine_work){.job = {.run = engine_work_run, .done = engine_work_done},
+				  .run = run,
+				  .done = done,
+				  .arg = arg};
+	engine_job_start(e, &w->job, JOB_POOL);
+}

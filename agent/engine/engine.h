@@ -55,6 +55,8 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 void engine_close(struct engine *e, void (*done)(void *arg), void *arg);
 
 uv_loop_t *engine_loop(struct engine *e);
+/* Calls `run` on the engine's part of the thread pool, and then `done` on the event loop. */
+void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *arg), void *arg);
 
 /* ---- Containers ---- */
 
@@ -111,6 +113,7 @@ struct container {
 	int64_t pid;
 	int32_t exit_code;
 	char *error;
+	char *unreleased; /* says which volume its latest run did not release in time, or NULL */
 	int64_t started_ns;
 	int64_t finished_ns;
 	int64_t restart_count;

@@ -79,6 +79,7 @@ struct engine {
 	size_t events_at, n_events; /* index of the oldest, and count */
 	unsigned n_archives;        /* open archives */
 	struct job_queue long_jobs;
+	struct mount_queues mount_jobs;
 	struct engine_counters counters;
 	struct engine_watch *watches, *watch_next; /* watch_next is the cursor during delivery */
 
@@ -98,6 +99,8 @@ void engine_release(struct engine *e);
 void engine_defer(struct engine *e, struct deferred *d);
 /* Starts `j` in the given mode on the engine's loop, with the engine's queue for long jobs. */
 void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode);
+/* Starts `j` as a JOB_MOUNT, in the engine's queue for `key`. */
+void engine_mount_job_start(struct engine *e, struct job *j, const char *key);
 /* Call this before the first engine_defer(). */
 int engine_defer_open(struct engine *e, struct err *err);
 

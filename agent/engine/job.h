@@ -8,6 +8,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <stdbool.h>
 #include <uv.h>
 
 #include "base/err.h"
@@ -20,17 +21,35 @@ enum job_run_mode {
 	 * runs at most LIMIT_LONG_JOBS at once so that short jobs still find a pool thread.
 	 */
 	JOB_LONG,
-	/*
-	 * Work that waits for a remote peer. It gets its own thread, because the pool also writes
-	 * the Raft log.
-	 */
+	/* Work that waits for a remote peer. It gets its own thread. */
 	JOB_THREAD,
+	/*
+	 * Work on paths, mounts or plugins that a user has named, which may not respond. It gets
+	 * its own thread, after waiting in the queue for those names. See job_start_mount().
+	 */
+	JOB_MOUNT,
 };
 
-/* A FIFO queue of JOB_LONG jobs. Zero-initialize it. */
+/* A FIFO queue of jobs. Zero-initialize it. */
 struct job_queue {
 	struct job *first, *last; /* waiting */
 	unsigned running;
+};
+
+/* The queues of JOB_MOUNT jobs. Zero-initialize it. */
+struct mount_queues {
+	struct mount_queue *by_key;
+	unsigned running;
+};
+
+/*
+ * The jobs' part of libuv's thread pool, which also writes the Raft log. At most LIMIT_POOL_JOBS
+ * run at once, so that Raft finds a thread even if all of them are stuck.
+ */
+struct job_pool {
+	struct job_queue queue;
+	uv_timer_t stall; /* runs while jobs wait, and restarts whenever one finishes */
+	bool stalled;
 };
 
 struct job {
@@ -56,3 +75,16 @@ struct job {
  * no thread. Aborts if the loop is closed.
  */
 void job_start(uv_loop_t *loop, struct job *j);
+/*
+ * Starts the job as a JOB_MOUNT. At most LIMIT_MOUNT_QUEUE_JOBS with the same key run at once, and
+ * LIMIT_MOUNT_JOBS in all.
+ */
+void job_start_mount(uv_loop_t *loop, struct mount_queues *queues, const char *key, struct job *j);
+
+/*
+ * Sets the size of the thread pool, which must not be in use yet, and limits the loop's jobs to
+ * their part of it. It uses the loop's `data`. Without this call, jobs may take every thread.
+ */
+void job_pool_open(struct job_pool *p, uv_loop_t *loop);
+/* Call this when all jobs have finished, and then run the loop once more. */
+void job_pool_close(struct job_pool *p);

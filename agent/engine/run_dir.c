@@ -3,7 +3,9 @@
  *
  * The shim's configuration is read back as the basis for each exec. See run_dir.h.
  */
+#include <dirent.h>
 #include <fcntl.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -111,11 +113,36 @@ int run_dir_files(const char *dir, const struct engine_files *files, struct err 
 	return rc;
 }
 
+int run_dir_volumes_unmount(const char *dir, struct err *e)
+{
+	auto_free char *parent = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
+	DIR *entries = opendir(parent);
+	const struct dirent *d;
+	int rc = 0;
+
+	if (!entries)
+		return errno == ENOENT ? 0 : err_sys(e, "cannot read %s", parent);
+	while (rc == 0 && (d = readdir(entries))) {
+		auto_free char *path = xasprintf("%s/%s", parent, d->d_name);
+
+		if (d->d_name[0] == '.')
+			continue;
+		while (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+			;
+		if (errno != EINVAL && errno != ENOENT)
+			rc = err_sys(e, "cannot unmount %s", path);
+	}
+	closedir(entries);
+	return rc;
+}
+
 int run_dir_remove(const char *dir, struct err *e)
 {
 	auto_free char *memory = xasprintf("%s/" FILES_DIR, dir);
-	int rc = memory_unmount(memory, e);
+	int rc = run_dir_volumes_unmount(dir, e);
 
+	if (rc == 0)
+		rc = memory_unmount(memory, e);
 	return rc == 0 ? dir_remove(AT_FDCWD, dir, e) : rc;
 }
 

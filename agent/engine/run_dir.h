@@ -23,5 +23,7 @@ int run_dir_files(const char *dir, const struct engine_files *files, struct err 
 char *run_dir_file(const char *dir, size_t index);
 /* Returns the mount point for the volume subpath of mount `index`. The caller frees it. */
 char *run_dir_volume(const char *dir, size_t index);
-/* Unmounts the tmpfs and removes the directory. */
+/* Unmounts everything at those mount points. */
+int run_dir_volumes_unmount(const char *dir, struct err *e);
+/* Unmounts those and the tmpfs, and removes the directory. */
 int run_dir_remove(const char *dir, struct err *e);

@@ -51,7 +51,7 @@ static TABLE_DEFINE(journal_entry, journal_entry_fields);
 
 struct plugin_journal {
 	char *dir;
-	pthread_mutex_t lock; /* protects the list, and each entry's `holder` and `busy` */
+	pthread_mutex_t lock; /* protects the list, and each `holder`, `busy` and `repeated` */
 	struct journal_entry *first;
 };
 
@@ -316,7 +316,9 @@ static void journal_settle(struct plugin_journal *j, struct plugin_client *c,
 	uint64_t delay_ms = (uint64_t)plugin_call_ms();
 
 	if ((rc == 0 || refused) && entry->unconfirmed && !entry->repeated) {
+		pthread_mutex_lock(&j->lock);
 		entry->repeated = true;
+		pthread_mutex_unlock(&j->lock);
 	} else if (rc == 0 || (refused && ++entry->refusals == LIMIT_PLUGIN_REFUSALS)) {
 		if (rc < 0 && !entry->repeated)
 			log_warn("cannot %s volume %s, giving up: %s", verb, entry->volume,
@@ -354,9 +356,37 @@ void plugin_journal_forget(struct plugin_journal *j, const char *driver, const c
 		journal_drop(j, entry);
 }
 
-bool plugin_journal_has_holder(struct plugin_journal *j, const char *holder)
+/* The files keep the old holder, which is right for a daemon that starts after a crash. */
+char *plugin_journal_hand_over(struct plugin_journal *j, const char *holder)
 {
-	return journal_find(j, &(struct journal_query){.holder = holder}, false) != NULL;
+	const struct journal_query q = {.holder = holder};
+	char id[ID_HOST_LEN + 1];
+
+	id_host(id);
+	pthread_mutex_lock(&j->lock);
+	for (struct journal_entry *entry = j->first; entry; entry = entry->next)
+		if (journal_matches(j, entry, &q))
+			str_set(&entry->holder, id);
+	pthread_mutex_unlock(&j->lock);
+	return xstrdup(id);
+}
+
+enum plugin_unmount plugin_journal_unmount_state(struct plugin_journal *j, const char *driver,
+						 const char *volume)
+{
+	enum plugin_unmount state = PLUGIN_UNMOUNT_NONE;
+
+	pthread_mutex_lock(&j->lock);
+	for (const struct journal_entry *entry = j->first; entry; entry = entry->next) {
+		if (entry->holder || entry->remove || entry->repeated ||
+		    strcmp(entry->volume, volume) != 0 ||
+		    !volume_driver_equal(entry->driver, driver))
+			continue;
+		if (state != PLUGIN_UNMOUNT_RUNNING)
+			state = entry->busy ? PLUGIN_UNMOUNT_RUNNING : PLUGIN_UNMOUNT_DUE;
+	}
+	pthread_mutex_unlock(&j->lock);
+	return state;
 }
 
 bool plugin_journal_is_due(struct plugin_journal *j, const char *driver)

@@ -33,7 +33,16 @@ void plugin_journal_release(struct plugin_journal *j, struct plugin_client *c, c
 /* Drops the volume's due entries, after it was removed. It blocks. */
 void plugin_journal_forget(struct plugin_journal *j, const char *driver, const char *volume);
 
-bool plugin_journal_has_holder(struct plugin_journal *j, const char *holder);
+/*
+ * Moves the holder's entries to a new, unique holder, which it returns and the caller frees. A slow
+ * release of that one cannot take the mounts that `holder` makes later. It does not block.
+ */
+char *plugin_journal_hand_over(struct plugin_journal *j, const char *holder);
+
+enum plugin_unmount { PLUGIN_UNMOUNT_NONE, PLUGIN_UNMOUNT_DUE, PLUGIN_UNMOUNT_RUNNING };
+/* Returns the state of the Unmount calls that are retried for the volume. It does not block. */
+enum plugin_unmount plugin_journal_unmount_state(struct plugin_journal *j, const char *driver,
+						 const char *volume);
 /* Returns whether plugin_journal_retry() would make a call. */
 bool plugin_journal_is_due(struct plugin_journal *j, const char *driver);
 /* Makes the calls of the plugin's due entries. */

@@ -7,13 +7,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
+#include <linux/openat2.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "agent/volume/mount_call.h"
 #include "agent/volume/volume_quota.h"
 #include "base/file.h"
 #include "base/id.h"
@@ -21,13 +24,11 @@
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
 #include "base/parse.h"
+#include "base/timers.h"
 #include "model/swarm/mount.h"
 #include "runtime/container/root/mount.h"
 
 #define PART ".part-"
-
-/* Checking and mounting must be atomic, because two containers may start with a volume at once. */
-static pthread_mutex_t mount_lock = PTHREAD_MUTEX_INITIALIZER;
 
 int volume_name_check(const char *name, struct err *e)
 {
@@ -43,6 +44,45 @@ int volume_name_check(const char *name, struct err *e)
 		       "[a-zA-Z0-9][a-zA-Z0-9_.-] are allowed; to mount a host directory, use an "
 		       "absolute path",
 		       name);
+}
+
+enum volume_data volume_data_of(const char *dir)
+{
+	const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
+				     .resolve = RESOLVE_NO_XDEV};
+	auto_close int parent = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	auto_close int fd =
+		parent < 0 ? -1 : (int)syscall(SYS_openat2, parent, "_data", &how, sizeof how);
+
+	if (fd >= 0)
+		return VOLUME_DATA_PLAIN;
+	if (errno == EXDEV)
+		return VOLUME_DATA_MOUNTED;
+	return parent < 0 || errno == ENOENT ? VOLUME_DATA_MISSING : VOLUME_DATA_OTHER;
+}
+
+int volume_lock(const char *dir, struct err *e)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	while (fd < 0 || flock(fd, LOCK_EX) < 0)
+		if (fd < 0 || errno != EINTR)
+			return err_sys(e, "cannot lock %s", dir);
+	return TAKE_FD(fd);
+}
+
+/* Closing would not unlock it while a child that is being spawned has a copy of the descriptor. */
+void volume_unlock(int *fd)
+{
+	if (*fd >= 0)
+		(void)flock(*fd, LOCK_UN);
+	fd_close_at(fd);
+}
+
+int64_t volume_release_ms(void)
+{
+	return MIN_OF(timer_ms(TIMER_VOLUME_RELEASE, LIMIT_VOLUME_RELEASE_MS),
+		      timer_ms(TIMER_PLUGIN_CALL, LIMIT_PLUGIN_CALL_MS));
 }
 
 int volume_read(const char *dir, struct volume *ret)
@@ -130,11 +170,10 @@ static int root_sync(const char *root, struct err *e)
 int volume_make(const char *root, const struct volume *v, struct err *e)
 {
 	auto_free char *dir = xasprintf("%s/%s", root, v->name);
-	auto_free char *data = xasprintf("%s/_data", dir);
 	auto_free char *part = part_path(root);
 	int rc;
 
-	if (access(data, F_OK) == 0)
+	if (volume_data_of(dir) != VOLUME_DATA_MISSING)
 		return 0;
 	rc = volume_options_check(&v->options, e);
 	if (rc == 0)
@@ -145,7 +184,7 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 	}
 	(void)dir_remove(AT_FDCWD, part, NULL);
 	/* Another thread has just created the volume, or its directory exists without _data. */
-	if (rc < 0 || access(data, F_OK) == 0)
+	if (rc < 0 || volume_data_of(dir) != VOLUME_DATA_MISSING)
 		return rc;
 	rc = folder_fill(dir, v, e);
 	return rc < 0 ? rc : 1;
@@ -177,51 +216,77 @@ bool volume_has_device(const char *dir)
 	return ret;
 }
 
-static bool is_mounted(const char *path)
+/* As with mount(8), the type "none" is used for binds. */
+static int device_options_parse(const char *type, const char *text, struct mount_options *ret,
+				struct err *e)
 {
-	struct statx st;
-
-	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) == 0 &&
-	       (st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
-}
-
-/* Returns a detached mount or -errno. As with mount(8), the type "none" is used for binds. */
-static int mount_make(const struct strmap *options, struct err *e)
-{
-	const char *device = strmap_get(options, "device"), *type = strmap_get(options, "type");
 	struct spec spec;
 	struct spec_mount *m;
-	struct mount_options o = {0};
-	int rc, fd = -1;
-
-	spec_init(&spec);
-	m = spec_add_mount(&spec, "/", type, device, strmap_get(options, "o"));
-	if (strcmp(type, "none") == 0)
-		str_set(&m->type, NULL);
-	rc = mount_options_parse(m, &o, e);
-	if (rc == 0 && !m->type && !o.bind)
-		rc = err_set(e, -EINVAL, "type \"none\" requires the bind or rbind option");
-	if (rc == 0)
-		rc = fd = o.bind ? mount_clone_path(device, o.recursive, e)
-				 : mount_new(type, device, &o.params, 0, e);
-	if (rc >= 0)
-		rc = mount_set_options(fd, &o, e);
-	mount_options_done(&o);
-	spec_done(&spec);
-	if (rc < 0 && fd >= 0)
-		close(fd);
-	return rc < 0 ? rc : fd;
-}
-
-static int mount_over(const char *data, const struct strmap *options, struct err *e)
-{
-	auto_close int target = open(data, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	auto_close int fd = -1;
 	int rc;
 
+	spec_init(&spec);
+	m = spec_add_mount(&spec, "/", type, NULL, text);
+	if (strcmp(type, "none") == 0)
+		str_set(&m->type, NULL);
+	rc = mount_options_parse(m, ret, e);
+	spec_done(&spec);
+	return rc;
+}
+
+/* The arguments are the options "type", "device" and "o". Returns a detached mount or -errno. */
+static int mount_make(char *const *args, struct err *e)
+{
+	CLEANUP(mount_options_done) struct mount_options o = {0};
+	auto_close int fd = -1;
+	int rc = device_options_parse(args[0], args[2], &o, e);
+
+	if (rc < 0)
+		return rc;
+	if (o.recursive) /* the volume's restrictions also hold for its submounts */
+		o.rec_set |= o.set & MOUNT_RESTRICTIONS;
+	fd = o.bind ? mount_clone_path(args[1], o.recursive, e)
+		    : mount_new(args[0], args[1], &o.params, 0, e);
+	rc = fd < 0 ? fd : mount_set_options(fd, &o, e);
+	return rc < 0 ? rc : TAKE_FD(fd);
+}
+
+/*
+ * Calls mount_make() with a timeout. Volumes with the same type and options have one share, because
+ * the options name the server of a network file system.
+ */
+static int mount_make_bounded(const struct strmap *options, struct err *e)
+{
+	const char *device = strmap_get(options, "device"), *type = strmap_get(options, "type");
+	const char *text = strmap_get(options, "o");
+	auto_free char *share = xasprintf("%s,%s", type, str_or_empty(text));
+	CLEANUP(mount_options_done) struct mount_options o = {0};
+	struct mount_request request = {
+		.path = device, .run = mount_make, .args = {type, device, text}, .opens = true};
+	int rc = device_options_parse(type, text, &o, e);
+
+	if (rc < 0)
+		return rc;
+	if (!o.bind) {
+		request.share = share;
+		request.timeout_ms = mount_call_ms() * LIMIT_MOUNT_SETUP_MS / LIMIT_MOUNT_CALL_MS;
+	}
+	return mount_call(&request, e);
+}
+
+/* Checking and mounting must be atomic, because two containers may start with a volume at once. */
+static int mount_over(const char *dir, const char *data, const struct strmap *options,
+		      struct err *e)
+{
+	CLEANUP(volume_unlock) int lock = volume_lock(dir, e);
+	auto_close int target = -1, fd = -1;
+	int rc;
+
+	if (lock < 0 || volume_data_of(dir) == VOLUME_DATA_MOUNTED)
+		return MIN_OF(lock, 0);
+	target = open(data, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (target < 0)
 		return err_sys(e, "cannot open %s", data);
-	fd = mount_make(options, e);
+	fd = mount_make_bounded(options, e);
 	if (fd < 0)
 		return fd;
 	rc = mount_attach(fd, target);
@@ -245,12 +310,8 @@ int volume_mount(const char *dir, struct err *e)
 			       "options, so a device or NFS share is no longer mounted",
 			       dir);
 	rc = size_apply(data, &v.options, e); /* a volume restored from a backup has no quota yet */
-	if (rc == 0 && strmap_get(&v.options, "device")) {
-		pthread_mutex_lock(&mount_lock);
-		if (!is_mounted(data))
-			rc = mount_over(data, &v.options, e);
-		pthread_mutex_unlock(&mount_lock);
-	}
+	if (rc == 0 && strmap_get(&v.options, "device"))
+		rc = mount_over(dir, data, &v.options, e);
 	table_done(&volume_table, &v);
 	return rc < 0 ? err_wrap(e, "error while mounting volume '%.255s'", name ? name + 1 : dir)
 		      : 0;
@@ -267,16 +328,29 @@ int volume_unmount(const char *dir, struct err *e)
 	return volume_unmount_unless(dir, never, NULL, e);
 }
 
+/* If this drops the last reference, it returns when the file system has written its data. */
+static int mount_detach(char *const *args, struct err *e)
+{
+	return umount2(args[0], MNT_DETACH | UMOUNT_NOFOLLOW) < 0
+		       ? err_sys(e, "cannot unmount the volume at %s", args[0])
+		       : 0;
+}
+
 int volume_unmount_unless(const char *dir, bool (*needed)(void *arg), void *arg, struct err *e)
 {
 	auto_free char *data = xasprintf("%s/_data", dir);
+	const struct mount_request request = {.path = data,
+					      .share = dir,
+					      .run = mount_detach,
+					      .args = {data},
+					      .timeout_ms = volume_release_ms()};
+	CLEANUP(volume_unlock) int lock = volume_lock(dir, e);
 	int rc;
 
-	pthread_mutex_lock(&mount_lock);
+	if (lock < 0)
+		return lock == -ENOENT ? 0 : lock;
 	rc = needed(arg) ? 1 : 0;
-	while (rc == 0 && is_mounted(data))
-		if (umount2(data, MNT_DETACH | UMOUNT_NOFOLLOW) < 0)
-			rc = err_sys(e, "cannot unmount the volume at %s", data);
-	pthread_mutex_unlock(&mount_lock);
+	while (rc == 0 && volume_data_of(dir) == VOLUME_DATA_MOUNTED)
+		rc = mount_call(&request, e);
 	return rc;
 }

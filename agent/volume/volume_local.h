@@ -3,7 +3,7 @@
  *
  * A volume is a directory, with its metadata in volume.json. Its options limit its size, or
  * describe a filesystem that is mounted over its data while a container uses it. These functions
- * block, so call them on the thread pool.
+ * block, and those that mount, unmount or lock a volume belong in a JOB_MOUNT.
  */
 #pragma once
 
@@ -13,6 +13,23 @@
 
 /* Returns 0 or -EINVAL. A valid name has no slash and does not begin with a dot. */
 int volume_name_check(const char *name, struct err *e);
+
+enum volume_data {
+	VOLUME_DATA_MISSING,
+	VOLUME_DATA_PLAIN,   /* a directory of the data root's file system */
+	VOLUME_DATA_MOUNTED, /* a mount point */
+	VOLUME_DATA_OTHER,   /* such as a symbolic link that an administrator has made */
+};
+/*
+ * Returns what the volume's _data is. It never enters the file system that is mounted there, so the
+ * event loop may call it.
+ */
+enum volume_data volume_data_of(const char *dir);
+/* Waits for the volume's lock. Returns a descriptor for volume_unlock(), or -errno. */
+int volume_lock(const char *dir, struct err *e);
+void volume_unlock(int *fd);
+/* Returns the time that unmounting a container's volumes may take, in milliseconds. */
+int64_t volume_release_ms(void);
 
 /* Reads volume.json. On failure, including -ENOENT, `ret` is zeroed. */
 int volume_read(const char *dir, struct volume *ret);
@@ -34,6 +51,6 @@ bool volume_has_device(const char *dir);
 int volume_unmount(const char *dir, struct err *e);
 /*
  * Like volume_unmount(), but returns 1 instead if `needed` returns true. `needed` runs under the
- * mount lock, so anyone who needs the volume later mounts it again.
+ * volume's lock, so anyone who needs the volume later mounts it again.
  */
 int volume_unmount_unless(const char *dir, bool (*needed)(void *arg), void *arg, struct err *e);

@@ -338,7 +338,11 @@ bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
 int64_t volume_bytes(const char *dir)
 {
 	char *const roots[] = {(char *)(uintptr_t)dir, NULL};
-	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	/* Even a stat() of the mount point would wait for the device, which may be mounted anytime.
+	 */
+	FTS *walk = volume_data_of(dir) == VOLUME_DATA_MOUNTED || volume_has_device(dir)
+			    ? NULL
+			    : fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 	int64_t bytes = 0;
 	FTSENT *f;
 
@@ -387,6 +391,14 @@ static void volume_remove_done(struct job *j)
 	volume_job_free(v);
 }
 
+/* A removal may wait for a plugin or for an unmount. */
+static void volume_removal_start(struct volume_job *v, void (*run)(struct job *j), const char *key)
+{
+	v->job.run = run;
+	v->job.done = volume_remove_done;
+	engine_mount_job_start(v->engine, &v->job, key);
+}
+
 void engine_volumes_remove(struct engine *e, const struct strs *names, engine_volumes_gone done,
 			   void *arg)
 {
@@ -397,7 +409,7 @@ void engine_volumes_remove(struct engine *e, const struct strs *names, engine_vo
 		if (volume_name_check(name, NULL) == 0 && !engine_volume_users(e, name, NULL) &&
 		    volume_claims_remove(e->volumes, name))
 			strs_add(&v->names, name);
-	volume_job_start(v, volume_remove_run, volume_remove_done);
+	volume_removal_start(v, volume_remove_run, v->root);
 }
 
 static void volume_remove_one_run(struct job *j)
@@ -434,6 +446,5 @@ void engine_volume_remove(struct engine *e, const char *name, bool force, engine
 	else
 		strs_add(&v->names, name);
 	strs_done(&users);
-	v->job.mode = volume_job_mode(e, NULL);
-	volume_job_start(v, volume_remove_one_run, volume_remove_done);
+	volume_removal_start(v, volume_remove_one_run, name);
 }

@@ -1,5 +1,5 @@
 /*
- * Limits of the engine's operations on containers: exec, events, diff and top.
+ * Limits of the engine's operations on containers: exec, events, diff and top, and of its jobs.
  */
 #pragma once
 
@@ -18,3 +18,7 @@
 #define LIMIT_PS_MS 10000               /* timeout of ps */
 #define LIMIT_PS_ARGS 1024              /* characters of the arguments of ps */
 #define LIMIT_DETACH_KEYS 32            /* keys in a detach sequence */
+
+#define LIMIT_POOL_JOBS 28        /* jobs on the thread pool at once */
+#define LIMIT_POOL_RESERVE 8      /* further pool threads, for Raft and TLS handshakes */
+#define LIMIT_POOL_STALL_MS 30000 /* time without a finished job before a full pool is reported */

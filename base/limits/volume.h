@@ -1,5 +1,5 @@
 /*
- * Limits of volume plugins.
+ * Limits of volumes, their plugins, and calls on the file systems that users name.
  */
 #pragma once
 
@@ -11,3 +11,14 @@
 #define LIMIT_PLUGIN_FILE (64u << 10)    /* bytes of a .spec or .json file */
 #define LIMIT_PLUGIN_REFUSALS 8          /* refusals before an Unmount or Remove is given up */
 #define LIMIT_VOLUME_NAME 255            /* bytes of a volume's name */
+
+#define LIMIT_VOLUME_RELEASE_MS 60000 /* how long a container's exit waits for an unmount */
+#define LIMIT_VOLUME_RETRY_MS 15000   /* the same, if a plugin is down or refuses the call */
+
+#define LIMIT_MOUNT_CALL_MS 10000  /* timeout of one operation on a user's file system */
+#define LIMIT_MOUNT_SETUP_MS 30000 /* timeout of mounting a local volume's device */
+#define LIMIT_MOUNT_CALLS 32       /* threads that wait for one file system */
+#define LIMIT_MOUNT_STALL_MS 1000  /* time without progress before further calls fail at once */
+#define LIMIT_MOUNT_ABANDONED 1024 /* threads that still wait after their timeout, on one host */
+#define LIMIT_MOUNT_QUEUE_JOBS 16  /* concurrent jobs of containers with the same mounts */
+#define LIMIT_MOUNT_JOBS 1024      /* concurrent jobs of all containers with mounts */

@@ -16,7 +16,8 @@ from pluginlib import SOCKETS, Plugin, plugin_root, response
 from servicelib import tasks
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+# Exits must not wait long for a plugin that a test has stopped.
+pytestmark = [*needs.ENGINE, pytest.mark.timers("volume-release=2s")]
 
 LIMIT_PLUGINS = 64
 LIMIT_PLUGIN_CALLS = 256

@@ -6,7 +6,11 @@
  */
 #include "agent/container/files/container_copy.h"
 
+#include <string.h>
+
+#include "agent/container/container_paths.h"
 #include "agent/container/container_view.h"
+#include "agent/volume/mount_call.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar_pack.h"
 
@@ -18,6 +22,8 @@ struct engine_copy {
 	char *path;
 	char *user; /* the owner of uploaded files, or NULL */
 	bool upload;
+	struct strs around,
+		below; /* the sources of the mounts that contain the path, or are in it */
 	struct copy_upload into;
 	int source; /* of a download */
 	struct engine_path_stat stat;
@@ -49,6 +55,8 @@ void engine_copy_close(struct engine_copy *copy)
 	free(copy->stat.link_target);
 	free(copy->path);
 	free(copy->user);
+	strs_done(&copy->around);
+	strs_done(&copy->below);
 	free(copy);
 	e->containers->n_copies--;
 	engine_release(e);
@@ -61,6 +69,42 @@ static void copy_job(struct engine_copy *copy, void (*run)(struct job *j),
 	engine_job_start(copy->engine, &copy->job, JOB_THREAD);
 }
 
+/* ---- Mounts that do not respond ---- */
+
+/* Both paths are relative to the root, and clean. */
+static bool copy_path_contains(const char *outer, const char *inner)
+{
+	size_t n = strlen(outer);
+
+	return !n || strcmp(outer, ".") == 0 ||
+	       (strncmp(outer, inner, n) == 0 && (!inner[n] || inner[n] == '/'));
+}
+
+static void copy_sources_find(struct engine_copy *copy, const struct container *c)
+{
+	auto_free char *path = copy_path_clean(copy->path);
+
+	LIST_EACH (m, &c->mounts) {
+		auto_free char *target = copy_path_clean(m->destination);
+
+		if (!m->source || m->source[0] != '/')
+			continue;
+		if (copy_path_contains(target, path))
+			strs_add(&copy->around, m->source);
+		else if (copy_path_contains(path, target))
+			strs_add(&copy->below, m->source);
+	}
+}
+
+static int copy_sources_probe(const struct strs *sources, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < sources->n; i++)
+		rc = mount_probe(sources->v[i], e);
+	return rc;
+}
+
 /* ---- The transfer ---- */
 
 static int copy_download(struct engine_copy *copy, struct err *e)
@@ -68,7 +112,7 @@ static int copy_download(struct engine_copy *copy, struct err *e)
 	dev_t dev = copy_dev_device(container_view_root(copy->view));
 	struct tar_pack *pack = tar_pack_new(TAKE_FD(copy->source), copy->stat.name, dev);
 	struct tar_piece piece;
-	int rc = 0;
+	int rc = copy_sources_probe(&copy->below, e);
 
 	while (rc == 0 && (rc = tar_pack_next(pack, &piece, e)) == 1)
 		rc = copy->peer->write(copy->arg, piece.p, piece.len, piece.file, piece.file_len,
@@ -123,6 +167,9 @@ static void copy_find_run(struct job *j)
 	struct engine_copy *copy = container_of(j, struct engine_copy, job);
 	int root = container_view_root(copy->view);
 
+	j->status = copy_sources_probe(&copy->around, &j->err);
+	if (j->status < 0)
+		return;
 	if (!copy->upload) {
 		copy->source = copy_source_open(root, copy->path, &copy->stat, &j->err);
 		j->status = MIN_OF(copy->source, 0);
@@ -151,12 +198,26 @@ static void copy_find_done(struct job *j)
 static void copy_on_view(void *arg, struct container_view *v, const struct err *e)
 {
 	struct engine_copy *copy = arg;
+	const struct container *c = v ? container_view_live(v)->c : NULL;
+	struct err own;
 
 	copy->view = v;
-	if (v)
-		copy_job(copy, copy_find_run, copy_find_done);
-	else
+	if (!c) {
 		copy_fail(copy, e);
+		return;
+	}
+	/* A link can lead to a dead mount unnoticed. That must not take all of LIMIT_COPIES. */
+	if (container_view_users(v) > LIMIT_COPIES_WITH_MOUNTS && container_has_user_paths(c)) {
+		(void)err_set(
+			&own, -EAGAIN,
+			"too many copies of container %s are in progress (limit %d): try again "
+			"when one has finished, or check that its mounts respond",
+			c->name, LIMIT_COPIES_WITH_MOUNTS);
+		copy_fail(copy, &own);
+		return;
+	}
+	copy_sources_find(copy, c);
+	copy_job(copy, copy_find_run, copy_find_done);
 }
 
 static void copy_refuse(struct deferred *d)

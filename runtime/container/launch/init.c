@@ -530,6 +530,8 @@ static void init_begin(struct init *i, const struct init_args *a, struct err *e)
 			   .dns_udp = -1,
 			   .dns_tcp = -1,
 			   .sync = a->sync};
+	if (a->launch->private_fd > 0)
+		close(a->launch->private_fd);
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
 	process_reset_signals();
 	(void)setsid();

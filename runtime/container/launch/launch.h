@@ -35,6 +35,11 @@ struct launch {
 	 * 0 if the caller does.
 	 */
 	int start_socket;
+	/*
+	 * A descriptor that the init closes first, or 0. The peer of this connection then learns of
+	 * the caller's death even while the init is stuck in a mount.
+	 */
+	int private_fd;
 	unsigned int preserve_fds; /* descriptors from 3 on that the program inherits */
 	bool detached; /* the process outlives its parent after launch_detach() or launch_start() */
 	/*

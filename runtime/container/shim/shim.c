@@ -212,6 +212,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 			   .seccomp_filter = c->seccomp_filter,
 			   .dns = c->dns.port != SPEC_UNSET,
 			   .dns_port = (uint16_t)MAX_OF(c->dns.port, 0),
+			   .private_fd = MAX_OF(s->channel, 0),
 			   .stdio = {-1, -1, -1}};
 	int rc = logging_open(s, &c->log, e);
 
@@ -360,6 +361,7 @@ int shim_main(int argc, char **argv)
 	self_words(argv);
 	s.target = given.target;
 	s.lock = given.lock;
+	s.channel = given.channel;
 	if (self_protect(argv, &e) < 0 || become_daemon(&given, &e) < 0 ||
 	    shim_setup(&s, argv[1], &exit_code, &e) < 0)
 		return report_failure(given.channel, exit_code, &e);

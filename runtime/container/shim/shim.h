@@ -50,9 +50,10 @@ struct output {
 };
 
 struct shim {
-	int dir;    /* the runtime directory, also the working directory */
-	int lock;   /* flock on that directory; shows that a shim is alive */
-	int target; /* pidfd of the container to exec into; -1: create a container */
+	int dir;     /* the runtime directory, also the working directory */
+	int lock;    /* flock on that directory; shows that a shim is alive */
+	int channel; /* the connection to the process that spawned it, or -1 */
+	int target;  /* pidfd of the container to exec into; -1: create a container */
 	int listener;
 	int signals;
 	struct launched_container container;

@@ -79,6 +79,11 @@ int shim_connect(const char *dir, int timeout_ms, struct shim_client *c,
  */
 int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shim_state *ret_state,
 	      struct err *e);
+/*
+ * Kills a shim that hangs during creation, and waits for its exit. The container's init dies with
+ * it. Returns false if no shim has written its PID yet.
+ */
+bool shim_kill_hard(const char *dir, int timeout_ms);
 /* Waits until no shim holds the lock on `dir`. Returns 0 or -ETIMEDOUT. */
 int shim_await_gone(const char *dir, int timeout_ms);
 

@@ -42,8 +42,7 @@ int shim_binary_open(const char *path, struct err *e)
 	return TAKE_FD(fd);
 }
 
-/* Kills a shim that hangs during creation. The container's init dies with it. */
-static void kill_shim(const char *dir)
+bool shim_kill_hard(const char *dir, int timeout_ms)
 {
 	auto_free char *path = xasprintf("%s/shim.pid", dir);
 	auto_buf text = BUF_INIT(64);
@@ -56,8 +55,9 @@ static void kill_shim(const char *dir)
 		struct pollfd pf = {.fd = fd, .events = POLLIN};
 
 		if (fd >= 0 && syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0) == 0)
-			(void)poll(&pf, 1, ABORT_MS);
+			(void)poll(&pf, 1, timeout_ms);
 	}
+	return pid > 1;
 }
 
 /*
@@ -122,7 +122,7 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 		if (!wait_a_little(end))
 			break;
 	}
-	kill_shim(dir);
+	(void)shim_kill_hard(dir, ABORT_MS);
 	return err_set(e, -ETIMEDOUT, "the shim of %s is not responding", dir);
 }
 
@@ -164,7 +164,7 @@ int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_clien
 	if (rc < 0)
 		ret_state->exit_code = (uint32_t)exit_code;
 	if (is_stuck(rc)) {
-		kill_shim(dir);
+		(void)shim_kill_hard(dir, ABORT_MS);
 		(void)shim_lost_cleanup(dir, ABORT_MS, NULL);
 	}
 	if (rc < 0)
@@ -183,7 +183,7 @@ int shim_spawn_exec(int binary_fd, const char *dir, int target, int timeout_ms,
 	if (rc == 0)
 		rc = shim_client_await_ready(c, timeout_ms, ret_state, &fds, ret_exit_code, e);
 	if (is_stuck(rc))
-		kill_shim(dir);
+		(void)shim_kill_hard(dir, ABORT_MS);
 	if (rc < 0)
 		shim_client_done(c);
 	shim_fds_done(&fds);
