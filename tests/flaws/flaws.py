@@ -1,7 +1,6 @@
 """
-Flaws that other container systems had, as edits that would put them back into Shoal, each with the
-test that has to notice it. Known to test_flaws.py, which tries them, and to tests/tidy, which sees to
-it that each edit still fits.
+Flaws that Shoal or other container systems had, as edits that would put them back, each with the test
+that has to notice it. test_flaws.py tries them, and tests/tidy checks that each edit still fits.
 """
 
 from collections import namedtuple
@@ -141,4 +140,10 @@ FLAWS = [
              "\tif (fd < 0)\n\t\treturn err_code(e, fd, \"cannot enter the working"),
         Edit(RUNTIME + "launch/init.c", "\tdir = path_make_dir(i->root.root, i->spec->process.cwd, 0);\n", "")],
          "host/test_oci.py::test_no_descriptor_of_the_host_is_seen_inside"),
+    Flaw("exit-before-unmount", [Edit(
+        "agent/container/container_end.c", "|| !container_volumes_need_release(l)) {", "|| 1) {")],
+         "host/test_volume_release.py::test_the_next_task_mounts_after_the_unmount"),
+    Flaw("writable-bind-of-read-only-source", [
+        Edit(RUNTIME + "root/mount.c", "\t\to.clear &= ~(uint64_t)MOUNT_RESTRICTIONS;\n", "")],
+         "host/test_mount_rights.py::test_a_container_keeps_the_restrictions_of_the_source"),
 ]
