@@ -26,6 +26,7 @@ struct runner_state {
 	int exit_code;             /* valid after an exit */
 	const char *error;         /* the reason for the exit, if more than the code is known */
 	const char *health_output; /* of the last failed check, after an exit; or NULL */
+	const char *unreleased;    /* says which volume was not released in time; or NULL */
 	int64_t finished_ns;       /* wall clock */
 	const struct port_status *ports; /* ports published on this node, or NULL */
 	const char *doing;               /* a progress message, during a slow preparation */

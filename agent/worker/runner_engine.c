@@ -115,6 +115,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 			 : c->oom_killed      ? "out of memory"
 					      : NULL,
 		.health_output = running ? NULL : health_output_of(c),
+		.unreleased = c->unreleased,
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,
 	};

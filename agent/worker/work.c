@@ -31,7 +31,11 @@ static const struct runner *runner_of(const struct work *work)
 void work_status(struct work *work, enum task_state state, const char *message, const char *err)
 {
 	struct task_status *s = status_of(work);
+	auto_free char *joined = NULL;
 
+	if (task_state_final(state) && work->unreleased)
+		err = joined =
+			xasprintf("%s%s%s", str_or_empty(err), err ? "; " : "", work->unreleased);
 	if (!task_transition_allowed(WRITER_AGENT, s->state, state))
 		return;
 	if (task_state_final(state))
@@ -70,6 +74,7 @@ static void container_note(struct work *work, const struct runner_state *state)
 		return;
 	if (!s->container)
 		s->container = xcalloc(1, sizeof *s->container);
+	str_set(&work->unreleased, state->unreleased);
 	str_set(&s->container->container, state->container);
 	s->container->pid = state->running ? state->pid : 0;
 	s->container->exit_code = state->exit_code;

@@ -52,6 +52,7 @@ static void work_drop(struct worker *w, struct work *work)
 	multimap_remove(&work->links);
 	work_unbatch(work);
 	table_done(&work_record_table, &work->record);
+	free(work->unreleased);
 	free(work);
 }
 

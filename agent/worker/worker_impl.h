@@ -47,6 +47,7 @@ struct work {
 	bool awaits_health;        /* it is running but not ready */
 	bool unhealthy;            /* it is stopped for being unhealthy, so its exit is a failure */
 	bool paused;               /* its container is paused */
+	char *unreleased;          /* see struct runner_state */
 	bool prepared;             /* its container exists */
 	bool removed;              /* its current container was removed */
 	bool waits_for_secret;     /* its start is waiting only for a secret or config */
