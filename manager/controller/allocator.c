@@ -103,12 +103,14 @@ int alloc_addresses(struct controller_allocator *c, struct alloc_network *n, con
 
 		if (!has[v6] || addresses_have(addresses, family))
 			continue;
-		if (!alloc_address(c, n, family, text))
+		if (!alloc_address(c, n, family, text)) {
+			n->full_until = c->retries + 1;
 			return err_set(
 				e, -ENOSPC,
 				"no free address is left in network %s%s: detach some services or "
 				"containers, or use a network with a larger subnet",
 				name, has[!v6] ? which : "");
+		}
 		strs_add(addresses, text);
 	}
 	return 0;
@@ -231,6 +233,7 @@ static void alloc_waiting_wake(struct controller_allocator *c, const struct stor
 		return;
 	c->freed = false;
 	c->retry_ns = now_ns + RETRY_NS;
+	c->retries++;
 	for (struct alloc_blocked *b = c->blocked; b; b = b->hh.next)
 		(void)idset_add(store_network(s, b->id) ? &c->dirty_networks : &c->dirty_services,
 				b->id);
@@ -247,7 +250,6 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 		container_of(controller, struct controller_allocator, controller);
 	size_t start = step->out->n, looks = 0;
 
-	alloc_waiting_wake(c, step->store, step->now_ns);
 	alloc_ingress_create_step(c, step);
 	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &looks) &&
 	    set_step(c, step, &c->leases, alloc_lease_step, start, &looks) &&
@@ -255,6 +257,8 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &looks);
 	alloc_unmark(c, 0);
 	alloc_subnets_unmark(c, 0);
+	/* This comes last, so that new tasks have queued behind the ones that waited longer. */
+	alloc_waiting_wake(c, step->store, step->now_ns);
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
 	    idset_count(&c->leases) || idset_count(&c->tasks) || c->ingress_due)
 		return step->now_ns;

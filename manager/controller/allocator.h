@@ -35,6 +35,7 @@ struct alloc_network {
 	struct addr_pool **pools; /* one per subnet */
 	bool *movable;            /* for each pool; see network_subnet_is_movable() */
 	size_t n_pools;
+	uint64_t full_until; /* if it ran out of addresses: the number of the next retry */
 	UT_hash_handle hh;
 };
 
@@ -83,6 +84,7 @@ struct controller_allocator {
 	struct alloc_blocked *blocked;
 	bool freed; /* something was released since blocked objects were last retried */
 	int64_t retry_ns;
+	uint64_t retries; /* how often blocked objects have been retried */
 
 	struct alloc_mark *marks;
 	size_t n_marks, cap_marks;

@@ -65,6 +65,9 @@ static int attachment_add(struct controller_allocator *c, const struct store *s,
 		strs_add(&a->aliases, aliases->v[i]);
 	if (!n->vni)
 		return 0;
+	if (c->freed && n->full_until > c->retries)
+		return err_set(e, -EBUSY, "others are waiting for an address in %s",
+			       net->spec.name);
 	return alloc_addresses(c, n, net->spec.name, &a->addresses, e);
 }
 
@@ -135,7 +138,9 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	}
 	alloc_unmark(c, marks);
 	object_free(&edit->o);
-	if (rc != -EAGAIN)
+	if (rc == -EBUSY)
+		(void)idset_add(&c->waiting, id);
+	else if (rc != -EAGAIN)
 		task_wait(c, step, t, e.msg);
 	return rc == -EAGAIN;
 }
@@ -145,7 +150,8 @@ void alloc_tasks_advance(struct controller *controller, struct controller_step *
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
 
-	if (idset_count(&c->dirty_networks) || idset_count(&c->tasks))
+	if (idset_count(&c->dirty_networks) || idset_count(&c->tasks) ||
+	    (c->blocked && idset_count(&c->dirty_services)))
 		return; /* those come first */
 	for (size_t i = 0; i < step->out->n && changes_fit(step->out); i++) {
 		struct task *t = (struct task *)step->out->v[i].object;

@@ -378,6 +378,51 @@ static void what_is_removed_is_free_while_its_node_is_down(void **state)
 	controllers_free(c);
 }
 
+/* The network has five addresses. Frees one of them while `blocked` waits, and adds a rival. */
+static void assert_served_first(bool advances, bool blocked_is_service)
+{
+	struct controllers *c = one_node();
+	struct service *s;
+
+	c->advances = advances;
+	network_add(c, "small", "10.5.0.0/29");
+	for (int i = 0; i < 3; i++) {
+		s = service_make(c,
+				 i == 0   ? "holder"
+				 : i == 1 ? "rival"
+					  : "blocked",
+				 i == 0 ? 5 : i - 1);
+		s->spec.endpoint = xcalloc(1, sizeof *s->spec.endpoint);
+		s->spec.endpoint->mode =
+			i == 2 && blocked_is_service ? ENDPOINT_VIP : ENDPOINT_DNSRR;
+		service_attach(s, "small");
+		service_add(c, s);
+		(void)controllers_quiet(c);
+	}
+	assert_running(c, "blocked", 0);
+	service_scale(c, "holder", 4);
+	(void)controllers_step(c, REPLICATED, NULL);
+	(void)agents_run(c);
+	service_scale(c, "rival", 1);
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "rival", 0);
+	if (blocked_is_service)
+		assert_int_equal(store_service(c->store, "blocked")->endpoint.vips.n, 1);
+	else
+		assert_running(c, "blocked", 1);
+	service_scale(c, "holder", 2);
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "blocked", 1);
+	assert_running(c, "rival", 1);
+	controllers_free(c);
+}
+
+static void a_freed_address_goes_to_what_has_waited_for_it(void **state)
+{
+	for (int i = 0; i < 4; i++)
+		assert_served_first(i < 2, i % 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -394,6 +439,7 @@ int main(void)
 		TEST(ports_run_out),
 		TEST(a_marked_network_goes_when_unused),
 		TEST(what_is_removed_is_free_while_its_node_is_down),
+		TEST(a_freed_address_goes_to_what_has_waited_for_it),
 	};
 
 	return RUN_TESTS(tests);
