@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/mem.h"
 
 #define COUNTED_AT_ONCE 100 /* tasks visited in one step */
 #define VISITED_MAX 8       /* tasks of a service that is small enough to do without the counts */
@@ -81,14 +82,45 @@ void status_counter_done(struct status_counter *c)
 		HASH_DEL(c->down_tasks, d); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
 		free(d);
 	}
+	free(TAKE_PTR(c->completed));
 }
 
 /* ---- Services ---- */
 
-/* Counts only a job's current iteration. A global service's desired count is its wanted tasks. */
-static void status_task_count(const struct store *store, const struct service *s,
-			      const struct task *t, struct service_status *ret)
+/*
+ * Returns true if the completed task is the one that counts for its slot or node. A task and its
+ * replacement may both complete, if the first one's node was down.
+ */
+static bool completion_counts(struct status_counter *c, const struct store *store,
+			      const struct task *t)
 {
+	const struct task *other;
+	struct store_walk w;
+
+	if (!t->global) {
+		if (t->slot >= job_completions(&c->service->spec) || c->completed[t->slot])
+			return false;
+		c->completed[t->slot] = true;
+		return true;
+	}
+	if (task_is_wanted(t))
+		return true;
+	for (store_walk_node_tasks(&w, store, t->node); (other = store_walk_next(&w));)
+		if (other->status.state == TASK_COMPLETE &&
+		    task_iteration(other) == task_iteration(t) &&
+		    strcmp(other->service, t->service) == 0 &&
+		    (task_is_wanted(other) || strcmp(other->o.id, t->o.id) < 0))
+			return false;
+	return true;
+}
+
+/* Counts only a job's current iteration. A global service's desired count is its wanted tasks. */
+static void status_task_count(struct status_counter *c, const struct store *store,
+			      const struct task *t)
+{
+	const struct service *s = c->service;
+	struct service_status *ret = &c->found;
+
 	if (task_iteration(t) != service_iteration(s))
 		return;
 	if (status_task_runs(t)) {
@@ -97,7 +129,7 @@ static void status_task_count(const struct store *store, const struct service *s
 		ret->running += !n || n->status.state != NODE_DOWN;
 	}
 	if (service_is_job(&s->spec) && t->status.state == TASK_COMPLETE)
-		ret->completed++;
+		ret->completed += completion_counts(c, store, t);
 	else if (service_is_global(&s->spec))
 		ret->desired += task_is_wanted(t);
 }
@@ -111,6 +143,9 @@ static void status_start(struct status_counter *c, const struct store *store,
 	c->found = (struct service_status){.desired = s->spec.mode.replicated_job
 							      ? job_concurrency(&s->spec)
 							      : service_replicas(&s->spec)};
+	free(TAKE_PTR(c->completed));
+	if (s->spec.mode.replicated_job)
+		c->completed = xcalloc(job_completions(&s->spec) + 1, sizeof *c->completed);
 	c->visiting = service_is_job(&s->spec) || counts.tasks <= VISITED_MAX;
 	if (c->visiting) {
 		store_walk_service_tasks(&c->tasks, store, s->o.id);
@@ -133,7 +168,7 @@ bool status_counter_step(struct status_counter *c, const struct store *store,
 		if (c->visiting) {
 			if (!(t = store_walk_next(&c->tasks)))
 				return true;
-			status_task_count(store, s, t, &c->found);
+			status_task_count(c, store, t);
 		} else if (c->down != DOWN_READ) {
 			down_visit(c, store);
 		} else {

@@ -22,6 +22,7 @@ struct status_counter {
 	bool visiting;                 /* its tasks are being visited */
 	struct service_status found;
 	struct store_walk tasks;
+	bool *completed; /* for a replicated job: the slots that were counted as completed */
 
 	enum { DOWN_UNREAD, DOWN_NEXT_NODE, DOWN_IN_NODE, DOWN_READ } down;
 	struct store_search down_nodes;

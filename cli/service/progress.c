@@ -27,10 +27,16 @@ static void progress_line_add(struct progress *p, const char *fmt, ...)
 	strs_add(&p->lines, plain);
 }
 
+/* A job's task counts as complete even if it was told to leave its node before that was known. */
+static bool progress_is_completion(const struct progress *p, const struct task_view *t)
+{
+	return p->job && t->status.state == TASK_COMPLETE && t->desired != TASK_REMOVE;
+}
+
 /* Returns true if the task should run. For a job, it must belong to the current iteration. */
 static bool progress_is_wanted(const struct progress *p, const struct task_view *t)
 {
-	return t->desired <= TASK_COMPLETE &&
+	return (t->desired <= TASK_COMPLETE || progress_is_completion(p, t)) &&
 	       (t->iteration ? t->iteration->index : 0) == p->iteration;
 }
 
@@ -64,7 +70,9 @@ static size_t progress_places_of(const struct progress *p, const struct list_tas
 	for (size_t i = 0; i < n; i++) {
 		if (kept == 0 || !same_place(p, ret[i], ret[kept - 1]))
 			ret[kept++] = ret[i];
-		else if (ret[i]->created > ret[kept - 1]->created)
+		else if (progress_is_completion(p, ret[i]) ||
+			 (!progress_is_completion(p, ret[kept - 1]) &&
+			  ret[i]->created > ret[kept - 1]->created))
 			ret[kept - 1] = ret[i];
 	}
 	return kept;
@@ -100,6 +108,44 @@ static bool update_failed(struct progress *p, const struct update_status *u)
 static bool update_has_ended(const struct update_status *u)
 {
 	return u && (u->state == UPDATE_COMPLETED || u->state == UPDATE_ROLLBACK_COMPLETED);
+}
+
+static int by_slot(const void *pa, const void *pb)
+{
+	uint64_t a = (*(const struct task_view *const *)pa)->slot,
+		 b = (*(const struct task_view *const *)pb)->slot;
+
+	return (a > b) - (a < b);
+}
+
+/*
+ * Returns true and sets `failure` if the update has ended, and a slot's task has exited without a
+ * successor. The failure action `continue` allows that, and waiting would not help.
+ */
+static bool update_left_gap(struct progress *p, const struct update_status *u,
+			    const struct list_task_view *tasks)
+{
+	auto_free const struct task_view **places = xcalloc(tasks->list.n + 1, sizeof *places);
+	size_t n;
+
+	if (!update_has_ended(u))
+		return false;
+	n = progress_places_of(p, tasks, places);
+	LIST_EACH (t, &tasks->list) {
+		if (t->desired != TASK_SHUTDOWN || !task_state_final(t->status.state) ||
+		    t->status.state == TASK_SHUTDOWN || t->status.state == TASK_ORPHANED ||
+		    bsearch(&t, places, n, sizeof *places, by_slot))
+			continue;
+		free(p->failure);
+		p->failure =
+			xasprintf("service has not converged: task %s has ended and will not be "
+				  "restarted: %s",
+				  t->id,
+				  str_is_set(t->status.err) ? t->status.err
+							    : task_state_name(t->status.state));
+		return true;
+	}
+	return false;
 }
 
 /* Adds the status line of an update or rollback that is in progress. */
@@ -161,6 +207,8 @@ static enum progress_step step_take(struct progress *p, const struct service_vie
 	if (update_failed(p, u))
 		return PROGRESS_FAILED;
 	if (!tasks_take(p, tasks, u, active, data)) {
+		if (update_left_gap(p, u, tasks))
+			return PROGRESS_FAILED;
 		p->converged_at = 0;
 		if (was)
 			progress_line_add(p, "verify: Detected task failure");

@@ -244,13 +244,41 @@ void controller_job_retire(struct controller_step *step, const struct service *s
 		if (task_iteration(t) >= now || t->desired == TASK_REMOVE ||
 		    !controller_is_current(step, &t->o))
 			continue;
-		if (!ended && runs_on)
+		if (!ended && runs_on && t->desired != TASK_READY)
 			continue;
 		if (!ended || now - task_iteration(t) > kept)
 			controller_task_desire(step, t, TASK_REMOVE);
 		else if (task_is_wanted(t))
 			controller_task_desire(step, t, TASK_SHUTDOWN);
 	}
+}
+
+/* It reads the store, because the completion may be in the same Raft entry as this step. */
+bool controller_job_is_done(const struct store *s, const struct slot *slot, uint64_t iteration)
+{
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = task_iteration(slot_task(slot, i)) == iteration
+					       ? store_task(s, slot_task(slot, i)->o.id)
+					       : NULL;
+
+		if (t && t->iteration && t->status.state == TASK_COMPLETE &&
+		    t->desired != TASK_REMOVE)
+			return true;
+	}
+	return false;
+}
+
+bool controller_job_is_in_doubt(const struct service *svc, const struct slot *slot,
+				const struct task *except)
+{
+	for (size_t i = 0; svc->job && i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t != except && task_iteration(t) == service_iteration(svc) &&
+		    t->status.state >= TASK_ASSIGNED && !task_state_final(t->status.state))
+			return true;
+	}
+	return false;
 }
 
 const struct task *controller_slot_current(const struct service *svc, const struct slot *slot)

@@ -104,11 +104,22 @@ void controller_restart_rules(const struct store *s, const struct service *svc,
 bool controller_global_fits(const struct service *svc, const struct node *n);
 /*
  * Retires a slot's tasks from earlier iterations of a job. Unfinished ones are removed, unless the
- * schedule allows overlap. Finished ones are kept for the number of iterations that the schedule or
- * the cluster's task history limit specifies.
+ * schedule allows overlap and they are not held at READY. Finished ones are kept for the number of
+ * iterations that the schedule or the cluster's task history limit specifies.
  */
 void controller_job_retire(struct controller_step *step, const struct service *svc,
 			   const struct slot *slot);
+/*
+ * Returns true if a job's task in the slot has completed in this iteration. That may be an unwanted
+ * one: a task that was told to leave its node can complete before the order arrives.
+ */
+bool controller_job_is_done(const struct store *s, const struct slot *slot, uint64_t iteration);
+/*
+ * Returns true if the slot has a task of the job's current iteration, other than `except`, that was
+ * assigned and whose end has not been reported. It may have completed on a node that is down.
+ */
+bool controller_job_is_in_doubt(const struct service *svc, const struct slot *slot,
+				const struct task *except);
 /*
  * Returns the task that represents the slot in the current iteration: the newest wanted task, or
  * else the newest that is not being removed, or NULL.

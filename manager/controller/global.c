@@ -81,7 +81,9 @@ static void pair_reconcile(struct controller_global *c, struct controller_step *
 		/* Only for jobs: the updater handles duplicate tasks of a service. */
 		if (step->out->n == before && service_is_job(&svc->spec))
 			slot_heal(step, svc, slot, newest);
-	} else if (!newest || !controller_has_given_up(step->store, slot, svc, newest)) {
+	} else if (!newest ||
+		   (!controller_has_given_up(step->store, slot, svc, newest) &&
+		    !controller_job_is_done(step->store, slot, service_iteration(svc)))) {
 		/* if it has given up, only an update starts another */
 		task_make(step, svc, slot, n->o.id);
 	}

@@ -122,7 +122,8 @@ static bool job_is_open(const struct job_step *s, const struct slot *slot)
 	const struct task *t = controller_slot_current(s->svc, slot);
 
 	return !t ||
-	       (!task_is_wanted(t) && !controller_has_given_up(s->step->store, slot, s->svc, t));
+	       (!task_is_wanted(t) && !controller_has_given_up(s->step->store, slot, s->svc, t) &&
+		!controller_job_is_done(s->step->store, slot, service_iteration(s->svc)));
 }
 
 /* Retires the slot's old tasks and records its state. Returns false if it must be examined again.
@@ -196,8 +197,10 @@ static void controller_job_fill(struct job_step *s)
 			s->known->closed_below += i == s->known->closed_below;
 			continue;
 		}
-		desired = controller_slot_wait(s->step, s->svc, slot, NULL) ? TASK_READY
-									    : TASK_RUNNING;
+		desired = controller_slot_wait(s->step, s->svc, slot, NULL) ||
+					  controller_job_is_in_doubt(s->svc, slot, NULL)
+				  ? TASK_READY
+				  : TASK_RUNNING;
 		changes_create(s->step->out, &controller_task_new(s->step, s->svc, i, desired)->o);
 		busy++;
 	}

@@ -125,6 +125,15 @@ static const struct slot *history_slot(const struct controller_reaper *c, const 
 			     : slots_at(&c->slots, service, strtoull(key + n + 1, NULL, 10));
 }
 
+/* Returns true if the task shows that its slot of a job is done in the current iteration. */
+static bool task_is_completion(const struct store *s, const struct task *t)
+{
+	const struct service *svc = t->iteration ? store_service(s, t->service) : NULL;
+
+	return svc && t->status.state == TASK_COMPLETE &&
+	       task_iteration(t) == service_iteration(svc);
+}
+
 /* Trims a slot's history. The newest task stays: it shows if the restart policy has given up. */
 static void history_reap(struct controller_reaper *c, struct controller_step *step, const char *key,
 			 size_t start)
@@ -143,7 +152,8 @@ static void history_reap(struct controller_reaper *c, struct controller_step *st
 		if (!task_is_history(step->store, t))
 			continue;
 		failures += failed;
-		if (t == slot_newest(slot) || kept < limit || (failed && failures <= needed))
+		if (t == slot_newest(slot) || kept < limit || (failed && failures <= needed) ||
+		    task_is_completion(step->store, t))
 			kept++;
 		else if (controller_is_current(step, &t->o))
 			changes_delete(step->out, &t->o);

@@ -6,6 +6,9 @@
  * at READY until the restart delay has passed and the slot's other tasks have exited, then raised
  * to RUNNING. The wait for them times out after a minute, or longer if they need more time to stop.
  *
+ * A job's task may have completed on a node that is down. Its successor is therefore held at READY
+ * until it has a node. If the old node returns before that, its report decides whether it starts.
+ *
  * With start-first order, a task on a drained node keeps running until its replacement runs or has
  * been unschedulable for LIMIT_DRAIN_WAIT_MS. All history is kept in the tasks, so a new leader
  * makes the same decisions.
@@ -58,7 +61,8 @@ static void end_say(const struct controller_step *step, const struct task *t, co
 static void successor_add(struct controller_step *step, const struct slot *slot,
 			  const struct service *svc, const struct task *t, int64_t delay_ns)
 {
-	bool held = delay_ns > 0 || controller_slot_wait(step, svc, slot, NULL) > 0;
+	bool held = delay_ns > 0 || controller_slot_wait(step, svc, slot, NULL) > 0 ||
+		    controller_job_is_in_doubt(svc, slot, NULL);
 	enum task_state desired = held ? TASK_READY : TASK_RUNNING;
 	struct task *made = t->global ? controller_task_new_on(step, svc, t->node, desired)
 				      : controller_task_new(step, svc, t->slot, desired);
@@ -113,6 +117,10 @@ static void restart(struct controller_step *step, const struct slot *slot,
 	}
 	if (slot_standing(slot, task_iteration(t)) != 1)
 		return;
+	if (t->iteration && controller_job_is_done(step->store, slot, task_iteration(t))) {
+		end_say(step, t, "not replaced, because its slot has completed");
+		return;
+	}
 	if (!controller_may_restart(step->store, slot, svc, t)) {
 		end_say(step, t, "its restart policy allows no replacement");
 		return;
@@ -121,37 +129,40 @@ static void restart(struct controller_step *step, const struct slot *slot,
 		      restart_node_is_lost(step, t) ? held_ns(step, t) : rules.delay);
 }
 
-/*
- * Returns true if a job's task in the slot has completed. One that was told to leave its node can
- * complete before the order arrives.
- */
-static bool is_completed(const struct slot *slot, uint64_t iteration)
-{
-	for (size_t i = 0; i < slot->n; i++)
-		if (slot_task(slot, i)->status.state == TASK_COMPLETE &&
-		    task_iteration(slot_task(slot, i)) == iteration)
-			return true;
-	return false;
-}
-
 /* Starts a task that is held at READY if it is due, and otherwise schedules a wake-up. */
 static void raise_when_due(struct controller_restart *c, struct controller_step *step,
 			   const struct slot *slot, const struct service *svc, const struct task *t)
 {
 	int64_t due = t->not_before, wait = controller_slot_wait(step, svc, slot, t);
+	bool in_doubt = controller_job_is_in_doubt(svc, slot, t);
 
-	if (wait)
-		due = MAX_OF(due, t->o.created + wait);
-	if (service_is_job(&svc->spec) && is_completed(slot, task_iteration(t))) {
-		controller_task_desire(step, t, TASK_REMOVE); /* the slot is done */
+	if (in_doubt && t->status.state < TASK_ASSIGNED)
 		return;
-	}
+	/* It may have been pending for long, so in that case the wait starts with its last report.
+	 */
+	if (wait)
+		due = MAX_OF(due, (in_doubt ? t->o.updated : t->o.created) + wait);
 	if (step->now_ns < due) {
 		wakes_set(&c->wakes, t->o.id, due);
 		return;
 	}
 	controller_task_desire(step, t, controller_task_goal(svc));
 	decision_log(step, &t->o, "may start now");
+}
+
+/*
+ * Removes a job's task that has not started if its slot has completed, and returns true. One that
+ * has started may finish, because interrupting it could do more harm.
+ */
+static bool spare_remove(struct controller_step *step, const struct slot *slot,
+			 const struct task *t)
+{
+	if (!t->iteration || !slot || t->status.state >= TASK_STARTING ||
+	    !controller_job_is_done(step->store, slot, task_iteration(t)))
+		return false;
+	controller_task_desire(step, t, TASK_REMOVE);
+	decision_log(step, &t->o, "is removed: an earlier task of its slot has completed");
+	return true;
 }
 
 /* Shuts down a task of an earlier, overlapping iteration if it loses its node. No restart. */
@@ -312,11 +323,17 @@ static void older_leave(struct controller_restart *c, struct controller_step *st
 {
 	const struct task *newer = slot_wanted(slot);
 	int64_t due;
+	bool waits = move_drains(step->store, svc, t);
+	/* Its moves failed too often in an earlier drain, so it waits for no replacement. */
+	bool gave_up =
+		t->move && t->move->tries >= LIMIT_MOVE_FAILURES && restart_node_is_lost(step, t);
 
-	if (!newer || newer->move || !move_drains(step->store, svc, t) ||
-	    !controller_is_current(step, &newer->o))
+	if (!newer || newer->move || !(waits || gave_up) || !controller_is_current(step, &newer->o))
 		return;
-	if (task_is_stuck(step, svc, newer, &due))
+	/* The newer task is about to stop without a successor, so this one must provide that. */
+	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer))
+		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_LOOK_NS);
+	else if (gave_up || task_is_stuck(step, svc, newer, &due))
 		controller_task_desire(step, t, TASK_SHUTDOWN);
 	else
 		wakes_set(&c->wakes, t->o.id,
@@ -352,7 +369,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	const struct slot *slot = t ? slots_of(&c->slots, t) : NULL;
 
 	wakes_clear(&c->wakes, id);
-	if (!svc || svc->pending_delete || !task_is_wanted(t))
+	if (!svc || svc->pending_delete || !task_is_wanted(t) || spare_remove(step, slot, t))
 		return;
 	if (task_iteration(t) != service_iteration(svc)) {
 		earlier_leave(step, t);
@@ -446,6 +463,15 @@ static bool needs_look(const struct store *s, const struct task *old, const stru
 	return t->node && (!old || !old->node) && !node_keeps_tasks(store_node(s, t->node));
 }
 
+/* Marks the tasks of a job's slot that have not started, because another may have completed. */
+static void job_slot_touch(struct controller_restart *c, const struct slot *slot)
+{
+	for (size_t i = 0; slot && slot->n > 1 && i < slot->n; i++)
+		if (task_is_wanted(slot_task(slot, i)) &&
+		    slot_task(slot, i)->status.state < TASK_STARTING)
+			(void)idset_add(&c->tasks, slot_task(slot, i)->o.id);
+}
+
 static void restart_task_event(struct controller *controller, const struct store *s,
 			       const struct task *old, const struct task *cur)
 {
@@ -461,6 +487,8 @@ static void restart_task_event(struct controller *controller, const struct store
 		(void)idset_remove(&c->coming, t->o.id);
 	if (cur && needs_look(s, old, cur))
 		(void)idset_add(&c->tasks, cur->o.id);
+	if (t->iteration)
+		job_slot_touch(c, slots_of(&c->slots, t));
 	if (cur && !task_is_over(cur) && task_is_wanted(cur))
 		return;
 	slot = slots_of(&c->slots, t);

@@ -31,7 +31,8 @@ static void update_drop(struct controller_update *c, struct update *u)
 /* Returns true if nothing is left to replace or monitor. */
 static bool update_is_quiet(const struct update *u)
 {
-	bool ret = u->searched && !u->open && !idset_count(&u->touched);
+	bool ret =
+		u->searched && !u->open && !idset_count(&u->touched) && !idset_count(&u->abandoned);
 
 	for (size_t i = 0; i < QUEUES; i++)
 		ret = ret && !idset_count(&u->queue[i]);

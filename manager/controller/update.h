@@ -12,15 +12,16 @@
 #include "manager/rules/service_spec.h"
 
 enum position_state {
-	POSITION_SETTLED, /* nothing to do */
-	POSITION_STALE,   /* has an outdated task and is queued for replacement */
-	POSITION_RETRIED, /* like STALE after a failed attempt; retry at `until` */
-	POSITION_COMING,  /* the new task is starting; it counts as failed at `until` */
-	POSITION_RESTING, /* came up or failed; the update delay lasts until `until` */
-	POSITION_WATCHED, /* is up; the monitor period lasts until `until` */
-	POSITION_UP,      /* the new task is running, which has not been recorded yet */
-	POSITION_FAILED,  /* the new task failed, which has not been recorded yet */
-	POSITION_DOUBLED, /* has surplus wanted tasks */
+	POSITION_SETTLED,   /* nothing to do */
+	POSITION_STALE,     /* has an outdated task and is queued for replacement */
+	POSITION_RETRIED,   /* like STALE after a failed attempt; retry at `until` */
+	POSITION_COMING,    /* the new task is starting; it counts as failed at `until` */
+	POSITION_RESTING,   /* came up or failed; the update delay lasts until `until` */
+	POSITION_WATCHED,   /* is up; the monitor period lasts until `until` */
+	POSITION_UP,        /* the new task is running, which has not been recorded yet */
+	POSITION_FAILED,    /* the new task failed, which has not been recorded yet */
+	POSITION_DOUBLED,   /* has surplus wanted tasks */
+	POSITION_ABANDONED, /* keeps an outdated task, and this run will not try again */
 };
 
 struct position {
@@ -87,8 +88,9 @@ struct update {
 	size_t pos;    /* scan cursor: the next slot */
 	char *node;    /* scan cursor of a global service: the last node */
 	struct idset queue[QUEUES];
-	struct idset touched; /* positions to reevaluate */
-	struct wakes wakes;   /* by position */
+	struct idset touched;   /* positions to reevaluate */
+	struct wakes wakes;     /* by position */
+	struct idset abandoned; /* positions that keep the run from completing */
 	struct open_position *open;
 	size_t coming;  /* open positions that are COMING */
 	size_t busy;    /* those COMING or RESTING, which count against the parallelism */

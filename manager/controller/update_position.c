@@ -118,8 +118,9 @@ static void wanted_pair(const struct position_look *l, const struct slot *slot,
 	/* Keep the old task only while it is live and the new one is not running yet. */
 	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
-	/* A new task that has exited, and that this run does not monitor, will never take over. */
-	if (*ret_new && *ret_old && task_has_finished(*ret_new) && !is_mine(l, *ret_new))
+	/* A new task that exited or timed out, and that this run does not monitor, is given up. */
+	if (*ret_new && *ret_old && !is_mine(l, *ret_new) &&
+	    (task_has_finished(*ret_new) || ((*ret_new)->update && (*ret_new)->update->failed)))
 		*ret_new = NULL;
 }
 
@@ -182,7 +183,8 @@ static bool after_look(const struct position_look *l, const struct task *t, stru
 	int64_t since = m->failed ? m->failed : m->up;
 
 	ret->task = t;
-	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < l->rules->monitor) {
+	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < l->rules->monitor &&
+	    !service_update_is_over(l->svc)) {
 		ret->state = POSITION_FAILED;
 		return true;
 	}
@@ -205,10 +207,8 @@ static void retry_look(const struct position_look *l, const struct slot *slot,
 {
 	struct restart_rules rules;
 
-	if (!controller_may_restart(l->store, slot, l->svc, mine)) {
-		ret->state = POSITION_SETTLED;
+	if (!controller_may_restart(l->store, slot, l->svc, mine))
 		return;
-	}
 	restart_rules_of(&l->svc->spec.task, &rules);
 	ret->state = POSITION_RETRIED;
 	ret->until = mine->update->failed + MAX_OF(rules.delay, l->rules->delay);
@@ -307,6 +307,9 @@ void position_look(const struct position_look *l, const struct slot *slot, struc
 	if (mine && (mine->update->up || mine->update->failed) && after_look(l, mine, ret))
 		return;
 	standing_look(l, slot, mine, ret);
+	if (ret->state == POSITION_SETTLED && old &&
+	    (!l->svc->spec.mode.global || node_has_it(l, slot, old)))
+		ret->state = POSITION_ABANDONED;
 }
 
 /* Returns false if the store has changes to the slot whose events are still outstanding. */

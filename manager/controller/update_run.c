@@ -162,6 +162,10 @@ static void position_take(struct update *u, const char *key, const struct positi
 		wakes_set(&u->wakes, key, p->until);
 	for (size_t i = 0; i < QUEUES; i++)
 		(void)idset_remove(&u->queue[i], key);
+	if (p->state == POSITION_ABANDONED)
+		(void)idset_add(&u->abandoned, key);
+	else
+		(void)idset_remove(&u->abandoned, key);
 	if (p->state == POSITION_STALE || due)
 		(void)idset_add(&u->queue[queue_of(p)], key);
 }
@@ -294,7 +298,7 @@ static void controller_update_run_begin(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
 
-	svc->update.total = queued(s->u) + HASH_COUNT(s->u->open);
+	svc->update.total = queued(s->u) + HASH_COUNT(s->u->open) + idset_count(&s->u->abandoned);
 	if (!svc->update_status) {
 		status_set(s, UPDATE_UPDATING, "update in progress");
 		svc->update_status->started = s->step->now_ns;
@@ -315,6 +319,24 @@ static void run_complete(struct update_step *s)
 	else
 		status_set(s, UPDATE_COMPLETED, "update completed");
 	svc->update_status->completed = s->step->now_ns;
+}
+
+/*
+ * Ends a run that has left outdated tasks. It is paused, whatever the failure action, because that
+ * is the state which Docker's clients report as a failure.
+ */
+static void run_give_up(struct update_step *s)
+{
+	size_t n = idset_count(&s->u->abandoned);
+	bool back = is_rollback(s->svc);
+	auto_free char *why = xasprintf(
+		"%s paused: %zu %s the old specification, because %s failed or did not start in "
+		"time; "
+		"see `shoal service ps %s`, then update the service again or roll it back",
+		back ? "rollback" : "update", n, n == 1 ? "task still runs" : "tasks still run",
+		n == 1 ? "its replacement" : "their replacements", s->svc->spec.name);
+
+	status_set(s, back ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
 }
 
 /* Replaces a queued position. It stays touched, so it is rechecked even if the batch is lost. */
@@ -378,7 +400,8 @@ void update_go_on(struct update_step *s)
 		catch_up(s);
 		return;
 	}
-	if (!s->svc->update.total && (queued(s->u) || s->u->open)) {
+	if (!s->svc->update.total &&
+	    (queued(s->u) || s->u->open || idset_count(&s->u->abandoned))) {
 		controller_update_run_begin(s);
 		return;
 	}
@@ -391,10 +414,12 @@ void update_go_on(struct update_step *s)
 		return;
 	}
 	replace_next(s);
-	if (!queued(s->u) && !s->u->open && !idset_count(&s->u->touched) && !s->step->behind)
-		run_complete(s);
-	else
+	if (queued(s->u) || s->u->open || idset_count(&s->u->touched) || s->step->behind)
 		update_explain(s);
+	else if (idset_count(&s->u->abandoned))
+		run_give_up(s);
+	else
+		run_complete(s);
 }
 
 /* ---- Reporting why new tasks are blocked ---- */
@@ -452,6 +477,7 @@ void update_clear(struct update *u)
 	for (size_t i = 0; i < QUEUES; i++)
 		idset_done(&u->queue[i]);
 	idset_done(&u->touched);
+	idset_done(&u->abandoned);
 	wakes_done(&u->wakes);
 	free(u->node);
 	u->node = NULL;

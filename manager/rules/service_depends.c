@@ -56,14 +56,18 @@ static void place_count(const struct store *s, struct places *p, const struct ta
 			size_t n)
 {
 	const struct task *last = tasks[n - 1];
-	bool failed = last->status.state == TASK_FAILED || last->status.state == TASK_REJECTED;
+	bool failed;
 	const struct node *node = last->global ? store_node(s, last->node) : NULL;
 	bool started = false, running = false;
 
 	for (size_t i = 0; i < n; i++) {
+		/* A job's task can complete after it was replaced, and then decides the outcome. */
+		if (tasks[i]->iteration && tasks[i]->status.state == TASK_COMPLETE)
+			last = tasks[i];
 		started |= task_is_wanted(tasks[i]) && has_started(tasks[i]);
 		running |= task_is_wanted(tasks[i]) && tasks[i]->status.state == TASK_RUNNING;
 	}
+	failed = last->status.state == TASK_FAILED || last->status.state == TASK_REJECTED;
 	p->started += started || last->status.state == TASK_COMPLETE;
 	p->running += running;
 	p->complete += last->status.state == TASK_COMPLETE;

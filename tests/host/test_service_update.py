@@ -136,6 +136,19 @@ def test_updates_by_shoal(swarm, web):
     assert done.returncode == 1 and "may not be combined with --rollback: --force" in done.stderr
 
 
+@pytest.mark.slow
+def test_both_clients_fail_if_an_update_leaves_old_tasks(swarm, web):
+    flags = ["--restart-condition", "none", "--update-order", "start-first", "--update-failure-action", "continue",
+             "--entrypoint", "/missing"]
+    done = shoal(swarm, "update", *flags, web)
+    assert done.returncode == 1 and "the old specification" in done.stderr
+    assert inspect(swarm)["UpdateStatus"]["State"] == "paused"
+    done = update(swarm, "--force")
+    assert done.returncode == 1 and "service update paused" in done.stderr
+    done = shoal(swarm, "update", "--update-order", "stop-first", web)
+    assert done.returncode == 1 and "will not be restarted" in done.stderr
+
+
 def test_an_update_that_cannot_be_placed_has_a_deadline(swarm, web):
     done = shoal(swarm, "update", "--update-deadline", "1s", "--update-order", "start-first",
                  "--reserve-cpu", "10000", web)

@@ -325,18 +325,61 @@ static void tables(void **state)
 		assert_ok(table_check(all[i], &e), &e);
 }
 
+static void a_job_is_complete_although_its_task_was_told_to_stop(void **state)
+{
+	struct list_task_view tasks = {0};
+	struct service_view s = {0};
+	struct progress p = {0};
+
+	s.s.spec.mode.replicated_job = xcalloc(1, sizeof *s.s.spec.mode.replicated_job);
+	task_add(&tasks, 0, TASK_COMPLETE, "a");
+	tasks.list.v[0].desired = TASK_SHUTDOWN;
+	task_add(&tasks, 0, TASK_PENDING, NULL);
+	tasks.list.v[1].created = 1;
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_CONVERGED);
+	progress_done(&p);
+	table_done(&list_task_view_table, &tasks);
+	table_done(&service_view_table, &s);
+}
+
+static void an_update_that_ends_with_an_empty_slot_fails(void **state)
+{
+	struct list_task_view tasks = {0};
+	struct service_view s = {0};
+	struct progress p = {0};
+
+	service_fill(&s, 1);
+	s.s.update_status = xcalloc(1, sizeof *s.s.update_status);
+	task_add(&tasks, 1, TASK_FAILED, "a");
+	tasks.list.v[0].id = xstrdup("first");
+	tasks.list.v[0].desired = TASK_SHUTDOWN;
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	s.s.update_status->state = UPDATE_COMPLETED;
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_FAILED);
+	assert_non_null(strstr(p.failure, "task first has ended and will not be restarted"));
+	task_add(&tasks, 1, TASK_PREPARING, "a");
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	progress_done(&p);
+	table_done(&list_task_view_table, &tasks);
+	table_done(&service_view_table, &s);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {TEST(convergence),
-					   TEST(each_node_counts),
-					   TEST(patience_has_an_end),
-					   TEST(a_running_job_is_waited_for),
-					   TEST(lines_are_printed_once),
-					   TEST(a_job_is_done_when_all_is_complete),
-					   TEST(failures),
-					   TEST(updates),
-					   TEST(values),
-					   TEST(tables)};
+	const struct CMUnitTest tests[] = {
+		TEST(convergence),
+		TEST(each_node_counts),
+		TEST(patience_has_an_end),
+		TEST(a_running_job_is_waited_for),
+		TEST(lines_are_printed_once),
+		TEST(a_job_is_done_when_all_is_complete),
+		TEST(failures),
+		TEST(updates),
+		TEST(values),
+		TEST(tables),
+		TEST(a_job_is_complete_although_its_task_was_told_to_stop),
+		TEST(an_update_that_ends_with_an_empty_slot_fails),
+	};
 
 	return RUN_TESTS(tests);
 }

@@ -231,6 +231,21 @@ static void zones_count(void **state)
 	controllers_free(c);
 }
 
+static void a_pending_replacement_does_not_outlast_its_overlapping_iteration(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "*/10 * * * *", LABELS(SCHEDULE_LABEL ".overlap", "allow")));
+	controllers_pass(c, 11 * MINUTE);
+	node_state(c, "n1", NODE_DOWN);
+	node_state(c, "n2", NODE_DOWN);
+	controllers_pass(c, 10 * MINUTE);
+	looked_at = 0;
+	assert_int_equal(tasks_count(c, "job", is_live), 0);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -244,6 +259,7 @@ int main(void)
 		TEST(overlap_may_replace),
 		TEST(history_by_label),
 		TEST(zones_count),
+		TEST(a_pending_replacement_does_not_outlast_its_overlapping_iteration),
 	};
 
 	return RUN_TESTS(tests);

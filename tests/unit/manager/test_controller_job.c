@@ -336,6 +336,81 @@ static void nothing_is_left_of_a_removed_job(void **state)
 	controllers_free(c);
 }
 
+/* Starts a job on n1 alone, and marks the node down. Returns the task's ID, which the caller frees.
+ */
+static char *job_cut_off(struct controllers *c, uint64_t total)
+{
+	struct service *s = service_job_make(c, "job", 1, total);
+	char *id;
+
+	looked_at = 0;
+	c->fate = fate_runs;
+	node_add(c, "n1", 4 * CPU, 8 * GIB);
+	service_restart(s, RESTART_ON_FAILURE, 0, 0, 0);
+	service_add(c, s);
+	(void)controllers_quiet(c);
+	id = xstrdup(task_in(c, "job", 0)->o.id);
+	node_state(c, "n1", NODE_DOWN);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	return id;
+}
+
+static void a_replacement_waits_for_the_report_of_a_returning_node(void **state)
+{
+	for (int i = 0; i < 4; i++) {
+		struct controllers *c = controllers_new(1);
+		auto_free char *first = job_cut_off(c, i % 2);
+		bool completed = i < 2;
+
+		node_state(c, "n1", NODE_READY);
+		(void)controllers_settle(c);
+		c->now += 30 * NS_PER_SEC;
+		(void)controllers_settle(c);
+		assert_int_equal(task_in(c, "job", 0)->desired, TASK_READY);
+		task_report(c, store_task(c->store, first),
+			    completed ? TASK_COMPLETE : TASK_SHUTDOWN);
+		controllers_pass(c, 600 * NS_PER_SEC);
+		assert_int_equal(tasks_count(c, "job", is_busy), !completed);
+		assert_running(c, "job", !completed);
+		controllers_free(c);
+	}
+}
+
+/* Release 0.2.0 did not hold such a replacement at READY. */
+static void a_pending_replacement_is_removed_when_its_slot_completes(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	auto_free char *first = job_cut_off(c, 1);
+	struct task *pending = object_clone(&task_in(c, "job", 0)->o);
+
+	pending->desired = TASK_COMPLETE;
+	controllers_update(c, pending);
+	task_report(c, store_task(c->store, first), TASK_COMPLETE);
+	controllers_reset(c);
+	(void)controllers_quiet(c);
+	node_state(c, "n1", NODE_READY);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_int_equal(tasks_count(c, "job", is_any), 1);
+	controllers_free(c);
+}
+
+static void a_replacement_that_fails_after_the_completion_is_not_retried(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	auto_free char *first = job_cut_off(c, 1);
+
+	node_add(c, "n2", 4 * CPU, 8 * GIB);
+	controllers_pass(c, NS_PER_SEC);
+	node_state(c, "n1", NODE_READY);
+	task_report(c, store_task(c->store, first), TASK_COMPLETE);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_running(c, "job", 1);
+	task_report(c, task_in(c, "job", 0), TASK_FAILED);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_int_equal(tasks_count(c, "job", is_any), 2);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -350,6 +425,9 @@ int main(void)
 		TEST(an_iteration_begins_after_the_one_before),
 		TEST(an_iteration_does_not_wait_for_ever),
 		TEST(nothing_is_left_of_a_removed_job),
+		TEST(a_replacement_waits_for_the_report_of_a_returning_node),
+		TEST(a_pending_replacement_is_removed_when_its_slot_completes),
+		TEST(a_replacement_that_fails_after_the_completion_is_not_retried),
 	};
 
 	return RUN_TESTS(tests);

@@ -6,6 +6,8 @@
  */
 #include "unit/manager/controllers.h"
 
+#include "base/limits/service.h"
+
 static struct controllers *three_nodes(void)
 {
 	struct controllers *c = controllers_new(1);
@@ -577,6 +579,116 @@ static void many_places_are_looked_for_in_slices(void **state)
 	controllers_free(c);
 }
 
+static enum task_state bad_never_start(struct controllers *c, const struct task *t)
+{
+	return is_bad(c, t) ? TASK_PREPARING : obey(t);
+}
+
+static void an_update_that_leaves_old_tasks_is_paused(void **state)
+{
+	static const struct {
+		const char *action;
+		enum restart_condition condition;
+		bool global, hangs;
+	} cases[] = {{"continue", RESTART_NONE, false, false},
+		     {"continue", RESTART_NONE, true, false},
+		     {"continue", RESTART_ON_FAILURE, false, false},
+		     {"continue", RESTART_ANY, false, true},
+		     {"rollback", RESTART_NONE, false, false}};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct controllers *c = three_nodes();
+		struct service *s =
+			cases[i].global ? service_global_make(c, "web") : service_make(c, "web", 3);
+
+		c->many_leaders = i % 2;
+		service_restart(s, cases[i].condition, NS_PER_SEC, 2, 0);
+		s->spec.update = update_make(1, cases[i].action, "start-first");
+		s->spec.update->max_failure_ratio = 1;
+		strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, "5s");
+		service_add(c, s);
+		(void)controllers_quiet(c);
+		c->fate = cases[i].hangs ? bad_never_start : bad_fail;
+		service_force(c, "web");
+		controllers_pass(c, 600 * NS_PER_SEC);
+		assert_state(c, UPDATE_PAUSED, "3 tasks still run the old specification");
+		assert_int_equal(count_bad(c, false), 3);
+		c->fate = NULL;
+		service_change(c, controllers_edit(c, KIND_SERVICE, "web"));
+		controllers_pass(c, 600 * NS_PER_SEC);
+		assert_int_equal(count_bad(c, true), 3);
+		assert_true(service_update_is_over(web(c)));
+		controllers_free(c);
+	}
+}
+
+static void a_drain_stops_an_old_task_whose_moves_have_failed_before(void **state)
+{
+	struct controllers *c = three_nodes();
+	struct task *old;
+	auto_free char *node = NULL;
+
+	web_add(c, 1, update_make(1, "pause", "start-first"), NULL);
+	c->now += NS_PER_SEC;
+	old = object_clone(&task_in(c, "web", 1)->o);
+	node = xstrdup(old->node);
+	old->move = xcalloc(1, sizeof *old->move);
+	old->move->tries = LIMIT_MOVE_FAILURES;
+	controllers_update(c, old);
+	node_availability(c, node, AVAILABILITY_PAUSE);
+	c->fate = bad_never_start;
+	service_force(c, "web");
+	(void)controllers_quiet(c);
+	node_availability(c, node, AVAILABILITY_DRAIN);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_running(c, "web", 0);
+	controllers_free(c);
+}
+
+static void a_longer_monitor_period_does_not_apply_to_a_finished_update(void **state)
+{
+	struct controllers *c = three_nodes();
+	struct service *s;
+	auto_free char *id = NULL;
+
+	web_add(c, 1, update_make(1, "pause", "stop-first"), NULL);
+	service_force(c, "web");
+	controllers_pass(c, 10 * NS_PER_SEC);
+	id = xstrdup(task_in(c, "web", 1)->o.id);
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	s->spec.update->monitor = 600 * NS_PER_SEC;
+	service_change(c, s);
+	task_report(c, store_task(c->store, id), TASK_FAILED);
+	controllers_reset(c);
+	(void)controllers_quiet(c);
+	assert_int_equal(store_task(c->store, id)->update->failed, 0);
+	controllers_free(c);
+}
+
+static void a_slot_whose_two_tasks_are_drained_together_is_refilled(void **state)
+{
+	struct controllers *c = three_nodes();
+	struct service *s;
+
+	node_availability(c, "n2", AVAILABILITY_PAUSE);
+	node_availability(c, "n3", AVAILABILITY_PAUSE);
+	web_add(c, 1, update_make(1, "pause", "start-first"), NULL);
+	c->now += NS_PER_SEC;
+	c->fate = bad_never_start;
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, "5s");
+	s->spec.task.force_update++;
+	service_change(c, s);
+	controllers_pass(c, 10 * NS_PER_SEC);
+	c->fate = NULL;
+	node_availability(c, "n2", AVAILABILITY_ACTIVE);
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_running(c, "web", 1);
+	assert_string_equal(task_in(c, "web", 1)->node, "n2");
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -599,6 +711,10 @@ int main(void)
 		TEST(old_and_new_may_fail_together),
 		TEST(global_services_are_updated_by_node),
 		TEST(many_places_are_looked_for_in_slices),
+		TEST(an_update_that_leaves_old_tasks_is_paused),
+		TEST(a_drain_stops_an_old_task_whose_moves_have_failed_before),
+		TEST(a_longer_monitor_period_does_not_apply_to_a_finished_update),
+		TEST(a_slot_whose_two_tasks_are_drained_together_is_refilled),
 	};
 
 	return RUN_TESTS(tests);
