@@ -119,6 +119,7 @@ CLI_HANDLER(cli_task_exec);
 CLI_HANDLER(cli_task_logs);
 CLI_HANDLER(cli_service_ps);
 CLI_HANDLER(cli_service_rm);
+CLI_HANDLER(cli_service_bind);
 CLI_HANDLER(cli_service_plan);
 CLI_HANDLER(cli_service_rebalance);
 CLI_HANDLER(cli_service_rollback);

@@ -331,6 +331,8 @@ static void stop_manager(void *arg)
 		data_execs_free(TAKE_PTR(s->execs));
 	if (s->usage)
 		usage_reporter_free(TAKE_PTR(s->usage));
+	if (s->volumes)
+		volume_reporter_close(TAKE_PTR(s->volumes));
 	if (s->measurer)
 		measurer_free(TAKE_PTR(s->measurer));
 	if (s->worker)

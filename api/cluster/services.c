@@ -1,5 +1,6 @@
 /*
- * Handlers for /services: create, list, inspect, update, remove, rebalance and autoscaling status.
+ * Handlers for /services: create, list, inspect, update, remove, rebalance, bind and autoscaling
+ * status.
  */
 #include <string.h>
 
@@ -280,6 +281,39 @@ static void service_rebalance(struct api_req *r)
 	api_control(r, &request, 200, updated_write);
 }
 
+static int slot_arg(struct api_req *r, uint64_t *ret)
+{
+	const char *text = str_or_empty(http_req_arg(r->http, "slot"));
+
+	if (!*text || strspn(text, "0123456789") != strlen(text) || strlen(text) > 18)
+		return err_set(&r->err, -EINVAL, "invalid slot \"%.40s\": it must be a number",
+			       text);
+	*ret = strtoull(text, NULL, 10);
+	return 0;
+}
+
+/* The feature level is checked here too, because an older leader does not know the request. */
+static void bind_ready(struct api_req *r, struct manager *m)
+{
+	struct control_request request = {.op = CONTROL_SERVICE_BIND,
+					  .id = (char *)(uintptr_t)r->vars[0],
+					  .target =
+						  (char *)(uintptr_t)http_req_arg(r->http, "node")};
+	const struct object *o;
+
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 || slot_arg(r, &request.slot) < 0 ||
+	    control_feature_check(manager_store(m), FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE,
+				  &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_control(r, &request, 200, updated_write);
+}
+
+static void service_bind(struct api_req *r)
+{
+	api_manager_read(r, bind_ready);
+}
+
 /* Read */
 
 static void services_inspect_ready(struct api_req *r, struct manager *m)
@@ -421,6 +455,7 @@ static const struct api_route routes[] = {
 	{"GET", "/services/{id}", service_inspect, API_BODY_NONE, 0, 0},
 	{"DELETE", "/services/{id}", service_remove, API_BODY_NONE, 0, 0},
 	{"GET", "/services/{id}/autoscale", service_autoscale, API_BODY_NONE, 0, 0},
+	{"POST", "/services/{id}/bind", service_bind, API_BODY_NONE, 0, 0},
 	{"GET", "/services/{id}/logs", service_logs_handler, API_BODY_NONE, 0, 0},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, 0, 0},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, 0, 0},

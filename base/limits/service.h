@@ -26,8 +26,14 @@
 #define LIMIT_BOOT_WAIT_MS 60000      /* wait for a manager before a node restarts its old tasks */
 #define LIMIT_VOLUME_WAIT_MS 15000    /* how long a task with a local volume stays on a down node */
 #define LIMIT_STICKY_SLOTS 1000u      /* replicas of a service with sticky placement */
-#define LIMIT_PLANS 4u                /* plans computed concurrently on one manager */
-#define LIMIT_PLAN_ROUNDS 200000      /* controller rounds before a plan is abandoned */
-#define LIMIT_PLAN_TASKS 20000u       /* tasks that a plan lists; further ones are only counted */
-#define LIMIT_REPLICAS 100000u        /* replicas of one service */
+#define LIMIT_STICKY_RESETS 256u  /* earlier values of the reset label that a service remembers */
+#define LIMIT_STICKY_VOLUMES 8u   /* volumes that are tracked for a slot of a removed service */
+#define LIMIT_STICKY_KEPT 256u    /* removed services of one stack whose bindings are kept */
+#define LIMIT_STICKY_KEPT_DAYS 90 /* how long they are kept if no node can confirm the volumes */
+#define LIMIT_STICKY_REPORT_MS 20000    /* wait for a node to report a removed service's volumes */
+#define LIMIT_NODE_VOLUMES 4096u        /* named volumes that a node reports */
+#define LIMIT_PLANS 4u                  /* plans computed concurrently on one manager */
+#define LIMIT_PLAN_ROUNDS 200000        /* controller rounds before a plan is abandoned */
+#define LIMIT_PLAN_TASKS 20000u         /* tasks that a plan lists; further ones are only counted */
+#define LIMIT_REPLICAS 100000u          /* replicas of one service */
 #define LIMIT_SERVICE_SPEC (480u << 10) /* bytes of a service spec; a third of a Raft entry */

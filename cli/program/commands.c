@@ -436,6 +436,8 @@ static const struct command commands[] = {
 	 cli_secret_rm, NO_FLAGS, 1, -1, false},
 	{"service autoscale", NULL, "SERVICE", "Show a service's autoscaling status",
 	 cli_service_autoscale, NO_FLAGS, 1, 1, false},
+	{"service bind", NULL, "SERVICE.SLOT NODE", "Bind a slot with sticky placement to a node",
+	 cli_service_bind, NO_FLAGS, 2, 2, false},
 	{"service create", NULL, "[OPTIONS] IMAGE [COMMAND] [ARG...]", "Create a new service",
 	 cli_service_create, F(create_flags), 1, -1, true},
 	{"service inspect", NULL, "[OPTIONS] SERVICE [SERVICE...]",

@@ -1,5 +1,5 @@
 /*
- * `service create`, `service scale` and `service rm`, and sending an updated spec.
+ * `service create`, `service bind`, `service scale` and `service rm`, and sending an updated spec.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -80,6 +80,44 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 		service_warn(c, &answer.warnings);
 	table_done(&id_view_table, &answer);
 	return rc;
+}
+
+/* bind */
+
+static int slot_bind(struct cli *c, const char *name, const char *node, struct err *e)
+{
+	const char *dot = strrchr(name, '.');
+	auto_free char *service = dot ? xstrndup(name, (size_t)(dot - name)) : NULL;
+	auto_buf path = CALL_PATH;
+	struct id_view answer = {0};
+	int rc;
+
+	if (!str_is_set(service) || !dot[1] || dot[1 + strspn(dot + 1, "0123456789")])
+		return err_set(e, -EINVAL,
+			       "invalid slot \"%.100s\": use SERVICE.SLOT, such as db.1", name);
+	path_add(&path, "/services/%/bind", service);
+	path_query(&path, "slot", dot + 1);
+	path_query(&path, "node", node);
+	rc = call_read(c, "POST", buf_text(&path), NULL, &id_view_table, &answer, e);
+	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+		return err_set(
+			e, -ENOSYS,
+			"binding a sticky slot to a node requires Shoal 0.3.0 or later, which this "
+			"daemon does not run: upgrade all managers first");
+	if (rc == 0)
+		service_warn(c, &answer.warnings);
+	table_done(&id_view_table, &answer);
+	return rc;
+}
+
+int cli_service_bind(struct cli *c, const struct flags *f)
+{
+	struct err e = ERR_INIT;
+
+	if (slot_bind(c, f->args[0], f->args[1], &e) < 0)
+		return cli_fail(c, &e);
+	(void)fprintf(c->out, "%s\n", f->args[0]);
+	return 0;
 }
 
 /* scale */

@@ -129,6 +129,38 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/bind:
+    post:
+      operationId: ServiceBind
+      summary: Bind a sticky slot to a node
+      description: |
+        Sets the node of a slot in the member `StickyPlacement` of `GET /services/{id}`. If the slot has a task on
+        another node, that task is replaced. No data is copied, and the response does not wait for the new task.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - name: slot
+          in: query
+          required: true
+          description: The slot's number, from 1.
+          schema: {type: integer}
+        - name: node
+          in: query
+          required: true
+          description: The node's ID, hostname or ID prefix.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The slot is bound.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/autoscale:
     get:
       operationId: ServiceAutoscale

@@ -56,6 +56,8 @@ static const struct field control_request_fields[] = {
 	FIELD_BYTES(T, 94, unlock_key, NULL, FIELD_SECRET),
 	FIELD_BOOL(T, 95, rotate_unlock_key, NULL, 0),
 	FIELD_PTR(T, 110, ca, NULL, 0, ca_change),
+	FIELD_U64(T, 120, slot, NULL, 0),
+	FIELD_STR(T, 121, target, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -79,6 +81,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_AUDIT_APPEND] = control_audit_append,
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,
+	[CONTROL_SERVICE_BIND] = control_service_bind,
 	[CONTROL_NODE_UPDATE] = control_node_update,
 	[CONTROL_NODE_REMOVE] = control_node_remove,
 	[CONTROL_NETWORK_CREATE] = control_network_create,

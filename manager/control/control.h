@@ -53,6 +53,7 @@ enum control_op {
 	CONTROL_TOKEN_REMOVE = 52,
 	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
 	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
+	CONTROL_SERVICE_BIND = 55,
 	CONTROL_OP_MAX
 };
 
@@ -109,6 +110,8 @@ struct control_request {
 	struct bytes unlock_key;
 	bool rotate_unlock_key;
 	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
+	uint64_t slot;        /* SERVICE_BIND */
+	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -161,6 +164,11 @@ int control_caller_check(const struct store *s, const struct control_request *r,
  */
 int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e);
 
+/* Returns the error that control_feature_need() would return, without raising the level. */
+int control_feature_check(const struct store *s, uint32_t level, const char *what, struct err *e);
+/* The name of CONTROL_SERVICE_BIND in such an error. */
+#define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
+
 /* The builders. Only control_build() calls them. */
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);
 int control_service_update(struct control *c, const struct control_request *r, struct err *e);
@@ -168,6 +176,7 @@ int control_service_remove(struct control *c, const struct control_request *r, s
 int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
+int control_service_bind(struct control *c, const struct control_request *r, struct err *e);
 int control_node_update(struct control *c, const struct control_request *r, struct err *e);
 int control_node_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_node_leave(struct control *c, const struct control_request *r, struct err *e);
@@ -192,5 +201,12 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 
 /* Checks a service's sticky placement, as its builder's last check. May add a warning. */
 int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e);
+/* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */
+void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
+			 bool rollback);
+/* Keeps the bindings of a service that is being removed, if all managers support that. */
+void control_sticky_keep(struct control *c, const struct service *s);
+/* Stores the volumes in a node's description as an object of their own. */
+void control_node_volumes(struct control *c, struct node *n);
 /* Returns -EBUSY if a standalone container is attached to the network. */
 int control_leases_none(const struct store *view, const char *network, struct err *e);

@@ -50,6 +50,7 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_SERVICE_UPDATE:
 	case CONTROL_SERVICE_REMOVE:
 	case CONTROL_SERVICE_REBALANCE:
+	case CONTROL_SERVICE_BIND:
 	case CONTROL_PLAN_CHECK:
 		return KIND_SERVICE;
 	case CONTROL_NETWORK_CREATE:
@@ -129,6 +130,15 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 	return 0;
 }
 
+/*
+ * Returns true for a change that only accompanies the request: the feature level, or the kept
+ * bindings of the stack whose service is created or removed. The service's own change is checked.
+ */
+static bool is_bookkeeping(const struct control *c, const struct change *change)
+{
+	return change->kind == KIND_BINDINGS || (c->raised && change->object == &c->raised->o);
+}
+
 static int scoped_build(struct control *c, const struct control_request *r, control_builder *build,
 			struct err *e)
 {
@@ -139,7 +149,7 @@ static int scoped_build(struct control *c, const struct control_request *r, cont
 	if (rc == 0)
 		rc = build(c, &resolved, e);
 	for (size_t i = first; rc == 0 && i < c->out->n; i++)
-		if (!c->raised || c->out->v[i].object != &c->raised->o)
+		if (!is_bookkeeping(c, &c->out->v[i]))
 			rc = policy_change_check(c->token, c->view, &c->out->v[i], r->rollback, e);
 	return rc;
 }

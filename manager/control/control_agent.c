@@ -156,6 +156,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->manager->addr, r->manager_addr);
 	if (r->description) {
 		description_take(&n->description, r->description);
+		control_node_volumes(c, n);
 		n->host = r->host;
 		n->foreign = false;
 	}

@@ -48,21 +48,31 @@ static int cluster_spec_update(struct cluster *cluster, const struct cluster_spe
 	return 0;
 }
 
-int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e)
+int control_feature_check(const struct store *s, uint32_t level, const char *what, struct err *e)
 {
-	const struct cluster *old = store_cluster(c->view);
+	const struct cluster *old = store_cluster(s);
 	const struct node *n;
 	struct store_walk w;
 
 	if (!old || old->feature_level >= level)
 		return 0;
-	store_walk_kind(&w, c->view, KIND_NODE);
+	store_walk_kind(&w, s, KIND_NODE);
 	while ((n = store_walk_next(&w)))
 		if (n->spec.role == ROLE_MANAGER && n->description.feature_level < level)
 			return err_set(e, -EINVAL,
 				       "%s requires a newer version of Shoal than manager %s runs: "
 				       "upgrade all managers first",
 				       what, n->o.id);
+	return 0;
+}
+
+int control_feature_need(struct control *c, uint32_t level, const char *what, struct err *e)
+{
+	const struct cluster *old = store_cluster(c->view);
+	int rc = control_feature_check(c->view, level, what, e);
+
+	if (rc < 0 || !old || old->feature_level >= level)
+		return rc;
 	if (c->raised) { /* a request may change an object only once */
 		c->raised->feature_level = MAX_OF(c->raised->feature_level, level);
 		return 0;

@@ -18,6 +18,7 @@
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
 #include "model/wire/frontend.h"
 #include "model/swarm/depends.h"
 #include "model/swarm/schedule.h"
@@ -333,6 +334,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	service_autoscale_fit(s, true, &s->spec, &c->answer->warnings);
 	if (s->spec.endpoint)
 		table_copy(&endpoint_spec_table, &s->endpoint.spec, s->spec.endpoint);
+	service_bindings_inherit(c->view, s, c->out);
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
 	str_set(&c->answer->id, id);
@@ -542,6 +544,7 @@ int control_service_update(struct control *c, const struct control_request *r, s
 		object_free(&s->o);
 		return rc;
 	}
+	control_sticky_warn(c, (const struct service *)o, s, r->rollback);
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	service_spec_warn(&s->spec, &c->answer->warnings);
@@ -562,6 +565,7 @@ int control_service_remove(struct control *c, const struct control_request *r, s
 		return rc;
 	if (((const struct service *)o)->pending_delete)
 		return err_set(e, -ENOENT, "service %s not found", r->id);
+	control_sticky_keep(c, (const struct service *)o);
 	s = object_clone(o);
 	s->pending_delete = true;
 	str_set(&s->spec.name, o->id);

@@ -1,12 +1,19 @@
 /*
- * Checks that protect the data in a service's local volumes.
+ * Requests and checks that protect the data in a service's local volumes.
  *
  * Sticky placement (model/value/sticky.h) requires that all managers support it. A service that
  * uses a local volume without it gets a warning, because a task that moves leaves its data behind.
  */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/rules/service_sticky.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/mount.h"
+#include "scheduler/scheduler.h"
 
 int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)
 {
@@ -25,5 +32,180 @@ int control_service_sticky(struct control *c, const struct service_spec *spec, s
 			    "intended",
 			    spec->name, volume);
 	strs_add(&c->answer->warnings, warning);
+	return 0;
+}
+
+void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
+			 bool rollback)
+{
+	const char *reset = strmap_get(&s->spec.labels, STICKY_RESET_LABEL);
+	const char *before = strmap_get(&old->spec.labels, STICKY_RESET_LABEL);
+
+	if (rollback &&
+	    sticky_mode_of(&s->spec.labels) != sticky_mode_of(&old->previous_spec->labels))
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("service %s keeps the label " STICKY_LABEL ", because a rollback "
+				  "never moves a task away from its data: change it with an update",
+				  s->spec.name);
+	if (!rollback && str_is_set(reset) && strcmp(reset, str_or_empty(before)) != 0 &&
+	    !sticky_is_outdated(s->sticky, &s->spec.labels))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"no slot of service %s is released, because the label " STICKY_RESET_LABEL
+			" has had this value before: use a new one to release slots",
+			s->spec.name);
+}
+
+void control_sticky_keep(struct control *c, const struct service *s)
+{
+	if (service_has_bindings(s) &&
+	    control_feature_need(c, FEATURE_STICKY_BINDINGS, "", NULL) == 0)
+		service_bindings_keep(c->view, s, c->now_ns, c->out);
+}
+
+void control_node_volumes(struct control *c, struct node *n)
+{
+	struct sticky_volumes *reported = TAKE_PTR(n->description.volumes);
+	const struct node_volumes *old =
+		(const struct node_volumes *)store_get(c->view, KIND_NODE_VOLUMES, n->o.id);
+	struct node_volumes *cur;
+
+	if (!reported)
+		return;
+	cur = object_new(KIND_NODE_VOLUMES, n->o.id, c->now_ns);
+	if (reported->names.n > (size_t)LIMIT_NODE_VOLUMES * STICKY_HASH_LEN)
+		cur->volumes.unknown = true;
+	else
+		table_copy(&sticky_volumes_table, &cur->volumes, reported);
+	table_free(&sticky_volumes_table, reported);
+	if (old ? table_equal(&sticky_volumes_table, &old->volumes, &cur->volumes)
+		: !cur->volumes.unknown && !cur->volumes.names.n)
+		object_free(&cur->o);
+	else if (old)
+		changes_update(c->out, &old->o, &cur->o, c->now_ns);
+	else
+		changes_create(c->out, &cur->o);
+}
+
+/* ---- Binding a slot ---- */
+
+static bool slot_exists(const struct store *s, const struct service *svc, uint64_t slot)
+{
+	uint64_t replicas = service_replicas(&svc->spec);
+	const struct task *t;
+	struct store_walk w;
+
+	if (slot < 1 || slot > LIMIT_STICKY_SLOTS)
+		return false;
+	/* A service without replicas can be bound before its first task starts. */
+	if (slot <= replicas || !replicas || sticky_node(svc->sticky, slot))
+		return true;
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
+		if (t->slot == slot)
+			return true;
+	return false;
+}
+
+static int slot_check(const struct store *s, const struct service *svc,
+		      const struct control_request *r, struct err *e)
+{
+	if (svc->pending_delete)
+		return err_set(e, -ENOENT, "service %s not found", r->id);
+	if (!svc->spec.mode.replicated)
+		return err_set(
+			e, -EINVAL,
+			"cannot bind a slot of service %s: only replicated services have sticky "
+			"placement; use a constraint instead",
+			svc->spec.name);
+	if (sticky_mode_of(&svc->spec.labels) == STICKY_OFF)
+		return err_set(
+			e, -EINVAL,
+			"cannot bind a slot of service %s: it has no sticky placement; add the "
+			"label " STICKY_LABEL "=true first",
+			svc->spec.name);
+	if (!slot_exists(s, svc, r->slot))
+		return err_set(e, -EINVAL,
+			       "service %s has no slot %" PRIu64
+			       ": `shoal service ps %s` lists its slots",
+			       svc->spec.name, r->slot, svc->spec.name);
+	return 0;
+}
+
+/* A host that has joined again shares its hostname with its old node, which is down. */
+static int target_resolve(const struct store *s, const char *ref, const struct node **ret,
+			  struct err *e)
+{
+	const struct object *o = NULL;
+	const struct node *n;
+	struct store_search w;
+	size_t up = 0;
+	int rc = 0;
+
+	store_search_start(&w, s, store_range_text(KIND_NODE, INDEX_NAME, str_or_empty(ref)));
+	while (str_is_set(ref) && (n = store_search_next(&w)))
+		if (strcmp(str_or_empty(n->description.hostname), ref) == 0 &&
+		    n->status.state != NODE_DOWN && !up++)
+			o = &n->o;
+	if (up != 1 || store_node(s, ref))
+		rc = store_resolve(s, KIND_NODE, ref, &o, e);
+	*ret = (const struct node *)o;
+	return rc;
+}
+
+static void bind_warn(struct control *c, const struct service *svc, uint64_t slot,
+		      const struct node *n)
+{
+	struct bytes volumes = service_slot_volumes(c->view, svc, slot, n->o.id);
+	const char *name = n->description.hostname ? n->description.hostname : n->o.id;
+
+	if (node_volumes_state(c->view, n->o.id, &volumes) == VOLUMES_ABSENT)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("node %s has reported no volume of %s.%" PRIu64
+				  ": no data is copied, so the task starts with empty volumes",
+				  name, svc->spec.name, slot);
+	if (n->status.state != NODE_READY || n->spec.availability != AVAILABILITY_ACTIVE)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("node %s takes no tasks until it is ready and active", name);
+	free(volumes.p);
+}
+
+/* The sticky controller moves the slot's task. Binding a slot to its own node moves nothing. */
+int control_service_bind(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct service *old;
+	const struct node *n = NULL;
+	const struct object *o;
+	struct sticky_slot *slot;
+	struct service *svc;
+	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
+
+	if (rc < 0)
+		return rc;
+	old = (const struct service *)o;
+	rc = slot_check(c->view, old, r, e);
+	if (rc == 0)
+		rc = target_resolve(c->view, r->target, &n, e);
+	if (rc < 0)
+		return rc;
+	if (!scheduler_allows(&old->spec.task, n))
+		return err_set(e, -EINVAL,
+			       "cannot bind %s.%" PRIu64
+			       " to node %s: the service's constraints or "
+			       "platforms exclude that node; update the service first",
+			       old->spec.name, r->slot, r->target);
+	rc = control_feature_need(c, FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE, e);
+	if (rc < 0)
+		return rc;
+	svc = object_clone(o);
+	table_free(&sticky_status_table, svc->sticky);
+	svc->sticky = service_sticky_derive(c->view, old);
+	slot = sticky_slot_put(svc->sticky, r->slot);
+	if (slot->removed || strcmp(str_or_empty(slot->node), n->o.id) != 0) {
+		table_done(&sticky_slot_table, slot);
+		*slot = (struct sticky_slot){
+			.slot = r->slot, .node = xstrdup(n->o.id), .requested = true};
+	}
+	changes_update(c->out, o, &svc->o, c->now_ns);
+	str_set(&c->answer->id, o->id);
+	bind_warn(c, old, r->slot, n);
 	return 0;
 }

@@ -91,6 +91,8 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		TELL(KIND_CONFIG, secret);
 		TELL(KIND_LEASE, lease);
 		TELL(KIND_REMOVED_NODE, removed_node);
+		TELL(KIND_BINDINGS, bindings);
+		TELL(KIND_NODE_VOLUMES, node_volumes);
 #undef TELL
 	default:
 		break;

@@ -15,6 +15,7 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
+#include "model/swarm/bindings.h"
 #include "model/swarm/secret.h"
 
 #define CONTROLLER_IDLE INT64_MAX
@@ -77,6 +78,10 @@ struct controller_class {
 		       const struct secret *cur);
 	void (*removed_node)(struct controller *c, const struct store *s,
 			     const struct removed_node *old, const struct removed_node *cur);
+	void (*bindings)(struct controller *c, const struct store *s, const struct bindings *old,
+			 const struct bindings *cur);
+	void (*node_volumes)(struct controller *c, const struct store *s,
+			     const struct node_volumes *old, const struct node_volumes *cur);
 	/*
 	 * Appends changes to step->out. Returns the wall time (ns) at which to step again even
 	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.

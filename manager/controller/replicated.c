@@ -48,10 +48,11 @@ static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t n
 }
 
 /* Scales down. The chosen slots are used across steps until the replica count changes. */
-static void replicated_shrink(struct shrink *s, const struct slot_service *tasks, size_t want,
-			      struct controller_step *step, size_t start, size_t *looks)
+static void replicated_shrink(struct shrink *s, const struct slot_service *tasks,
+			      const struct service *svc, struct controller_step *step, size_t start,
+			      size_t *looks)
 {
-	size_t excess = tasks->used - want;
+	size_t want = service_replicas(&svc->spec), excess = tasks->used - want;
 
 	while (s->chosen && s->removed < s->n && !plan_slot(tasks, s->chosen[s->removed]))
 		s->removed++;
@@ -62,6 +63,7 @@ static void replicated_shrink(struct shrink *s, const struct slot_service *tasks
 			step->behind = true;
 			return;
 		}
+		s->by_number = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
 		shrink_choose(s, excess);
 		s->replicas = want;
 		step->behind = s->n > 0; /* they may have been emptied while others were read */
@@ -114,7 +116,7 @@ static void replicated_service_step(struct controller_replicated *c, const char 
 		shrink = idset_put(&c->shrinks, id);
 		if (!shrink->pointer)
 			shrink->pointer = xcalloc(1, sizeof(struct shrink));
-		replicated_shrink(shrink->pointer, tasks, want, step, start, looks);
+		replicated_shrink(shrink->pointer, tasks, svc, step, start, looks);
 		return;
 	}
 	shrink_drop(c, idset_find(&c->shrinks, id));

@@ -14,6 +14,7 @@ struct shrink {
 	size_t n;           /* the number of candidates, and later of chosen slots */
 	size_t removed;     /* the chosen slots before this index are empty */
 	uint64_t replicas;  /* the count for which they were chosen */
+	bool by_number;     /* remove the highest slots, wherever they run */
 };
 
 /* Reads further slots, and counts them in *looks. Returns false if it needs another step. */

@@ -3,7 +3,8 @@
  *
  * Tasks without a node go first. Next come tasks on the nodes with the most replicas, so that the
  * remaining ones stay balanced. On a tie, tasks that are not running go before those that are, and
- * then higher slots before lower ones.
+ * then higher slots before lower ones. With sticky placement only the number counts, because a
+ * service that is created again starts with the lowest slots and must find their data current.
  *
  * Reading the tasks of a large service takes several steps. What is needed of each is noted in a
  * compact array, which is then sorted in linear time.
@@ -66,7 +67,7 @@ static size_t candidates_rank(struct shrink *s)
 		for (size_t i = 0; i < s->n; i++) {
 			struct shrink_candidate *c = &s->candidates[i];
 
-			if (c->running == !idle)
+			if (c->running == !idle && !s->by_number)
 				c->rank = 2 * (c->node ? ++replicas[c->node] : top) + idle;
 		}
 	}

@@ -164,14 +164,18 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 
 /* ---- Sticky placement ---- */
 
+/* Bindings outlast the label while the update that removes it is open, as if it were `prefer`. */
+static bool service_is_sticky(const struct service *svc)
+{
+	return svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
+}
+
 /* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
 static const char *slot_node(const struct controller_step *step, const struct task *t)
 {
 	const struct service *svc = store_service(step->store, t->service);
 
-	return svc && sticky_mode_of(&svc->spec.labels) != STICKY_OFF
-		       ? sticky_node(svc->sticky, t->slot)
-		       : NULL;
+	return svc ? sticky_node(svc->sticky, t->slot) : NULL;
 }
 
 /* Returns whether an earlier task of the slot still holds ports or resources on the node. */
@@ -213,14 +217,14 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 		decision_log(step, &t->o, "is assigned to node %s, to which its slot is bound", id);
 		return true;
 	}
-	if (sticky_mode_of(&svc->spec.labels) == STICKY_PREFER &&
+	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS &&
 	    (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
 		return false;
-	text = xasprintf("waiting for node %s, which has the volumes of this slot: %s. To start "
-			 "elsewhere without them, give the label " STICKY_RESET_LABEL
-			 " a new value",
+	text = xasprintf("waiting for node %s, which has the volumes of this slot: %s. To use "
+			 "another node, run `shoal service bind %s.%" PRIu64
+			 " NODE`, or give the label " STICKY_RESET_LABEL " a new value",
 			 n && n->description.hostname ? n->description.hostname : id,
-			 node_obstacle(n, buf_text(&why)));
+			 node_obstacle(n, buf_text(&why)), svc->spec.name, t->slot);
 	task_explain(step, t, text);
 	return true;
 }
@@ -319,7 +323,7 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	const size_t some = MIN_OF(idset_count(&p->tasks), (size_t)CONTROLLER_SLICE);
 	auto_free const struct task **tasks = xcalloc(some, sizeof(struct task *));
 	const struct service *svc = template ? store_service(step->store, template->service) : NULL;
-	bool sticky = svc && sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
+	bool sticky = svc && service_is_sticky(svc);
 	struct sched_group g;
 	size_t n = 0;
 
@@ -417,7 +421,7 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	size_t placed;
 
 	if (!svc || !template || service_holds(svc, first->template_version) ||
-	    sticky_mode_of(&svc->spec.labels) != STICKY_OFF)
+	    service_is_sticky(svc))
 		return;
 	controller_template_group(step->store, template, &g);
 	placed = nodes_choose(c, step, &g, first, n, nodes, &why);

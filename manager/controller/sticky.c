@@ -1,84 +1,159 @@
 /*
- * Records the node of each slot of a service with sticky placement (model/value/sticky.h).
+ * Maintains the node of each slot of a service with sticky placement (model/value/sticky.h).
  *
  * A slot is bound to a node as soon as its task is assigned, because the task may write to its
  * volumes before any report arrives. Slots keep their nodes when the service is scaled down. The
- * scheduler controller places the slot's later tasks there.
+ * scheduler controller places the slot's later tasks there. If a user binds a slot to another node,
+ * this controller replaces its task.
+ *
+ * A binding from a removed service (model/swarm/bindings.h) is released once its node reports that
+ * it has none of the slot's volumes.
  */
+#include <string.h>
+
+#include "base/clock.h"
 #include "base/limits/service.h"
-#include "manager/controller/controller_impl.h"
+#include "manager/controller/move.h"
+#include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
+
+#define KEPT_NS (LIMIT_STICKY_KEPT_DAYS * 24LL * 3600 * NS_PER_SEC)
 
 struct controller_sticky {
 	struct controller controller;
-	struct idset dirty; /* services */
+	struct idset dirty; /* services, kept bindings, and nodes that have a volume report */
+	struct idset
+		carriers;   /* services and kept bindings with a binding from a removed service */
+	bool reports;       /* a node or its volumes changed, so all carriers are to be examined */
+	struct wakes wakes; /* by carrier */
 };
 
-/* What is known about one slot. */
-struct evidence {
-	const struct sticky_slot *stored;
-	const struct task *live;   /* the newest live task on a node that is not down or drained */
-	const struct task *newest; /* the newest task that was ever assigned */
-};
+/* ---- Bindings from removed services ---- */
 
-static void newer_take(const struct task **best, const struct task *t)
+/* Returns true if the binding is obsolete. Otherwise lowers *due to when that may change. */
+static bool binding_is_obsolete(const struct controller_step *step, struct sticky_slot *slot,
+				bool expires, int64_t *due)
 {
-	if (!*best || t->o.created > (*best)->o.created)
-		*best = t;
+	enum volumes_state state = node_volumes_state(step->store, slot->node, &slot->volumes);
+	const struct node *n = store_node(step->store, slot->node);
+	int64_t at = INT64_MAX;
+
+	slot->reported |= state == VOLUMES_PRESENT;
+	if (state == VOLUMES_ABSENT && slot->reported)
+		return true;
+	/* A volume that was never reported may be newer than the node's last report. */
+	if (state == VOLUMES_ABSENT && n->status.state == NODE_READY)
+		at = slot->removed + LIMIT_STICKY_REPORT_MS * NS_PER_MS;
+	else if (state != VOLUMES_PRESENT && expires)
+		at = slot->removed + KEPT_NS;
+	if (step->now_ns >= at)
+		return true;
+	*due = MIN_OF(*due, at);
+	return false;
 }
 
-static void evidence_collect(const struct store *s, const struct service *svc,
-			     struct evidence slots[LIMIT_STICKY_SLOTS + 1])
+/* Releases the obsolete bindings of the carrier `id`. Returns true if any slot is still bound. */
+static bool bindings_prune(struct controller_sticky *c, const struct controller_step *step,
+			   const char *id, struct sticky_status *status, bool expires)
 {
-	const struct task *t;
+	int64_t due = INT64_MAX;
+	bool bound = false;
+
+	LIST_EACH (slot, &status->slots) {
+		uint64_t number = slot->slot;
+
+		if (slot->node && slot->removed && binding_is_obsolete(step, slot, expires, &due)) {
+			table_done(&sticky_slot_table, slot);
+			*slot = (struct sticky_slot){.slot = number};
+		}
+		bound |= slot->node != NULL;
+	}
+	if (due != INT64_MAX)
+		wakes_set(&c->wakes, id, due);
+	return bound;
+}
+
+static void kept_step(struct controller_sticky *c, struct controller_step *step,
+		      const struct bindings *kept)
+{
+	struct bindings *edit = object_clone(&kept->o);
+	bool bound = bindings_prune(c, step, kept->o.id, &edit->status, true);
+
+	if (bound && !table_equal(&sticky_status_table, &edit->status, &kept->status)) {
+		changes_update(step->out, &kept->o, &edit->o, step->now_ns);
+		return;
+	}
+	object_free(&edit->o);
+	if (!bound)
+		changes_delete(step->out, &kept->o);
+}
+
+/* ---- Services ---- */
+
+/*
+ * Stops the slot's tasks on other nodes than the one that a user chose, and creates a successor
+ * whatever the restart policy. The restart supervisor starts it once they have exited.
+ */
+static void slot_follow(struct controller_step *step, const struct service *svc,
+			const struct sticky_slot *slot)
+{
+	const struct task *t, *any = NULL;
+	const struct update_mark *mark = NULL;
+	size_t before = step->out->n;
 	struct store_walk w;
+	struct task *made;
+	bool stays = false;
 
-	for (size_t i = 0; svc->sticky && i < svc->sticky->slots.n; i++)
-		if (svc->sticky->slots.v[i].slot <= LIMIT_STICKY_SLOTS)
-			slots[svc->sticky->slots.v[i].slot].stored = &svc->sticky->slots.v[i];
-	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));) {
-		if (!t->node || t->slot > LIMIT_STICKY_SLOTS)
+	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));) {
+		if (t->slot != slot->slot || t->desired == TASK_REMOVE)
 			continue;
-		newer_take(&slots[t->slot].newest, t);
-		if (task_is_live(t) && node_keeps_tasks(store_node(s, t->node)))
-			newer_take(&slots[t->slot].live, t);
+		any = t;
+		if (!task_is_wanted(t))
+			continue;
+		if (task_is_live(t) && !move_is_unsettled(t) &&
+		    (!t->node || strcmp(t->node, slot->node) == 0)) {
+			stays = true;
+			continue;
+		}
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
+			mark = t->update; /* the update waits for the successor instead */
 	}
+	if (!any || stays)
+		return;
+	/* Change a task in any case, so that the other controllers wait for the slot's events. */
+	if (step->out->n == before)
+		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
+	made = controller_task_new(step, svc, slot->slot, TASK_READY);
+	made->update = mark ? table_dup(&update_mark_table, mark) : NULL;
+	changes_create(step->out, &made->o);
+	decision_log(step, &made->o, "is created because its slot was bound to node %s",
+		     slot->node);
 }
 
-static struct sticky_status *status_derive(const struct store *s, const struct service *svc)
+/* An update that removes the label keeps the bindings until it ends, because it may roll back. */
+static bool service_is_bound(const struct service *svc)
 {
-	auto_free struct evidence *slots = xcalloc(LIMIT_STICKY_SLOTS + 1, sizeof *slots);
-	struct sticky_status *status = xcalloc(1, sizeof *status);
-	bool outdated = !svc->sticky || sticky_is_outdated(svc->sticky, &svc->spec.labels);
-	bool release = svc->sticky && outdated;
-
-	status->reset = xstrdup(outdated ? strmap_get(&svc->spec.labels, STICKY_RESET_LABEL)
-					 : svc->sticky->reset);
-	evidence_collect(s, svc, slots);
-	for (uint64_t i = 0; i <= LIMIT_STICKY_SLOTS; i++) {
-		const struct evidence *known = &slots[i];
-		const char *node = NULL;
-
-		if (!known->stored && !known->newest)
-			continue;
-		if (known->live)
-			node = known->live->node;
-		else if (!release)
-			node = known->stored ? known->stored->node : known->newest->node;
-		*LIST_ADD(&status->slots) = (struct sticky_slot){.slot = i, .node = xstrdup(node)};
-	}
-	return status;
+	return sticky_mode_of(&svc->spec.labels) != STICKY_OFF ||
+	       (svc->sticky && !service_update_is_over(svc));
 }
 
-static void sticky_service_step(struct controller_step *step, const char *id)
+static void sticky_service_step(struct controller_sticky *c, struct controller_step *step,
+				const struct service *svc, size_t start)
 {
-	const struct service *svc = store_service(step->store, id);
 	struct sticky_status *status = NULL;
 	struct service *edit;
 
-	if (!svc || svc->pending_delete)
-		return;
-	if (sticky_mode_of(&svc->spec.labels) != STICKY_OFF)
-		status = status_derive(step->store, svc);
+	if (service_is_bound(svc)) {
+		status = service_sticky_derive(step->store, svc);
+		(void)bindings_prune(c, step, svc->o.id, status, false);
+		LIST_EACH (slot, &status->slots) {
+			if (!slot->requested || !controller_fits(step, start))
+				continue;
+			slot_follow(step, svc, slot);
+			slot->requested = false;
+		}
+	}
 	if (status && svc->sticky ? table_equal(&sticky_status_table, status, svc->sticky)
 				  : !status && !svc->sticky) {
 		table_free(&sticky_status_table, status);
@@ -90,24 +165,49 @@ static void sticky_service_step(struct controller_step *step, const char *id)
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
+/* Examines one dirty ID, and returns the number of objects that this took. */
+static size_t sticky_entry_step(struct controller_sticky *c, struct controller_step *step,
+				const char *id, size_t start)
+{
+	const struct service *svc = store_service(step->store, id);
+	const struct bindings *kept =
+		(const struct bindings *)store_get(step->store, KIND_BINDINGS, id);
+	const struct object *report = store_get(step->store, KIND_NODE_VOLUMES, id);
+
+	wakes_clear(&c->wakes, id);
+	if (svc && !svc->pending_delete)
+		sticky_service_step(c, step, svc, start);
+	if (kept)
+		kept_step(c, step, kept);
+	if (report && !store_node(step->store, id))
+		changes_delete(step->out, report);
+	return 1 + (kept ? kept->status.slots.n : store_service_task_count(step->store, id));
+}
+
 static int64_t sticky_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_sticky *c =
 		container_of(controller, struct controller_sticky, controller);
 	size_t start = step->out->n, looks = 0;
 
+	if (c->reports)
+		IDSET_EACH (entry, &c->carriers)
+			(void)idset_add(&c->dirty, entry->id);
+	c->reports = false;
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
 		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS)
 			return step->now_ns;
-		looks += 1 + store_service_task_count(step->store, entry->id);
-		sticky_service_step(step, entry->id);
+		looks += sticky_entry_step(c, step, entry->id, start);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : CONTROLLER_IDLE;
+	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->wakes);
 }
+
+/* ---- Events ---- */
 
 static void service_touch(struct controller *controller, const struct service *svc)
 {
@@ -117,10 +217,43 @@ static void service_touch(struct controller *controller, const struct service *s
 			svc->o.id);
 }
 
+/* `status` is NULL if the object has none, or was deleted. */
+static void carrier_note(struct controller_sticky *c, const char *id,
+			 const struct sticky_status *status)
+{
+	(void)idset_remove(&c->carriers, id);
+	for (size_t i = 0; status && i < status->slots.n; i++)
+		if (status->slots.v[i].removed)
+			(void)idset_add(&c->carriers, id);
+}
+
 static void sticky_service_event(struct controller *controller, const struct store *s,
 				 const struct service *old, const struct service *cur)
 {
+	carrier_note(container_of(controller, struct controller_sticky, controller),
+		     (cur ? cur : old)->o.id, cur ? cur->sticky : NULL);
 	service_touch(controller, cur);
+}
+
+static void sticky_bindings_event(struct controller *controller, const struct store *s,
+				  const struct bindings *old, const struct bindings *cur)
+{
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
+
+	carrier_note(c, (cur ? cur : old)->o.id, cur ? &cur->status : NULL);
+	(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
+}
+
+static void sticky_volumes_event(struct controller *controller, const struct store *s,
+				 const struct node_volumes *old, const struct node_volumes *cur)
+{
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
+
+	c->reports = true;
+	if (cur && !store_node(s, cur->o.id))
+		(void)idset_add(&c->dirty, cur->o.id);
 }
 
 static void sticky_task_event(struct controller *controller, const struct store *s,
@@ -130,15 +263,23 @@ static void sticky_task_event(struct controller *controller, const struct store 
 		service_touch(controller, store_service(s, cur->service));
 }
 
-/* Rebinds a released slot if its task survived while the node was unavailable. */
 static void sticky_node_event(struct controller *controller, const struct store *s,
 			      const struct node *old, const struct node *cur)
 {
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
 	const struct task *t;
 	struct store_walk w;
 
-	if (!old || node_keeps_tasks(old) || !node_keeps_tasks(cur))
+	if (!old)
 		return;
+	if (!cur)
+		(void)idset_add(&c->dirty, old->o.id);
+	c->reports |= !cur || old->status.state != cur->status.state ||
+		      old->description.feature_level != cur->description.feature_level;
+	if (node_keeps_tasks(old) || !node_keeps_tasks(cur))
+		return;
+	/* Rebind a released slot if its task survived while the node was unavailable. */
 	for (store_walk_node_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));)
 		if (task_is_live(t))
 			service_touch(controller, store_service(s, t->service));
@@ -146,17 +287,24 @@ static void sticky_node_event(struct controller *controller, const struct store 
 
 static void sticky_end(struct controller *controller)
 {
-	idset_done(&container_of(controller, struct controller_sticky, controller)->dirty);
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
+
+	idset_done(&c->dirty);
+	idset_done(&c->carriers);
+	wakes_done(&c->wakes);
 }
 
 static const struct controller_class sticky_class = {
 	.name = "sticky",
 	.size = sizeof(struct controller_sticky),
 	.done = sticky_end,
-	.derives = {KIND_SERVICE},
+	.derives = {KIND_SERVICE, KIND_BINDINGS, KIND_NODE_VOLUMES},
 	.node = sticky_node_event,
 	.service = sticky_service_event,
 	.task = sticky_task_event,
+	.bindings = sticky_bindings_event,
+	.node_volumes = sticky_volumes_event,
 	.step = sticky_step,
 };
 

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/schedule.h"
@@ -136,6 +137,17 @@ static void run_leave(struct service *s)
 	table_free(&update_status_table, TAKE_PTR(s->update_status));
 }
 
+/* Release 0.2.0 recorded only the latest reset value. The previous spec may have an earlier one. */
+static void previous_reset_remember(struct service *s)
+{
+	const char *before =
+		s->previous_spec ? strmap_get(&s->previous_spec->labels, STICKY_RESET_LABEL) : NULL;
+	const char *now = str_or_empty(strmap_get(&s->spec.labels, STICKY_RESET_LABEL));
+
+	if (s->sticky && before && strcmp(before, now) != 0)
+		sticky_reset_remember(s->sticky, before);
+}
+
 void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out)
 {
@@ -143,6 +155,7 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 	bool paused = open && !update_is_under_way(s->update_status);
 	bool is_news = !table_equal(&service_spec_table, &s->spec, spec);
 
+	previous_reset_remember(s);
 	if (is_news && !(s->previous_spec && same_task && open)) {
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
@@ -168,6 +181,7 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 		service_images_save(view, s, &s->previous_images);
 	}
 	service_autoscale_keep(s, to);
+	service_sticky_keep(s, to);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
 	table_free(&service_spec_table, to);

@@ -21,7 +21,8 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out);
 /*
  * Restores the previous spec, which must exist, and starts a new run. If `swap` is set, the
- * replaced spec becomes the previous one. The caller sets the update status.
+ * replaced spec becomes the previous one. Sticky slots keep their nodes (service_sticky_keep()).
+ * The caller sets the update status.
  */
 void service_spec_roll_back(struct service *s, bool swap, const struct store *view, int64_t now_ns,
 			    struct changes *out);

@@ -215,13 +215,18 @@ static bool volume_is_local(const struct driver *d)
 	return !d || !str_is_set(d->name) || strcmp(d->name, "local") == 0;
 }
 
+bool mount_is_local_volume(const struct mount *m)
+{
+	return strcmp(str_or_empty(m->type), "volume") == 0 && str_is_set(m->source) &&
+	       volume_is_local(m->volume ? m->volume->driver : NULL);
+}
+
 const char *mounts_local_volume(const struct task_spec *spec)
 {
 	if (!spec->container)
 		return NULL;
 	LIST_EACH (m, &spec->container->mounts)
-		if (strcmp(str_or_empty(m->type), "volume") == 0 && str_is_set(m->source) &&
-		    volume_is_local(m->volume ? m->volume->driver : NULL))
+		if (mount_is_local_volume(m))
 			return m->source;
 	return NULL;
 }

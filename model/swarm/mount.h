@@ -25,3 +25,5 @@ int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct er
  * Network file systems and tmpfs do not count.
  */
 const char *mounts_local_volume(const struct task_spec *spec);
+/* Returns whether the mount is such a volume. */
+bool mount_is_local_volume(const struct mount *m);

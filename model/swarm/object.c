@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/table/table_packed.h"
 #include "model/swarm/audit.h"
+#include "model/swarm/bindings.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/lease.h"
 #include "model/swarm/network.h"
@@ -47,6 +48,8 @@ static const struct kind {
 	[KIND_TOKEN] = {"token", &access_token_table},
 	[KIND_API_CA] = {"API certificate authority", &api_ca_table},
 	[KIND_AUDIT] = {"audit record", &audit_record_table},
+	[KIND_BINDINGS] = {"sticky bindings", &bindings_table},
+	[KIND_NODE_VOLUMES] = {"volume report", &node_volumes_table},
 };
 
 const struct table *object_table(enum object_kind kind)

@@ -24,6 +24,8 @@ enum object_kind {
 	KIND_TOKEN = 11,
 	KIND_API_CA = 12,
 	KIND_AUDIT = 13,
+	KIND_BINDINGS = 14, /* only from FEATURE_STICKY_BINDINGS on */
+	KIND_NODE_VOLUMES = 15,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

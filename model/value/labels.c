@@ -70,7 +70,8 @@ const struct label_info label_catalogue[] = {
 	 "Keeps each slot of a replicated service on the node that has its local volumes. If that "
 	 "node is unavailable, the task waits (`true`) or starts on another node (`prefer`)."},
 	{"shoal.placement.sticky.reset", SERVICE, "Any text", NULL,
-	 "Changing the value releases every sticky slot that has no task on a usable node."},
+	 "A value that the service has never had releases every sticky slot that has no task on a "
+	 "usable node."},
 
 	{"shoal.publish.client", SERVICE, "`keep`, `translate`", "`keep`",
 	 "Whether tasks behind the routing mesh see the client's address (`keep`) or that of the "

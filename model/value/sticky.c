@@ -12,8 +12,9 @@
 
 #define T struct sticky_slot
 static const struct field sticky_slot_fields[] = {
-	FIELD_U64(T, 1, slot, "Slot", 0),
-	FIELD_STR(T, 2, node, "NodeID", FIELD_OMIT),
+	FIELD_U64(T, 1, slot, "Slot", 0),     FIELD_STR(T, 2, node, "NodeID", FIELD_OMIT),
+	FIELD_BOOL(T, 3, requested, NULL, 0), FIELD_TIME(T, 4, removed, NULL, 0),
+	FIELD_BYTES(T, 5, volumes, NULL, 0),  FIELD_BOOL(T, 6, reported, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));
@@ -22,9 +23,52 @@ TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));
 static const struct field sticky_status_fields[] = {
 	FIELD_STR(T, 1, reset, NULL, 0),
 	FIELD_LIST(T, 2, slots, "Slots", 0, sticky_slot),
+	FIELD_BYTES(T, 3, used, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_status, sticky_status_fields, TABLE_REST(sticky_status));
+
+#define T struct sticky_volumes
+static const struct field sticky_volumes_fields[] = {
+	FIELD_BYTES(T, 1, names, NULL, 0),
+	FIELD_BOOL(T, 2, unknown, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(sticky_volumes, sticky_volumes_fields, TABLE_REST(sticky_volumes));
+
+#define ANONYMOUS_NAME_LEN 64
+
+/* Computes the FNV-1a hash. It is stored and sent between nodes, so it must never change. */
+static void name_hash(const char *name, uint8_t ret[STICKY_HASH_LEN])
+{
+	uint64_t hash = 0xcbf29ce484222325;
+
+	for (; *name; name++)
+		hash = (hash ^ (uint8_t)*name) * 0x100000001b3;
+	for (size_t i = 0; i < STICKY_HASH_LEN; i++, hash >>= 8)
+		ret[i] = (uint8_t)hash;
+}
+
+void sticky_digest_add(struct bytes *digest, const char *name)
+{
+	digest->p = xreallocarray(digest->p, digest->n + STICKY_HASH_LEN, 1);
+	name_hash(name, digest->p + digest->n);
+	digest->n += STICKY_HASH_LEN;
+}
+
+bool sticky_digests_meet(const struct bytes *a, const struct bytes *b)
+{
+	for (size_t i = 0; i + STICKY_HASH_LEN <= a->n; i += STICKY_HASH_LEN)
+		for (size_t k = 0; k + STICKY_HASH_LEN <= b->n; k += STICKY_HASH_LEN)
+			if (memcmp(a->p + i, b->p + k, STICKY_HASH_LEN) == 0)
+				return true;
+	return false;
+}
+
+bool sticky_volume_is_reported(const char *name)
+{
+	return strlen(name) != ANONYMOUS_NAME_LEN;
+}
 
 enum sticky_mode sticky_mode_of(const struct strmap *labels)
 {
@@ -35,12 +79,43 @@ enum sticky_mode sticky_mode_of(const struct strmap *labels)
 	return strcmp(value, "prefer") == 0 ? STICKY_PREFER : STICKY_OFF;
 }
 
+static bool reset_was_used(const struct sticky_status *status, const char *value)
+{
+	uint8_t hash[STICKY_HASH_LEN];
+
+	name_hash(value, hash);
+	return sticky_digests_meet(&status->used, &(struct bytes){hash, sizeof hash});
+}
+
+void sticky_reset_remember(struct sticky_status *status, const char *value)
+{
+	struct bytes *used = &status->used;
+
+	if (!str_is_set(value) || reset_was_used(status, value))
+		return;
+	if (used->n >= (size_t)LIMIT_STICKY_RESETS * STICKY_HASH_LEN) {
+		used->n -= STICKY_HASH_LEN;
+		memmove(used->p, used->p + STICKY_HASH_LEN, used->n);
+	}
+	sticky_digest_add(used, value);
+}
+
+/* `reset` follows the label even to an earlier value, because older managers compare only that. */
+void sticky_reset_apply(struct sticky_status *status, const char *value)
+{
+	if (!str_is_set(value) || strcmp(value, str_or_empty(status->reset)) == 0)
+		return;
+	sticky_reset_remember(status, status->reset);
+	str_set(&status->reset, value);
+}
+
 /* Removing the reset label releases nothing, so that it need not be kept in a stack file. */
 bool sticky_is_outdated(const struct sticky_status *status, const struct strmap *labels)
 {
 	const char *reset = strmap_get(labels, STICKY_RESET_LABEL);
 
-	return !status || (str_is_set(reset) && strcmp(reset, str_or_empty(status->reset)) != 0);
+	return !status || (str_is_set(reset) && strcmp(reset, str_or_empty(status->reset)) != 0 &&
+			   !reset_was_used(status, reset));
 }
 
 static int slot_order(const void *key, const void *item)
@@ -58,6 +133,21 @@ const char *sticky_node(const struct sticky_status *status, uint64_t slot)
 						  : NULL;
 
 	return found ? found->node : NULL;
+}
+
+struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot)
+{
+	size_t at = status->slots.n;
+
+	while (at > 0 && status->slots.v[at - 1].slot > slot)
+		at--;
+	if (at > 0 && status->slots.v[at - 1].slot == slot)
+		return &status->slots.v[at - 1];
+	(void)LIST_ADD(&status->slots);
+	memmove(&status->slots.v[at + 1], &status->slots.v[at],
+		(status->slots.n - 1 - at) * sizeof *status->slots.v);
+	status->slots.v[at] = (struct sticky_slot){.slot = slot};
+	return &status->slots.v[at];
 }
 
 int sticky_check(const struct strmap *labels, const uint64_t *replicas, struct err *e)

@@ -7,7 +7,10 @@
  *   shoal.placement.sticky        true: a task waits for its node
  *                                 prefer: it goes elsewhere if that node cannot take it
  *                                 false: the default
- *   shoal.placement.sticky.reset  a new value releases the slots with no task on a usable node
+ *   shoal.placement.sticky.reset  a value that the service has never had releases the slots with no
+ *                                 task on a usable node
+ *
+ * A digest is a list of 8-byte hashes of names, in the order in which they were added.
  */
 #pragma once
 
@@ -20,21 +23,48 @@ enum sticky_mode { STICKY_OFF, STICKY_PREFER, STICKY_ALWAYS };
 
 struct sticky_slot {
 	uint64_t slot;
-	char *node; /* NULL if released; the slot then takes the node of its next task */
+	char *node;     /* NULL if released; the slot then takes the node of its next task */
+	bool requested; /* a user chose the node, and the slot's tasks have yet to follow */
+	/* These are set while the binding comes from a removed service, until a task uses it. */
+	int64_t removed;      /* when that service was removed, in ns */
+	struct bytes volumes; /* a digest of the slot's volumes; empty if they are unknown */
+	bool reported;        /* the node has reported one of them */
 	struct table_rest *rest;
 };
 extern const struct table sticky_slot_table;
 
 struct sticky_status {
-	char *reset; /* the latest value of the reset label that was applied */
+	char *reset;       /* the latest value of the reset label that was applied */
+	struct bytes used; /* a digest of its earlier values */
 	LIST_OF(struct sticky_slot) slots; /* sorted by slot number */
 	struct table_rest *rest;
 };
 extern const struct table sticky_status_table;
 
+/* The named local volumes of a node. */
+struct sticky_volumes {
+	struct bytes names; /* a digest */
+	bool unknown;       /* the node could not list them, or has more than LIMIT_NODE_VOLUMES */
+	struct table_rest *rest;
+};
+extern const struct table sticky_volumes_table;
+
+#define STICKY_HASH_LEN 8u
+void sticky_digest_add(struct bytes *digest, const char *name);
+/* Returns whether the two digests have a name in common. */
+bool sticky_digests_meet(const struct bytes *a, const struct bytes *b);
+/* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
+bool sticky_volume_is_reported(const char *name);
+
 enum sticky_mode sticky_mode_of(const struct strmap *labels);
 /* Returns whether `status`, which may be NULL, still has to be created or reset. */
 bool sticky_is_outdated(const struct sticky_status *status, const struct strmap *labels);
+/* Records a value of the reset label, or nothing for NULL, so that it never releases a slot. */
+void sticky_reset_remember(struct sticky_status *status, const char *value);
+/* Likewise, and makes it the latest value. */
+void sticky_reset_apply(struct sticky_status *status, const char *value);
+/* Returns the entry of a slot, which is added if necessary. */
+struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot);
 /* Returns the node of a slot, or NULL if it has none. `status` may be NULL. */
 const char *sticky_node(const struct sticky_status *status, uint64_t slot);
 /*

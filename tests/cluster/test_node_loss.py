@@ -70,3 +70,63 @@ def test_a_sticky_task_waits_for_its_node_until_it_is_released(make_cluster):
              "is drained" in succeed(swarm, "m1", "service", "ps", "--no-trunc", "db"))
     succeed(swarm, "m1", "service", "update", "--detach", "--label-add", f"{STICKY}.reset=1", "db")
     assert node_of(swarm, "db") != home
+
+
+@pytest.mark.slow
+def test_a_binding_outlives_its_service_until_the_volume_is_removed(make_cluster):
+    swarm = make_cluster(1, 1)
+
+    def redeploy():
+        succeed(swarm, "m1", "service", "rm", "db")
+        create(swarm, "db", *VOLUME, "--label", f"{STICKY}=true")
+
+    create(swarm, "db", *VOLUME, "--label", f"{STICKY}=true")
+    home = node_of(swarm, "db")
+    other = "m1" if home == "w1" else "w1"
+    succeed(swarm, "m1", "node", "update", "--availability", "drain", home)
+    redeploy()
+    wait_for("the task says what to do", lambda: "shoal service bind db.1 NODE" in succeed(
+        swarm, "m1", "service", "ps", "--no-trunc", "db"))
+    assert "use SERVICE.SLOT" in shoal(swarm, "m1", "service", "bind", "db", other).stdout
+    assert "starts with empty volumes" in succeed(swarm, "m1", "service", "bind", "db.1", other)
+    assert node_of(swarm, "db") == other
+    assert f"slot 1 to node {swarm.node_id(other)}" in succeed(swarm, "m1", "audit", "--format", "json")
+    wait_for("the node has reported the volume",
+             lambda: "empty volumes" not in succeed(swarm, "m1", "service", "bind", "db.1", other))
+    succeed(swarm, "m1", "node", "update", "--availability", "drain", other)
+    succeed(swarm, "m1", "node", "update", "--availability", "active", home)
+    redeploy()
+    assert swarm.get("m1", "/services/db")["StickyPlacement"]["Slots"][0]["NodeID"] == swarm.node_id(other)
+    wait_for("the volume can be removed", lambda: shoal(swarm, other, "volume", "rm", "data").returncode == 0)
+    assert node_of(swarm, "db") == home
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("replaced", [False, True])
+def test_a_job_that_completes_on_a_lost_node_counts_once(make_cluster, replaced):
+    swarm = make_cluster(1, 1)
+    swarm.fast_heartbeats()
+    succeed(swarm, "m1", "node", "update", "--availability", "pause", "m1")
+    succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--name", "job", "--mode",
+            "replicated-job", IMAGE, "sh", "-c", "trap 'exit 0' USR1; sleep 600 & wait")
+
+    def states():
+        return sorted(t["Status"]["State"] for t in swarm.get("m1", "/tasks"))
+
+    def finish(node):
+        container = succeed(swarm, node, "ps", "--quiet").strip()
+        wait_for("the job has set its trap", lambda: "sleep 600\n" in succeed(swarm, node, "top", container))
+        succeed(swarm, node, "kill", "--signal", "USR1", container)
+        succeed(swarm, node, "wait", container)
+
+    wait_for("the job runs", lambda: states() == ["running"])
+    swarm.tool("partition", "w1")
+    finish("w1")
+    wait_for("a replacement waits", lambda: states() == ["pending", "running"], 60)
+    if replaced:
+        succeed(swarm, "m1", "node", "update", "--availability", "active", "m1")
+        wait_for("the replacement runs", lambda: states() == ["running", "running"])
+        finish("m1")
+    swarm.tool("heal")
+    wait_for("only completions are left", lambda: states() == ["complete"] * (1 + replaced), 60, show=states)
+    assert "(1/1 completed)" in succeed(swarm, "m1", "service", "ls")

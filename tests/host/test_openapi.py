@@ -78,6 +78,12 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("PlanCheck", 409, body={"Services": ["web"], "Index": 1})
     call("ServiceRebalance", 200, query="stop=false")
     call("ServiceRebalance", 404, target="missing")
+    swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "db", "--replicas", "0", "--label",
+                 "shoal.placement.sticky=true", IMAGE)
+    node = swarm.docker("node", "ls", "-q")
+    call("ServiceBind", 200, target="db", query=f"slot=1&node={node}")
+    call("ServiceBind", 400, query=f"slot=1&node={node}")
+    call("ServiceBind", 404, target="db", query="slot=1&node=missing")
     assert call("ServiceAutoscale", 200)["Max"] == 1
     created = call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})["Id"]
     call("ExecWebsocket", 404, target="missing", query="h=24&w=80")

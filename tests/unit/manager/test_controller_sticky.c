@@ -238,6 +238,133 @@ static void the_last_slot_keeps_its_node(void **state)
 	controllers_free(c);
 }
 
+static void an_earlier_reset_value_releases_nothing(void **state)
+{
+	struct controllers *c = cluster("true");
+
+	label_set(c, STICKY_RESET_LABEL, "1");
+	label_set(c, STICKY_RESET_LABEL, "2");
+	label_set(c, STICKY_RESET_LABEL, "3");
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	service_roll_back(c, "db");
+	controllers_pass(c, MINUTE);
+	assert_waits(c, "it is drained");
+	label_set(c, STICKY_RESET_LABEL, "1");
+	label_set(c, STICKY_RESET_LABEL, "3");
+	assert_waits(c, "shoal service bind db.1 NODE");
+	controllers_free(c);
+}
+
+/* Release 0.2.0 stored no earlier values. */
+static void the_previous_reset_value_is_known_after_an_upgrade(void **state)
+{
+	for (int rolls_back = 0; rolls_back < 2; rolls_back++) {
+		struct controllers *c = cluster("true");
+		struct service *s;
+
+		label_set(c, STICKY_RESET_LABEL, "1");
+		label_set(c, STICKY_RESET_LABEL, "2");
+		s = controllers_edit(c, KIND_SERVICE, "db");
+		s->sticky->used.n = 0;
+		controllers_update(c, s);
+		node_availability(c, "n1", AVAILABILITY_DRAIN);
+		if (rolls_back)
+			service_roll_back(c, "db");
+		else
+			label_set(c, STICKY_RESET_LABEL, "1");
+		controllers_pass(c, MINUTE);
+		assert_waits(c, "it is drained");
+		controllers_free(c);
+	}
+}
+
+static void only_the_latest_reset_values_are_remembered(void **state)
+{
+	struct sticky_status status = {0};
+	struct strmap labels = {0};
+
+	strmap_set(&labels, STICKY_RESET_LABEL, "0");
+	for (unsigned i = 0; i <= LIMIT_STICKY_RESETS + 1; i++) {
+		auto_free char *value = xasprintf("%u", i);
+
+		sticky_reset_apply(&status, value);
+		assert_int_equal(sticky_is_outdated(&status, &labels), i > LIMIT_STICKY_RESETS);
+	}
+	table_done(&sticky_status_table, &status);
+	strmap_done(&labels);
+}
+
+static enum task_state forced_fail(struct controllers *c, const struct task *t)
+{
+	if (t->desired == TASK_READY)
+		return TASK_READY;
+	return store_template(c->store, "db", t->template_version)->spec.force_update
+		       ? TASK_FAILED
+		       : TASK_RUNNING;
+}
+
+/* Starts an update that changes the label, whose task fails, and which is rolled back. */
+static void label_update_fails(struct controllers *c, const char *value)
+{
+	struct service *s = controllers_edit(c, KIND_SERVICE, "db");
+
+	c->fate = forced_fail;
+	strmap_set(&s->spec.labels, STICKY_LABEL, value);
+	s->spec.task.force_update++;
+	s->spec.update = update_make(1, "rollback", "start-first");
+	service_change(c, s);
+	controllers_pass(c, MINUTE);
+	assert_int_equal(store_service(c->store, "db")->update_status->state,
+			 UPDATE_ROLLBACK_COMPLETED);
+}
+
+static void a_rollback_keeps_the_label(void **state)
+{
+	for (int i = 0; i < 4; i++) {
+		struct controllers *c = cluster(i % 2 ? "prefer" : NULL);
+
+		if (i < 2) {
+			label_update_fails(c, "true");
+		} else {
+			label_set(c, STICKY_LABEL, "true");
+			service_roll_back(c, "db");
+		}
+		node_availability(c, "n1", AVAILABILITY_DRAIN);
+		controllers_pass(c, 10 * MINUTE);
+		assert_waits(c, "it is drained");
+		controllers_free(c);
+	}
+}
+
+static void a_failed_update_that_removes_the_label_stays_on_the_node(void **state)
+{
+	struct controllers *c = cluster("true");
+	const struct task *t;
+	struct store_walk w;
+
+	label_update_fails(c, "false");
+	store_walk_node_tasks(&w, c->store, "n2");
+	t = store_walk_next(&w);
+	assert_null(t);
+	assert_string_equal(sticky_node(store_service(c->store, "db")->sticky, 1), "n1");
+	controllers_free(c);
+}
+
+static void scaling_down_removes_the_highest_slots(void **state)
+{
+	struct controllers *c = cluster("true");
+
+	service_scale(c, "db", 2);
+	controllers_pass(c, MINUTE);
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	controllers_pass(c, MINUTE);
+	service_scale(c, "db", 1);
+	controllers_pass(c, MINUTE);
+	assert_null(task_in(c, "db", 2));
+	assert_waits(c, "it is drained");
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -251,6 +378,12 @@ int main(void)
 		cmocka_unit_test(a_rebalance_moves_no_sticky_task),
 		cmocka_unit_test(the_labels_are_validated),
 		cmocka_unit_test(the_last_slot_keeps_its_node),
+		cmocka_unit_test(an_earlier_reset_value_releases_nothing),
+		cmocka_unit_test(the_previous_reset_value_is_known_after_an_upgrade),
+		cmocka_unit_test(only_the_latest_reset_values_are_remembered),
+		cmocka_unit_test(a_rollback_keeps_the_label),
+		cmocka_unit_test(a_failed_update_that_removes_the_label_stays_on_the_node),
+		cmocka_unit_test(scaling_down_removes_the_highest_slots),
 	};
 
 	return RUN_TESTS(tests);

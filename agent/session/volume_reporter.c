@@ -1,0 +1,125 @@
+/*
+ * Listing the node's named volumes after they change. See volume_reporter.h.
+ */
+#include "agent/session/volume_reporter.h"
+
+#include <string.h>
+
+#include "base/limits/service.h"
+#include "base/mem.h"
+
+#define COLLECT_MS 1000
+
+struct volume_reporter {
+	struct engine *engine;
+	struct engine_watch watch;
+	uv_timer_t timer;
+	struct sticky_volumes *volumes;
+	bool listing;         /* the engine has yet to call back */
+	bool again;           /* a volume changed during that listing */
+	bool closing, closed; /* of the timer */
+	void (*changed)(void *arg);
+	void *arg;
+};
+
+static void reporter_release(struct volume_reporter *r)
+{
+	if (r->listing || !r->closed)
+		return;
+	table_free(&sticky_volumes_table, r->volumes);
+	free(r);
+}
+
+static struct sticky_volumes *volumes_digest(int status, const struct volumes *found)
+{
+	struct sticky_volumes *ret = xcalloc(1, sizeof *ret);
+	size_t n = 0;
+
+	for (size_t i = 0; status == 0 && i < found->n; i++)
+		n += sticky_volume_is_reported(found->v[i].name);
+	ret->unknown = status != 0 || n > LIMIT_NODE_VOLUMES;
+	for (size_t i = 0; !ret->unknown && i < found->n; i++)
+		if (sticky_volume_is_reported(found->v[i].name))
+			sticky_digest_add(&ret->names, found->v[i].name);
+	return ret;
+}
+
+static void reporter_list(uv_timer_t *timer);
+
+static void reporter_listed(void *arg, int status, const struct volumes *found, const struct err *e)
+{
+	struct volume_reporter *r = arg;
+	struct sticky_volumes *before = r->volumes;
+	bool same;
+
+	r->listing = false;
+	if (r->closing) {
+		reporter_release(r);
+		return;
+	}
+	if (r->again)
+		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);
+	r->volumes = volumes_digest(status, found);
+	same = before && table_equal(&sticky_volumes_table, before, r->volumes);
+	table_free(&sticky_volumes_table, before);
+	if (!same)
+		r->changed(r->arg);
+}
+
+static void reporter_list(uv_timer_t *timer)
+{
+	struct volume_reporter *r = timer->data;
+
+	r->listing = true;
+	r->again = false;
+	engine_volumes(r->engine, reporter_listed, r);
+}
+
+/* A mount counts too, because a volume's directory may have been copied into the data root. */
+static void reporter_event(void *arg, const struct engine_event *ev)
+{
+	struct volume_reporter *r = arg;
+
+	if (strcmp(ev->type, "volume") != 0 || strcmp(ev->action, "unmount") == 0 ||
+	    !sticky_volume_is_reported(str_or_empty(ev->id)))
+		return;
+	r->again = true;
+	if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))
+		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);
+}
+
+struct volume_reporter *volume_reporter_new(uv_loop_t *loop, struct engine *e,
+					    void (*changed)(void *arg), void *arg)
+{
+	struct volume_reporter *r = xcalloc(1, sizeof *r);
+
+	*r = (struct volume_reporter){.engine = e,
+				      .watch = {.event = reporter_event, .arg = r},
+				      .changed = changed,
+				      .arg = arg};
+	(void)uv_timer_init(loop, &r->timer);
+	r->timer.data = r;
+	engine_watch_add(e, &r->watch);
+	reporter_list(&r->timer);
+	return r;
+}
+
+const struct sticky_volumes *volume_reporter_get(const struct volume_reporter *r)
+{
+	return r ? r->volumes : NULL;
+}
+
+static void reporter_closed(uv_handle_t *timer)
+{
+	struct volume_reporter *r = timer->data;
+
+	r->closed = true;
+	reporter_release(r);
+}
+
+void volume_reporter_close(struct volume_reporter *r)
+{
+	r->closing = true;
+	engine_watch_remove(r->engine, &r->watch);
+	uv_close((uv_handle_t *)&r->timer, reporter_closed);
+}

@@ -1,0 +1,254 @@
+/*
+ * Deriving, keeping and inheriting sticky bindings. See service_sticky.h.
+ */
+#include "manager/rules/service_sticky.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crypt/crypto.h"
+#include "base/limits/service.h"
+#include "base/mem.h"
+#include "model/swarm/grant.h"
+#include "model/swarm/mount.h"
+#include "model/value/placeholder.h"
+
+#define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */
+
+/* ---- Bindings of an existing service ---- */
+
+/* What the tasks of one slot show. */
+struct evidence {
+	const struct task *live;   /* the newest live task on a node that is not down or drained */
+	const struct task *newest; /* the newest task that was ever assigned */
+};
+
+static void newer_take(const struct task **best, const struct task *t)
+{
+	if (!*best || t->o.created > (*best)->o.created)
+		*best = t;
+}
+
+static void evidence_collect(const struct store *s, const struct service *svc,
+			     struct evidence slots[LIMIT_STICKY_SLOTS + 1])
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));) {
+		if (!t->node || t->slot > LIMIT_STICKY_SLOTS)
+			continue;
+		newer_take(&slots[t->slot].newest, t);
+		if (task_is_live(t) && node_keeps_tasks(store_node(s, t->node)))
+			newer_take(&slots[t->slot].live, t);
+	}
+}
+
+static void binding_set(struct sticky_slot *slot, const char *node)
+{
+	struct sticky_slot set = {.slot = slot->slot, .node = xstrdup(node)};
+
+	table_done(&sticky_slot_table, slot);
+	*slot = set;
+}
+
+struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc)
+{
+	auto_free struct evidence *known = xcalloc(LIMIT_STICKY_SLOTS + 1, sizeof *known);
+	struct sticky_status *status = svc->sticky ? table_dup(&sticky_status_table, svc->sticky)
+						   : xcalloc(1, sizeof *status);
+	bool release = svc->sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels);
+
+	sticky_reset_apply(status, strmap_get(&svc->spec.labels, STICKY_RESET_LABEL));
+	evidence_collect(s, svc, known);
+	LIST_EACH (slot, &status->slots) {
+		if (slot->slot > LIMIT_STICKY_SLOTS)
+			continue;
+		if (!slot->requested && (known[slot->slot].live || release))
+			binding_set(slot,
+				    known[slot->slot].live ? known[slot->slot].live->node : NULL);
+		known[slot->slot].newest = NULL;
+	}
+	for (uint64_t i = 0; i <= LIMIT_STICKY_SLOTS; i++)
+		if (known[i].newest)
+			binding_set(sticky_slot_put(status, i), known[i].live ? known[i].live->node
+								: release     ? NULL
+									  : known[i].newest->node);
+	return status;
+}
+
+void service_sticky_keep(struct service *s, struct service_spec *to)
+{
+	if (sticky_mode_of(&s->spec.labels) > sticky_mode_of(&to->labels))
+		strmap_set(&to->labels, STICKY_LABEL, strmap_get(&s->spec.labels, STICKY_LABEL));
+	if (s->sticky)
+		sticky_reset_apply(s->sticky, strmap_get(&to->labels, STICKY_RESET_LABEL));
+}
+
+/* ---- Volumes ---- */
+
+enum volumes_state node_volumes_state(const struct store *s, const char *node,
+				      const struct bytes *volumes)
+{
+	const struct node *n = store_node(s, node);
+	const struct node_volumes *report =
+		(const struct node_volumes *)store_get(s, KIND_NODE_VOLUMES, node);
+	const struct sticky_volumes *has = report ? &report->volumes : NULL;
+
+	if (!volumes->n || !n || n->description.feature_level < FEATURE_STICKY_BINDINGS)
+		return VOLUMES_UNKNOWN;
+	if (n->description.volumes) /* an older leader received the latest report */
+		has = n->description.volumes;
+	if (has && has->unknown)
+		return VOLUMES_UNKNOWN;
+	return has && sticky_digests_meet(volumes, &has->names) ? VOLUMES_PRESENT : VOLUMES_ABSENT;
+}
+
+struct slot_names {
+	const struct service *svc;
+	const struct node *node;
+	uint64_t slot;
+};
+
+/* Expands the placeholders that are the same for every task of a slot, and fails for others. */
+static int slot_placeholder(const void *arg, const char *name, size_t n, struct buf *ret)
+{
+	const struct slot_names *x = arg;
+	auto_free char *key = xstrndup(name, n);
+	const char *label = placeholder_label(key);
+
+	if (strcmp(key, ".Task.Slot") == 0)
+		return buf_addf(ret, "%" PRIu64, x->slot);
+	if (strcmp(key, ".Service.Name") == 0)
+		return buf_adds(ret, x->svc->spec.name);
+	if (label)
+		return buf_adds(ret, str_or_empty(strmap_get(&x->svc->spec.labels, label)));
+	if (x->node && strcmp(key, ".Node.ID") == 0)
+		return buf_adds(ret, x->node->o.id);
+	if (x->node && strcmp(key, ".Node.Hostname") == 0)
+		return buf_adds(ret, str_or_empty(x->node->description.hostname));
+	return -EINVAL;
+}
+
+struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
+				  const char *node)
+{
+	const struct slot_names names = {svc, store_node(s, node), slot};
+	struct bytes ret = {0};
+
+	if (!svc->spec.task.container)
+		return ret;
+	LIST_EACH (m, &svc->spec.task.container->mounts) {
+		auto_free char *name = NULL;
+
+		if (!mount_is_local_volume(m))
+			continue;
+		if (ret.n == (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN ||
+		    placeholders_expand(m->source, slot_placeholder, &names, &name, NULL) < 0 ||
+		    !sticky_volume_is_reported(name)) {
+			free(ret.p);
+			return (struct bytes){0};
+		}
+		sticky_digest_add(&ret, name);
+	}
+	return ret;
+}
+
+/* ---- Bindings of a removed service ---- */
+
+/* Returns whether the service is sticky, and has a named volume or a writable bind mount. */
+static bool stores_on_node(const struct service_spec *spec)
+{
+	if (sticky_mode_of(&spec->labels) == STICKY_OFF || !spec->task.container)
+		return false;
+	LIST_EACH (m, &spec->task.container->mounts)
+		if (strcmp(str_or_empty(m->type), "volume") == 0
+			    ? str_is_set(m->source)
+			    : strcmp(str_or_empty(m->type), "bind") == 0 && !m->read_only)
+			return true;
+	return false;
+}
+
+bool service_has_bindings(const struct service *svc)
+{
+	return svc->sticky && stores_on_node(&svc->spec);
+}
+
+/* The hash is cryptographic, so that a token cannot choose a name that reaches another stack. */
+static void half_id(const char *text, char ret[HALF_ID_LEN + 1])
+{
+	uint8_t hash[SHA256_LEN];
+
+	crypto_sha256(text, strlen(text), hash);
+	for (size_t i = 0; i < HALF_ID_LEN / 2; i++)
+		(void)snprintf(ret + 2 * i, 3, "%02x", hash[i]);
+}
+
+static void bindings_id(const struct service_spec *spec, char ret[2 * HALF_ID_LEN + 1])
+{
+	half_id(str_or_empty(strmap_get(&spec->labels, LABEL_STACK)), ret);
+	half_id(spec->name, ret + HALF_ID_LEN);
+}
+
+/* Deletes the oldest bindings of the stack that `id` belongs to, if it has reached its limit. */
+static void oldest_evict(const struct store *s, const char *id, struct changes *out)
+{
+	auto_free char *stack = xstrndup(id, HALF_ID_LEN);
+	const struct object *o, *oldest = NULL;
+	struct store_walk w;
+	size_t n = 0;
+
+	store_walk_kind_after(&w, s, KIND_BINDINGS, stack);
+	for (; (o = store_walk_next(&w)) && strncmp(o->id, stack, HALF_ID_LEN) == 0; n++)
+		if (!oldest || o->created < oldest->created)
+			oldest = o;
+	if (oldest && n >= LIMIT_STICKY_KEPT)
+		changes_delete(out, oldest);
+}
+
+void service_bindings_keep(const struct store *s, const struct service *svc, int64_t now_ns,
+			   struct changes *out)
+{
+	auto_free struct sticky_status *status = service_sticky_derive(s, svc);
+	char id[2 * HALF_ID_LEN + 1];
+	const struct object *old;
+	struct bindings *kept;
+
+	LIST_EACH (slot, &status->slots) {
+		slot->requested = false;
+		if (!slot->node || slot->removed)
+			continue;
+		slot->removed = now_ns;
+		slot->volumes = service_slot_volumes(s, svc, slot->slot, slot->node);
+		slot->reported =
+			node_volumes_state(s, slot->node, &slot->volumes) == VOLUMES_PRESENT;
+	}
+	bindings_id(&svc->spec, id);
+	old = store_get(s, KIND_BINDINGS, id);
+	kept = object_new(KIND_BINDINGS, id, now_ns);
+	kept->status = *status;
+	if (old) {
+		changes_update(out, old, &kept->o, now_ns);
+		return;
+	}
+	oldest_evict(s, id, out);
+	changes_create(out, &kept->o);
+}
+
+/* The reset value of a new service releases nothing, because it may come from an older file. */
+void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out)
+{
+	char id[2 * HALF_ID_LEN + 1];
+	const struct bindings *kept;
+
+	if (!stores_on_node(&svc->spec))
+		return;
+	bindings_id(&svc->spec, id);
+	kept = (const struct bindings *)store_get(s, KIND_BINDINGS, id);
+	if (!kept)
+		return;
+	svc->sticky = table_dup(&sticky_status_table, &kept->status);
+	sticky_reset_apply(svc->sticky, strmap_get(&svc->spec.labels, STICKY_RESET_LABEL));
+	changes_delete(out, &kept->o);
+}

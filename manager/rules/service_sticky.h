@@ -1,0 +1,39 @@
+/*
+ * The bindings of a service with sticky placement (model/value/sticky.h), and what becomes of them
+ * in a rollback and after the service is removed (model/swarm/bindings.h).
+ */
+#pragma once
+
+#include "manager/store/changes.h"
+#include "manager/store/store.h"
+#include "model/swarm/bindings.h"
+
+/* Returns the service's status, brought up to date with its tasks. The caller frees it. */
+struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc);
+/*
+ * Prepares a rollback of `s` to `to`, so that it cannot release a slot: `to` keeps the stricter
+ * sticky label of the two, and its reset value counts as used.
+ */
+void service_sticky_keep(struct service *s, struct service_spec *to);
+
+/* Returns whether removing the service would leave data behind on the nodes of its slots. */
+bool service_has_bindings(const struct service *svc);
+/*
+ * Adds the changes that keep the bindings of a service that is about to be removed. They affect
+ * only objects of its own stack.
+ */
+void service_bindings_keep(const struct store *s, const struct service *svc, int64_t now_ns,
+			   struct changes *out);
+/* Moves the bindings of an earlier service, if there are any, to the new service `svc`. */
+void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out);
+
+enum volumes_state { VOLUMES_UNKNOWN, VOLUMES_PRESENT, VOLUMES_ABSENT };
+/* Returns what the node last reported about the volumes in the digest. One of them suffices. */
+enum volumes_state node_volumes_state(const struct store *s, const char *node,
+				      const struct bytes *volumes);
+/*
+ * Returns a digest of the local volumes that a task in the slot would have on the node. It is empty
+ * if a report cannot confirm them. The caller frees its `p`.
+ */
+struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
+				  const char *node);
