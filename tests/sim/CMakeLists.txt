@@ -9,7 +9,8 @@ target_link_libraries(shoal-sim PRIVATE shoal_manager)
 add_dependencies(unit-tests shoal-sim)
 # sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
-		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read)
+		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read
+		controller_job_is_in_doubt controller_job_is_done position_look service_sticky_keep)
 	# --require-defined fails the link if a function is renamed; --wrap alone would silently do
 	# nothing.
 	target_link_options(shoal-sim PRIVATE
@@ -49,7 +50,7 @@ shoal_sim_seeds(sim/schedules 60 6 shoal-sim --workload schedules)
 add_test(NAME sim/schedules-replay COMMAND shoal-sim --workload schedules --seeds 1..3 --twice)
 # Prove that each check can fail, by injecting the bugs in sim_services_flaws.c.
 foreach(flaw update-too-many update-order rollback-elsewhere job-too-often secret-to-all
-		secret-stays secret-missing slot-not-idle)
+		secret-stays secret-missing slot-not-idle job-forgets update-abandons rollback-releases)
 	add_test(NAME sim/sees-${flaw}
 		COMMAND shoal-sim --workload services --seeds 1..200 --fault ${flaw} --expect)
 	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)

@@ -39,8 +39,11 @@ enum sim_fault {
 	SIM_FAULT_SECRET_STAYS,       /* removing a secret does not delete it */
 	SIM_FAULT_SECRET_MISSING,     /* services may refer to missing secrets */
 	SIM_FAULT_SLOT_NOT_IDLE,      /* a task starts before its predecessor has exited */
-	SIM_FAULT_CRON_TWICE,         /* a scheduled time fires more than once */
-	SIM_FAULT_CRON_OVERLAP,       /* ignores the overlap policy */
+	SIM_FAULT_JOB_FORGETS,     /* a job's replacement starts although its slot has completed */
+	SIM_FAULT_UPDATE_ABANDONS, /* an update that gave up on a slot is completed */
+	SIM_FAULT_ROLLBACK_RELEASES, /* a rollback restores the sticky labels as they were */
+	SIM_FAULT_CRON_TWICE,        /* a scheduled time fires more than once */
+	SIM_FAULT_CRON_OVERLAP,      /* ignores the overlap policy */
 };
 
 struct sim_options {

@@ -62,6 +62,9 @@ static const char *const faults[] = {
 	[SIM_FAULT_SECRET_STAYS] = "secret-stays",
 	[SIM_FAULT_SECRET_MISSING] = "secret-missing",
 	[SIM_FAULT_SLOT_NOT_IDLE] = "slot-not-idle",
+	[SIM_FAULT_JOB_FORGETS] = "job-forgets",
+	[SIM_FAULT_UPDATE_ABANDONS] = "update-abandons",
+	[SIM_FAULT_ROLLBACK_RELEASES] = "rollback-releases",
 	[SIM_FAULT_CRON_TWICE] = "cron-twice",
 	[SIM_FAULT_CRON_OVERLAP] = "cron-overlap",
 };

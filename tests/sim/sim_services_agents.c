@@ -16,7 +16,8 @@ struct container {
 	char task[ID_CLUSTER_LEN + 1];
 	enum task_state state, reported;
 	int64_t since_ns; /* on the agent's clock */
-	bool here;        /* the task is still assigned to this agent */
+	bool job;
+	bool here; /* the task is still assigned to this agent */
 };
 
 struct agent {
@@ -33,7 +34,8 @@ struct agent {
 	struct container *containers;
 	size_t n, cap;
 	struct agent_secrets secrets;
-	struct idset ended; /* tasks for which it has ever reported a final state */
+	uint64_t assigned_version; /* the store version of its latest assignments */
+	struct idset ended;        /* tasks for which it has ever reported a final state */
 };
 
 int agent_place(const char *node)
@@ -66,7 +68,7 @@ static struct container *container_add(struct agent *a, const struct task *t)
 		a->containers = xreallocarray(a->containers, a->cap, sizeof *a->containers);
 	}
 	c = &a->containers[a->n++];
-	*c = (struct container){.since_ns = wall_ns(a)};
+	*c = (struct container){.since_ns = wall_ns(a), .job = t->iteration != NULL};
 	(void)snprintf(c->task, sizeof c->task, "%s", t->o.id);
 	c->state = c->reported = TASK_ASSIGNED;
 	/* The task was started here earlier, but its container is gone. */
@@ -144,13 +146,18 @@ static void container_turn(struct agent *a, struct container *c, const struct st
 {
 	struct sim *s = a->services->sim;
 	enum task_state goal = t->desired == TASK_READY ? TASK_READY : TASK_RUNNING;
+	const struct task_spec *spec;
 
 	if (task_state_final(c->state))
 		return;
-	if (a->services->trouble && sim_once_in(s, 150)) {
+	spec = &store_template(view, t->service, t->template_version)->spec;
+	/* Without restarts, half of an update's tasks never start, so that the update gives up. */
+	if ((t->update && c->state == TASK_PREPARING && spec->restart->condition == RESTART_NONE &&
+	     sim_once_in(s, 2)) ||
+	    (a->services->trouble && sim_once_in(s, 150))) {
 		container_fail(a, c);
 	} else if (t->desired == TASK_COMPLETE && c->state == TASK_RUNNING) {
-		if (job_ends(a))
+		if (job_ends(a) && !(a->services->trouble && job_is_pinned(spec)))
 			container_set(a, c, TASK_COMPLETE);
 	} else if (!task_is_wanted(t) || task_state_final(t->status.state)) {
 		if (!sim_once_in(s, 3))
@@ -158,6 +165,14 @@ static void container_turn(struct agent *a, struct container *c, const struct st
 	} else if (c->state < goal && !sim_once_in(s, 3)) {
 		container_step(a, c, view, t);
 	}
+}
+
+/* A job's container can complete while its agent has no manager. */
+static void jobs_continue(struct agent *a)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (a->containers[i].job && a->containers[i].state == TASK_RUNNING && job_ends(a))
+			container_set(a, &a->containers[i], TASK_COMPLETE);
 }
 
 static void assignments_take(struct agent *a, const struct store *view)
@@ -382,8 +397,11 @@ static void on_turn(void *arg)
 	if (!connected(a))
 		connect_anew(a);
 	m = connected(a) ? svc_reader(v, a->manager) : NULL;
-	if (!m)
+	if (!m || store_version(replica_store(m->replica)) < a->assigned_version) {
+		jobs_continue(a);
 		return;
+	}
+	a->assigned_version = store_version(replica_store(m->replica));
 	secrets_turn(v, &a->secrets, a->id, replica_store(m->replica));
 	assignments_take(a, replica_store(m->replica));
 	leader = leader_through(a);
@@ -407,7 +425,7 @@ static void crash(struct agent *a)
 	secrets_forget(&a->secrets);
 	/* Its tasks fail, and sometimes it also loses its records of them. */
 	if (sim_once_in(a->services->sim, 4))
-		a->n = 0;
+		a->n = a->assigned_version = 0;
 	for (size_t i = 0; i < a->n; i++)
 		if (!task_state_final(a->containers[i].state))
 			container_set(a, &a->containers[i], TASK_FAILED);

@@ -41,6 +41,10 @@ static bool may_be_refused(const struct call *call, const char *why)
 		return strstr(why, "the ID and name must match") != NULL;
 	case CONTROL_SECRET_REMOVE:
 		return strstr(why, "in use by the following service") != NULL;
+	case CONTROL_SERVICE_REBALANCE:
+		return strstr(why, STICKY_LABEL) != NULL;
+	case CONTROL_SERVICE_BIND:
+		return strstr(why, "has no s") || strstr(why, "exclude that node");
 	case CONTROL_NODE_UPDATE:
 		return strstr(why, "last manager") != NULL;
 	default:

@@ -38,6 +38,10 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 				 task_state_name(old->status.state));
 		return;
 	}
+	if (new->o.version.index > m->services->highest) {
+		check_rule(m->services, &new->o, job_rule_broken(store, old, new));
+		check_rule(m->services, &new->o, binding_rule_broken(store, old, new));
+	}
 	if (!old) {
 		if (new->move &&new->o.version.index > m->services->highest)
 			check_move(m, new);
@@ -137,6 +141,7 @@ void check_change(struct manager_life *m, const struct object *old, const struct
 		const struct service *svc = (const struct service *)new;
 
 		note_write(m, &svc->spec.labels, new->version.index);
+		check_rule(m->services, o, update_rule_broken(replica_store(m->replica), was, svc));
 		slots_service_changed(m->services, was, svc);
 		if (svc->pending_delete && !(was && was->pending_delete))
 			note_removal(m, o->id, new->version.index);
@@ -269,34 +274,23 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 
 /* ---- Updates ---- */
 
-/* Checks that an update respects its parallelism, and ends only when all tasks are current. */
+/* Checks that an update respects its parallelism. */
 static void check_update(struct sim *sim, const struct store *s, const struct service *svc)
 {
 	const struct update_status *u = svc->update_status;
-	bool back = u && u->state >= UPDATE_ROLLBACK_STARTED, over;
+	bool back = u && u->state >= UPDATE_ROLLBACK_STARTED;
 	const struct task *t;
 	struct update_rules rules;
-	struct restart_rules restart;
 	struct store_walk w;
 	uint64_t n = 0;
 
 	__real_update_rules_of(back ? svc->spec.rollback : svc->spec.update, &rules);
-	restart_rules_of(&svc->spec.task, &restart);
-	/*
-	 * Only this restart policy retries a task until it runs. A global service may keep an old
-	 * task on an ineligible node until that node is eligible again.
-	 */
-	over = u && !svc->spec.mode.global && restart.condition == RESTART_ANY &&
-	       (u->state == UPDATE_COMPLETED || u->state == UPDATE_ROLLBACK_COMPLETED);
-	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));) {
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
 		     !t->update->failed && task_is_live(t);
-		if (over && task_is_wanted(t) &&
-		    service_template_fit(svc, store_template(s, t->service, t->template_version)) ==
-			    TEMPLATE_DIFFERS)
-			sim_fail(sim, "the update of %s has ended, but task %s is outdated",
-				 svc->o.id, t->o.id);
-	}
+	/* A replicated service stays current after its update, whatever happens to its tasks. */
+	if (svc->spec.mode.replicated && update_rule_broken(s, NULL, svc))
+		sim_fail(sim, "the update of %s has ended, but a task is outdated", svc->o.id);
 	if (n > rules.parallelism)
 		sim_fail(sim,
 			 "%" PRIu64 " tasks of %s are updated at once, %" PRIu64 " are allowed", n,

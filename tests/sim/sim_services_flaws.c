@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "manager/controller/controller_impl.h"
+#include "manager/controller/update.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"
 #include "model/swarm/schedule.h"
@@ -80,6 +80,52 @@ int64_t __wrap_controller_slot_wait(const struct controller_step *step, const st
 	return flaw == SIM_FAULT_SLOT_NOT_IDLE
 		       ? 0
 		       : __real_controller_slot_wait(step, svc, slot, except);
+}
+
+bool __real_controller_job_is_done(const struct store *s, const struct slot *slot,
+				   uint64_t iteration);
+bool __wrap_controller_job_is_done(const struct store *s, const struct slot *slot,
+				   uint64_t iteration);
+bool __wrap_controller_job_is_done(const struct store *s, const struct slot *slot,
+				   uint64_t iteration)
+{
+	const struct task *wanted = slot_wanted(slot);
+
+	/* Only a replacement that is held at READY is removed. */
+	if (flaw == SIM_FAULT_JOB_FORGETS && wanted && wanted->desired != TASK_READY)
+		return false;
+	return __real_controller_job_is_done(s, slot, iteration);
+}
+
+bool __real_controller_job_is_in_doubt(const struct service *svc, const struct slot *slot,
+				       const struct task *except);
+bool __wrap_controller_job_is_in_doubt(const struct service *svc, const struct slot *slot,
+				       const struct task *except);
+bool __wrap_controller_job_is_in_doubt(const struct service *svc, const struct slot *slot,
+				       const struct task *except)
+{
+	return flaw != SIM_FAULT_JOB_FORGETS &&
+	       __real_controller_job_is_in_doubt(svc, slot, except);
+}
+
+void __real_position_look(const struct position_look *l, const struct slot *slot,
+			  struct position *ret);
+void __wrap_position_look(const struct position_look *l, const struct slot *slot,
+			  struct position *ret);
+void __wrap_position_look(const struct position_look *l, const struct slot *slot,
+			  struct position *ret)
+{
+	__real_position_look(l, slot, ret);
+	if (flaw == SIM_FAULT_UPDATE_ABANDONS && ret->state == POSITION_ABANDONED)
+		ret->state = POSITION_SETTLED;
+}
+
+void __real_service_sticky_keep(struct service *s, struct service_spec *to);
+void __wrap_service_sticky_keep(struct service *s, struct service_spec *to);
+void __wrap_service_sticky_keep(struct service *s, struct service_spec *to)
+{
+	if (flaw != SIM_FAULT_ROLLBACK_RELEASES)
+		__real_service_sticky_keep(s, to);
 }
 
 int64_t __real_cron_next(const struct cron *c, const struct zone *z, int64_t after);

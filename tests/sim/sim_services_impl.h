@@ -14,6 +14,7 @@
 #include "manager/rules/service_spec.h"
 #include "sim/sim_node.h"
 #include "sim/sim_workload.h"
+#include "unit/manager/data_rules.h"
 
 #define SVC_USERS 4
 #define SVC_AGENTS 5
@@ -158,6 +159,8 @@ void slots_node_changed(struct services *v, const struct store *s, const struct 
 			const struct node *new);
 void slots_service_changed(struct services *v, const struct service *old,
 			   const struct service *new);
+/* Fails the run if `broken`, the result of a function in data_rules.h, is not NULL. */
+void check_rule(struct services *v, const struct object *o, const char *broken);
 void slots_free(struct services *v);
 /* Returns true if the task's container is really running, whatever the store says. */
 bool agent_runs(const struct services *v, const struct task *t);
@@ -193,6 +196,8 @@ struct call *role_admin_call(struct services *v, const struct store *view);
 
 void users_start(struct services *v);
 bool users_idle(const struct services *v);
+/* Returns true for a job that is constrained to one node. It runs for long during faults. */
+bool job_is_pinned(const struct task_spec *t);
 void users_free(struct services *v);
 void admin_turn(struct services *v);
 void agents_start(struct services *v);

@@ -67,10 +67,8 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 		    is_abandoned(v, other->o.id) || !agent_runs(v, other))
 			continue;
 		/*
-		 * An agent without a record of an ended task runs it again if it reads from a
-		 * manager that lags and still has the task as ASSIGNED. The leader cannot know
-		 * that. A real agent avoids such managers, except in its first session after a
-		 * restart.
+		 * An agent that has lost its records runs an ended task again if its manager still
+		 * has the task as ASSIGNED. The leader cannot know that.
 		 */
 		if (agent_has_reported_end(v, other))
 			continue;
@@ -87,6 +85,12 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 			return;
 		}
 	}
+}
+
+void check_rule(struct services *v, const struct object *o, const char *broken)
+{
+	if (broken)
+		sim_fail(v->sim, "%s %s: %s", object_kind_name(o->kind), o->id, broken);
 }
 
 /* ---- Job completions ---- */
@@ -116,6 +120,7 @@ static bool is_back(const struct service *svc)
 struct spec_record {
 	char id[ID_CLUSTER_LEN + 1];
 	struct service_spec *before; /* the spec before the user's last change */
+	unsigned resets;             /* the values that its reset label has had */
 	struct spec_record *next;
 };
 
@@ -145,15 +150,21 @@ static bool is_rollback(const struct service *new)
 	return is_back(new) && new->update_status->started == new->o.updated;
 }
 
-/* Checks that a rollback restores exactly the spec from before the user's last change. */
+/* Checks that a rollback restores the spec from before the user's last change, but stays sticky. */
 void slots_service_changed(struct services *v, const struct service *old, const struct service *new)
 {
 	struct spec_record *r;
 
-	if (!old || !new || new->pending_delete ||
-	    table_equal(&service_spec_table, &old->spec, &new->spec))
-		return;
 	r = record_of(v, new->o.id);
+	check_rule(v, &new->o, release_rule_broken(old, new, &r->resets));
+	if (!old || new->pending_delete ||
+	    (!rollback_begins(old, new) &&
+	     table_equal(&service_spec_table, &old->spec, &new->spec)))
+		return;
+	if (is_rollback(new) && r->before &&
+	    sticky_mode_of(&old->spec.labels) > sticky_mode_of(&r->before->labels))
+		strmap_set(&r->before->labels, STICKY_LABEL,
+			   strmap_get(&old->spec.labels, STICKY_LABEL));
 	if (is_rollback(new) &&
 	    (!r->before || !table_equal(&service_spec_table, r->before, &new->spec)))
 		sim_fail(v->sim, "the rollback of service %s does not restore its previous spec",

@@ -75,6 +75,18 @@ static struct restart_policy *restart_make(struct sim *s)
 	return p;
 }
 
+/* Sets or removes the sticky label, or picks a reset value, which may be an earlier one. */
+static void sticky_choose(struct sim *s, struct strmap *labels)
+{
+	static const char *const modes[] = {"true", "true", "prefer", "false"};
+	char value[] = {(char)('1' + sim_random(s, RESET_VALUES)), '\0'};
+
+	if (!strmap_get(labels, STICKY_LABEL) || sim_once_in(s, 3))
+		strmap_set(labels, STICKY_LABEL, modes[sim_random(s, ARRAY_LEN(modes))]);
+	else
+		strmap_set(labels, STICKY_RESET_LABEL, value);
+}
+
 static void service_constrain(struct sim *s, struct task_spec *t)
 {
 	if (!t->placement)
@@ -130,6 +142,16 @@ static void mode_make(struct sim *s, struct service_spec *spec, bool scheduled)
 	service_reserve(s, &spec->task);
 }
 
+bool job_is_pinned(const struct task_spec *t)
+{
+	if (!t->placement)
+		return false;
+	STRS_EACH (constraint, &t->placement->constraints)
+		if (strstr(constraint, "node.id"))
+			return true;
+	return false;
+}
+
 static struct service_spec *service_make(struct services *v, const struct store *view,
 					 const char *name)
 {
@@ -148,8 +170,18 @@ static struct service_spec *service_make(struct services *v, const struct store 
 		secrets_choose(v, view, spec->task.container);
 	spec->task.restart = restart_make(s);
 	service_constrain(s, &spec->task);
+	if (spec->mode.replicated && sim_once_in(s, 3))
+		sticky_choose(s, &spec->labels);
+	if (spec->mode.replicated_job && !v->schedules && sim_once_in(s, 2))
+		*LIST_ADD(&spec->task.placement->constraints) =
+			xasprintf("node.id == n%024u", (unsigned)sim_random(s, SVC_AGENTS));
 	if (!service_is_job(spec)) {
-		spec->update = update_make(s, name, actions[sim_random(s, 3)]);
+		bool gives_up = sim_once_in(s, 5);
+
+		if (gives_up)
+			spec->task.restart->condition = RESTART_NONE;
+		spec->update = update_make(
+			s, name, actions[gives_up && sim_once_in(s, 2) ? 1 : sim_random(s, 3)]);
 		spec->rollback = update_make(s, name, actions[sim_random(s, 2)]);
 	}
 	if (spec->mode.replicated && sim_once_in(s, 2))
@@ -172,10 +204,18 @@ static struct call *service_change(struct user *u, const struct store *view,
 		call->request.id = xstrdup(old->o.id);
 		return call;
 	}
-	if (old->spec.mode.replicated && sim_once_in(s, 6)) {
+	if (old->spec.mode.replicated && sticky_mode_of(&old->spec.labels) == STICKY_OFF &&
+	    sim_once_in(s, 6)) {
 		call = call_new(u->services, CONTROL_SERVICE_REBALANCE);
 		call->request.id = xstrdup(old->o.id);
 		call->request.stop = sim_once_in(s, 4);
+		return call;
+	}
+	if (old->sticky && sim_once_in(s, 4)) {
+		call = call_new(u->services, CONTROL_SERVICE_BIND);
+		call->request.id = xstrdup(old->o.id);
+		call->request.slot = 1 + sim_random(s, SVC_REPLICAS);
+		call->request.target = xasprintf("n%024u", (unsigned)sim_random(s, SVC_AGENTS));
 		return call;
 	}
 	call = call_new(u->services, CONTROL_SERVICE_UPDATE);
@@ -185,6 +225,8 @@ static struct call *service_change(struct user *u, const struct store *view,
 	if (call->request.rollback)
 		return call;
 	spec = call->request.service = table_dup(&service_spec_table, &old->spec);
+	if (spec->mode.replicated && sim_once_in(s, 6))
+		sticky_choose(s, &spec->labels);
 	if (spec->mode.replicated && !sim_once_in(s, 3))
 		*spec->mode.replicated->replicas = sim_random(s, SVC_REPLICAS + 1);
 	else if (u->services->schedules && sim_once_in(s, 2))
@@ -207,6 +249,8 @@ static struct call *service_call(struct user *u, const struct store *view)
 	(void)snprintf(name, sizeof name, "svc%u",
 		       (unsigned)sim_random(u->services->sim, SVC_SERVICES));
 	old = (const struct service *)store_named(view, KIND_SERVICE, name);
+	if (old && job_is_pinned(&old->spec.task) && !sim_once_in(u->services->sim, 20))
+		return NULL; /* leave it alone for long enough to lose its node */
 	if (old)
 		return service_change(u, view, old);
 	call = call_new(u->services, CONTROL_SERVICE_CREATE);
@@ -279,7 +323,8 @@ static struct call *choose_call(struct user *u, const struct store *view)
 		return node_call(u->services, node, false);
 	if (dice == 2)
 		return secret_call(u->services, view);
-	return dice <= 4 ? network_call(u, view) : service_call(u, view);
+	call = dice > 4 ? service_call(u, view) : NULL;
+	return call ? call : network_call(u, view);
 }
 
 /* ---- Sending requests ---- */
@@ -305,8 +350,9 @@ static void ask(struct user *u, struct call *call, struct sim_node *target)
 	struct control_request *r = &call->request;
 
 	u->number = write_ask(v, r);
-	v->writes[u->number].unmarked =
-		r->op == CONTROL_NODE_UPDATE || r->rollback || r->op == CONTROL_SERVICE_REBALANCE;
+	v->writes[u->number].unmarked = r->op == CONTROL_NODE_UPDATE || r->rollback ||
+					r->op == CONTROL_SERVICE_REBALANCE ||
+					r->op == CONTROL_SERVICE_BIND;
 	if (r->service)
 		label(&r->service->labels, u->number);
 	if (r->network)
@@ -342,8 +388,10 @@ static void on_turn(void *arg)
 		next_turn(u);
 }
 
-/* Resumes a paused update. The administrator does this so that the store can converge. */
-
+/*
+ * Resumes a paused update, and lifts the settings under which a slot may stay empty for good. The
+ * administrator does this so that the store can converge.
+ */
 static struct call *resume_call(struct services *v, const struct store *view)
 {
 	const struct service *svc;
@@ -351,14 +399,22 @@ static struct call *resume_call(struct services *v, const struct store *view)
 	struct call *call;
 
 	for (store_walk_kind(&w, view, KIND_SERVICE); (svc = store_walk_next(&w));) {
-		if (svc->pending_delete || !svc->update_status ||
-		    (svc->update_status->state != UPDATE_PAUSED &&
-		     svc->update_status->state != UPDATE_ROLLBACK_PAUSED))
+		bool paused = update_is_open(svc->update_status) &&
+			      !update_is_under_way(svc->update_status);
+		bool gives_up = svc->spec.task.restart->condition == RESTART_NONE &&
+				(paused || service_update_is_over(svc));
+		bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+
+		if (svc->pending_delete || !(paused || gives_up || waits))
 			continue;
 		call = call_new(v, CONTROL_SERVICE_UPDATE);
 		call->request.id = xstrdup(svc->o.id);
 		call->request.version = svc->o.version.index;
 		call->request.service = table_dup(&service_spec_table, &svc->spec);
+		if (gives_up)
+			call->request.service->task.restart->condition = RESTART_ANY;
+		if (waits)
+			strmap_set(&call->request.service->labels, STICKY_LABEL, "prefer");
 		return call;
 	}
 	return NULL;

@@ -94,7 +94,7 @@ static inline void controllers_changed(void *arg, const struct object *old,
 		check_task(c->store, c->advances, (const struct task *)old,
 			   (const struct task *)new);
 	if ((new ? new : old)->kind == KIND_SERVICE)
-		check_service((const struct service *)old, (const struct service *)new);
+		check_service(c->store, (const struct service *)old, (const struct service *)new);
 	for (int i = 0; i < CONTROLLERS; i++)
 		controller_event(c->controller[i], c->store, old, new);
 }

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "unit/manager/data_rules.h"
 #include "unit/test.h"
 
 #include <inttypes.h>
@@ -13,6 +14,12 @@
 
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
+
+static inline void check_rule(const struct object *o, const char *broken)
+{
+	if (broken)
+		fail_msg("%s %s: %s", object_kind_name(o->kind), o->id, broken);
+}
 
 static inline void check_task(const struct store *s, bool advances, const struct task *old,
 			      const struct task *new)
@@ -22,6 +29,8 @@ static inline void check_task(const struct store *s, bool advances, const struct
 			    old->status.state < TASK_ASSIGNED || !store_node(s, old->node));
 		return;
 	}
+	check_rule(&new->o, job_rule_broken(s, old, new));
+	check_rule(&new->o, binding_rule_broken(s, old, new));
 	if (!old) {
 		assert_true(new->status.state <= (advances ? TASK_ASSIGNED : TASK_NEW));
 		return;
@@ -37,8 +46,11 @@ static inline void check_task(const struct store *s, bool advances, const struct
 }
 
 /* A finished update never resumes, whatever happens to nodes and tasks. Only users start one. */
-static inline void check_service(const struct service *old, const struct service *new)
+static inline void check_service(const struct store *s, const struct service *old,
+				 const struct service *new)
 {
+	if (new)
+		check_rule(&new->o, update_rule_broken(s, old, new));
 	if (old && new && old->update.number == new->update.number && service_update_is_over(old) &&
 	    !service_update_is_over(new))
 		fail_msg("service %s: an update that was over goes on", new->o.id);

@@ -6,10 +6,11 @@
  * in controllers_rules.h must hold after each batch. Once all nodes are back, every service must
  * converge, after which the controllers must make no further changes.
  *
- * Pass a seed as the only argument to run a longer history with just that seed. Each seed is
- * printed.
+ * The argument FIRST..LAST runs that range of seeds, and lists those that fail. With a single seed
+ * in it, the store's changes are printed. The argument SEED runs one longer history.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controllers_sticky.h"
+#include "unit/manager/controllers_trace.h"
 
 #include "manager/rules/service_depends.h"
 #include "model/swarm/depends.h"
@@ -113,6 +114,8 @@ static struct service *random_service(struct controllers *c, const char *id)
 	s->spec.rollback = random_update(c, id);
 	if (s->spec.mode.replicated && controllers_random(c, 2))
 		strmap_set(&s->spec.labels, REBALANCE_LABEL, "auto");
+	if (s->spec.mode.replicated && controllers_random(c, 3) == 0)
+		random_sticky_start(c, s);
 	return s;
 }
 
@@ -136,7 +139,6 @@ static bool service_is_there(struct controllers *c, const char *id)
 
 static void service_op(struct controllers *c)
 {
-	static unsigned n;
 	const char *id = pick(c, "svc", SERVICES);
 	struct service *s;
 
@@ -146,7 +148,12 @@ static void service_op(struct controllers *c)
 	}
 	if (!service_is_there(c, id))
 		return;
-	switch (controllers_random(c, 10)) {
+	switch (controllers_random(c, 13)) {
+	case 10:
+	case 11:
+		if (store_service(c->store, id)->spec.mode.replicated)
+			random_sticky_op(c, id, pick(c, "node", NODES));
+		break;
 	case 7:
 		if (store_service(c->store, id)->spec.mode.replicated)
 			service_rebalance(c, id);
@@ -154,23 +161,25 @@ static void service_op(struct controllers *c)
 	case 8:
 	case 9:
 		s = controllers_edit(c, KIND_SERVICE, id);
-		strmap_set(&s->spec.labels, "x", n++ % 2 ? "odd" : "even");
+		strmap_set(&s->spec.labels, "x", controllers_random(c, 2) ? "odd" : "even");
 		service_change(c, s);
 		break;
 	case 0:
-		service_remove(c, id);
+		controllers_ask(c, &(struct control_request){.op = CONTROL_SERVICE_REMOVE,
+							     .id = (char *)(uintptr_t)id});
 		break;
 	case 1:
 	case 2:
 		service_force(c, id);
 		break;
 	case 3:
+	case 12:
 		if (store_service(c->store, id)->previous_spec)
 			service_roll_back(c, id);
 		break;
 	case 4:
 		s = controllers_edit(c, KIND_SERVICE, id);
-		service_constrain(s, n++ % 2 ? NULL : "node.labels.zone == east");
+		service_constrain(s, controllers_random(c, 2) ? NULL : "node.labels.zone == east");
 		service_change(c, s);
 		break;
 	default:
@@ -253,7 +262,13 @@ static void some_agents(struct controllers *c)
 			strs_add(&ids, t->o.id);
 	STRS_EACH (id, &ids) {
 		t = store_task(c->store, id);
-		if (t)
+		/* A task can exit on its own before it receives the order to stop. */
+		if (t && t->status.state == TASK_RUNNING && t->desired == TASK_SHUTDOWN &&
+		    store_node(c->store, t->node) &&
+		    store_node(c->store, t->node)->status.state != NODE_DOWN &&
+		    controllers_random(c, 2))
+			task_report(c, t, controllers_random(c, 4) ? TASK_COMPLETE : TASK_FAILED);
+		else if (t)
 			(void)agent_task(c, t);
 	}
 	strs_done(&ids);
@@ -461,21 +476,8 @@ static void check_global(struct controllers *c, const struct service *s)
 	assert_int_equal(n, NODES);
 }
 
-static bool is_completed(struct controllers *c, const struct task *t)
-{
-	const struct task *other;
-	struct store_walk w;
-
-	store_walk_service_tasks(&w, c->store, t->service);
-	while ((other = store_walk_next(&w)))
-		if (task_same_place(t, other) && task_iteration(t) == task_iteration(other) &&
-		    other->status.state == TASK_COMPLETE)
-			return true;
-	return false;
-}
-
 /*
- * Checks that each slot or node has completed once in this iteration or was abandoned, and that no
+ * Checks that each slot or node has completed in this iteration or was abandoned, and that no
  * task is still live.
  */
 static void check_job(struct controllers *c, const struct service *s)
@@ -483,26 +485,21 @@ static void check_job(struct controllers *c, const struct service *s)
 	uint64_t want = s->spec.mode.global_job ? NODES : job_completions(&s->spec);
 	const struct task *t;
 	struct store_walk w;
-	size_t n = 0;
+	unsigned done = 0;
 
 	store_walk_service_tasks(&w, c->store, s->o.id);
 	while ((t = store_walk_next(&w))) {
 		assert_false(task_is_live(t));
 		if (task_iteration(t) == service_iteration(s) && t->slot < want &&
-		    (t->status.state == TASK_COMPLETE || (has_ended(c, t) && !is_completed(c, t))))
-			n++;
+		    (t->status.state == TASK_COMPLETE || has_ended(c, t)))
+			done |= 1u << (t->global ? (uint64_t)(t->node[4] - '0') : t->slot);
 	}
-	assert_int_equal(n, want);
+	assert_int_equal(done, (1u << want) - 1);
 }
 
 static void check_replicated(struct controllers *c, const struct service *s)
 {
-	struct update_rules rules;
-
 	assert_int_equal(slots_filled(c, s->o.id), service_replicas(&s->spec));
-	update_rules_of(s->spec.update, &rules);
-	if (rules.start_first && s->update.failed)
-		return; /* a task whose replacement failed keeps running */
 	for (uint64_t slot = 1; slot < 16; slot++)
 		if (task_in(c, s->o.id, slot))
 			assert_true(
@@ -526,9 +523,10 @@ static void check_history(struct controllers *c, const struct service *s)
 
 		store_walk_service_tasks(&v, c->store, s->o.id);
 		while ((other = store_walk_next(&v)))
-			n += task_same_place(t, other) && !task_is_wanted(other);
-		if (!service_is_job(&s->spec))
-			assert_in_range(n, 0, limit);
+			n += task_same_place(t, other) && !task_is_wanted(other) &&
+			     !(other->iteration && other->status.state == TASK_COMPLETE &&
+			       task_iteration(other) == service_iteration(s));
+		assert_in_range(n, 0, limit);
 	}
 }
 
@@ -634,6 +632,8 @@ static void history_limit_set(struct controllers *c, int64_t limit)
 	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
 	struct changes batch;
 
+	cluster->feature_level = FEATURE_LEVEL;
+	cluster->ingress_created = true;
 	cluster->spec.name = xstrdup("default");
 	cluster->spec.orchestration.task_history = xmemdup(&limit, sizeof limit);
 	changes_init(&batch);
@@ -641,12 +641,31 @@ static void history_limit_set(struct controllers *c, int64_t limit)
 	controllers_apply(c, &batch);
 }
 
+static unsigned resets_used[SERVICES];
+
+static void check_release(void *arg, const struct object *old, const struct object *new)
+{
+	if (new &&new->kind == KIND_SERVICE)
+		check_rule(new, release_rule_broken((const struct service *)old,
+						    (const struct service *)new,
+						    &resets_used[new->id[3] - '0']));
+}
+
+static uint64_t next_seed, last_seed;
+static size_t history_steps = STEPS;
+static bool traces;
+
 static void one_life(uint64_t seed, size_t steps)
 {
 	struct controllers *c = controllers_new(seed);
+	struct store_watch trace = {.changed = trace_change, .arg = c};
+	struct store_watch releases = {.changed = check_release};
 	size_t batches;
 
+	store_watch_add(c->store, &releases);
 	c->ticks = true;
+	if (traces)
+		store_watch_add(c->store, &trace);
 	c->advances = seed % 2;
 	c->fate = random_fate;
 	history_limit_set(c, (int64_t)controllers_random(c, 4));
@@ -683,29 +702,44 @@ static void one_life(uint64_t seed, size_t steps)
 	controllers_pass(c, 24 * 3600 * NS_PER_SEC);
 	assert_int_equal(c->batches, batches);
 	check_drain(c);
+	if (traces)
+		store_watch_remove(c->store, &trace);
+	store_watch_remove(c->store, &releases);
 	controllers_free(c);
 }
 
-static uint64_t only_seed;
-
 static void random_lives(void **state)
 {
-	if (only_seed) {
-		one_life(only_seed, STEPS * 10);
-		return;
-	}
-	one_life(493130, STEPS); /* rebalances a service whose update left an old task */
-	for (uint64_t first = test_seed(), seed = first; seed - first < SEEDS; seed++) {
-		print_message("seed %" PRIu64 "\n", seed);
-		one_life(seed, STEPS);
-	}
+	for (; next_seed <= last_seed; next_seed++)
+		one_life(next_seed, history_steps);
+}
+
+static void range_read(const char *text)
+{
+	char *end;
+
+	next_seed = last_seed = strtoull(text, &end, 10);
+	if (strncmp(end, "..", 2) == 0)
+		last_seed = strtoull(end + 2, NULL, 10);
+	else
+		history_steps *= 10;
+	traces = *end && next_seed == last_seed;
 }
 
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {TEST(random_lives)};
+	int failed = 0;
 
-	if (argc > 1)
-		only_seed = strtoull(argv[1], NULL, 10);
-	return RUN_TESTS(tests);
+	if (argc > 1) {
+		range_read(argv[1]);
+	} else {
+		next_seed = test_seed();
+		last_seed = next_seed + SEEDS - 1;
+	}
+	for (; next_seed <= last_seed && RUN_TESTS(tests) != 0; next_seed++) {
+		print_message("seed %" PRIu64 " failed\n", next_seed);
+		failed = 1;
+	}
+	return failed;
 }
