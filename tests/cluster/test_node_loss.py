@@ -105,7 +105,7 @@ def test_a_binding_outlives_its_service_until_the_volume_is_removed(make_cluster
 @pytest.mark.parametrize("replaced", [False, True])
 def test_a_job_that_completes_on_a_lost_node_counts_once(make_cluster, replaced):
     swarm = make_cluster(1, 1)
-    swarm.fast_heartbeats()
+    swarm.fast_heartbeats("m1")
     succeed(swarm, "m1", "node", "update", "--availability", "pause", "m1")
     succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--name", "job", "--mode",
             "replicated-job", IMAGE, "sh", "-c", "trap 'exit 0' USR1; sleep 600 & wait")

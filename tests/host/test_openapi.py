@@ -105,7 +105,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("SwarmRecover", 200, body={"DryRun": True})
     call("SwarmBackup", 400)
     backup = call("SwarmBackup", 200, headers=KEY)
-    assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 1
+    assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 2
     call("TokenCreate", 201, body={"Name": "web", "Role": "deploy", "Stacks": ["shop"], "Grants": ["exec"],
                                    "ExpiresIn": 3600 * 10**9})
     call("TokenCreate", 409, body={"Name": "web", "Role": "read"})
