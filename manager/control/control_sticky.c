@@ -69,6 +69,11 @@ void control_node_volumes(struct control *c, struct node *n)
 		(const struct node_volumes *)store_get(c->view, KIND_NODE_VOLUMES, n->o.id);
 	struct node_volumes *cur;
 
+	/* A node that was just upgraded may connect before it has listed its volumes. */
+	if (!reported && n->description.feature_level >= FEATURE_STICKY_BINDINGS &&
+	    store_node(c->view, n->o.id)->description.feature_level < FEATURE_STICKY_BINDINGS)
+		reported =
+			table_dup(&sticky_volumes_table, &(struct sticky_volumes){.unknown = true});
 	if (!reported)
 		return;
 	cur = object_new(KIND_NODE_VOLUMES, n->o.id, c->now_ns);

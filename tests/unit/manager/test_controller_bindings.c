@@ -345,6 +345,28 @@ static void labels_without_effect_cause_warnings(void **state)
 	controllers_free(c);
 }
 
+static void an_upgraded_node_keeps_its_bindings_until_it_has_reported(void **state)
+{
+	struct controllers *c = cluster(1);
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+	struct node_description upgraded = {.feature_level = FEATURE_LEVEL};
+
+	n->description.feature_level = FEATURE_STICKY_BINDINGS - 1;
+	controllers_update(c, n);
+	service_rm(c, DB);
+	controllers_pass(c, DAY);
+	assert_ok(ask(c, (struct control_request){.op = CONTROL_NODE_SEEN,
+						  .id = (char *)"n1",
+						  .description = &upgraded}),
+		  &last);
+	controllers_pass(c, MINUTE);
+	assert_int_equal(store_count(c->store, KIND_BINDINGS), 1);
+	volumes_report(c, "n1", NULL, 0);
+	(void)controllers_quiet(c);
+	assert_int_equal(store_count(c->store, KIND_BINDINGS), 0);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -356,6 +378,7 @@ int main(void)
 		TEST(bindings_that_no_report_can_confirm_expire),
 		TEST(a_token_affects_only_the_bindings_of_its_stack),
 		TEST(labels_without_effect_cause_warnings),
+		TEST(an_upgraded_node_keeps_its_bindings_until_it_has_reported),
 	};
 
 	return RUN_TESTS(tests);
