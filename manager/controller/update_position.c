@@ -120,7 +120,7 @@ static void wanted_pair(const struct position_look *l, const struct slot *slot,
 		*ret_old = NULL;
 	/* A new task that exited or timed out, and that this run does not monitor, is given up. */
 	if (*ret_new && *ret_old && !is_mine(l, *ret_new) &&
-	    (task_has_finished(*ret_new) || ((*ret_new)->update && (*ret_new)->update->failed)))
+	    (!task_is_live(*ret_new) || ((*ret_new)->update && (*ret_new)->update->failed)))
 		*ret_new = NULL;
 }
 

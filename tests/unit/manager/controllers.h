@@ -56,8 +56,9 @@ struct controllers {
 	size_t batches, changes; /* produced by controllers */
 	const char *speaker;     /* the controller whose batch is being applied, or NULL */
 	struct strs addresses;   /* scratch space for the checks */
-	bool ticks;              /* advance the clock by 1 ns after each batch */
-	bool advances;     /* tasks may be allocated and placed in the batch that creates them */
+	bool measured; /* skip the check that walks a job's tasks, which would distort the work */
+	bool ticks;    /* advance the clock by 1 ns after each batch */
+	bool advances; /* tasks may be allocated and placed in the batch that creates them */
 	bool many_leaders; /* simulate a leader change after each controller's batch */
 	/*
 	 * Returns the state that a task's agent reports next. If NULL, tasks run and jobs complete.
@@ -93,6 +94,9 @@ static inline void controllers_changed(void *arg, const struct object *old,
 	if ((new ? new : old)->kind == KIND_TASK)
 		check_task(c->store, c->advances, (const struct task *)old,
 			   (const struct task *)new);
+	if (new &&new->kind == KIND_TASK && !c->measured)
+		check_rule(new, job_rule_broken(c->store, (const struct task *)old,
+						(const struct task *)new));
 	if ((new ? new : old)->kind == KIND_SERVICE)
 		check_service(c->store, (const struct service *)old, (const struct service *)new);
 	for (int i = 0; i < CONTROLLERS; i++)

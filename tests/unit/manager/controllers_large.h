@@ -44,6 +44,7 @@ static inline struct large *large_new(size_t nodes)
 
 	l->c = controllers_new(1);
 	l->c->advances = true;
+	l->c->measured = true;
 	l->c->fate = large_fate;
 	l->watch = (struct store_watch){.changed = large_changed, .arg = l};
 	store_watch_add(l->c->store, &l->watch);

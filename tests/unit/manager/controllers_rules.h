@@ -29,7 +29,6 @@ static inline void check_task(const struct store *s, bool advances, const struct
 			    old->status.state < TASK_ASSIGNED || !store_node(s, old->node));
 		return;
 	}
-	check_rule(&new->o, job_rule_broken(s, old, new));
 	check_rule(&new->o, binding_rule_broken(s, old, new));
 	if (!old) {
 		assert_true(new->status.state <= (advances ? TASK_ASSIGNED : TASK_NEW));

@@ -411,6 +411,13 @@ static bool is_abandoned(const struct task *t)
 	return t->move && t->move->failed && !t->move->up;
 }
 
+/* A rollback stops an update's start-first task, and keeps the task that it was to replace. */
+static bool is_rolled_back(const struct service *s, const struct task *t)
+{
+	return t->update && !t->update->up && !task_is_wanted(t) &&
+	       t->template_version != s->template_version;
+}
+
 /* Returns true if the task is the last of its slot or node, and its policy allows no restart. */
 static bool has_ended(struct controllers *c, const struct task *t)
 {
@@ -429,7 +436,7 @@ static bool has_ended(struct controllers *c, const struct task *t)
 	while ((other = store_walk_next(&w)))
 		if (task_same_place(t, other) && task_iteration(t) == task_iteration(other) &&
 		    other->desired != TASK_REMOVE && other->o.created > t->o.created &&
-		    !is_abandoned(other))
+		    !is_abandoned(other) && !is_rolled_back(s, other))
 			return false;
 	return true;
 }

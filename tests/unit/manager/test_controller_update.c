@@ -689,6 +689,28 @@ static void a_slot_whose_two_tasks_are_drained_together_is_refilled(void **state
 	controllers_free(c);
 }
 
+static void a_rollback_replaces_an_old_task_that_was_displaced(void **state)
+{
+	struct controllers *c = three_nodes();
+	struct task *old;
+
+	web_add(c, 1, update_make(1, "pause", "start-first"),
+		update_make(1, "pause", "start-first"));
+	c->now += NS_PER_SEC;
+	old = object_clone(&task_in(c, "web", 1)->o);
+	c->fate = bad_never_start;
+	service_force(c, "web");
+	(void)controllers_quiet(c);
+	old->status.state = TASK_REJECTED;
+	old->displaced = true;
+	controllers_update(c, old);
+	service_roll_back(c, "web");
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_state(c, UPDATE_ROLLBACK_COMPLETED, "rollback completed");
+	assert_int_equal(count_bad(c, false), 1);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -715,6 +737,7 @@ int main(void)
 		TEST(a_drain_stops_an_old_task_whose_moves_have_failed_before),
 		TEST(a_longer_monitor_period_does_not_apply_to_a_finished_update),
 		TEST(a_slot_whose_two_tasks_are_drained_together_is_refilled),
+		TEST(a_rollback_replaces_an_old_task_that_was_displaced),
 	};
 
 	return RUN_TESTS(tests);
