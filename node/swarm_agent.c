@@ -108,6 +108,9 @@ static void on_describe(void *arg, struct session_open *ret)
 	ret->assigned_version = worker_assigned_version(s->worker);
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
+	if (volume_reporter_get(s->volumes))
+		ret->description.volumes =
+			table_dup(&sticky_volumes_table, volume_reporter_get(s->volumes));
 	/* Report the overlay table versions that we have, so that the manager sends only deltas. */
 	for (size_t i = 0; i < n; i++)
 		known_add(s, all[i]->id, ret);
@@ -454,6 +457,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	engine_disk_watch(s->config.engine, on_host_changed, s);
+	s->volumes = volume_reporter_new(s->config.loop, s->config.engine, on_host_changed, s);
 	engine_trace_attach(s->config.engine, on_trace_send, s);
 	swarm_call_start(s);
 	return 0;

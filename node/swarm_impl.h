@@ -12,6 +12,7 @@
 #include "agent/session/measure.h"
 #include "agent/session/session.h"
 #include "agent/session/usage_reporter.h"
+#include "agent/session/volume_reporter.h"
 #include "agent/worker/runner_engine.h"
 #include "agent/worker/worker.h"
 #include "node/swarm.h"
@@ -124,6 +125,7 @@ struct swarm {
 	struct data_execs *execs;
 	struct measurer *measurer;
 	struct usage_reporter *usage;
+	struct volume_reporter *volumes;
 	struct recovering *recovering; /* set while the components stop for a recovery */
 	struct joining *joining;       /* set while a join request is in progress */
 	unsigned reads; /* pending log reads, joins and restores, which delay freeing the swarm */

@@ -26,6 +26,7 @@ static const struct audited {
 	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate", NULL},
 	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete", NULL},
 	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance", NULL},
+	[CONTROL_SERVICE_BIND] = {KIND_SERVICE, 200, "ServiceBind", NULL},
 	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate", NULL},
 	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete", NULL},
 	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate", NULL},
@@ -124,6 +125,10 @@ static void change_describe(const struct control_request *r, const void *old, co
 		return;
 	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_UPDATE)
 		service_describe(old, cur, ret);
+	else if (r->op == CONTROL_SERVICE_BIND)
+		(void)buf_addf(
+			item(ret), "slot %" PRIu64 " to node %s", r->slot,
+			str_or_empty(sticky_node(((const struct service *)cur)->sticky, r->slot)));
 	else if (r->op == CONTROL_NODE_UPDATE && old)
 		node_describe(old, cur, ret);
 	else if (r->op == CONTROL_CLUSTER_UPDATE && old)

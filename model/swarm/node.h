@@ -67,6 +67,8 @@ struct node_description {
 	bool disk_unwritable;      /* it cannot create files, and gets no new tasks */
 	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 from earlier releases */
 	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
+	/* NULL means unchanged. Only older leaders store it here; see struct node_volumes. */
+	struct sticky_volumes *volumes;
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;

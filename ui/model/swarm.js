@@ -93,14 +93,15 @@ function globalNodes(service, tasks) {
 }
 
 /**
- * For a job, `has` counts the completed tasks of its latest run.
+ * For a job, `has` counts the completed slots or nodes of its latest run.
  * @param {Service} service
  */
 export function replicas(service) {
   const { Mode } = service.Spec;
   const job = Boolean(Mode.ReplicatedJob || Mode.GlobalJob);
   const tasks = tasksOf(service.ID).filter(t => !job || t.JobIteration?.Index === service.JobStatus?.JobIteration.Index);
-  const has = tasks.filter(job ? t => t.Status.State === "complete" : isRunning).length;
+  const completed = tasks.filter(t => t.Status.State === "complete").map(t => Mode.GlobalJob ? t.NodeID : t.Slot);
+  const has = job ? new Set(completed).size : tasks.filter(isRunning).length;
   const wants = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions
     ?? (job ? new Set(tasks.map(t => t.NodeID)).size : globalNodes(service, tasks));
   return { job, tasks, has, wants };
