@@ -11,10 +11,11 @@ FILE_LINES = 800
 FUNCTION_LINES = 70
 OPENING_LINES = 3
 SOURCES = (".c", ".h", ".py", ".sh", ".txt", ".cmake")
+REGISTER = "field_numbers.txt"  # data, with a line for each field that was ever stored
 
 
 def is_source(path):
-    return path.suffix in SOURCES or path.parts[0] == "deploy"
+    return path.name != REGISTER and (path.suffix in SOURCES or path.parts[0] == "deploy")
 
 
 def long_files(root):
