@@ -120,6 +120,32 @@ uv_loop_t *engine_loop(struct engine *e)
 	return &F.loop;
 }
 
+struct fake_work {
+	uv_work_t work;
+	void (*run)(void *arg), (*done)(void *arg);
+};
+
+static void fake_work_run(uv_work_t *work)
+{
+	container_of(work, struct fake_work, work)->run(work->data);
+}
+
+static void fake_work_done(uv_work_t *work, int status)
+{
+	struct fake_work *w = container_of(work, struct fake_work, work);
+
+	w->done(work->data);
+	free(w);
+}
+
+void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+{
+	struct fake_work *w = xcalloc(1, sizeof *w);
+
+	*w = (struct fake_work){.work.data = arg, .run = run, .done = done};
+	assert_int_equal(uv_queue_work(&F.loop, &w->work, fake_work_run, fake_work_done), 0);
+}
+
 int engine_container_find(struct engine *e, const char *ref, struct container **ret,
 			  struct err *err)
 {
