@@ -1,4 +1,4 @@
-"""A rolling upgrade from the programs of the last release, and what the swarm refuses until it is complete."""
+"""A rolling upgrade from the programs of each release, and what the swarm refuses until it is complete."""
 
 import base64
 import shutil
@@ -7,10 +7,11 @@ import subprocess
 import outside
 import pytest
 from managerlib import set_role
-from swarmlib import BIN, Refused
+from swarmlib import BIN, IMAGE, Refused
 from waiting import wait_for
 
-RELEASE = "c94a4e5"
+PREVIOUS_RELEASE = "4b21d13e"  # 0.2.0
+RELEASE_0_1 = "c94a4e5"
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
 
@@ -22,20 +23,91 @@ def install(source, target):
         shutil.copy(program, target)
 
 
+def restart(swarm, node, web):
+    """Restarts a daemon with the installed programs. The service's tasks must stay, and new ones must start."""
+    tasks = swarm.running("m1", web)
+    swarm.kill_now(node)
+    swarm.wait_ended(node)
+    swarm.tool("start", node)
+    swarm.leader()
+    swarm.wait_running("m1", swarm.service("m1", f"after-{node}", 5), 5)
+    assert swarm.running("m1", web) == tasks
+
+
+def run_client(swarm, *args, node="m3"):
+    """Runs this version's client, by default on the first manager to be upgraded."""
+    return swarm.tool("in", node, str(BIN / "shoal"), *args, check=False)
+
+
+def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_manager(make_cluster, tmp_path):
+    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(3, 2, shoald=tmp_path / "shoald")
+
+    def succeed(*args, **where):
+        done = run_client(swarm, *args, **where)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def kept_on_w1():
+        return {c["Id"] for c in swarm.containers("w1", everything=True)}, succeed("volume", "ls", "-q", node="w1")
+
+    web = swarm.service("m1", "web", 5)
+    create = ("service", "create", "--detach", "--no-resolve-image", "--stop-grace-period", "0s")
+    succeed(*create, "--name", "db", "--label", "shoal.placement.sticky=true", "--constraint", "node.role==worker",
+            "--mount", "type=volume,source=data,target=/data", IMAGE)
+    succeed(*create, "--name", "job", "--mode", "replicated-job", "--constraint", "node.hostname==w1",
+            "--mount", "type=volume,target=/anonymous", IMAGE, "echo", "done")
+    succeed("token", "create", "ci", "--role", "deploy", "--stack", "shop")
+    swarm.wait_running("m1", web, 5)
+    db, = swarm.wait_running("m1", "db", 1)
+    wait_for("the job's end", lambda: [t for t in swarm.tasks("m1", "job", running=False)
+                                       if t["Status"]["State"] == "complete"])
+    succeed("swarm", "backup", "--key-file", str(tmp_path / "key"), str(tmp_path / "backup"))
+    containers, volumes = kept_on_w1()
+    home = swarm.node_name(db["NodeID"], "m1")
+    install(BIN, tmp_path)
+
+    for node in ("m3", "w1", "m1"):
+        restart(swarm, node, web)
+        error = run_client(swarm, "service", "bind", "db.1", home).stderr
+        assert any(reason in error for reason in ("newer version", "older", "upgrade")), error
+    restart(swarm, "m2", web)
+    wait_for("all managers to report their version",
+             lambda: run_client(swarm, "service", "bind", "db.1", home).returncode == 0)
+    with pytest.raises(Refused, match="version"):
+        set_role(swarm, "m1", "w2", "manager")
+    restart(swarm, "w2", web)
+
+    assert [t["ID"] for t in swarm.tasks("m1", "db")] == [db["ID"]]
+    assert containers <= kept_on_w1()[0] and volumes == kept_on_w1()[1]
+    assert succeed("service", "logs", "--raw", "job") == "done\n"
+    assert "ci" in succeed("token", "ls").split()
+    succeed("service", "rm", "job")
+    wait_for("the removal of a container that the release created", lambda: not containers <= kept_on_w1()[0])
+    for node in swarm.nodes:
+        assert not swarm.get(node, "/info")["Swarm"]["Error"]
+
+    succeed("swarm", "leave", "--force", node="w2")
+    succeed("swarm", "restore", "--availability", "drain", "--advertise-addr", "10.200.1.2", "--key-file",
+            str(tmp_path / "key"), str(tmp_path / "backup"), node="w2")
+    wait_for("the services of the release's backup",
+             lambda: sorted(s["Spec"]["Name"] for s in swarm.get("w2", "/services")) == ["db", "job", "web"])
+
+
 def secret(text):
     return {"Name": "key", "Labels": {"shoal.rotate": "true"}, "Data": base64.b64encode(text).decode()}
 
 
-def test_the_release_serves_no_tls():
+def test_release_0_1_serves_no_tls():
     """It could not check tokens, so it must not start with the settings that a swarm with tokens has."""
     for flag in ("--tls", "--tlsverify", "--tls-swarm", "--read-only-socket=/run/read.sock"):
-        done = subprocess.run([outside.release_programs(RELEASE) / "shoald", "--validate", flag], timeout=60,
+        done = subprocess.run([outside.release_programs(RELEASE_0_1) / "shoald", "--validate", flag], timeout=60,
                               capture_output=True, text=True, check=False)
         assert done.returncode and flag.partition("=")[0] in done.stderr
 
 
-def test_tasks_survive_and_new_features_wait_for_the_last_node(make_cluster, tmp_path):
-    install(outside.release_programs(RELEASE), tmp_path)
+def test_from_0_1_tasks_survive_and_new_features_wait_for_the_last_node(make_cluster, tmp_path):
+    install(outside.release_programs(RELEASE_0_1), tmp_path)
     swarm = make_cluster(3, 2, shoald=tmp_path / "shoald")
     web = swarm.service("m1", "web", 5)
     swarm.wait_running("m1", web, 5)
@@ -43,17 +115,9 @@ def test_tasks_survive_and_new_features_wait_for_the_last_node(make_cluster, tmp
     tasks = swarm.running("m1", web)
     install(BIN, tmp_path)
 
-    def upgrade(node):
-        swarm.kill_now(node)
-        swarm.wait_ended(node)
-        swarm.tool("start", node)
-        swarm.leader()
-        swarm.wait_running("m1", swarm.service("m1", f"after-{node}", 5), 5)
-        assert swarm.running("m1", web) == tasks
-
     def shoal(*args):
-        """Runs this version's client on the first manager to be upgraded, and returns its error or ""."""
-        done = swarm.tool("in", "m3", str(BIN / "shoal"), *args, check=False)
+        """Returns the client's error, or ""."""
+        done = run_client(swarm, *args)
         return done.stderr if done.returncode else ""
 
     def secret_rotate():
@@ -65,21 +129,21 @@ def test_tasks_survive_and_new_features_wait_for_the_last_node(make_cluster, tmp
     rotate = ("swarm", "ca", "--rotate", "--quiet")
 
     for node in ("m3", "w1", "m1"):
-        upgrade(node)
+        restart(swarm, node, web)
         for command in (token, autolock, rotate):
             error = shoal(*command)
             assert any(reason in error for reason in ("newer version", "older", "not implemented")), error
         with pytest.raises(Refused):
             secret_rotate()
 
-    upgrade("m2")
+    restart(swarm, "m2", web)
     wait_for("all managers to report their version", lambda: not shoal(*token))
     secret_rotate()
     assert swarm.node_id("w2") in shoal(*rotate)
     with pytest.raises(Refused, match="version"):
         set_role(swarm, "m1", "w2", "manager")
 
-    upgrade("w2")
+    restart(swarm, "w2", web)
     wait_for("a root rotation", lambda: not shoal(*rotate), 60)
     assert not shoal(*autolock)
     assert swarm.running("m1", web) == tasks
