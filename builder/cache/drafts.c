@@ -180,17 +180,27 @@ static int draft_copy(struct build_lease *lease, const struct cache_layer *draft
 		dir, kind, ret_size, e);
 }
 
+/* Links the draft to its copy. A link that it had before a fresh copy leads to an evicted one. */
+static int copy_attach(const struct build_cache *cache, const struct lease_copy *copy,
+		       struct err *e)
+{
+	auto_free char *link = layer_path(cache, copy->draft, copy_link(copy->whole));
+	auto_free char *target =
+		xasprintf("../../build-cache/" CACHE_DIRS "%s", strrchr(copy->dir->path, '/'));
+
+	if ((copy->dir->fresh && unlink(link) < 0 && errno != ENOENT) ||
+	    (symlink(target, link) < 0 && errno != EEXIST))
+		return err_sys(e, "cannot create %s", link);
+	return 0;
+}
+
 static int copy_fill(struct build_lease *lease, const struct lease_copy *copy,
 		     struct cancel *cancel, struct err *e)
 {
-	auto_free char *link = layer_path(lease->cache, copy->draft, copy_link(copy->whole));
-	auto_free char *target =
-		xasprintf("../../build-cache/" CACHE_DIRS "%s", strrchr(copy->dir->path, '/'));
 	int rc;
 
 	if (mkdirat(copy->dir->fd, "diff", 0755) < 0 ||
-	    fchmodat(copy->dir->fd, "diff", 0755, 0) < 0 || (unlink(link) < 0 && errno != ENOENT) ||
-	    symlink(target, link) < 0)
+	    fchmodat(copy->dir->fd, "diff", 0755, 0) < 0)
 		return err_sys(e, "cannot prepare %s", copy->dir->path);
 	rc = draft_copy(lease, copy->draft, copy->dir->fd,
 			copy->whole ? LAYER_COPY_EXACT : LAYER_COPY_LISTED, cancel,
@@ -204,13 +214,15 @@ static int copy_open(struct build_lease *lease, struct lease_copy copy, struct c
 		     struct err *e)
 {
 	const struct cached_layer *stored = &copy.draft->stored;
-	auto_free char *key = xasprintf("%lld %s %s", (long long)stored->number, stored->chain,
-					copy_link(copy.whole));
+	/* Each build may stack a draft again, with the same ID and times but a new number. */
+	auto_free char *key = xasprintf("%s %s", stored->chain, copy_link(copy.whole));
 	auto_free char *description = xasprintf("exact file times for layer %s", stored->diff_id);
 	const struct cache_dir_options options = {CACHE_DIR_TIMES, key, description,
 						  .sharing = CACHE_SHARED};
 	int rc = cache_dir_open(lease, &options, cancel, &copy.dir, e);
 
+	if (rc == 0)
+		rc = copy_attach(lease->cache, &copy, e);
 	if (rc == 0 && copy.dir->fresh)
 		rc = copy_fill(lease, &copy, cancel, e);
 	if (rc < 0) {

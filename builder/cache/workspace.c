@@ -312,7 +312,9 @@ int lease_stack(struct build_lease *lease, const struct build_state *parent,
 	}
 	if (rc < 0)
 		return rc;
-	state.created_ns = top->created_ns;
+	/* A cached layer may be older than its new parent, and lease_import() needs the later time.
+	 */
+	state.created_ns = MAX_OF(top->created_ns, parent->created_ns);
 	*ret = state;
 	return 0;
 }
