@@ -81,23 +81,26 @@ static int call_error(const struct call *c, struct err *e)
 
 enum share_state { SHARE_FREE, SHARE_BUSY, SHARE_STALLED };
 
-/* The caller holds the lock. */
-static enum share_state share_state_of(const struct call *c, const char *share)
+/*
+ * A call that waits for a full share inherits the progress of the calls in it, so that it does not
+ * time out while they work. The caller holds the lock.
+ */
+static enum share_state share_check(struct call *c, const char *share)
 {
-	uint64_t latest_ms = 0;
-	unsigned n = 0;
+	unsigned n = 0, working = 0;
 
 	for (const struct call *other = calls; other; other = other->next) {
 		if (!other->share || strcmp(other->share, share) != 0)
 			continue;
 		if (other->abandoned && strcmp(other->path, c->path) == 0)
 			return SHARE_STALLED;
-		latest_ms = MAX_OF(latest_ms, other->step_ms);
+		c->step_ms = MAX_OF(c->step_ms, other->step_ms);
+		working += !other->abandoned;
 		n++;
 	}
 	if (n < LIMIT_MOUNT_CALLS)
 		return SHARE_FREE;
-	return clock_mono_ms() - latest_ms < LIMIT_MOUNT_STALL_MS ? SHARE_BUSY : SHARE_STALLED;
+	return working ? SHARE_BUSY : SHARE_STALLED;
 }
 
 /* Moves the call to the share of the file system at `mount`. Returns 0 or -EAGAIN. */
@@ -108,7 +111,7 @@ static int share_enter(struct call *c, const char *share, const char *mount)
 	pthread_mutex_lock(&calls_lock);
 	free(TAKE_PTR(c->share));
 	(void)snprintf(c->mount, sizeof c->mount, "%.159s", mount);
-	while ((state = c->abandoned ? SHARE_STALLED : share_state_of(c, share)) == SHARE_BUSY) {
+	while ((state = c->abandoned ? SHARE_STALLED : share_check(c, share)) == SHARE_BUSY) {
 		pthread_mutex_unlock(&calls_lock);
 		(void)poll(NULL, 0, SHARE_POLL_MS);
 		pthread_mutex_lock(&calls_lock);
@@ -320,7 +323,7 @@ static int call_begin(struct call *c, struct err *e)
 static bool call_await(struct call *c)
 {
 	while (!c->finished) {
-		int64_t timeout_ms = hurried ? MIN_OF(c->timeout_ms, (int64_t)LIMIT_MOUNT_STALL_MS)
+		int64_t timeout_ms = hurried ? MIN_OF(c->timeout_ms, (int64_t)LIMIT_MOUNT_HURRY_MS)
 					     : c->timeout_ms;
 		int64_t left_ms = timeout_ms - (int64_t)(clock_mono_ms() - c->step_ms);
 		struct timespec until;

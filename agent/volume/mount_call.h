@@ -4,9 +4,9 @@
  * A system call on a mount whose server is gone can block for good, and no signal ends it. Such a
  * call therefore runs on a thread of its own, which the caller abandons after a timeout.
  *
- * Each file system has a share of LIMIT_MOUNT_CALLS threads. While the calls in a share make no
- * progress, further ones fail at once, and so does a call on a path that already has an abandoned
- * one. A dead mount thus delays only its first callers, and takes nothing from other mounts.
+ * Each file system has a share of LIMIT_MOUNT_CALLS threads, and further calls wait for their turn.
+ * They fail at once if all calls in the share are abandoned, or one on the same path is. A dead
+ * mount thus delays only its first callers, and takes nothing from other mounts.
  *
  * These functions are thread-safe and block, so they belong in a JOB_MOUNT.
  */
@@ -43,5 +43,5 @@ int mount_probe(const char *path, struct err *e);
 
 /* Returns the time that a file system has for one operation, in milliseconds. */
 int64_t mount_call_ms(void);
-/* Shortens all timeouts to LIMIT_MOUNT_STALL_MS, or restores them. It does not block. */
+/* Shortens all timeouts to LIMIT_MOUNT_HURRY_MS, or restores them. It does not block. */
 void mount_calls_hurry(bool hurry);

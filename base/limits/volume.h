@@ -18,7 +18,7 @@
 #define LIMIT_MOUNT_CALL_MS 10000  /* timeout of one operation on a user's file system */
 #define LIMIT_MOUNT_SETUP_MS 30000 /* timeout of mounting a local volume's device */
 #define LIMIT_MOUNT_CALLS 32       /* threads that wait for one file system */
-#define LIMIT_MOUNT_STALL_MS 1000  /* time without progress before further calls fail at once */
+#define LIMIT_MOUNT_HURRY_MS 1000  /* timeout of each such operation while the daemon shuts down */
 #define LIMIT_MOUNT_ABANDONED 1024 /* threads that still wait after their timeout, on one host */
 #define LIMIT_MOUNT_QUEUE_JOBS 16  /* concurrent jobs of containers with the same mounts */
 #define LIMIT_MOUNT_JOBS 1024      /* concurrent jobs of all containers with mounts */

@@ -87,14 +87,36 @@ static void a_stuck_path_is_refused_until_it_responds(void **state)
 
 static void a_dead_file_system_takes_only_its_share(void **state)
 {
-	uint64_t begin_ms = clock_mono_ms();
-
 	abandon_many("dead", LIMIT_MOUNT_CALLS);
 	assert_int_equal(call("dead", "/another", hang), -EAGAIN);
-	assert_true(clock_mono_ms() - begin_ms >= LIMIT_MOUNT_STALL_MS);
 	assert_int_equal(n_stuck, LIMIT_MOUNT_CALLS);
 	assert_int_equal(call("healthy", "/0", succeed), 7);
 	revive("dead", "/another");
+}
+
+static void *call_without_timeout(void *unused)
+{
+	const struct mount_request request = {
+		.path = "/", .share = "slow", .run = hang, .timeout_ms = INT32_MAX};
+
+	return (void *)(intptr_t)mount_call(&request, NULL);
+}
+
+static void a_shutdown_shortens_the_timeout(void **state)
+{
+	uint64_t begin_ms = clock_mono_ms();
+	pthread_t thread;
+	void *rc;
+
+	assert_int_equal(pthread_create(&thread, NULL, call_without_timeout, NULL), 0);
+	while (!n_stuck)
+		(void)poll(NULL, 0, 1);
+	mount_calls_hurry(true);
+	assert_int_equal(pthread_join(thread, &rc), 0);
+	mount_calls_hurry(false);
+	assert_int_equal((intptr_t)rc, -EAGAIN);
+	assert_true(clock_mono_ms() - begin_ms >= LIMIT_MOUNT_HURRY_MS);
+	revive("slow", "/");
 }
 
 static void abandoned_calls_are_limited_in_all(void **state)
@@ -171,6 +193,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_stuck_path_is_refused_until_it_responds),
 		TEST(a_dead_file_system_takes_only_its_share),
+		TEST(a_shutdown_shortens_the_timeout),
 		TEST(a_call_does_not_hold_the_descriptors_of_the_process),
 		TEST(a_descriptor_that_comes_too_late_is_closed),
 		TEST(a_probe_accepts_any_response),
