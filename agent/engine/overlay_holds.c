@@ -8,8 +8,10 @@
 
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <mntent.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mount.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
@@ -100,12 +102,34 @@ static void hold_release(struct overlay_holds *h, struct hold *hold)
 
 /* ---- From jobs ---- */
 
+/*
+ * Reads the process's table of mounts, because it may have changed its root to a file system that
+ * does not respond. Even opening that root can block.
+ */
+static bool root_is_overlay(pid_t pid)
+{
+	auto_free char *path = xasprintf("/proc/%d/mounts", (int)pid);
+	FILE *mounts = setmntent(path, "re");
+	struct mntent m;
+	char line[256]; /* the rest of a longer line is skipped */
+	bool found = false;
+
+	if (!mounts)
+		return false;
+	while (!found && getmntent_r(mounts, &m, line, sizeof line))
+		found = strcmp(m.mnt_dir, "/") == 0;
+	(void)endmntent(mounts);
+	return found && strcmp(m.mnt_type, "overlay") == 0;
+}
+
 static int overlay_pick(pid_t pid, int pidfd)
 {
 	auto_close int root = -1;
 	struct statfs fs;
 	char path[64];
 
+	if (!root_is_overlay(pid))
+		return -1;
 	(void)snprintf(path, sizeof path, "/proc/%d/root", (int)pid);
 	root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	/* Check afterwards that the process is still alive, in case its PID was reused. */
