@@ -199,7 +199,7 @@ static void exit_released(void *arg, bool released)
 	auto_free char *error = p->error;
 	struct container_live *l = p->live;
 
-	l->releasing = false;
+	l->c->releasing = false;
 	ops_resume(l);
 	p->end.error = error;
 	if (released || !l->engine->closing)
@@ -221,6 +221,7 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	}
 	p = xcalloc(1, sizeof *p);
 	*p = (struct pending_exit){.live = l, .end = *end, .error = xstrdup(end->error)};
-	l->releasing = true;
+	l->c->releasing = true;
+	engine_notify_ready(l->engine, l->c);
 	container_volumes_release(l, exit_released, p);
 }

@@ -253,7 +253,7 @@ void health_start(struct container_live *l, bool new_run)
 	struct container *c = l->c;
 	struct monitor *m;
 
-	if (l->monitor || c->paused || c->status != CONTAINER_RUNNING ||
+	if (l->monitor || c->paused || c->releasing || c->status != CONTAINER_RUNNING ||
 	    !healthcheck_is_on(c->config.healthcheck))
 		return;
 	if (!c->health)

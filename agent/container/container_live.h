@@ -57,8 +57,7 @@ struct container_live {
 	bool thaw_after;        /* a terminating signal arrived during the freeze */
 	bool restoring;         /* reconnecting to its shim after a daemon restart */
 	bool lost;              /* its shim is gone, and its exit status is being determined */
-	bool releasing;  /* it has exited, but counts as running until its volumes are released */
-	bool ops_paused; /* the first operation waits for that */
+	bool ops_paused;        /* the first operation waits until c->releasing is over */
 
 	uv_timer_t timer; /* the restart delay, or a timeout of the running operation */
 	bool timer_open;

@@ -16,7 +16,7 @@ static void op_run_first(struct deferred *d)
 	struct container_live *l = op->live;
 	struct err err = ERR_INIT;
 
-	if (l->releasing) {
+	if (l->c->releasing) {
 		l->ops_paused = true;
 		return;
 	}

@@ -18,7 +18,7 @@ struct op {
 
 /* Queues the heap-allocated `op`. Its run() must lead to op_end(), which frees it. */
 void op_queue(struct container_live *l, struct op *op, engine_done done, void *arg);
-/* Lets the queue go on after live->releasing, during which no operation begins. */
+/* Lets the queue go on after c->releasing, during which no operation begins. */
 void ops_resume(struct container_live *l);
 /* Ends `op` without calling back. `next` runs ahead of the queue and inherits the callback. */
 void op_go_on(struct op *op, struct op *next);

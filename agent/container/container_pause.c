@@ -229,8 +229,8 @@ static void freeze_op(struct op *op)
 	f->job.done = freeze_done;
 	l->freezing = f->frozen;
 	l->thaw_after = false;
-	container_job_start_alone(e, l->c,
-				  &f->job); /* a process that waits for a mount delays it */
+	/* A process that waits for a mount delays the freeze. */
+	container_job_start_alone(e, l->c, &f->job);
 }
 
 void engine_container_pause(struct engine *e, struct container *c, bool frozen, engine_done done,

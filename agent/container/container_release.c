@@ -270,7 +270,7 @@ void container_volumes_release(struct container_live *l, void (*done)(void *arg,
 	(void)uv_timer_init(l->engine->config.loop, &r->timer);
 	r->timer.data = r;
 	(void)uv_timer_start(&r->timer, release_on_timer, POLL_MS, POLL_MS);
-	if (l->view && l->releasing)
+	if (l->view && l->c->releasing)
 		container_view_hasten(l->view);
 	else
 		release_begin(r);

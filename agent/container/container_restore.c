@@ -264,14 +264,20 @@ static void settle_after_boot(struct container_live *l)
 	restore_settle(l, &end);
 }
 
+void container_restore_prepare(struct container_live *l)
+{
+	auto_free char *dir = container_run_dir(l->engine, l->c->id);
+
+	l->dirty = l->uses_volumes = access(dir, F_OK) == 0;
+	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
+}
+
 void container_restore(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
 	struct restore *r;
 	bool died;
 
-	l->dirty = l->uses_volumes = access(dir, F_OK) == 0;
-	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
 	if (!l->dirty) {
 		settle_after_boot(l);
 		return;

@@ -84,6 +84,11 @@ void container_queue_remove(struct container_live *l, bool volumes);
 
 /* ---- container_restore.c ---- */
 
+/*
+ * Finds out whether the container holds resources. Call it for all containers before restoring any,
+ * because one that has exited unmounts the volumes that no other one uses.
+ */
+void container_restore_prepare(struct container_live *l);
 void container_restore(struct container_live *l);
 /*
  * Calls `done` once the restore and any other queued operations have finished, never synchronously.

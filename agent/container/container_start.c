@@ -218,6 +218,7 @@ static void start_spawned(struct job *j)
 	int tcp = TAKE_FD(s->fds.dns_tcp);
 	int rc = j->status, exit_code = rc < 0 ? (int)s->state.exit_code : 0;
 
+	l->c->starting = false;
 	if (rc == 0) {
 		rc = container_adopt(l, &s->client);
 		if (rc < 0)
@@ -336,6 +337,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	s->job.run = start_spawn_run;
 	s->job.done = start_spawned;
 	engine_hold(e);
+	l->c->starting = true;
 	container_job_start(e, l->c, &s->job);
 	if (s->job.mode == JOB_MOUNT)
 		live_timer_start(l, start_watch, WATCH_MS);
@@ -347,13 +349,14 @@ static int other_find(struct engine *e, const char *ref, const char *deed, struc
 		      struct err *err)
 {
 	struct container *c;
+	bool may_start;
 
 	if (engine_container_find(e, ref, &c, NULL) < 0)
 		return err_set(err, -ESRCH, "cannot %s container %s: it was removed or renamed",
 			       deed, ref);
-	if (c->status != CONTAINER_RUNNING)
-		return err_set(err,
-			       c->status == CONTAINER_RESTARTING || c->live->ops ? -EAGAIN : -ESRCH,
+	may_start = c->status == CONTAINER_RESTARTING || c->releasing || c->live->ops;
+	if (c->status != CONTAINER_RUNNING || c->releasing)
+		return err_set(err, may_start ? -EAGAIN : -ESRCH,
 			       "cannot %s a non running container: start %s first", deed, c->name);
 	*ret = c;
 	return 0;

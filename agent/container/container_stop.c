@@ -138,7 +138,7 @@ static void stop_queue(struct container *c, int signal, int64_t grace_s, bool ag
 	s->signal = signal ? signal : container_stop_signal(c);
 	s->grace_ms = grace_s < 0 ? -1 : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000;
 	s->again = again;
-	s->was_releasing = c->live->releasing;
+	s->was_releasing = c->releasing;
 	container_hasten(c->live, s->signal, s->grace_ms);
 	op_queue(c->live, &s->op, done, arg);
 }
@@ -302,7 +302,7 @@ void engine_container_kill(struct engine *e, struct container *c, int signal, en
 	struct request *r = request_new(c, signal ? signal : SIGKILL, done, arg);
 
 	(void)e;
-	if (c->live->restoring || c->live->releasing)
+	if (c->live->restoring || c->releasing)
 		container_restored(c->live, kill_restored, r);
 	else
 		kill_now(c, r);

@@ -101,6 +101,9 @@ void containers_restore(struct engine *e)
 {
 	CONTAINERS_EACH (entry, e) {
 		container_rebind_networks(e, entry->c);
+		container_restore_prepare(entry->c->live);
+	}
+	CONTAINERS_EACH (entry, e) {
 		container_restore(entry->c->live);
 	}
 	execs_restore(e);

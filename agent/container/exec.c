@@ -251,8 +251,6 @@ static int check_runs(const struct container *c, struct err *err)
 {
 	int rc = container_check_runs(c, err);
 
-	if (rc == 0 && c->live->releasing)
-		return err_set(err, -ESRCH, "container %s is not running", c->id);
 	if (rc == 0 && c->paused)
 		rc = err_set(err, -EBUSY,
 			     "Container %s is paused, unpause the container before exec", c->id);

@@ -88,7 +88,7 @@ int container_check_runs(const struct container *c, struct err *e)
 		return err_set(e, -EBUSY,
 			       "Container %s is restarting, wait until the container is running",
 			       c->id);
-	return c->status == CONTAINER_RUNNING
+	return c->status == CONTAINER_RUNNING && !c->releasing
 		       ? 0
 		       : err_set(e, -ESRCH, "container %s is not running", c->id);
 }

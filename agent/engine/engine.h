@@ -125,6 +125,8 @@ struct container {
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
 	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_await.h */
+	bool releasing; /* not stored; it has exited, but is "running" until its volumes are free */
+	bool starting;  /* not stored; a start is mounting its volumes or spawning its shim */
 
 	struct container_live *live; /* runtime state, private to agent/container */
 };
@@ -652,7 +654,8 @@ static inline bool engine_event_is_state(const struct engine_event *ev)
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
 	/*
-	 * Called when c->awaits_listener is cleared, which clients see no event for. May be NULL.
+	 * Called when c->awaits_listener is cleared or c->releasing is set, which clients see no
+	 * event for. May be NULL.
 	 */
 	void (*ready)(void *arg, const struct container *c);
 	void *arg;

@@ -338,8 +338,7 @@ bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
 int64_t volume_bytes(const char *dir)
 {
 	char *const roots[] = {(char *)(uintptr_t)dir, NULL};
-	/* Even a stat() of the mount point would wait for the device, which may be mounted anytime.
-	 */
+	/* A device may be mounted at any time, and even a stat() would then wait for it. */
 	FTS *walk = volume_data_of(dir) == VOLUME_DATA_MOUNTED || volume_has_device(dir)
 			    ? NULL
 			    : fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);

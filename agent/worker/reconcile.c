@@ -68,7 +68,9 @@ void worker_resume(struct worker *w)
 	w->hold_ms = now + BOOT_WAIT_MS;
 	w->reconcile_ms = now + RECONCILE_MS / RECONCILE_SHARES + 1;
 	HASH_ITER (hh, w->works, work, next) {
-		work->survived = work_inspect(work, work->id).running;
+		struct runner_state state = work_inspect(work, work->id);
+
+		work->survived = state.running && !state.releasing;
 		work->stale = true;
 		work_step(work);
 	}

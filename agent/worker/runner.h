@@ -21,6 +21,7 @@ struct runner_state {
 	bool started;         /* it has run at some point */
 	const char *starting; /* if it is running but not ready, one of TASK_AWAITS_* */
 	bool unhealthy, paused;
+	bool releasing; /* it has exited, but counts as running until its volumes are released */
 	const char *container; /* container ID */
 	int64_t pid;
 	int exit_code;             /* valid after an exit */

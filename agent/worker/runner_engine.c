@@ -107,6 +107,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.starting = running ? awaited_of(c) : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
+		.releasing = c->releasing,
 		.started = c->started_ns != 0,
 		.container = c->id,
 		.pid = c->pid,

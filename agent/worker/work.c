@@ -41,7 +41,7 @@ void work_status(struct work *work, enum task_state state, const char *message, 
 	if (task_state_final(state))
 		(void)work_history_commit(work);
 	s->state = state;
-	s->unhealthy = state == TASK_RUNNING && work->unhealthy;
+	s->unhealthy = state == TASK_RUNNING && (work->unhealthy || work->releasing);
 	s->paused = state == TASK_RUNNING && work->paused;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
@@ -121,7 +121,7 @@ static void finish_report(struct work *work, int64_t exit_code, const char *reas
 static void exit_report(struct work *work, const struct runner_state *state)
 {
 	container_note(work, state);
-	if (work->stopping || !work_is_wanted(work)) {
+	if (!work->exited_wanted && (work->stopping || !work_is_wanted(work))) {
 		work_status(work, TASK_SHUTDOWN, "shutdown", NULL);
 		return;
 	}
@@ -223,6 +223,20 @@ void work_exited(struct work *work, const struct runner_state *state)
 	work_step(work);
 }
 
+/*
+ * Takes the task out of the load balancers while its volumes are released. An order to shut down
+ * that arrives from now on does not hide that it has failed or completed.
+ */
+static void release_note(struct work *work)
+{
+	if (work->releasing)
+		return;
+	work->releasing = true;
+	work->exited_wanted = work_is_wanted(work) && !work->stopping;
+	if (status_of(work)->state == TASK_RUNNING)
+		work_status(work, TASK_RUNNING, TASK_RELEASING, NULL);
+}
+
 void work_health(struct work *work, const struct runner_state *state)
 {
 	/* Someone started the container of a finished task. Stop it: the task has been replaced. */
@@ -232,6 +246,11 @@ void work_health(struct work *work, const struct runner_state *state)
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
 	    work->restart != RESTART_NO || work->op == OP_START)
 		return;
+	if (state->releasing) {
+		release_note(work);
+		work_step(work);
+		return;
+	}
 	work->unhealthy = work->unhealthy || state->unhealthy;
 	work->paused = state->paused;
 	/* Report this now: the load balancers must not wait out the stop's grace period. */
@@ -301,6 +320,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	container_note(work, state);
 	work->unhealthy = status == 0 && state->unhealthy;
 	work->paused = status == 0 && state->paused;
+	work->releasing = work->exited_wanted = false;
 	/* A locally restarted container was healthy before, so its task stays RUNNING. */
 	work->awaits_health = status == 0 && !again && (state->starting || state->unhealthy);
 	if (status < 0)
@@ -310,6 +330,8 @@ static void work_started(struct work *work, int status, const struct runner_stat
 			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);
 	else
 		work_status(work, TASK_RUNNING, again ? WORK_RESTARTED : "started", NULL);
+	if (status == 0 && state->releasing)
+		release_note(work);
 }
 
 static void work_stopped(struct work *work, int status, const struct runner_state *state,

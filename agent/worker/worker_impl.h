@@ -47,6 +47,8 @@ struct work {
 	bool awaits_health;        /* it is running but not ready */
 	bool unhealthy;            /* it is stopped for being unhealthy, so its exit is a failure */
 	bool paused;               /* its container is paused */
+	bool releasing;            /* see struct runner_state */
+	bool exited_wanted;        /* the release began while the task was meant to run */
 	char *unreleased;          /* see struct runner_state */
 	bool prepared;             /* its container exists */
 	bool removed;              /* its current container was removed */

@@ -79,7 +79,7 @@ struct task_status {
 	struct container_status *container;
 	struct port_status *ports;       /* NULL if it publishes no host-mode ports */
 	struct local_restarts *restarts; /* NULL if there were none */
-	bool unhealthy; /* it was running, and its node is stopping it as unhealthy */
+	bool unhealthy; /* its node is stopping it as unhealthy, or see TASK_RELEASING */
 	bool paused;    /* it is running, but its container is frozen */
 	struct table_rest *rest;
 };
@@ -88,6 +88,11 @@ extern const struct table task_status_table;
 /* Status messages of a task that is still STARTING although its container runs. */
 #define TASK_AWAITS_HEALTH "waiting for its health check"
 #define TASK_AWAITS_LISTENER "waiting until it listens"
+/*
+ * The status message of a task that is still RUNNING although its process has exited. `unhealthy`
+ * is set with it, so that managers of every release take the task out of the load balancers.
+ */
+#define TASK_RELEASING "releasing its volumes"
 
 /* An attachment to one network. */
 struct attachment {

@@ -133,8 +133,8 @@ int container_devices(const struct host_config *h, struct spec *s, struct err *e
 
 static void writable(struct spec_mount *m)
 {
-	if (strcmp(str_or_empty(m->type), "bind") ==
-	    0) /* the user's own, which stays as requested */
+	/* A bind mount is the user's own, and stays as requested. */
+	if (strcmp(str_or_empty(m->type), "bind") == 0)
 		return;
 	for (size_t i = 0; i < m->options.n; i++)
 		if (strcmp(m->options.v[i], "ro") == 0)

@@ -150,6 +150,62 @@ static void kept_containers_restore_the_history_of_a_lost_database(void **state)
 	assert_failures(1, 7);
 }
 
+static void begin_release(void)
+{
+	struct runner_state state;
+
+	sandbox(ONE)->releasing = true;
+	state = box_state(sandbox(ONE));
+	fake.changed(fake.changed_arg, ONE, &state);
+}
+
+static void a_task_takes_no_traffic_from_its_exit_until_its_restart(void **state)
+{
+	run_to_running(ONE);
+	begin_release();
+	assert_int_equal(last()->state, TASK_RUNNING);
+	assert_true(last()->unhealthy);
+	assert_string_equal(last()->message, TASK_RELEASING);
+	assert_int_equal(fake.n_ops, 0);
+	crash_and_restart(7);
+	assert_false(last()->unhealthy);
+	assert_string_equal(last()->err, "task: non-zero exit (7); restarted 1 time" WHY);
+}
+
+static void a_shutdown_during_the_release_does_not_hide_a_completion(void **state)
+{
+	worker_connected(worker, true);
+	run_to_running(ONE);
+	begin_release();
+	assign(ONE, TASK_SHUTDOWN, false);
+	exits(ONE, 0);
+	answer(FAKE_STOP, 0);
+	assert_int_equal(last()->state, TASK_COMPLETE);
+}
+
+static void a_release_after_a_shutdown_is_no_failure(void **state)
+{
+	worker_connected(worker, true);
+	run_to_running(ONE);
+	assign(ONE, TASK_SHUTDOWN, false);
+	begin_release();
+	answer(FAKE_STOP, 0);
+	assert_int_equal(last()->state, TASK_SHUTDOWN);
+}
+
+static void a_crash_while_the_daemon_was_down_outlasts_the_release(void **state)
+{
+	run_to_running(ONE);
+	sandbox(ONE)->releasing = true;
+	reopen_worker();
+	worker_connected(worker, true);
+	assign_known(ONE, TASK_RUNNING, TASK_SHUTDOWN, true);
+	exits(ONE, 7);
+	answer(FAKE_STOP, 0);
+	assert_int_equal(last()->state, TASK_FAILED);
+	assert_string_equal(last()->err, "task: non-zero exit (7)");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -161,6 +217,10 @@ int main(void)
 		WORKER_TEST(an_interrupted_restart_is_handed_over_with_its_exit_code),
 		WORKER_TEST(a_crash_is_reported_if_the_task_is_shut_down_during_its_restart),
 		WORKER_TEST(kept_containers_restore_the_history_of_a_lost_database),
+		WORKER_TEST(a_task_takes_no_traffic_from_its_exit_until_its_restart),
+		WORKER_TEST(a_shutdown_during_the_release_does_not_hide_a_completion),
+		WORKER_TEST(a_release_after_a_shutdown_is_no_failure),
+		WORKER_TEST(a_crash_while_the_daemon_was_down_outlasts_the_release),
 	};
 
 	return RUN_TESTS(tests);

@@ -24,7 +24,7 @@
 struct fake_box {
 	char task[32], id[16];
 	int64_t finished_ns;
-	bool exists, running, started, starting, unhealthy;
+	bool exists, running, started, starting, unhealthy, releasing;
 	int exit_code;
 };
 
@@ -127,6 +127,7 @@ static inline struct runner_state box_state(const struct fake_box *b)
 				     .started = b->started,
 				     .starting = b->starting ? TASK_AWAITS_HEALTH : NULL,
 				     .unhealthy = b->unhealthy,
+				     .releasing = b->running && b->releasing,
 				     .container = b->exists ? b->id : NULL,
 				     .finished_ns = b->finished_ns,
 				     .pid = b->running ? 42 : 0,
