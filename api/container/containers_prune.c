@@ -98,7 +98,8 @@ static void pruning_choose(struct container_prune *p, const struct filters *f, i
 		const struct container *c = all[i];
 
 		/* A task's container that has not run yet is about to be started. */
-		if (containers_is_running(c) || (c->task && c->status == CONTAINER_CREATED))
+		if (containers_is_running(c) || c->starting ||
+		    (c->task && c->status == CONTAINER_CREATED))
 			continue;
 		if (c->created_ns <= until_ns && prune_labels_allow(f, &c->config.labels))
 			strs_add(&p->ids, c->id);

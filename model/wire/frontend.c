@@ -285,7 +285,8 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 	if (!n || n->status.state == NODE_DOWN)
 		return "node down";
 	if (t->status.unhealthy)
-		return "unhealthy";
+		return strcmp(str_or_empty(t->status.message), TASK_RELEASING) == 0 ? TASK_RELEASING
+										    : "unhealthy";
 	if (task_is_leaving(t) || n->description.withdrawn)
 		return "leaving the balancers";
 	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0

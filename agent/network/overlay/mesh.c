@@ -68,7 +68,7 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 
 	if (sandbox) /* a task with only internal networks has no route back to clients */
 		sandbox_gateway_want(sandbox);
-	if (!sandbox || c->status != CONTAINER_RUNNING || c->awaits_listener ||
+	if (!sandbox || c->status != CONTAINER_RUNNING || c->releasing || c->awaits_listener ||
 	    (c->health &&
 	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
 		return false;
@@ -510,6 +510,12 @@ static void mesh_on_event(void *arg, const struct engine_event *ev)
 	mesh_container_changed(m, ev->id);
 }
 
+static void mesh_on_ready(void *arg, const struct container *c)
+{
+	if (c->releasing)
+		mesh_container_changed(arg, c->id);
+}
+
 void mesh_rules_lost(struct networks *nets, bool surely)
 {
 	struct mesh *m = nets->mesh;
@@ -571,7 +577,7 @@ void mesh_open(struct networks *nets)
 	m->net->pub.vni = NET_MESH_VNI;
 	m->net->table = overlay_table_new(m->net);
 	m->net->balancer->site = &mesh_site;
-	m->watch = (struct engine_watch){.event = mesh_on_event, .arg = m};
+	m->watch = (struct engine_watch){.event = mesh_on_event, .ready = mesh_on_ready, .arg = m};
 	engine_watch_add(nets->engine, &m->watch);
 }
 
