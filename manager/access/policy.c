@@ -99,6 +99,7 @@ bool policy_tasks_stay(const struct service_spec *old, const struct service_spec
 
 	task.image_revision = old->task.image_revision;
 	task.isolated = old->task.isolated;
+	task.was_bridged = old->task.was_bridged;
 	return task_specs_compatible(&old->task, &task);
 }
 

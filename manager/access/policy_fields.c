@@ -50,7 +50,7 @@ static const struct rule rules[] = {
 
 	FREE(task_spec, container), FREE(task_spec, resources), FREE(task_spec, restart),
 	FREE(task_spec, placement), FREE(task_spec, force_update), FREE(task_spec, image_revision),
-	FREE(task_spec, isolated), /* see policy_isolates() */
+	FREE(task_spec, isolated), FREE(task_spec, was_bridged), /* see policy_isolates() */
 	CHECK(task_spec, runtime, policy_runtime),
 	CHECK(task_spec, networks, policy_attachment),
 	CHECK(task_spec, log_driver, policy_log_driver),

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/control/control_isolation.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 
@@ -30,12 +31,14 @@ static void pin_record(struct control *c, const struct template *target,
 }
 
 /* Starts a rolling update. The new template has no pins yet, so the tag is resolved for it. */
-static void pin_replace_tasks(struct control *c, const struct service *old)
+static void pin_replace_tasks(struct control *c, const struct service *old,
+			      const struct template *t)
 {
 	struct service *s = object_clone(&old->o);
 	struct service_spec spec = old->spec; /* shallow copy */
 
 	spec.task.image_revision = service_image_revision_next(c->view, s);
+	control_isolation_check_apply(c, t, &spec.task);
 	service_spec_change(s, &spec, c->view, c->now_ns, c->out);
 	changes_update(c->out, &old->o, &s->o, c->now_ns);
 }
@@ -48,7 +51,7 @@ static void pin_check_finish(struct control *c, const struct template *old,
 	struct template *t;
 
 	if (r->image && s && !s->pending_delete && s->template_version == old->template_version)
-		pin_replace_tasks(c, s);
+		pin_replace_tasks(c, s, old);
 	if (old->image_check != r->version)
 		return;
 	t = object_clone(&old->o);

@@ -5,30 +5,50 @@
 
 #include "manager/access/policy.h"
 
-static void isolation_decide(struct control *c, const struct service_spec *old,
+#define FEATURE_NAME "isolating a service without networks"
+
+/* `bridged` is set if the tasks that `spec` continues or restores ran on "bridge". */
+static void isolation_decide(struct control *c, const struct service_spec *old, bool bridged,
 			     struct service_spec *spec)
 {
 	struct err why = ERR_INIT;
+	bool isolated = policy_isolates(c->token, old, spec);
 
-	spec->task.isolated = policy_isolates(c->token, old, spec);
-	if (!spec->task.isolated ||
-	    control_feature_need(c, FEATURE_ISOLATED_TASKS, "isolating a service without networks",
-				 &why) == 0)
-		return;
-	spec->task.isolated = false;
-	(void)err_wrap(&why, "the tasks of %s join the network bridge", spec->name);
-	strs_add(&c->answer->warnings, why.msg);
+	if (isolated && control_feature_need(c, FEATURE_ISOLATED_TASKS, FEATURE_NAME, &why) < 0) {
+		isolated = false;
+		(void)err_wrap(&why, "the tasks of %s join the network bridge", spec->name);
+		strs_add(&c->answer->warnings, why.msg);
+	}
+	if (isolated != spec->task.isolated)
+		spec->task.was_bridged = isolated && bridged;
+	spec->task.isolated = isolated;
 }
 
 void control_isolation_update(struct control *c, const struct service_spec *old,
 			      struct service_spec *spec)
 {
 	spec->task.isolated = old && old->task.isolated;
-	isolation_decide(c, old, spec);
+	spec->task.was_bridged = old && old->task.was_bridged;
+	isolation_decide(c, old, old && !old->task.networks.n, spec);
 }
 
 void control_isolation_roll_back(struct control *c, const struct service_spec *current,
 				 struct service_spec *previous)
 {
-	isolation_decide(c, current, previous);
+	isolation_decide(c, current, true, previous);
+}
+
+void control_isolation_check_begin(struct control *c, const struct service_spec *spec,
+				   struct template *t)
+{
+	t->check_isolates = (t->image_check && t->check_isolates) ||
+			    (!spec->task.isolated && policy_isolates(c->token, NULL, spec));
+}
+
+void control_isolation_check_apply(struct control *c, const struct template *t,
+				   struct task_spec *spec)
+{
+	if (t->check_isolates && !spec->isolated &&
+	    control_feature_need(c, FEATURE_ISOLATED_TASKS, FEATURE_NAME, NULL) == 0)
+		spec->isolated = spec->was_bridged = true;
 }

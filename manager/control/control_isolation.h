@@ -3,7 +3,8 @@
  *
  * A task without networks joins "bridge", where it reaches every other member. A scoped token needs
  * a grant for that, so without one the leader sets task_spec.isolated. Nodes before
- * FEATURE_ISOLATED_TASKS ignore that field and still run such tasks, so that an upgrade stops none.
+ * FEATURE_ISOLATED_TASKS ignore that field. They get such tasks only if the service ran on "bridge"
+ * before (task_spec.was_bridged), so that an upgrade stops none.
  */
 #pragma once
 
@@ -18,3 +19,12 @@ void control_isolation_update(struct control *c, const struct service_spec *old,
 /* Prepares a rollback from `current`, so that a token cannot return to "bridge" with it. */
 void control_isolation_roll_back(struct control *c, const struct service_spec *current,
 				 struct service_spec *previous);
+/*
+ * A redeployment replaces the tasks only later, if their tag has moved. The first function notes in
+ * the template whether the caller's tasks are isolated, and must run before `image_check` is set.
+ * The second applies that to the specification of the new tasks.
+ */
+void control_isolation_check_begin(struct control *c, const struct service_spec *spec,
+				   struct template *t);
+void control_isolation_check_apply(struct control *c, const struct template *t,
+				   struct task_spec *spec);

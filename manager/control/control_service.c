@@ -480,6 +480,7 @@ static void service_image_check(struct control *c, const struct service *s)
 	if (!old && (!last || last->kind != KIND_TEMPLATE))
 		return;
 	t = object_clone(old ? &old->o : last);
+	control_isolation_check_begin(c, &s->spec, t);
 	t->image_check = MAX_OF(store_version(c->view), t->image_check + 1);
 	if (old) {
 		changes_update(c->out, &old->o, &t->o, c->now_ns);

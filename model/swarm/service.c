@@ -108,6 +108,7 @@ static const struct field task_spec_fields[] = {
 	FIELD_PTR(T, 10, log_driver, "LogDriver", FIELD_OMIT, driver),
 	FIELD_U64(T, 11, image_revision, NULL, 0),
 	FIELD_BOOL(T, 12, isolated, NULL, 0),
+	FIELD_BOOL(T, 13, was_bridged, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task_spec, task_spec_fields, TABLE_REST(task_spec));
@@ -263,6 +264,7 @@ static const struct field template_fields[] = {
 	FIELD_OBJ(T, 20, images, NULL, 0, image_pins),
 	FIELD_U64(T, 21, image_check, NULL, 0),
 	FIELD_BOOL(T, 22, pins_on_request, NULL, 0),
+	FIELD_BOOL(T, 23, check_isolates, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(template, template_fields, TABLE_REST(template));

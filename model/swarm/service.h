@@ -293,6 +293,8 @@ struct task_spec {
 	 * accepts it.
 	 */
 	bool isolated;
+	/* The service ran on "bridge" before, so nodes that ignore `isolated` may still run it. */
+	bool was_bridged;
 	struct table_rest *rest;
 };
 extern const struct table task_spec_table;
@@ -465,6 +467,7 @@ struct template
 	struct image_pins images;
 	/* The store version at which a redeployment asked whether the tag has moved, or 0. */
 	uint64_t image_check;
+	bool check_isolates;  /* if that check replaces the tasks, the new ones are isolated */
 	bool pins_on_request; /* only in assignments: the manager answers SHARE_NEEDS_PIN */
 	struct table_rest *rest;
 };

@@ -35,6 +35,8 @@ const char *task_spec_newer_option(const struct task_spec *spec)
 
 uint32_t task_spec_feature_level(const struct task_spec *spec)
 {
+	if (spec->isolated && !spec->was_bridged && !spec->networks.n)
+		return FEATURE_ISOLATED_TASKS;
 	if (spec->container)
 		LIST_EACH (m, &spec->container->mounts)
 			if (m->owner)

@@ -366,6 +366,7 @@ static void a_tokens_volumes_get_an_owner(void **state)
 
 	(void)state;
 	rig_up();
+	(void)token_put("ci", ACCESS_DEPLOY, "network=bridge"); /* isolation needs a higher level */
 	forged = service_parse(WITH("one", "shop_x_data"));
 	forged->task.container->mounts.v[0].owner = xstrdup("shop_x");
 	assert_done(deploy_spec("ci", forged));

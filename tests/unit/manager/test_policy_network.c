@@ -5,6 +5,7 @@
 #include "unit/manager/policy_rig.h"
 
 #include "model/swarm/lease.h"
+#include "model/swarm/task_features.h"
 
 #define RUNS(image) SHOP_WEB(CONTAINER("'Image':'" image "'"))
 #define ON(network) SHOP_WEB(TASK("'Networks':[{'Target':'" network "'}]"))
@@ -97,11 +98,16 @@ static void network_names_are_printable(void **state)
 
 /* ---- Services without networks ---- */
 
-static bool is_isolated(void)
+static const struct template *current_template(void)
 {
 	const struct service *s = service_of("shop_web");
 
-	return store_template(store, s->o.id, s->template_version)->spec.isolated;
+	return store_template(store, s->o.id, s->template_version);
+}
+
+static bool is_isolated(void)
+{
+	return current_template()->spec.isolated;
 }
 
 static void only_a_grant_or_an_admin_gives_the_default_bridge(void **state)
@@ -160,6 +166,73 @@ static void isolation_begins_with_a_tokens_first_change_of_the_tasks(void **stat
 	assert_true(is_isolated());
 }
 
+#define DEPLOYED SHOP_WEB("'Labels':{'com.docker.stack.image':'one'}," CONTAINER("'Image':'one'"))
+
+/* Ends the check of the tag that a redeployment has asked for. */
+static void tag_check_finish(bool moved)
+{
+	auto_free char *id = xasprintf("sha256:%064d", 1);
+	struct image_pin pin = {.platform = unconst("linux/amd64"), .id = id};
+	const struct control_request r = {.op = CONTROL_IMAGE_PIN,
+					  .id = current_template()->o.id,
+					  .version = current_template()->image_check,
+					  .image = moved ? &pin : NULL};
+
+	assert_int_not_equal(r.version, 0);
+	assert_done(ask(store, &r, NULL));
+}
+
+static void a_tokens_redeployment_isolates_if_the_tag_has_moved(void **state)
+{
+	(void)state;
+	rig_up();
+	(void)token_put("granted", ACCESS_DEPLOY, "network=bridge");
+	assert_done(deploy(ADMIN, DEPLOYED));
+	assert_done(deploy("ci", DEPLOYED));
+	tag_check_finish(false);
+	assert_done(deploy(ADMIN, DEPLOYED));
+	tag_check_finish(true);
+	assert_done(deploy("granted", DEPLOYED));
+	tag_check_finish(true);
+	assert_false(is_isolated());
+
+	assert_done(deploy("ci", DEPLOYED));
+	assert_done(deploy(ADMIN, DEPLOYED)); /* while the token's check is in progress */
+	assert_false(is_isolated());
+	tag_check_finish(true);
+	assert_true(is_isolated());
+	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
+}
+
+static void only_a_service_that_ran_on_the_bridge_may_use_older_nodes(void **state)
+{
+	(void)state;
+	rig_up();
+	assert_done(deploy("ci", RUNS("one")));
+	assert_done(deploy("ci", RUNS("two")));
+	assert_int_equal(task_spec_feature_level(&current_template()->spec),
+			 FEATURE_ISOLATED_TASKS);
+	assert_done(deploy("ci", ON("shop_net")));
+	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
+
+	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	assert_done(deploy("ci", ON("shop_net")));
+	assert_done(deploy("ci", RUNS("one")));
+	assert_int_equal(task_spec_feature_level(&current_template()->spec),
+			 FEATURE_ISOLATED_TASKS);
+
+	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	assert_done(deploy(ADMIN, RUNS("one")));
+	assert_done(deploy("ci", ON("shop_net")));
+	assert_done(roll_back("ci"));
+	assert_true(is_isolated());
+	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
+	assert_done(deploy("ci", RUNS("two")));
+	assert_done(deploy(ADMIN, RUNS("three")));
+	assert_true(is_isolated());
+	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
+}
+
 static void manager_put(uint32_t level)
 {
 	struct node *n = object_new(KIND_NODE, "self", 1);
@@ -197,6 +270,8 @@ int main(void)
 		TEST(network_names_are_printable),
 		TEST(only_a_grant_or_an_admin_gives_the_default_bridge),
 		TEST(isolation_begins_with_a_tokens_first_change_of_the_tasks),
+		TEST(a_tokens_redeployment_isolates_if_the_tag_has_moved),
+		TEST(only_a_service_that_ran_on_the_bridge_may_use_older_nodes),
 		TEST(an_older_manager_delays_isolation_but_no_deployment),
 	};
 
