@@ -361,6 +361,34 @@ static void vip_frontends_renew(struct netmap *m, const struct service *where,
 	}
 }
 
+/* The allocated endpoint follows the specification only with a later change. */
+static bool service_is_dnsrr(const struct service *s)
+{
+	return s && !s->pending_delete &&
+	       (ports_asked(s)->mode == ENDPOINT_DNSRR || s->endpoint.spec.mode == ENDPOINT_DNSRR);
+}
+
+/*
+ * A dnsrr service has no frontend, so it gets an entry with only its names. While it has no task,
+ * they would otherwise be unknown, and be looked up in networks that other stacks share.
+ */
+static void dnsrr_names_put(struct netmap *m, const struct service *s)
+{
+	LIST_EACH (a, &s->spec.task.networks) {
+		const struct network *n = store_network(m->store, str_or_empty(a->target));
+		struct session_peer peer = {0};
+
+		if (!n || network_driver_is_local(n->spec.driver) ||
+		    netmap_has(m, n->o.id, s->o.id))
+			continue;
+		peer.task = xstrdup(s->o.id);
+		strs_add(&peer.aliases, str_or_empty(s->spec.name));
+		STRS_EACH (alias, &a->aliases)
+			strs_add(&peer.aliases, alias);
+		netmap_put(m, n->o.id, &peer);
+	}
+}
+
 static void mesh_frontend_renew(struct netmap *m, const char *id, const struct service *s)
 {
 	bool was_used = m->mesh_frontends > 0;
@@ -393,10 +421,15 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 {
 	struct store_walk w;
 
+	if (service_is_dnsrr(old))
+		LIST_EACH (a, &old->spec.task.networks)
+			netmap_remove(m, str_or_empty(a->target), id);
 	if (old)
 		vip_frontends_renew(m, old, cur);
 	if (cur)
 		vip_frontends_renew(m, cur, cur);
+	if (service_is_dnsrr(cur))
+		dnsrr_names_put(m, cur);
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))

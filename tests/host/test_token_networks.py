@@ -112,3 +112,9 @@ def test_a_stacks_own_names_win_over_a_shared_network(d):
     wait_for("the manager accepts writes", lambda: d.run("service", "scale", "-d", "wiki_db=0").returncode == 0)
     wait_for("the task is gone", lambda: not d.docker("ps", "-aq", "-f", "name=^wiki_db[.]"))
     check(None)
+
+    d.docker("service", "update", "-d", "--endpoint-mode=dnsrr", "--replicas=1", "wiki_db")
+    check("wiki_db")
+    d.docker("service", "scale", "-d", "wiki_db=0")
+    wait_for("the task is gone", lambda: not d.docker("ps", "-aq", "-f", "name=^wiki_db[.]"))
+    check(None)

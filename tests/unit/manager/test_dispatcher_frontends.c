@@ -34,6 +34,28 @@ static void a_service_without_tasks_has_a_front(void **state)
 	assert_null(entry(OVERLAY, SERVICE(1)));
 }
 
+static void a_dnsrr_service_without_tasks_has_its_names(void **state)
+{
+	struct service *s = service_make(1);
+	const struct session_peer *p;
+
+	table_free(&endpoint_spec_table, s->spec.endpoint);
+	s->spec.endpoint =
+		table_dup(&endpoint_spec_table, &(struct endpoint_spec){.mode = ENDPOINT_DNSRR});
+	strs_add(&s->spec.task.networks.v[0].aliases, "www");
+	spread();
+	p = entry(OVERLAY, SERVICE(1));
+	assert_non_null(p);
+	assert_true(strs_has(&p->aliases, "web1") && strs_has(&p->aliases, "www"));
+	assert_true(!p->frontend && !p->running && !p->addresses.n);
+	strs_add(&SERVICE_EDIT(1)->spec.task.networks.v[0].aliases, "site");
+	spread();
+	assert_true(strs_has(&entry(OVERLAY, SERVICE(1))->aliases, "site"));
+	str_set(&SERVICE_EDIT(1)->spec.task.networks.v[0].target, "host");
+	spread();
+	assert_null(entry(OVERLAY, SERVICE(1)));
+}
+
 static void the_mesh_is_empty_unless_a_port_is_published(void **state)
 {
 	struct service *s = SERVICE_EDIT(0);
@@ -168,6 +190,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_service_without_tasks_has_a_front),
+		SWARM_TEST(a_dnsrr_service_without_tasks_has_its_names),
 		SWARM_TEST(the_mesh_is_empty_unless_a_port_is_published),
 		SWARM_TEST(a_restarted_manager_derives_the_same),
 		SWARM_TEST(weights_follow_the_labels_of_service_and_node),
