@@ -4,6 +4,7 @@
  * The state follows from the position's tasks alone, so a new leader reaches the same result.
  * update.h defines the terms.
  */
+#include "base/limits/service.h"
 #include "base/mem.h"
 #include "manager/controller/update.h"
 
@@ -210,6 +211,8 @@ static void retry_look(const struct position_look *l, const struct slot *slot,
 	if (!controller_may_restart(l->store, slot, l->svc, mine))
 		return;
 	restart_rules_of(&l->svc->spec.task, &rules);
+	if (!rules.max_attempts && mine->restarts + 1 >= LIMIT_UPDATE_ATTEMPTS)
+		return; /* the update must end, even if the policy sets no limit */
 	ret->state = POSITION_RETRIED;
 	ret->until = mine->update->failed + MAX_OF(rules.delay, l->rules->delay);
 	if (l->now_ns >= ret->until)

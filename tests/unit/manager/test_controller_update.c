@@ -105,7 +105,7 @@ static const struct row rows[] = {
 	{"pause", "stop-first", bad_fail, "pause", UPDATE_PAUSED, 2, 1},
 	{"pause", "start-first", bad_fail, "pause", UPDATE_PAUSED, 4, 1},
 	{"continue", "stop-first", bad_fail, "pause", UPDATE_COMPLETED, 0, 4},
-	{"continue", "start-first", bad_fail, "pause", UPDATE_UPDATING, 4, 4},
+	{"continue", "start-first", bad_fail, "pause", UPDATE_PAUSED, 4, 4},
 	{"rollback", "stop-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	{"rollback", "start-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	/* The rollback fails too. It is never rolled back itself. */
@@ -114,7 +114,7 @@ static const struct row rows[] = {
 	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
 	{"rollback", "start-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
 	{"rollback", "stop-first", both_fail, "continue", UPDATE_ROLLBACK_COMPLETED, 4, 1},
-	{"rollback", "start-first", both_fail, "continue", UPDATE_ROLLBACK_STARTED, -1, 1},
+	{"rollback", "start-first", both_fail, "continue", UPDATE_ROLLBACK_PAUSED, -1, 1},
 };
 
 static void row_run(const struct row *r, bool many_leaders)
@@ -622,6 +622,26 @@ static void an_update_that_leaves_old_tasks_is_paused(void **state)
 	}
 }
 
+static void unlimited_restarts_do_not_make_an_update_endless(void **state)
+{
+	struct controllers *c = three_nodes();
+	uint64_t before;
+
+	web_add(c, 1, update_make(1, "continue", "start-first"), NULL);
+	controllers_pass(c, NS_PER_SEC);
+	before = c->ids;
+	c->fate = bad_fail;
+	service_force(c, "web");
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_state(c, UPDATE_PAUSED, "1 task still runs the old specification");
+	assert_int_equal(c->ids - before, LIMIT_UPDATE_ATTEMPTS);
+	c->fate = NULL;
+	service_change(c, controllers_edit(c, KIND_SERVICE, "web"));
+	controllers_pass(c, 600 * NS_PER_SEC);
+	assert_state(c, UPDATE_COMPLETED, "");
+	controllers_free(c);
+}
+
 static void a_drain_stops_an_old_task_whose_moves_have_failed_before(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -734,6 +754,7 @@ int main(void)
 		TEST(global_services_are_updated_by_node),
 		TEST(many_places_are_looked_for_in_slices),
 		TEST(an_update_that_leaves_old_tasks_is_paused),
+		TEST(unlimited_restarts_do_not_make_an_update_endless),
 		TEST(a_drain_stops_an_old_task_whose_moves_have_failed_before),
 		TEST(a_longer_monitor_period_does_not_apply_to_a_finished_update),
 		TEST(a_slot_whose_two_tasks_are_drained_together_is_refilled),
