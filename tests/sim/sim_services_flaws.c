@@ -77,7 +77,8 @@ int64_t __wrap_controller_slot_wait(const struct controller_step *step, const st
 int64_t __wrap_controller_slot_wait(const struct controller_step *step, const struct service *svc,
 				    const struct slot *slot, const struct task *except)
 {
-	return flaw == SIM_FAULT_SLOT_NOT_IDLE
+	/* Jobs are spared, because their own rule would fail before check_runs() does. */
+	return flaw == SIM_FAULT_SLOT_NOT_IDLE && !svc->job
 		       ? 0
 		       : __real_controller_slot_wait(step, svc, slot, except);
 }
