@@ -102,12 +102,19 @@ static int run_dir_place(const char *dir, size_t index, const struct engine_file
 int run_dir_files(const char *dir, const struct engine_files *files, struct err *e)
 {
 	auto_free char *memory = xasprintf("%s/" FILES_DIR, dir);
+	bool executable = false;
 	size_t bytes = 0;
 	int rc;
 
-	LIST_EACH (f, &files->list)
+	LIST_EACH (f, &files->list) {
 		bytes += f->n;
+		executable = executable || (f->mode & 0111);
+	}
 	rc = memory_mount(memory, bytes, files->list.n, e);
+	/* A bind mount keeps the noexec of its source, which would stop a build step's script. */
+	if (rc == 0 && executable &&
+	    mount(NULL, memory, NULL, MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV, NULL) < 0)
+		rc = err_sys(e, "cannot allow execution in %s", memory);
 	for (size_t i = 0; rc == 0 && i < files->list.n; i++)
 		rc = run_dir_place(dir, i, &files->list.v[i], e);
 	return rc;

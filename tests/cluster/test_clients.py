@@ -191,18 +191,19 @@ def test_a_task_whose_container_is_restarted_is_one(swarm):
 
 def test_networks_as_docker_takes_them(swarm):
     """Names with a space on one host; an IPv6 subnet that waits for IPv6, wherever the network is."""
+    names = {"bridge": "six bridge", "overlay": "six-overlay"}
     for driver in ("bridge", "overlay"):
         made = docker(
-            swarm, "network", "create", "-d", driver, "--subnet", "fd00:77::/64", f"six {driver}"
+            swarm, "network", "create", "-d", driver, "--subnet", "fd00:77::/64", names[driver]
         )
         assert made.returncode == 0, made
         if driver == "overlay":
-            sid = swarm.service("m1", "six", 1, networks=[f"six {driver}"])
+            sid = swarm.service("m1", "six", 1, networks=[names[driver]])
             [task] = swarm.wait_running("m1", sid, 1)
             [address] = task["NetworksAttachments"][0]["Addresses"]
             swarm.ask("m1", "DELETE", f"/services/{sid}")
         else:
-            made = docker(swarm, "create", "--network", f"six {driver}", "sample:1")
+            made = docker(swarm, "create", "--network", names[driver], "sample:1")
             started = docker(swarm, "start", made.stdout.strip())
             assert started.returncode == 0, started
             form = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}"
@@ -211,7 +212,7 @@ def test_networks_as_docker_takes_them(swarm):
         assert address.count(".") == 3, address
         wait_for(
             "it is free",
-            lambda d=driver: docker(swarm, "network", "rm", f"six {d}").returncode == 0,
+            lambda d=driver: docker(swarm, "network", "rm", names[d]).returncode == 0,
         )
 
 

@@ -414,7 +414,7 @@ def test_non_blocking_mode_drops_and_counts(daemon, name, listen):
     receiver.reading.clear()
     run(daemon, name, flags("syslog", f"syslog-address={receiver.url}", "mode=non-blocking"),
         FLOOD + "; echo >&2; cat")
-    wait_for("the end", lambda: daemon.run("logs", "--tail", "1", name).stderr == "\n")
+    wait_for("the end", lambda: daemon.run("logs", "--tail", "200", name).stderr == "\n")  # the two pipes race
     assert drops(daemon, name)[0]["reason"] == "the receiver is too slow"
     receiver.reading.set()
     receiver.expect(1000)

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/world/world_uv.h"
+#include "sim/daemon/story.h"
 
 #define START_NS (1767225600 * NS_PER_SEC) /* 2026-01-01 */
 
@@ -189,6 +190,7 @@ static void host_ended(struct host *h, bool silent)
 void host_kill(struct host *h, bool power)
 {
 	sim_trace(&h->rig->sim, "%s %s", h->node.name, power ? "loses power" : "is killed");
+	orders_look(h);
 	host_disk_lost(h);
 	host_ended(h, power);
 	if (!power)
