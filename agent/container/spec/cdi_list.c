@@ -28,8 +28,9 @@ static void cdi_list_run(struct job *j)
 		LIST_EACH (device, &file->devices) {
 			auto_free char *name = xasprintf("%s=%s", file->kind, device->name);
 
+			/* The set does not copy its keys, so the list takes over the name. */
 			if (strset_add(&seen, name, strlen(name)))
-				strs_add(&l->names, name);
+				*LIST_ADD(&l->names) = TAKE_PTR(name);
 		}
 	}
 	cdi_done(&cdi);
