@@ -127,9 +127,10 @@ extern const struct table removed_node_table;
 #define FEATURE_ACCESS 6u          /* API tokens and the audit log */
 #define FEATURE_KEY_ROTATION 6u    /* autolock, root rotation and external CAs */
 #define FEATURE_SECRET_ROTATION 6u /* secrets and configs with successors */
-#define FEATURE_STICKY_BINDINGS 7u /* sticky bindings that are set by request and outlive their service */
-#define FEATURE_ISOLATED_TASKS 7u  /* task_spec.isolated */
-#define FEATURE_LEVEL 7u           /* the level of this version */
+#define FEATURE_STICKY_BINDINGS \
+	7u /* sticky bindings that are set by request and outlive their service */
+#define FEATURE_ISOLATED_TASKS 7u /* task_spec.isolated */
+#define FEATURE_LEVEL 7u          /* the level of this version */
 
 struct cluster {
 	struct object o;
