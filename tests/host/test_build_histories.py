@@ -16,7 +16,7 @@ import pytest
 from buildlib import build, command, inspect, output_of, write_tree
 from disklib import own_daemon
 from enginelib import IMAGE, kill
-from waiting import chosen_seed, wait_for
+from waiting import chosen_seed, let_pass, wait_for
 
 pytestmark = [*needs.ENGINE, *needs.SHOAL, pytest.mark.slow]
 
@@ -142,7 +142,7 @@ def test_imported_steps_keep_their_order_across_an_older_linked_copy(tmp_path):
     make = 'RUN if [ "$(stat -c %y main)" ">" "$(stat -c %y app)" ]; then cp main app; fi'
     with own_daemon(tmp_path) as host:
         build_lines(host, context, [base, link])
-        time.sleep(1 - time.time() % 1)  # the other steps must run within one later second
+        let_pass(1 - time.time() % 1, "the other steps must run within one later second")
         build_lines(host, context, steps, "-t", "app", "--cache-to=type=inline")
         command(host, "shoal", "builder", "prune", "-af")
         build_lines(host, context, [*steps, make], "-t", "app", "--cache-from=app")

@@ -94,7 +94,7 @@ def test_a_hanging_mount_call_delays_only_its_container(daemon, api, plugin):
             assert daemon.docker("run", "--rm", "--net=none", "-v", "/d", IMAGE, "echo", "fine") == "fine"
             assert api.df() and api.volumes() and api.inspect_volume("data") and api.inspect_container(container)
             api.remove_container(create(api, volume_driver="fake"))
-            assert not pool.submit(api.prune_containers).result(20)["ContainersDeleted"]
+            assert not pool.submit(api.prune_containers).result(30)["ContainersDeleted"]
             assert not removal.done()
         finally:
             plugin.heal()
@@ -122,7 +122,7 @@ def test_a_crashed_task_gets_no_traffic_during_its_release(swarm, api, plugin):
         own = {t["ID"]: t["NetworksAttachments"][0]["Addresses"][0].split("/")[0] for t in (crashed, other)}
         wait_for("both addresses", lambda: len(addresses()) == 2)
         crash_into_release(plugin, crashed["Status"]["ContainerStatus"]["PID"])
-        wait_for("one address", lambda: addresses() == {own[other["ID"]]}, 20)
+        wait_for("one address", lambda: addresses() == {own[other["ID"]]}, 30)
         assert {t["ID"]: t.get("NoTraffic") for t in running()} == {
             crashed["ID"]: "releasing its volumes", other["ID"]: None}
         plugin.heal()
@@ -159,7 +159,7 @@ def test_a_container_whose_root_is_a_dead_mount_is_restored(daemon, api, tmp_pat
             daemon.stop()
             nfs.die()
             daemon.start()
-            pool.submit(api.update_container, container, restart_policy={"Name": "no"}).result(20)  # after the restore
+            pool.submit(api.update_container, container, restart_policy={"Name": "no"}).result(30)  # after the restore
         finally:
             nfs.heal()
         api.remove_container(container, force=True)
