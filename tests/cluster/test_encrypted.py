@@ -37,6 +37,7 @@ def test_tasks_reach_each_other_without_plain_vxlan(make_cluster):
     wait_for("a reply", lambda: swarm.exec_in(near, "ping", "-c1", "-W1", address).returncode == 0, 60)
 
 
+@pytest.mark.slow
 def test_without_a_cipher_tasks_wait_and_say_why(swarm):
     if can_encrypt():
         pytest.skip("this kernel can encrypt")

@@ -244,6 +244,7 @@ def test_inodes_count(w1):
     assert "of its inodes in use" in w1.docker("w1", "info")
 
 
+@pytest.mark.slow
 def test_a_node_reports_low_space_once(w1):
     w1.wait_pressure(None)
     w1.fill(90)
@@ -277,6 +278,7 @@ def many_files(n):
     return data.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("short_of", ["space", pytest.param("inodes", marks=pytest.mark.slow)])
 def test_a_pull_without_room_collects_and_succeeds(w1, short_of):
     if short_of == "space":

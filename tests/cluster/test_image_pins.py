@@ -280,6 +280,7 @@ def test_a_lost_image_is_reported_with_the_remedy(swarm):
     wait_image(swarm, service, new, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("registry")
 @pytest.mark.parametrize("holder", ["m2", pytest.param("w1", marks=pytest.mark.slow)])
 def test_a_prune_keeps_the_images_of_services(swarm, holder):

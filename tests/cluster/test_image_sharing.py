@@ -98,6 +98,7 @@ def test_an_image_may_be_named_by_its_id(swarm):
     assert "No such image: sha256:" in errors(swarm, deploy(swarm, digest(b"none"), ["w2"]), 1)[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pinned", [True, False])
 def test_the_registry_sends_it_once(swarm, registry, pinned):
     image = Image()

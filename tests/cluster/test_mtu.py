@@ -38,6 +38,7 @@ def test_running_tasks_follow_the_smallest_uplink(make_cluster):
     wait_mtu(tasks, 8950)
 
 
+@pytest.mark.slow
 def test_a_node_that_starts_before_its_data_path_keeps_its_mtu(make_cluster):
     swarm = make_cluster(1, 1, formed=False)
     address = route_through_hub(swarm, "m1", "10.201.0")

@@ -49,6 +49,7 @@ def test_promoted_workers_vote_and_survive_the_first_manager(swarm):
     swarm.wait_running(other, service, 9, 60)
 
 
+@pytest.mark.slow
 def test_a_demoted_manager_is_a_worker_without_state(swarm):
     promote(swarm, "m1", "w1", "w2")
     service = swarm.service("m1", "lasting", 6)

@@ -74,6 +74,7 @@ def test_every_node_runs_the_build_and_only_changed_services_roll(swarm, tmp_pat
     wait_version(swarm, "Shop_web", "three", 5)
 
 
+@pytest.mark.slow
 def test_nothing_is_deployed_unless_every_build_succeeds(swarm, tmp_path):
     def failure(services, via="m1"):
         with pytest.raises(AssertionError) as caught:

@@ -182,6 +182,7 @@ def test_a_killed_container_comes_back(swarm):
     assert "137" in old["Status"]["Err"]
 
 
+@pytest.mark.slow
 def test_a_minority_leader_refuses_and_its_writes_never_come(swarm):
     leader = swarm.leader()
     swarm.tool("partition", leader)

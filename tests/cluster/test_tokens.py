@@ -120,6 +120,7 @@ def test_revocation_closes_streams_on_every_manager(swarm, tmp_path):
     swarm.ask("m1", "DELETE", f"/services/{service}")
 
 
+@pytest.mark.slow
 def test_expiry_closes_streams(swarm):
     def opened():
         client = Client(swarm, token(swarm, f"brief-{os.urandom(4).hex()}", ExpiresIn=2 * 10**9))

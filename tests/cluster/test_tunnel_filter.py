@@ -108,6 +108,7 @@ def test_many_senders_are_all_refused(swarm, tasks):
     sh(swarm, "m1", f"nft flush set {table(swarm)} refused4")
 
 
+@pytest.mark.slow
 def test_the_filter_survives_restarts_and_reloads(swarm, tasks):
     number = vni(swarm)
     swarm.tool("kill", "m1")

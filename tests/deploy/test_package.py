@@ -81,6 +81,7 @@ def test_dpkg_is_told_of_libraries_and_settings(package):
     assert (root / "etc/shoal/daemon.json").stat().st_mode & 0o777 == 0o644
 
 
+@pytest.mark.slow
 def test_a_later_build_is_an_upgrade(package, tmp_path):
     file, _, _ = package
     built = time.gmtime((BUILD / "bin/shoald").stat().st_mtime)

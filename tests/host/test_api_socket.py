@@ -182,6 +182,7 @@ def socket_mounts(daemon, name):
     return sorted(tuple(line.split()[4:6]) for line in lines if line.split()[4].endswith(".sock"))
 
 
+@pytest.mark.slow
 def test_mounted_sockets_work_after_a_restart_and_a_crash(daemon, name):
     link = daemon.root / "link.sock"
     link.symlink_to(daemon.sock)

@@ -187,6 +187,7 @@ def test_no_credential_or_value_is_recorded(manager):
         assert secret not in text
 
 
+@pytest.mark.slow
 def test_floods_are_counted_and_do_not_load_raft(manager):
     d = manager
     reader = d.remote(d.token("noisy", "read"))
@@ -287,6 +288,7 @@ def test_an_unreadable_file_holds_up_no_other_record(manager):
         previous.unlink()
 
 
+@pytest.mark.slow
 def test_a_locked_manager_records_attempts_to_unlock_it(tmp_path):
     with accesslib.tls_daemon(tmp_path, operator=True, image=False) as d:
         d.docker("swarm", "update", "--autolock")

@@ -320,6 +320,7 @@ def test_the_host_may_be_a_router(site):
         site.host.sh("ip route flush proto 99")
 
 
+@pytest.mark.slow
 def test_without_ip6tables_and_with_another_gateway(site):
     with started_with(site, {"ip6tables": False, "bip": "10.8.0.1/24", "default-gateway": "10.8.0.254"}):
         box, other = site.box(site.network("--ipv6"), "-p", "8080:80"), site.box(site.network("--ipv6"))

@@ -232,6 +232,7 @@ def test_removals_do_not_disturb_a_running_build(daemon, tmp_path):
     assert_only_the_base_is_left(daemon)
 
 
+@pytest.mark.slow
 def test_the_cache_outlives_the_image_and_the_daemon(host, tmp_path):
     assert entries(host) == [] and prune(host)["CachesDeleted"] is None
     assert "build-cache" not in names_in(host, ".")
@@ -248,6 +249,7 @@ def test_the_cache_outlives_the_image_and_the_daemon(host, tmp_path):
     assert_only_the_base_is_left(host)
 
 
+@pytest.mark.slow
 def test_the_least_recently_used_steps_are_evicted(host, tmp_path):
     def is_cached(name):
         step = f"RUN head -c {MB} /dev/urandom >/{name}"

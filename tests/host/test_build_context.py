@@ -466,6 +466,7 @@ def test_git_is_not_installed(tmp_path, monkeypatch):
         web.shutdown()
 
 
+@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_git_context(daemon, tmp_path, web, client):
@@ -518,6 +519,7 @@ def test_git_errors(daemon, tmp_path, web):
         assert message in build(daemon, add(tmp_path, arguments), fails=True)
 
 
+@pytest.mark.slow
 @needs_git
 def test_git_submodules(daemon, tmp_path, web):
     commit(tmp_path / "library.git", {"l": "1", "tool": "#!/bin/sh"})
@@ -620,6 +622,7 @@ def test_git_follows_a_branch_that_moves_during_the_fetch(daemon, tmp_path, web,
         assert f"moved during each of {LIMIT_GIT_ATTEMPTS} attempts" in build(daemon, context, fails=True)
 
 
+@pytest.mark.slow
 @needs_git
 def test_git_leaves_the_reserve_of_the_disk(tmp_path):
     """The checkout fits on the disk, but not beside the reserve."""

@@ -419,6 +419,7 @@ def staged(tmp_path, **changes):
         *(steps[name] for name in ("copy", "link", "none", "last"))])})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 @pytest.mark.parametrize("kind", ["inline", pytest.param("min", marks=pytest.mark.slow), "max"])
 def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, client):
@@ -559,6 +560,7 @@ def test_a_damaged_cache_is_a_miss(host, context, repo, damage):
 # Reproducible outputs
 
 
+@pytest.mark.slow
 def test_two_daemons_give_the_same_bytes_with_an_epoch(host, second, tmp_path, repo):
     def outputs(daemon, directory):
         context = write_tree(directory / "context", {"src/a": repo, "Dockerfile": f"""

@@ -155,6 +155,7 @@ def test_an_upload_with_a_refused_token_gets_the_reason(daemon):
     assert "authentication required" in refusal(daemon.remote(), "load", input="x" * len(DATA))
 
 
+@pytest.mark.slow
 def test_a_deploy_token_runs_a_stack_with_rotating_files(daemon, tmp_path):
     ci = daemon.remote(daemon.token("shop", "deploy", ["shop"], ["exec"]))
     (tmp_path / "stack.yml").write_text(STACK)

@@ -135,6 +135,7 @@ def test_names_of_images(shoal):
     assert "No such image" in shoal("tag", "none", "more", code=1)
 
 
+@pytest.mark.slow
 def test_pause_top_and_stats(shoal):
     ident = shoal("run", "-d", "--name", "held", "-m", "64m", IMAGE).strip()
     assert shoal("update", "--restart", "on-failure:2", "--pids-limit", "9", "-m", "32m", "held") == "held\n"
@@ -192,6 +193,7 @@ def web(shoal, manager):
     assert "overall progress: 2 out of 2 tasks" in out
 
 
+@pytest.mark.slow
 def test_a_swarm_of_one_node(shoal, web):
     node = shoal("node", "ls", "-q").strip()
     tasks = [json.loads(line) for line in shoal.lines("node", "ps", "--format", "json")]
@@ -207,6 +209,7 @@ def test_a_swarm_of_one_node(shoal, web):
         "node", "update", "--availability", "gone", node, code=1)
 
 
+@pytest.mark.slow
 def test_service_update(shoal, web):
     shoal("node", "update", "--label-add", "disk=ssd", shoal("node", "ls", "-q").strip())
     out = shoal("service", "update", "--replicas", "3", "--env-add", "K=v", "--label-add", "q=r",
@@ -229,6 +232,7 @@ def test_service_update(shoal, web):
     assert "nobody not found" in shoal("service", "update", "--force", "nobody", code=1)
 
 
+@pytest.mark.slow
 def test_modes_of_services(shoal, manager):
     out = shoal("service", "create", "--name", "each", "--mode", "global", "--no-resolve-image",
                 "--stop-grace-period", "1s", IMAGE)
@@ -316,6 +320,7 @@ def test_a_schedule(shoal, manager):
         "Decision"] == ""
 
 
+@pytest.mark.slow
 def test_placement_preferences(shoal, manager):
     prefs = lambda: [p["Spread"]["SpreadDescriptor"] for p in json.loads(
         shoal("service", "inspect", "rack"))[0]["Spec"]["TaskTemplate"].get("Placement", {}).get(
@@ -331,6 +336,7 @@ def test_placement_preferences(shoal, manager):
     shoal("service", "rm", "rack")
 
 
+@pytest.mark.slow
 def test_service_update_of_networks(shoal, web):
     targets = lambda: [n["Target"] for n in json.loads(shoal("service", "inspect", "web"))[0][
         "Spec"]["TaskTemplate"].get("Networks") or []]
@@ -358,6 +364,7 @@ def test_a_service_without_a_name_gets_one(shoal, daemon, manager):
     shoal("service", "rm", ident)
 
 
+@pytest.mark.slow
 def test_an_update_of_labels_alone_replaces_no_task(shoal, daemon, manager):
     """Of a service, too, whose maker left out what the command line would have written."""
     status, text = daemon.post("/services/create", {
@@ -374,6 +381,7 @@ def test_an_update_of_labels_alone_replaces_no_task(shoal, daemon, manager):
     shoal("service", "rm", "bare")
 
 
+@pytest.mark.slow
 def test_a_paused_task_runs_on_and_ends_with_its_service(shoal, manager):
     shoal("service", "create", "--name", "still", "--restart-condition", "none",
           "--stop-grace-period", "1s", IMAGE)
@@ -401,6 +409,7 @@ def test_a_scheduled_job(shoal, manager):
     shoal("service", "rm", "tick")
 
 
+@pytest.mark.slow
 def test_scale_and_remove(shoal, web):
     assert "web scaled to 1" in shoal("service", "scale", "web=1")
     running = lambda: [line for line in shoal.lines(

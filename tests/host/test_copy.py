@@ -287,6 +287,7 @@ def test_names_and_links_stay_inside_the_container(daemon, shared, place, tmp_pa
     assert tmp_path.stat().st_mode & 0o777 == 0o700
 
 
+@pytest.mark.slow
 def test_a_directory_that_is_swapped_for_a_link_leads_nowhere_outside(daemon, name, tmp_path):
     """CVE-2018-15664 and CVE-2021-41089."""
     (tmp_path / "secret").write_text("host")

@@ -408,6 +408,7 @@ def test_a_blocked_container_can_be_ended(daemon, name, listen, command):
     assert int(drops(daemon, name)[-1]["dropped"]) > 0
 
 
+@pytest.mark.slow
 def test_non_blocking_mode_drops_and_counts(daemon, name, listen):
     """LIMIT_LOG_BUFFER_DEFAULT"""
     receiver = listen("unix")

@@ -135,6 +135,7 @@ def test_a_network_named_docker_gwbridge_replaces_the_gateway_bridge(site, swarm
     assert router(site.box(overlay)).startswith("172.")
 
 
+@pytest.mark.slow
 def test_the_mesh_answers_its_own_host_in_a_swarm_on_loopback(site, swarm):
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "-p", "8081:80", IMAGE, *SERVER)
     wait_for("the port answers", lambda: site.far.seen_as(HOST[4], 8081, 1))

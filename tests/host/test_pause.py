@@ -125,6 +125,7 @@ def test_a_new_daemon_asks_the_freezer(daemon, paused):
     assert state(daemon, paused)["ExitCode"] == 3
 
 
+@pytest.mark.slow
 def test_a_new_daemon_with_another_parent_finds_the_group(daemon, paused):
     """What runs stays in the group that it was started in; what starts anew is in the new one."""
     old, new = daemon.cgroup, daemon.cgroup + "-new"

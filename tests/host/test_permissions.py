@@ -253,6 +253,7 @@ def test_exec_finds_a_task_by_its_slot(d, stack):
     assert "needs the grant exec" in client(d, stack).run(BUILD / "bin/shoal", "exec", f"{stack}_web.1", "true").stderr
 
 
+@pytest.mark.slow
 def test_a_token_logs_in_to_the_registries_of_its_images(d, stack):
     def login(server, *grants):
         return client(d, stack, *grants).request(

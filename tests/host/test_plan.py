@@ -62,6 +62,7 @@ def test_a_plan_changes_nothing_and_comes_true(swarm, web):
     assert counts(plan(swarm, "--rollback")) == [0, 2, 0, 0, 0]
 
 
+@pytest.mark.slow
 def test_the_check_index_refuses_what_has_moved(swarm, web):
     index = settled(swarm)
     node = swarm.docker("node", "ls", "-q").strip()

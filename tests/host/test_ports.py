@@ -93,6 +93,7 @@ def test_more_ports_than_select_has_room_for(site):
     assert site.far.seen_as(HOST[6], 10080)
 
 
+@pytest.mark.slow
 def test_who_has_a_port_is_named(site, tmp_path):
     network = site.network("--ipv6")
     run = ("run", "--rm", "--network", network, "-p")

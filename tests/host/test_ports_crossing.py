@@ -166,6 +166,7 @@ def test_a_port_that_did_not_ask_is_not_relayed_when_ipv6_is_lost(site):
     assert site.far.seen_as(HOST[6], 8080) is None
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_the_container(ends):
     (silent, _), (client, program) = ends.pair(), ends.pair()
     ends.echo(ends.dial(UDP))

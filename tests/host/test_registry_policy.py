@@ -287,6 +287,7 @@ def test_a_mirror_gets_the_login_only_if_it_needs_it_and_is_verified(site, token
     assert "credentials are not sent to http://mirror.corp.test:5000" in site.log.read_text()
 
 
+@pytest.mark.slow
 def test_the_token_server_of_a_local_mirror_must_be_verified(site, token):
     site.reload(registry_mirrors=["https://localhost:5443"])
     site.log_in(HUB_LOGIN)
@@ -328,6 +329,7 @@ def test_a_proxy_without_a_port(site, port):
     assert "seen by the proxy" in error(site, "pull", f"{R}:5001/x:1")
 
 
+@pytest.mark.slow
 def test_a_proxy_that_requires_a_login(site):
     registry, proxy = Server(site, 5443), Server(site, 80, tls=False)
     proxy.rules = [tunnel(registry)]
@@ -383,6 +385,7 @@ def test_a_long_retry_after_fails_at_once(site, wait):
     assert registry.asked_for("blobs").count(layer) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step, method, forgets", [
     ("pull", "GET", False), ("push", "PATCH", False),
     pytest.param("push", "PATCH", True, marks=pytest.mark.slow),

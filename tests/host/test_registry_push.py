@@ -286,6 +286,7 @@ def most_at_once(wild, which):
     return together
 
 
+@pytest.mark.slow
 def test_no_more_at_once_than_is_set(host, wild):
     begun = time.time()
     host.configure(**{"max-concurrent-uploads": 2, "max-concurrent-downloads": 2})

@@ -113,6 +113,7 @@ def test_one_that_knows_no_ranges_begins_again(host):
     host.wild.blobs.clear()
 
 
+@pytest.mark.slow
 def test_many_breaks_do_not_end_it(host):
     """More than there may be attempts, as each brings a part."""
     host.wild.image("1", layers=[BIG])

@@ -68,6 +68,7 @@ def test_a_program_that_cannot_be_executed(daemon, run, name, program, code):
     assert result.returncode != 0 and state(daemon, name)["ExitCode"] == code, result.stderr
 
 
+@pytest.mark.slow
 def test_lifecycle(daemon, run, name):
     started = run("-d", "--name", name, "-m", "64m", IMAGE, "sh", "-c",
                   "trap 'exit 9' TERM; echo ready; while :; do sleep 0.1; done")

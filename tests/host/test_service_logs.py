@@ -102,6 +102,7 @@ class Follow:
         self.process.stdout.close()
 
 
+@pytest.mark.slow
 def test_follow_with_tasks_that_come(daemon, service):
     box = service(f"i=0; while [ $i -lt 100 ]; do i=$((i+1)); echo $HOSTNAME $i; sleep 0.01; done;"
                   f"{ONCE}", "--hostname", "{{.Task.Slot}}")

@@ -44,6 +44,7 @@ def test_update_and_rollback_by_the_docker_cli(swarm, web, order):
     assert running(swarm) == 2
 
 
+@pytest.mark.slow
 def test_force_replaces_the_tasks(swarm, web):
     before = set(swarm.docker("service", "ps", "-q", web).split())
     assert update(swarm, "--force").returncode == 0
@@ -60,6 +61,7 @@ def test_a_constraint_that_all_tasks_satisfy_replaces_none(swarm, web):
     assert "UpdateStatus" not in inspect(swarm)
 
 
+@pytest.mark.slow
 def test_a_failing_update_pauses_and_goes_on(swarm, web):
     # Without a delay the second task may be replaced before the first, once it runs, has failed.
     done = update(swarm, "--args", BAD, "--update-delay", "1s")

@@ -64,6 +64,7 @@ def test_at_sigterm_a_frozen_container_is_let_go_first(make):
     assert c.wait()["exit_code"] == 9
 
 
+@pytest.mark.slow
 def test_after_sigterm_no_client_holds_the_shim(make):
     """One that has a rest to read, and reads nothing."""
     c = make("trap '' TERM; head -c 3000000 /dev/zero; sleep 1000", shim={"stopTimeout": 1}).create()

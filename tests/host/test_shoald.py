@@ -38,6 +38,7 @@ def test_again_after_kill(daemon):
     assert daemon.stop(signal.SIGINT) == 0
 
 
+@pytest.mark.slow
 def test_one_daemon_a_data_root(daemon, tmp_path):
     daemon.start()
     text = daemon.refused("--pidfile", str(tmp_path / "other.pid"), "--host",

@@ -86,6 +86,7 @@ def test_one_shot_does_not_wait(daemon, busy):
     assert r.status == 400 and b"cannot have stream=true and one-shot=true" in r.read()
 
 
+@pytest.mark.slow
 def test_the_cli(daemon, busy):
     row = json.loads(daemon.docker("stats", "--no-stream", "--format", "{{json .}}", busy))
     assert row["Name"] == busy and row["PIDs"] == "1"

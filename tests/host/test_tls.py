@@ -173,6 +173,7 @@ def test_the_python_sdk_runs_execs_and_reads_logs(daemon, far, name, monkeypatch
         assert client.containers.get(BOX).exec_run(["echo", "hello"]).output == b"hello\n"
 
 
+@pytest.mark.slow
 def test_streams_deliver_at_once_and_notice_a_disconnect(daemon, far):
     def connections():
         return bridgelib.Place(daemon.host.pid).sh("ss -Htn state established state close-wait sport = :2376")

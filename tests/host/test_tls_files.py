@@ -126,6 +126,7 @@ def link(path, target):
     path.with_suffix(".new").replace(path)
 
 
+@pytest.mark.slow
 def test_a_renewal_is_noticed_and_half_of_it_changes_nothing(daemon):
     ca = daemon.operator
     remote, before = daemon.remote(cert_dir=ca.client()), served_name(daemon)

@@ -127,6 +127,7 @@ def test_a_burst_of_valid_clients_waits_in_the_backlog(daemon, held):
     assert "served" in results and "lost" not in results
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scarce", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_5000_idle_connections(daemon, held, scarce, request):
     limit = request.getfixturevalue("few_files") // LIMIT_TLS_PROBATION_FILES if scarce else LIMIT_TLS_PROBATION
@@ -155,6 +156,7 @@ def test_concurrent_handshakes_wait_for_a_thread(daemon):
         assert set(pool.map(lambda _: daemon.valid.request("GET", "/_ping").status, range(100))) == {200}
 
 
+@pytest.mark.slow
 def test_slow_headers_leave_descriptors_for_everybody_else(daemon, held, few_files):
     for _ in range(3 * few_files // LIMIT_TLS_PROBATION_FILES):
         held.enter_context(daemon.anonymous.socket()).sendall(b"GET /_ping HTTP/1.1\r\nHost: x\r\nX: " + b"a" * 30000)

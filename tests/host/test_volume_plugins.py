@@ -413,6 +413,7 @@ def test_a_refused_unmount_is_retried_and_then_given_up(impatient, daemon, api, 
     plugin.mounts.clear()
 
 
+@pytest.mark.slow
 def test_calls_that_a_crashed_plugin_missed_are_made_later(daemon, api, plugin):
     api.create_volume("data", "fake", labels={"a": "b"})
     config = api.create_host_config(binds=["data:/d"], volume_driver="fake", network_mode="none")
