@@ -102,6 +102,7 @@ static const struct template *current_template(void)
 {
 	const struct service *s = service_of("shop_web");
 
+	/* cppcheck-suppress CastIntegerToAddressAtReturn ; it parses "template" as C++ does */
 	return store_template(store, s->o.id, s->template_version);
 }
 
