@@ -63,8 +63,9 @@ def misformatted(root, changed=None):
 
 def configure(root, build):
     """The compile commands of every C file, for clang; nothing is built."""
+    # CMake caches the paths of tools, and the runner's PATH lasts for only one run.
     subprocess.run(
-        ["cmake", "-S", root, "-B", build, "-DCMAKE_C_COMPILER=clang", "-DSHOAL_TESTS=ON"],
+        ["cmake", "--fresh", "-S", root, "-B", build, "-DCMAKE_C_COMPILER=clang", "-DSHOAL_TESTS=ON"],
         check=True, capture_output=True, text=True)
     return json.loads((build / "compile_commands.json").read_text())
 
