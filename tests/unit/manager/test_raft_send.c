@@ -43,7 +43,15 @@ static bool log_is_cut(struct rig *rig)
 	return rig->nodes[0].raft->raft.trail.offset > 1;
 }
 
-/* Starts a leader with 3 MB of state and a compacted log. */
+/* On a slow disk, the first snapshot may still be the only one when the writes end. */
+static bool snapshot_is_recent(struct rig *rig)
+{
+	const struct raft_node *n = rig->nodes[0].raft;
+
+	return log_is_cut(rig) && !n->take.busy && n->size.snapshot_bytes > 2000000;
+}
+
+/* Starts a leader with 3 MB of state, a compacted log and a snapshot of at least 2 MB. */
 static int setup(void **state)
 {
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-send-XXXXXX");
@@ -52,7 +60,7 @@ static int setup(void **state)
 	start(0);
 	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
 	put_many(60, 50000);
-	assert_true(rig_until(&group, log_is_cut, TEST_DEADLINE_MS));
+	assert_true(rig_until(&group, snapshot_is_recent, TEST_DEADLINE_MS));
 	rig_slow_down(&group, SLOW_MS);
 	return 0;
 }
