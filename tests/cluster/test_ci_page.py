@@ -1,7 +1,6 @@
 """Runs the five commands of docs/deploying/ci.md as they are printed, on a manager and on another host."""
 
 import json
-import shutil
 
 import manuallib
 import pytest
@@ -25,7 +24,7 @@ done
 """
 
 
-@pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
+@pytest.mark.docker_cli(26)
 def test_a_job_deploys_its_stack_in_five_commands(reader):
     restart, create, pack, unpack, deploy = manuallib.steps(PAGE)
     (reader.checkout / "daemon.json").write_text(manuallib.blocks(PAGE, "json")[0])

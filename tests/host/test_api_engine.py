@@ -371,9 +371,11 @@ def test_a_terminal_of_the_cli(daemon):
     termios_size = (40).to_bytes(2, "little") + (123).to_bytes(2, "little") + bytes(4)
     fcntl.ioctl(follower, termios.TIOCSWINSZ, termios_size)
     env = {"PATH": os.environ["PATH"], "HOME": str(daemon.root), "TERM": "xterm"}
+    # The docker CLI 20.10 sends the size only after the start.
+    script = "echo ready; read x; for i in $(seq 300); do stty size | grep . && break; sleep 0.1; done; exit 6"
     with subprocess.Popen(
             ["docker", "-H", f"unix://{daemon.sock}", "run", "--rm", "-it", IMAGE, "sh", "-c",
-             "echo ready; read x; stty size; exit 6"], stdin=follower, stdout=follower,
+             script], stdin=follower, stdout=follower,
             stderr=follower, env=env, start_new_session=True) as cli:
         os.close(follower)
         got = b""

@@ -60,6 +60,7 @@ def test_a_container_keeps_the_restrictions_of_the_source(daemon, source, flags)
     assert shown(daemon, *flags.format(source).split()) == [RESTRICTIONS] * 2
 
 
+@pytest.mark.docker_cli(26)
 def test_the_restrictions_of_a_volume_reach_all_its_users(daemon, tree, name):
     daemon.docker("volume", "create", "-o", "type=none", "-o", f"device={tree}", "-o",
                   "o=rbind," + ",".join(RESTRICTIONS), name)
@@ -90,6 +91,7 @@ def test_a_read_only_plugin_volume_is_neither_populated_nor_written(daemon, tmp_
         plugin.stop()
 
 
+@pytest.mark.docker_cli(26)
 def test_a_privileged_container_keeps_its_own_read_only_mount_on_sys(daemon):
     out = daemon.docker("run", "--rm", "--net=none", "--privileged", "--mount",
                         "type=bind,src=/sys,dst=/sys,readonly,bind-recursive=disabled", IMAGE, "grep", " /sys ",

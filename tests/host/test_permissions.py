@@ -223,7 +223,8 @@ def test_a_stack_moves_from_an_admin_to_a_token(d, stack, tmp_path, program):
     deploy(ci, "anew")  # the token creates the network, the secret and the config too
 
 
-@pytest.mark.parametrize("program, port", [("docker", 8081), ("shoal", 8082)])
+@pytest.mark.parametrize("program, port", [pytest.param("docker", 8081, marks=pytest.mark.docker_cli(26)),
+                                           ("shoal", 8082)])
 def test_an_ordinary_deployment_causes_no_refusal(d, stack, loaded_image, tmp_path, program, port):
     token = d.token(stack, "deploy", [stack], ["network=proxy", "secret=foreign", f"publish={port}"])
     run = getattr(d.remote(token), program)

@@ -1,6 +1,5 @@
 """Editing a stack's secret or config and deploying again, with the docker CLI and with shoal."""
 
-import shutil
 import subprocess
 
 import clilib
@@ -36,11 +35,9 @@ def swarm(shoal):
     return shoal
 
 
-@pytest.mark.parametrize("name", ["docker", "shoal"])
+@pytest.mark.parametrize("name", [pytest.param("docker", marks=pytest.mark.docker_cli(26)), "shoal"])
 def test_deploying_again_rolls_and_a_rollback_restores(swarm, tmp_path, name):
-    program = shutil.which("docker") if name == "docker" else str(SHOAL)
-    if not program:
-        pytest.skip("no docker CLI")
+    program = "docker" if name == "docker" else str(SHOAL)
     service = f"{name}_web"
 
     def client(*argv, code=0):

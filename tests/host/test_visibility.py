@@ -51,7 +51,8 @@ def deploy(caller, stack, *flags, services=("web",), image=IMAGE):
     (root / "key").write_text(SECRET)
     (root / "settings").write_text("a setting")
     (root / "stack.yml").write_text(
-        "services:" + "".join(SERVICE.format(service=s, image=image, stack=stack) for s in services) + REST)
+        'version: "3.8"\nservices:' + "".join(SERVICE.format(service=s, image=image, stack=stack) for s in services)
+        + REST)
     resolve = ["--resolve-image", "never"] if image == IMAGE else []
     return caller.docker("stack", "deploy", "-c", root / "stack.yml", *resolve, *flags, stack)
 
