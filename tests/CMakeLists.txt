@@ -19,6 +19,9 @@ if(TARGET unit_growth_test_containers)
 		MKIMAGE_PATH="${CMAKE_CURRENT_SOURCE_DIR}/growth/empty-image")
 	target_link_options(unit_growth_test_containers PRIVATE -Wl,--wrap=shim_binary_open)
 endif()
+foreach(name containers controllers dispatcher local_networks network_tables)
+	set_tests_properties(unit/growth/test_${name} PROPERTIES LABELS slow)
+endforeach()
 
 # Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
 # the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a

@@ -42,6 +42,7 @@ def test_records_of_writes_survive_the_leader(swarm, mended):
         assert all(r["Version"] == swarm.get(node, f"/configs/{r['ObjectID']}")["Version"] for r in found)
 
 
+@pytest.mark.slow
 def test_managers_replicate_their_other_records_and_workers_keep_theirs(swarm):
     for node in swarm.nodes:
         for i in range(10):

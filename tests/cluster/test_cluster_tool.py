@@ -241,6 +241,7 @@ def test_exit_status_of_in(cluster):
     assert done.returncode == 7
 
 
+@pytest.mark.slow
 def test_down_leaves_nothing(folder):
     before = links(), mounts(folder)
     up(folder, 1, 1)

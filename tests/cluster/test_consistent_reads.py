@@ -165,6 +165,7 @@ def grown(writers, before):
     return all(w.made >= b + 10 for w, b in zip(writers, before))
 
 
+@pytest.mark.slow
 def test_what_was_acknowledged_is_read_whoever_leads(swarm):
     """The leader is killed while the other two write and read; what either took, the other has."""
     leader = swarm.leader()

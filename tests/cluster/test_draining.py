@@ -107,6 +107,7 @@ def update(swarm, via, order, meanwhile=lambda: None):
     swarm.wait_running(via, "web", REPLICAS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["start-first", "stop-first"])
 def test_an_update(swarm, order):
     with no_request_lost(swarm, "m1"):

@@ -74,6 +74,7 @@ def test_its_peers_are_the_nodes_of_the_mesh(swarm):
                  == {node_address(each) for each in swarm.nodes})
 
 
+@pytest.mark.slow
 def test_init_creates_it_and_prune_leaves_it(make_cluster):
     swarm = make_cluster(1, 0, formed=False)
     shoal(swarm, "swarm", "init")
@@ -165,6 +166,7 @@ def test_another_subnet_and_mtu(swarm):
     wait_for("a warning", lambda: "has an MTU of 1451, but this node's uplink allows" in warnings(swarm, "w1"))
 
 
+@pytest.mark.slow
 def test_an_encrypted_mesh_never_sends_plain_text(swarm):
     """The worker misses the steps in between, so it has to convert a mesh that exists."""
     wait_reached(web(swarm), *outside(swarm, "m1"))

@@ -105,6 +105,7 @@ def test_tasks_find_and_reach_each_other(swarm, name, versions):
     assert bool(asked(swarm, near, "A", name)) == (4 in versions)
 
 
+@pytest.mark.slow
 def test_a_container_without_ipv6_is_not_announced_with_it(swarm):
     network(swarm, "mixed", EnableIPv6=True, Attachable=True)
     off = "net.ipv6.conf.all.disable_ipv6"
@@ -125,6 +126,7 @@ def test_a_virtual_address_keeps_the_client(swarm):
     assert_carries(tasks, addresses(client)[0], inside(client), str(vip), 80)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("port, spec", [(8002, {"EnableIPv4": False}), (8003, {"Internal": True})])
 def test_the_mesh_answers_on_every_host(swarm, port, spec):
     name = f"p{port}"
@@ -191,6 +193,7 @@ def test_a_family_without_addresses_is_told(swarm):
     assert len(addresses(task)) == 2
 
 
+@pytest.mark.slow
 def test_networks_that_cannot_work_are_refused(swarm):
     network(swarm, "there", "fd00:7::/64", EnableIPv6=True)
     for subnets, options, text in [

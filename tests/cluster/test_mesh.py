@@ -94,6 +94,7 @@ def test_a_client_that_only_the_entry_can_reach(swarm):
         run(host(swarm, "w1"), "ip", "route", "add", "default", "via", HUB)
 
 
+@pytest.mark.slow
 def test_labels(swarm):
     tasks = web(swarm)
     change(swarm, "/services/web", Labels={"shoal.publish.client": "translate"})
@@ -233,6 +234,7 @@ def test_flushed_rules_come_back(swarm, tmp_path):
         wait_reached(tasks, *outside(swarm, node))
 
 
+@pytest.mark.slow
 def test_nothing_is_left_after_the_last_port(swarm):
     def state():
         return run(host(swarm, "m1"), "sh", "-c", "ip rule; ip -br link | grep -c mesh; nft list tables")

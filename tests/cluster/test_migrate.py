@@ -252,6 +252,7 @@ def test_a_stalled_image_transfer_times_out(swarms):
         assert status == 1 and "cannot copy the image" in output and "see --timeout" in output, output
 
 
+@pytest.mark.slow
 def test_a_digest_must_be_valid_and_free(swarms):
     old = swarms.old
     container = old.ask("m1", "POST", "/containers/create", {"Image": IMAGE})["Id"]

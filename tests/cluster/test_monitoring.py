@@ -136,6 +136,7 @@ def test_metrics_describe_services_and_containers(swarm, mended):
     assert len(m("shoal_certificate_not_after_timestamp_seconds")) == 2
 
 
+@pytest.mark.slow
 def test_a_failed_global_task_stays_desired_while_its_node_is_eligible(swarm, mended):
     def counts(name):
         m = scrape(swarm, swarm.leader())
@@ -159,6 +160,7 @@ def test_a_failed_global_task_stays_desired_while_its_node_is_eligible(swarm, me
         wait_for(f"{desired} are desired", lambda: counts("dead") == [0, desired])
 
 
+@pytest.mark.slow
 def test_an_oom_kill_is_counted_after_its_container_has_exited(swarm, mended):
     before, = scrape(swarm, "w1")("shoal_container_oom_events_total")
     swarm.service("m1", "hog", 1, ["tail", "/dev/zero"], **on_worker(
@@ -191,6 +193,7 @@ def test_idle_connections_make_way_for_a_scraper(swarm):
         assert select.select(held, [], [], 30)[0][0].recv(1) == b""
 
 
+@pytest.mark.slow
 def test_simultaneous_scrapes_are_limited(swarm):
     def statuses():
         held = [dial(host(swarm, "hub"), node_address("w1"), PORT) for _ in range(2 * READS)]

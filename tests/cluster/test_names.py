@@ -77,6 +77,7 @@ def test_the_first_network_that_has_a_name_answers(swarm):
     wait_told(swarm, own[0], "web", {vip(swarm, "a-web", 1)})
 
 
+@pytest.mark.slow
 def test_named_ports_have_srv_records(swarm):
     tasks = service(swarm, "shop", {"inner": ["store"]})
 

@@ -199,6 +199,7 @@ def second_interface(swarm, node):
         shell(swarm, "hub", "ip link del second")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", ["m1", "w1"])
 def test_source_routing_on_a_second_interface(swarm, node):
     hub = host(swarm, "hub")
@@ -240,6 +241,7 @@ def test_more_source_rules_than_the_limit(swarm):
     wait_for("no rules", lambda: not followed())
 
 
+@pytest.mark.slow
 def test_a_listed_address_is_served_only_on_its_interface(swarm):
     hub = host(swarm, "hub")
     change(swarm, "/services/web", Labels={"shoal.publish.on": "198.51.100.0/24,2001:db8:1::/64,203.0.113.7"})

@@ -133,6 +133,7 @@ def test_data_on_a_disk_of_its_own(tree):
     assert "all removed" in out
 
 
+@pytest.mark.slow
 def test_up_again_and_down(tree):
     out = machine(tree, """
         before=$(state)
@@ -164,6 +165,7 @@ def test_other_shoal_is_left_alone(tree):
     assert "nothing to remove" in out and "x" in out
 
 
+@pytest.mark.slow
 def test_new_build_restarts_the_daemon(tree):
     out = machine(tree, """
         $quickstart >/dev/null

@@ -23,6 +23,7 @@ def test_tasks_are_replaced_after_their_records_and_containers_are_lost(swarm):
     wait_true_status(swarm, "m1", ["w1"], 2)
 
 
+@pytest.mark.slow
 def test_running_tasks_survive_a_damaged_worker_database(swarm):
     swarm.service("m1", "web", 2, **on("w1"))
     swarm.wait_running("m1", "web", 2)

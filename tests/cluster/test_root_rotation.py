@@ -64,6 +64,7 @@ def test_docker_rotates_the_root_while_tasks_serve(swarm):
     swarm.ask("m1", "DELETE", "/services/web")
 
 
+@pytest.mark.slow
 def test_shoal_shows_the_node_that_blocks_a_rotation(swarm):
     def statuses():
         return succeed(swarm, "m1", "node", "ls", "--format", "{{.TLSStatus}}").splitlines()
@@ -112,6 +113,7 @@ def test_the_operators_own_root(swarm, key, traditional, options):
         configure(swarm, "m1", SigningCACert=Root(swarm.base, "/CN=Again", root.key).cert, SigningCAKey=root.key)
 
 
+@pytest.mark.slow
 def test_unusable_roots_are_refused(swarm):
     def made(*extra, **options):
         root = Root(swarm.base, **{"extensions": (*CA_EXTENSIONS, *extra), **options})

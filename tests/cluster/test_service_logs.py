@@ -23,6 +23,7 @@ def program(swarm, script):
     return ["sh", "-c", f"trap 'exit 0' TERM; {script}; while :; do sleep 1; done"]
 
 
+@pytest.mark.slow
 def test_merged_at_every_manager(swarm):
     service = swarm.service("m1", "all", 10, program(swarm, "for i in 1 2 3; do echo $HOSTNAME $i; done"))
     swarm.wait_running("m1", service, 10)

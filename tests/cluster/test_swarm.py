@@ -55,6 +55,7 @@ def test_a_service_spreads_over_the_hosts(swarm):
     assert sorted(t["Slot"] for t in tasks) == list(range(1, 11))
 
 
+@pytest.mark.slow
 def test_scaling_through_a_follower(swarm):
     leader = swarm.leader()
     follower = next(m for m in swarm.managers if m != leader)
@@ -109,6 +110,7 @@ def test_the_leader_is_killed_and_the_service_goes_on(swarm):
     assert len({t["ID"] for t in swarm.tasks(other, service)} & before) >= 4
 
 
+@pytest.mark.slow
 def test_a_killed_daemon_leaves_its_containers_and_finds_them_again(swarm):
     service = swarm.service("m1", "stays", 5)
     tasks = swarm.wait_running("m1", service, 5)
@@ -226,6 +228,7 @@ def test_all_daemons_restart_and_containers_run_on(swarm):
     assert {t["Status"]["ContainerStatus"]["PID"] for t in tasks} == pids
 
 
+@pytest.mark.slow
 def test_what_cannot_be_placed_says_why(swarm):
     service = swarm.service(
         "m1", "nowhere", 1, Placement={"Constraints": ["node.labels.disk==ssd"]}

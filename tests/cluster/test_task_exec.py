@@ -280,6 +280,7 @@ class Terminal:
         return code
 
 
+@pytest.mark.slow
 def test_a_terminal(swarm, box):
     t = Terminal(swarm, "m3", "exec", "-it", slot(box["w1"]), "sh")
     t.type("stty size; echo $((40+2))-x; tty\n")

@@ -60,6 +60,7 @@ def test_every_manager_accepts_a_new_token_at_once(swarm, tmp_path):
             assert answer_of(sock).status == 200
 
 
+@pytest.mark.slow
 def test_bad_credentials_all_look_alike(swarm, tmp_path):
     good = token(swarm, "good")
     revoked = both_forms(swarm, "revoked", tmp_path / "revoked")
@@ -277,6 +278,7 @@ def test_a_new_address_gets_into_the_certificate(swarm):
              passing=(ssl.SSLError,)).close()
 
 
+@pytest.mark.slow
 def test_unknown_tokens_cause_few_barriers(swarm):
     """Each of these requests needs its own barrier, and barriers are LIMIT_TOKEN_BARRIER_MS apart."""
     node, unknown = followers(swarm)[0], Client(swarm, token(swarm, "mistyped")[:-8] + "0" * 8)

@@ -123,6 +123,7 @@ def test_the_filter_survives_restarts_and_reloads(swarm, tasks):
     assert_connected(swarm, tasks)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["ip link del vxlan0", "ip link set vxlan0 nomaster", "ip link del br0",
                                     "ip link set vxlan0 down name renamed"])
 def test_an_overlays_devices_are_repaired(swarm, tasks, damage):

@@ -190,6 +190,7 @@ def test_the_tls_port_serves_only_files_without_a_token(swarm):
     assert status(reader, "/access/self", **{"Sec-Fetch-Site": "cross-site"}) == 403
 
 
+@pytest.mark.slow
 def test_a_stack_token_sees_only_the_usage_of_its_stack(swarm, mended):
     hidden = swarm.service("m1", "bank_db", 1)
     swarm.service("m1", "shop_web", 0)

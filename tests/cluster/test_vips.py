@@ -63,6 +63,7 @@ def test_connections_stay_and_flows_move_on(swarm, client):
         wait_for("another task has the flow", lambda: talk(flow).task != first["ID"], 20)
 
 
+@pytest.mark.slow
 def test_without_a_task_connections_are_refused(swarm, client):
     _, way = web(swarm, client, 1)
     swarm.scale("m1", "web", 0)

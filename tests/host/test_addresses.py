@@ -88,6 +88,7 @@ def test_no_two_have_one_mac(daemon, network):
     assert other[0] not in ("", address) and other[1] != mac
 
 
+@pytest.mark.slow
 def test_a_port_of_a_range_is_a_free_one(daemon, network):
     run(daemon, f"{network}-a", network, "-p", "7810-7811:80")
     daemon.docker("stop", "-t", "0", f"{network}-a")

@@ -88,6 +88,7 @@ def test_inspect_has_what_clients_read(daemon, name):
     assert members[full]["IPv4Address"].startswith(address + "/")
 
 
+@pytest.mark.slow
 def test_start_stop_restart_kill_remove(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sh", "-c",
                   "trap 'exit 5' TERM; trap 'exit 6' USR1; echo ready; while :; do sleep 0.05; done")
@@ -244,6 +245,7 @@ def test_a_bad_archive_is_refused(daemon):
         client.images.load(junk.getvalue())
 
 
+@pytest.mark.slow
 def test_networks(daemon, name):
     net = "n" + name
     daemon.docker("network", "create", "--label", "x=y", "--subnet", "10.77.0.0/24", net)
@@ -392,6 +394,7 @@ def test_a_terminal_of_the_cli(daemon):
     assert b"40 123" in got
 
 
+@pytest.mark.slow
 def test_the_swarm_in_networks_events_and_info(daemon):
     """A manager's part: overlays in the one list of networks, the cluster's events, its info."""
     since = str(time.time())

@@ -202,6 +202,7 @@ def test_mounted_sockets_work_after_a_restart_and_a_crash(daemon, name):
     daemon.docker("exec", name, "test", "-S", "/linked.sock")
 
 
+@pytest.mark.slow
 def test_a_replacement_that_a_crash_interrupted_is_finished(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-v", f"{daemon.sock}:/api.sock", IMAGE, "sleep", "1000")
     pid = state(daemon, name)["Pid"]

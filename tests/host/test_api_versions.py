@@ -329,6 +329,7 @@ def test_load_reports_a_name_that_moves(daemon):
     daemon.docker("rmi", "moves:1", first)
 
 
+@pytest.mark.slow
 def test_a_committed_image_names_its_parent_while_that_exists(daemon, name):
     call(daemon, "POST", "/images/load", imagelib.image("base:1", b"base"))
     container = create(daemon, "1.51", name, Image="base:1")[1]

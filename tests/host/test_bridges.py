@@ -48,6 +48,7 @@ def test_each_family_has_its_own_mode(site):
     assert box.seen_as(FAR[6]) == HOST[6]
 
 
+@pytest.mark.slow
 def test_a_trusted_interface_reaches_published_ports_directly(site):
     names = ":".join(f"wire{i}" for i in range(LIMIT_BRIDGE_TRUSTED))
     box = site.box(site.network(opt(f"bridge.trusted_host_interfaces={names}")), "-p", "1:80", "-p", "2:80")
@@ -57,6 +58,7 @@ def test_a_trusted_interface_reaches_published_ports_directly(site):
     wait_for("the rules to go", lambda: not re.search(r"wire0|tcp \. 80", site.host.sh("nft list ruleset")))
 
 
+@pytest.mark.slow
 def test_the_host_may_have_no_address_in_a_network(site):
     isolated = site.network("--internal", *mode("isolated"), opt("bridge.name=apart"))
     one, two = site.box(isolated), site.box(isolated)
@@ -80,6 +82,7 @@ def test_addresses_of_the_host_are_chosen(site):
     assert "2001:db8::7" not in site.host.sh("nft list ruleset")
 
 
+@pytest.mark.slow
 def test_without_masquerading_and_neighbours(site):
     network = site.network("--ipv6", opt("bridge.enable_icc=false"), opt("bridge.enable_ip_masquerade=false"))
     one, two = site.box(network), site.box(network)
@@ -87,6 +90,7 @@ def test_without_masquerading_and_neighbours(site):
         assert one.seen_as(FAR[v]) == one.ip[v] and one.is_kept_from(two.ip[v])
 
 
+@pytest.mark.slow
 def test_a_network_with_ipv6_alone(site):
     site.shoal("network", "create", "--ipv4=false", "--ipv6", "--subnet", "fd00:1::/64",
                "--ip-range", "fd00:1::7:0:0:0/80", "--aux-address", "printer=fd00:1::7:0:0:0", "six")
@@ -98,6 +102,7 @@ def test_a_network_with_ipv6_alone(site):
     assert (four.seen_as(FAR[4]), four.seen_as(FAR[6])) == (HOST[4], HOST[6])
 
 
+@pytest.mark.slow
 def test_link_local_addresses(site):
     network, most = site.network(), [f"--link-local-ip=169.254.7.{i + 1}" for i in range(LIMIT_LINK_LOCAL - 1)]
     one, two = site.box(network, *most, "--link-local-ip=fe80::7"), site.box("bridge")
@@ -217,6 +222,7 @@ def test_the_operators_bridge_loses_only_what_it_was_given(site, machine):
         assert state_of_mine(site) == before
 
 
+@pytest.mark.slow
 def test_the_operators_bridge_never_gets_its_routers_address(site, machine):
     network = site.network(opt("bridge.name=mine"), "--subnet=10.6.0.0/24", f"--gateway={machine.ip[4]}",
                            "--ipv6", "--subnet=fd00:6::/64", f"--gateway={machine.ip[6]}")
@@ -227,6 +233,7 @@ def test_the_operators_bridge_never_gets_its_routers_address(site, machine):
     assert "scope global" not in site.host.sh("ip addr show mine")
 
 
+@pytest.mark.slow
 def test_the_operators_bridge_and_firewall_are_left_to_the_operator(site):
     def advice():
         return re.findall("`(nft [^`]* late accept)`", site.daemon.docker("info", "--format", "{{json .Warnings}}"))
@@ -329,6 +336,7 @@ def test_without_ip6tables_and_with_another_gateway(site):
         assert "via 10.8.0.254 " in site.box("bridge").sh("ip route show default")
 
 
+@pytest.mark.slow
 def test_pools_and_default_options(site):
     with started_with(site, {
             "default-address-pools": [{"base": "192.0.2.0/24", "size": 25}, {"base": "10.7.0.0/24", "size": 24},
@@ -349,6 +357,7 @@ def test_settings_that_cannot_work(flags, text):
     assert done.returncode != 0 and text in done.stderr
 
 
+@pytest.mark.slow
 def test_what_stops_ipv6_is_named_in_info(site):
     def warnings():
         return site.daemon.docker("info", "--format", "{{json .Warnings}}")

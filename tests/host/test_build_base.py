@@ -41,6 +41,7 @@ def test_each_platform_of_a_local_image_is_a_base(host, tmp_path):
     assert "linux/ppc64le comes from the registry" in build(host, context, "--platform=linux/ppc64le")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tagged", [True, False])
 def test_a_classic_build_keeps_the_base_that_it_pulled(host, tmp_path, tagged):
     tag = f"classic-{tagged}"
@@ -70,6 +71,7 @@ def test_registry_insecure_gives_a_warning_unless_the_daemon_agrees(host, tmp_pa
         host, context, "-o", "type=image,name=registry.invalid/x,registry.insecure=true")
 
 
+@pytest.mark.slow
 def test_an_image_that_exposes_port_zero_publishes_its_other_ports(daemon, tmp_path):
     build(daemon, write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nEXPOSE 0 80\n"}), "-t", "zero")
     assert set(inspect(daemon, "zero")["Config"]["ExposedPorts"]) == {"0/tcp", "80/tcp"}

@@ -136,6 +136,7 @@ def test_a_change_invalidates_only_the_later_steps(daemon, tmp_path, client):
     assert cached("--no-cache") == set()
 
 
+@pytest.mark.slow
 def test_a_saved_image_loads_with_the_same_files(daemon, tmp_path):
     name = unique()
     project(tmp_path, f"RUN mkdir -p /d/sub /e && echo {name} >/d/a && touch /d/sub/b /e/c /gone",

@@ -238,6 +238,7 @@ def test_a_build_and_its_context_do_not_wait_forever(daemon):
         assert f"did not arrive within {LIMIT_CLASSIC_UPLOAD_MS // 1000} s" in connection.getresponse().read().decode()
 
 
+@pytest.mark.slow
 def test_cache_from_an_image_of_another_daemon(daemon, tmp_path):
     body = steps("RUN cat /proc/sys/kernel/random/uuid >/id")
     post(daemon, body, t="earlier")

@@ -210,6 +210,7 @@ def test_outputs(engine, tmp_path):
     assert (tmp_path / "out.tar").read_bytes() == data
 
 
+@pytest.mark.slow
 def test_push_and_pull_with_credentials(daemon, tmp_path):
     registrylib.needs("docker-registry")
     neighbour = Neighbour(daemon)

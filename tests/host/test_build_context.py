@@ -489,6 +489,7 @@ def test_classic_api_does_not_change_a_shared_checkout(daemon, tmp_path, web):
     assert {"Dockerfile", ".dockerignore", "f"} <= set(built(daemon, f"{web.url}/r.git?keep-git-dir")[0])
 
 
+@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("repository", ["r.git", "old.git"])
 def test_git_refs(daemon, tmp_path, web, repository):
@@ -605,6 +606,7 @@ def test_git_stops_when_the_daemon_is_killed(tmp_path):
                     host.start()
 
 
+@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("pushes", [2, 1000])
 def test_git_follows_a_branch_that_moves_during_the_fetch(daemon, tmp_path, web, pushes):

@@ -142,6 +142,7 @@ def test_an_unknown_attribute_is_refused_before_anything_runs(host, context):
 # Base images
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", buildlib.CLIENTS)
 def test_a_base_image_is_pulled_with_the_clients_credentials(host, tmp_path, repo, client):
     host.guarded.push(host.archive, repo, "--dest-creds", f"{USER}:{PASSWORD}")
@@ -292,6 +293,7 @@ def test_each_platform_gets_a_directory(host, tmp_path):
     assert {path.name for path in (tmp_path / "merged/bin").iterdir()} == {NATIVE, "s390x"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_oci_and_docker_archives_are_read_by_other_programs(host, context, tmp_path, repo, client):
     build(host, context, "-t", f"{repo}:1", "--metadata-file", tmp_path / "meta", "-o",

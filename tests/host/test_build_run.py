@@ -194,6 +194,7 @@ def test_an_insecure_step_is_privileged(daemon, tmp_path):
     run(daemon, tmp_path, "RUN --security=insecure mount -t tmpfs none /tmp\n", "--allow", "security.insecure")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings, denied", [
     ({"build-deny": ["network.host"]}, {"network.host"}),
     ({"builder": {"entitlements": {"network-host": True, "security-insecure": False}}}, {"security.insecure"}),
@@ -366,6 +367,7 @@ def test_network_modes(daemon, tmp_path):
     assert "10.9.8.7\textra" in output
 
 
+@pytest.mark.slow
 def test_a_named_network_and_that_of_a_container(daemon, tmp_path, name):
     daemon.docker("network", "create", name)
     daemon.docker("run", "-d", "--name", name, "--network", name, IMAGE, "httpd", "-f", "-h", "/etc")

@@ -177,6 +177,7 @@ def test_a_flag_that_a_step_can_observe_is_part_of_its_key(daemon, tmp_path, uni
     assert cached_steps(build(daemon, tmp_path, same)) == {"RUN true"}
 
 
+@pytest.mark.slow
 def test_a_global_argument_is_the_default_epoch(daemon, tmp_path):
     files = {"Dockerfile": f"ARG SOURCE_DATE_EPOCH=86400\nFROM {IMAGE}\nRUN touch /new\n"}
 

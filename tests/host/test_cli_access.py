@@ -111,6 +111,7 @@ def test_a_failure_leaves_no_token_and_no_file(shoal, tmp_path):
     assert "lost" not in shoal("token", "ls") and not os.listdir(tmp_path)
 
 
+@pytest.mark.slow
 def test_streams_work_through_tls(admin, tmp_path):
     run = ["run", "--network", "none"]
     assert admin.shoal(*run, "-i", "--rm", "--log-driver", "none", IMAGE, "cat", input=DATA, text=False) == DATA
@@ -273,6 +274,7 @@ def test_the_root_is_rotated(shoal, tmp_path):
     assert "External CAs" not in shoal("info")
 
 
+@pytest.mark.slow
 def test_a_new_swarm_prints_its_unlock_key(tmp_path):
     with accesslib.tls_daemon(tmp_path, swarm=False, image=False) as d:
         shoal = Shoal(types.SimpleNamespace(socket=d.sock))

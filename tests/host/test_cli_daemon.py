@@ -353,6 +353,7 @@ def test_service_update_of_networks(shoal, web):
         "service", "update", "-d", "--network-rm", "nowhere", "web", code=1)
 
 
+@pytest.mark.slow
 def test_a_service_without_a_name_gets_one(shoal, daemon, manager):
     status, text = daemon.post("/services/create", {
         "TaskTemplate": {"ContainerSpec": {"Image": IMAGE}}, "Mode": None})

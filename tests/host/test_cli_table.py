@@ -79,6 +79,7 @@ def test_each_of_dockers_other_names_is_known():
         assert text.startswith("Usage:") or " is not supported: " in text, name
 
 
+@pytest.mark.slow
 def test_help_offers_what_is_served():
     text = output(SHOAL, "--help")
     titles = re.findall(r"^(\S.*):$", text, re.M)

@@ -61,6 +61,7 @@ def test_a_restart_keeps_what_goes_at_its_end(daemon, name):
     wait_for("its removal", lambda: daemon.run("inspect", name).returncode != 0)
 
 
+@pytest.mark.slow
 def test_a_restart_outlives_the_daemon(daemon, name):
     """Killed between the end and the start: whoever comes next does what was asked for."""
     daemon.docker("run", "-d", "--rm", "--name", name, IMAGE, *STUBBORN)
@@ -253,6 +254,7 @@ def test_a_port_has_one_name(daemon, name):
 # Streams
 
 
+@pytest.mark.slow
 def test_input_that_is_left(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
     for command in (("exec", "-i", name), ("run", "--rm", "-i", IMAGE)):
@@ -324,6 +326,7 @@ def test_hosts(daemon):
     assert "::1" not in off
 
 
+@pytest.mark.slow
 def test_killed_for_memory_while_it_runs(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-m", "20m", "--memory-swap", "20m", IMAGE, "sleep", "1000")
     assert not inspect(daemon, name, ".State.OOMKilled")

@@ -55,6 +55,7 @@ def test_export_has_what_the_container_sees(daemon, running):
     assert {"/" + n for n in seen if n != "v"} | {"/"} == set(inside)
 
 
+@pytest.mark.slow
 def test_an_export_is_imported_again(daemon, running, tmp_path):
     assert shoal(daemon, "export", "-o", tmp_path / "x.tar", running).returncode == 0
     daemon.docker("import", str(tmp_path / "x.tar"), "again:1")
@@ -82,6 +83,7 @@ def test_commit_makes_an_image_that_shows_the_same(daemon, running):
     daemon.docker("rmi", "made:1")
 
 
+@pytest.mark.slow
 def test_commit_is_told(daemon, running):
     begin = time.time()
     made = daemon.client().containers.get(running).commit("made", "2", conf={"User": "7"}, changes="WORKDIR /d")
@@ -104,6 +106,7 @@ def test_nothing_new_is_no_layer(daemon, name):
     daemon.docker("rmi", ident)
 
 
+@pytest.mark.slow
 def test_ten_at_once(daemon, running):
     results = []
 
@@ -167,6 +170,7 @@ def commit_that_waits(daemon, running):
     daemon.run("rmi", "held:1")
 
 
+@pytest.mark.slow
 def test_the_image_has_its_base_though_the_container_goes(daemon, running, commit, name):
     """It goes after its files were read, while others have all turns to make an image."""
     busy = name + "-busy"
@@ -185,6 +189,7 @@ def test_the_image_has_its_base_though_the_container_goes(daemon, running, commi
     daemon.docker("image", "prune", "-f")
 
 
+@pytest.mark.slow
 def test_a_daemon_that_stops_thaws_what_it_commits(daemon, running, commit):
     client, held = commit
     daemon.process.terminate()
@@ -197,6 +202,7 @@ def test_a_daemon_that_stops_thaws_what_it_commits(daemon, running, commit):
     assert daemon.docker("exec", running, "echo", "lives") == "lives"
 
 
+@pytest.mark.slow
 def test_a_second_kill_leaves_nothing_frozen(daemon, running, commit):
     """At the moment at which the next daemon has removed the mark."""
     kill(daemon)
@@ -210,6 +216,7 @@ def test_a_second_kill_leaves_nothing_frozen(daemon, running, commit):
     wait_for("it goes on", lambda: not paused(daemon, running), 30)
 
 
+@pytest.mark.slow
 def test_each_commit_has_a_mark_of_its_own(daemon, running, commit):
     daemon.docker("unpause", running)
     second = start_commit(daemon, running, "held:1")

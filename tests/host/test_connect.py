@@ -167,6 +167,7 @@ def test_the_daemon_dies_in_the_middle(daemon, name):
         wait_for("its port answers", lambda: published(daemon, 7843))
 
 
+@pytest.mark.slow
 def test_the_network_of_another_container(daemon, name):
     run(daemon, name, "--network", "one", "--hostname", "owner")
     guest = ["--network", f"container:{name}"]
@@ -182,6 +183,7 @@ def test_the_network_of_another_container(daemon, name):
     assert "No such container" in daemon.run("create", "--network", f"container:{gone}", IMAGE).stderr
 
 
+@pytest.mark.slow
 def test_restart_policies_wait_for_the_containers_that_they_need(daemon, name):
     names = [name, f"{name}-guest", f"{name}-linked"]
     for one, option in zip(names, ["--network=bridge", f"--network=container:{name}", f"--link={name}"]):
@@ -193,6 +195,7 @@ def test_restart_policies_wait_for_the_containers_that_they_need(daemon, name):
     daemon.docker("rm", "-f", *names)
 
 
+@pytest.mark.slow
 def test_links_in_the_default_network(daemon, name):
     run(daemon, "db", "--expose", f"100-{100 + LIMIT_LINK_PORTS}", "-e", "KIND=good")
     run(daemon, name, "--link", "db:my-db")

@@ -397,6 +397,7 @@ def test_a_copy_outlasts_a_stop_and_delays_a_start(daemon, name):
     assert daemon.docker("exec", name, "stat", "-c", "%s %Y", "/tmp/f") == f"{len(BIG)} {MTIME}"
 
 
+@pytest.mark.slow
 def test_copies_succeed_while_the_container_starts_and_exits(daemon, name):
     create(daemon, name, state="created", command=("true",))
     with concurrent.futures.ThreadPoolExecutor() as pool:

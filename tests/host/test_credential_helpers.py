@@ -72,6 +72,7 @@ class User:
         return [json.loads(path.read_text()) for path in self.root.glob("docker-credential-test.*")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client, kind, setting", [
     ("shoal", "token", "credHelpers"), ("classic", "basic", "credsStore"),
     pytest.param("shoal", "basic", "credsStore", marks=pytest.mark.slow),
@@ -150,6 +151,7 @@ def test_a_hanging_helper_is_ended(host, tmp_path):
     assert f"did not finish within {seconds} seconds" in text and "denied" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source, outcome", [("open", "Mounted from open/app"), ("secret", "Pushed"),
                                              ("deleted", "Pushed")])
 def test_a_layer_is_mounted_or_else_uploaded(host, tmp_path, source, outcome):

@@ -64,6 +64,7 @@ def test_loopback_is_the_containers_own_and_the_server_does_not_ask_itself(daemo
         assert query[2:] == QUERY[2:] and peer[0] == "127.0.0.1"
 
 
+@pytest.mark.slow
 def test_the_daemon_has_defaults(daemon, name):
     daemon.docker("network", "create", name)
     upstream = Box(daemon, name)

@@ -81,6 +81,7 @@ def test_sysctls_without_notifications_are_repaired(site):
                                "net.ipv6.conf.wire0.accept_ra=1")
 
 
+@pytest.mark.slow
 def test_our_own_changes_and_those_in_a_container_are_no_drift(site):
     known = len(site.daemon.log.read_text())
     box, _ = start(site)
@@ -145,6 +146,7 @@ def arrives_from(source, address, sink):
         return None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version, restart", [(4, False), pytest.param(6, True, marks=pytest.mark.slow)])
 def test_flows_that_begin_without_the_rules_recover(site, version, restart):
     box = site.box(site.network("--ipv6"), "-p", "5001:5000/udp")

@@ -228,6 +228,7 @@ def test_what_goes_on_without_its_client(daemon, box):
     assert daemon.docker("exec", box, "cat", "/tmp/over") == "over"
 
 
+@pytest.mark.slow
 def test_a_slow_client_loses_nothing(daemon, box):
     ident = create(daemon, box, ["sh", "-c", "head -c 8000000 /dev/zero | tr '\\0' x; echo end >&2"])
     stream, got = daemon.hijack(f"/exec/{ident}/start", {})

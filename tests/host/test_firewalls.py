@@ -169,6 +169,7 @@ def reaches_outside(daemon):
     return daemon.run("run", "--rm", IMAGE, "ping", "-c", "1", "-W", "1", "192.0.2.2").returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("outside")
 def test_who_drops_what_containers_send_is_named_with_what_helps(daemon):
     before = daemon.log.read_text()

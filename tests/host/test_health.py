@@ -126,6 +126,7 @@ def test_what_cannot_be_executed(daemon, name):
     assert h["Log"][0]["ExitCode"] == -1 and "no-such" in h["Log"][0]["Output"]
 
 
+@pytest.mark.slow
 def test_a_paused_one_is_not_probed(daemon, name):
     run(daemon, name, "--health-cmd", "true", *FAST)
     wait_health(daemon, name, "healthy")
@@ -138,6 +139,7 @@ def test_a_paused_one_is_not_probed(daemon, name):
     assert health(daemon, name)["Status"] == "healthy"
 
 
+@pytest.mark.slow
 def test_a_restart_of_the_container(daemon, name):
     run(daemon, name, "--health-cmd", "test -e /tmp/well", "--health-interval", "100ms")
     daemon.docker("exec", name, "touch", "/tmp/well")

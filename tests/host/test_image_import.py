@@ -50,6 +50,7 @@ def test_docker_imports_and_runs_it(daemon, tar):
     daemon.docker("rmi", "import:1")
 
 
+@pytest.mark.slow
 def test_shoal_imports_from_a_file_and_from_its_input(daemon, tar, tmp_path):
     result = shoal(daemon, "import", "--platform", "linux/arm64", tar, "import:2")
     assert (result.returncode, result.stdout.decode().strip()) == (0, image_id(daemon, "import:2"))
@@ -87,6 +88,7 @@ def test_what_leads_out_is_refused_and_leaves_nothing(daemon):
     assert daemon.docker("images", "-q", "evil") == ""
 
 
+@pytest.mark.slow
 def test_more_at_once_than_run_at_once(daemon, tar):
     failed = []
 

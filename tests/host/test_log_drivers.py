@@ -382,6 +382,7 @@ def test_execs_and_health_checks_do_not_use_the_driver(daemon, name, listen):
     assert daemon.docker("exec", name, "echo", "works") == "works"
 
 
+@pytest.mark.slow
 def test_blocking_mode_loses_nothing(daemon, name, listen):
     """LIMIT_LOG_BLOCKING"""
     receiver = listen("unix")
@@ -395,6 +396,7 @@ def test_blocking_mode_loses_nothing(daemon, name, listen):
     assert len(receiver.expect(20000)) == 20000 and not drops(daemon, name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [["stop", "-t", "0"], ["kill"], ["rm", "-f"]], ids=lambda command: command[0])
 def test_a_blocked_container_can_be_ended(daemon, name, listen, command):
     """LIMIT_LOG_HURRY_MS"""
@@ -521,6 +523,7 @@ def test_a_service(daemon, swarm, name, listen):
     wait_for("no containers", lambda: not daemon.docker("ps", "-aq"))
 
 
+@pytest.mark.slow
 def test_a_service_gets_the_default_of_the_host(daemon, swarm, name, listen):
     def restart(settings):
         daemon.stop()

@@ -39,6 +39,7 @@ def test_a_container_has_the_mac_address_that_it_asks_for(site):
     assert "02:00:00:00:00:09" in box.sh("ip link") and box.seen_as(FAR[4]) == box.ip[4]
 
 
+@pytest.mark.slow
 def test_devices_outlive_the_daemon_and_go_with_their_endpoints(site):
     network = site.network("-d", "macvlan", *LAN)
     box, ending = site.box("bridge"), site.box(network)
@@ -54,6 +55,7 @@ def test_devices_outlive_the_daemon_and_go_with_their_endpoints(site):
     wait_for("no namespace to be kept", lambda: not kept(site))
 
 
+@pytest.mark.slow
 def test_several_subnets_of_one_family(site):
     site.far.sh("ip addr add 10.4.0.1/30 dev wire0; ip addr add fd00:4::1/64 dev wire0 nodad")
     site.shoal("network", "create", "-d", "macvlan", "--subnet=10.4.0.0/30", *LAN, *LAN6, "--subnet=fd00:4::/64", "lan")
@@ -82,6 +84,7 @@ def test_subnets_that_do_not_go_together(site):
     assert "10.5.1.0/24 overlap" in refused.value.stderr
 
 
+@pytest.mark.slow
 def test_modes(site):
     network = site.network("-d", "macvlan", *LAN, "-o", "macvlan_mode=private")
     one, two = site.box(network), site.box(network)
@@ -94,6 +97,7 @@ def test_modes(site):
     assert "only one container" in site.refusal("run", "--network", network, IMAGE, "true")
 
 
+@pytest.mark.slow
 def test_without_a_parent_containers_reach_only_each_other(site):
     network = site.network("-d", "macvlan", "--ipv6")
     one, two = site.box(network), site.box(network)
@@ -115,6 +119,7 @@ def test_what_cannot_work_is_refused(site):
         assert text in site.refusal("network", "create", "-d", "macvlan", *flags.split(), "n")
 
 
+@pytest.mark.slow
 def test_a_network_takes_a_configuration(site):
     site.shoal("network", "create", "--config-only", *LAN, "wires")
     site.shoal("network", "create", "-d", "macvlan", "--config-from", "wires", "lan")
@@ -144,6 +149,7 @@ def task_of(site, service):
                                show=lambda: site.daemon.docker("service", "ps", "--no-trunc", service)))
 
 
+@pytest.mark.slow
 def test_a_task_tells_what_its_node_lacks_until_that_is_mended(site, serve):
     def told(text):
         wait_for(text, lambda: text in site.daemon.docker("service", "ps", "--no-trunc", "web"))
@@ -164,6 +170,7 @@ def test_a_task_tells_what_its_node_lacks_until_that_is_mended(site, serve):
     assert "in use" in site.refusal("network", "rm", "wires")
 
 
+@pytest.mark.slow
 def test_a_bridge_of_the_swarm_comes_and_goes_with_its_tasks(site, serve):
     assert "a has no effect" in site.shoal("network", "create", "--scope", "swarm", "-o", "a=b", "n").stderr
     site.daemon.docker("network", "rm", "n")
@@ -176,6 +183,7 @@ def test_a_bridge_of_the_swarm_comes_and_goes_with_its_tasks(site, serve):
     wait_for("the bridge to go", lambda: "each" not in site.host.sh("ip link; nft list ruleset"))
 
 
+@pytest.mark.slow
 def test_a_bridge_of_the_swarm_may_be_the_operators(site, serve):
     site.host.sh("ip link add mine type bridge; ip addr add 10.6.0.9/24 dev mine")
     serve("web", site.network("--scope=swarm", "--subnet=10.6.0.0/24", "-o", "com.docker.network.bridge.name=mine"))
@@ -185,6 +193,7 @@ def test_a_bridge_of_the_swarm_may_be_the_operators(site, serve):
     assert "10.6.0.9/24" in site.host.sh("ip addr show mine; ip link del mine")
 
 
+@pytest.mark.slow
 def test_only_tasks_of_an_overlay_with_ipv6_have_it_on_the_gateway_bridge(site, serve):
     plain = site.network("-d", "overlay")
     serve("early", plain)
@@ -201,6 +210,7 @@ def test_only_tasks_of_an_overlay_with_ipv6_have_it_on_the_gateway_bridge(site, 
     assert six.seen_as(FAR[6]) == "2001:db8::1"
 
 
+@pytest.mark.slow
 def test_prune_removes_what_nobody_uses(site, serve):
     def pruned(*filters):
         return set(site.daemon.docker("network", "prune", "-f", *(f"--filter={f}" for f in filters)).split()[2:])

@@ -55,6 +55,7 @@ def test_isolation_is_restored_after_a_flush(site):
     wait_for("the containers are isolated", lambda: not tagged_frame_arrives(other, server))
 
 
+@pytest.mark.slow
 def test_a_sysctl_keeps_a_container_off_ipv6(site):
     box = site.box(site.network("--ipv6"), *IPV6_OFF, "-p", "8080:80")
     site.daemon.docker("network", "connect", site.network("--ipv6"), box.name)
@@ -66,6 +67,7 @@ def test_a_sysctl_keeps_a_container_off_ipv6(site):
     assert "has only IPv6" in site.refusal("run", "--network", "six", *IPV6_OFF, IMAGE, "true")
 
 
+@pytest.mark.slow
 def test_connecting_a_stopped_container_again_replaces_its_settings(site, name):
     def aliases():
         return json.loads(site.daemon.docker("inspect", name))[0]["NetworkSettings"]["Networks"][network]["Aliases"]
@@ -79,6 +81,7 @@ def test_connecting_a_stopped_container_again_replaces_its_settings(site, name):
     assert "already exists" in site.refusal("network", "connect", network, name)
 
 
+@pytest.mark.slow
 def test_ports_are_shown_only_while_they_are_forwarded(site):
     def shown():
         return site.daemon.docker("port", box.name), site.daemon.docker("ps", "--format", "{{.Ports}}")
@@ -117,6 +120,7 @@ def test_a_service_gets_a_warning_about_an_unknown_endpoint_option(site, swarm):
     assert "endpoint option c has no effect" in str(created["Warnings"])
 
 
+@pytest.mark.slow
 def test_a_network_named_docker_gwbridge_replaces_the_gateway_bridge(site, swarm):
     def router(box):
         return box.sh("ip route | awk '/^default/ { print $3 }'")

@@ -71,6 +71,7 @@ def test_what_makes_no_sense_is_refused(daemon, paused):
     assert e.value.status_code == 409
 
 
+@pytest.mark.slow
 def test_events_rename_wait_and_logs(daemon, paused):
     since = str(int(time.time()) - 60)
     daemon.docker("rename", paused, paused + "x")
@@ -113,6 +114,7 @@ def test_restart_of_a_paused_one(daemon, paused):
     assert state(daemon, paused)["Status"] == "running" and not freezer(daemon, paused)
 
 
+@pytest.mark.slow
 def test_a_new_daemon_asks_the_freezer(daemon, paused):
     daemon.stop()
     daemon.start()
@@ -152,6 +154,7 @@ def test_a_new_daemon_with_another_parent_finds_the_group(daemon, paused):
         daemon.start()
 
 
+@pytest.mark.slow
 def test_top(daemon, paused):
     """Also of a paused one, by the CLI's words and the SDK's."""
     rows = daemon.docker("top", paused).splitlines()

@@ -121,6 +121,7 @@ def test_a_stack_is_planned_and_deployed(swarm):
         wait_for("its networks are gone", lambda: "st_" not in swarm.docker("network", "ls", "--format", "{{.Name}}"))
 
 
+@pytest.mark.slow
 def test_a_rebalance_is_asked_for(swarm, web):
     done = shoal(swarm, "rebalance", web)
     assert done.returncode == 0, done.stderr

@@ -63,6 +63,7 @@ def test_a_port_is_published_as_the_network_says_that_it_moves_to(site, first):
         assert bool(site.far.seen_as(HOST[4], 8080)) == (address == "0.0.0.0")
 
 
+@pytest.mark.slow
 def test_a_chosen_port_is_one_number_and_outlives_the_daemon(site):
     box = site.box(site.network("--ipv6"), "-p", "80")
     (_, port), (_, port6) = box.ports["80/tcp"]
@@ -87,6 +88,7 @@ def test_the_search_for_a_port_that_is_free_in_both_families_ends(site, tmp_path
     assert "Bind for [::]:9000 failed" in said
 
 
+@pytest.mark.slow
 def test_more_ports_than_select_has_room_for(site):
     """Each is held by a descriptor."""
     site.box(site.network("--ipv6"), "-p", "10001-10600:1-600")

@@ -189,6 +189,7 @@ def test_connections_beyond_the_bound_wait(start):
     assert_passes(late, site.accept(server, late))
 
 
+@pytest.mark.slow
 def test_what_cannot_work_is_refused(swarm):
     many = ",".join(map(str, range(1, LIMIT_PROXY_PORTS + 2)))
     service = ("service", "create", "-d", "--no-resolve-image")

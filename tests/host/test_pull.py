@@ -271,6 +271,7 @@ def sockets(host):
     return len(os.listdir(f"/proc/{host.process.pid}/fd"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["pull", "push"])
 def test_transfers_wait_for_a_thread_and_can_leave(host, step):
     with contextlib.ExitStack() as ends, saturated(host, step, ends) as (clients, release):

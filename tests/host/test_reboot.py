@@ -75,6 +75,7 @@ def test_a_clean_end_stays_one_and_is_not_started_again(daemon, name, log):
     assert seen["FinishedAt"] > seen["StartedAt"]
 
 
+@pytest.mark.slow
 def test_who_ignores_the_signal_has_its_own_time(daemon, name):
     run(daemon, name, "trap '' TERM; " + WAITS, "--stop-timeout", "2")
     took = shut_down(daemon)

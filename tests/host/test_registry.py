@@ -92,6 +92,7 @@ def lasting(text):
     return [line for line in text.splitlines() if not line.endswith((": Waiting", ": Downloading"))]
 
 
+@pytest.mark.slow
 def test_shoal_says_what_docker_says(host):
     name = f"{host.plain.name}/small"
     host.plain.push(host.image, "small:latest")
@@ -225,6 +226,7 @@ def test_a_certificate_must_be_trusted(host):
     assert host.run("pull", name).returncode == 1
 
 
+@pytest.mark.slow
 def test_plain_http_must_be_allowed(host):
     """Elsewhere than on this machine."""
     plain = Registry(host, host.root / "outside", 5005, OUTSIDE)
@@ -250,6 +252,7 @@ def info(host):
     return json.loads(host.docker("info", "--format", "{{json .}}"))
 
 
+@pytest.mark.slow
 def test_settings_are_read_again(host):
     name = f"{host.tls.name}/small:1"
     assert host.run("pull", name).returncode == 1
@@ -273,6 +276,7 @@ def test_settings_are_read_again(host):
     host.configure()
 
 
+@pytest.mark.slow
 def test_a_mirror_is_asked_first(host):
     host.plain.push(host.image, "library/mirrored:1")
     reload(host, **{"registry-mirrors": [f"http://{host.plain.name}"]})
@@ -295,6 +299,7 @@ def a_swarm(host):
     wait_for("no containers", lambda: not host.docker("ps", "-aq"))
 
 
+@pytest.mark.slow
 def test_services_bring_the_login(swarm, tmp_path):
     """Of the image's registry, to the nodes, when they are asked to."""
     name = f"{swarm.token.name}/small:1"
@@ -312,6 +317,7 @@ def test_services_bring_the_login(swarm, tmp_path):
         wait_for(service, lambda s=service: "Complete" in swarm.shoal("service", "ps", s).stdout)
 
 
+@pytest.mark.slow
 def test_a_task_pulls_the_images_that_it_mounts(swarm, tmp_path):
     """The service's credentials go only to the registry of its own image."""
     swarm.shoal("login", "-u", USER, "-p", PASSWORD, swarm.token.name)

@@ -307,6 +307,7 @@ def test_a_broken_mirror_is_asked_once(site):
     assert len(mirror.asked) == 1
 
 
+@pytest.mark.slow
 def test_a_mirror_is_retried_if_the_registry_is_unreachable(site):
     mirror, failed = Server(site, 5443), set()
     site.reload(registry_mirrors=[f"https://{MIRROR}"])

@@ -79,6 +79,7 @@ def test_what_was_loaded_is_pushed(host, client):
     assert host.docker("run", "--rm", name) == "it runs"
 
 
+@pytest.mark.slow
 def test_the_same_tar_gives_the_same_digest(host):
     """Also after the layers were forgotten and made again, and in another registry."""
     digests = set()
@@ -116,6 +117,7 @@ def test_a_registry_takes_layers_over(host):
         assert "Mounted from mounted/from" in host.docker("push", f"{registry.name}/mounted/to:1")
 
 
+@pytest.mark.slow
 def test_layers_are_taken_from_where_they_were_pushed(host):
     """Not from a name that this host alone knows."""
     load(host, host.image, f"{host.plain.name}/from/a:1")
@@ -125,6 +127,7 @@ def test_layers_are_taken_from_where_they_were_pushed(host):
     assert "Mounted from from/b" in host.docker("push", f"{host.plain.name}/from/c:1")
 
 
+@pytest.mark.slow
 def test_a_digest_stays_though_the_layer_was_here_in_another_form(host):
     host.plain.push(host.image, "form/from:1")
     load(host, host.image, "small:2")
@@ -184,6 +187,7 @@ def sent(wild):
     return [int(headers["Content-Length"]) for how, _, _, headers in wild.asked if how == "PATCH"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("read", [1_000_000, None])
 def test_an_upload_goes_on_where_it_stopped(host, wild, read):
     """The connection breaks while the layer is sent, or while the answer is awaited."""
@@ -240,6 +244,7 @@ def test_a_registry_that_takes_small_pieces(host, wild):
     assert sent(wild)[1] == 32 << 20 and sum(sent(wild)[1:]) == sent(wild)[0]
 
 
+@pytest.mark.slow
 def test_a_registry_that_refuses(host, wild):
     name = big(host, wild)
     for status, words in ((500, "returned HTTP status 500"), (403, "push access denied"), (429, "toomanyrequests")):

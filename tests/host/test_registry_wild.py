@@ -150,6 +150,7 @@ def test_a_stall_is_given_up(host):
     host.wild.blobs.clear()
 
 
+@pytest.mark.slow
 def test_it_waits_as_long_as_it_is_told(host):
     host.wild.image("1")
     host.wild.rules = [once(lambda request, kind, name: request.answer(429, b"slowly", Retry_After=2) or True)]
@@ -158,6 +159,7 @@ def test_it_waits_as_long_as_it_is_told(host):
     assert time.monotonic() - begun >= 2
 
 
+@pytest.mark.slow
 def test_a_fault_passes(host):
     host.wild.image("1")
     host.wild.rules = [once(lambda request, kind, name: kind == which and (request.answer(503) or True))
@@ -188,6 +190,7 @@ def test_a_layer_that_is_there_twice(host):
     host.wild.blobs.clear()
 
 
+@pytest.mark.slow
 def test_ten_clients_share_a_download(host):
     host.wild.image("1", layers=[BIG, BIG + 1])
     began, go = threading.Event(), threading.Event()

@@ -92,6 +92,7 @@ def test_the_start_period(daemon, service):
     assert first(daemon, box, "running")["ID"] == t["ID"]
 
 
+@pytest.mark.slow
 def test_over_a_restart_of_the_daemon(daemon, service):
     box = service("--health-cmd", "test -e /tmp/well", "--health-retries", "100000")
     t = first(daemon, box, "starting")

@@ -194,6 +194,7 @@ def test_follow_a_task_that_is_never_placed(daemon, service):
         assert answer.content == b""
 
 
+@pytest.mark.slow
 def test_much_and_a_slow_reader(daemon, service):
     """Several megabytes, from two tasks, to a client that does not read for a while."""
     line = "x" * 1000
@@ -226,6 +227,7 @@ def test_refusals(daemon, service):
     assert client.api._get(client.api._url("/tasks/{0}/logs", "nix")).status_code == 404
 
 
+@pytest.mark.slow
 def test_shoal(daemon, service):
     def shoal(*args):
         return subprocess.run(

@@ -115,6 +115,7 @@ def test_named_and_numbered_are_given_once_and_come_back(node):
     assert {given, kept} == {"UUID1", "UUID2"}
 
 
+@pytest.mark.slow
 def test_a_restarted_daemon_gives_nothing_twice(node):
     create(node, "ssd", "--generic-resource", "SSD=2")
     containers(node, "ssd", 1)
@@ -173,6 +174,7 @@ def test_a_privileged_task_by_the_docker_cli(node):
     assert inside(node, task, "mkdir -p /m && mount -t tmpfs x /m && echo yes") == "yes"
 
 
+@pytest.mark.slow
 def test_permission_that_is_taken_away(node, tmp_path):
     shoal(node, "service", "create", "--detach", "--name", "p", *AT_ONCE, "--privileged", IMAGE,
           "sleep", "1000")
@@ -217,6 +219,7 @@ def get(node, port):
 SERVE = ("sh", "-c", "mkdir -p /w; hostname > /w/index.html; exec httpd -f -p 80 -h /w")
 
 
+@pytest.mark.slow
 def test_a_host_mode_port(node):
     create(node, "web", "--publish", "mode=host,published=8080,target=80", "--hostname", "one",
            command=SERVE)
@@ -252,6 +255,7 @@ def test_a_host_mode_port_in_an_overlay_and_without_a_number(node):
         node.docker("network", "rm", "net")
 
 
+@pytest.mark.slow
 def test_another_port_replaces_tasks_and_the_other_modes_do_not(node):
     create(node, "web", "--publish", "mode=host,published=8081,target=80", command=SERVE)
     first = containers(node, "web", 1)[0]["ID"]
@@ -308,6 +312,7 @@ def test_dnsrr_and_ingress_do_not_go_together(node):
     containers(node, "ok", 1)
 
 
+@pytest.mark.slow
 def test_a_container_publishes_too(node):
     box = node.docker("run", "-d", "--rm", "-p", "8090:80", "-p", "127.0.0.1::81/udp", IMAGE, *SERVE)
     wait_for("an answer", lambda: get(node, 8090) == box[:12])
@@ -354,6 +359,7 @@ def test_settings_that_are_refused(tmp_path, settings, text):
     assert result.returncode != 0 and text in result.stderr + result.stdout
 
 
+@pytest.mark.slow
 def test_aliases_lead_to_the_service(node):
     node.docker("network", "create", "-d", "overlay", "aliased")
     try:
@@ -372,6 +378,7 @@ def test_aliases_lead_to_the_service(node):
         node.docker("network", "rm", "aliased")
 
 
+@pytest.mark.slow
 def test_as_many_ports_as_there_may_be(node):
     api = node.client().api
 

@@ -151,6 +151,7 @@ def test_both_clients_fail_if_an_update_leaves_old_tasks(swarm, web):
     assert done.returncode == 1 and "will not be restarted" in done.stderr
 
 
+@pytest.mark.slow
 def test_an_update_that_cannot_be_placed_has_a_deadline(swarm, web):
     done = shoal(swarm, "update", "--update-deadline", "1s", "--update-order", "start-first",
                  "--reserve-cpu", "10000", web)

@@ -690,6 +690,7 @@ def test_a_failed_creation_leaves_nothing(make, tmp_path):
             make(["/bin/true"], spec=change).create()
 
 
+@pytest.mark.slow
 def test_many_at_once(make):
     cs = [make("echo %d; sleep 0.2; exit %d" % (i, i)) for i in range(50)]
     for c in cs:

@@ -148,6 +148,7 @@ def run_to_end(daemon, **more):
     return log[8:].decode().split() # without the head of the frame
 
 
+@pytest.mark.slow
 def test_descriptors_are_the_daemons_and_not_the_containers(daemon, tmp_path):
     """It takes all that it may; what it starts has what was set, unless it asks for other limits."""
     tar = tmp_path / "image.tar"

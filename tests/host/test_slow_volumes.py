@@ -65,6 +65,7 @@ def test_requests_for_the_processes_of_a_releasing_container(daemon, api, plugin
         api.remove_image(commit.result()["Id"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["--pid", "--network"])
 def test_a_restart_policy_waits_for_a_releasing_owner_of_its_namespace(daemon, api, plugin, mode):
     def namespace(container):

@@ -108,6 +108,7 @@ def test_what_does_not_run_is_empty(daemon, name):
     assert first["cpu_stats"]["cpu_usage"]["total_usage"] == 0
 
 
+@pytest.mark.slow
 def test_a_stream_ends_with_its_container(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
     seen = []

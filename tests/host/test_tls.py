@@ -139,6 +139,7 @@ def test_curl_uploads_and_follows(far, tmp_path):
     assert json.loads(far.output(*curl, "--http1.0", f"{url}/services")) == []
 
 
+@pytest.mark.slow
 def test_copy_save_and_load(far, tmp_path):
     (tmp_path / "up").write_bytes(noise(16 << 20))
     far.docker("cp", tmp_path / "up", f"{BOX}:/copied")
@@ -163,6 +164,7 @@ def test_builds(daemon, far, tmp_path, client):
     assert hashlib.sha256(data).hexdigest() in far.docker("run", "--rm", "--network", "none", client, "cat", "/sum")
 
 
+@pytest.mark.slow
 def test_the_python_sdk_runs_execs_and_reads_logs(daemon, far, name, monkeypatch):
     for variable in "https_proxy", "HTTPS_PROXY", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE":
         monkeypatch.delenv(variable, raising=False)
@@ -186,6 +188,7 @@ def test_streams_deliver_at_once_and_notice_a_disconnect(daemon, far):
     wait_for("the streams end", lambda: not connections())
 
 
+@pytest.mark.slow
 def test_a_client_that_stops_reading_holds_the_container_back(daemon, far):
     size = 64 << 20
 
@@ -238,6 +241,7 @@ os.execve(sys.argv[2], sys.argv[2:], {**os.environ, "LISTEN_FDS": str(len(given)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hosts", ["fd://", "unix://{} 0.0.0.0:2376", "fd:// unix://{}"])
 def test_the_swarms_certificate_on_sockets_from_systemd(tmp_path, hosts):
     d, monitor = accesslib.TlsDaemon(tmp_path), tmp_path / "monitor.sock"

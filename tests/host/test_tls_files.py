@@ -175,6 +175,7 @@ def test_sighup_loads_one_file_with_both_parts_from_windows(daemon, key, version
     assert remote.request("GET", "/_ping").status == 401
 
 
+@pytest.mark.slow
 def test_replacing_the_ca_ends_the_access_of_its_clients(daemon, tmp_path):
     successor, original = accesslib.OperatorCa(tmp_path / "next"), daemon.operator.pem.read_bytes()
     old, new = (daemon.remote(cert_dir=ca.client()) for ca in (daemon.operator, successor))

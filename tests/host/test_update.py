@@ -127,6 +127,7 @@ def late_group(daemon, name):
     return cgrouplib.directory("cpuset", daemon.cgroup) / daemon.docker("inspect", "-f", "{{.Id}}", name)
 
 
+@pytest.mark.slow
 def test_a_set_of_processors_at_once(daemon, name):
     """Also for what runs already, and for what is executed later; and nothing is left at the end."""
     daemon.docker("run", "-d", "--name", name, IMAGE, "sh", "-c", "sleep 1000 & sleep 1001 & wait")

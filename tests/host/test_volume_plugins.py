@@ -489,6 +489,7 @@ def test_a_daemon_that_is_killed_during_a_call(daemon, api, plugin, method):
         wait_for("nothing is left", lambda: not plugin.volumes and not api.containers(all=True))
 
 
+@pytest.mark.slow
 def test_the_daemon_stops_while_a_plugin_hangs(daemon, api, plugin):
     container = create(api)
     plugin.hang("Mount")

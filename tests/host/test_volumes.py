@@ -167,6 +167,7 @@ def mounts_at(daemon, volume):
             if line.split()[1] == path]
 
 
+@pytest.mark.slow
 def test_a_volume_of_memory_lives_as_long_as_containers_use_it(daemon, name):
     daemon.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o",
                   "o=size=1m,uid=7", "mem")
@@ -247,6 +248,7 @@ def test_a_new_volume_begins_as_the_image_has_it_by_the_older_mount_as_well(daem
         far.close()
 
 
+@pytest.mark.slow
 def test_a_new_volume_begins_as_the_image_has_it(daemon):
     script = "stat -c %a /etc; grep -c root /etc/passwd"
     there = daemon.docker("run", "--rm", IMAGE, "sh", "-c", script)
@@ -282,6 +284,7 @@ def test_mounts_by_shoal(daemon, tmp_path):
     assert (new / "x").exists()
 
 
+@pytest.mark.slow
 def test_a_tmpfs_has_the_mode_of_what_it_covers(daemon, name):
     """But one for which there is no folder is open to all, at each start; and what is said wins."""
     look = ["stat", "-c", "%a", "/etc", "/root", "/new/sub", "/mine"]

@@ -1,4 +1,12 @@
 # tests/unit mirrors the source tree, with one directory per library.
+
+# gold links these 300 programs in a third of the time. Debian 13 no longer installs it with binutils.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold SHOAL_HAS_GOLD)
+if(SHOAL_HAS_GOLD)
+	add_link_options(-fuse-ld=gold)
+endif()
+
 function(shoal_unit folder lib)
 	if(NOT TARGET shoal_${lib})
 		return()
@@ -55,3 +63,4 @@ foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net
 		set_tests_properties(unit/${test} PROPERTIES COST 100)
 	endif()
 endforeach()
+set_tests_properties(unit/net/test_crash PROPERTIES LABELS slow)

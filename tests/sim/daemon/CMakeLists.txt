@@ -39,12 +39,13 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 
 # Inject known bugs and check that the simulation detects them. Each is listed with the seed that
 # last found it. A change to the daemon alters every history, so the next 3000 seeds are tried too.
+# That can take a minute for each, so these tests belong to the full tier.
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
-foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snapshot-anew:920
-		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:985
-		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6 lag-removes:167
+foreach(found group-forgotten:1808 log-shorter:7 hearsay:24 leave-unheard:227 snapshot-anew:1168
+		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:1904
+		stall-kills:5 takeover-rival:4 promoted-plain:6 root-key-stays:6 lag-removes:244
 		restore-removes:14 restart-removes:5 crash-unreported:5 ended-early:2 disk-unreported:49)
 	string(REPLACE ":" ";" found ${found})
 	list(GET found 0 flaw)
@@ -52,5 +53,5 @@ foreach(found group-forgotten:3 log-shorter:7 hearsay:24 leave-unheard:109 snaps
 	math(EXPR last "${seed} + 3000")
 	add_test(NAME sim/sees-${flaw}
 		COMMAND shoal-sim-daemon --seeds ${seed}..${last} --fault ${flaw} --expect)
-	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)
+	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
