@@ -335,6 +335,64 @@ def test_imported_steps_keep_their_order_in_time(daemon, tmp_path, flags):
     assert output_of(daemon, name, "cat", "app") == "real"
 
 
+# Each directory has files whose times an export changes, and files with whole seconds, which it leaves alone.
+UNUSUAL_FILES = r"""
+set -e
+fill() {
+    mkdir -p "$1/sub/empty" "$1/whole" && cd "$1"
+    for name in ' ' ' 1 2' -n 'a
+b' 'a\b' "$(printf '\377\001')" "$(printf %0255d 0)" sub.a sub-a sub0 whole/file; do echo "$name" >"./$name"; done
+    mkfifo fifo && mknod device c 1 3 && ln -s sub link && ln -s /missing dangling && truncate -s 1M sparse
+    touch old first setuid && ln first sub/second && ln fifo sub/fifo && ln old whole/old
+    chown -h 1:2 link device setuid sub && chmod 6711 setuid && chmod 1777 sub/empty
+    touch -d @1000 whole/* whole && tar -xf /times.tar
+}
+rm -r /replaced /merged/gone
+fill /new/nested; fill /replaced; fill /merged
+"""
+# COPY --link shares its files with the cache, so their link counts vary; see docs/building/cache.md.
+DESCRIBE = r"""
+find /new /replaced /merged /linked -exec stat -c '%n|%F|%a|%u:%g|%t,%T|%y' {} + | sort
+find /new /replaced /merged /linked ! -path '/linked/dir/*' -exec stat -c '%n|%h' {} + | sort
+find /new /replaced /merged /linked -type f -exec md5sum {} + | sort
+"""
+
+
+def archive_with_times(*times):
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w", format=tarfile.PAX_FORMAT) as tar:
+        for time in times:
+            for kind in tarfile.REGTYPE, tarfile.DIRTYPE:
+                member = tarfile.TarInfo(f"{kind.decode()}at{time}")
+                member.type, member.mtime = kind, time
+                tar.addfile(member)
+    return archive.getvalue()
+
+
+@pytest.mark.parametrize("flags", [(), pytest.param((WITH_EPOCH,), marks=pytest.mark.slow)], ids=["plain", "epoch"])
+def test_a_step_sees_the_same_files_before_and_after_an_export(daemon, tmp_path, flags):
+    name = unique()
+    steps = ["RUN mkdir -p /replaced/a /merged/gone /merged/kept", "COPY times.tar /",
+             "RUN --mount=target=/c sh /c/create", "COPY --link tree /linked", "ADD times.tar /linked/added"]
+    files = {".dockerignore": "Dockerfile",
+             "create": UNUSUAL_FILES + f"# {name}", "describe": DESCRIBE, "tree/dir/new": name, "tree/dir/old": name,
+             "times.tar": archive_with_times(-86400, -1.5, 0, 1.25, 1 << 33)}
+    write_tree(tmp_path, files)
+    os.utime(tmp_path / "tree/dir/old", (1000, 1000))
+    os.utime(tmp_path / "tree/dir/new", ns=(0, -1_500_000_000))
+
+    def seen(round_name):
+        project(tmp_path, *steps, f"RUN --mount=target=/c sh /c/describe | cat -v >/seen # {round_name}")
+        cached = cached_steps(build(daemon, tmp_path, "-t", name, *flags))
+        assert (steps[2] in cached) == (round_name != "built")
+        return output_of(daemon, name, "cat", "/seen").splitlines()
+
+    built = seen("built")
+    assert any("|1969-12-31 23:59:58.5" in line for line in built)
+    assert seen("cached") == built
+    assert seen("cached again") == built
+
+
 # ---- Sizes ----
 
 def test_removing_images_evicts_their_layers_from_the_cache(tmp_path):

@@ -51,7 +51,7 @@ int layer_link_files(const struct adopt_job *job, const struct strs *layers, str
 enum layer_copy {
 	LAYER_COPY_TAR,    /* all files, with the times of the tar */
 	LAYER_COPY_EXACT,  /* all files, with their exact times */
-	LAYER_COPY_LISTED, /* only those whose times differ, to be mounted on top of the layer */
+	LAYER_COPY_LISTED, /* enough to mount on top of the layer for the exact times */
 };
 /*
  * Fills the empty diff/ of `job` with a copy of the diff directory `from`, using the list of times

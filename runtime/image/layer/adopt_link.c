@@ -189,6 +189,36 @@ static int copy_listed_time(struct linking *l, const char *name, int to)
 
 static int link_content(struct linking *l, const struct merged_view *view, int to);
 
+/* Returns whether the lower layers have a directory at the current path. */
+static bool link_has_dir_below(const struct linking *l)
+{
+	auto_close int below = tree_look_below(&l->tree, buf_text(&l->path));
+	struct stat st;
+
+	return below >= 0 && fstat(below, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/*
+ * Fills the new directory `to`. overlayfs reports one link for a directory that it merges from
+ * several layers, so a partial copy may only extend a directory that is merged anyway. Any other is
+ * copied whole, and hides the original.
+ */
+static int link_dir_content(struct linking *l, const struct merged_view *view,
+			    const struct merged_name *name, int to)
+{
+	const enum layer_copy kind = l->kind;
+	bool opaque =
+		link_is_opaque(l, view) || (kind == LAYER_COPY_LISTED && !link_has_dir_below(l));
+	int rc = opaque ? tree_set_opaque(to, buf_text(&l->path), l->e) : 0;
+
+	if (opaque && kind == LAYER_COPY_LISTED)
+		l->kind = LAYER_COPY_EXACT;
+	if (rc == 0)
+		rc = link_content(l, name->below, to);
+	l->kind = kind;
+	return rc;
+}
+
 /* Directories cannot be linked, so this creates one like that of the topmost layer. */
 static int link_dir(struct linking *l, const struct merged_view *view,
 		    const struct merged_name *name, int parent)
@@ -209,11 +239,7 @@ static int link_dir(struct linking *l, const struct merged_view *view,
 	to = openat(parent, name->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (to < 0)
 		return err_sys(l->e, "cannot open directory /%s", path);
-	rc = l->kind != LAYER_COPY_LISTED && link_is_opaque(l, view)
-		     ? tree_set_opaque(to, path, l->e)
-		     : 0;
-	if (rc == 0)
-		rc = link_content(l, name->below, to);
+	rc = link_dir_content(l, view, name, to);
 	/* The attributes come last, because the entries must not inherit a default ACL. */
 	if (rc == 0)
 		rc = link_xattrs(l, from, to);
