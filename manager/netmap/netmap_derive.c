@@ -6,6 +6,7 @@
 #include "base/limits/tunnel.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
+#include "model/swarm/grant.h"
 #include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
 #include "model/wire/tunnel_sources.h"
@@ -62,6 +63,11 @@ static const struct endpoint_spec *ports_asked(const struct service *s)
 	return s && s->spec.endpoint ? s->spec.endpoint : &none;
 }
 
+static const char *stack_label_of(const struct service *s)
+{
+	return s ? strmap_get(&s->spec.labels, LABEL_STACK) : NULL;
+}
+
 static void named_port_add(const struct placed_task *x, const struct port_config *p,
 			   struct session_peer *peer)
 {
@@ -93,6 +99,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	addresses_announce(&a->addresses, spec && sysctls_disable_ipv6(&spec->sysctls),
 			   &peer.addresses);
 	netmap_names(x->task, x->template, x->node, a, &peer.aliases);
+	peer.stack = xstrdup(stack_label_of(x->service));
 	if (x->template) {
 		peer.service = xstrdup(x->template->service_name);
 		peer.name = task_container_name(x->template->service_name, x->task);
@@ -341,10 +348,13 @@ static void frontend_renew(struct netmap *m, const char *network, const char *id
 			   const struct service *s)
 {
 	struct session_frontend *frontend = frontend_of(s, network);
+	const char *stack = strcmp(network, SESSION_MESH) != 0 ? stack_label_of(s) : NULL;
 
 	if (frontend)
 		netmap_put(m, network,
-			   &(struct session_peer){.task = xstrdup(id), .frontend = frontend});
+			   &(struct session_peer){.task = xstrdup(id),
+						  .stack = xstrdup(stack),
+						  .frontend = frontend});
 	else
 		netmap_remove(m, network, id);
 }
@@ -382,6 +392,7 @@ static void dnsrr_names_put(struct netmap *m, const struct service *s)
 		    netmap_has(m, n->o.id, s->o.id))
 			continue;
 		peer.task = xstrdup(s->o.id);
+		peer.stack = xstrdup(stack_label_of(s));
 		strs_add(&peer.aliases, str_or_empty(s->spec.name));
 		STRS_EACH (alias, &a->aliases)
 			strs_add(&peer.aliases, alias);
@@ -432,7 +443,8 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		dnsrr_names_put(m, cur);
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
-		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0))
+		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&
+		     text_same(stack_label_of(old), stack_label_of(cur))))
 		return;
 	store_walk_service_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);

@@ -253,10 +253,10 @@ struct session_frontend {
 extern const struct table session_frontend_table;
 
 /*
- * An entry in a peer table, usually a task. An entry for a service sets only `task` and `frontend`,
- * one for a mesh node only `task`, `tunnel`, `sources` and `node_number`, the one for the ingress
- * network only `task` and `ingress`, and SESSION_UPLINKS only `task` and `uplink_mtu`, so older
- * agents ignore them.
+ * An entry in a peer table, usually a task. An entry for a service sets only `task`, `stack` and
+ * `frontend`, one for a mesh node only `task`, `tunnel`, `sources` and `node_number`, the one for
+ * the ingress network only `task` and `ingress`, and SESSION_UPLINKS only `task` and `uplink_mtu`,
+ * so older agents ignore them.
  */
 struct session_peer {
 	char *task; /* the key: the ID of the task, service or node */
@@ -282,6 +282,7 @@ struct session_peer {
 	/* CIDR: where the node's tunnel packets may come from, besides `tunnel` */
 	struct strs sources;
 	uint32_t uplink_mtu;
+	char *stack; /* in a network's table: the stack of the service, which owns the names */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -1,5 +1,7 @@
 """What the tasks of a deploy token reach in the network, and which names they can take from others."""
 
+import re
+
 import accesslib
 import needs
 import pytest
@@ -118,3 +120,37 @@ def test_a_stacks_own_names_win_over_a_shared_network(d):
     d.docker("service", "scale", "-d", "wiki_db=0")
     wait_for("the task is gone", lambda: not d.docker("ps", "-aq", "-f", "name=^wiki_db[.]"))
     check(None)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["vip", "dnsrr"])
+@pytest.mark.parametrize("home", ["shared", "private", "external"])
+def test_a_stacks_own_names_win_in_a_network_that_it_shares(d, home, mode):
+    """The stack's db is in the network that it shares, in another of its own, or in one outside any stack."""
+    stack, guest = f"{home}{mode}", f"guest{home}{mode}"
+    networks = {"shared": f"{stack}_a", "private": f"{stack}_b", "external": f"{stack}-c"}
+    for kind, network in networks.items():
+        d.docker("network", "create", "-d", "overlay", "--attachable", network,
+                 *[f"--label={LABEL}={stack}"] * (kind != "external"))
+    ci = d.remote(d.token(guest, "deploy", [guest], [f"network={networks['shared']}"]))
+    create(ci.request, f"{guest}_db", [{"Target": networks["shared"], "Aliases": ["db"]}])
+    alone = d.docker("run", "-d", f"--network={networks['shared']}", "--network-alias=db", IMAGE, "sleep", "1000")
+    create(d.local, f"{stack}_web", [{"Target": network} for network in networks.values()])
+
+    def addresses(name):
+        answer = d.run("exec", container_of(d, f"{stack}_web"), "nslookup", "-type=a", f"{name}.").stdout
+        return set(re.findall(r"^Address: ([\d.]+)$", answer, re.M))
+
+    wait_for("the guests have the name while the stack lacks it", lambda: len(addresses("db")) == 2)
+    create(d.local, f"{stack}_db", [{"Target": networks[home], "Aliases": ["db"]}], EndpointSpec={"Mode": mode})
+    for prefix in "", "tasks.":
+        own = wait_for("its address", lambda prefix=prefix: addresses(f"{prefix}{stack}_db"))
+        assert addresses(f"{prefix}db") == own
+    assert fetch(d, f"{stack}_web", f"{guest}_db") == f"{guest}_db"
+
+    d.docker("service", "scale", "-d", f"{stack}_db=0")
+    wait_for("no addresses", lambda: not addresses("db") and not addresses("tasks.db"))
+    d.docker("service", "update", "-d", f"--label-add={LABEL}=other", "--replicas=1", f"{stack}_db")
+    wait_for("the guests have the name again", lambda: len(addresses("db")) >= 2)
+    d.docker("rm", "-f", alone)
+    d.docker("service", "rm", f"{guest}_db", f"{stack}_db", f"{stack}_web")

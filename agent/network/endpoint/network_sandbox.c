@@ -603,6 +603,7 @@ static void ep_name(struct net_ep *ep, const struct container *c)
 		if (ep->ip[i].ip.family)
 			*LIST_ADD(&ep->holder.ips) = ep->ip[i].ip;
 	ep->holder.ptr = xasprintf("%s.%s", c->name, ep->net->pub.name);
+	ep->holder.stack = xstrdup(ep->sandbox->stack);
 	ep->holder.live = true;
 	network_name_add(&ep->net->names, &ep->holder);
 	ep->named = true;

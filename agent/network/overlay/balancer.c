@@ -114,6 +114,7 @@ const struct name_holder *balancer_add(struct balancer *b, const struct session_
 	}
 	if (p->frontend) {
 		s->frontend = p->frontend;
+		s->holder.stack = xstrdup(p->stack);
 		b->frontends++;
 		frontend_name(b, s);
 	} else {

@@ -138,6 +138,7 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 			*LIST_ADD(&h->ips) = address.ip;
 	LIST_EACH (port, &p->s.ports)
 		name_holder_port(h, port);
+	h->stack = xstrdup(p->s.stack);
 	h->live = p->s.running;
 	network_name_add(&t->net->names, h);
 }

@@ -71,6 +71,7 @@ void name_holder_done(struct name_holder *h)
 	free(h->ports.v);
 	free(h->ips.v);
 	strs_done(&h->names);
+	free(h->stack);
 	free(h->ptr);
 	*h = (struct name_holder){0};
 }
@@ -169,7 +170,39 @@ struct dns_config names_settings(const struct networks *nets, const struct conta
 
 /* Queries */
 
-static enum dns_outcome names_answer(const struct name_entry *e, struct dns_records *ret)
+/* One pass of a lookup. */
+struct name_scope {
+	bool own_networks; /* it searches the networks of the client's stack, or else the others */
+	const char *stack; /* if not NULL, it finds only the names that this stack holds */
+};
+
+static bool holder_is_in(const struct name_holder *h, const char *stack)
+{
+	return !stack || strcmp(str_or_empty(h->stack), stack) == 0;
+}
+
+/*
+ * Returns whether the holder's addresses belong in an answer. In a network outside their stacks,
+ * services may share an alias on purpose, for example to find each other.
+ */
+static bool holder_answers(const struct name_holder *h, const struct name_scope *scope)
+{
+	return !scope->own_networks || holder_is_in(h, scope->stack);
+}
+
+static const struct name_entry *names_entry_held(const struct engine_network_live *net,
+						 const char *name, const struct name_scope *scope)
+{
+	const struct name_entry *e = names_entry_find(&net->names, name);
+
+	for (size_t i = 0; e && i < e->holders.n; i++)
+		if (holder_is_in(e->holders.v[i], scope->stack))
+			return e;
+	return NULL;
+}
+
+static enum dns_outcome names_answer(const struct name_entry *e, const struct name_scope *scope,
+				     struct dns_records *ret)
 {
 	enum dns_outcome outcome = DNS_NO_NAME;
 
@@ -178,7 +211,7 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 	LIST_EACH (h, &e->holders) {
 		const struct name_holder *frontend = (*h)->frontend;
 
-		if (!(*h)->live || (*h)->early ||
+		if (!(*h)->live || (*h)->early || !holder_answers(*h, scope) ||
 		    (frontend && frontend->live && strs_has(&frontend->names, e->name)))
 			continue;
 		outcome = DNS_FOUND;
@@ -190,9 +223,9 @@ static enum dns_outcome names_answer(const struct name_entry *e, struct dns_reco
 
 /* Looks up `name` as it is, and failing that, as "NAME.NETWORK" for this network. */
 static const struct name_entry *names_entry_in(const struct engine_network_live *net,
-					       const char *name)
+					       const char *name, const struct name_scope *scope)
 {
-	const struct name_entry *e = names_entry_find(&net->names, name);
+	const struct name_entry *e = names_entry_held(net, name, scope);
 	size_t n = strlen(name), tail = strlen(net->pub.name);
 	char bare[DNS_NAME_TEXT];
 
@@ -201,12 +234,12 @@ static const struct name_entry *names_entry_in(const struct engine_network_live 
 		return e;
 	memcpy(bare, name, n - tail - 1);
 	bare[n - tail - 1] = '\0';
-	return names_entry_find(&net->names, bare);
+	return names_entry_held(net, bare, scope);
 }
 
 /* Returns the tasks that the SRV name "_PORT._PROTOCOL.SERVICE" refers to, or NULL. */
 static const struct name_entry *names_tasks_of(const struct engine_network_live *net,
-					       const char *name)
+					       const char *name, const struct name_scope *scope)
 {
 	const char *dot = *name == '_' ? strchr(name, '.') : NULL;
 	char tasks[sizeof "tasks" + DNS_NAME_TEXT];
@@ -215,7 +248,7 @@ static const struct name_entry *names_tasks_of(const struct engine_network_live 
 	if (!dot)
 		return NULL;
 	(void)snprintf(tasks, sizeof tasks, "tasks%s", dot);
-	return names_entry_in(net, tasks);
+	return names_entry_in(net, tasks, scope);
 }
 
 /*
@@ -223,9 +256,9 @@ static const struct name_entry *names_tasks_of(const struct engine_network_live 
  * external domain may have the same name as a service.
  */
 static enum dns_outcome names_services(const struct engine_network_live *net, const char *name,
-				       struct dns_records *ret)
+				       const struct name_scope *scope, struct dns_records *ret)
 {
-	const struct name_entry *e = names_tasks_of(net, name);
+	const struct name_entry *e = names_tasks_of(net, name, scope);
 	bool known = false;
 
 	for (size_t i = 0; e && i < e->holders.n; i++) {
@@ -237,7 +270,8 @@ static enum dns_outcome names_services(const struct engine_network_live *net, co
 						      .ips = h->ips.v,
 						      .ip_count = h->ips.n};
 
-			if (strncasecmp(name, p->labels, strlen(p->labels)) != 0)
+			if (!holder_answers(h, scope) ||
+			    strncasecmp(name, p->labels, strlen(p->labels)) != 0)
 				continue;
 			known = true;
 			if (h->live && h->ptr)
@@ -285,8 +319,9 @@ static bool network_is_in_stack(const struct engine_network_live *net, const cha
 	       strcmp(str_or_empty(strmap_get(&net->pub.spec.labels, LABEL_STACK)), stack) == 0;
 }
 
-/* Searches either the networks of the sandbox's stack or its others. The first answer wins. */
-static enum dns_outcome names_search(const struct net_sandbox *sandbox, bool own, const char *name,
+/* Searches the sandbox's networks that are in the scope. The first answer wins. */
+static enum dns_outcome names_search(const struct net_sandbox *sandbox,
+				     const struct name_scope *scope, const char *name,
 				     uint16_t type, const struct net_ip *ip,
 				     struct dns_records *ret)
 {
@@ -296,14 +331,14 @@ static enum dns_outcome names_search(const struct net_sandbox *sandbox, bool own
 		const struct engine_network_live *net = (*ep)->net;
 		enum dns_outcome here;
 
-		if (!net->dns || network_is_in_stack(net, sandbox->stack) != own)
+		if (!net->dns || network_is_in_stack(net, sandbox->stack) != scope->own_networks)
 			continue;
 		if (type == DNS_PTR) {
 			here = pointer(net, ip, ret);
 		} else {
-			here = names_answer(names_entry_in(net, name), ret);
+			here = names_answer(names_entry_in(net, name, scope), scope, ret);
 			if (here == DNS_UNKNOWN && type == DNS_SRV)
-				here = names_services(net, name, ret);
+				here = names_services(net, name, scope, ret);
 		}
 		outcome = names_better(outcome, here);
 		if (outcome == DNS_FOUND)
@@ -312,8 +347,9 @@ static enum dns_outcome names_search(const struct net_sandbox *sandbox, bool own
 	return outcome;
 }
 
-/* Returns whether a name for a service's tasks refers to a service in the stack's networks. */
-static bool stack_has_service(const struct net_sandbox *sandbox, const char *name, uint16_t type)
+/* Returns whether a name for a service's tasks refers to a service in the scope. */
+static bool scope_has_service(const struct net_sandbox *sandbox, const struct name_scope *scope,
+			      const char *name, uint16_t type)
 {
 	const char *dot = strchr(name, '.');
 
@@ -322,28 +358,35 @@ static bool stack_has_service(const struct net_sandbox *sandbox, const char *nam
 	else if (strncmp(name, "tasks.", strlen("tasks.")) != 0)
 		return false;
 	LIST_EACH (ep, &sandbox->eps)
-		if (dot && network_is_in_stack((*ep)->net, sandbox->stack) &&
-		    names_entry_find(&(*ep)->net->names, dot + 1))
+		if (dot && network_is_in_stack((*ep)->net, sandbox->stack) == scope->own_networks &&
+		    names_entry_in((*ep)->net, dot + 1, scope))
 			return true;
 	return false;
 }
 
 /*
- * A name that a task's own stack has is never looked up in other networks, even while it has no
- * addresses. Another stack could otherwise receive the connections whenever a service restarts.
+ * A task finds the names of its own stack's services first, and then the other names in its stack's
+ * networks. The first scope that knows a name decides, even while the name has no addresses.
+ * Another stack could otherwise receive the connections whenever a service restarts.
  */
 enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
 			      struct dns_records *ret)
 {
 	const struct net_sandbox *sandbox = arg;
-	enum dns_outcome outcome;
+	const struct name_scope scopes[] = {
+		{true, sandbox->stack}, {false, sandbox->stack}, {true, NULL}, {false, NULL}};
+	bool owned_first = str_is_set(sandbox->stack) && type != DNS_PTR;
 
 	if (type != DNS_PTR && *name == ADDRESS_SIGN)
 		return DNS_UNKNOWN;
 	if (type != DNS_PTR && strmap_get(&sandbox->links, name))
 		name = strmap_get(&sandbox->links, name);
-	outcome = names_search(sandbox, true, name, type, ip, ret);
-	if (outcome != DNS_UNKNOWN || (type != DNS_PTR && stack_has_service(sandbox, name, type)))
-		return outcome;
-	return names_search(sandbox, false, name, type, ip, ret);
+	for (size_t i = owned_first ? 0 : 2; i < ARRAY_LEN(scopes); i++) {
+		enum dns_outcome outcome = names_search(sandbox, &scopes[i], name, type, ip, ret);
+
+		if (outcome != DNS_UNKNOWN ||
+		    (type != DNS_PTR && scope_has_service(sandbox, &scopes[i], name, type)))
+			return outcome;
+	}
+	return DNS_UNKNOWN;
 }

@@ -22,9 +22,10 @@ struct name_holder {
 	LIST_OF(struct net_ip) ips;
 	struct strs names; /* lowercase; they resolve to `ips` */
 	LIST_OF(struct name_port) ports;
-	char *ptr;  /* the name for reverse lookups of `ips` */
-	bool live;  /* if false, its names are known but do not resolve */
-	bool early; /* not programmed into the kernel yet, so its names do not resolve */
+	char *stack; /* the stack of its service, or NULL */
+	char *ptr;   /* the name for reverse lookups of `ips` */
+	bool live;   /* if false, its names are known but do not resolve */
+	bool early;  /* not programmed into the kernel yet, so its names do not resolve */
 	/*
 	 * The service's virtual IP, which takes precedence for the names that both have. May be
 	 * NULL.
