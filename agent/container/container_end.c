@@ -4,9 +4,9 @@
  * Whatever the cause, this records the new state, wakes the waiters, applies the restart policy and
  * releases the container's resources.
  *
- * Volumes that must be unmounted are released before all that, because whoever learns of the exit
- * may mount them elsewhere. Until then the stored state is "running", so after a crash the next
- * daemon finds the exit again and repeats the wait.
+ * Volumes that must be unmounted are released before all that, because a client or manager that
+ * sees the exit may mount them elsewhere. Until then the stored state is "running", so after a
+ * crash the next daemon finds the exit again and repeats the wait.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -222,6 +222,7 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	p = xcalloc(1, sizeof *p);
 	*p = (struct pending_exit){.live = l, .end = *end, .error = xstrdup(end->error)};
 	l->c->releasing = true;
+	network_container_withdraw_names(l->engine, l->c);
 	engine_notify_ready(l->engine, l->c);
 	container_volumes_release(l, exit_released, p);
 }

@@ -134,6 +134,40 @@ def test_a_crashed_task_gets_no_traffic_during_its_release(swarm, api, plugin):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("driver", ["bridge", "overlay"])
+def test_a_container_has_no_names_during_its_release(swarm, api, plugin, driver):
+    def address(container):
+        return api.inspect_container(container)["NetworkSettings"]["Networks"][network]["IPAddress"]
+
+    def resolves(name, container):
+        return address(container) in swarm.run("exec", other, "nslookup", "-type=a", f"{name}.").stdout.split()
+
+    def check_released(name):
+        wait_for("only the other's address", lambda: resolves("db", other) and not resolves("db", crashed), 30)
+        assert not resolves(name, crashed) and not resolves("host", crashed)
+        assert state(swarm, crashed)["Status"] == "running"
+
+    network = f"names-{driver}"
+    swarm.docker("network", "create", "-d", driver, "--attachable", network)
+    run = ("run", "-d", f"--network={network}", "--network-alias=db")
+    other = swarm.docker(*run, IMAGE, "sleep", "1000")
+    crashed = swarm.docker(*run, "--name=first", "--hostname=host", "--restart=always", "--volume-driver=fake",
+                           "--volume=data:/d", IMAGE, "sleep", "1000")
+    wait_for("its names", lambda: all(resolves(name, crashed) for name in ("db", "first", "host")))
+    crash_into_release(plugin, state(swarm, crashed)["Pid"])
+    check_released("first")
+    swarm.docker("rename", crashed, "second")
+    assert_stays("its new name is unknown", lambda: not resolves("second", crashed), HOLD_S)
+    swarm.stop()
+    swarm.start()
+    check_released("second")
+    plugin.heal()
+    wait_for("its restart", lambda: api.inspect_container(crashed)["RestartCount"] and
+             state(swarm, crashed)["Status"] == "running")
+    wait_for("its names", lambda: all(resolves(name, crashed) for name in ("db", "second", "host")))
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("order", [1, -1])
 def test_a_shared_volume_stays_mounted_if_a_user_exited_while_the_daemon_was_down(daemon, api, order):
     api.create_volume("memory", driver_opts={"type": "tmpfs", "device": "tmpfs"})

@@ -74,5 +74,7 @@ void network_container_release(struct engine *e, struct container *c, engine_don
 
 /* Like network_container_release(), for a container found not to be running. Does not wait. */
 void network_container_idle(struct engine *e, struct container *c);
+/* Removes the DNS names of a container that has exited, but keeps its endpoints for now. */
+void network_container_withdraw_names(struct engine *e, const struct container *c);
 /* Updates the DNS names and leases of a renamed container. */
 void network_container_renamed(struct engine *e, struct container *c);

@@ -766,11 +766,21 @@ void network_container_idle(struct engine *e, struct container *c)
 	sandbox_show(NULL, c);
 }
 
+void network_container_withdraw_names(struct engine *e, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+
+	if (sandbox)
+		sandbox_names_remove(sandbox);
+	leases_withdraw_names(engine_networks_of(e), c);
+}
+
 void network_container_renamed(struct engine *e, struct container *c)
 {
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
 
-	leases_renamed(engine_networks_of(e), c);
+	if (!c->releasing)
+		leases_renamed(engine_networks_of(e), c);
 	if (sandbox && sandbox_is_member(sandbox)) /* links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {

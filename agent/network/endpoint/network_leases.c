@@ -128,6 +128,18 @@ bool leases_return(struct networks *nets, const struct container *c, bool all)
 	return any;
 }
 
+void leases_withdraw_names(struct networks *nets, const struct container *c)
+{
+	for (struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next) {
+		if (strcmp(claim->container, c->id) != 0)
+			continue;
+		/* The managers reject a request without a name, and no client uses this one. */
+		str_set(&claim->request.name, claim->request.endpoint);
+		strs_done(&claim->request.aliases);
+		leases_changed(nets->leases);
+	}
+}
+
 void leases_renamed(struct networks *nets, const struct container *c)
 {
 	for (struct lease_claim *claim = nets->leases->claims; claim; claim = claim->hh.next) {

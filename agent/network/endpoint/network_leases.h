@@ -30,5 +30,7 @@ const struct lease_request *lease_granted(const struct networks *nets, const cha
 bool leases_return(struct networks *nets, const struct container *c, bool all);
 /* Calls `done` once the managers confirm the releases, or after a short timeout. Never fails. */
 void leases_await(struct networks *nets, engine_done done, void *arg);
+/* Has the managers remove the container's names from DNS. It keeps its addresses. */
+void leases_withdraw_names(struct networks *nets, const struct container *c);
 /* Sends the container's new name to the managers. */
 void leases_renamed(struct networks *nets, const struct container *c);
