@@ -15,18 +15,18 @@
 
 static inline struct fake_task *fake_find(struct host *h, const char *id)
 {
-	for (size_t i = 0; i < h->n_tasks; i++)
-		if (strcmp(h->tasks[i].id, id) == 0)
-			return &h->tasks[i];
-	return NULL;
+	struct fake_task *f;
+
+	HASH_FIND_STR(h->tasks, id, f);
+	return f;
 }
 
 static inline unsigned fake_running(struct host *h)
 {
 	unsigned n = 0;
 
-	for (size_t i = 0; i < h->n_tasks; i++)
-		n += h->tasks[i].state == TASK_RUNNING;
+	for (const struct fake_task *f = h->tasks; f; f = f->hh.next)
+		n += f->state == TASK_RUNNING;
 	return n;
 }
 
@@ -44,16 +44,35 @@ static inline void fake_step(struct host *h, struct fake_task *f)
 	session_client_report(h->session, f->id, &status);
 }
 
-static inline void fake_forget(struct host *h, size_t i)
+static inline void fake_forget(struct host *h, struct fake_task *f)
 {
-	h->tasks[i] = h->tasks[--h->n_tasks];
+	HASH_DEL(h->tasks, f);
+	h->n_tasks--;
+	free(f);
+}
+
+/* Forgets the tasks that are gone, or that no frame of a complete assignment has listed. */
+static inline void fake_prune(struct host *h, const struct session_assign *a)
+{
+	struct fake_task *f, *next;
+
+	STRS_EACH (id, &a->gone_tasks)
+		if ((f = fake_find(h, id)))
+			fake_forget(h, f);
+	if (!a->complete || a->more)
+		return;
+	h->completes++;
+	HASH_ITER (hh, h->tasks, f, next)
+		if (f->assignment != h->assignments)
+			fake_forget(h, f);
 }
 
 static inline void fake_assign(void *arg, const struct session_assign *a)
 {
 	struct host *h = arg;
 
-	h->completes += a->complete && !a->more;
+	h->assignments += !h->assigning;
+	h->assigning = a->more;
 	LIST_EACH (t, &a->tasks) {
 		struct fake_task *f = fake_find(h, t->o.id);
 		bool has_template = false, has_network = t->networks.n == 0;
@@ -68,14 +87,13 @@ static inline void fake_assign(void *arg, const struct session_assign *a)
 				has_network = has_network ||
 					      strcmp(n->o.id, t->networks.v[0].network) == 0;
 			assert_true(has_network);
-			if (h->n_tasks == h->tasks_cap) {
-				h->tasks_cap = MAX_OF(h->tasks_cap * 2, (size_t)64);
-				h->tasks = xreallocarray(h->tasks, h->tasks_cap, sizeof *h->tasks);
-			}
-			f = &h->tasks[h->n_tasks++];
-			*f = (struct fake_task){.state = TASK_ASSIGNED};
+			f = xcalloc(1, sizeof *f);
+			f->state = TASK_ASSIGNED;
 			(void)snprintf(f->id, sizeof f->id, "%s", t->o.id);
+			HASH_ADD_STR(h->tasks, id, f);
+			h->n_tasks++;
 		}
+		f->assignment = h->assignments;
 		f->desired = t->desired;
 		if (t->status.state >= TASK_REJECTED && f->desired <= TASK_RUNNING)
 			f->desired = TASK_SHUTDOWN;
@@ -87,15 +105,7 @@ static inline void fake_assign(void *arg, const struct session_assign *a)
 		strs_done(&h->peers);
 		strs_done(&h->secrets);
 	}
-	for (size_t i = h->n_tasks; i-- > 0;) {
-		bool gone = a->complete && !a->more;
-
-		if (gone)
-			LIST_EACH (t, &a->tasks)
-				gone = gone && strcmp(t->o.id, h->tasks[i].id) != 0;
-		if (gone || strs_has(&a->gone_tasks, h->tasks[i].id))
-			fake_forget(h, i);
-	}
+	fake_prune(h, a);
 }
 
 static inline void fake_describe(void *arg, struct session_open *ret)
@@ -115,8 +125,9 @@ static inline void fake_connected(void *arg, bool connected)
 
 	h->connected = connected;
 	h->connects += connected;
-	for (size_t i = 0; connected && i < h->n_tasks; i++)
-		fake_step(h, &h->tasks[i]);
+	h->assigning = false;
+	for (struct fake_task *f = h->tasks; connected && f; f = f->hh.next)
+		fake_step(h, f);
 }
 
 static inline void fake_welcome(void *arg, const struct session_welcome *w)
@@ -418,7 +429,8 @@ static inline void rig_done(struct rig *r)
 		strs_done(&h->secrets);
 		table_done(&data_request_table, &h->data);
 		table_done(&session_measure_table, &h->measure);
-		free(h->tasks);
+		while (h->tasks)
+			fake_forget(h, h->tasks);
 		tls_identity_unref(h->identity);
 		pkey_unref(h->key);
 	}

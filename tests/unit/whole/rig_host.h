@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
+#include <uthash.h>
 #include <uv.h>
 
 #include "agent/session/session.h"
@@ -35,6 +36,8 @@
 struct fake_task {
 	char id[ID_CLUSTER_LEN + 1];
 	enum task_state state, desired;
+	unsigned assignment; /* the number of the last one that listed it */
+	UT_hash_handle hh;
 };
 
 struct host {
@@ -57,11 +60,12 @@ struct host {
 	/* Agent state */
 	struct session_client *session;
 	bool session_gone, connected, mute;
-	unsigned connects, completes;
+	bool assigning; /* more frames of an assignment follow */
+	unsigned connects, assignments, completes;
 	int refused; /* error code of the last rejected session */
 	struct session_manager known[RIG_HOSTS];
-	struct fake_task *tasks;
-	size_t n_tasks, tasks_cap;
+	struct fake_task *tasks; /* keyed by ID */
+	size_t n_tasks;
 	/* State of the single network that the tests use */
 	uint64_t net_version;
 	struct strs peers; /* task IDs */

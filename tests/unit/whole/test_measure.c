@@ -180,8 +180,8 @@ static void reports_are_bounded(void **state)
 		RIG_UNTIL(r, running_of_late(m, "many") > i * (LIMIT_AUTOSCALE_LOADS / 8));
 	RIG_UNTIL(r, measured_tasks(w) >= LIMIT_AUTOSCALE_LOADS);
 	assert_int_equal(measured_tasks(w), LIMIT_AUTOSCALE_LOADS);
-	for (size_t i = 0; i < w->n_tasks; i++)
-		strs_add(&all, w->tasks[i].id);
+	for (const struct fake_task *f = w->tasks; f; f = f->hh.next)
+		strs_add(&all, f->id);
 	assert_int_equal(all.n, LIMIT_AUTOSCALE_LOADS + 1);
 	/* Sanitized builds take more than a minute to reach the decision. */
 	if (!SANITIZED)
