@@ -286,13 +286,19 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 	(void)uv_timer_start(&c->leave, left_fire, LEAVE_MS, 0);
 }
 
+static void manager_heard(struct session_client *c)
+{
+	c->heard_ms = uv_now(c->config.loop);
+	c->beat_ms = 0;
+	c->unanswered = 0;
+}
+
 static void session_recv(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct session_client *c = data;
 
 	(void)s;
-	c->heard_ms = uv_now(c->config.loop);
-	c->beat_ms = 0;
+	manager_heard(c);
 	switch (f->type) {
 	case SESSION_WELCOME:
 	case SESSION_MANAGERS:
@@ -415,8 +421,7 @@ static void session_open(struct stream *s, void *data)
 	struct session_client *c = data;
 
 	(void)s;
-	c->heard_ms = uv_now(c->config.loop);
-	c->beat_ms = 0;
+	manager_heard(c);
 	open_send(c, SESSION_OPEN);
 }
 
@@ -443,6 +448,9 @@ static const struct dialer_ops dialer_ops_of_session = {
 /*
  * A manager counts statuses as a heartbeat. While messages flow in both directions, a heartbeat is
  * therefore due only a period after the last of them.
+ *
+ * Silence alone does not end the session, because this daemon may have been stalled. The manager
+ * must also have left the heartbeats of that time unanswered.
  */
 static void beat_fire(uv_timer_t *t)
 {
@@ -453,7 +461,8 @@ static void beat_fire(uv_timer_t *t)
 
 	if (!s)
 		return;
-	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms) {
+	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms &&
+	    c->unanswered >= BEATS_LOST - 1) {
 		stream_close(s, -ETIMEDOUT, "the manager stopped responding");
 		return;
 	}
@@ -463,6 +472,7 @@ static void beat_fire(uv_timer_t *t)
 	}
 	if (!c->beat_ms)
 		c->beat_ms = now;
+	c->unanswered++;
 	(void)stream_send_copy(s, SESSION_BEAT, NULL, 0);
 }
 

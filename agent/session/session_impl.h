@@ -26,7 +26,8 @@ struct session_client {
 	bool closing;
 	uint32_t heartbeat_ms;
 	uint64_t heard_ms, retry_ms;
-	uint64_t beat_ms; /* when the oldest unanswered heartbeat was sent; 0: there is none */
+	uint64_t beat_ms;    /* when the oldest unanswered heartbeat was sent; 0: there is none */
+	unsigned unanswered; /* heartbeats sent since the manager's last message */
 	uint64_t sequence;
 	uint64_t assigned_version; /* the store version of the latest assignments */
 	struct pending *pending;

@@ -700,6 +700,7 @@ struct dispatcher *dispatcher_new(struct manager *m)
 	d->watch = (struct store_watch){
 		.changed = dispatcher_on_changed, .applied = dispatcher_on_applied, .arg = d};
 	store_watch_add(manager_store(m), &d->watch);
+	stall_expect(&d->stall, dispatcher_now_ms(d), CHECK_MS);
 	world_timer_start(manager_world(m), &d->check, CHECK_MS);
 	return d;
 }

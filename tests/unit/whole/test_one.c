@@ -242,12 +242,30 @@ static void test_restart(void **state)
 	rig_done(r);
 }
 
+/* The agent shares the stalled event loop with its manager, as it does on a manager's node. */
+static void a_stalled_agent_keeps_its_session(void **state)
+{
+	struct rig *r = rig_new();
+	struct host *m = &r->hosts[0], *w = rig_worker(r, 1);
+	struct asked a;
+
+	(void)state;
+	RIG_UNTIL(r, w->completes == 1);
+	(void)usleep((useconds_t)(4 * r->heartbeat_ns / 1000));
+	a = host_create(m, "web", 1);
+	assert_ok(a.status, &a.e);
+	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 1);
+	assert_int_equal(w->connects, 1);
+	rig_done(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(test_service_life), TEST(test_pending),   TEST(test_tokens),
-		TEST(test_removed),      TEST(test_node_down), TEST(test_restart),
-		TEST(test_networks),
+		TEST(test_service_life), TEST(test_pending),
+		TEST(test_tokens),       TEST(test_removed),
+		TEST(test_node_down),    TEST(test_restart),
+		TEST(test_networks),     TEST(a_stalled_agent_keeps_its_session),
 	};
 	int failed;
 
