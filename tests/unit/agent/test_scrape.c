@@ -134,14 +134,14 @@ static int ask(void)
 				  .port = server.port,
 				  .path = "/metrics",
 				  .selector = &selector};
-	uint64_t begin = clock_mono_ms();
+	uint64_t begin = uv_now(&rig.loop); /* timers count from this cached time */
 	struct err e = ERR_INIT;
 
 	assert_ok(metric_selector_read("jobs", &selector, &e), &e);
 	got.done = false;
 	(void)scrape_start(rig.engine, &t, scraped, NULL);
 	rig_until(&got.done);
-	got.took_ms = clock_mono_ms() - begin;
+	got.took_ms = uv_now(&rig.loop) - begin;
 	metric_selector_done(&selector);
 	clients_close();
 	return got.status;
@@ -201,12 +201,12 @@ static void time_is_bounded(void **state)
 	(void)state;
 	buf_reset(&server.answer);
 	assert_int_equal(ask(), -ETIMEDOUT);
-	assert_true(got.took_ms >= LIMIT_SCRAPE_MS - 5);
+	assert_true(got.took_ms >= LIMIT_SCRAPE_MS);
 	check_latency("scrape_silent_timeout", got.took_ms, LIMIT_SCRAPE_MS + 1500);
 	answer_make(100);
 	server.hold = true;
 	assert_int_equal(ask(), -ETIMEDOUT);
-	assert_true(got.took_ms >= LIMIT_SCRAPE_MS - 5);
+	assert_true(got.took_ms >= LIMIT_SCRAPE_MS);
 	check_latency("scrape_unfinished_timeout", got.took_ms, LIMIT_SCRAPE_MS + 1500);
 	server.hold = false;
 }
