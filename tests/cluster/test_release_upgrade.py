@@ -1,12 +1,13 @@
 """A rolling upgrade from the programs of each release, and what the swarm refuses until it is complete."""
 
 import base64
+import itertools
 import shutil
 import subprocess
 
 import outside
 import pytest
-from managerlib import set_role
+from managerlib import set_raft, set_role, snapshot, wait_worker
 from swarmlib import BIN, IMAGE, Refused
 from waiting import wait_for
 
@@ -92,6 +93,69 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
             str(tmp_path / "key"), str(tmp_path / "backup"), node="w2")
     wait_for("the services of the release's backup",
              lambda: sorted(s["Spec"]["Name"] for s in swarm.get("w2", "/services")) == ["db", "job", "web"])
+
+
+def test_the_previous_release_preserves_volume_reports(make_cluster, tmp_path):
+    """
+    m1 runs the release until it is the only manager. w1 reports to an upgraded leader, which stores an object of a kind
+    that m1 does not know, and w2 reports to m1. Both are then down, so they cannot repeat their reports.
+    """
+    release = outside.release_programs(PREVIOUS_RELEASE)
+    install(release, tmp_path)
+    swarm = make_cluster(3, 2, shoald=tmp_path / "shoald")
+
+    def stop(node):
+        swarm.kill_now(node)
+        swarm.wait_ended(node)
+
+    def start(node, programs):
+        install(programs, tmp_path)
+        swarm.tool("start", node)
+
+    def report_and_stop(worker, via):
+        swarm.ask(worker, "POST", "/volumes/create", {"Name": f"on-{worker}"})
+        stop(worker)
+        start(worker, BIN)
+        service = swarm.service(via, f"after-{worker}", 1, Placement={"Constraints": [f"node.hostname=={worker}"]})
+        swarm.wait_running(via, service, 1)  # the task's status follows the report
+        stop(worker)
+
+    def bind(service, worker):
+        done = run_client(swarm, "service", "bind", f"{service}.1", worker, node="m1")
+        return done.returncode == 0 and done
+
+    for worker in ("w1", "w2"):
+        done = run_client(swarm, "service", "create", "--detach", "--no-resolve-image", "--replicas", "0", "--name",
+                          f"db-{worker}", "--label", "shoal.placement.sticky=true",
+                          "--mount", f"type=volume,source=on-{worker},target=/data", IMAGE)
+        assert done.returncode == 0, done.stderr
+    for node in ("m2", "m3"):
+        stop(node)
+        start(node, BIN)
+        swarm.leader()
+    stop("m1")
+    wait_for("an upgraded leader", lambda: swarm.leader() != "m1")
+    start("m1", release)
+    report_and_stop("w1", "m2")
+
+    version = swarm.get("m2", "/services/after-w1?consistent=1")["Version"]["Index"]
+    before = snapshot(swarm, "m1")
+    set_raft(swarm, "m2", SnapshotInterval=1, LogEntriesForSlowFollowers=0)
+    wait_for("a snapshot that the release has written", lambda: snapshot(swarm, "m1") > max(before, version))
+    stop("m1")
+    start("m1", release)
+    for node in ("m2", "m3"):
+        swarm.leader()
+        set_role(swarm, "m1", node, "worker")
+        wait_worker(swarm, "m1", node)
+        swarm.managers.remove(node)
+    report_and_stop("w2", "m1")
+
+    stop("m1")
+    start("m1", BIN)
+    for service, worker in itertools.product(("db-w1", "db-w2"), ("w1", "w2")):
+        done = wait_for("the binding", lambda service=service, worker=worker: bind(service, worker))
+        assert ("reported no volume" in done.stderr) == (service != f"db-{worker}"), (service, worker, done.stderr)
 
 
 def secret(text):
