@@ -48,8 +48,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The data root of node {{ $labels.hostname }} is nearly full.
-          description: Run `shoal system df` on that node, and remove what is not needed.
+          summary: The data root of node {{ $labels.hostname }} is short of space or inodes, or is read-only.
+          description: Run `shoal info` on that node, which names the cause and says what to do.
       - alert: ShoalCertificateExpiresSoon
         expr: >-
           shoal_certificate_not_after_timestamp_seconds - time()
