@@ -3,7 +3,7 @@
  *
  * Only the indexes are read at first. A layer is downloaded when a step hits it, and is verified
  * against its digest and its diff ID like that of any image. Whether it really is the result of
- * that step cannot be verified, so whoever can write to a cache controls the builds that use it.
+ * that step cannot be verified, so write access to a cache gives control of the builds that use it.
  */
 #include "builder/export/remote_cache.h"
 
