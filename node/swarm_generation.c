@@ -130,14 +130,13 @@ static bool quorum_is_running(const struct swarm *s, const struct survey_answer 
 /* A manager of another generation can remove this node only if the node would follow it. */
 static void removal_check(struct swarm *s, const struct survey_answer *a)
 {
-	const struct generation *theirs = a->card ? &a->card->generation : swarm_generation(s);
 	struct err e = ERR_INIT;
 
-	if (generation_compare(swarm_generation(s), theirs) == GENERATION_SAME)
+	if (swarm_removal_is_binding(s, a))
 		swarm_removed(s);
 	else if (a->card)
-		(void)swarm_generation_check(s, theirs, a->card->managers.v, a->card->managers.n,
-					     &e);
+		(void)swarm_generation_check(s, &a->card->generation, a->card->managers.v,
+					     a->card->managers.n, &e);
 }
 
 /*

@@ -357,6 +357,8 @@ int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e);
 int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e);
 /* Returns true if `why` is a manager's statement that `node` was removed. */
 bool swarm_refusal_is_removal(const char *node, const struct err *why);
+/* Returns true if a manager that reports this node's removal speaks for the node's generation. */
+bool swarm_removal_is_binding(const struct swarm *s, const struct survey_answer *a);
 /* Permanently stops this node's tasks and manager after its removal. */
 void swarm_removed(struct swarm *s);
 

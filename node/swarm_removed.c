@@ -19,6 +19,22 @@ bool swarm_refusal_is_removal(const char *node, const struct err *why)
 	return why->code == -EACCES && strstr(err_text(why), removed);
 }
 
+/*
+ * A manager that rejects this node's certificate sends no card, so its generation is unknown. After
+ * a recovery it may belong to the swarm that was replaced, unless this node lists it as a manager.
+ */
+bool swarm_removal_is_binding(const struct swarm *s, const struct survey_answer *a)
+{
+	const struct generation *own = swarm_generation(s);
+
+	if (a->card)
+		return generation_compare(own, &a->card->generation) == GENERATION_SAME;
+	LIST_EACH (m, &s->state.managers)
+		if (strcmp(str_or_empty(m->node), a->node) == 0)
+			return true;
+	return own->number == 0;
+}
+
 /* A manager's log is set aside and kept until an operator runs `swarm leave`. */
 void swarm_removed(struct swarm *s)
 {

@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
+#include "base/log.h"
 #include "base/mem.h"
 
 #define T struct session_manager
@@ -119,7 +120,7 @@ static int gone_remove(const char *dir, struct err *e)
 {
 	auto_free char *gone = xasprintf("%s" GONE, dir);
 
-	return dir_remove(AT_FDCWD, gone, e);
+	return access(gone, F_OK) < 0 && errno == ENOENT ? 0 : dir_remove(AT_FDCWD, gone, e);
 }
 
 static int identity_check(const char *dir, const struct swarm_state *s, struct err *e)
@@ -163,23 +164,27 @@ static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swa
 	return rc;
 }
 
-/* Removes the files of an init or join that never wrote node.json, unless there is a Raft log. */
-static int stump_remove(const char *dir, struct err *e)
+/*
+ * Removes what an interrupted leave has left. Without node.json, also removes the files of an
+ * interrupted init or join, unless there is a Raft log. The next start retries after a failure.
+ */
+static void leftovers_remove(const char *dir, bool no_state)
 {
 	auto_free char *log = xasprintf("%s/raft", dir);
+	bool all = no_state && access(dir, F_OK) == 0 && access(log, F_OK) < 0;
+	struct err e = ERR_INIT;
 
-	return access(log, F_OK) == 0 ? 0 : swarm_state_remove(dir, e);
+	if ((all ? swarm_state_remove(dir, &e) : gone_remove(dir, &e)) < 0)
+		log_warn("cannot clean up after an interrupted swarm command: %s", e.msg);
 }
 
 int swarm_state_load(const char *dir, const struct swarm_wrap *wrap, struct swarm_state *ret,
 		     struct err *e)
 {
-	int rc = gone_remove(dir, e);
+	int rc = state_read(dir, wrap, ret, e);
 
-	if (rc == 0)
-		rc = state_read(dir, wrap, ret, e);
-	if (rc == -ENOENT && (rc = stump_remove(dir, e)) == 0)
-		return -ENOENT;
+	/* A failure to clean up, as on a read-only disk, must not make the state look damaged. */
+	leftovers_remove(dir, rc == -ENOENT);
 	if (rc < 0 || !ret->forming)
 		return rc;
 	swarm_state_done(ret);
