@@ -189,6 +189,8 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e);
 int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e);
 int control_nodes_suspected(struct control *c, const struct control_request *r, struct err *e);
+/* Orphans as many of the node's unfinished tasks as fit in the entry. */
+void control_node_orphan(struct control *c, const char *node, const char *why);
 int control_tasks_orphaned(struct control *c, const struct control_request *r, struct err *e);
 int control_node_left(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_create(struct control *c, const struct control_request *r, struct err *e);

@@ -5,6 +5,7 @@
 
 #include "base/addr.h"
 #include "base/limits/balancer.h"
+#include "base/limits/raft.h"
 #include "base/limits/resources.h"
 #include "base/limits/tunnel.h"
 #include "base/mem.h"
@@ -209,14 +210,15 @@ int control_nodes_suspected(struct control *c, const struct control_request *r, 
 	return 0;
 }
 
-/* Orphans as many tasks as fit in one entry. The dispatcher repeats the request for the rest. */
-static void node_orphan(struct control *c, const char *node, const char *why)
+#define ORPHANS_MAX (LIMIT_BATCH - 16) /* leaves space for the request's audit record */
+
+void control_node_orphan(struct control *c, const char *node, const char *why)
 {
 	const struct task *old;
 	struct store_walk w;
 
 	store_walk_node_tasks(&w, c->view, node);
-	while ((old = store_walk_next(&w)) && changes_fit(c->out)) {
+	while ((old = store_walk_next(&w)) && changes_fit(c->out) && c->out->n < ORPHANS_MAX) {
 		struct task *t;
 
 		if (!old->evicted &&
@@ -233,6 +235,7 @@ static void node_orphan(struct control *c, const char *node, const char *why)
 	}
 }
 
+/* The dispatcher repeats the request for the tasks that do not fit in this entry. */
 int control_tasks_orphaned(struct control *c, const struct control_request *r, struct err *e)
 {
 	(void)e;
@@ -240,7 +243,7 @@ int control_tasks_orphaned(struct control *c, const struct control_request *r, s
 		const struct node *n = store_node(c->view, id);
 
 		if (!n || n->status.state == NODE_DOWN)
-			node_orphan(c, id, "the node has been down for too long");
+			control_node_orphan(c, id, "the node has been down for too long");
 	}
 	return 0;
 }
@@ -264,6 +267,6 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 	}
 	for (store_walk_node_leases(&w, c->view, n->o.id); (lease = store_walk_next(&w));)
 		changes_delete(c->out, lease);
-	node_orphan(c, n->o.id, NODE_HAS_LEFT);
+	control_node_orphan(c, n->o.id, NODE_HAS_LEFT);
 	return 0;
 }

@@ -185,6 +185,7 @@ int control_node_remove(struct control *c, const struct control_request *r, stru
 			o->id);
 	changes_delete(c->out, o);
 	certificate_block(c, o->id);
+	control_node_orphan(c, o->id, "the node was removed from the swarm");
 	str_set(&c->answer->id, o->id);
 	return 0;
 }

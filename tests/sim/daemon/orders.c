@@ -118,8 +118,9 @@ const char *crashes_unrest(const struct store *store, const struct host *h)
 		if (!t || t->status.state >= TASK_REJECTED || status_shows_crash(&t->status, c))
 			continue;
 		(void)snprintf(why, sizeof why,
-			       "task %s on %s does not show its crash with code %d", c->task,
-			       h->node.name, c->exit_code);
+			       "task %s on %s is %s and does not show its crash with code %d",
+			       c->task, h->node.name, task_state_names[t->status.state],
+			       c->exit_code);
 		return why;
 	}
 	return "";
