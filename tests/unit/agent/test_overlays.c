@@ -381,12 +381,17 @@ static void an_older_table_waits_for_the_changes_that_follow(void **state)
 static void a_crash_loses_no_names(void **state)
 {
 	struct pair p = pair_new("journal", false);
-	struct session_peers change = {.network = xstrdup(NET), .from = 10, .version = 11};
+	struct session_peers first = {.network = xstrdup(NET), .from = 10, .version = 11};
+	struct session_peers change = {.network = xstrdup(NET), .from = 11, .version = 12};
 	struct engine_network_live *net = hostnet_find(p.e[0]->networks, NET);
 	struct answer ans;
 	size_t before;
 
 	pair_start(&p);
+	while (net->keeping) /* after a slow start, the timer is already storing the table */
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	table_add(&first, "task6", 1, "10.0.9.6/24", true);
+	assert_int_equal(engine_overlay_peers(p.e[0], &first), 0);
 	overlay_keep_all(p.e[0]->networks);
 	table_add(&change, "task7", 1, "10.0.9.7/24", true);
 	assert_int_equal(engine_overlay_peers(p.e[0], &change), 0);
@@ -403,6 +408,7 @@ static void a_crash_loses_no_names(void **state)
 	assert_answer(&p.sandbox[0], "web.2.task1", DNS_A, "10.0.9.3");
 	assert_answer(&p.sandbox[0], "web.2.task7", DNS_A, "10.0.9.7");
 	pair_stop(&p);
+	table_done(&session_peers_table, &first);
 	table_done(&session_peers_table, &change);
 	pair_free(&p);
 }
