@@ -274,11 +274,11 @@ static void a_node_that_does_not_come(void **state)
 	(void)state;
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 1);
-	begun = clock_mono_ms();
+	begun = uv_now(&r->loop);
 	read_logs(m, "web", false, &g);
 	RIG_UNTIL(r, g.ended);
-	assert_true(clock_mono_ms() - begun >= LIMIT_LOG_WAIT_MS);
-	check_latency("logs_node_timeout", clock_mono_ms() - begun, LIMIT_LOG_WAIT_MS + 2000);
+	assert_true(uv_now(&r->loop) - begun >= LIMIT_LOG_WAIT_MS);
+	check_latency("logs_node_timeout", uv_now(&r->loop) - begun, LIMIT_LOG_WAIT_MS + 2000);
 	assert_non_null(strstr(g.missing, w->node));
 	assert_non_null(strstr(g.missing, w->tasks[0].id));
 	rig_done(r);
@@ -443,7 +443,7 @@ static void processes_of_one_manager(void **state)
 	/* Execs that were never started are evicted to make room for new ones. */
 	for (size_t i = 0; i < 2 * LIMIT_TASK_EXECS; i++)
 		assert_ok(exec_make(m, "web.1", 1, &x, &e), &e);
-	begun = clock_mono_ms();
+	begun = uv_now(&r->loop);
 	for (size_t i = 0; i < LIMIT_TASK_EXECS; i++) {
 		assert_ok(exec_make(m, "web.1", 1, &made[i], &e), &e);
 		assert_ok(task_exec_start(made[i], false, 0, 0, &exec_ops, &all[i], &e), &e);
@@ -454,7 +454,7 @@ static void processes_of_one_manager(void **state)
 	task_exec_leave(made[5]);
 	assert_ok(exec_make(m, "web.1", 1, &x, &e), &e);
 	RIG_UNTIL(r, all[LIMIT_TASK_EXECS - 1].opened);
-	assert_true(clock_mono_ms() - begun >= LIMIT_EXEC_OPEN_MS);
+	assert_true(uv_now(&r->loop) - begun >= LIMIT_EXEC_OPEN_MS);
 	for (size_t i = 0; i < LIMIT_TASK_EXECS; i++) {
 		assert_int_equal(all[i].opened, i != 5);
 		assert_int_equal(all[i].status, i != 5 ? -ETIMEDOUT : 0);

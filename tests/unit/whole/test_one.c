@@ -242,6 +242,12 @@ static void test_restart(void **state)
 	rig_done(r);
 }
 
+/* Lets time pass without running the event loop. The stall is the test's input. */
+static void wait_stalled(int64_t ns)
+{
+	(void)usleep((useconds_t)(ns / 1000));
+}
+
 /* The agent shares the stalled event loop with its manager, as it does on a manager's node. */
 static void a_stalled_agent_keeps_its_session(void **state)
 {
@@ -251,7 +257,7 @@ static void a_stalled_agent_keeps_its_session(void **state)
 
 	(void)state;
 	RIG_UNTIL(r, w->completes == 1);
-	(void)usleep((useconds_t)(4 * r->heartbeat_ns / 1000));
+	wait_stalled(4 * r->heartbeat_ns);
 	a = host_create(m, "web", 1);
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 1);
