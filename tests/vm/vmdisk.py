@@ -21,9 +21,9 @@ BOOT_MODULES = ["virtio_pci", "virtio_blk", "crc32c_generic", "ext4"]
 DISK = "6G"  # sparse
 
 
-def apt_of(release, into):
+def apt_of(release, into, arch="amd64"):
     """Options with which apt's programs know that release, where this machine is of another."""
-    if release == vmimage.codename():
+    if (release, arch) == (vmimage.codename(), "amd64"):
         return []
     folder = into / "apt"
     (folder / "lists/partial").mkdir(parents=True)
@@ -32,7 +32,8 @@ def apt_of(release, into):
                                     encoding="ascii")
     options = ["-o", "Dir::Etc::SourceList=%s" % (folder / "sources"), "-o",
                "Dir::Etc::SourceParts=/dev/null", "-o", "Dir::State::Lists=%s" % (folder / "lists"),
-               "-o", "Dir::Cache=%s" % (folder / "cache")]
+               "-o", "Dir::Cache=%s" % (folder / "cache"), "-o", "Dir::State::Status=/dev/null",
+               "-o", "APT::Architecture=" + arch, "-o", "APT::Architectures=" + arch]
     vmimage.call("apt-get", *options, "-o", "APT::Sandbox::User=root", "update")
     return options
 

@@ -101,14 +101,19 @@ def download(package, folder, apt=()):
     return next(folder.glob(package + "_*.deb"))
 
 
+def kernel_package(flavour, apt=()):
+    """Returns the name of the package that holds the current kernel of a meta-package."""
+    depends = call("apt-cache", *apt, "depends", flavour)
+    names = [w.split()[-1] for w in depends.splitlines() if "Depends: linux-image-" in w]
+    assert names, "apt knows no " + flavour
+    return names[0]
+
+
 def make_kernel(into, root, apt=()):
     """The kernel at `into`, its modules in the root; returns its version. `apt`: options of apt's programs."""
     packages = into / "packages"
     packages.mkdir()
-    depends = call("apt-cache", *apt, "depends", "linux-image-cloud-amd64")
-    names = [w.split()[-1] for w in depends.splitlines() if "Depends: linux-image-" in w]
-    assert names, "apt knows no linux-image-cloud-amd64"
-    call("dpkg-deb", "-x", download(names[0], packages, apt), packages / "tree")
+    call("dpkg-deb", "-x", download(kernel_package("linux-image-cloud-amd64", apt), packages, apt), packages / "tree")
     tree = packages / "tree"
     modules = next(p for p in (tree / "lib/modules", tree / "usr/lib/modules") if p.is_dir())
     version = next(modules.iterdir()).name
@@ -177,10 +182,10 @@ def kept(recipe, make_it):
     if ready.is_dir():
         return ready  # while another one is made, maybe
     CACHE.mkdir(parents=True, exist_ok=True)
-    with open(CACHE / "lock", "w", encoding="ascii") as lock:
+    with open(ready.with_suffix(".lock"), "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not ready.is_dir():
-            work = CACHE / "new"
+            work = ready.with_suffix(".new")
             clear(work)
             work.mkdir()
             make_it(work)
