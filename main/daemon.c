@@ -11,6 +11,7 @@
 #include "agent/engine/engine_build.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
+#include "agent/probe/probe.h"
 #include "api/events/swarm_events.h"
 #include "api/ui/ui.h"
 #include "base/clock.h"
@@ -363,7 +364,9 @@ int daemon_start(struct daemon *d, struct err *e)
 		return err_set(e, -EPERM,
 			       "creating containers requires root: run shoald as root (sudo)");
 	watch_signals(d);
-	rc = dir_make(d->options.exec_root, 0711, e);
+	rc = probe_kernel(e);
+	if (rc == 0)
+		rc = dir_make(d->options.exec_root, 0711, e);
 	if (rc == 0)
 		rc = daemon_pidfile_write(d->options.pidfile, e);
 	if (rc < 0)

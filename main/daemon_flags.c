@@ -222,6 +222,8 @@ const struct daemon_flag daemon_flags[] = {
 	 .help = "Path of the configuration file"},
 	{"validate", .request = DAEMON_VALIDATE,
 	 .help = "Validate the flags and the configuration file, then exit"},
+	{"check", .request = DAEMON_CHECK,
+	 .help = "Check that this host can run Shoal, print the findings, then exit"},
 	{"version", .letter = 'v', .request = DAEMON_VERSION, .help = "Print the version and exit"},
 	{"help", .letter = 'h', .request = DAEMON_HELP, .help = "Print this help and exit"},
 };

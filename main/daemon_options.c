@@ -489,7 +489,7 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 	*ret = (struct daemon_options){0};
 	*ret_request = DAEMON_RUN;
 	rc = read_flags(argc, argv, ret, &path, ret_request, e);
-	if (rc == 0 && (*ret_request == DAEMON_RUN || *ret_request == DAEMON_VALIDATE)) {
+	if (rc == 0 && *ret_request != DAEMON_HELP && *ret_request != DAEMON_VERSION) {
 		rc = options_read_file(path ? path : DAEMON_CONFIG_FILE, path != NULL, &file, e);
 		if (rc == 0)
 			rc = options_merge(ret, &file, e);

@@ -74,7 +74,7 @@ struct daemon_options {
 };
 extern const struct table daemon_options_table;
 
-enum daemon_request { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE };
+enum daemon_request { DAEMON_RUN, DAEMON_HELP, DAEMON_VERSION, DAEMON_VALIDATE, DAEMON_CHECK };
 
 /*
  * Parses the flags and the configuration file, applies defaults and validates the result. The

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/timers.h"
 #include "main/daemon.h"
+#include "main/daemon_check.h"
 #include "main/daemon_flags.h"
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
@@ -100,13 +101,19 @@ int main(int argc, char **argv)
 	struct err e = ERR_INIT;
 	const char *timers = getenv(TIMERS_VARIABLE);
 	enum daemon_request ask;
+	int rc;
 
 	open_standard_streams();
 	heap_configure();
 	d.argc = argc;
 	d.argv = argv;
-	if (daemon_options_read(argc, argv, &d.options, &ask, &e) < 0 ||
-	    timers_configure(timers, &e) < 0) {
+	rc = daemon_options_read(argc, argv, &d.options, &ask, &e);
+	if (ask == DAEMON_CHECK) {
+		rc = daemon_check(&d.options, rc < 0 ? &e : NULL);
+		table_done(&daemon_options_table, &d.options);
+		return rc;
+	}
+	if (rc < 0 || timers_configure(timers, &e) < 0) {
 		(void)fprintf(stderr, "shoald: %s\n", err_text(&e));
 		return 1;
 	}

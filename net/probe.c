@@ -9,89 +9,72 @@
 
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
-#include <linux/veth.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/firewall/nft.h"
 
-/* `fill` adds the attributes that this kind of device requires, and may be NULL. */
-static bool try_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
+#define NO_BRIDGES "only the host and none networks work"
+#define NO_BALANCING "services have no virtual addresses and no routing mesh"
+
+/* Each script has one use of every expression that is in a kernel module of its own. */
+const struct net_feature_info net_feature_infos[NET_FEATURES] = {
+	[NET_FEATURE_BRIDGE] = {"bridge", "bridge", NO_BRIDGES, true, .link_kind = "bridge"},
+	[NET_FEATURE_VETH] = {"veth", "veth", NO_BRIDGES, true, .link_kind = "veth"},
+	[NET_FEATURE_NFTABLES] =
+		{"nftables", "nf_tables, nft_chain_nat, nft_nat, nft_masq, nft_ct, nft_fib_inet",
+		 NO_BRIDGES, true,
+		 .script = "table inet basic { set s { type ipv4_addr; flags interval; }\n"
+			   "chain p { type nat hook postrouting priority srcnat;\n"
+			   "  ct state new ip saddr @s masquerade; }\n"
+			   "chain o { type nat hook output priority -100;\n"
+			   "  fib daddr type local dnat ip to 192.0.2.2; }; }\n"},
+	[NET_FEATURE_VXLAN] = {"VXLAN", "vxlan",
+			       "overlay networks and the routing mesh do not work",
+			       .link_kind = "vxlan"},
+	[NET_FEATURE_NFT_BALANCING] = {"load balancing",
+				       "nft_numgen, nft_hash, nft_reject_ipv4, nft_fib_ipv4",
+				       NO_BALANCING,
+				       .script = "table ip balancing {\n"
+						 "chain o { type route hook output priority -140;\n"
+						 "  meta mark set numgen inc mod 2\n"
+						 "  meta mark set jhash ip saddr mod 2\n"
+						 "  fib daddr type local reject; }; }\n"},
+	[NET_FEATURE_NFT_BRIDGE] =
+		{"bridge filtering", "nft_meta_bridge (CONFIG_NF_TABLES_BRIDGE)",
+		 "services have no virtual addresses",
+		 .script = "table bridge filtering {\n"
+			   "chain p { type filter hook prerouting priority filter;\n"
+			   "  meta pkttype other meta pkttype set host; }; }\n"},
+	[NET_FEATURE_WIREGUARD] = {"WireGuard", "wireguard", "encrypted overlay networks need ESP",
+				   .link_kind = "wireguard"},
+	[NET_FEATURE_XFRM] = {"ESP interfaces", "xfrm_interface, xfrm_user, esp4",
+			      "encrypted overlay networks need WireGuard on all their nodes",
+			      .link_kind = "xfrm"},
+	[NET_FEATURE_MACVLAN] = {"macvlan", "macvlan", "macvlan networks do not work",
+				 .link_kind = "macvlan"},
+	[NET_FEATURE_IPVLAN] = {"ipvlan", "ipvlan", "ipvlan networks do not work",
+				.link_kind = "ipvlan"},
+};
+
+/*
+ * Requests a device without any settings. An unknown kind gives EOPNOTSUPP, whereas EINVAL comes
+ * from a driver that is present and needs settings.
+ */
+static int link_kind_probe(int nl, const char *kind, struct err *e)
 {
 	auto_batch b;
 
 	nl_batch_init(&b);
-	link_add_begin(&b, "create a test device", 0, "probe0");
+	link_add_begin(&b, "create a test device", EINVAL, kind);
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_KIND, kind);
-	if (fill != NULL) {
-		nl_nest(&b, IFLA_INFO_DATA);
-		fill(&b);
-		nl_unnest(&b);
-	}
 	nl_unnest(&b);
 	nl_end(&b);
-	return nl_send(nl, &b, NULL) == 0;
+	return nl_send(nl, &b, e);
 }
 
-static void drop_link(int nl, const char *name)
-{
-	struct link l;
-
-	if (link_get(nl, name, &l, NULL) == 0)
-		(void)link_delete(nl, &l.index, 1, NULL);
-}
-
-static bool probe_link(int nl, const char *kind, void (*fill)(struct nl_batch *))
-{
-	bool ok = try_link(nl, kind, fill);
-
-	drop_link(nl, "probe0");
-	return ok;
-}
-
-static void fill_vxlan(struct nl_batch *b)
-{
-	nl_attr_u32(b, IFLA_VXLAN_ID, 1);
-	nl_attr_u16(b, IFLA_VXLAN_PORT, 0xb512); /* 4789 in network byte order */
-}
-
-static void fill_veth(struct nl_batch *b)
-{
-	struct ifinfomsg ifi = {0};
-
-	nl_nest(b, VETH_INFO_PEER);
-	nl_raw(b, &ifi, sizeof(ifi));
-	nl_attr_str(b, IFLA_IFNAME, "probe1");
-	nl_unnest(b);
-}
-
-static void probe_links(int nl, struct net_features *f)
-{
-	f->bridge = probe_link(nl, "bridge", NULL);
-	f->vxlan = probe_link(nl, "vxlan", fill_vxlan);
-	f->veth = probe_link(nl, "veth", fill_veth);
-}
-
-static void probe_nft(struct net_features *f)
-{
-	f->nftables =
-		nft_run("add table inet probe\n"
-			"add set inet probe s { type ipv4_addr; flags interval; }\n"
-			"add chain inet probe p { type nat hook postrouting priority srcnat; }\n"
-			"add rule inet probe p ip saddr @s masquerade\n"
-			"add chain inet probe o { type nat hook output priority -100; }\n"
-			"add rule inet probe o ip daddr 192.0.2.1 dnat ip to 192.0.2.2\n",
-			NULL) == 0;
-	f->conntrack = f->nftables && nft_run("add chain inet probe f { type filter hook forward "
-					      "priority 0; }\n"
-					      "add rule inet probe f ct state established accept\n",
-					      NULL) == 0;
-}
-
-static int probe_here(struct net_features *f, struct err *e)
+int net_features_probe(size_t n, struct net_features *ret, struct err *ret_causes, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int nl = -1;
@@ -100,27 +83,16 @@ static int probe_here(struct net_features *f, struct err *e)
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 	if (rc < 0)
-		return rc;
-	f->ipv6 = sysctl_read("ipv6/conf/all/disable_ipv6") >= 0;
-	probe_links(nl, f);
-	probe_nft(f);
-	return 0;
-}
-
-int net_features_probe(const struct net_host *h, struct net_features *ret, struct err *e)
-{
-	struct net_features f = {0};
-	auto_visit visit = NETNS_VISIT_INIT;
-	int rc = net_host_check(h, e);
-
-	if (rc == 0)
-		rc = probe_here(&f, e);
-	if (rc == 0)
-		rc = netns_enter(&visit, h->netns_fd, e);
-	if (rc < 0)
 		return err_wrap(e, "cannot detect the kernel's network features");
-	f.ip_forward = net_forwards();
-	*ret = f;
+	*ret = (struct net_features){0};
+	for (size_t i = 0; i < n; i++) {
+		const struct net_feature_info *f = &net_feature_infos[i];
+		struct err *cause = ret_causes ? &ret_causes[i] : NULL;
+
+		rc = f->link_kind ? link_kind_probe(nl, f->link_kind, cause)
+				  : nft_run(f->script, cause);
+		ret->missing[i] = rc < 0;
+	}
 	return 0;
 }
 
@@ -132,28 +104,4 @@ bool net_forwards(void)
 bool net_forwards6(void)
 {
 	return sysctl_read("ipv6/conf/all/forwarding") > 0;
-}
-
-const char *net_features_warning(const struct net_features *f, unsigned i)
-{
-	const struct {
-		bool ok;
-		const char *text;
-	} all[] = {
-		{f->bridge && f->veth, "WARNING: the kernel does not support bridge or veth "
-				       "devices: only the host and none networks work"},
-		{f->nftables, "WARNING: the kernel does not support nftables with NAT: containers "
-			      "cannot reach external networks"},
-		{f->conntrack,
-		 "WARNING: the kernel does not support connection tracking in nftables"},
-		{f->vxlan,
-		 "WARNING: the kernel does not support VXLAN: overlay networks do not work"},
-		{f->ipv6, "WARNING: the kernel does not support IPv6"},
-		{f->ip_forward, "WARNING: IPv4 forwarding is disabled"},
-	};
-
-	for (size_t k = 0; k < ARRAY_LEN(all); k++)
-		if (!all[k].ok && i-- == 0)
-			return all[k].text;
-	return NULL;
 }

@@ -36,7 +36,7 @@ static void warnings_look_run(struct net_op *op)
 	struct look *l = container_of(op, struct look, op);
 	struct err e = ERR_INIT;
 
-	if (l->probe && net_features_probe(&op->host, &l->features, &e) < 0) {
+	if (l->probe && net_features_probe(NET_FEATURES_BASIC, &l->features, NULL, &e) < 0) {
 		l->probe = false;
 		log_info("networks: %s", err_text(&e));
 	}
@@ -141,12 +141,21 @@ static bool needs_ipv6_forwarded(const struct networks *nets)
 void network_warnings(struct engine *e, struct strs *ret)
 {
 	const struct network_warnings *w = &engine_networks_of(e)->warnings;
-	struct net_features now = w->features;
-	const char *text;
 
-	now.ip_forward = net_forwards();
-	for (unsigned i = 0; w->probed && (text = net_features_warning(&now, i)); i++)
+	for (size_t i = 0; i < NET_FEATURES_BASIC; i++) {
+		const struct net_feature_info *f = &net_feature_infos[i];
+		auto_free char *text = NULL;
+
+		if (!w->features.missing[i])
+			continue;
+		text = xasprintf("WARNING: No %s support, so %s; run shoald --check", f->name,
+				 f->consequence);
 		strs_add(ret, text);
+	}
+	if (!net_has_ipv6())
+		strs_add(ret, "WARNING: the kernel does not support IPv6");
+	if (w->probed && !net_forwards())
+		strs_add(ret, "WARNING: IPv4 forwarding is disabled");
 	if (needs_ipv6_forwarded(engine_networks_of(e)) && !net_forwards6())
 		strs_add(ret, "WARNING: IPv6 forwarding is disabled");
 	overlay_reach_warnings(engine_networks_of(e), ret);

@@ -13,24 +13,45 @@
 #include "base/addr.h"
 #include "net/kernel/host.h"
 
-/* Lists only features that Shoal uses, because probing one loads its kernel modules. */
-struct net_features {
-	bool bridge, veth, vxlan;
-	bool nftables; /* tables, sets, and NAT with masquerade and dnat */
-	bool conntrack;
-	bool ipv6;
-	bool ip_forward; /* currently enabled in the host's namespace */
+/* The daemon probes the features before NET_FEATURES_BASIC, and `shoald --check` all of them. */
+enum net_feature {
+	NET_FEATURE_BRIDGE,
+	NET_FEATURE_VETH,
+	NET_FEATURE_NFTABLES,
+	NET_FEATURE_VXLAN,
+	NET_FEATURES_BASIC,
+	NET_FEATURE_NFT_BALANCING = NET_FEATURES_BASIC,
+	NET_FEATURE_NFT_BRIDGE,
+	NET_FEATURE_WIREGUARD,
+	NET_FEATURE_XFRM,
+	NET_FEATURE_MACVLAN,
+	NET_FEATURE_IPVLAN,
+	NET_FEATURES,
 };
 
-/* Detects the features, which takes tens of milliseconds and may autoload kernel modules. */
-int net_features_probe(const struct net_host *h, struct net_features *ret, struct err *e);
+struct net_feature_info {
+	const char *name;
+	const char *modules;     /* the kernel modules that provide it */
+	const char *consequence; /* of its absence, as a clause */
+	bool required;           /* containers in the default network need it */
+	/* It is probed by creating a device of this kind, or else by running this script. */
+	const char *link_kind, *script;
+};
+extern const struct net_feature_info net_feature_infos[NET_FEATURES];
+
+struct net_features {
+	bool missing[NET_FEATURES];
+};
+
+/*
+ * Probes the first `n` features, which takes milliseconds and may autoload kernel modules. Unless
+ * `ret_causes` is NULL, it has `n` elements and gets the error for each missing feature.
+ */
+int net_features_probe(size_t n, struct net_features *ret, struct err *ret_causes, struct err *e);
 
 /* Return whether IPv4 or IPv6 forwarding is enabled in this thread's namespace. They are cheap. */
 bool net_forwards(void);
 bool net_forwards6(void);
-
-/* Returns the `i`th warning for `docker info` as a static string, or NULL if there are no more. */
-const char *net_features_warning(const struct net_features *f, unsigned i);
 
 /*
  * Lists the subnets that a pool must not overlap: those of the host's routes and addresses, except

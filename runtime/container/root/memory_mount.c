@@ -9,8 +9,7 @@
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-
-#define PAGE 4096
+#include <unistd.h>
 
 int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e)
 {
@@ -19,7 +18,7 @@ int memory_mount(const char *dir, size_t bytes, size_t files, struct err *e)
 
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot create %s", dir);
-	bytes += files * PAGE; /* each file occupies whole pages */
+	bytes += files * (size_t)getpagesize(); /* each file occupies whole pages */
 	for (int i = 0; rc == -EINVAL && i < 2; i++) {
 		(void)snprintf(options, sizeof options, "mode=0700,size=%zu,nr_inodes=%zu%s", bytes,
 			       files + 1, i == 0 ? ",noswap" : "");

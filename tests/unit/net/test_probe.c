@@ -15,25 +15,13 @@ static struct net_host host_new(void)
 
 static void the_features_are_found(void **state)
 {
-	struct net_host h = host_new();
 	struct net_features f;
 	struct err e = ERR_INIT;
-	unsigned warnings = 0;
 
-	assert_ok(net_features_probe(&h, &f, &e), &e);
+	assert_ok(net_features_probe(NET_FEATURES, &f, NULL, &e), &e);
 	/* The other net tests and their fixtures need these features anyway. */
-	assert_true(f.bridge && f.veth && f.vxlan && f.nftables && f.conntrack);
-	assert_false(f.ip_forward);
-	while (net_features_warning(&f, warnings) != NULL)
-		warnings++;
-	assert_string_equal(net_features_warning(&f, warnings - 1),
-			    "WARNING: IPv4 forwarding is disabled");
-	world_run(h.netns_fd, "echo 1 >/proc/sys/net/ipv4/ip_forward");
-	assert_ok(net_features_probe(&h, &f, &e), &e);
-	assert_true(f.ip_forward);
-	assert_int_equal(net_features_warning(&(struct net_features){0}, 5) != NULL, 1);
-	assert_null(net_features_warning(&(struct net_features){0}, 6));
-	close(h.netns_fd);
+	for (size_t i = 0; i <= NET_FEATURE_NFT_BRIDGE; i++)
+		assert_false(f.missing[i]);
 }
 
 static bool holds(const struct net_prefix *all, size_t count, const char *text)

@@ -1,0 +1,95 @@
+/*
+ * Probes of the file system that holds the data root. See probe.h.
+ *
+ * A test mount would need directories there. These probes instead check what "Upper and Lower" in
+ * the kernel's overlayfs.rst requires, using only a file without a name.
+ */
+#include <dirent.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/statfs.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "agent/probe/probe.h"
+#include "base/mem.h"
+
+#define ZFS_MAGIC 0x2fc12fc1
+
+enum upper_support { UPPER_UNKNOWN, UPPER_WORKS, UPPER_FAILS };
+
+struct file_system {
+	unsigned long magic;
+	const char *name;
+	enum upper_support upper;
+};
+
+static const struct file_system *file_system_of(const char *path)
+{
+	static const struct file_system unknown = {0, "<unknown>", UPPER_UNKNOWN};
+	static const struct file_system known[] = {
+		{EXT4_SUPER_MAGIC, "extfs", UPPER_WORKS},
+		{XFS_SUPER_MAGIC, "xfs", UPPER_WORKS},
+		{BTRFS_SUPER_MAGIC, "btrfs", UPPER_WORKS},
+		{F2FS_SUPER_MAGIC, "f2fs", UPPER_WORKS},
+		{TMPFS_MAGIC, "tmpfs", UPPER_WORKS},
+		{ZFS_MAGIC, "zfs", UPPER_UNKNOWN}, /* it works since OpenZFS 2.2 */
+		{OVERLAYFS_SUPER_MAGIC, "overlayfs", UPPER_FAILS},
+		{NFS_SUPER_MAGIC, "nfs", UPPER_FAILS},
+		{ECRYPTFS_SUPER_MAGIC, "ecryptfs", UPPER_FAILS},
+	};
+	struct statfs s;
+
+	if (statfs(path, &s) == 0)
+		for (size_t i = 0; i < ARRAY_LEN(known); i++)
+			if ((unsigned long)s.f_type == known[i].magic)
+				return &known[i];
+	return &unknown;
+}
+
+const char *engine_file_system_name(const char *path)
+{
+	return file_system_of(path)->name;
+}
+
+/* XFS that was formatted with ftype=0 gives a type only for "." and "..". */
+static bool lacks_entry_types(const char *path)
+{
+	DIR *dir = opendir(path);
+	const struct dirent *entry = dir ? readdir(dir) : NULL;
+	bool lacks;
+
+	while (entry && entry->d_type == DT_DIR && entry->d_name[0] == '.')
+		entry = readdir(dir);
+	lacks = entry && entry->d_type == DT_UNKNOWN;
+	if (dir)
+		(void)closedir(dir);
+	return lacks;
+}
+
+int probe_overlay_upper(const char *path, struct err *e)
+{
+	auto_free char *copy = xstrdup(path);
+	auto_close int file = -1;
+	const struct file_system *fs;
+	char *dir = copy;
+
+	while (access(dir, F_OK) < 0 && errno == ENOENT && strlen(dir) > 1)
+		dir = dirname(dir);
+	fs = file_system_of(dir);
+	if (fs->upper == UPPER_FAILS)
+		return err_set(e, -EINVAL, "%.255s is on %s, which overlayfs cannot write to", dir,
+			       fs->name);
+	file = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+	if (file < 0)
+		return err_sys(e, "cannot create a temporary file in %.255s", dir);
+	if (fsetxattr(file, "trusted.overlay.opaque", "y", 1, 0) < 0)
+		return err_sys(e, "cannot set the extended attributes of overlayfs in %.255s", dir);
+	if (lacks_entry_types(dir))
+		return err_set(
+			e, -EINVAL,
+			"the file system of %.255s does not support d_type (on XFS: ftype=1)", dir);
+	return fs->upper == UPPER_UNKNOWN;
+}

@@ -1,0 +1,54 @@
+/*
+ * The report of `shoald --check`. See daemon_check.h.
+ */
+#include "main/daemon_check.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/probe/check.h"
+#include "base/mem.h"
+
+#define COLUMNS "%-8s %-17s"
+
+static void finding_print(void *arg, const struct finding *f)
+{
+	static const char *const levels[FINDING_LEVELS] = {"ok", "skipped", "warning", "error"};
+	unsigned *counts = arg;
+
+	counts[f->level]++;
+	printf(COLUMNS "%s\n", levels[f->level], f->subject, f->text);
+	if (f->remedy)
+		printf(COLUMNS "Remedy: %s\n", "", "", f->remedy);
+}
+
+static struct finding configuration_finding(const struct err *failure)
+{
+	if (!failure)
+		return (struct finding){FINDING_OK, "configuration", "valid", NULL};
+	if (failure->code == -EACCES && geteuid() != 0)
+		return (struct finding){FINDING_SKIPPED, "configuration", err_text(failure),
+					"run the check as root"};
+	return (struct finding){FINDING_ERROR, "configuration", err_text(failure), NULL};
+}
+
+int daemon_check(const struct daemon_options *o, const struct err *failure)
+{
+	const struct finding configuration = configuration_finding(failure);
+	unsigned counts[FINDING_LEVELS] = {0};
+	const struct host_check check = {
+		.data_root = o->data_root,
+		.unconfined = strcmp(str_or_empty(o->seccomp_profile), "unconfined") == 0,
+		.found = finding_print,
+		.arg = counts};
+
+	finding_print(counts, &configuration);
+	host_check_run(&check);
+	printf("\n%s (errors: %u, warnings: %u, skipped: %u).\n",
+	       counts[FINDING_ERROR]     ? "Shoal cannot run on this host"
+	       : counts[FINDING_SKIPPED] ? "The check is incomplete, but found nothing fatal"
+					 : "Shoal can run on this host",
+	       counts[FINDING_ERROR], counts[FINDING_WARNING], counts[FINDING_SKIPPED]);
+	return counts[FINDING_ERROR] ? 1 : 0;
+}
