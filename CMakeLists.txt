@@ -1,6 +1,13 @@
 cmake_minimum_required(VERSION 3.25)
 project(shoal VERSION 0.3.0 LANGUAGES C)
 
+# On 32-bit targets, the raw system calls that set a container's user take 16-bit IDs, so that user
+# 65536 would become root, and the default seccomp filter would have no rules.
+if(NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
+	message(FATAL_ERROR "Shoal does not support 32-bit targets. Build it for amd64 or arm64; "
+		"on a Raspberry Pi, install the 64-bit operating system.")
+endif()
+
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
@@ -15,6 +22,7 @@ option(SHOAL_RACES "Build only shoald, with ThreadSanitizer" OFF)
 option(SHOAL_WERROR "Treat warnings as errors" ON)
 option(SHOAL_TESTS "Build the unit and simulation tests" ON)
 option(SHOAL_FUZZ "Build the fuzzers with libFuzzer (clang only)" OFF)
+set(SHOAL_REFERENCE "" CACHE PATH "For a cross build, the directory reference/ of a native build")
 
 include(cmake/shoal.cmake)
 
