@@ -15,8 +15,13 @@ if(NOT raft_installed IN_LIST SHOAL_RAFT_TESTED)
 		"defects in libraft (see manager/raft/README.md) are tested only with ${raft_tested}. "
 		"Install libraft-dev from Debian 13 or from Debian 12's backports; deploy/deps does this.")
 endif()
+# It is linked statically, because other versions have the same soname but different structures.
+pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
+find_library(RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBRARY_DIRS} REQUIRED)
+set_target_properties(PkgConfig::RAFT PROPERTIES
+	INTERFACE_LINK_LIBRARIES "${RAFT_ARCHIVE};PkgConfig::UV;PkgConfig::LZ4")
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
-# No program links libcurl; see base/libcurl.h. deploy/package repeats the version.
+# No program links libcurl; see base/libcurl.h.
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.87)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
