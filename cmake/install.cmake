@@ -14,8 +14,12 @@ install(CODE "
 
 install(FILES docs/reference/labels.md docs/reference/licences.md docs/reference/openapi.yaml
 	DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# A cross build cannot run the generators, so it installs the pages of a native build, or none.
+set(generated ${SHOAL_REFERENCE})
 if(TARGET reference-files)
 	set(generated ${PROJECT_BINARY_DIR}/reference)
+endif()
+if(generated)
 	install(FILES ${generated}/shoal.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 	install(FILES ${generated}/shoald.8 ${generated}/shoal-oci.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 	install(FILES ${generated}/shoal.bash RENAME shoal

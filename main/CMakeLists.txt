@@ -63,7 +63,35 @@ if(SHOAL_HAS_RELR)
 	target_link_options(shoal PRIVATE LINKER:-z,pack-relative-relocs)
 endif()
 
-# The build runs the generator, and an instrumented program does not start on every kernel.
-if(NOT SHOAL_SANITIZE AND NOT SHOAL_RACES AND NOT SHOAL_FUZZ)
+foreach(program shoald shoal)
+	target_sources(${program} PRIVATE bundle.c)
+endforeach()
+
+# An instrumented build is never released, and its generators would not start on every kernel.
+if(SHOAL_SANITIZE OR SHOAL_RACES OR SHOAL_FUZZ)
+	return()
+endif()
+if(NOT CMAKE_CROSSCOMPILING)
 	add_subdirectory(reference)
+endif()
+
+# The programs that only deploy/release uses.
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
+	add_executable(launcher launcher.c)
+	target_compile_options(launcher PRIVATE -ffreestanding -fvisibility=hidden
+		-mstack-protector-guard=global)
+	target_link_options(launcher PRIVATE -nostdlib -static-pie)
+
+	# A shim keeps shoal-log open, and may start it after an upgrade has removed its libraries.
+	add_executable(shoal-log-static shoal-log.c bundle.c)
+	target_include_directories(shoal-log-static PRIVATE ${PROJECT_SOURCE_DIR})
+	foreach(lib shoal_logging shoal_container shoal_base)
+		target_link_libraries(shoal-log-static PRIVATE $<TARGET_FILE:${lib}>)
+		add_dependencies(shoal-log-static ${lib})
+	endforeach()
+	target_link_libraries(shoal-log-static PRIVATE jansson ${OPENSSL_STATIC_LIBRARIES} z m)
+	target_link_options(shoal-log-static PRIVATE -static-pie)
+
+	set_target_properties(launcher shoal-log-static PROPERTIES
+		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release)
 endif()
