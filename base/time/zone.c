@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/file.h"
@@ -14,7 +15,7 @@
 #include "base/mem.h"
 #include "base/time/zone_rule.h"
 
-#define DATABASE "/usr/share/zoneinfo/"
+#define DATABASE "/usr/share/zoneinfo"
 #define HEADER 44
 
 struct change {
@@ -146,17 +147,31 @@ static bool name_is_sound(const char *name)
 		       n;
 }
 
+static int zone_missing(const char *name, const char *database, struct err *e)
+{
+	auto_free char *probe = xasprintf("%s/Europe", database);
+
+	if (access(probe, F_OK) < 0)
+		return err_set(
+			e, -ENOENT,
+			"unknown time zone %s: this manager has no time zones in %s; install "
+			"the package tzdata (timezone on SUSE), or set TZDIR for shoald",
+			name, database);
+	return err_set(e, -ENOENT,
+		       "unknown time zone %s: it is not in %s on this manager; use a name such as "
+		       "America/New_York, or install the package tzdata-legacy for an obsolete one",
+		       name, database);
+}
+
 static int zone_load(const char *name, struct zone **ret, struct err *e)
 {
-	auto_free char *path = xasprintf(DATABASE "%s", name);
+	const char *chosen = getenv("TZDIR"), *database = str_is_set(chosen) ? chosen : DATABASE;
+	auto_free char *path = xasprintf("%s/%s", database, name);
 	auto_buf bytes = BUF_INIT(LIMIT_ZONE_BYTES);
 	int rc = file_read_at(AT_FDCWD, path, &bytes);
 
 	if (rc == -ENOENT || rc == -EISDIR || rc == -ENOTDIR)
-		return err_set(e, -ENOENT,
-			       "unknown time zone %s: there is no %s on this manager (package "
-			       "tzdata)",
-			       name, path);
+		return zone_missing(name, database, e);
 	if (rc == 0)
 		rc = zone_parse(bytes.p, bytes.len, ret);
 	return rc < 0 ? err_set(e, rc, "cannot read the time zone %s from %s: %s", name, path,

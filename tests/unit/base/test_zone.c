@@ -82,6 +82,24 @@ static void names_that_are_none(void **state)
 	assert_non_null(strstr(err_text(&e), "unknown time zone Europe/Atlantis"));
 }
 
+static void tzdir_replaces_the_database(void **state)
+{
+	const struct zone *z = zone("Asia/Tokyo");
+	struct err e = ERR_INIT;
+	struct zone_span s;
+
+	assert_int_equal(zone_find("Kolkata", &z, &e), -ENOENT);
+	assert_non_null(strstr(err_text(&e), "use a name such as"));
+	setenv("TZDIR", "/usr/share/zoneinfo/Asia", 1);
+	assert_int_equal(zone_find("Kolkata", &z, &e), 0);
+	zone_lookup(z, 1700000000, &s);
+	assert_int_equal(s.offset, 19800);
+	setenv("TZDIR", "/missing", 1);
+	assert_int_equal(zone_find("Asia/Seoul", &z, &e), -ENOENT);
+	unsetenv("TZDIR");
+	assert_non_null(strstr(err_text(&e), "no time zones in /missing; install the package"));
+}
+
 /* Every truncated file is rejected. A file with one corrupt byte is rejected or is safe to use. */
 static void damaged_files(void **state)
 {
@@ -113,7 +131,7 @@ static void damaged_files(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {TEST(offsets_are_libcs), TEST(names_that_are_none),
-					   TEST(damaged_files)};
+					   TEST(tzdir_replaces_the_database), TEST(damaged_files)};
 
 	return RUN_TESTS(tests);
 }
