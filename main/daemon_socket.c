@@ -4,12 +4,12 @@
  * Docker always wins that path. Shoal takes it only if it is unused, and a dockerd that starts
  * later replaces the socket file. Failing to get the path is therefore only a warning.
  */
-#include <grp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
 #include "base/log.h"
+#include "base/nss.h"
 #include "main/daemon.h"
 
 #define DOCKER_PIDFILE "/var/run/docker.pid"
@@ -54,7 +54,8 @@ static int docker_path_clear(struct err *e)
 
 void daemon_docker_socket_listen(struct daemon *d)
 {
-	bool has_group = getgrnam(DOCKER_GROUP) != NULL;
+	gid_t gid;
+	bool has_group = nss_group_find(DOCKER_GROUP, &gid, NULL) == 0;
 	struct err e = ERR_INIT;
 
 	if (strs_has(&d->options.hosts, "unix://" DAEMON_DOCKER_SOCKET))

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/container/spec/log_tag.h"
+#include "base/ca_store.h"
 #include "base/clock.h"
 #include "base/limits/logging.h"
 #include "base/log.h"
@@ -45,6 +46,8 @@ static void forward_set_options(const struct log_options *o, struct shim_forward
 	f->tls_ca = xstrdup(o->tls_ca);
 	f->tls_cert = xstrdup(o->tls_cert);
 	f->tls_key = xstrdup(o->tls_key);
+	f->ca_file = xstrdup(getenv(CA_FILE_VARIABLE));
+	f->ca_dirs = xstrdup(getenv(CA_DIR_VARIABLE));
 	f->tls_skip_verify = o->tls_skip_verify;
 	f->retries = o->retries;
 	f->retry_wait_ms = o->retry_wait_ms;

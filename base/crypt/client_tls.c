@@ -38,13 +38,21 @@ static int client_tls_readable(const char *what, const char *path, struct err *e
 	return access(path, R_OK) < 0 ? err_sys(e, "cannot read the %s %s", what, path) : 0;
 }
 
+static int client_tls_load_store(struct client_tls *t, struct err *e)
+{
+	ca_store_find(&t->store);
+	if (t->store.file && t->lib.SSL_CTX_load_verify_file(t->ctx, t->store.file) != 1)
+		return err_openssl(e, -EINVAL, "cannot load the system's CA certificates from %s",
+				   t->store.file);
+	(void)t->lib.SSL_CTX_load_verify_dir(t->ctx, t->store.dirs);
+	return 0;
+}
+
 static int client_tls_load_ca(struct client_tls *t, struct err *e)
 {
 	t->lib.SSL_CTX_set_verify(t->ctx, SSL_VERIFY_PEER, NULL);
 	if (!t->ca)
-		return t->lib.SSL_CTX_set_default_verify_paths(t->ctx) == 1
-			       ? 0
-			       : err_openssl(e, -EIO, "cannot load the system's CA certificates");
+		return client_tls_load_store(t, e);
 	if (access(t->ca, R_OK) < 0)
 		return err_set(
 			e, -errno,

@@ -67,11 +67,12 @@ static int explain_certificate(struct client_relay *r, long result)
 	case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
 	case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
 	case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-		return err_set(&r->why, -EKEYREJECTED,
-			       "the server's certificate is signed by an unknown authority, which "
-			       "is not in %s; "
-			       "'shoal token ca' on the server prints the right ca.pem",
-			       r->tls->ca ? r->tls->ca : "the system's store");
+		(void)err_set(&r->why, -EKEYREJECTED,
+			      "the server's certificate is signed by an unknown authority, which "
+			      "is not in %s; "
+			      "'shoal token ca' on the server prints the right ca.pem",
+			      r->tls->ca ? r->tls->ca : "the system's store");
+		return ca_store_explain(&r->tls->store, -EKEYREJECTED, &r->why);
 	default:
 		return err_set(&r->why, -EKEYREJECTED, "cannot verify the server's certificate: %s",
 			       reason);

@@ -8,12 +8,13 @@
 
 #include <openssl/ssl.h>
 
+#include "base/ca_store.h"
 #include "base/crypt/client_tls.h"
 
 /* clang-format off */
 #define LIBSSL_FUNCTIONS(X) \
 	X(SSL_CTX_check_private_key) X(SSL_CTX_ctrl) X(SSL_CTX_free) X(SSL_CTX_load_verify_file) \
-	X(SSL_CTX_new) X(SSL_CTX_set_default_passwd_cb) X(SSL_CTX_set_default_verify_paths) \
+	X(SSL_CTX_new) X(SSL_CTX_set_default_passwd_cb) X(SSL_CTX_load_verify_dir) \
 	X(SSL_CTX_set_verify) X(SSL_CTX_use_PrivateKey_file) X(SSL_CTX_use_certificate_chain_file) \
 	X(SSL_connect) X(SSL_ctrl) X(SSL_free) X(SSL_get0_param) X(SSL_get_error) \
 	X(SSL_get_peer_cert_chain) X(SSL_get_verify_result) X(SSL_new) X(SSL_read) X(SSL_set_fd) \
@@ -30,6 +31,7 @@ struct client_tls {
 	struct libssl lib;
 	SSL_CTX *ctx;
 	char *ca;                    /* for messages; NULL for the system's CAs */
+	struct ca_store store;       /* the system's CAs, if they are used */
 	int stop;                    /* an eventfd that tells all relays to exit */
 	struct client_relay *relays; /* the latest first */
 };

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crypt/host_config.h"
 #include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "base/crypt/secret_memory.h"
@@ -44,12 +45,18 @@ static void *wiping_realloc(void *p, size_t n, const char *file, int line)
 	return ret;
 }
 
-static void crypto_lay_out(void)
+/* This works only before OpenSSL's first allocation. */
+static void allocator_set(void)
 {
 	/*
 	 * SSL_OP_CLEANSE_PLAINTEXT would wipe twice, slowly, and cost a quarter of the throughput.
 	 */
 	(void)CRYPTO_set_mem_functions(plain_malloc, wiping_realloc, wiping_free);
+}
+
+static void crypto_lay_out(void)
+{
+	allocator_set();
 	/* If mlock() is denied, OpenSSL still has guard pages and stays out of core dumps. */
 	if (CRYPTO_secure_malloc_init(LIMIT_KEY_MEMORY, KEY_MIN) != 1)
 		secret_loose_found(-ENOMEM);
@@ -58,6 +65,12 @@ static void crypto_lay_out(void)
 void crypto_init(void)
 {
 	(void)pthread_once(&crypto_once, crypto_lay_out);
+}
+
+void crypto_ignore_host_config(void)
+{
+	allocator_set();
+	(void)OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
 }
 
 bool secret_equal(const void *a, const void *b, size_t n)

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/nss.h"
 
 #define ERROR_WAIT_S 10 /* wait for the body of an error response */
 #define KEEPALIVE_S 30  /* between probes of an idle TCP connection */
@@ -71,7 +72,7 @@ static int connect_tcp(const struct http_client *c)
 	auto_free char *host = http_client_host_name(c);
 	int fd;
 
-	if (getaddrinfo(host, strrchr(c->host, ':') + 1, &hints, &list) != 0)
+	if (nss_getaddrinfo(host, strrchr(c->host, ':') + 1, &hints, &list) != 0)
 		return -EHOSTUNREACH;
 	fd = connect_any(list);
 	freeaddrinfo(list);

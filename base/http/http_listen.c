@@ -7,7 +7,6 @@
 #include "base/http/http_tls.h"
 
 #include <fcntl.h>
-#include <grp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,6 +19,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/nss.h"
 
 #define LISTEN_BACKLOG 4096 /* holds a burst of clients; net.core.somaxconn may lower it */
 #define ACCEPTS_PER_TURN 64
@@ -27,18 +27,14 @@
 
 static int find_group(const char *name, gid_t *ret, struct err *e)
 {
-	struct group room, *found = NULL;
-	char text[4096], *end;
+	char *end;
 	unsigned long number = strtoul(name, &end, 10);
 
 	if (*name && !*end) {
 		*ret = (gid_t)number;
 		return 0;
 	}
-	if (getgrnam_r(name, &room, text, sizeof(text), &found) != 0 || !found)
-		return err_set(e, -ENOENT, "there is no group %s on this host", name);
-	*ret = found->gr_gid;
-	return 0;
+	return nss_group_find(name, ret, e);
 }
 
 /* Returns true if a process is listening on the socket. Removes a stale socket file. */

@@ -14,6 +14,7 @@
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 
+#include "base/ca_store.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
@@ -144,6 +145,17 @@ static void proxies_set(struct git_command *g, const struct git_url *url)
 	table_done(&registry_settings_table, &settings);
 }
 
+/* The host's git knows the host's certificates, but not those that were chosen for the daemon. */
+static void authorities_set(struct git_command *g)
+{
+	const char *file = getenv(CA_FILE_VARIABLE), *dirs = getenv(CA_DIR_VARIABLE);
+
+	if (str_is_set(file))
+		*LIST_ADD(&g->env) = xasprintf("GIT_SSL_CAINFO=%s", file);
+	if (str_is_set(dirs))
+		*LIST_ADD(&g->env) = xasprintf("GIT_SSL_CAPATH=%s", dirs);
+}
+
 /* A submodule may need the agent even if the repository itself does not. */
 static int agent_set(struct git_command *g, struct err *e)
 {
@@ -176,6 +188,7 @@ int git_command_init(struct git_command *g, const struct build_job *job, struct 
 	for (size_t i = 0; i < ARRAY_LEN(fixed_env); i++)
 		strs_add(&g->env, fixed_env[i]);
 	proxies_set(g, url);
+	authorities_set(g);
 	rc = config_set(g, url, e);
 	if (rc == 0)
 		rc = agent_set(g, e);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/limits/logging.h"
 #include "base/mem.h"
+#include "base/nss.h"
 
 #define NEVER UINT64_MAX
 #define CLOSE_MS 250     /* how long a TLS receiver may take to confirm the end */
@@ -70,7 +71,11 @@ static int tls_prepare(struct receiver *r, struct err *e)
 	(void)SSL_CTX_set_options(r->context, SSL_OP_IGNORE_UNEXPECTED_EOF);
 	if (!c->tls_skip_verify) {
 		SSL_CTX_set_verify(r->context, SSL_VERIFY_PEER, NULL);
-		(void)SSL_CTX_set_default_verify_paths(r->context);
+		ca_store_find_at(c->ca_file, c->ca_dirs, &r->store);
+		(void)SSL_CTX_load_verify_dir(r->context, r->store.dirs);
+		/* A damaged bundle does not matter to a receiver with a configured CA. */
+		if (r->store.file && !SSL_CTX_load_verify_file(r->context, r->store.file))
+			(void)tls_file_error(&r->store.problem, "CA bundle", r->store.file);
 	}
 	if (c->tls_ca && !SSL_CTX_load_verify_file(r->context, c->tls_ca))
 		return tls_file_error(e, "CA certificate", c->tls_ca);
@@ -104,8 +109,9 @@ static int tls_wait(struct receiver *r, int result, uint64_t deadline, struct er
 		if (verified == X509_V_OK || r->config->tls_skip_verify)
 			return err_set(e, -EPROTO, "TLS: %s", tls_reason());
 		ERR_clear_error();
-		return err_set(e, -EPROTO, "its certificate is not trusted: %s",
-			       X509_verify_cert_error_string(verified));
+		(void)err_set(e, -EPROTO, "its certificate is not trusted: %s",
+			      X509_verify_cert_error_string(verified));
+		return ca_store_explain(&r->store, -EPROTO, e);
 	}
 }
 
@@ -189,7 +195,7 @@ static int connect_host(struct receiver *r, struct err *e)
 				       .ai_flags = AI_NUMERICSERV};
 	auto_free char *port = xasprintf("%d", (int)r->config->port);
 	struct addrinfo *all;
-	int rc = getaddrinfo(r->config->host, port, &hints, &all);
+	int rc = nss_getaddrinfo(r->config->host, port, &hints, &all);
 
 	if (rc != 0)
 		return err_set(e, -EHOSTUNREACH, "cannot resolve its name: %s", gai_strerror(rc));

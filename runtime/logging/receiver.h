@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "base/ca_store.h"
 #include "runtime/container/shim/shim_config.h"
 
 struct receiver {
@@ -19,6 +20,7 @@ struct receiver {
 	bool udp, tls;
 	int fd;      /* -1: not connected */
 	bool stream; /* the socket has no message boundaries */
+	struct ca_store store;
 	struct ssl_ctx_st *context;
 	struct ssl_st *session;
 	uint64_t connected_ms;

@@ -13,7 +13,7 @@
 
 #define CA_MAX (4u << 20) /* bytes of the CA certificates for one request */
 
-static void authority_add(struct registry_certs *c, const char *path)
+void registry_certs_trust(struct registry_certs *c, const char *path)
 {
 	auto_buf text = BUF_INIT(CA_MAX);
 	int rc = file_read_at(AT_FDCWD, path, &text);
@@ -47,7 +47,7 @@ static void file_add(struct registry_certs *c, const char *dir, const char *name
 	char *dot = strrchr(path, '.');
 
 	if (dot && strcmp(dot, ".crt") == 0) {
-		authority_add(c, path);
+		registry_certs_trust(c, path);
 	} else if (dot && (strcmp(dot, ".cert") == 0 || strcmp(dot, ".key") == 0)) {
 		*dot = '\0';
 		client_add(c, path);

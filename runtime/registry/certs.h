@@ -22,4 +22,6 @@ struct registry_certs {
  */
 void registry_certs_load(const char *root, const struct origin *target,
 			 const struct origin *registry, struct registry_certs *ret);
+/* Adds the certificates of a file to `authorities`. */
+void registry_certs_trust(struct registry_certs *c, const char *path);
 void registry_certs_done(struct registry_certs *c);

@@ -12,12 +12,14 @@
 #include "base/libcurl.h"
 #include "base/limits/build_source.h"
 #include "runtime/registry/proxy.h"
+#include "runtime/registry/transport.h"
 
 #define CONNECT_S 30L
 #define RECEIVE (256L << 10)   /* size of libcurl's receive buffer */
 #define DISCARD_MAX (1u << 20) /* bytes of the body of a redirect or an error */
 
 struct transfer {
+	struct ca_store store;
 	const struct download *d;
 	struct cancel *cancel;
 	CURL *easy;
@@ -62,6 +64,8 @@ static void options_set(struct transfer *t)
 {
 	CURL *c = t->easy;
 
+	ca_store_find(&t->store);
+	transport_options_set(c, &t->store);
 	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
 	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, "");
 	(void)curl_easy_setopt(c, CURLOPT_USERAGENT, "shoal/" SHOAL_VERSION);
@@ -99,6 +103,7 @@ static int perform(struct transfer *t, const char *url, const struct registry_pr
 	auto_free char *proxy =
 		origin_parse(url, &origin) == 0 ? proxy_for(proxies, &origin) : NULL;
 	CURLcode rc;
+	int code;
 
 	t->discarded = 0;
 	headers_set(t, &origin);
@@ -109,8 +114,10 @@ static int perform(struct transfer *t, const char *url, const struct registry_pr
 		return t->rc;
 	if (rc == CURLE_ABORTED_BY_CALLBACK)
 		return cancel_check(t->cancel, t->e);
-	return err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
+	code = err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
 		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
+	return rc == CURLE_PEER_FAILED_VERIFICATION ? ca_store_explain(&t->store, code, t->e)
+						    : code;
 }
 
 static int follow(struct transfer *t, const struct registry_proxies *proxies)

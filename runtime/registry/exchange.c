@@ -17,14 +17,18 @@
 #include "base/limits/registry.h"
 #include "runtime/registry/certs.h"
 #include "runtime/registry/proxy.h"
+#include "runtime/registry/transport.h"
 
 #define RECEIVE (256L << 10) /* size of libcurl's receive buffer */
 #define KEEPALIVE_S 10L      /* between TCP keepalive probes */
+#define RESPONSE_EMPTY \
+	((struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)})
 
 struct registry_conn {
 	CURL *easy; /* NULL before the first exchange */
 	struct cancel *cancel;
 	const struct registry_settings *settings;
+	bool needs_bundle; /* see perform_with_bundle() */
 	char why[CURL_ERROR_SIZE];
 };
 
@@ -35,6 +39,7 @@ struct running {
 	struct response *ret;
 	struct origin origin;
 	struct registry_certs certs;
+	struct ca_store store;
 	char *proxy;        /* or NULL */
 	bool connected;     /* including TLS and a proxy's tunnel */
 	bool responding;    /* the final response has begun */
@@ -248,11 +253,12 @@ static void tls_set(const struct running *r, CURL *c)
 				 .len = certs->authorities.len,
 				 .flags = CURL_BLOB_COPY};
 
+	transport_options_set(c, &r->store);
 	if (r->x->unverified) {
 		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
 		(void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
 	}
-	if (blob.len) { /* the system's CA directory stays in use */
+	if (blob.len) { /* this replaces the host's bundle, but not its directories */
 		(void)curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &blob);
 		(void)curl_easy_setopt(c, CURLOPT_PROXY_CAINFO_BLOB, &blob);
 	}
@@ -392,12 +398,18 @@ static int tls_failed(struct running *r, CURLcode rc, const char *why)
 	const char *host = r->origin.name, *dir = r->conn->settings->certs;
 	const char *alert = strstr(why, " alert ");
 
-	if (rc == CURLE_PEER_FAILED_VERIFICATION)
-		return fail(r, FAILURE_UNTRUSTED,
-			    err_set(r->e, -EKEYREJECTED,
-				    "the certificate of %s is not trusted (%s): put its CA "
-				    "certificate in %s/%s/ca.crt",
-				    host, why, dir, host));
+	if (rc == CURLE_PEER_FAILED_VERIFICATION) {
+		(void)err_set(r->e, -EKEYREJECTED,
+			      "the certificate of %s is not trusted (%s): put its CA "
+			      "certificate in %s/%s/ca.crt",
+			      host, why, dir, host);
+		return fail(r, FAILURE_UNTRUSTED, ca_store_explain(&r->store, -EKEYREJECTED, r->e));
+	}
+	if (rc == CURLE_SSL_CACERT_BADFILE && !r->certs.authorities.len)
+		return err_set(r->e, -EINVAL,
+			       "cannot load the host's CA certificates (%s): reinstall the package "
+			       "ca-certificates, or correct " CA_FILE_VARIABLE,
+			       why);
 	if (rc == CURLE_SSL_CERTPROBLEM || rc == CURLE_SSL_CACERT_BADFILE ||
 	    (rc == CURLE_BAD_FUNCTION_ARGUMENT && r->certs.cert))
 		return err_set(r->e, -EINVAL, "cannot use the certificates for %s in %s: %s", host,
@@ -525,8 +537,7 @@ static int perform_at_old_port(const struct running *first, int rc)
 	if (!proxy)
 		return rc;
 	r.proxy = proxy;
-	*r.ret =
-		(struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
+	*r.ret = RESPONSE_EMPTY;
 	second = perform(&r);
 	if (second == 0 || r.ret->failure.kind != FAILURE_CONNECT)
 		return second;
@@ -535,13 +546,27 @@ static int perform_at_old_port(const struct running *first, int rc)
 	return rc;
 }
 
+/*
+ * Repeats an exchange whose server the CAs in certs.d do not verify, with the host's bundle added.
+ * It is left out at first because parsing it costs more than a handshake.
+ */
+static int perform_with_bundle(struct running *r)
+{
+	r->conn->needs_bundle = true;
+	registry_certs_trust(&r->certs, r->store.file);
+	*r->ret = RESPONSE_EMPTY;
+	*r->e = ERR_INIT;
+	return perform(r);
+}
+
 int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 			   struct response *ret, struct err *e)
 {
 	struct running r = {.conn = conn, .x = x, .ret = ret, .e = e};
+	bool hides_bundle;
 	int rc;
 
-	*ret = (struct response){.length = -1, .wait_s = -1, .text = BUF_INIT(LIMIT_IMAGE_CONFIG)};
+	*ret = RESPONSE_EMPTY;
 	if (origin_parse(x->url, &r.origin) < 0)
 		return err_set(e, -EPROTO, "the request has no valid HTTP or HTTPS URL");
 	if (x->authorization && strpbrk(x->authorization, "\r\n"))
@@ -552,7 +577,11 @@ int registry_conn_exchange(struct registry_conn *conn, const struct exchange *x,
 		abort();
 	r.proxy = proxy_for(&conn->settings->proxies, &r.origin);
 	registry_certs_load(conn->settings->certs, &r.origin, x->registry, &r.certs);
-	rc = perform(&r);
+	ca_store_find(&r.store);
+	hides_bundle = r.certs.authorities.len && r.store.file;
+	rc = hides_bundle && conn->needs_bundle ? perform_with_bundle(&r) : perform(&r);
+	if (rc < 0 && ret->failure.kind == FAILURE_UNTRUSTED && hides_bundle && !conn->needs_bundle)
+		rc = perform_with_bundle(&r);
 	if (rc < 0 && r.proxy && !ret->connected &&
 	    (ret->failure.kind == FAILURE_CONNECT || ret->failure.kind == FAILURE_PROXY) &&
 	    !r.n_sent)

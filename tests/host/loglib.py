@@ -118,7 +118,7 @@ class Receiver:
     while `reading` is clear. `respond` is called with each piece, and returns the bytes to send back.
     """
 
-    def __init__(self, daemon, transport, where=None, tls=None, respond=None):
+    def __init__(self, daemon, transport, where=None, tls=None, respond=None, address="127.0.0.1"):
         self.pieces, self.connections, self.tls, self.respond = [], [], tls, respond
         self.reading = threading.Event()
         self.reading.set()
@@ -131,9 +131,9 @@ class Receiver:
             self.where = where or f"/run/{uuid.uuid4().hex[:8]}"
             self.socket.bind(daemon.path(self.where))
         else:
-            self.socket.bind(("127.0.0.1", where or 0))
+            self.socket.bind((address, where or 0))
             self.where = self.socket.getsockname()[1]
-        self.address = self.where if is_unix else f"127.0.0.1:{self.where}"
+        self.address = self.where if is_unix else f"{address}:{self.where}"
         self.url = f"{transport}://{self.address}"
         if is_stream:
             self.socket.listen()

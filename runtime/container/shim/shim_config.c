@@ -25,6 +25,8 @@ static const struct jt_type forward_type = {
 		JT_STR_(struct shim_forward_config, tls_ca, "tlsCa"),
 		JT_STR_(struct shim_forward_config, tls_cert, "tlsCert"),
 		JT_STR_(struct shim_forward_config, tls_key, "tlsKey"),
+		JT_STR_(struct shim_forward_config, ca_file, "caFile"),
+		JT_STR_(struct shim_forward_config, ca_dirs, "caDirs"),
 		JT_BOOL_(struct shim_forward_config, tls_skip_verify, "tlsSkipVerify"),
 		JT_I64_(struct shim_forward_config, retries, "retries"),
 		JT_I64_(struct shim_forward_config, retry_wait_ms, "retryWaitMs"),

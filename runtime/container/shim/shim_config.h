@@ -44,6 +44,7 @@ struct shim_forward_config {
 	char *host;      /* or the path of a socket */
 	int64_t port;
 	char *tls_ca, *tls_cert, *tls_key;
+	char *ca_file, *ca_dirs; /* from the daemon's environment; see ca_store_find_at() */
 	bool tls_skip_verify;
 	int64_t retries; /* for each message; -1: no limit */
 	int64_t retry_wait_ms;
