@@ -2,9 +2,9 @@
  * Returning freed memory to the kernel, and huge pages for large heaps.
  *
  * glibc's malloc spreads threads over arenas, and each arena keeps freed memory for reuse. That
- * saves page faults during a burst of work: one nftables transaction touches 2 MB. But it leaves a
- * daemon as large as the sum of the peaks of all its arenas. So the memory is kept while the
- * process is busy, and is trimmed once it is quiet.
+ * saves page faults during a burst of work, but it leaves a daemon as large as the sum of the peaks
+ * of all its arenas. So the memory is kept while the process is busy, and is trimmed once it is
+ * quiet.
  *
  * A heap above LIMIT_HEAP_TRIM is never trimmed. It belongs to a manager of a large swarm, whose
  * accesses are scattered, so it gets transparent huge pages instead, which save TLB misses.

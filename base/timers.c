@@ -17,7 +17,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_PLUGIN_CALL] = "plugin-call",       [TIMER_USAGE] = "usage",
 	[TIMER_DISK_CHECK] = "disk-check",         [TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",
 	[TIMER_MOUNT_CALL] = "mount-call",         [TIMER_POOL_STALL] = "pool-stall",
-	[TIMER_VOLUME_RELEASE] = "volume-release",
+	[TIMER_VOLUME_RELEASE] = "volume-release", [TIMER_NFT] = "nft",
 };
 
 static int64_t configured_ms[TIMER_COUNT]; /* 0 means the default. */

@@ -1,1 +1,1 @@
-shoal_library(net DEPS base UV NFTABLES)
+shoal_library(net DEPS base UV)

@@ -6,7 +6,6 @@
  */
 #include "net/firewall_diagnose.h"
 
-#include <nftables/libnftables.h>
 #include <string.h>
 
 #include "base/limits/network.h"
@@ -14,7 +13,7 @@
 #include "net/inspect.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/nft.h"
+#include "net/firewall/listing.h"
 #include "net/kernel/probe.h"
 #include "net/overlay/transit.h"
 #include "net/firewall/verdict.h"
@@ -216,38 +215,14 @@ static void chain_survey(const struct survey *s)
 		inbound_judge(s, c);
 }
 
-/* libnftables lists one flag as a string, and several as an array. */
-static bool table_is_dormant(const json_t *table)
-{
-	const json_t *flag;
-	size_t i;
-
-	json_array_foreach (json_object_get(table, "flags"), i, flag)
-		if (strcmp(str_or_empty(json_string_value(flag)), "dormant") == 0)
-			return true;
-	return strcmp(verdict_text(table, "flags"), "dormant") == 0;
-}
-
-/*
- * Skips dormant tables, Shoal's own, and the temporary one that drops traffic while firewalld
- * reloads.
- */
 static void ruleset_survey(struct survey *s)
 {
 	const json_t *item;
-	bool dormant = false;
 	size_t i;
 
 	json_array_foreach (s->rules, i, item) {
-		const json_t *table = json_object_get(item, "table");
-		const char *name;
-
-		if (table)
-			dormant = table_is_dormant(table);
 		s->chain = json_object_get(item, "chain");
-		name = verdict_text(s->chain, "table");
-		if (!dormant && *verdict_text(s->chain, "hook") && !chain_has(s, "type", "nat") &&
-		    strncmp(name, "shoal_", 6) != 0 && strncmp(name, "firewalld_", 10) != 0)
+		if (*verdict_text(s->chain, "hook") && !chain_has(s, "type", "nat"))
 			chain_survey(s);
 	}
 }
@@ -256,8 +231,7 @@ int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, stru
 {
 	struct survey s = {.h = h, .d = d, .nl = -1};
 	auto_visit visit = NETNS_VISIT_INIT;
-	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
-	json_t *all = NULL;
+	json_t *rules = json_array();
 	int rc = net_uplink_name(h, s.uplink, e);
 
 	if (d->tunnels.n)
@@ -266,15 +240,12 @@ int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, stru
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_ROUTE, &s.nl, e);
-	/* Terse output omits set elements, of which there may be very many. */
 	if (rc == 0)
-		rc = nft_request("list ruleset\n", NFT_CTX_OUTPUT_JSON | NFT_CTX_OUTPUT_TERSE,
-				 &text, e);
-	if (rc == 0 && !(all = json_loads(buf_text(&text), 0, NULL)))
-		rc = err_set(e, -EBADMSG, "libnftables did not list the ruleset as valid JSON");
-	s.rules = json_object_get(all, "nftables");
-	ruleset_survey(&s);
-	json_decref(all);
+		rc = listing_foreign_rules(rules, e);
+	s.rules = rules;
+	if (rc == 0)
+		ruleset_survey(&s);
+	json_decref(rules);
 	fd_close_at(&s.nl);
 	return rc < 0 ? err_wrap(e, "cannot read the host's firewall rules") : 0;
 }

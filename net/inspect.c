@@ -1,7 +1,7 @@
 /*
  * Reads back the load balancer's maps, which balance_script.h describes.
  *
- * The maps are read through netlink, because libnftables would first load every element and block
+ * The maps are read through netlink, because nft would first load every element and block
  * all other transactions meanwhile.
  */
 #include "net/inspect.h"

@@ -22,6 +22,10 @@ endif()
 foreach(name containers controllers dispatcher local_networks network_tables)
 	set_tests_properties(unit/growth/test_${name} PROPERTIES LABELS slow)
 endforeach()
+if(TARGET unit_growth_test_network_tables)
+	target_link_options(unit_growth_test_network_tables PRIVATE
+		-Wl,--wrap=nft_run,--wrap=nft_request)
+endif()
 
 # Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
 # the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a

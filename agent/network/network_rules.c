@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "net/bridge/rules.h"
 #include "net/firewall/foreign_firewall.h"
+#include "net/firewall/nft.h"
 
 struct restore {
 	struct net_op op;
@@ -74,7 +75,8 @@ static void restore_end(struct net_op *op)
 	struct rules_keep *k = &op->nets->rules;
 
 	if (op->job.status < 0) {
-		k->due.own = true;
+		k->due.own |= !r->quiet;
+		k->outdated = k->check = true;
 		rules_again(op->nets, &op->job.err);
 	} else {
 		k->failing = false;
@@ -159,6 +161,8 @@ static void rules_restore_start(struct networks *nets)
 	r->if_broken = !k->due.own && !k->outdated;
 	r->quiet = !k->due.own && k->outdated;
 	k->due.own = k->check = k->outdated = false;
+	if (!r->if_broken)
+		k->faults = nft_faults();
 	r->op.fill = restore_fill;
 	r->op.run = rules_restore_run;
 	r->op.end = restore_end;
@@ -279,6 +283,9 @@ void network_rules_look(struct networks *nets)
 
 void network_rules_retry(struct networks *nets)
 {
+	/* Nothing else repeats some changes after a fault of nft, such as a port's removal. */
+	if (nets->rules.faults != nft_faults() && !nets->rules.failing)
+		network_rules_renew(nets);
 	if (!atomic_load(&nets->zone_missing))
 		return;
 	nets->rules.due.firewalld = true;

@@ -22,7 +22,7 @@ struct net_bridge *network_bridges_copy(struct networks *nets, struct strs *text
 /* Starts and stops watching for firewall rules that other programs remove. */
 void network_rules_open(struct networks *nets);
 void network_rules_close(struct networks *nets, uv_close_cb closed);
-/* Adds the bridges to firewalld again if that failed, for example on a busy host. */
+/* Rewrites our table if nft has failed, and adds the bridges to firewalld again if that has. */
 void network_rules_retry(struct networks *nets);
 /* These implement the hooks of the same names in struct networks_hooks. */
 void network_rules_look(struct networks *nets);

@@ -9,13 +9,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/table/table.h"
-
 static pthread_once_t installed = PTHREAD_ONCE_INIT;
 static _Thread_local struct json_arena *arena;
-static _Thread_local bool deferring;
-static _Thread_local LIST_OF(void *) deferred;
 
 static void *json_malloc(size_t size)
 {
@@ -34,10 +29,6 @@ static void json_free(void *p)
 {
 	if (!p || (arena && (uintptr_t)p - (uintptr_t)arena->bytes < JSON_ARENA_BYTES))
 		return;
-	if (deferring) {
-		*LIST_ADD(&deferred) = p;
-		return;
-	}
 	explicit_bzero(p, malloc_usable_size(p));
 	free(p);
 }
@@ -59,19 +50,4 @@ void json_arena_end(struct json_arena *a)
 {
 	arena = NULL;
 	explicit_bzero(a->bytes, a->used);
-}
-
-void json_free_defer_begin(void)
-{
-	(void)pthread_once(&installed, install);
-	deferring = true;
-}
-
-void json_free_defer_end(void)
-{
-	deferring = false;
-	LIST_EACH (p, &deferred)
-		json_free(*p);
-	free(deferred.v);
-	memset(&deferred, 0, sizeof(deferred));
 }

@@ -24,8 +24,3 @@ struct json_arena {
 void json_arena_begin(struct json_arena *a);
 /* Wipes the arena. The values in it must have been freed. */
 void json_arena_end(struct json_arena *a);
-
-/* Keeps freed memory intact between the two calls, for a library that reads a value it has freed.
- */
-void json_free_defer_begin(void);
-void json_free_defer_end(void);

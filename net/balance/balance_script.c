@@ -15,7 +15,7 @@
 #define CHAINS "" /* pseudo set for "CHAIN : RULE" items; sorts first */
 #define BETWEEN " : "
 #define ITEM_MAX 512 /* maximum bytes in an item's text */
-/* libnftables sends all elements of a line in one message, which holds at most 64 KiB. */
+/* nft sends all elements of a line in one message, which holds at most 64 KiB. */
 #define ITEMS_A_LINE 500
 
 struct balance_item {

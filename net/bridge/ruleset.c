@@ -300,12 +300,16 @@ int nft_guard_remove(const struct net_host *h, struct err *e)
 	return rc == -ENOENT ? 0 : rc;
 }
 
-static bool guard_exists(const struct net_host *h)
+/* Returns 1 if the guard is to be kept, 0 if not, or -errno. */
+static int guard_is_needed(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
-	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_free char *request = xasprintf("list chain inet shoal_%s " NFT_GUARD "\n", h->tag);
+	int rc;
 
-	buf_addf(&s, "list chain inet shoal_%s guard\n", h->tag);
-	return run(&s, NULL) == 0;
+	if (r->guard || guard_is_kept(h, AF_INET) || guard_is_kept(h, AF_INET6))
+		return 1;
+	rc = nft_run(request, e);
+	return rc == -ENOENT ? 0 : rc < 0 ? rc : 1;
 }
 
 static void add_members(struct buf *s, const char *tag, const struct net_members *m)
@@ -354,8 +358,11 @@ static bool routes_localnet(const struct net_rules *r)
 int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
 	bool forwards = r->bridge_count > 0 || r->mesh;
+	int guard = forwards && h->forward_guard ? guard_is_needed(h, r, e) : 0;
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
+	if (guard < 0)
+		return guard;
 	buf_addf(&s, "add table inet shoal_%s\ndelete table inet shoal_%s\n", h->tag, h->tag);
 	if (forwards) {
 		add_base(&s, h->tag, true);
@@ -368,8 +375,7 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 		nft_ports(&s, h->tag, r->ports, r->port_count);
 	if (!forwards)
 		guard_forget(h);
-	else if (h->forward_guard && (r->guard || guard_is_kept(h, AF_INET) ||
-				      guard_is_kept(h, AF_INET6) || guard_exists(h)))
+	if (guard)
 		add_guard(&s, h);
 	return run(&s, e);
 }

@@ -97,7 +97,8 @@ void dns_sandbox_close(struct dns_sandbox *d);
 int dns_sockets_open(int netns_fd, int *ret_udp_fd, int *ret_tcp_fd, struct err *e);
 /*
  * Redirects 127.0.0.11:53 in the container's namespace to the ports of these sockets. The rewrite
- * is stateless, so it does not enable connection tracking in the container. May be called again
- * with other sockets. Blocks, so call it on the thread pool.
+ * is stateless, so it does not enable connection tracking in the container. Sockets on port 53
+ * need no rules. Otherwise it may be called again with other sockets. Blocks, so call it on the
+ * thread pool.
  */
 int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, struct err *e);

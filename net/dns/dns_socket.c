@@ -87,8 +87,9 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, struct err *e)
 
 	if (rc == 0)
 		rc = port_of(tcp_fd, &tcp, e);
-	if (rc == 0)
-		rc = netns_enter(&visit, netns_fd, e);
+	if (rc < 0 || (udp == 53 && tcp == 53))
+		return rc;
+	rc = netns_enter(&visit, netns_fd, e);
 	/*
 	 * The table rarely exists, and a transaction without deletions takes 0.5 ms instead of 10
 	 * ms.

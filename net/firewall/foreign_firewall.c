@@ -11,7 +11,6 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <nftables/libnftables.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -95,7 +94,7 @@ static bool is_accepted(const char *family, const char *match)
 	char rule[2][48];
 
 	buf_addf(&ask, "list chain %s filter FORWARD\n", family);
-	if (nft_request(buf_text(&ask), NFT_CTX_OUTPUT_TERSE, &chain, NULL) < 0)
+	if (nft_request(buf_text(&ask), NFT_TERSE, &chain, NULL) < 0)
 		return false;
 	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
 	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);
@@ -199,7 +198,7 @@ int net_foreign_firewalld(const struct net_host *h, const char *const *devices, 
 
 	if (rc < 0 || access(FIREWALL_CMD, X_OK) < 0 || !has_firewalld())
 		return rc;
-	rc = nft_request("list table inet firewalld\n", NFT_CTX_OUTPUT_TERSE, &rules, e);
+	rc = nft_request("list table inet firewalld\n", NFT_TERSE, &rules, e);
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		if (!is_in_zone(buf_text(&rules), devices[i]))
 			rc = trust(devices[i], e);

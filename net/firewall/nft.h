@@ -1,22 +1,55 @@
 /*
- * Runs nftables scripts.
+ * Runs nftables scripts with the nft program.
  *
  * Each script is one atomic transaction. Scripts must be built only from validated names and
- * formatted addresses. Internal to net.
+ * formatted addresses. A run costs about 2 ms of CPU time in addition to the transaction.
  */
 #pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
 
-/* The name of the thread that runs our transactions, by which watch.c recognises them. */
-#define NFT_THREAD "shoal-nft"
 #define NFT_GUARD "guard" /* the chain that implements net_host.forward_guard */
 
+enum nft_flag {
+	NFT_JSON = 1 << 0,  /* the script and the output are in JSON */
+	NFT_TERSE = 1 << 1, /* the output omits the elements of sets */
+	NFT_CHECK = 1 << 2, /* the kernel validates the transaction, and then aborts it */
+};
+
 /*
- * Runs a script in the calling thread's namespace. Returns 0, -EEXIST, -ENOENT, -EPERM or
- * -EOPNOTSUPP, and -EIO for any other error.
+ * Runs a script in the calling thread's namespace. A refused script gives -EEXIST, -ENOENT, -EPERM,
+ * -EOPNOTSUPP or -EIO, and has changed nothing.
+ *
+ * A fault is a failure of the program itself: -ENOPKG if it cannot be started, -ETIMEDOUT if it
+ * hangs, and -EIO if it crashes. The script may then have been applied, but never in part.
  */
 int nft_run(const char *script, struct err *e);
-/* Like nft_run(), but appends the output to `ret`. `flags` is a mask of NFT_CTX_OUTPUT_*. */
+/* Like nft_run(), but appends the output to `ret`. Fails with -EMSGSIZE if that is full. */
 int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);
+
+/*
+ * Checks that nft runs, and that the kernel supports sets, NAT and connection tracking. It changes
+ * nothing. Fails like nft_run(), with the cause and the remedy in `e`.
+ */
+int nft_check(struct err *e);
+/*
+ * Returns the path of ../libexec/nft relative to this program, or else that of the host's nft, or
+ * NULL. The caller frees it.
+ */
+char *nft_program(void);
+
+/* The following functions do not run nft. */
+
+/*
+ * Makes each later nft inherit `fd`, the lock that the next daemon waits for. That daemon then
+ * cannot be overtaken by a transaction of this one. Call it with -1 before closing the descriptor.
+ */
+void nft_lock_share(int fd);
+/* Returns the number of faults since the process started, except those of listings. */
+unsigned nft_faults(void);
+/*
+ * Returns whether the netlink port that committed a transaction is that of one of our recent runs.
+ * It is true only once for each run. `now_ms` is the monotonic time.
+ */
+bool nft_commit_is_own(uint32_t port, uint64_t now_ms);

@@ -1,7 +1,7 @@
 /*
  * Predicts whether another firewall's nftables rules would drop a packet.
  *
- * This is a pure evaluator for libnftables' JSON output. It cannot evaluate some expressions, such
+ * This is a pure evaluator for nft's JSON output. It cannot evaluate some expressions, such
  * as named sets and rate limits, so it tells a certain drop from a possible one. Internal to net.
  */
 #pragma once

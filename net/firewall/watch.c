@@ -1,8 +1,8 @@
 /*
  * Reads nftables change notifications.
  *
- * Each transaction ends with an NFT_MSG_NEWGEN message that names the thread that ran it. Our own
- * transactions have the name NFT_THREAD and are not reported.
+ * Each transaction ends with an NFT_MSG_NEWGEN message that names the netlink port that sent it.
+ * Our own transactions are not reported.
  */
 #include "net/firewall/watch.h"
 
@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/clock.h"
 #include "base/limits/network.h"
 #include "base/mem.h"
 #include "net/kernel/netlink.h"
@@ -60,10 +61,9 @@ static bool is_own_table(const struct net_watch *w, const struct nlattr *a)
 		((const char *)nl_data(a))[n] == '_');
 }
 
-static void transaction_end(struct net_watch *w, const struct nlattr *who,
-			    struct net_rules_seen *seen)
+static void transaction_end(struct net_watch *w, uint32_t port, struct net_rules_seen *seen)
 {
-	if (is_text(who, NFT_THREAD)) {
+	if (nft_commit_is_own(port, clock_mono_ms())) {
 		w->guard = w->open_guard;
 	} else {
 		seen->own |= w->open.own;
@@ -88,7 +88,7 @@ static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules
 	ours = is_own_table(w, a[NFTA_TABLE_NAME]);
 	switch (NFNL_MSG_TYPE(m->nlmsg_type)) {
 	case NFT_MSG_NEWGEN:
-		transaction_end(w, a[NFTA_GEN_PROC_NAME], seen);
+		transaction_end(w, m->nlmsg_pid, seen);
 		break;
 	case NFT_MSG_NEWTABLE:
 		w->open.firewalld |= is_text(a[NFTA_TABLE_NAME], "firewalld");

@@ -1,6 +1,7 @@
 """The built objects follow the same layering as the includes. This is here because it needs a build."""
 
 import os
+import re
 from pathlib import Path
 
 import linkage
@@ -21,3 +22,12 @@ def test_a_call_to_a_higher_module_is_found():
     used = [("net/kernel/link.c", "bridge_add"), ("net/bridge/bridge.c", "link_add"), ("net/kernel/link.c", "free")]
     finding, = linkage.upward(ROOT, defined, used)
     assert finding.startswith("net/kernel/link.c: the use of bridge_add")
+
+
+def test_no_program_uses_libnftables():
+    """It is under GPL-2.0-only, which cannot be combined with OpenSSL. The programs run nft instead."""
+    programs = [path for path in (BUILD / "bin").glob("shoal*") if path.is_file()]
+    assert BUILD / "bin/shoald" in programs
+    # This finds a needed library, a name for dlopen(), and the symbols of a static copy.
+    use = re.compile(rb"libnft(?:ables|nl)\.so|nft_ctx_new|nftnl_")
+    assert [path.name for path in programs if use.search(path.read_bytes())] == []

@@ -13,7 +13,6 @@
 #include <sys/syscall.h>
 
 #include "agent/network/overlay/balancer.h"
-#include "net/firewall/nft.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 #define SMALL 20u
@@ -24,15 +23,20 @@
 
 static atomic_size_t script_bytes, netlink_bytes;
 
-int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e)
+/* The linker sends the calls of nft_request() and nft_run() here. */
+int count_request(const char *script, unsigned flags, struct buf *ret,
+		  struct err *e) __asm__("__wrap_nft_request");
+int count_run(const char *script, struct err *e) __asm__("__wrap_nft_run");
+
+int count_request(const char *script, unsigned flags, struct buf *ret, struct err *e)
 {
 	script_bytes += strlen(script);
 	return 0;
 }
 
-int nft_run(const char *script, struct err *e)
+int count_run(const char *script, struct err *e)
 {
-	return nft_request(script, 0, NULL, e);
+	return count_request(script, 0, NULL, e);
 }
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */

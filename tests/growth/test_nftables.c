@@ -1,10 +1,13 @@
 /*
- * The work of libnftables for a change of one service. It must not read the other services back.
+ * The work of nft for a change of one service. It must not read the other services back.
  */
 #include "growth/work.h"
 #include "unit/net/world.h"
 
+#include <glob.h>
+
 #include "net/balance/mesh.h"
+#include "net/firewall/nft.h"
 
 #define SMALL 30u
 #define LARGE (SMALL * WORK_GROWTH)
@@ -26,6 +29,35 @@ static struct net_service *service_new(unsigned number)
 	return s;
 }
 
+/* Makes each further nft run under callgrind, as a child so that it is not ended at its commit. */
+static void nft_count_begin(void)
+{
+	auto_free char *nft = nft_program(), *path = xasprintf("%s/nft", world_dir);
+	auto_free char *text = xasprintf(
+		"#!/bin/sh\nvalgrind --tool=callgrind --quiet --vgdb=no --collect-systime=yes "
+		"--callgrind-out-file=%s/profile.%%p %s \"$@\"\n",
+		world_dir, nft);
+
+	assert_int_equal(file_write_passing(AT_FDCWD, path, text, strlen(text), 0755), 0);
+}
+
+static struct work nft_count_end(void)
+{
+	auto_free char *pattern = xasprintf("%s/profile.*", world_dir);
+	auto_free char *path = xasprintf("%s/nft", world_dir);
+	struct work work = {0};
+	glob_t profiles;
+
+	assert_int_equal(unlink(path), 0);
+	assert_int_equal(glob(pattern, 0, NULL, &profiles), 0);
+	for (size_t i = 0; i < profiles.gl_pathc; i++) {
+		work_add_profile(&work, profiles.gl_pathv[i]);
+		assert_int_equal(unlink(profiles.gl_pathv[i]), 0);
+	}
+	globfree(&profiles);
+	return work;
+}
+
 static struct work service_replaced_among(unsigned n)
 {
 	const struct net_host h = {.netns_fd = world_netns(), .tag = "t", .netns_dir = world_dir};
@@ -42,11 +74,9 @@ static struct work service_replaced_among(unsigned n)
 	all.is.n = n;
 	assert_ok(net_overlay_create(&h, &o, NULL, NULL, &e), &e);
 	assert_ok(net_mesh_change(&h, &m, &all, &e), &e);
-	assert_ok(net_mesh_change(&h, &m, &one, &e), &e); /* this also reuses freed memory */
-	one = (struct net_change){.was = one.is, .is = one.was};
-	work_begin();
+	nft_count_begin();
 	assert_ok(net_mesh_change(&h, &m, &one, &e), &e);
-	work = work_end();
+	work = nft_count_end();
 	assert_ok(net_mesh_remove(&h, &e), &e);
 	for (unsigned i = 0; i <= n; i++)
 		net_service_free(all.is.v[i]);
@@ -60,14 +90,16 @@ static void a_change_of_one_service_is_constant(void **state)
 	assert_work_constant(service_replaced_among(SMALL), service_replaced_among(LARGE));
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 	const struct CMUnitTest tests[] = {TEST(a_change_of_one_service_is_constant)};
+	auto_free char *path = NULL;
 	int rc;
 
-	work_run_counted(argv);
 	if (!world_begin())
 		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	path = xasprintf("%s:%s", world_dir, str_or_empty(getenv("PATH")));
+	setenv("PATH", path, 1);
 	rc = RUN_TESTS(tests);
 	world_end();
 	return rc;

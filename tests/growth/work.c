@@ -32,17 +32,12 @@ void work_begin(void)
 	profiles_written++;
 }
 
-struct work work_end(void)
+void work_add_profile(struct work *work, const char *path)
 {
-	struct work work = {0};
-	char path[PATH_MAX], line[256];
+	const uint64_t before = work->instructions;
+	char line[256];
 	FILE *file;
 
-	CALLGRIND_DUMP_STATS;
-	if (SANITIZED)
-		return work;
-	work.profile = ++profiles_written;
-	profile_path(path, work.profile);
 	file = fopen(path, "re");
 	if (!file)
 		fail_msg("cannot open %s: %s", path, strerror(errno));
@@ -51,12 +46,25 @@ struct work work_end(void)
 
 		if (strncmp(line, "totals:", strlen("totals:")) != 0)
 			continue;
-		work.instructions = strtoull(rest, &rest, 10);
-		work.syscalls = strtoull(rest, NULL, 10); /* left out if there were none */
+		work->instructions += strtoull(rest, &rest, 10);
+		work->syscalls += strtoull(rest, NULL, 10); /* left out if there were none */
 	}
 	(void)fclose(file);
-	if (!work.instructions)
+	if (work->instructions == before)
 		fail_msg("%s has no totals", path);
+}
+
+struct work work_end(void)
+{
+	struct work work = {0};
+	char path[PATH_MAX];
+
+	CALLGRIND_DUMP_STATS;
+	if (SANITIZED)
+		return work;
+	work.profile = ++profiles_written;
+	profile_path(path, work.profile);
+	work_add_profile(&work, path);
 	return work;
 }
 
@@ -74,6 +82,8 @@ bool work_within(struct work small, struct work large, unsigned percent)
 	if (large.instructions * 100 <= small.instructions * percent &&
 	    large.syscalls <= small.syscalls * percent / 100 + SYSCALLS_SLACK)
 		return true;
+	if (!small.profile)
+		return false;
 	profile_path(small_path, small.profile);
 	profile_path(large_path, large.profile);
 	print_message("The limit is %.2f times. Run callgrind_annotate on %s and %s to see why.\n",

@@ -33,6 +33,8 @@ struct work {
 
 void work_begin(void);
 struct work work_end(void);
+/* Adds the totals of a profile that callgrind has written for another process. */
+void work_add_profile(struct work *work, const char *path);
 
 /* Prints both counts, and returns false if `large` is more than `percent` of `small`. */
 bool work_within(struct work small, struct work large, unsigned percent);

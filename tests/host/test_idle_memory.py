@@ -15,7 +15,7 @@ pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with 
 # Each library costs memory and startup time, and so do those that it links. Load a rarely used one on first use
 # instead of adding it here, as base/libcurl.h does.
 LIBRARIES = {
-    "shoald": "bz2 c crypto isal jansson lzma m microhttpd nftables nghttp2 pcre2-8 raft seccomp sqlite3 ssl uv "
+    "shoald": "bz2 c crypto isal jansson lzma m microhttpd nghttp2 pcre2-8 raft seccomp sqlite3 ssl uv "
               "yaml-0 z zstd",
     "shoal": "c crypto jansson nghttp2 yaml-0",
 }
@@ -54,7 +54,7 @@ def test_no_further_library_is_linked(program):
 def test_an_idle_manager_is_small_and_returns_what_work_has_used(swarm):
     wait_for_at_most(swarm, IDLE_KB)
     assert not has_libcurl(swarm)
-    for _ in range(4):  # Publishing a port takes nftables transactions, which use 2 MB each.
+    for _ in range(4):
         swarm.docker("run", "--rm", "-p", "8080:80", IMAGE, "true")
     wait_for_at_most(swarm, USED_KB)
 

@@ -168,6 +168,7 @@ struct rules_keep {
 	bool outdated;             /* it must be rewritten because our settings changed */
 	bool passing;              /* our iptables and firewalld rules are being restored */
 	bool failing;              /* restoring fails, and this has been logged */
+	unsigned faults;           /* nft_faults() when it was last rewritten */
 	uint64_t told_ms;          /* loop time of the last warning; 0 if none */
 };
 

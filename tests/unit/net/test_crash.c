@@ -160,7 +160,7 @@ static void new_container(void)
 }
 
 /*
- * Opening a file for reading or entering a namespace changes nothing. Creating a thread counts,
+ * Opening a file for reading or entering a namespace changes nothing. Creating a process counts,
  * because that starts an nftables transaction.
  */
 static bool changes_something(uint64_t nr, uint64_t flags)

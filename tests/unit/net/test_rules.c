@@ -235,7 +235,7 @@ static void who_blocks_is_named_as_the_traffic_shows(void **state)
 	place_done(&p);
 }
 
-/* libnftables 1.0.6 reads freed memory when it lists a table with exactly one flag as JSON. */
+/* nft 1.0.6 reads freed memory when it lists a table with exactly one flag as JSON. */
 static void a_dormant_table_blocks_nothing_and_hides_no_other(void **state)
 {
 	const char *chain = "chain fw { type filter hook forward priority 0; policy drop; };";
@@ -249,6 +249,33 @@ static void a_dormant_table_blocks_nothing_and_hides_no_other(void **state)
 	world_run(p.host, "nft 'table inet on { %s }'", chain);
 	assert_int_equal(found(&p, &a, true, &says), 1);
 	assert_non_null(strstr(says.v[0], "table inet on "));
+	strs_done(&says);
+	place_done(&p);
+}
+
+/* The table exists while its owner runs, and has exactly one flag too. */
+static void a_table_with_an_owner_or_an_odd_name_is_examined(void **state)
+{
+	struct place p = place_new();
+	struct net_bridge a = bridge_a();
+	struct strs says = {0};
+	auto_close int home = world_self();
+	FILE *owner;
+
+	bridge_make(&p, &a);
+	world_run(p.host, "nft -j '{\"nftables\": [{\"table\": {\"family\": \"ip\", "
+			  "\"name\": \"a; b\"}}]}'");
+	world_visit(p.host);
+	owner = popen("nft -i >/dev/null", "w");
+	world_visit(home);
+	fputs("table inet owned { flags owner; chain no { drop; }; "
+	      "chain fw { type filter hook forward priority 0; jump no; }; }\n",
+	      owner);
+	fflush(owner);
+	world_run(p.host, "timeout 60 sh -c 'until nft list tables | grep -q owned; do :; done'");
+	assert_int_equal(found(&p, &a, true, &says), 1);
+	assert_non_null(strstr(says.v[0], "table inet owned "));
+	pclose(owner);
 	strs_done(&says);
 	place_done(&p);
 }
@@ -431,6 +458,7 @@ int main(void)
 		TEST(the_guard_comes_back_with_the_next_daemon),
 		TEST(a_dormant_table_blocks_nothing_and_hides_no_other),
 		TEST(who_blocks_is_named_as_the_traffic_shows),
+		TEST(a_table_with_an_owner_or_an_odd_name_is_examined),
 		TEST(iptables_blocks_only_until_it_is_passed),
 		TEST(firewalld_lets_containers_pass),
 		TEST(a_firewall_before_the_tunnels_is_named),
