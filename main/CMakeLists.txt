@@ -77,10 +77,15 @@ endif()
 
 # The programs that only deploy/release uses.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
-	add_executable(launcher launcher.c)
-	target_compile_options(launcher PRIVATE -ffreestanding -fvisibility=hidden
-		-mstack-protector-guard=global)
-	target_link_options(launcher PRIVATE -nostdlib -static-pie)
+	foreach(target launcher launcher-nft)
+		add_executable(${target} launcher.c)
+		target_compile_options(${target} PRIVATE -ffreestanding -fvisibility=hidden
+			-mstack-protector-guard=global)
+		target_link_options(${target} PRIVATE -nostdlib -static-pie)
+	endforeach()
+	add_library(nft-preload MODULE nft_preload.c)
+	target_compile_definitions(launcher-nft PRIVATE PRELOAD="libnft-preload.so")
+	add_dependencies(launcher launcher-nft nft-preload)
 
 	# A shim keeps shoal-log open, and may start it after an upgrade has removed its libraries.
 	add_executable(shoal-log-static shoal-log.c bundle.c)
@@ -92,6 +97,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	target_link_libraries(shoal-log-static PRIVATE jansson ${OPENSSL_STATIC_LIBRARIES} z m)
 	target_link_options(shoal-log-static PRIVATE -static-pie)
 
-	set_target_properties(launcher shoal-log-static PROPERTIES
-		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release)
+	set_target_properties(launcher launcher-nft nft-preload shoal-log-static PROPERTIES
+		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release
+		LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release)
 endif()

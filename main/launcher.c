@@ -26,10 +26,16 @@
 #define EXIT_CANNOT_RUN 127   /* as the loader itself exits */
 
 /*
- * _start reserves six words below the kernel's argc for the loader's arguments. An even number
+ * _start reserves these words below the kernel's argc for the loader's arguments. An even number
  * keeps the stack aligned. It passes zero as the function that the program should run at its exit.
  */
+#ifdef PRELOAD /* a library of lib/ that is loaded first */
+#define ADDED_ARGUMENTS 8
+#define ADDED_BYTES "64"
+#else
 #define ADDED_ARGUMENTS 6
+#define ADDED_BYTES "48"
+#endif
 
 #if defined(__x86_64__)
 #define LOADER "ld-linux-x86-64.so.2"
@@ -38,7 +44,7 @@ __asm__(".text\n"
 	".globl _start\n"
 	".type _start, @function\n"
 	"_start:\n"
-	"	sub $48, %rsp\n"
+	"	sub $" ADDED_BYTES ", %rsp\n"
 	"	mov %rsp, %rdi\n"
 	"	call launcher_main\n"
 	"	xor %edx, %edx\n"
@@ -63,7 +69,7 @@ __asm__(".text\n"
 	".globl _start\n"
 	".type _start, %function\n"
 	"_start:\n"
-	"	sub sp, sp, #48\n"
+	"	sub sp, sp, #" ADDED_BYTES "\n"
 	"	mov x0, sp\n"
 	"	bl launcher_main\n"
 	"	mov x16, x0\n"
@@ -244,6 +250,10 @@ __attribute__((no_stack_protector)) uintptr_t launcher_main(uintptr_t *stack)
 	stack[4] = (uintptr_t)(*auxiliary(vector, AT_SECURE) ? lib : "$ORIGIN");
 	stack[5] = (uintptr_t) "--argv0";
 	stack[6] = argv[0];
+#ifdef PRELOAD
+	stack[7] = (uintptr_t) "--preload";
+	stack[8] = (uintptr_t)PRELOAD;
+#endif
 	argv[0] = (uintptr_t)program;
 	return *auxiliary(vector, AT_ENTRY);
 }
