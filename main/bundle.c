@@ -1,19 +1,19 @@
 /*
- * Name lookups in the programs of a release.
+ * Separating the programs of a release from the host's libraries.
  *
- * glibc loads the modules that /etc/nsswitch.conf names, but the host's modules are built for the
- * host's glibc and not for the one that a release carries. A program of a release therefore uses
- * only the services that are built into glibc. Other builds follow nsswitch.conf.
+ * glibc and OpenSSL load the modules that the host's configuration names, but those are built for
+ * the host's versions and not for the ones that a release carries. Other builds use the host's
+ * libraries, and therefore its configuration.
  */
-#include <nss.h>
 #include <sys/auxv.h>
 
-__attribute__((constructor)) static void name_service_restrict(void)
+#include "base/crypt/host_config.h"
+#include "base/nss.h"
+
+__attribute__((constructor)) static void bundle_isolate(void)
 {
 	if (getauxval(AT_BASE)) /* the kernel has started the host's loader */
 		return;
-	(void)__nss_configure_lookup("hosts", "files dns");
-	(void)__nss_configure_lookup("services", "files");
-	(void)__nss_configure_lookup("passwd", "files");
-	(void)__nss_configure_lookup("group", "files");
+	nss_restrict();
+	crypto_ignore_host_config();
 }

@@ -72,6 +72,10 @@ class System(loglib.PrivateDaemon):
                 env=self.variables(), stdout=log, stderr=log)
         self.wait_ready()
 
+    def stop(self):
+        if self.process.poll() is None:  # it may have refused to start
+            super().stop()
+
     def restart(self, *flags, **environment):
         self.stop()
         self.flags, self.environment = flags, {key: str(value) for key, value in environment.items()}
