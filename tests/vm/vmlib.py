@@ -24,6 +24,8 @@ MEMORY_MB = 1024
 # One thread for all processors. With one each, QEMU 7.2 may go on running code that the kernel has rewritten (as for
 # the first quota of processor time): the machine then panics, or hangs without a word.
 EMULATOR = "tcg,thread=single"
+# On a busy host, the emulated timer misses the kernel's check at boot, which then panics.
+KERNEL_WORDS = "panic=-1 quiet loglevel=4 random.trust_cpu=on no_timer_check"
 AGAIN = "boot: "  # begins a line, among the wanted checks, with a command that boots the machine again
 IMAGE = "vm:1"  # a small one that lies at /shoal/image.tar
 # The machine's root has the C library of its own, which is this Debian's as well.
@@ -117,8 +119,7 @@ class Machine:
                 "-smp", str(self.processors), "-m", str(MEMORY_MB), "-nographic", "-no-reboot",
                 "-nodefaults", "-kernel", str(image / "vmlinuz"),
                 "-initrd", str(self.work / "initrd"),
-                "-append", "console=ttyS0 panic=-1 quiet loglevel=4 random.trust_cpu=on "
-                + self.words,
+                "-append", f"console=ttyS0 {KERNEL_WORDS} {self.words}",
                 *self.hardware(image),
                 "-chardev", "file,id=console,append=on,path=%s" % (self.work / "console.log"),
                 "-chardev", "file,id=results,append=on,path=%s" % results,
