@@ -34,7 +34,6 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(LZMA REQUIRED IMPORTED_TARGET liblzma)
 find_package(BZip2 REQUIRED) # Debian 12 has no pkg-config file for it
-pkg_check_modules(NFTABLES REQUIRED IMPORTED_TARGET libnftables)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 if(SHOAL_TESTS)
 	pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
