@@ -81,6 +81,10 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 		add_executable(${target} launcher.c)
 		target_compile_options(${target} PRIVATE -ffreestanding -fvisibility=hidden
 			-mstack-protector-guard=global)
+		# On arm64 such code is position-independent too, and finds the guard without a relocation.
+		if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+			target_compile_options(${target} PRIVATE -fno-PIE)
+		endif()
 		target_link_options(${target} PRIVATE -nostdlib -static-pie)
 	endforeach()
 	add_library(nft-preload MODULE nft_preload.c)

@@ -97,10 +97,9 @@ static long call(long number, long a, long b, long c, long d, long e, long f)
 uintptr_t launcher_main(uintptr_t *stack);
 
 /* The stack protector needs these two from a program without libc. */
-uintptr_t __stack_chk_guard;
-noreturn void __stack_chk_fail(void);
+__attribute__((used)) static uintptr_t __stack_chk_guard;
 
-noreturn void __stack_chk_fail(void)
+__attribute__((used)) static noreturn void __stack_chk_fail(void)
 {
 	__builtin_trap();
 }
