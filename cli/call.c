@@ -168,7 +168,8 @@ int call_send(struct cli *c, const char *method, const char *path, const struct 
 	      struct http_answer *ret, struct err *e)
 {
 	const char *headers[] = {c->login, NULL};
-	struct http_call call = {.method = method, .path = path, .headers = headers};
+	struct http_call call = {
+		.method = method, .path = path, .headers = headers, .timeout_ms = c->timeout_ms};
 	struct http_client *http;
 	int rc = call_client(c, &http, e);
 

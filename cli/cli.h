@@ -19,7 +19,8 @@ struct cli {
 	const char *config;            /* directory of docker's config.json; NULL for the default */
 	struct cli_endpoint *endpoint; /* see cli_endpoint_get() */
 	struct http_client *http;
-	char *login; /* auth header for the next request only; see credentials_bring() */
+	char *login;     /* auth header for the next request only; see credentials_bring() */
+	long timeout_ms; /* for each request of call_send(); 0 for none */
 	FILE *out;
 	FILE *err;
 };
@@ -102,6 +103,7 @@ CLI_HANDLER(cli_network_inspect);
 CLI_HANDLER(cli_network_ls);
 CLI_HANDLER(cli_network_rm);
 CLI_HANDLER(cli_network_trace);
+CLI_HANDLER(cli_node_add);
 CLI_HANDLER(cli_node_demote);
 CLI_HANDLER(cli_node_inspect);
 CLI_HANDLER(cli_node_ls);
@@ -110,6 +112,7 @@ CLI_HANDLER(cli_node_ps);
 CLI_HANDLER(cli_node_rm);
 CLI_HANDLER(cli_node_stats);
 CLI_HANDLER(cli_node_update);
+CLI_HANDLER(cli_node_upgrade);
 CLI_HANDLER(cli_service_autoscale);
 CLI_HANDLER(cli_service_create);
 CLI_HANDLER(cli_service_inspect);

@@ -1,14 +1,16 @@
 /*
- * Reaching a daemon through SSH. See ssh.h.
+ * Reaching a daemon or a host through SSH. See ssh.h.
  */
 #include "cli/ssh.h"
 
+#include <ctype.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "base/addr.h"
 #include "base/buf.h"
 #include "base/limits/daemon.h"
 #include "base/table/table.h"
@@ -48,30 +50,32 @@ static void ssh_option_add(const char *option, const char *value, struct strs *a
 	strs_add(argv, value);
 }
 
-static int ssh_arguments(const char *url, struct strs *argv, struct err *e)
+/*
+ * Adds ssh's arguments for "[USER@]HOST[:PORT]". Returns NULL, or why the destination is invalid.
+ * An IPv6 address needs brackets only before a port.
+ */
+static const char *ssh_destination_add(const char *destination, struct strs *argv)
 {
-	const char *authority = url + strlen(SSH_SCHEME),
-		   *path = authority + strcspn(authority, "/");
-	auto_free char *text = xstrndup(authority, (size_t)(path - authority));
+	auto_free char *text = xstrdup(destination);
 	char *at = strrchr(text, '@'), *host = at ? at + 1 : text;
 	char *bracket = *host == '[' ? strchr(host, ']') : NULL;
 	char *port = strchr(bracket ? bracket : host, ':');
+	struct net_ip ip;
 
 	if (at)
 		*at = '\0';
-	if (at && strchr(text, ':')) /* the message must not repeat the password */
-		return ssh_invalid("an ssh:// address with a password", "use a key instead", e);
+	if (net_ip_parse(host, &ip) == 0)
+		port = NULL;
 	if (port)
 		*port++ = '\0';
 	if (port && (!*port || port[strspn(port, "0123456789")]))
-		return ssh_invalid(url, "its port is not a number", e);
+		return "its port is not a number";
 	if (bracket && !bracket[1]) {
 		*bracket = '\0';
 		host++;
 	}
-	if (!*host || *host == '-' || strpbrk(url, "?#"))
-		return ssh_invalid(url, *host ? "it has an invalid character" : "it has no host",
-				   e);
+	if (!*host || *host == '-')
+		return *host ? "it has an invalid character" : "it has no host";
 	ssh_option_add("ssh", "-T", argv);
 	ssh_option_add("-o", "ConnectTimeout=30", argv);
 	if (at && *text)
@@ -79,7 +83,49 @@ static int ssh_arguments(const char *url, struct strs *argv, struct err *e)
 	if (port)
 		ssh_option_add("-p", port, argv);
 	ssh_option_add("--", host, argv);
+	return NULL;
+}
+
+static bool ssh_has_password(const char *destination)
+{
+	const char *at = strrchr(destination, '@');
+
+	return at && memchr(destination, ':', (size_t)(at - destination));
+}
+
+static int ssh_arguments(const char *url, struct strs *argv, struct err *e)
+{
+	const char *authority = url + strlen(SSH_SCHEME),
+		   *path = authority + strcspn(authority, "/");
+	auto_free char *destination = xstrndup(authority, (size_t)(path - authority));
+	const char *why = ssh_destination_add(destination, argv);
+
+	if (ssh_has_password(destination)) /* the message must not repeat the password */
+		return ssh_invalid("an ssh:// address with a password", "use a key instead", e);
+	if (why || strpbrk(url, "?#"))
+		return ssh_invalid(url, why ? why : "it has an invalid character", e);
 	ssh_command_add(path, argv);
+	return 0;
+}
+
+/*
+ * A destination may come from a node's label or report, and ssh may put it into the shell command
+ * of a ProxyCommand. It is therefore limited to characters that mean nothing to a shell.
+ */
+static int ssh_run_arguments(const char *destination, struct strs *argv, struct err *e)
+{
+	const char *why = ssh_destination_add(destination, argv);
+
+	if (ssh_has_password(destination) && !strchr(destination, '/'))
+		return err_set(e, -EINVAL, "an SSH destination cannot have a password; use a key");
+	for (const char *c = destination; *c; c++)
+		if (*destination == '-' || (!isalnum((unsigned char)*c) && !strchr("@.:_-[]", *c)))
+			why = "it has an invalid character";
+	if (why)
+		return err_set(e, -EINVAL,
+			       "cannot use \"%s\" as an SSH destination: %s; write "
+			       "[USER@]HOST[:PORT]",
+			       destination, why);
 	return 0;
 }
 
@@ -162,4 +208,20 @@ int ssh_dial(const char *url, struct err *e)
 		return fd;
 	close(fd);
 	return ssh_failed(url, pid, e);
+}
+
+int ssh_destination_check(const char *destination, struct err *e)
+{
+	CLEANUP(strs_done) struct strs argv = {0};
+
+	return ssh_run_arguments(destination, &argv, e);
+}
+
+int ssh_run(const char *destination, const char *command, pid_t *ret_pid, struct err *e)
+{
+	CLEANUP(strs_done) struct strs argv = {0};
+	int rc = ssh_run_arguments(destination, &argv, e);
+
+	strs_add(&argv, command);
+	return rc < 0 ? rc : ssh_start(&argv, ret_pid, e);
 }

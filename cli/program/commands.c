@@ -64,12 +64,37 @@ static const struct flag init_flags[] = {
 	{"listen-addr", 0, FLAG_STRING, "Listen address (default 0.0.0.0:2377)"},
 };
 static const struct flag swarm_update_flags[] = {SWARM_FLAGS};
+
+/* clang-format off */
+/* The flags that `swarm join` and `node add` share. */
+#define JOIN_FLAGS \
+	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"}, \
+	{"availability", 0, FLAG_STRING, "Availability of the node (active, pause, drain)"}, \
+	{"data-path-addr", 0, FLAG_STRING, "Address or interface for data path traffic"}, \
+	{"listen-addr", 0, FLAG_STRING, "Listen address (default 0.0.0.0:2377)"}
+/* The flags that `node add` and `node upgrade` share. */
+#define PROVISION_FLAGS \
+	{"release", 0, FLAG_STRING, \
+	 "Directory of release tarballs (default: the release that this program is part of)"}, \
+	{"timeout", 0, FLAG_DURATION, "Time limit for each step and each wait (default 5m)"}
+/* clang-format on */
+
 static const struct flag join_flags[] = {
-	{"advertise-addr", 0, FLAG_STRING, "Advertised address (<ip|interface>[:port])"},
-	{"availability", 0, FLAG_STRING, "Availability of the node (active, pause, drain)"},
-	{"data-path-addr", 0, FLAG_STRING, "Address or interface for data path traffic"},
-	{"listen-addr", 0, FLAG_STRING, "Listen address (default 0.0.0.0:2377)"},
+	JOIN_FLAGS,
 	{"token", 0, FLAG_STRING, "Token for entry into the swarm"},
+	{"token-stdin", 0, FLAG_BOOL, "Read the token from STDIN"},
+};
+static const struct flag node_add_flags[] = {
+	JOIN_FLAGS,
+	PROVISION_FLAGS,
+	{"role", 0, FLAG_STRING, "Role of the node (worker, manager; default worker)"},
+};
+static const struct flag node_upgrade_flags[] = {
+	PROVISION_FLAGS,
+	FORCE("Also install on nodes that already run the release's version"),
+	{"skip", 0, FLAG_LIST, "Leave out this node, for example because it is down"},
+	{"ssh", 0, FLAG_LIST, "SSH destination of a node (NODE=[USER@]HOST[:PORT])"},
+	{"ssh-user", 0, FLAG_STRING, "User for SSH destinations that name none"},
 };
 
 /* clang-format off */
@@ -404,6 +429,9 @@ static const struct command commands[] = {
 	{"migrate", NULL, "[OPTIONS] [STACK...]", "Move stacks from a Docker swarm to this swarm",
 	 cli_migrate, F(migrate_flags), 0, -1, false},
 
+	{"node add", NULL, "[OPTIONS] [USER@]HOST[:PORT]",
+	 "Install Shoal on a host over SSH, and join it to the swarm",
+	 cli_node_add, F(node_add_flags), 1, 1, false},
 	{"node demote", NULL, "NODE [NODE...]",
 	 "Demote one or more nodes from manager in the swarm",
 	 cli_node_demote, NO_FLAGS, 1, -1, false},
@@ -424,6 +452,9 @@ static const struct command commands[] = {
 	 cli_node_stats, F(usage_flags), 0, -1, false},
 	{"node update", NULL, "[OPTIONS] NODE", "Update a node",
 	 cli_node_update, F(node_update_flags), 1, 1, false},
+	{"node upgrade", NULL, "[OPTIONS] [NODE...]",
+	 "Upgrade Shoal on all nodes or the given ones over SSH, one at a time",
+	 cli_node_upgrade, F(node_upgrade_flags), 0, -1, false},
 
 	{"secret create", NULL, "[OPTIONS] SECRET [file|-]", "Create a secret from a file or STDIN as content",
 	 cli_secret_create, F(secret_create_flags), 1, 2, false},

@@ -1,6 +1,8 @@
 /*
  * `node ls`, `node update`, `node promote`, `node demote` and `node rm`.
  */
+#include "cli/swarm/node.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -110,7 +112,7 @@ static int availability_read(const char *text, enum node_availability *ret, stru
 		       text);
 }
 
-static int role_read(const char *text, enum node_role *ret, struct err *e)
+int node_role_read(const char *text, enum node_role *ret, struct err *e)
 {
 	if (strcmp(text, "worker") != 0 && strcmp(text, "manager") != 0)
 		return err_set(e, -EINVAL, "invalid role %s: it must be worker or manager", text);
@@ -125,7 +127,7 @@ static int node_spec_change(const struct flags *f, struct node_spec *s, struct e
 
 	if (availability && availability_read(availability, &s->availability, e) < 0)
 		return e->code;
-	if (role && role_read(role, &s->role, e) < 0)
+	if (role && node_role_read(role, &s->role, e) < 0)
 		return e->code;
 	STRS_EACH (key, flag_list(f, "label-rm")) {
 		if (!strmap_get(&s->labels, key))
@@ -186,6 +188,35 @@ static int node_update(struct cli *c, const struct flags *f, struct err *e)
 
 	do
 		rc = update_once(c, f, e);
+	while (is_worth_again(rc, &tries, e));
+	return rc;
+}
+
+static int label_set_once(struct cli *c, const char *node, const char *key, const char *value,
+			  struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	struct node n = {0};
+	int rc = node_path(c, node, &path, e);
+
+	if (rc == 0)
+		rc = call_get(c, buf_text(&path), &node_table, &n, e);
+	if (rc == 0) {
+		strmap_set(&n.spec.labels, key, value);
+		rc = spec_send(c, &n, e);
+	}
+	table_done(&node_table, &n);
+	return rc;
+}
+
+int node_label_set(struct cli *c, const char *node, const char *key, const char *value,
+		   struct err *e)
+{
+	unsigned tries = 0;
+	int rc;
+
+	do
+		rc = label_set_once(c, node, key, value, e);
 	while (is_worth_again(rc, &tries, e));
 	return rc;
 }

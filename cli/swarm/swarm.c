@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/prompt.h"
 #include "cli/swarm/swarm_spec.h"
 #include "cli/swarm/swarm_unlock.h"
 #include "cli/views.h"
@@ -183,16 +184,22 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 {
 	const char *listen = flag_text(f, "listen-addr");
 	const char *availability = flag_text(f, "availability");
-	struct join_body body = {.listen_addr = xstrdup(listen ? listen : LISTEN_DEFAULT)};
+	struct join_body body = {0};
 	struct http_answer answer;
 	struct info_view self = {0};
 	struct node node = {0};
 	struct err e = ERR_INIT;
 	int rc;
 
+	if (flag_true(f, "token-stdin") && flag_is_set(f, "token")) {
+		(void)fprintf(c->err, "--token and --token-stdin are mutually exclusive\n");
+		return 1;
+	}
+	body.listen_addr = xstrdup(listen ? listen : LISTEN_DEFAULT);
 	body.advertise_addr = xstrdup(flag_text(f, "advertise-addr"));
 	body.data_path_addr = xstrdup(flag_text(f, "data-path-addr"));
-	body.token = xstrdup(flag_text(f, "token"));
+	body.token =
+		flag_true(f, "token-stdin") ? prompt_read(false) : xstrdup(flag_text(f, "token"));
 	body.availability = xstrdup(availability ? availability : "active");
 	strs_add(&body.remotes, f->args[0]);
 	rc = swarm_post(c, "/swarm/join", &join_body_table, &body, &answer, &e);

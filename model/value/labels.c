@@ -107,6 +107,9 @@ const struct label_info label_catalogue[] = {
 	 "Allows the content to change. An update with new content creates a successor under the "
 	 "same name, and services get it when they are next deployed."},
 
+	{"shoal.ssh", LABEL_SCOPE_NODE, "`[USER@]HOST[:PORT]`", "The node's address",
+	 "SSH destination at which `shoal node upgrade` reaches the node. `shoal node add` sets "
+	 "it."},
 	{"shoal.tunnel.sources", LABEL_SCOPE_NODE,
 	 "Up to 16 addresses or subnets, separated by commas", NULL,
 	 "Further addresses from which the other nodes accept this node's overlay traffic, for "

@@ -1,0 +1,9 @@
+/*
+ * Limits of `shoal node add` and `shoal node upgrade`.
+ */
+#pragma once
+
+/* The default of --timeout: for one command on a host, a stalled upload, or a wait for health. */
+#define LIMIT_PROVISION_STEP_MS 300000
+#define LIMIT_PROVISION_RELEASE (256u << 20) /* bytes of a compressed release */
+#define LIMIT_PROVISION_OUTPUT (1u << 20)    /* bytes of one command's output, or of SHA256SUMS */

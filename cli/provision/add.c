@@ -1,0 +1,194 @@
+/*
+ * `node add`: installs Shoal on a host and joins it to the swarm.
+ *
+ * The command keeps no state. It asks the host and the swarm what is still missing, so it can be
+ * repeated after an interruption.
+ */
+#include <string.h>
+
+#include "cli/provision/host.h"
+#include "cli/ssh.h"
+#include "cli/swarm/node.h"
+#include "cli/swarm/swarm_spec.h"
+
+/* The options that are passed on to `swarm join`. */
+static const char *const join_options[] = {"advertise-addr", "availability", "data-path-addr",
+					   "listen-addr"};
+
+struct addition {
+	struct provision p;
+	struct host host;
+	const struct flags *f;
+	const char *destination;
+	enum node_role role;
+	json_t *swarm; /* has the join tokens */
+};
+
+static const char *role_word(enum node_role role)
+{
+	return role == ROLE_MANAGER ? "manager" : "worker";
+}
+
+static const char *addition_token(const struct addition *a)
+{
+	return view_text(a->swarm,
+			 a->role == ROLE_MANAGER ? "JoinTokens.Manager" : "JoinTokens.Worker");
+}
+
+/* Returns the host's node in this swarm, or NULL. */
+static const struct node *addition_node(const struct addition *a)
+{
+	return provision_node(&a->p, view_text(a->host.swarm, "NodeID"));
+}
+
+static int addition_prepare(struct addition *a, struct cli *c, struct err *e)
+{
+	const char *role = flag_text(a->f, "role");
+	enum node_availability availability;
+
+	if (ssh_destination_check(a->destination, e) < 0 ||
+	    (role && node_role_read(role, &a->role, e) < 0) ||
+	    node_availability_parse(flag_text(a->f, "availability"), &availability, e) < 0 ||
+	    provision_init(&a->p, c, a->f, e) < 0 || swarm_read(c, &a->swarm, e) < 0)
+		return e->code;
+	if (!*addition_token(a))
+		return err_set(e, -EPERM, "only an admin may read the join token");
+	return 0;
+}
+
+/* Waits for a join that an interrupted command has started. The host need not have a daemon. */
+static int addition_check_not_joining(void *arg, struct err *e)
+{
+	struct addition *a = arg;
+	int rc = host_refresh(&a->host, e);
+
+	if (rc == -EINPROGRESS)
+		return 0;
+	if (rc == 0 && host_state_is(&a->host, "pending"))
+		return err_set(e, -EINPROGRESS, "it is joining a swarm");
+	return rc < 0 ? rc : provision_refresh(&a->p, e);
+}
+
+/* Returns 1 if the host is a node of this swarm, 0 if it is in no swarm, and otherwise -errno. */
+static int addition_membership(struct addition *a, struct err *e)
+{
+	const struct node *n;
+
+	if (provision_wait(&a->p, addition_check_not_joining, a, e) < 0)
+		return e->code;
+	if (!a->host.swarm || host_state_is(&a->host, "inactive"))
+		return 0;
+	if (host_state_is(&a->host, "locked"))
+		return err_set(e, -EEXIST,
+			       "the host is a locked manager; run `shoal swarm unlock` on it, or "
+			       "`shoal swarm leave --force` to discard its swarm");
+	if (host_state_is(&a->host, "error"))
+		return err_set(e, -EEXIST, "the host is in a swarm, and its daemon reports: %s",
+			       view_text(a->host.swarm, "Error"));
+	n = addition_node(a);
+	if (!n)
+		return err_set(e, -EEXIST,
+			       "the host is in another swarm, or was removed from this one; run "
+			       "`shoal swarm leave` on it first");
+	if (flag_is_set(a->f, "role") && n->spec.role != a->role)
+		return err_set(e, -EEXIST,
+			       "the host is already a %s of this swarm; run `shoal node %s %s`",
+			       role_word(n->spec.role),
+			       a->role == ROLE_MANAGER ? "promote" : "demote",
+			       provision_node_name(n));
+	return 1;
+}
+
+static int addition_install(struct addition *a, struct err *e)
+{
+	const struct node *older = provision_older_manager(&a->p);
+
+	if (older)
+		return err_set(e, -EINVAL,
+			       "the release %s is newer than the manager %s; run `shoal node "
+			       "upgrade` first",
+			       a->p.release.version, provision_node_name(older));
+	return host_upload(&a->host, e) < 0 ? e->code : host_install(&a->host, "", e);
+}
+
+static int addition_join(struct addition *a, struct err *e)
+{
+	const struct node *self = provision_node(&a->p, a->p.self);
+	CLEANUP(strs_done) struct strs arguments = {0};
+
+	if (!self || !self->manager || !self->manager->addr)
+		return err_set(e, -EAGAIN, "this node is no longer a manager; use another one");
+	for (size_t i = 0; i < ARRAY_LEN(join_options); i++) {
+		const char *value = flag_text(a->f, join_options[i]);
+		auto_free char *option =
+			value ? xasprintf("--%s=%s", join_options[i], value) : NULL;
+
+		if (option)
+			strs_add(&arguments, option);
+	}
+	strs_add(&arguments, self->manager->addr);
+	provision_print(&a->p, "  Joining as a %s through %s", role_word(a->role),
+			self->manager->addr);
+	return host_join(&a->host, addition_token(a), &arguments, e);
+}
+
+static int addition_check_ready(void *arg, struct err *e)
+{
+	struct addition *a = arg;
+	const struct node *n = addition_node(a);
+
+	if (host_check_health(&a->host, n ? n->manager != NULL : a->role == ROLE_MANAGER, e) < 0 ||
+	    provision_refresh(&a->p, e) < 0)
+		return e->code;
+	n = addition_node(a);
+	if (!n)
+		return err_set(e, -ENOENT, "its node has been removed from the swarm");
+	if (provision_node_fault(n))
+		return err_set(e, -EINPROGRESS, "it is %s", provision_node_fault(n));
+	return 0;
+}
+
+static int addition_run(struct addition *a, struct err *e)
+{
+	const struct node *n;
+	int member;
+
+	provision_print(&a->p, "Adding %s", a->destination);
+	member = host_open(&a->host, &a->p, a->destination, e);
+	if (member == 0)
+		member = addition_membership(a, e);
+	/* The installation starts a stopped daemon, which may turn out to be in a swarm. */
+	if (member == 0)
+		member = addition_install(a, e) < 0 ? e->code : addition_membership(a, e);
+	if (member > 0)
+		provision_print(&a->p, "  The host is already in this swarm");
+	if (member < 0 || (member == 0 && addition_join(a, e) < 0) ||
+	    provision_wait(&a->p, addition_check_ready, a, e) < 0)
+		return e->code;
+	n = addition_node(a);
+	if (node_label_set(a->p.c, n->o.id, LABEL_SSH, a->destination, e) < 0)
+		return err_wrap(e, "cannot set the node's label " LABEL_SSH);
+	provision_print(&a->p, "Node %s (%s) is ready as a %s, with Shoal %s.",
+			provision_node_name(n), n->o.id, role_word(n->spec.role),
+			str_or_empty(n->description.engine.version));
+	return 0;
+}
+
+int cli_node_add(struct cli *c, const struct flags *f)
+{
+	struct addition a = {.host = HOST_INIT, .f = f, .destination = f->args[0]};
+	struct err e = ERR_INIT;
+	int rc = addition_prepare(&a, c, &e);
+
+	if (rc < 0) {
+		(void)cli_fail(c, &e);
+	} else if ((rc = addition_run(&a, &e)) < 0) {
+		(void)err_wrap(&e, "cannot add %s", a.destination);
+		(void)cli_fail(c, &e);
+		(void)fprintf(c->err, "Correct that, and run the same command again to resume.\n");
+	}
+	host_close(&a.host);
+	provision_done(&a.p);
+	json_decref(a.swarm);
+	return rc < 0;
+}

@@ -1,0 +1,210 @@
+/*
+ * A root shell on a host. See shell.h.
+ *
+ * The shell evaluates one line at a time, and ends each command's output with a line that has its
+ * exit status. `read` consumes no more than its line, so a command can read what follows it.
+ */
+#include "cli/provision/shell.h"
+
+#include <ctype.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "base/clock.h"
+#include "base/limits/provision.h"
+#include "cli/ssh.h"
+
+/* Its quoting suits every login shell, including csh and fish. */
+#define READ_LOOP "while read -r line; do eval \"$line\"; done"
+#define START_SHELL "sh -c '" READ_LOOP "'"
+#define STATUS_MARK "shoal-exit-status="
+#define REPORT_STATUS "; echo \"" STATUS_MARK "$?\"\n"
+
+/* Runs in the child. Like a remote shell, this one finishes its command if the user interrupts. */
+static _Noreturn void local_shell_exec(int fd)
+{
+	(void)signal(SIGINT, SIG_IGN);
+	(void)signal(SIGQUIT, SIG_IGN);
+	(void)signal(SIGHUP, SIG_IGN);
+	if (dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
+		(void)execl("/bin/sh", "sh", "-c", READ_LOOP, (char *)NULL);
+	_exit(1);
+}
+
+static int local_shell_start(pid_t *ret_pid, struct err *e)
+{
+	auto_close int ours = -1, theirs = -1;
+	int pair[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "cannot create a socket for a shell");
+	ours = pair[0];
+	theirs = pair[1];
+	*ret_pid = fork();
+	if (*ret_pid == 0)
+		local_shell_exec(theirs);
+	return *ret_pid < 0 ? err_sys(e, "cannot start a shell") : TAKE_FD(ours);
+}
+
+void shell_close(struct shell *s)
+{
+	fd_close_at(&s->fd);
+	/* ssh may hang. The shell exits by itself at the end of its input. */
+	if (s->pid > 0 && !s->is_local && kill(s->pid, SIGKILL) == 0)
+		(void)waitpid(s->pid, NULL, 0);
+	s->pid = 0;
+	buf_done(&s->output);
+}
+
+static void output_trim(struct buf *output, size_t len)
+{
+	while (len > 0 && isspace((unsigned char)output->p[len - 1]))
+		len--;
+	buf_cut(output, len);
+}
+
+/* Removes the final status line from `output` and returns the status, or -EAGAIN without one. */
+static int output_take_status(struct buf *output)
+{
+	const char *digits = output->len ? memrchr(output->p, '=', output->len) : NULL;
+	size_t mark = strlen(STATUS_MARK), n;
+	int status;
+
+	if (!digits || (size_t)(++digits - output->p) < mark ||
+	    memcmp(digits - mark, STATUS_MARK, mark) != 0)
+		return -EAGAIN;
+	n = strspn(digits, "0123456789");
+	if (n < 1 || n > 3 || strcmp(digits + n, "\n") != 0)
+		return -EAGAIN;
+	status = (int)strtol(digits, NULL, 10);
+	output_trim(output, (size_t)(digits - output->p) - mark);
+	return status;
+}
+
+/* Sends `len` bytes, and collects the output until the exit status. Returns that or -errno. */
+static int shell_exchange(struct shell *s, const char *data, size_t len)
+{
+	int status = -EAGAIN;
+
+	buf_reset(&s->output);
+	while (status == -EAGAIN) {
+		struct pollfd ready = {.fd = s->fd, .events = len ? POLLIN | POLLOUT : POLLIN};
+		char block[4096];
+		ssize_t n = poll(&ready, 1, (int)s->timeout_ms);
+
+		if (n <= 0)
+			return n == 0 ? -ETIMEDOUT : -errno;
+		if (ready.revents == POLLOUT) {
+			n = send(s->fd, data, len, MSG_NOSIGNAL | MSG_DONTWAIT);
+			if (n > 0) {
+				data += n;
+				len -= (size_t)n;
+			} else if (errno != EAGAIN) {
+				len = 0; /* the shell has exited, and its output may say why */
+			}
+			continue;
+		}
+		n = read(s->fd, block, sizeof block);
+		if (n <= 0)
+			return -ECONNRESET;
+		if (buf_add(&s->output, block, (size_t)n) < 0)
+			return -EMSGSIZE;
+		status = output_take_status(&s->output);
+	}
+	return status;
+}
+
+static int shell_fail(struct shell *s, int code, struct err *e)
+{
+	char timeout[DURATION_TEXT_MAX];
+
+	fd_close_at(&s->fd);
+	duration_format(s->timeout_ms * NS_PER_MS, timeout);
+	output_trim(&s->output, s->output.len);
+	if (code == -ETIMEDOUT)
+		return err_set(e, code,
+			       "the host has not responded for %s; check it, or raise --timeout",
+			       timeout);
+	if (code == -EMSGSIZE)
+		return err_set(e, code, "a command on the host printed more than %u bytes",
+			       LIMIT_PROVISION_OUTPUT);
+	return err_set(e, code, "the %s has ended%s%s", s->is_local ? "shell" : "SSH connection",
+		       s->output.len ? ": " : "", buf_text(&s->output));
+}
+
+static int shell_send(struct shell *s, const struct buf *text, struct err *e)
+{
+	int status = shell_exchange(s, text->p, text->len);
+
+	return status < 0 ? shell_fail(s, status, e) : status;
+}
+
+int shell_run(struct shell *s, const char *line, struct err *e)
+{
+	auto_buf text = BUF_SECRET(strlen(line) + 128);
+
+	(void)buf_adds(&text, "{ ");
+	(void)buf_adds(&text, line);
+	(void)buf_adds(&text, "; } </dev/null 2>&1" REPORT_STATUS);
+	return shell_send(s, &text, e);
+}
+
+int shell_upload(struct shell *s, const struct buf *data, const char *path, struct err *e)
+{
+	auto_buf text = BUF_INIT(strlen(path) + 128);
+	int rc;
+
+	/* The shell must exit after a failure, or it would take the remaining data for commands. */
+	(void)buf_addf(&text,
+		       "echo " STATUS_MARK "0; head -c %zu 2>&1 >\"%s\" || exit" REPORT_STATUS,
+		       data->len, path);
+	rc = shell_send(s, &text, e);
+	return rc < 0 ? rc : shell_send(s, data, e);
+}
+
+void shell_word_add(struct buf *line, const char *text)
+{
+	(void)buf_adds(line, " '");
+	for (; *text; text++) {
+		line->failed |= iscntrl((unsigned char)*text) != 0;
+		(void)(*text == '\'' ? buf_adds(line, "'\\''") : buf_addc(line, *text));
+	}
+	(void)buf_addc(line, '\'');
+}
+
+static int shell_become_root(struct shell *s, struct err *e)
+{
+	static const char sudo[] = "exec sudo -n " START_SHELL "\n:" REPORT_STATUS;
+	int rc = shell_run(s, "[ \"$(id -u)\" = 0 ]", e);
+
+	if (rc == -ECONNRESET && !s->is_local)
+		return err_set(
+			e, rc,
+			"ssh failed; check that an SSH client is installed, and that you can "
+			"log in and run commands");
+	if (rc <= 0)
+		return rc;
+	rc = shell_run(s, "sudo -n sh -c :", e);
+	if (rc > 0)
+		return err_set(e, -EPERM, "the user is not root, and sudo failed (%.200s); %s",
+			       buf_text(&s->output),
+			       s->is_local ? "run `sudo -v` first, or run this command as root"
+					   : "log in as root, or allow sudo without a password");
+	if (rc < 0)
+		return rc;
+	rc = shell_exchange(s, sudo, strlen(sudo));
+	return rc < 0 ? shell_fail(s, rc, e) : 0;
+}
+
+int shell_open(struct shell *s, const char *destination, long timeout_ms, struct err *e)
+{
+	*s = (struct shell){.is_local = !destination,
+			    .timeout_ms = timeout_ms,
+			    .output = BUF_INIT(LIMIT_PROVISION_OUTPUT)};
+	s->fd = destination ? ssh_run(destination, START_SHELL, &s->pid, e)
+			    : local_shell_start(&s->pid, e);
+	return s->fd < 0 ? s->fd : shell_become_root(s, e);
+}

@@ -1,0 +1,13 @@
+/*
+ * Changes to nodes that other commands make too.
+ */
+#pragma once
+
+#include "cli/cli.h"
+#include "model/swarm/node.h"
+
+/* Parses "worker" or "manager". Returns 0 or -EINVAL. */
+int node_role_read(const char *text, enum node_role *ret, struct err *e);
+/* Sets a label of the node with this name or ID. Retries after a version conflict. */
+int node_label_set(struct cli *c, const char *node, const char *key, const char *value,
+		   struct err *e);
