@@ -17,6 +17,7 @@
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/network/network.h"
+#include "agent/probe/probe.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/plugins.h"
 #include "agent/volume/volume_claims.h"
@@ -296,7 +297,6 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 	e->volumes = volume_claims_new();
 	e->deferred_end = &e->deferred;
 	e->idle = engine_on_idle;
-	e->cgroup_version = access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? 2 : 1;
 	rc = open_parts(e, err);
 	if (rc < 0) {
 		engine_free(e);
@@ -313,11 +313,11 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 void engine_info(struct engine *e, struct engine_info *ret)
 {
 	strs_done(&e->warnings);
+	probe_cgroups_warn(&engine_host_features()->cgroups, &e->warnings);
 	network_warnings(e, &e->warnings);
 	disk_warnings(e->disk, &e->warnings);
 	*ret = (struct engine_info){.data_root = e->config.data_root,
 				    .id = e->id,
-				    .cgroup_version = e->cgroup_version,
 				    .labels = &e->labels,
 				    .warnings = &e->warnings,
 				    .volume_drivers = engine_volume_drivers(e),

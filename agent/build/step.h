@@ -24,6 +24,7 @@ struct step {
 	struct container *c; /* the event loop uses it only during a call */
 	char *dir;
 	int64_t pids_limit;
+	struct strs warnings; /* about discarded limits, until they are in the step's output */
 	bool dns;
 	int netns; /* the network namespace of another container that it joins, or -1 */
 	struct shim_client shim;

@@ -7,6 +7,7 @@
 #include "agent/build/step.h"
 #include "agent/container/container_make.h"
 #include "agent/container/spec/apparmor.h"
+#include "agent/container/spec/container_limits.h"
 #include "agent/network/network.h"
 
 #define BUILDKIT_HOSTNAME "buildkitsandbox"
@@ -98,6 +99,7 @@ static int step_create_now(struct step *s, struct err *e)
 	if (!c)
 		return rc;
 	s->c = c;
+	container_limits_discard(&engine_host_features()->cgroups, &c->host, &s->warnings);
 	s->dir = xasprintf("%s/%s", s->host->dir, c->id);
 	c->name = xasprintf("build-%.12s", c->id);
 	c->path = xstrdup(args->v[0]);
@@ -121,7 +123,15 @@ static void step_on_create(struct loop_call *call)
 
 int step_container_create(struct step *s, struct err *e)
 {
-	return loop_call(s->host->calls, step_on_create, s, e);
+	int rc = loop_call(s->host->calls, step_on_create, s, e);
+
+	STRS_EACH (warning, &s->warnings) {
+		auto_free char *line = xasprintf("[Warning] %s\n", warning);
+
+		s->process->output(s->process->arg, BUILD_STDERR, line, strlen(line));
+	}
+	strs_done(&s->warnings);
+	return rc;
 }
 
 /* ---- The network ---- */

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/container/spec/container_block_io.h"
+#include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_check.h"
 #include "agent/container/container_donors.h"
 #include "agent/container/container_images.h"
@@ -404,11 +404,14 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 			     void *arg)
 {
 	const char *name = in->name && in->name[0] == '/' ? in->name + 1 : in->name;
+	const struct host_cgroups *cgroups = &engine_host_features()->cgroups;
 	struct create *cr = xcalloc(1, sizeof *cr);
 	int rc;
 
 	engine_defaults_apply(e, in->spec);
 	rc = container_check(in->spec, &cr->err);
+	if (rc == 0)
+		rc = container_limits_check(cgroups, &in->spec->host, &cr->err);
 	cr->engine = e;
 	cr->begin_ns = clock_mono_ns();
 	cr->done = done;
@@ -435,10 +438,7 @@ void engine_container_create(struct engine *e, const struct engine_create *in, e
 	copy_endpoints(cr, in);
 	set_defaults(e, cr->c);
 	create_warn(&cr->c->host, &cr->warnings);
-	if (e->cgroup_version == 2)
-		container_discard_for_v2(&cr->c->host, &cr->warnings);
-	else
-		container_discard_for_v1(&cr->c->host, &cr->warnings);
+	container_limits_discard(cgroups, &cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(e, cr->c);
 	cr->job.run = container_create_run;

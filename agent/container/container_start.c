@@ -18,6 +18,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/container_view.h"
 #include "agent/container/spec/apparmor.h"
+#include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/container_watch.h"
@@ -27,6 +28,7 @@
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
+#include "base/log.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
 #define WATCH_MS 1000  /* interval of start_watch() */
@@ -312,6 +314,17 @@ static void start_spawn_run(struct job *j)
 	overlay_holds_take(e->containers->overlays, s->copy->id, (pid_t)s->state.pid, s->fds.pid);
 }
 
+/* The record keeps the limits, so that they apply again once the host has their controllers. */
+static void start_limits_discard(struct container *copy)
+{
+	struct strs warnings = {0};
+
+	container_limits_discard(&engine_host_features()->cgroups, &copy->host, &warnings);
+	STRS_EACH (text, &warnings)
+		log_warn("container %s: %s", copy->name, text);
+	strs_done(&warnings);
+}
+
 static void start_prepared(void *arg, int status, const struct err *err)
 {
 	struct start *s = arg;
@@ -329,6 +342,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	}
 	str_set(&l->c->apparmor_profile, apparmor_profile_of(&l->c->host));
 	s->copy = table_dup(&container_table, l->c);
+	start_limits_discard(s->copy);
 	network_links_env(e, l->c, &s->copy->config.env);
 	free(l->group);
 	l->group = container_cgroup_path(l->c, e->config.cgroup_parent);

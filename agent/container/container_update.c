@@ -11,7 +11,9 @@
 #include "agent/container/container_op.h"
 #include "agent/container/container_paths.h"
 #include "agent/container/container_update_io.h"
+#include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/engine/engine_update.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -19,9 +21,10 @@ struct update {
 	struct op op;
 	struct job job;
 	struct host_config *changes, *next;
-	struct host_config *old; /* a copy for the thread pool; only with `io` */
-	unsigned io;             /* see update_io_given() */
-	char *group;             /* NULL unless the container runs */
+	/* The previous and the next settings, without the limits that the host lacks. */
+	struct host_config *old, *applied;
+	unsigned io; /* see update_io_given() */
+	char *group; /* NULL unless the container runs */
 	struct spec_resources now, before;
 	bool made;
 	bool gone; /* the cgroup does not exist */
@@ -39,6 +42,7 @@ static void update_free(struct op *op)
 	table_free(&host_config_table, u->changes);
 	table_free(&host_config_table, u->next);
 	table_free(&host_config_table, u->old);
+	table_free(&host_config_table, u->applied);
 	free(u->group);
 	if (!u->made)
 		return;
@@ -97,14 +101,18 @@ static void drop_same_set(char **a, char **b)
 
 static void resources_make(struct update *u)
 {
-	const struct container_live *l = u->op.live;
-	bool v2 = l->engine->cgroup_version == 2;
+	const struct host_cgroups *cgroups = &engine_host_features()->cgroups;
+	bool v2 = cgroups->version == 2;
 
+	u->old = table_dup(&host_config_table, &u->op.live->c->host);
+	u->applied = table_dup(&host_config_table, u->next);
+	container_limits_discard(cgroups, u->old, NULL);
+	container_limits_discard(cgroups, u->applied, NULL);
 	spec_resources_init(&u->now);
 	spec_resources_init(&u->before);
 	u->made = true;
-	container_resources(u->next, true, v2, &u->now);
-	container_resources(&l->c->host, true, v2, &u->before);
+	container_resources(u->applied, true, v2, &u->now);
+	container_resources(u->old, true, v2, &u->before);
 	drop_same(&u->now, &u->before);
 	drop_same_set(&u->now.cpu.cpus, &u->before.cpu.cpus);
 	drop_same_set(&u->now.cpu.mems, &u->before.cpu.mems);
@@ -121,9 +129,9 @@ static int update_apply(struct update *u, struct err *e)
 	if (u->io)
 		rc = container_devices_probe(u->old, e);
 	if (u->io && rc == 0)
-		rc = container_devices_probe(u->next, e);
+		rc = container_devices_probe(u->applied, e);
 	if (u->io && rc == 0)
-		rc = update_io_plan(u->old, u->next, &u->now.block_io, &u->before.block_io, e);
+		rc = update_io_plan(u->old, u->applied, &u->now.block_io, &u->before.block_io, e);
 	if (rc < 0 || !u->group)
 		return rc;
 	rc = cgroup_open(CGROUP_ROOT, u->group, &g, e);
@@ -135,7 +143,7 @@ static int update_apply(struct update *u, struct err *e)
 	first.block_io.weight = SPEC_UNSET;
 	first.block_io.weight_devices.n = 0;
 	rc = cgroup_update(&g, &first, e);
-	if (rc == 0 && (u->next->blkio_weight || u->next->blkio_weight_device.n) && u->io)
+	if (rc == 0 && (u->applied->blkio_weight || u->applied->blkio_weight_device.n) && u->io)
 		rc = cgroup_update(&g, &u->now, e);
 	u->gone = rc == -ENOENT && !cgroup_populated(&g); /* otherwise the kernel lacks a file */
 	if (rc < 0)
@@ -236,8 +244,6 @@ static void update_run(struct op *op)
 		return;
 	}
 	resources_make(u);
-	if (u->io)
-		u->old = table_dup(&host_config_table, &c->host);
 	if (c->status == CONTAINER_RUNNING)
 		u->group = container_group(op->live);
 	u->job.run = apply_run;
@@ -246,6 +252,16 @@ static void update_run(struct op *op)
 		engine_mount_job_start(op->live->engine, &u->job, c->id);
 	else
 		engine_job_start(op->live->engine, &u->job, JOB_POOL);
+}
+
+int engine_update_discard(struct host_config *changes, struct strs *warnings, struct err *e)
+{
+	const struct host_cgroups *cgroups = &engine_host_features()->cgroups;
+	int rc = container_limits_check(cgroups, changes, e);
+
+	if (rc == 0)
+		container_limits_discard(cgroups, changes, warnings);
+	return rc;
 }
 
 void engine_container_update(struct engine *e, struct container *c,

@@ -9,8 +9,6 @@
 #include <sys/sysmacros.h>
 
 #include "agent/container/spec/container_block_io.h"
-#include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_update.h"
 
 /* X(bit in the mask, member of struct host_config, what is non-zero if it is given) */
 #define IO_SETTINGS(X)                                   \
@@ -20,13 +18,6 @@
 	X(3, blkio_write_bps, blkio_write_bps.v)         \
 	X(4, blkio_read_iops, blkio_read_iops.v)         \
 	X(5, blkio_write_iops, blkio_write_iops.v)
-
-void engine_update_discard(const struct engine *e, struct host_config *changes,
-			   struct strs *warnings)
-{
-	if (e->cgroup_version == 1)
-		container_discard_for_v1(changes, warnings);
-}
 
 unsigned update_io_given(const struct host_config *changes)
 {

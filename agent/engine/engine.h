@@ -678,7 +678,6 @@ struct engine_info {
 	const char *data_root;
 	const char *id; /* engine ID, generated on the first start */
 	size_t running, paused, stopped, total;
-	int cgroup_version; /* 1 or 2 */
 	const struct strs *labels;
 	const struct strs *warnings;
 	const struct generics *generic;    /* resources that tasks can reserve; may be NULL */

@@ -52,7 +52,6 @@ struct engine {
 	struct strs labels;
 	struct strs warnings;
 	char *id;
-	int cgroup_version;
 
 	int lock;        /* descriptor that locks the data root */
 	int shim_binary; /* see shim_binary_open() */

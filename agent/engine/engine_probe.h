@@ -29,5 +29,7 @@ struct host_features {
 
 /* Returns the host's features. The first call probes them. It is thread-safe. */
 const struct host_features *engine_host_features(void);
+/* Returns whether IPv4 forwarding is enabled at the moment. */
+bool engine_host_forwards(void);
 /* Returns the type of the file system at `path` under Docker's name for it, or "<unknown>". */
 const char *engine_file_system_name(const char *path);

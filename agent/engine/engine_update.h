@@ -1,5 +1,5 @@
 /*
- * Block I/O settings in an update of a container.
+ * Limits in an update of a container.
  *
  * In the `changes` of engine_container_update(), a list of devices replaces the container's list
  * if its `v` is not NULL. An empty list can thus remove all entries.
@@ -8,6 +8,8 @@
 
 #include "agent/engine/engine.h"
 
-/* Removes the weights that this host cannot apply from `changes`, and adds a warning for each. */
-void engine_update_discard(const struct engine *e, struct host_config *changes,
-			   struct strs *warnings);
+/*
+ * Removes the limits that this host cannot apply from `changes`, and adds a warning for each.
+ * Returns -EINVAL for a limit that is refused instead.
+ */
+int engine_update_discard(struct host_config *changes, struct strs *warnings, struct err *e);

@@ -210,9 +210,14 @@ static void net_feature_report(const struct host_check *c, const struct net_feat
 {
 	auto_free char *remedy =
 		xasprintf("install or enable these kernel modules: %s", f->modules);
+	enum finding_level level = f->required ? FINDING_ERROR : FINDING_WARNING;
 
-	finding_add(c, f->required ? FINDING_ERROR : FINDING_WARNING, f->name, remedy,
-		    "not available, so %s (%s)", f->consequence, err_text(cause));
+	/* The kernel answers ENOENT for an nftables expression that it does not have. */
+	if (cause->code == -EOPNOTSUPP || cause->code == -ENOENT)
+		finding_add(c, level, f->name, remedy, "not available, so %s", f->consequence);
+	else
+		finding_add(c, level, f->name, NULL, "not available, so %s: %s", f->consequence,
+			    err_text(cause));
 }
 
 static void net_features_check(const struct host_check *c)

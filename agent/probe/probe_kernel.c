@@ -14,6 +14,7 @@
 #include "agent/probe/probe.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "net/kernel/probe.h"
 #include "runtime/container/process/program.h"
 
 /* ---- System calls ---- */
@@ -108,4 +109,9 @@ const struct host_features *engine_host_features(void)
 
 	pthread_once(&once, host_features_probe);
 	return &host_features;
+}
+
+bool engine_host_forwards(void)
+{
+	return net_forwards();
 }

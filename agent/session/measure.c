@@ -125,6 +125,11 @@ static void round_report(struct measurer *m)
 		if (m->items[i].selector && !l->value[AUTOSCALE_METRIC] && !l->error &&
 		    (m->items[i].scrape || i >= m->next))
 			l->error = xstrdup("timed out reading its metric");
+		/* A manager shows the error for any missing value that the service needs. */
+		if (l->value[AUTOSCALE_CPU] && !l->value[AUTOSCALE_MEMORY] &&
+		    (!m->items[i].selector || l->value[AUTOSCALE_METRIC]))
+			str_set(&l->error, "its node has no memory cgroup controller; run shoald "
+					   "--check there");
 		*LIST_ADD(&all.loads) = *l; /* borrowed */
 	}
 	known_prune(m, false);
@@ -210,7 +215,10 @@ static void use_take(struct item *item, const struct container_use *u)
 
 	if (!u->known || strcmp(u->container, k->container) != 0)
 		return;
-	number_set(&item->load.value[AUTOSCALE_MEMORY], (double)u->cgroup.working_set);
+	if (u->cgroup.has_memory)
+		number_set(&item->load.value[AUTOSCALE_MEMORY], (double)u->cgroup.working_set);
+	if (!u->cgroup.has_cpu)
+		return;
 	if (k->cpu_at_ns && u->cgroup.cpu_ns >= k->cpu_ns && since < INTERVAL_MIN_NS)
 		return;
 	if (k->cpu_at_ns && u->cgroup.cpu_ns >= k->cpu_ns)

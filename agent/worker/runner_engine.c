@@ -188,8 +188,9 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 static void op_created(void *arg, int status, const struct container *c,
 		       const struct strs *warnings, const struct err *e)
 {
-	(void)c;
-	(void)warnings;
+	if (status == 0 && warnings)
+		STRS_EACH (text, warnings)
+			log_warn("task %s: %s", c->task, text);
 	run_op_end(arg, status, e);
 }
 

@@ -390,8 +390,10 @@ void container_update_handler(struct api_req *r)
 		api_reply_error(r, &r->err);
 	} else {
 		dropped_warn(&dropped, warnings_new(r));
-		engine_update_discard(r->ctx, &changes, api_req_state(r));
-		engine_container_update(r->ctx, c, &changes, containers_updated, r);
+		if (engine_update_discard(&changes, api_req_state(r), &r->err) < 0)
+			api_reply_error(r, &r->err);
+		else
+			engine_container_update(r->ctx, c, &changes, containers_updated, r);
 	}
 	table_done(&host_config_table, &changes);
 	table_done(&dropped_table, &dropped);

@@ -3,15 +3,14 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/statfs.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_apparmor.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_image_count.h"
+#include "agent/engine/engine_probe.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -161,7 +160,8 @@ struct info_view {
 	int64_t total, running, paused, stopped, images;
 	char *driver, *driver_status, *cgroup_driver, *cgroup_version;
 	struct info_plugins plugins;
-	bool yes, no, oom_kill_disable;
+	struct host_cgroups cgroups;
+	bool yes, no, forwarding;
 	int64_t n_fd, zero, n_watchers;
 	char *time, *kernel, *os, *os_version, *os_type, *arch, *log_driver, *empty, *name,
 		*version;
@@ -182,17 +182,17 @@ static const struct field info_view_fields[] = {
 	FIELD_STR(T, 0, driver, "Driver", 0),
 	FIELD_RAW(T, 0, driver_status, "DriverStatus", 0),
 	FIELD_OBJ(T, 0, plugins, "Plugins", 0, info_plugins),
-	FIELD_BOOL(T, 0, yes, "MemoryLimit", 0),
-	FIELD_BOOL(T, 0, yes, "SwapLimit", 0),
-	FIELD_BOOL(T, 0, yes, "CpuCfsPeriod", 0),
-	FIELD_BOOL(T, 0, yes, "CpuCfsQuota", 0),
-	FIELD_BOOL(T, 0, yes, "CPUShares", 0),
-	FIELD_BOOL(T, 0, yes, "CPUSet", 0),
-	FIELD_BOOL(T, 0, yes, "PidsLimit", 0),
-	FIELD_BOOL(T, 0, yes, "IPv4Forwarding", 0),
+	FIELD_BOOL(T, 0, cgroups.memory, "MemoryLimit", 0),
+	FIELD_BOOL(T, 0, cgroups.swap, "SwapLimit", 0),
+	FIELD_BOOL(T, 0, cgroups.cpu_quota, "CpuCfsPeriod", 0),
+	FIELD_BOOL(T, 0, cgroups.cpu_quota, "CpuCfsQuota", 0),
+	FIELD_BOOL(T, 0, cgroups.cpu_shares, "CPUShares", 0),
+	FIELD_BOOL(T, 0, cgroups.cpuset, "CPUSet", 0),
+	FIELD_BOOL(T, 0, cgroups.pids, "PidsLimit", 0),
+	FIELD_BOOL(T, 0, forwarding, "IPv4Forwarding", 0),
 	FIELD_BOOL(T, 0, debug, "Debug", 0),
 	FIELD_I64(T, 0, n_fd, "NFd", 0),
-	FIELD_BOOL(T, 0, oom_kill_disable, "OomKillDisable", 0),
+	FIELD_BOOL(T, 0, cgroups.oom_kill_disable, "OomKillDisable", 0),
 	FIELD_I64(T, 0, zero, "NGoroutines", 0),
 	FIELD_STR(T, 0, time, "SystemTime", 0),
 	FIELD_STR(T, 0, log_driver, "LoggingDriver", 0),
@@ -255,24 +255,6 @@ char *os_release(const char *key)
 	return NULL;
 }
 
-static const char *fs_name(const char *path)
-{
-	static const struct {
-		unsigned long magic;
-		const char *name;
-	} known[] = {
-		{0xef53, "extfs"},     {0x58465342, "xfs"},       {0x9123683e, "btrfs"},
-		{0x01021994, "tmpfs"}, {0x794c7630, "overlayfs"}, {0x2fc12fc1, "zfs"},
-	};
-	struct statfs s;
-
-	if (statfs(path, &s) == 0)
-		for (size_t i = 0; i < ARRAY_LEN(known); i++)
-			if ((unsigned long)s.f_type == known[i].magic)
-				return known[i].name;
-	return "<unknown>";
-}
-
 struct info_state {
 	struct api_req *r;
 	int64_t images;
@@ -294,6 +276,8 @@ static void info_host_fill(struct info_view *v, const struct utsname *uts)
 	v->os_type = (char *)"linux";
 	v->debug = log_get_level() == LOG_LEVEL_DEBUG;
 	v->yes = true;
+	v->cgroups = engine_host_features()->cgroups;
+	v->forwarding = engine_host_forwards();
 }
 
 static struct strs warnings_of(const struct engine_info *i)
@@ -322,8 +306,7 @@ static void engine_fill(struct info_view *v, const struct engine_info *i)
 	v->running = (int64_t)i->running;
 	v->paused = (int64_t)i->paused;
 	v->stopped = (int64_t)i->stopped;
-	v->oom_kill_disable = i->cgroup_version == 1;
-	v->cgroup_version = (char *)(i->cgroup_version == 1 ? "1" : "2");
+	v->cgroup_version = (char *)(v->cgroups.version == 1 ? "1" : "2");
 	v->cgroup_driver = (char *)"cgroupfs";
 	if (i->labels)
 		v->labels = *i->labels;
@@ -356,6 +339,20 @@ static char *runtimes_json(const struct host_defaults *d)
 	return text;
 }
 
+static void seccomp_fill(struct info_view *v, const char *profile)
+{
+	if (!engine_host_features()->seccomp) {
+		strs_add(&v->warnings, "WARNING: No seccomp support; run shoald --check");
+	} else if (!profile) {
+		strs_add(&v->security, "name=seccomp,profile=builtin");
+	} else {
+		strs_add(&v->security, strcmp(profile, "unconfined") == 0
+					       ? "name=seccomp,profile=unconfined"
+					       : "name=seccomp,profile=custom");
+		strs_add(&v->warnings, "WARNING: daemon is not using the default seccomp profile");
+	}
+}
+
 /* The caller frees v->runtimes and v->security. */
 static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 {
@@ -363,14 +360,9 @@ static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 	v->runtimes = runtimes_json(d);
 	v->runtime = d->default_runtime ? d->default_runtime : (char *)"shoal";
 	v->cdi_spec_dirs = d->cdi_spec_dirs;
-	if (engine_has_apparmor())
+	if (engine_host_features()->apparmor_parser)
 		strs_add(&v->security, "name=apparmor");
-	if (!d->seccomp)
-		strs_add(&v->security, "name=seccomp,profile=builtin");
-	else if (strcmp(d->seccomp, "unconfined") == 0)
-		strs_add(&v->security, "name=seccomp,profile=unconfined");
-	else
-		strs_add(&v->security, "name=seccomp,profile=custom");
+	seccomp_fill(v, d->seccomp);
 	strs_add(&v->security, "name=cgroupns");
 	if (d->no_new_privileges)
 		strs_add(&v->security, "name=no-new-privileges");
@@ -392,6 +384,8 @@ static void info_scoped_reply(struct api_req *r, const struct info_view *all)
 				    .plugins = all->plugins,
 				    .version = all->version,
 				    .time = all->time,
+				    .cgroups = all->cgroups,
+				    .forwarding = all->forwarding,
 				    .yes = all->yes};
 
 	api_reply_table(r, 200, &info_view_table, &v);
@@ -424,7 +418,8 @@ static void info_reply(void *arg, const struct strs *devices)
 	if (swarm->warnings)
 		swarm->warnings(swarm->warnings_arg, &v.warnings);
 	time_format(clock_wall_ns(), now);
-	driver = xasprintf("[[\"Backing Filesystem\",\"%s\"]]", fs_name(i.data_root));
+	driver = xasprintf("[[\"Backing Filesystem\",\"%s\"]]",
+			   engine_file_system_name(i.data_root));
 	v.driver_status = driver;
 	v.time = now;
 	v.os = os ? os : (char *)"Linux";

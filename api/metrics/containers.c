@@ -80,17 +80,20 @@ static void container_values_set(double *v, const struct container *c,
 	const struct cgroup_usage *u = &use->cgroup;
 	int64_t started_s = use->started_ns / NS_PER_SEC, now_s = clock_wall_ns() / NS_PER_SEC;
 
-	v[CPU_USAGE] = (double)u->cpu_ns / NS_PER_SEC;
+	if (u->has_cpu)
+		v[CPU_USAGE] = (double)u->cpu_ns / NS_PER_SEC;
 	if (u->periods) {
 		v[CPU_PERIODS] = (double)u->periods;
 		v[CPU_THROTTLED] = (double)u->throttled_periods;
 	}
-	v[MEMORY_USAGE] = (double)u->memory;
-	v[MEMORY_WORKING_SET] = (double)u->working_set;
-	v[MEMORY_RSS] = (double)u->rss;
-	v[MEMORY_CACHE] = (double)u->cache;
-	v[MEMORY_LIMIT] = (double)MAX_OF(c->host.memory, (int64_t)0);
-	v[OOM_EVENTS] = (double)use->oom_kills;
+	if (u->has_memory) {
+		v[MEMORY_USAGE] = (double)u->memory;
+		v[MEMORY_WORKING_SET] = (double)u->working_set;
+		v[MEMORY_RSS] = (double)u->rss;
+		v[MEMORY_CACHE] = (double)u->cache;
+		v[MEMORY_LIMIT] = (double)MAX_OF(c->host.memory, (int64_t)0);
+		v[OOM_EVENTS] = (double)use->oom_kills;
+	}
 	v[FS_READS] = (double)u->reads;
 	v[FS_WRITES] = (double)u->writes;
 	v[FS_READ_BYTES] = (double)u->read_bytes;

@@ -33,6 +33,7 @@ class Daemon:
         self.cgroup = "shoal-test-" + uuid.uuid4().hex[:8]
         self.process = None
         self.flags = []
+        self.wrapper = []
         # Lives as long as its standard input is open, and the namespace with it.
         # pylint: disable-next=consider-using-with
         self.host = subprocess.Popen(
@@ -44,7 +45,7 @@ class Daemon:
         with open(self.log, "ab") as log:
             # pylint: disable-next=consider-using-with
             self.process = subprocess.Popen(
-                ["nsenter", f"--net=/proc/{self.host.pid}/ns/net", "--", SHOALD,
+                ["nsenter", f"--net=/proc/{self.host.pid}/ns/net", "--", *self.wrapper, SHOALD,
                  "--data-root", self.root / "data", "--exec-root", self.root / "exec",
                  "--cgroup-parent", f"/{self.cgroup}", "-H", f"unix://{self.sock}",
                  "--config-file", self.root / "daemon.json", *self.flags],

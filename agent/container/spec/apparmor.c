@@ -10,39 +10,17 @@
 #include <sys/mman.h>
 
 #include "agent/container/spec/container_check.h"
-#include "agent/engine/engine_apparmor.h"
+#include "agent/probe/probe.h"
 #include "base/file.h"
 #include "runtime/container/process/program.h"
 
-#define APPARMOR_PROFILES "/sys/kernel/security/apparmor/profiles"
 #define APPARMOR_TEXT_MAX 8192
-
-static char *apparmor_parser; /* NULL if the host lacks AppArmor */
-
-static void apparmor_detect(void)
-{
-	auto_close int profiles = open(APPARMOR_PROFILES, O_RDONLY | O_CLOEXEC);
-	auto_buf enabled = BUF_INIT(16);
-
-	if (file_read_at(AT_FDCWD, "/sys/module/apparmor/parameters/enabled", &enabled) == 0 &&
-	    buf_text(&enabled)[0] == 'Y' && profiles >= 0 &&
-	    !getenv("container")) /* a daemon in a container cannot load profiles */
-		apparmor_parser = program_find("apparmor_parser");
-}
-
-bool engine_has_apparmor(void)
-{
-	static pthread_once_t once = PTHREAD_ONCE_INIT;
-
-	pthread_once(&once, apparmor_detect);
-	return apparmor_parser;
-}
 
 const char *apparmor_profile_of(const struct host_config *h)
 {
 	struct security security;
 
-	if (!engine_has_apparmor())
+	if (!engine_host_features()->apparmor_parser)
 		return NULL;
 	if (security_read(h, &security, NULL) == 0 && str_is_set(security.apparmor_profile))
 		return security.apparmor_profile;
@@ -90,7 +68,7 @@ void apparmor_default_write(const char *daemon, struct buf *ret)
 /* The kernel lists each profile as "NAME (MODE)". */
 static bool apparmor_is_loaded(const char *name)
 {
-	FILE *f = fopen(APPARMOR_PROFILES, "re");
+	FILE *f = fopen(PROBE_APPARMOR_PROFILES, "re");
 	auto_free char *line = NULL;
 	size_t size = 0, n = strlen(name);
 	bool found = false;
@@ -114,7 +92,8 @@ static char *apparmor_own_profile(void)
 
 static int apparmor_default_load(struct err *e)
 {
-	char *const argv[] = {apparmor_parser, (char *)"--replace", (char *)"--skip-cache", NULL};
+	char *const argv[] = {(char *)engine_host_features()->apparmor_parser, (char *)"--replace",
+			      (char *)"--skip-cache", NULL};
 	auto_close int in = memfd_create("profile", MFD_CLOEXEC);
 	auto_close int out = memfd_create("output", MFD_CLOEXEC);
 	auto_free char *daemon = apparmor_own_profile();

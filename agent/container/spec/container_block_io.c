@@ -8,17 +8,12 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#include "runtime/container/cgroup/cgroup.h"
-
-#define WEIGHT_MIN 10
-#define WEIGHT_MAX 1000
-
 static int weight_check(const char *field, int64_t weight, struct err *e)
 {
-	if (weight && (weight < WEIGHT_MIN || weight > WEIGHT_MAX))
+	if (weight && (weight < BLOCK_WEIGHT_MIN || weight > BLOCK_WEIGHT_MAX))
 		return err_set(e, -EINVAL,
 			       "invalid HostConfig.%s: Range of blkio weight is from %d to %d",
-			       field, WEIGHT_MIN, WEIGHT_MAX);
+			       field, BLOCK_WEIGHT_MIN, BLOCK_WEIGHT_MAX);
 	return 0;
 }
 
@@ -87,27 +82,4 @@ int container_block_io(const struct host_config *h, struct spec_block_io *ret, s
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(all); i++)
 		rc = block_rates_add(all[i].field, all[i].from, all[i].to, e);
 	return rc;
-}
-
-/* Weights need the CFQ or the BFQ scheduler. BFQ has no weight file in the root cgroup. */
-void container_discard_for_v1(struct host_config *h, struct strs *warnings)
-{
-	if ((!h->blkio_weight && !h->blkio_weight_device.n) ||
-	    access(CGROUP_ROOT "/blkio/blkio.weight", F_OK) == 0 ||
-	    access(CGROUP_ROOT "/blkio/blkio.bfq.io_serviced", F_OK) == 0)
-		return;
-	/* An invalid weight stays, so that it is refused on every host. */
-	if (h->blkio_weight >= WEIGHT_MIN && h->blkio_weight <= WEIGHT_MAX) {
-		strs_add(warnings,
-			 "Your kernel does not support Block I/O weight or the cgroup is not "
-			 "mounted. Weight discarded.");
-		h->blkio_weight = 0;
-	}
-	if (h->blkio_weight_device.n)
-		strs_add(warnings,
-			 "Your kernel does not support Block I/O weight_device or the cgroup "
-			 "is not mounted. Weight-device discarded.");
-	while (h->blkio_weight_device.n)
-		table_done(&block_weight_table,
-			   &h->blkio_weight_device.v[--h->blkio_weight_device.n]);
 }

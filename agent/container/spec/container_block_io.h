@@ -9,7 +9,8 @@
 #include "model/host/container.h"
 #include "runtime/container/spec/spec.h"
 
+#define BLOCK_WEIGHT_MIN 10
+#define BLOCK_WEIGHT_MAX 1000
+
 /* Validates the settings and adds them to `ret`. Returns 0 or -EINVAL. It blocks. */
 int container_block_io(const struct host_config *h, struct spec_block_io *ret, struct err *e);
-/* Removes the weights, with Docker's warnings, if this cgroup v1 host cannot apply them. */
-void container_discard_for_v1(struct host_config *h, struct strs *warnings);

@@ -12,7 +12,7 @@
 #include "agent/container/spec/container_namespaces.h"
 #include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/log_attributes.h"
-#include "agent/engine/engine_apparmor.h"
+#include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
 #include "model/host/health.h"
@@ -81,20 +81,6 @@ static int check_fixed(const struct host_config *h, struct err *e)
 				"%s is not supported in an update; create the container again",
 				all[i].name);
 	return check_absent(h, e);
-}
-
-void container_discard_for_v2(struct host_config *h, struct strs *warnings)
-{
-	if (h->memory_swappiness && *h->memory_swappiness >= 0)
-		strs_add(warnings, "Your kernel does not support memory swappiness capabilities or "
-				   "the cgroup is not mounted. Memory swappiness discarded.");
-	if (h->oom_kill_disable && *h->oom_kill_disable)
-		strs_add(warnings, "Your kernel does not support OomKillDisable. OomKillDisable "
-				   "discarded.");
-	free(h->memory_swappiness);
-	free(h->oom_kill_disable);
-	h->memory_swappiness = NULL;
-	h->oom_kill_disable = NULL;
 }
 
 int security_read(const struct host_config *h, struct security *ret, struct err *e)
@@ -382,8 +368,8 @@ static int check_profile(const char *text, struct err *e)
 /* Files name Docker's two profiles regardless of the host, so those are always accepted. */
 static int check_apparmor(const char *name, struct err *e)
 {
-	if (!str_is_set(name) || engine_has_apparmor() || strcmp(name, APPARMOR_DEFAULT) == 0 ||
-	    strcmp(name, APPARMOR_UNCONFINED) == 0)
+	if (!str_is_set(name) || engine_host_features()->apparmor_parser ||
+	    strcmp(name, APPARMOR_DEFAULT) == 0 || strcmp(name, APPARMOR_UNCONFINED) == 0)
 		return 0;
 	return err_set(
 		e, -ENOSYS,

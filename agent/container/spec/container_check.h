@@ -15,11 +15,6 @@ int container_check(const struct container_create *c, struct err *e);
  * After an error, `h` may be partly changed.
  */
 int host_config_update(struct host_config *h, const struct host_config *changes, struct err *e);
-/*
- * Removes the limits that cgroup v2 does not have, with Docker's warnings. A container that was
- * configured for one cgroup version must also start on the other.
- */
-void container_discard_for_v2(struct host_config *h, struct strs *warnings);
 
 struct security {
 	bool no_new_privileges;

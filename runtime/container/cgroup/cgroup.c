@@ -9,11 +9,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -170,13 +168,11 @@ int cgroup_root_open(const char *root, int h, bool v2)
 	auto_free char *path = v2 ? xstrdup(root)
 				  : xasprintf("%s/%s", root, v1_names[h] ? v1_names[h] : "unified");
 	auto_close int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	struct statfs st;
 
 	if (fd < 0)
 		return -errno;
-	/* On a hybrid host, the directory may exist without cgroup2 being mounted on it. */
-	if (h == CGROUP_UNIFIED && !v2 &&
-	    (fstatfs(fd, &st) < 0 || st.f_type != CGROUP2_SUPER_MAGIC))
+	/* The mount point remains when a hierarchy is not mounted. */
+	if (!v2 && faccessat(fd, "cgroup.procs", F_OK, 0) < 0)
 		return -ENOENT;
 	return TAKE_FD(fd);
 }

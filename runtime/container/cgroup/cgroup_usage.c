@@ -110,12 +110,12 @@ int cgroup_usage_read(const struct cgroup_reader *r, const char *path, unsigned 
 {
 	struct cgroup_usage usage = {0};
 	struct usage_source s;
-	bool found;
 
 	s.reader = r;
 	s.path = path;
-	found = cpu_usage_read(&s, parts, &usage);
-	if (!memory_usage_read(&s, &usage) && !found)
+	usage.has_cpu = cpu_usage_read(&s, parts, &usage);
+	usage.has_memory = memory_usage_read(&s, &usage);
+	if (!usage.has_cpu && !usage.has_memory)
 		return -ENOENT;
 	if (parts & CGROUP_USAGE_IO)
 		io_usage_read(&s, &usage);

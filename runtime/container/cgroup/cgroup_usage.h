@@ -22,6 +22,7 @@ enum cgroup_usage_part {
 
 /* Sizes are in bytes. Values that were not requested, or that the host does not track, are 0. */
 struct cgroup_usage {
+	bool has_cpu, has_memory; /* the host has the controller that counts it */
 	uint64_t cpu_ns;
 	uint64_t memory;      /* including the page cache */
 	uint64_t working_set; /* `memory` without inactive page cache, as in `docker stats` */

@@ -22,7 +22,7 @@
 #include "runtime/container/root/mount.h"
 
 #define FSCONFIG_TEXT_MAX 255 /* bytes */
-#define OVERLAY_TEXT_MAX 4095 /* one page, the limit for mount(2) options */
+#define OVERLAY_TEXT_MAX 4095 /* mount(2) takes one page of options; this fits on every host */
 
 /* ---- One fsconfig() call per layer ---- */
 

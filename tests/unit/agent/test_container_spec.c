@@ -483,31 +483,6 @@ static void test_merge(void **state)
 	table_done(&image_run_table, &image);
 }
 
-static void test_discarded_for_v2(void **state)
-{
-	static const char json[] = "{\"HostConfig\":{\"Memory\":64000000,\"MemorySwappiness\":0,"
-				   "\"OomKillDisable\":true}}";
-	static const char plain[] = "{\"HostConfig\":{\"MemorySwappiness\":-1,"
-				    "\"OomKillDisable\":false}}";
-	struct container_create create = {0};
-	struct strs warnings = {0};
-
-	(void)state;
-	assert_ok(container_create_read(json, strlen(json), &create, &e), &e);
-	container_discard_for_v2(&create.host, &warnings);
-	assert_int_equal(warnings.n, 2);
-	assert_null(create.host.memory_swappiness);
-	assert_null(create.host.oom_kill_disable);
-	assert_int_equal(create.host.memory, 64000000);
-	container_create_done(&create);
-	strs_done(&warnings);
-	/* Default values cause no warning. */
-	assert_ok(container_create_read(plain, strlen(plain), &create, &e), &e);
-	container_discard_for_v2(&create.host, &warnings);
-	assert_int_equal(warnings.n, 0);
-	container_create_done(&create);
-}
-
 /* Returns the CPU seconds needed when each list of the container and its image has `n` items. */
 static double long_lists_cost(unsigned n)
 {
@@ -569,7 +544,6 @@ int main(void)
 		TEST(long_lists_take_linear_time),
 		TEST(test_update),
 		TEST(test_resources),
-		TEST(test_discarded_for_v2),
 	};
 
 	return RUN_TESTS(tests);

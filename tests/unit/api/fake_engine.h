@@ -9,7 +9,7 @@
 #include "agent/engine/engine_usage.h"
 #include "unit/base/http_fixture.h"
 
-#include "agent/engine/engine_apparmor.h"
+#include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_running.h"
@@ -268,9 +268,9 @@ void engine_stats_close(struct engine_stats *s)
 	E.stats = NULL;
 }
 
-void engine_update_discard(const struct engine *e, struct host_config *changes,
-			   struct strs *warnings)
+int engine_update_discard(struct host_config *changes, struct strs *warnings, struct err *e)
 {
+	return 0;
 }
 
 void engine_container_update(struct engine *e, struct container *c,
@@ -618,17 +618,25 @@ void engine_devices_list(struct engine *e, engine_devices_listed done, void *arg
 	done(arg, &(struct strs){0});
 }
 
-bool engine_has_apparmor(void)
+const struct host_features *engine_host_features(void)
 {
-	return false;
+	static const struct host_features host = {.cgroups.version = 2, .seccomp = true};
+
+	return &host;
+}
+
+bool engine_host_forwards(void)
+{
+	return true;
+}
+
+const char *engine_file_system_name(const char *path)
+{
+	return "tmpfs";
 }
 
 void engine_info(struct engine *e, struct engine_info *ret)
 {
-	*ret = (struct engine_info){.data_root = "/tmp",
-				    .id = "the-id",
-				    .running = 1,
-				    .stopped = 1,
-				    .total = 2,
-				    .cgroup_version = 2};
+	*ret = (struct engine_info){
+		.data_root = "/tmp", .id = "the-id", .running = 1, .stopped = 1, .total = 2};
 }

@@ -195,6 +195,11 @@ static void limits_of_v1(void **state)
 	struct cgroup c;
 
 	spec_init(&s);
+	put("memory/cgroup.procs", "");
+	put("cpu/cgroup.procs", "");
+	put("pids/cgroup.procs", "");
+	put("devices/cgroup.procs", "");
+	put("freezer/unmounted", "");
 	put("memory/p/c/memory.limit_in_bytes", "");
 	put("cpu/p/c/cpu.shares", "");
 	put("pids/p/c/pids.max", "");
@@ -207,6 +212,7 @@ static void limits_of_v1(void **state)
 	spec_add_device_rule(&s, true, 'c', 1, SPEC_UNSET, "rw");
 	assert_ok(cgroup_create(dir, "/p/c", &s.linux_.resources, &c, &e), &e);
 	assert_false(c.v2);
+	assert_int_equal(c.dir[CGROUP_FREEZER], -1);
 	expect("memory/p/c/memory.limit_in_bytes", "4096");
 	expect("cpu/p/c/cpu.shares", "77");
 	expect("pids/p/c/pids.max", "12");
@@ -226,6 +232,7 @@ static void a_group_in_use_is_left_alone(void **state)
 	struct cgroup c;
 
 	spec_init(&s);
+	put("devices/cgroup.procs", "");
 	put("devices/p/c/cgroup.procs", "1234\n");
 	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, &c, &e), -EBUSY);
 	expect("devices/p/c/cgroup.procs", "1234\n");
@@ -255,6 +262,7 @@ static void a_quota_is_completed_from_the_group(void **state)
 	struct err e = ERR_INIT;
 	struct cgroup c;
 
+	put("v1/cpu/cgroup.procs", "");
 	put("v1/cpu/g/cpu.cfs_quota_us", "200\n");
 	put("v1/cpu/g/cpu.cfs_period_us", "5000\n");
 	put("v2/cgroup.controllers", "cpu\n");
@@ -285,7 +293,7 @@ static void links_are_not_followed(void **state)
 	struct cgroup c;
 
 	spec_init(&s);
-	put("devices/x", "");
+	put("devices/cgroup.procs", "");
 	assert_int_equal(symlink("/tmp", link), 0);
 	assert_true(cgroup_create(dir, "/p/c", &s.linux_.resources, &c, &e) < 0);
 }
