@@ -26,6 +26,7 @@
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/log.h"
+#include "net/firewall/nft.h"
 #include "runtime/container/shim/shim_client.h"
 
 #define ID_FILE_MAX 128
@@ -43,6 +44,8 @@ static void engine_free(struct engine *e)
 	pulls_free(e->pulls);
 	image_store_close(e->images);
 	fd_close_at(&e->shim_binary);
+	if (e->lock >= 0)
+		nft_lock_share(-1);
 	fd_close_at(&e->lock);
 	strs_done(&e->labels);
 	strs_done(&e->warnings);
@@ -170,6 +173,7 @@ static int lock_data_root(struct engine *e, struct err *err)
 			err, -EBUSY,
 			"another daemon is using %s: stop it, or choose a different --data-root",
 			e->config.data_root);
+	nft_lock_share(e->lock);
 	return 0;
 }
 

@@ -104,6 +104,8 @@ int main(int argc, char **argv)
 	int rc;
 
 	open_standard_streams();
+	/* If SIGCHLD were ignored, the exit statuses of nft and other children would be lost. */
+	(void)signal(SIGCHLD, SIG_DFL);
 	heap_configure();
 	d.argc = argc;
 	d.argv = argv;

@@ -24,7 +24,7 @@ struct look {
 	size_t n;
 	struct strs texts; /* owns the strings of `bridges` */
 	struct net_tunnels tunnels;
-	bool probe; /* kernel features have not been probed yet */
+	bool probe; /* probe the kernel's features too */
 	struct net_features features;
 	struct strs found;
 	struct net_prefix *routes;
@@ -105,7 +105,8 @@ bool network_look(struct networks *nets)
 	l->tunnels.local = nets->data_ip;
 	l->tunnels.wireguard = encryption_uses(nets, NET_WIREGUARD);
 	l->tunnels.esp = encryption_uses(nets, NET_ESP);
-	l->probe = !w->probed;
+	/* The nft program may have failed only once, or may have been installed since. */
+	l->probe = !w->probed || w->features.missing[NET_FEATURE_NFTABLES];
 	l->op.run = warnings_look_run;
 	l->op.end = look_end;
 	net_op_start(nets, NULL, &l->op);

@@ -12,6 +12,7 @@
 
 #include "agent/probe/probe.h"
 #include "base/mem.h"
+#include "net/firewall/nft.h"
 #include "net/kernel/probe.h"
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -208,8 +209,8 @@ static void storage_check(const struct host_check *c)
 static void net_feature_report(const struct host_check *c, const struct net_feature_info *f,
 			       const struct err *cause)
 {
-	auto_free char *remedy =
-		xasprintf("install or enable these kernel modules: %s", f->modules);
+	auto_free char *remedy = xasprintf(
+		"install these kernel modules, or reboot after a kernel upgrade: %s", f->modules);
 	enum finding_level level = f->required ? FINDING_ERROR : FINDING_WARNING;
 
 	/* The kernel answers ENOENT for an nftables expression that it does not have. */
@@ -220,7 +221,7 @@ static void net_feature_report(const struct host_check *c, const struct net_feat
 			    err_text(cause));
 }
 
-static void net_features_check(const struct host_check *c)
+static void net_features_check(const struct host_check *c, bool has_nft)
 {
 	struct err causes[NET_FEATURES] = {0}, e = ERR_INIT;
 	struct net_features found;
@@ -234,6 +235,9 @@ static void net_features_check(const struct host_check *c)
 
 		if (!found.missing[i])
 			finding_add(c, FINDING_OK, f->name, NULL, "available");
+		else if (f->script && !has_nft)
+			finding_add(c, FINDING_SKIPPED, f->name, NULL,
+				    "cannot be checked without the nft program");
 		else if (f->script && !f->required && found.missing[NET_FEATURE_NFTABLES])
 			finding_add(c, FINDING_SKIPPED, f->name, NULL,
 				    "cannot be checked without nftables");
@@ -244,8 +248,15 @@ static void net_features_check(const struct host_check *c)
 
 static void networking_check(const struct host_check *c)
 {
+	auto_free char *nft = nft_program();
+
+	if (nft)
+		finding_add(c, FINDING_OK, "nft program", NULL, "%s", nft);
+	else
+		finding_add(c, FINDING_ERROR, "nft program", "install the nftables package",
+			    "not found");
 	if (!skipped_without_root(c, "networking"))
-		net_features_check(c);
+		net_features_check(c, nft != NULL);
 	if (net_has_ipv6())
 		finding_add(c, FINDING_OK, "IPv6", NULL, "available");
 	else

@@ -129,6 +129,13 @@ def test_check_fails_without_cgroups(tmp_path):
     assert (status, list(errors(found))) == (1, ["cgroups"])
 
 
+@pytest.mark.parametrize("replacement, subject", [("/dev/null", "nft program"), ("/bin/false", "nftables")])
+def test_check_does_not_blame_the_kernel_for_the_nft_program(tmp_path, replacement, subject):
+    nft = check(tmp_path)[1]["nft program"][1]
+    status, found = check(tmp_path, *after(f"mount --bind {replacement} {nft}"))
+    assert (status, list(errors(found))) == (1, [subject]) and "kernel modules" not in found[subject][1]
+
+
 def test_check_fails_for_root_without_capabilities(tmp_path):
     status, found = check(tmp_path, "setpriv", "--bounding-set=-sys_admin")
     assert status == 1 and "privileged container" in errors(found)["networking"]
