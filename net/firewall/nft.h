@@ -46,6 +46,11 @@ char *nft_program(void);
  * cannot be overtaken by a transaction of this one. Call it with -1 before closing the descriptor.
  */
 void nft_lock_share(int fd);
+/* Returns whether an error code is one of those that a fault gives. */
+static inline bool nft_is_fault(int code)
+{
+	return code == -ENOPKG || code == -ETIMEDOUT || code == -EIO;
+}
 /* Returns the number of faults since the process started, except those of listings. */
 unsigned nft_faults(void);
 /*

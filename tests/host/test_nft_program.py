@@ -76,9 +76,10 @@ def test_the_dns_server_of_a_container_needs_no_nft(daemon, nft, name):
     daemon.docker("network", "rm", name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault, message", [
     ("kill -KILL $$", "nft was ended by signal 9"),
-    pytest.param("exec sleep 1000", "nft did not finish", marks=pytest.mark.slow)])
+    ("exec sleep 1000", "nft did not finish")])
 def test_a_fault_fails_the_request_and_the_rules_are_corrected_afterwards(daemon, nft, name, fault, message):
     logged = len(daemon.log.read_text())
     assert publish(daemon, name, 8082).returncode == 0

@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
 #include "net/bridge/borrow.h"
+#include "net/firewall/nft.h"
 #include "net/firewall/proxy.h"
 #include "net/kernel/sysctls.h"
 
@@ -308,10 +309,21 @@ static void dns_end(struct net_op *op)
 	part_done(n, op->job.status, &op->job.err);
 }
 
+/* A bridge that an earlier daemon left would accept the container, but might not isolate it. */
+static void part_fill(struct net_op *op)
+{
+	const struct engine_network_live *net = op->net;
+
+	if (hostnet_is(net, "bridge") && nft_is_fault(net->up_err.code))
+		op->job.status = net->up_err.code;
+}
+
 static void part_run(struct net_op *op)
 {
 	struct connect_part *p = container_of(op, struct connect_part, op);
 
+	if (op->job.status < 0)
+		return;
 	op->job.status =
 		net_endpoint_create(&op->host, &p->segment, &p->endpoint, NULL, &op->job.err);
 	if (op->job.status == 0 && p->proxy.wanted)
@@ -394,6 +406,7 @@ static void part_start(struct connect *n, struct net_ep *ep)
 	struct connect_part *p = part_new(n->c, n->netns, ep);
 
 	p->connect = n;
+	p->op.fill = part_fill;
 	p->op.end = container_part_end;
 	hostnet_raise(ep->net);
 	net_op_start(n->nets, ep->net, &p->op);
