@@ -180,7 +180,7 @@ static void a_broken_installation_is_not_taken_for_a_missing_rule(void **state)
 	assert_fault(-ENOPKG, "/nft: No such file or directory");
 	nft_replace("echo 'libmnl.so.0: No such file or directory' >&2; exit 127");
 	assert_fault(-EIO, "nft exited with status 127: libmnl.so.0: No such file");
-	nft_replace("exec $nft --file /no/such/stdin");
+	nft_replace("echo 'Error: Could not open file: No such file or directory' >&2; exit 1");
 	assert_fault(-EIO, "Could not open file");
 }
 
