@@ -24,6 +24,12 @@ int nss_getaddrinfo(const char *name, const char *service, const struct addrinfo
 /* The second step of nss_getaddrinfo(), for a getaddrinfo() that has returned `result`. */
 int nss_getaddrinfo_finish(int result, const char *name, const char *service,
 			   const struct addrinfo *hints, struct addrinfo **ret);
+/*
+ * The same as nss_getaddrinfo(), for a program in which the linker gives it the name getaddrinfo.
+ * shoald does that, because libcurl resolves names itself and has no option for another resolver.
+ */
+int nss_getaddrinfo_interposed(const char *name, const char *service, const struct addrinfo *hints,
+			       struct addrinfo **ret);
 
 /* Finds a group by its name. Returns 0 or -ENOENT. */
 int nss_group_find(const char *name, gid_t *ret, struct err *e);
