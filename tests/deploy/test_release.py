@@ -313,6 +313,7 @@ def test_a_build_in_another_directory_gives_the_same_bytes(tmp_path):
     assert not run("git", "status", "--porcelain", cwd=TOP), "commit the changes first"
     clone = tmp_path / "another checkout"
     run("git", "clone", "--quiet", "--shared", TOP, clone, umask=0o077)
-    run(RELEASE, "--out", tmp_path / "first", timeout=3600)
-    run(clone / "deploy/release", timeout=3600)
+    with subprocess.Popen([clone / "deploy/release"]) as second:
+        run(RELEASE, "--out", tmp_path / "first", timeout=3600)
+    assert second.returncode == 0
     assert (clone / "dist/SHA256SUMS").read_text() == (tmp_path / "first/SHA256SUMS").read_text()
