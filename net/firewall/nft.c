@@ -121,7 +121,7 @@ static int pipe_open(int *ret_read, int *ret_write)
 
 static int run_start(struct run *r, const char *script, unsigned flags, struct err *e)
 {
-	const char *argv[7] = {NULL, "--file", "-"}, **option = argv + 3;
+	const char *argv[6] = {NULL, "--file", "-"}, **option = argv + 3;
 	auto_close int input = script_open(script), output = -1, errors = -1;
 	int rc = input < 0 ? input : pipe_open(&r->output_fd, &output);
 
@@ -132,11 +132,9 @@ static int run_start(struct run *r, const char *script, unsigned flags, struct e
 	if (flags & NFT_JSON)
 		*option++ = "--json";
 	if (flags & NFT_TERSE)
-		*option++ = "--terse";
-	if (flags & NFT_CHECK)
-		*option = "--check";
+		*option = "--terse";
 	/* For a large transaction, the notifications would cost more than they save. */
-	if (!r->output && !(flags & NFT_CHECK) && strlen(script) <= LIMIT_NFT_NOTIFIED)
+	if (!r->output && strlen(script) <= LIMIT_NFT_NOTIFIED)
 		r->notifications = notifications_open();
 	r->pidfd = nft_process_start(argv, (int[]){input, output, errors, shared_lock},
 				     &r->recent->pid, &r->pid, e);
@@ -339,29 +337,4 @@ int nft_request(const char *script, unsigned flags, struct buf *ret, struct err 
 int nft_run(const char *script, struct err *e)
 {
 	return nft_request(script, 0, NULL, e);
-}
-
-int nft_check(struct err *e)
-{
-	static const char script[] =
-		"table inet shoal_check {\n"
-		"set s { type ipv4_addr; flags interval; }\n"
-		"chain p { type nat hook postrouting priority srcnat; ip saddr @s masquerade; }\n"
-		"chain o { type nat hook output priority -100; ip daddr @s dnat ip to 192.0.2.1; "
-		"}\n"
-		"chain f { type filter hook forward priority 0; ct state established accept; }\n"
-		"}\n";
-	struct err why = ERR_INIT;
-	int rc = run_in_turn(script, NFT_CHECK, NULL, &why);
-
-	if (rc == -EPERM)
-		return err_set(e, rc, "nftables needs CAP_NET_ADMIN; run as root");
-	/* The kernel reports a missing module as a missing object. */
-	if (rc == -ENOENT || rc == -EOPNOTSUPP)
-		return err_set(e, -EOPNOTSUPP,
-			       "the kernel does not support nftables with NAT and connection "
-			       "tracking (%s); install its modules nf_tables, nft_chain_nat, "
-			       "nft_nat, nft_masq and nft_ct, or reboot if the kernel was upgraded",
-			       why.msg);
-	return rc < 0 ? err_set(e, rc, "%s", why.msg) : 0;
 }

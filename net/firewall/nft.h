@@ -14,7 +14,6 @@
 enum nft_flag {
 	NFT_JSON = 1 << 0,  /* the script and the output are in JSON */
 	NFT_TERSE = 1 << 1, /* the output omits the elements of sets */
-	NFT_CHECK = 1 << 2, /* the kernel validates the transaction, and then aborts it */
 };
 
 /*
@@ -29,17 +28,10 @@ int nft_run(const char *script, struct err *e);
 int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);
 
 /*
- * Checks that nft runs, and that the kernel supports sets, NAT and connection tracking. It changes
- * nothing. Fails like nft_run(), with the cause and the remedy in `e`.
- */
-int nft_check(struct err *e);
-/*
  * Returns the path of ../libexec/nft relative to this program, or else that of the host's nft, or
  * NULL. The caller frees it.
  */
 char *nft_program(void);
-
-/* The following functions do not run nft. */
 
 /*
  * Makes each later nft inherit `fd`, the lock that the next daemon waits for. That daemon then

@@ -162,11 +162,11 @@ static void nft_is_found_without_path_and_its_absence_is_named(void **state)
 	auto_free char *found = NULL;
 
 	setenv("PATH", ":.:/nowhere", 1);
-	assert_ok(nft_check(&e), &e);
+	assert_ok(nft_run("add table ip t\n", &e), &e);
 	found = nft_program();
 	assert_int_equal(mount("/dev/null", found, NULL, MS_BIND, NULL), 0);
 	assert_fault(-ENOPKG, "install the package nftables");
-	assert_int_equal(nft_check(&e), -ENOPKG);
+	assert_null(nft_program());
 	assert_int_equal(umount(found), 0);
 }
 
@@ -328,20 +328,13 @@ static void a_commit_is_recognised_once_and_only_while_it_is_recent(void **state
 	assert_true(nft_commit_is_own(second, before));
 }
 
-static void the_check_changes_nothing_and_names_the_remedy(void **state)
+static void missing_privileges_and_a_kernel_without_nftables_are_named(void **state)
 {
-	auto_buf listing = BUF_INIT(1000);
-	struct err e = ERR_INIT;
-
-	assert_ok(nft_check(&e), &e);
-	assert_ok(nft_request("list ruleset\n", 0, &listing, &e), &e);
-	assert_int_equal(listing.len, 0);
-	nft_replace("echo 'Error: Could not process rule: No such file or directory' >&2; exit 1");
-	assert_int_equal(nft_check(&e), -EOPNOTSUPP);
-	assert_non_null(strstr(e.msg, "nft_chain_nat"));
 	nft_replace("exec unshare --user $nft \"$@\"");
-	assert_int_equal(nft_check(&e), -EPERM);
-	assert_non_null(strstr(e.msg, "run as root"));
+	assert_run_fails("add table ip t\n", -EPERM, "Operation not permitted");
+	nft_replace(
+		"echo 'Unable to initialize Netlink socket: Protocol not supported' >&2; exit 3");
+	assert_run_fails("add table ip t\n", -EOPNOTSUPP, "the kernel does not support nftables");
 }
 
 #define CASE(fn) cmocka_unit_test_setup(fn, reset)
@@ -364,7 +357,7 @@ int main(void)
 		CASE(the_commit_of_another_process_is_not_taken_for_success),
 		CASE(nft_holds_the_lock_and_dies_with_its_parent),
 		CASE(a_commit_is_recognised_once_and_only_while_it_is_recent),
-		CASE(the_check_changes_nothing_and_names_the_remedy),
+		CASE(missing_privileges_and_a_kernel_without_nftables_are_named),
 	};
 	int rc;
 
