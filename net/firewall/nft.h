@@ -2,7 +2,7 @@
  * Runs nftables scripts with the nft program.
  *
  * Each script is one atomic transaction. Scripts must be built only from validated names and
- * formatted addresses. A run costs about 2 ms of CPU time in addition to the transaction.
+ * formatted addresses. A run costs about 3 ms of CPU time in addition to the transaction.
  */
 #pragma once
 
