@@ -3,7 +3,6 @@
  */
 #include <fcntl.h>
 #include <linux/sched.h>
-#include <linux/seccomp.h>
 #include <pthread.h>
 #include <sched.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "base/mem.h"
 #include "net/kernel/probe.h"
 #include "runtime/container/process/program.h"
+#include "runtime/container/seccomp/seccomp_filter.h"
 
 /* ---- System calls ---- */
 
@@ -93,8 +93,7 @@ static void host_features_probe(void)
 	struct host_features *f = &host_features;
 
 	probe_cgroups(root, &f->cgroups);
-	/* A kernel with seccomp filters tries to read the filter. */
-	f->seccomp = failed_with(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, NULL), EFAULT);
+	f->seccomp = seccomp_is_supported();
 	f->apparmor = first_character("/sys/module/apparmor/parameters/enabled") == 'Y';
 	/* A daemon in a container cannot load profiles. */
 	if (f->apparmor && profiles >= 0 && !getenv("container"))

@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -415,4 +416,10 @@ int seccomp_spec_compile(const struct spec_seccomp *s, struct buf *ret, unsigned
 	if (rc == 0)
 		seccomp_ranges_shorten(ret);
 	return rc;
+}
+
+/* A kernel with seccomp filters tries to read the filter. */
+bool seccomp_is_supported(void)
+{
+	return syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, NULL) < 0 && errno == EFAULT;
 }

@@ -49,3 +49,6 @@ int seccomp_listener_send(const struct hook_state *state, int listener, struct e
 int seccomp_filter_ensure(const char *cache, uint64_t caps, char **ret_path, struct err *e);
 /* Appends a cached filter to `ret`. Returns -EINVAL if the file is corrupt. */
 int seccomp_filter_load(const char *path, struct buf *ret, struct err *e);
+
+/* Returns whether the kernel supports filters. It installs none. */
+bool seccomp_is_supported(void);

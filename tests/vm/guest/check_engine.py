@@ -69,6 +69,11 @@ def check_info():
         info = d.call("GET", "/info")
         assert (info["CgroupVersion"], info["CgroupDriver"]) == ("2", "cgroupfs")
         assert info["MemoryLimit"] and info["PidsLimit"] and not info["OomKillDisable"]
+        assert all(info[flag] for flag in ("SwapLimit", "CpuCfsQuota", "CpuCfsPeriod", "CPUShares", "CPUSet")), info
+        done = subprocess.run([shoaldlib.SHOALD, "--check", "--data-root", "/run/check"], capture_output=True,
+                              text=True, check=False)
+        print(done.stdout)
+        assert done.returncode == 0 and "they are discarded" not in done.stdout, done.stdout
 
 
 def check_limits():
