@@ -41,8 +41,9 @@ struct node_upgrade {
 
 /* ---- Choosing the nodes ---- */
 
-/* Adds the ID of the node with this name or ID to `ret`. */
-static int upgrade_resolve(struct upgrade *u, const char *name, struct strs *ret, struct err *e)
+/* Finds the node with this name or ID, and stores `value` in `ret` under its ID. */
+static int upgrade_resolve(struct upgrade *u, const char *name, const char *value,
+			   struct strmap *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	json_auto_t *node = NULL;
@@ -50,24 +51,24 @@ static int upgrade_resolve(struct upgrade *u, const char *name, struct strs *ret
 	if (node_path(u->p.c, name, &path, e) < 0 ||
 	    call_json(u->p.c, buf_text(&path), 0, &node, e) < 0)
 		return e->code;
-	strs_add(ret, view_text(node, "ID"));
+	strmap_set(ret, view_text(node, "ID"), value);
 	return 0;
 }
 
 static int upgrade_select(struct upgrade *u, struct err *e)
 {
-	CLEANUP(strs_done) struct strs named = {0}, skipped = {0};
+	CLEANUP(strmap_done) struct strmap named = {0}, skipped = {0};
 
 	for (size_t i = 0; i < u->f->n_args; i++)
-		if (upgrade_resolve(u, u->f->args[i], &named, e) < 0)
+		if (upgrade_resolve(u, u->f->args[i], "", &named, e) < 0)
 			return e->code;
 	STRS_EACH (name, flag_list(u->f, "skip"))
-		if (upgrade_resolve(u, name, &skipped, e) < 0)
+		if (upgrade_resolve(u, name, "", &skipped, e) < 0)
 			return e->code;
 	LIST_EACH (n, &u->p.nodes.list) {
 		int newer = release_compare(&u->p.release, n->description.engine.version);
 
-		if ((named.n && !strs_has(&named, n->o.id)) || strs_has(&skipped, n->o.id))
+		if ((named.n && !strmap_get(&named, n->o.id)) || strmap_get(&skipped, n->o.id))
 			continue;
 		if (newer < 0)
 			return err_set(
@@ -86,16 +87,14 @@ static int upgrade_select(struct upgrade *u, struct err *e)
 static int upgrade_read_destinations(struct upgrade *u, struct err *e)
 {
 	STRS_EACH (item, flag_list(u->f, "ssh")) {
-		CLEANUP(strs_done) struct strs id = {0};
 		const char *sign = strchr(item, '=');
 		auto_free char *name = sign ? xstrndup(item, (size_t)(sign - item)) : NULL;
 
 		if (!str_is_set(name))
 			return err_set(e, -EINVAL,
 				       "invalid --ssh %s: write NODE=[USER@]HOST[:PORT]", item);
-		if (upgrade_resolve(u, name, &id, e) < 0)
+		if (upgrade_resolve(u, name, sign + 1, &u->destinations, e) < 0)
 			return e->code;
-		strmap_set(&u->destinations, id.v[0], sign + 1);
 	}
 	return 0;
 }

@@ -36,7 +36,7 @@ def test_an_interrupted_addition_is_resumed(make_cluster):
     dist, go = hosts.dist(hosts.version), hosts.base / "go"
     hosts.hook(f"mkdir /run/installing; until [ -e {go} ]; do sleep 0.1; done; rmdir /run/installing")
     hosts.interrupt("Installing", "add", "--release", dist, "w1", meanwhile=hosts.installed)
-    assert "has not responded for 2s" in hosts.node_command("add", "--release", dist, "--timeout", "2s", "w1", code=1)
+    assert "has not responded for 5s" in hosts.node_command("add", "--release", dist, "--timeout", "5s", "w1", code=1)
     assert not hosts.installed(), "a second installer must wait for the first"
     go.touch()
     for host, step in ("w1", "Adding"), ("w2", "Sending"), ("m2", "Joining"), ("m3", "Installing"):
@@ -160,6 +160,6 @@ def test_a_user_without_sudo_is_told_what_to_do(shared, refusal):
 def test_an_ssh_that_hangs_or_floods_is_ended(shared, refusal):
     assert "(default 5m)" in shared.node_command("add", "--help")  # LIMIT_PROVISION_STEP_MS, which --timeout replaces
     shared.ssh("exec sleep 1000")
-    assert "has not responded for 3s" in refusal("--timeout", "3s", "w1")
+    assert "has not responded for 5s" in refusal("--timeout", "5s", "w1")
     shared.ssh("exec yes")
     assert "printed more than 1048576 bytes" in refusal("w1")  # LIMIT_PROVISION_OUTPUT

@@ -19,7 +19,8 @@ RELEASE_WITHOUT_NODE_UPGRADE = "4b21d13e"  # 0.2.0
 @pytest.fixture(name="make_hosts")
 def fixture_make_hosts(make_cluster):
     def make(managers, workers, **options):
-        hosts = make_cluster(managers, workers, kind=Hosts, **options)
+        # A long election timeout keeps a busy host from changing the leader by itself.
+        hosts = make_cluster(managers, workers, "--election-ms=2000", kind=Hosts, **options)
         hosts.use_sshd()
         return hosts
 
@@ -33,7 +34,7 @@ def requests_flowing(hosts):
 
     def send():
         rounds = 0
-        while not stop.wait(0.02):
+        while not stop.wait(0.02):  # timing: the pause between two rounds
             for node in hosts.nodes:
                 trafficlib.ask(hub, trafficlib.node_address(node), PORT)
             rounds += 1
