@@ -61,9 +61,14 @@ host_check() {
 			"and try again"
 }
 
+# Gives files the SELinux labels of their paths. A new file or directory has only inherited its parent's.
+labels_restore() {
+	! has restorecon || restorecon -R "$@"
+}
+
 # Prints a checksum of the names and contents of the files in the tree $1. It distinguishes builds of one version.
 tree_id() {
-	(cd "$1" && find . -type f -exec cksum {} +) | sort | cksum | cut -d ' ' -f 1
+	(cd "$1" && find install.sh bin lib libexec share -type f -exec cksum {} +) | sort | cksum | cut -d ' ' -f 1
 }
 
 # Copies the release to a directory of its own, and sets `tree` to it. An intact copy from an earlier run is reused. The
@@ -74,12 +79,13 @@ tree_copy() {
 	[ ! -d "$tree" ] || [ "$(tree_id "$tree")" != "$id" ] || return 0
 	partial=$OPT/versions/partial
 	{
-		rm -rf "$partial" && mkdir -p "$partial" && cp -RP "$release/." "$partial" &&
+		rm -rf "$partial" && mkdir -p "$partial" && chmod 755 "$OPT" &&
+			(cd "$release" && cp -RP install.sh bin lib libexec share "$partial") &&
 			chmod -R u=rwX,go=rX,a-s "$partial" && find "$partial" ! -type l -exec sync {} +
 	} || die "cannot copy the release to $OPT; it needs $(du -sm "$release" | cut -f 1) MB of free space there"
 	rm -rf "$tree"
 	mv -T "$partial" "$tree"
-	! has restorecon || restorecon -R "$OPT" || die "cannot set the SELinux labels of $OPT"
+	labels_restore "$OPT" || die "cannot set the SELinux labels of $OPT"
 }
 
 # Lets the new daemon check the host and the settings. Only what needs the operator's attention is shown.
@@ -110,6 +116,7 @@ programs_link() {
 tree_activate() {
 	link_replace "versions/${1##*/}" "$OPT/current" && sync "$OPT/versions" "$OPT" &&
 		host_files_install "$1" /usr/local "$OPT/current/bin/shoald" && programs_link /usr/local/bin &&
+		labels_restore /usr/local/lib/systemd /usr/local/lib/udev /usr/local/lib/sysctl.d &&
 		sync /usr/local/lib/systemd/system/shoal* && units_reload
 }
 
@@ -127,7 +134,7 @@ roll_back() {
 	if [ -n "$previous" ] && [ "$previous" != "$tree" ]; then
 		host_files_remove "$tree" "$previous"
 		tree_activate "$previous" || die "$1, and cannot return to the previous version; run install.sh again"
-	elif [ -n "$manager" ] && [ -x /usr/bin/shoald ] && [ "$(readlink /usr/bin/shoald)" != "$OPT/current/bin/shoald" ]; then
+	elif [ -n "$manager" ] && [ -e /usr/lib/systemd/system/shoald.service ]; then
 		tarball_remove
 		units_reload
 		units_relink
@@ -203,7 +210,7 @@ install_release() {
 uninstall() {
 	if [ -n "$manager" ] && [ -L "$OPT/current" ]; then
 		package_forget || die "$manager cannot remove the package shoal; run install.sh --uninstall again"
-	elif [ -n "$manager" ] && [ -e /usr/bin/shoald ]; then
+	elif [ -n "$manager" ] && [ -e /usr/lib/systemd/system/shoald.service ]; then
 		die "Shoal was installed from a package; remove it with $manager"
 	fi
 	if [ -L "$OPT/current" ]; then
@@ -231,5 +238,8 @@ esac
 [ "$(id -u)" = 0 ] || die "install.sh must run as root; use sudo"
 cd /
 setup_begin
+for tool in find getent groupadd timeout; do
+	has "$tool" || die "cannot run without the program $tool; install it, and try again"
+done
 manager=$(package_manager)
 $action

@@ -38,6 +38,7 @@ systemd_runs() {
 setup_begin() {
 	PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin
 	export PATH LC_ALL=C
+	has flock || die "cannot run without the program flock; install util-linux, and try again"
 	umask 077 # whoever can open the lock can hold it
 	mkdir -p /run
 	exec 9>>"$LOCK"
@@ -75,7 +76,7 @@ host_files() {
 }
 
 # Copies the host files of the tree $1 below the prefix $2, with units that run the daemon $3. Each file is replaced by
-# a rename, and is created in its own directory so that it gets that directory's SELinux label.
+# a rename, so a full disk leaves the old one.
 host_files_install() {
 	host_files "$1" | while read -r source destination; do
 		file=$2/$destination
