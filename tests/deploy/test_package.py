@@ -1,4 +1,4 @@
-"""deploy/package: a Debian package with all that the daemon needs, and nothing of this checkout."""
+"""deploy/package: packages with all that the daemon needs, and nothing of this checkout."""
 
 import os
 import re
@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import installlib
 import privileges
 import pytest
 
@@ -15,8 +16,8 @@ BUILD = TOP / "build"
 PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-oci"}
 
 pytestmark = pytest.mark.skipif(
-    not shutil.which("dpkg-shlibdeps") or not (BUILD / "bin/shoald").exists(),
-    reason="needs dpkg-dev and a build")
+    not shutil.which("dpkg-deb") or not (BUILD / "bin/shoald").exists(),
+    reason="needs dpkg and a build")
 
 
 def run(*argv, **kw):
@@ -41,8 +42,7 @@ def test_the_programs_run_from_where_they_are_put(package):
     assert {p.name for p in (root / "usr/bin").iterdir()} == PROGRAMS
     version = run(root / "usr/bin/shoald", "--version")
     assert version == run(BUILD / "bin/shoald", "--version")
-    settings = root / "etc/shoal/daemon.json"
-    assert run(root / "usr/bin/shoald", "--validate", "--config-file", settings) == "configuration OK\n"
+    assert run(root / "usr/bin/shoald", "--validate") == "configuration OK\n"
 
 
 def test_the_units_name_the_installed_daemon(package):
@@ -53,14 +53,14 @@ def test_the_units_name_the_installed_daemon(package):
 
 
 def test_documentation_and_completion_are_where_debian_looks(package):
-    file, root, _ = package
+    _, root, _ = package
     for name in ("man/man1/shoal.1.gz", "man/man8/shoald.8.gz", "man/man8/shoal-oci.8.gz", "doc/shoal/licences.md",
-                 "doc/shoal/openapi.yaml", "doc/shoal/third-party/libseccomp.copyright"):
+                 "doc/shoal/openapi.yaml", "doc/shoal/third-party/libseccomp-dev/copyright",
+                 "shoal/monitoring/alerts.yml"):
         assert (root / "usr/share" / name).stat().st_mode & 0o777 == 0o644, name
     for shell, name in {"bash": "bash-completion/completions/shoal", "zsh": "zsh/vendor-completions/_shoal",
                         "fish": "fish/vendor_completions.d/shoal.fish"}.items():
         assert (root / "usr/share" / name).read_text() == run(root / "usr/bin/shoal", "completion", shell)
-    assert "libseccomp (= " in run("dpkg-deb", "-f", file, "Built-Using")
 
 
 @pytest.mark.slow
@@ -72,13 +72,28 @@ def test_man_finds_and_indexes_the_page(package, name):
     assert f'"{name} - ' in run("lexgrog", run(*man, "--where", name).strip())
 
 
-def test_dpkg_is_told_of_libraries_and_settings(package):
-    file, root, control = package
-    needs = run("dpkg-deb", "-f", file, "Depends")
-    assert {"libc6", "libraft0", "iproute2", "nftables"} <= set(re.findall(r"[\w.+-]+(?= \(|,|$)", needs))
-    assert re.search(r"\blibcurl4\S* \(>= ", needs)  # loaded on first use, so dpkg-shlibdeps does not list it
-    assert (control / "conffiles").read_text() == "/etc/shoal/daemon.json\n"
-    assert (root / "etc/shoal/daemon.json").stat().st_mode & 0o777 == 0o644
+def test_the_package_needs_the_host_s_data_and_no_library(package):
+    assert run("dpkg-deb", "-f", package[0], "Depends") == "ca-certificates, tzdata, iproute2, procps\n"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("rpmbuild"), reason="needs rpm")
+@pytest.mark.parametrize("arch, machine", [("amd64", "x86_64"), ("arm64", "aarch64")])
+def test_packages_are_reproducible_and_hold_the_tree_unchanged(package, tmp_path, arch, machine):
+    first = installlib.variant(package[1] / "usr/lib/shoal", tmp_path / "first", ARCH=arch)
+    run(TOP / "deploy/package", first, tmp_path / "a")
+    run("sh", "-c", 'umask 077; cp -r first "other tree"; TZ=Asia/Tokyo "$0" "other tree" b', TOP / "deploy/package",
+        cwd=tmp_path)
+    run("diff", "-r", tmp_path / "a", tmp_path / "b")
+    deb, rpm = next(tmp_path.glob(f"a/*_{arch}.deb")), next(tmp_path.glob(f"a/*.{machine}.rpm"))
+    assert run("dpkg-deb", "-f", deb, "Architecture") == arch + "\n"
+    query = ["rpm", "--dbpath", tmp_path / "database", "--query", "--package", rpm]
+    assert run(*query, "--queryformat", "%{ARCH}") == machine
+    assert [line for line in run(*query, "--requires").splitlines() if not line.startswith("rpmlib(")] == []
+    run("sh", "-c", 'mkdir rpm; rpm2archive - <"$0" | tar -xz -C rpm', rpm, cwd=tmp_path)
+    run("dpkg-deb", "-x", deb, tmp_path / "deb")
+    for kind in "deb", "rpm":
+        run("diff", "-r", first, tmp_path / kind / "usr/lib/shoal")
 
 
 @pytest.mark.slow
@@ -88,16 +103,17 @@ def test_a_later_build_is_an_upgrade(package, tmp_path):
     version = run(BUILD / "bin/shoald", "--version").split()[1]
     assert run("dpkg-deb", "-f", file, "Version").strip() == version + time.strftime("+%Y%m%d%H%M%S", built)
     # The same programs, built one second later.
-    (tmp_path / "bin").mkdir()
-    (tmp_path / "cmake_install.cmake").write_text(f'include("{BUILD}/cmake_install.cmake")\n')
+    for name in "CMakeCache.txt", "release", "reference":
+        (tmp_path / name).symlink_to(BUILD / name)
+    shutil.copytree(BUILD / "bin", tmp_path / "bin", ignore=shutil.ignore_patterns("*-tool"))
     later = (BUILD / "bin/shoald").stat().st_mtime + 1
-    os.utime(shutil.copy(BUILD / "bin/shoald", tmp_path / "bin"), (later, later))
+    os.utime(tmp_path / "bin/shoald", (later, later))
     run(TOP / "deploy/package", "--build", tmp_path, tmp_path / "later.deb")
     old, new = (run("dpkg-deb", "-f", deb, "Version").strip() for deb in (file, tmp_path / "later.deb"))
     assert subprocess.run(["dpkg", "--compare-versions", new, "gt", old], check=False).returncode == 0, (old, new)
 
 
-@pytest.mark.parametrize("name", ["postinst", "prerm", "postrm"])
+@pytest.mark.parametrize("name", ["preinst", "postinst", "prerm", "postrm"])
 def test_what_runs_around_it_is_sound(package, name):
     _, _, control = package
     run("sh", "-n", control / name)
@@ -106,7 +122,8 @@ def test_what_runs_around_it_is_sound(package, name):
 
 # A host without systemd, whose folders, mounts and network are the test's own.
 HOST = """set -e
-for folder in /run /var/lib /sys/fs/cgroup; do mount -t tmpfs none "$folder"; done
+for folder in /run /var/lib /opt /sys/fs/cgroup; do mount -t tmpfs none "$folder"; done
+[ ! -d /etc/shoal ] || mount -t tmpfs -o ro none /etc/shoal
 mkdir -p /var/lib/shoal "/run/shoal/containers/a b\\\\c"
 cd /run/shoal/containers
 begin() { # a program that holds the lock on FILE, as ours do
@@ -129,9 +146,9 @@ needs_root = privileges.needs_privileges
 @needs_root
 def test_a_removal_without_systemd_ends_containers(package):
     code, out, err = on_a_host(package[2], """
-mkdir one; begin one one/shim.pid
+mkdir one; begin one one/shim.pid; shim=$(cat one/shim.pid)
 sh "$D/prerm" remove
-! kill -0 "$(cat one/shim.pid)" 2>/dev/null && echo ended
+! kill -0 "$shim" 2>/dev/null && echo ended
 sh "$D/postrm" remove
 [ ! -e /run/shoal ]""")
     assert (code, out) == (0, "ended\n"), err
@@ -143,7 +160,7 @@ def test_a_removal_waits_for_the_daemon_and_containers(package):
 begin /var/lib/shoal/engine.lock daemon.pid
 sh "$D/prerm" remove || echo refused
 mkdir one; begin one one/shim.pid
-sh "$D/postrm" remove || echo refused
+sh "$D/postrm" purge || echo refused
 kill -0 "$(cat one/shim.pid)"; ls one""")
     assert (code, out) == (0, "refused\nrefused\nshim.pid\n"), err
     assert "shoald is still running" in err and "a container is still running" in err
@@ -155,7 +172,7 @@ def test_a_removal_deletes_nothing_in_volumes(package, tmp_path):
     code, out, err = on_a_host(package[2], f"""
 mount --bind '{tmp_path}' 'a b\\c'
 cd /
-sh "$D/postrm" remove
+sh "$D/prerm" remove
 [ ! -e /run/shoal ]""")
     assert (code, out) == (0, ""), err
     assert (tmp_path / "kept").exists()

@@ -2,16 +2,19 @@
 The main job on the systems that the README names: a Debian as people install it, in which Shoal is installed by
 its package, used, upgraded, and removed without a trace; it still does its work after the machine was booted again.
 That whole story is told by hand, as it takes up to ten minutes: SHOAL_VM_DEBIAN=12 or =13; what needs neither a swarm
-nor a reboot always, on this machine's own release.
+nor a reboot always, on this machine's own release. The tarball's install.sh is checked afterwards, in the same machine.
 """
 
 import os
+import shutil
 
+import old_package
 import pytest
 
 import vmdisk
 import vmimage
 import vmlib
+import vmrelease
 
 ASKED = {"12": "bookworm", "13": "trixie"}.get(os.environ.get("SHOAL_VM_DEBIAN", ""))
 REBOOT = vmlib.AGAIN + "systemctl reboot"
@@ -19,16 +22,29 @@ FIRST = vmlib.checks("check_debian")
 UPGRADE, *END = vmlib.checks("check_package")
 SHORT = [*FIRST[: FIRST.index("check_debian:a_published_port") + 1], UPGRADE, *END]
 STORY = [*FIRST, UPGRADE, REBOOT, *vmlib.checks("check_debian_again"), *END] if ASKED else SHORT
+TARBALL = vmlib.checks("check_tarball")
+# The old package needs the libraries of the release that it was built on.
+HAS_OLD = old_package.is_available() and ASKED in (None, vmimage.codename())
+STORY += TARBALL if HAS_OLD else TARBALL[: TARBALL.index("check_tarball:the_removal") + 1]
 CHECKS = [line for line in STORY if line != REBOOT]
 SHUTDOWN_S = 4, 45  # a container takes its whole stop time-out of 4 s; systemd's patience ends after 90
 WHY_NOT = vmlib.missing(vmdisk.recipe(ASKED or vmimage.codename()))
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT or "")
 
 
+class Machine(vmdisk.Machine):
+    def add(self, into):
+        super().add(into)
+        shutil.copy(vmrelease.tarball(), into / "shoal.tar.gz")
+        if HAS_OLD:
+            (self.work / "old").mkdir()
+            shutil.copy(old_package.build("0.2.0", self.work / "old"), into / "old.deb")
+
+
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory):
     """It has lived through the whole story, as each check stands on those before it."""
-    made = vmdisk.Machine(tmp_path_factory.mktemp("debian"), ASKED or vmimage.codename())
+    made = Machine(tmp_path_factory.mktemp("debian"), ASKED or vmimage.codename())
     return made, made.run(STORY)
 
 

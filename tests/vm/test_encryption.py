@@ -166,11 +166,11 @@ def clear_frame(pair, tasks, network, text):
 
 def forget_as_the_package_does(host):
     """All of Shoal's states and policies go, and those of others stay."""
-    script = (vmimage.TOP / "deploy/debian/postrm").read_text()
+    script = (vmimage.TOP / "deploy/setup.sh").read_text()
     ends = "src 192.0.2.8 dst 192.0.2.9"
     host.sh(f"ip xfrm policy add {ends} dir out if_id 5; "
             f"ip xfrm state add {ends} proto esp spi 999 aead 'rfc4106(gcm(aes))' 0x{'11' * 20} 128 if_id 5")
-    host.sh(script[:script.index("clean_host()")] + "forget_esp")
+    host.sh(script[script.index("group=0x"):script.index("clean_host()")] + "forget_esp")
     left = host.sh("ip -o xfrm state; ip -o xfrm policy; ip xfrm state flush; ip xfrm policy flush").splitlines()
     assert len(left) == 2 and all("192.0.2.9" in line for line in left), left
 

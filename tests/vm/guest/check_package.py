@@ -11,7 +11,8 @@ from check_debian import (CGROUP, DATA, container, install, nothing_failed, publ
 SETTINGS = pathlib.Path("/etc/shoal/daemon.json")
 STRANGER = "shoal:another:bridge:1"  # the alias of a link that another daemon on this host has made
 # Not looked at for files: what is none, the checks' own, and what tells of the past or what an operator has set.
-APART = ["/proc", "/sys", "/dev", "/shoal", "/run/systemd", "/run/log", "/var/log", "/etc/systemd/system.control"]
+APART = ["/proc", "/sys", "/dev", "/shoal", "/run/systemd", "/run/log", "/var/log", "/etc/systemd/system.control",
+         "/run/shoal-install.lock"]
 
 
 def daemon():
