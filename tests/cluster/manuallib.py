@@ -19,12 +19,14 @@ from swarmlib import BIN, TOOL, TOP
 from waiting import wait_for
 
 # For each command: a file that tests run, and the text in it that is the command. The virtual machines run the
-# package's postinst script.
+# steps of deploy/setup.sh.
 HOST_COMMANDS = {
     "sudo ./deploy/test": (".ci/run", "./deploy/test "),
     "sudo ./deploy/deps": ("tests/deploy/test_deps.py", '"/mnt/deploy/deps"'),
     "./deploy/build": ("tests/runner/parts.py", "deploy/build"),
     "./deploy/package": ("tests/vm/vmdisk.py", '"deploy/package"'),
+    "sudo ./deploy/deps --for release": ("tests/deploy/test_deps.py", '"/mnt/deploy/deps"'),
+    "./deploy/release": ("tests/vm/vmrelease.py", '"deploy/release"'),
     "sudo cmake --install build --prefix /usr/local":
         ("tests/deploy/test_package.py", '"cmake", "--install", BUILD, "--prefix"'),
     "sudo dpkg --install shoal_*.deb": ("tests/vm/guest/check_debian.py", '"dpkg", "--install"'),
@@ -32,11 +34,16 @@ HOST_COMMANDS = {
         ("tests/vm/guest/check_debian.py", '"systemctl", "is-active", "shoald.socket", "shoald"'),
     "sudo dpkg --remove shoal": ("tests/vm/guest/check_package.py", '"dpkg", "--remove", "shoal"'),
     "sudo dpkg --purge shoal": ("tests/vm/guest/check_package.py", '"dpkg", "--purge", "shoal"'),
-    "sudo groupadd --system shoal": ("deploy/debian/postinst", "groupadd --system shoal"),
-    "sudo systemctl daemon-reload": ("deploy/debian/postinst", "systemctl daemon-reload"),
-    "sudo systemctl enable shoald.socket shoald.service":
-        ("deploy/debian/postinst", "systemctl enable --quiet shoald.socket shoald.service"),
-    "sudo systemctl start shoald.socket shoald.service": ("deploy/debian/postinst", 'begin start "$unit"'),
+    "tar -xzf shoal-0.3.0-linux-amd64.tar.gz": ("tests/vm/guest/check_tarball.py", '"tar", "-xzf"'),
+    "sudo shoal-0.3.0-linux-amd64/install.sh": ("tests/vm/guest/check_tarball.py", 'run(TREE / "install.sh"'),
+    "sudo shoal-0.3.0-linux-amd64/install.sh --no-start": ("tests/deploy/test_install.py", "--no-start;"),
+    "sudo /opt/shoal/current/install.sh --uninstall":
+        ("tests/vm/guest/check_tarball.py", '"/opt/shoal/current/install.sh", "--uninstall"'),
+    "sudo rpm --upgrade shoal-*.rpm": ("tests/deploy/test_install.py", "rpm --upgrade"),
+    "sudo groupadd --system shoal": ("deploy/setup.sh", "groupadd --system shoal"),
+    "sudo systemctl daemon-reload": ("deploy/setup.sh", "systemctl daemon-reload"),
+    "sudo systemctl enable shoald.socket shoald.service": ("deploy/setup.sh", "enable shoald.socket shoald.service"),
+    "sudo systemctl start shoald.socket shoald.service": ("deploy/setup.sh", "systemctl start shoald.socket"),
 }
 
 # These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
