@@ -13,18 +13,28 @@ unit_file() {
 	return 1
 }
 
+wait_for_exit() {
+	while [ -e "/proc/$pid/exe" ]; do sleep 0.01; done
+}
+
+# Waits until the daemon responds. Fails if it exits.
+wait_for_start() {
+	until curl --silent --fail --noproxy '*' --unix-socket /run/shoal/shoal.sock http://localhost/_ping >/dev/null; do
+		[ -e "/proc/$pid/exe" ] || return 1
+		sleep 0.01
+	done
+}
+
 stop() {
 	[ "$pid" = 0 ] || kill "$pid"
-	while [ -e "/proc/$pid/exe" ]; do sleep 0.01; done
+	wait_for_exit
 }
 
 start() {
 	setsid sh -c "exec $(cat $state/command)" </dev/null >>$state/journal 2>&1 9>&- &
-	echo $! >$state/pid
-	until flock --nonblock /var/lib/shoal/engine.lock true 2>/dev/null; [ $? = 1 ] && [ -S /run/shoal/shoal.sock ]; do
-		[ -e "/proc/$!/exe" ] || exit 1
-		sleep 0.01
-	done
+	pid=$!
+	echo "$pid" >$state/pid
+	wait_for_start
 }
 
 case $* in
