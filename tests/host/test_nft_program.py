@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import enginelib
 import needs
@@ -123,3 +124,22 @@ def test_no_daemon_starts_while_the_nft_of_a_killed_one_runs(daemon, nft, name):
         os.kill(int(pid.read_text()), signal.SIGKILL)
     daemon.start()
     assert "8085" not in ruleset(daemon)
+
+
+@pytest.mark.slow
+def test_a_hung_nft_is_killed_at_the_limit_while_other_containers_run(daemon, nft, name, monkeypatch):
+    """The daemon waits for LIMIT_NFT_RUN_MS."""
+    monkeypatch.delenv("SHOAL_TEST_TIMERS")
+    daemon.stop()
+    daemon.start()
+    pid = nft.root / "hung"
+    nft.set_fault("if grep -q 8086 /dev/stdin; then echo $$ >hung; : >fault; exec sleep 1000; fi")
+    with ThreadPoolExecutor() as pool:
+        request = pool.submit(daemon.run, "run", "--name", name, "-p", "8086:80", IMAGE, "true", timeout=120)
+        hung = int(wait_for("nft runs", lambda: pid.exists() and pid.read_text()))
+        daemon.docker("run", "--rm", IMAGE, "true")
+        assert "nft did not finish within 30s" in request.result().stderr
+    wait_for("nft is gone", lambda: not os.path.exists(f"/proc/{hung}"))
+    daemon.stop()
+    monkeypatch.undo()
+    daemon.start()

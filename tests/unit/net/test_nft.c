@@ -211,7 +211,7 @@ static void a_hung_nft_is_killed_and_a_larger_script_has_more_time(void **state)
 	auto_free char *large = padded("\n", LIMIT_NFT_RUN_BYTES);
 
 	nft_replace("exec sleep 1000 >&- 2>&-");
-	assert_int_equal(timers_configure("nft=100ms", NULL), 0); /* for LIMIT_NFT_RUN_MS */
+	assert_int_equal(timers_configure("nft=100ms", NULL), 0);
 	assert_fault(-ETIMEDOUT, "nft did not finish within 100ms, and was killed");
 	assert_run_fails(large, -ETIMEDOUT, "within 200ms");
 	for (uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
