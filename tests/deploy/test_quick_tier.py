@@ -81,6 +81,11 @@ FEATURES = {
     "image pins": "cluster/test_image_pins.py::test_a_forced_update_runs_the_image_that_was_loaded_last",
     "builds": "host/test_build_solver.py::test_a_rebuild_comes_from_the_cache_until_a_file_changes",
     "builds of stacks": "cluster/test_stack_build.py::test_every_node_runs_the_build_and_only_changed_services_roll",
+    "node add and node upgrade":
+        "cluster/test_node_add.py::test_a_host_is_added_without_exposing_the_token_and_then_upgraded",
+    "releases": "deploy/test_release.py::test_the_daemon_maps_no_library_of_the_host_and_none_under_gpl2_only",
+    "the installer": "deploy/test_install.py::test_install_upgrade_and_uninstall",
+    "the host check": "host/test_host_probe.py::test_check_passes_on_this_host_and_changes_nothing",
     "shoal-oci": "host/test_oci_beside.py::test_flags_of_exec",
 }
 
