@@ -1,5 +1,5 @@
 """
-A daemon on an imitation of another distribution: its mount namespace has a writable copy of /etc and no CA certificates.
+A daemon on an imitation of another distribution. Its mount namespace has a private, writable /etc.
 
 One HTTPS server stands in for a registry, a web server, a git server and a remote daemon.
 """

@@ -6,6 +6,7 @@ Each trusts the test's CA at the path of another distribution, and reaches a reg
 
 import contextlib
 import json
+import re
 import subprocess
 
 import pytest
@@ -111,7 +112,8 @@ def boot(system, stack):
 
 def unpack(system):
     system.write("/etc/resolv.conf", f"nameserver {ROUTER}")
-    system.write("/root/base/Dockerfile", 'FROM scratch\nCOPY busybox /bin/\nRUN ["busybox", "--install", "-s", "/bin"]')
+    system.write("/root/base/Dockerfile",
+                 'FROM scratch\nCOPY busybox /bin/\nRUN ["busybox", "--install", "-s", "/bin"]')
     system.sh("cd /root; tar -xf /dev/vdb; cp /shoal/busybox base; echo one >first; echo two >second")
 
 
@@ -140,9 +142,11 @@ def test_check_and_info_describe_the_host(system):
     print(findings)
     assert (info["Architecture"], info["KernelVersion"]) == tuple(system.sh("uname -m; uname -r").split())
     assert info["MemoryLimit"] == has_memory_controller(system) and info["PidsLimit"] and info["CpuCfsQuota"]
+    warnings = set(re.findall(r"(?m)^warning +(.+?)  ", findings)) - {"AppArmor"}  # no system has that package
     if has_memory_controller(system):
-        assert not info["Warnings"] and "\nwarning" not in "\n" + findings, (info["Warnings"], findings)
+        assert not warnings, findings
     else:
+        assert "memory limits" in warnings, findings
         assert "cgroup_enable=memory" in findings and "16 KiB" in findings
         assert any("No memory limit support" in warning for warning in info["Warnings"]), info["Warnings"]
 
@@ -151,8 +155,8 @@ def test_pull_over_https_loads_no_library_of_the_host(system):
     system.sh(f"shoal push {BASE}; shoal rmi {BASE}; shoal builder prune --all --force")
     assert "Pull complete" in system.sh(f"shoal pull {BASE}")
     assert system.sh(f"shoal run --rm --init {BASE} echo pulled") == "pulled"
-    mapped = {line.split()[-1] for line in system.sh("grep '[.]so' /proc/$(pidof -s shoald)/maps").splitlines()}
-    tree = system.sh("readlink /proc/$(pidof -s shoald)/exe").removesuffix("/bin/shoald")
+    mapped = {line.split()[-1] for line in system.sh("grep '[.]so' /proc/$(pidof shoald)/maps").splitlines()}
+    tree = system.sh("readlink /proc/$(pidof shoald)/exe").removesuffix("/bin/shoald")
     assert any("libcurl" in path for path in mapped) and all(path.startswith(tree + "/lib/") for path in mapped), mapped
 
 

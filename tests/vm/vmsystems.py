@@ -147,7 +147,8 @@ class System(vmlib.Machine):
         with ours, theirs, open(self.work / "qemu.log", "wb") as log:
             process = stack.enter_context(subprocess.Popen(
                 [*self.emulator(), "-accel", vmlib.EMULATOR, "-cpu", self.cpu, "-m", str(vmlib.MEMORY_MB),
-                 "-nographic", "-no-reboot", "-nodefaults", "-kernel", image / "vmlinuz", "-initrd", self.work / "initrd",
+                 "-nographic", "-no-reboot", "-nodefaults", "-kernel", image / "vmlinuz",
+                 "-initrd", self.work / "initrd",
                  "-append", f"{vmlib.KERNEL_WORDS} {self.words}", *self.hardware(image),
                  "-chardev", f"file,id=console,path={self.work / 'console.log'}",
                  "-chardev", f"socket,id=shell,fd={theirs.fileno()}",
