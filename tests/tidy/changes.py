@@ -1,12 +1,12 @@
 """
-Finds the files that changed since the last full lint. clang-tidy needs half an hour for the whole tree, so CI
-checks only these. The commit of the last full lint is recorded in last-full-lint.txt.
+Finds the files that changed since the commit in last-lint.txt, up to which every change has passed the linters.
+clang-tidy needs half an hour for the whole tree, so CI checks only these.
 """
 
 import subprocess
 from pathlib import Path
 
-RECORD = "tests/tidy/last-full-lint.txt"
+RECORD = "tests/tidy/last-lint.txt"
 # A change of one of these can produce findings in any file.
 SETTINGS = {Path(name) for name in (
     ".clang-format", ".clang-tidy", "tests/tidy/cppcheck.txt", "tests/tidy/hints.h", "tests/tidy/hints_cmocka.h")}
@@ -22,7 +22,7 @@ def git(root, *words):
     return None if done.returncode else done.stdout
 
 
-def since_last_full_lint(root):
+def since_last_lint(root):
     """Returns the changed and new files, committed or not; None if the whole tree must be checked."""
     commit = (root / RECORD).read_text().strip()
     changed = git(root, "diff", "--name-only", "--no-renames", "-z", commit, "--")

@@ -1,6 +1,6 @@
 """
-Runs the linters over this tree. With SHOAL_LINT=changed the C linters check only what changed since the last full
-lint. test_checkers.py and test_linters.py show that each linter finds what it is there for.
+Runs the linters over this tree. With SHOAL_LINT=changed the C linters check only what changed since the recorded
+commit. test_checkers.py and test_linters.py show that each linter finds what it is there for.
 """
 
 import os
@@ -23,7 +23,7 @@ def require(tool):
 
 @pytest.fixture(scope="module")
 def changed():
-    return changes.since_last_full_lint(ROOT) if os.environ.get("SHOAL_LINT") == "changed" else None
+    return changes.since_last_lint(ROOT) if os.environ.get("SHOAL_LINT") == "changed" else None
 
 
 @pytest.fixture(scope="module")

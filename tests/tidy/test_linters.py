@@ -62,21 +62,21 @@ def commit(root):
     return changes.git(root, "rev-parse", "HEAD")
 
 
-def test_changes_since_the_last_full_lint(tmp_path):
+def test_changes_since_the_last_lint(tmp_path):
     write(tmp_path, dict.fromkeys(["same.c", "committed.c", "edited.c", ".clang-tidy"], "1"))
     write(tmp_path, {changes.RECORD: commit(tmp_path), "committed.c": "2"})
     commit(tmp_path)
     write(tmp_path, {"edited.c": "2", "new.c": "2"})
-    assert changes.since_last_full_lint(tmp_path) == set(
+    assert changes.since_last_lint(tmp_path) == set(
         map(Path, [changes.RECORD, "committed.c", "edited.c", "new.c"]))
     write(tmp_path, {".clang-tidy": "2"})
-    assert changes.since_last_full_lint(tmp_path) is None
+    assert changes.since_last_lint(tmp_path) is None
 
 
 def test_an_unknown_commit_selects_everything(tmp_path):
     write(tmp_path, {changes.RECORD: "1" * 40})
     commit(tmp_path)
-    assert changes.since_last_full_lint(tmp_path) is None
+    assert changes.since_last_lint(tmp_path) is None
 
 
 @pytest.mark.parametrize("changed, expected", [
