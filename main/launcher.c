@@ -149,11 +149,10 @@ static uintptr_t *auxiliary(uintptr_t *vector, uintptr_t type)
 /* Sets `lib` to the directory ../lib of this file, and `program` to the file of its name there. */
 static void paths_find(const char *started_as, char *lib, char *program)
 {
-	char self[PATH_MAX];
+	static char self[PATH_MAX];
 	long n = call(SYS_readlinkat, AT_FDCWD, (long)"/proc/self/exe", (long)self, PATH_MAX - 1, 0,
 		      0);
 
-	self[n > 0 ? n : 0] = '\0';
 	if (n <= 0) /* without /proc, only a start through a symbolic link fails */
 		append(self, started_as);
 	n = length(self);
@@ -190,7 +189,7 @@ static int segment_map(long fd, const Elf64_Phdr *s, uintptr_t base, uintptr_t p
 /* Maps the loader and describes it in the auxiliary vector as the program that was executed. */
 static void loader_map(const char *path, uintptr_t *vector)
 {
-	struct {
+	static struct {
 		Elf64_Ehdr file;
 		Elf64_Phdr segments[LOADER_HEADERS_MAX];
 	} head;
