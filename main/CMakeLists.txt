@@ -65,9 +65,9 @@ if(SHOAL_HAS_RELR)
 	target_link_options(shoal PRIVATE LINKER:-z,pack-relative-relocs)
 endif()
 
-foreach(program shoald shoal)
-	target_sources(${program} PRIVATE bundle.c)
-endforeach()
+target_sources(shoald PRIVATE bundle.c)
+target_sources(shoal PRIVATE bundle_client.c)
+target_link_options(shoal PRIVATE LINKER:--wrap=getaddrinfo)
 
 # An instrumented build is never released, and its generators would not start on every kernel.
 if(SHOAL_SANITIZE OR SHOAL_RACES OR SHOAL_FUZZ)
