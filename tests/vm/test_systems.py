@@ -54,7 +54,7 @@ def set_up_debian_11(system, authority):
     assert system.sh("cat /etc/debian_version").startswith("11.")
     system.write("/etc/pki/tls/certs/ca-bundle.crt", authority)
     system.write("/etc/nsswitch.conf", RHEL_NSSWITCH)
-    system.sh("cat /etc/ssl/certs/ca-certificates.crt >>/etc/pki/tls/certs/ca-bundle.crt; rm -r /etc/ssl /usr/lib/ssl")
+    system.sh("rm -r /etc/ssl /usr/lib/ssl")
     system.sh("/root/shoal-*/install.sh")
 
 
@@ -152,9 +152,13 @@ def test_check_and_info_describe_the_host(system):
 
 
 def test_pull_over_https_loads_no_library_of_the_host(system):
-    system.sh(f"shoal push {BASE}; shoal rmi {BASE}; shoal builder prune --all --force")
-    assert "Pull complete" in system.sh(f"shoal pull {BASE}")
-    assert system.sh(f"shoal run --rm --init {BASE} echo pulled") == "pulled"
+    image = f"{REGISTRY}/base:pulled"
+    system.write("/root/pulled/Dockerfile", f"FROM {BASE}\nCOPY word /")
+    system.write("/root/pulled/word", "pulled")
+    system.sh(f"shoal build -t {image} /root/pulled; shoal push {image}; shoal rmi {image}; "
+              "shoal builder prune --all --force")
+    assert "Pull complete" in system.sh(f"shoal pull {image}")
+    assert system.sh(f"shoal run --rm --init {image} cat /word") == "pulled"
     mapped = {line.split()[-1] for line in system.sh("grep '[.]so' /proc/$(pidof shoald)/maps").splitlines()}
     tree = system.sh("readlink /proc/$(pidof shoald)/exe").removesuffix("/bin/shoald")
     assert any("libcurl" in path for path in mapped) and all(path.startswith(tree + "/lib/") for path in mapped), mapped
