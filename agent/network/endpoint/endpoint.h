@@ -56,9 +56,11 @@ struct net_ip ep_router(const struct net_ep *ep, int at);
  */
 void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone);
 
-/* network_container.c. `done` is never called from within these functions. */
+/* network_prepare.c and network_container.c. `done` is never called from within these functions. */
 /* Waits for leases, subnets and the gateway bridge, and then calls sandbox_reserve(). */
 void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
+/* Resumes the starts that were taken from `nets->waiters`. */
+void sandbox_prepare_retry(struct prepare *waiters);
 /*
  * Creates the missing devices, forwards the published ports and serves DNS. Takes ownership of the
  * DNS sockets. If they are -1, it opens its own when needed.
