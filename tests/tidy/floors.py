@@ -163,7 +163,7 @@ ROOMS = {
         "migrate": [".", "image", "container"],
         "ui": ["."],
         "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
-                    "stack", "migrate", "build", "ui"],
+                    "stack", "migrate", "provision", "build", "ui"],
     },
 }
 # Single files of a higher floor: the API stands on the faces of the engine and the manager.
