@@ -37,7 +37,9 @@ static void v2_files_are_read_by_whole_keys(void **state)
 	put(root, "c/pids.current", "6\n");
 	assert_int_equal(cgroup_usage_read(&reader, "/c", all, &u), 0);
 	assert_memory_equal(&u,
-			    (&(struct cgroup_usage){.cpu_ns = 7000,
+			    (&(struct cgroup_usage){.has_cpu = true,
+						    .has_memory = true,
+						    .cpu_ns = 7000,
 						    .memory = 1000,
 						    .working_set = 800,
 						    .rss = 600,
