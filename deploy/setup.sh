@@ -39,7 +39,7 @@ setup_begin() {
 	PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin
 	export PATH LC_ALL=C
 	has flock || die "cannot run without the program flock; install util-linux, and try again"
-	umask 077 # whoever can open the lock can hold it
+	umask 077 # any user who can open the lock can hold it
 	mkdir -p /run
 	exec 9>>"$LOCK"
 	umask 022

@@ -2,9 +2,11 @@
 add_custom_target(unit-tests) # everything that ctest runs
 add_custom_target(test-programs) # everything that the pytest files run
 add_dependencies(test-programs shoald shoal shoal-oci)
-if(TARGET reference-files)
-	add_dependencies(test-programs reference-files)
-endif()
+foreach(target reference-files launcher shoal-log-static)
+	if(TARGET ${target})
+		add_dependencies(test-programs ${target})
+	endif()
+endforeach()
 
 add_subdirectory(unit)
 add_subdirectory(host)

@@ -95,6 +95,12 @@ def py_sleeps(text):
             yield number
 
 
+def sh_sleeps(text):
+    """As in C and Python, a function may poll if its name says so."""
+    polling = [range(*m.span()) for m in re.finditer(r"^(\w+)\(\) \{\n.*?^\}", text, re.M | re.S) if POLLS.match(m[1])]
+    return [line_at(text, m.start()) for m in SH_SLEEP.finditer(text) if not any(m.end() in r for r in polling)]
+
+
 def sleeps(root):
     findings = []
     for path in files(root, under=("tests",)):
@@ -107,7 +113,7 @@ def sleeps(root):
         elif path.suffix == ".py":
             lines = [] if path.parts[1] in WAITING_ROOMS else py_sleeps(text)  # those have a stricter rule
         elif path.suffix == ".sh" or text.startswith(("#!/bin/bash", "#!/bin/sh")):
-            lines = [line_at(text, m.start()) for m in SH_SLEEP.finditer(text)]
+            lines = sh_sleeps(text)
         findings += [f"{path}:{line}: a sleep: await the event, or poll in a function named"
                      " wait_..." for line in lines]
     return findings

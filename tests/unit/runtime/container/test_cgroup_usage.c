@@ -36,22 +36,19 @@ static void v2_files_are_read_by_whole_keys(void **state)
 	    "8:16 rbytes=30 wbytes=40 rios=3 wios=4 dbytes=0 dios=0\n");
 	put(root, "c/pids.current", "6\n");
 	assert_int_equal(cgroup_usage_read(&reader, "/c", all, &u), 0);
-	assert_memory_equal(&u,
-			    (&(struct cgroup_usage){.has_cpu = true,
-						    .has_memory = true,
-						    .cpu_ns = 7000,
-						    .memory = 1000,
-						    .working_set = 800,
-						    .rss = 600,
-						    .cache = 300,
-						    .periods = 4,
-						    .throttled_periods = 3,
-						    .reads = 4,
-						    .writes = 6,
-						    .read_bytes = 40,
-						    .written_bytes = 60,
-						    .threads = 6}),
-			    sizeof u);
+	assert_true(u.has_cpu && u.has_memory);
+	assert_int_equal(u.cpu_ns, 7000);
+	assert_int_equal(u.memory, 1000);
+	assert_int_equal(u.working_set, 800);
+	assert_int_equal(u.rss, 600);
+	assert_int_equal(u.cache, 300);
+	assert_int_equal(u.periods, 4);
+	assert_int_equal(u.throttled_periods, 3);
+	assert_int_equal(u.reads, 4);
+	assert_int_equal(u.writes, 6);
+	assert_int_equal(u.read_bytes, 40);
+	assert_int_equal(u.written_bytes, 60);
+	assert_int_equal(u.threads, 6);
 	assert_int_equal(cgroup_usage_read(&reader, "/gone", all, &u), -ENOENT);
 	assert_int_equal(dir_remove(AT_FDCWD, path, NULL), 0);
 }
