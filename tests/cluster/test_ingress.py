@@ -86,7 +86,8 @@ def test_init_creates_it_and_prune_leaves_it(make_cluster):
 
 
 def test_a_service_that_only_publishes_has_addresses(swarm):
-    network, tasks = ingress(swarm), web(swarm)
+    tasks = web(swarm)
+    network = ingress(swarm)  # it has its subnet once a task has an address
     wait_for("the worker lists it", lambda: (ingress(swarm, "w1") or {}).get("Id") == network["Id"])
     (address,) = swarm.get("m1", "/services/web")["Endpoint"]["VirtualIPs"]
     assert address["NetworkID"] == network["Id"]
