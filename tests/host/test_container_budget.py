@@ -36,39 +36,40 @@ def live(api):
     api.remove_container(container)
 
 
-def created_processes(folder):
-    """Returns the calls that created a process. The daemon lists the host's firewall rules at times of its own."""
-    traces = {file.suffix[1:]: file.read_text() for file in folder.glob("trace.*")}
-    calls = re.findall(r"^((?:clone3?|v?fork)\(.*) = (\d+)$", "\n".join(traces.values()), re.M)
-    return [call for call, child in calls if "CLONE_THREAD" not in call
-            and not re.search(r'^execve\("[^"]*/ip6?tables", .*"-S"\]', traces.get(child, ""), re.M)]
-
-
-def test_the_cost_of_one_container(daemon, tmp_path):
+def traced_life(daemon, api, folder):
+    """Returns the trace of each thread and process, or None if the daemon ran a firewall program meanwhile."""
     def traces():
-        return [file.read_text() for file in tmp_path.glob("trace.*")]
+        return [file.read_text() for file in folder.glob("trace.*")]
 
-    def shim_trace():
-        return next((text for text in traces() if '["shoal-shim"' in text and "exit_group(" in text), None)
-
-    api = daemon.client().api
-    live(api)  # the first container also compiles the seccomp filter
-    command = ["strace", "-ff", "-y", "-o", tmp_path / "trace", "-e", "signal=none", "-p", str(daemon.process.pid)]
+    for file in folder.glob("trace.*"):
+        file.unlink()
+    command = ["strace", "-ff", "-y", "-o", folder / "trace", "-e", "signal=none", "-p", str(daemon.process.pid)]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
         try:
             assert "attached" in strace.stderr.readline()
             live(api)
-            wait_for("the shim has exited", shim_trace)
+            wait_for("the shim has exited", lambda: any('["shoal-shim"' in t and "exit_group(" in t for t in traces()))
         finally:
-            strace.terminate()
+            strace.kill()  # On SIGTERM it can wait for ever for a thread that is in vfork().
             strace.communicate()
+    found = traces()
+    return None if re.search(r'^execve\("[^"]*/(ip6?tables|nft)"', "\n".join(found), re.M) else found
 
-    created = created_processes(tmp_path)
+
+def test_the_cost_of_one_container(daemon, tmp_path):
+    api = daemon.client().api
+    live(api)  # the first container also compiles the seccomp filter
+    # The daemon probes and lists the firewall in the background, mostly just after its start.
+    traces = wait_for("a container's life without firewall programs", lambda: traced_life(daemon, api, tmp_path))
+
+    created = [call for call in re.findall(r"^((?:clone3?|v?fork)\(.*) = \d+$", "\n".join(traces), re.M)
+               if "CLONE_THREAD" not in call]
     assert len(created) == PROCESSES, created
     assert sum("CLONE_VM" not in line for line in created) <= MEMORY_COPIES, created
 
-    init, = (text.split('execve("/bin/true"')[0] for text in traces() if 'execve("/bin/true"' in text)
-    calls = collections.Counter(line.split("(")[0] for line in (shim_trace() + init).splitlines()
+    init, = (text.split('execve("/bin/true"')[0] for text in traces if 'execve("/bin/true"' in text)
+    shim = next(text for text in traces if '["shoal-shim"' in text and "exit_group(" in text)
+    calls = collections.Counter(line.split("(")[0] for line in (shim + init).splitlines()
                                 if not re.search(r"/sys/fs/cgroup|bpf", line))
     print(calls.total(), "system calls")
     assert calls.total() <= SYSTEM_CALLS, calls
