@@ -13,6 +13,7 @@
 
 #include "base/limits/balancer.h"
 #include "net/balance/balance_script.h"
+#include "net/firewall/nft.h"
 #include "net/kernel/netlink.h"
 #include "net/kernel/netns.h"
 
@@ -110,22 +111,6 @@ static int chain_collect(void *arg, const struct nlmsghdr *m)
 	return 0;
 }
 
-static int chains_list(struct listing *l, struct err *e)
-{
-	const struct nfgenmsg head = {.nfgen_family = NFPROTO_UNSPEC};
-	auto_close int nl = -1;
-	auto_batch b = {0};
-	int rc = nl_open(-1, NETLINK_NETFILTER, &nl, e);
-
-	if (rc < 0)
-		return rc;
-	nl_batch_init(&b);
-	nl_begin(&b, "list the nftables chains", 0, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN, 0,
-		 &head, sizeof head);
-	nl_end(&b);
-	return nl_dump(nl, &b, chain_collect, l, e);
-}
-
 /* Returns the chain's new name, which the caller frees, or NULL if it keeps its name. */
 static char *new_name(const struct renaming *names, const char *name)
 {
@@ -180,7 +165,7 @@ static int upgrade(const struct net_host *h, int netns_fd, const struct renaming
 	int rc = netns_enter(&visit, netns_fd, e);
 
 	if (rc == 0)
-		rc = chains_list(&l, e);
+		rc = nft_dump(NFT_MSG_GETCHAIN, "list the nftables chains", chain_collect, &l, e);
 	LIST_EACH (c, &l.chains) {
 		auto_free char *name = new_name(names, c->name);
 

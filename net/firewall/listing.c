@@ -55,22 +55,6 @@ static int table_collect(void *arg, const struct nlmsghdr *m)
 	return 0;
 }
 
-static int tables_read(struct foreign_tables *ret, struct err *e)
-{
-	const struct nfgenmsg head = {.nfgen_family = NFPROTO_UNSPEC};
-	auto_close int nl = -1;
-	auto_batch b = {0};
-	int rc = nl_open(-1, NETLINK_NETFILTER, &nl, e);
-
-	if (rc < 0)
-		return rc;
-	nl_batch_init(&b);
-	nl_begin(&b, "list the nftables tables", 0, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETTABLE, 0,
-		 &head, sizeof head);
-	nl_end(&b);
-	return nl_dump(nl, &b, table_collect, ret, e);
-}
-
 /*
  * Runs `list KIND` for the object `which`, which it frees, and appends the result to `ret`. The
  * output counts against the limit of `text`. An object that no longer exists is not an error.
@@ -125,7 +109,7 @@ int listing_foreign_rules(json_t *ret, struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	struct foreign_tables tables = {0};
-	int rc = tables_read(&tables, e);
+	int rc = nft_dump(NFT_MSG_GETTABLE, "list the nftables tables", table_collect, &tables, e);
 
 	for (size_t i = 0; rc == 0 && i < tables.all.n; i++)
 		rc = table_list(&tables.all.v[i], &text, ret, e);

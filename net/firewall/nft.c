@@ -35,8 +35,7 @@
 #define CAUSE_MAX 300     /* bytes of nft's message that an error quotes */
 #define READ_BYTES 16384
 
-/* One script runs at a time, because nft builds a transaction from rules that it has read before.
- */
+/* One script runs at a time, because nft bases a transaction on the rules that it has read. */
 static pthread_mutex_t run_mutex = PTHREAD_MUTEX_INITIALIZER;
 static int shared_lock = -1;
 static atomic_uint faults, timeouts;
@@ -337,4 +336,19 @@ int nft_request(const char *script, unsigned flags, struct buf *ret, struct err 
 int nft_run(const char *script, struct err *e)
 {
 	return nft_request(script, 0, NULL, e);
+}
+
+int nft_dump(unsigned type, const char *what, nl_message_fn fn, void *arg, struct err *e)
+{
+	const struct nfgenmsg head = {.nfgen_family = AF_UNSPEC};
+	auto_close int nl = -1;
+	auto_batch b = {0};
+	int rc = nl_open(-1, NETLINK_NETFILTER, &nl, e);
+
+	if (rc < 0)
+		return rc;
+	nl_batch_init(&b);
+	nl_begin(&b, what, 0, (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), 0, &head, sizeof head);
+	nl_end(&b);
+	return nl_dump(nl, &b, fn, arg, e);
 }

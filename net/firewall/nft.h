@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "net/kernel/netlink.h"
 
 #define NFT_GUARD "guard" /* the chain that implements net_host.forward_guard */
 
@@ -26,6 +27,11 @@ enum nft_flag {
 int nft_run(const char *script, struct err *e);
 /* Like nft_run(), but appends the output to `ret`. Fails with -EMSGSIZE if that is full. */
 int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);
+/*
+ * Calls `fn` for the objects of all families that the request `type` (NFT_MSG_GET*) lists. It uses
+ * netlink and starts no program. `what` describes the request in an error.
+ */
+int nft_dump(unsigned type, const char *what, nl_message_fn fn, void *arg, struct err *e);
 
 /*
  * Returns the path of ../libexec/nft relative to this program, or else that of the host's nft, or
