@@ -1,8 +1,10 @@
 /*
  * GET /info, which describes the host, the engine and the swarm in the format of API 1.51.
  */
+#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -11,6 +13,7 @@
 #include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_probe.h"
+#include "agent/engine/engine_usage.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -263,6 +266,24 @@ struct info_state {
 #define WORDS(...) \
 	((struct strs){(char *[]){__VA_ARGS__}, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *)})
 
+/* Returns the number of the daemon's open descriptors. Linux 6.2 and later count them for us. */
+static int64_t descriptors_count(void)
+{
+	struct stat st;
+	int64_t n = 0;
+	DIR *dir;
+
+	if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0)
+		return st.st_size;
+	dir = opendir("/proc/self/fd");
+	if (!dir)
+		return 0;
+	for (const struct dirent *d; (d = readdir(dir));)
+		n += d->d_name[0] != '.';
+	(void)closedir(dir);
+	return n - 1; /* without `dir` itself */
+}
+
 static void info_host_fill(struct info_view *v, const struct utsname *uts)
 {
 	struct sysinfo memory = {0};
@@ -276,6 +297,7 @@ static void info_host_fill(struct info_view *v, const struct utsname *uts)
 	v->os_type = (char *)"linux";
 	v->debug = log_get_level() == LOG_LEVEL_DEBUG;
 	v->yes = true;
+	v->n_fd = descriptors_count();
 	v->cgroups = engine_host_features()->cgroups;
 	v->forwarding = engine_host_forwards();
 }
@@ -413,6 +435,7 @@ static void info_reply(void *arg, const struct strs *devices)
 	(void)uname(&uts);
 	info_host_fill(&v, &uts);
 	engine_fill(&v, &i);
+	v.n_watchers = engine_counters(swarm->engine)->subscribers;
 	registry_config_get(swarm->engine, &v.registry);
 	v.warnings = warnings_of(&i);
 	if (swarm->warnings)

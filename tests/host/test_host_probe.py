@@ -5,6 +5,7 @@ Each host is imitated in a mount namespace, or by making a system call fail.
 """
 
 import json
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -269,3 +270,13 @@ def test_each_secret_gets_a_whole_page_of_the_host(host, tmp_path):
     container = wait_for("the task", lambda: host.docker("ps", "-q"), 60)
     size = re.search(r" /run/secrets/a .*size=(\d+)k", host.docker("exec", container, "cat", "/proc/mounts"))
     assert int(size[1]) >= 3 * 64
+
+
+def test_info_counts_descriptors_and_event_listeners(daemon):
+    client = daemon.client()
+    assert client.info()["NEventsListener"] == 0
+    events = client.events()
+    assert client.info()["NEventsListener"] == 1
+    wait_for("NFd is right", lambda: client.info()["NFd"] == len(os.listdir(f"/proc/{daemon.process.pid}/fd")))
+    events.close()
+    wait_for("the listener is gone", lambda: client.info()["NEventsListener"] == 0)
