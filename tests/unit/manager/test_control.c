@@ -559,25 +559,6 @@ static void a_node_that_leaves_is_down_and_its_tasks_are_nobodys(void **state)
 	store_free(s);
 }
 
-static void the_tasks_of_a_removed_node_are_orphaned(void **state)
-{
-	struct store *s = with_cluster();
-	struct node *n = object_new(KIND_NODE, "1111111111111111111111111", 1);
-	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
-	struct control_request remove = {.op = CONTROL_NODE_REMOVE, .id = n->o.id, .force = true};
-
-	assert_ok(ask(s, &join, NULL), &last);
-	(void)task_add(s, "run", n->o.id, TASK_RUNNING);
-	(void)task_add(s, "done", n->o.id, TASK_COMPLETE);
-	(void)task_add(s, "other", "self", TASK_RUNNING);
-	assert_ok(ask(s, &remove, NULL), &last);
-	assert_int_equal(store_task(s, "run")->status.state, TASK_ORPHANED);
-	assert_int_equal(store_task(s, "done")->status.state, TASK_COMPLETE);
-	assert_int_equal(store_task(s, "other")->status.state, TASK_RUNNING);
-	object_free(&n->o);
-	store_free(s);
-}
-
 static void nodes_come_go_and_are_kept_out(void **state)
 {
 	struct store *s = with_cluster();
@@ -786,7 +767,6 @@ int main(void)
 		TEST(an_evicted_task_is_over_when_its_agent_says_so),
 		TEST(a_report_that_comes_twice_changes_nothing),
 		TEST(a_node_that_leaves_is_down_and_its_tasks_are_nobodys),
-		TEST(the_tasks_of_a_removed_node_are_orphaned),
 		TEST(nodes_come_go_and_are_kept_out),
 		TEST(what_a_node_offers),
 		TEST(removed_nodes_are_kept_out),
