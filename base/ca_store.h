@@ -19,7 +19,7 @@ struct ca_store {
 };
 
 /*
- * Finds the store anew, so that certificates can be installed while a process runs. `file` and
+ * Searches on every call, so that certificates can be installed while a process runs. `file` and
  * `dirs` replace the distribution's paths unless they are NULL or empty; `ret` then points to them.
  */
 void ca_store_find_at(const char *file, const char *dirs, struct ca_store *ret);

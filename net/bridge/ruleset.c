@@ -300,7 +300,7 @@ int nft_guard_remove(const struct net_host *h, struct err *e)
 	return rc == -ENOENT ? 0 : rc;
 }
 
-/* Returns 1 if the guard is to be kept, 0 if not, or -errno. */
+/* Returns 1 if the guard chain must stay, 0 if not, or -errno. */
 static int guard_is_needed(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
 	auto_free char *request = xasprintf("list chain inet shoal_%s " NFT_GUARD "\n", h->tag);
