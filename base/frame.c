@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 #define READER_SLACK (1u << 20)  /* bytes buffered beyond one frame while reading is paused */

@@ -28,11 +28,11 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "model/swarm/cluster.h"
-#include "model/wire/join.h"
 #include "model/value/token.h"
+#include "model/wire/join.h"
 #include "sim_agent.h"
 
 #define JOINS 32          /* concurrent joins */

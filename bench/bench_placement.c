@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/heap.h"
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/controller/controller.h"
 #include "manager/store/idset.h"

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/build.h"
+#include "base/limits/build/build.h"
 #include "builder/builder_impl.h"
 #include "builder/export/relax.h"
 #include "builder/solve/solve.h"

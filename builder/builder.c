@@ -5,7 +5,7 @@
 
 #include <malloc.h>
 
-#include "base/limits/build.h"
+#include "base/limits/build/build.h"
 #include "builder/run/run.h"
 
 struct builder_thread {

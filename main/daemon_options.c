@@ -14,8 +14,8 @@
 
 #include "base/file.h"
 #include "base/limits/daemon.h"
-#include "base/limits/network.h"
-#include "base/limits/resources.h"
+#include "base/limits/network/network.h"
+#include "base/limits/swarm/resources.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/parse.h"
@@ -25,8 +25,8 @@
 #include "main/daemon_docker.h"
 #include "main/daemon_flags.h"
 #include "main/daemon_tls.h"
-#include "model/wire/share.h"
 #include "model/host/task_rights.h"
+#include "model/wire/share.h"
 #include "net/dns/resolvconf.h"
 #include "runtime/container/cgroup/cgroup.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/crypt/crypto.h"
 #include "base/frame.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 

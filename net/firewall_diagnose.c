@@ -8,15 +8,15 @@
 
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "net/firewall/listing.h"
+#include "net/firewall/verdict.h"
 #include "net/inspect.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/listing.h"
 #include "net/kernel/probe.h"
 #include "net/overlay/transit.h"
-#include "net/firewall/verdict.h"
 
 #define BRIDGES_MAX 64       /* checked at most; most rules treat all bridges alike */
 #define DNAT_PRIORITY (-100) /* where the kernel translates destinations in prerouting */

@@ -10,7 +10,7 @@
 #include "agent/engine/job.h"
 #include "base/crypt/secret_memory.h"
 #include "base/libcurl.h"
-#include "base/limits/ca.h"
+#include "base/limits/swarm/ca.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 

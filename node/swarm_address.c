@@ -10,10 +10,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "net/kernel/probe.h"
+#include "node/swarm_impl.h"
 
 /* Splits "HOST:PORT", "HOST" or "[IP6]:PORT" into new strings. The default port is `other`. */
 static int host_port_cut_by(const char *text, const char *other, char **ret_host, char **ret_port,

@@ -13,14 +13,14 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/raft.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
-#include "node/swarm_impl.h"
 #include "manager/inventory.h"
 #include "manager/session/join.h"
+#include "node/swarm_impl.h"
 
 #define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
 #define CALL_SLOW_MS 60000              /* the call interval after CALL_SLOW_NS */

@@ -8,13 +8,13 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
+#include "manager/ca/certify.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/revive.h"
-#include "manager/ca/certify.h"
+#include "node/swarm_impl.h"
 
 #define LEAD_MS 30000 /* a sole manager elects itself at once unless its disk is full */
 

@@ -12,11 +12,11 @@
 #include "base/id.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/ca/certify.h"
 #include "manager/ca/rotate.h"
-#include "model/swarm/default_pools.h"
+#include "model/allocation/default_pools.h"
 #include "model/value/token.h"
+#include "node/swarm_impl.h"
 
 /* Removes what a failed init created, and completes the request. */
 static void init_undone(struct swarm *s)

@@ -9,11 +9,11 @@
 #include "base/clock.h"
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "model/value/token.h"
+#include "node/swarm_impl.h"
 
 #define JOIN_TIMEOUT_MS 20000
 

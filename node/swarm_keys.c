@@ -14,8 +14,8 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
-#include "base/limits/autolock.h"
 #include "base/limits/daemon.h"
+#include "base/limits/swarm/autolock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/swarm_state.h"

@@ -4,7 +4,7 @@
  * `node demote` returns once the new role is committed. The node then still needs a certificate
  * and restarts its components, and a leave would be refused in the meantime.
  */
-#include "base/limits/leave.h"
+#include "base/limits/swarm/leave.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "node/swarm_state.h"
 

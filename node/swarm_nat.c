@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_nat.h"
-#include "base/limits/tunnel.h"
+#include "base/limits/network/tunnel.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/kernel/probe.h"

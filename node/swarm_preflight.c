@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/inventory.h"
 #include "manager/revive.h"
 #include "model/swarm/trust.h"
+#include "node/swarm_impl.h"
 
 static void target_add(struct swarm_state *asker, const char *node, const char *address)
 {

@@ -6,8 +6,8 @@
  */
 #include <string.h>
 
-#include "base/limits/raft.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 

@@ -6,7 +6,7 @@
 #include <fcntl.h>
 
 #include "base/file.h"
-#include "base/limits/build_run.h"
+#include "base/limits/build/run.h"
 #include "base/log.h"
 
 /* Returns the number in a file of /proc/sys, or INT64_MAX. */

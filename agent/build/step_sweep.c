@@ -6,7 +6,7 @@
 #include <dirent.h>
 
 #include "agent/build/step.h"
-#include "base/limits/build_run.h"
+#include "base/limits/build/run.h"
 #include "base/log.h"
 
 struct steps_sweep {

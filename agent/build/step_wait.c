@@ -17,7 +17,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/build_run.h"
+#include "base/limits/build/run.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/cgroup/cgroup_pids.h"
 

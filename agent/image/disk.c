@@ -14,7 +14,7 @@
 #include <sys/statvfs.h>
 
 #include "agent/image/disk_impl.h"
-#include "base/limits/worker.h"
+#include "base/limits/swarm/worker.h"
 #include "base/log.h"
 #include "base/timers.h"
 #include "model/swarm/disk_pressure.h"

@@ -10,7 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "net/bridge/rules.h"
 #include "net/firewall/foreign_firewall.h"

@@ -14,7 +14,7 @@
 #include "agent/network/overlay/overlay_reach.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "net/firewall_diagnose.h"
 

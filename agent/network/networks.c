@@ -23,7 +23,7 @@
 #include "agent/network/state/network_store.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 
 static void networks_free(struct networks *nets)

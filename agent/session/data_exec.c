@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "agent/session/data_line.h"
-#include "base/limits/service.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "model/host/exec.h"
 

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 bool data_line_is_new(const struct data_lines *all, const struct data_request *r)

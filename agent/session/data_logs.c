@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "agent/session/data_line.h"
-#include "base/limits/stream.h"
-#include "base/limits/worker.h"
+#include "base/limits/swarm/stream.h"
+#include "base/limits/swarm/worker.h"
 #include "base/mem.h"
 #include "model/swarm/task.h"
 

@@ -12,8 +12,8 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/session/scrape.h"
 #include "base/clock.h"
-#include "base/limits/autoscale.h"
 #include "base/limits/ids.h"
+#include "base/limits/swarm/autoscale.h"
 
 #define PERIOD_MIN_MS 500
 #define PERIOD_MAX_MS 60000

@@ -13,7 +13,7 @@
 #include <strings.h>
 
 #include "agent/engine/engine_impl.h"
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "net/kernel/dial.h"
 
 #define PIECE (16u << 10) /* bytes read at once */

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "agent/session/session_impl.h"
-#include "base/limits/balancer.h"
-#include "base/limits/stream.h"
 #include "base/id.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 #define REDIAL_MIN_MS 100

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 
 #define COLLECT_MS 1000

@@ -9,8 +9,8 @@
 #include "agent/share/wire.h"
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/share.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/share.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/backoff.h"
 
 /*

@@ -8,7 +8,7 @@
 #include "agent/share/share_impl.h"
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 
 #define REPEAT_MS 250
 #define ORIGINALS_MS 1000 /* managers that have none do not respond */

@@ -11,7 +11,7 @@
 #include "agent/engine/job.h"
 #include "agent/share/wire.h"
 #include "base/clock.h"
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 
 /* Bytes per frame. It is below malloc()'s mmap threshold. */
 #define PIECE (120u << 10)

@@ -9,7 +9,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 
 #define QUEUE_MAX 4
 

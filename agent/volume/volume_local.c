@@ -25,7 +25,7 @@
 #include "base/limits/volume.h"
 #include "base/parse.h"
 #include "base/timers.h"
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 #include "runtime/container/root/mount.h"
 
 #define PART ".part-"

@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 #include "model/value/volume_driver.h"
 
 #define T struct volume_usage

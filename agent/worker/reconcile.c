@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "agent/worker/worker_impl.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"

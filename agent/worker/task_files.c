@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-#include "base/limits/secret.h"
-#include "base/mem.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/swarm/secret.h"
+#include "base/mem.h"
 #include "base/template/template.h"
 #include "model/value/placeholder.h"
 

@@ -10,7 +10,7 @@
 
 #include "agent/worker/worker_impl.h"
 #include "base/clock.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"

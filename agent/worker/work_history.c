@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "agent/worker/worker_impl.h"
-#include "base/limits/worker.h"
+#include "base/limits/swarm/worker.h"
 #include "base/mem.h"
 
 #define ERROR_TEXT_MAX (16u << 10)

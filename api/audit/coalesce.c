@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "base/mem.h"
 
 #define OTHER_REQUESTS "other requests of this caller"

@@ -10,7 +10,7 @@
 
 #include <sys/types.h>
 
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "model/swarm/audit.h"
 
 struct journal {

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits/build_classic.h"
+#include "base/limits/build/classic.h"
 #include "base/limits/daemon.h"
 #include "base/text/base64.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits/build_classic.h"
+#include "base/limits/build/classic.h"
 
 /* A request that waits for its counterpart. It lives on the stack of its thread. */
 struct waiter {

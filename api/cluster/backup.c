@@ -13,10 +13,10 @@
 #include "api/query.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "model/wire/backup.h"
 #include "model/value/token.h"
+#include "model/wire/backup.h"
 
 #define KEY_HEADER "X-Shoal-Backup-Key"
 

@@ -7,7 +7,7 @@
 #include "api/error.h"
 #include "api/query.h"
 #include "base/limits/daemon.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/swarm/disk_pressure.h"
 

@@ -17,7 +17,7 @@
 #include "base/http/http_direct.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 /* A client that is attached to an exec. */

@@ -9,7 +9,7 @@
 
 #include "api/events/watch.h"
 #include "api/host/networks.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
 #define LOOKED_MAX 4096                          /* changes examined in one event-loop iteration */

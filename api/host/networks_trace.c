@@ -11,7 +11,7 @@
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "model/wire/frontend.h"
 
 static char *trace_name_of(void *arg, const char *id)

@@ -12,7 +12,7 @@
 #include "agent/engine/engine_running.h"
 #include "api/error.h"
 #include "base/mem.h"
-#include "model/swarm/ipam.h"
+#include "model/allocation/ipam.h"
 
 #define OBJECTS_AT_ONCE 2000 /* read in one event-loop iteration */
 

@@ -9,11 +9,11 @@
 #include <openssl/params.h>
 #include <string.h>
 
+#include "base/crypt/seal_impl.h"
 #include "base/frame.h"
 #include "base/id.h"
-#include "base/limits/autolock.h"
+#include "base/limits/swarm/autolock.h"
 #include "base/mem.h"
-#include "base/crypt/seal_impl.h"
 
 #define SEAL_VERSION 1
 #define SEAL_SALT 12

@@ -15,7 +15,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits/autolock.h"
+#include "base/limits/swarm/autolock.h"
 #include "base/mem.h"
 
 #define KEY_FILE_SINGLE "shoal-data-key 1 "

@@ -13,10 +13,10 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/ids.h"
-#include "base/limits/stream.h"
-#include "base/mem.h"
 #include "base/crypt/x509_impl.h"
+#include "base/limits/ids.h"
+#include "base/limits/swarm/stream.h"
+#include "base/mem.h"
 
 #define TLS_DEPTH 4
 #define TLS_WRITE_MAX (1u << 30)

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/crypt/x509_impl.h"
-#include "base/limits/ca.h"
 #include "base/limits/crypt.h"
+#include "base/limits/swarm/ca.h"
 
 #define RSA_BITS_MIN 2048
 #define SECURITY_LEVEL 2 /* as in tls.c */

@@ -11,7 +11,7 @@
 
 #include <linux/openat2.h>
 
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 #define DIRENT_BYTES (64u << 10)
 

@@ -9,9 +9,9 @@
 
 #include "base/filesync/directory.h"
 #include "base/filesync/filesync.h"
-#include "base/limits/build_source.h"
-#include "base/tar/tar_extract.h"
+#include "base/limits/build/source.h"
 #include "base/path/path_pattern.h"
+#include "base/tar/tar_extract.h"
 
 #define LINK_HOPS 40 /* as in the kernel; a longer chain cannot be resolved anyway */
 

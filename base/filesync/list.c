@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 #define FLUSH_BYTES (256u << 10)
 #define ALIGNMENT 8

@@ -9,7 +9,7 @@
 #include <sys/sysmacros.h>
 
 #include "base/filesync/index_impl.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 struct listing {
 	const struct filesync_target *target;

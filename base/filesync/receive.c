@@ -14,7 +14,7 @@
 #include "base/filesync/disk.h"
 #include "base/filesync/index_impl.h"
 #include "base/filesync/listing.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 /* A file that is being received. It is opened when its first packet arrives. */
 struct transfer {

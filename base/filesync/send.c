@@ -17,7 +17,7 @@
 #include "base/filesync/packet.h"
 #include "base/filesync/walk.h"
 #include "base/hash.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 #define DATA_BYTES (256u << 10) /* in one packet */
 #define BURST_BYTES (32u << 10)

@@ -9,7 +9,7 @@
 
 #include "base/filesync/directory.h"
 #include "base/filesync/follow.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "base/path/path_pattern.h"
 
 struct walk {

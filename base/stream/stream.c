@@ -1,7 +1,7 @@
 /*
  * A stream's send queue, pausing and closing. See stream.h.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 /*
  * Encoding of hello and bye frames. See stream_hello.h.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_hello.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * deadlines of streams that are connecting, handshaking, joining or closing. Another fires when the
  * next certificate expires.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <signal.h>

@@ -4,7 +4,7 @@
  * Small frames are packed into full records, and large ones are encrypted without copying. Input is
  * decrypted into one buffer that all streams share and is split into frames there.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
  * While LIMIT_HANDSHAKES handshakes are in progress or LIMIT_STREAMS streams exist, new connections
  * wait in the kernel's backlog.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <netinet/in.h>

@@ -4,7 +4,7 @@
  * The handshake's cryptography runs on the thread pool. A stream is open once both hellos are
  * exchanged.
  */
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 #include <assert.h>

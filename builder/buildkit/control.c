@@ -3,7 +3,7 @@
  */
 #include "builder/buildkit/buildkit.h"
 
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "base/text/utf8.h"
 #include "builder/buildkit/call.h"
 #include "builder/buildkit/event.h"

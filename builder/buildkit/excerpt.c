@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "base/text/base64.h"
 
 #define CONTEXT_LINES 4 /* the most that clients print before or after a range */

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/parse.h"
 #include "base/table/json_cost.h"
 #include "base/text/base64.h"

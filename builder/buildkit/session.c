@@ -9,7 +9,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "builder/buildkit/buildkit.h"
 #include "builder/buildkit/event.h"
 #include "builder/buildkit/options.h"

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "base/limits/grpc.h"
 #include "base/text/utf8.h"
 #include "builder/buildkit/call.h"

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "base/limits/grpc.h"
 #include "base/text/utf8.h"
 #include "builder/buildkit/excerpt.h"

@@ -15,7 +15,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 #include "builder/cache/cache_impl.h"
 
 struct build_cache *cache_lock(struct build_cache *cache)

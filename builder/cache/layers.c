@@ -6,7 +6,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 #include "builder/cache/cache_impl.h"
 #include "runtime/image/store/ingest.h"
 

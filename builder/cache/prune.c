@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 #include "builder/cache/cache_impl.h"
 
 static const struct field build_usage_fields[] = {

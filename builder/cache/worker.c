@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 #include "base/log.h"
 #include "builder/cache/cache_impl.h"
 

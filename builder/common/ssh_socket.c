@@ -16,7 +16,7 @@
 #include <sys/un.h>
 
 #include "base/id.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 
 #define RELAY_BYTES (16u << 10)
 #define ACCEPT_RETRY_MS 100 /* after accept() has failed for lack of descriptors or memory */

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "base/text/encoding.h"
 #include "base/text/utf8.h"
 #include "builder/dockerfile/reader.h"

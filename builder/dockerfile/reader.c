@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"
 

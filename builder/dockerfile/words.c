@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "base/text/pattern.h"
 #include "base/text/utf8.h"
 #include "builder/dockerfile/wildcard.h"

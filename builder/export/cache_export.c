@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/limits/image.h"
 #include "builder/export/cache_index.h"
 #include "builder/export/local_cache.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/limits/image.h"
 
 static const struct field cache_layer_fields[] = {

@@ -3,7 +3,7 @@
  */
 #include "builder/export/export.h"
 
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/parse.h"
 #include "builder/export/cache_index.h"
 #include "builder/export/local_cache.h"

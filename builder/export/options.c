@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/parse.h"
 #include "runtime/image/format/platform.h"
 

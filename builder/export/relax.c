@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#include "base/limits/build_export.h"
-#include "base/limits/build_language.h"
+#include "base/limits/build/export.h"
+#include "base/limits/build/language.h"
 #include "base/parse.h"
 #include "builder/export/local_cache.h"
 #include "builder/export/options.h"

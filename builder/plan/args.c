@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "builder/plan/planner.h"
 
 #define UNUSED_LIST_MAX 400 /* bytes of names in the warning about unused arguments */

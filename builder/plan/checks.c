@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "base/parse.h"
 #include "builder/plan/planner.h"
 

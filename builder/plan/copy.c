@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "builder/common/url.h"
 #include "builder/dockerfile/reader.h"
 #include "builder/plan/planner.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "builder/common/url.h"
 #include "builder/plan/planner.h"
 

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "base/limits/image.h"
 #include "base/text/typo.h"
 #include "builder/common/url.h"

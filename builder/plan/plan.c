@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "builder/plan/planner.h"
 #include "model/buildkit/frontend.h"
 

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/build_run.h"
+#include "base/limits/build/run.h"
 #include "builder/common/ssh_socket.h"
 #include "builder/run/run_impl.h"
 #include "runtime/container/root/path.h"

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/build_run.h"
+#include "base/limits/build/run.h"
 #include "builder/run/run_impl.h"
 
 #define COMMAND_SHOWN 240 /* bytes of a command in a message, which leaves room for the reason */

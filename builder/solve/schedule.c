@@ -5,7 +5,7 @@
  * cache pauses until it is required: it is a target, the base of a required stage, or an input of a
  * required stage that has missed the cache too.
  */
-#include "base/limits/build.h"
+#include "base/limits/build/build.h"
 #include "builder/solve/solver.h"
 
 static void lock(struct solver *s)

@@ -12,7 +12,7 @@
 
 #include "base/file.h"
 #include "base/filesync/directory.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
 #include "runtime/container/root/path.h"

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "builder/common/url.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/blob.h"

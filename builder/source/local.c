@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "base/path/path_pattern.h"
 
 struct transfer {

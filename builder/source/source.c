@@ -9,10 +9,10 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "base/parse.h"
-#include "base/tar/tar_extract.h"
 #include "base/path/path_pattern.h"
+#include "base/tar/tar_extract.h"
 #include "builder/common/url.h"
 #include "builder/files/files.h"
 #include "builder/source/archive.h"

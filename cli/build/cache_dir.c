@@ -10,7 +10,7 @@
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/filesync/directory.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "base/parse.h"
 
 #define INDEX_FILE "index.json"

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "cli/build/display.h"
 
 /* A line below a step, such as a transfer. Times are the daemon's, and 0 if not yet known. */

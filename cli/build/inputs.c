@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "base/tar/tar.h"
 #include "base/tar/tar_detect.h"
 

@@ -13,7 +13,7 @@
 #include <sys/eventfd.h>
 
 #include "base/id.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "cli/build/session.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"

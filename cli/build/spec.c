@@ -13,7 +13,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "base/parse.h"
 #include "cli/build/cache_dir.h"
 #include "cli/build/spec_impl.h"

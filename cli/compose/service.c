@@ -11,8 +11,8 @@
 #include "base/text/encoding.h"
 #include "cli/compose/interpolate.h"
 #include "cli/compose/stack_impl.h"
-#include "model/swarm/depends.h"
-#include "model/swarm/service_settings.h"
+#include "model/service/depends.h"
+#include "model/service/service_settings.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 

@@ -1,17 +1,17 @@
 /*
  * A service's `depends_on`.
  *
- * It becomes the label that makes the managers delay the service's tasks (model/swarm/depends.h).
+ * It becomes the label that makes the managers delay the service's tasks (model/service/depends.h).
  * This file also rejects cycles and conditions that can never be met, and sorts the stack's
  * services so that dependencies are created first.
  */
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 

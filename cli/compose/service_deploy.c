@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 

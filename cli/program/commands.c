@@ -6,7 +6,7 @@
  */
 #include "cli/program/commands.h"
 
-#include "model/swarm/service_settings.h"
+#include "model/service/service_settings.h"
 
 /* clang-format off */
 #define DETACH \

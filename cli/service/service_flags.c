@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
-#include "model/swarm/service_settings.h"
+#include "model/service/service_settings.h"
 
 #define UPDATE_MONITOR_DEFAULT (5 * 1000000000LL)
 

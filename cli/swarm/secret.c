@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/each.h"

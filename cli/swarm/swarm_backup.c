@@ -15,13 +15,13 @@
 
 #include "base/file.h"
 #include "base/id.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
-#include "model/wire/backup.h"
 #include "model/value/token.h"
+#include "model/wire/backup.h"
 
 #define KEY_HEADER "X-Shoal-Backup-Key: "
 

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "model/host/task_rights.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 #define SHOAL_PREFIX "shoal."
 #define SWARM_PREFIX "com.docker.swarm."

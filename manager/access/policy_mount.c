@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 #include "model/value/volume_driver.h"
 
 static bool mount_is(const struct mount *m, const char *type)

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "base/mem.h"
 #include "manager/store/store_owned.h"
 

@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "base/crypt/x509_ca.h"
-#include "base/limits/ca.h"
 #include "base/limits/crypt.h"
+#include "base/limits/swarm/ca.h"
 #include "base/mem.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/cfssl.h"

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/addr.h"
-#include "base/limits/balancer.h"
-#include "base/limits/raft.h"
-#include "base/limits/resources.h"
-#include "base/limits/tunnel.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/tunnel.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"

@@ -9,8 +9,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits/audit.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/audit.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/audit/audit_log.h"
 

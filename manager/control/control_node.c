@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/limits/ids.h"
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"

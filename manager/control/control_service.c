@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/raft.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
@@ -19,12 +19,12 @@
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
-#include "model/wire/frontend.h"
-#include "model/swarm/depends.h"
-#include "model/swarm/schedule.h"
-#include "scheduler/constraint.h"
-#include "model/value/endpoint_options.h"
+#include "model/service/depends.h"
+#include "model/service/schedule.h"
 #include "model/swarm/task_features.h"
+#include "model/value/endpoint_options.h"
+#include "model/wire/frontend.h"
+#include "scheduler/constraint.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 

@@ -7,12 +7,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 #include "scheduler/scheduler.h"
 
 int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)

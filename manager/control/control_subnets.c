@@ -8,7 +8,7 @@
 #include "base/addr.h"
 #include "manager/access/access.h"
 #include "manager/store/store_index.h"
-#include "model/swarm/ipam.h"
+#include "model/allocation/ipam.h"
 
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 {

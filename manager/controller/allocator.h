@@ -18,8 +18,8 @@
 
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_index.h"
-#include "model/swarm/ipam.h"
-#include "model/swarm/subnet_set.h"
+#include "model/allocation/ipam.h"
+#include "model/allocation/subnet_set.h"
 
 #define VNI_FIRST 4096
 #define VNI_LAST ((1u << 24) - 1)

@@ -13,7 +13,7 @@
  */
 #include <string.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/controller/allocator.h"
 #include "manager/rules/ingress.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/controller/allocator.h"
-#include "model/swarm/default_pools.h"
+#include "model/allocation/default_pools.h"
 
 struct alloc_network *alloc_network_find(const struct controller_allocator *c, const char *id)
 {

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "manager/controller/allocator.h"
+#include "model/allocation/port_index.h"
 #include "model/swarm/grant.h"
-#include "model/swarm/port_index.h"
 
 static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 {

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"

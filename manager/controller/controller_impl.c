@@ -6,11 +6,11 @@
 #include <assert.h>
 
 #include "base/clock.h"
-#include "base/limits/balancer.h"
-#include "model/swarm/schedule.h"
+#include "base/limits/network/balancer.h"
+#include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
-#include "scheduler/scheduler.h"
 #include "model/wire/frontend.h"
+#include "scheduler/scheduler.h"
 
 /* Minimum timeout for a new task that waits for an old one to exit. */
 #define OLD_TASK_WAIT_NS (60 * NS_PER_SEC)

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 struct controller_cron {
 	struct controller controller;

@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_depends.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 /* Maximum length of the description of unmet dependencies, which appears in task status. */
 #define WHY_MAX 512

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
-#include "base/limits/encryption.h"
+#include "base/limits/network/encryption.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_index.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "base/mem.h"
 
 #define STALE_NS (LIMIT_AUTOSCALE_STALE * LIMIT_AUTOSCALE_MS * NS_PER_MS)

@@ -7,8 +7,8 @@
 #pragma once
 
 #include "base/id.h"
-#include "base/limits/autoscale.h"
 #include "base/limits/ids.h"
+#include "base/limits/swarm/autoscale.h"
 #include "manager/store/idset.h"
 #include "model/value/autoscale.h"
 

@@ -4,7 +4,7 @@
 #include "manager/controller/move.h"
 
 #include "base/clock.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 
 /* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */

@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 /* Dirty objects are processed in batches: once this many accumulate, or after this delay. */
 #define REAP_COUNT 1000

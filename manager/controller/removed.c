@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/controller/controller_impl.h"
 
 /* How long a record is kept after the certificate expires, to allow for clock skew. */

@@ -21,8 +21,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/service.h"
-#include "model/swarm/mount.h"
+#include "base/limits/swarm/service.h"
+#include "model/service/mount.h"
 
 /* Polling interval for a task on a drained node that an update is about to replace. */
 #define UPDATE_LOOK_NS NS_PER_SEC

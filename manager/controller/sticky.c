@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "manager/controller/move.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"

@@ -4,7 +4,7 @@
  * The state follows from the position's tasks alone, so a new leader reaches the same result.
  * update.h defines the terms.
  */
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/controller/update.h"
 

@@ -9,8 +9,8 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "base/limits/raft.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
 

@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/table/table_packed.h"
 #include "manager/control/control_audit.h"

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "base/limits/tunnel.h"
+#include "base/limits/network/tunnel.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
 #include "model/swarm/grant.h"

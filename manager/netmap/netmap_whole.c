@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/limits/network.h"
-#include "base/limits/stream.h"
+#include "base/limits/network/network.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/netmap/netmap_impl.h"
 
 #define PART_BYTES (512u << 10) /* approximate bytes per frame */

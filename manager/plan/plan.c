@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/limits/ids.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
 

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 

@@ -16,7 +16,7 @@
 
 #include "base/file.h"
 #include "base/frame.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/table/table.h"
 #include "manager/raft/raft_disk_impl.h"

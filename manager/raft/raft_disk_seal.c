@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/frame.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/raft/raft_disk_impl.h"
 #include "manager/raft/raft_msg.h"

@@ -8,7 +8,7 @@
 
 #include <raft.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/raft/raft_msg.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/raft_size.h"

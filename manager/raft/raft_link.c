@@ -7,7 +7,7 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
 

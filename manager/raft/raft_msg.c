@@ -10,7 +10,7 @@
 
 #include "base/frame.h"
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
 

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/frame.h"
 #include "base/limits/daemon.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"

@@ -8,8 +8,8 @@
  */
 #include <string.h>
 
-#include "base/limits/raft.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"

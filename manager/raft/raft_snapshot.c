@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/frame.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"

@@ -3,7 +3,7 @@
  */
 #include "manager/raft/raft_timeout.h"
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
 unsigned raft_timeout_update(struct raft_timeout *t, unsigned configured_ms, uint64_t stall_ms,

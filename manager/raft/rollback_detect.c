@@ -11,7 +11,7 @@
 
 #include "base/file.h"
 #include "base/limits/daemon.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/world/world.h"

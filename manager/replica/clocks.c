@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
 void clocks_hear(struct clocks *c, uint64_t member, int64_t wall_ns, uint64_t mono_ms)

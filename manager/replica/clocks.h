@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 
 /* This close to the median, a manager's own clock is more precise than the others' readings. */
 #define CLOCKS_NEAR_NS 1000000000LL

@@ -15,7 +15,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/id.h"
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/controller/autoscale.h"

@@ -10,16 +10,16 @@
 #include "base/addr.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "manager/rules/service_check.h"
 #include "base/strset.h"
+#include "manager/rules/service_check.h"
 #include "model/host/health.h"
-#include "model/swarm/mount.h"
-#include "model/value/placeholder.h"
 #include "model/host/proxy.h"
-#include "model/value/seccomp_profile.h"
-#include "model/swarm/service_settings.h"
-#include "model/wire/share.h"
 #include "model/host/task_rights.h"
+#include "model/service/mount.h"
+#include "model/service/service_settings.h"
+#include "model/value/placeholder.h"
+#include "model/value/seccomp_profile.h"
+#include "model/wire/share.h"
 
 static int container_missing(struct err *e, const char *what)
 {

@@ -9,17 +9,17 @@
 
 #include "base/clock.h"
 #include "base/limits/ids.h"
-#include "base/limits/resources.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/resources.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
-#include "model/wire/frontend.h"
+#include "model/allocation/port_index.h"
+#include "model/service/schedule.h"
+#include "model/swarm/swap.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
-#include "model/swarm/port_index.h"
-#include "model/swarm/schedule.h"
-#include "model/swarm/swap.h"
+#include "model/wire/frontend.h"
 #include "scheduler/constraint.h"
 
 #define NANO_CPUS_MIN 1000000  /* 0.001 CPU */

@@ -6,11 +6,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/idset.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 #include "model/swarm/task.h"
 
 static bool rolls_back(const struct service *svc)

@@ -1,5 +1,5 @@
 /*
- * Dependencies between services (model/swarm/depends.h).
+ * Dependencies between services (model/service/depends.h).
  *
  * A service is held until its dependencies are met. This happens once per task template: at
  * creation, and for each update that changes the template. Once the template's gate is open, its

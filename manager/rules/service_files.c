@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 

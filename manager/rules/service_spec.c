@@ -15,7 +15,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 #include "scheduler/constraint.h"
 
 struct object *service_template_make(const struct service *s, int64_t now_ns)

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/service/mount.h"
 #include "model/swarm/grant.h"
-#include "model/swarm/mount.h"
 #include "model/value/placeholder.h"
 
 #define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */

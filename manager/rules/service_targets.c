@@ -3,9 +3,9 @@
  */
 #include "manager/rules/service_targets.h"
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "manager/rules/service_spec.h"
-#include "model/swarm/port_index.h"
+#include "model/allocation/port_index.h"
 #include "model/wire/frontend.h"
 
 /* Returns the port of the routing mesh that has the number of `like`, or NULL. */

@@ -11,8 +11,8 @@
 
 #include "base/crypt/crypto.h"
 #include "base/hash.h"
-#include "base/limits/service.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
 #include "manager/session/dispatcher.h"

@@ -6,7 +6,7 @@
 
 #include "base/hash_sparse.h"
 #include "base/id.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/data.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"

@@ -8,12 +8,12 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "base/limits/dispatcher.h"
+#include "base/limits/swarm/dispatcher.h"
+#include "manager/netmap/netmap.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/draining.h"
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"
-#include "manager/netmap/netmap.h"
 #include "manager/session/stall.h"
 
 /* An element of a set of strings. */

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/session/dispatcher_impl.h"

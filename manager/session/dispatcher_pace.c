@@ -6,7 +6,7 @@
  * token bucket. While it is empty, sessions wait in FIFO order and collect further changes. They
  * are all released once the changes stop, since waiting would then save nothing.
  */
-#include "base/limits/dispatcher.h"
+#include "base/limits/swarm/dispatcher.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 

@@ -5,8 +5,8 @@
  */
 #include <string.h>
 
-#include "base/limits/balancer.h"
-#include "base/limits/stream.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 

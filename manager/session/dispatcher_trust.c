@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "base/limits/ca.h"
+#include "base/limits/swarm/ca.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/services.h"

@@ -8,8 +8,8 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "base/limits/balancer.h"
-#include "base/limits/stream.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/wire/draining.h"

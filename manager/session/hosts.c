@@ -8,7 +8,7 @@
 
 #include "base/hash.h"
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/stream/stream.h"
 #include "manager/session/liveness.h"
 

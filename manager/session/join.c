@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/rules/node_cert.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "manager/rules/node_cert.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/autolock.h"
 #include "model/swarm/trust.h"

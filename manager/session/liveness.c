@@ -12,7 +12,7 @@
 #include <uthash.h>
 
 #include "base/hash_sparse.h"
-#include "base/limits/liveness.h"
+#include "base/limits/swarm/liveness.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/stall.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/rules/service_images.h"

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/service.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/session/data.h"

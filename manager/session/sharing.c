@@ -5,8 +5,8 @@
 
 #include <string.h>
 
-#include "base/limits/share.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/share.h"
+#include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher.h"

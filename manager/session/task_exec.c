@@ -10,7 +10,7 @@
 
 #include "base/id.h"
 #include "base/limits/engine.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
 

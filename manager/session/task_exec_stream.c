@@ -10,8 +10,8 @@
 #include <errno.h>
 
 #include "base/limits/daemon.h"
-#include "base/limits/service.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 #define INPUT_PIECE (64u << 10)

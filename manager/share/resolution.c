@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "base/mem.h"
 
 #define REQUEST_AGAIN_MS 500 /* requests can be lost when a session or the leader changes */

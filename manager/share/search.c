@@ -8,7 +8,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 
 /* The load of uploading one copy. A downloader splits it evenly over one to four sources. */
 #define COPY 12

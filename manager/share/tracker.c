@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "manager/share/search.h"
 
 #define GATHER_MS 100  /* wait for more holders of a digest once one is known */

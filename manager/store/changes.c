@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
 #define CHANGES_FORMAT 1

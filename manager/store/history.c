@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/limits/daemon.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 

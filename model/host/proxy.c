@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 
 static int proxy_list_read(const char *text, struct proxy_ports *ports, struct err *e)

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "model/host/container.h"
 
 #define PROXY_LABEL "shoal.publish.proxy" /* "true", "false" or "PORT,…" */

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 
 static bool is_permission(const char *s)

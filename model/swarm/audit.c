@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
 

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
-#include "base/limits/encryption.h"
+#include "base/limits/network/encryption.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/network.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/limits/ca.h"
+#include "base/limits/swarm/ca.h"
 #include "base/mem.h"
 
 #define SCHEME "https://"

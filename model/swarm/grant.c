@@ -10,8 +10,8 @@
 #include <strings.h>
 
 #include "base/addr.h"
-#include "base/limits/grant.h"
 #include "base/limits/ids.h"
+#include "base/limits/swarm/grant.h"
 #include "base/mem.h"
 #include "base/parse.h"
 #include "model/swarm/network.h"

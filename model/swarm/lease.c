@@ -7,7 +7,7 @@
 
 #include "base/id.h"
 #include "base/limits/ids.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 
 #define ALIAS_FRAMING 4 /* maximum encoding overhead per alias, in bytes */

@@ -2,8 +2,8 @@
  * Secrets and configs.
  *
  * Both are named data that tasks receive as files, and they share one struct. They differ in their
- * size limits (base/limits/secret.h) and in that the API never returns a secret's data. The data is
- * immutable, so a task always gets what its service referred to.
+ * size limits (base/limits/swarm/secret.h) and in that the API never returns a secret's data. The
+ * data is immutable, so a task always gets what its service referred to.
  *
  * Rotation therefore creates a successor with a new ID, which takes over the name. The old object
  * is then superseded: it is renamed NAME@ID, which no user can choose, and is left out of lists. It

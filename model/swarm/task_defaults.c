@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/limits/task_defaults.h"
+#include "base/limits/swarm/task_defaults.h"
 #include "base/mem.h"
 #include "model/value/log_driver.h"
 

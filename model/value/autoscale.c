@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/autoscale.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/parse.h"
 #include "model/value/exposition.h"

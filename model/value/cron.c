@@ -9,7 +9,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 
 #define MINUTE 60

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
 #define T struct ancestor

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 
 #define T struct generic_named

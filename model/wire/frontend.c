@@ -8,11 +8,11 @@
 
 #include "base/addr.h"
 #include "base/clock.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/mem.h"
 #include "base/strset.h"
-#include "model/swarm/cluster.h"
 #include "model/host/proxy.h"
+#include "model/swarm/cluster.h"
 
 /* A label whose value is one of a few words. The first is the default. */
 struct label_choice {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/addr.h"
-#include "base/limits/tunnel.h"
+#include "base/limits/network/tunnel.h"
 #include "base/mem.h"
 
 #define SEPARATORS ", "

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/balancer.h"
-#include "base/limits/network.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/firewall/nft.h"
 

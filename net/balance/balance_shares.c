@@ -1,7 +1,7 @@
 /*
  * Assigns the shares of a service's connections to its backends.
  */
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/mem.h"
 #include "net/balance/balance.h"
 

@@ -11,7 +11,7 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "net/balance/balance_script.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/netlink.h"

@@ -8,17 +8,17 @@
 
 #include <string.h>
 
-#include "base/limits/balancer.h"
-#include "base/limits/network.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/network.h"
 #include "net/balance/balance_script.h"
+#include "net/balance/mesh_link.h"
 #include "net/bridge/bridge.h"
 #include "net/bridge/conntrack.h"
 #include "net/bridge/detour.h"
-#include "net/kernel/link.h"
 #include "net/firewall/loopback6.h"
-#include "net/balance/mesh_link.h"
-#include "net/kernel/netns.h"
 #include "net/firewall/nft.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
 
 #define DNAT_PORTS "meta l4proto { tcp, udp, sctp } dnat to"
 #define TO_TARGET ": meta l4proto . th dport map @targets"

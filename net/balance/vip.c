@@ -11,8 +11,8 @@
 #include <linux/if_link.h>
 #include <string.h>
 
-#include "base/limits/balancer.h"
-#include "base/limits/network.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/network.h"
 #include "net/balance/balance_script.h"
 #include "net/kernel/netns.h"
 #include "net/overlay/segment.h"

@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "base/limits/network.h"
 #include "base/addr.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/forwarding.h"
 #include "net/kernel/host.h"
 

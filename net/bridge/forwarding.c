@@ -10,7 +10,7 @@
 #include <sys/inotify.h>
 
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "net/bridge/ruleset.h"
 #include "net/firewall/guard.h"

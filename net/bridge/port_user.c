@@ -11,9 +11,9 @@
 
 #include "base/file.h"
 #include "base/limits/daemon.h"
-#include "base/limits/network.h"
-#include "net/kernel/netns.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/sockets.h"
+#include "net/kernel/netns.h"
 
 struct search {
 	const struct net_port *port;

@@ -11,15 +11,15 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/bridge/borrow.h"
 #include "net/bridge/conntrack.h"
-#include "net/kernel/link.h"
-#include "net/firewall/loopback6.h"
-#include "net/kernel/netns.h"
 #include "net/bridge/ruleset.h"
+#include "net/firewall/loopback6.h"
 #include "net/firewall/nft.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
 #include "net/kernel/probe.h"
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};

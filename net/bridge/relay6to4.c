@@ -16,7 +16,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "base/pump.h"
 

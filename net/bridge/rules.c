@@ -5,15 +5,15 @@
 
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/borrow.h"
 #include "net/bridge/conntrack.h"
-#include "net/kernel/link.h"
-#include "net/kernel/netns.h"
-#include "net/kernel/policy.h"
 #include "net/bridge/ruleset.h"
 #include "net/firewall/hairpin.h"
 #include "net/firewall/nft.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "net/kernel/policy.h"
 
 void net_members_done(struct net_members *m)
 {

@@ -3,7 +3,7 @@
  */
 #include "net/bridge/ruleset.h"
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/detour.h"
 #include "net/firewall/guard.h"
 #include "net/firewall/nft.h"

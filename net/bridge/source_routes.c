@@ -6,8 +6,8 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "base/limits/network.h"
-#include "base/limits/publish.h"
+#include "base/limits/network/network.h"
+#include "base/limits/network/publish.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/netns.h"
 #include "net/kernel/policy.h"

@@ -9,8 +9,8 @@
 #include <sys/queue.h>
 
 #include "base/buf.h"
-#include "base/limits/dns.h"
-#include "base/limits/network.h"
+#include "base/limits/network/dns.h"
+#include "base/limits/network/network.h"
 #include "net/dns/dns_server.h"
 
 struct dns_client;

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 
 #define EMBEDDED_SERVER "127.0.0.11"
 #define HOST_FILE "/etc/resolv.conf"

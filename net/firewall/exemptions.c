@@ -8,8 +8,8 @@
 #include <sys/socket.h>
 
 #include "base/addr.h"
-#include "base/limits/drift.h"
-#include "base/limits/network.h"
+#include "base/limits/network/drift.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/kernel/link.h"
 

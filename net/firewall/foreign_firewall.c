@@ -20,11 +20,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "net/firewall/nft.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
-#include "net/firewall/nft.h"
 
 #define FIREWALL_CMD "/usr/bin/firewall-cmd"
 #define FIREWALLD_TIMEOUT_S "20" /* timeout of firewall-cmd, in seconds */

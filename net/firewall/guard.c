@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/firewall/exemptions.h"
 #include "net/firewall/foreign_firewall.h"

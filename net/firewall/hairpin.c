@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"

@@ -13,7 +13,7 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/table/table.h"
 #include "net/firewall/nft.h"
 #include "net/firewall/verdict.h"

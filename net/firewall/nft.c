@@ -24,8 +24,8 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/limits/network.h"
-#include "base/limits/nft.h"
+#include "base/limits/network/network.h"
+#include "base/limits/network/nft.h"
 #include "base/timers.h"
 #include "net/firewall/nft_process.h"
 #include "net/kernel/netlink.h"

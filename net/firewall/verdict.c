@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 
 #define DEPTH_MAX 16 /* the kernel's limit for nested jumps */

@@ -13,10 +13,10 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
-#include "net/kernel/netlink.h"
 #include "net/firewall/nft.h"
+#include "net/kernel/netlink.h"
 
 #define WATCH_ATTRS 3 /* the highest attribute type that is used */
 

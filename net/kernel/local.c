@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/table/table.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"

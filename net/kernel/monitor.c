@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/kernel/link.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/kernel/netns.h"
 
 #define NL_RECEIVE (256u << 10) /* receive buffer size in bytes */

@@ -14,11 +14,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/network.h"
-#include "net/overlay/lan_device.h"
+#include "base/limits/network/network.h"
 #include "net/firewall/hairpin.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
+#include "net/overlay/lan_device.h"
 #include "net/overlay/segment.h"
 
 #define ENDPOINT_PREFIX 7 /* characters of the ID in the host-side name */

@@ -8,8 +8,8 @@
  */
 #pragma once
 
-#include "base/limits/network.h"
 #include "base/addr.h"
+#include "base/limits/network/network.h"
 #include "net/kernel/host.h"
 #include "net/overlay/lan.h"
 

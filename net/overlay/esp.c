@@ -26,7 +26,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
 #include "base/id.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/table/table.h"
 #include "net/overlay/esp_ledger.h"
 #include "net/overlay/transit_private.h"

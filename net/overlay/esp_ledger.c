@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits/encryption.h"
+#include "base/limits/network/encryption.h"
 #include "base/mem.h"
 
 #define LEDGER_BYTES (LIMIT_ESP_LEDGER * sizeof(struct esp_made))

@@ -9,7 +9,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/kernel/link.h"
 #include "net/overlay/overlay.h"
 #include "net/overlay/segment.h"

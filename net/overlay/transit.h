@@ -11,8 +11,8 @@
 
 #include <stddef.h>
 
-#include "base/limits/encryption.h"
 #include "base/addr.h"
+#include "base/limits/network/encryption.h"
 #include "net/kernel/host.h"
 
 #define NET_KEY_LEN 32 /* bytes */

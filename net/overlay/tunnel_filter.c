@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "base/limits/network.h"
-#include "base/limits/tunnel.h"
+#include "base/limits/network/network.h"
+#include "base/limits/network/tunnel.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/netns.h"
 

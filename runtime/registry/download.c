@@ -10,7 +10,7 @@
 #include <curl/curl.h>
 
 #include "base/libcurl.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "runtime/registry/proxy.h"
 #include "runtime/registry/transport.h"
 

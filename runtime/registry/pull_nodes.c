@@ -1,7 +1,7 @@
 /*
  * Pulling a task's image from other nodes. See supply.h.
  */
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "runtime/registry/pull_impl.h"
 
 /*

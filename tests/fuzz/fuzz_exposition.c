@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "base/mem.h"
 #include "model/value/exposition.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/raft/raft_msg.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

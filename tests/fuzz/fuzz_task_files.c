@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "agent/worker/task_files.h"
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

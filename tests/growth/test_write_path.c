@@ -5,7 +5,7 @@
 
 #include <fcntl.h>
 
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "manager/audit/audit_log.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"

@@ -9,7 +9,7 @@
 #include <valgrind/callgrind.h>
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "manager/control/control.h"
 #include "manager/netmap/netmap.h"
 #include "model/swarm/grant.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/raft/raft_msg.h"
 #include "sim/sim_node.h"

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 /* Maximum delay between a scheduled time and its decision, in the absence of faults. */
 #define DECIDED_NS (5 * NS_PER_SEC)

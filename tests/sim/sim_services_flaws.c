@@ -11,7 +11,7 @@
 #include "manager/controller/update.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 static enum sim_fault flaw;
 

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 
 bool move_is_open(const struct task *t)
 {

@@ -51,6 +51,8 @@ ROOMS = {
     "model": {
         "value": [],
         "swarm": ["value"],
+        "service": ["value", "swarm"],
+        "allocation": ["value", "swarm"],
         "host": ["value", "swarm"],
         "wire": ["value", "swarm", "host"],
         "buildkit": [],

@@ -12,13 +12,13 @@
 #include "agent/container/spec/container_namespaces.h"
 #include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/log_attributes.h"
-#include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_probe.h"
 #include "base/signal.h"
 #include "model/host/health.h"
-#include "model/swarm/mount.h"
-#include "model/value/seccomp_profile.h"
 #include "model/host/task_rights.h"
+#include "model/service/mount.h"
+#include "model/value/seccomp_profile.h"
 
 #define MEMORY_MIN (6LL << 20) /* bytes; the lowest limit that Docker accepts */
 #define MEMORY_MAX (1LL << 60) /* bytes; doubling it must not overflow */

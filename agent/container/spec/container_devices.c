@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 
 static bool is_device(const struct stat *st)

@@ -14,7 +14,7 @@
 #include "agent/volume/volume_plugin.h"
 #include "base/id.h"
 #include "base/strset.h"
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 
 /* Returns the donor's request for an inherited mount, which is empty if the donor used -v. */
 static const struct mount *mount_inherited(const struct container *c,

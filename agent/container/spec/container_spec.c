@@ -20,8 +20,8 @@
 #include "agent/engine/run_dir.h"
 #include "base/path/path_pattern.h"
 #include "base/strset.h"
-#include "model/swarm/mount.h"
 #include "model/host/proxy.h"
+#include "model/service/mount.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/spec/defaults.h"
 

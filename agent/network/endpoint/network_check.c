@@ -15,7 +15,7 @@
 #include "agent/network/endpoint/network_shared.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "model/host/proxy.h"
 #include "model/value/endpoint_options.h"

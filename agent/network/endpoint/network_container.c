@@ -21,7 +21,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "model/value/endpoint_options.h"
 #include "net/bridge/borrow.h"

@@ -13,7 +13,7 @@
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/state/hostnet.h"
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/dns/resolvconf.h"
 
 struct network_files {

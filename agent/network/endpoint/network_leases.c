@@ -11,7 +11,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "model/value/sysctls.h"
 

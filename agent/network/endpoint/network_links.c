@@ -8,7 +8,7 @@
 
 #include "agent/network/endpoint/container.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/strset.h"
 
 struct container_link {

@@ -10,7 +10,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 
 /* As in Docker, links open ports only in the network "bridge". */

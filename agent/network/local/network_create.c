@@ -15,7 +15,7 @@
 #include "agent/network/state/network_store.h"
 #include "agent/network/state/sandbox.h"
 #include "base/clock.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 
 struct network_waiter {
 	network_gateway_cb *cb;

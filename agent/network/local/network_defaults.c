@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "agent/network/state/state.h"
-#include "model/swarm/ipam.h"
+#include "model/allocation/ipam.h"
 
 const struct network_config *network_config_of(struct engine *e)
 {

@@ -9,7 +9,7 @@
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
 #include "agent/network/state/hostnet.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 
 static int spec_name_check(const char *name, struct err *e)
 {

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/log.h"
 
 struct balancer *balancer_new(struct engine_network_live *net, const struct balancer_site *site)

@@ -13,7 +13,7 @@
 #include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
-#include "base/limits/encryption.h"
+#include "base/limits/network/encryption.h"
 #include "base/log.h"
 
 #define BUSY_AGAIN_MS 50 /* retry delay while another exclusive operation is pending */

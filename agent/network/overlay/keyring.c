@@ -7,8 +7,8 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/hash.h"
-#include "base/limits/balancer.h"
-#include "base/limits/encryption.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/encryption.h"
 #include "base/mem.h"
 
 struct keyring_entry {

@@ -18,7 +18,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/log.h"
 #include "net/balance/mesh.h"
 #include "net/firewall/foreign_firewall.h"

@@ -10,7 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/log.h"
 #include "net/bridge/sockets.h"
 

@@ -8,7 +8,7 @@
 #include <utlist.h>
 
 #include "base/hash.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "net/kernel/probe.h"
 
 /* A hash key, so it must not contain padding. */

@@ -20,7 +20,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/log.h"
 
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id)

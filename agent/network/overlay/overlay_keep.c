@@ -19,7 +19,7 @@
 #include "agent/network/state/network_op.h"
 #include "base/file.h"
 #include "base/frame.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 
 #define KEEP_MS 2000 /* delay between a change and the write */

@@ -9,7 +9,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
-#include "base/limits/tunnel.h"
+#include "base/limits/network/tunnel.h"
 
 unsigned overlay_mtu_asked(const struct engine_network_live *net)
 {

@@ -16,7 +16,7 @@
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "base/crypt/crypto.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 #include "net/balance/mesh.h"
 #include "net/balance/vip.h"

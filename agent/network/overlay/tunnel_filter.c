@@ -16,7 +16,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
 #include "base/crypt/crypto.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/log.h"
 
 struct tunnel_source {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/drift.h"
+#include "base/limits/network/drift.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/kernel/drift.h"

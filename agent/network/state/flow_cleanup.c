@@ -7,7 +7,7 @@
 
 #include "agent/network/state/network_op.h"
 #include "base/clock.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/log.h"
 
 #define PAUSE_FACTOR 30 /* A pause is this many times the CPU time of the pass before it. */

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/parse.h"
 
 #define MTU_MIN 68    /* RFC 791 */

@@ -7,7 +7,7 @@
 
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 
 struct path *path_new(struct trace *t, enum path_kind kind)
 {

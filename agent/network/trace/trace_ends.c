@@ -13,7 +13,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 
 const struct container *trace_container(const struct net_sandbox *sandbox)
 {

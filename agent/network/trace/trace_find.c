@@ -12,7 +12,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/trace/trace.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "model/swarm/encryption.h"
 
 #define LABEL_SERVICE_NAME "com.docker.swarm.service.name"

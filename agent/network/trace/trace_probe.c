@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent/network/trace/trace.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "net/overlay/transit.h"
 #include "net/reach.h"
 

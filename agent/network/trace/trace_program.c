@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "agent/network/trace/trace.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "model/host/proxy.h"
 #include "net/bridge/sockets.h"
 

@@ -8,7 +8,7 @@
 #include <utlist.h>
 
 #include "agent/network/trace/trace.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 
 #define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* per response */
 

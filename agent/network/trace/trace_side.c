@@ -10,7 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 
 static bool is_own_task(const struct networks *nets, const struct session_peer *task)
 {

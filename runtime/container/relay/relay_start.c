@@ -18,7 +18,7 @@
 
 #include "base/addr.h"
 #include "base/file.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "runtime/container/relay/relay.h"
 

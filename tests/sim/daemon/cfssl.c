@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "base/crypt/x509_ca.h"
-#include "base/limits/ca.h"
 #include "base/limits/crypt.h"
+#include "base/limits/swarm/ca.h"
 #include "base/mem.h"
 #include "node/external_ca.h"
 #include "node/swarm_impl.h"

@@ -10,7 +10,7 @@
 #include <utlist.h>
 
 #include "agent/worker/runner_engine.h"
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "base/mem.h"
 #include "sim/daemon/flaws.h"
 #include "sim/daemon/story.h"

@@ -8,14 +8,14 @@
 #include "agent/session/manager_probe.h"
 #include "agent/worker/worker_impl.h"
 #include "base/crypt/secret_memory.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/ca/rotate.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/stall.h"
+#include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 enum flaw flaw;

@@ -14,7 +14,7 @@
 
 #include "agent/container/spec/container_devices.h"
 #include "base/file.h"
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 
 static struct err e;
 

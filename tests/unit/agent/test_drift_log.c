@@ -4,7 +4,7 @@
 #include "unit/test.h"
 
 #include "agent/network/state/drift_log.h"
-#include "base/limits/drift.h"
+#include "base/limits/network/drift.h"
 #include "net/kernel/drift.h"
 
 /* Finds the same drift at `now`, and returns the delay until it may be repaired again. */

@@ -6,7 +6,7 @@
 #include "unit/agent/networks_rig.h"
 
 #include "agent/network/state/flow_cleanup.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 
 static void pause_begin(struct engine *e)
 {

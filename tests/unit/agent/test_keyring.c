@@ -5,7 +5,7 @@
 
 #include "agent/network/overlay/keyring.h"
 #include "base/crypt/secret_memory.h"
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "base/mem.h"
 
 enum { WIREGUARD = 1, ESP = 2 };

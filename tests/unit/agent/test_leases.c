@@ -6,7 +6,7 @@
 #include "unit/agent/networks_rig.h"
 
 #include "agent/engine/engine_lease.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 

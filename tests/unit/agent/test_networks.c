@@ -4,8 +4,8 @@
  * They cover connecting and releasing containers, name resolution, recovery after a restart or
  * crash, and invalid requests.
  */
+#include "base/limits/network/network.h"
 #include "unit/agent/networks_rig.h"
-#include "base/limits/network.h"
 
 #include <malloc.h>
 

@@ -7,8 +7,8 @@
 #include "unit/agent/networks_rig.h"
 
 #include "base/crypt/crypto.h"
-#include "base/limits/balancer.h"
-#include "base/limits/network.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/network.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 #define HOSTS 2

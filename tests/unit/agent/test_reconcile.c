@@ -6,7 +6,7 @@
  */
 #include "unit/agent/worker_rig.h"
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 
 static const struct session_assign nothing = {.complete = true, .confirmed = true};
 

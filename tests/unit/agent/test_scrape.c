@@ -12,7 +12,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/session/measure.h"
 #include "agent/session/scrape.h"
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "unit/timing.h"
 
 /* A connection to the test server, which sends its whole response once any data arrives. */

@@ -9,7 +9,7 @@
 #include <errno.h>
 
 #include "agent/worker/task_files.h"
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 
 #define KEY "aaaaaaaaaaaaaaaaaaaaaaaaa"

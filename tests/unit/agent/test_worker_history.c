@@ -3,7 +3,7 @@
  */
 #include "unit/agent/worker_rig.h"
 
-#include "base/limits/worker.h"
+#include "base/limits/swarm/worker.h"
 
 #define WHY " while no manager was reachable"
 

@@ -12,7 +12,7 @@
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/filesync/list.h"
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "unit/base/filesync_rig.h"
 
 #define STRS(...)                                                                                  \

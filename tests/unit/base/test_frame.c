@@ -6,7 +6,7 @@
 #include <errno.h>
 
 #include "base/frame.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
 static void frame_write(struct buf *b, const struct frame *f)

@@ -13,12 +13,12 @@
 #include <unistd.h>
 
 #include "base/crypt/crypto.h"
-#include "base/err.h"
-#include "base/file.h"
-#include "base/limits/autolock.h"
-#include "base/mem.h"
 #include "base/crypt/seal.h"
 #include "base/crypt/secret_memory.h"
+#include "base/err.h"
+#include "base/file.h"
+#include "base/limits/swarm/autolock.h"
+#include "base/mem.h"
 
 struct pair {
 	struct seal_key *key;

@@ -6,7 +6,7 @@
  */
 #include "unit/base/stream_rig.h"
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
 static void frames_go_both_ways_in_order(void **state)

@@ -10,7 +10,7 @@
 #include <openssl/ssl.h>
 
 #include "base/limits/crypt.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/stream_hello.h"
 #include "base/stream/stream_impl.h"
 

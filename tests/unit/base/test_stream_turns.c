@@ -7,7 +7,7 @@
 #include "unit/base/stream_rig.h"
 
 #include "base/clock.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/stream/turn.h"
 
 #define FRAMES 20

@@ -4,8 +4,8 @@
  * If the cluster issued such a certificate, the hub's `excuse` callback may admit the peer for a
  * limited time. A client may likewise accept a server whose node ID it knows.
  */
+#include "base/limits/swarm/stream.h"
 #include "unit/base/stream_rig.h"
-#include "base/limits/stream.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 

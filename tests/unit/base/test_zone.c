@@ -11,7 +11,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "unit/test.h"
 
 static const struct zone *zone(const char *name)

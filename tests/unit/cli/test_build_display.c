@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "cli/build/display.h"
 
 static struct {

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/grpc/grpc.h"
 #include "base/http/http_client_dial.h"
-#include "base/limits/build_client.h"
+#include "base/limits/build/client.h"
 #include "cli/build/solve.h"
 #include "cli/endpoint.h"
 

@@ -7,8 +7,8 @@
 #include "unit/cli/compose_rig.h"
 
 #include "base/limits/cli.h"
-#include "base/limits/service.h"
-#include "model/swarm/depends.h"
+#include "base/limits/swarm/service.h"
+#include "model/service/depends.h"
 
 #define JOB "deploy: {mode: replicated-job}"
 

@@ -11,8 +11,8 @@
 
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
-#include "base/limits/network.h"
-#include "base/limits/stream.h"
+#include "base/limits/network/network.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/session/usage.h"
 #include "model/wire/frontend.h"
 

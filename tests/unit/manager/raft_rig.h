@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "base/crypt/seal.h"
 #include "base/file.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/raft_node.h"

@@ -4,7 +4,7 @@
 #include "unit/manager/control_rig.h"
 
 #include "base/clock.h"
-#include "base/limits/audit.h"
+#include "base/limits/swarm/audit.h"
 #include "manager/audit/audit_log.h"
 #include "manager/control/control_audit.h"
 #include "manager/inventory.h"

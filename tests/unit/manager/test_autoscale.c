@@ -4,8 +4,8 @@
 #include "manager/rules/autoscale.h"
 
 #include "base/clock.h"
-#include "base/limits/autoscale.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "unit/test.h"
 

@@ -3,7 +3,7 @@
  */
 #include "unit/manager/control_rig.h"
 
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "manager/rules/service_spec.h"
 
 static void a_service_is_stored_with_its_template(void **state)

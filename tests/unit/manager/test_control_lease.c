@@ -1,8 +1,8 @@
 /*
  * Tests of CONTROL_NODE_LEASES: ownership, limits and the required feature level.
  */
+#include "base/limits/network/network.h"
 #include "unit/manager/control_rig.h"
-#include "base/limits/network.h"
 
 static int request(struct store *s, const char *node, const char *network, unsigned n)
 {

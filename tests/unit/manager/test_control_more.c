@@ -7,9 +7,9 @@
 #include "unit/manager/control_rig.h"
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/raft.h"
-#include "base/limits/resources.h"
-#include "base/limits/secret.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/resources.h"
+#include "base/limits/swarm/secret.h"
 
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_spec.h"

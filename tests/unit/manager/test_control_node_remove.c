@@ -3,7 +3,7 @@
  */
 #include "unit/manager/control_rig.h"
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 
 #define NODE "1111111111111111111111111"
 

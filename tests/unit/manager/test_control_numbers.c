@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "unit/manager/control_rig.h"
 
 static uint32_t seen(struct store *s, const char *id, uint32_t level)

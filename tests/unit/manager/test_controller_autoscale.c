@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "unit/manager/controllers.h"
 
 #define PERIOD (LIMIT_AUTOSCALE_MS * NS_PER_MS)

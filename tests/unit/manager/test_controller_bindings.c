@@ -5,7 +5,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "manager/control/control.h"
 #include "manager/rules/service_sticky.h"
 #include "model/swarm/grant.h"

@@ -6,7 +6,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 

@@ -8,7 +8,7 @@
 
 #include <malloc.h>
 
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 #define DB_HEALTHY "db:service_healthy"
 #define MIGRATED "migrate:service_completed_successfully"

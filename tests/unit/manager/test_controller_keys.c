@@ -1,8 +1,8 @@
 /*
  * Tests of the keys for encrypted overlays: rotation, retention and derivation per node pair.
  */
+#include "base/limits/network/encryption.h"
 #include "unit/manager/controllers.h"
-#include "base/limits/encryption.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 

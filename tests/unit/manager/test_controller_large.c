@@ -4,9 +4,9 @@
  */
 #include "unit/manager/controllers_large.h"
 
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "manager/controller/controller_impl.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 #define MANY (2 * CONTROLLER_LOOKS + 100)
 #define NODES 10

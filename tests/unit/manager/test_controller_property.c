@@ -13,7 +13,7 @@
 #include "unit/manager/controllers_trace.h"
 
 #include "manager/rules/service_depends.h"
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 #include "unit/seed.h"
 
 #define NODES 6

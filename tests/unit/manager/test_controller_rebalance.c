@@ -8,7 +8,7 @@
 #include "unit/manager/controllers.h"
 
 #include "base/limits/ids.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 
 static const struct service *web(const struct controllers *c)
 {

@@ -5,7 +5,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/controller/controller_impl.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)

@@ -3,8 +3,8 @@
  *
  * They cover restart conditions, delays, attempts and windows, lost nodes and task history.
  */
+#include "base/limits/swarm/service.h"
 #include "unit/manager/controllers.h"
-#include "base/limits/service.h"
 
 static struct controllers *with_service(uint64_t replicas, enum restart_condition on, int64_t delay,
 					uint64_t attempts, int64_t window)

@@ -5,7 +5,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 

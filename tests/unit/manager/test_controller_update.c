@@ -6,7 +6,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 
 static struct controllers *three_nodes(void)
 {

@@ -1,9 +1,9 @@
 /*
  * Tests of what agents are told about frontends, the routing mesh and tasks that get no traffic.
  */
+#include "base/limits/network/balancer.h"
+#include "base/limits/swarm/stream.h"
 #include "unit/manager/dispatcher_rig.h"
-#include "base/limits/balancer.h"
-#include "base/limits/stream.h"
 
 /* Commits, and waits long enough for the change to reach all agents of a small swarm. */
 static void spread(void)

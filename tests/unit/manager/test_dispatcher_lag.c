@@ -3,7 +3,7 @@
  */
 #include "unit/manager/dispatcher_rig.h"
 
-#include "base/limits/dispatcher.h"
+#include "base/limits/swarm/dispatcher.h"
 
 #define FOLLOWER 0
 #define LEADER (RIG_MANAGERS - 1)

@@ -3,7 +3,7 @@
  */
 #include "unit/manager/dispatcher_rig.h"
 
-#include "base/limits/dispatcher.h"
+#include "base/limits/swarm/dispatcher.h"
 
 static const struct task_status failure = {.state = TASK_FAILED};
 static unsigned n_tasks;

@@ -1,8 +1,8 @@
 /*
  * Tests of which network trace queries and responses the managers relay, and to whom.
  */
+#include "base/limits/network/balancer.h"
 #include "unit/manager/dispatcher_rig.h"
-#include "base/limits/balancer.h"
 
 #define NOTE(node, asker_entry, task, ...)                                    \
 	(&(struct trace_note){.to = NODE(node),                               \

@@ -3,7 +3,7 @@
  */
 #include "unit/manager/dispatcher_rig.h"
 
-#include "base/limits/ca.h"
+#include "base/limits/swarm/ca.h"
 #include "model/swarm/trust.h"
 
 #define WORKERS (LIMIT_RENEWALS + 10)

@@ -1,8 +1,8 @@
 /*
  * Tests of connection draining: when an agent is told to stop a task, with three managers.
  */
+#include "base/limits/network/balancer.h"
 #include "unit/manager/dispatcher_rig.h"
-#include "base/limits/balancer.h"
 
 #define STEPS_MS 20  /* time for a few notes between managers */
 #define AGAIN_MS 600 /* time for a query to be retried and answered */

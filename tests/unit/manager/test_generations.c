@@ -3,7 +3,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/inventory.h"
 #include "manager/revive.h"
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/limits/ids.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/session/hosts.h"
 #include "manager/session/liveness.h"

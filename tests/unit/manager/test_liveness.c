@@ -4,7 +4,7 @@
 #include "unit/manager/liveness_rig.h"
 
 /* A heartbeat from just before a node left is not reported as a sign of life. */
-#include "base/limits/liveness.h"
+#include "base/limits/swarm/liveness.h"
 
 static void test_what_has_left_is_no_news(void **state)
 {

@@ -11,7 +11,7 @@
 
 #include "base/crypt/crypto.h"
 #include "base/limits/ids.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap.h"
 

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 

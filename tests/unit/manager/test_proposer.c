@@ -8,7 +8,7 @@
 
 #include <fcntl.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 

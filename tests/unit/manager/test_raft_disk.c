@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"

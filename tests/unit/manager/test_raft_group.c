@@ -8,7 +8,7 @@
 
 #include <fcntl.h>
 
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"

@@ -10,8 +10,8 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
-#include "base/limits/raft.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/raft/raft_msg.h"

@@ -8,7 +8,7 @@
 #include <raft.h>
 
 #include "base/frame.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/raft/raft_msg.h"
 
 static struct raft_msg decode(const struct buf *b)

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "base/mem.h"
 #include "manager/share/resolution.h"
 

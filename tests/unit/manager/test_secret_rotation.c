@@ -3,7 +3,7 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/secret.h"
+#include "base/limits/swarm/secret.h"
 #include "manager/control/control.h"
 
 static struct err last;

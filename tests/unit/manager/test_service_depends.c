@@ -3,8 +3,8 @@
  */
 #include "unit/manager/control_rig.h"
 
-#include "base/limits/service.h"
-#include "model/swarm/depends.h"
+#include "base/limits/swarm/service.h"
+#include "model/service/depends.h"
 
 static int make(struct store *s, const char *name, const char *label)
 {

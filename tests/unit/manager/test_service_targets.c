@@ -5,8 +5,8 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/balancer.h"
-#include "base/limits/resources.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/swarm/resources.h"
 #include "model/wire/frontend.h"
 
 static const struct service *web(const struct controllers *c)

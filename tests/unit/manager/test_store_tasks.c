@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/store/store.h"
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/share.h"
+#include "base/limits/swarm/share.h"
 #include "manager/share/tracker.h"
 
 #define NODES_MAX 1000

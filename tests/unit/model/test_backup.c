@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/frame.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/wire/backup.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "unit/test.h"
 
 static int64_t utc(const char *text)

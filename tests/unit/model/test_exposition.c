@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/autoscale.h"
+#include "base/limits/swarm/autoscale.h"
 #include "base/mem.h"
 #include "unit/test.h"
 

@@ -6,10 +6,10 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/resources.h"
+#include "base/limits/swarm/resources.h"
 #include "base/mem.h"
-#include "model/value/generic.h"
 #include "model/host/task_rights.h"
+#include "model/value/generic.h"
 
 static struct err e;
 

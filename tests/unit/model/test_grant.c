@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/grant.h"
+#include "base/limits/swarm/grant.h"
 #include "base/mem.h"
 #include "model/swarm/grant.h"
 

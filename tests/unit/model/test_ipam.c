@@ -1,12 +1,12 @@
 /*
- * Tests of model/swarm/ipam.h: address pools up to exhaustion, and non-overlapping subnets.
+ * Tests of model/allocation/ipam.h: address pools up to exhaustion, and non-overlapping subnets.
  */
 #include "unit/test.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "model/swarm/ipam.h"
+#include "model/allocation/ipam.h"
 
 static struct net_prefix prefix(const char *text)
 {

@@ -4,7 +4,7 @@
 #include "unit/test.h"
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"

@@ -1,12 +1,12 @@
 /*
  * Tests of the shoal.cron labels: parsing and error messages.
  */
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "unit/test.h"
 

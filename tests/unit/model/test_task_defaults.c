@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/task_defaults.h"
+#include "base/limits/swarm/task_defaults.h"
 #include "base/mem.h"
 #include "model/swarm/task_defaults.h"
 

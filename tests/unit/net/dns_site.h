@@ -9,7 +9,7 @@
 #include "unit/net/world.h"
 
 #include "base/clock.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/dns/dns_server.h"
 
 #define MANY 300 /* number of addresses of the name "many" */

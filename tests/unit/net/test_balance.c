@@ -7,7 +7,7 @@
  */
 #include "unit/net/world.h"
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "net/balance/mesh.h"
 #include "net/balance/vip.h"
 

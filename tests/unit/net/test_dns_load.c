@@ -3,7 +3,7 @@
  */
 #include <sys/resource.h>
 
-#include "base/limits/dns.h"
+#include "base/limits/network/dns.h"
 #include "net/dns/dns_private.h"
 #include "unit/net/dns_site.h"
 

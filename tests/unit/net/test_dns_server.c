@@ -4,8 +4,8 @@
  * They cover local names, forwarding to fake and dead upstreams, spoofed responses, TCP and
  * truncation; test_dns_load.c has the limits. The test in a container's namespace needs root.
  */
+#include "base/limits/network/network.h"
 #include "unit/net/dns_site.h"
-#include "base/limits/network.h"
 
 static void own_names_are_answered(void **state)
 {

@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-#include "base/limits/encryption.h"
+#include "base/limits/network/encryption.h"
 #include "net/overlay/esp_ledger.h"
 
 static char folder[] = "/tmp/shoal-ledger-XXXXXX";

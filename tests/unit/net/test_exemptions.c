@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/buf.h"
-#include "base/limits/drift.h"
+#include "base/limits/network/drift.h"
 #include "base/mem.h"
 #include "net/firewall/exemptions.h"
 

@@ -8,7 +8,7 @@
 #include <signal.h>
 #include <sys/file.h>
 
-#include "base/limits/nft.h"
+#include "base/limits/network/nft.h"
 #include "base/timers.h"
 #include "net/firewall/nft.h"
 

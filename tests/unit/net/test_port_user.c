@@ -5,7 +5,7 @@
 
 #include <sys/wait.h>
 
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/publish.h"
 
 #define FILES 900 /* open descriptors in each bystander */

@@ -4,7 +4,7 @@
 #include "unit/net/world.h"
 
 #include "base/clock.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/bridge.h"
 #include "net/kernel/probe.h"
 

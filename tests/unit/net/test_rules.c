@@ -7,13 +7,13 @@
  */
 #include "unit/net/place.h"
 
-#include "base/limits/network.h"
-#include "net/firewall_diagnose.h"
-#include "net/firewall/foreign_firewall.h"
+#include "base/limits/network/network.h"
 #include "net/bridge/rules.h"
-#include "net/sweep.h"
+#include "net/firewall/foreign_firewall.h"
 #include "net/firewall/verdict.h"
 #include "net/firewall/watch.h"
+#include "net/firewall_diagnose.h"
+#include "net/sweep.h"
 
 #define OURS "1936195585" /* LINK_GROUP in decimal, as the warnings print it */
 

@@ -3,7 +3,7 @@
  */
 #include "unit/net/world.h"
 
-#include "base/limits/balancer.h"
+#include "base/limits/network/balancer.h"
 #include "net/overlay/tunnel_filter.h"
 
 static void the_largest_swarm_fits_and_is_replaced(const char *local)

@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/ca.h"
+#include "base/limits/swarm/ca.h"
 #include "node/external_ca.h"
 #include "node/swarm_impl.h"
 

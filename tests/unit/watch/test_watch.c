@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #include "api/events/watch.h"
-#include "base/limits/raft.h"
+#include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "model/swarm/secret.h"
 

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/limits/crypt.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/stream.h"
 #include "unit/whole/rig_host.h"
 
 /* ---- The agent and its fake worker ---- */

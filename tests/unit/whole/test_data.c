@@ -6,8 +6,8 @@
  */
 #include "unit/whole/rig.h"
 
-#include "base/limits/service.h"
-#include "base/limits/stream.h"
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/stream.h"
 #include "manager/session/data.h"
 #include "model/wire/data.h"
 

@@ -4,8 +4,8 @@
  * Agents are asked to measure only the tasks of autoscaled services, and their reports reach the
  * leader through any manager.
  */
+#include "base/limits/swarm/autoscale.h"
 #include "unit/whole/rig.h"
-#include "base/limits/autoscale.h"
 
 #define SCALED(name, max, n)                                                                       \
 	"{\"Name\":\"" name "\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"nginx\"}},"       \

@@ -3,8 +3,8 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/build_export.h"
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
+#include "base/limits/build/export.h"
 #include "builder/buildkit/excerpt.h"
 #include "builder/buildkit/options.h"
 #include "builder/buildkit/result.h"

@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "base/limits/buildkit.h"
+#include "base/limits/build/buildkit.h"
 #include "builder/builder.h"
 #include "builder/buildkit/buildkit.h"
 #include "builder/buildkit/event.h"

@@ -3,7 +3,7 @@
  */
 #include "unit/builder/cache/rig.h"
 
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 
 static struct cache_dir *open_with(struct cache_dir_options options)
 {

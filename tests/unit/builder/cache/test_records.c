@@ -5,7 +5,7 @@
 
 #include <sys/wait.h>
 
-#include "base/limits/build_cache.h"
+#include "base/limits/build/cache.h"
 #include "builder/cache/cache_impl.h"
 #include "runtime/image/snapshot/snapshot.h"
 

@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 #include "builder/dockerfile/words.h"
 
 #define BUDGET (1u << 20)

@@ -1,7 +1,7 @@
 /*
  * Tests of reading the untrusted index of a remote cache, in builder/export/cache_index.h.
  */
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "base/limits/image.h"
 #include "builder/export/cache_index.h"
 #include "unit/test.h"

@@ -1,7 +1,7 @@
 /*
  * Tests of the attributes of outputs and remote caches, in builder/export/options.h and export.h.
  */
-#include "base/limits/build_export.h"
+#include "base/limits/build/export.h"
 #include "builder/export/export.h"
 #include "builder/export/options.h"
 #include "builder/export/relax.h"

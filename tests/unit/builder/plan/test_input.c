@@ -3,7 +3,7 @@
  */
 #include "unit/builder/plan/planning.h"
 
-#include "base/limits/build_language.h"
+#include "base/limits/build/language.h"
 
 #define TEN_MB (10u << 20)
 

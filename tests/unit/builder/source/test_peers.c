@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "base/limits/build_source.h"
+#include "base/limits/build/source.h"
 #include "builder/source/git_command.h"
 #include "runtime/registry/download.h"
 

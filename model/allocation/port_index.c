@@ -1,7 +1,7 @@
 /*
  * A sorted array of ports. See port_index.h.
  */
-#include "model/swarm/port_index.h"
+#include "model/allocation/port_index.h"
 
 static int port_number_compare(const void *a, const void *b)
 {

@@ -4,13 +4,13 @@
  * A pool is a bitmap whose pages are allocated on first use, so a /8 costs only as much memory as
  * is used of it.
  */
-#include "model/swarm/ipam.h"
+#include "model/allocation/ipam.h"
 
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/mem.h"
-#include "model/swarm/subnet_set.h"
+#include "model/allocation/subnet_set.h"
 
 #define PAGE_BITS 4096
 #define WORD_BITS 64

@@ -1,7 +1,7 @@
 /*
  * A trie of subnets. See subnet_set.h.
  */
-#include "model/swarm/subnet_set.h"
+#include "model/allocation/subnet_set.h"
 
 #include <assert.h>
 

@@ -1,13 +1,13 @@
 /*
  * Selection and validation of the default address pools. See default_pools.h.
  */
-#include "model/swarm/default_pools.h"
+#include "model/allocation/default_pools.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 
 #define ULA_ID_BYTES 5
 

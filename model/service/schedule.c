@@ -1,13 +1,13 @@
 /*
  * Parsing and validation of the shoal.cron labels. See schedule.h.
  */
-#include "model/swarm/schedule.h"
+#include "model/service/schedule.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 
 #define ZONE SCHEDULE_LABEL ".timezone"

@@ -3,7 +3,7 @@
  *
  * The rules and most messages follow moby's volume/mounts and volume/local.
  */
-#include "model/swarm/mount.h"
+#include "model/service/mount.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,13 +1,13 @@
 /*
  * Parsing of the shoal.depends_on label. See depends.h.
  */
-#include "model/swarm/depends.h"
+#include "model/service/depends.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/limits/ids.h"
-#include "base/limits/service.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 
 static const char *const conditions[] = {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/addr.h"
-#include "base/limits/network.h"
+#include "base/limits/network/network.h"
 #include "model/swarm/cluster.h"
 
 /* The pools of one address family. */

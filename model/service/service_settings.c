@@ -1,7 +1,7 @@
 /*
  * The table of scalar service settings, and their validation. See service_settings.h.
  */
-#include "model/swarm/service_settings.h"
+#include "model/service/service_settings.h"
 
 #include <inttypes.h>
 #include <string.h>
