@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/network.h"
-#include "model/value/placeholder.h"
 #include "model/value/volume_driver.h"
 #include "model/host/task_rights.h"
 #include "model/swarm/swap.h"
@@ -22,70 +21,19 @@ struct expansion {
 	const struct task *task;
 	const struct template *template;
 	const struct task_node *node;
+	struct placeholders values;
 };
 
-/* Formats the labels as Go prints a map. */
-static int labels_text(const struct strmap *labels, struct buf *ret)
+struct placeholders task_placeholders(const struct task *t, const struct template *tpl,
+				      const struct task_node *node)
 {
-	buf_adds(ret, "map[");
-	for (size_t i = 0; i < labels->n; i++)
-		buf_addf(ret, "%s%s:%s", i ? " " : "", labels->v[i].key, labels->v[i].value);
-	return buf_addc(ret, ']');
-}
+	struct placeholders p = placeholders_of_task(t, tpl);
 
-static int name_expand(const void *arg, const char *name, size_t n, struct buf *ret)
-{
-	const struct expansion *x = arg;
-	auto_free char *key = xstrndup(name, n);
-	auto_free char *task = NULL;
-	const char *value = NULL, *label;
-
-	if (strcmp(key, ".Service.ID") == 0)
-		value = x->task->service;
-	else if (strcmp(key, ".Service.Name") == 0)
-		value = x->template->service_name;
-	else if (strcmp(key, ".Service.Labels") == 0)
-		return labels_text(&x->template->service_labels, ret);
-	else if ((label = placeholder_label(key)))
-		value = strmap_get(&x->template->service_labels, label);
-	else if (strcmp(key, ".Node.ID") == 0)
-		value = x->node->id;
-	else if (strcmp(key, ".Node.Hostname") == 0)
-		value = x->node->hostname;
-	else if (strcmp(key, ".Node.Platform.OS") == 0)
-		value = x->node->os;
-	else if (strcmp(key, ".Node.Platform.Architecture") == 0)
-		value = x->node->architecture;
-	else if (strcmp(key, ".Task.ID") == 0)
-		value = x->task->o.id;
-	else if (strcmp(key, ".Task.Name") == 0)
-		value = task = task_container_name(x->template->service_name, x->task);
-	else if (strcmp(key, ".Task.Slot") == 0)
-		return buf_addf(ret, "%" PRIu64, x->task->slot);
-	else
-		return -EINVAL;
-	return buf_adds(ret, str_or_empty(value));
-}
-
-int task_template_value(const char *name, size_t n, const struct task *t,
-			const struct template *tpl, const struct task_node *node, struct buf *ret)
-{
-	struct expansion x = {t, tpl, node};
-
-	return name_expand(&x, name, n, ret);
-}
-
-static int task_text_expand(const struct expansion *x, const char *text, char **ret, struct err *e)
-{
-	return placeholders_expand(text, name_expand, x, ret, e);
-}
-
-int task_template_expand(const char *text, const struct task *t, const struct template *tpl,
-			 const struct task_node *node, char **ret, struct err *e)
-{
-	struct expansion x = {t, tpl, node};
-
-	return task_text_expand(&x, text, ret, e);
+	p.node_id = str_or_empty(node->id);
+	p.hostname = node->hostname;
+	p.os = node->os;
+	p.architecture = node->architecture;
+	return p;
 }
 
 static void strings_take(struct strs *dst, const struct strs *src)
@@ -111,14 +59,14 @@ static int task_config_fill(const struct expansion *x, struct container_config *
 	for (size_t i = 0; rc == 0 && i < s->env.n; i++) {
 		auto_free char *text = NULL;
 
-		rc = task_text_expand(x, s->env.v[i], &text, e);
+		rc = placeholders_expand(s->env.v[i], &x->values, &text, e);
 		if (rc == 0)
 			strs_add(&c->env, text);
 	}
 	if (rc == 0)
 		generics_env(&x->task->generic, &c->env);
 	if (rc == 0 && s->hostname)
-		rc = task_text_expand(x, s->hostname, &c->hostname, e);
+		rc = placeholders_expand(s->hostname, &x->values, &c->hostname, e);
 	c->stop_timeout = xcalloc(1, sizeof *c->stop_timeout);
 	*c->stop_timeout = stop_grace_of(s) / NS_PER_SECOND;
 	return rc;
@@ -189,7 +137,7 @@ static int values_expand(const struct expansion *x, struct strmap *values, bool 
 {
 	LIST_EACH (entry, values) {
 		auto_free char *text = NULL;
-		int rc = task_text_expand(x, entry->value, &text, strict ? e : NULL);
+		int rc = placeholders_expand(entry->value, &x->values, &text, strict ? e : NULL);
 
 		if (rc == 0)
 			str_set(&entry->value, text);
@@ -204,7 +152,7 @@ static int mount_expand(const struct expansion *x, struct mount *m, struct err *
 	struct driver *driver = m->volume ? m->volume->driver : NULL;
 	bool plugin = driver && volume_driver_is_plugin(driver->name);
 	auto_free char *source = NULL;
-	int rc = m->source ? task_text_expand(x, m->source, &source, e) : 0;
+	int rc = m->source ? placeholders_expand(m->source, &x->values, &source, e) : 0;
 
 	if (rc < 0)
 		return rc;
@@ -365,7 +313,7 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e)
 {
-	struct expansion x = {t, tpl, node};
+	struct expansion x = {t, tpl, node, task_placeholders(t, tpl, node)};
 	int rc;
 
 	if (!tpl->spec.container)

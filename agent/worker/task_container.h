@@ -4,6 +4,7 @@
 #pragma once
 
 #include "model/host/container.h"
+#include "model/service/placeholder.h"
 #include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
@@ -31,12 +32,6 @@ int task_permit_check(const struct template *tpl, const struct task_permit *perm
  */
 int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e);
-/*
- * Appends the value of a placeholder such as ".Service.ID". Returns -EINVAL for an unknown name, or
- * -EMSGSIZE if the buffer is full.
- */
-int task_template_value(const char *name, size_t n, const struct task *t,
-			const struct template *tpl, const struct task_node *node, struct buf *ret);
-/* Expands the placeholders in `text` (see placeholders_check()). The caller frees `*ret`. */
-int task_template_expand(const char *text, const struct task *t, const struct template *tpl,
-			 const struct task_node *node, char **ret, struct err *e);
+/* Returns the values of the task's placeholders on this node. They point into the arguments. */
+struct placeholders task_placeholders(const struct task *t, const struct template *tpl,
+				      const struct task_node *node);

@@ -12,12 +12,11 @@
 #include "base/limits/swarm/secret.h"
 #include "base/mem.h"
 #include "base/template/template.h"
-#include "model/value/placeholder.h"
+#include "model/service/placeholder.h"
 
 struct making {
-	const struct task *task;
 	const struct template *tpl;
-	const struct task_node *node;
+	struct placeholders values;
 	const struct vault *vault;
 };
 
@@ -71,7 +70,7 @@ static int call_env(const void *arg, const char *key, struct buf *out, struct er
 	const struct making *m = arg;
 	const char *text = files_env_value(m, key);
 	auto_free char *value = NULL;
-	int rc = task_template_expand(text, m->task, m->tpl, m->node, &value, e);
+	int rc = placeholders_expand(text, &m->values, &value, e);
 
 	if (rc == 0)
 		rc = buf_adds(out, value);
@@ -104,11 +103,11 @@ static int call_config(const void *arg, const char *name, struct buf *out, struc
 	return call_file(arg, false, name, out, e);
 }
 
-static int files_field(const void *arg, const char *name, size_t n, struct buf *out)
+static int files_field(const void *arg, const char *name, struct buf *out)
 {
 	const struct making *m = arg;
 
-	return task_template_value(name, n, m->task, m->tpl, m->node, out);
+	return placeholder_value(&m->values, name, out);
 }
 
 /* Expands the item into `out`, which is preallocated so that it never moves. */
@@ -179,7 +178,7 @@ static int file_add(const struct making *m, enum object_kind kind, const char *i
 int task_files_make(const struct task *t, const struct template *tpl, const struct task_node *node,
 		    const struct vault *vault, struct engine_files **ret, struct err *e)
 {
-	struct making m = {t, tpl, node, vault};
+	struct making m = {tpl, task_placeholders(t, tpl, node), vault};
 	const struct container_spec *c = tpl->spec.container;
 	struct engine_files *files;
 	int rc = 0;

@@ -412,6 +412,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	const struct container_spec *spec = tpl->spec.container;
 	auto_free char *platform = image_pin_platform(node->os, node->architecture);
 	const struct image_pin *pin = image_pins_find(&tpl->images, platform);
+	const struct placeholders values = task_placeholders(t, tpl, node);
 	struct task_image *i = xcalloc(1, sizeof *i);
 
 	i->engine = e;
@@ -426,7 +427,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 		auto_free char *source = NULL;
 
 		if (strcmp(str_or_empty(m->type), "image") == 0 && m->source &&
-		    task_template_expand(m->source, t, tpl, node, &source, &i->err) == 0)
+		    placeholders_expand(m->source, &values, &source, &i->err) == 0)
 			strs_add(&i->mounted, source);
 	}
 	engine_hold(e);

@@ -475,7 +475,7 @@ static int placeholder_run(struct run *r, const struct tpl_node *n)
 		rc = n->function->call(scope->arg, n->text, r->ret, r->e);
 		return rc < 0 ? rc : steps_take(r, (size_t)rc);
 	}
-	rc = scope->field(scope->arg, n->text, strlen(n->text), r->ret);
+	rc = scope->field(scope->arg, n->text, r->ret);
 	return rc == -EINVAL ? tpl_unknown(scope, n->text, r->e) : 0;
 }
 
@@ -502,6 +502,14 @@ static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t 
 	return rc;
 }
 
+static bool has_range(const struct tpl_nodes *nodes)
+{
+	LIST_EACH (n, &nodes->list)
+		if (n->kind == TPL_RANGE || has_range(&n->body) || has_range(&n->otherwise))
+			return true;
+	return false;
+}
+
 int template_execute(const char *text, const json_t *value, const struct template_options *options,
 		     struct buf *ret, struct err *e)
 {
@@ -513,6 +521,8 @@ int template_execute(const char *text, const json_t *value, const struct templat
 	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
 	int rc = tpl_parse(text, true, &nodes, e);
 
+	if (rc == 0 && options->no_range && has_range(&nodes))
+		rc = err_set(e, -EINVAL, "range is not supported");
 	if (rc == 0)
 		rc = nodes_run(&r, &nodes, value);
 	free(r.variables.v);

@@ -21,6 +21,8 @@
 struct template_options {
 	/* The value holds column titles, which functions such as `upper` leave unchanged. */
 	bool header;
+	/* Refuses {{range}}, because nested loops could keep an event loop busy for seconds. */
+	bool no_range;
 	/*
 	 * Supplies a field that the API omits when it is empty: a new reference to its zero value,
 	 * and the text to print if that is null. Returns false for an unknown name. May be NULL.
@@ -49,7 +51,7 @@ struct template_function {
 /* The names that placeholders may use. */
 struct template_scope {
 	/* Appends the value of a field such as ".Task.Slot". Returns -EINVAL if it is unknown. */
-	int (*field)(const void *arg, const char *name, size_t n, struct buf *ret);
+	int (*field)(const void *arg, const char *name, struct buf *ret);
 	const char *map; /* a field for which {{index MAP "KEY"}} means {{MAP.KEY}}, or NULL */
 	const struct template_function *functions; /* ends with a NULL name; may be NULL */
 	const char *names; /* the valid names, for error messages: ".Node or .Task" */

@@ -44,7 +44,7 @@ static int field_bind(struct binding *b, struct tpl_term *t, const char *name)
 {
 	size_t from = b->values.len;
 
-	if (b->scope->field(b->scope->arg, name, strlen(name), &b->values) == -EINVAL)
+	if (b->scope->field(b->scope->arg, name, &b->values) == -EINVAL)
 		return tpl_unknown(b->scope, *name ? name : ".", b->e);
 	if (buf_status(&b->values) < 0)
 		return err_set(b->e, -EMSGSIZE, "the template's values are too large");

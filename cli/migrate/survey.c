@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "base/template/template.h"
 #include "cli/context.h"
 #include "cli/headers.h"
 #include "cli/migrate/helper.h"
@@ -238,32 +239,38 @@ static int peers_find(struct migration *m, struct err *e)
 
 /* ---- Volumes ---- */
 
+struct volume_owner {
+	const struct move *move;
+	const struct host *host;
+};
+
+/* Appends a pattern for a placeholder whose value does not change with the migration. */
+static int pattern_field(const void *arg, const char *name, struct buf *ret)
+{
+	const struct volume_owner *o = arg;
+	const struct host *h = o->host;
+
+	if (strcmp(name, ".Task.Slot") == 0 && doc_at(o->move->spec, "Mode.Replicated"))
+		return buf_adds(ret, "+([0-9])");
+	if (strcmp(name, ".Service.Name") == 0)
+		return buf_adds(ret, o->move->name);
+	if (strcmp(name, ".Node.Hostname") == 0 &&
+	    (!h->peer || strcmp(h->name, h->peer->name) == 0))
+		return buf_adds(ret, h->name);
+	return -EINVAL;
+}
+
 /* Returns a pattern for the names that the template `source` yields on `h`, or NULL. */
 static char *volume_pattern(const struct move *v, const struct host *h, const char *source)
 {
+	const struct template_scope scope = {
+		.field = pattern_field, .names = "", .arg = &(struct volume_owner){v, h}};
 	auto_buf pattern = BUF_INIT(LIMIT_JSON_BODY);
-	const char *open;
+	struct err e = ERR_INIT;
 
-	while ((open = strstr(source, "{{"))) {
-		const char *field = open + 2 + strspn(open + 2, " "), *close = strstr(open, "}}");
-		auto_free char *name = xstrndup(field, strcspn(field, " }"));
-
-		if (!close)
-			return NULL;
-		(void)buf_add(&pattern, source, (size_t)(open - source));
-		if (strcmp(name, ".Task.Slot") == 0 && doc_at(v->spec, "Mode.Replicated"))
-			(void)buf_adds(&pattern, "+([0-9])");
-		else if (strcmp(name, ".Service.Name") == 0)
-			(void)buf_adds(&pattern, v->name);
-		else if (strcmp(name, ".Node.Hostname") == 0 &&
-			 (!h->peer || strcmp(h->name, h->peer->name) == 0))
-			(void)buf_adds(&pattern, h->name);
-		else
-			return NULL;
-		source = close + 2;
-	}
-	(void)buf_adds(&pattern, source);
-	return buf_take(&pattern);
+	return template_expand(source, strlen(source), &scope, &pattern, &e) < 0
+		       ? NULL
+		       : buf_take(&pattern);
 }
 
 bool mount_is_local_volume(const json_t *mount)

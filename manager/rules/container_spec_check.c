@@ -17,7 +17,7 @@
 #include "model/host/task_rights.h"
 #include "model/service/mount.h"
 #include "model/service/service_settings.h"
-#include "model/value/placeholder.h"
+#include "model/service/placeholder.h"
 #include "model/value/seccomp_profile.h"
 #include "model/wire/share.h"
 

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
-#include "model/value/placeholder.h"
+#include "model/service/placeholder.h"
 
 #define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */
 
@@ -105,38 +105,14 @@ enum volumes_state node_volumes_state(const struct store *s, const char *node,
 	return has && sticky_digests_meet(volumes, &has->names) ? VOLUMES_PRESENT : VOLUMES_ABSENT;
 }
 
-struct slot_names {
-	const struct service *svc;
-	const struct node *node;
-	uint64_t slot;
-};
-
-/* Expands the placeholders that are the same for every task of a slot, and fails for others. */
-static int slot_placeholder(const void *arg, const char *name, size_t n, struct buf *ret)
-{
-	const struct slot_names *x = arg;
-	auto_free char *key = xstrndup(name, n);
-	const char *label = placeholder_label(key);
-
-	if (strcmp(key, ".Task.Slot") == 0)
-		return buf_addf(ret, "%" PRIu64, x->slot);
-	if (strcmp(key, ".Service.Name") == 0)
-		return buf_adds(ret, x->svc->spec.name);
-	if (label)
-		return buf_adds(ret, str_or_empty(strmap_get(&x->svc->spec.labels, label)));
-	if (x->node && strcmp(key, ".Node.ID") == 0)
-		return buf_adds(ret, x->node->o.id);
-	if (x->node && strcmp(key, ".Node.Hostname") == 0)
-		return buf_adds(ret, str_or_empty(x->node->description.hostname));
-	return -EINVAL;
-}
-
 struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
 				  const char *node)
 {
-	const struct slot_names names = {svc, store_node(s, node), slot};
+	struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
 	struct bytes ret = {0};
 
+	placeholders_set_node(&values, store_node(s, node));
 	if (!svc->spec.task.container)
 		return ret;
 	LIST_EACH (m, &svc->spec.task.container->mounts) {
@@ -145,7 +121,7 @@ struct bytes service_slot_volumes(const struct store *s, const struct service *s
 		if (!mount_is_local_volume(m))
 			continue;
 		if (ret.n == (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN ||
-		    placeholders_expand(m->source, slot_placeholder, &names, &name, NULL) < 0 ||
+		    placeholders_expand(m->source, &values, &name, NULL) < 0 ||
 		    !sticky_volume_is_reported(name)) {
 			free(ret.p);
 			return (struct bytes){0};

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/signal.h"
-#include "model/value/placeholder.h"
+#include "model/service/placeholder.h"
 
 static int check_hostname(const struct container_spec *s, struct err *e)
 {

@@ -85,15 +85,6 @@ static json_t *tag_fields(const struct container *c)
 	return ret;
 }
 
-/* Nested loops could keep the event loop busy for seconds. */
-static bool tag_has_loop(const char *text)
-{
-	for (const char *p = text; (p = strstr(p, "{{")); p++)
-		if (strncmp(p + 2 + strspn(p + 2, "- \t\r\n"), "range", strlen("range")) == 0)
-			return true;
-	return false;
-}
-
 int log_tag_make(const struct container *c, char **ret, struct err *e)
 {
 	const char *text = strmap_get(&c->host.log.config, "tag");
@@ -106,9 +97,8 @@ int log_tag_make(const struct container *c, char **ret, struct err *e)
 	if (!str_is_set(text))
 		return 0;
 	fields = tag_fields(c);
-	rc = tag_has_loop(text)
-		     ? err_set(&why, -EINVAL, "range is not supported")
-		     : template_execute(text, fields, &(struct template_options){0}, &tag, &why);
+	rc = template_execute(text, fields, &(struct template_options){.no_range = true}, &tag,
+			      &why);
 	json_decref(fields);
 	if (rc < 0)
 		return err_set(

@@ -8,11 +8,11 @@
 #include "base/template/template.h"
 
 /* Expands ".A" and every key of ".M" to its own name. */
-static int field(const void *arg, const char *name, size_t n, struct buf *ret)
+static int field(const void *arg, const char *name, struct buf *ret)
 {
 	if (strcmp(name, ".A") != 0 && strncmp(name, ".M.", 3) != 0)
 		return -EINVAL;
-	return buf_addf(ret, "<%.*s>", (int)n, name);
+	return buf_addf(ret, "<%s>", name);
 }
 
 static int call_echo(const void *arg, const char *argument, struct buf *ret, struct err *e)

@@ -8,7 +8,7 @@
 
 #include "base/limits/template.h"
 #include "base/mem.h"
-#include "model/value/placeholder.h"
+#include "model/service/placeholder.h"
 
 static void test_placeholders(void **state)
 {
@@ -29,33 +29,44 @@ static void test_placeholders(void **state)
 		assert_int_equal(placeholders_check(bad[i], &e), -EINVAL);
 }
 
-static int too_much(const void *arg, const char *name, size_t n, struct buf *ret)
+static struct strmap labels;
+static const struct placeholders slot_two = {
+	.service_name = "web", .service_labels = &labels, .slot = 2, .node_id = ""};
+
+static void expansion_is_too_long(const char *text)
 {
-	(void)arg;
-	(void)name;
-	(void)n;
-	for (size_t i = 0; i <= LIMIT_PLACEHOLDER_GROWTH / 1024; i++)
-		(void)buf_addf(ret, "%1024d", 1);
-	return 0;
+	auto_free char *name = xasprintf("%*d", LIMIT_PLACEHOLDER_GROWTH + 1024, 1), *out = NULL;
+	const struct placeholders values = {.service_name = name, .service_labels = &labels};
+	struct err e = ERR_INIT;
+
+	assert_int_equal(placeholders_expand(text, &values, &out, &e), -EINVAL);
+	assert_non_null(strstr(e.msg, "too long"));
+}
+
+/* A manager predicts a slot's volumes without a task, and must not guess the task's names. */
+static void test_names_need_their_task_or_node(void **state)
+{
+	struct placeholders values = slot_two;
+	auto_free char *out = NULL;
+	struct err e = ERR_INIT;
+
+	values.node_id = NULL;
+	assert_int_equal(placeholders_expand("{{.Task.ID}}", &values, &out, &e), -EINVAL);
+	assert_int_equal(placeholders_expand("{{.Service.ID}}", &values, &out, &e), -EINVAL);
+	assert_int_equal(placeholders_expand("{{.Node.Hostname}}", &values, &out, &e), -EINVAL);
+	assert_ok(placeholders_expand("{{.Service.Name}}-{{.Task.Slot}}", &values, &out, &e), &e);
+	assert_string_equal(out, "web-2");
 }
 
 /* The text may have any length, but expansion may lengthen it by at most 64 KiB. */
 static void test_long_texts(void **state)
 {
-	auto_free char *text = xcalloc(1, 200001), *out = NULL;
+	auto_free char *text = xcalloc(1, 200001);
 	struct err e = ERR_INIT;
 
 	memset(text, 'x', 200000);
 	assert_ok(placeholders_check(text, &e), &e);
-	assert_int_equal(placeholders_expand("{{.Task.ID}}", too_much, NULL, &out, &e), -EINVAL);
-	assert_non_null(strstr(e.msg, "too long"));
-}
-
-static int slot_two(const void *arg, const char *name, size_t n, struct buf *ret)
-{
-	return buf_adds(ret, strcmp(name, ".Task.Slot") == 0 ? "2"
-			     : placeholder_label(name)       ? name
-							     : "");
+	expansion_is_too_long("{{.Service.Name}}");
 }
 
 static void test_conditions(void **state)
@@ -67,7 +78,7 @@ static void test_conditions(void **state)
 		 "2"},
 		{"a\\n {{- if and (ne .Task.Slot \"1\") (not .Node.ID) -}} b{{end}}", "a\\nb"},
 		{"{{if index .Service.Labels \"a-b\"}}{{index .Service.Labels \"a-b\"}}{{end}}",
-		 ".Service.Labels.a-b"},
+		 "c"},
 	};
 	static const char *const bad[] = {
 		"{{if .Task.Slot}}",
@@ -85,17 +96,17 @@ static void test_conditions(void **state)
 	struct err e = ERR_INIT;
 	char *out = NULL;
 
+	strmap_set(&labels, "a-b", "c");
 	for (size_t i = 0; i < ARRAY_LEN(good); i++) {
 		assert_ok(placeholders_check(good[i][0], &e), &e);
-		assert_ok(placeholders_expand(good[i][0], slot_two, NULL, &out, &e), &e);
+		assert_ok(placeholders_expand(good[i][0], &slot_two, &out, &e), &e);
 		assert_string_equal(out, good[i][1]);
 		free(out);
 	}
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
 		assert_int_equal(placeholders_check(bad[i], &e), -EINVAL);
-	assert_int_equal(placeholders_expand("{{if .Task.ID}}{{end}}", too_much, NULL, &out, &e),
-			 -EINVAL);
-	assert_non_null(strstr(e.msg, "too long"));
+	expansion_is_too_long("{{if .Service.Name}}{{end}}");
+	strmap_done(&labels);
 }
 
 int main(void)
@@ -104,6 +115,7 @@ int main(void)
 		cmocka_unit_test(test_placeholders),
 		cmocka_unit_test(test_long_texts),
 		cmocka_unit_test(test_conditions),
+		cmocka_unit_test(test_names_need_their_task_or_node),
 	};
 
 	return RUN_TESTS(tests);
