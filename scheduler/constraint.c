@@ -31,7 +31,7 @@ static char *trimmed(const char *p, const char *end)
 	return xstrndup(p, (size_t)(end - p));
 }
 
-static bool key_is_sound(const char *s)
+static bool key_is_valid(const char *s)
 {
 	if (!isalpha((unsigned char)s[0]) && s[0] != '_')
 		return false;
@@ -41,7 +41,7 @@ static bool key_is_sound(const char *s)
 	return s[1] != '\0';
 }
 
-static bool value_is_sound(const char *s)
+static bool value_is_valid(const char *s)
 {
 	for (const char *p = s; *p; p++)
 		if (!isalnum((unsigned char)*p) && !isspace((unsigned char)*p) &&
@@ -89,10 +89,10 @@ static int constraint_parse(const char *text, struct constraint *ret, struct err
 	key = trimmed(text, op);
 	ret->value = trimmed(op + 2, op + strlen(op));
 	ret->negate = op == not ;
-	if (!key_is_sound(key))
+	if (!key_is_valid(key))
 		return err_set(e, -EINVAL, "constraint \"%.200s\": key '%.100s' is invalid", text,
 			       key);
-	if (!value_is_sound(ret->value))
+	if (!value_is_valid(ret->value))
 		return err_set(e, -EINVAL, "constraint \"%.200s\": value '%.100s' is invalid", text,
 			       ret->value);
 	key_read(key, ret);
@@ -104,7 +104,7 @@ static int constraint_parse(const char *text, struct constraint *ret, struct err
 int spread_key_parse(const char *text, struct constraint *ret, struct err *e)
 {
 	*ret = (struct constraint){0};
-	if (text && key_is_sound(text))
+	if (text && key_is_valid(text))
 		key_read(text, ret);
 	if (ret->key != CONSTRAINT_UNKNOWN && ret->key != CONSTRAINT_IP)
 		return 0;

@@ -18,7 +18,7 @@ struct gain {
 	const struct sched_node *from, *to;
 };
 
-static bool may_be_left(const struct node *n)
+static bool node_may_be_source(const struct node *n)
 {
 	return n && n->status.state == NODE_READY && n->spec.availability != AVAILABILITY_DRAIN;
 }
@@ -98,7 +98,7 @@ bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t
 	gains = xcalloc(max, sizeof *gains);
 	placing_init(s, g, sched_hash(g->service), now_ns, &p);
 	for (size_t i = 0; i < service->cap_counts; i++)
-		if (service->counts[i].node && may_be_left(service->counts[i].node->n) &&
+		if (service->counts[i].node && node_may_be_source(service->counts[i].node->n) &&
 		    node_gain(&p, service->counts[i].node, &gains[n]))
 			n++;
 	qsort(gains, n, sizeof *gains, by_gain);

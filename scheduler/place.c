@@ -108,7 +108,7 @@ static void leaves_find(const struct scheduler *s, struct placing *p)
 		p->leaves[i] = spread_leaf(&p->tree, node->n, p->same[i]);
 		if (sched_filter_node(&p->needs, node, p->same[i]) == FILTER_NONE &&
 		    !(p->no_failing && p->failing[i]))
-			spread_room(p->leaves[i]);
+			spread_count_eligible(p->leaves[i]);
 		else
 			p->leaves[i] = NULL;
 	}
@@ -139,7 +139,7 @@ void placing_init(struct scheduler *s, const struct sched_group *g, uint64_t see
 	listed = p->tasks ? sched_shortlist(s, p, p->tasks, seed, now_ns) : 0;
 	if (listed) {
 		p->shortlisted = true;
-		p->tree.root.n = p->tree.root.room = listed;
+		p->tree.root.n = p->tree.root.eligible = listed;
 		spread_layout(&p->tree, p->heap);
 	} else {
 		history_fill(s, g, now_ns, p);
@@ -209,7 +209,7 @@ static const char *heap_take(struct scheduler *s, const struct sched_group *g, s
 
 	placed_note(s, g, &p->needs, node);
 	placed = &s->placed[s->n_placed - 1];
-	placed->why.fitting = p->tree.root.room;
+	placed->why.fitting = p->tree.root.eligible;
 	placed->why.same = top->same;
 	placed->why.total = top->total;
 	placed->why.failing = top->failing;

@@ -65,10 +65,10 @@ struct spread_branch *spread_leaf(struct spread_tree *t, const struct node *n, u
 	return b;
 }
 
-void spread_room(struct spread_branch *leaf)
+void spread_count_eligible(struct spread_branch *leaf)
 {
 	for (struct spread_branch *b = leaf; b; b = b->parent)
-		b->room++;
+		b->eligible++;
 }
 
 static void layout(struct spread_branch *b, struct sched_rank *heap)
@@ -76,7 +76,7 @@ static void layout(struct spread_branch *b, struct sched_rank *heap)
 	b->heap = heap;
 	for (struct spread_branch *child = b->children; child; child = child->hh.next) {
 		layout(child, heap);
-		heap += child->room;
+		heap += child->eligible;
 	}
 }
 
@@ -117,7 +117,7 @@ struct spread_branch *spread_least(struct spread_branch *b)
 	struct spread_branch *best = NULL;
 
 	for (struct spread_branch *child = b->children; child; child = child->hh.next)
-		if (child->room && (!best || is_better(child, best)))
+		if (child->eligible && (!best || is_better(child, best)))
 			best = child;
 	return best;
 }
@@ -133,7 +133,7 @@ struct spread_branch *spread_best_below(struct spread_branch *b)
 
 struct spread_branch *spread_best(struct spread_tree *t)
 {
-	return t->root.room ? spread_best_below(&t->root) : NULL;
+	return t->root.eligible ? spread_best_below(&t->root) : NULL;
 }
 
 void spread_took(struct spread_branch *leaf, bool fits)
@@ -144,6 +144,6 @@ void spread_took(struct spread_branch *leaf, bool fits)
 		sched_heap_sink(leaf->heap, leaf->n, 0);
 	for (struct spread_branch *b = leaf; b; b = b->parent) {
 		b->tasks++;
-		b->room -= !fits;
+		b->eligible -= !fits;
 	}
 }

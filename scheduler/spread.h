@@ -14,8 +14,8 @@
 struct spread_branch {
 	char *value;
 	uint64_t tie;
-	uint64_t tasks; /* the service's tasks on all nodes below, eligible or not */
-	size_t room;    /* number of eligible nodes below */
+	uint64_t tasks;  /* the service's tasks on all nodes below, eligible or not */
+	size_t eligible; /* number of eligible nodes below */
 	struct spread_branch *parent;
 	struct spread_branch *children; /* hashed by value */
 	struct sched_rank *heap;        /* leaves only: a heap with `n` entries */
@@ -37,7 +37,7 @@ void spread_done(struct spread_tree *t);
  */
 struct spread_branch *spread_leaf(struct spread_tree *t, const struct node *n, uint64_t tasks);
 /* Counts one more eligible node in the leaf. */
-void spread_room(struct spread_branch *leaf);
+void spread_count_eligible(struct spread_branch *leaf);
 /* Gives each leaf its slice of `heap`, which must have space for all eligible nodes. */
 void spread_layout(struct spread_tree *t, struct sched_rank *heap);
 /* Adds an eligible node to its leaf, after spread_layout(). */

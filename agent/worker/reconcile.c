@@ -126,8 +126,9 @@ void worker_orphans_add(struct worker *w)
 }
 
 /*
- * An orphan or a doubted task may be one that a lagging manager does not have yet. Managers of
- * earlier releases do not confirm that they are up to date, so they get some time to catch up.
+ * An orphan or a task without a known position may be one that a lagging manager does not have yet.
+ * Managers of earlier releases do not confirm that they are up to date, so they get some time to
+ * catch up.
  */
 void worker_orphans_check(struct worker *w)
 {
@@ -136,7 +137,7 @@ void worker_orphans_check(struct worker *w)
 	if (!w->assigned || (!w->confirmed && uv_now(w->config.loop) < w->hold_ms))
 		return;
 	HASH_ITER (hh, w->works, work, next) {
-		if (!work->doubted || work->record.gone)
+		if (!work->omitted_unconfirmed || work->record.gone)
 			continue;
 		work_gone(work, true);
 		work_step(work);

@@ -151,10 +151,10 @@ static void run_op_end(struct run_op *op, int status, const struct err *e)
 static void later_run(struct deferred *d)
 {
 	struct run_op *op = container_of(d, struct run_op, later);
-	struct engine *e = op->runner->engine;
+	struct engine *engine = op->runner->engine;
 
 	run_op_end(op, op->status, op->status < 0 ? &op->err : NULL);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void op_later(struct run_op *op, int status)
@@ -220,7 +220,7 @@ static void runner_create(struct run_op *op, const char *image_id)
 	engine_container_create(r->engine, &create, op_created, op);
 }
 
-static void image_said(void *arg, const char *text)
+static void image_progress(void *arg, const char *text)
 {
 	const struct run_op *op = arg;
 	const struct runner_state state = {.doing = text};
@@ -250,7 +250,7 @@ static bool runner_lacks_encryption(struct run_op *op)
 
 static void runner_prepare(struct run_op *op)
 {
-	static const struct task_image_ops ops = {.said = image_said, .done = image_done};
+	static const struct task_image_ops ops = {.progress = image_progress, .done = image_done};
 	const struct container_spec *spec = op->tpl->spec.container;
 
 	if (runner_container_of_task(op))
@@ -460,11 +460,11 @@ static void runner_on_event(void *arg, const struct engine_event *ev)
 		runner_on_change(r, c);
 }
 
-struct runner_engine *runner_engine_new(struct engine *e, const struct task_node *node)
+struct runner_engine *runner_engine_new(struct engine *engine, const struct task_node *node)
 {
 	struct runner_engine *r = xcalloc(1, sizeof *r);
 
-	r->engine = e;
+	r->engine = engine;
 	r->node = (struct task_node){.id = xstrdup(node->id),
 				     .hostname = xstrdup(node->hostname),
 				     .os = xstrdup(node->os),
@@ -472,7 +472,7 @@ struct runner_engine *runner_engine_new(struct engine *e, const struct task_node
 				     .permit = node->permit};
 	r->watch = (struct engine_watch){
 		.event = runner_on_event, .ready = runner_on_change, .arg = r};
-	engine_watch_add(e, &r->watch);
+	engine_watch_add(engine, &r->watch);
 	return r;
 }
 

@@ -32,24 +32,24 @@ static int files_absent(struct err *e, const char *kind, const char *name)
 	return err_set(e, -ENOKEY, "%s %s has not arrived from a manager yet", kind, name);
 }
 
-static bool names_file(const struct file_target *f, const char *name, const char *asked)
+static bool names_file(const struct file_target *f, const char *name, const char *requested)
 {
-	return (f && f->name && strcmp(f->name, asked) == 0) || strcmp(name, asked) == 0;
+	return (f && f->name && strcmp(f->name, requested) == 0) || strcmp(name, requested) == 0;
 }
 
 /* Returns the ID of the service's secret or config with this target or name, or NULL. */
-static const char *file_id(const struct making *m, bool secret, const char *asked)
+static const char *file_id(const struct making *m, bool secret, const char *requested)
 {
 	const struct container_spec *c = m->tpl->spec.container;
 
 	if (secret) {
 		LIST_EACH (r, &c->secrets)
-			if (names_file(r->file, r->name, asked))
+			if (names_file(r->file, r->name, requested))
 				return r->id;
 		return NULL;
 	}
 	LIST_EACH (r, &c->configs)
-		if (names_file(r->file, r->name, asked))
+		if (names_file(r->file, r->name, requested))
 			return r->id;
 	return NULL;
 }
@@ -77,20 +77,20 @@ static int call_env(const void *arg, const char *key, struct buf *out, struct er
 	return rc < 0 ? rc : template_expand_steps(text);
 }
 
-static int call_file(const struct making *m, bool secret, const char *asked, struct buf *out,
+static int call_file(const struct making *m, bool secret, const char *requested, struct buf *out,
 		     struct err *e)
 {
 	const char *kind = secret ? "secret" : "config";
-	const char *id = file_id(m, secret, asked);
+	const char *id = file_id(m, secret, requested);
 	const struct vault_item *item;
 
 	if (!id)
 		return err_set(
 			e, -EINVAL,
 			"its template refers to %s \"%.64s\", which the service does not have",
-			kind, asked);
+			kind, requested);
 	item = vault_get(m->vault, id);
-	return item ? buf_add(out, item->data, item->n) : files_absent(e, kind, asked);
+	return item ? buf_add(out, item->data, item->n) : files_absent(e, kind, requested);
 }
 
 static int call_secret(const void *arg, const char *name, struct buf *out, struct err *e)

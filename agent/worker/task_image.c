@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "model/wire/share.h"
 
-#define SAY_MS 10000 /* between progress reports, each of which costs a Raft write */
+#define PROGRESS_MS 10000 /* between progress reports, each of which costs a Raft write */
 
 /* The ways to get a missing image, in the order in which they are tried. */
 enum image_source {
@@ -46,14 +46,14 @@ struct task_image {
 	struct job tagging;
 	bool shared, given_up;
 	bool has_tag; /* some image on this host has the tag */
-	uint64_t said_ms;
-	unsigned said_percent;
+	uint64_t progress_ms;
+	unsigned progress_percent;
 	struct deferred later;
 	int status;
 	struct err err;
 };
 
-static void image_look_for(struct task_image *i, const struct image_pin *pin);
+static void image_find(struct task_image *i, const struct image_pin *pin);
 
 /* Moves on to the image of a mount. Such images are neither pinned nor shared between nodes. */
 static void image_next_mounted(struct task_image *i)
@@ -71,14 +71,14 @@ static void image_next_mounted(struct task_image *i)
 	i->shared = false;
 	i->download = 0;
 	i->err = ERR_INIT;
-	image_look_for(i, NULL);
+	image_find(i, NULL);
 }
 
 static void image_end(struct task_image *i)
 {
-	struct engine *e = i->engine;
+	struct engine *engine = i->engine;
 
-	image_hold_add(e->images, i->hold, i->id); /* its name may move */
+	image_hold_add(engine->images, i->hold, i->id); /* its name may move */
 	if (i->status == 0 && i->mounted.n) {
 		image_next_mounted(i);
 		return;
@@ -96,7 +96,7 @@ static void image_end(struct task_image *i)
 	free(i->ref);
 	free(i->id);
 	free(i);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void image_later(struct deferred *d)
@@ -125,34 +125,34 @@ static const char *image_local_ref(const struct task_image *i)
 
 /* ---- Pulling ---- */
 
-static void image_say(struct task_image *i, unsigned percent)
+static void image_report_progress(struct task_image *i, unsigned percent)
 {
 	auto_free char *text = percent ? xasprintf("pulling %s: %u %%", i->ref, percent)
 				       : xasprintf("pulling %s", i->ref);
 
-	i->said_ms = clock_mono_ms();
-	i->said_percent = percent;
-	i->ops->said(i->arg, text);
+	i->progress_ms = clock_mono_ms();
+	i->progress_percent = percent;
+	i->ops->progress(i->arg, text);
 }
 
-static void image_looked(void *arg, const struct pull_view *v)
+static void image_pull_progress(void *arg, const struct pull_view *v)
 {
 	struct task_image *i = arg;
 	uint64_t have = 0, total = 0;
 	unsigned percent;
 
 	for (size_t n = 0; n < v->n; n++) {
-		bool comes = v->layers[n].phase == PULL_WAITING ||
-			     v->layers[n].phase == PULL_DOWNLOADING ||
-			     v->layers[n].phase == PULL_RETRYING;
+		bool incomplete = v->layers[n].phase == PULL_WAITING ||
+				  v->layers[n].phase == PULL_DOWNLOADING ||
+				  v->layers[n].phase == PULL_RETRYING;
 
 		have += v->layers[n].done;
-		total += comes ? v->layers[n].total : v->layers[n].done;
+		total += incomplete ? v->layers[n].total : v->layers[n].done;
 	}
 	percent = total ? (unsigned)(have * 100 / total) : 0;
 	i->download = MAX_OF(i->download, total);
-	if (percent > i->said_percent && clock_mono_ms() >= i->said_ms + SAY_MS)
-		image_say(i, percent);
+	if (percent > i->progress_percent && clock_mono_ms() >= i->progress_ms + PROGRESS_MS)
+		image_report_progress(i, percent);
 }
 
 static void image_tag_run(struct job *j)
@@ -283,7 +283,8 @@ static int image_pull_admit(struct task_image *i)
 static void image_pull_start(void *arg)
 {
 	static const struct registry_login anonymous;
-	static const struct engine_pull_ops ops = {.look = image_looked, .done = image_pulled};
+	static const struct engine_pull_ops ops = {.look = image_pull_progress,
+						   .done = image_pulled};
 	struct task_image *i = arg;
 	const struct pull_options options = {.login = image_takes_login(i) ? &i->login : &anonymous,
 					     .shared = i->shared && i->source != SOURCE_TAG,
@@ -295,8 +296,8 @@ static void image_pull_start(void *arg)
 				       &i->err);
 	if (rc < 0)
 		image_end_later(i, rc);
-	else if (!i->said_ms)
-		image_say(i, 0);
+	else if (!i->progress_ms)
+		image_report_progress(i, 0);
 }
 
 static void image_pull_next(struct task_image *i)
@@ -341,7 +342,7 @@ static void newer_tag_warn(const struct task_image *i)
 	engine_image_get(i->engine, i->ref, newer_tag_got, n);
 }
 
-static void image_looked_for(void *arg, int status, const struct strmap *ids, const struct err *e)
+static void image_found(void *arg, int status, const struct strmap *ids, const struct err *e)
 {
 	struct task_image *i = arg;
 	const char *id, *tagged;
@@ -370,7 +371,7 @@ static void image_looked_for(void *arg, int status, const struct strmap *ids, co
 }
 
 /* `pin` may be NULL. */
-static void image_look_for(struct task_image *i, const struct image_pin *pin)
+static void image_find(struct task_image *i, const struct image_pin *pin)
 {
 	struct strmap names = {0};
 
@@ -382,7 +383,7 @@ static void image_look_for(struct task_image *i, const struct image_pin *pin)
 	image_hold_add(i->engine->images, i->hold, i->pin ? i->pin->loaded_id : NULL);
 	strmap_set(&names, i->ref, "");
 	strmap_set(&names, image_local_ref(i), "");
-	engine_image_ids(i->engine, &names, image_looked_for, i);
+	engine_image_ids(i->engine, &names, image_found, i);
 	strmap_done(&names);
 }
 
@@ -393,7 +394,7 @@ static void image_pinned(void *arg, const struct share_order *response)
 
 	i->query = NULL;
 	if (response) {
-		image_look_for(i, response->image);
+		image_find(i, response->image);
 		return;
 	}
 	i->status = i->given_up ? image_unwanted(i)
@@ -404,7 +405,7 @@ static void image_pinned(void *arg, const struct share_order *response)
 	image_end(i);
 }
 
-struct task_image *task_image_need(struct engine *e, const struct task *t,
+struct task_image *task_image_need(struct engine *engine, const struct task *t,
 				   const struct template *tpl, const struct task_node *node,
 				   struct image_hold *hold, const struct task_image_ops *ops,
 				   void *arg)
@@ -415,7 +416,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	const struct placeholders values = task_placeholders(t, tpl, node);
 	struct task_image *i = xcalloc(1, sizeof *i);
 
-	i->engine = e;
+	i->engine = engine;
 	i->hold = hold;
 	i->ops = ops;
 	i->arg = arg;
@@ -430,7 +431,7 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 		    placeholders_expand(m->source, &values, &source, &i->err) == 0)
 			strs_add(&i->mounted, source);
 	}
-	engine_hold(e);
+	engine_hold(engine);
 	/*
 	 * Do not request a pin for a local restart, which happens only when no manager is
 	 * reachable.
@@ -438,9 +439,9 @@ struct task_image *task_image_need(struct engine *e, const struct task *t,
 	if (!pin && tpl->pins_on_request && image_is_tag(i->ref) &&
 	    t->status.state < TASK_STARTING) {
 		i->unpinned_task = xstrdup(t->o.id);
-		i->query = engine_share_request_pin(e, t->o.id, image_pinned, i);
+		i->query = engine_share_request_pin(engine, t->o.id, image_pinned, i);
 	} else {
-		image_look_for(i, pin);
+		image_find(i, pin);
 	}
 	return i;
 }

@@ -14,7 +14,7 @@ struct task_image;
 
 struct task_image_ops {
 	/* Reports pull progress occasionally, as text for `service ps`. */
-	void (*said)(void *arg, const char *text);
+	void (*progress)(void *arg, const char *text);
 	/*
 	 * Called once, never synchronously. On success, `id` is the image ID. -EAGAIN means that
 	 * the managers have not resolved the tag yet.
@@ -27,7 +27,7 @@ struct task_image_ops {
  * `tpl` and `node` are needed only during the call. The images are added to `hold`, which the
  * caller releases after `done`, once the task has its container.
  */
-struct task_image *task_image_need(struct engine *e, const struct task *t,
+struct task_image *task_image_need(struct engine *engine, const struct task *t,
 				   const struct template *tpl, const struct task_node *node,
 				   struct image_hold *hold, const struct task_image_ops *ops,
 				   void *arg);

@@ -267,7 +267,7 @@ void work_health(struct work *work, const struct runner_state *state)
 	work_step(work);
 }
 
-void work_doing(struct work *work, const char *text)
+void work_progress(struct work *work, const char *text)
 {
 	if (work->op == OP_PREPARE && work->restart == RESTART_NO && work_is_wanted(work))
 		work_status(work, status_of(work)->state, text, NULL);

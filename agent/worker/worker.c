@@ -118,7 +118,7 @@ static void worker_fire(uv_timer_t *t)
 
 /* ---- Networks ---- */
 
-static void network_tell(struct worker *w, const struct network *n)
+static void network_notify(struct worker *w, const struct network *n)
 {
 	if (!strs_has(&w->networks, n->o.id))
 		strs_add(&w->networks, n->o.id);
@@ -205,7 +205,7 @@ static const struct template *template_known(const struct worker *w, const struc
 	return work ? &work->record.template : NULL;
 }
 
-static bool task_is_sound(const struct task *t)
+static bool task_is_valid(const struct task *t)
 {
 	return t->o.id && strlen(t->o.id) == ID_CLUSTER_LEN && t->service && t->node;
 }
@@ -274,7 +274,7 @@ static void task_update(struct work *work, const struct assignments *a, const st
 		work->record.task.status = own;
 	}
 	work->record.gone = work->record.spared = false;
-	work->position_unknown = work->doubted = false;
+	work->position_unknown = work->omitted_unconfirmed = false;
 	position_set(work->worker, a->message, &work->record.seen);
 	if (tpl) { /* restores the credentials, which are not stored */
 		table_done(&template_table, &work->record.template);
@@ -310,8 +310,8 @@ static void work_omitted(struct work *work, const struct session_assign *a)
 	const struct worker *w = work->worker;
 	bool deleted;
 
-	work->doubted = work->position_unknown && a->complete && !w->confirmed;
-	if (work->record.gone || work->doubted)
+	work->omitted_unconfirmed = work->position_unknown && a->complete && !w->confirmed;
+	if (work->record.gone || work->omitted_unconfirmed)
 		return;
 	deleted = position_precedes(w, &w->seen, a) && position_precedes(w, &work->record.seen, a);
 	/* Managers stop a task before they delete it, unless its node has been down for a day. */
@@ -348,7 +348,7 @@ static void assign_record(struct worker *w, const struct session_assign *a)
 
 	assignments_index(&index, a);
 	LIST_EACH (t, &a->tasks) {
-		if (!task_is_sound(t))
+		if (!task_is_valid(t))
 			continue;
 		work = work_find(w, t->o.id);
 		if (work)
@@ -385,7 +385,7 @@ static void assign_step(struct worker *w, const struct session_assign *a, bool w
 		return;
 	}
 	LIST_EACH (t, &a->tasks)
-		if (task_is_sound(t))
+		if (task_is_valid(t))
 			step_if(work_find(w, t->o.id), wanted);
 	STRS_EACH (id, &a->gone_tasks)
 		step_if(work_find(w, id), wanted);
@@ -395,7 +395,7 @@ static void assign_apply(struct worker *w, const struct session_assign *a)
 {
 	LIST_EACH (n, &a->networks)
 		if (n->o.id)
-			network_tell(w, n);
+			network_notify(w, n);
 	worker_batch_begin(w);
 	assign_record(w, a);
 	/* Stop tasks first, to free resources for those that start. */
@@ -504,14 +504,14 @@ const struct task_status *worker_status(const struct worker *w, const char *task
 
 /* ---- Opening and closing ---- */
 
-static void runner_says_changed(void *arg, const char *task, const struct runner_state *state)
+static void on_runner_change(void *arg, const char *task, const struct runner_state *state)
 {
 	struct work *work = work_find(arg, task);
 
 	if (!work || work->worker->closing)
 		return;
 	if (state->doing)
-		work_doing(work, state->doing);
+		work_progress(work, state->doing);
 	else if (state->running)
 		work_health(work, state);
 	else
@@ -541,10 +541,10 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 	positions_complete(w);
 	(void)uv_timer_init(config->loop, &w->timer);
 	w->timer.data = w;
-	config->runner.ops->watch(config->runner.arg, runner_says_changed, w);
+	config->runner.ops->watch(config->runner.arg, on_runner_change, w);
 	HASH_ITER (hh, w->works, work, next)
 		LIST_EACH (n, &work->record.networks)
-			network_tell(w, n);
+			network_notify(w, n);
 	worker_resume(w);
 	*ret = w;
 	return 0;

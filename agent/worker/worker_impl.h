@@ -56,7 +56,7 @@ struct work {
 	bool stale;                /* it must be compared with its container before the next step */
 	bool survived;             /* its container was running when the daemon started */
 	bool position_unknown;     /* its record is from an earlier release */
-	bool doubted;              /* and a manager that may be lagging has omitted it */
+	bool omitted_unconfirmed;  /* and a manager that may be lagging has omitted it */
 	enum work_restart restart;
 	uint64_t due_ms; /* loop time of the next attempt, or 0 */
 	struct multimap_links links;
@@ -161,7 +161,8 @@ void worker_resume(struct worker *w);
 bool work_is_held(struct work *work);
 /* Stops the task containers that have no record, and removes them if the node is leaving. */
 void worker_orphans_add(struct worker *w);
-/* Stops the orphans and the doubted tasks, if the assignments are recent enough for that. */
+/* Stops the orphans and the omitted tasks without a position, if the assignments are recent enough
+ * for that. */
 void worker_orphans_check(struct worker *w);
 /* Compares the next batch of tasks, if it is due. */
 void worker_reconcile_some(struct worker *w);
@@ -192,7 +193,7 @@ void work_exited(struct work *work, const struct runner_state *state);
 /* Handles the health and pause state of a running container. */
 void work_health(struct work *work, const struct runner_state *state);
 /* Reports `text` as the progress of a slow preparation. */
-void work_doing(struct work *work, const char *text);
+void work_progress(struct work *work, const char *text);
 
 #define WORK_RESTARTED "restarted while no manager was reachable"
 /* The state of a task whose container does not exist, or never ran. */

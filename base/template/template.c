@@ -31,7 +31,7 @@ enum flow { FLOW_ON = 0, FLOW_BREAK, FLOW_CONTINUE };
 static void value_done(struct tpl_value *v)
 {
 	json_decref(TAKE_PTR(v->v));
-	free(TAKE_PTR(v->lack));
+	free(TAKE_PTR(v->missing));
 	v->nothing = NULL;
 }
 
@@ -41,19 +41,19 @@ static void value_set(struct tpl_value *ret, json_t *owned)
 	ret->v = owned;
 }
 
-static json_t *tpl_lent(const json_t *v)
+static json_t *value_ref(const json_t *v)
 {
 	return json_incref((json_t *)(uintptr_t)v);
 }
 
-static int tpl_needed(const struct tpl_value *v, struct err *e)
+static int value_require(const struct tpl_value *v, struct err *e)
 {
-	return v->v ? 0 : err_set(e, -EINVAL, "template: %s", v->lack ? v->lack : "no value");
+	return v->v ? 0 : err_set(e, -EINVAL, "template: %s", v->missing ? v->missing : "no value");
 }
 
 /* Fields */
 
-static char *lack_text(const json_t *at, const char *name)
+static char *missing_text(const json_t *at, const char *name)
 {
 	auto_buf names = BUF_INIT(400);
 	const char *key;
@@ -93,15 +93,15 @@ static void field_follow(const struct run *r, struct tpl_value *v, const char *n
 	const json_t *found = tpl_member(v->v, name);
 	const char *nothing = NULL;
 	json_t *empty = NULL;
-	char *lack = NULL;
+	char *missing = NULL;
 	bool known = !is_row(v->v) && (!found || json_is_null(found)) && json_is_object(v->v) &&
 		     r->options.omitted && r->options.omitted(name, &empty, &nothing);
 
 	if (!found && !known)
-		lack = lack_text(v->v, name);
-	value_set(v, found ? tpl_lent(found) : json_incref(empty));
+		missing = missing_text(v->v, name);
+	value_set(v, found ? value_ref(found) : json_incref(empty));
 	json_decref(empty);
-	v->lack = lack;
+	v->missing = missing;
 	v->nothing = nothing;
 }
 
@@ -109,7 +109,7 @@ static int fields_follow(const struct run *r, struct tpl_value *v, const struct 
 			 size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (tpl_needed(v, r->e) < 0)
+		if (value_require(v, r->e) < 0)
 			return -EINVAL;
 		field_follow(r, v, fields->v[i]);
 	}
@@ -131,7 +131,7 @@ static void variable_add(struct run *r, const char *name, const json_t *value)
 	struct variable *v = LIST_ADD(&r->variables);
 
 	v->name = xstrdup(name);
-	v->value.v = tpl_lent(value);
+	v->value.v = value_ref(value);
 }
 
 static void variables_cut(struct run *r, size_t n)
@@ -156,7 +156,7 @@ static int variable_set(struct run *r, const struct tpl_pipe *p, const struct tp
 	}
 	value_done(&v->value);
 	v->value.v = json_incref(value->v);
-	v->value.lack = value->lack ? xstrdup(value->lack) : NULL;
+	v->value.missing = value->missing ? xstrdup(value->missing) : NULL;
 	return 0;
 }
 
@@ -173,7 +173,7 @@ static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot
 
 	switch (t->kind) {
 	case TERM_DOT:
-		value_set(ret, tpl_lent(dot));
+		value_set(ret, value_ref(dot));
 		return 0;
 	case TERM_VALUE:
 		value_set(ret, json_incref(t->value));
@@ -182,14 +182,14 @@ static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot
 		return pipe_run(r, t->pipe, dot, ret);
 	case TERM_VARIABLE:
 		if (strcmp(t->name, "$") == 0) {
-			value_set(ret, tpl_lent(r->whole));
+			value_set(ret, value_ref(r->whole));
 			return 0;
 		}
 		v = variable_find(r, t->name);
 		if (!v)
 			return err_set(r->e, -EINVAL, "template: undefined variable %s", t->name);
 		value_set(ret, json_incref(v->value.v));
-		ret->lack = v->value.lack ? xstrdup(v->value.lack) : NULL;
+		ret->missing = v->value.missing ? xstrdup(v->value.missing) : NULL;
 		return 0;
 	case TERM_FUNCTION:
 		break;
@@ -240,7 +240,7 @@ static int label_run(struct run *r, const struct tpl_command *c, const json_t *d
 	if (rc == 0) {
 		found = json_object_get(labels, text);
 		value_set(ret, r->options.header ? label_title(text)
-			       : found           ? tpl_lent(found)
+			       : found           ? value_ref(found)
 						 : json_string(""));
 	}
 	value_done(&name);
@@ -267,7 +267,7 @@ static int tpl_choose(struct run *r, const struct tpl_command *c, const json_t *
 		if (rc < 0 || tpl_value_true(ret->v) == wanted)
 			return rc;
 	}
-	if (last->v || last->lack) {
+	if (last->v || last->missing) {
 		value_done(ret);
 		*ret = *last;
 		*last = (struct tpl_value){0};
@@ -303,7 +303,7 @@ static int function_run(struct run *r, const struct tpl_command *c, const json_t
 			struct tpl_value *last, struct tpl_value *ret)
 {
 	const struct tpl_function *f = tpl_function_find(c->terms.v[0].name);
-	bool piped = last->v || last->lack;
+	bool piped = last->v || last->missing;
 	size_t n = c->terms.n - 1 + piped;
 	struct tpl_value *args;
 	int rc = 0;
@@ -322,7 +322,7 @@ static int function_run(struct run *r, const struct tpl_command *c, const json_t
 		if (!args[i].v && strcmp(f->name, "not") == 0)
 			value_set(&args[i], json_null());
 		else
-			rc = tpl_needed(&args[i], r->e);
+			rc = value_require(&args[i], r->e);
 	if (rc == 0)
 		rc = function_call(r, f, args, n, ret);
 	for (size_t i = 0; i < n; i++)
@@ -338,7 +338,7 @@ static int command_run(struct run *r, const struct tpl_command *c, const json_t 
 		return function_run(r, c, dot, last, ret);
 	if (is_label(c))
 		return label_run(r, c, dot, ret);
-	if (c->terms.n > 1 || last->v || last->lack)
+	if (c->terms.n > 1 || last->v || last->missing)
 		return err_set(r->e, -EINVAL, "template: only functions take arguments");
 	return term_run(r, &c->terms.v[0], dot, ret);
 }
@@ -379,7 +379,7 @@ static int steps_take(struct run *r, size_t n)
 }
 
 /* Runs one iteration of {{range}} and binds the item, or key and item. Takes over `key`. */
-static int range_turn(struct run *r, const struct tpl_node *n, json_t *key, json_t *item)
+static int range_iterate(struct run *r, const struct tpl_node *n, json_t *key, json_t *item)
 {
 	size_t before = r->variables.n;
 	int rc;
@@ -404,7 +404,7 @@ static int range_object(struct run *r, const struct tpl_node *n, json_t *v)
 	int rc = FLOW_ON;
 
 	for (size_t i = 0; keys[i] && rc != FLOW_BREAK && rc >= 0; i++)
-		rc = range_turn(r, n, json_string(keys[i]), json_object_get(v, keys[i]));
+		rc = range_iterate(r, n, json_string(keys[i]), json_object_get(v, keys[i]));
 	return rc;
 }
 
@@ -421,7 +421,7 @@ static int range_run(struct run *r, const struct tpl_node *n, const struct tpl_v
 		rc = range_object(r, n, v->v);
 	} else if (json_is_array(v->v)) {
 		json_array_foreach (v->v, i, item) {
-			rc = range_turn(r, n, json_integer((json_int_t)i), item);
+			rc = range_iterate(r, n, json_integer((json_int_t)i), item);
 			if (rc == FLOW_BREAK || rc < 0)
 				break;
 		}
@@ -435,7 +435,7 @@ static int print_run(struct run *r, const struct tpl_node *n, const struct tpl_v
 {
 	if (n->pipe.names[0])
 		return 0;
-	if (tpl_needed(v, r->e) < 0)
+	if (value_require(v, r->e) < 0)
 		return r->e->code;
 	if (json_is_null(v->v) && v->nothing)
 		(void)buf_adds(r->ret, v->nothing);

@@ -12,7 +12,7 @@
 
 #define PRINTF_WIDTH 1000 /* maximum width and precision in printf */
 
-static int fn_wants(struct err *e, const char *what)
+static int argument_error(struct err *e, const char *what)
 {
 	return err_set(e, -EINVAL, "template: %s", what);
 }
@@ -20,13 +20,13 @@ static int fn_wants(struct err *e, const char *what)
 static int text_make(struct buf *b, json_t **ret, struct err *e)
 {
 	*ret = buf_status(b) < 0 ? NULL : json_stringn(buf_text(b), b->len);
-	return *ret ? 0 : fn_wants(e, "the result is too large or is not valid UTF-8");
+	return *ret ? 0 : argument_error(e, "the result is too large or is not valid UTF-8");
 }
 
 /* Docker's functions */
 
 /* Returns a copy of a row without its hidden members, whose names begin with a dot. */
-static json_t *fn_shown(const json_t *row)
+static json_t *row_visible(const json_t *row)
 {
 	json_t *ret = json_object();
 	const char *key;
@@ -41,7 +41,7 @@ static json_t *fn_shown(const json_t *row)
 static int call_json(json_t **args, size_t n, json_t **ret, struct err *e)
 {
 	bool row = json_object_get(args[0], ".") != NULL;
-	json_t *v = row ? fn_shown(args[0]) : json_incref(args[0]);
+	json_t *v = row ? row_visible(args[0]) : json_incref(args[0]);
 	auto_free char *text =
 		json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY | (row ? JSON_SORT_KEYS : 0));
 
@@ -55,7 +55,7 @@ static int call_split(json_t **args, size_t n, json_t **ret, struct err *e)
 	const char *text = json_string_value(args[0]), *sign = json_string_value(args[1]);
 
 	if (!text || !sign || !*sign)
-		return fn_wants(e, "split takes a string and a separator");
+		return argument_error(e, "split takes a string and a separator");
 	*ret = json_array();
 	for (const char *next; (next = strstr(text, sign)); text = next + strlen(sign))
 		json_array_append_new(*ret, json_stringn(text, (size_t)(next - text)));
@@ -70,7 +70,7 @@ static int call_join(json_t **args, size_t n, json_t **ret, struct err *e)
 	size_t i;
 
 	if ((!json_is_array(args[0]) && !json_is_null(args[0])) || !json_is_string(args[1]))
-		return fn_wants(e, "join takes a list and a separator");
+		return argument_error(e, "join takes a list and a separator");
 	json_array_foreach (args[0], i, item) {
 		if (i)
 			(void)buf_adds(&b, json_string_value(args[1]));
@@ -87,7 +87,7 @@ static int letters_change(const json_t *v, enum letters to, json_t **ret, struct
 	bool begins = true;
 
 	if (!text)
-		return fn_wants(e, "lower, upper and title take a string");
+		return argument_error(e, "lower, upper and title take a string");
 	for (char *p = text; *p; p++) {
 		bool up = to == UPPER || (to == TITLE && begins);
 
@@ -123,7 +123,7 @@ static int call_truncate(json_t **args, size_t n, json_t **ret, struct err *e)
 	const char *end = text;
 
 	if (!text || !json_is_integer(args[1]) || width < 0)
-		return fn_wants(e, "truncate takes a string and a number of characters");
+		return argument_error(e, "truncate takes a string and a number of characters");
 	for (; *end && width > 0; width--)
 		for (end++; ((unsigned char)*end & 0xc0) == 0x80;)
 			end++;
@@ -136,8 +136,8 @@ static int call_pad(json_t **args, size_t n, json_t **ret, struct err *e)
 	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
 
 	if (!json_is_string(args[0]) || !json_is_integer(args[1]) || !json_is_integer(args[2]))
-		return fn_wants(e,
-				"pad takes a string and the numbers of spaces before and after it");
+		return argument_error(
+			e, "pad takes a string and the numbers of spaces before and after it");
 	if (!json_string_length(args[0])) {
 		*ret = json_string("");
 		return 0;
@@ -161,7 +161,7 @@ static int call_len(json_t **args, size_t n, json_t **ret, struct err *e)
 	const json_t *v = args[0];
 
 	if (!json_is_string(v) && !json_is_array(v) && !json_is_object(v) && !json_is_null(v))
-		return fn_wants(e, "len takes a string, a list or a map");
+		return argument_error(e, "len takes a string, a list or a map");
 	*ret = json_integer((json_int_t)(json_is_string(v)  ? json_string_length(v)
 					 : json_is_array(v) ? json_array_size(v)
 							    : json_object_size(v)));
@@ -192,8 +192,9 @@ static int call_index(json_t **args, size_t n, json_t **ret, struct err *e)
 			next = NULL;
 		json_decref(at);
 		if (!next)
-			return fn_wants(e, "index out of range or of the wrong type: use a list "
-					   "and a valid position, or a map and a string");
+			return argument_error(e,
+					      "index out of range or of the wrong type: use a list "
+					      "and a valid position, or a map and a string");
 		at = next;
 	}
 	*ret = at;
@@ -208,11 +209,11 @@ static int call_slice(json_t **args, size_t n, json_t **ret, struct err *e)
 	size_t to = n > 2 ? (size_t)json_integer_value(args[2]) : len;
 
 	if ((!json_is_array(args[0]) && !json_is_string(args[0])) || to > len || from > to)
-		return fn_wants(e,
-				"slice takes a string or a list, and positions within its length");
+		return argument_error(
+			e, "slice takes a string or a list, and positions within its length");
 	if (json_is_string(args[0])) {
 		*ret = json_stringn(json_string_value(args[0]) + from, to - from);
-		return *ret ? 0 : fn_wants(e, "slice splits a UTF-8 character");
+		return *ret ? 0 : argument_error(e, "slice splits a UTF-8 character");
 	}
 	*ret = json_array();
 	for (; from < to; from++)
@@ -294,7 +295,7 @@ static int number_format(struct buf *b, const struct form *f, const json_t *v, s
 		return buf_addf(b, "%.*f", digits, real);
 	if (f->verb == 'e' && json_is_real(v))
 		return buf_addf(b, "%.*e", digits, real);
-	return fn_wants(e, "printf: the verb does not match the type of its argument");
+	return argument_error(e, "printf: the verb does not match the type of its argument");
 }
 
 static int verb_print(struct buf *b, const struct form *f, const json_t *v, struct err *e)
@@ -327,7 +328,7 @@ static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 	struct form f;
 
 	if (!p)
-		return fn_wants(e, "printf takes a format string as its first argument");
+		return argument_error(e, "printf takes a format string as its first argument");
 	while (*p) {
 		if (*p != '%' || p[1] == '%') {
 			(void)buf_addc(&b, *p);
@@ -336,15 +337,15 @@ static int call_printf(json_t **args, size_t n, json_t **ret, struct err *e)
 		}
 		p++;
 		if (!form_read(&p, &f) || used >= n)
-			return fn_wants(
+			return argument_error(
 				e, "printf: the format is invalid or does not match its arguments");
 		if (verb_print(&b, &f, args[used++], e) < 0)
 			return -EINVAL;
 	}
-	return used == n
-		       ? text_make(&b, ret, e)
-		       : fn_wants(e,
-				  "printf: the format is invalid or does not match its arguments");
+	return used == n ? text_make(&b, ret, e)
+			 : argument_error(
+				   e,
+				   "printf: the format is invalid or does not match its arguments");
 }
 
 /* Comparisons */
@@ -358,7 +359,7 @@ static int fn_compare(const json_t *a, const json_t *b, int *ret, struct err *e)
 	} else if (json_is_string(a) && json_is_string(b)) {
 		*ret = strcmp(json_string_value(a), json_string_value(b));
 	} else {
-		return fn_wants(e, "cannot compare values of different types");
+		return argument_error(e, "cannot compare values of different types");
 	}
 	return 0;
 }

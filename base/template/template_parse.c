@@ -54,7 +54,7 @@ void tpl_done(struct tpl_nodes *nodes)
 	*nodes = (struct tpl_nodes){0};
 }
 
-static int parse_wrong(const struct reader *r, const char *why)
+static int parse_error(const struct reader *r, const char *why)
 {
 	if (!*r->at)
 		return err_set(r->e, -EINVAL, "template parsing error: %s at the end", why);
@@ -63,7 +63,7 @@ static int parse_wrong(const struct reader *r, const char *why)
 
 static int parse_deeper(struct reader *r)
 {
-	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? parse_wrong(r, "nesting is too deep") : 0;
+	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? parse_error(r, "nesting is too deep") : 0;
 }
 
 static void skip_blanks(struct reader *r)
@@ -129,16 +129,16 @@ static int parse_text_read(struct reader *r, json_t **ret)
 			(void)buf_addc(&b, c);
 		} else if (!escape_read(r, &b)) {
 			r->at--;
-			return parse_wrong(r, "unknown escape sequence");
+			return parse_error(r, "unknown escape sequence");
 		}
 	}
 	if (!*r->at) {
 		r->at = start;
-		return parse_wrong(r, "unterminated string");
+		return parse_error(r, "unterminated string");
 	}
 	r->at++;
 	*ret = json_stringn(buf_text(&b), b.len);
-	return *ret ? 0 : parse_wrong(r, "string is not valid UTF-8");
+	return *ret ? 0 : parse_error(r, "string is not valid UTF-8");
 }
 
 static int parse_number_read(struct reader *r, json_t **ret)
@@ -154,7 +154,7 @@ static int parse_number_read(struct reader *r, json_t **ret)
 	else
 		*ret = errno ? NULL : json_integer(whole);
 	r->at = real_end > end ? real_end : end;
-	return *ret && !parse_name_length(r->at) ? 0 : parse_wrong(r, "malformed number");
+	return *ret && !parse_name_length(r->at) ? 0 : parse_error(r, "malformed number");
 }
 
 /* Commands */
@@ -179,7 +179,7 @@ static int parse_fields_read(struct reader *r, struct strs *ret)
 		auto_free char *name = xstrndup(r->at + 1, n);
 
 		if (!n)
-			return parse_wrong(r, "missing field name");
+			return parse_error(r, "missing field name");
 		strs_add(ret, name);
 		r->at += n + 1;
 	}
@@ -195,7 +195,7 @@ static int parenthesis_read(struct reader *r, struct tpl_term *t)
 		return r->e->code;
 	r->depth--;
 	if (*r->at != ')')
-		return parse_wrong(r, "missing )");
+		return parse_error(r, "missing )");
 	r->at++;
 	return 0;
 }
@@ -216,7 +216,7 @@ static int parse_word_read(struct reader *r, struct tpl_term *t)
 	t->kind = TERM_FUNCTION;
 	t->name = xstrndup(r->at, parse_name_length(r->at));
 	if (!tpl_function_find(t->name))
-		return parse_wrong(r, "unknown function");
+		return parse_error(r, "unknown function");
 	r->at += strlen(t->name);
 	return 0;
 }
@@ -245,7 +245,7 @@ static int term_read(struct reader *r, struct tpl_term *t)
 	} else if (parse_name_length(r->at)) {
 		return parse_word_read(r, t);
 	} else if (c != '.') {
-		return parse_wrong(r, "expected an expression");
+		return parse_error(r, "expected an expression");
 	}
 	return rc < 0 ? rc : parse_fields_read(r, &t->fields);
 }
@@ -255,7 +255,7 @@ static int command_read(struct reader *r, struct tpl_command *ret)
 	for (skip_blanks(r); *r->at && *r->at != '|' && *r->at != ')' && !at_end(r); skip_blanks(r))
 		if (term_read(r, LIST_ADD(&ret->terms)) < 0)
 			return r->e->code;
-	return ret->terms.n ? 0 : parse_wrong(r, "missing command");
+	return ret->terms.n ? 0 : parse_error(r, "missing command");
 }
 
 /* Parses an optional "$x :=", "$x =" or "$i, $x :=" at the start of a pipeline. */
@@ -309,7 +309,7 @@ static int end_read(struct reader *r)
 	r->trim = *r->at == '-';
 	r->at += r->trim;
 	if (!parse_begins(r, "}}"))
-		return parse_wrong(r, *r->at ? "}} is missing" : "unclosed action");
+		return parse_error(r, *r->at ? "}} is missing" : "unclosed action");
 	r->at += 2;
 	return 0;
 }
@@ -341,7 +341,7 @@ static int parse_block_read(struct reader *r, struct tpl_node *n)
 		}
 	}
 	r->depth--;
-	return stop == STOP_END ? 0 : parse_wrong(r, "{{end}} is missing");
+	return stop == STOP_END ? 0 : parse_error(r, "{{end}} is missing");
 }
 
 static int action_read(struct reader *r, struct tpl_nodes *ret)
@@ -372,7 +372,7 @@ static int comment_skip(struct reader *r)
 	const char *end = strstr(r->at, "*/");
 
 	if (!end)
-		return parse_wrong(r, "unclosed comment");
+		return parse_error(r, "unclosed comment");
 	r->at = end + 2;
 	return end_read(r);
 }
@@ -438,6 +438,6 @@ int tpl_parse(const char *text, bool escapes, struct tpl_nodes *ret, struct err 
 	int rc = nodes_read(&r, ret, &stop);
 
 	if (rc == 0 && stop != STOP_TEXT_END)
-		rc = parse_wrong(&r, "unexpected {{end}} or {{else}}");
+		rc = parse_error(&r, "unexpected {{end}} or {{else}}");
 	return rc;
 }

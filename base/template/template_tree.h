@@ -90,7 +90,7 @@ void tpl_done(struct tpl_nodes *nodes);
 /* A run-time value, which may be missing. */
 struct tpl_value {
 	json_t *v;           /* owned; NULL if the value is missing */
-	char *lack;          /* why it is missing; reported only if the value is required */
+	char *missing;       /* why it is missing; reported only if the value is required */
 	const char *nothing; /* the text printed for a null of its type; NULL means "<no value>" */
 };
 /* Appends the value as Go prints it. */

@@ -200,7 +200,7 @@ void alloc_unblock(struct controller_allocator *c, const struct store *s, const 
 	blocked_users_wake(c, s, o);
 }
 
-const char *alloc_why(const struct controller_allocator *c, const char *id)
+const char *alloc_blocked_reason(const struct controller_allocator *c, const char *id)
 {
 	const struct alloc_blocked *b = blocked_find(c, id);
 
@@ -213,12 +213,12 @@ const char *alloc_why(const struct controller_allocator *c, const char *id)
 static bool
 set_step(struct controller_allocator *c, struct controller_step *step, struct idset *set,
 	 bool (*fn)(struct controller_allocator *c, struct controller_step *step, const char *id),
-	 size_t start, size_t *looks)
+	 size_t start, size_t *visits)
 {
 	IDSET_EACH (entry, set) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++*looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++*visits > CONTROLLER_VISITS)
 			return false;
 		if (!fn(c, step, entry->id) && controller_is_clean(step, before))
 			(void)idset_remove(set, entry->id);
@@ -248,13 +248,13 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 {
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	alloc_ingress_create_step(c, step);
-	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &looks) &&
-	    set_step(c, step, &c->leases, alloc_lease_step, start, &looks) &&
-	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &looks))
-		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &looks);
+	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &visits) &&
+	    set_step(c, step, &c->leases, alloc_lease_step, start, &visits) &&
+	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &visits))
+		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &visits);
 	alloc_unmark(c, 0);
 	alloc_subnets_unmark(c, 0);
 	/* This comes last, so that new tasks have queued behind the ones that waited longer. */
@@ -312,7 +312,7 @@ static void allocator_end(struct controller *controller)
  * Restores the round-robin cursors: after the newest network's VXLAN ID and subnet, and after the
  * highest address and port in use.
  */
-static void turns_find(struct controller *controller, const struct store *s)
+static void cursors_restore(struct controller *controller, const struct store *s)
 {
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
@@ -326,7 +326,7 @@ static void turns_find(struct controller *controller, const struct store *s)
 			newest = n;
 	if (newest) {
 		c->next_vni = newest->vni + 1;
-		alloc_network_turn(c, newest);
+		alloc_network_cursor_set(c, newest);
 	}
 	for (struct alloc_network *net = c->networks; net; net = net->hh.next)
 		for (size_t i = 0; i < net->n_pools; i++)
@@ -351,7 +351,7 @@ static const struct controller_class allocator_class = {
 	.init = allocator_begin,
 	.done = allocator_end,
 	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_LEASE},
-	.derived = turns_find,
+	.derived = cursors_restore,
 	.network = alloc_network_event,
 	.service = alloc_service_event,
 	.task = alloc_task_event,

@@ -126,7 +126,7 @@ void alloc_block(struct controller_allocator *c, const struct controller_step *s
 /* Forgets why `o` was blocked, if it was. */
 void alloc_unblock(struct controller_allocator *c, const struct store *s, const struct object *o);
 /* Returns why the object is blocked, or NULL if it is not. */
-const char *alloc_why(const struct controller_allocator *c, const char *id);
+const char *alloc_blocked_reason(const struct controller_allocator *c, const char *id);
 /*
  * Explains why a network has no pools. Returns -EAGAIN if its allocation is pending, -ENOSPC if
  * that failed, or -ENOENT if the network was removed.
@@ -140,7 +140,7 @@ void alloc_network_event(struct controller *controller, const struct store *s,
 			 const struct network *old, const struct network *cur);
 void alloc_network_free(struct controller_allocator *c, struct alloc_network *n);
 /* Makes round-robin subnet allocation continue after this network's subnets. */
-void alloc_network_turn(struct controller_allocator *c, const struct network *net);
+void alloc_network_cursor_set(struct controller_allocator *c, const struct network *net);
 /* Gives `net` a VXLAN ID and subnets. On failure, it is left without them. */
 int alloc_network_assign(struct controller_allocator *c, const struct controller_step *step,
 			 struct network *net, struct err *e);

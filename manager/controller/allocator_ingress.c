@@ -129,7 +129,7 @@ void alloc_ingress_node_event(struct controller_allocator *c, const struct node 
 /* ---- Subnets ---- */
 
 /* Removes the subnets that another network uses too. Only movable ones can be affected. */
-static void subnets_give_up(const struct controller_allocator *c, struct network *net)
+static void subnets_drop_conflicts(const struct controller_allocator *c, struct network *net)
 {
 	struct net_prefix subnet, other;
 	size_t kept = 0;
@@ -150,7 +150,7 @@ void alloc_ingress_subnets_step(struct controller_allocator *c, struct controlle
 {
 	struct network *net = object_clone(&old->o);
 
-	subnets_give_up(c, net);
+	subnets_drop_conflicts(c, net);
 	if ((c->ingress_full || !net->ipam.config.n) && alloc_network_grow(c, step->store, net))
 		decision_log(step, &old->o, "is assigned subnet %s",
 			     net->ipam.config.v[net->ipam.config.n - 1].subnet);

@@ -83,12 +83,12 @@ static int lease_fill(struct controller_allocator *c, const struct store *s, str
 			       "standalone containers can only attach to overlay networks of the "
 			       "swarm, and %s is not one",
 			       net->spec.name);
-	STRS_EACH (asked, &l->request.addresses) {
+	STRS_EACH (requested, &l->request.addresses) {
 		char text[NET_PREFIX_TEXT];
 		struct net_prefix p = {0};
 
-		if (net_ip_parse(asked, &p.ip) < 0 || has[p.ip.family == AF_INET6])
-			return err_set(e, -EINVAL, "invalid address \"%.60s\"", asked);
+		if (net_ip_parse(requested, &p.ip) < 0 || has[p.ip.family == AF_INET6])
+			return err_set(e, -EINVAL, "invalid address \"%.60s\"", requested);
 		has[p.ip.family == AF_INET6] = true;
 		if (lease_fixed_take(c, n, net->spec.name, &p, e) < 0)
 			return e->code;

@@ -44,7 +44,7 @@ void alloc_network_free(struct controller_allocator *c, struct alloc_network *n)
 	free(n);
 }
 
-void alloc_network_turn(struct controller_allocator *c, const struct network *net)
+void alloc_network_cursor_set(struct controller_allocator *c, const struct network *net)
 {
 	struct net_prefix subnet;
 
@@ -100,7 +100,7 @@ static void alloc_network_add(struct controller_allocator *c, const struct netwo
 		subnets_hold(c, n, true);
 		alloc_number_take(&c->vnis, net->vni, net->o.id);
 		c->next_vni = net->vni + 1;
-		alloc_network_turn(c, net);
+		alloc_network_cursor_set(c, net);
 	}
 	HASH_ADD_KEYPTR(hh, c->networks, n->id, strlen(n->id), n);
 }
@@ -151,7 +151,7 @@ int alloc_network_missing(const struct controller_allocator *c, const struct sto
 			  const char *id, struct err *e)
 {
 	const struct network *net = store_network(s, id);
-	const char *why = alloc_why(c, id);
+	const char *why = alloc_blocked_reason(c, id);
 
 	if (why)
 		return err_set(e, -ENOSPC, "%s", why);
@@ -187,15 +187,15 @@ void alloc_subnets_unmark(struct controller_allocator *c, size_t from)
 }
 
 /* What a new subnet should not overlap, although no network has a claim to it. */
-struct alloc_shunned {
+struct alloc_excluded {
 	const struct store *store;      /* containers cannot reach a node inside their own subnet */
 	const struct network *ingress;  /* may be NULL */
 	const struct net_prefix *first; /* the subnet that is kept for that network; may be NULL */
 };
 
-/* Returns whether `subnet` overlaps something shunned, and sets `ret` to the prefix to skip. */
-static bool subnet_is_shunned(const struct alloc_shunned *x, const struct net_prefix *subnet,
-			      struct net_prefix *ret)
+/* Returns whether `subnet` overlaps an excluded one, and sets `ret` to the prefix to skip. */
+static bool subnet_is_excluded(const struct alloc_excluded *x, const struct net_prefix *subnet,
+			       struct net_prefix *ret)
 {
 	struct store_range nodes = store_range_within(KIND_NODE, subnet);
 
@@ -208,17 +208,17 @@ static bool subnet_is_shunned(const struct alloc_shunned *x, const struct net_pr
 	       store_range_count(x->store, &nodes) > 0;
 }
 
-/* Finds a free subnet that is not shunned. The set holds the skipped prefixes meanwhile. */
-static bool subnet_unshunned_next(struct controller_allocator *c, const struct alloc_shunned *x,
-				  const struct default_pools *pools, uint8_t len,
-				  const struct net_prefix *after, struct net_prefix *ret)
+/* Finds a free subnet that is not excluded. The set holds the skipped prefixes meanwhile. */
+static bool subnet_allowed_next(struct controller_allocator *c, const struct alloc_excluded *x,
+				const struct default_pools *pools, uint8_t len,
+				const struct net_prefix *after, struct net_prefix *ret)
 {
 	LIST_OF(struct net_prefix) skipped = {0};
 	struct net_prefix skip;
 	bool found;
 
 	while ((found = subnet_set_next(&c->subnets, pools->v, pools->n, len, after, ret)) &&
-	       subnet_is_shunned(x, ret, &skip)) {
+	       subnet_is_excluded(x, ret, &skip)) {
 		subnet_set_add(&c->subnets, &skip);
 		*LIST_ADD(&skipped) = skip;
 	}
@@ -249,15 +249,15 @@ static int alloc_network_subnet_choose(struct controller_allocator *c, const str
 				       struct err *e)
 {
 	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
-	struct alloc_shunned shunned = {.store = s, .ingress = store_network(s, c->ingress)};
+	struct alloc_excluded excluded = {.store = s, .ingress = store_network(s, c->ingress)};
 	struct default_pools pools;
 	struct net_prefix first;
 
 	default_pools_of(store_cluster(s), family, &pools);
 	first = (struct net_prefix){pools.v[0].ip, pools.len};
 	if (!ingress)
-		shunned.first = &first;
-	if (subnet_unshunned_next(c, &shunned, &pools, pools.len, after, ret) ||
+		excluded.first = &first;
+	if (subnet_allowed_next(c, &excluded, &pools, pools.len, after, ret) ||
 	    subnet_set_next(&c->subnets, pools.v, pools.n, pools.len, after, ret))
 		return 0;
 	return err_set(e, -ENOSPC,
@@ -283,7 +283,7 @@ static int gateway_fill(struct ipam_pool *config, struct err *e)
 /* Each subnet is twice as large as the one before if possible, so that the list stays short. */
 bool alloc_network_grow(struct controller_allocator *c, const struct store *s, struct network *net)
 {
-	const struct alloc_shunned shunned = {.store = s, .ingress = net};
+	const struct alloc_excluded excluded = {.store = s, .ingress = net};
 	struct default_pools pools;
 	char text[NET_PREFIX_TEXT];
 	struct net_prefix subnet;
@@ -292,7 +292,7 @@ bool alloc_network_grow(struct controller_allocator *c, const struct store *s, s
 
 	default_pools_of(store_cluster(s), AF_INET, &pools);
 	len = pools.len - MIN_OF(net->ipam.config.n, (size_t)pools.len);
-	while (!subnet_unshunned_next(c, &shunned, &pools, (uint8_t)len, NULL, &subnet))
+	while (!subnet_allowed_next(c, &excluded, &pools, (uint8_t)len, NULL, &subnet))
 		if (++len > pools.len)
 			return false;
 	config = LIST_ADD(&net->ipam.config);

@@ -237,7 +237,7 @@ static int alloc_service_ports_fill(struct controller_allocator *c, const struct
 	return rc;
 }
 
-static void endpoint_say(const struct controller_step *step, const struct service *svc)
+static void endpoint_log(const struct controller_step *step, const struct service *svc)
 {
 	LIST_EACH (vip, &svc->endpoint.vips)
 		decision_log(step, &svc->o, "has address %s in network %s", vip->address,
@@ -278,6 +278,6 @@ bool alloc_service_step(struct controller_allocator *c, struct controller_step *
 	table_done(&endpoint_table, &edit->endpoint);
 	edit->endpoint = endpoint;
 	changes_update(step->out, &old->o, &edit->o, step->now_ns);
-	endpoint_say(step, edit);
+	endpoint_log(step, edit);
 	return false;
 }

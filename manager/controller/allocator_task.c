@@ -80,8 +80,8 @@ static int networks_fill(struct controller_allocator *c, const struct store *s, 
 
 	if (!template || !svc)
 		return err_set(e, -ENOENT, "the task's service was removed");
-	if (alloc_why(c, svc->o.id))
-		return err_set(e, -ENOSPC, "%s", alloc_why(c, svc->o.id));
+	if (alloc_blocked_reason(c, svc->o.id))
+		return err_set(e, -ENOSPC, "%s", alloc_blocked_reason(c, svc->o.id));
 	if (idset_has(&c->dirty_services, svc->o.id))
 		return err_set(e, -EAGAIN, "service %s is being allocated", svc->o.id);
 	LIST_EACH (a, &template->spec.networks) {
@@ -108,7 +108,7 @@ static void task_wait(struct controller_allocator *c, struct controller_step *st
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-static void networks_say(const struct controller_step *step, const struct task *t)
+static void networks_log(const struct controller_step *step, const struct task *t)
 {
 	LIST_EACH (a, &t->networks)
 		STRS_EACH (address, &a->addresses)
@@ -133,7 +133,7 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	rc = networks_fill(c, step->store, edit, &e);
 	if (rc == 0) {
 		changes_update(step->out, &t->o, &edit->o, step->now_ns);
-		networks_say(step, edit);
+		networks_log(step, edit);
 		return false;
 	}
 	alloc_unmark(c, marks);
@@ -168,7 +168,7 @@ void alloc_tasks_advance(struct controller *controller, struct controller_step *
 		controller_status_set(step, t, WRITER_ALLOCATOR, TASK_PENDING, PENDING_MESSAGE,
 				      NULL);
 		changes_edited(step->out, i);
-		networks_say(step, t);
+		networks_log(step, t);
 	}
 	alloc_unmark(c, 0);
 }

@@ -37,7 +37,7 @@ struct census {
 /* The state of one autoscaled service. */
 struct scaler {
 	struct autoscale_window down, up;
-	int64_t looked_ns;
+	int64_t checked_ns;
 	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
 	uint64_t replicas;     /* the count after the last evaluation */
@@ -131,7 +131,7 @@ static void census_begin(struct scaler *s, const struct store *store, const stru
 	struct census *census = s->census = xcalloc(1, sizeof *census);
 
 	census->look.replicas = service_replicas(&svc->spec);
-	if (store_service_task_count(store, s->id) > CONTROLLER_LOOKS)
+	if (store_service_task_count(store, s->id) > CONTROLLER_VISITS)
 		census->view = store_fork(store);
 	store_walk_service_tasks(&census->tasks, census->view ? census->view : store, s->id);
 }
@@ -140,8 +140,8 @@ static void census_begin(struct scaler *s, const struct store *store, const stru
  * Tallies the measurements of further tasks, and counts them in *looks. Returns true once the
  * scaler has the result.
  */
-static bool service_look(struct scaler *s, const struct controller_step *step,
-			 const struct autoscale *a, size_t *looks)
+static bool service_measure(struct scaler *s, const struct controller_step *step,
+			    const struct autoscale *a, size_t *visits)
 {
 	struct census *census = s->census;
 	const struct task *t;
@@ -155,7 +155,7 @@ static bool service_look(struct scaler *s, const struct controller_step *step,
 					       : NULL,
 				step->now_ns);
 		}
-		if (++*looks > CONTROLLER_LOOKS && census->view)
+		if (++*visits > CONTROLLER_VISITS && census->view)
 			return false;
 	}
 	s->look = census->look;
@@ -256,7 +256,7 @@ static bool autoscale_is_scaled(const struct service *svc, struct autoscale *ret
 }
 
 static void autoscale_service_step(struct controller_autoscale *c, struct controller_step *step,
-				   const char *id, size_t *looks)
+				   const char *id, size_t *visits)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct autoscale a;
@@ -270,18 +270,18 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 		return;
 	}
 	s = scaler_get(c, id);
-	anew = !s->looked_ns || s->replicas != service_replicas(&svc->spec) ||
-	       step->now_ns - s->looked_ns > STALE_NS;
-	if (!anew && step->now_ns - s->looked_ns < PERIOD_NS)
+	anew = !s->checked_ns || s->replicas != service_replicas(&svc->spec) ||
+	       step->now_ns - s->checked_ns > STALE_NS;
+	if (!anew && step->now_ns - s->checked_ns < PERIOD_NS)
 		return; /* a wake-up is already scheduled */
 	if (!s->census)
 		census_begin(s, step->store, svc);
-	if (!service_look(s, step, &a, looks)) {
+	if (!service_measure(s, step, &a, visits)) {
 		step->behind = true;
 		return;
 	}
 	wakes_set(&c->wakes, id, step->now_ns + PERIOD_NS);
-	s->looked_ns = step->now_ns;
+	s->checked_ns = step->now_ns;
 	s->replicas = s->look.replicas;
 	s->held = update_is_under_way(svc->update_status);
 	if (anew || s->held)
@@ -301,15 +301,15 @@ static int64_t autoscale_step(struct controller *controller, struct controller_s
 {
 	struct controller_autoscale *c =
 		container_of(controller, struct controller_autoscale, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
-		autoscale_service_step(c, step, entry->id, &looks);
+		autoscale_service_step(c, step, entry->id, &visits);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
@@ -415,7 +415,7 @@ int controller_autoscale_view(const struct controller *controller, const struct 
 			       "service %s is not autoscaled: it has no shoal.autoscale.max label",
 			       ref);
 	s = scaler_find(c, o->id);
-	if (!s || !s->looked_ns)
+	if (!s || !s->checked_ns)
 		return err_set(e, -EAGAIN, "the leader has not evaluated service %s yet", ref);
 	*ret = (struct autoscale_view){.min = a.min,
 				       .max = a.max,

@@ -76,24 +76,24 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 
 	assert(old || cur);
 	switch ((cur ? cur : old)->kind) {
-#define TELL(kind, type)                                                                       \
+#define NOTIFY(kind, type)                                                                     \
 	case kind:                                                                             \
 		if (class->type)                                                               \
 			class->type(c, s, (const struct type *)old, (const struct type *)cur); \
 		break
-		TELL(KIND_CLUSTER, cluster);
-		TELL(KIND_NODE, node);
-		TELL(KIND_SERVICE, service);
-		TELL(KIND_TEMPLATE, template);
-		TELL(KIND_TASK, task);
-		TELL(KIND_NETWORK, network);
-		TELL(KIND_SECRET, secret);
-		TELL(KIND_CONFIG, secret);
-		TELL(KIND_LEASE, lease);
-		TELL(KIND_REMOVED_NODE, removed_node);
-		TELL(KIND_BINDINGS, bindings);
-		TELL(KIND_NODE_VOLUMES, node_volumes);
-#undef TELL
+		NOTIFY(KIND_CLUSTER, cluster);
+		NOTIFY(KIND_NODE, node);
+		NOTIFY(KIND_SERVICE, service);
+		NOTIFY(KIND_TEMPLATE, template);
+		NOTIFY(KIND_TASK, task);
+		NOTIFY(KIND_NETWORK, network);
+		NOTIFY(KIND_SECRET, secret);
+		NOTIFY(KIND_CONFIG, secret);
+		NOTIFY(KIND_LEASE, lease);
+		NOTIFY(KIND_REMOVED_NODE, removed_node);
+		NOTIFY(KIND_BINDINGS, bindings);
+		NOTIFY(KIND_NODE_VOLUMES, node_volumes);
+#undef NOTIFY
 	default:
 		break;
 	}

@@ -31,7 +31,7 @@ struct controller_step {
 	void *new_id_arg;
 	const struct measures *measures; /* task load reported by agents; may be NULL */
 	/* Receives one line per decision (see decision_log()). May be NULL. */
-	void (*say)(const char *line);
+	void (*log_line)(const char *line);
 	struct changes *out; /* add changes while changes_fit(); leave the rest for the next step */
 	bool behind;         /* set by the controller when its events lag behind `store` */
 	bool planning;       /* time is simulated, so work must not be postponed to save CPU time */

@@ -21,7 +21,7 @@ void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns)
 {
 	const char *due;
 
-	for (size_t i = 0; i < CONTROLLER_LOOKS && (due = wakes_due(wakes, now_ns)); i++) {
+	for (size_t i = 0; i < CONTROLLER_VISITS && (due = wakes_due(wakes, now_ns)); i++) {
 		(void)idset_add(dirty, due);
 		wakes_clear(wakes, due);
 	}

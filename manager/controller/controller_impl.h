@@ -19,7 +19,7 @@
 /* Maximum number of changes per controller and step. It limits the duration of a step. */
 #define CONTROLLER_SLICE 250
 /* Maximum number of objects that a step examines. */
-#define CONTROLLER_LOOKS 5000
+#define CONTROLLER_VISITS 5000
 
 /* Returns true if the step may add more changes. `start` is out->n when the step began. */
 static inline bool controller_fits(struct controller_step *step, size_t start)
@@ -54,7 +54,7 @@ static inline bool controller_is_clean(struct controller_step *step, size_t befo
  */
 #define decision_log(step, o, ...)                                   \
 	do {                                                         \
-		if ((step)->say)                                     \
+		if ((step)->log_line)                                \
 			decision_log_line((step), (o), __VA_ARGS__); \
 	} while (0)
 void decision_log_line(const struct controller_step *step, const struct object *o, const char *fmt,

@@ -47,7 +47,7 @@ static bool is_busy(const struct store *s, const struct service *svc)
 }
 
 /* Returns true if a scheduled time lies in (since_ns, now_ns]. */
-static bool cron_is_meant(const struct schedule *s, int64_t since_ns, int64_t now_ns)
+static bool cron_is_due(const struct schedule *s, int64_t since_ns, int64_t now_ns)
 {
 	int64_t next = cron_next(&s->cron, s->zone, since_ns / NS_PER_SEC);
 
@@ -71,11 +71,11 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 	struct service *edit = object_clone(&svc->o);
 	struct job_schedule *state = edit->job->schedule;
 	int64_t since = state->since, now = step->now_ns;
-	bool in_time = cron_is_meant(s, MAX_OF(since, now - SCHEDULE_LATE_NS), now);
+	bool in_time = cron_is_due(s, MAX_OF(since, now - SCHEDULE_LATE_NS), now);
 	int64_t oldest = s->missed_within ? MAX_OF(since, now - s->missed_within) : since;
 
 	state->since = now;
-	if (!in_time && !(s->run_missed && cron_is_meant(s, oldest, now))) {
+	if (!in_time && !(s->run_missed && cron_is_due(s, oldest, now))) {
 		str_set(&state->decision,
 			"skipped: no manager was available at the scheduled time");
 	} else if (s->overlap == OVERLAP_FORBID && is_busy(step->store, svc)) {
@@ -130,13 +130,13 @@ static void cron_service_step(struct controller_cron *c, struct controller_step 
 static int64_t cron_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_cron *c = container_of(controller, struct controller_cron, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS / 50)
 			return step->now_ns;
 		cron_service_step(c, step, entry->id);
 		if (controller_is_clean(step, before))

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 
 /* Names a task like its container: "web.3.ID", or "web.NODE.ID" for a global service. */
-static void say_task_write(const struct store *s, const struct task *t, struct buf *out)
+static void task_name_write(const struct store *s, const struct task *t, struct buf *out)
 {
 	const struct service *svc = store_service(s, t->service);
 
@@ -33,9 +33,9 @@ void decision_log_line(const struct controller_step *step, const struct object *
 	(void)vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
 	if (o->kind == KIND_TASK)
-		say_task_write(step->store, (const struct task *)o, &line);
+		task_name_write(step->store, (const struct task *)o, &line);
 	else
 		(void)buf_addf(&line, "%s %s", object_kind_name(o->kind), object_name(o));
 	(void)buf_addf(&line, " %s", text);
-	step->say(buf_text(&line));
+	step->log_line(buf_text(&line));
 }

@@ -4,8 +4,8 @@
  * It records in the service's gate which dependencies are unmet (manager/rules/service_depends.h),
  * and opens the gate for the current template once all are met. Until then the scheduler places
  * none of its tasks, and the updater replaces none. A waiting service is reevaluated whenever a
- * dependency changes. That reads all tasks of the dependencies, so the service then rests for a
- * time that grows with their number.
+ * dependency changes. That reads all tasks of the dependencies, so the service is then skipped for
+ * a time that grows with their number.
  */
 #include <string.h>
 
@@ -16,9 +16,9 @@
 
 /* Maximum length of the description of unmet dependencies, which appears in task status. */
 #define WHY_MAX 512
-/* A service rests if its dependencies have more than REST_TASKS tasks, for REST_TASK_NS each. */
-#define REST_TASKS 1000
-#define REST_TASK_NS (NS_PER_MS / 100)
+/* With more than COOLDOWN_TASKS tasks to read, a service is skipped for COOLDOWN_TASK_NS each. */
+#define COOLDOWN_TASKS 1000
+#define COOLDOWN_TASK_NS (NS_PER_MS / 100)
 
 /* The services that wait for the service with this name, which need not exist. */
 struct awaited {
@@ -31,7 +31,7 @@ struct controller_depends {
 	struct controller controller;
 	struct idset dirty; /* services */
 	struct awaited *awaited;
-	struct wakes rests;     /* services that are not evaluated before that time */
+	struct wakes cooldowns; /* services that are not evaluated before that time */
 	struct idset postponed; /* those of them that became dirty meanwhile */
 };
 
@@ -71,7 +71,7 @@ static void name_changed(struct controller_depends *c, const char *name)
 }
 
 /* Unregisters the service's waits. They would leak if the awaited names never changed again. */
-static void await_no_more(struct controller_depends *c, const struct service *svc)
+static void waits_unregister(struct controller_depends *c, const struct service *svc)
 {
 	struct depends d = {0};
 	struct awaited *a;
@@ -126,7 +126,7 @@ static size_t depends_service_step(struct controller_depends *c, struct controll
 	if (!svc || svc->pending_delete || !depends_is_set(&svc->spec) ||
 	    (svc->gate && svc->gate->open == svc->template_version))
 		return 0;
-	if (idset_has(&c->rests.ids, id)) {
+	if (idset_has(&c->cooldowns.ids, id)) {
 		(void)idset_add(&c->postponed, id);
 		return 0;
 	}
@@ -137,20 +137,20 @@ static size_t depends_service_step(struct controller_depends *c, struct controll
 			depends_await(c, d.v[i].service, id);
 	tasks = dependencies_size(step->store, &d);
 	depends_done(&d);
-	if (why.len && tasks > REST_TASKS && !step->planning)
-		wakes_set(&c->rests, id, step->now_ns + (int64_t)tasks * REST_TASK_NS);
+	if (why.len && tasks > COOLDOWN_TASKS && !step->planning)
+		wakes_set(&c->cooldowns, id, step->now_ns + (int64_t)tasks * COOLDOWN_TASK_NS);
 	gate_set(step, svc, why.len ? buf_text(&why) : NULL);
 	return tasks;
 }
 
-static void rests_end(struct controller_depends *c, int64_t now_ns)
+static void cooldowns_expire(struct controller_depends *c, int64_t now_ns)
 {
 	const char *id;
 
-	while ((id = wakes_due(&c->rests, now_ns))) {
+	while ((id = wakes_due(&c->cooldowns, now_ns))) {
 		if (idset_remove(&c->postponed, id))
 			(void)idset_add(&c->dirty, id);
-		wakes_clear(&c->rests, id);
+		wakes_clear(&c->cooldowns, id);
 	}
 }
 
@@ -158,19 +158,19 @@ static int64_t depends_step(struct controller *controller, struct controller_ste
 {
 	struct controller_depends *c =
 		container_of(controller, struct controller_depends, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
-	rests_end(c, step->now_ns);
+	cooldowns_expire(c, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || looks >= CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || visits >= CONTROLLER_VISITS)
 			return step->now_ns;
-		looks += 50 + depends_service_step(c, step, entry->id);
+		visits += 50 + depends_service_step(c, step, entry->id);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}
-	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->rests);
+	return idset_count(&c->dirty) ? step->now_ns : wakes_next(&c->cooldowns);
 }
 
 static void depends_service_event(struct controller *controller, const struct store *s,
@@ -181,7 +181,7 @@ static void depends_service_event(struct controller *controller, const struct st
 
 	if (old) {
 		name_changed(c, old->spec.name);
-		await_no_more(c, old);
+		waits_unregister(c, old);
 	}
 	if (cur) {
 		name_changed(c, cur->spec.name);
@@ -210,7 +210,7 @@ static void depends_end(struct controller *controller)
 
 	HASH_ITER (hh, c->awaited, a, next)
 		awaited_free(c, a);
-	wakes_done(&c->rests);
+	wakes_done(&c->cooldowns);
 	idset_done(&c->postponed);
 	idset_done(&c->dirty);
 }

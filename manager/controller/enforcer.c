@@ -88,7 +88,7 @@ static int enforcer_by_age(const void *pa, const void *pb)
 	return strcmp(a->o.id, b->o.id);
 }
 
-static bool task_is_judged(const struct task *t)
+static bool task_is_enforceable(const struct task *t)
 {
 	return t->status.state >= TASK_ASSIGNED && t->status.state <= TASK_RUNNING &&
 	       task_is_wanted(t);
@@ -104,7 +104,7 @@ static const struct task **tasks_of(const struct store *s, const char *node, siz
 
 	store_walk_node_tasks(&w, s, node);
 	while ((t = store_walk_next(&w)))
-		if (task_is_judged(t))
+		if (task_is_enforceable(t))
 			v[n++] = t;
 	qsort(v, n, sizeof(struct task *), enforcer_by_age);
 	*ret_n = n;
@@ -122,7 +122,7 @@ static void task_reject(struct controller_step *step, const struct task *t)
 }
 
 /* Checks the tasks on one node. Returns their number, for the step's budget. */
-static size_t node_judge(struct controller_step *step, const char *id, size_t start)
+static size_t node_enforce(struct controller_step *step, const char *id, size_t start)
 {
 	const struct node *n = store_node(step->store, id);
 	auto_free const struct task **tasks = NULL;
@@ -150,14 +150,14 @@ static int64_t enforcer_step(struct controller *controller, struct controller_st
 {
 	struct controller_enforcer *c =
 		container_of(controller, struct controller_enforcer, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	IDSET_EACH (entry, &c->nodes) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS / 5)
+		if (!controller_fits(step, start) || visits > CONTROLLER_VISITS / 5)
 			return step->now_ns;
-		looks += 1 + node_judge(step, entry->id, start);
+		visits += 1 + node_enforce(step, entry->id, start);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->nodes, entry->id);
 	}

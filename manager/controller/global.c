@@ -36,8 +36,8 @@ static void slot_desire(struct controller_step *step, const struct slot *slot,
 }
 
 /* Shuts down the current iteration's wanted tasks other than `keep`. There should be none. */
-static void slot_heal(struct controller_step *step, const struct service *svc,
-		      const struct slot *slot, const struct task *keep)
+static void slot_stop_surplus(struct controller_step *step, const struct service *svc,
+			      const struct slot *slot, const struct task *keep)
 {
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
@@ -80,7 +80,7 @@ static void pair_reconcile(struct controller_global *c, struct controller_step *
 	if (slot && newest && task_is_wanted(newest)) {
 		/* Only for jobs: the updater handles duplicate tasks of a service. */
 		if (step->out->n == before && service_is_job(&svc->spec))
-			slot_heal(step, svc, slot, newest);
+			slot_stop_surplus(step, svc, slot, newest);
 	} else if (!newest ||
 		   (!controller_has_given_up(step->store, slot, svc, newest) &&
 		    !controller_job_is_done(step->store, slot, service_iteration(svc)))) {
@@ -130,18 +130,18 @@ static void service_pairs_mark(struct controller_global *c, const struct store *
 /* Turns dirty nodes and services into dirty pairs, until there are enough for a step. */
 static void pairs_mark(struct controller_global *c, const struct store *s)
 {
-	size_t looks = idset_count(&c->pairs);
+	size_t visits = idset_count(&c->pairs);
 
-	while (c->nodes.head && looks < CONTROLLER_LOOKS) {
+	while (c->nodes.head && visits < CONTROLLER_VISITS) {
 		IDSET_EACH (service, &c->all)
 			pair_mark(c, service->id, c->nodes.head->id);
 		idset_drop(&c->nodes, c->nodes.head);
-		looks += 1 + idset_count(&c->all);
+		visits += 1 + idset_count(&c->all);
 	}
-	while (c->services.head && looks < CONTROLLER_LOOKS) {
+	while (c->services.head && visits < CONTROLLER_VISITS) {
 		service_pairs_mark(c, s, c->services.head->id);
 		idset_drop(&c->services, c->services.head);
-		looks += 1 + store_count(s, KIND_NODE);
+		visits += 1 + store_count(s, KIND_NODE);
 	}
 }
 
@@ -149,13 +149,13 @@ static int64_t global_step(struct controller *controller, struct controller_step
 {
 	struct controller_global *c =
 		container_of(controller, struct controller_global, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	pairs_mark(c, step->store);
 	IDSET_EACH (entry, &c->pairs) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			break;
 		pair_step(c, step, entry->id);
 		if (controller_is_clean(step, before))
@@ -181,7 +181,7 @@ static void global_task_event(struct controller *controller, const struct store 
 }
 
 /* Returns true if only the service's status has changed, as it often does during an update. */
-static bool service_asks_the_same(const struct service *old, const struct service *cur)
+static bool service_spec_is_unchanged(const struct service *old, const struct service *cur)
 {
 	return old && cur && !cur->job && old->pending_delete == cur->pending_delete &&
 	       table_equal(&service_spec_table, &old->spec, &cur->spec);
@@ -194,7 +194,7 @@ static void global_service_event(struct controller *controller, const struct sto
 		container_of(controller, struct controller_global, controller);
 	const struct service *svc = cur ? cur : old;
 
-	if (!service_is_global(&svc->spec) || service_asks_the_same(old, cur))
+	if (!service_is_global(&svc->spec) || service_spec_is_unchanged(old, cur))
 		return;
 	(void)idset_add(&c->services, svc->o.id);
 	if (cur)

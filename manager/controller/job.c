@@ -33,7 +33,7 @@ struct controller_job {
 /* The context of one step for one job. */
 struct job_step {
 	struct controller_step *step;
-	size_t start, *looks;
+	size_t start, *visits;
 	const struct service *svc;
 	const struct slot_service *tasks; /* NULL if it has none */
 	struct job_slots *known;
@@ -66,9 +66,9 @@ static void slot_set_put(struct idset *set, size_t slot, bool member)
 }
 
 /* Charges one slot to the step's budget. If that is exhausted, the job stays dirty. */
-static bool job_look_fits(struct job_step *s)
+static bool job_visit_fits(struct job_step *s)
 {
-	bool fits = controller_fits(s->step, s->start) && ++*s->looks <= CONTROLLER_LOOKS;
+	bool fits = controller_fits(s->step, s->start) && ++*s->visits <= CONTROLLER_VISITS;
 
 	s->step->behind |= !fits;
 	return fits;
@@ -108,7 +108,7 @@ static bool slot_has_earlier(const struct service *svc, const struct slot *slot)
 }
 
 /* Returns true if the slot may still complete: its task is running or will be restarted. */
-static bool is_under_way(const struct task *t)
+static bool slot_may_complete(const struct task *t)
 {
 	return t && task_is_wanted(t) && t->status.state != TASK_COMPLETE;
 }
@@ -138,7 +138,7 @@ static bool job_slot_step(struct job_step *s, size_t number)
 	if (!counts)
 		excess_remove(s, slot);
 	slot_set_put(&s->known->busy, number,
-		     counts && is_under_way(controller_slot_current(s->svc, slot)));
+		     counts && slot_may_complete(controller_slot_current(s->svc, slot)));
 	slot_set_put(&s->known->earlier, number, slot_has_earlier(s->svc, slot));
 	if (number < s->known->closed_below && job_is_open(s, slot))
 		s->known->closed_below = number;
@@ -153,13 +153,13 @@ static bool job_slots_step(struct job_step *s)
 	struct job_slots *known = s->known;
 
 	IDSET_EACH (entry, &known->touched) {
-		if (!job_look_fits(s))
+		if (!job_visit_fits(s))
 			return false;
 		if (job_slot_step(s, entry->number))
 			idset_drop(&known->touched, entry);
 	}
 	for (; s->tasks && known->scanned < s->tasks->n; known->scanned++) {
-		if (!job_look_fits(s))
+		if (!job_visit_fits(s))
 			return false;
 		if (!job_slot_step(s, known->scanned))
 			slot_set_put(&known->touched, known->scanned, true);
@@ -191,7 +191,7 @@ static void controller_job_fill(struct job_step *s)
 		const struct slot *slot = job_slot(s, i);
 		enum task_state desired;
 
-		if (busy >= job_concurrency(&s->svc->spec) || !job_look_fits(s))
+		if (busy >= job_concurrency(&s->svc->spec) || !job_visit_fits(s))
 			return;
 		if (!job_is_open(s, slot)) {
 			s->known->closed_below += i == s->known->closed_below;
@@ -234,14 +234,14 @@ static void job_service_step(struct controller_job *c, struct job_step *s, const
 static int64_t job_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_job *c = container_of(controller, struct controller_job, controller);
-	size_t looks = 0;
-	struct job_step s = {.step = step, .start = step->out->n, .looks = &looks};
+	size_t visits = 0;
+	struct job_step s = {.step = step, .start = step->out->n, .visits = &visits};
 
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, s.start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, s.start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
 		job_service_step(c, &s, entry->id);
 		if (controller_is_clean(step, before))

@@ -30,7 +30,7 @@ bool move_is_unsettled(const struct task *t)
 	return t->move && t->move->of && !t->move->up && !t->move->failed && task_is_wanted(t);
 }
 
-bool move_is_coming(const struct task *t)
+bool move_is_starting(const struct task *t)
 {
 	return t && move_is_unsettled(t) && task_is_live(t);
 }
@@ -41,13 +41,14 @@ static bool has_failed(const struct task *t)
 }
 
 /* Returns true if a rebalance move is blocked because scheduling or allocation failed. */
-static bool cannot_go_on(const struct task *t)
+static bool move_is_blocked(const struct task *t)
 {
 	return t->move->run && t->status.state < TASK_ASSIGNED && str_is_set(t->status.err);
 }
 
-static enum move_state move_coming_look(const struct store *s, const struct move_rules *rules,
-					const struct task *t, int64_t now_ns, int64_t *ret_until)
+static enum move_state starting_move_evaluate(const struct store *s, const struct move_rules *rules,
+					      const struct task *t, int64_t now_ns,
+					      int64_t *ret_until)
 {
 	if (has_failed(t))
 		return MOVE_FAILED;
@@ -56,11 +57,11 @@ static enum move_state move_coming_look(const struct store *s, const struct move
 	if (t->status.state == TASK_RUNNING)
 		return MOVE_RUNS;
 	*ret_until = t->o.created + rules->deadline;
-	return now_ns >= *ret_until || cannot_go_on(t) ? MOVE_FAILED : MOVE_COMING;
+	return now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;
 }
 
-enum move_state move_look(const struct store *s, const struct move_rules *rules,
-			  const struct task *t, int64_t now_ns, int64_t *ret_until)
+enum move_state move_evaluate(const struct store *s, const struct move_rules *rules,
+			      const struct task *t, int64_t now_ns, int64_t *ret_until)
 {
 	const struct move_mark *m = t ? t->move : NULL;
 
@@ -68,18 +69,18 @@ enum move_state move_look(const struct store *s, const struct move_rules *rules,
 	if (!m || !m->of || t->desired == TASK_REMOVE)
 		return MOVE_OVER;
 	if (!m->up && !m->failed)
-		return move_coming_look(s, rules, t, now_ns, ret_until);
+		return starting_move_evaluate(s, rules, t, now_ns, ret_until);
 	if (m->failed) {
 		*ret_until = m->failed + rules->again;
-		return now_ns < *ret_until ? MOVE_RESTING : MOVE_OVER;
+		return now_ns < *ret_until ? MOVE_DELAYED : MOVE_OVER;
 	}
 	if (has_failed(t) && task_ended_ns(t) - m->up < rules->monitor)
 		return MOVE_FAILED;
 	*ret_until = m->up + rules->delay;
 	if (now_ns < *ret_until)
-		return MOVE_RESTING;
+		return MOVE_DELAYED;
 	*ret_until = m->up + rules->monitor;
-	return now_ns < *ret_until && !has_failed(t) ? MOVE_WATCHED : MOVE_OVER;
+	return now_ns < *ret_until && !has_failed(t) ? MOVE_MONITORED : MOVE_OVER;
 }
 
 void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
@@ -135,7 +136,7 @@ bool move_drains(const struct store *s, const struct service *svc, const struct 
 	       !(t->move && t->move->tries >= LIMIT_MOVE_FAILURES);
 }
 
-bool move_is_nowhere(const struct task *cur, int64_t now_ns, int64_t *ret_due)
+bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due)
 {
 	bool now = cur->status.state < TASK_ASSIGNED && str_is_set(cur->status.err);
 
@@ -143,7 +144,8 @@ bool move_is_nowhere(const struct task *cur, int64_t now_ns, int64_t *ret_due)
 	return now_ns >= *ret_due;
 }
 
-void move_count(struct controller_step *step, const struct task *cur, const struct task *old)
+void move_count_failure(struct controller_step *step, const struct task *cur,
+			const struct task *old)
 {
 	struct task *edit = object_clone(&old->o);
 

@@ -9,13 +9,13 @@
 #include "manager/controller/controller_impl.h"
 
 enum move_state {
-	MOVE_OVER,    /* finished, or not a move */
-	MOVE_COMING,  /* the new task is starting; it counts as failed at `until` */
-	MOVE_RUNS,    /* the new task is running, so the old one can stop */
-	MOVE_FAILED,  /* failed, and the failure has not been recorded yet */
-	MOVE_DROPPED, /* something else has shut the new task down */
-	MOVE_RESTING, /* the next move must wait until `until` */
-	MOVE_WATCHED, /* the new task is up; a failure before `until` still counts */
+	MOVE_OVER,      /* finished, or not a move */
+	MOVE_STARTING,  /* the new task is starting; it counts as failed at `until` */
+	MOVE_RUNS,      /* the new task is running, so the old one can stop */
+	MOVE_FAILED,    /* failed, and the failure has not been recorded yet */
+	MOVE_DROPPED,   /* something else has shut the new task down */
+	MOVE_DELAYED,   /* the next move must wait until `until` */
+	MOVE_MONITORED, /* the new task is up; a failure before `until` still counts */
 };
 
 /* A service's settings for moves. Durations are in nanoseconds. */
@@ -32,11 +32,11 @@ void move_rules_of(const struct service *svc, struct move_rules *ret);
  * Returns the state of the move whose new task is `t`, which may be NULL. Sets *ret_until to the
  * time at which the state expires, or INT64_MAX.
  */
-enum move_state move_look(const struct store *s, const struct move_rules *rules,
-			  const struct task *t, int64_t now_ns, int64_t *ret_until);
+enum move_state move_evaluate(const struct store *s, const struct move_rules *rules,
+			      const struct task *t, int64_t now_ns, int64_t *ret_until);
 /* Returns true if the task is a replacement that is still starting. */
-bool move_is_coming(const struct task *t);
-/* Like move_is_coming(), but also true for a failure that has not been recorded yet. */
+bool move_is_starting(const struct task *t);
+/* Like move_is_starting(), but also true for a failure that has not been recorded yet. */
 bool move_is_unsettled(const struct task *t);
 
 /* Creates the replacement for `old` on `node`, or wherever it fits best if `node` is NULL. */
@@ -56,6 +56,7 @@ bool move_drains(const struct store *s, const struct service *svc, const struct 
  * Returns true if the task is still unschedulable LIMIT_DRAIN_WAIT_MS after its creation. Sets
  * *ret_due to that deadline if it is unschedulable now, and otherwise to INT64_MAX.
  */
-bool move_is_nowhere(const struct task *cur, int64_t now_ns, int64_t *ret_due);
+bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due);
 /* Abandons a failed move and counts the attempt on the old task, which must still be wanted. */
-void move_count(struct controller_step *step, const struct task *cur, const struct task *old);
+void move_count_failure(struct controller_step *step, const struct task *cur,
+			const struct task *old);

@@ -228,7 +228,7 @@ static void histories_scan(struct controller_reaper *c, const struct store *s)
 	struct store_walk w;
 
 	store_walk_kind_after(&w, s, KIND_TASK, after);
-	for (size_t i = 0; i < CONTROLLER_LOOKS && (t = store_walk_next(&w)); i++)
+	for (size_t i = 0; i < CONTROLLER_VISITS && (t = store_walk_next(&w)); i++)
 		task_mark(c, s, t);
 	c->scanned = t ? xstrdup(t->o.id) : NULL;
 }
@@ -265,7 +265,7 @@ static int64_t dirty_reap(struct controller_reaper *c, struct controller_step *s
 {
 	struct idset *const sets[] = {&c->nodes,    &c->tasks,     &c->histories,
 				      &c->services, &c->templates, &c->networks};
-	size_t start = step->out->n, looks = 0, n = dirty_count(c);
+	size_t start = step->out->n, visits = 0, n = dirty_count(c);
 
 	if (!n) {
 		c->due_ns = 0;
@@ -277,10 +277,10 @@ static int64_t dirty_reap(struct controller_reaper *c, struct controller_step *s
 		return c->due_ns;
 	for (size_t i = 0; i < ARRAY_LEN(sets); i++) {
 		IDSET_EACH (entry, sets[i]) {
-			if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+			if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 				return step->now_ns;
 			if (sets[i] == &c->nodes)
-				looks += store_node_task_count(step->store, entry->id);
+				visits += store_node_task_count(step->store, entry->id);
 			entry_reap(c, sets[i], entry->id, step, start);
 		}
 	}

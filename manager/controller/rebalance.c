@@ -28,10 +28,10 @@ struct controller_rebalance {
 	struct controller controller;
 	struct scheduler *s;
 	struct balance *balances;
-	struct idset dirty;  /* services */
-	struct idset coming; /* unsettled replacement tasks of all services */
-	struct wakes wakes;  /* by service */
-	uint64_t nodes;      /* order-independent hash of the schedulable nodes */
+	struct idset dirty;    /* services */
+	struct idset starting; /* unsettled replacement tasks of all services */
+	struct wakes wakes;    /* by service */
+	uint64_t nodes;        /* order-independent hash of the schedulable nodes */
 };
 
 /* The context of one step for one service. */
@@ -140,26 +140,28 @@ static void rebalance_complete(struct balance_step *s)
 static int64_t move_step(struct balance_step *s, const char *id)
 {
 	const struct task *t = store_task(s->step->store, id);
-	bool mine = rebalance_is_moving(s->svc) && t && t->move &&
-		    t->move->run == s->svc->rebalance->number;
+	bool monitored = rebalance_is_moving(s->svc) && t && t->move &&
+			 t->move->run == s->svc->rebalance->number;
 	int64_t until;
-	enum move_state state = move_look(s->step->store, &s->rules, t, s->step->now_ns, &until);
+	enum move_state state =
+		move_evaluate(s->step->store, &s->rules, t, s->step->now_ns, &until);
 
 	/* An update takes precedence, unless the replacement is already running. */
-	if (state == MOVE_COMING && (!mine || update_is_open(s->svc->update_status)))
+	if (state == MOVE_STARTING && (!monitored || update_is_open(s->svc->update_status)))
 		state = MOVE_DROPPED;
 	if (state == MOVE_RUNS) {
 		move_settle(s->step, t);
-		if (mine)
+		if (monitored)
 			status_edit(s)->moved++;
 	} else if (state == MOVE_FAILED || state == MOVE_DROPPED) {
 		move_give_up(s->step, t);
-		if (mine && state == MOVE_FAILED && rebalance_is_moving(s->edit ? s->edit : s->svc))
+		if (monitored && state == MOVE_FAILED &&
+		    rebalance_is_moving(s->edit ? s->edit : s->svc))
 			rebalance_failure_count(s, t);
 	} else if (state == MOVE_OVER) {
 		(void)idset_remove(&s->b->moves, id);
 	}
-	s->busy += state == MOVE_COMING || state == MOVE_RESTING;
+	s->busy += state == MOVE_STARTING || state == MOVE_DELAYED;
 	return until;
 }
 
@@ -192,14 +194,14 @@ static void moves_step(struct balance_step *s)
  */
 static void sums_shift(struct controller_rebalance *c, const struct store *store, bool there)
 {
-	IDSET_EACH (entry, &c->coming) {
+	IDSET_EACH (entry, &c->starting) {
 		const struct task *newer = store_task(store, entry->id);
 		const struct task *old =
 			newer && newer->move ? store_task(store, newer->move->of) : NULL;
 		struct sched_group g;
 		bool active;
 
-		if (!old || !move_is_coming(newer) ||
+		if (!old || !move_is_starting(newer) ||
 		    !controller_task_holds(store, old, &g, &active) || !active)
 			continue;
 		if (there)
@@ -219,7 +221,7 @@ static void sums_shift(struct controller_rebalance *c, const struct store *store
 static bool is_doubled(const struct controller_rebalance *c, const struct store *store,
 		       const struct task *t)
 {
-	IDSET_EACH (entry, (struct idset *)(uintptr_t)&c->coming) {
+	IDSET_EACH (entry, (struct idset *)(uintptr_t)&c->starting) {
 		const struct task *newer = store_task(store, entry->id);
 
 		if (newer && newer->move && strcmp(newer->move->of, t->o.id) == 0)
@@ -246,7 +248,7 @@ static bool may_leave(void *arg, const char *node)
 			continue;
 		}
 		if (t->status.state == TASK_RUNNING && t->desired == TASK_RUNNING &&
-		    !move_is_coming(t) && !is_doubled(s->c, s->step->store, t) &&
+		    !move_is_starting(t) && !is_doubled(s->c, s->step->store, t) &&
 		    (!s->leaves || t->o.created > s->leaves->o.created))
 			s->leaves = t;
 	}
@@ -277,7 +279,7 @@ static uint64_t nodes_hash(const struct controller_rebalance *c)
  * Automatic rebalancing: reevaluates the spread if the set of schedulable nodes has changed. Starts
  * a run only if there is a task to move.
  */
-static void look_again(struct balance_step *s)
+static void balance_reevaluate(struct balance_step *s)
 {
 	struct rebalance_status *r;
 	struct sched_move move;
@@ -315,11 +317,11 @@ static void move_next(struct balance_step *s)
 		rebalance_complete(s);
 }
 
-static void service_go_on(struct balance_step *s)
+static void rebalance_advance(struct balance_step *s)
 {
 	if (!rebalance_is_moving(s->svc)) {
 		if (rebalance_is_auto(&s->svc->spec.labels))
-			look_again(s);
+			balance_reevaluate(s);
 		return;
 	}
 	if (update_is_open(s->svc->update_status))
@@ -347,7 +349,7 @@ static bool rebalance_service_step(struct controller_rebalance *c, struct contro
 	moves_step(&s);
 	/* Start the next move only once the results of earlier ones are in the store. */
 	if (!s.edit && step->out->n == before)
-		service_go_on(&s);
+		rebalance_advance(&s);
 	if (s.edit)
 		changes_update(step->out, &s.svc->o, &s.edit->o, step->now_ns);
 	return s.began;
@@ -357,13 +359,13 @@ static int64_t rebalance_step(struct controller *controller, struct controller_s
 {
 	struct controller_rebalance *c =
 		container_of(controller, struct controller_rebalance, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 500)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS / 500)
 			return step->now_ns;
 		/* Choose the next move, for any service, only once this one is in the store. */
 		if (rebalance_service_step(c, step, entry->id))
@@ -386,9 +388,9 @@ static void rebalance_task_event(struct controller *controller, const struct sto
 	(void)controller_holds_event(c->s, s, old, cur);
 	assert(t);
 	if (cur && move_is_unsettled(cur))
-		(void)idset_add(&c->coming, cur->o.id);
+		(void)idset_add(&c->starting, cur->o.id);
 	else if (t->move)
-		(void)idset_remove(&c->coming, t->o.id);
+		(void)idset_remove(&c->starting, t->o.id);
 	if (cur && cur->move && cur->move->run)
 		(void)idset_add(&balance_get(c, cur->service)->moves, cur->o.id);
 	if (balance_find(c, t->service))
@@ -454,7 +456,7 @@ static void rebalance_done(struct controller *controller)
 	HASH_ITER (hh, c->balances, b, next)
 		balance_drop(c, b);
 	idset_done(&c->dirty);
-	idset_done(&c->coming);
+	idset_done(&c->starting);
 	wakes_done(&c->wakes);
 	scheduler_free(c->s);
 }

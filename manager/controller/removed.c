@@ -20,8 +20,8 @@
  * Expiry is confirmed this many times, an hour apart, so that a clock that is briefly ahead does
  * not drop records.
  */
-#define REMOVED_LOOKS 3
-#define REMOVED_LOOK_NS (3600 * NS_PER_SEC)
+#define REMOVED_CHECKS 3
+#define REMOVED_CHECK_NS (3600 * NS_PER_SEC)
 
 struct controller_removed {
 	struct controller controller;
@@ -29,8 +29,8 @@ struct controller_removed {
 	struct idset due;    /* expired objects */
 	size_t at;           /* number of leading list entries already copied to objects */
 	int64_t list_due_ns; /* earliest expiry in the list, or INT64_MAX */
-	int looks;           /* consecutive checks that found an expired record */
-	int64_t look_ns;     /* time of the next check */
+	int checks;          /* consecutive checks that found an expired record */
+	int64_t check_ns;    /* time of the next check */
 	bool managers;       /* nodes have changed since `able` was computed */
 	bool able;           /* every manager supports the objects */
 };
@@ -62,7 +62,7 @@ static void objects_reap(struct controller_removed *c, struct controller_step *s
 
 /* ---- Records in the cluster object's list ---- */
 
-static bool managers_are_able(const struct store *s)
+static bool managers_support_records(const struct store *s)
 {
 	const struct node *n;
 	struct store_walk w;
@@ -126,7 +126,7 @@ static bool entry_is_settled(const struct controller_step *step, const struct cl
 static void list_move(struct controller_removed *c, struct controller_step *step,
 		      const struct cluster *cluster)
 {
-	size_t start = step->out->n, end = c->at + CONTROLLER_LOOKS;
+	size_t start = step->out->n, end = c->at + CONTROLLER_VISITS;
 	struct cluster *edit;
 
 	while (c->at < cluster->blocked.n && c->at < end && entry_is_settled(step, cluster, c->at))
@@ -151,23 +151,23 @@ static bool list_is_to_move(struct controller_removed *c, const struct store *s,
 	if (cluster->blocked.n <= LIMIT_REMOVED_IN_ONE)
 		return false;
 	if (c->managers)
-		c->able = managers_are_able(s);
+		c->able = managers_support_records(s);
 	c->managers = false;
 	return c->able;
 }
 
-static bool is_sure(struct controller_removed *c, int64_t now_ns)
+static bool clock_is_trusted(struct controller_removed *c, int64_t now_ns)
 {
 	if (!idset_count(&c->due) && now_ns < c->list_due_ns) {
-		c->looks = 0;
-		c->look_ns = now_ns;
+		c->checks = 0;
+		c->check_ns = now_ns;
 		return true;
 	}
-	if (c->looks <= REMOVED_LOOKS && now_ns >= c->look_ns) {
-		c->looks++;
-		c->look_ns = now_ns + REMOVED_LOOK_NS;
+	if (c->checks <= REMOVED_CHECKS && now_ns >= c->check_ns) {
+		c->checks++;
+		c->check_ns = now_ns + REMOVED_CHECK_NS;
 	}
-	return c->looks > REMOVED_LOOKS;
+	return c->checks > REMOVED_CHECKS;
 }
 
 static int64_t removed_step(struct controller *controller, struct controller_step *step)
@@ -175,20 +175,20 @@ static int64_t removed_step(struct controller *controller, struct controller_ste
 	struct controller_removed *c =
 		container_of(controller, struct controller_removed, controller);
 	const struct cluster *cluster = store_cluster(step->store);
-	bool sure;
+	bool trusted;
 
 	controller_wake(&c->wakes, &c->due, step->now_ns);
-	sure = is_sure(c, step->now_ns);
-	if (sure)
+	trusted = clock_is_trusted(c, step->now_ns);
+	if (trusted)
 		objects_reap(c, step);
-	if (sure && idset_count(&c->due))
+	if (trusted && idset_count(&c->due))
 		return step->now_ns;
 	if (cluster && list_is_to_move(c, step->store, cluster)) {
 		list_move(c, step, cluster);
 		return step->now_ns;
 	}
-	if (!sure)
-		return MIN_OF(c->look_ns, wakes_next(&c->wakes));
+	if (!trusted)
+		return MIN_OF(c->check_ns, wakes_next(&c->wakes));
 	if (cluster && step->now_ns >= c->list_due_ns)
 		c->list_due_ns = list_reap(step, cluster);
 	return MIN_OF(c->list_due_ns, wakes_next(&c->wakes));

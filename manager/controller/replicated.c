@@ -50,7 +50,7 @@ static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t n
 /* Scales down. The chosen slots are used across steps until the replica count changes. */
 static void replicated_shrink(struct shrink *s, const struct slot_service *tasks,
 			      const struct service *svc, struct controller_step *step, size_t start,
-			      size_t *looks)
+			      size_t *visits)
 {
 	size_t want = service_replicas(&svc->spec), excess = tasks->used - want;
 
@@ -59,7 +59,7 @@ static void replicated_shrink(struct shrink *s, const struct slot_service *tasks
 	if (s->chosen && (s->replicas != want || s->removed == s->n))
 		shrink_done(s);
 	if (!s->chosen) {
-		if (!shrink_read(s, tasks, looks)) {
+		if (!shrink_read(s, tasks, visits)) {
 			step->behind = true;
 			return;
 		}
@@ -101,7 +101,7 @@ static void grow(struct slot_service *tasks, const struct service *svc, size_t m
 
 /* Makes one kind of change per step, so that no task is changed twice in a batch. */
 static void replicated_service_step(struct controller_replicated *c, const char *id,
-				    struct controller_step *step, size_t start, size_t *looks)
+				    struct controller_step *step, size_t start, size_t *visits)
 {
 	const struct service *svc = store_service(step->store, id);
 	struct slot_service *tasks = slots_find(&c->slots, id);
@@ -116,7 +116,7 @@ static void replicated_service_step(struct controller_replicated *c, const char 
 		shrink = idset_put(&c->shrinks, id);
 		if (!shrink->pointer)
 			shrink->pointer = xcalloc(1, sizeof(struct shrink));
-		replicated_shrink(shrink->pointer, tasks, svc, step, start, looks);
+		replicated_shrink(shrink->pointer, tasks, svc, step, start, visits);
 		return;
 	}
 	shrink_drop(c, idset_find(&c->shrinks, id));
@@ -130,14 +130,14 @@ static int64_t replicated_step(struct controller *controller, struct controller_
 {
 	struct controller_replicated *c =
 		container_of(controller, struct controller_replicated, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
-		replicated_service_step(c, entry->id, step, start, &looks);
+		replicated_service_step(c, entry->id, step, start, &visits);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}

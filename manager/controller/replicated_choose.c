@@ -43,10 +43,10 @@ static void candidate_add(struct shrink *s, size_t number, const struct slot *sl
 							  .running = choose_runs(slot)};
 }
 
-bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *looks)
+bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *visits)
 {
 	for (s->read = MAX_OF(s->read, 1); s->read < service->n; s->read++) {
-		if (++*looks > CONTROLLER_LOOKS)
+		if (++*visits > CONTROLLER_VISITS)
 			return false;
 		if (service->v[s->read].kept)
 			candidate_add(s, s->read, &service->v[s->read]);

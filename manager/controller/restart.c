@@ -25,19 +25,19 @@
 #include "model/service/mount.h"
 
 /* Polling interval for a task on a drained node that an update is about to replace. */
-#define UPDATE_LOOK_NS NS_PER_SEC
+#define UPDATE_POLL_NS NS_PER_SEC
 
 struct controller_restart {
 	struct controller controller;
 	struct slots slots;
-	struct idset tasks;  /* dirty */
-	struct idset nodes;  /* dirty: down, drained, removed, or back from being down */
-	struct wakes wakes;  /* by task: restart delays and other timeouts */
-	struct idset coming; /* wanted tasks that an update has created, and that do not run */
+	struct idset tasks;    /* dirty */
+	struct idset nodes;    /* dirty: down, drained, removed, or back from being down */
+	struct wakes wakes;    /* by task: restart delays and other timeouts */
+	struct idset starting; /* wanted tasks that an update has created, and that do not run */
 	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
-	char looked[ID_CLUSTER_LEN + 1];
+	char checked_service[ID_CLUSTER_LEN + 1];
 	bool is_stuck;
-	int64_t looked_ns;
+	int64_t checked_ns;
 };
 
 static bool restart_node_is_lost(const struct controller_step *step, const struct task *t)
@@ -46,7 +46,7 @@ static bool restart_node_is_lost(const struct controller_step *step, const struc
 }
 
 /* Logs why the task is shut down, followed by `next`. */
-static void end_say(const struct controller_step *step, const struct task *t, const char *next)
+static void shutdown_log(const struct controller_step *step, const struct task *t, const char *next)
 {
 	bool lost = restart_node_is_lost(step, t);
 
@@ -75,14 +75,14 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
 	changes_create(step->out, &made->o);
-	end_say(step, t,
-		held ? "its replacement starts after the restart delay, once the slot's other "
-		       "tasks have exited"
-		     : "its replacement starts immediately");
+	shutdown_log(step, t,
+		     held ? "its replacement starts after the restart delay, once the slot's other "
+			    "tasks have exited"
+			  : "its replacement starts immediately");
 }
 
 /* Counts the slot's wanted tasks in the given job iteration. */
-static size_t slot_standing(const struct slot *slot, uint64_t iteration)
+static size_t slot_wanted_count(const struct slot *slot, uint64_t iteration)
 {
 	size_t n = 0;
 
@@ -112,17 +112,17 @@ static void restart(struct controller_step *step, const struct slot *slot,
 	controller_task_desire(step, t, TASK_SHUTDOWN);
 	if (t->global && !controller_global_fits(svc, node)) {
 		/* The global orchestrator creates a task when the node qualifies again. */
-		end_say(step, t, "not replaced while the node is ineligible");
+		shutdown_log(step, t, "not replaced while the node is ineligible");
 		return;
 	}
-	if (slot_standing(slot, task_iteration(t)) != 1)
+	if (slot_wanted_count(slot, task_iteration(t)) != 1)
 		return;
 	if (t->iteration && controller_job_is_done(step->store, slot, task_iteration(t))) {
-		end_say(step, t, "not replaced, because its slot has completed");
+		shutdown_log(step, t, "not replaced, because its slot has completed");
 		return;
 	}
 	if (!controller_may_restart(step->store, slot, svc, t)) {
-		end_say(step, t, "its restart policy allows no replacement");
+		shutdown_log(step, t, "its restart policy allows no replacement");
 		return;
 	}
 	successor_add(step, slot, svc, t,
@@ -166,7 +166,7 @@ static bool spare_remove(struct controller_step *step, const struct slot *slot,
 }
 
 /* Shuts down a task of an earlier, overlapping iteration if it loses its node. No restart. */
-static void earlier_leave(struct controller_step *step, const struct task *t)
+static void earlier_iteration_step(struct controller_step *step, const struct task *t)
 {
 	if (!task_state_final(t->status.state) && restart_node_is_lost(step, t))
 		controller_task_desire(step, t, TASK_SHUTDOWN);
@@ -192,7 +192,7 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 	*ret_due = INT64_MAX;
 	if (cur->status.state == TASK_RUNNING)
 		return false;
-	if (move_is_nowhere(cur, step->now_ns, ret_due))
+	if (move_is_unschedulable(cur, step->now_ns, ret_due))
 		return true;
 	move_rules_of(svc, &rules);
 	due = cur->o.created + rules.deadline;
@@ -207,12 +207,12 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 	int64_t due;
 
 	/* Cache the result, because all of its tasks on drained nodes ask in the same step. */
-	if (c->looked_ns == step->now_ns && strcmp(c->looked, svc->o.id) == 0)
+	if (c->checked_ns == step->now_ns && strcmp(c->checked_service, svc->o.id) == 0)
 		return c->is_stuck;
-	(void)snprintf(c->looked, sizeof c->looked, "%s", svc->o.id);
-	c->looked_ns = step->now_ns;
+	(void)snprintf(c->checked_service, sizeof c->checked_service, "%s", svc->o.id);
+	c->checked_ns = step->now_ns;
 	c->is_stuck = false;
-	for (struct idset_entry *at = c->coming.head; at && !c->is_stuck; at = at->next) {
+	for (struct idset_entry *at = c->starting.head; at && !c->is_stuck; at = at->next) {
 		const struct task *t = store_task(step->store, at->id);
 
 		c->is_stuck = t && strcmp(t->service, svc->o.id) == 0 &&
@@ -237,8 +237,9 @@ static bool update_has_failed(const struct controller_step *step, const struct s
 }
 
 /* Returns true if the updater will soon replace this task. It does drained nodes first. */
-static bool update_comes(struct controller_restart *c, const struct controller_step *step,
-			 const struct slot *slot, const struct service *svc, const struct task *t)
+static bool update_will_replace(struct controller_restart *c, const struct controller_step *step,
+				const struct slot *slot, const struct service *svc,
+				const struct task *t)
 {
 	const struct update_status *u = svc->update_status;
 	const struct node *n = store_node(step->store, t->node);
@@ -267,8 +268,8 @@ static bool drain(struct controller_restart *c, struct controller_step *step,
 	int64_t again = 0;
 
 	if (!service_task_is_current(step->store, svc, t)) {
-		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_LOOK_NS);
-		return update_comes(c, step, slot, svc, t);
+		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
+		return update_will_replace(c, step, slot, svc, t);
 	}
 	move_rules_of(svc, &rules);
 	for (size_t i = 0; i < slot->n; i++) {
@@ -276,7 +277,7 @@ static bool drain(struct controller_restart *c, struct controller_step *step,
 
 		/* Wait for any move that is already in progress in the slot. */
 		if (!controller_is_current(step, &slot_task(slot, i)->o) ||
-		    move_is_coming(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
+		    move_is_starting(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
 			return true;
 		if (m && m->of && m->failed && strcmp(m->of, t->o.id) == 0)
 			again = MAX_OF(again, m->failed + rules.again);
@@ -298,16 +299,16 @@ static bool drain_move_step(struct controller_restart *c, struct controller_step
 	enum move_state state;
 
 	move_rules_of(svc, &rules);
-	state = move_look(step->store, &rules, t, step->now_ns, &until);
+	state = move_evaluate(step->store, &rules, t, step->now_ns, &until);
 	if (state == MOVE_RUNS) {
 		move_settle(step, t);
 		return true;
 	}
 	if (!old || !task_is_wanted(old))
 		return false;
-	if (state != MOVE_COMING || restart_node_is_lost(step, t))
-		move_count(step, t, old);
-	else if (move_is_nowhere(t, step->now_ns, &due))
+	if (state != MOVE_STARTING || restart_node_is_lost(step, t))
+		move_count_failure(step, t, old);
+	else if (move_is_unschedulable(t, step->now_ns, &due))
 		move_settle(step, t); /* stop the old task; the new one stays pending */
 	else
 		wakes_set(&c->wakes, t->o.id, MIN_OF(until, due));
@@ -318,8 +319,9 @@ static bool drain_move_step(struct controller_restart *c, struct controller_step
  * Handles a task on a drained node whose start-first replacement was created by the updater. As
  * with a drain move, the old task is shut down if the new one is stuck.
  */
-static void older_leave(struct controller_restart *c, struct controller_step *step,
-			const struct slot *slot, const struct service *svc, const struct task *t)
+static void older_task_step(struct controller_restart *c, struct controller_step *step,
+			    const struct slot *slot, const struct service *svc,
+			    const struct task *t)
 {
 	const struct task *newer = slot_wanted(slot);
 	int64_t due;
@@ -332,7 +334,7 @@ static void older_leave(struct controller_restart *c, struct controller_step *st
 		return;
 	/* The newer task is about to stop without a successor, so this one must provide that. */
 	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer))
-		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_LOOK_NS);
+		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
 	else if (gave_up || task_is_stuck(step, svc, newer, &due))
 		controller_task_desire(step, t, TASK_SHUTDOWN);
 	else
@@ -372,7 +374,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	if (!svc || svc->pending_delete || !task_is_wanted(t) || spare_remove(step, slot, t))
 		return;
 	if (task_iteration(t) != service_iteration(svc)) {
-		earlier_leave(step, t);
+		earlier_iteration_step(step, t);
 		return;
 	}
 	if (service_is_job(&svc->spec) && t->status.state == TASK_COMPLETE)
@@ -390,7 +392,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	if (is_drain_move(t) && drain_move_step(c, step, svc, t))
 		return;
 	if (slot_wanted(slot) != t) { /* an older task that is waiting for its replacement */
-		older_leave(c, step, slot, svc, t);
+		older_task_step(c, step, slot, svc, t);
 		return;
 	}
 	if (volume_wait(c, step, t) ||
@@ -409,7 +411,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 }
 
 /* Marks the node's wanted tasks dirty, and the wanted task of each slot that has a task there. */
-static void node_spread(struct controller_restart *c, const struct store *s, const char *id)
+static void node_tasks_mark(struct controller_restart *c, const struct store *s, const char *id)
 {
 	const struct task *t, *wanted;
 	const struct slot *slot;
@@ -430,20 +432,20 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 {
 	struct controller_restart *c =
 		container_of(controller, struct controller_restart, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	IDSET_EACH (node, &c->nodes) {
-		if (idset_count(&c->tasks) > CONTROLLER_LOOKS || looks > CONTROLLER_LOOKS / 2)
+		if (idset_count(&c->tasks) > CONTROLLER_VISITS || visits > CONTROLLER_VISITS / 2)
 			break;
-		looks += 1 + store_node_task_count(step->store, node->id);
-		node_spread(c, step->store, node->id);
+		visits += 1 + store_node_task_count(step->store, node->id);
+		node_tasks_mark(c, step->store, node->id);
 		(void)idset_remove(&c->nodes, node->id);
 	}
 	controller_wake(&c->wakes, &c->tasks, step->now_ns);
 	IDSET_EACH (entry, &c->tasks) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
 		task_step(c, step, entry->id);
 		if (controller_is_clean(step, before))
@@ -454,7 +456,7 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 	return wakes_next(&c->wakes);
 }
 
-static bool needs_look(const struct store *s, const struct task *old, const struct task *t)
+static bool task_needs_check(const struct store *s, const struct task *old, const struct task *t)
 {
 	if (!task_is_wanted(t))
 		return false;
@@ -482,10 +484,10 @@ static void restart_task_event(struct controller *controller, const struct store
 
 	slots_event(&c->slots, old, cur);
 	if (cur && cur->update && task_is_wanted(cur) && cur->status.state != TASK_RUNNING)
-		(void)idset_add(&c->coming, t->o.id);
+		(void)idset_add(&c->starting, t->o.id);
 	else if (t->update)
-		(void)idset_remove(&c->coming, t->o.id);
-	if (cur && needs_look(s, old, cur))
+		(void)idset_remove(&c->starting, t->o.id);
+	if (cur && task_needs_check(s, old, cur))
 		(void)idset_add(&c->tasks, cur->o.id);
 	if (t->iteration)
 		job_slot_touch(c, slots_of(&c->slots, t));
@@ -493,7 +495,7 @@ static void restart_task_event(struct controller *controller, const struct store
 		return;
 	slot = slots_of(&c->slots, t);
 	wanted = slot ? slot_wanted(slot) : NULL;
-	if (wanted && needs_look(s, NULL, wanted))
+	if (wanted && task_needs_check(s, NULL, wanted))
 		(void)idset_add(&c->tasks, wanted->o.id);
 }
 
@@ -516,7 +518,7 @@ static void restart_done(struct controller *controller)
 	slots_done(&c->slots);
 	idset_done(&c->tasks);
 	idset_done(&c->nodes);
-	idset_done(&c->coming);
+	idset_done(&c->starting);
 	wakes_done(&c->wakes);
 }
 

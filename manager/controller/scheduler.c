@@ -24,7 +24,7 @@
 struct pending_group {
 	char *key;
 	struct idset tasks;
-	char *said; /* the explanation that the tasks before `unexplained` have, or NULL */
+	char *explanation; /* the explanation that the tasks before `unexplained` have, or NULL */
 	struct idset_entry *unexplained; /* NULL if all have it */
 	UT_hash_handle hh;
 };
@@ -58,7 +58,7 @@ static void group_free(struct controller_scheduler *c, struct pending_group *g)
 	HASH_DEL(c->groups, g);
 	(void)idset_remove(&c->fresh, g->key);
 	idset_done(&g->tasks);
-	free(g->said);
+	free(g->explanation);
 	free(g->key);
 	free(g);
 }
@@ -236,16 +236,16 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 static void group_explain(struct pending_group *p, struct controller_step *step, const char *why,
 			  bool with_node, size_t start)
 {
-	size_t before = step->out->n, looks = 0;
+	size_t before = step->out->n, visits = 0;
 
-	if (!p->said || strcmp(p->said, why) != 0) {
-		str_set(&p->said, why);
+	if (!p->explanation || strcmp(p->explanation, why) != 0) {
+		str_set(&p->explanation, why);
 		p->unexplained = p->tasks.head;
 	}
 	for (struct idset_entry *entry = p->unexplained; entry; entry = entry->next) {
 		const struct task *t = store_task(step->store, entry->id);
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS) {
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS) {
 			step->behind = true;
 			return;
 		}
@@ -257,12 +257,12 @@ static void group_explain(struct pending_group *p, struct controller_step *step,
 }
 
 /* Logs the decision for task `i` of the last scheduler_place() call. */
-static void choice_say(const struct controller_scheduler *c, const struct controller_step *step,
+static void choice_log(const struct controller_scheduler *c, const struct controller_step *step,
 		       const struct task *t, const char *node, size_t i)
 {
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
-	if (step->say)
+	if (step->log_line)
 		scheduler_reason(c->s, i, &why);
 	decision_log(step, &t->o, "is assigned to node %s: the best %s", node, buf_text(&why));
 }
@@ -289,7 +289,7 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
 		task_assign(step, tasks[i], nodes[i], scheduler_given(c->s, i));
-		choice_say(c, step, tasks[i], nodes[i], i);
+		choice_log(c, step, tasks[i], nodes[i], i);
 	}
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
 		if (slot_node(step, tasks[i]))
@@ -363,14 +363,14 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 {
 	struct controller_scheduler *c =
 		container_of(controller, struct controller_scheduler, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	scheduler_waiting_wake(c, step->now_ns);
 	IDSET_EACH (entry, &c->fresh) {
 		struct pending_group *g = group_find(c, entry->id);
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS / 50 ||
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS / 50 ||
 		    scheduler_work(c->s) > STEP_NODES)
 			break;
 		group_place(c, step, g, start);
@@ -429,7 +429,7 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 		task_node_set(step, task_created(step, from + i), nodes[i],
 			      scheduler_given(c->s, i));
 		changes_edited(step->out, from + i);
-		choice_say(c, step, task_created(step, from + i), nodes[i], i);
+		choice_log(c, step, task_created(step, from + i), nodes[i], i);
 	}
 }
 
@@ -467,7 +467,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	len = strlen(old->o.id);
 	HASH_ITER (hh, c->groups, g, next)
 		if (strncmp(g->key, old->o.id, len) == 0 && g->key[len] == '.') {
-			str_set(&g->said, NULL);
+			str_set(&g->explanation, NULL);
 			(void)idset_add(&c->fresh, g->key);
 		}
 }

@@ -188,7 +188,7 @@ static int64_t sticky_step(struct controller *controller, struct controller_step
 {
 	struct controller_sticky *c =
 		container_of(controller, struct controller_sticky, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	if (c->reports)
 		IDSET_EACH (entry, &c->carriers)
@@ -198,9 +198,9 @@ static int64_t sticky_step(struct controller *controller, struct controller_step
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || visits > CONTROLLER_VISITS)
 			return step->now_ns;
-		looks += sticky_entry_step(c, step, entry->id, start);
+		visits += sticky_entry_step(c, step, entry->id, start);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}

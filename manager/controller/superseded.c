@@ -74,7 +74,7 @@ static int64_t superseded_step(struct controller *controller, struct controller_
 {
 	struct controller_superseded *c =
 		container_of(controller, struct controller_superseded, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	if (!idset_count(&c->dirty)) {
 		c->due_ns = 0;
@@ -87,7 +87,7 @@ static int64_t superseded_step(struct controller *controller, struct controller_
 	IDSET_EACH (entry, &c->dirty) {
 		const struct object *o = store_get(step->store, KIND_SECRET, entry->id);
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
 		o = o ? o : store_get(step->store, KIND_CONFIG, entry->id);
 		if (!o || superseded_is_needed(c, step->store, entry->id))

@@ -67,19 +67,19 @@ static struct update *update_get(struct controller_update *c, const struct servi
 	return u;
 }
 
-static void service_parts(struct update_step *s)
+static void update_run_step(struct update_step *s)
 {
 	if (!update_search(s) || !update_touched(s)) {
 		s->step->behind = true;
 		if (s->edit && *s->failed)
-			update_judge(s);
+			update_check_failures(s);
 		return;
 	}
 	if (s->edit && *s->failed)
-		update_judge(s);
+		update_check_failures(s);
 	/* Replace no more tasks until the outcome of a failure is in the store. */
 	if (!s->edit)
-		update_go_on(s);
+		update_advance(s);
 }
 
 /* Returns false if the service cannot need the updater until its spec changes. */
@@ -94,10 +94,10 @@ static bool service_needs_state(const struct controller_update *c, const struct 
 }
 
 static void update_service_step(struct controller_update *c, const char *id,
-				struct controller_step *step, size_t start, size_t *looks)
+				struct controller_step *step, size_t start, size_t *visits)
 {
 	const struct service *svc = store_service(step->store, id);
-	struct update_step s = {.c = c, .step = step, .start = start, .looks = looks, .svc = svc};
+	struct update_step s = {.c = c, .step = step, .start = start, .visits = visits, .svc = svc};
 	bool back;
 
 	if (!service_needs_state(c, svc)) {
@@ -107,13 +107,13 @@ static void update_service_step(struct controller_update *c, const char *id,
 	s.u = update_get(c, svc);
 	back = svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
 	update_rules_of(back ? svc->spec.rollback : svc->spec.update, &s.rules);
-	s.look = (struct position_look){.store = step->store,
-					.svc = svc,
-					.rules = &s.rules,
-					.now_ns = step->now_ns,
-					.fits = &s.u->fits};
-	(void)update_deadline_of(&svc->spec.labels, &s.look.deadline, NULL);
-	service_parts(&s);
+	s.context = (struct position_context){.store = step->store,
+					      .svc = svc,
+					      .rules = &s.rules,
+					      .now_ns = step->now_ns,
+					      .fits = &s.u->fits};
+	(void)update_deadline_of(&svc->spec.labels, &s.context.deadline, NULL);
+	update_run_step(&s);
 	if (s.edit)
 		changes_update(step->out, &svc->o, &s.edit->o, step->now_ns);
 }
@@ -133,15 +133,15 @@ static int64_t update_controller_step(struct controller *controller, struct cont
 {
 	struct controller_update *c =
 		container_of(controller, struct controller_update, controller);
-	size_t start = step->out->n, looks = 0;
+	size_t start = step->out->n, visits = 0;
 
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		size_t before = step->out->n;
 
-		if (!controller_fits(step, start) || ++looks > CONTROLLER_LOOKS)
+		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS)
 			return step->now_ns;
-		update_service_step(c, entry->id, step, start, &looks);
+		update_service_step(c, entry->id, step, start, &visits);
 		wake_set(c, entry->id);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);

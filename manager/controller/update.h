@@ -13,23 +13,23 @@
 
 enum position_state {
 	POSITION_SETTLED,   /* nothing to do */
-	POSITION_STALE,     /* has an outdated task and is queued for replacement */
-	POSITION_RETRIED,   /* like STALE after a failed attempt; retry at `until` */
-	POSITION_COMING,    /* the new task is starting; it counts as failed at `until` */
-	POSITION_RESTING,   /* came up or failed; the update delay lasts until `until` */
-	POSITION_WATCHED,   /* is up; the monitor period lasts until `until` */
+	POSITION_OUTDATED,  /* has an outdated task and is queued for replacement */
+	POSITION_RETRIED,   /* like OUTDATED after a failed attempt; retry at `until` */
+	POSITION_STARTING,  /* the new task is starting; it counts as failed at `until` */
+	POSITION_DELAYED,   /* came up or failed; the update delay lasts until `until` */
+	POSITION_MONITORED, /* is up; the monitor period lasts until `until` */
 	POSITION_UP,        /* the new task is running, which has not been recorded yet */
 	POSITION_FAILED,    /* the new task failed, which has not been recorded yet */
-	POSITION_DOUBLED,   /* has surplus wanted tasks */
+	POSITION_SURPLUS,   /* has surplus wanted tasks */
 	POSITION_ABANDONED, /* keeps an outdated task, and this run will not try again */
 };
 
 struct position {
 	enum position_state state;
 	int64_t until;           /* INT64_MAX if the state does not expire */
-	const struct task *task; /* COMING, UP, FAILED: the new task */
-	bool runs;               /* STALE: the old task is running */
-	bool leaves;             /* STALE, RETRIED: the old task is on a drained node */
+	const struct task *task; /* STARTING, UP, FAILED: the new task */
+	bool runs;               /* OUTDATED: the old task is running */
+	bool leaves;             /* OUTDATED, RETRIED: the old task is on a drained node */
 	bool again;              /* FAILED: this position has already failed in this run */
 };
 
@@ -44,7 +44,7 @@ struct fits {
 };
 
 /* The inputs for evaluating a position. */
-struct position_look {
+struct position_context {
 	const struct store *store;
 	const struct service *svc;
 	const struct update_rules *rules;
@@ -52,20 +52,21 @@ struct position_look {
 	int64_t now_ns;
 	struct fits *fits;
 };
-void position_look(const struct position_look *l, const struct slot *slot, struct position *ret);
+void position_evaluate(const struct position_context *ctx, const struct slot *slot,
+		       struct position *ret);
 /* Marks the new task of an UP position as up, and shuts the other tasks down. */
-void position_settle(const struct position_look *l, const struct slot *slot, const struct task *up,
-		     struct controller_step *step);
-/* Shuts down the surplus tasks of a DOUBLED position. */
-void position_thin(const struct position_look *l, const struct slot *slot,
-		   struct controller_step *step);
-/* Creates the new task of a STALE position. With stop-first, also shuts the old one down. */
-void position_replace(const struct position_look *l, const struct slot *slot,
+void position_settle(const struct position_context *ctx, const struct slot *slot,
+		     const struct task *up, struct controller_step *step);
+/* Shuts down the surplus tasks of a SURPLUS position. */
+void position_stop_surplus(const struct position_context *ctx, const struct slot *slot,
+			   struct controller_step *step);
+/* Creates the new task of a OUTDATED position. With stop-first, also shuts the old one down. */
+void position_replace(const struct position_context *ctx, const struct slot *slot,
 		      struct controller_step *step);
 
 /* Returns the slot for a position key, or NULL if it has no tasks. */
-const struct slot *place_find(const struct slots *slots, const struct service *svc,
-			      const char *key);
+const struct slot *position_slot(const struct slots *slots, const struct service *svc,
+				 const char *key);
 /* Writes the key of the task's position. Returns false if it has none. */
 bool position_key(const struct task *t, char ret[IDSET_ID_MAX]);
 
@@ -92,9 +93,9 @@ struct update {
 	struct wakes wakes;     /* by position */
 	struct idset abandoned; /* positions that keep the run from completing */
 	struct open_position *open;
-	size_t coming;  /* open positions that are COMING */
-	size_t busy;    /* those COMING or RESTING, which count against the parallelism */
-	size_t waiting; /* those whose task is blocked */
+	size_t starting; /* open positions that are STARTING */
+	size_t busy;     /* those STARTING or DELAYED, which count against the parallelism */
+	size_t waiting;  /* those whose task is blocked */
 	struct fits fits;
 	UT_hash_handle hh;
 };
@@ -114,11 +115,11 @@ struct update_step {
 	struct update *u;
 	struct controller_step *step;
 	size_t start;
-	size_t *looks;
+	size_t *visits;
 	const struct service *svc;
 	struct service *edit; /* modified copy of the service, or NULL */
 	struct update_rules rules;
-	struct position_look look;
+	struct position_context context;
 	char failed[ID_CLUSTER_LEN + 1]; /* ID of the last task whose failure was counted */
 };
 
@@ -126,10 +127,10 @@ struct update_step {
 bool update_search(struct update_step *s);
 bool update_touched(struct update_step *s);
 /* Advances the run: starts it, replaces the next positions, or completes it. */
-void update_go_on(struct update_step *s);
+void update_advance(struct update_step *s);
 void update_clear(struct update *u);
 
 /* Pauses or rolls back the update if the failure ratio has been exceeded. */
-void update_judge(struct update_step *s);
+void update_check_failures(struct update_step *s);
 /* Sets the suffix of the status message that says what the update is waiting for. */
 void update_explain(struct update_step *s);

@@ -21,7 +21,8 @@ bool position_key(const struct task *t, char ret[IDSET_ID_MAX])
 	return *ret;
 }
 
-const struct slot *place_find(const struct slots *slots, const struct service *svc, const char *key)
+const struct slot *position_slot(const struct slots *slots, const struct service *svc,
+				 const char *key)
 {
 	if (svc->spec.mode.global)
 		return slots_at_node(slots, svc->o.id, key);
@@ -29,23 +30,23 @@ const struct slot *place_find(const struct slots *slots, const struct service *s
 }
 
 /* Returns true if the task is up to date and need not be replaced. */
-static bool position_fits(const struct position_look *l, const struct task *t)
+static bool position_fits(const struct position_context *ctx, const struct task *t)
 {
-	struct fits *f = l->fits;
+	struct fits *f = ctx->fits;
 	size_t i;
 
-	if (t->template_version == l->svc->template_version)
+	if (t->template_version == ctx->svc->template_version)
 		return true;
-	if (f->version != l->svc->template_version)
-		*f = (struct fits){.version = l->svc->template_version};
+	if (f->version != ctx->svc->template_version)
+		*f = (struct fits){.version = ctx->svc->template_version};
 	for (i = 0; i < f->n; i++)
 		if (f->v[i].version == t->template_version)
-			return service_task_fits(l->store, l->svc, t, f->v[i].fit);
+			return service_task_fits(ctx->store, ctx->svc, t, f->v[i].fit);
 	i = f->n < ARRAY_LEN(f->v) ? f->n++ : 0;
 	f->v[i].version = t->template_version;
 	f->v[i].fit = service_template_fit(
-		l->svc, store_template(l->store, t->service, t->template_version));
-	return service_task_fits(l->store, l->svc, t, f->v[i].fit);
+		ctx->svc, store_template(ctx->store, t->service, t->template_version));
+	return service_task_fits(ctx->store, ctx->svc, t, f->v[i].fit);
 }
 
 static bool position_runs(const struct task *t)
@@ -65,27 +66,27 @@ static const struct task *position_better(const struct task *a, const struct tas
  * Returns true if the task is a move that replaces an up-to-date task. The updater ignores such
  * tasks.
  */
-static bool position_is_moving(const struct position_look *l, const struct slot *slot,
+static bool position_is_moving(const struct position_context *ctx, const struct slot *slot,
 			       const struct task *t)
 {
 	if (!t->move || !t->move->of || t->move->up || t->move->failed || !task_is_wanted(t) ||
-	    !position_fits(l, t))
+	    !position_fits(ctx, t))
 		return false;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *other = slot_task(slot, i);
 
 		if (strcmp(other->o.id, t->move->of) == 0)
-			return task_is_wanted(other) && position_fits(l, other);
+			return task_is_wanted(other) && position_fits(ctx, other);
 	}
 	return false;
 }
 
-static size_t count_moving(const struct position_look *l, const struct slot *slot)
+static size_t count_moving(const struct position_context *ctx, const struct slot *slot)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
-		n += position_is_moving(l, slot, slot_task(slot, i));
+		n += position_is_moving(ctx, slot, slot_task(slot, i));
 	return n;
 }
 
@@ -93,25 +94,25 @@ static size_t count_moving(const struct position_look *l, const struct slot *slo
  * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
  * did and was superseded before the task came up.
  */
-static bool is_mine(const struct position_look *l, const struct task *t)
+static bool run_monitors(const struct position_context *ctx, const struct task *t)
 {
 	const struct update_mark *m = t->update;
 
-	return m && (m->run == l->svc->update.number ||
-		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(l, t)));
+	return m && (m->run == ctx->svc->update.number ||
+		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(ctx, t)));
 }
 
 /* Finds the best wanted task that is up to date, and the best one that is outdated. */
-static void wanted_pair(const struct position_look *l, const struct slot *slot,
+static void wanted_pair(const struct position_context *ctx, const struct slot *slot,
 			const struct task **ret_new, const struct task **ret_old)
 {
 	*ret_new = *ret_old = NULL;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (!task_is_wanted(t) || (slot->wanted > 1 && position_is_moving(l, slot, t)))
+		if (!task_is_wanted(t) || (slot->wanted > 1 && position_is_moving(ctx, slot, t)))
 			continue;
-		if (position_fits(l, t))
+		if (position_fits(ctx, t))
 			*ret_new = position_better(*ret_new, t);
 		else
 			*ret_old = position_better(*ret_old, t);
@@ -120,36 +121,37 @@ static void wanted_pair(const struct position_look *l, const struct slot *slot,
 	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
 	/* A new task that exited or timed out, and that this run does not monitor, is given up. */
-	if (*ret_new && *ret_old && !is_mine(l, *ret_new) &&
+	if (*ret_new && *ret_old && !run_monitors(ctx, *ret_new) &&
 	    (!task_is_live(*ret_new) || ((*ret_new)->update && (*ret_new)->update->failed)))
 		*ret_new = NULL;
 }
 
 /* Returns the newest task that this run monitors, preferring wanted ones, or NULL. */
-static const struct task *mine_of(const struct position_look *l, const struct slot *slot)
+static const struct task *monitored_task(const struct position_context *ctx,
+					 const struct slot *slot)
 {
-	const struct task *mine = NULL;
+	const struct task *monitored = NULL;
 
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (t->desired != TASK_REMOVE && is_mine(l, t) &&
-		    (!mine || task_is_wanted(t) || !task_is_wanted(mine)))
-			mine = t;
+		if (t->desired != TASK_REMOVE && run_monitors(ctx, t) &&
+		    (!monitored || task_is_wanted(t) || !task_is_wanted(monitored)))
+			monitored = t;
 	}
-	return mine;
+	return monitored;
 }
 
 /* Returns true if the position already failed in this run. It counts once, despite retries. */
-static bool has_failed_before(const struct position_look *l, const struct slot *slot,
-			      const struct task *mine)
+static bool has_failed_before(const struct position_context *ctx, const struct slot *slot,
+			      const struct task *monitored)
 {
-	bool ret = mine->restarts > 0;
+	bool ret = monitored->restarts > 0;
 
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct update_mark *m = slot_task(slot, i)->update;
 
-		ret |= m && m->run == l->svc->update.number && m->failed;
+		ret |= m && m->run == ctx->svc->update.number && m->failed;
 	}
 	return ret;
 }
@@ -158,10 +160,10 @@ static bool has_failed_before(const struct position_look *l, const struct slot *
  * Evaluates a task of this run that is not yet marked as up or failed. Returns false if the task no
  * longer represents the position.
  */
-static bool position_coming_look(const struct position_look *l, const struct task *t,
-				 struct position *ret)
+static bool starting_evaluate(const struct position_context *ctx, const struct task *t,
+			      struct position *ret)
 {
-	int64_t due = l->deadline ? t->o.created + l->deadline : INT64_MAX;
+	int64_t due = ctx->deadline ? t->o.created + ctx->deadline : INT64_MAX;
 
 	ret->task = t;
 	if (task_has_finished(t))
@@ -170,52 +172,53 @@ static bool position_coming_look(const struct position_look *l, const struct tas
 		return false; /* it lost its node, and its successor takes over */
 	else if (position_runs(t))
 		ret->state = POSITION_UP;
-	else if (l->now_ns >= due)
+	else if (ctx->now_ns >= due)
 		ret->state = POSITION_FAILED;
 	else
-		*ret = (struct position){.state = POSITION_COMING, .until = due, .task = t};
+		*ret = (struct position){.state = POSITION_STARTING, .until = due, .task = t};
 	return true;
 }
 
 /* Evaluates a task that is marked up or failed. Returns false once delay and monitor are over. */
-static bool after_look(const struct position_look *l, const struct task *t, struct position *ret)
+static bool started_evaluate(const struct position_context *ctx, const struct task *t,
+			     struct position *ret)
 {
 	const struct update_mark *m = t->update;
 	int64_t since = m->failed ? m->failed : m->up;
 
 	ret->task = t;
-	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < l->rules->monitor &&
-	    !service_update_is_over(l->svc)) {
+	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < ctx->rules->monitor &&
+	    !service_update_is_over(ctx->svc)) {
 		ret->state = POSITION_FAILED;
 		return true;
 	}
-	if (l->now_ns - since < l->rules->delay) {
-		ret->state = POSITION_RESTING;
-		ret->until = since + l->rules->delay;
+	if (ctx->now_ns - since < ctx->rules->delay) {
+		ret->state = POSITION_DELAYED;
+		ret->until = since + ctx->rules->delay;
 		return true;
 	}
-	if (!m->failed && !task_has_finished(t) && l->now_ns - since < l->rules->monitor) {
-		ret->state = POSITION_WATCHED;
-		ret->until = since + l->rules->monitor;
+	if (!m->failed && !task_has_finished(t) && ctx->now_ns - since < ctx->rules->monitor) {
+		ret->state = POSITION_MONITORED;
+		ret->until = since + ctx->rules->monitor;
 		return true;
 	}
 	return false;
 }
 
 /* The new task failed and the old one still runs. The restart policy decides about a retry. */
-static void retry_look(const struct position_look *l, const struct slot *slot,
-		       const struct task *mine, struct position *ret)
+static void retry_evaluate(const struct position_context *ctx, const struct slot *slot,
+			   const struct task *monitored, struct position *ret)
 {
 	struct restart_rules rules;
 
-	if (!controller_may_restart(l->store, slot, l->svc, mine))
+	if (!controller_may_restart(ctx->store, slot, ctx->svc, monitored))
 		return;
-	restart_rules_of(&l->svc->spec.task, &rules);
-	if (!rules.max_attempts && mine->restarts + 1 >= LIMIT_UPDATE_ATTEMPTS)
+	restart_rules_of(&ctx->svc->spec.task, &rules);
+	if (!rules.max_attempts && monitored->restarts + 1 >= LIMIT_UPDATE_ATTEMPTS)
 		return; /* the update must end, even if the policy sets no limit */
 	ret->state = POSITION_RETRIED;
-	ret->until = mine->update->failed + MAX_OF(rules.delay, l->rules->delay);
-	if (l->now_ns >= ret->until)
+	ret->until = monitored->update->failed + MAX_OF(rules.delay, ctx->rules->delay);
+	if (ctx->now_ns >= ret->until)
 		ret->until = INT64_MAX;
 }
 
@@ -224,20 +227,20 @@ static void retry_look(const struct position_look *l, const struct slot *slot,
  * node is left to the orchestrator. So is one without a wanted task, unless the restart policy gave
  * up there.
  */
-static bool node_has_it(const struct position_look *l, const struct slot *slot,
-			const struct task *old)
+static bool node_needs_replacement(const struct position_context *ctx, const struct slot *slot,
+				   const struct task *old)
 {
 	const struct task *last = old ? old : slot_newest(slot);
-	const struct node *n = store_node(l->store, last->node);
+	const struct node *n = store_node(ctx->store, last->node);
 
 	return node_keeps_tasks(n) && n->spec.availability != AVAILABILITY_PAUSE &&
-	       controller_global_fits(l->svc, n) &&
-	       (old || controller_has_given_up(l->store, slot, l->svc, last));
+	       controller_global_fits(ctx->svc, n) &&
+	       (old || controller_has_given_up(ctx->store, slot, ctx->svc, last));
 }
 
-static bool node_is_drained(const struct position_look *l, const struct task *t)
+static bool node_is_drained(const struct position_context *ctx, const struct task *t)
 {
-	const struct node *n = t && t->node ? store_node(l->store, t->node) : NULL;
+	const struct node *n = t && t->node ? store_node(ctx->store, t->node) : NULL;
 
 	return n && n->spec.availability == AVAILABILITY_DRAIN;
 }
@@ -246,8 +249,8 @@ static bool node_is_drained(const struct position_look *l, const struct task *t)
  * Returns true if `cur` is still starting and succeeds a failed task of an earlier update. The
  * restart supervisor gave it the current template, so the position is already being updated.
  */
-static bool is_follower(const struct position_look *l, const struct slot *slot,
-			const struct task *cur)
+static bool succeeds_failed_task(const struct position_context *ctx, const struct slot *slot,
+				 const struct task *cur)
 {
 	const struct task *before = NULL;
 
@@ -255,63 +258,66 @@ static bool is_follower(const struct position_look *l, const struct slot *slot,
 		return false;
 	for (size_t i = 0; i < slot->n && slot_task(slot, i) != cur; i++)
 		before = slot_task(slot, i);
-	return before && before->update && task_has_finished(before) && !position_fits(l, before);
+	return before && before->update && task_has_finished(before) && !position_fits(ctx, before);
 }
 
 /* Evaluates a position in which this run has nothing in progress. */
-static void standing_look(const struct position_look *l, const struct slot *slot,
-			  const struct task *mine, struct position *ret)
+static void idle_evaluate(const struct position_context *ctx, const struct slot *slot,
+			  const struct task *monitored, struct position *ret)
 {
 	const struct task *newer, *old;
 
-	wanted_pair(l, slot, &newer, &old);
-	if (newer && (old ? !(mine && mine->update->failed) : is_follower(l, slot, newer))) {
+	wanted_pair(ctx, slot, &newer, &old);
+	if (newer && (old ? !(monitored && monitored->update->failed)
+			  : succeeds_failed_task(ctx, slot, newer))) {
 		/* A replacement left over from an earlier run is still starting. */
-		int64_t due = l->deadline ? newer->o.created + l->deadline : INT64_MAX;
+		int64_t due = ctx->deadline ? newer->o.created + ctx->deadline : INT64_MAX;
 
-		if (l->now_ns < due)
+		if (ctx->now_ns < due)
 			*ret = (struct position){
-				.state = POSITION_COMING, .until = due, .task = newer};
+				.state = POSITION_STARTING, .until = due, .task = newer};
 		return;
 	}
-	if (newer || (!old && position_fits(l, slot_newest(slot))))
+	if (newer || (!old && position_fits(ctx, slot_newest(slot))))
 		return;
-	if (l->svc->spec.mode.global && !node_has_it(l, slot, old))
+	if (ctx->svc->spec.mode.global && !node_needs_replacement(ctx, slot, old))
 		return;
-	ret->leaves = node_is_drained(l, old);
-	if (mine && mine->update->failed && position_runs(old)) {
-		retry_look(l, slot, mine, ret);
+	ret->leaves = node_is_drained(ctx, old);
+	if (monitored && monitored->update->failed && position_runs(old)) {
+		retry_evaluate(ctx, slot, monitored, ret);
 		return;
 	}
-	ret->state = POSITION_STALE;
+	ret->state = POSITION_OUTDATED;
 	ret->runs = position_runs(old);
 }
 
-void position_look(const struct position_look *l, const struct slot *slot, struct position *ret)
+void position_evaluate(const struct position_context *ctx, const struct slot *slot,
+		       struct position *ret)
 {
-	const struct task *mine, *newer, *old;
+	const struct task *monitored, *newer, *old;
 
 	*ret = (struct position){.state = POSITION_SETTLED, .until = INT64_MAX};
 	if (!slot || !slot->kept)
 		return;
-	mine = mine_of(l, slot);
-	ret->again = mine && has_failed_before(l, slot, mine);
-	if (mine && !mine->update->up && !mine->update->failed &&
-	    position_coming_look(l, mine, ret) && ret->state == POSITION_UP)
+	monitored = monitored_task(ctx, slot);
+	ret->again = monitored && has_failed_before(ctx, slot, monitored);
+	if (monitored && !monitored->update->up && !monitored->update->failed &&
+	    starting_evaluate(ctx, monitored, ret) && ret->state == POSITION_UP)
 		return;
-	wanted_pair(l, slot, &newer, &old);
-	if (slot->wanted - count_moving(l, slot) >
+	wanted_pair(ctx, slot, &newer, &old);
+	if (slot->wanted - count_moving(ctx, slot) >
 	    (size_t)(newer != NULL) + (size_t)(old != NULL)) {
-		ret->state = POSITION_DOUBLED;
+		ret->state = POSITION_SURPLUS;
 		return;
 	}
 	if (ret->state != POSITION_SETTLED)
 		return;
-	if (mine && (mine->update->up || mine->update->failed) && after_look(l, mine, ret))
+	if (monitored && (monitored->update->up || monitored->update->failed) &&
+	    started_evaluate(ctx, monitored, ret))
 		return;
-	standing_look(l, slot, mine, ret);
+	idle_evaluate(ctx, slot, monitored, ret);
 	if (ret->state == POSITION_SETTLED && old &&
-	    (!l->svc->spec.mode.global || node_has_it(l, slot, old)))
+	    (!ctx->svc->spec.mode.global || node_needs_replacement(ctx, slot, old)))
 		ret->state = POSITION_ABANDONED;
 }
 
@@ -324,8 +330,8 @@ static bool slot_is_current(const struct slot *slot, struct controller_step *ste
 	return true;
 }
 
-void position_settle(const struct position_look *l, const struct slot *slot, const struct task *up,
-		     struct controller_step *step)
+void position_settle(const struct position_context *ctx, const struct slot *slot,
+		     const struct task *up, struct controller_step *step)
 {
 	struct task *edit;
 
@@ -335,20 +341,20 @@ void position_settle(const struct position_look *l, const struct slot *slot, con
 		if (slot_task(slot, i) != up && task_is_wanted(slot_task(slot, i)))
 			controller_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
 	edit = object_clone(&up->o);
-	edit->update->run = l->svc->update.number;
+	edit->update->run = ctx->svc->update.number;
 	edit->update->up = step->now_ns;
 	changes_update(step->out, &up->o, &edit->o, step->now_ns);
 	decision_log(step, &up->o, "is running: its position is up to date");
 }
 
-void position_thin(const struct position_look *l, const struct slot *slot,
-		   struct controller_step *step)
+void position_stop_surplus(const struct position_context *ctx, const struct slot *slot,
+			   struct controller_step *step)
 {
 	const struct task *newer, *old;
 
 	if (!slot_is_current(slot, step))
 		return;
-	wanted_pair(l, slot, &newer, &old);
+	wanted_pair(ctx, slot, &newer, &old);
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
@@ -357,27 +363,28 @@ void position_thin(const struct position_look *l, const struct slot *slot,
 	}
 }
 
-void position_replace(const struct position_look *l, const struct slot *slot,
+void position_replace(const struct position_context *ctx, const struct slot *slot,
 		      struct controller_step *step)
 {
-	const struct task *model = slot_newest(slot), *mine = mine_of(l, slot), *newer, *old;
-	bool idle = !controller_slot_wait(step, l->svc, slot, NULL), beside;
+	const struct task *model = slot_newest(slot), *monitored = monitored_task(ctx, slot),
+			  *newer, *old;
+	bool idle = !controller_slot_wait(step, ctx->svc, slot, NULL), beside;
 	enum task_state desired;
 	struct task *t;
 
 	if (!slot_is_current(slot, step))
 		return;
-	wanted_pair(l, slot, &newer, &old);
-	beside = l->rules->start_first && position_runs(old);
+	wanted_pair(ctx, slot, &newer, &old);
+	beside = ctx->rules->start_first && position_runs(old);
 	if (old && !beside)
 		controller_task_desire(step, old, TASK_SHUTDOWN);
 	desired = idle || beside ? TASK_RUNNING : TASK_READY;
-	t = model->global ? controller_task_new_on(step, l->svc, model->node, desired)
-			  : controller_task_new(step, l->svc, model->slot, desired);
+	t = model->global ? controller_task_new_on(step, ctx->svc, model->node, desired)
+			  : controller_task_new(step, ctx->svc, model->slot, desired);
 	t->update = xcalloc(1, sizeof *t->update);
-	t->update->run = l->svc->update.number;
-	if (mine && mine->template_version == t->template_version)
-		t->restarts = mine->restarts + (mine->update->failed != 0);
+	t->update->run = ctx->svc->update.number;
+	if (monitored && monitored->template_version == t->template_version)
+		t->restarts = monitored->restarts + (monitored->update->failed != 0);
 	changes_create(step->out, &t->o);
 	decision_log(step, &t->o, "is created by the update%s%s%s", old ? " to replace " : "",
 		     old ? old->o.id : "",

@@ -68,7 +68,7 @@ static void run_roll_back(struct update_step *s)
 	svc->update_status->started = s->step->now_ns;
 }
 
-void update_judge(struct update_step *s)
+void update_check_failures(struct update_step *s)
 {
 	const struct update_run *run = &s->edit->update;
 	bool back = is_rollback(s->svc), rolls = s->rules.action == UPDATE_ROLL_BACK && !back;
@@ -109,17 +109,18 @@ static void open_drop(struct update *u, struct open_position *p)
 
 static bool run_counts(enum position_state state)
 {
-	return state == POSITION_COMING || state == POSITION_RESTING;
+	return state == POSITION_STARTING || state == POSITION_DELAYED;
 }
 
 static bool run_is_open(const struct position *p)
 {
-	return run_counts(p->state) || p->state == POSITION_WATCHED || p->state == POSITION_RETRIED;
+	return run_counts(p->state) || p->state == POSITION_MONITORED ||
+	       p->state == POSITION_RETRIED;
 }
 
 static bool waits(const struct position *p)
 {
-	const struct task_status *t = p->state == POSITION_COMING ? &p->task->status : NULL;
+	const struct task_status *t = p->state == POSITION_STARTING ? &p->task->status : NULL;
 
 	return t && t->state < TASK_ASSIGNED && str_is_set(t->err);
 }
@@ -134,13 +135,13 @@ static enum queue queue_of(const struct position *p)
 }
 
 /* Updates the counters, queues and wake-ups for a position's current state. */
-static void position_take(struct update *u, const char *key, const struct position *p)
+static void position_record(struct update *u, const char *key, const struct position *p)
 {
 	struct open_position *had = open_find(u, key);
 	bool due = p->state == POSITION_RETRIED && p->until == INT64_MAX;
 
-	u->coming -= had && had->state == POSITION_COMING ? 1 : 0;
-	u->coming += p->state == POSITION_COMING ? 1 : 0;
+	u->starting -= had && had->state == POSITION_STARTING ? 1 : 0;
+	u->starting += p->state == POSITION_STARTING ? 1 : 0;
 	u->busy -= had && run_counts(had->state) ? 1 : 0;
 	u->busy += run_counts(p->state) ? 1 : 0;
 	u->waiting -= had && had->waits ? 1 : 0;
@@ -166,7 +167,7 @@ static void position_take(struct update *u, const char *key, const struct positi
 		(void)idset_add(&u->abandoned, key);
 	else
 		(void)idset_remove(&u->abandoned, key);
-	if (p->state == POSITION_STALE || due)
+	if (p->state == POSITION_OUTDATED || due)
 		(void)idset_add(&u->queue[queue_of(p)], key);
 }
 
@@ -192,15 +193,15 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 /* Evaluates a position and makes the changes that need not wait in a queue. */
 static void position_step(struct update_step *s, const char *key)
 {
-	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
 	struct position p;
 
-	position_look(&s->look, slot, &p);
-	position_take(s->u, key, &p);
+	position_evaluate(&s->context, slot, &p);
+	position_record(s->u, key, &p);
 	if (p.state == POSITION_UP)
-		position_settle(&s->look, slot, p.task, s->step);
-	else if (p.state == POSITION_DOUBLED)
-		position_thin(&s->look, slot, s->step);
+		position_settle(&s->context, slot, p.task, s->step);
+	else if (p.state == POSITION_SURPLUS)
+		position_stop_surplus(&s->context, slot, s->step);
 	else if (p.state == POSITION_FAILED && !is_paused(s->svc))
 		run_failure_count(s, &p);
 }
@@ -215,9 +216,9 @@ static bool slots_search(struct update_step *s, const struct slot_service *tasks
 		const struct slot *slot = &tasks->v[s->u->pos];
 		struct position p;
 
-		if (++*s->looks > CONTROLLER_LOOKS)
+		if (++*s->visits > CONTROLLER_VISITS)
 			return false;
-		position_look(&s->look, slot, &p);
+		position_evaluate(&s->context, slot, &p);
 		if (p.state == POSITION_SETTLED)
 			continue;
 		(void)snprintf(key, sizeof key, "%zu", s->u->pos);
@@ -233,7 +234,7 @@ static bool nodes_search(struct update_step *s)
 
 	store_walk_kind_after(&w, s->step->store, KIND_NODE, str_or_empty(s->u->node));
 	while ((n = store_walk_next(&w))) {
-		if (++*s->looks > CONTROLLER_LOOKS)
+		if (++*s->visits > CONTROLLER_VISITS)
 			return false;
 		(void)idset_add(&s->u->touched, n->o.id);
 		str_set(&s->u->node, n->o.id);
@@ -254,11 +255,11 @@ bool update_search(struct update_step *s)
  * Charges one position to the step's budget, and returns false if that is exhausted. For a global
  * service the cost grows with the number of tasks on the node.
  */
-static bool look_fits(struct update_step *s, const char *key)
+static bool visit_fits(struct update_step *s, const char *key)
 {
 	if (s->svc->spec.mode.global)
-		*s->looks += store_node_task_count(s->step->store, key) / 4;
-	return controller_fits(s->step, s->start) && ++*s->looks <= CONTROLLER_LOOKS;
+		*s->visits += store_node_task_count(s->step->store, key) / 4;
+	return controller_fits(s->step, s->start) && ++*s->visits <= CONTROLLER_VISITS;
 }
 
 bool update_touched(struct update_step *s)
@@ -272,7 +273,7 @@ bool update_touched(struct update_step *s)
 	IDSET_EACH (entry, &s->u->touched) {
 		size_t before = s->step->out->n;
 
-		if (!look_fits(s, entry->id))
+		if (!visit_fits(s, entry->id))
 			return false;
 		s->step->behind = false;
 		position_step(s, entry->id);
@@ -294,7 +295,7 @@ static size_t queued(const struct update *u)
 }
 
 /* The run's total includes tasks from an earlier run that are still starting. */
-static void controller_update_run_begin(struct update_step *s)
+static void run_begin(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
 
@@ -343,22 +344,22 @@ static void run_give_up(struct update_step *s)
 static void queue_step(struct update_step *s, const char *queued_key)
 {
 	auto_free char *key = xstrdup(queued_key); /* the queue entry is about to be freed */
-	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
 	size_t before = s->step->out->n;
 	struct position p;
 
-	position_look(&s->look, slot, &p);
-	position_take(s->u, key, &p);
-	if (p.state == POSITION_STALE || (p.state == POSITION_RETRIED && p.until == INT64_MAX)) {
-		position_replace(&s->look, slot, s->step);
+	position_evaluate(&s->context, slot, &p);
+	position_record(s->u, key, &p);
+	if (p.state == POSITION_OUTDATED || (p.state == POSITION_RETRIED && p.until == INT64_MAX)) {
+		position_replace(&s->context, slot, s->step);
 		if (s->step->out->n > before) {
-			p = (struct position){.state = POSITION_COMING, .until = INT64_MAX};
+			p = (struct position){.state = POSITION_STARTING, .until = INT64_MAX};
 			p.task = (const struct task *)s->step->out->v[s->step->out->n - 1].object;
-			position_take(s->u, key, &p);
+			position_record(s->u, key, &p);
 		}
 		(void)idset_add(&s->u->touched, key);
 	} else if (p.state == POSITION_UP || p.state == POSITION_FAILED ||
-		   p.state == POSITION_DOUBLED) {
+		   p.state == POSITION_SURPLUS) {
 		(void)idset_add(&s->u->touched, key);
 	}
 }
@@ -366,12 +367,12 @@ static void queue_step(struct update_step *s, const char *queued_key)
 static void replace_next(struct update_step *s)
 {
 	for (size_t i = 0; i < QUEUES; i++) {
-		const size_t *busy = i == QUEUE_LEAVING ? &s->u->coming : &s->u->busy;
+		const size_t *busy = i == QUEUE_LEAVING ? &s->u->starting : &s->u->busy;
 
 		IDSET_EACH (entry, &s->u->queue[i]) {
 			if (*busy >= s->rules.parallelism)
 				break;
-			if (!look_fits(s, entry->id)) {
+			if (!visit_fits(s, entry->id)) {
 				s->step->behind = true;
 				return;
 			}
@@ -392,7 +393,7 @@ static void catch_up(struct update_step *s)
 		replace_next(s);
 }
 
-void update_go_on(struct update_step *s)
+void update_advance(struct update_step *s)
 {
 	if (is_paused(s->svc))
 		return;
@@ -402,7 +403,7 @@ void update_go_on(struct update_step *s)
 	}
 	if (!s->svc->update.total &&
 	    (queued(s->u) || s->u->open || idset_count(&s->u->abandoned))) {
-		controller_update_run_begin(s);
+		run_begin(s);
 		return;
 	}
 	if (!s->svc->update_status) { /* there was nothing to replace */
@@ -435,11 +436,11 @@ static bool has_host_port(const struct service *svc)
 
 static char *wait_text(struct update_step *s, const char *key)
 {
-	const struct slot *slot = place_find(&s->c->slots, s->svc, key);
+	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
 	char *text = NULL;
 	struct position p;
 
-	position_look(&s->look, slot, &p);
+	position_evaluate(&s->context, slot, &p);
 	if (waits(&p))
 		text = xasprintf("task %s: %s%s", p.task->o.id, p.task->status.err,
 				 s->rules.start_first && has_host_port(s->svc)
@@ -482,6 +483,6 @@ void update_clear(struct update *u)
 	free(u->node);
 	u->node = NULL;
 	u->searched = false;
-	u->pos = u->coming = u->busy = u->waiting = 0;
+	u->pos = u->starting = u->busy = u->waiting = 0;
 	u->fits.n = 0;
 }

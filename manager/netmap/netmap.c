@@ -30,7 +30,7 @@ static struct net *net_get(struct netmap *m, const char *id)
 	n = xcalloc(1, sizeof *n);
 	(void)snprintf(n->id, sizeof n->id, "%s", id);
 	/* version 0 means no table */
-	n->floor = n->version = MAX_OF(store_version(m->store), (uint64_t)1);
+	n->ring_start = n->version = MAX_OF(store_version(m->store), (uint64_t)1);
 	HASH_ADD_STR(m->nets, id, n);
 	return n;
 }
@@ -87,7 +87,7 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 	}
 	assert(n->ring);
 	if (n->count == RING) {
-		n->floor = n->ring[n->first].version;
+		n->ring_start = n->ring[n->first].version;
 		n->first = (n->first + 1) % RING;
 		n->count--;
 	}
@@ -172,7 +172,7 @@ static void derived(struct netmap *m)
 	store_unpin(m->store, TAKE_PTR(m->pin));
 	HASH_ITER (hh, m->nets, n, next) {
 		n->count = 0;
-		n->floor = n->version;
+		n->ring_start = n->version;
 		cache_drop(n);
 	}
 	m->changes++;
@@ -333,7 +333,7 @@ static void whole_send(const struct whole *w, void (*send)(void *arg, struct fra
 /* Returns the cached or newly encoded delta, or NULL if the whole table must be sent. */
 static struct frame *delta_get(struct net *n, uint64_t from)
 {
-	if (from < n->floor || from > n->version || from == 0)
+	if (from < n->ring_start || from > n->version || from == 0)
 		return NULL;
 	if (!n->cached || n->cached_from != from) {
 		cache_drop(n);

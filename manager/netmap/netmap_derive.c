@@ -22,7 +22,7 @@ struct placed_task {
 };
 
 /* A task is listed in its networks from when it is assigned to a node until it has ended. */
-static bool task_has_place(const struct task *t)
+static bool task_is_listed(const struct task *t)
 {
 	return t && t->node && t->status.state >= TASK_ASSIGNED && !task_is_over(t);
 }
@@ -56,7 +56,7 @@ static struct session_peer task_peer(const struct placed_task *x)
 				     .paused = t->status.paused};
 }
 
-static const struct endpoint_spec *ports_asked(const struct service *s)
+static const struct endpoint_spec *requested_ports(const struct service *s)
 {
 	static const struct endpoint_spec none;
 
@@ -104,7 +104,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 		peer.service = xstrdup(x->template->service_name);
 		peer.name = task_container_name(x->template->service_name, x->task);
 	}
-	LIST_EACH (p, &ports_asked(x->service)->ports)
+	LIST_EACH (p, &requested_ports(x->service)->ports)
 		if (str_is_set(p->name))
 			named_port_add(x, p, &peer);
 	netmap_put(m, a->network, &peer);
@@ -138,7 +138,7 @@ static void task_entries_renew(struct netmap *m, struct store_walk *tasks)
 	const struct task *t;
 
 	while ((t = store_walk_next(tasks)))
-		if (task_has_place(t))
+		if (task_is_listed(t))
 			task_entries_put(m, t);
 }
 
@@ -159,7 +159,7 @@ static bool task_same_for_tables(const struct task *old, const struct task *cur)
 
 static void netmap_task_event(struct netmap *m, const struct task *old, const struct task *cur)
 {
-	bool was = task_has_place(old), is = task_has_place(cur);
+	bool was = task_is_listed(old), is = task_is_listed(cur);
 
 	if (was ? is && task_same_for_tables(old, cur) : !is)
 		return;
@@ -375,7 +375,8 @@ static void vip_frontends_renew(struct netmap *m, const struct service *where,
 static bool service_is_dnsrr(const struct service *s)
 {
 	return s && !s->pending_delete &&
-	       (ports_asked(s)->mode == ENDPOINT_DNSRR || s->endpoint.spec.mode == ENDPOINT_DNSRR);
+	       (requested_ports(s)->mode == ENDPOINT_DNSRR ||
+		s->endpoint.spec.mode == ENDPOINT_DNSRR);
 }
 
 /*
@@ -423,7 +424,7 @@ static const char *weight_label_of(const struct service *s)
 /* If the ports are unchanged, the kept target ports can change only with the template. */
 static bool targets_are_same(const struct service *old, const struct service *cur)
 {
-	return table_equal(&endpoint_spec_table, ports_asked(old), ports_asked(cur)) &&
+	return table_equal(&endpoint_spec_table, requested_ports(old), requested_ports(cur)) &&
 	       (!cur || !old->kept.n || old->template_version == cur->template_version);
 }
 

@@ -42,7 +42,7 @@ struct whole {
 struct net {
 	char id[ID_CLUSTER_LEN + 1];
 	uint64_t version;
-	uint64_t floor; /* the ring has all changes after this version */
+	uint64_t ring_start; /* the ring has all changes after this version */
 	struct entry *entries;
 	struct ring_item *ring;
 	size_t first, count, capacity;

@@ -162,7 +162,7 @@ static bool whole_fits(const struct net *n, bool frames)
 	if (!w || w->version == n->version)
 		return w && (!frames || w->frames.n > 0);
 	return frames && w->frames.n > 0 && HASH_COUNT(n->entries) > AT_ONCE &&
-	       w->version >= n->floor && ring_since(n, w->version) < RING_NEAR;
+	       w->version >= n->ring_start && ring_since(n, w->version) < RING_NEAR;
 }
 
 struct whole *whole_get(struct netmap *m, struct net *n, bool frames)

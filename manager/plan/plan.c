@@ -150,7 +150,7 @@ static enum task_state task_next(const struct plan *p, const struct task *t)
 }
 
 /* Applies the agents' status reports. Returns false if there were none. */
-static bool agents_say(struct plan *p)
+static bool agent_reports_apply(struct plan *p)
 {
 	struct changes c;
 	bool any;
@@ -199,7 +199,7 @@ static bool service_waits(const struct plan *p, const char *id)
 }
 
 /* Advances the clock to `next` if a planned service is waiting. Returns false if none is. */
-static bool time_passes(struct plan *p, int64_t next)
+static bool clock_advance(struct plan *p, int64_t next)
 {
 	if (next == CONTROLLER_IDLE)
 		return false;
@@ -268,10 +268,10 @@ bool plan_step(struct plan *p)
 	}
 	if (++p->rounds > LIMIT_PLAN_ROUNDS)
 		return false;
-	if (plan_controllers_step(p, &next) || next <= p->now || agents_say(p) ||
+	if (plan_controllers_step(p, &next) || next <= p->now || agent_reports_apply(p) ||
 	    idset_count(&p->agents))
 		return true;
-	p->complete = !time_passes(p, next);
+	p->complete = !clock_advance(p, next);
 	return !p->complete;
 }
 

@@ -43,7 +43,7 @@ static void report_node_name(const struct store *s, const struct task *t, char *
 	str_set(ret_name, n ? n->description.hostname : NULL);
 }
 
-static bool has_no_place(const struct task *t)
+static bool task_is_unschedulable(const struct task *t)
 {
 	return t->status.state < TASK_ASSIGNED;
 }
@@ -62,7 +62,7 @@ static void task_report(const struct plan *p, const struct task *old, const stru
 	ret->replace += action == PLAN_REPLACE;
 	ret->create += action == PLAN_CREATE;
 	ret->remove += action == PLAN_REMOVE;
-	ret->waiting += cur && has_no_place(cur);
+	ret->waiting += cur && task_is_unschedulable(cur);
 	if (!row)
 		return;
 	row->action = action;
@@ -74,14 +74,14 @@ static void task_report(const struct plan *p, const struct task *old, const stru
 	if (cur) {
 		row->slot = cur->slot;
 		report_node_name(p->store, cur, &row->to, &row->to_hostname);
-		if (has_no_place(cur))
+		if (task_is_unschedulable(cur))
 			str_set(&row->err,
 				cur->status.err ? cur->status.err : "not assigned to a node");
 	}
 }
 
 static void tasks_report(const struct plan *p, const char *id, struct plan_service *ret,
-			 size_t *room, bool *ret_truncated)
+			 size_t *remaining, bool *ret_truncated)
 {
 	size_t n_old, n_new, i = 0, j = 0;
 	const struct task **old = report_places_of(p->before, id, &n_old);
@@ -96,9 +96,9 @@ static void tasks_report(const struct plan *p, const char *id, struct plan_servi
 			else
 				a = NULL;
 		}
-		*ret_truncated |= *room == 0;
-		task_report(p, a, b, ret, *room ? LIST_ADD(&ret->tasks) : NULL);
-		*room -= *room > 0;
+		*ret_truncated |= *remaining == 0;
+		task_report(p, a, b, ret, *remaining ? LIST_ADD(&ret->tasks) : NULL);
+		*remaining -= *remaining > 0;
 		i += a != NULL;
 		j += b != NULL;
 	}
@@ -116,7 +116,7 @@ static const char *action_of(const struct service *old, const struct service *cu
 }
 
 static void service_report(const struct plan *p, const char *id, struct plan_report *ret,
-			   size_t *room)
+			   size_t *remaining)
 {
 	const struct service *old = store_service(p->before, id);
 	const struct service *newer = store_service(p->store, id);
@@ -130,18 +130,18 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 		row->update_state = xstrdup(update_state_name(newer->update_status->state));
 		str_set(&row->message, newer->update_status->message);
 	}
-	tasks_report(p, id, row, room, &ret->truncated);
+	tasks_report(p, id, row, remaining, &ret->truncated);
 }
 
 void plan_report_make(const struct plan *p, struct plan_report *ret)
 {
-	size_t room = LIMIT_PLAN_TASKS;
+	size_t remaining = LIMIT_PLAN_TASKS;
 
 	*ret = (struct plan_report){.index = plan_index(p->before, &p->services),
 				    .complete = p->complete,
 				    .duration = p->now - p->start};
 	STRS_EACH (id, &p->services)
-		service_report(p, id, ret, &room);
+		service_report(p, id, ret, &remaining);
 	STRS_EACH (name, &p->rotated_secrets)
 		strs_add(&ret->rotated_secrets, name);
 	STRS_EACH (name, &p->rotated_configs)

@@ -330,8 +330,8 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 				       .new_id = replica_new_id,
 				       .new_id_arg = r,
 				       .measures = &r->measures,
-				       .say = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log
-										 : NULL,
+				       .log_line = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log
+										      : NULL,
 				       .out = &v->changes};
 	struct err e = ERR_INIT;
 	bool right;

@@ -8,7 +8,7 @@
 #include "manager/controller/controller_impl.h"
 #include "model/service/depends.h"
 
-#define MANY (2 * CONTROLLER_LOOKS + 100)
+#define MANY (2 * CONTROLLER_VISITS + 100)
 #define NODES 10
 
 static struct large *many_running(struct service *(*make)(struct controllers *c))
