@@ -24,6 +24,22 @@ def test_a_call_to_a_higher_module_is_found():
     assert finding.startswith("net/kernel/link.c: the use of bridge_add")
 
 
+def test_files_do_not_call_each_other_in_a_cycle():
+    findings = linkage.call_cycles(*linkage.symbols(linkage.objects(ROOT, BUILD)))
+    assert not findings, "\n" + "\n".join(findings)
+
+
+def test_a_call_cycle_is_found_with_its_calls():
+    defined = {name: [f"m/{name}.c"] for name in "abcd"}
+    used = [("m/a.c", "b"), ("m/b.c", "c"), ("m/c.c", "d"), ("m/d.c", "free")]
+    assert linkage.call_cycles(defined, used, ["m"]) == []
+    used.append(("m/c.c", "a"))
+    assert linkage.call_cycles(defined, used, ["other"]) == []
+    finding, = linkage.call_cycles(defined, used, ["m"])
+    assert finding.splitlines() == ["3 files call each other in a cycle:", "  m/a.c -> m/b.c: b",
+                                    "  m/b.c -> m/c.c: c", "  m/c.c -> m/a.c: a"]
+
+
 def test_no_program_uses_libnftables():
     """It is under GPL-2.0-only, which cannot be combined with OpenSSL. The programs run nft instead."""
     programs = [path for path in (BUILD / "bin").glob("shoal*") if path.is_file()]

@@ -1,6 +1,6 @@
 """
 Applies the layering rules of floors.py to linked symbols. Includes alone miss a call to a function that a lower
-module declares and a higher one defines.
+module declares and a higher one defines. Also finds files that call each other in a cycle.
 """
 
 import functools
@@ -15,6 +15,8 @@ from source import FLOORS, includes
 
 # These headers are the interfaces of the engine and the manager. Several modules implement each of them.
 INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h")
+# Calls between the files below these directories run in one direction.
+ACYCLIC = ()
 
 
 def objects(root, build):
@@ -63,3 +65,27 @@ def upward(root, defined, used):
         if whys and all(whys) and all(floors.arrow(source, header) for header in through):
             findings.append(f"{source}: the use of {name} from {defined[name][0]} {whys[0]}")
     return findings
+
+
+def call_cycles(defined, used, directories=ACYCLIC):
+    """Returns a finding for each set of files below the directories that call each other, with those calls."""
+    calls = {}  # caller -> callee -> symbols
+    for source, name in used:
+        for target in defined.get(name, []):
+            if floors.is_under(source, directories) and floors.is_under(target, directories):
+                calls.setdefault(source, {}).setdefault(target, []).append(name)
+
+    def reachable(start):
+        seen, todo = set(), [start]
+        while todo:
+            new = calls.get(todo.pop(), {}).keys() - seen
+            seen |= new
+            todo += new
+        return seen
+
+    reach = {source: reachable(source) for source in calls}
+    cycles = {tuple(sorted(other for other in reach[source] if source in reach.get(other, ()))) for source in calls}
+    return [f"{len(files)} files call each other in a cycle:" +
+            "".join(f"\n  {source} -> {target}: {', '.join(sorted(calls[source][target]))}"
+                    for source in files for target in files if target in calls[source])
+            for files in sorted(cycles) if files]
