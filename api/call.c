@@ -92,8 +92,8 @@ static void call_replied(void *arg, int status)
 
 	if (c->r.subject)
 		access_token_redact(c->r.subject);
-	if (c->hooks->answered)
-		c->hooks->answered(c->hooks->answered_arg, &o);
+	if (c->hooks->responded)
+		c->hooks->responded(c->hooks->responded_arg, &o);
 	if (c->hooks->measured && c->begin_ns)
 		c->hooks->measured(c->hooks->measured_arg, c->r.name, status,
 				   clock_mono_ns() - c->begin_ns);
@@ -390,7 +390,7 @@ void call_start(struct http_req *req, const struct call_hooks *hooks, const stru
 	http_req_own(req, c, call_gone, call_done);
 	if (hooks->measured)
 		c->begin_ns = clock_mono_ns();
-	if (hooks->answered || hooks->measured)
+	if (hooks->responded || hooks->measured)
 		http_req_on_reply(req, call_replied, c);
 	if (c->peer->transport == HTTP_TLS)
 		call_from_tls(c);

@@ -12,8 +12,8 @@ struct call_hooks {
 	struct api_authenticator auth;
 	const char *(*node)(void *arg);
 	void *node_arg;
-	void (*answered)(void *arg, const struct api_outcome *o);
-	void *answered_arg;
+	void (*responded)(void *arg, const struct api_outcome *o);
+	void *responded_arg;
 	api_measured_fn measured;
 	void *measured_arg;
 };

@@ -51,9 +51,9 @@ struct api_outcome {
 	const char *message;
 };
 
-/* Calls `answered` once for each request, when its response starts. NULL removes the observer. */
+/* Calls `responded` once for each request, when its response starts. NULL removes the observer. */
 void api_router_observe(struct api_router *r,
-			void (*answered)(void *arg, const struct api_outcome *o), void *arg);
+			void (*responded)(void *arg, const struct api_outcome *o), void *arg);
 
 /*
  * Calls `measured` once for each request, with the time until its response starts. `route` is NULL

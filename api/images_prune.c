@@ -8,7 +8,8 @@
 #include "api/query.h"
 #include "base/mem.h"
 
-static void stepped(void *arg, int status, const struct image_steps *steps, const struct err *e)
+static void history_listed(void *arg, int status, const struct image_steps *steps,
+			   const struct err *e)
 {
 	struct api_req *r = arg;
 
@@ -25,7 +26,7 @@ void image_history_handler(struct api_req *r)
 	if (images_platform(r, &platform, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
-		engine_image_steps(r->ctx, r->vars[0], platform, stepped, r);
+		engine_image_steps(r->ctx, r->vars[0], platform, history_listed, r);
 }
 
 /* Exactly one member is set. */

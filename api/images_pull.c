@@ -25,7 +25,7 @@ struct pulling {
 /* ---- Progress ---- */
 
 /* Reports a layer's change. Docker's clients expect some intermediate statuses too. */
-static void layer_follow(struct pulling *p, const struct pull_layer *was,
+static void layer_report(struct pulling *p, const struct pull_layer *was,
 			 const struct pull_layer *now)
 {
 	if (was->phase == now->phase && was->done == now->done)
@@ -76,7 +76,7 @@ static void image_begin(struct pulling *p, const struct pull_view *v)
 	}
 }
 
-static void pull_looked(void *arg, const struct pull_view *v)
+static void pull_progressed(void *arg, const struct pull_view *v)
 {
 	struct pulling *p = arg;
 
@@ -85,14 +85,14 @@ static void pull_looked(void *arg, const struct pull_view *v)
 	if (v->image != p->image)
 		image_begin(p, v);
 	for (size_t i = 0; i < v->n && i < p->n; i++) {
-		layer_follow(p, &p->layers[i], &v->layers[i]);
+		layer_report(p, &p->layers[i], &v->layers[i]);
 		p->layers[i] = v->layers[i];
 	}
 }
 
 /* ---- Completion ---- */
 
-static void result_tell(struct pulling *p, const struct pull_result *r)
+static void result_report(struct pulling *p, const struct pull_result *r)
 {
 	auto_free char *digest = xasprintf("Digest: %s", r->digest);
 	auto_free char *status = xasprintf(
@@ -116,7 +116,7 @@ static void pull_ended(void *arg, int status, const struct pull_result *results,
 
 	p->pull = NULL;
 	for (size_t i = 0; i < n; i++)
-		result_tell(p, &results[i]);
+		result_report(p, &results[i]);
 	if (status == 0) {
 		api_progress_end(&p->out);
 		return;
@@ -155,7 +155,7 @@ static char *reference_of(const struct api_req *r)
 
 void image_pull_handler(struct api_req *r)
 {
-	static const struct engine_pull_ops ops = {.look = pull_looked, .done = pull_ended};
+	static const struct engine_pull_ops ops = {.look = pull_progressed, .done = pull_ended};
 	struct pulling *p;
 	auto_free char *ref = reference_of(r);
 	const char *image = http_req_arg(r->http, "fromImage");

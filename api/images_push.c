@@ -18,8 +18,8 @@ struct pushing {
 	size_t n;
 };
 
-static void push_follow(struct pushing *p, const struct push_layer *was,
-			const struct push_layer *now)
+static void push_layer_report(struct pushing *p, const struct push_layer *was,
+			      const struct push_layer *now)
 {
 	auto_free char *from = NULL;
 
@@ -47,7 +47,7 @@ static void push_follow(struct pushing *p, const struct push_layer *was,
 	}
 }
 
-static void push_looked(void *arg, const struct push_view *v)
+static void push_progressed(void *arg, const struct push_view *v)
 {
 	struct pushing *p = arg;
 
@@ -60,13 +60,13 @@ static void push_looked(void *arg, const struct push_view *v)
 			progress_layer(&p->out, v->layers[i].id, "Preparing");
 	}
 	for (size_t i = 0; i < v->n && i < p->n; i++) {
-		push_follow(p, &p->layers[i], &v->layers[i]);
+		push_layer_report(p, &p->layers[i], &v->layers[i]);
 		p->layers[i] = v->layers[i];
 	}
 }
 
 /* Reports the result twice: as a status line for users, and as "aux" for programs. */
-static void push_result_tell(struct pushing *p, const struct push_result *r)
+static void push_result_report(struct pushing *p, const struct push_result *r)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 	auto_free char *text = xasprintf("%s: digest: %s size: %llu", r->tag, r->digest,
@@ -87,7 +87,7 @@ static void push_ended(void *arg, int status, const struct push_result *results,
 
 	p->push = NULL;
 	for (size_t i = 0; i < n; i++)
-		push_result_tell(p, &results[i]);
+		push_result_report(p, &results[i]);
 	if (status < 0)
 		progress_fail(&p->out, e);
 	else
@@ -131,7 +131,7 @@ static char *push_ref(const struct api_req *r)
 
 static void push_begin(struct api_req *r)
 {
-	static const struct engine_push_ops ops = {.look = push_looked, .done = push_ended};
+	static const struct engine_push_ops ops = {.look = push_progressed, .done = push_ended};
 	struct pushing *p = xcalloc(1, sizeof *p);
 	auto_free char *ref = push_ref(r);
 	struct registry_login login;

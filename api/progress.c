@@ -11,8 +11,8 @@
 #include "base/mem.h"
 #include "base/table/table.h"
 
-#define BAR 50                /* the width of the progress bar */
-#define ROOM_KEPT (64u << 10) /* bytes of the client's queue reserved for essential lines */
+#define BAR 50                    /* the width of the progress bar */
+#define QUEUE_RESERVE (64u << 10) /* bytes of the client's queue reserved for essential lines */
 
 static void progress_begin(struct progress *p)
 {
@@ -89,7 +89,7 @@ void progress_count(struct progress *p, const char *id, const char *status, uint
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
 	/* Skip this line for a slow client. The next one supersedes it. */
-	if (p->stream && http_stream_room(p->stream) < ROOM_KEPT)
+	if (p->stream && http_stream_space(p->stream) < QUEUE_RESERVE)
 		return;
 	(void)buf_addc(&b, '{');
 	member_add(&b, "status", status);

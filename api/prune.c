@@ -13,7 +13,7 @@ bool prune_labels_allow(const struct filters *f, const struct strmap *labels)
 	       !(filters_has(f, "label!") && filters_match_labels(f, "label!", labels));
 }
 
-void prune_announce(struct engine *e, const char *type, int64_t reclaimed)
+void prune_announce(struct engine *engine, const char *type, int64_t reclaimed)
 {
 	auto_free char *bytes = xasprintf("%" PRId64, reclaimed);
 	struct strmap attributes = {0};
@@ -21,6 +21,6 @@ void prune_announce(struct engine *e, const char *type, int64_t reclaimed)
 		.type = type, .action = "prune", .id = "", .attributes = &attributes};
 
 	strmap_set(&attributes, "reclaimed", bytes);
-	engine_event(e, &ev);
+	engine_event(engine, &ev);
 	strmap_done(&attributes);
 }

@@ -187,11 +187,11 @@ static char *proxy_shown(const char *url)
 		  : xstrdup(str_or_empty(url));
 }
 
-void registry_config_get(struct engine *e, struct registry_config *ret)
+void registry_config_get(struct engine *engine, struct registry_config *ret)
 {
 	struct registry_settings s = {0};
 
-	engine_registry_settings(e, &s);
+	engine_registry_settings(engine, &s);
 	*ret = (struct registry_config){.proxies = {.http = proxy_shown(s.proxies.http),
 						    .https = proxy_shown(s.proxies.https),
 						    .none = xstrdup(s.proxies.none)}};

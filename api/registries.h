@@ -20,5 +20,5 @@ struct registry_config {
 extern const struct table registry_config_table;
 
 /* Fills `ret` from the engine's settings. Free it with registry_config_done(). */
-void registry_config_get(struct engine *e, struct registry_config *ret);
+void registry_config_get(struct engine *engine, struct registry_config *ret);
 void registry_config_done(struct registry_config *c);

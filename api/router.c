@@ -133,7 +133,7 @@ static struct entry *router_entry_find(struct api_router *r, const char *method,
 }
 
 /* Turns "/v1.41/info" into "/info". Without a prefix, the version is "". */
-static const char *version_skip(const char *path, char *ret_version, size_t room)
+static const char *version_skip(const char *path, char *ret_version, size_t size)
 {
 	size_t n = 0;
 
@@ -143,7 +143,7 @@ static const char *version_skip(const char *path, char *ret_version, size_t room
 	n = strspn(path + 2, "0123456789.");
 	if (n == 0 || path[2 + n] != '/')
 		return path;
-	snprintf(ret_version, room, "%.*s", (int)n, path + 2);
+	snprintf(ret_version, size, "%.*s", (int)n, path + 2);
 	return path + 2 + n;
 }
 
@@ -175,10 +175,10 @@ void api_router_node(struct api_router *r, const char *(*node)(void *arg), void 
 }
 
 void api_router_observe(struct api_router *r,
-			void (*answered)(void *arg, const struct api_outcome *o), void *arg)
+			void (*responded)(void *arg, const struct api_outcome *o), void *arg)
 {
-	r->hooks.answered = answered;
-	r->hooks.answered_arg = arg;
+	r->hooks.responded = responded;
+	r->hooks.responded_arg = arg;
 }
 
 void api_router_measure(struct api_router *r, api_measured_fn measured, void *arg)

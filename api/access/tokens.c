@@ -116,8 +116,8 @@ static void creation_gone(struct api_req *r)
 	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
-static void creation_answered(void *arg, int status, const struct control_answer *answer,
-			      const struct err *e)
+static void creation_done(void *arg, int status, const struct control_answer *answer,
+			  const struct err *e)
 {
 	struct creation *c = arg;
 	const struct api_swarm *swarm = c->r->ctx;
@@ -155,7 +155,7 @@ static void creation_start(struct api_req *r, struct manager *m, const struct to
 	c->r = r;
 	access_secret_new(c->secret, hash);
 	api_req_own(r, c, creation_gone, creation_free);
-	call = api_control_send(r, m, &request, creation_answered, c);
+	call = api_control_send(r, m, &request, creation_done, c);
 	if (call)
 		c->call = call; /* otherwise it has completed, and `c` may be freed */
 }

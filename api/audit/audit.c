@@ -176,7 +176,7 @@ static bool window_admit(struct api_audit *a, enum audit_class cls, const struct
 	return coalescer_admit(&a->coalescer, cls, r);
 }
 
-static void on_answered(void *arg, const struct api_outcome *o)
+static void on_response(void *arg, const struct api_outcome *o)
 {
 	struct audit_record r = {.status = o->status};
 	struct api_audit *a = arg;
@@ -216,7 +216,7 @@ struct api_audit *api_audit_new(const struct api_audit_config *config)
 	(void)uv_timer_init(config->loop, &a->replicator.timer);
 	a->window.data = a->replicator.timer.data = a;
 	a->handles = 2;
-	api_router_observe(config->router, on_answered, a);
+	api_router_observe(config->router, on_response, a);
 	return a;
 }
 

@@ -13,9 +13,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-#define DELAY_MS 1000 /* for which records are collected, so that they share a Raft entry */
-#define DOUBLINGS 4   /* of that delay after failures */
-#define LOOKED 2000   /* records examined in one event-loop iteration */
+#define DELAY_MS 1000    /* for which records are collected, so that they share a Raft entry */
+#define DOUBLINGS 4      /* of that delay after failures */
+#define VISITED_MAX 2000 /* records examined in one event-loop iteration */
 
 static void batch_start(uv_timer_t *t);
 
@@ -76,8 +76,8 @@ static void batch_fill(struct api_audit *a, enum audit_class cls, struct control
 		gap_retry(a, cls);
 	journal_reader_open(&reader, &a->journals[cls]);
 	journal_seek(&reader, r->done[cls]);
-	for (size_t looked = 0; looked < LOOKED && request->records.n < LIMIT_AUDIT_BATCH;
-	     looked++) {
+	for (size_t visited = 0; visited < VISITED_MAX && request->records.n < LIMIT_AUDIT_BATCH;
+	     visited++) {
 		struct audit_record record = {0};
 
 		more = journal_next(&reader);

@@ -23,7 +23,7 @@ struct managers_seen {
 	} v[LIMIT_MANAGERS];
 };
 
-static void manager_look(struct manager *m, const struct node *n, struct managers_seen *ret)
+static void manager_seen_add(struct manager *m, const struct node *n, struct managers_seen *ret)
 {
 	const char *leader = manager_leader(m);
 	struct manager_seen *seen = &ret->v[ret->n];
@@ -72,7 +72,7 @@ static void nodes_inspect_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	manager_look(m, (const struct node *)o, &seen);
+	manager_seen_add(m, (const struct node *)o, &seen);
 	node_write(&seen, (const struct node *)o, false, &json);
 	api_reply_json(r, 200, &json);
 }
@@ -140,7 +140,7 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 	state->docker_cli = strncmp(agent, DOCKER_CLI_AGENT, strlen(DOCKER_CLI_AGENT)) == 0;
 	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
 	while ((n = store_search_next(&w)))
-		manager_look(m, n, &state->managers);
+		manager_seen_add(m, n, &state->managers);
 	api_list_reply(r, m, &list);
 }
 

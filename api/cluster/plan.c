@@ -36,7 +36,7 @@ static void planning_free(void *state)
 	free(p);
 }
 
-static void plan_answered(void *arg)
+static void plan_finished(void *arg)
 {
 	struct planning *p = arg;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
@@ -52,7 +52,7 @@ static void plan_answered(void *arg)
 /* Adds the request's changes to the plan. Returns 0, or a negative errno and sets r->err. */
 typedef int (*plan_requester)(struct api_req *r, struct plan *plan);
 
-static void plan_reply(struct api_req *r, plan_requester ask)
+static void plan_reply(struct api_req *r, plan_requester add_changes)
 {
 	struct manager *m = api_manager(r);
 	struct planning *p;
@@ -67,7 +67,7 @@ static void plan_reply(struct api_req *r, plan_requester ask)
 		return;
 	}
 	plan_set_caller(plan, &r->caller);
-	if (ask(r, plan) < 0) {
+	if (add_changes(r, plan) < 0) {
 		plan_free(plan);
 		api_reply_error(r, &r->err);
 		return;
@@ -76,7 +76,7 @@ static void plan_reply(struct api_req *r, plan_requester ask)
 	p->r = r;
 	p->plan = plan;
 	api_req_own(r, p, planning_gone, planning_free);
-	plan_run(plan, world, plan_answered, p);
+	plan_run(plan, world, plan_finished, p);
 }
 
 static int update_request(struct api_req *r, struct plan *plan)

@@ -52,15 +52,15 @@ static void networks_place(struct service_spec *spec)
 static void service_write(const struct service *s, struct service_status *status, struct buf *ret)
 {
 	struct service_view view = {.s = *s, .status = status};
-	struct spec_shown room, previous_room;
+	struct spec_shown storage, previous_storage;
 	struct service_spec previous;
 
 	networks_place(&view.s.spec);
-	spec_show_service(&view.s.spec, &room);
+	spec_show_service(&view.s.spec, &storage);
 	if (s->previous_spec) {
 		previous = *s->previous_spec;
 		networks_place(&previous);
-		spec_show_service(&previous, &previous_room);
+		spec_show_service(&previous, &previous_storage);
 		view.s.previous_spec = &previous;
 	}
 	(void)json_write(&service_view_table, &view, ret);

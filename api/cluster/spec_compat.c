@@ -20,38 +20,38 @@ static void text_show(char **text, const char *usual)
 		*text = (char *)(uintptr_t)usual;
 }
 
-static void update_show(struct update_config **config, struct update_config *room)
+static void update_show(struct update_config **config, struct update_config *storage)
 {
 	if (!*config)
 		return;
-	*room = **config;
-	*config = room;
-	text_show(&room->failure_action, DEFAULT_FAILURE_ACTION);
-	text_show(&room->order, DEFAULT_ORDER);
+	*storage = **config;
+	*config = storage;
+	text_show(&storage->failure_action, DEFAULT_FAILURE_ACTION);
+	text_show(&storage->order, DEFAULT_ORDER);
 }
 
-void spec_show_task(struct task_spec *copy, struct spec_shown *room)
+void spec_show_task(struct task_spec *copy, struct spec_shown *storage)
 {
 	static uint64_t unlimited;
 
 	if (copy->container) {
-		room->container = *copy->container;
-		copy->container = &room->container;
-		text_show(&room->container.isolation, DEFAULT_ISOLATION);
+		storage->container = *copy->container;
+		copy->container = &storage->container;
+		text_show(&storage->container.isolation, DEFAULT_ISOLATION);
 	}
 	if (copy->restart && !copy->restart->max_attempts) {
-		room->restart = *copy->restart;
-		copy->restart = &room->restart;
-		room->restart.max_attempts = &unlimited;
+		storage->restart = *copy->restart;
+		copy->restart = &storage->restart;
+		storage->restart.max_attempts = &unlimited;
 	}
 }
 
-void spec_show_service(struct service_spec *copy, struct spec_shown *room)
+void spec_show_service(struct service_spec *copy, struct spec_shown *storage)
 {
-	spec_show_task(&copy->task, room);
+	spec_show_task(&copy->task, storage);
 	text_show(&copy->task.runtime, DEFAULT_RUNTIME);
-	update_show(&copy->update, &room->update);
-	update_show(&copy->rollback, &room->rollback);
+	update_show(&copy->update, &storage->update);
+	update_show(&copy->rollback, &storage->rollback);
 }
 
 static void text_unshow(char **text, const char *stored, const char *usual)

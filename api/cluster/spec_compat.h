@@ -17,10 +17,11 @@ struct spec_shown {
 	struct update_config update, rollback;
 };
 
-/* These add the defaults that Docker always shows to a shallow copy, which then points to `room`.
+/* These add the defaults that Docker always shows to a shallow copy, which then points to
+ * `storage`.
  */
-void spec_show_task(struct task_spec *copy, struct spec_shown *room);
-void spec_show_service(struct service_spec *copy, struct spec_shown *room);
+void spec_show_task(struct task_spec *copy, struct spec_shown *storage);
+void spec_show_service(struct service_spec *copy, struct spec_shown *storage);
 /* Removes those defaults from the spec of an update, wherever the `stored` spec lacks them. */
 void spec_unshow_service(struct service_spec *spec, const struct service_spec *stored);
 

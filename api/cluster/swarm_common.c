@@ -92,7 +92,7 @@ static struct call_wait *wait_new(struct api_req *r)
 	return w;
 }
 
-static void control_answered(void *arg, int status, const struct control_answer *answer,
+static void control_finished(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
 	struct call_wait *w = arg;
@@ -125,7 +125,7 @@ struct manager_call *api_control_send(struct api_req *r, struct manager *m,
 static void control_begin(struct call_wait *w, struct manager *m,
 			  const struct control_request *request)
 {
-	struct manager_call *call = api_control_send(w->r, m, request, control_answered, w);
+	struct manager_call *call = api_control_send(w->r, m, request, control_finished, w);
 
 	if (call)
 		w->call = call; /* otherwise it has completed, and `w` may be freed */

@@ -10,7 +10,7 @@
 
 /* Limits on how much of a list is rendered in one event-loop iteration. */
 #define LIST_PIECE (32u << 10)
-#define LIST_LOOKED 2000 /* objects, including those filtered out */
+#define LIST_VISITED_MAX 2000 /* objects, including those filtered out */
 #define LIST_TURN_MS 3
 
 void api_version_header(struct api_req *r, struct manager *m)
@@ -81,14 +81,14 @@ static int list_pull_more(void *data, struct buf *out)
 {
 	struct list_pull *p = data;
 	uint64_t begin_ms = clock_mono_ms();
-	size_t looked = 0;
+	size_t visited = 0;
 
 	if (p->ended)
 		return 0;
 	if (!p->opened)
 		(void)buf_addf(out, "[%s", str_or_empty(p->list.first));
 	p->opened = true;
-	while (out->len < LIST_PIECE && looked++ < LIST_LOOKED) {
+	while (out->len < LIST_PIECE && visited++ < LIST_VISITED_MAX) {
 		p->ended = !p->next && !selection_step(&p->selection, &p->next);
 		if (p->ended || (p->next && !list_pull_add(p, p->next, begin_ms, out)))
 			break;

@@ -21,19 +21,19 @@
 #include "base/mem.h"
 
 /* A client that is attached to an exec. */
-struct joined {
+struct exec_client {
 	struct api_req *r;   /* until it is answered */
 	struct task_exec *x; /* NULL once it has ended or the client has detached */
 	struct http_hijack *h;
-	bool raw;    /* the output is not framed */
-	bool leaves; /* it has a terminal, so the client can detach with `keys` */
+	bool raw;        /* the output is not framed */
+	bool detachable; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
 	struct websocket *ws; /* NULL unless the client uses WebSocket */
 	bool output_over;
 	struct buf out; /* output that did not fit into the client's queue */
 };
 
-static void joined_free(struct joined *j)
+static void exec_client_free(struct exec_client *j)
 {
 	if (j->x)
 		task_exec_leave(TAKE_PTR(j->x));
@@ -51,7 +51,7 @@ static void joined_free(struct joined *j)
 
 /* ---- Output ---- */
 
-static void exec_out_add(struct joined *j, int stream, const void *p, size_t n)
+static void exec_out_add(struct exec_client *j, int stream, const void *p, size_t n)
 {
 	uint8_t head[FRAME_HEAD];
 
@@ -66,7 +66,7 @@ static void exec_out_add(struct joined *j, int stream, const void *p, size_t n)
 }
 
 /* Returns true if no output is pending any more. */
-static bool exec_out_flush(struct joined *j)
+static bool exec_out_flush(struct exec_client *j)
 {
 	if (j->out.len > 0 && http_hijack_write(j->h, j->out.p, j->out.len) == -ENOBUFS)
 		return false;
@@ -76,7 +76,7 @@ static bool exec_out_flush(struct joined *j)
 
 static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 {
-	struct joined *j = arg;
+	struct exec_client *j = arg;
 
 	/* Accept the whole chunk, or none of it while the previous one is pending. */
 	if (!j->h || !exec_out_flush(j))
@@ -88,7 +88,7 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 
 static void exec_on_end(void *arg)
 {
-	struct joined *j = arg;
+	struct exec_client *j = arg;
 	const struct task_exec *x = TAKE_PTR(j->x);
 
 	if (x->error) {
@@ -98,12 +98,12 @@ static void exec_on_end(void *arg)
 	}
 	j->output_over = true;
 	if (j->h && exec_out_flush(j))
-		joined_free(j);
+		exec_client_free(j);
 }
 
 static void exec_on_input_drained(void *arg)
 {
-	struct joined *j = arg;
+	struct exec_client *j = arg;
 
 	if (j->h)
 		http_hijack_pause(j->h, false);
@@ -113,11 +113,11 @@ static void exec_on_input_drained(void *arg)
 
 static void hijack_opened(struct http_hijack *h, void *data)
 {
-	struct joined *j = data;
+	struct exec_client *j = data;
 
 	j->h = h;
 	if (!h) {
-		joined_free(j);
+		exec_client_free(j);
 		return;
 	}
 	if (j->ws)
@@ -126,7 +126,7 @@ static void hijack_opened(struct http_hijack *h, void *data)
 		containers_hijack_cut(h, j->raw);
 	if (j->output_over) {
 		if (exec_out_flush(j))
-			joined_free(j);
+			exec_client_free(j);
 	} else {
 		task_exec_resume(j->x);
 	}
@@ -134,11 +134,11 @@ static void hijack_opened(struct http_hijack *h, void *data)
 
 static void hijack_read(struct http_hijack *h, const void *p, size_t n, void *data)
 {
-	struct joined *j = data;
+	struct exec_client *j = data;
 	auto_buf rest = BUF_INIT(n + LIMIT_DETACH_KEYS);
-	bool left = j->leaves && detach_keys_typed(&j->keys, p, n, &rest);
+	bool left = j->detachable && detach_keys_typed(&j->keys, p, n, &rest);
 
-	if (j->leaves) {
+	if (j->detachable) {
 		p = rest.p;
 		n = rest.len;
 	}
@@ -150,15 +150,15 @@ static void hijack_read(struct http_hijack *h, const void *p, size_t n, void *da
 		task_exec_leave(TAKE_PTR(j->x));
 	j->output_over = true;
 	if (exec_out_flush(j))
-		joined_free(j);
+		exec_client_free(j);
 }
 
 /* A client that does not read gets no pongs. */
 static void hijack_websocket_read(struct http_hijack *h, const void *p, size_t n, void *data)
 {
-	size_t room = n + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
-	struct websocket_input in = {.payload = BUF_INIT(room), .pongs = BUF_INIT(room)};
-	struct joined *j = data;
+	size_t size = n + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
+	struct websocket_input in = {.payload = BUF_INIT(size), .pongs = BUF_INIT(size)};
+	struct exec_client *j = data;
 	unsigned closing = websocket_read(j->ws, p, n, &in);
 
 	if (in.pongs.len)
@@ -166,14 +166,14 @@ static void hijack_websocket_read(struct http_hijack *h, const void *p, size_t n
 	if (in.payload.len && j->x && task_exec_write(j->x, in.payload.p, in.payload.len) == 1)
 		http_hijack_pause(h, true);
 	if (closing)
-		joined_free(j);
+		exec_client_free(j);
 	buf_done(&in.payload);
 	buf_done(&in.pongs);
 }
 
 static void hijack_eof(struct http_hijack *h, void *data)
 {
-	struct joined *j = data;
+	struct exec_client *j = data;
 
 	(void)h;
 	if (j->x)
@@ -182,13 +182,13 @@ static void hijack_eof(struct http_hijack *h, void *data)
 
 static void hijack_drain(struct http_hijack *h, void *data)
 {
-	struct joined *j = data;
+	struct exec_client *j = data;
 
 	(void)h;
 	if (!exec_out_flush(j))
 		return;
 	if (j->output_over)
-		joined_free(j);
+		exec_client_free(j);
 	else if (j->x)
 		task_exec_resume(j->x);
 }
@@ -196,7 +196,7 @@ static void hijack_drain(struct http_hijack *h, void *data)
 static void hijack_lost(struct http_hijack *h, void *data)
 {
 	(void)h;
-	joined_free(data);
+	exec_client_free(data);
 }
 
 /* ---- Starting ---- */
@@ -204,21 +204,21 @@ static void hijack_lost(struct http_hijack *h, void *data)
 /* The client disconnected while waiting for the node. `opened` will not be called. */
 static void start_gone(struct api_req *r)
 {
-	struct joined **state = api_req_state(r);
-	struct joined *j = *state;
+	struct exec_client **state = api_req_state(r);
+	struct exec_client *j = *state;
 
 	if (!j)
 		return;
 	*state = NULL;
-	joined_free(j);
+	exec_client_free(j);
 	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
 static void exec_on_opened(void *arg, int status, const struct err *e)
 {
-	struct joined *j = arg;
+	struct exec_client *j = arg;
 	struct api_req *r = TAKE_PTR(j->r);
-	struct joined **state = api_req_state(r);
+	struct exec_client **state = api_req_state(r);
 	const struct http_hijack_cb cb = {.opened = hijack_opened,
 					  .read = j->ws ? hijack_websocket_read : hijack_read,
 					  .eof = j->ws ? hijack_lost : hijack_eof,
@@ -229,7 +229,7 @@ static void exec_on_opened(void *arg, int status, const struct err *e)
 	*state = NULL;
 	if (status < 0) {
 		j->x = NULL;
-		joined_free(j);
+		exec_client_free(j);
 		api_reply_error(r, e);
 		return;
 	}
@@ -245,7 +245,7 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 						 .output = exec_on_output,
 						 .drain = exec_on_input_drained,
 						 .end = exec_on_end};
-	struct joined *j = xcalloc(1, sizeof *j), **state;
+	struct exec_client *j = xcalloc(1, sizeof *j), **state;
 
 	j->out = BUF_INIT(LIMIT_HTTP_STREAM + LIMIT_FRAME);
 	if (strcmp(r->route->method, "GET") == 0)
@@ -255,14 +255,14 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 		x->hang_up = j->ws && x->config.tty;
 	if ((j->ws && websocket_accept(r->http, &j->out, &r->err) < 0) ||
 	    task_exec_start(x, false, args->rows, args->cols, &ops, j, &r->err) < 0) {
-		joined_free(j);
+		exec_client_free(j);
 		api_reply_error(r, &r->err);
 		return;
 	}
 	j->r = r;
 	j->x = x;
 	j->raw = x->config.tty && args->tty;
-	j->leaves = x->config.tty && !j->ws;
+	j->detachable = x->config.tty && !j->ws;
 	/* validated at creation */
 	(void)detach_keys_read(x->config.detach_keys, &j->keys, &r->err);
 	state = xcalloc(1, sizeof *state);

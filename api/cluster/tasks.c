@@ -139,9 +139,9 @@ static char *spec_write(const struct template *tpl)
 {
 	struct task_spec spec = tpl ? tpl->spec : (struct task_spec){0}; /* shallow copy */
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	struct spec_shown room;
+	struct spec_shown storage;
 
-	spec_show_task(&spec, &room);
+	spec_show_task(&spec, &storage);
 	(void)json_write(&task_spec_table, &spec, &json);
 	return buf_take(&json);
 }

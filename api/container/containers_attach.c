@@ -40,8 +40,8 @@ struct attaching {
 	unsigned streams;
 	struct engine_logs_options options; /* for the replay */
 	bool replay, stream;
-	bool raw;    /* the output is not framed */
-	bool leaves; /* it has a terminal, so the client can detach with `keys` */
+	bool raw;        /* the output is not framed */
+	bool detachable; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
 	bool stdin_once;  /* the client's EOF closes the container's stdin */
 	bool output_over; /* all remaining output is in `out` */
@@ -311,7 +311,7 @@ static bool attach_typed(struct attaching *a, const void *p, size_t len)
 
 	if (!(a->streams & ENGINE_STDIN))
 		return true;
-	if (!a->leaves) {
+	if (!a->detachable) {
 		attach_input(a, p, len);
 		return true;
 	}
@@ -347,8 +347,8 @@ static void attach_pongs_send(struct attaching *a, const struct websocket_input 
 
 static void attach_websocket_read(struct attaching *a, const void *p, size_t len)
 {
-	size_t room = len + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
-	struct websocket_input in = {.payload = BUF_INIT(room), .pongs = BUF_INIT(room)};
+	size_t size = len + WEBSOCKET_HEAD_MAX + WEBSOCKET_CONTROL_MAX;
+	struct websocket_input in = {.payload = BUF_INIT(size), .pongs = BUF_INIT(size)};
 	unsigned status = websocket_read(&a->ws->parser, p, len, &in);
 
 	attach_pongs_send(a, &in);
@@ -404,7 +404,7 @@ static int attach_args(struct api_req *r, const struct container *c, struct atta
 	/* Before API 1.42, a WebSocket always has all three streams. */
 	bool all = a->ws && r->minor < 42;
 
-	a->raw = a->leaves = c->config.tty;
+	a->raw = a->detachable = c->config.tty;
 	a->replay = query_bool(r->query, "logs", false);
 	a->stream = query_bool(r->query, "stream", false);
 	if ((all || query_bool(r->query, "stdin", false)) && c->config.open_stdin) {
@@ -453,7 +453,7 @@ void containers_attach_exec(struct api_req *r, struct engine_exec *x, bool tty)
 
 	a->exec = a->stream = true;
 	a->raw = config->tty && tty;
-	a->leaves = config->tty;
+	a->detachable = config->tty;
 	(void)detach_keys_read(config->detach_keys, &a->keys, &r->err); /* validated at creation */
 	a->stdin_once = !config->tty;
 	a->streams = (config->attach_stdin ? ENGINE_STDIN : 0u) |

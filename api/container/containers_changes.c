@@ -21,23 +21,23 @@ static const struct field change_view_fields[] = {
 #undef T
 static TABLE_DEFINE(change_view, change_view_fields);
 
-struct answer {
+struct change_list {
 	struct buf changes;
 	size_t at;
 	bool opened, ended;
 };
 
-static void answer_free(void *data)
+static void change_list_free(void *data)
 {
-	struct answer *a = data;
+	struct change_list *a = data;
 
 	buf_done(&a->changes);
 	free(a);
 }
 
-static int answer_more(void *data, struct buf *out)
+static int change_list_more(void *data, struct buf *out)
 {
-	struct answer *a = data;
+	struct change_list *a = data;
 	struct file_change c;
 
 	if (a->ended)
@@ -57,11 +57,11 @@ static int answer_more(void *data, struct buf *out)
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;
 }
 
-static void changes_answered(void *arg, int status, struct buf *changes, const struct err *e)
+static void changes_listed(void *arg, int status, struct buf *changes, const struct err *e)
 {
 	struct api_req *r = arg;
-	struct answer *a;
-	struct http_pull pull = {.pull = answer_more, .done = answer_free};
+	struct change_list *a;
+	struct http_pull pull = {.pull = change_list_more, .done = change_list_free};
 
 	if (status < 0) {
 		api_reply_error(r, e);
@@ -79,5 +79,5 @@ void container_changes_handler(struct api_req *r)
 	struct container *c = containers_find(r);
 
 	if (c)
-		engine_container_changes(r->ctx, c, changes_answered, r);
+		engine_container_changes(r->ctx, c, changes_listed, r);
 }

@@ -30,10 +30,10 @@ static const struct field container_prune_fields[] = {
 #undef T
 static TABLE_DEFINE(container_prune, container_prune_fields);
 
-static void pruning_go_on(struct container_prune *p);
+static void pruning_advance(struct container_prune *p);
 
 /* As in Docker, a failed removal does not stop the prune. */
-static void pruning_answered(void *arg, int status, const struct err *e)
+static void pruning_removed(void *arg, int status, const struct err *e)
 {
 	struct container_prune *p = arg;
 
@@ -46,7 +46,7 @@ static void pruning_answered(void *arg, int status, const struct err *e)
 	p->at++;
 	p->waits = false;
 	if (!p->in_loop)
-		pruning_go_on(p);
+		pruning_advance(p);
 }
 
 static void pruning_reply(struct container_prune *p)
@@ -55,7 +55,7 @@ static void pruning_reply(struct container_prune *p)
 	api_reply_table(p->r, 200, &container_prune_table, p);
 }
 
-static void pruning_go_on(struct container_prune *p)
+static void pruning_advance(struct container_prune *p)
 {
 	struct container *c;
 
@@ -63,7 +63,7 @@ static void pruning_go_on(struct container_prune *p)
 	while (!p->waits && !p->abandoned && p->at < p->ids.n) {
 		p->waits = engine_container_find(p->r->ctx, p->ids.v[p->at], &c, NULL) == 0;
 		if (p->waits)
-			engine_container_remove(p->r->ctx, c, false, false, pruning_answered, p);
+			engine_container_remove(p->r->ctx, c, false, false, pruning_removed, p);
 		else
 			p->at++;
 	}
@@ -86,7 +86,7 @@ static void pruning_sized(void *arg, int status, const struct container_sizes *s
 	for (size_t i = 0, k = 0; i < p->ids.n && k < sizes->list.n; i++)
 		if (strcmp(p->ids.v[i], sizes->list.v[k].id) == 0)
 			p->bytes[i] = sizes->list.v[k++].rw;
-	pruning_go_on(p);
+	pruning_advance(p);
 }
 
 static void pruning_choose(struct container_prune *p, const struct filters *f, int64_t until_ns)

@@ -203,7 +203,7 @@ struct watching {
 	struct engine_stats *stats;
 	struct http_stream *stream;
 	char *id, *name;
-	bool once, primed, answered;
+	bool once, primed, responded;
 	int64_t before_ns;
 	struct cpu_view before;
 };
@@ -255,9 +255,9 @@ static void reply_once(struct watching *w, const struct engine_sample *s)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_PIECE);
 
-	if (w->answered)
+	if (w->responded)
 		return;
-	w->answered = true;
+	w->responded = true;
 	sample_render(w, s, &json);
 	http_reply(w->r->http, 200, "application/json", &json);
 }

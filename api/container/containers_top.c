@@ -18,8 +18,7 @@ static void put_row(struct buf *b, const struct strs *cells)
 	(void)buf_addc(b, ']');
 }
 
-static void top_answered(void *arg, int status, const struct container_top *top,
-			 const struct err *e)
+static void top_listed(void *arg, int status, const struct container_top *top, const struct err *e)
 {
 	/* JSON escaping expands a byte to at most six. */
 	struct buf b = BUF_INIT(LIMIT_PS_OUTPUT * 6);
@@ -60,5 +59,5 @@ void container_top_handler(struct api_req *r)
 		api_reply_fail(r, -EACCES,
 			       "ps_args other than \"-ef\" and \"aux\" need the role admin");
 	else
-		engine_container_top(r->ctx, c, args, top_answered, r);
+		engine_container_top(r->ctx, c, args, top_listed, r);
 }

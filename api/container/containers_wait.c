@@ -47,7 +47,7 @@ static void wait_gone(struct api_req *r)
 		http_stream_end(TAKE_PTR(w->stream));
 }
 
-static void wait_answered(void *arg, int exit_code, const char *error)
+static void wait_finished(void *arg, int exit_code, const char *error)
 {
 	struct waiting *w = arg;
 	auto_buf json = BUF_INIT(LIMIT_JSON_BODY);
@@ -97,5 +97,5 @@ void container_wait_handler(struct api_req *r)
 	w = xcalloc(1, sizeof *w);
 	api_req_own(r, w, wait_gone, free);
 	w->stream = http_reply_stream(r->http, 200, "application/json", 0);
-	w->wait = engine_wait(r->ctx, c, what, wait_answered, w);
+	w->wait = engine_wait(r->ctx, c, what, wait_finished, w);
 }

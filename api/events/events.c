@@ -81,7 +81,7 @@ static void events_on_event(void *arg, const struct engine_event *ev)
 	}
 }
 
-static void on_kept(void *arg, const struct engine_event *ev)
+static void on_replayed(void *arg, const struct engine_event *ev)
 {
 	struct listening *l = arg;
 
@@ -142,7 +142,7 @@ static void events_handler(struct api_req *r)
 	}
 	l->stream = http_reply_stream(r->http, 200, type, 0);
 	if (l->since_ns || l->until_ns)
-		engine_events_each(l->engine, on_kept, l);
+		engine_events_each(l->engine, on_replayed, l);
 	if (!l->stream)
 		return; /* the replay overflowed the client's queue */
 	if (l->until_ns && l->until_ns <= now_ns) {

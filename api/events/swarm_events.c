@@ -102,7 +102,7 @@ static void network_attributes(const struct network *n, struct strmap *ret)
 	strmap_set(ret, "type", n->spec.driver && *n->spec.driver ? n->spec.driver : "overlay");
 }
 
-static void swarm_event_tell(struct swarm_events *s, const struct object *before,
+static void swarm_event_emit(struct swarm_events *s, const struct object *before,
 			     const struct object *after)
 {
 	const struct object *o = after ? after : before;
@@ -160,7 +160,7 @@ static void swarm_event_changed(void *arg, const struct object *before, const st
 	if (swarm_event_is_gone(after))
 		after = NULL;
 	if (before || after)
-		swarm_event_tell(s, before, after);
+		swarm_event_emit(s, before, after);
 }
 
 struct swarm_events *swarm_events_attach(struct engine *engine, struct store *store,

@@ -107,7 +107,7 @@ static void watch_cut(struct watching *w, const char *why)
 	watch_pump(w);
 }
 
-static void on_news(void *arg)
+static void on_history_changed(void *arg)
 {
 	struct watching *w = arg;
 	uint64_t at = w->watcher.has_held ? w->watcher.held : w->watcher.place;
@@ -184,7 +184,8 @@ static void watch_from_manager(struct api_req *r, struct manager *m)
 		return;
 	}
 	w->manager = m;
-	w->follower = (struct history_follower){.news = on_news, .lost = watch_on_lost, .arg = w};
+	w->follower = (struct history_follower){
+		.news = on_history_changed, .lost = watch_on_lost, .arg = w};
 	history_follow(manager_history(m), &w->follower);
 	api_req_own(r, w, watching_gone, watching_free);
 	w->stream = http_reply_stream(r->http, 200, "application/json", 0);

@@ -12,7 +12,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 
-#define LOOKED_MAX 4096                          /* changes examined in one event-loop iteration */
+#define VISITED_MAX 4096                         /* changes examined in one event-loop iteration */
 #define PROGRESS_AFTER (LIMIT_WATCH_CHANGES / 8) /* filtered changes before a progress line */
 
 const char *const watch_filter_keys[] = {"kind", "id", "action", "service", "node", NULL};
@@ -163,7 +163,7 @@ bool watcher_lines(struct watcher *w, size_t enough, struct buf *ret)
 {
 	const struct history_entry *e;
 
-	for (unsigned looked = 0; looked < LOOKED_MAX && ret->len < enough; looked++) {
+	for (unsigned visited = 0; visited < VISITED_MAX && ret->len < enough; visited++) {
 		e = history_at(w->history, w->place);
 		if (!e || e->version != w->looked_version)
 			version_over(w, ret);

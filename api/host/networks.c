@@ -60,7 +60,7 @@ static void found_try(struct found *f, const struct network_ref *ref, const char
  * Finds a network such as "host" as if it were the swarm's, if the caller may use it. Clients check
  * a service's networks this way, and the name is valid on every node.
  */
-static bool nodes_own_find(const struct api_req *r, const char *name, struct network_ref *ret)
+static bool builtin_network_find(const struct api_req *r, const char *name, struct network_ref *ret)
 {
 	struct api_req host = {.ctx = r->ctx}; /* without a token, to see the host's networks */
 	struct networks_walk w;
@@ -92,7 +92,7 @@ static int networks_find(struct api_req *r, const char *scope, struct network_re
 	struct networks_walk w;
 	struct network_ref ref;
 
-	if (scope && strcmp(scope, "swarm") == 0 && nodes_own_find(r, text, ret))
+	if (scope && strcmp(scope, "swarm") == 0 && builtin_network_find(r, text, ret))
 		return 0;
 	networks_walk_like(&w, r, text);
 	while (*text && networks_next(&w, &ref))

@@ -45,16 +45,18 @@ void networks_walk_like(struct networks_walk *w, const struct api_req *r, const 
 bool networks_next_local(struct networks_walk *w, struct network_ref *ret);
 bool networks_next(struct networks_walk *w, struct network_ref *ret);
 void networks_walk_done(struct networks_walk *w);
-/* Describes a network of the store. With `e`, a node-local one is shown as it is on this host. */
-void network_ref_of(struct engine *e, const struct network *n, struct network_ref *ret);
+/* Describes a network of the store. With `engine`, a node-local one is shown as it is on this host.
+ */
+void network_ref_of(struct engine *engine, const struct network *n, struct network_ref *ret);
 
 /* POST /networks/prune, in networks_prune.c. */
 void network_prune_handler(struct api_req *r);
 
 /* Returns whether a running container on this host has an endpoint in the network. */
-bool network_in_use(struct engine *e, const char *id);
-/* Appends the network's JSON. It includes containers and peers unless `e` is NULL, as in lists. */
-void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
+bool network_in_use(struct engine *engine, const char *id);
+/* Appends the network's JSON. It includes containers and peers unless `engine` is NULL, as in
+ * lists. */
+void network_render(struct engine *engine, const struct network_ref *n, bool verbose, int minor,
 		    struct buf *ret);
 /* Appends the JSON of a swarm network from the store. */
 void api_network_write(const struct network *n, struct buf *ret);

@@ -48,10 +48,10 @@ static char *first_address(const struct strs *cidrs)
 	return cidrs->n ? xstrndup(cidrs->v[0], strcspn(cidrs->v[0], "/")) : NULL;
 }
 
-static void overlay_frontend_add(struct engine *e, const struct session_peer *p,
+static void overlay_frontend_add(struct engine *engine, const struct session_peer *p,
 				 struct overlay_view *ret)
 {
-	const struct session_frontend *published = engine_mesh_frontend(e, p->task);
+	const struct session_frontend *published = engine_mesh_frontend(engine, p->task);
 	struct overlay_service_view *s = MAP_PUT(&ret->services, p->frontend->names.v[0]);
 
 	free(s->vip);
@@ -76,11 +76,11 @@ static void overlay_task_add(const struct session_peer *p, struct overlay_view *
 	strmap_set(&t->info, "Host IP", str_or_empty(p->tunnel));
 }
 
-void overlay_view_fill(struct engine *e, const char *network, bool verbose,
+void overlay_view_fill(struct engine *engine, const char *network, bool verbose,
 		       struct overlay_view *ret)
 {
 	size_t n;
-	auto_free const struct session_peer **all = engine_overlay_entries(e, network, &n);
+	auto_free const struct session_peer **all = engine_overlay_entries(engine, network, &n);
 	struct strmap nodes = {0};
 
 	for (size_t i = 0; i < n; i++) {
@@ -90,7 +90,7 @@ void overlay_view_fill(struct engine *e, const char *network, bool verbose,
 		if (p->tunnel && !strmap_get(&nodes, node))
 			strmap_set(&nodes, node, p->tunnel);
 		if (verbose && p->frontend && p->frontend->names.n)
-			overlay_frontend_add(e, p, ret);
+			overlay_frontend_add(engine, p, ret);
 		else if (verbose && p->running)
 			overlay_task_add(p, ret);
 	}

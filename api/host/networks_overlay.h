@@ -40,5 +40,5 @@ extern const struct table overlay_view_table;
 		FIELD_MAP(T, 0, services, "Services", FIELD_OMIT, overlay_service_view)
 
 /* Fills the zeroed `ret`, with services only if `verbose` is set. Free it with table_done(). */
-void overlay_view_fill(struct engine *e, const char *network, bool verbose,
+void overlay_view_fill(struct engine *engine, const char *network, bool verbose,
 		       struct overlay_view *ret);

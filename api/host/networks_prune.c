@@ -29,9 +29,9 @@ static const struct field network_prune_fields[] = {
 };
 static TABLE_DEFINE(network_prune, network_prune_fields);
 
-static void prune_go_on(struct network_prune *p);
+static void prune_advance(struct network_prune *p);
 
-static void prune_answered(void *arg, int status, const struct err *e)
+static void prune_removed(void *arg, int status, const struct err *e)
 {
 	struct network_prune *p = arg;
 
@@ -43,14 +43,14 @@ static void prune_answered(void *arg, int status, const struct err *e)
 	p->at++;
 	p->waits = false;
 	if (!p->in_loop)
-		prune_go_on(p);
+		prune_advance(p);
 }
 
 static void prune_controlled(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
 	(void)answer;
-	prune_answered(arg, status, e);
+	prune_removed(arg, status, e);
 }
 
 static void prune_request(struct network_prune *p)
@@ -62,11 +62,11 @@ static void prune_request(struct network_prune *p)
 
 	p->waits = true;
 	if (p->at < p->n_local)
-		engine_network_remove(swarm->engine, request.id, prune_answered, p);
+		engine_network_remove(swarm->engine, request.id, prune_removed, p);
 	else if (m)
 		(void)api_control_send(p->r, m, &request, prune_controlled, p);
 	else
-		prune_answered(p, -EPERM, NULL);
+		prune_removed(p, -EPERM, NULL);
 }
 
 static void prune_reply(struct network_prune *p)
@@ -81,7 +81,7 @@ static void prune_reply(struct network_prune *p)
 	api_reply_table(p->r, 200, &network_prune_table, p);
 }
 
-static void prune_go_on(struct network_prune *p)
+static void prune_advance(struct network_prune *p)
 {
 	p->in_loop = true;
 	while (!p->waits && !p->err.code && p->at < p->ids.n)
@@ -143,5 +143,5 @@ void network_prune_handler(struct api_req *r)
 		prune_choose(p, &f, until_ns, "swarm");
 	}
 	filters_done(&f);
-	prune_go_on(p);
+	prune_advance(p);
 }

@@ -28,7 +28,7 @@ static char *trace_name_of(void *arg, const char *id)
 }
 
 /* Returns the ID of the service with that name, ID or virtual IP, or NULL. */
-static const char *service_meant(const struct store *store, const struct trace_target *target)
+static const char *target_service_find(const struct store *store, const struct trace_target *target)
 {
 	const struct object *named;
 	const struct service *s;
@@ -48,8 +48,8 @@ static const char *service_meant(const struct store *store, const struct trace_t
 	return NULL;
 }
 
-static void idle_task_say(struct trace_way *way, const struct service *s, const struct task *t,
-			  const struct node *n)
+static void idle_task_report(struct trace_way *way, const struct service *s, const struct task *t,
+			     const struct node *n)
 {
 	auto_free char *name = task_container_name(s->spec.name, t);
 	const char *why = task_no_traffic(s, t, n);
@@ -79,7 +79,7 @@ static void service_way_add(struct trace_report *report, const struct store *sto
 			good++;
 			serving = n;
 		} else if (way->hops.n < LIMIT_TRACE_TASKS) {
-			idle_task_say(way, s, t, n);
+			idle_task_report(way, s, t, n);
 		}
 	}
 	trace_finding_add(way, "tasks", good ? TRACE_OK : TRACE_FAILED,
@@ -154,7 +154,7 @@ static void network_trace(struct api_req *r)
 	int rc = trace_target_parse(target_text(r), &request.target, &r->err);
 
 	if (rc == 0 && store)
-		request.service = service_meant(store, &request.target);
+		request.service = target_service_find(store, &request.target);
 	if (rc < 0 || engine_network_trace(swarm->engine, &request, &r->err) < 0)
 		api_reply_error(r, &r->err);
 }

@@ -68,14 +68,14 @@ static bool in_store(const struct networks_walk *w, const char *id)
 }
 
 /* For a node-local swarm network, only the engine knows this node's subnets and options. */
-void network_ref_of(struct engine *e, const struct network *n, struct network_ref *ret)
+void network_ref_of(struct engine *engine, const struct network *n, struct network_ref *ret)
 {
 	auto_free const struct engine_network **local = NULL;
 	size_t n_local = 0;
 
 	ref_of_store(n, ret);
-	if (e && network_driver_is_local(ret->driver))
-		local = engine_networks(e, &n_local);
+	if (engine && network_driver_is_local(ret->driver))
+		local = engine_networks(engine, &n_local);
 	for (size_t i = 0; i < n_local; i++)
 		if (strcmp(local[i]->id, n->o.id) == 0 && local[i]->ipam.config.n)
 			ref_of_engine(local[i], ret);
@@ -137,10 +137,10 @@ static const struct endpoint_settings *endpoint_in(const struct container *c, co
 	return NULL;
 }
 
-bool network_in_use(struct engine *e, const char *id)
+bool network_in_use(struct engine *engine, const char *id)
 {
 	size_t n;
-	auto_free struct container **all = engine_running_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(engine, &n);
 	bool used = false;
 
 	for (size_t i = 0; i < n; i++)
@@ -215,10 +215,10 @@ static char *network_cidr(const char *ip, int64_t prefix)
 	return ip && *ip ? xasprintf("%s/%" PRId64, ip, prefix) : NULL;
 }
 
-static void members_fill(struct engine *e, const char *id, struct network_view *ret)
+static void members_fill(struct engine *engine, const char *id, struct network_view *ret)
 {
 	size_t n;
-	auto_free struct container **all = engine_running_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(engine, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		const struct endpoint_settings *at = endpoint_in(all[i], id);
@@ -247,10 +247,10 @@ static void options_fill(const struct network_ref *n, struct strmap *ret)
 		strmap_set(ret, OPTION_VNIS, vni);
 }
 
-void network_render(struct engine *e, const struct network_ref *n, bool verbose, int minor,
+void network_render(struct engine *engine, const struct network_ref *n, bool verbose, int minor,
 		    struct buf *ret)
 {
-	const struct api_member members[] = {{"Containers", .removed = e ? 0 : 52}, {0}};
+	const struct api_member members[] = {{"Containers", .removed = engine ? 0 : 52}, {0}};
 	struct network_view view = {.n = *n, .spec = *n->spec};
 
 	view.ip4 = !n->spec->enable_ipv4 || *n->spec->enable_ipv4;
@@ -259,9 +259,9 @@ void network_render(struct engine *e, const struct network_ref *n, bool verbose,
 	view.ipam.options = n->ipam->options;
 	memcpy(&view.ipam.config, &n->ipam->config, sizeof view.ipam.config);
 	options_fill(n, &view.spec.options);
-	if (e) {
-		members_fill(e, n->id, &view);
-		overlay_view_fill(e, n->id, verbose, &view.overlay);
+	if (engine) {
+		members_fill(engine, n->id, &view);
+		overlay_view_fill(engine, n->id, verbose, &view.overlay);
 	}
 	(void)api_shape_write(&network_view_table, &view, members, minor, ret);
 	LIST_EACH (c, &view.containers) {

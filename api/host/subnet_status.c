@@ -91,10 +91,10 @@ static bool objects_count(struct counting *c)
 	return false;
 }
 
-static void containers_count(struct counting *c, struct engine *e)
+static void containers_count(struct counting *c, struct engine *engine)
 {
 	size_t n;
-	auto_free struct container **all = engine_running_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(engine, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		LIST_EACH (at, &all[i]->networks.endpoints) {

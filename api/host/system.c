@@ -46,7 +46,7 @@ static TABLE_DEFINE(version_component, version_component_fields);
 struct version_view {
 	struct version_name platform;
 	LIST_OF(struct version_component) components;
-	char *version, *api, *api_min, *commit, *go, *os, *arch, *kernel, *built;
+	char *version, *api, *api_min, *commit, *go_version, *os, *arch, *kernel, *built;
 };
 #define T struct version_view
 static const struct field version_view_fields[] = {
@@ -56,7 +56,7 @@ static const struct field version_view_fields[] = {
 	FIELD_STR(T, 0, api, "ApiVersion", 0),
 	FIELD_STR(T, 0, api_min, "MinAPIVersion", 0),
 	FIELD_STR(T, 0, commit, "GitCommit", 0),
-	FIELD_STR(T, 0, go, "GoVersion", 0),
+	FIELD_STR(T, 0, go_version, "GoVersion", 0),
 	FIELD_STR(T, 0, os, "Os", 0),
 	FIELD_STR(T, 0, arch, "Arch", 0),
 	FIELD_STR(T, 0, kernel, "KernelVersion", 0),

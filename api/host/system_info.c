@@ -86,8 +86,8 @@ static const struct field info_swarm_fields[] = {
 #undef T
 static TABLE_DEFINE(info_swarm, info_swarm_fields);
 
-/* Fills in what only a manager knows. `room` provides the storage for ret->cluster. */
-static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_cluster *room)
+/* Fills in what only a manager knows. `storage` provides the storage for ret->cluster. */
+static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_cluster *storage)
 {
 	const struct store *store = manager_store(m);
 	const struct cluster *c = store_cluster(store);
@@ -101,18 +101,18 @@ static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_
 		ret->managers += n->spec.role == ROLE_MANAGER;
 	if (!c)
 		return;
-	*room = (struct info_cluster){.c = *c,
-				      .data_port = c->data_port ? c->data_port : 4789,
-				      .subnet_size = c->subnet_size ? c->subnet_size : 24};
-	room->pools = api_cluster_pools(c);
-	api_cluster_spec(c, &room->spec);
-	api_tls_info(c, &room->tls);
-	room->rotation = c->rotation != NULL;
-	ret->cluster = room;
+	*storage = (struct info_cluster){.c = *c,
+					 .data_port = c->data_port ? c->data_port : 4789,
+					 .subnet_size = c->subnet_size ? c->subnet_size : 24};
+	storage->pools = api_cluster_pools(c);
+	api_cluster_spec(c, &storage->spec);
+	api_tls_info(c, &storage->tls);
+	storage->rotation = c->rotation != NULL;
+	ret->cluster = storage;
 }
 
-static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret, struct info_cluster *room,
-		       struct err *e)
+static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret,
+		       struct info_cluster *storage, struct err *e)
 {
 	struct manager *m = swarm->manager(swarm->arg);
 	struct swarm_status status = {0};
@@ -125,7 +125,7 @@ static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret, struct i
 	ret->managers_known.v = (struct swarm_peer *)status.managers;
 	ret->managers_known.n = status.n_managers;
 	if (m && manager_readable(m, e) == 0)
-		cluster_fill(m, ret, room);
+		cluster_fill(m, ret, storage);
 	else if (m && (!ret->error || !*ret->error))
 		ret->error = e->msg;
 }
@@ -420,7 +420,7 @@ static void info_reply(void *arg, const struct strs *devices)
 	struct api_swarm *swarm = r->ctx;
 	struct engine_info i = {0};
 	struct info_view v = {.images = state->images};
-	struct info_cluster room = {0};
+	struct info_cluster storage = {0};
 	struct utsname uts;
 	char now[TIME_TEXT_MAX];
 	auto_free char *os = os_release("PRETTY_NAME");
@@ -454,9 +454,9 @@ static void info_reply(void *arg, const struct strs *devices)
 		.log = log,
 	};
 	defaults_fill(&v, engine_defaults(swarm->engine));
-	swarm_fill(swarm, &v.swarm, &room, &r->err);
+	swarm_fill(swarm, &v.swarm, &storage, &r->err);
 	if (r->role != ACCESS_ADMIN)
-		str_set(&room.spec.ca.external, NULL);
+		str_set(&storage.spec.ca.external, NULL);
 	for (size_t k = 0; r->minor >= 50 && k < devices->n; k++)
 		*LIST_ADD(&v.devices) = (struct info_device){(char *)"cdi", devices->v[k]};
 	if (access_is_scoped(r->token))
@@ -469,8 +469,8 @@ static void info_reply(void *arg, const struct strs *devices)
 	free(v.runtimes);
 	strs_done(&log);
 	registry_config_done(&v.registry);
-	table_done(&cluster_spec_table, &room.spec);
-	table_done(&tls_info_table, &room.tls);
+	table_done(&cluster_spec_table, &storage.spec);
+	table_done(&tls_info_table, &storage.tls);
 }
 
 static void images_counted(void *arg, int status, int64_t n, const struct err *e)

@@ -103,7 +103,7 @@ static void container_values_set(double *v, const struct container *c,
 	v[LAST_SEEN] = (double)now_s;
 }
 
-void container_metrics_collect(struct engine *e, const struct engine_usage *usage,
+void container_metrics_collect(struct engine *engine, const struct engine_usage *usage,
 			       struct metric_table *ret, struct metric_table *ret_interfaces)
 {
 	auto_buf labels = METRIC_LABELS;
@@ -114,7 +114,7 @@ void container_metrics_collect(struct engine *e, const struct engine_usage *usag
 		struct container *c;
 		size_t shared;
 
-		if (!use->known || engine_container_find(e, use->container, &c, NULL) < 0)
+		if (!use->known || engine_container_find(engine, use->container, &c, NULL) < 0)
 			continue;
 		buf_reset(&labels);
 		container_labels_add(&labels, c);

@@ -84,14 +84,14 @@ static void engine_actions_write(const struct engine_counters *c, struct buf *ou
 	}
 }
 
-static void engine_metrics_write(struct engine *e, struct buf *out)
+static void engine_metrics_write(struct engine *engine, struct buf *out)
 {
 	static const struct metric states = {"engine_daemon_container_states_containers",
 					     METRIC_GAUGE, "Containers by state.", NULL};
-	const struct engine_counters *c = engine_counters(e);
+	const struct engine_counters *c = engine_counters(engine);
 	struct engine_info info = {0};
 
-	engine_info(e, &info);
+	engine_info(engine, &info);
 	engine_info_write(&info, out);
 	metric_header_write(out, &states);
 	metric_value_write(out, &states, "state=\"running\"", (double)info.running);

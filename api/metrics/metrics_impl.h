@@ -33,7 +33,7 @@ void daemon_metrics_write(const struct api_metrics *m, const struct host_use *ho
 /* ---- containers.c ---- */
 
 /* Initialises a table with a row for each container, and one with a row for each interface. */
-void container_metrics_collect(struct engine *e, const struct engine_usage *usage,
+void container_metrics_collect(struct engine *engine, const struct engine_usage *usage,
 			       struct metric_table *ret, struct metric_table *ret_interfaces);
 
 /* ---- task_events.c: counted while this manager leads ---- */

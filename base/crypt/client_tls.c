@@ -67,7 +67,7 @@ static int client_tls_load_ca(struct client_tls *t, struct err *e)
 
 /* Keeps OpenSSL from prompting for the passphrase of an encrypted key. */
 // NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL defines the signature
-static int client_tls_no_passphrase(char *room, int size, int writing, void *arg)
+static int client_tls_no_passphrase(char *passphrase, int size, int writing, void *arg)
 {
 	return -1;
 }

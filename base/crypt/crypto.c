@@ -54,7 +54,7 @@ static void allocator_set(void)
 	(void)CRYPTO_set_mem_functions(plain_malloc, wiping_realloc, wiping_free);
 }
 
-static void crypto_lay_out(void)
+static void crypto_setup(void)
 {
 	allocator_set();
 	/* If mlock() is denied, OpenSSL still has guard pages and stays out of core dumps. */
@@ -64,7 +64,7 @@ static void crypto_lay_out(void)
 
 void crypto_init(void)
 {
-	(void)pthread_once(&crypto_once, crypto_lay_out);
+	(void)pthread_once(&crypto_once, crypto_setup);
 }
 
 void crypto_ignore_host_config(void)

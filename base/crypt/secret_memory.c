@@ -37,7 +37,7 @@ static struct {
 	size_t open;       /* bytes that can be accessed */
 	size_t locked;     /* bytes that are locked */
 	size_t ordinary;
-	void (*tell)(int why);
+	void (*report)(int why);
 } m = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void *reserve(size_t n, int protection)
@@ -48,7 +48,7 @@ static void *reserve(size_t n, int protection)
 }
 
 /* Reserves address space, which costs nothing until it is used. */
-static bool lay_out(void)
+static bool range_reserve(void)
 {
 	uint8_t *range;
 
@@ -89,7 +89,7 @@ static size_t hole_remove(size_t at)
 }
 
 /* Returns the start of the first hole of `n` cells, or of the free tail, which may be too short. */
-static size_t room_find(size_t n)
+static size_t free_cells_find(size_t n)
 {
 	for (size_t group = 0; group * GROUP < m.top; group++) {
 		size_t longest = 0;
@@ -154,9 +154,9 @@ static void *piece_make(size_t n, int *ret_why)
 {
 	size_t cells = (MAX_OF(n, (size_t)1) + CELL - 1) / CELL, at, hole;
 
-	if (cells > CELLS || !lay_out())
+	if (cells > CELLS || !range_reserve())
 		return NULL;
-	at = room_find(cells);
+	at = free_cells_find(cells);
 	if (at > CELLS - cells || !open_up_to((at + cells) * CELL))
 		return NULL;
 	*ret_why = lock_more();
@@ -168,13 +168,13 @@ static void *piece_make(size_t n, int *ret_why)
 	return m.range + at * CELL;
 }
 
-/* Clears `tell`, so that the failure is reported only once. */
+/* Clears `report`, so that the failure is reported only once. */
 void secret_loose_found(int why)
 {
-	void (*tell)(int) = __atomic_exchange_n(&m.tell, NULL, __ATOMIC_ACQ_REL);
+	void (*report)(int) = __atomic_exchange_n(&m.report, NULL, __ATOMIC_ACQ_REL);
 
-	if (tell)
-		tell(why);
+	if (report)
+		report(why);
 }
 
 void *secret_new(size_t n)
@@ -265,7 +265,7 @@ size_t secret_loose(void)
 	return loose;
 }
 
-void secret_unlocked_report(void (*tell)(int why))
+void secret_unlocked_report(void (*report)(int why))
 {
-	__atomic_store_n(&m.tell, tell, __ATOMIC_RELEASE);
+	__atomic_store_n(&m.report, report, __ATOMIC_RELEASE);
 }

@@ -36,6 +36,6 @@ size_t secret_loose(void);
  * Registers a callback that runs once, on the first thread that fails to lock memory. `why` is a
  * negative errno.
  */
-void secret_unlocked_report(void (*tell)(int why));
+void secret_unlocked_report(void (*report)(int why));
 /* Reports a failure to lock memory, including OpenSSL's, to that callback. */
 void secret_loose_found(int why);

@@ -298,7 +298,7 @@ bool tls_identity_trusts(const struct tls_identity *id, const struct cert *root)
 }
 
 /* A server also presents its roots, so that a joining node can check them against its token. */
-static bool show_roots(struct tls *t)
+static bool roots_present(struct tls *t)
 {
 	for (size_t i = 0; i < t->id->roots.n; i++)
 		if (SSL_add1_chain_cert(t->ssl, t->id->roots.v[i]->x) != 1)
@@ -320,7 +320,7 @@ int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *ex
 	ERR_clear_error();
 	t->ssl = t->id ? SSL_new(t->id->ctx) : NULL;
 	bio = t->ssl ? BIO_new(tls_bio) : NULL;
-	if (!bio || (server && !show_roots(t))) {
+	if (!bio || (server && !roots_present(t))) {
 		BIO_free(bio);
 		tls_done(t);
 		ERR_clear_error();

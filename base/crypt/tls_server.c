@@ -101,9 +101,9 @@ static bool server_prepare(SSL_CTX *ctx)
 	       SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1;
 }
 
-static int passphrase_refuse(char *p, int size, int writing, void *asked)
+static int passphrase_refuse(char *p, int size, int writing, void *requested)
 {
-	*(bool *)asked = true;
+	*(bool *)requested = true;
 	return -1;
 }
 

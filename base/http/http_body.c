@@ -29,7 +29,7 @@ static void uploading_set(struct http_req *req, bool on)
 
 void http_body_begin(struct http_req *req)
 {
-	req->heard_ms = http_now_ms();
+	req->last_input_ms = http_now_ms();
 	uploading_set(req, true);
 }
 
@@ -70,12 +70,12 @@ bool http_body_refused(struct http_req *req)
 {
 	int64_t left = req->content_length < 0 ? -1 : req->content_length - req->received;
 
-	if (req->kind != HTTP_ANSWER_WHOLE)
+	if (req->kind != HTTP_RESPONSE_WHOLE)
 		return false;
 	if (left <= LIMIT_HTTP_SWALLOW && req->dropped <= LIMIT_HTTP_SWALLOW && !req->expects &&
 	    !req->broken)
 		return false;
-	http_answer_raw(req);
+	http_response_raw(req);
 	return true;
 }
 
@@ -118,7 +118,7 @@ static struct http_req *largest_incomplete(const struct http_server *s, size_t s
  * Makes `len` more bytes of `req` fit into the server's budget by rejecting larger uploads, so that
  * clients that stall in large bodies cannot lock out ordinary requests. Returns false if it cannot.
  */
-static bool budget_make_room(struct http_req *req, size_t len)
+static bool budget_reserve(struct http_req *req, size_t len)
 {
 	struct http_server *s = req->server;
 	size_t size = req->content_length > 0 ? (size_t)req->content_length : req->counted + len;
@@ -137,7 +137,7 @@ static bool budget_make_room(struct http_req *req, size_t len)
 
 static void collect(struct http_req *req, const char *p, size_t len)
 {
-	if (!budget_make_room(req, len))
+	if (!budget_reserve(req, len))
 		http_body_deliver(req, -EAGAIN);
 	else if (buf_add(&req->body, p, len) < 0)
 		http_body_deliver(req, -EMSGSIZE);
@@ -145,7 +145,7 @@ static void collect(struct http_req *req, const char *p, size_t len)
 		count_body(req, req->body.len);
 }
 
-static void rest_keep(struct http_req *req, const char *p, size_t len)
+static void rest_append(struct http_req *req, const char *p, size_t len)
 {
 	if (!req->rest.max)
 		req->rest = BUF_SECRET(LIMIT_HTTP_HEADERS * 8);
@@ -162,10 +162,10 @@ static void stream_piece(struct http_req *req, const char *p, size_t len)
 	ssize_t n;
 
 	if (req->rest.len) {
-		rest_keep(req, p, len);
+		rest_append(req, p, len);
 		return;
 	}
-	req->body_go = false;
+	req->body_resumed = false;
 	n = req->piece(req, p, len, NULL, req->body_data);
 	if (n < 0 || !req->held) {
 		req->mode = HTTP_BODY_DROP;
@@ -173,7 +173,7 @@ static void stream_piece(struct http_req *req, const char *p, size_t len)
 		return;
 	}
 	if ((size_t)n < len && req->conn) {
-		rest_keep(req, p + n, len - (size_t)n);
+		rest_append(req, p + n, len - (size_t)n);
 		http_server_kick(req->server);
 	}
 }
@@ -184,7 +184,7 @@ static void rest_feed(struct http_req *req)
 	size_t left = req->rest.len - req->rest_off;
 	ssize_t n;
 
-	req->body_go = false;
+	req->body_resumed = false;
 	n = req->piece(req, req->rest.p + req->rest_off, left, NULL, req->body_data);
 	if (n < 0 || !req->held) {
 		req->mode = HTTP_BODY_DROP;
@@ -206,9 +206,9 @@ static void upload_cut_short(struct http_req *req, const char *why)
 	struct err e = ERR_INIT;
 
 	uploading_set(req, false);
-	if (req->kind != HTTP_ANSWER_NONE) {
-		if (req->kind == HTTP_ANSWER_WHOLE)
-			http_answer_raw(req);
+	if (req->kind != HTTP_RESPONSE_NONE) {
+		if (req->kind == HTTP_RESPONSE_WHOLE)
+			http_response_raw(req);
 		return;
 	}
 	req->cut_short = true;
@@ -220,7 +220,7 @@ static void upload_cut_short(struct http_req *req, const char *why)
 	body_fail(req, &e);
 }
 
-static void upload_look(struct http_conn *c, uint64_t now_ms)
+static void upload_poll(struct http_conn *c, uint64_t now_ms)
 {
 	struct http_req *req = c->req;
 	char byte;
@@ -229,7 +229,7 @@ static void upload_look(struct http_conn *c, uint64_t now_ms)
 		shutdown(c->fd, SHUT_RDWR); /* the library may have no reason to call back */
 		return;
 	}
-	if (req->rest.len && req->body_go)
+	if (req->rest.len && req->body_resumed)
 		rest_feed(req);
 	if (req->rest.len)
 		http_conn_suspend(c, 0);
@@ -237,18 +237,18 @@ static void upload_look(struct http_conn *c, uint64_t now_ms)
 		return;
 	if (recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0)
 		upload_cut_short(req, "ended too early,");
-	else if (now_ms - req->heard_ms >= c->server->opts.idle_ms)
+	else if (now_ms - req->last_input_ms >= c->server->opts.idle_ms)
 		upload_cut_short(req, "stalled");
 }
 
-void http_uploads_look(struct http_server *s)
+void http_uploads_poll(struct http_server *s)
 {
 	uint64_t now_ms = http_now_ms();
 
 	for (struct http_conn *c = s->conns, *next; c; c = next) {
 		next = c->next;
 		if (c->req && c->req->uploading && !c->handed_over)
-			upload_look(c, now_ms);
+			upload_poll(c, now_ms);
 	}
 }
 
@@ -256,13 +256,13 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 {
 	if (req->cut)
 		return MHD_NO;
-	if (req->mode == HTTP_BODY_DROP && req->kind == HTTP_ANSWER_NONE &&
+	if (req->mode == HTTP_BODY_DROP && req->kind == HTTP_RESPONSE_NONE &&
 	    req->dropped > LIMIT_HTTP_SWALLOW) {
 		/* The body is unwanted and there is no response yet, so stop reading. */
 		http_conn_suspend(req->conn, 0);
 		return MHD_YES;
 	}
-	req->heard_ms = http_now_ms();
+	req->last_input_ms = http_now_ms();
 	if (req->draining)
 		(void)buf_add(&req->body, p, *len);
 	else if (req->mode == HTTP_BODY_COLLECT)
@@ -277,7 +277,7 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 }
 
 /* Resumes the connection to read the body, or reports at once that the client is gone. */
-static void asked_body(struct http_req *req)
+static void body_requested(struct http_req *req)
 {
 	if (req->conn)
 		http_conn_resume(req->conn);
@@ -291,7 +291,7 @@ void http_req_read_body(struct http_req *req, size_t max, http_body_fn ready, vo
 	req->body = BUF_SECRET(max);
 	req->ready = ready;
 	req->body_data = data;
-	asked_body(req);
+	body_requested(req);
 }
 
 void http_req_stream_body(struct http_req *req, http_piece_fn piece, void *data)
@@ -299,12 +299,12 @@ void http_req_stream_body(struct http_req *req, http_piece_fn piece, void *data)
 	req->mode = HTTP_BODY_STREAM;
 	req->piece = piece;
 	req->body_data = data;
-	asked_body(req);
+	body_requested(req);
 }
 
 void http_req_resume_body(struct http_req *req)
 {
-	req->body_go = true;
+	req->body_resumed = true;
 	if (req->conn)
 		http_server_kick(req->server);
 }

@@ -78,10 +78,10 @@ bool http_client_is_truncated(const struct http_client *c, int fd)
 	return c->tls && client_tls_is_truncated(c->tls, fd);
 }
 
-int http_client_lost(const struct http_client *c, int code, bool spoke_http, struct err *e)
+int http_client_lost(const struct http_client *c, int code, bool peer_is_http, struct err *e)
 {
 	const char *hint =
-		c->host && !c->tls && !spoke_http ? "; if it serves TLS, add --tlsverify" : "";
+		c->host && !c->tls && !peer_is_http ? "; if it serves TLS, add --tlsverify" : "";
 
 	if (c->tls && client_tls_failure(c->tls, e) < 0)
 		return err_wrap(e, "the connection to shoald at %s failed", c->url);
@@ -153,7 +153,7 @@ static int call_failed(const struct http_client *c, const struct http_wire *w, i
 		return err_set(e, rc, "the response from shoald at %s is too large", c->url);
 	if (rc == -ETIMEDOUT)
 		return err_set(e, rc, "shoald at %s did not respond in time", c->url);
-	return http_client_lost(c, rc, w->heard && rc != -EBADMSG, e);
+	return http_client_lost(c, rc, w->received && rc != -EBADMSG, e);
 }
 
 int http_client_call(struct http_client *c, const struct http_call *call, struct http_answer *ret,
@@ -181,7 +181,7 @@ int http_client_call(struct http_client *c, const struct http_call *call, struct
 		return 0;
 	http_answer_done(ret);
 	/* The daemon may just have closed the idle connection, so retry on a new one. */
-	if (used && !w.heard && (rc == -EPIPE || rc == -ECONNRESET))
+	if (used && !w.received && (rc == -EPIPE || rc == -ECONNRESET))
 		return http_client_call(c, call, ret, e);
 	return call_failed(c, &w, rc, e);
 }

@@ -112,17 +112,17 @@ static int send_request(int fd, struct http_client *c, const struct http_call *c
 /* Reads the headers. Anything after the empty line is the start of the body. */
 static int read_head(int fd, struct http_answer *a)
 {
-	char room[4096];
+	char block[4096];
 	char *end;
 
 	while (!(end = strstr(buf_text(&a->headers), "\r\n\r\n"))) {
-		ssize_t n = read(fd, room, sizeof(room));
+		ssize_t n = read(fd, block, sizeof(block));
 
 		if (n <= 0)
 			return n == 0 ? -ECONNRESET : -errno;
-		if (memchr(room, 0, (size_t)n) && !memmem(room, (size_t)n, "\r\n\r\n", 4))
+		if (memchr(block, 0, (size_t)n) && !memmem(block, (size_t)n, "\r\n\r\n", 4))
 			return -EBADMSG;
-		if (buf_add(&a->headers, room, (size_t)n) < 0)
+		if (buf_add(&a->headers, block, (size_t)n) < 0)
 			return -EMSGSIZE;
 	}
 	end += 4;
@@ -138,13 +138,13 @@ static void read_refusal(int fd, struct http_answer *a)
 	auto_free char *length = http_answer_header(a, "Content-Length");
 	size_t want = length ? strtoull(length, NULL, 10) : SIZE_MAX;
 	struct timeval wait = {.tv_sec = ERROR_WAIT_S};
-	char room[4096];
+	char block[4096];
 	ssize_t n = 1;
 
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof(wait));
 	while (a->body.len < want && n > 0) {
-		n = read(fd, room, sizeof(room));
-		if (n > 0 && buf_add(&a->body, room, (size_t)n) < 0)
+		n = read(fd, block, sizeof(block));
+		if (n > 0 && buf_add(&a->body, block, (size_t)n) < 0)
 			break;
 	}
 }

@@ -24,7 +24,7 @@ int http_client_connect(const struct http_client *c);
 char *http_client_host_name(const struct http_client *c);
 
 /* Reports a connection that ended before its response did, with the likely cause. */
-int http_client_lost(const struct http_client *c, int code, bool spoke_http, struct err *e);
+int http_client_lost(const struct http_client *c, int code, bool peer_is_http, struct err *e);
 /* Reports a failure to connect, with advice, and returns `code`. */
 int http_client_fail(struct http_client *c, int code, struct err *e);
 void http_answer_init(struct http_answer *a, const struct http_call *call);
@@ -37,7 +37,7 @@ struct http_wire {
 	const struct http_call *call;
 	int64_t deadline_ns; /* 0: none */
 	int failed;          /* the error returned by the caller's source or sink */
-	bool heard;          /* part of the response has arrived */
+	bool received;       /* part of the response has arrived */
 	bool keep;           /* the connection can be used again */
 };
 /* Sends `head` and the call's body, and reads the response. Returns 0 or -errno. */

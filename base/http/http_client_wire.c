@@ -14,16 +14,16 @@
 #include "base/clock.h"
 #include "base/mem.h"
 
-#define LOOK_MS 1000        /* interval at which `cancel` is checked */
-#define PIECE (256u << 10)  /* bytes of a source in one chunk */
-#define CHUNK_HEAD 16       /* bytes reserved for a chunk's size line */
-#define LINE_MAX_BYTES 4096 /* limit of a received chunk size line, with extensions */
-#define ANSWERED 1          /* an error response interrupted sending */
+#define CANCEL_CHECK_MS 1000 /* interval at which `cancel` is checked */
+#define PIECE (256u << 10)   /* bytes of a source in one chunk */
+#define CHUNK_HEAD 16        /* bytes reserved for a chunk's size line */
+#define LINE_MAX_BYTES 4096  /* limit of a received chunk size line, with extensions */
+#define EARLY_RESPONSE 1     /* an error response interrupted sending */
 
 /* Buffered input. */
 struct reader {
 	struct http_wire *w;
-	char room[64u << 10];
+	char block[64u << 10];
 	size_t at, len;
 };
 
@@ -43,8 +43,8 @@ static int wait_for(const struct http_wire *w, short events)
 			return -ECANCELED;
 		if (deadline && left <= 0)
 			return -ETIMEDOUT;
-		if (w->call->cancel && (left < 0 || left > LOOK_MS))
-			left = LOOK_MS;
+		if (w->call->cancel && (left < 0 || left > CANCEL_CHECK_MS))
+			left = CANCEL_CHECK_MS;
 		rc = poll(&p, 1, (int)MIN_OF(left, INT32_MAX));
 		if (rc > 0)
 			return p.revents;
@@ -76,7 +76,7 @@ static int send_all(struct http_wire *w, const char *p, size_t n)
 		if (ready < 0)
 			return ready;
 		if (ready & POLLIN && is_refused(w->fd))
-			return ANSWERED;
+			return EARLY_RESPONSE;
 		/* the daemon responds while it reads; handle that later */
 		if (ready & POLLIN)
 			events = POLLOUT;
@@ -94,7 +94,7 @@ static int send_all(struct http_wire *w, const char *p, size_t n)
 /* Sends the source with chunked encoding, including the final empty chunk. */
 static int send_source(struct http_wire *w)
 {
-	auto_free char *room = xmalloc(CHUNK_HEAD + PIECE + 2);
+	auto_free char *block = xmalloc(CHUNK_HEAD + PIECE + 2);
 	ssize_t n = 1;
 	int rc = 0;
 
@@ -102,15 +102,15 @@ static int send_source(struct http_wire *w)
 		char head[CHUNK_HEAD + 1];
 		size_t len;
 
-		n = w->call->source(room + CHUNK_HEAD, PIECE, w->call->data);
+		n = w->call->source(block + CHUNK_HEAD, PIECE, w->call->data);
 		if (n < 0) {
 			w->failed = (int)n;
 			return w->failed;
 		}
 		len = (size_t)snprintf(head, sizeof head, "%zx\r\n", (size_t)n);
-		memcpy(room + CHUNK_HEAD - len, head, len);
-		memcpy(room + CHUNK_HEAD + n, "\r\n", 2);
-		rc = send_all(w, room + CHUNK_HEAD - len, len + (size_t)n + 2);
+		memcpy(block + CHUNK_HEAD - len, head, len);
+		memcpy(block + CHUNK_HEAD + n, "\r\n", 2);
+		rc = send_all(w, block + CHUNK_HEAD - len, len + (size_t)n + 2);
 	}
 	return rc;
 }
@@ -135,14 +135,14 @@ static ssize_t fill(struct reader *r)
 
 		if (ready < 0)
 			return ready;
-		n = recv(r->w->fd, r->room, sizeof r->room, MSG_DONTWAIT);
+		n = recv(r->w->fd, r->block, sizeof r->block, MSG_DONTWAIT);
 		if (n < 0 && errno != EAGAIN && errno != EINTR)
 			return -errno;
 		if (n == 0)
 			return 0;
 		r->at = 0;
 		r->len = n > 0 ? (size_t)n : 0;
-		r->w->heard = r->w->heard || n > 0;
+		r->w->received = r->w->received || n > 0;
 	}
 	return (ssize_t)(r->len - r->at);
 }
@@ -152,7 +152,7 @@ static int line_read(struct reader *r, struct buf *ret)
 {
 	for (;;) {
 		ssize_t n = fill(r);
-		const char *from = r->room + r->at;
+		const char *from = r->block + r->at;
 		const char *end = n > 0 ? memchr(from, '\n', (size_t)n) : NULL;
 		size_t len = end ? (size_t)(end - from) + 1 : (size_t)n;
 
@@ -191,7 +191,7 @@ static int head_read(struct reader *r, struct http_answer *ret)
 	return rc;
 }
 
-static int give(struct http_wire *w, struct http_answer *ret, const char *p, size_t n)
+static int body_deliver(struct http_wire *w, struct http_answer *ret, const char *p, size_t n)
 {
 	const struct http_call *call = w->call;
 	int rc;
@@ -216,7 +216,7 @@ static int body_part(struct reader *r, struct http_answer *ret, uint64_t left)
 
 		if (n <= 0)
 			return n == 0 && open_ended ? 0 : n < 0 ? (int)n : -ECONNRESET;
-		rc = give(r->w, ret, r->room + r->at, len);
+		rc = body_deliver(r->w, ret, r->block + r->at, len);
 		if (rc < 0)
 			return rc;
 		r->at += len;
@@ -277,11 +277,11 @@ int http_wire_run(struct http_wire *w, const struct buf *head, struct http_answe
 
 	r->w = w;
 	/* A daemon that rejects the request responds and closes while we are still sending. */
-	if (rc == ANSWERED || rc == -EPIPE || rc == -ECONNRESET)
+	if (rc == EARLY_RESPONSE || rc == -EPIPE || rc == -ECONNRESET)
 		rc = 0;
 	if (rc == 0)
 		rc = head_read(r, ret);
-	if (rc < 0 && sent < 0 && !w->heard)
+	if (rc < 0 && sent < 0 && !w->received)
 		return sent;
 	if (rc == 0)
 		rc = body_read(r, ret);

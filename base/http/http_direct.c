@@ -309,7 +309,7 @@ static void direct_on_lost(struct http_hijack *h, void *data)
 
 static void direct_on_opened(struct http_hijack *h, void *data)
 {
-	static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+	static const char interim[] = "HTTP/1.1 100 Continue\r\n\r\n";
 	struct http_direct *d = data;
 	int domain = 0, size = SEND_BUFFER;
 
@@ -325,7 +325,7 @@ static void direct_on_opened(struct http_hijack *h, void *data)
 	if (domain == AF_UNIX)
 		(void)setsockopt(d->fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size);
 	if (d->expects)
-		(void)http_hijack_write(h, go_on, strlen(go_on));
+		(void)http_hijack_write(h, interim, strlen(interim));
 	d->opts.opened(d, d->opts.data);
 }
 

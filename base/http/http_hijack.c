@@ -23,7 +23,7 @@
 #define READ_BLOCK (32u << 10)
 #define CUT_MS 1000 /* time for a slow client to receive the cut-off notice */
 
-enum hijack_end { HIJACK_OPEN, HIJACK_END_ASKED, HIJACK_ENDED };
+enum hijack_end { HIJACK_OPEN, HIJACK_ENDING, HIJACK_ENDED };
 
 struct http_hijack {
 	struct http_server *server;
@@ -44,7 +44,7 @@ struct http_hijack {
 	size_t queued;                      /* bytes in pending writes */
 	int fd;                             /* owned until the stream takes it over */
 	enum hijack_end end;
-	bool open, paused, eof, lost, told, refused, closing, listed;
+	bool open, paused, eof, lost, notified, refused, closing, listed;
 	int handles;
 };
 
@@ -141,22 +141,22 @@ static void close_now(struct http_hijack *h)
 	uv_close((uv_handle_t *)&h->u.stream, on_handle_closed);
 }
 
-static void tell_end(struct http_hijack *h)
+static void notify_end(struct http_hijack *h)
 {
-	bool told = h->told;
+	bool notified = h->notified;
 
-	h->told = true;
+	h->notified = true;
 	uv_read_stop(&h->u.stream);
-	if (h->cb.lost && !told)
+	if (h->cb.lost && !notified)
 		h->cb.lost(h, h->cb.data);
 }
 
-static void tell_lost(struct http_hijack *h)
+static void notify_lost(struct http_hijack *h)
 {
 	if (h->lost || h->closing)
 		return;
 	h->lost = true;
-	tell_end(h);
+	notify_end(h);
 }
 
 static void on_client_gone(struct http_watch *w)
@@ -166,7 +166,7 @@ static void on_client_gone(struct http_watch *w)
 	http_watch_stop(h->server, w);
 	/* If our side has ended too, nothing is lost. */
 	if (h->end == HIJACK_OPEN)
-		tell_lost(h);
+		notify_lost(h);
 }
 
 /* Reading */
@@ -193,11 +193,11 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 		if (h->cb.eof)
 			h->cb.eof(h, h->cb.data);
 	} else if (n < 0) {
-		tell_lost(h);
+		notify_lost(h);
 	}
 }
 
-/* Discards input after close. It must still be read; see closed_properly(). */
+/* Discards input after close. It must still be read; see close_gracefully(). */
 static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 {
 	struct http_hijack *h = stream->data;
@@ -212,7 +212,7 @@ static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 }
 
 /* The linger timeout. Resets TCP if data is unsent, so that the client sees the truncation. */
-static void on_close_patience(uv_timer_t *timer)
+static void on_linger_timeout(uv_timer_t *timer)
 {
 	struct http_hijack *h = timer->data;
 
@@ -278,12 +278,12 @@ int http_hijack_detach(struct http_hijack *h, struct buf *ret_early)
  * which the client would treat as a failure. So wait up to the linger timeout for the client to
  * close first, unless the server is stopping.
  */
-static void closed_properly(struct http_hijack *h)
+static void close_gracefully(struct http_hijack *h)
 {
 	if (h->eof || h->lost || !h->server || h->server->closing)
 		close_now(h);
 	else if (!uv_is_active((uv_handle_t *)&h->timer))
-		uv_timer_start(&h->timer, on_close_patience, LIMIT_HTTP_LINGER_MS, 0);
+		uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
 }
 
 static void on_shutdown(uv_shutdown_t *req, int status)
@@ -294,12 +294,12 @@ static void on_shutdown(uv_shutdown_t *req, int status)
 	if (status < 0)
 		h->lost = true;
 	if (h->closing)
-		closed_properly(h);
+		close_gracefully(h);
 }
 
 static void end_when_written(struct http_hijack *h)
 {
-	if (h->end != HIJACK_END_ASKED || h->first)
+	if (h->end != HIJACK_ENDING || h->first)
 		return;
 	h->shutdown.data = h;
 	if (uv_shutdown(&h->shutdown, &h->u.stream, on_shutdown) < 0)
@@ -321,7 +321,7 @@ static void on_written(uv_write_t *req, int status)
 	if (status == 0 && h->first)
 		status = write_first(h);
 	if (status < 0) {
-		tell_lost(h);
+		notify_lost(h);
 		if (h->closing)
 			close_now(h);
 		return;
@@ -393,31 +393,31 @@ void http_hijack_on_cut(struct http_hijack *h, const void *p, size_t len)
  * kernel even if the client reads only after the server has exited. The factor is 4 because a Unix
  * socket is writable only while at most a quarter of its buffer is used.
  */
-static void make_room(struct http_hijack *h)
+static void send_buffer_grow(struct http_hijack *h)
 {
-	int fd, room = 0;
-	socklen_t n = sizeof(room);
+	int fd, size = 0;
+	socklen_t n = sizeof(size);
 
 	if (!h->first || uv_fileno((uv_handle_t *)&h->u.stream, &fd) < 0 ||
-	    getsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, &n) < 0)
+	    getsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, &n) < 0)
 		return;
-	room = 4 * (room + (int)(h->first->len + h->cut.len));
-	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room)) < 0)
-		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
+	size = 4 * (size + (int)(h->first->len + h->cut.len));
+	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size)) < 0)
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
 }
 
 /*
  * Queues the cut-off notice in place of all writes that have not started, since a slow client would
  * not get past them. Returns true if the notice was queued.
  */
-static bool say_cut(struct http_hijack *h)
+static bool cut_notice_queue(struct http_hijack *h)
 {
 	if (!h->cut.len || h->lost || h->end == HIJACK_ENDED ||
 	    (h->closing && !(h->first && h->first->next)))
 		return false;
 	if (h->first)
 		writes_drop(h, &h->first->next);
-	make_room(h);
+	send_buffer_grow(h);
 	(void)write_queue(h, h->cut.p, h->cut.len);
 	buf_reset(&h->cut);
 	return true;
@@ -426,16 +426,16 @@ static bool say_cut(struct http_hijack *h)
 /* Ends a stream that is in use because the server is stopping. */
 static void interrupt(struct http_hijack *h)
 {
-	if (!say_cut(h) && !h->closing && h->end == HIJACK_OPEN)
+	if (!cut_notice_queue(h) && !h->closing && h->end == HIJACK_OPEN)
 		mark_truncated(h);
-	tell_end(h);
+	notify_end(h);
 }
 
 void http_hijack_end(struct http_hijack *h)
 {
 	if (h->end != HIJACK_OPEN || h->lost || h->closing)
 		return;
-	h->end = HIJACK_END_ASKED;
+	h->end = HIJACK_ENDING;
 	end_when_written(h);
 }
 
@@ -453,9 +453,9 @@ void http_hijack_close(struct http_hijack *h)
 	if (h->lost)
 		close_now(h);
 	else if (h->end == HIJACK_ENDED)
-		closed_properly(h);
+		close_gracefully(h);
 	else if (h->server && h->server->closing)
-		uv_timer_start(&h->timer, on_close_patience, LIMIT_HTTP_LINGER_MS, 0);
+		uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
 	/* Otherwise a connected client may take as long as it needs. */
 }
 
@@ -633,7 +633,7 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 	response = MHD_create_response_for_upgrade(on_upgrade, c);
 	if (!response)
 		abort(); /* out of memory */
-	http_answer_headers(req, response);
+	http_response_headers(req, response);
 	MHD_add_response_header(response, "Upgrade", req->protocol ? req->protocol : "tcp");
 	rc = MHD_queue_response(c->mhd, MHD_HTTP_SWITCHING_PROTOCOLS, response);
 	MHD_destroy_response(response);
@@ -642,7 +642,7 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 
 void http_reply_hijack(struct http_req *req, const char *type, const struct http_hijack_cb *cb)
 {
-	bool alive = http_answer_begin(req, HTTP_ANSWER_HIJACK, 101, type);
+	bool alive = http_response_begin(req, HTTP_RESPONSE_HIJACK, 101, type);
 
 	req->hijack = *cb;
 	if (alive)
@@ -661,12 +661,12 @@ void http_hijack_stop_all(struct http_server *s, bool force)
 			interrupt(h);
 		if (h->closing && h->end == HIJACK_ENDED)
 			close_now(h);
-		else if (force && h->closing && say_cut(h))
-			uv_timer_start(&h->timer, on_close_patience, CUT_MS, 0);
+		else if (force && h->closing && cut_notice_queue(h))
+			uv_timer_start(&h->timer, on_linger_timeout, CUT_MS, 0);
 		else if (force && h->closing)
 			close_now(h);
 		else if (h->closing && !uv_is_active((uv_handle_t *)&h->timer))
-			uv_timer_start(&h->timer, on_close_patience, LIMIT_HTTP_LINGER_MS, 0);
+			uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
 		if (force) {
 			list_remove(h);
 			h->server = NULL;

@@ -127,12 +127,12 @@ struct http_conn {
 };
 
 enum http_body_mode { HTTP_BODY_UNDECIDED, HTTP_BODY_COLLECT, HTTP_BODY_STREAM, HTTP_BODY_DROP };
-enum http_answer_kind {
-	HTTP_ANSWER_NONE,
-	HTTP_ANSWER_WHOLE,
-	HTTP_ANSWER_PULL,
-	HTTP_ANSWER_STREAM,
-	HTTP_ANSWER_HIJACK,
+enum http_response_kind {
+	HTTP_RESPONSE_NONE,
+	HTTP_RESPONSE_WHOLE,
+	HTTP_RESPONSE_PULL,
+	HTTP_RESPONSE_STREAM,
+	HTTP_RESPONSE_HIJACK,
 };
 
 /* A request is referenced by its connection, and by the handler until it has responded. */
@@ -169,7 +169,7 @@ struct http_req {
 	bool body_done; /* the whole body has been read and consumed */
 	bool delivered; /* the handler was told that the body ended */
 	bool held;      /* the handler has not yet responded or ended its stream */
-	bool gone_told;
+	bool gone_notified;
 	bool anonymous; /* the response omits the server's headers */
 	bool cut;       /* close the connection at the library's next callback */
 
@@ -178,20 +178,20 @@ struct http_req {
 	http_piece_fn piece;
 	void *body_data;
 	struct buf body;
-	size_t counted;  /* bytes of `body` included in server->collected */
-	bool body_go;    /* the handler has called http_req_resume_body() */
-	struct buf rest; /* body data that the handler has not consumed yet */
+	size_t counted;    /* bytes of `body` included in server->collected */
+	bool body_resumed; /* the handler has called http_req_resume_body() */
+	struct buf rest;   /* body data that the handler has not consumed yet */
 	size_t rest_off;
-	uint64_t heard_ms; /* when body data last arrived */
+	uint64_t last_input_ms; /* when body data last arrived */
 	int64_t received;
 	size_t dropped;
 
-	enum http_answer_kind kind;
+	enum http_response_kind kind;
 	int status;
 	char *type;
 	struct http_header headers[HTTP_HEADERS_MAX]; /* of the response */
 	size_t headers_count;
-	struct buf answer;
+	struct buf response;
 	struct http_pull pull;
 	struct http_stream *stream;
 	struct http_hijack_cb hijack;
@@ -209,7 +209,7 @@ void http_server_settle(struct http_server *s);
 /* Starts the periodic timeout sweep, which stops by itself when the server is idle. */
 void http_server_sweep(struct http_server *s);
 bool http_server_full(const struct http_server *s);
-bool http_server_has_room(struct http_server *s);
+bool http_server_may_accept(struct http_server *s);
 void http_server_handle_closed(struct http_server *s);
 int http_watch_start(struct http_server *s, struct http_watch *w, uint32_t events);
 void http_watch_stop(struct http_server *s, struct http_watch *w);
@@ -249,7 +249,7 @@ void http_conn_cut(struct http_conn *c);
 void http_conn_park(struct http_conn *c);
 void http_conn_unpark(struct http_conn *c);
 /* Passes the responses of parked connections to the library. Call it before each run. */
-void http_parked_answer(struct http_server *s);
+void http_parked_respond(struct http_server *s);
 /* Call it after each run with the library's delay until the next. Returns the delay to use. */
 uint64_t http_parked_settle(struct http_server *s, uint64_t ms);
 
@@ -275,7 +275,7 @@ enum MHD_Result http_req_complete(struct http_req *req);
 /* Resumes the connection after the handler has acted. */
 void http_req_wake(struct http_req *req);
 void http_req_release(struct http_req *req);
-void http_req_tell_gone(struct http_req *req);
+void http_req_notify_gone(struct http_req *req);
 
 /* http_body.c */
 void http_body_begin(struct http_req *req); /* the library starts reading the body */
@@ -292,18 +292,18 @@ bool http_body_refused(struct http_req *req);
  * Checks uploads for EOF and timeouts. It must run before the library, which would close such a
  * connection without a response.
  */
-void http_uploads_look(struct http_server *s);
+void http_uploads_poll(struct http_server *s);
 
 /* http_strict.c: returns the reason to reject the request and sets the status, or returns NULL. */
 const char *http_head_check(struct MHD_Connection *mhd, const char *version, int *ret_status);
 
 /* http_reply.c */
-bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int status,
-		       const char *type);
-void http_answer_headers(struct http_req *req, struct MHD_Response *response);
-enum MHD_Result http_answer_queue(struct http_req *req);
-void http_answer_raw(struct http_req *req);
-void http_answer_drop(struct http_req *req);
+bool http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
+			 const char *type);
+void http_response_headers(struct http_req *req, struct MHD_Response *response);
+enum MHD_Result http_response_queue(struct http_req *req);
+void http_response_raw(struct http_req *req);
+void http_response_drop(struct http_req *req);
 void http_stream_lost(struct http_stream *st);
 
 /* http_hijack.c */

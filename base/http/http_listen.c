@@ -23,7 +23,7 @@
 
 #define LISTEN_BACKLOG 4096 /* holds a burst of clients; net.core.somaxconn may lower it */
 #define ACCEPTS_PER_TURN 64
-#define LIVE_LOOK_MS 20
+#define LIVE_POLL_MS 20
 
 static int find_group(const char *name, gid_t *ret, struct err *e)
 {
@@ -38,7 +38,7 @@ static int find_group(const char *name, gid_t *ret, struct err *e)
 }
 
 /* Returns true if a process is listening on the socket. Removes a stale socket file. */
-static bool unix_look(const struct sockaddr_un *addr)
+static bool unix_is_live(const struct sockaddr_un *addr)
 {
 	auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct stat st;
@@ -51,14 +51,14 @@ static bool unix_look(const struct sockaddr_un *addr)
 	return true;
 }
 
-/* Like unix_look(), but waits for a killed daemon's children to let go; see file_wait_lock(). */
+/* Like unix_is_live(), but waits for a killed daemon's children to let go; see file_wait_lock(). */
 static bool wait_unix_is_live(const struct sockaddr_un *addr)
 {
 	uint64_t end = clock_mono_ms() + LIMIT_TAKEOVER_MS;
 	bool live;
 
-	while ((live = unix_look(addr)) && clock_mono_ms() < end)
-		(void)poll(NULL, 0, LIVE_LOOK_MS);
+	while ((live = unix_is_live(addr)) && clock_mono_ms() < end)
+		(void)poll(NULL, 0, LIVE_POLL_MS);
 	return live;
 }
 
@@ -210,11 +210,11 @@ static int accept_one(struct http_listener *l)
 	struct http_origin *origin;
 	int fd;
 
-	if (!http_server_has_room(s)) {
+	if (!http_server_may_accept(s)) {
 		http_server_accepting(s, false);
 		return 0;
 	}
-	if (l->transport == HTTP_TLS && !http_tls_has_room(s->tls, l->fd))
+	if (l->transport == HTTP_TLS && !http_tls_may_accept(s->tls, l->fd))
 		return 0;
 	fd = accept4(l->fd, (struct sockaddr *)&addr, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	if (fd < 0) {
@@ -308,7 +308,7 @@ static int add_listener(struct http_server *s, int fd, char *path, struct err *e
 	return 0;
 }
 
-static int check_room(struct http_server *s, struct err *e)
+static int listener_limit_check(struct http_server *s, struct err *e)
 {
 	if (s->listeners_count < LIMIT_HTTP_SOCKETS)
 		return 0;
@@ -317,7 +317,7 @@ static int check_room(struct http_server *s, struct err *e)
 
 int http_server_listen_fd(struct http_server *s, int fd, struct err *e)
 {
-	int on = 0, rc = check_room(s, e);
+	int on = 0, rc = listener_limit_check(s, e);
 	socklen_t len = sizeof(on);
 
 	if (rc == 0 && (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &on, &len) < 0 || !on))
@@ -356,7 +356,7 @@ static int listen_at(struct http_server *s, const char *url, const char *group, 
 {
 	char *path = NULL;
 	int fd = -1;
-	int rc = check_room(s, e);
+	int rc = listener_limit_check(s, e);
 
 	if (rc < 0)
 		return rc;

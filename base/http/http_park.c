@@ -42,13 +42,13 @@ void http_conn_unpark(struct http_conn *c)
 }
 
 /* The library would fetch these responses in its next run, but send them only in the one after. */
-void http_parked_answer(struct http_server *s)
+void http_parked_respond(struct http_server *s)
 {
 	for (struct http_conn *c = s->conns; c && s->parked; c = c->next) {
-		if (!c->parked || c->req->cut || c->req->kind != HTTP_ANSWER_WHOLE)
+		if (!c->parked || c->req->cut || c->req->kind != HTTP_RESPONSE_WHOLE)
 			continue;
 		http_conn_unpark(c);
-		if (http_answer_queue(c->req) != MHD_YES)
+		if (http_response_queue(c->req) != MHD_YES)
 			http_conn_cut(c);
 	}
 }

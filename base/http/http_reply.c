@@ -57,7 +57,7 @@ void http_reply_header(struct http_req *req, const char *name, const char *value
 		(struct http_header){.name = xstrdup(name), .value = xstrdup(value)};
 }
 
-void http_answer_headers(struct http_req *req, struct MHD_Response *response)
+void http_response_headers(struct http_req *req, struct MHD_Response *response)
 {
 	struct http_server *s = req->server;
 
@@ -72,10 +72,10 @@ void http_answer_headers(struct http_req *req, struct MHD_Response *response)
 }
 
 /* Records the response and discards the rest of the body. Returns false if the client is gone. */
-bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int status,
-		       const char *type)
+bool http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
+			 const char *type)
 {
-	if (req->kind != HTTP_ANSWER_NONE)
+	if (req->kind != HTTP_RESPONSE_NONE)
 		abort(); /* responding twice is a bug in the handler */
 	req->kind = kind;
 	req->status = status;
@@ -92,15 +92,15 @@ bool http_answer_begin(struct http_req *req, enum http_answer_kind kind, int sta
 
 void http_reply(struct http_req *req, int status, const char *type, struct buf *body)
 {
-	bool alive = http_answer_begin(req, HTTP_ANSWER_WHOLE, status, type);
+	bool alive = http_response_begin(req, HTTP_RESPONSE_WHOLE, status, type);
 
 	if (body) {
-		req->answer = *body;
+		req->response = *body;
 		*body = (struct buf){.max = body->max};
 	}
 	/* The library accepts no response once the client has stopped sending mid-body. */
 	if (alive && req->cut_short) {
-		http_answer_raw(req);
+		http_response_raw(req);
 		shutdown(req->conn->fd, SHUT_RD);
 	}
 	if (alive)
@@ -110,12 +110,12 @@ void http_reply(struct http_req *req, int status, const char *type, struct buf *
 
 static struct MHD_Response *whole_response(struct http_req *req)
 {
-	size_t len = req->answer.len;
+	size_t len = req->response.len;
 	char *p;
 
 	if (len == 0)
 		return MHD_create_response_from_buffer(0, (void *)"", MHD_RESPMEM_PERSISTENT);
-	p = buf_take(&req->answer);
+	p = buf_take(&req->response);
 	return MHD_create_response_from_buffer(len, p, MHD_RESPMEM_MUST_FREE);
 }
 
@@ -124,7 +124,7 @@ static void raw_head(struct http_req *req, struct buf *b)
 	struct http_server *s = req->server;
 
 	buf_addf(b, "HTTP/1.1 %d %s\r\nConnection: close\r\nContent-Length: %zu\r\n", req->status,
-		 MHD_get_reason_phrase_for((unsigned)req->status), req->answer.len);
+		 MHD_get_reason_phrase_for((unsigned)req->status), req->response.len);
 	for (size_t i = 0; i < s->headers_count && !req->anonymous; i++)
 		buf_addf(b, "%s: %s\r\n", s->headers[i].name, s->headers[i].value);
 	for (size_t i = 0; i < req->headers_count; i++)
@@ -139,7 +139,7 @@ static void raw_head(struct http_req *req, struct buf *b)
  * body. The socket then lingers, so that a client that is still sending can read the response
  * before the connection is reset. One non-blocking send() suffices, since nothing was sent before.
  */
-void http_answer_raw(struct http_req *req)
+void http_response_raw(struct http_req *req)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_HEADERS + LIMIT_HTTP_SWALLOW);
 	int fd = fcntl(req->conn->fd, F_DUPFD_CLOEXEC, 0);
@@ -147,7 +147,7 @@ void http_answer_raw(struct http_req *req)
 	if (fd < 0)
 		return;
 	raw_head(req, &b);
-	buf_add(&b, req->answer.p, req->answer.len);
+	buf_add(&b, req->response.p, req->response.len);
 	if (buf_status(&b) == 0 && send(fd, b.p, b.len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
 		close(fd);
 		return;
@@ -161,7 +161,7 @@ void http_answer_raw(struct http_req *req)
 void http_reply_pull(struct http_req *req, int status, const char *type,
 		     const struct http_pull *pull)
 {
-	bool alive = http_answer_begin(req, HTTP_ANSWER_PULL, status, type);
+	bool alive = http_response_begin(req, HTTP_RESPONSE_PULL, status, type);
 
 	req->pull = *pull;
 	if (alive)
@@ -170,7 +170,7 @@ void http_reply_pull(struct http_req *req, int status, const char *type,
 }
 
 /* Yields to other connections. The library calls again in its next run. */
-static ssize_t later(struct http_conn *c)
+static ssize_t pull_yield(struct http_conn *c)
 {
 	http_conn_suspend(c, 0);
 	http_conn_resume(c);
@@ -195,7 +195,7 @@ static ssize_t pull_read(void *cls, uint64_t pos, char *to, size_t max)
 			return MHD_CONTENT_READER_END_WITH_ERROR;
 		p->ended = rc == 0;
 		if (p->out.len == 0)
-			return p->ended ? MHD_CONTENT_READER_END_OF_STREAM : later(p->conn);
+			return p->ended ? MHD_CONTENT_READER_END_OF_STREAM : pull_yield(p->conn);
 	}
 	n = MIN_OF(max, p->out.len - p->off);
 	memcpy(to, p->out.p + p->off, n);
@@ -239,7 +239,7 @@ struct http_stream *http_reply_stream(struct http_req *req, int status, const ch
 				      size_t queue_max)
 {
 	struct http_stream *st = xcalloc(1, sizeof(*st));
-	bool alive = http_answer_begin(req, HTTP_ANSWER_STREAM, status, type);
+	bool alive = http_response_begin(req, HTTP_RESPONSE_STREAM, status, type);
 
 	buf_init(&st->queue, queue_max ? queue_max : LIMIT_HTTP_STREAM);
 	st->req = req;
@@ -257,7 +257,7 @@ static void stream_wake(struct http_stream *st)
 		http_conn_resume(st->conn);
 }
 
-size_t http_stream_room(const struct http_stream *st)
+size_t http_stream_space(const struct http_stream *st)
 {
 	return st->queue.max - (st->queue.len - st->off);
 }
@@ -268,7 +268,7 @@ int http_stream_write(struct http_stream *st, const void *p, size_t len)
 		return -EPIPE;
 	if (len > st->queue.max)
 		return -EMSGSIZE;
-	if (len > http_stream_room(st)) {
+	if (len > http_stream_space(st)) {
 		st->refused = true;
 		return -ENOBUFS;
 	}
@@ -330,7 +330,7 @@ static size_t stream_take(struct http_stream *st, char *to, size_t max)
 		buf_reset(&st->queue);
 		st->off = 0;
 	}
-	if (st->refused && http_stream_room(st) >= st->queue.max / 2) {
+	if (st->refused && http_stream_space(st) >= st->queue.max / 2) {
 		st->refused = false;
 		if (st->drain)
 			st->drain(st, st->drain_data);
@@ -374,30 +374,30 @@ static struct MHD_Response *stream_response(struct http_req *req)
 
 /* Handing responses to the library */
 
-enum MHD_Result http_answer_queue(struct http_req *req)
+enum MHD_Result http_response_queue(struct http_req *req)
 {
 	struct MHD_Connection *mhd = req->conn->mhd;
 	struct MHD_Response *response;
 	enum MHD_Result rc;
 
-	if (req->kind == HTTP_ANSWER_WHOLE) {
+	if (req->kind == HTTP_RESPONSE_WHOLE) {
 		response = whole_response(req);
 	} else {
 		/* A streamed response has no timeout. */
 		MHD_set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
 		response =
-			req->kind == HTTP_ANSWER_PULL ? pull_response(req) : stream_response(req);
+			req->kind == HTTP_RESPONSE_PULL ? pull_response(req) : stream_response(req);
 	}
 	if (!response)
 		abort(); /* out of memory */
-	http_answer_headers(req, response);
+	http_response_headers(req, response);
 	rc = MHD_queue_response(mhd, (unsigned)req->status, response);
 	MHD_destroy_response(response);
 	return rc;
 }
 
 /* Frees the response, and completes the callbacks of one that was never sent. */
-void http_answer_drop(struct http_req *req)
+void http_response_drop(struct http_req *req)
 {
 	if (req->stream)
 		stream_unref(req->stream);
@@ -405,7 +405,7 @@ void http_answer_drop(struct http_req *req)
 		req->pull.done(req->pull.data);
 	if (req->hijack.opened)
 		req->hijack.opened(NULL, req->hijack.data);
-	buf_done(&req->answer);
+	buf_done(&req->response);
 	free(req->type);
 	for (size_t i = 0; i < req->headers_count; i++) {
 		free(req->headers[i].name);

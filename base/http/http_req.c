@@ -33,7 +33,7 @@ static void req_unref(struct http_req *req)
 {
 	if (--req->refs > 0)
 		return;
-	http_answer_drop(req);
+	http_response_drop(req);
 	if (req->done)
 		req->done(req->state);
 	http_query_done(&req->query);
@@ -52,11 +52,11 @@ void http_req_release(struct http_req *req)
 	req_unref(req);
 }
 
-void http_req_tell_gone(struct http_req *req)
+void http_req_notify_gone(struct http_req *req)
 {
-	if (!req->held || req->gone_told)
+	if (!req->held || req->gone_notified)
 		return;
-	req->gone_told = true;
+	req->gone_notified = true;
 	if (req->gone)
 		req->gone(req, req->state);
 }
@@ -80,7 +80,7 @@ void http_conn_drop_req(struct http_conn *c)
 	req->server = NULL;
 	if (req->stream)
 		http_stream_lost(req->stream);
-	http_req_tell_gone(req);
+	http_req_notify_gone(req);
 	http_body_abort(req);
 	req_unref(req);
 }
@@ -166,7 +166,7 @@ enum MHD_Result http_req_headers(struct http_req *req, const char *method, const
 	if (req->mode == HTTP_BODY_COLLECT && !req->delivered &&
 	    req->content_length > (int64_t)req->body.max)
 		http_body_deliver(req, -EMSGSIZE);
-	if (req->content_length != 0 && req->kind == HTTP_ANSWER_NONE &&
+	if (req->content_length != 0 && req->kind == HTTP_RESPONSE_NONE &&
 	    (req->mode == HTTP_BODY_UNDECIDED || req->delivered)) {
 		http_conn_suspend(req->conn, EPOLLRDHUP);
 		return MHD_YES;
@@ -196,13 +196,13 @@ enum MHD_Result http_req_complete(struct http_req *req)
 	if (!req->delivered && req->held && req->mode != HTTP_BODY_UNDECIDED)
 		http_body_deliver(req, 0);
 	switch (req->kind) {
-	case HTTP_ANSWER_NONE:
+	case HTTP_RESPONSE_NONE:
 		http_conn_park(req->conn);
 		return MHD_YES;
-	case HTTP_ANSWER_HIJACK:
+	case HTTP_RESPONSE_HIJACK:
 		return http_hijack_queue(req);
 	default:
-		return http_answer_queue(req);
+		return http_response_queue(req);
 	}
 }
 

@@ -49,9 +49,9 @@ void http_server_run(struct http_server *s)
 	s->again = s->completed = false;
 	s->run_ms = http_now_ms();
 	if (s->uploads)
-		http_uploads_look(s);
+		http_uploads_poll(s);
 	http_targets_poll(s);
-	http_parked_answer(s);
+	http_parked_respond(s);
 	MHD_run(s->mhd);
 	http_conns_adopted(s);
 	s->running = false;
@@ -189,7 +189,7 @@ bool http_server_full(const struct http_server *s)
  * Returns true if another connection may be accepted. Otherwise it evicts the longest-idle
  * connection, unless that is so new that its request may still be in transit.
  */
-bool http_server_has_room(struct http_server *s)
+bool http_server_may_accept(struct http_server *s)
 {
 	struct http_conn *oldest = NULL;
 	uint64_t now_ms = http_now_ms();
@@ -369,8 +369,8 @@ void http_server_close(struct http_server *s, unsigned grace_ms, void (*closed)(
 			continue;
 		if (!c->req)
 			shutdown(c->fd, SHUT_RDWR);
-		else if (c->req->kind == HTTP_ANSWER_STREAM)
-			http_req_tell_gone(c->req);
+		else if (c->req->kind == HTTP_RESPONSE_STREAM)
+			http_req_notify_gone(c->req);
 	}
 	http_hijack_stop_all(s, false);
 	if (s->tls)

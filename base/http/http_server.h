@@ -139,7 +139,7 @@ struct http_stream *http_reply_stream(struct http_req *req, int status, const ch
  */
 int http_stream_write(struct http_stream *st, const void *p, size_t len);
 /* Returns the free space in the queue in bytes. */
-size_t http_stream_room(const struct http_stream *st);
+size_t http_stream_space(const struct http_stream *st);
 /* Sets a callback for when a queue that rejected a write is half empty again. */
 void http_stream_on_drain(struct http_stream *st, void (*drain)(struct http_stream *st, void *data),
 			  void *data);

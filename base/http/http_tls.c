@@ -189,13 +189,13 @@ static bool is_readable(int fd)
 static bool tunnel_is_slow(const struct http_tunnel *t, uint64_t now_ms)
 {
 	bool flood = t->tls->evictions > t->tls->probation_count / 2;
-	unsigned patience_ms = flood ? EVICT_AGE_MS : LIMIT_TLS_PATIENCE_MS;
+	unsigned allowed_ms = flood ? EVICT_AGE_MS : LIMIT_TLS_PATIENCE_MS;
 
-	return client_delay_ms(t, now_ms) >= patience_ms &&
+	return client_delay_ms(t, now_ms) >= allowed_ms &&
 	       !((t->client.events & EPOLLIN) && is_readable(t->client.fd));
 }
 
-bool http_tls_has_room(struct http_tls *tls, int listener)
+bool http_tls_may_accept(struct http_tls *tls, int listener)
 {
 	struct http_tunnel *t, *victim = tls->probation;
 	uint64_t now_ms = http_now_ms();

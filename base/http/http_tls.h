@@ -84,7 +84,7 @@ struct http_tls {
 
 /* http_tls.c */
 /* Returns whether a connection may be accepted, after evicting one if necessary. */
-bool http_tls_has_room(struct http_tls *tls, int listener);
+bool http_tls_may_accept(struct http_tls *tls, int listener);
 /* Starts a tunnel, which owns `fd`. */
 void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr);
 /* Returns whether a tunnel with `credential` may be admitted, after evicting one if necessary. */

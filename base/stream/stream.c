@@ -100,7 +100,7 @@ void stream_pause(struct stream *s)
 		return;
 	s->paused = true;
 	if (s->state == STREAM_OPEN)
-		stream_read_off(s);
+		stream_read_stop(s);
 }
 
 void stream_resume(struct stream *s)
@@ -165,7 +165,7 @@ static void stream_begin_closing(struct stream *s, const char *reason)
 	}
 	stream_set_deadline(s, LIMIT_LINGER_MS);
 	stream_mark_dirty(s);
-	(void)stream_read_on(s);
+	(void)stream_read_start(s);
 }
 
 void stream_close(struct stream *s, int code, const char *reason)
@@ -176,7 +176,7 @@ void stream_close(struct stream *s, int code, const char *reason)
 	stream_begin_closing(s, reason);
 }
 
-void stream_fail(struct stream *s, bool tell, int code, const char *fmt, ...)
+void stream_fail(struct stream *s, bool notify_peer, int code, const char *fmt, ...)
 {
 	char text[ERR_MSG_MAX];
 	va_list args;
@@ -188,17 +188,17 @@ void stream_fail(struct stream *s, bool tell, int code, const char *fmt, ...)
 	va_end(args);
 	(void)err_set(&s->why, code, "%s", text);
 	stream_queue_drop(s);
-	stream_begin_closing(s, tell ? text : NULL);
+	stream_begin_closing(s, notify_peer ? text : NULL);
 }
 
-static void left_recv(struct stream *s, const struct frame_view *f, void *data)
+static void recv_ignore(struct stream *s, const struct frame_view *f, void *data)
 {
 	(void)s;
 	(void)f;
 	(void)data;
 }
 
-static void left_closed(struct stream *s, const struct err *why, void *data)
+static void closed_ignore(struct stream *s, const struct err *why, void *data)
 {
 	(void)s;
 	(void)why;
@@ -207,7 +207,7 @@ static void left_closed(struct stream *s, const struct err *why, void *data)
 
 void stream_leave(struct stream *s, int code, const char *reason)
 {
-	static const struct stream_ops ops = {.recv = left_recv, .closed = left_closed};
+	static const struct stream_ops ops = {.recv = recv_ignore, .closed = closed_ignore};
 
 	stream_start(s, &ops, NULL);
 	stream_resume(s); /* so that the peer's close is noticed */

@@ -17,11 +17,11 @@ static void on_connected(uv_connect_t *req, int status)
 		return;
 	}
 	stream_tune(s, s->peer.purpose);
-	stream_shake_start(s);
+	stream_handshake_start(s);
 }
 
 /* Queues the hello as the first frame. It is sent once the server has been verified. */
-static void hello_request(struct stream *s)
+static void hello_queue(struct stream *s)
 {
 	const struct stream_hub_conf *conf = &s->hub->conf;
 	auto_frame *f = hello_write(&(struct stream_hello){.version_min = STREAM_VERSION_MIN,
@@ -82,7 +82,7 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 		stream_finish(s);
 		return err_code(e, rc, "cannot connect to %s", t->address);
 	}
-	hello_request(s);
+	hello_queue(s);
 	stream_set_deadline(s, t->timeout_ms ? t->timeout_ms : h->conf.handshake_ms);
 	stream_start(s, ops, data);
 	*ret = s;

@@ -15,8 +15,8 @@
 #include "base/mem.h"
 
 #define TICK_MS 50
-#define TURN_MS 5            /* after this much of an iteration, frames wait for the next one */
-#define EXPIRY_LOOK_MS 60000 /* longest interval between checks, as the clock may be set */
+#define TURN_MS 5             /* after this much of an iteration, frames wait for the next one */
+#define EXPIRY_CHECK_MS 60000 /* longest interval between checks, as the clock may be set */
 
 /* Space for a batch, extra records and TLS overhead. */
 #define OUT_MAX (STREAM_OUT_BATCH + 4 * TLS_RECORD)
@@ -47,7 +47,7 @@ static void streams_flush(struct stream **list, size_t most)
 		DL_DELETE2(*list, s, dirty_prev, dirty_next);
 		s->dirty = NULL;
 		if (s->resume)
-			stream_dispatch_kept(s);
+			stream_dispatch_buffered(s);
 		stream_flush(s);
 	}
 }
@@ -91,8 +91,8 @@ static void stream_overdue(struct stream *s, bool slow)
 
 static bool stream_slow(const struct stream *s, uint64_t now)
 {
-	return s->accepted && (s->state == STREAM_SHAKE || s->state == STREAM_HELLO) &&
-	       !s->in_pool && now - s->heard_ms >= LIMIT_HANDSHAKE_SLOW_MS;
+	return s->accepted && (s->state == STREAM_HANDSHAKE || s->state == STREAM_HELLO) &&
+	       !s->in_pool && now - s->last_input_ms >= LIMIT_HANDSHAKE_SLOW_MS;
 }
 
 static void hub_tick(uv_timer_t *timer)
@@ -144,7 +144,7 @@ static void hub_expiry_arm(struct stream_hub *h)
 		(void)uv_timer_stop(&h->expiry);
 		return;
 	}
-	wait_ms = MAX_OF(MIN_OF(wait_ms, (int64_t)EXPIRY_LOOK_MS), (int64_t)1);
+	wait_ms = MAX_OF(MIN_OF(wait_ms, (int64_t)EXPIRY_CHECK_MS), (int64_t)1);
 	(void)uv_timer_start(&h->expiry, hub_expire, (uint64_t)wait_ms, 0);
 }
 
@@ -183,12 +183,12 @@ struct stream *stream_new(struct stream_hub *h, bool accepted)
 	s->hub = h;
 	s->accepted = accepted;
 	s->slot = accepted;
-	s->heard_ms = uv_now(h->loop);
+	s->last_input_ms = uv_now(h->loop);
 	s->peer.not_after_ns = s->until_ns = INT64_MAX;
 	(void)uv_tcp_init(h->loop, &s->tcp);
 	s->tcp.data = s;
-	buf_init(&s->shake_in, LIMIT_HANDSHAKE_BYTES + STREAM_IN_SIZE);
-	buf_init(&s->shake_out, LIMIT_HANDSHAKE_BYTES);
+	buf_init(&s->handshake_in, LIMIT_HANDSHAKE_BYTES + STREAM_IN_SIZE);
+	buf_init(&s->handshake_out, LIMIT_HANDSHAKE_BYTES);
 	frame_reader_init(&s->reader, HELLO_MAX);
 	DL_APPEND(h->streams, s);
 	h->count++;
@@ -241,7 +241,7 @@ void hub_check_closed(struct stream_hub *h)
 	uv_close((uv_handle_t *)&h->expiry, on_hub_handle_closed);
 }
 
-static void stream_forget(struct stream *s)
+static void stream_free(struct stream *s)
 {
 	struct stream_hub *h = s->hub;
 
@@ -261,8 +261,8 @@ static void stream_forget(struct stream *s)
 	stream_release_slot(s);
 	tls_done(&s->tls);
 	frame_reader_done(&s->reader);
-	buf_done(&s->shake_in);
-	buf_done(&s->shake_out);
+	buf_done(&s->handshake_in);
+	buf_done(&s->handshake_out);
 	free(s);
 	listeners_accept(h); /* the count may be below LIMIT_STREAMS again */
 }
@@ -277,7 +277,7 @@ void stream_settle(struct stream *s)
 		s->ops->closed(s, &s->why, s->data);
 	if (s->accepted && !s->was_open && h->conf.refused && s->why.code)
 		h->conf.refused(s->peer.address, &s->why, h->conf.data);
-	stream_forget(s);
+	stream_free(s);
 	hub_check_closed(h);
 }
 

@@ -2,7 +2,7 @@
  * Internals shared by the files of base/stream.
  *
  * stream.c has the send queue and closing, stream_io.c the conversion between frames and bytes,
- * stream_shake.c the handshake and hello, and stream_hub.c the lists and timers.
+ * stream_handshake.c the handshake and hello, and stream_hub.c the lists and timers.
  */
 #pragma once
 
@@ -14,10 +14,10 @@
 
 /* States only advance, possibly by several steps. */
 enum stream_state {
-	STREAM_DIAL,    /* TCP is connecting */
-	STREAM_SHAKE,   /* TLS handshake; a pool job may own `tls` and the two buffers */
-	STREAM_HELLO,   /* TLS is up; waiting for the peer's hello */
-	STREAM_OPEN,    /* accepted */
+	STREAM_DIAL,      /* TCP is connecting */
+	STREAM_HANDSHAKE, /* TLS handshake; a pool job may own `tls` and the two buffers */
+	STREAM_HELLO,     /* TLS is up; waiting for the peer's hello */
+	STREAM_OPEN,      /* accepted */
 	STREAM_CLOSING, /* sending the rest and close_notify, then waiting for the peer to close */
 	STREAM_CLOSED,  /* closing the socket; `closed` follows that and any pool job */
 };
@@ -49,7 +49,7 @@ struct stream {
 	uv_work_t work;
 	int work_rc;
 	int ended; /* the peer's closing error, held until buffered frames are delivered; or 0 */
-	struct buf shake_in, shake_out; /* ciphertext of the handshake */
+	struct buf handshake_in, handshake_out; /* ciphertext of the handshake */
 
 	struct frame_queue queue;
 	size_t head_done; /* bytes of the first frame, header included, that have been encrypted */
@@ -57,10 +57,10 @@ struct stream {
 	unsigned writes; /* writes in flight because the socket buffer is full */
 	struct frame_reader reader;
 
-	uint64_t deadline_ms; /* loop time; valid while in hub->timed */
-	int64_t until_ns;     /* wall time at which an open stream expires */
-	uint64_t heard_ms;    /* loop time of the last input, to detect stalled handshakes */
-	bool accepted;        /* an incoming connection */
+	uint64_t deadline_ms;   /* loop time; valid while in hub->timed */
+	int64_t until_ns;       /* wall time at which an open stream expires */
+	uint64_t last_input_ms; /* loop time of the last input, to detect stalled handshakes */
+	bool accepted;          /* an incoming connection */
 	bool was_open;
 	bool slot;    /* counts against LIMIT_HANDSHAKES */
 	bool joining; /* counts against LIMIT_JOINS */
@@ -69,7 +69,7 @@ struct stream {
 	bool broken; /* a write failed; only the remaining input matters */
 	bool shut;   /* close_notify and FIN have been queued */
 	bool paused, reading, resume;
-	bool read_put_off; /* its last read was deferred, so the next one must not be */
+	bool read_deferred; /* its last read was deferred, so the next one must not be */
 	bool want_drain;
 	bool timed, handle_closed;
 };
@@ -144,8 +144,8 @@ int64_t hub_wall_ns(const struct stream_hub *h);
 void stream_queue_push(struct stream *s, struct frame *f, bool front);
 /* Drops the queued frames, except one that is partly sent. */
 void stream_queue_drop(struct stream *s);
-/* Closes the stream with this error, and sends it to the peer if `tell` is set. */
-void stream_fail(struct stream *s, bool tell, int code, const char *fmt, ...)
+/* Closes the stream with this error, and sends it to the peer if `notify_peer` is set. */
+void stream_fail(struct stream *s, bool notify_peer, int code, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 /* Closes the socket now. */
 void stream_finish(struct stream *s);
@@ -154,16 +154,16 @@ void stream_finish(struct stream *s);
 void stream_flush(struct stream *s);
 /* Writes ciphertext to the socket, and buffers what the kernel does not accept. */
 void stream_write_raw(struct stream *s, const uint8_t *p, size_t n);
-int stream_read_on(struct stream *s);
-void stream_read_off(struct stream *s);
+int stream_read_start(struct stream *s);
+void stream_read_stop(struct stream *s);
 /* Decrypts input of an established session and delivers its frames. */
-void stream_take(struct stream *s, const uint8_t *p, size_t n);
+void stream_receive(struct stream *s, const uint8_t *p, size_t n);
 /* Delivers frames that were buffered while the stream was paused or deferred. */
-void stream_dispatch_kept(struct stream *s);
+void stream_dispatch_buffered(struct stream *s);
 
-/* stream_shake.c */
-void stream_shake_start(struct stream *s);
-void stream_shake_more(struct stream *s, const uint8_t *p, size_t n);
+/* stream_handshake.c */
+void stream_handshake_start(struct stream *s);
+void stream_handshake_feed(struct stream *s, const uint8_t *p, size_t n);
 void stream_hello_frame(struct stream *s, const struct frame_view *f);
 /* Sets TCP options for the stream's purpose, which is 0 if it is not known yet. */
 void stream_tune(struct stream *s, int purpose);

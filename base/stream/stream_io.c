@@ -16,28 +16,28 @@
 /* Returns how many bytes of the first frame fill whole records without copying. 0 means pack it. */
 static size_t head_direct(const struct stream *s, const struct frame *f, const uint8_t **ret)
 {
-	size_t left, room;
+	size_t left, space;
 
 	if (s->head_done < FRAME_HEADER)
 		return 0;
 	left = FRAME_HEADER + f->len - s->head_done;
-	room = MAX_OF(STREAM_OUT_BATCH - s->hub->out.len, (size_t)TLS_RECORD);
+	space = MAX_OF(STREAM_OUT_BATCH - s->hub->out.len, (size_t)TLS_RECORD);
 	*ret = f->payload + (s->head_done - FRAME_HEADER);
-	return MIN_OF(left, room) & ~(size_t)(TLS_RECORD - 1);
+	return MIN_OF(left, space) & ~(size_t)(TLS_RECORD - 1);
 }
 
 /* Copies the next unsent bytes of the first frame to `p` and returns their number. */
-static size_t head_copy(struct stream *s, const struct frame *f, uint8_t *p, size_t room)
+static size_t head_copy(struct stream *s, const struct frame *f, uint8_t *p, size_t space)
 {
 	size_t total = 0;
 
 	if (s->head_done < FRAME_HEADER) {
-		total = MIN_OF(room, FRAME_HEADER - s->head_done);
+		total = MIN_OF(space, FRAME_HEADER - s->head_done);
 		memcpy(p, f->header + s->head_done, total);
 		s->head_done += total;
 	}
-	if (s->head_done >= FRAME_HEADER && total < room && f->len) {
-		size_t at = s->head_done - FRAME_HEADER, n = MIN_OF(room - total, f->len - at);
+	if (s->head_done >= FRAME_HEADER && total < space && f->len) {
+		size_t at = s->head_done - FRAME_HEADER, n = MIN_OF(space - total, f->len - at);
 
 		memcpy(p + total, f->payload + at, n);
 		s->head_done += n;
@@ -119,7 +119,7 @@ static void write_failed(struct stream *s, int code)
 	stream_set_deadline(s, LIMIT_LINGER_MS);
 	/* otherwise reading resumes after buffered frames are delivered */
 	if (!s->paused && !s->resume)
-		(void)stream_read_on(s);
+		(void)stream_read_start(s);
 }
 
 /* Ciphertext that did not fit into the socket buffer. */
@@ -173,7 +173,7 @@ static void on_shutdown(uv_shutdown_t *req, int status)
 	/* The stream finishes on the peer's EOF or at the deadline. */
 }
 
-static void stream_say_goodbye(struct stream *s)
+static void stream_shutdown(struct stream *s)
 {
 	s->shut = true;
 	buf_reset(&s->hub->out);
@@ -203,7 +203,7 @@ void stream_flush(struct stream *s)
 	if (s->queue.n && !s->writes && !s->broken)
 		stream_mark_dirty(s); /* yield to other streams */
 	if (s->state == STREAM_CLOSING && !s->queue.n && !s->writes && !s->broken && !s->shut)
-		stream_say_goodbye(s);
+		stream_shutdown(s);
 	stream_drain(s);
 }
 
@@ -214,9 +214,9 @@ void stream_push(struct stream *s)
 }
 
 /* Stops reading and delivering frames until the hub next flushes the stream. */
-static void stream_put_off(struct stream *s)
+static void stream_defer(struct stream *s)
 {
-	stream_read_off(s);
+	stream_read_stop(s);
 	s->resume = true;
 	stream_mark_dirty(s);
 }
@@ -226,10 +226,10 @@ static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 {
 	struct stream *s = handle->data;
 
-	s->read_put_off = !s->read_put_off && s->state == STREAM_OPEN &&
-			  stream_is_served_session(s) &&
-			  turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS);
-	*ret = uv_buf_init((char *)s->hub->in, s->read_put_off ? 0 : STREAM_IN_SIZE);
+	s->read_deferred = !s->read_deferred && s->state == STREAM_OPEN &&
+			   stream_is_served_session(s) &&
+			   turn_has_spent(LIMIT_SESSION_READ_MS * NS_PER_MS);
+	*ret = uv_buf_init((char *)s->hub->in, s->read_deferred ? 0 : STREAM_IN_SIZE);
 }
 
 /* The peer disconnected without close_notify. */
@@ -248,22 +248,22 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 
 	if (n == 0)
 		return;
-	if (n == UV_ENOBUFS && s->read_put_off) {
-		stream_put_off(s);
+	if (n == UV_ENOBUFS && s->read_deferred) {
+		stream_defer(s);
 		return;
 	}
 	if (n < 0) {
 		stream_lost(s, (int)n);
 		return;
 	}
-	s->heard_ms = uv_now(s->hub->loop);
-	if (s->state == STREAM_SHAKE)
-		stream_shake_more(s, (const uint8_t *)b->base, (size_t)n);
+	s->last_input_ms = uv_now(s->hub->loop);
+	if (s->state == STREAM_HANDSHAKE)
+		stream_handshake_feed(s, (const uint8_t *)b->base, (size_t)n);
 	else if (s->state < STREAM_CLOSING)
-		stream_take(s, (const uint8_t *)b->base, (size_t)n);
+		stream_receive(s, (const uint8_t *)b->base, (size_t)n);
 }
 
-int stream_read_on(struct stream *s)
+int stream_read_start(struct stream *s)
 {
 	int rc;
 
@@ -275,7 +275,7 @@ int stream_read_on(struct stream *s)
 	return rc;
 }
 
-void stream_read_off(struct stream *s)
+void stream_read_stop(struct stream *s)
 {
 	if (s->reading)
 		(void)uv_read_stop((uv_stream_t *)&s->tcp);
@@ -298,11 +298,11 @@ static void stream_frame(struct stream *s, const struct frame_view *f)
 }
 
 /* Defers the stream's remaining frames to the next iteration if this one has run long. */
-static bool dispatch_put_off(struct stream *s)
+static bool dispatch_defer(struct stream *s)
 {
 	if (s->state != STREAM_OPEN || s->paused || !hub_turn_is_long(s->hub))
 		return false;
-	stream_put_off(s);
+	stream_defer(s);
 	return true;
 }
 
@@ -319,7 +319,7 @@ static void stream_dispatch(struct stream *s)
 			stream_hello_frame(s, &f);
 		else
 			stream_frame(s, &f);
-		if (dispatch_put_off(s))
+		if (dispatch_defer(s))
 			break;
 	}
 	if (s->state >= STREAM_CLOSING)
@@ -340,7 +340,7 @@ static void stream_ended(struct stream *s, int code)
 		stream_fail(s, false, code, "%s", s->tls.why.msg);
 }
 
-void stream_dispatch_kept(struct stream *s)
+void stream_dispatch_buffered(struct stream *s)
 {
 	s->resume = false;
 	if (s->state == STREAM_OPEN && !s->paused)
@@ -351,10 +351,10 @@ void stream_dispatch_kept(struct stream *s)
 	if (s->ended)
 		stream_ended(s, s->ended);
 	else
-		(void)stream_read_on(s);
+		(void)stream_read_start(s);
 }
 
-void stream_take(struct stream *s, const uint8_t *p, size_t n)
+void stream_receive(struct stream *s, const uint8_t *p, size_t n)
 {
 	uint8_t *plain = s->hub->plain;
 	size_t fill = 0;

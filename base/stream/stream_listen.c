@@ -16,7 +16,7 @@
 
 #define DEFER_S 1 /* TCP_DEFER_ACCEPT: the kernel's wait for the first byte */
 
-static bool hub_has_room(const struct stream_hub *h)
+static bool hub_may_accept(const struct stream_hub *h)
 {
 	return h->slots < LIMIT_HANDSHAKES && h->accepted < LIMIT_STREAMS;
 }
@@ -43,7 +43,7 @@ static void stream_accept(struct stream_listener *l)
 	}
 	stream_tune(s, 0);
 	stream_set_deadline(s, l->hub->conf.handshake_ms);
-	stream_shake_start(s);
+	stream_handshake_start(s);
 }
 
 void listeners_accept(struct stream_hub *h)
@@ -51,7 +51,7 @@ void listeners_accept(struct stream_hub *h)
 	struct stream_listener *l;
 
 	DL_FOREACH (h->listeners, l) {
-		if (!l->waiting || l->closing || !hub_has_room(h))
+		if (!l->waiting || l->closing || !hub_may_accept(h))
 			continue;
 		l->waiting = false; /* libuv will report the next connection */
 		stream_accept(l);

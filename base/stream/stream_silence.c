@@ -65,7 +65,7 @@ static void on_connected(uv_connect_t *connect, int status)
 		probe_end(p, STREAM_UNASKED);
 }
 
-static void on_late(uv_timer_t *timer)
+static void on_timeout(uv_timer_t *timer)
 {
 	probe_end(timer->data, STREAM_ABSENT);
 }
@@ -83,7 +83,7 @@ struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uin
 	(void)uv_timer_init(h->loop, &p->timer);
 	p->tcp.data = p->timer.data = p->connect.data = p;
 	p->handles = 2;
-	(void)uv_timer_start(&p->timer, on_late, timeout_ms, 0);
+	(void)uv_timer_start(&p->timer, on_timeout, timeout_ms, 0);
 	if (uv_tcp_connect(&p->connect, &p->tcp, (struct sockaddr *)&a, on_connected) < 0) {
 		probe_end(p, STREAM_UNASKED);
 		return NULL;

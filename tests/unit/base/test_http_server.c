@@ -289,7 +289,7 @@ static void pushed_with_a_bound(void **state)
 		written += rc == 0 ? sizeof(block) : 0;
 	} while (rc == 0 && written < (8u << 20));
 	assert_int_equal(rc, -ENOBUFS);
-	assert_true(http_stream_room(F.stream) < sizeof(block));
+	assert_true(http_stream_space(F.stream) < sizeof(block));
 	assert_int_equal(http_stream_write(F.stream, block, 65 << 10), -EMSGSIZE);
 	assert_int_equal(F.drained, 0);
 	buf_reset(&b);

@@ -45,12 +45,12 @@ void stream_tune(struct stream *s, int purpose)
 }
 
 /* Runs on the pool. It uses only `tls` and the two buffers, which the loop leaves alone. */
-static void shake_work(uv_work_t *work)
+static void handshake_work(uv_work_t *work)
 {
 	struct stream *s = work->data;
 
-	tls_give(&s->tls, s->shake_in.p, s->shake_in.len);
-	s->tls.out = &s->shake_out;
+	tls_give(&s->tls, s->handshake_in.p, s->handshake_in.len);
+	s->tls.out = &s->handshake_out;
 	s->work_rc = tls_handshake(&s->tls);
 }
 
@@ -75,34 +75,34 @@ static void peer_fill(struct stream *s)
 }
 
 /* Completes the handshake. Any input that followed it is the start of the frames. */
-static void shake_done(struct stream *s)
+static void handshake_done(struct stream *s)
 {
-	struct buf rest = s->shake_in;
+	struct buf rest = s->handshake_in;
 
-	s->shake_in = BUF_INIT(0);
-	buf_done(&s->shake_out);
+	s->handshake_in = BUF_INIT(0);
+	buf_done(&s->handshake_out);
 	s->tls_up = true;
 	s->state = STREAM_HELLO;
 	peer_fill(s);
 	if (s->queue.n)
 		stream_mark_dirty(s);
-	if (stream_read_on(s) < 0)
+	if (stream_read_start(s) < 0)
 		stream_fail(s, false, -EIO, "cannot read from %s", s->peer.address);
 	else if (rest.len && s->state == STREAM_HELLO)
-		stream_take(s, (const uint8_t *)rest.p, rest.len);
+		stream_receive(s, (const uint8_t *)rest.p, rest.len);
 	buf_done(&rest);
 }
 
 /* Sends pending handshake messages and alerts. */
-static void shake_send(struct stream *s)
+static void handshake_send(struct stream *s)
 {
-	if (s->shake_out.len)
-		stream_write_raw(s, (const uint8_t *)s->shake_out.p, s->shake_out.len);
-	buf_reset(&s->shake_out);
+	if (s->handshake_out.len)
+		stream_write_raw(s, (const uint8_t *)s->handshake_out.p, s->handshake_out.len);
+	buf_reset(&s->handshake_out);
 }
 
 /* Closes gracefully after a failed handshake, so that a reset does not overtake the alert. */
-static void shake_failed(struct stream *s)
+static void handshake_failed(struct stream *s)
 {
 	s->why = s->tls.why;
 	if (s->broken) {
@@ -113,10 +113,10 @@ static void shake_failed(struct stream *s)
 	s->shut = true;
 	stream_set_deadline(s, LIMIT_LINGER_MS);
 	(void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->tcp, NULL);
-	(void)stream_read_on(s);
+	(void)stream_read_start(s);
 }
 
-static void on_shaken(uv_work_t *work, int status)
+static void on_handshake_worked(uv_work_t *work, int status)
 {
 	struct stream *s = work->data;
 
@@ -125,42 +125,42 @@ static void on_shaken(uv_work_t *work, int status)
 		stream_settle(s);
 		return;
 	}
-	buf_shift(&s->shake_in, s->shake_in.len - s->tls.in_left);
-	shake_send(s);
+	buf_shift(&s->handshake_in, s->handshake_in.len - s->tls.in_left);
+	handshake_send(s);
 	if (s->state == STREAM_CLOSED)
 		return;
 	if (s->work_rc < 0)
-		shake_failed(s);
+		handshake_failed(s);
 	else if (s->work_rc == 1)
-		shake_done(s);
-	else if (stream_read_on(s) < 0)
+		handshake_done(s);
+	else if (stream_read_start(s) < 0)
 		stream_fail(s, false, -EIO, "cannot read from %s", s->peer.address);
 }
 
-static void shake_queue(struct stream *s)
+static void handshake_queue(struct stream *s)
 {
-	stream_read_off(s);
+	stream_read_stop(s);
 	s->work.data = s;
 	s->in_pool = true;
-	(void)uv_queue_work(s->hub->loop, &s->work, shake_work, on_shaken);
+	(void)uv_queue_work(s->hub->loop, &s->work, handshake_work, on_handshake_worked);
 }
 
-void stream_shake_more(struct stream *s, const uint8_t *p, size_t n)
+void stream_handshake_feed(struct stream *s, const uint8_t *p, size_t n)
 {
-	if (s->shake_in.len > LIMIT_HANDSHAKE_BYTES) {
+	if (s->handshake_in.len > LIMIT_HANDSHAKE_BYTES) {
 		stream_fail(s, false, -EPROTO, "the handshake of %s is too long", s->peer.address);
 		return;
 	}
-	(void)buf_add(&s->shake_in, p, n);
-	shake_queue(s);
+	(void)buf_add(&s->handshake_in, p, n);
+	handshake_queue(s);
 }
 
-void stream_shake_start(struct stream *s)
+void stream_handshake_start(struct stream *s)
 {
-	s->state = STREAM_SHAKE;
+	s->state = STREAM_HANDSHAKE;
 	if (!s->accepted)
-		shake_queue(s);
-	else if (stream_read_on(s) < 0)
+		handshake_queue(s);
+	else if (stream_read_start(s) < 0)
 		stream_fail(s, false, -EIO, "cannot read from %s", s->peer.address);
 }
 
@@ -182,7 +182,7 @@ static void stream_opened(struct stream *s)
 	stream_watch_expiry(s);
 	stream_release_slot(s);
 	if (s->paused)
-		stream_read_off(s);
+		stream_read_stop(s);
 }
 
 /* Asks the hub's owner whether to accept a certificate outside its validity period, for renewal. */
@@ -253,7 +253,7 @@ static int hello_accept(struct stream *s, const struct frame_view *f, struct err
 }
 
 /* Handles the client's hello on the accepting side. */
-static void hello_asked(struct stream *s, const struct frame_view *f)
+static void hello_request_handle(struct stream *s, const struct frame_view *f)
 {
 	struct err e = ERR_INIT;
 	int rc = hello_accept(s, f, &e);
@@ -280,7 +280,7 @@ static void hello_asked(struct stream *s, const struct frame_view *f)
 }
 
 /* Handles the server's response on the connecting side: a hello, or a bye with the reason. */
-static void hello_answered(struct stream *s, const struct frame_view *f)
+static void hello_response_handle(struct stream *s, const struct frame_view *f)
 {
 	struct stream_hello theirs;
 	struct err e = ERR_INIT;
@@ -314,7 +314,7 @@ static void hello_answered(struct stream *s, const struct frame_view *f)
 void stream_hello_frame(struct stream *s, const struct frame_view *f)
 {
 	if (s->accepted)
-		hello_asked(s, f);
+		hello_request_handle(s, f);
 	else
-		hello_answered(s, f);
+		hello_response_handle(s, f);
 }
