@@ -125,7 +125,7 @@ static void first_try(struct manager *m)
 
 /* Replica events */
 
-static void tell_changed(struct manager *m)
+static void notify_changed(struct manager *m)
 {
 	if (m->config.changed && !m->closing)
 		m->config.changed(m->config.arg);
@@ -145,7 +145,7 @@ static void on_leading(void *arg, bool leading)
 	if (leading)
 		manager_calls_retry(m);
 	membership_wake(m->membership);
-	tell_changed(m);
+	notify_changed(m);
 }
 
 static void manager_on_leader(void *arg, const char *node)
@@ -157,7 +157,7 @@ static void manager_on_leader(void *arg, const char *node)
 	forward_leader_changed(m->forward);
 	dispatcher_leader(m->services->dispatcher,
 			  node && strcmp(node, m->node) != 0 ? node : NULL);
-	tell_changed(m);
+	notify_changed(m);
 }
 
 static void manager_on_members(void *arg)
@@ -238,7 +238,7 @@ static void forward_noted(void *arg, bool from_leader, const struct frame_view *
 		sharing_noted(m->services->sharing, from_leader, note);
 }
 
-static int parts_make(struct manager *m, const struct manager_config *config, struct err *e)
+static int parts_create(struct manager *m, const struct manager_config *config, struct err *e)
 {
 	struct raft_link_config link = {.hub = config->hub,
 					.arg = m,
@@ -247,7 +247,7 @@ static int parts_make(struct manager *m, const struct manager_config *config, st
 					.refused = raft_refused,
 					.reached = raft_reached,
 					.rollback_mark = manager_rollback_mark,
-					.stands = manager_stands,
+					.stands = manager_rollback_check,
 					.outdated = manager_outdated};
 	struct forward_config forward = {.hub = config->hub,
 					 .arg = m,
@@ -284,13 +284,13 @@ static int parts_make(struct manager *m, const struct manager_config *config, st
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
 	m->history = history_new(replica_store(m->replica));
-	manager_telling_start(m);
+	manager_periodic_start(m);
 	return 0;
 }
 
 static void stopping_fire(struct world_timer *t);
 
-static struct manager *manager_make(const struct manager_config *config, struct err *e)
+static struct manager *manager_create(const struct manager_config *config, struct err *e)
 {
 	struct manager *m = xcalloc(1, sizeof *m);
 
@@ -300,7 +300,7 @@ static struct manager *manager_make(const struct manager_config *config, struct 
 	manager_role_init(m);
 	m->stopping.fire = stopping_fire;
 	m->yielding.fire = yielding_fire;
-	if (parts_make(m, config, e) < 0) {
+	if (parts_create(m, config, e) < 0) {
 		free(m);
 		return NULL;
 	}
@@ -309,7 +309,7 @@ static struct manager *manager_make(const struct manager_config *config, struct 
 
 int manager_open(struct manager **ret, const struct manager_config *config, struct err *e)
 {
-	struct manager *m = manager_make(config, e);
+	struct manager *m = manager_create(config, e);
 	int rc;
 
 	if (!m)
@@ -327,7 +327,7 @@ int manager_bootstrap(struct manager **ret, const struct manager_config *config,
 		      struct cluster *cluster, struct node *self, control_done done, void *arg,
 		      struct err *e)
 {
-	struct manager *m = manager_make(config, e);
+	struct manager *m = manager_create(config, e);
 	struct first_write *w;
 	int rc;
 
@@ -388,7 +388,7 @@ static void parts_close(struct manager *m)
 	manager_absent_watch(m, false);
 	world_timer_stop(m->config.world, &m->stopping);
 	world_timer_stop(m->config.world, &m->yielding);
-	world_timer_stop(m->config.world, &m->telling);
+	world_timer_stop(m->config.world, &m->periodic);
 	membership_stop(m->membership);
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	services_close(m->services, manager_part_closed, m);
@@ -426,7 +426,7 @@ void manager_close(struct manager *m, void (*done)(void *arg), void *arg)
 	m->closing = true;
 	m->closed = done;
 	m->closed_arg = arg;
-	if (raft_node_is_leader(raft) && manager_has_heir(m) &&
+	if (raft_node_is_leader(raft) && manager_has_other_voter(m) &&
 	    raft_node_transfer(raft, 0, handed_over, m, NULL) == 0)
 		world_timer_start(m->config.world, &m->stopping, HAND_OVER_MS);
 	else

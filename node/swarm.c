@@ -21,7 +21,7 @@
 #include "node/swarm_impl.h"
 #include "manager/session/join.h"
 
-#define ROOM_AGAIN_MS 10000 /* retry interval for starting a manager on a full disk */
+#define DISK_RETRY_MS 10000 /* retry interval for starting a manager on a full disk */
 
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
@@ -31,7 +31,7 @@ void swarm_manager_set(struct swarm *s, struct manager *m)
 		s->config.manager_changed(s->config.arg, m);
 }
 
-void swarm_answer(struct swarm *s, int status, const struct err *e)
+void swarm_complete(struct swarm *s, int status, const struct err *e)
 {
 	swarm_done done = TAKE_PTR(s->done);
 
@@ -70,11 +70,11 @@ bool swarm_is_sole_manager(const struct swarm *s)
 	return sole;
 }
 
-static int on_excuse(const struct stream_peer *peer, void *data, struct err *e)
+static int on_expired_peer(const struct stream_peer *peer, void *data, struct err *e)
 {
 	struct swarm *s = data;
 
-	return s->manager ? manager_excuse(s->manager, peer, e) : e->code;
+	return s->manager ? manager_expired_peer_check(s->manager, peer, e) : e->code;
 }
 
 /* ---- Starting the components, in order ---- */
@@ -84,14 +84,14 @@ int swarm_hub_start(struct swarm *s, struct err *e)
 	struct stream_hub_conf conf = {
 		.features = STREAM_FEATURE_ROLLBACK_MARKS | STREAM_FEATURE_SHARING |
 			    STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING | STREAM_FEATURE_USAGE,
-		.excuse = on_excuse,
+		.excuse = on_expired_peer,
 		.data = s};
 	struct tls_identity *identity = NULL;
 	int rc = swarm_state_identity(&s->state, &identity, e);
 
 	if (rc < 0)
 		return rc;
-	swarm_machine_identify(s);
+	swarm_clone_detect(s);
 	conf.machine = s->machine;
 	s->hub = stream_hub_new(s->config.loop, &conf);
 	stream_hub_set_identity(s->hub, identity);
@@ -114,7 +114,7 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	rollback_marks_free(TAKE_PTR(s->rollback_marks)); /* left by a previous attempt */
 	rc = rollback_marks_open(&s->rollback_marks, s->dir, &s->world, s->state.raft_id, e);
 	if (rc == 0)
-		rc = swarm_machine_hold(s, e);
+		rc = swarm_clone_hold(s, e);
 	if (rc == 0 && swarm_outdated(s))
 		rc = err_set(e, -ESTALE, "%s", rollback_marks_outdated(s->rollback_marks));
 	if (rc == 0)
@@ -132,7 +132,7 @@ static void on_manager_changed(void *arg)
 
 	if (s->until_leads && s->manager && manager_is_leading(s->manager)) {
 		s->until_leads = false;
-		swarm_answer(s, 0, NULL);
+		swarm_complete(s, 0, NULL);
 	}
 }
 
@@ -152,7 +152,7 @@ void swarm_outdated_set(struct swarm *s, const struct err *why)
 	if (s->phase != SWARM_ACTIVE || rollback_marks_outdated(s->rollback_marks))
 		return;
 	rollback_marks_set_outdated(s->rollback_marks, text);
-	swarm_role_change(s);
+	swarm_restart(s);
 }
 
 static void on_outdated(void *arg, const struct err *why)
@@ -162,7 +162,7 @@ static void on_outdated(void *arg, const struct err *why)
 
 bool swarm_outdated(const struct swarm *s)
 {
-	return swarm_machine_holds(s) ||
+	return swarm_clone_is_held(s) ||
 	       (s->rollback_marks && rollback_marks_outdated(s->rollback_marks));
 }
 
@@ -200,12 +200,12 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 
 /* Schedules a retry if the start failed on a full or read-only disk before the Raft log was opened.
  */
-static void room_await(struct swarm *s, const struct err *e)
+static void disk_retry_schedule(struct swarm *s, const struct err *e)
 {
 	if ((e->code != -ENOSPC && e->code != -EROFS) || s->disk)
 		return;
 	seal_key_unref(TAKE_PTR(s->seal_key));
-	world_timer_start(&s->world, &s->room, ROOM_AGAIN_MS);
+	world_timer_start(&s->world, &s->disk_retry, DISK_RETRY_MS);
 }
 
 /*
@@ -218,10 +218,10 @@ static void manager_start(struct swarm *s)
 	struct manager *m = NULL;
 	struct err e = ERR_INIT;
 	/* save the role first, or a restart as a worker would set the log aside */
-	int rc = swarm_cert_keep(s, &e);
+	int rc = swarm_cert_save(s, &e);
 
 	if (rc == 0)
-		rc = swarm_role_settle(s, &e);
+		rc = swarm_role_log_reconcile(s, &e);
 	if (rc == 0)
 		rc = swarm_disk_open(s, &e);
 	if (rc == 0) {
@@ -236,12 +236,12 @@ static void manager_start(struct swarm *s)
 	if (s->error.code != e.code) /* log each error once */
 		log_error("cannot start this node's manager: %s", e.msg);
 	s->error = e;
-	room_await(s, &e);
+	disk_retry_schedule(s, &e);
 }
 
-static void room_fire(struct world_timer *t)
+static void disk_retry_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, room);
+	struct swarm *s = container_of(t, struct swarm, disk_retry);
 
 	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER || s->manager)
 		return;
@@ -262,7 +262,7 @@ int swarm_start(struct swarm *s, struct err *e)
 	if (s->state.role == ROLE_MANAGER)
 		manager_start(s);
 	else
-		swarm_role_leave_log(s);
+		swarm_role_log_retire(s);
 	swarm_lock_start(s);
 	rc = swarm_agent_start(s, e);
 	if (rc == 0) {
@@ -360,7 +360,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
 	swarm_cert_stop(s);
 	swarm_lock_stop(s);
 	swarm_role_stop(s);
-	world_timer_stop(&s->world, &s->room);
+	world_timer_stop(&s->world, &s->disk_retry);
 	world_timer_stop(&s->world, &s->hold);
 	swarm_follow_stop(s);
 	swarm_call_stop(s);
@@ -410,7 +410,7 @@ static void damage_note(struct swarm *s, const struct err *why)
 			: "Run `swarm leave --force`, which stops this node's tasks, and join "
 			  "again");
 	log_error("%s", s->damage.msg);
-	swarm_machine_identify(s);
+	swarm_clone_detect(s);
 }
 
 void swarm_resume(struct swarm *s)
@@ -448,7 +448,7 @@ struct swarm *swarm_open(const struct swarm_config *config)
 	world_uv_init(&s->world, config->loop);
 	swarm_cert_init(s);
 	swarm_role_init(s);
-	s->room.fire = room_fire;
+	s->disk_retry.fire = disk_retry_fire;
 	swarm_follow_init(s);
 	swarm_call_init(s);
 	s->api = (struct api_swarm){.arg = s,
@@ -493,7 +493,7 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
 	s->closed_arg = arg;
 	(void)err_set(&e, -ECANCELED, "the daemon is shutting down");
 	world_timer_stop(&s->world, &s->ready);
-	swarm_answer(s, -ECANCELED, &e);
+	swarm_complete(s, -ECANCELED, &e);
 	swarm_leave_cancel(s, &e);
 	swarm_join_stop(s);
 	if (!s->changing && !s->stopping) /* otherwise the stop in progress calls swarm_closed() */

@@ -163,8 +163,8 @@ static bool is_wildcard(const char *text)
 }
 
 /* Without an advertise address, the listen address is advertised unless it is a wildcard. */
-void swarm_given_keep(struct swarm_state *state, const char *listen, const char *advertise,
-		      const char *data)
+void swarm_given_record(struct swarm_state *state, const char *listen, const char *advertise,
+			const char *data)
 {
 	bool named = advertise && *advertise;
 
@@ -174,8 +174,8 @@ void swarm_given_keep(struct swarm_state *state, const char *listen, const char 
 	state->given_known = true;
 }
 
-void swarm_given_renew(struct swarm_state *state, const char *listen, const char *advertise,
-		       const char *data)
+void swarm_given_update(struct swarm_state *state, const char *listen, const char *advertise,
+			const char *data)
 {
 	if (!is_wildcard(listen))
 		str_set(&state->listen_given, listen);

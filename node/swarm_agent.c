@@ -25,7 +25,7 @@
 static void tls_describe(const struct swarm *s, struct node_description *ret)
 {
 	trust_describe_node(s->state.roots, s->state.cert, &ret->tls);
-	if (s->unkept) /* a rotation must not count on what a restart would lose */
+	if (s->identity_unsaved) /* a rotation must not count on what a restart would lose */
 		return;
 	ret->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
 	trust_digest_of(s->state.roots, s->state.cert, ret->trust.p);
@@ -130,7 +130,7 @@ static void agent_on_connected(void *arg, bool connected)
 	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome message */
 	if (!connected) /* the next session requests measurements again */
 		measurer_set(s->measurer, &(struct session_measure){0});
-	s->asked_here = false;
+	s->requested_in_session = false;
 	if (!connected)
 		return;
 	if (s->state.role == ROLE_WORKER)
@@ -140,7 +140,7 @@ static void agent_on_connected(void *arg, bool connected)
 	swarm_cert_connected(s);
 }
 
-static void managers_keep(struct swarm *s, const struct session_welcome *w)
+static void managers_save(struct swarm *s, const struct session_welcome *w)
 {
 	struct err e = ERR_INIT;
 
@@ -160,7 +160,7 @@ static bool managers_same(const struct swarm *s, const struct session_welcome *w
 	return true;
 }
 
-static int on_judge(void *arg, const struct session_welcome *w, struct err *e)
+static int on_generation_check(void *arg, const struct session_welcome *w, struct err *e)
 {
 	return swarm_generation_check(arg, &w->generation, w->managers.v, w->managers.n, e);
 }
@@ -174,12 +174,12 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 		swarm_tunnel_apply(s);
 	}
 	if (w->managers.n && !managers_same(s, w))
-		managers_keep(s, w);
+		managers_save(s, w);
 	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
-		swarm_machine_accepted(s);
+		swarm_clone_accepted(s);
 	engine_leases_session(s->config.engine,
 			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
-	swarm_role_wanted(s, w->spec.role, w->raft_id);
+	swarm_role_reported(s, w->spec.role, w->raft_id);
 	swarm_cert_welcomed(s, w);
 }
 
@@ -190,7 +190,7 @@ static int on_own_manager(void *arg, char ret[STREAM_ADDRESS_MAX])
 
 static void on_certificate(void *arg, const struct session_cert *c)
 {
-	swarm_cert_taken(arg, c);
+	swarm_cert_install(arg, c);
 }
 
 static void on_assign(void *arg, const struct session_assign *a)
@@ -296,7 +296,7 @@ static bool refusal_is_final(const struct err *why)
  * Returns true if a refusal should be logged: immediately if it is permanent, and otherwise once it
  * has persisted.
  */
-static bool refusal_is_news(struct swarm *s, const struct err *why)
+static bool refusal_needs_log(struct swarm *s, const struct err *why)
 {
 	uint64_t now = world_mono_ms(&s->world);
 
@@ -318,7 +318,7 @@ static void on_refused(void *arg, const struct err *why)
 	/* Keep reporting a duplicate identity until a session opens, despite transient errors. */
 	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
 		return;
-	news = refusal_is_news(s, why);
+	news = refusal_needs_log(s, why);
 	(void)err_set(&s->refused, why->code, "this node has no session with a manager: %s%s",
 		      err_text(why),
 		      refusal_is_final(why)
@@ -338,7 +338,7 @@ const struct session_client_ops swarm_session_ops = {
 	.describe = on_describe,
 	.own_manager = on_own_manager,
 	.connected = agent_on_connected,
-	.judge = on_judge,
+	.judge = on_generation_check,
 	.welcome = on_welcome,
 	.assign = on_assign,
 	.secret = on_secret,

@@ -37,7 +37,7 @@ static void card_fill(const struct swarm *s, struct call_card *ret)
 
 	table_copy(&generation_table, &ret->generation, swarm_generation(s));
 	ret->manages = s->manager && s->state.role == ROLE_MANAGER;
-	ret->held = swarm_machine_holds(s);
+	ret->held = swarm_clone_is_held(s);
 	if (!store)
 		return;
 	ret->version = store_version(store);
@@ -66,7 +66,7 @@ static void card_send(struct stream *stream, struct call_card *card)
 }
 
 /* Adopts the caller's manager list if this worker has no session and the list is not stale. */
-static void found_by(struct swarm *s, const struct call_card *card)
+static void managers_adopt(struct swarm *s, const struct call_card *card)
 {
 	struct err e = ERR_INIT;
 
@@ -77,13 +77,13 @@ static void found_by(struct swarm *s, const struct call_card *card)
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
 		log_error("cannot save the managers' addresses: %s", e.msg);
 	log_info("manager address changed; reconnecting");
-	swarm_role_change(s);
+	swarm_restart(s);
 }
 
 /*
  * Acts on a card. Only managers are trusted, so that a compromised worker cannot take down a swarm.
  */
-static int card_judge(struct swarm *s, const struct stream_peer *peer, const struct call_card *card,
+static int card_check(struct swarm *s, const struct stream_peer *peer, const struct call_card *card,
 		      struct err *e)
 {
 	if (peer->role != CERT_ROLE_MANAGER || card->query)
@@ -93,7 +93,7 @@ static int card_judge(struct swarm *s, const struct stream_peer *peer, const str
 		log_debug("call with node %s: %s", peer->node_id, e->msg);
 		return e->code;
 	}
-	found_by(s, card);
+	managers_adopt(s, card);
 	return 0;
 }
 
@@ -117,7 +117,7 @@ static void called_recv(struct stream *stream, const struct frame_view *f, void 
 		return;
 	}
 	response.removed = swarm_store(s) && store_node_removed(swarm_store(s), peer->node_id);
-	if (!response.removed && card_judge(s, peer, &card, &e) == SWARM_RIVAL)
+	if (!response.removed && card_check(s, peer, &card, &e) == SWARM_RIVAL)
 		response.refusal = xstrdup(e.msg);
 	card_fill(s, &response);
 	if (card.wants_inventory && response.leader && !response.removed &&
@@ -147,7 +147,7 @@ static bool earlier_call_close(struct stream *stream, void *data)
 	return true;
 }
 
-int swarm_called(struct swarm *s, struct stream *stream, struct err *e)
+int swarm_call_accept(struct swarm *s, struct stream *stream, struct err *e)
 {
 	if (s->phase != SWARM_ACTIVE)
 		return err_set(e, -EAGAIN, "this node is joining or leaving a swarm");
@@ -184,7 +184,7 @@ struct call {
 	char node[ID_CLUSTER_LEN + 1];
 };
 
-static void round_go_on(struct swarm *s, struct call_round *r);
+static void round_advance(struct swarm *s, struct call_round *r);
 
 static void call_open(struct stream *stream, void *data)
 {
@@ -228,7 +228,7 @@ static void call_recv(struct stream *stream, const struct frame_view *f, void *d
 	struct err e = ERR_INIT;
 
 	stream_close(stream, 0, NULL);
-	if (card_read(f, &card) == 0 && card_judge(s, peer, &card, &e) != SWARM_RIVAL)
+	if (card_read(f, &card) == 0 && card_check(s, peer, &card, &e) != SWARM_RIVAL)
 		refusal_note(s, peer, &card);
 	table_done(&call_card_table, &card);
 }
@@ -260,7 +260,7 @@ static void call_closed(struct stream *stream, const struct err *why, void *data
 	if (why->code == -EKEYREJECTED)
 		distrust_note(c->swarm, c->node, why);
 	c->round->calls--;
-	round_go_on(c->swarm, c->round);
+	round_advance(c->swarm, c->round);
 	free(c);
 }
 
@@ -315,12 +315,12 @@ static bool is_missing(const struct swarm *s, const struct node *n, bool sole)
 }
 
 /* Calls the next missing nodes, at most LIMIT_CALLS at a time. Runs again when a call ends. */
-static void round_go_on(struct swarm *s, struct call_round *r)
+static void round_advance(struct swarm *s, struct call_round *r)
 {
 	const struct node *n;
 	struct store_walk w;
 
-	if (!r->goes_on || !s->manager)
+	if (!r->in_progress || !s->manager)
 		return;
 	store_walk_kind_after(&w, manager_store(s->manager), KIND_NODE, r->last);
 	while (r->calls < LIMIT_CALLS && (n = store_walk_next(&w))) {
@@ -328,7 +328,7 @@ static void round_go_on(struct swarm *s, struct call_round *r)
 		if (r->managers == (n->call_addr != NULL) && is_missing(s, n, r->sole))
 			node_call(s, r, n);
 	}
-	r->goes_on = r->calls == LIMIT_CALLS;
+	r->in_progress = r->calls == LIMIT_CALLS;
 }
 
 static void rounds_begin(struct swarm *s)
@@ -338,11 +338,11 @@ static void rounds_begin(struct swarm *s)
 	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++) {
 		struct call_round *r = &s->rounds[i];
 
-		if (!r->goes_on)
+		if (!r->in_progress)
 			r->last[0] = '\0';
-		r->goes_on = true;
+		r->in_progress = true;
 		r->sole = sole;
-		round_go_on(s, r);
+		round_advance(s, r);
 	}
 }
 
@@ -358,7 +358,7 @@ static void calling_fire(struct world_timer *t)
 	 * Without a recovery only a sole manager calls; otherwise workers learn its address from
 	 * the other managers.
 	 */
-	if (c && !s->copied && manager_is_leading(s->manager) &&
+	if (c && !s->dir_is_clone && manager_is_leading(s->manager) &&
 	    (c->generation.number || swarm_is_sole_manager(s)))
 		rounds_begin(s);
 	world_timer_start(&s->world, t, fresh ? CALL_MS : CALL_SLOW_MS);
@@ -389,6 +389,6 @@ void swarm_call_stop(struct swarm *s)
 	world_timer_stop(&s->world, &s->alone);
 	world_timer_stop(&s->world, &s->calling);
 	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++)
-		s->rounds[i].goes_on = false;
+		s->rounds[i].in_progress = false;
 	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }

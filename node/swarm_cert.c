@@ -17,11 +17,11 @@
 #include "manager/ca/certify.h"
 #include "model/swarm/trust.h"
 
-#define LOOK_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
+#define POLL_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
 #define SELF_AGAIN_MS 500     /* retry interval for self-issuing a certificate */
 #define REQUEST_AGAIN_MS 5000 /* retry interval for an unanswered request */
 #define PACE_MS 60000         /* minimum time between renewals, in case of clock skew */
-#define SAY_MS 60000          /* minimum time between warnings */
+#define WARN_MS 60000         /* minimum time between warnings */
 
 static int own_cert(const struct swarm *s, struct cert **ret)
 {
@@ -35,7 +35,7 @@ static enum node_role cert_role_of(const struct cert *c)
 
 /* ---- Requesting a certificate ---- */
 
-int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e)
+int swarm_key_create(struct buf *ret_key, struct buf *ret_csr, struct err *e)
 {
 	auto_pkey *key = NULL;
 	int rc = pkey_new(&key, e);
@@ -83,7 +83,7 @@ int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluste
 			       "only an external CA has the swarm's root key, and this node has no "
 			       "certificate for it: recover the swarm on one of its managers, or "
 			       "restore a backup as a separate swarm");
-	if (swarm_key_make(&key, &csr, e) < 0 ||
+	if (swarm_key_create(&key, &csr, e) < 0 ||
 	    ca_cluster_issue(&signer, csr.p, &what, &chain, e) < 0)
 		return e->code;
 	str_set(&state->cluster, cluster->o.id);
@@ -98,7 +98,7 @@ int swarm_identity_issue(struct swarm_state *state, const struct cluster *cluste
 }
 
 /* A retry keeps its key if an external CA may still be signing the previous request. */
-static int request_make(struct swarm *s, struct buf *ret_csr, struct err *e)
+static int csr_create(struct swarm *s, struct buf *ret_csr, struct err *e)
 {
 	auto_pkey *key = NULL;
 
@@ -106,7 +106,7 @@ static int request_make(struct swarm *s, struct buf *ret_csr, struct err *e)
 	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, NULL) == 0)
 		return csr_new(key, ret_csr, e);
 	buf_burn(&s->new_key);
-	return swarm_key_make(&s->new_key, ret_csr, e);
+	return swarm_key_create(&s->new_key, ret_csr, e);
 }
 
 void swarm_cert_key(const struct swarm *s, struct bytes *ret)
@@ -126,14 +126,14 @@ void swarm_cert_request(struct swarm *s)
 
 	if (!s->session)
 		return;
-	if (request_make(s, &csr, &e) < 0) {
+	if (csr_create(s, &csr, &e) < 0) {
 		log_error("cannot request a new certificate: %s", e.msg);
 		return;
 	}
 	r.csr = csr.p;
 	swarm_cert_key(s, &r.held_key);
-	s->asked_ms = world_mono_ms(&s->world);
-	s->asked_here = true;
+	s->requested_ms = world_mono_ms(&s->world);
+	s->requested_in_session = true;
 	session_client_certify(s->session, &r);
 	free(r.held_key.p);
 	world_timer_start(&s->world, &s->renew, REQUEST_AGAIN_MS);
@@ -143,7 +143,7 @@ void swarm_cert_request(struct swarm *s)
 static bool renew_is_due(const struct swarm *s)
 {
 	return s->renew_ns <= world_wall_ns(&s->world) &&
-	       (!s->taken_ms || world_mono_ms(&s->world) - s->taken_ms >= PACE_MS);
+	       (!s->received_ms || world_mono_ms(&s->world) - s->received_ms >= PACE_MS);
 }
 
 static void renew_arm(struct swarm *s)
@@ -152,8 +152,8 @@ static void renew_arm(struct swarm *s)
 
 	if (renew_is_due(s))
 		left_ms = 0;
-	else if (left_ms <= 0 || left_ms > LOOK_MS)
-		left_ms = LOOK_MS;
+	else if (left_ms <= 0 || left_ms > POLL_MS)
+		left_ms = POLL_MS;
 	world_timer_start(&s->world, &s->renew, (uint64_t)left_ms);
 }
 
@@ -161,31 +161,31 @@ static void renew_arm(struct swarm *s)
  * Returns true if the certificate is valid now, or else sets s->untimely. It may have expired while
  * the swarm was down, or been issued by a wrong clock.
  */
-static bool is_timely(struct swarm *s)
+static bool validity_check(struct swarm *s)
 {
 	int64_t now_ns = world_wall_ns(&s->world);
-	bool before = s->untimely.code == 0;
+	bool before = s->cert_invalid.code == 0;
 	char now[TIME_TEXT_MAX];
 	struct err e = ERR_INIT;
 	auto_cert *cert = NULL;
 
 	if (own_cert(s, &cert) < 0 || cert_timely(cert_info(cert), now_ns, &e) == 0) {
-		s->untimely = ERR_INIT;
+		s->cert_invalid = ERR_INIT;
 		return true;
 	}
 	time_format(now_ns, now);
-	(void)err_set(&s->untimely, e.code,
+	(void)err_set(&s->cert_invalid, e.code,
 		      "%s, and this host's clock shows %s. Correct the clock if it is wrong; "
 		      "otherwise the certificate is renewed automatically once a majority of the "
 		      "managers is running",
 		      e.msg, now);
 	if (before)
-		log_warn("%s", s->untimely.msg);
+		log_warn("%s", s->cert_invalid.msg);
 	return false;
 }
 
 /* A manager whose store has the issuer's key can issue its own certificate. */
-static void cert_make(struct swarm *s)
+static void cert_self_issue(struct swarm *s)
 {
 	auto_buf csr = BUF_INIT(LIMIT_FILE_SMALL);
 	struct session_cert made = {.raft_id = s->state.raft_id, .addr = s->state.advertise_addr};
@@ -195,23 +195,23 @@ static void cert_make(struct swarm *s)
 	    !trust_issuer_key(store_cluster(manager_store(s->manager)))->n)
 		return;
 	buf_burn(&s->new_key);
-	if (swarm_key_make(&s->new_key, &csr, &e) == 0 &&
+	if (swarm_key_create(&s->new_key, &csr, &e) == 0 &&
 	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made, &e) == 0)
-		swarm_cert_taken(s, &made);
+		swarm_cert_install(s, &made);
 	else
 		log_debug("this manager cannot issue its own certificate: %s", err_text(&e));
 	free(made.cert);
 	free(made.roots);
 }
 
-static void untimely_renew(struct swarm *s)
+static void invalid_renew(struct swarm *s)
 {
-	cert_make(s);
-	if (is_timely(s)) { /* replace the self-issued one, which the swarm has not recorded */
+	cert_self_issue(s);
+	if (validity_check(s)) { /* replace the self-issued one, which the swarm has not recorded */
 		swarm_cert_request(s);
 		return;
 	}
-	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->asked_ms >= REQUEST_AGAIN_MS)
+	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->requested_ms >= REQUEST_AGAIN_MS)
 		swarm_cert_request(s);
 	world_timer_start(&s->world, &s->renew, s->manager ? SELF_AGAIN_MS : REQUEST_AGAIN_MS);
 }
@@ -220,16 +220,16 @@ static void renew_fire(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, renew);
 
-	if (s->unkept && swarm_cert_keep(s, NULL) == 0) {
+	if (s->identity_unsaved && swarm_cert_save(s, NULL) == 0) {
 		if (s->session)
 			session_client_describe(s->session); /* a rotation waits for this */
 		if (s->state.role == ROLE_WORKER) {
-			swarm_role_leave_log(s);
+			swarm_role_log_retire(s);
 			swarm_role_connected(s); /* asks whether the old log can be deleted */
 		}
 	}
-	if (!is_timely(s))
-		untimely_renew(s);
+	if (!validity_check(s))
+		invalid_renew(s);
 	else if (s->new_key.len > 0 || renew_is_due(s))
 		swarm_cert_request(s);
 	else
@@ -238,7 +238,7 @@ static void renew_fire(struct world_timer *t)
 
 void swarm_cert_connected(struct swarm *s)
 {
-	if (!is_timely(s) || swarm_outdated(s))
+	if (!validity_check(s) || swarm_outdated(s))
 		swarm_cert_request(s);
 }
 
@@ -247,7 +247,8 @@ void swarm_cert_welcomed(struct swarm *s, const struct session_welcome *w)
 	uint8_t digest[SHA256_LEN];
 
 	s->external_ca = w->external_ca;
-	if (s->phase != SWARM_ACTIVE || !w->trust.n || (s->new_key.len > 0 && s->asked_here))
+	if (s->phase != SWARM_ACTIVE || !w->trust.n ||
+	    (s->new_key.len > 0 && s->requested_in_session))
 		return;
 	trust_digest_of(s->state.roots, s->state.cert, digest);
 	if (!trust_is(&w->trust, digest))
@@ -268,7 +269,7 @@ static void renew_plan(struct swarm *s)
 	if (own_cert(s, &cert) < 0)
 		return;
 	s->renew_ns = ca_renew_at(cert_info(cert), world_random_u64(&s->world));
-	if (is_timely(s))
+	if (validity_check(s))
 		renew_arm(s);
 	else
 		world_timer_start(&s->world, &s->renew, 0);
@@ -310,12 +311,12 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	return 0;
 }
 
-int swarm_cert_keep(struct swarm *s, struct err *e)
+int swarm_cert_save(struct swarm *s, struct err *e)
 {
-	int rc = s->unkept ? swarm_state_store(s->dir, &s->state, e) : 0;
+	int rc = s->identity_unsaved ? swarm_state_store(s->dir, &s->state, e) : 0;
 
 	if (rc == 0)
-		s->unkept = false;
+		s->identity_unsaved = false;
 	return rc;
 }
 
@@ -323,8 +324,8 @@ static void identity_save(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	s->unkept = true;
-	if (swarm_cert_keep(s, &e) < 0) /* retried in renew_fire() */
+	s->identity_unsaved = true;
+	if (swarm_cert_save(s, &e) < 0) /* retried in renew_fire() */
 		log_error("cannot save this node's new certificate: %s", e.msg);
 }
 
@@ -359,7 +360,7 @@ static void identity_set(struct swarm *s)
 }
 
 /* Takes the roots from a refusal, so that an old root is dropped even if an external CA is down. */
-static void roots_take(struct swarm *s, const char *pem)
+static void roots_update(struct swarm *s, const char *pem)
 {
 	auto_certs chain = {0}, roots = {0};
 
@@ -375,17 +376,17 @@ static void roots_take(struct swarm *s, const char *pem)
 		session_client_describe(s->session);
 }
 
-static void cert_complain(struct swarm *s, const struct err *e)
+static void renewal_failure_log(struct swarm *s, const struct err *e)
 {
 	uint64_t now = world_mono_ms(&s->world);
 
-	if (s->complained_ms && now - s->complained_ms < SAY_MS)
+	if (s->warned_ms && now - s->warned_ms < WARN_MS)
 		return;
-	s->complained_ms = now;
+	s->warned_ms = now;
 	log_warn("cannot renew this node's certificate: %s", err_text(e));
 }
 
-void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
+void swarm_cert_install(struct swarm *s, const struct session_cert *c)
 {
 	auto_cert *cert = NULL;
 	struct err e = ERR_INIT;
@@ -394,20 +395,20 @@ void swarm_cert_taken(struct swarm *s, const struct session_cert *c)
 	if (s->phase != SWARM_ACTIVE || s->new_key.len == 0)
 		return;
 	if (cert_check(s, c, &cert, &e) < 0) {
-		cert_complain(s, &e);
+		renewal_failure_log(s, &e);
 		if (c->status < 0)
-			roots_take(s, c->roots);
+			roots_update(s, c->roots);
 		return; /* the request is retried */
 	}
-	another = swarm_role_answered(s, cert_role_of(cert), c->raft_id);
-	s->taken_ms = world_mono_ms(&s->world);
+	another = swarm_role_certified(s, cert_role_of(cert), c->raft_id);
+	s->received_ms = world_mono_ms(&s->world);
 	cert_set(s, c, cert_role_of(cert));
 	if (another) /* a copied log is no longer in use */
-		swarm_machine_accepted(s);
+		swarm_clone_accepted(s);
 	log_info("this node has received a new %s certificate",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
 	if (another) {
-		swarm_role_change(s);
+		swarm_restart(s);
 	} else {
 		identity_set(s);
 		renew_plan(s);

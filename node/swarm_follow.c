@@ -12,14 +12,14 @@
 #include "base/mem.h"
 #include "node/swarm_impl.h"
 
-#define LOOK_MS 500    /* interval for polling the host's addresses */
+#define POLL_MS 500    /* interval for polling the host's addresses */
 #define LISTEN_MS 1000 /* retry interval for listening */
 /*
  * How many consecutive polls must agree, since addresses are transient while a network comes up.
  * Wait longer if the user may have chosen the missing address, which could come back.
  */
-#define LOOKS 2
-#define LOOKS_NAMED 60
+#define POLLS 2
+#define POLLS_NAMED 60
 
 /* ---- Listening ---- */
 
@@ -179,7 +179,7 @@ static int follow_moved(const struct swarm_state *state, char **ret_host, char *
 	       (state->role == ROLE_MANAGER && strcmp(*ret_host, known) != 0);
 }
 
-static void moved_take(struct swarm *s, const char *host, const char *data)
+static void move_apply(struct swarm *s, const char *host, const char *data)
 {
 	struct swarm_state *state = &s->state;
 	struct err e = ERR_INIT;
@@ -196,7 +196,7 @@ static void moved_take(struct swarm *s, const char *host, const char *data)
 }
 
 /* Warns once if the data path address is not on this host, which only the operator can fix. */
-static void missing_tell(struct swarm *s)
+static void missing_warn(struct swarm *s)
 {
 	const char *source = swarm_tunnel_source(s);
 
@@ -233,7 +233,7 @@ static void listen_follow(struct swarm *s)
 }
 
 /* Returns true if `data` differs from an address that the user gave, or may have given. */
-static bool is_against_name(const struct swarm_state *state, const char *data)
+static bool differs_from_given(const struct swarm_state *state, const char *data)
 {
 	auto_free char *named = swarm_address_ip(
 		follow_is_given(state->advertise_given) ? state->advertise_given : "");
@@ -260,7 +260,7 @@ static void streams_renew(struct swarm *s)
 	s->address_left = false;
 }
 
-static void address_look(struct swarm *s)
+static void presence_poll(struct swarm *s)
 {
 	auto_free char *known = host_known(&s->state);
 	bool here = swarm_address_is_here(s->source ? s->source : known);
@@ -275,16 +275,16 @@ static void tunnel_announce(struct swarm *s)
 	session_client_describe(s->session);
 }
 
-static void moved_look(struct swarm *s, const char *host, const char *data)
+static void move_confirm(struct swarm *s, const char *host, const char *data)
 {
 	if (!s->moving_to || strcmp(s->moving_to, data) != 0)
-		s->moving_looks = 0;
+		s->moving_polls = 0;
 	str_set(&s->moving_to, data);
-	if (++s->moving_looks == LOOKS)
+	if (++s->moving_polls == POLLS)
 		streams_renew(s);
-	if (s->moving_looks < (is_against_name(&s->state, data) ? LOOKS_NAMED : LOOKS))
+	if (s->moving_polls < (differs_from_given(&s->state, data) ? POLLS_NAMED : POLLS))
 		return;
-	moved_take(s, host, data);
+	move_apply(s, host, data);
 	(void)swarm_tunnel_follow(s, true);
 	tunnel_announce(s);
 }
@@ -294,9 +294,9 @@ static void follow_fire(struct world_timer *t)
 	struct swarm *s = container_of(t, struct swarm, following);
 	auto_free char *host = NULL, *data = NULL;
 
-	address_look(s);
+	presence_poll(s);
 	if (follow_moved(&s->state, &host, &data, NULL) == 1 && data)
-		moved_look(s, host, data);
+		move_confirm(s, host, data);
 	else
 		str_set(&s->moving_to, NULL);
 	listen_follow(s);
@@ -305,8 +305,8 @@ static void follow_fire(struct world_timer *t)
 		tunnel_announce(s);
 	}
 	if (!s->moving_to)
-		missing_tell(s);
-	world_timer_start(&s->world, t, LOOK_MS);
+		missing_warn(s);
+	world_timer_start(&s->world, t, POLL_MS);
 }
 
 void swarm_follow_start(struct swarm *s)
@@ -315,10 +315,10 @@ void swarm_follow_start(struct swarm *s)
 
 	/* At startup nothing uses the old address yet, so switch immediately. */
 	if (!s->done && follow_moved(&s->state, &host, &data, NULL) == 1 && data &&
-	    !is_against_name(&s->state, data))
-		moved_take(s, host, data);
+	    !differs_from_given(&s->state, data))
+		move_apply(s, host, data);
 	(void)swarm_tunnel_follow(s, true);
-	world_timer_start(&s->world, &s->following, LOOK_MS);
+	world_timer_start(&s->world, &s->following, POLL_MS);
 }
 
 void swarm_follow_init(struct swarm *s)

@@ -28,7 +28,7 @@ struct founding {
 	struct raft_disk *disk;
 	struct seal_key *key;
 	struct world_work work;
-	struct world_timer patience;
+	struct world_timer deadline;
 	struct err err;
 	void (*done)(void *arg, const struct err *e);
 	void *arg;
@@ -40,7 +40,7 @@ static void founding_end(struct founding *f)
 	struct err e = f->err;
 	void *arg = f->arg;
 
-	world_timer_stop(&f->swarm->world, &f->patience);
+	world_timer_stop(&f->swarm->world, &f->deadline);
 	if (f->what.store)
 		store_free(f->what.store);
 	swarm_state_done(&f->what.state);
@@ -77,7 +77,7 @@ static void found_run(struct world_work *work)
 				   .addr = state->advertise_addr,
 				   .data_addr = state->data_addr,
 				   .generation = f->generation,
-				   .cluster = f->what.beside ? f->cluster : NULL,
+				   .cluster = f->what.separate ? f->cluster : NULL,
 				   .availability = f->what.availability,
 				   .now_ns = f->now_ns,
 				   .base = f->what.base,
@@ -105,7 +105,7 @@ static void found_run(struct world_work *work)
 
 /* ---- Switching to the new log and starting the manager ---- */
 
-static void found_answered(void *arg, int status, const char *node, const struct err *e)
+static void found_completed(void *arg, int status, const char *node, const struct err *e)
 {
 	struct founding *f = arg;
 
@@ -116,35 +116,35 @@ static void found_answered(void *arg, int status, const char *node, const struct
 	founding_end(f);
 }
 
-static void patience_fire(struct world_timer *t)
+static void deadline_fire(struct world_timer *t)
 {
-	struct founding *f = container_of(t, struct founding, patience);
+	struct founding *f = container_of(t, struct founding, deadline);
 	struct err e = ERR_INIT;
 
 	(void)err_set(&e, -ETIMEDOUT,
 		      "the swarm was recovered, but this manager is not the leader yet; check the "
 		      "daemon's log and the free disk space");
-	swarm_answer(f->swarm, e.code, &e);
+	swarm_complete(f->swarm, e.code, &e);
 }
 
 /*
  * Waits for leadership. From here on the daemon can shut down normally, which calls
- * found_answered().
+ * found_completed().
  */
 static void lead_await(struct founding *f)
 {
 	struct swarm *s = f->swarm;
 
 	s->changing = false;
-	s->done = found_answered;
+	s->done = found_completed;
 	s->done_arg = f;
-	f->patience.fire = patience_fire;
+	f->deadline.fire = deadline_fire;
 	if (s->manager && !manager_is_leading(s->manager)) {
 		s->until_leads = true;
-		world_timer_start(&s->world, &f->patience, LEAD_MS);
+		world_timer_start(&s->world, &f->deadline, LEAD_MS);
 		return;
 	}
-	swarm_answer(s, s->manager ? 0 : s->error.code, &s->error);
+	swarm_complete(s, s->manager ? 0 : s->error.code, &s->error);
 }
 
 static int state_switch(struct founding *f, struct err *e)
@@ -152,7 +152,7 @@ static int state_switch(struct founding *f, struct err *e)
 	struct swarm *s = f->swarm;
 	int rc;
 
-	f->what.state.host = swarm_machine_read(s->dir).host;
+	f->what.state.host = swarm_host_id_read(s->dir).host;
 	/* The new manager takes the unlock key of its state, whatever version that has. */
 	f->what.state.unlock_version = 0;
 	swarm_wrap_copy(&f->what.state.wrap, &s->state.wrap);
@@ -160,7 +160,7 @@ static int state_switch(struct founding *f, struct err *e)
 	if (rc < 0)
 		return rc;
 	s->damage = ERR_INIT;
-	s->displaced = false;
+	s->dir_maybe_clone = false;
 	s->rival = (struct swarm_rival){0};
 	swarm_state_done(&s->state);
 	s->state = f->what.state;

@@ -43,7 +43,7 @@ void swarm_generation_follow(struct swarm *s, const struct call_card *card)
 		 (unsigned long long)own->number);
 	if (s->state.role == ROLE_MANAGER) {
 		if (!s->state.old_log)
-			s->state.old_log = swarm_log_old(world_wall_ns(&s->world), own);
+			s->state.old_log = swarm_log_archive_name(world_wall_ns(&s->world), own);
 		log_warn("this manager is stepping down to worker; its state is archived in %s/%s",
 			 s->dir, s->state.old_log);
 	}
@@ -104,7 +104,7 @@ static int refuse_old(const struct generation *own, const struct generation *the
 /* ---- Consulting the known managers ---- */
 
 /* Returns the card of a manager that has a leader in this node's generation, or NULL. */
-static const struct call_card *leader_find(const struct swarm *s, const struct survey_answer *v,
+static const struct call_card *leader_find(const struct swarm *s, const struct survey_response *v,
 					   size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -116,7 +116,7 @@ static const struct call_card *leader_find(const struct swarm *s, const struct s
 }
 
 /* Returns true if a majority of the known managers is running and could elect a leader. */
-static bool quorum_is_running(const struct swarm *s, const struct survey_answer *v, size_t n)
+static bool quorum_is_running(const struct swarm *s, const struct survey_response *v, size_t n)
 {
 	size_t running = 0;
 
@@ -128,7 +128,7 @@ static bool quorum_is_running(const struct swarm *s, const struct survey_answer 
 }
 
 /* A manager of another generation can remove this node only if the node would follow it. */
-static void removal_check(struct swarm *s, const struct survey_answer *a)
+static void removal_check(struct swarm *s, const struct survey_response *a)
 {
 	struct err e = ERR_INIT;
 
@@ -168,7 +168,7 @@ static void candidate_decide(struct swarm *s, const struct call_card *led)
 		return;
 	if (!led) {
 		swarm_generation_follow(s, s->candidate);
-		swarm_role_change(s);
+		swarm_restart(s);
 		return;
 	}
 	(void)err_set(&e, -ESTALE,
@@ -189,7 +189,7 @@ static void recovery_check(struct swarm *s, const struct call_card *card)
 					     card->managers.n, &e);
 }
 
-static void consulted(void *arg, const struct survey_answer *v, size_t n)
+static void consulted(void *arg, const struct survey_response *v, size_t n)
 {
 	struct swarm *s = arg;
 	const struct call_card *led = leader_find(s, v, n);
@@ -226,7 +226,7 @@ void swarm_consult(struct swarm *s, const struct session_manager *only)
 
 /* ---- Deciding ---- */
 
-static int newer_judge(struct swarm *s, const struct call_card *card, bool take_over, struct err *e)
+static int newer_check(struct swarm *s, const struct call_card *card, bool take_over, struct err *e)
 {
 	if (!swarm_is_steady(s))
 		return err_set(e, -ESTALE, "this node is changing its role");
@@ -234,7 +234,7 @@ static int newer_judge(struct swarm *s, const struct call_card *card, bool take_
 		return e->code;
 	if (take_over) {
 		swarm_generation_follow(s, card);
-		swarm_role_change(s);
+		swarm_restart(s);
 		return err_set(e, -ESTALE,
 			       "this node is switching to the generation that took over its swarm");
 	}
@@ -264,7 +264,7 @@ int swarm_generation_check(struct swarm *s, const struct generation *theirs,
 	if (order == GENERATION_RIVAL)
 		return refuse_rival(s, theirs, e);
 	if (order != GENERATION_SAME)
-		return newer_judge(s, &card, order == GENERATION_TAKEOVER, e);
+		return newer_check(s, &card, order == GENERATION_TAKEOVER, e);
 	if (s->state.generation.number != theirs->number ||
 	    s->state.generation.takeover != theirs->takeover)
 		generation_store(s, theirs);

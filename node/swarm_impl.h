@@ -41,7 +41,7 @@ enum swarm_phase {
  */
 struct call_round {
 	bool managers; /* calls dropped managers; false: all other nodes */
-	bool goes_on;
+	bool in_progress;
 	bool sole; /* this is the swarm's only manager */
 	unsigned calls;
 	char last[ID_CLUSTER_LEN + 1]; /* ID of the last node visited */
@@ -90,17 +90,17 @@ struct swarm {
 	uint64_t no_session_warn_ms; /* when to warn about that next; 0: there is a session */
 	/* why this manager may have been demoted, until the leader confirms */
 	struct err role_suspect;
-	bool copy; /* a Raft log from a previous Raft ID has been set aside */
+	bool log_is_aside; /* a Raft log from a previous Raft ID has been set aside */
 	struct stream_hub *hub;
 	struct stream_listener *listener;
 	struct world_timer listening;    /* next attempt to listen */
 	struct world_timer following;    /* next poll of the host's addresses */
 	char *moving_to;                 /* new address seen by the last poll, or NULL */
-	unsigned moving_looks;           /* consecutive polls that saw it */
+	unsigned moving_polls;           /* consecutive polls that saw it */
 	bool address_here, address_left; /* present at the last poll; has disappeared */
 	struct err missing;              /* set while the data path address is not on this host */
 	char *source; /* the local address of the tunnels behind NAT; otherwise NULL */
-	unsigned uplink_mtu, mtu_looks; /* 0 if unknown; polls of the host's addresses */
+	unsigned uplink_mtu, mtu_polls; /* 0 if unknown; polls of the host's addresses */
 	struct seal_key *seal_key;
 	struct raft_disk *disk;
 	struct rollback_marks *rollback_marks; /* managers only */
@@ -108,17 +108,17 @@ struct swarm {
 	struct runner_engine *runner;
 	struct worker *worker;
 	struct session_client *session;
-	struct buf new_key;     /* PEM key of the pending certificate request */
-	bool unkept;            /* the new identity has not been saved yet (disk full) */
-	uint64_t taken_ms;      /* when the last certificate was received; 0: never */
-	uint64_t asked_ms;      /* when the last certificate was requested */
-	bool asked_here;        /* that request was sent in the current session */
-	bool external_ca;       /* the swarm has one, so a response may be slow */
-	int64_t renew_ns;       /* wall-clock time at which to renew the certificate */
-	struct err untimely;    /* why the certificate is not currently valid */
-	uint64_t complained_ms; /* when a failed renewal was last logged; 0: never */
+	struct buf new_key;        /* PEM key of the pending certificate request */
+	bool identity_unsaved;     /* the new identity has not been saved yet (disk full) */
+	uint64_t received_ms;      /* when the last certificate was received; 0: never */
+	uint64_t requested_ms;     /* when the last certificate was requested */
+	bool requested_in_session; /* that request was sent in the current session */
+	bool external_ca;          /* the swarm has one, so a response may be slow */
+	int64_t renew_ns;          /* wall-clock time at which to renew the certificate */
+	struct err cert_invalid;   /* why the certificate is not currently valid */
+	uint64_t warned_ms;        /* when a failed renewal was last logged; 0: never */
 	struct world_timer renew, change, raft_id_mismatch;
-	struct world_timer room; /* retries the manager's start after ENOSPC */
+	struct world_timer disk_retry; /* retries the manager's start after ENOSPC */
 	bool changing; /* the components are stopped in order to restart them, e.g. in a new role */
 	bool stopping; /* swarm_stop() is in progress */
 	struct data_logs *logs;
@@ -141,8 +141,8 @@ struct swarm {
 	bool consulting;             /* swarm_consult() is in progress */
 	struct yielding *yielding;   /* set while our log is compared with a recovery */
 	struct stream_machine machine;
-	bool copied;    /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
-	bool displaced; /* it may be a copy made under a release that stored no host ID */
+	bool dir_is_clone;    /* DATA_ROOT/swarm is a copy that the swarm has not accepted yet */
+	bool dir_maybe_clone; /* it may be a copy made under a release that stored no host ID */
 	struct world_timer hold;
 	int64_t started_ns; /* wall-clock time at which the daemon started */
 	struct err damage;  /* why the node's files are unreadable */
@@ -178,7 +178,7 @@ void swarm_stop(struct swarm *s, void (*next)(struct swarm *s));
 /* Finishes swarm_close() once everything has stopped. Frees `s` unless s->reads is non-zero. */
 void swarm_closed(struct swarm *s);
 /* Completes the pending request, if there is one. */
-void swarm_answer(struct swarm *s, int status, const struct err *e);
+void swarm_complete(struct swarm *s, int status, const struct err *e);
 void swarm_manager_set(struct swarm *s, struct manager *m);
 /* Returns true if the node is in a swarm but cannot start. It can still leave or be recovered. */
 bool swarm_is_stuck(const struct swarm *s);
@@ -195,17 +195,17 @@ void swarm_outdated_set(struct swarm *s, const struct err *why);
 /* Reports the node's state and its most important problem (swarm_status.c). */
 void swarm_status_get(void *arg, struct swarm_status *ret);
 
-/* Returns the host and boot IDs of this host for the swarm directory `dir` (swarm_machine.c). */
+/* Returns the host and boot IDs of this host for the swarm directory `dir` (swarm_clone.c). */
 
-struct stream_machine swarm_machine_read(const char *dir);
+struct stream_machine swarm_host_id_read(const char *dir);
 /* Sets s->machine and s->copied. DATA_ROOT/swarm must exist. */
-void swarm_machine_identify(struct swarm *s);
+void swarm_clone_detect(struct swarm *s);
 /* Returns true if this manager is held: it must not use its log, which is a copy. */
-bool swarm_machine_holds(const struct swarm *s);
+bool swarm_clone_is_held(const struct swarm *s);
 /* Returns 0, or -ESTALE for a held manager, which is started later if the quorum needs it. */
-int swarm_machine_hold(struct swarm *s, struct err *e);
+int swarm_clone_hold(struct swarm *s, struct err *e);
 /* Records that the swarm has accepted this host as the node. */
-void swarm_machine_accepted(struct swarm *s);
+void swarm_clone_accepted(struct swarm *s);
 
 /* Opens the cluster port and dispatches incoming streams (swarm_listener.c). */
 int swarm_listener_open(struct swarm *s, struct stream_listener **ret, struct err *e);
@@ -236,13 +236,14 @@ void swarm_recover_begin(void *arg, const struct swarm_recover *r, swarm_recover
 			 void *done_arg);
 void swarm_restore_begin(void *arg, struct swarm_restore *r, swarm_recovered done, void *done_arg);
 /* Implements `swarm init --force-new-cluster` on a node that is already in a swarm. */
-void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done done, void *done_arg);
+void swarm_force_new_cluster(struct swarm *s, const struct swarm_init *r, swarm_done done,
+			     void *done_arg);
 
 /* The checks that run before a recovery or take-over changes anything (swarm_preflight.c). */
 struct swarm_preflight {
 	struct swarm *swarm;
 	struct recovery_report *report; /* receives `compared`, `lost` and reachability */
-	struct swarm_state asker;       /* a temporary identity and the managers to query */
+	struct swarm_state client;      /* a temporary identity and the managers to query */
 	struct generation generation;   /* of the state being recovered */
 	struct inventory inventory;
 	size_t managers; /* number of managers in that state */
@@ -285,7 +286,7 @@ struct swarm_founding {
 	struct store *store;      /* ownership is transferred */
 	uint64_t index, term;     /* position of the state in the new Raft log */
 	struct swarm_state state; /* transferred; holds the node's ID, addresses and `old_log` */
-	bool beside;              /* use a new cluster ID, independent of the original swarm */
+	bool separate;            /* use a new cluster ID, independent of the original swarm */
 	struct ancestor base;     /* borrowed until `done`, as is `preflight` */
 	const struct swarm_preflight *preflight;
 	enum node_availability availability;
@@ -300,7 +301,7 @@ void swarm_found(struct swarm *s, struct swarm_founding *f,
 
 /* One manager's response to a survey (swarm_survey.c). */
 
-struct survey_answer {
+struct survey_response {
 	char *node;
 	struct call_card *card; /* NULL: no response from a manager */
 	bool responded;         /* any node responded */
@@ -317,7 +318,7 @@ struct survey {
 	/*
 	 * The responses are valid only during the call, which may precede swarm_survey()'s return.
 	 */
-	void (*done)(void *arg, const struct survey_answer *v, size_t n);
+	void (*done)(void *arg, const struct survey_response *v, size_t n);
 	void *arg;
 };
 /* Queries all managers except this host in parallel, waiting up to LIMIT_SURVEY_MS. */
@@ -339,7 +340,7 @@ int swarm_generation_check(struct swarm *s, const struct generation *theirs,
 			   const struct session_manager *managers, size_t n, struct err *e);
 #define SWARM_RIVAL (-EXDEV)
 /*
- * Saves this node as a worker of the card's generation. The caller must call swarm_role_change().
+ * Saves this node as a worker of the card's generation. The caller must call swarm_restart().
  */
 void swarm_generation_follow(struct swarm *s, const struct call_card *card);
 /* Records a rival for the log and for `info`, and returns SWARM_RIVAL. `e` holds the reason. */
@@ -358,14 +359,14 @@ int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct
 /* Returns true if `why` is a manager's statement that `node` was removed. */
 bool swarm_refusal_is_removal(const char *node, const struct err *why);
 /* Returns true if a manager that reports this node's removal speaks for the node's generation. */
-bool swarm_removal_is_binding(const struct swarm *s, const struct survey_answer *a);
+bool swarm_removal_is_binding(const struct swarm *s, const struct survey_response *a);
 /* Permanently stops this node's tasks and manager after its removal. */
 void swarm_removed(struct swarm *s);
 
 /* ---- Calls to nodes that cannot find this manager (swarm_call.c) ---- */
 
 /* Handles an incoming STREAM_CALL. */
-int swarm_called(struct swarm *s, struct stream *stream, struct err *e);
+int swarm_call_accept(struct swarm *s, struct stream *stream, struct err *e);
 /* Reports that the agent's session opened or closed. A worker without one listens for calls. */
 void swarm_call_connected(struct swarm *s, bool connected);
 void swarm_call_start(struct swarm *s);
@@ -382,7 +383,7 @@ void swarm_call_stop(struct swarm *s);
  * Generates a PEM key and a certificate signing request for it. `ret_key` must allow LIMIT_PEM
  * bytes, and the caller must wipe it with buf_burn().
  */
-int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e);
+int swarm_key_create(struct buf *ret_key, struct buf *ret_csr, struct err *e);
 
 /*
  * Requests a certificate, retrying until one arrives. The leader commits the request before the
@@ -390,11 +391,11 @@ int swarm_key_make(struct buf *ret_key, struct buf *ret_csr, struct err *e);
  */
 void swarm_cert_request(struct swarm *s);
 /* Validates and installs a new certificate, and changes the node's role if necessary. */
-void swarm_cert_taken(struct swarm *s, const struct session_cert *c);
+void swarm_cert_install(struct swarm *s, const struct session_cert *c);
 /* Returns the SHA-256 of this node's certified key. The caller frees ret->p. */
 void swarm_cert_key(const struct swarm *s, struct bytes *ret);
 /* Retries saving an identity that could not be saved. Returns 0 if nothing is left to save. */
-int swarm_cert_keep(struct swarm *s, struct err *e);
+int swarm_cert_save(struct swarm *s, struct err *e);
 enum node_role swarm_cert_role(const struct swarm *s);
 /* Schedules renewal. Call it once the components have started. */
 void swarm_cert_watch(struct swarm *s);
@@ -428,22 +429,22 @@ void swarm_lock_stop(struct swarm *s);
  * Reports the role and Raft ID (0: unknown) that one manager has for this node. That manager may
  * lag, so a mismatch only triggers a certificate request.
  */
-void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id);
+void swarm_role_reported(struct swarm *s, enum node_role role, uint64_t raft_id);
 /* Reports that this manager may have been demoted, and asks the leader until it responds. */
 void swarm_role_suspected(struct swarm *s, const char *why);
 /* Called when a session opens. Asks the leader about an unconfirmed role or a log set aside. */
 void swarm_role_connected(struct swarm *s);
 /*
  * Takes the role from a new certificate. Returns true if the role or Raft ID changed, in which case
- * the caller must save it and call swarm_role_change().
+ * the caller must save it and call swarm_restart().
  */
-bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id);
+bool swarm_role_certified(struct swarm *s, enum node_role role, uint64_t raft_id);
 /* Schedules a restart of all components according to s->state. */
-void swarm_role_change(struct swarm *s);
+void swarm_restart(struct swarm *s);
 /* Sets aside a Raft log that belongs to a previous Raft ID. Call it before starting the manager. */
-int swarm_role_settle(struct swarm *s, struct err *e);
+int swarm_role_log_reconcile(struct swarm *s, struct err *e);
 /* The same for a worker, after making sure that its role has been saved. */
-void swarm_role_leave_log(struct swarm *s);
+void swarm_role_log_retire(struct swarm *s);
 /* Starts all components. A failure is reported and retried, unless the files are unreadable. */
 void swarm_role_start(struct swarm *s);
 void swarm_role_init(struct swarm *s);
@@ -507,11 +508,11 @@ bool swarm_address_is_ip(const char *text);
 /* Returns true if this host currently has the address. */
 bool swarm_address_is_here(const char *ip);
 /* Records which addresses the user gave, so that the others can follow the host's address. */
-void swarm_given_keep(struct swarm_state *state, const char *listen, const char *advertise,
-		      const char *data);
+void swarm_given_record(struct swarm_state *state, const char *listen, const char *advertise,
+			const char *data);
 /* The same, but keeps the recorded value of any address that is not given again. */
-void swarm_given_renew(struct swarm_state *state, const char *listen, const char *advertise,
-		       const char *data);
+void swarm_given_update(struct swarm_state *state, const char *listen, const char *advertise,
+			const char *data);
 /* Determines this host's source IP for reaching `address` ("IP:PORT"). The caller frees *ret. */
 int swarm_address_towards(const char *address, char **ret, struct err *e);
 

@@ -27,7 +27,7 @@ static void init_undone(struct swarm *s)
 		log_error("cannot clean up after a failed init: %s", e.msg);
 	swarm_state_done(&s->state);
 	s->phase = SWARM_INACTIVE;
-	swarm_answer(s, s->error.code, &s->error);
+	swarm_complete(s, s->error.code, &s->error);
 	s->error = ERR_INIT;
 }
 
@@ -74,13 +74,13 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 		rc = swarm_address(data, "--data-path-addr", NULL, &given, e);
 	if (rc == 0)
 		state->data_addr = swarm_address_ip(given ? given : state->advertise_addr);
-	swarm_given_keep(state, listen, advertise, data);
+	swarm_given_record(state, listen, advertise, data);
 	swarm_nat_detect(state);
 	return rc;
 }
 
 /* Creates the CA, the join tokens, and this node's key and certificate. */
-static int identity_make(struct swarm_state *state, struct cluster *cluster, struct err *e)
+static int identity_create(struct swarm_state *state, struct cluster *cluster, struct err *e)
 {
 	int64_t now_ns = clock_wall_ns();
 	int rc = rotate_first(cluster, now_ns, e);
@@ -88,7 +88,7 @@ static int identity_make(struct swarm_state *state, struct cluster *cluster, str
 	return rc < 0 ? rc : swarm_identity_issue(state, cluster, now_ns, e);
 }
 
-static struct cluster *cluster_make(const struct swarm_init *r)
+static struct cluster *cluster_create(const struct swarm_init *r)
 {
 	char id[ID_CLUSTER_LEN + 1];
 	struct cluster *c;
@@ -111,7 +111,7 @@ static struct cluster *cluster_make(const struct swarm_init *r)
 	return c;
 }
 
-static struct node *self_make(struct swarm *s, enum node_availability availability)
+static struct node *self_create(struct swarm *s, enum node_availability availability)
 {
 	struct node *n = object_new(KIND_NODE, s->state.node, clock_wall_ns());
 	struct session_open open = {0};
@@ -168,7 +168,7 @@ static void init_stored(void *arg, int status, const struct control_answer *answ
 static int init_run(struct swarm *s, const struct swarm_init *r,
 		    enum node_availability availability, struct err *e)
 {
-	struct cluster *cluster = cluster_make(r);
+	struct cluster *cluster = cluster_create(r);
 	struct manager_config config;
 	struct manager *m = NULL;
 	char id[ID_CLUSTER_LEN + 1];
@@ -184,14 +184,15 @@ static int init_run(struct swarm *s, const struct swarm_init *r,
 	swarm_wrap_set(&s->state.wrap, &cluster->unlock_key);
 	init_self_remember(&s->state);
 	/* swarm_state_remove() clears the remains of an interrupted leave or join. */
-	if (identity_make(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
+	if (identity_create(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
 	    swarm_state_store(s->dir, &s->state, e) < 0 || swarm_hub_start(s, e) < 0 ||
 	    swarm_disk_open(s, e) < 0) {
 		object_free(&cluster->o);
 		return e->code;
 	}
 	swarm_manager_config(s, &config);
-	rc = manager_bootstrap(&m, &config, cluster, self_make(s, availability), init_stored, s, e);
+	rc = manager_bootstrap(&m, &config, cluster, self_create(s, availability), init_stored, s,
+			       e);
 	if (rc == 0)
 		swarm_manager_set(s, m);
 	return rc;
@@ -205,7 +206,7 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 	int rc;
 
 	if (r->force_new_cluster && s->phase != SWARM_INACTIVE) {
-		swarm_init_again(s, r, done, done_arg);
+		swarm_force_new_cluster(s, r, done, done_arg);
 		return;
 	}
 	rc = init_check(s, r, &e);
@@ -245,11 +246,11 @@ static void leave_stopped(struct swarm *s)
 	s->error = s->damage = ERR_INIT;
 	s->rival = (struct swarm_rival){0};
 	log_info("this node has left its swarm");
-	swarm_answer(s, rc, &e);
+	swarm_complete(s, rc, &e);
 }
 
-static void leave_vote_gone(void *arg, int status, const struct control_answer *answer,
-			    const struct err *e)
+static void leave_vote_removed(void *arg, int status, const struct control_answer *answer,
+			       const struct err *e)
 {
 	struct swarm *s = arg;
 
@@ -258,8 +259,8 @@ static void leave_vote_gone(void *arg, int status, const struct control_answer *
 		return;
 	if (status == -EBUSY) { /* it stays in the swarm and is assigned tasks again */
 		s->phase = SWARM_ACTIVE;
-		swarm_answer(s, status, e);
-		swarm_role_change(s);
+		swarm_complete(s, status, e);
+		swarm_restart(s);
 		return;
 	}
 	if (status < 0)
@@ -267,33 +268,33 @@ static void leave_vote_gone(void *arg, int status, const struct control_answer *
 	swarm_stop(s, leave_stopped);
 }
 
-static void leave_told(void *arg)
+static void leave_announced(void *arg)
 {
 	struct swarm *s = arg;
 
 	if (s->manager)
-		manager_leave(s->manager, leave_vote_gone, s);
+		manager_leave(s->manager, leave_vote_removed, s);
 	else
 		swarm_stop(s, leave_stopped);
 }
 
-static void leave_tasks_gone(void *arg)
+static void leave_tasks_removed(void *arg)
 {
 	struct swarm *s = arg;
 
 	if (s->closed)
 		return;
 	if (s->session)
-		session_client_leave(s->session, leave_told, s);
+		session_client_leave(s->session, leave_announced, s);
 	else
-		leave_told(s);
+		leave_announced(s);
 }
 
 static void leave_withdrawn(void *arg)
 {
 	struct swarm *s = arg;
 
-	worker_leave(s->worker, leave_tasks_gone, s);
+	worker_leave(s->worker, leave_tasks_removed, s);
 }
 
 /* Leaves a swarm that could not start. A worker is started only to remove the tasks' containers. */
@@ -352,7 +353,7 @@ void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_ar
 	s->done = done;
 	s->done_arg = done_arg;
 	if (s->manager)
-		manager_leave_asked(s->manager);
+		manager_leave_prepare(s->manager);
 	if (s->phase == SWARM_ACTIVE)
 		swarm_withdraw(s, leave_withdrawn, s);
 	else

@@ -23,18 +23,18 @@ struct joining {
 	struct join_token token;
 	size_t next; /* index into request.remote_addrs */
 	/* DNS lookup of one remote address on the thread pool, and the resulting "IP:PORT" list. */
-	uv_work_t look;
+	uv_work_t lookup;
 	struct strs found;
 	size_t next_found;
-	struct err look_err;
-	bool looking;
+	struct err lookup_err;
+	bool resolving;
 	bool over; /* finished or cancelled */
 	struct stream_hub *hub;
 	struct stream *stream;
 	char *address;
 	char *csr;
 	struct err last;
-	bool answered;
+	bool responded;
 };
 
 static void joining_end(void *arg)
@@ -57,7 +57,7 @@ static void joining_close(struct joining *j)
 {
 	j->over = true;
 	j->swarm->joining = NULL;
-	if (!j->looking)
+	if (!j->resolving)
 		stream_hub_close(j->hub, joining_end, j);
 }
 
@@ -65,8 +65,8 @@ void swarm_join_stop(struct swarm *s)
 {
 	if (!s->joining)
 		return;
-	if (s->joining->looking)
-		(void)uv_cancel((uv_req_t *)&s->joining->look);
+	if (s->joining->resolving)
+		(void)uv_cancel((uv_req_t *)&s->joining->lookup);
 	joining_close(s->joining);
 }
 
@@ -76,7 +76,7 @@ static void join_fail(struct joining *j, const struct err *e)
 
 	swarm_state_done(&s->state);
 	s->phase = SWARM_INACTIVE;
-	swarm_answer(s, e->code, e);
+	swarm_complete(s, e->code, e);
 	joining_close(j);
 }
 
@@ -84,7 +84,7 @@ static void join_next(struct joining *j);
 
 /* ---- Handling the response ---- */
 
-static int answer_take(struct joining *j, struct join_answer *a, struct err *e)
+static int response_apply(struct joining *j, struct join_answer *a, struct err *e)
 {
 	struct swarm_state *state = &j->swarm->state;
 
@@ -116,7 +116,7 @@ static void start_undone(struct swarm *s)
 	(void)swarm_state_remove(s->dir, &e);
 	swarm_state_done(&s->state);
 	s->phase = SWARM_INACTIVE;
-	swarm_answer(s, s->error.code, &s->error);
+	swarm_complete(s, s->error.code, &s->error);
 	s->error = ERR_INIT;
 }
 
@@ -152,15 +152,15 @@ static void join_recv(struct stream *stream, const struct frame_view *f, void *d
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (j->answered || j->over)
+	if (j->responded || j->over)
 		return;
-	j->answered = true;
+	j->responded = true;
 	if (f->type != JOIN_ANSWER)
 		rc = err_set(&e, -EPROTO, "unexpected response from the manager");
 	else
 		rc = tlv_read(&join_answer_table, f->payload, f->len, &answer, &e);
 	if (rc == 0)
-		rc = answer_take(j, &answer, &e);
+		rc = response_apply(j, &answer, &e);
 	table_done(&join_answer_table, &answer);
 	stream_close(stream, 0, NULL);
 	if (rc < 0)
@@ -175,7 +175,7 @@ static void join_closed(struct stream *stream, const struct err *why, void *data
 
 	(void)stream;
 	j->stream = NULL;
-	if (j->answered || j->over)
+	if (j->responded || j->over)
 		return;
 	(void)err_set(&j->last, why->code < 0 ? why->code : -ECONNRESET,
 		      "cannot join through %s: %s", j->address, err_text(why));
@@ -203,38 +203,39 @@ static const struct stream_ops join_ops = {
 	.closed = join_closed,
 };
 
-static void join_look_run(uv_work_t *w)
+static void lookup_run(uv_work_t *w)
 {
-	struct joining *j = container_of(w, struct joining, look);
+	struct joining *j = container_of(w, struct joining, lookup);
 
-	(void)swarm_host_addresses(j->request.remote_addrs.v[j->next - 1], &j->found, &j->look_err);
+	(void)swarm_host_addresses(j->request.remote_addrs.v[j->next - 1], &j->found,
+				   &j->lookup_err);
 }
 
-static void look_done(uv_work_t *w, int status)
+static void lookup_done(uv_work_t *w, int status)
 {
-	struct joining *j = container_of(w, struct joining, look);
+	struct joining *j = container_of(w, struct joining, lookup);
 
 	(void)status;
-	j->looking = false;
+	j->resolving = false;
 	if (j->over) {
 		joining_close(j);
 		return;
 	}
 	if (j->found.n == 0)
-		(void)err_set(&j->last, j->look_err.code, "cannot join through %s: %s",
-			      j->request.remote_addrs.v[j->next - 1], err_text(&j->look_err));
+		(void)err_set(&j->last, j->lookup_err.code, "cannot join through %s: %s",
+			      j->request.remote_addrs.v[j->next - 1], err_text(&j->lookup_err));
 	join_next(j);
 }
 
 /* Resolves the next remote address. Names are resolved only when they are needed. */
-static void join_look(struct joining *j)
+static void lookup_start(struct joining *j)
 {
 	strs_done(&j->found);
 	j->next_found = 0;
 	j->next++;
-	j->look_err = ERR_INIT;
-	j->looking = true;
-	(void)uv_queue_work(j->swarm->config.loop, &j->look, join_look_run, look_done);
+	j->lookup_err = ERR_INIT;
+	j->resolving = true;
+	(void)uv_queue_work(j->swarm->config.loop, &j->lookup, lookup_run, lookup_done);
 }
 
 static void join_next(struct joining *j)
@@ -250,7 +251,7 @@ static void join_next(struct joining *j)
 			return;
 	}
 	if (j->next < j->request.remote_addrs.n)
-		join_look(j);
+		lookup_start(j);
 	else
 		join_fail(j, &j->last);
 }
@@ -299,15 +300,15 @@ static int join_addresses(struct swarm_state *state, const struct swarm_join *r,
 		state->data_addr = swarm_address_ip(given);
 	else if (rc == 0 && r->advertise_addr && *r->advertise_addr)
 		state->data_addr = swarm_address_ip(state->advertise_addr);
-	swarm_given_keep(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
+	swarm_given_record(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
 	swarm_nat_detect(state);
 	return rc;
 }
 
-static int join_key_make(struct joining *j, struct err *e)
+static int join_key_create(struct joining *j, struct err *e)
 {
 	auto_buf key = BUF_INIT(LIMIT_PEM), csr = BUF_INIT(LIMIT_FILE_SMALL);
-	int rc = swarm_key_make(&key, &csr, e);
+	int rc = swarm_key_create(&key, &csr, e);
 
 	j->csr = buf_take(&csr);
 	j->swarm->state.key = buf_take(&key);
@@ -329,7 +330,7 @@ void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, vo
 		rc = join_addresses(&s->state, r, &e);
 	}
 	if (rc == 0)
-		rc = join_key_make(j, &e);
+		rc = join_key_create(j, &e);
 	if (rc < 0) {
 		if (s->phase == SWARM_INACTIVE)
 			swarm_state_done(&s->state);

@@ -19,7 +19,7 @@ static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer
 	if (strcmp(peer->node_id, s->state.node) == 0)
 		return;
 	if (accepted && peer->purpose == STREAM_SESSION && n && n->o.created < s->started_ns)
-		swarm_machine_accepted(s);
+		swarm_clone_accepted(s);
 	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
 	    (n && n->manager))
 		return;
@@ -36,13 +36,13 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 	struct swarm *s = data;
 
 	if (peer->purpose == STREAM_CALL)
-		return swarm_called(s, stream, e);
+		return swarm_call_accept(s, stream, e);
 	if (peer->purpose == STREAM_IMAGE)
 		return engine_share_accept(s->config.engine, stream, e);
 	if (s->manager) {
 		int rc = manager_accept(s->manager, stream, peer, e);
 
-		if ((s->copied || s->displaced || peer->purpose == STREAM_RAFT) &&
+		if ((s->dir_is_clone || s->dir_maybe_clone || peer->purpose == STREAM_RAFT) &&
 		    swarm_is_sole_manager(s))
 			sole_manager_reached(s, peer, rc == 0);
 		return rc;

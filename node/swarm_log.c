@@ -39,7 +39,7 @@ static int log_move(int dirfd, const char *dir, const char *from, const char *to
 	return fsync(dirfd) < 0 ? err_sys(e, "cannot write %s", dir) : 0;
 }
 
-static int is_kept(const struct dirent *entry)
+static int is_old_log(const struct dirent *entry)
 {
 	return strncmp(entry->d_name, SWARM_OLD_LOG, strlen(SWARM_OLD_LOG)) == 0;
 }
@@ -48,7 +48,7 @@ static int is_kept(const struct dirent *entry)
 static void old_logs_trim(int dirfd, const char *dir)
 {
 	struct dirent **v;
-	int n = scandir(dir, &v, is_kept, alphasort);
+	int n = scandir(dir, &v, is_old_log, alphasort);
 
 	for (int i = 0; i < n; i++) {
 		if (n - i > LIMIT_OLD_LOGS)
@@ -60,7 +60,7 @@ static void old_logs_trim(int dirfd, const char *dir)
 }
 
 /* The generation number keeps two names from the same second distinct. */
-char *swarm_log_old(int64_t now_ns, const struct generation *g)
+char *swarm_log_archive_name(int64_t now_ns, const struct generation *g)
 {
 	time_t now = (time_t)(now_ns / NS_PER_SEC);
 	struct tm tm;
@@ -72,7 +72,7 @@ char *swarm_log_old(int64_t now_ns, const struct generation *g)
 }
 
 /* Archives the log with a link to its encryption key, because a worker deletes the original. */
-static int old_log_lay(int fd, const char *dir, const char *old, struct err *e)
+static int old_log_archive(int fd, const char *dir, const char *old, struct err *e)
 {
 	if (faccessat(fd, old, F_OK, 0) == 0)
 		return 0;
@@ -90,11 +90,11 @@ int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e)
 	if (fd < 0)
 		return err_sys(e, "cannot open %s", dir);
 	if (s->role != ROLE_MANAGER) {
-		rc = old_log_lay(fd, dir, s->old_log, e);
+		rc = old_log_archive(fd, dir, s->old_log, e);
 		if (rc == 0)
 			(void)unlinkat(fd, "raft.key", 0);
 	} else if (faccessat(fd, NEW_LOG, F_OK, 0) == 0) { /* otherwise it is already in place */
-		rc = old_log_lay(fd, dir, s->old_log, e);
+		rc = old_log_archive(fd, dir, s->old_log, e);
 		if (rc == 0)
 			rc = log_move(fd, dir, NEW_LOG, "raft", e);
 	}

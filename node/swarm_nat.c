@@ -19,7 +19,7 @@
 
 /* Paths between sites rarely carry jumbo frames, even if both uplinks do. */
 #define INTERNET_MTU 1500u
-#define MTU_LOOKS 4 /* polls of the host's addresses per poll of the uplink's MTU */
+#define MTU_POLLS 4 /* polls of the host's addresses per poll of the uplink's MTU */
 
 static unsigned interface_mtu(const char *address)
 {
@@ -141,7 +141,7 @@ bool swarm_tunnel_follow(struct swarm *s, bool now)
 
 	kind_settle(s);
 	changed = source_follow(s);
-	if (changed || now || ++s->mtu_looks % MTU_LOOKS == 0)
+	if (changed || now || ++s->mtu_polls % MTU_POLLS == 0)
 		changed |= mtu_follow(s);
 	return changed;
 }

@@ -15,14 +15,14 @@
 #include "model/swarm/trust.h"
 #include "node/swarm_impl.h"
 
-static void target_add(struct swarm_state *asker, const char *node, const char *address)
+static void target_add(struct swarm_state *client, const char *node, const char *address)
 {
 	if (!address)
 		return;
-	LIST_EACH (m, &asker->managers)
+	LIST_EACH (m, &client->managers)
 		if (strcmp(m->addr, address) == 0)
 			return;
-	*LIST_ADD(&asker->managers) =
+	*LIST_ADD(&client->managers) =
 		(struct session_manager){.node = xstrdup(node), .addr = xstrdup(address)};
 }
 
@@ -35,39 +35,39 @@ int swarm_preflight_prepare(struct swarm_preflight *p, const struct store *store
 	table_copy(&generation_table, &p->generation, &store_cluster(store)->generation);
 	inventory_take(store, &p->inventory);
 	LIST_EACH (m, &self->managers)
-		target_add(&p->asker, m->node, m->addr);
+		target_add(&p->client, m->node, m->addr);
 	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {
 		p->managers += n->manager != NULL;
 		/* Include managers dropped by an earlier recovery, which may be leading a rival. */
 		if (n->manager || n->status.state != NODE_READY)
-			target_add(&p->asker, n->o.id,
+			target_add(&p->client, n->o.id,
 				   n->manager ? n->manager->addr : n->call_addr);
 	}
-	p->asker.node = xstrdup(self->node);
+	p->client.node = xstrdup(self->node);
 	if (store_cluster(store)->root_key.n || trust_issuer_key(store_cluster(store))->n)
-		return swarm_identity_issue(&p->asker, store_cluster(store), now_ns, e);
-	p->asker.key = xstrdup(self->key);
-	p->asker.cert = xstrdup(self->cert);
-	p->asker.roots = xstrdup(self->roots);
+		return swarm_identity_issue(&p->client, store_cluster(store), now_ns, e);
+	p->client.key = xstrdup(self->key);
+	p->client.cert = xstrdup(self->cert);
+	p->client.roots = xstrdup(self->roots);
 	return 0;
 }
 
 void swarm_preflight_add_workers(struct swarm_preflight *p, const struct store *store)
 {
-	size_t most = p->asker.managers.n + LIMIT_CALLS;
+	size_t most = p->client.managers.n + LIMIT_CALLS;
 	const struct node *n;
 	struct store_walk w;
 
 	store_walk_kind(&w, store, KIND_NODE);
-	while (p->asker.managers.n < most && (n = store_walk_next(&w))) {
+	while (p->client.managers.n < most && (n = store_walk_next(&w))) {
 		auto_free char *address = swarm_call_address(n);
 
 		if (!n->manager && n->status.state == NODE_READY)
-			target_add(&p->asker, n->o.id, address);
+			target_add(&p->client, n->o.id, address);
 	}
 }
 
-static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
+static void card_record(struct swarm_preflight *p, const struct survey_response *a)
 {
 	const struct call_card *card = a->card;
 	enum generation_order order = generation_compare(&p->generation, &card->generation);
@@ -78,7 +78,7 @@ static void card_take(struct swarm_preflight *p, const struct survey_answer *a)
 		p->report->compared = xstrdup(card->leader);
 		inventory_compare(&p->inventory, card->inventory, p->report);
 	}
-	p->original = p->original || (card->manages && strcmp(a->node, p->asker.node) == 0);
+	p->original = p->original || (card->manages && strcmp(a->node, p->client.node) == 0);
 	if (order == GENERATION_OLDER || order == GENERATION_RIVAL)
 		return;
 	p->removed = p->removed || a->removed;
@@ -97,13 +97,13 @@ static void hub_closed(void *arg)
 	p->done(p);
 }
 
-static void surveyed(void *arg, const struct survey_answer *v, size_t n)
+static void surveyed(void *arg, const struct survey_response *v, size_t n)
 {
 	struct swarm_preflight *p = arg;
 
 	for (size_t i = 0; i < n; i++) {
 		if (v[i].card)
-			card_take(p, &v[i]);
+			card_record(p, &v[i]);
 		else
 			p->removed = p->removed || v[i].removed;
 		if (v[i].card || v[i].refused)
@@ -121,8 +121,8 @@ static void surveyed(void *arg, const struct survey_answer *v, size_t n)
 void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_preflight *p))
 {
 	struct survey survey = {.swarm = p->swarm,
-				.managers = p->asker.managers.v,
-				.n = p->asker.managers.n,
+				.managers = p->client.managers.v,
+				.n = p->client.managers.n,
 				.wants_inventory = true,
 				.done = surveyed,
 				.arg = p};
@@ -130,7 +130,7 @@ void swarm_preflight_run(struct swarm_preflight *p, void (*done)(struct swarm_pr
 
 	p->done = done;
 	p->hub = survey.hub = stream_hub_new(p->swarm->config.loop, &(struct stream_hub_conf){0});
-	if (p->asker.key && swarm_state_identity(&p->asker, &identity, NULL) == 0) {
+	if (p->client.key && swarm_state_identity(&p->client, &identity, NULL) == 0) {
 		stream_hub_set_identity(p->hub, identity);
 		tls_identity_unref(identity);
 	}
@@ -176,7 +176,7 @@ void swarm_preflight_number(struct swarm_preflight *p, bool take_over)
 
 void swarm_preflight_done(struct swarm_preflight *p)
 {
-	swarm_state_done(&p->asker);
+	swarm_state_done(&p->client);
 	table_done(&generation_table, &p->generation);
 	table_done(&inventory_table, &p->inventory);
 	strs_done(&p->running);

@@ -8,7 +8,7 @@
 
 #include "node/swarm_impl.h"
 
-#define READY_LOOK_MS 20
+#define READY_POLL_MS 20
 #define SETTLE_WAIT_MS 1000 /* after this, init succeeds anyway */
 #define READY_WAIT_MS 20000 /* the same as Docker's timeout */
 
@@ -28,17 +28,17 @@ static void ready_end(struct swarm *s, int status, const struct err *e)
 {
 	s->ready_by_ms = 0;
 	world_timer_stop(&s->world, &s->ready);
-	swarm_answer(s, status, e);
+	swarm_complete(s, status, e);
 }
 
-static void ready_look(struct world_timer *t)
+static void ready_poll(struct world_timer *t)
 {
 	struct swarm *s = container_of(t, struct swarm, ready);
 	struct err e = ERR_INIT;
 	int rc = 0;
 
 	if (!is_ready(s) && world_mono_ms(&s->world) < s->ready_by_ms) {
-		world_timer_start(&s->world, &s->ready, s->ready_settles ? 1 : READY_LOOK_MS);
+		world_timer_start(&s->world, &s->ready, s->ready_settles ? 1 : READY_POLL_MS);
 		return;
 	}
 	if (!is_ready(s) && !s->ready_settles)
@@ -51,10 +51,10 @@ static void ready_look(struct world_timer *t)
 
 void swarm_ready_await(struct swarm *s, bool settles)
 {
-	s->ready.fire = ready_look;
+	s->ready.fire = ready_poll;
 	s->ready_settles = settles;
 	s->ready_by_ms = world_mono_ms(&s->world) + (settles ? SETTLE_WAIT_MS : READY_WAIT_MS);
-	ready_look(&s->ready);
+	ready_poll(&s->ready);
 }
 
 void swarm_ready_cancel(struct swarm *s)

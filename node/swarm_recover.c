@@ -18,7 +18,7 @@ struct recovering {
 	struct swarm *swarm;
 	bool dry_run, force;
 	bool init;         /* requested as `swarm init --force-new-cluster` */
-	bool beside;       /* becomes a separate swarm, because the original is running */
+	bool separate;     /* becomes a separate swarm, because the original is running */
 	bool last_is_open; /* the last log entry is not known to be committed */
 	int64_t now_ns;
 	struct ancestor base;
@@ -121,7 +121,7 @@ static void again_failed(struct swarm *s)
 	if (s->closed)
 		swarm_closed(s);
 	else
-		swarm_role_change(s); /* retries until it succeeds */
+		swarm_restart(s); /* retries until it succeeds */
 }
 
 /* Handles a failed recovery by restarting the node in its previous role. */
@@ -166,7 +166,7 @@ static void recover_final_read(struct world_work *work)
 	struct recovering *r = container_of(work, struct recovering, work);
 	struct swarm_founding f = {.index = r->found.last + 1,
 				   .term = r->found.last_term + 1,
-				   .beside = r->beside,
+				   .separate = r->separate,
 				   .base = r->base,
 				   .preflight = &r->preflight};
 
@@ -177,7 +177,8 @@ static void recover_final_read(struct world_work *work)
 		recover_undone(r);
 		return;
 	}
-	r->state.old_log = swarm_log_old(world_wall_ns(&r->swarm->world), &r->report.generation);
+	r->state.old_log =
+		swarm_log_archive_name(world_wall_ns(&r->swarm->world), &r->report.generation);
 	r->report.log_kept = xasprintf("%s/%s", r->swarm->dir, r->state.old_log);
 	r->report.auto_lock = store_cluster(r->store)->unlock_key.n > 0;
 	f.base.node = r->report.node;
@@ -223,8 +224,8 @@ static int may_recover(struct recovering *r, struct err *e)
 	 * Docker users test a backup this way. A new cluster ID keeps it from disturbing the
 	 * original.
 	 */
-	r->beside = rc < 0 && r->init && r->report.copy;
-	if (rc < 0 && !r->beside)
+	r->separate = rc < 0 && r->init && r->report.copy;
+	if (rc < 0 && !r->separate)
 		return rc;
 	*e = ERR_INIT;
 	if ((!swarm_is_steady(s) && !swarm_is_stuck(s)) || s->state.role != ROLE_MANAGER ||
@@ -258,8 +259,8 @@ static void preflight_done(struct swarm_preflight *p)
 	const struct swarm *s = r->swarm;
 
 	live_describe(r);
-	r->report.copy =
-		!r->force && (s->copied || s->displaced || s->refused.code == SESSION_DUPLICATE);
+	r->report.copy = !r->force && (s->dir_is_clone || s->dir_maybe_clone ||
+				       s->refused.code == SESSION_DUPLICATE);
 	swarm_preflight_number(p, r->force);
 	recover_decide(r);
 }
@@ -336,7 +337,7 @@ static int addresses_set(struct swarm_state *state, const struct swarm_recover *
 		rc = swarm_listen_address(r->listen_addr, &state->listen_addr, e);
 	}
 	if (rc == 0)
-		swarm_given_renew(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
+		swarm_given_update(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
 	if (rc < 0 || !r->data_path_addr || !*r->data_path_addr)
 		return rc;
 	rc = swarm_address(r->data_path_addr, "--data-path-addr", NULL, &given, e);
@@ -465,7 +466,8 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 	return flag;
 }
 
-void swarm_init_again(struct swarm *s, const struct swarm_init *r, swarm_done done, void *done_arg)
+void swarm_force_new_cluster(struct swarm *s, const struct swarm_init *r, swarm_done done,
+			     void *done_arg)
 {
 	struct swarm_recover request = {.listen_addr = r->listen_addr,
 					.advertise_addr = r->advertise_addr,

@@ -23,7 +23,7 @@ bool swarm_refusal_is_removal(const char *node, const struct err *why)
  * A manager that rejects this node's certificate sends no card, so its generation is unknown. After
  * a recovery it may belong to the swarm that was replaced, unless this node lists it as a manager.
  */
-bool swarm_removal_is_binding(const struct swarm *s, const struct survey_answer *a)
+bool swarm_removal_is_binding(const struct swarm *s, const struct survey_response *a)
 {
 	const struct generation *own = swarm_generation(s);
 
@@ -54,14 +54,14 @@ void swarm_removed(struct swarm *s)
 		log_error("cannot record that this node was removed: %s", e.msg);
 	worker_drop_tasks(s->worker);
 	if (was_manager)
-		swarm_role_change(s);
+		swarm_restart(s);
 }
 
 /*
  * Returns true if `theirs` was recovered on a node that is no longer a manager. Workers are not
  * told about removals, but can tell from a manager list that is newer than the recovered state.
  */
-static bool founder_is_gone(const struct swarm *s, const struct generation *theirs)
+static bool founder_lost_role(const struct swarm *s, const struct generation *theirs)
 {
 	const struct ancestor *base = generation_ancestor(theirs, swarm_generation(s));
 
@@ -80,7 +80,7 @@ static bool founder_is_gone(const struct swarm *s, const struct generation *thei
 
 int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct err *e)
 {
-	if (!founder_is_gone(s, theirs))
+	if (!founder_lost_role(s, theirs))
 		return 0;
 	(void)err_set(e, -ESTALE,
 		      "ignoring a second swarm that was recovered on node %.32s, which is no "

@@ -95,14 +95,15 @@ static void restore_decide(struct swarm_preflight *p)
 		strs_add(&r->report.rejecting,
 			 n && n->description.hostname ? n->description.hostname : id);
 	}
-	swarm_preflight_number(p, !r->what.beside);
+	swarm_preflight_number(p, !r->what.separate);
 	if (restore_check(r, &r->err) < 0 || r->dry_run) {
 		restoring_end(r);
 		if (s->ended) /* the daemon shut down meanwhile */
 			swarm_closed(s);
 		return;
 	}
-	r->what.state.old_log = swarm_log_old(world_wall_ns(&s->world), &r->report.generation);
+	r->what.state.old_log =
+		swarm_log_archive_name(world_wall_ns(&s->world), &r->report.generation);
 	swarm_wrap_set(&s->state.wrap, &store_cluster(r->what.store)->unlock_key);
 	s->phase = SWARM_STARTING;
 	s->changing = true;
@@ -140,7 +141,7 @@ void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recover
 				.what = {.store = request->state,
 					 .index = 1,
 					 .term = 1,
-					 .beside = !request->take_over,
+					 .separate = !request->take_over,
 					 .preflight = &r->preflight},
 				.dry_run = request->dry_run,
 				.preflight = {.swarm = arg, .report = &r->report},

@@ -45,7 +45,7 @@ static void raft_id_mismatch_fire(struct world_timer *t)
 			     "the other managers have a different Raft ID for it");
 }
 
-void swarm_role_wanted(struct swarm *s, enum node_role role, uint64_t raft_id)
+void swarm_role_reported(struct swarm *s, enum node_role role, uint64_t raft_id)
 {
 	raft_id_check(s, role, raft_id);
 	if (s->phase != SWARM_ACTIVE || s->new_key.len > 0)
@@ -71,31 +71,31 @@ void swarm_role_suspected(struct swarm *s, const char *why)
 
 void swarm_role_connected(struct swarm *s)
 {
-	if (s->phase == SWARM_ACTIVE && (s->role_suspect.code || s->copy))
+	if (s->phase == SWARM_ACTIVE && (s->role_suspect.code || s->log_is_aside))
 		swarm_cert_request(s);
 }
 
 /* ---- The leader's response ---- */
 
-static void copy_forget(struct swarm *s)
+static void aside_delete(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	if (!s->copy)
+	if (!s->log_is_aside)
 		return;
 	if (swarm_state_log_forget(s->dir, &e) < 0) {
 		log_error("cannot remove the Raft log that this node had as a manager: %s", e.msg);
 		return; /* retried with the next session */
 	}
-	s->copy = false;
+	s->log_is_aside = false;
 }
 
-bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
+bool swarm_role_certified(struct swarm *s, enum node_role role, uint64_t raft_id)
 {
 	bool another =
 		role != s->state.role || (role == ROLE_MANAGER && raft_id != s->state.raft_id);
 
-	copy_forget(s); /* it was set aside before this request */
+	aside_delete(s); /* it was set aside before this request */
 	if (s->role_suspect.code && !another)
 		log_info("the leader confirmed that this node is still a manager");
 	s->role_suspect = ERR_INIT;
@@ -104,7 +104,7 @@ bool swarm_role_answered(struct swarm *s, enum node_role role, uint64_t raft_id)
 
 /* ---- Changing the role ---- */
 
-int swarm_role_settle(struct swarm *s, struct err *e)
+int swarm_role_log_reconcile(struct swarm *s, struct err *e)
 {
 	struct swarm_state *state = &s->state;
 	uint64_t member = state->role == ROLE_MANAGER ? state->raft_id : 0;
@@ -113,7 +113,7 @@ int swarm_role_settle(struct swarm *s, struct err *e)
 
 	if (!member || (state->log_id && state->log_id != member))
 		rc = swarm_state_log_aside(s->dir, e);
-	s->copy = swarm_state_log_is_aside(s->dir);
+	s->log_is_aside = swarm_state_log_is_aside(s->dir);
 	if (rc < 0 || state->log_id == member)
 		return rc;
 	state->log_id = member;
@@ -122,12 +122,12 @@ int swarm_role_settle(struct swarm *s, struct err *e)
 	return 0;
 }
 
-void swarm_role_leave_log(struct swarm *s)
+void swarm_role_log_retire(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
 	/* Save the role first, or the next start could vote as a manager with an empty log. */
-	if (swarm_cert_keep(s, &e) < 0 || swarm_role_settle(s, &e) < 0)
+	if (swarm_cert_save(s, &e) < 0 || swarm_role_log_reconcile(s, &e) < 0)
 		log_error("cannot set aside the Raft log that this node had as a manager: %s",
 			  e.msg);
 }
@@ -186,7 +186,7 @@ static void change_fire(struct world_timer *t)
 	}
 }
 
-void swarm_role_change(struct swarm *s)
+void swarm_restart(struct swarm *s)
 {
 	world_timer_start(&s->world, &s->change, 0);
 }

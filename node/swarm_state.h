@@ -90,6 +90,6 @@ int swarm_log_prepare(const char *dir, char **ret, struct err *e);
  */
 int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e);
 /* Returns a name for archiving a log, from the time and the number of `g`. The caller frees it. */
-char *swarm_log_old(int64_t now_ns, const struct generation *g);
+char *swarm_log_archive_name(int64_t now_ns, const struct generation *g);
 /* Builds the TLS identity for cluster streams from the PEM texts. The caller unrefs *ret. */
 int swarm_state_identity(const struct swarm_state *s, struct tls_identity **ret, struct err *e);

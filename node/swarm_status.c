@@ -20,7 +20,8 @@ static const char *manager_trouble(const struct swarm *s)
 {
 	if (manager_duplicate_trouble(s->manager))
 		return manager_duplicate_trouble(s->manager);
-	if (s->copied && swarm_is_sole_manager(s) && store_count(swarm_store(s), KIND_NODE) > 1)
+	if (s->dir_is_clone && swarm_is_sole_manager(s) &&
+	    store_count(swarm_store(s), KIND_NODE) > 1)
 		return "this manager runs from a copy of its directory, so it does not contact the "
 		       "other nodes. If the original is permanently gone and they do not reconnect "
 		       "on their own, run `shoal swarm recover --force`";
@@ -48,8 +49,8 @@ static const char *trouble_of(struct swarm *s)
 		return s->lock.trouble.msg;
 	if (s->role_suspect.code)
 		return s->role_suspect.msg;
-	if (s->untimely.code && s->refused.code != -EACCES)
-		return s->untimely.msg;
+	if (s->cert_invalid.code && s->refused.code != -EACCES)
+		return s->cert_invalid.msg;
 	if (!s->manager && s->refused.code)
 		return s->refused.msg;
 	if (s->disk && raft_disk_room(s->disk, &s->stuck) < 0)

@@ -13,7 +13,7 @@
 
 struct query {
 	struct surveying *survey;
-	struct survey_answer *answer;
+	struct survey_response *response;
 	struct stream *stream; /* NULL once it is closed */
 };
 
@@ -21,7 +21,7 @@ struct surveying {
 	struct survey what;
 	char *self;
 	struct query *queries;
-	struct survey_answer *answers;
+	struct survey_response *responses;
 	size_t n, open;
 	struct world_timer deadline;
 };
@@ -29,12 +29,12 @@ struct surveying {
 static void survey_end(struct surveying *v)
 {
 	world_timer_stop(&v->what.swarm->world, &v->deadline);
-	v->what.done(v->what.arg, v->answers, v->n);
+	v->what.done(v->what.arg, v->responses, v->n);
 	for (size_t i = 0; i < v->n; i++) {
-		free(v->answers[i].node);
-		table_free(&call_card_table, v->answers[i].card);
+		free(v->responses[i].node);
+		table_free(&call_card_table, v->responses[i].card);
 	}
-	free(v->answers);
+	free(v->responses);
 	free(v->queries);
 	free(v->self);
 	free(v);
@@ -54,7 +54,7 @@ static void query_open(struct stream *stream, void *data)
 
 static void query_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
-	struct survey_answer *a = ((struct query *)data)->answer;
+	struct survey_response *a = ((struct query *)data)->response;
 	struct call_card card = {0};
 
 	stream_close(stream, 0, NULL);
@@ -73,9 +73,9 @@ static void query_closed(struct stream *stream, const struct err *why, void *dat
 
 	(void)stream;
 	q->stream = NULL;
-	q->answer->refused = why->code == -ECONNREFUSED;
-	q->answer->removed = q->answer->removed || swarm_refusal_is_removal(v->self, why);
-	q->answer->rejected = why->code == -EKEYREJECTED && !q->answer->removed;
+	q->response->refused = why->code == -ECONNREFUSED;
+	q->response->removed = q->response->removed || swarm_refusal_is_removal(v->self, why);
+	q->response->rejected = why->code == -EKEYREJECTED && !q->response->removed;
 	if (--v->open == 0)
 		survey_end(v);
 }
@@ -99,7 +99,8 @@ static bool is_this_host(const struct surveying *v, const struct session_manager
 	bool advertised = strcmp(m->addr, str_or_empty(s->state.advertise_addr)) == 0;
 
 	return strcmp(m->node, v->self) == 0 &&
-	       ((advertised && !s->copied && !s->displaced) || swarm_address_is_here(ip));
+	       ((advertised && !s->dir_is_clone && !s->dir_maybe_clone) ||
+		swarm_address_is_here(ip));
 }
 
 static void query_start(struct surveying *v, const struct session_manager *m)
@@ -110,8 +111,8 @@ static void query_start(struct surveying *v, const struct session_manager *m)
 	struct query *q = &v->queries[v->n];
 
 	q->survey = v;
-	q->answer = &v->answers[v->n++];
-	q->answer->node = xstrdup(m->node);
+	q->response = &v->responses[v->n++];
+	q->response->node = xstrdup(m->node);
 	if (stream_connect(v->what.hub, &target, &ops, q, &q->stream, NULL) == 0)
 		v->open++;
 	else
@@ -125,7 +126,7 @@ void swarm_survey(const struct survey *what)
 	v->what = *what;
 	v->self = xstrdup(str_or_empty(what->swarm->state.node));
 	v->queries = xcalloc(what->n, sizeof *v->queries);
-	v->answers = xcalloc(what->n, sizeof *v->answers);
+	v->responses = xcalloc(what->n, sizeof *v->responses);
 	v->deadline.fire = deadline_fire;
 	for (size_t i = 0; i < what->n; i++) {
 		const struct session_manager *m = &what->managers[i];

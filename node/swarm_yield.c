@@ -82,7 +82,7 @@ static void yielding_restart(struct yielding *y)
 	if (s->closed)
 		swarm_closed(s);
 	else
-		swarm_role_change(s);
+		swarm_restart(s);
 }
 
 static void second_read_done(struct world_work *work)

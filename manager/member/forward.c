@@ -17,7 +17,7 @@
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* pending requests per follower */
 
-enum forward_frame { FORWARD_REQUEST = 1, FORWARD_ANSWER = 2 }; /* see also enum forward_note */
+enum forward_frame { FORWARD_REQUEST = 1, FORWARD_RESPONSE = 2 }; /* see also enum forward_note */
 
 struct forward_request {
 	uint64_t id;
@@ -38,22 +38,22 @@ static const struct field forward_request_fields[] = {
 #undef T
 static TABLE_DEFINE(forward_request, forward_request_fields, TABLE_REST(forward_request));
 
-struct forward_answer {
+struct forward_response {
 	uint64_t id;
 	int32_t status; /* 0 or a negative Linux errno */
 	char *message;
 	struct control_answer answer;
 	struct table_rest *rest;
 };
-#define T struct forward_answer
-static const struct field forward_answer_fields[] = {
+#define T struct forward_response
+static const struct field forward_response_fields[] = {
 	FIELD_U64(T, 1, id, NULL, 0),
 	FIELD_I32(T, 2, status, NULL, 0),
 	FIELD_STR(T, 3, message, NULL, 0),
 	FIELD_OBJ(T, 4, answer, NULL, 0, control_answer),
 };
 #undef T
-static TABLE_DEFINE(forward_answer, forward_answer_fields, TABLE_REST(forward_answer));
+static TABLE_DEFINE(forward_response, forward_response_fields, TABLE_REST(forward_response));
 
 /* A request that we have sent to the leader. */
 struct forward_out {
@@ -160,7 +160,7 @@ static void leader_open(struct stream *s, void *data)
 
 static void leader_recv(struct stream *s, const struct frame_view *v, void *data)
 {
-	struct forward_answer answer = {0};
+	struct forward_response answer = {0};
 	struct forward *f = data;
 	struct forward_out *out;
 	struct err e = ERR_INIT;
@@ -169,8 +169,8 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 		f->config.noted(f->config.arg, true, v);
 		return;
 	}
-	if (v->type != FORWARD_ANSWER ||
-	    tlv_read(&forward_answer_table, v->payload, v->len, &answer, &e) < 0) {
+	if (v->type != FORWARD_RESPONSE ||
+	    tlv_read(&forward_response_table, v->payload, v->len, &answer, &e) < 0) {
 		stream_close(s, -EPROTO, "malformed response");
 		return;
 	}
@@ -183,7 +183,7 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 			out->done(out->arg, answer.status, &answer.answer, &e);
 		free(out);
 	}
-	table_done(&forward_answer_table, &answer);
+	table_done(&forward_response_table, &answer);
 }
 
 static void leader_lost(const struct err *why, bool was_open, uint32_t wait_ms, void *data)
@@ -347,10 +347,10 @@ const char *forward_sender(const struct forward_in *in)
 	return in->peer->node;
 }
 
-void forward_answer(struct forward_in *in, int status, const struct control_answer *answer,
-		    const struct err *e)
+void forward_respond(struct forward_in *in, int status, const struct control_answer *answer,
+		     const struct err *e)
 {
-	struct forward_answer message = {.id = in->message.id, .status = status};
+	struct forward_response message = {.id = in->message.id, .status = status};
 	struct forward_peer *p = in->peer;
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
@@ -358,8 +358,8 @@ void forward_answer(struct forward_in *in, int status, const struct control_answ
 		message.message = (char *)(uintptr_t)err_text(e);
 	if (status == 0 && answer)
 		message.answer = *answer;
-	if (p->stream && (tlv_write(&forward_answer_table, &message, &bytes) < 0 ||
-			  stream_send_copy(p->stream, FORWARD_ANSWER, bytes.p, bytes.len) < 0))
+	if (p->stream && (tlv_write(&forward_response_table, &message, &bytes) < 0 ||
+			  stream_send_copy(p->stream, FORWARD_RESPONSE, bytes.p, bytes.len) < 0))
 		stream_close(p->stream, -ENOBUFS,
 			     "the requesting manager is reading its responses too slowly");
 	table_done(&forward_request_table, &in->message);

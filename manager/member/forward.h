@@ -25,7 +25,7 @@ struct forward_config {
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
 	void (*open)(void *arg); /* the stream to the leader has opened */
 	/*
-	 * Handles a follower's request. Call forward_answer() exactly once, now or later; `r` is
+	 * Handles a follower's request. Call forward_respond() exactly once, now or later; `r` is
 	 * valid until then.
 	 */
 	void (*serve)(void *arg, struct forward_in *in, const struct control_request *r);
@@ -71,5 +71,5 @@ void forward_accept(struct forward *f, struct stream *s);
 /* Returns the ID of the node that sent the request. */
 const char *forward_sender(const struct forward_in *in);
 /* Sends the response to a follower's request and frees `in`. */
-void forward_answer(struct forward_in *in, int status, const struct control_answer *answer,
-		    const struct err *e);
+void forward_respond(struct forward_in *in, int status, const struct control_answer *answer,
+		     const struct err *e);

@@ -12,7 +12,7 @@
 #include "manager/member/manager_impl.h"
 #include "manager/store/store_index.h"
 
-#define LOOK_MS 5000
+#define CHECK_MS 5000
 #define ABSENT_NS (30 * NS_PER_SEC) /* counted from when the node joined */
 
 static bool absent_is_member(struct manager *m, const char *node)
@@ -33,21 +33,21 @@ static bool has_left(const struct node *n)
 }
 
 /* A node that has ever opened a session, or is in the Raft configuration, may still return. */
-static bool never_came(struct manager *m, const struct node *n, int64_t now)
+static bool never_started(struct manager *m, const struct node *n, int64_t now)
 {
 	return n->manager && !n->description.engine.version && now - n->o.created > ABSENT_NS &&
 	       !absent_is_member(m, n->o.id);
 }
 
-static bool absent_is_gone(struct manager *m, const struct node *n, int64_t now)
+static bool is_absent(struct manager *m, const struct node *n, int64_t now)
 {
 	return n->spec.role == ROLE_MANAGER && strcmp(n->o.id, m->node) != 0 &&
 	       manager_reachability(m, n->o.id) != REACHABILITY_REACHABLE &&
-	       (has_left(n) || never_came(m, n, now));
+	       (has_left(n) || never_started(m, n, now));
 }
 
-static void given_up(void *arg, int status, const struct control_answer *answer,
-		     const struct err *e)
+static void absent_demoted(void *arg, int status, const struct control_answer *answer,
+			   const struct err *e)
 {
 	struct manager *m = arg;
 
@@ -57,7 +57,7 @@ static void given_up(void *arg, int status, const struct control_answer *answer,
 		log_debug("cannot demote an absent manager: %s", err_text(e));
 }
 
-static void look_fire(struct world_timer *t)
+static void absent_fire(struct world_timer *t)
 {
 	struct manager *m = container_of(t, struct manager, absent);
 	struct control_request r = {.op = CONTROL_NODE_LEAVE};
@@ -67,26 +67,26 @@ static void look_fire(struct world_timer *t)
 
 	if (!replica_is_leading(m->replica) || m->closing)
 		return;
-	world_timer_start(m->config.world, t, LOOK_MS);
+	world_timer_start(m->config.world, t, CHECK_MS);
 	now = manager_now_ns(m);
 	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
 	while (!m->absent_call && (n = store_search_next(&w))) {
-		if (!absent_is_gone(m, n, now))
+		if (!is_absent(m, n, now))
 			continue;
 		log_warn("node %s is a manager but %s: demoting it to a worker and marking it "
 			 "down; remove it with `node rm`",
 			 n->o.id, has_left(n) ? "has left" : "never started after joining");
 		r.id = n->o.id;
-		m->absent_call = manager_control(m, &r, given_up, m);
+		m->absent_call = manager_control(m, &r, absent_demoted, m);
 		return;
 	}
 }
 
 void manager_absent_watch(struct manager *m, bool leading)
 {
-	m->absent.fire = look_fire;
+	m->absent.fire = absent_fire;
 	if (leading)
-		world_timer_start(m->config.world, &m->absent, LOOK_MS);
+		world_timer_start(m->config.world, &m->absent, CHECK_MS);
 	else
 		world_timer_stop(m->config.world, &m->absent);
 }

@@ -23,7 +23,7 @@
  */
 #define CONNECT_MS 3000
 #define LEADER_MS 3000    /* how long to wait for an election; longer than one takes */
-#define LEADER_LOOK_MS 20 /* polling interval during that wait */
+#define LEADER_POLL_MS 20 /* polling interval during that wait */
 #define YIELD_MS 50       /* delay between responding and transferring leadership */
 
 enum call_state {
@@ -54,7 +54,7 @@ struct manager_call {
 	bool reading;    /* a read barrier, which fails unless we catch up */
 	bool confirming; /* its response was lost, but the store may still show that it succeeded */
 	struct world_timer timer;
-	uint64_t late_ms; /* deadline for a leader to be elected */
+	uint64_t deadline_ms; /* deadline for a leader to be elected */
 	struct manager_call *prev, *next;
 };
 
@@ -108,7 +108,7 @@ static void manager_call_free(struct manager_call *c)
 	free(c);
 }
 
-static void call_answer(struct manager_call *c, int status, const struct err *e)
+static void call_complete(struct manager_call *c, int status, const struct err *e)
 {
 	control_done done = c->done;
 
@@ -119,7 +119,7 @@ static void call_answer(struct manager_call *c, int status, const struct err *e)
 
 static void call_end(struct manager_call *c, int status, const struct err *e)
 {
-	call_answer(c, status, e);
+	call_complete(c, status, e);
 	if (c->entering)
 		c->ended = true;
 	else
@@ -130,7 +130,7 @@ static void call_end(struct manager_call *c, int status, const struct err *e)
 static struct manager_call *call_entered(struct manager_call *c, int rc, const struct err *e)
 {
 	if (rc < 0) {
-		call_answer(c, rc, e);
+		call_complete(c, rc, e);
 		c->ended = true;
 	}
 	c->entering = false;
@@ -163,11 +163,11 @@ static void call_written(struct replica_op *op, int status, uint64_t version, co
  * instead. The client must retry elsewhere, because the new leader's response would not reach this
  * node.
  */
-static int call_is_about_me(struct manager *m, const struct control_request *r, struct err *e)
+static int leader_removal_check(struct manager *m, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
 
-	if (r->op != CONTROL_NODE_REMOVE || !r->force || !r->id || !manager_has_heir(m) ||
+	if (r->op != CONTROL_NODE_REMOVE || !r->force || !r->id || !manager_has_other_voter(m) ||
 	    store_resolve(manager_store(m), KIND_NODE, r->id, &o, NULL) < 0 ||
 	    strcmp(o->id, m->node) != 0)
 		return 0;
@@ -247,7 +247,7 @@ static int call_yield(struct manager_call *c, const struct control_request *r, s
 	if (rc < 0 && r->op == CONTROL_NODE_LEAVE)
 		return e->code = -EPERM;
 	if (rc < 0 || !n || strcmp(n->o.id, m->node) != 0 || r->op != CONTROL_NODE_UPDATE ||
-	    !manager_has_heir(m))
+	    !manager_has_other_voter(m))
 		return rc;
 	str_set(&c->answer.id, n->o.id);
 	c->state = CALL_YIELD;
@@ -325,7 +325,7 @@ static int unconfirmed(struct err *e)
 		       "check whether it took effect before trying again");
 }
 
-static void catch_up_late(struct world_timer *t)
+static void catch_up_timeout(struct world_timer *t)
 {
 	struct manager_call *c = container_of(t, struct manager_call, timer);
 	struct err e = ERR_INIT;
@@ -344,11 +344,11 @@ static void call_catch_up(struct manager_call *c, uint64_t timeout_ms)
 {
 	c->state = CALL_CATCHUP;
 	c->manager->calls_behind++;
-	c->timer.fire = catch_up_late;
+	c->timer.fire = catch_up_timeout;
 	world_timer_start(c->manager->config.world, &c->timer, timeout_ms);
 }
 
-static int stops(struct err *e)
+static int shutting_down(struct err *e)
 {
 	return err_set(e, -EAGAIN,
 		       "this manager is shutting down: nothing was done; use another manager, or "
@@ -359,7 +359,7 @@ static int stops(struct err *e)
 static void manager_call_stop(struct manager_call *c)
 {
 	struct err e = ERR_INIT;
-	int rc = c->state != CALL_CATCHUP || c->reading ? stops(&e) : 0;
+	int rc = c->state != CALL_CATCHUP || c->reading ? shutting_down(&e) : 0;
 
 	if (c->confirming)
 		rc = unconfirmed(&e);
@@ -368,8 +368,8 @@ static void manager_call_stop(struct manager_call *c)
 
 static bool call_wait_again(struct manager_call *c);
 
-static void call_answered(void *arg, int status, const struct control_answer *answer,
-			  const struct err *e)
+static void call_responded(void *arg, int status, const struct control_answer *answer,
+			   const struct err *e)
 {
 	struct manager_call *c = arg;
 	struct err lost = ERR_INIT;
@@ -410,12 +410,12 @@ void manager_calls_applied(struct manager *m, uint64_t version)
 }
 
 /* Returns whether the request only updates the leader's memory and stores nothing. */
-static bool call_is_news(const struct control_request *r)
+static bool request_is_volatile(const struct control_request *r)
 {
 	return r->op == CONTROL_NODES_ALIVE || r->op == CONTROL_TASKS_MEASURED;
 }
 
-static int call_news(struct manager_call *c, const struct control_request *r, struct err *e)
+static int call_volatile(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	struct manager *m = c->manager;
 	struct autoscale_view view = {0};
@@ -433,7 +433,7 @@ static int call_news(struct manager_call *c, const struct control_request *r, st
 	return rc;
 }
 
-static void connect_late(struct world_timer *t);
+static void connect_timeout(struct world_timer *t);
 
 /* Makes the call wait for a connection and returns 0, or returns the error if it cannot wait. */
 static int call_wait(struct manager_call *c, const struct control_request *r, int rc, struct err *e)
@@ -441,7 +441,7 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 	struct manager *m = c->manager;
 
 	/* Fail immediately if there is no contact with a leader at all. */
-	if (rc != -EHOSTUNREACH || call_is_news(r) ||
+	if (rc != -EHOSTUNREACH || request_is_volatile(r) ||
 	    raft_node_is_leader(replica_raft(m->replica)) || manager_readable(m, NULL) < 0)
 		return rc;
 	if (m->calls_waiting >= LIMIT_PROPOSALS)
@@ -449,7 +449,7 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 			       "too many requests are waiting for the leader: try again");
 	c->state = CALL_CONNECT;
 	request_keep(c, r);
-	c->timer.fire = connect_late;
+	c->timer.fire = connect_timeout;
 	m->calls_waiting++;
 	world_timer_start(m->config.world, &c->timer, CONNECT_MS);
 	return 0;
@@ -508,13 +508,13 @@ static int call_route(struct manager_call *c, const struct control_request *r, s
 	int rc;
 
 	if (m->closing)
-		return stops(e);
+		return shutting_down(e);
 	if (raft_node_is_leader(replica_raft(m->replica))) {
 		if (c->reading)
 			return call_barrier(c, e);
 		rc = call_authorise(m, r, e);
 		if (rc == 0)
-			rc = call_is_about_me(m, r, e);
+			rc = leader_removal_check(m, r, e);
 		if (rc == 0)
 			rc = call_yield(c, r, e);
 		if (rc == 0)
@@ -523,7 +523,7 @@ static int call_route(struct manager_call *c, const struct control_request *r, s
 	}
 	/* A manager that has just joined may leave before it has received the state. */
 	rc = r->op == CONTROL_NODE_LEAVE ? 0 : manager_readable(m, e);
-	return rc == 0 ? forward_send(m->forward, r, call_answered, c, &c->sent_id, e) : rc;
+	return rc == 0 ? forward_send(m->forward, r, call_responded, c, &c->sent_id, e) : rc;
 }
 
 /*
@@ -549,7 +549,7 @@ static void call_retry(struct manager_call *c, bool last)
 	(void)call_entered(c, rc, &e);
 }
 
-static void connect_late(struct world_timer *t)
+static void connect_timeout(struct world_timer *t)
 {
 	call_retry(container_of(t, struct manager_call, timer), true);
 }
@@ -570,9 +570,10 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (call_is_news(r) && raft_node_is_leader(replica_raft(m->replica)) && !m->closing) {
-		rc = call_news(c, r, &e);
-		call_answer(c, rc, &e);
+	if (request_is_volatile(r) && raft_node_is_leader(replica_raft(m->replica)) &&
+	    !m->closing) {
+		rc = call_volatile(c, r, &e);
+		call_complete(c, rc, &e);
 		c->ended = true;
 		return call_entered(c, 0, NULL);
 	}
@@ -602,16 +603,16 @@ static bool call_leader_await(struct manager_call *c, int *ret, struct err *e)
 	struct manager *m = c->manager;
 
 	/* During shutdown, the parts that manager_readable() uses may already be closed. */
-	*ret = m->closing ? stops(e) : manager_readable(m, e);
+	*ret = m->closing ? shutting_down(e) : manager_readable(m, e);
 	/* The deadline is needed because catching up can take long even when there is a leader. */
-	if (*ret != -EHOSTUNREACH || world_mono_ms(m->config.world) >= c->late_ms ||
+	if (*ret != -EHOSTUNREACH || world_mono_ms(m->config.world) >= c->deadline_ms ||
 	    raft_node_silence_ms(replica_raft(m->replica)) >= LEADER_MS)
 		return false;
-	world_timer_start(m->config.world, &c->timer, LEADER_LOOK_MS);
+	world_timer_start(m->config.world, &c->timer, LEADER_POLL_MS);
 	return true;
 }
 
-static void leader_look(struct world_timer *t)
+static void leader_poll(struct world_timer *t)
 {
 	struct manager_call *c = container_of(t, struct manager_call, timer);
 	struct err e = ERR_INIT;
@@ -628,10 +629,10 @@ struct manager_call *manager_await(struct manager *m, control_done done, void *a
 	int rc;
 
 	c->state = CALL_LEADER;
-	c->late_ms = world_mono_ms(m->config.world) + LEADER_MS;
-	c->timer.fire = leader_look;
+	c->deadline_ms = world_mono_ms(m->config.world) + LEADER_MS;
+	c->timer.fire = leader_poll;
 	if (!call_leader_await(c, &rc, &e)) {
-		call_answer(c, rc, &e);
+		call_complete(c, rc, &e);
 		c->ended = true;
 	}
 	return call_entered(c, 0, NULL);
@@ -667,7 +668,7 @@ void manager_cancel(struct manager_call *c)
 
 static void served(void *arg, int status, const struct control_answer *answer, const struct err *e)
 {
-	forward_answer(arg, status, answer, e);
+	forward_respond(arg, status, answer, e);
 }
 
 /* Returns whether the request is a client's write from a manager too old to name its caller. */
@@ -689,8 +690,8 @@ void manager_serve(struct manager *m, struct forward_in *in, const struct contro
 
 	if (!raft_node_is_leader(replica_raft(m->replica))) {
 		/* Never forward again: two managers that each think the other leads would loop. */
-		forward_answer(in, err_set(&e, -EHOSTUNREACH, "this manager is not the leader"),
-			       NULL, &e);
+		forward_respond(in, err_set(&e, -EHOSTUNREACH, "this manager is not the leader"),
+				NULL, &e);
 		return;
 	}
 	if (caller_is_missing(m, unknown.node, r))

@@ -35,15 +35,15 @@ struct manager {
 	struct world_timer stopping;     /* ends the wait for a leadership transfer at shutdown */
 	struct world_timer yielding;     /* transfers leadership so that this node can be removed */
 	struct manager_leaving *leaving;
-	bool among_others;              /* other managers existed when it was asked to leave */
-	struct world_timer telling;     /* sends rollback marks periodically */
-	unsigned mute;                  /* consecutive checks that found no leader */
-	uint64_t counted_ms;            /* when the rollback counter was last incremented */
-	uint64_t outdated;              /* nonce of the last old copy that was logged */
-	char apart[ID_CLUSTER_LEN + 1]; /* a manager whose clock differs from ours, or empty */
-	uint64_t apart_ms;              /* when that was last observed */
-	char apart_why[ERR_MSG_MAX];    /* the warning about it */
-	struct world_timer reviewing;   /* rechecks streams once the state is current */
+	bool among_others;                  /* other managers existed when it was asked to leave */
+	struct world_timer periodic;        /* sends rollback marks periodically */
+	unsigned leaderless_checks;         /* consecutive checks that found no leader */
+	uint64_t counted_ms;                /* when the rollback counter was last incremented */
+	uint64_t outdated;                  /* nonce of the last old copy that was logged */
+	char skew_node[ID_CLUSTER_LEN + 1]; /* a manager whose clock differs from ours, or empty */
+	uint64_t skew_seen_ms;              /* when that was last observed */
+	char skew_warning[ERR_MSG_MAX];     /* the warning about it */
+	struct world_timer reviewing;       /* rechecks streams once the state is current */
 	bool unreviewed; /* a role or manager address has changed since the last review */
 	struct world_timer suspecting; /* reports `suspicion` from outside Raft's callbacks */
 	const char *suspicion;         /* why this node may no longer be a manager, or NULL */
@@ -103,13 +103,14 @@ void manager_calls_retry(struct manager *m);
 void manager_calls_fail(struct manager *m);
 /* Rollback mark callbacks for raft_link_config (manager_rollback.c). `arg` is the manager. */
 bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *ret);
-int manager_stands(void *arg, const char *node, const struct rollback_mark *other, struct err *e);
+int manager_rollback_check(void *arg, const char *node, const struct rollback_mark *other,
+			   struct err *e);
 void manager_outdated(void *arg, const struct err *why);
-void manager_telling_start(struct manager *m);
-/* Logs why there is no leader, if that persists (manager_why.c). Called every 10 s. */
-void manager_why_say(struct manager *m);
+void manager_periodic_start(struct manager *m);
+/* Logs why there is no leader, if that persists (manager_leaderless.c). Called every 10 s. */
+void manager_leaderless_log(struct manager *m);
 /* Returns whether there is another voter that could become the leader. */
-bool manager_has_heir(struct manager *m);
+bool manager_has_other_voter(struct manager *m);
 /*
  * Gives up this node's manager role with the request `r`, transferring leadership first if
  * necessary (manager_leave.c). `done` is always called; see manager_leave() for the results. A

@@ -47,21 +47,21 @@ static void leave_again(struct manager_leaving *l)
 }
 
 /* Returns whether the error is transient. */
-static bool may_pass(int status)
+static bool is_transient(int status)
 {
 	return status == -EAGAIN || status == -EBUSY || status == -EHOSTUNREACH ||
 	       status == -EINPROGRESS || status == -ESTALE;
 }
 
-static void leave_answered(void *arg, int status, const struct control_answer *answer,
-			   const struct err *e)
+static void leave_responded(void *arg, int status, const struct control_answer *answer,
+			    const struct err *e)
 {
 	struct manager_leaving *l = arg;
 	bool demoted = l->request->op != CONTROL_NODE_LEAVE;
 
 	(void)answer;
 	l->call = NULL;
-	if ((demoted && (status == 0 || !may_pass(status))) || status == -EPERM) {
+	if ((demoted && (status == 0 || !is_transient(status))) || status == -EPERM) {
 		leave_end(l, status, e);
 		return;
 	}
@@ -78,7 +78,7 @@ static void leave_request(struct manager_leaving *l)
 	const struct node *n = store_node(manager_store(l->manager), l->manager->node);
 
 	l->request->version = n ? n->o.version.index : 0;
-	l->call = manager_control(l->manager, l->request, leave_answered, l);
+	l->call = manager_control(l->manager, l->request, leave_responded, l);
 }
 
 /* Returns whether there is no other voter, and no connected manager that could become one. */
@@ -89,7 +89,7 @@ static bool leave_is_last(struct manager *m)
 	struct store_walk w;
 
 	/* without state, another manager must have admitted it */
-	if (!store_cluster(s) || manager_has_heir(m))
+	if (!store_cluster(s) || manager_has_other_voter(m))
 		return false;
 	store_walk_kind(&w, s, KIND_NODE);
 	while ((n = store_walk_next(&w)))
@@ -112,7 +112,7 @@ static bool is_needed(struct manager *m)
 	return false;
 }
 
-void manager_leave_asked(struct manager *m)
+void manager_leave_prepare(struct manager *m)
 {
 	m->among_others = !leave_is_last(m);
 }
@@ -196,7 +196,7 @@ void manager_leave(struct manager *m, control_done done, void *arg)
 }
 
 /* A demotion restarts the manager, possibly before the response arrives, so check the store. */
-static bool is_carried_out(const struct manager_leaving *l)
+static bool is_applied(const struct manager_leaving *l)
 {
 	const struct node *n = store_node(manager_store(l->manager), l->manager->node);
 
@@ -212,7 +212,7 @@ void manager_leaving_end(struct manager *m)
 
 	if (!l)
 		return;
-	if (!is_carried_out(l))
+	if (!is_applied(l))
 		rc = l->call ? err_set(&e, -EINPROGRESS,
 				       "the manager shut down before the change was confirmed: its "
 				       "outcome is unknown; check whether it took effect before "

@@ -99,7 +99,7 @@ static int older_refuse(const struct stream_peer *peer, struct err *e)
 		       text);
 }
 
-int manager_excuse(struct manager *m, const struct stream_peer *peer, struct err *e)
+int manager_expired_peer_check(struct manager *m, const struct stream_peer *peer, struct err *e)
 {
 	const struct store *store = replica_store(m->replica);
 	const struct cluster *cluster = store_cluster(store);

@@ -14,9 +14,9 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 
-#define TELL_MS 10000 /* send interval; clocks can be changed at any time */
-#define CLOCK_APART_NS (60 * NS_PER_SEC)
-#define APART_MS (3 * TELL_MS) /* a skew warning expires after this long */
+#define PERIOD_MS 10000 /* send interval; clocks can be changed at any time */
+#define SKEW_MAX_NS (60 * NS_PER_SEC)
+#define SKEW_EXPIRY_MS (3 * PERIOD_MS) /* a skew warning expires after this long */
 
 bool manager_rollback_mark(void *arg, const char *node, struct rollback_mark *ret)
 {
@@ -49,45 +49,46 @@ static int rollback_mark_log_check(struct manager *m, const char *node,
 		       node, other->last_index, had);
 }
 
-static bool is_apart(const struct manager *m)
+static bool is_skewed(const struct manager *m)
 {
-	return m->apart[0] && world_mono_ms(m->config.world) - m->apart_ms < APART_MS;
+	return m->skew_node[0] && world_mono_ms(m->config.world) - m->skew_seen_ms < SKEW_EXPIRY_MS;
 }
 
 /* Logs clock skew once when it appears, and once when it ends. */
 static void clock_compare(struct manager *m, const char *node, int64_t wall_ns)
 {
-	int64_t apart_ns = world_wall_ns(m->config.world) - wall_ns;
-	bool told = strcmp(m->apart, node) == 0;
+	int64_t skew_ns = world_wall_ns(m->config.world) - wall_ns;
+	bool logged = strcmp(m->skew_node, node) == 0;
 	char by[DURATION_TEXT_MAX];
 
-	if (apart_ns > -CLOCK_APART_NS && apart_ns < CLOCK_APART_NS) {
-		if (!told)
+	if (skew_ns > -SKEW_MAX_NS && skew_ns < SKEW_MAX_NS) {
+		if (!logged)
 			return;
 		log_info("the clocks of this manager and of %s agree again", node);
-		m->apart[0] = '\0';
+		m->skew_node[0] = '\0';
 		return;
 	}
-	if (!told && is_apart(m))
+	if (!logged && is_skewed(m))
 		return;
-	duration_format((apart_ns < 0 ? -apart_ns : apart_ns) / NS_PER_SEC * NS_PER_SEC, by);
-	(void)snprintf(m->apart_why, sizeof m->apart_why,
+	duration_format((skew_ns < 0 ? -skew_ns : skew_ns) / NS_PER_SEC * NS_PER_SEC, by);
+	(void)snprintf(m->skew_warning, sizeof m->skew_warning,
 		       "the clock of this manager is %s %s that of manager %s: certificates may be "
 		       "rejected and schedules may run late; correct the clock that is wrong",
-		       by, apart_ns > 0 ? "ahead of" : "behind", node);
-	m->apart_ms = world_mono_ms(m->config.world);
-	if (told)
+		       by, skew_ns > 0 ? "ahead of" : "behind", node);
+	m->skew_seen_ms = world_mono_ms(m->config.world);
+	if (logged)
 		return;
-	log_warn("%s", m->apart_why);
-	(void)snprintf(m->apart, sizeof m->apart, "%s", node);
+	log_warn("%s", m->skew_warning);
+	(void)snprintf(m->skew_node, sizeof m->skew_node, "%s", node);
 }
 
 const char *manager_clock_trouble(const struct manager *m)
 {
-	return is_apart(m) ? m->apart_why : NULL;
+	return is_skewed(m) ? m->skew_warning : NULL;
 }
 
-int manager_stands(void *arg, const char *node, const struct rollback_mark *other, struct err *e)
+int manager_rollback_check(void *arg, const char *node, const struct rollback_mark *other,
+			   struct err *e)
 {
 	struct manager *m = arg;
 	int rc;
@@ -115,15 +116,15 @@ void manager_outdated(void *arg, const struct err *why)
 		m->config.outdated(m->config.arg, why);
 }
 
-static void telling_fire(struct world_timer *t)
+static void periodic_fire(struct world_timer *t)
 {
-	struct manager *m = container_of(t, struct manager, telling);
+	struct manager *m = container_of(t, struct manager, periodic);
 	uint64_t now = world_mono_ms(m->config.world);
 
 	if (m->closing)
 		return;
-	manager_why_say(m);
-	world_timer_start(m->config.world, t, TELL_MS);
+	manager_leaderless_log(m);
+	world_timer_start(m->config.world, t, PERIOD_MS);
 	if (!m->config.rollback_marks)
 		return;
 	if (now - m->counted_ms >= ROLLBACK_MARK_EVERY_MS) {
@@ -133,9 +134,9 @@ static void telling_fire(struct world_timer *t)
 	raft_link_notify(m->link);
 }
 
-void manager_telling_start(struct manager *m)
+void manager_periodic_start(struct manager *m)
 {
-	m->telling.fire = telling_fire;
+	m->periodic.fire = periodic_fire;
 	m->counted_ms = world_mono_ms(m->config.world);
-	world_timer_start(m->config.world, &m->telling, TELL_MS);
+	world_timer_start(m->config.world, &m->periodic, PERIOD_MS);
 }

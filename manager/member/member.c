@@ -65,7 +65,7 @@ enum node_reachability manager_reachability(struct manager *m, const char *node)
 	return REACHABILITY_UNREACHABLE;
 }
 
-bool manager_has_heir(struct manager *m)
+bool manager_has_other_voter(struct manager *m)
 {
 	const struct raft_member *v;
 	size_t n = raft_node_members(replica_raft(m->replica), &v);

@@ -70,13 +70,13 @@ struct manager_config {
  * Call as soon as this node is asked to leave, and call manager_leave() when it is ready. If it has
  * become the last manager in between and other nodes still need it, manager_leave() refuses.
  */
-void manager_leave_asked(struct manager *m);
+void manager_leave_prepare(struct manager *m);
 /*
  * Transfers leadership and has the other managers remove this one from the Raft configuration.
  * `done` is always called, with one of:
  * - 0: it was removed, or it is the last manager.
  * - -ETIMEDOUT or -EPERM: the other managers could not commit the change.
- * - -EBUSY: it must stay; see manager_leave_asked().
+ * - -EBUSY: it must stay; see manager_leave_prepare().
  */
 void manager_leave(struct manager *m, control_done done, void *arg);
 /*
@@ -84,7 +84,7 @@ void manager_leave(struct manager *m, control_done done, void *arg);
  * holds the certificate error. Returns 0 if the peer is a known member; otherwise that error, or
  * -EACCES if the node was removed or the certificate was superseded.
  */
-int manager_excuse(struct manager *m, const struct stream_peer *peer, struct err *e);
+int manager_expired_peer_check(struct manager *m, const struct stream_peer *peer, struct err *e);
 
 /* Requests */
 

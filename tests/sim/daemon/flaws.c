@@ -97,7 +97,7 @@ void __wrap_swarm_role_suspected(struct swarm *s, const char *why)
 	s->state.role = ROLE_WORKER;
 	s->state.raft_id = 0;
 	(void)swarm_state_update(s->dir, &s->state, NULL);
-	swarm_role_change(s);
+	swarm_restart(s);
 }
 
 void __real_manager_leave(struct manager *m, control_done done, void *arg);
@@ -165,7 +165,7 @@ int __wrap_swarm_yield(struct swarm *s, const struct call_card *card, struct err
 	      generation_is_from_copy(&card->generation, swarm_generation(s))))
 		return __real_swarm_yield(s, card, e);
 	swarm_generation_follow(s, card);
-	swarm_role_change(s);
+	swarm_restart(s);
 	return err_set(e, -ESTALE, "this manager yields");
 }
 

@@ -51,10 +51,10 @@ static void after_a_recovery_only_its_managers_can_report_a_removal(void **state
 
 	s->state.managers.v = &manager;
 	s->state.managers.n = 1;
-	assert_true(swarm_removal_is_binding(s, &(struct survey_answer){.node = old}));
+	assert_true(swarm_removal_is_binding(s, &(struct survey_response){.node = old}));
 	s->state.generation.number = 1;
-	assert_true(swarm_removal_is_binding(s, &(struct survey_answer){.node = known}));
-	assert_false(swarm_removal_is_binding(s, &(struct survey_answer){.node = old}));
+	assert_true(swarm_removal_is_binding(s, &(struct survey_response){.node = known}));
+	assert_false(swarm_removal_is_binding(s, &(struct survey_response){.node = old}));
 }
 
 int main(void)

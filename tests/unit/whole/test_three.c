@@ -325,14 +325,14 @@ static void test_last_one_stays(void **state)
 
 	(void)state;
 	(void)rig_worker(r, 2);
-	manager_leave_asked(h->manager);
+	manager_leave_prepare(h->manager);
 	leave(r, other);
 	manager_leave(h->manager, asked_done, &a);
 	RIG_UNTIL(r, a.done);
 	assert_int_equal(a.status, -EBUSY);
 	assert_int_equal(create_anyhow(h, "after", 0).status, 0);
 	a = (struct asked){0};
-	manager_leave_asked(h->manager); /* this request is made as the last manager */
+	manager_leave_prepare(h->manager); /* this request is made as the last manager */
 	manager_leave(h->manager, asked_done, &a);
 	RIG_UNTIL(r, a.done);
 	assert_ok(a.status, &a.e);

@@ -34,7 +34,7 @@ static uint64_t id_of(const struct buf *facts)
 }
 
 /* Properties that the host lacks are skipped. */
-struct stream_machine swarm_machine_read(const char *dir)
+struct stream_machine swarm_host_id_read(const char *dir)
 {
 	auto_buf host = BUF_INIT(ID_BYTES_MAX), boot = BUF_INIT(ID_BYTES_MAX);
 	struct statx st = {0};
@@ -60,36 +60,36 @@ static void host_store(struct swarm *s, uint64_t host)
 		log_error("cannot save this node's host ID: %s", e.msg);
 }
 
-void swarm_machine_identify(struct swarm *s)
+void swarm_clone_detect(struct swarm *s)
 {
-	s->machine = swarm_machine_read(s->dir);
+	s->machine = swarm_host_id_read(s->dir);
 	/* Older releases stored no host ID, so only a missing address can reveal a copy. */
 	if (!s->state.host && !s->damage.code) {
-		s->displaced = !s->done && !swarm_address_is_here(s->state.data_addr);
+		s->dir_maybe_clone = !s->done && !swarm_address_is_here(s->state.data_addr);
 		host_store(s, s->machine.host);
 	}
-	s->copied = s->state.host && s->state.host != s->machine.host;
+	s->dir_is_clone = s->state.host && s->state.host != s->machine.host;
 }
 
-void swarm_machine_accepted(struct swarm *s)
+void swarm_clone_accepted(struct swarm *s)
 {
-	s->displaced = false;
-	if (!s->copied)
+	s->dir_maybe_clone = false;
+	if (!s->dir_is_clone)
 		return;
 	log_info("%s was copied or moved; the swarm has accepted this host as node %s", s->dir,
 		 s->state.node);
-	s->copied = false;
+	s->dir_is_clone = false;
 	host_store(s, s->machine.host);
 }
 
 /* ---- Held managers ---- */
 
-bool swarm_machine_holds(const struct swarm *s)
+bool swarm_clone_is_held(const struct swarm *s)
 {
-	return s->copied && s->state.role == ROLE_MANAGER && s->state.managers.n > 1;
+	return s->dir_is_clone && s->state.role == ROLE_MANAGER && s->state.managers.n > 1;
 }
 
-static bool quorum_needs_copies(const struct swarm *s, const struct survey_answer *v, size_t n)
+static bool quorum_needs_copies(const struct swarm *s, const struct survey_response *v, size_t n)
 {
 	size_t unheld = 0;
 
@@ -110,18 +110,18 @@ static bool quorum_needs_copies(const struct swarm *s, const struct survey_answe
 	return unheld <= s->state.managers.n / 2;
 }
 
-static void hold_surveyed(void *arg, const struct survey_answer *v, size_t n)
+static void hold_surveyed(void *arg, const struct survey_response *v, size_t n)
 {
 	struct swarm *s = arg;
 
-	if (!swarm_is_steady(s) || !swarm_machine_holds(s))
+	if (!swarm_is_steady(s) || !swarm_clone_is_held(s))
 		return;
 	if (!quorum_needs_copies(s, v, n)) {
 		world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
 		return;
 	}
-	swarm_machine_accepted(s);
-	swarm_role_change(s);
+	swarm_clone_accepted(s);
+	swarm_restart(s);
 }
 
 static void hold_fire(struct world_timer *t)
@@ -136,9 +136,9 @@ static void hold_fire(struct world_timer *t)
 				      .arg = s});
 }
 
-int swarm_machine_hold(struct swarm *s, struct err *e)
+int swarm_clone_hold(struct swarm *s, struct err *e)
 {
-	if (!swarm_machine_holds(s))
+	if (!swarm_clone_is_held(s))
 		return 0;
 	s->hold.fire = hold_fire;
 	world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);

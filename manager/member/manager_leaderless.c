@@ -14,7 +14,7 @@
 #include "manager/raft/raft_link.h"
 
 #define REASONS_MAX 2 /* more would not fit in an error message */
-#define SAY_EVERY 6   /* repeat the warning once in this many checks */
+#define WARN_EVERY 6  /* repeat the warning once in this many checks */
 
 static const char *name_of(struct manager *m, const char *node)
 {
@@ -65,15 +65,15 @@ int manager_readable(struct manager *m, struct err *e)
 }
 
 /* An ordinary election is not worth a warning, so log only after two failed checks in a row. */
-void manager_why_say(struct manager *m)
+void manager_leaderless_log(struct manager *m)
 {
 	struct err e = ERR_INIT;
 
 	if (manager_readable(m, &e) == 0) {
-		if (m->mute > 1)
+		if (m->leaderless_checks > 1)
 			log_info("this manager has a leader again");
-		m->mute = 0;
-	} else if (m->mute++ % SAY_EVERY == 1) {
+		m->leaderless_checks = 0;
+	} else if (m->leaderless_checks++ % WARN_EVERY == 1) {
 		log_warn("%s", e.msg);
 	}
 }
