@@ -1,7 +1,7 @@
 /*
  * Parsing of query parameters and matching of filters. See query.h.
  *
- * Regular expressions come from clients, so pattern_fits() limits their time and memory.
+ * Regular expressions come from clients, so pattern_matches() limits their time and memory.
  */
 #include "api/query.h"
 
@@ -218,7 +218,7 @@ static bool value_prefix(const char *wanted, const char *value)
 
 static bool value_name(const char *wanted, const char *value)
 {
-	return value_equal(wanted, value) || pattern_fits(wanted, value);
+	return value_equal(wanted, value) || pattern_matches(wanted, value);
 }
 
 static bool match_any(const struct filters *f, const char *key, const char *value,

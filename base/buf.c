@@ -64,7 +64,7 @@ static void buf_grow(struct buf *b, size_t cap)
 }
 
 /* Returns whether `n` more bytes fit without growing the buffer, which is the common case. */
-static bool buf_has_room(const struct buf *b, size_t n)
+static bool buf_has_space(const struct buf *b, size_t n)
 {
 	return !b->failed && b->len < b->cap && n < b->cap - b->len && b->len + n <= b->max;
 }
@@ -90,7 +90,7 @@ int buf_add(struct buf *b, const void *p, size_t n)
 {
 	char *to;
 
-	if (!buf_has_room(b, n) && buf_reserve(b, n) < 0)
+	if (!buf_has_space(b, n) && buf_reserve(b, n) < 0)
 		return -EMSGSIZE;
 	to = b->p + b->len;
 	b->len += n;
@@ -113,7 +113,7 @@ int buf_adds(struct buf *b, const char *s)
 
 int buf_addc(struct buf *b, char c)
 {
-	if (!buf_has_room(b, 1) && buf_reserve(b, 1) < 0)
+	if (!buf_has_space(b, 1) && buf_reserve(b, 1) < 0)
 		return -EMSGSIZE;
 	b->p[b->len++] = c;
 	b->p[b->len] = '\0';

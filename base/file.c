@@ -25,11 +25,11 @@
 int file_read_fd(int fd, struct buf *ret)
 {
 	for (;;) {
-		size_t room = ret->max - ret->len;
+		size_t space = ret->max - ret->len;
 		ssize_t n;
 		char probe;
 
-		if (room == 0) { /* the buffer is full, so only EOF may follow */
+		if (space == 0) { /* the buffer is full, so only EOF may follow */
 			n = read(fd, &probe, 1);
 			if (n == 0)
 				return 0;
@@ -37,9 +37,9 @@ int file_read_fd(int fd, struct buf *ret)
 				return -EMSGSIZE;
 		} else {
 			if (ret->cap - ret->len <= FILE_READ_LEAST &&
-			    buf_reserve(ret, MIN_OF(room, (size_t)FILE_READ_FIRST)) < 0)
+			    buf_reserve(ret, MIN_OF(space, (size_t)FILE_READ_FIRST)) < 0)
 				return -EMSGSIZE;
-			n = read(fd, ret->p + ret->len, MIN_OF(room, ret->cap - ret->len - 1));
+			n = read(fd, ret->p + ret->len, MIN_OF(space, ret->cap - ret->len - 1));
 		}
 		if (n < 0 && errno == EINTR)
 			continue;
@@ -81,23 +81,23 @@ int file_write_fd(int fd, const void *p, size_t n)
 	return 0;
 }
 
-int file_room(int fd, uint64_t n)
+int file_check_space(int fd, uint64_t n)
 {
 	struct statvfs disk;
-	uint64_t spares;
+	uint64_t reserve;
 
 	if (fstatvfs(fd, &disk) < 0)
 		return -errno;
-	spares = MIN_OF((uint64_t)disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART,
-			(uint64_t)LIMIT_BULK_SPARES);
-	if (spares && (uint64_t)disk.f_bavail * disk.f_frsize < spares + n)
+	reserve = MIN_OF((uint64_t)disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART,
+			 (uint64_t)LIMIT_BULK_SPARES);
+	if (reserve && (uint64_t)disk.f_bavail * disk.f_frsize < reserve + n)
 		return -ENOSPC;
 	return 0;
 }
 
 int file_write_bulk(int fd, const void *p, size_t n)
 {
-	int rc = file_room(fd, n);
+	int rc = file_check_space(fd, n);
 
 	return rc < 0 ? rc : file_write_fd(fd, p, n);
 }
@@ -179,7 +179,7 @@ int file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode
 	return file_replace(dirfd, path, p, n, mode, true);
 }
 
-int file_write_passing(int dirfd, const char *path, const void *p, size_t n, mode_t mode)
+int file_write_unsynced(int dirfd, const char *path, const void *p, size_t n, mode_t mode)
 {
 	return file_replace(dirfd, path, p, n, mode, false);
 }
@@ -224,7 +224,7 @@ struct removal {
 
 static int dir_empty(struct removal *r, int fd, int depth);
 
-static int dir_remove_folder(struct removal *r, int dirfd, const char *name, int depth)
+static int dir_remove_subdir(struct removal *r, int dirfd, const char *name, int depth)
 {
 	char moved[32];
 	struct stat st;
@@ -259,7 +259,7 @@ static int dir_remove_one(struct removal *r, int dirfd, const char *name, int de
 		return 0;
 	if (errno != EISDIR && errno != EPERM)
 		return -errno;
-	rc = dir_remove_folder(r, dirfd, name, depth);
+	rc = dir_remove_subdir(r, dirfd, name, depth);
 	return rc == -ENOENT ? 0 : rc;
 }
 
@@ -315,7 +315,7 @@ int dir_remove(int dirfd, const char *path, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot remove %s", path) : 0;
 }
 
-#define LOCK_LOOK_MS 20
+#define LOCK_POLL_MS 20
 
 int file_wait_lock(int fd, unsigned ms)
 {
@@ -324,7 +324,7 @@ int file_wait_lock(int fd, unsigned ms)
 	while (flock(fd, LOCK_EX | LOCK_NB) < 0) {
 		if (errno != EWOULDBLOCK || clock_mono_ms() >= end)
 			return -errno;
-		(void)poll(NULL, 0, LOCK_LOOK_MS);
+		(void)poll(NULL, 0, LOCK_POLL_MS);
 	}
 	return 0;
 }

@@ -27,7 +27,7 @@ int file_write_bulk(int fd, const void *p, size_t n);
 /*
  * Performs only the free-space check of file_write_bulk(), for callers that write by other means.
  */
-int file_room(int fd, uint64_t n);
+int file_check_space(int fd, uint64_t n);
 /*
  * Like file_write_bulk(), but writes blocks of zeros as holes. `fd` must be at the end of the file.
  */
@@ -39,7 +39,7 @@ int file_write_sparse(int fd, const void *p, size_t n);
  */
 int file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
 /* Like file_write_atomic() without syncing, for files that need not survive a power failure. */
-int file_write_passing(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
+int file_write_unsynced(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
 /* Creates a directory and its parents. Existing directories keep their mode. */
 int dir_make(const char *path, mode_t mode, struct err *e);
 /*

@@ -98,7 +98,7 @@ static bool log_write(enum log_level level, const char *text)
 }
 
 /* Reports how many lines were dropped. Returns false if the log is still not writable. */
-static bool log_say_lost(void)
+static bool log_report_lost(void)
 {
 	unsigned long lost = atomic_exchange(&log_lost, 0);
 	char text[128];
@@ -126,6 +126,6 @@ void log_line(enum log_level level, const char *fmt, ...)
 	va_end(args);
 	if (n < 0)
 		return;
-	if (!log_say_lost() || !log_write(level, text))
+	if (!log_report_lost() || !log_write(level, text))
 		log_lost++;
 }

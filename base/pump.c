@@ -24,25 +24,25 @@ enum pump_side { PUMP_CLIENT, PUMP_PROGRAM };
 #define PUMP_KEY_LISTENER UINT32_MAX
 #define PUMP_KEY_END (UINT32_MAX - 1)
 
-struct pumped {
+struct connection {
 	int fd[2];     /* indexed by side; the client's is -1 in a free slot */
 	bool ended[2]; /* nothing more is read from this side */
 	bool greeted;  /* the greeting has been sent upstream */
 	struct pump_greeting greeting;
-	struct pumped *next_free;
+	struct connection *next_free;
 };
 
 struct pump {
 	struct pump_config config;
 	int poll;
-	bool knocked; /* the listener's backlog may hold connections */
+	bool backlog; /* the listener's backlog may hold connections */
 	bool ending;
-	struct pumped *v, *free;
+	struct connection *v, *free;
 	size_t touched, open; /* slots of `v` ever used, and in use now */
 };
 
 /* EPOLL_CTL_MOD re-arms the edge, so a socket that is still ready is reported again. */
-static int pumped_watch(const struct pump *p, const struct pumped *c, int side, int op)
+static int connection_watch(const struct pump *p, const struct connection *c, int side, int op)
 {
 	struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET,
 				    .data.u32 = (uint32_t)(2 * (c - p->v) + side)};
@@ -51,7 +51,7 @@ static int pumped_watch(const struct pump *p, const struct pumped *c, int side, 
 }
 
 /* pump_socket_tune() makes close() send a reset. Only a clean close undoes that. */
-static void pumped_close(struct pump *p, struct pumped *c, bool failed)
+static void connection_close(struct pump *p, struct connection *c, bool failed)
 {
 	const struct linger orderly = {0};
 
@@ -70,7 +70,7 @@ static void pumped_close(struct pump *p, struct pumped *c, bool failed)
  * Returns false if an error on `side` is fatal for the connection. EPIPE is not: that side has
  * closed cleanly and accepts no more data, but what it sent must still be delivered.
  */
-static bool pumped_bears(struct pumped *c, int side, int error)
+static bool connection_survives(struct connection *c, int side, int error)
 {
 	if (error == EPIPE)
 		c->ended[!side] = true;
@@ -78,7 +78,7 @@ static bool pumped_bears(struct pumped *c, int side, int error)
 }
 
 /* Forwards one direction. Data stays in the kernel until it is sent. Returns false on failure. */
-static bool pumped_pass(const struct pump *p, struct pumped *c, int from)
+static bool connection_forward(const struct pump *p, struct connection *c, int from)
 {
 	static uint8_t piece[PUMP_PIECE];
 
@@ -96,15 +96,15 @@ static bool pumped_pass(const struct pump *p, struct pumped *c, int from)
 		}
 		n = send(c->fd[!from], piece, (size_t)n, MSG_NOSIGNAL);
 		if (n < 0)
-			return pumped_bears(c, !from, errno);
+			return connection_survives(c, !from, errno);
 		if (recv(c->fd[from], piece, (size_t)n, MSG_TRUNC) != n)
 			return false;
 	}
-	return pumped_watch(p, c, from, EPOLL_CTL_MOD) == 0;
+	return connection_watch(p, c, from, EPOLL_CTL_MOD) == 0;
 }
 
 /* Sends the greeting and forwards both directions. Returns false on failure. */
-static bool pumped_move(const struct pump *p, struct pumped *c)
+static bool connection_transfer(const struct pump *p, struct connection *c)
 {
 	if (!c->greeted) {
 		/*
@@ -118,24 +118,24 @@ static bool pumped_move(const struct pump *p, struct pumped *c)
 			return sent < 0 && errno == EAGAIN; /* not connected yet */
 		c->greeted = true;
 	}
-	return pumped_pass(p, c, PUMP_PROGRAM) && pumped_pass(p, c, PUMP_CLIENT);
+	return connection_forward(p, c, PUMP_PROGRAM) && connection_forward(p, c, PUMP_CLIENT);
 }
 
-static void pumped_event(struct pump *p, struct pumped *c, int side, uint32_t events)
+static void connection_event(struct pump *p, struct connection *c, int side, uint32_t events)
 {
 	int error = 0;
-	bool well;
+	bool ok;
 
 	if (c->fd[PUMP_CLIENT] < 0) /* closed earlier in this iteration */
 		return;
-	well = pumped_move(p, c);
+	ok = connection_transfer(p, c);
 	if (events & EPOLLERR)
 		(void)getsockopt(c->fd[side], SOL_SOCKET, SO_ERROR, &error,
 				 &(socklen_t){sizeof error});
-	if (!well || !pumped_bears(c, side, error))
-		pumped_close(p, c, true);
+	if (!ok || !connection_survives(c, side, error))
+		connection_close(p, c, true);
 	else if (c->ended[PUMP_PROGRAM] && (c->ended[PUMP_CLIENT] || p->ending))
-		pumped_close(p, c, false);
+		connection_close(p, c, false);
 }
 
 /*
@@ -154,26 +154,27 @@ static void pump_socket_tune(int fd)
 	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
-static bool pumped_dial(const struct pump *p, struct pumped *c, const struct sockaddr_storage *from)
+static bool connection_dial(const struct pump *p, struct connection *c,
+			    const struct sockaddr_storage *from)
 {
 	c->fd[PUMP_PROGRAM] = p->config.dial(p->config.arg, c->fd[PUMP_CLIENT], from, &c->greeting);
 	if (c->fd[PUMP_PROGRAM] < 0)
 		return false;
 	pump_socket_tune(c->fd[PUMP_PROGRAM]);
-	return pumped_watch(p, c, PUMP_CLIENT, EPOLL_CTL_ADD) == 0 &&
-	       pumped_watch(p, c, PUMP_PROGRAM, EPOLL_CTL_ADD) == 0;
+	return connection_watch(p, c, PUMP_CLIENT, EPOLL_CTL_ADD) == 0 &&
+	       connection_watch(p, c, PUMP_PROGRAM, EPOLL_CTL_ADD) == 0;
 }
 
 static int pump_listener_watch(const struct pump *p, int op)
 {
-	struct epoll_event knock = {.events = EPOLLIN | EPOLLET, .data.u32 = PUMP_KEY_LISTENER};
+	struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u32 = PUMP_KEY_LISTENER};
 
-	return epoll_ctl(p->poll, op, p->config.listener, &knock);
+	return epoll_ctl(p->poll, op, p->config.listener, &event);
 }
 
 static bool pump_may_accept(const struct pump *p)
 {
-	return p->knocked && !p->ending && p->open < p->config.most;
+	return p->backlog && !p->ending && p->open < p->config.max_connections;
 }
 
 static void pump_accept(struct pump *p)
@@ -181,18 +182,18 @@ static void pump_accept(struct pump *p)
 	struct sockaddr_storage from = {0};
 	int fd = accept4(p->config.listener, (struct sockaddr *)&from, &(socklen_t){sizeof from},
 			 SOCK_NONBLOCK | SOCK_CLOEXEC);
-	struct pumped *c;
+	struct connection *c;
 
 	if (fd < 0) {
-		p->knocked = errno == ECONNABORTED;
+		p->backlog = errno == ECONNABORTED;
 		return;
 	}
 	c = p->free ? p->free : &p->v[p->touched++];
 	p->free = c->next_free;
 	p->open++;
-	*c = (struct pumped){.fd = {fd, -1}};
-	if (!pumped_dial(p, c, &from))
-		pumped_close(p, c, true);
+	*c = (struct connection){.fd = {fd, -1}};
+	if (!connection_dial(p, c, &from))
+		connection_close(p, c, true);
 }
 
 void pump_end(struct pump *p)
@@ -200,7 +201,7 @@ void pump_end(struct pump *p)
 	p->ending = true;
 	(void)pump_listener_watch(p, EPOLL_CTL_DEL);
 	for (size_t i = 0; i < p->touched; i++)
-		pumped_event(p, &p->v[i], PUMP_PROGRAM, 0);
+		connection_event(p, &p->v[i], PUMP_PROGRAM, 0);
 }
 
 bool pump_turn(struct pump *p, int wait_ms)
@@ -214,11 +215,11 @@ bool pump_turn(struct pump *p, int wait_ms)
 		uint32_t key = events[i].data.u32;
 
 		if (key == PUMP_KEY_LISTENER)
-			p->knocked = true;
+			p->backlog = true;
 		else if (key == PUMP_KEY_END)
 			pump_end(p);
 		else
-			pumped_event(p, &p->v[key / 2], (int)(key % 2), events[i].events);
+			connection_event(p, &p->v[key / 2], (int)(key % 2), events[i].events);
 	}
 	/* Accept last, so that none of the events above applies to a reused slot. */
 	for (int i = 0; i < PUMP_EVENTS && pump_may_accept(p); i++)
@@ -239,7 +240,7 @@ int pump_new(const struct pump_config *config, struct pump **ret)
 		return -errno;
 	pump_socket_tune(config->listener); /* accepted sockets inherit these options */
 	made.poll = TAKE_FD(poll);
-	made.v = xcalloc(config->most, sizeof *made.v);
+	made.v = xcalloc(config->max_connections, sizeof *made.v);
 	*ret = xmemdup(&made, sizeof made);
 	return 0;
 }
@@ -250,7 +251,7 @@ void pump_free(struct pump *p)
 		return;
 	for (size_t i = 0; i < p->touched; i++)
 		if (p->v[i].fd[PUMP_CLIENT] >= 0)
-			pumped_close(p, &p->v[i], true);
+			connection_close(p, &p->v[i], true);
 	close(p->poll);
 	free(p->v);
 	free(p);

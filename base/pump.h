@@ -26,7 +26,7 @@ struct pump_greeting {
 struct pump_config {
 	int listener; /* non-blocking; borrowed until pump_free() */
 	int end;      /* pump_end() is called when this descriptor is readable; -1 for none */
-	size_t most;  /* maximum concurrent connections; others wait in the backlog */
+	size_t max_connections; /* maximum concurrent connections; others wait in the backlog */
 	/* 64 KiB chunks forwarded in one direction before yielding to other connections */
 	unsigned pieces;
 	/* Returns a non-blocking socket that is connecting upstream, or -1 to reset the client. */

@@ -292,7 +292,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
 	daemon_stop(d);
 }
 
-static void daemon_tell_reload(struct daemon *d)
+static void daemon_report_reload(struct daemon *d)
 {
 	struct engine_info info = {0};
 	struct engine_event ev = {
@@ -313,7 +313,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	struct daemon *d = s->data;
 	struct daemon_options o;
 	struct err e = ERR_INIT;
-	enum daemon_request ask;
+	enum daemon_request request;
 	enum log_level level;
 	int64_t cache_max;
 
@@ -321,7 +321,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	if (d->stopping || !d->engine)
 		return;
 	daemon_tls_reload(d->tls);
-	if (daemon_options_read(d->argc, d->argv, &o, &ask, &e) < 0) {
+	if (daemon_options_read(d->argc, d->argv, &o, &request, &e) < 0) {
 		log_error("cannot reload the configuration, keeping the current settings: %s",
 			  err_text(&e));
 		return;
@@ -335,7 +335,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 	table_done(&daemon_options_table, &o);
 	log_info("reloaded the settings of registries, image garbage collection, the log level and "
 		 "the build cache");
-	daemon_tell_reload(d);
+	daemon_report_reload(d);
 }
 
 static void watch_signals(struct daemon *d)

@@ -151,7 +151,7 @@ static int default_seccomp_read(const char *path, char **ret, struct err *e)
 	rc = file_read_at(AT_FDCWD, path, &text);
 	if (rc < 0)
 		return err_code(e, rc, "seccomp-profile: cannot read %s", path);
-	rc = encoding_settle(path, &text, e);
+	rc = encoding_to_utf8(path, &text, e);
 	if (rc == 0)
 		rc = seccomp_profile_read(buf_text(&text), text.len, &profile, e);
 	table_done(&seccomp_profile_table, &profile);

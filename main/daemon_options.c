@@ -220,7 +220,7 @@ static int options_read_keys(const char *path, json_t *root, struct daemon_optio
 	return rc;
 }
 
-static int options_read_file(const char *path, bool asked, struct daemon_options *ret,
+static int options_read_file(const char *path, bool is_explicit, struct daemon_options *ret,
 			     struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
@@ -228,11 +228,11 @@ static int options_read_file(const char *path, bool asked, struct daemon_options
 	json_t *root;
 	int rc = file_read_at(AT_FDCWD, path, &text);
 
-	if (rc == -ENOENT && !asked)
+	if (rc == -ENOENT && !is_explicit)
 		return 0;
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);
-	rc = encoding_settle(path, &text, e);
+	rc = encoding_to_utf8(path, &text, e);
 	if (rc < 0 || !buf_text(&text)[strspn(buf_text(&text), " \t\r\n")])
 		return rc;
 	root = json_loadb(text.p, text.len, JSON_REJECT_DUPLICATES, &where);
@@ -330,7 +330,8 @@ static void tls_hosts_complete(struct strs *hosts)
 
 /*
  * Turns the cgroup parent into an absolute path. A systemd slice "a-b.slice" is the cgroup
- * /a.slice/a-b.slice (systemd.slice(5)). Containers go into a child of it, as in cgroup_home().
+ * /a.slice/a-b.slice (systemd.slice(5)). Containers go into a child of it, as in
+ * cgroup_default_parent().
  */
 static int cgroup_parent_complete(char **parent, struct err *e)
 {
@@ -498,7 +499,7 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 	if (rc == 0) {
 		set_default(&ret->data_root, DAEMON_DATA_ROOT);
 		set_default(&ret->exec_root, DAEMON_EXEC_ROOT);
-		set_default(&ret->cgroup_parent, cgroup_home(CGROUP_ROOT));
+		set_default(&ret->cgroup_parent, cgroup_default_parent(CGROUP_ROOT));
 		set_default(&ret->log_level, ret->debug ? "debug" : "info");
 		if (!ret->pidfile)
 			ret->pidfile = xasprintf("%s/shoald.pid", ret->exec_root);

@@ -25,7 +25,7 @@
 
 #define HELP_MAX 16384
 
-static void on_loose(int why)
+static void on_lock_failed(int why)
 {
 	log_warn("cannot lock the memory for secrets and keys (%s), so it may be written to swap: "
 		 "raise RLIMIT_MEMLOCK (LimitMEMLOCK=infinity in a systemd unit) or grant "
@@ -33,7 +33,7 @@ static void on_loose(int why)
 		 strerror(-why));
 }
 
-static void settle_process(const struct daemon_options *o)
+static void process_configure(const struct daemon_options *o)
 {
 	struct sigaction ignore = {.sa_handler = SIG_IGN};
 	static const int ignored[] = {SIGPIPE, SIGHUP}; /* SIGHUP gets its handler later */
@@ -45,7 +45,7 @@ static void settle_process(const struct daemon_options *o)
 		(void)sigaction(ignored[i], &ignore, NULL);
 	umask(022);
 	self_files_raise();
-	secret_unlocked_report(on_loose);
+	secret_unlocked_report(on_lock_failed);
 	crypto_init();
 }
 
@@ -100,7 +100,7 @@ int main(int argc, char **argv)
 	auto_buf help = BUF_INIT(HELP_MAX);
 	struct err e = ERR_INIT;
 	const char *timers = getenv(TIMERS_VARIABLE);
-	enum daemon_request ask;
+	enum daemon_request request;
 	int rc;
 
 	open_standard_streams();
@@ -109,8 +109,8 @@ int main(int argc, char **argv)
 	heap_configure();
 	d.argc = argc;
 	d.argv = argv;
-	rc = daemon_options_read(argc, argv, &d.options, &ask, &e);
-	if (ask == DAEMON_CHECK) {
+	rc = daemon_options_read(argc, argv, &d.options, &request, &e);
+	if (request == DAEMON_CHECK) {
 		rc = daemon_check(&d.options, rc < 0 ? &e : NULL);
 		table_done(&daemon_options_table, &d.options);
 		return rc;
@@ -119,16 +119,16 @@ int main(int argc, char **argv)
 		(void)fprintf(stderr, "shoald: %s\n", err_text(&e));
 		return 1;
 	}
-	if (ask == DAEMON_RUN) {
-		settle_process(&d.options);
+	if (request == DAEMON_RUN) {
+		process_configure(&d.options);
 		if (timers && *timers)
 			log_warn("%s changes timers for tests (%s); unset it in production",
 				 TIMERS_VARIABLE, timers);
 		return shoald_run(&d);
 	}
-	if (ask == DAEMON_VERSION) {
+	if (request == DAEMON_VERSION) {
 		printf("shoald %s\n", SHOAL_VERSION);
-	} else if (ask == DAEMON_VALIDATE) {
+	} else if (request == DAEMON_VALIDATE) {
 		puts("configuration OK");
 	} else {
 		daemon_flags_help(&help);

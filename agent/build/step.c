@@ -46,7 +46,7 @@ static int step_execute(struct step *s, struct build_exit *ret, struct err *e)
 		rc = step_start_and_wait(s, ret, e);
 	shim_client_done(&s->shim); /* the shim kills a container that has not exited */
 	if (rc < 0 && rc != -ETIMEDOUT)
-		(void)shim_await_gone(s->dir, LIMIT_BUILD_SHIM_MS);
+		(void)shim_await_exit(s->dir, LIMIT_BUILD_SHIM_MS);
 	if (rc < 0)
 		(void)shim_lost_cleanup(s->dir, LIMIT_BUILD_SHIM_MS, NULL);
 	return rc;

@@ -21,7 +21,7 @@ static int steps_remove_leftover(const char *path, struct err *e)
 	auto_free char *config = xasprintf("%s/config.json", path);
 
 	if (access(config, F_OK) == 0) {
-		(void)shim_await_gone(path, LIMIT_BUILD_SHIM_MS);
+		(void)shim_await_exit(path, LIMIT_BUILD_SHIM_MS);
 		(void)shim_lost_cleanup(path, LIMIT_BUILD_SHIM_MS, NULL);
 	}
 	return unlink(path) == 0 ? 0 : step_dir_remove(path, e);

@@ -82,7 +82,7 @@ static bool disk_is_out_of_inodes(int fd)
 static void step_check_disk(struct step_wait *w)
 {
 	w->check_ms = clock_mono_ms() + DISK_CHECK_MS;
-	if (file_room(w->disk, 0) == -ENOSPC || disk_is_out_of_inodes(w->disk))
+	if (file_check_space(w->disk, 0) == -ENOSPC || disk_is_out_of_inodes(w->disk))
 		step_kill_for(w, "no space left on device: the disk of the data root is full; free "
 				 "some space, for example with `shoal builder prune`");
 }

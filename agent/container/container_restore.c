@@ -64,7 +64,7 @@ static int restore_look(struct restore *r, struct err *e)
 		if (rc == -ENOSYS) /* an older shim cannot abort */
 			rc = shim_kill(&r->client, SIGKILL, true, CONNECT_MS, e);
 		if (rc != -EALREADY) {
-			(void)shim_await_gone(r->dir, CONNECT_MS);
+			(void)shim_await_exit(r->dir, CONNECT_MS);
 			return rc;
 		}
 		/* Its start had already been requested. */

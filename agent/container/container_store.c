@@ -57,7 +57,7 @@ int container_store(struct container_live *l, struct err *err)
 	container_index_update(l->engine, &l->entry);
 	if (rc < 0)
 		return err_set(err, rc, "the container's configuration is too large to store");
-	rc = !l->entry.created ? db_room(l->engine->containers->db, doc.len, err) : 0;
+	rc = !l->entry.created ? db_check_space(l->engine->containers->db, doc.len, err) : 0;
 	if (rc < 0)
 		return rc;
 	rc = db_doc_put(l->engine->containers->db, "containers", l->c->id, buf_text(&doc), err);

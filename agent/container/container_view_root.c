@@ -179,8 +179,8 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 	overlay_holds_release(engine->containers->overlays, c->id);
 	rc = dir_make(mount_point, 0700, e);
 	if (rc == 0)
-		rc = mount_overlay_apart(&shim.overlay, mount_point, assemble,
-					 &(struct assembly){c, &spec}, e);
+		rc = mount_overlay_isolated(&shim.overlay, mount_point, assemble,
+					    &(struct assembly){c, &spec}, e);
 	spec_done(&spec);
 	shim_config_done(&shim);
 	return rc;

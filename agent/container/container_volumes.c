@@ -272,7 +272,7 @@ static int fill_wanted(const struct engine *e, struct filling *f, const struct s
 	shim.overlay.upper = xstrdup(s->upper);
 	shim.overlay.work = xstrdup(s->work);
 	shim.overlay.options = xstrdup("redirect_dir=off");
-	rc = mount_overlay_apart(&shim.overlay, dir, fill_sources_open, f, err);
+	rc = mount_overlay_isolated(&shim.overlay, dir, fill_sources_open, f, err);
 	shim_config_done(&shim);
 	for (size_t i = 0; i < c->mounts.n; i++) {
 		const struct container_mount *m = &c->mounts.v[i];

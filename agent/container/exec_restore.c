@@ -39,7 +39,7 @@ static void exec_restore_run(struct job *j)
 	/* Kill a leftover probe. The health check runs a new one. */
 	if (j->status == 0 && r->probe) {
 		(void)shim_kill(&r->client, SIGKILL, true, CONNECT_MS, &j->err);
-		(void)shim_await_gone(r->dir, CONNECT_MS);
+		(void)shim_await_exit(r->dir, CONNECT_MS);
 		return;
 	}
 	r->runs = j->status == 0;

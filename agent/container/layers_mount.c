@@ -45,7 +45,7 @@ static int layers_part_open(const struct mount_layers *layers, const char *dir,
 	auto_close int only = -1;
 
 	if (layers->lower.n > 1 || layers->upper)
-		return mount_overlay_apart(layers, dir, layers_part_of_overlay, part, e);
+		return mount_overlay_isolated(layers, dir, layers_part_of_overlay, part, e);
 	only = open(layers->lower.v[0], O_PATH | O_DIRECTORY | O_CLOEXEC);
 	return only < 0 ? err_sys(e, "cannot open %s", layers->lower.v[0])
 			: layers_part_clone(only, part, e);

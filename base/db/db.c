@@ -199,11 +199,11 @@ static int db_connect(struct db *db, struct err *e)
 }
 
 /* Opening needs some disk space, so release the reserve and retry if the disk is full. */
-static int db_connect_somehow(struct db *db, struct err *e)
+static int db_connect_retrying(struct db *db, struct err *e)
 {
 	int rc = db_connect(db, e);
 
-	if (rc != -ENOSPC || !db_reserve_give(db->path))
+	if (rc != -ENOSPC || !db_reserve_release(db->path))
 		return rc;
 	(void)sqlite3_close_v2(db->sq);
 	db->sq = NULL;
@@ -219,7 +219,7 @@ int db_open(const char *path, const struct db_options *options, struct db **ret,
 	db->manual_checkpoint = options->manual_checkpoint;
 	db->damage_advice = options->damage_advice;
 	db->wal_fd = -1;
-	rc = db_connect_somehow(db, e);
+	rc = db_connect_retrying(db, e);
 	if (rc == 0) {
 		db_reserve_open(db);
 		rc = db_check(db, e);
@@ -242,7 +242,7 @@ void db_close(struct db *db)
 	/*
 	 * With a size limit, SQLite would truncate the WAL now and lose its blocks on a full disk.
 	 */
-	if (db->wal_fd >= 0 && file_room(db->wal_fd, LIMIT_DB_RESERVE) == -ENOSPC)
+	if (db->wal_fd >= 0 && file_check_space(db->wal_fd, LIMIT_DB_RESERVE) == -ENOSPC)
 		(void)sqlite3_exec(db->sq, "PRAGMA journal_size_limit = -1", NULL, NULL, NULL);
 	(void)sqlite3_close_v2(db->sq);
 	db_reserve_close(db);

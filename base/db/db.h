@@ -77,7 +77,7 @@ bool db_checkpoint_due(const struct db *db);
  * before adding a record for a user. Each database reserves LIMIT_DB_RESERVE bytes, so that
  * existing records can still be updated and deleted when the disk is full.
  */
-int db_room(struct db *db, size_t bytes, struct err *e);
+int db_check_space(struct db *db, size_t bytes, struct err *e);
 
 /* A transaction. Transactions cannot be nested. */
 struct db_tx {

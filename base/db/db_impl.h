@@ -28,7 +28,7 @@ struct db {
 	uint64_t clock;
 	int wal_pages;
 	int wal_fd; /* the WAL, for preallocation; -1 if that is not possible */
-	bool short_of_room;
+	bool low_on_space;
 	bool manual_checkpoint;
 };
 
@@ -43,4 +43,4 @@ void db_reserve_keep(struct db *db);
 /* Call this after SQLite has closed the database. */
 void db_reserve_close(struct db *db);
 /* Releases the reserve of a database that is not open. Returns false if there was none. */
-bool db_reserve_give(const char *path);
+bool db_reserve_release(const char *path);

@@ -51,7 +51,7 @@ static int wal_extend(struct db *db, int64_t end, int64_t bytes)
 		if (rc < 0)
 			rc = wal_allocate(db, want);
 	}
-	db->short_of_room = rc < 0;
+	db->low_on_space = rc < 0;
 	return rc;
 }
 
@@ -96,7 +96,7 @@ void db_reserve_open(struct db *db)
 	wal_extend_partly(db, WAL_HEADER);
 }
 
-bool db_reserve_give(const char *path)
+bool db_reserve_release(const char *path)
 {
 	auto_free char *wal = xasprintf("%s-wal", path);
 	auto_close int fd = open(wal, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
@@ -139,10 +139,10 @@ void db_reserve_close(struct db *db)
 bool db_checkpoint_due(const struct db *db)
 {
 	return db->wal_pages > DB_WAL_PAGES ||
-	       (db->short_of_room && db->wal_pages > WAL_SHORT_PAGES);
+	       (db->low_on_space && db->wal_pages > WAL_SHORT_PAGES);
 }
 
-int db_room(struct db *db, size_t bytes, struct err *e)
+int db_check_space(struct db *db, size_t bytes, struct err *e)
 {
 	if (file_extend(db, (int64_t)bytes) == 0 &&
 	    wal_extend(db, wal_end(db), (int64_t)bytes) == 0)

@@ -163,7 +163,7 @@ static int space_check(const struct receiver *r, struct err *e)
 		if (sync_list_at(r->disk.list, i)->state == SYNC_MISSING)
 			needed += (uint64_t)sync_list_at(r->disk.list, i)->size;
 	/* Without an index, the files may replace others. */
-	if (r->target->index && needed && file_room(r->disk.list->fd, needed) == -ENOSPC)
+	if (r->target->index && needed && file_check_space(r->disk.list->fd, needed) == -ENOSPC)
 		return err_code(e, -ENOSPC, "cannot store %llu bytes of files",
 				(unsigned long long)needed);
 	return 0;

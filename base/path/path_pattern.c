@@ -447,7 +447,7 @@ int ignore_file_parse(const char *name, const char *text, size_t n, struct strs 
 		return err_set(e, -EMSGSIZE, "%s has more than %u bytes", name,
 			       LIMIT_PATH_PATTERNS);
 	/* File names and comments need not be UTF-8. Only a NUL byte shows that this is no text. */
-	int rc = encoding_settle(name, &file, e);
+	int rc = encoding_to_utf8(name, &file, e);
 	const char *at = buf_text(&file);
 
 	if (rc < 0 && strlen(at) < file.len)

@@ -202,7 +202,7 @@ bool table_equal(const struct table *t, const void *a, const void *b);
 /* Returns the latest TIME field at any depth, or 0 if there is none. */
 int64_t table_last_time(const struct table *t, const void *obj);
 /* Moves each TIME field after `after_ns` back by `by_ns`. Returns the latest original value. */
-int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int64_t by_ns);
+int64_t table_times_rewind(const struct table *t, void *obj, int64_t after_ns, int64_t by_ns);
 
 /* JSON */
 

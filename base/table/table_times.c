@@ -13,14 +13,14 @@ static int64_t item_times(const struct field *f, struct table_list *list, int64_
 
 	for (size_t i = 0; i < list->n; i++) {
 		int64_t found =
-			table_times_back(f->sub, list->v + i * size + skip, after_ns, by_ns);
+			table_times_rewind(f->sub, list->v + i * size + skip, after_ns, by_ns);
 
 		last = MAX_OF(last, found);
 	}
 	return last;
 }
 
-int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int64_t by_ns)
+int64_t table_times_rewind(const struct table *t, void *obj, int64_t after_ns, int64_t by_ns)
 {
 	int64_t last = 0, found;
 
@@ -34,9 +34,9 @@ int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int
 			if (found > after_ns)
 				*at -= by_ns;
 		} else if (f->type == FIELD_TYPE_OBJ) {
-			found = table_times_back(f->sub, at, after_ns, by_ns);
+			found = table_times_rewind(f->sub, at, after_ns, by_ns);
 		} else if (f->type == FIELD_TYPE_PTR && *(void **)at) {
-			found = table_times_back(f->sub, *(void **)at, after_ns, by_ns);
+			found = table_times_rewind(f->sub, *(void **)at, after_ns, by_ns);
 		} else if (f->type == FIELD_TYPE_LIST || f->type == FIELD_TYPE_MAP) {
 			found = item_times(f, (struct table_list *)at, after_ns, by_ns);
 		}
@@ -48,5 +48,5 @@ int64_t table_times_back(const struct table *t, void *obj, int64_t after_ns, int
 int64_t table_last_time(const struct table *t, const void *obj)
 {
 	/* No time is later than INT64_MAX, so the object is not modified. */
-	return table_times_back(t, (void *)(uintptr_t)obj, INT64_MAX, 0);
+	return table_times_rewind(t, (void *)(uintptr_t)obj, INT64_MAX, 0);
 }

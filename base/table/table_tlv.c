@@ -39,7 +39,7 @@ static inline char *varint_put(char *at, uint64_t v)
 }
 
 /* Returns true if `n` bytes can be appended without buf_add(). The caller then writes the NUL. */
-static inline bool has_room(const struct buf *b, size_t n)
+static inline bool has_space(const struct buf *b, size_t n)
 {
 	return !b->failed && b->len + n < b->cap && b->len + n <= b->max;
 }
@@ -59,7 +59,7 @@ static __attribute__((noinline)) void varint_add(struct buf *ret, uint64_t v)
 
 void tlv_varint_write(struct buf *ret, uint64_t v)
 {
-	if (has_room(ret, VARINT_MAX))
+	if (has_space(ret, VARINT_MAX))
 		end_set(ret, varint_put(ret->p + ret->len, v));
 	else
 		varint_add(ret, v);
@@ -95,7 +95,7 @@ static void head_write(struct buf *ret, unsigned number, enum tlv_wire wire, uin
 {
 	uint64_t tag = (uint64_t)number << 3 | wire;
 
-	if (has_room(ret, 2 * (size_t)VARINT_MAX)) {
+	if (has_space(ret, 2 * (size_t)VARINT_MAX)) {
 		end_set(ret, varint_put(varint_put(ret->p + ret->len, tag), v));
 	} else {
 		varint_add(ret, tag);
@@ -106,7 +106,7 @@ static void head_write(struct buf *ret, unsigned number, enum tlv_wire wire, uin
 static void bytes_write(struct buf *ret, unsigned number, const void *p, size_t n)
 {
 	head_write(ret, number, TLV_BYTES, n);
-	if (has_room(ret, n))
+	if (has_space(ret, n))
 		end_set(ret, mempcpy(ret->p + ret->len, p, n));
 	else
 		(void)buf_add(ret, p, n);
@@ -491,7 +491,7 @@ static int field_read(const struct field *f, const struct tlv_item *item, void *
 	}
 }
 
-static int rest_keep(const struct table *t, void *obj, const uint8_t *p, size_t n)
+static int unknown_keep(const struct table *t, void *obj, const uint8_t *p, size_t n)
 {
 	struct table_rest **rest = table_rest_at(t, obj);
 	size_t old;
@@ -555,7 +555,7 @@ static int struct_read(const struct table *t, const uint8_t *p, size_t n, void *
 		f = field_numbered(t, item.number, &hint);
 		has_maps |= f && (f->type == FIELD_TYPE_MAP || f->type == FIELD_TYPE_STRMAP);
 		rc = f ? field_read(f, &item, ret, depth)
-		       : rest_keep(t, ret, start, (size_t)(p - start));
+		       : unknown_keep(t, ret, start, (size_t)(p - start));
 	}
 	if (rc == 0 && has_maps)
 		maps_sort(t, ret);
@@ -587,7 +587,7 @@ struct packer {
 };
 
 /* Allocates uninitialised memory for `*pointer`, which must be unset. Returns NULL on failure. */
-static inline void *packer_take(struct packer *k, void *pointer, size_t size, size_t align)
+static inline void *packer_alloc(struct packer *k, void *pointer, size_t size, size_t align)
 {
 	size_t at = (k->used + align - 1) & ~(align - 1);
 
@@ -600,7 +600,7 @@ static inline void *packer_take(struct packer *k, void *pointer, size_t size, si
 
 static bool text_pack(struct packer *k, const struct tlv_item *item, char **ret)
 {
-	if (memchr(item->p, '\0', item->n) || !packer_take(k, ret, item->n + 1, 1))
+	if (memchr(item->p, '\0', item->n) || !packer_alloc(k, ret, item->n + 1, 1))
 		return false;
 	*(char *)mempcpy(*ret, item->p, item->n) = '\0';
 	return true;
@@ -622,7 +622,7 @@ static bool list_pack(struct packer *k, const struct table *sub, struct tlv_item
 	for (const uint8_t *at = *p; item_read(&at, end, &next) == 0 &&
 				     next.number == item.number && next.wire == TLV_BYTES;)
 		n++;
-	if (!packer_take(k, &list->v, n * size, sizeof(void *)))
+	if (!packer_alloc(k, &list->v, n * size, sizeof(void *)))
 		return false;
 	memset(list->v, 0, n * size);
 	for (; list->n < n; list->n++) {
@@ -662,13 +662,13 @@ static bool field_pack(struct packer *k, const struct field *f, const struct tlv
 	case FIELD_TYPE_OBJ:
 		return struct_pack(k, f->sub, item->p, item->n, at, depth + 1);
 	case FIELD_TYPE_PTR:
-		at = packer_take(k, at, f->sub->size, sizeof(void *));
+		at = packer_alloc(k, at, f->sub->size, sizeof(void *));
 		return at && struct_pack(k, f->sub, item->p, item->n, memset(at, 0, f->sub->size),
 					 depth + 1);
 	case FIELD_TYPE_OPT_BOOL:
 	case FIELD_TYPE_OPT_I64:
 	case FIELD_TYPE_OPT_U64:
-		at = packer_take(k, at, sizeof(uint64_t), sizeof(uint64_t));
+		at = packer_alloc(k, at, sizeof(uint64_t), sizeof(uint64_t));
 		if (at)
 			optional_read(f, item->value, at);
 		return at;

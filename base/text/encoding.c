@@ -54,7 +54,7 @@ static bool begins(const struct buf *text, const char *with, size_t n)
 	return text->len >= n && memcmp(text->p, with, n) == 0;
 }
 
-int encoding_settle(const char *name, struct buf *text, struct err *e)
+int encoding_to_utf8(const char *name, struct buf *text, struct err *e)
 {
 	size_t line = 1, n;
 

@@ -13,4 +13,4 @@
  * Converts `text`, the contents of the file `name`, in place to UTF-8 without a byte-order mark.
  * Returns -EINVAL if it is not valid or contains a NUL byte.
  */
-int encoding_settle(const char *name, struct buf *text, struct err *e);
+int encoding_to_utf8(const char *name, struct buf *text, struct err *e);

@@ -31,7 +31,7 @@ static struct {
  * Detects syntax that Go's linear-time engine lacks, such as backreferences, lookarounds and
  * possessive quantifiers.
  */
-static bool is_foreign(const char *p)
+static bool is_unsupported(const char *p)
 {
 	for (; *p; p++) {
 		if (*p == '\\' && p[1] >= '1' && p[1] <= '9')
@@ -55,7 +55,7 @@ static pcre2_code *compile(const char *pattern)
 	PCRE2_SIZE at;
 	int why;
 
-	if (context && !is_foreign(pattern)) {
+	if (context && !is_unsupported(pattern)) {
 		(void)pcre2_set_parens_nest_limit(context, NEST_MAX);
 		code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
 				     PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY, &why, &at,
@@ -65,7 +65,7 @@ static pcre2_code *compile(const char *pattern)
 	return code;
 }
 
-static void take(const char *pattern)
+static void cache_fill(const char *pattern)
 {
 	if (last.context && strcmp(last.text, pattern) == 0)
 		return;
@@ -83,14 +83,14 @@ static void take(const char *pattern)
 	memcpy(last.text, pattern, strlen(pattern) + 1);
 }
 
-bool pattern_fits(const char *pattern, const char *text)
+bool pattern_matches(const char *pattern, const char *text)
 {
 	bool fits;
 
 	if (strlen(pattern) > LIMIT_FILTER_PATTERN)
 		return false;
 	pthread_mutex_lock(&last.lock);
-	take(pattern);
+	cache_fill(pattern);
 	fits = last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
 					last.data, last.context) >= 0;
 	pthread_mutex_unlock(&last.lock);

@@ -13,4 +13,4 @@
  * longer than LIMIT_FILTER_PATTERN or takes too long. The last pattern is cached. Any thread may
  * call this.
  */
-bool pattern_fits(const char *pattern, const char *text);
+bool pattern_matches(const char *pattern, const char *text);

@@ -138,7 +138,7 @@ void zone_free(struct zone *z)
 }
 
 /* Accepts names like "Area/Location" that cannot escape the database directory. */
-static bool name_is_sound(const char *name)
+static bool name_is_valid(const char *name)
 {
 	size_t n = strlen(name);
 
@@ -188,7 +188,7 @@ int zone_find(const char *name, const struct zone **ret, struct err *e)
 		*ret = &utc;
 		return 0;
 	}
-	if (!name_is_sound(name))
+	if (!name_is_valid(name))
 		return err_set(e, -EINVAL, "invalid time zone \"%.64s\"", name);
 	HASH_FIND(hh, known, name, strlen(name), z);
 	if (!z) {
@@ -204,7 +204,7 @@ int zone_find(const char *name, const struct zone **ret, struct err *e)
 }
 
 /* Returns the number of transitions at or before `at`. */
-static size_t changes_by(const struct zone *z, int64_t at)
+static size_t transitions_until(const struct zone *z, int64_t at)
 {
 	size_t low = 0, high = z->n;
 
@@ -221,7 +221,7 @@ static size_t changes_by(const struct zone *z, int64_t at)
 
 void zone_lookup(const struct zone *z, int64_t at, struct zone_span *ret)
 {
-	size_t i = changes_by(z, at);
+	size_t i = transitions_until(z, at);
 	struct zone_span span = {
 		.since = i ? z->v[i - 1].at : INT64_MIN,
 		.until = i < z->n ? z->v[i].at : ZONE_FOREVER,
@@ -232,7 +232,7 @@ void zone_lookup(const struct zone *z, int64_t at, struct zone_span *ret)
 	*ret = span;
 	if (i < z->n || !z->has_rule)
 		return;
-	zone_rule_look(&z->rule, at, ret);
+	zone_rule_lookup(&z->rule, at, ret);
 	if (z->n && ret->since <= span.since) { /* the last transition is later than the rule's */
 		ret->since = span.since;
 		ret->before = span.before;

@@ -15,7 +15,7 @@ struct reader {
 	const char *p, *end;
 };
 
-static bool eat(struct reader *r, char c)
+static bool skip_char(struct reader *r, char c)
 {
 	if (r->p == r->end || *r->p != c)
 		return false;
@@ -41,10 +41,10 @@ static bool name(struct reader *r)
 {
 	const char *start = r->p;
 
-	if (eat(r, '<')) {
+	if (skip_char(r, '<')) {
 		while (r->p < r->end && *r->p != '>')
 			r->p++;
-		return eat(r, '>');
+		return skip_char(r, '>');
 	}
 	while (r->p < r->end && isalpha((unsigned char)*r->p))
 		r->p++;
@@ -56,12 +56,12 @@ static bool span(struct reader *r, int32_t *ret)
 {
 	int h, m = 0, s = 0, sign = 1;
 
-	if (eat(r, '-'))
+	if (skip_char(r, '-'))
 		sign = -1;
 	else
-		(void)eat(r, '+');
-	if (!number(r, 0, 167, &h) || (eat(r, ':') && !number(r, 0, 59, &m)) ||
-	    (eat(r, ':') && !number(r, 0, 59, &s)))
+		(void)skip_char(r, '+');
+	if (!number(r, 0, 167, &h) || (skip_char(r, ':') && !number(r, 0, 59, &m)) ||
+	    (skip_char(r, ':') && !number(r, 0, 59, &s)))
 		return false;
 	*ret = sign * (h * 3600 + m * 60 + s);
 	return true;
@@ -70,21 +70,22 @@ static bool span(struct reader *r, int32_t *ret)
 static bool change(struct reader *r, struct zone_change *ret)
 {
 	*ret = (struct zone_change){.kind = ZONE_DAY_ZERO, .time = 2 * 3600};
-	if (!eat(r, ','))
+	if (!skip_char(r, ','))
 		return false;
-	if (eat(r, 'M')) {
+	if (skip_char(r, 'M')) {
 		ret->kind = ZONE_DAY_MONTH;
-		if (!number(r, 1, 12, &ret->month) || !eat(r, '.') ||
-		    !number(r, 1, 5, &ret->week) || !eat(r, '.') || !number(r, 0, 6, &ret->day))
+		if (!number(r, 1, 12, &ret->month) || !skip_char(r, '.') ||
+		    !number(r, 1, 5, &ret->week) || !skip_char(r, '.') ||
+		    !number(r, 0, 6, &ret->day))
 			return false;
-	} else if (eat(r, 'J')) {
+	} else if (skip_char(r, 'J')) {
 		ret->kind = ZONE_DAY_JULIAN;
 		if (!number(r, 1, 365, &ret->day))
 			return false;
 	} else if (!number(r, 0, 365, &ret->day)) {
 		return false;
 	}
-	return !eat(r, '/') || span(r, &ret->time);
+	return !skip_char(r, '/') || span(r, &ret->time);
 }
 
 int zone_rule_parse(const char *text, size_t n, struct zone_rule *ret)
@@ -155,7 +156,7 @@ static void span_narrow(struct zone_span *s, int64_t at, int64_t when, int32_t f
 	}
 }
 
-void zone_rule_look(const struct zone_rule *r, int64_t at, struct zone_span *ret)
+void zone_rule_lookup(const struct zone_rule *r, int64_t at, struct zone_span *ret)
 {
 	time_t utc = at;
 	struct tm tm;

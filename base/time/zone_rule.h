@@ -28,4 +28,4 @@ struct zone_rule {
 /* Parses the `n` bytes of `text`. Returns 0 or -EBADMSG. */
 int zone_rule_parse(const char *text, size_t n, struct zone_rule *ret);
 /* Finds the span that contains the time `at`. */
-void zone_rule_look(const struct zone_rule *r, int64_t at, struct zone_span *ret);
+void zone_rule_lookup(const struct zone_rule *r, int64_t at, struct zone_span *ret);

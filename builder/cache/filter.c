@@ -70,7 +70,7 @@ static bool text_matches(const struct selector *s, const char *text)
 	const char *value = buf_text(&s->value);
 
 	if (s->op == '~')
-		return pattern_fits(value, str_or_empty(text));
+		return pattern_matches(value, str_or_empty(text));
 	return s->op ? (strcmp(value, str_or_empty(text)) == 0) == (s->op == '=')
 		     : str_is_set(text);
 }

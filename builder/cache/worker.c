@@ -42,7 +42,7 @@ void cache_discard_scratch(struct build_cache *cache, const char *path)
 	struct err e = ERR_INIT;
 
 	/* The space must be free by the time that the client learns of the failure. */
-	if (file_room(cache->fd, 0) == -ENOSPC) {
+	if (file_check_space(cache->fd, 0) == -ENOSPC) {
 		warn_if_failed(dir_remove(cache->fd, path, &e), &e);
 		return;
 	}

@@ -74,7 +74,7 @@ int dockerfile_open(const char *text, size_t n, struct dockerfile *ret, struct e
 	ret->text = BUF_INIT(n + 1);
 	(void)buf_add(&ret->text, text, n);
 	/* Comments may be in any encoding, so only the instructions are validated, later. */
-	(void)encoding_settle("", &ret->text, NULL);
+	(void)encoding_to_utf8("", &ret->text, NULL);
 	if (ret->text.len == 0)
 		return err_set(e, -EINVAL, "the Dockerfile cannot be empty");
 	if (memchr(ret->text.p, '\0', ret->text.len))

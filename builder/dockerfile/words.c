@@ -136,7 +136,7 @@ static size_t name_character(const char *text)
 		return isalnum((unsigned char)*text) || *text == '_';
 	n = utf8_length((const unsigned char *)text, strnlen(text, sizeof character - 1));
 	memcpy(character, text, n);
-	return pattern_fits("(*UTF)[\\p{L}\\p{Nd}]", character) ? n : 0;
+	return pattern_matches("(*UTF)[\\p{L}\\p{Nd}]", character) ? n : 0;
 }
 
 /* As in a shell, a number or one of the special parameters, such as "?", is a name of its own. */

@@ -153,7 +153,8 @@ static int content_copy_range(int in, int out, off_t at, off_t end, bool share,
 		size_t wanted = (size_t)MIN_OF(end - at, SLICE);
 		ssize_t n = -1;
 
-		rc = cancel && cancel_is_signaled(cancel) ? -ECANCELED : file_room(out, wanted);
+		rc = cancel && cancel_is_signaled(cancel) ? -ECANCELED
+							  : file_check_space(out, wanted);
 		if (rc < 0)
 			break;
 		if (share)

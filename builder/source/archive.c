@@ -91,7 +91,7 @@ static int extract_content(struct extraction *x, const struct tar_member *m, int
 {
 	char text[DIGEST_TEXT_LEN + 1];
 	int64_t offset, written = 0;
-	int rc = file_room(fd, (uint64_t)m->size);
+	int rc = file_check_space(fd, (uint64_t)m->size);
 	const void *p;
 	ssize_t n = 0;
 

@@ -307,7 +307,7 @@ static int disk_check(const struct git_command *g, struct err *e)
 
 	if (g->disk < 0 || fstatvfs(g->disk, &disk) < 0)
 		return 0;
-	if (file_room(g->disk, 0) == -ENOSPC ||
+	if (file_check_space(g->disk, 0) == -ENOSPC ||
 	    (disk.f_files && disk.f_favail < LIMIT_BUILD_SPARE_INODES))
 		return err_set(e, -ENOSPC,
 			       "no space left on device: the disk of the data root is full; free "

@@ -40,7 +40,7 @@ struct fetch {
 static int on_body(void *arg, const void *p, size_t n, int64_t total, struct err *e)
 {
 	struct fetch *f = arg;
-	int rc = f->status.current ? 0 : file_room(f->fd, (uint64_t)total);
+	int rc = f->status.current ? 0 : file_check_space(f->fd, (uint64_t)total);
 
 	if (rc == 0)
 		rc = file_write_bulk(f->fd, p, n);
@@ -104,7 +104,7 @@ static int draft_publish(struct fetch *f, const struct download_result *result, 
 	    futimens(f->fd, times) < 0 ||
 	    renameat(dir, DRAFT_FILE, f->tree->tree.root, f->filename) < 0)
 		return err_sys(e, "cannot store the file");
-	rc = file_write_passing(dir, RECORD_FILE, record, strlen(record), 0600);
+	rc = file_write_unsynced(dir, RECORD_FILE, record, strlen(record), 0600);
 	return rc < 0 ? err_code(e, rc, "cannot store the file") : 0;
 }
 

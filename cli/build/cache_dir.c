@@ -164,10 +164,10 @@ static int index_write(int dir, json_t *entries)
 	json_auto_t *index = json_pack("{s:i,s:s,s:O}", "schemaVersion", 2, "mediaType", INDEX_TYPE,
 				       "manifests", entries);
 	auto_free char *text = json_dumps(index, JSON_COMPACT);
-	int rc =
-		file_write_passing(dir, "oci-layout", LAYOUT_VERSION, strlen(LAYOUT_VERSION), 0644);
+	int rc = file_write_unsynced(dir, "oci-layout", LAYOUT_VERSION, strlen(LAYOUT_VERSION),
+				     0644);
 
-	return rc < 0 ? rc : file_write_passing(dir, INDEX_FILE, text, strlen(text), 0644);
+	return rc < 0 ? rc : file_write_unsynced(dir, INDEX_FILE, text, strlen(text), 0644);
 }
 
 int cache_dir_update(const struct bk_target *cache, const char *descriptor, struct err *e)

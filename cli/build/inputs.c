@@ -93,7 +93,7 @@ static int scratch_add(struct build_inputs *in, const char *name, struct err *e)
 
 static int scratch_write(int dir, const char *name, const struct buf *text, struct err *e)
 {
-	int rc = file_write_passing(dir, name, buf_text(text), text->len, 0600);
+	int rc = file_write_unsynced(dir, name, buf_text(text), text->len, 0600);
 
 	return rc < 0 ? err_code(e, rc, "cannot create a temporary copy of %s", name) : 0;
 }

@@ -143,7 +143,7 @@ static int dot_env(struct compose_project *p, struct err *e)
 		return 0;
 	if (rc < 0)
 		return err_set(e, rc, "%s", err_text(&why));
-	rc = encoding_settle(path, &b, e);
+	rc = encoding_to_utf8(path, &b, e);
 	if (rc == 0 && b.len)
 		rc = compose_env_read(path, b.p, &p->vars, &more, e);
 	LIST_EACH (v, &more)
@@ -192,7 +192,7 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 	if (rc < 0)
 		return err_set(e, rc, "cannot read the Compose file %s: %s", f->name,
 			       err_text(&why));
-	rc = encoding_settle(f->name, &b, e);
+	rc = encoding_to_utf8(f->name, &b, e);
 	if (rc == 0)
 		rc = compose_yaml_read(f->name, buf_text(&b), b.len, &p->budget, &f->root, e);
 	if (rc == 0 && !p->in->raw)

@@ -178,7 +178,7 @@ static void service_env_file(struct compose_project *p, const struct compose_nod
 		return;
 	if (rc < 0)
 		compose_problem(p, at, "env_file: cannot read %s: %s", path, err_text(&e));
-	else if (encoding_settle(path, &b, &e) < 0 ||
+	else if (encoding_to_utf8(path, &b, &e) < 0 ||
 		 (b.len && compose_env_read(path, b.p, &p->vars, ret, &e) < 0))
 		compose_problem(p, at, "env_file: %s", err_text(&e));
 }

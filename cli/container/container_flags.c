@@ -176,7 +176,7 @@ static int seccomp_file(const char *path, struct strs *ret, struct err *e)
 
 	if (rc < 0)
 		return err_code(e, rc, "opening seccomp profile (%s) failed", path);
-	rc = encoding_settle(path, &text, e);
+	rc = encoding_to_utf8(path, &text, e);
 	if (rc < 0)
 		return rc;
 	option = xasprintf("seccomp=%s", buf_text(&text));

@@ -117,7 +117,7 @@ static int spec_env_file(struct strs *env, const char *path, bool inherit, struc
 
 	if (rc < 0)
 		return err_code(e, rc, "open %s", path);
-	rc = encoding_settle(path, &b, e);
+	rc = encoding_to_utf8(path, &b, e);
 	for (char *line = rc == 0 && b.len ? strtok_r(b.p, "\r\n", &save) : NULL; line && rc == 0;
 	     line = strtok_r(NULL, "\r\n", &save)) {
 		line += strspn(line, " \t");

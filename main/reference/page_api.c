@@ -42,7 +42,7 @@ static bool has_kind(const struct api_route_name *route, enum api_route_kind kin
 	return note && note->kind == kind;
 }
 
-static bool answers_501(const struct api_route_name *route)
+static bool returns_501(const struct api_route_name *route)
 {
 	LIST_EACH (h, &handled)
 		if (strcmp(h->method, route->method) == 0 &&
@@ -58,7 +58,7 @@ static void route_write(struct page *p, const struct api_route_name *r)
 						 r->pattern, star + strlen(":.*"))
 				     : xasprintf("`%s %s`", r->method, r->pattern);
 	const struct api_route_note *note = note_of(r);
-	const char *status = answers_501(r)                ? "Not implemented (501)"
+	const char *status = returns_501(r)                ? "Not implemented (501)"
 			     : has_kind(r, API_ROUTE_STUB) ? "Stub"
 							   : "Implemented";
 
@@ -79,7 +79,7 @@ void page_api(struct page *p)
 	api_router_free(daemon.router);
 	for (const struct api_route_name *r = api_all_routes; r->method; r++) {
 		total += !has_kind(r, API_ROUTE_EXTENSION);
-		missing += answers_501(r);
+		missing += returns_501(r);
 		stubs += has_kind(r, API_ROUTE_STUB);
 	}
 	page_title(p, "Engine API coverage", "api/routes.c and the handler tables");

@@ -120,7 +120,7 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 				    : table_last_time(table, old) <= step->now_ns)
 		return true;
 	edit = object_clone(old);
-	table_times_back(table, edit, step->now_ns, t->back_ns);
+	table_times_rewind(table, edit, step->now_ns, t->back_ns);
 	changes_update(step->out, old, edit, step->now_ns);
 	if (!changes_overflow(step->out))
 		return true;

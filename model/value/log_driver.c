@@ -51,7 +51,7 @@ static int log_patterns_check(const struct strmap *options, struct err *e)
 		/* With an empty alternative, every valid pattern matches the empty text. */
 		auto_free char *probe = xasprintf("%s|", pattern);
 
-		if (*pattern && !pattern_fits(probe, ""))
+		if (*pattern && !pattern_matches(probe, ""))
 			return err_set(e, -EINVAL,
 				       "invalid log option %s=%.64s: it must be a regular "
 				       "expression in Go's syntax",

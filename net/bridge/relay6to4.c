@@ -134,7 +134,7 @@ static int relay6to4_stream_begin(struct net_relay6to4 *x)
 	/* Allow one extra, so that a client over the limit is refused instead of left waiting. */
 	const struct pump_config config = {.listener = x->fd,
 					   .end = -1,
-					   .most = x->all->most + 1,
+					   .max_connections = x->all->most + 1,
 					   .pieces = 1,
 					   .dial = relay6to4_stream_dial,
 					   .arg = x};

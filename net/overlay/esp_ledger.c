@@ -71,7 +71,7 @@ int esp_ledger_write(const struct net_host *h, struct esp_ledger *l, struct err 
 	if (n == l->known)
 		return 0;
 	qsort(l->made.p, n, sizeof(struct esp_made), made_order);
-	rc = file_write_passing(AT_FDCWD, path, l->made.p, l->made.len, 0600);
+	rc = file_write_unsynced(AT_FDCWD, path, l->made.p, l->made.len, 0600);
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
 

@@ -110,7 +110,7 @@ int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct s
 	return root ? write_map(pid, "gid_map", gids, e) : run_helper("newgidmap", pid, gids, e);
 }
 
-int userns_make(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e)
+int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e)
 {
 	struct clone_args args = {.flags = CLONE_NEWUSER, .exit_signal = SIGCHLD};
 	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
@@ -147,7 +147,7 @@ int userns_become_root(struct err *e)
 	return 0;
 }
 
-bool userns_is_ordinary(void)
+bool userns_is_unprivileged(void)
 {
 	auto_buf map = BUF_INIT(4096);
 	unsigned long inside, outside, size;

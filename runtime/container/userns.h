@@ -21,7 +21,7 @@
 int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct spec_id_maps *gids,
 		      struct err *e);
 /* Creates a user namespace with these maps and no processes. Returns a descriptor or -errno. */
-int userns_make(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e);
+int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e);
 /* Switches to UID and GID 0 of the current user namespace and drops supplementary groups. */
 int userns_become_root(struct err *e);
 /*
@@ -30,4 +30,4 @@ int userns_become_root(struct err *e);
  * filter. Its containers are safe without one, because they cannot create device nodes and the
  * host's nodes keep their permissions.
  */
-bool userns_is_ordinary(void);
+bool userns_is_unprivileged(void);

@@ -106,7 +106,7 @@ int bundle_load(const char *path, char **ret_path, struct spec *ret, struct err 
 	/*
 	 * An unprivileged user cannot set device rules, and the host restricts its devices anyway.
 	 */
-	if (!ret->linux_.resources.devices.n && !userns_is_ordinary())
+	if (!ret->linux_.resources.devices.n && !userns_is_unprivileged())
 		spec_add_device_rule(ret, false, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
 	bundle_add_device_rules(ret);
 	make_absolute(&ret->root.path, bundle);

@@ -24,7 +24,7 @@
 #define ENDIAN (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? 'l' : 'B')
 #define DBUS "org.freedesktop.DBus"
 
-enum { CALL = 1, ANSWER = 2, FAILURE = 3, SIGNAL = 4 };
+enum { CALL = 1, METHOD_RETURN = 2, FAILURE = 3, SIGNAL = 4 };
 enum {
 	FIELD_PATH = 1,
 	FIELD_INTERFACE,
@@ -306,7 +306,7 @@ int bus_call(struct bus *b, const struct bus_method *m, const struct buf *args, 
 		rc = next(b, &got, e);
 		if (rc < 0)
 			break;
-		if (got.reply_to == serial && (got.type == ANSWER || got.type == FAILURE)) {
+		if (got.reply_to == serial && (got.type == METHOD_RETURN || got.type == FAILURE)) {
 			if (got.type == FAILURE)
 				rc = failure(&got, m, e);
 			else if (ret && buf_add(ret, got.body.p, got.body.len) < 0)

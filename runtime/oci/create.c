@@ -65,7 +65,7 @@ static void keep_paths(struct creation *k)
 		*flags[i] = k->paths[i] = oci_absolute(*flags[i]);
 }
 
-static int place(void *arg, pid_t pid, struct err *e)
+static int place_in_scope(void *arg, pid_t pid, struct err *e)
 {
 	const struct creation *k = arg;
 
@@ -94,7 +94,7 @@ static int set_cgroup(struct creation *k, struct err *e)
 
 	if (!*path || !**path) {
 		/* No cgroup was requested, so an unprivileged user may run without one. */
-		k->l.cgroup_optional = userns_is_ordinary();
+		k->l.cgroup_optional = userns_is_unprivileged();
 		free(*path);
 		*path = default_group(k);
 	}
@@ -103,12 +103,12 @@ static int set_cgroup(struct creation *k, struct err *e)
 			       "config.json: linux.cgroupsPath: with --systemd-cgroup it must be "
 			       "of the form slice:prefix:name, not %.128s",
 			       *path);
-	if (k->o->systemd_cgroup && systemd_runs()) {
+	if (k->o->systemd_cgroup && systemd_is_running()) {
 		auto_free char *text = TAKE_PTR(*path);
 
 		rc = systemd_find(text, &k->state.record.unit, path, e);
 		k->l.cgroup_held = true;
-		k->l.place = systemd_places() ? place : NULL;
+		k->l.place = systemd_places() ? place_in_scope : NULL;
 		k->l.place_arg = k;
 		k->l.cgroup_optional = false;
 	}
@@ -178,11 +178,11 @@ static int prepare(struct creation *k, const char *id, struct err *e)
 	if (k->has_process)
 		process_add_listen_env(k->o, &k->spec.process);
 	process_drop_unknown_caps(k->o, &k->spec.process);
-	return oci_state_make(k->o, id, &k->state, e);
+	return oci_state_create(k->o, id, &k->state, e);
 }
 
 /* Sets up the new state directory. The saved config lets `delete` find a leftover cgroup. */
-static int write_first(struct creation *k, struct err *e)
+static int state_init(struct creation *k, struct err *e)
 {
 	int rc = fill_record(k, e);
 
@@ -192,7 +192,7 @@ static int write_first(struct creation *k, struct err *e)
 		rc = write_config(k, e);
 	/* Change the spec only after saving it, so that `exec` does not inherit NOTIFY_SOCKET. */
 	if (rc == 0 && !spec_has_namespace(&k->spec, "mount"))
-		rc = root_remember(&k->state, k->spec.root.path, e);
+		rc = root_record(&k->state, k->spec.root.path, e);
 	if (!k->has_process)
 		str_set(&k->spec.process.cwd, "/");
 	if (rc == 0)
@@ -221,7 +221,7 @@ static int write_pid(struct creation *k, struct err *e)
 }
 
 /* Clones the init. With systemd, a holder process keeps the scope alive until the init joins it. */
-static int begin(struct creation *k, struct err *e)
+static int clone_init(struct creation *k, struct err *e)
 {
 	const struct oci_record *r = &k->state.record;
 	auto_free char *text = oci_state_description(k->o, k->state.id);
@@ -238,9 +238,9 @@ static int begin(struct creation *k, struct err *e)
 	return 0;
 }
 
-static int make(struct creation *k, struct err *e)
+static int create_container(struct creation *k, struct err *e)
 {
-	int rc = begin(k, e);
+	int rc = clone_init(k, e);
 
 	if (rc < 0)
 		return rc;
@@ -342,7 +342,7 @@ static int prepare_wait(const struct creation *k, struct err *e)
 }
 
 /* Cleans up after a failed creation. The poststop hooks run to undo the work of earlier hooks. */
-static void undo(struct creation *k)
+static void roll_back(struct creation *k)
 {
 	auto_free char *text = oci_state_description(k->o, k->state.id);
 	struct hook_state s = hook_state(k, "stopped");
@@ -376,13 +376,13 @@ static int create(struct oci *o, struct oci_flags *f, const char *id, bool is_ru
 		rc = prepare_wait(&k, e);
 	if (rc < 0)
 		return rc;
-	rc = write_first(&k, e);
+	rc = state_init(&k, e);
 	if (rc == 0)
-		rc = make(&k, e);
+		rc = create_container(&k, e);
 	if (rc == 0 && is_run)
 		rc = run(&k, e);
 	if (rc < 0)
-		undo(&k);
+		roll_back(&k);
 	return rc < 0 && k.exit_code ? k.exit_code : rc;
 }
 

@@ -22,7 +22,7 @@
 #define END_MS 10000 /* how long to wait for killed processes to exit */
 
 /* Fast path: if the init has exited and the cgroup is empty, removes it and returns true. */
-static bool is_over(const struct oci_container *c, const struct cgroup *g)
+static bool remove_if_empty(const struct oci_container *c, const struct cgroup *g)
 {
 	struct pollfd pf = {.fd = c->pidfd, .events = POLLIN};
 
@@ -50,7 +50,7 @@ static int kill_group_of(const struct oci_container *c, const struct cgroup *g, 
 {
 	int rc;
 
-	if (is_over(c, g))
+	if (remove_if_empty(c, g))
 		return 0;
 	(void)oci_signal(c, SIGKILL);
 	(void)cgroup_kill(g, SIGKILL, NULL);
@@ -83,7 +83,7 @@ static int kill_all(const struct oci_container *c, const struct cgroup *open, st
 	return rc;
 }
 
-static int wait_gone(const struct oci_container *c, struct err *e)
+static int wait_init_exit(const struct oci_container *c, struct err *e)
 {
 	struct pollfd pf = {.fd = c->pidfd, .events = POLLIN};
 
@@ -102,11 +102,11 @@ int oci_delete_container(const struct oci *o, struct oci_container *c, const str
 	int rc = kill_all(c, group, e);
 
 	if (rc == 0)
-		rc = wait_gone(c, e);
+		rc = wait_init_exit(c, e);
 	if (rc == 0)
 		rc = root_release(c, e);
 	/* Do this even if systemd is already removing the unit, to wait until its name is free. */
-	if (rc == 0 && c->record.unit && systemd_runs())
+	if (rc == 0 && c->record.unit && systemd_is_running())
 		rc = systemd_stop(c->record.unit, text, e);
 	if (rc == 0)
 		rc = oci_state_remove(c, e);

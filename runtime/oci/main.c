@@ -264,7 +264,7 @@ static int find_root(struct oci *o, struct err *e)
 		o->root = xstrdup(o->root);
 	else if (o->root && *o->root)
 		o->root = realpath(o->root, NULL);
-	else if (runtime && runtime[0] == '/' && userns_is_ordinary())
+	else if (runtime && runtime[0] == '/' && userns_is_unprivileged())
 		o->root = xasprintf("%s/shoal-oci", runtime);
 	else if (geteuid() == 0)
 		o->root = xstrdup("/run/shoal-oci");
@@ -357,7 +357,7 @@ int oci_main(int argc, char **argv)
 	/* If the caller ignores SIGCHLD, we would inherit that and lose our children's statuses. */
 	(void)sigaction(SIGCHLD, &dfl, NULL);
 	if (argc > 0)
-		self_words(argv);
+		self_args_record(argv);
 	if (rc == 0 && o.version) {
 		printf("shoal-oci version %s\nspec: %s\n", SHOAL_VERSION, SPEC_OCI_VERSION);
 		return 0;

@@ -21,7 +21,7 @@
 #include "base/mem.h"
 #include "runtime/container/process/process.h"
 
-#define FOLDER "notify"
+#define DIRECTORY "notify"
 #define NAME "notify.sock"
 #define IN_CONTAINER "/run/notify"
 #define VARIABLE "NOTIFY_SOCKET"
@@ -62,7 +62,7 @@ static int host_address(const char *path, struct sockaddr_un *ret, socklen_t *re
 int notify_prepare(const struct oci_container *c, const char *root, struct spec *s, struct err *e)
 {
 	const char *path = host_socket();
-	auto_free char *folder = NULL;
+	auto_free char *dir = NULL;
 	struct sockaddr_un a;
 	socklen_t n;
 	int rc;
@@ -73,18 +73,18 @@ int notify_prepare(const struct oci_container *c, const char *root, struct spec 
 	if (rc < 0)
 		return rc;
 	/* The container's user must be able to traverse it, regardless of the umask. */
-	if (mkdirat(c->dir, FOLDER, 0755) < 0 || fchmodat(c->dir, FOLDER, 0755, 0) < 0)
+	if (mkdirat(c->dir, DIRECTORY, 0755) < 0 || fchmodat(c->dir, DIRECTORY, 0755, 0) < 0)
 		return err_sys(e, "cannot create the directory for " VARIABLE " of container %s",
 			       c->id);
-	folder = xasprintf("%s/%s/" FOLDER, root, c->id);
-	spec_add_mount(s, IN_CONTAINER, "bind", folder, "bind,nosuid,noexec,nodev,ro");
+	dir = xasprintf("%s/%s/" DIRECTORY, root, c->id);
+	spec_add_mount(s, IN_CONTAINER, "bind", dir, "bind,nosuid,noexec,nodev,ro");
 	spec_strs_add(&s->process.env, VARIABLE "=" IN_CONTAINER "/" NAME);
 	return 0;
 }
 
 static int open_container(const struct oci_container *c, struct err *e)
 {
-	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = FOLDER "/" NAME};
+	struct sockaddr_un a = {.sun_family = AF_UNIX, .sun_path = DIRECTORY "/" NAME};
 	auto_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	/* Use a relative path, because the absolute one may not fit in sun_path. */
@@ -116,7 +116,7 @@ int notify_open(const struct oci_container *c, pid_t main_pid, struct notify *re
 	struct stat st;
 
 	*ret = NOTIFY_INIT;
-	if (!host_socket() || fstatat(c->dir, FOLDER, &st, AT_SYMLINK_NOFOLLOW) < 0)
+	if (!host_socket() || fstatat(c->dir, DIRECTORY, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return 0;
 	ret->main_pid = main_pid;
 	ret->host = open_host(e);
@@ -143,7 +143,7 @@ static bool has_line(const char *text, size_t n, const char *line)
 }
 
 /* Sends READY=1 and MAINPID in one message, so that the service manager sees both at once. */
-static int tell_host(const struct notify *n, struct err *e)
+static int notify_host(const struct notify *n, struct err *e)
 {
 	char text[64];
 	int len = snprintf(text, sizeof(text), "READY=1\nMAINPID=%d", (int)n->main_pid);
@@ -163,7 +163,7 @@ static int take(struct notify *n, struct err *e)
 	/* Ignore a truncated message, because its last line could be misread. */
 	if (len < 0 || (size_t)len > sizeof(text) || !has_line(text, (size_t)len, "READY=1"))
 		return 0;
-	rc = tell_host(n, e);
+	rc = notify_host(n, e);
 	return rc < 0 ? rc : 1;
 }
 

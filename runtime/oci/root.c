@@ -39,7 +39,7 @@ static uint64_t mount_below(uint64_t id)
 	return found;
 }
 
-int root_remember(const struct oci_container *c, const char *path, struct err *e)
+int root_record(const struct oci_container *c, const char *path, struct err *e)
 {
 	auto_free char *clean = path ? realpath(path, NULL) : NULL;
 	auto_buf text = BUF_INIT(PATH_MAX + 32);

@@ -9,6 +9,6 @@
 #include "runtime/oci/state.h"
 
 /* Records the mount that `path` is currently on. Call it before creating the container. */
-int root_remember(const struct oci_container *c, const char *path, struct err *e);
+int root_record(const struct oci_container *c, const char *path, struct err *e);
 /* Unmounts the container's root once its processes are gone. Returns 0 if there is none. */
 int root_release(const struct oci_container *c, struct err *e);

@@ -122,7 +122,7 @@ int64_t oci_start_time(pid_t pid)
 	return p ? strtoll(p + 1, NULL, 10) : 0;
 }
 
-int oci_state_make(const struct oci *o, const char *id, struct oci_container *ret, struct err *e)
+int oci_state_create(const struct oci *o, const char *id, struct oci_container *ret, struct err *e)
 {
 	auto_container c = OCI_CONTAINER_INIT;
 	int rc = oci_check_id(id, e);
@@ -154,7 +154,7 @@ int oci_state_make(const struct oci *o, const char *id, struct oci_container *re
 	return 0;
 }
 
-static bool has_end(const char *s, const char *end)
+static bool has_suffix(const char *s, const char *end)
 {
 	size_t n = strlen(s), m = strlen(end);
 
@@ -174,7 +174,7 @@ static int salvage_record(struct oci_container *c, struct err *e)
 	if (spec.linux_.cgroups_path)
 		rc = cgroup_path_clean(spec.linux_.cgroups_path, &c->record.cgroup, e);
 	/* This is a guess, but systemd_stop() verifies the unit's owner before stopping it. */
-	if (rc == 0 && c->record.cgroup && has_end(c->record.cgroup, ".scope"))
+	if (rc == 0 && c->record.cgroup && has_suffix(c->record.cgroup, ".scope"))
 		c->record.unit = xstrdup(strrchr(c->record.cgroup, '/') + 1);
 	spec_done(&spec);
 	return rc;
@@ -309,7 +309,7 @@ int oci_state_remove(struct oci_container *c, struct err *e)
 	return rc;
 }
 
-static bool is_there(const struct oci_container *c, const char *name)
+static bool file_exists(const struct oci_container *c, const char *name)
 {
 	struct stat st;
 
@@ -330,9 +330,9 @@ enum oci_status oci_status_of_process(const struct oci_container *c)
 		return is_locked(c) ? OCI_CREATING : OCI_STOPPED;
 	if (c->pidfd < 0)
 		return OCI_STOPPED;
-	if (is_there(c, OCI_SOCKET_EARLY))
+	if (file_exists(c, OCI_SOCKET_EARLY))
 		return OCI_CREATING;
-	return is_there(c, OCI_SOCKET) ? OCI_CREATED : OCI_RUNNING;
+	return file_exists(c, OCI_SOCKET) ? OCI_CREATED : OCI_RUNNING;
 }
 
 char *oci_state_description(const struct oci *o, const char *id)

@@ -68,7 +68,7 @@ void oci_container_done(struct oci_container *c);
 enum oci_lock { OCI_UNLOCKED, OCI_LOCKED, OCI_SALVAGED };
 
 /* Creates and locks a new container's state directory. Returns -EEXIST if the ID is taken. */
-int oci_state_make(const struct oci *o, const char *id, struct oci_container *ret, struct err *e);
+int oci_state_create(const struct oci *o, const char *id, struct oci_container *ret, struct err *e);
 /*
  * Opens a container's state and looks up its init. Returns -ENOENT if the ID is unknown. The record
  * of a partly created container holds at most its cgroup and unit.

@@ -30,7 +30,7 @@
 #define METHOD(member, types) ((struct bus_method){NAME, OBJECT, MANAGER, member, types})
 #define UID_MAP_MAX 4096
 
-bool systemd_runs(void)
+bool systemd_is_running(void)
 {
 	return access("/run/systemd/system/", F_OK) == 0;
 }
@@ -53,7 +53,7 @@ static int get_property(struct bus *b, const char *path, const char *interface, 
 			char **ret, struct err *e)
 {
 	const struct bus_method get = {NAME, path, "org.freedesktop.DBus.Properties", "Get", "ss"};
-	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE), answer = BUF_INIT(LIMIT_BUS_MESSAGE);
+	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE), reply = BUF_INIT(LIMIT_BUS_MESSAGE);
 	/* Skip the variant's signature: its length, "s" and a NUL. */
 	size_t at = 3;
 	const char *text;
@@ -61,11 +61,10 @@ static int get_property(struct bus *b, const char *path, const char *interface, 
 
 	bus_put_str(&args, interface);
 	bus_put_str(&args, name);
-	rc = bus_call(b, &get, &args, &answer, e);
+	rc = bus_call(b, &get, &args, &reply, e);
 	if (rc < 0)
 		return rc;
-	text = answer.len > at && memcmp(answer.p, "\1s", at) == 0 ? bus_get_str(&answer, &at)
-								   : NULL;
+	text = reply.len > at && memcmp(reply.p, "\1s", at) == 0 ? bus_get_str(&reply, &at) : NULL;
 	if (!text)
 		return err_set(e, -EPROTO, "systemd did not return a string for the property %s",
 			       name);
@@ -165,7 +164,7 @@ static int call_job(struct bus *b, const char *unit, const struct bus_method *m,
 	static const struct bus_method match = {"org.freedesktop.DBus", "/org/freedesktop/DBus",
 						"org.freedesktop.DBus", "AddMatch", "s"};
 	const struct bus_method subscribe = METHOD("Subscribe", "");
-	auto_buf rule = BUF_INIT(LIMIT_BUS_MESSAGE), answer = BUF_INIT(LIMIT_BUS_MESSAGE);
+	auto_buf rule = BUF_INIT(LIMIT_BUS_MESSAGE), reply = BUF_INIT(LIMIT_BUS_MESSAGE);
 	const char *job = NULL;
 	size_t at = 0;
 	int rc;
@@ -177,10 +176,10 @@ static int call_job(struct bus *b, const char *unit, const struct bus_method *m,
 	if (rc == 0)
 		rc = bus_call(b, &subscribe, NULL, NULL, e);
 	if (rc == 0)
-		rc = bus_call(b, m, args, &answer, e);
+		rc = bus_call(b, m, args, &reply, e);
 	if (rc < 0)
 		return rc;
-	job = bus_get_str(&answer, &at);
+	job = bus_get_str(&reply, &at);
 	return job ? bus_await_job(b, job, e)
 		   : err_set(e, -EPROTO, "systemd's reply to %s has no job", m->member);
 }
@@ -279,7 +278,7 @@ int systemd_update(const char *unit, const struct spec_resources *r, struct err 
 static int is_ours(struct bus *b, const char *unit, const char *description, struct err *e)
 {
 	const struct bus_method find = METHOD("GetUnit", "s");
-	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE), answer = BUF_INIT(LIMIT_BUS_MESSAGE);
+	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE), reply = BUF_INIT(LIMIT_BUS_MESSAGE);
 	auto_free char *text = NULL;
 	struct err why = ERR_INIT;
 	const char *object;
@@ -287,8 +286,8 @@ static int is_ours(struct bus *b, const char *unit, const char *description, str
 	int rc;
 
 	bus_put_str(&args, unit);
-	rc = bus_call(b, &find, &args, &answer, &why);
-	object = rc == 0 ? bus_get_str(&answer, &at) : NULL;
+	rc = bus_call(b, &find, &args, &reply, &why);
+	object = rc == 0 ? bus_get_str(&reply, &at) : NULL;
 	if (object)
 		rc = get_property(b, object, NAME ".Unit", "Description", &text, &why);
 	if (rc == -ENOENT)

@@ -14,7 +14,7 @@
 #include "runtime/container/spec/spec.h"
 
 /* Returns true if systemd is running, like sd_booted(3). */
-bool systemd_runs(void);
+bool systemd_is_running(void);
 
 /*
  * Resolves a cgroupsPath "slice:prefix:name" to a unit name and a cgroup path; the caller frees

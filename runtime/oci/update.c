@@ -82,7 +82,7 @@ int oci_update(struct oci *o, struct oci_flags *f, char **argv, struct err *e)
 	if (rc < 0)
 		return rc;
 	bundle_add_device_rules(&s);
-	if (c.record.unit && systemd_runs()) {
+	if (c.record.unit && systemd_is_running()) {
 		cgroup_complete_quota(&g, &r->cpu);
 		rc = systemd_update(c.record.unit, r, e);
 	}

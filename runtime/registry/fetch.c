@@ -167,7 +167,7 @@ static int blob_keep(void *arg, const void *p, size_t n)
 		return err_set(&b->err, -EBADMSG,
 			       "blob %s is larger than its declared size of %llu bytes", b->digest,
 			       (unsigned long long)b->size);
-	rc = file_room(b->fd, n);
+	rc = file_check_space(b->fd, n);
 	if (rc < 0)
 		return err_code(&b->err, rc, "cannot write the downloaded blob");
 	for (size_t done = 0; done < n;) {

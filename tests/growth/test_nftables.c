@@ -38,7 +38,7 @@ static void nft_count_begin(void)
 		"--callgrind-out-file=%s/profile.%%p %s \"$@\"\n",
 		world_dir, nft);
 
-	assert_int_equal(file_write_passing(AT_FDCWD, path, text, strlen(text), 0755), 0);
+	assert_int_equal(file_write_unsynced(AT_FDCWD, path, text, strlen(text), 0755), 0);
 }
 
 static struct work nft_count_end(void)

@@ -235,7 +235,7 @@ def test_who_takes_nothing_holds_up_neither_program_nor_log_and_gets_all_of_it_l
     c.start()
     begin = time.monotonic()
     assert c.channel.wait_event(EXITED, 60)["exit_code"] == 0
-    check_latency("shim_idle_client", time.monotonic() - begin, 25)  # SHIM_PATIENCE_MS, and a busy machine
+    check_latency("shim_idle_client", time.monotonic() - begin, 25)  # SHIM_CLIENT_STALL_MS, and a busy machine
     assert len(c.output()) == 9000000 and c.output("stderr") == "done\n"
     out, err = a.output()
     assert len(out) == 9000000 and err == b"done\n"

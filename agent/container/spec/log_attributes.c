@@ -20,7 +20,7 @@ static bool is_asked(const struct strmap *options, const char *names, const char
 	for (const char *p = list; str_is_set(p); p += strcspn(p, ","), p += *p == ',')
 		if (strcspn(p, ",") == n && strncmp(p, key, n) == 0)
 			return true;
-	return str_is_set(pattern) && pattern_fits(pattern, key);
+	return str_is_set(pattern) && pattern_matches(pattern, key);
 }
 
 static void add_labels(const struct container *c, struct strmap *ret)

@@ -168,7 +168,7 @@ static void make_probe_end(struct net_op *op)
 	if (rc == 0)
 		rc = network_choose(net, m->subnets, m->n_subnets, &m->foreign, &e);
 	if (rc == 0)
-		rc = db_room(net->nets->db, 0, &e);
+		rc = db_check_space(net->nets->db, 0, &e);
 	if (rc == 0)
 		rc = network_store_put(net, &e);
 	if (rc < 0) {

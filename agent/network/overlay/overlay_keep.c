@@ -73,7 +73,7 @@ static void journal_trim(struct engine_network_live *net, size_t stored)
 
 	if (fd >= 0 && stored && stored <= net->journal_len &&
 	    lseek(fd, (off_t)stored, SEEK_SET) >= 0 && file_read_fd(fd, &rest) == 0 &&
-	    file_write_passing(AT_FDCWD, path, buf_text(&rest), rest.len, 0600) == 0)
+	    file_write_unsynced(AT_FDCWD, path, buf_text(&rest), rest.len, 0600) == 0)
 		net->journal_len -= stored;
 }
 

@@ -99,7 +99,7 @@ bool cgroup_root_is_v2(const char *root)
 	return access(file, F_OK) == 0;
 }
 
-const char *cgroup_home(const char *root)
+const char *cgroup_default_parent(const char *root)
 {
 	auto_free char *slice = xasprintf("%s/shoal.slice", root);
 
@@ -192,7 +192,7 @@ static void inherit_cpuset(int parent, int dir)
 }
 
 /* Undoes cgroup_walk(): removes trailing components of `path` while it is longer than `n`. */
-static void unmake(int root_fd, const char *path, size_t n)
+static void walk_undo(int root_fd, const char *path, size_t n)
 {
 	auto_free char *text = xstrdup(path);
 	char *slash;
@@ -212,7 +212,7 @@ static int cgroup_step(int h, int at, const char *name, bool *ret_made, struct e
 			cgroup_v2_enable_controllers(at);
 		*ret_made = mkdirat(at, name, 0755) == 0;
 		if (!*ret_made && errno != EEXIST)
-			return h == CGROUP_UNIFIED ? cgroup_v2_not_made(at, name, -errno, e)
+			return h == CGROUP_UNIFIED ? cgroup_v2_mkdir_error(at, name, -errno, e)
 						   : -errno;
 	}
 	next = openat(at, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
@@ -260,7 +260,7 @@ static int cgroup_walk(struct cgroup *c, int h, int root_fd, size_t *ret_had, st
 		if (next < 0) {
 			auto_free char *begun = xstrndup(c->path, (size_t)(p - 1 - c->path));
 
-			unmake(root_fd, begun, MIN_OF(had, strlen(begun)));
+			walk_undo(root_fd, begun, MIN_OF(had, strlen(begun)));
 			return next;
 		}
 		if (made)
@@ -314,7 +314,7 @@ static int set_limits(const struct cgroup *c, const struct spec_resources *r, st
 {
 	int rc = c->v2 ? cgroup_v2_set(c, r, e) : cgroup_v1_set(c, r, e);
 
-	return rc < 0 ? rc : cgroup_set_more(c, r, e);
+	return rc < 0 ? rc : cgroup_set_extra(c, r, e);
 }
 
 static int cgroup_make(const char *root, const char *path, const struct spec_resources *r,
@@ -340,7 +340,7 @@ static int cgroup_make(const char *root, const char *path, const struct spec_res
 				c.dir[h] < 0 ? -1 : cgroup_root_open(root, h, c.v2);
 
 			if (root_fd >= 0)
-				unmake(root_fd, c.path, had[h]);
+				walk_undo(root_fd, c.path, had[h]);
 		}
 		cgroup_done(&c);
 		return rc;
@@ -461,7 +461,7 @@ static int move_all(const struct cgroup *c, int h, struct err *e)
  * Removes the cgroups that a failed update added, or a later update would skip moving the processes
  * into them.
  */
-static void take_back(struct cgroup *c, const bool *added)
+static void added_remove(struct cgroup *c, const bool *added)
 {
 	const char *name = strrchr(c->path, '/') + 1;
 
@@ -491,7 +491,7 @@ int cgroup_update(struct cgroup *c, const struct spec_resources *r, struct err *
 		if (added[h])
 			rc = move_all(c, h, e);
 	if (rc < 0)
-		take_back(c, added);
+		added_remove(c, added);
 	return rc;
 }
 

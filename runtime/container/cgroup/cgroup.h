@@ -50,7 +50,7 @@ void cgroup_done(struct cgroup *c);
  * Returns the default parent cgroup of containers. It is inside shoal.slice if that exists, because
  * systemd owns the rest of the hierarchy.
  */
-const char *cgroup_home(const char *root);
+const char *cgroup_default_parent(const char *root);
 
 /*
  * Creates the cgroup `path` under `root` (CGROUP_ROOT except in tests) and applies the limits and
@@ -84,7 +84,7 @@ void cgroup_complete_quota(const struct cgroup *c, struct spec_cpu *p);
  */
 int cgroup_update_devices(const struct cgroup *c, const struct spec_resources *r, struct err *e);
 /* v2: delegates the cgroup to `owner`, by changing the owner of the files that the kernel lists. */
-int cgroup_give(const struct cgroup *c, uid_t owner, struct err *e);
+int cgroup_delegate(const struct cgroup *c, uid_t owner, struct err *e);
 /* v2: opens the cgroup of a process. Returns -EBUSY unless it is a descendant of `below`. */
 int cgroup_open_of(pid_t pid, const struct cgroup *below, struct cgroup *ret, struct err *e);
 /* Moves the single-threaded caller into the cgroup. On v2, prefer CLONE_INTO_CGROUP. */

@@ -179,7 +179,7 @@ static void devices_detach(int dir, int prog)
  * them. A single old program is replaced atomically. Several are detached only after the new one is
  * attached, so the cgroup is never unfiltered.
  */
-static int attach_alone(int dir, int prog)
+static int attach_exclusive(int dir, int prog)
 {
 	int old[ATTACHED_MAX];
 	int n = devices_attached(dir, old);
@@ -206,10 +206,10 @@ int cgroup_v2_set_devices(int dir, const struct spec_resources *r, struct err *e
 	if (n < 0)
 		return err_set(e, n, "config.json: linux.resources.devices: too many device rules");
 	prog = load(insns, (size_t)n);
-	if (prog == -EPERM && userns_is_ordinary())
+	if (prog == -EPERM && userns_is_unprivileged())
 		return 0;
 	if (prog < 0)
 		return err_code(e, prog, "cannot load the device rules");
-	rc = attach_alone(dir, prog);
+	rc = attach_exclusive(dir, prog);
 	return rc < 0 ? err_code(e, rc, "cannot attach the device rules") : 0;
 }

@@ -37,9 +37,9 @@ bool cgroup_is_set(const char *cpuset);
 int cgroup_set_cpuset(const struct cgroup *c, int hierarchy, const char *file, const char *set,
 		      struct err *e);
 /* Returns 0 if the host has the hierarchy, or else -ENOSYS with a message that names `what`. */
-int cgroup_need(const struct cgroup *c, int hierarchy, const char *what, struct err *e);
+int cgroup_require(const struct cgroup *c, int hierarchy, const char *what, struct err *e);
 /* Applies blockIO, hugepageLimits, network and rdma on either cgroup version. */
-int cgroup_set_more(const struct cgroup *c, const struct spec_resources *r, struct err *e);
+int cgroup_set_extra(const struct cgroup *c, const struct spec_resources *r, struct err *e);
 
 int cgroup_v1_set(const struct cgroup *c, const struct spec_resources *r, struct err *e);
 int cgroup_v1_set_devices(const struct cgroup *c, const struct spec_resources *r, struct err *e);
@@ -52,7 +52,7 @@ void cgroup_v2_enable_controllers(int dir);
 /* Explains why the cgroup lacks `file`, naming the ancestor responsible. Returns -ENOENT. */
 int cgroup_v2_missing(int dir, const char *file, struct err *e);
 /* Explains why the cgroup `name` could not be created in `parent`. Returns `code`. */
-int cgroup_v2_not_made(int parent, const char *name, int code, struct err *e);
+int cgroup_v2_mkdir_error(int parent, const char *name, int code, struct err *e);
 /*
  * Checks that the cgroup can run processes. Returns 0, -EOPNOTSUPP if it is threaded, or -EBUSY if
  * it is frozen or enables controllers for child cgroups.

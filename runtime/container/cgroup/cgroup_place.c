@@ -126,7 +126,7 @@ int cgroup_v2_missing(int dir, const char *file, struct err *e)
 		       file, controller, group);
 }
 
-int cgroup_v2_not_made(int parent, const char *name, int code, struct err *e)
+int cgroup_v2_mkdir_error(int parent, const char *name, int code, struct err *e)
 {
 	char group[GROUP_TEXT_MAX];
 
@@ -166,7 +166,7 @@ int cgroup_v2_check_place(int dir, struct err *e)
 	return 0;
 }
 
-int cgroup_give(const struct cgroup *c, uid_t owner, struct err *e)
+int cgroup_delegate(const struct cgroup *c, uid_t owner, struct err *e)
 {
 	int dir = c->dir[CGROUP_UNIFIED];
 	char text[CGROUP_VALUE_MAX] = "cgroup.procs\ncgroup.subtree_control\ncgroup.threads\n";

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup_internal.h"
 
-int cgroup_need(const struct cgroup *c, int h, const char *what, struct err *e)
+int cgroup_require(const struct cgroup *c, int h, const char *what, struct err *e)
 {
 	if (c->dir[h] >= 0)
 		return 0;
@@ -27,7 +27,7 @@ static int v1_set(const struct cgroup *c, int h, const char *file, int64_t value
 
 	if (value == SPEC_UNSET)
 		return 0;
-	rc = cgroup_need(c, h, what, e);
+	rc = cgroup_require(c, h, what, e);
 	return rc < 0 ? rc : cgroup_write_num(c->dir[h], file, value, e);
 }
 
@@ -121,7 +121,7 @@ static int v1_set_cpu(const struct cgroup *c, const struct spec_cpu *p, struct e
 	if (rc == 0)
 		rc = set_realtime(c, p, e);
 	if (rc == 0 && (cgroup_is_set(p->cpus) || cgroup_is_set(p->mems)))
-		rc = cgroup_need(c, CGROUP_CPUSET, "cpuset", e);
+		rc = cgroup_require(c, CGROUP_CPUSET, "cpuset", e);
 	if (rc < 0)
 		return rc;
 	rc = cgroup_set_cpuset(c, CGROUP_CPUSET, "cpuset.cpus", p->cpus, e);
@@ -141,7 +141,7 @@ int cgroup_v1_set(const struct cgroup *c, const struct spec_resources *r, struct
 	if (rc == 0)
 		rc = v1_set_cpu(c, &r->cpu, e);
 	if (rc == 0 && r->pids.limit != SPEC_UNSET && r->pids.limit != 0) {
-		rc = cgroup_need(c, CGROUP_PIDS, "PID limit", e);
+		rc = cgroup_require(c, CGROUP_PIDS, "PID limit", e);
 		if (rc == 0 && r->pids.limit < 0)
 			rc = cgroup_write(c->dir[CGROUP_PIDS], "pids.max", "max", e);
 		else if (rc == 0)
@@ -181,7 +181,7 @@ int cgroup_v1_set_devices(const struct cgroup *c, const struct spec_resources *r
 {
 	auto_close int allow = -1;
 	auto_close int deny = -1;
-	int rc = r->devices.n ? cgroup_need(c, CGROUP_DEVICES, "device rules", e) : 0;
+	int rc = r->devices.n ? cgroup_require(c, CGROUP_DEVICES, "device rules", e) : 0;
 
 	if (rc < 0 || !r->devices.n)
 		return rc;

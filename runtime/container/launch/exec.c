@@ -31,7 +31,7 @@ static const struct {
 };
 
 /* Returns the CLONE_NEW* flags of the namespaces that `pid` does not share with us. */
-static unsigned int foreign(pid_t pid)
+static unsigned int unshared_namespaces(pid_t pid)
 {
 	unsigned int flags = 0;
 	char path[64];
@@ -76,7 +76,7 @@ _Noreturn static void exec_run_bridge(const struct exec *x, const struct init_ar
 		if (pid < 0)
 			err_sys(&e, "cannot create a process in the container");
 	}
-	bridge_end(a->sync, pidfd, &e);
+	bridge_exit(a->sync, pidfd, &e);
 }
 
 /*
@@ -128,7 +128,7 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 			      .cgroup = x->cgroup,
 			      .filter = filter,
 			      .filter_flags = flags,
-			      .unshared = foreign(x->pid),
+			      .unshared = unshared_namespaces(x->pid),
 			      .exec = x};
 	int pair[2];
 	int rc;
@@ -146,7 +146,7 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 		rc = clone_exec(x, &a, c, pair[0], e);
 	close(pair[1]);
 	if (rc == 0 && geteuid() != 0 && (a.unshared & CLONE_NEWUSER))
-		rc = bridge_cross(c, e);
+		rc = bridge_await(c, e);
 	if (rc < 0)
 		return rc;
 	rc = launch_set_oom_score(c->pid, &x->launch->spec->process, e);

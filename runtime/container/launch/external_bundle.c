@@ -114,7 +114,7 @@ static int bundle_file_write(const char *path, const struct buf *text, struct er
 	int rc = buf_status(text);
 
 	if (rc == 0)
-		rc = file_write_passing(AT_FDCWD, path, text->p, text->len, 0600);
+		rc = file_write_unsynced(AT_FDCWD, path, text->p, text->len, 0600);
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
 

@@ -89,7 +89,7 @@ int sync_recv(int fd, struct sync_message *ret, int *ret_fds, size_t max, size_t
 	return n == (ssize_t)sizeof(*ret) ? 1 : -EPROTO;
 }
 
-_Noreturn static void init_give_up(struct init *i, const struct err *e, int exit_code)
+_Noreturn static void init_fail(struct init *i, const struct err *e, int exit_code)
 {
 	struct sync_message m = {.type = SYNC_FAILED, .code = e->code, .exit_code = exit_code};
 
@@ -98,13 +98,13 @@ _Noreturn static void init_give_up(struct init *i, const struct err *e, int exit
 	_exit(exit_code ? exit_code : 1);
 }
 
-/* Waits for SYNC_GO, and exits if the parent has died. */
-static void await_go(struct init *i)
+/* Waits for SYNC_CONTINUE, and exits if the parent has died. */
+static void await_continue(struct init *i)
 {
 	struct sync_message m;
 	size_t n;
 
-	if (sync_recv(i->sync, &m, NULL, 0, &n) <= 0 || m.type != SYNC_GO)
+	if (sync_recv(i->sync, &m, NULL, 0, &n) <= 0 || m.type != SYNC_CONTINUE)
 		_exit(1);
 }
 
@@ -124,7 +124,7 @@ int init_await_place(const struct init_args *a, struct err *e)
 
 	if (!a->launch->place)
 		return 0;
-	if (sync_recv(a->sync, &m, NULL, 0, &n) > 0 && m.type == SYNC_GO)
+	if (sync_recv(a->sync, &m, NULL, 0, &n) > 0 && m.type == SYNC_CONTINUE)
 		return 0;
 	return err_set(e, -EPIPE, "the runtime has exited");
 }
@@ -343,7 +343,7 @@ static int stop_mounted(struct init *i, struct err *e)
 		return 0;
 	if (sync_send(i->sync, &m, NULL, 0) < 0)
 		return err_set(e, -EPIPE, "the runtime has exited");
-	await_go(i);
+	await_continue(i);
 	s = init_hook_state(i, "creating");
 	return hooks_run(&i->spec->hooks.create_container, "createContainer", &s, e);
 }
@@ -436,9 +436,9 @@ static int report_ready(struct init *i, struct err *e)
 /* Clears the parent-death signal and acknowledges it. The parent must not exit before that. */
 static void outlive_parent(struct init *i)
 {
-	struct sync_message m = {.type = SYNC_GO};
+	struct sync_message m = {.type = SYNC_CONTINUE};
 
-	await_go(i);
+	await_continue(i);
 	(void)prctl(PR_SET_PDEATHSIG, 0, 0, 0, 0);
 	(void)sync_send(i->sync, &m, NULL, 0);
 }
@@ -476,7 +476,7 @@ static int init_pass_listener(struct init *i, int listener, struct err *e)
 	if (sync_send(i->sync, &m, &listener, 1) < 0)
 		return err_sys(e, "cannot send the seccomp listener to the runtime");
 	close(listener);
-	await_go(i);
+	await_continue(i);
 	return 0;
 }
 
@@ -499,7 +499,7 @@ _Noreturn static void init_finish(struct init *i)
 	int rc = report_ready(i, &e);
 
 	if (rc < 0)
-		init_give_up(i, &e, 0);
+		init_fail(i, &e, 0);
 	if (l->start_socket > 0)
 		outlive_parent(i);
 	await_start(i);
@@ -517,7 +517,7 @@ _Noreturn static void init_finish(struct init *i)
 		process_exec(&i->process, &exit_code, &e);
 	if (exit_code && l->start_socket > 0)
 		fail_as_program(&e);
-	init_give_up(i, &e, exit_code ? exit_code : 126);
+	init_fail(i, &e, exit_code ? exit_code : 126);
 }
 
 static void init_begin(struct init *i, const struct init_args *a, struct err *e)
@@ -547,7 +547,7 @@ static void init_begin(struct init *i, const struct init_args *a, struct err *e)
 	i->process.filter_flags = a->filter_flags;
 	i->process.personality = i->spec->linux_.personality.domain;
 	if (cap_sets_parse(&i->spec->process.capabilities, &i->process.caps, e) < 0)
-		init_give_up(i, e, 0);
+		init_fail(i, e, 0);
 }
 
 _Noreturn void init_run(const struct init_args *a)
@@ -569,14 +569,14 @@ _Noreturn void init_run(const struct init_args *a)
 	if (rc == 0)
 		rc = join_cgroup(a, &e);
 	if (rc == 0 && (a->unshared & CLONE_NEWUSER))
-		await_go(&i);
+		await_continue(&i);
 	if (rc == 0)
 		rc = init_setup(&i, &e);
 	/* Fail at creation time if the program is missing, unless a hook could still provide it. */
 	if (rc == 0 && a->launch->id && !i.spec->hooks.start_container.n && i.spec->process.args.n)
 		rc = process_find(&i.process, &exit_code, &e);
 	if (rc < 0)
-		init_give_up(&i, &e, exit_code);
+		init_fail(&i, &e, exit_code);
 	init_finish(&i);
 }
 
@@ -667,6 +667,6 @@ _Noreturn void init_exec(const struct init_args *a)
 	if (rc == 0)
 		rc = process_find(&i.process, &exit_code, &e);
 	if (rc < 0)
-		init_give_up(&i, &e, exit_code);
+		init_fail(&i, &e, exit_code);
 	init_finish(&i);
 }

@@ -14,7 +14,7 @@ enum sync_type {
 	SYNC_READY = 1,    /* from the init, with the descriptors listed in `fds` */
 	SYNC_FAILED = 2,   /* from the init, with `code`, `exit_code` and `text` */
 	SYNC_START = 3,    /* to the init: execute the program */
-	SYNC_GO = 4,       /* to the init: continue; from the init: the parent may now exit */
+	SYNC_CONTINUE = 4, /* to the init: continue; from the init: the parent may now exit */
 	SYNC_MOUNTED = 5,  /* from the init: the mounts exist, so hooks can run */
 	SYNC_BRIDGE = 6,   /* from the bridge process, with the init's pidfd */
 	SYNC_LISTENER = 7, /* from the init, with the seccomp notification descriptor */

@@ -26,7 +26,7 @@
 #define ABORT_MS 1000 /* time for killed processes to exit */
 
 /* Temporary state while a container is being created. */
-struct making {
+struct creation {
 	const struct launch *l;
 	struct namespaces ns;
 	struct rootfs root;
@@ -82,9 +82,9 @@ int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code
 		       : err_set(e, -EPROTO, "the container's init sent an unexpected message");
 }
 
-static int go(struct launched_container *c, struct err *e)
+static int send_continue(struct launched_container *c, struct err *e)
 {
-	struct sync_message m = {.type = SYNC_GO};
+	struct sync_message m = {.type = SYNC_CONTINUE};
 
 	return sync_send(c->sync, &m, NULL, 0) < 0
 		       ? err_set(e, -ESRCH, "the container's init died during setup")
@@ -138,7 +138,7 @@ pid_t bridge_clone(unsigned int flags, int *ret_pidfd)
 	return 0;
 }
 
-_Noreturn void bridge_end(int sync, int pidfd, const struct err *e)
+_Noreturn void bridge_exit(int sync, int pidfd, const struct err *e)
 {
 	struct sync_message m = {.type = SYNC_BRIDGE, .fds = SYNC_FD_PIDFD};
 
@@ -154,7 +154,7 @@ _Noreturn void bridge_end(int sync, int pidfd, const struct err *e)
  * new user namespace cannot join the host's namespaces. So the bridge joins the existing namespaces
  * first, and then clones the init as its own sibling.
  */
-_Noreturn static void launch_run_bridge(const struct making *m, struct init_args *a)
+_Noreturn static void launch_run_bridge(const struct creation *m, struct init_args *a)
 {
 	struct err e = ERR_INIT;
 	int pidfd = -1;
@@ -175,10 +175,10 @@ _Noreturn static void launch_run_bridge(const struct making *m, struct init_args
 		if (pid < 0)
 			err_sys(&e, "cannot create the container's namespaces");
 	}
-	bridge_end(a->sync, pidfd, &e);
+	bridge_exit(a->sync, pidfd, &e);
 }
 
-int bridge_cross(struct launched_container *c, struct err *e)
+int bridge_await(struct launched_container *c, struct err *e)
 {
 	pid_t bridge = c->pid;
 	int rc;
@@ -198,7 +198,7 @@ static int launch_place(const struct launch *l, struct launched_container *c, st
 {
 	int rc = l->place ? l->place(l->place_arg, c->pid, e) : 0;
 
-	return rc == 0 && l->place ? go(c, e) : rc;
+	return rc == 0 && l->place ? send_continue(c, e) : rc;
 }
 
 /*
@@ -226,7 +226,7 @@ static int clone_at_root(const struct launch *l, unsigned int flags, int into, i
 	return pid;
 }
 
-static int start_init(const struct making *m, struct launched_container *c, struct err *e)
+static int start_init(const struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct namespaces *ns = &m->ns;
 	bool bridge = ns->n && (ns->user || ns->joins_user);
@@ -241,7 +241,7 @@ static int start_init(const struct making *m, struct launched_container *c, stru
 		.root = m->has_root ? &m->root : NULL,
 		.unshared = ns->flags,
 		.new_cgroupns = ns->cgroup,
-		.own_userns = ns->user || ns->joins_user || userns_is_ordinary(),
+		.own_userns = ns->user || ns->joins_user || userns_is_unprivileged(),
 		.new_timens = ns->time,
 	};
 	int pair[2], rc;
@@ -263,7 +263,7 @@ static int start_init(const struct making *m, struct launched_container *c, stru
 		return -EINVAL;
 	}
 	rc = launch_place(m->l, c, e);
-	return rc == 0 && bridge ? bridge_cross(c, e) : rc;
+	return rc == 0 && bridge ? bridge_await(c, e) : rc;
 }
 
 int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e)
@@ -282,7 +282,7 @@ int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e)
 	return 0;
 }
 
-static int launch_prepare(struct making *m, struct launched_container *c, struct err *e)
+static int launch_prepare(struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct launch *l = m->l;
 	int rc;
@@ -293,14 +293,14 @@ static int launch_prepare(struct making *m, struct launched_container *c, struct
 	if (rc == 0 && rootfs_needs_parent(l->spec)) {
 		m->root.spec = l->spec;
 		m->root.layers = l->layers;
-		m->root.own_userns = m->ns.user || m->ns.joins_user || userns_is_ordinary();
+		m->root.own_userns = m->ns.user || m->ns.joins_user || userns_is_unprivileged();
 		m->has_root = true;
 		rc = rootfs_sources(&m->root, e);
 	}
-	return rc == 0 && l->spec->linux_.cgroups_path ? launch_make_cgroup(l, &m->ns, c, e) : rc;
+	return rc == 0 && l->spec->linux_.cgroups_path ? launch_create_cgroup(l, &m->ns, c, e) : rc;
 }
 
-static int launch_make(struct making *m, struct launched_container *c, struct err *e)
+static int launch_spawn_init(struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct spec_linux *linux_ = &m->l->spec->linux_;
 	int rc = launch_prepare(m, c, e);
@@ -312,20 +312,20 @@ static int launch_make(struct making *m, struct launched_container *c, struct er
 	if (rc == 0 && m->ns.user) {
 		rc = userns_write_maps(c->pid, &linux_->uid_maps, &linux_->gid_maps, e);
 		if (rc == 0)
-			rc = go(c, e);
+			rc = send_continue(c, e);
 	}
 	return rc;
 }
 
 int launch_begin(const struct launch *l, struct launched_container *ret, struct err *e)
 {
-	struct making m = {.l = l, .root = ROOTFS_INIT, .filter = BUF_INIT(SECCOMP_BPF_MAX)};
+	struct creation m = {.l = l, .root = ROOTFS_INIT, .filter = BUF_INIT(SECCOMP_BPF_MAX)};
 	struct launched_container c = CONTAINER_INIT;
 	int rc = namespaces_open(l->spec, &m.ns, e);
 
 	if (rc < 0)
 		return rc;
-	rc = launch_make(&m, &c, e);
+	rc = launch_spawn_init(&m, &c, e);
 	namespaces_done(&m.ns);
 	if (m.has_root)
 		rootfs_done(&m.root);
@@ -357,7 +357,7 @@ static int run_hooks(const struct launch *l, struct launched_container *c, struc
 	rc = hooks_run(&h->create_runtime, "createRuntime", &s, e);
 	if (rc < 0)
 		return rc;
-	return go(c, e);
+	return send_continue(c, e);
 }
 
 int launch_finish(const struct launch *l, struct launched_container *c, int *ret_exit_code,
@@ -391,9 +391,9 @@ int launch_create(const struct launch *l, struct launched_container *ret, struct
 
 int launch_detach(struct launched_container *c, struct err *e)
 {
-	int rc = go(c, e);
+	int rc = send_continue(c, e);
 
-	return rc < 0 ? rc : launch_await(c, SYNC_GO, NULL, e);
+	return rc < 0 ? rc : launch_await(c, SYNC_CONTINUE, NULL, e);
 }
 
 int launch_start(struct launched_container *c, struct err *e)
@@ -417,7 +417,7 @@ static int launch_pass_listener(struct launched_container *c, const struct hook_
 	if (!state || listener < 0)
 		return err_set(e, -ENOSYS, "seccomp: no listener is available for SCMP_ACT_NOTIFY");
 	rc = seccomp_listener_send(state, listener, e);
-	return rc < 0 ? rc : go(c, e);
+	return rc < 0 ? rc : send_continue(c, e);
 }
 
 int launch_result(struct launched_container *c, const struct hook_state *state, int *ret_exit_code,

@@ -47,20 +47,20 @@ static int64_t host_uid(const struct spec *s, const struct namespaces *ns)
 }
 
 /* Implements "cgroup ownership" of the runtime-spec. For a non-root caller it is best effort. */
-static int launch_give(const struct launch *l, const struct namespaces *ns, const struct cgroup *c,
-		       struct err *e)
+static int launch_delegate(const struct launch *l, const struct namespaces *ns,
+			   const struct cgroup *c, struct err *e)
 {
 	int64_t uid = host_uid(l->spec, ns);
 	int rc;
 
 	if (!c->v2 || !ns->cgroup || uid < 0 || uid == (int64_t)geteuid() || !is_writable(l->spec))
 		return 0;
-	rc = cgroup_give(c, (uid_t)uid, geteuid() == 0 ? e : NULL);
+	rc = cgroup_delegate(c, (uid_t)uid, geteuid() == 0 ? e : NULL);
 	return rc == -EPERM && geteuid() != 0 ? 0 : rc;
 }
 
-int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
-		       struct launched_container *c, struct err *e)
+int launch_create_cgroup(const struct launch *l, const struct namespaces *ns,
+			 struct launched_container *c, struct err *e)
 {
 	int rc = (l->cgroup_held ? cgroup_create_held
 				 : cgroup_create)(CGROUP_ROOT, l->spec->linux_.cgroups_path,
@@ -71,5 +71,5 @@ int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
 		*e = ERR_INIT;
 		return 0;
 	}
-	return rc == 0 ? launch_give(l, ns, &c->cgroup, e) : rc;
+	return rc == 0 ? launch_delegate(l, ns, &c->cgroup, e) : rc;
 }

@@ -30,12 +30,12 @@ void namespaces_done(struct namespaces *ns);
 pid_t launch_clone(unsigned int flags, int cgroup_fd, int exit_signal, int *ret_pidfd);
 /*
  * The bridge is an intermediate process that joins namespaces and then clones the init as its own
- * sibling (CLONE_PARENT). It calls bridge_clone(), and then bridge_end() to report the init and
- * exit. The parent calls bridge_cross(), which changes c->pid from the bridge to the init.
+ * sibling (CLONE_PARENT). It calls bridge_clone(), and then bridge_exit() to report the init and
+ * exit. The parent calls bridge_await(), which changes c->pid from the bridge to the init.
  */
 pid_t bridge_clone(unsigned int flags, int *ret_pidfd);
-_Noreturn void bridge_end(int sync, int pidfd, const struct err *e);
-int bridge_cross(struct launched_container *c, struct err *e);
+_Noreturn void bridge_exit(int sync, int pidfd, const struct err *e);
+int bridge_await(struct launched_container *c, struct err *e);
 /*
  * Waits for the message `want` and stores its descriptors in `c`. If the init reports a failure,
  * returns that error and stores the init's exit code in *ret_exit_code, which may be NULL.
@@ -45,8 +45,8 @@ int launch_await(struct launched_container *c, uint32_t want, int *ret_exit_code
  * Creates the container's cgroup with its limits and delegates it if needed. Succeeds without a
  * cgroup if it is optional and creating it is not permitted.
  */
-int launch_make_cgroup(const struct launch *l, const struct namespaces *ns,
-		       struct launched_container *c, struct err *e);
+int launch_create_cgroup(const struct launch *l, const struct namespaces *ns,
+			 struct launched_container *c, struct err *e);
 /* Loads or compiles the seccomp filter, if any, and stores the flags to install it with. */
 int launch_filter(const struct launch *l, struct buf *ret, unsigned int *ret_flags, struct err *e);
 /* Sets oom_score_adj from the parent, because an init in a user namespace could not lower it. */

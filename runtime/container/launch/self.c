@@ -29,7 +29,7 @@ static struct {
 	char *at;
 	size_t n;
 	char *kept; /* a copy, while the original is blank */
-} words;
+} args_area;
 
 #define SEALS (F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE)
 
@@ -92,28 +92,28 @@ static char *self_follow(char **v, char *end)
 	return end;
 }
 
-void self_words(char **argv)
+void self_args_record(char **argv)
 {
 	if (!argv[0])
 		return;
-	words.at = argv[0];
-	words.n = (size_t)(self_follow(environ, self_follow(argv, argv[0])) - argv[0]);
+	args_area.at = argv[0];
+	args_area.n = (size_t)(self_follow(environ, self_follow(argv, argv[0])) - argv[0]);
 }
 
 bool self_hide(void)
 {
-	if (!words.n || words.kept)
+	if (!args_area.n || args_area.kept)
 		return false;
-	words.kept = xmalloc(words.n);
-	memcpy(words.kept, words.at, words.n);
-	memset(words.at, 0, words.n);
+	args_area.kept = xmalloc(args_area.n);
+	memcpy(args_area.kept, args_area.at, args_area.n);
+	memset(args_area.at, 0, args_area.n);
 	return true;
 }
 
 void self_show(void)
 {
-	memcpy(words.at, words.kept, words.n);
-	free(TAKE_PTR(words.kept));
+	memcpy(args_area.at, args_area.kept, args_area.n);
+	free(TAKE_PTR(args_area.kept));
 }
 
 char **self_environment(void)
@@ -121,15 +121,16 @@ char **self_environment(void)
 	char **ret;
 	size_t n = 0;
 
-	if (!words.kept)
+	if (!args_area.kept)
 		return environ;
 	while (environ[n])
 		n++;
 	ret = xcalloc(n + 1, sizeof(*ret));
 	for (size_t i = 0; i < n; i++) {
-		size_t at = (size_t)(environ[i] - words.at);
+		size_t at = (size_t)(environ[i] - args_area.at);
 
-		ret[i] = environ[i] >= words.at && at < words.n ? words.kept + at : environ[i];
+		ret[i] = environ[i] >= args_area.at && at < args_area.n ? args_area.kept + at
+									: environ[i];
 	}
 	return ret;
 }
@@ -155,7 +156,7 @@ void self_files_raise(void)
 	files.raised = setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
-void self_files_given(char ret[SELF_FILES_TEXT])
+void self_files_env(char ret[SELF_FILES_TEXT])
 {
 	ret[0] = '\0';
 	if (files.raised)

@@ -22,10 +22,10 @@ int self_protect(char **argv, struct err *e);
 /*
  * Until execve(), a new container process has its parent's command line and environment. /proc
  * shows the command line to the whole PID namespace, including host paths and the values of `exec
- * --env`, so both are blanked during the clone. self_words() records their location once.
+ * --env`, so both are blanked during the clone. self_args_record() records their location once.
  * self_hide() blanks them and returns false if there is nothing to hide; self_show() restores them.
  */
-void self_words(char **argv);
+void self_args_record(char **argv);
 bool self_hide(void);
 void self_show(void);
 /* Returns the environment from before self_hide(), for hooks that the new process runs. */
@@ -34,11 +34,11 @@ char **self_environment(void);
 /*
  * The daemon raises RLIMIT_NOFILE to the hard limit, but its children need the original soft limit:
  * some programs use select(), and others close every descriptor up to the limit. self_files_raise()
- * raises it and remembers the old value. self_files_given() formats that value as an environment
+ * raises it and remembers the old value. self_files_env() formats that value as an environment
  * entry, or "" if nothing was raised. The spawned program restores it by calling
  * self_files_restore() first.
  */
 #define SELF_FILES_TEXT 48
 void self_files_raise(void);
-void self_files_given(char ret[SELF_FILES_TEXT]);
+void self_files_env(char ret[SELF_FILES_TEXT]);
 void self_files_restore(void);

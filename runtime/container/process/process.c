@@ -149,7 +149,7 @@ char **process_env(const struct spec_strs *env, const char *home)
 }
 
 /* The message combines Go's wording with the phrase that dockerd before 23 maps to status 126. */
-static int is_folder(const char *path, struct err *e)
+static int directory_error(const char *path, struct err *e)
 {
 	return err_set(e, -EISDIR, "exec: \"%.200s\": is a directory: permission denied", path);
 }
@@ -173,7 +173,7 @@ static int exec_path(const struct process *p, const char *path, char **argv, int
 						  : strerror(errno));
 	}
 	if (S_ISDIR(st.st_mode))
-		return is_folder(path, e);
+		return directory_error(path, e);
 	if (code == EACCES || code == EPERM)
 		return err_set(e, -code, "exec: \"%.200s\": permission denied", path);
 	if (code == ENOENT) { /* the file exists, but its interpreter does not */
@@ -226,7 +226,7 @@ int process_find(const struct process *p, int *ret_exit_code, struct err *e)
 						  : strerror(errno));
 	*ret_exit_code = 126;
 	if (S_ISDIR(st.st_mode))
-		return is_folder(name, e);
+		return directory_error(name, e);
 	if (!S_ISREG(st.st_mode) || !(st.st_mode & 0111))
 		return err_set(e, -EACCES, "exec: \"%.200s\": permission denied", name);
 	*ret_exit_code = 0;

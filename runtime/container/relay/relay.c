@@ -67,28 +67,28 @@ static int relay_dial(void *arg, int client, const struct sockaddr_storage *sour
 		      struct pump_greeting *ret)
 {
 	struct relay_address from = relay_address_of(source), to;
-	struct sockaddr_storage meant = {0};
-	socklen_t n = sizeof meant;
+	struct sockaddr_storage original = {0};
+	socklen_t n = sizeof original;
 	auto_close int fd = -1;
 
 	if (getsockopt(client, from.ip.family == AF_INET ? SOL_IP : SOL_IPV6, RELAY_ORIGINAL_DST,
-		       &meant, &n) < 0)
+		       &original, &n) < 0)
 		return -1;
-	to = relay_address_of(&meant);
+	to = relay_address_of(&original);
 	if (to.port == *(const uint16_t *)arg) /* it would connect to itself forever */
 		return -1;
 	relay_header_make(&from, &to, ret);
 	fd = socket(to.ip.family, SOCK_STREAM | SOCK_NONBLOCK, 0);
-	if (fd < 0 || (connect(fd, (struct sockaddr *)&meant, n) < 0 && errno != EINPROGRESS))
+	if (fd < 0 || (connect(fd, (struct sockaddr *)&original, n) < 0 && errno != EINPROGRESS))
 		return -1;
 	return TAKE_FD(fd);
 }
 
-void relay_serve(int listener, uint16_t port, int pidfd, size_t most)
+void relay_serve(int listener, uint16_t port, int pidfd, size_t max_connections)
 {
 	const struct pump_config config = {.listener = listener,
 					   .end = pidfd,
-					   .most = most,
+					   .max_connections = max_connections,
 					   .pieces = RELAY_PIECES,
 					   .dial = relay_dial,
 					   .arg = &port};

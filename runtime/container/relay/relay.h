@@ -26,7 +26,7 @@ struct relay_place {
 int relay_start(const struct relay_place *place, pid_t *ret, struct err *e);
 
 /*
- * Runs the relay's event loop with at most `most` connections; others wait in the backlog. Returns
+ * Runs the relay's event loop with at most `max_connections`; others wait in the backlog. Returns
  * once the process `pidfd` has exited and its remaining data has been forwarded.
  */
-void relay_serve(int listener, uint16_t port, int pidfd, size_t most);
+void relay_serve(int listener, uint16_t port, int pidfd, size_t max_connections);

@@ -46,7 +46,7 @@ static int relay_listen(uint16_t port, struct err *e)
 }
 
 /* Sets RLIMIT_NOFILE as high as needed or allowed, and returns how many connections it permits. */
-static size_t relay_room(void)
+static size_t relay_capacity(void)
 {
 	const rlim_t wanted = 2 * LIMIT_RELAY_CONNECTIONS + RELAY_OWN_FILES;
 	struct rlimit files = {wanted, wanted};
@@ -87,7 +87,7 @@ static int relay_filter(struct err *e)
 }
 
 /* Joins the container and drops privileges. Returns the listening socket or -errno. */
-static int relay_settle(const struct relay_place *place, size_t *ret_most, struct err *e)
+static int relay_confine(const struct relay_place *place, size_t *ret_max, struct err *e)
 {
 	sigset_t all;
 	int listener;
@@ -102,7 +102,7 @@ static int relay_settle(const struct relay_place *place, size_t *ret_most, struc
 		return err_sys(e, "cannot enter the container's network namespace");
 	if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, 0) < 0 || chdir("/") < 0)
 		return err_sys(e, "cannot close the shim's files");
-	*ret_most = relay_room();
+	*ret_max = relay_capacity();
 	listener = relay_listen(place->port, e);
 	if (listener < 0)
 		return listener;
@@ -115,22 +115,22 @@ static int relay_settle(const struct relay_place *place, size_t *ret_most, struc
 static _Noreturn void relay_main(const struct relay_place *place, int report)
 {
 	struct err e = ERR_INIT;
-	size_t most = 0;
+	size_t max_connections = 0;
 	int listener;
 
 	if (dup2(place->pidfd, RELAY_PIDFD) < 0 || dup2(report, RELAY_REPORT) < 0)
 		_exit(1);
-	listener = relay_settle(place, &most, &e);
+	listener = relay_confine(place, &max_connections, &e);
 	if (file_write_fd(RELAY_REPORT, &e, sizeof e) < 0 || listener < 0)
 		_exit(1);
 	close(RELAY_REPORT);
-	relay_serve(listener, place->port, RELAY_PIDFD, most);
+	relay_serve(listener, place->port, RELAY_PIDFD, max_connections);
 	_exit(0);
 }
 
 int relay_start(const struct relay_place *place, pid_t *ret, struct err *e)
 {
-	struct err said = ERR_INIT;
+	struct err report = ERR_INIT;
 	int ends[2];
 	pid_t pid;
 
@@ -140,14 +140,14 @@ int relay_start(const struct relay_place *place, pid_t *ret, struct err *e)
 	if (pid == 0)
 		relay_main(place, ends[1]);
 	if (pid < 0)
-		(void)err_sys(&said, "cannot fork");
+		(void)err_sys(&report, "cannot fork");
 	close(ends[1]);
-	if (pid > 0 && read(ends[0], &said, sizeof said) != sizeof said)
-		(void)err_set(&said, -ECHILD, "it exited immediately");
+	if (pid > 0 && read(ends[0], &report, sizeof report) != sizeof report)
+		(void)err_set(&report, -ECHILD, "it exited immediately");
 	close(ends[0]);
-	if (said.code < 0)
-		return err_set(e, said.code, "cannot start the PROXY protocol relay: %s",
-			       err_text(&said));
+	if (report.code < 0)
+		return err_set(e, report.code, "cannot start the PROXY protocol relay: %s",
+			       err_text(&report));
 	*ret = pid;
 	return 0;
 }

@@ -47,11 +47,11 @@ static bool all_short(const struct mount_layers *o)
 static int open_by_layers(const struct mount_layers *o)
 {
 	auto_close int fs = o->lower.n && all_short(o) ? fsopen("overlay", FSOPEN_CLOEXEC) : -1;
-	char complaint[256];
+	char message[256];
 
 	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_FLAG, "shoal-tries", NULL, 0) == 0)
 		return -1;
-	(void)!read(fs, complaint, sizeof(complaint)); /* or it would explain a later error */
+	(void)!read(fs, message, sizeof(message)); /* or it would explain a later error */
 	if (fsconfig(fs, FSCONFIG_SET_STRING, "lowerdir+", o->lower.v[0], 0) < 0)
 		return -1;
 	return TAKE_FD(fs);
@@ -184,7 +184,7 @@ int mount_overlay(const struct mount_layers *o, struct err *e)
 
 /* ---- Mounting from the daemon's thread pool ---- */
 
-struct apart {
+struct isolated {
 	const struct mount_layers *overlay;
 	const char *dir;
 	int (*use)(int root, void *arg, struct err *e);
@@ -193,7 +193,7 @@ struct apart {
 	int rc;
 };
 
-static int apart_run(const struct apart *a)
+static int isolated_run(const struct isolated *a)
 {
 	auto_close int root = -1;
 
@@ -206,20 +206,20 @@ static int apart_run(const struct apart *a)
 	return root < 0 ? root : a->use(root, a->arg, a->e);
 }
 
-static void *apart_thread(void *arg)
+static void *isolated_thread(void *arg)
 {
-	struct apart *a = arg;
+	struct isolated *a = arg;
 
-	a->rc = apart_run(a);
+	a->rc = isolated_run(a);
 	return NULL;
 }
 
-int mount_overlay_apart(const struct mount_layers *o, const char *dir,
-			int (*use)(int root, void *arg, struct err *e), void *arg, struct err *e)
+int mount_overlay_isolated(const struct mount_layers *o, const char *dir,
+			   int (*use)(int root, void *arg, struct err *e), void *arg, struct err *e)
 {
-	struct apart a = {.overlay = o, .dir = dir, .use = use, .arg = arg, .e = e};
+	struct isolated a = {.overlay = o, .dir = dir, .use = use, .arg = arg, .e = e};
 	pthread_t thread;
-	int rc = pthread_create(&thread, NULL, apart_thread, &a);
+	int rc = pthread_create(&thread, NULL, isolated_thread, &a);
 
 	if (rc)
 		return err_code(e, -rc, "cannot start a thread");
@@ -227,7 +227,7 @@ int mount_overlay_apart(const struct mount_layers *o, const char *dir,
 	return a.rc;
 }
 
-static int apart_duplicate(int root, void *arg, struct err *e)
+static int root_duplicate(int root, void *arg, struct err *e)
 {
 	int fd = fcntl(root, F_DUPFD_CLOEXEC, 0);
 
@@ -238,7 +238,7 @@ int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct
 {
 	auto_close int fs = open_by_layers(o);
 	auto_close int fd = fs >= 0 ? overlay_by_layers(fs, o, e)
-				    : mount_overlay_apart(o, dir, apart_duplicate, NULL, e);
+				    : mount_overlay_isolated(o, dir, root_duplicate, NULL, e);
 	int rc;
 
 	if (fd < 0)

@@ -19,8 +19,9 @@ struct mount_layers {
 
 /*
  * Creates a detached overlay mount and returns a descriptor or -errno. Call it only in a
- * single-threaded process or through mount_overlay_apart(): the fallback for older kernels mounts
- * over the working directory for a moment, and changes that directory to shorten the layer paths.
+ * single-threaded process or through mount_overlay_isolated(): the fallback for older kernels
+ * mounts over the working directory for a moment, and changes that directory to shorten the layer
+ * paths.
  */
 int mount_overlay(const struct mount_layers *o, struct err *e);
 /*
@@ -28,10 +29,11 @@ int mount_overlay(const struct mount_layers *o, struct err *e);
  * `use` there, and waits for it. `dir` is a directory outside all layers. Returns the result of
  * `use`, or -errno.
  */
-int mount_overlay_apart(const struct mount_layers *o, const char *dir,
-			int (*use)(int root, void *arg, struct err *e), void *arg, struct err *e);
+int mount_overlay_isolated(const struct mount_layers *o, const char *dir,
+			   int (*use)(int root, void *arg, struct err *e), void *arg,
+			   struct err *e);
 /*
- * Like mount_overlay(), for any thread of the daemon. `dir` is as for mount_overlay_apart(). Device
- * nodes in it cannot be opened, because no device cgroup confines the daemon.
+ * Like mount_overlay(), for any thread of the daemon. `dir` is as for mount_overlay_isolated().
+ * Device nodes in it cannot be opened, because no device cgroup confines the daemon.
  */
 int mount_overlay_detached(const struct mount_layers *o, const char *dir, struct err *e);

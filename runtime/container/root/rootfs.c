@@ -77,7 +77,7 @@ enum space {
 };
 
 /* Returns the kind of mount namespace that the container runs in. */
-static enum space space_of(const struct spec *s)
+static enum space mount_space_of(const struct spec *s)
 {
 	for (size_t i = 0; i < s->linux_.namespaces.n; i++) {
 		const struct spec_namespace *ns = &s->linux_.namespaces.v[i];
@@ -92,7 +92,7 @@ static enum space space_of(const struct spec *s)
  * Stops mounts under the root from propagating to the host until set_root_propagation(). If slave
  * propagation is requested it is set now, because a private mount cannot become a slave later.
  */
-static int part_root(struct rootfs *r, struct err *e)
+static int isolate_root(struct rootfs *r, struct err *e)
 {
 	const char *name = r->spec->linux_.rootfs_propagation;
 	bool slave = name && strstr(name, "slave");
@@ -103,7 +103,7 @@ static int part_root(struct rootfs *r, struct err *e)
 
 int rootfs_open(struct rootfs *r, struct err *e)
 {
-	enum space space = space_of(r->spec);
+	enum space space = mount_space_of(r->spec);
 	auto_close int at = -1;
 	int rc;
 
@@ -121,7 +121,7 @@ int rootfs_open(struct rootfs *r, struct err *e)
 		r->root = mount_overlay(r->layers, e);
 	if (r->root < 0)
 		return r->root;
-	rc = part_root(r, e);
+	rc = isolate_root(r, e);
 	if (rc < 0)
 		return rc;
 	rc = mount_attach(r->root, at);
@@ -498,7 +498,7 @@ static int pivot(struct rootfs *r, struct err *e)
 {
 	if (fchdir(r->root) < 0)
 		return err_sys(e, "cannot enter the root");
-	if (space_of(r->spec) == SPACE_HOSTS)
+	if (mount_space_of(r->spec) == SPACE_HOSTS)
 		return chroot(".") < 0 ? err_sys(e, "cannot change the root") : 0;
 	if (r->no_pivot)
 		return move_root(e);

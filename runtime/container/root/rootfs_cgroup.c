@@ -38,7 +38,7 @@ static int clone_group(const struct cgroup *c, const char *controller, uint64_t 
  * Bind-mounts the container's cgroup. Without a cgroup namespace, a new mount would expose the
  * host's whole hierarchy.
  */
-static int show_group(const struct cgroup *c, const char *controller, int target, uint64_t attrs)
+static int bind_group(const struct cgroup *c, const char *controller, int target, uint64_t attrs)
 {
 	auto_close int fd = clone_group(c, controller, attrs);
 
@@ -124,7 +124,7 @@ static int mount_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err 
 	return 0;
 }
 
-static int show_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err *e)
+static int bind_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err *e)
 {
 	for (int h = 0; r->cgroup && h < CGROUP_HIERARCHIES; h++) {
 		const char *name = cgroup_controller_name(h);
@@ -136,7 +136,7 @@ static int show_all_v1(struct rootfs *r, int tmpfs, uint64_t attrs, struct err *
 		if (mkdirat(tmpfs, name, 0755) < 0)
 			return err_sys(e, "cannot create /sys/fs/cgroup/%s", name);
 		dir = openat(tmpfs, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-		rc = dir < 0 ? -errno : show_group(r->cgroup, name, dir, attrs);
+		rc = dir < 0 ? -errno : bind_group(r->cgroup, name, dir, attrs);
 		if (rc < 0)
 			return err_code(e, rc, "cannot bind-mount the container's %s cgroup", name);
 	}
@@ -155,7 +155,7 @@ static int mount_v2(struct rootfs *r, const struct spec_mount *m, uint64_t attrs
 				e, -EINVAL,
 				"config.json: mounts: %.128s needs a cgroup or a cgroup namespace",
 				m->destination);
-		rc = show_group(r->cgroup, NULL, target, attrs);
+		rc = bind_group(r->cgroup, NULL, target, attrs);
 	} else {
 		fd = mount_new("cgroup2", "cgroup", NULL, attrs, e);
 		if (fd < 0)
@@ -184,7 +184,7 @@ int rootfs_cgroup_mount(struct rootfs *r, const struct spec_mount *m, uint64_t a
 	rc = mount_attach(fd, target);
 	if (rc < 0)
 		return err_code(e, rc, "cannot mount %s", m->destination);
-	rc = r->own_cgroupns ? mount_all_v1(r, fd, attrs, e) : show_all_v1(r, fd, attrs, e);
+	rc = r->own_cgroupns ? mount_all_v1(r, fd, attrs, e) : bind_all_v1(r, fd, attrs, e);
 	if (rc == 0 && (attrs & MOUNT_ATTR_RDONLY))
 		rc = mount_set(fd, MOUNT_ATTR_RDONLY, 0, 0, false);
 	return rc;

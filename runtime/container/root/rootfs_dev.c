@@ -69,7 +69,7 @@ const char *rootfs_default_device(size_t i, unsigned int *ret_major, unsigned in
 }
 
 /* Bind-mounts the host's device on an empty file, because a user namespace may not use mknod. */
-static int show_device(int source, int dir, const char *name, struct err *e)
+static int bind_device(int source, int dir, const char *name, struct err *e)
 {
 	auto_close int target = -1;
 	int rc;
@@ -95,7 +95,7 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 		    faccessat(dev, defaults[i].name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 			continue;
 		rc = r->own_userns
-			     ? show_device(r->devices[i], dev, defaults[i].name, e)
+			     ? bind_device(r->devices[i], dev, defaults[i].name, e)
 			     : make_node(dev, defaults[i].name, S_IFCHR | 0666,
 					 makedev(defaults[i].major, defaults[i].minor), 0, 0, e);
 	}
@@ -149,7 +149,7 @@ static int rootfs_make_device(struct rootfs *r, size_t i, struct err *e)
 		return err_code(e, dir, "cannot open the parent directory of the device %s",
 				d->path);
 	if (r->own_userns && type != S_IFIFO)
-		return show_device(r->devices[ARRAY_LEN(defaults) + i], dir, name, e);
+		return bind_device(r->devices[ARRAY_LEN(defaults) + i], dir, name, e);
 	old = umask(0);
 	rc = make_node(dir, name, type | mode, dev, d->uid == SPEC_UNSET ? 0 : (uid_t)d->uid,
 		       d->gid == SPEC_UNSET ? 0 : (gid_t)d->gid, e);

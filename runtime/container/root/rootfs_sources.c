@@ -47,7 +47,7 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 	int rc;
 
 	if (m->uid_maps.n) {
-		own = userns_make(&m->uid_maps, &m->gid_maps, e);
+		own = userns_create(&m->uid_maps, &m->gid_maps, e);
 		if (own < 0)
 			return own;
 	} else if (!l->uid_maps.n || !l->gid_maps.n) {
@@ -56,7 +56,7 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 			       "or in linux.uidMappings",
 			       m->destination);
 	} else if (*shared < 0) {
-		*shared = userns_make(&l->uid_maps, &l->gid_maps, e);
+		*shared = userns_create(&l->uid_maps, &l->gid_maps, e);
 		if (*shared < 0)
 			return *shared;
 	}

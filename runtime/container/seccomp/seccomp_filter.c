@@ -21,7 +21,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/process/apart.h"
+#include "runtime/container/process/cpu_limit.h"
 #include "runtime/container/seccomp/seccomp_prefilter.h"
 #include "runtime/container/seccomp/seccomp_ranges.h"
 #include "runtime/container/seccomp/seccomp_table.h"
@@ -377,7 +377,7 @@ static int policy_compile(const void *arg, struct buf *ret, struct err *e)
 }
 
 /* libseccomp 2.5.4 can loop forever on rules with several conditions. */
-static bool may_have_no_end(const struct spec_seccomp *s)
+static bool may_loop_forever(const struct spec_seccomp *s)
 {
 	for (size_t i = 0; i < s->syscalls.n; i++)
 		if (s->syscalls.v[i].args.n > 1)
@@ -385,9 +385,9 @@ static bool may_have_no_end(const struct spec_seccomp *s)
 	return false;
 }
 
-static int policy_compile_apart(const struct policy *p, struct buf *ret, struct err *e)
+static int policy_compile_limited(const struct policy *p, struct buf *ret, struct err *e)
 {
-	int rc = apart_run(policy_compile, p, LIMIT_SECCOMP_SECONDS, ret, e);
+	int rc = cpu_limit_run(policy_compile, p, LIMIT_SECCOMP_SECONDS, ret, e);
 
 	if (rc != -ETIME)
 		return rc;
@@ -412,7 +412,7 @@ int seccomp_spec_compile(const struct spec_seccomp *s, struct buf *ret, unsigned
 	rc = check_notify(s, ret_flags, e);
 	if (rc < 0)
 		return rc;
-	rc = may_have_no_end(s) ? policy_compile_apart(&p, ret, e) : policy_compile(&p, ret, e);
+	rc = may_loop_forever(s) ? policy_compile_limited(&p, ret, e) : policy_compile(&p, ret, e);
 	if (rc == 0)
 		seccomp_ranges_shorten(ret);
 	return rc;

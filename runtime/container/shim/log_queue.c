@@ -59,7 +59,7 @@ static int queue_spawn(struct log_queue *q, struct err *e)
 }
 
 /* Kills the forwarder and counts the messages that it had not sent. Returns their number. */
-static uint64_t queue_dismiss(struct log_queue *q)
+static uint64_t queue_stop_forwarder(struct log_queue *q)
 {
 	uint64_t unsent;
 
@@ -91,7 +91,7 @@ static void queue_receive(struct log_queue *q)
 	}
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	if ((queue_dismiss(q) || !q->ending) && (q->ready || !q->failures))
+	if ((queue_stop_forwarder(q) || !q->ending) && (q->ready || !q->failures))
 		queue_fail(q, LOG_HELPER " exited unexpectedly");
 }
 
@@ -237,7 +237,7 @@ bool log_queue_has_ended(const struct log_queue *q)
 
 void log_queue_abandon(struct log_queue *q)
 {
-	(void)queue_dismiss(q);
+	(void)queue_stop_forwarder(q);
 	q->dropped += q->messages;
 	q->messages = 0;
 	q->start = 0;

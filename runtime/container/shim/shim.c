@@ -41,14 +41,14 @@ struct documents {
 };
 
 /* Descriptors passed by the spawner; -1 if absent. */
-struct given {
+struct passed {
 	int channel, lock, target;
 };
 
-/* Closes all descriptors except stdio and those in `g`, which become close-on-exec. */
-static void close_others(const struct given *g)
+/* Closes all descriptors except stdio and those in `p`, which become close-on-exec. */
+static void close_others(const struct passed *p)
 {
-	const int keep[] = {g->channel, g->lock, g->target};
+	const int keep[] = {p->channel, p->lock, p->target};
 	int from = 3;
 
 	for (;;) {
@@ -67,14 +67,14 @@ static void close_others(const struct given *g)
 	}
 }
 
-static int become_daemon(const struct given *g, struct err *e)
+static int become_daemon(const struct passed *p, struct err *e)
 {
 	auto_close int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
 	if (null < 0)
 		return err_sys(e, "cannot open /dev/null");
 	/* shim_detach(), which passes the lock, has already made us an orphan in a new session. */
-	if (g->lock < 0 || getsid(0) != getpid()) {
+	if (p->lock < 0 || getsid(0) != getpid()) {
 		pid_t pid = fork();
 
 		if (pid < 0)
@@ -87,7 +87,7 @@ static int become_daemon(const struct given *g, struct err *e)
 		if (dup2(null, i) < 0)
 			return err_sys(e, "cannot redirect stdio to /dev/null");
 	TAKE_FD(null);
-	close_others(g);
+	close_others(p);
 	(void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
 	umask(077);
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
@@ -137,7 +137,7 @@ static int open_signals(struct shim *s, struct err *e)
 
 	/*
 	 * Only two signals stop the shim. SIGTERM (host shutdown) stops the container gracefully
-	 * first; see end_begin(). SIGKILL kills the container along with the shim.
+	 * first; see shutdown_begin(). SIGKILL kills the container along with the shim.
 	 */
 	for (size_t i = 0; i < ARRAY_LEN(ignored); i++)
 		(void)sigaction(ignored[i], &ignore, NULL);
@@ -269,7 +269,7 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 		rc = read_documents(s->dir, &d, e);
 	if (rc == 0) {
 		s->keep = TAKE_PTR(d.config.keep);
-		end_forget(s);
+		exit_file_remove(s);
 		rc = open_signals(s, e);
 	}
 	if (rc == 0)
@@ -320,7 +320,7 @@ static int report_failure(int channel, int exit_code, const struct err *e)
 	return 1;
 }
 
-static void tell_ready(struct shim *s, int channel)
+static void send_ready(struct shim *s, int channel)
 {
 	(void)fcntl(channel, F_SETFL, O_NONBLOCK);
 	s->spawner = peer_add(s, channel);
@@ -330,11 +330,11 @@ static void tell_ready(struct shim *s, int channel)
 	peer_flush(s->spawner);
 }
 
-static int read_args(int argc, char **argv, struct given *g)
+static int read_args(int argc, char **argv, struct passed *p)
 {
-	int *to[] = {&g->channel, &g->lock, &g->target};
+	int *to[] = {&p->channel, &p->lock, &p->target};
 
-	*g = (struct given){-1, -1, -1};
+	*p = (struct passed){-1, -1, -1};
 	if (argc < 2 || argc > 2 + (int)ARRAY_LEN(to) || argv[1][0] != '/')
 		return -EINVAL;
 	for (int i = 2; i < argc; i++) {
@@ -349,26 +349,26 @@ int shim_main(int argc, char **argv)
 {
 	static struct shim s;
 	struct err e = ERR_INIT;
-	struct given given;
+	struct passed passed;
 	int exit_code = 0;
 
-	if (read_args(argc, argv, &given) < 0) {
+	if (read_args(argc, argv, &passed) < 0) {
 		dprintf(STDERR_FILENO, "usage: shoal-shim RUNTIME-DIRECTORY [FD [LOCK [PIDFD]]]\n");
 		return 2;
 	}
 	self_files_restore();
 	shim_init(&s);
-	self_words(argv);
-	s.target = given.target;
-	s.lock = given.lock;
-	s.channel = given.channel;
-	if (self_protect(argv, &e) < 0 || become_daemon(&given, &e) < 0 ||
+	self_args_record(argv);
+	s.target = passed.target;
+	s.lock = passed.lock;
+	s.channel = passed.channel;
+	if (self_protect(argv, &e) < 0 || become_daemon(&passed, &e) < 0 ||
 	    shim_setup(&s, argv[1], &exit_code, &e) < 0)
-		return report_failure(given.channel, exit_code, &e);
+		return report_failure(passed.channel, exit_code, &e);
 	if (s.target >= 0)
 		close(TAKE_FD(s.target));
-	if (given.channel >= 0)
-		tell_ready(&s, given.channel);
+	if (passed.channel >= 0)
+		send_ready(&s, passed.channel);
 	(void)malloc_trim(0);
 	return shim_loop(&s);
 }

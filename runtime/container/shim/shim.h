@@ -20,8 +20,10 @@
 #include "runtime/container/shim/shim_spool.h"
 
 #define SHIM_QUEUE_HIGH (256u << 10) /* bytes queued for a client before backpressure starts */
-#define SHIM_PATIENCE_MS 2000 /* how long a stalled client may block a program that has a log */
-#define SHIM_DRAIN_MS 1000    /* how long to wait for EOF on the output after the exit */
+#define SHIM_CLIENT_STALL_MS                                                               \
+	2000               /* how long a stalled client may block a program that has a log \
+			    */
+#define SHIM_DRAIN_MS 1000 /* how long to wait for EOF on the output after the exit */
 
 /* A client: a connection to shim.sock, or the channel to the process that spawned the shim. */
 struct peer {
@@ -45,7 +47,7 @@ struct output {
 	int fd;
 	uint16_t frame; /* SHIM_STDOUT or SHIM_STDERR */
 	unsigned int stream;
-	int owed; /* unread bytes that were in the pipe when the program exited */
+	int unread; /* unread bytes that were in the pipe when the program exited */
 	struct log_stream log;
 };
 
@@ -86,8 +88,8 @@ struct shim {
 	struct peer *starter;    /* the peer waiting for the response to SHIM_START */
 	struct peer *spawner;    /* the spawner's channel; NULL if closed or absent */
 	uint32_t start_id;
-	uint64_t alone_ms; /* when the daemon disconnected; 0 while it is connected */
-	bool exited;       /* the init has been reaped */
+	uint64_t disconnected_ms; /* when the daemon disconnected; 0 while it is connected */
+	bool exited;              /* the init has been reaped */
 	uint64_t exited_ms;
 	struct peer *peers[LIMIT_SHIM_CLIENTS];
 	size_t n_peers;
@@ -109,15 +111,15 @@ int shim_loop(struct shim *s);
 
 /* ---- Host shutdown and exit.json (shim_end.c) ---- */
 /* Handles SIGTERM, which means a host shutdown: starts a graceful stop of the container. */
-void end_begin(struct shim *s);
+void shutdown_begin(struct shim *s);
 /* Kills the container once its grace period is over. Returns the ms until the next call, or -1. */
-int end_step(struct shim *s);
+int shutdown_step(struct shim *s);
 /* Returns true once slow clients may no longer delay the host's shutdown. */
-bool end_is_due(const struct shim *s);
+bool shutdown_is_due(const struct shim *s);
 /* Writes exit.json to the runtime directory and to the persistent directory. */
-void end_write(struct shim *s);
+void exit_file_write(struct shim *s);
 /* Removes the exit.json of a previous run from the persistent directory. */
-void end_forget(struct shim *s);
+void exit_file_remove(struct shim *s);
 
 /* ---- DNS while the daemon is down (shim_dns.c) ---- */
 /*
@@ -133,7 +135,7 @@ void dns_refuse(struct shim *s);
 int shim_signal(struct shim *s, int signal, bool all, struct err *e);
 /* Adds a client and takes ownership of `fd`. Returns NULL if there are too many clients. */
 struct peer *peer_add(struct shim *s, int fd);
-void peers_remove_gone(struct shim *s);
+void peers_remove_closed(struct shim *s);
 void peer_read(struct shim *s, struct peer *p);
 void peer_flush(struct peer *p);
 /* Sends an event with the current state to all subscribers. */
@@ -143,7 +145,7 @@ void peers_end_of_output(struct shim *s);
 /* Queues a frame that carries copies of the container's descriptors. */
 int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id);
 /* Responds to the pending SHIM_START request, if its client is still connected. */
-void shim_answer_start(struct shim *s, int rc, const struct err *e);
+void shim_reply_start(struct shim *s, int rc, const struct err *e);
 /* Carries out a waiting SHIM_START request once the log driver has started or failed. */
 void shim_start_when_ready(struct shim *s);
 /* Kills a container that has not been started. Returns -EALREADY if it has. */
@@ -185,7 +187,7 @@ void stdio_feed(struct shim *s, const void *data, size_t n);
 void stdio_write(struct shim *s);
 void stdio_close_stdin(struct shim *s);
 /* Records how much output is left at the program's exit. That much is read despite backpressure. */
-void stdio_owe(struct shim *s);
+void stdio_count_unread(struct shim *s);
 bool stdio_ended(const struct shim *s);
 /* Closes all remaining streams, after the container has exited. */
 void stdio_close(struct shim *s);

@@ -223,8 +223,9 @@ static int client_failed(const struct shim_frame *f, int *ret_exit_code, struct 
 	return err_set(e, -(int)se.code, "%s", se.text);
 }
 
-static int call(struct shim_client *c, uint16_t type, const uint32_t *v, size_t n, uint16_t answer,
-		int timeout_ms, struct shim_frame *ret, int *ret_exit_code, struct err *e)
+static int call(struct shim_client *c, uint16_t type, const uint32_t *v, size_t n,
+		uint16_t expected, int timeout_ms, struct shim_frame *ret, int *ret_exit_code,
+		struct err *e)
 {
 	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
 	uint32_t id = shim_client_id(c);
@@ -240,7 +241,7 @@ static int call(struct shim_client *c, uint16_t type, const uint32_t *v, size_t 
 		return rc;
 	if (ret->type == SHIM_ERROR)
 		return client_failed(ret, ret_exit_code, e);
-	if (ret->type != answer)
+	if (ret->type != expected)
 		return err_set(e, -EPROTO, "the shim sent an unexpected response");
 	return 0;
 }

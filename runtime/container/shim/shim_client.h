@@ -85,7 +85,7 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
  */
 bool shim_kill_hard(const char *dir, int timeout_ms);
 /* Waits until no shim holds the lock on `dir`. Returns 0 or -ETIMEDOUT. */
-int shim_await_gone(const char *dir, int timeout_ms);
+int shim_await_exit(const char *dir, int timeout_ms);
 
 /* Requests the container's descriptors again, after a daemon restart. */
 int shim_get_fds(struct shim_client *c, int timeout_ms, struct shim_fds *ret, struct err *e);

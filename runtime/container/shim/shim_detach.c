@@ -28,7 +28,7 @@ int clone_plain(int (*run)(void *), void *stack, int flags, void *arg, ...) __as
 
 struct detach {
 	int binary_fd;
-	int given[GIVEN]; /* descriptors that the shim inherits; -1 if absent */
+	int passed[GIVEN]; /* descriptors that the shim inherits; -1 if absent */
 	char **argv, **envp;
 	int error; /* the errno of the step that failed */
 	_Alignas(16) char stacks[2][STACK_BYTES];
@@ -40,8 +40,8 @@ UNINSTRUMENTED static int detach_execute(void *arg)
 	long rc = syscall(SYS_setsid);
 
 	for (int i = 0; rc >= 0 && i < GIVEN; i++)
-		if (d->given[i] >= 0)
-			rc = syscall(SYS_fcntl, d->given[i], F_SETFD, 0);
+		if (d->passed[i] >= 0)
+			rc = syscall(SYS_fcntl, d->passed[i], F_SETFD, 0);
 	if (rc >= 0)
 		syscall(SYS_execveat, d->binary_fd, "", d->argv, d->envp, AT_EMPTY_PATH);
 	d->error = errno;
@@ -85,13 +85,13 @@ int shim_detach(int binary_fd, const char *dir, int channel, int lock, int targe
 			target < 0 ? NULL : number[2], NULL};
 	char *envp[] = {files, NULL};
 	struct detach d = {.binary_fd = binary_fd,
-			   .given = {channel, lock, target},
+			   .passed = {channel, lock, target},
 			   .argv = argv,
 			   .envp = envp};
 
 	for (int i = 0; i < GIVEN; i++)
-		snprintf(number[i], sizeof(number[i]), "%d", d.given[i]);
-	self_files_given(files);
+		snprintf(number[i], sizeof(number[i]), "%d", d.passed[i]);
+	self_files_env(files);
 	if (!*files)
 		envp[0] = NULL;
 	detach_run(&d);

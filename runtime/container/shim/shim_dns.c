@@ -14,8 +14,8 @@
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
 
-#define ALONE_MS 3000 /* time without a daemon before the shim answers */
-#define TURN_MAX 32   /* queries per loop iteration */
+#define TAKEOVER_MS 3000 /* time without a daemon before the shim answers */
+#define TURN_MAX 32      /* queries per loop iteration */
 #define HEAD 12
 #define SERVFAIL 2
 
@@ -29,19 +29,19 @@ static bool has_daemon(const struct shim *s)
 
 int dns_wanted(struct shim *s, int *timeout_ms)
 {
-	uint64_t now = clock_mono_ms(), alone;
+	uint64_t now = clock_mono_ms(), elapsed;
 
 	if (s->container.dns_udp < 0 || has_daemon(s)) {
-		s->alone_ms = 0;
+		s->disconnected_ms = 0;
 		return -1;
 	}
-	if (!s->alone_ms)
-		s->alone_ms = now;
-	alone = now - s->alone_ms;
-	if (alone >= ALONE_MS)
+	if (!s->disconnected_ms)
+		s->disconnected_ms = now;
+	elapsed = now - s->disconnected_ms;
+	if (elapsed >= TAKEOVER_MS)
 		return s->container.dns_udp;
-	if (*timeout_ms < 0 || (int)(ALONE_MS - alone) < *timeout_ms)
-		*timeout_ms = (int)(ALONE_MS - alone);
+	if (*timeout_ms < 0 || (int)(TAKEOVER_MS - elapsed) < *timeout_ms)
+		*timeout_ms = (int)(TAKEOVER_MS - elapsed);
 	return -1;
 }
 

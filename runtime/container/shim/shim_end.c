@@ -18,7 +18,7 @@
 
 #define KILL_AGAIN_MS 500 /* interval at which SIGKILL is repeated */
 
-void end_begin(struct shim *s)
+void shutdown_begin(struct shim *s)
 {
 	for (size_t i = 0; s->state.phase == SHIM_STOPPED && i < s->n_peers; i++)
 		s->peers[i]->gone = true;
@@ -34,7 +34,7 @@ void end_begin(struct shim *s)
 		(void)cgroup_freeze(&s->container.cgroup, false, NULL);
 }
 
-int end_step(struct shim *s)
+int shutdown_step(struct shim *s)
 {
 	uint64_t now = clock_mono_ms();
 
@@ -47,9 +47,9 @@ int end_step(struct shim *s)
 	return KILL_AGAIN_MS;
 }
 
-bool end_is_due(const struct shim *s)
+bool shutdown_is_due(const struct shim *s)
 {
-	return s->ending && clock_mono_ms() - s->exited_ms >= SHIM_PATIENCE_MS;
+	return s->ending && clock_mono_ms() - s->exited_ms >= SHIM_CLIENT_STALL_MS;
 }
 
 static int exit_text(const struct shim *s, struct buf *b)
@@ -91,7 +91,7 @@ static int open_kept(const struct shim *s)
 	return s->keep ? open(s->keep, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 }
 
-void end_write(struct shim *s)
+void exit_file_write(struct shim *s)
 {
 	auto_buf b = BUF_INIT(8192);
 	auto_close int kept = open_kept(s);
@@ -104,7 +104,7 @@ void end_write(struct shim *s)
 		(void)write_at(s->dir, &b);
 }
 
-void end_forget(struct shim *s)
+void exit_file_remove(struct shim *s)
 {
 	auto_close int kept = open_kept(s);
 

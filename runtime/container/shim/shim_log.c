@@ -92,7 +92,7 @@ uint64_t logging_dropped(const struct shim *s)
 }
 
 /* Returns a number that grows whenever there is something new to report. */
-static uint64_t logging_trouble(const struct shim *s)
+static uint64_t logging_problems(const struct shim *s)
 {
 	return logging_dropped(s) + (s->queue && s->queue->ready ? s->queue->failures : 0);
 }
@@ -101,7 +101,7 @@ void logging_report_to(struct shim *s, struct peer *p)
 {
 	struct shim_log_report r = {.dropped = logging_dropped(s)};
 
-	if (!logging_trouble(s))
+	if (!logging_problems(s))
 		return;
 	if (!s->queue)
 		snprintf(r.reason, sizeof r.reason, "cannot write the log file: %s",
@@ -116,9 +116,9 @@ void logging_report_to(struct shim *s, struct peer *p)
 
 static void logging_report(struct shim *s)
 {
-	if (logging_trouble(s) == s->log_reported)
+	if (logging_problems(s) == s->log_reported)
 		return;
-	s->log_reported = logging_trouble(s);
+	s->log_reported = logging_problems(s);
 	s->log_report_ms = clock_mono_ms() + REPORT_MS;
 	for (size_t i = 0; i < s->n_peers; i++)
 		if (s->peers[i]->subscribed)
@@ -130,7 +130,7 @@ static void logging_report(struct shim *s)
 struct pollfd logging_poll(struct shim *s, int *timeout_ms)
 {
 	/* The forwarder counts a drop before it sends the reason, which will end this poll. */
-	if (logging_trouble(s) != s->log_reported &&
+	if (logging_problems(s) != s->log_reported &&
 	    !(s->queue && log_queue_awaits_reason(s->queue))) {
 		uint64_t now = clock_mono_ms();
 
@@ -157,7 +157,7 @@ void logging_reaped(struct shim *s, pid_t pid, int status)
 
 int logging_drain_ms(struct shim *s)
 {
-	uint64_t gone = clock_mono_ms() - s->exited_ms;
+	uint64_t elapsed = clock_mono_ms() - s->exited_ms;
 	uint64_t limit;
 
 	if (!s->queue || !s->queue->ready)
@@ -165,7 +165,7 @@ int logging_drain_ms(struct shim *s)
 	log_queue_end(s->queue);
 	limit = s->stop_requested || s->queue->non_blocking ? LIMIT_LOG_HURRY_MS
 							    : LIMIT_LOG_FLUSH_MS;
-	return log_queue_has_ended(s->queue) || gone >= limit ? 0 : (int)(limit - gone);
+	return log_queue_has_ended(s->queue) || elapsed >= limit ? 0 : (int)(limit - elapsed);
 }
 
 void logging_finish(struct shim *s)

@@ -38,16 +38,16 @@
  */
 static bool waits_for(struct shim *s, struct peer *p, uint64_t now, int *timeout_ms)
 {
-	uint64_t patience = s->log.file.fd >= 0 ? SHIM_PATIENCE_MS : LIMIT_SHIM_STALL_MS;
+	uint64_t limit = s->log.file.fd >= 0 ? SHIM_CLIENT_STALL_MS : LIMIT_SHIM_STALL_MS;
 	uint64_t idle = now - p->progress_ms;
 	bool spools = p->spool.fd >= 0;
 
 	if (p->gone ||
 	    (spools ? !spool_is_full(&p->spool) : p->out.len - p->sent < SHIM_QUEUE_HIGH))
 		return false;
-	if (!spools && idle < patience) {
-		if (*timeout_ms < 0 || (int)(patience - idle) < *timeout_ms)
-			*timeout_ms = (int)(patience - idle);
+	if (!spools && idle < limit) {
+		if (*timeout_ms < 0 || (int)(limit - idle) < *timeout_ms)
+			*timeout_ms = (int)(limit - idle);
 		return true;
 	}
 	if (!spools && s->log.file.fd >= 0 && spool_open(&p->spool, s->log.file.path) == 0)
@@ -88,7 +88,7 @@ static void loop_reap(struct shim *s)
 			continue;
 		s->exited = true;
 		s->exited_ms = clock_mono_ms();
-		stdio_owe(s);
+		stdio_count_unread(s);
 		s->state.finished_ns = clock_wall_ns();
 		s->state.exit_code = WIFSIGNALED(status) ? 128 + (uint32_t)WTERMSIG(status)
 							 : (uint32_t)WEXITSTATUS(status);
@@ -104,7 +104,7 @@ static void loop_on_signal(struct shim *s)
 
 	for (size_t i = 0; n > 0 && i < (size_t)n / sizeof(info[0]); i++)
 		if (info[i].ssi_signo == SIGTERM)
-			end_begin(s);
+			shutdown_begin(s);
 	loop_reap(s);
 }
 
@@ -116,7 +116,7 @@ static void on_sync(struct shim *s)
 	s->starting = false;
 	if (rc < 0) {
 		snprintf(s->error, sizeof(s->error), "%s", e.msg);
-		shim_answer_start(s, rc, &e);
+		shim_reply_start(s, rc, &e);
 		return;
 	}
 	s->state.phase = SHIM_RUNNING;
@@ -127,7 +127,7 @@ static void on_sync(struct shim *s)
 	 */
 	peers_event(s, SHIM_STARTED);
 	shim_launch_started(s);
-	shim_answer_start(s, 0, NULL);
+	shim_reply_start(s, 0, NULL);
 }
 
 /* Accepts only root and the shim's own user, regardless of the socket's mode. */
@@ -153,8 +153,8 @@ static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns,
 		{s->held ? -1 : s->signals, POLLIN, 0},
 		{s->n_peers < LIMIT_SHIM_CLIENTS ? s->listener : -1, POLLIN, 0},
 		{s->starting ? s->container.sync : -1, POLLIN, 0},
-		{paused && !s->out[0].owed ? -1 : s->out[0].fd, POLLIN, 0},
-		{paused && !s->out[1].owed ? -1 : s->out[1].fd, POLLIN, 0},
+		{paused && !s->out[0].unread ? -1 : s->out[0].fd, POLLIN, 0},
+		{paused && !s->out[1].unread ? -1 : s->out[1].fd, POLLIN, 0},
 		{s->in_buf.len ? s->in : -1, POLLOUT, 0},
 		{dns, POLLIN, 0},
 		log,
@@ -186,7 +186,7 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	struct pollfd log = logging_poll(s, &timeout_ms);
 	size_t n, n_peers = s->n_peers;
 
-	peers_remove_gone(s);
+	peers_remove_closed(s);
 	/* The caller may be waiting for a peer that was just removed, so do not block. */
 	if (s->n_peers < n_peers)
 		timeout_ms = 0;
@@ -219,7 +219,7 @@ static void loop_turn(struct shim *s, int timeout_ms)
 		loop_on_signal(s);
 	if (pf[1].revents)
 		on_connect(s);
-	peers_remove_gone(s);
+	peers_remove_closed(s);
 }
 
 /*
@@ -261,14 +261,14 @@ static void loop_finish(struct shim *s)
 	shim_launch_ended(s);
 	s->state.phase = SHIM_STOPPED;
 	s->state.pid = 0;
-	end_write(s);
+	exit_file_write(s);
 	peers_event(s, SHIM_EXITED);
 }
 
 /*
  * Releases all of the container's resources, since clients may take long to read the last output.
  */
-static void let_go(struct shim *s)
+static void release_resources(struct shim *s)
 {
 	struct launched_container *c = &s->container;
 	int *const fds[] = {&c->pidfd, &c->sync, &c->netns, &c->dns_udp, &c->dns_tcp, &s->lock};
@@ -283,7 +283,7 @@ static void let_go(struct shim *s)
 static bool all_sent(const struct shim *s)
 {
 	for (size_t i = 0; i < s->n_peers; i++)
-		if (s->peers[i]->sent < s->peers[i]->out.len || spool_waits(&s->peers[i]->spool))
+		if (s->peers[i]->sent < s->peers[i]->out.len || spool_has_data(&s->peers[i]->spool))
 			return false;
 	return true;
 }
@@ -322,18 +322,18 @@ int shim_loop(struct shim *s)
 {
 	loop_settle(s);
 	while (!s->exited)
-		loop_turn(s, end_step(s));
+		loop_turn(s, shutdown_step(s));
 	/* Drain the pipes, but only for a limited time, in case another process keeps them open. */
 	while (!stdio_ended(s) || s->relay) {
-		uint64_t gone = clock_mono_ms() - s->exited_ms;
+		uint64_t elapsed = clock_mono_ms() - s->exited_ms;
 
-		if (gone >= SHIM_DRAIN_MS)
+		if (elapsed >= SHIM_DRAIN_MS)
 			break;
-		loop_turn(s, (int)(SHIM_DRAIN_MS - gone));
+		loop_turn(s, (int)(SHIM_DRAIN_MS - elapsed));
 	}
 	loop_finish(s);
-	let_go(s);
-	while (!all_sent(s) && !end_is_due(s)) /* disconnected clients do not count */
-		loop_turn(s, s->ending ? SHIM_PATIENCE_MS : -1);
+	release_resources(s);
+	while (!all_sent(s) && !shutdown_is_due(s)) /* disconnected clients do not count */
+		loop_turn(s, s->ending ? SHIM_CLIENT_STALL_MS : -1);
 	return 0;
 }

@@ -85,7 +85,7 @@ static void peer_free(struct shim *s, struct peer *p)
 	free(p);
 }
 
-void peers_remove_gone(struct shim *s)
+void peers_remove_closed(struct shim *s)
 {
 	for (size_t i = 0; i < s->n_peers;) {
 		struct peer *p = s->peers[i];
@@ -196,7 +196,7 @@ int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id)
 	return rc;
 }
 
-static void peer_answer(struct peer *p, uint32_t id, int rc, int exit_code, const char *text)
+static void peer_reply(struct peer *p, uint32_t id, int rc, int exit_code, const char *text)
 {
 	struct shim_error se = {.code = (uint32_t)-rc, .exit_code = (uint32_t)exit_code};
 
@@ -208,14 +208,14 @@ static void peer_answer(struct peer *p, uint32_t id, int rc, int exit_code, cons
 	check_put(p, shim_put_error(&p->out, id, &se));
 }
 
-void shim_answer_start(struct shim *s, int rc, const struct err *e)
+void shim_reply_start(struct shim *s, int rc, const struct err *e)
 {
 	struct peer *p = s->starter;
 
 	s->starter = NULL;
 	if (!p)
 		return;
-	peer_answer(p, s->start_id, rc, s->start_code, e ? e->msg : NULL);
+	peer_reply(p, s->start_id, rc, s->start_code, e ? e->msg : NULL);
 	peer_flush(p);
 }
 
@@ -235,13 +235,13 @@ void shim_start_when_ready(struct shim *s)
 		rc = shim_launch_start(s, &e);
 	s->starting = rc == 0;
 	if (rc < 0)
-		shim_answer_start(s, rc, &e);
+		shim_reply_start(s, rc, &e);
 }
 
 static void peer_on_start(struct shim *s, struct peer *p, uint32_t id)
 {
 	if (s->state.phase != SHIM_CREATED || s->starting || s->start_waits || s->exited) {
-		peer_answer(p, id, -EALREADY, 0, "the container has already been started");
+		peer_reply(p, id, -EALREADY, 0, "the container has already been started");
 		return;
 	}
 	s->start_waits = true;
@@ -255,7 +255,7 @@ int shim_abort_created(struct shim *s)
 	if (s->state.phase != SHIM_CREATED || s->starting || s->exited)
 		return -EALREADY;
 	s->start_waits = false;
-	shim_answer_start(s, -ECANCELED, NULL);
+	shim_reply_start(s, -ECANCELED, NULL);
 	s->held = false;
 	(void)syscall(SYS_pidfd_send_signal, s->container.pidfd, SIGKILL, NULL, 0);
 	return 0;
@@ -338,13 +338,13 @@ static void on_kill(struct shim *s, struct peer *p, const struct shim_frame *f)
 	int rc;
 
 	if (shim_get_u32s(f, v, 2) < 0 || v[0] > 64) {
-		peer_answer(p, f->id, -EINVAL, 0, "the signal is out of range");
+		peer_reply(p, f->id, -EINVAL, 0, "the signal is out of range");
 		return;
 	}
 	if (v[0] == 0 || v[0] == SIGKILL || (int)v[0] == s->stop_signal)
 		s->stop_requested = true;
 	rc = shim_signal(s, v[0] ? (int)v[0] : s->stop_signal, v[1], &e);
-	peer_answer(p, f->id, rc, 0, e.msg);
+	peer_reply(p, f->id, rc, 0, e.msg);
 }
 
 static void on_resize(struct shim *s, struct peer *p, const struct shim_frame *f)
@@ -354,7 +354,7 @@ static void on_resize(struct shim *s, struct peer *p, const struct shim_frame *f
 	int rc = 0;
 
 	if (shim_get_u32s(f, v, 2) < 0 || v[0] > UINT16_MAX || v[1] > UINT16_MAX) {
-		peer_answer(p, f->id, -EINVAL, 0, "the terminal size is out of range");
+		peer_reply(p, f->id, -EINVAL, 0, "the terminal size is out of range");
 		return;
 	}
 	ws.ws_row = (unsigned short)v[0];
@@ -363,7 +363,7 @@ static void on_resize(struct shim *s, struct peer *p, const struct shim_frame *f
 		rc = -ENOTTY;
 	else if (ioctl(s->container.console, TIOCSWINSZ, &ws) < 0)
 		rc = -errno;
-	peer_answer(p, f->id, rc, 0, rc == -ENOTTY ? "the container has no terminal" : NULL);
+	peer_reply(p, f->id, rc, 0, rc == -ENOTTY ? "the container has no terminal" : NULL);
 }
 
 static void on_attach(struct shim *s, struct peer *p, const struct shim_frame *f)
@@ -371,16 +371,16 @@ static void on_attach(struct shim *s, struct peer *p, const struct shim_frame *f
 	uint32_t streams;
 
 	if (shim_get_u32s(f, &streams, 1) < 0 || (streams & ~7u) || !streams) {
-		peer_answer(p, f->id, -EINVAL, 0, "invalid set of streams to attach");
+		peer_reply(p, f->id, -EINVAL, 0, "invalid set of streams to attach");
 		return;
 	}
 	if (s->exited) {
-		peer_answer(p, f->id, -ESRCH, 0, "the container has stopped");
+		peer_reply(p, f->id, -ESRCH, 0, "the container has stopped");
 		return;
 	}
 	p->streams = streams;
 	p->owner = s->state.phase == SHIM_CREATED && !s->starting;
-	peer_answer(p, f->id, 0, 0, NULL);
+	peer_reply(p, f->id, 0, 0, NULL);
 }
 
 static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_frame *f)
@@ -391,8 +391,8 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		peer_on_state(s, p, f->id);
 		break;
 	case SHIM_ABORT:
-		peer_answer(p, f->id, shim_abort_created(s), 0,
-			    "the container has already been started");
+		peer_reply(p, f->id, shim_abort_created(s), 0,
+			   "the container has already been started");
 		break;
 	case SHIM_START:
 		peer_on_start(s, p, f->id);
@@ -408,7 +408,7 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		break;
 	case SHIM_CLOSE_STDIN:
 		stdio_close_stdin(s);
-		peer_answer(p, f->id, 0, 0, NULL);
+		peer_reply(p, f->id, 0, 0, NULL);
 		break;
 	case SHIM_GET_FDS:
 		if (peer_put_fds(s, p, SHIM_FDS, f->id) < 0)
@@ -416,7 +416,7 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		break;
 	case SHIM_SUBSCRIBE:
 		p->subscribed = true;
-		peer_answer(p, f->id, 0, 0, NULL);
+		peer_reply(p, f->id, 0, 0, NULL);
 		logging_report_to(s, p);
 		if (s->state.phase == SHIM_STOPPED)
 			check_put(p, shim_put_state(&p->out, SHIM_EXITED, 0, &s->state, 0));
@@ -431,7 +431,7 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		p->streams &= ~(unsigned int)SHIM_STREAM_STDIN;
 		break;
 	default:
-		peer_answer(p, f->id, -ENOSYS, 0, "this shim does not support the request");
+		peer_reply(p, f->id, -ENOSYS, 0, "this shim does not support the request");
 		break;
 	}
 }

@@ -75,7 +75,7 @@ static int take_lock(const char *dir)
 	return TAKE_FD(fd);
 }
 
-static bool spawn_is_gone(const char *dir)
+static bool is_unlocked(const char *dir)
 {
 	auto_close int lock = take_lock(dir);
 
@@ -83,7 +83,7 @@ static bool spawn_is_gone(const char *dir)
 }
 
 /* Sleeps between polls, as there is no event for a released lock. Returns false at the deadline. */
-static bool wait_a_little(uint64_t end_ms)
+static bool poll_pause(uint64_t end_ms)
 {
 	const struct timespec pause = {.tv_nsec = LOCK_PAUSE_NS};
 
@@ -93,12 +93,12 @@ static bool wait_a_little(uint64_t end_ms)
 	return true;
 }
 
-int shim_await_gone(const char *dir, int timeout_ms)
+int shim_await_exit(const char *dir, int timeout_ms)
 {
 	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
 
-	while (!spawn_is_gone(dir))
-		if (!wait_a_little(end))
+	while (!is_unlocked(dir))
+		if (!poll_pause(end))
 			return -ETIMEDOUT;
 	return 0;
 }
@@ -115,11 +115,11 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 		 * Check the lock first: a shim that exits in between has then written its
 		 * exit.json.
 		 */
-		gone = spawn_is_gone(dir);
+		gone = is_unlocked(dir);
 		rc = shim_connect(dir, timeout_ms, c, ret_state, e);
 		if (gone || (rc != -ENOENT && rc != -ECONNREFUSED))
 			return rc;
-		if (!wait_a_little(end))
+		if (!poll_pause(end))
 			break;
 	}
 	(void)shim_kill_hard(dir, ABORT_MS);

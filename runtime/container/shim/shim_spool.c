@@ -78,16 +78,16 @@ int spool_take(struct spool *s, struct buf *out)
 {
 	int rc = 0;
 
-	while (rc == 0 && spool_waits(s) && out->len < LIMIT_SHIM_FRAME)
+	while (rc == 0 && spool_has_data(s) && out->len < LIMIT_SHIM_FRAME)
 		rc = spool_take_one(s, out);
-	if (s->fd >= 0 && !spool_waits(s))
+	if (s->fd >= 0 && !spool_has_data(s))
 		spool_close(s);
 	else
 		free_taken(s);
 	return rc;
 }
 
-bool spool_waits(const struct spool *s)
+bool spool_has_data(const struct spool *s)
 {
 	return s->from < s->to;
 }

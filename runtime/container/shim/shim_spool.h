@@ -29,6 +29,6 @@ int spool_put(struct spool *s, uint16_t type, const void *body, size_t n);
 /* Moves a batch of whole frames to `out`, and closes the spool once it is empty. */
 int spool_take(struct spool *s, struct buf *out);
 /* Returns true if the spool holds unsent frames. */
-bool spool_waits(const struct spool *s);
+bool spool_has_data(const struct spool *s);
 /* Returns true if the spool holds LIMIT_SHIM_SPOOL bytes or more. */
 bool spool_is_full(const struct spool *s);

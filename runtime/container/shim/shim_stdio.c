@@ -57,11 +57,11 @@ void stdio_take_console(struct shim *s)
 	(void)fcntl(s->container.console, F_SETFL, O_NONBLOCK);
 }
 
-void stdio_owe(struct shim *s)
+void stdio_count_unread(struct shim *s)
 {
 	for (int i = 0; i < 2; i++)
-		if (s->out[i].fd >= 0 && ioctl(s->out[i].fd, FIONREAD, &s->out[i].owed) < 0)
-			s->out[i].owed = 0;
+		if (s->out[i].fd >= 0 && ioctl(s->out[i].fd, FIONREAD, &s->out[i].unread) < 0)
+			s->out[i].unread = 0;
 }
 
 bool stdio_ended(const struct shim *s)
@@ -91,7 +91,7 @@ void stdio_read(struct shim *s, struct output *o)
 		end_output(s, o);
 		return;
 	}
-	o->owed = MAX_OF(o->owed - (int)n, 0);
+	o->unread = MAX_OF(o->unread - (int)n, 0);
 	logging_add(s, o, data, (size_t)n);
 	peers_output(s, o, data, (size_t)n);
 }

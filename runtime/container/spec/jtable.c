@@ -158,13 +158,13 @@ static void path_pop(struct jt_reader *r, size_t old)
 }
 
 /* Allocates a list with the capacity that spec_add_*() assumes: the next power of two. */
-static void *list_room(size_t n, size_t size)
+static void *list_alloc(size_t n, size_t size)
 {
-	size_t room = 1;
+	size_t capacity = 1;
 
-	while (room < n)
-		room *= 2;
-	return xcalloc(room, size);
+	while (capacity < n)
+		capacity *= 2;
+	return xcalloc(capacity, size);
 }
 
 static int read_objects(struct jt_reader *r, const struct jt_field *f, json_t *v,
@@ -175,7 +175,7 @@ static int read_objects(struct jt_reader *r, const struct jt_field *f, json_t *v
 
 	if (!json_is_array(v))
 		return bad(r, f->name, "must be a list of objects");
-	ret->v = list_room(json_array_size(v), f->type->size);
+	ret->v = list_alloc(json_array_size(v), f->type->size);
 	json_array_foreach (v, i, item) {
 		void *at = (char *)ret->v + i * f->type->size;
 		size_t old;
@@ -201,7 +201,7 @@ static int read_map(struct jt_reader *r, const struct jt_field *f, json_t *v, st
 
 	if (!json_is_object(v))
 		return bad(r, f->name, "must be an object of objects");
-	ret->v = list_room(json_object_size(v), f->type->size);
+	ret->v = list_alloc(json_object_size(v), f->type->size);
 	json_object_foreach (v, key, item) {
 		void *at = (char *)ret->v + ret->n * f->type->size;
 		size_t old, inner;

@@ -255,7 +255,7 @@ static void packed_write(struct outgoing *o, int dir, const struct outgoing_blob
 		xasprintf("%s %llu %s\n", blob->digest, (unsigned long long)blob->size,
 			  layer_compression_names[blob->compression]);
 
-	if (file_write_passing(ingest_dir(o->in), blob->digest, text, strlen(text), 0600) == 0)
+	if (file_write_unsynced(ingest_dir(o->in), blob->digest, text, strlen(text), 0600) == 0)
 		(void)renameat(ingest_dir(o->in), blob->digest, dir, PACKED);
 }
 
@@ -331,7 +331,7 @@ void outgoing_source_note(struct image_store *store, int64_t layer, const char *
 	auto_free char *path = xasprintf("%lld/" SOURCE, (long long)layer);
 
 	/* Without the file, a push only has to upload more. */
-	(void)file_write_passing(store->layers_fd, path, name, strlen(name), 0600);
+	(void)file_write_unsynced(store->layers_fd, path, name, strlen(name), 0600);
 }
 
 static int sources_named(struct outgoing *o, const struct outgoing_layer *layer, struct strs *ret,

@@ -79,7 +79,7 @@ static int copy_range(const struct linking *l, int in, int out, off_t at, off_t 
 
 		rc = cancel_check(l->job->cancel, l->e);
 		if (rc == 0)
-			rc = file_room(out, wanted);
+			rc = file_check_space(out, wanted);
 		if (rc < 0)
 			break;
 		n = copy_file_range(in, &at, out, NULL, wanted, 0);

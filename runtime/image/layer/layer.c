@@ -277,7 +277,7 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 		openat(layer_dir, LAYER_BLOB, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	off_t from = (off_t)blob->start;
 	uint64_t left = blob->size;
-	int rc = fd < 0 ? -errno : file_room(fd, left);
+	int rc = fd < 0 ? -errno : file_check_space(fd, left);
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot store the layer's blob");

@@ -79,7 +79,7 @@ static int snapshot_pin(struct image_store *store, const char *container, const 
 		return rc < 0 ? rc : 0;
 	rc = store_image_layer(store, image, ret_layer, e);
 	if (rc == 0)
-		rc = db_room(store->db, 0, e);
+		rc = db_check_space(store->db, 0, e);
 	if (rc == 0)
 		rc = db_prepare(store->db,
 				"INSERT INTO snapshots (container, image, layer)"

@@ -119,7 +119,7 @@ int cached_layers_keep(struct image_store *store, const struct cached_numbers *l
 {
 	auto_store_lock *held = store_lock(store);
 	auto_tx tx = {0};
-	int rc = db_room(held->db, 0, e);
+	int rc = db_check_space(held->db, 0, e);
 
 	if (rc == 0)
 		rc = db_begin(held->db, &tx, e);

@@ -209,7 +209,7 @@ static int publish_begin(struct image_store *store, const struct ingest_image *i
 		rc = err_sys(e, "cannot sync the layers to disk");
 	store_lock(store);
 	if (rc == 0)
-		rc = db_room(store->db, bytes, e);
+		rc = db_check_space(store->db, bytes, e);
 	return rc < 0 ? rc : db_begin_durable(store->db, ret, e);
 }
 

@@ -95,7 +95,7 @@ static int built_row_put(struct image_store *store, const char *name, const char
 
 	if (rc < 0)
 		return err_set(e, rc, "the annotations of the image are too large");
-	rc = db_room(store->db, doc.len, e);
+	rc = db_check_space(store->db, doc.len, e);
 	if (rc == 0)
 		rc = db_prepare(store->db,
 				"INSERT INTO name_platforms (ref, position, layer, doc)"

@@ -27,7 +27,7 @@ int image_add_digest(struct image_store *store, const char *source, const char *
 	if (store_find(held, target, holder, &by_id, NULL) == 0 && strcmp(holder, id) != 0)
 		return err_set(e, -EEXIST, "%.200s is the name of another image, %.19s", target,
 			       holder);
-	rc = db_room(held->db, 0, e);
+	rc = db_check_space(held->db, 0, e);
 	if (rc == 0)
 		rc = db_begin_durable(held->db, &tx, e);
 	if (rc == 0)

@@ -325,7 +325,7 @@ int layer_add(struct image_store *store, const struct layer_needed *needed, int6
 		store_lock(held);
 	}
 	if (rc == 0 && *ret == 0)
-		rc = db_room(held->db, 0, e);
+		rc = db_check_space(held->db, 0, e);
 	return rc < 0 ? rc : layer_settle(held, needed, size, ret, e);
 }
 

@@ -78,7 +78,7 @@ int image_tag(struct image_store *store, const char *source, const char *target,
 			target);
 	image_ref_default_tag(&ref);
 	name = image_ref_text(&ref);
-	rc = db_room(held->db, 0, e);
+	rc = db_check_space(held->db, 0, e);
 	if (rc == 0)
 		rc = db_begin_durable(held->db, &tx, e);
 	if (rc == 0)

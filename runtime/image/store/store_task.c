@@ -89,7 +89,7 @@ int image_name_for_task(struct image_store *store, const char *id, const char *n
 	int rc = users < 0 ? users : store_image_layer(held, id, &layer, e);
 
 	if (rc == 0)
-		rc = db_room(held->db, 0, e);
+		rc = db_check_space(held->db, 0, e);
 	if (rc == 0)
 		rc = db_begin_durable(held->db, &tx, e);
 	if (rc == 0)

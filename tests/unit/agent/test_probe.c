@@ -33,7 +33,7 @@ static void put(const char *path, const char *text)
 	auto_free char *parent = xstrndup(full, (size_t)(strrchr(full, '/') - full));
 
 	assert_int_equal(dir_make(parent, 0755, NULL), 0);
-	assert_int_equal(file_write_passing(AT_FDCWD, full, text, strlen(text), 0644), 0);
+	assert_int_equal(file_write_unsynced(AT_FDCWD, full, text, strlen(text), 0644), 0);
 }
 
 static struct host_cgroups probed(void)

@@ -409,12 +409,12 @@ static void take_the_rest(const struct place *p)
 	assert_int_equal(errno, ENOSPC);
 }
 
-/* Adds documents while db_room() allows it, as real callers do. Returns the new total. */
+/* Adds documents while db_check_space() allows it, as real callers do. Returns the new total. */
 static int add_while_there_is_room(struct db *db, int from)
 {
 	struct err e = ERR_INIT;
 
-	for (; db_room(db, 100, &e) == 0; from++) {
+	for (; db_check_space(db, 100, &e) == 0; from++) {
 		char id[16], doc[64];
 
 		snprintf(id, sizeof id, "%d", from);
@@ -475,7 +475,7 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 	change_and_remove_all(db, &p, n / 2, n);
 	assert_int_equal(number(db, "SELECT count(*) FROM things"), 0);
 	assert_int_equal(mount("tmpfs", p.dir, "tmpfs", MS_REMOUNT, "size=64m"), 0);
-	assert_ok(db_room(db, 1000, &e), &e);
+	assert_ok(db_check_space(db, 1000, &e), &e);
 	db_close(db);
 	assert_int_equal(umount(p.dir), 0);
 }

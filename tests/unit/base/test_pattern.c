@@ -38,7 +38,7 @@ static void test_expressions(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		if (pattern_fits(cases[i].pattern, cases[i].text) != cases[i].fits)
+		if (pattern_matches(cases[i].pattern, cases[i].text) != cases[i].fits)
 			fail_msg("%s in %s", cases[i].pattern, cases[i].text);
 }
 
@@ -58,7 +58,7 @@ static void test_nothing_takes_long(void **state)
 	memset(text, 'a', sizeof text - 1);
 	text[sizeof text - 1] = 0;
 	for (size_t i = 0; i < ARRAY_LEN(hard); i++)
-		assert_false(pattern_fits(hard[i], text));
+		assert_false(pattern_matches(hard[i], text));
 	assert_true(thread_cpu_ms() - begin < 2000);
 }
 

@@ -48,7 +48,7 @@ static void files_create(void)
 	assert_int_equal(chdir(rig.dir), 0);
 	assert_ok(dir_make("context", 0700, &e), &e);
 	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-		assert_int_equal(file_write_passing(AT_FDCWD, paths[i], "text", 4, 0600), 0);
+		assert_int_equal(file_write_unsynced(AT_FDCWD, paths[i], "text", 4, 0600), 0);
 	assert_int_equal(symlink("../neighbour", "context/link"), 0);
 	rig.agent_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(rig.agent_fd, (const struct sockaddr *)&agent, sizeof agent), 0);

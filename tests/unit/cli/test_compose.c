@@ -576,11 +576,11 @@ static void other_encodings(void **state)
 	}
 	refuses("services:\n  a:\n    image: caf\xe9\n", "c.yml:3: this line is not UTF-8");
 	(void)buf_add(&text, utf16, sizeof utf16); /* the final NUL completes the last character */
-	assert_ok(encoding_settle("f", &text, &e), &e);
+	assert_ok(encoding_to_utf8("f", &text, &e), &e);
 	assert_string_equal(buf_text(&text), "A=\xc3\xa9\xf0\x9f\x98\x80\n");
 	buf_done(&text);
 	(void)buf_add(&text, "a\n\0b", 4);
-	assert_int_equal(encoding_settle("f", &text, &e), -EINVAL);
+	assert_int_equal(encoding_to_utf8("f", &text, &e), -EINVAL);
 	assert_string_equal(e.msg, "f:2: this line contains a NUL byte");
 	buf_done(&text);
 }

@@ -26,7 +26,7 @@ static void limits_are_raised_but_never_lowered(void **state)
 		paths[i] = xasprintf("%s/gc_thresh%d", table, i % 3 + 1);
 		assert_int_equal(dir_make(table, 0700, NULL), 0);
 		assert_int_equal(
-			file_write_passing(AT_FDCWD, paths[i], before[i], strlen(before[i]), 0600),
+			file_write_unsynced(AT_FDCWD, paths[i], before[i], strlen(before[i]), 0600),
 			0);
 	}
 	assert_int_equal(net_neighbour_limits_raise(dir), 4);

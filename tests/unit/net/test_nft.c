@@ -23,7 +23,7 @@ static void nft_replace(const char *commands)
 	auto_free char *text =
 		xasprintf("#!/bin/sh\ncd %s\nnft=%s\n%s\n", world_dir, real_nft, commands);
 
-	assert_int_equal(file_write_passing(AT_FDCWD, path, text, strlen(text), 0755), 0);
+	assert_int_equal(file_write_unsynced(AT_FDCWD, path, text, strlen(text), 0755), 0);
 }
 
 static int reset(void **state)
@@ -176,7 +176,7 @@ static void a_broken_installation_is_not_taken_for_a_missing_rule(void **state)
 	auto_free char *path = xasprintf("%s/nft", world_dir);
 	const char text[] = "#!/no/such/interpreter\n";
 
-	assert_int_equal(file_write_passing(AT_FDCWD, path, text, strlen(text), 0755), 0);
+	assert_int_equal(file_write_unsynced(AT_FDCWD, path, text, strlen(text), 0755), 0);
 	assert_fault(-ENOPKG, "/nft: No such file or directory");
 	nft_replace("echo 'libmnl.so.0: No such file or directory' >&2; exit 127");
 	assert_fault(-EIO, "nft exited with status 127: libmnl.so.0: No such file");

@@ -43,7 +43,7 @@ static void put(const char *path, const char *text)
 	auto_free char *dir = root_split(path, &name);
 
 	assert_ok(dir_make(*dir ? dir : ".", 0755, &e), &e);
-	assert_int_equal(file_write_passing(AT_FDCWD, path, text, strlen(text), 0644), 0);
+	assert_int_equal(file_write_unsynced(AT_FDCWD, path, text, strlen(text), 0644), 0);
 }
 
 static bool exists(const char *path)

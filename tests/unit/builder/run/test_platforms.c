@@ -25,8 +25,8 @@ static void assert_emulated(const char *status, const char *entry, const char *e
 	char path[] = "/tmp/shoal-binfmt-XXXXXX";
 	auto_close int dir = open(mkdtemp(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	assert_int_equal(file_write_passing(dir, "status", status, strlen(status), 0600), 0);
-	assert_int_equal(file_write_passing(dir, "entry", entry, strlen(entry), 0600), 0);
+	assert_int_equal(file_write_unsynced(dir, "status", status, strlen(status), 0600), 0);
+	assert_int_equal(file_write_unsynced(dir, "entry", entry, strlen(entry), 0600), 0);
 	run_emulated_platforms(path, &found);
 	assert_int_equal(dir_remove(AT_FDCWD, path, NULL), 0);
 	STRS_EACH (name, &found)

@@ -246,10 +246,10 @@ static void containers_live_in_the_slice_that_is_there(void **state)
 
 	put("home1/shoal.slice/tasks", "");
 	put("home2/cgroup.controllers", "cpu\n");
-	assert_string_equal(cgroup_home(v1), "/shoal");
-	assert_string_equal(cgroup_home(v2), "/shoal");
+	assert_string_equal(cgroup_default_parent(v1), "/shoal");
+	assert_string_equal(cgroup_default_parent(v2), "/shoal");
 	put("home2/shoal.slice/cgroup.procs", "");
-	assert_string_equal(cgroup_home(v2), "/shoal.slice/containers");
+	assert_string_equal(cgroup_default_parent(v2), "/shoal.slice/containers");
 }
 
 /* A CPU percentage needs both the quota and the period, but an update may give only one. */

@@ -12,7 +12,7 @@
 
 static void put(int dir, const char *name, const char *text)
 {
-	assert_int_equal(file_write_passing(dir, name, text, strlen(text), 0600), 0);
+	assert_int_equal(file_write_unsynced(dir, name, text, strlen(text), 0600), 0);
 }
 
 static void v2_files_are_read_by_whole_keys(void **state)

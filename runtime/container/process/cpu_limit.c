@@ -2,9 +2,9 @@
  * Running a function in a child process with a CPU time limit.
  *
  * The child writes its return code to a pipe, followed by its output or error message. A child that
- * was killed writes nothing. See apart.h.
+ * was killed writes nothing. See cpu_limit.h.
  */
-#include "runtime/container/process/apart.h"
+#include "runtime/container/process/cpu_limit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,8 +17,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-static _Noreturn void apart_work(apart_cb *work, const void *arg, unsigned int seconds, size_t max,
-				 int out)
+static _Noreturn void child_run(cpu_limit_cb *work, const void *arg, unsigned int seconds,
+				size_t max, int out)
 {
 	/* With equal soft and hard limits, the kernel sends SIGKILL and no core is dumped. */
 	const struct rlimit limit = {seconds, seconds};
@@ -39,23 +39,24 @@ static _Noreturn void apart_work(apart_cb *work, const void *arg, unsigned int s
 	_exit(0);
 }
 
-static int apart_answer(const struct buf *answer, struct buf *ret, struct err *e)
+static int result_parse(const struct buf *result, struct buf *ret, struct err *e)
 {
 	int rc;
 
-	if (answer->len < sizeof rc)
+	if (result->len < sizeof rc)
 		return err_set(e, -ETIME, "the child process timed out");
-	memcpy(&rc, answer->p, sizeof rc);
+	memcpy(&rc, result->p, sizeof rc);
 	if (rc < 0)
-		return err_set(e, rc, "%s", answer->p + sizeof rc);
-	return buf_add(ret, answer->p + sizeof rc, answer->len - sizeof rc) < 0
+		return err_set(e, rc, "%s", result->p + sizeof rc);
+	return buf_add(ret, result->p + sizeof rc, result->len - sizeof rc) < 0
 		       ? err_set(e, -EMSGSIZE, "the child process returned too much data")
 		       : rc;
 }
 
-int apart_run(apart_cb *work, const void *arg, unsigned int seconds, struct buf *ret, struct err *e)
+int cpu_limit_run(cpu_limit_cb *work, const void *arg, unsigned int seconds, struct buf *ret,
+		  struct err *e)
 {
-	auto_buf answer = BUF_INIT(ret->max + ERR_MSG_MAX + sizeof(int));
+	auto_buf result = BUF_INIT(ret->max + ERR_MSG_MAX + sizeof(int));
 	int ends[2], rc;
 	pid_t child;
 
@@ -63,16 +64,16 @@ int apart_run(apart_cb *work, const void *arg, unsigned int seconds, struct buf 
 		return err_sys(e, "cannot create a pipe");
 	child = fork();
 	if (child == 0)
-		apart_work(work, arg, seconds, ret->max, ends[1]);
+		child_run(work, arg, seconds, ret->max, ends[1]);
 	close(ends[1]);
 	if (child < 0) {
 		close(ends[0]);
 		return err_sys(e, "cannot start a process");
 	}
-	rc = file_read_fd(ends[0], &answer);
+	rc = file_read_fd(ends[0], &result);
 	close(ends[0]);
 	while (waitpid(child, NULL, 0) < 0 && errno == EINTR)
 		;
 	return rc < 0 ? err_code(e, rc, "cannot read the result of the child process")
-		      : apart_answer(&answer, ret, e);
+		      : result_parse(&result, ret, e);
 }

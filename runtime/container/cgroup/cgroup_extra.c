@@ -11,7 +11,7 @@
 
 #include "runtime/container/cgroup/cgroup_internal.h"
 
-static int more_refuse(const char *what, struct err *e)
+static int unsupported_error(const char *what, struct err *e)
 {
 	return err_set(e, -ENOSYS, "config.json: linux.resources.%s is not supported on cgroup v2",
 		       what);
@@ -113,10 +113,10 @@ static int set_v2_weights(int dir, const struct spec_block_io *b, struct err *e)
 	int rc;
 
 	if (b->leaf_weight > 0)
-		return more_refuse("blockIO.leafWeight", e);
+		return unsupported_error("blockIO.leafWeight", e);
 	for (size_t i = 0; i < b->weight_devices.n; i++)
 		if (b->weight_devices.v[i].leaf_weight > 0)
-			return more_refuse("blockIO.weightDevice.leafWeight", e);
+			return unsupported_error("blockIO.weightDevice.leafWeight", e);
 	rc = b->weight > 0 ? set_v2_weight(dir, "", b->weight, e) : 0;
 	for (size_t i = 0; rc == 0 && i < b->weight_devices.n; i++) {
 		const struct spec_weight_device *d = &b->weight_devices.v[i];
@@ -141,7 +141,7 @@ static int set_block_io(const struct cgroup *c, const struct spec_block_io *b, s
 
 	if (!has_block_io(b))
 		return 0;
-	rc = c->v2 ? 0 : cgroup_need(c, h, "block I/O limits", e);
+	rc = c->v2 ? 0 : cgroup_require(c, h, "block I/O limits", e);
 	if (rc == 0)
 		rc = c->v2 ? set_v2_weights(c->dir[h], b, e) : set_v1_weights(c->dir[h], b, e);
 	for (int i = 0; rc == 0 && i < 4; i++)
@@ -159,7 +159,7 @@ static int set_hugepages(const struct cgroup *c, const struct spec_resources *r,
 	for (size_t i = 0; i < r->hugepages.n; i++) {
 		const struct spec_hugepage *p = &r->hugepages.v[i];
 		const char *last = v1 ? "limit_in_bytes" : "max";
-		int rc = dir >= 0 ? 0 : cgroup_need(c, CGROUP_HUGETLB, "huge page limit", e);
+		int rc = dir >= 0 ? 0 : cgroup_require(c, CGROUP_HUGETLB, "huge page limit", e);
 
 		if (rc < 0)
 			return rc;
@@ -183,17 +183,17 @@ static int set_network(const struct cgroup *c, const struct spec_network *n, str
 	int rc = 0;
 
 	if (c->v2 && n->class_id != SPEC_UNSET && n->class_id != 0)
-		return more_refuse("network.classID", e);
+		return unsupported_error("network.classID", e);
 	if (c->v2 && n->priorities.n)
-		return more_refuse("network.priorities", e);
+		return unsupported_error("network.priorities", e);
 	if (!c->v2 && n->class_id != SPEC_UNSET) {
-		rc = cgroup_need(c, CGROUP_NET_CLS, "network class", e);
+		rc = cgroup_require(c, CGROUP_NET_CLS, "network class", e);
 		if (rc == 0)
 			rc = cgroup_write_num(c->dir[CGROUP_NET_CLS], "net_cls.classid",
 					      n->class_id, e);
 	}
 	for (size_t i = 0; rc == 0 && i < n->priorities.n; i++) {
-		rc = cgroup_need(c, CGROUP_NET_PRIO, "network priorities", e);
+		rc = cgroup_require(c, CGROUP_NET_PRIO, "network priorities", e);
 		snprintf(text, sizeof(text), "%.64s %" PRId64, n->priorities.v[i].name,
 			 n->priorities.v[i].priority);
 		if (rc == 0)
@@ -212,7 +212,7 @@ static int set_rdma(const struct cgroup *c, const struct spec_resources *r, stru
 		const struct spec_rdma *d = &r->rdma.v[i];
 		int n = snprintf(text, sizeof(text), "%.64s", d->name);
 
-		rc = c->v2 ? 0 : cgroup_need(c, h, "RDMA limits", e);
+		rc = c->v2 ? 0 : cgroup_require(c, h, "RDMA limits", e);
 		if (d->hca_handles != SPEC_UNSET)
 			n += snprintf(text + n, sizeof(text) - (size_t)n, " hca_handle=%u",
 				      (unsigned int)d->hca_handles);
@@ -225,7 +225,7 @@ static int set_rdma(const struct cgroup *c, const struct spec_resources *r, stru
 	return rc;
 }
 
-int cgroup_set_more(const struct cgroup *c, const struct spec_resources *r, struct err *e)
+int cgroup_set_extra(const struct cgroup *c, const struct spec_resources *r, struct err *e)
 {
 	int rc = set_block_io(c, &r->block_io, e);
 
