@@ -9,7 +9,7 @@
 #include "agent/network/network_config.h"
 #include "base/table/table.h"
 #include "model/swarm/service.h"
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/settings.h"
 
 #define DAEMON_CONFIG_FILE "/etc/shoal/daemon.json"
 #define DAEMON_SOCKET "unix:///run/shoal/shoal.sock"

@@ -7,8 +7,8 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "runtime/registry/inspect.h"
-#include "runtime/registry/pull.h"
+#include "runtime/registry/pull/inspect.h"
+#include "runtime/registry/pull/pull.h"
 
 /* Replaces the registry settings, starting with the next request. */
 void engine_registry_set(struct engine *e, const struct registry_settings *settings);

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "runtime/registry/push.h"
+#include "runtime/registry/push/push.h"
 
 struct engine_push;
 

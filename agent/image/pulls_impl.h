@@ -4,7 +4,7 @@
 #pragma once
 
 #include "agent/image/transfer.h"
-#include "runtime/registry/fetch.h"
+#include "runtime/registry/pull/fetch.h"
 
 struct question;
 

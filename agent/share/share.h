@@ -6,7 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine_share.h"
-#include "runtime/registry/fetch.h"
+#include "runtime/registry/pull/fetch.h"
 
 struct engine;
 struct share;

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "runtime/registry/fetch.h"
+#include "runtime/registry/pull/fetch.h"
 
 /* See builder/run/process.h. */
 struct build_process;

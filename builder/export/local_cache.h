@@ -9,7 +9,7 @@
 
 #include "builder/common/job.h"
 #include "runtime/image/export/document.h"
-#include "runtime/registry/pull.h"
+#include "runtime/registry/pull/pull.h"
 
 /* Returns a local reference, which the caller frees. */
 char *local_cache_ref(const char *dir, const char *digest);

@@ -10,7 +10,7 @@
 #include "base/parse.h"
 #include "builder/export/local_cache.h"
 #include "builder/export/options.h"
-#include "runtime/registry/policy.h"
+#include "runtime/registry/policy/policy.h"
 
 /* Takes ownership of `message`. Clients send some options twice. */
 static void warning_add(struct strs *warnings, char *message)

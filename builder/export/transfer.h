@@ -6,8 +6,8 @@
 #pragma once
 
 #include "builder/common/job.h"
-#include "runtime/registry/pull.h"
-#include "runtime/registry/push.h"
+#include "runtime/registry/pull/pull.h"
+#include "runtime/registry/push/push.h"
 
 /* It must not be moved while it is open. */
 struct build_pull {

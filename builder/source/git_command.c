@@ -23,7 +23,7 @@
 #include "base/text/base64.h"
 #include "runtime/container/process/program.h"
 #include "runtime/container/spec/defaults.h"
-#include "runtime/registry/proxy.h"
+#include "runtime/registry/policy/proxy.h"
 
 #define LINE_MAX_BYTES 4096
 #define DISK_CHECK_MS 50

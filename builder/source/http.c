@@ -16,7 +16,7 @@
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/registry/download.h"
-#include "runtime/registry/origin.h"
+#include "runtime/registry/policy/origin.h"
 
 #define DRAFT_FILE "download"
 #define RECORD_FILE "record" /* the content's digest, directly followed by its ETag */

@@ -11,8 +11,8 @@
 
 #include "base/libcurl.h"
 #include "base/limits/build/source.h"
-#include "runtime/registry/proxy.h"
-#include "runtime/registry/transport.h"
+#include "runtime/registry/policy/proxy.h"
+#include "runtime/registry/http/transport.h"
 
 #define CONNECT_S 30L
 #define RECEIVE (256L << 10)   /* size of libcurl's receive buffer */

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/settings.h"
 
 struct registry;
 

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/registry/operation.h"
-#include "runtime/registry/proxy.h"
+#include "runtime/registry/policy/proxy.h"
 #include "runtime/registry/registry_impl.h"
 
 /* ---- Operations ---- */

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "runtime/registry/exchange.h"
+#include "runtime/registry/http/exchange.h"
 #include "runtime/registry/registry.h"
 
 /* One thread's handle on an operation. */

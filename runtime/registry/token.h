@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "runtime/registry/exchange.h"
+#include "runtime/registry/http/exchange.h"
 #include "runtime/registry/registry.h"
 
 /* A thread-safe cache of Authorization header values. */

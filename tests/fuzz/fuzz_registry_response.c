@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "runtime/registry/challenge.h"
-#include "runtime/registry/origin.h"
-#include "runtime/registry/refusal.h"
+#include "runtime/registry/http/challenge.h"
+#include "runtime/registry/policy/origin.h"
+#include "runtime/registry/http/refusal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -74,6 +74,13 @@ ROOMS = {
         "snapshot": ["format", "layer", "store"],
         "export": ["format", "layer", "store"],
     },
+    "runtime/registry": {
+        "policy": [],
+        "http": ["policy"],
+        ".": ["policy", "http"],
+        "pull": [".", "policy", "http"],
+        "push": [".", "policy", "http"],
+    },
     "builder": {
         "dockerfile": [],
         "cache": [],

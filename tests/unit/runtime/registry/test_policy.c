@@ -1,11 +1,11 @@
 /*
- * Tests for runtime/registry/policy.h, one table for each of its decisions.
+ * Tests for runtime/registry/policy/policy.h, one table for each of its decisions.
  */
 #include "unit/test.h"
 
 #include "base/buf.h"
 #include "base/limits/registry.h"
-#include "runtime/registry/policy.h"
+#include "runtime/registry/policy/policy.h"
 
 #define STATUS(n, wait, ...)                                                         \
 	{                                                                            \

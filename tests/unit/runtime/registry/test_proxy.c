@@ -1,10 +1,10 @@
 /*
- * Tests for runtime/registry/proxy.h.
+ * Tests for runtime/registry/policy/proxy.h.
  */
 #include "unit/test.h"
 
 #include "base/mem.h"
-#include "runtime/registry/proxy.h"
+#include "runtime/registry/policy/proxy.h"
 
 static void no_proxy_follows_the_rules_of_go(void **state)
 {

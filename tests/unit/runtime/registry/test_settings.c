@@ -1,7 +1,7 @@
 /*
- * Tests for the validation and the defaults in runtime/registry/settings.h.
+ * Tests for the validation and the defaults in runtime/registry/policy/settings.h.
  */
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/settings.h"
 
 #include "base/mem.h"
 #include "unit/test.h"

@@ -5,8 +5,8 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
-#include "runtime/registry/challenge.h"
-#include "runtime/registry/refusal.h"
+#include "runtime/registry/http/challenge.h"
+#include "runtime/registry/http/refusal.h"
 #include "runtime/registry/registry.h"
 #include "runtime/registry/token.h"
 

@@ -1,7 +1,7 @@
 /*
  * Choosing the proxy for a request. See proxy.h.
  */
-#include "runtime/registry/proxy.h"
+#include "runtime/registry/policy/proxy.h"
 
 #include <string.h>
 #include <strings.h>

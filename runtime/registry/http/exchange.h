@@ -9,9 +9,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/cancel.h"
-#include "runtime/registry/challenge.h"
-#include "runtime/registry/policy.h"
-#include "runtime/registry/refusal.h"
+#include "runtime/registry/http/challenge.h"
+#include "runtime/registry/policy/policy.h"
+#include "runtime/registry/http/refusal.h"
 
 #define PROXY_LOGIN_MESSAGE                                                                \
 	"the proxy returned HTTP status 407 (Proxy Authentication Required): put a valid " \

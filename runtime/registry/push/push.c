@@ -4,7 +4,7 @@
  * Each push has a few threads that take one layer at a time. The limit on concurrent uploads is
  * kept in struct registry and applies to all pushes together.
  */
-#include "runtime/registry/push.h"
+#include "runtime/registry/push/push.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/registry/registry_impl.h"
-#include "runtime/registry/upload.h"
+#include "runtime/registry/push/upload.h"
 
 struct layer {
 	const struct outgoing_layer *layer;

@@ -5,8 +5,8 @@
  */
 #include <ctype.h>
 
-#include "runtime/registry/pull_impl.h"
-#include "runtime/registry/tags.h"
+#include "runtime/registry/pull/pull_impl.h"
+#include "runtime/registry/pull/tags.h"
 
 int pull_new(struct image_store *store, struct registry *registry, struct fetcher *fetcher,
 	     const char *ref, const struct pull_options *options, struct pull **ret, struct err *e)

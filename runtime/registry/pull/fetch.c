@@ -4,7 +4,7 @@
  * Threads are started on demand, up to the configured limit, and exit when the queue is empty. One
  * lock protects all shared state and is held only briefly.
  */
-#include "runtime/registry/fetch.h"
+#include "runtime/registry/pull/fetch.h"
 
 #include <fcntl.h>
 #include <pthread.h>

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "runtime/registry/origin.h"
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/origin.h"
+#include "runtime/registry/policy/settings.h"
 
 /*
  * Returns the proxy's URL for requests to `target`, or NULL for a direct connection. The URL may

@@ -6,8 +6,8 @@
 #include <pthread.h>
 
 #include "runtime/image/store/ingest.h"
-#include "runtime/registry/manifest.h"
-#include "runtime/registry/pull.h"
+#include "runtime/registry/pull/manifest.h"
+#include "runtime/registry/pull/pull.h"
 
 struct layer {
 	char chain[DIGEST_TEXT_LEN + 1];

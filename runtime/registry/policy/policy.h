@@ -12,8 +12,8 @@
 
 #include <stdatomic.h>
 
-#include "runtime/registry/origin.h"
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/origin.h"
+#include "runtime/registry/policy/settings.h"
 
 /* ---- Failures ---- */
 

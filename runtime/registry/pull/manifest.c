@@ -1,7 +1,7 @@
 /*
  * Fetching and verifying manifests and indexes. See manifest.h.
  */
-#include "runtime/registry/manifest.h"
+#include "runtime/registry/pull/manifest.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /*
  * HTTP exchanges on top of libcurl's easy interface. See exchange.h.
  */
-#include "runtime/registry/exchange.h"
+#include "runtime/registry/http/exchange.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -15,9 +15,9 @@
 #include "base/clock.h"
 #include "base/limits/image.h"
 #include "base/limits/registry.h"
-#include "runtime/registry/certs.h"
-#include "runtime/registry/proxy.h"
-#include "runtime/registry/transport.h"
+#include "runtime/registry/http/certs.h"
+#include "runtime/registry/policy/proxy.h"
+#include "runtime/registry/http/transport.h"
 
 #define RECEIVE (256L << 10) /* size of libcurl's receive buffer */
 #define KEEPALIVE_S 10L      /* between TCP keepalive probes */

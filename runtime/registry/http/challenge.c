@@ -1,7 +1,7 @@
 /*
  * The parsers for WWW-Authenticate and Link headers. See challenge.h.
  */
-#include "runtime/registry/challenge.h"
+#include "runtime/registry/http/challenge.h"
 
 #include <string.h>
 #include <strings.h>

@@ -10,7 +10,7 @@
 #include "runtime/image/layer/arrival.h"
 #include "runtime/image/store/store.h"
 #include "runtime/registry/registry.h"
-#include "runtime/registry/supply.h"
+#include "runtime/registry/pull/supply.h"
 
 struct fetcher;
 struct fetch;

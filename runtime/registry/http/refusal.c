@@ -1,7 +1,7 @@
 /*
  * The text of error responses. See refusal.h.
  */
-#include "runtime/registry/refusal.h"
+#include "runtime/registry/http/refusal.h"
 
 #include <stdbool.h>
 #include <string.h>

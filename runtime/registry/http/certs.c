@@ -1,7 +1,7 @@
 /*
  * The certificates in certs.d. See certs.h.
  */
-#include "runtime/registry/certs.h"
+#include "runtime/registry/http/certs.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/settings.h"
 
 #define CA_MAX (4u << 20) /* bytes of the CA certificates for one request */
 

@@ -1,7 +1,7 @@
 /*
  * The policy for endpoints, credentials and retries. See policy.h.
  */
-#include "runtime/registry/policy.h"
+#include "runtime/registry/policy/policy.h"
 
 #include <string.h>
 

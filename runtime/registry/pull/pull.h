@@ -9,7 +9,7 @@
 
 #include "runtime/image/format/oci_document.h"
 #include "runtime/image/store/store.h"
-#include "runtime/registry/fetch.h"
+#include "runtime/registry/pull/fetch.h"
 
 struct pull;
 

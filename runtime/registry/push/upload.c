@@ -4,7 +4,7 @@
  * A blob is sent in one chunk, because some registries accept no more. It is split only if the
  * registry rejects it as too large.
  */
-#include "runtime/registry/upload.h"
+#include "runtime/registry/push/upload.h"
 
 #include <stdio.h>
 #include <string.h>

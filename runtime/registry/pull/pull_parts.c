@@ -5,7 +5,7 @@
 
 #include "base/limits/image.h"
 #include "runtime/image/export/outgoing.h"
-#include "runtime/registry/pull_impl.h"
+#include "runtime/registry/pull/pull_impl.h"
 
 static int resolve_run(struct pull *p, char digest[DIGEST_TEXT_LEN + 1], struct image_offer *ret,
 		       struct err *e)

@@ -1,7 +1,7 @@
 /*
  * Defaults and validation of the registry settings. See settings.h.
  */
-#include "runtime/registry/settings.h"
+#include "runtime/registry/policy/settings.h"
 
 #include <string.h>
 #include <strings.h>

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "runtime/registry/pull_impl.h"
+#include "runtime/registry/pull/pull_impl.h"
 
 /* ---- Progress ---- */
 

@@ -1,11 +1,11 @@
 /*
  * Inspecting an image in a registry. See inspect.h.
  */
-#include "runtime/registry/inspect.h"
+#include "runtime/registry/pull/inspect.h"
 
 #include "base/limits/image.h"
 #include "runtime/image/format/config.h"
-#include "runtime/registry/manifest.h"
+#include "runtime/registry/pull/manifest.h"
 
 #define T struct registry_image
 static const struct field registry_image_fields[] = {

@@ -1,7 +1,7 @@
 /*
  * The origin of a URL. See origin.h.
  */
-#include "runtime/registry/origin.h"
+#include "runtime/registry/policy/origin.h"
 
 #include <ctype.h>
 #include <stdio.h>

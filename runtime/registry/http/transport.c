@@ -1,7 +1,7 @@
 /*
  * The options that registry exchanges and downloads share. See transport.h.
  */
-#include "runtime/registry/transport.h"
+#include "runtime/registry/http/transport.h"
 
 void transport_options_set(CURL *c, const struct ca_store *store)
 {

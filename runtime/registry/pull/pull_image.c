@@ -6,7 +6,7 @@
 #include "base/limits/image.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/store_task.h"
-#include "runtime/registry/pull_impl.h"
+#include "runtime/registry/pull/pull_impl.h"
 
 /* Builds the image's names: one with the tag, unless that is a digest, and one with `digest`. */
 static void names_of(const struct pull *p, const char *tag, const char *digest, struct strs *ret)

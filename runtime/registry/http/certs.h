@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "runtime/registry/origin.h"
+#include "runtime/registry/policy/origin.h"
 
 struct registry_certs {
 	struct buf authorities; /* in PEM format */

@@ -4,7 +4,7 @@
  * A page names the next one in its Link header. Some registries paginate without sending one, so
  * those that never do are asked for the tags after the last one.
  */
-#include "runtime/registry/tags.h"
+#include "runtime/registry/pull/tags.h"
 
 #include <string.h>
 

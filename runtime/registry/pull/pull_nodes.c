@@ -2,7 +2,7 @@
  * Pulling a task's image from other nodes. See supply.h.
  */
 #include "base/limits/swarm/share.h"
-#include "runtime/registry/pull_impl.h"
+#include "runtime/registry/pull/pull_impl.h"
 
 /*
  * Pulls an offered image. Returns 0, -errno, SUPPLY_REGISTRY, or -EAGAIN if another offer may
