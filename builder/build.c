@@ -92,7 +92,7 @@ void build_free(struct build *b)
 }
 
 /* Replaces the message of a cancellation if the daemon caused it. Returns `rc`. */
-static int explained(struct build *b, int rc, struct err *e)
+static int failure_annotate(struct build *b, int rc, struct err *e)
 {
 	if (rc == -ECANCELED && cancel_is_signaled(&b->builder->stopping))
 		return err_set(e, -ESHUTDOWN,
@@ -125,7 +125,7 @@ int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 	rc = solve(&b->job, &b->request.epoch_s, b->builder->shared, &b->result, &b->failure, e);
 	if (rc == 0)
 		*ret = &b->result;
-	return explained(b, rc, e);
+	return failure_annotate(b, rc, e);
 }
 
 int build_export(struct build *b, const struct build_exports *exports, struct strmap *ret,
@@ -134,7 +134,7 @@ int build_export(struct build *b, const struct build_exports *exports, struct st
 	relax_insecure(b->job.host->registry, &exports->outputs, &b->request.warnings);
 	relax_insecure(b->job.host->registry, &exports->cache_to, &b->request.warnings);
 	warnings_report(b);
-	return explained(b, export_result(&b->job, &b->result, exports, ret, e), e);
+	return failure_annotate(b, export_result(&b->job, &b->result, exports, ret, e), e);
 }
 
 struct build_failure build_failure(const struct build *b)

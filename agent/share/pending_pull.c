@@ -170,7 +170,7 @@ struct supply *pending_pull(struct share *h, const char *ref)
 				    .blob = take_blob,
 				    .resolved = pending_pull_resolved,
 				    .begun = pending_pull_begun,
-				    .blame = pending_pull_blame,
+				    .report_corrupt = pending_pull_blame,
 				    .hold = pending_pull_hold,
 				    .release = pending_pull_release};
 	w->share = h;

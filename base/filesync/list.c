@@ -106,7 +106,7 @@ int sync_list_add(struct sync_list *l, const struct sync_entry *entry, struct er
 
 static bool list_scan(struct sync_list *l)
 {
-	size_t room = 0;
+	size_t capacity = 0;
 
 	for (size_t at = sizeof *l->map; at < l->size;) {
 		const struct sync_entry *entry = (const void *)((const char *)l->map + at);
@@ -115,9 +115,9 @@ static bool list_scan(struct sync_list *l)
 		    !entry->path_len || entry->path[entry->path_len] ||
 		    sync_entry_link(entry)[entry->link_len])
 			return false;
-		if (l->n == room) {
-			room = 2 * room + 64;
-			l->offsets = xreallocarray(l->offsets, room, sizeof *l->offsets);
+		if (l->n == capacity) {
+			capacity = 2 * capacity + 64;
+			l->offsets = xreallocarray(l->offsets, capacity, sizeof *l->offsets);
 		}
 		l->offsets[l->n++] = (uint32_t)at;
 		at += sync_entry_size(entry);

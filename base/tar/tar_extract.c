@@ -97,9 +97,9 @@ void tar_extract_free(struct tar_extract *x)
 }
 
 /* Reports errno as the reason why `deed` failed for the current member. */
-static int extract_fail(const struct tar_extract *x, const char *deed, struct err *e)
+static int extract_fail(const struct tar_extract *x, const char *action, struct err *e)
 {
-	return err_sys(e, "cannot %s %.200s", deed, buf_text(&x->path));
+	return err_sys(e, "cannot %s %.200s", action, buf_text(&x->path));
 }
 
 /* ---- The stack of directories ---- */

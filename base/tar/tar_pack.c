@@ -117,7 +117,7 @@ void tar_pack_free(struct tar_pack *p)
 
 /* ---- Directories ---- */
 
-static int pack_dir_enter(struct tar_pack *p, int looked, const struct stat *st, struct err *e)
+static int pack_dir_enter(struct tar_pack *p, int path_fd, const struct stat *st, struct err *e)
 {
 	const char *path = buf_text(&p->path);
 	struct pack_dir *d;
@@ -126,7 +126,7 @@ static int pack_dir_enter(struct tar_pack *p, int looked, const struct stat *st,
 	if (p->depth == ARRAY_LEN(p->dirs))
 		return err_set(e, -ENAMETOOLONG, "%.200s is more than %d directories deep", path,
 			       LIMIT_COPY_DEPTH);
-	fd = openat(looked, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	fd = openat(path_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot read directory %.200s", path);
 	d = &p->dirs[p->depth++];
@@ -165,7 +165,7 @@ static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *
 }
 
 /* Like Docker, archives only the extended attribute that holds the file's capabilities. */
-static int pack_file(struct tar_pack *p, int looked, const struct stat *st, struct tar_member m,
+static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, struct tar_member m,
 		     struct err *e)
 {
 	char value[TAR_CAPABILITY_MAX];
@@ -173,7 +173,7 @@ static int pack_file(struct tar_pack *p, int looked, const struct stat *st, stru
 	auto_close int fd = -1;
 	ssize_t n;
 
-	fd = tar_reopen(looked);
+	fd = tar_reopen(path_fd);
 	if (fd < 0)
 		return err_code(e, fd, "cannot read %.200s", m.name);
 	n = fgetxattr(fd, TAR_CAPABILITY, value, sizeof value);
@@ -196,21 +196,21 @@ static int pack_file(struct tar_pack *p, int looked, const struct stat *st, stru
 }
 
 /* Returns whether the file is the top of a mount whose content is left out. */
-static bool pack_is_hidden(const struct tar_pack *p, int looked, const struct stat *st)
+static bool pack_is_hidden(const struct tar_pack *p, int path_fd, const struct stat *st)
 {
 	return p->depth && st->st_dev != p->dirs[p->depth - 1].device &&
-	       (st->st_dev == p->hidden || tar_is_kernel_fs(looked));
+	       (st->st_dev == p->hidden || tar_is_kernel_fs(path_fd));
 }
 
-/* Archives the O_PATH descriptor `looked` under the name in p->path. */
-static int pack_member(struct tar_pack *p, int looked, struct err *e)
+/* Archives the O_PATH descriptor `path_fd` under the name in p->path. */
+static int pack_member(struct tar_pack *p, int path_fd, struct err *e)
 {
 	char target[PATH_MAX] = "";
 	struct tar_member m;
 	struct stat st;
 	bool hidden;
 
-	if (fstat(looked, &st) < 0)
+	if (fstat(path_fd, &st) < 0)
 		return err_sys(e, "cannot stat %.200s", buf_text(&p->path));
 	if (S_ISDIR(st.st_mode) &&
 	    (p->path.len ? p->path.p[p->path.len - 1] != '/' : !p->content_only))
@@ -221,7 +221,7 @@ static int pack_member(struct tar_pack *p, int looked, struct err *e)
 	if (S_ISSOCK(st.st_mode))
 		return 0;
 	if (p->content_only && !p->depth)
-		return pack_dir_enter(p, looked, &st, e);
+		return pack_dir_enter(p, path_fd, &st, e);
 	if (p->latest_s && st.st_mtim.tv_sec > *p->latest_s)
 		st.st_mtim.tv_sec = *p->latest_s;
 	m = (struct tar_member){.name = buf_text(&p->path),
@@ -232,23 +232,23 @@ static int pack_member(struct tar_pack *p, int looked, struct err *e)
 				.gid = st.st_gid,
 				.mtime = st.st_mtim,
 				.device = st.st_rdev};
-	hidden = pack_is_hidden(p, looked, &st);
+	hidden = pack_is_hidden(p, path_fd, &st);
 	if (S_ISREG(st.st_mode) && !hidden)
-		return pack_file(p, looked, &st, m, e);
-	if (S_ISLNK(st.st_mode) && readlinkat(looked, "", target, sizeof target - 1) < 0)
+		return pack_file(p, path_fd, &st, m, e);
+	if (S_ISLNK(st.st_mode) && readlinkat(path_fd, "", target, sizeof target - 1) < 0)
 		return err_sys(e, "cannot read symbolic link %.200s", m.name);
 	(void)tar_header_write(&m, &p->piece);
-	return S_ISDIR(st.st_mode) && !hidden ? pack_dir_enter(p, looked, &st, e) : 0;
+	return S_ISDIR(st.st_mode) && !hidden ? pack_dir_enter(p, path_fd, &st, e) : 0;
 }
 
 static int pack_step(struct tar_pack *p, struct err *e)
 {
-	auto_close int looked = TAKE_FD(p->source);
+	auto_close int path_fd = TAKE_FD(p->source);
 	struct pack_dir *d;
 	const char *name;
 
-	if (looked >= 0)
-		return pack_member(p, looked, e);
+	if (path_fd >= 0)
+		return pack_member(p, path_fd, e);
 	if (!p->depth) {
 		p->ended = true;
 		return p->content_only ? 0 : tar_zeros_write(TAR_END, &p->piece);
@@ -261,9 +261,9 @@ static int pack_step(struct tar_pack *p, struct err *e)
 	name = d->names.v[d->at++];
 	buf_cut(&p->path, d->path_len);
 	(void)buf_adds(&p->path, name);
-	looked = openat(d->fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-	if (looked >= 0)
-		return pack_member(p, looked, e);
+	path_fd = openat(d->fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (path_fd >= 0)
+		return pack_member(p, path_fd, e);
 	/* Skip a file that was removed since the directory was read. */
 	return errno == ENOENT ? 0 : err_sys(e, "cannot open %.200s", buf_text(&p->path));
 }

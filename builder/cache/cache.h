@@ -146,7 +146,7 @@ int lease_record_text(struct build_lease *lease, const char *key, const struct b
 struct build_workspace {
 	struct build_lease *lease;
 	struct build_state parent;
-	char *dir;          /* an absolute path with room for the step's other temporary files */
+	char *dir; /* an absolute path with free space for the step's other temporary files */
 	char *upper, *work; /* below `dir` */
 	char *options;      /* for overlayfs; they allow only one mount with `work` */
 	struct strs lowers; /* topmost first; at least one */

@@ -103,7 +103,7 @@ void cache_collect(struct build_cache *cache)
 }
 
 /* Lists the layers that records need and that the store does not keep yet, in ascending order. */
-static void layers_unkept(struct build_cache *cache, struct cached_numbers *ret)
+static void layers_unpersisted(struct build_cache *cache, struct cached_numbers *ret)
 {
 	for (struct cache_layer *l = cache->layers; l; l = l->hh.next)
 		if (!l->kept && l->depth > 0 &&
@@ -127,15 +127,15 @@ static int layers_keep(struct build_cache *cache, const struct cached_numbers *l
 
 void cache_persist(struct build_cache *cache)
 {
-	struct cached_numbers unkept = {0};
+	struct cached_numbers unpersisted = {0};
 	struct err e = ERR_INIT;
 
 	warn_if_failed(index_flush(cache_lock(cache), &e), &e);
-	layers_unkept(cache, &unkept);
+	layers_unpersisted(cache, &unpersisted);
 	cache_unlock_at(&cache);
-	if (unkept.list.n > 0)
-		warn_if_failed(layers_keep(cache, &unkept, &e), &e);
-	free(unkept.list.v);
+	if (unpersisted.list.n > 0)
+		warn_if_failed(layers_keep(cache, &unpersisted, &e), &e);
+	free(unpersisted.list.v);
 }
 
 static void maintain(struct build_cache *cache)

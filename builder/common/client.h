@@ -74,7 +74,7 @@ struct build_client_ops {
 struct build_client {
 	const struct build_client_ops *ops;
 	void *arg;
-	/* Identifies the client's machine and directory, to reuse their earlier copy. May be NULL.
+	/* Identifies the client's host and directory, to reuse their earlier copy. May be NULL.
 	 */
 	const char *shared_key;
 };

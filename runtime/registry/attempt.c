@@ -266,8 +266,9 @@ static bool is_denied(int rc, const struct response *a)
 }
 
 /* Answers the challenge and repeats the request. Leaves `ret` alone if it has no answer. */
-static int hop_answer(const struct hop *h, const struct challenge *c,
-		      const struct registry_login *creds, const char *key, struct response *ret)
+static int hop_authenticate(const struct hop *h, const struct challenge *c,
+			    const struct registry_login *creds, const char *key,
+			    struct response *ret)
 {
 	struct token token = {0};
 	int rc = 0;
@@ -349,9 +350,9 @@ static int hop_run(const struct hop *h, struct response *ret)
 	rc = challenge_find(h, authorized, ret, &c);
 	if (rc > 0) {
 		anonymous_first = h->a->endpoint->mirror && h->creds && c.bearer;
-		rc = hop_answer(h, &c, anonymous_first ? NULL : h->creds, key, ret);
+		rc = hop_authenticate(h, &c, anonymous_first ? NULL : h->creds, key, ret);
 		if (anonymous_first && is_denied(rc, ret))
-			rc = hop_answer(h, &c, h->creds, key, ret);
+			rc = hop_authenticate(h, &c, h->creds, key, ret);
 	}
 	challenge_done(&c);
 	return rc;

@@ -34,9 +34,9 @@ struct reading {
 	struct digest *digest;
 	struct image_archive *ret;
 	struct err *e;
-	size_t room; /* allocated capacity of the member list */
-	bool stays;  /* members stay in the archive and are not copied */
-	off_t begin; /* the archive's offset in its file; -1 if it is a stream */
+	size_t capacity; /* allocated capacity of the member list */
+	bool stays;      /* members stay in the archive and are not copied */
+	off_t begin;     /* the archive's offset in its file; -1 if it is a stream */
 };
 
 static ssize_t reading_stream(void *arg, void *p, size_t max, struct err *e)
@@ -177,10 +177,10 @@ static struct archive_member *member_add(struct reading *r)
 {
 	struct archive_member *m;
 
-	if (r->ret->members.n == r->room) {
-		r->room = MAX_OF(r->room * 2, (size_t)16);
+	if (r->ret->members.n == r->capacity) {
+		r->capacity = MAX_OF(r->capacity * 2, (size_t)16);
 		r->ret->members.v =
-			xreallocarray(r->ret->members.v, r->room, sizeof *r->ret->members.v);
+			xreallocarray(r->ret->members.v, r->capacity, sizeof *r->ret->members.v);
 	}
 	m = &r->ret->members.v[r->ret->members.n++];
 	memset(m, 0, sizeof *m);

@@ -60,7 +60,7 @@ static int oci_document_read(struct oci_reading *r, const struct archive_member 
 	return rc < 0 ? err_wrap(r->e, "the archive's %.200s", m->name) : 0;
 }
 
-static int leave_aside(struct oci_reading *r, const char *type)
+static int skip_artifact(struct oci_reading *r, const char *type)
 {
 	if (type && *type && !(r->aside.len && strstr(r->aside.p, type)))
 		(void)buf_addf(&r->aside, " %.100s", type);
@@ -137,7 +137,7 @@ static int oci_follow(struct oci_reading *r, const struct oci_descriptor *d, con
 	if (rc < 0)
 		return rc;
 	if (oci_foreign_type(&document))
-		rc = leave_aside(r, oci_foreign_type(&document));
+		rc = skip_artifact(r, oci_foreign_type(&document));
 	else if (document.manifests.n == 0)
 		rc = oci_image(r, m, &text, &document, name);
 	else if (depth >= INDEX_DEPTH)
@@ -159,7 +159,7 @@ static int oci_none(struct oci_reading *r, const struct oci_document *index, con
 		auto_free char *text = d->platform ? image_platform_text(d->platform) : NULL;
 
 		if (!oci_is_image(d))
-			(void)leave_aside(r, d->artifact_type ? d->artifact_type : d->media_type);
+			(void)skip_artifact(r, d->artifact_type ? d->artifact_type : d->media_type);
 		else if (text && !tried[d - index->manifests.v])
 			(void)buf_addf(&offered, " %s", text);
 	}
@@ -204,7 +204,7 @@ static int oci_top(struct oci_reading *r, const struct oci_document *top)
 		bool first = true;
 
 		if (!oci_is_image(d)) {
-			(void)leave_aside(r, d->artifact_type ? d->artifact_type : d->media_type);
+			(void)skip_artifact(r, d->artifact_type ? d->artifact_type : d->media_type);
 			continue;
 		}
 		if (!d->platform) {

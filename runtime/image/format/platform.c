@@ -29,7 +29,7 @@ static const struct field platform_fields[] = {
 };
 TABLE_DEFINE(image_platform, platform_fields);
 
-static const struct machine {
+static const struct arch {
 	const char *name; /* from uname -m, or an alias that users type */
 	const char *architecture;
 	const char *variant; /* the default */
@@ -42,9 +42,9 @@ static const struct machine {
 };
 
 /* Resolves the aliases of a platform's architecture. The strings are borrowed. */
-static struct machine machine_of(const char *name, const char *variant)
+static struct arch arch_of(const char *name, const char *variant)
 {
-	struct machine ret = {.name = name, .architecture = str_or_empty(name)};
+	struct arch ret = {.name = name, .architecture = str_or_empty(name)};
 
 	for (size_t i = 0; i < ARRAY_LEN(machines); i++)
 		if (strcasecmp(machines[i].name, str_or_empty(name)) == 0)
@@ -59,7 +59,7 @@ static struct machine machine_of(const char *name, const char *variant)
 static void platform_fill(struct image_platform *p, const char *os, const char *name,
 			  const char *variant)
 {
-	struct machine m = machine_of(name, variant);
+	struct arch m = arch_of(name, variant);
 
 	p->os = xstrdup(strcmp(os, "macos") == 0 ? "darwin" : os);
 	p->architecture = xstrdup(m.architecture);
@@ -80,7 +80,7 @@ static bool is_architecture(const char *word)
 		"386",    "amd64", "arm",     "arm64",   "loong64", "mips",    "mips64", "mips64le",
 		"mipsle", "ppc64", "ppc64le", "riscv64", "s390x",   "sparc64", "wasm",   NULL};
 
-	return word_is_in(machine_of(word, NULL).architecture, all);
+	return word_is_in(arch_of(word, NULL).architecture, all);
 }
 
 static bool is_os(const char *word)
@@ -171,8 +171,8 @@ static bool is_32_bit_relative(const char *wanted, const char *offered)
 
 int image_platform_score(const struct image_platform *wants, const struct image_platform *offered)
 {
-	struct machine wanted = machine_of(wants->architecture, wants->variant);
-	struct machine has = machine_of(offered->architecture, offered->variant);
+	struct arch wanted = arch_of(wants->architecture, wants->variant);
+	struct arch has = arch_of(offered->architecture, offered->variant);
 	int level = variant_level(has.variant);
 
 	if (strcasecmp(os_of(wants), os_of(offered)) != 0 || level > variant_level(wanted.variant))
@@ -237,12 +237,12 @@ int image_platform_check(const char *platform, const struct image_config *config
 		return rc;
 	if (!image_platform_suits(&wants, config)) {
 		auto_free char *has = image_platform_text(&is);
-		auto_free char *asked = image_platform_text(&wants);
+		auto_free char *requested = image_platform_text(&wants);
 
 		rc = err_set(e, -ENOENT,
 			     "image with reference %.200s was found but its platform (%s) does not "
 			     "match the specified platform (%s)",
-			     ref, has, asked);
+			     ref, has, requested);
 	}
 	table_done(&image_platform_table, &wants);
 	return rc;

@@ -223,7 +223,7 @@ static int xattrs_adopt(struct adoption *a, int fd, const char *path, bool keep_
 /* Returns the type of the file that the lower layers have at the current path, 0 or -errno. */
 static int type_below(struct adoption *a)
 {
-	auto_close int fd = tree_look_below(&a->tree, path_of(a));
+	auto_close int fd = tree_lookup_lower(&a->tree, path_of(a));
 	struct stat st;
 
 	if (fd == -ENOENT)

@@ -192,7 +192,7 @@ static int link_content(struct linking *l, const struct merged_view *view, int t
 /* Returns whether the lower layers have a directory at the current path. */
 static bool link_has_dir_below(const struct linking *l)
 {
-	auto_close int below = tree_look_below(&l->tree, buf_text(&l->path));
+	auto_close int below = tree_lookup_lower(&l->tree, buf_text(&l->path));
 	struct stat st;
 
 	return below >= 0 && fstat(below, &st) == 0 && S_ISDIR(st.st_mode);
@@ -250,7 +250,7 @@ static int link_dir(struct linking *l, const struct merged_view *view,
 
 static int link_whiteout(struct linking *l, const char *name, int to)
 {
-	auto_close int below = tree_look_below(&l->tree, buf_text(&l->path));
+	auto_close int below = tree_lookup_lower(&l->tree, buf_text(&l->path));
 
 	if (below == -ENOENT || mknodat(to, name, S_IFCHR, makedev(0, 0)) == 0)
 		return 0;
@@ -267,7 +267,7 @@ static int link_name(struct linking *l, const struct merged_view *view,
 		return 0;
 	if (name->below)
 		return link_dir(l, view, name, to);
-	if (name->gone)
+	if (name->whiteout)
 		return link_whiteout(l, name->name, to);
 	if (l->times.file)
 		return copy_file(l, name->name, to);

@@ -46,20 +46,20 @@ struct unpack {
 	uint64_t tar_bytes;
 	uint64_t file_bytes;
 	uint64_t n_members;
-	uint64_t told_ms;
+	uint64_t reported_ms;
 	struct err *e;
 };
 
-static void unpack_tell(struct unpack *u, bool end)
+static void unpack_report_progress(struct unpack *u, bool end)
 {
 	uint64_t now = clock_mono_ms(), done = blob_position(u->blob);
 
 	if (!u->job->blob->progress)
 		return;
 	/* Report 100% only once, at the end. */
-	if (!end && (now < u->told_ms + PROGRESS_MS || done >= u->source.size))
+	if (!end && (now < u->reported_ms + PROGRESS_MS || done >= u->source.size))
 		return;
-	u->told_ms = now;
+	u->reported_ms = now;
 	u->job->blob->progress(u->job->blob->progress_arg, u->job->diff_id, done, u->source.size);
 }
 
@@ -90,7 +90,7 @@ static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 			       LIMIT_LAYER_BYTES);
 	if (u->digest)
 		digest_add(u->digest, *ret, (size_t)n);
-	unpack_tell(u, false);
+	unpack_report_progress(u, false);
 	return n;
 }
 
@@ -399,7 +399,7 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 			   .path = BUF_INIT(PATH_MAX),
 			   .target = BUF_INIT(PATH_MAX),
 			   .tree.parent = -1,
-			   .told_ms = clock_mono_ms(),
+			   .reported_ms = clock_mono_ms(),
 			   .e = e};
 	int rc;
 
@@ -411,7 +411,7 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 		rc = unpack_run(&u);
 	if (rc == 0) {
 		*ret_size = (int64_t)u.file_bytes;
-		unpack_tell(&u, true);
+		unpack_report_progress(&u, true);
 	}
 	tar_reader_free(u.tar);
 	recipe_writer_close(u.recipe);

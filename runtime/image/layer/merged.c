@@ -13,44 +13,45 @@
 #include "runtime/image/layer/tree_impl.h"
 
 /* A directory entry in one root. */
-struct seen {
+struct layer_entry {
 	char *name;
 	size_t order; /* the root's position in the view */
-	enum { SEEN_FILE, SEEN_FOLDER, SEEN_GONE } is;
+	enum { ENTRY_FILE, ENTRY_DIR, ENTRY_WHITEOUT } type;
 };
-struct all_seen {
-	LIST_OF(struct seen) list;
-	size_t room;
+struct layer_entries {
+	LIST_OF(struct layer_entry) list;
+	size_t capacity;
 };
 
-static void seen_add(struct all_seen *all, const struct seen *s)
+static void entries_add(struct layer_entries *all, const struct layer_entry *s)
 {
-	if (all->list.n == all->room) {
-		all->room = MAX_OF(2 * all->room, (size_t)64);
-		all->list.v = xreallocarray(all->list.v, all->room, sizeof *all->list.v);
+	if (all->list.n == all->capacity) {
+		all->capacity = MAX_OF(2 * all->capacity, (size_t)64);
+		all->list.v = xreallocarray(all->list.v, all->capacity, sizeof *all->list.v);
 	}
 	all->list.v[all->list.n++] = *s;
 }
 
 /* Determines the entry's type. Returns false if it no longer exists. */
-static bool look_at(int dir, const struct dirent *d, struct seen *ret)
+static bool entry_classify(int dir, const struct dirent *d, struct layer_entry *ret)
 {
 	struct stat st;
 
 	if (d->d_type == DT_UNKNOWN || d->d_type == DT_CHR) {
 		if (fstatat(dir, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 			return false;
-		ret->is = tree_is_whiteout(&st) ? SEEN_GONE
-			  : S_ISDIR(st.st_mode) ? SEEN_FOLDER
-						: SEEN_FILE;
+		ret->type = tree_is_whiteout(&st) ? ENTRY_WHITEOUT
+			    : S_ISDIR(st.st_mode) ? ENTRY_DIR
+						  : ENTRY_FILE;
 	} else {
-		ret->is = d->d_type == DT_DIR ? SEEN_FOLDER : SEEN_FILE;
+		ret->type = d->d_type == DT_DIR ? ENTRY_DIR : ENTRY_FILE;
 	}
 	return true;
 }
 
 /* Adds the entries of one directory, and closes `fd`. */
-static int read_one(int fd, const char *path, size_t order, struct all_seen *all, struct err *e)
+static int entries_read(int fd, const char *path, size_t order, struct layer_entries *all,
+			struct err *e)
 {
 	DIR *dir = fdopendir(fd);
 
@@ -61,13 +62,13 @@ static int read_one(int fd, const char *path, size_t order, struct all_seen *all
 		return rc;
 	}
 	for (struct dirent *d; (d = readdir(dir));) {
-		struct seen s = {.order = order};
+		struct layer_entry s = {.order = order};
 
 		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
-		    !look_at(fd, d, &s))
+		    !entry_classify(fd, d, &s))
 			continue;
 		s.name = xstrdup(d->d_name);
-		seen_add(all, &s);
+		entries_add(all, &s);
 	}
 	closedir(dir);
 	return 0;
@@ -75,27 +76,28 @@ static int read_one(int fd, const char *path, size_t order, struct all_seen *all
 
 static int by_name(const void *a, const void *b)
 {
-	const struct seen *x = a, *y = b;
+	const struct layer_entry *x = a, *y = b;
 	int order = strcmp(x->name, y->name);
 
 	return order ? order : x->order < y->order ? -1 : 1;
 }
 
 /* Merges `n` entries with the same name, topmost first. */
-static void judge(const struct merged_view *view, struct seen *s, size_t n, struct merged_name *ret)
+static void name_merge(const struct merged_view *view, struct layer_entry *s, size_t n,
+		       struct merged_name *ret)
 {
 	*ret = (struct merged_name){.name = TAKE_PTR(s->name),
 				    .root = view->root[s->order],
-				    .gone = s->is == SEEN_GONE};
-	if (s->is != SEEN_FOLDER)
+				    .whiteout = s->type == ENTRY_WHITEOUT};
+	if (s->type != ENTRY_DIR)
 		return;
 	ret->below = xcalloc(1, sizeof *ret->below);
-	for (size_t i = 0; i < n && s[i].is == SEEN_FOLDER; i++)
+	for (size_t i = 0; i < n && s[i].type == ENTRY_DIR; i++)
 		ret->below->root[ret->below->n++] = view->root[s[i].order];
 }
 
-static void judge_each(const struct merged_view *view, struct all_seen *all, bool whiteouts,
-		       struct merged_names *ret)
+static void names_merge(const struct merged_view *view, struct layer_entries *all, bool whiteouts,
+			struct merged_names *ret)
 {
 	size_t n = all->list.n;
 
@@ -104,19 +106,19 @@ static void judge_each(const struct merged_view *view, struct all_seen *all, boo
 	qsort(all->list.v, n, sizeof *all->list.v, by_name);
 	ret->v = xcalloc(n, sizeof *ret->v);
 	for (size_t i = 0, next; i < n; i = next) {
-		struct seen *s = &all->list.v[i];
+		struct layer_entry *s = &all->list.v[i];
 
 		for (next = i + 1; next < n && strcmp(all->list.v[next].name, s->name) == 0;)
 			next++;
-		if (s->is != SEEN_GONE || whiteouts)
-			judge(view, s, next - i, &ret->v[ret->n++]);
+		if (s->type != ENTRY_WHITEOUT || whiteouts)
+			name_merge(view, s, next - i, &ret->v[ret->n++]);
 	}
 }
 
 int merged_read(const int *roots, const struct merged_view *view, const char *path, bool whiteouts,
 		struct merged_names *ret, bool *ret_opaque, struct err *e)
 {
-	struct all_seen all = {0};
+	struct layer_entries all = {0};
 	bool opaque = false;
 	int rc = 0;
 
@@ -133,10 +135,10 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 		opaque = tree_is_opaque(fd);
 		if (i == 0 && ret_opaque)
 			*ret_opaque = opaque;
-		rc = read_one(fd, path, i, &all, e);
+		rc = entries_read(fd, path, i, &all, e);
 	}
 	if (rc == 0)
-		judge_each(view, &all, whiteouts, ret);
+		names_merge(view, &all, whiteouts, ret);
 	LIST_EACH (s, &all.list)
 		free(s->name);
 	free(all.list.v);

@@ -23,7 +23,7 @@ struct merged_view {
 struct merged_name {
 	char *name;
 	unsigned char root;        /* the root that provides the file */
-	bool gone;                 /* it is a whiteout */
+	bool whiteout;             /* it is a whiteout */
 	struct merged_view *below; /* the view of a directory; otherwise NULL */
 };
 struct merged_names {

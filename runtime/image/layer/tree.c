@@ -1,7 +1,7 @@
 /*
  * Opening and creating the parent directories of a layer's members. See tree.h.
  *
- * tree_file.c creates the files, tree_look.c resolves symbolic links, and tree_hide.c handles
+ * tree_file.c creates the files, tree_lookup.c resolves symbolic links, and tree_whiteout.c handles
  * whiteouts.
  */
 #include "runtime/image/layer/tree.h"
@@ -46,7 +46,7 @@ int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e
 	*t = (struct tree){.root = root, .lowers = lowers, .parent = -1};
 	buf_init(&t->parent_path, PATH_MAX);
 	buf_init(&t->dir_times, LIMIT_LAYER_HEADERS);
-	buf_init(&t->hiding, LIMIT_LAYER_HEADERS);
+	buf_init(&t->whiteout_dirs, LIMIT_LAYER_HEADERS);
 	if (fchown(root, 0, 0) < 0 || fchmod(root, 0755) < 0)
 		return err_sys(e, "cannot set the owner and mode of the layer's root directory");
 	return 0;
@@ -59,7 +59,7 @@ void tree_done(struct tree *t)
 	t->parent = -1;
 	buf_done(&t->parent_path);
 	buf_done(&t->dir_times);
-	buf_done(&t->hiding);
+	buf_done(&t->whiteout_dirs);
 }
 
 int tree_path(const char *name, struct buf *ret, struct err *e)

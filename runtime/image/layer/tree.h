@@ -24,7 +24,7 @@ struct tree {
 	int parent;                /* the most recently opened directory, or -1 */
 	struct buf parent_path;    /* its path, "" for the root */
 	struct buf dir_times;      /* directory mtimes, applied by tree_finish() */
-	struct buf hiding;         /* directories with whiteouts, checked by tree_finish() */
+	struct buf whiteout_dirs;  /* directories with whiteouts, checked by tree_finish() */
 	bool replaced;             /* a member has overwritten an earlier one */
 };
 

@@ -250,7 +250,7 @@ int tree_xattr_fd(int fd, const char *path, const char *name, const void *value,
 
 int tree_finish(struct tree *t, struct err *e)
 {
-	int rc = tree_hide_end(t, e);
+	int rc = tree_whiteouts_prune(t, e);
 
 	if (rc < 0)
 		return rc;

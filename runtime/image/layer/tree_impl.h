@@ -21,7 +21,7 @@ bool tree_is_whiteout(const struct stat *st);
  * Looks up `path` in the lower layers, honouring opaque directories of this layer. Returns an
  * O_PATH descriptor (of a link itself, not its target), -ENOENT or another -errno.
  */
-int tree_look_below(const struct tree *t, const char *path);
+int tree_lookup_lower(const struct tree *t, const char *path);
 
 /* Opens the first `n` bytes of `path` as t->parent. Fails if this layer lacks that directory. */
 int tree_enter_known(struct tree *t, const char *path, size_t n);
@@ -42,4 +42,4 @@ int tree_claim(struct tree *t, const char *name, const char *path, bool dir, str
 int tree_set_opaque(int fd, const char *path, struct err *e);
 bool tree_is_opaque(int fd);
 /* Removes the whiteouts that hide nothing, once all members exist. */
-int tree_hide_end(struct tree *t, struct err *e);
+int tree_whiteouts_prune(struct tree *t, struct err *e);

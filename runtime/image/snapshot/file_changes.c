@@ -27,7 +27,7 @@ struct layers {
 struct changes {
 	const struct strs *lowers;
 	const char *upper;
-	const char *const *made;
+	const char *const *mount_points;
 	struct layers roots;
 	int root;
 	struct buf path; /* of the current directory, "" for the root */
@@ -46,7 +46,7 @@ struct view {
 /* What we remember about a name after its directory is closed. */
 struct entry {
 	const char *name;
-	enum { NOTHING, GONE, FILE_HERE, FOLDER } now;
+	enum { ENTRY_UNCHANGED, ENTRY_DELETED, ENTRY_FILE, ENTRY_DIR } now;
 	bool had;           /* the image has this path */
 	bool same;          /* same type, mode and owner as in the image */
 	struct view *below; /* only for a directory */
@@ -59,7 +59,7 @@ static void layers_done(struct layers *l)
 	l->n = 0;
 }
 
-static bool is_gone(int rc)
+static bool is_missing(int rc)
 {
 	return rc == -ENOENT || rc == -ENOTDIR || rc == -ELOOP;
 }
@@ -137,8 +137,8 @@ static int open_lowers(const struct changes *c, const struct view *v, struct lay
 }
 
 /* Looks up `name` in the image. Returns 1 and fills in `ret` and `below`, or 0 if it is absent. */
-static int look_below(const struct view *v, const struct layers *l, const char *name,
-		      struct stat *ret, struct view *below)
+static int lookup_lower(const struct view *v, const struct layers *l, const char *name,
+			struct stat *ret, struct view *below)
 {
 	int found = 0;
 
@@ -175,11 +175,11 @@ static void path_pop(struct changes *c, size_t len)
 	buf_cut(&c->path, len);
 }
 
-static bool is_made(const struct changes *c, const struct stat *st)
+static bool is_mount_point(const struct changes *c, const struct stat *st)
 {
 	if (!S_ISDIR(st->st_mode) && !(S_ISREG(st->st_mode) && st->st_size == 0))
 		return false;
-	for (const char *const *m = c->made; *m; m++)
+	for (const char *const *m = c->mount_points; *m; m++)
 		if (strcmp(*m, buf_text(&c->path)) == 0)
 			return true;
 	return false;
@@ -189,28 +189,29 @@ static bool is_made(const struct changes *c, const struct stat *st)
  * Classifies the entry at c->path. `now` is NULL if the writable layer lacks it, and `was` is NULL
  * if the image lacks it.
  */
-static void judge(const struct changes *c, const struct stat *now, const struct stat *was,
-		  const struct view *below, struct entry *ret)
+static void entry_classify(const struct changes *c, const struct stat *now, const struct stat *was,
+			   const struct view *below, struct entry *ret)
 {
 	ret->had = was != NULL;
 	if (!now || tree_is_whiteout(now)) {
-		ret->now = was ? GONE : NOTHING;
+		ret->now = was ? ENTRY_DELETED : ENTRY_UNCHANGED;
 		return;
 	}
-	if (!was && is_made(c, now)) {
+	if (!was && is_mount_point(c, now)) {
 		ret->had = true;
 		was = now;
 	}
-	ret->now = S_ISDIR(now->st_mode) ? FOLDER : was == now ? NOTHING : FILE_HERE;
+	ret->now = S_ISDIR(now->st_mode) ? ENTRY_DIR : was == now ? ENTRY_UNCHANGED : ENTRY_FILE;
 	ret->same = was && now->st_mode == was->st_mode && now->st_uid == was->st_uid &&
 		    now->st_gid == was->st_gid;
-	if (ret->now == FOLDER)
+	if (ret->now == ENTRY_DIR)
 		ret->below = xmemdup(below, sizeof *below);
 }
 
 /* Fills an entry for each of the sorted names. */
-static int judge_each(struct changes *c, const struct view *v, int upper, const struct layers *l,
-		      const struct strs *names, bool hidden, struct entry *ret, struct err *e)
+static int entries_classify(struct changes *c, const struct view *v, int upper,
+			    const struct layers *l, const struct strs *names, bool hidden,
+			    struct entry *ret, struct err *e)
 {
 	size_t len = c->path.len;
 
@@ -226,11 +227,11 @@ static int judge_each(struct changes *c, const struct view *v, int upper, const 
 		is = fstatat(upper, names->v[i], &now, AT_SYMLINK_NOFOLLOW) == 0;
 		if (!is && !hidden)
 			continue; /* the running container has just removed it */
-		had = look_below(v, l, names->v[i], &was, &below);
+		had = lookup_lower(v, l, names->v[i], &was, &below);
 		rc = path_push(c, names->v[i], e);
 		if (rc < 0)
 			return rc;
-		judge(c, is ? &now : NULL, had ? &was : NULL, &below, &ret[i]);
+		entry_classify(c, is ? &now : NULL, had ? &was : NULL, &below, &ret[i]);
 		path_pop(c, len);
 	}
 	return 0;
@@ -238,17 +239,18 @@ static int judge_each(struct changes *c, const struct view *v, int upper, const 
 
 static int walk(struct changes *c, const struct view *v, int depth, bool hidden, struct err *e);
 
-static int tell(struct changes *c, const struct entry *n, int depth, bool hidden, struct err *e)
+static int entry_report(struct changes *c, const struct entry *n, int depth, bool hidden,
+			struct err *e)
 {
 	size_t start = c->ret->len, own;
 	int rc;
 
-	if (n->now == NOTHING)
+	if (n->now == ENTRY_UNCHANGED)
 		return 0;
-	if (n->now == GONE)
+	if (n->now == ENTRY_DELETED)
 		return record(c, FILE_DELETED, e);
 	rc = record(c, n->had ? FILE_MODIFIED : FILE_ADDED, e);
-	if (rc < 0 || n->now != FOLDER)
+	if (rc < 0 || n->now != ENTRY_DIR)
 		return rc;
 	own = c->ret->len;
 	rc = walk(c, n->below, depth + 1, hidden, e);
@@ -260,8 +262,8 @@ static int tell(struct changes *c, const struct entry *n, int depth, bool hidden
 	return rc;
 }
 
-static int tell_each(struct changes *c, const struct entry *entries, size_t n, int depth,
-		     bool hidden, struct err *e)
+static int entries_report(struct changes *c, const struct entry *entries, size_t n, int depth,
+			  bool hidden, struct err *e)
 {
 	size_t len = c->path.len;
 	int rc = 0;
@@ -269,21 +271,21 @@ static int tell_each(struct changes *c, const struct entry *entries, size_t n, i
 	for (size_t i = 0; rc == 0 && i < n; i++) {
 		rc = path_push(c, entries[i].name, e);
 		if (rc == 0)
-			rc = tell(c, &entries[i], depth, hidden, e);
+			rc = entry_report(c, &entries[i], depth, hidden, e);
 		path_pop(c, len);
 	}
 	return rc;
 }
 
 /* Reads the directory c->path in all layers that have it, and classifies its entries. */
-static int read_folder(struct changes *c, const struct view *v, bool *hidden, struct strs *names,
-		       struct entry **ret, struct err *e)
+static int dir_classify(struct changes *c, const struct view *v, bool *hidden, struct strs *names,
+			struct entry **ret, struct err *e)
 {
 	struct layers l = {.n = 0};
 	auto_close int fd = tree_open_below(c->root, buf_text(&c->path), O_RDONLY | O_DIRECTORY);
 	int rc;
 
-	if (is_gone(fd))
+	if (is_missing(fd))
 		return 0;
 	if (fd < 0)
 		return err_code(e, fd, "cannot open directory /%s", buf_text(&c->path));
@@ -296,7 +298,7 @@ static int read_folder(struct changes *c, const struct view *v, bool *hidden, st
 	if (rc == 0 && names->n) {
 		qsort(names->v, names->n, sizeof *names->v, by_name);
 		*ret = xcalloc(names->n, sizeof **ret);
-		rc = judge_each(c, v, fd, &l, names, *hidden, *ret, e);
+		rc = entries_classify(c, v, fd, &l, names, *hidden, *ret, e);
 	}
 	layers_done(&l);
 	return rc;
@@ -315,9 +317,9 @@ static int walk(struct changes *c, const struct view *v, int depth, bool hidden,
 	if (depth > LIMIT_CHANGES_DEPTH)
 		return err_set(e, -ENAMETOOLONG, "a changed file is more than %d directories deep",
 			       LIMIT_CHANGES_DEPTH);
-	rc = read_folder(c, v, &hidden, &names, &entries, e);
+	rc = dir_classify(c, v, &hidden, &names, &entries, e);
 	if (rc == 0 && entries)
-		rc = tell_each(c, entries, names.n, depth, hidden, e);
+		rc = entries_report(c, entries, names.n, depth, hidden, e);
 	for (size_t i = 0; entries && i < names.n; i++)
 		free(entries[i].below);
 	free(entries);
@@ -346,14 +348,15 @@ static int changes_open(struct changes *c, struct view *v, struct err *e)
 	return 0;
 }
 
-int snapshot_changes(struct image_store *store, const char *container_id, const char *const *made,
-		     size_t files_max, struct buf *ret, struct err *e)
+int snapshot_changes(struct image_store *store, const char *container_id,
+		     const char *const *mount_points, size_t files_max, struct buf *ret,
+		     struct err *e)
 {
 	struct snapshot s;
 	struct view v = {.n = 0};
 	int rc = snapshot_get(store, container_id, &s, e);
 	struct changes c = {.lowers = &s.lowers,
-			    .made = made,
+			    .mount_points = mount_points,
 			    .root = -1,
 			    .files_max = files_max,
 			    .path = BUF_INIT(PATH_MAX - 2),

@@ -323,7 +323,7 @@ static int snapshot_forget(struct image_store *store, const char *container, str
 			   struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
-	struct layer_numbers gone = {0};
+	struct layer_numbers collected = {0};
 	auto_tx tx = {0};
 	int outlives = snapshot_outlives_image(held, container, e);
 	int rc = outlives < 0 ? outlives : db_begin(held->db, &tx, e);
@@ -332,12 +332,12 @@ static int snapshot_forget(struct image_store *store, const char *container, str
 		rc = store_snapshot_delete(held, container, e);
 	/* A collection reads every layer, including those of the build cache. */
 	if (rc == 0 && outlives)
-		rc = store_layers_collect(held, &gone, NULL, e);
+		rc = store_layers_collect(held, &collected, NULL, e);
 	if (rc == 0)
 		rc = db_commit(&tx, e);
 	if (rc == 0)
-		rc = store_layers_discard(held, &gone, trash, e);
-	free(gone.n.v);
+		rc = store_layers_discard(held, &collected, trash, e);
+	free(collected.n.v);
 	return rc < 0 ? rc : outlives;
 }
 

@@ -29,11 +29,11 @@
 #define XATTR_NAMES (64u << 10) /* the kernel's limit for the name list and for a value */
 
 /* A directory whose entries are being written. */
-struct folder {
+struct dir_level {
 	struct merged_names names;
 	size_t at;
 	size_t path_len;
-	struct folder *up;
+	struct dir_level *up;
 	int depth;
 };
 
@@ -50,13 +50,13 @@ struct linked {
 struct snapshot_tar {
 	struct image_store *store;
 	char *container;
-	const char *const *made; /* NULL for the merged file system */
+	const char *const *mount_points; /* NULL for the merged file system */
 	struct snapshot snapshot;
 	struct snapshot_layers layers; /* pinned until the tar is closed */
 	int roots[MERGED_ROOTS];
 	size_t n_roots;
 	struct tree below; /* for lookups in the image's layers */
-	struct folder *folder;
+	struct dir_level *dir_level;
 	struct linked *linked;
 	size_t linked_bytes;
 	struct buf path, piece;
@@ -83,29 +83,29 @@ static int root_open(struct snapshot_tar *t, const char *path, struct err *e)
 	return 0;
 }
 
-static int folder_enter(struct snapshot_tar *t, const struct merged_view *view, bool *ret_opaque,
-			struct err *e)
+static int dir_enter(struct snapshot_tar *t, const struct merged_view *view, bool *ret_opaque,
+		     struct err *e)
 {
-	struct folder *f = xcalloc(1, sizeof *f);
+	struct dir_level *f = xcalloc(1, sizeof *f);
 	int rc;
 
-	f->up = t->folder;
+	f->up = t->dir_level;
 	f->depth = f->up ? f->up->depth + 1 : 0;
 	f->path_len = t->path.len;
-	t->folder = f;
+	t->dir_level = f;
 	if (f->depth > LIMIT_CHANGES_DEPTH)
 		return err_set(e, -ENAMETOOLONG, "a file is more than %d directories deep",
 			       LIMIT_CHANGES_DEPTH);
-	rc = merged_read(t->roots, view, buf_text(&t->path), t->made != NULL, &f->names, ret_opaque,
-			 e);
+	rc = merged_read(t->roots, view, buf_text(&t->path), t->mount_points != NULL, &f->names,
+			 ret_opaque, e);
 	return rc;
 }
 
-static void folder_leave(struct snapshot_tar *t)
+static void dir_leave(struct snapshot_tar *t)
 {
-	struct folder *f = t->folder;
+	struct dir_level *f = t->dir_level;
 
-	t->folder = f->up;
+	t->dir_level = f->up;
 	merged_names_done(&f->names);
 	free(f);
 }
@@ -121,25 +121,26 @@ static int tar_begin(struct snapshot_tar *t, const char *init_layer, struct err 
 		snapshot_add_init_layer(&t->snapshot.lowers, init_layer);
 	if (rc == 0)
 		rc = root_open(t, t->snapshot.upper, e);
-	for (size_t i = 0; rc == 0 && !t->made && i < t->snapshot.lowers.n; i++)
+	for (size_t i = 0; rc == 0 && !t->mount_points && i < t->snapshot.lowers.n; i++)
 		rc = root_open(t, t->snapshot.lowers.v[i], e);
 	if (rc < 0)
 		return rc;
 	t->below = (struct tree){.root = t->roots[0], .lowers = &t->snapshot.lowers};
 	for (; view.n < t->n_roots; view.n++)
 		view.root[view.n] = (unsigned char)view.n;
-	return folder_enter(t, &view, NULL, e);
+	return dir_enter(t, &view, NULL, e);
 }
 
-int snapshot_tar_open(struct image_store *store, const char *container_id, const char *const *made,
-		      const char *init_layer, struct snapshot_tar **ret, struct err *e)
+int snapshot_tar_open(struct image_store *store, const char *container_id,
+		      const char *const *mount_points, const char *init_layer,
+		      struct snapshot_tar **ret, struct err *e)
 {
 	struct snapshot_tar *t = xcalloc(1, sizeof *t);
 	int rc;
 
 	t->store = store;
 	t->container = xstrdup(container_id);
-	t->made = made;
+	t->mount_points = mount_points;
 	t->file = -1;
 	t->block = xmalloc(BLOCK);
 	buf_init(&t->path, PATH_MAX - 2);
@@ -254,17 +255,17 @@ static struct tar_member member_of(const char *path, const struct stat *st)
 	};
 }
 
-/* Reopens the O_PATH descriptor `looked`, even if its name now refers to another file. */
-static int open_same(int looked, int flags)
+/* Reopens the O_PATH descriptor `path_fd`, even if its name now refers to another file. */
+static int open_same(int path_fd, int flags)
 {
 	char path[40];
 
-	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", looked);
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", path_fd);
 	return open(path, flags | O_RDONLY | O_CLOEXEC);
 }
 
 /* A hard link repeats the attributes, because Docker's chown of the link clears capabilities. */
-static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
+static int write_file(struct snapshot_tar *t, int path_fd, const struct stat *st,
 		      struct tar_member m, struct err *e)
 {
 	auto_close int fd = -1;
@@ -272,13 +273,13 @@ static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
 
 	if (rc < 0)
 		return rc;
-	if (t->made && st->st_size > LIMIT_LAYER_BYTES)
+	if (t->mount_points && st->st_size > LIMIT_LAYER_BYTES)
 		return err_set(e, -EMSGSIZE,
 			       "file /%.200s exceeds the layer size limit of %lld bytes (holes "
 			       "count too): remove it first",
 			       buf_text(&t->path), LIMIT_LAYER_BYTES);
 	if (S_ISREG(st->st_mode)) {
-		fd = open_same(looked, 0);
+		fd = open_same(path_fd, 0);
 		if (fd < 0)
 			return err_sys(e, "cannot read file /%s", buf_text(&t->path));
 		rc = take_xattrs(t, fd, &m, e);
@@ -295,10 +296,10 @@ static int write_file(struct snapshot_tar *t, int looked, const struct stat *st,
 	return rc;
 }
 
-static int write_link(struct snapshot_tar *t, int looked, struct tar_member m, struct err *e)
+static int write_link(struct snapshot_tar *t, int path_fd, struct tar_member m, struct err *e)
 {
 	char target[PATH_MAX];
-	ssize_t n = readlinkat(looked, "", target, sizeof target - 1);
+	ssize_t n = readlinkat(path_fd, "", target, sizeof target - 1);
 
 	if (n < 0)
 		return err_sys(e, "cannot read symbolic link /%s", buf_text(&t->path));
@@ -308,13 +309,13 @@ static int write_link(struct snapshot_tar *t, int looked, struct tar_member m, s
 }
 
 /* Returns whether the current path is a mount point that the daemon created and the image lacks. */
-static bool is_made(const struct snapshot_tar *t, const struct stat *st)
+static bool is_mount_point(const struct snapshot_tar *t, const struct stat *st)
 {
 	if (!S_ISDIR(st->st_mode) && !(S_ISREG(st->st_mode) && st->st_size == 0))
 		return false;
-	for (const char *const *m = t->made; m && *m; m++) {
+	for (const char *const *m = t->mount_points; m && *m; m++) {
 		if (strcmp(*m, buf_text(&t->path)) == 0) {
-			auto_close int fd = tree_look_below(&t->below, *m);
+			auto_close int fd = tree_lookup_lower(&t->below, *m);
 
 			return fd < 0;
 		}
@@ -322,10 +323,10 @@ static bool is_made(const struct snapshot_tar *t, const struct stat *st)
 	return false;
 }
 
-static int write_folder(struct snapshot_tar *t, int looked, const struct merged_name *name,
-			bool quiet, struct tar_member m, struct err *e)
+static int write_dir(struct snapshot_tar *t, int path_fd, const struct merged_name *name,
+		     bool quiet, struct tar_member m, struct err *e)
 {
-	auto_close int fd = open_same(looked, O_DIRECTORY);
+	auto_close int fd = open_same(path_fd, O_DIRECTORY);
 	auto_free char *path = xasprintf("%s/", buf_text(&t->path));
 	bool opaque = false;
 	int rc = 0;
@@ -336,52 +337,53 @@ static int write_folder(struct snapshot_tar *t, int looked, const struct merged_
 	if (rc == 0 && !quiet)
 		rc = member_write(t, &m, e);
 	if (rc == 0)
-		rc = folder_enter(t, name->below, &opaque, e);
-	return rc == 0 && t->made && opaque ? write_whiteout(t, true, e) : rc;
+		rc = dir_enter(t, name->below, &opaque, e);
+	return rc == 0 && t->mount_points && opaque ? write_whiteout(t, true, e) : rc;
 }
 
-static int write_looked(struct snapshot_tar *t, int looked, const struct merged_name *name,
+static int write_opened(struct snapshot_tar *t, int path_fd, const struct merged_name *name,
 			struct err *e)
 {
 	struct tar_member m;
 	struct stat st;
 	bool quiet;
 
-	if (fstat(looked, &st) < 0)
+	if (fstat(path_fd, &st) < 0)
 		return err_sys(e, "cannot stat /%s", buf_text(&t->path));
-	quiet = is_made(t, &st);
+	quiet = is_mount_point(t, &st);
 	/* Skip sockets, mount points, and files whose type changed since the directory was read. */
 	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
 	    tree_is_whiteout(&st) || (quiet && !name->below))
 		return 0;
 	m = member_of(buf_text(&t->path), &st);
 	if (S_ISDIR(st.st_mode))
-		return write_folder(t, looked, name, quiet, m, e);
-	return S_ISLNK(st.st_mode) ? write_link(t, looked, m, e) : write_file(t, looked, &st, m, e);
+		return write_dir(t, path_fd, name, quiet, m, e);
+	return S_ISLNK(st.st_mode) ? write_link(t, path_fd, m, e)
+				   : write_file(t, path_fd, &st, m, e);
 }
 
 static int write_name(struct snapshot_tar *t, const struct merged_name *name, struct err *e)
 {
-	auto_close int looked = -1;
+	auto_close int path_fd = -1;
 
 	(void)buf_addf(&t->path, "%s%s", t->path.len ? "/" : "", name->name);
 	if (buf_status(&t->path) < 0)
 		return err_set(e, -ENAMETOOLONG, "the path of a file is longer than %d bytes",
 			       PATH_MAX - 2);
-	if (name->gone)
+	if (name->whiteout)
 		return write_whiteout(t, false, e);
-	if (t->made && strncmp(name->name, WHITEOUT, strlen(WHITEOUT)) == 0)
+	if (t->mount_points && strncmp(name->name, WHITEOUT, strlen(WHITEOUT)) == 0)
 		return err_set(e, -EINVAL,
 			       "file /%.200s cannot be stored in an image, because its name marks "
 			       "a whiteout: remove or rename it first",
 			       buf_text(&t->path));
-	looked = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
+	path_fd = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
 	/* Skip a file that was removed since the directory was read. */
-	if (looked == -ENOENT || looked == -ENOTDIR || looked == -ELOOP)
+	if (path_fd == -ENOENT || path_fd == -ENOTDIR || path_fd == -ELOOP)
 		return 0;
-	if (looked < 0)
-		return err_code(e, looked, "cannot open /%s", buf_text(&t->path));
-	return write_looked(t, looked, name, e);
+	if (path_fd < 0)
+		return err_code(e, path_fd, "cannot open /%s", buf_text(&t->path));
+	return write_opened(t, path_fd, name, e);
 }
 
 /* ---- Streaming ---- */
@@ -407,7 +409,7 @@ static int content_next(struct snapshot_tar *t, struct err *e)
 }
 
 /* Detects that the container was removed, in which case the tar may be missing files. */
-static int check_still_there(struct snapshot_tar *t, struct err *e)
+static int check_not_removed(struct snapshot_tar *t, struct err *e)
 {
 	struct stat was, is;
 
@@ -421,20 +423,20 @@ static int check_still_there(struct snapshot_tar *t, struct err *e)
 
 static int tar_step(struct snapshot_tar *t, struct err *e)
 {
-	struct folder *f = t->folder;
+	struct dir_level *f = t->dir_level;
 	int rc;
 
 	if (t->file >= 0)
 		return content_next(t, e);
 	if (!f) {
 		t->ended = true;
-		rc = check_still_there(t, e);
+		rc = check_not_removed(t, e);
 		return rc < 0 ? rc : tar_out_end(t->tar, e);
 	}
 	buf_cut(&t->path, f->path_len);
 	if (f->at < f->names.n)
 		return write_name(t, &f->names.v[f->at++], e);
-	folder_leave(t);
+	dir_leave(t);
 	return 0;
 }
 
@@ -460,8 +462,8 @@ void snapshot_tar_close(struct snapshot_tar *t)
 
 	if (!t)
 		return;
-	while (t->folder)
-		folder_leave(t);
+	while (t->dir_level)
+		dir_leave(t);
 	HASH_ITER (hh, t->linked, l, next) {
 		HASH_DEL(t->linked, l);
 		free(l->path);

@@ -16,17 +16,19 @@ struct image_store;
 struct snapshot_tar;
 
 /*
- * Opens a tar of the container's merged file system if `made` is NULL. It includes the directory
- * `init_layer` as a layer, unless that is NULL.
+ * Opens a tar of the container's merged file system if `mount_points` is NULL. It includes the
+ * directory `init_layer` as a layer, unless that is NULL.
  *
  * Otherwise the tar is an image layer that holds only the writable layer, with OCI whiteouts.
- * `made` is then a NULL-terminated list of mount points that the daemon created, without a leading
+ * `mount_points` is then a NULL-terminated list of mount points that the daemon created, without a
+ * leading
  * '/'. Those that the image lacks are left out. The list must outlive the tar.
  *
  * Returns -ENOENT if the container has no snapshot.
  */
-int snapshot_tar_open(struct image_store *store, const char *container_id, const char *const *made,
-		      const char *init_layer, struct snapshot_tar **ret, struct err *e);
+int snapshot_tar_open(struct image_store *store, const char *container_id,
+		      const char *const *mount_points, const char *init_layer,
+		      struct snapshot_tar **ret, struct err *e);
 /*
  * Produces the next chunk of about LIMIT_HTTP_PIECE bytes, which is valid until the next call.
  * Returns 1, or 0 at the end.

@@ -135,7 +135,7 @@ int cached_layers_drop(struct image_store *store, const struct cached_numbers *l
 		       struct strs *trash, struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
-	struct layer_numbers gone = {0};
+	struct layer_numbers collected = {0};
 	auto_tx tx = {0};
 	int rc = db_begin(held->db, &tx, e);
 
@@ -143,12 +143,12 @@ int cached_layers_drop(struct image_store *store, const struct cached_numbers *l
 		rc = run_for_each(held, "DELETE FROM snapshots WHERE container = 'cache/' || ?1",
 				  layers, e);
 	if (rc == 0)
-		rc = store_layers_collect(held, &gone, NULL, e);
+		rc = store_layers_collect(held, &collected, NULL, e);
 	if (rc == 0)
 		rc = db_commit(&tx, e);
 	if (rc == 0)
-		rc = store_layers_discard(held, &gone, trash, e);
-	free(gone.n.v);
+		rc = store_layers_discard(held, &collected, trash, e);
+	free(collected.n.v);
 	return rc;
 }
 

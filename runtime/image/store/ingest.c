@@ -233,18 +233,18 @@ int ingest_publish(struct ingest *in, const struct ingest_image *images, size_t 
 
 void store_collect_now(struct image_store *store)
 {
-	struct layer_numbers gone = {0};
+	struct layer_numbers collected = {0};
 	struct strs trash = {0};
 	auto_tx tx = {0};
 
 	store_lock(store);
 	/* Ignore errors: the next collection or daemon start finds the same layers. */
 	if (db_begin(store->db, &tx, NULL) == 0 &&
-	    store_layers_collect(store, &gone, NULL, NULL) == 0 && db_commit(&tx, NULL) == 0)
-		(void)store_layers_discard(store, &gone, &trash, NULL);
+	    store_layers_collect(store, &collected, NULL, NULL) == 0 && db_commit(&tx, NULL) == 0)
+		(void)store_layers_discard(store, &collected, &trash, NULL);
 	db_rollback(&tx);
 	store_unlock_at(&store);
-	free(gone.n.v);
+	free(collected.n.v);
 	(void)trash_remove(store, &trash, NULL);
 	strs_done(&trash);
 }

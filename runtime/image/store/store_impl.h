@@ -142,17 +142,17 @@ struct layer_numbers {
 };
 /*
  * Deletes the rows of all unreferenced layers, configurations and manifests, in the caller's
- * transaction. Adds the layers' numbers to `ret_gone` and, unless it is NULL, their chain IDs to
- * `ret_chains`.
+ * transaction. Adds the layers' numbers to `ret_collected` and, unless it is NULL, their chain IDs
+ * to `ret_chains`.
  */
-int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
+int store_layers_collect(struct image_store *store, struct layer_numbers *ret_collected,
 			 struct strs *ret_chains, struct err *e);
 /* Deletes the same rows, but does not mark the directories as disposable. */
 int store_layers_forget_unused(struct image_store *store, struct err *e);
 /* Collects and deletes unreferenced layers, after pins were released. Takes the lock itself. */
 void store_collect_now(struct image_store *store);
 /* Moves the collected layers to the trash after the commit, and adds their new names to `trash`. */
-int store_layers_discard(struct image_store *store, const struct layer_numbers *gone,
+int store_layers_discard(struct image_store *store, const struct layer_numbers *collected,
 			 struct strs *trash, struct err *e);
 
 /* Deletes a container's row, which pins its layers and marks its image as in use. */

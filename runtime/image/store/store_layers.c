@@ -348,7 +348,7 @@ static int collect_layer(struct image_store *store, int64_t layer, struct err *e
 	return db_run(st, e);
 }
 
-static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_gone,
+static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_collected,
 			  struct strs *ret_chains, struct err *e)
 {
 	LIST_OF(int64_t) below = {0}; /* ancestors of pinned layers */
@@ -377,13 +377,13 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 			*LIST_ADD(&below) = db_int(st, 2);
 			continue;
 		}
-		*LIST_ADD(&ret_gone->n) = n;
+		*LIST_ADD(&ret_collected->n) = n;
 		if (ret_chains)
 			strs_add(ret_chains, db_text(st, 1));
 	}
 	free(below.v);
-	for (size_t i = 0; rc == 0 && i < ret_gone->n.n; i++)
-		rc = collect_layer(store, ret_gone->n.v[i], e);
+	for (size_t i = 0; rc == 0 && i < ret_collected->n.n; i++)
+		rc = collect_layer(store, ret_collected->n.v[i], e);
 	if (rc == 0)
 		rc = db_exec(store->db,
 			     "DELETE FROM content WHERE digest NOT IN (SELECT id FROM images"
@@ -394,12 +394,12 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 	return rc;
 }
 
-int store_layers_collect(struct image_store *store, struct layer_numbers *ret_gone,
+int store_layers_collect(struct image_store *store, struct layer_numbers *ret_collected,
 			 struct strs *ret_chains, struct err *e)
 {
 	int rc = db_exec(store->db, "DELETE FROM name_platforms WHERE ref IS NULL", e);
 
-	return rc < 0 ? rc : layers_collect(store, true, ret_gone, ret_chains, e);
+	return rc < 0 ? rc : layers_collect(store, true, ret_collected, ret_chains, e);
 }
 
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
@@ -418,22 +418,22 @@ int store_snapshot_delete(struct image_store *store, const char *container, stru
 
 int store_layers_forget_unused(struct image_store *store, struct err *e)
 {
-	struct layer_numbers gone = {0};
-	int rc = layers_collect(store, false, &gone, NULL, e);
+	struct layer_numbers collected = {0};
+	int rc = layers_collect(store, false, &collected, NULL, e);
 
-	free(gone.n.v);
+	free(collected.n.v);
 	return rc;
 }
 
-int store_layers_discard(struct image_store *store, const struct layer_numbers *gone,
+int store_layers_discard(struct image_store *store, const struct layer_numbers *collected,
 			 struct strs *trash, struct err *e)
 {
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < gone->n.n; i++) {
+	for (size_t i = 0; rc == 0 && i < collected->n.n; i++) {
 		char name[LAYER_NAME_MAX];
 
-		store_layer_name(gone->n.v[i], name);
+		store_layer_name(collected->n.v[i], name);
 		rc = trash_move(store, store->layers_fd, name, trash, e);
 	}
 	return rc;

@@ -239,7 +239,7 @@ static int removing_by_name(struct removing *r, const char *given)
 	return rc < 0 ? rc : r->names.n > 0;
 }
 
-static int removing_delete(struct removing *r, struct layer_numbers *ret_gone)
+static int removing_delete(struct removing *r, struct layer_numbers *ret_collected)
 {
 	auto_stmt *st = NULL;
 	int64_t before = 0, after = 0;
@@ -255,7 +255,7 @@ static int removing_delete(struct removing *r, struct layer_numbers *ret_gone)
 	rc = db_run(st, r->e);
 	strs_add(&r->ret->deleted, r->id);
 	if (rc == 0)
-		rc = store_layers_collect(r->store, ret_gone, &r->ret->deleted, r->e);
+		rc = store_layers_collect(r->store, ret_collected, &r->ret->deleted, r->e);
 	if (rc == 0)
 		rc = store_layers_size(r->store, &after, r->e);
 	r->ret->bytes = before - after;
@@ -270,7 +270,7 @@ static bool removing_is_used(const struct removing *r)
 	return false;
 }
 
-static int removing_run(struct removing *r, const char *given, struct layer_numbers *ret_gone)
+static int removing_run(struct removing *r, const char *given, struct layer_numbers *ret_collected)
 {
 	bool by_id, names_count = true;
 	int rc = store_find(r->store, given, r->id, &by_id, r->e);
@@ -291,7 +291,7 @@ static int removing_run(struct removing *r, const char *given, struct layer_numb
 		return conflict(r, true, "being used by a task that is starting", NULL);
 	if (r->unused) {
 		rc = store_check_unused(r->store, r->unused, r->e);
-		return rc < 0 ? rc : removing_delete(r, ret_gone);
+		return rc < 0 ? rc : removing_delete(r, ret_collected);
 	}
 	if (by_id) {
 		names_count = !names_are_single(&r->names);
@@ -302,23 +302,23 @@ static int removing_run(struct removing *r, const char *given, struct layer_numb
 			return rc < 0 ? rc : 0;
 	}
 	rc = removing_conflict(r, names_count);
-	return rc < 0 ? rc : removing_delete(r, ret_gone);
+	return rc < 0 ? rc : removing_delete(r, ret_collected);
 }
 
 static int removing_locked(struct removing *r, const char *given, struct strs *trash)
 {
 	auto_store_lock *held = store_lock(r->store);
-	struct layer_numbers gone = {0};
+	struct layer_numbers collected = {0};
 	auto_tx tx = {0};
 	int rc = db_begin_durable(held->db, &tx, r->e);
 
 	if (rc == 0)
-		rc = removing_run(r, given, &gone);
+		rc = removing_run(r, given, &collected);
 	if (rc == 0)
 		rc = db_commit(&tx, r->e);
 	if (rc == 0)
-		rc = store_layers_discard(held, &gone, trash, r->e);
-	free(gone.n.v);
+		rc = store_layers_discard(held, &collected, trash, r->e);
+	free(collected.n.v);
 	return rc;
 }
 

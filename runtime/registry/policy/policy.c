@@ -220,15 +220,15 @@ int64_t policy_retry_ms(struct retry *r, const struct failure *f, int64_t attemp
 			uint64_t random)
 {
 	uint64_t ms = (uint64_t)DELAY_MS << MIN_OF(r->failures, (int64_t)DELAY_DOUBLES);
-	bool patient;
+	bool awaits_restart;
 
 	if (r->failures++ == 0)
 		r->since_ms = now_ms;
-	patient = attempts > 1 && is_outage(f) &&
-		  now_ms - r->since_ms < LIMIT_REGISTRY_OUTAGE_S * 1000ULL;
+	awaits_restart = attempts > 1 && is_outage(f) &&
+			 now_ms - r->since_ms < LIMIT_REGISTRY_OUTAGE_S * 1000ULL;
 	if (f->kind == FAILURE_SILENT && !f->served) /* each attempt takes minutes */
 		attempts = MIN_OF(attempts, (int64_t)2);
-	if (!policy_is_transient(f) || (r->failures >= attempts && !patient))
+	if (!policy_is_transient(f) || (r->failures >= attempts && !awaits_restart))
 		return -1;
 	if (f->kind != FAILURE_STATUS || f->wait_s < 0)
 		return (int64_t)(ms + random % (ms / 4));

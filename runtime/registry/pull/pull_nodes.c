@@ -17,7 +17,7 @@ static int offer_pull(struct pull *p, const struct pending_image *b, struct err 
 	rc = pull_image(p, b, e);
 	if (rc == 0 || rc == -ECANCELED || rc == -ENOSPC)
 		return rc;
-	if (rc == -EBADMSG && p->supply->blame(p->supply, p->failed, e))
+	if (rc == -EBADMSG && p->supply->report_corrupt(p->supply, p->failed, e))
 		return -EAGAIN;
 	return ++p->offers < LIMIT_SHARE_OFFERS ? -EAGAIN : SUPPLY_REGISTRY;
 }

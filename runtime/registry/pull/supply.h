@@ -42,7 +42,7 @@ struct supply {
 	 * Reports a corrupt blob, so that its sender is not used again. Returns false if no node
 	 * sent it.
 	 */
-	bool (*blame)(struct supply *s, const char *digest, const struct err *why);
+	bool (*report_corrupt)(struct supply *s, const char *digest, const struct err *why);
 	/*
 	 * Reference counting, because a download that other pulls have joined outlives the pull
 	 * that started it. Neither call blocks.

@@ -173,7 +173,7 @@ static int upload_finish(struct upload *u, struct err *e)
 
 static int upload_try(struct upload *u, struct err *e)
 {
-	int rc = u->url && u->unsure ? upload_resume(u, e) : 0;
+	int rc = u->url && u->offset_unknown ? upload_resume(u, e) : 0;
 
 	if (rc == 0 && !u->url)
 		rc = upload_begin(u, e);
@@ -187,7 +187,7 @@ static bool upload_is_lost(const struct upload *u)
 {
 	int status = u->failure.kind == FAILURE_STATUS ? u->failure.status : 0;
 
-	return u->url && (status == 404 || status == 416 || (status == 400 && u->unsure));
+	return u->url && (status == 404 || status == 416 || (status == 400 && u->offset_unknown));
 }
 
 int upload_run(struct upload *u, struct err *e)
@@ -210,7 +210,7 @@ int upload_run(struct upload *u, struct err *e)
 			u->failure.status = 500;
 		if (lost || u->text)
 			upload_done(u);
-		u->unsure = u->url != NULL;
+		u->offset_unknown = u->url != NULL;
 		if (rc == -EMSGSIZE && !u->piece && !u->text)
 			u->piece = PIECE;
 		else if ((rc = repository_retry(u->repo, u->conn, &retry, &u->failure, &why)) < 0)

@@ -25,7 +25,7 @@ struct upload {
 	/* Private state; zero it initially. */
 	char *url; /* the URL of the upload session; NULL if none has been started */
 	uint64_t at;
-	bool unsure;            /* the registry may have received more than `at` bytes */
+	bool offset_unknown;    /* the registry may have received more than `at` bytes */
 	struct failure failure; /* of the last request */
 	uint64_t piece;         /* maximum bytes per request; 0 for no limit */
 };

@@ -15,7 +15,7 @@
 #include "runtime/image/layer/tree_impl.h"
 
 /* Returns whether any ancestor of `path` in this layer is opaque. */
-static bool look_is_opaque(int root, const char *path)
+static bool has_opaque_ancestor(int root, const char *path)
 {
 	auto_free char *dir = xstrdup(path);
 	auto_close int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
@@ -39,13 +39,13 @@ static bool look_is_opaque(int root, const char *path)
  * Looks up `path` in one layer. Returns an O_PATH descriptor, -ENOENT if the search should continue
  * in the lower layers, or -ENOTDIR if this layer hides the path.
  */
-static int look_in(int root, const char *path)
+static int lookup_in_layer(int root, const char *path)
 {
 	struct stat st;
 	int fd = tree_open_below(root, path, O_PATH);
 
 	if (fd == -ENOENT)
-		return look_is_opaque(root, path) ? -ENOTDIR : -ENOENT;
+		return has_opaque_ancestor(root, path) ? -ENOTDIR : -ENOENT;
 	if (fd < 0)
 		return fd == -ELOOP ? -ENOTDIR : fd;
 	if (fstat(fd, &st) == 0 && !tree_is_whiteout(&st))
@@ -54,11 +54,11 @@ static int look_in(int root, const char *path)
 	return -ENOTDIR;
 }
 
-static int look_in_lowers(const struct tree *t, const char *path)
+static int lookup_in_lowers(const struct tree *t, const char *path)
 {
 	STRS_EACH (lower, t->lowers) {
 		auto_close int root = open(lower, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-		int fd = root < 0 ? -errno : look_in(root, path);
+		int fd = root < 0 ? -errno : lookup_in_layer(root, path);
 
 		/* Do not mistake a missing layer for a missing file. */
 		if (root < 0)
@@ -71,13 +71,14 @@ static int look_in_lowers(const struct tree *t, const char *path)
 	return -ENOENT;
 }
 
-int tree_look_below(const struct tree *t, const char *path)
+int tree_lookup_lower(const struct tree *t, const char *path)
 {
-	return look_is_opaque(t->root, path) ? -ENOENT : look_in_lowers(t, path);
+	return has_opaque_ancestor(t->root, path) ? -ENOENT : lookup_in_lowers(t, path);
 }
 
 /* Reads the target of this layer's link at `path`, or gives "" if there is no link. */
-static int look_link(const struct tree *t, const char *path, char ret[PATH_MAX], struct err *e)
+static int link_target_read(const struct tree *t, const char *path, char ret[PATH_MAX],
+			    struct err *e)
 {
 	auto_close int fd = tree_open_below(t->root, path, O_PATH);
 	struct stat st = {0};
@@ -119,7 +120,7 @@ static int resolve_step(const struct tree *t, struct buf *at, char **rest, struc
 		if (buf_status(at) < 0)
 			return err_set(e, -EINVAL,
 				       "the path is too long after resolving symbolic links");
-		rc = look_link(t, buf_text(at), target, e);
+		rc = link_target_read(t, buf_text(at), target, e);
 	}
 	if (*target)
 		buf_cut(at, *target == '/' ? 0 : before);

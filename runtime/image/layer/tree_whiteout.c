@@ -30,16 +30,16 @@ bool tree_is_opaque(int fd)
 }
 
 /* Records that t->parent contains a whiteout. Consecutive duplicates are common and are skipped. */
-static int hide_remember(struct tree *t, struct err *e)
+static int whiteout_remember(struct tree *t, struct err *e)
 {
-	const struct buf *b = &t->hiding;
+	const struct buf *b = &t->whiteout_dirs;
 	size_t n = t->parent_path.len + 1;
 	const char *path = buf_text(&t->parent_path);
 
 	if (b->len >= n && memcmp(b->p + b->len - n, path, n) == 0 &&
 	    (b->len == n || b->p[b->len - n - 1] == '\0'))
 		return 0;
-	if (buf_add(&t->hiding, path, n) < 0)
+	if (buf_add(&t->whiteout_dirs, path, n) < 0)
 		return err_set(e, -EMSGSIZE, "the layer has whiteouts in too many directories");
 	return 0;
 }
@@ -53,7 +53,7 @@ int tree_whiteout(struct tree *t, const char *path, struct err *e)
 	if (rc < 0)
 		return rc;
 	if (mknodat(t->parent, name, S_IFCHR, makedev(0, 0)) == 0)
-		return hide_remember(t, e);
+		return whiteout_remember(t, e);
 	if (errno != EEXIST)
 		return err_sys(e, "cannot create a whiteout for %s", path);
 	if (fstatat(t->parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
@@ -69,7 +69,8 @@ int tree_opaque(struct tree *t, const char *path, struct err *e)
 }
 
 /* Removes `name` if it is a whiteout that hides nothing. A failed lookup keeps it. */
-static int hide_check(struct tree *t, int dirfd, const char *dir, const char *name, struct err *e)
+static int whiteout_prune(struct tree *t, int dirfd, const char *dir, const char *name,
+			  struct err *e)
 {
 	auto_free char *path = xasprintf("%s%s%s", dir, *dir ? "/" : "", name);
 	auto_close int below = -1;
@@ -79,13 +80,13 @@ static int hide_check(struct tree *t, int dirfd, const char *dir, const char *na
 		return err_sys(e, "cannot stat %s", path);
 	if (!tree_is_whiteout(&st))
 		return 0;
-	below = tree_look_below(t, path);
+	below = tree_lookup_lower(t, path);
 	if (below == -ENOENT && unlinkat(dirfd, name, 0) < 0)
 		return err_sys(e, "cannot remove %s", path);
 	return 0;
 }
 
-static int hide_check_dir(struct tree *t, const char *path, struct err *e)
+static int whiteouts_prune_dir(struct tree *t, const char *path, struct err *e)
 {
 	int fd = tree_open_below(t->root, path, O_RDONLY | O_DIRECTORY), rc = 0;
 	DIR *dir;
@@ -97,7 +98,7 @@ static int hide_check_dir(struct tree *t, const char *path, struct err *e)
 		abort(); /* out of memory */
 	for (const struct dirent *d; rc == 0 && (d = readdir(dir));)
 		if (d->d_type == DT_CHR || d->d_type == DT_UNKNOWN)
-			rc = hide_check(t, fd, path, d->d_name, e);
+			rc = whiteout_prune(t, fd, path, d->d_name, e);
 	closedir(dir);
 	return rc;
 }
@@ -107,21 +108,21 @@ static int path_compare(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-int tree_hide_end(struct tree *t, struct err *e)
+int tree_whiteouts_prune(struct tree *t, struct err *e)
 {
 	auto_free const char **paths = NULL;
 	size_t n = 0;
 	int rc = 0;
 
-	for (size_t at = 0; at < t->hiding.len; at++)
-		n += t->hiding.p[at] == '\0';
+	for (size_t at = 0; at < t->whiteout_dirs.len; at++)
+		n += t->whiteout_dirs.p[at] == '\0';
 	paths = xcalloc(n + 1, sizeof *paths);
 	for (size_t i = 0, at = 0; i < n; at += strlen(paths[i++]) + 1)
-		paths[i] = t->hiding.p + at;
+		paths[i] = t->whiteout_dirs.p + at;
 	/* A directory is listed each time that the tar returns to it, but is checked only once. */
 	qsort(paths, n, sizeof *paths, path_compare);
 	for (size_t i = 0; rc == 0 && i < n; i++)
 		if (i == 0 || strcmp(paths[i], paths[i - 1]) != 0)
-			rc = hide_check_dir(t, paths[i], e);
+			rc = whiteouts_prune_dir(t, paths[i], e);
 	return rc;
 }
