@@ -247,7 +247,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 					.refused = raft_refused,
 					.reached = raft_reached,
 					.rollback_mark = manager_rollback_mark,
-					.stands = manager_rollback_check,
+					.check_mark = manager_rollback_check,
 					.outdated = manager_outdated};
 	struct forward_config forward = {.hub = config->hub,
 					 .arg = m,

@@ -53,7 +53,7 @@ static const char *trouble_of(struct swarm *s)
 		return s->cert_invalid.msg;
 	if (!s->manager && s->refused.code)
 		return s->refused.msg;
-	if (s->disk && raft_disk_room(s->disk, &s->stuck) < 0)
+	if (s->disk && raft_disk_check_space(s->disk, &s->stuck) < 0)
 		return s->stuck.msg;
 	if (s->manager && !manager_leader(s->manager) &&
 	    manager_readable(s->manager, &s->stuck) < 0)

@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/session/data_line.h"
+#include "agent/session/data_stream.h"
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
@@ -21,7 +21,7 @@ struct starting;
 
 /* One stream. */
 struct call {
-	struct data_line line;
+	struct data_stream base;
 	struct engine *engine;
 	struct engine_attach *attach;
 	struct starting *starting; /* set while the start is in progress */
@@ -40,20 +40,20 @@ struct starting {
 
 struct data_execs {
 	struct engine *engine;
-	struct data_lines lines;
+	struct data_streams streams;
 };
 
-static struct call *exec_call_of(struct data_line *l)
+static struct call *exec_call_of(struct data_stream *l)
 {
-	return container_of(l, struct call, line);
+	return container_of(l, struct call, base);
 }
 
 /* ---- Sending ---- */
 
 static void send_bytes(struct call *c, enum data_frame type, const void *p, size_t n)
 {
-	if (stream_send_copy(c->line.stream, (uint16_t)type, p, n) == -ENOBUFS)
-		stream_close(c->line.stream, -ENOBUFS,
+	if (stream_send_copy(c->base.stream, (uint16_t)type, p, n) == -ENOBUFS)
+		stream_close(c->base.stream, -ENOBUFS,
 			     "the manager is not reading the output fast enough");
 }
 
@@ -101,7 +101,7 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 
 	if (c->detach || c->over)
 		return true;
-	if (!stream_writable(c->line.stream))
+	if (!stream_writable(c->base.stream))
 		return false; /* resumed when the stream drains */
 	send_bytes(c, stream == ENGINE_STDERR ? DATA_STDERR : DATA_STDOUT, p, n);
 	return true;
@@ -165,18 +165,18 @@ static void exec_on_started(void *arg, int status, const struct err *e)
 
 static int exec_container_of_task(const struct call *c, struct container **ret, struct err *e)
 {
-	*ret = engine_container_of_task(c->engine, c->line.request.task);
+	*ret = engine_container_of_task(c->engine, c->base.request.task);
 	if (!*ret)
 		return err_set(e, -ENOENT, "task %.64s has no container on this node",
-			       c->line.request.task);
+			       c->base.request.task);
 	if ((*ret)->status != CONTAINER_RUNNING)
 		return err_set(e, -ESRCH, "the container of task %.64s is not running",
-			       c->line.request.task);
+			       c->base.request.task);
 	return 0;
 }
 
 /* Creates the exec instance. Returns NULL and sets `e` on failure. */
-static struct engine_exec *exec_make(struct call *c, const struct data_exec *asked, struct err *e)
+static struct engine_exec *exec_make(struct call *c, const struct data_exec *message, struct err *e)
 {
 	struct exec_config config = {0};
 	struct engine_exec *x = NULL;
@@ -184,8 +184,8 @@ static struct engine_exec *exec_make(struct call *c, const struct data_exec *ask
 	int rc = exec_container_of_task(c, &container, e);
 
 	if (rc == 0)
-		rc = json_read(&exec_config_table, (const char *)asked->config.p, asked->config.n,
-			       &config, e);
+		rc = json_read(&exec_config_table, (const char *)message->config.p,
+			       message->config.n, &config, e);
 	if (rc == 0 && config.privileged)
 		rc = err_set(e, -EPERM,
 			     "a privileged process can only be executed on the task's own node");
@@ -195,20 +195,20 @@ static struct engine_exec *exec_make(struct call *c, const struct data_exec *ask
 	return rc == 0 ? x : NULL;
 }
 
-static int exec_dial(struct call *c, const struct data_exec *asked, struct err *e)
+static int exec_dial(struct call *c, const struct data_exec *message, struct err *e)
 {
 	static const struct engine_attach_ops ops = {
 		.output = exec_on_output, .end = exec_on_end, .drain = exec_on_input_drained};
 	struct engine *engine = c->engine;
 	/* Always attach to the output, in order to see it end. */
 	unsigned streams = ENGINE_STDOUT | ENGINE_STDERR;
-	struct engine_exec *x = exec_make(c, asked, e);
+	struct engine_exec *x = exec_make(c, message, e);
 
 	if (!x)
 		return e->code;
 	memcpy(c->id, x->id, sizeof c->id);
-	c->detach = asked->detach;
-	c->hang_up = asked->hang_up;
+	c->detach = message->detach;
+	c->hang_up = message->hang_up;
 	c->tty = x->config.tty;
 	c->input = x->config.attach_stdin && !c->detach;
 	if (c->input)
@@ -237,18 +237,19 @@ static void exec_resize(struct call *c, uint32_t rows, uint32_t cols)
 
 static void exec_read(struct call *c, const struct frame_view *f)
 {
-	struct data_exec asked = {0};
+	struct data_exec message = {0};
 	struct engine_exec *x;
 	struct err e = ERR_INIT;
 
-	if (*c->id || c->over || tlv_read(&data_exec_table, f->payload, f->len, &asked, NULL) < 0) {
-		stream_close(c->line.stream, -EPROTO, "malformed message");
+	if (*c->id || c->over ||
+	    tlv_read(&data_exec_table, f->payload, f->len, &message, NULL) < 0) {
+		stream_close(c->base.stream, -EPROTO, "malformed message");
 		return;
 	}
-	if (exec_dial(c, &asked, &e) < 0 || engine_exec_find(c->engine, c->id, &x, &e) < 0) {
+	if (exec_dial(c, &message, &e) < 0 || engine_exec_find(c->engine, c->id, &x, &e) < 0) {
 		exec_refuse(c, &e);
 	} else {
-		exec_resize(c, asked.rows, asked.cols);
+		exec_resize(c, message.rows, message.cols);
 		if (!c->detach) {
 			c->opened = true;
 			send_bytes(c, DATA_OPEN, NULL, 0);
@@ -258,7 +259,7 @@ static void exec_read(struct call *c, const struct frame_view *f)
 		c->starting->engine = c->engine;
 		engine_exec_start(c->engine, x, exec_on_started, c->starting);
 	}
-	table_done(&data_exec_table, &asked);
+	table_done(&data_exec_table, &message);
 }
 
 /* ---- Messages from the manager ---- */
@@ -271,7 +272,7 @@ static void input_read(struct call *c, const struct frame_view *f)
 	}
 	c->untaken += f->len;
 	if (c->untaken > LIMIT_EXEC_INPUT)
-		stream_close(c->line.stream, -EPROTO,
+		stream_close(c->base.stream, -EPROTO,
 			     "the manager sent more input than flow control allows");
 	else if (engine_attach_write(c->attach, f->payload, f->len) != 1)
 		exec_on_input_drained(c);
@@ -281,7 +282,7 @@ static void exec_on_recv(struct stream *s, const struct frame_view *f, void *dat
 {
 	struct call *c = exec_call_of(data);
 
-	if (!c->line.all)
+	if (!c->base.all)
 		return;
 	switch (f->type) {
 	case DATA_EXEC:
@@ -324,14 +325,14 @@ static void exec_call_stop(struct call *c)
 static void exec_call_free(struct call *c)
 {
 	exec_call_stop(c);
-	data_line_done(&c->line);
+	data_stream_done(&c->base);
 	free(c);
 }
 
 static void exec_on_open(struct stream *s, void *data)
 {
 	(void)s;
-	(void)data_line_open(data);
+	(void)data_stream_open(data);
 }
 
 static void exec_on_drain(struct stream *s, void *data)
@@ -358,11 +359,11 @@ void data_execs_request(struct data_execs *d, const struct data_request *r)
 					      .closed = exec_on_closed};
 	struct call *c;
 
-	if (!r->task || !data_line_is_new(&d->lines, r))
+	if (!r->task || !data_stream_is_new(&d->streams, r))
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->engine = d->engine;
-	if (data_line_dial(&d->lines, &c->line, r, &ops) < 0)
+	if (data_stream_dial(&d->streams, &c->base, r, &ops) < 0)
 		exec_call_free(c);
 }
 
@@ -371,18 +372,18 @@ struct data_execs *data_execs_new(struct engine *e, struct stream_hub *hub)
 	struct data_execs *d = xcalloc(1, sizeof *d);
 
 	d->engine = e;
-	d->lines.hub = hub;
+	d->streams.hub = hub;
 	return d;
 }
 
 void data_execs_free(struct data_execs *d)
 {
-	while (d->lines.first) {
-		struct call *c = exec_call_of(d->lines.first);
+	while (d->streams.first) {
+		struct call *c = exec_call_of(d->streams.first);
 
 		exec_call_stop(c);
-		data_line_leave(
-			&c->line,
+		data_stream_abandon(
+			&c->base,
 			"the node's daemon is shutting down; the process may still be running");
 	}
 	free(d);

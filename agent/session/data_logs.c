@@ -12,7 +12,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/session/data_line.h"
+#include "agent/session/data_stream.h"
 #include "base/limits/swarm/stream.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
@@ -41,7 +41,7 @@ struct feed {
 
 /* One stream. */
 struct data_call {
-	struct data_line line;
+	struct data_stream base;
 	struct engine *engine;
 	struct feed *feeds;
 	size_t n;
@@ -51,12 +51,12 @@ struct data_call {
 struct data_logs {
 	struct engine *engine;
 	struct engine_watch watch;
-	struct data_lines lines;
+	struct data_streams streams;
 };
 
-static struct data_call *logs_call_of(struct data_line *l)
+static struct data_call *logs_call_of(struct data_stream *l)
 {
-	return container_of(l, struct data_call, line);
+	return container_of(l, struct data_call, base);
 }
 
 static void call_pump(struct data_call *c);
@@ -66,7 +66,7 @@ static void call_pump(struct data_call *c);
 static void head_send(struct feed *f)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
-	struct stream *s = f->call->line.stream;
+	struct stream *s = f->call->base.stream;
 
 	if (tlv_write(&data_entry_table, &f->head, &bytes) < 0 ||
 	    stream_send_copy(s, DATA_ENTRY, bytes.p, bytes.len) < 0)
@@ -106,16 +106,16 @@ static void call_pump(struct data_call *c)
 
 	if (!c->open || c->over)
 		return;
-	while (stream_writable(c->line.stream) && (f = feed_next(c)))
+	while (stream_writable(c->base.stream) && (f = feed_next(c)))
 		head_send(f);
 	if (!c->caught_up && all_past(c, false)) {
 		c->caught_up = true;
-		(void)stream_send_copy(c->line.stream, DATA_CAUGHT_UP, NULL, 0);
+		(void)stream_send_copy(c->base.stream, DATA_CAUGHT_UP, NULL, 0);
 	}
 	if (all_past(c, true)) {
 		c->over = true;
-		(void)stream_send_copy(c->line.stream, DATA_END, NULL, 0);
-		stream_close(c->line.stream, 0, NULL);
+		(void)stream_send_copy(c->base.stream, DATA_END, NULL, 0);
+		stream_close(c->base.stream, 0, NULL);
 	}
 }
 
@@ -171,7 +171,7 @@ static void feed_begin(struct feed *f, struct container *c)
 {
 	static const struct engine_logs_ops ops = {
 		.entry = logs_on_entry, .end = logs_on_end, .caught_up = on_caught_up};
-	const struct data_request *r = &f->call->line.request;
+	const struct data_request *r = &f->call->base.request;
 	struct engine_logs_options options = {.follow = r->follow && c->started_ns,
 					      .out = r->out,
 					      .err = r->err,
@@ -196,10 +196,10 @@ static struct container *logs_container(struct engine *e, const char *task, unsi
 	return engine_container_of_task(e, id);
 }
 
-static void feed_look(struct feed *f)
+static void feed_poll(struct feed *f)
 {
 	struct container *c = logs_container(f->call->engine, f->task, f->kept);
-	bool waits = f->call->line.request.follow && !f->final && !f->kept;
+	bool waits = f->call->base.request.follow && !f->final && !f->kept;
 
 	if (c && (c->started_ns || !waits))
 		feed_begin(f, c);
@@ -211,7 +211,7 @@ static void feed_look(struct feed *f)
 
 static void logs_call_free(struct data_call *c)
 {
-	data_line_done(&c->line);
+	data_stream_done(&c->base);
 	free(c->feeds);
 	free(c);
 }
@@ -232,11 +232,11 @@ static void logs_on_open(struct stream *s, void *data)
 	struct data_call *c = logs_call_of(data);
 
 	(void)s;
-	if (!data_line_open(&c->line))
+	if (!data_stream_open(&c->base))
 		return;
 	c->open = true;
 	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++)
-		feed_look(f);
+		feed_poll(f);
 	call_pump(c);
 }
 
@@ -246,7 +246,7 @@ static void logs_final_read(struct data_call *c, const struct frame_view *frame)
 	struct data_task t = {0};
 
 	if (tlv_read(&data_task_table, frame->payload, frame->len, &t, NULL) < 0) {
-		stream_close(c->line.stream, -EPROTO, "malformed message");
+		stream_close(c->base.stream, -EPROTO, "malformed message");
 		return;
 	}
 	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++) {
@@ -254,7 +254,7 @@ static void logs_final_read(struct data_call *c, const struct frame_view *frame)
 			continue;
 		f->final = true;
 		if (f->state == FEED_WAITING)
-			feed_look(f);
+			feed_poll(f);
 	}
 	table_done(&data_task_table, &t);
 	call_pump(c);
@@ -265,7 +265,7 @@ static void logs_on_recv(struct stream *s, const struct frame_view *f, void *dat
 	struct data_call *c = logs_call_of(data);
 
 	(void)s;
-	if (f->type == DATA_TASK_FINAL && c->line.all && c->open && !c->over)
+	if (f->type == DATA_TASK_FINAL && c->base.all && c->open && !c->over)
 		logs_final_read(c, f);
 }
 
@@ -314,12 +314,12 @@ void data_logs_request(struct data_logs *d, const struct data_request *r)
 					      .closed = logs_on_closed};
 	struct data_call *c;
 
-	if (!data_line_is_new(&d->lines, r))
+	if (!data_stream_is_new(&d->streams, r))
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->engine = d->engine;
 	feeds_create(c, r);
-	if (data_line_dial(&d->lines, &c->line, r, &ops) < 0) { /* the manager retries */
+	if (data_stream_dial(&d->streams, &c->base, r, &ops) < 0) { /* the manager retries */
 		feeds_stop(c);
 		logs_call_free(c);
 	}
@@ -334,12 +334,12 @@ static void logs_on_event(void *arg, const struct engine_event *ev)
 	if (strcmp(ev->type, "container") != 0 || strcmp(ev->action, "start") != 0 ||
 	    engine_container_find(d->engine, ev->id, &c, NULL) < 0 || !c->task)
 		return;
-	for (struct data_line *l = d->lines.first; l; l = l->next) {
+	for (struct data_stream *l = d->streams.first; l; l = l->next) {
 		struct data_call *call = logs_call_of(l);
 
 		for (struct feed *f = call->feeds; call->open && f < call->feeds + call->n; f++)
 			if (f->state == FEED_WAITING && strcmp(f->task, c->task) == 0)
-				feed_look(f);
+				feed_poll(f);
 	}
 }
 
@@ -348,7 +348,7 @@ struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)
 	struct data_logs *d = xcalloc(1, sizeof *d);
 
 	d->engine = e;
-	d->lines.hub = hub;
+	d->streams.hub = hub;
 	d->watch = (struct engine_watch){.event = logs_on_event, .arg = d};
 	engine_watch_add(e, &d->watch);
 	return d;
@@ -357,12 +357,12 @@ struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)
 void data_logs_free(struct data_logs *d)
 {
 	engine_watch_remove(d->engine, &d->watch);
-	while (d->lines.first) {
-		struct data_call *c = logs_call_of(d->lines.first);
+	while (d->streams.first) {
+		struct data_call *c = logs_call_of(d->streams.first);
 
 		c->over = true;
 		feeds_stop(c);
-		data_line_leave(&c->line, "the node is leaving");
+		data_stream_abandon(&c->base, "the node is leaving");
 	}
 	free(d);
 }

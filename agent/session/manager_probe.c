@@ -24,7 +24,7 @@ static void manager_probe_recv(struct stream *s, const struct frame_view *f, voi
 	(void)f;
 	k->stream = NULL;
 	stream_leave(s, 0, NULL);
-	k->heard(k->arg);
+	k->responded(k->arg);
 }
 
 static void manager_probe_closed(struct stream *s, const struct err *why, void *data)

@@ -14,7 +14,7 @@ struct manager_probe {
 	char address[STREAM_ADDRESS_MAX];
 	char manager[ID_CLUSTER_LEN + 1];
 	/* The manager has responded. Never called after manager_probe_stop(). */
-	void (*heard)(void *arg);
+	void (*responded)(void *arg);
 	void *arg;
 };
 

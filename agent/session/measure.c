@@ -228,7 +228,7 @@ static void use_take(struct item *item, const struct container_use *u)
 	k->cpu_at_ns = u->mono_ns;
 }
 
-static void measurer_gone(struct measurer *m);
+static void measurer_closed(struct measurer *m);
 
 static void on_used(void *arg, const struct engine_usage *usage)
 {
@@ -237,7 +237,7 @@ static void on_used(void *arg, const struct engine_usage *usage)
 
 	m->using = false;
 	if (m->closing) {
-		measurer_gone(m);
+		measurer_closed(m);
 		return;
 	}
 	/* Results are in request order. Ignore them if their round has already ended. */
@@ -347,7 +347,7 @@ struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)
 }
 
 /* Frees the measurer once its timer is closed and its job has finished. */
-static void measurer_gone(struct measurer *m)
+static void measurer_closed(struct measurer *m)
 {
 	struct engine *e = m->engine;
 
@@ -362,7 +362,7 @@ static void measurer_timer_closed(uv_handle_t *h)
 	struct measurer *m = h->data;
 
 	m->closed = true;
-	measurer_gone(m);
+	measurer_closed(m);
 }
 
 void measurer_free(struct measurer *m)

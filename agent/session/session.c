@@ -67,7 +67,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 
 	if (!session_frame_read(c, f, &session_welcome_table, &w))
 		return;
-	if (c->config.ops->judge && c->config.ops->judge(c->config.arg, &w, &e) < 0) {
+	if (c->config.ops->validate && c->config.ops->validate(c->config.arg, &w, &e) < 0) {
 		table_done(&session_welcome_table, &w);
 		stream_close(stream_of(c), e.code, e.msg);
 		return;
@@ -85,7 +85,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 				table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
 	}
 	c->may_withdraw = w.withdraws;
-	c->hears_failures = w.reports_failures;
+	c->reports_failures = w.reports_failures;
 	if (!c->open)
 		session_established(c);
 	c->config.ops->welcome(c->config.arg, &w);
@@ -168,7 +168,7 @@ static void keys_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_keys_table, &k);
 }
 
-static void cert_read_answer(struct session_client *c, const struct frame_view *f)
+static void cert_response_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_cert cert = {0};
 
@@ -286,9 +286,9 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 	(void)uv_timer_start(&c->leave, left_fire, LEAVE_MS, 0);
 }
 
-static void manager_heard(struct session_client *c)
+static void manager_touch(struct session_client *c)
 {
-	c->heard_ms = uv_now(c->config.loop);
+	c->received_ms = uv_now(c->config.loop);
 	c->beat_ms = 0;
 	c->unanswered = 0;
 }
@@ -298,7 +298,7 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 	struct session_client *c = data;
 
 	(void)s;
-	manager_heard(c);
+	manager_touch(c);
 	switch (f->type) {
 	case SESSION_WELCOME:
 	case SESSION_MANAGERS:
@@ -320,7 +320,7 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		keys_read(c, f);
 		break;
 	case SESSION_CERT:
-		cert_read_answer(c, f);
+		cert_response_read(c, f);
 		break;
 	case SESSION_DATA:
 		session_data_read(c, f);
@@ -421,7 +421,7 @@ static void session_open(struct stream *s, void *data)
 	struct session_client *c = data;
 
 	(void)s;
-	manager_heard(c);
+	manager_touch(c);
 	open_send(c, SESSION_OPEN);
 }
 
@@ -456,12 +456,12 @@ static void beat_fire(uv_timer_t *t)
 {
 	struct session_client *c = t->data;
 	uint64_t now = uv_now(c->config.loop);
-	uint64_t due_ms = MIN_OF(c->reported_ms, c->heard_ms) + c->heartbeat_ms;
+	uint64_t due_ms = MIN_OF(c->reported_ms, c->received_ms) + c->heartbeat_ms;
 	struct stream *s = stream_of(c);
 
 	if (!s)
 		return;
-	if (now - c->heard_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms &&
+	if (now - c->received_ms > (uint64_t)BEATS_LOST * c->heartbeat_ms &&
 	    c->unanswered >= BEATS_LOST - 1) {
 		stream_close(s, -ETIMEDOUT, "the manager stopped responding");
 		return;
@@ -482,14 +482,14 @@ static bool manager_is_silent(struct session_client *c)
 {
 	struct stream *s = stream_of(c);
 
-	if (uv_now(c->config.loop) - c->heard_ms < QUIET_MS) /* this saves a system call */
+	if (uv_now(c->config.loop) - c->received_ms < QUIET_MS) /* this saves a system call */
 		return false;
 	return s && (stream_silence_ms(s) >= QUIET_MS ||
 		     (c->beat_ms && uv_now(c->config.loop) - c->beat_ms >= STALLED_MS));
 }
 
 /* Another manager responded, so move the session there unless the current one has recovered. */
-static void manager_probe_heard(void *arg)
+static void manager_probe_responded(void *arg)
 {
 	struct session_client *c = arg;
 
@@ -592,7 +592,7 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_init(config->loop, &c->listen);
 	(void)uv_timer_init(config->loop, &c->resync);
 	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
-	c->manager_probe = (struct manager_probe){.heard = manager_probe_heard, .arg = c};
+	c->manager_probe = (struct manager_probe){.responded = manager_probe_responded, .arg = c};
 	/* Start at random, so that nodes fail over to different managers. */
 	c->probed = (size_t)(random_u64() % (n + 1));
 	(void)uv_timer_start(&c->listen, session_listen_fire, LISTEN_MS, LISTEN_MS);
@@ -603,7 +603,7 @@ struct session_client *session_client_new(const struct session_client_config *co
 	return c;
 }
 
-static void handle_gone(struct session_client *c)
+static void handle_closed(struct session_client *c)
 {
 	if (--c->handles > 0)
 		return;
@@ -618,13 +618,13 @@ static void handle_gone(struct session_client *c)
 
 static void session_timer_closed(uv_handle_t *h)
 {
-	handle_gone(h->data);
+	handle_closed(h->data);
 }
 
 static void session_dialer_closed(struct dialer *d, void *data)
 {
 	(void)d;
-	handle_gone(data);
+	handle_closed(data);
 }
 
 void session_client_close(struct session_client *c, void (*done)(void *arg), void *arg)

@@ -31,7 +31,7 @@ struct session_client_ops {
 	 * Called before `welcome`. Returns an error to reject the manager, as when it belongs to a
 	 * superseded swarm. The session then ends and other managers are tried. May be NULL.
 	 */
-	int (*judge)(void *arg, const struct session_welcome *w, struct err *e);
+	int (*validate)(void *arg, const struct session_welcome *w, struct err *e);
 	/*
 	 * Delivers the heartbeat period, manager addresses and node spec, initially and on change.
 	 */

@@ -25,7 +25,7 @@ struct session_client {
 	bool open; /* the manager has sent its welcome, and this node has accepted it */
 	bool closing;
 	uint32_t heartbeat_ms;
-	uint64_t heard_ms, retry_ms;
+	uint64_t received_ms, retry_ms;
 	uint64_t beat_ms;    /* when the oldest unanswered heartbeat was sent; 0: there is none */
 	unsigned unanswered; /* heartbeats sent since the manager's last message */
 	uint64_t sequence;
@@ -33,8 +33,8 @@ struct session_client {
 	struct pending *pending;
 	uint64_t reported_ms; /* when statuses were last sent */
 	unsigned handles;
-	bool hears_failures; /* the manager reports batches that fail; see struct session_open */
-	bool may_withdraw;   /* the manager supports withdrawal */
+	bool reports_failures; /* the manager reports batches that fail; see struct session_open */
+	bool may_withdraw;     /* the manager supports withdrawal */
 	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
 	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;

@@ -10,7 +10,7 @@
 
 #define RETRY_MIN_MS 500   /* initial delay before an unacknowledged batch is resent */
 #define RETRY_MAX_MS 8000  /* the delay doubles up to this */
-#define PASSING_MS 100     /* see is_passing() */
+#define TRANSIENT_MS 100   /* see is_transient() */
 #define REPORTS_BATCH 2000 /* statuses per frame */
 
 /* A task's latest status, until a manager acknowledges it. */
@@ -26,9 +26,9 @@ struct pending {
 
 /*
  * Returns whether a task usually leaves this state within milliseconds. Such a status is delayed by
- * PASSING_MS so that the next can replace it, because each report costs a Raft write.
+ * TRANSIENT_MS so that the next can replace it, because each report costs a Raft write.
  */
-static bool is_passing(enum task_state state)
+static bool is_transient(enum task_state state)
 {
 	return state < TASK_RUNNING && state != TASK_READY;
 }
@@ -36,11 +36,11 @@ static bool is_passing(enum task_state state)
 /* Returns when the status is due to be sent or resent. */
 static uint64_t pending_due_ms(const struct session_client *c, const struct pending *p)
 {
-	if (p->sequence && c->hears_failures && !p->failed) /* a response is still to come */
+	if (p->sequence && c->reports_failures && !p->failed) /* a response is still to come */
 		return p->sent_ms + (uint64_t)BEATS_LOST * c->heartbeat_ms + RETRY_MAX_MS;
 	if (p->sequence)
 		return p->sent_ms + c->retry_ms;
-	return p->since_ms + (is_passing(p->status.state) ? PASSING_MS : 0);
+	return p->since_ms + (is_transient(p->status.state) ? TRANSIENT_MS : 0);
 }
 
 static void session_flush_fire(uv_timer_t *t)
@@ -116,7 +116,7 @@ void session_client_report(struct session_client *c, const char *task,
 		p->since_ms = uv_now(c->config.loop);
 	p->sequence = 0;
 	if (c->open)
-		flush_within(c, is_passing(status->state) ? PASSING_MS : 0);
+		flush_within(c, is_transient(status->state) ? TRANSIENT_MS : 0);
 }
 
 void session_taken_read(struct session_client *c, const struct frame_view *f)

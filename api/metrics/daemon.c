@@ -196,7 +196,7 @@ static void raft_members_write(struct manager *manager, uint64_t last_index, str
 
 		if (members[i].role == RAFT_NODE_VOTER) {
 			voters++;
-			reachable += (self || raft_node_is_answered(raft, members[i].id)) &&
+			reachable += (self || raft_node_is_responsive(raft, members[i].id)) &&
 				     raft_node_can_store(raft, members[i].id);
 		}
 		metric_label_add(&labels, "node_id", members[i].node);

@@ -217,7 +217,7 @@ static int majority_check(struct manager *m, const struct node *leaving, struct 
 		stay++;
 		reached += manager_reachability(m, v[i].node) == REACHABILITY_REACHABLE &&
 			   (strcmp(v[i].node, m->node) == 0 ||
-			    raft_node_is_answered(replica_raft(m->replica), v[i].id));
+			    raft_node_is_responsive(replica_raft(m->replica), v[i].id));
 	}
 	if (!votes || stay == 0 || reached > stay / 2)
 		return 0;

@@ -101,9 +101,9 @@ int manager_rollback_check(void *arg, const char *node, const struct rollback_ma
 	if (rc == 0) {
 		clock_compare(m, node, other->wall_ns);
 		replica_clock(m->replica, other->raft_id, other->wall_ns);
-	} else if (m->outdated != other->chance) { /* log once, although it keeps reconnecting */
+	} else if (m->outdated != other->nonce) { /* log once, although it keeps reconnecting */
 		log_warn("%s; ignoring it until it has fetched the state again", e->msg);
-		m->outdated = other->chance;
+		m->outdated = other->nonce;
 	}
 	return rc;
 }

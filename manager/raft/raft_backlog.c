@@ -48,7 +48,7 @@ static void backlog_fire(struct world_timer *t)
 	const struct node_backlog *b = &n->backlog;
 	struct raft_message m = {
 		.type = RAFT_APPEND_ENTRIES, .server_id = b->leader, .server_address = b->peer};
-	raft_time heard = n->raft.election_timer_start;
+	raft_time contact = n->raft.election_timer_start;
 
 	if (!node_has_backlog(n))
 		return;
@@ -60,7 +60,8 @@ static void backlog_fire(struct world_timer *t)
 	world_timer_start(n->world, t, 0);
 	node_enter(n);
 	n->recv(&n->io, &m);
-	n->raft.election_timer_start = heard; /* the message is no sign that the leader is alive */
+	n->raft.election_timer_start =
+		contact; /* the message is no sign that the leader is alive */
 	node_leave(n);
 }
 

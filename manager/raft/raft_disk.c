@@ -27,7 +27,8 @@ static struct raft_disk *disk_of_uv(struct raft_io *uv)
 }
 
 /* Sets the error message that the Raft node reports. */
-__attribute__((format(printf, 2, 3))) static void say(struct raft_disk *d, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void errmsg_set(struct raft_disk *d, const char *fmt,
+							     ...)
 {
 	va_list args;
 
@@ -40,7 +41,7 @@ __attribute__((format(printf, 2, 3))) static void say(struct raft_disk *d, const
 static int disk_failed(struct raft_disk *d, int rv)
 {
 	if (rv != 0)
-		say(d, "%s: %s", d->dir, d->uv.errmsg[0] ? d->uv.errmsg : raft_strerror(rv));
+		errmsg_set(d, "%s: %s", d->dir, d->uv.errmsg[0] ? d->uv.errmsg : raft_strerror(rv));
 	return rv;
 }
 
@@ -50,7 +51,7 @@ static int disk_init(struct raft_io *io, raft_id id, const char *address)
 	int rv;
 
 	/* raft_uv probes the file system first, which needs some free space. */
-	disk_reserve_give(d);
+	disk_reserve_release(d);
 	rv = d->uv.init(&d->uv, id, address);
 	disk_reserve(d);
 	d->inited = rv == 0;
@@ -119,18 +120,20 @@ static int open_all(struct raft_disk *d, struct raft_snapshot *snapshot, raft_in
 		    struct raft_entry *entries, size_t n)
 {
 	if (snapshot && disk_open_snapshot(d->sealer, snapshot) < 0) {
-		say(d,
-		    "%s: snapshot-%llu-%llu-* is damaged, was modified, or is encrypted with "
-		    "another key",
-		    d->dir, snapshot->term, snapshot->index);
+		errmsg_set(
+			d,
+			"%s: snapshot-%llu-%llu-* is damaged, was modified, or is encrypted with "
+			"another key",
+			d->dir, snapshot->term, snapshot->index);
 		return RAFT_CORRUPT;
 	}
 	for (size_t i = 0; i < n; i++) {
 		if (disk_open_entry(d->sealer, &entries[i], start + i) == 0)
 			continue;
-		say(d,
-		    "%s: log entry %llu is damaged, was modified, or is encrypted with another key",
-		    d->dir, start + i);
+		errmsg_set(d,
+			   "%s: log entry %llu is damaged, was modified, or is encrypted with "
+			   "another key",
+			   d->dir, start + i);
 		return RAFT_CORRUPT;
 	}
 	raft_entries_split(entries, n);
@@ -138,8 +141,8 @@ static int open_all(struct raft_disk *d, struct raft_snapshot *snapshot, raft_in
 }
 
 /* Returns whether raft_uv loaded the state of the newest snapshot and the right term and vote. */
-static bool disk_is_all(struct raft_disk *d, raft_term term, raft_id voted_for,
-			const struct raft_snapshot *snapshot)
+static bool disk_is_complete(struct raft_disk *d, raft_term term, raft_id voted_for,
+			     const struct raft_snapshot *snapshot)
 {
 	return disk_check_snapshot(d, snapshot ? snapshot->index : 0, d->next - 1, d->io.errmsg,
 				   sizeof(d->io.errmsg)) &&
@@ -165,7 +168,7 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	d->next = *start_index + *n_entries;
 	d->old_last = d->next - 1;
 	d->term = *term;
-	rv = disk_is_all(d, *term, *voted_for, *snapshot)
+	rv = disk_is_complete(d, *term, *voted_for, *snapshot)
 		     ? open_all(d, *snapshot, *start_index, *entries, *n_entries)
 		     : RAFT_CORRUPT;
 	if (rv != 0)
@@ -210,7 +213,8 @@ static int disk_bootstrap(struct raft_io *io, const struct raft_configuration *c
 static int disk_recover(struct raft_io *io, const struct raft_configuration *conf)
 {
 	(void)conf;
-	say(disk_of(io), "%s: raft_recover() does not support encrypted logs", disk_of(io)->dir);
+	errmsg_set(disk_of(io), "%s: raft_recover() does not support encrypted logs",
+		   disk_of(io)->dir);
 	return RAFT_INVALID;
 }
 
@@ -220,7 +224,7 @@ static int disk_set_term(struct raft_io *io, raft_term term)
 	int rv = d->uv.set_term(&d->uv, term);
 
 	if (rv != 0) {
-		disk_reserve_give(d);
+		disk_reserve_release(d);
 		rv = disk_failed(d, d->uv.set_term(&d->uv, term));
 	}
 	d->term = term;
@@ -235,7 +239,7 @@ static int disk_set_vote(struct raft_io *io, raft_id id)
 	int rv = d->uv.set_vote(&d->uv, id);
 
 	if (rv != 0) {
-		disk_reserve_give(d);
+		disk_reserve_release(d);
 		rv = disk_failed(d, d->uv.set_vote(&d->uv, id));
 	}
 	if (rv == 0)

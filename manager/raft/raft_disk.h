@@ -25,7 +25,7 @@ int raft_disk_new(struct raft_disk **ret, uv_loop_t *loop, const char *dir, stru
 /* Returns the storage for raft_node_config.io. Storing a snapshot zeroes the caller's buffer. */
 struct raft_io *raft_disk_io(struct raft_disk *d);
 /* Returns 0, or -ENOSPC if the disk is too full to append to the log. */
-int raft_disk_room(const struct raft_disk *d, struct err *e);
+int raft_disk_check_space(const struct raft_disk *d, struct err *e);
 /*
  * Encrypts all later writes with `key`, a successor of the current key, and takes a reference to
  * it. Older records are deleted as soon as a snapshot replaces them.

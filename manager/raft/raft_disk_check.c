@@ -71,9 +71,9 @@ static bool lacks_sector(const struct segment *s, size_t from, size_t to)
 /* Returns the offset of the entry data in a batch of `n` entries, or 0 if they cannot fit. */
 static size_t data_at(const struct segment *s, uint64_t n)
 {
-	size_t room = s->len - s->at;
+	size_t left = s->len - s->at;
 
-	if (room < BATCH_HEAD || n == 0 || n > (room - BATCH_HEAD) / ENTRY_HEAD)
+	if (left < BATCH_HEAD || n == 0 || n > (left - BATCH_HEAD) / ENTRY_HEAD)
 		return 0;
 	return s->at + BATCH_HEAD + n * ENTRY_HEAD;
 }
@@ -194,7 +194,7 @@ static size_t open_files(DIR *dir, struct open_file **ret)
 
 enum found { FOUND_NOTHING, FOUND_WHOLE, FOUND_TORN, FOUND_DAMAGE };
 
-static enum found check_look_at(int dirfd, const char *name, size_t *ret_at)
+static enum found segment_inspect(int dirfd, const char *name, size_t *ret_at)
 {
 	auto_buf bytes = BUF_INIT(SEGMENT_BYTES);
 	struct segment s = {.at = sizeof(uint64_t)};
@@ -221,7 +221,7 @@ bool disk_check_open(const struct raft_disk *d, char *why, size_t size)
 	size_t n = dir ? open_files(dir, &files) : 0, at = 0;
 
 	for (size_t i = 0; i < n && !damaged; i++) {
-		enum found found = check_look_at(dirfd(dir), files[i].name, &at);
+		enum found found = segment_inspect(dirfd(dir), files[i].name, &at);
 
 		if (found == FOUND_DAMAGE)
 			damaged = files[i].name;

@@ -52,7 +52,7 @@ unsigned short disk_capacity(struct raft_disk *d);
  * full disk.
  */
 void disk_reserve(const struct raft_disk *d);
-void disk_reserve_give(const struct raft_disk *d);
+void disk_reserve_release(const struct raft_disk *d);
 
 /*
  * raft_disk_rekey.c: deletes the files that the newly stored snapshot makes unnecessary, and clears

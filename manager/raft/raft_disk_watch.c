@@ -48,7 +48,7 @@ bool disk_is_full(const struct raft_disk *d)
 	return st.f_bavail * st.f_frsize < FULL_BYTES || (st.f_files && st.f_favail < FULL_INODES);
 }
 
-static void speak_of_full(struct raft_disk *d)
+static void warn_disk_full(struct raft_disk *d)
 {
 	uint64_t now = clock_mono_ms(), last = d->warned_ms;
 
@@ -69,30 +69,30 @@ unsigned short disk_capacity(struct raft_disk *d)
 		return d->uv.capacity;
 	if (!disk_is_full(d))
 		return SEGMENT_KIB;
-	speak_of_full(d);
+	warn_disk_full(d);
 	return d->uv.capacity;
 }
 
-int raft_disk_room(const struct raft_disk *d, struct err *e)
+int raft_disk_check_space(const struct raft_disk *d, struct err *e)
 {
 	if (d->uv.capacity >= SEGMENT_KIB || !disk_is_full(d))
 		return 0;
 	return err_set(e, -ENOSPC, FULL_TEXT, d->dir);
 }
 
-static void only_full(struct raft_disk *d, const char *what, const char *why)
+static void fatal_unless_full(struct raft_disk *d, const char *what, const char *why)
 {
 	if (!disk_is_full(d))
 		disk_fatal(d, what, why);
-	speak_of_full(d);
+	warn_disk_full(d);
 }
 
 /* Handles a retry. The first is tolerated, because the disk may have been full at the failure. */
-static void watch_again(struct raft_disk *d, _Atomic unsigned *retries, const char *what)
+static void retry_check(struct raft_disk *d, _Atomic unsigned *retries, const char *what)
 {
 	if (disk_is_full(d)) {
 		*retries = 0;
-		speak_of_full(d);
+		warn_disk_full(d);
 	} else if (++*retries > 1) {
 		disk_fatal(d, what, NULL);
 	}
@@ -116,13 +116,13 @@ static void on_trace(struct raft_tracer *t, int type, const void *info)
 	if (starts(text, "retry failed write"))
 		disk_fatal(d, "writing the raft log", d->uv.errmsg);
 	if (starts(text, "truncate segment "))
-		only_full(d, "closing a segment of the raft log", text);
+		fatal_unless_full(d, "closing a segment of the raft log", text);
 	else if (starts(text, "retry creating segment"))
-		watch_again(d, &d->segment_retries, "creating a segment of the raft log");
+		retry_check(d, &d->segment_retries, "creating a segment of the raft log");
 	else if (starts(text, "completed creation of"))
 		d->segment_retries = 0;
 	else if (starts(text, "retry snapshot write"))
-		watch_again(d, &d->snapshot_retries, "writing a snapshot");
+		retry_check(d, &d->snapshot_retries, "writing a snapshot");
 	else if (starts(text, "put snapshot at"))
 		d->snapshot_retries = 0;
 	else if (strcmp(text, "uv truncate work cb") == 0)
@@ -158,7 +158,7 @@ void disk_reserve(const struct raft_disk *d)
 		(void)posix_fallocate(fd, 0, RESERVE_BYTES);
 }
 
-void disk_reserve_give(const struct raft_disk *d)
+void disk_reserve_release(const struct raft_disk *d)
 {
 	auto_free char *path = reserve_path(d);
 

@@ -108,7 +108,7 @@ struct node_transfer {
 	struct raft_snapshot_out *out;
 	uint64_t index, term;        /* of the snapshot */
 	size_t len;                  /* its size, set once it is fully sent */
-	uint64_t given_ms, asked_ms; /* when it was fully sent; when the member was last probed */
+	uint64_t sent_ms, probed_ms; /* when it was fully sent; when the member was last probed */
 	unsigned failed;             /* consecutive failures */
 	uint64_t retry_ms;
 };
@@ -166,12 +166,12 @@ struct raft_node {
 	struct raft_member members[LIMIT_MANAGERS];
 	size_t member_count;
 
-	uint64_t contact_ms;         /* when the leader was last heard from; 0 if never */
-	uint64_t led_ms;             /* when this node was last the leader; 0 if never */
-	uint64_t begun_ms;           /* when this node started */
-	uint64_t ticked_ms;          /* time of the last tick; 0 before the first */
-	bool hearing;                /* the last tick was late and was skipped; see hears_first() */
-	unsigned tick_ms;            /* the interval between ticks */
+	uint64_t contact_ms; /* when the leader was last heard from; 0 if never */
+	uint64_t led_ms;     /* when this node was last the leader; 0 if never */
+	uint64_t begun_ms;   /* when this node started */
+	uint64_t ticked_ms;  /* time of the last tick; 0 before the first */
+	bool tick_skipped;   /* the last tick was late and was skipped; see should_skip_tick() */
+	unsigned tick_ms;    /* the interval between ticks */
 	struct raft_timeout timeout; /* determines raft.election_timeout */
 	/* The last term in which this node was the leader, and when that began. */
 	uint64_t led_term, led_since_ms;
@@ -182,19 +182,19 @@ struct raft_node {
 	 */
 	bool fresh;
 	uint64_t fresh_term, fresh_index;
-	uint64_t applied_term; /* term of the last applied batch or barrier */
-	uint64_t heard_commit; /* the commit index that the leader last reported */
+	uint64_t applied_term;  /* term of the last applied batch or barrier */
+	uint64_t leader_commit; /* the commit index that the leader last reported */
 	struct {
-		uint64_t id, heard_ms;
+		uint64_t id, response_ms;
 		unsigned kib;
 	} capacity[LIMIT_MANAGERS]; /* free log space, as last reported by each member */
-	/* On the leader: what was last sent to each member in `told_term`. */
-	struct node_told {
+	/* On the leader: what was last sent to each member in `sent_term`. */
+	struct node_sent {
 		uint64_t id;
 		uint64_t commit;
 		uint64_t first; /* index of the first entry in the last message that had any */
-	} told[LIMIT_MANAGERS];
-	uint64_t told_term;
+	} sent[LIMIT_MANAGERS];
+	uint64_t sent_term;
 	bool entry_expected; /* see raft_node_expect_entry() */
 	struct node_proposal proposal;
 	struct node_change change;
@@ -224,13 +224,14 @@ void node_fatal(const struct raft_node *n, const char *what, const char *why)
 void node_io_init(struct raft_node *n);
 void node_io_maybe_closed(struct raft_node *n);
 
-/* raft_tell.c */
-void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries);
+/* raft_notify.c */
+void node_append_sent(struct raft_node *n, const struct raft_message *m, unsigned entries);
 /* Returns whether an AppendEntries starts with the same entry as the last one to that member. */
-bool node_told_already(struct raft_node *n, const struct raft_message *m);
-void node_tell(struct raft_node *n);
+bool node_append_is_repeat(struct raft_node *n, const struct raft_message *m);
+void node_notify_commit(struct raft_node *n);
 /* Sends an empty AppendEntries whose previous entry is at `index` and `term`. */
-void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term);
+void node_send_empty_append(struct raft_node *n, const struct raft_server *to, uint64_t index,
+			    uint64_t term);
 
 /* raft_backlog.c */
 /* Lowers the commit index of a message that commits too much at once, and schedules the rest. */
@@ -251,10 +252,11 @@ void node_snapshot_maybe_take(struct raft_node *n);
 void node_snapshot_set_interval(struct raft_node *n);
 
 /* raft_send.c */
-int node_send_promise(struct raft_node *n, struct raft_io_snapshot_get *req,
-		      raft_io_snapshot_get_cb cb);
+int node_send_placeholder(struct raft_node *n, struct raft_io_snapshot_get *req,
+			  raft_io_snapshot_get_cb cb);
 void node_send_wanted(struct raft_node *n, uint64_t id);
-void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_entries_result *r);
+void node_send_on_result(struct raft_node *n, uint64_t id,
+			 const struct raft_append_entries_result *r);
 void node_send_tick(struct raft_node *n);
 void node_send_stop(struct raft_node *n);
 /* Returns how many entries up to `applied` other members still need; at least 1. */

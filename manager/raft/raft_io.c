@@ -116,8 +116,8 @@ static int raise_term(struct raft_node *n, raft_term *term, raft_id *voted_for)
  * they missed some commits. Uses the latest configuration entry that the snapshot covers, if the
  * log still has it.
  */
-static void mend_group(struct raft_snapshot *s, raft_index start, const struct raft_entry *entries,
-		       size_t count)
+static void snapshot_repair_configuration(struct raft_snapshot *s, raft_index start,
+					  const struct raft_entry *entries, size_t count)
 {
 	struct raft_configuration c;
 
@@ -144,7 +144,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 		return rv;
 	}
 	if (*snapshot)
-		mend_group(*snapshot, *start_index, *entries, *n_entries);
+		snapshot_repair_configuration(*snapshot, *start_index, *entries, *n_entries);
 	if (starts_alone(n, *snapshot, *entries, *n_entries) && raise_term(n, term, voted_for) != 0)
 		node_fatal(n, "storing the raft term", NULL);
 	raft_size_reset(&n->size, *start_index);
@@ -168,10 +168,10 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
  * back makes only a full election timeout of silence count. A leader that has not heard from a
  * quorum for that long still steps down.
  */
-static void be_patient(struct raft_node *n)
+static void tolerate_quiet_followers(struct raft_node *n)
 {
 	struct raft *r = &n->raft;
-	uint64_t now = world_mono_ms(n->world), patience = r->election_timeout;
+	uint64_t now = world_mono_ms(n->world), timeout = r->election_timeout;
 
 	if (r->state != RAFT_LEADER)
 		return;
@@ -179,8 +179,8 @@ static void be_patient(struct raft_node *n)
 		n->led_term = r->current_term;
 		n->led_since_ms = r->election_timer_start;
 	}
-	if (now > n->led_since_ms + patience)
-		r->election_timer_start = MIN_OF(r->election_timer_start, now - patience);
+	if (now > n->led_since_ms + timeout)
+		r->election_timer_start = MIN_OF(r->election_timer_start, now - timeout);
 	else
 		r->election_timer_start = MIN_OF(r->election_timer_start, n->led_since_ms);
 }
@@ -190,14 +190,14 @@ static void be_patient(struct raft_node *n)
  * was stalled, so the leader's messages may be waiting in the sockets. They must be read before the
  * election timeout is checked. Two ticks in a row are never skipped.
  */
-static bool hears_first(struct raft_node *n)
+static bool should_skip_tick(struct raft_node *n)
 {
 	uint64_t now = world_mono_ms(n->world), last = n->ticked_ms;
 	bool starved = last && now - last >= n->options.election_ms / 2;
 
 	n->ticked_ms = now;
-	n->hearing = starved && !n->hearing && n->raft.state != RAFT_LEADER;
-	return n->hearing;
+	n->tick_skipped = starved && !n->tick_skipped && n->raft.state != RAFT_LEADER;
+	return n->tick_skipped;
 }
 
 static void election_timeout_adapt(struct raft_node *n)
@@ -222,9 +222,9 @@ static void io_on_tick(struct raft_io *disk)
 	if (n->closing)
 		return;
 	election_timeout_adapt(n);
-	if (hears_first(n))
+	if (should_skip_tick(n))
 		return;
-	be_patient(n);
+	tolerate_quiet_followers(n);
 	node_enter(n);
 	n->tick(&n->io);
 	node_leave(n);
@@ -330,7 +330,7 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
 static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 			   raft_io_snapshot_get_cb cb)
 {
-	return node_send_promise(node_of(io), req, cb);
+	return node_send_placeholder(node_of(io), req, cb);
 }
 
 /*
@@ -344,7 +344,7 @@ static void send_append(struct raft_node *n, const struct raft_message *m, struc
 	const struct raft_append_entries *ae = &m->append_entries;
 	const struct raft_transport *t = &n->transport;
 	bool full = ae->n_entries > 0 && t->is_busy &&
-		    t->is_busy(t->arg, m->server_address, node_told_already(n, m));
+		    t->is_busy(t->arg, m->server_address, node_append_is_repeat(n, m));
 	size_t sent = 0;
 	unsigned first = 0;
 
@@ -358,22 +358,22 @@ static void send_append(struct raft_node *n, const struct raft_message *m, struc
 		sent += frame->len;
 		first += count;
 	} while (!full && first < ae->n_entries && sent < LIMIT_RAFT_SEND);
-	node_told(n, m, first);
+	node_append_sent(n, m, first);
 }
 
 /* Logs outgoing vote and pre-vote messages. */
 static void vote_log(const struct raft_message *m)
 {
-	const struct raft_request_vote *asked = &m->request_vote;
-	const struct raft_request_vote_result *given = &m->request_vote_result;
+	const struct raft_request_vote *request = &m->request_vote;
+	const struct raft_request_vote_result *result = &m->request_vote_result;
 
 	if (m->type == RAFT_REQUEST_VOTE)
 		log_debug("raft: asking %s for its %s in term %llu", m->server_address,
-			  asked->pre_vote ? "pre-vote" : "vote", asked->term);
+			  request->pre_vote ? "pre-vote" : "vote", request->term);
 	else if (m->type == RAFT_REQUEST_VOTE_RESULT)
 		log_debug("raft: %s %s the %s in term %llu",
-			  given->vote_granted ? "gives" : "refuses", m->server_address,
-			  given->pre_vote ? "pre-vote" : "vote", given->term);
+			  result->vote_granted ? "gives" : "refuses", m->server_address,
+			  result->pre_vote ? "pre-vote" : "vote", result->term);
 }
 
 static int io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,

@@ -88,8 +88,8 @@ static void rollback_mark_receive(struct raft_link *l, struct stream *s, const s
 	struct err e = ERR_INIT;
 	int rc = tlv_read(&rollback_mark_table, f->payload, f->len, &other, &e);
 
-	if (rc == 0 && l->config.stands)
-		rc = l->config.stands(l->config.arg, node, &other, &e);
+	if (rc == 0 && l->config.check_mark)
+		rc = l->config.check_mark(l->config.arg, node, &other, &e);
 	if (p)
 		p->outdated = rc == -ESTALE;
 	if (rc < 0)

@@ -28,8 +28,8 @@ struct raft_link_config {
 	/* Fills in the rollback mark for `node`, or returns false to send none. May be NULL. */
 	bool (*rollback_mark)(void *arg, const char *node, struct rollback_mark *ret);
 	/* Checks the rollback mark from `node`. -ESTALE means an old copy. May be NULL. */
-	int (*stands)(void *arg, const char *node, const struct rollback_mark *other,
-		      struct err *e);
+	int (*check_mark)(void *arg, const char *node, const struct rollback_mark *other,
+			  struct err *e);
 	/* Called when another manager reports that our state is an old copy. May be NULL. */
 	void (*outdated)(void *arg, const struct err *why);
 };

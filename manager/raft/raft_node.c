@@ -192,7 +192,7 @@ static void node_poll(struct raft_node *n)
 		return;
 	if (raft_node_is_leader(n))
 		n->led_ms = world_mono_ms(n->world);
-	node_tell(n);
+	node_notify_commit(n);
 	node_snapshot_maybe_take(n);
 }
 
@@ -417,10 +417,10 @@ bool raft_node_is_current(const struct raft_node *n)
 {
 	if (raft_node_is_leader(n))
 		return n->applied_term == raft_node_term(n);
-	return raft_node_available(n, NULL) == 0 && n->applied >= n->heard_commit;
+	return raft_node_available(n, NULL) == 0 && n->applied >= n->leader_commit;
 }
 
-bool raft_node_is_answered(const struct raft_node *n, uint64_t id)
+bool raft_node_is_responsive(const struct raft_node *n, uint64_t id)
 {
 	uint64_t last = n->led_since_ms;
 
@@ -428,7 +428,7 @@ bool raft_node_is_answered(const struct raft_node *n, uint64_t id)
 		return true; /* became leader after the last tick */
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++)
 		if (n->capacity[i].id == id)
-			last = MAX_OF(last, n->capacity[i].heard_ms);
+			last = MAX_OF(last, n->capacity[i].response_ms);
 	return world_mono_ms(n->world) <
 	       last + SILENT_ELECTIONS * (uint64_t)n->raft.election_timeout;
 }
@@ -491,7 +491,7 @@ bool raft_node_can_store(const struct raft_node *n, uint64_t id)
 	return capacity_of(n, id) >= CAPACITY_BATCH_KIB;
 }
 
-static bool has_room(const struct raft_node *n, unsigned kib)
+static bool quorum_has_space(const struct raft_node *n, unsigned kib)
 {
 	const struct raft_configuration *c = &n->raft.configuration;
 	unsigned voters = 0, healthy = 0;
@@ -521,7 +521,7 @@ static int may_propose(const struct raft_node *n, size_t len, struct err *e)
 		return err_set(e, -EMSGSIZE,
 			       "a raft entry of %zu bytes is larger than the limit of %u bytes",
 			       len, LIMIT_ENTRY);
-	if (!has_room(n, len > 0 ? CAPACITY_BATCH_KIB : CAPACITY_BARRIER_KIB))
+	if (!quorum_has_space(n, len > 0 ? CAPACITY_BATCH_KIB : CAPACITY_BARRIER_KIB))
 		return err_set(e, -ENOSPC,
 			       "the disks of too many managers are full: free up space in their "
 			       "data directories");

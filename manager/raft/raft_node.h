@@ -177,7 +177,7 @@ bool raft_node_is_current(const struct raft_node *n);
  * or leadership began less than that long ago. An open connection is no proof, because it outlives
  * a dead peer by seconds.
  */
-bool raft_node_is_answered(const struct raft_node *n, uint64_t id);
+bool raft_node_is_responsive(const struct raft_node *n, uint64_t id);
 /* On the leader: returns false if a member has reported that its disk is full. */
 bool raft_node_can_store(const struct raft_node *n, uint64_t id);
 

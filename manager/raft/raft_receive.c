@@ -58,28 +58,28 @@ static int check_committed(const struct raft_node *n, const char *peer, const st
 
 static void note_capacity(struct raft_node *n, uint64_t id, unsigned kib)
 {
-	size_t free_place = LIMIT_MANAGERS;
+	size_t free_slot = LIMIT_MANAGERS;
 
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
 		if (n->capacity[i].id == id) {
 			n->capacity[i].kib = kib;
-			n->capacity[i].heard_ms = world_mono_ms(n->world);
+			n->capacity[i].response_ms = world_mono_ms(n->world);
 			return;
 		}
-		if (n->capacity[i].id == 0 && free_place == LIMIT_MANAGERS)
-			free_place = i;
+		if (n->capacity[i].id == 0 && free_slot == LIMIT_MANAGERS)
+			free_slot = i;
 	}
-	if (free_place == LIMIT_MANAGERS) {
+	if (free_slot == LIMIT_MANAGERS) {
 		/*
 		 * The table has filled up with former members. Clear it; unknown means enough
 		 * space.
 		 */
 		memset(n->capacity, 0, sizeof(n->capacity));
-		free_place = 0;
+		free_slot = 0;
 	}
-	n->capacity[free_place].id = id;
-	n->capacity[free_place].kib = kib;
-	n->capacity[free_place].heard_ms = world_mono_ms(n->world);
+	n->capacity[free_slot].id = id;
+	n->capacity[free_slot].kib = kib;
+	n->capacity[free_slot].response_ms = world_mono_ms(n->world);
 }
 
 static bool from_second_leader(const struct raft_node *n, const struct raft_msg *msg)
@@ -93,7 +93,7 @@ static bool from_second_leader(const struct raft_node *n, const struct raft_msg 
  * would also respond, but leaves the rejected index unset, so in a later term its response could be
  * mistaken for a success.
  */
-static bool answer_stale(struct raft_node *n, const char *peer, const struct raft_msg *msg)
+static bool reject_stale_term(struct raft_node *n, const char *peer, const struct raft_msg *msg)
 {
 	auto_buf frame = BUF_INIT(LIMIT_FRAME);
 	struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = msg->from};
@@ -143,7 +143,7 @@ static void note_contact(struct raft_node *n, const struct raft_msg *msg)
 		return;
 	n->contact_ms = world_mono_ms(n->world);
 	if (msg->kind == RAFT_MSG_APPEND)
-		n->heard_commit = msg->message.append_entries.leader_commit;
+		n->leader_commit = msg->message.append_entries.leader_commit;
 	if (!n->fresh && msg->kind == RAFT_MSG_APPEND) {
 		if (term != n->fresh_term)
 			n->fresh_index = 0;
@@ -225,7 +225,7 @@ static void begin_at_snapshot(const struct raft_node *n, struct raft_msg *msg)
  * back past it to an obsolete configuration. Make it commit that entry first, by delivering the
  * same message without entries.
  */
-static void settle_open_change(struct raft_node *n, const struct raft_msg *msg)
+static void commit_pending_change(struct raft_node *n, const struct raft_msg *msg)
 {
 	const struct raft_append_entries *ae = &msg->message.append_entries;
 	raft_index open = n->raft.configuration_uncommitted_index;
@@ -245,7 +245,7 @@ static void settle_open_change(struct raft_node *n, const struct raft_msg *msg)
  * libraft 0.22.1 would still read its candidate state. If that reads as zero, it adopts the term of
  * the pre-vote, which forces the leader to step down.
  */
-static bool is_late_answer(const struct raft_node *n, const struct raft_msg *msg)
+static bool is_late_pre_vote(const struct raft_node *n, const struct raft_msg *msg)
 {
 	return msg->message.type == RAFT_REQUEST_VOTE_RESULT &&
 	       msg->message.request_vote_result.pre_vote && n->raft.state != RAFT_CANDIDATE;
@@ -267,8 +267,8 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 		rc = check_committed(n, peer, &msg, e);
 	/* The message may be addressed to a previous Raft ID of this node. */
 	if (rc < 0 || msg.to != n->raft.id || msg.from == n->raft.id ||
-	    from_second_leader(n, &msg) || answer_stale(n, peer, &msg) ||
-	    receive_is_overtaken(n, &msg) || is_late_answer(n, &msg)) {
+	    from_second_leader(n, &msg) || reject_stale_term(n, peer, &msg) ||
+	    receive_is_overtaken(n, &msg) || is_late_pre_vote(n, &msg)) {
 		raft_msg_done(&msg);
 		return rc;
 	}
@@ -278,14 +278,14 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 		return node_snapshot_receive(n, peer, &msg, e);
 	if (msg.kind == RAFT_MSG_APPEND_RESULT) {
 		note_capacity(n, msg.from, msg.message.append_entries_result.capacity);
-		node_send_heard(n, msg.from, &msg.message.append_entries_result);
+		node_send_on_result(n, msg.from, &msg.message.append_entries_result);
 	}
 	msg.message.server_address = peer;
 	node_enter(n);
 	begin_at_snapshot(n, &msg);
 	keep_commit_index(n, &msg);
 	node_backlog_split(n, peer, &msg);
-	settle_open_change(n, &msg);
+	commit_pending_change(n, &msg);
 	raft_heap_secret(msg.secret);
 	receive_as_voter(n, &msg);
 	raft_heap_secret(false);

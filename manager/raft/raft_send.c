@@ -18,7 +18,7 @@
 #define PACE 10000         /* slowest expected install rate, in bytes per millisecond */
 #define PAUSE_MS 100       /* backoff before the third attempt; doubles after that */
 #define PAUSE_DOUBLINGS 4
-#define LATELY_MS 3000 /* keep log entries for members heard from within this time */
+#define RECENT_MS 3000 /* keep log entries for members heard from within this time */
 
 /* A snapshot in memory, shared by all of its transfers. */
 struct node_source {
@@ -168,7 +168,7 @@ static void transfer_begin(struct node_transfer *t)
 	t->out = out;
 	t->index = out->source->head.last_index;
 	t->term = out->source->head.last_term;
-	t->given_ms = 0;
+	t->sent_ms = 0;
 	(void)snprintf(t->peer, sizeof(t->peer), "%s", to->address);
 	n->transport.send_snapshot(n->transport.arg, t->peer, out);
 }
@@ -209,8 +209,8 @@ static void source_read(struct raft_node *n)
 
 /* Gives libraft an empty snapshot. When libraft sends it, io_send() calls node_send_wanted(). */
 
-int node_send_promise(struct raft_node *n, struct raft_io_snapshot_get *req,
-		      raft_io_snapshot_get_cb cb)
+int node_send_placeholder(struct raft_node *n, struct raft_io_snapshot_get *req,
+			  raft_io_snapshot_get_cb cb)
 {
 	struct raft_snapshot *s = raft_calloc(1, sizeof(*s));
 
@@ -239,7 +239,8 @@ void node_send_wanted(struct raft_node *n, uint64_t id)
 
 /* Completion and timeouts */
 
-void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_entries_result *r)
+void node_send_on_result(struct raft_node *n, uint64_t id,
+			 const struct raft_append_entries_result *r)
 {
 	struct node_transfer *t = transfer_find(n, id);
 
@@ -254,19 +255,19 @@ void node_send_heard(struct raft_node *n, uint64_t id, const struct raft_append_
  * Times out a transfer, or probes whether the member has installed the snapshot. libraft's
  * heartbeats cannot tell, because they refer to the newest snapshot, which may be a later one.
  */
-static void transfer_look(struct node_transfer *t, uint64_t now)
+static void transfer_poll(struct node_transfer *t, uint64_t now)
 {
 	struct raft_node *n = t->node;
 	const struct raft_server *to = send_server_of(n, t->id);
 
 	if (!to || n->raft.state != RAFT_LEADER) {
 		transfer_end(t);
-	} else if (t->given_ms != 0 && now > t->given_ms + n->options.install_ms + t->len / PACE) {
+	} else if (t->sent_ms != 0 && now > t->sent_ms + n->options.install_ms + t->len / PACE) {
 		transfer_end(t);
 		transfer_failed(t);
-	} else if (t->given_ms != 0 && now >= t->asked_ms + 2ull * n->options.heartbeat_ms) {
-		t->asked_ms = now;
-		node_tell_at(n, to, t->index, t->term);
+	} else if (t->sent_ms != 0 && now >= t->probed_ms + 2ull * n->options.heartbeat_ms) {
+		t->probed_ms = now;
+		node_send_empty_append(n, to, t->index, t->term);
 	}
 }
 
@@ -277,7 +278,7 @@ void node_send_tick(struct raft_node *n)
 
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
 		if (n->send.to[i].out)
-			transfer_look(&n->send.to[i], now);
+			transfer_poll(&n->send.to[i], now);
 		busy = busy || n->send.to[i].out;
 	}
 	if (!busy)
@@ -308,7 +309,7 @@ static uint64_t needed_by(const struct raft_node *n, uint64_t id, uint64_t now)
 			return t->index;
 	}
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
-		if (n->capacity[i].id == id && now - n->capacity[i].heard_ms < LATELY_MS &&
+		if (n->capacity[i].id == id && now - n->capacity[i].response_ms < RECENT_MS &&
 		    raft_match_index(&n->raft, id, &match) == 0 && log_reaches(n, match))
 			return match;
 	}
@@ -357,7 +358,7 @@ int raft_snapshot_out_next(struct raft_snapshot_out *out, struct buf *frame)
 		return -EMSGSIZE;
 	out->offset += len;
 	if (out->offset == data->len) {
-		out->transfer->given_ms = world_mono_ms(out->transfer->node->world);
+		out->transfer->sent_ms = world_mono_ms(out->transfer->node->world);
 		out->transfer->len = data->len;
 		source_unref(TAKE_PTR(out->source));
 	}

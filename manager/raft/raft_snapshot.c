@@ -31,7 +31,7 @@ static uint64_t snapshot_bound(const struct raft_node *n)
  * member would disagree with the others about the voters. Returns true in that window; libraft
  * retries on its next event.
  */
-static bool group_is_behind(const struct raft_node *n)
+static bool configuration_is_behind(const struct raft_node *n)
 {
 	uint64_t applied = raft_last_applied((struct raft *)&n->raft);
 	uint64_t open = n->raft.configuration_uncommitted_index;
@@ -72,7 +72,7 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	struct raft_node *n = fsm->data;
 	unsigned trailing;
 
-	if (group_is_behind(n) || another_is_sent(n) || is_mostly_backlog(n))
+	if (configuration_is_behind(n) || another_is_sent(n) || is_mostly_backlog(n))
 		return RAFT_BUSY;
 	/* Convert the byte limit on the trailing log to the entry count that libraft needs. */
 	node_snapshot_set_interval(n);
@@ -414,7 +414,7 @@ static void begin_install(struct raft_node *n, const char *peer, struct raft_msg
 }
 
 /* Treats a snapshot chunk as a heartbeat, since real ones may be delayed by the transfer. */
-static void note_life(struct raft_node *n)
+static void chunk_as_heartbeat(struct raft_node *n)
 {
 	if (n->raft.state != RAFT_FOLLOWER ||
 	    n->install.begin.message.install_snapshot.term != n->raft.current_term)
@@ -437,7 +437,7 @@ static int add_chunk(struct raft_node *n, const char *peer, const struct raft_ms
 			       "a chunk of the snapshot from %s has the wrong offset or size",
 			       peer);
 	}
-	note_life(n);
+	chunk_as_heartbeat(n);
 	if (in->bytes.len < in->bytes.max)
 		return 0;
 	in->stage = INSTALL_PREPARING;

@@ -22,9 +22,9 @@
 #define T struct rollback_mark
 static const struct field rollback_mark_fields[] = {
 	FIELD_U64(T, 1, raft_id, "RaftID", 0), FIELD_U64(T, 2, count, "Count", 0),
-	FIELD_U64(T, 3, chance, "Chance", 0),  FIELD_U64(T, 4, last_index, NULL, 0),
-	FIELD_I64(T, 5, wall_ns, NULL, 0),     FIELD_U64(T, 6, told_count, NULL, 0),
-	FIELD_U64(T, 7, told_chance, NULL, 0), FIELD_U64(T, 8, term, NULL, 0),
+	FIELD_U64(T, 3, nonce, "Chance", 0),   FIELD_U64(T, 4, last_index, NULL, 0),
+	FIELD_I64(T, 5, wall_ns, NULL, 0),     FIELD_U64(T, 6, sent_count, NULL, 0),
+	FIELD_U64(T, 7, sent_nonce, NULL, 0),  FIELD_U64(T, 8, term, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(rollback_mark, rollback_mark_fields, TABLE_REST(rollback_mark));
@@ -32,20 +32,20 @@ TABLE_DEFINE(rollback_mark, rollback_mark_fields, TABLE_REST(rollback_mark));
 /* The marks last received from and sent to another manager. */
 struct other {
 	char *node;
-	uint64_t raft_id, count, chance;
-	uint64_t told_count, told_chance;
-	uint64_t before_count, before_chance; /* the previously received mark; not stored */
-	bool speaks;                          /* it has sent a mark since our last increment */
-	bool in_count;                        /* the mark being written is recorded as sent to it */
+	uint64_t raft_id, count, nonce;
+	uint64_t sent_count, sent_nonce;
+	uint64_t before_count, before_nonce; /* the previously received mark; not stored */
+	bool in_contact;                     /* it has sent a mark since our last increment */
+	bool in_count;                       /* the mark being written is recorded as sent to it */
 };
 #define T struct other
 static const struct field other_fields[] = {
 	FIELD_STR(T, 0, node, "NodeID", FIELD_REQUIRED),
 	FIELD_U64(T, 0, raft_id, "RaftID", 0),
 	FIELD_U64(T, 0, count, "Count", 0),
-	FIELD_U64(T, 0, chance, "Chance", 0),
-	FIELD_U64(T, 0, told_count, "ToldCount", 0),
-	FIELD_U64(T, 0, told_chance, "ToldChance", 0),
+	FIELD_U64(T, 0, nonce, "Chance", 0),
+	FIELD_U64(T, 0, sent_count, "ToldCount", 0),
+	FIELD_U64(T, 0, sent_nonce, "ToldChance", 0),
 };
 #undef T
 static TABLE_DEFINE(other, other_fields);
@@ -125,7 +125,7 @@ static struct rollback_mark next_count(const struct rollback_marks *s)
 	struct rollback_mark own = s->kept.own;
 
 	own.count++;
-	own.chance = world_random_u64(s->world) & INT64_MAX; /* JSON integers are signed */
+	own.nonce = world_random_u64(s->world) & INT64_MAX; /* JSON integers are signed */
 	return own;
 }
 
@@ -151,12 +151,12 @@ static void counting_run(struct world_work *w)
 	(void)pthread_mutex_unlock(&counting_lock);
 }
 
-static void others_told(struct kept *k, const struct rollback_mark *own)
+static void others_mark_sent(struct kept *k, const struct rollback_mark *own)
 {
 	LIST_EACH (o, &k->others)
 		if (o->in_count) {
-			o->told_count = own->count;
-			o->told_chance = own->chance;
+			o->sent_count = own->count;
+			o->sent_nonce = own->nonce;
 		}
 }
 
@@ -174,7 +174,7 @@ static void counting_done(struct world_work *w)
 	}
 	if (s && c->status == 0) {
 		s->kept.own = c->own;
-		others_told(&s->kept, &c->own);
+		others_mark_sent(&s->kept, &c->own);
 	}
 	buf_done(&c->json);
 	free(c->dir);
@@ -194,10 +194,10 @@ static int counted_write(struct rollback_marks *s, struct counting *c)
 	for (size_t i = 0; i < next->others.n; i++) {
 		struct other *o = &s->kept.others.v[i];
 
-		next->others.v[i].in_count = o->in_count = o->speaks;
-		o->speaks = false;
+		next->others.v[i].in_count = o->in_count = o->in_contact;
+		o->in_contact = false;
 	}
-	others_told(next, &c->own);
+	others_mark_sent(next, &c->own);
 	rc = json_write(&kept_table, next, &c->json);
 	table_free(&kept_table, next);
 	return rc;
@@ -304,30 +304,30 @@ bool rollback_marks_send(struct rollback_marks *s, const char *node, struct roll
 
 	*ret = (struct rollback_mark){.raft_id = own->raft_id,
 				      .count = own->count,
-				      .chance = own->chance,
-				      .told_count = o->told_count,
-				      .told_chance = o->told_chance};
+				      .nonce = own->nonce,
+				      .sent_count = o->sent_count,
+				      .sent_nonce = o->sent_nonce};
 	if (own->count == 0)
 		return false;
-	if (o->told_count == own->count && o->told_chance == own->chance)
+	if (o->sent_count == own->count && o->sent_nonce == own->nonce)
 		return true;
 	if (s->counting) /* a write is running, so this cannot be recorded yet */
 		return false;
-	o->told_count = own->count;
-	o->told_chance = own->chance;
+	o->sent_count = own->count;
+	o->sent_nonce = own->nonce;
 	if (kept_store(s, &e) == 0)
 		return true;
 	log_warn("cannot record the progress reported to the other managers: %s", err_text(&e));
-	o->told_count = ret->told_count;
-	o->told_chance = ret->told_chance;
+	o->sent_count = ret->sent_count;
+	o->sent_nonce = ret->sent_nonce;
 	return false;
 }
 
 /* Returns whether the sender has forgotten a mark that we received from it. */
 static bool has_forgotten(const struct other *known, const struct rollback_mark *now)
 {
-	return known->count > now->told_count ||
-	       (known->count == now->told_count && known->chance != now->told_chance);
+	return known->count > now->sent_count ||
+	       (known->count == now->sent_count && known->nonce != now->sent_nonce);
 }
 
 int rollback_marks_check(struct rollback_marks *s, const char *node,
@@ -336,24 +336,24 @@ int rollback_marks_check(struct rollback_marks *s, const char *node,
 	struct other *known = other_get(s, node);
 	bool same = known->raft_id == other->raft_id;
 
-	if (same && known->count == other->count && known->chance == other->chance) {
-		known->speaks = true;
+	if (same && known->count == other->count && known->nonce == other->nonce) {
+		known->in_contact = true;
 		return 0;
 	}
-	if (same && known->before_count == other->count && known->before_chance == other->chance)
+	if (same && known->before_count == other->count && known->before_nonce == other->nonce)
 		return 0; /* an earlier mark, overtaken by a later one on another stream */
 	if (same && has_forgotten(known, other))
 		return err_set(e, -ESTALE,
 			       "the state of manager %s is an old copy: it was restored and lacks "
 			       "changes that it had acknowledged (its counter went back to %" PRIu64
 			       " from %" PRIu64 ")",
-			       node, other->told_count, known->count);
+			       node, other->sent_count, known->count);
 	known->before_count = known->count;
-	known->before_chance = known->chance;
+	known->before_nonce = known->nonce;
 	known->raft_id = other->raft_id;
 	known->count = other->count;
-	known->chance = other->chance;
-	known->speaks = true;
+	known->nonce = other->nonce;
+	known->in_contact = true;
 	s->unsaved = true; /* stored with the next increment */
 	return 0;
 }

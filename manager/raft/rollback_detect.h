@@ -5,7 +5,7 @@
  * entries that it had acknowledged. It must not vote, but Raft cannot detect this.
  *
  * Each manager therefore keeps a counter on disk, which it increments at every start and once a
- * minute, and pairs each value with a random nonce (`chance`). This is its rollback mark. At the
+ * minute, and pairs each value with a random nonce (`nonce`). This is its rollback mark. At the
  * start of each stream (manager/raft/raft_link.h) it sends its current mark and the previous one
  * that it sent to that peer. Both sides store the marks, so a manager that has forgotten a mark
  * that its peer has received is an old copy.
@@ -28,11 +28,11 @@ struct world;
 struct rollback_mark {
 	uint64_t raft_id;
 	uint64_t count;
-	uint64_t chance;
+	uint64_t nonce;
 	uint64_t last_index; /* the sender's last log index in `term` */
 	int64_t wall_ns;     /* the sender's wall clock */
-	uint64_t told_count; /* the mark previously sent to this receiver */
-	uint64_t told_chance;
+	uint64_t sent_count; /* the mark previously sent to this receiver */
+	uint64_t sent_nonce;
 	uint64_t term; /* 0 if the log position is omitted */
 	struct table_rest *rest;
 };

@@ -14,18 +14,18 @@
 /* This close to the median, a manager's own clock is more precise than the others' readings. */
 #define CLOCKS_NEAR_NS 1000000000LL
 /* How long a reading stays valid. */
-#define CLOCKS_HEARD_MS (10 * 60 * 1000)
+#define CLOCKS_VALID_MS (10 * 60 * 1000)
 
 struct clocks {
 	struct {
 		uint64_t member; /* Raft ID; 0 if the slot is unused */
 		int64_t wall_ns; /* the member's wall clock */
 		uint64_t at_ms;  /* our monotonic time when it was received */
-	} heard[LIMIT_MANAGERS];
+	} samples[LIMIT_MANAGERS];
 };
 
 /* Records another manager's clock reading, replacing the oldest one if the table is full. */
-void clocks_hear(struct clocks *c, uint64_t member, int64_t wall_ns, uint64_t mono_ms);
+void clocks_record(struct clocks *c, uint64_t member, int64_t wall_ns, uint64_t mono_ms);
 /*
  * Returns `own_ns` if it is within CLOCKS_NEAR_NS of the median clock, and otherwise the median.
  * With an even number of clocks, the current cluster time `swarm_ns` breaks the tie; two managers

@@ -21,17 +21,17 @@
 /* Pending controller steps run before client writes at least once in this many entries. */
 #define STEP_SHARE 2
 #define RETRY_MS 1000
-#define PUT_OFF_MOST 3 /* event-loop iterations for which an entry may be deferred */
+#define DEFERRALS_MAX 3 /* event-loop iterations for which an entry may be deferred */
 
-#define GATHER_MIN 3      /* concurrent writes that make a burst */
-#define GATHER_MAX 32     /* writes that are worth an entry without waiting for more */
-#define GATHER_MS 2       /* the wait for answered clients, without the time to answer them */
-#define GATHER_MAX_MS 6   /* the longest wait, with that time */
-#define ANSWERS_PER_MS 16 /* a low estimate */
+#define GATHER_MIN 3        /* concurrent writes that make a burst */
+#define GATHER_MAX 32       /* writes that are worth an entry without waiting for more */
+#define GATHER_MS 2         /* the wait for answered clients, without the time to answer them */
+#define GATHER_MAX_MS 6     /* the longest wait, with that time */
+#define RESPONSES_PER_MS 16 /* a low estimate */
 
-enum place { PLACE_NONE, PLACE_WAITING, PLACE_FLYING };
+enum place { PLACE_NONE, PLACE_WAITING, PLACE_IN_FLIGHT };
 
-enum flying { FLY_NOTHING, FLY_BARRIER, FLY_BATCH };
+enum entry_kind { ENTRY_NONE, ENTRY_BARRIER, ENTRY_BATCH };
 
 /* When to build the next entry. After a long event-loop iteration it gets one of its own. */
 enum turn { TURN_ANY, TURN_NEXT, TURN_OWN };
@@ -43,8 +43,8 @@ struct proposer {
 	bool leader;
 	bool ready; /* this term's barrier has been applied */
 	bool prepared;
-	bool prepare_due;  /* the next call to `prepare` is due */
-	bool prepare_anew; /* prepare again once nothing is in flight */
+	bool prepare_due;   /* the next call to `prepare` is due */
+	bool prepare_again; /* prepare again once nothing is in flight */
 	bool closing;
 	bool running; /* proposer_run() or on_proposed() is on the stack */
 	bool again;   /* proposer_run() was called while it was running */
@@ -53,8 +53,8 @@ struct proposer {
 	uint64_t term;
 	uint64_t last_version;
 
-	enum flying flying;
-	bool flying_steps; /* the entry in flight contains controller changes */
+	enum entry_kind in_flight;
+	bool steps_in_flight; /* the entry in flight contains controller changes */
 	struct proposal proposal;
 	struct proposer_write waiting, sent; /* heads of circular lists */
 	struct proposer_read readers, served;
@@ -63,7 +63,7 @@ struct proposer {
 	struct world_timer retry_timer;
 	struct world_timer turn_timer;
 	enum turn turn;
-	unsigned put_off; /* how many times the next entry has been deferred */
+	unsigned deferrals; /* how many times the next entry has been deferred */
 	struct world_timer gather_timer;
 	size_t gather; /* the number of waiting writes that ends the gathering, or 0 */
 	struct histogram write_latency;
@@ -103,8 +103,8 @@ static void read_pull(struct proposer_read *r)
 	r->prev = r->next = NULL;
 }
 
-static void answer_write(struct proposer *p, struct proposer_write *w, int status, uint64_t version,
-			 const struct err *e)
+static void write_complete(struct proposer *p, struct proposer_write *w, int status,
+			   uint64_t version, const struct err *e)
 {
 	if (w->place == PLACE_WAITING)
 		p->waits--;
@@ -116,8 +116,8 @@ static void answer_write(struct proposer *p, struct proposer_write *w, int statu
 	w->done(w, status, version, e);
 }
 
-static void proposer_answer_read(struct proposer *p, struct proposer_read *r, int status,
-				 const struct err *e)
+static void reader_complete(struct proposer *p, struct proposer_read *r, int status,
+			    const struct err *e)
 {
 	if (r->place == PLACE_WAITING)
 		p->waits--;
@@ -126,18 +126,18 @@ static void proposer_answer_read(struct proposer *p, struct proposer_read *r, in
 	r->done(r, status, e);
 }
 
-static void answer_writes(struct proposer *p, struct proposer_write *head, int status,
-			  uint64_t version, const struct err *e)
+static void writes_complete(struct proposer *p, struct proposer_write *head, int status,
+			    uint64_t version, const struct err *e)
 {
 	while (head->next != head)
-		answer_write(p, head->next, status, version, e);
+		write_complete(p, head->next, status, version, e);
 }
 
-static void answer_readers(struct proposer *p, struct proposer_read *head, int status,
-			   const struct err *e)
+static void readers_complete(struct proposer *p, struct proposer_read *head, int status,
+			     const struct err *e)
 {
 	while (head->next != head)
-		proposer_answer_read(p, head->next, status, e);
+		reader_complete(p, head->next, status, e);
 }
 
 static void proposer_run(struct proposer *p);
@@ -163,7 +163,7 @@ static void on_turn_timer(struct world_timer *t)
 	struct proposer *p = container_of(t, struct proposer, turn_timer);
 
 	/* If the loop is still busy, it may not have polled its sockets. Defer, but not forever. */
-	if (++p->put_off < PUT_OFF_MOST && world_is_busy(p->world)) {
+	if (++p->deferrals < DEFERRALS_MAX && world_is_busy(p->world)) {
 		world_timer_start(p->world, t, 0);
 		return;
 	}
@@ -200,7 +200,7 @@ static void gather_begin(struct proposer *p)
 	p->gather = expected;
 	/* A wait that ends before the answers are out yields one tiny entry and one huge one. */
 	world_timer_start(p->world, &p->gather_timer,
-			  MIN_OF(GATHER_MS + clients / ANSWERS_PER_MS, (size_t)GATHER_MAX_MS));
+			  MIN_OF(GATHER_MS + clients / RESPONSES_PER_MS, (size_t)GATHER_MAX_MS));
 }
 
 int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops)
@@ -232,8 +232,8 @@ static void refuse_waiting(struct proposer *p, int code, const char *why)
 	struct err e = ERR_INIT;
 
 	(void)err_set(&e, code, "%s", why);
-	answer_writes(p, &p->waiting, code, 0, &e);
-	answer_readers(p, &p->readers, code, &e);
+	writes_complete(p, &p->waiting, code, 0, &e);
+	readers_complete(p, &p->readers, code, &e);
 }
 
 void proposer_free(struct proposer *p)
@@ -250,8 +250,8 @@ void proposer_free(struct proposer *p)
 	(void)err_set(&e, -EINPROGRESS,
 		      "the manager shut down before the write was confirmed: its outcome is "
 		      "unknown; check whether it took effect before trying again");
-	answer_writes(p, &p->sent, -EINPROGRESS, 0, &e);
-	answer_readers(p, &p->served, -EINPROGRESS, &e);
+	writes_complete(p, &p->sent, -EINPROGRESS, 0, &e);
+	readers_complete(p, &p->served, -EINPROGRESS, &e);
 	refuse_waiting(p, -EHOSTUNREACH, "the manager is shutting down: nothing was written");
 	buf_done(&p->proposal.bytes);
 	free(p);
@@ -300,22 +300,22 @@ static bool build_write(struct proposer *p, struct proposer_write *w)
 	 * are any.
 	 */
 	if (rc < 0 || prop->changes == 0) {
-		answer_write(p, w, rc < 0 ? rc : 0, rc < 0 ? 0 : p->last_version, &e);
+		write_complete(p, w, rc < 0 ? rc : 0, rc < 0 ? 0 : p->last_version, &e);
 		return true;
 	}
 	w->changes = prop->changes - changes;
 	write_pull(w);
 	p->waits--;
-	w->place = PLACE_FLYING;
+	w->place = PLACE_IN_FLIGHT;
 	write_push(&p->sent, w, false);
 	return true;
 }
 
 /* Lets the event loop poll its sockets before the next entry is built. */
-static void build_put_off(struct proposer *p)
+static void build_defer(struct proposer *p)
 {
 	p->turn = TURN_NEXT;
-	p->put_off = 0;
+	p->deferrals = 0;
 	world_timer_start(p->world, &p->turn_timer, 0);
 }
 
@@ -329,7 +329,7 @@ static void build_writes(struct proposer *p)
 
 		if (work >= LIMIT_ENTRY_WRITES) {
 			if (before == 0) /* no entry's result will restart the proposer */
-				build_put_off(p);
+				build_defer(p);
 			return;
 		}
 		if (w->alone && before > 0)
@@ -362,7 +362,7 @@ static void build_steps(struct proposer *p)
 		proposal_rewind(p, len, changes);
 		p->step_due = changes > 0;
 	}
-	p->flying_steps = prop->changes > changes;
+	p->steps_in_flight = prop->changes > changes;
 	world_timer_stop(p->world, &p->step_timer);
 	if (delay_ms > 0)
 		world_timer_start(p->world, &p->step_timer, delay_ms);
@@ -387,7 +387,7 @@ static void proposer_unsend(struct proposer *p)
 		p->waits++;
 		read_push(&p->readers, r);
 	}
-	p->step_due = p->step_due || p->flying_steps;
+	p->step_due = p->step_due || p->steps_in_flight;
 }
 
 /* If an entry with several writers was rejected, retries each write in an entry of its own. */
@@ -395,7 +395,7 @@ static bool retry_alone(struct proposer *p, int status)
 {
 	struct proposer_write *w = p->sent.next;
 
-	if (status >= 0 || w == &p->sent || (w->next == &p->sent && !p->flying_steps))
+	if (status >= 0 || w == &p->sent || (w->next == &p->sent && !p->steps_in_flight))
 		return false;
 	for (; w != &p->sent; w = w->next)
 		w->alone = true;
@@ -403,18 +403,18 @@ static bool retry_alone(struct proposer *p, int status)
 	return true;
 }
 
-static void entry_ended(struct proposer *p, enum flying flying, int status, uint64_t version,
+static void entry_ended(struct proposer *p, enum entry_kind in_flight, int status, uint64_t version,
 			const struct err *e)
 {
 	struct err rejected = ERR_INIT;
 
-	if (status == 0 && flying == FLY_BARRIER)
+	if (status == 0 && in_flight == ENTRY_BARRIER)
 		p->ready = p->ready || p->leader;
 	if (status == 0 && version > p->last_version)
 		p->last_version = version;
 	if (status != -EINPROGRESS) {
 		p->step_due = true;
-		answer_readers(p, &p->served, 0, NULL);
+		readers_complete(p, &p->served, 0, NULL);
 		if (retry_alone(p, status))
 			return;
 	}
@@ -423,7 +423,7 @@ static void entry_ended(struct proposer *p, enum flying flying, int status, uint
 			      "the change was rejected: the object has changed in the meantime");
 		e = &rejected;
 	}
-	if (p->flying_steps && status < 0 && p->sent.next == &p->sent) {
+	if (p->steps_in_flight && status < 0 && p->sent.next == &p->sent) {
 		/*
 		 * The steps were built from the state that rejected them, so an immediate retry
 		 * would fail too.
@@ -431,86 +431,86 @@ static void entry_ended(struct proposer *p, enum flying flying, int status, uint
 		p->step_due = false;
 		world_timer_start(p->world, &p->step_timer, RETRY_MS);
 	}
-	p->flying_steps = false;
-	answer_writes(p, &p->sent, status, version, e);
-	answer_readers(p, &p->served, status, e);
+	p->steps_in_flight = false;
+	writes_complete(p, &p->sent, status, version, e);
+	readers_complete(p, &p->served, status, e);
 }
 
 static void on_proposed(void *arg, int status, uint64_t version, const struct err *e)
 {
 	struct proposer *p = arg;
-	enum flying flying = p->flying;
+	enum entry_kind in_flight = p->in_flight;
 	bool running = p->running;
 
-	p->flying = FLY_NOTHING;
+	p->in_flight = ENTRY_NONE;
 	if (p->closing)
 		return;
 	/* Hold back what the callbacks submit. It would otherwise get this entry's result. */
 	p->running = true;
 	if (status == 0)
 		gather_begin(p);
-	entry_ended(p, flying, status, version, e);
+	entry_ended(p, in_flight, status, version, e);
 	p->running = running;
 	proposer_run(p);
 }
 
 /* Attaches all waiting readers to the entry that is about to be proposed. */
-static void board_readers(struct proposer *p)
+static void readers_attach(struct proposer *p)
 {
 	while (p->readers.next != &p->readers) {
 		struct proposer_read *r = p->readers.next;
 
 		read_pull(r);
 		p->waits--;
-		r->place = PLACE_FLYING;
+		r->place = PLACE_IN_FLIGHT;
 		read_push(&p->served, r);
 	}
 }
 
-static void fly(struct proposer *p, enum flying what);
+static void entry_propose(struct proposer *p, enum entry_kind what);
 
 /*
  * Handles full disks: fails the writes and retries later. Readers try a barrier, which is smaller.
  */
-static void no_room(struct proposer *p, enum flying what, const struct err *e)
+static void disks_full(struct proposer *p, enum entry_kind what, const struct err *e)
 {
 	world_timer_start(p->world, &p->retry_timer, RETRY_MS);
-	if (what == FLY_BARRIER) {
+	if (what == ENTRY_BARRIER) {
 		refuse_waiting(p, e->code, e->msg);
 		return;
 	}
-	answer_writes(p, &p->waiting, e->code, 0, e);
+	writes_complete(p, &p->waiting, e->code, 0, e);
 	if (p->readers.next != &p->readers)
-		fly(p, FLY_BARRIER);
+		entry_propose(p, ENTRY_BARRIER);
 }
 
-static void proposer_refused(struct proposer *p, enum flying what, const struct err *e)
+static void proposer_refused(struct proposer *p, enum entry_kind what, const struct err *e)
 {
 	proposer_unsend(p);
-	p->flying_steps = false;
+	p->steps_in_flight = false;
 	if (e->code == -ENOSPC) {
-		no_room(p, what, e);
+		disks_full(p, what, e);
 	} else if (e->code == -EBUSY || raft_node_is_leader(p->node)) {
 		/* A leadership transfer is in progress. It ends within an election timeout. */
 		world_timer_start(p->world, &p->retry_timer, 20);
 	}
 }
 
-static void fly(struct proposer *p, enum flying what)
+static void entry_propose(struct proposer *p, enum entry_kind what)
 {
 	struct err e = ERR_INIT;
-	size_t len = what == FLY_BATCH ? p->proposal.bytes.len : 0;
+	size_t len = what == ENTRY_BATCH ? p->proposal.bytes.len : 0;
 
-	board_readers(p);
-	p->flying = what;
+	readers_attach(p);
+	p->in_flight = what;
 	if (raft_node_propose(p->node, p->proposal.bytes.p, len, on_proposed, p, &e) < 0) {
-		p->flying = FLY_NOTHING;
+		p->in_flight = ENTRY_NONE;
 		proposer_refused(p, what, &e);
 	}
 	buf_reset(&p->proposal.bytes); /* the Raft node has made a copy */
 }
 
-static void build_and_fly(struct proposer *p)
+static void entry_build_and_propose(struct proposer *p)
 {
 	struct proposal *prop = &p->proposal;
 	bool steps_first;
@@ -519,7 +519,7 @@ static void build_and_fly(struct proposer *p)
 	prop->changes = 0;
 	prop->last = false;
 	prop->view = p->ops.open ? p->ops.open(p->ops.arg, prop) : NULL;
-	p->flying_steps = false;
+	p->steps_in_flight = false;
 	/* Client writes go first, but must not starve the controllers. */
 	steps_first = p->step_due && ++p->since_step >= STEP_SHARE;
 	if (steps_first)
@@ -533,9 +533,9 @@ static void build_and_fly(struct proposer *p)
 		p->ops.close(p->ops.arg, prop);
 	prop->view = NULL;
 	if (prop->changes > 0)
-		fly(p, FLY_BATCH);
+		entry_propose(p, ENTRY_BATCH);
 	else if (p->readers.next != &p->readers)
-		fly(p, FLY_BARRIER);
+		entry_propose(p, ENTRY_BARRIER);
 }
 
 static bool has_work(const struct proposer *p)
@@ -544,7 +544,7 @@ static bool has_work(const struct proposer *p)
 }
 
 /* Calls `prepare` at most once per event-loop iteration. Returns whether it has finished. */
-static bool proposer_piece(struct proposer *p)
+static bool prepare_step(struct proposer *p)
 {
 	if (p->prepared || !p->prepare_due)
 		return p->prepared;
@@ -565,7 +565,7 @@ static bool may_build(struct proposer *p)
 		return false;
 	gather_end(p);
 	if (p->turn == TURN_ANY && world_is_busy(p->world))
-		build_put_off(p);
+		build_defer(p);
 	if (p->turn == TURN_NEXT)
 		return false;
 	p->turn = TURN_ANY;
@@ -574,21 +574,21 @@ static bool may_build(struct proposer *p)
 
 static void run_once(struct proposer *p)
 {
-	bool prepared, flies = p->flying != FLY_NOTHING;
+	bool prepared, busy = p->in_flight != ENTRY_NONE;
 
 	if (p->closing || !p->node || !p->leader)
 		return;
-	if (p->prepare_anew && !flies) {
-		p->prepare_anew = p->prepared = false;
+	if (p->prepare_again && !busy) {
+		p->prepare_again = p->prepared = false;
 		p->prepare_due = p->step_due = true;
 	}
-	prepared = p->ready && proposer_piece(p);
-	if (flies)
+	prepared = p->ready && prepare_step(p);
+	if (busy)
 		return;
 	if (!p->ready || (!prepared && p->readers.next != &p->readers))
-		fly(p, FLY_BARRIER);
+		entry_propose(p, ENTRY_BARRIER);
 	else if (prepared && has_work(p) && may_build(p))
-		build_and_fly(p);
+		entry_build_and_propose(p);
 }
 
 static void proposer_run(struct proposer *p)
@@ -601,7 +601,7 @@ static void proposer_run(struct proposer *p)
 	do {
 		p->again = false;
 		run_once(p);
-	} while (p->again && p->flying == FLY_NOTHING);
+	} while (p->again && p->in_flight == ENTRY_NONE);
 	p->running = false;
 	if (p->node && !p->closing)
 		raft_node_expect_entry(p->node, p->gather || (p->turn == TURN_NEXT && p->waits));
@@ -610,7 +610,7 @@ static void proposer_run(struct proposer *p)
 void proposer_leadership(struct proposer *p, bool leader, uint64_t term)
 {
 	p->leader = leader;
-	p->ready = p->prepared = p->prepare_anew = false;
+	p->ready = p->prepared = p->prepare_again = false;
 	p->prepare_due = true;
 	p->term = term;
 	p->step_due = leader;
@@ -693,7 +693,7 @@ bool proposer_cancel_read(struct proposer *p, struct proposer_read *r)
 
 void proposer_prepare(struct proposer *p)
 {
-	p->prepare_anew = true;
+	p->prepare_again = true;
 	proposer_run(p);
 }
 

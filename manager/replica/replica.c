@@ -274,9 +274,9 @@ static void clock_fire(struct world_timer *t)
 /* Returns false while the cluster time is being corrected. No controller may run until then. */
 static bool time_is_right(struct replica *r, struct controller_step *step)
 {
-	enum timekeeper_verdict verdict = timekeeper_look(&r->time, step);
+	enum timekeeper_verdict verdict = timekeeper_check(&r->time, step);
 
-	if (verdict == TIMEKEEPER_MENDED) {
+	if (verdict == TIMEKEEPER_CORRECTED) {
 		r->derive = (struct controller_derive){0};
 		proposer_prepare(r->proposer);
 	}
@@ -652,7 +652,7 @@ int64_t replica_now_ns(struct replica *r)
 
 void replica_clock(struct replica *r, uint64_t member, int64_t wall_ns)
 {
-	timekeeper_hear(&r->time, member, wall_ns);
+	timekeeper_record_clock(&r->time, member, wall_ns);
 }
 
 struct raft_node *replica_raft(struct replica *r)

@@ -12,11 +12,11 @@
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 
-#define LOOKS 2000 /* objects examined per step */
+#define OBJECTS_PER_STEP 2000 /* objects examined per step */
 
-void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns)
+void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall_ns)
 {
-	clocks_hear(&t->clocks, member, wall_ns, world_mono_ms(t->world));
+	clocks_record(&t->clocks, member, wall_ns, world_mono_ms(t->world));
 }
 
 void timekeeper_reset(struct timekeeper *t)
@@ -36,7 +36,7 @@ bool timekeeper_read(struct timekeeper *t, const struct store *s)
 	char after[sizeof t->read_after];
 	const struct object *o;
 	struct store_walk w;
-	unsigned looks = 0;
+	unsigned examined = 0;
 
 	if (t->timed)
 		return false;
@@ -45,7 +45,7 @@ bool timekeeper_read(struct timekeeper *t, const struct store *s)
 		store_walk_kind_after(&w, s, kinds[t->read_kinds], after);
 		while ((o = store_walk_next(&w))) {
 			t->now_ns = MAX_OF(t->now_ns, o->updated);
-			if (++looks < LOOKS)
+			if (++examined < OBJECTS_PER_STEP)
 				continue;
 			(void)snprintf(t->read_after, sizeof t->read_after, "%s", o->id);
 			return true;
@@ -57,7 +57,7 @@ bool timekeeper_read(struct timekeeper *t, const struct store *s)
 static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
 {
 	t->ahead_ns = t->now_ns - clocks_ns;
-	if (t->ahead_ns < TIMEKEEPER_AHEAD_NS || clocks_ns < TIMEKEEPER_FLOOR_NS)
+	if (t->ahead_ns < TIMEKEEPER_AHEAD_NS || clocks_ns < TIMEKEEPER_EARLIEST_NS)
 		t->ahead_ms = 0;
 	else if (!t->ahead_ms)
 		t->ahead_ms = MAX_OF(t->mono_ms, 1ull);
@@ -82,7 +82,7 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 	t->now_ns += elapsed_ns;
 	t->mono_ms = mono_ms;
 	clocks_ns = clocks_time(&t->clocks, world_wall_ns(t->world), t->now_ns, mono_ms);
-	if (clocks_ns >= TIMEKEEPER_FLOOR_NS && t->now_ns - clocks_ns < TIMEKEEPER_AHEAD_NS)
+	if (clocks_ns >= TIMEKEEPER_EARLIEST_NS && t->now_ns - clocks_ns < TIMEKEEPER_AHEAD_NS)
 		t->now_ns -= elapsed_ns / TIMEKEEPER_SLEW;
 	t->now_ns = MAX_OF(t->now_ns, clocks_ns);
 	ahead_note(t, clocks_ns);
@@ -144,7 +144,7 @@ static bool back_step(struct timekeeper *t, struct controller_step *step)
 	const struct object *o;
 	struct store_walk w;
 	size_t start = step->out->n;
-	unsigned looks = 0;
+	unsigned examined = 0;
 
 	for (; t->back_kind < KIND_MAX; t->back_kind++, t->back_after[0] = '\0') {
 		if (kind_stays(t->back_kind))
@@ -152,7 +152,7 @@ static bool back_step(struct timekeeper *t, struct controller_step *step)
 		memcpy(after, t->back_after, sizeof after);
 		store_walk_kind_after(&w, step->store, (enum object_kind)t->back_kind, after);
 		while ((o = store_walk_next(&w))) {
-			if (looks++ == LOOKS || !controller_fits(step, start) ||
+			if (examined++ == OBJECTS_PER_STEP || !controller_fits(step, start) ||
 			    !object_back(t, step, o))
 				return false;
 			(void)snprintf(t->back_after, sizeof t->back_after, "%s", o->id);
@@ -161,12 +161,12 @@ static bool back_step(struct timekeeper *t, struct controller_step *step)
 	return true;
 }
 
-enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_step *step)
+enum timekeeper_verdict timekeeper_check(struct timekeeper *t, struct controller_step *step)
 {
 	if (!t->back_ns) {
 		if (!t->ahead_ms ||
 		    t->mono_ms - t->ahead_ms <
-			    (uint64_t)timer_ms(TIMER_CLOCK_CONFIRM, TIMEKEEPER_SURE_MS))
+			    (uint64_t)timer_ms(TIMER_CLOCK_CONFIRM, TIMEKEEPER_CONFIRM_MS))
 			return TIMEKEEPER_RIGHT;
 		back_begin(t);
 		step->now_ns = t->now_ns;
@@ -174,5 +174,5 @@ enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_
 	if (!back_step(t, step))
 		return TIMEKEEPER_WRONG;
 	t->back_ns = 0;
-	return TIMEKEEPER_MENDED;
+	return TIMEKEEPER_CORRECTED;
 }

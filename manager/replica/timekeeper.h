@@ -18,9 +18,9 @@
 #define TIMEKEEPER_SLEW 10
 /* The cluster time is set back once it has been this far ahead for this long. */
 #define TIMEKEEPER_AHEAD_NS (60 * 1000000000LL)
-#define TIMEKEEPER_SURE_MS 10000
+#define TIMEKEEPER_CONFIRM_MS 10000
 /* 1 January 2026. A clock that shows an earlier time has never been set. */
-#define TIMEKEEPER_FLOOR_NS (1767225600 * 1000000000LL)
+#define TIMEKEEPER_EARLIEST_NS (1767225600 * 1000000000LL)
 
 /* Initialise by zeroing it and setting `world`. */
 struct timekeeper {
@@ -39,7 +39,7 @@ struct timekeeper {
 };
 
 /* Records another manager's wall clock. */
-void timekeeper_hear(struct timekeeper *t, uint64_t member, int64_t wall_ns);
+void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall_ns);
 /* Call when leadership changes. The next timekeeper_now() starts from the store's timestamps. */
 void timekeeper_reset(struct timekeeper *t);
 /*
@@ -50,11 +50,11 @@ bool timekeeper_read(struct timekeeper *t, const struct store *s);
 /* Returns the cluster time in nanoseconds since the epoch. */
 int64_t timekeeper_now(struct timekeeper *t, const struct store *s);
 
-/* The result of timekeeper_look(). */
+/* The result of timekeeper_check(). */
 enum timekeeper_verdict {
 	TIMEKEEPER_RIGHT,
-	TIMEKEEPER_WRONG, /* a correction is in progress */
-	TIMEKEEPER_MENDED /* it is complete; the controllers must recompute their deadlines */
+	TIMEKEEPER_WRONG,    /* a correction is in progress */
+	TIMEKEEPER_CORRECTED /* it is complete; the controllers must recompute their deadlines */
 };
 /* Checks the time before the controllers run, and adds any corrections to `step`. */
-enum timekeeper_verdict timekeeper_look(struct timekeeper *t, struct controller_step *step);
+enum timekeeper_verdict timekeeper_check(struct timekeeper *t, struct controller_step *step);

@@ -36,7 +36,7 @@ struct data_pending_stream {
 	struct data_broker *broker; /* NULL once detached */
 	struct stream *stream;
 	bool manager;
-	LIST_OF(struct data_request) asks; /* that manager's pending requests */
+	LIST_OF(struct data_request) requests; /* that manager's pending requests */
 	struct data_pending_stream *prev, *next;
 };
 
@@ -44,7 +44,7 @@ struct data_broker {
 	struct manager *manager;
 	struct stream_hub *hub;
 	uint64_t last_id;
-	struct data_open_request *asks;
+	struct data_open_request *requests;
 	struct data_link *links;
 	struct data_pending_stream *pending_streams;
 	bool closing;
@@ -83,7 +83,7 @@ static void link_open(struct stream *s, void *data)
 	struct data_link *l = data;
 
 	l->open = true;
-	for (struct data_open_request *a = l->broker->asks; a; a = a->next)
+	for (struct data_open_request *a = l->broker->requests; a; a = a->next)
 		data_message_send(s, DATA_OPEN_REQUEST, &a->request);
 }
 
@@ -173,7 +173,8 @@ static void links_sync(struct data_broker *b)
 
 /* Our own requests */
 
-static void data_tell(struct data_broker *b, enum data_frame type, const struct data_request *r)
+static void links_broadcast(struct data_broker *b, enum data_frame type,
+			    const struct data_request *r)
 {
 	for (struct data_link *l = b->links; l; l = l->next)
 		if (l->open && dialer_stream(&l->dialer))
@@ -200,25 +201,25 @@ void data_open_request(struct data_broker *b, struct data_open_request *a)
 	if (!a->open) {
 		a->request.id = ++b->last_id;
 		a->prev = NULL;
-		a->next = b->asks;
+		a->next = b->requests;
 		if (a->next)
 			a->next->prev = a;
-		b->asks = a;
+		b->requests = a;
 		a->open = true;
 	}
 	links_sync(b);
 	dispatcher_data(dispatcher_of(b), a->request.node, &a->request);
-	data_tell(b, DATA_OPEN_REQUEST, &a->request);
+	links_broadcast(b, DATA_OPEN_REQUEST, &a->request);
 }
 
 void data_request_done(struct data_broker *b, struct data_open_request *a)
 {
 	if (a->open) {
-		data_tell(b, DATA_DROP, &a->request);
+		links_broadcast(b, DATA_DROP, &a->request);
 		if (a->prev)
 			a->prev->next = a->next;
 		else
-			b->asks = a->next;
+			b->requests = a->next;
 		if (a->next)
 			a->next->prev = a->prev;
 		a->open = false;
@@ -228,11 +229,11 @@ void data_request_done(struct data_broker *b, struct data_open_request *a)
 
 void data_session_open(struct data_broker *b, const char *node)
 {
-	for (struct data_open_request *a = b->asks; a; a = a->next)
+	for (struct data_open_request *a = b->requests; a; a = a->next)
 		if (*a->request.ticket && strcmp(a->request.node, node) == 0)
 			dispatcher_data(dispatcher_of(b), node, &a->request);
 	for (struct data_pending_stream *g = b->pending_streams; g; g = g->next)
-		LIST_EACH (r, &g->asks)
+		LIST_EACH (r, &g->requests)
 			if (strcmp(r->node, node) == 0)
 				dispatcher_data(dispatcher_of(b), node, r);
 }
@@ -255,19 +256,19 @@ static void pending_stream_unlink(struct data_pending_stream *g)
 static void pending_stream_free(struct data_pending_stream *g)
 {
 	pending_stream_unlink(g);
-	LIST_EACH (r, &g->asks)
+	LIST_EACH (r, &g->requests)
 		table_done(&data_request_table, r);
-	free(g->asks.v);
+	free(g->requests.v);
 	free(g);
 }
 
 static void pending_stream_drop(struct data_pending_stream *g, uint64_t id)
 {
-	for (size_t i = 0; i < g->asks.n; i++) {
-		if (g->asks.v[i].id != id)
+	for (size_t i = 0; i < g->requests.n; i++) {
+		if (g->requests.v[i].id != id)
 			continue;
-		table_done(&data_request_table, &g->asks.v[i]);
-		g->asks.v[i] = g->asks.v[--g->asks.n];
+		table_done(&data_request_table, &g->requests.v[i]);
+		g->requests.v[i] = g->requests.v[--g->requests.n];
 		return;
 	}
 }
@@ -282,12 +283,12 @@ static void pending_stream_requests(struct data_pending_stream *g, const struct 
 		return;
 	}
 	pending_stream_drop(g, r.id);
-	if (f->type == DATA_DROP || !r.node || g->asks.n >= LIMIT_DATA_REQUESTS) {
+	if (f->type == DATA_DROP || !r.node || g->requests.n >= LIMIT_DATA_REQUESTS) {
 		table_done(&data_request_table, &r);
 		return;
 	}
 	dispatcher_data(dispatcher_of(g->broker), r.node, &r);
-	*(struct data_request *)LIST_ADD(&g->asks) = r;
+	*(struct data_request *)LIST_ADD(&g->requests) = r;
 }
 
 /* Compares tickets in constant time. A spent ticket is empty and never matches. */
@@ -304,7 +305,7 @@ static void pending_stream_ticket(struct data_pending_stream *g, const struct fr
 	struct data_broker *b = g->broker;
 	const char *node = stream_peer(s)->node_id;
 	struct data_ticket t = {0};
-	struct data_open_request *a = b->asks;
+	struct data_open_request *a = b->requests;
 
 	if (tlv_read(&data_ticket_table, f->payload, f->len, &t, NULL) < 0)
 		t = (struct data_ticket){0};

@@ -27,7 +27,7 @@
 #define CHECK_MS 250
 #define DIGEST_MS 60000
 #define BEATS_LOST 3
-#define OUT_OF_TOUCH_MS 3000 /* close all sessions after this long without a leader */
+#define LEADERLESS_MS 3000 /* close all sessions after this long without a leader */
 
 static uint64_t dispatcher_now_ms(struct dispatcher *d)
 {
@@ -227,7 +227,7 @@ static void session_detach(struct session *s)
 
 /* Messages from agents */
 
-static void session_heard(struct session *s)
+static void session_touch(struct session *s)
 {
 	s->last_beat_ms = dispatcher_now_ms(s->dispatcher);
 	liveness_beat(s->dispatcher->liveness, s->node);
@@ -305,7 +305,7 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 		return;
 	}
 	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version)) {
-		session_heard(s);
+		session_touch(s);
 		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))
 			session_described(s, &open);
 	}
@@ -349,7 +349,7 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 	if (s->left)
 		return;
 	if (f->type != SESSION_OPEN)
-		session_heard(s);
+		session_touch(s);
 	switch (f->type) {
 	case SESSION_OPEN:
 	case SESSION_DESCRIBE:
@@ -405,7 +405,7 @@ static void session_closed(struct stream *stream, const struct err *why, void *d
 	(void)stream;
 	if (s->dispatcher) {
 		log_debug("the session of node %s ended: %s", s->node, err_text(why));
-		session_host_request(s);
+		session_host_watch(s);
 		session_detach(s);
 	}
 	free(s);
@@ -417,15 +417,15 @@ static const struct stream_ops session_ops = {
 	.closed = session_closed,
 };
 
-static void gone_recv(struct stream *stream, const struct frame_view *f, void *data)
+static void detached_recv(struct stream *stream, const struct frame_view *f, void *data)
 {
 	(void)stream;
 	(void)f;
 	(void)data;
 }
 
-static const struct stream_ops gone_ops = {
-	.recv = gone_recv,
+static const struct stream_ops detached_ops = {
+	.recv = detached_recv,
 	.closed = session_closed,
 };
 
@@ -435,7 +435,7 @@ static void session_replace(struct session *s, int code, const char *reason)
 
 	log_debug("closing the session of node %s: %s", s->node, reason);
 	session_detach(s);
-	stream_start(stream, &gone_ops, s);
+	stream_start(stream, &detached_ops, s);
 	stream_close(stream, code, reason);
 }
 
@@ -627,23 +627,23 @@ static void dispatcher_check_fire(struct world_timer *t)
 
 	stall_expect(&d->stall, now, CHECK_MS);
 	if (rc == 0)
-		d->untouched_from_ms = 0;
-	else if (!d->untouched_from_ms)
-		d->untouched_from_ms = now;
+		d->leaderless_from_ms = 0;
+	else if (!d->leaderless_from_ms)
+		d->leaderless_from_ms = now;
 	d->alert = false;
-	d->looks++;
+	d->host_polls++;
 	HASH_ITER (hh, d->sessions, s, next) {
 		session_confirm_check(s, now);
 		session_seen_send(s);
 		if (stalled) /* The agent's heartbeats may be waiting in the socket. */
 			s->last_beat_ms = now;
-		if (d->untouched_from_ms && now - d->untouched_from_ms >= OUT_OF_TOUCH_MS)
+		if (d->leaderless_from_ms && now - d->leaderless_from_ms >= LEADERLESS_MS)
 			stream_close(s->stream, rc, e.msg);
 		else if (now - s->last_beat_ms > silence)
 			stream_close(s->stream, -ETIMEDOUT, "no heartbeat");
 		else if (digest && s->opened)
 			digests_soon(s);
-		session_host_look(s, now, alert);
+		session_host_poll(s, now, alert);
 		session_usage_check(s, now, usage_ms);
 	}
 	if (digest) {
@@ -652,7 +652,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 	}
 	if (rc == 0)
 		dispatcher_trust_check(d, now);
-	dispatcher_hosts_look(d);
+	dispatcher_hosts_poll(d);
 	loads_send(d);
 	usage_expire(manager_services(d->manager)->usage, world_wall_ns(manager_world(d->manager)));
 	world_timer_start(manager_world(d->manager), t, CHECK_MS);
@@ -676,7 +676,7 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 	sessions_number(d);
 	HASH_ITER (hh, d->sessions, s, next)
 		if (other && s->opened)
-			liveness_again(d->liveness, s->node);
+			liveness_report_again(d->liveness, s->node);
 }
 
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r)

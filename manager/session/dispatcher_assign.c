@@ -217,15 +217,15 @@ static void secrets_send(struct session *s)
 }
 
 /* Returns a shallow copy of the task. While it is draining, the copy says that it should run. */
-static struct task task_as_told(struct session *s, const struct task *t)
+static struct task task_for_agent(struct session *s, const struct task *t)
 {
-	struct task told = *t;
+	struct task copy = *t;
 
 	if (draining_holds(s->dispatcher->draining, t)) {
-		told.desired = told.status.state = TASK_RUNNING;
-		told.evicted = false;
+		copy.desired = copy.status.state = TASK_RUNNING;
+		copy.evicted = false;
 	}
-	return told;
+	return copy;
 }
 
 /*
@@ -235,7 +235,7 @@ static struct task task_as_told(struct session *s, const struct task *t)
  */
 static void assign_task(struct assign *a, const struct task *t)
 {
-	struct task told = task_as_told(a->session, t);
+	struct task copy = task_for_agent(a->session, t);
 
 	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
@@ -248,7 +248,7 @@ static void assign_task(struct assign *a, const struct task *t)
 	if (!task_is_over(t))
 		LIST_EACH (at, &t->networks)
 			assign_network(a, at->network);
-	assign_add(a, &(struct session_assign){.tasks = {&told, 1}});
+	assign_add(a, &(struct session_assign){.tasks = {&copy, 1}});
 }
 
 /* Adds the networks of the node's leases to the message if the leases are due. */
@@ -260,7 +260,7 @@ static void assign_leases(struct assign *a)
 
 	if (!a->message.complete && !s->leases.due)
 		return;
-	s->leases.due |= s->leases.asked != 0;
+	s->leases.due |= s->leases.requested != 0;
 	for (store_walk_node_leases(&w, a->store, s->node); (l = store_walk_next(&w));) {
 		s->leases.due = true;
 		if (l->addresses.n)

@@ -11,10 +11,10 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 
-#define LOOKS_A_ROUND 4 /* each session's host is checked once in this many checks */
-#define CLOSELY_MS 1000 /* how long a silent host is retried before its silence counts */
+#define POLLS_PER_ROUND 4  /* each session's host is checked once in this many checks */
+#define RETRANSMIT_MS 1000 /* how long a silent host is retried before its silence counts */
 #define REQUEST_TIMEOUT_MS 900
-#define GONE_BEATS 4 /* heartbeat periods to probe for; heartbeats have decided by then */
+#define PROBE_BEATS 4 /* heartbeat periods to probe for; heartbeats have decided by then */
 #define MANAGER_WATCH_MS 5000
 #define ANY_PORT 2377 /* a refused connection also proves that the host is up */
 
@@ -25,13 +25,13 @@
  * lost packets do not count as silence. Only agents that would have failed over to another manager
  * by now (`seeks`) are checked.
  */
-void session_host_look(struct session *s, uint64_t now, bool alert)
+void session_host_poll(struct session *s, uint64_t now, bool alert)
 {
 	struct dispatcher *d = s->dispatcher;
 	uint64_t ms;
 
 	if (!s->opened || !s->seeks || s->left ||
-	    (!s->silent_from_ms && !alert && (s->serial + d->looks) % LOOKS_A_ROUND != 0))
+	    (!s->silent_from_ms && !alert && (s->serial + d->host_polls) % POLLS_PER_ROUND != 0))
 		return;
 	ms = now - s->last_beat_ms;
 	if (ms >= LIVENESS_SUSPECT_MS) /* otherwise the system call is unnecessary */
@@ -45,12 +45,12 @@ void session_host_look(struct session *s, uint64_t now, bool alert)
 	if (!s->silent_from_ms)
 		return;
 	d->alert = true;
-	if (now - s->silent_from_ms < CLOSELY_MS)
+	if (now - s->silent_from_ms < RETRANSMIT_MS)
 		ms = LIVENESS_SUSPECT_MS;
 	liveness_silent(d->liveness, s->node, ms);
 }
 
-void session_host_request(struct session *s)
+void session_host_watch(struct session *s)
 {
 	const struct cluster *c = store_cluster(manager_store(s->dispatcher->manager));
 	const char *from = stream_peer(s->stream)->address, *port = strrchr(from, ':');
@@ -61,26 +61,26 @@ void session_host_request(struct session *s)
 		return;
 	(void)snprintf(address, sizeof address, "%.*s:%d", (int)(port - from), from, ANY_PORT);
 	hosts_watch(s->dispatcher->hosts, s->node, address,
-		    (uint64_t)(cluster_heartbeat_ns(c) / 1000000) * GONE_BEATS);
+		    (uint64_t)(cluster_heartbeat_ns(c) / 1000000) * PROBE_BEATS);
 }
 
 /* Managers */
 
-static void stream_listen_to(struct stream *s, void *data)
+static void link_record_traffic(struct stream *s, void *data)
 {
 	struct dispatcher *d = data;
 
-	hosts_heard(d->hosts, stream_peer(s)->node_id, stream_silence_ms(s));
+	hosts_record_traffic(d->hosts, stream_peer(s)->node_id, stream_silence_ms(s));
 }
 
 /* Tells the leader which managers' hosts respond to us, in case only the leader has lost one. */
-static void present_tell(struct dispatcher *d, const struct raft_member *v, size_t n)
+static void present_report(struct dispatcher *d, const struct raft_member *v, size_t n)
 {
 	struct control_request r = {.op = CONTROL_NODES_ALIVE,
 				    .id = (char *)(uintptr_t)manager_self(d->manager)};
 
 	for (size_t i = 0; i < n; i++)
-		if (hosts_answers(d->hosts, v[i].node))
+		if (hosts_is_responsive(d->hosts, v[i].node))
 			strs_add(&r.present, v[i].node);
 	if (r.present.n)
 		(void)manager_control(d->manager, &r, NULL, NULL);
@@ -88,7 +88,7 @@ static void present_tell(struct dispatcher *d, const struct raft_member *v, size
 }
 
 /* Every manager monitors the others, so a new leader knows how long the old one has been silent. */
-static void managers_listen(struct dispatcher *d)
+static void managers_poll(struct dispatcher *d)
 {
 	const char *self = manager_self(d->manager);
 	const struct raft_member *v;
@@ -102,46 +102,46 @@ static void managers_listen(struct dispatcher *d)
 		if (node && node->manager && node->manager->addr && strcmp(v[i].node, self) != 0)
 			hosts_watch(d->hosts, v[i].node, node->manager->addr, MANAGER_WATCH_MS);
 	}
-	stream_hub_each_link(manager_hub(d->manager), stream_listen_to, d);
-	if (d->looks % LOOKS_A_ROUND == 0 && !manager_is_leading(d->manager))
-		present_tell(d, v, n);
+	stream_hub_each_link(manager_hub(d->manager), link_record_traffic, d);
+	if (d->host_polls % POLLS_PER_ROUND == 0 && !manager_is_leading(d->manager))
+		present_report(d, v, n);
 }
 
 /* Probes */
 
-struct question {
+struct host_probe {
 	struct dispatcher *dispatcher;
 	struct stream_probe *probe;
 	char node[ID_CLUSTER_LEN + 1];
 };
 
-static void question_answered(enum stream_presence found, void *data)
+static void host_probe_done(enum stream_presence found, void *data)
 {
-	struct question *q = data;
+	struct host_probe *q = data;
 
-	hosts_answered(q->dispatcher->hosts, q->node, found != STREAM_UNASKED,
-		       found == STREAM_PRESENT);
+	hosts_probe_done(q->dispatcher->hosts, q->node, found != STREAM_UNASKED,
+			 found == STREAM_PRESENT);
 	free(q);
 }
 
-static void *question_request(void *arg, const char *node, const char *address)
+static void *host_probe_start(void *arg, const char *node, const char *address)
 {
 	struct dispatcher *d = arg;
-	struct question *q = xcalloc(1, sizeof *q);
+	struct host_probe *q = xcalloc(1, sizeof *q);
 
 	q->dispatcher = d;
 	(void)snprintf(q->node, sizeof q->node, "%s", node);
 	q->probe = stream_probe(manager_hub(d->manager), address, REQUEST_TIMEOUT_MS,
-				question_answered, q);
+				host_probe_done, q);
 	if (q->probe)
 		return q;
 	free(q);
 	return NULL;
 }
 
-static void question_cancel(void *arg, void *asked)
+static void host_probe_cancel(void *arg, void *handle)
 {
-	struct question *q = asked;
+	struct host_probe *q = handle;
 
 	(void)arg;
 	stream_probe_cancel(q->probe);
@@ -153,18 +153,18 @@ static void host_silent(void *arg, const char *node, uint64_t ms)
 	liveness_silent(((struct dispatcher *)arg)->liveness, node, ms);
 }
 
-void dispatcher_hosts_look(struct dispatcher *d)
+void dispatcher_hosts_poll(struct dispatcher *d)
 {
-	managers_listen(d);
-	hosts_look(d->hosts);
+	managers_poll(d);
+	hosts_poll(d->hosts);
 }
 
 void dispatcher_hosts_init(struct dispatcher *d)
 {
 	const struct hosts_config config = {.world = manager_world(d->manager),
 					    .arg = d,
-					    .ask = question_request,
-					    .cancel = question_cancel,
+					    .probe = host_probe_start,
+					    .cancel = host_probe_cancel,
 					    .silent = host_silent};
 
 	d->hosts = hosts_new(&config);

@@ -33,11 +33,11 @@ struct session_net {
 	UT_hash_handle hh;
 };
 
-/* Private to dispatcher_lease.c, except that assignments use `due` and `asked`. */
+/* Private to dispatcher_lease.c, except that assignments use `due` and `requested`. */
 struct session_leases {
 	bool due; /* the agent must be sent its leases */
 	bool too_early;
-	uint64_t asked, answered; /* sequence numbers of its requests */
+	uint64_t requested, completed; /* sequence numbers of its requests */
 	struct manager_call *call;
 };
 
@@ -51,7 +51,7 @@ struct session_traces {
 struct session_trust {
 	bool known;              /* the agent has reported `has` */
 	uint8_t has[SHA256_LEN]; /* its trust digest */
-	uint64_t asked_ms;       /* when it was asked to renew; 0 if it was not */
+	uint64_t requested_ms;   /* when it was asked to renew; 0 if it was not */
 };
 struct dispatcher_trust {
 	uint8_t wanted[SHA256_LEN]; /* the swarm's trust digest at the last check */
@@ -96,7 +96,7 @@ struct assign_pace {
 	struct session *waiting;
 	uint64_t spent; /* what the token bucket lacks */
 	uint64_t refilled_ms;
-	unsigned calm_ticks; /* since a task last changed */
+	unsigned idle_ticks; /* since a task last changed */
 	struct world_timer timer;
 };
 
@@ -165,15 +165,15 @@ struct dispatcher {
 	size_t n_queued;
 	struct assign_pace pace;
 	struct world_timer flush, check;
-	uint64_t flush_at_ms;       /* when `flush` fires; 0 if it is not running */
-	uint64_t untouched_from_ms; /* since when there has been no leader; 0 if there is one */
+	uint64_t flush_at_ms;        /* when `flush` fires; 0 if it is not running */
+	uint64_t leaderless_from_ms; /* since when there has been no leader; 0 if there is one */
 	uint64_t last_digest_ms;
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
 	struct dispatcher_origin origin;
 	uint64_t last_serial;
 	struct hosts *hosts; /* hosts being probed (dispatcher_hosts.c) */
-	unsigned looks;      /* number of host checks so far */
+	unsigned host_polls; /* number of host checks so far */
 	bool alert;          /* a session's host is silent, so check all of them every time */
 	size_t turn_bytes;   /* table bytes queued in this event-loop iteration */
 	struct loads *loads; /* measurements waiting to go to the leader */
@@ -220,15 +220,16 @@ void session_trace_read(struct session *s, const struct frame_view *f);
 void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
 /* Detection of silent hosts, which runs in every periodic check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
-void session_host_look(struct session *s, uint64_t now, bool alert);
-/* Checks the hosts that have no session. Call it after session_host_look() for all sessions. */
-void dispatcher_hosts_look(struct dispatcher *d);
+void session_host_poll(struct session *s, uint64_t now, bool alert);
+/* Checks the hosts that have no session. Call it after session_host_poll() for all sessions. */
+void dispatcher_hosts_poll(struct dispatcher *d);
 /* Starts probing the host of a session that has ended, since the host may be down too. */
-void session_host_request(struct session *s);
+void session_host_watch(struct session *s);
 /* Records that the node is leaving the swarm, then acknowledges it (dispatcher_leave.c). */
 void session_leaves(struct session *s);
 void session_leave_clear(struct session *s);
-/* Start, retry and cancel sending the node's description to the leader (dispatcher_report.c). */
+/* Start, retry and cancel sending the node's description to the leader (dispatcher_description.c).
+ */
 void session_seen(struct session *s, const struct session_open *open);
 void session_seen_send(struct session *s);
 void session_seen_drop(struct session *s);

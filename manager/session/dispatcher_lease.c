@@ -20,7 +20,7 @@ static void requests_stored(void *arg, int status, const struct control_answer *
 	if (status < 0 && status != -ENOSYS)
 		return; /* the agent will retry */
 	s->leases.too_early = status == -ENOSYS;
-	s->leases.answered = s->leases.asked;
+	s->leases.completed = s->leases.requested;
 	s->leases.due = true;
 	session_queue(s);
 }
@@ -38,7 +38,7 @@ void session_leases_read(struct session *s, const struct frame_view *f)
 	    lease_requests_check(&r.requests, NULL) < 0) {
 		stream_close(s->stream, -EPROTO, "malformed message");
 	} else {
-		s->leases.asked = r.requests.sequence;
+		s->leases.requested = r.requests.sequence;
 		s->leases.call = manager_control(s->dispatcher->manager, &r, requests_stored, s);
 	}
 	table_done(&lease_requests_table, &r.requests);
@@ -70,7 +70,8 @@ static bool lease_awaits_table(const struct session *s, const struct lease *l)
 
 void session_leases_send(struct session *s)
 {
-	struct lease_list list = {.sequence = s->leases.answered, .too_early = s->leases.too_early};
+	struct lease_list list = {.sequence = s->leases.completed,
+				  .too_early = s->leases.too_early};
 	const struct lease *l;
 	struct store_walk w;
 

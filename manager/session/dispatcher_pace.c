@@ -11,7 +11,7 @@
 #include "manager/session/dispatcher_impl.h"
 
 #define PACE_TICK_MS 20
-#define PACE_CALM_TICKS 5 /* ticks without a change after which all sessions are released */
+#define PACE_IDLE_TICKS 5 /* ticks without a change after which all sessions are released */
 #define TOKEN 1000        /* so that a rate per second adds a whole number each millisecond */
 
 static void tokens_refill(struct dispatcher *d)
@@ -53,10 +53,10 @@ static void pace_fire(struct world_timer *t)
 {
 	struct dispatcher *d = container_of(t, struct dispatcher, pace.timer);
 	struct assign_pace *p = &d->pace;
-	bool calm = ++p->calm_ticks > PACE_CALM_TICKS;
+	bool idle = ++p->idle_ticks > PACE_IDLE_TICKS;
 
 	tokens_refill(d);
-	while (p->waiting && (calm || token_take(d)))
+	while (p->waiting && (idle || token_take(d)))
 		session_release(p->waiting);
 	if (p->waiting)
 		world_timer_start(manager_world(d->manager), t, PACE_TICK_MS);
@@ -67,7 +67,7 @@ void session_pace(struct session *s)
 	struct dispatcher *d = s->dispatcher;
 	struct assign_pace *p = &d->pace;
 
-	p->calm_ticks = 0;
+	p->idle_ticks = 0;
 	if (s->assign != ASSIGN_NONE)
 		return;
 	if (!p->waiting) {

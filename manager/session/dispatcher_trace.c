@@ -25,7 +25,7 @@ static void trace_note_route(struct dispatcher *d, const char *to, bool from_lea
 }
 
 /* Responses have their own limit, so that a node that gets many queries can still send its own. */
-static bool trace_note_is_in_pace(struct session *s, bool answers)
+static bool trace_note_is_within_rate(struct session *s, bool answers)
 {
 	uint64_t now = world_mono_ms(manager_world(s->dispatcher->manager));
 
@@ -53,7 +53,7 @@ void session_trace_read(struct session *s, const struct frame_view *f)
 		return;
 	str_set(&n.from, s->node);
 	n.from_manager = sender->spec.role == ROLE_MANAGER;
-	if (trace_note_is_in_pace(s, n.answers) && trace_note_is_allowed(s->dispatcher, &n) &&
+	if (trace_note_is_within_rate(s, n.answers) && trace_note_is_allowed(s->dispatcher, &n) &&
 	    tlv_write(&trace_note_table, &n, &bytes) == 0)
 		trace_note_route(s->dispatcher, n.to, false, bytes.p, bytes.len);
 	table_done(&trace_note_table, &n);

@@ -29,7 +29,7 @@ void session_trust_welcome(const struct session *s, const struct cluster *c,
 			   struct session_welcome *ret)
 {
 	ret->external_ca = c->spec.ca.external != NULL;
-	if (!s->trust.asked_ms)
+	if (!s->trust.requested_ms)
 		return;
 	ret->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
 	trust_digest(c, ret->trust.p);
@@ -53,16 +53,16 @@ static void renewals_request(struct dispatcher *d, uint64_t now, bool changed)
 		if (is_outdated(d, s))
 			d->trust.settled = false;
 		if (changed || !is_outdated(d, s))
-			s->trust.asked_ms = 0;
-		running += s->trust.asked_ms && now - s->trust.asked_ms < RENEWAL_MS;
+			s->trust.requested_ms = 0;
+		running += s->trust.requested_ms && now - s->trust.requested_ms < RENEWAL_MS;
 	}
 	for (struct session *s = d->sessions; s; s = s->hh.next) {
-		if (s->trust.asked_ms || !is_outdated(d, s) ||
+		if (s->trust.requested_ms || !is_outdated(d, s) ||
 		    (running >= LIMIT_RENEWALS &&
 		     stream_peer(s->stream)->role != CERT_ROLE_MANAGER))
 			continue;
 		running++;
-		s->trust.asked_ms = MAX_OF(now, (uint64_t)1);
+		s->trust.requested_ms = MAX_OF(now, (uint64_t)1);
 		s->welcome_due = true;
 		session_queue(s);
 	}

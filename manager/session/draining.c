@@ -32,9 +32,9 @@ struct held_task {
 /* The progress of one node, whichever manager has its session. */
 struct node_progress {
 	uint32_t number;
-	uint64_t version; /* the highest version that it has confirmed */
-	uint64_t told;    /* the version that we last announced for it */
-	uint64_t owed;    /* the oldest version that it still has to confirm; 0 if none */
+	uint64_t version;   /* the highest version that it has confirmed */
+	uint64_t announced; /* the version that we last announced for it */
+	uint64_t owed;      /* the oldest version that it still has to confirm; 0 if none */
 	uint64_t owed_ms;
 	bool silent; /* that confirmation is overdue, so the node is not waited for */
 	UT_hash_handle hh;
@@ -43,14 +43,14 @@ struct node_progress {
 struct draining {
 	struct draining_config config;
 	struct held_task *tasks;
-	struct node_progress *nodes; /* at most LIMIT_MESH_NODES */
-	uint64_t wanted;             /* the highest version that any manager has requested */
-	uint64_t needed;             /* the highest version that tasks held here have needed */
-	uint64_t asked, asked_ms;    /* the version that we last requested, and when */
-	uint64_t heard_ms;           /* when confirmations could last have reached us */
-	bool tell_all;               /* announce all nodes, even those announced before */
-	bool behind;                 /* a node with a session here has not confirmed `wanted` */
-	struct drain_note note;      /* the note being built */
+	struct node_progress *nodes;      /* at most LIMIT_MESH_NODES */
+	uint64_t wanted;                  /* the highest version that any manager has requested */
+	uint64_t needed;                  /* the highest version that tasks held here have needed */
+	uint64_t requested, requested_ms; /* the version that we last requested, and when */
+	uint64_t contact_ms;              /* when confirmations could last have reached us */
+	bool announce_all;                /* announce all nodes, even those announced before */
+	bool behind;            /* a node with a session here has not confirmed `wanted` */
+	struct drain_note note; /* the note being built */
 	struct world_timer step;
 	uint64_t step_ms; /* when `step` fires; 0 if it is not running */
 };
@@ -107,9 +107,9 @@ void draining_confirm(struct draining *g, const char *node, uint64_t version)
 		return;
 	p->version = MAX_OF(p->version, version);
 	g->behind |= version < g->wanted;
-	if (!g->tell_all && (version <= p->told || p->told >= g->wanted))
+	if (!g->announce_all && (version <= p->announced || p->announced >= g->wanted))
 		return;
-	p->told = version;
+	p->announced = version;
 	*LIST_ADD(&g->note.nodes) =
 		(struct drain_mark){.node_number = p->number, .version = version};
 }
@@ -128,7 +128,7 @@ static bool node_is_awaited(struct draining *g, const struct node *n, struct nod
 		p->owed = g->wanted;
 		p->owed_ms = draining_now_ms(g);
 	}
-	p->silent = g->heard_ms >= p->owed_ms + LIMIT_CONFIRM_NODE_MS;
+	p->silent = g->contact_ms >= p->owed_ms + LIMIT_CONFIRM_NODE_MS;
 	if (p->silent)
 		log_warn("node %s has not confirmed its network tables for %d ms; until it does, "
 			 "tasks on other nodes will stop without waiting for it, and connections "
@@ -221,7 +221,7 @@ static uint32_t node_drain_ms(const struct store *s, const char *node)
 }
 
 /* Returns true once the node has been notified, or has given up waiting. */
-static bool held_node_look(struct draining *g, const struct held_task *h, uint64_t everywhere)
+static bool held_node_poll(struct draining *g, const struct held_task *h, uint64_t everywhere)
 {
 	uint32_t drain_ms = node_drain_ms(draining_store(g), h->id);
 
@@ -269,7 +269,7 @@ static bool held_is_due(struct draining *g, struct held_task *h, const struct ta
 }
 
 /* Releases the tasks that are due. Returns whether any is still waiting for nodes. */
-static bool held_tasks_look(struct draining *g)
+static bool held_tasks_poll(struct draining *g)
 {
 	uint64_t everywhere = version_everywhere(g);
 	bool waits = false;
@@ -277,7 +277,7 @@ static bool held_tasks_look(struct draining *g)
 
 	HASH_ITER (hh, g->tasks, h, next) {
 		const struct task *t = store_task(draining_store(g), h->id);
-		bool over = h->whole_node ? held_node_look(g, h, everywhere)
+		bool over = h->whole_node ? held_node_poll(g, h, everywhere)
 					  : !task_needs_draining(draining_store(g), t);
 
 		if (t && !h->released && (over || held_is_due(g, h, t, everywhere))) {
@@ -301,11 +301,12 @@ static void draining_request(struct draining *g, bool waits)
 {
 	uint64_t now = draining_now_ms(g);
 
-	g->note.again = waits && now - g->asked_ms >= DRAINING_AGAIN_MS && g->asked == g->needed;
-	if (!g->note.again && g->asked == g->needed)
+	g->note.again =
+		waits && now - g->requested_ms >= DRAINING_AGAIN_MS && g->requested == g->needed;
+	if (!g->note.again && g->requested == g->needed)
 		return;
-	g->note.wanted = g->asked = g->needed;
-	g->asked_ms = now;
+	g->note.wanted = g->requested = g->needed;
+	g->requested_ms = now;
 }
 
 static void draining_note_send(struct draining *g)
@@ -322,8 +323,8 @@ static void draining_note_send(struct draining *g)
 			rc = forward_note_leader(f, FORWARD_DRAINING, bytes.p, bytes.len);
 	}
 	if (rc == -ENOTSUP) /* an older leader relays nothing, so let the timeouts run */
-		g->heard_ms = draining_now_ms(g);
-	g->tell_all = rc < 0 && rc != -ENOTSUP;
+		g->contact_ms = draining_now_ms(g);
+	g->announce_all = rc < 0 && rc != -ENOTSUP;
 	table_done(&drain_note_table, &g->note);
 }
 
@@ -334,12 +335,12 @@ void draining_noted(struct draining *g, bool from_leader, const struct frame_vie
 	if (tlv_read(&drain_note_table, f->payload, f->len, &note, NULL) < 0)
 		return;
 	if (from_leader)
-		g->heard_ms = draining_now_ms(g);
+		g->contact_ms = draining_now_ms(g);
 	else if (manager_is_leading(g->config.manager))
 		forward_note_followers(manager_forward(g->config.manager), FORWARD_DRAINING,
 				       f->payload, f->len);
 	g->wanted = MAX_OF(g->wanted, note.wanted);
-	g->tell_all |= note.again;
+	g->announce_all |= note.again;
 	LIST_EACH (mark, &note.nodes) {
 		struct node_progress *p = progress_of(g, mark->node_number);
 
@@ -357,11 +358,11 @@ static void draining_step(struct world_timer *t)
 	g->step_ms = 0;
 	g->behind = false;
 	if (manager_is_leading(g->config.manager))
-		g->heard_ms = draining_now_ms(g);
+		g->contact_ms = draining_now_ms(g);
 	g->config.collect(g->config.arg);
-	draining_request(g, held_tasks_look(g));
+	draining_request(g, held_tasks_poll(g));
 	draining_note_send(g);
-	if (g->tasks || g->tell_all)
+	if (g->tasks || g->announce_all)
 		draining_within(g, DRAINING_AGAIN_MS);
 }
 

@@ -14,16 +14,16 @@
 
 #define REQUEST_MS 1000       /* interval between probes */
 #define REQUEST_AFTER_MS 1200 /* silence before probing; longer than the keepalive interval */
-#define ASKED_LEAST 2         /* failed probes before a silence counts in full */
+#define FAILURES_MIN 2        /* failed probes before a silence counts in full */
 
 struct host {
 	char node[ID_CLUSTER_LEN + 1];
 	char address[STREAM_ADDRESS_MAX];
 	uint64_t until_ms;
-	uint64_t asked_ms;    /* 0 if never */
-	uint64_t answered_ms; /* 0 if never */
-	unsigned unanswered;  /* failed probes since its last response */
-	void *asked;          /* the probe in flight */
+	uint64_t probed_ms;   /* 0 if never */
+	uint64_t response_ms; /* 0 if never */
+	unsigned failures;    /* failed probes since its last response */
+	void *handle;         /* the probe in flight */
 	bool mute;            /* it failed its first probe, so it is not probed again */
 	UT_hash_handle hh;
 };
@@ -49,8 +49,8 @@ static struct host *hosts_host_find(const struct hosts *h, const char *node)
 static void host_drop(struct hosts *h, struct host *host)
 {
 	HASH_DEL(h->hosts, host);
-	if (host->asked)
-		h->config.cancel(h->config.arg, host->asked);
+	if (host->handle)
+		h->config.cancel(h->config.arg, host->handle);
 	free(host);
 }
 
@@ -77,63 +77,63 @@ void hosts_forget(struct hosts *h, const char *node)
 		host_drop(h, host);
 }
 
-static void host_answered(struct host *host, uint64_t at_ms)
+static void host_responded(struct host *host, uint64_t at_ms)
 {
-	if (at_ms <= host->answered_ms)
+	if (at_ms <= host->response_ms)
 		return;
-	host->answered_ms = at_ms;
-	host->unanswered = 0;
+	host->response_ms = at_ms;
+	host->failures = 0;
 	host->mute = false;
 }
 
-void hosts_heard(struct hosts *h, const char *node, uint64_t ms)
+void hosts_record_traffic(struct hosts *h, const char *node, uint64_t ms)
 {
 	struct host *host = hosts_host_find(h, node);
 	uint64_t now = hosts_now_ms(h);
 
 	if (host)
-		host_answered(host, now > ms ? now - ms : 1);
+		host_responded(host, now > ms ? now - ms : 1);
 }
 
-bool hosts_answers(const struct hosts *h, const char *node)
+bool hosts_is_responsive(const struct hosts *h, const char *node)
 {
 	const struct host *host = hosts_host_find(h, node);
 
-	return host && host->answered_ms && hosts_now_ms(h) - host->answered_ms < REQUEST_AFTER_MS;
+	return host && host->response_ms && hosts_now_ms(h) - host->response_ms < REQUEST_AFTER_MS;
 }
 
-void hosts_answered(struct hosts *h, const char *node, bool asked, bool answered)
+void hosts_probe_done(struct hosts *h, const char *node, bool sent, bool responded)
 {
 	struct host *host = hosts_host_find(h, node);
 
 	if (!host)
 		return;
-	host->asked = NULL;
-	if (answered)
-		host_answered(host, hosts_now_ms(h));
-	else if (asked && host->answered_ms)
-		host->unanswered++;
-	else if (asked)
+	host->handle = NULL;
+	if (responded)
+		host_responded(host, hosts_now_ms(h));
+	else if (sent && host->response_ms)
+		host->failures++;
+	else if (sent)
 		host->mute = true; /* it may be firewalled, so its silence means nothing */
 }
 
-static void host_look(struct hosts *h, struct host *host)
+static void host_poll(struct hosts *h, struct host *host)
 {
 	uint64_t now = hosts_now_ms(h);
 
-	if (!host->asked && !host->mute && now - host->answered_ms >= REQUEST_AFTER_MS &&
-	    (!host->asked_ms || now - host->asked_ms >= REQUEST_MS)) {
-		host->asked_ms = now;
-		host->asked = h->config.ask(h->config.arg, host->node, host->address);
+	if (!host->handle && !host->mute && now - host->response_ms >= REQUEST_AFTER_MS &&
+	    (!host->probed_ms || now - host->probed_ms >= REQUEST_MS)) {
+		host->probed_ms = now;
+		host->handle = h->config.probe(h->config.arg, host->node, host->address);
 	}
-	if (host->unanswered >= ASKED_LEAST)
-		h->config.silent(h->config.arg, host->node, now - host->answered_ms);
-	else if (host->unanswered > 0)
+	if (host->failures >= FAILURES_MIN)
+		h->config.silent(h->config.arg, host->node, now - host->response_ms);
+	else if (host->failures > 0)
 		h->config.silent(h->config.arg, host->node,
-				 MIN_OF(now - host->answered_ms, (uint64_t)LIVENESS_SUSPECT_MS));
+				 MIN_OF(now - host->response_ms, (uint64_t)LIVENESS_SUSPECT_MS));
 }
 
-void hosts_look(struct hosts *h)
+void hosts_poll(struct hosts *h)
 {
 	struct host *host, *next;
 
@@ -141,7 +141,7 @@ void hosts_look(struct hosts *h)
 		if (hosts_now_ms(h) >= host->until_ms)
 			host_drop(h, host);
 		else
-			host_look(h, host);
+			host_poll(h, host);
 	}
 }
 

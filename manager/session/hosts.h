@@ -19,11 +19,11 @@ struct hosts_config {
 	const struct world *world;
 	void *arg;
 	/*
-	 * Starts a probe of "IP:PORT", whose result must be passed to hosts_answered(). Returns a
+	 * Starts a probe of "IP:PORT", whose result must be passed to hosts_probe_done(). Returns a
 	 * handle for `cancel`, or NULL if the probe cannot be started.
 	 */
-	void *(*ask)(void *arg, const char *node, const char *address);
-	void (*cancel)(void *arg, void *asked);
+	void *(*probe)(void *arg, const char *node, const char *address);
+	void (*cancel)(void *arg, void *handle);
 	/*
 	 * Reports that the host has been silent for `ms`. After only one failed probe, `ms` is
 	 * capped at LIVENESS_SUSPECT_MS.
@@ -41,10 +41,10 @@ void hosts_free(struct hosts *h);
 void hosts_watch(struct hosts *h, const char *node, const char *address, uint64_t for_ms);
 void hosts_forget(struct hosts *h, const char *node);
 /* Records other traffic from the host, `ms` ago. Ignored if the host is not watched. */
-void hosts_heard(struct hosts *h, const char *node, uint64_t ms);
+void hosts_record_traffic(struct hosts *h, const char *node, uint64_t ms);
 /* Returns whether the host has responded recently. */
-bool hosts_answers(const struct hosts *h, const char *node);
-/* Records the result of a probe. `asked` is false if the probe could not be sent. */
-void hosts_answered(struct hosts *h, const char *node, bool asked, bool answered);
+bool hosts_is_responsive(const struct hosts *h, const char *node);
+/* Records the result of a probe. `sent` is false if the probe could not be sent. */
+void hosts_probe_done(struct hosts *h, const char *node, bool sent, bool responded);
 /* Starts the probes that are due and reports silent hosts. Call periodically. */
-void hosts_look(struct hosts *h);
+void hosts_poll(struct hosts *h);

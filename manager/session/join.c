@@ -31,7 +31,7 @@ struct join {
 	enum node_availability availability;
 	struct join_answer answer;
 	struct join *prev, *next;
-	bool asked;
+	bool received;
 };
 
 struct join_service {
@@ -177,7 +177,7 @@ static void join_issued(void *arg, const struct cluster *cluster, const char *ch
 }
 
 /* Checks the request, and starts issuing its certificate. */
-static int join_judge(struct join *j, struct err *e)
+static int join_issue(struct join *j, struct err *e)
 {
 	struct manager *m = j->service->manager;
 	const struct cluster *cluster = store_cluster(manager_store(m));
@@ -213,7 +213,7 @@ static void join_attempt(struct world_timer *t)
 	struct join *j = container_of(t, struct join, retry);
 	struct err e = ERR_INIT;
 
-	if (join_judge(j, &e) < 0)
+	if (join_issue(j, &e) < 0)
 		join_refuse(j, &e);
 }
 
@@ -227,12 +227,12 @@ static void join_service_recv(struct stream *s, const struct frame_view *f, void
 {
 	struct join *j = data;
 
-	if (!j->service || j->asked || f->type != JOIN_REQUEST ||
+	if (!j->service || j->received || f->type != JOIN_REQUEST ||
 	    tlv_read(&join_request_table, f->payload, f->len, &j->request, NULL) < 0) {
 		stream_close(s, -EPROTO, "malformed join request");
 		return;
 	}
-	j->asked = true;
+	j->received = true;
 	j->began_ms = world_mono_ms(manager_world(j->service->manager));
 	j->retry.fire = join_attempt;
 	join_attempt(&j->retry);

@@ -21,7 +21,7 @@
 #define LOST_BEATS_NEW_LEADER 6
 #define REPORT_BEATS 2 /* a healthy follower reports at least once in this many periods */
 #define CHECKS_PER_BEAT 4
-#define LOOKED_AT_ONCE 1000   /* nodes checked per event-loop iteration */
+#define SCAN_SLICE 1000       /* nodes checked per event-loop iteration */
 #define SOON_MS 50            /* delay for news that cannot wait for the next check */
 #define SILENCE_MS 3500       /* minimum silence before a host counts as down */
 #define SILENCE_TENTHS 7      /* or this many tenths of the heartbeat period, if longer */
@@ -38,14 +38,14 @@ struct seen {
 	uint64_t suspect_ms;  /* likewise, for a silence that is only long enough to be suspect */
 	uint64_t present_ms;  /* when another manager last reported that its host responds */
 	uint64_t reported_ms; /* for a manager: when its latest report arrived */
-	bool excused;         /* its manager has stopped reporting since its last heartbeat */
+	bool reporter_lost;   /* its manager has stopped reporting since its last heartbeat */
 	bool silence_due, suspect_due; /* to be reported to the leader */
 	int64_t down_ns;               /* cluster time at which it went down; 0 if it is not down */
 	UT_hash_handle hh;
 };
 
 /* The results of the leader's scan of all nodes, which may take several event-loop iterations. */
-struct look {
+struct scan {
 	char after[ID_CLUSTER_LEN + 1]; /* the last node scanned; empty at the start */
 	struct strs lost, orphans;      /* nodes that missed heartbeats; nodes down for a day */
 	struct strs silent;             /* nodes whose hosts do not respond */
@@ -65,7 +65,7 @@ struct liveness {
 	bool soon;            /* the timer is set to SOON_MS */
 	bool self_suspected;  /* most hosts went silent, and some still are */
 	bool more_lost;       /* the last request to mark nodes down was full */
-	struct look look;
+	struct scan scan;
 	struct manager_call *losing, *orphaning; /* requests in flight */
 };
 
@@ -131,13 +131,13 @@ static void timer_soon(struct liveness *l)
 	liveness_timer_start(l, SOON_MS);
 }
 
-static void heard(struct liveness *l, struct seen *s, const char *via)
+static void seen_touch(struct liveness *l, struct seen *s, const char *via)
 {
-	if (s->excused || s->at_ms < l->since_ms)
+	if (s->reporter_lost || s->at_ms < l->since_ms)
 		l->returned_ms = liveness_now_ms(l);
 	s->at_ms = liveness_now_ms(l);
 	s->silent_ms = s->suspect_ms = 0;
-	s->excused = false;
+	s->reporter_lost = false;
 	s->silence_due = s->suspect_due = false;
 	(void)snprintf(s->via, sizeof s->via, "%s", str_or_empty(via));
 }
@@ -147,7 +147,7 @@ void liveness_beat(struct liveness *l, const char *node)
 	struct seen *s = seen_get(l, node);
 	bool is_news = !s->at_ms || liveness_now_ms(l) - s->at_ms > liveness_beat_ms(l) * 3 / 2;
 
-	heard(l, s, manager_self(l->manager));
+	seen_touch(l, s, manager_self(l->manager));
 	s->reported = false;
 	if (l->leading)
 		node_revive(l, node);
@@ -165,7 +165,7 @@ void liveness_silent(struct liveness *l, const char *node, uint64_t ms)
 {
 	const struct node *n = store_node(manager_store(l->manager), node);
 	struct seen *s = seen_get(l, node);
-	bool mine = strcmp(s->via, manager_self(l->manager)) == 0, sure = ms >= silence_ms(l);
+	bool mine = strcmp(s->via, manager_self(l->manager)) == 0, confirmed = ms >= silence_ms(l);
 
 	if (!n || n->status.state == NODE_DOWN || ms < LIVENESS_SUSPECT_MS)
 		return;
@@ -173,12 +173,12 @@ void liveness_silent(struct liveness *l, const char *node, uint64_t ms)
 		log_debug("node %s is suspect: its host has not responded for %" PRIu64 " ms", node,
 			  ms);
 	if (!l->leading) {
-		s->silence_due = mine && sure;
-		s->suspect_due = mine && !sure;
+		s->silence_due = mine && confirmed;
+		s->suspect_due = mine && !confirmed;
 	} else if (mine || !s->at_ms || strcmp(s->via, node) == 0) {
-		*(sure ? &s->silent_ms : &s->suspect_ms) = liveness_now_ms(l);
+		*(confirmed ? &s->silent_ms : &s->suspect_ms) = liveness_now_ms(l);
 	}
-	if (sure || mine)
+	if (confirmed || mine)
 		timer_soon(l);
 }
 
@@ -205,7 +205,7 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 	STRS_EACH (node, &r->ids) {
 		if (strlen(node) != ID_CLUSTER_LEN)
 			continue;
-		heard(l, seen_get(l, node), via);
+		seen_touch(l, seen_get(l, node), via);
 		node_revive(l, node);
 	}
 	STRS_EACH (node, &r->silent) {
@@ -291,8 +291,9 @@ static bool liveness_node_is_lost(struct liveness *l, const struct node *n, stru
 	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);
 	/* If its manager has failed, the agent needs time to notice and move to another. */
-	s->excused = s->excused || reporter_is_silent(l, s);
-	return s->excused ? return_is_overdue(l, s->at_ms) : now - s->at_ms > LOST_BEATS * beat;
+	s->reporter_lost = s->reporter_lost || reporter_is_silent(l, s);
+	return s->reporter_lost ? return_is_overdue(l, s->at_ms)
+				: now - s->at_ms > LOST_BEATS * beat;
 }
 
 static bool is_fresh(struct liveness *l, uint64_t at_ms)
@@ -314,20 +315,20 @@ static bool liveness_is_other(struct liveness *l, const struct node *n)
 /* A host is silent if the manager that last heard from it says so and no other disagrees. */
 static void silence_count(struct liveness *l, const struct node *n, const struct seen *s)
 {
-	struct look *look = &l->look;
+	struct scan *scan = &l->scan;
 
 	if (!liveness_is_other(l, n))
 		return;
-	look->others++;
+	scan->others++;
 	if (!is_suspect(l, s))
 		return;
-	look->suspected++;
+	scan->suspected++;
 	if (is_fresh(l, s->silent_ms))
-		strs_add(&look->silent, n->o.id);
+		strs_add(&scan->silent, n->o.id);
 }
 
 /* Counts the nodes that are not suspect themselves, but whose manager is. */
-static size_t unheard(struct liveness *l)
+static size_t cut_off_count(struct liveness *l)
 {
 	const struct node *n;
 	const struct seen *s;
@@ -349,25 +350,25 @@ static size_t unheard(struct liveness *l)
  * suspect. Nodes whose manager is suspect may have been cut off with it. They count towards that
  * majority, but only until they reach another manager.
  */
-static void silence_judge(struct liveness *l)
+static void silent_hosts_mark(struct liveness *l)
 {
-	struct look *look = &l->look;
-	bool most = look->suspected * 2 > look->others;
+	struct scan *scan = &l->scan;
+	bool most = scan->suspected * 2 > scan->others;
 
 	if (most && !l->self_suspected)
 		log_warn("%zu of %zu nodes are not responding, so the fault is probably in this "
 			 "manager's network; they will be marked down only if their heartbeats "
 			 "stop too",
-			 look->suspected, look->others);
-	l->self_suspected = most || (l->self_suspected && look->suspected > 0);
-	if (!look->silent.n || l->self_suspected || l->losing ||
-	    (look->suspected + unheard(l)) * 2 > look->others)
+			 scan->suspected, scan->others);
+	l->self_suspected = most || (l->self_suspected && scan->suspected > 0);
+	if (!scan->silent.n || l->self_suspected || l->losing ||
+	    (scan->suspected + cut_off_count(l)) * 2 > scan->others)
 		return;
-	STRS_EACH (id, &look->silent) {
-		if (look->lost.n == LIMIT_NODES_LOST)
+	STRS_EACH (id, &scan->silent) {
+		if (scan->lost.n == LIMIT_NODES_LOST)
 			return;
 		log_warn("node %s is down: its host is not responding", id);
-		strs_add(&look->lost, id);
+		strs_add(&scan->lost, id);
 	}
 }
 
@@ -423,15 +424,15 @@ static bool node_is_given_up(struct liveness *l, const struct node *n, struct se
 	return now_ns - s->down_ns > ORPHAN_NS && node_has_live_tasks(l, n->o.id);
 }
 
-static void look_clear(struct look *look)
+static void scan_clear(struct scan *scan)
 {
-	strs_done(&look->lost);
-	strs_done(&look->orphans);
-	strs_done(&look->silent);
-	*look = (struct look){0};
+	strs_done(&scan->lost);
+	strs_done(&scan->orphans);
+	strs_done(&scan->silent);
+	*scan = (struct scan){0};
 }
 
-static void node_look(struct liveness *l, const struct node *n, int64_t now_ns)
+static void node_scan(struct liveness *l, const struct node *n, int64_t now_ns)
 {
 	struct seen *s = seen_find(l, n->o.id);
 
@@ -440,48 +441,48 @@ static void node_look(struct liveness *l, const struct node *n, int64_t now_ns)
 		s->found_ms = liveness_now_ms(l);
 	}
 	if (liveness_node_is_lost(l, n, s)) {
-		if (l->losing || l->look.lost.n == LIMIT_NODES_LOST)
+		if (l->losing || l->scan.lost.n == LIMIT_NODES_LOST)
 			return; /* a later scan finds it again */
 		log_warn("node %s (%s) is down: no heartbeat", n->o.id,
 			 str_or_empty(n->description.hostname));
-		strs_add(&l->look.lost, n->o.id);
+		strs_add(&l->scan.lost, n->o.id);
 	} else if (node_is_given_up(l, n, s, now_ns)) {
-		strs_add(&l->look.orphans, n->o.id);
+		strs_add(&l->scan.orphans, n->o.id);
 	} else {
 		silence_count(l, n, s);
 	}
 }
 
 /* Scans the next slice of nodes. Returns true when the scan is complete. */
-static bool look_more(struct liveness *l)
+static bool scan_continue(struct liveness *l)
 {
 	int64_t now_ns = manager_now_ns(l->manager);
 	const struct node *n = NULL;
 	struct store_walk w;
 
-	store_walk_kind_after(&w, manager_store(l->manager), KIND_NODE, l->look.after);
-	for (unsigned i = 0; i < LOOKED_AT_ONCE && (n = store_walk_next(&w)); i++) {
-		node_look(l, n, now_ns);
-		(void)snprintf(l->look.after, sizeof l->look.after, "%s", n->o.id);
+	store_walk_kind_after(&w, manager_store(l->manager), KIND_NODE, l->scan.after);
+	for (unsigned i = 0; i < SCAN_SLICE && (n = store_walk_next(&w)); i++) {
+		node_scan(l, n, now_ns);
+		(void)snprintf(l->scan.after, sizeof l->scan.after, "%s", n->o.id);
 	}
 	return !n;
 }
 
-static void look_judge(struct liveness *l)
+static void scan_finish(struct liveness *l)
 {
 	struct control_request lost = {.op = CONTROL_NODES_LOST};
 	struct control_request orphans = {.op = CONTROL_TASKS_ORPHANED};
 
-	silence_judge(l);
-	lost.ids = l->look.lost; /* borrowed */
-	orphans.ids = l->look.orphans;
+	silent_hosts_mark(l);
+	lost.ids = l->scan.lost; /* borrowed */
+	orphans.ids = l->scan.orphans;
 	if (lost.ids.n && !l->losing) {
 		l->more_lost = lost.ids.n == LIMIT_NODES_LOST;
 		l->losing = manager_control(l->manager, &lost, liveness_lost_done, l);
 	}
 	if (orphans.ids.n && !l->orphaning)
 		l->orphaning = manager_control(l->manager, &orphans, orphaned_done, l);
-	look_clear(&l->look);
+	scan_clear(&l->scan);
 }
 
 static void timer_arm(struct liveness *l)
@@ -499,7 +500,7 @@ static void stall_discount(struct liveness *l, uint64_t ms)
 	uint64_t now = liveness_now_ms(l);
 	struct seen *s, *next;
 
-	look_clear(&l->look);
+	scan_clear(&l->scan);
 	if (ms >= liveness_beat_ms(l)) {
 		log_warn("this manager was stalled for %" PRIu64
 			 " ms; missed heartbeats are counted from now on",
@@ -523,8 +524,8 @@ static void liveness_timer_fire(struct world_timer *t)
 	l->soon = false;
 	if (!l->leading) {
 		report_send(l);
-	} else if (look_more(l)) {
-		look_judge(l);
+	} else if (scan_continue(l)) {
+		scan_finish(l);
 	} else {
 		liveness_timer_start(l, 0);
 		return;
@@ -566,7 +567,7 @@ void liveness_leading(struct liveness *l, bool leading)
 
 	HASH_ITER (hh, l->seen, s, next)
 		s->down_ns = 0;
-	look_clear(&l->look);
+	scan_clear(&l->scan);
 	l->leading = leading;
 	l->since_ms = MAX_OF(liveness_now_ms(l), (uint64_t)1);
 	if (!leading)
@@ -585,7 +586,7 @@ void liveness_leader(struct liveness *l, const char *other)
 	}
 }
 
-void liveness_again(struct liveness *l, const char *node)
+void liveness_report_again(struct liveness *l, const char *node)
 {
 	seen_get(l, node)->reported = false;
 }
@@ -613,6 +614,6 @@ void liveness_free(struct liveness *l)
 		HASH_DEL(l->seen, s);
 		free(s);
 	}
-	look_clear(&l->look);
+	scan_clear(&l->scan);
 	free(l);
 }

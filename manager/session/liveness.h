@@ -27,7 +27,7 @@ void liveness_period_changed(struct liveness *l);
 /* Call when the leader changes. `other` is NULL if it is unknown or is this manager. */
 void liveness_leader(struct liveness *l, const char *other);
 /* Includes a node with a session here in the next report, for the benefit of a new leader. */
-void liveness_again(struct liveness *l, const char *node);
+void liveness_report_again(struct liveness *l, const char *node);
 /* Records a heartbeat from an agent with a session here. */
 void liveness_beat(struct liveness *l, const char *node);
 /* Records that a node is leaving deliberately, so that its last heartbeat is not reported. */

@@ -188,7 +188,7 @@ static const struct image_pin *pin_previous(const struct store *store, const str
 static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 				   const char *platform, uint64_t check)
 {
-	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .ask = pin_job_request};
+	static const struct resolution_ops ops = {.nodes = pin_job_nodes, .query = pin_job_request};
 	const struct store *store = manager_store(p->manager);
 	const struct task *unpinned;
 	struct pin_job *j;

@@ -29,7 +29,7 @@ struct queued {
 
 struct part {
 	struct service_logs *logs;
-	struct data_open_request ask;
+	struct data_open_request pending;
 	char node[ID_CLUSTER_LEN + 1];
 	struct stream *stream;
 	struct queued *first, **last;
@@ -37,7 +37,7 @@ struct part {
 	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
 	bool ended, missing, paused;
 	bool again; /* its stream broke and must be requested again */
-	uint64_t asked_ms;
+	uint64_t requested_ms;
 	struct part *next;
 };
 
@@ -117,7 +117,7 @@ static bool is_hopeless(const struct service_logs *l, const struct part *p)
 		return false;
 	if (!l->options.follow || l->gone)
 		return true;
-	LIST_EACH (t, &p->ask.request.tasks)
+	LIST_EACH (t, &p->pending.request.tasks)
 		if (!t->final)
 			return false;
 	return true;
@@ -147,7 +147,7 @@ static char *missing_text(const struct service_logs *l)
 		if (!p->missing || p->ended)
 			continue;
 		buf_addf(&text, "%snode %s is not available", text.len ? ", " : "", p->node);
-		LIST_EACH (t, &p->ask.request.tasks) {
+		LIST_EACH (t, &p->pending.request.tasks) {
 			buf_addf(&text, "%s%s", sign, t->task);
 			sign = ", ";
 		}
@@ -211,7 +211,7 @@ void service_logs_resume(struct service_logs *l)
 
 static bool position_note(struct part *p, const struct data_entry *d)
 {
-	LIST_EACH (t, &p->ask.request.tasks) {
+	LIST_EACH (t, &p->pending.request.tasks) {
 		if (strcmp(t->task, str_or_empty(d->task)) != 0)
 			continue;
 		t->skip = t->since == d->time ? t->skip + 1 : 1;
@@ -271,14 +271,14 @@ static void logs_part_closed(struct stream *s, const struct err *why, void *data
 	p->stream = NULL;
 	p->paused = false;
 	p->again = !p->ended;
-	p->asked_ms = world_mono_ms(world_of(p->logs));
+	p->requested_ms = world_mono_ms(world_of(p->logs));
 	pump_soon(p->logs);
 }
 
 static void part_taken(struct data_open_request *a, struct stream *s)
 {
 	static const struct stream_ops ops = {.recv = part_recv, .closed = logs_part_closed};
-	struct part *p = container_of(a, struct part, ask);
+	struct part *p = container_of(a, struct part, pending);
 
 	p->stream = s;
 	p->missing = false;
@@ -288,7 +288,7 @@ static void part_taken(struct data_open_request *a, struct stream *s)
 static void part_request(struct part *p)
 {
 	p->again = false;
-	data_open_request(manager_services(p->logs->manager)->data, &p->ask);
+	data_open_request(manager_services(p->logs->manager)->data, &p->pending);
 }
 
 static void part_free(struct part *p)
@@ -296,7 +296,7 @@ static void part_free(struct part *p)
 	if (p->stream)
 		stream_leave(TAKE_PTR(p->stream), -ECANCELED,
 			     "the client has stopped reading the logs");
-	data_request_done(manager_services(p->logs->manager)->data, &p->ask);
+	data_request_done(manager_services(p->logs->manager)->data, &p->pending);
 	while (p->first)
 		logs_queue_pop(p);
 	free(p);
@@ -307,7 +307,7 @@ static void part_free(struct part *p)
 static bool is_read(const struct service_logs *l, const char *task)
 {
 	for (const struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (t, &p->ask.request.tasks)
+		LIST_EACH (t, &p->pending.request.tasks)
 			if (strcmp(t->task, task) == 0)
 				return true;
 	return false;
@@ -316,7 +316,7 @@ static bool is_read(const struct service_logs *l, const char *task)
 static struct part *part_new(struct service_logs *l, const char *node)
 {
 	struct part *p = xcalloc(1, sizeof *p), **at = &l->parts;
-	struct data_request *r = &p->ask.request;
+	struct data_request *r = &p->pending.request;
 
 	while (*at)
 		at = &(*at)->next;
@@ -324,8 +324,8 @@ static struct part *part_new(struct service_logs *l, const char *node)
 	p->logs = l;
 	p->last = &p->first;
 	(void)snprintf(p->node, sizeof p->node, "%s", node);
-	p->asked_ms = world_mono_ms(world_of(l));
-	p->ask.taken = part_taken;
+	p->requested_ms = world_mono_ms(world_of(l));
+	p->pending.taken = part_taken;
 	r->node = xstrdup(node);
 	r->follow = l->options.follow;
 	r->out = l->options.out;
@@ -338,7 +338,7 @@ static struct part *part_new(struct service_logs *l, const char *node)
 
 static void logs_part_add(struct service_logs *l, struct part *p, const struct task *task)
 {
-	struct data_task *t = LIST_ADD(&p->ask.request.tasks);
+	struct data_task *t = LIST_ADD(&p->pending.request.tasks);
 
 	t->task = xstrdup(task->o.id);
 	t->since = l->options.since_ns;
@@ -350,7 +350,7 @@ static void logs_part_add(struct service_logs *l, struct part *p, const struct t
 static void task_final(struct service_logs *l, const char *task)
 {
 	for (struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (t, &p->ask.request.tasks) {
+		LIST_EACH (t, &p->pending.request.tasks) {
 			auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 			if (t->final || strcmp(t->task, task) != 0)
@@ -363,7 +363,7 @@ static void task_final(struct service_logs *l, const char *task)
 		}
 }
 
-static void task_look(struct service_logs *l, const struct task *old, const struct task *cur)
+static void task_check_final(struct service_logs *l, const struct task *old, const struct task *cur)
 {
 	if (!cur || task_state_final(cur->status.state))
 		task_final(l, (cur ? cur : old)->o.id);
@@ -422,7 +422,7 @@ static void logs_on_changed(void *arg, const struct object *old, const struct ob
 	if (!l->options.follow)
 		return;
 	if (o->kind == KIND_TASK) {
-		task_look(l, (const struct task *)old, (const struct task *)cur);
+		task_check_final(l, (const struct task *)old, (const struct task *)cur);
 		if (cur)
 			task_later(l, (const struct task *)cur);
 	}
@@ -459,7 +459,7 @@ static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 	if (!swapped || !l->options.follow)
 		return;
 	for (struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (at, &p->ask.request.tasks) {
+		LIST_EACH (at, &p->pending.request.tasks) {
 			t = store_task(manager_store(l->manager), at->task);
 			if (!t || task_state_final(t->status.state))
 				task_final(l, at->task);
@@ -481,14 +481,14 @@ static void parts_prune(struct service_logs *l)
 	while ((p = *at)) {
 		bool kept = !p->ended || p->first || p->stream;
 
-		LIST_EACH (t, &p->ask.request.tasks)
+		LIST_EACH (t, &p->pending.request.tasks)
 			kept = kept || store_task(manager_store(l->manager), t->task);
 		if (kept) {
 			at = &p->next;
 			continue;
 		}
 		*at = p->next;
-		l->n_tasks -= p->ask.request.tasks.n;
+		l->n_tasks -= p->pending.request.tasks.n;
 		part_free(p);
 	}
 }
@@ -508,7 +508,8 @@ static void logs_check_fire(struct world_timer *timer)
 			continue;
 		if (p->again)
 			part_request(p);
-		if (!n || n->status.state == NODE_DOWN || now - p->asked_ms >= LIMIT_LOG_WAIT_MS)
+		if (!n || n->status.state == NODE_DOWN ||
+		    now - p->requested_ms >= LIMIT_LOG_WAIT_MS)
 			p->missing = true;
 	}
 	parts_prune(l);

@@ -65,7 +65,7 @@ static void order_registry(struct sharing *h, const struct share_report *r)
 /* On the leader */
 
 /* UNKNOWN counts, because the previous leader is briefly in that state after an election. */
-static bool node_may_answer(const struct node *n)
+static bool node_is_up(const struct node *n)
 {
 	return n && (n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN);
 }
@@ -74,7 +74,7 @@ static bool sharing_is_up(void *arg, const char *node)
 {
 	const struct sharing *h = arg;
 
-	return node_may_answer(store_node(manager_store(h->manager), node));
+	return node_is_up(store_node(manager_store(h->manager), node));
 }
 
 static void sharing_nodes(void *arg, struct idset *ret)
@@ -85,7 +85,7 @@ static void sharing_nodes(void *arg, struct idset *ret)
 
 	store_walk_kind(&w, manager_store(h->manager), KIND_NODE);
 	while ((n = store_walk_next(&w)))
-		if (node_may_answer(n))
+		if (node_is_up(n))
 			(void)idset_add(ret, n->o.id);
 }
 
@@ -150,7 +150,7 @@ static void originals_request(struct sharing *h, const struct share_report *r)
 	store_walk_kind(&w, manager_store(h->manager), KIND_NODE);
 	while ((n = store_walk_next(&w))) {
 		o.node = (char *)(uintptr_t)n->o.id;
-		if (n->spec.role == ROLE_MANAGER && node_may_answer(n))
+		if (n->spec.role == ROLE_MANAGER && node_is_up(n))
 			order_give(h, &o);
 	}
 }

@@ -25,7 +25,7 @@ static void task_exec_forget(struct task_execs *all, struct live **at)
 	world_timer_stop(world_of(all), &x->limit);
 	world_timer_stop(world_of(all), &x->soon);
 	live_stream_drop(x, -ECANCELED, "the manager is shutting down");
-	data_request_done(manager_services(all->manager)->data, &x->ask);
+	data_request_done(manager_services(all->manager)->data, &x->pending);
 	buf_done(&x->request);
 	buf_done(&x->in);
 	buf_done(&x->out);
@@ -184,12 +184,12 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 	x->ops = ops;
 	x->arg = arg;
 	live_state_set(x, TASK_EXEC_STARTING);
-	x->ask.taken = live_taken;
-	x->ask.request.kind = DATA_KIND_EXEC;
-	x->ask.request.node = xstrdup(x->v.node);
-	x->ask.request.task = xstrdup(x->v.task);
+	x->pending.taken = live_taken;
+	x->pending.request.kind = DATA_KIND_EXEC;
+	x->pending.request.node = xstrdup(x->v.node);
+	x->pending.request.task = xstrdup(x->v.task);
 	world_timer_start(world_of(x->all), &x->limit, LIMIT_EXEC_OPEN_MS);
-	data_open_request(manager_services(x->all->manager)->data, &x->ask);
+	data_open_request(manager_services(x->all->manager)->data, &x->pending);
 	return 0;
 }
 
@@ -253,7 +253,7 @@ void task_execs_free(struct task_execs *all)
 	for (struct live *x = all->first; x; x = x->next) {
 		const struct task_exec_ops *ops = TAKE_PTR(x->ops);
 
-		if (ops && !x->told)
+		if (ops && !x->notified)
 			ops->end(x->arg);
 	}
 	while (all->first)

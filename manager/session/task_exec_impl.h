@@ -15,17 +15,17 @@ struct live {
 	struct buf request; /* the configuration as JSON, until it is sent to the node */
 	uint32_t rows, cols;
 	bool detach;
-	struct data_open_request ask;
+	struct data_open_request pending;
 	struct stream *stream;
 	const struct task_exec_ops *ops; /* NULL if no client is attached */
 	void *arg;
 	struct buf out; /* one frame of output waiting for the client */
 	int out_stream;
 	struct buf in; /* input waiting for the node */
-	size_t under_way;
+	size_t in_flight;
 	bool in_over, in_full, paused;
 	bool left;         /* the client has left; its remaining input is still forwarded */
-	bool told;         /* the client has been told that the exec ended */
+	bool notified;     /* the client has been told that the exec ended */
 	uint64_t since_ms; /* when the current state was entered */
 	struct world_timer limit, soon;
 	struct live *next;

@@ -40,9 +40,9 @@ static void live_ended(struct live *x)
 	if (x->v.state == TASK_EXEC_ENDED)
 		return;
 	world_timer_stop(world_of(x->all), &x->limit);
-	data_request_done(manager_services(x->all->manager)->data, &x->ask);
+	data_request_done(manager_services(x->all->manager)->data, &x->pending);
 	live_state_set(x, TASK_EXEC_ENDED);
-	x->told = !opened;
+	x->notified = !opened;
 	buf_done(&x->in);
 	if (opened)
 		world_timer_start(world_of(x->all), &x->soon, 0);
@@ -98,9 +98,9 @@ static void live_soon_fire(struct world_timer *t)
 		x->paused = false;
 		stream_resume(x->stream);
 	}
-	if (x->v.state != TASK_EXEC_ENDED || x->told || !ops)
+	if (x->v.state != TASK_EXEC_ENDED || x->notified || !ops)
 		return;
-	x->told = true;
+	x->notified = true;
 	x->ops = NULL;
 	ops->end(x->arg);
 }
@@ -125,13 +125,13 @@ static void output_read(struct live *x, int stream, const struct frame_view *f)
 
 static void in_flush(struct live *x)
 {
-	while (x->in.len && x->under_way < LIMIT_EXEC_INPUT) {
+	while (x->in.len && x->in_flight < LIMIT_EXEC_INPUT) {
 		size_t n = MIN_OF(MIN_OF(x->in.len, (size_t)INPUT_PIECE),
-				  (size_t)LIMIT_EXEC_INPUT - x->under_way);
+				  (size_t)LIMIT_EXEC_INPUT - x->in_flight);
 
 		(void)stream_send_copy(x->stream, DATA_INPUT, x->in.p, n);
 		buf_shift(&x->in, n);
-		x->under_way += n;
+		x->in_flight += n;
 	}
 	if (x->in_over && !x->in.len) {
 		x->in_over = false;
@@ -159,9 +159,9 @@ void task_exec_close_stdin(struct task_exec *v)
 }
 
 /* After the client has left, closes the stream once the node has received all of its input. */
-static void left_look(struct live *x)
+static void left_check(struct live *x)
 {
-	if (x->left && !x->in.len && !x->under_way)
+	if (x->left && !x->in.len && !x->in_flight)
 		live_broken(x, -ECANCELED,
 			    "the client disconnected; the process may still be running");
 }
@@ -170,13 +170,13 @@ static void live_taken_read(struct live *x, const struct frame_view *f)
 {
 	uint64_t n = f->len == sizeof n ? le64_get(f->payload) : UINT64_MAX;
 
-	if (n > x->under_way) {
+	if (n > x->in_flight) {
 		live_broken(x, -EPROTO, "the task's node sent an invalid message");
 		return;
 	}
-	x->under_way -= n;
+	x->in_flight -= n;
 	in_flush(x);
-	left_look(x);
+	left_check(x);
 	if (x->in_full && !x->in.len) {
 		x->in_full = false;
 		if (x->ops)
@@ -283,17 +283,17 @@ static void live_on_closed(struct stream *s, const struct err *why, void *data)
 void live_taken(struct data_open_request *a, struct stream *s)
 {
 	static const struct stream_ops ops = {.recv = live_on_recv, .closed = live_on_closed};
-	struct live *x = container_of(a, struct live, ask);
-	const struct data_exec asked = {.config = {(uint8_t *)x->request.p, x->request.len},
-					.rows = x->rows,
-					.cols = x->cols,
-					.detach = x->detach,
-					.hang_up = x->v.hang_up};
+	struct live *x = container_of(a, struct live, pending);
+	const struct data_exec message = {.config = {(uint8_t *)x->request.p, x->request.len},
+					  .rows = x->rows,
+					  .cols = x->cols,
+					  .detach = x->detach,
+					  .hang_up = x->v.hang_up};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 	x->stream = s;
 	stream_start(s, &ops, x);
-	if (tlv_write(&data_exec_table, &asked, &bytes) < 0 ||
+	if (tlv_write(&data_exec_table, &message, &bytes) < 0 ||
 	    stream_send_copy(s, DATA_EXEC, bytes.p, bytes.len) < 0)
 		stream_close(s, -EMSGSIZE, "cannot send the command");
 	buf_done(&x->request);
@@ -307,7 +307,7 @@ void task_exec_leave(struct task_exec *v)
 		return; /* a detached exec starts even without its client */
 	x->left = true;
 	task_exec_resume(v); /* output is discarded from now on */
-	left_look(x);
+	left_check(x);
 }
 
 void live_init(struct live *x)

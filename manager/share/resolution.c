@@ -111,18 +111,18 @@ void resolution_report(struct resolution *r, const struct share_report *found, b
 
 static void resolution_request(struct resolution *r, uint64_t now_ms)
 {
-	r->asked_ms = now_ms;
+	r->resent_ms = now_ms;
 	IDSET_EACH (node, &r->inspecting) {
-		r->ops->ask(r, SHARE_INSPECT, node->id, NULL);
+		r->ops->query(r, SHARE_INSPECT, node->id, NULL);
 	}
 	if (r->phase == RESOLUTION_WORKERS) {
 		if (r->surveyed.head)
-			r->ops->ask(r, SHARE_SURVEY, NULL, NULL);
+			r->ops->query(r, SHARE_SURVEY, NULL, NULL);
 		return;
 	}
 	IDSET_EACH (node, &r->surveyed) {
-		r->ops->ask(r, SHARE_SURVEY, node->id,
-			    r->phase == RESOLUTION_TASK ? r->task : NULL);
+		r->ops->query(r, SHARE_SURVEY, node->id,
+			      r->phase == RESOLUTION_TASK ? r->task : NULL);
 	}
 }
 
@@ -231,7 +231,7 @@ bool resolution_step(struct resolution *r, uint64_t now_ms)
 		before = r->phase;
 		step_once(r, now_ms);
 	} while (r->phase != before);
-	if (r->phase != RESOLUTION_DONE && now_ms >= r->asked_ms + REQUEST_AGAIN_MS)
+	if (r->phase != RESOLUTION_DONE && now_ms >= r->resent_ms + REQUEST_AGAIN_MS)
 		resolution_request(r, now_ms);
 	return r->phase == RESOLUTION_DONE;
 }

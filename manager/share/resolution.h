@@ -17,7 +17,8 @@ struct resolution_ops {
 	/* Adds the managers, or the workers, whose responses should be awaited. */
 	void (*nodes)(struct resolution *r, bool managers, struct idset *ret);
 	/* Sends SHARE_SURVEY or SHARE_INSPECT to `node`, or to all if NULL. `task` may be NULL. */
-	void (*ask)(struct resolution *r, enum share_kind kind, const char *node, const char *task);
+	void (*query)(struct resolution *r, enum share_kind kind, const char *node,
+		      const char *task);
 };
 
 enum resolution_phase {
@@ -45,7 +46,7 @@ struct resolution {
 
 	/* Private. */
 	struct idset surveyed, inspecting; /* nodes whose response is outstanding */
-	uint64_t phase_ms, registry_ms, asked_ms;
+	uint64_t phase_ms, registry_ms, resent_ms;
 	bool delegated; /* no further node is asked to query the registry */
 	bool registry_busy;
 	struct image_pin *best;

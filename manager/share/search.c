@@ -49,7 +49,8 @@ bool search_has_holder(const struct search *s)
 
 bool peer_may_give(const struct peer *seeder, const struct peer *downloader)
 {
-	return seeder->said.id && (!seeder->rank || seeder->rank->value < downloader->rank->value);
+	return seeder->report.id &&
+	       (!seeder->rank || seeder->rank->value < downloader->rank->value);
 }
 
 /* Nodes may have different images under one tag. Prefer a manager's, then the newest. */
@@ -57,9 +58,9 @@ static bool peer_outweighs(const struct peer *a, const struct peer *b)
 {
 	if (a->manager != b->manager)
 		return a->manager;
-	if (a->said.created_ns != b->said.created_ns)
-		return a->said.created_ns > b->said.created_ns;
-	return strcmp(a->said.id, b->said.id) > 0;
+	if (a->report.created_ns != b->report.created_ns)
+		return a->report.created_ns > b->report.created_ns;
+	return strcmp(a->report.id, b->report.id) > 0;
 }
 
 static void survey_count(struct survey *v)
@@ -75,7 +76,7 @@ static void survey_count(struct survey *v)
 			if (source)
 				source->load += COPY / (unsigned)p->sources.n;
 		}
-		v->seeds += p->kind == SHARE_REGISTRY && !p->said.id;
+		v->seeds += p->kind == SHARE_REGISTRY && !p->report.id;
 		if (!s->name.digest && !p->rank && (!v->best || peer_outweighs(p, v->best)))
 			v->best = p;
 	}
@@ -106,7 +107,7 @@ static void survey_make(struct survey *v)
 	survey_count(v);
 	for (enum seeder_class c = 0; c < SEEDER_CLASSES; c++) {
 		for (struct peer *p = v->search->peers; p; p = p->hh.next) {
-			if (!p->said.id || peer_class(p) != c)
+			if (!p->report.id || peer_class(p) != c)
 				continue;
 			*LIST_ADD(&v->seeders) = p;
 			*LIST_ADD(&v->open) = p;
@@ -120,7 +121,7 @@ static void survey_make(struct survey *v)
 static const struct peers *seeders_for(const struct survey *v, const struct peer *downloader,
 				       bool full_too)
 {
-	if (downloader->said.avoid.n >= WALLED)
+	if (downloader->report.avoid.n >= WALLED)
 		return &v->managers;
 	return full_too ? &v->seeders : &v->open;
 }
@@ -129,12 +130,12 @@ static const struct peers *seeders_for(const struct survey *v, const struct peer
 static bool seeder_fits(const struct survey *v, const struct peer *seeder,
 			const struct peer *downloader)
 {
-	const char *id = downloader->said.id;
+	const char *id = downloader->report.id;
 
 	if (!id && v->best)
-		id = v->best->said.id;
-	return seeder != downloader && (!id || strcmp(id, seeder->said.id) == 0) &&
-	       !strs_has(&downloader->said.avoid, seeder->said.node);
+		id = v->best->report.id;
+	return seeder != downloader && (!id || strcmp(id, seeder->report.id) == 0) &&
+	       !strs_has(&downloader->report.avoid, seeder->report.node);
 }
 
 static bool seeder_exists(const struct survey *v, const struct peer *downloader)
@@ -165,10 +166,10 @@ static bool sources_find(const struct survey *v, struct peer *downloader, unsign
 	if (have == 0 || have < n)
 		return false;
 	if (!v->search->name.digest)
-		str_set(&downloader->id, found[0]->said.id);
+		str_set(&downloader->id, found[0]->report.id);
 	for (unsigned i = 0; i < n; i++) {
 		found[i]->load += COPY / n;
-		strs_add(&downloader->sources, found[i]->said.node);
+		strs_add(&downloader->sources, found[i]->report.node);
 	}
 	return true;
 }
@@ -186,7 +187,7 @@ static enum share_kind peer_decide(struct survey *v, struct peer *p)
 {
 	bool by_tag = !v->search->name.digest;
 
-	if (by_tag && !p->said.id && !p->said.unlisted && !(v->best && v->best->manager))
+	if (by_tag && !p->report.id && !p->report.unlisted && !(v->best && v->best->manager))
 		return SHARE_RESOLVE;
 	if (by_tag && !v->best)
 		return SHARE_REGISTRY;
@@ -196,7 +197,7 @@ static enum share_kind peer_decide(struct survey *v, struct peer *p)
 	/*
 	 * A started download must not wait for capacity: the peers using it may depend on this one.
 	 */
-	if (p->said.id)
+	if (p->report.id)
 		return sources_find(v, p, 1, UINT_MAX) ? SHARE_TAKE : SHARE_REGISTRY;
 	if (seeder_exists(v, p) || (!by_tag && v->seeds >= seeds_allowed(v->search)))
 		return SHARE_WAIT;
@@ -221,7 +222,7 @@ unsigned search_decide(struct search *s, uint64_t before_ms, unsigned max,
 	HASH_SRT(hh, s->peers, peer_compare);
 	survey_make(&v);
 	for (struct peer *p = s->peers; p && n < max; p = p->hh.next) {
-		if (!p->rank || p->kind != SHARE_WAIT || p->came_ms >= before_ms)
+		if (!p->rank || p->kind != SHARE_WAIT || p->arrived_ms >= before_ms)
 			continue;
 		p->kind = peer_decide(&v, p);
 		if (p->kind == SHARE_WAIT)

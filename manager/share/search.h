@@ -23,10 +23,10 @@ struct rank {
 
 /* A node that has the image or needs it. */
 struct peer {
-	UT_hash_handle hh; /* keyed by said.node */
-	struct share_report said;
+	UT_hash_handle hh; /* keyed by report.node */
+	struct share_report report;
 	bool manager;
-	uint64_t came_ms, heard_ms;
+	uint64_t arrived_ms, reported_ms;
 	struct rank *rank; /* NULL if it has the complete image */
 	enum share_kind kind;
 	struct strs sources; /* for SHARE_TAKE */
@@ -40,9 +40,9 @@ struct search {
 	struct share_name name;
 	struct peer *peers;
 	unsigned wanting;
-	unsigned failures;            /* failed pulls from the registry */
-	struct idset awaited;         /* nodes that have not responded to SHARE_LOOKUP */
-	uint64_t looked_ms, asked_ms; /* when the lookup was first and last sent */
+	unsigned failures;             /* failed pulls from the registry */
+	struct idset awaited;          /* nodes that have not responded to SHARE_LOOKUP */
+	uint64_t lookup_ms, resent_ms; /* when the lookup was first and last sent */
 	uint64_t fresh_ms; /* how long the lookup's results stay valid for later downloaders */
 	int64_t newest_ns; /* creation time of the newest image that a node has */
 	bool changed;      /* changed since the last decision */

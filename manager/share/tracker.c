@@ -8,9 +8,9 @@
 #include "base/limits/swarm/share.h"
 #include "manager/share/search.h"
 
-#define GATHER_MS 100  /* wait for more holders of a digest once one is known */
-#define RELOOK_MS 1000 /* minimum interval between lookups */
-#define ONE_BY_ONE 64  /* retry up to this many nodes individually; beyond that, broadcast */
+#define GATHER_MS 100           /* wait for more holders of a digest once one is known */
+#define LOOKUP_INTERVAL_MS 1000 /* minimum interval between lookups */
+#define ONE_BY_ONE 64 /* retry up to this many nodes individually; beyond that, broadcast */
 /*
  * Lookup results are cached, so that a rolling update does not query all nodes for every task. A
  * tag can move at any time, so its results are cached only in proportion to the cost of a lookup.
@@ -58,13 +58,13 @@ static void rank_give_back(struct tracker *t, struct rank *r)
 
 /* ---- Peers ---- */
 
-static void peer_tell(void *arg, const struct search *s, const struct peer *p)
+static void peer_send_order(void *arg, const struct search *s, const struct peer *p)
 {
 	const struct tracker *t = arg;
 	struct share_source sources[LIMIT_SHARE_SOURCES]; /* borrowed, like the whole order */
 	struct share_order o = {.name = s->name,
 				.kind = p->kind,
-				.node = p->said.node,
+				.node = p->report.node,
 				.rank = p->rank->value,
 				.id = p->id,
 				.sources.v = sources};
@@ -74,7 +74,7 @@ static void peer_tell(void *arg, const struct search *s, const struct peer *p)
 
 		if (source)
 			sources[o.sources.n++] =
-				(struct share_source){.node = node, .addr = source->said.addr};
+				(struct share_source){.node = node, .addr = source->report.addr};
 	}
 	t->config.order(t->config.arg, &o);
 }
@@ -95,7 +95,7 @@ static void peer_drop(struct tracker *t, struct search *s, struct peer *p)
 		s->wanting--;
 	}
 	HASH_DEL(s->peers, p);
-	table_done(&share_report_table, &p->said);
+	table_done(&share_report_table, &p->report);
 	free(p);
 }
 
@@ -103,9 +103,9 @@ static struct peer *peer_add(struct search *s, const struct share_report *r, boo
 {
 	struct peer *p = xcalloc(1, sizeof *p);
 
-	table_copy(&share_report_table, &p->said, r);
+	table_copy(&share_report_table, &p->report, r);
 	p->manager = manager;
-	HASH_ADD_KEYPTR(hh, s->peers, p->said.node, strlen(p->said.node), p);
+	HASH_ADD_KEYPTR(hh, s->peers, p->report.node, strlen(p->report.node), p);
 	s->changed = true;
 	return p;
 }
@@ -114,11 +114,11 @@ static struct peer *peer_add(struct search *s, const struct share_report *r, boo
 static bool peer_order_holds(const struct search *s, const struct peer *p)
 {
 	if (p->kind == SHARE_RESOLVE)
-		return !p->said.unlisted;
+		return !p->report.unlisted;
 	STRS_EACH (node, &p->sources) {
 		const struct peer *source = search_peer(s, node);
 
-		if (!source || !peer_may_give(source, p) || strs_has(&p->said.avoid, node))
+		if (!source || !peer_may_give(source, p) || strs_has(&p->report.avoid, node))
 			return false;
 	}
 	return true;
@@ -126,13 +126,13 @@ static bool peer_order_holds(const struct search *s, const struct peer *p)
 
 static void peer_update(struct search *s, struct peer *p, const struct share_report *r)
 {
-	if (!table_equal(&share_report_table, &p->said, r)) {
-		char *key = TAKE_PTR(p->said.node); /* the hash table points to it */
+	if (!table_equal(&share_report_table, &p->report, r)) {
+		char *key = TAKE_PTR(p->report.node); /* the hash table points to it */
 
-		table_done(&share_report_table, &p->said);
-		table_copy(&share_report_table, &p->said, r);
-		free(p->said.node);
-		p->said.node = key;
+		table_done(&share_report_table, &p->report);
+		table_copy(&share_report_table, &p->report, r);
+		free(p->report.node);
+		p->report.node = key;
 		s->changed = true;
 	}
 	if (r->at_registry && p->kind != SHARE_REGISTRY) {
@@ -150,8 +150,8 @@ static void search_request(struct tracker *t, struct search *s, uint64_t now_ms)
 {
 	struct share_order o = {.name = s->name, .kind = SHARE_LOOKUP};
 
-	s->asked_ms = now_ms;
-	if (now_ms == s->looked_ms || idset_count(&s->awaited) > ONE_BY_ONE) {
+	s->resent_ms = now_ms;
+	if (now_ms == s->lookup_ms || idset_count(&s->awaited) > ONE_BY_ONE) {
 		t->config.order(t->config.arg, &o);
 		return;
 	}
@@ -161,10 +161,10 @@ static void search_request(struct tracker *t, struct search *s, uint64_t now_ms)
 	}
 }
 
-static void search_look(struct tracker *t, struct search *s, uint64_t now_ms)
+static void search_start_lookup(struct tracker *t, struct search *s, uint64_t now_ms)
 {
 	t->config.nodes(t->config.arg, &s->awaited);
-	s->looked_ms = now_ms;
+	s->lookup_ms = now_ms;
 	s->fresh_ms = REMEMBER_MS;
 	if (!s->name.digest)
 		s->fresh_ms = MIN_OF(s->fresh_ms, idset_count(&s->awaited) * REMEMBER_TAG_MS);
@@ -179,7 +179,7 @@ static struct search *search_new(struct tracker *t, const char *key, const struc
 	s->key = xstrdup(key);
 	table_copy(&share_name_table, &s->name, name);
 	HASH_ADD_KEYPTR(hh, t->searches, s->key, strlen(s->key), s);
-	search_look(t, s, now_ms);
+	search_start_lookup(t, s, now_ms);
 	return s;
 }
 
@@ -198,7 +198,7 @@ static void search_free(struct tracker *t, struct search *s)
 
 static bool search_is_remembered(const struct search *s, uint64_t now_ms)
 {
-	return now_ms < s->looked_ms + s->fresh_ms && search_has_holder(s);
+	return now_ms < s->lookup_ms + s->fresh_ms && search_has_holder(s);
 }
 
 static void search_wanted(struct tracker *t, struct search *s, const struct share_report *r,
@@ -206,38 +206,38 @@ static void search_wanted(struct tracker *t, struct search *s, const struct shar
 {
 	struct peer *p = search_peer(s, r->node);
 
-	if (p && (!p->rank || (p->said.id && !r->id))) /* it lost the image or restarted */
+	if (p && (!p->rank || (p->report.id && !r->id))) /* it lost the image or restarted */
 		peer_drop(t, s, TAKE_PTR(p));
 	if (!p) {
-		if (!s->awaited.head && now_ms >= s->looked_ms + RELOOK_MS &&
+		if (!s->awaited.head && now_ms >= s->lookup_ms + LOOKUP_INTERVAL_MS &&
 		    !search_is_remembered(s, now_ms))
-			search_look(t, s, now_ms);
+			search_start_lookup(t, s, now_ms);
 		p = peer_add(s, r, manager);
 		p->rank = rank_take(t, r->node, r->rank);
-		p->came_ms = now_ms;
+		p->arrived_ms = now_ms;
 		s->wanting++;
 	}
-	p->heard_ms = now_ms;
+	p->reported_ms = now_ms;
 	peer_update(s, p, r);
-	peer_tell(t, s, p);
+	peer_send_order(t, s, p);
 }
 
 /*
  * Handles any report other than SHARE_PENDING. LIMIT_SHARE_HOLDERS does not apply to existing
  * peers, which may be sources, or to nodes that could decide what a tag means.
  */
-static void search_answered(struct tracker *t, struct search *s, const struct share_report *r,
-			    bool manager)
+static void search_record_response(struct tracker *t, struct search *s,
+				   const struct share_report *r, bool manager)
 {
 	struct peer *p = search_peer(s, r->node);
-	bool room = p || manager || r->created_ns > s->newest_ns ||
+	bool fits = p || manager || r->created_ns > s->newest_ns ||
 		    HASH_COUNT(s->peers) - s->wanting < LIMIT_SHARE_HOLDERS;
 
 	if (p) {
 		s->failures += r->state == SHARE_FAILED && p->kind == SHARE_REGISTRY;
 		peer_drop(t, s, p);
 	}
-	if (r->state != SHARE_HAS || !r->id || !room)
+	if (r->state != SHARE_HAS || !r->id || !fits)
 		return;
 	(void)peer_add(s, r, manager);
 	s->newest_ns = MAX_OF(s->newest_ns, r->created_ns);
@@ -246,7 +246,7 @@ static void search_answered(struct tracker *t, struct search *s, const struct sh
 /* Repeats or times out the lookup. Returns the next deadline, or UINT64_MAX if none is pending. */
 static uint64_t search_await(struct tracker *t, struct search *s, uint64_t now_ms)
 {
-	uint64_t until_ms = s->looked_ms;
+	uint64_t until_ms = s->lookup_ms;
 
 	if (!s->awaited.head)
 		return UINT64_MAX;
@@ -256,9 +256,9 @@ static uint64_t search_await(struct tracker *t, struct search *s, uint64_t now_m
 		s->changed = true;
 		return UINT64_MAX;
 	}
-	if (now_ms >= s->asked_ms + RELOOK_MS)
+	if (now_ms >= s->resent_ms + LOOKUP_INTERVAL_MS)
 		search_request(t, s, now_ms);
-	return MIN_OF(until_ms, s->asked_ms + RELOOK_MS);
+	return MIN_OF(until_ms, s->resent_ms + LOOKUP_INTERVAL_MS);
 }
 
 static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
@@ -266,8 +266,8 @@ static void search_sweep(struct tracker *t, struct search *s, uint64_t now_ms)
 	struct peer *p, *next;
 
 	HASH_ITER (hh, s->peers, p, next)
-		if (!t->config.is_up(t->config.arg, p->said.node) ||
-		    (p->rank && now_ms >= p->heard_ms + LIMIT_SHARE_SILENCE_MS))
+		if (!t->config.is_up(t->config.arg, p->report.node) ||
+		    (p->rank && now_ms >= p->reported_ms + LIMIT_SHARE_SILENCE_MS))
 			peer_drop(t, s, p);
 }
 
@@ -293,7 +293,7 @@ void tracker_report(struct tracker *t, const struct share_report *r, bool manage
 	if (wants)
 		search_wanted(t, s, r, manager, now_ms);
 	else
-		search_answered(t, s, r, manager);
+		search_record_response(t, s, r, manager);
 	if (idset_remove(&s->awaited, r->node) && !s->awaited.head)
 		s->changed = true;
 }
@@ -310,7 +310,7 @@ uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
 	due_ms = t->swept_ms + SWEEP_MS;
 	HASH_ITER (hh, t->searches, s, next) {
 		uint64_t await_ms = search_await(t, s, now_ms);
-		uint64_t before_ms = s->awaited.head ? s->looked_ms : UINT64_MAX;
+		uint64_t before_ms = s->awaited.head ? s->lookup_ms : UINT64_MAX;
 
 		due_ms = MIN_OF(due_ms, await_ms);
 		if (sweeps)
@@ -318,7 +318,7 @@ uint64_t tracker_step(struct tracker *t, uint64_t now_ms)
 		if (!s->wanting && !search_is_remembered(s, now_ms)) {
 			search_free(t, s);
 		} else if (s->changed && left) {
-			left -= search_decide(s, before_ms, left, peer_tell, t);
+			left -= search_decide(s, before_ms, left, peer_send_order, t);
 			s->changed = left == 0;
 		}
 	}

@@ -204,7 +204,7 @@ static void history_add(struct history *h, enum history_action action, const str
 
 /* ---- Store callbacks ---- */
 
-static bool is_told(const struct object *o)
+static bool is_recorded(const struct object *o)
 {
 	return o->kind >= KIND_NODE && o->kind <= KIND_CONFIG;
 }
@@ -213,7 +213,7 @@ static void history_on_changed(void *arg, const struct object *old, const struct
 {
 	struct history *h = arg;
 
-	if (!is_told(cur ? cur : old))
+	if (!is_recorded(cur ? cur : old))
 		return;
 	if (old && object_is_going(old))
 		old = NULL;
@@ -225,7 +225,7 @@ static void history_on_changed(void *arg, const struct object *old, const struct
 		history_add(h, HISTORY_REMOVE, old, NULL);
 }
 
-static void history_tell_lost(struct history *h, const char *why)
+static void history_notify_lost(struct history *h, const char *why)
 {
 	for (struct history_follower *f = h->followers; f; f = h->next) {
 		h->next = f->next;
@@ -244,7 +244,7 @@ static void history_on_applied(void *arg, uint64_t version, bool swapped)
 		h->oldest = version;
 		h->fresh = h->end;
 		h->full = false;
-		history_tell_lost(h, "the manager's state was replaced by a snapshot");
+		history_notify_lost(h, "the manager's state was replaced by a snapshot");
 		return;
 	}
 	/* The batch's version is only known now. */
@@ -276,7 +276,7 @@ struct history *history_new(struct store *s)
 void history_free(struct history *h)
 {
 	store_watch_remove(h->store, &h->watch);
-	history_tell_lost(h, "the manager is stopping");
+	history_notify_lost(h, "the manager is stopping");
 	while (h->first < h->end)
 		forget_first(h);
 	buf_done(&h->scratch);

@@ -63,7 +63,7 @@ static bool apply_name_is_taken(const struct store *s, const struct change *c)
 	return holder && strcmp(holder->id, c->id) != 0;
 }
 
-static enum store_verdict change_judge(const struct store *s, const struct change *c,
+static enum store_verdict change_check(const struct store *s, const struct change *c,
 				       const struct object *old)
 {
 	if (c->op == CHANGE_CREATE && old)
@@ -86,7 +86,7 @@ static enum store_verdict changes_apply(struct store *s, const struct changes *c
 		const struct change *change = &c->v[i];
 		const struct object *old = store_get(s, change->kind, change->id);
 
-		ret->verdict = change_judge(s, change, old);
+		ret->verdict = change_check(s, change, old);
 		if (ret->verdict != STORE_APPLIED) {
 			ret->change = i;
 			(void)snprintf(ret->id, sizeof ret->id, "%s", change->id);
@@ -101,7 +101,7 @@ static enum store_verdict changes_apply(struct store *s, const struct changes *c
 	return ret->verdict;
 }
 
-static void watches_tell(struct store *s, const struct store_log *done, bool swapped)
+static void watches_notify(struct store *s, const struct store_log *done, bool swapped)
 {
 	struct store_watch *next;
 
@@ -123,7 +123,7 @@ void store_apply_changes(struct store *s, const struct changes *c, struct store_
 
 	s->now.version++;
 	if (changes_apply(s, c, 0, &done, ret) == STORE_APPLIED)
-		watches_tell(s, &done, false);
+		watches_notify(s, &done, false);
 	else
 		ret->version = --s->now.version;
 	store_log_done(&done);
@@ -164,5 +164,5 @@ void store_swap(struct store *s, struct store_load *l)
 
 	store_discard(s, &s->now);
 	s->now = loaded;
-	watches_tell(s, NULL, true);
+	watches_notify(s, NULL, true);
 }

@@ -214,7 +214,7 @@ struct raft_io *raft_disk_io(struct raft_disk *d)
 	return d->io;
 }
 
-int raft_disk_room(const struct raft_disk *d, struct err *e)
+int raft_disk_check_space(const struct raft_disk *d, struct err *e)
 {
 	return d->host->full ? err_set(e, -ENOSPC, "the disk is full") : 0;
 }

@@ -32,7 +32,7 @@ static uint64_t mono_ms(void *arg)
 	return ((struct rig *)arg)->now_ms;
 }
 
-static void *ask(void *arg, const char *node, const char *address)
+static void *probe(void *arg, const char *node, const char *address)
 {
 	struct rig *r = arg;
 
@@ -64,7 +64,7 @@ static struct rig *rig_new(void)
 {
 	struct rig *r = xcalloc(1, sizeof *r);
 	const struct hosts_config config = {
-		.world = &r->world, .arg = r, .ask = ask, .cancel = cancel, .silent = silent};
+		.world = &r->world, .arg = r, .probe = probe, .cancel = cancel, .silent = silent};
 
 	r->world = (struct world){.arg = r, .mono_ms = mono_ms};
 	r->now_ms = 100000;
@@ -82,10 +82,10 @@ static void rig_done(struct rig *r)
 static void pass(struct rig *r, uint64_t ms, bool asked, bool answered)
 {
 	for (uint64_t i = 0; i < ms; i += LOOK_MS) {
-		hosts_look(r->hosts);
+		hosts_poll(r->hosts);
 		r->now_ms += LOOK_MS;
 		if (r->waits)
-			hosts_answered(r->hosts, r->last, asked, answered);
+			hosts_probe_done(r->hosts, r->last, asked, answered);
 		r->waits = false;
 	}
 }
@@ -107,7 +107,7 @@ static void test_who_answered_and_falls_silent_is_told_of(void **state)
 	assert_in_range(r->silent_ms, 3000, 5000);
 	r->told = 0;
 	pass(r, 1250, true, true);
-	assert_int_equal(hosts_answers(r->hosts, A), true);
+	assert_int_equal(hosts_is_responsive(r->hosts, A), true);
 	r->told = 0;
 	pass(r, 1000, true, true);
 	assert_int_equal(r->told, 0);
@@ -125,7 +125,7 @@ static void test_who_never_answered_is_left_alone(void **state)
 	assert_int_equal(r->asked, 1);
 	assert_int_equal(r->told, 0);
 	/* Probing resumes once the host has been heard from in another way. */
-	hosts_heard(r->hosts, A, 0);
+	hosts_record_traffic(r->hosts, A, 0);
 	pass(r, 5000, true, false);
 	assert_true(r->asked > 1);
 	assert_true(r->told > 0);
@@ -139,7 +139,7 @@ static void test_who_cannot_ask_accuses_nobody(void **state)
 
 	(void)state;
 	hosts_watch(r->hosts, A, "192.0.2.1:2377", 60000);
-	hosts_heard(r->hosts, A, 0);
+	hosts_record_traffic(r->hosts, A, 0);
 	pass(r, 20000, false, false);
 	assert_true(r->asked > 5);
 	assert_int_equal(r->told, 0);
@@ -153,23 +153,23 @@ static void test_nobody_is_asked_who_is_heard_or_forgotten(void **state)
 	(void)state;
 	hosts_watch(r->hosts, A, "192.0.2.1:2377", 5000);
 	for (unsigned i = 0; i < 10; i++) {
-		hosts_heard(r->hosts, A, 900);
+		hosts_record_traffic(r->hosts, A, 900);
 		pass(r, LOOK_MS, true, false);
 	}
 	assert_int_equal(r->asked, 0);
 	pass(r, 1000, true, true);
 	assert_int_equal(r->asked, 1);
-	hosts_look(r->hosts);
+	hosts_poll(r->hosts);
 	pass(r, 10000, true, true); /* the watch expires */
 	r->asked = 0;
 	pass(r, 3000, true, true);
 	assert_int_equal(r->asked, 0);
 	hosts_watch(r->hosts, A, "192.0.2.1:2377", 5000);
-	hosts_look(r->hosts);
+	hosts_poll(r->hosts);
 	assert_int_equal(r->asked, 1);
 	hosts_forget(r->hosts, A);
 	assert_int_equal(r->canceled, 1);
-	hosts_answered(r->hosts, A, true, false); /* a late result is ignored */
+	hosts_probe_done(r->hosts, A, true, false); /* a late result is ignored */
 	rig_done(r);
 }
 
@@ -184,9 +184,9 @@ static void test_bound(void **state)
 		(void)snprintf(id, sizeof id, "many%021u", i);
 		hosts_watch(r->hosts, id, "192.0.2.1:2377", 5000);
 	}
-	hosts_look(r->hosts);
+	hosts_poll(r->hosts);
 	assert_int_equal(r->asked, LIMIT_HOSTS_ASKED);
-	hosts_look(r->hosts);
+	hosts_poll(r->hosts);
 	assert_int_equal(r->asked, LIMIT_HOSTS_ASKED);
 	rig_done(r);
 }

@@ -571,7 +571,7 @@ static void test_a_member_with_a_full_disk_cannot_store(void **state)
 {
 	members[1].disk.capacity = 0;
 	pass(2 * HEARTBEAT_MS);
-	assert_true(raft_node_is_answered(members[0].raft, 2));
+	assert_true(raft_node_is_responsive(members[0].raft, 2));
 	assert_false(raft_node_can_store(members[0].raft, 2));
 	assert_true(raft_node_can_store(members[0].raft, 1));
 	assert_true(raft_node_can_store(members[0].raft, 3));

@@ -37,7 +37,7 @@ static void count_requests(struct resolution *r, enum share_kind kind, const cha
 
 static struct resolution fresh(void)
 {
-	static const struct resolution_ops ops = {.nodes = list_nodes, .ask = count_requests};
+	static const struct resolution_ops ops = {.nodes = list_nodes, .query = count_requests};
 
 	inspections = 0;
 	return (struct resolution){.ops = &ops, .leader = "m1", .platform = xstrdup(AMD64)};

@@ -244,7 +244,7 @@ static void it_is_known_until_it_is_another_member(void **state)
 /* Only the most recent members are remembered. */
 static void many_members(void **state)
 {
-	struct rollback_mark other = {.raft_id = 5, .count = 10, .chance = 5};
+	struct rollback_mark other = {.raft_id = 5, .count = 10, .nonce = 5};
 	struct rollback_marks *s = start();
 	struct err e = ERR_INIT;
 	char node[8];

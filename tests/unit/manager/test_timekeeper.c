@@ -9,7 +9,7 @@
 #include "manager/replica/timekeeper.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
-#define START_NS (TIMEKEEPER_FLOOR_NS + 1000 * HOUR_NS)
+#define START_NS (TIMEKEEPER_EARLIEST_NS + 1000 * HOUR_NS)
 
 static int64_t wall_ns;
 static uint64_t mono_ms;
@@ -51,8 +51,8 @@ static void one_clock_of_three_that_jumps_moves_little(void **state)
 	struct timekeeper t = begin();
 	struct store *s = store_new();
 
-	timekeeper_hear(&t, 2, START_NS);
-	timekeeper_hear(&t, 3, START_NS + NS_PER_SEC);
+	timekeeper_record_clock(&t, 2, START_NS);
+	timekeeper_record_clock(&t, 3, START_NS + NS_PER_SEC);
 	assert_true(off(&t, s, START_NS) == 0);
 	wall_ns += 5 * HOUR_NS;
 	assert_true(off(&t, s, START_NS) <= CLOCKS_NEAR_NS + NS_PER_SEC);
@@ -68,12 +68,12 @@ static void of_two_the_one_that_went_on_counts(void **state)
 	struct timekeeper t = begin();
 	struct store *s = store_new();
 
-	timekeeper_hear(&t, 2, START_NS);
+	timekeeper_record_clock(&t, 2, START_NS);
 	assert_true(off(&t, s, START_NS) == 0);
 	wall_ns += 5 * HOUR_NS;
 	assert_true(off(&t, s, START_NS) <= CLOCKS_NEAR_NS);
 	wall_ns = START_NS;
-	timekeeper_hear(&t, 2, START_NS + 5 * HOUR_NS);
+	timekeeper_record_clock(&t, 2, START_NS + 5 * HOUR_NS);
 	assert_true(off(&t, s, START_NS) <= CLOCKS_NEAR_NS);
 	store_free(s);
 }
@@ -86,7 +86,7 @@ static void a_leader_whose_clock_is_ahead_uses_the_median(void **state)
 		struct store *s = store_new();
 
 		for (unsigned other = 2; other <= managers; other++)
-			timekeeper_hear(&t, other, START_NS);
+			timekeeper_record_clock(&t, other, START_NS);
 		assert_true(off(&t, s, START_NS) == 0);
 		wall_ns += 9 * NS_PER_SEC;
 		for (int64_t i = 1; i <= 100; i++) {
@@ -139,7 +139,7 @@ static enum timekeeper_verdict look(struct timekeeper *t, struct controllers *c)
 		.store = c->store, .now_ns = timekeeper_now(t, c->store), .out = &batch};
 
 	changes_init(&batch);
-	verdict = timekeeper_look(t, &step);
+	verdict = timekeeper_check(t, &step);
 	if (batch.n)
 		controllers_apply(c, &batch);
 	else
@@ -181,10 +181,10 @@ static void what_was_written_for_later_comes_back(void **state)
 	service_add(c, job);
 	assert_true(off(&t, c->store, START_NS) == 5 * HOUR_NS);
 	assert_int_equal(look(&t, c), TIMEKEEPER_RIGHT); /* not certain yet */
-	pass(TIMEKEEPER_SURE_MS * NS_PER_MS);
+	pass(TIMEKEEPER_CONFIRM_MS * NS_PER_MS);
 	while ((verdict = look(&t, c)) == TIMEKEEPER_WRONG)
 		assert_true(++steps < NODES);
-	assert_int_equal(verdict, TIMEKEEPER_MENDED);
+	assert_int_equal(verdict, TIMEKEEPER_CORRECTED);
 	assert_true(steps > 1);
 	assert_true(llabs(off(&t, c->store, wall_ns)) < NS_PER_SEC);
 	assert_nothing_later(c->store, wall_ns + NS_PER_SEC);
@@ -225,8 +225,8 @@ static void a_clock_that_was_never_set_is_not_believed(void **state)
 
 	assert_true(off(&t, s, START_NS) == 0);
 	wall_ns = 0;
-	pass(10 * TIMEKEEPER_SURE_MS * NS_PER_MS);
-	assert_true(off(&t, s, START_NS) == 10 * TIMEKEEPER_SURE_MS * NS_PER_MS);
+	pass(10 * TIMEKEEPER_CONFIRM_MS * NS_PER_MS);
+	assert_true(off(&t, s, START_NS) == 10 * TIMEKEEPER_CONFIRM_MS * NS_PER_MS);
 	assert_true(t.ahead_ms == 0);
 	store_free(s);
 }

@@ -1,7 +1,7 @@
 /*
- * The common part of the agent's data streams. See data_line.h.
+ * The common part of the agent's data streams. See data_stream.h.
  */
-#include "agent/session/data_line.h"
+#include "agent/session/data_stream.h"
 
 #include <errno.h>
 #include <string.h>
@@ -9,18 +9,18 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 
-bool data_line_is_new(const struct data_lines *all, const struct data_request *r)
+bool data_stream_is_new(const struct data_streams *all, const struct data_request *r)
 {
 	if (!r->ticket || !r->addr || !r->manager)
 		return false;
-	for (const struct data_line *l = all->first; l; l = l->next)
+	for (const struct data_stream *l = all->first; l; l = l->next)
 		if (strcmp(l->request.ticket, r->ticket) == 0)
 			return false;
 	return true;
 }
 
-int data_line_dial(struct data_lines *all, struct data_line *l, const struct data_request *r,
-		   const struct stream_ops *ops)
+int data_stream_dial(struct data_streams *all, struct data_stream *l, const struct data_request *r,
+		     const struct stream_ops *ops)
 {
 	struct stream_target target = {
 		.address = r->addr, .purpose = STREAM_DATA, .node_id = r->manager};
@@ -34,7 +34,7 @@ int data_line_dial(struct data_lines *all, struct data_line *l, const struct dat
 	return stream_connect(all->hub, &target, ops, l, &l->stream, NULL);
 }
 
-bool data_line_open(struct data_line *l)
+bool data_stream_open(struct data_stream *l)
 {
 	const struct data_ticket ticket = {.ticket = l->request.ticket};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
@@ -46,7 +46,7 @@ bool data_line_open(struct data_line *l)
 	return false;
 }
 
-static void unlink_line(struct data_line *l)
+static void data_stream_unlink(struct data_stream *l)
 {
 	if (!l->all)
 		return;
@@ -60,14 +60,14 @@ static void unlink_line(struct data_line *l)
 	l->all = NULL;
 }
 
-void data_line_leave(struct data_line *l, const char *reason)
+void data_stream_abandon(struct data_stream *l, const char *reason)
 {
-	unlink_line(l);
+	data_stream_unlink(l);
 	stream_close(l->stream, -ESHUTDOWN, reason);
 }
 
-void data_line_done(struct data_line *l)
+void data_stream_done(struct data_stream *l)
 {
-	unlink_line(l);
+	data_stream_unlink(l);
 	table_done(&data_request_table, &l->request);
 }

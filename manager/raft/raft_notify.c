@@ -14,26 +14,26 @@
 #include "manager/raft/raft_impl.h"
 
 /* Returns the record of what was last sent to a member, or NULL if the table is full. */
-static struct node_told *mark_of(struct raft_node *n, uint64_t id)
+static struct node_sent *mark_of(struct raft_node *n, uint64_t id)
 {
-	if (n->told_term != n->raft.current_term) {
-		n->told_term = n->raft.current_term;
-		memset(n->told, 0, sizeof(n->told));
+	if (n->sent_term != n->raft.current_term) {
+		n->sent_term = n->raft.current_term;
+		memset(n->sent, 0, sizeof(n->sent));
 	}
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
-		if (n->told[i].id == 0)
-			n->told[i].id = id;
-		if (n->told[i].id == id)
-			return &n->told[i];
+		if (n->sent[i].id == 0)
+			n->sent[i].id = id;
+		if (n->sent[i].id == id)
+			return &n->sent[i];
 	}
 	return NULL;
 }
 
 /* Records an outgoing AppendEntries, of which `entries` entries were sent. */
-void node_told(struct raft_node *n, const struct raft_message *m, unsigned entries)
+void node_append_sent(struct raft_node *n, const struct raft_message *m, unsigned entries)
 {
 	const struct raft_append_entries *ae = &m->append_entries;
-	struct node_told *mark = mark_of(n, m->server_id);
+	struct node_sent *mark = mark_of(n, m->server_id);
 
 	if (!mark)
 		return;
@@ -42,14 +42,15 @@ void node_told(struct raft_node *n, const struct raft_message *m, unsigned entri
 		mark->first = ae->prev_log_index + 1;
 }
 
-bool node_told_already(struct raft_node *n, const struct raft_message *m)
+bool node_append_is_repeat(struct raft_node *n, const struct raft_message *m)
 {
-	const struct node_told *mark = mark_of(n, m->server_id);
+	const struct node_sent *mark = mark_of(n, m->server_id);
 
 	return mark && mark->first == m->append_entries.prev_log_index + 1;
 }
 
-void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t index, uint64_t term)
+void node_send_empty_append(struct raft_node *n, const struct raft_server *to, uint64_t index,
+			    uint64_t term)
 {
 	auto_buf frame = BUF_INIT(LIMIT_FRAME);
 	struct raft_message m = {
@@ -59,13 +60,13 @@ void node_tell_at(struct raft_node *n, const struct raft_server *to, uint64_t in
 	m.append_entries.prev_log_index = index;
 	m.append_entries.prev_log_term = term;
 	m.append_entries.leader_commit = n->raft.commit_index;
-	node_told(n, &m, 0);
+	node_append_sent(n, &m, 0);
 	if (raft_msg_encode(&frame, n->raft.id, &m, 0, 0) == 0)
 		n->transport.send(n->transport.arg, to->address, frame.p, frame.len);
 }
 
 /* Notifies each member that has the whole log but does not know that all of it is committed. */
-void node_tell(struct raft_node *n)
+void node_notify_commit(struct raft_node *n)
 {
 	struct raft *r = &n->raft;
 	raft_index last, match;
@@ -78,13 +79,13 @@ void node_tell(struct raft_node *n)
 		return;
 	for (unsigned i = 0; i < r->configuration.n; i++) {
 		const struct raft_server *to = &r->configuration.servers[i];
-		const struct node_told *mark;
+		const struct node_sent *mark;
 
 		if (to->id == r->id || raft_match_index(r, to->id, &match) != 0 || match != last)
 			continue;
 		mark = mark_of(n, to->id);
 		if (mark && mark->commit < last)
-			node_tell_at(n, to, last, r->current_term);
+			node_send_empty_append(n, to, last, r->current_term);
 	}
 }
 
@@ -95,5 +96,5 @@ void raft_node_expect_entry(struct raft_node *n, bool expected)
 	n->entry_expected = expected;
 	/* Inside the node, node_poll() does it. */
 	if (withdrawn && !n->inside && !n->polling && !n->closing)
-		node_tell(n);
+		node_notify_commit(n);
 }
