@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "node/external_ca.h"
 #include "node/swarm_impl.h"
-#include "manager/session/join.h"
+#include "manager/rules/managers.h"
 
 #define DISK_RETRY_MS 10000 /* retry interval for starting a manager on a full disk */
 

@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/inventory.h"
-#include "manager/session/join.h"
+#include "manager/rules/managers.h"
 #include "node/swarm_impl.h"
 
 #define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)

@@ -14,7 +14,17 @@
 #include "manager/replica/replica.h"
 
 struct manager;
-struct services;
+
+/* The services of higher modules. manager/session/services.h opens and closes them. */
+struct services {
+	struct dispatcher *dispatcher;
+	struct join_service *joins;
+	struct data_broker *data;
+	struct service_logs *logs; /* list of active log readers */
+	struct task_execs *execs;
+	struct sharing *sharing; /* image sharing */
+	struct usage *usage;
+};
 
 /*
  * Receives the HTTP status and the body of a response, or a negative errno and `e`. Called from the
@@ -138,5 +148,5 @@ struct raft_node *manager_raft(struct manager *m);
 /* See proposer_write_latency(). */
 const struct histogram *manager_write_latency(const struct manager *m);
 struct forward *manager_forward(const struct manager *m);
-/* Returns the services (manager/session/services.h), which use this to find each other. */
+/* Returns the services, which use this to find each other. */
 struct services *manager_services(const struct manager *m);

@@ -15,9 +15,8 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
-#include "manager/session/dispatcher.h"
-#include "manager/session/join.h"
-#include "manager/session/services.h"
+#include "manager/rules/managers.h"
+#include "manager/member/member.h"
 
 #define TICKET_BYTES 16
 
@@ -42,7 +41,7 @@ struct data_pending_stream {
 
 struct data_broker {
 	struct manager *manager;
-	struct stream_hub *hub;
+	data_deliver deliver;
 	uint64_t last_id;
 	struct data_open_request *requests;
 	struct data_link *links;
@@ -59,11 +58,6 @@ static void data_message_send(struct stream *s, enum data_frame type, const stru
 	if (tlv_write(&data_request_table, r, &bytes) < 0 ||
 	    stream_send_copy(s, (uint16_t)type, bytes.p, bytes.len) < 0)
 		stream_close(s, -ENOBUFS, "the manager is not reading its data requests");
-}
-
-static struct dispatcher *dispatcher_of(const struct data_broker *b)
-{
-	return manager_services(b->manager)->dispatcher;
 }
 
 /* Links to other managers */
@@ -162,7 +156,7 @@ static void links_sync(struct data_broker *b)
 			(void)snprintf(l->node, sizeof l->node, "%s", m->node);
 			l->next = b->links;
 			b->links = l;
-			dialer_start(&l->dialer, b->hub, &link_ops, l);
+			dialer_start(&l->dialer, manager_hub(b->manager), &link_ops, l);
 		}
 		if (l)
 			(void)snprintf(l->addr, sizeof l->addr, "%s", m->addr);
@@ -208,7 +202,7 @@ void data_open_request(struct data_broker *b, struct data_open_request *a)
 		a->open = true;
 	}
 	links_sync(b);
-	dispatcher_data(dispatcher_of(b), a->request.node, &a->request);
+	b->deliver(b->manager, a->request.node, &a->request);
 	links_broadcast(b, DATA_OPEN_REQUEST, &a->request);
 }
 
@@ -231,11 +225,11 @@ void data_session_open(struct data_broker *b, const char *node)
 {
 	for (struct data_open_request *a = b->requests; a; a = a->next)
 		if (*a->request.ticket && strcmp(a->request.node, node) == 0)
-			dispatcher_data(dispatcher_of(b), node, &a->request);
+			b->deliver(b->manager, node, &a->request);
 	for (struct data_pending_stream *g = b->pending_streams; g; g = g->next)
 		LIST_EACH (r, &g->requests)
 			if (strcmp(r->node, node) == 0)
-				dispatcher_data(dispatcher_of(b), node, r);
+				b->deliver(b->manager, node, r);
 }
 
 /* Incoming streams */
@@ -287,7 +281,7 @@ static void pending_stream_requests(struct data_pending_stream *g, const struct 
 		table_done(&data_request_table, &r);
 		return;
 	}
-	dispatcher_data(dispatcher_of(g->broker), r.node, &r);
+	g->broker->deliver(g->broker->manager, r.node, &r);
 	*(struct data_request *)LIST_ADD(&g->requests) = r;
 }
 
@@ -372,12 +366,12 @@ void data_accept(struct data_broker *b, struct stream *s, bool manager)
 			     "too many streams from this node have not presented a ticket");
 }
 
-struct data_broker *data_broker_new(struct manager *m)
+struct data_broker *data_broker_new(struct manager *m, data_deliver deliver)
 {
 	struct data_broker *b = xcalloc(1, sizeof *b);
 
 	b->manager = m;
-	b->hub = manager_hub(m);
+	b->deliver = deliver;
 	return b;
 }
 

@@ -14,7 +14,10 @@
 struct manager;
 struct data_broker;
 
-struct data_broker *data_broker_new(struct manager *m);
+/* Sends a request to the node if its agent has a session with this manager. */
+typedef void (*data_deliver)(struct manager *m, const char *node, const struct data_request *r);
+
+struct data_broker *data_broker_new(struct manager *m, data_deliver deliver);
 /* Closes the broker, then calls `done` and frees it. All requests must have ended already. */
 void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg);
 

@@ -11,8 +11,7 @@
 #include "base/mem.h"
 #include "manager/session/data.h"
 #include "manager/session/dispatcher_impl.h"
-#include "manager/session/join.h"
-#include "manager/session/services.h"
+#include "manager/rules/managers.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"
 
@@ -102,9 +101,9 @@ void session_welcome(struct session *s, enum session_frame type)
 	table_done(&session_welcome_table, &w);
 }
 
-void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r)
+void dispatcher_data(struct manager *m, const char *node, const struct data_request *r)
 {
-	struct session *s = dispatcher_session_of(d, node);
+	struct session *s = dispatcher_session_of(manager_services(m)->dispatcher, node);
 
 	if (s && s->opened)
 		session_send(s, SESSION_DATA, &data_request_table, r);

@@ -22,7 +22,7 @@ void dispatcher_accept(struct dispatcher *d, struct stream *s, const struct stre
 /* Returns whether the node's agent has a session here. */
 bool dispatcher_has(struct dispatcher *d, const char *node);
 /* Sends a data request (model/wire/data.h) to the node, if it has a session here. */
-void dispatcher_data(struct dispatcher *d, const char *node, const struct data_request *r);
+void dispatcher_data(struct manager *m, const char *node, const struct data_request *r);
 /* Sends a best-effort frame to a node with a session here, or to all of them if `node` is NULL. */
 void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f);
 

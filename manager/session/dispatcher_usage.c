@@ -8,7 +8,6 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
-#include "manager/session/services.h"
 #include "manager/session/usage.h"
 
 #define SPREAD_MS 250 /* between the first requests to sessions that open together */

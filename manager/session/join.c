@@ -11,8 +11,8 @@
 #include "base/mem.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
+#include "manager/rules/managers.h"
 #include "manager/rules/node_cert.h"
-#include "manager/store/store_index.h"
 #include "model/swarm/autolock.h"
 #include "model/swarm/trust.h"
 
@@ -68,26 +68,6 @@ static void join_reply(struct join *j, int status, const char *message)
 	if (tlv_write(&join_answer_table, status < 0 ? &refusal : &j->answer, &bytes) == 0)
 		(void)stream_send_copy(j->stream, JOIN_ANSWER, bytes.p, bytes.len);
 	stream_close(j->stream, 0, NULL);
-}
-
-void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n)
-{
-	const struct node *n;
-	struct store_search w;
-	LIST_OF(struct session_manager) list = {0};
-
-	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while ((n = store_search_next(&w))) {
-		struct session_manager *m;
-
-		if (n->spec.role != ROLE_MANAGER || !n->manager || !n->manager->addr)
-			continue;
-		m = LIST_ADD(&list);
-		m->node = xstrdup(n->o.id);
-		m->addr = xstrdup(n->manager->addr);
-	}
-	*ret_v = list.v;
-	*ret_n = list.n;
 }
 
 static void join_refuse(struct join *j, const struct err *e)

@@ -17,5 +17,3 @@ struct join_service *join_service_new(struct manager *m);
 void join_service_free(struct join_service *j);
 /* Takes over an accepted STREAM_JOIN stream and calls stream_start(). */
 void join_accept(struct join_service *j, struct stream *s);
-/* Returns the managers' node IDs and addresses. The caller frees the array and its elements. */
-void managers_list(const struct store *s, struct session_manager **ret_v, size_t *ret_n);

@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/session/data.h"
-#include "manager/session/services.h"
+#include "manager/member/member.h"
 #include "manager/store/history.h"
 
 #define CHECK_MS 250 /* how often unconnected parts are checked */

@@ -21,7 +21,7 @@ struct services *services_open(struct manager *m)
 	s->usage = usage_new(manager_store(m));
 	s->dispatcher = dispatcher_new(m);
 	s->joins = join_service_new(m);
-	s->data = data_broker_new(m);
+	s->data = data_broker_new(m, dispatcher_data);
 	s->execs = task_execs_new(m);
 	s->sharing = sharing_new(m);
 	return s;

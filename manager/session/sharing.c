@@ -11,7 +11,6 @@
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/pinning.h"
-#include "manager/session/services.h"
 #include "manager/share/tracker.h"
 
 #define STEP_MS 5 /* reports that arrive within this time are handled together */

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "manager/session/data.h"
-#include "manager/session/services.h"
+#include "manager/member/member.h"
 #include "manager/session/task_exec.h"
 
 struct live {
