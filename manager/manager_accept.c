@@ -6,9 +6,9 @@
 #include "manager/manager.h"
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/session/dispatcher.h"
-#include "manager/session/join.h"
+#include "manager/join/join.h"
 #include "manager/session/services.h"
 
 int manager_accept(struct manager *m, struct stream *s, const struct stream_peer *peer,

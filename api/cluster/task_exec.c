@@ -4,7 +4,7 @@
  * They run a process in a task on any node, with the same requests and responses as a container
  * exec, so that existing clients work. An exec ID that this manager did not issue is passed to the
  * host's engine (api/container/exec.c). The streams use backpressure in both directions and drop
- * nothing. See manager/session/task_exec.h.
+ * nothing. See manager/data/task_exec.h.
  */
 #include <string.h>
 

@@ -3,7 +3,7 @@
  *
  * This header gives access to the replicated state, the cluster time and the leader, and executes
  * requests locally or through the leader. It works the same on the leader and on followers. The
- * services in manager/session use the manager only through this header; higher layers include
+ * services (struct services) use the manager only through this header; higher layers include
  * manager/manager.h.
  */
 #pragma once

@@ -9,7 +9,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/rules/managers.h"
 #include "manager/session/sharing.h"

@@ -2,8 +2,8 @@
  * Detects hosts that have stopped responding.
  *
  * A host with a session is monitored through its kernel's TCP acknowledgements. Other managers, and
- * agents whose session has ended, are probed with a connection (hosts.h). liveness.c decides what a
- * silence means.
+ * agents whose session has ended, are probed with a connection (hosts.h). manager/liveness decides
+ * what a silence means.
  */
 #include <stdio.h>
 #include <string.h>

@@ -12,9 +12,9 @@
 #include "manager/netmap/netmap.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/draining.h"
-#include "manager/session/hosts.h"
-#include "manager/session/liveness.h"
-#include "manager/session/stall.h"
+#include "manager/liveness/hosts.h"
+#include "manager/liveness/liveness.h"
+#include "manager/liveness/stall.h"
 
 /* An element of a set of strings. */
 struct name {

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/session/dispatcher.h"
-#include "manager/session/join.h"
-#include "manager/session/service_logs.h"
+#include "manager/join/join.h"
+#include "manager/data/service_logs.h"
 #include "manager/session/sharing.h"
-#include "manager/session/task_exec.h"
+#include "manager/data/task_exec.h"
 #include "manager/session/usage.h"
 
 struct services *services_open(struct manager *m)

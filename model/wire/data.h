@@ -4,7 +4,7 @@
  * A data stream (STREAM_DATA in base/stream/stream.h) connects an agent directly to the manager
  * that serves a user's request. That manager creates a single-use ticket, which reaches the agent
  * through whichever manager holds its session. The agent connects back and presents the ticket,
- * which identifies the request. The manager's side is manager/session/data.c. The agent's side is
+ * which identifies the request. The manager's side is manager/data/data.c. The agent's side is
  * agent/session/data_logs.c and agent/session/data_exec.c.
  *
  * Requesting manager     Session's manager      Agent

@@ -14,7 +14,7 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
 #include "manager/session/dispatcher_impl.h"
-#include "manager/session/stall.h"
+#include "manager/liveness/stall.h"
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/ca/certify.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/session/dispatcher.h"
 #include "manager/rules/managers.h"
 #include "manager/session/services.h"

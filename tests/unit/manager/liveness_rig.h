@@ -13,7 +13,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/session/liveness.h"
+#include "manager/liveness/liveness.h"
 
 #define SELF "0000000000000000000000000"
 #define BEAT_MS 1000

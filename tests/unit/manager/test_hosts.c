@@ -1,5 +1,5 @@
 /*
- * Tests of host probing (manager/session/hosts.h).
+ * Tests of host probing (manager/liveness/hosts.h).
  *
  * They check which hosts are probed, how often, and when silence is reported. The test answers the
  * probes and advances the clock.
@@ -11,8 +11,8 @@
 #include "base/limits/ids.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "manager/session/hosts.h"
-#include "manager/session/liveness.h"
+#include "manager/liveness/hosts.h"
+#include "manager/liveness/liveness.h"
 
 #define A "hosta00000000000000000000"
 #define LOOK_MS 250

@@ -8,7 +8,7 @@
 
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/stream.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "model/wire/data.h"
 
 /* ---- A hand-written agent side ---- */

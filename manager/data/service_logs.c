@@ -5,7 +5,7 @@
  * gets its own. Each task's read position is derived from the entries received, so a part that
  * reconnects neither loses nor duplicates an entry.
  */
-#include "manager/session/service_logs.h"
+#include "manager/data/service_logs.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/member/member.h"
 #include "manager/store/history.h"
 

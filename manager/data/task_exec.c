@@ -3,7 +3,7 @@
  *
  * task_exec_stream.c handles the I/O of a running exec.
  */
-#include "manager/session/task_exec_impl.h"
+#include "manager/data/task_exec_impl.h"
 
 #include <errno.h>
 #include <string.h>

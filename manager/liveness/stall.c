@@ -3,7 +3,7 @@
  *
  * The callers pass in monotonic times.
  */
-#include "manager/session/stall.h"
+#include "manager/liveness/stall.h"
 
 void stall_expect(struct stall_watch *w, uint64_t now_ms, uint64_t delay_ms)
 {

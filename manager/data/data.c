@@ -4,7 +4,7 @@
  * A ticket is random and is valid for one stream from one node, whose certificate must match. Links
  * to the other managers are opened at the first request and then kept.
  */
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 
 #include <stdio.h>
 #include <string.h>

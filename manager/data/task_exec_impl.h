@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "manager/session/data.h"
+#include "manager/data/data.h"
 #include "manager/member/member.h"
-#include "manager/session/task_exec.h"
+#include "manager/data/task_exec.h"
 
 struct live {
 	struct task_exec v; /* the public part */

@@ -1,7 +1,7 @@
 /*
  * Serves join requests; see join.h.
  */
-#include "manager/session/join.h"
+#include "manager/join/join.h"
 
 #include <stdio.h>
 #include <string.h>

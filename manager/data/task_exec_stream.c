@@ -5,7 +5,7 @@
  * stream, which leaves output in TCP. Input waits here while the node has LIMIT_EXEC_INPUT bytes
  * unacknowledged.
  */
-#include "manager/session/task_exec_impl.h"
+#include "manager/data/task_exec_impl.h"
 
 #include <errno.h>
 

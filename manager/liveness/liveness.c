@@ -4,7 +4,7 @@
  * Timeouts use the monotonic clock, so a jump of the wall clock cannot mark a node down. How long a
  * node has been down must survive a change of leader, so that is measured in cluster time.
  */
-#include "manager/session/liveness.h"
+#include "manager/liveness/liveness.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 #include "base/limits/swarm/liveness.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/session/stall.h"
+#include "manager/liveness/stall.h"
 
 #define LOST_BEATS 3
 #define LOST_BEATS_NEW_LEADER 6

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "manager/access/access.h"
-#include "manager/session/task_exec.h"
+#include "manager/data/task_exec.h"
 #include "manager/store/store.h"
 
 /* A parsed "SERVICE.PLACE" or "SERVICE.PLACE.ID". PLACE is a slot number or a node. */

@@ -1,7 +1,7 @@
 /*
  * Schedules host probes and evaluates their results; see hosts.h.
  */
-#include "manager/session/hosts.h"
+#include "manager/liveness/hosts.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/swarm/raft.h"
 #include "base/stream/stream.h"
-#include "manager/session/liveness.h"
+#include "manager/liveness/liveness.h"
 
 #define REQUEST_MS 1000       /* interval between probes */
 #define REQUEST_AFTER_MS 1200 /* silence before probing; longer than the keepalive interval */
