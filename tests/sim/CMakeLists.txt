@@ -10,7 +10,7 @@ add_dependencies(unit-tests shoal-sim)
 # sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
 		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read
-		controller_job_is_in_doubt controller_job_is_done position_look service_sticky_keep)
+		controller_job_is_in_doubt controller_job_is_done position_evaluate service_sticky_keep)
 	# --require-defined fails the link if a function is renamed; --wrap alone would silently do
 	# nothing.
 	target_link_options(shoal-sim PRIVATE

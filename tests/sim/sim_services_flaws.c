@@ -109,14 +109,14 @@ bool __wrap_controller_job_is_in_doubt(const struct service *svc, const struct s
 	       __real_controller_job_is_in_doubt(svc, slot, except);
 }
 
-void __real_position_look(const struct position_look *l, const struct slot *slot,
-			  struct position *ret);
-void __wrap_position_look(const struct position_look *l, const struct slot *slot,
-			  struct position *ret);
-void __wrap_position_look(const struct position_look *l, const struct slot *slot,
-			  struct position *ret)
+void __real_position_evaluate(const struct position_context *l, const struct slot *slot,
+			      struct position *ret);
+void __wrap_position_evaluate(const struct position_context *l, const struct slot *slot,
+			      struct position *ret);
+void __wrap_position_evaluate(const struct position_context *l, const struct slot *slot,
+			      struct position *ret)
 {
-	__real_position_look(l, slot, ret);
+	__real_position_evaluate(l, slot, ret);
 	if (flaw == SIM_FAULT_UPDATE_ABANDONS && ret->state == POSITION_ABANDONED)
 		ret->state = POSITION_SETTLED;
 }
