@@ -54,14 +54,14 @@ static bool hook_sees(const struct survey *s, struct verdict_packet *p)
  * Records what the chain does to the packet, and returns whether it certainly drops it. `accept`
  * lists up to two nftables matches that would let it pass, and `flags` are those of firewall-cmd.
  */
-static bool judge(const struct survey *s, struct verdict_packet p, const char *what,
-		  const char *const accept[2], const char *flags)
+static bool packet_examine(const struct survey *s, struct verdict_packet p, const char *what,
+			   const char *const accept[2], const char *flags)
 {
 	enum verdict v = hook_sees(s, &p) ? verdict_of(s->rules, s->chain, &p) : VERDICT_PASSES;
 	const char *family = verdict_text(s->chain, "family"),
 		   *name = verdict_text(s->chain, "name"), *table = verdict_text(s->chain, "table");
 	bool drops = v == VERDICT_DROPS;
-	struct strs *list = drops ? &s->d->drops : &s->d->doubts;
+	struct strs *list = drops ? &s->d->drops : &s->d->may_drop;
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	if (v == VERDICT_PASSES)
@@ -90,8 +90,8 @@ static bool judge(const struct survey *s, struct verdict_packet p, const char *w
  * Judges a packet that is forwarded to or from our `device`. The suggested rules match the device
  * group, so they cover all present and future bridges, except borrowed ones.
  */
-static bool forward_judge(const struct survey *s, const struct verdict_packet *p,
-			  const char *device, const char *what)
+static bool forward_examine(const struct survey *s, const struct verdict_packet *p,
+			    const char *device, const char *what)
 {
 	bool advise = chain_has(s, "hook", "forward"), grouped = p->in_group || p->out_group;
 	auto_free char *in =
@@ -100,10 +100,10 @@ static bool forward_judge(const struct survey *s, const struct verdict_packet *p
 	auto_free char *flags = xasprintf("--zone=trusted --add-interface=%s", device);
 	const char *const accept[] = {in, out};
 
-	return judge(s, *p, what, advise ? accept : NULL, advise ? flags : NULL);
+	return packet_examine(s, *p, what, advise ? accept : NULL, advise ? flags : NULL);
 }
 
-static bool bridge_judge(const struct survey *s, const struct net_bridge *b, bool ipv6)
+static bool bridge_examine(const struct survey *s, const struct net_bridge *b, bool ipv6)
 {
 	const struct verdict_packet out = {.in = b->name,
 					   .out = s->uplink,
@@ -124,12 +124,12 @@ static bool bridge_judge(const struct survey *s, const struct net_bridge *b, boo
 				       ipv6 ? 6 : 4, b->name);
 
 	return out.from.family && !b->internal &&
-	       (forward_judge(s, &out, b->name, from) ||
-		(chain_has(s, "hook", "forward") && forward_judge(s, &in, b->name, to)));
+	       (forward_examine(s, &out, b->name, from) ||
+		(chain_has(s, "hook", "forward") && forward_examine(s, &in, b->name, to)));
 }
 
 /* Judges both directions of tunnel traffic on a UDP port, or of ESP if `port` is 0. */
-static void tunnel_judge(const struct survey *s, const struct net_tunnels *t, unsigned port)
+static void tunnel_examine(const struct survey *s, const struct net_tunnels *t, unsigned port)
 {
 	bool leaving = chain_has(s, "hook", "output") || chain_has(s, "hook", "postrouting");
 	char peer[NET_IP_TEXT];
@@ -149,8 +149,8 @@ static void tunnel_judge(const struct survey *s, const struct net_tunnels *t, un
 		xasprintf("overlay network packets (%s) %s %s", name, leaving ? "to" : "from",
 			  t->peer.family ? net_ip_format(&t->peer, peer) : "other nodes");
 
-	(void)judge(s, p, what, (const char *const[2]){match},
-		    chain_has(s, "hook", "input") ? flags : NULL);
+	(void)packet_examine(s, p, what, (const char *const[2]){match},
+			     chain_has(s, "hook", "input") ? flags : NULL);
 }
 
 static unsigned group_of(const struct survey *s, const char *device)
@@ -163,7 +163,7 @@ static unsigned group_of(const struct survey *s, const char *device)
 		       : 0;
 }
 
-static void inbound_judge(const struct survey *s, const struct net_inbound *c)
+static void inbound_examine(const struct survey *s, const struct net_inbound *c)
 {
 	bool early =
 		!c->out || (chain_has(s, "hook", "prerouting") &&
@@ -192,9 +192,9 @@ static void inbound_judge(const struct survey *s, const struct net_inbound *c)
 	auto_free char *replies = xasprintf("the replies to %s", what);
 
 	if (!c->out)
-		(void)judge(s, p, what, NULL, NULL);
-	else if (!forward_judge(s, &p, c->out, what))
-		(void)forward_judge(s, &back, c->out, replies);
+		(void)packet_examine(s, p, what, NULL, NULL);
+	else if (!forward_examine(s, &p, c->out, what))
+		(void)forward_examine(s, &back, c->out, replies);
 }
 
 static void chain_survey(const struct survey *s)
@@ -202,17 +202,18 @@ static void chain_survey(const struct survey *s)
 	const struct net_diagnosis *d = s->d;
 
 	for (size_t i = 0; i < d->n_bridges && i < BRIDGES_MAX; i++)
-		if (bridge_judge(s, &d->bridges[i], false) || bridge_judge(s, &d->bridges[i], true))
+		if (bridge_examine(s, &d->bridges[i], false) ||
+		    bridge_examine(s, &d->bridges[i], true))
 			break;
 	LIST_EACH (t, &d->tunnels) {
-		tunnel_judge(s, t, s->h->vxlan_port ? s->h->vxlan_port : NET_VXLAN_PORT);
+		tunnel_examine(s, t, s->h->vxlan_port ? s->h->vxlan_port : NET_VXLAN_PORT);
 		if (t->wireguard)
-			tunnel_judge(s, t, net_transit_port(s->h));
+			tunnel_examine(s, t, net_transit_port(s->h));
 		if (t->esp)
-			tunnel_judge(s, t, 0);
+			tunnel_examine(s, t, 0);
 	}
 	LIST_EACH (c, &d->inbound)
-		inbound_judge(s, c);
+		inbound_examine(s, c);
 }
 
 static void ruleset_survey(struct survey *s)
@@ -264,6 +265,6 @@ int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bri
 		strs_add(ret, text);
 	}
 	strs_done(&d.drops);
-	strs_done(&d.doubts);
+	strs_done(&d.may_drop);
 	return rc;
 }

@@ -30,8 +30,8 @@ struct net_diagnosis {
 	size_t n_bridges;
 	LIST_OF(struct net_tunnels) tunnels;
 	LIST_OF(struct net_inbound) inbound;
-	struct strs drops;  /* a sentence for each chain that certainly drops some of it */
-	struct strs doubts; /* the same for each chain that may */
+	struct strs drops;    /* a sentence for each chain that certainly drops some of it */
+	struct strs may_drop; /* the same for each chain that may */
 };
 
 /* Evaluates the foreign filter chains. Reads the whole ruleset, which takes a few milliseconds. */

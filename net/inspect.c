@@ -67,7 +67,7 @@ static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t messag
 		 &head, sizeof head);
 }
 
-static int answer_note(void *arg, const struct nlmsghdr *message)
+static int response_note(void *arg, const struct nlmsghdr *message)
 {
 	*(bool *)arg = message != NULL;
 	return 0;
@@ -83,7 +83,7 @@ static int chain_check(const struct maps *m, const char *chain, struct err *e)
 	nl_attr_str(&b, NFTA_RULE_TABLE, m->table);
 	nl_attr_str(&b, NFTA_RULE_CHAIN, chain);
 	nl_end(&b);
-	rc = nl_dump(m->nl, &b, answer_note, &found, e);
+	rc = nl_dump(m->nl, &b, response_note, &found, e);
 	if (rc < 0 || found)
 		return rc;
 	return err_set(e, -ESTALE, "the rules of nftables table %s are missing", m->table);
@@ -107,7 +107,7 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 	nl_unnest(&b);
 	nl_unnest(&b);
 	nl_end(&b);
-	rc = nl_get(m->nl, &b, answer_note, &found, e);
+	rc = nl_get(m->nl, &b, response_note, &found, e);
 	return rc == -ENOENT
 		       ? err_set(e, -ESTALE, "nftables map %s has no entry for the service", map)
 		       : rc;

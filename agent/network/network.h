@@ -14,15 +14,15 @@
  * Opens the database, creates the predefined networks and starts removing leftovers of a crash.
  * Blocks. Call it before any container is started or reconnected.
  */
-int networks_open(struct engine *e, struct err *err);
+int networks_open(struct engine *engine, struct err *err);
 /*
  * Waits for running operations, frees everything and calls `done`. Devices and firewall rules stay
  * in place, so containers keep their connectivity.
  */
-void networks_close(struct engine *e, void (*done)(void *arg), void *arg);
+void networks_close(struct engine *engine, void (*done)(void *arg), void *arg);
 
 /*
  * Appends the network warnings of `info`, such as missing kernel features and firewall rules that
  * block container traffic.
  */
-void network_warnings(struct engine *e, struct strs *ret);
+void network_warnings(struct engine *engine, struct strs *ret);

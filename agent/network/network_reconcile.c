@@ -110,7 +110,7 @@ static void on_period(uv_timer_t *timer)
 		    hostnet_is(net, "host"))
 			due_at(net, uv_now(nets->loop));
 	}
-	network_upkeep(nets, false);
+	network_maintain(nets, false);
 }
 
 /* ---- Checking ---- */
@@ -196,7 +196,7 @@ static void report_end(struct engine_network_live *net, const struct pass *p)
 	const uint64_t now = uv_now(net->nets->loop);
 	const uint64_t next = p->drift.found.n ? drift_log_next(log, &p->drift, now) : now;
 
-	net->nets->reconciler.looking = false;
+	net->nets->reconciler.checking = false;
 	if (!p->drift.found.n && p->op.job.status == 0) {
 		log->failure = ERR_INIT;
 	} else if (next > now) {
@@ -249,7 +249,7 @@ static void on_next(uv_timer_t *timer)
 	struct engine_network_live *first = nets->reconciler.due;
 	bool thorough;
 
-	if (nets->closing || nets->reconciler.looking)
+	if (nets->closing || nets->reconciler.checking)
 		return;
 	while (first && (first->drift.busy || first->dropped))
 		first = first->drift.next;
@@ -263,7 +263,7 @@ static void on_next(uv_timer_t *timer)
 	hostnet_check_cancel(first);
 	first->drift.checked_ms = uv_now(nets->loop);
 	first->drift.thorough = false;
-	nets->reconciler.looking = true;
+	nets->reconciler.checking = true;
 	pass_start(first, false, thorough);
 }
 

@@ -27,9 +27,9 @@ struct restore {
 
 static void on_pause(uv_timer_t *timer);
 
-static void rules_again(struct networks *nets, const struct err *e)
+static void rules_retry_later(struct networks *nets, const struct err *e)
 {
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 
 	if (!k->failing)
 		log_error("networks: %s; retrying", err_text(e));
@@ -41,14 +41,14 @@ static void rules_again(struct networks *nets, const struct err *e)
 /*
  * Logs that the rules were restored. Rate-limited, because another program may keep removing them.
  */
-static void rules_tell(struct networks *nets)
+static void rules_log_restored(struct networks *nets)
 {
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 	uint64_t now = uv_now(nets->loop);
 
-	if (k->told_ms && now - k->told_ms < LIMIT_RULES_WARN_MS)
+	if (k->warned_ms && now - k->warned_ms < LIMIT_RULES_WARN_MS)
 		return;
-	k->told_ms = now;
+	k->warned_ms = now;
 	log_warn("networks: another program removed Shoal's nftables rules (`nft flush ruleset`?); "
 		 "restored them");
 }
@@ -72,17 +72,17 @@ static void rules_restore_run(struct net_op *op)
 static void restore_end(struct net_op *op)
 {
 	struct restore *r = container_of(op, struct restore, op);
-	struct rules_keep *k = &op->nets->rules;
+	struct rules_state *k = &op->nets->rules;
 
 	if (op->job.status < 0) {
 		k->due.own |= !r->quiet;
 		k->outdated = k->check = true;
-		rules_again(op->nets, &op->job.err);
+		rules_retry_later(op->nets, &op->job.err);
 	} else {
 		k->failing = false;
 	}
 	if (op->job.status > 0 && !r->quiet)
-		rules_tell(op->nets);
+		rules_log_restored(op->nets);
 	if (op->job.status > 0) {
 		network_flows_forget(op->nets);
 		network_reconcile_all(op->nets);
@@ -156,7 +156,7 @@ void network_flows_forget(struct networks *nets)
 static void rules_restore_start(struct networks *nets)
 {
 	struct restore *r = xcalloc(1, sizeof *r);
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 
 	r->if_broken = !k->due.own && !k->outdated;
 	r->quiet = !k->due.own && k->outdated;
@@ -205,7 +205,7 @@ static void foreign_rules_done(struct net_op *op)
 static void foreign_rules_start(struct networks *nets)
 {
 	struct pass *p = xcalloc(1, sizeof *p);
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 	struct engine_network_live *net;
 
 	p->iptables = k->due.forward;
@@ -222,9 +222,9 @@ static void foreign_rules_start(struct networks *nets)
 }
 
 /* Starts the work that is due. Work that cannot start yet is retried after the next pause. */
-static void act(struct networks *nets)
+static void due_work_start(struct networks *nets)
 {
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 
 	if (k->due.lost)
 		k->due.forward = k->due.firewalld = k->due.others = k->check = true;
@@ -236,14 +236,14 @@ static void act(struct networks *nets)
 	if ((k->due.forward || k->due.firewalld) && !k->passing && atomic_load(&nets->passes))
 		foreign_rules_start(nets);
 	/* Wait for the accept rules, or traffic would briefly be reported as blocked. */
-	if (k->due.others && !k->passing && network_look(nets))
+	if (k->due.others && !k->passing && network_warnings_refresh(nets))
 		k->due.others = false;
 }
 
 static void rules_on_change(uv_poll_t *poll, int status, int events)
 {
 	struct networks *nets = poll->data;
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 	bool others;
 
 	(void)status; /* an error here is an overrun, which net_watch_read() reports */
@@ -253,28 +253,28 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 		return;
 	net_watch_read(&k->watch, &k->due);
 	others = k->due.others || k->due.lost;
-	act(nets);
+	due_work_start(nets);
 	/* This comes second, or restoring our table would wait for it to run iptables. */
 	if (others)
-		network_upkeep(nets, true);
+		network_maintain(nets, true);
 	(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
 }
 
 static void on_pause(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 
 	if (nets->closing)
 		return;
-	act(nets);
+	due_work_start(nets);
 	if (k->due.own || k->due.others || k->check || k->passing)
 		(void)uv_timer_start(timer, on_pause, LIMIT_RULES_PAUSE_MS, 0);
 	if (k->watch.fd >= 0)
 		(void)uv_poll_start(&k->poll, UV_READABLE, rules_on_change);
 }
 
-void network_rules_look(struct networks *nets)
+void network_rules_schedule(struct networks *nets)
 {
 	nets->rules.due.others = true;
 	if (!nets->closing && !uv_is_active((uv_handle_t *)&nets->rules.pause))
@@ -289,7 +289,7 @@ void network_rules_retry(struct networks *nets)
 	if (!atomic_load(&nets->zone_missing))
 		return;
 	nets->rules.due.firewalld = true;
-	network_rules_look(nets);
+	network_rules_schedule(nets);
 }
 
 void network_rules_renew(struct networks *nets)
@@ -297,15 +297,15 @@ void network_rules_renew(struct networks *nets)
 	nets->rules.outdated = nets->rules.check = true;
 	if (!nets->closing && !nets->first_op)
 		rules_restore_start(nets);
-	network_rules_look(nets);
+	network_rules_schedule(nets);
 }
 
 void network_rules_open(struct networks *nets)
 {
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 	struct err e = ERR_INIT;
 
-	network_rules_look(nets);
+	network_rules_schedule(nets);
 	if (net_watch_open(&nets->host, &k->watch, &e) < 0) {
 		log_warn("networks: %s; restart shoald if its firewall rules are flushed",
 			 err_text(&e));
@@ -320,7 +320,7 @@ void network_rules_open(struct networks *nets)
 
 void network_rules_close(struct networks *nets, uv_close_cb closed)
 {
-	struct rules_keep *k = &nets->rules;
+	struct rules_state *k = &nets->rules;
 
 	if (k->watch.fd >= 0)
 		uv_close((uv_handle_t *)&k->poll, closed);

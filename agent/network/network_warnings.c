@@ -18,7 +18,7 @@
 #include "base/log.h"
 #include "net/firewall_diagnose.h"
 
-struct look {
+struct diagnosis {
 	struct net_op op;
 	struct net_bridge *bridges;
 	size_t n;
@@ -31,9 +31,9 @@ struct look {
 	size_t n_routes;
 };
 
-static void warnings_look_run(struct net_op *op)
+static void diagnosis_run(struct net_op *op)
 {
-	struct look *l = container_of(op, struct look, op);
+	struct diagnosis *l = container_of(op, struct diagnosis, op);
 	struct err e = ERR_INIT;
 
 	if (l->probe && net_features_probe(NET_FEATURES_BASIC, &l->features, NULL, &e) < 0) {
@@ -45,12 +45,12 @@ static void warnings_look_run(struct net_op *op)
 					       &op->job.err);
 }
 
-static void look_end(struct net_op *op)
+static void diagnosis_end(struct net_op *op)
 {
-	struct look *l = container_of(op, struct look, op);
+	struct diagnosis *l = container_of(op, struct diagnosis, op);
 	struct network_warnings *w = &op->nets->warnings;
 
-	w->looking = false;
+	w->checking = false;
 	free(w->routes);
 	w->routes = l->routes;
 	w->n_routes = l->n_routes;
@@ -83,18 +83,18 @@ static bool is_raising(const struct networks *nets)
 	return nets->first_op;
 }
 
-bool network_look(struct networks *nets)
+bool network_warnings_refresh(struct networks *nets)
 {
 	struct network_warnings *w = &nets->warnings;
 	uint64_t now = uv_now(nets->loop);
 	struct engine_network_live *net;
-	struct look *l;
+	struct diagnosis *l;
 
-	if (w->looking || is_raising(nets) ||
-	    (w->looked_ms && now - w->looked_ms < LIMIT_RULES_CHECK_MS))
+	if (w->checking || is_raising(nets) ||
+	    (w->checked_ms && now - w->checked_ms < LIMIT_RULES_CHECK_MS))
 		return false;
-	w->looking = true;
-	w->looked_ms = now;
+	w->checking = true;
+	w->checked_ms = now;
 	l = xcalloc(1, sizeof *l);
 	l->bridges = network_bridges_copy(nets, &l->texts, &l->n);
 	for (net = nets->nets; net; net = net->hh.next)
@@ -107,8 +107,8 @@ bool network_look(struct networks *nets)
 	l->tunnels.esp = encryption_uses(nets, NET_ESP);
 	/* The nft program may have failed only once, or may have been installed since. */
 	l->probe = !w->probed || w->features.missing[NET_FEATURE_NFTABLES];
-	l->op.run = warnings_look_run;
-	l->op.end = look_end;
+	l->op.run = diagnosis_run;
+	l->op.end = diagnosis_end;
 	net_op_start(nets, NULL, &l->op);
 	return true;
 }
@@ -139,9 +139,9 @@ static bool needs_ipv6_forwarded(const struct networks *nets)
 	return false;
 }
 
-void network_warnings(struct engine *e, struct strs *ret)
+void network_warnings(struct engine *engine, struct strs *ret)
 {
-	const struct network_warnings *w = &engine_networks_of(e)->warnings;
+	const struct network_warnings *w = &engine_networks_of(engine)->warnings;
 
 	for (size_t i = 0; i < NET_FEATURES_BASIC; i++) {
 		const struct net_feature_info *f = &net_feature_infos[i];
@@ -157,18 +157,18 @@ void network_warnings(struct engine *e, struct strs *ret)
 		strs_add(ret, "WARNING: the kernel does not support IPv6");
 	if (w->probed && !net_forwards())
 		strs_add(ret, "WARNING: IPv4 forwarding is disabled");
-	if (needs_ipv6_forwarded(engine_networks_of(e)) && !net_forwards6())
+	if (needs_ipv6_forwarded(engine_networks_of(engine)) && !net_forwards6())
 		strs_add(ret, "WARNING: IPv6 forwarding is disabled");
-	overlay_reach_warnings(engine_networks_of(e), ret);
+	overlay_reach_warnings(engine_networks_of(engine), ret);
 	STRS_EACH (block, &w->blocks)
 		strs_add(ret, block);
 	if (net_is_crowded())
 		strs_add(ret, "WARNING: the conntrack table is nearly full and new connections may "
 			      "be dropped: raise net.netfilter.nf_conntrack_max");
-	STRS_EACH (limit, &engine_networks_of(e)->upkeep.warnings)
+	STRS_EACH (limit, &engine_networks_of(engine)->maintenance.warnings)
 		strs_add(ret, limit);
-	network_reconcile_warnings(engine_networks_of(e), ret);
-	balancers_warn(engine_networks_of(e), ret);
-	encryption_warnings(engine_networks_of(e), ret);
-	overlay_mtu_warnings(engine_networks_of(e), ret);
+	network_reconcile_warnings(engine_networks_of(engine), ret);
+	balancers_warn(engine_networks_of(engine), ret);
+	encryption_warnings(engine_networks_of(engine), ret);
+	overlay_mtu_warnings(engine_networks_of(engine), ret);
 }

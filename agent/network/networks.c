@@ -124,7 +124,7 @@ static void subnet_move(struct engine_network_live *net, const struct net_prefix
  * when it started first after a reboot. The default bridge moves to another subnet if it is empty
  * and its subnet was not configured. For other networks this only logs a warning.
  */
-static int subnets_look(struct networks *nets, struct err *e)
+static int subnets_check(struct networks *nets, struct err *e)
 {
 	struct engine_network_live *net;
 	struct net_prefix *host = NULL;
@@ -132,7 +132,7 @@ static int subnets_look(struct networks *nets, struct err *e)
 	int rc = net_host_subnets(&nets->host, &host, &n, e);
 
 	for (net = nets->nets; rc == 0 && net; net = net->hh.next) {
-		if (!network_route_met(net, host, n, false))
+		if (!network_route_overlap(net, host, n, false))
 			continue;
 		if (strcmp(net->pub.name, "bridge") == 0 && !net->endpoints &&
 		    !net->pub.spec.ipam.config.n)
@@ -222,12 +222,12 @@ static void overlays_settle(struct networks *nets)
 			continue;
 		if (net->pub.borrowed)
 			borrowed_return(net);
-		overlay_keep_drop(net);
+		overlay_store_delete(net);
 		network_store_delete(net);
 		hostnet_drop(net);
 	}
 	for (net = NULL; (net = overlay_next(nets, net));)
-		overlay_keep_load(net);
+		overlay_store_load(net);
 }
 
 /*
@@ -254,7 +254,7 @@ static void raise_all(struct networks *nets)
 
 	for (net = nets->nets; net; net = net->hh.next)
 		hostnet_raise(net);
-	if (overlay_table_is_sure(mesh_network(nets)->table))
+	if (overlay_table_is_complete(mesh_network(nets)->table))
 		mesh_settle(nets);
 }
 
@@ -273,7 +273,7 @@ static int state_open(struct networks *nets, struct err *e)
 	rc = networks_data_read(nets, e);
 	if (rc < 0)
 		return rc;
-	rc = subnets_look(nets, e);
+	rc = subnets_check(nets, e);
 	if (rc < 0)
 		return rc;
 	rc = predefine_all(nets, e);
@@ -333,20 +333,21 @@ static void networks_idle(struct networks *nets);
 
 static const struct networks_hooks hooks = {
 	.idle = networks_idle,
-	.rules_look = network_rules_look,
+	.rules_changed = network_rules_schedule,
 	.rules_renew = network_rules_renew,
 	.check = network_reconcile,
 };
 
-int networks_open(struct engine *e, struct err *err)
+int networks_open(struct engine *engine, struct err *err)
 {
-	const struct engine_config *config = engine_config_of(e);
+	const struct engine_config *config = engine_config_of(engine);
 	struct networks *nets = xcalloc(1, sizeof *nets);
 	int rc;
 
-	nets->engine = e;
+	nets->engine = engine;
 	nets->hooks = &hooks;
-	nets->open6 = network_config_of(e)->ip6tables && !*network_config_of(e)->ip6tables;
+	nets->open6 =
+		network_config_of(engine)->ip6tables && !*network_config_of(engine)->ip6tables;
 	nets->loop = config->loop;
 	nets->rules.watch = NET_WATCH_INIT;
 	nets->db_path = xasprintf("%s/networks.db", config->data_root);
@@ -358,8 +359,8 @@ int networks_open(struct engine *e, struct err *err)
 		.netns_fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC),
 		.tag = nets->tag,
 		.netns_dir = nets->netns_dir,
-		.forward_guard = !network_config_of(e)->forward_no_drop};
-	engine_networks_set(e, nets);
+		.forward_guard = !network_config_of(engine)->forward_no_drop};
+	engine_networks_set(engine, nets);
 	mesh_open(nets);
 	rc = nets->host.netns_fd < 0 ? err_sys(err, "cannot open the host's network namespace") : 0;
 	if (rc == 0)
@@ -374,7 +375,7 @@ int networks_open(struct engine *e, struct err *err)
 	}
 	timer_open(nets, &nets->lease_timer);
 	leases_open(nets);
-	timer_open(nets, &nets->keep);
+	timer_open(nets, &nets->save);
 	timer_open(nets, &nets->defer);
 	timer_open(nets, &nets->tick);
 	timer_open(nets, &nets->flow_cleanup.pause);
@@ -383,7 +384,7 @@ int networks_open(struct engine *e, struct err *err)
 	timer_open(nets, &nets->reconciler.next);
 	timer_open(nets, &nets->reconciler.period);
 	relay6to4_set_serve(nets);
-	network_upkeep_open(nets);
+	network_maintenance_open(nets);
 	network_rules_open(nets);
 	encryption_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
@@ -391,7 +392,7 @@ int networks_open(struct engine *e, struct err *err)
 	network_sweep(nets);
 	raise_all(nets);
 	network_flows_forget(nets);
-	network_upkeep(nets, true);
+	network_maintain(nets, true);
 	network_reconcile_open(nets);
 	return 0;
 }
@@ -428,18 +429,18 @@ static void networks_idle(struct networks *nets)
 	uv_close((uv_handle_t *)&nets->flow_cleanup.pause, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
 	encryption_close(nets, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->keep, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->save, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->relay6to4, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);
 	network_reconcile_close(nets, networks_on_handle_closed);
-	network_upkeep_close(nets, networks_on_handle_closed);
+	network_maintenance_close(nets, networks_on_handle_closed);
 }
 
-void networks_close(struct engine *e, void (*done)(void *arg), void *arg)
+void networks_close(struct engine *engine, void (*done)(void *arg), void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
 	nets->closing = true;
 	nets->closed = done;
@@ -447,6 +448,6 @@ void networks_close(struct engine *e, void (*done)(void *arg), void *arg)
 	flow_cleanup_hurry(nets);
 	for (struct engine_network_live *net = nets->nets; net; net = net->hh.next)
 		network_removal_resume(net);
-	overlay_keep_all(nets);
+	overlay_store_flush(nets);
 	networks_idle(nets);
 }

@@ -25,7 +25,7 @@ void network_rules_close(struct networks *nets, uv_close_cb closed);
 /* Rewrites our table if nft has failed, and adds the bridges to firewalld again if that has. */
 void network_rules_retry(struct networks *nets);
 /* These implement the hooks of the same names in struct networks_hooks. */
-void network_rules_look(struct networks *nets);
+void network_rules_schedule(struct networks *nets);
 void network_rules_renew(struct networks *nets);
 
 /* Deletes the conntrack entries of flows that began while the firewall rules were missing. */
@@ -41,10 +41,10 @@ void network_reconcile_all(struct networks *nets);
 void network_reconcile_warnings(const struct networks *nets, struct strs *ret);
 
 /* Starts and stops maintaining the forward guard and the kernel's limits. */
-void network_upkeep_open(struct networks *nets);
-void network_upkeep_close(struct networks *nets, uv_close_cb closed);
+void network_maintenance_open(struct networks *nets);
+void network_maintenance_close(struct networks *nets, uv_close_cb closed);
 /* Updates both. Set `rules_changed` if another program may have changed its firewall rules. */
-void network_upkeep(struct networks *nets, bool rules_changed);
+void network_maintain(struct networks *nets, bool rules_changed);
 
 /* Starts the checks behind the warnings of `info`. Returns false if it must be retried later. */
-bool network_look(struct networks *nets);
+bool network_warnings_refresh(struct networks *nets);

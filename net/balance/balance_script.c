@@ -90,8 +90,8 @@ void balance_item(struct balance_items *items, const char *set, const char *fmt,
  * A numgen counter belongs to one rule, so round-robin needs a chain per service. Each chain slows
  * down every transaction, so their number is limited. Hash and random chains are shared.
  */
-static void way_add(struct balance_items *items, const struct net_service *s,
-		    const struct balance_pool *pool, size_t shares)
+static void pool_chain_add(struct balance_items *items, const struct net_service *s,
+			   const struct balance_pool *pool, size_t shares)
 {
 	auto_free char *chain = NULL, *draw = NULL;
 
@@ -119,7 +119,7 @@ void balance_pool(struct balance_items *items, const struct net_service *s,
 	char text[NET_IP_TEXT];
 
 	if (n)
-		way_add(items, s, pool, n);
+		pool_chain_add(items, s, pool, n);
 	else
 		balance_item(items, "empty", "0x%x", pool->mark);
 	for (size_t i = 0; i < n; i++) {

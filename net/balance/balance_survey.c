@@ -96,16 +96,16 @@ static bool service_port_is_at(const struct survey *y, const struct service_port
 static const struct service_port *service_port_of(const struct survey *y, const struct flow *f)
 {
 	const struct service_port *d =
-		service_port_find(y, &(struct service_port_key){.ip = f->asked});
+		service_port_find(y, &(struct service_port_key){.ip = f->original_dst});
 
 	if (d)
 		return d;
-	d = service_port_find(
-		y, &(struct service_port_key){{.family = f->asked.family}, f->protocol, f->port});
-	return d && service_port_is_at(y, d, &f->asked) ? d : NULL;
+	d = service_port_find(y, &(struct service_port_key){
+					 {.family = f->original_dst.family}, f->protocol, f->port});
+	return d && service_port_is_at(y, d, &f->original_dst) ? d : NULL;
 }
 
-static bool flow_judge(void *arg, const struct flow *f)
+static bool flow_survey(void *arg, const struct flow *f)
 {
 	const struct survey *y = arg;
 	const struct service_port *d = service_port_of(y, f);
@@ -145,8 +145,8 @@ int net_balance_survey(int netns_fd, const struct net_services *services, bool c
 		udp[(*s)->family == AF_INET6] |= takes_udp(*s);
 	}
 	if (rc == 0)
-		rc = count ? conntrack_each(flow_judge, &y, e)
-			   : conntrack_each_movable(udp, flow_judge, &y, e);
+		rc = count ? conntrack_each(flow_survey, &y, e)
+			   : conntrack_each_movable(udp, flow_survey, &y, e);
 	d = y.service_ports;
 	HASH_CLEAR(hh, y.service_ports);
 	for (; d; d = next) {

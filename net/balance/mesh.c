@@ -160,11 +160,11 @@ static void loopback6_chains(const struct mesh_site *site, struct buf *ret)
 	buf_addf(ret,
 		 "chain loopback6_filter { type filter hook prerouting priority -301;\n"
 		 "  iifname \"%s\" %s meta mark set 0x%x\n"
-		 "  ip6 daddr " LOOPBACK6_STAND_IN " drop; }\n"
+		 "  ip6 daddr " LOOPBACK6_PLACEHOLDER " drop; }\n"
 		 "chain loopback6_rewrite { type filter hook prerouting priority -80;\n"
-		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_STAND_IN "; }\n"
+		 "  ip6 daddr ::1 iifname \"%s\" ip6 daddr set " LOOPBACK6_PLACEHOLDER "; }\n"
 		 "chain loopback6_restore { type filter hook input priority raw;\n"
-		 "  ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1; }\n",
+		 "  ip6 daddr " LOOPBACK6_PLACEHOLDER " ip6 daddr set ::1; }\n",
 		 site->device, exits, MARK_MESH, site->device);
 }
 
@@ -424,15 +424,15 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m,
 	return rc < 0 ? err_wrap(e, "cannot set the nodes of the routing mesh") : 0;
 }
 
-bool net_mesh_stands(const struct net_host *h)
+bool net_mesh_rules_exist(const struct net_host *h)
 {
-	auto_free char *ask = xasprintf("list chain ip shoal_%s nat_prerouting\n", h->tag);
-	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_free char *request = xasprintf("list chain ip shoal_%s nat_prerouting\n", h->tag);
+	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 
 	return netns_enter(&visit, h->netns_fd, NULL) == 0 &&
-	       nft_request(ask, 0, &says, NULL) == 0 &&
-	       strstr(buf_text(&says), "goto published_ports");
+	       nft_request(request, 0, &output, NULL) == 0 &&
+	       strstr(buf_text(&output), "goto published_ports");
 }
 
 /* The overlay is removed last, because after a crash it tells the next daemon to clean up. */

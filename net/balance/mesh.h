@@ -61,6 +61,6 @@ int net_mesh_check(const struct net_host *h, const struct net_mesh *m, struct ne
  */
 int net_link_addresses(struct net_link_addresses *ret, struct err *e);
 /* Returns whether the mesh's nftables rules are still present on the host. */
-bool net_mesh_stands(const struct net_host *h);
+bool net_mesh_rules_exist(const struct net_host *h);
 /* Removes the mesh and its overlay. Returns 0 if it is already gone. */
 int net_mesh_remove(const struct net_host *h, struct err *e);

@@ -382,7 +382,7 @@ static int routes_check(int nl, const struct link *device, uint8_t family, uint3
 		xasprintf("the routing mesh's IPv%d policy rules", family == AF_INET ? 4 : 6);
 	auto_free char *address =
 		xasprintf("the IPv%d address of %s", family == AF_INET ? 4 : 6, device->name);
-	struct net_prefix stand_in;
+	struct net_prefix placeholder;
 	auto_policy was = {0}, is = {0};
 	int rc = link_addr_has(nl, device->index, &own, e);
 
@@ -392,8 +392,8 @@ static int routes_check(int nl, const struct link *device, uint8_t family, uint3
 	if (rc == 0)
 		rc = route_check(nl, device, ROUTES, &all, d, e);
 	if (rc == 0 && family == AF_INET6 &&
-	    net_prefix_parse(LOOPBACK6_STAND_IN "/128", &stand_in) == 0)
-		rc = route_check(nl, device, RT_TABLE_LOCAL, &stand_in, d, e);
+	    net_prefix_parse(LOOPBACK6_PLACEHOLDER "/128", &placeholder) == 0)
+		rc = route_check(nl, device, RT_TABLE_LOCAL, &placeholder, d, e);
 	if (rc == 0)
 		rc = policy_read(nl, device, &exits, &was, &is, e);
 	if (rc == 0 && !policy_equal(&was, &is))

@@ -147,7 +147,7 @@ static int use_check(const struct net_bridge_use *use, int nl, const struct link
 {
 	auto_free char *delay = xasprintf("ipv4/neigh/%s/proxy_delay", l->name);
 	auto_free char *object = xasprintf("the route for replies to ::1 from %s", l->name);
-	struct net_prefix stand_in = {.len = 128};
+	struct net_prefix placeholder = {.len = 128};
 	int rc = use->loopback[0] ? switch_check(d, l->name, "route_localnet", e) : 0;
 
 	if (rc == 0 && use->openings)
@@ -156,8 +156,8 @@ static int use_check(const struct net_bridge_use *use, int nl, const struct link
 		rc = switch_check(d, l->name, "proxy_arp_pvlan", e);
 	if (rc < 0 || !use->loopback[1])
 		return rc;
-	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in.ip);
-	rc = route_exists(nl, RT_TABLE_LOCAL, l->index, &stand_in, e);
+	(void)net_ip_parse(LOOPBACK6_PLACEHOLDER, &placeholder.ip);
+	rc = route_exists(nl, RT_TABLE_LOCAL, l->index, &placeholder, e);
 	if (rc == 0 && drift_found(d, object, "is missing"))
 		rc = loopback6_allow(l->name, true, e);
 	return MIN_OF(rc, 0);

@@ -57,8 +57,8 @@ static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
 						    : NET_PORT_SCTP,
 		.from = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
 				    v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
-		.asked = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
-				     v6 ? CTA_IP_V6_DST : CTA_IP_V4_DST)),
+		.original_dst = nl_ip(inner(inner(a[CTA_TUPLE_ORIG], CTA_TUPLE_IP),
+					    v6 ? CTA_IP_V6_DST : CTA_IP_V4_DST)),
 		.port = ntohs(nl_u16(inner(proto, CTA_PROTO_DST_PORT))),
 		.end = nl_ip(inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_IP),
 				   v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
@@ -147,24 +147,24 @@ static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const s
 {
 	const struct nfgenmsg head = {.nfgen_family = filter->family, .version = NFNETLINK_V0};
 	struct walk w = {.fn = fn, .arg = arg};
-	auto_close int fd = -1, gone_fd = -1;
-	auto_batch ask = {0};
+	auto_close int fd = -1, delete_fd = -1;
+	auto_batch request = {0};
 	int rc = nl_open(-1, NETLINK_NETFILTER, &fd, e);
 
 	if (rc == 0)
-		rc = nl_open(-1, NETLINK_NETFILTER, &gone_fd, e);
+		rc = nl_open(-1, NETLINK_NETFILTER, &delete_fd, e);
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&ask);
+	nl_batch_init(&request);
 	nl_batch_init(&w.gone);
-	w.fd = gone_fd;
-	nl_begin(&ask, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0, &head,
-		 sizeof head);
-	filter_add(&ask, filter);
-	nl_end(&ask);
-	rc = nl_dump(fd, &ask, flow_seen, &w, e);
+	w.fd = delete_fd;
+	nl_begin(&request, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0,
+		 &head, sizeof head);
+	filter_add(&request, filter);
+	nl_end(&request);
+	rc = nl_dump(fd, &request, flow_seen, &w, e);
 	if (rc == 0)
-		rc = nl_send(gone_fd, &w.gone, e);
+		rc = nl_send(delete_fd, &w.gone, e);
 	nl_batch_done(&w.gone);
 	/* Ignore a kernel without ctnetlink, where nothing can be done. */
 	return rc == -EINVAL || rc == -EOPNOTSUPP || rc == -EPROTONOSUPPORT ? 0 : rc;
@@ -242,7 +242,7 @@ struct ports {
 
 static bool is_to_port(void *arg, const struct flow *f)
 {
-	const struct net_ip any = {.family = f->asked.family};
+	const struct net_ip any = {.family = f->original_dst.family};
 	const struct ports *ports = arg;
 
 	for (size_t i = 0; f->protocol == NET_PORT_UDP && i < ports->n; i++) {
@@ -250,10 +250,11 @@ static bool is_to_port(void *arg, const struct flow *f)
 
 		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
 		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
-		     net_ip_equal(&p->host_ip, &f->asked)))
+		     net_ip_equal(&p->host_ip, &f->original_dst)))
 			/* Skip flows to the same port on another host. */
-			return !net_ip_equal(&f->asked, &f->end) || net_ip_is_loopback(&f->asked) ||
-			       local_prefixes_have(&ports->own, &f->asked);
+			return !net_ip_equal(&f->original_dst, &f->end) ||
+			       net_ip_is_loopback(&f->original_dst) ||
+			       local_prefixes_have(&ports->own, &f->original_dst);
 	}
 	return false;
 }

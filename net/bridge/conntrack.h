@@ -11,8 +11,8 @@
 
 struct flow {
 	enum net_port_protocol protocol;
-	struct net_ip from;  /* the original source */
-	struct net_ip asked; /* the original destination */
+	struct net_ip from;         /* the original source */
+	struct net_ip original_dst; /* the original destination */
 	uint16_t port;
 	struct net_ip end; /* the destination after NAT */
 	bool snat, dnat;   /* NAT has changed the source, or the destination */

@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "net/kernel/link.h"
 
-#define STAND_IN4 "192.0.0.8" /* the dummy address (RFC 7600) */
-#define STAND_IN6 "100::2"    /* in the discard-only prefix (RFC 6666) */
+#define PLACEHOLDER4 "192.0.0.8" /* the dummy address (RFC 7600) */
+#define PLACEHOLDER6 "100::2"    /* in the discard-only prefix (RFC 6666) */
 
 /* A connection that is delivered locally would never get its address back. */
 #define BEGIN "fib saddr . iif oif missing fib daddr type unicast ct mark set " DETOUR_MARK
@@ -23,10 +23,10 @@ void detour_rules(struct buf *s, const char *tag, bool flush)
 		("detour_begin ip saddr @subnets4 " BEGIN),
 		("detour_begin ip6 saddr @subnets6 " BEGIN),
 		("detour_hide ct mark != " DETOUR_MARK " accept"),
-		("detour_hide ct direction original ip saddr set " STAND_IN4),
-		("detour_hide ct direction original ip6 saddr set " STAND_IN6),
-		("detour_hide ct direction reply ip daddr set " STAND_IN4),
-		("detour_hide ct direction reply ip6 daddr set " STAND_IN6),
+		("detour_hide ct direction original ip saddr set " PLACEHOLDER4),
+		("detour_hide ct direction original ip6 saddr set " PLACEHOLDER6),
+		("detour_hide ct direction reply ip daddr set " PLACEHOLDER4),
+		("detour_hide ct direction reply ip6 daddr set " PLACEHOLDER6),
 		("detour_restore ct mark != " DETOUR_MARK " accept"),
 		"detour_restore ct direction original ip saddr set ct original ip saddr",
 		"detour_restore ct direction original ip6 saddr set ct original ip6 saddr",

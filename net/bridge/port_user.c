@@ -21,13 +21,13 @@ struct search {
 	unsigned steps;
 };
 
-static bool may_go_on(struct search *s)
+static bool within_budget(struct search *s)
 {
 	return s->steps++ < LIMIT_PORT_USER_STEPS;
 }
 
 /* A socket that is bound to the IPv6 wildcard address may also cover IPv4. */
-static bool is_in_the_way(const struct net_port *p, const struct net_socket *other)
+static bool conflicts(const struct net_port *p, const struct net_socket *other)
 {
 	if (other->port != p->host_port)
 		return false;
@@ -42,9 +42,9 @@ static bool socket_note(void *arg, const struct net_socket *other)
 {
 	struct search *s = arg;
 
-	if (other->inode && is_in_the_way(s->port, other))
+	if (other->inode && conflicts(s->port, other))
 		(void)snprintf(s->socket, sizeof s->socket, "socket:[%lu]", other->inode);
-	return !*s->socket && may_go_on(s);
+	return !*s->socket && within_budget(s);
 }
 
 static bool socket_find(struct search *s, uint8_t family)
@@ -61,7 +61,7 @@ static bool process_has(struct search *s, long pid)
 
 	if (!dir)
 		return false;
-	while (!found && may_go_on(s) && (d = readdir(dir))) {
+	while (!found && within_budget(s) && (d = readdir(dir))) {
 		char to[sizeof s->socket] = "";
 
 		found = readlinkat(dirfd(dir), d->d_name, to, sizeof to - 1) > 0 &&
@@ -80,7 +80,7 @@ static long process_find(struct search *s)
 
 	if (!dir)
 		return 0;
-	while (!found && may_go_on(s) && (d = readdir(dir))) {
+	while (!found && within_budget(s) && (d = readdir(dir))) {
 		long pid = strtol(d->d_name, NULL, 10);
 
 		if (pid > 0 && process_has(s, pid))

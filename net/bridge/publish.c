@@ -143,9 +143,9 @@ static void add_base(struct buf *s, const char *tag)
 		"localnet iifname @bridges ip daddr 127.0.0.0/8 drop",
 		"localnet ip saddr 127.0.0.0/8 iifname @borrowed drop",
 		"localnet ip6 daddr ::1 iif != lo drop",
-		("localnet ip6 daddr " LOOPBACK6_STAND_IN " drop"),
-		("loopback6_rewrite ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_STAND_IN),
-		("loopback6_restore ip6 daddr " LOOPBACK6_STAND_IN " ip6 daddr set ::1"),
+		("localnet ip6 daddr " LOOPBACK6_PLACEHOLDER " drop"),
+		("loopback6_rewrite ip6 daddr ::1 iif != lo ip6 daddr set " LOOPBACK6_PLACEHOLDER),
+		("loopback6_restore ip6 daddr " LOOPBACK6_PLACEHOLDER " ip6 daddr set ::1"),
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)

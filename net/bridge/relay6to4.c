@@ -32,7 +32,8 @@ struct relay6to4_source {
 
 struct relay6to4_ends {
 	struct sockaddr_in6 client;
-	struct in6_addr asked; /* the host address that the client used; replies come from it */
+	struct in6_addr
+		original_dst; /* the host address that the client used; replies come from it */
 };
 
 struct relay6to4_flow {
@@ -204,7 +205,7 @@ static void relay6to4_flow_used(struct relay6to4_flow *f)
 static void relay6to4_flow_answers(struct relay6to4_source *s)
 {
 	struct relay6to4_flow *f = container_of(s, struct relay6to4_flow, source);
-	const struct in6_pktinfo from = {.ipi6_addr = f->ends.asked};
+	const struct in6_pktinfo from = {.ipi6_addr = f->ends.original_dst};
 	uint8_t *datagram = f->relay6to4->all->datagram;
 	ssize_t n = recv(f->fd, datagram, RELAY6TO4_DATAGRAM, 0);
 	struct relay6to4_message m;
@@ -269,7 +270,7 @@ static void relay6to4_datagram_ready(struct relay6to4_source *s)
 	memcpy(&to, CMSG_DATA((struct cmsghdr *)m.control), sizeof to);
 	if (IN6_IS_ADDR_MULTICAST(&to.ipi6_addr) || !x->find(x->arg, &target))
 		return;
-	ends.asked = to.ipi6_addr;
+	ends.original_dst = to.ipi6_addr;
 	HASH_FIND(hh, x->flows, &ends, sizeof ends, f);
 	if (f && !net_ip_equal(&f->to, &target.ip)) /* the container's address has changed */
 		relay6to4_flow_free(TAKE_PTR(f));

@@ -65,10 +65,11 @@ int net_members_set(const struct net_host *h, const struct net_members *m, struc
 
 static bool has_rules(const struct net_host *h, const char *chain, const char *of_them)
 {
-	auto_buf ask = BUF_INIT(256), says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_buf request = BUF_INIT(256), output = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	buf_addf(&ask, "list chain inet shoal_%s %s\n", h->tag, chain);
-	return nft_request(buf_text(&ask), 0, &says, NULL) == 0 && strstr(buf_text(&says), of_them);
+	buf_addf(&request, "list chain inet shoal_%s %s\n", h->tag, chain);
+	return nft_request(buf_text(&request), 0, &output, NULL) == 0 &&
+	       strstr(buf_text(&output), of_them);
 }
 
 /*
@@ -76,14 +77,14 @@ static bool has_rules(const struct net_host *h, const char *chain, const char *o
  */
 static bool has_bridges(const struct net_host *h, const struct net_rules *r)
 {
-	auto_free char *ask = xasprintf("list set inet shoal_%s bridges\n", h->tag);
-	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
-	bool has = nft_request(ask, 0, &says, NULL) == 0;
+	auto_free char *request = xasprintf("list set inet shoal_%s bridges\n", h->tag);
+	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
+	bool has = nft_request(request, 0, &output, NULL) == 0;
 
 	for (size_t i = 0; has && i < r->bridge_count; i++) {
 		auto_free char *name = xasprintf("\"%s\"", r->bridges[i].name);
 
-		has = strstr(buf_text(&says), name);
+		has = strstr(buf_text(&output), name);
 	}
 	return has;
 }
@@ -142,10 +143,10 @@ static bool is_to_port(const struct untranslated *u, const struct flow *f)
 		const struct net_port *p = &u->rules->ports[i];
 
 		if (p->host_port && p->host_port == f->port && p->protocol == f->protocol &&
-		    p->to.family == f->asked.family &&
-		    (net_port_is_everywhere(p) || net_ip_equal(&p->host_ip, &f->asked)))
-			return net_ip_is_loopback(&f->asked) ||
-			       local_prefixes_have(&u->own, &f->asked);
+		    p->to.family == f->original_dst.family &&
+		    (net_port_is_everywhere(p) || net_ip_equal(&p->host_ip, &f->original_dst)))
+			return net_ip_is_loopback(&f->original_dst) ||
+			       local_prefixes_have(&u->own, &f->original_dst);
 	}
 	return false;
 }
@@ -157,7 +158,7 @@ static bool is_from_bridge(const struct untranslated *u, const struct flow *f)
 		const struct net_prefix *subnet = f->from.family == AF_INET ? &b->ip4 : &b->ip6;
 
 		if (b->masquerade && net_prefix_contains(subnet, &f->from))
-			return !net_prefix_contains(subnet, &f->asked);
+			return !net_prefix_contains(subnet, &f->original_dst);
 	}
 	return false;
 }

@@ -55,15 +55,15 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 		"ip saddr 169.254.0.0/16 drop",
 		"ip6 saddr fe80::/10 drop",
 	};
-	auto_free char *judge = xasprintf("inet shoal_%s vxlan_antispoof", h->tag);
+	auto_free char *antispoof = xasprintf("inet shoal_%s vxlan_antispoof", h->tag);
 
 	if (!h->tunnels)
 		return;
-	buf_addf(s, "add chain %s\nflush chain %s\n", judge, judge);
+	buf_addf(s, "add chain %s\nflush chain %s\n", antispoof, antispoof);
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-		buf_addf(s, "add rule %s %s\n", judge, rules[i]);
+		buf_addf(s, "add rule %s %s\n", antispoof, rules[i]);
 	for (size_t i = 0; i < ARRAY_LEN(hooks); i++) {
-		auto_free char *chain = xasprintf("%s_%s", judge, hooks[i]);
+		auto_free char *chain = xasprintf("%s_%s", antispoof, hooks[i]);
 
 		buf_addf(s,
 			 "add chain %s { type filter hook %s priority filter; }\nflush chain %s\n",

@@ -147,7 +147,7 @@ static void step(struct dns_client *c)
 	dns_handle(c->sandbox, &r, message, n);
 }
 
-static bool has_room(const struct dns_sandbox *d)
+static bool below_client_limit(const struct dns_sandbox *d)
 {
 	return d->client_count < LIMIT_DNS_CLIENTS_SHARE ||
 	       (d->client_count < LIMIT_DNS_SANDBOX_CLIENTS &&
@@ -159,7 +159,7 @@ static void accept_pending(struct dns_sandbox *d)
 {
 	struct dns_client *c;
 
-	if (!d->accept_pending || d->closing || !has_room(d))
+	if (!d->accept_pending || d->closing || !below_client_limit(d))
 		return;
 	d->accept_pending = false;
 	c = xcalloc(1, sizeof(*c));

@@ -126,7 +126,7 @@ static void forward_finish(struct dns_forward *f, uint8_t *p, size_t n)
 	free(f);
 }
 
-static bool queue_has_room(const struct dns_sandbox *d, const struct dns_queue *q)
+static bool queue_has_space(const struct dns_sandbox *d, const struct dns_queue *q)
 {
 	unsigned most = q == &d->tcp_queue ? LIMIT_DNS_SANDBOX_STREAMS : LIMIT_DNS_SANDBOX_INFLIGHT;
 
@@ -139,7 +139,7 @@ static void queue_run(struct dns_sandbox *d, struct dns_queue *q)
 {
 	struct dns_forward *f;
 
-	while ((f = TAILQ_FIRST(&q->waiting)) != NULL && queue_has_room(d, q)) {
+	while ((f = TAILQ_FIRST(&q->waiting)) != NULL && queue_has_space(d, q)) {
 		forward_unlink(f);
 		assert(TAILQ_FIRST(&q->waiting) != f);
 		f->running = true;

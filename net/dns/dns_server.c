@@ -130,7 +130,7 @@ static void shuffle(struct net_ip *ips, size_t count)
 	}
 }
 
-static size_t room_for(const struct dns_reply *r, const struct dns_query *q)
+static size_t response_size_max(const struct dns_reply *r, const struct dns_query *q)
 {
 	return r->client != NULL ? DNS_MESSAGE_MAX : MIN_OF(q->udp_size, DNS_UDP_MAX);
 }
@@ -141,7 +141,7 @@ static void answer(struct dns_sandbox *d, const struct dns_reply *r, const struc
 	uint8_t *out = d->server->out + 2;
 	struct dns_answer a;
 
-	dns_answer_init(&a, out, room_for(r, q), q, query, rcode);
+	dns_answer_init(&a, out, response_size_max(r, q), q, query, rcode);
 	shuffle(found->ips, found->count);
 	for (size_t i = 0; i < found->count; i++)
 		dns_answer_add_ip(&a, &found->ips[i], DNS_TTL_S);

@@ -90,11 +90,11 @@ int net_foreign_rules(uint8_t family, struct buf *ret)
  */
 static bool is_accepted(const char *family, const char *match)
 {
-	auto_buf ask = BUF_INIT(64), chain = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_buf request = BUF_INIT(64), chain = BUF_INIT(LIMIT_NFT_SCRIPT);
 	char rule[2][48];
 
-	buf_addf(&ask, "list chain %s filter FORWARD\n", family);
-	if (nft_request(buf_text(&ask), NFT_TERSE, &chain, NULL) < 0)
+	buf_addf(&request, "list chain %s filter FORWARD\n", family);
+	if (nft_request(buf_text(&request), NFT_TERSE, &chain, NULL) < 0)
 		return false;
 	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
 	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);

@@ -19,10 +19,11 @@
 
 static bool has_rule(const struct net_host *h, const char *family)
 {
-	auto_free char *ask = xasprintf("list chain %s shoal_%s hairpin\n", family, h->tag);
-	auto_buf says = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_free char *request = xasprintf("list chain %s shoal_%s hairpin\n", family, h->tag);
+	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	return nft_request(ask, 0, &says, NULL) == 0 && strstr(buf_text(&says), DNAT_PRIORITY);
+	return nft_request(request, 0, &output, NULL) == 0 &&
+	       strstr(buf_text(&output), DNAT_PRIORITY);
 }
 
 bool hairpin_rules_ensure(const struct net_host *h)

@@ -9,7 +9,7 @@
 
 int loopback6_allow(const char *device, bool on, struct err *e)
 {
-	struct net_ip stand_in = {0};
+	struct net_ip placeholder = {0};
 	struct rtmsg rt = {.rtm_family = AF_INET6,
 			   .rtm_dst_len = 128,
 			   .rtm_table = RT_TABLE_LOCAL,
@@ -32,8 +32,8 @@ int loopback6_allow(const char *device, bool on, struct err *e)
 	else
 		nl_begin(&b, "remove the route for replies to ::1", ESRCH, RTM_DELROUTE, 0, &rt,
 			 sizeof rt);
-	(void)net_ip_parse(LOOPBACK6_STAND_IN, &stand_in);
-	nl_attr_ip(&b, RTA_DST, &stand_in);
+	(void)net_ip_parse(LOOPBACK6_PLACEHOLDER, &placeholder);
+	nl_attr_ip(&b, RTA_DST, &placeholder);
 	nl_attr_u32(&b, RTA_OIF, (uint32_t)l.index);
 	nl_end(&b);
 	return nl_send(nl, &b, e);

@@ -11,7 +11,7 @@
 
 #include "base/err.h"
 
-#define LOOPBACK6_STAND_IN "100::1" /* in the discard-only prefix (RFC 6666) */
+#define LOOPBACK6_PLACEHOLDER "100::1" /* in the discard-only prefix (RFC 6666) */
 
 /*
  * Adds or removes the local route for the stand-in, in the calling thread's namespace. The route

@@ -14,9 +14,9 @@
 
 enum truth { NO, YES, MAYBE };
 /* What can become of the packet. Rules and chains yield the set of all possible outcomes. */
-enum { GOES_ON = 1, RETURNS = 2, PASSES = 4, DROPS = 8, UNDECIDED = PASSES | DROPS };
+enum { CONTINUES = 1, RETURNS = 2, PASSES = 4, DROPS = 8, UNDECIDED = PASSES | DROPS };
 
-struct judge {
+struct evaluation {
 	const json_t *rules;
 	const struct verdict_packet *p;
 	const char *family, *table;
@@ -173,10 +173,10 @@ static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 
 /* ---- Rules ---- */
 
-static unsigned chain_judge(struct judge *j, const char *chain);
+static unsigned chain_evaluate(struct evaluation *j, const char *chain);
 
 /* Returns the outcomes of a statement, or 0 if it is not a verdict. */
-static unsigned verdict_take(struct judge *j, const json_t *statement)
+static unsigned verdict_take(struct evaluation *j, const json_t *statement)
 {
 	const json_t *jump = json_object_get(statement, "jump"),
 		     *leave = json_object_get(statement, "goto");
@@ -192,11 +192,11 @@ static unsigned verdict_take(struct judge *j, const json_t *statement)
 		return UNDECIDED;
 	if (!jump && !leave)
 		return json_object_get(statement, "return") ? RETURNS : 0;
-	o = chain_judge(j, verdict_text(jump ? jump : leave, "target"));
-	return jump && (o & RETURNS) ? (o & UNDECIDED) | GOES_ON : o;
+	o = chain_evaluate(j, verdict_text(jump ? jump : leave, "target"));
+	return jump && (o & RETURNS) ? (o & UNDECIDED) | CONTINUES : o;
 }
 
-static unsigned map_take(struct judge *j, const json_t *map)
+static unsigned map_take(struct evaluation *j, const json_t *map)
 {
 	const json_t *pairs = json_object_get(json_object_get(map, "data"), "set"), *pair;
 	unsigned o = pairs ? 0 : UNDECIDED; /* the elements of a named map are not listed */
@@ -211,7 +211,7 @@ static unsigned map_take(struct judge *j, const json_t *map)
 		if (hit == YES)
 			return o;
 	}
-	return o | GOES_ON;
+	return o | CONTINUES;
 }
 
 /* Returns whether the statement has no effect on the match or the verdict. */
@@ -221,10 +221,10 @@ static bool is_harmless(const json_t *statement)
 	       json_object_get(statement, "mangle") || json_object_get(statement, "notrack");
 }
 
-static unsigned rule_judge(struct judge *j, const json_t *rule)
+static unsigned rule_evaluate(struct evaluation *j, const json_t *rule)
 {
 	const json_t *statement;
-	unsigned missed = 0; /* GOES_ON once a match is uncertain */
+	unsigned missed = 0; /* CONTINUES once a match is uncertain */
 	size_t i;
 
 	json_array_foreach (json_object_get(rule, "expr"), i, statement) {
@@ -237,15 +237,15 @@ static unsigned rule_judge(struct judge *j, const json_t *rule)
 			return o | missed;
 		if (t == NO)
 			break;
-		missed |= t == MAYBE ? GOES_ON : 0;
+		missed |= t == MAYBE ? CONTINUES : 0;
 	}
-	return GOES_ON;
+	return CONTINUES;
 }
 
 /* A packet that reaches the end of the chain RETURNS. */
-static unsigned chain_judge(struct judge *j, const char *chain)
+static unsigned chain_evaluate(struct evaluation *j, const char *chain)
 {
-	unsigned o = GOES_ON;
+	unsigned o = CONTINUES;
 	const json_t *item;
 	size_t i;
 
@@ -260,25 +260,25 @@ static unsigned chain_judge(struct judge *j, const char *chain)
 		else if (rule && strcmp(verdict_text(rule, "chain"), chain) == 0 &&
 			 strcmp(verdict_text(rule, "table"), j->table) == 0 &&
 			 strcmp(verdict_text(rule, "family"), j->family) == 0)
-			o = (o - GOES_ON) | rule_judge(j, rule);
-		if (!(o & GOES_ON))
+			o = (o - CONTINUES) | rule_evaluate(j, rule);
+		if (!(o & CONTINUES))
 			break;
 	}
 	j->depth--;
-	return o & GOES_ON ? (o - GOES_ON) | RETURNS : o;
+	return o & CONTINUES ? (o - CONTINUES) | RETURNS : o;
 }
 
 enum verdict verdict_of(const json_t *rules, const json_t *chain, const struct verdict_packet *p)
 {
-	struct judge j = {.rules = rules,
-			  .p = p,
-			  .family = verdict_text(chain, "family"),
-			  .table = verdict_text(chain, "table")};
+	struct evaluation j = {.rules = rules,
+			       .p = p,
+			       .family = verdict_text(chain, "family"),
+			       .table = verdict_text(chain, "table")};
 	unsigned o;
 
 	if (strcmp(j.family, "inet") != 0 && strcmp(j.family, p->ipv6 ? "ip6" : "ip") != 0)
 		return VERDICT_PASSES;
-	o = chain_judge(&j, verdict_text(chain, "name"));
+	o = chain_evaluate(&j, verdict_text(chain, "name"));
 	if (o & RETURNS)
 		o |= strcmp(verdict_text(chain, "policy"), "drop") == 0 ? DROPS : PASSES;
 	return !(o & DROPS) ? VERDICT_PASSES : o & PASSES ? VERDICT_UNKNOWN : VERDICT_DROPS;

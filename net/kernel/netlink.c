@@ -197,7 +197,7 @@ static ssize_t receive(int fd, char *p, struct err *e)
 }
 
 /* Returns the error text of an extended acknowledgement, or NULL. */
-static const char *kernel_says(const struct nlmsghdr *m)
+static const char *ack_message(const struct nlmsghdr *m)
 {
 	const struct nlattr *attrs[NLMSGERR_ATTR_MSG + 1];
 	size_t head = NLMSG_HDRLEN + sizeof(struct nlmsgerr);
@@ -214,7 +214,7 @@ static const char *kernel_says(const struct nlmsghdr *m)
 }
 
 /* Returns the error in an NLMSG_ERROR message and sets `e`, unless the error is tolerated. */
-static int judge(const struct nl_batch *b, const struct nlmsghdr *m, struct err *e)
+static int ack_check(const struct nl_batch *b, const struct nlmsghdr *m, struct err *e)
 {
 	const struct nlmsgerr *ne = NLMSG_DATA(m);
 	const struct nl_step *step;
@@ -227,7 +227,7 @@ static int judge(const struct nl_batch *b, const struct nlmsghdr *m, struct err 
 	step = &b->steps[m->nlmsg_seq];
 	if (-ne->error == step->tolerate)
 		return 0;
-	more = kernel_says(m);
+	more = ack_message(m);
 	return err_set(e, ne->error, "cannot %s: %s%s%s", step->what, strerror(-ne->error),
 		       more != NULL ? ": " : "", more != NULL ? more : "");
 }
@@ -263,7 +263,7 @@ int nl_send(int fd, struct nl_batch *b, struct err *e)
 			if (m->nlmsg_type != NLMSG_ERROR)
 				continue;
 			if (first.code == 0)
-				(void)judge(b, m, &first);
+				(void)ack_check(b, m, &first);
 			done = done || m->nlmsg_seq == b->count - 1;
 		}
 	}
@@ -312,7 +312,7 @@ static int take(struct reader *r, char *p, ssize_t n, struct err *e)
 		if (m->nlmsg_type == NLMSG_DONE)
 			return 1;
 		if (m->nlmsg_type == NLMSG_ERROR) {
-			rc = judge(r->b, m, e);
+			rc = ack_check(r->b, m, e);
 			return rc < 0 ? rc : 1;
 		}
 		rc = r->failed < 0 ? 0 : r->fn(r->arg, m);
@@ -336,8 +336,8 @@ static int request_once(int fd, struct reader *r, char *p, struct err *e)
 	return MIN_OF(rc, 0);
 }
 
-static int ask(int fd, struct nl_batch *b, uint16_t flags, nl_message_fn fn, void *arg,
-	       struct err *e)
+static int request(int fd, struct nl_batch *b, uint16_t flags, nl_message_fn fn, void *arg,
+		   struct err *e)
 {
 	auto_free char *p = NULL;
 	struct reader r = {.b = b, .fn = fn, .arg = arg};
@@ -363,12 +363,12 @@ static int ask(int fd, struct nl_batch *b, uint16_t flags, nl_message_fn fn, voi
 
 int nl_dump(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *e)
 {
-	return ask(fd, b, NLM_F_DUMP, fn, arg, e);
+	return request(fd, b, NLM_F_DUMP, fn, arg, e);
 }
 
 int nl_get(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *e)
 {
-	return ask(fd, b, NLM_F_ACK, fn, arg, e);
+	return request(fd, b, NLM_F_ACK, fn, arg, e);
 }
 
 void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max)
@@ -431,11 +431,11 @@ uint8_t nl_u8(const struct nlattr *a)
 	return a != NULL && nl_len(a) >= 1 ? *(const uint8_t *)nl_data(a) : 0;
 }
 
-void nl_str(const struct nlattr *a, char *ret, size_t room)
+void nl_str(const struct nlattr *a, char *ret, size_t size)
 {
 	size_t n = a != NULL ? strnlen(nl_data(a), nl_len(a)) : 0;
 
-	n = MIN_OF(n, room - 1);
+	n = MIN_OF(n, size - 1);
 	if (n > 0)
 		memcpy(ret, nl_data(a), n);
 	ret[n] = '\0';

@@ -98,6 +98,6 @@ uint32_t nl_u32(const struct nlattr *a);
 uint16_t nl_u16(const struct nlattr *a);
 uint8_t nl_u8(const struct nlattr *a);
 /* Copies a string attribute, truncated to `room` bytes. A NULL attribute gives "". */
-void nl_str(const struct nlattr *a, char *ret, size_t room);
+void nl_str(const struct nlattr *a, char *ret, size_t size);
 /* Returns an address whose family follows from the length, or family 0 if it is NULL or invalid. */
 struct net_ip nl_ip(const struct nlattr *a);

@@ -174,7 +174,7 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
  */
 #define ARP_MS 300
 
-static void set_patience(struct nl_batch *b, uint8_t family, int index)
+static void set_retrans_time(struct nl_batch *b, uint8_t family, int index)
 {
 	const struct ndtmsg table = {.ndtm_family = family};
 	const uint64_t ms = ARP_MS;
@@ -249,9 +249,9 @@ static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, enum i
 	if (rc < 0)
 		return rc;
 	if (kind != INNER_LAN)
-		set_patience(&b, AF_INET, inner.index);
+		set_retrans_time(&b, AF_INET, inner.index);
 	if (kind != INNER_LAN && ep->ip6.ip.family != 0)
-		set_patience(&b, AF_INET6, inner.index);
+		set_retrans_time(&b, AF_INET6, inner.index);
 	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
 	nl_end(&b);
 	link_set_begin(&b, "bring up an endpoint", inner.index, ep->ifname, IFF_UP);

@@ -341,8 +341,8 @@ static struct esp_item esp_life(const struct net_transit *t, uint64_t life)
 }
 
 /* Adds the states and the policy for one direction. `x` has the policy's addresses and lives. */
-static void esp_way_want(struct esp *w, struct esp_item x, uint32_t sender,
-			 const struct net_transit_peer *p)
+static void esp_direction_want(struct esp *w, struct esp_item x, uint32_t sender,
+			       const struct net_transit_peer *p)
 {
 	for (size_t i = 0; i < p->key_count; i++) {
 		struct esp_item *state = LIST_ADD(&w->want);
@@ -376,7 +376,7 @@ static int esp_life_begin(struct esp *w, const struct net_host *h, struct net_tr
 	return 0;
 }
 
-static bool esp_life_goes_on(struct esp *w)
+static bool esp_life_is_current(struct esp *w)
 {
 	LIST_EACH (x, &w->want) {
 		struct esp_made state = {x->epoch, x->spi, x->lives};
@@ -414,13 +414,13 @@ int esp_apply(const struct net_host *h, struct net_transit *t, const struct net_
 		 * epochs.
 		 */
 		out.lives = in.lives = (uint32_t)(t->life ^ p->life ^ keys->history) | 1;
-		esp_way_want(&w, out, keys->number, p);
-		esp_way_want(&w, in, p->number, p);
+		esp_direction_want(&w, out, keys->number, p);
+		esp_direction_want(&w, in, p->number, p);
 	}
 	rc = esp_ledger_read(h, keys, &w.ledger, e);
 	if (rc < 0)
 		return rc;
-	if (!esp_life_goes_on(&w)) {
+	if (!esp_life_is_current(&w)) {
 		rc = esp_life_begin(&w, h, t, e);
 		return rc < 0 ? rc
 			      : err_set(e, -EAGAIN,

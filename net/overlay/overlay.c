@@ -23,7 +23,7 @@
 #define OVERHEAD_IP6 70
 #define MTU_MIN 68 /* bytes: RFC 791 */
 
-struct works {
+struct overlay_setup {
 	const struct net_host *h;
 	const struct net_overlay *o;
 	uint16_t port;
@@ -33,7 +33,7 @@ struct works {
 	int nl_host; /* in the namespace of the tunnel's UDP socket */
 };
 
-static void works_close(struct works *w)
+static void setup_close(struct overlay_setup *w)
 {
 	fd_close_at(&w->netns);
 	fd_close_at(&w->nl);
@@ -72,7 +72,7 @@ int net_overlay_mtu_max(const struct net_host *h, const struct net_overlay *o, u
 	return 0;
 }
 
-static int find_mtu(struct works *w, struct err *e)
+static int find_mtu(struct overlay_setup *w, struct err *e)
 {
 	int rc = net_overlay_mtu_max(w->h, w->o, &w->mtu, e);
 
@@ -105,7 +105,7 @@ static int plain_bridging(struct err *e)
 	return 0;
 }
 
-static int make_bridge(struct works *w, struct link *bridge, struct err *e)
+static int make_bridge(struct overlay_setup *w, struct link *bridge, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_batch b;
@@ -141,7 +141,7 @@ static const struct net_ip *tunnel_local(const struct net_overlay *o)
 	return o->encrypted && o->nat_ip.family ? &o->nat_ip : &o->data_ip;
 }
 
-static void add_tunnel(struct nl_batch *b, const struct works *w)
+static void add_tunnel(struct nl_batch *b, const struct overlay_setup *w)
 {
 	bool ip6 = w->o->data_ip.family == AF_INET6;
 
@@ -162,7 +162,7 @@ static void add_tunnel(struct nl_batch *b, const struct works *w)
 	nl_end(b);
 }
 
-static bool tunnel_fits(const struct works *w, const struct link *l)
+static bool tunnel_fits(const struct overlay_setup *w, const struct link *l)
 {
 	return strcmp(l->kind, "vxlan") == 0 && l->vni == w->o->vni && l->vxlan_port == w->port &&
 	       net_ip_equal(&l->vxlan_local, tunnel_local(w->o));
@@ -176,14 +176,14 @@ static int tunnel_note(void *arg, const struct link *l)
 }
 
 /* A device that another program has renamed would still hold the VNI. */
-static int renamed_tunnel_delete(const struct works *w, struct err *e)
+static int renamed_tunnel_delete(const struct overlay_setup *w, struct err *e)
 {
 	int index = 0, rc = link_each(w->nl, tunnel_note, &index, e);
 
 	return rc < 0 || !index ? rc : link_delete(w->nl, &index, 1, e);
 }
 
-static int make_tunnel(struct works *w, bool *ret_fresh, struct err *e)
+static int make_tunnel(struct overlay_setup *w, bool *ret_fresh, struct err *e)
 {
 	auto_batch b;
 	struct link tunnel;
@@ -209,7 +209,7 @@ static int make_tunnel(struct works *w, bool *ret_fresh, struct err *e)
 	return rc;
 }
 
-static int join_tunnel(struct works *w, const struct link *bridge, struct err *e)
+static int join_tunnel(struct overlay_setup *w, const struct link *bridge, struct err *e)
 {
 	auto_batch b;
 
@@ -230,7 +230,7 @@ static int join_tunnel(struct works *w, const struct link *bridge, struct err *e
 	return nl_send(w->nl, &b, e);
 }
 
-static int open_underlay(struct works *w, struct err *e)
+static int open_underlay(struct overlay_setup *w, struct err *e)
 {
 	auto_close int transit = -1;
 	int rc;
@@ -241,7 +241,7 @@ static int open_underlay(struct works *w, struct err *e)
 	return rc < 0 ? rc : nl_open(transit, NETLINK_ROUTE, &w->nl_host, e);
 }
 
-static int make_all(struct works *w, bool *ret_fresh, struct err *e)
+static int make_all(struct overlay_setup *w, bool *ret_fresh, struct err *e)
 {
 	char path[OVERLAY_PATH_MAX];
 	struct link bridge;
@@ -267,9 +267,9 @@ static int make_all(struct works *w, bool *ret_fresh, struct err *e)
 	return rc;
 }
 
-static struct works works_of(const struct net_host *h, const struct net_overlay *o)
+static struct overlay_setup setup_of(const struct net_host *h, const struct net_overlay *o)
 {
-	return (struct works){
+	return (struct overlay_setup){
 		.h = h,
 		.o = o,
 		.netns = -1,
@@ -282,8 +282,8 @@ static struct works works_of(const struct net_host *h, const struct net_overlay 
 int net_overlay_create(const struct net_host *h, const struct net_overlay *o, unsigned *ret_mtu,
 		       bool *ret_fresh, struct err *e)
 {
-	CLEANUP(works_close)
-	struct works w = works_of(h, o);
+	CLEANUP(setup_close)
+	struct overlay_setup w = setup_of(h, o);
 	bool fresh = false;
 	int rc = check(h, o, e);
 
@@ -299,7 +299,8 @@ int net_overlay_create(const struct net_host *h, const struct net_overlay *o, un
 	return 0;
 }
 
-static int device_check(const struct works *w, const char *name, struct link *ret, struct err *e)
+static int device_check(const struct overlay_setup *w, const char *name, struct link *ret,
+			struct err *e)
 {
 	int rc = link_get(w->nl, name, ret, e);
 
@@ -314,8 +315,8 @@ static int device_check(const struct works *w, const char *name, struct link *re
 
 int net_overlay_check(const struct net_host *h, const struct net_overlay *o, struct err *e)
 {
-	CLEANUP(works_close)
-	struct works w = works_of(h, o);
+	CLEANUP(setup_close)
+	struct overlay_setup w = setup_of(h, o);
 	struct link bridge, tunnel;
 	int rc;
 

@@ -219,7 +219,7 @@ static bool has_nodes(const struct net_host *h, const struct net_tunnel_filter *
 	return has;
 }
 
-bool net_tunnel_filter_stands(const struct net_host *h, const struct net_tunnel_filter *f)
+bool net_tunnel_filter_is_installed(const struct net_host *h, const struct net_tunnel_filter *f)
 {
 	return chain_has(h, "input", "goto") && chain_has(h, "from_nodes", "drop") &&
 	       has_vnis(h, f) && has_nodes(h, f);

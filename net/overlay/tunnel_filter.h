@@ -35,7 +35,7 @@ struct net_tunnel_change {
 int net_tunnel_filter_change(const struct net_host *h, const struct net_tunnel_filter *f,
 			     const struct net_tunnel_change *v, size_t n, struct err *e);
 /* Returns whether the kernel has the filter's rules, and at least its VNIs and addresses. */
-bool net_tunnel_filter_stands(const struct net_host *h, const struct net_tunnel_filter *f);
+bool net_tunnel_filter_is_installed(const struct net_host *h, const struct net_tunnel_filter *f);
 /*
  * Lists the senders whose packets were dropped in the last minute, at most LIMIT_TUNNEL_REFUSED per
  * family. The caller frees ret->v. Returns -ENOENT if there is no filter.

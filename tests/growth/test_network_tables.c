@@ -177,7 +177,7 @@ static void timers_suspend(struct networks *nets)
 	(void)uv_timer_start(&nets->keep, do_nothing, UINT32_MAX, 0);
 	(void)uv_timer_start(&nets->rules.pause, do_nothing, UINT32_MAX, 0);
 	(void)uv_timer_stop(&nets->reconciler.period);
-	nets->reconciler.looking = true;
+	nets->reconciler.checking = true;
 }
 
 static struct agent agent_new(const char *table)

@@ -14,31 +14,32 @@
  * network IDs, and adds a task's `endpoints` with their addresses and aliases. Networks that do not
  * exist yet are resolved when the container starts.
  */
-int network_container_check(struct engine *e, struct container *c,
+int network_container_check(struct engine *engine, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err);
 
 /*
  * Prepares a start: reserves addresses and ports, and writes c->hosts_path, c->resolv_path and
  * c->hostname_path for the shim to mount.
  */
-void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg);
+void network_container_prepare(struct engine *engine, struct container *c, engine_done done,
+			       void *arg);
 /* Suppresses the connect and disconnect events of a prepared container. */
-void network_container_silence(struct engine *e, const struct container *c);
+void network_container_silence(struct engine *engine, const struct container *c);
 
 /* Adds a warning to `ret` for each network setting that will not work as requested. */
-void network_container_warn(struct engine *e, const struct container *c, struct strs *ret);
+void network_container_warn(struct engine *engine, const struct container *c, struct strs *ret);
 /* Whether the running container has a network through which its published ports are reachable. */
-bool network_container_publishes(struct engine *e, const struct container *c);
+bool network_container_publishes(struct engine *engine, const struct container *c);
 /* Whether the shim must open DNS sockets. False for host, none and the default bridge. */
-bool network_container_has_dns(struct engine *e, const struct container *c);
+bool network_container_has_dns(struct engine *engine, const struct container *c);
 
 /*
  * Creates the endpoints in the container's network namespace, starts serving its DNS, and records
  * its addresses in c->networks. Takes ownership of the descriptors; the DNS ones may be -1. After a
  * daemon restart, this adopts the endpoints that already exist.
  */
-void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
-			       int dns_tcp_fd, engine_done done, void *arg);
+void network_container_connect(struct engine *engine, struct container *c, int netns_fd,
+			       int dns_udp_fd, int dns_tcp_fd, engine_done done, void *arg);
 
 /*
  * These add a network to c->networks or remove one, and change nothing else. `ref` is the user's
@@ -46,20 +47,22 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
  * not connected to it. If the container is not running, adding replaces its settings for a network
  * that it already has. After a failure the caller must restore c->networks.
  */
-int network_container_add(struct engine *e, struct container *c, const char *ref,
-			  const struct endpoint_settings *asked, struct err *err);
-int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err);
+int network_container_add(struct engine *engine, struct container *c, const char *ref,
+			  const struct endpoint_settings *requested, struct err *err);
+int network_container_drop(struct engine *engine, struct container *c, const char *ref,
+			   struct err *err);
 /* Reconciles a running container's endpoints, routes, ports and names with c->networks. */
-void network_container_follow(struct engine *e, struct container *c, engine_done done, void *arg);
+void network_container_follow(struct engine *engine, struct container *c, engine_done done,
+			      void *arg);
 
 /* Returns the ID in the network mode "container:ID", or NULL for any other mode. */
 const char *network_container_owner(const struct container *c);
 /* Returns a new descriptor of a running container's network namespace, or -errno. */
-int network_container_namespace(struct engine *e, const struct container *c, struct err *err);
+int network_container_namespace(struct engine *engine, const struct container *c, struct err *err);
 /* Appends the names of the containers that `c` links to in the network "bridge". */
 void network_links_names(const struct container *c, struct strs *ret);
 /* Appends the environment variables for those links, without overriding any in `env`. */
-void network_links_env(struct engine *e, const struct container *c, struct strs *env);
+void network_links_env(struct engine *engine, const struct container *c, struct strs *env);
 /*
  * Copies the links of `c`, except `alias`, into the empty `ret`. Returns -ENOENT if it has none by
  * that alias.
@@ -67,14 +70,15 @@ void network_links_env(struct engine *e, const struct container *c, struct strs 
 int network_links_without(const struct container *c, const char *alias, struct strs *ret,
 			  struct err *err);
 /* Marks the alias for removal from the hosts file by the next network_container_follow(). */
-void network_link_removed(struct engine *e, const struct container *c, const char *alias);
+void network_link_removed(struct engine *engine, const struct container *c, const char *alias);
 
 /* Releases the endpoints, addresses and DNS of a container that exited or failed to start. */
-void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg);
+void network_container_release(struct engine *engine, struct container *c, engine_done done,
+			       void *arg);
 
 /* Like network_container_release(), for a container found not to be running. Does not wait. */
-void network_container_idle(struct engine *e, struct container *c);
+void network_container_idle(struct engine *engine, struct container *c);
 /* Removes the DNS names of a container that has exited, but keeps its endpoints for now. */
-void network_container_withdraw_names(struct engine *e, const struct container *c);
+void network_container_withdraw_names(struct engine *engine, const struct container *c);
 /* Updates the DNS names and leases of a renamed container. */
-void network_container_renamed(struct engine *e, struct container *c);
+void network_container_renamed(struct engine *engine, struct container *c);

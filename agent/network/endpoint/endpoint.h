@@ -48,7 +48,7 @@ struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const str
  * Returns the endpoint with the default route for a family, or NULL. This is the gateway endpoint,
  * unless that has no address of the family.
  */
-struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at);
+struct net_ep *sandbox_default_route(const struct net_sandbox *sandbox, int at);
 /* Returns the endpoint's router for a family. The result has family 0 if there is none. */
 struct net_ip ep_router(const struct net_ep *ep, int at);
 /*

@@ -175,13 +175,13 @@ static int settings_check(const struct engine_network_live *net, const struct en
  */
 static int names_resolve(struct networks *nets, struct container *c, bool starts, struct err *e)
 {
-	struct networking_config asked = c->networks;
+	struct networking_config requested = c->networks;
 	int rc = 0;
 
 	c->networks = (struct networking_config){0};
-	for (size_t i = 0; rc == 0 && i < asked.endpoints.n; i++) {
-		struct endpoint_settings *from = &asked.endpoints.v[i].value, *to;
-		const char *key = asked.endpoints.v[i].key;
+	for (size_t i = 0; rc == 0 && i < requested.endpoints.n; i++) {
+		struct endpoint_settings *from = &requested.endpoints.v[i].value, *to;
+		const char *key = requested.endpoints.v[i].key;
 		struct engine_network_live *net;
 
 		if (starts && hostnet_find(nets, str_or_empty(from->network)))
@@ -207,7 +207,7 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 		*from = (struct endpoint_settings){0};
 		str_set(&to->network, net->pub.id);
 	}
-	table_done(&networking_config_table, &asked);
+	table_done(&networking_config_table, &requested);
 	return rc;
 }
 
@@ -330,7 +330,7 @@ static int user_networks(struct networks *nets, struct container *c, bool starts
 
 int network_container_find(struct networks *nets, struct container *c, struct err *e)
 {
-	struct networking_config asked;
+	struct networking_config requested;
 	bool known = true;
 	int rc;
 
@@ -342,14 +342,14 @@ int network_container_find(struct networks *nets, struct container *c, struct er
 	}
 	if (known)
 		return 0;
-	table_copy(&networking_config_table, &asked, &c->networks);
+	table_copy(&networking_config_table, &requested, &c->networks);
 	rc = user_networks(nets, c, true, e);
 	if (rc < 0) { /* keep the references for the next start */
 		table_done(&networking_config_table, &c->networks);
-		c->networks = asked;
+		c->networks = requested;
 		return rc;
 	}
-	table_done(&networking_config_table, &asked);
+	table_done(&networking_config_table, &requested);
 	return 0;
 }
 
@@ -368,10 +368,10 @@ void network_container_isolate(struct networks *nets, struct container *c)
 	(void)network_put(c, net);
 }
 
-int network_container_check(struct engine *e, struct container *c,
+int network_container_check(struct engine *engine, struct container *c,
 			    const struct engine_endpoint *endpoints, size_t n, struct err *err)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	int rc = host_check(c, err);
 
 	if (rc < 0)
@@ -394,11 +394,11 @@ static void warn(struct strs *warnings, char *text)
 	free(text);
 }
 
-void network_container_warn(struct engine *e, const struct container *c, struct strs *ret)
+void network_container_warn(struct engine *engine, const struct container *c, struct strs *ret)
 {
 	LIST_EACH (s, &c->networks.endpoints) {
 		const struct engine_network_live *net =
-			hostnet_find(engine_networks_of(e), str_or_empty(s->value.network));
+			hostnet_find(engine_networks_of(engine), str_or_empty(s->value.network));
 		const char *option = endpoint_option_unknown(&s->value.driver_opts);
 		struct net_ip ip;
 
@@ -411,7 +411,7 @@ void network_container_warn(struct engine *e, const struct container *c, struct 
 					    "was created without --ipv6",
 					    s->value.ipam->ip6, s->key));
 	}
-	network_ports_warn(e, c, ret);
+	network_ports_warn(engine, c, ret);
 }
 
 /* Connecting and disconnecting */
@@ -420,7 +420,7 @@ void network_container_warn(struct engine *e, const struct container *c, struct 
  * Returns the network's index in c->networks, or the number of entries if it is absent. `net` is
  * the network that `ref` resolves to, or NULL.
  */
-static size_t network_place(const struct container *c, const char *ref,
+static size_t network_index(const struct container *c, const char *ref,
 			    const struct engine_network_live *net)
 {
 	size_t at = 0;
@@ -465,24 +465,24 @@ static int change_check(struct networks *nets, const struct container *c, const 
 	return 0;
 }
 
-int network_container_add(struct engine *e, struct container *c, const char *ref,
-			  const struct endpoint_settings *asked, struct err *err)
+int network_container_add(struct engine *engine, struct container *c, const char *ref,
+			  const struct endpoint_settings *requested, struct err *err)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net = NULL;
-	struct endpoint_settings s = {.ipam = asked->ipam, /* shallow copy */
-				      .links = asked->links,
-				      .aliases = asked->aliases,
-				      .mac_address = asked->mac_address,
-				      .driver_opts = asked->driver_opts,
-				      .gw_priority = asked->gw_priority};
+	struct endpoint_settings s = {.ipam = requested->ipam, /* shallow copy */
+				      .links = requested->links,
+				      .aliases = requested->aliases,
+				      .mac_address = requested->mac_address,
+				      .driver_opts = requested->driver_opts,
+				      .gw_priority = requested->gw_priority};
 	int rc = change_check(nets, c, ref, &net, err);
 
 	if (rc < 0 || settings_form_check(&s, err) < 0)
 		return err->code;
 	if (!net && !leases_possible(nets))
 		return err_set(err, -ENOENT, "network %.128s not found", ref);
-	if (c->status == CONTAINER_RUNNING && network_place(c, ref, net) < c->networks.endpoints.n)
+	if (c->status == CONTAINER_RUNNING && network_index(c, ref, net) < c->networks.endpoints.n)
 		return err_set(err, -EPERM, "endpoint with name %s already exists in network %s",
 			       c->name, net ? net->pub.name : ref);
 	if (s.links.n && net && !net->dns)
@@ -490,19 +490,20 @@ int network_container_add(struct engine *e, struct container *c, const char *ref
 	if (endpoint_option_unknown(&s.driver_opts)) /* the response cannot carry a warning */
 		log_warn("container %s: the endpoint option %.100s has no effect", c->name,
 			 endpoint_option_unknown(&s.driver_opts));
-	if (network_place(c, ref, net) < c->networks.endpoints.n) /* the new settings replace it */
-		network_take_out(c, network_place(c, ref, net));
+	if (network_index(c, ref, net) < c->networks.endpoints.n) /* the new settings replace it */
+		network_take_out(c, network_index(c, ref, net));
 	s.network = net ? net->pub.id : NULL;
 	table_copy(&endpoint_settings_table,
 		   MAP_PUT(&c->networks.endpoints, net ? net->pub.name : ref), &s);
 	return networks_check(nets, c, err);
 }
 
-int network_container_drop(struct engine *e, struct container *c, const char *ref, struct err *err)
+int network_container_drop(struct engine *engine, struct container *c, const char *ref,
+			   struct err *err)
 {
 	struct engine_network_live *net = NULL;
-	int rc = change_check(engine_networks_of(e), c, ref, &net, err);
-	size_t at = network_place(c, ref, net);
+	int rc = change_check(engine_networks_of(engine), c, ref, &net, err);
+	size_t at = network_index(c, ref, net);
 
 	if (rc < 0)
 		return rc;
@@ -517,14 +518,14 @@ int network_container_drop(struct engine *e, struct container *c, const char *re
 	return 0;
 }
 
-bool network_container_has_dns(struct engine *e, const struct container *c)
+bool network_container_has_dns(struct engine *engine, const struct container *c)
 {
 	const struct networking_config *w = &c->networks;
 
 	for (size_t i = 0; i < w->endpoints.n; i++) {
 		const char *id = w->endpoints.v[i].value.network;
 		const struct engine_network_live *net =
-			id ? hostnet_find(engine_networks_of(e), id) : NULL;
+			id ? hostnet_find(engine_networks_of(engine), id) : NULL;
 
 		if (net && net->dns)
 			return true;

@@ -47,7 +47,7 @@ struct connect {
 	struct err err;
 	bool dns;
 	struct strs servers, options;
-	struct network_dns answers;
+	struct network_dns upstreams;
 };
 
 /* The creation of one endpoint, with copies of its inputs for the thread pool. */
@@ -88,10 +88,10 @@ static int dns_serve(struct connect *n, struct err *e)
 	struct dns_sandbox_options o = {
 		.lookup = names_lookup,
 		.arg = n->sandbox,
-		.upstreams = n->answers.upstreams,
-		.upstream_count = n->answers.n,
+		.upstreams = n->upstreams.upstreams,
+		.upstream_count = n->upstreams.n,
 		.internal = all_internal(n->sandbox),
-		.keep_single = n->answers.keep_single,
+		.keep_single = n->upstreams.keep_single,
 	};
 
 	if (n->served)
@@ -115,7 +115,7 @@ static int connect_finish(struct connect *n, struct err *e)
 		sandbox_show(n->sandbox, n->c);
 		LIST_EACH (ep, &n->sandbox->eps) {
 			if (!(*ep)->hidden && !(*ep)->announced && !n->sandbox->silent)
-				network_tell((*ep)->net, "connect", n->c->id);
+				network_event_emit((*ep)->net, "connect", n->c->id);
 			if (!(*ep)->made)
 				n->nets->hooks->check((*ep)->net);
 			(*ep)->made = (*ep)->announced = true;
@@ -150,7 +150,7 @@ static void dns_run(struct net_op *op)
 	struct connect *n = container_of(op, struct connect, op);
 	struct err *e = &op->job.err;
 
-	op->job.status = network_dns_read(&n->servers, &n->options, &n->answers, e);
+	op->job.status = network_dns_read(&n->servers, &n->options, &n->upstreams, e);
 	if (op->job.status < 0 || n->served)
 		return;
 	if (n->udp < 0) /* it started without embedded DNS, so the shim opened no sockets */
@@ -250,9 +250,9 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 		(void)net_ip_parse(s->ipam->link_local.v[i], &p->endpoint.link_local[i]);
 	if (ep->gateway)
 		(void)proxy_label_read(&c->config.labels, &p->proxy, NULL);
-	if (ep == sandbox_way_out(ep->sandbox, 0))
+	if (ep == sandbox_default_route(ep->sandbox, 0))
 		p->endpoint.gateway4 = ep_router(ep, 0);
-	if (ep == sandbox_way_out(ep->sandbox, 1))
+	if (ep == sandbox_default_route(ep->sandbox, 1))
 		p->endpoint.gateway6 = ep_router(ep, 1);
 	p->op.run = part_run;
 	return p;
@@ -373,7 +373,7 @@ static void ports_start(struct connect *n, struct ports_part *p)
 }
 
 /* The container's init has already brought up the loopback device. */
-static void connect_go(struct connect *n)
+static void connect_start(struct connect *n)
 {
 	struct networks *nets = n->nets;
 	engine_done done = n->done;
@@ -435,7 +435,7 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 		connect_free(n);
 		return;
 	}
-	connect_go(n);
+	connect_start(n);
 }
 
 /*
@@ -556,7 +556,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	p->op.end = release_end;
 	ep->net->leaving++;
 	if (!ep->hidden && !r->sandbox->silent && (ep->announced || r->sandbox->leaving))
-		network_tell(ep->net, "disconnect", r->sandbox->id);
+		network_event_emit(ep->net, "disconnect", r->sandbox->id);
 	net_op_start(r->sandbox->nets, ep->net, &p->op);
 }
 
@@ -610,44 +610,45 @@ void sandbox_abandon(struct net_sandbox *sandbox)
 	sandbox->eps.n = 0; /* each is now owned by its release_part */
 }
 
-void network_container_release(struct engine *e, struct container *c, engine_done done, void *arg)
+void network_container_release(struct engine *engine, struct container *c, engine_done done,
+			       void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	bool leased = leases_return(nets, c, true);
 
-	engine_action_time(e, ACTION_NETWORK_RELEASE, &done, &arg);
-	network_container_idle(e, c);
+	engine_action_time(engine, ACTION_NETWORK_RELEASE, &done, &arg);
+	network_container_idle(engine, c);
 	if (leased) /* the user may remove the network or reuse the address next */
 		leases_await(nets, done, arg);
 	else
 		network_reply(nets, done, arg, 0, NULL);
 }
 
-void network_container_idle(struct engine *e, struct container *c)
+void network_container_idle(struct engine *engine, struct container *c)
 {
-	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (sandbox && !sandbox->leaving)
 		sandbox_abandon(sandbox);
-	(void)leases_return(engine_networks_of(e), c, true);
+	(void)leases_return(engine_networks_of(engine), c, true);
 	sandbox_show(NULL, c);
 }
 
-void network_container_withdraw_names(struct engine *e, const struct container *c)
+void network_container_withdraw_names(struct engine *engine, const struct container *c)
 {
-	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (sandbox)
 		sandbox_names_remove(sandbox);
-	leases_withdraw_names(engine_networks_of(e), c);
+	leases_withdraw_names(engine_networks_of(engine), c);
 }
 
-void network_container_renamed(struct engine *e, struct container *c)
+void network_container_renamed(struct engine *engine, struct container *c)
 {
-	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (!c->releasing)
-		leases_renamed(engine_networks_of(e), c);
+		leases_renamed(engine_networks_of(engine), c);
 	if (sandbox && sandbox_is_member(sandbox)) /* links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {

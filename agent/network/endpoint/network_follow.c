@@ -165,11 +165,12 @@ static void follow_reserved(void *arg, int status, const struct err *e)
 		follow_connect(f, 0, NULL);
 }
 
-static struct follow *follow_new(struct engine *e, struct container *c, engine_done done, void *arg)
+static struct follow *follow_new(struct engine *engine, struct container *c, engine_done done,
+				 void *arg)
 {
 	struct follow *f = xcalloc(1, sizeof *f);
 
-	f->nets = engine_networks_of(e);
+	f->nets = engine_networks_of(engine);
 	f->c = c;
 	f->sandbox = sandbox_get(f->nets, c->id);
 	f->udp = f->tcp = -1;
@@ -179,10 +180,10 @@ static struct follow *follow_new(struct engine *e, struct container *c, engine_d
 	return f;
 }
 
-void network_container_connect(struct engine *e, struct container *c, int netns_fd, int dns_udp_fd,
-			       int dns_tcp_fd, engine_done done, void *arg)
+void network_container_connect(struct engine *engine, struct container *c, int netns_fd,
+			       int dns_udp_fd, int dns_tcp_fd, engine_done done, void *arg)
 {
-	struct follow *f = follow_new(e, c, done, arg);
+	struct follow *f = follow_new(engine, c, done, arg);
 	size_t had = f->sandbox->eps.n;
 	struct err err = ERR_INIT;
 	int rc = sandbox_reserve(f->nets, c, &f->sandbox, &err);
@@ -196,12 +197,13 @@ void network_container_connect(struct engine *e, struct container *c, int netns_
 		sandbox_prepare(f->nets, c, follow_reserved, f);
 	else
 		follow_reserved(f, rc, &err);
-	links_tell(engine_networks_of(e), c);
+	links_refresh(engine_networks_of(engine), c);
 }
 
-void network_container_follow(struct engine *e, struct container *c, engine_done done, void *arg)
+void network_container_follow(struct engine *engine, struct container *c, engine_done done,
+			      void *arg)
 {
-	struct follow *f = follow_new(e, c, done, arg);
+	struct follow *f = follow_new(engine, c, done, arg);
 
 	f->changed = true;
 	sandbox_prepare(f->nets, c, follow_reserved, f);

@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "model/value/sysctls.h"
 
-#define REQUEST_AGAIN_MS 500
+#define REQUEST_RETRY_MS 500
 
 /* A caller that is waiting for the managers. */
 struct lease_wait {
@@ -42,13 +42,13 @@ struct lease_claim {
 
 struct leases {
 	struct networks *nets;
-	engine_leases_request *ask;
+	engine_leases_request *send;
 	void *arg;
 	enum lease_session session;
 	struct lease_claim *claims;
 	struct lease_wait *waits;
 	uint64_t sequence; /* incremented whenever the claims change */
-	uint64_t answered;
+	uint64_t acknowledged;
 	bool differs; /* the managers' list may differ from ours */
 };
 
@@ -187,13 +187,14 @@ static bool lease_wait_keys(const struct leases *all, struct lease_wait *w, bool
 }
 
 /* Returns true if the wait is over. The result is in w->err. */
-static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, bool too_early)
+static bool lease_wait_is_over(const struct leases *all, struct lease_wait *w, bool too_early)
 {
 	bool late = uv_now(all->nets->loop) >= w->until_ms;
 	const struct lease_claim *open = all->claims;
 
 	if (!w->c)
-		return late || all->session != LEASE_SESSION_OPEN || all->answered >= w->sequence;
+		return late || all->session != LEASE_SESSION_OPEN ||
+		       all->acknowledged >= w->sequence;
 	while (open && open->wait != w)
 		open = open->hh.next;
 	if (w->err.code)
@@ -205,7 +206,7 @@ static bool lease_wait_judge(const struct leases *all, struct lease_wait *w, boo
 			      "network %s not found on this host: standalone containers can attach "
 			      "to swarm networks once all managers are upgraded",
 			      open->request.network);
-	else if (!all->ask)
+	else if (!all->send)
 		(void)err_set(&w->err, -EAGAIN,
 			      "Could not attach to network %s: it belongs to a swarm, and this "
 			      "node is not in one, or is locked. Join or unlock the swarm, or "
@@ -234,10 +235,10 @@ static void lease_wait_end(struct leases *all, struct lease_wait *w)
 	free(w);
 }
 
-static void lease_waits_look(struct leases *all, bool too_early)
+static void lease_waits_check(struct leases *all, bool too_early)
 {
 	for (struct lease_wait **at = &all->waits, *w; (w = *at);) {
-		if (!lease_wait_judge(all, w, too_early)) {
+		if (!lease_wait_is_over(all, w, too_early)) {
 			at = &w->next;
 			continue;
 		}
@@ -245,7 +246,7 @@ static void lease_waits_look(struct leases *all, bool too_early)
 		lease_wait_end(all, w);
 	}
 	if (all->waits || (all->differs && all->session == LEASE_SESSION_OPEN))
-		leases_within(all, REQUEST_AGAIN_MS);
+		leases_within(all, REQUEST_RETRY_MS);
 }
 
 static void leases_fire(uv_timer_t *timer)
@@ -256,23 +257,23 @@ static void leases_fire(uv_timer_t *timer)
 	if (all->differs && all->session == LEASE_SESSION_OPEN) {
 		for (const struct lease_claim *claim = all->claims; claim; claim = claim->hh.next)
 			*LIST_ADD(&requests.all) = claim->request; /* shallow copy */
-		all->ask(all->arg, &requests);
+		all->send(all->arg, &requests);
 		free(requests.all.v);
 	}
-	lease_waits_look(all, false);
+	lease_waits_check(all, false);
 }
 
 void leases_await(struct networks *nets, engine_done done, void *arg)
 {
 	(void)lease_wait_new(nets->leases, LIMIT_LEASE_RETURN_MS, done, arg);
-	lease_waits_look(nets->leases, false);
+	lease_waits_check(nets->leases, false);
 }
 
 /* Requesting */
 
 bool leases_possible(const struct networks *nets)
 {
-	return nets->leases->ask != NULL;
+	return nets->leases->send != NULL;
 }
 
 static bool lease_is_lacking(const struct networks *nets, const struct container *c,
@@ -332,7 +333,7 @@ bool leases_take(struct networks *nets, struct container *c, engine_done done, v
 	}
 	if (!w)
 		return true;
-	lease_waits_look(nets->leases, false);
+	lease_waits_check(nets->leases, false);
 	return false;
 }
 
@@ -353,7 +354,7 @@ static void lease_claim_grant(struct lease_claim *claim, const struct lease *l)
 	claim->wait = NULL;
 }
 
-static void lease_claim_answer(struct lease_claim *claim, const struct lease *l)
+static void lease_claim_update(struct lease_claim *claim, const struct lease *l)
 {
 	if (claim->wait && l->status < 0) {
 		(void)err_set(&claim->wait->err, l->status, "%s", str_or_empty(l->message));
@@ -367,9 +368,9 @@ static void lease_claim_answer(struct lease_claim *claim, const struct lease *l)
 	}
 }
 
-void engine_leases_update(struct engine *e, const struct lease_list *list)
+void engine_leases_update(struct engine *engine, const struct lease_list *list)
 {
-	struct leases *all = engine_networks_of(e)->leases;
+	struct leases *all = engine_networks_of(engine)->leases;
 	bool behind = list->sequence < all->sequence;
 	size_t same = 0;
 
@@ -379,35 +380,36 @@ void engine_leases_update(struct engine *e, const struct lease_list *list)
 		HASH_FIND_STR(all->claims, str_or_empty(l->request.endpoint), claim);
 		if (!claim)
 			continue;
-		lease_claim_answer(claim, l);
+		lease_claim_update(claim, l);
 		same += lease_names_equal(&claim->request, &l->request);
 	}
 	all->differs = behind || same != list->all.n || same != HASH_COUNT(all->claims);
-	if (behind && list->sequence > all->answered) /* the manager skipped our later requests */
+	if (behind &&
+	    list->sequence > all->acknowledged) /* the manager skipped our later requests */
 		leases_within(all, 0);
-	all->answered = list->sequence;
-	lease_waits_look(all, list->too_early && !behind);
+	all->acknowledged = list->sequence;
+	lease_waits_check(all, list->too_early && !behind);
 }
 
 /* A manager sends nothing unprompted if this node has no leases, so ask when a session opens. */
-void engine_leases_session(struct engine *e, enum lease_session state)
+void engine_leases_session(struct engine *engine, enum lease_session state)
 {
-	struct leases *all = engine_networks_of(e)->leases;
+	struct leases *all = engine_networks_of(engine)->leases;
 	bool opens = state == LEASE_SESSION_OPEN && all->session != state;
 
-	all->session = all->ask ? state : LEASE_SESSION_NONE;
+	all->session = all->send ? state : LEASE_SESSION_NONE;
 	if (opens && (all->claims || all->differs))
 		leases_changed(all);
-	lease_waits_look(all, false);
+	lease_waits_check(all, false);
 }
 
-void engine_leases_attach(struct engine *e, engine_leases_request *ask, void *arg)
+void engine_leases_attach(struct engine *engine, engine_leases_request *send, void *arg)
 {
-	struct leases *all = engine_networks_of(e)->leases;
+	struct leases *all = engine_networks_of(engine)->leases;
 
-	all->ask = ask;
+	all->send = send;
 	all->arg = arg;
-	engine_leases_session(e, LEASE_SESSION_NONE);
+	engine_leases_session(engine, LEASE_SESSION_NONE);
 }
 
 /* Opening and closing */

@@ -127,9 +127,9 @@ int network_links_without(const struct container *c, const char *alias, struct s
 		       c->name, alias);
 }
 
-void network_link_removed(struct engine *e, const struct container *c, const char *alias)
+void network_link_removed(struct engine *engine, const struct container *c, const char *alias)
 {
-	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (sandbox)
 		strs_add(&sandbox->unlinked, alias);
@@ -176,7 +176,7 @@ void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c)
 					   link_lower(link.name));
 }
 
-void links_tell(struct networks *nets, const struct container *c)
+void links_refresh(struct networks *nets, const struct container *c)
 {
 	struct container *from;
 
@@ -251,13 +251,13 @@ static void link_env_of(void *arg, const char *alias, const struct container *to
 	}
 }
 
-void network_links_env(struct engine *e, const struct container *c, struct strs *env)
+void network_links_env(struct engine *engine, const struct container *c, struct strs *env)
 {
 	struct link_env x = {.c = c, .env = env};
 
 	STRS_EACH (line, env)
 		if (strchr(line, '='))
 			(void)strset_add(&x.names, line, strcspn(line, "="));
-	links_each(engine_networks_of(e), c, link_env_of, &x);
+	links_each(engine_networks_of(engine), c, link_env_of, &x);
 	strset_done(&x.names);
 }

@@ -28,4 +28,4 @@ void links_each(struct networks *nets, const struct container *c, links_fn *fn, 
 /* Fills in sandbox->links and sandbox->linked. */
 void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c);
 /* Updates the hosts files of the containers that link to `c`, whose address may have changed. */
-void links_tell(struct networks *nets, const struct container *c);
+void links_refresh(struct networks *nets, const struct container *c);

@@ -154,13 +154,13 @@ static int warn_of_ipv6(void *arg, struct port_request *w, struct err *e)
 	return 0;
 }
 
-void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret)
+void network_ports_warn(struct engine *engine, const struct container *c, struct strs *ret)
 {
 	bool ipv6 = false, lan = c->networks.endpoints.n > 0;
 
 	LIST_EACH (s, &c->networks.endpoints) {
 		const struct engine_network_live *net =
-			hostnet_find(engine_networks_of(e), str_or_empty(s->value.network));
+			hostnet_find(engine_networks_of(engine), str_or_empty(s->value.network));
 
 		ipv6 |= !net || net->pub.spec.enable_ipv6;
 		lan &= net && net->settings.lan.kind;
@@ -321,11 +321,11 @@ static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
 	const struct net_ep *ep = ports_endpoint(h->sandbox);
-	bool asked = port_needs_relay6to4(ep, &w->port) &&
-		     (ep_binding(ep).family == AF_INET6 ||
-		      each_port(h->c, names_ipv6, &w->port, NULL) > 0);
+	bool requested = port_needs_relay6to4(ep, &w->port) &&
+			 (ep_binding(ep).family == AF_INET6 ||
+			  each_port(h->c, names_ipv6, &w->port, NULL) > 0);
 
-	return hold_at(h->sandbox, &w->port, asked, e);
+	return hold_at(h->sandbox, &w->port, requested, e);
 }
 
 int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e)
@@ -393,23 +393,23 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 		in_use ? network_port_holder(nets, &sandbox->refused) : NULL;
 	const char *service = in_use && !other ? mesh_port_holder(nets, &sandbox->refused) : NULL;
 	struct port_refusal *r;
-	struct err told = *e;
+	struct err reported = *e;
 
 	if (other)
-		(void)err_set(&told, e->code,
+		(void)err_set(&reported, e->code,
 			      "%s by container %s: stop it, or publish another port", e->msg,
 			      other->name);
 	if (service)
-		(void)err_set(&told, e->code,
+		(void)err_set(&reported, e->code,
 			      "%s by service %s, on every node: publish another port", e->msg,
 			      service);
 	if (other || service || !in_use) {
-		network_reply(nets, done, arg, told.code, &told);
+		network_reply(nets, done, arg, reported.code, &reported);
 		return;
 	}
 	r = xcalloc(1, sizeof *r);
 	*r = (struct port_refusal){.port = sandbox->refused, .done = done, .arg = arg};
-	r->op.job.err = told;
+	r->op.job.err = reported;
 	r->op.run = port_refusal_run;
 	r->op.end = port_refusal_end;
 	net_op_start(nets, NULL, &r->op);
@@ -505,9 +505,9 @@ struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *re
 	return ports_list(sandbox, true, ret_n, ret_device);
 }
 
-bool network_container_publishes(struct engine *e, const struct container *c)
+bool network_container_publishes(struct engine *engine, const struct container *c)
 {
-	const struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	const struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	return sandbox && ports_endpoint(sandbox);
 }

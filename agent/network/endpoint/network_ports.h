@@ -44,4 +44,4 @@ struct net_port *sandbox_ports_attached(const struct net_sandbox *sandbox,
 struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
 				   char *ret_device);
 /* Appends warnings about ports that the networks of a validated container cannot publish. */
-void network_ports_warn(struct engine *e, const struct container *c, struct strs *ret);
+void network_ports_warn(struct engine *engine, const struct container *c, struct strs *ret);

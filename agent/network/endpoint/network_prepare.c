@@ -58,7 +58,7 @@ static bool prepare_isolates(const struct prepare *p)
 	return p->writes && container_is_isolated(p->c);
 }
 
-static void prepare_go(struct prepare *p)
+static void prepare_reserve(struct prepare *p)
 {
 	struct networks *nets = p->op.nets;
 	struct err e = ERR_INIT;
@@ -121,7 +121,7 @@ static void prepare_begin(struct prepare *p)
 		return;
 	if (!(prepare_isolates(p) || container_needs_gateway(nets, p->c)) ||
 	    network_gateway_want(nets, prepare_awaited, p))
-		prepare_go(p);
+		prepare_reserve(p);
 }
 
 static void prepare_start(struct networks *nets, struct container *c, bool writes, engine_done done,
@@ -138,15 +138,16 @@ static void prepare_start(struct networks *nets, struct container *c, bool write
 		prepare_begin(p);
 }
 
-void network_container_prepare(struct engine *e, struct container *c, engine_done done, void *arg)
+void network_container_prepare(struct engine *engine, struct container *c, engine_done done,
+			       void *arg)
 {
-	engine_action_time(e, ACTION_NETWORK_ALLOCATE, &done, &arg);
-	prepare_start(engine_networks_of(e), c, !network_container_owner(c), done, arg);
+	engine_action_time(engine, ACTION_NETWORK_ALLOCATE, &done, &arg);
+	prepare_start(engine_networks_of(engine), c, !network_container_owner(c), done, arg);
 }
 
-void network_container_silence(struct engine *e, const struct container *c)
+void network_container_silence(struct engine *engine, const struct container *c)
 {
-	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(e), c->id);
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (sandbox)
 		sandbox->silent = true;

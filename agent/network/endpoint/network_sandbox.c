@@ -248,7 +248,7 @@ static int requests_of(const struct networks *nets, const struct container *c, s
 	return 0;
 }
 
-static bool leads_out(const struct engine_network_live *net)
+static bool has_external_access(const struct engine_network_live *net)
 {
 	return hostnet_is_local(net) && !net->pub.spec.internal;
 }
@@ -274,7 +274,7 @@ bool container_needs_gateway(const struct networks *nets, const struct container
 		const struct engine_network_live *net =
 			hostnet_find(nets, str_or_empty(s->value.network));
 
-		if (net && leads_out(net))
+		if (net && has_external_access(net))
 			return false;
 		needs |= net && hostnet_is(net, "overlay") && !net->pub.spec.internal;
 	}
@@ -293,19 +293,20 @@ static bool ep_is_wanted(const struct net_ep *ep, const struct container *c)
 
 		if ((*other)->hidden || !settings_of(c, net->pub.id))
 			continue;
-		if (leads_out(net))
+		if (has_external_access(net))
 			return false;
 		needed |= !net->pub.spec.internal;
 	}
 	return needed;
 }
 
-struct net_ep *sandbox_way_out(const struct net_sandbox *sandbox, int at)
+struct net_ep *sandbox_default_route(const struct net_sandbox *sandbox, int at)
 {
 	struct net_ep *found = NULL;
 
 	LIST_EACH (ep, &sandbox->eps)
-		if (leads_out((*ep)->net) && (*ep)->ip[at].ip.family && (!found || (*ep)->gateway))
+		if (has_external_access((*ep)->net) && (*ep)->ip[at].ip.family &&
+		    (!found || (*ep)->gateway))
 			found = *ep;
 	return found;
 }
@@ -338,7 +339,7 @@ struct net_ep *sandbox_gateway_next(const struct net_sandbox *sandbox, const str
 		const struct endpoint_settings *s = settings_of(c, (*at)->net->pub.id);
 		int64_t priority = s ? s->gw_priority : 0;
 
-		if (!leads_out((*at)->net) || !ep_is_wanted(*at, c))
+		if (!has_external_access((*at)->net) || !ep_is_wanted(*at, c))
 			continue;
 		if (!best || priority > best_priority ||
 		    (priority == best_priority && (*at)->gateway)) {
@@ -381,7 +382,7 @@ void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, stru
 	sandbox->eps.v = kept.v;
 	sandbox->eps.n = kept.n;
 	for (int at = 0; at < 2; at++) {
-		struct net_ep *out = sandbox_way_out(sandbox, at);
+		struct net_ep *out = sandbox_default_route(sandbox, at);
 
 		if (out && !out->gateway) /* it may need a new default route */
 			out->made = false;

@@ -24,7 +24,7 @@ static int shared_conflicts(const struct container *c, const struct container *o
 	const struct host_config *h = &c->host;
 	const char *hostname = c->config.hostname;
 	const struct {
-		bool asked;
+		bool requested;
 		const char *what;
 	} all[] = {
 		{strncmp(hostname, c->id, 12) != 0 && strcmp(hostname, owner->config.hostname) != 0,
@@ -40,7 +40,7 @@ static int shared_conflicts(const struct container *c, const struct container *o
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (all[i].asked)
+		if (all[i].requested)
 			return err_set(e, -EINVAL,
 				       "conflicting options: %s and the container type "
 				       "network mode: set that on container %s",
@@ -78,9 +78,9 @@ int shared_resolve(struct networks *nets, struct container *c, struct err *e)
 	return 0;
 }
 
-int network_container_namespace(struct engine *e, const struct container *c, struct err *err)
+int network_container_namespace(struct engine *engine, const struct container *c, struct err *err)
 {
-	const struct networks *nets = engine_networks_of(e);
+	const struct networks *nets = engine_networks_of(engine);
 	const struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 	bool of_host = strcmp(str_or_empty(c->host.network_mode), "host") == 0;
 	int fd;

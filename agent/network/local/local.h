@@ -43,8 +43,9 @@ int network_spec_complete(const struct networks *nets, const char *id, struct ne
 int network_choose(struct engine_network_live *net, const struct net_prefix *host, size_t n_host,
 		   const struct net_foreigns *foreign, struct err *e);
 /* Returns a route in `host` that overlaps the bridge's subnet (equals it, if `same`), or NULL. */
-const struct net_prefix *network_route_met(const struct engine_network_live *net,
-					   const struct net_prefix *host, size_t n_host, bool same);
+const struct net_prefix *network_route_overlap(const struct engine_network_live *net,
+					       const struct net_prefix *host, size_t n_host,
+					       bool same);
 
 /* Registers a swarm-scoped local network that the managers assigned to this node. */
 void network_swarm_set(struct networks *nets, const struct network *n);

@@ -53,36 +53,36 @@ static void make_start(struct make *m, struct engine_network_live *net,
 	net_op_start(net->nets, net, &m->op);
 }
 
-static void make_answer(struct make *m, struct engine_network_live *net)
+static void make_reply(struct make *m, struct engine_network_live *net)
 {
 	m->done(m->arg, m->status, m->status < 0 ? NULL : &net->pub,
 		m->status < 0 ? &m->err : NULL);
 	make_free(m);
 }
 
-static void take_away_run(struct net_op *op)
+static void devices_remove_run(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 
 	op->job.status = network_devices_remove(&op->host, &m->devices, &op->job.err);
 }
 
-static void take_away_start(struct make *m, struct engine_network_live *net,
-			    void (*end)(struct net_op *))
+static void devices_remove_start(struct make *m, struct engine_network_live *net,
+				 void (*end)(struct net_op *))
 {
 	hostnet_devices_to_remove(net, &m->devices);
-	make_start(m, net, take_away_run, end);
+	make_start(m, net, devices_remove_run, end);
 }
 
 /* Finishes the rollback of a network that could not be created. */
-static void unmake_end(struct net_op *op)
+static void rollback_end(struct net_op *op)
 {
 	struct make *m = container_of(op, struct make, op);
 	struct engine_network_live *net = op->net;
 
 	network_store_delete(net);
 	hostnet_drop(net);
-	make_answer(m, net);
+	make_reply(m, net);
 }
 
 static void make_fail(struct make *m, struct engine_network_live *net, int status,
@@ -90,7 +90,7 @@ static void make_fail(struct make *m, struct engine_network_live *net, int statu
 {
 	m->status = status;
 	m->err = *e;
-	take_away_start(m, net, unmake_end);
+	devices_remove_start(m, net, rollback_end);
 }
 
 /* Creating and removing a network are acknowledged only once they are durable. */
@@ -102,7 +102,7 @@ static void store_sync_run(struct net_op *op)
 static void warnings_add(const struct make *m, const struct engine_network_live *net,
 			 struct buf *text)
 {
-	const struct net_prefix *met = network_route_met(net, m->subnets, m->n_subnets, false);
+	const struct net_prefix *met = network_route_overlap(net, m->subnets, m->n_subnets, false);
 	const struct network_spec *spec = &net->pub.spec;
 	char prefix[NET_PREFIX_TEXT];
 
@@ -138,12 +138,12 @@ static void make_raised(struct net_op *op)
 		return;
 	}
 	net->state = NETWORK_READY;
-	network_tell(net, "create", NULL);
+	network_event_emit(net, "create", NULL);
 	warnings_add(m, net, &warnings);
 	if (warnings.len)
 		warning = xstrdup(buf_text(&warnings) + strlen("; "));
 	net->pub.warning = warning;
-	make_answer(m, net);
+	make_reply(m, net);
 	net->pub.warning = NULL;
 }
 
@@ -175,7 +175,7 @@ static void make_probe_end(struct net_op *op)
 		m->status = rc;
 		m->err = e;
 		hostnet_drop(net);
-		make_answer(m, net);
+		make_reply(m, net);
 		return;
 	}
 	hostnet_raise(net);
@@ -218,7 +218,7 @@ static void network_refuse(void *arg, int status, const struct err *e)
 	free(r);
 }
 
-static int may_be_made(const struct networks *nets, const struct network_spec *spec, struct err *e)
+static int create_check(const struct networks *nets, const struct network_spec *spec, struct err *e)
 {
 	int rc = engine_network_check(spec, e);
 
@@ -234,13 +234,13 @@ static int may_be_made(const struct networks *nets, const struct network_spec *s
 	return 0;
 }
 
-void engine_network_create(struct engine *e, const struct network_spec *spec,
+void engine_network_create(struct engine *engine, const struct network_spec *spec,
 			   engine_network_done done, void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct err err = ERR_INIT;
 	struct refusal *r;
-	int rc = may_be_made(nets, spec, &err);
+	int rc = create_check(nets, spec, &err);
 
 	if (rc == 0) {
 		make_begin(nets, spec, done, arg);
@@ -257,8 +257,8 @@ struct removal {
 	void *arg;
 };
 
-static void removal_answer(void *arg, int status, const struct engine_network *n,
-			   const struct err *e)
+static void removal_reply(void *arg, int status, const struct engine_network *n,
+			  const struct err *e)
 {
 	struct removal *r = arg;
 
@@ -288,12 +288,12 @@ static void remove_end(struct net_op *op)
 	if (m->status < 0) {
 		net->state = NETWORK_READY;
 		net->up = false;
-		make_answer(m, net);
+		make_reply(m, net);
 		gateway_resume(nets);
 		return;
 	}
 	network_store_delete(net);
-	network_tell(net, "destroy", NULL);
+	network_event_emit(net, "destroy", NULL);
 	hostnet_drop(net);
 	m->op = (struct net_op){.run = store_sync_run, .end = remove_synced};
 	net_op_start(nets, NULL, &m->op);
@@ -335,8 +335,8 @@ static bool has_containers(const struct engine_network_live *net)
 	return false;
 }
 
-static int may_be_removed(const struct networks *nets, const char *ref,
-			  struct engine_network_live **ret, struct err *e)
+static int remove_check(const struct networks *nets, const char *ref,
+			struct engine_network_live **ret, struct err *e)
 {
 	struct engine_network_live *net;
 	int rc = hostnet_resolve(nets, ref, &net, e);
@@ -360,14 +360,14 @@ static int may_be_removed(const struct networks *nets, const char *ref,
 	return net->pub.spec.config_only ? config_unused_check(net, e) : 0;
 }
 
-void engine_network_remove(struct engine *e, const char *ref, engine_done done, void *arg)
+void engine_network_remove(struct engine *engine, const char *ref, engine_done done, void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net = NULL;
 	struct err err = ERR_INIT;
 	struct removal *r;
 	struct make *m;
-	int rc = may_be_removed(nets, ref, &net, &err);
+	int rc = remove_check(nets, ref, &net, &err);
 
 	if (rc < 0 || !net) {
 		network_reply(nets, done, arg, rc, &err);
@@ -382,10 +382,10 @@ void engine_network_remove(struct engine *e, const char *ref, engine_done done, 
 		return;
 	}
 	m = xcalloc(1, sizeof *m);
-	m->done = removal_answer;
+	m->done = removal_reply;
 	m->arg = r;
 	net->state = NETWORK_REMOVING;
-	take_away_start(m, net, remove_end);
+	devices_remove_start(m, net, remove_end);
 }
 
 void network_removal_resume(struct engine_network_live *net)
@@ -501,6 +501,6 @@ bool network_gateway_offer_ip6(const struct net_ep *ep)
 	LIST_EACH (other, &ep->sandbox->eps)
 		wanted |= hostnet_is((*other)->net, "overlay") && (*other)->ip[1].ip.family;
 	if (wanted && network_gateway_add_ip6(ep->net))
-		hostnet_raise_again(ep->net);
+		hostnet_reapply(ep->net);
 	return wanted && hostnet_has_family(ep->net, 1);
 }

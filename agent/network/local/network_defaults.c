@@ -9,11 +9,11 @@
 #include "agent/network/state/state.h"
 #include "model/allocation/ipam.h"
 
-const struct network_config *network_config_of(struct engine *e)
+const struct network_config *network_config_of(struct engine *engine)
 {
 	static const struct network_config none;
 
-	return engine_config_of(e)->network ? engine_config_of(e)->network : &none;
+	return engine_config_of(engine)->network ? engine_config_of(engine)->network : &none;
 }
 
 int network_config_pool(const char *text, struct net_prefix *ret, uint8_t *ret_size, struct err *e)

@@ -27,7 +27,7 @@ struct network_config {
 };
 
 /* Returns the engine's settings, never NULL. */
-const struct network_config *network_config_of(struct engine *e);
+const struct network_config *network_config_of(struct engine *engine);
 /* Parses one entry of `pools` into its base and the prefix length of its subnets. */
 int network_config_pool(const char *text, struct net_prefix *ret, uint8_t *ret_size, struct err *e);
 /* Adds the driver's default options to `options`, without replacing existing ones. */

@@ -120,8 +120,9 @@ static int overlap_check(const struct engine_network_live *net, struct err *e)
 	return rc;
 }
 
-const struct net_prefix *network_route_met(const struct engine_network_live *net,
-					   const struct net_prefix *host, size_t n_host, bool same)
+const struct net_prefix *network_route_overlap(const struct engine_network_live *net,
+					       const struct net_prefix *host, size_t n_host,
+					       bool same)
 {
 	const struct net_bridge_access *a = &net->settings.access;
 
@@ -232,7 +233,7 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 	/*
 	 * Reject only an identical route. Otherwise the longer prefix wins, and both remain usable.
 	 */
-	met = network_route_met(net, host, n_host, true);
+	met = network_route_overlap(net, host, n_host, true);
 	if (met && !net->pub.spec.internal)
 		return err_set(e, -EINVAL,
 			       "this host already has a route to %s: choose another subnet, or "

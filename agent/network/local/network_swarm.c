@@ -24,7 +24,7 @@ void network_swarm_set(struct networks *nets, const struct network *n)
 		table_copy(&network_spec_table, &net->pub.spec, &n->spec);
 	}
 	net->state = NETWORK_READY;
-	net->told = net->dns = true;
+	net->assigned = net->dns = true;
 }
 
 struct engine_network_live *network_swarm_find(const struct networks *nets, const char *id)
@@ -40,7 +40,7 @@ bool network_swarm_confirm(struct networks *nets, const struct session_peers *p)
 
 	if (!net || p->more)
 		return net != NULL;
-	net->heard_version = p->version;
+	net->received_version = p->version;
 	if (nets->applied)
 		nets->applied(nets->applied_arg, net->pub.id);
 	return true;
@@ -90,9 +90,9 @@ void network_swarm_settle(struct engine_network_live *net)
 	    net->state == NETWORK_REMOVING || net->nets->closing)
 		return;
 	/* Reset an assigned network only if it failed: its configuration may be fixed later. */
-	if (net->told && !net->up_err.code)
+	if (net->assigned && !net->up_err.code)
 		return;
-	if (!net->told)
+	if (!net->assigned)
 		net->state = NETWORK_REMOVING;
 	l = xcalloc(1, sizeof *l);
 	hostnet_devices_to_remove(net, &l->devices);

@@ -156,78 +156,81 @@ bool balanced_uses(const struct balanced *s, const struct session_peer *task)
 	return task->running && (!task->paused || s->paused == s->running);
 }
 
-struct net_backend balancer_end(const struct session_peer *task, const struct net_ip *ip, bool here)
+struct net_backend balancer_backend(const struct session_peer *task, const struct net_ip *ip,
+				    bool here)
 {
-	struct net_backend end = {.ip = *ip, .here = here};
+	struct net_backend backend = {.ip = *ip, .here = here};
 
-	end.weight = MIN_OF(MAX_OF(task->weight, 1u), (uint32_t)LIMIT_BALANCE_WEIGHT);
+	backend.weight = MIN_OF(MAX_OF(task->weight, 1u), (uint32_t)LIMIT_BALANCE_WEIGHT);
 	for (const char *c = task->task; *c; c++)
-		end.key = end.key * 131 + (unsigned char)*c;
-	return end;
+		backend.key = backend.key * 131 + (unsigned char)*c;
+	return backend;
 }
 
-static int end_order(const void *a, const void *b)
+static int backend_order(const void *a, const void *b)
 {
 	return net_ip_compare(&((const struct net_backend *)a)->ip,
 			      &((const struct net_backend *)b)->ip);
 }
 
-static struct net_backend *end_find(const struct net_backends *ends, const struct net_ip *ip)
+static struct net_backend *backend_find(const struct net_backends *backends,
+					const struct net_ip *ip)
 {
 	const struct net_backend key = {.ip = *ip};
 
-	return ends->n ? bsearch(&key, ends->v, ends->n, sizeof key, end_order) : NULL;
+	return backends->n ? bsearch(&key, backends->v, backends->n, sizeof key, backend_order)
+			   : NULL;
 }
 
-static void ends_keep_local(struct net_backends *ends)
+static void backends_keep_local(struct net_backends *backends)
 {
 	size_t n = 0;
 
-	LIST_EACH (end, ends)
-		if (end->here)
-			ends->v[n++] = *end;
+	LIST_EACH (backend, backends)
+		if (backend->here)
+			backends->v[n++] = *backend;
 	if (n)
-		ends->n = n;
+		backends->n = n;
 }
 
 /*
  * Weights each backend by the number of connections it needs to catch up with the busiest one.
  * Connections to this node's own tasks (`inner`) count toward this node.
  */
-static void ends_level(struct net_backends *ends, const struct net_backends *inner,
-		       const struct net_loads *loads)
+static void backends_level(struct net_backends *backends, const struct net_backends *inner,
+			   const struct net_loads *loads)
 {
-	auto_free uint64_t *has = xcalloc(ends->n + 1, sizeof *has);
+	auto_free uint64_t *has = xcalloc(backends->n + 1, sizeof *has);
 	uint64_t level = 0, inside = 0;
 
 	LIST_EACH (load, loads) {
-		const struct net_backend *end = end_find(ends, &load->ip);
+		const struct net_backend *backend = backend_find(backends, &load->ip);
 
-		if (end)
-			has[end - ends->v] = load->connections;
-		else if (inner && end_find(inner, &load->ip))
+		if (backend)
+			has[backend - backends->v] = load->connections;
+		else if (inner && backend_find(inner, &load->ip))
 			inside += load->connections;
 	}
-	for (size_t i = 0; i < ends->n; i++) {
-		if (inner && ends->v[i].here)
+	for (size_t i = 0; i < backends->n; i++) {
+		if (inner && backends->v[i].here)
 			has[i] = MAX_OF(has[i], inside);
-		level = MAX_OF(level, has[i] / ends->v[i].weight + 1);
+		level = MAX_OF(level, has[i] / backends->v[i].weight + 1);
 	}
-	for (size_t i = 0; i < ends->n; i++)
-		ends->v[i].weight = (uint32_t)MIN_OF(level * ends->v[i].weight - has[i],
-						     (uint64_t)LIMIT_BALANCE_SLOTS);
+	for (size_t i = 0; i < backends->n; i++)
+		backends->v[i].weight = (uint32_t)MIN_OF(level * backends->v[i].weight - has[i],
+							 (uint64_t)LIMIT_BALANCE_SLOTS);
 }
 
-static void ends_settle(const struct balanced *s, struct net_backends *ends,
-			const struct net_backends *was, const struct net_backends *inner)
+static void backends_settle(const struct balanced *s, struct net_backends *backends,
+			    const struct net_backends *was, const struct net_backends *inner)
 {
 	if (s->frontend->local_first)
-		ends_keep_local(ends);
-	if (ends->n)
-		qsort(ends->v, ends->n, sizeof *ends->v, end_order);
+		backends_keep_local(backends);
+	if (backends->n)
+		qsort(backends->v, backends->n, sizeof *backends->v, backend_order);
 	if (s->frontend->method == BALANCE_LEAST_USED)
-		ends_level(ends, inner, &s->loads);
-	net_turns_assign(ends, was);
+		backends_level(backends, inner, &s->loads);
+	net_turns_assign(backends, was);
 }
 
 struct net_service *balancer_describe(struct balancer *b, const struct balanced *s, uint8_t family)
@@ -244,8 +247,8 @@ struct net_service *balancer_describe(struct balancer *b, const struct balanced 
 	}
 	ret->by_source = s->frontend->method == BALANCE_BY_SOURCE;
 	was = was ? was : &none;
-	ends_settle(s, &ret->tasks, &was->tasks, NULL);
-	ends_settle(s, &ret->nodes, &was->nodes, &ret->tasks);
+	backends_settle(s, &ret->tasks, &was->tasks, NULL);
+	backends_settle(s, &ret->nodes, &was->nodes, &ret->tasks);
 	return ret;
 }
 
@@ -264,10 +267,10 @@ static void number_take(struct balancer *b, struct balanced *s)
 	s->number = (uint32_t)at;
 }
 
-static bool ends_lost(const struct net_backends *was, const struct net_backends *is)
+static bool backends_lost(const struct net_backends *was, const struct net_backends *is)
 {
-	LIST_EACH (end, was)
-		if (!end_find(is, &end->ip))
+	LIST_EACH (backend, was)
+		if (!backend_find(is, &backend->ip))
 			return true;
 	return false;
 }
@@ -293,8 +296,8 @@ static bool service_ports_changed(const struct net_service *was, const struct ne
  */
 static bool flows_may_misroute(const struct net_service *was, const struct net_service *is)
 {
-	return !was || ends_lost(&was->tasks, &is->tasks) || ends_lost(&was->nodes, &is->nodes) ||
-	       service_ports_changed(was, is);
+	return !was || backends_lost(&was->tasks, &is->tasks) ||
+	       backends_lost(&was->nodes, &is->nodes) || service_ports_changed(was, is);
 }
 
 static void service_renew(struct balancer *b, struct balanced *s, struct net_change *c)
@@ -351,7 +354,7 @@ struct balancer_work *balancer_work_begin(struct balancer *b)
 	struct net_change c = {.whole = b->whole};
 	struct balancer_work *w;
 
-	if (b->failure.code && b->again_ms)
+	if (b->failure.code && b->retry_ms)
 		return NULL;
 	b->opening.n = 0;
 	for (struct balanced *s = b->services; c.whole && s; s = s->hh.next)
@@ -383,7 +386,7 @@ static void whole_ended(struct balancer *b, const struct balancer_work *w)
 	if (w->status < 0 && !b->failure.code)
 		log_error("network %s: %s; retrying", b->net->pub.name, err_text(&w->err));
 	if (w->status < 0)
-		balancer_later(b, &b->again_ms, LIMIT_BALANCE_AGAIN_MS);
+		balancer_later(b, &b->retry_ms, LIMIT_BALANCE_AGAIN_MS);
 	b->failure = w->status < 0 ? w->err : (struct err){0};
 	for (struct balanced *s = b->services; s; s = s->hh.next)
 		liveness_set(b, s);

@@ -66,7 +66,7 @@ struct balancer {
 	bool whole;         /* the kernel's state is unknown, so the next change must be whole */
 	bool inherited;     /* the kernel may have services from a previous daemon */
 	struct err failure; /* the error of the last whole change */
-	uint64_t again_ms;  /* loop time of the next retry; 0 if none */
+	uint64_t retry_ms;  /* loop time of the next retry; 0 if none */
 	bool changing;      /* a change is between its begin and its end */
 	bool surveying;
 };
@@ -100,8 +100,8 @@ bool balancer_address_in(const struct strs *addresses, uint8_t family, struct ne
  */
 bool balanced_uses(const struct balanced *s, const struct session_peer *task);
 /* Returns the backend for a task. For use by sites. */
-struct net_backend balancer_end(const struct session_peer *task, const struct net_ip *ip,
-				bool here);
+struct net_backend balancer_backend(const struct session_peer *task, const struct net_ip *ip,
+				    bool here);
 
 /*
  * Call these from an operation marked `alone`: begin and end on the event loop, run on the thread

@@ -142,11 +142,11 @@ static void balancer_tick(struct balancer *b)
 	for (struct balanced *s = b->surveyed; s && !b->surveying; s = s->next)
 		if (is_due(nets, s->survey_ms))
 			survey_start(b);
-	if (!is_due(nets, b->again_ms))
+	if (!is_due(nets, b->retry_ms))
 		return;
-	b->again_ms = 0;
+	b->retry_ms = 0;
 	if (b->net == mesh_network(nets))
-		mesh_again(nets);
+		mesh_retry(nets);
 	else if (b->net->endpoints)
 		hostnet_raise(b->net);
 	overlay_sync(b->net);
@@ -161,6 +161,6 @@ static void balancers_tick(uv_timer_t *timer)
 		balancer_tick(net->balancer);
 	for (struct net_sandbox *sandbox = nets->sandboxes; sandbox && !nets->closing;
 	     sandbox = sandbox->hh.next)
-		if (is_due(nets, sandbox->look_ms))
-			mesh_await_look(sandbox);
+		if (is_due(nets, sandbox->poll_ms))
+			mesh_await_poll(sandbox);
 }

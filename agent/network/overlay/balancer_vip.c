@@ -31,10 +31,10 @@ static bool vip_describe(struct engine_network_live *net, const struct balanced 
 	if (!balancer_address_in(&s->frontend->vips, ret->family, &ret->vip))
 		return false;
 	LIST_EACH (task, &s->tasks)
-		if (balanced_uses(s, *task) && overlay_is_in_reach(net->nets, *task) &&
+		if (balanced_uses(s, *task) && overlay_is_reachable(net->nets, *task) &&
 		    balancer_address_in(&(*task)->addresses, ret->family, &ip))
 			*LIST_ADD(&ret->tasks) =
-				balancer_end(*task, &ip, overlay_is_here(net->nets, *task));
+				balancer_backend(*task, &ip, overlay_is_here(net->nets, *task));
 	return true;
 }
 

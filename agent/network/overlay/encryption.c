@@ -16,7 +16,7 @@
 #include "base/limits/network/encryption.h"
 #include "base/log.h"
 
-#define BUSY_AGAIN_MS 50 /* retry delay while another exclusive operation is pending */
+#define BUSY_RETRY_MS 50 /* retry delay while another exclusive operation is pending */
 
 struct encryption {
 	struct networks *nets;
@@ -25,12 +25,12 @@ struct encryption {
 	void *changed_arg;
 	struct keyring ring;
 	bool running, again;
-	bool present;           /* the kernel may have tunnel state */
-	struct tunnel_end *end; /* NULL if not known yet */
-	unsigned mtu_max;       /* largest MTU of an encrypted overlay */
-	struct net_ip stranger; /* see struct keyring_plan */
-	unsigned ciphers;       /* see struct keyring_plan */
-	struct err failure;     /* the error of the last operation */
+	bool present;               /* the kernel may have tunnel state */
+	struct tunnel_end *end;     /* NULL if not known yet */
+	unsigned mtu_max;           /* largest MTU of an encrypted overlay */
+	struct net_ip incompatible; /* see struct keyring_plan */
+	unsigned ciphers;           /* see struct keyring_plan */
+	struct err failure;         /* the error of the last operation */
 };
 
 struct encryption_op {
@@ -95,7 +95,7 @@ static void encryption_op_end(struct net_op *op)
 	bool removal = op->run == encryption_remove_run;
 	int status = op->job.status;
 	/* Reporting the endpoint again makes a lagging manager resend its keys. */
-	bool tell = status == -ESTALE && !o->fresh;
+	bool notify = status == -ESTALE && !o->fresh;
 
 	if (status < 0 && status != c->failure.code)
 		log_warn("encrypted overlay networks: %s", err_text(&op->job.err));
@@ -103,16 +103,16 @@ static void encryption_op_end(struct net_op *op)
 	c->running = false;
 	c->present = !removal || status < 0;
 	c->mtu_max = o->mtu_max;
-	c->stranger = o->plan.stranger;
+	c->incompatible = o->plan.incompatible;
 	if (c->ciphers != o->plan.ciphers)
-		op->nets->hooks->rules_look(op->nets);
+		op->nets->hooks->rules_changed(op->nets);
 	c->ciphers = o->plan.ciphers;
 	if (removal || o->transit.life || status == -EOPNOTSUPP)
-		tell |= encryption_end_set(c, &o->transit);
+		notify |= encryption_end_set(c, &o->transit);
 	keyring_plan_done(&o->plan);
 	free(o);
 	encryption_in(c, c->again ? 0 : LIMIT_ENCRYPTION_CHECK_MS);
-	if (tell && c->changed)
+	if (notify && c->changed)
 		c->changed(c->changed_arg);
 }
 
@@ -139,7 +139,7 @@ static void encryption_fire(uv_timer_t *timer)
 	if (c->running || nets->closing || (wanted ? !nets->data_ip.family : !c->present))
 		return;
 	if (!wanted && nets->first_op) {
-		encryption_in(c, BUSY_AGAIN_MS);
+		encryption_in(c, BUSY_RETRY_MS);
 		return;
 	}
 	o = xcalloc(1, sizeof *o);
@@ -156,13 +156,13 @@ static void encryption_fire(uv_timer_t *timer)
 	}
 	o->addr = nets->advertised_ip;
 	o->source = nets->data_ip;
-	o->probe = c->stranger.family || c->failure.code == -EOPNOTSUPP;
+	o->probe = c->incompatible.family || c->failure.code == -EOPNOTSUPP;
 	keyring_plan_make(&c->ring, nets->node, &o->plan);
 	o->op.run = encryption_make_run;
 	net_op_start(nets, NULL, &o->op);
 }
 
-void encryption_look(struct networks *nets)
+void encryption_schedule(struct networks *nets)
 {
 	nets->encryption->again = true;
 	encryption_in(nets->encryption, 0);
@@ -180,7 +180,7 @@ void encryption_open(struct networks *nets)
 	c->timer.data = nets;
 	uv_unref((uv_handle_t *)&c->timer);
 	nets->handles++;
-	encryption_look(nets);
+	encryption_schedule(nets);
 }
 
 void encryption_close(struct networks *nets, uv_close_cb closed)
@@ -219,48 +219,48 @@ void encryption_warnings(const struct networks *nets, struct strs *ret)
 
 	if (c->failure.code)
 		text = xasprintf("WARNING: encrypted overlay networks: %s", err_text(&c->failure));
-	else if (c->stranger.family)
+	else if (c->incompatible.family)
 		text = xasprintf("WARNING: encrypted overlay networks cannot reach the node at %s: "
 				 "one kernel has only WireGuard and the other only ESP; install "
 				 "the wireguard module where it is missing",
-				 net_ip_format(&c->stranger, addr));
+				 net_ip_format(&c->incompatible, addr));
 	if (text)
 		strs_add(ret, text);
 }
 
-void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg)
+void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg), void *arg)
 {
-	struct encryption *c = engine_networks_of(e)->encryption;
+	struct encryption *c = engine_networks_of(engine)->encryption;
 
 	c->changed = changed;
 	c->changed_arg = arg;
 }
 
-void engine_encryption_detach(struct engine *e)
+void engine_encryption_detach(struct engine *engine)
 {
-	struct encryption *c = engine_networks_of(e)->encryption;
+	struct encryption *c = engine_networks_of(engine)->encryption;
 
 	c->changed = NULL;
 	keyring_clear(&c->ring);
 }
 
-const struct tunnel_end *engine_encryption_end(struct engine *e)
+const struct tunnel_end *engine_encryption_end(struct engine *engine)
 {
-	return engine_networks_of(e)->encryption->end;
+	return engine_networks_of(engine)->encryption->end;
 }
 
-void engine_encryption_keys(struct engine *e, const struct session_keys *keys)
+void engine_encryption_keys(struct engine *engine, const struct session_keys *keys)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
-	keyring_lay(&nets->encryption->ring, keys);
+	keyring_apply(&nets->encryption->ring, keys);
 	if (!keys->more)
-		encryption_look(nets);
+		encryption_schedule(nets);
 }
 
-int engine_encryption_ready(struct engine *e, const char *network, struct err *err)
+int engine_encryption_ready(struct engine *engine, const char *network, struct err *err)
 {
-	const struct networks *nets = engine_networks_of(e);
+	const struct networks *nets = engine_networks_of(engine);
 	const struct engine_network_live *net = hostnet_find(nets, network);
 	const struct encryption *c = nets->encryption;
 

@@ -18,7 +18,7 @@ void encryption_free(struct encryption *c);
 /*
  * Schedules a reconciliation after an overlay was added or removed, or the node's address changed.
  */
-void encryption_look(struct networks *nets);
+void encryption_schedule(struct networks *nets);
 /* Whether this node uses the cipher with any other node. */
 bool encryption_uses(const struct networks *nets, enum net_cipher cipher);
 /* Like keyring_cipher(), but returns -EIO if the keys could not be installed in the kernel. */

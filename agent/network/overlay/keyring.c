@@ -50,7 +50,7 @@ static bool peer_is_sound(const struct tunnel_peer *p)
 	       p->number <= LIMIT_MESH_NODES && p->keys.n && p->keys.n <= LIMIT_OVERLAY_KEYS;
 }
 
-void keyring_lay(struct keyring *r, const struct session_keys *m)
+void keyring_apply(struct keyring *r, const struct session_keys *m)
 {
 	if (m->anew)
 		keyring_clear(r);
@@ -99,7 +99,7 @@ static void keyring_plan_add(struct keyring_plan *plan, const struct tunnel_end 
 
 	if (!wireguard && !(own->esp && from->end.esp)) {
 		if (!from->down)
-			plan->stranger = x->addr;
+			plan->incompatible = x->addr;
 		return;
 	}
 	p = &plan->keys.peers[plan->keys.count++];
@@ -133,12 +133,12 @@ void keyring_plan_make(const struct keyring *r, const char *node, struct keyring
 			others[n++] = x;
 	qsort(others, n, sizeof(struct keyring_entry *), keyring_order);
 	ret->life = own->peer.end.life;
-	ret->room = (n + 1) * sizeof *ret->keys.peers;
+	ret->peers_size = (n + 1) * sizeof *ret->keys.peers;
 	ret->keys = (struct net_transit_keys){.history = r->history,
 					      .version = r->version,
 					      .epoch = r->epoch,
 					      .number = own->peer.number,
-					      .peers = secret_new(ret->room)};
+					      .peers = secret_new(ret->peers_size)};
 	for (size_t i = 0; i < n; i++)
 		if (i == 0 || !net_ip_equal(&others[i]->addr, &others[i - 1]->addr))
 			keyring_plan_add(ret, &own->peer.end, others[i]);
@@ -146,7 +146,7 @@ void keyring_plan_make(const struct keyring *r, const char *node, struct keyring
 
 void keyring_plan_done(struct keyring_plan *p)
 {
-	secret_free(p->keys.peers, p->room);
+	secret_free(p->keys.peers, p->peers_size);
 	*p = (struct keyring_plan){0};
 }
 

@@ -18,13 +18,13 @@ struct keyring {
 struct keyring_plan {
 	uint64_t life; /* of this node's endpoint, as the others know it; 0 if there is no plan */
 	struct net_transit_keys keys; /* the peers are in locked memory */
-	size_t room;                  /* the size of keys.peers, in bytes */
+	size_t peers_size;            /* the size of keys.peers, in bytes */
 	unsigned ciphers;             /* one bit for each cipher in use */
-	struct net_ip stranger;       /* a node that has no cipher in common with this one */
+	struct net_ip incompatible;   /* a node that has no cipher in common with this one */
 };
 
 /* Applies a message from the managers. Invalid peers are dropped. */
-void keyring_lay(struct keyring *r, const struct session_keys *m);
+void keyring_apply(struct keyring *r, const struct session_keys *m);
 void keyring_clear(struct keyring *r);
 
 /*

@@ -112,7 +112,7 @@ static void mesh_task_add(struct networks *nets, const struct session_peer *task
 	for (size_t i = 0; i < sandbox->eps.n; i++)
 		if (endpoints_subnet(sandbox->eps.v, sandbox->eps.n, i, ip->family, &subnet))
 			*LIST_ADD(&ret->attached) = (struct net_task_subnet){*ip, subnet};
-	*LIST_ADD(&ret->tasks) = balancer_end(task, ip, true);
+	*LIST_ADD(&ret->tasks) = balancer_backend(task, ip, true);
 	LIST_EACH (p, &task->kept)
 		*LIST_ADD(&ret->kept) = (struct net_kept_target){*ip, mesh_port_of(p)};
 }
@@ -134,7 +134,7 @@ static bool node_is_in_reach(const struct engine_network_live *net, const char *
 {
 	const struct session_peer *node = overlay_table_find(net->table, str_or_empty(id));
 
-	return !node || overlay_is_in_reach(net->nets, node);
+	return !node || overlay_is_reachable(net->nets, node);
 }
 
 static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
@@ -251,7 +251,7 @@ static int mesh_run(struct balancer_work *work, const struct net_host *h, struct
 
 	if (rc < 0)
 		return rc;
-	if (w->check && !net_mesh_stands(h))
+	if (w->check && !net_mesh_rules_exist(h))
 		return err_set(e, -ENOENT, "another program removed its rules");
 	if (!atomic_exchange(w->passes, true) && net_foreign_iptables(h, e) < 0)
 		log_warn("networks: %s", err_text(e));
@@ -312,7 +312,7 @@ static void refusal_name_container(const struct networks *nets, struct mesh_refu
 }
 
 /* Adds one warning per service, for its first closed port, and logs it if it is new. */
-static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const struct strs *told)
+static void refusal_warn(struct mesh *m, const struct mesh_refusal *r, const struct strs *reported)
 {
 	const struct balancer *b = m->net->balancer;
 	const struct balanced *s = r->service < b->numbers.n ? b->numbers.v[r->service] : NULL;
@@ -321,7 +321,7 @@ static void refusal_tell(struct mesh *m, const struct mesh_refusal *r, const str
 	if (!s || !s->frontend || !s->frontend->names.n || strs_has(&m->refused, s->id))
 		return;
 	text = xasprintf("WARNING: service %s: %s", s->frontend->names.v[0], r->why);
-	if (!strs_has(told, text))
+	if (!strs_has(reported, text))
 		log_warn("%s", text + strlen("WARNING: "));
 	strs_add(&m->warnings, text);
 	strs_add(&m->refused, s->id);
@@ -331,17 +331,17 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 {
 	struct mesh_work *w = container_of(work, struct mesh_work, work);
 	struct mesh *m = net->nets->mesh;
-	struct strs told = m->warnings;
+	struct strs reported = m->warnings;
 
 	m->warnings = (struct strs){0};
 	strs_done(&m->refused);
 	LIST_EACH (r, &w->refusals) {
 		refusal_name_container(net->nets, r);
-		refusal_tell(m, r, &told);
+		refusal_warn(m, r, &reported);
 	}
-	if (m->refused.n && !net->balancer->again_ms)
-		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
-	strs_done(&told);
+	if (m->refused.n && !net->balancer->retry_ms)
+		balancer_later(net->balancer, &net->balancer->retry_ms, LIMIT_BALANCE_AGAIN_MS);
+	strs_done(&reported);
 	mesh_refusals_done(&m->refusals);
 	m->refusals = w->refusals;
 	free(w->nodes.add.v);
@@ -354,10 +354,10 @@ static const struct balancer_site mesh_site = {
 
 /* ---- Devices ---- */
 
-const struct network *engine_mesh_ingress(struct engine *e)
+const struct network *engine_mesh_ingress(struct engine *engine)
 {
-	const struct session_peer *p =
-		overlay_table_find(mesh_network(engine_networks_of(e))->table, SESSION_INGRESS);
+	const struct session_peer *p = overlay_table_find(
+		mesh_network(engine_networks_of(engine))->table, SESSION_INGRESS);
 
 	return p ? p->ingress : NULL;
 }
@@ -377,7 +377,7 @@ void mesh_configure(struct networks *nets)
 	net->pub.vni = network_is_encrypted(&spec) ? NET_MESH_VNI_ENCRYPTED : NET_MESH_VNI;
 	net->up = false; /* the devices must be set up again */
 	net->mtu_max = 0;
-	encryption_look(nets);
+	encryption_schedule(nets);
 }
 
 static bool mesh_is_wanted(const struct mesh *m)
@@ -401,7 +401,7 @@ static void mesh_lower_end(struct net_op *op)
 	net->up = op->nets->mesh->made = false;
 	net->mtu_max = 0;
 	net->up_err = net->balancer->failure = (struct err){0};
-	net->balancer->again_ms = 0;
+	net->balancer->retry_ms = 0;
 	mesh_settle(op->nets);
 	free(op);
 }
@@ -415,9 +415,9 @@ void mesh_settle(struct networks *nets)
 		return;
 	if (mesh_is_wanted(m)) {
 		m->made = true;
-		if (!m->net->up && !m->net->balancer->again_ms) {
+		if (!m->net->up && !m->net->balancer->retry_ms) {
 			hostnet_raise(m->net);
-			nets->hooks->rules_look(nets);
+			nets->hooks->rules_changed(nets);
 		}
 	} else if (m->made) {
 		op = xcalloc(1, sizeof *op);
@@ -436,7 +436,7 @@ bool mesh_inherit(struct networks *nets)
 	return m->made;
 }
 
-void mesh_again(struct networks *nets)
+void mesh_retry(struct networks *nets)
 {
 	struct balancer *b = mesh_network(nets)->balancer;
 
@@ -450,27 +450,27 @@ void mesh_again(struct networks *nets)
 
 /* ---- Events ---- */
 
-static void node_count(struct mesh *m, uint32_t number, bool comes)
+static void node_count(struct mesh *m, uint32_t number, bool added)
 {
 	struct mesh_node *node;
 
 	while (m->nodes.n <= number)
 		*LIST_ADD(&m->nodes) = (struct mesh_node){0};
 	node = &m->nodes.v[number];
-	node->entries = comes ? node->entries + 1 : node->entries - 1;
+	node->entries = added ? node->entries + 1 : node->entries - 1;
 	if (!node->changed)
 		*LIST_ADD(&m->nodes_changed) = number;
 	node->changed = true;
 }
 
-void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes)
+void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool added)
 {
 	struct mesh *m = nets->mesh;
 	struct net_mesh self = m->self;
 
 	if (is_node(p))
-		node_count(m, p->node_number, comes);
-	if (comes && is_node(p) && strcmp(p->task, nets->node) == 0)
+		node_count(m, p->node_number, added);
+	if (added && is_node(p) && strcmp(p->task, nets->node) == 0)
 		self.number = p->node_number;
 	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
 	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
@@ -516,11 +516,11 @@ static void mesh_on_ready(void *arg, const struct container *c)
 		mesh_container_changed(arg, c->id);
 }
 
-void mesh_rules_lost(struct networks *nets, bool surely)
+void mesh_rules_lost(struct networks *nets, bool certain)
 {
 	struct mesh *m = nets->mesh;
 
-	m->net->balancer->whole |= surely;
+	m->net->balancer->whole |= certain;
 	m->check = true;
 	overlay_sync(m->net);
 }

@@ -24,18 +24,18 @@ struct net_check *mesh_check_new(struct engine_network_live *net);
  */
 bool mesh_inherit(struct networks *nets);
 /* Reports that an entry was added to the mesh's table (`comes`) or is being removed. */
-void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool comes);
+void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool added);
 /* Takes over the ingress network's options. Call it before the table goes to the kernel. */
 void mesh_configure(struct networks *nets);
 /* Creates or removes the mesh's devices as its table requires. */
 void mesh_settle(struct networks *nets);
 /* Retries failed changes, including ports that other programs were holding. */
-void mesh_again(struct networks *nets);
+void mesh_retry(struct networks *nets);
 
 /* Reports that a running container's networks have changed, or that it has started listening. */
 void mesh_sandbox_changed(struct net_sandbox *sandbox);
 /* Reports that another program has removed our rules, or may have if `surely` is false. */
-void mesh_rules_lost(struct networks *nets, bool surely);
+void mesh_rules_lost(struct networks *nets, bool certain);
 
 /*
  * Finds the address at which a local task accepts connections, or returns false if it is not ready.

@@ -17,7 +17,7 @@
 #define PAUSE_MIN_MS 2
 #define PAUSE_SHARE 8 /* the poll interval grows by the elapsed time divided by this */
 
-struct look {
+struct listener_poll {
 	struct net_op op;
 	char container[ID_HOST_LEN + 1];
 	int netns;
@@ -48,13 +48,14 @@ static bool lacks_listener(const struct balanced *s, const struct net_listeners 
 	return lacks;
 }
 
-static void look_later(struct net_sandbox *sandbox, uint64_t waited_ms)
+static void poll_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 {
-	balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->look_ms,
+	balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->poll_ms,
 		       PAUSE_MIN_MS + (unsigned)(waited_ms / PAUSE_SHARE));
 }
 
-static void look_judge(const struct look *l, struct net_sandbox *sandbox, struct container *c)
+static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *sandbox,
+			  struct container *c)
 {
 	uint64_t waited_ms = uv_now(sandbox->nets->loop) - sandbox->awaited_ms;
 
@@ -63,7 +64,7 @@ static void look_judge(const struct look *l, struct net_sandbox *sandbox, struct
 			  err_text(&l->op.job.err));
 	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found)) {
 		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
-			look_later(sandbox, waited_ms);
+			poll_later(sandbox, waited_ms);
 			return;
 		}
 		log_warn("task %s is not listening on any target port after %d s; sending it "
@@ -75,9 +76,9 @@ static void look_judge(const struct look *l, struct net_sandbox *sandbox, struct
 	engine_notify_ready(sandbox->nets->engine, c);
 }
 
-static void look_run(struct net_op *op)
+static void poll_run(struct net_op *op)
 {
-	struct look *l = container_of(op, struct look, op);
+	struct listener_poll *l = container_of(op, struct listener_poll, op);
 	auto_close int netns = l->netns;
 
 	op->job.status =
@@ -85,24 +86,24 @@ static void look_run(struct net_op *op)
 			  : net_listeners(netns, &l->found, &op->job.err);
 }
 
-static void look_end(struct net_op *op)
+static void poll_end(struct net_op *op)
 {
-	auto_free struct look *l = container_of(op, struct look, op);
+	auto_free struct listener_poll *l = container_of(op, struct listener_poll, op);
 	struct net_sandbox *sandbox = sandbox_find(op->nets, l->container);
 	struct container *c;
 
 	if (sandbox && sandbox->netns >= 0 && !op->nets->closing &&
 	    engine_container_find(op->nets->engine, sandbox->id, &c, NULL) == 0 &&
 	    c->status == CONTAINER_RUNNING && c->awaits_listener)
-		look_judge(l, sandbox, c);
+		poll_evaluate(l, sandbox, c);
 }
 
-void mesh_await_look(struct net_sandbox *sandbox)
+void mesh_await_poll(struct net_sandbox *sandbox)
 {
-	struct look *l = xcalloc(1, sizeof *l);
+	struct listener_poll *l = xcalloc(1, sizeof *l);
 
-	sandbox->look_ms = 0;
-	l->op = (struct net_op){.run = look_run, .end = look_end};
+	sandbox->poll_ms = 0;
+	l->op = (struct net_op){.run = poll_run, .end = poll_end};
 	l->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
 	memcpy(l->container, sandbox->id, sizeof l->container);
 	net_op_start(sandbox->nets, NULL, &l->op);
@@ -118,5 +119,5 @@ void mesh_await_begin(struct networks *nets, struct container *c)
 	if (!c->awaits_listener)
 		return;
 	sandbox->awaited_ms = uv_now(nets->loop);
-	look_later(sandbox, 0);
+	poll_later(sandbox, 0);
 }

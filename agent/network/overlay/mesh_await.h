@@ -12,5 +12,5 @@
 
 /* Starts waiting if necessary. Call when the container starts or exits, or its health changes. */
 void mesh_await_begin(struct networks *nets, struct container *c);
-/* Polls the container's sockets. Call when sandbox->look_ms is due. */
-void mesh_await_look(struct net_sandbox *sandbox);
+/* Polls the container's sockets. Call when sandbox->poll_ms is due. */
+void mesh_await_poll(struct net_sandbox *sandbox);

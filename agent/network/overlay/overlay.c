@@ -47,7 +47,7 @@ bool overlay_is_here(const struct networks *nets, const struct session_peer *tas
 	return task->node && strcmp(task->node, nets->node) == 0;
 }
 
-bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p)
+bool overlay_is_reachable(const struct networks *nets, const struct session_peer *p)
 {
 	struct net_ip ip;
 
@@ -96,7 +96,7 @@ static void raise_fill(struct net_op *op)
 	tunnel_filter_begin(op->nets, &r->filter);
 	overlay_members_get(op->net, &r->members);
 	op->net->balancer->whole = true;
-	if (overlay_table_is_sure(op->net->table))
+	if (overlay_table_is_complete(op->net->table))
 		r->balance = balancer_work_begin(op->net->balancer);
 }
 
@@ -144,7 +144,7 @@ static void raise_end(struct net_op *op)
 	net->up_err = op->job.err;
 	(void)balancer_work_end(net->balancer, r->balance);
 	if (status < 0)
-		balancer_later(net->balancer, &net->balancer->again_ms, LIMIT_BALANCE_AGAIN_MS);
+		balancer_later(net->balancer, &net->balancer->retry_ms, LIMIT_BALANCE_AGAIN_MS);
 	else if (r->known)
 		overlay_table_applied(net->table, r->version, true);
 	tunnel_filter_end(&r->filter);
@@ -164,7 +164,7 @@ struct net_op *overlay_raise_op(struct engine_network_live *net)
 	r->overlay = overlay_settings(net, r->id);
 	r->known = overlay_table_peers(net->table, &r->peers);
 	r->version = overlay_table_version(net->table);
-	net->telling = NULL; /* later changes must be queued after this operation */
+	net->queued_sync = NULL; /* later changes must be queued after this operation */
 	r->op.fill = raise_fill;
 	r->op.run = raise_run;
 	r->op.end = raise_end;
@@ -195,11 +195,11 @@ static void lower_end(struct net_op *op)
 	if (op->job.status < 0)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
 	if (net->state == NETWORK_REMOVING && !net->dropped) { /* not reassigned in the meantime */
-		overlay_keep_drop(net);
+		overlay_store_delete(net);
 		network_store_delete(net);
 		hostnet_drop(net);
 	}
-	encryption_look(op->nets);
+	encryption_schedule(op->nets);
 	if (!net->dropped) /* otherwise once its table is freed */
 		tunnel_filter_sync(op->nets);
 	free(l);
@@ -210,7 +210,7 @@ void overlay_settle(struct engine_network_live *net)
 	struct lower *l;
 
 	network_swarm_settle(net);
-	if (!hostnet_is(net, "overlay") || net->endpoints || net->told || net->dropped ||
+	if (!hostnet_is(net, "overlay") || net->endpoints || net->assigned || net->dropped ||
 	    net->state == NETWORK_REMOVING || net->nets->closing)
 		return;
 	log_debug("removing overlay network %s: it has no endpoints and is no longer assigned to "
@@ -228,15 +228,15 @@ void overlay_settle(struct engine_network_live *net)
 
 /* Assignments from the managers */
 
-void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port)
+void engine_overlay_node(struct engine *engine, const char *data_addr, uint16_t data_port)
 {
-	engine_overlay_node_nat(e, data_addr, data_addr, data_port);
+	engine_overlay_node_nat(engine, data_addr, data_addr, data_port);
 }
 
-void engine_overlay_node_nat(struct engine *e, const char *advertised, const char *source,
+void engine_overlay_node_nat(struct engine *engine, const char *advertised, const char *source,
 			     uint16_t data_port)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net;
 	struct err err = ERR_INIT;
 	struct net_ip ip, outside;
@@ -251,30 +251,30 @@ void engine_overlay_node_nat(struct engine *e, const char *advertised, const cha
 		  advertised, source, data_port);
 	nets->data_ip = ip;
 	nets->advertised_ip = outside;
-	encryption_look(nets);
+	encryption_schedule(nets);
 	nets->host.vxlan_port = data_port;
 	nets->host.tunnels = true;
 	nets->hooks->rules_renew(nets);
-	if (networks_data_keep(nets, &err) < 0)
+	if (networks_data_save(nets, &err) < 0)
 		log_error("network database: %s", err_text(&err));
 	for (net = NULL; (net = overlay_next(nets, net));) {
 		net->up = false; /* the tunnel endpoint has changed */
 		if (net->endpoints)
 			hostnet_raise(net);
 	}
-	if (overlay_table_is_sure(mesh_network(nets)->table))
+	if (overlay_table_is_complete(mesh_network(nets)->table))
 		mesh_settle(nets);
 }
 
-void engine_overlay_self(struct engine *e, const char *node)
+void engine_overlay_self(struct engine *engine, const char *node)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct err err = ERR_INIT;
 
 	if (strcmp(nets->node, node) == 0)
 		return;
 	(void)snprintf(nets->node, sizeof nets->node, "%s", node);
-	if (networks_data_keep(nets, &err) < 0)
+	if (networks_data_save(nets, &err) < 0)
 		log_error("network database: %s", err_text(&err));
 }
 
@@ -286,9 +286,9 @@ static bool overlay_is_id(const char *id)
 	return n > 0 && n <= ID_HOST_LEN && strspn(id, "0123456789abcdefghijklmnopqrstuvwxyz") == n;
 }
 
-void engine_overlay_set(struct engine *e, const struct network *n)
+void engine_overlay_set(struct engine *engine, const struct network *n)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net = hostnet_find(nets, n->o.id);
 	struct err err = ERR_INIT;
 
@@ -303,15 +303,15 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 	}
 	if (!net)
 		net = hostnet_new(nets, n->o.id, n->spec.name, "overlay", "swarm");
-	if (!net->told)
+	if (!net->assigned)
 		log_debug("overlay network %s (%s): assigned to this node with VXLAN ID %u",
 			  n->spec.name, n->o.id, n->vni);
 	if (!net->table)
 		net->table = overlay_table_new(net);
 	net->state = NETWORK_READY;
-	if (!net->told)
-		encryption_look(nets);
-	net->told = true;
+	if (!net->assigned)
+		encryption_schedule(nets);
+	net->assigned = true;
 	net->dns = true;
 	net->pub.created_ns = n->o.created;
 	net->pub.vni = n->vni;
@@ -323,51 +323,53 @@ void engine_overlay_set(struct engine *e, const struct network *n)
 		log_error("cannot store overlay network %s: %s", net->pub.name, err_text(&err));
 }
 
-void engine_overlay_gone(struct engine *e, const char *id)
+void engine_overlay_gone(struct engine *engine, const char *id)
 {
-	struct engine_network_live *net = hostnet_find(engine_networks_of(e), id);
+	struct engine_network_live *net = hostnet_find(engine_networks_of(engine), id);
 
 	/* Remove the mesh by applying an empty table with version 0. */
 	if (strcmp(id, SESSION_MESH) == 0)
 		(void)engine_overlay_peers(
-			e,
+			engine,
 			&(struct session_peers){.network = (char *)SESSION_MESH, .complete = true});
 	if (!net || strcmp(net->pub.scope, "swarm") != 0)
 		return;
 	log_debug("overlay network %s: no longer needed by any task on this node", net->pub.name);
-	net->told = false;
+	net->assigned = false;
 	overlay_settle(net);
 }
 
 /* Tables */
 
-int engine_overlay_peers(struct engine *e, const struct session_peers *p)
+int engine_overlay_peers(struct engine *engine, const struct session_peers *p)
 {
 	struct engine_network_live *net =
-		p->network ? overlay_find(engine_networks_of(e), p->network) : NULL;
+		p->network ? overlay_find(engine_networks_of(engine), p->network) : NULL;
 
 	if (!net)
-		return network_swarm_confirm(engine_networks_of(e), p) ? 0 : -ESTALE;
+		return network_swarm_confirm(engine_networks_of(engine), p) ? 0 : -ESTALE;
 	return overlay_receive(net, p);
 }
 
-uint64_t engine_overlay_version(struct engine *e, const char *id)
+uint64_t engine_overlay_version(struct engine *engine, const char *id)
 {
-	const struct engine_network_live *local = network_swarm_find(engine_networks_of(e), id);
-	const struct engine_network_live *net = overlay_find(engine_networks_of(e), id);
+	const struct engine_network_live *local =
+		network_swarm_find(engine_networks_of(engine), id);
+	const struct engine_network_live *net = overlay_find(engine_networks_of(engine), id);
 
 	if (!net)
-		return local ? local->heard_version : 0;
+		return local ? local->received_version : 0;
 	/*
 	 * Without devices, having the table is enough, because it is applied when they are created.
 	 */
-	return net->up || net->raising ? overlay_table_done_version(net->table)
+	return net->up || net->raising ? overlay_table_applied_version(net->table)
 				       : overlay_table_version(net->table);
 }
 
-void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
+void engine_overlay_watch(struct engine *engine, void (*applied)(void *arg, const char *id),
+			  void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
 	nets->applied = applied;
 	nets->applied_arg = arg;

@@ -18,7 +18,7 @@ struct engine_network_live *overlay_next(const struct networks *nets,
 /* Whether the task is on this node. */
 bool overlay_is_here(const struct networks *nets, const struct session_peer *task);
 /* Whether the entry's node has a tunnel address of the same family as this node's. */
-bool overlay_is_in_reach(const struct networks *nets, const struct session_peer *p);
+bool overlay_is_reachable(const struct networks *nets, const struct session_peer *p);
 /* Removes a swarm network if it has no endpoints and is no longer assigned to this node. */
 void overlay_settle(struct engine_network_live *net);
 /* Implements overlay_ops.raise_op. */
@@ -37,18 +37,18 @@ int overlay_receive(struct engine_network_live *net, const struct session_peers 
 /* Discards the deferred updates. */
 void overlay_deferred_drop(struct engine_network_live *net);
 
-/* overlay_keep.c */
+/* overlay_store.c */
 /* Journals an update that was just applied, and schedules a write of the table. */
-void overlay_keep_update(struct engine_network_live *net, const struct session_peers *m);
+void overlay_store_update(struct engine_network_live *net, const struct session_peers *m);
 /* Starts writing every table that has changed. */
-void overlay_keep_all(struct networks *nets);
+void overlay_store_flush(struct networks *nets);
 /* Deletes the stored table and its journal. */
-void overlay_keep_drop(struct engine_network_live *net);
+void overlay_store_delete(struct engine_network_live *net);
 /* Loads the stored table and replays its journal. Blocks, so call it only at startup. */
-void overlay_keep_load(struct engine_network_live *net);
+void overlay_store_load(struct engine_network_live *net);
 
 /* overlay_sync.c */
 /* Queues a table change for the kernel. Takes over the contents of `d`. */
-void overlay_tell(struct engine_network_live *net, struct overlay_delta *d);
+void overlay_sync_delta(struct engine_network_live *net, struct overlay_delta *d);
 /* Queues the balancer's pending changes for the kernel, if the overlay has devices. */
 void overlay_sync(struct engine_network_live *net);

@@ -61,7 +61,7 @@ struct net_check *overlay_check_new(struct engine_network_live *net)
 	c->object = xasprintf("the tunnel of network %s", net->pub.name);
 	c->overlay = overlay_settings(net, c->id);
 	/* Peers that are still on their way to the kernel are no drift. */
-	if (version && version == overlay_table_done_version(net->table))
+	if (version && version == overlay_table_applied_version(net->table))
 		(void)overlay_table_peers(net->table, &c->peers);
 	tunnel_filter_check_begin(net, &c->filter);
 	return &c->check;

@@ -11,7 +11,7 @@
 #include "agent/network/state/hostnet.h"
 #include "base/limits/network/tunnel.h"
 
-unsigned overlay_mtu_asked(const struct engine_network_live *net)
+unsigned overlay_mtu_configured(const struct engine_network_live *net)
 {
 	const char *text = strmap_get(&net->pub.spec.options, OPTION_MTU);
 	unsigned long v = text ? strtoul(text, NULL, 10) : 0;
@@ -39,7 +39,7 @@ void overlay_mtu_choose(const struct engine_network_live *net, struct net_overla
 	const struct engine_network_live *mesh = mesh_network(net->nets);
 	const struct session_peer *uplinks = overlay_table_find(mesh->table, SESSION_UPLINKS);
 
-	o->mtu = overlay_mtu_asked(net);
+	o->mtu = overlay_mtu_configured(net);
 	if (o->mtu || !uplinks || uplinks->uplink_mtu < LIMIT_UPLINK_MTU_MIN)
 		return;
 	o->mtu_limit = uplinks->uplink_mtu - net_overlay_overhead(o);
@@ -92,12 +92,12 @@ void overlay_members_done(struct overlay_members *m)
 
 int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struct err *e)
 {
-	if (overlay_mtu_asked(net) <= max)
+	if (overlay_mtu_configured(net) <= max)
 		return 0;
 	return err_set(e, -EAGAIN,
 		       "network %s has an MTU of %u, but this node's uplink allows at most %u: "
 		       "create it without the option " OPTION_MTU ", or raise the uplink's MTU",
-		       net->pub.name, overlay_mtu_asked(net), max);
+		       net->pub.name, overlay_mtu_configured(net), max);
 }
 
 void overlay_mtu_warnings(const struct networks *nets, struct strs *ret)

@@ -11,7 +11,7 @@
 #include "agent/network/state/state.h"
 
 /* Returns the configured MTU in bytes, or 0 if there is no valid one. */
-unsigned overlay_mtu_asked(const struct engine_network_live *net);
+unsigned overlay_mtu_configured(const struct engine_network_live *net);
 /* Sets o->mtu and o->mtu_limit. The other members must be set. */
 void overlay_mtu_choose(const struct engine_network_live *net, struct net_overlay *o);
 /* Raises the overlays again whose MTU limit has changed. */

@@ -15,14 +15,14 @@
 #define DEFER_MS 1000 /* ten times the longest pause between a manager's updates */
 #define DEFER_MAX 256 /* messages for one network */
 
-static void tell_if_changed(struct engine_network_live *net, struct overlay_delta *d)
+static void sync_if_changed(struct engine_network_live *net, struct overlay_delta *d)
 {
 	if (!net->up && !net->raising) { /* the table is applied when the devices are created */
 		overlay_table_applied(net->table, d->version, true);
 		tunnel_filter_sync(net->nets);
 	} else if (d->whole || d->add.n || d->del.n || d->gone.n ||
-		   d->version != overlay_table_done_version(net->table)) {
-		overlay_tell(net, d);
+		   d->version != overlay_table_applied_version(net->table)) {
+		overlay_sync_delta(net, d);
 	}
 }
 
@@ -33,14 +33,14 @@ static int updates_apply(struct engine_network_live *net, const struct session_p
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < n; i++) {
-		rc = overlay_table_lay(net->table, &v[i], &d);
+		rc = overlay_table_apply(net->table, &v[i], &d);
 		if (rc < 0 || v[i].complete || v[i].peers.n || v[i].gone.n)
-			overlay_keep_update(net, &v[i]);
+			overlay_store_update(net, &v[i]);
 	}
 	if (rc == 0 && !v[n - 1].more) {
 		if (net == mesh_network(net->nets))
 			mesh_configure(net->nets);
-		tell_if_changed(net, &d);
+		sync_if_changed(net, &d);
 		if (net == mesh_network(net->nets)) {
 			mesh_settle(net->nets);
 			overlay_mtu_follow(net->nets);

@@ -15,7 +15,7 @@
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
 
-struct overlay_tell {
+struct sync_op {
 	struct net_op op;
 	char id[ID_HOST_LEN + 1];
 	LIST_OF(struct overlay_delta) deltas;
@@ -27,21 +27,21 @@ struct overlay_tell {
 };
 
 /* Lists the containers and build steps whose neighbour caches may hold removed addresses. */
-static void containers_note(struct engine_network_live *net, struct overlay_tell *t)
+static void containers_note(struct engine_network_live *net, struct sync_op *t)
 {
 	for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
 		if (!ep->sandbox->leaving && ep->sandbox->netns >= 0)
 			*LIST_ADD(&t->containers) = fcntl(ep->sandbox->netns, F_DUPFD_CLOEXEC, 0);
 }
 
-static void tell_fill(struct net_op *op)
+static void sync_fill(struct net_op *op)
 {
-	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+	struct sync_op *t = container_of(op, struct sync_op, op);
 	struct engine_network_live *net = op->net;
 	size_t added = 0, removed = 0;
 
-	if (net->telling == t)
-		net->telling = NULL;
+	if (net->queued_sync == t)
+		net->queued_sync = NULL;
 	LIST_EACH (d, &t->deltas) {
 		added += d->add.n;
 		removed += d->del.n;
@@ -51,7 +51,7 @@ static void tell_fill(struct net_op *op)
 	tunnel_filter_begin(op->nets, &t->filter);
 	if (t->gone.n)
 		containers_note(net, t);
-	if (net->up && overlay_table_is_sure(net->table))
+	if (net->up && overlay_table_is_complete(net->table))
 		t->balance = balancer_work_begin(net->balancer);
 	if (t->deltas.n)
 		log_debug("overlay network %s: applying version %" PRIu64
@@ -60,7 +60,7 @@ static void tell_fill(struct net_op *op)
 }
 
 /* Flushes the removed addresses from the containers' neighbour caches. */
-static void containers_forget(struct overlay_tell *t)
+static void containers_forget(struct sync_op *t)
 {
 	struct err e = ERR_INIT;
 
@@ -72,7 +72,7 @@ static void containers_forget(struct overlay_tell *t)
 	}
 }
 
-static int delta_run(const struct overlay_tell *t, const struct overlay_delta *d, struct err *e)
+static int delta_run(const struct sync_op *t, const struct overlay_delta *d, struct err *e)
 {
 	if (d->whole)
 		return net_overlay_peers_apply(&t->op.host, t->id, d->add.v, d->add.n, NULL, e);
@@ -82,9 +82,9 @@ static int delta_run(const struct overlay_tell *t, const struct overlay_delta *d
 					e);
 }
 
-static void tell_run(struct net_op *op)
+static void sync_run(struct net_op *op)
 {
-	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+	struct sync_op *t = container_of(op, struct sync_op, op);
 
 	tunnel_filter_run(&t->filter, &op->host);
 	for (size_t i = 0; i < t->deltas.n && op->job.status == 0; i++)
@@ -93,9 +93,9 @@ static void tell_run(struct net_op *op)
 	containers_forget(t);
 }
 
-static void overlay_tell_end(struct net_op *op)
+static void sync_end(struct net_op *op)
 {
-	struct overlay_tell *t = container_of(op, struct overlay_tell, op);
+	struct sync_op *t = container_of(op, struct sync_op, op);
 	struct engine_network_live *net = op->net;
 	bool settled = balancer_work_end(net->balancer, t->balance);
 	bool failed = op->job.status < 0 && net->up; /* if down, raising it applies everything */
@@ -117,9 +117,9 @@ static void overlay_tell_end(struct net_op *op)
 	free(t);
 }
 
-void overlay_tell(struct engine_network_live *net, struct overlay_delta *d)
+void overlay_sync_delta(struct engine_network_live *net, struct overlay_delta *d)
 {
-	struct overlay_tell *t = net->telling ? net->telling : xcalloc(1, sizeof *t);
+	struct sync_op *t = net->queued_sync ? net->queued_sync : xcalloc(1, sizeof *t);
 
 	t->version = overlay_table_version(net->table);
 	if (d && d->whole) {
@@ -130,17 +130,16 @@ void overlay_tell(struct engine_network_live *net, struct overlay_delta *d)
 		*LIST_ADD(&t->deltas) = *d;
 		*d = (struct overlay_delta){0};
 	}
-	if (net->telling)
+	if (net->queued_sync)
 		return;
 	(void)snprintf(t->id, sizeof t->id, "%s", net->pub.id);
-	t->op = (struct net_op){
-		.alone = true, .fill = tell_fill, .run = tell_run, .end = overlay_tell_end};
-	net->telling = t;
+	t->op = (struct net_op){.alone = true, .fill = sync_fill, .run = sync_run, .end = sync_end};
+	net->queued_sync = t;
 	net_op_start(net->nets, net, &t->op);
 }
 
 void overlay_sync(struct engine_network_live *net)
 {
 	if ((net->up || net->raising) && !net->dropped && !net->nets->closing)
-		overlay_tell(net, NULL);
+		overlay_sync_delta(net, NULL);
 }

@@ -30,13 +30,13 @@ struct peer {
 
 struct overlay_table {
 	struct engine_network_live *net;
-	struct peer *peers; /* keyed by task ID */
-	uint64_t version;   /* 0 if the table is stale or none has arrived */
-	uint64_t last;      /* like `version`, but not reset when the table becomes stale */
-	uint64_t applied;   /* the version that the kernel has */
-	bool sure;          /* see overlay_table_is_sure() */
-	uint64_t wholes;    /* counts the whole tables that have started to arrive */
-	uint64_t coming;    /* the version of a partly received whole table; 0 if none */
+	struct peer *peers;       /* keyed by task ID */
+	uint64_t version;         /* 0 if the table is stale or none has arrived */
+	uint64_t last;            /* like `version`, but not reset when the table becomes stale */
+	uint64_t applied;         /* the version that the kernel has */
+	bool complete;            /* see overlay_table_is_complete() */
+	uint64_t wholes;          /* counts the whole tables that have started to arrive */
+	uint64_t partial_version; /* the version of a partly received whole table; 0 if none */
 };
 
 static void overlay_table_free(struct overlay_table *t);
@@ -143,8 +143,8 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 	network_name_add(&t->net->names, h);
 }
 
-void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
-			  struct net_peers *ret)
+void overlay_table_entry_peers(const struct overlay_table *t, const struct session_peer *s,
+			       struct net_peers *ret)
 {
 	struct net_peer p = {0};
 	struct net_prefix address;
@@ -210,10 +210,10 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	struct peer *p = table_peer_find(t, s->task);
 	struct net_peers before = {0}, after = {0};
 
-	overlay_table_places(t, s, &after);
+	overlay_table_entry_peers(t, s, &after);
 	tunnel_filter_entry(t->net->nets, s, true); /* first, so that unchanged sources stay */
 	if (p) {
-		overlay_table_places(t, &p->s, &before);
+		overlay_table_entry_peers(t, &p->s, &before);
 		table_peer_free(t, p);
 	}
 	p = xcalloc(1, sizeof *p);
@@ -233,7 +233,7 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	return p;
 }
 
-static void peer_gone(const struct peer *p, struct overlay_delta *d)
+static void peer_note_removed(const struct peer *p, struct overlay_delta *d)
 {
 	LIST_EACH (ip,
 		   p->s.frontend && p->holder.frontend ? &p->holder.frontend->ips : &p->holder.ips)
@@ -246,8 +246,8 @@ static void table_peer_drop(struct overlay_table *t, const char *task, struct ov
 
 	if (!p)
 		return;
-	overlay_table_places(t, &p->s, &d->del);
-	peer_gone(p, d);
+	overlay_table_entry_peers(t, &p->s, &d->del);
+	peer_note_removed(p, d);
 	table_peer_free(t, p);
 }
 
@@ -263,14 +263,15 @@ bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
 {
 	*ret = (struct net_peers){0};
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
-		overlay_table_places(t, &p->s, ret);
+		overlay_table_entry_peers(t, &p->s, ret);
 	return t->version != 0;
 }
 
-const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n)
+const struct session_peer **engine_overlay_entries(struct engine *engine, const char *id,
+						   size_t *ret_n)
 {
-	const struct networks *nets = engine_networks_of(e);
-	const struct network *ingress = engine_mesh_ingress(e);
+	const struct networks *nets = engine_networks_of(engine);
+	const struct network *ingress = engine_mesh_ingress(engine);
 	bool mesh = ingress && strcmp(ingress->o.id, id) == 0;
 	const struct engine_network_live *net = mesh ? mesh_network(nets) : hostnet_find(nets, id);
 	const struct peer *p = net && net->table ? net->table->peers : NULL;
@@ -282,9 +283,9 @@ const struct session_peer **engine_overlay_entries(struct engine *e, const char 
 	return v;
 }
 
-const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service)
+const struct session_frontend *engine_mesh_frontend(struct engine *engine, const char *service)
 {
-	const struct engine_network_live *net = mesh_network(engine_networks_of(e));
+	const struct engine_network_live *net = mesh_network(engine_networks_of(engine));
 	const struct peer *p = table_peer_find(net->table, service);
 
 	return p ? p->s.frontend : NULL;
@@ -329,7 +330,7 @@ int overlay_table_write(const struct overlay_table *t, struct buf *ret)
 /* Incoming updates */
 
 /* Marks the table as stale, so that a whole table is requested. Returns -ESTALE. */
-static int stale(struct overlay_table *t, const char *why)
+static int mark_stale(struct overlay_table *t, const char *why)
 {
 	log_debug("overlay network %s: requesting the whole table because %s", t->net->pub.name,
 		  why);
@@ -338,40 +339,40 @@ static int stale(struct overlay_table *t, const char *why)
 }
 
 /* Applies one part of a whole table. The last part removes the peers that were in none of them. */
-static int whole_lay(struct overlay_table *t, const struct session_peers *m,
-		     struct overlay_delta *d)
+static int snapshot_apply(struct overlay_table *t, const struct session_peers *m,
+			  struct overlay_delta *d)
 {
 	struct peer *p, *next;
 
 	/* The old peers are kept until the last part arrives, hence twice the limit. */
 	if (HASH_COUNT(t->peers) + m->peers.n > 2 * LIMIT_NET_PEERS)
-		return stale(t, "it has too many tasks");
-	t->wholes += !t->coming || t->coming != m->version;
-	t->coming = m->more ? m->version : 0;
-	t->sure = !m->more;
+		return mark_stale(t, "it has too many tasks");
+	t->wholes += !t->partial_version || t->partial_version != m->version;
+	t->partial_version = m->more ? m->version : 0;
+	t->complete = !m->more;
 	LIST_EACH (s, &m->peers)
 		peer_put(t, s, d)->whole = t->wholes;
 	if (m->more)
 		return 0;
 	HASH_ITER (hh, t->peers, p, next)
 		if (p->whole != t->wholes) {
-			peer_gone(p, d);
+			peer_note_removed(p, d);
 			table_peer_free(t, p);
 		}
 	if (HASH_COUNT(t->peers) > LIMIT_NET_PEERS)
-		return stale(t, "it has too many tasks");
+		return mark_stale(t, "it has too many tasks");
 	t->version = t->last = m->version;
 	d->whole = true;
 	return 0;
 }
 
-static int change_lay(struct overlay_table *t, const struct session_peers *m,
-		      struct overlay_delta *d)
+static int update_apply(struct overlay_table *t, const struct session_peers *m,
+			struct overlay_delta *d)
 {
 	if (m->from > t->version || t->version == 0)
-		return stale(t, "an earlier update is missing");
+		return mark_stale(t, "an earlier update is missing");
 	if (HASH_COUNT(t->peers) + m->peers.n > LIMIT_NET_PEERS)
-		return stale(t, "it has too many tasks");
+		return mark_stale(t, "it has too many tasks");
 	if (m->version < t->version) /* an old update that is already included */
 		return 0;
 	STRS_EACH (task, &m->gone)
@@ -379,18 +380,18 @@ static int change_lay(struct overlay_table *t, const struct session_peers *m,
 	LIST_EACH (s, &m->peers)
 		(void)peer_put(t, s, d);
 	t->version = t->last = m->version;
-	t->sure = true;
+	t->complete = true;
 	peers_subtract(&d->del, &d->add); /* so that an address that moved between tasks survives */
 	return 0;
 }
 
-int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
-		      struct overlay_delta *ret)
+int overlay_table_apply(struct overlay_table *t, const struct session_peers *m,
+			struct overlay_delta *ret)
 {
-	int rc = m->complete ? whole_lay(t, m, ret) : change_lay(t, m, ret);
+	int rc = m->complete ? snapshot_apply(t, m, ret) : update_apply(t, m, ret);
 
 	if (rc == 0 && m->digest.n && m->version == t->version && !digest_fits(t, &m->digest))
-		rc = stale(t, "its digest differs from the managers'");
+		rc = mark_stale(t, "its digest differs from the managers'");
 	ret->version = t->version;
 	return rc;
 }
@@ -398,22 +399,22 @@ int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
 void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 {
 	if (!ok)
-		(void)stale(t, "the kernel rejected a change");
+		(void)mark_stale(t, "the kernel rejected a change");
 	else if (t->version)
 		t->applied = version;
 	if (t->net->nets->applied)
 		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
 }
 
-bool overlay_table_is_sure(const struct overlay_table *t)
+bool overlay_table_is_complete(const struct overlay_table *t)
 {
-	return t->sure;
+	return t->complete;
 }
 
 void overlay_table_mark_stale(struct overlay_table *t)
 {
-	(void)stale(t, "the previous daemon did not store its last changes");
-	t->sure = false;
+	(void)mark_stale(t, "the previous daemon did not store its last changes");
+	t->complete = false;
 	t->net->balancer->inherited = true;
 }
 
@@ -427,7 +428,7 @@ uint64_t overlay_table_last_version(const struct overlay_table *t)
 	return t->last;
 }
 
-uint64_t overlay_table_done_version(const struct overlay_table *t)
+uint64_t overlay_table_applied_version(const struct overlay_table *t)
 {
 	return t->applied;
 }

@@ -27,11 +27,11 @@ struct overlay_table *overlay_table_new(struct engine_network_live *net);
  * Applies a message from the managers and adds the kernel changes to `ret`. Returns -ESTALE as
  * engine_overlay_peers() does.
  */
-int overlay_table_lay(struct overlay_table *t, const struct session_peers *m,
-		      struct overlay_delta *ret);
+int overlay_table_apply(struct overlay_table *t, const struct session_peers *m,
+			struct overlay_delta *ret);
 /* Appends the kernel peers for one entry. Tasks on this node or without a tunnel have none. */
-void overlay_table_places(const struct overlay_table *t, const struct session_peer *s,
-			  struct net_peers *ret);
+void overlay_table_entry_peers(const struct overlay_table *t, const struct session_peer *s,
+			       struct net_peers *ret);
 /*
  * Lists the kernel peers of all entries. The caller frees ret->v. Returns false if the table has no
  * version.
@@ -45,10 +45,10 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok);
 /* Returns the table's version, or 0 if it is stale or none has arrived. */
 uint64_t overlay_table_version(const struct overlay_table *t);
 /* Returns the version that has been applied to the kernel. */
-uint64_t overlay_table_done_version(const struct overlay_table *t);
+uint64_t overlay_table_applied_version(const struct overlay_table *t);
 
 /* Whether the table is complete and at least as recent as the kernel's state. */
-bool overlay_table_is_sure(const struct overlay_table *t);
+bool overlay_table_is_complete(const struct overlay_table *t);
 /* Records that the table may be older than the kernel's state. */
 void overlay_table_mark_stale(struct overlay_table *t);
 /* Returns the entry of a task, service or node, or NULL. It is valid until the table changes. */

@@ -36,14 +36,14 @@ static void version_whole(struct tunnel_filter *f)
 }
 
 /* The log is given up once it would be as long as the list of sources. */
-static void version_source(struct tunnel_filter *f, const struct net_prefix *p, bool comes)
+static void version_source(struct tunnel_filter *f, const struct net_prefix *p, bool added)
 {
 	if (p->len != 8 * net_ip_size(p->ip.family) || f->log.n >= HASH_COUNT(f->sources)) {
 		version_whole(f);
 		return;
 	}
 	f->wanted++;
-	*LIST_ADD(&f->log) = (struct net_tunnel_change){p->ip, comes};
+	*LIST_ADD(&f->log) = (struct net_tunnel_change){p->ip, added};
 }
 
 static void version_confirm(struct tunnel_filter *f, uint64_t version)
@@ -57,7 +57,7 @@ static void version_confirm(struct tunnel_filter *f, uint64_t version)
 	f->log.n = keep;
 }
 
-static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bool comes)
+static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bool added)
 {
 	struct tunnel_source *s;
 
@@ -68,7 +68,7 @@ static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bo
 		HASH_ADD(hh, f->sources, prefix, sizeof s->prefix, s);
 		version_source(f, p, true);
 	}
-	if (comes) {
+	if (added) {
 		s->entries++;
 	} else if (--s->entries == 0) {
 		HASH_DEL(f->sources, s);
@@ -77,17 +77,17 @@ static void source_count(struct tunnel_filter *f, const struct net_prefix *p, bo
 	}
 }
 
-void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool comes)
+void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool added)
 {
 	struct net_prefix source = {0};
 
 	if (!p->tunnel || net_ip_parse(p->tunnel, &source.ip) < 0)
 		return;
 	source.len = (uint8_t)(8 * net_ip_size(source.ip.family));
-	source_count(&nets->tunnel_filter, &source, comes);
+	source_count(&nets->tunnel_filter, &source, added);
 	STRS_EACH (text, &p->sources)
 		if (net_prefix_parse(text, &source) == 0)
-			source_count(&nets->tunnel_filter, &source, comes);
+			source_count(&nets->tunnel_filter, &source, added);
 }
 
 /*
@@ -100,7 +100,7 @@ static bool has_tunnel(const struct engine_network_live *net)
 		return false;
 	if (net == mesh_network(net->nets))
 		return net->balancer->frontends ||
-		       (net->behind && !overlay_table_is_sure(net->table));
+		       (net->behind && !overlay_table_is_complete(net->table));
 	return net->up || net->raising || net->up_err.code;
 }
 
@@ -115,7 +115,7 @@ static void settings_get(const struct networks *nets, struct net_tunnel_filter *
 	     nets->data_ip.family && (net = overlay_next(nets, net));) {
 		if (!has_tunnel(net))
 			continue;
-		if (overlay_table_is_sure(net->table))
+		if (overlay_table_is_complete(net->table))
 			*LIST_ADD(&ret->vnis) = net->pub.vni;
 		else
 			ret->additive = true;
@@ -261,7 +261,7 @@ void tunnel_filter_check(struct tunnel_filter_work *w, const struct net_host *h,
 	if (!w->of || !w->filter.vnis.n || !d->thorough)
 		return;
 	pthread_mutex_lock(&write_lock);
-	if (w->of->written <= w->version && !net_tunnel_filter_stands(h, &w->filter) &&
+	if (w->of->written <= w->version && !net_tunnel_filter_is_installed(h, &w->filter) &&
 	    drift_found(d, "the tunnel filter", "is incomplete"))
 		work_write(w, h);
 	pthread_mutex_unlock(&write_lock);

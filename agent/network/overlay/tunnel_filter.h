@@ -12,7 +12,7 @@
 #include "net/overlay/tunnel_filter.h"
 
 /* Counts the sources of a table entry that arrives (`comes`) or is removed. */
-void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool comes);
+void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool added);
 
 /* One version of the filter, as part of an operation. A zeroed one does nothing. */
 struct tunnel_filter_work {

@@ -223,20 +223,20 @@ int hostnet_resolve(const struct networks *nets, const char *ref, struct engine_
 	return 0;
 }
 
-int engine_network_find(struct engine *e, const char *ref, const struct engine_network **ret,
+int engine_network_find(struct engine *engine, const char *ref, const struct engine_network **ret,
 			struct err *err)
 {
 	struct engine_network_live *net;
-	int rc = hostnet_resolve(engine_networks_of(e), ref, &net, err);
+	int rc = hostnet_resolve(engine_networks_of(engine), ref, &net, err);
 
 	if (rc == 0)
 		*ret = &net->pub;
 	return rc;
 }
 
-const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
+const struct engine_network **engine_networks(struct engine *engine, size_t *ret_n)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	const struct engine_network **v = xcalloc(HASH_COUNT(nets->nets) + 1, sizeof *v);
 	struct engine_network_live *net, *next;
 
@@ -247,7 +247,7 @@ const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 	return v;
 }
 
-void network_tell(struct engine_network_live *net, const char *action, const char *container)
+void network_event_emit(struct engine_network_live *net, const char *action, const char *container)
 {
 	struct strmap attributes = {0};
 	struct engine_event ev = {.type = "network",
@@ -358,7 +358,7 @@ static void raise_local_end(struct net_op *op)
 	net->up_err = op->job.err;
 	if (!net->up && net->state == NETWORK_READY)
 		log_error("network %s: %s", net->pub.name, err_text(&net->up_err));
-	op->nets->hooks->rules_look(op->nets);
+	op->nets->hooks->rules_changed(op->nets);
 	free(r);
 }
 
@@ -390,7 +390,7 @@ void hostnet_raise(struct engine_network_live *net)
 	net_op_start(net->nets, net, op);
 }
 
-void hostnet_raise_again(struct engine_network_live *net)
+void hostnet_reapply(struct engine_network_live *net)
 {
 	net->up = net->raising = false;
 	hostnet_raise(net);

@@ -57,9 +57,9 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 /* Queues the creation of the devices, unless they exist. Later operations on `net` wait for it. */
 void hostnet_raise(struct engine_network_live *net);
 /* Applies changed settings to an existing bridge. */
-void hostnet_raise_again(struct engine_network_live *net);
+void hostnet_reapply(struct engine_network_live *net);
 /* Emits a network event. `container` may be NULL. */
-void network_tell(struct engine_network_live *net, const char *action, const char *container);
+void network_event_emit(struct engine_network_live *net, const char *action, const char *container);
 
 /* A copy of a network's device settings, for use on the thread pool. */
 struct network_devices {

@@ -17,7 +17,7 @@ struct net_check {
 		   struct err *e);
 	/*
 	 * Runs on the event loop, even if `run` did not, and frees `c`. It may queue repairs that
-	 * `run` has chosen but cannot perform, such as hostnet_raise_again().
+	 * `run` has chosen but cannot perform, such as hostnet_reapply().
 	 */
 	void (*end)(struct net_check *c, struct engine_network_live *net);
 };

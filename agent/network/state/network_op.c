@@ -24,7 +24,7 @@ static void op_launch(struct net_op *op)
 		nets->held_end = &op->next;
 		return;
 	}
-	nets->flying++;
+	nets->in_flight++;
 	op->host = nets->host;
 	if (op->fill)
 		op->fill(op);
@@ -64,14 +64,14 @@ static void net_op_done(struct job *j)
 	struct networks *nets = op->nets;
 	bool first = nets->first_op == op, aside = op->aside;
 
-	nets->flying--;
+	nets->in_flight--;
 	if (net && op->alone)
 		net->running_alone = false;
 	op->end(op);
 	if (first) {
 		nets->first_op = NULL;
 		held_launch(nets);
-	} else if (nets->first_op && !nets->flying) {
+	} else if (nets->first_op && !nets->in_flight) {
 		op_launch(nets->first_op);
 	}
 	if (net && !aside && net->drift.awaits_op)
@@ -115,7 +115,7 @@ void net_op_start_first(struct networks *nets, struct net_op *op)
 	op->net = NULL;
 	op->next = NULL;
 	nets->busy++;
-	if (!nets->flying)
+	if (!nets->in_flight)
 		op_launch(op);
 }
 

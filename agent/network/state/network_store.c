@@ -223,7 +223,7 @@ int networks_data_read(struct networks *nets, struct err *e)
 	return 0;
 }
 
-int networks_data_keep(struct networks *nets, struct err *e)
+int networks_data_save(struct networks *nets, struct err *e)
 {
 	char addr[NET_IP_TEXT], port[16];
 	int rc = network_store_set(nets, SETTING_DATA_ADDR, net_ip_format(&nets->data_ip, addr), e);

@@ -32,6 +32,6 @@ int network_store_set(struct networks *nets, const char *key, const char *value,
 int network_store_get(struct networks *nets, const char *key, struct buf *ret, struct err *e);
 
 /* Stores this node's ID and its data path address and port for the next start. */
-int networks_data_keep(struct networks *nets, struct err *e);
-/* Restores what networks_data_keep() stored. */
+int networks_data_save(struct networks *nets, struct err *e);
+/* Restores what networks_data_save() stored. */
 int networks_data_read(struct networks *nets, struct err *e);

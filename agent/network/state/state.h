@@ -94,14 +94,14 @@ struct engine_network_live {
 	const struct overlay_ops *ops;   /* set together with `table` */
 	struct overlay_table *table;     /* NULL unless this is an overlay */
 	struct balancer *balancer;       /* owned by `table` */
-	struct overlay_tell *telling;    /* the queued sync, which further changes join */
-	bool behind, keeping;            /* the stored table is out of date; it is being written */
-	size_t journal_len;              /* bytes; see overlay/overlay_keep.c */
+	struct sync_op *queued_sync;     /* the queued sync, which further changes join */
+	bool behind, saving;             /* the stored table is out of date; it is being written */
+	size_t journal_len;              /* bytes; see overlay/overlay_store.c */
 	struct overlay_updates deferred; /* see overlay/overlay_receive.c */
 	uint64_t deferred_until_ms;
-	bool changed;           /* the table has changed since the last write began */
-	bool told;              /* the managers have assigned it since startup */
-	uint64_t heard_version; /* last table version received for a non-overlay network */
+	bool changed;              /* the table has changed since the last write began */
+	bool assigned;             /* the managers have assigned it since startup */
+	uint64_t received_version; /* last table version received for a non-overlay network */
 	struct drift_state drift;
 	struct net_op *first, *last;
 	unsigned running, aside;
@@ -141,7 +141,7 @@ struct net_sandbox {
 	LIST_OF(struct net_ep *) eps; /* sorted by index */
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
-	uint64_t awaited_ms, look_ms; /* wait start and next poll (mesh_await.c) */
+	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_await.c) */
 	struct strmap links; /* maps a lowercase alias to the name that DNS looks up instead */
 	struct multimap_links linked; /* in nets->by_link */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
@@ -159,7 +159,7 @@ struct net_sandbox {
 struct network_waiter;
 
 /* Private to network_rules.c. */
-struct rules_keep {
+struct rules_state {
 	struct net_watch watch;
 	uv_poll_t poll;
 	uv_timer_t pause;          /* runs between two checks */
@@ -169,7 +169,7 @@ struct rules_keep {
 	bool passing;              /* our iptables and firewalld rules are being restored */
 	bool failing;              /* restoring fails, and this has been logged */
 	unsigned faults;           /* nft_faults() when it was last rewritten */
-	uint64_t told_ms;          /* loop time of the last warning; 0 if none */
+	uint64_t warned_ms;        /* loop time of the last warning; 0 if none */
 };
 
 /* Private to network_reconcile.c. */
@@ -182,11 +182,11 @@ struct reconciler {
 	uint64_t next_ms;                /* loop time at which it fires, if it is active */
 	uv_timer_t period;
 	unsigned periods;
-	bool looking; /* a check that only reports is running */
+	bool checking; /* a check that only reports is running */
 };
 
-/* Private to network_upkeep.c. */
-struct upkeep {
+/* Private to network_maintenance.c. */
+struct maintenance {
 	struct net_forward_watch forward;
 	uv_poll_t poll;
 	bool running, again;
@@ -202,15 +202,15 @@ struct network_warnings {
 	struct strs blocks;
 	struct net_prefix *routes; /* the host's routes at the last check */
 	size_t n_routes;
-	bool looking;
-	uint64_t looked_ms; /* loop time of the last check; 0 if none */
+	bool checking;
+	uint64_t checked_ms; /* loop time of the last check; 0 if none */
 };
 
 /* Private to the trace module. */
 struct tracing {
-	unsigned own, sides;  /* running traces, for this node and for other nodes */
-	struct trace *asking; /* traces that are waiting for other nodes */
-	uint64_t last_question;
+	unsigned own, sides;   /* running traces, for this node and for other nodes */
+	struct trace *waiting; /* traces that are waiting for other nodes */
+	uint64_t last_request;
 	engine_trace_send send;
 	void *arg;
 };
@@ -239,7 +239,7 @@ struct networks_hooks {
 	/* `busy` has decreased, so a pending shutdown may be able to proceed. */
 	void (*idle)(struct networks *nets);
 	/* A bridge or tunnel was set up, and other programs' firewall rules may block it. */
-	void (*rules_look)(struct networks *nets);
+	void (*rules_changed)(struct networks *nets);
 	/* `host` has changed, so the nftables rules must be rewritten. */
 	void (*rules_renew)(struct networks *nets);
 	/* The network has new devices, which must be checked for drift from now on. */
@@ -282,17 +282,17 @@ struct networks {
 	struct encryption *encryption;
 	struct tracing tracing;
 	bool had_members; /* per-container rules have been written since startup */
-	struct rules_keep rules;
+	struct rules_state rules;
 	struct reconciler reconciler;
-	struct upkeep upkeep;
+	struct maintenance maintenance;
 	struct network_warnings warnings;
 	/* the running or waiting net_op_start_first() operation, or NULL */
 	struct net_op *first_op;
-	unsigned flying; /* operations on the thread pool */
+	unsigned in_flight; /* operations on the thread pool */
 	struct net_op *held, **held_end;
 	char *tables_dir; /* the directory of stored overlay tables */
-	uv_timer_t keep, defer;
-	bool kept_last;
+	uv_timer_t save, defer;
+	bool saved_last;
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
 	unsigned handles;  /* open timers and polls */

@@ -55,7 +55,7 @@ static void trace_step(void *arg, int status, const struct err *e)
 	if (--t->running)
 		return;
 	LIST_EACH (p, &t->paths) {
-		*LIST_ADD(&t->report.ways) = (*p)->way;
+		*LIST_ADD(&t->report.ways) = (*p)->findings;
 		path_sides_report(*p);
 		path_free(*p);
 	}
@@ -68,11 +68,11 @@ static void trace_step(void *arg, int status, const struct err *e)
 		trace_advise(rest, "specify the port or the address");
 	}
 	t->request.done(t->request.arg, &t->report);
-	if (t->question)
+	if (t->remote_request)
 		t->nets->tracing.sides--;
 	else
 		t->nets->tracing.own--;
-	table_free(&trace_note_table, t->question);
+	table_free(&trace_note_table, t->remote_request);
 	table_done(&trace_report_table, &t->report);
 	free(t->paths.v);
 	free(t);
@@ -97,8 +97,8 @@ static void path_run(struct job *job)
 {
 	struct path *p = container_of(job, struct path, job);
 
-	if (!p->asked || *p->overlay)
-		path_look(p);
+	if (!p->remote || *p->overlay)
+		path_inspect(p);
 	if (p->from >= 0)
 		path_probe(p);
 }
@@ -110,12 +110,12 @@ static void path_ended(struct job *job)
 	const struct engine_network_live *net = overlay_find(nets, p->overlay);
 
 	if (job->status < 0)
-		trace_finding_add(&p->way, "probe", TRACE_UNCHECKED, "this path: %s",
+		trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED, "this path: %s",
 				  err_text(&job->err));
 	if (net && net->up && overlay_table_version(net->table) != p->version) {
-		trace_finding_add(&p->way, "tables", TRACE_NOTE,
+		trace_finding_add(&p->findings, "tables", TRACE_NOTE,
 				  "the managers' table changed during the trace");
-		trace_advise(&p->way, "if a check failed, trace again");
+		trace_advise(&p->findings, "if a check failed, trace again");
 	}
 	trace_release(p->trace);
 }
@@ -131,9 +131,9 @@ void trace_start(struct trace *t)
 	network_reply(t->nets, trace_step, t, 0, NULL);
 }
 
-int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err)
+int engine_network_trace(struct engine *engine, const struct engine_trace *request, struct err *err)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 	struct trace *t;
 
 	if (nets->tracing.own == LIMIT_TRACES)

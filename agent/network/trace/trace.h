@@ -40,14 +40,14 @@ struct path_end {
 	bool answered;               /* its application answered the probe */
 	/* The rest is for remote ends, and is used only on the event loop. */
 	char *task, *node_id;
-	uint64_t question;     /* the number of the pending request; 0 if none */
-	struct trace_way side; /* the remote node's findings, if `leads` */
+	uint64_t request_number; /* the number of the pending request; 0 if none */
+	struct trace_way side;   /* the remote node's findings, if `leads` */
 };
 
 struct path {
 	struct job job;
 	struct trace *trace; /* used only on the event loop */
-	struct trace_way way;
+	struct trace_way findings;
 	enum path_kind kind;
 	struct net_host host;
 	struct net_ip data_ip;
@@ -61,15 +61,15 @@ struct path {
 	struct net_ip frontend; /* what clients connect to; family 0 for the ends themselves */
 	struct net_service_port port; /* `published` is the frontend's port, or 0 if unknown */
 	char *refusal;                /* set if another program holds that port */
-	bool shut;    /* the frontend does not forward to the ends, and is not probed */
+	bool closed;  /* the frontend does not forward to the ends, and is not probed */
 	bool relayed; /* the daemon relays it to IPv4, and accepts any connection */
 	struct net_service *service; /* the desired kernel state; NULL without load balancing */
 	struct net_mesh mesh;        /* this node in the routing mesh */
 	struct net_peers peers;      /* the peers that the kernel must have */
 	LIST_OF(struct path_end) ends;
 	char *client;       /* the table entry that replies go to, or NULL */
-	bool asked;         /* this is our side of another node's path */
-	bool discreet;      /* that node is a worker, so details are withheld */
+	bool remote;        /* this is our side of another node's path */
+	bool restricted;    /* that node is a worker, so details are withheld */
 	struct net_ip pair; /* the mesh address for that node and this one */
 };
 
@@ -80,9 +80,9 @@ struct trace {
 	LIST_OF(struct path *) paths;
 	size_t left_out; /* paths beyond LIMIT_TRACE_WAYS */
 	size_t running;
-	struct trace_note *question; /* the request being answered; NULL for our own trace */
-	size_t awaited;              /* pending responses from other nodes */
-	uv_timer_t patience;
+	struct trace_note *remote_request; /* the request being answered; NULL for our own trace */
+	size_t awaited;                    /* pending responses from other nodes */
+	uv_timer_t timeout;
 	struct trace *next; /* in tracing.asking */
 };
 
@@ -101,7 +101,7 @@ void path_sides_report(struct path *p);
 int trace_note_send(struct networks *nets, const struct trace_note *n);
 
 /* Inspects this node's side of another node's path and sends the response. */
-void trace_side_answer(struct networks *nets, const struct trace_note *q);
+void trace_side_respond(struct networks *nets, const struct trace_note *q);
 
 /* Adds the paths that lead to the target. */
 void trace_find(struct trace *t);
@@ -114,14 +114,14 @@ void path_add_task(struct path *p, struct engine_network_live *net,
 		   const struct session_peer *task);
 void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip);
 /* In an encrypted overlay, reports whether there are a cipher and keys for that node. */
-void path_cipher_say(struct path *p, const char *node, const char *name);
+void path_cipher_report(struct path *p, const char *node, const char *name);
 /* Returns the sandbox's container, or NULL if it is not running. */
 const struct container *trace_container(const struct net_sandbox *sandbox);
 
 /* The remaining functions run on the path's thread. */
 
 /* Inspects this node, for its own path or another node's. */
-void path_look(struct path *p);
+void path_inspect(struct path *p);
 void path_probe(struct path *p);
 /* Reports a probe's result for the end's application. Returns true if the end counts as serving. */
 bool path_program(struct path *p, const struct path_end *end, int result);

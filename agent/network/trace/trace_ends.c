@@ -47,7 +47,7 @@ void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const s
 }
 
 /* Returns a display name: the manager's, else the table's, else the ID. The caller frees it. */
-static char *called(const struct path *p, const char *id, const char *in_table)
+static char *display_name(const struct path *p, const char *id, const char *in_table)
 {
 	const struct engine_trace *request = &p->trace->request;
 	char *name = request->name_of ? request->name_of(request->arg, str_or_empty(id)) : NULL;
@@ -56,9 +56,9 @@ static char *called(const struct path *p, const char *id, const char *in_table)
 }
 
 /* Returns the table entry that has the task's tunnel address, or NULL. */
-static const struct session_peer *place_of(const struct path *p,
-					   const struct engine_network_live *net,
-					   const struct session_peer *task)
+static const struct session_peer *tunnel_entry(const struct path *p,
+					       const struct engine_network_live *net,
+					       const struct session_peer *task)
 {
 	return p->kind == PATH_MESH ? overlay_table_find(net->table, str_or_empty(task->node))
 				    : task;
@@ -92,7 +92,7 @@ static const struct net_sandbox *sandbox_with(const struct networks *nets, const
 	return NULL;
 }
 
-void path_cipher_say(struct path *p, const char *node, const char *name)
+void path_cipher_report(struct path *p, const char *node, const char *name)
 {
 	struct err e = ERR_INIT;
 	int cipher;
@@ -101,19 +101,20 @@ void path_cipher_say(struct path *p, const char *node, const char *name)
 		return;
 	cipher = encryption_with(p->trace->nets, node, &e);
 	if (cipher < 0)
-		trace_finding_add(&p->way, "encryption",
+		trace_finding_add(&p->findings, "encryption",
 				  cipher == -EAGAIN ? TRACE_NOTE : TRACE_FAILED, "with %s: %s",
 				  name, err_text(&e));
 	else
-		trace_finding_add(&p->way, "encryption", TRACE_OK, "%s keys are present for %s",
+		trace_finding_add(&p->findings, "encryption", TRACE_OK,
+				  "%s keys are present for %s",
 				  cipher == NET_WIREGUARD ? "WireGuard" : "ESP", name);
 }
 
 static void remote_add(struct path *p, const struct session_peer *task,
 		       const struct session_peer *place, const struct net_ip *ip)
 {
-	auto_free char *name = called(p, task->task, task->name);
-	struct path_end end = {.node = called(p, task->node, place->tunnel),
+	auto_free char *name = display_name(p, task->task, task->name);
+	struct path_end end = {.node = display_name(p, task->node, place->tunnel),
 			       .task = xstrdup(task->task),
 			       .node_id = xstrdup(str_or_empty(task->node)),
 			       .leads = true,
@@ -127,13 +128,13 @@ static void remote_add(struct path *p, const struct session_peer *task,
 	LIST_EACH (other, &p->ends)
 		end.leads &= !net_ip_equal(&other->tunnel, &end.tunnel);
 	if (end.leads)
-		path_cipher_say(p, end.node_id, end.node);
+		path_cipher_report(p, end.node_id, end.node);
 	*LIST_ADD(&p->ends) = end;
 }
 
 void path_add_task(struct path *p, struct engine_network_live *net, const struct session_peer *task)
 {
-	const struct session_peer *place = place_of(p, net, task);
+	const struct session_peer *place = tunnel_entry(p, net, task);
 	bool here = overlay_is_here(net->nets, task);
 	struct net_ip ip = {0};
 	bool placed = place && end_address(p, net, task, &ip);
@@ -145,11 +146,11 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 		path_add_sandbox(p, sandbox, &ip);
 	} else if (placed && !here) {
 		remote_add(p, task, place, &ip);
-		overlay_table_places(net->table, place, &p->peers);
+		overlay_table_entry_peers(net->table, place, &p->peers);
 	} else {
-		auto_free char *name = called(p, task->task, task->name);
+		auto_free char *name = display_name(p, task->task, task->name);
 
-		trace_finding_add(&p->way, "tasks", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "tasks", TRACE_UNCHECKED,
 				  "%s, which has no address on this path", name);
 	}
 }
@@ -174,16 +175,17 @@ static void running_add(struct path *p, struct engine_network_live *net, const s
 				chosen[n++] = task;
 		}
 	if (n == LIMIT_TRACE_TASKS && s->running > n)
-		trace_finding_add(&p->way, "tasks", TRACE_UNCHECKED, "all but %zu of them", n);
+		trace_finding_add(&p->findings, "tasks", TRACE_UNCHECKED, "all but %zu of them", n);
 	for (size_t i = 0; i < n; i++)
 		path_add_task(p, net, chosen[i]);
 }
 
 /* Reports a task that receives no traffic, with the reason if this node knows it. */
-static void idle_say(struct path *p, const struct networks *nets, const struct session_peer *task)
+static void idle_report(struct path *p, const struct networks *nets,
+			const struct session_peer *task)
 {
 	const struct container *c = engine_container_of_task(nets->engine, task->task);
-	auto_free char *name = called(p, task->task, c ? c->name : task->name);
+	auto_free char *name = display_name(p, task->task, c ? c->name : task->name);
 	const char *why = "the managers' table says so";
 
 	if (task->paused)
@@ -192,24 +194,26 @@ static void idle_say(struct path *p, const struct networks *nets, const struct s
 		why = "its container is not running";
 	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
 		why = "it has not passed its health check";
-	trace_finding_add(&p->way, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name, why);
+	trace_finding_add(&p->findings, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name,
+			  why);
 }
 
 void path_add_service(struct path *p, struct engine_network_live *net, const struct balanced *s)
 {
 	size_t idle = 0, good = s->running - s->paused;
 
-	trace_finding_add(&p->way, "tasks", good ? TRACE_OK : TRACE_FAILED,
+	trace_finding_add(&p->findings, "tasks", good ? TRACE_OK : TRACE_FAILED,
 			  "%zu of %zu in the managers' table receive traffic", good, s->tasks.n);
 	if (!good)
-		trace_advise(&p->way,
+		trace_advise(&p->findings,
 			     "run `shoal service ps` on a manager to see why none is running");
 	LIST_EACH (task, &s->tasks)
 		if ((!(*task)->running || (*task)->paused) && idle++ < LIMIT_TRACE_TASKS)
-			idle_say(p, net->nets, *task);
+			idle_report(p, net->nets, *task);
 	if (s->frontend) {
 		p->service = balancer_describe(net->balancer, s, p->family);
-		overlay_table_places(net->table, overlay_table_find(net->table, s->id), &p->peers);
+		overlay_table_entry_peers(net->table, overlay_table_find(net->table, s->id),
+					  &p->peers);
 	}
 	if (p->service || p->kind != PATH_MESH)
 		running_add(p, net, s);

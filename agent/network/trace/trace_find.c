@@ -22,7 +22,7 @@ static bool is_same(const char *a, const char *b)
 	return a && b && strcmp(a, b) == 0;
 }
 
-static struct net_service_port port_asked(const struct trace *t)
+static struct net_service_port port_requested(const struct trace *t)
 {
 	const struct trace_target *target = &t->request.target;
 
@@ -36,13 +36,13 @@ static struct net_service_port port_asked(const struct trace *t)
  */
 static bool port_is_meant(const struct trace *t, const struct net_service_port *p)
 {
-	const struct net_service_port asked = port_asked(t);
+	const struct net_service_port requested = port_requested(t);
 	bool by_name = !t->request.target.ip.family;
 
-	if (!asked.published)
+	if (!requested.published)
 		return by_name;
-	return p->protocol == asked.protocol &&
-	       (p->published == asked.published || (by_name && p->target == asked.published));
+	return p->protocol == requested.protocol && (p->published == requested.published ||
+						     (by_name && p->target == requested.published));
 }
 
 /* ---- Services and addresses in the tables ---- */
@@ -122,11 +122,11 @@ void path_through(struct path *p, const struct engine_network_live *net)
 	const struct err *e = net->up ? &net->balancer->failure : &net->up_err;
 
 	(void)snprintf(p->overlay, sizeof p->overlay, "%s", net->pub.id);
-	p->version = overlay_table_done_version(net->table);
+	p->version = overlay_table_applied_version(net->table);
 	p->mesh = mesh_self(net->nets);
 	p->encrypted = network_is_encrypted(&net->pub.spec);
 	if (e->code)
-		trace_finding_add(&p->way, "tables", TRACE_FAILED, "%s", err_text(e));
+		trace_finding_add(&p->findings, "tables", TRACE_FAILED, "%s", err_text(e));
 }
 
 /* ---- Overlays ---- */
@@ -156,7 +156,7 @@ static struct net_service_port port_inside(const struct trace *t)
 {
 	const struct balanced *s =
 		balancer_find(mesh_network(t->nets)->balancer, t->report.service);
-	struct net_service_port ret = port_asked(t);
+	struct net_service_port ret = port_requested(t);
 
 	for (size_t i = s && s->frontend ? s->frontend->ports.n : 0; i-- > 0;) {
 		const struct net_service_port p = mesh_port_of(&s->frontend->ports.v[i]);
@@ -184,13 +184,13 @@ static void name_check(struct path *p, const struct net_ep *client, const struct
 				   NULL, &found);
 	name_holder_done(&lower);
 	if (found.count == 1)
-		trace_finding_add(&p->way, "name", TRACE_OK, "%s resolves to %s", name,
+		trace_finding_add(&p->findings, "name", TRACE_OK, "%s resolves to %s", name,
 				  net_ip_format(ips, text));
 	else
-		trace_finding_add(&p->way, "name", found.count ? TRACE_OK : TRACE_FAILED,
+		trace_finding_add(&p->findings, "name", found.count ? TRACE_OK : TRACE_FAILED,
 				  "%s resolves to %zu addresses", name, found.count);
 	if (s->holder.live && s->frontend && found.count > 1)
-		trace_finding_add(&p->way, "name", TRACE_NOTE,
+		trace_finding_add(&p->findings, "name", TRACE_NOTE,
 				  "the service has one virtual IP, so others share its name");
 }
 
@@ -217,16 +217,17 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 	fd_close_at(&p->from);
 	p->from = client ? fcntl(client->sandbox->netns, F_DUPFD_CLOEXEC, 0) : -1;
 	if (!client) {
-		p->way.title = xasprintf("Network %s", net->pub.name);
+		p->findings.title = xasprintf("Network %s", net->pub.name);
 		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
-			trace_finding_add(&p->way, "encryption", TRACE_FAILED, "%s", err_text(&e));
-		trace_finding_add(&p->way, "probe", TRACE_UNCHECKED,
+			trace_finding_add(&p->findings, "encryption", TRACE_FAILED, "%s",
+					  err_text(&e));
+		trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED,
 				  "this network, in which this node runs no container");
-		trace_advise(&p->way, "trace on the client's node");
+		trace_advise(&p->findings, "trace on the client's node");
 		return;
 	}
-	p->way.title = xasprintf("Network %s, from %s", net->pub.name,
-				 trace_container(client->sandbox)->name);
+	p->findings.title = xasprintf("Network %s, from %s", net->pub.name,
+				      trace_container(client->sandbox)->name);
 	p->port = port_inside(t);
 	p->client = client_key(client);
 	if (!client->ip[0].ip.family)
@@ -274,7 +275,7 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 	if (!p)
 		return;
 	service_note(t, s->id);
-	p->way.title = xasprintf(
+	p->findings.title = xasprintf(
 		"Port %u/%s of %s, on %s", port->published, net_port_protocol_name(port->protocol),
 		str_or_empty(balanced_name(s)), elsewhere ? target->name : "this node");
 	p->port = *port;
@@ -330,8 +331,8 @@ static void sandbox_ports_find(struct trace *t, const struct net_sandbox *sandbo
 
 		if (!p)
 			continue;
-		p->way.title = xasprintf("Port %u/%s of %s", port.published,
-					 net_port_protocol_name(port.protocol), name);
+		p->findings.title = xasprintf("Port %u/%s of %s", port.published,
+					      net_port_protocol_name(port.protocol), name);
 		p->port = port;
 		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
 		p->relayed = p->family != v[i].to.family;
@@ -355,8 +356,9 @@ static void bridges_find(struct trace *t)
 
 			if (!p)
 				continue;
-			p->way.title = xasprintf("Network %s, from the host", (*ep)->net->pub.name);
-			p->port = port_asked(t);
+			p->findings.title =
+				xasprintf("Network %s, from the host", (*ep)->net->pub.name);
+			p->port = port_requested(t);
 			path_add_sandbox(p, sandbox, ip);
 		}
 }

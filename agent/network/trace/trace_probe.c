@@ -63,49 +63,49 @@ static bool tunnel_carries(const struct path *p, const struct path_end *end,
 }
 
 /* Silence does not show where the probes were lost, so this names no cause. */
-static void silence_say(struct path *p, const struct path_end *end, const struct net_reach *r)
+static void silence_report(struct path *p, const struct path_end *end, const struct net_reach *r)
 {
 	unsigned vxlan = p->host.vxlan_port ? p->host.vxlan_port : NET_VXLAN_PORT;
 	char there[NET_IP_TEXT];
 
 	trace_finding_add(
-		&p->way, "tunnel", TRACE_FAILED,
+		&p->findings, "tunnel", TRACE_FAILED,
 		"no probe through the tunnel to %s was answered (%s); its host %s a ping at %s",
 		end->node, strerror(-r[SMALL_PING].result),
 		r[HOST_PING].result == 0 ? "answers" : "does not answer",
 		net_ip_format(&end->tunnel, there));
 	trace_finding_add(
-		&p->way, "tunnel", TRACE_UNCHECKED,
+		&p->findings, "tunnel", TRACE_UNCHECKED,
 		"whether the network between the hosts carries UDP port %u%s in both directions",
 		p->encrypted ? net_transit_port(&p->host) : vxlan, p->encrypted ? " or ESP" : "");
 }
 
-static void mtu_say(struct path *p, const struct path_end *end, const struct net_reach *r)
+static void mtu_report(struct path *p, const struct path_end *end, const struct net_reach *r)
 {
 	size_t fits = FULL_PING;
 
 	while (fits < PROBES && r[fits].result < 0)
 		fits++;
 	if (!p->mtu || r[SMALL_PING].result < 0) {
-		trace_finding_add(&p->way, "mtu", TRACE_UNCHECKED, "whether large packets reach %s",
-				  end->node);
+		trace_finding_add(&p->findings, "mtu", TRACE_UNCHECKED,
+				  "whether large packets reach %s", end->node);
 	} else if (fits < PROBES && r[fits].size == p->mtu) {
-		trace_finding_add(&p->way, "mtu", TRACE_OK,
+		trace_finding_add(&p->findings, "mtu", TRACE_OK,
 				  "packets of %u bytes reach %s and come back", p->mtu, end->node);
 	} else {
-		trace_finding_add(&p->way, "mtu", TRACE_FAILED,
+		trace_finding_add(&p->findings, "mtu", TRACE_FAILED,
 				  "%s answers small pings, but not those of %u bytes", end->node,
 				  p->mtu);
 		if (fits < PROBES)
 			trace_advise(
-				&p->way,
+				&p->findings,
 				"%u bytes get through: allow larger packets between the hosts, or "
 				"recreate the %snetwork with `--opt " OPTION_MTU "=%u`",
 				r[fits].size, p->kind == PATH_MESH ? "ingress " : "", r[fits].size);
 	}
 }
 
-static void frontend_say(struct path *p, const struct net_reach *r)
+static void frontend_report(struct path *p, const struct net_reach *r)
 {
 	const char *kind = p->kind == PATH_OVERLAY ? "vip" : "connection";
 	char at[NET_IP_TEXT];
@@ -114,15 +114,15 @@ static void frontend_say(struct path *p, const struct net_reach *r)
 			: xstrdup(net_ip_format(&r->to, at));
 
 	if (r->result == 0)
-		trace_finding_add(&p->way, kind, TRACE_OK, "%s answers %s", what,
+		trace_finding_add(&p->findings, kind, TRACE_OK, "%s answers %s", what,
 				  !r->port                  ? "a ping"
 				  : p->kind == PATH_OVERLAY ? "this container"
 							    : "this host");
 	else if (r->kind == NET_REACH_UDP && r->result == -ETIMEDOUT)
-		trace_finding_add(&p->way, kind, TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, kind, TRACE_UNCHECKED,
 				  "%s, which neither answers nor refuses an empty datagram", what);
 	else
-		trace_finding_add(&p->way, kind, TRACE_FAILED, "%s: %s", what,
+		trace_finding_add(&p->findings, kind, TRACE_FAILED, "%s: %s", what,
 				  strerror(-r->result));
 }
 
@@ -131,11 +131,11 @@ static void frontend_say(struct path *p, const struct net_reach *r)
  * failed frontend probe says nothing about the others. UDP need not reply, so it is enough that an
  * end is reachable and does not refuse.
  */
-static bool is_answered(const struct path *p, const struct net_reach *frontend, size_t good)
+static bool is_reachable(const struct path *p, const struct net_reach *frontend, size_t good)
 {
 	bool silent = frontend->kind == NET_REACH_UDP && frontend->result == -ETIMEDOUT;
 
-	if (p->shut || (p->relayed && !good))
+	if (p->closed || (p->relayed && !good))
 		return false;
 	return frontend->result == 0 ||
 	       (good && (good < p->ends.n || silent || !p->frontend.family));
@@ -148,7 +148,7 @@ void path_probe(struct path *p)
 
 	for (size_t i = 0; i < p->ends.n; i++)
 		probes_of(p, &p->ends.v[i], all + i * PROBES);
-	if (p->frontend.family && !p->shut)
+	if (p->frontend.family && !p->closed)
 		all[n] = probe_of(p, &p->frontend, p->port.published);
 	net_reach_all(all, n + 1, LIMIT_TRACE_WAIT_MS);
 	for (size_t i = 0; i < p->ends.n; i++) {
@@ -156,28 +156,28 @@ void path_probe(struct path *p)
 
 		end->answered = all[i * PROBES + TO_PROGRAM].result == 0;
 		if (end->leads && !tunnel_carries(p, end, all)) {
-			silence_say(p, end, all + i * PROBES);
+			silence_report(p, end, all + i * PROBES);
 		} else if (end->leads) {
-			trace_finding_add(&p->way, "tunnel", TRACE_OK, "%s answers through it",
+			trace_finding_add(&p->findings, "tunnel", TRACE_OK, "%s answers through it",
 					  end->node);
-			mtu_say(p, end, all + i * PROBES);
+			mtu_report(p, end, all + i * PROBES);
 		}
 	}
 	for (size_t i = 0; i < p->ends.n; i++)
 		if (!p->ends.v[i].node || tunnel_carries(p, &p->ends.v[i], all))
 			good += path_program(p, &p->ends.v[i], all[i * PROBES + TO_PROGRAM].result);
 	if (all[n].kind != NET_REACH_NONE)
-		frontend_say(p, &all[n]);
+		frontend_report(p, &all[n]);
 	if (!p->port.published && p->ends.n) {
-		trace_finding_add(&p->way, "program", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "program", TRACE_UNCHECKED,
 				  "the application; no port is known, so only pings were sent");
-		trace_advise(&p->way, "add :PORT to probe the application");
+		trace_advise(&p->findings, "add :PORT to probe the application");
 	}
 	trace_finding_add(
-		&p->way, "probe", TRACE_UNCHECKED, "%s",
+		&p->findings, "probe", TRACE_UNCHECKED, "%s",
 		p->kind == PATH_OVERLAY
 			? "other containers as clients, DNS queries, and filters inside containers"
 			: "the path of clients on other hosts, which no probe from this host "
 			  "takes");
-	p->way.answered = is_answered(p, &all[n], good);
+	p->findings.answered = is_reachable(p, &all[n], good);
 }

@@ -26,11 +26,11 @@ struct listeners {
  * Whether to list another listening port. A worker is told only about ports that it could connect
  * to.
  */
-static bool listener_is_told(const struct listeners *l, const struct net_socket *s, bool in_reach)
+static bool listener_is_listed(const struct listeners *l, const struct net_socket *s, bool in_reach)
 {
 	if (net_ip_is_loopback(&s->ip) || (l->tcp && s->port == PROXY_RELAY_PORT))
 		return false;
-	return !l->path->discreet || (in_reach && l->path->kind == PATH_OVERLAY);
+	return !l->path->restricted || (in_reach && l->path->kind == PATH_OVERLAY);
 }
 
 static bool listener_note(void *arg, const struct net_socket *s)
@@ -48,7 +48,7 @@ static bool listener_note(void *arg, const struct net_socket *s)
 		l->serves = true;
 	else if (s->port == l->end->port)
 		l->only = s->ip;
-	else if (listener_is_told(l, s, in_reach))
+	else if (listener_is_listed(l, s, in_reach))
 		(void)buf_addf(&l->others, "%s%u", l->others.len ? ", " : "", s->port);
 	return true;
 }
@@ -69,29 +69,29 @@ enum trace_state path_listener(struct path *p, const struct path_end *end)
 		(void)net_sockets_each(end->netns, p->port.protocol, AF_INET6, listener_note, &l);
 	others = buf_take(&l.others);
 	if (l.serves) {
-		trace_finding_add(&p->way, "program", TRACE_OK, "%s listens on port %u", end->name,
-				  end->port);
+		trace_finding_add(&p->findings, "program", TRACE_OK, "%s listens on port %u",
+				  end->name, end->port);
 	} else if (rc < 0 || l.steps > LIMIT_PORT_USER_STEPS) {
-		trace_finding_add(&p->way, "program", TRACE_UNCHECKED, "the sockets of %s",
+		trace_finding_add(&p->findings, "program", TRACE_UNCHECKED, "the sockets of %s",
 				  end->name);
 	} else if (l.only.family) {
-		bool told = !p->discreet || net_ip_is_loopback(&l.only) ||
-			    net_socket_is_everywhere(&(struct net_socket){.ip = l.only});
+		bool shown = !p->restricted || net_ip_is_loopback(&l.only) ||
+			     net_socket_is_everywhere(&(struct net_socket){.ip = l.only});
 
-		trace_finding_add(&p->way, "program", TRACE_FAILED,
+		trace_finding_add(&p->findings, "program", TRACE_FAILED,
 				  "%s listens on port %u of %s only", end->name, end->port,
-				  told ? net_ip_format(&l.only, text) : "another address");
-		trace_advise(&p->way, "make it listen on %s",
+				  shown ? net_ip_format(&l.only, text) : "another address");
+		trace_advise(&p->findings, "make it listen on %s",
 			     p->family == AF_INET ? "0.0.0.0" : "[::]");
 	} else if (*others) {
-		trace_finding_add(&p->way, "program", TRACE_FAILED,
+		trace_finding_add(&p->findings, "program", TRACE_FAILED,
 				  "%s does not listen on port %u, but on %s", end->name, end->port,
 				  others);
 	} else {
-		trace_finding_add(&p->way, "program", TRACE_FAILED,
+		trace_finding_add(&p->findings, "program", TRACE_FAILED,
 				  "nothing listens on port %u in %s", end->port, end->name);
 	}
-	return p->way.hops.v[p->way.hops.n - 1].state;
+	return p->findings.hops.v[p->findings.hops.n - 1].state;
 }
 
 bool path_program(struct path *p, const struct path_end *end, int result)
@@ -101,11 +101,12 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 			  : xstrdup("a ping");
 
 	if (result == 0) {
-		trace_finding_add(&p->way, "program", TRACE_OK, "%s answers %s", end->name, what);
+		trace_finding_add(&p->findings, "program", TRACE_OK, "%s answers %s", end->name,
+				  what);
 		return true;
 	}
 	if (result == -ENOSYS) {
-		trace_finding_add(&p->way, "program", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "program", TRACE_UNCHECKED,
 				  "%s, because SCTP is not probed", end->name);
 		return false;
 	}
@@ -113,12 +114,12 @@ bool path_program(struct path *p, const struct path_end *end, int result)
 		return false;
 	if (p->port.protocol == NET_PORT_UDP && end->port && result == -ETIMEDOUT) {
 		trace_finding_add(
-			&p->way, "program", TRACE_UNCHECKED,
+			&p->findings, "program", TRACE_UNCHECKED,
 			"whether datagrams reach %s, which neither answers nor refuses them %s",
 			end->name, what);
 		return true;
 	}
-	trace_finding_add(&p->way, "program", TRACE_FAILED, "%s does not answer %s: %s", end->name,
-			  what, strerror(-result));
+	trace_finding_add(&p->findings, "program", TRACE_FAILED, "%s does not answer %s: %s",
+			  end->name, what, strerror(-result));
 	return false;
 }

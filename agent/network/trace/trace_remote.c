@@ -12,9 +12,9 @@
 
 #define HOPS_MAX (2 * LIMIT_TRACE_TASKS) /* per response */
 
-void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg)
+void engine_trace_attach(struct engine *engine, engine_trace_send send, void *arg)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
 	nets->tracing.send = send;
 	nets->tracing.arg = arg;
@@ -33,7 +33,7 @@ static void side_missed(struct path_end *end, const char *why)
 static void side_request(struct path *p, struct path_end *end)
 {
 	struct networks *nets = p->trace->nets;
-	struct trace_note n = {.number = ++nets->tracing.last_question,
+	struct trace_note n = {.number = ++nets->tracing.last_request,
 			       .to = end->node_id,
 			       .network = p->overlay,
 			       .client = p->client,
@@ -56,23 +56,23 @@ static void side_request(struct path *p, struct path_end *end)
 					 : "this node has no session with a manager");
 		return;
 	}
-	end->question = n.number;
+	end->request_number = n.number;
 	p->trace->awaited++;
 }
 
-static void asking_closed(uv_handle_t *timer)
+static void wait_closed(uv_handle_t *timer)
 {
 	struct trace *t = timer->data;
 
 	trace_release(t);
 }
 
-static void asking_end(uv_timer_t *timer)
+static void wait_end(uv_timer_t *timer)
 {
 	struct trace *t = timer->data;
 
-	LL_DELETE(t->nets->tracing.asking, t);
-	uv_close((uv_handle_t *)timer, asking_closed);
+	LL_DELETE(t->nets->tracing.waiting, t);
+	uv_close((uv_handle_t *)timer, wait_closed);
 }
 
 void trace_request(struct trace *t)
@@ -84,10 +84,10 @@ void trace_request(struct trace *t)
 	if (!t->awaited)
 		return;
 	trace_hold(t);
-	LL_PREPEND(t->nets->tracing.asking, t);
-	(void)uv_timer_init(t->nets->loop, &t->patience);
-	t->patience.data = t;
-	(void)uv_timer_start(&t->patience, asking_end, LIMIT_TRACE_REQUEST_MS, 0);
+	LL_PREPEND(t->nets->tracing.waiting, t);
+	(void)uv_timer_init(t->nets->loop, &t->timeout);
+	t->timeout.data = t;
+	(void)uv_timer_start(&t->timeout, wait_end, LIMIT_TRACE_REQUEST_MS, 0);
 }
 
 static char *printable_copy(const char *text)
@@ -102,7 +102,7 @@ static char *printable_copy(const char *text)
 
 static void side_take(struct path_end *end, const struct trace_note *n)
 {
-	end->question = 0;
+	end->request_number = 0;
 	for (size_t i = 0; i < n->hops.n && i < (size_t)HOPS_MAX; i++) {
 		const struct trace_hop *hop = &n->hops.v[i];
 
@@ -123,30 +123,30 @@ static struct path_end *end_awaiting(const struct trace *t, const struct trace_n
 {
 	LIST_EACH (p, &t->paths)
 		LIST_EACH (end, &(*p)->ends)
-			if (end->question && end->question == n->number &&
+			if (end->request_number && end->request_number == n->number &&
 			    strcmp(end->node_id, n->from) == 0)
 				return end;
 	return NULL;
 }
 
-void engine_trace_noted(struct engine *e, const struct trace_note *n)
+void engine_trace_noted(struct engine *engine, const struct trace_note *n)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
 	if (!n->from || nets->closing)
 		return;
 	if (!n->answers) {
-		trace_side_answer(nets, n);
+		trace_side_respond(nets, n);
 		return;
 	}
-	for (struct trace *t = nets->tracing.asking; t; t = t->next) {
+	for (struct trace *t = nets->tracing.waiting; t; t = t->next) {
 		struct path_end *end = end_awaiting(t, n);
 
 		if (!end)
 			continue;
 		side_take(end, n);
 		if (!--t->awaited)
-			asking_end(&t->patience);
+			wait_end(&t->timeout);
 		return;
 	}
 }
@@ -176,7 +176,7 @@ void path_sides_report(struct path *p)
 	LIST_EACH (end, &p->ends) {
 		if (!end->leads)
 			continue;
-		if (end->question)
+		if (end->request_number)
 			side_missed(end, "no response came in time");
 		side_weigh(p, end);
 		end->side.title = xasprintf("The same path, as seen from %s", end->node);

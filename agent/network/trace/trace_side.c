@@ -26,7 +26,7 @@ static void side_task_add(struct path *p, struct engine_network_live *net,
 	if (n == LIMIT_TRACE_TASKS || !is_own_task(net->nets, task))
 		return;
 	path_add_task(p, net, task);
-	if (p->ends.n == n || !p->discreet)
+	if (p->ends.n == n || !p->restricted)
 		return;
 	free(p->ends.v[n].name);
 	p->ends.v[n].name = task->name ? xstrdup(task->name) : xasprintf("task %s", task->task);
@@ -76,13 +76,13 @@ static bool side_find(struct path *p, struct engine_network_live *net, const str
 			side_task_add(p, net, overlay_table_find(net->table, q->tasks.v[i]));
 	}
 	path_through(p, net);
-	path_cipher_say(p, q->from, "the tracing node");
-	overlay_table_places(net->table, client, &p->peers);
+	path_cipher_report(p, q->from, "the tracing node");
+	overlay_table_entry_peers(net->table, client, &p->peers);
 	return true;
 }
 
 /* A worker learns which check failed, but nothing about the host's rules, counters or addresses. */
-static void details_withhold(struct trace_way *way)
+static void details_withhold(struct trace_way *findings)
 {
 	static const char *const plain[][2] = {
 		{"tables", "the kernel differs from the managers' table"},
@@ -92,7 +92,7 @@ static void details_withhold(struct trace_way *way)
 		{"encryption", "it cannot encrypt for the tracing node"},
 	};
 
-	LIST_EACH (hop, &way->hops)
+	LIST_EACH (hop, &findings->hops)
 		for (size_t i = 0; i < ARRAY_LEN(plain); i++)
 			if (hop->state != TRACE_OK && strcmp(hop->kind, plain[i][0]) == 0) {
 				str_set(&hop->text, hop->state == TRACE_FAILED
@@ -103,40 +103,40 @@ static void details_withhold(struct trace_way *way)
 			}
 }
 
-static void side_send(struct networks *nets, const struct trace_note *q, struct trace_way *way)
+static void side_send(struct networks *nets, const struct trace_note *q, struct trace_way *findings)
 {
-	const struct trace_note answer = {.number = q->number,
-					  .answers = true,
-					  .flags_unchecked = true,
-					  .to = q->from,
-					  .network = q->network,
-					  .client = q->client,
-					  .tasks = q->tasks,
-					  .hops = {.v = way->hops.v, .n = way->hops.n}};
+	const struct trace_note response = {.number = q->number,
+					    .answers = true,
+					    .flags_unchecked = true,
+					    .to = q->from,
+					    .network = q->network,
+					    .client = q->client,
+					    .tasks = q->tasks,
+					    .hops = {.v = findings->hops.v, .n = findings->hops.n}};
 
-	(void)trace_note_send(nets, &answer);
+	(void)trace_note_send(nets, &response);
 }
 
 static void side_done(void *arg, struct trace_report *report)
 {
 	struct trace *t = arg;
 
-	if (!t->question->from_manager)
+	if (!t->remote_request->from_manager)
 		details_withhold(&report->ways.v[0]);
-	side_send(t->nets, t->question, &report->ways.v[0]);
+	side_send(t->nets, t->remote_request, &report->ways.v[0]);
 }
 
 static void side_refuse(struct networks *nets, const struct trace_note *q)
 {
-	struct trace_way way = {0};
+	struct trace_way findings = {0};
 
-	trace_finding_add(&way, "node", TRACE_UNCHECKED,
+	trace_finding_add(&findings, "node", TRACE_UNCHECKED,
 			  "its side, because it is busy with other traces");
-	side_send(nets, q, &way);
-	table_done(&trace_way_table, &way);
+	side_send(nets, q, &findings);
+	table_done(&trace_way_table, &findings);
 }
 
-void trace_side_answer(struct networks *nets, const struct trace_note *q)
+void trace_side_respond(struct networks *nets, const struct trace_note *q)
 {
 	struct engine_network_live *net = overlay_find(nets, str_or_empty(q->network));
 	struct trace *t;
@@ -150,13 +150,13 @@ void trace_side_answer(struct networks *nets, const struct trace_note *q)
 	t = xcalloc(1, sizeof *t);
 	*t = (struct trace){.nets = nets,
 			    .request = {.done = side_done, .arg = t},
-			    .question = table_dup(&trace_note_table, q)};
+			    .remote_request = table_dup(&trace_note_table, q)};
 	p = path_new(t, PATH_OVERLAY);
 	fd_close_at(&p->from);
-	p->asked = true;
-	p->discreet = !q->from_manager;
+	p->remote = true;
+	p->restricted = !q->from_manager;
 	if (!net || !q->tasks.n || !side_find(p, net, q))
-		trace_finding_add(&p->way, "node", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "node", TRACE_UNCHECKED,
 				  "its side, because its copy of the managers' table lacks the "
 				  "client, the task or the port");
 	trace_start(t);

@@ -32,7 +32,7 @@ static struct tunnel_peer *peer_add(struct session_keys *m, uint32_t number, int
 static void lay(struct keyring *r, struct session_keys *m, const char *node,
 		struct keyring_plan *plan)
 {
-	keyring_lay(r, m);
+	keyring_apply(r, m);
 	table_done(&session_keys_table, m);
 	*m = (struct session_keys){0};
 	keyring_plan_done(plan);
@@ -55,11 +55,11 @@ static void a_pair_uses_what_both_have(void **state)
 	assert_int_equal(plan.keys.peers[0].sending, 1);
 	assert_int_equal(plan.keys.peers[1].cipher, NET_ESP);
 	assert_int_equal(plan.keys.peers[1].sending, 0);
-	assert_int_equal(plan.stranger.family, 0);
+	assert_int_equal(plan.incompatible.family, 0);
 	lay(&r, &m, "n2", &plan);
 	assert_int_equal(plan.keys.count, 1);
 	assert_int_equal(plan.keys.peers[0].sending, 1);
-	assert_int_equal(plan.stranger.b[3], 3);
+	assert_int_equal(plan.incompatible.b[3], 3);
 	assert_int_equal(keyring_cipher(&r, "n1", "n2", NULL), NET_WIREGUARD);
 	assert_int_equal(keyring_cipher(&r, "n1", "n3", NULL), NET_ESP);
 	assert_int_equal(keyring_cipher(&r, "n2", "n3", NULL), -EOPNOTSUPP);

@@ -108,7 +108,7 @@ static void containers_find_each_other_by_name(void **state)
 {
 	struct engine *e = rig_new("names", "shoal0");
 	struct container *c, *d;
-	struct sandbox a, b, stranger;
+	struct sandbox a, b, incompatible;
 	auto_free char *net = NULL, *other = NULL;
 	char id[13];
 
@@ -122,7 +122,7 @@ static void containers_find_each_other_by_name(void **state)
 	assert_true(network_container_has_dns(e, c));
 	a = rig_start(e, c);
 	b = rig_start(e, d);
-	stranger = rig_start(e, user_container(e, "far", "other"));
+	incompatible = rig_start(e, user_container(e, "far", "other"));
 	assert_answer(&b, "web", DNS_A, "10.77.0.2");
 	assert_answer(&b, "WEB.mine", DNS_A, "10.77.0.2");
 	assert_answer(&b, "front", DNS_A, "10.77.0.2");
@@ -132,11 +132,11 @@ static void containers_find_each_other_by_name(void **state)
 	assert_answer(&a, "db", DNS_A, "10.77.0.3");
 	assert_answer(&a, "3.0.77.10.in-addr.arpa", DNS_PTR, "db.mine");
 	assert_true(world_tcp(a.netns, b.netns, "10.77.0.3", NULL));
-	assert_blocked(world_tcp(stranger.netns, b.netns, "10.77.0.3", NULL));
+	assert_blocked(world_tcp(incompatible.netns, b.netns, "10.77.0.3", NULL));
 	{
 		char got[64];
 
-		assert_int_not_equal(rig_ask(&stranger, "web.mine", DNS_A, got, sizeof got), 0);
+		assert_int_not_equal(rig_ask(&incompatible, "web.mine", DNS_A, got, sizeof got), 0);
 		assert_string_equal(got, "");
 	}
 	str_set(&c->name, "site");
@@ -149,7 +149,7 @@ static void containers_find_each_other_by_name(void **state)
 		assert_int_not_equal(rig_ask(&b, "site", DNS_A, got, sizeof got), 0);
 	}
 	rig_stop(e, &b);
-	rig_stop(e, &stranger);
+	rig_stop(e, &incompatible);
 	rig_close(e);
 	rig_free(e);
 }

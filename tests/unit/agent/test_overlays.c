@@ -388,15 +388,15 @@ static void a_crash_loses_no_names(void **state)
 	size_t before;
 
 	pair_start(&p);
-	while (net->keeping) /* after a slow start, the timer is already storing the table */
+	while (net->saving) /* after a slow start, the timer is already storing the table */
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	table_add(&first, "task6", 1, "10.0.9.6/24", true);
 	assert_int_equal(engine_overlay_peers(p.e[0], &first), 0);
-	overlay_keep_all(p.e[0]->networks);
+	overlay_store_flush(p.e[0]->networks);
 	table_add(&change, "task7", 1, "10.0.9.7/24", true);
 	assert_int_equal(engine_overlay_peers(p.e[0], &change), 0);
 	before = net->journal_len;
-	while (net->keeping)
+	while (net->saving)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	assert_true(net->journal_len < before);
 	net->changed = false; /* a killed daemon would not store the table */

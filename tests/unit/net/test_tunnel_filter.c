@@ -25,17 +25,17 @@ static void the_largest_swarm_fits_and_is_replaced(const char *local)
 	}
 	few = all;
 	few.vnis.n = few.sources.n = 1;
-	assert_false(net_tunnel_filter_stands(&h, &few));
+	assert_false(net_tunnel_filter_is_installed(&h, &few));
 	assert_ok(net_tunnel_filter_set(&h, &all, &e), &e);
 	few.additive = true;
 	assert_ok(net_tunnel_filter_set(&h, &few, &e), &e);
-	assert_true(net_tunnel_filter_stands(&h, &all));
+	assert_true(net_tunnel_filter_is_installed(&h, &all));
 	few.additive = false;
 	assert_ok(net_tunnel_filter_set(&h, &few, &e), &e);
-	assert_true(net_tunnel_filter_stands(&h, &few));
-	assert_false(net_tunnel_filter_stands(&h, &all));
+	assert_true(net_tunnel_filter_is_installed(&h, &few));
+	assert_false(net_tunnel_filter_is_installed(&h, &all));
 	few.vnis.n = 2;
-	assert_false(net_tunnel_filter_stands(&h, &few));
+	assert_false(net_tunnel_filter_is_installed(&h, &few));
 	assert_ok(net_tunnel_filter_refused(&h, &refused, &e), &e);
 	assert_int_equal(refused.n, 0);
 	few.vnis.n = 0;

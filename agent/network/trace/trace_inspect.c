@@ -48,35 +48,36 @@ static bool frontend_choose(struct path *p)
 	return own;
 }
 
-static void port_look(struct path *p)
+static void port_check(struct path *p)
 {
 	bool own = frontend_choose(p);
 	char at[NET_IP_TEXT];
 
 	net_ip_format(&p->frontend, at);
-	p->shut = true;
+	p->closed = true;
 	if (!own) {
 		trace_finding_add(
-			&p->way, "port", TRACE_UNCHECKED,
+			&p->findings, "port", TRACE_UNCHECKED,
 			"%s, which is not an address of this node, so no probe is sent to it", at);
 	} else if (p->kind == PATH_MESH && !p->service) {
-		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published over IPv6");
-		trace_advise(&p->way, "attach the service to a network that has IPv6");
+		trace_finding_add(&p->findings, "port", TRACE_FAILED,
+				  "it is not published over IPv6");
+		trace_advise(&p->findings, "attach the service to a network that has IPv6");
 	} else if (!is_published_on(p, &p->frontend)) {
-		trace_finding_add(&p->way, "port", TRACE_FAILED, "it is not published on %s",
+		trace_finding_add(&p->findings, "port", TRACE_FAILED, "it is not published on %s",
 				  *at ? at : "any address of this node");
 		if (p->service && p->service->on.n && p->service->on.v[0].len)
-			trace_advise(&p->way,
+			trace_advise(&p->findings,
 				     "use an address listed in the service label " PUBLISH_ON_LABEL
 				     ", or change the label");
 	} else if (p->refusal) {
-		trace_finding_add(&p->way, "port", TRACE_FAILED, "%s", p->refusal);
+		trace_finding_add(&p->findings, "port", TRACE_FAILED, "%s", p->refusal);
 	} else {
-		trace_finding_add(&p->way, "port", TRACE_OK, "port %u of %s %s port %u",
+		trace_finding_add(&p->findings, "port", TRACE_OK, "port %u of %s %s port %u",
 				  p->port.published, at,
 				  p->relayed ? "is relayed over IPv4 to" : "is mapped to",
 				  p->port.target);
-		p->shut = false;
+		p->closed = false;
 		net_inspect_device(p->host.netns_fd, &p->frontend, p->device);
 	}
 }
@@ -107,34 +108,35 @@ static int kernel_compare(struct path *p, int overlay, struct err *e)
 		rc = mesh_compare(p, e);
 	if (rc == 0 && p->pair.family)
 		rc = net_inspect_pair(&p->host, overlay, &p->pair, e);
-	if (rc < 0 || !p->service || p->shut)
+	if (rc < 0 || !p->service || p->closed)
 		return rc;
 	return net_inspect_service(&p->host, mesh ? p->host.netns_fd : overlay, p->service,
-				   mesh ? &p->port : NULL, p->asked ? NULL : &p->frontend, e);
+				   mesh ? &p->port : NULL, p->remote ? NULL : &p->frontend, e);
 }
 
-static void tables_look(struct path *p, int overlay, struct err *e)
+static void tables_check(struct path *p, int overlay, struct err *e)
 {
 	int rc = overlay < 0 ? overlay : kernel_compare(p, overlay, e);
 
 	if (rc == 0) {
-		trace_finding_add(&p->way, "tables", TRACE_OK,
+		trace_finding_add(&p->findings, "tables", TRACE_OK,
 				  "the kernel has the entries for this path; the MTU is %u",
 				  p->mtu);
 	} else if (rc == -ESTALE || rc == -ENOENT) {
-		trace_finding_add(&p->way, "tables", TRACE_FAILED,
+		trace_finding_add(&p->findings, "tables", TRACE_FAILED,
 				  "the kernel differs from the managers' table: %s", err_text(e));
-		trace_advise(&p->way, "if this persists, restart shoald on this node to rewrite "
-				      "the kernel state; containers keep running");
+		trace_advise(&p->findings,
+			     "if this persists, restart shoald on this node to rewrite "
+			     "the kernel state; containers keep running");
 	} else {
-		trace_finding_add(&p->way, "tables", TRACE_UNCHECKED, "%s", err_text(e));
+		trace_finding_add(&p->findings, "tables", TRACE_UNCHECKED, "%s", err_text(e));
 	}
 }
 
 /* ---- Forwarding and firewalls ---- */
 
 /* Returns true if forwarding is off. For IPv4, the interface on which a packet arrives decides. */
-static bool forwarding_look(struct path *p, const char *device)
+static bool forwarding_check(struct path *p, const char *device)
 {
 	const char *all = p->family == AF_INET ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding";
 	auto_free char *key = p->family == AF_INET && *device
@@ -143,25 +145,25 @@ static bool forwarding_look(struct path *p, const char *device)
 
 	if (net_inspect_sysctl(p->host.netns_fd, key) != 0)
 		return false;
-	trace_finding_add(&p->way, "forwarding", TRACE_FAILED,
+	trace_finding_add(&p->findings, "forwarding", TRACE_FAILED,
 			  "this host does not forward packets that arrive on %s",
 			  *device ? device : "its interfaces");
-	trace_advise(&p->way, "run `sysctl net/%s=1`",
+	trace_advise(&p->findings, "run `sysctl net/%s=1`",
 		     net_inspect_sysctl(p->host.netns_fd, all) == 0 ? all : key);
 	return true;
 }
 
-static void conntrack_look(struct path *p, int netns, const char *who)
+static void conntrack_check(struct path *p, int netns, const char *who)
 {
 	long long flows = net_inspect_sysctl(netns, "netfilter/nf_conntrack_count"),
 		  most = net_inspect_sysctl(netns, "netfilter/nf_conntrack_max");
 
 	if (most <= 0 || flows * 100 < most * FULL_PERCENT)
 		return;
-	trace_finding_add(&p->way, "conntrack", TRACE_FAILED,
+	trace_finding_add(&p->findings, "conntrack", TRACE_FAILED,
 			  "%s tracks %lld connections of at most %lld, so new ones may be dropped",
 			  who, flows, most);
-	trace_advise(&p->way, "raise the sysctl net.netfilter.nf_conntrack_max");
+	trace_advise(&p->findings, "raise the sysctl net.netfilter.nf_conntrack_max");
 }
 
 /* Lists the traffic of the path that passes this host's firewall. */
@@ -178,13 +180,13 @@ static void traffic_list(const struct path *p, bool outside, struct net_diagnosi
 				.in = p->device,
 				.out = p->relayed ? NULL : end->device,
 				.protocol = net_port_protocol_name(p->port.protocol),
-				.at = p->asked ? p->pair : p->frontend,
+				.at = p->remote ? p->pair : p->frontend,
 				.to = end->ip,
 				.at_port = p->port.published,
 				.to_port = end->port};
 }
 
-static void firewall_look(struct path *p, bool outside)
+static void firewall_check(struct path *p, bool outside)
 {
 	struct net_diagnosis d = {0};
 	struct net_ips refused = {0};
@@ -193,32 +195,32 @@ static void firewall_look(struct path *p, bool outside)
 
 	traffic_list(p, outside, &d);
 	if (p->encrypted)
-		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "firewall", TRACE_UNCHECKED,
 				  "rules that drop encrypted tunnels");
 	if (!d.tunnels.n && !d.inbound.n)
 		return;
 	if (net_firewall_examine(&p->host, &d, &e) < 0)
-		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED, "%s", err_text(&e));
-	else if (!d.drops.n && !d.doubts.n)
+		trace_finding_add(&p->findings, "firewall", TRACE_UNCHECKED, "%s", err_text(&e));
+	else if (!d.drops.n && !d.may_drop.n)
 		trace_finding_add(
-			&p->way, "firewall", TRACE_OK,
+			&p->findings, "firewall", TRACE_OK,
 			"no foreign nftables filter chain drops it; NAT and ingress chains, "
 			"iptables-legacy, tc and BPF were not read");
 	STRS_EACH (text, &d.drops)
-		trace_finding_add(&p->way, "firewall", TRACE_FAILED, "%s", text);
-	STRS_EACH (text, &d.doubts)
-		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "firewall", TRACE_FAILED, "%s", text);
+	STRS_EACH (text, &d.may_drop)
+		trace_finding_add(&p->findings, "firewall", TRACE_UNCHECKED,
 				  "whether %s; its rules depend on more than a trace knows, such "
 				  "as the client's address",
 				  text);
 	if (d.tunnels.n && net_tunnel_filter_refused(&p->host, &refused, NULL) == 0 && refused.n)
-		trace_finding_add(&p->way, "firewall", TRACE_UNCHECKED,
+		trace_finding_add(&p->findings, "firewall", TRACE_UNCHECKED,
 				  "whether %s, whose tunnel packets this node recently refused, is "
 				  "a node's address",
 				  net_ip_format(refused.v, ip));
 	free(refused.v);
 	strs_done(&d.drops);
-	strs_done(&d.doubts);
+	strs_done(&d.may_drop);
 	free(d.tunnels.v);
 	free(d.inbound.v);
 }
@@ -227,26 +229,26 @@ static void firewall_look(struct path *p, bool outside)
  * A probe from the host is neither forwarded nor filtered as a client's packet is. So for clients
  * on other hosts (`outside`), the settings and rules are the only evidence.
  */
-void path_look(struct path *p)
+void path_inspect(struct path *p)
 {
 	bool published = p->kind == PATH_MESH || p->kind == PATH_PORT, outside;
 	struct err e = ERR_INIT;
 	auto_close int overlay = *p->overlay ? net_overlay_open(&p->host, p->overlay, &e) : -1;
 
-	if (published && !p->asked)
-		port_look(p);
-	outside = published && !p->shut && !net_ip_is_loopback(&p->frontend);
+	if (published && !p->remote)
+		port_check(p);
+	outside = published && !p->closed && !net_ip_is_loopback(&p->frontend);
 	if (*p->overlay)
-		tables_look(p, overlay, &e);
+		tables_check(p, overlay, &e);
 	if (overlay >= 0 && p->kind == PATH_OVERLAY && p->service)
-		conntrack_look(p, overlay, "the network's router");
-	conntrack_look(p, p->host.netns_fd, "this host");
-	if (outside && !p->relayed && !forwarding_look(p, p->device))
+		conntrack_check(p, overlay, "the network's router");
+	conntrack_check(p, p->host.netns_fd, "this host");
+	if (outside && !p->relayed && !forwarding_check(p, p->device))
 		LIST_EACH (end, &p->ends)
-			if (forwarding_look(p, end->device))
+			if (forwarding_check(p, end->device))
 				break;
-	firewall_look(p, outside);
+	firewall_check(p, outside);
 	LIST_EACH (end, &p->ends)
-		if (p->asked && end->port && p->port.protocol != NET_PORT_SCTP)
+		if (p->remote && end->port && p->port.protocol != NET_PORT_SCTP)
 			(void)path_listener(p, end);
 }

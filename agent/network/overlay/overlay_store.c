@@ -22,22 +22,22 @@
 #include "base/limits/network/network.h"
 #include "base/log.h"
 
-#define KEEP_MS 2000 /* delay between a change and the write */
+#define SAVE_MS 2000 /* delay between a change and the write */
 
-static char *keep_path(const struct networks *nets, const char *id)
+static char *table_path(const struct networks *nets, const char *id)
 {
 	return xasprintf("%s/%s", nets->tables_dir, id);
 }
 
-static char *mark_path(const struct engine_network_live *net)
+static char *journal_path(const struct engine_network_live *net)
 {
 	return xasprintf("%s/behind-%s", engine_config_of(net->nets->engine)->exec_root,
 			 net->pub.id);
 }
 
-static void mark_set(struct engine_network_live *net, bool behind)
+static void journal_mark(struct engine_network_live *net, bool behind)
 {
-	auto_free char *path = mark_path(net);
+	auto_free char *path = journal_path(net);
 
 	if (behind && !net->behind)
 		(void)mknod(path, S_IFREG | 0600, 0);
@@ -51,7 +51,7 @@ static void mark_set(struct engine_network_live *net, bool behind)
 /* Errors are ignored, because a missing record only makes the replay stop earlier. */
 static void journal_append(struct engine_network_live *net, const struct session_peers *m)
 {
-	auto_free char *path = mark_path(net);
+	auto_free char *path = journal_path(net);
 	auto_buf record = BUF_INIT(LIMIT_PEERS_TABLE - net->journal_len);
 	auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
 	uint8_t head[sizeof(uint32_t)] = {0};
@@ -67,7 +67,7 @@ static void journal_append(struct engine_network_live *net, const struct session
 /* Drops the first `stored` bytes of the journal, which the table's file now covers. */
 static void journal_trim(struct engine_network_live *net, size_t stored)
 {
-	auto_free char *path = mark_path(net);
+	auto_free char *path = journal_path(net);
 	auto_buf rest = BUF_INIT(LIMIT_PEERS_TABLE);
 	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
 
@@ -80,7 +80,7 @@ static void journal_trim(struct engine_network_live *net, size_t stored)
 /* Applies the journal's records up to the first incomplete one. */
 static void journal_replay(struct engine_network_live *net)
 {
-	auto_free char *path = mark_path(net);
+	auto_free char *path = journal_path(net);
 	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
 	size_t at = 0;
 	int rc = file_read_at(AT_FDCWD, path, &bytes);
@@ -94,7 +94,7 @@ static void journal_replay(struct engine_network_live *net)
 			break;
 		rc = tlv_read(&session_peers_table, bytes.p + body, len, &m, NULL);
 		if (rc == 0) {
-			(void)overlay_table_lay(net->table, &m, &d);
+			(void)overlay_table_apply(net->table, &m, &d);
 			at = body + len;
 		}
 		overlay_delta_done(&d);
@@ -103,48 +103,48 @@ static void journal_replay(struct engine_network_live *net)
 	net->journal_len = at;
 }
 
-static void overlay_keep_soon(struct engine_network_live *net);
+static void save_later(struct engine_network_live *net);
 
-struct keep {
+struct save {
 	struct net_op op;
 	char *path;
 	struct buf bytes;
 	size_t journaled; /* how much of the journal `bytes` covers */
 };
 
-static void keep_run(struct net_op *op)
+static void save_run(struct net_op *op)
 {
-	struct keep *k = container_of(op, struct keep, op);
+	struct save *k = container_of(op, struct save, op);
 	int rc = file_write_atomic(AT_FDCWD, k->path, buf_text(&k->bytes), k->bytes.len, 0600);
 
 	op->job.status = rc < 0 ? err_code(&op->job.err, rc, "cannot write %s", k->path) : 0;
 }
 
-static void keep_end(struct net_op *op)
+static void save_end(struct net_op *op)
 {
-	struct keep *k = container_of(op, struct keep, op);
+	struct save *k = container_of(op, struct save, op);
 
 	if (op->job.status < 0)
 		log_warn("cannot store an overlay's table: %s", err_text(&op->job.err));
 	else if (!op->net->changed)
-		mark_set(op->net, false);
+		journal_mark(op->net, false);
 	else
 		journal_trim(op->net, k->journaled);
-	op->net->keeping = false;
+	op->net->saving = false;
 	if (op->net->dropped)
-		overlay_keep_drop(op->net);
+		overlay_store_delete(op->net);
 	else if (op->net->changed && op->nets->closing)
-		overlay_keep_all(op->nets);
+		overlay_store_flush(op->nets);
 	else if (op->net->changed)
-		overlay_keep_soon(op->net);
+		save_later(op->net);
 	free(k->path);
 	buf_done(&k->bytes);
 	free(k);
 }
 
-static void overlay_keep(struct engine_network_live *net)
+static void save_start(struct engine_network_live *net)
 {
-	struct keep *k = xcalloc(1, sizeof *k);
+	struct save *k = xcalloc(1, sizeof *k);
 
 	k->bytes = BUF_INIT(LIMIT_PEERS_TABLE);
 	if (overlay_table_write(net->table, &k->bytes) < 0) {
@@ -154,69 +154,69 @@ static void overlay_keep(struct engine_network_live *net)
 		free(k);
 		return;
 	}
-	k->path = keep_path(net->nets, net->pub.id);
+	k->path = table_path(net->nets, net->pub.id);
 	/* The parts of a whole table can only be replayed together, so keep them all. */
-	k->journaled = overlay_table_is_sure(net->table) ? net->journal_len : 0;
-	net->keeping = true;
+	k->journaled = overlay_table_is_complete(net->table) ? net->journal_len : 0;
+	net->saving = true;
 	k->op.aside = true; /* kernel changes must not wait for the disk */
-	k->op.run = keep_run;
-	k->op.end = keep_end;
+	k->op.run = save_run;
+	k->op.end = save_end;
 	net_op_start(net->nets, net, &k->op);
 }
 
-void overlay_keep_all(struct networks *nets)
+void overlay_store_flush(struct networks *nets)
 {
 	struct engine_network_live *net;
 
 	for (net = NULL; (net = overlay_next(nets, net));) {
-		if (!net->changed || net->keeping || nets->kept_last)
+		if (!net->changed || net->saving || nets->saved_last)
 			continue;
 		net->changed = false;
-		overlay_keep(net);
+		save_start(net);
 	}
 }
 
-void engine_overlay_keep_last(struct engine *e)
+void engine_overlay_keep_last(struct engine *engine)
 {
-	struct networks *nets = engine_networks_of(e);
+	struct networks *nets = engine_networks_of(engine);
 
-	overlay_keep_all(nets);
-	nets->kept_last = true;
+	overlay_store_flush(nets);
+	nets->saved_last = true;
 }
 
-static void on_keep(uv_timer_t *timer)
+static void on_save(uv_timer_t *timer)
 {
-	overlay_keep_all(timer->data);
+	overlay_store_flush(timer->data);
 }
 
-static void overlay_keep_soon(struct engine_network_live *net)
+static void save_later(struct engine_network_live *net)
 {
 	net->changed = true;
-	mark_set(net, true);
-	if (!uv_is_active((uv_handle_t *)&net->nets->keep))
-		(void)uv_timer_start(&net->nets->keep, on_keep, KEEP_MS, 0);
+	journal_mark(net, true);
+	if (!uv_is_active((uv_handle_t *)&net->nets->save))
+		(void)uv_timer_start(&net->nets->save, on_save, SAVE_MS, 0);
 }
 
-void overlay_keep_update(struct engine_network_live *net, const struct session_peers *m)
+void overlay_store_update(struct engine_network_live *net, const struct session_peers *m)
 {
-	overlay_keep_soon(net);
-	if (net->dns && !net->nets->kept_last)
+	save_later(net);
+	if (net->dns && !net->nets->saved_last)
 		journal_append(net, m);
 }
 
-void overlay_keep_drop(struct engine_network_live *net)
+void overlay_store_delete(struct engine_network_live *net)
 {
-	auto_free char *path = keep_path(net->nets, net->pub.id);
+	auto_free char *path = table_path(net->nets, net->pub.id);
 
 	net->changed = false;
-	mark_set(net, false);
+	journal_mark(net, false);
 	if (unlink(path) < 0 && errno != ENOENT)
 		log_warn("cannot remove %s: %s", path, strerror(errno));
 }
 
-void overlay_keep_load(struct engine_network_live *net)
+void overlay_store_load(struct engine_network_live *net)
 {
-	auto_free char *path = keep_path(net->nets, net->pub.id), *mark = mark_path(net);
+	auto_free char *path = table_path(net->nets, net->pub.id), *mark = journal_path(net);
 	auto_buf bytes = BUF_INIT(LIMIT_PEERS_TABLE);
 	struct session_peers m = {0};
 	struct overlay_delta d = {0};
@@ -229,7 +229,7 @@ void overlay_keep_load(struct engine_network_live *net)
 	if (rc == 0)
 		rc = tlv_read(&session_peers_table, bytes.p, bytes.len, &m, &e);
 	if (rc == 0)
-		rc = overlay_table_lay(net->table, &m, &d);
+		rc = overlay_table_apply(net->table, &m, &d);
 	if (rc < 0 && rc != -ENOENT)
 		log_warn("cannot read the stored table of overlay network %s (%s); no action is "
 			 "needed: a manager will send it again",

@@ -10,7 +10,7 @@
 #include "net/kernel/capacity.h"
 #include "net/kernel/netns.h"
 
-struct upkeep_op {
+struct maintenance_op {
 	struct net_op op;
 	bool rules_changed;
 	struct strs warnings;
@@ -21,12 +21,12 @@ static void on_sysctl_written(uv_poll_t *poll, int status, int events)
 	(void)status;
 	(void)events;
 	(void)uv_poll_stop(poll); /* until the operation has read the events */
-	network_upkeep(poll->data, false);
+	network_maintain(poll->data, false);
 }
 
-static void upkeep_run(struct net_op *op)
+static void maintenance_run(struct net_op *op)
 {
-	struct upkeep_op *u = container_of(op, struct upkeep_op, op);
+	struct maintenance_op *u = container_of(op, struct maintenance_op, op);
 	auto_visit visit = NETNS_VISIT_INIT;
 
 	op->job.status = netns_enter(&visit, op->host.netns_fd, &op->job.err);
@@ -39,11 +39,11 @@ static void upkeep_run(struct net_op *op)
 	net_neighbour_warn(AF_INET6, net_neighbour_usage(AF_INET6), &u->warnings);
 }
 
-static void upkeep_end(struct net_op *op)
+static void maintenance_end(struct net_op *op)
 {
-	struct upkeep_op *u = container_of(op, struct upkeep_op, op);
+	struct maintenance_op *u = container_of(op, struct maintenance_op, op);
 	struct networks *nets = op->nets;
-	struct upkeep *k = &nets->upkeep;
+	struct maintenance *k = &nets->maintenance;
 
 	if (op->job.status < 0 && !k->failing)
 		log_warn("networks: %s", err_text(&op->job.err));
@@ -58,29 +58,29 @@ static void upkeep_end(struct net_op *op)
 	if (k->forward.fd >= 0 && !nets->closing)
 		(void)uv_poll_start(&k->poll, UV_READABLE, on_sysctl_written);
 	if (k->again)
-		network_upkeep(nets, false);
+		network_maintain(nets, false);
 }
 
-void network_upkeep(struct networks *nets, bool rules_changed)
+void network_maintain(struct networks *nets, bool rules_changed)
 {
-	struct upkeep *k = &nets->upkeep;
-	struct upkeep_op *u;
+	struct maintenance *k = &nets->maintenance;
+	struct maintenance_op *u;
 
 	k->rules_changed |= rules_changed;
 	k->again = k->running;
 	if (k->running || nets->closing)
 		return;
 	u = xcalloc(1, sizeof *u);
-	u->op = (struct net_op){.run = upkeep_run, .end = upkeep_end};
+	u->op = (struct net_op){.run = maintenance_run, .end = maintenance_end};
 	u->rules_changed = k->rules_changed;
 	k->rules_changed = false;
 	k->running = true;
 	net_op_start(nets, NULL, &u->op);
 }
 
-void network_upkeep_open(struct networks *nets)
+void network_maintenance_open(struct networks *nets)
 {
-	struct upkeep *k = &nets->upkeep;
+	struct maintenance *k = &nets->maintenance;
 	struct err e = ERR_INIT;
 
 	nets->host.forward_watch = &k->forward;
@@ -95,9 +95,9 @@ void network_upkeep_open(struct networks *nets)
 	uv_unref((uv_handle_t *)&k->poll);
 }
 
-void network_upkeep_close(struct networks *nets, uv_close_cb closed)
+void network_maintenance_close(struct networks *nets, uv_close_cb closed)
 {
-	struct upkeep *k = &nets->upkeep;
+	struct maintenance *k = &nets->maintenance;
 
 	if (k->forward.fd >= 0)
 		uv_close((uv_handle_t *)&k->poll, closed);
