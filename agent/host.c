@@ -12,6 +12,7 @@
 
 #include "agent/build/builds.h"
 #include "agent/container/containers.h"
+#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/image/disk.h"
@@ -269,7 +270,7 @@ static int open_parts(struct engine *e, struct err *err)
 	rc = volume_plugins_open(e, err);
 	if (rc < 0)
 		return rc;
-	rc = networks_open(e, err);
+	rc = networks_open(e, engine_container_follow, err);
 	if (rc < 0)
 		return rc;
 	return engine_defer_open(e, err);

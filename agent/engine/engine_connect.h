@@ -36,3 +36,6 @@ const struct session_peer **engine_overlay_entries(struct engine *e, const char 
 const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service);
 /* Returns the ingress network as the managers last sent it, or NULL. Borrowed likewise. */
 const struct network *engine_mesh_ingress(struct engine *e);
+
+/* Queues an operation that calls network_container_follow() if the container is running then. */
+void engine_container_follow(struct engine *engine, struct container *c);

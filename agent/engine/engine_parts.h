@@ -11,5 +11,3 @@ struct networks;
 struct networks *engine_networks_of(struct engine *e);
 void engine_networks_set(struct engine *e, struct networks *nets);
 const struct engine_config *engine_config_of(struct engine *e);
-/* Queues an operation that calls network_container_follow() if the container is running then. */
-void engine_container_follow(struct engine *e, struct container *c);

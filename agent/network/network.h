@@ -13,8 +13,13 @@
 /*
  * Opens the database, creates the predefined networks and starts removing leftovers of a crash.
  * Blocks. Call it before any container is started or reconnected.
+ *
+ * `outdated` reports that a running container's endpoints or hosts file no longer match what it
+ * needs. The owner of the container must call network_container_follow() once no other operation
+ * on it is in progress.
  */
-int networks_open(struct engine *engine, struct err *err);
+int networks_open(struct engine *engine,
+		  void (*outdated)(struct engine *engine, struct container *c), struct err *err);
 /*
  * Waits for running operations, frees everything and calls `done`. Devices and firewall rules stay
  * in place, so containers keep their connectivity.

@@ -338,7 +338,8 @@ static const struct networks_hooks hooks = {
 	.check = network_reconcile,
 };
 
-int networks_open(struct engine *engine, struct err *err)
+int networks_open(struct engine *engine,
+		  void (*outdated)(struct engine *engine, struct container *c), struct err *err)
 {
 	const struct engine_config *config = engine_config_of(engine);
 	struct networks *nets = xcalloc(1, sizeof *nets);
@@ -346,6 +347,7 @@ int networks_open(struct engine *engine, struct err *err)
 
 	nets->engine = engine;
 	nets->hooks = &hooks;
+	nets->outdated = outdated;
 	nets->open6 =
 		network_config_of(engine)->ip6tables && !*network_config_of(engine)->ip6tables;
 	nets->loop = config->loop;

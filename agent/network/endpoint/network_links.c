@@ -184,7 +184,7 @@ void links_refresh(struct networks *nets, const struct container *c)
 		const struct net_sandbox *sandbox = link->object;
 
 		if (engine_container_find(nets->engine, sandbox->id, &from, NULL) == 0)
-			engine_container_follow(nets->engine, from);
+			nets->outdated(nets->engine, from);
 	}
 }
 

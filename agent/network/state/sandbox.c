@@ -101,7 +101,7 @@ void sandbox_gateway_want(struct net_sandbox *sandbox)
 		return;
 	sandbox->gateway_wanted = true;
 	if (!sandbox_gateway_now(sandbox))
-		engine_container_follow(sandbox->nets->engine, c);
+		sandbox->nets->outdated(sandbox->nets->engine, c);
 }
 
 bool ports_collide(const struct net_port *a, const struct net_port *b)

@@ -250,6 +250,7 @@ struct networks_hooks {
 struct networks {
 	struct engine *engine;
 	const struct networks_hooks *hooks;
+	void (*outdated)(struct engine *engine, struct container *c); /* see networks_open() */
 	uv_loop_t *loop;
 	struct db *db;
 	char *db_path;

@@ -151,7 +151,7 @@ static void rig_open(struct engine *e)
 	int home = world_self();
 
 	world_visit(e->host);
-	assert_ok(networks_open(e, &err), &err);
+	assert_ok(networks_open(e, engine_container_follow, &err), &err);
 	world_visit(home);
 	close(home);
 }
