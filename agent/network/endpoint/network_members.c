@@ -116,8 +116,6 @@ struct members_sync {
 	struct net_op op;
 	struct net_members members;
 	bool needed;
-	engine_done done;
-	void *arg;
 };
 
 static void members_fill(struct net_op *op)
@@ -140,8 +138,8 @@ static void members_end(struct net_op *op)
 {
 	struct members_sync *s = container_of(op, struct members_sync, op);
 
-	if (s->done)
-		s->done(s->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
+	if (op->done)
+		op->done(op->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
 	else if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
 	net_members_done(&s->members);
@@ -152,11 +150,11 @@ void network_members_sync(struct networks *nets, engine_done done, void *arg)
 {
 	struct members_sync *s = xcalloc(1, sizeof *s);
 
-	s->done = done;
-	s->arg = arg;
-	s->op.fill = members_fill;
-	s->op.run = members_run;
-	s->op.end = members_end;
+	s->op = (struct net_op){.fill = members_fill,
+				.run = members_run,
+				.end = members_end,
+				.done = done,
+				.arg = arg};
 	/*
 	 * Serialize all syncs in the queue of the network "host", so that an old set never
 	 * overwrites a newer one.

@@ -366,22 +366,12 @@ void sandbox_ports_drop(struct net_sandbox *sandbox)
 struct port_refusal {
 	struct net_op op;
 	struct net_port port;
-	engine_done done;
-	void *arg;
 };
 
 static void port_refusal_run(struct net_op *op)
 {
 	net_port_name_user(&op->host, &container_of(op, struct port_refusal, op)->port,
 			   &op->job.err);
-}
-
-static void port_refusal_end(struct net_op *op)
-{
-	struct port_refusal *r = container_of(op, struct port_refusal, op);
-
-	r->done(r->arg, -EADDRINUSE, &op->job.err);
-	free(r);
 }
 
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,
@@ -408,10 +398,12 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 		return;
 	}
 	r = xcalloc(1, sizeof *r);
-	*r = (struct port_refusal){.port = sandbox->refused, .done = done, .arg = arg};
-	r->op.job.err = reported;
-	r->op.run = port_refusal_run;
-	r->op.end = port_refusal_end;
+	r->op = (struct net_op){.job = {.status = -EADDRINUSE, .err = reported},
+				.run = port_refusal_run,
+				.end = net_op_reply,
+				.done = done,
+				.arg = arg};
+	r->port = sandbox->refused;
 	net_op_start(nets, NULL, &r->op);
 }
 

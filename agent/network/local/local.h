@@ -13,11 +13,10 @@
 /* Retries the network's pending removal, if there is one. */
 void network_removal_resume(struct engine_network_live *net);
 /*
- * network_gateway_want() returns true if the gateway bridge exists. Otherwise it creates the
+ * Returns true if the gateway bridge exists. Otherwise it creates the
  * bridge, returns false and calls `cb` with the result.
  */
-typedef void network_gateway_cb(void *arg, int status, const struct err *e);
-bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg);
+bool network_gateway_want(struct networks *nets, engine_done cb, void *arg);
 /*
  * Adds an IPv6 subnet to the gateway bridge, and returns true if it had none. The subnet is not
  * stored, so that the host forwards IPv6 only once a container needs it.
@@ -61,5 +60,5 @@ void network_swarm_settle(struct engine_network_live *net);
  * Returns true if all of the container's swarm-scoped local networks have subnets. Otherwise starts
  * allocating them for one network and calls `cb` later; if that reports success, call this again.
  */
-bool network_swarm_want(struct networks *nets, const struct container *c, network_gateway_cb *cb,
+bool network_swarm_want(struct networks *nets, const struct container *c, engine_done cb,
 			void *arg);

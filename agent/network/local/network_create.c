@@ -18,7 +18,7 @@
 #include "base/limits/network/network.h"
 
 struct network_waiter {
-	network_gateway_cb *cb;
+	engine_done cb;
 	void *arg;
 	struct network_waiter *next;
 };
@@ -37,13 +37,6 @@ struct make {
 	struct err err;
 };
 
-static void make_free(struct make *m)
-{
-	free(m->subnets);
-	free(m->foreign.v);
-	free(m);
-}
-
 static void make_start(struct make *m, struct engine_network_live *net,
 		       void (*run)(struct net_op *), void (*end)(struct net_op *))
 {
@@ -55,9 +48,11 @@ static void make_start(struct make *m, struct engine_network_live *net,
 
 static void make_reply(struct make *m, struct engine_network_live *net)
 {
-	m->done(m->arg, m->status, m->status < 0 ? NULL : &net->pub,
+	m->done(m->arg, m->status, m->status < 0 || !net ? NULL : &net->pub,
 		m->status < 0 ? &m->err : NULL);
-	make_free(m);
+	free(m->subnets);
+	free(m->foreign.v);
+	free(m);
 }
 
 static void devices_remove_run(struct net_op *op)
@@ -205,17 +200,9 @@ static struct engine_network_live *make_begin(struct networks *nets,
 	return net;
 }
 
-struct refusal {
-	engine_network_done done;
-	void *arg;
-};
-
-static void network_refuse(void *arg, int status, const struct err *e)
+static void refusal_end(struct net_op *op)
 {
-	struct refusal *r = arg;
-
-	r->done(r->arg, status, NULL, e);
-	free(r);
+	make_reply(container_of(op, struct make, op), NULL);
 }
 
 static int create_check(const struct networks *nets, const struct network_spec *spec, struct err *e)
@@ -239,17 +226,17 @@ void engine_network_create(struct engine *engine, const struct network_spec *spe
 {
 	struct networks *nets = engine_networks_of(engine);
 	struct err err = ERR_INIT;
-	struct refusal *r;
+	struct make *m;
 	int rc = create_check(nets, spec, &err);
 
 	if (rc == 0) {
 		make_begin(nets, spec, done, arg);
 		return;
 	}
-	r = xcalloc(1, sizeof *r);
-	r->done = done;
-	r->arg = arg;
-	network_reply(nets, network_refuse, r, rc, &err);
+	m = xcalloc(1, sizeof *m);
+	*m = (struct make){
+		.op.end = refusal_end, .done = done, .arg = arg, .status = rc, .err = err};
+	net_op_start(nets, NULL, &m->op);
 }
 
 struct removal {
@@ -257,46 +244,27 @@ struct removal {
 	void *arg;
 };
 
-static void removal_reply(void *arg, int status, const struct engine_network *n,
-			  const struct err *e)
-{
-	struct removal *r = arg;
-
-	(void)n;
-	r->done(r->arg, status, e);
-	free(r);
-}
-
-static void remove_synced(struct net_op *op)
-{
-	struct make *m = container_of(op, struct make, op);
-
-	m->done(m->arg, op->job.status, NULL, op->job.status < 0 ? &op->job.err : NULL);
-	make_free(m);
-}
-
 static void gateway_resume(struct networks *nets);
 
 static void remove_end(struct net_op *op)
 {
-	struct make *m = container_of(op, struct make, op);
 	struct engine_network_live *net = op->net;
 	struct networks *nets = op->nets;
 
-	m->status = op->job.status;
-	m->err = op->job.err;
-	if (m->status < 0) {
+	if (op->job.status < 0) {
 		net->state = NETWORK_READY;
 		net->up = false;
-		make_reply(m, net);
-		gateway_resume(nets);
-		return;
+		net_op_reply(op);
+	} else {
+		network_store_delete(net);
+		network_event_emit(net, "destroy", NULL);
+		hostnet_drop(net);
+		*op = (struct net_op){.run = store_sync_run,
+				      .end = net_op_reply,
+				      .done = op->done,
+				      .arg = op->arg};
+		net_op_start(nets, NULL, op);
 	}
-	network_store_delete(net);
-	network_event_emit(net, "destroy", NULL);
-	hostnet_drop(net);
-	m->op = (struct net_op){.run = store_sync_run, .end = remove_synced};
-	net_op_start(nets, NULL, &m->op);
 	gateway_resume(nets);
 }
 
@@ -365,7 +333,6 @@ void engine_network_remove(struct engine *engine, const char *ref, engine_done d
 	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net = NULL;
 	struct err err = ERR_INIT;
-	struct removal *r;
 	struct make *m;
 	int rc = remove_check(nets, ref, &net, &err);
 
@@ -373,17 +340,14 @@ void engine_network_remove(struct engine *engine, const char *ref, engine_done d
 		network_reply(nets, done, arg, rc, &err);
 		return;
 	}
-	r = xcalloc(1, sizeof *r);
-	r->done = done;
-	r->arg = arg;
 	if (net->endpoints) { /* they are being removed, or are about to be */
-		net->removal = r;
+		net->removal = xcalloc(1, sizeof *net->removal);
+		*net->removal = (struct removal){done, arg};
 		flow_cleanup_hurry(nets);
 		return;
 	}
 	m = xcalloc(1, sizeof *m);
-	m->done = removal_reply;
-	m->arg = r;
+	m->op = (struct net_op){.done = done, .arg = arg};
 	net->state = NETWORK_REMOVING;
 	devices_remove_start(m, net, remove_end);
 }
@@ -462,7 +426,7 @@ static void gateway_resume(struct networks *nets)
 		network_waiters_end(nets, 0, NULL);
 }
 
-bool network_gateway_want(struct networks *nets, network_gateway_cb *cb, void *arg)
+bool network_gateway_want(struct networks *nets, engine_done cb, void *arg)
 {
 	struct engine_network_live *net = hostnet_gateway(nets);
 	struct network_waiter *w;

@@ -111,8 +111,6 @@ struct swarm_fill {
 	struct net_prefix *routes;
 	size_t n;
 	struct net_foreigns foreign;
-	network_gateway_cb *cb;
-	void *arg;
 };
 
 static void swarm_fill_run(struct net_op *op)
@@ -154,18 +152,15 @@ static bool is_to_be_lowered(const struct engine_network_live *net)
 static void swarm_fill_end(struct net_op *op)
 {
 	struct swarm_fill *f = container_of(op, struct swarm_fill, op);
-	int rc = op->job.status;
 
-	if (rc == 0 && lacks_subnets(op->net) && !is_to_be_lowered(op->net))
-		rc = subnets_give(op->net, f, &op->job.err);
-	f->cb(f->arg, rc, rc < 0 ? &op->job.err : NULL);
+	if (op->job.status == 0 && lacks_subnets(op->net) && !is_to_be_lowered(op->net))
+		op->job.status = subnets_give(op->net, f, &op->job.err);
 	free(f->routes);
 	free(f->foreign.v);
-	free(f);
+	net_op_reply(op);
 }
 
-bool network_swarm_want(struct networks *nets, const struct container *c, network_gateway_cb *cb,
-			void *arg)
+bool network_swarm_want(struct networks *nets, const struct container *c, engine_done cb, void *arg)
 {
 	LIST_EACH (s, &c->networks.endpoints) {
 		struct engine_network_live *net =
@@ -175,11 +170,11 @@ bool network_swarm_want(struct networks *nets, const struct container *c, networ
 		if (!net || !lacks_subnets(net))
 			continue;
 		f = xcalloc(1, sizeof *f);
-		f->cb = cb;
-		f->arg = arg;
-		f->op.alone = true;
-		f->op.run = swarm_fill_run;
-		f->op.end = swarm_fill_end;
+		f->op = (struct net_op){.alone = true,
+					.run = swarm_fill_run,
+					.end = swarm_fill_end,
+					.done = cb,
+					.arg = arg};
 		net_op_start(nets, net, &f->op);
 		return false;
 	}

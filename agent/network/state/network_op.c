@@ -119,30 +119,19 @@ void net_op_start_first(struct networks *nets, struct net_op *op)
 		op_launch(op);
 }
 
-struct reply {
-	struct net_op op;
-	engine_done done;
-	void *arg;
-};
-
-static void reply_end(struct net_op *op)
+void net_op_reply(struct net_op *op)
 {
-	struct reply *r = container_of(op, struct reply, op);
-
-	r->done(r->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
-	free(r);
+	op->done(op->arg, op->job.status, op->job.status < 0 ? &op->job.err : NULL);
+	free(op);
 }
 
 void network_reply(struct networks *nets, engine_done done, void *arg, int status,
 		   const struct err *e)
 {
-	struct reply *r = xcalloc(1, sizeof *r);
+	struct net_op *op = xcalloc(1, sizeof *op);
 
-	r->done = done;
-	r->arg = arg;
-	r->op.end = reply_end;
-	r->op.job.status = status;
+	*op = (struct net_op){.job.status = status, .end = net_op_reply, .done = done, .arg = arg};
 	if (e)
-		r->op.job.err = *e;
-	net_op_start(nets, NULL, &r->op);
+		op->job.err = *e;
+	net_op_start(nets, NULL, op);
 }

@@ -23,6 +23,8 @@ struct net_op {
 	void (*fill)(struct net_op *op); /* on the event loop, just before `run`; optional */
 	void (*run)(struct net_op *op);  /* on the pool; sets job.status and job.err; optional */
 	void (*end)(struct net_op *op);  /* on the event loop; may free or reuse `op` */
+	engine_done done;                /* for net_op_reply() */
+	void *arg;
 	struct net_op *next;
 };
 /* Queues `op` on `net`. If `net` is NULL, it waits only for net_op_start_first() operations. */
@@ -33,6 +35,11 @@ void net_op_start(struct networks *nets, struct engine_network_live *net, struct
  */
 void net_op_start_first(struct networks *nets, struct net_op *op);
 
+/*
+ * An `end` function that passes the job's result to op->done and frees `op`, which must be the
+ * start of its allocation.
+ */
+void net_op_reply(struct net_op *op);
 /* Calls `done` later from the event loop, never from within this call. Copies `e`. */
 void network_reply(struct networks *nets, engine_done done, void *arg, int status,
 		   const struct err *e);

@@ -72,41 +72,31 @@ int network_store_open(struct networks *nets, struct err *e)
 
 /* Checkpoints wait for the disk, so they run on the thread pool. */
 
-struct checkpoint {
-	struct net_op op;
-	char *path;
-};
-
 static void store_checkpoint_run(struct net_op *op)
 {
-	struct checkpoint *c = container_of(op, struct checkpoint, op);
 
-	op->job.status = db_checkpoint(c->path, &op->job.err);
+	op->job.status = db_checkpoint(op->nets->db_path, &op->job.err);
 }
 
 static void checkpoint_end(struct net_op *op)
 {
-	struct checkpoint *c = container_of(op, struct checkpoint, op);
 
 	op->nets->checkpointing = false;
 	if (op->job.status < 0)
 		log_warn("network database: %s", err_text(&op->job.err));
-	free(c->path);
-	free(c);
+	free(op);
 }
 
 static void checkpoint_maybe(struct networks *nets)
 {
-	struct checkpoint *c;
+	struct net_op *op;
 
 	if (nets->checkpointing || nets->closing || !db_checkpoint_due(nets->db))
 		return;
-	c = xcalloc(1, sizeof *c);
-	c->path = xstrdup(nets->db_path);
-	c->op.run = store_checkpoint_run;
-	c->op.end = checkpoint_end;
+	op = xcalloc(1, sizeof *op);
+	*op = (struct net_op){.run = store_checkpoint_run, .end = checkpoint_end};
 	nets->checkpointing = true;
-	net_op_start(nets, NULL, &c->op);
+	net_op_start(nets, NULL, op);
 }
 
 static int doc_put(struct networks *nets, const char *table, const char *id, const struct table *t,
