@@ -92,23 +92,13 @@ static void restore_end(struct net_op *op)
 
 struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n)
 {
-	char device[NET_IFNAME_MAX];
-	const struct net_sandbox *sandbox;
-	struct net_port *all;
-	size_t n = 0;
+	struct net_ports all = {0};
 
-	all = xcalloc(1, sizeof *all);
-	*ret_n = 0;
-	for (sandbox = nets->sandboxes; sandbox; sandbox = sandbox->hh.next) {
-		auto_free struct net_port *v = sandbox_ports_copy(sandbox, &n, device);
-
-		if (!v)
-			continue;
-		all = xreallocarray(all, *ret_n + n, sizeof *all);
-		memcpy(all + *ret_n, v, n * sizeof *v);
-		*ret_n += n;
-	}
-	return all;
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		sandbox_ports_list(sandbox, false, &all);
+	*ret_n = all.n;
+	return all.v;
 }
 
 /*

@@ -31,7 +31,6 @@
 
 /* Connecting. The endpoints and DNS are independent, so they are set up concurrently. */
 
-struct release;
 struct connect {
 	struct net_op op; /* sets up DNS */
 	struct networks *nets;
@@ -48,28 +47,28 @@ struct connect {
 	bool dns;
 	struct strs servers, options;
 	struct network_dns upstreams;
+	struct net_op ports_op; /* forwards `ports` to the bridge `device` */
+	struct net_ports ports;
+	char device[NET_IFNAME_MAX];
 };
 
 /* The creation of one endpoint, with copies of its inputs for the thread pool. */
 struct connect_part {
 	struct net_op op;
 	struct connect *connect;
-	struct net_segment segment;
+	struct segment_copy network;
 	struct net_endpoint endpoint;
 	struct proxy_ports proxy;
 	char id[ID_HOST_LEN + 1];
-	char network[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
 	char ifname[NET_IFNAME_MAX];
 	struct strmap sysctls;
 };
 
 static void connect_free(struct connect *n)
 {
-	if (n->udp >= 0)
-		close(n->udp);
-	if (n->tcp >= 0)
-		close(n->tcp);
+	fd_close_at(&n->udp);
+	fd_close_at(&n->tcp);
+	free(n->ports.v);
 	strs_done(&n->servers);
 	strs_done(&n->options);
 	free(n);
@@ -181,8 +180,8 @@ static void part_run(struct net_op *op)
 
 	if (op->job.status < 0)
 		return;
-	op->job.status =
-		net_endpoint_create(&op->host, &p->segment, &p->endpoint, NULL, &op->job.err);
+	op->job.status = net_endpoint_create(&op->host, &p->network.segment, &p->endpoint, NULL,
+					     &op->job.err);
 	if (op->job.status == 0 && p->proxy.wanted)
 		op->job.status = net_proxy_redirect(p->endpoint.netns_fd, p->ifname, &p->proxy,
 						    &op->job.err);
@@ -226,14 +225,10 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 	bool overlay = hostnet_is(net, "overlay");
 
 	memcpy(p->id, ep->id, sizeof p->id);
-	(void)snprintf(p->network, sizeof p->network, "%s", net->pub.id);
-	memcpy(p->device, net->settings.device, sizeof p->device);
+	hostnet_segment(net, &p->network);
 	memcpy(p->ifname, ep->ifname, sizeof p->ifname);
 	if (s)
 		(void)endpoint_sysctls_read(&s->driver_opts, ep->ifname, &p->sysctls, NULL);
-	p->segment = (struct net_segment){.bridge = overlay ? NULL : p->device,
-					  .overlay = overlay ? p->network : NULL,
-					  .lan = net->settings.lan};
 	p->endpoint = (struct net_endpoint){
 		.id = p->id,
 		.netns_fd = netns,
@@ -299,77 +294,27 @@ void ep_recreate(struct net_ep *ep)
 	net_op_start(nets, ep->net, &p->op);
 }
 
-/* Adds or removes port forwarding. The rules refer to an address, so they need no endpoint. */
-struct ports_part {
-	struct net_op op;
-	struct connect *connect; /* set when adding */
-	struct release *release; /* set when removing */
-	struct net_port *v;
-	size_t n;
-	char device[NET_IFNAME_MAX];
-};
-
 static void ports_add_run(struct net_op *op)
 {
-	struct ports_part *p = container_of(op, struct ports_part, op);
+	struct connect *n = container_of(op, struct connect, ports_op);
 
-	op->job.status = net_ports_add(&op->host, p->device, p->v, p->n, &op->job.err);
+	op->job.status = net_ports_add(&op->host, n->device, n->ports.v, n->ports.n, &op->job.err);
 }
 
 static void ports_add_end(struct net_op *op)
 {
-	struct ports_part *p = container_of(op, struct ports_part, op);
-
-	part_done(p->connect, op->job.status, &op->job.err);
-	free(p->v);
-	free(p);
-}
-
-static struct ports_part *ports_part_new(const struct net_sandbox *sandbox)
-{
-	char device[NET_IFNAME_MAX];
-	size_t n = 0;
-	struct net_port *v = sandbox_ports_copy(sandbox, &n, device);
-	struct ports_part *p;
-
-	if (!v)
-		return NULL;
-	p = xcalloc(1, sizeof *p);
-	p->v = v;
-	p->n = n;
-	memcpy(p->device, device, sizeof p->device);
-	return p;
-}
-
-/* Returns the part for endpoints that come or go while the ports stay, or NULL. */
-static struct ports_part *attached_part_new(const struct net_sandbox *sandbox,
-					    struct net_ep *const *eps, size_t n)
-{
-	struct ports_part part = {0};
-	struct ports_part *p;
-
-	part.v = sandbox_ports_attached(sandbox, eps, n, &part.n);
-	if (!part.v)
-		return NULL;
-	p = xcalloc(1, sizeof *p);
-	*p = part;
-	return p;
+	part_done(container_of(op, struct connect, ports_op), op->job.status, &op->job.err);
 }
 
 /*
- * Queues the operation on the gateway endpoint's network, so that it runs after the bridge exists.
+ * The rules refer to an address, so they need no endpoint. They are queued on the gateway
+ * endpoint's network, so that they are added after its bridge exists.
  */
-static void ports_start(struct connect *n, struct ports_part *p)
+static void ports_start(struct connect *n, struct engine_network_live *net)
 {
-	struct engine_network_live *net = NULL;
-
-	LIST_EACH (ep, &n->sandbox->eps)
-		if ((*ep)->gateway)
-			net = (*ep)->net;
-	p->connect = n;
-	p->op.run = ports_add_run;
-	p->op.end = ports_add_end;
-	net_op_start(n->nets, net, &p->op);
+	memcpy(n->device, net->settings.device, sizeof n->device);
+	n->ports_op = (struct net_op){.run = ports_add_run, .end = ports_add_end};
+	net_op_start(n->nets, net, &n->ports_op);
 }
 
 /* The container's init has already brought up the loopback device. */
@@ -379,14 +324,14 @@ static void connect_start(struct connect *n)
 	engine_done done = n->done;
 	void *arg = n->arg;
 	const struct net_ep *gateway = sandbox_gateway_now(n->sandbox);
-	struct ports_part *ports =
-		gateway && !gateway->made
-			? ports_part_new(n->sandbox)
-			: attached_part_new(n->sandbox, n->sandbox->eps.v, n->sandbox->eps.n);
 	struct err err;
 	int rc;
 
-	n->pending = (unsigned)n->dns + (ports ? 1 : 0);
+	if (gateway && !gateway->made)
+		sandbox_ports_list(n->sandbox, false, &n->ports);
+	else
+		sandbox_ports_attached(n->sandbox, n->sandbox->eps.v, n->sandbox->eps.n, &n->ports);
+	n->pending = (unsigned)n->dns + (n->ports.n ? 1 : 0);
 	LIST_EACH (ep, &n->sandbox->eps)
 		n->pending += !(*ep)->made;
 	if (n->pending == 0) {
@@ -402,8 +347,8 @@ static void connect_start(struct connect *n)
 	LIST_EACH (ep, &n->sandbox->eps)
 		if (!(*ep)->made)
 			part_start(n, *ep);
-	if (ports)
-		ports_start(n, ports);
+	if (gateway && n->ports.n)
+		ports_start(n, gateway->net);
 }
 
 void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
@@ -445,6 +390,8 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
  */
 
 struct release {
+	struct net_op op; /* stops forwarding `ports` */
+	struct net_ports ports;
 	struct net_sandbox *sandbox;
 	engine_done done; /* NULL if the container has exited; the sandbox is then freed */
 	void *arg;
@@ -457,17 +404,15 @@ struct release_part {
 	struct release *release;
 	struct net_ep *ep;
 	struct flow_cleanup_request flows;
-	struct net_segment segment;
+	struct segment_copy network;
 	char id[ID_HOST_LEN + 1];
-	char network[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
 };
 
 static void container_release_run(struct net_op *op)
 {
 	struct release_part *p = container_of(op, struct release_part, op);
 
-	op->job.status = net_endpoint_remove(&op->host, &p->segment, p->id, &op->job.err);
+	op->job.status = net_endpoint_remove(&op->host, &p->network.segment, p->id, &op->job.err);
 }
 
 static void container_release_done(struct release *r)
@@ -492,22 +437,21 @@ static void release_part_done(struct release *r)
 
 static void ports_remove_run(struct net_op *op)
 {
-	struct ports_part *p = container_of(op, struct ports_part, op);
+	struct release *r = container_of(op, struct release, op);
 
-	op->job.status = net_ports_remove(&op->host, p->v, p->n, &op->job.err);
+	op->job.status = net_ports_remove(&op->host, r->ports.v, r->ports.n, &op->job.err);
 }
 
 static void ports_remove_end(struct net_op *op)
 {
-	struct ports_part *p = container_of(op, struct ports_part, op);
+	struct release *r = container_of(op, struct release, op);
 
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
-	if (p->release->sandbox->leaving)
-		sandbox_ports_drop(p->release->sandbox);
-	release_part_done(p->release);
-	free(p->v);
-	free(p);
+	if (r->sandbox->leaving)
+		sandbox_ports_drop(r->sandbox);
+	free(r->ports.v);
+	release_part_done(r);
 }
 
 static void release_finish(struct flow_cleanup_request *flows)
@@ -531,7 +475,7 @@ static void release_end(struct net_op *op)
 
 	if (op->job.status < 0)
 		log_warn("networks: %s", err_text(&op->job.err));
-	if (op->job.status == 0 && p->segment.bridge && !p->segment.lan.kind)
+	if (op->job.status == 0 && p->network.segment.bridge && !p->network.segment.lan.kind)
 		flow_cleanup_add(op->nets, &p->flows, p->release->done || op->net->removal);
 	else
 		release_finish(&p->flows);
@@ -540,18 +484,13 @@ static void release_end(struct net_op *op)
 static void release_part_start(struct release *r, struct net_ep *ep)
 {
 	struct release_part *p = xcalloc(1, sizeof *p);
-	bool overlay = hostnet_is(ep->net, "overlay");
 
 	p->release = r;
 	p->ep = ep;
 	memcpy(p->flows.ips, ep->ip, sizeof p->flows.ips);
 	p->flows.done = release_finish;
 	memcpy(p->id, ep->id, sizeof p->id);
-	(void)snprintf(p->network, sizeof p->network, "%s", ep->net->pub.id);
-	memcpy(p->device, ep->net->settings.device, sizeof p->device);
-	p->segment = (struct net_segment){.bridge = overlay ? NULL : p->device,
-					  .overlay = overlay ? p->network : NULL,
-					  .lan = ep->net->settings.lan};
+	hostnet_segment(ep->net, &p->network);
 	p->op.run = container_release_run;
 	p->op.end = release_end;
 	ep->net->leaving++;
@@ -560,29 +499,31 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 	net_op_start(r->sandbox->nets, ep->net, &p->op);
 }
 
-/* Either `ports` may be NULL or `eps` may be empty, but not both. */
-static void release_start(struct net_sandbox *sandbox, struct ports_part *ports,
+/* Takes over `ports`. Either that or `eps` may be empty, but not both. */
+static void release_start(struct net_sandbox *sandbox, struct net_ports ports,
 			  const struct net_eps *eps, engine_done done, void *arg)
 {
 	struct release *r = xcalloc(1, sizeof *r);
 
-	*r = (struct release){sandbox, done, arg, (unsigned)eps->n + (ports ? 1 : 0)};
+	*r = (struct release){.op = {.run = ports_remove_run, .end = ports_remove_end},
+			      .ports = ports,
+			      .sandbox = sandbox,
+			      .done = done,
+			      .arg = arg,
+			      .pending = (unsigned)eps->n + (ports.n ? 1 : 0)};
 	sandbox->nets->leaving++;
-	if (ports) {
-		ports->release = r;
-		ports->op.run = ports_remove_run;
-		ports->op.end = ports_remove_end;
-		net_op_start(sandbox->nets, NULL, &ports->op);
-	}
+	if (ports.n)
+		net_op_start(sandbox->nets, NULL, &r->op);
 	LIST_EACH (ep, eps)
 		release_part_start(r, *ep);
 }
 
 void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
 {
-	struct ports_part *ports = ports_part_new(sandbox);
+	struct net_ports ports = {0};
 
-	if (ports)
+	sandbox_ports_list(sandbox, false, &ports);
+	if (ports.n)
 		release_start(sandbox, ports, &(struct net_eps){0}, done, arg);
 	else
 		network_reply(sandbox->nets, done, arg, 0, NULL);
@@ -591,11 +532,16 @@ void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
 void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
 		    void *arg)
 {
-	release_start(sandbox, attached_part_new(sandbox, gone->v, gone->n), gone, done, arg);
+	struct net_ports ports = {0};
+
+	sandbox_ports_attached(sandbox, gone->v, gone->n, &ports);
+	release_start(sandbox, ports, gone, done, arg);
 }
 
 void sandbox_abandon(struct net_sandbox *sandbox)
 {
+	struct net_ports ports = {0};
+
 	if (sandbox->dns)
 		dns_sandbox_close(TAKE_PTR(sandbox->dns));
 	sandbox_names_remove(sandbox);
@@ -605,8 +551,9 @@ void sandbox_abandon(struct net_sandbox *sandbox)
 		return;
 	}
 	sandbox->leaving = true;
-	release_start(sandbox, ports_part_new(sandbox),
-		      &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL, NULL);
+	sandbox_ports_list(sandbox, false, &ports);
+	release_start(sandbox, ports, &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL,
+		      NULL);
 	sandbox->eps.n = 0; /* each is now owned by its release_part */
 }
 

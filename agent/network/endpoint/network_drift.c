@@ -4,7 +4,6 @@
 #include "agent/network/endpoint/network_drift.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "agent/network/endpoint/endpoint.h"
@@ -66,11 +65,9 @@ static struct net_check *host_check_new(struct networks *nets)
 struct network_check {
 	struct net_check check;
 	struct net_check *parts[2]; /* an overlay's tunnel and balancer; either may be NULL */
-	char id[ID_HOST_LEN + 1];
-	char device[NET_IFNAME_MAX];
-	struct net_bridge bridge; /* unused if it has no name */
+	struct net_bridge bridge;   /* unused if it has no name */
 	struct net_bridge_use use;
-	struct net_segment segment;
+	struct segment_copy network;
 	LIST_OF(struct net_endpoint_state) endpoints;
 };
 
@@ -86,7 +83,8 @@ static int network_check_run(struct net_check *check, const struct net_host *h, 
 			rc = c->parts[i]->run(c->parts[i], h, d, e);
 	if (rc < 0)
 		return rc;
-	return net_endpoints_check(h, &c->segment, mtu, c->endpoints.v, c->endpoints.n, d, e);
+	return net_endpoints_check(h, &c->network.segment, mtu, c->endpoints.v, c->endpoints.n, d,
+				   e);
 }
 
 static void endpoint_recreate(struct networks *nets, const struct net_endpoint_state *state)
@@ -116,23 +114,23 @@ static void network_check_end(struct net_check *check, struct engine_network_liv
 
 static void ports_note(const struct net_sandbox *sandbox, struct net_bridge_use *use)
 {
-	char device[NET_IFNAME_MAX];
-	size_t n = 0;
-	auto_free struct net_port *ports = sandbox_ports_copy(sandbox, &n, device);
+	struct net_ports ports = {0};
 
-	for (size_t i = 0; ports && i < n; i++)
-		use->loopback[FAMILY_AT(ports[i].to.family)] |= ports[i].host_port != 0;
+	sandbox_ports_list(sandbox, false, &ports);
+	LIST_EACH (p, &ports)
+		use->loopback[FAMILY_AT(p->to.family)] |= p->host_port != 0;
+	free(ports.v);
 }
 
 static void endpoint_note(struct network_check *c, const struct net_ep *ep)
 {
 	struct net_endpoint_state state = {.netns_fd = -1};
 
-	if (c->segment.lan.kind) {
+	if (c->network.segment.lan.kind) {
 		state.netns_fd = fcntl(ep->sandbox->netns, F_DUPFD_CLOEXEC, 0);
 		if (state.netns_fd < 0)
 			return;
-	} else if (c->segment.bridge) {
+	} else if (c->network.segment.bridge) {
 		state.isolated = !ep->net->settings.icc;
 		state.hairpin = ep->gateway && ep->sandbox->ports.n;
 	}
@@ -155,8 +153,8 @@ static void bridge_note(struct network_check *c, struct engine_network_live *net
 	struct net_members members;
 
 	hostnet_bridge(net, &c->bridge);
-	c->bridge.id = c->id;
-	c->bridge.name = c->device;
+	c->bridge.id = c->network.id;
+	c->bridge.name = c->network.device;
 	if (net->pub.borrowed || !hostnet_has_members(net))
 		return;
 	network_members_copy(net->nets, &members);
@@ -174,15 +172,11 @@ struct net_check *network_check_new(struct engine_network_live *net)
 		return NULL;
 	c = xcalloc(1, sizeof *c);
 	c->check = (struct net_check){network_check_run, network_check_end};
-	(void)snprintf(c->id, sizeof c->id, "%s", net->pub.id);
-	memcpy(c->device, net->settings.device, sizeof c->device);
+	hostnet_segment(net, &c->network);
 	if (net->table) {
-		c->segment.overlay = c->id;
 		c->parts[0] = overlay_check_new(net);
 		c->parts[1] = net == mesh_network(net->nets) ? mesh_check_new(net)
 							     : balancer_check_new(net);
-	} else {
-		c->segment = (struct net_segment){.bridge = c->device, .lan = net->settings.lan};
 	}
 	endpoints_note(c, net);
 	/* The operator's bridge is left alone while no container uses it. */

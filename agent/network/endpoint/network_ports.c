@@ -174,8 +174,7 @@ void network_ports_warn(struct engine *engine, const struct container *c, struct
 
 /* Reserving */
 
-/* Returns the endpoint that published ports are forwarded to, or NULL. */
-static const struct net_ep *ports_endpoint(const struct net_sandbox *sandbox)
+const struct net_ep *sandbox_ports_endpoint(const struct net_sandbox *sandbox)
 {
 	LIST_EACH (ep, &sandbox->eps)
 		if ((*ep)->gateway && hostnet_is((*ep)->net, "bridge"))
@@ -192,7 +191,7 @@ static bool port_needs_relay6to4(const struct net_ep *ep, const struct net_port 
 
 static bool ports_target(void *arg, struct net_relay6to4_target *ret)
 {
-	const struct net_ep *ep = ports_endpoint(arg);
+	const struct net_ep *ep = sandbox_ports_endpoint(arg);
 
 	if (!ep || !ep->ip[0].ip.family)
 		return false;
@@ -220,7 +219,7 @@ static bool is_held_already(const struct net_sandbox *sandbox, const struct net_
 /* Reserves one port, and fills in p->host_port if it is 0. A routed network uses no host port. */
 static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_relay, struct err *e)
 {
-	const struct net_ep *ep = ports_endpoint(sandbox);
+	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
 				    NET_GATEWAY_ROUTED;
 	struct net_published taken = {.fd = -1};
@@ -270,7 +269,7 @@ static struct net_ip ep_binding(const struct net_ep *ep)
 static int hold_request(void *arg, struct port_request *w, struct err *e)
 {
 	struct net_sandbox *sandbox = arg;
-	const struct net_ep *ep = ports_endpoint(sandbox);
+	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 	const bool has[2] = {!ep || ep->ip[0].ip.family, ep && ep->ip[1].ip.family};
 	struct net_port *p = &w->port;
 	unsigned tries = p->host_port ? w->last - p->host_port + 1u : LIMIT_PORT_TRIES;
@@ -320,7 +319,7 @@ struct held_before {
 static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
-	const struct net_ep *ep = ports_endpoint(h->sandbox);
+	const struct net_ep *ep = sandbox_ports_endpoint(h->sandbox);
 	bool requested = port_needs_relay6to4(ep, &w->port) &&
 			 (ep_binding(ep).family == AF_INET6 ||
 			  each_port(h->c, names_ipv6, &w->port, NULL) > 0);
@@ -436,33 +435,26 @@ void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c)
 	}
 }
 
-struct net_port *sandbox_ports_attached(const struct net_sandbox *sandbox,
-					struct net_ep *const *eps, size_t n, size_t *ret_n)
+void sandbox_ports_attached(const struct net_sandbox *sandbox, struct net_ep *const *eps, size_t n,
+			    struct net_ports *ret)
 {
-	const struct net_ep *out = sandbox->ports.n ? ports_endpoint(sandbox) : NULL;
-	LIST_OF(struct net_port) all = {0};
+	const struct net_ep *out = sandbox->ports.n ? sandbox_ports_endpoint(sandbox) : NULL;
 
 	for (int at = 0; out && at < 2; at++) {
 		struct net_port p = {.to = out->ip[at].ip};
 
 		for (size_t i = 0; p.to.family && i < n; i++)
 			if (eps[i] != out && endpoints_subnet(eps, n, i, p.to.family, &p.attached))
-				*LIST_ADD(&all) = p;
+				*LIST_ADD(ret) = p;
 	}
-	*ret_n = all.n;
-	return all.v;
 }
 
-static struct net_port *ports_list(const struct net_sandbox *sandbox, bool relayed, size_t *ret_n,
-				   char *ret_device)
+void sandbox_ports_list(const struct net_sandbox *sandbox, bool relayed, struct net_ports *ret)
 {
-	const struct net_ep *out = ports_endpoint(sandbox);
-	LIST_OF(struct net_port) all = {0};
-	auto_free struct net_port *attached = NULL;
-	size_t n;
+	const struct net_ep *out = sandbox_ports_endpoint(sandbox);
 
 	if (!out)
-		return NULL;
+		return;
 	LIST_EACH (held, &sandbox->ports) {
 		struct net_port p = held->port;
 
@@ -471,35 +463,18 @@ static struct net_port *ports_list(const struct net_sandbox *sandbox, bool relay
 			p.to = out->ip[0].ip;
 		if (!p.to.family)
 			continue;
-		*LIST_ADD(&all) = p;
+		*LIST_ADD(ret) = p;
 		if (!p.host_port || !out->net->settings.access.trusted_count)
 			continue;
 		p.host_port = 0;
-		*LIST_ADD(&all) = p;
+		*LIST_ADD(ret) = p;
 	}
-	attached = sandbox_ports_attached(sandbox, sandbox->eps.v, sandbox->eps.n, &n);
-	for (size_t i = 0; i < n; i++)
-		*LIST_ADD(&all) = attached[i];
-	*ret_n = all.n;
-	(void)snprintf(ret_device, NET_IFNAME_MAX, "%s", out->net->settings.device);
-	return all.v;
-}
-
-struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
-				    char *ret_device)
-{
-	return ports_list(sandbox, false, ret_n, ret_device);
-}
-
-struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
-				   char *ret_device)
-{
-	return ports_list(sandbox, true, ret_n, ret_device);
+	sandbox_ports_attached(sandbox, sandbox->eps.v, sandbox->eps.n, ret);
 }
 
 bool network_container_publishes(struct engine *engine, const struct container *c)
 {
 	const struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
-	return sandbox && ports_endpoint(sandbox);
+	return sandbox && sandbox_ports_endpoint(sandbox);
 }

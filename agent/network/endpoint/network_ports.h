@@ -2,7 +2,7 @@
  * The published ports of containers.
  *
  * These functions parse, reserve and report host ports. Each port is reserved with a bound socket.
- * network_container.c sets up the forwarding through net/bridge/publish.h.
+ * network_connect.c sets up the forwarding through net/bridge/publish.h.
  */
 #pragma once
 
@@ -27,21 +27,20 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 void sandbox_ports_drop(struct net_sandbox *sandbox);
 /* Records the ports in c->ports, or clears that if `sandbox` is NULL. */
 void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
+
+struct net_ports {
+	struct net_port *v;
+	size_t n;
+};
+/* Returns the endpoint that published ports are forwarded to, or NULL. */
+const struct net_ep *sandbox_ports_endpoint(const struct net_sandbox *sandbox);
 /*
- * Returns the ports that the kernel forwards, with the container's address filled in, or NULL if
- * there are none. The caller frees the array. `ret_device` (NET_IFNAME_MAX bytes) receives the name
- * of the container's bridge.
+ * Appends the ports that the kernel forwards, with the container's address filled in. With
+ * `relayed`, includes those that the daemon relays from IPv6 to IPv4.
  */
-struct net_port *sandbox_ports_copy(const struct net_sandbox *sandbox, size_t *ret_n,
-				    char *ret_device);
-/*
- * Lists only the `attached` entries that these endpoints of the sandbox need. The caller frees the
- * array, which is NULL if there are none.
- */
-struct net_port *sandbox_ports_attached(const struct net_sandbox *sandbox,
-					struct net_ep *const *eps, size_t n, size_t *ret_n);
-/* Like sandbox_ports_copy(), but includes the ports that the daemon relays from IPv6 to IPv4. */
-struct net_port *sandbox_ports_all(const struct net_sandbox *sandbox, size_t *ret_n,
-				   char *ret_device);
+void sandbox_ports_list(const struct net_sandbox *sandbox, bool relayed, struct net_ports *ret);
+/* Appends only the `attached` entries that these endpoints of the sandbox need. */
+void sandbox_ports_attached(const struct net_sandbox *sandbox, struct net_ep *const *eps, size_t n,
+			    struct net_ports *ret);
 /* Appends warnings about ports that the networks of a validated container cannot publish. */
 void network_ports_warn(struct engine *engine, const struct container *c, struct strs *ret);

@@ -287,6 +287,17 @@ void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *re
 		ret->access.mode[1] = NET_GATEWAY_OPEN;
 }
 
+void hostnet_segment(const struct engine_network_live *net, struct segment_copy *ret)
+{
+	bool overlay = hostnet_is(net, "overlay");
+
+	(void)snprintf(ret->id, sizeof ret->id, "%s", net->pub.id);
+	memcpy(ret->device, net->settings.device, sizeof ret->device);
+	ret->segment = (struct net_segment){.bridge = overlay ? NULL : ret->device,
+					    .overlay = overlay ? ret->id : NULL,
+					    .lan = net->settings.lan};
+}
+
 static void devices_copy(const struct engine_network_live *net, struct network_devices *ret)
 {
 	*ret = (struct network_devices){.lan = net->settings.lan};

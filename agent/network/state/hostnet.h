@@ -61,6 +61,14 @@ void hostnet_reapply(struct engine_network_live *net);
 /* Emits a network event. `container` may be NULL. */
 void network_event_emit(struct engine_network_live *net, const char *action, const char *container);
 
+/* A copy of what a network's endpoints attach to, for use on the thread pool. It must not move. */
+struct segment_copy {
+	struct net_segment segment;
+	char id[ID_HOST_LEN + 1];
+	char device[NET_IFNAME_MAX];
+};
+void hostnet_segment(const struct engine_network_live *net, struct segment_copy *ret);
+
 /* A copy of a network's device settings, for use on the thread pool. */
 struct network_devices {
 	char id[ID_HOST_LEN + 1];

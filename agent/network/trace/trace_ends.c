@@ -39,11 +39,14 @@ static uint16_t target_at(const struct path *p, const struct net_ip *task)
 
 void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip)
 {
+	const struct net_ep *out = sandbox_ports_endpoint(sandbox);
+
 	*LIST_ADD(&p->ends) = (struct path_end){.name = xstrdup(trace_container(sandbox)->name),
 						.ip = *ip,
 						.port = target_at(p, ip),
 						.netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
-	free(sandbox_ports_copy(sandbox, &(size_t){0}, p->ends.v[p->ends.n - 1].device));
+	if (out)
+		memcpy(p->ends.v[p->ends.n - 1].device, out->net->settings.device, NET_IFNAME_MAX);
 }
 
 /* Returns a display name: the manager's, else the table's, else the ID. The caller frees it. */

@@ -317,16 +317,14 @@ static bool binding_is_meant(const struct trace *t, const struct net_port *port)
 
 static void sandbox_ports_find(struct trace *t, const struct net_sandbox *sandbox, const char *name)
 {
-	char device[NET_IFNAME_MAX];
-	size_t n = 0;
-	auto_free struct net_port *v = sandbox_ports_all(sandbox, &n, device);
+	struct net_ports all = {0};
 
-	for (size_t i = 0; i < n; i++) {
-		const struct net_service_port port = {.protocol = v[i].protocol,
-						      .published = v[i].host_port,
-						      .target = v[i].to_port};
-		bool meant =
-			port.published && port_is_meant(t, &port) && binding_is_meant(t, &v[i]);
+	sandbox_ports_list(sandbox, true, &all);
+	LIST_EACH (each, &all) {
+		const struct net_service_port port = {.protocol = each->protocol,
+						      .published = each->host_port,
+						      .target = each->to_port};
+		bool meant = port.published && port_is_meant(t, &port) && binding_is_meant(t, each);
 		struct path *p = meant ? path_new(t, PATH_PORT) : NULL;
 
 		if (!p)
@@ -334,11 +332,12 @@ static void sandbox_ports_find(struct trace *t, const struct net_sandbox *sandbo
 		p->findings.title = xasprintf("Port %u/%s of %s", port.published,
 					      net_port_protocol_name(port.protocol), name);
 		p->port = port;
-		p->family = v[i].host_ip.family ? v[i].host_ip.family : AF_INET;
-		p->relayed = p->family != v[i].to.family;
-		p->frontend = net_port_is_everywhere(&v[i]) ? t->request.target.ip : v[i].host_ip;
-		path_add_sandbox(p, sandbox, &v[i].to);
+		p->family = each->host_ip.family ? each->host_ip.family : AF_INET;
+		p->relayed = p->family != each->to.family;
+		p->frontend = net_port_is_everywhere(each) ? t->request.target.ip : each->host_ip;
+		path_add_sandbox(p, sandbox, &each->to);
 	}
+	free(all.v);
 }
 
 /* ---- Bridges ---- */
