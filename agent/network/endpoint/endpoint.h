@@ -56,11 +56,15 @@ struct net_ip ep_router(const struct net_ep *ep, int at);
  */
 void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, struct net_eps *gone);
 
-/* network_prepare.c and network_container.c. `done` is never called from within these functions. */
+/* network_prepare.c. `done` is never called from within the functions from here on. */
+
 /* Waits for leases, subnets and the gateway bridge, and then calls sandbox_reserve(). */
 void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
 /* Resumes the starts that were taken from `nets->waiters`. */
 void sandbox_prepare_retry(struct prepare *waiters);
+
+/* network_connect.c */
+
 /*
  * Creates the missing devices, forwards the published ports and serves DNS. Takes ownership of the
  * DNS sockets. If they are -1, it opens its own when needed.
@@ -69,6 +73,9 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 		     engine_done done, void *arg);
 /* Queues the creation of an endpoint's devices again, after another program has deleted them. */
 void ep_recreate(struct net_ep *ep);
+
+/* network_release.c */
+
 /* Stops forwarding the published ports, which stay reserved. */
 void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg);
 /* Removes and frees the endpoints that sandbox_settle() returned. `gone` must not be empty. */

@@ -208,3 +208,19 @@ void network_container_follow(struct engine *engine, struct container *c, engine
 	f->changed = true;
 	sandbox_prepare(f->nets, c, follow_reserved, f);
 }
+
+void network_container_renamed(struct engine *engine, struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (!c->releasing)
+		leases_renamed(engine_networks_of(engine), c);
+	if (sandbox && sandbox_is_member(sandbox)) /* links refer to names */
+		network_members_sync(sandbox->nets, NULL, NULL);
+	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
+		if (!sandbox->eps.v[i]->named)
+			continue;
+		sandbox_names_add(sandbox, c);
+		break;
+	}
+}

@@ -33,7 +33,7 @@
 
 struct networks;
 struct net_sandbox;
-struct prepare; /* private to endpoint/network_container.c */
+struct prepare; /* private to endpoint/network_prepare.c */
 
 enum network_state { NETWORK_MAKING, NETWORK_READY, NETWORK_REMOVING };
 

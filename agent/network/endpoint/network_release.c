@@ -1,0 +1,223 @@
+/*
+ * Removes a container's endpoints and stops forwarding its ports.
+ *
+ * Removing a device is slow, because the kernel waits until no CPU can be using it. So the exit of
+ * a container does not wait for it; only a restart of that container and the removal of its
+ * networks do. The addresses stay reserved until the devices are gone. See container.h and
+ * endpoint.h.
+ */
+#include <string.h>
+
+#include "agent/engine/engine_usage.h"
+#include "agent/network/endpoint/container.h"
+#include "agent/network/endpoint/endpoint.h"
+#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_members.h"
+#include "agent/network/endpoint/network_ports.h"
+#include "agent/network/local/local.h"
+#include "agent/network/state/flow_cleanup.h"
+#include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
+#include "base/log.h"
+
+struct release {
+	struct net_op op; /* stops forwarding `ports` */
+	struct net_ports ports;
+	struct net_sandbox *sandbox;
+	engine_done done; /* NULL if the container has exited; the sandbox is then freed */
+	void *arg;
+	unsigned pending; /* unfinished parts */
+};
+
+/* The removal of one endpoint, with copies of its inputs for the thread pool. */
+struct release_part {
+	struct net_op op;
+	struct release *release;
+	struct net_ep *ep;
+	struct flow_cleanup_request flows;
+	struct segment_copy network;
+	char id[ID_HOST_LEN + 1];
+};
+
+static void container_release_run(struct net_op *op)
+{
+	struct release_part *p = container_of(op, struct release_part, op);
+
+	op->job.status = net_endpoint_remove(&op->host, &p->network.segment, p->id, &op->job.err);
+}
+
+static void container_release_done(struct release *r)
+{
+	struct networks *nets = r->sandbox->nets;
+	struct prepare *waiters = TAKE_PTR(nets->waiters);
+
+	nets->leaving--;
+	if (r->done)
+		r->done(r->arg, 0, NULL);
+	else
+		sandbox_free(r->sandbox);
+	free(r);
+	sandbox_prepare_retry(waiters);
+}
+
+static void release_part_done(struct release *r)
+{
+	if (--r->pending == 0)
+		container_release_done(r);
+}
+
+static void ports_remove_run(struct net_op *op)
+{
+	struct release *r = container_of(op, struct release, op);
+
+	op->job.status = net_ports_remove(&op->host, r->ports.v, r->ports.n, &op->job.err);
+}
+
+static void ports_remove_end(struct net_op *op)
+{
+	struct release *r = container_of(op, struct release, op);
+
+	if (op->job.status < 0)
+		log_warn("networks: %s", err_text(&op->job.err));
+	if (r->sandbox->leaving)
+		sandbox_ports_drop(r->sandbox);
+	free(r->ports.v);
+	release_part_done(r);
+}
+
+static void release_finish(struct flow_cleanup_request *flows)
+{
+	struct release_part *p = container_of(flows, struct release_part, flows);
+	struct engine_network_live *net = p->ep->net;
+	struct release *r = p->release;
+
+	net->leaving--;
+	if (hostnet_has_members(net))
+		network_members_sync(net->nets, NULL, NULL);
+	ep_release(p->ep);
+	network_removal_resume(net);
+	free(p);
+	release_part_done(r);
+}
+
+static void release_end(struct net_op *op)
+{
+	struct release_part *p = container_of(op, struct release_part, op);
+
+	if (op->job.status < 0)
+		log_warn("networks: %s", err_text(&op->job.err));
+	if (op->job.status == 0 && p->network.segment.bridge && !p->network.segment.lan.kind)
+		flow_cleanup_add(op->nets, &p->flows, p->release->done || op->net->removal);
+	else
+		release_finish(&p->flows);
+}
+
+static void release_part_start(struct release *r, struct net_ep *ep)
+{
+	struct release_part *p = xcalloc(1, sizeof *p);
+
+	p->release = r;
+	p->ep = ep;
+	memcpy(p->flows.ips, ep->ip, sizeof p->flows.ips);
+	p->flows.done = release_finish;
+	memcpy(p->id, ep->id, sizeof p->id);
+	hostnet_segment(ep->net, &p->network);
+	p->op.run = container_release_run;
+	p->op.end = release_end;
+	ep->net->leaving++;
+	if (!ep->hidden && !r->sandbox->silent && (ep->announced || r->sandbox->leaving))
+		network_event_emit(ep->net, "disconnect", r->sandbox->id);
+	net_op_start(r->sandbox->nets, ep->net, &p->op);
+}
+
+/* Takes over `ports`. Either that or `eps` may be empty, but not both. */
+static void release_start(struct net_sandbox *sandbox, struct net_ports ports,
+			  const struct net_eps *eps, engine_done done, void *arg)
+{
+	struct release *r = xcalloc(1, sizeof *r);
+
+	*r = (struct release){.op = {.run = ports_remove_run, .end = ports_remove_end},
+			      .ports = ports,
+			      .sandbox = sandbox,
+			      .done = done,
+			      .arg = arg,
+			      .pending = (unsigned)eps->n + (ports.n ? 1 : 0)};
+	sandbox->nets->leaving++;
+	if (ports.n)
+		net_op_start(sandbox->nets, NULL, &r->op);
+	LIST_EACH (ep, eps)
+		release_part_start(r, *ep);
+}
+
+void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
+{
+	struct net_ports ports = {0};
+
+	sandbox_ports_list(sandbox, false, &ports);
+	if (ports.n)
+		release_start(sandbox, ports, &(struct net_eps){0}, done, arg);
+	else
+		network_reply(sandbox->nets, done, arg, 0, NULL);
+}
+
+void sandbox_remove(struct net_sandbox *sandbox, const struct net_eps *gone, engine_done done,
+		    void *arg)
+{
+	struct net_ports ports = {0};
+
+	sandbox_ports_attached(sandbox, gone->v, gone->n, &ports);
+	release_start(sandbox, ports, gone, done, arg);
+}
+
+void sandbox_abandon(struct net_sandbox *sandbox)
+{
+	struct net_ports ports = {0};
+
+	if (sandbox->dns)
+		dns_sandbox_close(TAKE_PTR(sandbox->dns));
+	sandbox_names_remove(sandbox);
+	fd_close_at(&sandbox->netns);
+	if (!sandbox->eps.n) {
+		sandbox_free(sandbox);
+		return;
+	}
+	sandbox->leaving = true;
+	sandbox_ports_list(sandbox, false, &ports);
+	release_start(sandbox, ports, &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL,
+		      NULL);
+	sandbox->eps.n = 0; /* each is now owned by its release_part */
+}
+
+void network_container_release(struct engine *engine, struct container *c, engine_done done,
+			       void *arg)
+{
+	struct networks *nets = engine_networks_of(engine);
+	bool leased = leases_return(nets, c, true);
+
+	engine_action_time(engine, ACTION_NETWORK_RELEASE, &done, &arg);
+	network_container_idle(engine, c);
+	if (leased) /* the user may remove the network or reuse the address next */
+		leases_await(nets, done, arg);
+	else
+		network_reply(nets, done, arg, 0, NULL);
+}
+
+void network_container_idle(struct engine *engine, struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (sandbox && !sandbox->leaving)
+		sandbox_abandon(sandbox);
+	(void)leases_return(engine_networks_of(engine), c, true);
+	sandbox_show(NULL, c);
+}
+
+void network_container_withdraw_names(struct engine *engine, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (sandbox)
+		sandbox_names_remove(sandbox);
+	leases_withdraw_names(engine_networks_of(engine), c);
+}
