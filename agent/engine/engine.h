@@ -124,7 +124,7 @@ struct container {
 	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
-	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_await.h */
+	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
 	bool releasing; /* not stored; it has exited, but is "running" until its volumes are free */
 	bool starting;  /* not stored; a start is mounting its volumes or spawning its shim */
 

@@ -9,7 +9,8 @@
 
 #include "agent/network/local/local.h"
 #include "agent/network/networks.h"
-#include "agent/network/overlay/overlay_table.h"
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"
 #include "agent/network/state/sandbox.h"
@@ -51,7 +52,7 @@ static int network_load(void *arg, const char *id, const char *doc, size_t n, st
 	net->state = NETWORK_READY;
 	if (hostnet_is(net, "overlay")) {
 		net->dns = true;
-		net->table = overlay_table_new(net);
+		overlay_init(net, &balancer_vip_site);
 	}
 	net->predefined = hostnet_is(net, "host") || strcmp(net->pub.name, "none") == 0 ||
 			  strcmp(net->pub.name, "bridge") == 0 ||

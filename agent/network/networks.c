@@ -15,8 +15,10 @@
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
+#include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
@@ -35,6 +37,7 @@ static void networks_free(struct networks *nets)
 		sandbox_free(sandbox);
 	HASH_ITER (hh, nets->nets, net, next_net)
 		hostnet_drop(net);
+	engine_watch_remove(nets->engine, &nets->mesh_watch);
 	mesh_free(nets);
 	leases_free(nets);
 	encryption_free(nets->encryption);
@@ -254,7 +257,7 @@ static void raise_all(struct networks *nets)
 
 	for (net = nets->nets; net; net = net->hh.next)
 		hostnet_raise(net);
-	if (overlay_table_is_complete(mesh_network(nets)->table))
+	if (mesh_network(nets)->table_complete)
 		mesh_settle(nets);
 }
 
@@ -336,6 +339,7 @@ static const struct networks_hooks hooks = {
 	.rules_changed = network_rules_schedule,
 	.rules_renew = network_rules_renew,
 	.check = network_reconcile,
+	.tick = balancers_tick,
 };
 
 int networks_open(struct engine *engine,
@@ -364,6 +368,7 @@ int networks_open(struct engine *engine,
 		.forward_guard = !network_config_of(engine)->forward_no_drop};
 	engine_networks_set(engine, nets);
 	mesh_open(nets);
+	mesh_tasks_watch(nets);
 	rc = nets->host.netns_fd < 0 ? err_sys(err, "cannot open the host's network namespace") : 0;
 	if (rc == 0)
 		rc = state_open(nets, err);

@@ -44,6 +44,29 @@ void balancer_free(struct balancer *b)
 	free(b);
 }
 
+void balancers_wake_at(struct networks *nets, uint64_t at_ms)
+{
+	uint64_t now = uv_now(nets->loop), ms = at_ms > now ? at_ms - now : 0;
+
+	if (!nets->closing &&
+	    (!uv_is_active((uv_handle_t *)&nets->tick) || uv_timer_get_due_in(&nets->tick) > ms))
+		(void)uv_timer_start(&nets->tick, nets->hooks->tick, MAX_OF(ms, (uint64_t)1), 0);
+}
+
+void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)
+{
+	*at = uv_now(b->net->nets->loop) + ms;
+	balancers_wake_at(b->net->nets, *at);
+}
+
+/* Schedules the service's next survey for `ms` from now. */
+static void balancer_survey_later(struct balancer *b, struct balanced *s, unsigned ms)
+{
+	if (!s->survey_ms)
+		DL_APPEND(b->surveyed, s);
+	balancer_later(b, &s->survey_ms, ms);
+}
+
 /* ---- Table changes ---- */
 
 struct balanced *balancer_find(const struct balancer *b, const char *service)

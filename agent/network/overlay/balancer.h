@@ -50,6 +50,8 @@ struct balancer_site {
 	/* Returns the work for a change, or NULL if there is nothing to do. */
 	struct balancer_work *(*begin)(struct engine_network_live *net, const struct net_change *c);
 	void (*end)(struct engine_network_live *net, struct balancer_work *w); /* frees `w` */
+	/* Reports that a table entry was added or is being removed. May be NULL. */
+	void (*entry_changed)(struct networks *nets, const struct session_peer *p, bool added);
 };
 extern const struct balancer_site balancer_vip_site;
 
@@ -112,6 +114,11 @@ struct balancer_work *balancer_work_begin(struct balancer *b);
 void balancer_work_run(struct balancer_work *w, const struct net_host *h);
 bool balancer_work_end(struct balancer *b, struct balancer_work *w);
 
+/* Makes the balancers' timer fire at the loop time `at_ms`, or earlier. */
+void balancers_wake_at(struct networks *nets, uint64_t at_ms);
+/* Sets *at to `ms` from now, and schedules the balancers' timer for that time. */
+void balancer_later(struct balancer *b, uint64_t *at, unsigned ms);
+
 /* balancer_vip.c */
 struct net_vips;
 /* Appends the addresses of the overlay's router to ret->gateways. */
@@ -122,7 +129,5 @@ void balancer_gateways(const struct engine_network_live *net, struct net_vips *r
 struct net_check *balancer_check_new(struct engine_network_live *net);
 
 /* balancer_tick.c */
-/* Sets *at to `ms` from now, and schedules the balancers' timer for that time. */
-void balancer_later(struct balancer *b, uint64_t *at, unsigned ms);
-/* Schedules the service's next survey for `ms` from now. */
-void balancer_survey_later(struct balancer *b, struct balanced *s, unsigned ms);
+/* Starts the surveys, retries and polls that are due. Implements networks_hooks.tick. */
+void balancers_tick(uv_timer_t *timer);

@@ -9,41 +9,17 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/overlay/mesh_await.h"
+#include "agent/network/overlay/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
 
-static void balancers_tick(uv_timer_t *timer);
-
-static void tick_at(struct networks *nets, uint64_t at_ms)
-{
-	uint64_t now = uv_now(nets->loop), ms = at_ms > now ? at_ms - now : 0;
-
-	if (!nets->closing &&
-	    (!uv_is_active((uv_handle_t *)&nets->tick) || uv_timer_get_due_in(&nets->tick) > ms))
-		(void)uv_timer_start(&nets->tick, balancers_tick, MAX_OF(ms, (uint64_t)1), 0);
-}
-
-void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)
-{
-	*at = uv_now(b->net->nets->loop) + ms;
-	tick_at(b->net->nets, *at);
-}
-
-void balancer_survey_later(struct balancer *b, struct balanced *s, unsigned ms)
-{
-	if (!s->survey_ms)
-		DL_APPEND(b->surveyed, s);
-	balancer_later(b, &s->survey_ms, ms);
-}
-
 /* Whether `at_ms` has passed. If it is in the future, schedules the timer for it. */
 static bool is_due(struct networks *nets, uint64_t at_ms)
 {
 	if (at_ms > uv_now(nets->loop))
-		tick_at(nets, at_ms);
+		balancers_wake_at(nets, at_ms);
 	return at_ms && at_ms <= uv_now(nets->loop);
 }
 
@@ -115,7 +91,7 @@ static void survey_end(struct net_op *op)
 			balancer_touch(b, s);
 	}
 	b->surveying = false;
-	tick_at(op->nets, 0);
+	balancers_wake_at(op->nets, 0);
 	if (b->dirty.n)
 		overlay_sync(op->net);
 	free(y->of.v);
@@ -152,7 +128,7 @@ static void balancer_tick(struct balancer *b)
 	overlay_sync(b->net);
 }
 
-static void balancers_tick(uv_timer_t *timer)
+void balancers_tick(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
 

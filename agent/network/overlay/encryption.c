@@ -9,7 +9,7 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/overlay/keyring.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"

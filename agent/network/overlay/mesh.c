@@ -11,7 +11,6 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
-#include "agent/network/overlay/mesh_await.h"
 #include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/endpoint_subnets.h"
@@ -30,7 +29,6 @@ struct mesh_node {
 
 struct mesh {
 	struct engine_network_live *net;
-	struct engine_watch watch;
 	struct net_mesh self;
 	bool made;  /* it may have devices or rules in the kernel */
 	bool check; /* the next change must check that the rules are still there */
@@ -40,11 +38,6 @@ struct mesh {
 	struct mesh_refusals refusals; /* from the last change */
 	struct strs refused, warnings; /* IDs of services with a closed port, and their warnings */
 };
-
-struct engine_network_live *mesh_network(const struct networks *nets)
-{
-	return nets->mesh->net;
-}
 
 struct net_mesh mesh_self(const struct networks *nets)
 {
@@ -349,18 +342,40 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 	free(w);
 }
 
-static const struct balancer_site mesh_site = {
-	.in_host = true, .describe = mesh_describe, .begin = mesh_begin, .end = mesh_end};
+static void node_count(struct mesh *m, uint32_t number, bool added)
+{
+	struct mesh_node *node;
+
+	while (m->nodes.n <= number)
+		*LIST_ADD(&m->nodes) = (struct mesh_node){0};
+	node = &m->nodes.v[number];
+	node->entries = added ? node->entries + 1 : node->entries - 1;
+	if (!node->changed)
+		*LIST_ADD(&m->nodes_changed) = number;
+	node->changed = true;
+}
+
+static void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool added)
+{
+	struct mesh *m = nets->mesh;
+	struct net_mesh self = m->self;
+
+	if (is_node(p))
+		node_count(m, p->node_number, added);
+	if (added && is_node(p) && strcmp(p->task, nets->node) == 0)
+		self.number = p->node_number;
+	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
+	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
+	m->self = self;
+}
+
+static const struct balancer_site mesh_site = {.in_host = true,
+					       .describe = mesh_describe,
+					       .begin = mesh_begin,
+					       .end = mesh_end,
+					       .entry_changed = mesh_entry_changed};
 
 /* ---- Devices ---- */
-
-const struct network *engine_mesh_ingress(struct engine *engine)
-{
-	const struct session_peer *p = overlay_table_find(
-		mesh_network(engine_networks_of(engine))->table, SESSION_INGRESS);
-
-	return p ? p->ingress : NULL;
-}
 
 void mesh_configure(struct networks *nets)
 {
@@ -450,72 +465,6 @@ void mesh_retry(struct networks *nets)
 
 /* ---- Events ---- */
 
-static void node_count(struct mesh *m, uint32_t number, bool added)
-{
-	struct mesh_node *node;
-
-	while (m->nodes.n <= number)
-		*LIST_ADD(&m->nodes) = (struct mesh_node){0};
-	node = &m->nodes.v[number];
-	node->entries = added ? node->entries + 1 : node->entries - 1;
-	if (!node->changed)
-		*LIST_ADD(&m->nodes_changed) = number;
-	node->changed = true;
-}
-
-void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool added)
-{
-	struct mesh *m = nets->mesh;
-	struct net_mesh self = m->self;
-
-	if (is_node(p))
-		node_count(m, p->node_number, added);
-	if (added && is_node(p) && strcmp(p->task, nets->node) == 0)
-		self.number = p->node_number;
-	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
-	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
-	m->self = self;
-}
-
-static void mesh_container_changed(struct mesh *m, const char *id)
-{
-	const struct session_peer *task;
-	struct container *c;
-	struct balanced *s;
-
-	if (engine_container_find(m->net->nets->engine, id, &c, NULL) < 0 || !c->task)
-		return;
-	task = overlay_table_find(m->net->table, c->task);
-	s = task ? balancer_find(m->net->balancer, task->service_id) : NULL;
-	if (!s)
-		return;
-	balancer_touch(m->net->balancer, s);
-	overlay_sync(m->net);
-}
-
-void mesh_sandbox_changed(struct net_sandbox *sandbox)
-{
-	mesh_container_changed(sandbox->nets->mesh, sandbox->id);
-}
-
-static void mesh_on_event(void *arg, const struct engine_event *ev)
-{
-	struct mesh *m = arg;
-	struct container *c;
-
-	if (!engine_event_is_state(ev) ||
-	    engine_container_find(m->net->nets->engine, ev->id, &c, NULL) < 0)
-		return;
-	mesh_await_begin(m->net->nets, c);
-	mesh_container_changed(m, ev->id);
-}
-
-static void mesh_on_ready(void *arg, const struct container *c)
-{
-	if (c->releasing)
-		mesh_container_changed(arg, c->id);
-}
-
 void mesh_rules_lost(struct networks *nets, bool certain)
 {
 	struct mesh *m = nets->mesh;
@@ -571,21 +520,18 @@ void mesh_open(struct networks *nets)
 	struct mesh *m = xcalloc(1, sizeof *m);
 
 	nets->mesh = m;
-	m->net = hostnet_new(nets, NET_MESH, "of the routing mesh", "overlay", "swarm");
+	m->net = nets->mesh_net =
+		hostnet_new(nets, NET_MESH, "of the routing mesh", "overlay", "swarm");
 	HASH_DEL(nets->nets, m->net);
 	m->net->state = NETWORK_READY;
 	m->net->pub.vni = NET_MESH_VNI;
-	m->net->table = overlay_table_new(m->net);
-	m->net->balancer->site = &mesh_site;
-	m->watch = (struct engine_watch){.event = mesh_on_event, .ready = mesh_on_ready, .arg = m};
-	engine_watch_add(nets->engine, &m->watch);
+	overlay_init(m->net, &mesh_site);
 }
 
 void mesh_free(struct networks *nets)
 {
 	struct mesh *m = nets->mesh;
 
-	engine_watch_remove(nets->engine, &m->watch);
 	hostnet_free(m->net);
 	mesh_ports_free(&m->ports);
 	mesh_refusals_done(&m->refusals);

@@ -7,13 +7,12 @@
  */
 #pragma once
 
-#include "agent/network/state/state.h"
+#include "agent/network/overlay/overlay.h"
 #include "net/balance/mesh.h"
 
 /* Call before the stored tables are loaded. */
 void mesh_open(struct networks *nets);
 void mesh_free(struct networks *nets);
-struct engine_network_live *mesh_network(const struct networks *nets);
 struct net_mesh mesh_self(const struct networks *nets);
 /* Returns the drift check of the mesh's interface and routing, or NULL if they are not set up. */
 struct net_check *mesh_check_new(struct engine_network_live *net);
@@ -23,8 +22,6 @@ struct net_check *mesh_check_new(struct engine_network_live *net);
  * daemon's mesh devices must be kept.
  */
 bool mesh_inherit(struct networks *nets);
-/* Reports that an entry was added to the mesh's table (`comes`) or is being removed. */
-void mesh_entry_changed(struct networks *nets, const struct session_peer *p, bool added);
 /* Takes over the ingress network's options. Call it before the table goes to the kernel. */
 void mesh_configure(struct networks *nets);
 /* Creates or removes the mesh's devices as its table requires. */
@@ -32,8 +29,6 @@ void mesh_settle(struct networks *nets);
 /* Retries failed changes, including ports that other programs were holding. */
 void mesh_retry(struct networks *nets);
 
-/* Reports that a running container's networks have changed, or that it has started listening. */
-void mesh_sandbox_changed(struct net_sandbox *sandbox);
 /* Reports that another program has removed our rules, or may have if `surely` is false. */
 void mesh_rules_lost(struct networks *nets, bool certain);
 

@@ -1,8 +1,5 @@
 /*
- * The life cycle of an overlay on this host.
- *
- * The managers assign an overlay to the node. Its devices are created when the first container
- * needs them, and removed once it is unassigned and has no endpoints. See overlay.h and
+ * Takes the managers' assignments of overlays to this node, and their tables. See
  * agent/engine/engine.h.
  */
 #include "agent/network/overlay/overlay.h"
@@ -15,216 +12,9 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
-#include "agent/network/overlay/overlay_mtu.h"
-#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
-#include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
-#include "base/limits/network/balancer.h"
 #include "base/log.h"
-
-struct engine_network_live *overlay_find(const struct networks *nets, const char *id)
-{
-	struct engine_network_live *net =
-		strcmp(id, SESSION_MESH) == 0 ? mesh_network(nets) : hostnet_find(nets, id);
-
-	return net && net->table ? net : NULL;
-}
-
-struct engine_network_live *overlay_next(const struct networks *nets,
-					 struct engine_network_live *net)
-{
-	if (!net)
-		return mesh_network(nets);
-	net = net == mesh_network(nets) ? nets->nets : net->hh.next;
-	while (net && !net->table)
-		net = net->hh.next;
-	return net;
-}
-
-bool overlay_is_here(const struct networks *nets, const struct session_peer *task)
-{
-	return task->node && strcmp(task->node, nets->node) == 0;
-}
-
-bool overlay_is_reachable(const struct networks *nets, const struct session_peer *p)
-{
-	struct net_ip ip;
-
-	return net_ip_parse(str_or_empty(p->tunnel), &ip) == 0 && ip.family == nets->data_ip.family;
-}
-
-struct net_overlay overlay_settings(const struct engine_network_live *net, const char *id)
-{
-	const struct networks *nets = net->nets;
-	struct net_overlay o = {.id = id,
-				.vni = net->pub.vni,
-				.data_ip = nets->data_ip,
-				.encrypted = network_is_encrypted(&net->pub.spec)};
-
-	if (!net_ip_equal(&nets->advertised_ip, &nets->data_ip))
-		o.nat_ip = nets->advertised_ip;
-	overlay_mtu_choose(net, &o);
-	return o;
-}
-
-static bool settings_equal(const struct net_overlay *a, const struct net_overlay *b)
-{
-	return a->vni == b->vni && a->mtu == b->mtu && a->mtu_limit == b->mtu_limit &&
-	       net_ip_equal(&a->data_ip, &b->data_ip) && net_ip_equal(&a->nat_ip, &b->nat_ip);
-}
-
-/* An operation that creates the overlay's devices and applies its table, if there is one yet. */
-
-struct raise_overlay {
-	struct net_op op;
-	struct net_overlay overlay;
-	char id[ID_HOST_LEN + 1];
-	unsigned mtu_max;
-	bool known;
-	struct net_peers peers;
-	uint64_t version;
-	struct balancer_work *balance;
-	struct tunnel_filter_work filter;
-	struct overlay_members members;
-};
-
-static void raise_fill(struct net_op *op)
-{
-	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
-
-	tunnel_filter_begin(op->nets, &r->filter);
-	overlay_members_get(op->net, &r->members);
-	op->net->balancer->whole = true;
-	if (overlay_table_is_complete(op->net->table))
-		r->balance = balancer_work_begin(op->net->balancer);
-}
-
-static void raise_run(struct net_op *op)
-{
-	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
-	struct err *e = &op->job.err;
-	unsigned mtu = 0;
-	int rc;
-
-	if (r->overlay.mtu)
-		(void)net_overlay_mtu_max(&op->host, &r->overlay, &r->mtu_max, NULL);
-	if (!r->overlay.data_ip.family)
-		rc = err_set(e, -EAGAIN,
-			     "this node's address for overlay traffic is not known yet");
-	else
-		rc = net_overlay_create(&op->host, &r->overlay, &mtu, NULL, e);
-	if (rc != -EEXIST)
-		tunnel_filter_run(&r->filter, &op->host);
-	if (rc == 0)
-		rc = net_overlay_endpoints_fit(&op->host, r->id, r->members.v, r->members.n, mtu,
-					       e);
-	if (rc == 0 && r->known)
-		rc = net_overlay_peers_apply(&op->host, r->id, r->peers.v, r->peers.n, NULL, e);
-	op->job.status = rc;
-	if (rc == 0)
-		balancer_work_run(r->balance, &op->host);
-}
-
-static void raise_end(struct net_op *op)
-{
-	struct raise_overlay *r = container_of(op, struct raise_overlay, op);
-	struct engine_network_live *net = op->net;
-	const struct net_overlay now = overlay_settings(net, r->id);
-	bool same = settings_equal(&r->overlay, &now) &&
-		    op->host.vxlan_port == net->nets->host.vxlan_port;
-	int status = op->job.status;
-
-	net->raising = false;
-	net->mtu_max = r->mtu_max;
-	net->mtu_limit = r->overlay.mtu_limit;
-	net->up = status == 0 && same;
-	if (status < 0 && status != net->up_err.code)
-		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
-	net->up_err = op->job.err;
-	(void)balancer_work_end(net->balancer, r->balance);
-	if (status < 0)
-		balancer_later(net->balancer, &net->balancer->retry_ms, LIMIT_BALANCE_AGAIN_MS);
-	else if (r->known)
-		overlay_table_applied(net->table, r->version, true);
-	tunnel_filter_end(&r->filter);
-	overlay_members_done(&r->members);
-	free(r->peers.v);
-	free(r);
-	if (status == 0 && !same && net->state != NETWORK_REMOVING)
-		hostnet_raise(net);
-	tunnel_filter_sync(net->nets);
-}
-
-struct net_op *overlay_raise_op(struct engine_network_live *net)
-{
-	struct raise_overlay *r = xcalloc(1, sizeof *r);
-
-	(void)snprintf(r->id, sizeof r->id, "%s", net->pub.id);
-	r->overlay = overlay_settings(net, r->id);
-	r->known = overlay_table_peers(net->table, &r->peers);
-	r->version = overlay_table_version(net->table);
-	net->queued_sync = NULL; /* later changes must be queued after this operation */
-	r->op.fill = raise_fill;
-	r->op.run = raise_run;
-	r->op.end = raise_end;
-	return &r->op;
-}
-
-/* Removing */
-
-struct lower {
-	struct net_op op;
-	char id[ID_HOST_LEN + 1];
-};
-
-static void lower_run(struct net_op *op)
-{
-	struct lower *l = container_of(op, struct lower, op);
-
-	op->job.status = net_overlay_remove(&op->host, l->id, &op->job.err);
-}
-
-static void lower_end(struct net_op *op)
-{
-	struct lower *l = container_of(op, struct lower, op);
-	struct engine_network_live *net = op->net;
-
-	net->up = false;
-	net->up_err = (struct err){0};
-	if (op->job.status < 0)
-		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
-	if (net->state == NETWORK_REMOVING && !net->dropped) { /* not reassigned in the meantime */
-		overlay_store_delete(net);
-		network_store_delete(net);
-		hostnet_drop(net);
-	}
-	encryption_schedule(op->nets);
-	if (!net->dropped) /* otherwise once its table is freed */
-		tunnel_filter_sync(op->nets);
-	free(l);
-}
-
-void overlay_settle(struct engine_network_live *net)
-{
-	struct lower *l;
-
-	network_swarm_settle(net);
-	if (!hostnet_is(net, "overlay") || net->endpoints || net->assigned || net->dropped ||
-	    net->state == NETWORK_REMOVING || net->nets->closing)
-		return;
-	log_debug("removing overlay network %s: it has no endpoints and is no longer assigned to "
-		  "this node",
-		  net->pub.name);
-	net->state = NETWORK_REMOVING;
-	net->up = false; /* any later use queues its creation after this removal */
-	l = xcalloc(1, sizeof *l);
-	(void)snprintf(l->id, sizeof l->id, "%s", net->pub.id);
-	l->op.alone = true;
-	l->op.run = lower_run;
-	l->op.end = lower_end;
-	net_op_start(net->nets, net, &l->op);
-}
 
 /* Assignments from the managers */
 
@@ -262,7 +52,7 @@ void engine_overlay_node_nat(struct engine *engine, const char *advertised, cons
 		if (net->endpoints)
 			hostnet_raise(net);
 	}
-	if (overlay_table_is_complete(mesh_network(nets)->table))
+	if (mesh_network(nets)->table_complete)
 		mesh_settle(nets);
 }
 
@@ -307,7 +97,7 @@ void engine_overlay_set(struct engine *engine, const struct network *n)
 		log_debug("overlay network %s (%s): assigned to this node with VXLAN ID %u",
 			  n->spec.name, n->o.id, n->vni);
 	if (!net->table)
-		net->table = overlay_table_new(net);
+		overlay_init(net, &balancer_vip_site);
 	net->state = NETWORK_READY;
 	if (!net->assigned)
 		encryption_schedule(nets);

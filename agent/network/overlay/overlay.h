@@ -9,7 +9,8 @@
 #include "agent/network/overlay/overlay_table.h"
 #include "agent/network/state/network_drift.h"
 
-/* overlay.c */
+/* overlay_lookup.c */
+struct engine_network_live *mesh_network(const struct networks *nets);
 /* Returns the overlay with this ID, which may be that of the routing mesh, or NULL. */
 struct engine_network_live *overlay_find(const struct networks *nets, const char *id);
 /* Iterates over all overlays, the routing mesh first. Start with NULL; returns NULL at the end. */
@@ -19,10 +20,15 @@ struct engine_network_live *overlay_next(const struct networks *nets,
 bool overlay_is_here(const struct networks *nets, const struct session_peer *task);
 /* Whether the entry's node has a tunnel address of the same family as this node's. */
 bool overlay_is_reachable(const struct networks *nets, const struct session_peer *p);
+
+/* overlay_devices.c */
+struct balancer_site;
+/* Gives the network an empty table and a balancer, which hostnet_free() frees. */
+void overlay_init(struct engine_network_live *net, const struct balancer_site *site);
+/* Raises the overlays again whose MTU limit has changed. */
+void overlay_mtu_follow(struct networks *nets);
 /* Removes a swarm network if it has no endpoints and is no longer assigned to this node. */
 void overlay_settle(struct engine_network_live *net);
-/* Implements overlay_ops.raise_op. */
-struct net_op *overlay_raise_op(struct engine_network_live *net);
 /* Returns what the overlay's devices should be now. The result borrows `id`. */
 struct net_overlay overlay_settings(const struct engine_network_live *net, const char *id);
 
@@ -34,8 +40,6 @@ struct net_check *overlay_check_new(struct engine_network_live *net);
 /* overlay_receive.c */
 /* Applies or defers an update. Returns -ESTALE as engine_overlay_peers() does. */
 int overlay_receive(struct engine_network_live *net, const struct session_peers *m);
-/* Discards the deferred updates. */
-void overlay_deferred_drop(struct engine_network_live *net);
 
 /* overlay_store.c */
 /* Journals an update that was just applied, and schedules a write of the table. */

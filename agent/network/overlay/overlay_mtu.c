@@ -3,15 +3,12 @@
  */
 #include "agent/network/overlay/overlay_mtu.h"
 
-#include <fcntl.h>
-
 #include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
-#include "agent/network/state/hostnet.h"
 #include "base/limits/network/tunnel.h"
 
-unsigned overlay_mtu_configured(const struct engine_network_live *net)
+/* Returns the configured MTU in bytes, or 0 if there is no valid one. */
+static unsigned overlay_mtu_configured(const struct engine_network_live *net)
 {
 	const char *text = strmap_get(&net->pub.spec.options, OPTION_MTU);
 	unsigned long v = text ? strtoul(text, NULL, 10) : 0;
@@ -48,46 +45,6 @@ void overlay_mtu_choose(const struct engine_network_live *net, struct net_overla
 	o->mtu_limit = NET_MTU_MIN_IP6;
 	if (net == mesh && o->data_ip.family == AF_INET)
 		o->mtu = NET_MTU_MIN_IP6;
-}
-
-void overlay_mtu_follow(struct networks *nets)
-{
-	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
-		if (!net->up || net->state != NETWORK_READY || nets->closing ||
-		    overlay_settings(net, net->pub.id).mtu_limit == net->mtu_limit)
-			continue;
-		net->up = false;
-		hostnet_raise(net);
-	}
-}
-
-/* After the daemon's start, a sandbox has no descriptor until its container is found again. */
-static void member_add(const struct net_ep *ep, struct overlay_members *ret)
-{
-	const struct net_sandbox *sandbox = ep->sandbox;
-	struct net_overlay_member *m = LIST_ADD(ret);
-	struct container *c;
-
-	*m = (struct net_overlay_member){
-		.netns_fd = sandbox->netns < 0 ? -1 : fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
-	net_endpoint_name(ep->id, m->port);
-	if (engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) == 0)
-		m->pid = c->pid;
-}
-
-void overlay_members_get(const struct engine_network_live *net, struct overlay_members *ret)
-{
-	for (const struct net_sandbox *s = net->nets->sandboxes; s; s = s->hh.next)
-		LIST_EACH (ep, &s->eps)
-			if ((*ep)->net == net && !s->leaving)
-				member_add(*ep, ret);
-}
-
-void overlay_members_done(struct overlay_members *m)
-{
-	LIST_EACH (member, m)
-		fd_close_at(&member->netns_fd);
-	free(m->v);
 }
 
 int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struct err *e)

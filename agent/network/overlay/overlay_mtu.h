@@ -10,20 +10,8 @@
 
 #include "agent/network/state/state.h"
 
-/* Returns the configured MTU in bytes, or 0 if there is no valid one. */
-unsigned overlay_mtu_configured(const struct engine_network_live *net);
 /* Sets o->mtu and o->mtu_limit. The other members must be set. */
 void overlay_mtu_choose(const struct engine_network_live *net, struct net_overlay *o);
-/* Raises the overlays again whose MTU limit has changed. */
-void overlay_mtu_follow(struct networks *nets);
-
-/* The local containers of an overlay, each with its own descriptor. */
-struct overlay_members {
-	struct net_overlay_member *v;
-	size_t n;
-};
-void overlay_members_get(const struct engine_network_live *net, struct overlay_members *ret);
-void overlay_members_done(struct overlay_members *m);
 
 /* Returns -EAGAIN if the configured MTU exceeds `max`, and otherwise 0. */
 int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struct err *e);

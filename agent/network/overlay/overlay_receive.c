@@ -9,7 +9,6 @@
  */
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
-#include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/overlay/tunnel_filter.h"
 
 #define DEFER_MS 1000 /* ten times the longest pause between a manager's updates */
@@ -50,19 +49,6 @@ static int updates_apply(struct engine_network_live *net, const struct session_p
 	return rc;
 }
 
-static void updates_done(struct overlay_updates *updates)
-{
-	LIST_EACH (m, updates)
-		table_done(&session_peers_table, m);
-	free(updates->v);
-	*updates = (struct overlay_updates){0};
-}
-
-void overlay_deferred_drop(struct engine_network_live *net)
-{
-	updates_done(&net->deferred);
-}
-
 static int deferred_apply(struct engine_network_live *net)
 {
 	struct overlay_updates updates = net->deferred;
@@ -70,7 +56,7 @@ static int deferred_apply(struct engine_network_live *net)
 
 	net->deferred = (struct overlay_updates){0};
 	rc = updates_apply(net, updates.v, updates.n);
-	updates_done(&updates);
+	overlay_updates_done(&updates);
 	return rc;
 }
 
@@ -105,7 +91,7 @@ int overlay_receive(struct engine_network_live *net, const struct session_peers 
 	bool older = m->version < overlay_table_last_version(net->table);
 
 	if (deferred->n && !update_follows(&deferred->v[deferred->n - 1], m))
-		overlay_deferred_drop(net); /* they are from an earlier session */
+		overlay_updates_done(deferred); /* they are from an earlier session */
 	if (!deferred->n) {
 		/* Version 0 empties the table when the node leaves its swarm. */
 		if (!older || !m->complete || !m->version || nets->closing)

@@ -156,7 +156,7 @@ static void save_start(struct engine_network_live *net)
 	}
 	k->path = table_path(net->nets, net->pub.id);
 	/* The parts of a whole table can only be replayed together, so keep them all. */
-	k->journaled = overlay_table_is_complete(net->table) ? net->journal_len : 0;
+	k->journaled = net->table_complete ? net->journal_len : 0;
 	net->saving = true;
 	k->op.aside = true; /* kernel changes must not wait for the disk */
 	k->op.run = save_run;

@@ -51,7 +51,7 @@ static void sync_fill(struct net_op *op)
 	tunnel_filter_begin(op->nets, &t->filter);
 	if (t->gone.n)
 		containers_note(net, t);
-	if (net->up && overlay_table_is_complete(net->table))
+	if (net->up && net->table_complete)
 		t->balance = balancer_work_begin(net->balancer);
 	if (t->deltas.n)
 		log_debug("overlay network %s: applying version %" PRIu64

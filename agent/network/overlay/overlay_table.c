@@ -11,7 +11,6 @@
 
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
@@ -34,16 +33,8 @@ struct overlay_table {
 	uint64_t version;         /* 0 if the table is stale or none has arrived */
 	uint64_t last;            /* like `version`, but not reset when the table becomes stale */
 	uint64_t applied;         /* the version that the kernel has */
-	bool complete;            /* see overlay_table_is_complete() */
 	uint64_t wholes;          /* counts the whole tables that have started to arrive */
 	uint64_t partial_version; /* the version of a partly received whole table; 0 if none */
-};
-
-static void overlay_table_free(struct overlay_table *t);
-
-static const struct overlay_ops ops = {
-	.raise_op = overlay_raise_op,
-	.table_free = overlay_table_free,
 };
 
 struct overlay_table *overlay_table_new(struct engine_network_live *net)
@@ -51,8 +42,6 @@ struct overlay_table *overlay_table_new(struct engine_network_live *net)
 	struct overlay_table *t = xcalloc(1, sizeof *t);
 
 	t->net = net;
-	net->ops = &ops;
-	net->balancer = balancer_new(net, &balancer_vip_site);
 	return t;
 }
 
@@ -60,8 +49,8 @@ static void table_peer_free(struct overlay_table *t, struct peer *p)
 {
 	names_remove(&t->net->names, &p->holder);
 	balancer_remove(t->net->balancer, &p->s);
-	if (t->net == mesh_network(t->net->nets))
-		mesh_entry_changed(t->net->nets, &p->s, false);
+	if (t->net->balancer->site->entry_changed)
+		t->net->balancer->site->entry_changed(t->net->nets, &p->s, false);
 	tunnel_filter_entry(t->net->nets, &p->s, false);
 	HASH_DEL(t->peers, p);
 	name_holder_done(&p->holder);
@@ -69,16 +58,12 @@ static void table_peer_free(struct overlay_table *t, struct peer *p)
 	free(p);
 }
 
-static void overlay_table_free(struct overlay_table *t)
+void overlay_table_free(struct overlay_table *t)
 {
 	struct peer *p, *next;
 
 	HASH_ITER (hh, t->peers, p, next)
 		table_peer_free(t, p);
-	if (t->net->dropped)
-		tunnel_filter_sync(t->net->nets);
-	overlay_deferred_drop(t->net);
-	balancer_free(TAKE_PTR(t->net->balancer));
 	free(t);
 }
 
@@ -220,8 +205,8 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	table_copy(&session_peer_table, &p->s, s);
 	HASH_ADD_KEYPTR(hh, t->peers, p->s.task, strlen(p->s.task), p);
 	p->holder.frontend = balancer_add(t->net->balancer, &p->s);
-	if (t->net == mesh_network(t->net->nets))
-		mesh_entry_changed(t->net->nets, &p->s, true);
+	if (t->net->balancer->site->entry_changed)
+		t->net->balancer->site->entry_changed(t->net->nets, &p->s, true);
 	peer_name(t, p);
 	peers_subtract(&before, &after);
 	LIST_EACH (old, &before)
@@ -251,6 +236,14 @@ static void table_peer_drop(struct overlay_table *t, const char *task, struct ov
 	table_peer_free(t, p);
 }
 
+void overlay_updates_done(struct overlay_updates *updates)
+{
+	LIST_EACH (m, updates)
+		table_done(&session_peers_table, m);
+	free(updates->v);
+	*updates = (struct overlay_updates){0};
+}
+
 void overlay_delta_done(struct overlay_delta *d)
 {
 	free(d->add.v);
@@ -265,6 +258,14 @@ bool overlay_table_peers(const struct overlay_table *t, struct net_peers *ret)
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
 		overlay_table_entry_peers(t, &p->s, ret);
 	return t->version != 0;
+}
+
+const struct network *engine_mesh_ingress(struct engine *engine)
+{
+	const struct session_peer *p = overlay_table_find(
+		mesh_network(engine_networks_of(engine))->table, SESSION_INGRESS);
+
+	return p ? p->ingress : NULL;
 }
 
 const struct session_peer **engine_overlay_entries(struct engine *engine, const char *id,
@@ -349,7 +350,7 @@ static int snapshot_apply(struct overlay_table *t, const struct session_peers *m
 		return mark_stale(t, "it has too many tasks");
 	t->wholes += !t->partial_version || t->partial_version != m->version;
 	t->partial_version = m->more ? m->version : 0;
-	t->complete = !m->more;
+	t->net->table_complete = !m->more;
 	LIST_EACH (s, &m->peers)
 		peer_put(t, s, d)->whole = t->wholes;
 	if (m->more)
@@ -380,7 +381,7 @@ static int update_apply(struct overlay_table *t, const struct session_peers *m,
 	LIST_EACH (s, &m->peers)
 		(void)peer_put(t, s, d);
 	t->version = t->last = m->version;
-	t->complete = true;
+	t->net->table_complete = true;
 	peers_subtract(&d->del, &d->add); /* so that an address that moved between tasks survives */
 	return 0;
 }
@@ -406,15 +407,10 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
 }
 
-bool overlay_table_is_complete(const struct overlay_table *t)
-{
-	return t->complete;
-}
-
 void overlay_table_mark_stale(struct overlay_table *t)
 {
 	(void)mark_stale(t, "the previous daemon did not store its last changes");
-	t->complete = false;
+	t->net->table_complete = false;
 	t->net->balancer->inherited = true;
 }
 

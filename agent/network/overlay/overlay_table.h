@@ -21,8 +21,11 @@ struct overlay_delta {
 	uint64_t version;            /* the table's version after the change */
 };
 void overlay_delta_done(struct overlay_delta *d);
-/* Creates the table and net->balancer. Store the result in net->table; hostnet_free() frees it. */
+void overlay_updates_done(struct overlay_updates *updates);
+
+/* The table adds its entries to net->balancer, which must outlive it. */
 struct overlay_table *overlay_table_new(struct engine_network_live *net);
+void overlay_table_free(struct overlay_table *t);
 /*
  * Applies a message from the managers and adds the kernel changes to `ret`. Returns -ESTALE as
  * engine_overlay_peers() does.
@@ -47,8 +50,6 @@ uint64_t overlay_table_version(const struct overlay_table *t);
 /* Returns the version that has been applied to the kernel. */
 uint64_t overlay_table_applied_version(const struct overlay_table *t);
 
-/* Whether the table is complete and at least as recent as the kernel's state. */
-bool overlay_table_is_complete(const struct overlay_table *t);
 /* Records that the table may be older than the kernel's state. */
 void overlay_table_mark_stale(struct overlay_table *t);
 /* Returns the entry of a task, service or node, or NULL. It is valid until the table changes. */

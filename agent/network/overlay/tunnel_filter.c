@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
 #include "base/crypt/crypto.h"
@@ -99,8 +98,7 @@ static bool has_tunnel(const struct engine_network_live *net)
 	if (network_is_encrypted(&net->pub.spec) || net->up_err.code == -EEXIST)
 		return false;
 	if (net == mesh_network(net->nets))
-		return net->balancer->frontends ||
-		       (net->behind && !overlay_table_is_complete(net->table));
+		return net->balancer->frontends || (net->behind && !net->table_complete);
 	return net->up || net->raising || net->up_err.code;
 }
 
@@ -115,7 +113,7 @@ static void settings_get(const struct networks *nets, struct net_tunnel_filter *
 	     nets->data_ip.family && (net = overlay_next(nets, net));) {
 		if (!has_tunnel(net))
 			continue;
-		if (overlay_table_is_complete(net->table))
+		if (net->table_complete)
 			*LIST_ADD(&ret->vnis) = net->pub.vni;
 		else
 			ret->additive = true;

@@ -59,7 +59,7 @@ void hostnet_free(struct engine_network_live *net)
 	hostnet_check_cancel(net);
 	hostnet_pools_free(net);
 	if (net->table)
-		net->ops->table_free(net->table);
+		net->ops->free(net);
 	names_done(&net->names);
 	hostnet_monitor_close(net);
 	free(net->drift.watched.v);

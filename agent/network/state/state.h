@@ -49,7 +49,8 @@ struct overlay_table;
 struct overlay_ops {
 	/* Returns an operation that creates the overlay's devices. The caller starts it. */
 	struct net_op *(*raise_op)(struct engine_network_live *net);
-	void (*table_free)(struct overlay_table *t);
+	/* Frees its table and its balancer. */
+	void (*free)(struct engine_network_live *net);
 };
 
 struct overlay_updates {
@@ -91,12 +92,13 @@ struct engine_network_live {
 	size_t leaving;          /* endpoints that are being removed */
 	struct removal *removal; /* a removal waiting for disconnects to take effect */
 	struct names names;
-	const struct overlay_ops *ops;   /* set together with `table` */
-	struct overlay_table *table;     /* NULL unless this is an overlay */
-	struct balancer *balancer;       /* owned by `table` */
-	struct sync_op *queued_sync;     /* the queued sync, which further changes join */
-	bool behind, saving;             /* the stored table is out of date; it is being written */
-	size_t journal_len;              /* bytes; see overlay/overlay_store.c */
+	const struct overlay_ops *ops; /* set together with `table` */
+	struct overlay_table *table;   /* NULL unless this is an overlay */
+	struct balancer *balancer;     /* set together with `table` */
+	bool table_complete;         /* it has all parts, and is no older than the kernel's state */
+	struct sync_op *queued_sync; /* the queued sync, which further changes join */
+	bool behind, saving;         /* the stored table is out of date; it is being written */
+	size_t journal_len;          /* bytes; see overlay/overlay_store.c */
 	struct overlay_updates deferred; /* see overlay/overlay_receive.c */
 	uint64_t deferred_until_ms;
 	bool changed;              /* the table has changed since the last write began */
@@ -141,7 +143,7 @@ struct net_sandbox {
 	LIST_OF(struct net_ep *) eps; /* sorted by index */
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
-	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_await.c) */
+	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_tasks.c) */
 	struct strmap links; /* maps a lowercase alias to the name that DNS looks up instead */
 	struct multimap_links linked; /* in nets->by_link */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
@@ -244,6 +246,8 @@ struct networks_hooks {
 	void (*rules_renew)(struct networks *nets);
 	/* The network has new devices, which must be checked for drift from now on. */
 	void (*check)(struct engine_network_live *net);
+	/* The balancers' timer has expired. */
+	uv_timer_cb tick;
 };
 
 /* All networks and sandboxes of one engine. */
@@ -264,7 +268,9 @@ struct networks {
 	struct tunnel_filter tunnel_filter;
 	char node[ID_CLUSTER_LEN + 1]; /* this node's swarm ID */
 	struct mesh *mesh;
-	uv_timer_t tick; /* private to overlay/balancer_tick.c */
+	struct engine_network_live *mesh_net; /* the routing mesh, which is not in `nets` */
+	struct engine_watch mesh_watch;       /* see mesh_tasks_watch() */
+	uv_timer_t tick;                      /* see balancers_wake_at() */
 	struct dns_server *dns;
 	struct net_relay6to4_set *relay6to4_set;
 	uv_poll_t relay6to4; /* polls relay6to4_set */

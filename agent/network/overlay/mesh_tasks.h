@@ -1,5 +1,5 @@
 /*
- * Delays mesh traffic to a new task until it is listening.
+ * Keeps the routing mesh in step with this node's tasks, whose state the engine knows first.
  *
  * A task without a health check would receive connections milliseconds after it starts, before most
  * applications listen. So while other tasks serve its published ports, it counts as starting until
@@ -10,7 +10,9 @@
 
 #include "agent/network/state/state.h"
 
-/* Starts waiting if necessary. Call when the container starts or exits, or its health changes. */
-void mesh_await_begin(struct networks *nets, struct container *c);
+/* Subscribes to the engine's events with nets->mesh_watch. */
+void mesh_tasks_watch(struct networks *nets);
+/* Reports that a running container's networks have changed, or that it has started listening. */
+void mesh_sandbox_changed(struct net_sandbox *sandbox);
 /* Polls the container's sockets. Call when sandbox->poll_ms is due. */
 void mesh_await_poll(struct net_sandbox *sandbox);

@@ -1,7 +1,7 @@
 /*
- * Delays mesh traffic to a new task until it is listening. See mesh_await.h.
+ * Keeps the routing mesh in step with this node's tasks. See mesh_tasks.h.
  */
-#include "agent/network/overlay/mesh_await.h"
+#include "agent/network/overlay/mesh_tasks.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -23,6 +23,27 @@ struct listener_poll {
 	int netns;
 	struct net_listeners found;
 };
+
+static void mesh_container_changed(struct networks *nets, const char *id)
+{
+	const struct session_peer *task;
+	struct container *c;
+	struct balanced *s;
+
+	if (engine_container_find(nets->engine, id, &c, NULL) < 0 || !c->task)
+		return;
+	task = overlay_table_find(nets->mesh_net->table, c->task);
+	s = task ? balancer_find(nets->mesh_net->balancer, task->service_id) : NULL;
+	if (!s)
+		return;
+	balancer_touch(nets->mesh_net->balancer, s);
+	overlay_sync(nets->mesh_net);
+}
+
+void mesh_sandbox_changed(struct net_sandbox *sandbox)
+{
+	mesh_container_changed(sandbox->nets, sandbox->id);
+}
 
 static const struct balanced *service_of(const struct networks *nets, const struct container *c)
 {
@@ -109,7 +130,8 @@ void mesh_await_poll(struct net_sandbox *sandbox)
 	net_op_start(sandbox->nets, NULL, &l->op);
 }
 
-void mesh_await_begin(struct networks *nets, struct container *c)
+/* Starts waiting if necessary. Call when the container starts or exits, or its health changes. */
+static void mesh_await_begin(struct networks *nets, struct container *c)
 {
 	const struct balanced *s = service_of(nets, c);
 	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
@@ -120,4 +142,28 @@ void mesh_await_begin(struct networks *nets, struct container *c)
 		return;
 	sandbox->awaited_ms = uv_now(nets->loop);
 	poll_later(sandbox, 0);
+}
+
+static void mesh_on_event(void *arg, const struct engine_event *ev)
+{
+	struct networks *nets = arg;
+	struct container *c;
+
+	if (!engine_event_is_state(ev) || engine_container_find(nets->engine, ev->id, &c, NULL) < 0)
+		return;
+	mesh_await_begin(nets, c);
+	mesh_container_changed(nets, ev->id);
+}
+
+static void mesh_on_ready(void *arg, const struct container *c)
+{
+	if (c->releasing)
+		mesh_container_changed(arg, c->id);
+}
+
+void mesh_tasks_watch(struct networks *nets)
+{
+	nets->mesh_watch =
+		(struct engine_watch){.event = mesh_on_event, .ready = mesh_on_ready, .arg = nets};
+	engine_watch_add(nets->engine, &nets->mesh_watch);
 }
