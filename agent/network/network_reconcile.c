@@ -18,14 +18,12 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
-#include "base/timers.h"
 #include "net/kernel/monitor.h"
 #include "net/kernel/netns.h"
 
 #define SETTLE_MS 100    /* from a notification to the check, so that a burst is handled once */
 #define PAUSE_MS 500     /* minimum time between two checks of one network */
-#define PERIOD_MS 10000  /* between two periodic checks */
-#define THOROUGH_EVERY 6 /* such periods; only then are unused networks checked too */
+#define THOROUGH_EVERY 6 /* periods; only then are unused networks checked too */
 #define SOCKETS_AT_ONCE 16
 
 /* Iterates over the routing mesh and all networks. Start with NULL. */
@@ -96,12 +94,10 @@ void network_reconcile_all(struct networks *nets)
 	}
 }
 
-static void on_period(uv_timer_t *timer)
+void network_reconcile_period(struct networks *nets)
 {
-	struct networks *nets = timer->data;
 	const bool thorough = ++nets->reconciler.periods % THOROUGH_EVERY == 0;
 
-	network_rules_retry(nets);
 	if (!thorough && !nets->sandboxes && !mesh_network(nets)->up)
 		return;
 	for (struct engine_network_live *net = NULL; (net = network_next(nets, net));) {
@@ -341,12 +337,10 @@ static int notifications_open(struct networks *nets, struct err *e)
 
 void network_reconcile_open(struct networks *nets)
 {
-	const uint64_t period = (uint64_t)timer_ms(TIMER_RECONCILE, PERIOD_MS);
 	struct err e = ERR_INIT;
 
 	if (notifications_open(nets, &e) < 0)
 		log_warn("networks: %s; changes are repaired only periodically", err_text(&e));
-	(void)uv_timer_start(&nets->reconciler.period, on_period, period, period);
 	network_reconcile(hostnet_by_name(nets, "host"));
 }
 
@@ -359,7 +353,6 @@ void network_reconcile_close(struct networks *nets, uv_close_cb closed)
 	fd_close_at(&r->epoll);
 	fd_close_at(&r->monitor);
 	uv_close((uv_handle_t *)&r->next, closed);
-	uv_close((uv_handle_t *)&r->period, closed);
 }
 
 void network_reconcile_warnings(const struct networks *nets, struct strs *ret)

@@ -222,7 +222,7 @@ static void due_work_start(struct networks *nets)
 	/* Restore our own table first, because connections fail until it is back. */
 	if ((k->due.own || k->check) && !nets->first_op)
 		rules_restore_start(nets);
-	/* We add nothing to iptables until there is a bridge; see state/hostnet.c. */
+	/* We add nothing to iptables until there is a bridge; see state/hostnet_devices.c. */
 	if ((k->due.forward || k->due.firewalld) && !k->passing && atomic_load(&nets->passes))
 		foreign_rules_start(nets);
 	/* Wait for the accept rules, or traffic would briefly be reported as blocked. */

@@ -27,6 +27,9 @@
 #include "base/file.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
+#include "base/timers.h"
+
+#define PERIOD_MS 10000 /* between two periodic checks */
 
 static void networks_free(struct networks *nets)
 {
@@ -318,6 +321,12 @@ static void running_restore(struct networks *nets)
 	}
 }
 
+static void on_period(uv_timer_t *timer)
+{
+	network_rules_retry(timer->data);
+	network_reconcile_period(timer->data);
+}
+
 static void on_relay6to4(uv_poll_t *poll, int status, int events)
 {
 	net_relay6to4_set_turn(((struct networks *)poll->data)->relay6to4_set);
@@ -346,6 +355,7 @@ int networks_open(struct engine *engine,
 		  void (*outdated)(struct engine *engine, struct container *c), struct err *err)
 {
 	const struct engine_config *config = engine_config_of(engine);
+	const uint64_t period = (uint64_t)timer_ms(TIMER_RECONCILE, PERIOD_MS);
 	struct networks *nets = xcalloc(1, sizeof *nets);
 	int rc;
 
@@ -389,7 +399,7 @@ int networks_open(struct engine *engine,
 	timer_open(nets, &nets->settle);
 	timer_open(nets, &nets->rules.pause);
 	timer_open(nets, &nets->reconciler.next);
-	timer_open(nets, &nets->reconciler.period);
+	timer_open(nets, &nets->period);
 	relay6to4_set_serve(nets);
 	network_maintenance_open(nets);
 	network_rules_open(nets);
@@ -401,6 +411,7 @@ int networks_open(struct engine *engine,
 	network_flows_forget(nets);
 	network_maintain(nets, true);
 	network_reconcile_open(nets);
+	(void)uv_timer_start(&nets->period, on_period, period, period);
 	return 0;
 }
 
@@ -438,6 +449,7 @@ static void networks_idle(struct networks *nets)
 	encryption_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->save, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->period, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->relay6to4, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);

@@ -16,8 +16,6 @@ int network_store_load(struct networks *nets, struct err *e);
 void network_sweep(struct networks *nets);
 /* Returns the ports that all containers currently publish. The caller frees the array. */
 struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n);
-/* Returns all bridges. The caller frees the array, whose strings point into `texts`. */
-struct net_bridge *network_bridges_copy(struct networks *nets, struct strs *texts, size_t *ret_n);
 
 /* Starts and stops watching for firewall rules that other programs remove. */
 void network_rules_open(struct networks *nets);
@@ -37,6 +35,8 @@ void network_reconcile_close(struct networks *nets, uv_close_cb closed);
 /* Schedules a check of one network, as networks_hooks.check, or a thorough one of all. */
 void network_reconcile(struct engine_network_live *net);
 void network_reconcile_all(struct networks *nets);
+/* Schedules the periodic checks of the networks in use, and now and then of all. */
+void network_reconcile_period(struct networks *nets);
 /* Appends the warnings of `info` about repairs that fail or do not last. */
 void network_reconcile_warnings(const struct networks *nets, struct strs *ret);
 

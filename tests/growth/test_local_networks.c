@@ -162,7 +162,7 @@ static int setup(void **state)
 	hooks.check = on_check;
 	nets->hooks = &hooks;
 	(void)uv_poll_stop(&nets->reconciler.poll);
-	(void)uv_timer_stop(&nets->reconciler.period);
+	(void)uv_timer_stop(&nets->period);
 	hostnet_check_cancel(hostnet_by_name(nets, "host"));
 	assert_ok(rig_create(engine, &spec, &a), &a.err);
 	while (nets->busy)

@@ -176,7 +176,7 @@ static void timers_suspend(struct networks *nets)
 {
 	(void)uv_timer_start(&nets->keep, do_nothing, UINT32_MAX, 0);
 	(void)uv_timer_start(&nets->rules.pause, do_nothing, UINT32_MAX, 0);
-	(void)uv_timer_stop(&nets->reconciler.period);
+	(void)uv_timer_stop(&nets->period);
 	nets->reconciler.checking = true;
 }
 

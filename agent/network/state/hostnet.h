@@ -54,6 +54,8 @@ bool hostnet_address_next(struct engine_network_live *net, int at, struct net_ip
 void hostnet_pools_free(struct engine_network_live *net);
 /* Describes the network's bridge. The strings in `ret` point into `net`. */
 void hostnet_bridge(const struct engine_network_live *net, struct net_bridge *ret);
+/* Returns all bridges. The caller frees the array, whose strings point into `texts`. */
+struct net_bridge *network_bridges_copy(struct networks *nets, struct strs *texts, size_t *ret_n);
 /* Queues the creation of the devices, unless they exist. Later operations on `net` wait for it. */
 void hostnet_raise(struct engine_network_live *net);
 /* Applies changed settings to an existing bridge. */

@@ -182,7 +182,6 @@ struct reconciler {
 	struct engine_network_live *due; /* the networks with a check due, earliest first */
 	uv_timer_t next;                 /* starts the checks that are due */
 	uint64_t next_ms;                /* loop time at which it fires, if it is active */
-	uv_timer_t period;
 	unsigned periods;
 	bool checking; /* a check that only reports is running */
 };
@@ -303,6 +302,7 @@ struct networks {
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
 	unsigned handles;  /* open timers and polls */
+	uv_timer_t period; /* starts the periodic checks */
 	uv_timer_t settle; /* fires in the first event loop iteration */
 	unsigned busy;     /* unfinished operations and traces, which delay shutdown */
 	bool closing;

@@ -4,6 +4,7 @@
 #include "agent/network/trace/trace.h"
 
 #include <fcntl.h>
+#include <string.h>
 
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
@@ -27,6 +28,51 @@ struct path *path_new(struct trace *t, enum path_kind kind)
 			   .family = target->ip.family ? target->ip.family : AF_INET};
 	*LIST_ADD(&t->paths) = p;
 	return p;
+}
+
+int trace_note_send(struct networks *nets, const struct trace_note *n)
+{
+	return nets->tracing.send ? nets->tracing.send(nets->tracing.arg, n) : -ENOTCONN;
+}
+
+void side_missed(struct path_end *end, const char *why)
+{
+	trace_finding_add(&end->side, "node", TRACE_UNCHECKED, "its side, because %s", why);
+}
+
+/*
+ * Downgrades the remote node's failures to notes if all its ends answered. Replies outweigh what
+ * rules and sockets suggest, because a task may redirect its port. But if another task there is
+ * listening, that one may have answered the mesh probe, so an application failure stands.
+ */
+static void side_weigh(const struct path *p, struct path_end *end)
+{
+	bool listens = false;
+
+	LIST_EACH (other, &p->ends)
+		if (net_ip_equal(&other->tunnel, &end->tunnel) && !other->answered)
+			return;
+	LIST_EACH (hop, &end->side.hops)
+		listens |= hop->state == TRACE_OK && strcmp(hop->kind, "program") == 0;
+	LIST_EACH (hop, &end->side.hops)
+		if (hop->state == TRACE_FAILED && (strcmp(hop->kind, "firewall") == 0 ||
+						   (!listens && strcmp(hop->kind, "program") == 0)))
+			hop->state = TRACE_NOTE;
+}
+
+/* Moves the remote nodes' findings for this path into the report. */
+static void path_sides_report(struct path *p)
+{
+	LIST_EACH (end, &p->ends) {
+		if (!end->leads)
+			continue;
+		if (end->request_number)
+			side_missed(end, "no response came in time");
+		side_weigh(p, end);
+		end->side.title = xasprintf("The same path, as seen from %s", end->node);
+		end->side.node = xstrdup(end->node_id);
+		*LIST_ADD(&p->trace->report.ways) = end->side;
+	}
 }
 
 /* Frees everything except the findings, which the report now owns. */
@@ -129,24 +175,4 @@ void trace_start(struct trace *t)
 	}
 	t->running++;
 	network_reply(t->nets, trace_step, t, 0, NULL);
-}
-
-int engine_network_trace(struct engine *engine, const struct engine_trace *request, struct err *err)
-{
-	struct networks *nets = engine_networks_of(engine);
-	struct trace *t;
-
-	if (nets->tracing.own == LIMIT_TRACES)
-		return err_set(
-			err, -EAGAIN,
-			"%d traces are already running on this node: try again in a few seconds",
-			LIMIT_TRACES);
-	nets->tracing.own++;
-	t = xcalloc(1, sizeof *t);
-	*t = (struct trace){
-		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
-	trace_find(t);
-	trace_request(t);
-	trace_start(t);
-	return 0;
 }

@@ -95,16 +95,14 @@ void trace_release(struct trace *t);
 
 /* Asks the remote nodes for their sides of the paths. */
 void trace_request(struct trace *t);
-/* Moves the remote nodes' findings for this path into the report. */
-void path_sides_report(struct path *p);
+/* Reports why the side of the end's node was not inspected. */
+void side_missed(struct path_end *end, const char *why);
 /* Sends a note through the node's manager. Returns -ENOTCONN if there is no session. */
 int trace_note_send(struct networks *nets, const struct trace_note *n);
 
 /* Inspects this node's side of another node's path and sends the response. */
 void trace_side_respond(struct networks *nets, const struct trace_note *q);
 
-/* Adds the paths that lead to the target. */
-void trace_find(struct trace *t);
 /* Records that the path uses this overlay, and reports the overlay's error if it has one. */
 void path_through(struct path *p, const struct engine_network_live *net);
 

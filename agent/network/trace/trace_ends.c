@@ -5,6 +5,7 @@
  * trace.h.
  */
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "agent/network/endpoint/network_ports.h"
@@ -23,6 +24,18 @@ const struct container *trace_container(const struct net_sandbox *sandbox)
 	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
 		return NULL;
 	return c;
+}
+
+void path_through(struct path *p, const struct engine_network_live *net)
+{
+	const struct err *e = net->up ? &net->balancer->failure : &net->up_err;
+
+	(void)snprintf(p->overlay, sizeof p->overlay, "%s", net->pub.id);
+	p->version = overlay_table_applied_version(net->table);
+	p->mesh = mesh_self(net->nets);
+	p->encrypted = network_is_encrypted(&net->pub.spec);
+	if (e->code)
+		trace_finding_add(&p->findings, "tables", TRACE_FAILED, "%s", err_text(e));
 }
 
 static uint16_t target_at(const struct path *p, const struct net_ip *task)

@@ -2,7 +2,6 @@
  * Finds the paths to a trace's target in this node's tables. See trace.h.
  */
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "agent/engine/engine_encryption.h"
@@ -12,6 +11,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/trace/trace.h"
+#include "base/limits/network/balancer.h"
 #include "base/limits/network/network.h"
 #include "model/swarm/encryption.h"
 
@@ -115,18 +115,6 @@ static const struct session_peer *owner_in(const struct trace *t,
 
 	overlay_table_each(net->table, owner_note, &o);
 	return o.found;
-}
-
-void path_through(struct path *p, const struct engine_network_live *net)
-{
-	const struct err *e = net->up ? &net->balancer->failure : &net->up_err;
-
-	(void)snprintf(p->overlay, sizeof p->overlay, "%s", net->pub.id);
-	p->version = overlay_table_applied_version(net->table);
-	p->mesh = mesh_self(net->nets);
-	p->encrypted = network_is_encrypted(&net->pub.spec);
-	if (e->code)
-		trace_finding_add(&p->findings, "tables", TRACE_FAILED, "%s", err_text(e));
 }
 
 /* ---- Overlays ---- */
@@ -362,7 +350,8 @@ static void bridges_find(struct trace *t)
 		}
 }
 
-void trace_find(struct trace *t)
+/* Adds the paths that lead to the target. */
+static void trace_find(struct trace *t)
 {
 	const struct trace_target *target = &t->request.target;
 
@@ -381,4 +370,24 @@ void trace_find(struct trace *t)
 		if (c && (target->ip.family || is_of_service(t, c)))
 			sandbox_ports_find(t, sandbox, c->name);
 	}
+}
+
+int engine_network_trace(struct engine *engine, const struct engine_trace *request, struct err *err)
+{
+	struct networks *nets = engine_networks_of(engine);
+	struct trace *t;
+
+	if (nets->tracing.own == LIMIT_TRACES)
+		return err_set(
+			err, -EAGAIN,
+			"%d traces are already running on this node: try again in a few seconds",
+			LIMIT_TRACES);
+	nets->tracing.own++;
+	t = xcalloc(1, sizeof *t);
+	*t = (struct trace){
+		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
+	trace_find(t);
+	trace_request(t);
+	trace_start(t);
+	return 0;
 }

@@ -20,16 +20,6 @@ void engine_trace_attach(struct engine *engine, engine_trace_send send, void *ar
 	nets->tracing.arg = arg;
 }
 
-int trace_note_send(struct networks *nets, const struct trace_note *n)
-{
-	return nets->tracing.send ? nets->tracing.send(nets->tracing.arg, n) : -ENOTCONN;
-}
-
-static void side_missed(struct path_end *end, const char *why)
-{
-	trace_finding_add(&end->side, "node", TRACE_UNCHECKED, "its side, because %s", why);
-}
-
 static void side_request(struct path *p, struct path_end *end)
 {
 	struct networks *nets = p->trace->nets;
@@ -148,39 +138,5 @@ void engine_trace_noted(struct engine *engine, const struct trace_note *n)
 		if (!--t->awaited)
 			wait_end(&t->timeout);
 		return;
-	}
-}
-
-/*
- * Downgrades the remote node's failures to notes if all its ends answered. Replies outweigh what
- * rules and sockets suggest, because a task may redirect its port. But if another task there is
- * listening, that one may have answered the mesh probe, so an application failure stands.
- */
-static void side_weigh(const struct path *p, struct path_end *end)
-{
-	bool listens = false;
-
-	LIST_EACH (other, &p->ends)
-		if (net_ip_equal(&other->tunnel, &end->tunnel) && !other->answered)
-			return;
-	LIST_EACH (hop, &end->side.hops)
-		listens |= hop->state == TRACE_OK && strcmp(hop->kind, "program") == 0;
-	LIST_EACH (hop, &end->side.hops)
-		if (hop->state == TRACE_FAILED && (strcmp(hop->kind, "firewall") == 0 ||
-						   (!listens && strcmp(hop->kind, "program") == 0)))
-			hop->state = TRACE_NOTE;
-}
-
-void path_sides_report(struct path *p)
-{
-	LIST_EACH (end, &p->ends) {
-		if (!end->leads)
-			continue;
-		if (end->request_number)
-			side_missed(end, "no response came in time");
-		side_weigh(p, end);
-		end->side.title = xasprintf("The same path, as seen from %s", end->node);
-		end->side.node = xstrdup(end->node_id);
-		*LIST_ADD(&p->trace->report.ways) = end->side;
 	}
 }
