@@ -16,7 +16,7 @@
 /* Returns the highest commit index that one iteration should reach. It is above the current one. */
 static uint64_t slice_end(const struct raft_node *n)
 {
-	uint64_t from = n->raft.commit_index;
+	uint64_t from = raft_commit_index(&n->raft);
 
 	return MAX_OF(raft_size_reach(&n->size, from, SLICE_MARKS * n->size.step), from + 1);
 }
@@ -33,13 +33,16 @@ static bool is_within_slice(const struct raft_node *n, const struct raft_append_
 bool node_has_backlog(const struct raft_node *n)
 {
 	const struct node_backlog *b = &n->backlog;
-	const struct raft *r = &n->raft;
+	const char *address;
+	raft_id leader;
 
-	/* If we have the entry that the leader named, our log matches its log up to there (§5.3).
-	 */
-	return b->index > r->commit_index && r->state == RAFT_FOLLOWER &&
-	       r->current_term == b->term && r->follower_state.current_leader.id == b->leader &&
-	       !r->snapshot.installing && node_log_term(r, b->index) == b->index_term;
+	if (b->index <= raft_commit_index(&n->raft) || node_state(n) != RAFT_FOLLOWER)
+		return false;
+	raft_leader((struct raft *)&n->raft, &leader, &address);
+	/* With the entry that the leader named, our log matches its log up to there (§5.3). */
+	return raft_node_term(n) == b->term && leader == b->leader &&
+	       !libraft_is_installing(&n->raft) &&
+	       libraft_log_term(&n->raft, b->index) == b->index_term;
 }
 
 static void backlog_fire(struct world_timer *t)
@@ -48,7 +51,6 @@ static void backlog_fire(struct world_timer *t)
 	const struct node_backlog *b = &n->backlog;
 	struct raft_message m = {
 		.type = RAFT_APPEND_ENTRIES, .server_id = b->leader, .server_address = b->peer};
-	raft_time contact = n->raft.election_timer_start;
 
 	if (!node_has_backlog(n))
 		return;
@@ -59,9 +61,7 @@ static void backlog_fire(struct world_timer *t)
 					     .leader_commit = MIN_OF(b->index, slice_end(n))};
 	world_timer_start(n->world, t, 0);
 	node_enter(n);
-	n->recv(&n->io, &m);
-	n->raft.election_timer_start =
-		contact; /* the message is no sign that the leader is alive */
+	libraft_receive_synthetic(&n->raft, n->recv, &m);
 	node_leave(n);
 }
 
@@ -83,8 +83,8 @@ void node_backlog_split(struct raft_node *n, const char *peer, struct raft_msg *
 	b->index = committed;
 	if (committed > ae->prev_log_index)
 		b->index_term = ae->entries[committed - ae->prev_log_index - 1].term;
-	else if (node_log_term(&n->raft, ae->prev_log_index) == ae->prev_log_term)
-		b->index_term = node_log_term(&n->raft, committed);
+	else if (libraft_log_term(&n->raft, ae->prev_log_index) == ae->prev_log_term)
+		b->index_term = libraft_log_term(&n->raft, committed);
 	else
 		b->index = 0; /* libraft will reject the message */
 	b->timer.fire = backlog_fire;

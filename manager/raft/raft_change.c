@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-static const struct raft_server *change_server_of(const struct raft_configuration *c, uint64_t id)
+const struct raft_server *node_server_find(const struct raft_configuration *c, uint64_t id)
 {
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].id == id)
@@ -47,7 +47,7 @@ void node_change_fail(struct raft_node *n, int status)
 static bool reached(const struct raft_node *n)
 {
 	const struct raft_server *s =
-		change_server_of(&n->raft.configuration_committed, n->change.id);
+		node_server_find(libraft_committed_configuration(&n->raft), n->change.id);
 
 	switch (n->change.kind) {
 	case CHANGE_ADD:
@@ -68,12 +68,12 @@ static void poll_transfer(struct raft_node *n)
 	struct err e = ERR_INIT;
 	const char *leader = raft_node_leader(n);
 
-	if (n->raft.transfer == &n->change.transfer)
+	if (libraft_transfer_is_running(&n->raft, &n->change.transfer))
 		return;
-	if (n->raft.state == RAFT_LEADER) {
+	if (node_state(n) == RAFT_LEADER) {
 		(void)err_set(&e, -ETIMEDOUT,
 			      "cannot transfer leadership within %u ms: no voter caught up in time",
-			      n->raft.election_timeout);
+			      n->election_ms);
 		change_finish(n, e.code, &e);
 	} else if (n->change.then != CHANGE_NONE) {
 		(void)err_set(&e, -EAGAIN,
@@ -95,9 +95,9 @@ void node_change_poll(struct raft_node *n)
 		poll_transfer(n);
 		return;
 	}
-	if (n->raft.legacy.change == &n->change.req)
+	if (libraft_change_is_running(&n->raft, &n->change.req))
 		return;
-	if (n->raft.state != RAFT_LEADER) {
+	if (node_state(n) != RAFT_LEADER) {
 		node_change_fail(n, -EINPROGRESS);
 	} else if (reached(n)) {
 		change_finish(n, 0, NULL);
@@ -110,41 +110,28 @@ void node_change_poll(struct raft_node *n)
 	}
 }
 
-raft_term node_log_term(const struct raft *r, raft_index index)
-{
-	const struct raft_trail *t = &r->trail;
-
-	if (index <= t->offset)
-		return index == t->snapshot.index ? t->snapshot.term : 0;
-	for (unsigned i = t->front; i != t->back; i = (i + 1) % t->size)
-		if (index <= t->records[i].index)
-			return t->records[i].term;
-	return 0;
-}
-
 /*
  * Returns whether the leader has committed an entry in its own term. Until then, an earlier leader
  * may have started a configuration change that this one has not seen, and a second change could
  * produce two disjoint quorums (the bug in single-server changes that Ongaro reported in 2015).
  */
-static bool has_committed(const struct raft *r)
+static bool has_committed(const struct raft_node *n)
 {
-	return node_log_term(r, r->commit_index) == r->current_term;
+	return libraft_log_term(&n->raft, raft_commit_index(&n->raft)) == raft_node_term(n);
 }
 
 /* Checks the preconditions first, because libraft leaves a dangling request if it refuses late. */
 static int may_change(const struct raft_node *n, struct err *e)
 {
-	if (!n->started || n->closing || n->raft.state != RAFT_LEADER)
+	if (!n->started || n->closing || node_state(n) != RAFT_LEADER)
 		return err_set(e, -EHOSTUNREACH,
 			       "this manager is not the leader: only the leader can change the "
 			       "Raft configuration");
-	if (!has_committed(&n->raft))
+	if (!has_committed(n))
 		return err_set(
 			e, -EBUSY,
 			"this manager has only just become the leader; try again in a moment");
-	if (n->change.kind != CHANGE_NONE || n->raft.configuration_uncommitted_index != 0 ||
-	    n->raft.leader_state.promotee_id != 0 || n->raft.leader_state.transferee != 0)
+	if (n->change.kind != CHANGE_NONE || libraft_is_changing(&n->raft))
 		return err_set(
 			e, -EBUSY,
 			"another change to the managers is in progress; try again when it is done");
@@ -191,7 +178,7 @@ static int change_started(struct raft_node *n, int rv, const char *what, struct 
 int raft_node_add(struct raft_node *n, uint64_t id, const char *node, raft_change_done cb,
 		  void *arg, struct err *e)
 {
-	const struct raft_configuration *c = &n->raft.configuration;
+	const struct raft_configuration *c = libraft_configuration(&n->raft);
 	int rc = may_change(n, e);
 
 	if (rc < 0)
@@ -241,12 +228,12 @@ static int assign(struct raft_node *n, uint64_t id, enum change_kind kind, raft_
 
 	if (rc < 0)
 		return rc;
-	s = change_server_of(&n->raft.configuration, id);
+	s = node_server_find(libraft_configuration(&n->raft), id);
 	if (!s)
 		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
 	if (s->role == role)
 		return err_set(e, -EALREADY, "manager %s already has this role", s->address);
-	if (id == n->raft.id)
+	if (id == n->id)
 		return hand_over(n, 0, kind, cb, arg, e);
 	(void)raft_change_start(n, kind, id, s->address, cb, arg);
 	node_enter(n);
@@ -276,10 +263,10 @@ int raft_node_remove(struct raft_node *n, uint64_t id, raft_change_done cb, void
 
 	if (rc < 0)
 		return rc;
-	s = change_server_of(&n->raft.configuration, id);
+	s = node_server_find(libraft_configuration(&n->raft), id);
 	if (!s)
 		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
-	if (id == n->raft.id)
+	if (id == n->id)
 		return hand_over(n, 0, CHANGE_REMOVE, cb, arg, e);
 	(void)raft_change_start(n, CHANGE_REMOVE, id, s->address, cb, arg);
 	node_enter(n);

@@ -13,6 +13,7 @@
 #include "manager/raft/raft_node.h"
 #include "manager/raft/raft_size.h"
 #include "manager/raft/raft_timeout.h"
+#include "manager/raft/libraft.h"
 
 /*
  * Each entry starts with an envelope: u8 version, u8 kind, u16 zero, u32 length, u64 nonce, u64
@@ -131,7 +132,8 @@ struct node_backlog {
 };
 
 struct raft_node {
-	struct raft raft;
+	struct raft raft;  /* its members are private; see libraft.h */
+	uint64_t id;       /* this member's Raft ID */
 	struct raft_io io; /* what libraft sees; it delegates storage to `disk` */
 	struct raft_fsm fsm;
 	struct raft_io *disk;
@@ -166,13 +168,14 @@ struct raft_node {
 	struct raft_member members[LIMIT_MANAGERS];
 	size_t member_count;
 
-	uint64_t contact_ms; /* when the leader was last heard from; 0 if never */
-	uint64_t led_ms;     /* when this node was last the leader; 0 if never */
-	uint64_t begun_ms;   /* when this node started */
-	uint64_t ticked_ms;  /* time of the last tick; 0 before the first */
-	bool tick_skipped;   /* the last tick was late and was skipped; see should_skip_tick() */
-	unsigned tick_ms;    /* the interval between ticks */
-	struct raft_timeout timeout; /* determines raft.election_timeout */
+	uint64_t contact_ms;  /* when the leader was last heard from; 0 if never */
+	uint64_t led_ms;      /* when this node was last the leader; 0 if never */
+	uint64_t begun_ms;    /* when this node started */
+	uint64_t ticked_ms;   /* time of the last tick; 0 before the first */
+	bool tick_skipped;    /* the last tick was late and was skipped; see should_skip_tick() */
+	unsigned tick_ms;     /* the interval between ticks */
+	unsigned election_ms; /* the election timeout in effect */
+	struct raft_timeout timeout; /* determines `election_ms` */
 	/* The last term in which this node was the leader, and when that began. */
 	uint64_t led_term, led_since_ms;
 	/*
@@ -209,6 +212,14 @@ struct raft_node {
 	} last_snapshot; /* the last stored snapshot */
 };
 
+static inline enum raft_state node_state(const struct raft_node *n)
+{
+	return raft_state((struct raft *)&n->raft);
+}
+
+/* Returns a member of a configuration, or NULL. */
+const struct raft_server *node_server_find(const struct raft_configuration *c, uint64_t id);
+
 /* Bracket every call into libraft with these. The outermost node_leave() delivers the events. */
 void node_enter(struct raft_node *n);
 void node_leave(struct raft_node *n);
@@ -223,6 +234,8 @@ void node_fatal(const struct raft_node *n, const char *what, const char *why)
 /* raft_io.c */
 void node_io_init(struct raft_node *n);
 void node_io_maybe_closed(struct raft_node *n);
+/* Sends a message without entries to m->server_address. */
+void node_send_message(struct raft_node *n, const struct raft_message *m);
 
 /* raft_notify.c */
 void node_append_sent(struct raft_node *n, const struct raft_message *m, unsigned entries);
@@ -265,5 +278,3 @@ unsigned node_send_trailing(const struct raft_node *n, uint64_t applied);
 /* raft_change.c */
 void node_change_poll(struct raft_node *n);
 void node_change_fail(struct raft_node *n, int status);
-/* Returns the term of an entry in this member's log, or 0 if the log does not have it. */
-raft_term node_log_term(const struct raft *r, raft_index index);

@@ -86,11 +86,11 @@ static bool starts_alone(const struct raft_node *n, const struct raft_snapshot *
 			continue;
 		if (raft_configuration_decode(&entries[count - 1].buf, &c) != 0)
 			return false;
-		alone = is_sole_voter(&c, n->raft.id);
+		alone = is_sole_voter(&c, n->id);
 		raft_configuration_close(&c);
 		return alone;
 	}
-	return snapshot && is_sole_voter(&snapshot->configuration, n->raft.id);
+	return snapshot && is_sole_voter(&snapshot->configuration, n->id);
 }
 
 /*
@@ -103,10 +103,10 @@ static int raise_term(struct raft_node *n, raft_term *term, raft_id *voted_for)
 	int rv = n->disk->set_term(n->disk, *term + 1);
 
 	if (rv == 0)
-		rv = n->disk->set_vote(n->disk, n->raft.id);
+		rv = n->disk->set_vote(n->disk, n->id);
 	if (rv == 0) {
 		*term += 1;
-		*voted_for = n->raft.id;
+		*voted_for = n->id;
 	}
 	return rv;
 }
@@ -159,30 +159,20 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	return 0;
 }
 
-/*
- * Stops libraft 0.22.1 from treating quiet followers as unreachable.
- *
- * On each leader tick, libraft gives up on any follower that has not responded since the last tick
- * at which a quorum had, and then sends it entries only with heartbeats. Heartbeats go out at most
- * every second tick, so in an idle cluster this happens all the time. Moving the reference time
- * back makes only a full election timeout of silence count. A leader that has not heard from a
- * quorum for that long still steps down.
- */
+/* Makes the leader give up on a follower only after a full election timeout of silence. */
 static void tolerate_quiet_followers(struct raft_node *n)
 {
-	struct raft *r = &n->raft;
-	uint64_t now = world_mono_ms(n->world), timeout = r->election_timeout;
+	uint64_t now = world_mono_ms(n->world);
 
-	if (r->state != RAFT_LEADER)
+	if (node_state(n) != RAFT_LEADER)
 		return;
-	if (n->led_term != r->current_term) {
-		n->led_term = r->current_term;
-		n->led_since_ms = r->election_timer_start;
+	if (n->led_term != raft_node_term(n)) {
+		n->led_term = raft_node_term(n);
+		n->led_since_ms = libraft_elected_at(&n->raft);
 	}
-	if (now > n->led_since_ms + timeout)
-		r->election_timer_start = MIN_OF(r->election_timer_start, now - timeout);
-	else
-		r->election_timer_start = MIN_OF(r->election_timer_start, n->led_since_ms);
+	libraft_count_responses_since(&n->raft, now > n->led_since_ms + n->election_ms
+							? now - n->election_ms
+							: n->led_since_ms);
 }
 
 /*
@@ -196,7 +186,7 @@ static bool should_skip_tick(struct raft_node *n)
 	bool starved = last && now - last >= n->options.election_ms / 2;
 
 	n->ticked_ms = now;
-	n->tick_skipped = starved && !n->tick_skipped && n->raft.state != RAFT_LEADER;
+	n->tick_skipped = starved && !n->tick_skipped && node_state(n) != RAFT_LEADER;
 	return n->tick_skipped;
 }
 
@@ -206,12 +196,13 @@ static void election_timeout_adapt(struct raft_node *n)
 	unsigned ms = raft_timeout_update(&n->timeout, n->options.election_ms,
 					  n->ticked_ms && now > due ? now - due : 0, now);
 
-	if (ms == n->raft.election_timeout)
+	if (ms == n->election_ms)
 		return;
-	if (n->raft.election_timeout == n->options.election_ms)
+	if (n->election_ms == n->options.election_ms)
 		log_info("raft: the daemon was repeatedly stalled for %u ms or more; raising the "
 			 "election timeout from %u ms while that lasts",
 			 n->timeout.second_ms, n->options.election_ms);
+	n->election_ms = ms;
 	raft_set_election_timeout(&n->raft, ms);
 }
 
@@ -339,8 +330,9 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
  * until they are acknowledged and the copies would pile up. While libraft probes a member, it
  * repeats the same entries with every heartbeat, which alone can keep a slow link saturated.
  */
-static void send_append(struct raft_node *n, const struct raft_message *m, struct buf *frame)
+static void send_append(struct raft_node *n, const struct raft_message *m)
 {
+	auto_buf frame = BUF_SECRET(LIMIT_FRAME);
 	const struct raft_append_entries *ae = &m->append_entries;
 	const struct raft_transport *t = &n->transport;
 	bool full = ae->n_entries > 0 && t->is_busy &&
@@ -351,14 +343,22 @@ static void send_append(struct raft_node *n, const struct raft_message *m, struc
 	do {
 		unsigned count = full ? 0 : raft_msg_fit(ae, first);
 
-		buf_reset(frame);
-		if (raft_msg_encode(frame, n->raft.id, m, first, count) < 0)
+		buf_reset(&frame);
+		if (raft_msg_encode(&frame, n->id, m, first, count) < 0)
 			return;
-		t->send(t->arg, m->server_address, frame->p, frame->len);
-		sent += frame->len;
+		t->send(t->arg, m->server_address, frame.p, frame.len);
+		sent += frame.len;
 		first += count;
 	} while (!full && first < ae->n_entries && sent < LIMIT_RAFT_SEND);
 	node_append_sent(n, m, first);
+}
+
+void node_send_message(struct raft_node *n, const struct raft_message *m)
+{
+	auto_buf frame = BUF_INIT(LIMIT_FRAME);
+
+	if (raft_msg_encode(&frame, n->id, m, 0, 0) == 0)
+		n->transport.send(n->transport.arg, m->server_address, frame.p, frame.len);
 }
 
 /* Logs outgoing vote and pre-vote messages. */
@@ -380,7 +380,6 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
 		   raft_io_send_cb cb)
 {
 	struct raft_node *n = node_of(io);
-	auto_buf frame = BUF_SECRET(LIMIT_FRAME);
 
 	vote_log(m);
 	if (n->closing)
@@ -388,9 +387,9 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
 	else if (m->type == RAFT_INSTALL_SNAPSHOT)
 		node_send_wanted(n, m->server_id);
 	else if (m->type == RAFT_APPEND_ENTRIES)
-		send_append(n, m, &frame);
-	else if (raft_msg_encode(&frame, n->raft.id, m, 0, 0) == 0)
-		n->transport.send(n->transport.arg, m->server_address, frame.p, frame.len);
+		send_append(n, m);
+	else
+		node_send_message(n, m);
 	req->cb = cb;
 	cb(req, 0);
 	return 0;

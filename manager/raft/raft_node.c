@@ -127,11 +127,11 @@ static void members_log(const struct raft_node *n)
 
 static bool poll_members(struct raft_node *n)
 {
-	const struct raft_configuration *c = &n->raft.configuration_committed;
+	const struct raft_configuration *c = libraft_committed_configuration(&n->raft);
 
-	if (n->raft.configuration_committed_index == n->members_index)
+	if (libraft_committed_configuration_index(&n->raft) == n->members_index)
 		return false;
-	n->members_index = n->raft.configuration_committed_index;
+	n->members_index = libraft_committed_configuration_index(&n->raft);
 	n->member_count = 0;
 	for (unsigned i = 0; i < c->n && i < LIMIT_MANAGERS; i++) {
 		struct raft_member *m = &n->members[n->member_count++];
@@ -238,23 +238,22 @@ static void trace_log(struct raft_tracer *t, int type, const void *info)
 
 static void node_set_options(struct raft_node *n)
 {
-	struct raft *r = &n->raft;
-
 	n->tracer = (struct raft_tracer){.impl = n, .version = 2, .emit = trace_log};
 	/* libraft formats every trace message if a tracer is set, even if it is then discarded. */
-	r->tracer = log_get_level() <= LOG_LEVEL_DEBUG ? &n->tracer : NULL;
-	raft_set_election_timeout(r, n->options.election_ms);
-	raft_set_heartbeat_timeout(r, n->options.heartbeat_ms);
+	libraft_set_tracer(&n->raft, log_get_level() <= LOG_LEVEL_DEBUG ? &n->tracer : NULL);
+	n->election_ms = n->options.election_ms;
+	raft_set_election_timeout(&n->raft, n->options.election_ms);
+	raft_set_heartbeat_timeout(&n->raft, n->options.heartbeat_ms);
 	/*
 	 * This only sets how often libraft reports that a member needs a snapshot; see raft_send.c.
 	 */
-	raft_set_install_snapshot_timeout(r, 2 * n->options.heartbeat_ms);
-	raft_set_pre_vote(r, true);
+	raft_set_install_snapshot_timeout(&n->raft, 2 * n->options.heartbeat_ms);
+	raft_set_pre_vote(&n->raft, true);
 	node_snapshot_set_interval(n);
 	/*
 	 * may_propose() checks space instead: libraft asserts if a new leader's barrier finds none.
 	 */
-	raft_set_capacity_threshold(r, 0);
+	raft_set_capacity_threshold(&n->raft, 0);
 }
 
 int raft_node_new(struct raft_node **ret, const struct raft_node_config *config, struct err *e)
@@ -271,6 +270,7 @@ int raft_node_new(struct raft_node **ret, const struct raft_node_config *config,
 			       config->options.heartbeat_ms, config->options.election_ms);
 	raft_heap_use();
 	n = xcalloc(1, sizeof(*n));
+	n->id = config->id;
 	n->disk = config->io;
 	n->world = config->world;
 	n->state = config->state;
@@ -298,7 +298,7 @@ int raft_node_bootstrap(struct raft_node *n, struct err *e)
 	int rv;
 
 	raft_configuration_init(&c);
-	rv = raft_configuration_add(&c, n->raft.id, n->node, RAFT_VOTER);
+	rv = raft_configuration_add(&c, n->id, n->node, RAFT_VOTER);
 	if (rv == 0)
 		rv = raft_bootstrap(&n->raft, &c);
 	raft_configuration_close(&c);
@@ -332,9 +332,9 @@ int raft_node_start(struct raft_node *n, struct err *e)
 	return 0;
 }
 
-static void node_on_closed(struct raft *r)
+static void node_on_closed(struct raft *raft)
 {
-	struct raft_node *n = container_of(r, struct raft_node, raft);
+	struct raft_node *n = container_of(raft, struct raft_node, raft);
 	void (*done)(void *arg) = n->closed;
 	void *arg = n->closed_arg;
 
@@ -366,12 +366,12 @@ void raft_node_close(struct raft_node *n, void (*done)(void *arg), void *arg)
 
 bool raft_node_is_leader(const struct raft_node *n)
 {
-	return n->started && !n->closing && n->raft.state == RAFT_LEADER;
+	return n->started && !n->closing && node_state(n) == RAFT_LEADER;
 }
 
 uint64_t raft_node_term(const struct raft_node *n)
 {
-	return n->raft.current_term;
+	return raft_current_term(&n->raft);
 }
 
 const char *raft_node_leader(const struct raft_node *n)
@@ -394,7 +394,7 @@ int raft_node_available(const struct raft_node *n, struct err *e)
 			       "this manager has just started and has not caught up yet");
 	if (raft_node_is_leader(n))
 		return 0;
-	if (raft_node_leader(n) && now - n->contact_ms < n->raft.election_timeout)
+	if (raft_node_leader(n) && now - n->contact_ms < n->election_ms)
 		return 0;
 	if (heard == 0)
 		return err_set(e, -EHOSTUNREACH,
@@ -424,21 +424,19 @@ bool raft_node_is_responsive(const struct raft_node *n, uint64_t id)
 {
 	uint64_t last = n->led_since_ms;
 
-	if (n->led_term != n->raft.current_term)
+	if (n->led_term != raft_node_term(n))
 		return true; /* became leader after the last tick */
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++)
 		if (n->capacity[i].id == id)
 			last = MAX_OF(last, n->capacity[i].response_ms);
-	return world_mono_ms(n->world) <
-	       last + SILENT_ELECTIONS * (uint64_t)n->raft.election_timeout;
+	return world_mono_ms(n->world) < last + SILENT_ELECTIONS * (uint64_t)n->election_ms;
 }
 
 uint64_t raft_node_acknowledged(const struct raft_node *n, uint64_t id)
 {
 	raft_index match = 0;
 
-	if (!raft_node_is_leader(n) || id == n->raft.id ||
-	    raft_match_index((struct raft *)&n->raft, id, &match) != 0)
+	if (!raft_node_is_leader(n) || id == n->id || raft_match_index(&n->raft, id, &match) != 0)
 		return 0;
 	return match;
 }
@@ -456,18 +454,18 @@ const struct raft_node_counters *raft_node_counters(const struct raft_node *n)
 
 void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret)
 {
-	struct raft *r = (struct raft *)&n->raft;
+	struct raft *raft = (struct raft *)&n->raft;
 
 	memset(ret, 0, sizeof(*ret));
-	ret->term = r->current_term;
-	ret->last_index = n->closing ? 0 : raft_last_index(r);
-	ret->commit_index = r->commit_index;
-	ret->applied_index = raft_last_applied(r);
+	ret->term = raft_node_term(n);
+	ret->last_index = n->closing ? 0 : raft_last_index(raft);
+	ret->commit_index = raft_commit_index(&n->raft);
+	ret->applied_index = raft_last_applied(raft);
 	ret->snapshot_index = n->last_snapshot.index;
 	ret->log_entries = n->size.last + 1 - n->size.start;
 	ret->log_bytes = n->size.bytes - n->size.start_bytes;
 	ret->snapshot_bytes = n->size.snapshot_bytes;
-	ret->led = raft_node_is_leader(n) || (n->led_term != 0 && n->led_term == r->current_term);
+	ret->led = raft_node_is_leader(n) || (n->led_term != 0 && n->led_term == raft_node_term(n));
 	ret->heard = ret->led || n->contact_ms != 0;
 	if (!raft_node_is_leader(n) && n->contact_ms != 0)
 		ret->last_contact_ms = world_mono_ms(n->world) - n->contact_ms;
@@ -477,7 +475,7 @@ void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret)
 
 static unsigned capacity_of(const struct raft_node *n, uint64_t id)
 {
-	if (id == n->raft.id)
+	if (id == n->id)
 		return n->disk->capacity;
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
 		if (n->capacity[i].id == id)
@@ -493,7 +491,7 @@ bool raft_node_can_store(const struct raft_node *n, uint64_t id)
 
 static bool quorum_has_space(const struct raft_node *n, unsigned kib)
 {
-	const struct raft_configuration *c = &n->raft.configuration;
+	const struct raft_configuration *c = libraft_configuration(&n->raft);
 	unsigned voters = 0, healthy = 0;
 
 	for (unsigned i = 0; i < c->n; i++) {
@@ -509,7 +507,7 @@ static int may_propose(const struct raft_node *n, size_t len, struct err *e)
 {
 	const char *leader;
 
-	if (!raft_node_is_leader(n) || n->raft.leader_state.transferee != 0) {
+	if (!raft_node_is_leader(n) || raft_transferee(&n->raft) != 0) {
 		leader = raft_node_leader(n);
 		return err_set(e, -EHOSTUNREACH, "this manager is not the leader%s%s",
 			       leader ? "; the leader is " : "; no leader is known",
@@ -559,7 +557,7 @@ int raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propo
 	own->busy = true;
 	own->begin_ms = world_mono_ms(n->world);
 	own->nonce = world_random_u64(n->world);
-	own->term = n->raft.current_term;
+	own->term = raft_node_term(n);
 	own->cb = cb;
 	own->arg = arg;
 	buf = envelope(p, len, secret, own);

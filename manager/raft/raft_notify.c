@@ -9,15 +9,14 @@
 #include <string.h>
 
 #include "base/limits/swarm/raft.h"
-#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 
 /* Returns the record of what was last sent to a member, or NULL if the table is full. */
 static struct node_sent *mark_of(struct raft_node *n, uint64_t id)
 {
-	if (n->sent_term != n->raft.current_term) {
-		n->sent_term = n->raft.current_term;
+	if (n->sent_term != raft_node_term(n)) {
+		n->sent_term = raft_node_term(n);
 		memset(n->sent, 0, sizeof(n->sent));
 	}
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
@@ -52,40 +51,40 @@ bool node_append_is_repeat(struct raft_node *n, const struct raft_message *m)
 void node_send_empty_append(struct raft_node *n, const struct raft_server *to, uint64_t index,
 			    uint64_t term)
 {
-	auto_buf frame = BUF_INIT(LIMIT_FRAME);
 	struct raft_message m = {
 		.type = RAFT_APPEND_ENTRIES, .server_id = to->id, .server_address = to->address};
 
-	m.append_entries.term = n->raft.current_term;
+	m.append_entries.term = raft_node_term(n);
 	m.append_entries.prev_log_index = index;
 	m.append_entries.prev_log_term = term;
-	m.append_entries.leader_commit = n->raft.commit_index;
+	m.append_entries.leader_commit = raft_commit_index(&n->raft);
 	node_append_sent(n, &m, 0);
-	if (raft_msg_encode(&frame, n->raft.id, &m, 0, 0) == 0)
-		n->transport.send(n->transport.arg, to->address, frame.p, frame.len);
+	node_send_message(n, &m);
 }
 
 /* Notifies each member that has the whole log but does not know that all of it is committed. */
 void node_notify_commit(struct raft_node *n)
 {
-	struct raft *r = &n->raft;
+	const struct raft_configuration *c = libraft_configuration(&n->raft);
 	raft_index last, match;
 
 	/* Once an entry of this term has been applied, the last entry must be of this term too. */
-	if (r->state != RAFT_LEADER || n->applied_term != r->current_term || n->entry_expected)
+	if (node_state(n) != RAFT_LEADER || n->applied_term != raft_node_term(n) ||
+	    n->entry_expected)
 		return;
-	last = raft_last_index(r);
-	if (r->commit_index != last)
+	last = raft_last_index(&n->raft);
+	if (raft_commit_index(&n->raft) != last)
 		return;
-	for (unsigned i = 0; i < r->configuration.n; i++) {
-		const struct raft_server *to = &r->configuration.servers[i];
+	for (unsigned i = 0; i < c->n; i++) {
+		const struct raft_server *to = &c->servers[i];
 		const struct node_sent *mark;
 
-		if (to->id == r->id || raft_match_index(r, to->id, &match) != 0 || match != last)
+		if (to->id == n->id || raft_match_index(&n->raft, to->id, &match) != 0 ||
+		    match != last)
 			continue;
 		mark = mark_of(n, to->id);
 		if (mark && mark->commit < last)
-			node_send_empty_append(n, to, last, r->current_term);
+			node_send_empty_append(n, to, last, raft_node_term(n));
 	}
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/limits/swarm/raft.h"
-#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
@@ -19,7 +18,7 @@
 
 static int check_sender(const struct raft_node *n, const char *peer, uint64_t from, struct err *e)
 {
-	const struct raft_configuration *c = &n->raft.configuration;
+	const struct raft_configuration *c = libraft_configuration(&n->raft);
 
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].id == from && strcmp(c->servers[i].address, peer) != 0)
@@ -40,11 +39,11 @@ static int check_committed(const struct raft_node *n, const char *peer, const st
 {
 	const struct raft_append_entries *ae = &msg->message.append_entries;
 
-	if (msg->kind != RAFT_MSG_APPEND || ae->term < n->raft.current_term)
+	if (msg->kind != RAFT_MSG_APPEND || ae->term < raft_node_term(n))
 		return 0;
-	for (unsigned i = 0; i <= ae->n_entries && ae->prev_log_index + i <= n->raft.commit_index;
-	     i++) {
-		raft_term own = node_log_term(&n->raft, ae->prev_log_index + i);
+	for (unsigned i = 0;
+	     i <= ae->n_entries && ae->prev_log_index + i <= raft_commit_index(&n->raft); i++) {
+		raft_term own = libraft_log_term(&n->raft, ae->prev_log_index + i);
 
 		if (own && own != (i ? ae->entries[i - 1].term : ae->prev_log_term))
 			return err_set(e, -EBADMSG,
@@ -84,8 +83,8 @@ static void note_capacity(struct raft_node *n, uint64_t id, unsigned kib)
 
 static bool from_second_leader(const struct raft_node *n, const struct raft_msg *msg)
 {
-	return msg->kind == RAFT_MSG_APPEND && n->raft.state == RAFT_LEADER &&
-	       msg->message.append_entries.term == n->raft.current_term;
+	return msg->kind == RAFT_MSG_APPEND && node_state(n) == RAFT_LEADER &&
+	       msg->message.append_entries.term == raft_node_term(n);
 }
 
 /*
@@ -95,23 +94,22 @@ static bool from_second_leader(const struct raft_node *n, const struct raft_msg 
  */
 static bool reject_stale_term(struct raft_node *n, const char *peer, const struct raft_msg *msg)
 {
-	auto_buf frame = BUF_INIT(LIMIT_FRAME);
-	struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = msg->from};
+	struct raft_message m = {
+		.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = msg->from, .server_address = peer};
 	struct raft_append_entries_result *r = &m.append_entries_result;
 
-	if (msg->kind == RAFT_MSG_APPEND && msg->message.append_entries.term < n->raft.current_term)
+	if (msg->kind == RAFT_MSG_APPEND && msg->message.append_entries.term < raft_node_term(n))
 		r->rejected = MAX_OF(msg->message.append_entries.prev_log_index, 1ull);
 	else if (msg->kind == RAFT_MSG_SNAPSHOT_BEGIN &&
-		 msg->message.install_snapshot.term < n->raft.current_term)
+		 msg->message.install_snapshot.term < raft_node_term(n))
 		r->rejected = msg->message.install_snapshot.last_index;
 	else
 		return false;
 	r->version = RESULT_VERSION;
-	r->term = n->raft.current_term;
+	r->term = raft_node_term(n);
 	r->features = RESULT_FEATURE_CAPACITY;
 	r->capacity = n->disk->capacity;
-	if (raft_msg_encode(&frame, n->raft.id, &m, 0, 0) == 0)
-		n->transport.send(n->transport.arg, peer, frame.p, frame.len);
+	node_send_message(n, &m);
 	return true;
 }
 
@@ -127,7 +125,7 @@ static bool receive_is_overtaken(struct raft_node *n, struct raft_msg *msg)
 	raft_index match = 0;
 
 	if (msg->kind != RAFT_MSG_APPEND_RESULT || r->rejected == 0 ||
-	    n->raft.state != RAFT_LEADER || r->term != n->raft.current_term ||
+	    node_state(n) != RAFT_LEADER || r->term != raft_node_term(n) ||
 	    raft_match_index(&n->raft, msg->from, &match) != 0)
 		return false;
 	r->last_log_index = MAX_OF(r->last_log_index, match);
@@ -139,7 +137,7 @@ static void note_contact(struct raft_node *n, const struct raft_msg *msg)
 	uint64_t term = msg->kind == RAFT_MSG_APPEND ? msg->message.append_entries.term
 						     : msg->message.install_snapshot.term;
 
-	if (term < n->raft.current_term)
+	if (term < raft_node_term(n))
 		return;
 	n->contact_ms = world_mono_ms(n->world);
 	if (msg->kind == RAFT_MSG_APPEND)
@@ -153,41 +151,6 @@ static void note_contact(struct raft_node *n, const struct raft_msg *msg)
 }
 
 /*
- * Passes a message to libraft, letting a spare grant votes.
- *
- * In Raft, the candidate's configuration decides whose votes count. This member may have been
- * promoted without knowing it yet, and the candidate may need it for a quorum. libraft 0.22.1 never
- * votes as a spare, so a cluster whose leader dies during a promotion could stay leaderless
- * forever. A spare also never forgets a silent leader, which would make it reject the request, so
- * that is cleared too.
- */
-static void receive_as_voter(struct raft_node *n, struct raft_msg *msg)
-{
-	struct raft_configuration *c = &n->raft.configuration;
-	struct raft_server *servers = c->servers;
-	unsigned i = 0;
-	int role;
-
-	while (i < c->n && c->servers[i].id != n->raft.id)
-		i++;
-	if (msg->kind != RAFT_MSG_VOTE || i == c->n || servers[i].role == RAFT_VOTER) {
-		n->recv(&n->io, &msg->message);
-		return;
-	}
-	if (n->raft.state == RAFT_FOLLOWER && n->raft.follower_state.current_leader.id &&
-	    world_mono_ms(n->world) - n->contact_ms >= n->raft.election_timeout) {
-		raft_free(n->raft.follower_state.current_leader.address);
-		n->raft.follower_state.current_leader.address = NULL;
-		n->raft.follower_state.current_leader.id = 0;
-	}
-	role = servers[i].role;
-	servers[i].role = RAFT_VOTER;
-	n->recv(&n->io, &msg->message);
-	if (c->servers == servers) /* always true: RequestVote does not change the configuration */
-		servers[i].role = role;
-}
-
-/*
  * Protects the commit index from an AppendEntries that ends before it but carries a higher leader
  * commit index. libraft 0.22.1 would lower the commit index to the end of that message, and could
  * then label a snapshot of newer state with the older index.
@@ -197,8 +160,8 @@ static void keep_commit_index(const struct raft_node *n, struct raft_msg *msg)
 	struct raft_append_entries *ae = &msg->message.append_entries;
 
 	if (msg->kind == RAFT_MSG_APPEND &&
-	    ae->prev_log_index + ae->n_entries < n->raft.commit_index)
-		ae->leader_commit = MIN_OF(ae->leader_commit, n->raft.commit_index);
+	    ae->prev_log_index + ae->n_entries < raft_commit_index(&n->raft))
+		ae->leader_commit = MIN_OF(ae->leader_commit, raft_commit_index(&n->raft));
 }
 
 /*
@@ -210,34 +173,13 @@ static void keep_commit_index(const struct raft_node *n, struct raft_msg *msg)
 static void begin_at_snapshot(const struct raft_node *n, struct raft_msg *msg)
 {
 	struct raft_append_entries *ae = &msg->message.append_entries;
-	const struct raft_trail *t = &n->raft.trail;
+	struct libraft_log_start start = libraft_log_start(&n->raft);
 
-	if (msg->kind != RAFT_MSG_APPEND || ae->prev_log_index >= t->offset)
+	if (msg->kind != RAFT_MSG_APPEND || ae->prev_log_index >= start.compacted)
 		return;
 	raft_msg_done(msg);
-	ae->prev_log_index = t->snapshot.index;
-	ae->prev_log_term = t->snapshot.term;
-}
-
-/*
- * The configuration changes one step at a time, so a new configuration entry implies that the
- * pending one is committed. libraft 0.22.1 forgets the pending one instead, and could later roll
- * back past it to an obsolete configuration. Make it commit that entry first, by delivering the
- * same message without entries.
- */
-static void commit_pending_change(struct raft_node *n, const struct raft_msg *msg)
-{
-	const struct raft_append_entries *ae = &msg->message.append_entries;
-	raft_index open = n->raft.configuration_uncommitted_index;
-	struct raft_message first = msg->message;
-
-	if (msg->kind != RAFT_MSG_APPEND || open == 0 || n->raft.snapshot.installing ||
-	    ae->n_entries == 0 || ae->entries[0].type != RAFT_CHANGE || ae->prev_log_index < open)
-		return;
-	first.append_entries.entries = NULL;
-	first.append_entries.n_entries = 0;
-	first.append_entries.leader_commit = MAX_OF(ae->leader_commit, open);
-	n->recv(&n->io, &first);
+	ae->prev_log_index = start.snapshot_index;
+	ae->prev_log_term = start.snapshot_term;
 }
 
 /*
@@ -248,7 +190,7 @@ static void commit_pending_change(struct raft_node *n, const struct raft_msg *ms
 static bool is_late_pre_vote(const struct raft_node *n, const struct raft_msg *msg)
 {
 	return msg->message.type == RAFT_REQUEST_VOTE_RESULT &&
-	       msg->message.request_vote_result.pre_vote && n->raft.state != RAFT_CANDIDATE;
+	       msg->message.request_vote_result.pre_vote && node_state(n) != RAFT_CANDIDATE;
 }
 
 int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size_t len,
@@ -263,12 +205,12 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 	if (rc < 0)
 		return rc;
 	rc = check_sender(n, peer, msg.from, e);
-	if (rc == 0 && msg.to == n->raft.id)
+	if (rc == 0 && msg.to == n->id)
 		rc = check_committed(n, peer, &msg, e);
 	/* The message may be addressed to a previous Raft ID of this node. */
-	if (rc < 0 || msg.to != n->raft.id || msg.from == n->raft.id ||
-	    from_second_leader(n, &msg) || reject_stale_term(n, peer, &msg) ||
-	    receive_is_overtaken(n, &msg) || is_late_pre_vote(n, &msg)) {
+	if (rc < 0 || msg.to != n->id || msg.from == n->id || from_second_leader(n, &msg) ||
+	    reject_stale_term(n, peer, &msg) || receive_is_overtaken(n, &msg) ||
+	    is_late_pre_vote(n, &msg)) {
 		raft_msg_done(&msg);
 		return rc;
 	}
@@ -285,9 +227,14 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 	begin_at_snapshot(n, &msg);
 	keep_commit_index(n, &msg);
 	node_backlog_split(n, peer, &msg);
-	commit_pending_change(n, &msg);
+	if (msg.kind == RAFT_MSG_APPEND)
+		libraft_commit_pending_configuration(&n->raft, n->recv, &msg.message);
 	raft_heap_secret(msg.secret);
-	receive_as_voter(n, &msg);
+	if (msg.kind == RAFT_MSG_VOTE)
+		libraft_receive_as_voter(&n->raft, n->recv, &msg.message,
+					 world_mono_ms(n->world) - n->contact_ms >= n->election_ms);
+	else
+		n->recv(&n->io, &msg.message);
 	raft_heap_secret(false);
 	node_leave(n);
 	return 0;

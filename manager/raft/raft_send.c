@@ -65,9 +65,9 @@ static struct node_source *source_new(const struct world *world, struct raft_sna
 /* Returns whether the log still has the entries that follow `index`. */
 static bool log_reaches(const struct raft_node *n, uint64_t index)
 {
-	const struct raft_trail *t = &n->raft.trail;
+	struct libraft_log_start start = libraft_log_start(&n->raft);
 
-	return index > t->offset || index == t->snapshot.index;
+	return index > start.compacted || index == start.snapshot_index;
 }
 
 /* Transfers */
@@ -93,17 +93,6 @@ static struct node_transfer *transfer_get(struct raft_node *n, uint64_t id)
 		*t = (struct node_transfer){.node = n, .id = id};
 	}
 	return t;
-}
-
-static const struct raft_server *send_server_of(const struct raft_node *n, uint64_t id)
-{
-	const struct raft_configuration *c = &n->raft.configuration;
-
-	for (unsigned i = 0; i < c->n; i++) {
-		if (c->servers[i].id == id)
-			return &c->servers[i];
-	}
-	return NULL;
 }
 
 static void transfer_failed(struct node_transfer *t)
@@ -132,14 +121,13 @@ static void transfer_end(struct node_transfer *t)
  */
 static int begin_encode(const struct raft_node *n, struct raft_snapshot_out *out)
 {
-	const struct raft *r = &n->raft;
+	raft_index committed = libraft_committed_configuration_index(&n->raft);
 	struct raft_install_snapshot is = out->source->head;
 
-	is.term = r->current_term;
-	if (r->configuration_committed_index > is.conf_index &&
-	    r->configuration_committed_index <= is.last_index) {
-		is.conf = r->configuration_committed;
-		is.conf_index = r->configuration_committed_index;
+	is.term = raft_node_term(n);
+	if (committed > is.conf_index && committed <= is.last_index) {
+		is.conf = *libraft_committed_configuration(&n->raft);
+		is.conf_index = committed;
 	}
 	return raft_msg_encode_begin(&out->begin, out->from, out->to, &is, out->number);
 }
@@ -147,14 +135,14 @@ static int begin_encode(const struct raft_node *n, struct raft_snapshot_out *out
 static void transfer_begin(struct node_transfer *t)
 {
 	struct raft_node *n = t->node;
-	const struct raft_server *to = send_server_of(n, t->id);
+	const struct raft_server *to = node_server_find(libraft_configuration(&n->raft), t->id);
 	struct raft_snapshot_out *out;
 
 	t->waits = false;
-	if (!to || n->raft.state != RAFT_LEADER)
+	if (!to || node_state(n) != RAFT_LEADER)
 		return;
 	out = xcalloc(1, sizeof(*out));
-	out->from = n->raft.id;
+	out->from = n->id;
 	out->to = t->id;
 	out->number = ++n->send.count;
 	out->source = n->send.source;
@@ -202,20 +190,19 @@ static void source_read(struct raft_node *n)
 	if (n->send.reading)
 		return;
 	n->send.reading = true;
-	n->send.read_index = n->raft.trail.snapshot.index;
+	n->send.read_index = libraft_log_start(&n->raft).snapshot_index;
 	if (n->disk->snapshot_get(n->disk, &n->send.get, send_on_read) != 0)
 		node_fatal(n, "reading the last snapshot", NULL);
 }
 
 /* Gives libraft an empty snapshot. When libraft sends it, io_send() calls node_send_wanted(). */
-
 int node_send_placeholder(struct raft_node *n, struct raft_io_snapshot_get *req,
 			  raft_io_snapshot_get_cb cb)
 {
 	struct raft_snapshot *s = raft_calloc(1, sizeof(*s));
 
-	s->index = n->raft.trail.snapshot.index;
-	s->term = n->raft.trail.snapshot.term;
+	s->index = libraft_log_start(&n->raft).snapshot_index;
+	s->term = libraft_log_start(&n->raft).snapshot_term;
 	s->bufs = raft_calloc(1, sizeof(*s->bufs));
 	s->n_bufs = 1;
 	cb(req, s, 0);
@@ -244,7 +231,7 @@ void node_send_on_result(struct raft_node *n, uint64_t id,
 {
 	struct node_transfer *t = transfer_find(n, id);
 
-	if (!t || !t->out || r->term != n->raft.current_term || r->rejected != 0 ||
+	if (!t || !t->out || r->term != raft_node_term(n) || r->rejected != 0 ||
 	    r->last_log_index < t->index)
 		return;
 	t->failed = 0;
@@ -258,9 +245,9 @@ void node_send_on_result(struct raft_node *n, uint64_t id,
 static void transfer_poll(struct node_transfer *t, uint64_t now)
 {
 	struct raft_node *n = t->node;
-	const struct raft_server *to = send_server_of(n, t->id);
+	const struct raft_server *to = node_server_find(libraft_configuration(&n->raft), t->id);
 
-	if (!to || n->raft.state != RAFT_LEADER) {
+	if (!to || node_state(n) != RAFT_LEADER) {
 		transfer_end(t);
 	} else if (t->sent_ms != 0 && now > t->sent_ms + n->options.install_ms + t->len / PACE) {
 		transfer_end(t);
@@ -318,13 +305,13 @@ static uint64_t needed_by(const struct raft_node *n, uint64_t id, uint64_t now)
 
 unsigned node_send_trailing(const struct raft_node *n, uint64_t applied)
 {
-	const struct raft_configuration *c = &n->raft.configuration;
+	const struct raft_configuration *c = libraft_configuration(&n->raft);
 	uint64_t now = world_mono_ms(n->world), first = applied;
 
-	if (n->raft.state != RAFT_LEADER)
+	if (node_state(n) != RAFT_LEADER)
 		return 1;
 	for (unsigned i = 0; i < c->n; i++) {
-		if (c->servers[i].id != n->raft.id)
+		if (c->servers[i].id != n->id)
 			first = MIN_OF(first, needed_by(n, c->servers[i].id, now));
 	}
 	/* Keep at most a snapshot's worth of log: beyond that, sending a new snapshot is faster. */

@@ -34,9 +34,10 @@ static uint64_t snapshot_bound(const struct raft_node *n)
 static bool configuration_is_behind(const struct raft_node *n)
 {
 	uint64_t applied = raft_last_applied((struct raft *)&n->raft);
-	uint64_t open = n->raft.configuration_uncommitted_index;
+	uint64_t open = libraft_pending_configuration_index(&n->raft);
 
-	return (open != 0 && open <= applied) || n->raft.configuration_committed_index > applied;
+	return (open != 0 && open <= applied) ||
+	       libraft_committed_configuration_index(&n->raft) > applied;
 }
 
 void node_snapshot_set_interval(struct raft_node *n)
@@ -64,7 +65,7 @@ static bool another_is_sent(const struct raft_node *n)
 static bool is_mostly_backlog(const struct raft_node *n)
 {
 	return node_has_backlog(n) &&
-	       raft_size_until(&n->size, n->raft.commit_index) < snapshot_bound(n);
+	       raft_size_until(&n->size, raft_commit_index(&n->raft)) < snapshot_bound(n);
 }
 
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
@@ -318,10 +319,10 @@ void node_install_maybe_deliver(struct raft_node *n)
 	struct node_install *in = &n->install;
 	struct raft_message *m = &in->begin.message;
 
-	if (in->stage != INSTALL_READY || n->take.busy || n->raft.snapshot.installing)
+	if (in->stage != INSTALL_READY || n->take.busy || libraft_is_installing(&n->raft))
 		return;
-	if (m->install_snapshot.term < n->raft.current_term ||
-	    (n->raft.state == RAFT_LEADER && m->install_snapshot.term == n->raft.current_term)) {
+	if (m->install_snapshot.term < raft_node_term(n) ||
+	    (node_state(n) == RAFT_LEADER && m->install_snapshot.term == raft_node_term(n))) {
 		node_install_drop(n);
 		return;
 	}
@@ -416,11 +417,11 @@ static void begin_install(struct raft_node *n, const char *peer, struct raft_msg
 /* Treats a snapshot chunk as a heartbeat, since real ones may be delayed by the transfer. */
 static void chunk_as_heartbeat(struct raft_node *n)
 {
-	if (n->raft.state != RAFT_FOLLOWER ||
-	    n->install.begin.message.install_snapshot.term != n->raft.current_term)
+	if (node_state(n) != RAFT_FOLLOWER ||
+	    n->install.begin.message.install_snapshot.term != raft_node_term(n))
 		return;
 	n->contact_ms = world_mono_ms(n->world);
-	n->raft.election_timer_start = n->contact_ms;
+	libraft_restart_election_timer(&n->raft, n->contact_ms);
 }
 
 static int add_chunk(struct raft_node *n, const char *peer, const struct raft_msg *msg,

@@ -97,7 +97,7 @@ static void record_commits(struct sim_node *n)
 	const struct raft *r = &n->raft->raft;
 
 	for (; n->committed < r->commit_index; n->committed++) {
-		uint64_t index = n->committed + 1, term = node_log_term(r, index);
+		uint64_t index = n->committed + 1, term = libraft_log_term(r, index);
 
 		record_room(index);
 		if (term != 0 && record.entries[index].term != 0 &&
@@ -241,7 +241,7 @@ static void commit_by_counting(struct sim_node *n)
 		if (votes > voters / 2) {
 			sim_trace(n->sim, "%s commits entry %llu of term %llu by counting replicas",
 				  n->name, (unsigned long long)index,
-				  (unsigned long long)node_log_term(r, index));
+				  (unsigned long long)libraft_log_term(r, index));
 			r->commit_index = index;
 			return;
 		}

@@ -11,6 +11,7 @@ import pytest
 import analysers
 import documents
 import floors
+import libraft
 import pytests
 import sizes
 import words
@@ -37,6 +38,21 @@ def test_upward_arrow(tmp_path):
     write(tmp_path, "model/node.c", '#include "model/node.h"\n/* #include "api/x.h" */\n')
     write(tmp_path, "base/buf.c", '\n#include "model/node.h"\n')
     one(floors.upward(tmp_path), "base/buf.c:2", "runs upward from base")
+
+
+@pytest.mark.parametrize("code", [
+    "x = n->raft.state;", "x = (&n->raft)->state;", "x = node.raft\n\t.id;",
+    "const struct raft *r = &n->raft; x = r->id;", "struct raft *a = f(), *b = a; x = (*b).id;",
+    "x = ((struct raft *)io->data)->id;", "x = offsetof(struct raft, id);",
+])
+def test_private_state_of_libraft_is_reported_outside_its_file(tmp_path, code):
+    write(tmp_path, "manager/raft/impl.h", "#include <raft.h>\nstruct node { struct raft raft; };\n")
+    include = '#include "manager/raft/impl.h"\n'
+    write(tmp_path, "manager/raft/libraft.c", include + code)
+    write(tmp_path, "manager/raft/good.c", include + "/* raft.state */ struct raft_io *r; f(&n->raft, r->data);")
+    write(tmp_path, "node/spec.c", "x = spec.raft.election_tick;")
+    write(tmp_path, "node/bad.c", include + code)
+    one(libraft.private_state(tmp_path), "node/bad.c:2", "libraft.h")
 
 
 def test_rooms_of_a_floor(tmp_path):

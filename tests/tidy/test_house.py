@@ -9,6 +9,7 @@ import pytest
 
 import documents
 import floors
+import libraft
 import pytests
 import sizes
 import timing
@@ -17,7 +18,7 @@ import words
 ROOT = Path(__file__).resolve().parents[2]
 
 CHECKERS = [
-    floors.upward, floors.cycles,
+    floors.upward, floors.cycles, libraft.private_state,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.unfinished, words.foreign, words.sleeps, documents.astray, documents.same_names,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
