@@ -3,6 +3,7 @@
  */
 #include "agent/session/session.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -22,6 +23,12 @@
 /* The delay between requests for full peer tables. It doubles while they keep being needed. */
 #define RESYNC_MIN_MS 100
 #define RESYNC_MAX_MS 5000
+
+static void client_state_set(struct session_client *c, enum client_state to)
+{
+	assert(c->state != CLIENT_CLOSING && c->state != to);
+	c->state = to;
+}
 
 static struct stream *stream_of(struct session_client *c)
 {
@@ -54,7 +61,7 @@ bool session_frame_read(struct session_client *c, const struct frame_view *f, co
 
 static void session_established(struct session_client *c)
 {
-	c->open = true;
+	client_state_set(c, CLIENT_OPEN);
 	c->next = 0;
 	session_statuses_resend(c);
 	c->config.ops->connected(c->config.arg, true);
@@ -86,7 +93,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 	}
 	c->may_withdraw = w.withdraws;
 	c->reports_failures = w.reports_failures;
-	if (!c->open)
+	if (c->state == CLIENT_CONNECTING)
 		session_established(c);
 	c->config.ops->welcome(c->config.arg, &w);
 	table_done(&session_welcome_table, &w);
@@ -129,7 +136,7 @@ static void resync_fire(uv_timer_t *t)
 /* Schedules a new description. It lists the tables that we have, and the rest are sent in full. */
 static void resync_soon(struct session_client *c)
 {
-	if (c->closing || uv_is_active((uv_handle_t *)&c->resync))
+	if (c->state == CLIENT_CLOSING || uv_is_active((uv_handle_t *)&c->resync))
 		return;
 	if (uv_now(c->config.loop) - c->resync_ms > RESYNC_MAX_MS)
 		c->resync_pause_ms = 0;
@@ -143,7 +150,7 @@ void session_client_applied(struct session_client *c, const char *network, uint6
 
 	if (!version)
 		resync_soon(c);
-	else if (c->open && !c->closing)
+	else if (c->state == CLIENT_OPEN)
 		session_message_send(c, SESSION_APPLIED, &session_known_table, &known);
 }
 
@@ -242,17 +249,17 @@ static void left_fire(uv_timer_t *t)
 /* Defers `left` out of the stream's callback, because it closes the session. */
 static void left_soon(struct session_client *c)
 {
-	if (c->left && c->going == GOING_LEAVES && !c->closing)
+	if (c->left && c->departure == DEPARTURE_LEAVING && c->state != CLIENT_CLOSING)
 		(void)uv_timer_start(&c->leave, left_fire, 0, 0);
 }
 
 void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg)
 {
-	if (!c->open || !c->may_withdraw) {
+	if (c->state != CLIENT_OPEN || !c->may_withdraw) {
 		done(arg);
 		return;
 	}
-	c->going = GOING_WITHDRAWS;
+	c->departure = DEPARTURE_WITHDRAWING;
 	c->left = done;
 	c->left_arg = arg;
 	(void)uv_timer_start(&c->leave, left_fire, LIMIT_WITHDRAW_MS, 0);
@@ -263,10 +270,10 @@ static void withdrawn_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_withdrawn w = {0};
 
-	if (c->going != GOING_WITHDRAWS || !c->left || c->closing ||
+	if (c->departure != DEPARTURE_WITHDRAWING || !c->left || c->state == CLIENT_CLOSING ||
 	    !session_frame_read(c, f, &session_withdrawn_table, &w))
 		return;
-	c->going = GOING_SETTLES;
+	c->departure = DEPARTURE_DRAINING;
 	(void)uv_timer_start(&c->leave, left_fire,
 			     MIN_OF(w.drain_ms, (uint32_t)LIMIT_WITHDRAW_DRAIN_MS), 0);
 	table_done(&session_withdrawn_table, &w);
@@ -276,11 +283,11 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 {
 	struct stream *s = stream_of(c);
 
-	if (!c->open || !s || stream_send_copy(s, SESSION_LEAVE, NULL, 0) < 0) {
+	if (c->state != CLIENT_OPEN || !s || stream_send_copy(s, SESSION_LEAVE, NULL, 0) < 0) {
 		left(arg);
 		return;
 	}
-	c->going = GOING_LEAVES;
+	c->departure = DEPARTURE_LEAVING;
 	c->left = left;
 	c->left_arg = arg;
 	(void)uv_timer_start(&c->leave, left_fire, LEAVE_MS, 0);
@@ -341,7 +348,7 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		trace_note_read(c, f);
 		break;
 	case SESSION_USAGE:
-		if (c->open && !c->closing && c->config.ops->usage)
+		if (c->state == CLIENT_OPEN && c->config.ops->usage)
 			c->config.ops->usage(c->config.arg);
 		break;
 	case SESSION_SHARE:
@@ -411,7 +418,7 @@ static void open_send(struct session_client *c, enum session_frame type)
 	open.version_stored = !c->assigned_version;
 	if (c->assigned_version)
 		open.assigned_version = c->assigned_version;
-	open.description.withdrawn = c->going != GOING_NOT;
+	open.description.withdrawn = c->departure != DEPARTURE_NONE;
 	session_message_send(c, type, &session_open_table, &open);
 	table_done(&session_open_table, &open);
 }
@@ -429,11 +436,12 @@ static void session_lost(const struct err *why, bool was_open, uint32_t wait_ms,
 {
 	struct session_client *c = data;
 
+	(void)was_open;
 	(void)wait_ms;
-	was_open = was_open && c->open;
-	c->open = false;
-	if (was_open)
+	if (c->state == CLIENT_OPEN) {
+		client_state_set(c, CLIENT_CONNECTING);
 		c->config.ops->connected(c->config.arg, false);
+	}
 	c->config.ops->refused(c->config.arg, why);
 	left_soon(c);
 }
@@ -527,19 +535,19 @@ void session_client_describe(struct session_client *c)
 
 void session_client_certify(struct session_client *c, const struct session_cert_request *r)
 {
-	if (c->open)
+	if (c->state == CLIENT_OPEN)
 		session_message_send(c, SESSION_CERT_REQUEST, &session_cert_request_table, r);
 }
 
 void session_client_measured(struct session_client *c, const struct session_measured *m)
 {
-	if (c->open && !c->closing)
+	if (c->state == CLIENT_OPEN)
 		session_message_send(c, SESSION_MEASURED, &session_measured_table, m);
 }
 
 void session_client_usage(struct session_client *c, const struct usage_report *r)
 {
-	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+	const struct stream *s = c->state == CLIENT_OPEN ? stream_of(c) : NULL;
 
 	if (s && stream_peer(s)->features & STREAM_FEATURE_USAGE && stream_writable(s))
 		session_message_send(c, SESSION_USAGE, &usage_report_table, r);
@@ -547,13 +555,13 @@ void session_client_usage(struct session_client *c, const struct usage_report *r
 
 void session_client_leases(struct session_client *c, const struct lease_requests *w)
 {
-	if (c->open && !c->closing)
+	if (c->state == CLIENT_OPEN)
 		session_message_send(c, SESSION_LEASES, &lease_requests_table, w);
 }
 
 int session_client_share(struct session_client *c, const struct share_report *r)
 {
-	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+	const struct stream *s = c->state == CLIENT_OPEN ? stream_of(c) : NULL;
 
 	if (!s)
 		return 0;
@@ -565,7 +573,7 @@ int session_client_share(struct session_client *c, const struct share_report *r)
 
 int session_client_trace(struct session_client *c, const struct trace_note *n)
 {
-	const struct stream *s = c->open && !c->closing ? stream_of(c) : NULL;
+	const struct stream *s = c->state == CLIENT_OPEN ? stream_of(c) : NULL;
 
 	if (!s)
 		return -ENOTCONN;
@@ -629,7 +637,7 @@ static void session_dialer_closed(struct dialer *d, void *data)
 
 void session_client_close(struct session_client *c, void (*done)(void *arg), void *arg)
 {
-	c->closing = true;
+	client_state_set(c, CLIENT_CLOSING);
 	c->done = done;
 	c->done_arg = arg;
 	uv_close((uv_handle_t *)&c->beat, session_timer_closed);

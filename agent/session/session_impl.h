@@ -9,7 +9,23 @@
 
 #define BEATS_LOST 3
 
+/* client_state_set() asserts the transitions: CONNECTING and OPEN alternate until CLOSING. */
+enum client_state {
+	CLIENT_CONNECTING, /* dialling a manager, or waiting for its welcome */
+	CLIENT_OPEN,       /* the manager has sent its welcome, and this node has accepted it */
+	CLIENT_CLOSING,    /* session_client_close() has been called */
+};
+
+/* The node's departure from the swarm. It continues across sessions. */
+enum departure {
+	DEPARTURE_NONE,
+	DEPARTURE_WITHDRAWING, /* waiting until its tasks are out of the load balancers */
+	DEPARTURE_DRAINING,    /* waiting for the drain time of its services */
+	DEPARTURE_LEAVING,     /* waiting for a manager to record that it has left */
+};
+
 struct session_client {
+	enum client_state state;
 	struct session_client_config config;
 	char node[ID_CLUSTER_LEN + 1];
 	struct dialer dialer;
@@ -22,8 +38,6 @@ struct session_client {
 	LIST_OF(struct session_manager) managers;
 	size_t next; /* index of the next manager to try */
 	char address[STREAM_ADDRESS_MAX];
-	bool open; /* the manager has sent its welcome, and this node has accepted it */
-	bool closing;
 	uint32_t heartbeat_ms;
 	uint64_t received_ms, retry_ms;
 	uint64_t beat_ms;    /* when the oldest unanswered heartbeat was sent; 0: there is none */
@@ -35,7 +49,7 @@ struct session_client {
 	unsigned handles;
 	bool reports_failures; /* the manager reports batches that fail; see struct session_open */
 	bool may_withdraw;     /* the manager supports withdrawal */
-	enum { GOING_NOT, GOING_WITHDRAWS, GOING_SETTLES, GOING_LEAVES } going;
+	enum departure departure;
 	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;
 	void (*done)(void *arg);

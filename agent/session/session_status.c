@@ -51,7 +51,7 @@ static void session_flush_fire(uv_timer_t *t)
 	struct pending *p, *next;
 	bool again = false;
 
-	if (!c->open || c->closing)
+	if (c->state != CLIENT_OPEN)
 		return;
 	HASH_ITER (hh, c->pending, p, next) {
 		struct session_report *r;
@@ -102,7 +102,7 @@ void session_client_report(struct session_client *c, const char *task,
 {
 	struct pending *p;
 
-	if (c->closing || strlen(task) > ID_CLUSTER_LEN)
+	if (c->state == CLIENT_CLOSING || strlen(task) > ID_CLUSTER_LEN)
 		return;
 	HASH_FIND_STR(c->pending, task, p);
 	if (!p) {
@@ -115,7 +115,7 @@ void session_client_report(struct session_client *c, const char *task,
 	if (p->sequence || !p->since_ms)
 		p->since_ms = uv_now(c->config.loop);
 	p->sequence = 0;
-	if (c->open)
+	if (c->state == CLIENT_OPEN)
 		flush_within(c, is_transient(status->state) ? TRANSIENT_MS : 0);
 }
 
@@ -132,7 +132,7 @@ void session_taken_read(struct session_client *c, const struct frame_view *f)
 		else if (p->sequence == taken.sequence)
 			pending_free(c, p);
 	}
-	if (taken.failed && !c->closing)
+	if (taken.failed && c->state != CLIENT_CLOSING)
 		flush_within(c, 0);
 	if (!taken.failed)
 		c->retry_ms = RETRY_MIN_MS;

@@ -1,6 +1,7 @@
 /*
  * Session lifecycle, incoming messages and the pacing of updates; see dispatcher.h.
  */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,6 +29,23 @@
 #define BEATS_LOST 3
 #define LEADERLESS_MS 3000 /* close all sessions after this long without a leader */
 
+#define TO(state) (1u << SESSION_STATE_##state)
+
+void session_state_set(struct session *s, enum session_state to)
+{
+	static const unsigned legal[] = {
+		[SESSION_STATE_NEW] = TO(CONFIRMING) | TO(OPEN) | TO(ABANDONED) | TO(DETACHED),
+		[SESSION_STATE_CONFIRMING] = TO(OPEN) | TO(NEW),
+		[SESSION_STATE_OPEN] = TO(LEAVING) | TO(DETACHED),
+		[SESSION_STATE_LEAVING] = TO(DETACHED),
+		[SESSION_STATE_ABANDONED] = TO(DETACHED),
+		[SESSION_STATE_DETACHED] = 0,
+	};
+
+	assert(legal[s->state] & (1u << to));
+	s->state = to;
+}
+
 static uint64_t dispatcher_now_ms(struct dispatcher *d)
 {
 	return world_mono_ms(manager_world(d->manager));
@@ -48,9 +66,24 @@ static struct session *dispatcher_session_of(struct dispatcher *d, const char *n
 	return s;
 }
 
+struct session *session_find_open(struct dispatcher *d, const char *node)
+{
+	struct session *s = node ? dispatcher_session_of(d, node) : NULL;
+
+	return s && session_is_open(s) ? s : NULL;
+}
+
 bool dispatcher_has(struct dispatcher *d, const char *node)
 {
 	return dispatcher_session_of(d, node) != NULL;
+}
+
+bool session_decode(struct session *s, const struct frame_view *f, const struct table *t, void *ret)
+{
+	if (tlv_read(t, f->payload, f->len, ret, NULL) == 0)
+		return true;
+	stream_close(s->stream, -EPROTO, "malformed message");
+	return false;
 }
 
 void session_send(struct session *s, enum session_frame type, const struct table *t,
@@ -103,9 +136,9 @@ void session_welcome(struct session *s, enum session_frame type)
 
 void dispatcher_data(struct manager *m, const char *node, const struct data_request *r)
 {
-	struct session *s = dispatcher_session_of(manager_services(m)->dispatcher, node);
+	struct session *s = session_find_open(manager_services(m)->dispatcher, node);
 
-	if (s && s->opened)
+	if (s)
 		session_send(s, SESSION_DATA, &data_request_table, r);
 }
 
@@ -114,7 +147,7 @@ void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f)
 	struct session *s = node ? dispatcher_session_of(d, node) : d->sessions;
 
 	for (; s; s = node ? NULL : s->hh.next)
-		if (s->opened && stream_writable(s->stream))
+		if (session_is_open(s) && stream_writable(s->stream))
 			(void)stream_send(s->stream, f);
 }
 
@@ -157,7 +190,7 @@ static unsigned session_pace_ms(const struct session *s)
 
 uint64_t session_due_ms(const struct session *s)
 {
-	if (s->complete_due || s->assign == ASSIGN_DUE || s->leases.due || s->welcome_due ||
+	if ((s->due & (DUE_COMPLETE | DUE_LEASES | DUE_WELCOME)) || s->assign == ASSIGN_DUE ||
 	    !s->last_tables_ms)
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
@@ -205,6 +238,14 @@ void session_queue(struct session *s)
 	flush_arm(s->dispatcher, session_due_ms(s));
 }
 
+void session_schedule(struct session *s, unsigned due)
+{
+	if (!s || !session_is_open(s))
+		return;
+	s->due |= due;
+	session_queue(s);
+}
+
 /* Detaches a session that has closed or been replaced, or whose dispatcher is being freed. */
 static void session_detach(struct session *s)
 {
@@ -220,7 +261,8 @@ static void session_detach(struct session *s)
 	session_confirm_clear(s);
 	session_cert_clear(s);
 	manager_cancel(TAKE_PTR(s->leases.call));
-	session_leave_clear(s);
+	manager_cancel(TAKE_PTR(s->leave_call));
+	session_state_set(s, SESSION_STATE_DETACHED);
 	s->dispatcher = NULL;
 }
 
@@ -274,13 +316,15 @@ void session_described(struct session *s, const struct session_open *open)
 	s->seeks = open->seeks;
 	s->reports.patient = open->patient;
 	s->balances = open->description.feature_level >= FEATURE_NETWORKING;
-	if (!s->opened) {
-		s->opened = s->complete_due = true;
+	if (!session_is_open(s)) {
+		session_state_set(s, SESSION_STATE_OPEN);
+		s->due |= DUE_COMPLETE;
 		/*
 		 * Verify the agent's tables: a manager of another version may have derived them
 		 * differently.
 		 */
-		s->digests_due = open->known.n > 0;
+		if (open->known.n > 0)
+			s->due |= DUE_DIGESTS;
 		draining_session_open(s->dispatcher->draining);
 		log_debug("node %s opened a session from %s", s->node,
 			  stream_peer(s->stream)->address);
@@ -291,18 +335,15 @@ void session_described(struct session *s, const struct session_open *open)
 		draining_withdraw(s->dispatcher->draining,
 				  store_node(manager_store(s->dispatcher->manager), s->node));
 	session_nets_set(s, open);
-	s->complete_due = true;
-	session_queue(s);
+	session_schedule(s, DUE_COMPLETE);
 }
 
 static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 {
 	struct session_open open = {0};
 
-	if (tlv_read(&session_open_table, f->payload, f->len, &open, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "malformed message");
+	if (!session_decode(s, f, &session_open_table, &open))
 		return;
-	}
 	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version)) {
 		session_touch(s);
 		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))
@@ -315,9 +356,7 @@ static void cert_read_request(struct session *s, const struct frame_view *f)
 {
 	struct session_cert_request r = {0};
 
-	if (tlv_read(&session_cert_request_table, f->payload, f->len, &r, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "malformed message");
-	else
+	if (session_decode(s, f, &session_cert_request_table, &r))
 		session_cert_requested(s, &r);
 	table_done(&session_cert_request_table, &r);
 }
@@ -326,9 +365,7 @@ static void measured_read(struct session *s, const struct frame_view *f)
 {
 	struct session_measured m = {0};
 
-	if (tlv_read(&session_measured_table, f->payload, f->len, &m, NULL) < 0)
-		stream_close(s->stream, -EPROTO, "malformed message");
-	else
+	if (session_decode(s, f, &session_measured_table, &m))
 		session_measured(s, &m);
 	table_done(&session_measured_table, &m);
 }
@@ -345,7 +382,8 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 {
 	struct session *s = data;
 
-	if (s->left)
+	if (s->state == SESSION_STATE_LEAVING || s->state == SESSION_STATE_ABANDONED ||
+	    s->state == SESSION_STATE_DETACHED)
 		return;
 	if (f->type != SESSION_OPEN)
 		session_touch(s);
@@ -393,8 +431,11 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 
 static void session_drain(struct stream *stream, void *data)
 {
+	struct session *s = data;
+
 	(void)stream;
-	session_queue(data);
+	if (s->state != SESSION_STATE_DETACHED)
+		session_queue(s);
 }
 
 static void session_closed(struct stream *stream, const struct err *why, void *data)
@@ -402,7 +443,7 @@ static void session_closed(struct stream *stream, const struct err *why, void *d
 	struct session *s = data;
 
 	(void)stream;
-	if (s->dispatcher) {
+	if (s->state != SESSION_STATE_DETACHED) {
 		log_debug("the session of node %s ended: %s", s->node, err_text(why));
 		session_host_watch(s);
 		session_detach(s);
@@ -416,26 +457,11 @@ static const struct stream_ops session_ops = {
 	.closed = session_closed,
 };
 
-static void detached_recv(struct stream *stream, const struct frame_view *f, void *data)
-{
-	(void)stream;
-	(void)f;
-	(void)data;
-}
-
-static const struct stream_ops detached_ops = {
-	.recv = detached_recv,
-	.closed = session_closed,
-};
-
 static void session_replace(struct session *s, int code, const char *reason)
 {
-	struct stream *stream = s->stream;
-
 	log_debug("closing the session of node %s: %s", s->node, reason);
 	session_detach(s);
-	stream_start(stream, &detached_ops, s);
-	stream_close(stream, code, reason);
+	stream_close(s->stream, code, reason);
 }
 
 void dispatcher_accept(struct dispatcher *d, struct stream *stream, const struct stream_peer *peer)
@@ -470,12 +496,6 @@ static uint64_t dispatcher_member_of(const struct node *n)
 	return n->manager ? n->manager->raft_id : 0;
 }
 
-static void welcome_soon(struct session *s)
-{
-	s->welcome_due = true;
-	session_queue(s);
-}
-
 /* If two machines opened sessions as the same node at once, the one stored last wins. */
 static void session_host_check(struct dispatcher *d, const struct node *old, const struct node *cur)
 {
@@ -498,12 +518,11 @@ static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 		draining_withdraw(d->draining, cur);
 	if (managers_changed(old, cur)) {
 		for (struct session *s = d->sessions; s; s = s->hh.next)
-			if (s->opened)
-				welcome_soon(s);
-	} else if (own && own->opened && old &&
+			session_schedule(s, DUE_WELCOME);
+	} else if (own && old &&
 		   (dispatcher_member_of(old) != dispatcher_member_of(cur) ||
 		    !table_equal(&node_spec_table, &old->spec, &cur->spec))) {
-		welcome_soon(own);
+		session_schedule(own, DUE_WELCOME);
 	}
 }
 
@@ -515,8 +534,8 @@ void dispatcher_members(struct dispatcher *d)
 	HASH_ITER (hh, d->sessions, s, next) {
 		const struct node *n = store_node(manager_store(d->manager), s->node);
 
-		if (s->opened && n && n->spec.role == ROLE_MANAGER)
-			welcome_soon(s);
+		if (n && n->spec.role == ROLE_MANAGER)
+			session_schedule(s, DUE_WELCOME);
 	}
 }
 
@@ -533,8 +552,7 @@ static void dispatcher_cluster_event(struct dispatcher *d, const struct cluster 
 		return;
 	HASH_ITER (hh, d->sessions, s, next) {
 		s->last_beat_ms = dispatcher_now_ms(d);
-		if (s->opened)
-			welcome_soon(s);
+		session_schedule(s, DUE_WELCOME);
 	}
 	liveness_period_changed(d->liveness);
 }
@@ -587,9 +605,9 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 		return;
 	d->netmap_seen = netmap_changes(d->netmap);
 	HASH_ITER (hh, d->sessions, s, next) {
-		if (swapped && s->opened) /* A snapshot may change anything, even a node's role. */
-			s->complete_due = s->keys_due = s->welcome_due = true;
-		if ((swapped && s->opened) || tables_behind(s))
+		if (swapped) /* A snapshot may change anything, even a node's role. */
+			session_schedule(s, DUE_COMPLETE | DUE_KEYS | DUE_WELCOME);
+		else if (tables_behind(s))
 			session_queue(s);
 	}
 }
@@ -601,15 +619,8 @@ static void on_tables_ready(void *arg)
 	struct session *s, *next;
 
 	HASH_ITER (hh, d->sessions, s, next)
-		if (s->opened && (s->digests_due || tables_behind(s)))
+		if (session_is_open(s) && ((s->due & DUE_DIGESTS) || tables_behind(s)))
 			session_queue(s);
-}
-
-static void digests_soon(struct session *s)
-{
-	s->digests_due = s->nets != NULL;
-	if (s->digests_due)
-		session_queue(s);
 }
 
 /* The periodic check. Closes silent sessions, and all sessions if we have lost the leader. */
@@ -640,8 +651,8 @@ static void dispatcher_check_fire(struct world_timer *t)
 			stream_close(s->stream, rc, e.msg);
 		else if (now - s->last_beat_ms > silence)
 			stream_close(s->stream, -ETIMEDOUT, "no heartbeat");
-		else if (digest && s->opened)
-			digests_soon(s);
+		else if (digest && s->nets)
+			session_schedule(s, DUE_DIGESTS);
 		session_host_poll(s, now, alert);
 		session_usage_check(s, now, usage_ms);
 	}
@@ -674,7 +685,7 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 	draining_leader_changed(d->draining);
 	sessions_number(d);
 	HASH_ITER (hh, d->sessions, s, next)
-		if (other && s->opened)
+		if (other && session_is_open(s))
 			liveness_report_again(d->liveness, s->node);
 }
 

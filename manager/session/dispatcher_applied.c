@@ -12,10 +12,8 @@ void session_applied(struct session *s, const struct frame_view *f)
 {
 	struct session_known known = {0};
 
-	if (tlv_read(&session_known_table, f->payload, f->len, &known, NULL) < 0) {
-		stream_close(s->stream, -EPROTO, "malformed message");
+	if (!session_decode(s, f, &session_known_table, &known))
 		return;
-	}
 	s->keeps_up = true;
 	for (struct session_net *n = s->nets; n; n = n->hh.next) {
 		if (strcmp(n->id, str_or_empty(known.network)) == 0)
@@ -34,7 +32,7 @@ static uint64_t session_confirmed(const struct session *s)
 	const struct dispatcher *d = s->dispatcher;
 	uint64_t version = store_version(manager_store(d->manager));
 
-	if (!s->opened || s->complete_due || !netmap_is_derived(d->netmap))
+	if (!session_is_open(s) || (s->due & DUE_COMPLETE) || !netmap_is_derived(d->netmap))
 		return 0;
 	for (const struct session_net *n = s->nets; n; n = n->hh.next)
 		if (n->applied < netmap_version(d->netmap, n->id))
@@ -57,11 +55,9 @@ static void task_released(void *arg, const struct task *t)
 
 static void node_withdrawn(void *arg, const char *node, uint32_t drain_ms)
 {
-	struct dispatcher *d = arg;
-	struct session *s;
+	struct session *s = session_find_open(arg, node);
 
-	HASH_FIND_STR(d->sessions, node, s);
-	if (s && s->opened)
+	if (s)
 		session_send(s, SESSION_WITHDRAWN, &session_withdrawn_table,
 			     &(struct session_withdrawn){.drain_ms = drain_ms});
 }

@@ -68,12 +68,13 @@ void session_task_changed(struct dispatcher *d, const struct task *old, const st
 	bool releases = task_uses_networks(old) && (concerns || !task_uses_networks(cur));
 	struct session *s;
 
-	if (!node || (!concerns && !releases))
+	if (!concerns && !releases)
 		return;
-	HASH_FIND_STR(d->sessions, node, s);
-	if (!s || !s->opened)
+	s = session_find_open(d, node);
+	if (!s)
 		return;
-	s->prune_due |= releases;
+	if (releases)
+		s->due |= DUE_PRUNE;
 	if (!concerns)
 		return;
 	names_add(&s->dirty, (cur ? cur : old)->o.id);
@@ -93,11 +94,11 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 	while ((t = store_walk_next(&w))) {
 		struct session *s = NULL;
 
-		if (t->node && t->template_version == cur->template_version && task_is_live(t))
-			HASH_FIND_STR(d->sessions, t->node, s);
-		if (!s || !s->opened || !task_is_for(t, s->node))
+		if (t->template_version == cur->template_version && task_is_live(t))
+			s = session_find_open(d, t->node);
+		if (!s || !task_is_for(t, s->node))
 			continue;
-		s->templates_due = true;
+		s->due |= DUE_TEMPLATES;
 		names_add(&s->dirty, t->o.id);
 		session_pace(s);
 	}
@@ -242,7 +243,7 @@ static void assign_task(struct assign *a, const struct task *t)
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {
 		assign_template(a, t);
 		secrets_of_task(a->store, t, a->session->node, secret_want, a->session);
-	} else if (a->session->templates_due) {
+	} else if (a->session->due & DUE_TEMPLATES) {
 		assign_template(a, t);
 	}
 	if (!task_is_over(t))
@@ -258,11 +259,12 @@ static void assign_leases(struct assign *a)
 	const struct lease *l;
 	struct store_walk w;
 
-	if (!a->message.complete && !s->leases.due)
+	if (!a->message.complete && !(s->due & DUE_LEASES))
 		return;
-	s->leases.due |= s->leases.requested != 0;
+	if (s->leases.requested)
+		s->due |= DUE_LEASES;
 	for (store_walk_node_leases(&w, a->store, s->node); (l = store_walk_next(&w));) {
-		s->leases.due = true;
+		s->due |= DUE_LEASES;
 		if (l->addresses.n)
 			assign_network(a, l->network);
 	}
@@ -348,16 +350,16 @@ static void assignments_send(struct session *s)
 	a.message.confirmed = s->confirm.done;
 	a.message.sender = s->dispatcher->origin.id;
 	a.message.alone_from = s->dispatcher->origin.alone_from;
-	if (s->complete_due)
+	if (s->due & DUE_COMPLETE)
 		complete_fill(&a);
 	else
 		incremental_fill(&a);
 	assign_leases(&a);
-	if (s->complete_due || s->leases.due || s->prune_due)
+	if (s->due & (DUE_COMPLETE | DUE_LEASES | DUE_PRUNE))
 		networks_prune(&a);
 	assign_send(&a, false);
 	s->version = a.message.results_in;
-	s->complete_due = s->templates_due = s->prune_due = false;
+	s->due &= ~(unsigned)(DUE_COMPLETE | DUE_TEMPLATES | DUE_PRUNE);
 	session_pace_clear(s);
 	/* the session may have fewer tables to confirm now */
 	draining_progress(s->dispatcher->draining);
@@ -407,33 +409,34 @@ static void digests_send(struct session *s)
 {
 	struct session_net *n, *next;
 
-	if (!s->digests_due)
+	if (!(s->due & DUE_DIGESTS))
 		return;
-	s->digests_due = false;
+	s->due &= ~(unsigned)DUE_DIGESTS;
 	HASH_ITER (hh, s->nets, n, next) {
 		struct frame *f = netmap_digest(s->dispatcher->netmap, n->id, n->version);
 
 		if (f)
 			(void)stream_send(s->stream, f);
 		else if (n->version == netmap_version(s->dispatcher->netmap, n->id))
-			s->digests_due = true;
+			s->due |= DUE_DIGESTS;
 		frame_unref(f);
 	}
 }
 
 void session_flush(struct session *s)
 {
-	if (!s->opened || !stream_writable(s->stream))
+	if (!session_is_open(s) || !stream_writable(s->stream))
 		return; /* the drain callback queues it again */
-	if (s->welcome_due)
+	if (s->due & DUE_WELCOME)
 		session_welcome(s, SESSION_MANAGERS);
-	s->welcome_due = false;
+	s->due &= ~(unsigned)DUE_WELCOME;
 	session_acks_send(s);
 	session_keys_send(s);
-	s->measure_due |= s->complete_due;
-	if (s->complete_due || s->leases.due || s->dirty)
+	if (s->due & DUE_COMPLETE)
+		s->due |= DUE_MEASURE;
+	if ((s->due & (DUE_COMPLETE | DUE_LEASES)) || s->dirty)
 		assignments_send(s);
-	if (s->measure_due)
+	if (s->due & DUE_MEASURE)
 		session_measure_send(s);
 	secrets_send(s);
 	tables_send(s);

@@ -31,6 +31,8 @@ void session_confirm_clear(struct session *s)
 {
 	manager_cancel(TAKE_PTR(s->confirm.call));
 	table_free(&session_open_table, TAKE_PTR(s->confirm.open));
+	if (s->state == SESSION_STATE_CONFIRMING)
+		session_state_set(s, SESSION_STATE_NEW);
 }
 
 static void confirm_done(void *arg, int status, const struct control_answer *answer,
@@ -55,7 +57,7 @@ void session_confirm_check(struct session *s, uint64_t now_ms)
 {
 	const struct control_request barrier = {.op = CONTROL_BARRIER};
 
-	if (!s->confirm.open)
+	if (s->state != SESSION_STATE_CONFIRMING)
 		return;
 	if (now_ms >= s->confirm.deadline_ms) {
 		session_confirm_clear(s);
@@ -70,14 +72,15 @@ bool session_confirm_defers(struct session *s, const struct session_open *open, 
 {
 	struct manager *m = s->dispatcher->manager;
 
-	if (s->opened)
+	if (session_is_open(s))
 		return false;
-	if (!s->confirm.open) {
+	if (s->state == SESSION_STATE_NEW) {
 		s->confirm.done =
 			manager_is_leading(m) && dispatcher_member_count(s->dispatcher) == 1;
 		if (s->confirm.done || (open->assigned_version && !open->version_stored &&
 					open->assigned_version <= store_version(manager_store(m))))
 			return false;
+		session_state_set(s, SESSION_STATE_CONFIRMING);
 	}
 	if (!s->confirm.deadline_ms)
 		s->confirm.deadline_ms = now_ms + LIMIT_SESSION_CONFIRM_MS;

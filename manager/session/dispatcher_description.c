@@ -71,7 +71,7 @@ void sessions_number(struct dispatcher *d)
 		const struct control_request r = {.op = CONTROL_NODE_SEEN, .id = s->node};
 
 		/* The next periodic check sends it. */
-		if (s->balances && !s->seen && !s->left && n && !n->number)
+		if (s->state == SESSION_STATE_OPEN && s->balances && !s->seen && n && !n->number)
 			s->seen = table_dup(&control_request_table, &r);
 	}
 }

@@ -30,7 +30,7 @@ void session_host_poll(struct session *s, uint64_t now, bool alert)
 	struct dispatcher *d = s->dispatcher;
 	uint64_t ms;
 
-	if (!s->opened || !s->seeks || s->left ||
+	if (s->state != SESSION_STATE_OPEN || !s->seeks ||
 	    (!s->silent_from_ms && !alert && (s->serial + d->host_polls) % POLLS_PER_ROUND != 0))
 		return;
 	ms = now - s->last_beat_ms;
@@ -56,7 +56,7 @@ void session_host_watch(struct session *s)
 	const char *from = stream_peer(s->stream)->address, *port = strrchr(from, ':');
 	char address[STREAM_ADDRESS_MAX];
 
-	if (!s->opened || s->left || !port || !c || strncmp(from, "127.", 4) == 0 ||
+	if (s->state != SESSION_STATE_OPEN || !port || !c || strncmp(from, "127.", 4) == 0 ||
 	    strncmp(from, "[::1]", 5) == 0)
 		return;
 	(void)snprintf(address, sizeof address, "%.*s:%d", (int)(port - from), from, ANY_PORT);

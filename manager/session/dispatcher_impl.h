@@ -33,9 +33,8 @@ struct session_net {
 	UT_hash_handle hh;
 };
 
-/* Private to dispatcher_lease.c, except that assignments use `due` and `requested`. */
+/* Private to dispatcher_lease.c, except that assignments use `requested`. */
 struct session_leases {
-	bool due; /* the agent must be sent its leases */
 	bool too_early;
 	uint64_t requested, completed; /* sequence numbers of its requests */
 	struct manager_call *call;
@@ -81,7 +80,7 @@ struct report_window {
 
 /* Private to dispatcher_confirm.c, except that assignments report `done`, `id` and `alone_from`. */
 struct session_confirm {
-	struct session_open *open; /* the agent's latest description, while it waits */
+	struct session_open *open; /* the agent's latest description, while confirming */
 	struct manager_call *call;
 	uint64_t deadline_ms;
 	bool done;
@@ -103,35 +102,51 @@ struct assign_pace {
 /* Whether a session has changed tasks, and whether they wait for dispatcher_pace.c. */
 enum assign_state { ASSIGN_NONE, ASSIGN_WAITS, ASSIGN_DUE };
 
+/* The life cycle of a session. session_state_set() has the table of legal transitions. */
+enum session_state {
+	SESSION_STATE_NEW,        /* waiting for the agent's description */
+	SESSION_STATE_CONFIRMING, /* described, and waiting for a read barrier */
+	SESSION_STATE_OPEN,       /* welcomed; the agent is sent its assignments */
+	SESSION_STATE_LEAVING, /* still open, but the node has left, so its messages are ignored */
+	SESSION_STATE_ABANDONED, /* the node left before the session opened */
+	SESSION_STATE_DETACHED,  /* without a dispatcher; freed when its stream has closed */
+};
+
+/* What the next flush must send. These are independent of each other. */
+enum session_due {
+	DUE_WELCOME = 1 << 0,   /* the contents of the welcome message have changed */
+	DUE_COMPLETE = 1 << 1,  /* a complete set of assignments */
+	DUE_TEMPLATES = 1 << 2, /* the templates of the dirty tasks, for their new pins */
+	DUE_PRUNE = 1 << 3,     /* the networks that its tasks have stopped using */
+	DUE_MEASURE = 1 << 4,   /* the set of tasks to measure */
+	DUE_KEYS = 1 << 5,      /* all encryption keys */
+	DUE_LEASES = 1 << 6,
+	DUE_DIGESTS = 1 << 7, /* the digests of its tables */
+};
+
 struct session {
+	enum session_state state;
+	unsigned due; /* a mask of enum session_due */
 	struct dispatcher *dispatcher;
 	struct stream *stream;
 	char node[ID_CLUSTER_LEN + 1];
-	uint64_t serial;   /* unique among all sessions */
-	bool opened;       /* the agent has sent its description */
-	bool complete_due; /* the next assignments must be a complete set */
-	uint64_t version;  /* store version of the last assignments sent */
+	uint64_t serial;  /* unique among all sessions */
+	uint64_t version; /* store version of the last assignments sent */
 	uint64_t last_beat_ms;
 	uint64_t silent_from_ms; /* when its host was first found silent; 0 if it responds */
 	bool seeks;              /* see struct session_open */
 	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were last sent; 0 if never */
 	bool keeps_up;           /* it has confirmed all tables sent to it */
-	bool digests_due;        /* its tables' digests must be sent */
-	bool welcome_due;        /* the contents of the welcome message have changed */
 	struct name *dirty;      /* tasks that have changed */
 	enum assign_state assign;
 	struct session *pace_prev, *pace_next;
-	bool prune_due;          /* a task has stopped using its networks */
-	bool templates_due;      /* send the dirty tasks' templates too, for their new pins */
-	bool measure_due;        /* the set of tasks to measure may have changed */
 	bool measures;           /* it is currently asked to measure at least one task */
 	uint64_t usage_due_ms;   /* when to request its next usage report */
 	bool usage_requested;    /* that report is outstanding */
 	struct name *secrets;    /* secrets and configs waiting to be sent */
 	uint64_t keys_epoch;     /* epoch of the keys that it was sent; 0 if none */
 	uint64_t keys_confirmed; /* the epoch in its last description */
-	bool keys_due;           /* all keys must be resent */
 	struct name *keys_dirty; /* nodes whose encrypted tunnel endpoints have changed */
 	struct session_net *nets;
 	struct control_request *seen; /* its description, until the leader has committed it */
@@ -145,7 +160,6 @@ struct session {
 	struct session_trust trust;
 	struct session_leases leases;
 	struct session_traces traces;
-	bool left; /* it is leaving the swarm, so further messages are ignored */
 	struct manager_call *leave_call;
 	struct session_reports reports;
 	bool queued; /* in the dispatcher's queue of sessions to flush */
@@ -176,10 +190,23 @@ struct dispatcher {
 	unsigned host_polls; /* number of host checks so far */
 	bool alert;          /* a session's host is silent, so check all of them every time */
 	size_t turn_bytes;   /* table bytes queued in this event-loop iteration */
-	struct loads *loads; /* measurements waiting to go to the leader */
+	struct load *loads;  /* measurements waiting to go to the leader, by task */
 	struct report_window window;
 };
 
+static inline bool session_is_open(const struct session *s)
+{
+	return s->state == SESSION_STATE_OPEN || s->state == SESSION_STATE_LEAVING;
+}
+
+void session_state_set(struct session *s, enum session_state to);
+/* Returns the node's session if it is open, or NULL. `node` may be NULL. */
+struct session *session_find_open(struct dispatcher *d, const char *node);
+/* If the session is open, adds to its `due` mask and queues it. `s` may be NULL. */
+void session_schedule(struct session *s, unsigned due);
+/* Decodes a frame. If it is malformed, closes the session and returns false. */
+bool session_decode(struct session *s, const struct frame_view *f, const struct table *t,
+		    void *ret);
 /* Encodes and sends one message. Closes the session if it cannot be queued. */
 void session_send(struct session *s, enum session_frame type, const struct table *t,
 		  const void *message);
@@ -194,6 +221,7 @@ void session_lag_close(struct session *s);
 bool session_confirm_defers(struct session *s, const struct session_open *open, uint64_t now_ms);
 /* Retries a barrier that has failed, or closes the session after LIMIT_SESSION_CONFIRM_MS. */
 void session_confirm_check(struct session *s, uint64_t now_ms);
+/* Cancels the barrier, if there is one, and returns the session to SESSION_STATE_NEW. */
 void session_confirm_clear(struct session *s);
 /* Call when the leader or the members have changed. */
 void dispatcher_origin_update(struct dispatcher *d);
@@ -227,7 +255,6 @@ void dispatcher_hosts_poll(struct dispatcher *d);
 void session_host_watch(struct session *s);
 /* Records that the node is leaving the swarm, then acknowledges it (dispatcher_leave.c). */
 void session_leaves(struct session *s);
-void session_leave_clear(struct session *s);
 /* Start, retry and cancel sending the node's description to the leader (dispatcher_description.c).
  */
 void session_seen(struct session *s, const struct session_open *open);

@@ -41,7 +41,8 @@ void keys_object_changed(struct dispatcher *d, const struct object *old, const s
 			 !end_has_changed((const struct node *)old, (const struct node *)cur)))
 		return;
 	for (struct session *s = d->sessions; s; s = s->hh.next) {
-		if (!s->opened || !(rotated || s->keys_epoch || strcmp(s->node, o->id) == 0))
+		if (!session_is_open(s) ||
+		    !(rotated || s->keys_epoch || strcmp(s->node, o->id) == 0))
 			continue;
 		if (!rotated)
 			names_add(&s->keys_dirty, o->id);
@@ -54,7 +55,8 @@ void session_keys_described(struct session *s, const struct tunnel_end *end)
 {
 	uint64_t epoch = end ? end->epoch : 0;
 
-	s->keys_due |= epoch <= s->keys_confirmed;
+	if (epoch <= s->keys_confirmed)
+		s->due |= DUE_KEYS;
 	s->keys_confirmed = epoch;
 }
 
@@ -100,8 +102,8 @@ void session_keys_send(struct session *s)
 	const struct node *n;
 	struct store_walk w;
 
-	m.anew = m.epoch != s->keys_epoch || (m.epoch && s->keys_due);
-	s->keys_due = false;
+	m.anew = m.epoch != s->keys_epoch || (m.epoch && (s->due & DUE_KEYS));
+	s->due &= ~(unsigned)DUE_KEYS;
 	if (!c || (!m.anew && !(m.epoch && s->keys_dirty)))
 		return;
 	m.history = overlay_keys_history(c);

@@ -21,8 +21,7 @@ static void requests_stored(void *arg, int status, const struct control_answer *
 		return; /* the agent will retry */
 	s->leases.too_early = status == -ENOSYS;
 	s->leases.completed = s->leases.requested;
-	s->leases.due = true;
-	session_queue(s);
+	session_schedule(s, DUE_LEASES);
 }
 
 /*
@@ -32,7 +31,7 @@ void session_leases_read(struct session *s, const struct frame_view *f)
 {
 	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = s->node};
 
-	if (!s->opened || s->leases.call)
+	if (!session_is_open(s) || s->leases.call)
 		return;
 	if (tlv_read(&lease_requests_table, f->payload, f->len, &r.requests, NULL) < 0 ||
 	    lease_requests_check(&r.requests, NULL) < 0) {
@@ -46,13 +45,7 @@ void session_leases_read(struct session *s, const struct frame_view *f)
 
 void session_lease_changed(struct dispatcher *d, const struct lease *l)
 {
-	struct session *s;
-
-	HASH_FIND_STR(d->sessions, l->node, s);
-	if (!s || !s->opened)
-		return;
-	s->leases.due = true;
-	session_queue(s);
+	session_schedule(session_find_open(d, l->node), DUE_LEASES);
 }
 
 /*
@@ -75,13 +68,14 @@ void session_leases_send(struct session *s)
 	const struct lease *l;
 	struct store_walk w;
 
-	if (!s->leases.due)
+	if (!(s->due & DUE_LEASES))
 		return;
 	store_walk_node_leases(&w, manager_store(s->dispatcher->manager), s->node);
 	while ((l = store_walk_next(&w)) && !lease_awaits_table(s, l))
 		*LIST_ADD(&list.all) = *l; /* borrowed */
-	s->leases.due = l != NULL;
-	if (!l)
+	if (!l) {
+		s->due &= ~(unsigned)DUE_LEASES;
 		session_send(s, SESSION_LEASES, &lease_list_table, &list);
+	}
 	free(list.all.v);
 }

@@ -27,13 +27,9 @@ void session_leaves(struct session *s)
 	struct dispatcher *d = s->dispatcher;
 	struct control_request r = {.op = CONTROL_NODE_LEFT, .id = s->node};
 
-	s->left = true;
+	session_confirm_clear(s);
+	session_state_set(s, session_is_open(s) ? SESSION_STATE_LEAVING : SESSION_STATE_ABANDONED);
 	session_seen_drop(s); /* a pending description would mark it ready again */
 	liveness_left(d->liveness, s->node);
 	s->leave_call = manager_control(d->manager, &r, left_done, s);
-}
-
-void session_leave_clear(struct session *s)
-{
-	manager_cancel(TAKE_PTR(s->leave_call));
 }

@@ -17,10 +17,6 @@ struct load {
 	UT_hash_handle hh; /* by load.task */
 };
 
-struct loads {
-	struct load *by_task;
-};
-
 static bool measure_is_scaled(const struct service *s)
 {
 	return s && !s->pending_delete && s->spec.mode.replicated &&
@@ -44,16 +40,8 @@ void measure_service_changed(struct dispatcher *d, const struct service *old,
 	    (!measure_is_scaled(cur) || !autoscale_differs(&old->spec.labels, &cur->spec.labels)))
 		return;
 	store_walk_service_tasks(&w, manager_store(d->manager), s->o.id);
-	while ((t = store_walk_next(&w))) {
-		struct session *session = NULL;
-
-		if (t->node)
-			HASH_FIND_STR(d->sessions, t->node, session);
-		if (!session || !session->opened)
-			continue;
-		session->measure_due = true;
-		session_queue(session);
-	}
+	while ((t = store_walk_next(&w)))
+		session_schedule(session_find_open(d, t->node), DUE_MEASURE);
 }
 
 /* `t` is NULL if the task has been deleted. */
@@ -62,7 +50,7 @@ void session_measure_task_changed(struct session *s, const struct task *t)
 	const struct store *store = manager_store(s->dispatcher->manager);
 
 	if (s->measures || (t && measure_is_scaled(store_service(store, t->service))))
-		s->measure_due = true;
+		s->due |= DUE_MEASURE;
 }
 
 /* Finds or adds the service's group. `services` holds the service IDs, parallel to m->groups. */
@@ -97,7 +85,7 @@ void session_measure_send(struct session *s)
 	struct store_walk w;
 	size_t n = 0;
 
-	s->measure_due = false;
+	s->due &= ~(unsigned)DUE_MEASURE;
 	store_walk_node_tasks(&w, store, s->node);
 	while ((t = store_walk_next(&w)) && n < LIMIT_AUTOSCALE_LOADS) {
 		const struct service *service = store_service(store, t->service);
@@ -136,11 +124,9 @@ void session_measured(struct session *s, const struct session_measured *m)
 
 		if (!may_report(s, l->task))
 			continue;
-		if (!d->loads)
-			d->loads = xcalloc(1, sizeof *d->loads);
-		HASH_FIND_STR(d->loads->by_task, l->task, one);
+		HASH_FIND_STR(d->loads, l->task, one);
 		if (one) {
-			HASH_DEL(d->loads->by_task, one);
+			HASH_DEL(d->loads, one);
 			table_done(&task_load_table, &one->load);
 		} else {
 			one = xcalloc(1, sizeof *one);
@@ -148,15 +134,8 @@ void session_measured(struct session *s, const struct session_measured *m)
 		table_copy(&task_load_table, &one->load, l);
 		if (one->load.error && strlen(one->load.error) > LIMIT_AUTOSCALE_ERROR)
 			one->load.error[LIMIT_AUTOSCALE_ERROR] = '\0';
-		HASH_ADD_KEYPTR(hh, d->loads->by_task, one->load.task, strlen(one->load.task), one);
+		HASH_ADD_KEYPTR(hh, d->loads, one->load.task, strlen(one->load.task), one);
 	}
-}
-
-static void load_drop(struct dispatcher *d, struct load *one)
-{
-	HASH_DEL(d->loads->by_task, one);
-	table_done(&task_load_table, &one->load);
-	free(one);
 }
 
 /* Without a leader, measurements are dropped. They go stale quickly, and new ones follow soon. */
@@ -166,10 +145,10 @@ void loads_send(struct dispatcher *d)
 		struct control_request r = {.op = CONTROL_TASKS_MEASURED};
 		struct load *one, *next;
 
-		HASH_ITER (hh, d->loads->by_task, one, next) {
+		HASH_ITER (hh, d->loads, one, next) {
 			if (r.loads.n == LIMIT_AUTOSCALE_LOADS)
 				break;
-			HASH_DEL(d->loads->by_task, one);
+			HASH_DEL(d->loads, one);
 			*LIST_ADD(&r.loads) = one->load; /* ownership moves to the request */
 			free(one);
 		}
@@ -177,14 +156,16 @@ void loads_send(struct dispatcher *d)
 		LIST_EACH (l, &r.loads)
 			table_done(&task_load_table, l);
 		free(r.loads.v);
-		if (!d->loads->by_task)
-			free(TAKE_PTR(d->loads));
 	}
 }
 
 void loads_clear(struct dispatcher *d)
 {
-	while (d->loads && d->loads->by_task)
-		load_drop(d, d->loads->by_task);
-	free(TAKE_PTR(d->loads));
+	struct load *one, *next;
+
+	HASH_ITER (hh, d->loads, one, next) {
+		HASH_DEL(d->loads, one);
+		table_done(&task_load_table, &one->load);
+		free(one);
+	}
 }

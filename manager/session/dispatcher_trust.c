@@ -37,7 +37,7 @@ void session_trust_welcome(const struct session *s, const struct cluster *c,
 
 static bool is_outdated(const struct dispatcher *d, const struct session *s)
 {
-	return s->opened && s->trust.known &&
+	return session_is_open(s) && s->trust.known &&
 	       memcmp(s->trust.has, d->trust.wanted, SHA256_LEN) != 0;
 }
 
@@ -63,8 +63,7 @@ static void renewals_request(struct dispatcher *d, uint64_t now, bool changed)
 			continue;
 		running++;
 		s->trust.requested_ms = MAX_OF(now, (uint64_t)1);
-		s->welcome_due = true;
-		session_queue(s);
+		session_schedule(s, DUE_WELCOME);
 	}
 }
 
@@ -130,13 +129,9 @@ void dispatcher_trust_check(struct dispatcher *d, uint64_t now)
 void dispatcher_trust_event(struct dispatcher *d, const struct cluster *old,
 			    const struct cluster *cur)
 {
-	if (!old->spec.ca.external != !cur->spec.ca.external) {
-		for (struct session *s = d->sessions; s; s = s->hh.next) {
-			s->welcome_due |= s->opened;
-			if (s->opened)
-				session_queue(s);
-		}
-	}
+	if (!old->spec.ca.external != !cur->spec.ca.external)
+		for (struct session *s = d->sessions; s; s = s->hh.next)
+			session_schedule(s, DUE_WELCOME);
 	if (!manager_is_leading(d->manager))
 		return;
 	if (strcmp(str_or_empty(old->root_cert), str_or_empty(cur->root_cert)) != 0)

@@ -14,7 +14,7 @@
 
 void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 {
-	if (!s->opened || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
+	if (!session_is_open(s) || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
 		return;
 	if (!s->usage_due_ms)
 		s->usage_due_ms = now_ms + s->serial * SPREAD_MS % period_ms;

@@ -68,6 +68,20 @@ static void a_failed_barrier_is_retried(void **state)
 	assert_true(agents[0].header.confirmed);
 }
 
+static void a_node_that_leaves_during_the_barrier_gets_no_session(void **state)
+{
+	struct stream *s = &agents[0].stream;
+	unsigned before = agents[0].assign_frames;
+
+	rig.barrier_status = -EHOSTUNREACH;
+	agent_open(0, FOLLOWER);
+	turns(1000);
+	s->ops->recv(s, &(struct frame_view){.type = SESSION_LEAVE}, s->data);
+	rig.barrier_status = 0;
+	turns(2000);
+	assert_int_equal(agents[0].assign_frames, before);
+}
+
 static void with_full_disks_only_the_leader_accepts_a_restarted_agent(void **state)
 {
 	rig.barrier_status = -ENOSPC;
@@ -104,6 +118,7 @@ int main(void)
 		SWARM_TEST(a_leader_with_an_older_store_must_still_lead),
 		SWARM_TEST(only_a_restarted_agent_needs_a_barrier),
 		SWARM_TEST(a_failed_barrier_is_retried),
+		SWARM_TEST(a_node_that_leaves_during_the_barrier_gets_no_session),
 		SWARM_TEST(with_full_disks_only_the_leader_accepts_a_restarted_agent),
 		SWARM_TEST(the_only_manager_reports_the_version_that_it_started_with),
 	};
