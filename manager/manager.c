@@ -360,7 +360,7 @@ static void closed_all(struct manager *m)
 	if (--m->closing_parts > 0)
 		return;
 	membership_free(m->membership);
-	services_free(m->services);
+	free(m->services);
 	free(m);
 	if (done)
 		done(arg);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
@@ -27,10 +28,7 @@ int data_stream_dial(struct data_streams *all, struct data_stream *l, const stru
 
 	l->all = all;
 	table_copy(&data_request_table, &l->request, r);
-	l->next = all->first;
-	if (l->next)
-		l->next->prev = l;
-	all->first = l;
+	DL_PREPEND(all->first, l);
 	return stream_connect(all->hub, &target, ops, l, &l->stream, NULL);
 }
 
@@ -48,14 +46,8 @@ bool data_stream_open(struct data_stream *l)
 
 static void data_stream_unlink(struct data_stream *l)
 {
-	if (!l->all)
-		return;
-	if (l->prev)
-		l->prev->next = l->next;
-	else
-		l->all->first = l->next;
-	if (l->next)
-		l->next->prev = l->prev;
+	if (l->all)
+		DL_DELETE(l->all->first, l);
 	l->prev = l->next = NULL;
 	l->all = NULL;
 }

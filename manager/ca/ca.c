@@ -22,7 +22,7 @@ int ca_new(int64_t now_ns, struct ca *ret, struct err *e)
 	return rc;
 }
 
-int ca_load_stored(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e)
+int ca_load(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e)
 {
 	auto_ca ca = {0};
 	int rc = cert_read(root_pem, strlen(root_pem), &ca.root, e);
@@ -36,13 +36,6 @@ int ca_load_stored(const char *root_pem, const struct bytes *key, struct ca *ret
 		ca = (struct ca){0};
 	}
 	return rc;
-}
-
-int ca_load(const char *root_pem, const char *key_pem, struct ca *ret, struct err *e)
-{
-	const struct bytes key = {(uint8_t *)(uintptr_t)key_pem, key_pem ? strlen(key_pem) : 0};
-
-	return ca_load_stored(root_pem, &key, ret, e);
 }
 
 void ca_done(struct ca *ca)
@@ -82,7 +75,7 @@ int ca_cluster_issue(const struct cluster *c, const char *csr, const struct cert
 {
 	auto_buf pem = BUF_INIT(LIMIT_PEM);
 	auto_ca ca = {0};
-	int rc = ca_load_stored(trust_issuer(c), trust_issuer_key(c), &ca, e);
+	int rc = ca_load(trust_issuer(c), trust_issuer_key(c), &ca, e);
 
 	if (rc == 0)
 		rc = ca_issue(&ca, csr, strlen(csr), what, &pem, e);

@@ -23,10 +23,8 @@ struct ca {
 
 /* Creates a root key and certificate. The caller releases them with ca_done(). */
 int ca_new(int64_t now_ns, struct ca *ret, struct err *e);
-/* Loads a CA from PEM; `key_pem` may be NULL. Returns -EKEYREJECTED if the key does not match. */
-int ca_load(const char *root_pem, const char *key_pem, struct ca *ret, struct err *e);
-/* The same for a key from the store, which may be empty. */
-int ca_load_stored(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e);
+/* Loads a CA from PEM; `key` may be empty. Returns -EKEYREJECTED if the key does not match. */
+int ca_load(const char *root_pem, const struct bytes *key, struct ca *ret, struct err *e);
 void ca_done(struct ca *ca);
 
 /* Returns the root certificate's SHA-256, for tokens and pinning. Valid as long as `ca` is. */

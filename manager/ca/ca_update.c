@@ -97,7 +97,7 @@ static void update_run(struct world_work *w)
 	if (u->err.code || rotate_plan(c, u->force, u->now_ns, &u->err) < 0)
 		return;
 	if (needs_cross(c)) {
-		if (ca_load_stored(c->rotation->cert, &c->rotation->key, &next, &u->err) == 0)
+		if (ca_load(c->rotation->cert, &c->rotation->key, &next, &u->err) == 0)
 			(void)csr_new_cross(next.key, next.root, &u->csr, &u->err);
 	} else if (!trust_issuer_key(c)->n) {
 		(void)ca_trial_csr(&u->csr, &u->err);

@@ -198,7 +198,7 @@ static int signers_check(const struct cluster *c, struct err *e)
 int rotate_plan(struct cluster *c, bool force, int64_t now_ns, struct err *e)
 {
 	auto_ca current = {0}, generated = {0};
-	int rc = ca_load_stored(c->root_cert, &c->root_key, &current, e);
+	int rc = ca_load(c->root_cert, &c->root_key, &current, e);
 
 	if (rc == 0 && ca_settings_want_root(&c->spec.ca)) {
 		rc = wanted_apply(c, &current, now_ns, e);

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/crypt/crypto.h"
 #include "base/hash.h"
@@ -110,12 +111,10 @@ static void broker_end(struct data_broker *b)
 
 static void link_closed(struct dialer *d, void *data)
 {
-	struct data_link *l = data, **at = &l->broker->links;
+	struct data_link *l = data;
 
 	(void)d;
-	while (*at != l)
-		at = &(*at)->next;
-	*at = l->next;
+	LL_DELETE(l->broker->links, l);
 	broker_end(l->broker);
 	free(l);
 }
@@ -143,7 +142,7 @@ static void links_sync(struct data_broker *b)
 
 	for (struct data_link *l = b->links, *next; l; l = next) {
 		next = l->next;
-		if (!data_is_manager(b, l->node) && !l->dialer.closing)
+		if (!data_is_manager(b, l->node))
 			dialer_close(&l->dialer, link_closed);
 	}
 	managers_list(manager_store(b->manager), &all.v, &all.n);
@@ -154,8 +153,7 @@ static void links_sync(struct data_broker *b)
 			l = xcalloc(1, sizeof *l);
 			l->broker = b;
 			(void)snprintf(l->node, sizeof l->node, "%s", m->node);
-			l->next = b->links;
-			b->links = l;
+			LL_PREPEND(b->links, l);
 			dialer_start(&l->dialer, manager_hub(b->manager), &link_ops, l);
 		}
 		if (l)
@@ -194,11 +192,7 @@ void data_open_request(struct data_broker *b, struct data_open_request *a)
 	own_address(b, &a->request);
 	if (!a->open) {
 		a->request.id = ++b->last_id;
-		a->prev = NULL;
-		a->next = b->requests;
-		if (a->next)
-			a->next->prev = a;
-		b->requests = a;
+		DL_PREPEND(b->requests, a);
 		a->open = true;
 	}
 	links_sync(b);
@@ -210,12 +204,7 @@ void data_request_done(struct data_broker *b, struct data_open_request *a)
 {
 	if (a->open) {
 		links_broadcast(b, DATA_DROP, &a->request);
-		if (a->prev)
-			a->prev->next = a->next;
-		else
-			b->requests = a->next;
-		if (a->next)
-			a->next->prev = a->prev;
+		DL_DELETE(b->requests, a);
 		a->open = false;
 	}
 	table_done(&data_request_table, &a->request);
@@ -236,14 +225,8 @@ void data_session_open(struct data_broker *b, const char *node)
 
 static void pending_stream_unlink(struct data_pending_stream *g)
 {
-	if (!g->broker)
-		return;
-	if (g->prev)
-		g->prev->next = g->next;
-	else
-		g->broker->pending_streams = g->next;
-	if (g->next)
-		g->next->prev = g->prev;
+	if (g->broker)
+		DL_DELETE(g->broker->pending_streams, g);
 	g->broker = NULL;
 }
 
@@ -356,10 +339,7 @@ void data_accept(struct data_broker *b, struct stream *s, bool manager)
 	g->broker = b;
 	g->stream = s;
 	g->manager = manager;
-	g->next = b->pending_streams;
-	if (g->next)
-		g->next->prev = g;
-	b->pending_streams = g;
+	DL_PREPEND(b->pending_streams, g);
 	stream_start(s, &ops, g);
 	if (same >= LIMIT_DATA_PENDING_STREAMS)
 		stream_close(s, -EBUSY,
@@ -387,7 +367,6 @@ void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg
 		stream_close(g->stream, -EAGAIN, "the manager is shutting down");
 	}
 	for (struct data_link *l = b->links; l; l = l->next)
-		if (!l->dialer.closing)
-			dialer_close(&l->dialer, link_closed);
+		dialer_close(&l->dialer, link_closed);
 	broker_end(b);
 }

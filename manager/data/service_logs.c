@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/stream.h"
@@ -315,12 +316,10 @@ static bool is_read(const struct service_logs *l, const char *task)
 
 static struct part *part_new(struct service_logs *l, const char *node)
 {
-	struct part *p = xcalloc(1, sizeof *p), **at = &l->parts;
+	struct part *p = xcalloc(1, sizeof *p);
 	struct data_request *r = &p->pending.request;
 
-	while (*at)
-		at = &(*at)->next;
-	*at = p;
+	LL_APPEND(l->parts, p);
 	p->logs = l;
 	p->last = &p->first;
 	(void)snprintf(p->node, sizeof p->node, "%s", node);
@@ -361,12 +360,6 @@ static void task_final(struct service_logs *l, const char *task)
 						       bytes.len);
 			pump_soon(l);
 		}
-}
-
-static void task_check_final(struct service_logs *l, const struct task *old, const struct task *cur)
-{
-	if (!cur || task_state_final(cur->status.state))
-		task_final(l, (cur ? cur : old)->o.id);
 }
 
 static bool logs_has_node(const struct task *t)
@@ -422,7 +415,8 @@ static void logs_on_changed(void *arg, const struct object *old, const struct ob
 	if (!l->options.follow)
 		return;
 	if (o->kind == KIND_TASK) {
-		task_check_final(l, (const struct task *)old, (const struct task *)cur);
+		if (!cur || task_state_final(((const struct task *)cur)->status.state))
+			task_final(l, o->id);
 		if (cur)
 			task_later(l, (const struct task *)cur);
 	}
@@ -523,7 +517,6 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 				  const struct service_logs_options *options,
 				  const struct service_logs_ops *ops, void *arg, struct err *e)
 {
-	struct services *services = manager_services(m);
 	struct service_logs *l;
 
 	if (service && store_service_task_count(manager_store(m), service) > LIMIT_LOG_TASKS) {
@@ -545,10 +538,7 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	l->watch = (struct store_watch){
 		.changed = logs_on_changed, .applied = logs_on_applied, .arg = l};
 	store_watch_add(manager_store(m), &l->watch);
-	l->next = services->logs;
-	if (l->next)
-		l->next->prev = l;
-	services->logs = l;
+	DL_PREPEND(manager_services(m)->logs, l);
 	tasks_begin(l);
 	for (struct part *p = l->parts; p; p = p->next)
 		part_request(p);
@@ -564,12 +554,7 @@ void service_logs_close(struct service_logs *l)
 	world_timer_stop(world_of(l), &l->timer);
 	world_timer_stop(world_of(l), &l->soon);
 	store_watch_remove(manager_store(l->manager), &l->watch);
-	if (l->prev)
-		l->prev->next = l->next;
-	else
-		manager_services(l->manager)->logs = l->next;
-	if (l->next)
-		l->next->prev = l->prev;
+	DL_DELETE(manager_services(l->manager)->logs, l);
 	while ((p = l->parts)) {
 		l->parts = p->next;
 		part_free(p);

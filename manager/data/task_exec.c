@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/id.h"
 #include "base/limits/engine.h"
@@ -100,7 +101,7 @@ static void id_make(const struct world *w, char ret[ID_HOST_LEN + 1])
 static struct live *exec_new(struct task_execs *all, const struct task *t,
 			     struct exec_config *config)
 {
-	struct live *x = xcalloc(1, sizeof *x), **at = &all->first;
+	struct live *x = xcalloc(1, sizeof *x);
 
 	id_make(world_of(all), x->v.id);
 	x->all = all;
@@ -110,9 +111,7 @@ static struct live *exec_new(struct task_execs *all, const struct task *t,
 	x->v.config = *config;
 	*config = (struct exec_config){0};
 	live_init(x);
-	while (*at)
-		at = &(*at)->next;
-	*at = x;
+	LL_APPEND(all->first, x);
 	all->n++;
 	return x;
 }
@@ -122,7 +121,7 @@ int task_exec_create(struct manager *m, const struct access_token *token, const 
 {
 	struct task_execs *all = manager_services(m)->execs;
 	const struct store *store = manager_store(m);
-	struct buf json = BUF_INIT(LIMIT_EXEC_CONFIG);
+	auto_buf json = BUF_INIT(LIMIT_EXEC_CONFIG);
 	const struct task *t;
 	struct live *x;
 	int rc = task_exec_target(store, token, task, &t, e);
@@ -133,20 +132,18 @@ int task_exec_create(struct manager *m, const struct access_token *token, const 
 		rc = exec_target_check(store, t, e);
 	if (rc == 0)
 		rc = exec_config_check(config, &json, e);
-	if (rc == 0)
-		exec_forget_old(all);
-	if (rc == 0 && all->n >= LIMIT_TASK_EXECS)
-		rc = err_set(e, -EBUSY,
-			     "%d execs started through this manager are still running: stop some "
-			     "of them first, or use another manager",
-			     LIMIT_TASK_EXECS);
-	if (rc < 0) {
-		buf_done(&json);
+	if (rc < 0)
 		return rc;
-	}
+	exec_forget_old(all);
+	if (all->n >= LIMIT_TASK_EXECS)
+		return err_set(e, -EBUSY,
+			       "%d execs started through this manager are still running: stop some "
+			       "of them first, or use another manager",
+			       LIMIT_TASK_EXECS);
 	x = exec_new(all, t, config);
 	x->v.token = token ? xstrdup(token->o.id) : NULL;
 	x->request = json;
+	json = BUF_INIT(0);
 	*ret = &x->v;
 	return 0;
 }

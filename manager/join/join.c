@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
@@ -45,12 +46,7 @@ static void join_release(struct join *j)
 	if (j->stream || j->call)
 		return;
 	if (j->service) {
-		if (j->prev)
-			j->prev->next = j->next;
-		else
-			j->service->joins = j->next;
-		if (j->next)
-			j->next->prev = j->prev;
+		DL_DELETE(j->service->joins, j);
 		j->service->count--;
 	}
 	table_done(&join_request_table, &j->request);
@@ -241,10 +237,7 @@ void join_accept(struct join_service *service, struct stream *s)
 
 	j->service = service;
 	j->stream = s;
-	j->next = service->joins;
-	if (j->next)
-		j->next->prev = j;
-	service->joins = j;
+	DL_PREPEND(service->joins, j);
 	stream_start(s, &join_ops, j);
 	if (++service->count > JOINS_MAX)
 		stream_close(s, -EAGAIN, "too many nodes are joining at once: try again");
@@ -266,8 +259,7 @@ void join_service_free(struct join_service *service)
 		next = j->next;
 		join_attempt_stop(j);
 		j->service = NULL;
-		if (j->call)
-			manager_cancel(TAKE_PTR(j->call));
+		manager_cancel(TAKE_PTR(j->call));
 		if (j->stream)
 			stream_abort(j->stream);
 		else

@@ -69,7 +69,7 @@ struct liveness {
 	struct manager_call *losing, *orphaning; /* requests in flight */
 };
 
-static uint64_t liveness_beat_ms(struct liveness *l)
+uint64_t liveness_beat_ms(struct liveness *l)
 {
 	const struct cluster *c = store_cluster(manager_store(l->manager));
 
@@ -606,10 +606,8 @@ void liveness_free(struct liveness *l)
 	struct seen *s, *next;
 
 	world_timer_stop(manager_world(l->manager), &l->timer);
-	if (l->losing)
-		manager_cancel(l->losing);
-	if (l->orphaning)
-		manager_cancel(l->orphaning);
+	manager_cancel(l->losing);
+	manager_cancel(l->orphaning);
 	HASH_ITER (hh, l->seen, s, next) {
 		HASH_DEL(l->seen, s);
 		free(s);

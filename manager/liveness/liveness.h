@@ -21,6 +21,8 @@ struct liveness;
 
 struct liveness *liveness_new(struct manager *m);
 void liveness_free(struct liveness *l);
+/* Returns the swarm's heartbeat period. */
+uint64_t liveness_beat_ms(struct liveness *l);
 void liveness_leading(struct liveness *l, bool leading);
 /* Call when the heartbeat period changes. Restarts all timeouts, since agents must learn of it. */
 void liveness_period_changed(struct liveness *l);

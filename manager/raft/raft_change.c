@@ -121,7 +121,7 @@ static bool has_committed(const struct raft_node *n)
 }
 
 /* Checks the preconditions first, because libraft leaves a dangling request if it refuses late. */
-static int may_change(const struct raft_node *n, struct err *e)
+int raft_node_is_settled(const struct raft_node *n, struct err *e)
 {
 	if (!n->started || n->closing || node_state(n) != RAFT_LEADER)
 		return err_set(e, -EHOSTUNREACH,
@@ -138,13 +138,8 @@ static int may_change(const struct raft_node *n, struct err *e)
 	return 0;
 }
 
-int raft_node_is_settled(const struct raft_node *n, struct err *e)
-{
-	return may_change(n, e);
-}
-
-static int raft_change_start(struct raft_node *n, enum change_kind kind, uint64_t id,
-			     const char *node, raft_change_done cb, void *arg)
+static void change_begin(struct raft_node *n, enum change_kind kind, uint64_t id, const char *node,
+			 raft_change_done cb, void *arg)
 {
 	static const char *const texts[] = {
 		[CHANGE_ADD] = "adding member",
@@ -162,7 +157,6 @@ static int raft_change_start(struct raft_node *n, enum change_kind kind, uint64_
 	c->arg = arg;
 	(void)snprintf(c->node, sizeof(c->node), "%s", node);
 	log_debug("raft: %s %s", texts[kind], node[0] ? node : "to an up-to-date voter");
-	return 0;
 }
 
 /* Converts libraft's result to an error, and clears the pending change if libraft refused it. */
@@ -179,7 +173,7 @@ int raft_node_add(struct raft_node *n, uint64_t id, const char *node, raft_chang
 		  void *arg, struct err *e)
 {
 	const struct raft_configuration *c = libraft_configuration(&n->raft);
-	int rc = may_change(n, e);
+	int rc = raft_node_is_settled(n, e);
 
 	if (rc < 0)
 		return rc;
@@ -191,7 +185,7 @@ int raft_node_add(struct raft_node *n, uint64_t id, const char *node, raft_chang
 		if (c->servers[i].id == id || strcmp(c->servers[i].address, node) == 0)
 			return err_set(e, -EEXIST, "%s is already a manager", node);
 	}
-	(void)raft_change_start(n, CHANGE_ADD, id, node, cb, arg);
+	change_begin(n, CHANGE_ADD, id, node, cb, arg);
 	node_enter(n);
 	rc = change_started(n, raft_add(&n->raft, &n->change.req, id, node, NULL), "add a manager",
 			    e);
@@ -204,7 +198,7 @@ static int hand_over(struct raft_node *n, uint64_t id, enum change_kind then, ra
 {
 	int rv;
 
-	(void)raft_change_start(n, CHANGE_TRANSFER, id, "", cb, arg);
+	change_begin(n, CHANGE_TRANSFER, id, "", cb, arg);
 	n->change.then = then;
 	node_enter(n);
 	rv = raft_transfer(&n->raft, &n->change.transfer, id, NULL);
@@ -219,26 +213,31 @@ static int hand_over(struct raft_node *n, uint64_t id, enum change_kind then, ra
 	return 0;
 }
 
-static int assign(struct raft_node *n, uint64_t id, enum change_kind kind, raft_change_done cb,
-		  void *arg, struct err *e)
+/* Promotes, demotes or removes a member. */
+static int member_change(struct raft_node *n, uint64_t id, enum change_kind kind,
+			 raft_change_done cb, void *arg, struct err *e)
 {
 	int role = kind == CHANGE_PROMOTE ? RAFT_VOTER : RAFT_SPARE;
 	const struct raft_server *s;
-	int rc = may_change(n, e);
+	int rc = raft_node_is_settled(n, e);
 
 	if (rc < 0)
 		return rc;
 	s = node_server_find(libraft_configuration(&n->raft), id);
 	if (!s)
 		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
-	if (s->role == role)
+	if (kind != CHANGE_REMOVE && s->role == role)
 		return err_set(e, -EALREADY, "manager %s already has this role", s->address);
 	if (id == n->id)
 		return hand_over(n, 0, kind, cb, arg, e);
-	(void)raft_change_start(n, kind, id, s->address, cb, arg);
+	change_begin(n, kind, id, s->address, cb, arg);
 	node_enter(n);
-	rc = change_started(n, raft_assign(&n->raft, &n->change.req, id, role, NULL),
-			    "change a manager's role", e);
+	if (kind == CHANGE_REMOVE)
+		rc = change_started(n, raft_remove(&n->raft, &n->change.req, id, NULL),
+				    "remove a manager", e);
+	else
+		rc = change_started(n, raft_assign(&n->raft, &n->change.req, id, role, NULL),
+				    "change a manager's role", e);
 	node_leave(n);
 	return rc;
 }
@@ -246,40 +245,25 @@ static int assign(struct raft_node *n, uint64_t id, enum change_kind kind, raft_
 int raft_node_promote(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		      struct err *e)
 {
-	return assign(n, id, CHANGE_PROMOTE, cb, arg, e);
+	return member_change(n, id, CHANGE_PROMOTE, cb, arg, e);
 }
 
 int raft_node_demote(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		     struct err *e)
 {
-	return assign(n, id, CHANGE_DEMOTE, cb, arg, e);
+	return member_change(n, id, CHANGE_DEMOTE, cb, arg, e);
 }
 
 int raft_node_remove(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		     struct err *e)
 {
-	const struct raft_server *s;
-	int rc = may_change(n, e);
-
-	if (rc < 0)
-		return rc;
-	s = node_server_find(libraft_configuration(&n->raft), id);
-	if (!s)
-		return err_set(e, -ENOENT, "no manager has Raft ID %llx", (unsigned long long)id);
-	if (id == n->id)
-		return hand_over(n, 0, CHANGE_REMOVE, cb, arg, e);
-	(void)raft_change_start(n, CHANGE_REMOVE, id, s->address, cb, arg);
-	node_enter(n);
-	rc = change_started(n, raft_remove(&n->raft, &n->change.req, id, NULL), "remove a manager",
-			    e);
-	node_leave(n);
-	return rc;
+	return member_change(n, id, CHANGE_REMOVE, cb, arg, e);
 }
 
 int raft_node_transfer(struct raft_node *n, uint64_t id, raft_change_done cb, void *arg,
 		       struct err *e)
 {
-	int rc = may_change(n, e);
+	int rc = raft_node_is_settled(n, e);
 
 	return rc < 0 ? rc : hand_over(n, id, CHANGE_NONE, cb, arg, e);
 }

@@ -54,7 +54,6 @@ static int disk_init(struct raft_io *io, raft_id id, const char *address)
 	disk_reserve_release(d);
 	rv = d->uv.init(&d->uv, id, address);
 	disk_reserve(d);
-	d->inited = rv == 0;
 	return disk_failed(d, rv);
 }
 
@@ -210,14 +209,6 @@ static int disk_bootstrap(struct raft_io *io, const struct raft_configuration *c
 	return disk_failed(d, d->uv.bootstrap(&d->uv, conf));
 }
 
-static int disk_recover(struct raft_io *io, const struct raft_configuration *conf)
-{
-	(void)conf;
-	errmsg_set(disk_of(io), "%s: raft_recover() does not support encrypted logs",
-		   disk_of(io)->dir);
-	return RAFT_INVALID;
-}
-
 static int disk_set_term(struct raft_io *io, raft_term term)
 {
 	struct raft_disk *d = disk_of(io);
@@ -245,16 +236,6 @@ static int disk_set_vote(struct raft_io *io, raft_id id)
 	if (rv == 0)
 		disk_term_note(d, d->term, id);
 	return rv;
-}
-
-static int disk_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,
-		     raft_io_send_cb cb)
-{
-	(void)io;
-	(void)req;
-	(void)m;
-	(void)cb;
-	return RAFT_INVALID; /* the Raft node sends messages itself */
 }
 
 /* Appending */
@@ -498,20 +479,6 @@ static int disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *re
 	return 0;
 }
 
-static raft_time disk_time(struct raft_io *io)
-{
-	struct raft_disk *d = disk_of(io);
-
-	return d->uv.time(&d->uv);
-}
-
-static int disk_random(struct raft_io *io, int min, int max)
-{
-	struct raft_disk *d = disk_of(io);
-
-	return d->uv.random(&d->uv, min, max);
-}
-
 /* raft_uv requires a transport, so it gets one that does nothing. */
 
 static int no_init(struct raft_uv_transport *t, raft_id id, const char *address)
@@ -552,6 +519,7 @@ static void set_functions(struct raft_disk *d)
 						  .listen = no_listen,
 						  .connect = no_connect,
 						  .close = no_close};
+	/* The Raft node sends messages and supplies time and randomness itself. */
 	d->io = (struct raft_io){
 		.version = 2,
 		.init = disk_init,
@@ -559,16 +527,12 @@ static void set_functions(struct raft_disk *d)
 		.load = disk_load,
 		.start = disk_start,
 		.bootstrap = disk_bootstrap,
-		.recover = disk_recover,
 		.set_term = disk_set_term,
 		.set_vote = disk_set_vote,
-		.send = disk_send,
 		.append = disk_append,
 		.truncate = disk_truncate,
 		.snapshot_put = disk_snapshot_put,
 		.snapshot_get = disk_snapshot_get,
-		.time = disk_time,
-		.random = disk_random,
 	};
 }
 

@@ -25,7 +25,6 @@ struct raft_disk {
 	raft_term term;        /* the last stored term */
 	raft_io_tick_cb tick;
 	raft_io_close_cb closed;
-	bool inited;
 	bool closing;
 	bool uv_closed;
 	unsigned jobs;

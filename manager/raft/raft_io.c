@@ -249,13 +249,6 @@ static int io_bootstrap(struct raft_io *io, const struct raft_configuration *con
 	return n->disk->bootstrap(n->disk, conf);
 }
 
-static int io_recover(struct raft_io *io, const struct raft_configuration *conf)
-{
-	struct raft_node *n = node_of(io);
-
-	return n->disk->recover(n->disk, conf);
-}
-
 static int io_set_term(struct raft_io *io, raft_term term)
 {
 	struct raft_node *n = node_of(io);
@@ -417,7 +410,6 @@ void node_io_init(struct raft_node *n)
 		.load = io_load,
 		.start = io_start,
 		.bootstrap = io_bootstrap,
-		.recover = io_recover,
 		.set_term = io_set_term,
 		.set_vote = io_set_vote,
 		.send = io_send,

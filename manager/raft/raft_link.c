@@ -465,10 +465,9 @@ struct raft_link *raft_link_new(const struct raft_link_config *config)
 
 static bool accepted_abort(struct stream *s, void *data)
 {
-	struct raft_link *l = data;
 	enum stream_purpose purpose = stream_peer(s)->purpose;
 
-	(void)l;
+	(void)data;
 	if (purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT)
 		stream_abort(s);
 	return true;
@@ -484,6 +483,6 @@ void raft_link_close(struct raft_link *l, void (*done)(void *arg), void *arg)
 	l->open++; /* keep the link alive until the end of this function */
 	HASH_ITER (hh, l->peers, p, next)
 		link_peer_drop(p);
-	stream_hub_each(l->config.hub, NULL, accepted_abort, l);
+	stream_hub_each(l->config.hub, NULL, accepted_abort, NULL);
 	link_release(l);
 }

@@ -14,7 +14,6 @@
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
 
-#define HEADER_LEN 20
 #define ENTRY_HEADER 16
 /* The largest log entry: the largest batch plus its envelope. */
 #define ENTRY_MAX (LIMIT_ENTRY + 64)
@@ -24,7 +23,7 @@
 struct reader {
 	const uint8_t *p;
 	size_t n;
-	bool short_of; /* a read went past the end */
+	bool truncated; /* a read went past the end */
 };
 
 static const uint8_t *read_bytes(struct reader *r, size_t n)
@@ -32,7 +31,7 @@ static const uint8_t *read_bytes(struct reader *r, size_t n)
 	const uint8_t *p = r->p;
 
 	if (n > r->n) {
-		r->short_of = true;
+		r->truncated = true;
 		r->n = 0;
 		return NULL;
 	}
@@ -248,24 +247,25 @@ int raft_msg_check_configuration(const void *p, size_t n)
 	uint8_t format = read_u8(&r);
 	uint64_t servers = read_u64(&r);
 
-	if (r.short_of || format != 1 || servers == 0 || servers > LIMIT_MANAGERS)
+	if (r.truncated || format != 1 || servers == 0 || servers > LIMIT_MANAGERS)
 		return -EBADMSG;
 	for (uint64_t i = 0; i < servers; i++) {
 		uint64_t id = read_u64(&r);
 		const uint8_t *end = memchr(r.p, '\0', r.n);
 		size_t len = end ? (size_t)(end - r.p) : 0;
 
-		if (r.short_of || id == 0 || len == 0 || len > ID_CLUSTER_LEN)
+		if (r.truncated || id == 0 || len == 0 || len > ID_CLUSTER_LEN)
 			return -EBADMSG;
 		(void)read_bytes(&r, len + 1);
-		if (read_u8(&r) > RAFT_SPARE || r.short_of)
+		if (read_u8(&r) > RAFT_SPARE || r.truncated)
 			return -EBADMSG;
 	}
 	return r.n < 8 ? 0 : -EBADMSG;
 }
 
-/* Validates all entries and returns their total size, before anything is allocated. */
-static int check_entries(struct reader r, unsigned count, uint64_t term, size_t *ret_bytes)
+/* Validates all entries before anything is allocated. Returns their total size and secrecy. */
+static int check_entries(struct reader r, unsigned count, uint64_t term, size_t *ret_bytes,
+			 bool *ret_secret)
 {
 	size_t bytes = 0;
 
@@ -275,31 +275,16 @@ static int check_entries(struct reader r, unsigned count, uint64_t term, size_t 
 		uint32_t len = read_u32(&r);
 		const uint8_t *p = read_bytes(&r, len);
 
-		if (r.short_of || entry_term == 0 || entry_term > term || len % 8 != 0 ||
+		if (r.truncated || entry_term == 0 || entry_term > term || len % 8 != 0 ||
 		    len == 0 || len > ENTRY_MAX || type < RAFT_COMMAND || type > RAFT_CHANGE)
 			return -EBADMSG;
 		if (type == RAFT_CHANGE && (i > 0 || raft_msg_check_configuration(p, len) < 0))
 			return -EBADMSG;
 		bytes += len;
+		*ret_secret = *ret_secret || raft_entry_is_secret(p, len);
 	}
 	*ret_bytes = bytes;
 	return 0;
-}
-
-static bool msg_any_is_secret(struct reader r, unsigned count)
-{
-	for (unsigned i = 0; i < count; i++) {
-		uint32_t len;
-		const uint8_t *p;
-
-		(void)read_u64(&r);
-		(void)read_u32(&r);
-		len = read_u32(&r);
-		p = read_bytes(&r, len);
-		if (p && raft_entry_is_secret(p, len))
-			return true;
-	}
-	return false;
 }
 
 static int read_entries(struct reader *r, struct raft_append_entries *ae, unsigned count,
@@ -308,12 +293,12 @@ static int read_entries(struct reader *r, struct raft_append_entries *ae, unsign
 	size_t bytes = 0;
 	uint8_t *batch;
 
-	if (count > r->n / ENTRY_HEADER || check_entries(*r, count, ae->term, &bytes) < 0)
+	if (count > r->n / ENTRY_HEADER ||
+	    check_entries(*r, count, ae->term, &bytes, ret_secret) < 0)
 		return -EBADMSG;
 	if (count == 0)
 		return 0;
 	ae->entries = raft_calloc(count, sizeof(*ae->entries));
-	*ret_secret = msg_any_is_secret(*r, count);
 	batch = raft_heap_new(bytes, *ret_secret);
 	if (!ae->entries)
 		abort();
@@ -343,7 +328,7 @@ static int read_append(struct reader *r, struct raft_message *m, bool *ret_secre
 	ae->prev_log_term = read_u64(r);
 	ae->leader_commit = read_u64(r);
 	count = read_u32(r);
-	if (r->short_of || ae->term == 0 || ae->prev_log_term > ae->term ||
+	if (r->truncated || ae->term == 0 || ae->prev_log_term > ae->term ||
 	    (ae->prev_log_index == 0) != (ae->prev_log_term == 0) ||
 	    ae->prev_log_index > UINT64_MAX / 2)
 		return -EBADMSG;
@@ -361,7 +346,7 @@ static int read_append_result(struct reader *r, struct raft_message *m)
 	res->last_log_index = read_u64(r);
 	res->features = read_u16(r);
 	res->capacity = read_u16(r);
-	if (r->short_of || (res->rejected != 0 && res->last_log_index >= res->rejected))
+	if (r->truncated || (res->rejected != 0 && res->last_log_index >= res->rejected))
 		return -EBADMSG;
 	return 0;
 }
@@ -378,7 +363,7 @@ static int read_vote(struct reader *r, struct raft_message *m)
 	v->last_log_term = read_u64(r);
 	v->disrupt_leader = read_u8(r) != 0;
 	v->pre_vote = read_u8(r) != 0;
-	return r->short_of || v->term == 0 || v->candidate_id == 0 ? -EBADMSG : 0;
+	return r->truncated || v->term == 0 || v->candidate_id == 0 ? -EBADMSG : 0;
 }
 
 static int read_vote_result(struct reader *r, struct raft_message *m)
@@ -392,7 +377,7 @@ static int read_vote_result(struct reader *r, struct raft_message *m)
 	res->pre_vote = read_u8(r) != 0;
 	res->features = read_u16(r);
 	res->capacity = read_u16(r);
-	return r->short_of ? -EBADMSG : 0;
+	return r->truncated ? -EBADMSG : 0;
 }
 
 static int read_timeout_now(struct reader *r, struct raft_message *m)
@@ -404,7 +389,7 @@ static int read_timeout_now(struct reader *r, struct raft_message *m)
 	t->term = read_u64(r);
 	t->last_log_index = read_u64(r);
 	t->last_log_term = read_u64(r);
-	return r->short_of || t->term == 0 ? -EBADMSG : 0;
+	return r->truncated || t->term == 0 ? -EBADMSG : 0;
 }
 
 static int msg_read_begin(struct reader *r, struct raft_msg *msg)
@@ -422,7 +407,7 @@ static int msg_read_begin(struct reader *r, struct raft_msg *msg)
 	is->data.len = read_u64(r);
 	conf.len = read_u32(r);
 	conf.base = (void *)read_bytes(r, conf.len);
-	if (r->short_of || is->term == 0 || is->last_index == 0 || is->last_term == 0 ||
+	if (r->truncated || is->term == 0 || is->last_index == 0 || is->last_term == 0 ||
 	    is->last_term > is->term || is->conf_index == 0 || is->conf_index > is->last_index ||
 	    is->last_index > UINT64_MAX / 2 || is->data.len > LIMIT_SNAPSHOT)
 		return -EBADMSG;
@@ -438,7 +423,7 @@ static int read_chunk(struct reader *r, struct raft_msg *msg)
 	msg->offset = read_u64(r);
 	msg->chunk_len = read_u32(r);
 	msg->chunk = read_bytes(r, msg->chunk_len);
-	if (r->short_of || msg->chunk_len > RAFT_MSG_CHUNK || msg->offset > LIMIT_SNAPSHOT)
+	if (r->truncated || msg->chunk_len > RAFT_MSG_CHUNK || msg->offset > LIMIT_SNAPSHOT)
 		return -EBADMSG;
 	return 0;
 }
@@ -477,7 +462,7 @@ int raft_msg_decode(const void *p, size_t n, struct raft_msg *ret, struct err *e
 	ret->kind = (enum raft_msg_kind)kind;
 	ret->from = read_u64(&r);
 	ret->to = read_u64(&r);
-	if (r.short_of || version == 0 || zero != 0 || ret->from == 0 || ret->to == 0)
+	if (r.truncated || version == 0 || zero != 0 || ret->from == 0 || ret->to == 0)
 		return err_set(e, -EBADMSG, "raft frame of %zu bytes has no valid header", n);
 	ret->message.server_id = ret->from;
 	rc = read_kind(&r, ret);

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/raft/raft_heap.h"
+#include "manager/raft/raft_genesis.h"
 
 /* Taking a snapshot */
 
@@ -109,18 +110,11 @@ static void take_run(struct world_work *work)
 {
 	struct node_take *t = container_of(work, struct node_take, work);
 	struct raft_node *n = container_of(t, struct raft_node, take);
-	const uint8_t head[SNAPSHOT_HEAD_LEN] = {SNAPSHOT_VERSION}, zeros[8] = {0};
-	size_t pad;
 
-	(void)buf_add(&t->bytes, head, sizeof(head));
+	raft_genesis_begin(&t->bytes); /* a genesis state has the format of a snapshot */
 	t->status = n->state.snapshot_encode(n->state.arg, t->pin, &t->bytes);
-	for (pad = 0; t->status == 0 && (t->bytes.len + pad) % 8 != 0;)
-		pad++;
-	(void)buf_add(&t->bytes, zeros, pad);
 	if (t->status == 0)
-		t->status = buf_status(&t->bytes);
-	if (t->status == 0)
-		t->bytes.p[SNAPSHOT_HEAD_PAD] = (char)pad;
+		t->status = raft_genesis_end(&t->bytes);
 }
 
 static void take_finish(struct raft_node *n, int status)

@@ -203,7 +203,7 @@ static void gather_begin(struct proposer *p)
 			  MIN_OF(GATHER_MS + clients / RESPONSES_PER_MS, (size_t)GATHER_MAX_MS));
 }
 
-int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops)
+struct proposer *proposer_new(const struct world *world, const struct proposer_ops *ops)
 {
 	struct proposer *p = xcalloc(1, sizeof(*p));
 
@@ -218,8 +218,7 @@ int proposer_new(struct proposer **ret, const struct world *world, const struct 
 	p->turn_timer.fire = on_turn_timer;
 	p->gather_timer.fire = on_gather_timer;
 	buf_init(&p->proposal.bytes, LIMIT_ENTRY);
-	*ret = p;
-	return 0;
+	return p;
 }
 
 void proposer_attach(struct proposer *p, struct raft_node *node)

@@ -85,7 +85,7 @@ struct proposer_read {
  * Creates a proposer. The Raft node is attached afterwards, because its events call the proposer.
  * To shut down, close the node, attach NULL, then free the proposer.
  */
-int proposer_new(struct proposer **ret, const struct world *world, const struct proposer_ops *ops);
+struct proposer *proposer_new(const struct world *world, const struct proposer_ops *ops);
 void proposer_attach(struct proposer *p, struct raft_node *node);
 /* Fails waiting requests with -EHOSTUNREACH and in-flight ones with -EINPROGRESS; frees `p`. */
 void proposer_free(struct proposer *p);

@@ -149,7 +149,7 @@ static int view_take(struct proposal *p, size_t from, struct err *e)
 		      : 0;
 }
 
-static int64_t step_time(struct replica *r)
+int64_t replica_now_ns(struct replica *r)
 {
 	return timekeeper_now(&r->time, r->store);
 }
@@ -161,7 +161,7 @@ static int op_build(struct proposer_write *w, struct proposal *p, struct err *e)
 	struct view *v = p->view;
 	size_t from = v->changes.n;
 	struct control c = {.view = v->fork,
-			    .now_ns = step_time(r),
+			    .now_ns = replica_now_ns(r),
 			    .new_id = replica_new_id,
 			    .new_id_arg = r,
 			    .self = r->node,
@@ -210,7 +210,7 @@ void replica_measured(struct replica *r, const struct task_load *loads, size_t n
 
 	if (!r->leading)
 		return;
-	now = step_time(r);
+	now = replica_now_ns(r);
 	for (size_t i = 0; i < n; i++)
 		if (loads[i].task && store_task(r->store, loads[i].task))
 			measures_put(&r->measures, &loads[i], now);
@@ -265,7 +265,7 @@ static void clock_fire(struct world_timer *t)
 
 	if (!r->leading)
 		return;
-	(void)step_time(r);
+	(void)replica_now_ns(r);
 	if (r->time.ahead_ms)
 		proposer_wake(r->proposer);
 	world_timer_start(r->world, t, CLOCK_MS);
@@ -326,7 +326,7 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 	size_t from = v->changes.n;
 	int64_t next = CONTROLLER_IDLE, request;
 	struct controller_step step = {.store = v->fork,
-				       .now_ns = step_time(r),
+				       .now_ns = replica_now_ns(r),
 				       .new_id = replica_new_id,
 				       .new_id_arg = r,
 				       .measures = &r->measures,
@@ -581,17 +581,14 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 					.garbage = replica_store_garbage,
 					.arg = r};
 	store_watch_add(r->store, &r->watch);
-	rc = proposer_new(&r->proposer, r->world, &ops);
-	if (rc == 0)
-		rc = raft_node_new(&r->raft, &raft, e);
+	rc = raft_node_new(&r->raft, &raft, e);
 	if (rc < 0) {
-		if (r->proposer)
-			proposer_free(r->proposer);
 		store_free(r->store);
 		free(r);
 		return rc;
 	}
 	r->random = secret_new(ID_POOL_BYTES);
+	r->proposer = proposer_new(r->world, &ops);
 	proposer_attach(r->proposer, r->raft);
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		r->controllers[i] = controller_makers[i]();
@@ -643,11 +640,6 @@ void replica_close(struct replica *r, void (*done)(void *arg), void *arg)
 struct store *replica_store(struct replica *r)
 {
 	return r->store;
-}
-
-int64_t replica_now_ns(struct replica *r)
-{
-	return step_time(r);
 }
 
 void replica_clock(struct replica *r, uint64_t member, int64_t wall_ns)

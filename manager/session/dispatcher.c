@@ -51,13 +51,6 @@ static uint64_t dispatcher_now_ms(struct dispatcher *d)
 	return world_mono_ms(manager_world(d->manager));
 }
 
-static uint64_t dispatcher_beat_ms(struct dispatcher *d)
-{
-	const struct cluster *c = store_cluster(manager_store(d->manager));
-
-	return (uint64_t)((c ? cluster_heartbeat_ns(c) : HEARTBEAT_DEFAULT_NS) / 1000000);
-}
-
 static struct session *dispatcher_session_of(struct dispatcher *d, const char *node)
 {
 	struct session *s;
@@ -116,7 +109,8 @@ void session_welcome(struct session *s, enum session_frame type)
 	struct store *store = manager_store(s->dispatcher->manager);
 	const struct cluster *c = store_cluster(store);
 	const struct node *n = store_node(store, s->node);
-	struct session_welcome w = {.heartbeat_ms = (uint32_t)dispatcher_beat_ms(s->dispatcher),
+	struct session_welcome w = {.heartbeat_ms =
+					    (uint32_t)liveness_beat_ms(s->dispatcher->liveness),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
 	w.leases = w.withdraws = w.reports_failures = true;
@@ -627,7 +621,7 @@ static void on_tables_ready(void *arg)
 static void dispatcher_check_fire(struct world_timer *t)
 {
 	struct dispatcher *d = container_of(t, struct dispatcher, check);
-	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * dispatcher_beat_ms(d);
+	uint64_t now = dispatcher_now_ms(d), silence = BEATS_LOST * liveness_beat_ms(d->liveness);
 	uint64_t usage_ms = usage_period_ms(manager_store(d->manager));
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
 	bool stalled = stall_measure(&d->stall, now) > 0, alert = d->alert;

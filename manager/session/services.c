@@ -3,8 +3,6 @@
  */
 #include "manager/session/services.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
 #include "manager/data/data.h"
 #include "manager/session/dispatcher.h"
@@ -36,9 +34,4 @@ void services_close(struct services *s, void (*done)(void *arg), void *arg)
 	data_broker_close(s->data, done, arg);
 	dispatcher_free(s->dispatcher);
 	usage_free(TAKE_PTR(s->usage));
-}
-
-void services_free(struct services *s)
-{
-	free(s);
 }

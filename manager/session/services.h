@@ -8,6 +8,5 @@
 #include "manager/member/member.h"
 
 struct services *services_open(struct manager *m);
-/* Stops all services and calls `done` once their streams have closed. Then call services_free(). */
+/* Stops all services and calls `done` once their streams have closed. Then free() the struct. */
 void services_close(struct services *s, void (*done)(void *arg), void *arg);
-void services_free(struct services *s);

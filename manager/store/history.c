@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/raft.h"
@@ -288,23 +289,14 @@ void history_free(struct history *h)
 
 void history_follow(struct history *h, struct history_follower *f)
 {
-	f->prev = NULL;
-	f->next = h->followers;
-	if (f->next)
-		f->next->prev = f;
-	h->followers = f;
+	DL_PREPEND(h->followers, f);
 }
 
 void history_unfollow(struct history *h, struct history_follower *f)
 {
 	if (h->next == f)
 		h->next = f->next;
-	if (f->prev)
-		f->prev->next = f->next;
-	else
-		h->followers = f->next;
-	if (f->next)
-		f->next->prev = f->prev;
+	DL_DELETE(h->followers, f);
 }
 
 uint64_t history_version(const struct history *h)

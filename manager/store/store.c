@@ -4,6 +4,7 @@
 #include "manager/store/store.h"
 
 #include <string.h>
+#include <utlist.h>
 
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
@@ -249,12 +250,7 @@ bool store_node_removed(const struct store *s, const char *id)
 
 void store_watch_add(struct store *s, struct store_watch *w)
 {
-	struct store_watch **at = &s->watches;
-
-	while (*at) /* append, so that watchers are notified in registration order */
-		at = &(*at)->next;
-	w->next = NULL;
-	*at = w;
+	LL_APPEND(s->watches, w); /* watchers are notified in registration order */
 }
 
 void store_watch_remove(struct store *s, struct store_watch *w)

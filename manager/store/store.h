@@ -179,7 +179,6 @@ void store_save_free(struct store_save *save);
 
 /* Iterates over pinned objects. The iteration may span many event-loop iterations. */
 void store_pin_walk(struct store_walk *w, const struct store_pin *pin, enum object_kind kind);
-uint64_t store_pin_version(const struct store_pin *pin);
 
 /*
  * An incremental snapshot decoder. Feed it the snapshot in chunks of any size, call

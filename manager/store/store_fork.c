@@ -182,8 +182,3 @@ void store_pin_walk(struct store_walk *w, const struct store_pin *pin, enum obje
 {
 	tree_walk_start(&w->tree, pin->roots.kinds[kind], NULL);
 }
-
-uint64_t store_pin_version(const struct store_pin *pin)
-{
-	return pin->roots.version;
-}

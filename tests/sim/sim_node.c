@@ -327,7 +327,7 @@ void sim_node_start(struct sim_node *n, bool bootstrap)
 	memset(&n->state, 0, sizeof(n->state));
 	n->self = n->program->start(n, &n->state, &ops);
 	config = node_config(n);
-	(void)proposer_new(&n->proposer, &n->world.world, &ops);
+	n->proposer = proposer_new(&n->world.world, &ops);
 	if (raft_node_new(&n->raft, &config, &e) < 0 ||
 	    (bootstrap && raft_node_bootstrap(n->raft, &e) < 0)) {
 		sim_fail(n->sim, "%s cannot start: %s", n->name, e.msg);

@@ -110,6 +110,8 @@ void manager_cancel(struct manager_call *call)
 {
 	struct manager *m = (struct manager *)call;
 
+	if (!m)
+		return;
 	m->canceled++;
 	m->held = NULL;
 }

@@ -286,7 +286,7 @@ static int rig_start(struct rig *r, unsigned place, bool bootstrap, struct err *
 	if (rc < 0)
 		return rc;
 	config.io = raft_disk_io(n->disk);
-	(void)proposer_new(&n->proposer, &r->world, &ops);
+	n->proposer = proposer_new(&r->world, &ops);
 	rc = raft_node_new(&n->raft, &config, e);
 	if (rc < 0)
 		return rc;

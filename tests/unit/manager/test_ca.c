@@ -61,11 +61,14 @@ static void issues_and_loads(void **state)
 	assert_ok(cert_write(ca.root, &root, &e), &e);
 	assert_ok(pkey_write(ca.key, &key, &e), &e);
 	assert_ok(pkey_write(other.key, &other_key, &e), &e);
-	assert_ok(ca_load(buf_text(&root), buf_text(&key), &back, &e), &e);
-	assert_int_equal(ca_load(buf_text(&root), buf_text(&other_key), &verifier, &e),
+	assert_ok(ca_load(buf_text(&root), &(struct bytes){(uint8_t *)key.p, key.len}, &back, &e),
+		  &e);
+	assert_int_equal(ca_load(buf_text(&root),
+				 &(struct bytes){(uint8_t *)other_key.p, other_key.len}, &verifier,
+				 &e),
 			 -EKEYREJECTED);
 	assert_null(verifier.root);
-	assert_ok(ca_load(buf_text(&root), NULL, &verifier, &e), &e);
+	assert_ok(ca_load(buf_text(&root), &(struct bytes){0}, &verifier, &e), &e);
 	assert_ok(pkey_new(&node_key, &e), &e);
 	assert_ok(csr_new(node_key, &csr, &e), &e);
 	assert_int_equal(ca_issue(&verifier, csr.p, csr.len, &what, &pem, &e), -ENOKEY);

@@ -365,7 +365,6 @@ static void a_snapshot_is_of_its_moment_and_comes_back(void **state)
 	changes_delete(&c, store_get(s, KIND_SERVICE, web));
 	assert_int_equal(apply(s, &c), STORE_APPLIED);
 	assert_int_equal(store_pin_encode(pin, to_buf, &bytes), 0);
-	assert_int_equal(store_pin_version(pin), 1);
 	store_unpin(s, pin);
 	store_watch_add(other, &w);
 	for (size_t step = 1; step < 200; step += 13) {
