@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/container/exec_live.h"
+#include "agent/container/container_live.h"
 #include "agent/engine/shim_link.h"
 #include "base/limits/container.h"
 
@@ -435,17 +435,9 @@ void engine_attach_close(struct engine_attach *a)
 
 void engine_attach_detach(struct engine_attach *a)
 {
-	struct engine *e = a->engine;
-	const struct container *c = NULL;
-	struct exec_live *x = NULL;
+	struct attaches *l = a->list;
 
-	if (a->list && a->list->id) { /* a removed container's list has no ID */
-		c = container_by_id(e, a->list->id);
-		HASH_FIND(hh, e->containers->execs, a->list->id, strlen(a->list->id), x);
-	}
 	engine_attach_close(a);
-	if (c)
-		container_event(c->live, "detach", NULL, NULL);
-	if (x)
-		exec_event(x, "exec_detach");
+	if (l && l->on_detach)
+		l->on_detach(l);
 }

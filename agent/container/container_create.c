@@ -9,16 +9,16 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/container/spec/container_limits.h"
-#include "agent/container/spec/container_check.h"
 #include "agent/container/container_donors.h"
 #include "agent/container/container_images.h"
 #include "agent/container/container_make.h"
-#include "agent/container/spec/container_merge.h"
+#include "agent/container/container_op.h"
 #include "agent/container/container_paths.h"
-#include "agent/container/container_run.h"
-#include "agent/container/spec/container_spec.h"
 #include "agent/container/container_volumes.h"
+#include "agent/container/spec/container_check.h"
+#include "agent/container/spec/container_limits.h"
+#include "agent/container/spec/container_merge.h"
+#include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/network/network.h"
 #include "agent/volume/volume_claims.h"
@@ -274,7 +274,7 @@ static void create_done(struct job *j)
 		/*
 		 * An empty operation syncs when it ends, and keeps the container alive until then.
 		 */
-		container_restored(cr->live, create_synced, cr);
+		op_barrier(cr->live, create_synced, cr);
 		return;
 	}
 	containers_sync(e, record_synced, xstrdup(cr->dir));

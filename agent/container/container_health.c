@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/container/container_watch.h"
+#include "agent/container/container_health.h"
 #include "agent/container/exec_live.h"
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
@@ -135,13 +135,8 @@ static void settle_soon(struct monitor *m)
 	engine_defer(m->engine, &m->settle);
 }
 
-void health_probe_ended(struct exec_live *x)
+static void health_probe_ended(struct exec_live *x)
 {
-	if (!x->monitor) {
-		if (x->live)
-			exec_forget(x);
-		return;
-	}
 	x->monitor->exited = true;
 	settle_soon(x->monitor);
 }
@@ -234,6 +229,7 @@ static void probe_begin(uv_timer_t *t)
 	healthcheck_command(check_of(m), &c->shell, &config.cmd);
 	x = exec_make(m->live, &config, true);
 	x->monitor = m;
+	x->on_exit = health_probe_ended;
 	m->probe = x;
 	m->exited = m->timed_out = m->cut = false;
 	m->failed = ERR_INIT;
@@ -299,6 +295,7 @@ void health_stop(struct container_live *l)
 	if (!x)
 		return;
 	x->monitor = NULL;
+	x->on_exit = NULL;
 	if (m->exited)
 		exec_forget(x);
 	else

@@ -10,8 +10,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/container/container_make.h"
+#include "agent/container/container_init_layer.h"
 #include "base/file.h"
+#include "runtime/image/snapshot/snapshot.h"
 
 static pthread_mutex_t init_layer_lock = PTHREAD_MUTEX_INITIALIZER;
 

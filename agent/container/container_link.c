@@ -56,7 +56,7 @@ static bool container_on_frame(void *arg, const struct shim_frame *f)
 				     .finished_ns = state.finished_ns,
 				     .error = ""};
 	container_drop_link(l);
-	container_ended(l, &end);
+	l->engine->containers->on_exit(l, &end);
 	return true;
 }
 
@@ -83,7 +83,7 @@ static void container_lost_done(struct job *j)
 					     .finished_ns = lost->exit.finished_ns,
 					     .error = lost->exit.error};
 	l->lost = false;
-	container_ended(l, &end);
+	l->engine->containers->on_exit(l, &end);
 	engine_release(l->engine);
 	free(lost->dir);
 	free(lost);

@@ -15,6 +15,12 @@ char *container_run_dir(const struct engine *e, const char *id)
 	return xasprintf("%s/containers/%s", e->config.exec_root, id);
 }
 
+static void live_on_detach(struct attaches *attaches)
+{
+	container_event(container_of(attaches, struct container_live, attaches), "detach", NULL,
+			NULL);
+}
+
 struct container_live *live_new(struct engine *e, struct container *c)
 {
 	struct container_live *l = xcalloc(1, sizeof *l);
@@ -23,7 +29,8 @@ struct container_live *live_new(struct engine *e, struct container *c)
 	l->c = c;
 	c->live = l;
 	l->ops_end = &l->ops;
-	l->attaches = (struct attaches){.engine = e, .dir = container_run_dir, .id = c->id};
+	l->attaches = (struct attaches){
+		.engine = e, .dir = container_run_dir, .on_detach = live_on_detach, .id = c->id};
 	l->pidfd = -1;
 	l->entry.c = c;
 	container_index_add(e, &l->entry);

@@ -13,6 +13,7 @@
 #include "agent/engine/engine_impl.h"
 #include "base/db/db.h"
 
+struct container_live;
 struct container_view;
 struct exec_live;
 struct link;
@@ -21,8 +22,18 @@ struct overlay_holds;
 struct sync_waiter;
 struct walk;
 
+/* How a run has ended. */
+struct container_end {
+	int exit_code;
+	bool oom_killed;
+	int64_t finished_ns;
+	const char *error;
+};
+
 /* This module's part of the engine. */
 struct containers {
+	/* Receives the exits that the connections to the shims report. */
+	void (*on_exit)(struct container_live *l, const struct container_end *end);
 	struct db *db;
 	bool checkpointing;
 	bool syncing;                     /* an fsync of the database is in progress */
@@ -68,6 +79,8 @@ struct container_live {
 	struct attaches attaches;
 	struct engine_logs *logs;
 	struct container_view *view; /* set while the daemon accesses its files */
+	bool view_mounted; /* the view has mounted the root, and needs the runtime directory and
+			      volumes */
 
 	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
 	struct exec_live *execs; /* oldest first */
@@ -135,3 +148,8 @@ void containers_sync(struct engine *e, engine_done done, void *arg);
 char *container_name_choose(struct engine *e);
 /* Returns -EINVAL if the name is invalid, or -EEXIST if it is in use. */
 int container_name_check(struct engine *e, const char *name, struct err *err);
+
+/* ---- container_wait.c ---- */
+
+void waits_wake(struct container_live *l, enum engine_wait_for what);
+void waits_drop(struct container_live *l);

@@ -22,3 +22,9 @@ int container_log_configure(const struct engine *e, const struct container *c,
 void container_log_report(struct container_live *l, uint64_t dropped, const char *reason);
 /* Does the same for a container that has exited while the daemon was down. */
 void container_log_report_exit(struct container_live *l, const struct shim_exit *exit);
+
+/* ---- container_logs.c ---- */
+
+void logs_ended(struct container_live *l);
+void logs_detach_all(struct container_live *l); /* on removal */
+void logs_close_all(struct container_live *l);  /* at shutdown */

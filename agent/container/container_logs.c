@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "agent/container/container_log.h"
-#include "agent/container/container_watch.h"
 #include "agent/container/log_cursor.h"
 #include "base/clock.h"
 #include "base/limits/container.h"

@@ -20,14 +20,6 @@ int container_new_internal(const struct engine *e, struct container_create *spec
 int container_try(const struct engine *e, const struct container *c,
 		  const struct snapshot *snapshot, const char *dir, struct err *err);
 
-/*
- * Creates the layer with /.dockerenv and /etc/mtab unless it exists. Returns its path, which the
- * caller frees, or NULL after a failure. It blocks.
- */
-char *container_init_layer_ensure(const struct engine *e, struct err *err);
-/* Ensures that layer and adds it to a snapshot's `lowers`. */
-int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err);
-
 /* ---- container_unmade.c: containers that have no durable record yet ---- */
 
 /* Creates the container's directory with the marker. Call this before creating anything else. */

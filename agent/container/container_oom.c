@@ -3,7 +3,7 @@
  *
  * Each kill becomes an "oom" event. If one is missed here, the shim's exit message reports it.
  */
-#include "agent/container/container_watch.h"
+#include "agent/container/container_usage.h"
 #include "agent/engine/engine_usage.h"
 
 /* Delay before the counter is read again, doubled each time. cgroup v1 updates it late. */

@@ -139,3 +139,16 @@ void op_end(struct op *op, int status, const struct err *err)
 		containers_sync(l->engine, op_failed_synced, NULL);
 	op_finish(op, status, err);
 }
+
+static void barrier_run(struct op *op)
+{
+	op_end(op, 0, NULL);
+}
+
+void op_barrier(struct container_live *l, engine_done done, void *arg)
+{
+	struct op *op = xcalloc(1, sizeof *op);
+
+	op->run = barrier_run;
+	op_queue(l, op, done, arg);
+}

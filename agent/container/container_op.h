@@ -18,6 +18,11 @@ struct op {
 
 /* Queues the heap-allocated `op`. Its run() must lead to op_end(), which frees it. */
 void op_queue(struct container_live *l, struct op *op, engine_done done, void *arg);
+/*
+ * Calls `done` once the operations queued so far, such as a restore, have finished, never
+ * synchronously. Fails if the container was removed or the daemon is shutting down.
+ */
+void op_barrier(struct container_live *l, engine_done done, void *arg);
 /* Lets the queue go on after c->releasing, during which no operation begins. */
 void ops_resume(struct container_live *l);
 /* Ends `op` without calling back. `next` runs ahead of the queue and inherits the callback. */

@@ -7,7 +7,6 @@
  */
 #include <string.h>
 
-#include "agent/container/container_view.h"
 #include "agent/container/container_volumes.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/plugins.h"
@@ -270,8 +269,7 @@ void container_volumes_release(struct container_live *l, void (*done)(void *arg,
 	(void)uv_timer_init(l->engine->config.loop, &r->timer);
 	r->timer.data = r;
 	(void)uv_timer_start(&r->timer, release_on_timer, POLL_MS, POLL_MS);
-	if (l->view && l->c->releasing)
-		container_view_hasten(l->view);
-	else
+	/* After an exit, release_check() first waits for the users of the view. */
+	if (!l->view || !l->c->releasing)
 		release_begin(r);
 }

@@ -9,10 +9,12 @@
 #include <signal.h>
 #include <sys/syscall.h>
 
+#include "agent/container/container_cleanup.h"
+#include "agent/container/container_health.h"
 #include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
+#include "agent/container/container_usage.h"
 #include "agent/container/spec/container_spec.h"
-#include "agent/container/container_watch.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
@@ -150,11 +152,11 @@ static void restore_settle(struct container_live *l, const struct container_end 
 	if (c->status == CONTAINER_REMOVING)
 		container_queue_remove(l, c->volumes_go);
 	else if (c->status == CONTAINER_RESTARTING)
-		restart_schedule(l, 0);
+		container_start_delayed(l, 0);
 	else if (c->status == CONTAINER_EXITED && c->host.auto_remove)
 		container_queue_remove(l, true);
 	else if (c->status == CONTAINER_EXITED && restart_wanted_at_boot(c))
-		restart_at_boot(l);
+		container_start_at_boot(l);
 }
 
 /*
@@ -313,17 +315,4 @@ void container_restore(struct container_live *l)
 	 */
 	l->c->paused = l->c->status == CONTAINER_RUNNING && cgroup_frozen_at(CGROUP_ROOT, r->group);
 	op_queue(l, &r->op, NULL, NULL);
-}
-
-static void nothing(struct op *op)
-{
-	op_end(op, 0, NULL);
-}
-
-void container_restored(struct container_live *l, engine_done done, void *arg)
-{
-	struct op *op = xcalloc(1, sizeof *op);
-
-	op->run = nothing;
-	op_queue(l, op, done, arg);
 }

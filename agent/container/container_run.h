@@ -1,8 +1,8 @@
 /*
  * The container lifecycle, from start to removal.
  *
- * These are the calls between the files that implement it. The order is start, link, pause, stop,
- * end, and then restart or remove. Restore runs after a daemon restart.
+ * These are the calls between the files that implement it. Each file calls only those that are
+ * listed before it. An exit goes the other way, through `on_exit` of struct containers.
  */
 #pragma once
 
@@ -12,14 +12,16 @@
 /* Prefix of the marker files in the runtime directory, one per commit that may have paused it. */
 #define COMMIT_MARK "commit"
 
-/* ---- container_start.c ---- */
+/* ---- container_restart.c ---- */
 
-/* Queues a start that no client requested, as at boot. */
-void container_queue_start(struct container_live *l);
-/* Returns a new operation for the second half of a restart. The caller queues it. */
-struct op *container_start_again(void);
-/* Queues a start for the restart policy. It is skipped if the container is stopped before then. */
-void container_queue_restart(struct container_live *l);
+bool restart_policy_is(const struct container *c, const char *name);
+/* Returns whether the restart policy applies to this exit. */
+bool restart_wanted(const struct container *c, int exit_code);
+/* Returns whether a stopped container must be started when the daemon starts. */
+bool restart_wanted_at_boot(const struct container *c);
+/* Advances the restart delay and returns it, in ms. `ran_ns` is how long the container ran. */
+int64_t restart_delay_next(struct container_live *l, int64_t ran_ns);
+bool restart_cancel(struct container_live *l); /* returns whether a restart was pending */
 
 /* ---- container_link.c ---- */
 
@@ -41,7 +43,7 @@ void container_thaw_committed(struct container_live *l, const char *mark, engine
 /* Does the same for the markers that a crashed daemon left in `dir`. It blocks. */
 void container_thaw_left(const char *dir, const char *group);
 
-/* ---- container_stop.c ---- */
+/* ---- container_kill.c ---- */
 
 /*
  * Sends the signal now and SIGKILL after the grace period (never, if negative), and calls `then`
@@ -52,35 +54,23 @@ void container_end_by(struct op *op, int signal, int64_t grace_ms, void (*then)(
 /* Shortens the grace period of the stop in progress, on behalf of one queued behind it. */
 void container_hasten(struct container_live *l, int signal, int64_t grace_ms);
 
-/* ---- container_end.c ---- */
-
-struct container_end {
-	int exit_code;
-	bool oom_killed;
-	int64_t finished_ns;
-	const char *error;
-};
-/* Records the container's exit, whatever its cause, and triggers everything that follows. */
-void container_ended(struct container_live *l, const struct container_end *end);
-/* Releases the runtime directory and endpoints, then calls `done`, never synchronously. */
-void container_cleanup(struct container_live *l, void (*done)(void *arg), void *arg);
-/* Queues container_cleanup() as an operation. */
-void container_queue_cleanup(struct container_live *l);
-
-/* ---- container_restart.c ---- */
-
-/* Returns whether the restart policy applies to this exit. */
-bool restart_wanted(const struct container *c, int exit_code);
-/* Starts the restart delay. `ran_ns` is how long the container ran. */
-void restart_schedule(struct container_live *l, int64_t ran_ns);
-bool restart_cancel(struct container_live *l); /* returns whether a restart was pending */
-/* Returns whether a stopped container must be started when the daemon starts. */
-bool restart_wanted_at_boot(const struct container *c);
-void restart_at_boot(struct container_live *l);
-
 /* ---- container_remove.c ---- */
 
 void container_queue_remove(struct container_live *l, bool volumes);
+
+/* ---- container_start.c ---- */
+
+/* Returns a new operation for the second half of a restart. The caller queues it. */
+struct op *container_start_again(void);
+/* Queues a start after the restart delay. It is skipped if the container is stopped before then. */
+void container_start_delayed(struct container_live *l, int64_t ran_ns);
+/* Starts a container for which restart_wanted_at_boot() is true. */
+void container_start_at_boot(struct container_live *l);
+
+/* ---- container_end.c ---- */
+
+/* Records the container's exit, whatever its cause, and triggers everything that follows. */
+void container_ended(struct container_live *l, const struct container_end *end);
 
 /* ---- container_restore.c ---- */
 
@@ -90,8 +80,3 @@ void container_queue_remove(struct container_live *l, bool volumes);
  */
 void container_restore_prepare(struct container_live *l);
 void container_restore(struct container_live *l);
-/*
- * Calls `done` once the restore and any other queued operations have finished, never synchronously.
- * Fails if the container was removed or the daemon is shutting down.
- */
-void container_restored(struct container_live *l, engine_done done, void *arg);

@@ -9,19 +9,21 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/container/container_cleanup.h"
 #include "agent/container/container_confine.h"
 #include "agent/container/container_donors.h"
+#include "agent/container/container_health.h"
 #include "agent/container/container_images.h"
+#include "agent/container/container_init_layer.h"
 #include "agent/container/container_log.h"
-#include "agent/container/container_make.h"
 #include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
+#include "agent/container/container_usage.h"
 #include "agent/container/container_view.h"
+#include "agent/container/container_volumes.h"
 #include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_spec.h"
-#include "agent/container/container_volumes.h"
-#include "agent/container/container_watch.h"
 #include "agent/container/spec/log_attributes.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
@@ -91,7 +93,7 @@ static void failed_end(void *arg)
 	if (s->by_policy && s->err.code == -EAGAIN && !c->stopped_by_user) {
 		c->status = CONTAINER_RESTARTING;
 		if (!l->engine->closing)
-			restart_schedule(l, 0);
+			container_start_delayed(l, 0);
 	} else if (c->status == CONTAINER_RESTARTING) {
 		c->status = CONTAINER_EXITED;
 	}
@@ -453,7 +455,7 @@ static void start_await_donors(void *arg, int status, const struct err *err)
 	for (size_t i = 0; status == 0 && i < ARRAY_LEN(refs); i++) {
 		if (refs[i] && engine_container_find(l->engine, refs[i], &donor, NULL) == 0 &&
 		    donor != l->c && donor->live->restoring) {
-			container_restored(donor->live, start_await_donors, s);
+			op_barrier(donor->live, start_await_donors, s);
 			return;
 		}
 	}
@@ -475,7 +477,7 @@ static void start_cleaned(void *arg)
 		      "mounts respond",
 		      c->name);
 	if (c->status == CONTAINER_RESTARTING && !op->live->engine->closing)
-		restart_schedule(op->live, 0);
+		container_start_delayed(op->live, 0);
 	op_end(op, err.code, &err);
 }
 
@@ -572,19 +574,37 @@ struct op *container_start_again(void)
 	return &s->op;
 }
 
-/* There is no callback, so a failure shows only in the container's error field. */
-void container_queue_start(struct container_live *l)
+/* ---- Starts by the restart policy. A failure shows only in the container's error field. ---- */
+
+static void restart_on_due(uv_timer_t *t)
 {
+	struct container_live *l = t->data;
 	struct start *s = start_new();
 
-	s->by_policy = true;
+	l->restarting = false;
+	l->c->restart_count++;
+	s->again = s->by_policy = true;
 	op_queue(l, &s->op, NULL, NULL);
 }
 
-void container_queue_restart(struct container_live *l)
+void container_start_delayed(struct container_live *l, int64_t ran_ns)
 {
-	struct start *s = start_new();
+	l->restarting = true;
+	live_timer_start(l, restart_on_due, (uint64_t)restart_delay_next(l, ran_ns));
+}
 
-	s->again = s->by_policy = true;
+void container_start_at_boot(struct container_live *l)
+{
+	struct start *s;
+
+	if (restart_policy_is(l->c, "on-failure")) {
+		/* Go through the timer, so that this counts as a restart. */
+		l->c->status = CONTAINER_RESTARTING;
+		container_save(l);
+		container_start_delayed(l, 0);
+		return;
+	}
+	s = start_new();
+	s->by_policy = true;
 	op_queue(l, &s->op, NULL, NULL);
 }

@@ -6,9 +6,9 @@
  */
 #include <string.h>
 
+#include "agent/container/container_usage.h"
 #include "agent/container/host_use.h"
 #include "agent/container/spec/container_spec.h"
-#include "agent/container/container_watch.h"
 #include "base/clock.h"
 #include "base/limits/stats.h"
 #include "runtime/container/cgroup/cgroup.h"

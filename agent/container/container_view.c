@@ -5,9 +5,10 @@
 
 #include <fcntl.h>
 
+#include "agent/container/container_cleanup.h"
 #include "agent/container/container_images.h"
+#include "agent/container/container_op.h"
 #include "agent/container/container_paths.h"
-#include "agent/container/container_run.h"
 #include "agent/container/container_volumes.h"
 #include "base/clock.h"
 #include "base/limits/copy.h"
@@ -19,7 +20,6 @@ struct container_view {
 	int pidfd;              /* of the process whose root is being opened, or -1 */
 	struct container *copy; /* the job's private copy while it mounts */
 	int root, namespace;
-	bool mounted;   /* the view has mounted the root itself */
 	bool inherits;  /* it uses the volumes and images that the last run has mounted */
 	unsigned users; /* 0 once it is being closed */
 
@@ -52,11 +52,6 @@ unsigned container_view_users(const struct container_view *v)
 	return v->users;
 }
 
-bool container_view_is_mounted(const struct container_live *l)
-{
-	return l->view && l->view->mounted;
-}
-
 int container_view_check(const struct container_view *v, struct err *e)
 {
 	uint64_t start_ms = atomic_load(&v->start_ms);
@@ -86,14 +81,16 @@ static void view_close_done(struct job *j)
 	struct container_view *v = container_of(j, struct container_view, job);
 	struct container_live *l = v->live;
 	struct engine *e = l->engine;
+	bool mounted = l->view_mounted;
 
 	if (v->root >= 0) /* no thread could be created */
 		view_close_run(j);
 	l->view = NULL;
+	l->view_mounted = false;
 	if (v->evicted) {
 		live_timer_stop(l);
 		container_cleanup(l, v->evicted, v->evicted_arg);
-	} else if (v->mounted && !l->removed) {
+	} else if (mounted && !l->removed) {
 		container_queue_cleanup(l);
 	}
 	if (v->successor)
@@ -169,7 +166,7 @@ static void view_opened(struct job *j)
 	struct container_view *v = container_of(j, struct container_view, job);
 	struct err err = j->err;
 
-	if (j->status == 0 && v->mounted)
+	if (j->status == 0 && v->live->view_mounted)
 		container_volumes_tell(v->live, true);
 	op_end(v->opener, j->status, &err);
 }
@@ -201,7 +198,7 @@ static void view_mount_begin(void *arg)
 	struct container_view *v = arg;
 	struct container_live *l = v->live;
 
-	v->mounted = true;
+	l->view_mounted = true;
 	v->copy = table_dup(&container_table, l->c);
 	container_volumes_claim(l);
 	view_job(v, view_mount_run, view_opened);

@@ -40,8 +40,6 @@ void container_view_evict(struct container_live *l, enum view_eviction why, void
 void container_view_hasten(struct container_view *v);
 /* Returns the number of the view's users. */
 unsigned container_view_users(const struct container_view *v);
-/* Returns whether a view depends on the runtime directory and volumes of a stopped container. */
-bool container_view_is_mounted(const struct container_live *l);
 
 /* ---- container_view_root.c. These block, and return the root's descriptor or -errno. ---- */
 

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "agent/container/container_make.h"
+#include "agent/container/container_init_layer.h"
 #include "agent/container/container_view.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/overlay_holds.h"

@@ -1,7 +1,7 @@
 /*
  * Waiting for a container's exit or removal. See engine_wait() in agent/engine/engine.h.
  */
-#include "agent/container/container_watch.h"
+#include "agent/container/container_live.h"
 
 struct engine_wait {
 	struct deferred deferred;

@@ -6,12 +6,14 @@
 #include <dirent.h>
 #include <string.h>
 
+#include "agent/container/container_health.h"
 #include "agent/container/container_images.h"
 #include "agent/container/container_live.h"
+#include "agent/container/container_log.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_op.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_watch.h"
+#include "agent/container/container_usage.h"
 #include "agent/container/exec_live.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
@@ -66,6 +68,7 @@ int containers_open(struct engine *e, struct err *err)
 	int rc;
 
 	e->containers = xcalloc(1, sizeof *e->containers);
+	e->containers->on_exit = container_ended;
 	e->containers->leaving.engine = e;
 	e->containers->overlays = overlay_holds_new(e);
 	rc = db_open(path, &options, &e->containers->db, err);

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/container/container_watch.h"
 #include "agent/container/exec_live.h"
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
@@ -40,6 +39,11 @@ char *exec_run_dir(const struct engine *e, const char *id)
 	return xasprintf("%s/execs/%s", e->config.exec_root, id);
 }
 
+static void exec_on_detach(struct attaches *attaches)
+{
+	exec_event(container_of(attaches, struct exec_live, attaches), "exec_detach");
+}
+
 struct exec_live *exec_new(struct container_live *l, struct engine_exec *config)
 {
 	struct exec_live *x = xcalloc(1, sizeof *x), **at = &l->execs;
@@ -50,6 +54,7 @@ struct exec_live *exec_new(struct container_live *l, struct engine_exec *config)
 	x->live = l;
 	x->attaches = (struct attaches){.engine = l->engine,
 					.dir = exec_run_dir,
+					.on_detach = exec_on_detach,
 					.id = x->x.id,
 					.until_exit = x->x.status != EXEC_ENDED};
 	while (*at)
@@ -220,8 +225,10 @@ void exec_ended(struct exec_live *x, int exit_code, int64_t finished_ns)
 	if (ran)
 		exec_event(x, "exec_die");
 	attaches_exited(&x->attaches);
-	if (x->x.probe)
-		health_probe_ended(x); /* may free `x` */
+	if (x->on_exit)
+		x->on_exit(x);
+	else if (x->x.probe && x->live) /* nobody waits for its result */
+		exec_forget(x);
 }
 
 static void exec_held_closed(void *arg)

@@ -14,9 +14,10 @@ struct exec_live {
 	struct exec_live *next; /* next exec of the same container */
 	struct link *link;      /* connection to its shim, or NULL */
 	struct attaches attaches;
-	uint32_t rows, cols;     /* terminal size */
-	unsigned busy;           /* pending jobs and requests that refer to it */
-	struct monitor *monitor; /* for a probe, the health check that waits for it */
+	uint32_t rows, cols;                  /* terminal size */
+	unsigned busy;                        /* pending jobs and requests that refer to it */
+	void (*on_exit)(struct exec_live *x); /* may be NULL */
+	struct monitor *monitor;              /* for a probe, the health check that waits for it */
 };
 
 /* Returns "EXEC-ROOT/execs/ID". The caller frees it. */

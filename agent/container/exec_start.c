@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/container/container_run.h"
+#include "agent/container/container_op.h"
 #include "agent/container/container_paths.h"
 #include "agent/container/exec_live.h"
 #include "agent/container/spec/exec_spec.h"
@@ -304,7 +304,7 @@ static void start_later(struct exec_live *x, engine_done done, void *arg)
 	*l = (struct later){.engine = x->engine, .done = done, .arg = arg};
 	(void)snprintf(l->id, sizeof l->id, "%s", x->x.id);
 	engine_hold(x->engine);
-	container_restored(x->live, start_restored, l);
+	op_barrier(x->live, start_restored, l);
 }
 
 void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done done, void *arg)

@@ -175,6 +175,7 @@ static void copy_find_run(struct job *j)
 		j->status = MIN_OF(copy->source, 0);
 		return;
 	}
+	copy->into.view = copy->view;
 	copy->into.root = root;
 	j->status = copy_destination_check(root, copy->path, &j->err);
 	if (j->status == 0 && str_is_set(copy->user))
@@ -239,11 +240,8 @@ void engine_copy_open(struct engine *e, struct container *c,
 	copy->path = xstrdup(options->path);
 	copy->user = options->as_user ? xstrdup(c->config.user) : NULL;
 	copy->upload = options->upload;
-	copy->into = (struct copy_upload){.path = copy->path,
-					  .keep_kinds = options->keep_kinds,
-					  .uid = -1,
-					  .gid = -1,
-					  .copy = copy};
+	copy->into = (struct copy_upload){
+		.path = copy->path, .keep_kinds = options->keep_kinds, .uid = -1, .gid = -1};
 	copy->source = -1;
 	copy->opened = done;
 	copy->arg = arg;

@@ -24,12 +24,14 @@ char *copy_path_clean(const char *path);
 
 /* ---- container_copy_upload.c ---- */
 
+struct container_view;
+
 struct copy_upload {
 	int root;
 	const char *path;
 	bool keep_kinds;
 	int64_t uid, gid; /* the owner of all files; -1 for the owners in the archive */
-	const struct engine_copy *copy;
+	const struct container_view *view;
 	const struct engine_copy_peer *peer;
 	void *peer_arg;
 };

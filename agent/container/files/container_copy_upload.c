@@ -6,6 +6,7 @@
  */
 #include <fcntl.h>
 
+#include "agent/container/container_view.h"
 #include "agent/container/files/container_copy.h"
 #include "base/file.h"
 #include "base/tar/tar_extract.h"
@@ -57,7 +58,7 @@ static int extraction_content(struct extraction *t, const struct tar_member *m, 
 
 	while ((n = tar_reader_data(t->tar, &p, &at, t->e)) > 0) {
 		/* A little compressed input can expand for a long time. */
-		int rc = engine_copy_check(t->u->copy, t->e);
+		int rc = container_view_check(t->u->view, t->e);
 
 		if (rc < 0)
 			return rc;
@@ -80,7 +81,7 @@ static int extraction_member(struct extraction *t, struct tar_member m)
 {
 	auto_free struct tar_xattr *xattrs = xcalloc(m.n_xattrs + 1, sizeof *xattrs);
 	size_t kept = 0;
-	int fd = -1, rc = engine_copy_check(t->u->copy, t->e);
+	int fd = -1, rc = container_view_check(t->u->view, t->e);
 
 	/* Drop the attributes that images may not set either, such as those of overlayfs. */
 	for (size_t i = 0; i < m.n_xattrs; i++)

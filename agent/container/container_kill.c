@@ -1,0 +1,267 @@
+/*
+ * Signalling a container, with SIGKILL after a grace period, and resizing its terminal.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "agent/container/container_run.h"
+#include "agent/engine/shim_link.h"
+
+#define DEATH_MS 30000 /* how long to wait for the exit after SIGKILL */
+
+static void on_no_death(uv_timer_t *t)
+{
+	struct container_live *l = t->data;
+	struct op *op = TAKE_PTR(l->exit_op);
+	struct err err;
+
+	if (!op)
+		return;
+	(void)err_set(&err, -ETIMEDOUT,
+		      "container %s did not exit after SIGKILL: one of its processes is stuck in "
+		      "the kernel",
+		      l->c->id);
+	op_end(op, err.code, &err);
+}
+
+static void kill_event(struct container_live *l, int signal)
+{
+	char text[16];
+
+	(void)snprintf(text, sizeof text, "%d", signal);
+	container_event(l, "kill", "signal", text);
+}
+
+static void stop_kill_all(struct container_live *l)
+{
+	l->killing = true;
+	container_signal(l, SIGKILL, true);
+	kill_event(l, SIGKILL);
+	container_thaw(l);
+	live_timer_start(l, on_no_death, DEATH_MS);
+}
+
+static void on_grace(uv_timer_t *t)
+{
+	stop_kill_all(t->data);
+}
+
+void container_end_by(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
+{
+	struct container_live *l = op->live;
+
+	if (restart_cancel(l)) {
+		l->c->status = CONTAINER_EXITED;
+		container_save(l);
+	}
+	if (!l->link && !l->lost) {
+		then(op);
+		return;
+	}
+	l->exit_op = op;
+	l->exit_then = then;
+	if (signal == SIGKILL || grace_ms == 0) {
+		stop_kill_all(l);
+		return;
+	}
+	container_signal(l, signal, false);
+	kill_event(l, signal);
+	container_thaw(l);
+	if (grace_ms > 0)
+		live_timer_start(l, on_grace, (uint64_t)grace_ms);
+}
+
+void container_hasten(struct container_live *l, int signal, int64_t grace_ms)
+{
+	if (!l->exit_op || l->exit_op->stays || l->killing || !l->link)
+		return;
+	if (signal == SIGKILL || grace_ms == 0)
+		stop_kill_all(l);
+	else if (grace_ms > 0 && (!uv_is_active((uv_handle_t *)&l->timer) ||
+				  uv_timer_get_due_in(&l->timer) > (uint64_t)grace_ms))
+		live_timer_start(l, on_grace, (uint64_t)grace_ms);
+}
+
+/* ---- Kill and resize, which bypass the operation queue ---- */
+
+struct request {
+	struct deferred deferred;
+	struct engine *engine;
+	struct container_live *live;
+	char *id;
+	int signal;
+	int rows, cols;  /* for a resize */
+	bool needs_sync; /* a kill is stored, because it overrides the restart policy */
+	engine_done done;
+	void *arg;
+	struct err err;
+};
+
+static void request_finish(struct request *r)
+{
+	struct engine *e = r->engine;
+
+	r->done(r->arg, r->err.code, r->err.code ? &r->err : NULL);
+	free(r->id);
+	free(r);
+	engine_release(e);
+}
+
+static void request_synced(void *arg, int status, const struct err *err)
+{
+	struct request *r = arg;
+
+	if (status < 0)
+		r->err = *err;
+	request_finish(r);
+}
+
+static void request_end(struct request *r)
+{
+	if (r->needs_sync && r->err.code == 0)
+		containers_sync(r->engine, request_synced, r);
+	else
+		request_finish(r);
+}
+
+static void request_later(struct deferred *d)
+{
+	request_end(container_of(d, struct request, deferred));
+}
+
+static struct request *request_new(struct container *c, int signal, engine_done done, void *arg)
+{
+	struct request *r = xcalloc(1, sizeof *r);
+
+	r->live = c->live;
+	r->engine = c->live->engine;
+	r->id = xstrdup(c->id);
+	r->signal = signal;
+	r->needs_sync = signal != 0 && container_is_durable(c);
+	r->done = done;
+	r->arg = arg;
+	engine_hold(r->engine);
+	return r;
+}
+
+/* As in Docker, a SIGKILL request completes when the container has exited. */
+static void killed_ended(void *arg, int exit_code, const char *error)
+{
+	struct request *r = arg;
+
+	(void)exit_code;
+	(void)error;
+	engine_hold(r->engine);
+	request_end(r);
+}
+
+static void request_answered(void *arg, int status, int exit_code, const struct err *err)
+{
+	struct request *r = arg;
+	struct container *c;
+
+	(void)exit_code;
+	/*
+	 * For a signal, losing the shim is no error: it exited with its container before
+	 * responding.
+	 */
+	if (status < 0 && (status != -ECONNRESET || !r->signal)) {
+		r->err = *err;
+		r->err.code = status;
+	} else if (r->signal == SIGKILL && engine_container_find(r->engine, r->id, &c, NULL) == 0) {
+		(void)engine_wait(r->engine, c, WAIT_NOT_RUNNING, killed_ended, r);
+		engine_release(r->engine); /* shutdown does not wait for the exit */
+		return;
+	}
+	request_end(r);
+}
+
+static void kill_now(struct container *c, struct request *r)
+{
+	const int signal = r->signal;
+	const uint32_t v[] = {(uint32_t)signal, signal == SIGKILL};
+	struct container_live *l = c->live;
+	bool ends = false;
+
+	if (c->status == CONTAINER_RUNNING && l->link) {
+		l->killing = l->killing || signal == SIGKILL;
+		if (signal == SIGKILL || signal == container_stop_signal(c)) {
+			c->stopped_by_user = true;
+			container_save(l);
+			ends = true;
+		}
+		kill_event(l, signal);
+		link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_answered, r);
+		if (ends)
+			container_thaw(l);
+		return;
+	}
+	if (restart_cancel(l)) {
+		c->status = CONTAINER_EXITED;
+		c->stopped_by_user = true;
+		container_save(l);
+	} else {
+		(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
+	}
+	r->deferred.run = request_later;
+	engine_defer(r->engine, &r->deferred);
+}
+
+static void kill_restored(void *arg, int status, const struct err *err)
+{
+	struct request *r = arg;
+	struct container *c;
+
+	if (status < 0) {
+		r->err = *err;
+	} else if (engine_container_find(r->engine, r->id, &c, &r->err) == 0) {
+		kill_now(c, r);
+		return;
+	}
+	request_end(r);
+}
+
+void engine_container_kill(struct engine *e, struct container *c, int signal, engine_done done,
+			   void *arg)
+{
+	struct request *r = request_new(c, signal ? signal : SIGKILL, done, arg);
+
+	(void)e;
+	if (c->live->restoring || c->releasing)
+		op_barrier(c->live, kill_restored, r);
+	else
+		kill_now(c, r);
+}
+
+static void stop_resized(void *arg, int status, int exit_code, const struct err *err)
+{
+	struct request *r = arg;
+	char height[16], width[16];
+	struct strmap_entry v[] = {{(char *)"height", height}, {(char *)"width", width}};
+	struct container *c;
+
+	(void)snprintf(height, sizeof height, "%d", r->rows);
+	(void)snprintf(width, sizeof width, "%d", r->cols);
+	if (status == 0 && engine_container_find(r->engine, r->id, &c, NULL) == 0)
+		container_event_with(c->live, "resize", &(const struct strmap){v, ARRAY_LEN(v)});
+	request_answered(arg, status, exit_code, err);
+}
+
+void engine_container_resize(struct engine *e, struct container *c, int rows, int cols,
+			     engine_done done, void *arg)
+{
+	struct request *r = request_new(c, 0, done, arg);
+	const uint32_t v[] = {(uint32_t)rows, (uint32_t)cols};
+
+	(void)e;
+	r->rows = rows;
+	r->cols = cols;
+	if (c->live->link) {
+		link_request(c->live->link, SHIM_RESIZE, v, ARRAY_LEN(v), stop_resized, r);
+		return;
+	}
+	(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
+	r->deferred.run = request_later;
+	engine_defer(r->engine, &r->deferred);
+}
