@@ -5,8 +5,8 @@
 
 #include "agent/build/step.h"
 #include "agent/container/container_confine.h"
-#include "agent/container/container_volumes.h"
-#include "agent/container/layers_mount.h"
+#include "agent/container/mounts/container_volumes.h"
+#include "agent/container/mounts/layers_mount.h"
 #include "agent/engine/run_dir.h"
 
 struct step_mounts {

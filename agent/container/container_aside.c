@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "agent/container/container_op.h"
+#include "agent/container/state/container_op.h"
 #include "agent/engine/engine_task.h"
 
 struct aside {

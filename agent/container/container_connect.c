@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "agent/container/container_op.h"
+#include "agent/container/state/container_op.h"
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_parts.h"

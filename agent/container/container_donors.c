@@ -7,8 +7,8 @@
 #include <poll.h>
 #include <string.h>
 
-#include "agent/container/container_live.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/state/container_live.h"
 
 /* Does not return -ENOENT, which makes clients pull the image. */
 static int donor_find(struct engine *e, const char *ref, const char *field, struct container **ret,

@@ -10,13 +10,13 @@
  */
 #include <stdio.h>
 
-#include "agent/container/container_cleanup.h"
-#include "agent/container/container_health.h"
-#include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_usage.h"
-#include "agent/container/container_view.h"
-#include "agent/container/container_volumes.h"
+#include "agent/container/health/container_health.h"
+#include "agent/container/logs/container_log.h"
+#include "agent/container/mounts/container_cleanup.h"
+#include "agent/container/mounts/container_view.h"
+#include "agent/container/mounts/container_volumes.h"
+#include "agent/container/usage/container_usage.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
 

@@ -4,9 +4,9 @@
 #include <signal.h>
 #include <string.h>
 
-#include "agent/container/container_log.h"
-#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
+#include "agent/container/logs/container_log.h"
+#include "agent/container/state/container_paths.h"
 #include "agent/engine/shim_link.h"
 #include "base/clock.h"
 #include "base/log.h"

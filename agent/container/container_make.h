@@ -20,7 +20,7 @@ int container_new_internal(const struct engine *e, struct container_create *spec
 int container_try(const struct engine *e, const struct container *c,
 		  const struct snapshot *snapshot, const char *dir, struct err *err);
 
-/* ---- container_unmade.c: containers that have no durable record yet ---- */
+/* ---- container_incomplete.c: containers that have no durable record yet ---- */
 
 /* Creates the container's directory with the marker. Call this before creating anything else. */
 int unmade_begin(const struct container *c, const char *dir, struct err *e);

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "agent/container/container_live.h"
+#include "agent/container/state/container_live.h"
 #include "agent/network/network.h"
 #include "base/text/nickname.h"
 

@@ -9,10 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/container/container_health.h"
-#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
+#include "agent/container/health/container_health.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/state/container_paths.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 

@@ -5,14 +5,14 @@
 #include <signal.h>
 #include <string.h>
 
-#include "agent/container/container_log.h"
-#include "agent/container/container_paths.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_usage.h"
-#include "agent/container/container_view.h"
-#include "agent/container/container_volumes.h"
-#include "agent/container/exec_live.h"
+#include "agent/container/exec/exec_live.h"
+#include "agent/container/logs/container_log.h"
+#include "agent/container/mounts/container_view.h"
+#include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/state/container_paths.h"
+#include "agent/container/usage/container_usage.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
 #include "base/file.h"

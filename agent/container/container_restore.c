@@ -9,12 +9,12 @@
 #include <signal.h>
 #include <sys/syscall.h>
 
-#include "agent/container/container_cleanup.h"
-#include "agent/container/container_health.h"
-#include "agent/container/container_log.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_usage.h"
+#include "agent/container/health/container_health.h"
+#include "agent/container/logs/container_log.h"
+#include "agent/container/mounts/container_cleanup.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/usage/container_usage.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/network/network.h"
 #include "base/clock.h"

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/container/container_op.h"
+#include "agent/container/state/container_op.h"
 #include "runtime/container/shim/shim_client.h"
 
 /* Prefix of the marker files in the runtime directory, one per commit that may have paused it. */

@@ -11,9 +11,9 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "agent/container/container_op.h"
-#include "agent/engine/engine_sockets.h"
+#include "agent/container/state/container_op.h"
 #include "agent/engine/engine_running.h"
+#include "agent/engine/engine_sockets.h"
 #include "agent/volume/mount_call.h"
 #include "base/log.h"
 #include "runtime/container/root/mount.h"

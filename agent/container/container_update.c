@@ -7,12 +7,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/container/spec/container_check.h"
-#include "agent/container/container_op.h"
-#include "agent/container/container_paths.h"
 #include "agent/container/container_update_io.h"
+#include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/state/container_op.h"
+#include "agent/container/state/container_paths.h"
 #include "agent/engine/engine_update.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"

@@ -6,15 +6,15 @@
 #include <dirent.h>
 #include <string.h>
 
-#include "agent/container/container_health.h"
-#include "agent/container/container_images.h"
-#include "agent/container/container_live.h"
-#include "agent/container/container_log.h"
 #include "agent/container/container_make.h"
-#include "agent/container/container_op.h"
 #include "agent/container/container_run.h"
-#include "agent/container/container_usage.h"
-#include "agent/container/exec_live.h"
+#include "agent/container/exec/exec_live.h"
+#include "agent/container/health/container_health.h"
+#include "agent/container/logs/container_log.h"
+#include "agent/container/mounts/container_images.h"
+#include "agent/container/state/container_live.h"
+#include "agent/container/state/container_op.h"
+#include "agent/container/usage/container_usage.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"

@@ -1,6 +1,6 @@
 /*
  * State shared by the disk monitor (disk.c), the garbage collector (disk_collect.c) and the
- * admission of pulls (disk_room.c).
+ * admission of pulls (disk_space.c).
  */
 #pragma once
 
@@ -49,7 +49,7 @@ struct disk {
 	struct disk_candidates kept; /* those that the last collection could not remove */
 	uint64_t kept_until_ms;      /* when to ask the managers about them again */
 	bool unanswered;             /* no manager responded to the last collection */
-	/* disk_room.c */
+	/* disk_space.c */
 	struct failed_pull *failed; /* oldest first */
 };
 
@@ -67,6 +67,6 @@ uint64_t disk_pause_ms(void);
 /* Starts a collection for `d->demand`, unless one is running. That one then starts the next. */
 void disk_collect(struct disk *d);
 
-/* ---- disk_room.c ---- */
+/* ---- disk_space.c ---- */
 
 void disk_failed_pulls_free(struct disk *d);

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_impl.h"
-#include "agent/session/scrape.h"
+#include "agent/engine/scrape.h"
 #include "base/clock.h"
 #include "base/limits/ids.h"
 #include "base/limits/swarm/autoscale.h"

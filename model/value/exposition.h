@@ -1,7 +1,7 @@
 /*
  * A parser for the Prometheus text format.
  *
- * It sums the samples of one metric in an application's metrics page, for agent/session/scrape.c.
+ * It sums the samples of one metric in an application's metrics page, for agent/engine/scrape.c.
  * It reads version 0.0.4, and OpenMetrics where the two agree. Input is parsed incrementally, with
  * limits on line length, line count and total size.
  */

@@ -10,7 +10,7 @@
  *    advertise the driver, so they get no tasks that need it.
  * 2. Add its options to the table in log_options.c, and its defaults to options_init() there.
  * 3. If it needs new settings, add them to struct log_options and struct shim_forward_config
- *    (runtime/container/shim/shim_config.h), and copy them in agent/container/container_log.c.
+ *    (runtime/container/shim/shim_config.h), and copy them in agent/container/logs/container_log.c.
  * 4. Define a struct log_sink in a new file in runtime/logging, and list it in forwarder.c there.
  *    Queueing, reconnecting, TLS and the cache need no further code.
  * 5. Add cases to tests/unit/model/test_log_driver.c and tests/host/test_log_drivers.py, and the

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "agent/container/container_live.h"
+#include "agent/container/state/container_live.h"
 #include "agent/network/state/hostnet.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"

@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#include "agent/container/container_paths.h"
-#include "agent/container/container_view.h"
+#include "agent/container/mounts/container_view.h"
+#include "agent/container/state/container_paths.h"
 #include "agent/volume/mount_call.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar_pack.h"

@@ -6,8 +6,8 @@
  */
 #include <fcntl.h>
 
-#include "agent/container/container_view.h"
 #include "agent/container/files/container_copy.h"
+#include "agent/container/mounts/container_view.h"
 #include "base/file.h"
 #include "base/tar/tar_extract.h"
 #include "base/tar/tar_pack.h"

@@ -1,8 +1,8 @@
 /*
  * Exports a container's files as an archive, using runtime/image/snapshot/snapshot_tar.h.
  */
-#include "agent/container/container_init_layer.h"
-#include "agent/container/container_live.h"
+#include "agent/container/mounts/container_init_layer.h"
+#include "agent/container/state/container_live.h"
 #include "agent/engine/archive_out.h"
 #include "runtime/image/snapshot/snapshot_tar.h"
 

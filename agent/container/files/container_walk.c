@@ -3,7 +3,7 @@
  */
 #include "agent/container/files/container_walk.h"
 
-#include "agent/container/container_live.h"
+#include "agent/container/state/container_live.h"
 #include "base/limits/engine.h"
 
 static void walk_turn(struct deferred *d)

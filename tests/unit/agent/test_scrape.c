@@ -1,5 +1,5 @@
 /*
- * Tests of agent/session/scrape.h against a misbehaving metrics server.
+ * Tests of agent/engine/scrape.h against a misbehaving metrics server.
  *
  * They cover the limits on headers, body and time, invalid responses, and the limit on concurrent
  * scrapes in agent/session/measure.h.
@@ -11,7 +11,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/session/measure.h"
-#include "agent/session/scrape.h"
+#include "agent/engine/scrape.h"
 #include "base/limits/swarm/autoscale.h"
 #include "unit/timing.h"
 

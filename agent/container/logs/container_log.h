@@ -1,0 +1,30 @@
+/*
+ * A container's log driver, as the engine sees it.
+ *
+ * The shim does the logging. The engine tells it how, knows where the log file is, and reports the
+ * shim's failures.
+ */
+#pragma once
+
+#include "agent/container/state/container_live.h"
+#include "runtime/container/shim/shim_client.h"
+#include "runtime/container/shim/shim_config.h"
+
+/* Returns the path of the file that `logs` reads, or NULL if there is none. The caller frees it. */
+char *container_log_path(const struct engine *e, const struct container *c);
+/*
+ * Fills in the shim's log settings. `attributes` is from log_attributes_make(). Returns 0, -EINVAL
+ * or -ENOSYS. It may be called on any thread.
+ */
+int container_log_configure(const struct engine *e, const struct container *c,
+			    const char *attributes, struct shim_log_config *ret, struct err *err);
+/* Logs a driver's failure, and emits an event if `dropped` messages were lost in this run. */
+void container_log_report(struct container_live *l, uint64_t dropped, const char *reason);
+/* Does the same for a container that has exited while the daemon was down. */
+void container_log_report_exit(struct container_live *l, const struct shim_exit *exit);
+
+/* ---- container_logs.c ---- */
+
+void logs_ended(struct container_live *l);
+void logs_detach_all(struct container_live *l); /* on removal */
+void logs_close_all(struct container_live *l);  /* at shutdown */

@@ -1,0 +1,388 @@
+/*
+ * Reading a container's log.
+ *
+ * A reader goes through the rotated files and then the current one, from the start or from the last
+ * N lines, and can follow new lines. The thread pool reads fixed-size chunks (log_cursor.h). The
+ * event loop splits them into entries as fast as the client accepts them.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "agent/container/logs/container_log.h"
+#include "agent/container/logs/log_cursor.h"
+#include "base/clock.h"
+#include "base/limits/container.h"
+
+#define PIECE (64u << 10) /* bytes read at once */
+#define LINE_MAX_LEN (LIMIT_LOG_PIECE * 6 + LIMIT_LOG_ATTRIBUTES + 1024)
+#define TURN_ENTRIES 256 /* entries before yielding to the event loop */
+
+struct engine_logs {
+	struct job job;
+	struct deferred deferred;
+	struct engine *engine;
+	struct container_live *live; /* NULL after removal or at shutdown */
+	struct engine_logs_options options;
+	const struct engine_logs_ops *ops; /* NULL once closed */
+	void *arg;
+	char *dir;
+
+	/* The job owns these while it runs. */
+	struct log_cursor cursor;
+	bool opened, all_read;
+	struct buf text; /* data read; the first `used` bytes were delivered */
+	size_t used;
+	int64_t lines; /* taken from `text` so far */
+
+	uv_fs_event_t watch;
+	bool watching, working, deferring, changed, ended, paused, told, caught_up;
+	struct engine_logs *prev, *next;
+};
+
+/* ---- On the thread pool ---- */
+
+static void logs_read_run(struct job *j)
+{
+	struct engine_logs *l = container_of(j, struct engine_logs, job);
+	ssize_t n;
+
+	if (!l->opened)
+		log_cursor_start(&l->cursor, l->options.tail);
+	l->opened = true;
+	if (buf_reserve(&l->text, PIECE) < 0)
+		return;
+	n = log_cursor_read(&l->cursor, l->text.p + l->text.len, PIECE);
+	if (n < 0)
+		j->status = err_code(&j->err, (int)n, "cannot read the log %s", l->cursor.path);
+	else
+		l->text.len += (size_t)n;
+	l->all_read = n == 0;
+}
+
+/* ---- On the event loop ---- */
+
+static void logs_free(struct engine_logs *l)
+{
+	struct engine *e = l->engine;
+
+	log_cursor_done(&l->cursor);
+	buf_done(&l->text);
+	free(l->dir);
+	free(l);
+	engine_release(e);
+}
+
+static void on_watch_closed(uv_handle_t *h)
+{
+	logs_free(h->data);
+}
+
+/* Frees the reader once its owner has closed it and no work is pending. */
+static void free_when_idle(struct engine_logs *l)
+{
+	if (l->ops || l->working || l->deferring)
+		return;
+	if (l->watching) {
+		if (!uv_is_closing((uv_handle_t *)&l->watch))
+			uv_close((uv_handle_t *)&l->watch, on_watch_closed);
+		return;
+	}
+	logs_free(l);
+}
+
+static void unlink_logs(struct engine_logs *l)
+{
+	if (!l->live)
+		return;
+	if (l->prev)
+		l->prev->next = l->next;
+	else
+		l->live->logs = l->next;
+	if (l->next)
+		l->next->prev = l->prev;
+	l->live = NULL;
+}
+
+static void logs_finish(struct engine_logs *l, const struct err *err)
+{
+	if (l->told || !l->ops)
+		return;
+	l->told = true;
+	l->ops->end(l->arg, err);
+}
+
+static void details_add(struct buf *ret, const char *text)
+{
+	for (const unsigned char *p = (const unsigned char *)text; *p; p++) {
+		if (isalnum(*p) || strchr("-_.~", *p))
+			(void)buf_addc(ret, (char)*p);
+		else
+			(void)buf_addf(ret, *p == ' ' ? "+" : "%%%02X", *p);
+	}
+}
+
+/* Delivers the attributes as "a=1,b=2", with names and values URL-encoded. */
+static void tell_details(struct engine_logs *l, const json_t *attrs)
+{
+	auto_buf text = BUF_INIT(LIMIT_LOG_ATTRIBUTES * 3);
+	const char *key;
+	json_t *value;
+
+	if (!l->ops->details)
+		return;
+	json_object_foreach ((json_t *)(uintptr_t)attrs, key, value) {
+		if (text.len)
+			(void)buf_addc(&text, ',');
+		details_add(&text, key);
+		(void)buf_addc(&text, '=');
+		details_add(&text, json_string_value(value) ? json_string_value(value) : "");
+	}
+	l->ops->details(l->arg, buf_text(&text));
+}
+
+/* Returns 0 if the line was delivered or filtered out, 1 to pause, or 2 if it is past `until`. */
+static int give_line(struct engine_logs *l, const char *line, size_t n)
+{
+	json_t *root = json_loadb(line, n, JSON_ALLOW_NUL, NULL);
+	const json_t *log = json_object_get(root, "log");
+	const char *stream = json_string_value(json_object_get(root, "stream"));
+	const char *time = json_string_value(json_object_get(root, "time"));
+	int64_t at = 0;
+	int rc = 0;
+
+	if (json_is_string(log) && stream && time && time_parse(time, &at) == 0) {
+		bool err = strcmp(stream, "stderr") == 0;
+
+		if (l->options.until_ns && at > l->options.until_ns)
+			rc = 2;
+		else if ((err ? l->options.err : l->options.out) && at >= l->options.since_ns) {
+			tell_details(l, json_object_get(root, "attrs"));
+			rc = !l->ops->entry(l->arg, err ? ENGINE_STDERR : ENGINE_STDOUT, at,
+					    json_string_value(log), json_string_length(log));
+		}
+	}
+	json_decref(root);
+	return rc;
+}
+
+static void work(struct engine_logs *l);
+
+static void logs_work_later(struct deferred *d)
+{
+	struct engine_logs *l = container_of(d, struct engine_logs, deferred);
+
+	l->deferring = false;
+	work(l);
+}
+
+static void defer(struct engine_logs *l)
+{
+	if (l->deferring)
+		return;
+	l->deferring = true;
+	l->deferred.run = logs_work_later;
+	engine_defer(l->engine, &l->deferred);
+}
+
+/* Delivers the buffered entries. Returns true if more must be read. */
+static bool logs_give(struct engine_logs *l)
+{
+	for (int i = 0; i < TURN_ENTRIES; i++) {
+		const char *from = l->text.p + l->used;
+		size_t left = l->text.len - l->used;
+		const char *end = left ? memchr(from, '\n', left) : NULL;
+		int rc;
+
+		/* The container may have written more since the last lines were found. */
+		if (!l->options.follow && l->lines == l->options.tail) {
+			logs_finish(l, NULL);
+			return false;
+		}
+		if (!end) {
+			buf_shift(&l->text, l->used);
+			l->used = 0;
+			/* The shim never writes a line this long, so skip it as garbage. */
+			if (l->text.len > LINE_MAX_LEN)
+				l->text.len = 0;
+			return true;
+		}
+		l->used += (size_t)(end - from) + 1;
+		l->lines++;
+		rc = give_line(l, from, (size_t)(end - from));
+		if (!l->ops)
+			return false;
+		if (rc == 2) {
+			logs_finish(l, NULL);
+			return false;
+		}
+		if (rc == 1) {
+			l->paused = true;
+			return false;
+		}
+	}
+	defer(l);
+	return false;
+}
+
+static void read_done(struct job *j)
+{
+	struct engine_logs *l = container_of(j, struct engine_logs, job);
+
+	l->working = false;
+	if (j->status < 0)
+		logs_finish(l, &j->err);
+	work(l);
+}
+
+static void logs_read_more(struct engine_logs *l)
+{
+	uv_loop_t *loop = l->engine->config.loop;
+
+	l->working = true;
+	l->changed = false;
+	l->all_read = false;
+	l->job = (struct job){.run = logs_read_run, .done = read_done};
+	job_start(loop, &l->job);
+}
+
+/* Notifies a follower the first time that it reaches the end of the log. */
+static void tell_caught_up(struct engine_logs *l)
+{
+	if (!l->all_read || l->caught_up)
+		return;
+	l->caught_up = true;
+	if (l->options.follow && l->ops->caught_up)
+		l->ops->caught_up(l->arg);
+}
+
+static void work(struct engine_logs *l)
+{
+	if (!l->ops) {
+		free_when_idle(l);
+		return;
+	}
+	if (l->working || l->deferring || l->paused || l->told)
+		return;
+	if (!logs_give(l))
+		return;
+	tell_caught_up(l);
+	if (!l->ops)
+		return;
+	/* Keep reading, also if the file has changed since the last read began. */
+	if (!l->all_read || l->changed) {
+		logs_read_more(l);
+		return;
+	}
+	if (!l->options.follow || l->ended)
+		logs_finish(l, NULL);
+}
+
+static void logs_on_change(uv_fs_event_t *watch, const char *name, int events, int status)
+{
+	struct engine_logs *l = watch->data;
+
+	(void)name;
+	(void)events;
+	(void)status;
+	l->changed = true;
+	work(l);
+}
+
+void logs_ended(struct container_live *c)
+{
+	for (struct engine_logs *l = c->logs; l; l = l->next) {
+		if (container_is_running(c->c))
+			continue; /* it will be restarted, so the log continues */
+		l->ended = true;
+		l->changed = true;
+		defer(l);
+	}
+}
+
+/* Readers can still finish, because an open file outlives its removal. */
+void logs_detach_all(struct container_live *c)
+{
+	while (c->logs) {
+		struct engine_logs *l = c->logs;
+
+		l->ended = true;
+		l->changed = true;
+		unlink_logs(l);
+		defer(l);
+	}
+}
+
+void logs_close_all(struct container_live *c)
+{
+	while (c->logs) {
+		struct engine_logs *l = c->logs;
+
+		unlink_logs(l);
+		logs_finish(l, NULL);
+	}
+}
+
+static void watch_dir(struct engine_logs *l)
+{
+	if (uv_fs_event_init(l->engine->config.loop, &l->watch) < 0)
+		return;
+	l->watch.data = l;
+	l->watching = true;
+	(void)uv_fs_event_start(&l->watch, logs_on_change, l->dir, 0);
+}
+
+struct engine_logs *engine_logs(struct engine *e, struct container *c,
+				const struct engine_logs_options *options,
+				const struct engine_logs_ops *ops, void *arg, struct err *err)
+{
+	auto_free char *path = container_log_path(e, c);
+	struct engine_logs *l;
+
+	if (!path) {
+		(void)err_set(err, -ENOSYS,
+			      "configured logging driver does not support reading: container %s "
+			      "keeps no log",
+			      c->id);
+		return NULL;
+	}
+	if (e->closing) {
+		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
+		return NULL;
+	}
+	l = xcalloc(1, sizeof *l);
+	l->engine = e;
+	l->live = c->live;
+	l->options = *options;
+	l->ops = ops;
+	l->arg = arg;
+	log_cursor_init(&l->cursor, path);
+	l->dir = container_data_dir(e, c->id);
+	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
+	l->next = c->live->logs;
+	if (l->next)
+		l->next->prev = l;
+	c->live->logs = l;
+	/* A container that was never started may still be started, so followers wait. */
+	l->ended = !container_is_running(c) && c->status != CONTAINER_CREATED;
+	engine_hold(e);
+	if (options->follow)
+		watch_dir(l);
+	defer(l);
+	return l;
+}
+
+void engine_logs_resume(struct engine_logs *l)
+{
+	l->paused = false;
+	defer(l);
+}
+
+void engine_logs_close(struct engine_logs *l)
+{
+	unlink_logs(l);
+	l->ops = NULL;
+	/* Defer freeing it, because the caller may be one of its callbacks. */
+	defer(l);
+}

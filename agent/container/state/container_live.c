@@ -1,0 +1,130 @@
+/*
+ * Allocates and frees a container's runtime state, and provides its timer and events.
+ */
+#include "agent/container/spec/container_spec.h"
+#include "agent/container/state/container_live.h"
+#include "base/clock.h"
+
+char *container_data_dir(const struct engine *e, const char *id)
+{
+	return xasprintf("%s/containers/%s", e->config.data_root, id);
+}
+
+char *container_run_dir(const struct engine *e, const char *id)
+{
+	return xasprintf("%s/containers/%s", e->config.exec_root, id);
+}
+
+static void live_on_detach(struct attaches *attaches)
+{
+	container_event(container_of(attaches, struct container_live, attaches), "detach", NULL,
+			NULL);
+}
+
+struct container_live *live_new(struct engine *e, struct container *c)
+{
+	struct container_live *l = xcalloc(1, sizeof *l);
+
+	l->engine = e;
+	l->c = c;
+	c->live = l;
+	l->ops_end = &l->ops;
+	l->attaches = (struct attaches){
+		.engine = e, .dir = container_run_dir, .on_detach = live_on_detach, .id = c->id};
+	l->pidfd = -1;
+	l->entry.c = c;
+	container_index_add(e, &l->entry);
+	return l;
+}
+
+void live_hide(struct container_live *l)
+{
+	container_index_remove(l->engine, &l->entry);
+	l->removed = true;
+}
+
+static void live_on_timer_closed(uv_handle_t *h)
+{
+	struct container_live *l = h->data;
+	struct engine *e = l->engine;
+
+	l->timer_open = false;
+	if (l->removed) {
+		table_free(&container_table, l->c);
+		free(l->group);
+		free(l);
+	}
+	engine_release(e);
+}
+
+void live_timer_close(struct container_live *l)
+{
+	if (!l->timer_open || uv_is_closing((uv_handle_t *)&l->timer))
+		return;
+	engine_hold(l->engine);
+	uv_close((uv_handle_t *)&l->timer, live_on_timer_closed);
+}
+
+void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms)
+{
+	if (!l->timer_open) {
+		(void)uv_timer_init(l->engine->config.loop, &l->timer);
+		l->timer.data = l;
+		l->timer_open = true;
+	}
+	uv_update_time(l->engine->config.loop);
+	(void)uv_timer_start(&l->timer, cb, ms, 0);
+}
+
+void live_timer_stop(struct container_live *l)
+{
+	if (l->timer_open)
+		(void)uv_timer_stop(&l->timer);
+}
+
+void live_free(struct container_live *l)
+{
+	if (l->timer_open) {
+		live_timer_close(l);
+		return;
+	}
+	table_free(&container_table, l->c);
+	free(l->group);
+	free(l);
+}
+
+char *container_group(const struct container_live *l)
+{
+	return l->group ? xstrdup(l->group)
+			: container_cgroup_path(l->c, l->engine->config.cgroup_parent);
+}
+
+void container_event_with(struct container_live *l, const char *action, const struct strmap *extra)
+{
+	struct strmap attributes = {0};
+	struct engine_event ev = {.type = "container",
+				  .action = action,
+				  .id = l->c->id,
+				  .scope = "local",
+				  .time_ns = clock_wall_ns(),
+				  .attributes = &attributes};
+
+	for (size_t i = 0; i < l->c->config.labels.n; i++)
+		strmap_set(&attributes, l->c->config.labels.v[i].key,
+			   l->c->config.labels.v[i].value);
+	strmap_set(&attributes, "image", str_or_empty(l->c->config.image));
+	strmap_set(&attributes, "name", l->c->name);
+	for (size_t i = 0; extra && i < extra->n; i++)
+		strmap_set(&attributes, extra->v[i].key, extra->v[i].value);
+	engine_event(l->engine, &ev);
+	strmap_done(&attributes);
+}
+
+void container_event(struct container_live *l, const char *action, const char *extra,
+		     const char *value)
+{
+	struct strmap_entry entry = {(char *)extra, (char *)value};
+	const struct strmap one = {&entry, 1};
+
+	container_event_with(l, action, extra ? &one : NULL);
+}

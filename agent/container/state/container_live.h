@@ -1,0 +1,155 @@
+/*
+ * A container's runtime state, which is not stored.
+ *
+ * Every file in this module builds on it. Use it only on the event loop.
+ */
+#pragma once
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <uv.h>
+
+#include "agent/container/state/container_attach.h"
+#include "agent/engine/engine_impl.h"
+#include "base/db/db.h"
+
+struct container_live;
+struct container_view;
+struct exec_live;
+struct link;
+struct op;
+struct overlay_holds;
+struct sync_waiter;
+struct walk;
+
+/* How a run has ended. */
+struct container_end {
+	int exit_code;
+	bool oom_killed;
+	int64_t finished_ns;
+	const char *error;
+};
+
+/* This module's part of the engine. */
+struct containers {
+	/* Receives the exits that the connections to the shims report. */
+	void (*on_exit)(struct container_live *l, const struct container_end *end);
+	struct db *db;
+	bool checkpointing;
+	bool syncing;                     /* an fsync of the database is in progress */
+	struct sync_waiter *sync_waiters; /* waiting for the next fsync */
+	struct attaches leaving; /* Clients of removed containers that are still reading output. */
+	struct exec_live *execs; /* by ID */
+	struct walk *walks;      /* a queue; the first is running */
+	unsigned n_copies;       /* copies in progress */
+	struct overlay_holds *overlays;
+	_Atomic uint64_t starts; /* counts container starts */
+};
+
+struct container_live {
+	struct engine *engine;
+	struct container *c;
+	struct container_entry entry;
+	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
+	bool removed;
+	bool removing;            /* a forced removal is waiting for it to exit */
+	unsigned forced_removals; /* queued or running */
+	bool removal_due;         /* that removal gave up; remove it when it exits */
+
+	struct op *ops, **ops_end; /* a queue; the first is running */
+	struct link *link;         /* connection to its shim, or NULL */
+	char *group;               /* cgroup path; NULL before the first start */
+	bool dirty;                /* it has a runtime directory or endpoints to release */
+	bool uses_volumes;         /* it may have mounted its volumes, and has not released them */
+	struct op *exit_op;        /* the operation that waits for its exit */
+	void (*exit_then)(struct op *op);
+	bool killing;           /* SIGKILL was sent */
+	bool freezing, thawing; /* a job of container_pause.c is in progress */
+	bool thaw_after;        /* a terminating signal arrived during the freeze */
+	bool restoring;         /* reconnecting to its shim after a daemon restart */
+	bool lost;              /* its shim is gone, and its exit status is being determined */
+	bool ops_paused;        /* the first operation waits until c->releasing is over */
+
+	uv_timer_t timer; /* the restart delay, or a timeout of the running operation */
+	bool timer_open;
+	bool restarting; /* the timer is the restart delay */
+	int64_t restart_delay_ms;
+
+	struct engine_wait *waits;
+	struct attaches attaches;
+	struct engine_logs *logs;
+	struct container_view *view; /* set while the daemon accesses its files */
+	bool view_mounted; /* the view has mounted the root, and needs the runtime directory and
+			      volumes */
+
+	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
+	struct exec_live *execs; /* oldest first */
+	size_t n_execs;
+	struct monitor *monitor; /* health check state while it runs */
+	struct sampler *sampler; /* set while a client follows its statistics */
+	struct oom_watch *oom;   /* watches for OOM kills while it runs */
+	uint64_t oom_kills;
+	struct {
+		int64_t wall_ns, mono_ns;
+	} usage_start; /* its start on both clocks, as of the first reading of its usage */
+	bool mounted;  /* the "mount" events of its volumes were emitted */
+};
+
+/* ---- container_live.c ---- */
+
+/* Takes ownership of `c` and reserves its name. */
+struct container_live *live_new(struct engine *e, struct container *c);
+/* Frees the container, after closing its timer if it has one. */
+void live_free(struct container_live *l);
+/* Removes the container from the index. */
+void live_hide(struct container_live *l);
+/* Returns the cgroup that the container runs in, or would run in. The caller frees it. */
+char *container_group(const struct container_live *l);
+/* Starts the container's single timer, replacing any earlier timeout. */
+void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms);
+void live_timer_stop(struct container_live *l);
+void live_timer_close(struct container_live *l);
+
+/* These return "ROOT/containers/ID". The caller frees the result. */
+char *container_data_dir(const struct engine *e, const char *id);
+char *container_run_dir(const struct engine *e, const char *id);
+
+/* Emits a container event. `extra` and `value` are an additional attribute, or NULL. */
+void container_event(struct container_live *l, const char *action, const char *extra,
+		     const char *value);
+/* Emits a container event with any number of additional attributes. `extra` may be NULL. */
+void container_event_with(struct container_live *l, const char *action, const struct strmap *extra);
+
+/* ---- container_store.c ---- */
+
+int containers_load(struct engine *e, struct err *err);
+/* Stores the record and updates the index. Call it after every change of the status. */
+int container_store(struct container_live *l, struct err *err);
+/* Like container_store(), but only logs a failure. */
+void container_save(struct container_live *l);
+/* Deletes the container's record, and logs a failure. */
+void container_forget(struct container_live *l);
+/* Returns whether the database has a record for the ID, even an unreadable one. */
+bool container_is_stored(const struct engine *e, const char *id);
+
+/* ---- container_sync.c ---- */
+
+/*
+ * Returns whether changes to the container must survive power loss once they are acknowledged.
+ * Those of tasks need not, because the agent reconciles them.
+ */
+bool container_is_durable(const struct container *c);
+/* Calls `done` once everything that was stored before this call is durable. */
+void containers_sync(struct engine *e, engine_done done, void *arg);
+
+/* ---- container_names.c ---- */
+
+/* Returns an unused random name. The caller frees it. */
+char *container_name_choose(struct engine *e);
+/* Returns -EINVAL if the name is invalid, or -EEXIST if it is in use. */
+int container_name_check(struct engine *e, const char *name, struct err *err);
+
+/* ---- container_wait.c ---- */
+
+void waits_wake(struct container_live *l, enum engine_wait_for what);
+void waits_drop(struct container_live *l);
