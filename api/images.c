@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_digest.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/images.h"

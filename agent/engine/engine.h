@@ -228,6 +228,8 @@ void engine_container_update(struct engine *e, struct container *c,
 /* Renames the container. Call engine_container_sync() to make the change durable. */
 int engine_container_rename(struct engine *e, struct container *c, const char *name,
 			    struct err *err);
+/* Calls `done` once the container's record would survive power loss. `c` may be gone by then. */
+void engine_container_sync(struct engine *e, struct container *c, engine_done done, void *arg);
 
 /* One row of the host's ps output. It has at most as many cells as there are titles. */
 struct top_row {
@@ -449,6 +451,9 @@ typedef void (*engine_images_listed)(void *arg, int status, const struct image_l
 /* Lists images. The members of `filters` are moved. */
 void engine_image_list(struct engine *e, struct image_filters *filters, engine_images_listed done,
 		       void *arg);
+/* Counts the images, with work that does not grow with their number. */
+typedef void (*engine_images_counted)(void *arg, int status, int64_t n, const struct err *e);
+void engine_image_count(struct engine *e, engine_images_counted done, void *arg);
 typedef void (*engine_image_got)(void *arg, int status, const struct image *image,
 				 const struct err *e);
 void engine_image_get(struct engine *e, const char *ref, engine_image_got done, void *arg);
@@ -459,6 +464,9 @@ void engine_image_ids(struct engine *e, const struct strmap *names, engine_image
 		      void *arg);
 void engine_image_tag(struct engine *e, const char *source, const char *target, engine_done done,
 		      void *arg);
+/* Names an image by a registry's digest without pulling it. See store_digest.h. */
+void engine_image_add_digest(struct engine *e, const char *source, const char *repository,
+			     const char *digest, engine_done done, void *arg);
 typedef void (*engine_image_removed)(void *arg, int status, const struct image_removed *removed,
 				     const struct err *e);
 void engine_image_remove(struct engine *e, const char *ref, bool force, engine_image_removed done,

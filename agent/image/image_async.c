@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "runtime/image/store/store_count.h"

@@ -1,7 +1,6 @@
 /*
- * Runs image_add_digest() as a job. See agent/engine/engine_digest.h.
+ * Runs image_add_digest() as a job. See agent/engine/engine.h.
  */
-#include "agent/engine/engine_digest.h"
 #include "agent/engine/engine_impl.h"
 #include "runtime/image/store/store_digest.h"
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_sync.h"
 #include "api/container/containers.h"
 #include "api/container/containers_archive.h"
 #include "api/engine_api.h"

@@ -11,7 +11,6 @@
 
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_devices.h"
-#include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_usage.h"
 #include "api/error.h"

@@ -5,7 +5,6 @@
  */
 #include "agent/container/state/container_op.h"
 
-#include "agent/engine/engine_sync.h"
 #include "base/log.h"
 
 static void op_finish(struct op *op, int status, const struct err *err);

@@ -6,7 +6,6 @@
  * commit).
  */
 #include "agent/container/state/container_live.h"
-#include "agent/engine/engine_sync.h"
 
 struct sync_waiter {
 	engine_done done;

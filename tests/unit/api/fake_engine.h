@@ -13,7 +13,6 @@
 #include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_running.h"
-#include "agent/engine/engine_sync.h"
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_copy.h"
 #include "agent/engine/engine_update.h"

@@ -3,10 +3,8 @@
  */
 #pragma once
 
-#include "agent/engine/engine_image_count.h"
 #include "agent/engine/engine_build_cache.h"
 #include "builder/cache/cache.h"
-#include "agent/engine/engine_digest.h"
 #include "unit/api/fake_engine.h"
 
 void engine_image_load(struct engine *e, int fd, const char *platform, engine_loaded done,
