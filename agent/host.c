@@ -34,39 +34,39 @@
 
 /* ---- Closing ---- */
 
-static void engine_free(struct engine *e)
+static void engine_free(struct engine *engine)
 {
-	builds_free(e->builds);
-	containers_free(e);
-	events_done(e);
-	volume_claims_free(e->volumes);
-	volume_plugins_free(e);
-	disk_free(e->disk);
-	pulls_free(e->pulls);
-	image_store_close(e->images);
-	fd_close_at(&e->shim_binary);
-	if (e->lock >= 0)
+	builds_free(engine->builds);
+	containers_free(engine);
+	events_done(engine);
+	volume_claims_free(engine->volumes);
+	volume_plugins_free(engine);
+	disk_free(engine->disk);
+	pulls_free(engine->pulls);
+	image_store_close(engine->images);
+	fd_close_at(&engine->shim_binary);
+	if (engine->lock >= 0)
 		nft_lock_share(-1);
-	fd_close_at(&e->lock);
-	strs_done(&e->labels);
-	strs_done(&e->warnings);
-	free((char *)e->config.data_root);
-	free((char *)e->config.exec_root);
-	free((char *)e->config.shim_path);
-	free((char *)e->config.init_path);
-	free((char *)e->config.cgroup_parent);
-	free((char *)e->config.bridge);
-	free(e->id);
-	free(e);
+	fd_close_at(&engine->lock);
+	strs_done(&engine->labels);
+	strs_done(&engine->warnings);
+	free((char *)engine->config.data_root);
+	free((char *)engine->config.exec_root);
+	free((char *)engine->config.shim_path);
+	free((char *)engine->config.init_path);
+	free((char *)engine->config.cgroup_parent);
+	free((char *)engine->config.bridge);
+	free(engine->id);
+	free(engine);
 }
 
 static void on_wake_closed(uv_handle_t *h)
 {
-	struct engine *e = h->data;
-	void (*closed)(void *arg) = e->closed;
-	void *arg = e->closed_arg;
+	struct engine *engine = h->data;
+	void (*closed)(void *arg) = engine->closed;
+	void *arg = engine->closed_arg;
 
-	engine_free(e);
+	engine_free(engine);
 	if (closed)
 		closed(arg);
 }
@@ -80,34 +80,34 @@ static void on_networks_closed(void *arg)
  * Called twice during shutdown, when the last hold is released. The first time, all operations have
  * finished, so it releases the containers and networks. The second time, it frees the engine.
  */
-static void engine_on_idle(struct engine *e)
+static void engine_on_idle(struct engine *engine)
 {
-	if (e->let_go) {
-		if (!uv_is_closing((uv_handle_t *)&e->wake))
-			uv_close((uv_handle_t *)&e->wake, on_wake_closed);
+	if (engine->detached) {
+		if (!uv_is_closing((uv_handle_t *)&engine->wake))
+			uv_close((uv_handle_t *)&engine->wake, on_wake_closed);
 		return;
 	}
-	e->let_go = true;
-	engine_hold(e);
-	containers_let_go(e);
-	engine_hold(e);
-	networks_close(e, on_networks_closed, e);
-	engine_release(e);
+	engine->detached = true;
+	engine_hold(engine);
+	containers_detach(engine);
+	engine_hold(engine);
+	networks_close(engine, on_networks_closed, engine);
+	engine_release(engine);
 }
 
-void engine_close(struct engine *e, void (*done)(void *arg), void *arg)
+void engine_close(struct engine *engine, void (*done)(void *arg), void *arg)
 {
-	e->closed = done;
-	e->closed_arg = arg;
-	engine_hold(e);
-	e->closing = true;
+	engine->closed = done;
+	engine->closed_arg = arg;
+	engine_hold(engine);
+	engine->closing = true;
 	mount_calls_hurry(true);
-	builds_close(e);
-	containers_close(e);
-	disk_close(e->disk);
-	pulls_close(e->pulls);
-	volume_plugins_close(e);
-	engine_release(e);
+	builds_close(engine);
+	containers_close(engine);
+	disk_close(engine->disk);
+	pulls_close(engine->pulls);
+	volume_plugins_close(engine);
+	engine_release(engine);
 }
 
 /* ---- Crash cleanup, on the thread pool after startup ---- */
@@ -146,35 +146,35 @@ static void sweep_done(struct job *j)
 	free(s);
 }
 
-static void sweep_start(struct engine *e)
+static void sweep_start(struct engine *engine)
 {
-	auto_free char *volumes = xasprintf("%s/volumes", e->config.data_root);
+	auto_free char *volumes = xasprintf("%s/volumes", engine->config.data_root);
 	struct sweep *s = xcalloc(1, sizeof *s);
 
-	s->engine = e;
+	s->engine = engine;
 	s->job.run = engine_sweep_run;
 	s->job.done = sweep_done;
-	containers_left_find(e, &s->containers);
+	containers_left_find(engine, &s->containers);
 	volume_parts(volumes, &s->volumes);
-	engine_hold(e);
-	job_start(e->config.loop, &s->job);
+	engine_hold(engine);
+	job_start(engine->config.loop, &s->job);
 }
 
 /* ---- Opening ---- */
 
-static int lock_data_root(struct engine *e, struct err *err)
+static int lock_data_root(struct engine *engine, struct err *err)
 {
-	auto_free char *path = xasprintf("%s/engine.lock", e->config.data_root);
+	auto_free char *path = xasprintf("%s/engine.lock", engine->config.data_root);
 
-	e->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (e->lock < 0)
+	engine->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (engine->lock < 0)
 		return err_sys(err, "cannot open %s", path);
-	if (file_wait_lock(e->lock, LIMIT_TAKEOVER_MS) < 0)
+	if (file_wait_lock(engine->lock, LIMIT_TAKEOVER_MS) < 0)
 		return err_set(
 			err, -EBUSY,
 			"another daemon is using %s: stop it, or choose a different --data-root",
-			e->config.data_root);
-	nft_lock_share(e->lock);
+			engine->config.data_root);
+	nft_lock_share(engine->lock);
 	return 0;
 }
 
@@ -188,9 +188,9 @@ static bool id_is_printable(const char *text)
 }
 
 /* Reads the engine ID that `docker info` shows, or generates it on the first start. */
-static int read_id(struct engine *e, struct err *err)
+static int read_id(struct engine *engine, struct err *err)
 {
-	auto_free char *path = xasprintf("%s/engine-id", e->config.data_root);
+	auto_free char *path = xasprintf("%s/engine-id", engine->config.data_root);
 	auto_buf text = BUF_INIT(ID_FILE_MAX);
 	uint8_t r[16];
 	char hex[33];
@@ -202,25 +202,26 @@ static int read_id(struct engine *e, struct err *err)
 			"%s is damaged: delete it; the only effect is a new ID in `docker info`",
 			path);
 	if (rc == 0 && text.len) {
-		e->id = xstrndup(text.p, strcspn(text.p, "\n"));
+		engine->id = xstrndup(text.p, strcspn(text.p, "\n"));
 		return 0;
 	}
 	if (rc < 0 && rc != -ENOENT)
 		return err_code(err, rc, "cannot read %s", path);
 	random_bytes(r, sizeof r);
 	hex_encode(r, sizeof r, hex);
-	e->id = xasprintf("%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
-	rc = file_write_atomic(AT_FDCWD, path, e->id, strlen(e->id), 0600);
+	engine->id =
+		xasprintf("%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+	rc = file_write_atomic(AT_FDCWD, path, engine->id, strlen(engine->id), 0600);
 	return rc < 0 ? err_code(err, rc, "cannot write %s", path) : 0;
 }
 
-static int make_dirs(struct engine *e, struct err *err)
+static int make_dirs(struct engine *engine, struct err *err)
 {
-	auto_free char *data = xasprintf("%s/containers", e->config.data_root);
-	auto_free char *run = xasprintf("%s/containers", e->config.exec_root);
-	auto_free char *execs = xasprintf("%s/execs", e->config.exec_root);
-	auto_free char *volumes = xasprintf("%s/volumes", e->config.data_root);
-	int rc = dir_make(e->config.data_root, 0710, err);
+	auto_free char *data = xasprintf("%s/containers", engine->config.data_root);
+	auto_free char *run = xasprintf("%s/containers", engine->config.exec_root);
+	auto_free char *execs = xasprintf("%s/execs", engine->config.exec_root);
+	auto_free char *volumes = xasprintf("%s/volumes", engine->config.data_root);
+	int rc = dir_make(engine->config.data_root, 0710, err);
 
 	if (rc < 0)
 		return rc;
@@ -236,96 +237,96 @@ static int make_dirs(struct engine *e, struct err *err)
 	return dir_make(run, 0700, err);
 }
 
-static int open_parts(struct engine *e, struct err *err)
+static int open_parts(struct engine *engine, struct err *err)
 {
-	int rc = make_dirs(e, err);
+	int rc = make_dirs(engine, err);
 
 	if (rc < 0)
 		return rc;
-	rc = lock_data_root(e, err);
+	rc = lock_data_root(engine, err);
 	if (rc < 0)
 		return rc;
-	rc = read_id(e, err);
+	rc = read_id(engine, err);
 	if (rc < 0)
 		return rc;
-	e->shim_binary = shim_binary_open(e->config.shim_path, err);
-	if (e->shim_binary < 0)
-		return e->shim_binary;
-	rc = image_store_open(e->config.data_root, &e->images, err);
+	engine->shim_binary = shim_binary_open(engine->config.shim_path, err);
+	if (engine->shim_binary < 0)
+		return engine->shim_binary;
+	rc = image_store_open(engine->config.data_root, &engine->images, err);
 	if (rc < 0)
 		return rc;
-	STRS_EACH (name, image_store_unrecorded(e->images))
+	STRS_EACH (name, image_store_unrecorded(engine->images))
 		log_warn(
 			"%s/layers/%s has no record in images.db and is kept: restore a newer "
 			"images.db to use it, or delete it once all containers have been restarted",
-			e->config.data_root, name);
-	e->pulls = pulls_new(e);
-	e->disk = disk_new(e);
-	rc = containers_open(e, err);
+			engine->config.data_root, name);
+	engine->pulls = pulls_new(engine);
+	engine->disk = disk_new(engine);
+	rc = containers_open(engine, err);
 	if (rc < 0)
 		return rc;
-	rc = builds_open(e, err);
+	rc = builds_open(engine, err);
 	if (rc < 0)
 		return rc;
-	rc = volume_plugins_open(e, err);
+	rc = volume_plugins_open(engine, err);
 	if (rc < 0)
 		return rc;
-	rc = networks_open(e, engine_container_follow, err);
+	rc = networks_open(engine, engine_container_follow, err);
 	if (rc < 0)
 		return rc;
-	return engine_defer_open(e, err);
+	return engine_defer_open(engine, err);
 }
 
-static void copy_config(struct engine *e, const struct engine_config *c)
+static void copy_config(struct engine *engine, const struct engine_config *c)
 {
-	e->config = *c;
-	e->config.data_root = xstrdup(c->data_root);
-	e->config.exec_root = xstrdup(c->exec_root);
-	e->config.shim_path = xstrdup(c->shim_path);
-	e->config.init_path = xstrdup(c->init_path);
-	e->config.cgroup_parent = xstrdup(c->cgroup_parent);
-	e->config.bridge = xstrdup(c->bridge);
+	engine->config = *c;
+	engine->config.data_root = xstrdup(c->data_root);
+	engine->config.exec_root = xstrdup(c->exec_root);
+	engine->config.shim_path = xstrdup(c->shim_path);
+	engine->config.init_path = xstrdup(c->init_path);
+	engine->config.cgroup_parent = xstrdup(c->cgroup_parent);
+	engine->config.bridge = xstrdup(c->bridge);
 	if (c->labels)
 		STRS_EACH (label, c->labels)
-			strs_add(&e->labels, label);
-	e->config.labels = &e->labels;
+			strs_add(&engine->labels, label);
+	engine->config.labels = &engine->labels;
 }
 
 int engine_open(struct engine **ret, const struct engine_config *config, struct err *err)
 {
-	struct engine *e = xcalloc(1, sizeof *e);
+	struct engine *engine = xcalloc(1, sizeof *engine);
 	int rc;
 
-	copy_config(e, config);
+	copy_config(engine, config);
 	mount_calls_hurry(false);
-	e->lock = e->shim_binary = -1;
-	e->volumes = volume_claims_new();
-	e->deferred_end = &e->deferred;
-	e->idle = engine_on_idle;
-	rc = open_parts(e, err);
+	engine->lock = engine->shim_binary = -1;
+	engine->volumes = volume_claims_new();
+	engine->deferred_end = &engine->deferred;
+	engine->idle = engine_on_idle;
+	rc = open_parts(engine, err);
 	if (rc < 0) {
-		engine_free(e);
+		engine_free(engine);
 		return rc;
 	}
-	volume_plugins_start(e);
-	builds_start(e);
-	sweep_start(e);
-	containers_restore(e);
-	*ret = e;
+	volume_plugins_start(engine);
+	builds_start(engine);
+	sweep_start(engine);
+	containers_restore(engine);
+	*ret = engine;
 	return 0;
 }
 
-void engine_info(struct engine *e, struct engine_info *ret)
+void engine_info(struct engine *engine, struct engine_info *ret)
 {
-	strs_done(&e->warnings);
-	probe_cgroups_warn(&engine_host_features()->cgroups, &e->warnings);
-	network_warnings(e, &e->warnings);
-	disk_warnings(e->disk, &e->warnings);
-	*ret = (struct engine_info){.data_root = e->config.data_root,
-				    .id = e->id,
-				    .labels = &e->labels,
-				    .warnings = &e->warnings,
-				    .volume_drivers = engine_volume_drivers(e),
-				    .generic = e->config.generic};
-	containers_count(e, ret);
+	strs_done(&engine->warnings);
+	probe_cgroups_warn(&engine_host_features()->cgroups, &engine->warnings);
+	network_warnings(engine, &engine->warnings);
+	disk_warnings(engine->disk, &engine->warnings);
+	*ret = (struct engine_info){.data_root = engine->config.data_root,
+				    .id = engine->id,
+				    .labels = &engine->labels,
+				    .warnings = &engine->warnings,
+				    .volume_drivers = engine_volume_drivers(engine),
+				    .generic = engine->config.generic};
+	containers_count(engine, ret);
 }

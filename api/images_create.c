@@ -13,7 +13,7 @@
 
 static void making_free(void *data)
 {
-	table_free(&engine_making_table, data);
+	table_free(&engine_new_image_table, data);
 }
 
 /* Clients expect a stream of JSON objects, as for other long operations. */
@@ -35,9 +35,9 @@ static void import_begin(struct api_req *r, int fd, void *making)
 	engine_image_import(r->ctx, fd, making, imported, r);
 }
 
-static struct engine_making *making_read(const struct api_req *r)
+static struct engine_new_image *making_read(const struct api_req *r)
 {
-	struct engine_making *m = xcalloc(1, sizeof *m);
+	struct engine_new_image *m = xcalloc(1, sizeof *m);
 	const char *message = http_req_arg(r->http, "message");
 	const char *platform = http_req_arg(r->http, "platform");
 
@@ -52,7 +52,7 @@ static struct engine_making *making_read(const struct api_req *r)
 
 static void import(struct api_req *r, const char *source)
 {
-	struct engine_making *m;
+	struct engine_new_image *m;
 
 	if (strcmp(source, "-") != 0) {
 		api_reply_fail(
@@ -64,7 +64,7 @@ static void import(struct api_req *r, const char *source)
 	}
 	m = making_read(r);
 	str_set(&r->subject, m->name);
-	if (engine_making_check(m, &r->err) == 0) {
+	if (engine_new_image_check(m, &r->err) == 0) {
 		api_upload(r, r->ctx, import_begin, making_free, m);
 		return;
 	}

@@ -155,7 +155,7 @@ static char *reference_of(const struct api_req *r)
 
 void image_pull_handler(struct api_req *r)
 {
-	static const struct engine_pull_ops ops = {.look = pull_progressed, .done = pull_ended};
+	static const struct engine_pull_ops ops = {.progress = pull_progressed, .done = pull_ended};
 	struct pulling *p;
 	auto_free char *ref = reference_of(r);
 	const char *image = http_req_arg(r->http, "fromImage");

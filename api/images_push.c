@@ -131,7 +131,7 @@ static char *push_ref(const struct api_req *r)
 
 static void push_begin(struct api_req *r)
 {
-	static const struct engine_push_ops ops = {.look = push_progressed, .done = push_ended};
+	static const struct engine_push_ops ops = {.progress = push_progressed, .done = push_ended};
 	struct pushing *p = xcalloc(1, sizeof *p);
 	auto_free char *ref = push_ref(r);
 	struct registry_login login;

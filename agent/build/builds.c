@@ -21,9 +21,9 @@ struct builds {
 	struct job closing;
 };
 
-struct builder *engine_builder(struct engine *e)
+struct builder *engine_builder(struct engine *engine)
 {
-	return e->builds->builder;
+	return engine->builds->builder;
 }
 
 /* ---- Calls from the builder ---- */
@@ -66,29 +66,29 @@ static void builds_image_event(void *arg, const char *action, const char *id, co
 
 /* ---- Opening and closing ---- */
 
-static char *builds_host_gateway(struct engine *e)
+static char *builds_host_gateway(struct engine *engine)
 {
-	const struct strs *configured = &engine_defaults(e)->host_gateways;
+	const struct strs *configured = &engine_defaults(engine)->host_gateways;
 	const struct engine_network *bridge;
 
 	if (configured->n)
 		return xstrdup(configured->v[0]);
-	if (engine_network_find(e, "bridge", &bridge, NULL) < 0 || !bridge->ipam.config.n)
+	if (engine_network_find(engine, "bridge", &bridge, NULL) < 0 || !bridge->ipam.config.n)
 		return NULL;
 	return xstrdup(bridge->ipam.config.v[0].gateway);
 }
 
-int builds_open(struct engine *e, struct err *err)
+int builds_open(struct engine *engine, struct err *err)
 {
-	const struct host_defaults *defaults = engine_defaults(e);
-	struct builds *b = e->builds = xcalloc(1, sizeof *b);
+	const struct host_defaults *defaults = engine_defaults(engine);
+	struct builds *b = engine->builds = xcalloc(1, sizeof *b);
 	int rc;
 
-	b->dir = xasprintf("%s/build", e->config.exec_root);
-	b->steps = (struct step_host){.engine = e, .calls = &b->calls, .dir = b->dir};
-	b->host = (struct build_host){.store = e->images,
-				      .registry = e->pulls->registry,
-				      .fetcher = e->pulls->fetcher,
+	b->dir = xasprintf("%s/build", engine->config.exec_root);
+	b->steps = (struct step_host){.engine = engine, .calls = &b->calls, .dir = b->dir};
+	b->host = (struct build_host){.store = engine->images,
+				      .registry = engine->pulls->registry,
+				      .fetcher = engine->pulls->fetcher,
 				      .run_dir = b->dir,
 				      .deny_host_network = defaults->build_deny_host_network,
 				      .deny_insecure = defaults->build_deny_insecure,
@@ -101,12 +101,12 @@ int builds_open(struct engine *e, struct err *err)
 	return builder_open(&b->host, defaults->build_cache_max, &b->builder, err);
 }
 
-void builds_start(struct engine *e)
+void builds_start(struct engine *engine)
 {
-	struct builds *b = e->builds;
+	struct builds *b = engine->builds;
 
-	b->host.host_gateway = b->gateway = builds_host_gateway(e);
-	loop_calls_open(&b->calls, e->config.loop);
+	b->host.host_gateway = b->gateway = builds_host_gateway(engine);
+	loop_calls_open(&b->calls, engine->config.loop);
 	steps_sweep(&b->steps);
 }
 
@@ -128,15 +128,15 @@ static void builds_close_done(struct job *j)
 	uv_close((uv_handle_t *)&b->calls.wake, builds_on_closed);
 }
 
-void builds_close(struct engine *e)
+void builds_close(struct engine *engine)
 {
-	struct builds *b = e->builds;
+	struct builds *b = engine->builds;
 
 	builder_stop(b->builder);
 	b->closing = (struct job){.run = builds_close_run, .done = builds_close_done};
-	engine_hold(e);
+	engine_hold(engine);
 	/* A pool thread cannot fail to start, and the steps' own jobs use the others. */
-	engine_job_start(e, &b->closing, JOB_POOL);
+	engine_job_start(engine, &b->closing, JOB_POOL);
 }
 
 void builds_free(struct builds *b)

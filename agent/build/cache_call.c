@@ -36,12 +36,12 @@ static void call_run(void *arg, struct cancel *stopping)
 static void call_free(uv_handle_t *finished)
 {
 	struct cache_call *c = container_of(finished, struct cache_call, finished);
-	struct engine *e = c->engine;
+	struct engine *engine = c->engine;
 
 	strs_done(&c->which.filters);
 	table_done(&build_usages_table, &c->entries);
 	free(c);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void call_finished(uv_async_t *finished)
@@ -53,42 +53,42 @@ static void call_finished(uv_async_t *finished)
 	uv_close((uv_handle_t *)finished, call_free);
 }
 
-static int call_start(struct engine *e, cache_operation *operation, struct build_prune *which,
+static int call_start(struct engine *engine, cache_operation *operation, struct build_prune *which,
 		      engine_cache_listed done, void *arg, struct err *err)
 {
 	struct cache_call *c;
 	int rc;
 
 	/* GET /system/df gets here after other jobs, by which time the builder may be freed. */
-	if (e->closing) {
+	if (engine->closing) {
 		strs_done(&which->filters);
 		return err_set(err, -ESHUTDOWN,
 			       "cannot use the build cache: the daemon is shutting down");
 	}
 	c = xcalloc(1, sizeof *c);
-	*c = (struct cache_call){.engine = e,
-				 .cache = builder_cache(engine_builder(e)),
+	*c = (struct cache_call){.engine = engine,
+				 .cache = builder_cache(engine_builder(engine)),
 				 .operation = operation,
 				 .which = *which,
 				 .done = done,
 				 .arg = arg};
 	*which = (struct build_prune){0};
-	engine_hold(e);
-	(void)uv_async_init(e->config.loop, &c->finished, call_finished);
-	rc = builder_spawn(engine_builder(e), call_run, c, err);
+	engine_hold(engine);
+	(void)uv_async_init(engine->config.loop, &c->finished, call_finished);
+	rc = builder_spawn(engine_builder(engine), call_run, c, err);
 	if (rc < 0)
 		uv_close((uv_handle_t *)&c->finished, call_free);
 	return rc;
 }
 
-int engine_build_cache_usage(struct engine *e, struct build_prune *which, engine_cache_listed done,
-			     void *arg, struct err *err)
+int engine_build_cache_usage(struct engine *engine, struct build_prune *which,
+			     engine_cache_listed done, void *arg, struct err *err)
 {
-	return call_start(e, build_cache_usage, which, done, arg, err);
+	return call_start(engine, build_cache_usage, which, done, arg, err);
 }
 
-int engine_build_cache_prune(struct engine *e, struct build_prune *which, engine_cache_listed done,
-			     void *arg, struct err *err)
+int engine_build_cache_prune(struct engine *engine, struct build_prune *which,
+			     engine_cache_listed done, void *arg, struct err *err)
 {
-	return call_start(e, build_cache_prune, which, done, arg, err);
+	return call_start(engine, build_cache_prune, which, done, arg, err);
 }

@@ -49,7 +49,7 @@ static void steps_sweep_done(struct job *j)
 
 void steps_sweep(const struct step_host *host)
 {
-	struct engine *e = host->engine;
+	struct engine *engine = host->engine;
 	DIR *dir = opendir(host->dir);
 	const struct dirent *entry;
 	struct strs paths = {0};
@@ -67,8 +67,8 @@ void steps_sweep(const struct step_host *host)
 		return;
 	s = xcalloc(1, sizeof *s);
 	*s = (struct steps_sweep){.job = {.run = steps_sweep_run, .done = steps_sweep_done},
-				  .engine = e,
+				  .engine = engine,
 				  .paths = paths};
-	engine_hold(e);
-	engine_job_start(e, &s->job, JOB_LONG);
+	engine_hold(engine);
+	engine_job_start(engine, &s->job, JOB_LONG);
 }

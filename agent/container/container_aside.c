@@ -47,12 +47,12 @@ static void aside_free(struct op *op)
 	free(container_of(op, struct aside, op)->task);
 }
 
-void engine_container_set_aside(struct engine *e, struct container *c, const char *task,
+void engine_container_set_aside(struct engine *engine, struct container *c, const char *task,
 				engine_done done, void *arg)
 {
 	struct aside *a = xcalloc(1, sizeof *a);
 
-	(void)e;
+	(void)engine;
 	a->op.run = aside_run;
 	a->op.free = aside_free;
 	a->task = xstrdup(task);

@@ -51,7 +51,7 @@ struct create {
 
 static void create_free(struct create *cr)
 {
-	struct engine *e = cr->engine;
+	struct engine *engine = cr->engine;
 
 	for (size_t i = 0; i < cr->n_endpoints; i++) {
 		free(cr->endpoints[i].network);
@@ -66,11 +66,11 @@ static void create_free(struct create *cr)
 	strs_done(&cr->warnings);
 	strs_done(&cr->made);
 	free(cr);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* Emits "create" events for the new volumes. After a failure only the named ones remain. */
-static void tell_volumes(const struct create *cr, bool failed)
+static void volume_events(const struct create *cr, bool failed)
 {
 	LIST_EACH (m, &cr->c->mounts)
 		if (m->name && strs_has(&cr->made, m->name) &&
@@ -80,7 +80,7 @@ static void tell_volumes(const struct create *cr, bool failed)
 
 static void create_failed(struct create *cr)
 {
-	tell_volumes(cr, true);
+	volume_events(cr, true);
 	volume_claims_left(cr->engine->volumes, cr->c->id);
 	if (cr->live) {
 		live_hide(cr->live);
@@ -140,7 +140,7 @@ static void create_undo(struct create *cr)
 {
 	struct err err = ERR_INIT;
 
-	if (unmade_undo(cr->engine, cr->c->id, &err) < 0)
+	if (incomplete_remove(cr->engine, cr->c->id, &err) < 0)
 		log_warn("cannot clean up partly created container %s; the next daemon start will "
 			 "retry: %s",
 			 cr->c->id, err_text(&err));
@@ -159,7 +159,7 @@ static int claim_volumes(struct create *cr, struct err *err)
 static int make_files(struct create *cr, const char *image, struct err *err)
 {
 	struct snapshot snapshot = {0};
-	int rc = unmade_begin(cr->c, cr->dir, err);
+	int rc = incomplete_mark(cr->c, cr->dir, err);
 
 	if (rc == 0)
 		rc = container_images_resolve(cr->engine, cr->c, err);
@@ -170,7 +170,7 @@ static int make_files(struct create *cr, const char *image, struct err *err)
 	if (rc == 0)
 		rc = snapshot_prepare(cr->engine->images, cr->c->id, image, &snapshot, err);
 	if (rc == 0)
-		rc = container_try(cr->engine, cr->c, &snapshot, cr->dir, err);
+		rc = container_dry_run(cr->engine, cr->c, &snapshot, cr->dir, err);
 	if (rc == 0)
 		rc = container_volumes_fill(cr->engine, cr->c, &snapshot, FILL_AT_CREATE, err);
 	table_done(&snapshot_table, &snapshot);
@@ -216,10 +216,10 @@ static void record_synced(void *arg, int status, const struct err *err)
 
 	if (status < 0)
 		log_error("container in %s: %s", dir, err_text(err));
-	unmade_end(dir);
+	incomplete_unmark(dir);
 }
 
-static void create_answer(void *arg, int status, const struct err *err)
+static void create_respond(void *arg, int status, const struct err *err)
 {
 	struct create *cr = arg;
 
@@ -236,14 +236,14 @@ static void create_synced(void *arg, int status, const struct err *err)
 {
 	struct create *cr = arg;
 
-	unmade_end(cr->dir);
-	create_answer(cr, status, err);
+	incomplete_unmark(cr->dir);
+	create_respond(cr, status, err);
 }
 
 static void create_done(struct job *j)
 {
 	struct create *cr = container_of(j, struct create, job);
-	struct engine *e = cr->engine;
+	struct engine *engine = cr->engine;
 	int rc = j->status;
 
 	cr->err = j->err;
@@ -252,23 +252,24 @@ static void create_done(struct job *j)
 		create_failed(cr);
 		return;
 	}
-	if (e->closing)
+	if (engine->closing)
 		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0)
-		rc = network_container_check(e, cr->c, cr->endpoints, cr->n_endpoints, &cr->err);
+		rc = network_container_check(engine, cr->c, cr->endpoints, cr->n_endpoints,
+					     &cr->err);
 	if (rc == 0)
-		network_container_warn(e, cr->c, &cr->warnings);
+		network_container_warn(engine, cr->c, &cr->warnings);
 	if (rc == 0)
 		rc = container_store(cr->live, &cr->err);
 	if (rc < 0) {
 		cr->err.code = rc;
 		cr->job = (struct job){.run = undo_run, .done = undo_done};
-		job_start(e->config.loop, &cr->job);
+		job_start(engine->config.loop, &cr->job);
 		return;
 	}
-	container_index_show(e, &cr->live->entry);
-	volume_claims_left(e->volumes, cr->c->id);
-	tell_volumes(cr, false);
+	container_index_show(engine, &cr->live->entry);
+	volume_claims_left(engine->volumes, cr->c->id);
+	volume_events(cr, false);
 	container_event(cr->live, "create", NULL, NULL);
 	if (container_is_durable(cr->c)) {
 		/*
@@ -277,20 +278,20 @@ static void create_done(struct job *j)
 		op_barrier(cr->live, create_synced, cr);
 		return;
 	}
-	containers_sync(e, record_synced, xstrdup(cr->dir));
-	create_answer(cr, 0, NULL);
+	containers_sync(engine, record_synced, xstrdup(cr->dir));
+	create_respond(cr, 0, NULL);
 }
 
 /* ---- The request ---- */
 
 static void set_paths(struct create *cr)
 {
-	struct engine *e = cr->engine;
+	struct engine *engine = cr->engine;
 	struct container *c = cr->c;
 	const struct log_driver *log;
 
-	cr->dir = container_data_dir(e, c->id);
-	cr->volumes = xasprintf("%s/volumes", e->config.data_root);
+	cr->dir = container_data_dir(engine, c->id);
+	cr->volumes = xasprintf("%s/volumes", engine->config.data_root);
 	c->hostname_path = xasprintf("%s/hostname", cr->dir);
 	c->hosts_path = xasprintf("%s/hosts", cr->dir);
 	c->resolv_path = xasprintf("%s/resolv.conf", cr->dir);
@@ -317,7 +318,7 @@ static void set_paths_in_proc(struct host_config *h)
 	}
 }
 
-static void set_defaults(const struct engine *e, struct container *c)
+static void set_defaults(const struct engine *engine, struct container *c)
 {
 	struct host_config *h = &c->host;
 	char name[HOST_NAME_MAX + 1] = "";
@@ -329,8 +330,8 @@ static void set_defaults(const struct engine *e, struct container *c)
 		    gethostname(name, sizeof name) == 0)
 			str_set(&c->config.hostname, name);
 	}
-	if (!h->init && e->config.init)
-		h->init = xmemdup(&e->config.init, sizeof *h->init);
+	if (!h->init && engine->config.init)
+		h->init = xmemdup(&engine->config.init, sizeof *h->init);
 	if (!h->restart.name || !*h->restart.name)
 		str_set(&h->restart.name, "no");
 	if (!h->network_mode || !*h->network_mode)
@@ -386,62 +387,62 @@ static struct container *take_spec(struct container_create *spec)
 	return c;
 }
 
-int container_new_internal(const struct engine *e, struct container_create *spec,
+int container_new_internal(const struct engine *engine, struct container_create *spec,
 			   struct container **ret, struct err *err)
 {
 	int rc;
 
-	engine_defaults_apply(e, spec);
+	engine_defaults_apply(engine, spec);
 	rc = container_check(spec, err);
 	if (rc < 0)
 		return rc;
 	*ret = take_spec(spec);
-	set_defaults(e, *ret);
+	set_defaults(engine, *ret);
 	return 0;
 }
 
-void engine_container_create(struct engine *e, const struct engine_create *in, engine_created done,
-			     void *arg)
+void engine_container_create(struct engine *engine, const struct engine_create *in,
+			     engine_created done, void *arg)
 {
 	const char *name = in->name && in->name[0] == '/' ? in->name + 1 : in->name;
 	const struct host_cgroups *cgroups = &engine_host_features()->cgroups;
 	struct create *cr = xcalloc(1, sizeof *cr);
 	int rc;
 
-	engine_defaults_apply(e, in->spec);
+	engine_defaults_apply(engine, in->spec);
 	rc = container_check(in->spec, &cr->err);
 	if (rc == 0)
 		rc = container_limits_check(cgroups, &in->spec->host, &cr->err);
-	cr->engine = e;
+	cr->engine = engine;
 	cr->begin_ns = clock_mono_ns();
 	cr->done = done;
 	cr->arg = arg;
 	cr->c = take_spec(in->spec);
-	engine_hold(e);
-	if (rc == 0 && e->closing)
+	engine_hold(engine);
+	if (rc == 0 && engine->closing)
 		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0 && str_is_set(name))
-		rc = container_name_check(e, name, &cr->err);
+		rc = container_name_check(engine, name, &cr->err);
 	if (rc == 0)
-		rc = container_donors_resolve(e, cr->c, &cr->err);
+		rc = container_donors_resolve(engine, cr->c, &cr->err);
 	if (rc < 0) {
 		cr->err.code = rc;
 		cr->deferred.run = failed_later;
-		engine_defer(e, &cr->deferred);
+		engine_defer(engine, &cr->deferred);
 		return;
 	}
-	cr->c->name = str_is_set(name) ? xstrdup(name) : container_name_choose(e);
+	cr->c->name = str_is_set(name) ? xstrdup(name) : container_name_choose(engine);
 	cr->c->task = xstrdup(in->task);
 	cr->c->files = in->files;
 	cr->platform = xstrdup(in->platform);
 	cr->image_id = xstrdup(in->image_id);
 	copy_endpoints(cr, in);
-	set_defaults(e, cr->c);
+	set_defaults(engine, cr->c);
 	create_warn(&cr->c->host, &cr->warnings);
 	container_limits_discard(cgroups, &cr->c->host, &cr->warnings);
 	set_paths(cr);
-	cr->live = live_new(e, cr->c);
+	cr->live = live_new(engine, cr->c);
 	cr->job.run = container_create_run;
 	cr->job.done = create_done;
-	container_job_start(e, cr->c, &cr->job);
+	container_job_start(engine, cr->c, &cr->job);
 }

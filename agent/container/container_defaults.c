@@ -56,9 +56,9 @@ static void default_text_apply(const char *from, char **to)
 		str_set(to, from);
 }
 
-void engine_defaults_apply(const struct engine *e, struct container_create *c)
+void engine_defaults_apply(const struct engine *engine, struct container_create *c)
 {
-	const struct host_defaults *d = engine_defaults(e);
+	const struct host_defaults *d = engine_defaults(engine);
 	struct host_config *h = &c->host;
 
 	default_log_apply(&d->log, &h->log);
@@ -75,9 +75,9 @@ void engine_defaults_apply(const struct engine *e, struct container_create *c)
 		c->config.stop_timeout = xmemdup(d->stop_timeout, sizeof *d->stop_timeout);
 }
 
-void engine_extra_hosts(const struct engine *e, const struct strs *hosts, struct strs *ret)
+void engine_extra_hosts(const struct engine *engine, const struct strs *hosts, struct strs *ret)
 {
-	const struct strs *gateways = &engine_defaults(e)->host_gateways;
+	const struct strs *gateways = &engine_defaults(engine)->host_gateways;
 
 	STRS_EACH (host, hosts) {
 		size_t n = strcspn(host, ":=");

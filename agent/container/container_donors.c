@@ -11,17 +11,17 @@
 #include "agent/container/state/container_live.h"
 
 /* Does not return -ENOENT, which makes clients pull the image. */
-static int donor_find(struct engine *e, const char *ref, const char *field, struct container **ret,
-		      struct err *err)
+static int donor_find(struct engine *engine, const char *ref, const char *field,
+		      struct container **ret, struct err *err)
 {
-	if (engine_container_find(e, ref, ret, NULL) < 0)
+	if (engine_container_find(engine, ref, ret, NULL) < 0)
 		return err_set(err, -EINVAL, "invalid HostConfig.%s: No such container: %.255s",
 			       field, ref);
 	return 0;
 }
 
 /* Inherits the mounts for one "NAME[:ro|:rw]". */
-static int donor_mounts_inherit(struct engine *e, struct container *c, const char *text,
+static int donor_mounts_inherit(struct engine *engine, struct container *c, const char *text,
 				struct err *err)
 {
 	size_t n = strcspn(text, ":");
@@ -34,13 +34,13 @@ static int donor_mounts_inherit(struct engine *e, struct container *c, const cha
 		return err_set(err, -EINVAL, "malformed volumes-from specification: %.255s", text);
 	if (strcmp(mode, "rw") != 0 && strcmp(mode, "ro") != 0)
 		return err_set(err, -EINVAL, "invalid mode: %.128s", mode);
-	rc = donor_find(e, ref, "VolumesFrom", &donor, err);
+	rc = donor_find(engine, ref, "VolumesFrom", &donor, err);
 	if (rc == 0)
 		container_mounts_inherit(c, donor, strcmp(mode, "rw") == 0);
 	return rc;
 }
 
-int container_donors_resolve(struct engine *e, struct container *c, struct err *err)
+int container_donors_resolve(struct engine *engine, struct container *c, struct err *err)
 {
 	static const char *const fields[] = {"PidMode", "IpcMode", "UTSMode"};
 	char **const modes[] = {&c->host.pid_mode, &c->host.ipc_mode, &c->host.uts_mode};
@@ -52,14 +52,14 @@ int container_donors_resolve(struct engine *e, struct container *c, struct err *
 
 		if (!ref)
 			continue;
-		rc = donor_find(e, ref, fields[kind], &donor, err);
+		rc = donor_find(engine, ref, fields[kind], &donor, err);
 		if (rc < 0)
 			return rc;
 		free(*modes[kind]);
 		*modes[kind] = xasprintf(NAMESPACE_MODE_DONOR "%s", donor->id);
 	}
 	for (size_t i = 0; rc == 0 && i < c->host.volumes_from.n; i++)
-		rc = donor_mounts_inherit(e, c, c->host.volumes_from.v[i], err);
+		rc = donor_mounts_inherit(engine, c, c->host.volumes_from.v[i], err);
 	return rc;
 }
 

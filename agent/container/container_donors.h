@@ -13,7 +13,7 @@
  * puts the mounts of HostConfig.VolumesFrom into c->mounts for container_mounts_make(). Returns
  * -EINVAL or -ENOSYS.
  */
-int container_donors_resolve(struct engine *e, struct container *c, struct err *err);
+int container_donors_resolve(struct engine *engine, struct container *c, struct err *err);
 /* Opens one namespace of a running donor into `fds`. */
 int donor_open(const struct container *donor, enum namespace_kind kind, struct donor_fds *fds,
 	       struct err *err);

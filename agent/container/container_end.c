@@ -30,7 +30,7 @@ static void set_ended(struct container *c, const struct container_end *end)
 	str_set(&c->error, str_or_empty(end->error));
 }
 
-static void tell_die(struct container_live *l, int64_t ran_ns)
+static void die_event(struct container_live *l, int64_t ran_ns)
 {
 	struct strmap extra = {0};
 	char text[32];
@@ -43,8 +43,8 @@ static void tell_die(struct container_live *l, int64_t ran_ns)
 	strmap_done(&extra);
 }
 
-/* `goes_on` means that an operation is waiting; if that is a restart, it starts the container. */
-static void ended_running(struct container_live *l, const struct container_end *end, bool goes_on)
+/* `op_waits` means that an operation is waiting; if that is a restart, it starts the container. */
+static void ended_running(struct container_live *l, const struct container_end *end, bool op_waits)
 {
 	struct container *c = l->c;
 	bool removing = l->removing;
@@ -52,21 +52,21 @@ static void ended_running(struct container_live *l, const struct container_end *
 	int64_t ran_ns;
 
 	if (end->oom_killed && !c->oom_killed)
-		container_oom_tell(l);
+		container_oom_report(l);
 	set_ended(c, end);
 	ran_ns = c->finished_ns - c->started_ns;
 	c->status = removing ? CONTAINER_REMOVING : again ? CONTAINER_RESTARTING : CONTAINER_EXITED;
 	container_save(l);
-	tell_die(l, ran_ns);
+	die_event(l, ran_ns);
 	logs_ended(l);
 	waits_wake(l, WAIT_NOT_RUNNING);
 	container_queue_cleanup(l);
-	if (again && !(c->starts_again && goes_on))
+	if (again && !(c->starts_again && op_waits))
 		container_start_delayed(l, ran_ns);
 	else if (again)
 		return;
 	else if (removing ? l->removal_due : c->host.auto_remove)
-		container_queue_remove(l, removing ? c->volumes_go : true);
+		container_queue_remove(l, removing ? c->remove_volumes : true);
 }
 
 static void exit_record(struct container_live *l, const struct container_end *end)
@@ -119,6 +119,6 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	network_container_withdraw_names(l->engine, l->c);
 	engine_notify_ready(l->engine, l->c);
 	if (l->view)
-		container_view_hasten(l->view);
+		container_view_set_deadline(l->view);
 	container_volumes_release(l, exit_released, p);
 }

@@ -19,7 +19,7 @@
 #include "base/limits/ids.h"
 #include "base/log.h"
 
-#define UNMADE "being-made"
+#define MARKER "being-made"
 #define NAMES_MAX (1u << 20)
 
 /*
@@ -32,10 +32,10 @@ static char *hidden_dir(const char *dir)
 	return xasprintf("%.*s.%s", (int)(id - dir), dir, id);
 }
 
-int unmade_begin(const struct container *c, const char *dir, struct err *e)
+int incomplete_mark(const struct container *c, const char *dir, struct err *e)
 {
 	auto_free char *hidden = hidden_dir(dir);
-	auto_free char *path = xasprintf("%s/" UNMADE, hidden);
+	auto_free char *path = xasprintf("%s/" MARKER, hidden);
 	auto_buf names = BUF_INIT(NAMES_MAX);
 	auto_close int fd = -1;
 	int rc = dir_make(hidden, 0710, e);
@@ -52,22 +52,22 @@ int unmade_begin(const struct container *c, const char *dir, struct err *e)
 	return rename(hidden, dir) < 0 ? err_sys(e, "cannot create %s", dir) : 0;
 }
 
-void unmade_end(const char *dir)
+void incomplete_unmark(const char *dir)
 {
-	auto_free char *path = xasprintf("%s/" UNMADE, dir);
+	auto_free char *path = xasprintf("%s/" MARKER, dir);
 
 	if (unlink(path) < 0 && errno != ENOENT)
 		log_warn("cannot remove %s: %s", path, strerror(errno));
 }
 
-static int remove_volume(const struct engine *e, const char *name, struct err *err)
+static int remove_volume(const struct engine *engine, const char *name, struct err *err)
 {
-	auto_free char *dir = xasprintf("%s/volumes/%s", e->config.data_root, name);
+	auto_free char *dir = xasprintf("%s/volumes/%s", engine->config.data_root, name);
 	int rc = volume_name_check(name, err);
 
 	if (rc < 0)
 		return rc;
-	rc = plugin_volume_discard(e->plugins, name, NULL, err);
+	rc = plugin_volume_discard(engine->plugins, name, NULL, err);
 	if (rc == 0)
 		rc = volume_unmount(dir, err);
 	if (rc < 0)
@@ -75,11 +75,11 @@ static int remove_volume(const struct engine *e, const char *name, struct err *e
 	return dir_remove(AT_FDCWD, dir, err);
 }
 
-int unmade_undo(const struct engine *e, const char *id, struct err *err)
+int incomplete_remove(const struct engine *engine, const char *id, struct err *err)
 {
-	auto_free char *dir = container_data_dir(e, id);
+	auto_free char *dir = container_data_dir(engine, id);
 	auto_free char *hidden = hidden_dir(dir);
-	auto_free char *path = xasprintf("%s/" UNMADE, dir);
+	auto_free char *path = xasprintf("%s/" MARKER, dir);
 	auto_buf names = BUF_INIT(NAMES_MAX);
 	char *name, *rest;
 	int rc = file_read_at(AT_FDCWD, path, &names);
@@ -88,7 +88,7 @@ int unmade_undo(const struct engine *e, const char *id, struct err *err)
 		return err_code(err, rc, "cannot read %s", path);
 	rest = names.len ? names.p : NULL;
 	while ((name = strsep(&rest, "\n"))) {
-		rc = *name ? remove_volume(e, name, err) : 0;
+		rc = *name ? remove_volume(engine, name, err) : 0;
 		if (rc < 0 && rc != -ENOENT)
 			return rc;
 	}
@@ -96,42 +96,42 @@ int unmade_undo(const struct engine *e, const char *id, struct err *err)
 	 * The marker goes last, atomically with its directory, so an interrupted cleanup is
 	 * retried.
 	 */
-	rc = snapshot_remove(e->images, id, err);
+	rc = snapshot_remove(engine->images, id, err);
 	if (rc == 0 && rename(dir, hidden) < 0 && errno != ENOENT)
 		rc = err_sys(err, "cannot remove %s", dir);
 	return rc == 0 ? dir_remove(AT_FDCWD, hidden, err) : rc;
 }
 
-static void unmade_find_one(struct engine *e, const char *folder, const char *name,
-			    struct strs *ret)
+static void incomplete_check(struct engine *engine, const char *parent, const char *name,
+			     struct strs *ret)
 {
-	auto_free char *dir = xasprintf("%s/%s", folder, name);
-	auto_free char *mark = xasprintf("%s/" UNMADE, dir);
+	auto_free char *dir = xasprintf("%s/%s", parent, name);
+	auto_free char *mark = xasprintf("%s/" MARKER, dir);
 	bool hidden = name[0] == '.' && strlen(name) == 1 + ID_HOST_LEN;
 
 	if (!hidden && name[0] == '.')
 		return;
 	if (!hidden && access(mark, F_OK) < 0) {
-		if (!container_by_id(e, name))
+		if (!container_by_id(engine, name))
 			log_warn("%s has no record in containers.db and is kept: restore a newer "
 				 "containers.db to use it, or delete it and restart the daemon",
 				 dir);
 		return;
 	}
-	if (!container_is_stored(e, name + hidden))
+	if (!container_is_stored(engine, name + hidden))
 		strs_add(ret, name + hidden);
 	else if (!hidden)
-		unmade_end(dir);
+		incomplete_unmark(dir);
 }
 
-void unmade_find(struct engine *e, struct strs *ret)
+void incomplete_find(struct engine *engine, struct strs *ret)
 {
-	auto_free char *path = xasprintf("%s/containers", e->config.data_root);
+	auto_free char *path = xasprintf("%s/containers", engine->config.data_root);
 	DIR *d = opendir(path);
 	const struct dirent *entry;
 
 	while (d && (entry = readdir(d)))
-		unmade_find_one(e, path, entry->d_name, ret);
+		incomplete_check(engine, path, entry->d_name, ret);
 	if (d)
 		closedir(d);
 }

@@ -8,9 +8,9 @@
 #include "agent/container/container_run.h"
 #include "agent/engine/shim_link.h"
 
-#define DEATH_MS 30000 /* how long to wait for the exit after SIGKILL */
+#define KILL_MS 30000 /* how long to wait for the exit after SIGKILL */
 
-static void on_no_death(uv_timer_t *t)
+static void on_kill_timeout(uv_timer_t *t)
 {
 	struct container_live *l = t->data;
 	struct op *op = TAKE_PTR(l->exit_op);
@@ -39,7 +39,7 @@ static void stop_kill_all(struct container_live *l)
 	container_signal(l, SIGKILL, true);
 	kill_event(l, SIGKILL);
 	container_thaw(l);
-	live_timer_start(l, on_no_death, DEATH_MS);
+	live_timer_start(l, on_kill_timeout, KILL_MS);
 }
 
 static void on_grace(uv_timer_t *t)
@@ -47,7 +47,7 @@ static void on_grace(uv_timer_t *t)
 	stop_kill_all(t->data);
 }
 
-void container_end_by(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
+void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
 {
 	struct container_live *l = op->live;
 
@@ -72,9 +72,9 @@ void container_end_by(struct op *op, int signal, int64_t grace_ms, void (*then)(
 		live_timer_start(l, on_grace, (uint64_t)grace_ms);
 }
 
-void container_hasten(struct container_live *l, int signal, int64_t grace_ms)
+void container_shorten_grace(struct container_live *l, int signal, int64_t grace_ms)
 {
-	if (!l->exit_op || l->exit_op->stays || l->killing || !l->link)
+	if (!l->exit_op || l->exit_op->blocks_shutdown || l->killing || !l->link)
 		return;
 	if (signal == SIGKILL || grace_ms == 0)
 		stop_kill_all(l);
@@ -100,12 +100,12 @@ struct request {
 
 static void request_finish(struct request *r)
 {
-	struct engine *e = r->engine;
+	struct engine *engine = r->engine;
 
 	r->done(r->arg, r->err.code, r->err.code ? &r->err : NULL);
 	free(r->id);
 	free(r);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void request_synced(void *arg, int status, const struct err *err)
@@ -156,7 +156,7 @@ static void killed_ended(void *arg, int exit_code, const char *error)
 	request_end(r);
 }
 
-static void request_answered(void *arg, int status, int exit_code, const struct err *err)
+static void request_responded(void *arg, int status, int exit_code, const struct err *err)
 {
 	struct request *r = arg;
 	struct container *c;
@@ -192,7 +192,7 @@ static void kill_now(struct container *c, struct request *r)
 			ends = true;
 		}
 		kill_event(l, signal);
-		link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_answered, r);
+		link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_responded, r);
 		if (ends)
 			container_thaw(l);
 		return;
@@ -222,12 +222,12 @@ static void kill_restored(void *arg, int status, const struct err *err)
 	request_end(r);
 }
 
-void engine_container_kill(struct engine *e, struct container *c, int signal, engine_done done,
+void engine_container_kill(struct engine *engine, struct container *c, int signal, engine_done done,
 			   void *arg)
 {
 	struct request *r = request_new(c, signal ? signal : SIGKILL, done, arg);
 
-	(void)e;
+	(void)engine;
 	if (c->live->restoring || c->releasing)
 		op_barrier(c->live, kill_restored, r);
 	else
@@ -245,16 +245,16 @@ static void stop_resized(void *arg, int status, int exit_code, const struct err 
 	(void)snprintf(width, sizeof width, "%d", r->cols);
 	if (status == 0 && engine_container_find(r->engine, r->id, &c, NULL) == 0)
 		container_event_with(c->live, "resize", &(const struct strmap){v, ARRAY_LEN(v)});
-	request_answered(arg, status, exit_code, err);
+	request_responded(arg, status, exit_code, err);
 }
 
-void engine_container_resize(struct engine *e, struct container *c, int rows, int cols,
+void engine_container_resize(struct engine *engine, struct container *c, int rows, int cols,
 			     engine_done done, void *arg)
 {
 	struct request *r = request_new(c, 0, done, arg);
 	const uint32_t v[] = {(uint32_t)rows, (uint32_t)cols};
 
-	(void)e;
+	(void)engine;
 	r->rows = rows;
 	r->cols = cols;
 	if (c->live->link) {

@@ -15,12 +15,12 @@ static bool container_name_is_taken(const char *name, void *arg)
 	return container_by_name(arg, name) != NULL;
 }
 
-char *container_name_choose(struct engine *e)
+char *container_name_choose(struct engine *engine)
 {
-	return nickname_choose(container_name_is_taken, e);
+	return nickname_choose(container_name_is_taken, engine);
 }
 
-int container_name_check(struct engine *e, const char *name, struct err *err)
+int container_name_check(struct engine *engine, const char *name, struct err *err)
 {
 	const struct container *other;
 	size_t n = strlen(name);
@@ -34,7 +34,7 @@ int container_name_check(struct engine *e, const char *name, struct err *err)
 			"Invalid container name (%.255s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are "
 			"allowed",
 			name);
-	other = container_by_name(e, name);
+	other = container_by_name(engine, name);
 	if (other)
 		return err_set(
 			err, -EEXIST,
@@ -45,7 +45,7 @@ int container_name_check(struct engine *e, const char *name, struct err *err)
 	return 0;
 }
 
-int engine_container_rename(struct engine *e, struct container *c, const char *name,
+int engine_container_rename(struct engine *engine, struct container *c, const char *name,
 			    struct err *err)
 {
 	struct container_live *l = c->live;
@@ -57,16 +57,16 @@ int engine_container_rename(struct engine *e, struct container *c, const char *n
 	if (strcmp(name, c->name) == 0)
 		return err_set(err, -EINVAL,
 			       "Renaming a container with the same name as its current name");
-	rc = container_name_check(e, name, err);
+	rc = container_name_check(engine, name, err);
 	if (rc < 0)
 		return rc;
-	container_index_rename(e, &l->entry, name);
+	container_index_rename(engine, &l->entry, name);
 	rc = container_store(l, err);
 	if (rc < 0) {
-		container_index_rename(e, &l->entry, old);
+		container_index_rename(engine, &l->entry, old);
 		return rc;
 	}
-	network_container_renamed(e, c);
+	network_container_renamed(engine, c);
 	was = xasprintf("/%s", old);
 	container_event(l, "rename", "oldName", was);
 	return 0;

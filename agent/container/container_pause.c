@@ -81,10 +81,10 @@ static void thaw_run(struct job *j)
 static void thaw_done(struct job *j)
 {
 	struct thaw *t = container_of(j, struct thaw, job);
-	struct engine *e = t->engine;
+	struct engine *engine = t->engine;
 	struct container *c;
 
-	if (engine_container_find(e, t->id, &c, NULL) == 0) {
+	if (engine_container_find(engine, t->id, &c, NULL) == 0) {
 		c->live->thawing = false;
 		if (j->status == 0)
 			settled(c->live, false);
@@ -99,15 +99,15 @@ static void thaw_done(struct job *j)
 	free(t->group);
 	free(t->mark);
 	free(t);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void thaw_start(struct container_live *l, const char *mark, engine_done done, void *arg)
 {
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 	struct thaw *t = xcalloc(1, sizeof *t);
 
-	t->engine = e;
+	t->engine = engine;
 	t->id = xstrdup(l->c->id);
 	t->group = container_group(l);
 	t->mark = xstrdup(mark);
@@ -116,8 +116,8 @@ static void thaw_start(struct container_live *l, const char *mark, engine_done d
 	t->job.run = thaw_run;
 	t->job.done = thaw_done;
 	l->thawing = true;
-	engine_hold(e);
-	job_start(e->config.loop, &t->job);
+	engine_hold(engine);
+	job_start(engine->config.loop, &t->job);
 }
 
 void container_thaw(struct container_live *l)
@@ -217,7 +217,7 @@ static void freeze_op(struct op *op)
 {
 	struct freeze *f = container_of(op, struct freeze, op);
 	struct container_live *l = op->live;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 	struct err err;
 
 	if (freeze_check(l, f->frozen, &err) < 0) {
@@ -230,15 +230,15 @@ static void freeze_op(struct op *op)
 	l->freezing = f->frozen;
 	l->thaw_after = false;
 	/* A process that waits for a mount delays the freeze. */
-	container_job_start_alone(e, l->c, &f->job);
+	container_job_start_alone(engine, l->c, &f->job);
 }
 
-void engine_container_pause(struct engine *e, struct container *c, bool frozen, engine_done done,
-			    void *arg)
+void engine_container_pause(struct engine *engine, struct container *c, bool frozen,
+			    engine_done done, void *arg)
 {
 	struct freeze *f = xcalloc(1, sizeof *f);
 
-	(void)e;
+	(void)engine;
 	f->op.run = freeze_op;
 	f->op.free = freeze_free;
 	f->frozen = frozen;

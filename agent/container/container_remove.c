@@ -89,9 +89,9 @@ static void removal_done(struct job *j)
 	op_end(&r->op, 0, NULL);
 }
 
-static bool is_used_by_another(struct engine *e, const struct container *c, const char *volume)
+static bool is_used_by_another(struct engine *engine, const struct container *c, const char *volume)
 {
-	MULTIMAP_EACH (user, &e->by_volume, volume)
+	MULTIMAP_EACH (user, &engine->by_volume, volume)
 		if (user->object != c)
 			return true;
 	return false;
@@ -101,21 +101,21 @@ static void removal_cleaned(void *arg)
 {
 	struct removal *r = container_of((struct op *)arg, struct removal, op);
 	struct container_live *l = r->op.live;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 
 	r->id = xstrdup(l->c->id);
-	r->dir = container_data_dir(e, l->c->id);
-	r->db_path = container_is_durable(l->c) ? db_path(e->containers->db) : NULL;
+	r->dir = container_data_dir(engine, l->c->id);
+	r->db_path = container_is_durable(l->c) ? db_path(engine->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
 		if (!r->volumes || !container_mount_is_anonymous(l->c, m) ||
-		    is_used_by_another(e, l->c, m->name) ||
-		    !volume_claims_remove(e->volumes, m->name))
+		    is_used_by_another(engine, l->c, m->name) ||
+		    !volume_claims_remove(engine->volumes, m->name))
 			continue;
 		strs_add(&r->claimed, m->name);
 	}
 	r->job.run = removal_remove;
 	r->job.done = removal_done;
-	container_job_start_alone(e, l->c, &r->job);
+	container_job_start_alone(engine, l->c, &r->job);
 }
 
 static void removal_stopped(struct op *op)
@@ -144,13 +144,13 @@ static void removal_run(struct op *op)
 		op_end(op, err.code, &err);
 		return;
 	}
-	c->volumes_go = r->volumes;
+	c->remove_volumes = r->volumes;
 	l->removing = c->status == CONTAINER_RUNNING;
 	if (!l->removing) {
 		c->status = CONTAINER_REMOVING;
 		container_save(l);
 	}
-	container_end_by(op, SIGKILL, 0, removal_stopped);
+	container_terminate(op, SIGKILL, 0, removal_stopped);
 }
 
 static void queue(struct container_live *l, bool force, bool volumes, engine_done done, void *arg)
@@ -165,12 +165,12 @@ static void queue(struct container_live *l, bool force, bool volumes, engine_don
 	op_queue(l, &r->op, done, arg);
 }
 
-void engine_container_remove(struct engine *e, struct container *c, bool force, bool volumes,
+void engine_container_remove(struct engine *engine, struct container *c, bool force, bool volumes,
 			     engine_done done, void *arg)
 {
-	engine_action_time(e, ACTION_CONTAINER_DELETE, &done, &arg);
+	engine_action_time(engine, ACTION_CONTAINER_DELETE, &done, &arg);
 	if (force)
-		container_hasten(c->live, SIGKILL, 0);
+		container_shorten_grace(c->live, SIGKILL, 0);
 	queue(c->live, force, volumes, done, arg);
 }
 

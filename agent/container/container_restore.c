@@ -32,7 +32,7 @@ struct restore {
 	char *dir, *group;
 	const char *id; /* borrowed */
 	struct overlay_holds *overlays;
-	bool looked; /* already examined synchronously */
+	bool examined; /* already examined synchronously */
 	enum found found;
 	bool frozen;
 	struct shim_client client;
@@ -54,7 +54,7 @@ static void restore_free(struct op *op)
 	cgroup_oom_close(&r->oom);
 }
 
-static int restore_look(struct restore *r, struct err *e)
+static int restore_find_shim(struct restore *r, struct err *e)
 {
 	int rc = shim_find(r->dir, CONNECT_MS, &r->client, &r->state, e);
 
@@ -89,7 +89,7 @@ static void container_restore_run(struct job *j)
 	struct err err = ERR_INIT;
 
 	container_thaw_left(r->dir, r->group);
-	if (restore_look(r, &err) == 0 && r->found == FOUND_RUNNING) {
+	if (restore_find_shim(r, &err) == 0 && r->found == FOUND_RUNNING) {
 		r->frozen = cgroup_frozen_at(CGROUP_ROOT, r->group);
 		(void)cgroup_oom_open(CGROUP_ROOT, r->group, &r->oom);
 		overlay_holds_take(r->overlays, r->id, (pid_t)r->state.pid, r->fds.pid);
@@ -124,7 +124,7 @@ static void take_over(struct restore *r)
 
 	c->pid = r->state.pid;
 	c->paused = r->frozen;
-	if (r->looked)
+	if (r->examined)
 		container_save(l);
 	if (container_adopt(l, &r->client) < 0) {
 		log_error("cannot watch the shim of container %s", c->id);
@@ -150,7 +150,7 @@ static void restore_settle(struct container_live *l, const struct container_end 
 	}
 	container_queue_cleanup(l);
 	if (c->status == CONTAINER_REMOVING)
-		container_queue_remove(l, c->volumes_go);
+		container_queue_remove(l, c->remove_volumes);
 	else if (c->status == CONTAINER_RESTARTING)
 		container_start_delayed(l, 0);
 	else if (c->status == CONTAINER_EXITED && c->host.auto_remove)
@@ -195,9 +195,9 @@ static bool process_is_gone(const struct container *c)
  * Examines a container that was starting when the daemon died, or has exited since. This blocks,
  * because the stored state is wrong and must be corrected before any request is served.
  */
-static void look_now(struct container_live *l, struct restore *r)
+static void restore_now(struct container_live *l, struct restore *r)
 {
-	r->looked = true;
+	r->examined = true;
 	container_restore_run(&r->job);
 	if (r->found == FOUND_ENDED)
 		note_late_start(l, &r->exit);
@@ -240,7 +240,7 @@ static void restore_op(struct op *op)
 {
 	struct restore *r = container_of(op, struct restore, op);
 
-	if (r->looked) {
+	if (r->examined) {
 		container_restore_done(&r->job);
 		return;
 	}
@@ -299,7 +299,7 @@ void container_restore(struct container_live *l)
 	l->restoring = true;
 	died = l->c->status == CONTAINER_RUNNING && process_is_gone(l->c);
 	if (died || l->c->status != CONTAINER_RUNNING)
-		look_now(l, r);
+		restore_now(l, r);
 	if (died && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
 		struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
 

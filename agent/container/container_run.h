@@ -50,9 +50,9 @@ void container_thaw_left(const char *dir, const char *group);
  * when the container has exited, or immediately if it is not running. If it does not exit, `op`
  * ends with an error instead.
  */
-void container_end_by(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op));
+void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op));
 /* Shortens the grace period of the stop in progress, on behalf of one queued behind it. */
-void container_hasten(struct container_live *l, int signal, int64_t grace_ms);
+void container_shorten_grace(struct container_live *l, int signal, int64_t grace_ms);
 
 /* ---- container_remove.c ---- */
 

@@ -201,10 +201,10 @@ static void remount_queue(struct container *c, const struct strs *paths)
 	op_queue(c->live, xmemdup(&r, sizeof r), NULL, NULL);
 }
 
-void engine_sockets_remount(struct engine *e, const struct strs *paths)
+void engine_sockets_remount(struct engine *engine, const struct strs *paths)
 {
 	size_t n;
-	auto_free struct container **all = engine_running_containers(e, &n);
+	auto_free struct container **all = engine_running_containers(engine, &n);
 
 	for (size_t i = 0; i < n; i++)
 		if (all[i]->status == CONTAINER_RUNNING)

@@ -132,7 +132,7 @@ static void start_failed(struct start *s, int code, const struct err *err, int e
 	 */
 	l->exit_op = &s->op;
 	l->exit_then = failed_stopped;
-	s->op.stays = true;
+	s->op.blocks_shutdown = true;
 	if (!exit_code)
 		container_signal(l, SIGKILL, true);
 }
@@ -233,7 +233,7 @@ static void start_spawned(struct job *j)
 		s->spawned_ms = clock_mono_ms();
 		l->pidfd = TAKE_FD(s->fds.pid);
 		container_volumes_note(l->c, s->copy);
-		container_volumes_tell(l, true);
+		container_volumes_emit(l, true);
 	}
 	if (rc < 0) {
 		fd_close_at(&netns);
@@ -298,22 +298,23 @@ static int start_prepare_files(struct start *s, struct err *e)
 static void start_spawn_run(struct job *j)
 {
 	struct start *s = container_of(j, struct start, job);
-	const struct engine *e = s->op.live->engine;
-	auto_free char *group = container_cgroup_path(s->copy, e->config.cgroup_parent);
+	const struct engine *engine = s->op.live->engine;
+	auto_free char *group = container_cgroup_path(s->copy, engine->config.cgroup_parent);
 
-	overlay_holds_release(e->containers->overlays, s->copy->id);
+	overlay_holds_release(engine->containers->overlays, s->copy->id);
 	j->status = container_devices_probe(&s->copy->host, &j->err);
 	if (j->status == 0)
-		j->status = container_volumes_acquire(e, s->copy, &j->err);
+		j->status = container_volumes_acquire(engine, s->copy, &j->err);
 	if (j->status == 0)
 		j->status = start_prepare_files(s, &j->err);
 	if (j->status == 0)
-		j->status = shim_spawn(e->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
+		j->status = shim_spawn(engine->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
 				       &s->fds, &j->err);
 	if (j->status < 0)
 		return;
 	(void)cgroup_oom_open(CGROUP_ROOT, group, &s->oom);
-	overlay_holds_take(e->containers->overlays, s->copy->id, (pid_t)s->state.pid, s->fds.pid);
+	overlay_holds_take(engine->containers->overlays, s->copy->id, (pid_t)s->state.pid,
+			   s->fds.pid);
 }
 
 /* The record keeps the limits, so that they apply again once the host has their controllers. */
@@ -331,7 +332,7 @@ static void start_prepared(void *arg, int status, const struct err *err)
 {
 	struct start *s = arg;
 	struct container_live *l = s->op.live;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 	struct err own;
 
 	if (status == 0) {
@@ -345,35 +346,36 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	str_set(&l->c->apparmor_profile, apparmor_profile_of(&l->c->host));
 	s->copy = table_dup(&container_table, l->c);
 	start_limits_discard(s->copy);
-	network_links_env(e, l->c, &s->copy->config.env);
+	network_links_env(engine, l->c, &s->copy->config.env);
 	free(l->group);
-	l->group = container_cgroup_path(l->c, e->config.cgroup_parent);
-	s->dns = network_container_has_dns(e, l->c);
-	s->dir = container_run_dir(e, l->c->id);
+	l->group = container_cgroup_path(l->c, engine->config.cgroup_parent);
+	s->dns = network_container_has_dns(engine, l->c);
+	s->dir = container_run_dir(engine, l->c->id);
 	s->job.run = start_spawn_run;
 	s->job.done = start_spawned;
-	engine_hold(e);
+	engine_hold(engine);
 	l->c->starting = true;
-	container_job_start(e, l->c, &s->job);
+	container_job_start(engine, l->c, &s->job);
 	if (s->job.mode == JOB_MOUNT)
 		live_timer_start(l, start_watch, WATCH_MS);
 }
 
 /* ---- Containers that must be running first ---- */
 
-static int other_find(struct engine *e, const char *ref, const char *deed, struct container **ret,
-		      struct err *err)
+static int other_find(struct engine *engine, const char *ref, const char *action,
+		      struct container **ret, struct err *err)
 {
 	struct container *c;
 	bool may_start;
 
-	if (engine_container_find(e, ref, &c, NULL) < 0)
+	if (engine_container_find(engine, ref, &c, NULL) < 0)
 		return err_set(err, -ESRCH, "cannot %s container %s: it was removed or renamed",
-			       deed, ref);
+			       action, ref);
 	may_start = c->status == CONTAINER_RESTARTING || c->releasing || c->live->ops;
 	if (c->status != CONTAINER_RUNNING || c->releasing)
 		return err_set(err, may_start ? -EAGAIN : -ESRCH,
-			       "cannot %s a non running container: start %s first", deed, c->name);
+			       "cannot %s a non running container: start %s first", action,
+			       c->name);
 	*ret = c;
 	return 0;
 }
@@ -408,13 +410,13 @@ static int donors_open(struct start *s, struct err *err)
 
 	for (enum namespace_kind kind = 0; rc == 0 && kind < NAMESPACE_KINDS; kind++) {
 		const char *ref = namespace_donor(&l->c->host, kind);
-		auto_free char *deed = NULL;
+		auto_free char *action = NULL;
 		struct container *donor = NULL;
 
 		if (!ref)
 			continue;
-		deed = xasprintf("join the %s namespace of", namespace_name(kind));
-		rc = other_find(l->engine, ref, deed, &donor, err);
+		action = xasprintf("join the %s namespace of", namespace_name(kind));
+		rc = other_find(l->engine, ref, action, &donor, err);
 		if (rc == 0)
 			rc = donor_open(donor, kind, &s->donors, err);
 	}
@@ -546,19 +548,19 @@ static struct start *start_new(void)
 	return s;
 }
 
-void engine_container_start_files(struct engine *e, struct container *c, struct engine_files *files,
-				  engine_done done, void *arg)
+void engine_container_start_files(struct engine *engine, struct container *c,
+				  struct engine_files *files, engine_done done, void *arg)
 {
 	struct start *s = start_new();
 
-	engine_action_time(e, ACTION_CONTAINER_START, &done, &arg);
+	engine_action_time(engine, ACTION_CONTAINER_START, &done, &arg);
 	s->files = files;
 	op_queue(c->live, &s->op, done, arg);
 }
 
-void engine_container_start(struct engine *e, struct container *c, engine_done done, void *arg)
+void engine_container_start(struct engine *engine, struct container *c, engine_done done, void *arg)
 {
-	engine_action_time(e, ACTION_CONTAINER_START, &done, &arg);
+	engine_action_time(engine, ACTION_CONTAINER_START, &done, &arg);
 	/* A user's start resets the restart count. */
 	c->live->restart_delay_ms = 0;
 	if (c->status != CONTAINER_RUNNING)

@@ -23,7 +23,7 @@ static void stop_over(struct op *op)
 {
 	container_event(op->live, "stop", NULL, NULL);
 	if (stop_of(op)->again)
-		op_go_on(op, container_start_again());
+		op_replace(op, container_start_again());
 	else
 		op_end(op, 0, NULL);
 }
@@ -35,7 +35,7 @@ static void stop_run(struct op *op)
 
 	if (!container_is_running(c)) {
 		if (s->again)
-			op_go_on(op, container_start_again());
+			op_replace(op, container_start_again());
 		else
 			op_end(op, s->was_releasing ? 0 : -EALREADY, NULL);
 		return;
@@ -44,7 +44,7 @@ static void stop_run(struct op *op)
 	c->starts_again = s->again;
 	c->stopped_by_user = !s->again;
 	container_save(op->live);
-	container_end_by(op, s->signal, s->grace_ms, stop_over);
+	container_terminate(op, s->signal, s->grace_ms, stop_over);
 }
 
 static void stop_queue(struct container *c, int signal, int64_t grace_s, bool again,
@@ -59,20 +59,20 @@ static void stop_queue(struct container *c, int signal, int64_t grace_s, bool ag
 	s->grace_ms = grace_s < 0 ? -1 : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000;
 	s->again = again;
 	s->was_releasing = c->releasing;
-	container_hasten(c->live, s->signal, s->grace_ms);
+	container_shorten_grace(c->live, s->signal, s->grace_ms);
 	op_queue(c->live, &s->op, done, arg);
 }
 
-void engine_container_stop(struct engine *e, struct container *c, int signal, int64_t grace_s,
+void engine_container_stop(struct engine *engine, struct container *c, int signal, int64_t grace_s,
 			   engine_done done, void *arg)
 {
-	(void)e;
+	(void)engine;
 	stop_queue(c, signal, grace_s, false, done, arg);
 }
 
-void engine_container_restart(struct engine *e, struct container *c, int signal, int64_t grace_s,
-			      engine_done done, void *arg)
+void engine_container_restart(struct engine *engine, struct container *c, int signal,
+			      int64_t grace_s, engine_done done, void *arg)
 {
-	(void)e;
+	(void)engine;
 	stop_queue(c, signal, grace_s, true, done, arg);
 }

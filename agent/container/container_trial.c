@@ -82,15 +82,15 @@ static int file_check(const struct spec *spec, struct err *err)
 	return rc;
 }
 
-int container_try(const struct engine *e, const struct container *c,
-		  const struct snapshot *snapshot, const char *dir, struct err *err)
+int container_dry_run(const struct engine *engine, const struct container *c,
+		      const struct snapshot *snapshot, const char *dir, struct err *err)
 {
 	struct container_spec_input in = {.c = c,
 					  .snapshot = snapshot,
-					  .host = engine_defaults(e),
-					  .init = e->config.init_path,
+					  .host = engine_defaults(engine),
+					  .init = engine->config.init_path,
 					  .files_dir = dir,
-					  .cgroup_parent = e->config.cgroup_parent};
+					  .cgroup_parent = engine->config.cgroup_parent};
 	auto_buf filter = BUF_INIT(SECCOMP_BPF_MAX);
 	struct shim_config shim;
 	struct spec spec;

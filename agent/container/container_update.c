@@ -264,12 +264,12 @@ int engine_update_discard(struct host_config *changes, struct strs *warnings, st
 	return rc;
 }
 
-void engine_container_update(struct engine *e, struct container *c,
+void engine_container_update(struct engine *engine, struct container *c,
 			     const struct host_config *changes, engine_done done, void *arg)
 {
 	struct update *u = xcalloc(1, sizeof *u);
 
-	(void)e;
+	(void)engine;
 	u->op.run = update_run;
 	u->op.free = update_free;
 	u->changes = table_dup(&host_config_table, changes);

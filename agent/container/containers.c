@@ -38,7 +38,7 @@ static const char damage_advice[] =
  * Pins the container's layers again if images.db lost the pin, by power loss or because it is an
  * older copy. Otherwise removing the image would delete them under the container.
  */
-static void container_pin_layers(struct engine *e, const struct container *c)
+static void container_pin_layers(struct engine *engine, const struct container *c)
 {
 	struct snapshot snapshot;
 	struct err err = ERR_INIT;
@@ -46,10 +46,11 @@ static void container_pin_layers(struct engine *e, const struct container *c)
 
 	if (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD)
 		return;
-	container_images_pin(e, c);
-	rc = snapshot_get(e->images, c->id, &snapshot, NULL);
+	container_images_pin(engine, c);
+	rc = snapshot_get(engine->images, c->id, &snapshot, NULL);
 	if (rc == -ENOENT)
-		rc = snapshot_prepare(e->images, c->id, str_or_empty(c->image_id), &snapshot, &err);
+		rc = snapshot_prepare(engine->images, c->id, str_or_empty(c->image_id), &snapshot,
+				      &err);
 	if (rc == 0)
 		table_done(&snapshot_table, &snapshot);
 	else if (err.code)
@@ -58,32 +59,32 @@ static void container_pin_layers(struct engine *e, const struct container *c)
 			 c->name, c->config.image, err_text(&err));
 }
 
-int containers_open(struct engine *e, struct err *err)
+int containers_open(struct engine *engine, struct err *err)
 {
 	const struct db_options options = {.migrations = migrations,
 					   .n_migrations = ARRAY_LEN(migrations),
 					   .manual_checkpoint = true,
 					   .damage_advice = damage_advice};
-	auto_free char *path = xasprintf("%s/containers.db", e->config.data_root);
+	auto_free char *path = xasprintf("%s/containers.db", engine->config.data_root);
 	int rc;
 
-	e->containers = xcalloc(1, sizeof *e->containers);
-	e->containers->on_exit = container_ended;
-	e->containers->leaving.engine = e;
-	e->containers->overlays = overlay_holds_new(e);
-	rc = db_open(path, &options, &e->containers->db, err);
+	engine->containers = xcalloc(1, sizeof *engine->containers);
+	engine->containers->on_exit = container_ended;
+	engine->containers->leaving.engine = engine;
+	engine->containers->overlays = overlay_holds_new(engine);
+	rc = db_open(path, &options, &engine->containers->db, err);
 	if (rc == 0)
-		rc = containers_load(e, err);
+		rc = containers_load(engine, err);
 	if (rc < 0)
 		return rc;
-	CONTAINERS_EACH (entry, e) {
-		container_pin_layers(e, entry->c);
+	CONTAINERS_EACH (entry, engine) {
+		container_pin_layers(engine, entry->c);
 	}
 	return 0;
 }
 
 /* The predefined networks get new IDs if networks.db is lost. Their names identify them. */
-static void container_rebind_networks(struct engine *e, struct container *c)
+static void container_rebind_networks(struct engine *engine, struct container *c)
 {
 	const struct engine_network *net;
 
@@ -92,7 +93,7 @@ static void container_rebind_networks(struct engine *e, struct container *c)
 				  strcmp(s->key, "none") == 0;
 
 		if (!predefined || !s->value.network ||
-		    engine_network_find(e, s->key, &net, NULL) < 0 ||
+		    engine_network_find(engine, s->key, &net, NULL) < 0 ||
 		    strcmp(net->name, s->key) != 0 || strcmp(net->id, s->value.network) == 0)
 			continue;
 		strmap_remove(&c->addresses, s->value.network);
@@ -100,22 +101,22 @@ static void container_rebind_networks(struct engine *e, struct container *c)
 	}
 }
 
-void containers_restore(struct engine *e)
+void containers_restore(struct engine *engine)
 {
-	CONTAINERS_EACH (entry, e) {
-		container_rebind_networks(e, entry->c);
+	CONTAINERS_EACH (entry, engine) {
+		container_rebind_networks(engine, entry->c);
 		container_restore_prepare(entry->c->live);
 	}
-	CONTAINERS_EACH (entry, e) {
+	CONTAINERS_EACH (entry, engine) {
 		container_restore(entry->c->live);
 	}
-	execs_restore(e);
+	execs_restore(engine);
 }
 
-void containers_count(const struct engine *e, struct engine_info *ret)
+void containers_count(const struct engine *engine, struct engine_info *ret)
 {
-	ret->total = ret->stopped = HASH_CNT(hh_id, e->by_id);
-	for (const struct container_entry *entry = e->running; entry; entry = entry->next) {
+	ret->total = ret->stopped = HASH_CNT(hh_id, engine->by_id);
+	for (const struct container_entry *entry = engine->running; entry; entry = entry->next) {
 		ret->stopped--;
 		if (entry->c->paused)
 			ret->paused++;
@@ -126,31 +127,31 @@ void containers_count(const struct engine *e, struct engine_info *ret)
 
 /* ---- Leftovers from a crash ---- */
 
-static void run_dirs_of_nobody(const struct engine *e, struct strs *ret)
+static void run_dirs_unknown(const struct engine *engine, struct strs *ret)
 {
-	auto_free char *path = xasprintf("%s/containers", e->config.exec_root);
+	auto_free char *path = xasprintf("%s/containers", engine->config.exec_root);
 	DIR *d = opendir(path);
 	const struct dirent *entry;
 
 	while (d && (entry = readdir(d))) {
 		auto_free char *dir = xasprintf("%s/%s", path, entry->d_name);
 
-		if (entry->d_name[0] != '.' && !container_by_id(e, entry->d_name))
+		if (entry->d_name[0] != '.' && !container_by_id(engine, entry->d_name))
 			strs_add(ret, dir);
 	}
 	if (d)
 		closedir(d);
 }
 
-void containers_left_find(struct engine *e, struct containers_left *ret)
+void containers_left_find(struct engine *engine, struct containers_left *ret)
 {
-	run_dirs_of_nobody(e, &ret->strangers);
-	unmade_find(e, &ret->unmade);
+	run_dirs_unknown(engine, &ret->unknown);
+	incomplete_find(engine, &ret->incomplete);
 }
 
-void containers_left_remove(struct engine *e, const struct containers_left *left)
+void containers_left_remove(struct engine *engine, const struct containers_left *left)
 {
-	STRS_EACH (dir, &left->strangers) {
+	STRS_EACH (dir, &left->unknown) {
 		struct err err = ERR_INIT;
 
 		log_warn("container %s has no record in containers.db: killing its processes",
@@ -159,11 +160,11 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 			log_warn("cannot remove the leftover container in %s: %s", dir,
 				 err_text(&err));
 	}
-	STRS_EACH (id, &left->unmade) {
+	STRS_EACH (id, &left->incomplete) {
 		struct err err = ERR_INIT;
 
 		log_info("removing container %s, whose creation was interrupted", id);
-		if (unmade_undo(e, id, &err) < 0)
+		if (incomplete_remove(engine, id, &err) < 0)
 			log_warn("cannot remove partly created container %s: %s", id,
 				 err_text(&err));
 	}
@@ -171,8 +172,8 @@ void containers_left_remove(struct engine *e, const struct containers_left *left
 
 void containers_left_done(struct containers_left *left)
 {
-	strs_done(&left->strangers);
-	strs_done(&left->unmade);
+	strs_done(&left->unknown);
+	strs_done(&left->incomplete);
 }
 
 /* ---- Shutdown ---- */
@@ -184,15 +185,15 @@ static void container_close(struct container_live *l)
 	logs_close_all(l);
 	stats_end(l);
 	container_oom_end(l);
-	if (!l->exit_op || l->exit_op->stays)
+	if (!l->exit_op || l->exit_op->blocks_shutdown)
 		return;
 	(void)err_set(&err, -ECANCELED, "the daemon is shutting down");
 	op_end(TAKE_PTR(l->exit_op), err.code, &err);
 }
 
-void containers_close(struct engine *e)
+void containers_close(struct engine *engine)
 {
-	CONTAINERS_EACH (entry, e) {
+	CONTAINERS_EACH (entry, engine) {
 		container_close(entry->c->live);
 	}
 }
@@ -202,12 +203,12 @@ static void on_link_closed(void *arg)
 	engine_release(arg);
 }
 
-static void container_let_go(struct container_live *l)
+static void container_detach(struct container_live *l)
 {
 	waits_drop(l);
 	health_stop(l);
 	attaches_end(&l->attaches);
-	execs_let_go(l);
+	execs_detach(l);
 	(void)restart_cancel(l);
 	if (l->link) {
 		engine_hold(l->engine);
@@ -216,12 +217,12 @@ static void container_let_go(struct container_live *l)
 	live_timer_close(l);
 }
 
-void containers_let_go(struct engine *e)
+void containers_detach(struct engine *engine)
 {
-	attaches_end(&e->containers->leaving);
-	overlay_holds_close(e->containers->overlays);
-	CONTAINERS_EACH (entry, e) {
-		container_let_go(entry->c->live);
+	attaches_end(&engine->containers->leaving);
+	overlay_holds_close(engine->containers->overlays);
+	CONTAINERS_EACH (entry, engine) {
+		container_detach(entry->c->live);
 	}
 }
 
@@ -235,14 +236,14 @@ static void container_free(struct container_live *l)
 	free(l);
 }
 
-void containers_free(struct engine *e)
+void containers_free(struct engine *engine)
 {
-	if (!e->containers)
+	if (!engine->containers)
 		return;
-	CONTAINERS_EACH (entry, e) {
+	CONTAINERS_EACH (entry, engine) {
 		container_free(entry->c->live);
 	}
-	overlay_holds_free(e->containers->overlays);
-	db_close(e->containers->db);
-	free(e->containers);
+	overlay_holds_free(engine->containers->overlays);
+	db_close(engine->containers->db);
+	free(engine->containers);
 }

@@ -7,25 +7,25 @@
 
 /* Leftovers from a crash. */
 struct containers_left {
-	struct strs strangers; /* runtime directories of unknown containers */
-	struct strs unmade;    /* IDs of containers whose creation was interrupted */
+	struct strs unknown;    /* runtime directories of unknown containers */
+	struct strs incomplete; /* IDs of containers whose creation was interrupted */
 };
 
 /* Opens and loads containers.db. It blocks. Call containers_free() even after a failure. */
-int containers_open(struct engine *e, struct err *err);
+int containers_open(struct engine *engine, struct err *err);
 /* Finds out what happened to the containers and their execs while the daemon was down. */
-void containers_restore(struct engine *e);
-void containers_left_find(struct engine *e, struct containers_left *ret);
+void containers_restore(struct engine *engine);
+void containers_left_find(struct engine *engine, struct containers_left *ret);
 /* Removes the leftovers, on the thread pool. Failures are logged. */
-void containers_left_remove(struct engine *e, const struct containers_left *left);
+void containers_left_remove(struct engine *engine, const struct containers_left *left);
 void containers_left_done(struct containers_left *left);
 
 /* Adds the container counts to `ret`. */
-void containers_count(const struct engine *e, struct engine_info *ret);
+void containers_count(const struct engine *engine, struct engine_info *ret);
 
 /* Shutdown, step 1: ends log and statistics streams, and operations that wait for an exit. */
-void containers_close(struct engine *e);
+void containers_close(struct engine *engine);
 /* Step 2, once no operation is running: stops all observers and closes the shim connections. */
-void containers_let_go(struct engine *e);
+void containers_detach(struct engine *engine);
 /* Step 3: frees the memory. The containers keep running. */
-void containers_free(struct engine *e);
+void containers_free(struct engine *engine);

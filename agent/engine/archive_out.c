@@ -29,11 +29,11 @@ static void close_run(struct job *j)
 static void close_done(struct job *j)
 {
 	struct engine_archive *a = container_of(j, struct engine_archive, job);
-	struct engine *e = a->engine;
+	struct engine *engine = a->engine;
 
-	e->n_archives--;
+	engine->n_archives--;
 	free(a);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void archive_job(struct engine_archive *a, void (*run)(struct job *j),
@@ -117,21 +117,21 @@ static void refuse_run(struct job *j)
 			    LIMIT_ARCHIVES);
 }
 
-void archive_out_open(struct engine *e, struct archive_source *s, engine_archive_opened done,
+void archive_out_open(struct engine *engine, struct archive_source *s, engine_archive_opened done,
 		      void *arg)
 {
 	struct engine_archive *a = xcalloc(1, sizeof *a);
-	bool full = e->n_archives >= LIMIT_ARCHIVES;
+	bool full = engine->n_archives >= LIMIT_ARCHIVES;
 
-	a->engine = e;
+	a->engine = engine;
 	a->source = s;
 	a->opened = done;
 	a->arg = arg;
-	e->n_archives++;
-	engine_hold(e);
+	engine->n_archives++;
+	engine_hold(engine);
 	/* Opening is a long job, because the source may have to measure its contents first. */
 	a->busy = true;
 	a->job.run = full ? refuse_run : open_run;
 	a->job.done = open_done;
-	engine_job_start(e, &a->job, JOB_LONG);
+	engine_job_start(engine, &a->job, JOB_LONG);
 }

@@ -15,8 +15,8 @@ struct archive_source {
 	int (*next)(struct archive_source *s, const struct buf **ret, struct err *e);
 	void (*close)(struct archive_source *s); /* frees `s`; also called if open() failed */
 	/* Called on the event loop after the last chunk. May be NULL. */
-	void (*ended)(struct archive_source *s, struct engine *e);
+	void (*ended)(struct archive_source *s, struct engine *engine);
 };
 /* Takes ownership of `s`, opens it, and passes the archive or the error to `done`. */
-void archive_out_open(struct engine *e, struct archive_source *s, engine_archive_opened done,
+void archive_out_open(struct engine *engine, struct archive_source *s, engine_archive_opened done,
 		      void *arg);

@@ -60,7 +60,7 @@ static const struct field container_fields[] = {
 	FIELD_PTR(T, 0, health, "Health", FIELD_OMIT, health),
 	FIELD_BOOL(T, 0, stopped_by_user, "StoppedByUser", 0),
 	FIELD_BOOL(T, 0, starts_again, "StartsAgain", FIELD_OMIT),
-	FIELD_BOOL(T, 0, volumes_go, "RemovesVolumes", FIELD_OMIT),
+	FIELD_BOOL(T, 0, remove_volumes, "RemovesVolumes", FIELD_OMIT),
 	FIELD_BOOL(T, 0, tmpfs_as_image, "TmpfsAsImage", FIELD_OMIT),
 	FIELD_STR(T, 0, unreleased, "Unreleased", FIELD_OMIT),
 };

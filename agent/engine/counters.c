@@ -13,9 +13,9 @@ struct timed_action {
 	void *arg;
 };
 
-void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns)
+void engine_action_add(struct engine *engine, enum engine_action action, int64_t begin_ns)
 {
-	histogram_add(&engine_counters(e)->actions[action], clock_mono_ns() - begin_ns);
+	histogram_add(&engine_counters(engine)->actions[action], clock_mono_ns() - begin_ns);
 }
 
 static void timed_action_done(void *arg, int status, const struct err *e)
@@ -28,9 +28,10 @@ static void timed_action_done(void *arg, int status, const struct err *e)
 	t.done(t.arg, status, e);
 }
 
-void engine_action_time(struct engine *e, enum engine_action action, engine_done *done, void **arg)
+void engine_action_time(struct engine *engine, enum engine_action action, engine_done *done,
+			void **arg)
 {
-	const struct timed_action t = {e, action, clock_mono_ns(), *done, *arg};
+	const struct timed_action t = {engine, action, clock_mono_ns(), *done, *arg};
 
 	if (!*done)
 		return;

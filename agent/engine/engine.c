@@ -11,11 +11,11 @@
 /* Runs the deferred calls. Those that they defer in turn wait for the next loop iteration. */
 static void on_wake(uv_async_t *wake)
 {
-	struct engine *e = wake->data;
-	struct deferred *d = e->deferred;
+	struct engine *engine = wake->data;
+	struct deferred *d = engine->deferred;
 
-	e->deferred = NULL;
-	e->deferred_end = &e->deferred;
+	engine->deferred = NULL;
+	engine->deferred_end = &engine->deferred;
 	while (d) {
 		struct deferred *next = d->next;
 
@@ -24,75 +24,75 @@ static void on_wake(uv_async_t *wake)
 	}
 }
 
-int engine_defer_open(struct engine *e, struct err *err)
+int engine_defer_open(struct engine *engine, struct err *err)
 {
-	int rc = uv_async_init(e->config.loop, &e->wake, on_wake);
+	int rc = uv_async_init(engine->config.loop, &engine->wake, on_wake);
 
-	e->wake.data = e;
+	engine->wake.data = engine;
 	return rc < 0 ? err_code(err, rc, "cannot create the event loop's wakeup handle") : 0;
 }
 
-void engine_defer(struct engine *e, struct deferred *d)
+void engine_defer(struct engine *engine, struct deferred *d)
 {
 	d->next = NULL;
-	*e->deferred_end = d;
-	e->deferred_end = &d->next;
-	(void)uv_async_send(&e->wake);
+	*engine->deferred_end = d;
+	engine->deferred_end = &d->next;
+	(void)uv_async_send(&engine->wake);
 }
 
-void engine_hold(struct engine *e)
+void engine_hold(struct engine *engine)
 {
-	e->holds++;
+	engine->holds++;
 }
 
-void engine_release(struct engine *e)
+void engine_release(struct engine *engine)
 {
-	if (--e->holds == 0 && e->closing)
-		e->idle(e);
+	if (--engine->holds == 0 && engine->closing)
+		engine->idle(engine);
 }
 
-uv_loop_t *engine_loop(struct engine *e)
+uv_loop_t *engine_loop(struct engine *engine)
 {
-	return e->config.loop;
+	return engine->config.loop;
 }
 
-struct engine_counters *engine_counters(struct engine *e)
+struct engine_counters *engine_counters(struct engine *engine)
 {
-	return &e->counters;
+	return &engine->counters;
 }
 
-struct networks *engine_networks_of(struct engine *e)
+struct networks *engine_networks_of(struct engine *engine)
 {
-	return e->networks;
+	return engine->networks;
 }
 
-void engine_networks_set(struct engine *e, struct networks *nets)
+void engine_networks_set(struct engine *engine, struct networks *nets)
 {
-	e->networks = nets;
+	engine->networks = nets;
 }
 
-const struct host_defaults *engine_defaults(const struct engine *e)
+const struct host_defaults *engine_defaults(const struct engine *engine)
 {
 	static const struct host_defaults none;
 
-	return e->config.defaults ? e->config.defaults : &none;
+	return engine->config.defaults ? engine->config.defaults : &none;
 }
 
-const struct engine_config *engine_config_of(struct engine *e)
+const struct engine_config *engine_config_of(struct engine *engine)
 {
-	return &e->config;
+	return &engine->config;
 }
 
-void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode)
+void engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode)
 {
 	j->mode = mode;
-	j->queue = &e->long_jobs;
-	job_start(e->config.loop, j);
+	j->queue = &engine->long_jobs;
+	job_start(engine->config.loop, j);
 }
 
-void engine_mount_job_start(struct engine *e, struct job *j, const char *key)
+void engine_mount_job_start(struct engine *engine, struct job *j, const char *key)
 {
-	job_start_mount(e->config.loop, &e->mount_jobs, key, j);
+	job_start_mount(engine->config.loop, &engine->mount_jobs, key, j);
 }
 
 struct engine_work {
@@ -115,7 +115,7 @@ static void engine_work_done(struct job *j)
 	w->done(w->arg);
 }
 
-void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+void engine_work(struct engine *engine, void (*run)(void *arg), void (*done)(void *arg), void *arg)
 {
 	struct engine_work *w = xcalloc(1, sizeof *w);
 
@@ -123,5 +123,5 @@ void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *ar
 				  .run = run,
 				  .done = done,
 				  .arg = arg};
-	engine_job_start(e, &w->job, JOB_POOL);
+	engine_job_start(engine, &w->job, JOB_POOL);
 }

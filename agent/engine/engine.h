@@ -52,11 +52,11 @@ typedef void (*engine_done)(void *arg, int status, const struct err *e);
  */
 int engine_open(struct engine **ret, const struct engine_config *config, struct err *e);
 /* Ends all streams, waits for pending operations, then calls `done`. Containers keep running. */
-void engine_close(struct engine *e, void (*done)(void *arg), void *arg);
+void engine_close(struct engine *engine, void (*done)(void *arg), void *arg);
 
-uv_loop_t *engine_loop(struct engine *e);
+uv_loop_t *engine_loop(struct engine *engine);
 /* Calls `run` on the engine's part of the thread pool, and then `done` on the event loop. */
-void engine_work(struct engine *e, void (*run)(void *arg), void (*done)(void *arg), void *arg);
+void engine_work(struct engine *engine, void (*run)(void *arg), void (*done)(void *arg), void *arg);
 
 /* ---- Containers ---- */
 
@@ -120,7 +120,7 @@ struct container {
 	struct health *health; /* NULL if it has no health check or was never started */
 	bool stopped_by_user;  /* suppresses the restart policy */
 	bool starts_again;     /* a restart is in progress, so its exit is not final */
-	bool volumes_go;       /* remove its anonymous volumes with it */
+	bool remove_volumes;   /* remove its anonymous volumes with it */
 	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
@@ -176,60 +176,61 @@ typedef void (*engine_created)(void *arg, int status, const struct container *c,
  * starting it. Fails with -ENOENT ("No such image"), -EEXIST if the name is taken, -EINVAL, or
  * -ENOSYS for an unsupported setting, which the message names.
  */
-void engine_container_create(struct engine *e, const struct engine_create *create,
+void engine_container_create(struct engine *engine, const struct engine_create *create,
 			     engine_created done, void *arg);
 /*
  * Starts the container. Fails with -EALREADY if it is running, or with -ENOEXEC if its command
  * cannot be executed, in which case its exit code is set.
  */
-void engine_container_start(struct engine *e, struct container *c, engine_done done, void *arg);
+void engine_container_start(struct engine *engine, struct container *c, engine_done done,
+			    void *arg);
 /*
  * Starts a task's container. Takes ownership of `files`, which may be NULL, and wipes them once the
  * container has its copies.
  */
-void engine_container_start_files(struct engine *e, struct container *c, struct engine_files *files,
-				  engine_done done, void *arg);
+void engine_container_start_files(struct engine *engine, struct container *c,
+				  struct engine_files *files, engine_done done, void *arg);
 #define ENGINE_GRACE_OWN INT64_MIN
 /*
  * Stops the container and calls `done` when it has exited. Signal 0 means its configured stop
  * signal. `grace_s` is in seconds: negative waits forever, and ENGINE_GRACE_OWN uses its configured
  * timeout (default 10). If a stop is already in progress, the shorter grace period applies.
  */
-void engine_container_stop(struct engine *e, struct container *c, int signal, int64_t grace_s,
+void engine_container_stop(struct engine *engine, struct container *c, int signal, int64_t grace_s,
 			   engine_done done, void *arg);
 /* Stops and starts the container with no other operation in between. --rm does not apply. */
-void engine_container_restart(struct engine *e, struct container *c, int signal, int64_t grace_s,
-			      engine_done done, void *arg);
+void engine_container_restart(struct engine *engine, struct container *c, int signal,
+			      int64_t grace_s, engine_done done, void *arg);
 /* Sends a signal; 0 means SIGKILL. Fails with -ESRCH (409) if the container is not running. */
-void engine_container_kill(struct engine *e, struct container *c, int signal, engine_done done,
+void engine_container_kill(struct engine *engine, struct container *c, int signal, engine_done done,
 			   void *arg);
 /*
  * Removes the container, and its anonymous volumes if `volumes` is set. Fails with -EBUSY if it is
  * running and `force` is not set.
  */
-void engine_container_remove(struct engine *e, struct container *c, bool force, bool volumes,
+void engine_container_remove(struct engine *engine, struct container *c, bool force, bool volumes,
 			     engine_done done, void *arg);
 /* Resizes the container's terminal. Fails with -ESRCH if it is not running. */
-void engine_container_resize(struct engine *e, struct container *c, int rows, int cols,
+void engine_container_resize(struct engine *engine, struct container *c, int rows, int cols,
 			     engine_done done, void *arg);
 /*
  * Pauses or unpauses the container. Fails with -ESRCH if it is not running, or with -EBUSY if it is
  * restarting or already in that state. Stopping or killing a container also unpauses it.
  */
-void engine_container_pause(struct engine *e, struct container *c, bool frozen, engine_done done,
-			    void *arg);
+void engine_container_pause(struct engine *engine, struct container *c, bool frozen,
+			    engine_done done, void *arg);
 /*
  * Atomically changes resource limits and restart policy, now and for later starts. `changes` is
  * copied, and its zero or empty fields are ignored. Fails with -EBUSY (409) on a conflict with the
  * current settings, with -EINVAL, or with the kernel's error if the container is running.
  */
-void engine_container_update(struct engine *e, struct container *c,
+void engine_container_update(struct engine *engine, struct container *c,
 			     const struct host_config *changes, engine_done done, void *arg);
 /* Renames the container. Call engine_container_sync() to make the change durable. */
-int engine_container_rename(struct engine *e, struct container *c, const char *name,
+int engine_container_rename(struct engine *engine, struct container *c, const char *name,
 			    struct err *err);
 /* Calls `done` once the container's record would survive power loss. `c` may be gone by then. */
-void engine_container_sync(struct engine *e, struct container *c, engine_done done, void *arg);
+void engine_container_sync(struct engine *engine, struct container *c, engine_done done, void *arg);
 
 /* One row of the host's ps output. It has at most as many cells as there are titles. */
 struct top_row {
@@ -239,32 +240,32 @@ struct container_top {
 	struct strs titles;
 	LIST_OF(struct top_row) rows;
 };
-typedef void (*engine_topped)(void *arg, int status, const struct container_top *top,
-			      const struct err *e);
+typedef void (*engine_top_done)(void *arg, int status, const struct container_top *top,
+				const struct err *e);
 /*
  * Runs ps with `args` (copied; NULL or "" means "-ef") for the container's processes. Fails with
  * -ESRCH if it is not running, -EBUSY if it is restarting, or -EINVAL if ps rejects the arguments
  * or they omit the PID column.
  */
-void engine_container_top(struct engine *e, struct container *c, const char *args,
-			  engine_topped done, void *arg);
+void engine_container_top(struct engine *engine, struct container *c, const char *args,
+			  engine_top_done done, void *arg);
 /*
  * Finds a container by ID, name (with or without "/") or ID prefix. Returns -ENOENT, or -EINVAL if
  * the prefix is ambiguous.
  */
-int engine_container_find(struct engine *e, const char *ref, struct container **ret,
+int engine_container_find(struct engine *engine, const char *ref, struct container **ret,
 			  struct err *err);
 /* Returns the task's container, or NULL. */
-struct container *engine_container_of_task(struct engine *e, const char *task);
+struct container *engine_container_of_task(struct engine *engine, const char *task);
 /* Returns all containers, newest first. The caller frees only the array. */
-struct container **engine_containers(struct engine *e, size_t *ret_n);
+struct container **engine_containers(struct engine *engine, size_t *ret_n);
 
 enum engine_wait_for { WAIT_NOT_RUNNING, WAIT_NEXT_EXIT, WAIT_REMOVED };
 /* Implements POST /containers/{id}/wait. `done` is called once, with the exit code and error. */
 struct engine_wait;
 typedef void (*engine_waited)(void *arg, int exit_code, const char *error);
-struct engine_wait *engine_wait(struct engine *e, struct container *c, enum engine_wait_for what,
-				engine_waited done, void *arg);
+struct engine_wait *engine_wait(struct engine *engine, struct container *c,
+				enum engine_wait_for what, engine_waited done, void *arg);
 /* Cancels a wait whose `done` has not been called yet. It will not be called. */
 void engine_wait_cancel(struct engine_wait *w);
 
@@ -290,7 +291,7 @@ struct engine_attach_ops {
  * Attaches to a container. If it is not running yet, the streams begin when it starts. Returns NULL
  * and sets `err` on failure.
  */
-struct engine_attach *engine_attach(struct engine *e, struct container *c, unsigned streams,
+struct engine_attach *engine_attach(struct engine *engine, struct container *c, unsigned streams,
 				    const struct engine_attach_ops *ops, void *arg,
 				    struct err *err);
 /*
@@ -329,28 +330,29 @@ extern const struct table engine_exec_table;
  * Creates an exec instance, moving `config`. Returns -EINVAL for an invalid config, -ESRCH (409) if
  * the container is not running, or -EBUSY if it is paused, restarting or at LIMIT_EXECS.
  */
-int engine_exec_create(struct engine *e, struct container *c, struct exec_config *config,
+int engine_exec_create(struct engine *engine, struct container *c, struct exec_config *config,
 		       struct engine_exec **ret, struct err *err);
-int engine_exec_find(struct engine *e, const char *id, struct engine_exec **ret, struct err *err);
+int engine_exec_find(struct engine *engine, const char *id, struct engine_exec **ret,
+		     struct err *err);
 /*
  * Checks whether the exec can be started. Returns -EBUSY if it was started before, or as
  * engine_exec_create() if its container is not running.
  */
-int engine_exec_check(struct engine *e, const struct engine_exec *x, struct err *err);
+int engine_exec_check(struct engine *engine, const struct engine_exec *x, struct err *err);
 /* Attaches to an exec that has not been started. `end` is called after its exit and all output. */
-struct engine_attach *engine_exec_attach(struct engine *e, struct engine_exec *x, unsigned streams,
-					 const struct engine_attach_ops *ops, void *arg,
-					 struct err *err);
+struct engine_attach *engine_exec_attach(struct engine *engine, struct engine_exec *x,
+					 unsigned streams, const struct engine_attach_ops *ops,
+					 void *arg, struct err *err);
 /*
  * Starts the exec and calls `done` once it is running. Fails with -ENOEXEC, and exit_code 126 or
  * 127, if the command cannot be executed. On failure, `done` precedes the clients' `end`.
  */
-void engine_exec_start(struct engine *e, struct engine_exec *x, engine_done done, void *arg);
+void engine_exec_start(struct engine *engine, struct engine_exec *x, engine_done done, void *arg);
 /* Resizes its terminal, even before the start. Fails with -ESRCH if it has exited. */
-void engine_exec_resize(struct engine *e, struct engine_exec *x, int rows, int cols,
+void engine_exec_resize(struct engine *engine, struct engine_exec *x, int rows, int cols,
 			engine_done done, void *arg);
 /* Sends SIGHUP to the exec's process, if that exists and is running. */
-void engine_exec_hang_up(struct engine *e, const char *id);
+void engine_exec_hang_up(struct engine *engine, const char *id);
 /* Appends the IDs of the container's execs to `ret`, oldest first. */
 void engine_exec_ids(const struct container *c, struct strs *ret);
 
@@ -372,7 +374,7 @@ struct engine_logs_ops {
 	void (*caught_up)(void *arg);
 };
 /* Starts reading a container's log. Returns NULL and sets `err` on failure. */
-struct engine_logs *engine_logs(struct engine *e, struct container *c,
+struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 				const struct engine_logs_options *options,
 				const struct engine_logs_ops *ops, void *arg, struct err *err);
 void engine_logs_resume(struct engine_logs *l);
@@ -396,7 +398,8 @@ typedef void (*engine_sized)(void *arg, int status, const struct container_sizes
  * Measures the disk usage of containers (full IDs, copied). Requests run one at a time, because
  * each walks all of their files. Fails with -EAGAIN beyond LIMIT_WALKS requests.
  */
-void engine_container_sizes(struct engine *e, const struct strs *ids, engine_sized done, void *arg);
+void engine_container_sizes(struct engine *engine, const struct strs *ids, engine_sized done,
+			    void *arg);
 
 /* Read the records with file_changes_next(). The callback may take over the buffer. */
 typedef void (*engine_compared)(void *arg, int status, struct buf *changes, const struct err *e);
@@ -404,8 +407,8 @@ typedef void (*engine_compared)(void *arg, int status, struct buf *changes, cons
  * Lists the files that differ from the container's image, even while it runs. It shares a queue
  * with engine_container_sizes(), and fails like that function or like snapshot_changes().
  */
-void engine_container_changes(struct engine *e, const struct container *c, engine_compared done,
-			      void *arg);
+void engine_container_changes(struct engine *engine, const struct container *c,
+			      engine_compared done, void *arg);
 
 struct engine_net_use {
 	char name[16]; /* interface name in the container */
@@ -434,7 +437,7 @@ struct engine_stats_ops {
 	void (*sample)(void *arg, const struct engine_sample *s);
 	void (*end)(void *arg);
 };
-struct engine_stats *engine_stats(struct engine *e, struct container *c,
+struct engine_stats *engine_stats(struct engine *engine, struct container *c,
 				  const struct engine_stats_ops *ops, void *arg, struct err *err);
 /* Ends the subscription. No more callbacks are made. May be called from a callback. */
 void engine_stats_close(struct engine_stats *s);
@@ -444,62 +447,62 @@ void engine_stats_close(struct engine_stats *s);
 typedef void (*engine_loaded)(void *arg, int status, const struct image_loaded *loaded,
 			      const struct err *e);
 /* Loads an image archive from `fd` and closes it. An unlinked file is emptied as it is read. */
-void engine_image_load(struct engine *e, int fd, const char *platform, engine_loaded done,
+void engine_image_load(struct engine *engine, int fd, const char *platform, engine_loaded done,
 		       void *arg);
 typedef void (*engine_images_listed)(void *arg, int status, const struct image_list *list,
 				     const struct err *e);
 /* Lists images. The members of `filters` are moved. */
-void engine_image_list(struct engine *e, struct image_filters *filters, engine_images_listed done,
-		       void *arg);
+void engine_image_list(struct engine *engine, struct image_filters *filters,
+		       engine_images_listed done, void *arg);
 /* Counts the images, with work that does not grow with their number. */
 typedef void (*engine_images_counted)(void *arg, int status, int64_t n, const struct err *e);
-void engine_image_count(struct engine *e, engine_images_counted done, void *arg);
+void engine_image_count(struct engine *engine, engine_images_counted done, void *arg);
 typedef void (*engine_image_got)(void *arg, int status, const struct image *image,
 				 const struct err *e);
-void engine_image_get(struct engine *e, const char *ref, engine_image_got done, void *arg);
+void engine_image_get(struct engine *engine, const char *ref, engine_image_got done, void *arg);
 /* `ids` maps each key of `names` to its image ID, or to "" if there is no such image. */
 typedef void (*engine_images_named)(void *arg, int status, const struct strmap *ids,
 				    const struct err *e);
-void engine_image_ids(struct engine *e, const struct strmap *names, engine_images_named done,
+void engine_image_ids(struct engine *engine, const struct strmap *names, engine_images_named done,
 		      void *arg);
-void engine_image_tag(struct engine *e, const char *source, const char *target, engine_done done,
-		      void *arg);
+void engine_image_tag(struct engine *engine, const char *source, const char *target,
+		      engine_done done, void *arg);
 /* Names an image by a registry's digest without pulling it. See store_digest.h. */
-void engine_image_add_digest(struct engine *e, const char *source, const char *repository,
+void engine_image_add_digest(struct engine *engine, const char *source, const char *repository,
 			     const char *digest, engine_done done, void *arg);
 typedef void (*engine_image_removed)(void *arg, int status, const struct image_removed *removed,
 				     const struct err *e);
-void engine_image_remove(struct engine *e, const char *ref, bool force, engine_image_removed done,
-			 void *arg);
+void engine_image_remove(struct engine *engine, const char *ref, bool force,
+			 engine_image_removed done, void *arg);
 
-typedef void (*engine_image_stepped)(void *arg, int status, const struct image_steps *steps,
-				     const struct err *e);
+typedef void (*engine_image_steps_done)(void *arg, int status, const struct image_steps *steps,
+					const struct err *e);
 /* Gets an image's history. `platform` may be NULL. */
-void engine_image_steps(struct engine *e, const char *ref, const char *platform,
-			engine_image_stepped done, void *arg);
+void engine_image_steps(struct engine *engine, const char *ref, const char *platform,
+			engine_image_steps_done done, void *arg);
 typedef void (*engine_images_used)(void *arg, int status, const struct image_usage *usage,
 				   const struct err *e);
-void engine_image_usage(struct engine *e, engine_images_used done, void *arg);
+void engine_image_usage(struct engine *engine, engine_images_used done, void *arg);
 typedef void (*engine_images_pruned)(void *arg, int status, const struct image_pruned *pruned,
 				     const struct err *e);
 /* Removes unused images. The members of `options` are moved. */
-void engine_image_prune(struct engine *e, struct image_prune_options *options,
+void engine_image_prune(struct engine *engine, struct image_prune_options *options,
 			engine_images_pruned done, void *arg);
 
 /* The properties of an image that import or commit creates. */
-struct engine_making {
+struct engine_new_image {
 	char *name;          /* NULL leaves it untagged */
 	struct strs changes; /* see builder/dockerfile/changes.h */
 	char *comment, *author;
 	char *platform; /* import only: "os/arch[/variant]"; NULL means the host's */
 };
-extern const struct table engine_making_table;
+extern const struct table engine_new_image_table;
 /* Validates what can be checked before the image is created. Returns 0 or -EINVAL. */
-int engine_making_check(const struct engine_making *m, struct err *err);
+int engine_new_image_check(const struct engine_new_image *m, struct err *err);
 typedef void (*engine_image_made)(void *arg, int status, const char *id, const struct err *e);
 /* Creates a single-layer image from the tar file in `fd`. Closes `fd` and moves `m`. */
-void engine_image_import(struct engine *e, int fd, struct engine_making *m, engine_image_made done,
-			 void *arg);
+void engine_image_import(struct engine *engine, int fd, struct engine_new_image *m,
+			 engine_image_made done, void *arg);
 
 /*
  * An archive that is streamed in chunks. Each chunk is produced on the thread pool on request, so a
@@ -516,20 +519,20 @@ void engine_archive_next(struct engine_archive *a, engine_archive_piece done, vo
 /* Closes the archive, at any time. No more callbacks are made. */
 void engine_archive_close(struct engine_archive *a);
 /* Opens an archive of images. `names` (copied) and `platform` are as for image_saving_open(). */
-void engine_image_save(struct engine *e, const struct strs *names, const char *platform,
+void engine_image_save(struct engine *engine, const struct strs *names, const char *platform,
 		       engine_archive_opened done, void *arg);
 
 /* Opens an archive of all of a container's files, even while it runs. */
-void engine_container_export(struct engine *e, const struct container *c,
+void engine_container_export(struct engine *engine, const struct container *c,
 			     engine_archive_opened done, void *arg);
 /*
  * Creates an image from a container's changes and settings. `m` is moved, and its platform is
  * ignored. `config`, which may be NULL, overrides the container's settings. If `pause` is set, the
  * container is paused while its files are read. `done` may be called synchronously.
  */
-void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
-			     const struct container_config *config, bool pause,
-			     engine_image_made done, void *arg);
+void engine_container_commit(struct engine *engine, const struct container *c,
+			     struct engine_new_image *m, const struct container_config *config,
+			     bool pause, engine_image_made done, void *arg);
 
 /* ---- Networks ---- */
 
@@ -555,36 +558,37 @@ typedef void (*engine_network_done)(void *arg, int status, const struct engine_n
 /* Validates a bridge, macvlan, ipvlan or config-only network without consulting the host. */
 int engine_network_check(const struct network_spec *spec, struct err *e);
 /* Creates a network of one of those kinds. `spec` is needed only during the call. */
-void engine_network_create(struct engine *e, const struct network_spec *spec,
+void engine_network_create(struct engine *engine, const struct network_spec *spec,
 			   engine_network_done done, void *arg);
 /* Fails with -EBUSY while containers are connected, or -EPERM for a predefined network. */
-void engine_network_remove(struct engine *e, const char *ref, engine_done done, void *arg);
-int engine_network_find(struct engine *e, const char *ref, const struct engine_network **ret,
+void engine_network_remove(struct engine *engine, const char *ref, engine_done done, void *arg);
+int engine_network_find(struct engine *engine, const char *ref, const struct engine_network **ret,
 			struct err *err);
 /* Returns all networks. The caller frees only the array. */
-const struct engine_network **engine_networks(struct engine *e, size_t *ret_n);
+const struct engine_network **engine_networks(struct engine *engine, size_t *ret_n);
 
 /*
  * Overlay state from the managers. These set this node's tunnel endpoint and ID, add or update a
  * network that its tasks use, and remove one.
  */
-void engine_overlay_node(struct engine *e, const char *data_addr, uint16_t data_port);
-void engine_overlay_self(struct engine *e, const char *node);
-void engine_overlay_set(struct engine *e, const struct network *n);
-void engine_overlay_gone(struct engine *e, const char *id);
+void engine_overlay_node(struct engine *engine, const char *data_addr, uint16_t data_port);
+void engine_overlay_self(struct engine *engine, const char *node);
+void engine_overlay_set(struct engine *engine, const struct network *n);
+void engine_overlay_gone(struct engine *engine, const char *id);
 /*
  * Stores the peer tables one last time, so that they still list this node's tasks after a reboot.
  */
-void engine_overlay_keep_last(struct engine *e);
+void engine_overlay_keep_last(struct engine *engine);
 /*
  * Applies a full or incremental peer table. Returns -ESTALE if the increment or digest does not
  * match, in which case the caller must request the full table.
  */
-int engine_overlay_peers(struct engine *e, const struct session_peers *p);
+int engine_overlay_peers(struct engine *engine, const struct session_peers *p);
 /* Returns the version of this node's peer table for a network, or 0 if it has none. */
-uint64_t engine_overlay_version(struct engine *e, const char *id);
+uint64_t engine_overlay_version(struct engine *engine, const char *id);
 /* Sets the callback for when the kernel has applied a change, which may raise that version. */
-void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg);
+void engine_overlay_watch(struct engine *engine, void (*applied)(void *arg, const char *id),
+			  void *arg);
 
 /* ---- Volumes ---- */
 
@@ -619,25 +623,25 @@ struct volumes_removed {
 
 typedef void (*engine_volumes_got)(void *arg, int status, const struct volumes *found,
 				   const struct err *e);
-typedef void (*engine_volumes_gone)(void *arg, int status, const struct volumes_removed *removed,
-				    const struct err *e);
+typedef void (*engine_volumes_removed)(void *arg, int status, const struct volumes_removed *removed,
+				       const struct err *e);
 /* Lists the local volumes, sorted by name. engine_plugins.h has those of plugins. */
-void engine_volumes(struct engine *e, engine_volumes_got done, void *arg);
+void engine_volumes(struct engine *engine, engine_volumes_got done, void *arg);
 /* Lists the local volumes with their usage. Shares a queue with engine_container_sizes(). */
-void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg);
+void engine_volumes_measure(struct engine *engine, engine_volumes_got done, void *arg);
 /* Gets one volume, or fails with -ENOENT. */
-void engine_volume_get(struct engine *e, const char *name, engine_volumes_got done, void *arg);
+void engine_volume_get(struct engine *engine, const char *name, engine_volumes_got done, void *arg);
 /*
  * Creates a volume with the name, driver, labels and options of `spec` (copied). A missing name is
  * generated. If the volume exists, it is returned unchanged.
  */
-void engine_volume_create(struct engine *e, const struct volume *spec, engine_volumes_got done,
+void engine_volume_create(struct engine *engine, const struct volume *spec, engine_volumes_got done,
 			  void *arg);
 /* Returns whether containers use the volume. Appends their IDs to `ret` unless it is NULL. */
-bool engine_volume_users(struct engine *e, const char *name, struct strs *ret);
+bool engine_volume_users(struct engine *engine, const char *name, struct strs *ret);
 /* Removes the local volumes in `names` that no container uses. */
-void engine_volumes_remove(struct engine *e, const struct strs *names, engine_volumes_gone done,
-			   void *arg);
+void engine_volumes_remove(struct engine *engine, const struct strs *names,
+			   engine_volumes_removed done, void *arg);
 
 /* ---- Events ---- */
 
@@ -669,14 +673,14 @@ struct engine_watch {
 	void *arg;
 	struct engine_watch *prev, *next; /* private to the engine */
 };
-void engine_watch_add(struct engine *e, struct engine_watch *w);
-void engine_watch_remove(struct engine *e, struct engine_watch *w);
+void engine_watch_add(struct engine *engine, struct engine_watch *w);
+void engine_watch_remove(struct engine *engine, struct engine_watch *w);
 /* Delivers an event to all watchers and keeps a copy among the last LIMIT_EVENTS. */
-void engine_event(struct engine *e, const struct engine_event *ev);
+void engine_event(struct engine *engine, const struct engine_event *ev);
 /* Calls the `ready` callback of every watcher. */
-void engine_notify_ready(struct engine *e, const struct container *c);
+void engine_notify_ready(struct engine *engine, const struct container *c);
 /* Calls `cb` for each retained event, oldest first. */
-void engine_events_each(struct engine *e, void (*cb)(void *arg, const struct engine_event *ev),
+void engine_events_each(struct engine *engine, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg);
 
 /* ---- The host ---- */
@@ -691,4 +695,4 @@ struct engine_info {
 	const struct generics *generic;    /* resources that tasks can reserve; may be NULL */
 	const struct strs *volume_drivers; /* "local" and the plugins; may be NULL */
 };
-void engine_info(struct engine *e, struct engine_info *ret);
+void engine_info(struct engine *engine, struct engine_info *ret);

@@ -8,4 +8,4 @@
 struct builder;
 
 /* Returns the builder (builder/builder.h), which stays valid while one of its threads runs. */
-struct builder *engine_builder(struct engine *e);
+struct builder *engine_builder(struct engine *engine);

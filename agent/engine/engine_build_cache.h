@@ -13,7 +13,7 @@ typedef void (*engine_cache_listed)(void *arg, int status, const struct build_us
 				    const struct err *e);
 
 /* These move the members of `which`. If they return an error, `done` is not called. */
-int engine_build_cache_usage(struct engine *e, struct build_prune *which, engine_cache_listed done,
-			     void *arg, struct err *err);
-int engine_build_cache_prune(struct engine *e, struct build_prune *which, engine_cache_listed done,
-			     void *arg, struct err *err);
+int engine_build_cache_usage(struct engine *engine, struct build_prune *which,
+			     engine_cache_listed done, void *arg, struct err *err);
+int engine_build_cache_prune(struct engine *engine, struct build_prune *which,
+			     engine_cache_listed done, void *arg, struct err *err);

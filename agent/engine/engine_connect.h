@@ -13,13 +13,13 @@
 #define NETWORK_GATEWAY_CUSTOM "docker_gwbridge"
 
 /* `network` is a name, ID or ID prefix. It and `asked` are needed only during the call. */
-void engine_network_connect(struct engine *e, struct container *c, const char *network,
+void engine_network_connect(struct engine *engine, struct container *c, const char *network,
 			    const struct endpoint_settings *asked, engine_done done, void *arg);
 /* Disconnects the container, even from a network that no longer exists. */
-void engine_network_disconnect(struct engine *e, struct container *c, const char *network,
+void engine_network_disconnect(struct engine *engine, struct container *c, const char *network,
 			       engine_done done, void *arg);
 /* Removes a legacy link on the "bridge" network. Fails with -ENOENT if none has this alias. */
-void engine_container_unlink(struct engine *e, struct container *c, const char *alias,
+void engine_container_unlink(struct engine *engine, struct container *c, const char *alias,
 			     engine_done done, void *arg);
 /*
  * Whether c->ports are in effect. They stay reserved, but lead nowhere, while the container has no
@@ -31,11 +31,12 @@ bool engine_container_publishes(const struct container *c);
  * Returns this node's peer table for an overlay. The caller frees the array. The entries are valid
  * during this loop iteration. For the ingress network, they are the nodes of the routing mesh.
  */
-const struct session_peer **engine_overlay_entries(struct engine *e, const char *id, size_t *ret_n);
+const struct session_peer **engine_overlay_entries(struct engine *engine, const char *id,
+						   size_t *ret_n);
 /* Returns the ports that a service publishes through the mesh, or NULL. Borrowed likewise. */
-const struct session_frontend *engine_mesh_frontend(struct engine *e, const char *service);
+const struct session_frontend *engine_mesh_frontend(struct engine *engine, const char *service);
 /* Returns the ingress network as the managers last sent it, or NULL. Borrowed likewise. */
-const struct network *engine_mesh_ingress(struct engine *e);
+const struct network *engine_mesh_ingress(struct engine *engine);
 
 /* Queues an operation that calls network_container_follow() if the container is running then. */
 void engine_container_follow(struct engine *engine, struct container *c);

@@ -32,7 +32,7 @@ typedef void (*engine_copy_opened)(void *arg, struct engine_copy *copy, const st
  * Errors: -ENOENT (no such path), -EINVAL (an upload's path is not a directory), -EPERM (it is
  * read-only), -EBUSY (the container is being removed), -EAGAIN (LIMIT_COPIES).
  */
-void engine_copy_open(struct engine *e, struct container *c,
+void engine_copy_open(struct engine *engine, struct container *c,
 		      const struct engine_copy_options *options, engine_copy_opened done,
 		      void *arg);
 const struct engine_path_stat *engine_copy_stat(const struct engine_copy *copy);

@@ -37,8 +37,8 @@ struct host_defaults {
 };
 
 /* Returns the engine's defaults, never NULL. The caller must not free them. */
-const struct host_defaults *engine_defaults(const struct engine *e);
+const struct host_defaults *engine_defaults(const struct engine *engine);
 /* Adds the defaults to `c` wherever it has no setting of its own. */
-void engine_defaults_apply(const struct engine *e, struct container_create *c);
+void engine_defaults_apply(const struct engine *engine, struct container_create *c);
 /* Appends the ExtraHosts in `hosts` to `ret`, with the configured addresses for "host-gateway". */
-void engine_extra_hosts(const struct engine *e, const struct strs *hosts, struct strs *ret);
+void engine_extra_hosts(const struct engine *engine, const struct strs *hosts, struct strs *ret);

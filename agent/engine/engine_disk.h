@@ -21,18 +21,18 @@ struct disk_settings {
 		.collect = true, .high = 85, .low = 80, .min_age_ns = 120 * NS_PER_SEC})
 
 /* Replaces the settings, starting with the next measurement. */
-void engine_disk_set(struct engine *e, const struct disk_settings *settings);
+void engine_disk_set(struct engine *engine, const struct disk_settings *settings);
 /* Starts the measurements, or stops them if `changed` is NULL. It is told of a new pressure. */
-void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg);
+void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *arg);
 /* Returns the pressure to report in the node's description, or NULL. The string is constant. */
-const char *engine_disk_pressure(const struct engine *e);
+const char *engine_disk_pressure(const struct engine *engine);
 /* Returns whether that pressure keeps the node from creating containers. */
-bool engine_disk_is_unwritable(const struct engine *e);
+bool engine_disk_is_unwritable(const struct engine *engine);
 
-/* ---- Room for a task's pull. `image` is the same text for every pull of one image. ---- */
+/* ---- Free space for a task's pull. `image` is the same text for every pull of one image. ---- */
 
 /* What is available on the file system. */
-struct disk_room {
+struct disk_space {
 	uint64_t bytes, inodes;
 };
 
@@ -40,14 +40,16 @@ struct disk_room {
  * Collects images if the disk is nearly full or this image did not fit before. Returns true if it
  * will call `done` afterwards, and false if there is nothing to wait for.
  */
-bool engine_disk_make_room(struct engine *e, const char *image, void (*done)(void *arg), void *arg);
+bool engine_disk_reclaim(struct engine *engine, const char *image, void (*done)(void *arg),
+			 void *arg);
 /*
- * Decides whether to start the pull, and measures the room that it has. Returns -ENOSPC if the
- * image recently did not fit into about as much.
+ * Decides whether to start the pull, and measures the free space that it has. Returns -ENOSPC if
+ * the image recently did not fit into about as much.
  */
-int engine_disk_admit(struct engine *e, const char *image, struct disk_room *ret, struct err *err);
+int engine_disk_admit(struct engine *engine, const char *image, struct disk_space *ret,
+		      struct err *err);
 /* Records that the pull failed for lack of space. `download` is in bytes, and 0 if unknown. */
-void engine_disk_pull_failed(struct engine *e, const char *image, const struct disk_room *had,
+void engine_disk_pull_failed(struct engine *engine, const char *image, const struct disk_space *had,
 			     uint64_t download);
 /* Forgets an earlier failure. */
-void engine_disk_pull_succeeded(struct engine *e, const char *image);
+void engine_disk_pull_succeeded(struct engine *engine, const char *image);

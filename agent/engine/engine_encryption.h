@@ -10,18 +10,18 @@
 struct engine;
 
 /* `changed` is called when this node's tunnel endpoint must be reported to the managers again. */
-void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg);
+void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg), void *arg);
 /* Drops the daemon's copy of the keys. The kernel keeps them while an encrypted overlay exists. */
-void engine_encryption_detach(struct engine *e);
+void engine_encryption_detach(struct engine *engine);
 
 /*
  * Returns this node's tunnel endpoint, which may be empty, or NULL while it is unknown. It is valid
  * during this loop iteration.
  */
-const struct tunnel_end *engine_encryption_end(struct engine *e);
-void engine_encryption_keys(struct engine *e, const struct session_keys *keys);
+const struct tunnel_end *engine_encryption_end(struct engine *engine);
+void engine_encryption_keys(struct engine *engine, const struct session_keys *keys);
 /*
  * Checks whether containers can start on the network. Returns -EINPROGRESS while the keys have not
  * arrived, or -EAGAIN if encryption has failed.
  */
-int engine_encryption_ready(struct engine *e, const char *network, struct err *err);
+int engine_encryption_ready(struct engine *engine, const char *network, struct err *err);

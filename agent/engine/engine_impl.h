@@ -83,8 +83,8 @@ struct engine {
 	struct engine_watch *watches, *watch_next; /* watch_next is the cursor during delivery */
 
 	unsigned holds; /* jobs, handles and operations that engine_close() waits for */
-	bool closing, let_go;
-	void (*idle)(struct engine *e); /* called during shutdown when `holds` reaches 0 */
+	bool closing, detached;
+	void (*idle)(struct engine *engine); /* called during shutdown when `holds` reaches 0 */
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
@@ -92,39 +92,39 @@ struct engine {
 /* ---- engine.c ---- */
 
 /* Take a hold for any work that uses the engine later. Shutdown waits for the last release. */
-void engine_hold(struct engine *e);
-void engine_release(struct engine *e);
+void engine_hold(struct engine *engine);
+void engine_release(struct engine *engine);
 /* Schedules `d` to run from the event loop. */
-void engine_defer(struct engine *e, struct deferred *d);
+void engine_defer(struct engine *engine, struct deferred *d);
 /* Starts `j` in the given mode on the engine's loop, with the engine's queue for long jobs. */
-void engine_job_start(struct engine *e, struct job *j, enum job_run_mode mode);
+void engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode);
 /* Starts `j` as a JOB_MOUNT, in the engine's queue for `key`. */
-void engine_mount_job_start(struct engine *e, struct job *j, const char *key);
+void engine_mount_job_start(struct engine *engine, struct job *j, const char *key);
 /* Call this before the first engine_defer(). */
-int engine_defer_open(struct engine *e, struct err *err);
+int engine_defer_open(struct engine *engine, struct err *err);
 
-void events_done(struct engine *e); /* frees the retained events */
+void events_done(struct engine *engine); /* frees the retained events */
 
 /* ---- container_index.c ---- */
 
 /* Iterates over all created containers. The body may remove the current one. */
-#define CONTAINERS_EACH(entry, e)                                                     \
-	for (struct container_entry *entry = (e)->by_id,                              \
+#define CONTAINERS_EACH(entry, engine)                                                \
+	for (struct container_entry *entry = (engine)->by_id,                         \
 				    *entry##_next = entry ? entry->hh_id.next : NULL; \
 	     entry; entry = entry##_next, entry##_next = entry ? entry->hh_id.next : NULL)
 
 /* Reserves the container's name. */
-void container_index_add(struct engine *e, struct container_entry *entry);
+void container_index_add(struct engine *engine, struct container_entry *entry);
 /* Marks the container as created, so that lookups and listings include it. */
-void container_index_show(struct engine *e, struct container_entry *entry);
+void container_index_show(struct engine *engine, struct container_entry *entry);
 /* Updates the list of running containers after a change of the container's status. */
-void container_index_update(struct engine *e, struct container_entry *entry);
-void container_index_rename(struct engine *e, struct container_entry *entry, const char *name);
-void container_index_remove(struct engine *e, struct container_entry *entry);
+void container_index_update(struct engine *engine, struct container_entry *entry);
+void container_index_rename(struct engine *engine, struct container_entry *entry, const char *name);
+void container_index_remove(struct engine *engine, struct container_entry *entry);
 /* Returns the container with this full ID, or NULL. */
-struct container *container_by_id(const struct engine *e, const char *id);
+struct container *container_by_id(const struct engine *engine, const char *id);
 /* Returns the container with this name, even while it is being created, or NULL. */
-struct container *container_by_name(const struct engine *e, const char *name);
+struct container *container_by_name(const struct engine *engine, const char *name);
 
 /* ---- container_table.c ---- */
 

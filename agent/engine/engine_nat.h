@@ -10,5 +10,5 @@
 struct engine;
 
 /* Like engine_overlay_node(), for tunnels that end at the local address `source`. */
-void engine_overlay_node_nat(struct engine *e, const char *advertised, const char *source,
+void engine_overlay_node_nat(struct engine *engine, const char *advertised, const char *source,
 			     uint16_t data_port);

@@ -8,6 +8,6 @@
 #include "agent/engine/engine.h"
 
 struct networks;
-struct networks *engine_networks_of(struct engine *e);
-void engine_networks_set(struct engine *e, struct networks *nets);
-const struct engine_config *engine_config_of(struct engine *e);
+struct networks *engine_networks_of(struct engine *engine);
+void engine_networks_set(struct engine *engine, struct networks *nets);
+const struct engine_config *engine_config_of(struct engine *engine);

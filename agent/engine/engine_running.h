@@ -6,4 +6,4 @@
 #include "agent/engine/engine.h"
 
 /* Like engine_containers(), but returns only those that are running or restarting. */
-struct container **engine_running_containers(struct engine *e, size_t *ret_n);
+struct container **engine_running_containers(struct engine *engine, size_t *ret_n);

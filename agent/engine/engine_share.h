@@ -23,20 +23,20 @@ struct engine_share_link {
 };
 
 /* Everything that `link` points to must stay valid until engine_share_detach(). */
-void engine_share_attach(struct engine *e, const struct engine_share_link *link);
+void engine_share_attach(struct engine *engine, const struct engine_share_link *link);
 /* Call this before closing the hub. Pulls wait a while for the next link. It is idempotent. */
-void engine_share_detach(struct engine *e);
+void engine_share_detach(struct engine *engine);
 
 /* Handles an order from the leader. */
-void engine_share_order(struct engine *e, const struct share_order *o);
+void engine_share_order(struct engine *engine, const struct share_order *o);
 /* Accepts an incoming STREAM_IMAGE, or returns -errno with the reason for rejecting it. */
-int engine_share_accept(struct engine *e, struct stream *stream, struct err *err);
+int engine_share_accept(struct engine *engine, struct stream *stream, struct err *err);
 
 struct share_query;
 /* Called once, from the loop. `response` is NULL after a timeout or a cancellation. */
-typedef void (*share_answered)(void *arg, const struct share_order *response);
+typedef void (*share_query_done)(void *arg, const struct share_order *response);
 /* Asks the managers which image the task is to run. The handle is valid until `done`. */
-struct share_query *engine_share_request_pin(struct engine *e, const char *task,
-					     share_answered done, void *arg);
+struct share_query *engine_share_request_pin(struct engine *engine, const char *task,
+					     share_query_done done, void *arg);
 /* Ends the query early. Its `done` is still called. */
 void engine_share_cancel(struct share_query *q);

@@ -15,4 +15,4 @@ struct engine;
  * `paths`, on which the daemon must be listening. It copies `paths`, works in the background and
  * logs failures.
  */
-void engine_sockets_remount(struct engine *e, const struct strs *paths);
+void engine_sockets_remount(struct engine *engine, const struct strs *paths);

@@ -11,5 +11,5 @@
  * waits until the container has released its addresses and volumes, so that another container can
  * take its place afterwards. Fails with -EBUSY if it is running.
  */
-void engine_container_set_aside(struct engine *e, struct container *c, const char *task,
+void engine_container_set_aside(struct engine *engine, struct container *c, const char *task,
 				engine_done done, void *arg);

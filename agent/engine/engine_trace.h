@@ -20,10 +20,11 @@ struct engine_trace {
 };
 
 /* Starts a trace. Returns -EAGAIN, without calling `done`, if LIMIT_TRACES are in progress. */
-int engine_network_trace(struct engine *e, const struct engine_trace *request, struct err *err);
+int engine_network_trace(struct engine *engine, const struct engine_trace *request,
+			 struct err *err);
 
 /* Sends a note to another node, and fails like session_client_trace(). NULL disables sending. */
 typedef int (*engine_trace_send)(void *arg, const struct trace_note *n);
-void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg);
+void engine_trace_attach(struct engine *engine, engine_trace_send send, void *arg);
 /* Handles another node's trace request or response. */
-void engine_trace_noted(struct engine *e, const struct trace_note *n);
+void engine_trace_noted(struct engine *engine, const struct trace_note *n);

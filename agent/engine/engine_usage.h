@@ -49,7 +49,7 @@ struct usage_request {
 
 typedef void (*engine_used)(void *arg, const struct engine_usage *usage);
 /* Reads the usage of running containers in one job. The result is valid until `done` is called. */
-struct usage_job *engine_usage_read(struct engine *e, const struct usage_request *request,
+struct usage_job *engine_usage_read(struct engine *engine, const struct usage_request *request,
 				    engine_used done, void *arg);
 /* Suppresses the callback. `job` may be NULL. */
 void engine_usage_cancel(struct usage_job *job);
@@ -75,8 +75,9 @@ struct engine_counters {
 	uint64_t events, oom_events;
 	unsigned subscribers; /* current clients of GET /events */
 };
-struct engine_counters *engine_counters(struct engine *e);
+struct engine_counters *engine_counters(struct engine *engine);
 /* Records an action that began at `begin_ns` on the monotonic clock, and has just succeeded. */
-void engine_action_add(struct engine *e, enum engine_action action, int64_t begin_ns);
+void engine_action_add(struct engine *engine, enum engine_action action, int64_t begin_ns);
 /* Wraps a callback, unless it is NULL, so that it records the action. It must be called once. */
-void engine_action_time(struct engine *e, enum engine_action action, engine_done *done, void **arg);
+void engine_action_time(struct engine *engine, enum engine_action action, engine_done *done,
+			void **arg);

@@ -35,8 +35,8 @@ static void event_labels_add(const struct event_labels *l, const char *id, struc
 				strmap_set(ret, label->key, label->value);
 }
 
-void image_event(struct engine *e, const struct event_labels *l, const char *action, const char *id,
-		 const char *name)
+void image_event(struct engine *engine, const struct event_labels *l, const char *action,
+		 const char *id, const char *name)
 {
 	struct strmap attributes = {0};
 	struct engine_event ev = {.type = "image",
@@ -50,25 +50,25 @@ void image_event(struct engine *e, const struct event_labels *l, const char *act
 		event_labels_add(l, id, &attributes);
 	if (name)
 		strmap_set(&attributes, "name", name);
-	engine_event(e, &ev);
+	engine_event(engine, &ev);
 	strmap_done(&attributes);
 }
 
-void image_event_removed(struct engine *e, const struct event_labels *l,
+void image_event_removed(struct engine *engine, const struct event_labels *l,
 			 const struct image_removed *r)
 {
 	STRS_EACH (name, &r->untagged)
-		image_event(e, l, "untag", r->id, name);
+		image_event(engine, l, "untag", r->id, name);
 	if (r->deleted.n)
-		image_event(e, l, "delete", r->deleted.v[0], r->deleted.v[0]);
+		image_event(engine, l, "delete", r->deleted.v[0], r->deleted.v[0]);
 }
 
-void image_event_collected(struct engine *e, const struct image_removed *r, const char *reason)
+void image_event_collected(struct engine *engine, const struct image_removed *r, const char *reason)
 {
 	struct strmap_entry attribute = {(char *)"gc", (char *)(uintptr_t)reason};
 	struct image image = {.id = r->id, .config.config.labels = {&attribute, 1}};
 
-	image_event_removed(e, &(struct event_labels){{&image, 1}}, r);
+	image_event_removed(engine, &(struct event_labels){{&image, 1}}, r);
 }
 
 char *image_name_shown(const char *name)
@@ -81,11 +81,11 @@ char *image_name_shown(const char *name)
 	return image_ref_familiar(&ref);
 }
 
-void image_event_named(struct engine *e, const struct event_labels *l, const char *id,
+void image_event_named(struct engine *engine, const struct event_labels *l, const char *id,
 		       const char *name)
 {
 	auto_free char *shown = image_name_shown(name);
 
 	if (shown)
-		image_event(e, l, "tag", id, shown);
+		image_event(engine, l, "tag", id, shown);
 }

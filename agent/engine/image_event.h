@@ -16,15 +16,16 @@ void event_labels_read(struct event_labels *l, struct image_store *store, const 
 void event_labels_done(struct event_labels *l);
 
 /* Emits one event, with the labels that were read for `id`. `name` may be NULL. */
-void image_event(struct engine *e, const struct event_labels *l, const char *action, const char *id,
-		 const char *name);
+void image_event(struct engine *engine, const struct event_labels *l, const char *action,
+		 const char *id, const char *name);
 /* Emits the "untag" and "delete" events for a removal. `l` may be NULL. */
-void image_event_removed(struct engine *e, const struct event_labels *l,
+void image_event_removed(struct engine *engine, const struct event_labels *l,
 			 const struct image_removed *r);
 /* Emits the same events for garbage collection, with the reason in the attribute "gc". */
-void image_event_collected(struct engine *e, const struct image_removed *r, const char *reason);
+void image_event_collected(struct engine *engine, const struct image_removed *r,
+			   const char *reason);
 /* Emits a "tag" event for the image, unless `name` is NULL. */
-void image_event_named(struct engine *e, const struct event_labels *l, const char *id,
+void image_event_named(struct engine *engine, const struct event_labels *l, const char *id,
 		       const char *name);
 /*
  * Shortens "docker.io/library/busybox" to "busybox:latest". The caller frees the result. Returns

@@ -48,11 +48,11 @@ struct overlay_holds {
 	size_t n_retired;
 };
 
-struct overlay_holds *overlay_holds_new(struct engine *e)
+struct overlay_holds *overlay_holds_new(struct engine *engine)
 {
 	struct overlay_holds *h = xcalloc(1, sizeof *h);
 
-	h->engine = e;
+	h->engine = engine;
 	pthread_mutex_init(&h->lock, NULL);
 	pthread_cond_init(&h->idle, NULL);
 	return h;

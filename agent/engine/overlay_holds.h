@@ -17,7 +17,7 @@
 struct engine;
 struct overlay_holds;
 
-struct overlay_holds *overlay_holds_new(struct engine *e);
+struct overlay_holds *overlay_holds_new(struct engine *engine);
 /* Stops releasing in the background, for the shutdown. */
 void overlay_holds_close(struct overlay_holds *h);
 /* Releases the remaining holds, which may block. */

@@ -41,7 +41,7 @@ struct scrape {
 
 static void scrape_free(struct scrape *s)
 {
-	struct engine *e = s->engine;
+	struct engine *engine = s->engine;
 
 	if (s->busy || s->handles)
 		return;
@@ -52,7 +52,7 @@ static void scrape_free(struct scrape *s)
 	buf_done(&s->head);
 	free(s->path);
 	free(s);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void scrape_on_closed(uv_handle_t *h)
@@ -278,12 +278,12 @@ static void socket_done(struct job *j)
 		scrape_fail(s, -EIO, "cannot connect");
 }
 
-struct scrape *scrape_start(struct engine *e, const struct scrape_target *t, scrape_done done,
+struct scrape *scrape_start(struct engine *engine, const struct scrape_target *t, scrape_done done,
 			    void *arg)
 {
 	struct scrape *s = xcalloc(1, sizeof *s);
 
-	s->engine = e;
+	s->engine = engine;
 	s->target = *t;
 	s->target.path = s->path = xstrdup(t->path);
 	s->done = done;
@@ -296,15 +296,15 @@ struct scrape *scrape_start(struct engine *e, const struct scrape_target *t, scr
 		 "GET %s HTTP/1.0\r\nHost: localhost:%u\r\nAccept: text/plain;version=0.0.4\r\n"
 		 "User-Agent: shoal\r\nConnection: close\r\n\r\n",
 		 s->path, t->port);
-	engine_hold(e);
-	(void)uv_timer_init(e->config.loop, &s->timer);
+	engine_hold(engine);
+	(void)uv_timer_init(engine->config.loop, &s->timer);
 	s->timer.data = s;
 	s->handles++;
 	(void)uv_timer_start(&s->timer, scrape_on_late, LIMIT_SCRAPE_MS, 0);
 	s->busy = true;
 	s->job.run = socket_run;
 	s->job.done = socket_done;
-	job_start(e->config.loop, &s->job);
+	job_start(engine->config.loop, &s->job);
 	return s;
 }
 

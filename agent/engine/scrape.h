@@ -21,7 +21,7 @@ struct scrape_target {
 typedef void (*scrape_done)(void *arg, int status, int64_t sum, bool counter, const struct err *e);
 
 struct scrape;
-struct scrape *scrape_start(struct engine *e, const struct scrape_target *t, scrape_done done,
+struct scrape *scrape_start(struct engine *engine, const struct scrape_target *t, scrape_done done,
 			    void *arg);
 /* Cancels the scrape. `done` is not called, and the selector is no longer used. */
 void scrape_cancel(struct scrape *s);

@@ -10,7 +10,7 @@
 
 struct request {
 	uint32_t id;
-	link_answer answer;
+	link_response_cb done;
 	void *arg;
 	struct request *next;
 };
@@ -69,7 +69,7 @@ static void requests_fail(struct link *l)
 		struct request *r = l->requests;
 
 		l->requests = r->next;
-		r->answer(r->arg, e.code, 0, &e);
+		r->done(r->arg, e.code, 0, &e);
 		free(r);
 	}
 }
@@ -94,7 +94,7 @@ static void lost(struct link *l)
 		l->ops->lost(l->arg);
 }
 
-static void on_answer(struct link *l, const struct shim_frame *f)
+static void on_response(struct link *l, const struct shim_frame *f)
 {
 	struct request **at = &l->requests;
 	struct shim_error se = {0};
@@ -113,7 +113,7 @@ static void on_answer(struct link *l, const struct shim_frame *f)
 		else
 			(void)err_set(&e, -(int)se.code, "%s", se.text);
 	}
-	r->answer(r->arg, e.code, (int)se.exit_code, &e);
+	r->done(r->arg, e.code, (int)se.exit_code, &e);
 	free(r);
 }
 
@@ -133,7 +133,7 @@ static bool link_deliver(struct link *l)
 		if (rc == 0)
 			return true;
 		if (f.id) {
-			on_answer(l, &f);
+			on_response(l, &f);
 		} else if (!l->ops->frame(l->arg, &f)) {
 			l->held = f;
 			l->has_held = true;
@@ -214,13 +214,13 @@ int link_new(struct link **ret, uv_loop_t *loop, struct shim_client *c, const st
 	return 0;
 }
 
-void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, link_answer answer,
+void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, link_response_cb done,
 		  void *arg)
 {
 	struct request *r = xcalloc(1, sizeof *r);
 
 	r->id = shim_client_id(&l->client);
-	r->answer = answer;
+	r->done = done;
 	r->arg = arg;
 	r->next = l->requests;
 	l->requests = r;

@@ -34,10 +34,10 @@ int link_new(struct link **ret, uv_loop_t *loop, struct shim_client *c, const st
 void link_close(struct link *l, void (*closed)(void *arg), void *arg);
 
 /* `status` is 0 or the shim's error. `exit_code` is 126 or 127 if execution failed. */
-typedef void (*link_answer)(void *arg, int status, int exit_code, const struct err *e);
-/* Sends a request. `answer` is called once, from the event loop or from link_close(). */
-void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n, link_answer answer,
-		  void *arg);
+typedef void (*link_response_cb)(void *arg, int status, int exit_code, const struct err *e);
+/* Sends a request. `on_response` is called once, from the event loop or from link_close(). */
+void link_request(struct link *l, uint16_t type, const uint32_t *v, size_t n,
+		  link_response_cb on_response, void *arg);
 /*
  * Sends a frame that has no response (SHIM_STDIN, SHIM_EOF). Returns 0, -EPIPE, -EMSGSIZE, or 1 if
  * the caller must wait for `drain`.

@@ -129,9 +129,9 @@ static bool fault_update(struct disk *d, const struct disk_sample *s)
 	return true;
 }
 
-bool engine_disk_is_unwritable(const struct engine *e)
+bool engine_disk_is_unwritable(const struct engine *engine)
 {
-	return e->disk->fault != NULL;
+	return engine->disk->fault != NULL;
 }
 
 /* ---- Pressure ---- */
@@ -177,9 +177,9 @@ void disk_warnings(const struct disk *d, struct strs *ret)
 		*LIST_ADD(ret) = xasprintf("WARNING: %s", text);
 }
 
-const char *engine_disk_pressure(const struct engine *e)
+const char *engine_disk_pressure(const struct engine *engine)
 {
-	return e->disk->fault ? e->disk->fault : e->disk->pressure;
+	return engine->disk->fault ? engine->disk->fault : engine->disk->pressure;
 }
 
 /* ---- Periodic measurements ---- */
@@ -217,13 +217,13 @@ void disk_close(struct disk *d)
 	uv_close((uv_handle_t *)TAKE_PTR(d->timer), disk_timer_closed);
 }
 
-void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *arg)
 {
-	struct disk *d = e->disk;
+	struct disk *d = engine->disk;
 	struct disk_sample s;
 
 	disk_close(d);
-	if (!changed || e->closing)
+	if (!changed || engine->closing)
 		return;
 	d->changed = changed;
 	d->changed_arg = arg;
@@ -232,21 +232,21 @@ void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
 	(void)fault_update(d, &s);
 	pressure_set(d, &s, pressure_of(d, &s));
 	d->timer = xmalloc(sizeof *d->timer);
-	(void)uv_timer_init(e->config.loop, d->timer);
+	(void)uv_timer_init(engine->config.loop, d->timer);
 	d->timer->data = d;
 	(void)uv_timer_start(d->timer, disk_check, disk_check_ms(), disk_check_ms());
 }
 
-void engine_disk_set(struct engine *e, const struct disk_settings *settings)
+void engine_disk_set(struct engine *engine, const struct disk_settings *settings)
 {
-	e->disk->settings = *settings;
+	engine->disk->settings = *settings;
 }
 
-struct disk *disk_new(struct engine *e)
+struct disk *disk_new(struct engine *engine)
 {
 	struct disk *d = xcalloc(1, sizeof *d);
 
-	d->engine = e;
+	d->engine = engine;
 	d->settings = DISK_SETTINGS_DEFAULT;
 	return d;
 }

@@ -5,7 +5,7 @@
 
 #include "agent/engine/engine_disk.h"
 
-struct disk *disk_new(struct engine *e);
+struct disk *disk_new(struct engine *engine);
 /* Stops the measurements. A collection ends after its current step, and holds the engine. */
 void disk_close(struct disk *d);
 void disk_free(struct disk *d); /* accepts NULL */

@@ -24,7 +24,8 @@ struct collection {
 	struct unused_images images;
 	struct disk_candidates candidates; /* before the managers were asked */
 	size_t at;                         /* the next of `images` */
-	size_t asked; /* the managers were asked for the originals of the images before this one */
+	size_t requested; /* the managers were asked for the originals of the images before this one
+			   */
 	struct strs originals;
 	struct disk_sample expected; /* the first sample, plus the bytes that were freed since */
 	const char *reason;          /* for the current removal */
@@ -146,18 +147,19 @@ static void collection_originals_known(void *arg, const struct share_order *resp
 }
 
 /* Asks for the originals of the next images that need one. Returns false outside a swarm. */
-static bool collection_ask_originals(struct collection *c)
+static bool collection_request_originals(struct collection *c)
 {
 	struct strs ids = {0};
-	bool asked;
+	bool requested;
 
-	for (c->asked = c->at; c->asked < c->images.n && ids.n < LIMIT_DISK_ORIGINALS; c->asked++)
-		if (!c->images.v[c->asked].in_registry)
-			strs_add(&ids, c->images.v[c->asked].id);
-	asked = share_request_originals(c->disk->engine->share, &ids, collection_originals_known,
-					c);
+	for (c->requested = c->at; c->requested < c->images.n && ids.n < LIMIT_DISK_ORIGINALS;
+	     c->requested++)
+		if (!c->images.v[c->requested].in_registry)
+			strs_add(&ids, c->images.v[c->requested].id);
+	requested = share_request_originals(c->disk->engine->share, &ids,
+					    collection_originals_known, c);
 	strs_done(&ids);
-	return asked;
+	return requested;
 }
 
 static void collection_next(struct collection *c)
@@ -172,7 +174,7 @@ static void collection_next(struct collection *c)
 			collection_job(c, JOB_LONG, collection_remove_run, collection_remove_done);
 			return;
 		}
-		if (c->at >= c->asked && collection_ask_originals(c))
+		if (c->at >= c->requested && collection_request_originals(c))
 			return;
 	}
 	collection_rest(c);
@@ -214,10 +216,10 @@ static void collection_keep_known(void *arg, const struct share_order *response)
 {
 	struct collection *c = arg;
 
-	if (!response && !c->disk->unanswered && !c->disk->engine->closing)
+	if (!response && !c->disk->no_response && !c->disk->engine->closing)
 		log_warn("cannot garbage-collect images: no manager reported which images services "
 			 "use; check that the managers are reachable, upgraded and have a quorum");
-	c->disk->unanswered = !response;
+	c->disk->no_response = !response;
 	if (!response) {
 		collection_rest(c);
 		return;
@@ -233,7 +235,7 @@ static bool collection_is_repeat(const struct collection *c)
 	const struct disk *d = c->disk;
 
 	return c->candidates.n == d->kept.n && c->candidates.newest_ns == d->kept.newest_ns &&
-	       clock_mono_ms() < d->kept_until_ms && (!c->demand.bytes || d->unanswered);
+	       clock_mono_ms() < d->kept_until_ms && (!c->demand.bytes || d->no_response);
 }
 
 static void collection_candidates_listed(struct job *j)

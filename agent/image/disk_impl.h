@@ -9,7 +9,7 @@
 
 /* A measurement. `used` excludes what is reserved for root, as in df(1). */
 struct disk_sample {
-	struct disk_room used, free;
+	struct disk_space used, free;
 };
 
 /* A caller that waits for the end of a collection. */
@@ -48,7 +48,7 @@ struct disk {
 	struct disk_demand demand;   /* for the next collection */
 	struct disk_candidates kept; /* those that the last collection could not remove */
 	uint64_t kept_until_ms;      /* when to ask the managers about them again */
-	bool unanswered;             /* no manager responded to the last collection */
+	bool no_response;            /* no manager responded to the last collection */
 	/* disk_space.c */
 	struct failed_pull *failed; /* oldest first */
 };

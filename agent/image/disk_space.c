@@ -1,9 +1,10 @@
 /*
- * Room for the pulls of tasks. See agent/engine/engine_disk.h.
+ * Free space for the pulls of tasks. See agent/engine/engine_disk.h.
  *
  * How much space an image needs is known only once it is unpacked. So a pull is tried, and a
- * failure is remembered with the room that the pull had. The replacements of the rejected task then
- * fail without downloading anything, until there is clearly more room or a pause has passed.
+ * failure is remembered with the free space that the pull had. The replacements of the rejected
+ * task then fail without downloading anything, until there is clearly more free space or a pause
+ * has passed.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 #include "base/limits/disk.h"
 
 #define DOWNLOAD_GROWTH 4 /* a layer takes its blob, and files of up to about three times that */
-/* Room has grown if it is larger by this fraction plus these amounts. Less is noise. */
+/* Free space has grown if it is larger by this fraction plus these amounts. Less is noise. */
 #define MORE_PART 8
 #define MORE_BYTES (1u << 20)
 #define MORE_INODES 64
@@ -22,7 +23,7 @@
 struct failed_pull {
 	struct failed_pull *next;
 	char *image;
-	struct disk_room had;
+	struct disk_space had;
 	uint64_t wanted; /* as in struct disk_demand */
 	uint64_t pause_ms, until_ms;
 };
@@ -63,20 +64,20 @@ static struct failed_pull *failed_pull_add(struct disk *d, const char *image)
 	return f;
 }
 
-void engine_disk_pull_failed(struct engine *e, const char *image, const struct disk_room *had,
+void engine_disk_pull_failed(struct engine *engine, const char *image, const struct disk_space *had,
 			     uint64_t download)
 {
-	struct failed_pull *f = failed_pull_find(e->disk, image);
+	struct failed_pull *f = failed_pull_find(engine->disk, image);
 	uint64_t now_ms = clock_mono_ms();
 
 	if (!f)
-		f = failed_pull_add(e->disk, image);
+		f = failed_pull_add(engine->disk, image);
 	if (now_ms >= f->until_ms) {
 		f->had = *had;
 		f->pause_ms = MIN_OF(MAX_OF(2 * f->pause_ms, disk_pause_ms()),
 				     (uint64_t)LIMIT_DISK_RETRY_MS);
 	}
-	/* Tasks that joined the pull later saw less room than it began with. */
+	/* Tasks that joined the pull later saw less free space than it began with. */
 	f->had.bytes = MAX_OF(f->had.bytes, had->bytes);
 	f->had.inodes = MAX_OF(f->had.inodes, had->inodes);
 	f->until_ms = now_ms + f->pause_ms;
@@ -86,17 +87,18 @@ void engine_disk_pull_failed(struct engine *e, const char *image, const struct d
 		f->wanted = UINT64_MAX;
 }
 
-void engine_disk_pull_succeeded(struct engine *e, const char *image)
+void engine_disk_pull_succeeded(struct engine *engine, const char *image)
 {
-	struct failed_pull *f = failed_pull_find(e->disk, image);
+	struct failed_pull *f = failed_pull_find(engine->disk, image);
 
 	if (f)
-		failed_pull_free(e->disk, f);
+		failed_pull_free(engine->disk, f);
 }
 
-bool engine_disk_make_room(struct engine *e, const char *image, void (*done)(void *arg), void *arg)
+bool engine_disk_reclaim(struct engine *engine, const char *image, void (*done)(void *arg),
+			 void *arg)
 {
-	struct disk *d = e->disk;
+	struct disk *d = engine->disk;
 	const struct failed_pull *f = failed_pull_find(d, image);
 	struct disk_waiter *w;
 
@@ -111,19 +113,20 @@ bool engine_disk_make_room(struct engine *e, const char *image, void (*done)(voi
 	return true;
 }
 
-static bool room_has_grown(const struct disk_room *had, const struct disk_room *has)
+static bool space_has_grown(const struct disk_space *had, const struct disk_space *has)
 {
 	return has->bytes > had->bytes + had->bytes / MORE_PART + MORE_BYTES ||
 	       has->inodes > had->inodes + had->inodes / MORE_PART + MORE_INODES;
 }
 
-int engine_disk_admit(struct engine *e, const char *image, struct disk_room *ret, struct err *err)
+int engine_disk_admit(struct engine *engine, const char *image, struct disk_space *ret,
+		      struct err *err)
 {
-	const struct failed_pull *f = failed_pull_find(e->disk, image);
+	const struct failed_pull *f = failed_pull_find(engine->disk, image);
 	uint64_t now_ms = clock_mono_ms();
 
-	*ret = disk_measure(e->disk).free;
-	if (!f || now_ms >= f->until_ms || room_has_grown(&f->had, ret))
+	*ret = disk_measure(engine->disk).free;
+	if (!f || now_ms >= f->until_ms || space_has_grown(&f->had, ret))
 		return 0;
 	return err_set(
 		err, -ENOSPC,
@@ -131,6 +134,6 @@ int engine_disk_admit(struct engine *e, const char *image, struct disk_room *ret
 		" MiB and %" PRIu64
 		" inodes; free some space on this node, which otherwise tries again in %" PRIu64
 		" s",
-		e->config.data_root, f->had.bytes >> 20, f->had.inodes,
+		engine->config.data_root, f->had.bytes >> 20, f->had.inodes,
 		(f->until_ms - now_ms + 999) / 1000);
 }

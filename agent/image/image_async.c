@@ -43,15 +43,15 @@ static struct image_job *image_job_of(struct job *j)
 	return container_of(j, struct image_job, job);
 }
 
-static struct image_job *image_job_new(struct engine *e, const char *ref, void *arg)
+static struct image_job *image_job_new(struct engine *engine, const char *ref, void *arg)
 {
 	struct image_job *i = xcalloc(1, sizeof *i);
 
-	i->engine = e;
+	i->engine = engine;
 	i->ref = xstrdup(ref);
 	i->fd = -1;
 	i->arg = arg;
-	engine_hold(e);
+	engine_hold(engine);
 	return i;
 }
 
@@ -65,7 +65,7 @@ static void image_job_start(struct image_job *i, void (*run)(struct job *j),
 
 static void image_job_free(struct image_job *i)
 {
-	struct engine *e = i->engine;
+	struct engine *engine = i->engine;
 
 	fd_close_at(&i->fd);
 	free(i->ref);
@@ -79,7 +79,7 @@ static void image_job_free(struct image_job *i)
 	strmap_done(&i->names);
 	event_labels_done(&i->labels);
 	free(i);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static const struct err *err_of(const struct job *j)
@@ -120,16 +120,16 @@ static void load_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_load(struct engine *e, int fd, const char *platform, engine_loaded done,
+void engine_image_load(struct engine *engine, int fd, const char *platform, engine_loaded done,
 		       void *arg)
 {
-	struct image_job *i = image_job_new(e, platform, arg);
+	struct image_job *i = image_job_new(engine, platform, arg);
 
 	i->fd = fd;
 	i->cb.loaded = done;
 	i->job.run = load_run;
 	i->job.done = load_done;
-	engine_job_start(e, &i->job, JOB_LONG);
+	engine_job_start(engine, &i->job, JOB_LONG);
 }
 
 /* ---- List and get ---- */
@@ -150,10 +150,10 @@ static void list_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_list(struct engine *e, struct image_filters *filters, engine_images_listed done,
-		       void *arg)
+void engine_image_list(struct engine *engine, struct image_filters *filters,
+		       engine_images_listed done, void *arg)
 {
-	struct image_job *i = image_job_new(e, NULL, arg);
+	struct image_job *i = image_job_new(engine, NULL, arg);
 
 	i->filters = *filters;
 	*filters = (struct image_filters){0};
@@ -176,9 +176,9 @@ static void image_count_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_count(struct engine *e, engine_images_counted done, void *arg)
+void engine_image_count(struct engine *engine, engine_images_counted done, void *arg)
 {
-	struct image_job *i = image_job_new(e, NULL, arg);
+	struct image_job *i = image_job_new(engine, NULL, arg);
 
 	i->cb.counted = done;
 	image_job_start(i, image_count_run, image_count_done);
@@ -201,9 +201,9 @@ static void get_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_get(struct engine *e, const char *ref, engine_image_got done, void *arg)
+void engine_image_get(struct engine *engine, const char *ref, engine_image_got done, void *arg)
 {
-	struct image_job *i = image_job_new(e, ref, arg);
+	struct image_job *i = image_job_new(engine, ref, arg);
 
 	i->cb.got = done;
 	image_job_start(i, get_run, get_done);
@@ -232,10 +232,10 @@ static void ids_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_ids(struct engine *e, const struct strmap *names, engine_images_named done,
+void engine_image_ids(struct engine *engine, const struct strmap *names, engine_images_named done,
 		      void *arg)
 {
-	struct image_job *i = image_job_new(e, NULL, arg);
+	struct image_job *i = image_job_new(engine, NULL, arg);
 
 	for (size_t n = 0; n < names->n; n++)
 		strmap_set(&i->names, names->v[n].key, "");
@@ -267,10 +267,10 @@ static void tag_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_tag(struct engine *e, const char *source, const char *target, engine_done done,
-		      void *arg)
+void engine_image_tag(struct engine *engine, const char *source, const char *target,
+		      engine_done done, void *arg)
 {
-	struct image_job *i = image_job_new(e, source, arg);
+	struct image_job *i = image_job_new(engine, source, arg);
 
 	i->other = xstrdup(target);
 	i->cb.done = done;
@@ -297,13 +297,13 @@ static void remove_done(struct job *j)
 	image_job_free(i);
 }
 
-void engine_image_remove(struct engine *e, const char *ref, bool force, engine_image_removed done,
-			 void *arg)
+void engine_image_remove(struct engine *engine, const char *ref, bool force,
+			 engine_image_removed done, void *arg)
 {
-	struct image_job *i = image_job_new(e, ref, arg);
+	struct image_job *i = image_job_new(engine, ref, arg);
 
 	i->remove.force = force;
-	for (const struct container_entry *entry = e->running; entry; entry = entry->next)
+	for (const struct container_entry *entry = engine->running; entry; entry = entry->next)
 		strs_add(&i->remove.running, entry->c->id);
 	i->cb.removed = done;
 	image_job_start(i, remove_run, remove_done);

@@ -22,26 +22,26 @@ static void digest_job_run(struct job *j)
 static void digest_job_done(struct job *j)
 {
 	struct digest_job *d = container_of(j, struct digest_job, job);
-	struct engine *e = d->engine;
+	struct engine *engine = d->engine;
 
 	d->done(d->arg, j->status, j->status < 0 ? &j->err : NULL);
 	free(d->source);
 	free(d->target);
 	free(d);
-	engine_release(e);
+	engine_release(engine);
 }
 
-void engine_image_add_digest(struct engine *e, const char *source, const char *repository,
+void engine_image_add_digest(struct engine *engine, const char *source, const char *repository,
 			     const char *digest, engine_done done, void *arg)
 {
 	struct digest_job *d = xmalloc(sizeof *d);
 
 	*d = (struct digest_job){.job = {.run = digest_job_run, .done = digest_job_done},
-				 .engine = e,
+				 .engine = engine,
 				 .source = xstrdup(source),
 				 .target = xasprintf("%s@%s", repository, digest),
 				 .done = done,
 				 .arg = arg};
-	engine_hold(e);
-	engine_job_start(e, &d->job, JOB_POOL);
+	engine_hold(engine);
+	engine_job_start(engine, &d->job, JOB_POOL);
 }

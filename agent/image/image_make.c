@@ -7,16 +7,16 @@
 #include "builder/dockerfile/changes.h"
 #include "runtime/image/store/make.h"
 
-#define T struct engine_making
-static const struct field engine_making_fields[] = {
+#define T struct engine_new_image
+static const struct field engine_new_image_fields[] = {
 	FIELD_STR(T, 0, name, "Name", 0),         FIELD_STRS(T, 0, changes, "Changes", 0),
 	FIELD_STR(T, 0, comment, "Comment", 0),   FIELD_STR(T, 0, author, "Author", 0),
 	FIELD_STR(T, 0, platform, "Platform", 0),
 };
 #undef T
-TABLE_DEFINE(engine_making, engine_making_fields);
+TABLE_DEFINE(engine_new_image, engine_new_image_fields);
 
-int engine_making_check(const struct engine_making *m, struct err *err)
+int engine_new_image_check(const struct engine_new_image *m, struct err *err)
 {
 	struct image_config config = {0};
 	auto_ref ref = {0};
@@ -36,7 +36,7 @@ int engine_making_check(const struct engine_making *m, struct err *err)
 struct import {
 	struct job job;
 	struct engine *engine;
-	struct engine_making m;
+	struct engine_new_image m;
 	int fd;
 	char id[DIGEST_TEXT_LEN + 1];
 	struct event_labels labels;
@@ -68,33 +68,33 @@ static void import_run(struct job *j)
 static void import_done(struct job *j)
 {
 	struct import *i = container_of(j, struct import, job);
-	struct engine *e = i->engine;
+	struct engine *engine = i->engine;
 
 	if (j->status == 0) {
-		image_event_named(e, &i->labels, i->id, i->m.name);
-		image_event(e, &i->labels, "import", i->id, i->id);
+		image_event_named(engine, &i->labels, i->id, i->m.name);
+		image_event(engine, &i->labels, "import", i->id, i->id);
 	}
 	i->done(i->arg, j->status, j->status < 0 ? NULL : i->id, j->status < 0 ? &j->err : NULL);
 	fd_close_at(&i->fd);
 	event_labels_done(&i->labels);
-	table_done(&engine_making_table, &i->m);
+	table_done(&engine_new_image_table, &i->m);
 	free(i);
-	engine_release(e);
+	engine_release(engine);
 }
 
-void engine_image_import(struct engine *e, int fd, struct engine_making *m, engine_image_made done,
-			 void *arg)
+void engine_image_import(struct engine *engine, int fd, struct engine_new_image *m,
+			 engine_image_made done, void *arg)
 {
 	struct import *i = xcalloc(1, sizeof *i);
 
 	i->job.run = import_run;
 	i->job.done = import_done;
-	i->engine = e;
+	i->engine = engine;
 	i->m = *m;
-	*m = (struct engine_making){0};
+	*m = (struct engine_new_image){0};
 	i->fd = fd;
 	i->done = done;
 	i->arg = arg;
-	engine_hold(e);
-	engine_job_start(e, &i->job, JOB_LONG);
+	engine_hold(engine);
+	engine_job_start(engine, &i->job, JOB_LONG);
 }

@@ -42,23 +42,23 @@ static void save_close(struct archive_source *source)
 	free(s);
 }
 
-static void save_ended(struct archive_source *source, struct engine *e)
+static void save_ended(struct archive_source *source, struct engine *engine)
 {
 	struct save_source *s = container_of(source, struct save_source, source);
 
 	STRS_EACH (id, image_saving_ids(s->saving))
-		image_event(e, &s->labels, "save", id, id);
+		image_event(engine, &s->labels, "save", id, id);
 }
 
-void engine_image_save(struct engine *e, const struct strs *names, const char *platform,
+void engine_image_save(struct engine *engine, const struct strs *names, const char *platform,
 		       engine_archive_opened done, void *arg)
 {
 	struct save_source *s = xcalloc(1, sizeof *s);
 
 	s->source = (struct archive_source){save_open, save_next, save_close, save_ended};
-	s->store = e->images;
+	s->store = engine->images;
 	s->platform = xstrdup(platform);
 	STRS_EACH (name, names)
 		strs_add(&s->names, name);
-	archive_out_open(e, &s->source, done, arg);
+	archive_out_open(engine, &s->source, done, arg);
 }

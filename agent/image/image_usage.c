@@ -20,7 +20,7 @@ struct usage_job {
 		struct image_pruned pruned;
 	} ret;
 	union {
-		engine_image_stepped steps;
+		engine_image_steps_done steps;
 		engine_images_used usage;
 		engine_images_pruned pruned;
 	} cb;
@@ -32,13 +32,13 @@ static struct usage_job *usage_job_of(struct job *j)
 	return container_of(j, struct usage_job, job);
 }
 
-static struct usage_job *usage_job_new(struct engine *e, void *arg)
+static struct usage_job *usage_job_new(struct engine *engine, void *arg)
 {
 	struct usage_job *u = xcalloc(1, sizeof *u);
 
-	u->engine = e;
+	u->engine = engine;
 	u->arg = arg;
-	engine_hold(e);
+	engine_hold(engine);
 	return u;
 }
 
@@ -52,7 +52,7 @@ static void usage_job_start(struct usage_job *u, void (*run)(struct job *j),
 
 static void usage_job_free(struct usage_job *u)
 {
-	struct engine *e = u->engine;
+	struct engine *engine = u->engine;
 
 	free(u->ref);
 	free(u->platform);
@@ -60,7 +60,7 @@ static void usage_job_free(struct usage_job *u)
 	strs_done(&u->options.not_label);
 	strs_done(&u->options.keep);
 	free(u);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void steps_run(struct job *j)
@@ -80,10 +80,10 @@ static void steps_done(struct job *j)
 	usage_job_free(u);
 }
 
-void engine_image_steps(struct engine *e, const char *ref, const char *platform,
-			engine_image_stepped done, void *arg)
+void engine_image_steps(struct engine *engine, const char *ref, const char *platform,
+			engine_image_steps_done done, void *arg)
 {
-	struct usage_job *u = usage_job_new(e, arg);
+	struct usage_job *u = usage_job_new(engine, arg);
 
 	u->ref = xstrdup(ref);
 	u->platform = xstrdup(platform);
@@ -107,9 +107,9 @@ static void usage_done(struct job *j)
 	usage_job_free(u);
 }
 
-void engine_image_usage(struct engine *e, engine_images_used done, void *arg)
+void engine_image_usage(struct engine *engine, engine_images_used done, void *arg)
 {
-	struct usage_job *u = usage_job_new(e, arg);
+	struct usage_job *u = usage_job_new(engine, arg);
 
 	u->cb.usage = done;
 	usage_job_start(u, usage_run, usage_done);
@@ -122,7 +122,7 @@ static void prune_run(struct job *j)
 	j->status = image_prune(u->engine->images, &u->options, &u->ret.pruned, &j->err);
 }
 
-static void prune_tell(struct engine *e, const struct image_pruned *pruned)
+static void prune_event(struct engine *engine, const struct image_pruned *pruned)
 {
 	char bytes[24];
 	struct strmap_entry reclaimed = {(char *)"reclaimed", bytes};
@@ -135,7 +135,7 @@ static void prune_tell(struct engine *e, const struct image_pruned *pruned)
 				  .attributes = &attributes};
 
 	(void)snprintf(bytes, sizeof bytes, "%" PRId64, pruned->bytes);
-	engine_event(e, &ev);
+	engine_event(engine, &ev);
 }
 
 static void prune_done(struct job *j)
@@ -145,7 +145,7 @@ static void prune_done(struct job *j)
 	LIST_EACH (removed, &u->ret.pruned.removed.v)
 		image_event_removed(u->engine, NULL, removed);
 	if (j->status == 0)
-		prune_tell(u->engine, &u->ret.pruned);
+		prune_event(u->engine, &u->ret.pruned);
 	u->cb.pruned(u->arg, j->status, j->status < 0 ? NULL : &u->ret.pruned,
 		     j->status < 0 ? &j->err : NULL);
 	table_done(&image_pruned_table, &u->ret.pruned);
@@ -167,14 +167,14 @@ static void prune_keep_known(void *arg, const struct share_order *response)
 	usage_job_start(u, prune_run, prune_done);
 }
 
-void engine_image_prune(struct engine *e, struct image_prune_options *options,
+void engine_image_prune(struct engine *engine, struct image_prune_options *options,
 			engine_images_pruned done, void *arg)
 {
-	struct usage_job *u = usage_job_new(e, arg);
+	struct usage_job *u = usage_job_new(engine, arg);
 
 	u->options = *options;
 	*options = (struct image_prune_options){0};
 	u->cb.pruned = done;
-	if (!share_request_keep(e->share, prune_keep_known, u))
+	if (!share_request_keep(engine->share, prune_keep_known, u))
 		usage_job_start(u, prune_run, prune_done);
 }

@@ -27,17 +27,17 @@ struct pull_work {
 	struct pull *pull;
 	char *shared_ref;      /* the reference, if other nodes may supply the image */
 	struct supply *supply; /* other nodes as a source, or NULL */
-	struct engine_pull *lookers;
+	struct engine_pull *subscribers;
 };
 
-struct pulls *pulls_new(struct engine *e)
+struct pulls *pulls_new(struct engine *engine)
 {
 	struct pulls *p = xcalloc(1, sizeof *p);
 
-	p->engine = p->works.engine = p->pushes.engine = e;
+	p->engine = p->works.engine = p->pushes.engine = engine;
 	p->registry = registry_new();
-	p->fetcher = fetcher_new(e->images, p->registry);
-	e->share = share_new(e, p->fetcher);
+	p->fetcher = fetcher_new(engine->images, p->registry);
+	engine->share = share_new(engine, p->fetcher);
 	return p;
 }
 
@@ -45,7 +45,7 @@ void pulls_close(struct pulls *p)
 {
 	transfers_cancel(&p->works);
 	transfers_cancel(&p->pushes);
-	questions_cancel(p);
+	registry_queries_cancel(p);
 	share_close(p->engine->share);
 }
 
@@ -59,14 +59,14 @@ void pulls_free(struct pulls *p)
 	free(p);
 }
 
-void engine_registry_set(struct engine *e, const struct registry_settings *settings)
+void engine_registry_set(struct engine *engine, const struct registry_settings *settings)
 {
-	registry_set(e->pulls->registry, settings);
+	registry_set(engine->pulls->registry, settings);
 }
 
-void engine_registry_settings(struct engine *e, struct registry_settings *ret)
+void engine_registry_settings(struct engine *engine, struct registry_settings *ret)
 {
-	registry_settings_get(e->pulls->registry, ret);
+	registry_settings_get(engine->pulls->registry, ret);
 }
 
 /* ---- Pulling ---- */
@@ -76,16 +76,16 @@ static struct pull_work *work_of(struct transfer *t)
 	return container_of(t, struct pull_work, transfer);
 }
 
-static void work_look(struct transfer *t)
+static void work_poll(struct transfer *t)
 {
 	struct pull_work *w = work_of(t);
 	struct pull_view view;
 
 	pull_poll(w->pull, &view);
-	for (struct engine_pull *p = w->lookers, *next; p; p = next) {
+	for (struct engine_pull *p = w->subscribers, *next; p; p = next) {
 		next = p->next;
-		if (p->ops && p->ops->look)
-			p->ops->look(p->arg, &view);
+		if (p->ops && p->ops->progress)
+			p->ops->progress(p->arg, &view);
 	}
 	pull_view_done(&view);
 }
@@ -128,10 +128,10 @@ static void work_ended(struct transfer *t, int status, struct err *e)
 		pending_pull_end(w->supply, status, e);
 	for (size_t i = 0; i < n; i++)
 		transfer_event(t, results[i].name, results[i].tag);
-	while (w->lookers) {
-		struct engine_pull *p = w->lookers;
+	while (w->subscribers) {
+		struct engine_pull *p = w->subscribers;
 
-		w->lookers = p->next;
+		w->subscribers = p->next;
 		if (p->ops)
 			p->ops->done(p->arg, status, results, n, e);
 		free(p);
@@ -151,7 +151,7 @@ static const struct transfer_class pulling = {
 	.begin = work_begin,
 	.run = work_run,
 	.cancel = work_cancel,
-	.look = work_look,
+	.poll = work_poll,
 	.ended = work_ended,
 	.destroy = work_destroy,
 };
@@ -203,7 +203,7 @@ static int work_new(struct pulls *p, const char *ref, const struct pull_options 
 	return 0;
 }
 
-int engine_image_pull(struct engine *e, const char *ref, const struct pull_options *options,
+int engine_image_pull(struct engine *engine, const char *ref, const struct pull_options *options,
 		      const struct engine_pull_ops *ops, void *arg, struct engine_pull **ret,
 		      struct err *err)
 {
@@ -213,14 +213,14 @@ int engine_image_pull(struct engine *e, const char *ref, const struct pull_optio
 	int rc = 0;
 
 	key_of(ref, options, key);
-	w = work_find(e->pulls, key);
+	w = work_find(engine->pulls, key);
 	if (!w)
-		rc = work_new(e->pulls, ref, options, key, &w, err);
+		rc = work_new(engine->pulls, ref, options, key, &w, err);
 	if (rc < 0)
 		return rc;
 	p = xcalloc(1, sizeof *p);
-	*p = (struct engine_pull){.work = w, .next = w->lookers, .ops = ops, .arg = arg};
-	w->lookers = p;
+	*p = (struct engine_pull){.work = w, .next = w->subscribers, .ops = ops, .arg = arg};
+	w->subscribers = p;
 	*ret = p;
 	return 0;
 }
@@ -231,7 +231,7 @@ void engine_image_pull_leave(struct engine_pull *p)
 	struct pull_work *w = p->work;
 
 	p->ops = NULL;
-	for (struct engine_pull *other = w->lookers; other; other = other->next)
+	for (struct engine_pull *other = w->subscribers; other; other = other->next)
 		if (other->ops)
 			return;
 	transfer_cancel(&w->transfer);

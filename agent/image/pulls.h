@@ -8,7 +8,7 @@
 struct engine;
 struct pulls;
 
-struct pulls *pulls_new(struct engine *e);
+struct pulls *pulls_new(struct engine *engine);
 /* Cancels all transfers and queries. Each holds the engine until it has finished. */
 void pulls_close(struct pulls *p);
 /* Call this once nothing holds the engine. Accepts NULL. */

@@ -6,15 +6,15 @@
 #include "agent/image/transfer.h"
 #include "runtime/registry/pull/fetch.h"
 
-struct question;
+struct registry_query;
 
 struct pulls {
 	struct engine *engine;
 	struct registry *registry;
 	struct fetcher *fetcher;
 	struct transfers works, pushes;
-	struct question *questions;
+	struct registry_query *queries;
 };
 
 /* Cancels all registry queries in progress. */
-void questions_cancel(struct pulls *p);
+void registry_queries_cancel(struct pulls *p);

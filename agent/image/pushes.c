@@ -34,7 +34,7 @@ static void pushing_cancel(struct transfer *t)
 	push_cancel(pushing_of(t)->push);
 }
 
-static void pushing_look(struct transfer *t)
+static void pushing_poll(struct transfer *t)
 {
 	struct engine_push *p = pushing_of(t);
 	struct push_view view;
@@ -42,7 +42,7 @@ static void pushing_look(struct transfer *t)
 	if (!p->ops)
 		return;
 	push_poll(p->push, &view);
-	p->ops->look(p->arg, &view);
+	p->ops->progress(p->arg, &view);
 	push_view_done(&view);
 }
 
@@ -69,27 +69,27 @@ static const struct transfer_class pushing = {
 	.metric = ACTION_IMAGE_PUSH,
 	.run = pushing_run,
 	.cancel = pushing_cancel,
-	.look = pushing_look,
+	.poll = pushing_poll,
 	.ended = pushing_ended,
 	.destroy = pushing_destroy,
 };
 
-int engine_image_push(struct engine *e, const char *ref, const struct registry_login *login,
+int engine_image_push(struct engine *engine, const char *ref, const struct registry_login *login,
 		      const struct engine_push_ops *ops, void *arg, struct engine_push **ret,
 		      struct err *err)
 {
 	struct engine_push *p;
 	struct push *push;
-	int rc = transfers_admit(&e->pulls->pushes, &pushing, err);
+	int rc = transfers_admit(&engine->pulls->pushes, &pushing, err);
 
 	if (rc < 0)
 		return rc;
-	rc = push_new(e->images, e->pulls->registry, ref, login, &push, err);
+	rc = push_new(engine->images, engine->pulls->registry, ref, login, &push, err);
 	if (rc < 0)
 		return rc;
 	p = xcalloc(1, sizeof *p);
 	*p = (struct engine_push){.push = push, .ops = ops, .arg = arg};
-	transfer_start(&e->pulls->pushes, &pushing, &p->transfer);
+	transfer_start(&engine->pulls->pushes, &pushing, &p->transfer);
 	*ret = p;
 	return 0;
 }

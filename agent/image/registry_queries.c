@@ -8,10 +8,10 @@
 #include "agent/engine/job.h"
 #include "agent/image/pulls_impl.h"
 
-struct question {
+struct registry_query {
 	struct job job;
 	struct pulls *pulls;
-	struct question *next;
+	struct registry_query *next;
 	struct registry_login login;
 	struct cancel cancel;
 	void *arg;
@@ -19,21 +19,21 @@ struct question {
 	engine_logged_in logged_in;
 	char *identity;
 	/* For an inspection. */
-	engine_registry_cb told;
+	engine_registry_cb inspected;
 	char *ref;
 	bool with_id;
 	struct registry_image image;
 };
 
-void questions_cancel(struct pulls *p)
+void registry_queries_cancel(struct pulls *p)
 {
-	for (struct question *q = p->questions; q; q = q->next)
+	for (struct registry_query *q = p->queries; q; q = q->next)
 		cancel_signal(&q->cancel);
 }
 
-static void question_run(struct job *j)
+static void query_run(struct job *j)
 {
-	struct question *q = container_of(j, struct question, job);
+	struct registry_query *q = container_of(j, struct registry_query, job);
 	struct registry *r = q->pulls->registry;
 
 	j->status = q->ref ? registry_inspect(r, q->ref, &q->login, q->with_id, &q->cancel,
@@ -41,17 +41,18 @@ static void question_run(struct job *j)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
-static void question_done(struct job *j)
+static void query_done(struct job *j)
 {
-	struct question *q = container_of(j, struct question, job), **at = &q->pulls->questions;
-	struct engine *e = q->pulls->engine;
+	struct registry_query *q = container_of(j, struct registry_query, job),
+			      **at = &q->pulls->queries;
+	struct engine *engine = q->pulls->engine;
 	const struct err *why = j->status < 0 ? &j->err : NULL;
 
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
 	if (q->ref)
-		q->told(q->arg, j->status, &q->image, why);
+		q->inspected(q->arg, j->status, &q->image, why);
 	else
 		q->logged_in(q->arg, j->status, q->identity, why);
 	registry_login_done(&q->login);
@@ -61,43 +62,44 @@ static void question_done(struct job *j)
 		mem_burn(q->identity, strlen(q->identity));
 	free(q->ref);
 	free(q);
-	engine_release(e);
+	engine_release(engine);
 }
 
-static struct question *question_new(struct engine *e, const struct registry_login *login,
-				     void *arg)
+static struct registry_query *query_new(struct engine *engine, const struct registry_login *login,
+					void *arg)
 {
-	struct question *q = xcalloc(1, sizeof *q);
+	struct registry_query *q = xcalloc(1, sizeof *q);
 
-	q->pulls = e->pulls;
+	q->pulls = engine->pulls;
 	q->arg = arg;
 	if (login)
 		table_copy(&registry_login_table, &q->login, login);
 	cancel_init(&q->cancel);
-	q->job.run = question_run;
-	q->job.done = question_done;
-	q->next = e->pulls->questions;
-	e->pulls->questions = q;
-	engine_hold(e);
+	q->job.run = query_run;
+	q->job.done = query_done;
+	q->next = engine->pulls->queries;
+	engine->pulls->queries = q;
+	engine_hold(engine);
 	return q;
 }
 
-void engine_registry_login(struct engine *e, const struct registry_login *login,
+void engine_registry_login(struct engine *engine, const struct registry_login *login,
 			   engine_logged_in done, void *arg)
 {
-	struct question *q = question_new(e, login, arg);
+	struct registry_query *q = query_new(engine, login, arg);
 
 	q->logged_in = done;
-	engine_job_start(e, &q->job, JOB_THREAD);
+	engine_job_start(engine, &q->job, JOB_THREAD);
 }
 
-void engine_registry_inspect(struct engine *e, const char *ref, const struct registry_login *login,
-			     bool with_id, engine_registry_cb done, void *arg)
+void engine_registry_inspect(struct engine *engine, const char *ref,
+			     const struct registry_login *login, bool with_id,
+			     engine_registry_cb done, void *arg)
 {
-	struct question *q = question_new(e, login, arg);
+	struct registry_query *q = query_new(engine, login, arg);
 
-	q->told = done;
+	q->inspected = done;
 	q->with_id = with_id;
 	q->ref = xstrdup(ref);
-	engine_job_start(e, &q->job, JOB_THREAD);
+	engine_job_start(engine, &q->job, JOB_THREAD);
 }

@@ -11,13 +11,13 @@
 #include "base/limits/image.h"
 #include "base/limits/pull.h"
 
-#define LOOK_MS 100
+#define POLL_MS 100
 
-static void transfer_look(uv_timer_t *timer)
+static void transfer_poll(uv_timer_t *timer)
 {
 	struct transfer *t = container_of(timer, struct transfer, timer);
 
-	t->kind->look(t);
+	t->kind->poll(t);
 }
 
 static void transfer_run(struct job *j)
@@ -30,11 +30,11 @@ static void transfer_run(struct job *j)
 static void transfer_closed(uv_handle_t *h)
 {
 	struct transfer *t = container_of(h, struct transfer, timer);
-	struct engine *e = t->all->engine;
+	struct engine *engine = t->all->engine;
 
 	event_labels_done(&t->labels);
 	t->kind->destroy(t);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void transfer_begin(struct transfer *t)
@@ -44,7 +44,7 @@ static void transfer_begin(struct transfer *t)
 	t->all->running++;
 	if (t->kind->begin)
 		t->kind->begin(t);
-	(void)uv_timer_start(&t->timer, transfer_look, LOOK_MS, LOOK_MS);
+	(void)uv_timer_start(&t->timer, transfer_poll, POLL_MS, POLL_MS);
 	engine_job_start(t->all->engine, &t->job, JOB_THREAD);
 }
 
@@ -64,7 +64,7 @@ static void transfer_ended(struct job *j)
 	DL_DELETE(t->all->first, t);
 	t->all->running -= t->state == TRANSFER_RUNNING;
 	transfers_advance(t->all);
-	t->kind->look(t);
+	t->kind->poll(t);
 	t->kind->ended(t, j->status, j->status < 0 ? &j->err : NULL);
 	uv_close((uv_handle_t *)&t->timer, transfer_closed);
 }

@@ -20,8 +20,8 @@ struct transfer_class {
 	void (*begin)(struct transfer *t); /* called before run(), on the event loop; may be NULL */
 	int (*run)(struct transfer *t, struct err *e); /* called on the transfer's thread */
 	void (*cancel)(struct transfer *t);
-	void (*look)(struct transfer *t);
-	/* Called after the final look(), when the transfer has left its list. */
+	void (*poll)(struct transfer *t);
+	/* Called after the final poll(), when the transfer has left its list. */
 	void (*ended)(struct transfer *t, int status, struct err *e);
 	void (*destroy)(struct transfer *t);
 };

@@ -16,7 +16,7 @@
 /*
  * A seeder gets the order at about the same time as the downloader, and may not be listening yet.
  */
-#define PATIENCE_MS (2 * SHARE_REPEAT_MS)
+#define RETRY_MS (2 * SHARE_REPEAT_MS)
 
 /* The download of an offer or of one layer, which may span several seeders. */
 struct taking {
@@ -101,7 +101,7 @@ static int source_await(struct taking *t, struct err *e)
 		if (sources_are_unlike(t))
 			return err_set(e, -ENODATA,
 				       "other nodes have a layer only in a different format");
-		if (clock_mono_ms() >= w->heard_ms + LIMIT_SHARE_SILENCE_MS)
+		if (clock_mono_ms() >= w->ordered_ms + LIMIT_SHARE_SILENCE_MS)
 			break;
 		if (share_wait(h, &h->ordered, t->cancel, e) < 0)
 			return -ECANCELED;
@@ -129,7 +129,7 @@ static void source_note(struct taking *t)
 
 /* ---- Downloading from one seeder ---- */
 
-static int answer_data(struct taking *t, const struct frame *f, bool first)
+static int response_data(struct taking *t, const struct frame *f, bool first)
 {
 	if (f->type != SHARE_DATA || f->len == 0)
 		return err_set(&t->why, -EPROTO, "it sent an unexpected message");
@@ -141,7 +141,7 @@ static int answer_data(struct taking *t, const struct frame *f, bool first)
 	return t->refused;
 }
 
-static int answer_alive(struct taking *t, uint64_t idle_ms)
+static int response_alive(struct taking *t, uint64_t idle_ms)
 {
 	t->replaced = idle_ms >= SHARE_REPEAT_MS && !source_is_named(t);
 	if (t->replaced || idle_ms >= LIMIT_SHARE_WAIT_MS)
@@ -149,7 +149,7 @@ static int answer_alive(struct taking *t, uint64_t idle_ms)
 	return 0;
 }
 
-static int answer_take(struct taking *t, struct wire *wire)
+static int response_read(struct taking *t, struct wire *wire)
 {
 	uint64_t from = t->request.from, data_ms = clock_mono_ms();
 	int rc = 0;
@@ -161,9 +161,9 @@ static int answer_take(struct taking *t, struct wire *wire)
 		if (rc < 0 || f->type == SHARE_END)
 			return rc;
 		if (f->type == SHARE_ALIVE) {
-			rc = answer_alive(t, clock_mono_ms() - data_ms);
+			rc = response_alive(t, clock_mono_ms() - data_ms);
 		} else {
-			rc = answer_data(t, f, t->request.from == from);
+			rc = response_data(t, f, t->request.from == from);
 			data_ms = clock_mono_ms();
 		}
 	}
@@ -181,7 +181,7 @@ static int source_request_once(struct taking *t)
 	wire = wire_dial(t->pending->share, &t->source, t->cancel);
 	rc = wire_send(wire, frame_take(SHARE_REQUEST, &bytes), &t->why);
 	if (rc == 0)
-		rc = answer_take(t, wire);
+		rc = response_read(t, wire);
 	wire_close(wire, NULL);
 	return rc;
 }
@@ -196,14 +196,14 @@ static int source_request(struct taking *t)
 	for (;;) {
 		uint64_t before = t->request.from;
 		int rc = source_request_once(t);
-		uint64_t patience_ms = rc == -EBUSY ? LIMIT_SHARE_STALL_MS : PATIENCE_MS;
+		uint64_t retry_ms = rc == -EBUSY ? LIMIT_SHARE_STALL_MS : RETRY_MS;
 
 		t->replaced = rc < 0 && (t->replaced || !source_is_named(t));
 		if (rc == 0 || rc == -ENODATA || t->refused || t->replaced)
 			return rc;
 		if (t->request.from > before)
 			since_ms = clock_mono_ms();
-		if (clock_mono_ms() >= since_ms + patience_ms ||
+		if (clock_mono_ms() >= since_ms + retry_ms ||
 		    cancel_wait(t->cancel, backoff_next_ms(&backoff, random_u64()), NULL) < 0)
 			return rc;
 	}
@@ -242,7 +242,7 @@ static int offer_gather(void *arg, const void *p, size_t n)
 	return buf_add(arg, p, n);
 }
 
-static int offer_judge(struct taking *t, const struct image_offer *o)
+static int offer_validate(struct taking *t, const struct image_offer *o)
 {
 	struct offer_request request = share_download_request(&t->request.name);
 	struct image_config config = {0};
@@ -274,7 +274,7 @@ static int offer_request(struct taking *t, struct image_offer *ret)
 	rc = tlv_read(&image_offer_table, bytes.p, bytes.len, ret, &t->why);
 	if (rc < 0)
 		return rc;
-	rc = offer_judge(t, ret);
+	rc = offer_validate(t, ret);
 	if (rc < 0)
 		table_done(&image_offer_table, ret);
 	return rc;

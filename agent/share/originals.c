@@ -21,7 +21,7 @@ static void originals_run(struct job *j)
 static void originals_done(struct job *j)
 {
 	struct originals_job *o = container_of(j, struct originals_job, job);
-	struct engine *e = o->share->engine;
+	struct engine *engine = o->share->engine;
 	const struct share_report report = {.name = {.ref = SHARE_UNUSED, .platform = SHARE_UNUSED},
 					    .state = SHARE_HAS_ORIGINALS,
 					    .query = o->order.query,
@@ -33,10 +33,10 @@ static void originals_done(struct job *j)
 	table_done(&share_order_table, &o->order);
 	strs_done(&o->found);
 	free(o);
-	engine_release(e);
+	engine_release(engine);
 }
 
-void originals_answer(struct share *h, const struct share_order *order)
+void originals_handle(struct share *h, const struct share_order *order)
 {
 	struct originals_job *o;
 

@@ -47,7 +47,7 @@ static void pending_pull_resolved(struct supply *s, const char *digest)
 	str_set(&w->report.name.digest, digest);
 	w->report.unlisted = !digest;
 	table_done(&share_order_table, &w->order);
-	w->heard_ms = clock_mono_ms();
+	w->ordered_ms = clock_mono_ms();
 	pending_pull_changed(w);
 }
 
@@ -92,7 +92,7 @@ static void pending_pull_release(struct supply *s)
 	if (--w->holds > 0)
 		return;
 	table_done(&share_report_table, &w->report);
-	table_done(&share_name_table, &w->told);
+	table_done(&share_name_table, &w->reported);
 	table_done(&share_order_table, &w->order);
 	table_done(&image_offer_table, &w->offer);
 	strmap_done(&w->senders);
@@ -105,9 +105,9 @@ static void pending_pull_report(struct pending *w)
 {
 	struct share *h = w->share;
 
-	if (!table_equal(&share_name_table, &w->told, &w->report.name)) {
-		(void)share_report(h, &(struct share_report){.name = w->told});
-		str_set(&w->told.digest, w->report.name.digest);
+	if (!table_equal(&share_name_table, &w->reported, &w->report.name)) {
+		(void)share_report(h, &(struct share_report){.name = w->reported});
+		str_set(&w->reported.digest, w->report.name.digest);
 	}
 	w->report_due = false;
 	if (share_report(h, &w->report) == -ENOTSUP)
@@ -136,7 +136,7 @@ bool pending_pulls_ordered(struct share *h, const struct share_order *o)
 		table_done(&share_order_table, &w->order);
 		table_copy(&share_order_table, &w->order, o);
 		w->report.rank = o->rank;
-		w->heard_ms = clock_mono_ms();
+		w->ordered_ms = clock_mono_ms();
 		(void)pthread_cond_broadcast(&h->ordered);
 	}
 	return ret;
@@ -176,8 +176,8 @@ struct supply *pending_pull(struct share *h, const char *ref)
 	w->share = h;
 	w->holds = 1;
 	w->report = (struct share_report){.name = name, .state = SHARE_PENDING};
-	table_copy(&share_name_table, &w->told, &name);
-	w->heard_ms = clock_mono_ms();
+	table_copy(&share_name_table, &w->reported, &name);
+	w->ordered_ms = clock_mono_ms();
 	w->spread = (unsigned)random_u64();
 	LL_PREPEND(h->pendings, w);
 	pending_pull_changed(w);

@@ -20,20 +20,20 @@ struct share_query {
 	uint64_t until_ms;
 	struct share_report request;
 	struct share_order *response;
-	share_answered done;
+	share_query_done done;
 	void *arg;
 };
 
 static void query_closed(uv_handle_t *handle)
 {
 	struct share_query *q = handle->data;
-	struct engine *e = q->share->engine;
+	struct engine *engine = q->share->engine;
 
 	q->done(q->arg, q->response);
 	table_done(&share_report_table, &q->request);
 	table_free(&share_order_table, q->response);
 	free(q);
-	engine_release(e);
+	engine_release(engine);
 }
 
 void engine_share_cancel(struct share_query *q)
@@ -54,7 +54,7 @@ static void query_send(uv_timer_t *timer)
 }
 
 static struct share_query *query_start(struct share *h, enum share_state state, const char *task,
-				       uint64_t timeout_ms, share_answered done, void *arg)
+				       uint64_t timeout_ms, share_query_done done, void *arg)
 {
 	const struct share_report request = {
 		.name = {.ref = SHARE_UNUSED, .platform = SHARE_UNUSED},
@@ -76,18 +76,18 @@ static struct share_query *query_start(struct share *h, enum share_state state, 
 	return q;
 }
 
-struct share_query *engine_share_request_pin(struct engine *e, const char *task,
-					     share_answered done, void *arg)
+struct share_query *engine_share_request_pin(struct engine *engine, const char *task,
+					     share_query_done done, void *arg)
 {
-	return query_start(e->share, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
+	return query_start(engine->share, SHARE_NEEDS_PIN, task, LIMIT_SHARE_SILENCE_MS, done, arg);
 }
 
-bool share_request_keep(struct share *h, share_answered done, void *arg)
+bool share_request_keep(struct share *h, share_query_done done, void *arg)
 {
 	return h->link.hub && query_start(h, SHARE_PRUNES, NULL, LIMIT_SHARE_LOOKUP_MS, done, arg);
 }
 
-bool share_request_originals(struct share *h, const struct strs *ids, share_answered done,
+bool share_request_originals(struct share *h, const struct strs *ids, share_query_done done,
 			     void *arg)
 {
 	struct share_query *q;
@@ -120,7 +120,7 @@ static bool query_matches(const struct share_report *request, const struct share
 	return o->kind == SHARE_PINNED && strcmp(str_or_empty(o->task), request->task) == 0;
 }
 
-void queries_answer(struct share *h, const struct share_order *o)
+void queries_handle(struct share *h, const struct share_order *o)
 {
 	for (struct share_query *q = h->queries, *next; q; q = next) {
 		next = q->next;

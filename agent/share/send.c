@@ -210,7 +210,7 @@ static int send_prepare(struct send *s, struct err *e)
 	return offer_find(s->store, &request, &s->offer, NULL, e);
 }
 
-static int send_answer(struct send *s, struct err *e)
+static int send_response(struct send *s, struct err *e)
 {
 	auto_frame *last = NULL;
 	int rc = send_prepare(s, e);
@@ -229,7 +229,7 @@ static int send_answer(struct send *s, struct err *e)
 
 static void send_run(struct job *j)
 {
-	j->status = send_answer(container_of(j, struct send, job), &j->err);
+	j->status = send_response(container_of(j, struct send, job), &j->err);
 }
 
 /* ---- On the event loop ---- */
@@ -248,10 +248,10 @@ static void send_done(struct job *j)
 	engine_release(h->engine);
 }
 
-int engine_share_accept(struct engine *e, struct stream *stream, struct err *err)
+int engine_share_accept(struct engine *engine, struct stream *stream, struct err *err)
 {
 	const char *node = stream_peer(stream)->node_id;
-	auto_share_lock *h = share_lock(e->share);
+	auto_share_lock *h = share_lock(engine->share);
 	struct send *s;
 
 	if (!grant_find(h, node, NULL))
@@ -261,14 +261,14 @@ int engine_share_accept(struct engine *e, struct stream *stream, struct err *err
 			       LIMIT_SHARE_SENDS);
 	s = xcalloc(1, sizeof *s);
 	s->share = h;
-	s->store = e->images;
+	s->store = engine->images;
 	memcpy(s->node, node, sizeof s->node);
 	cancel_init(&s->ended);
 	s->wire = wire_accept(h, stream, &s->ended);
 	s->job.run = send_run;
 	s->job.done = send_done;
 	h->sends++;
-	engine_hold(e);
-	engine_job_start(e, &s->job, JOB_THREAD);
+	engine_hold(engine);
+	engine_job_start(engine, &s->job, JOB_THREAD);
 	return 0;
 }

@@ -82,16 +82,16 @@ static void share_woken(uv_async_t *wake)
 
 /* ---- Looking up a local image ---- */
 
-struct look {
+struct lookup {
 	struct job job;
 	struct share *share;
 	struct image_store *store;
 	struct share_report report;
 };
 
-static void look_run(struct job *j)
+static void lookup_run(struct job *j)
 {
-	struct look *l = container_of(j, struct look, job);
+	struct lookup *l = container_of(j, struct lookup, job);
 	const struct offer_request request = share_download_request(&l->report.name);
 	char id[DIGEST_TEXT_LEN + 1];
 	struct image_offer offer;
@@ -105,7 +105,7 @@ static void look_run(struct job *j)
 }
 
 /* If a pull of the image has begun in the meantime, report that instead. */
-static void look_answer(struct look *l)
+static void lookup_report(struct lookup *l)
 {
 	const struct share_order again = {.name = l->report.name, .kind = SHARE_LOOKUP};
 	auto_share_lock *h = share_lock(l->share);
@@ -114,25 +114,25 @@ static void look_answer(struct look *l)
 		(void)share_report(h, &l->report);
 }
 
-static void look_done(struct job *j)
+static void lookup_done(struct job *j)
 {
-	struct look *l = container_of(j, struct look, job);
-	struct engine *e = l->share->engine;
+	struct lookup *l = container_of(j, struct lookup, job);
+	struct engine *engine = l->share->engine;
 
-	look_answer(l);
+	lookup_report(l);
 	table_done(&share_report_table, &l->report);
 	free(l);
-	engine_release(e);
+	engine_release(engine);
 }
 
-static void share_look(struct share *h, const struct share_name *name)
+static void share_lookup(struct share *h, const struct share_name *name)
 {
-	struct look *l = xcalloc(1, sizeof *l);
+	struct lookup *l = xcalloc(1, sizeof *l);
 
 	l->share = h;
 	l->store = h->engine->images;
-	l->job.run = look_run;
-	l->job.done = look_done;
+	l->job.run = lookup_run;
+	l->job.done = lookup_done;
 	table_copy(&share_name_table, &l->report.name, name);
 	engine_hold(h->engine);
 	job_start(h->engine->config.loop, &l->job);
@@ -158,7 +158,7 @@ static void transfer_ordered(struct share *share, const struct share_order *o)
 		(void)share_report(h, &(struct share_report){.name = o->name});
 	} else if (o->kind == SHARE_LOOKUP) {
 		if (!pending_pulls_ordered(h, o))
-			share_look(h, &o->name);
+			share_lookup(h, &o->name);
 	} else if (strcmp(o->node, h->link.node) == 0) {
 		(void)pending_pulls_ordered(h, o);
 	} else if (o->kind == SHARE_TAKE) {
@@ -168,37 +168,37 @@ static void transfer_ordered(struct share *share, const struct share_order *o)
 	}
 }
 
-void engine_share_order(struct engine *e, const struct share_order *o)
+void engine_share_order(struct engine *engine, const struct share_order *o)
 {
 	if (o->kind == SHARE_SURVEY || o->kind == SHARE_INSPECT)
-		survey_answer(e->share, o);
+		survey_handle(engine->share, o);
 	else if (o->kind == SHARE_FIND_ORIGINALS)
-		originals_answer(e->share, o);
+		originals_handle(engine->share, o);
 	else if (o->kind == SHARE_PINNED || o->kind == SHARE_KEEP || o->kind == SHARE_ORIGINALS)
-		queries_answer(e->share, o);
+		queries_handle(engine->share, o);
 	else
-		transfer_ordered(e->share, o);
+		transfer_ordered(engine->share, o);
 }
 
-void engine_share_attach(struct engine *e, const struct engine_share_link *link)
+void engine_share_attach(struct engine *engine, const struct engine_share_link *link)
 {
-	auto_share_lock *h = share_lock(e->share);
+	auto_share_lock *h = share_lock(engine->share);
 
-	if (e->closing)
+	if (engine->closing)
 		return;
 	h->link = *link;
 	if (h->open || link->off)
 		return;
-	if (uv_async_init(e->config.loop, &h->wake, share_woken) < 0)
+	if (uv_async_init(engine->config.loop, &h->wake, share_woken) < 0)
 		abort(); /* the loop is closed, as in job_start() */
-	(void)uv_timer_init(e->config.loop, &h->tick);
+	(void)uv_timer_init(engine->config.loop, &h->tick);
 	h->wake.data = h->tick.data = h;
 	h->open = true;
 }
 
-void engine_share_detach(struct engine *e)
+void engine_share_detach(struct engine *engine)
 {
-	auto_share_lock *h = share_lock(e->share);
+	auto_share_lock *h = share_lock(engine->share);
 
 	grants_expire(h, UINT64_MAX);
 	share_expect(h);
@@ -208,11 +208,11 @@ void engine_share_detach(struct engine *e)
 
 /* ---- Calls from the engine ---- */
 
-struct share *share_new(struct engine *e, struct fetcher *fetcher)
+struct share *share_new(struct engine *engine, struct fetcher *fetcher)
 {
 	struct share *h = xcalloc(1, sizeof *h);
 
-	h->engine = e;
+	h->engine = engine;
 	h->fetcher = fetcher;
 	(void)pthread_mutex_init(&h->lock, NULL);
 	(void)pthread_cond_init(&h->ordered, NULL);

@@ -11,7 +11,7 @@
 struct engine;
 struct share;
 
-struct share *share_new(struct engine *e, struct fetcher *fetcher);
+struct share *share_new(struct engine *engine, struct fetcher *fetcher);
 /* Ends all uploads and queries. Each holds the engine until it has finished. */
 void share_close(struct share *h);
 /* Call this after freeing the fetcher. Accepts NULL. */
@@ -26,10 +26,10 @@ struct supply *pending_pull(struct share *h, const char *ref);
 void pending_pull_end(struct supply *s, int status, struct err *e);
 
 /* Asks which images a prune must keep. Outside a swarm it returns false and never calls `done`. */
-bool share_request_keep(struct share *h, share_answered done, void *arg);
+bool share_request_keep(struct share *h, share_query_done done, void *arg);
 /*
  * Asks of which images a manager has the original, and returns like share_request_keep(). The
  * response has their IDs in `keep`, and is NULL if no manager confirmed any.
  */
-bool share_request_originals(struct share *h, const struct strs *ids, share_answered done,
+bool share_request_originals(struct share *h, const struct strs *ids, share_query_done done,
 			     void *arg);

@@ -20,9 +20,9 @@ struct pending {
 	struct pending *next;
 	struct share_report report; /* its current state */
 	bool report_due;
-	struct share_name told;   /* the name last reported to the leader */
-	struct share_order order; /* the latest order */
-	uint64_t heard_ms;
+	struct share_name reported; /* the name last reported to the leader */
+	struct share_order order;   /* the latest order */
+	uint64_t ordered_ms;
 	struct image_offer offer; /* set once its layers are being downloaded */
 	struct strmap senders;    /* by blob digest, the last node that sent part of it */
 	struct err why;           /* the last seeder failure */
@@ -95,8 +95,8 @@ void grants_expire(struct share *h, uint64_t now_ms);
 /* ---- query.c, survey.c and originals.c; on the event loop, without the lock ---- */
 
 /* Handles SHARE_PINNED, SHARE_KEEP and SHARE_ORIGINALS. */
-void queries_answer(struct share *h, const struct share_order *o);
+void queries_handle(struct share *h, const struct share_order *o);
 /* Handles SHARE_SURVEY and SHARE_INSPECT. */
-void survey_answer(struct share *h, const struct share_order *o);
+void survey_handle(struct share *h, const struct share_order *o);
 /* Handles SHARE_FIND_ORIGINALS. */
-void originals_answer(struct share *h, const struct share_order *order);
+void originals_handle(struct share *h, const struct share_order *order);

@@ -58,8 +58,8 @@ static void reply_image_got(void *arg, int status, const struct image *image, co
 	reply_send(s);
 }
 
-static void reply_registry_told(void *arg, int status, const struct registry_image *image,
-				const struct err *e)
+static void reply_inspected(void *arg, int status, const struct registry_image *image,
+			    const struct err *e)
 {
 	struct survey_reply *s = arg;
 
@@ -90,8 +90,8 @@ void engine_login_read(const struct bytes *auth, struct registry_login *ret)
 
 static void reply_start(struct survey_reply *s, const struct share_order *o)
 {
-	struct engine *e = s->share->engine;
-	const struct container *c = o->task ? engine_container_of_task(e, o->task) : NULL;
+	struct engine *engine = s->share->engine;
+	const struct container *c = o->task ? engine_container_of_task(engine, o->task) : NULL;
 	struct registry_login login = {0};
 
 	if (image_ref_parse(o->name.ref, &s->ref, NULL) < 0 || (o->task && !c)) {
@@ -100,15 +100,15 @@ static void reply_start(struct survey_reply *s, const struct share_order *o)
 	}
 	image_ref_default_tag(&s->ref);
 	if (o->kind == SHARE_SURVEY) {
-		engine_image_get(e, c ? c->image_id : o->name.ref, reply_image_got, s);
+		engine_image_get(engine, c ? c->image_id : o->name.ref, reply_image_got, s);
 		return;
 	}
 	engine_login_read(&o->registry_auth, &login);
-	engine_registry_inspect(e, o->name.ref, &login, true, reply_registry_told, s);
+	engine_registry_inspect(engine, o->name.ref, &login, true, reply_inspected, s);
 	registry_login_done(&login);
 }
 
-void survey_answer(struct share *h, const struct share_order *o)
+void survey_handle(struct share *h, const struct share_order *o)
 {
 	const struct share_report report = {.name = {.ref = o->name.ref, .platform = SHARE_UNUSED},
 					    .state = SHARE_FOUND,

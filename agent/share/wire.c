@@ -95,7 +95,7 @@ static void wire_on_frame(struct stream *s, const struct frame_view *f, void *da
 	(void)pthread_cond_signal(&w->changed);
 }
 
-static void wire_on_room(struct stream *s, void *data)
+static void wire_on_drain(struct stream *s, void *data)
 {
 	const struct wire *w = data;
 	auto_share_lock *held = share_lock(w->share);
@@ -112,9 +112,9 @@ static void wire_on_closed(struct stream *s, const struct err *why, void *data)
 }
 
 static const struct stream_ops wire_ops = {
-	.open = wire_on_room,
+	.open = wire_on_drain,
 	.recv = wire_on_frame,
-	.drain = wire_on_room,
+	.drain = wire_on_drain,
 	.closed = wire_on_closed,
 };
 

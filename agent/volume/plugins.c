@@ -14,7 +14,7 @@
 #define PROBE_SCANS 3 /* scans between two probes of a ready plugin */
 
 /* The job of one plugin. */
-struct tending {
+struct plugin_poll {
 	struct job job;
 	struct volume_plugins *plugins;
 	struct plugin_file file;
@@ -46,9 +46,9 @@ static void plugins_publish(struct volume_plugins *p)
 		p->changed(p->changed_arg);
 }
 
-static void tending_run(struct job *j)
+static void plugin_poll_run(struct job *j)
 {
-	struct tending *t = container_of(j, struct tending, job);
+	struct plugin_poll *t = container_of(j, struct plugin_poll, job);
 
 	if (plugin_state_of(t->plugins->client, &t->file) == PLUGIN_READY)
 		plugin_probe(t->plugins->client, &t->file);
@@ -57,41 +57,42 @@ static void tending_run(struct job *j)
 		plugin_journal_retry(t->plugins->journal, t->plugins->client, t->file.name);
 }
 
-static void tending_done(struct job *j)
+static void plugin_poll_done(struct job *j)
 {
-	struct tending *t = container_of(j, struct tending, job);
+	struct plugin_poll *t = container_of(j, struct plugin_poll, job);
 	struct volume_plugins *p = t->plugins;
-	struct engine *e = p->engine;
+	struct engine *engine = p->engine;
 
 	if (j->status == 0) {
 		strmap_remove(&p->problems, t->file.name);
-	} else if (j->status != -ENOENT && !e->closing && !strmap_get(&p->problems, t->file.name)) {
+	} else if (j->status != -ENOENT && !engine->closing &&
+		   !strmap_get(&p->problems, t->file.name)) {
 		log_warn("%s", err_text(&j->err));
 		strmap_set(&p->problems, t->file.name, "");
 	}
-	strmap_remove(&p->tended, t->file.name);
-	if (!e->closing)
+	strmap_remove(&p->polling, t->file.name);
+	if (!engine->closing)
 		plugins_publish(p);
 	free(t->file.name);
 	free(t->file.path);
 	free(t);
-	engine_release(e);
+	engine_release(engine);
 }
 
-static void plugins_tend(struct volume_plugins *p, const struct plugin_file *file)
+static void plugin_poll_start(struct volume_plugins *p, const struct plugin_file *file)
 {
 	enum plugin_state state = plugin_state_of(p->client, file);
-	struct tending *t;
+	struct plugin_poll *t;
 
-	if (state == PLUGIN_FOREIGN || strmap_get(&p->tended, file->name) ||
+	if (state == PLUGIN_FOREIGN || strmap_get(&p->polling, file->name) ||
 	    (state == PLUGIN_READY && p->scans % PROBE_SCANS &&
 	     !plugin_journal_is_due(p->journal, file->name)))
 		return;
 	t = xcalloc(1, sizeof *t);
-	t->job = (struct job){.mode = JOB_THREAD, .run = tending_run, .done = tending_done};
+	t->job = (struct job){.mode = JOB_THREAD, .run = plugin_poll_run, .done = plugin_poll_done};
 	t->plugins = p;
 	t->file = (struct plugin_file){xstrdup(file->name), xstrdup(file->path), file->stamp};
-	strmap_set(&p->tended, file->name, "");
+	strmap_set(&p->polling, file->name, "");
 	engine_hold(p->engine);
 	job_start(p->engine->config.loop, &t->job);
 }
@@ -112,7 +113,7 @@ static void plugins_review(struct volume_plugins *p)
 		if (!plugin_files_find(&p->files, p->problems.v[i].key))
 			strmap_remove(&p->problems, p->problems.v[i].key);
 	LIST_EACH (file, &p->files)
-		plugins_tend(p, file);
+		plugin_poll_start(p, file);
 	plugins_publish(p);
 	(void)uv_timer_start(&p->timer, plugins_on_timer, SCAN_MS, 0);
 }
@@ -142,19 +143,19 @@ static void plugins_on_timer(uv_timer_t *timer)
 /* A container with a runtime directory releases its mounts when that is cleaned up. */
 static bool plugins_holder_lives(void *arg, const char *holder)
 {
-	const struct engine *e = arg;
-	auto_free char *dir = xasprintf("%s/containers/%s", e->config.exec_root, holder);
+	const struct engine *engine = arg;
+	auto_free char *dir = xasprintf("%s/containers/%s", engine->config.exec_root, holder);
 
-	return container_by_id(e, holder) && access(dir, F_OK) == 0;
+	return container_by_id(engine, holder) && access(dir, F_OK) == 0;
 }
 
-int volume_plugins_open(struct engine *e, struct err *err)
+int volume_plugins_open(struct engine *engine, struct err *err)
 {
-	auto_free char *journal = xasprintf("%s/plugins/journal", e->config.data_root);
-	auto_free char *records = xasprintf("%s/plugins/volumes", e->config.data_root);
+	auto_free char *journal = xasprintf("%s/plugins/journal", engine->config.data_root);
+	auto_free char *records = xasprintf("%s/plugins/volumes", engine->config.data_root);
 	const char *prefix = str_or_empty(getenv(PLUGIN_ROOT_VARIABLE));
 	auto_free char *root = *prefix && *prefix != '/'
-				       ? xasprintf("%s/%s", e->config.exec_root, prefix)
+				       ? xasprintf("%s/%s", engine->config.exec_root, prefix)
 				       : xstrdup(prefix);
 	struct volume_plugins *p;
 	int rc = dir_make(journal, 0700, err);
@@ -163,20 +164,20 @@ int volume_plugins_open(struct engine *e, struct err *err)
 		rc = dir_make(records, 0700, err);
 	if (rc < 0)
 		return rc;
-	p = e->plugins = xcalloc(1, sizeof *p);
-	p->engine = e;
+	p = engine->plugins = xcalloc(1, sizeof *p);
+	p->engine = engine;
 	p->client = plugin_client_new(root);
-	p->journal = plugin_journal_open(journal, plugins_holder_lives, e);
+	p->journal = plugin_journal_open(journal, plugins_holder_lives, engine);
 	p->records = TAKE_PTR(records);
 	plugin_client_scan(p->client, &p->files);
 	return 0;
 }
 
-void volume_plugins_start(struct engine *e)
+void volume_plugins_start(struct engine *engine)
 {
-	struct volume_plugins *p = e->plugins;
+	struct volume_plugins *p = engine->plugins;
 
-	(void)uv_timer_init(e->config.loop, &p->timer);
+	(void)uv_timer_init(engine->config.loop, &p->timer);
 	uv_unref((uv_handle_t *)&p->timer);
 	p->timer.data = p;
 	plugins_review(p);
@@ -187,16 +188,16 @@ static void plugins_on_closed(uv_handle_t *h)
 	engine_release(((struct volume_plugins *)h->data)->engine);
 }
 
-void volume_plugins_close(struct engine *e)
+void volume_plugins_close(struct engine *engine)
 {
-	plugin_client_abort(e->plugins->client);
-	engine_hold(e);
-	uv_close((uv_handle_t *)&e->plugins->timer, plugins_on_closed);
+	plugin_client_abort(engine->plugins->client);
+	engine_hold(engine);
+	uv_close((uv_handle_t *)&engine->plugins->timer, plugins_on_closed);
 }
 
-void volume_plugins_free(struct engine *e)
+void volume_plugins_free(struct engine *engine)
 {
-	struct volume_plugins *p = e->plugins;
+	struct volume_plugins *p = engine->plugins;
 
 	if (!p)
 		return;
@@ -204,24 +205,24 @@ void volume_plugins_free(struct engine *e)
 	plugin_client_free(p->client);
 	plugin_files_done(&p->files);
 	strs_done(&p->drivers);
-	strmap_done(&p->tended);
+	strmap_done(&p->polling);
 	strmap_done(&p->problems);
 	free(p->records);
 	free(p);
 }
 
-enum job_run_mode volume_job_mode(const struct engine *e, const char *driver)
+enum job_run_mode volume_job_mode(const struct engine *engine, const char *driver)
 {
-	return e->plugins->files.n || volume_driver_is_plugin(driver) ? JOB_THREAD : JOB_POOL;
+	return engine->plugins->files.n || volume_driver_is_plugin(driver) ? JOB_THREAD : JOB_POOL;
 }
 
-const struct strs *engine_volume_drivers(struct engine *e)
+const struct strs *engine_volume_drivers(struct engine *engine)
 {
-	return &e->plugins->drivers;
+	return &engine->plugins->drivers;
 }
 
-void engine_volume_drivers_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+void engine_volume_drivers_watch(struct engine *engine, void (*changed)(void *arg), void *arg)
 {
-	e->plugins->changed = changed;
-	e->plugins->changed_arg = arg;
+	engine->plugins->changed = changed;
+	engine->plugins->changed_arg = arg;
 }

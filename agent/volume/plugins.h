@@ -26,18 +26,18 @@ struct volume_plugins {
 	unsigned scans;
 	struct plugin_files files, scanned; /* from the last scan, and from the one in progress */
 	struct strs drivers;                /* what engine_volume_drivers() returns */
-	struct strmap tended;               /* the plugins that have a job, as keys */
+	struct strmap polling;              /* the plugins that have a job, as keys */
 	struct strmap problems;             /* those whose failed activation was logged, as keys */
 	void (*changed)(void *arg);
 	void *changed_arg;
 };
 
 /* Loads the journal. Call it after the containers were loaded. It contacts no plugin. */
-int volume_plugins_open(struct engine *e, struct err *err);
-void volume_plugins_start(struct engine *e);
+int volume_plugins_open(struct engine *engine, struct err *err);
+void volume_plugins_start(struct engine *engine);
 /* Stops the timer and aborts all calls. The journal keeps what is still owed. */
-void volume_plugins_close(struct engine *e);
-void volume_plugins_free(struct engine *e);
+void volume_plugins_close(struct engine *engine);
+void volume_plugins_free(struct engine *engine);
 
 /* Returns the mode for a job that looks up or creates a volume. `driver` may be NULL. */
-enum job_run_mode volume_job_mode(const struct engine *e, const char *driver);
+enum job_run_mode volume_job_mode(const struct engine *engine, const char *driver);

@@ -141,7 +141,7 @@ static int size_apply(const char *data, const struct strmap *options, struct err
 	return volume_quota_set(data, (uint64_t)bytes, e);
 }
 
-static int folder_fill(const char *dir, const struct volume *v, struct err *e)
+static int directory_fill(const char *dir, const struct volume *v, struct err *e)
 {
 	auto_free char *data = xasprintf("%s/_data", dir);
 	auto_free char *about = xasprintf("%s/" VOLUME_ABOUT, dir);
@@ -177,7 +177,7 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 		return 0;
 	rc = volume_options_check(&v->options, e);
 	if (rc == 0)
-		rc = folder_fill(part, v, e);
+		rc = directory_fill(part, v, e);
 	if (rc == 0 && rename(part, dir) == 0) {
 		rc = root_sync(root, e);
 		return rc < 0 ? rc : 1;
@@ -186,7 +186,7 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 	/* Another thread has just created the volume, or its directory exists without _data. */
 	if (rc < 0 || volume_data_of(dir) != VOLUME_DATA_MISSING)
 		return rc;
-	rc = folder_fill(dir, v, e);
+	rc = directory_fill(dir, v, e);
 	return rc < 0 ? rc : 1;
 }
 

@@ -43,15 +43,15 @@ static int owner_check(const struct volume *found, const struct volume *spec, co
 	return 0;
 }
 
-static int existing_check(const struct engine *e, const struct volume *spec, const char *stack,
+static int existing_check(const struct engine *engine, const struct volume *spec, const char *stack,
 			  struct err *err)
 {
-	auto_free char *dir = xasprintf("%s/volumes/%s", e->config.data_root, spec->name);
+	auto_free char *dir = xasprintf("%s/volumes/%s", engine->config.data_root, spec->name);
 	struct volume found = {0};
 	int rc = 0;
 
 	if (volume_driver_is_plugin(spec->driver))
-		rc = plugin_volume_get(e->plugins, spec->name, &found, err);
+		rc = plugin_volume_get(engine->plugins, spec->name, &found, err);
 	else
 		(void)volume_read(dir, &found); /* without its metadata, it has no label */
 	if (rc == 0)
@@ -61,7 +61,7 @@ static int existing_check(const struct engine *e, const struct volume *spec, con
 }
 
 /* The check comes second, so that it also covers a volume that another job has just created. */
-int volume_ensure_owned(const struct engine *e, const struct volume *spec, const char *stack,
+int volume_ensure_owned(const struct engine *engine, const struct volume *spec, const char *stack,
 			char **ret_driver, struct err *err)
 {
 	struct volume v;
@@ -77,8 +77,8 @@ int volume_ensure_owned(const struct engine *e, const struct volume *spec, const
 	strmap_set(&v.labels, LABEL_STACK, stack);
 	if (!str_is_set(v.driver)) /* otherwise any plugin that has the name would supply it */
 		str_set(&v.driver, VOLUME_DRIVER_LOCAL);
-	made = volume_ensure(e, &v, ret_driver, err);
-	rc = made == 0 ? existing_check(e, &v, stack, err) : 0;
+	made = volume_ensure(engine, &v, ret_driver, err);
+	rc = made == 0 ? existing_check(engine, &v, stack, err) : 0;
 	table_done(&volume_table, &v);
 	return rc < 0 ? rc : made;
 }

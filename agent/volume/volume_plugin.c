@@ -335,7 +335,8 @@ static int plugin_volume_create_anonymous(struct volume_plugins *p, const struct
 }
 
 /* Frees a name that the record reserves for another driver, if that no longer has the volume. */
-static int record_give_way(struct volume_plugins *p, const struct volume *record, struct err *e)
+static int record_drop_if_stale(struct volume_plugins *p, const struct volume *record,
+				struct err *e)
 {
 	if (plugin_volume_exists(p, record->driver, record->name, true, e) == PLUGIN_REFUSED)
 		return record_remove(p, record->name, e);
@@ -356,7 +357,7 @@ static int plugin_volume_settle(struct volume_plugins *p, struct volume *v, stru
 							  : 0;
 	recorded = record_read(p, v->name, &record, e);
 	if (recorded > 0 && str_is_set(v->driver) && !volume_driver_equal(v->driver, record.driver))
-		recorded = record_give_way(p, &record, e);
+		recorded = record_drop_if_stale(p, &record, e);
 	if (recorded < 0)
 		return recorded;
 	if (!str_is_set(v->driver)) {

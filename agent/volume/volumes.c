@@ -63,7 +63,7 @@ struct volume_job {
 	struct volumes_removed removed;
 	engine_volumes_got got;
 	engine_volumes_listed listed;
-	engine_volumes_gone gone;
+	engine_volumes_removed removed_cb;
 	engine_done done;
 	void *arg;
 };
@@ -73,14 +73,14 @@ static struct volume_job *job_of(struct job *j)
 	return container_of(j, struct volume_job, job);
 }
 
-static struct volume_job *volume_job_new(struct engine *e, void *arg)
+static struct volume_job *volume_job_new(struct engine *engine, void *arg)
 {
 	struct volume_job *v = xcalloc(1, sizeof *v);
 
-	v->engine = e;
-	v->root = xasprintf("%s/volumes", e->config.data_root);
+	v->engine = engine;
+	v->root = xasprintf("%s/volumes", engine->config.data_root);
 	v->arg = arg;
-	engine_hold(e);
+	engine_hold(engine);
 	return v;
 }
 
@@ -94,7 +94,7 @@ static void volume_job_start(struct volume_job *v, void (*run)(struct job *j),
 
 static void volume_job_free(struct volume_job *v)
 {
-	struct engine *e = v->engine;
+	struct engine *engine = v->engine;
 
 	free(v->root);
 	free(v->plugin);
@@ -106,7 +106,7 @@ static void volume_job_free(struct volume_job *v)
 	free(v->found.v);
 	strs_done(&v->removed.names);
 	free(v);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static const struct err *volume_err_of(const struct job *j)
@@ -114,8 +114,8 @@ static const struct err *volume_err_of(const struct job *j)
 	return j->status < 0 ? &j->err : NULL;
 }
 
-void volume_event_emit(struct engine *e, const char *name, const char *driver, const char *action,
-		       const struct strmap *more)
+void volume_event_emit(struct engine *engine, const char *name, const char *driver,
+		       const char *action, const struct strmap *more)
 {
 	struct strmap attributes = {0};
 	const struct engine_event ev = {
@@ -124,7 +124,7 @@ void volume_event_emit(struct engine *e, const char *name, const char *driver, c
 	strmap_set(&attributes, "driver", driver ? driver : VOLUME_DRIVER_LOCAL);
 	for (size_t i = 0; more && i < more->n; i++)
 		strmap_set(&attributes, more->v[i].key, more->v[i].value);
-	engine_event(e, &ev);
+	engine_event(engine, &ev);
 	strmap_done(&attributes);
 }
 
@@ -205,13 +205,13 @@ static void volume_get_run(struct job *j)
 	j->status = volume_find(v, v->names.v[0], &j->err);
 }
 
-void engine_volume_get(struct engine *e, const char *name, engine_volumes_got done, void *arg)
+void engine_volume_get(struct engine *engine, const char *name, engine_volumes_got done, void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 
 	v->got = done;
 	strs_add(&v->names, name);
-	v->job.mode = volume_job_mode(e, NULL);
+	v->job.mode = volume_job_mode(engine, NULL);
 	volume_job_start(v, volume_get_run, got_done);
 }
 
@@ -240,9 +240,9 @@ static void volume_list_run(struct job *j)
 		qsort(v->found.v, v->found.n, sizeof *v->found.v, volume_by_name);
 }
 
-void engine_volumes(struct engine *e, engine_volumes_got done, void *arg)
+void engine_volumes(struct engine *engine, engine_volumes_got done, void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 
 	v->got = done;
 	volume_job_start(v, volume_list_run, got_done);
@@ -256,25 +256,25 @@ static void listed_done(struct job *j)
 	volume_job_free(v);
 }
 
-void engine_volumes_all(struct engine *e, engine_volumes_listed done, void *arg)
+void engine_volumes_all(struct engine *engine, engine_volumes_listed done, void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 
 	v->listed = done;
-	v->job.mode = volume_job_mode(e, NULL);
+	v->job.mode = volume_job_mode(engine, NULL);
 	volume_job_start(v, volume_list_run, listed_done);
 }
 
 /* ---- Creating ---- */
 
-int volume_ensure(const struct engine *e, const struct volume *spec, char **ret_driver,
+int volume_ensure(const struct engine *engine, const struct volume *spec, char **ret_driver,
 		  struct err *err)
 {
-	auto_free char *root = xasprintf("%s/volumes", e->config.data_root);
+	auto_free char *root = xasprintf("%s/volumes", engine->config.data_root);
 	int rc;
 
 	if (!volume_is_local(root, spec->name)) {
-		rc = plugin_volume_ensure(e->plugins, spec, ret_driver, err);
+		rc = plugin_volume_ensure(engine->plugins, spec, ret_driver, err);
 		if (rc < 0 || *ret_driver)
 			return rc;
 	} else if (volume_driver_is_plugin(spec->driver)) {
@@ -302,10 +302,10 @@ static void volume_create_run(struct job *j)
 		j->status = volume_find(v, v->made.name, &j->err);
 }
 
-void engine_volume_create(struct engine *e, const struct volume *spec, engine_volumes_got done,
+void engine_volume_create(struct engine *engine, const struct volume *spec, engine_volumes_got done,
 			  void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 	char id[ID_HOST_LEN + 1];
 
 	v->got = done;
@@ -319,16 +319,16 @@ void engine_volume_create(struct engine *e, const struct volume *spec, engine_vo
 	}
 	if (!volume_driver_is_plugin(spec->driver))
 		v->job.status = volume_options_check(&v->made.options, &v->job.err);
-	v->job.mode = volume_job_mode(e, spec->driver);
+	v->job.mode = volume_job_mode(engine, spec->driver);
 	volume_job_start(v, volume_create_run, got_done);
 }
 
 /* ---- Removing ---- */
 
-bool engine_volume_users(struct engine *e, const char *name, struct strs *ret)
+bool engine_volume_users(struct engine *engine, const char *name, struct strs *ret)
 {
-	bool claimed = volume_claims_users(e->volumes, name, ret);
-	const struct multimap_link *first = multimap_find(&e->by_volume, name);
+	bool claimed = volume_claims_users(engine->volumes, name, ret);
+	const struct multimap_link *first = multimap_find(&engine->by_volume, name);
 
 	for (const struct multimap_link *user = first; ret && user; user = user->next)
 		strs_add(ret, ((const struct container *)user->object)->id);
@@ -383,8 +383,8 @@ static void volume_remove_done(struct job *j)
 		volume_claims_removed(v->engine->volumes, name);
 	STRS_EACH (name, &v->removed.names)
 		volume_event_emit(v->engine, name, v->plugin, "destroy", NULL);
-	if (v->gone)
-		v->gone(v->arg, j->status, &v->removed, volume_err_of(j));
+	if (v->removed_cb)
+		v->removed_cb(v->arg, j->status, &v->removed, volume_err_of(j));
 	else
 		v->done(v->arg, j->status, volume_err_of(j));
 	volume_job_free(v);
@@ -398,15 +398,16 @@ static void volume_removal_start(struct volume_job *v, void (*run)(struct job *j
 	engine_mount_job_start(v->engine, &v->job, key);
 }
 
-void engine_volumes_remove(struct engine *e, const struct strs *names, engine_volumes_gone done,
-			   void *arg)
+void engine_volumes_remove(struct engine *engine, const struct strs *names,
+			   engine_volumes_removed done, void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 
-	v->gone = done;
+	v->removed_cb = done;
 	STRS_EACH (name, names)
-		if (volume_name_check(name, NULL) == 0 && !engine_volume_users(e, name, NULL) &&
-		    volume_claims_remove(e->volumes, name))
+		if (volume_name_check(name, NULL) == 0 &&
+		    !engine_volume_users(engine, name, NULL) &&
+		    volume_claims_remove(engine->volumes, name))
 			strs_add(&v->names, name);
 	volume_removal_start(v, volume_remove_run, v->root);
 }
@@ -427,19 +428,19 @@ static void volume_remove_one_run(struct job *j)
 		strs_add(&v->removed.names, v->names.v[0]);
 }
 
-void engine_volume_remove(struct engine *e, const char *name, bool force, engine_done done,
+void engine_volume_remove(struct engine *engine, const char *name, bool force, engine_done done,
 			  void *arg)
 {
-	struct volume_job *v = volume_job_new(e, arg);
+	struct volume_job *v = volume_job_new(engine, arg);
 	struct strs users = {0};
 
 	v->done = done;
 	v->force = force;
-	if (engine_volume_users(e, name, &users))
+	if (engine_volume_users(engine, name, &users))
 		v->job.status =
 			err_set(&v->job.err, -EEXIST, "remove %.255s: volume is in use - [%s]%s",
 				name, users.v[0], users.n > 1 ? " and others" : "");
-	else if (!volume_claims_remove(e->volumes, name))
+	else if (!volume_claims_remove(engine->volumes, name))
 		v->job.status =
 			err_set(&v->job.err, -EEXIST, "remove %.255s: volume is in use", name);
 	else

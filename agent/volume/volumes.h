@@ -10,14 +10,14 @@
  * volume, or else "local". Sets `*ret_driver`, which the caller frees, only for a plugin's volume.
  * Returns 1 if it was created, 0 or -errno. It blocks; see volume_job_mode().
  */
-int volume_ensure(const struct engine *e, const struct volume *spec, char **ret_driver,
+int volume_ensure(const struct engine *engine, const struct volume *spec, char **ret_driver,
 		  struct err *err);
 /*
  * Like volume_ensure(), for a volume that must belong to `stack`. A new volume gets the stack's
  * label. Returns -EPERM if an existing one lacks it, or mounts something that `spec` does not name.
  */
-int volume_ensure_owned(const struct engine *e, const struct volume *spec, const char *stack,
+int volume_ensure_owned(const struct engine *engine, const struct volume *spec, const char *stack,
 			char **ret_driver, struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */
-void volume_event_emit(struct engine *e, const char *name, const char *driver, const char *action,
-		       const struct strmap *more);
+void volume_event_emit(struct engine *engine, const char *name, const char *driver,
+		       const char *action, const struct strmap *more);

@@ -40,8 +40,8 @@ struct task_image {
 	struct share_query *query;
 	struct engine_pull *pull;
 	struct image_hold *hold;
-	struct disk_room room; /* at the start of the pull */
-	uint64_t download;     /* bytes of the layers that the pull lacked */
+	struct disk_space room; /* at the start of the pull */
+	uint64_t download;      /* bytes of the layers that the pull lacked */
 	enum image_source source;
 	struct job tagging;
 	bool shared, given_up;
@@ -283,7 +283,7 @@ static int image_pull_admit(struct task_image *i)
 static void image_pull_start(void *arg)
 {
 	static const struct registry_login anonymous;
-	static const struct engine_pull_ops ops = {.look = image_pull_progress,
+	static const struct engine_pull_ops ops = {.progress = image_pull_progress,
 						   .done = image_pulled};
 	struct task_image *i = arg;
 	const struct pull_options options = {.login = image_takes_login(i) ? &i->login : &anonymous,
@@ -306,7 +306,7 @@ static void image_pull_next(struct task_image *i)
 		i->source++;
 	if (i->source == SOURCE_END)
 		image_end_later(i, image_unavailable(i));
-	else if (!engine_disk_make_room(i->engine, image_local_ref(i), image_pull_start, i))
+	else if (!engine_disk_reclaim(i->engine, image_local_ref(i), image_pull_start, i))
 		image_pull_start(i);
 }
 

@@ -39,7 +39,7 @@ static void committed(void *arg, int status, const char *id, const struct err *e
 		api_reply_table(r, 201, &commit_view_table, &view);
 }
 
-static void making_read(const struct api_req *r, struct engine_making *ret)
+static void making_read(const struct api_req *r, struct engine_new_image *ret)
 {
 	const char *comment = http_req_arg(r->http, "comment");
 	const char *author = http_req_arg(r->http, "author");
@@ -64,18 +64,18 @@ void container_commit_handler(struct api_req *r)
 {
 	const char *ref = http_req_arg(r->http, "container");
 	struct container_config config = {0};
-	struct engine_making m = {0};
+	struct engine_new_image m = {0};
 	struct container *c;
 
 	making_read(r, &m);
 	str_set(&r->subject, m.name);
 	if (engine_container_find(r->ctx, ref ? ref : "", &c, &r->err) < 0 ||
-	    engine_making_check(&m, &r->err) < 0 ||
+	    engine_new_image_check(&m, &r->err) < 0 ||
 	    (has_config(r) && api_req_read(r, &container_config_table, &config, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else
 		engine_container_commit(r->ctx, c, &m, has_config(r) ? &config : NULL,
 					query_bool(r->query, "pause", true), committed, r);
-	table_done(&engine_making_table, &m);
+	table_done(&engine_new_image_table, &m);
 	table_done(&container_config_table, &config);
 }

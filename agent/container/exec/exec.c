@@ -34,9 +34,9 @@ static const struct field engine_exec_fields[] = {
 #undef T
 TABLE_DEFINE(engine_exec, engine_exec_fields);
 
-char *exec_run_dir(const struct engine *e, const char *id)
+char *exec_run_dir(const struct engine *engine, const char *id)
 {
-	return xasprintf("%s/execs/%s", e->config.exec_root, id);
+	return xasprintf("%s/execs/%s", engine->config.exec_root, id);
 }
 
 static void exec_on_detach(struct attaches *attaches)
@@ -244,7 +244,7 @@ void exec_drop_link(struct exec_live *x)
 	link_close(TAKE_PTR(x->link), exec_held_closed, x->engine);
 }
 
-void execs_let_go(struct container_live *l)
+void execs_detach(struct container_live *l)
 {
 	for (struct exec_live *x = l->execs; x; x = x->next) {
 		attaches_end(&x->attaches);
@@ -299,13 +299,13 @@ struct exec_live *exec_make(struct container_live *l, struct exec_config *config
 	return made;
 }
 
-int engine_exec_create(struct engine *e, struct container *c, struct exec_config *config,
+int engine_exec_create(struct engine *engine, struct container *c, struct exec_config *config,
 		       struct engine_exec **ret, struct err *err)
 {
 	struct container_live *l = c->live;
 	int rc = check_runs(c, err);
 
-	if (rc == 0 && e->closing)
+	if (rc == 0 && engine->closing)
 		rc = err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc < 0)
 		return rc;
@@ -322,18 +322,19 @@ int engine_exec_create(struct engine *e, struct container *c, struct exec_config
 	return 0;
 }
 
-int engine_exec_find(struct engine *e, const char *id, struct engine_exec **ret, struct err *err)
+int engine_exec_find(struct engine *engine, const char *id, struct engine_exec **ret,
+		     struct err *err)
 {
 	struct exec_live *x;
 
-	HASH_FIND(hh, e->containers->execs, id, strlen(id), x);
+	HASH_FIND(hh, engine->containers->execs, id, strlen(id), x);
 	if (!x)
 		return err_set(err, -ENOENT, "No such exec instance: %.64s", id);
 	*ret = &x->x;
 	return 0;
 }
 
-int engine_exec_check(struct engine *e, const struct engine_exec *x, struct err *err)
+int engine_exec_check(struct engine *engine, const struct engine_exec *x, struct err *err)
 {
 	const struct exec_live *live = container_of((struct engine_exec *)x, struct exec_live, x);
 
@@ -341,18 +342,18 @@ int engine_exec_check(struct engine *e, const struct engine_exec *x, struct err 
 		return err_set(err, -EBUSY, "Error: Exec command %s has already run", x->id);
 	if (x->status == EXEC_RUNNING || live->busy)
 		return err_set(err, -EBUSY, "Error: Exec command %s is already running", x->id);
-	if (e->closing)
+	if (engine->closing)
 		return err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 	return check_runs(live->live->c, err);
 }
 
-struct engine_attach *engine_exec_attach(struct engine *e, struct engine_exec *x, unsigned streams,
-					 const struct engine_attach_ops *ops, void *arg,
-					 struct err *err)
+struct engine_attach *engine_exec_attach(struct engine *engine, struct engine_exec *x,
+					 unsigned streams, const struct engine_attach_ops *ops,
+					 void *arg, struct err *err)
 {
 	struct exec_live *live = container_of(x, struct exec_live, x);
 
-	return engine_exec_check(e, x, err) < 0
+	return engine_exec_check(engine, x, err) < 0
 		       ? NULL
 		       : attaches_add(&live->attaches, streams, ops, arg, err);
 }

@@ -21,7 +21,7 @@ struct exec_live {
 };
 
 /* Returns "EXEC-ROOT/execs/ID". The caller frees it. */
-char *exec_run_dir(const struct engine *e, const char *id);
+char *exec_run_dir(const struct engine *engine, const char *id);
 /* Both move their struct argument. exec_make() also assigns an ID and emits "exec_create". */
 struct exec_live *exec_make(struct container_live *l, struct exec_config *config, bool probe);
 struct exec_live *exec_new(struct container_live *l, struct engine_exec *x);
@@ -40,7 +40,7 @@ void exec_drop_link(struct exec_live *x);
 /* ---- All execs of a container ---- */
 
 void execs_drop(struct container_live *l);   /* on removal */
-void execs_let_go(struct container_live *l); /* at shutdown */
+void execs_detach(struct container_live *l); /* at shutdown */
 void execs_free(struct container_live *l);   /* frees memory; the processes keep running */
 /* Restores all execs on the host after a daemon restart. */
-void execs_restore(struct engine *e);
+void execs_restore(struct engine *engine);

@@ -51,7 +51,7 @@ static void exec_restore_done(struct job *j)
 {
 	struct restore *r = container_of(j, struct restore, job);
 	struct exec_live *x = r->x;
-	struct engine *e = x->engine;
+	struct engine *engine = x->engine;
 
 	if (r->runs && x->live) {
 		x->x.pid = r->state.pid;
@@ -67,7 +67,7 @@ static void exec_restore_done(struct job *j)
 	free(r->dir);
 	free(r);
 	exec_unbusy(x);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void exec_restore_start(struct exec_live *x)
@@ -86,9 +86,9 @@ static void exec_restore_start(struct exec_live *x)
 }
 
 /* Reads the exec's record. Returns false if it is unusable or its container is gone. */
-static bool exec_read_record(const struct engine *e, const char *id, struct engine_exec *ret)
+static bool exec_read_record(const struct engine *engine, const char *id, struct engine_exec *ret)
 {
-	auto_free char *dir = exec_run_dir(e, id);
+	auto_free char *dir = exec_run_dir(engine, id);
 	auto_free char *path = xasprintf("%s/exec.json", dir);
 	auto_buf text = BUF_INIT(RECORD_MAX);
 	const struct container *c;
@@ -100,36 +100,36 @@ static bool exec_read_record(const struct engine *e, const char *id, struct engi
 		log_warn("removing %s, which is damaged: %s", path, err_text(&err));
 		return false;
 	}
-	c = ret->container ? container_by_id(e, ret->container) : NULL;
+	c = ret->container ? container_by_id(engine, ret->container) : NULL;
 	if (c && c->live->n_execs < LIMIT_EXECS && strcmp(ret->id, id) == 0)
 		return true;
 	table_done(&engine_exec_table, ret);
 	return false;
 }
 
-static void restore_one(struct engine *e, const char *id)
+static void restore_one(struct engine *engine, const char *id)
 {
 	struct engine_exec record = {0};
 
-	if (!exec_read_record(e, id, &record)) {
-		auto_free char *dir = exec_run_dir(e, id);
+	if (!exec_read_record(engine, id, &record)) {
+		auto_free char *dir = exec_run_dir(engine, id);
 
 		(void)dir_remove(AT_FDCWD, dir, NULL);
 		return;
 	}
 	record.status = EXEC_RUNNING;
-	exec_restore_start(exec_new(container_by_id(e, record.container)->live, &record));
+	exec_restore_start(exec_new(container_by_id(engine, record.container)->live, &record));
 }
 
-void execs_restore(struct engine *e)
+void execs_restore(struct engine *engine)
 {
-	auto_free char *path = xasprintf("%s/execs", e->config.exec_root);
+	auto_free char *path = xasprintf("%s/execs", engine->config.exec_root);
 	DIR *d = opendir(path);
 	struct dirent *entry;
 
 	while (d && (entry = readdir(d)))
 		if (entry->d_name[0] != '.')
-			restore_one(e, entry->d_name);
+			restore_one(engine, entry->d_name);
 	if (d)
 		closedir(d);
 }

@@ -43,7 +43,7 @@ struct exec_start {
 static void exec_start_free(struct exec_start *s)
 {
 	struct exec_live *x = s->x;
-	struct engine *e = x->engine;
+	struct engine *engine = x->engine;
 
 	table_free(&container_config_table, s->container);
 	table_free(&engine_exec_table, s->record);
@@ -53,7 +53,7 @@ static void exec_start_free(struct exec_start *s)
 	shim_client_done(&s->client);
 	free(s);
 	exec_unbusy(x);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* Calls `done` first, so that clients learn the reason before their streams end. */
@@ -104,7 +104,7 @@ static void exec_lost_done(struct job *j)
 {
 	struct lost *lost = container_of(j, struct lost, job);
 	struct exec_live *x = lost->x;
-	struct engine *e = x->engine;
+	struct engine *engine = x->engine;
 
 	if (j->status == 0)
 		exec_ended(x, lost->exit.exit_code, lost->exit.finished_ns);
@@ -113,7 +113,7 @@ static void exec_lost_done(struct job *j)
 	free(lost->dir);
 	free(lost);
 	exec_unbusy(x);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* The process died with its shim, unless it had already exited. */
@@ -260,17 +260,18 @@ static void refusal_run(struct deferred *d)
 }
 
 /* Defers a result that is already known, so that `done` is never called synchronously. */
-static void exec_answer_later(struct engine *e, const struct err *err, engine_done done, void *arg)
+static void exec_complete_later(struct engine *engine, const struct err *err, engine_done done,
+				void *arg)
 {
 	struct refusal *r = xcalloc(1, sizeof *r);
 
 	r->deferred.run = refusal_run;
-	r->engine = e;
+	r->engine = engine;
 	r->done = done;
 	r->arg = arg;
 	r->err = *err;
-	engine_hold(e);
-	engine_defer(e, &r->deferred);
+	engine_hold(engine);
+	engine_defer(engine, &r->deferred);
 }
 
 struct later {
@@ -307,7 +308,7 @@ static void start_later(struct exec_live *x, engine_done done, void *arg)
 	op_barrier(x->live, start_restored, l);
 }
 
-void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done done, void *arg)
+void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_done done, void *arg)
 {
 	struct exec_live *x = container_of(exec, struct exec_live, x);
 	struct exec_start *s;
@@ -318,14 +319,14 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 		start_later(x, done, arg);
 		return;
 	}
-	if (engine_exec_check(e, exec, &err) == 0) {
+	if (engine_exec_check(engine, exec, &err) == 0) {
 		target = fcntl(x->live->pidfd, F_DUPFD_CLOEXEC, 3);
 		if (target < 0)
 			(void)err_sys(&err, "cannot duplicate the pidfd of container %s",
 				      exec->container);
 	}
 	if (err.code) {
-		exec_answer_later(e, &err, done, arg);
+		exec_complete_later(engine, &err, done, arg);
 		return;
 	}
 	s = xcalloc(1, sizeof *s);
@@ -333,10 +334,10 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	s->done = done;
 	s->arg = arg;
 	s->target = target;
-	s->container_dir = container_run_dir(e, exec->container);
-	s->dir = exec_run_dir(e, exec->id);
+	s->container_dir = container_run_dir(engine, exec->container);
+	s->dir = exec_run_dir(engine, exec->id);
 	s->container = table_dup(&container_config_table, &x->live->c->config);
-	network_links_env(e, x->live->c, &s->container->env);
+	network_links_env(engine, x->live->c, &s->container->env);
 	s->record = table_dup(&engine_exec_table, exec);
 	s->record->status = EXEC_RUNNING;
 	s->rows = x->rows;
@@ -345,8 +346,8 @@ void engine_exec_start(struct engine *e, struct engine_exec *exec, engine_done d
 	s->job.run = exec_spawn_run;
 	s->job.done = exec_spawned;
 	x->busy++;
-	engine_hold(e);
-	container_job_start(e, x->live->c, &s->job);
+	engine_hold(engine);
+	container_job_start(engine, x->live->c, &s->job);
 }
 
 /* ---- Resizing ---- */
@@ -367,7 +368,7 @@ static void exec_resized(void *arg, int status, int exit_code, const struct err 
 	free(r);
 }
 
-void engine_exec_resize(struct engine *e, struct engine_exec *exec, int rows, int cols,
+void engine_exec_resize(struct engine *engine, struct engine_exec *exec, int rows, int cols,
 			engine_done done, void *arg)
 {
 	struct exec_live *x = container_of(exec, struct exec_live, x);
@@ -380,14 +381,14 @@ void engine_exec_resize(struct engine *e, struct engine_exec *exec, int rows, in
 	if (!x->link) {
 		if (exec->status == EXEC_ENDED)
 			(void)err_set(&err, -ESRCH, "exec %s is not running", exec->id);
-		exec_answer_later(e, &err, done, arg);
+		exec_complete_later(engine, &err, done, arg);
 		return;
 	}
 	r = xcalloc(1, sizeof *r);
-	r->engine = e;
+	r->engine = engine;
 	r->done = done;
 	r->arg = arg;
-	engine_hold(e);
+	engine_hold(engine);
 	link_request(x->link, SHIM_RESIZE, v, ARRAY_LEN(v), exec_resized, r);
 }
 
@@ -398,13 +399,13 @@ static void exec_hung_up(void *arg, int status, int exit_code, const struct err 
 	/* A failure means that the process has exited. */
 }
 
-void engine_exec_hang_up(struct engine *e, const char *id)
+void engine_exec_hang_up(struct engine *engine, const char *id)
 {
 	const uint32_t v[] = {SIGHUP, false};
 	struct engine_exec *exec;
 	struct exec_live *x;
 
-	if (engine_exec_find(e, id, &exec, NULL) < 0)
+	if (engine_exec_find(engine, id, &exec, NULL) < 0)
 		return;
 	x = container_of(exec, struct exec_live, x);
 	if (x->link)

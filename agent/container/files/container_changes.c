@@ -8,7 +8,7 @@
  * Docker keeps all of these mount points in its init layer. Shoal's runtime creates those that the
  * container lacks in the writable layer, so they must not count as changes.
  */
-const char *const container_made[] = {
+const char *const container_mount_points[] = {
 	"dev",          "dev/console",     "dev/pts", "dev/shm", "etc", "etc/hosts",
 	"etc/hostname", "etc/resolv.conf", "proc",    "sys",     NULL};
 
@@ -37,8 +37,8 @@ static void compare_run(struct job *j)
 {
 	struct comparison *c = container_of(j, struct comparison, walk.job);
 
-	j->status = snapshot_changes(c->walk.engine->images, c->id, container_made, LIMIT_CHANGES,
-				     &c->changes, &j->err);
+	j->status = snapshot_changes(c->walk.engine->images, c->id, container_mount_points,
+				     LIMIT_CHANGES, &c->changes, &j->err);
 }
 
 static void compare_done(struct job *j)
@@ -63,8 +63,8 @@ static void comparison_refused(struct walk *w)
 	comparison_end(container_of(w, struct comparison, walk));
 }
 
-void engine_container_changes(struct engine *e, const struct container *c, engine_compared done,
-			      void *arg)
+void engine_container_changes(struct engine *engine, const struct container *c,
+			      engine_compared done, void *arg)
 {
 	struct comparison *n = xcalloc(1, sizeof *n);
 
@@ -74,5 +74,5 @@ void engine_container_changes(struct engine *e, const struct container *c, engin
 	buf_init(&n->changes, LIMIT_CHANGES_TEXT);
 	n->done = done;
 	n->arg = arg;
-	walk_queue(e, &n->walk);
+	walk_queue(engine, &n->walk);
 }

@@ -27,7 +27,7 @@ struct commit {
 	char *mark;
 	char *command;  /* the container's command line */
 	char *settings; /* its Config, as JSON */
-	struct engine_making m;
+	struct engine_new_image m;
 	struct image_run run;
 	bool frozen;
 	struct snapshot_layers below;
@@ -42,7 +42,7 @@ struct commit {
 
 static void commit_end(struct commit *c)
 {
-	struct engine *e = c->engine;
+	struct engine *engine = c->engine;
 
 	c->done(c->arg, c->err.code, c->err.code < 0 ? NULL : c->image,
 		c->err.code < 0 ? &c->err : NULL);
@@ -53,10 +53,10 @@ static void commit_end(struct commit *c)
 	free(c->mark);
 	free(c->command);
 	free(c->settings);
-	table_done(&engine_making_table, &c->m);
+	table_done(&engine_new_image_table, &c->m);
 	table_done(&image_run_table, &c->run);
 	free(c);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* If `wait` is set, queues behind other long jobs. Pass false while the container is paused. */
@@ -121,7 +121,7 @@ static void make_run(struct job *j)
 	snapshot_layers_done(&c->below);
 }
 
-static void commit_tell(const struct commit *c)
+static void commit_events(const struct commit *c)
 {
 	struct container *container = container_by_id(c->engine, c->id);
 	auto_free char *shown = image_name_shown(c->m.name);
@@ -142,7 +142,7 @@ static void make_done(struct job *j)
 	struct commit *c = container_of(j, struct commit, job);
 
 	if (c->err.code == 0)
-		commit_tell(c);
+		commit_events(c);
 	commit_end(c);
 }
 
@@ -184,20 +184,21 @@ static int layer_write_down(struct commit *c, struct snapshot_tar *tar, struct e
 static void layer_run(struct job *j)
 {
 	struct commit *c = container_of(j, struct commit, job);
-	const struct engine *e = c->engine;
+	const struct engine *engine = c->engine;
 	struct snapshot_tar *tar;
 
 	if (!c->frozen)
 		(void)unlink(c->mark);
-	c->tar = open(e->config.data_root, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	c->tar = open(engine->config.data_root, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	if (c->tar < 0) {
 		(void)err_sys(&c->err, "cannot create a file for the new layer in %s",
-			      e->config.data_root);
+			      engine->config.data_root);
 		return;
 	}
 	/* Pin the layers, because the container may be removed before the image is created. */
-	if (snapshot_layers_keep(e->images, c->id, &c->below, &c->err) < 0 ||
-	    snapshot_tar_open(e->images, c->id, container_made, NULL, &tar, &c->err) < 0)
+	if (snapshot_layers_keep(engine->images, c->id, &c->below, &c->err) < 0 ||
+	    snapshot_tar_open(engine->images, c->id, container_mount_points, NULL, &tar, &c->err) <
+		    0)
 		return;
 	(void)layer_write_down(c, tar, &c->err);
 	snapshot_tar_close(tar);
@@ -296,21 +297,21 @@ static char *settings_of(const struct container_config *config)
 	return buf_take(&b);
 }
 
-void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
-			     const struct container_config *config, bool pause,
-			     engine_image_made done, void *arg)
+void engine_container_commit(struct engine *engine, const struct container *c,
+			     struct engine_new_image *m, const struct container_config *config,
+			     bool pause, engine_image_made done, void *arg)
 {
 	struct commit *commit = xcalloc(1, sizeof *commit);
-	auto_free char *dir = container_run_dir(e, c->id);
+	auto_free char *dir = container_run_dir(engine, c->id);
 	struct err err = ERR_INIT;
 
 	if (run_merge(c, config, &commit->run, &err) < 0) {
-		table_done(&engine_making_table, m);
+		table_done(&engine_new_image_table, m);
 		free(commit);
 		done(arg, err.code, NULL, &err);
 		return;
 	}
-	commit->engine = e;
+	commit->engine = engine;
 	commit->id = xstrdup(c->id);
 	commit->base = xstrdup(c->image_id);
 	commit->mark =
@@ -318,11 +319,11 @@ void engine_container_commit(struct engine *e, const struct container *c, struct
 	commit->command = command_of(&c->config);
 	commit->settings = settings_of(&c->config);
 	commit->m = *m;
-	*m = (struct engine_making){0};
+	*m = (struct engine_new_image){0};
 	commit->tar = -1;
 	commit->done = done;
 	commit->arg = arg;
-	engine_hold(e);
+	engine_hold(engine);
 	if (pause && c->status == CONTAINER_RUNNING && !c->paused)
 		commit_job(commit, true, mark_run, mark_done);
 	else

@@ -45,7 +45,7 @@ int engine_copy_check(const struct engine_copy *copy, struct err *e)
 
 void engine_copy_close(struct engine_copy *copy)
 {
-	struct engine *e = copy->engine;
+	struct engine *engine = copy->engine;
 
 	/* This comes first, so that the view's thread does the unmounting. */
 	fd_close_at(&copy->source);
@@ -58,8 +58,8 @@ void engine_copy_close(struct engine_copy *copy)
 	strs_done(&copy->around);
 	strs_done(&copy->below);
 	free(copy);
-	e->containers->n_copies--;
-	engine_release(e);
+	engine->containers->n_copies--;
+	engine_release(engine);
 }
 
 static void copy_job(struct engine_copy *copy, void (*run)(struct job *j),
@@ -231,12 +231,12 @@ static void copy_refuse(struct deferred *d)
 	copy_fail(container_of(d, struct engine_copy, refusal), &e);
 }
 
-void engine_copy_open(struct engine *e, struct container *c,
+void engine_copy_open(struct engine *engine, struct container *c,
 		      const struct engine_copy_options *options, engine_copy_opened done, void *arg)
 {
 	struct engine_copy *copy = xcalloc(1, sizeof *copy);
 
-	copy->engine = e;
+	copy->engine = engine;
 	copy->path = xstrdup(options->path);
 	copy->user = options->as_user ? xstrdup(c->config.user) : NULL;
 	copy->upload = options->upload;
@@ -246,9 +246,9 @@ void engine_copy_open(struct engine *e, struct container *c,
 	copy->opened = done;
 	copy->arg = arg;
 	copy->refusal.run = copy_refuse;
-	engine_hold(e);
-	if (e->containers->n_copies++ < LIMIT_COPIES)
+	engine_hold(engine);
+	if (engine->containers->n_copies++ < LIMIT_COPIES)
 		container_view_open(c->live, copy_on_view, copy);
 	else
-		engine_defer(e, &copy->refusal);
+		engine_defer(engine, &copy->refusal);
 }

@@ -146,13 +146,13 @@ dev_t copy_dev_device(int root)
 /* Reads a regular file. Anything else counts as empty, and a device is not even opened. */
 static int copy_file_read(int root, const char *path, struct buf *ret, struct err *e)
 {
-	auto_close int looked = copy_path_open(root, path, 0, NULL), fd = -1;
+	auto_close int examined = copy_path_open(root, path, 0, NULL), fd = -1;
 	struct stat st;
 	int rc;
 
-	if (looked < 0 || fstat(looked, &st) < 0 || !S_ISREG(st.st_mode))
+	if (examined < 0 || fstat(examined, &st) < 0 || !S_ISREG(st.st_mode))
 		return 0;
-	fd = tar_reopen(looked);
+	fd = tar_reopen(examined);
 	rc = fd < 0 ? fd : file_read_fd(fd, ret);
 	return rc < 0 ? err_code(e, rc, "cannot read the container's /%s", path) : 0;
 }

@@ -37,22 +37,22 @@ static void export_close(struct archive_source *source)
 	free(x);
 }
 
-static void export_ended(struct archive_source *source, struct engine *e)
+static void export_ended(struct archive_source *source, struct engine *engine)
 {
 	struct container *c =
-		container_by_id(e, container_of(source, struct export_job, source)->id);
+		container_by_id(engine, container_of(source, struct export_job, source)->id);
 
 	if (c)
 		container_event(c->live, "export", NULL, NULL);
 }
 
-void engine_container_export(struct engine *e, const struct container *c,
+void engine_container_export(struct engine *engine, const struct container *c,
 			     engine_archive_opened done, void *arg)
 {
 	struct export_job *x = xcalloc(1, sizeof *x);
 
 	x->source = (struct archive_source){export_open, export_next, export_close, export_ended};
-	x->engine = e;
+	x->engine = engine;
 	x->id = xstrdup(c->id);
-	archive_out_open(e, &x->source, done, arg);
+	archive_out_open(engine, &x->source, done, arg);
 }

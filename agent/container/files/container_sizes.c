@@ -75,13 +75,13 @@ static void measure_done(struct job *j)
 
 static void sizing_step(struct sizing *s)
 {
-	struct engine *e = s->walk.engine;
+	struct engine *engine = s->walk.engine;
 	struct container *c = NULL;
 	struct err err;
 
-	while (s->at < s->ids.n && engine_container_find(e, s->ids.v[s->at], &c, NULL) < 0)
+	while (s->at < s->ids.n && engine_container_find(engine, s->ids.v[s->at], &c, NULL) < 0)
 		s->at++;
-	if (e->closing) {
+	if (engine->closing) {
 		(void)err_set(&err, -ESHUTDOWN, "the daemon is shutting down");
 		sizing_end(s, -ESHUTDOWN, &err);
 	} else if (s->at == s->ids.n || !c) {
@@ -90,7 +90,7 @@ static void sizing_step(struct sizing *s)
 		str_set(&s->image, c->image_id);
 		s->walk.job.run = measure_run;
 		s->walk.job.done = measure_done;
-		job_start(e->config.loop, &s->walk.job);
+		job_start(engine->config.loop, &s->walk.job);
 	}
 }
 
@@ -104,7 +104,8 @@ static void sizing_refused(struct walk *w)
 	sizing_end(container_of(w, struct sizing, walk), w->job.status, &w->job.err);
 }
 
-void engine_container_sizes(struct engine *e, const struct strs *ids, engine_sized done, void *arg)
+void engine_container_sizes(struct engine *engine, const struct strs *ids, engine_sized done,
+			    void *arg)
 {
 	struct sizing *s = xcalloc(1, sizeof *s);
 
@@ -114,5 +115,5 @@ void engine_container_sizes(struct engine *e, const struct strs *ids, engine_siz
 	s->arg = arg;
 	STRS_EACH (id, ids)
 		strs_add(&s->ids, id);
-	walk_queue(e, &s->walk);
+	walk_queue(engine, &s->walk);
 }

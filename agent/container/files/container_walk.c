@@ -26,13 +26,13 @@ static void turn_later(struct walk *w)
 	engine_defer(w->engine, &w->deferred);
 }
 
-void walk_queue(struct engine *e, struct walk *w)
+void walk_queue(struct engine *engine, struct walk *w)
 {
-	struct walk **at = &e->containers->walks;
+	struct walk **at = &engine->containers->walks;
 	size_t n = 0;
 
-	w->engine = e;
-	engine_hold(e);
+	w->engine = engine;
+	engine_hold(engine);
 	for (; *at; at = &(*at)->next)
 		n++;
 	if (n == LIMIT_WALKS) {
@@ -41,7 +41,7 @@ void walk_queue(struct engine *e, struct walk *w)
 			"too many size and diff requests are queued (limit %d): try again later",
 			LIMIT_WALKS);
 		w->deferred.run = walk_refused;
-		engine_defer(e, &w->deferred);
+		engine_defer(engine, &w->deferred);
 		return;
 	}
 	*at = w;
@@ -51,12 +51,12 @@ void walk_queue(struct engine *e, struct walk *w)
 
 void walk_end(struct walk *w)
 {
-	struct engine *e = w->engine;
+	struct engine *engine = w->engine;
 
-	if (e->containers->walks == w) {
-		e->containers->walks = w->next;
-		if (e->containers->walks)
-			turn_later(e->containers->walks);
+	if (engine->containers->walks == w) {
+		engine->containers->walks = w->next;
+		if (engine->containers->walks)
+			turn_later(engine->containers->walks);
 	}
-	engine_release(e);
+	engine_release(engine);
 }

@@ -19,11 +19,11 @@ struct walk {
 };
 
 /* The mount points that the runtime creates in a container's files. NULL-terminated. */
-extern const char *const container_made[];
+extern const char *const container_mount_points[];
 
 /*
  * Queues `w` and holds the engine. turn() or refused() is called later, and must call walk_end().
  */
-void walk_queue(struct engine *e, struct walk *w);
+void walk_queue(struct engine *engine, struct walk *w);
 /* Starts the next walk. The caller may then free `w`. */
 void walk_end(struct walk *w);

@@ -50,10 +50,10 @@ static void measure_done(struct job *j)
 
 static void measuring_step(struct measuring *m)
 {
-	struct engine *e = m->walk.engine;
+	struct engine *engine = m->walk.engine;
 	struct err err = ERR_INIT;
 
-	if (e->closing) {
+	if (engine->closing) {
 		measuring_end(m, err_set(&err, -ESHUTDOWN, "the daemon is shutting down"), &err);
 		return;
 	}
@@ -62,10 +62,10 @@ static void measuring_step(struct measuring *m)
 		return;
 	}
 	free(m->dir);
-	m->dir = xasprintf("%s/volumes/%s", e->config.data_root, m->all.v[m->at].name);
+	m->dir = xasprintf("%s/volumes/%s", engine->config.data_root, m->all.v[m->at].name);
 	m->walk.job.run = measure_run;
 	m->walk.job.done = measure_done;
-	job_start(e->config.loop, &m->walk.job);
+	job_start(engine->config.loop, &m->walk.job);
 }
 
 static void measuring_turn(struct walk *w)
@@ -93,14 +93,14 @@ static void measuring_listed(void *arg, int status, const struct volumes *found,
 	walk_queue(m->walk.engine, &m->walk);
 }
 
-void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg)
+void engine_volumes_measure(struct engine *engine, engine_volumes_got done, void *arg)
 {
 	struct measuring *m = xcalloc(1, sizeof *m);
 
-	m->walk.engine = e;
+	m->walk.engine = engine;
 	m->walk.turn = measuring_turn;
 	m->walk.refused = measuring_refused;
 	m->done = done;
 	m->arg = arg;
-	engine_volumes(e, measuring_listed, m);
+	engine_volumes(engine, measuring_listed, m);
 }

@@ -106,7 +106,7 @@ static void health_settle(struct deferred *d)
 {
 	struct monitor *m = container_of(d, struct monitor, settle);
 	struct exec_live *x = TAKE_PTR(m->probe);
-	struct engine *e = m->engine;
+	struct engine *engine = m->engine;
 	int exit_code;
 
 	m->settling = false;
@@ -121,7 +121,7 @@ static void health_settle(struct deferred *d)
 	}
 	if (m->closed)
 		monitor_free(m);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void settle_soon(struct monitor *m)
@@ -271,12 +271,12 @@ void health_start(struct container_live *l, bool new_run)
 static void health_on_closed(uv_handle_t *h)
 {
 	struct monitor *m = h->data;
-	struct engine *e = m->engine;
+	struct engine *engine = m->engine;
 
 	m->closed = true;
 	if (!m->settling)
 		monitor_free(m);
-	engine_release(e);
+	engine_release(engine);
 }
 
 void health_stop(struct container_live *l)

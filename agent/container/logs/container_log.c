@@ -15,7 +15,7 @@
 #include "model/value/log_options.h"
 #include "runtime/container/shim/log_helper.h"
 
-char *container_log_path(const struct engine *e, const struct container *c)
+char *container_log_path(const struct engine *engine, const struct container *c)
 {
 	const struct log_driver *driver = log_driver_find(c->host.log.type);
 	auto_free char *dir = NULL;
@@ -29,7 +29,7 @@ char *container_log_path(const struct engine *e, const struct container *c)
 	    (driver->forwards && o.cache_disabled))
 		return NULL;
 	/* Log shippers read *-json.log, and often any *.log, so avoid both. */
-	dir = container_data_dir(e, c->id);
+	dir = container_data_dir(engine, c->id);
 	return xasprintf("%s/%s", dir, driver->forwards ? "log-cache" : "log-local");
 }
 
@@ -90,11 +90,11 @@ static void forward_set_container(const struct container *c, const char *attribu
 	f->created = xstrdup(created);
 }
 
-int container_log_configure(const struct engine *e, const struct container *c,
+int container_log_configure(const struct engine *engine, const struct container *c,
 			    const char *attributes, struct shim_log_config *ret, struct err *err)
 {
 	const struct log_driver *driver = log_driver_find(c->host.log.type);
-	const char *shim = e->config.shim_path, *slash = strrchr(shim, '/');
+	const char *shim = engine->config.shim_path, *slash = strrchr(shim, '/');
 	const struct log_rotation *rotation;
 	auto_free char *dir = slash ? xstrndup(shim, (size_t)(slash - shim) + 1) : xstrdup(".");
 	auto_free char *real = NULL;
@@ -108,7 +108,7 @@ int container_log_configure(const struct engine *e, const struct container *c,
 	if (rc < 0)
 		return rc;
 	rotation = driver->forwards ? &o.cache : &o.file;
-	ret->path = container_log_path(e, c);
+	ret->path = container_log_path(engine, c);
 	if (ret->path) {
 		ret->max_size = rotation->max_size;
 		ret->max_file = rotation->max_file;

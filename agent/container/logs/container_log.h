@@ -11,12 +11,12 @@
 #include "runtime/container/shim/shim_config.h"
 
 /* Returns the path of the file that `logs` reads, or NULL if there is none. The caller frees it. */
-char *container_log_path(const struct engine *e, const struct container *c);
+char *container_log_path(const struct engine *engine, const struct container *c);
 /*
  * Fills in the shim's log settings. `attributes` is from log_attributes_make(). Returns 0, -EINVAL
  * or -ENOSYS. It may be called on any thread.
  */
-int container_log_configure(const struct engine *e, const struct container *c,
+int container_log_configure(const struct engine *engine, const struct container *c,
 			    const char *attributes, struct shim_log_config *ret, struct err *err);
 /* Logs a driver's failure, and emits an event if `dropped` messages were lost in this run. */
 void container_log_report(struct container_live *l, uint64_t dropped, const char *reason);

@@ -37,7 +37,7 @@ struct engine_logs {
 	int64_t lines; /* taken from `text` so far */
 
 	uv_fs_event_t watch;
-	bool watching, working, deferring, changed, ended, paused, told, caught_up;
+	bool watching, working, deferring, changed, ended, paused, finished, caught_up;
 	struct engine_logs *prev, *next;
 };
 
@@ -65,13 +65,13 @@ static void logs_read_run(struct job *j)
 
 static void logs_free(struct engine_logs *l)
 {
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 
 	log_cursor_done(&l->cursor);
 	buf_done(&l->text);
 	free(l->dir);
 	free(l);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void on_watch_closed(uv_handle_t *h)
@@ -107,9 +107,9 @@ static void unlink_logs(struct engine_logs *l)
 
 static void logs_finish(struct engine_logs *l, const struct err *err)
 {
-	if (l->told || !l->ops)
+	if (l->finished || !l->ops)
 		return;
-	l->told = true;
+	l->finished = true;
 	l->ops->end(l->arg, err);
 }
 
@@ -124,7 +124,7 @@ static void details_add(struct buf *ret, const char *text)
 }
 
 /* Delivers the attributes as "a=1,b=2", with names and values URL-encoded. */
-static void tell_details(struct engine_logs *l, const json_t *attrs)
+static void deliver_details(struct engine_logs *l, const json_t *attrs)
 {
 	auto_buf text = BUF_INIT(LIMIT_LOG_ATTRIBUTES * 3);
 	const char *key;
@@ -143,7 +143,7 @@ static void tell_details(struct engine_logs *l, const json_t *attrs)
 }
 
 /* Returns 0 if the line was delivered or filtered out, 1 to pause, or 2 if it is past `until`. */
-static int give_line(struct engine_logs *l, const char *line, size_t n)
+static int deliver_line(struct engine_logs *l, const char *line, size_t n)
 {
 	json_t *root = json_loadb(line, n, JSON_ALLOW_NUL, NULL);
 	const json_t *log = json_object_get(root, "log");
@@ -158,7 +158,7 @@ static int give_line(struct engine_logs *l, const char *line, size_t n)
 		if (l->options.until_ns && at > l->options.until_ns)
 			rc = 2;
 		else if ((err ? l->options.err : l->options.out) && at >= l->options.since_ns) {
-			tell_details(l, json_object_get(root, "attrs"));
+			deliver_details(l, json_object_get(root, "attrs"));
 			rc = !l->ops->entry(l->arg, err ? ENGINE_STDERR : ENGINE_STDOUT, at,
 					    json_string_value(log), json_string_length(log));
 		}
@@ -187,7 +187,7 @@ static void defer(struct engine_logs *l)
 }
 
 /* Delivers the buffered entries. Returns true if more must be read. */
-static bool logs_give(struct engine_logs *l)
+static bool logs_deliver(struct engine_logs *l)
 {
 	for (int i = 0; i < TURN_ENTRIES; i++) {
 		const char *from = l->text.p + l->used;
@@ -210,7 +210,7 @@ static bool logs_give(struct engine_logs *l)
 		}
 		l->used += (size_t)(end - from) + 1;
 		l->lines++;
-		rc = give_line(l, from, (size_t)(end - from));
+		rc = deliver_line(l, from, (size_t)(end - from));
 		if (!l->ops)
 			return false;
 		if (rc == 2) {
@@ -248,7 +248,7 @@ static void logs_read_more(struct engine_logs *l)
 }
 
 /* Notifies a follower the first time that it reaches the end of the log. */
-static void tell_caught_up(struct engine_logs *l)
+static void notify_caught_up(struct engine_logs *l)
 {
 	if (!l->all_read || l->caught_up)
 		return;
@@ -263,11 +263,11 @@ static void work(struct engine_logs *l)
 		free_when_idle(l);
 		return;
 	}
-	if (l->working || l->deferring || l->paused || l->told)
+	if (l->working || l->deferring || l->paused || l->finished)
 		return;
-	if (!logs_give(l))
+	if (!logs_deliver(l))
 		return;
-	tell_caught_up(l);
+	notify_caught_up(l);
 	if (!l->ops)
 		return;
 	/* Keep reading, also if the file has changed since the last read began. */
@@ -333,11 +333,11 @@ static void watch_dir(struct engine_logs *l)
 	(void)uv_fs_event_start(&l->watch, logs_on_change, l->dir, 0);
 }
 
-struct engine_logs *engine_logs(struct engine *e, struct container *c,
+struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 				const struct engine_logs_options *options,
 				const struct engine_logs_ops *ops, void *arg, struct err *err)
 {
-	auto_free char *path = container_log_path(e, c);
+	auto_free char *path = container_log_path(engine, c);
 	struct engine_logs *l;
 
 	if (!path) {
@@ -347,18 +347,18 @@ struct engine_logs *engine_logs(struct engine *e, struct container *c,
 			      c->id);
 		return NULL;
 	}
-	if (e->closing) {
+	if (engine->closing) {
 		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 		return NULL;
 	}
 	l = xcalloc(1, sizeof *l);
-	l->engine = e;
+	l->engine = engine;
 	l->live = c->live;
 	l->options = *options;
 	l->ops = ops;
 	l->arg = arg;
 	log_cursor_init(&l->cursor, path);
-	l->dir = container_data_dir(e, c->id);
+	l->dir = container_data_dir(engine, c->id);
 	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
 	l->next = c->live->logs;
 	if (l->next)
@@ -366,7 +366,7 @@ struct engine_logs *engine_logs(struct engine *e, struct container *c,
 	c->live->logs = l;
 	/* A container that was never started may still be started, so followers wait. */
 	l->ended = !container_is_running(c) && c->status != CONTAINER_CREATED;
-	engine_hold(e);
+	engine_hold(engine);
 	if (options->follow)
 		watch_dir(l);
 	defer(l);

@@ -93,7 +93,7 @@ static struct log_part part_open_oldest(const struct log_cursor *c)
 	return oldest;
 }
 
-static void cursor_go_to(struct log_cursor *c, struct log_part part)
+static void cursor_set_part(struct log_cursor *c, struct log_part part)
 {
 	if (c->gzip)
 		(void)gzclose(TAKE_PTR(c->gzip)); /* which closes the descriptor */
@@ -194,14 +194,14 @@ void log_cursor_init(struct log_cursor *c, const char *path)
 
 void log_cursor_done(struct log_cursor *c)
 {
-	cursor_go_to(c, NO_PART);
+	cursor_set_part(c, NO_PART);
 	free(TAKE_PTR(c->path));
 }
 
 void log_cursor_start(struct log_cursor *c, int64_t tail)
 {
 	if (tail < 0) {
-		cursor_go_to(c, part_open_oldest(c));
+		cursor_set_part(c, part_open_oldest(c));
 		return;
 	}
 	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
@@ -213,7 +213,7 @@ void log_cursor_start(struct log_cursor *c, int64_t tail)
 			close(part.fd); /* rotated in the meantime, and already counted */
 			continue;
 		}
-		cursor_go_to(c, part);
+		cursor_set_part(c, part);
 		tail -= cursor_tail(c, tail);
 		if (tail == 0)
 			return;
@@ -235,7 +235,7 @@ static bool cursor_rewind_truncated(struct log_cursor *c)
 static bool cursor_next_file(struct log_cursor *c)
 {
 	if (c->part.fd < 0) {
-		cursor_go_to(c, part_open_oldest(c));
+		cursor_set_part(c, part_open_oldest(c));
 		return c->part.fd >= 0;
 	}
 	for (int i = 0; i < ROTATED_TRIES; i++) {
@@ -251,7 +251,7 @@ static bool cursor_next_file(struct log_cursor *c)
 		}
 		next = number < 0 ? part_open_oldest(c) : part_open(c, number - 1);
 		if (next.fd >= 0 && !part_is_ours(c, &next) && cursor_number(c) == number) {
-			cursor_go_to(c, next);
+			cursor_set_part(c, next);
 			return true;
 		}
 		fd_close_at(&next.fd); /* rotated again in the meantime */

@@ -23,13 +23,13 @@ static void cleanup_end(void *cleanup)
 {
 	struct cleanup *c = cleanup;
 	void (*done)(void *arg) = c->done;
-	struct engine *e = c->live->engine;
+	struct engine *engine = c->live->engine;
 	void *arg = c->arg;
 
 	free(c->dir);
 	free(c);
 	done(arg);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void cleanup_none(struct deferred *d)

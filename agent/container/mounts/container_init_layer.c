@@ -62,9 +62,9 @@ static int init_layer_create(const char *path, struct err *e)
 	return rc;
 }
 
-char *container_init_layer_ensure(const struct engine *e, struct err *err)
+char *container_init_layer_ensure(const struct engine *engine, struct err *err)
 {
-	auto_free char *path = xasprintf("%s/init-layer", e->config.data_root);
+	auto_free char *path = xasprintf("%s/init-layer", engine->config.data_root);
 	int rc;
 
 	pthread_mutex_lock(&init_layer_lock);
@@ -73,9 +73,9 @@ char *container_init_layer_ensure(const struct engine *e, struct err *err)
 	return rc < 0 ? NULL : TAKE_PTR(path);
 }
 
-int container_init_layer(const struct engine *e, struct strs *lowers, struct err *err)
+int container_init_layer(const struct engine *engine, struct strs *lowers, struct err *err)
 {
-	auto_free char *path = container_init_layer_ensure(e, err);
+	auto_free char *path = container_init_layer_ensure(engine, err);
 
 	if (!path)
 		return err->code;

@@ -49,21 +49,21 @@ static void release_check(struct release *r);
 
 static void release_unref(struct release *r)
 {
-	struct engine *e = r->engine;
+	struct engine *engine = r->engine;
 
 	if (--r->references)
 		return;
 	free(r->run_dir);
 	free(r->failed);
 	free(r);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* ---- Unmounting ---- */
 
-static bool volume_is_in_use(struct engine *e, const char *name)
+static bool volume_is_in_use(struct engine *engine, const char *name)
 {
-	MULTIMAP_EACH (user, &e->by_volume, name) {
+	MULTIMAP_EACH (user, &engine->by_volume, name) {
 		const struct container *c = user->object;
 
 		if (c->live->uses_volumes)
@@ -115,12 +115,12 @@ static void unmount_done(struct job *j);
 
 static void unmount_start(struct unmount *u)
 {
-	struct engine *e = u->release->engine;
+	struct engine *engine = u->release->engine;
 
 	u->job = (struct job){.run = unmount_run, .done = unmount_done};
-	u->shared = u->dir && volume_is_in_use(e, u->name);
-	u->starts = atomic_load(&e->containers->starts);
-	engine_mount_job_start(e, &u->job, u->holder ? u->holder : u->dir);
+	u->shared = u->dir && volume_is_in_use(engine, u->name);
+	u->starts = atomic_load(&engine->containers->starts);
+	engine_mount_job_start(engine, &u->job, u->holder ? u->holder : u->dir);
 }
 
 static void unmount_done(struct job *j)
@@ -195,7 +195,7 @@ static void release_end(struct release *r, const char *volume)
 			volume);
 		log_warn("container %s: %s", l->c->name, l->c->unreleased);
 	}
-	container_volumes_tell(l, false);
+	container_volumes_emit(l, false);
 	uv_close((uv_handle_t *)&r->timer, release_timer_closed);
 	r->done(r->arg, !volume);
 }
@@ -253,7 +253,7 @@ void container_volumes_release(struct container_live *l, void (*done)(void *arg,
 
 	if (!container_volumes_need_release(l)) {
 		l->uses_volumes = false;
-		container_volumes_tell(l, false);
+		container_volumes_emit(l, false);
 		done(arg, true);
 		return;
 	}

@@ -80,7 +80,7 @@ static void view_close_done(struct job *j)
 {
 	struct container_view *v = container_of(j, struct container_view, job);
 	struct container_live *l = v->live;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 	bool mounted = l->view_mounted;
 
 	if (v->root >= 0) /* no thread could be created */
@@ -100,7 +100,7 @@ static void view_close_done(struct job *j)
 	free(v);
 	if (l->removed && !l->ops)
 		live_free(l);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* The jobs get their own threads: unmounting an overlay syncs, and a volume may be remote. */
@@ -117,7 +117,7 @@ void container_view_release(struct container_view *v)
 		view_job(v, view_close_run, view_close_done);
 }
 
-void container_view_hasten(struct container_view *v)
+void container_view_set_deadline(struct container_view *v)
 {
 	atomic_store(&v->start_ms, clock_mono_ms() + LIMIT_COPY_START_MS);
 }
@@ -152,7 +152,7 @@ void container_view_evict(struct container_live *l, enum view_eviction why, void
 	if (why == VIEW_FOR_REMOVAL)
 		atomic_store(&v->removing, true);
 	else
-		container_view_hasten(v);
+		container_view_set_deadline(v);
 	if (container_has_user_paths(l->c))
 		live_timer_start(l, view_on_stuck,
 				 LIMIT_COPY_ABANDON_MS +
@@ -167,7 +167,7 @@ static void view_opened(struct job *j)
 	struct err err = j->err;
 
 	if (j->status == 0 && v->live->view_mounted)
-		container_volumes_tell(v->live, true);
+		container_volumes_emit(v->live, true);
 	op_end(v->opener, j->status, &err);
 }
 

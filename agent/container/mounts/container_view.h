@@ -37,7 +37,7 @@ enum view_eviction {
 void container_view_evict(struct container_live *l, enum view_eviction why, void (*done)(void *arg),
 			  void *arg);
 /* Gives the view's users LIMIT_COPY_START_MS to finish. */
-void container_view_hasten(struct container_view *v);
+void container_view_set_deadline(struct container_view *v);
 /* Returns the number of the view's users. */
 unsigned container_view_users(const struct container_view *v);
 

@@ -42,12 +42,14 @@ bool container_mount_is_local_volume(const struct container_mount *m)
 /* ---- Creating ---- */
 
 /* As in Docker, HostConfig.VolumeDriver applies to -v and the image's volumes, not to --mount. */
-static char *driver_asked(const struct container *c, const struct container_mount *m)
+static char *requested_driver(const struct container *c, const struct container_mount *m)
 {
-	const struct mount *asked = container_mount_asked(c, m);
+	const struct mount *requested = container_mount_request(c, m);
 
-	if (asked)
-		return asked->volume && asked->volume->driver ? asked->volume->driver->name : NULL;
+	if (requested)
+		return requested->volume && requested->volume->driver
+			       ? requested->volume->driver->name
+			       : NULL;
 	if ((size_t)(m - c->mounts.v) < c->host.binds.n || container_mount_is_anonymous(c, m))
 		return c->host.volume_driver;
 	return m->driver; /* it comes from another container */
@@ -56,25 +58,26 @@ static char *driver_asked(const struct container *c, const struct container_moun
 static int make_volume(const struct engine *engine, const struct container *c,
 		       struct container_mount *m, struct strs *ret_made, struct err *e)
 {
-	const struct mount *asked = container_mount_asked(c, m);
+	const struct mount *requested = container_mount_request(c, m);
 	struct volume v = {.name = m->name,
-			   .driver = driver_asked(c, m),
+			   .driver = requested_driver(c, m),
 			   .created_ns = clock_wall_ns(),
 			   .named = !container_mount_is_anonymous(c, m)};
 	auto_free char *plugin = NULL;
 	int rc;
 
-	if (asked && asked->volume) {
-		for (size_t i = 0; i < asked->volume->labels.n; i++)
-			strmap_set(&v.labels, asked->volume->labels.v[i].key,
-				   asked->volume->labels.v[i].value);
-		if (asked->volume->driver)
-			v.options = asked->volume->driver->options; /* borrowed */
+	if (requested && requested->volume) {
+		for (size_t i = 0; i < requested->volume->labels.n; i++)
+			strmap_set(&v.labels, requested->volume->labels.v[i].key,
+				   requested->volume->labels.v[i].value);
+		if (requested->volume->driver)
+			v.options = requested->volume->driver->options; /* borrowed */
 	}
 	if (!v.named)
 		strmap_set(&v.labels, VOLUME_ANONYMOUS, "");
-	rc = asked && asked->owner ? volume_ensure_owned(engine, &v, asked->owner, &plugin, e)
-				   : volume_ensure(engine, &v, &plugin, e);
+	rc = requested && requested->owner
+		     ? volume_ensure_owned(engine, &v, requested->owner, &plugin, e)
+		     : volume_ensure(engine, &v, &plugin, e);
 	strmap_done(&v.labels);
 	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
 		return e->code = -EINVAL;
@@ -110,8 +113,8 @@ static int bind_source_create(char *const *args, struct err *e)
 static int make_bind_source(const struct container *c, const struct container_mount *m, bool older,
 			    struct err *e)
 {
-	const struct mount *asked = container_mount_asked(c, m);
-	bool create = older || (asked && asked->bind && asked->bind->create_mountpoint);
+	const struct mount *requested = container_mount_request(c, m);
+	bool create = older || (requested && requested->bind && requested->bind->create_mountpoint);
 
 	return mount_call(
 		&(struct mount_request){.path = m->source,
@@ -120,7 +123,7 @@ static int make_bind_source(const struct container *c, const struct container_mo
 		e);
 }
 
-int container_volumes_make(const struct engine *e, struct container *c, struct strs *ret_made,
+int container_volumes_make(const struct engine *engine, struct container *c, struct strs *ret_made,
 			   struct err *err)
 {
 	int rc = 0;
@@ -129,7 +132,7 @@ int container_volumes_make(const struct engine *e, struct container *c, struct s
 		struct container_mount *m = &c->mounts.v[i];
 
 		if (strcmp(m->type, "volume") == 0)
-			rc = make_volume(e, c, m, ret_made, err);
+			rc = make_volume(engine, c, m, ret_made, err);
 		else if (strcmp(m->type, "bind") == 0)
 			rc = make_bind_source(c, m, i < c->host.binds.n, err);
 	}
@@ -153,10 +156,10 @@ static bool volumes_is_empty(const char *path)
 
 static bool allows_copy(const struct container *c, const struct container_mount *m)
 {
-	const struct mount *asked = container_mount_asked(c, m);
+	const struct mount *requested = container_mount_request(c, m);
 
 	return strcmp(m->type, "volume") == 0 && !container_mount_subpath(c, m) &&
-	       !(asked && asked->volume && asked->volume->no_copy) &&
+	       !(requested && requested->volume && requested->volume->no_copy) &&
 	       !(m->mode && strstr(m->mode, "nocopy"));
 }
 
@@ -256,10 +259,10 @@ static int fill_sources_open(int root, void *arg, struct err *e)
 	return 0;
 }
 
-static int fill_wanted(const struct engine *e, struct filling *f, const struct snapshot *s,
+static int fill_wanted(const struct engine *engine, struct filling *f, const struct snapshot *s,
 		       enum volume_fill when, struct err *err)
 {
-	auto_free char *dir = xasprintf("%s/volumes", e->config.data_root);
+	auto_free char *dir = xasprintf("%s/volumes", engine->config.data_root);
 	const struct container *c = f->c;
 	struct shim_config shim;
 	int rc;
@@ -283,14 +286,14 @@ static int fill_wanted(const struct engine *e, struct filling *f, const struct s
 		if (container_mount_is_local_volume(m))
 			rc = fill_local(from, c, m, err);
 		else if (when == FILL_AT_START)
-			rc = fill_mounted(e->plugins, from, m->source, c, m, err);
+			rc = fill_mounted(engine->plugins, from, m->source, c, m, err);
 		else
-			rc = fill_from_plugin(e->plugins, from, c, m, err);
+			rc = fill_from_plugin(engine->plugins, from, c, m, err);
 	}
 	return rc;
 }
 
-int container_volumes_fill(const struct engine *e, const struct container *c,
+int container_volumes_fill(const struct engine *engine, const struct container *c,
 			   const struct snapshot *s, enum volume_fill when, struct err *err)
 {
 	auto_free bool *wanted = xcalloc(c->mounts.n + 1, sizeof *wanted);
@@ -311,7 +314,7 @@ int container_volumes_fill(const struct engine *e, const struct container *c,
 		wanted[i] = rc > 0;
 		any = any || wanted[i];
 	}
-	return any ? fill_wanted(e, &(struct filling){c, wanted, from}, s, when, err) : 0;
+	return any ? fill_wanted(engine, &(struct filling){c, wanted, from}, s, when, err) : 0;
 }
 
 /* ---- Mounting ---- */
@@ -398,7 +401,7 @@ static int plugin_acquire(const struct volume_plugins *p, struct container_mount
 	return 0;
 }
 
-int container_volumes_acquire(const struct engine *e, struct container *copy, struct err *err)
+int container_volumes_acquire(const struct engine *engine, struct container *copy, struct err *err)
 {
 	int rc = 0;
 
@@ -408,7 +411,7 @@ int container_volumes_acquire(const struct engine *e, struct container *copy, st
 		if (container_mount_is_local_volume(m))
 			rc = local_acquire(m, err);
 		else if (volume_driver_is_plugin(m->driver))
-			rc = plugin_acquire(e->plugins, m, copy->id, err);
+			rc = plugin_acquire(engine->plugins, m, copy->id, err);
 		else if (strcmp(m->type, "bind") == 0)
 			rc = mount_probe(m->source, err);
 	}
@@ -447,7 +450,7 @@ int container_volumes_mount(const struct container *c, const char *dir, struct e
 	return rc;
 }
 
-void container_volumes_tell(struct container_live *l, bool mounted)
+void container_volumes_emit(struct container_live *l, bool mounted)
 {
 	if (l->mounted == mounted)
 		return;
@@ -471,21 +474,22 @@ void container_volumes_tell(struct container_live *l, bool mounted)
 
 /* ---- Removing ---- */
 
-int container_volumes_remove(const struct engine *e, const char *id, const struct strs *names,
+int container_volumes_remove(const struct engine *engine, const char *id, const struct strs *names,
 			     struct err *err)
 {
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < names->n; i++) {
-		auto_free char *dir = xasprintf("%s/volumes/%s", e->config.data_root, names->v[i]);
+		auto_free char *dir =
+			xasprintf("%s/volumes/%s", engine->config.data_root, names->v[i]);
 
 		/* Unmount first, because the mounted files do not belong to the volume. */
 		rc = volume_unmount(dir, err);
 		if (rc == 0)
 			rc = dir_remove(AT_FDCWD, dir, err);
 		if (rc == 0)
-			rc = plugin_volume_discard(e->plugins, names->v[i], id, err);
+			rc = plugin_volume_discard(engine->plugins, names->v[i], id, err);
 	}
-	plugin_journal_release(e->plugins->journal, e->plugins->client, id);
+	plugin_journal_release(engine->plugins->journal, engine->plugins->client, id);
 	return rc;
 }

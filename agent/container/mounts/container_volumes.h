@@ -18,7 +18,7 @@ char *container_volume_dir(const struct container_mount *m);
  * Creates missing volumes and bind sources, and sets the driver of each volume. Appends the names
  * of new volumes to `ret_made`.
  */
-int container_volumes_make(const struct engine *e, struct container *c, struct strs *ret_made,
+int container_volumes_make(const struct engine *engine, struct container *c, struct strs *ret_made,
 			   struct err *err);
 
 /*
@@ -27,7 +27,7 @@ int container_volumes_make(const struct engine *e, struct container *c, struct s
  */
 enum volume_fill { FILL_AT_CREATE, FILL_AT_START };
 /* Populates each empty, writable volume with the image's files at its mount point. */
-int container_volumes_fill(const struct engine *e, const struct container *c,
+int container_volumes_fill(const struct engine *engine, const struct container *c,
 			   const struct snapshot *s, enum volume_fill when, struct err *err);
 
 /*
@@ -40,7 +40,7 @@ void container_volumes_claim(struct container_live *l);
  * that all sources respond. `copy` is the job's own copy of the container. Also returns -EAGAIN if
  * a plugin is not available.
  */
-int container_volumes_acquire(const struct engine *e, struct container *copy, struct err *err);
+int container_volumes_acquire(const struct engine *engine, struct container *copy, struct err *err);
 /* Copies the sources that container_volumes_acquire() has set to `c`. It does not block. */
 void container_volumes_note(struct container *c, const struct container *copy);
 
@@ -48,9 +48,9 @@ void container_volumes_note(struct container *c, const struct container *copy);
 int container_volumes_mount(const struct container *c, const char *dir, struct err *e);
 
 /* Emits the volumes' "mount" or "unmount" events. Call it on the event loop. */
-void container_volumes_tell(struct container_live *l, bool mounted);
+void container_volumes_emit(struct container_live *l, bool mounted);
 /* Deletes the anonymous volumes `names` of the container `id`. */
-int container_volumes_remove(const struct engine *e, const char *id, const struct strs *names,
+int container_volumes_remove(const struct engine *engine, const char *id, const struct strs *names,
 			     struct err *err);
 
 /* ---- container_release.c. Call these on the event loop. ---- */

@@ -39,22 +39,22 @@ static void cdi_list_run(struct job *j)
 static void cdi_list_done(struct job *j)
 {
 	struct cdi_listing *l = container_of(j, struct cdi_listing, job);
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 
 	l->done(l->arg, &l->names);
 	strs_done(&l->names);
 	free(l);
-	engine_release(e);
+	engine_release(engine);
 }
 
-void engine_devices_list(struct engine *e, engine_devices_listed done, void *arg)
+void engine_devices_list(struct engine *engine, engine_devices_listed done, void *arg)
 {
 	struct cdi_listing *l = xcalloc(1, sizeof *l);
 
 	*l = (struct cdi_listing){.job = {.run = cdi_list_run, .done = cdi_list_done},
-				  .engine = e,
+				  .engine = engine,
 				  .done = done,
 				  .arg = arg};
-	engine_hold(e);
-	engine_job_start(e, &l->job, JOB_POOL);
+	engine_hold(engine);
+	engine_job_start(engine, &l->job, JOB_POOL);
 }

@@ -25,7 +25,7 @@
 #define NANO_PER_CPU 1000000000LL
 #define NANO_CPUS_MIN 1000000 /* one millisecond per second */
 
-static int not_there(struct err *e, const char *what)
+static int unsupported(struct err *e, const char *what)
 {
 	return err_set(e, -ENOSYS, "%s is not supported by this version", what);
 }
@@ -39,7 +39,7 @@ static bool check_is_other(const char *mode)
 static int check_absent(const struct host_config *h, struct err *e)
 {
 	const struct {
-		bool asked;
+		bool requested;
 		const char *name;
 	} all[] = {
 		/* Every container uses the host's user namespace. */
@@ -54,8 +54,8 @@ static int check_absent(const struct host_config *h, struct err *e)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (all[i].asked)
-			return not_there(e, all[i].name);
+		if (all[i].requested)
+			return unsupported(e, all[i].name);
 	return 0;
 }
 
@@ -63,7 +63,7 @@ static int check_absent(const struct host_config *h, struct err *e)
 static int check_fixed(const struct host_config *h, struct err *e)
 {
 	const struct {
-		bool asked;
+		bool requested;
 		const char *name;
 	} all[] = {
 		{h->volumes_from.n, "HostConfig.VolumesFrom"},
@@ -75,7 +75,7 @@ static int check_fixed(const struct host_config *h, struct err *e)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (all[i].asked)
+		if (all[i].requested)
 			return err_set(
 				e, -ENOSYS,
 				"%s is not supported in an update; create the container again",
@@ -103,7 +103,7 @@ int security_read(const struct host_config *h, struct security *ret, struct err 
 		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0)
 			ret->apparmor_profile = value;
 		else if (strncmp(opt, "label", key) == 0)
-			return not_there(e, "HostConfig.SecurityOpt label");
+			return unsupported(e, "HostConfig.SecurityOpt label");
 		else
 			return err_set(e, -EINVAL, "invalid --security-opt: \"%.128s\"", opt);
 	}

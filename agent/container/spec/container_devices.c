@@ -42,8 +42,8 @@ static bool device_is_left_out(const char *name)
 }
 
 /* Adds each device below `host` at the same path below `container`. Symlinks are not followed. */
-static int folder_add(struct spec *s, const char *host, const char *container, const char *access,
-		      struct err *e)
+static int directory_add(struct spec *s, const char *host, const char *container,
+			 const char *access, struct err *e)
 {
 	char *const roots[] = {(char *)(uintptr_t)host, NULL};
 	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -82,7 +82,7 @@ static int mapping_add(const struct device_mapping *d, struct spec *s, struct er
 			       d->host,
 			       errno == ENOENT ? "no such file or directory" : strerror(errno));
 	if (S_ISDIR(st.st_mode))
-		return folder_add(s, d->host, to, access, e);
+		return directory_add(s, d->host, to, access, e);
 	if (!is_device(&st))
 		return err_set(e, -EINVAL,
 			       "error gathering device information while adding custom device "
@@ -150,5 +150,5 @@ int container_privileged(struct spec *s, struct err *e)
 		    strcmp(s->mounts.v[i].destination, "/sys/fs/cgroup") == 0)
 			writable(&s->mounts.v[i]);
 	spec_add_device_rule(s, true, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
-	return folder_add(s, "/dev", "/dev", "rwm", e);
+	return directory_add(s, "/dev", "/dev", "rwm", e);
 }

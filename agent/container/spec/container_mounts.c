@@ -35,8 +35,8 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
 	STRS_EACH (bind, &c->host.binds)
 		if (strncmp(bind, m->name, n) == 0 && bind[n] == ':')
 			return false;
-	LIST_EACH (asked, &c->host.mounts)
-		if (asked->source && strcmp(asked->source, m->name) == 0)
+	LIST_EACH (requested, &c->host.mounts)
+		if (requested->source && strcmp(requested->source, m->name) == 0)
 			return false;
 	return true;
 }
@@ -244,7 +244,7 @@ static int add_mount(struct container *c, struct strset *taken, const struct mou
 void container_mounts_inherit(struct container *c, const struct container *donor, bool rw)
 {
 	LIST_EACH (m, &donor->mounts) {
-		const struct mount *asked = container_mount_asked(donor, m);
+		const struct mount *requested = container_mount_request(donor, m);
 		struct container_mount *copy;
 		struct mount *request;
 
@@ -254,8 +254,8 @@ void container_mounts_inherit(struct container *c, const struct container *donor
 		request = MAP_PUT(&c->inherited, m->destination);
 		table_done(&mount_table, request);
 		*request = (struct mount){0};
-		if (asked)
-			table_copy(&mount_table, request, asked);
+		if (requested)
+			table_copy(&mount_table, request, requested);
 		copy = table_dup(&container_mount_table, m);
 		copy->rw = m->rw && rw;
 		free(copy->mode);
@@ -307,27 +307,27 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 }
 
 /* c->mounts lists HostConfig.Binds first and then HostConfig.Mounts, each in request order. */
-const struct mount *container_mount_asked(const struct container *c,
-					  const struct container_mount *m)
+const struct mount *container_mount_request(const struct container *c,
+					    const struct container_mount *m)
 {
 	size_t at = (size_t)(m - c->mounts.v);
 	auto_free char *target = NULL;
-	const struct mount *asked = mount_inherited(c, m);
+	const struct mount *requested = mount_inherited(c, m);
 
 	if (at >= c->host.binds.n && at - c->host.binds.n < c->host.mounts.n)
-		asked = &c->host.mounts.v[at - c->host.binds.n];
-	target = asked && asked->target ? clean(asked->target) : NULL;
-	return target && strcmp(target, m->destination) == 0 ? asked : NULL;
+		requested = &c->host.mounts.v[at - c->host.binds.n];
+	target = requested && requested->target ? clean(requested->target) : NULL;
+	return target && strcmp(target, m->destination) == 0 ? requested : NULL;
 }
 
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m)
 {
-	const struct mount *asked = container_mount_asked(c, m);
+	const struct mount *requested = container_mount_request(c, m);
 	const char *subpath = NULL;
 
-	if (asked && asked->volume && strcmp(m->type, "volume") == 0)
-		subpath = asked->volume->subpath;
-	else if (asked && asked->image)
-		subpath = asked->image->subpath;
+	if (requested && requested->volume && strcmp(m->type, "volume") == 0)
+		subpath = requested->volume->subpath;
+	else if (requested && requested->image)
+		subpath = requested->image->subpath;
 	return str_is_set(subpath) ? subpath : NULL;
 }

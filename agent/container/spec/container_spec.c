@@ -311,11 +311,11 @@ static void drop_replaced_mounts(struct spec *s)
  * As in Docker, read-only also applies to submounts. There is no option "rw", with which some
  * runtimes make a read-only source writable.
  */
-static void bind_options(const struct container_mount *m, const struct mount_bind *asked,
+static void bind_options(const struct container_mount *m, const struct mount_bind *requested,
 			 struct buf *ret)
 {
 	static const struct mount_bind nothing;
-	const struct mount_bind *b = asked ? asked : &nothing;
+	const struct mount_bind *b = requested ? requested : &nothing;
 
 	buf_addf(ret, "%s%s,%s", b->non_recursive ? "bind" : "rbind", m->rw ? "" : ",ro",
 		 str_is_set(m->propagation) ? m->propagation : "rprivate");
@@ -334,19 +334,19 @@ static const char *tmpfs_mode(const struct container *c, const char *options)
 	return c->tmpfs_as_image || given ? "" : ",mode=1777";
 }
 
-static int tmpfs_options(const struct container_mount *m, const struct mount_tmpfs *asked,
+static int tmpfs_options(const struct container_mount *m, const struct mount_tmpfs *requested,
 			 struct buf *ret, struct err *e)
 {
 	struct strs more = {0};
 	int rc = 0;
 
 	buf_addf(ret, "nosuid,nodev,noexec,%s", m->rw ? "rw" : "ro");
-	if (asked && asked->size_bytes)
-		buf_addf(ret, ",size=%lld", (long long)asked->size_bytes);
-	if (asked && asked->mode)
-		buf_addf(ret, ",mode=%o", asked->mode);
-	if (asked)
-		rc = mount_tmpfs_options(asked, &more, e);
+	if (requested && requested->size_bytes)
+		buf_addf(ret, ",size=%lld", (long long)requested->size_bytes);
+	if (requested && requested->mode)
+		buf_addf(ret, ",mode=%o", requested->mode);
+	if (requested)
+		rc = mount_tmpfs_options(requested, &more, e);
 	STRS_EACH (option, &more)
 		buf_addf(ret, ",%s", option);
 	strs_done(&more);
@@ -357,7 +357,7 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 			  struct err *e)
 {
 	const struct container_mount *m = &in->c->mounts.v[i];
-	const struct mount *asked = container_mount_asked(in->c, m);
+	const struct mount *requested = container_mount_request(in->c, m);
 	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
 	bool part = container_mount_subpath(in->c, m) || strcmp(m->type, "image") == 0;
 	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
@@ -365,10 +365,10 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 	int rc = 0;
 
 	if (tmpfs) {
-		rc = tmpfs_options(m, asked ? asked->tmpfs : NULL, &options, e);
+		rc = tmpfs_options(m, requested ? requested->tmpfs : NULL, &options, e);
 		(void)buf_adds(&options, tmpfs_mode(in->c, buf_text(&options)));
 	} else {
-		bind_options(m, asked ? asked->bind : NULL, &options);
+		bind_options(m, requested ? requested->bind : NULL, &options);
 	}
 	if (rc == 0)
 		spec_add_mount(s, m->destination, tmpfs ? "tmpfs" : "bind",
@@ -448,9 +448,10 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 			spec_add_mount(s, files[i].destination, "bind", files[i].source,
 				       "rbind,rprivate");
 	for (size_t i = 0; i < c->host.tmpfs.n; i++) {
-		const char *asked = c->host.tmpfs.v[i].value;
-		auto_free char *options = xasprintf("nosuid,nodev,noexec%s%s%s", *asked ? "," : "",
-						    asked, tmpfs_mode(c, asked));
+		const char *requested = c->host.tmpfs.v[i].value;
+		auto_free char *options =
+			xasprintf("nosuid,nodev,noexec%s%s%s", *requested ? "," : "", requested,
+				  tmpfs_mode(c, requested));
 
 		spec_add_mount(s, c->host.tmpfs.v[i].key, "tmpfs", "tmpfs", options);
 	}

@@ -70,6 +70,6 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
  * These return the mount's entry in HostConfig.Mounts, or in its donor's, and its subpath, or NULL
  * if it has none. `m` must be an element of c->mounts.
  */
-const struct mount *container_mount_asked(const struct container *c,
-					  const struct container_mount *m);
+const struct mount *container_mount_request(const struct container *c,
+					    const struct container_mount *m);
 const char *container_mount_subpath(const struct container *c, const struct container_mount *m);

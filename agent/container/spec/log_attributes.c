@@ -11,8 +11,8 @@
 #include "base/text/pattern.h"
 
 /* Returns whether `key` matches the comma-separated option `names` or the option `regex`. */
-static bool is_asked(const struct strmap *options, const char *names, const char *regex,
-		     const char *key)
+static bool is_selected(const struct strmap *options, const char *names, const char *regex,
+			const char *key)
 {
 	const char *list = strmap_get(options, names), *pattern = strmap_get(options, regex);
 	size_t n = strlen(key);
@@ -28,7 +28,7 @@ static void add_labels(const struct container *c, struct strmap *ret)
 	for (size_t i = 0; i < c->config.labels.n; i++) {
 		const struct strmap_entry *l = &c->config.labels.v[i];
 
-		if (is_asked(&c->host.log.config, "labels", "labels-regex", l->key))
+		if (is_selected(&c->host.log.config, "labels", "labels-regex", l->key))
 			strmap_set(ret, l->key, l->value);
 	}
 }
@@ -38,7 +38,7 @@ static void add_env(const struct container *c, struct strmap *ret)
 	STRS_EACH (env, &c->config.env) {
 		auto_free char *key = xstrndup(env, strcspn(env, "="));
 
-		if (strchr(env, '=') && is_asked(&c->host.log.config, "env", "env-regex", key))
+		if (strchr(env, '=') && is_selected(&c->host.log.config, "env", "env-regex", key))
 			strmap_set(ret, key, env + strlen(key) + 1);
 	}
 }

@@ -178,12 +178,12 @@ static void connect_done(struct job *j)
 	struct connect *c = container_of(j, struct connect, job);
 	struct engine_attach *a = c->attach;
 	struct round *round = c->round;
-	struct engine *e = c->engine;
+	struct engine *engine = c->engine;
 
 	if (a) {
 		a->connecting = NULL;
 		if (j->status == 0 && a->list &&
-		    link_new(&a->link, e->config.loop, &c->client, &ops, a) == 0)
+		    link_new(&a->link, engine->config.loop, &c->client, &ops, a) == 0)
 			send_early(a);
 		else if (a->list)
 			attach_ended(a);
@@ -195,7 +195,7 @@ static void connect_done(struct job *j)
 		round->done(round->arg);
 		free(round);
 	}
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void connect_start(struct engine_attach *a, struct round *round)
@@ -218,11 +218,11 @@ static void connect_start(struct engine_attach *a, struct round *round)
 static void round_empty(struct deferred *d)
 {
 	struct round *r = container_of(d, struct round, deferred);
-	struct engine *e = r->engine;
+	struct engine *engine = r->engine;
 
 	r->done(r->arg);
 	free(r);
-	engine_release(e);
+	engine_release(engine);
 }
 
 void attaches_connect(struct attaches *l, void (*done)(void *arg), void *arg)
@@ -333,7 +333,7 @@ static size_t attach_connected(const struct attaches *l)
 	return n;
 }
 
-static void make_place(struct attaches *l)
+static void evict_leaving(struct attaches *l)
 {
 	struct engine_attach *a = l->first;
 
@@ -354,7 +354,7 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 		return NULL;
 	}
 	if (attach_connected(l) >= LIMIT_ATTACHED)
-		make_place(l);
+		evict_leaving(l);
 	/* The shim would make another client wait, which would block a pool thread. */
 	if (attach_connected(l) >= LIMIT_ATTACHED) {
 		(void)err_set(err, -EBUSY,
@@ -373,12 +373,12 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 	return a;
 }
 
-struct engine_attach *engine_attach(struct engine *e, struct container *c, unsigned streams,
+struct engine_attach *engine_attach(struct engine *engine, struct container *c, unsigned streams,
 				    const struct engine_attach_ops *ops, void *arg, struct err *err)
 {
 	struct engine_attach *a;
 
-	if (e->closing || c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD) {
+	if (engine->closing || c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD) {
 		(void)err_set(err, -ESRCH, "container %s is being removed", c->id);
 		return NULL;
 	}

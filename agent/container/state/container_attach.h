@@ -9,7 +9,8 @@
 struct attaches {
 	struct engine *engine;
 	struct engine_attach *first;
-	char *(*dir)(const struct engine *e, const char *id); /* returns the shim's directory */
+	char *(*dir)(const struct engine *engine,
+		     const char *id);          /* returns the shim's directory */
 	void (*on_detach)(struct attaches *l); /* a client has typed the detach keys; may be NULL */
 	const char *id;
 	bool until_exit; /* end the streams at attaches_exited() rather than at EOF */

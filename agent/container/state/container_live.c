@@ -5,14 +5,14 @@
 #include "agent/container/state/container_live.h"
 #include "base/clock.h"
 
-char *container_data_dir(const struct engine *e, const char *id)
+char *container_data_dir(const struct engine *engine, const char *id)
 {
-	return xasprintf("%s/containers/%s", e->config.data_root, id);
+	return xasprintf("%s/containers/%s", engine->config.data_root, id);
 }
 
-char *container_run_dir(const struct engine *e, const char *id)
+char *container_run_dir(const struct engine *engine, const char *id)
 {
-	return xasprintf("%s/containers/%s", e->config.exec_root, id);
+	return xasprintf("%s/containers/%s", engine->config.exec_root, id);
 }
 
 static void live_on_detach(struct attaches *attaches)
@@ -21,19 +21,21 @@ static void live_on_detach(struct attaches *attaches)
 			NULL);
 }
 
-struct container_live *live_new(struct engine *e, struct container *c)
+struct container_live *live_new(struct engine *engine, struct container *c)
 {
 	struct container_live *l = xcalloc(1, sizeof *l);
 
-	l->engine = e;
+	l->engine = engine;
 	l->c = c;
 	c->live = l;
 	l->ops_end = &l->ops;
-	l->attaches = (struct attaches){
-		.engine = e, .dir = container_run_dir, .on_detach = live_on_detach, .id = c->id};
+	l->attaches = (struct attaches){.engine = engine,
+					.dir = container_run_dir,
+					.on_detach = live_on_detach,
+					.id = c->id};
 	l->pidfd = -1;
 	l->entry.c = c;
-	container_index_add(e, &l->entry);
+	container_index_add(engine, &l->entry);
 	return l;
 }
 
@@ -46,7 +48,7 @@ void live_hide(struct container_live *l)
 static void live_on_timer_closed(uv_handle_t *h)
 {
 	struct container_live *l = h->data;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 
 	l->timer_open = false;
 	if (l->removed) {
@@ -54,7 +56,7 @@ static void live_on_timer_closed(uv_handle_t *h)
 		free(l->group);
 		free(l);
 	}
-	engine_release(e);
+	engine_release(engine);
 }
 
 void live_timer_close(struct container_live *l)

@@ -98,7 +98,7 @@ struct container_live {
 /* ---- container_live.c ---- */
 
 /* Takes ownership of `c` and reserves its name. */
-struct container_live *live_new(struct engine *e, struct container *c);
+struct container_live *live_new(struct engine *engine, struct container *c);
 /* Frees the container, after closing its timer if it has one. */
 void live_free(struct container_live *l);
 /* Removes the container from the index. */
@@ -111,8 +111,8 @@ void live_timer_stop(struct container_live *l);
 void live_timer_close(struct container_live *l);
 
 /* These return "ROOT/containers/ID". The caller frees the result. */
-char *container_data_dir(const struct engine *e, const char *id);
-char *container_run_dir(const struct engine *e, const char *id);
+char *container_data_dir(const struct engine *engine, const char *id);
+char *container_run_dir(const struct engine *engine, const char *id);
 
 /* Emits a container event. `extra` and `value` are an additional attribute, or NULL. */
 void container_event(struct container_live *l, const char *action, const char *extra,
@@ -122,7 +122,7 @@ void container_event_with(struct container_live *l, const char *action, const st
 
 /* ---- container_store.c ---- */
 
-int containers_load(struct engine *e, struct err *err);
+int containers_load(struct engine *engine, struct err *err);
 /* Stores the record and updates the index. Call it after every change of the status. */
 int container_store(struct container_live *l, struct err *err);
 /* Like container_store(), but only logs a failure. */
@@ -130,7 +130,7 @@ void container_save(struct container_live *l);
 /* Deletes the container's record, and logs a failure. */
 void container_forget(struct container_live *l);
 /* Returns whether the database has a record for the ID, even an unreadable one. */
-bool container_is_stored(const struct engine *e, const char *id);
+bool container_is_stored(const struct engine *engine, const char *id);
 
 /* ---- container_sync.c ---- */
 
@@ -140,14 +140,14 @@ bool container_is_stored(const struct engine *e, const char *id);
  */
 bool container_is_durable(const struct container *c);
 /* Calls `done` once everything that was stored before this call is durable. */
-void containers_sync(struct engine *e, engine_done done, void *arg);
+void containers_sync(struct engine *engine, engine_done done, void *arg);
 
 /* ---- container_names.c ---- */
 
 /* Returns an unused random name. The caller frees it. */
-char *container_name_choose(struct engine *e);
+char *container_name_choose(struct engine *engine);
 /* Returns -EINVAL if the name is invalid, or -EEXIST if it is in use. */
-int container_name_check(struct engine *e, const char *name, struct err *err);
+int container_name_check(struct engine *engine, const char *name, struct err *err);
 
 /* ---- container_wait.c ---- */
 

@@ -59,7 +59,7 @@ void op_queue(struct container_live *l, struct op *op, engine_done done, void *a
 		op_next(l);
 }
 
-void op_go_on(struct op *op, struct op *next)
+void op_replace(struct op *op, struct op *next)
 {
 	struct container_live *l = op->live;
 
@@ -78,7 +78,7 @@ void op_go_on(struct op *op, struct op *next)
 static void op_finish(struct op *op, int status, const struct err *err)
 {
 	struct container_live *l = op->live;
-	struct engine *e = l->engine;
+	struct engine *engine = l->engine;
 	struct err own;
 
 	if (status < 0 && !err) {
@@ -96,7 +96,7 @@ static void op_finish(struct op *op, int status, const struct err *err)
 	free(op);
 	if (l->removed && !l->ops && !l->view)
 		live_free(l);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void op_synced(void *arg, int status, const struct err *err)

@@ -12,7 +12,8 @@ struct op {
 	engine_done done;            /* may be NULL */
 	void *arg;
 	struct op *next;
-	bool stays; /* shutdown waits for it, even while it waits for the container's exit */
+	bool blocks_shutdown; /* shutdown waits for it, even while it waits for the container's exit
+			       */
 	struct deferred deferred;
 };
 
@@ -26,7 +27,7 @@ void op_barrier(struct container_live *l, engine_done done, void *arg);
 /* Lets the queue go on after c->releasing, during which no operation begins. */
 void ops_resume(struct container_live *l);
 /* Ends `op` without calling back. `next` runs ahead of the queue and inherits the callback. */
-void op_go_on(struct op *op, struct op *next);
+void op_replace(struct op *op, struct op *next);
 /*
  * Ends `op`, calls back and starts the next operation. If it succeeded and the record of a durable
  * container has changed, that happens after a sync; until then `op` stays first in the queue. The

@@ -71,7 +71,7 @@ static void paths_of_mounts(const struct container *c, struct strs *ret)
 			paths_add(ret, c->id);
 		else if (strcmp(m->type, "volume") == 0 &&
 			 (strlen(m->name) != ID_HOST_LEN || !container_mount_is_anonymous(c, m) ||
-			  mount_names_driver(container_mount_asked(c, m))))
+			  mount_names_driver(container_mount_request(c, m))))
 			paths_add(ret, m->name);
 	}
 }
@@ -99,22 +99,22 @@ bool container_has_user_paths(const struct container *c)
 	return key != NULL;
 }
 
-void container_job_start(struct engine *e, const struct container *c, struct job *j)
+void container_job_start(struct engine *engine, const struct container *c, struct job *j)
 {
 	auto_free char *key = paths_key(c);
 
 	if (key)
-		engine_mount_job_start(e, j, key);
+		engine_mount_job_start(engine, j, key);
 	else
-		engine_job_start(e, j, JOB_POOL);
+		engine_job_start(engine, j, JOB_POOL);
 }
 
-void container_job_start_alone(struct engine *e, const struct container *c, struct job *j)
+void container_job_start_alone(struct engine *engine, const struct container *c, struct job *j)
 {
 	if (container_has_user_paths(c))
-		engine_mount_job_start(e, j, c->id);
+		engine_mount_job_start(engine, j, c->id);
 	else
-		engine_job_start(e, j, JOB_POOL);
+		engine_job_start(engine, j, JOB_POOL);
 }
 
 int container_devices_probe(const struct host_config *h, struct err *e)

@@ -33,20 +33,20 @@ static void checkpoint_done(struct job *j)
 	free(c);
 }
 
-static void checkpoint_when_due(struct engine *e)
+static void checkpoint_when_due(struct engine *engine)
 {
 	struct checkpoint *c;
 
-	if (e->containers->checkpointing || !db_checkpoint_due(e->containers->db))
+	if (engine->containers->checkpointing || !db_checkpoint_due(engine->containers->db))
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->job.run = container_checkpoint_run;
 	c->job.done = checkpoint_done;
-	c->engine = e;
-	c->path = xstrdup(db_path(e->containers->db));
-	e->containers->checkpointing = true;
-	engine_hold(e);
-	job_start(e->config.loop, &c->job);
+	c->engine = engine;
+	c->path = xstrdup(db_path(engine->containers->db));
+	engine->containers->checkpointing = true;
+	engine_hold(engine);
+	job_start(engine->config.loop, &c->job);
 }
 
 int container_store(struct container_live *l, struct err *err)
@@ -85,17 +85,17 @@ void container_forget(struct container_live *l)
 			  err_text(&err));
 }
 
-bool container_is_stored(const struct engine *e, const char *id)
+bool container_is_stored(const struct engine *engine, const char *id)
 {
 	auto_buf doc = BUF_INIT(DOC_MAX);
 	struct err err;
 
-	return db_doc_get(e->containers->db, "containers", id, &doc, &err) != -ENOENT;
+	return db_doc_get(engine->containers->db, "containers", id, &doc, &err) != -ENOENT;
 }
 
 static int load_one(void *arg, const char *id, const char *doc, size_t n, struct err *err)
 {
-	struct engine *e = arg;
+	struct engine *engine = arg;
 	struct container *c = xcalloc(1, sizeof *c);
 
 	/* An unreadable record must not keep the other containers from running. */
@@ -105,13 +105,13 @@ static int load_one(void *arg, const char *id, const char *doc, size_t n, struct
 		*err = ERR_INIT;
 		return 0;
 	}
-	if (container_by_name(e, c->name))
+	if (container_by_name(engine, c->name))
 		str_set(&c->name, c->id);
-	container_index_show(e, &live_new(e, c)->entry);
+	container_index_show(engine, &live_new(engine, c)->entry);
 	return 0;
 }
 
-int containers_load(struct engine *e, struct err *err)
+int containers_load(struct engine *engine, struct err *err)
 {
-	return db_doc_each(e->containers->db, "containers", load_one, e, err);
+	return db_doc_each(engine->containers->db, "containers", load_one, engine, err);
 }

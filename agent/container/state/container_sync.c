@@ -21,7 +21,7 @@ struct sync_job {
 	struct sync_waiter *waiters;
 };
 
-static void sync_start(struct engine *e);
+static void sync_start(struct engine *engine);
 
 static void containers_sync_run(struct job *j)
 {
@@ -31,7 +31,7 @@ static void containers_sync_run(struct job *j)
 static void containers_sync_done(struct job *j)
 {
 	struct sync_job *s = container_of(j, struct sync_job, job);
-	struct engine *e = s->engine;
+	struct engine *engine = s->engine;
 
 	while (s->waiters) {
 		auto_free struct sync_waiter *w = s->waiters;
@@ -40,34 +40,35 @@ static void containers_sync_done(struct job *j)
 		w->done(w->arg, j->status, j->status < 0 ? &j->err : NULL);
 	}
 	free(s);
-	e->containers->syncing = false;
-	if (e->containers->sync_waiters)
-		sync_start(e);
-	engine_release(e);
+	engine->containers->syncing = false;
+	if (engine->containers->sync_waiters)
+		sync_start(engine);
+	engine_release(engine);
 }
 
-static void sync_start(struct engine *e)
+static void sync_start(struct engine *engine)
 {
 	struct sync_job *s = xcalloc(1, sizeof *s);
 
 	s->job.run = containers_sync_run;
 	s->job.done = containers_sync_done;
-	s->engine = e;
-	s->path = db_path(e->containers->db);
-	s->waiters = TAKE_PTR(e->containers->sync_waiters);
-	e->containers->syncing = true;
-	engine_hold(e);
-	job_start(e->config.loop, &s->job);
+	s->engine = engine;
+	s->path = db_path(engine->containers->db);
+	s->waiters = TAKE_PTR(engine->containers->sync_waiters);
+	engine->containers->syncing = true;
+	engine_hold(engine);
+	job_start(engine->config.loop, &s->job);
 }
 
-void containers_sync(struct engine *e, engine_done done, void *arg)
+void containers_sync(struct engine *engine, engine_done done, void *arg)
 {
 	struct sync_waiter *w = xcalloc(1, sizeof *w);
 
-	*w = (struct sync_waiter){.done = done, .arg = arg, .next = e->containers->sync_waiters};
-	e->containers->sync_waiters = w;
-	if (!e->containers->syncing)
-		sync_start(e);
+	*w = (struct sync_waiter){
+		.done = done, .arg = arg, .next = engine->containers->sync_waiters};
+	engine->containers->sync_waiters = w;
+	if (!engine->containers->syncing)
+		sync_start(engine);
 }
 
 bool container_is_durable(const struct container *c)
@@ -75,8 +76,8 @@ bool container_is_durable(const struct container *c)
 	return !c->task;
 }
 
-void engine_container_sync(struct engine *e, struct container *c, engine_done done, void *arg)
+void engine_container_sync(struct engine *engine, struct container *c, engine_done done, void *arg)
 {
 	c->live->unsynced = false;
-	containers_sync(e, done, arg);
+	containers_sync(engine, done, arg);
 }

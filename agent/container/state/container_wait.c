@@ -15,16 +15,16 @@ struct engine_wait {
 	struct engine_wait *prev, *next;
 };
 
-static void wait_answer(struct deferred *d)
+static void wait_complete(struct deferred *d)
 {
 	struct engine_wait *w = container_of(d, struct engine_wait, deferred);
-	struct engine *e = w->engine;
+	struct engine *engine = w->engine;
 
 	if (w->done)
 		w->done(w->arg, w->exit_code, w->error);
 	free(w->error);
 	free(w);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void unlink_wait(struct engine_wait *w)
@@ -39,28 +39,28 @@ static void unlink_wait(struct engine_wait *w)
 }
 
 /* Schedules the callback, which is never synchronous, even if there was nothing to wait for. */
-static void wait_answer_later(struct engine_wait *w, const struct container *c)
+static void wait_complete_later(struct engine_wait *w, const struct container *c)
 {
 	w->exit_code = c->exit_code;
 	/* A wait for removal gets no error, because the start request already reports a failure. */
 	w->error = w->what == WAIT_REMOVED ? NULL : xstrdup(c->error);
 	w->live = NULL;
-	w->deferred.run = wait_answer;
+	w->deferred.run = wait_complete;
 	engine_hold(w->engine);
 	engine_defer(w->engine, &w->deferred);
 }
 
-struct engine_wait *engine_wait(struct engine *e, struct container *c, enum engine_wait_for what,
-				engine_waited done, void *arg)
+struct engine_wait *engine_wait(struct engine *engine, struct container *c,
+				enum engine_wait_for what, engine_waited done, void *arg)
 {
 	struct engine_wait *w = xcalloc(1, sizeof *w);
 
-	w->engine = e;
+	w->engine = engine;
 	w->what = what;
 	w->done = done;
 	w->arg = arg;
 	if (what == WAIT_NOT_RUNNING && !container_is_running(c)) {
-		wait_answer_later(w, c);
+		wait_complete_later(w, c);
 		return w;
 	}
 	w->live = c->live;
@@ -91,7 +91,7 @@ void waits_wake(struct container_live *l, enum engine_wait_for what)
 
 		if (what == WAIT_REMOVED || w->what != WAIT_REMOVED) {
 			unlink_wait(w);
-			wait_answer_later(w, l->c);
+			wait_complete_later(w, l->c);
 		}
 		w = next;
 	}

@@ -7,8 +7,8 @@
 #include "agent/engine/engine_usage.h"
 
 /* Delay before the counter is read again, doubled each time. cgroup v1 updates it late. */
-#define LOOK_MS 5
-#define LOOKS 9
+#define RECHECK_MS 5
+#define RECHECKS 9
 
 struct oom_watch {
 	uv_poll_t poll;
@@ -17,10 +17,10 @@ struct oom_watch {
 	struct container_live *live; /* NULL once the container has exited */
 	struct cgroup_oom group;
 	uint64_t seen;
-	int looks, handles;
+	int rechecks, handles;
 };
 
-void container_oom_tell(struct container_live *l)
+void container_oom_report(struct container_live *l)
 {
 	if (!l->c->oom_killed) {
 		l->c->oom_killed = true;
@@ -31,23 +31,23 @@ void container_oom_tell(struct container_live *l)
 	container_event(l, "oom", NULL, NULL);
 }
 
-static void oom_look(struct oom_watch *w);
+static void oom_check(struct oom_watch *w);
 
-static void on_look(uv_timer_t *timer)
+static void oom_on_timer(uv_timer_t *timer)
 {
-	oom_look(timer->data);
+	oom_check(timer->data);
 }
 
-static void oom_look(struct oom_watch *w)
+static void oom_check(struct oom_watch *w)
 {
 	uint64_t n = cgroup_oom_count(&w->group);
 
 	if (n > w->seen) {
 		w->seen = n;
-		w->looks = 0;
-		container_oom_tell(w->live);
-	} else if (w->looks < LOOKS) {
-		(void)uv_timer_start(&w->timer, on_look, LOOK_MS << w->looks++, 0);
+		w->rechecks = 0;
+		container_oom_report(w->live);
+	} else if (w->rechecks < RECHECKS) {
+		(void)uv_timer_start(&w->timer, oom_on_timer, RECHECK_MS << w->rechecks++, 0);
 	}
 }
 
@@ -60,20 +60,20 @@ static void oom_on_event(uv_poll_t *poll, int status, int events)
 		(void)uv_poll_stop(poll);
 		return;
 	}
-	w->looks = 0;
-	oom_look(w);
+	w->rechecks = 0;
+	oom_check(w);
 }
 
 static void oom_on_closed(uv_handle_t *h)
 {
 	struct oom_watch *w = h->data;
-	struct engine *e = w->engine;
+	struct engine *engine = w->engine;
 
 	if (--w->handles)
 		return;
 	cgroup_oom_close(&w->group);
 	free(w);
-	engine_release(e);
+	engine_release(engine);
 }
 
 void container_oom_begin(struct container_live *l, struct cgroup_oom *group)
@@ -98,9 +98,9 @@ void container_oom_begin(struct container_live *l, struct cgroup_oom *group)
 	engine_hold(w->engine);
 	(void)uv_poll_start(&w->poll, w->group.urgent ? UV_PRIORITIZED : UV_READABLE, oom_on_event);
 	/* Report kills that happened while the daemon was down. */
-	w->looks = LOOKS;
+	w->rechecks = RECHECKS;
 	w->seen = l->c->oom_killed ? cgroup_oom_count(&w->group) : 0;
-	oom_look(w);
+	oom_check(w);
 }
 
 void container_oom_end(struct container_live *l)

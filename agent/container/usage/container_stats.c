@@ -73,13 +73,13 @@ static void sample_run(struct job *j)
 
 static void sampler_free(struct sampler *s)
 {
-	struct engine *e = s->engine;
+	struct engine *engine = s->engine;
 
 	if (s->busy || !s->closed)
 		return;
 	free(s->group);
 	free(s);
-	engine_release(e);
+	engine_release(engine);
 }
 
 static void stats_on_closed(uv_handle_t *h)
@@ -149,13 +149,13 @@ static struct sampler *sampler_new(struct container_live *l)
 	return s;
 }
 
-struct engine_stats *engine_stats(struct engine *e, struct container *c,
+struct engine_stats *engine_stats(struct engine *engine, struct container *c,
 				  const struct engine_stats_ops *ops, void *arg, struct err *err)
 {
 	struct container_live *l = c->live;
 	struct engine_stats *n;
 
-	if (e->closing) {
+	if (engine->closing) {
 		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
 		return NULL;
 	}

@@ -21,7 +21,7 @@ struct top {
 	char *id;
 	char *group, *args;
 	struct container_top top;
-	engine_topped done;
+	engine_top_done done;
 	void *arg;
 };
 
@@ -96,10 +96,10 @@ static void top_run(struct job *j)
 static void top_done(struct job *j)
 {
 	struct top *t = container_of(j, struct top, job);
-	struct engine *e = t->engine;
+	struct engine *engine = t->engine;
 	struct container *c;
 
-	if (j->status == 0 && engine_container_find(e, t->id, &c, NULL) == 0)
+	if (j->status == 0 && engine_container_find(engine, t->id, &c, NULL) == 0)
 		container_event(c->live, "top", NULL, NULL);
 	if (j->status < 0)
 		j->err.code = j->status;
@@ -112,15 +112,15 @@ static void top_done(struct job *j)
 	free(t->group);
 	free(t->args);
 	free(t);
-	engine_release(e);
+	engine_release(engine);
 }
 
-void engine_container_top(struct engine *e, struct container *c, const char *args,
-			  engine_topped done, void *arg)
+void engine_container_top(struct engine *engine, struct container *c, const char *args,
+			  engine_top_done done, void *arg)
 {
 	struct top *t = xcalloc(1, sizeof *t);
 
-	t->engine = e;
+	t->engine = engine;
 	t->done = done;
 	t->arg = arg;
 	t->id = xstrdup(c->id);
@@ -132,6 +132,7 @@ void engine_container_top(struct engine *e, struct container *c, const char *arg
 	t->job.status = container_check_runs(c, &t->job.err);
 	if (t->job.status == 0)
 		t->job.status = ps_args_check(t->args, &t->job.err);
-	engine_hold(e);
-	container_job_start(e, c, &t->job); /* ps can block on a process that waits for a mount */
+	engine_hold(engine);
+	container_job_start(engine, c,
+			    &t->job); /* ps can block on a process that waits for a mount */
 }

@@ -14,5 +14,5 @@ void stats_end(struct container_live *l); /* on removal or at shutdown */
 
 /* Starts watching for OOM kills and takes ownership of `group`. Does nothing if it is not open. */
 void container_oom_begin(struct container_live *l, struct cgroup_oom *group);
-void container_oom_tell(struct container_live *l);
+void container_oom_report(struct container_live *l);
 void container_oom_end(struct container_live *l);

@@ -53,7 +53,7 @@ static void usage_job_run(struct job *j)
 static void usage_job_done(struct job *j)
 {
 	struct usage_job *u = container_of(j, struct usage_job, job);
-	struct engine *e = u->engine;
+	struct engine *engine = u->engine;
 
 	if (u->done)
 		u->done(u->arg, &u->usage);
@@ -64,7 +64,7 @@ static void usage_job_done(struct job *j)
 	free(u->usage.containers.v);
 	free(u->sources.v);
 	free(u);
-	engine_release(e);
+	engine_release(engine);
 }
 
 /* Traffic in a shared namespace belongs to its owner, and would otherwise be counted twice. */
@@ -117,26 +117,27 @@ static void use_add(struct usage_job *u, const struct usage_request *request,
 	source->pid = has_own_network(c) ? c->pid : 0;
 }
 
-struct usage_job *engine_usage_read(struct engine *e, const struct usage_request *request,
+struct usage_job *engine_usage_read(struct engine *engine, const struct usage_request *request,
 				    engine_used done, void *arg)
 {
 	struct usage_job *u = xcalloc(1, sizeof *u);
 
-	u->engine = e;
-	u->data_root = e->lock;
+	u->engine = engine;
+	u->data_root = engine->lock;
 	u->done = done;
 	u->arg = arg;
 	if (request->tasks) {
 		STRS_EACH (task, request->tasks)
-			use_add(u, request, engine_container_of_task(e, task));
+			use_add(u, request, engine_container_of_task(engine, task));
 	} else {
-		for (const struct container_entry *entry = e->running; entry; entry = entry->next)
+		for (const struct container_entry *entry = engine->running; entry;
+		     entry = entry->next)
 			use_add(u, request, entry->c);
 	}
 	u->job.run = usage_job_run;
 	u->job.done = usage_job_done;
-	engine_hold(e);
-	job_start(e->config.loop, &u->job);
+	engine_hold(engine);
+	job_start(engine->config.loop, &u->job);
 	return u;
 }
 

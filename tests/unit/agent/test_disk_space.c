@@ -21,7 +21,7 @@ static struct engine *engine_without_disk(void)
 
 static int admit(struct engine *e, const char *image)
 {
-	return engine_disk_admit(e, image, &(struct disk_room){0}, &ERR_INIT);
+	return engine_disk_admit(e, image, &(struct disk_space){0}, &ERR_INIT);
 }
 
 static void the_oldest_failure_is_forgotten_first(void **state)
@@ -32,7 +32,7 @@ static void the_oldest_failure_is_forgotten_first(void **state)
 		auto_free char *image = xasprintf("image:%d", i);
 
 		assert_int_equal(admit(e, image), 0);
-		engine_disk_pull_failed(e, image, &(struct disk_room){0}, 0);
+		engine_disk_pull_failed(e, image, &(struct disk_space){0}, 0);
 		assert_int_equal(admit(e, image), -ENOSPC);
 	}
 	assert_int_equal(admit(e, "image:0"), 0);
@@ -48,9 +48,9 @@ static void the_pause_is_limited(void **state)
 	struct err why = ERR_INIT;
 
 	assert_ok(timers_configure("disk-check=24h", &why), &why);
-	engine_disk_pull_failed(e, "image", &(struct disk_room){0}, 0);
+	engine_disk_pull_failed(e, "image", &(struct disk_space){0}, 0);
 	assert_ok(timers_configure(NULL, &why), &why);
-	assert_int_equal(engine_disk_admit(e, "image", &(struct disk_room){0}, &why), -ENOSPC);
+	assert_int_equal(engine_disk_admit(e, "image", &(struct disk_space){0}, &why), -ENOSPC);
 	assert_in_range(strtol(strstr(why.msg, "again in ") + strlen("again in "), NULL, 10), 1,
 			LIMIT_DISK_RETRY_MS / 1000);
 	disk_free(e->disk);

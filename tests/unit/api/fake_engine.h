@@ -222,7 +222,7 @@ void engine_container_pause(struct engine *e, struct container *c, bool frozen, 
 }
 
 void engine_container_top(struct engine *e, struct container *c, const char *args,
-			  engine_topped done, void *arg)
+			  engine_top_done done, void *arg)
 {
 	struct container_top top = {0};
 

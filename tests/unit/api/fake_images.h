@@ -93,7 +93,7 @@ void engine_image_remove(struct engine *e, const char *ref, bool force, engine_i
 
 /* Reports a history of two steps, or the configured error. */
 void engine_image_steps(struct engine *e, const char *ref, const char *platform,
-			engine_image_stepped done, void *arg)
+			engine_image_steps_done done, void *arg)
 {
 	struct image_step v[] = {
 		{.id = (char *)"sha256:aa", .created = 5, .created_by = (char *)"CMD x", .size = 7},
@@ -125,24 +125,24 @@ void engine_image_prune(struct engine *e, struct image_prune_options *options,
 	done(arg, E.status, &pruned, fake_failure());
 }
 
-static const struct field engine_making_fields[] = {
-	FIELD_STR(struct engine_making, 0, name, "Name", 0),
-	FIELD_STRS(struct engine_making, 0, changes, "Changes", 0),
-	FIELD_STR(struct engine_making, 0, comment, "Comment", 0),
-	FIELD_STR(struct engine_making, 0, author, "Author", 0),
-	FIELD_STR(struct engine_making, 0, platform, "Platform", 0),
+static const struct field engine_new_image_fields[] = {
+	FIELD_STR(struct engine_new_image, 0, name, "Name", 0),
+	FIELD_STRS(struct engine_new_image, 0, changes, "Changes", 0),
+	FIELD_STR(struct engine_new_image, 0, comment, "Comment", 0),
+	FIELD_STR(struct engine_new_image, 0, author, "Author", 0),
+	FIELD_STR(struct engine_new_image, 0, platform, "Platform", 0),
 };
-TABLE_DEFINE(engine_making, engine_making_fields);
+TABLE_DEFINE(engine_new_image, engine_new_image_fields);
 
-int engine_making_check(const struct engine_making *m, struct err *err)
+int engine_new_image_check(const struct engine_new_image *m, struct err *err)
 {
 	bool bad = m->changes.n && strcmp(m->changes.v[0], "BAD") == 0;
 
 	return bad ? err_set(err, -EINVAL, "a bad change") : 0;
 }
 
-void engine_image_import(struct engine *e, int fd, struct engine_making *m, engine_image_made done,
-			 void *arg)
+void engine_image_import(struct engine *e, int fd, struct engine_new_image *m,
+			 engine_image_made done, void *arg)
 {
 	char text[16] = "";
 
@@ -150,13 +150,13 @@ void engine_image_import(struct engine *e, int fd, struct engine_making *m, engi
 	close(fd);
 	snprintf(E.asked, sizeof E.asked, "import %s %s %zu %s %s", text, m->name ? m->name : "-",
 		 m->changes.n, m->comment, m->platform ? m->platform : "-");
-	table_done(&engine_making_table, m);
+	table_done(&engine_new_image_table, m);
 	done(arg, E.status, "sha256:cc", fake_failure());
 }
 
-void engine_container_commit(struct engine *e, const struct container *c, struct engine_making *m,
-			     const struct container_config *config, bool pause,
-			     engine_image_made done, void *arg)
+void engine_container_commit(struct engine *e, const struct container *c,
+			     struct engine_new_image *m, const struct container_config *config,
+			     bool pause, engine_image_made done, void *arg)
 {
 	snprintf(E.asked, sizeof E.asked, "commit %s %s %zu %s %s %s %d", c->name,
 		 m->name ? m->name : "-", m->changes.n, m->author, m->comment,

@@ -34,13 +34,13 @@ int engine_image_pull(struct engine *e, const char *ref, const struct pull_optio
 		ops->done(arg, rc, NULL, 0, &why);
 		return 0;
 	}
-	ops->look(arg, &view);
+	ops->progress(arg, &view);
 	view.known = true;
 	view.n = 2;
-	ops->look(arg, &view);
+	ops->progress(arg, &view);
 	layers[1].phase = PULL_DONE;
 	layers[1].done = 0;
-	ops->look(arg, &view);
+	ops->progress(arg, &view);
 	ops->done(arg, 0, &result, 1, NULL);
 	return 0;
 }
@@ -108,10 +108,10 @@ int engine_image_push(struct engine *e, const char *ref, const struct registry_l
 		ops->done(arg, err_set(&why, -ENOENT, "no such image"), NULL, 0, &why);
 		return 0;
 	}
-	ops->look(arg, &view);
+	ops->progress(arg, &view);
 	layers[1].phase = PUSH_DONE;
 	layers[1].done = 0;
-	ops->look(arg, &view);
+	ops->progress(arg, &view);
 	ops->done(arg, 0, &result, 1, NULL);
 	return 0;
 }
