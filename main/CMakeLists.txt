@@ -49,7 +49,7 @@ target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net
 	shoal_image shoal_container shoal_model shoal_base)
 set_target_properties(shoald PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-# libcurl must find the same host names as the rest of the daemon; see base/nss.h.
+# libcurl must find the same host names as the rest of the daemon; see base/nss/nss.h.
 target_link_options(shoald PRIVATE LINKER:--defsym=getaddrinfo=nss_getaddrinfo_interposed)
 if(NOT SHOAL_RACES) # ThreadSanitizer does not support static programs
 	add_dependencies(shoald shoal-shim shoal-init shoal-log)

@@ -8,7 +8,7 @@
 #include <sys/auxv.h>
 
 #include "base/crypt/host_config.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 __attribute__((constructor)) static void bundle_isolate(void)
 {

@@ -9,7 +9,7 @@
 #include <sys/auxv.h>
 
 #include "base/crypt/host_config.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 __typeof__(getaddrinfo) __real_getaddrinfo, __wrap_getaddrinfo;
 

@@ -9,7 +9,7 @@
 #include <sys/un.h>
 
 #include "base/log.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 #include "main/daemon.h"
 
 #define DOCKER_PIDFILE "/var/run/docker.pid"

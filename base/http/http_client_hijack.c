@@ -13,7 +13,7 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 #define ERROR_WAIT_S 10 /* wait for the body of an error response */
 #define KEEPALIVE_S 30  /* between probes of an idle TCP connection */

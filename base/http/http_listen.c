@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 #define LISTEN_BACKLOG 4096 /* holds a burst of clients; net.core.somaxconn may lower it */
 #define ACCEPTS_PER_TURN 64

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/limits/logging.h"
 #include "base/mem.h"
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 #define NEVER UINT64_MAX
 #define CLOSE_MS 250     /* how long a TLS receiver may take to confirm the end */

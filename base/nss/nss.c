@@ -1,7 +1,7 @@
 /*
  * The built-in NSS sources, and getent(1) for the others. See nss.h.
  */
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 #include <fcntl.h>
 #include <grp.h>

@@ -5,7 +5,7 @@
  */
 #include <dlfcn.h>
 
-#include "base/nss.h"
+#include "base/nss/nss.h"
 
 int nss_getaddrinfo_interposed(const char *name, const char *service, const struct addrinfo *hints,
 			       struct addrinfo **ret)
