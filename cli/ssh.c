@@ -6,16 +6,15 @@
 #include <ctype.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
 #include "base/addr.h"
 #include "base/buf.h"
 #include "base/limits/daemon.h"
+#include "base/spawn.h"
 #include "base/table/table.h"
 
-#define EXIT_NO_SSH 126     /* of our child, if it cannot execute ssh */
 #define EXIT_NOT_FOUND 127  /* of the server's shell, if it has no such command */
 #define EXIT_SSH_FAILED 255 /* of ssh itself */
 
@@ -129,21 +128,6 @@ static int ssh_run_arguments(const char *destination, struct strs *argv, struct 
 	return 0;
 }
 
-/*
- * Runs in the child. ssh keeps the terminal for its prompts, but ignores the signals from it, which
- * an attached command forwards to its container. It exits with this process instead.
- */
-static _Noreturn void ssh_exec(char *const *argv, int fd)
-{
-	(void)signal(SIGINT, SIG_IGN);
-	(void)signal(SIGQUIT, SIG_IGN);
-	(void)signal(SIGCHLD, SIG_DFL); /* `shoal ui` ignores it */
-	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
-		(void)execvp(argv[0], argv);
-	_exit(EXIT_NO_SSH);
-}
-
 /* Pings the daemon, to wait for the login and to tell its failure from that of a request. */
 static bool ssh_is_answered(int fd)
 {
@@ -169,8 +153,6 @@ static int ssh_failed(const char *url, pid_t pid, struct err *e)
 
 	if (waitpid(pid, &status, 0) < 0)
 		why = "ssh has exited; its messages say why";
-	else if (WEXITSTATUS(status) == EXIT_NO_SSH)
-		why = "cannot run ssh; install an SSH client";
 	else if (WEXITSTATUS(status) == EXIT_NOT_FOUND)
 		why = "the server has no `shoal` in its PATH";
 	else if (WEXITSTATUS(status) == EXIT_SSH_FAILED)
@@ -178,22 +160,25 @@ static int ssh_failed(const char *url, pid_t pid, struct err *e)
 	return err_set(e, -ECONNREFUSED, "cannot connect to shoald at %s: %s", url, why);
 }
 
-/* Starts ssh on one end of a socket pair, and returns the other end or -errno. */
+/*
+ * Starts ssh and returns a socket to it, or -errno. ssh keeps the terminal for its prompts, but
+ * ignores the signals from it, which an attached command forwards to its container. It exits with
+ * this process instead.
+ */
 static int ssh_start(const struct strs *words, pid_t *ret_pid, struct err *e)
 {
-	auto_free char **argv = xcalloc(words->n + 1, sizeof *argv);
-	auto_close int ours = -1, theirs = -1;
-	int pair[2];
+	auto_free const char **argv = xcalloc(words->n + 1, sizeof *argv);
+	const struct spawn s = {.argv = argv,
+				.stdio = {[STDERR_FILENO] = SPAWN_KEEP},
+				.flags = SPAWN_INHERIT | SPAWN_DIE_WITH_CALLER,
+				.ignored_signals = SPAWN_SIGNAL(SIGINT) | SPAWN_SIGNAL(SIGQUIT)};
+	int fd;
 
 	memcpy(argv, words->v, words->n * sizeof *argv);
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot create a socket for ssh");
-	ours = pair[0];
-	theirs = pair[1];
-	*ret_pid = fork();
-	if (*ret_pid == 0)
-		ssh_exec(argv, theirs);
-	return *ret_pid < 0 ? err_sys(e, "cannot start ssh") : TAKE_FD(ours);
+	fd = spawn_connect(&s, ret_pid);
+	if (fd == -ENOENT || fd == -EACCES)
+		return err_set(e, -ECONNREFUSED, "cannot run ssh; install an SSH client");
+	return fd < 0 ? err_code(e, fd, "cannot start ssh") : fd;
 }
 
 int ssh_dial(const char *url, struct err *e)
@@ -202,9 +187,12 @@ int ssh_dial(const char *url, struct err *e)
 	pid_t pid = 0;
 	int fd = ssh_arguments(url, &argv, e);
 
-	if (fd == 0)
-		fd = ssh_start(&argv, &pid, e);
-	if (fd < 0 || ssh_is_answered(fd))
+	if (fd < 0)
+		return fd;
+	fd = ssh_start(&argv, &pid, e);
+	if (fd < 0)
+		return err_wrap(e, "cannot connect to shoald at %s", url);
+	if (ssh_is_answered(fd))
 		return fd;
 	close(fd);
 	return ssh_failed(url, pid, e);

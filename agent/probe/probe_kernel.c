@@ -13,8 +13,8 @@
 #include "agent/probe/probe.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "net/kernel/probe.h"
-#include "runtime/container/process/program.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 /* ---- System calls ---- */
@@ -97,7 +97,7 @@ static void host_features_probe(void)
 	f->apparmor = first_character("/sys/module/apparmor/parameters/enabled") == 'Y';
 	/* A daemon in a container cannot load profiles. */
 	if (f->apparmor && profiles >= 0 && !getenv("container"))
-		f->apparmor_parser = program_find("apparmor_parser");
+		f->apparmor_parser = spawn_find("apparmor_parser");
 	if (enforce)
 		f->selinux = enforce == '1' ? SELINUX_ENFORCING : SELINUX_PERMISSIVE;
 }

@@ -6,17 +6,12 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <nss.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/limits/nss.h"
+#include "base/spawn.h"
 
 #define BLANKS " \t\r"
 
@@ -78,67 +73,18 @@ void nss_restrict(void)
 
 /* ---- getent ---- */
 
-static int getent_spawn(const char *database, const char *key, int out, pid_t *ret)
-{
-	char *const argv[] = {(char *)"getent", (char *)database, (char *)key, NULL};
-	char *const envp[] = {NULL};
-	posix_spawn_file_actions_t actions;
-	int rc;
-
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-	rc = posix_spawnp(ret, argv[0], &actions, NULL, argv, envp);
-	posix_spawn_file_actions_destroy(&actions);
-	return -rc;
-}
-
-/* Reads until the output ends or `ret` is full. A group's list of members can be much longer. */
-static int getent_read(int in, char ret[LIMIT_GETENT_BYTES])
-{
-	uint64_t end = clock_mono_ms() + LIMIT_GETENT_MS;
-
-	for (size_t len = 0; len < LIMIT_GETENT_BYTES - 1;) {
-		struct pollfd readable = {.fd = in, .events = POLLIN};
-		uint64_t now = clock_mono_ms();
-		ssize_t n;
-
-		if (now >= end)
-			return -ETIMEDOUT;
-		if (poll(&readable, 1, (int)(end - now)) <= 0)
-			continue;
-		n = read(in, ret + len, LIMIT_GETENT_BYTES - 1 - len);
-		if (n <= 0)
-			return n < 0 ? -errno : 0;
-		len += (size_t)n;
-		ret[len] = '\0';
-	}
-	return 0;
-}
-
 /* Stores the start of getent's output, which is empty for an unknown key. Returns 0 or -errno. */
 static int getent(const char *database, const char *key, char ret[LIMIT_GETENT_BYTES])
 {
-	int ends[2], rc;
-	pid_t pid = 0;
+	const struct spawn s = {.argv = (const char *[]){"getent", database, key, NULL},
+				.envp = (const char *[]){NULL},
+				.stdio = {SPAWN_NULL, SPAWN_NULL, SPAWN_NULL}};
+	auto_buf output = BUF_INIT(LIMIT_GETENT_BYTES - 1);
+	/* A key that begins with a dash would be taken for an option. */
+	int rc = *key == '-' ? 0 : spawn_run(&s, LIMIT_GETENT_MS, &output, NULL);
 
-	*ret = '\0';
-	if (*key == '-') /* it would be taken for an option */
-		return 0;
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return -errno;
-	rc = getent_spawn(database, key, ends[1], &pid);
-	close(ends[1]);
-	if (rc == 0) {
-		rc = getent_read(ends[0], ret);
-		(void)kill(pid, SIGKILL);
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
-	}
-	close(ends[0]);
-	return rc;
+	memcpy(ret, buf_text(&output), output.len + 1);
+	return rc < 0 && rc != -EMSGSIZE ? rc : 0; /* a group's list of members can be longer */
 }
 
 /* ---- Hosts ---- */

@@ -9,10 +9,8 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 
 #include "base/ca_store.h"
 #include "base/clock.h"
@@ -20,8 +18,8 @@
 #include "base/file.h"
 #include "base/limits/build/run.h"
 #include "base/limits/build/source.h"
+#include "base/spawn.h"
 #include "base/text/base64.h"
-#include "runtime/container/process/program.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/registry/policy/proxy.h"
 
@@ -178,7 +176,7 @@ int git_command_init(struct git_command *g, const struct build_job *job, struct 
 	int rc;
 
 	*g = (struct git_command){
-		job, v, LIMIT_DOWNLOAD_STALL_S, program_find("git"), .agent_dir = -1, .disk = -1};
+		job, v, LIMIT_DOWNLOAD_STALL_S, spawn_find("git"), .agent_dir = -1, .disk = -1};
 	if (!g->program)
 		return err_set(
 			e, -ENOSYS,
@@ -220,50 +218,28 @@ struct process {
 	struct buf failure; /* the first line that reports one */
 };
 
-/* Spawns a process in the guard's group, or in a new one if there is no guard yet. */
-static int group_spawn(const struct process *p, const char *const *argv, char *const *env,
-		       const posix_spawn_file_actions_t *actions, pid_t *ret)
-{
-	posix_spawnattr_t attr;
-	sigset_t none, all;
-	int rc;
-
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	posix_spawnattr_setpgroup(&attr, p->guard);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-						POSIX_SPAWN_SETPGROUP);
-	rc = posix_spawn(ret, argv[0], actions, &attr, (char *const *)argv, env);
-	posix_spawnattr_destroy(&attr);
-	return -rc;
-}
-
 static int guard_spawn(struct process *p)
 {
-	static const char *const argv[] = {"/bin/sh", "-c", "read _; kill -s KILL 0", NULL};
-	posix_spawn_file_actions_t actions;
-	int rc, ends[2];
+	struct spawn s = {.argv = (const char *[]){"/bin/sh", "-c", "read _; kill -s KILL 0", NULL},
+			  .envp = (const char *[]){NULL},
+			  .stdio = {SPAWN_NULL, SPAWN_KEEP, SPAWN_KEEP},
+			  .flags = SPAWN_SET_GROUP};
+	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
 	p->guard_pipe = ends[1];
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, ends[0], STDIN_FILENO);
-	rc = group_spawn(p, argv, (char *const[]){NULL}, &actions, &p->guard);
-	posix_spawn_file_actions_destroy(&actions);
+	s.stdio[STDIN_FILENO] = ends[0];
+	p->guard = spawn_start(&s, NULL);
 	close(ends[0]);
-	return rc;
+	return MIN_OF(p->guard, 0);
 }
 
 static int process_spawn(struct process *p, const char *dir, const char *const *args)
 {
 	const char *argv[16] = {p->g->program};
 	auto_close int out = -1, err = -1;
-	posix_spawn_file_actions_t actions;
-	int rc, ends[2];
+	int ends[2];
 
 	for (size_t n = 1; *args && n < ARRAY_LEN(argv) - 1;)
 		argv[n++] = *args++;
@@ -273,14 +249,14 @@ static int process_spawn(struct process *p, const char *dir, const char *const *
 		p->pipes[i] = (struct pollfd){.fd = ends[0], .events = POLLIN};
 		*(i ? &err : &out) = ends[1];
 	}
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&actions, err, STDERR_FILENO);
-	posix_spawn_file_actions_addchdir_np(&actions, dir);
-	rc = group_spawn(p, argv, p->g->env.v, &actions, &p->pid);
-	posix_spawn_file_actions_destroy(&actions);
-	return rc;
+	p->pid = spawn_start(&(struct spawn){.argv = argv,
+					     .envp = (const char *const *)p->g->env.v,
+					     .dir = dir,
+					     .stdio = {SPAWN_NULL, out, err},
+					     .flags = SPAWN_SET_GROUP,
+					     .group = p->guard},
+			     NULL);
+	return MIN_OF(p->pid, 0);
 }
 
 static void process_kill(void *arg)
@@ -294,8 +270,7 @@ static void guard_stop(struct process *p)
 {
 	if (p->guard > 0) {
 		process_kill(p);
-		while (waitpid(p->guard, NULL, 0) < 0 && errno == EINTR)
-			;
+		(void)spawn_wait(p->guard, SPAWN_NO_TIMEOUT);
 	}
 	fd_close_at(&p->guard_pipe);
 }
@@ -378,19 +353,17 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 {
 	struct cancel *cancel = p->g->job->cancel;
 	struct cancel_watch watch;
-	siginfo_t info = {0};
-	int rc;
+	int rc, status;
 
 	cancel_watch(cancel, &watch, process_kill, p);
 	rc = process_read(p, e);
 	if (rc < 0)
 		process_kill(p);
-	while (waitid(P_PID, (id_t)p->pid, &info, WEXITED) < 0 && errno == EINTR)
-		;
+	status = spawn_wait(p->pid, SPAWN_NO_TIMEOUT);
 	cancel_unwatch(&watch);
 	if (rc == 0)
 		rc = cancel_check(cancel, e);
-	if (rc < 0 || (info.si_code == CLD_EXITED && info.si_status == 0))
+	if (rc < 0 || status == 0)
 		return rc;
 	return err_set(e, -EREMOTEIO, "git %s failed: %s", command,
 		       p->failure.len ? p->failure.p : "see its output");

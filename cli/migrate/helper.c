@@ -3,20 +3,17 @@
  */
 #include "cli/migrate/helper.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 
-#include "base/file.h"
 #include "base/limits/daemon.h"
+#include "base/spawn.h"
 #include "cli/call.h"
 #include "cli/container/demux.h"
 
 /* ldd prints the paths of the programs as well as those of their libraries. */
-static char image_script[] =
+static const char image_script[] =
 	"ldd /bin/sh /bin/tar /bin/cat /bin/sleep /bin/sync | grep -o '/[^ :]*' | sort -u |"
 	" cut -c 2- | /bin/tar --create --file - --directory / --dereference --hard-dereference"
 	" --owner 0 --group 0 --files-from -";
@@ -30,26 +27,15 @@ bool helper_fits(const struct daemon *d)
 
 static int helper_build(struct buf *ret, struct err *e)
 {
-	static char shell[] = "/bin/sh", option[] = "-c", path[] = "PATH=/usr/bin:/bin";
-	char *argv[] = {shell, option, image_script, NULL}, *env[] = {path, NULL};
-	posix_spawn_file_actions_t actions;
-	int ends[2], status = -1, rc;
-	pid_t pid;
+	const struct spawn s = {.argv = (const char *[]){"/bin/sh", "-c", image_script, NULL},
+				.envp = (const char *[]){"PATH=/usr/bin:/bin", NULL},
+				.stdio = {SPAWN_KEEP, SPAWN_NULL, SPAWN_KEEP},
+				.flags = SPAWN_INHERIT};
+	int status = spawn_run(&s, SPAWN_NO_TIMEOUT, ret, NULL);
 
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot create a pipe");
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-	rc = -posix_spawn(&pid, shell, &actions, NULL, argv, env);
-	posix_spawn_file_actions_destroy(&actions);
-	close(ends[1]);
-	if (rc < 0) {
-		close(ends[0]);
-		return err_code(e, rc, "cannot run %s", shell);
-	}
-	rc = file_read_fd(ends[0], ret);
-	close(ends[0]);
-	if (waitpid(pid, &status, 0) < 0 || status != 0 || rc < 0)
+	if (status < 0 && status != -EMSGSIZE)
+		return err_code(e, status, "cannot run %s", s.argv[0]);
+	if (status != 0)
 		return err_set(e, -ENOEXEC,
 			       "cannot build the helper image: this host needs GNU tar, coreutils "
 			       "and ldd");

@@ -6,14 +6,13 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/limits/provision.h"
+#include "base/spawn.h"
 
 #define TARBALL_NAME "shoal-%s-linux-%s.tar.gz"
 #define CHECKSUMS "SHA256SUMS"
@@ -158,24 +157,13 @@ static int tarball_read(const struct release *r, enum release_arch arch, struct 
 
 static int own_tree_pack(const struct release *r, struct buf *ret, struct err *e)
 {
-	const char *argv[] = {"tar", "-czf", "-", "-C", r->dir, ".", NULL};
-	posix_spawn_file_actions_t files;
-	int pipe_fds[2], status = 0, rc;
-	pid_t pid = 0;
+	const struct spawn s = {
+		.argv = (const char *[]){"tar", "-czf", "-", "-C", r->dir, ".", NULL},
+		.stdio = {SPAWN_KEEP, SPAWN_NULL, SPAWN_KEEP},
+		.flags = SPAWN_INHERIT};
+	int rc = spawn_run(&s, SPAWN_NO_TIMEOUT, ret, NULL);
 
-	if (pipe2(pipe_fds, O_CLOEXEC) < 0)
-		return err_sys(e, "cannot create a pipe for tar");
-	(void)posix_spawn_file_actions_init(&files);
-	(void)posix_spawn_file_actions_adddup2(&files, pipe_fds[1], STDOUT_FILENO);
-	rc = -posix_spawnp(&pid, argv[0], &files, NULL, (char *const *)(uintptr_t)argv, environ);
-	(void)posix_spawn_file_actions_destroy(&files);
-	close(pipe_fds[1]);
-	if (rc == 0)
-		rc = file_read_fd(pipe_fds[0], ret);
-	close(pipe_fds[0]);
-	if (pid > 0)
-		(void)waitpid(pid, &status, 0);
-	if (rc < 0 || status != 0)
+	if (rc != 0)
 		return err_set(e, rc < 0 ? rc : -EIO,
 			       "cannot pack the release in %s with tar and gzip: %s; " USE_TARBALLS,
 			       r->dir, rc < 0 ? strerror(-rc) : "tar failed");

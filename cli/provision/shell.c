@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/limits/provision.h"
+#include "base/spawn.h"
 #include "cli/ssh.h"
 
 /* Its quoting suits every login shell, including csh and fish. */
@@ -23,30 +24,18 @@
 #define STATUS_MARK "shoal-exit-status="
 #define REPORT_STATUS "; echo \"" STATUS_MARK "$?\"\n"
 
-/* Runs in the child. Like a remote shell, this one finishes its command if the user interrupts. */
-static _Noreturn void local_shell_exec(int fd)
-{
-	(void)signal(SIGINT, SIG_IGN);
-	(void)signal(SIGQUIT, SIG_IGN);
-	(void)signal(SIGHUP, SIG_IGN);
-	if (dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
-		(void)execl("/bin/sh", "sh", "-c", READ_LOOP, (char *)NULL);
-	_exit(1);
-}
-
+/* Like a remote shell, this one finishes its command if the user interrupts. */
 static int local_shell_start(pid_t *ret_pid, struct err *e)
 {
-	auto_close int ours = -1, theirs = -1;
-	int pair[2];
+	const struct spawn s = {.argv = (const char *[]){"sh", "-c", READ_LOOP, NULL},
+				.path = "/bin/sh",
+				.stdio = {[STDERR_FILENO] = SPAWN_KEEP},
+				.flags = SPAWN_INHERIT,
+				.ignored_signals = SPAWN_SIGNAL(SIGINT) | SPAWN_SIGNAL(SIGQUIT) |
+						   SPAWN_SIGNAL(SIGHUP)};
+	int fd = spawn_connect(&s, ret_pid);
 
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot create a socket for a shell");
-	ours = pair[0];
-	theirs = pair[1];
-	*ret_pid = fork();
-	if (*ret_pid == 0)
-		local_shell_exec(theirs);
-	return *ret_pid < 0 ? err_sys(e, "cannot start a shell") : TAKE_FD(ours);
+	return fd < 0 ? err_code(e, fd, "cannot start a shell") : fd;
 }
 
 void shell_close(struct shell *s)

@@ -5,12 +5,12 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "cli/call.h"
 #include "cli/ui/ui_server.h"
 
@@ -54,13 +54,14 @@ static int ui_listen(unsigned *port, struct err *e)
 static void ui_link_renew(struct cli *c, struct ui_server *s, bool open)
 {
 	auto_free char *link = ui_server_link(s, (int64_t)clock_mono_ms(), open);
-	pid_t pid;
+	const struct spawn browser = {.argv = (const char *[]){"xdg-open", link, NULL},
+				      .stdio = {SPAWN_KEEP, SPAWN_KEEP, SPAWN_KEEP},
+				      .flags = SPAWN_INHERIT};
 
 	(void)fprintf(c->out, "%s\n", link);
 	(void)fflush(c->out);
 	if (open) /* if that fails, the user still has the link */
-		(void)posix_spawnp(&pid, "xdg-open", NULL, NULL,
-				   (char *const[]){(char[]){"xdg-open"}, link, NULL}, environ);
+		(void)spawn_start(&browser, NULL);
 }
 
 /* Runs until poll() fails. */

@@ -11,17 +11,15 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
@@ -33,55 +31,34 @@
 static const char *const programs[] = {"/usr/sbin/iptables", "/usr/sbin/ip6tables"};
 
 /*
- * Runs a program and returns its exit status, or -errno (-ENOENT if it is not installed). Its
- * output goes to `out`, or nowhere if that is -1.
+ * Runs a program and returns its exit status, or -errno (-ENOENT if it is not installed). `output`
+ * may be NULL.
  */
-static int run_into(char *const *argv, int out)
+static int run_into(char *const *argv, struct buf *output)
 {
-	char *envp[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attr;
-	sigset_t none, all;
-	int rc, status;
-	pid_t pid;
+	const struct spawn s = {
+		.argv = (const char *const *)argv,
+		.envp = (const char *[]){"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL},
+		.stdio = {SPAWN_NULL, SPAWN_NULL, SPAWN_NULL}};
+	int status = spawn_run(&s, SPAWN_NO_TIMEOUT, output, NULL);
 
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawn_file_actions_init(&actions);
-	for (int fd = 0; fd < 3; fd++)
-		posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
-	if (out >= 0)
-		posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &all);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-	rc = posix_spawn(&pid, argv[0], &actions, &attr, argv, envp);
-	posix_spawn_file_actions_destroy(&actions);
-	posix_spawnattr_destroy(&attr);
-	if (rc)
-		return -rc;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return -errno;
+	if (status < 0)
+		return status;
 	return WIFEXITED(status) ? WEXITSTATUS(status) : -EIO;
 }
 
 static int run(char *const *argv)
 {
-	return run_into(argv, -1);
+	return run_into(argv, NULL);
 }
 
 int net_foreign_rules(uint8_t family, struct buf *ret)
 {
 	char *argv[] = {(char *)programs[family == AF_INET6], (char *)"-w", (char *)"5",
 			(char *)"-S", NULL};
-	auto_close int out = memfd_create("iptables", MFD_CLOEXEC);
-	int rc = out < 0 ? -errno : run_into(argv, out);
+	int rc = run_into(argv, ret);
 
-	if (rc != 0)
-		return rc < 0 ? rc : -EIO;
-	return lseek(out, 0, SEEK_SET) < 0 ? -errno : file_read_fd(out, ret);
+	return rc > 0 ? -EIO : rc;
 }
 
 /*

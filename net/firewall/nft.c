@@ -17,7 +17,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -26,6 +25,7 @@
 #include "base/file.h"
 #include "base/limits/network/network.h"
 #include "base/limits/network/nft.h"
+#include "base/spawn.h"
 #include "base/timers.h"
 #include "net/firewall/nft_process.h"
 #include "net/kernel/netlink.h"
@@ -96,17 +96,6 @@ static int notifications_open(void)
 	return TAKE_FD(fd);
 }
 
-/* Returns a memory file with the script, or -errno. */
-static int script_open(const char *script)
-{
-	auto_close int fd = memfd_create("nft-script", MFD_CLOEXEC);
-	int rc = fd < 0 ? -errno : file_write_fd(fd, script, strlen(script));
-
-	if (rc < 0)
-		return rc;
-	return lseek(fd, 0, SEEK_SET) < 0 ? -errno : TAKE_FD(fd);
-}
-
 static int pipe_open(int *ret_read, int *ret_write)
 {
 	int ends[2];
@@ -121,7 +110,7 @@ static int pipe_open(int *ret_read, int *ret_write)
 static int run_start(struct run *r, const char *script, unsigned flags, struct err *e)
 {
 	const char *argv[6] = {NULL, "--file", "-"}, **option = argv + 3;
-	auto_close int input = script_open(script), output = -1, errors = -1;
+	auto_close int input = spawn_input(script, strlen(script)), output = -1, errors = -1;
 	int rc = input < 0 ? input : pipe_open(&r->output_fd, &output);
 
 	if (rc == 0)

@@ -14,13 +14,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 
 #define MAP_LINE 40 /* maximum bytes per line of a map */
 
@@ -46,30 +46,19 @@ static bool is_own(const struct spec_id_maps *l, uint32_t id)
 /* Runs one of the shadow package's setuid helpers: newuidmap PID INSIDE OUTSIDE COUNT ... */
 static int run_helper(const char *program, pid_t pid, const struct spec_id_maps *l, struct err *e)
 {
-	char **argv = xcalloc(l->n * 3 + 3, sizeof(*argv));
-	int status = 0;
-	pid_t child;
-	size_t k = 0;
+	auto_free const char **argv = xcalloc(l->n * 3 + 3, sizeof(*argv));
+	auto_buf numbers = BUF_INIT((LIMIT_ID_MAPS + 1) * MAP_LINE);
+	const struct spawn s = {.argv = argv, .stdio = {SPAWN_KEEP, SPAWN_KEEP, SPAWN_KEEP}};
+	size_t n = 0;
 
-	argv[k++] = xstrdup(program);
-	argv[k++] = xasprintf("%d", (int)pid);
-	for (size_t i = 0; i < l->n; i++) {
-		argv[k++] = xasprintf("%" PRId64, l->v[i].container_id);
-		argv[k++] = xasprintf("%" PRId64, l->v[i].host_id);
-		argv[k++] = xasprintf("%" PRId64, l->v[i].size);
-	}
-	child = fork();
-	if (child == 0) {
-		syscall(SYS_close_range, 3, ~0U, CLOSE_RANGE_CLOEXEC);
-		execvp(program, argv);
-		_exit(127);
-	}
-	while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-		;
-	for (size_t i = 0; i < k; i++)
-		free(argv[i]);
-	free(argv);
-	if (child < 0 || status != 0)
+	buf_addf(&numbers, "%d", (int)pid);
+	for (size_t i = 0; i < l->n; i++)
+		buf_addf(&numbers, " %" PRId64 " %" PRId64 " %" PRId64, l->v[i].container_id,
+			 l->v[i].host_id, l->v[i].size);
+	argv[n++] = program;
+	for (char *rest = numbers.p; rest;)
+		argv[n++] = strsep(&rest, " ");
+	if (numbers.failed || spawn_run(&s, SPAWN_NO_TIMEOUT, NULL, NULL) != 0)
 		return err_set(e, -EPERM,
 			       "%s rejected the ID maps of the user namespace; check /etc/subuid "
 			       "and /etc/subgid",
@@ -131,8 +120,7 @@ int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gi
 		rc = fd < 0 ? err_sys(e, "cannot open a user namespace") : 0;
 	}
 	(void)kill(pid, SIGKILL);
-	while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	(void)spawn_wait(pid, SPAWN_NO_TIMEOUT);
 	return rc < 0 ? rc : fd;
 }
 

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/oci/tty.h"
 
@@ -204,7 +205,7 @@ static bool reap(pid_t pid, int *ret_code)
 	while ((p = waitpid(-1, &status, WNOHANG)) > 0) {
 		if (p != pid)
 			continue;
-		*ret_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+		*ret_code = spawn_exit_code(status);
 		ended = true;
 	}
 	return ended;

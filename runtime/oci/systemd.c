@@ -14,12 +14,12 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/oci/bus.h"
 #include "runtime/oci/systemd_props.h"
@@ -151,9 +151,7 @@ static int start_holder(struct systemd_scope *s, struct err *e)
 void systemd_scope_done(struct systemd_scope *s)
 {
 	if (s->holder > 0)
-		(void)kill(s->holder, SIGKILL);
-	while (s->holder > 0 && waitpid(s->holder, NULL, 0) < 0 && errno == EINTR)
-		;
+		(void)spawn_wait(s->holder, 0); /* the timeout kills it */
 	*s = SYSTEMD_SCOPE_INIT;
 }
 

@@ -201,6 +201,14 @@ def test_banned_calls(tmp_path):
         one(words.banned_calls(tmp_path), call)
 
 
+def test_only_the_spawn_helper_starts_programs(tmp_path):
+    for path in "base/spawn.c", "tests/unit/a.c":
+        write(tmp_path, path, "int x = execvp(y);\n")
+    for call in "posix_spawnp", "uv_spawn", "vfork", "execl", "execvpe", "SYS_execveat":
+        write(tmp_path, "cli/a.c", f"/* execve() */\nint x = db_exec(y) + {call}(y);\n")
+        one(words.own_spawns(tmp_path), "cli/a.c:2", call)
+
+
 def test_tests_may_use_the_shell(tmp_path):
     write(tmp_path, "tests/unit/a.c", "int x = system(y);\nint z = strcpy(y);\n")
     one(words.banned_calls(tmp_path), "tests/unit/a.c:2", "strcpy()")

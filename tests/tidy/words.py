@@ -17,7 +17,7 @@ BANNED = {
     "gets": "getline()", "strtok": "strsep() or strcspn()",
     "atoi": "strtol() with its errors", "atol": "strtol() with its errors",
     "atoll": "strtoll() with its errors", "atof": "strtod() with its errors",
-    "system": "posix_spawn()", "popen": "posix_spawn()", "alloca": "struct buf",
+    "system": "base/spawn.h", "popen": "base/spawn.h", "alloca": "struct buf",
     "rand": "base/id.h", "srand": "base/id.h", "random": "base/id.h", "srandom": "base/id.h",
     "tmpnam": "base/file.h", "tempnam": "base/file.h", "mktemp": "base/file.h",
     "gmtime": "gmtime_r()", "localtime": "localtime_r()", "ctime": "base/clock.h",
@@ -25,6 +25,11 @@ BANNED = {
 }
 SHELL = {"system", "popen"}  # in a test the words are our own
 CALL = re.compile(r"(?<![\w.>])(" + "|".join(BANNED) + r")[ \t]*\(")
+EXECUTES = re.compile(
+    r"(?<![\w.>])(?:(?:posix_spawnp?|uv_spawn|vfork|fexecve|execveat|exec[lv]p?e?)(?=[ \t]*\()|(?:SYS|__NR)_execve\w*)")
+# Besides the spawn helper, these execute a container's program, or the runtime's own binary again.
+EXECUTORS = {"base/spawn.c", "runtime/container/process/process.c", "main/shoal-init.c",
+             "runtime/container/launch/self.c", "main/entry_oci.c"}
 UNFINISHED = re.compile(r"\b(TO" "DO|FIX" "ME|XX" "X|HA" "CK|WI" "P)\\b(?!\\.md)")
 # Of the machine of whoever builds; package archives come from the user's own settings.
 FOREIGN = re.compile(
@@ -51,6 +56,15 @@ def banned_calls(root):
                 continue
             findings.append(f"{path}:{line_at(code, match.start())}: {call}() is not used here:"
                             f" take {BANNED[call]}")
+    return findings
+
+
+def own_spawns(root):
+    findings = []
+    for path in c_files(root, *FLOORS):
+        code = "" if str(path) in EXECUTORS else code_of(root / path)
+        findings += [f"{path}:{line_at(code, m.start())}: {m.group()} starts a program: use base/spawn.h"
+                     for m in EXECUTES.finditer(code)]
     return findings
 
 

@@ -12,6 +12,7 @@
 #include "agent/container/spec/container_check.h"
 #include "agent/probe/probe.h"
 #include "base/file.h"
+#include "base/spawn.h"
 #include "runtime/container/process/program.h"
 
 #define APPARMOR_TEXT_MAX 8192
@@ -94,7 +95,7 @@ static int apparmor_default_load(struct err *e)
 {
 	char *const argv[] = {(char *)engine_host_features()->apparmor_parser, (char *)"--replace",
 			      (char *)"--skip-cache", NULL};
-	auto_close int in = memfd_create("profile", MFD_CLOEXEC);
+	auto_close int in = -1;
 	auto_close int out = memfd_create("output", MFD_CLOEXEC);
 	auto_free char *daemon = apparmor_own_profile();
 	auto_buf text = BUF_INIT(APPARMOR_TEXT_MAX);
@@ -102,9 +103,9 @@ static int apparmor_default_load(struct err *e)
 	int rc;
 
 	apparmor_default_write(daemon, &text);
-	if (in < 0 || out < 0 || file_write_fd(in, text.p, text.len) < 0 ||
-	    lseek(in, 0, SEEK_SET) < 0)
-		return err_sys(e, "cannot write the AppArmor profile " APPARMOR_DEFAULT);
+	in = out < 0 ? -errno : spawn_input(text.p, text.len);
+	if (in < 0)
+		return err_code(e, in, "cannot write the AppArmor profile " APPARMOR_DEFAULT);
 	rc = program_run(argv, (const int[]){in, out, out}, e);
 	if (rc <= 0)
 		return rc;

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "runtime/container/process/program.h"
+#include "base/spawn.h"
 
 bool runtime_is_builtin(const char *name)
 {
@@ -21,7 +21,7 @@ static int runtime_command_find(const struct host_defaults *host, const char *na
 
 		if (strcmp(r->name, name) != 0)
 			continue;
-		path = program_find(r->path);
+		path = spawn_find(r->path);
 		if (!path)
 			return err_set(e, -EINVAL,
 				       "cannot use the runtime %s: its program %s is not installed",

@@ -14,10 +14,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/launch/launch_internal.h"
 #include "runtime/container/root/rootfs.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
@@ -185,8 +185,7 @@ int bridge_await(struct launched_container *c, struct err *e)
 
 	close(TAKE_FD(c->pidfd));
 	rc = launch_await(c, SYNC_BRIDGE, NULL, e);
-	while (waitpid(bridge, NULL, 0) < 0 && errno == EINTR)
-		;
+	(void)spawn_wait(bridge, SPAWN_NO_TIMEOUT);
 	c->pid = rc < 0 ? 0 : launch_pid_of(c->pidfd);
 	if (rc == 0 && c->pid <= 0)
 		return err_set(e, -ESRCH, "the container's init died during setup");
@@ -448,8 +447,7 @@ void launch_abort(struct launched_container *c)
 {
 	if (c->pid > 0) {
 		(void)kill(c->pid, SIGKILL);
-		while (waitpid(c->pid, NULL, 0) < 0 && errno == EINTR)
-			;
+		(void)spawn_wait(c->pid, SPAWN_NO_TIMEOUT);
 	}
 	if (c->has_cgroup) {
 		(void)cgroup_kill(&c->cgroup, SIGKILL, NULL);

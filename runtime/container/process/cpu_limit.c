@@ -11,11 +11,11 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 
 static _Noreturn void child_run(cpu_limit_cb *work, const void *arg, unsigned int seconds,
 				size_t max, int out)
@@ -72,8 +72,7 @@ int cpu_limit_run(cpu_limit_cb *work, const void *arg, unsigned int seconds, str
 	}
 	rc = file_read_fd(ends[0], &result);
 	close(ends[0]);
-	while (waitpid(child, NULL, 0) < 0 && errno == EINTR)
-		;
+	(void)spawn_wait(child, SPAWN_NO_TIMEOUT);
 	return rc < 0 ? err_code(e, rc, "cannot read the result of the child process")
 		      : result_parse(&result, ret, e);
 }

@@ -7,22 +7,15 @@
 #include "runtime/container/process/hooks.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/process/process.h"
+#include "base/spawn.h"
 #include "runtime/container/spec/jtable.h"
 
 #define OUTPUT_SHOWN 256
@@ -62,78 +55,24 @@ int hook_state_write(const struct hook_state *s, struct buf *ret)
 	return jt_write(&state_type, &j, ret);
 }
 
-static char **vector(const struct spec_strs *l, char *first)
+/* Runs the hook and returns the result of spawn_wait(), or -errno. */
+static int hook_spawn(const struct spec_hook *h, const struct hook_state *state, int in, int out)
 {
-	char **v = xcalloc(l->n + 2, sizeof(*v));
+	auto_free const char **args = spec_strs_vector(&h->args), **env = spec_strs_vector(&h->env);
+	const char *const path_only[] = {h->path, NULL};
+	struct spawn s = {.argv = h->args.n ? args : path_only,
+			  .envp = h->env.n ? env : (const char *const *)state->env,
+			  .path = h->path,
+			  .dir = state->dir ? state->dir : state->bundle,
+			  .stdio = {in, out, out},
+			  .flags = SPAWN_SET_GROUP};
+	pid_t pid = spawn_start(&s, NULL);
 
-	for (size_t i = 0; i < l->n; i++)
-		v[i] = l->v[i];
-	if (l->n == 0)
-		v[0] = first;
-	return v;
-}
-
-/*
- * Executes the hook in the child, without any of the runtime's descriptors. The hook runs even if
- * the bundle was removed or is inaccessible from the user namespace.
- */
-_Noreturn static void run_child(const struct spec_hook *h, const struct hook_state *s, int in,
-				int out)
-{
-	char **argv = vector(&h->args, h->path);
-	char **envp = h->env.n ? vector(&h->env, NULL) : s->env ? s->env : environ;
-	const char *dir = s->dir ? s->dir : s->bundle;
-
-	process_reset_signals();
-	(void)setpgid(0, 0);
-	if (dir && chdir(dir) < 0)
-		(void)!chdir("/");
-	if (dup2(in, 0) < 0 || dup2(out, 1) < 0 || dup2(out, 2) < 0 ||
-	    syscall(SYS_close_range, 3, ~0U, 0) < 0)
-		_exit(126);
-	execve(h->path, argv, envp);
-	dprintf(2, "%s", strerror(errno));
-	_exit(127);
-}
-
-/* Avoids clone3(), which the default seccomp filter denies to startContainer hooks. */
-static pid_t hook_start(const struct spec_hook *h, const struct hook_state *s, int in, int out,
-			int *ret_pidfd)
-{
-	pid_t pid = fork();
-
-	if (pid == 0)
-		run_child(h, s, in, out);
-	*ret_pidfd = pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
-	if (pid > 0 && *ret_pidfd < 0) {
-		(void)kill(pid, SIGKILL);
-		(void)waitpid(pid, NULL, 0);
-		return -1;
+	if (pid < 0) { /* the bundle may be removed, or inaccessible from the user namespace */
+		s.dir = "/";
+		pid = spawn_start(&s, NULL);
 	}
-	return pid;
-}
-
-/* Waits for the hook and stores its wait status. Returns 0, or kills it and returns -ETIMEDOUT. */
-static int hook_await(pid_t pid, int pidfd, int timeout_ms, int *ret_status)
-{
-	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
-	struct pollfd pf = {.fd = pidfd, .events = POLLIN};
-	bool late = false;
-
-	while (!(pf.revents & POLLIN)) {
-		uint64_t now = clock_mono_ms();
-
-		if (now >= end) {
-			late = true;
-			(void)kill(-pid, SIGKILL);
-			(void)kill(pid, SIGKILL);
-			break;
-		}
-		(void)poll(&pf, 1, (int)(end - now));
-	}
-	while (waitpid(pid, ret_status, 0) < 0 && errno == EINTR)
-		;
-	return late ? -ETIMEDOUT : 0;
+	return pid < 0 ? pid : spawn_wait(pid, hook_timeout_ms(h));
 }
 
 /* Reads the start of the hook's output as a single line for an error message. */
@@ -157,23 +96,21 @@ int hook_timeout_ms(const struct spec_hook *h)
 static int run_one(const struct spec_hook *h, const char *name, const struct hook_state *s,
 		   const struct buf *state, struct err *e)
 {
-	auto_close int in = memfd_create("state", MFD_CLOEXEC);
-	auto_close int out = memfd_create("output", MFD_CLOEXEC);
-	auto_close int pidfd = -1;
-	int ms = hook_timeout_ms(h);
+	auto_close int in = spawn_input(state->p, state->len);
+	auto_close int out = in < 0 ? -1 : memfd_create("output", MFD_CLOEXEC);
 	char text[OUTPUT_SHOWN];
-	int status = 0;
-	pid_t pid;
+	int status;
 
-	if (in < 0 || out < 0 || file_write_fd(in, state->p, state->len) < 0 ||
-	    lseek(in, 0, SEEK_SET) < 0)
-		return err_sys(e, "cannot run the %s hook %s", name, h->path);
-	pid = hook_start(h, s, in, out, &pidfd);
-	if (pid < 0)
-		return err_sys(e, "cannot run the %s hook %s", name, h->path);
-	if (hook_await(pid, pidfd, ms, &status) < 0)
-		return err_set(e, -ETIMEDOUT, "the %s hook %s timed out after %d ms and was killed",
-			       name, h->path, ms);
+	if (out < 0)
+		return err_code(e, in < 0 ? in : -errno, "cannot run the %s hook %s", name,
+				h->path);
+	status = hook_spawn(h, s, in, out);
+	if (status == -ETIMEDOUT)
+		return err_set(e, status, "the %s hook %s timed out after %d ms and was killed",
+			       name, h->path, hook_timeout_ms(h));
+	if (status < 0)
+		return err_set(e, -ECANCELED, "cannot run the %s hook %s: %s", name, h->path,
+			       strerror(-status));
 	if (status == 0)
 		return 0;
 	read_output(out, text);

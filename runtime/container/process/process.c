@@ -25,8 +25,8 @@
 #define CANDIDATE_MAX 4096
 
 /*
- * Uses raw system calls because libc hides two internal signals, which its posix_spawn() leaves
- * ignored.
+ * Uses raw system calls because libc hides two internal signals, which a caller that used
+ * posix_spawn() has left ignored.
  */
 void process_reset_signals(void)
 {

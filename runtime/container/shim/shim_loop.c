@@ -23,6 +23,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/shim/shim_launch.h"
 
 #define FIXED 8        /* polled descriptors that are not peers */
@@ -90,8 +91,7 @@ static void loop_reap(struct shim *s)
 		s->exited_ms = clock_mono_ms();
 		stdio_count_unread(s);
 		s->state.finished_ns = clock_wall_ns();
-		s->state.exit_code = WIFSIGNALED(status) ? 128 + (uint32_t)WTERMSIG(status)
-							 : (uint32_t)WEXITSTATUS(status);
+		s->state.exit_code = (uint32_t)spawn_exit_code(status);
 		if (!s->relay) /* otherwise let the relay drain first */
 			loop_kill_rest(s);
 	}

@@ -411,6 +411,8 @@ int spec_write(const struct spec *s, struct buf *ret);
 /* Helpers for filling a spec. Each copies its arguments. */
 void spec_strs_add(struct spec_strs *l, const char *s);
 void spec_strs_done(struct spec_strs *l);
+/* Returns the strings as a NULL-terminated array. The caller frees only the array. */
+const char **spec_strs_vector(const struct spec_strs *l);
 void spec_u32s_add(struct spec_u32s *l, uint32_t v);
 void spec_pairs_add(struct spec_pairs *l, const char *key, const char *value);
 /*

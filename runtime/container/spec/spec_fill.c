@@ -35,6 +35,15 @@ void spec_strs_done(struct spec_strs *l)
 	*l = (struct spec_strs){0};
 }
 
+const char **spec_strs_vector(const struct spec_strs *l)
+{
+	const char **v = xcalloc(l->n + 1, sizeof *v);
+
+	for (size_t i = 0; i < l->n; i++)
+		v[i] = l->v[i];
+	return v;
+}
+
 void spec_u32s_add(struct spec_u32s *l, uint32_t v)
 {
 	*(uint32_t *)spec_list_add(l, sizeof(v)) = v;
