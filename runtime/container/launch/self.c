@@ -156,12 +156,10 @@ void self_files_raise(void)
 	files.raised = setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
-void self_files_env(char ret[SELF_FILES_TEXT])
+const char *self_files_env(char ret[SELF_FILES_TEXT])
 {
-	ret[0] = '\0';
-	if (files.raised)
-		(void)snprintf(ret, SELF_FILES_TEXT, FILES_NAME "=%llu",
-			       (unsigned long long)files.soft);
+	(void)snprintf(ret, SELF_FILES_TEXT, FILES_NAME "=%llu", (unsigned long long)files.soft);
+	return files.raised ? ret : NULL;
 }
 
 void self_files_restore(void)

@@ -35,10 +35,10 @@ char **self_environment(void);
  * The daemon raises RLIMIT_NOFILE to the hard limit, but its children need the original soft limit:
  * some programs use select(), and others close every descriptor up to the limit. self_files_raise()
  * raises it and remembers the old value. self_files_env() formats that value as an environment
- * entry, or "" if nothing was raised. The spawned program restores it by calling
+ * entry, or returns NULL if nothing was raised. The spawned program restores it by calling
  * self_files_restore() first.
  */
 #define SELF_FILES_TEXT 48
 void self_files_raise(void);
-void self_files_env(char ret[SELF_FILES_TEXT]);
+const char *self_files_env(char ret[SELF_FILES_TEXT]);
 void self_files_restore(void);

@@ -70,19 +70,16 @@ static void close_others(const struct passed *p)
 static int become_daemon(const struct passed *p, struct err *e)
 {
 	auto_close int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+	pid_t pid;
 
 	if (null < 0)
 		return err_sys(e, "cannot open /dev/null");
-	/* shim_detach(), which passes the lock, has already made us an orphan in a new session. */
-	if (p->lock < 0 || getsid(0) != getpid()) {
-		pid_t pid = fork();
-
-		if (pid < 0)
-			return err_sys(e, "cannot fork");
-		if (pid > 0)
-			_exit(0);
-		(void)setsid();
-	}
+	pid = fork();
+	if (pid < 0)
+		return err_sys(e, "cannot fork");
+	if (pid > 0)
+		_exit(0);
+	(void)setsid();
 	for (int i = 0; i < 3; i++)
 		if (dup2(null, i) < 0)
 			return err_sys(e, "cannot redirect stdio to /dev/null");

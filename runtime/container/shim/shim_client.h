@@ -3,7 +3,7 @@
  *
  * Functions that take a timeout block, and must run on the thread pool. Afterwards a client may be
  * handed to the event loop to receive events and streams. All of this is safe in a multi-threaded
- * process, because starting a shim copies no memory or locks (shim_detach.h).
+ * process, because starting a shim copies no memory or locks (base/spawn.h).
  */
 #pragma once
 

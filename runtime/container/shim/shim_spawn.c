@@ -22,10 +22,11 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/cgroup/cgroup.h"
+#include "runtime/container/launch/self.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/shim/shim_client.h"
-#include "runtime/container/shim/shim_detach.h"
 #include "runtime/container/spec/spec.h"
 
 #define KILL_ROUNDS 8
@@ -126,9 +127,34 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 	return err_set(e, -ETIMEDOUT, "the shim of %s is not responding", dir);
 }
 
+/*
+ * Executes the shim with the arguments of shim_main(). The process forks at once and exits, so that
+ * the shim is not the daemon's child. Signals stay blocked until the shim sets its own mask.
+ */
+static int shim_execute(int binary_fd, const char *dir, int channel, int lock, int target,
+			int timeout_ms, struct err *e)
+{
+	const char *const argv[] = {"shoal-shim", dir, "3", "4", target < 0 ? NULL : "5", NULL};
+	char files[SELF_FILES_TEXT];
+	const char *const envp[] = {self_files_env(files), NULL};
+	const struct spawn s = {.argv = argv,
+				.envp = envp,
+				.program_fd = &binary_fd,
+				.stdio = {SPAWN_KEEP, SPAWN_KEEP, SPAWN_KEEP},
+				.extra = {channel, lock, target},
+				.n_extra = target < 0 ? 2 : 3,
+				.flags = SPAWN_BLOCK_SIGNALS};
+	int status = spawn_run(&s, timeout_ms, NULL, NULL);
+
+	if (status == -ETIMEDOUT)
+		return err_set(e, status, "the shim is not responding");
+	/* A shim that fails reports the reason on its channel. */
+	return status < 0 ? err_code(e, status, "cannot execute the shim") : 0;
+}
+
 /* Spawns a shim and connects `c` to it, without waiting for it to become ready. */
-static int spawn_connected(int binary_fd, const char *dir, int target, struct shim_client *c,
-			   struct err *e)
+static int spawn_connected(int binary_fd, const char *dir, int target, int timeout_ms,
+			   struct shim_client *c, struct err *e)
 {
 	auto_close int lock = take_lock(dir);
 	int pair[2];
@@ -142,7 +168,7 @@ static int spawn_connected(int binary_fd, const char *dir, int target, struct sh
 		return err_sys(e, "cannot create a socket pair");
 	c->fd = pair[0];
 	(void)fcntl(c->fd, F_SETFL, O_NONBLOCK);
-	rc = shim_detach(binary_fd, dir, pair[1], lock, target, e);
+	rc = shim_execute(binary_fd, dir, pair[1], lock, target, timeout_ms, e);
 	close(pair[1]);
 	return rc;
 }
@@ -156,7 +182,7 @@ static bool is_stuck(int rc)
 int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_client *c,
 	       struct shim_state *ret_state, struct shim_fds *ret_fds, struct err *e)
 {
-	int rc = spawn_connected(binary_fd, dir, -1, c, e);
+	int rc = spawn_connected(binary_fd, dir, -1, timeout_ms, c, e);
 	int exit_code = 0;
 
 	if (rc == 0)
@@ -177,7 +203,7 @@ int shim_spawn_exec(int binary_fd, const char *dir, int target, int timeout_ms,
 		    struct err *e)
 {
 	struct shim_fds fds = SHIM_FDS_INIT;
-	int rc = spawn_connected(binary_fd, dir, target, c, e);
+	int rc = spawn_connected(binary_fd, dir, target, timeout_ms, c, e);
 
 	*ret_exit_code = 0;
 	if (rc == 0)
