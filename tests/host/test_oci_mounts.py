@@ -110,6 +110,12 @@ def test_remount(each, rootfs, tmp_path):
     assert r.code == 1 and ("remount" in r.err or each.program != str(OCI))
 
 
+def test_a_failed_remount_names_its_target(oci, rootfs):
+    r = oci.run("true", rootfs, both(mounting("/m", [], source="t", type="tmpfs"),
+                                     mounting("/m", ["remount", "nosuch=1"], source="t", type="tmpfs")))
+    assert r.code == 1 and "cannot remount /m: Invalid argument" in r.err
+
+
 def test_options_that_do_not_fit(oci, rootfs, tmp_path):
     r = oci.run("true", rootfs, mounting("/m", ["nosuch=1"], source="tmpfs", type="tmpfs"))
     assert r.code == 1 and "nosuch" in r.err

@@ -189,49 +189,42 @@ int mount_options_parse(const struct spec_mount *m, struct mount_options *ret, s
 	return 0;
 }
 
-/* Sets an error from errno, adding the message that the kernel left on `fs`, if any. */
-static int fs_error(int fs, const char *type, struct err *e)
+/* Sets the error "cannot VERB NAME" from errno, adding the kernel's message on `fs`, if any. */
+static int fs_error(int fs, const char *verb, const char *name, struct err *e)
 {
 	int code = errno;
 	char text[256];
 	ssize_t n = read(fs, text, sizeof(text) - 1);
 
-	if (n > 2) {
-		text[n] = 0;
-		text[strcspn(text, "\n")] = 0;
-		return err_set(e, -code, "cannot mount %s: %s (%s)", type, strerror(code),
-			       text + 2);
-	}
-	errno = code;
-	return err_sys(e, "cannot mount %s", type);
+	if (n <= 2)
+		return err_code(e, -code, "cannot %s %.128s", verb, name);
+	text[n] = 0;
+	text[strcspn(text, "\n")] = 0;
+	return err_set(e, -code, "cannot %s %.128s: %s (%s)", verb, name, strerror(code), text + 2);
 }
 
-static int set_param(int fs, const char *type, const char *param, struct err *e)
+/* Sets the parameters and runs `command`. Like fsconfig(), it returns -1 and sets errno. */
+static int fs_configure(int fs, const struct spec_strs *params, unsigned int command)
 {
-	const char *eq = strchr(param, '=');
-	auto_free char *key = eq ? xstrndup(param, (size_t)(eq - param)) : NULL;
+	for (size_t i = 0; params && i < params->n; i++) {
+		const char *param = params->v[i], *eq = strchr(param, '=');
+		auto_free char *key = eq ? xstrndup(param, (size_t)(eq - param)) : NULL;
 
-	if ((eq ? fsconfig(fs, FSCONFIG_SET_STRING, key, eq + 1, 0)
-		: fsconfig(fs, FSCONFIG_SET_FLAG, param, NULL, 0)) < 0)
-		return fs_error(fs, type, e);
-	return 0;
+		if ((eq ? fsconfig(fs, FSCONFIG_SET_STRING, key, eq + 1, 0)
+			: fsconfig(fs, FSCONFIG_SET_FLAG, param, NULL, 0)) < 0)
+			return -1;
+	}
+	return fsconfig(fs, command, NULL, NULL, 0);
 }
 
 int mount_create(int fs, const char *type, const struct spec_strs *params, uint64_t attrs,
 		 struct err *e)
 {
-	int fd;
+	int fd = fs_configure(fs, params, FSCONFIG_CMD_CREATE);
 
-	for (size_t i = 0; params && i < params->n; i++) {
-		int rc = set_param(fs, type, params->v[i], e);
-
-		if (rc < 0)
-			return rc;
-	}
-	if (fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-		return fs_error(fs, type, e);
-	fd = fsmount(fs, FSMOUNT_CLOEXEC, (unsigned int)attrs);
-	return fd < 0 ? fs_error(fs, type, e) : fd;
+	if (fd == 0)
+		fd = fsmount(fs, FSMOUNT_CLOEXEC, (unsigned int)attrs);
+	return fd < 0 ? fs_error(fs, "mount", type, e) : fd;
 }
 
 int mount_new(const char *type, const char *source, const struct spec_strs *params, uint64_t attrs,
@@ -242,7 +235,7 @@ int mount_new(const char *type, const char *source, const struct spec_strs *para
 	if (fs < 0)
 		return err_sys(e, "cannot mount %s", type);
 	if (source && fsconfig(fs, FSCONFIG_SET_STRING, "source", source, 0) < 0)
-		return fs_error(fs, type, e);
+		return fs_error(fs, "mount", type, e);
 	return mount_create(fs, type, params, attrs, e);
 }
 
@@ -299,22 +292,17 @@ int mount_set_options(int fd, const struct mount_options *o, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot set the options of a mount") : 0;
 }
 
-int mount_change(int target_fd, const struct mount_options *o, struct err *e)
+int mount_change(int target_fd, const char *path, const struct mount_options *o, struct err *e)
 {
 	bool all = o->params.n && !o->bind;
 	auto_close int fs = all ? fspick(target_fd, "", FSPICK_CLOEXEC | FSPICK_EMPTY_PATH) : -1;
 
 	if (all && fs < 0)
-		return err_sys(e, "cannot remount: nothing is mounted there");
-	for (size_t i = 0; all && i < o->params.n; i++) {
-		int rc = set_param(fs, "again", o->params.v[i], e);
-
-		if (rc < 0)
-			return rc;
-	}
-	if (all && fsconfig(fs, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) < 0)
-		return fs_error(fs, "again", e);
-	return mount_set_options(target_fd, o, e);
+		return err_sys(e, "cannot remount %.128s: nothing is mounted there", path);
+	if (all && fs_configure(fs, &o->params, FSCONFIG_CMD_RECONFIGURE) < 0)
+		return fs_error(fs, "remount", path, e);
+	return mount_set_options(target_fd, o, e) < 0 ? err_wrap(e, "cannot remount %.128s", path)
+						      : 0;
 }
 
 int mount_attach(int fd, int target_fd)

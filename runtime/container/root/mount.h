@@ -64,7 +64,7 @@ int mount_set(int fd, uint64_t set, uint64_t clear, uint64_t propagation, bool r
 int mount_set_idmap(int fd, int userns_fd, bool recursive);
 /* Applies the attributes and the propagation in `o`, but not the ID mapping. */
 int mount_set_options(int fd, const struct mount_options *o, struct err *e);
-/* Implements "remount": reconfigures the mount at the target and its file system. */
-int mount_change(int target_fd, const struct mount_options *o, struct err *e);
+/* Implements "remount": reconfigures the mount at the target, `path`, and its file system. */
+int mount_change(int target_fd, const char *path, const struct mount_options *o, struct err *e);
 /* Attaches a detached mount to the target. */
 int mount_attach(int fd, int target_fd);

@@ -293,8 +293,7 @@ static int remount(struct rootfs *r, const struct spec_mount *m, const struct mo
 
 	if (target < 0)
 		return err_code(e, target, "cannot remount %s", m->destination);
-	return mount_change(target, o, e) < 0 ? err_wrap(e, "remount of %.128s", m->destination)
-					      : 0;
+	return mount_change(target, m->destination, o, e);
 }
 
 static int mount_one(struct rootfs *r, size_t i, struct err *e)
