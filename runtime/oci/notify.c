@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/process/process.h"
 
 #define DIRECTORY "notify"
@@ -182,25 +183,14 @@ int notify_take(struct notify *n, struct err *e)
  */
 static void await_host(const struct notify *n)
 {
-	char control[CMSG_SPACE(sizeof(int))] = {0};
-	char text[] = "BARRIER=1";
-	struct iovec iov = {text, sizeof(text) - 1};
-	struct msghdr h = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control,
-			   .msg_controllen = sizeof(control)};
-	struct cmsghdr *m = CMSG_FIRSTHDR(&h);
+	static const char text[] = "BARRIER=1";
 	int pair[2];
 	struct pollfd pf;
 
 	if (pipe2(pair, O_CLOEXEC) < 0)
 		return;
-	m->cmsg_level = SOL_SOCKET;
-	m->cmsg_type = SCM_RIGHTS;
-	m->cmsg_len = CMSG_LEN(sizeof(int));
-	memcpy(CMSG_DATA(m), &pair[1], sizeof(int));
 	pf = (struct pollfd){.fd = pair[0]};
-	if (sendmsg(n->host, &h, MSG_NOSIGNAL) >= 0) {
+	if (fd_pass_send(n->host, text, strlen(text), &pair[1], 1, 0) >= 0) {
 		close(TAKE_FD(pair[1]));
 		(void)poll(&pf, 1, LIMIT_NOTIFY_HOST_MS);
 	}

@@ -20,6 +20,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "base/spawn.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/oci/tty.h"
 
@@ -111,27 +112,16 @@ int process_check_terminal(const struct oci_flags *f, const struct spec_process 
 static int send_fd(const char *path, const char *option, const char *name, int passed,
 		   struct err *e)
 {
-	char control[CMSG_SPACE(sizeof(int))] = {0};
-	struct iovec iov = {(char *)name, strlen(name)};
-	struct msghdr h = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control,
-			   .msg_controllen = sizeof(control)};
 	struct sockaddr_un a = {.sun_family = AF_UNIX};
 	auto_close int fd = -1;
-	struct cmsghdr *m = CMSG_FIRSTHDR(&h);
 
 	if (strlen(path) >= sizeof(a.sun_path))
 		return err_set(e, -ENAMETOOLONG, "the path of %s is too long for a socket address",
 			       option);
 	memcpy(a.sun_path, path, strlen(path) + 1);
-	m->cmsg_level = SOL_SOCKET;
-	m->cmsg_type = SCM_RIGHTS;
-	m->cmsg_len = CMSG_LEN(sizeof(int));
-	memcpy(CMSG_DATA(m), &passed, sizeof(int));
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
-	    sendmsg(fd, &h, MSG_NOSIGNAL) < 0)
+	    fd_pass_send(fd, name, strlen(name), &passed, 1, 0) < 0)
 		return err_sys(e, "cannot pass a descriptor to %s %s", option, path);
 	return 0;
 }

@@ -124,10 +124,10 @@ ROOMS = {
         "cgroup": [".", "spec"],
         "root": [".", "spec", "cgroup"],
         "process": ["spec", "root"],
-        "seccomp": ["spec", "process"],
+        "seccomp": [".", "spec", "process"],
         "launch": [".", "spec", "cgroup", "root", "process", "seccomp"],
         "relay": ["spec", "cgroup"],
-        "shim": ["spec", "cgroup", "root", "process", "launch", "relay"],
+        "shim": [".", "spec", "cgroup", "root", "process", "launch", "relay"],
     },
     "agent": {
         "engine": [],

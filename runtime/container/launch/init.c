@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/root/path.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/process/process.h"
@@ -44,47 +45,17 @@ struct init {
 
 int sync_send(int fd, const struct sync_message *m, const int *fds, size_t n_fds)
 {
-	struct iovec iov = {(void *)m, sizeof(*m)};
-	char control[CMSG_SPACE(sizeof(int) * 4)] = {0};
-	struct msghdr h = {.msg_iov = &iov, .msg_iovlen = 1};
-
-	if (n_fds) {
-		struct cmsghdr *c;
-
-		h.msg_control = control;
-		h.msg_controllen = CMSG_SPACE(sizeof(int) * n_fds);
-		c = CMSG_FIRSTHDR(&h);
-		c->cmsg_level = SOL_SOCKET;
-		c->cmsg_type = SCM_RIGHTS;
-		c->cmsg_len = CMSG_LEN(sizeof(int) * n_fds);
-		memcpy(CMSG_DATA(c), fds, sizeof(int) * n_fds);
-	}
-	return sendmsg(fd, &h, MSG_NOSIGNAL) == (ssize_t)sizeof(*m) ? 0 : -errno;
+	return fd_pass_send(fd, m, sizeof(*m), fds, n_fds, 0) == (ssize_t)sizeof(*m) ? 0 : -errno;
 }
 
 int sync_recv(int fd, struct sync_message *ret, int *ret_fds, size_t max, size_t *ret_n)
 {
-	struct iovec iov = {ret, sizeof(*ret)};
-	char control[CMSG_SPACE(sizeof(int) * 4)];
-	struct msghdr h = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control,
-			   .msg_controllen = sizeof(control)};
 	ssize_t n;
 
-	do
-		n = recvmsg(fd, &h, MSG_CMSG_CLOEXEC);
-	while (n < 0 && errno == EINTR);
 	*ret_n = 0;
+	n = fd_pass_recv(fd, ret, sizeof(*ret), ret_fds, max, ret_n, 0);
 	if (n <= 0)
 		return n < 0 ? -errno : 0;
-	for (struct cmsghdr *c = CMSG_FIRSTHDR(&h); c; c = CMSG_NXTHDR(&h, c)) {
-		if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS)
-			continue;
-		*ret_n = MIN_OF((c->cmsg_len - CMSG_LEN(0)) / sizeof(int), max);
-		if (ret_fds != NULL)
-			memcpy(ret_fds, CMSG_DATA(c), sizeof(int) * *ret_n);
-	}
 	ret->text[sizeof(ret->text) - 1] = 0;
 	return n == (ssize_t)sizeof(*ret) ? 1 : -EPROTO;
 }

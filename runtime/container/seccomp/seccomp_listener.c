@@ -11,6 +11,7 @@
 
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/process/hooks.h"
 #include "runtime/container/spec/jtable.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
@@ -50,23 +51,6 @@ static int write_state(const struct hook_state *s, struct buf *ret)
 	return buf_addc(ret, '}');
 }
 
-static int listener_send_all(int fd, const struct buf *b, int listener)
-{
-	char control[CMSG_SPACE(sizeof(int))] = {0};
-	struct iovec iov = {b->p, b->len};
-	struct msghdr h = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control,
-			   .msg_controllen = sizeof(control)};
-	struct cmsghdr *c = CMSG_FIRSTHDR(&h);
-
-	c->cmsg_level = SOL_SOCKET;
-	c->cmsg_type = SCM_RIGHTS;
-	c->cmsg_len = CMSG_LEN(sizeof(int));
-	memcpy(CMSG_DATA(c), &listener, sizeof(int));
-	return sendmsg(fd, &h, MSG_NOSIGNAL) == (ssize_t)b->len ? 0 : -1;
-}
-
 int seccomp_listener_send(const struct hook_state *state, int listener, struct err *e)
 {
 	const char *path = state->spec->linux_.seccomp.listener_path;
@@ -82,7 +66,7 @@ int seccomp_listener_send(const struct hook_state *state, int listener, struct e
 	if (write_state(state, &text) < 0)
 		return err_set(e, -EMSGSIZE, "the state for the seccomp listener is too large");
 	if (fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
-	    listener_send_all(fd, &text, listener) < 0)
+	    fd_pass_send(fd, text.p, text.len, &listener, 1, 0) != (ssize_t)text.len)
 		return err_sys(e, "cannot send the seccomp listener to %s", path);
 	return 0;
 }

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 
 #define HELD_MAX (4u << 20) /* bytes of frames held back while waiting for a response */
 
@@ -55,42 +56,14 @@ uint32_t shim_client_id(struct shim_client *c)
 	return c->last_id;
 }
 
-static void keep_fds(struct shim_client *c, struct msghdr *h)
-{
-	for (struct cmsghdr *m = CMSG_FIRSTHDR(h); m; m = CMSG_NXTHDR(h, m)) {
-		size_t n = (m->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-
-		if (m->cmsg_level != SOL_SOCKET || m->cmsg_type != SCM_RIGHTS)
-			continue;
-		for (size_t i = 0; i < n; i++) {
-			int fd;
-
-			memcpy(&fd, CMSG_DATA(m) + i * sizeof(int), sizeof(fd));
-			if (c->n_fds < SHIM_FDS_MAX)
-				c->fds[c->n_fds++] = fd;
-			else
-				close(fd);
-		}
-	}
-}
-
 int shim_client_read(struct shim_client *c)
 {
 	char data[LIMIT_SHIM_READ];
-	char control[CMSG_SPACE(sizeof(int) * SHIM_FDS_MAX)];
-	struct iovec iov = {data, sizeof(data)};
-	struct msghdr h = {.msg_iov = &iov,
-			   .msg_iovlen = 1,
-			   .msg_control = control,
-			   .msg_controllen = sizeof(control)};
-	ssize_t n;
+	ssize_t n = fd_pass_recv(c->fd, data, sizeof(data), c->fds, SHIM_FDS_MAX, &c->n_fds,
+				 MSG_DONTWAIT);
 
-	do
-		n = recvmsg(c->fd, &h, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-	while (n < 0 && errno == EINTR);
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
-	keep_fds(c, &h);
 	if (n == 0)
 		return -ECONNRESET;
 	return shim_parser_feed(&c->parser, data, (size_t)n) < 0 ? -EPROTO : 1;

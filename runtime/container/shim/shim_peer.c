@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/shim/shim_launch.h"
 
 #define SESSION_ROUNDS 8 /* passes over /proc when killing a session */
@@ -110,23 +111,9 @@ static ssize_t send_some(struct peer *p)
 {
 	bool with = p->n_fds && p->sent == p->fds_at;
 	size_t end = p->n_fds && !with ? p->fds_at : p->out.len;
-	struct iovec iov = {p->out.p + p->sent, end - p->sent};
-	char control[CMSG_SPACE(sizeof(int) * SHIM_FDS_MAX)] = {0};
-	struct msghdr h = {.msg_iov = &iov, .msg_iovlen = 1};
-	ssize_t n;
+	ssize_t n = fd_pass_send(p->fd, p->out.p + p->sent, end - p->sent, p->fds,
+				 with ? p->n_fds : 0, MSG_DONTWAIT);
 
-	if (with) {
-		struct cmsghdr *c;
-
-		h.msg_control = control;
-		h.msg_controllen = CMSG_SPACE(sizeof(int) * p->n_fds);
-		c = CMSG_FIRSTHDR(&h);
-		c->cmsg_level = SOL_SOCKET;
-		c->cmsg_type = SCM_RIGHTS;
-		c->cmsg_len = CMSG_LEN(sizeof(int) * p->n_fds);
-		memcpy(CMSG_DATA(c), p->fds, sizeof(int) * p->n_fds);
-	}
-	n = sendmsg(p->fd, &h, MSG_NOSIGNAL | MSG_DONTWAIT);
 	if (n > 0 && with) {
 		for (size_t i = 0; i < p->n_fds; i++)
 			close(p->fds[i]);
