@@ -130,24 +130,9 @@ const void *db_blob(struct db_stmt *st, int column, size_t *ret_n);
 int db_changes(const struct db *db);
 int64_t db_last_id(const struct db *db);
 
-/*
- * Document tables have the columns (id, doc), where doc is JSON text. Create one in a migration:
- *
- *     DB_DOCS("networks") DB_DOCS_UNIQUE("networks", "name", "$.Name")
- *
- * SQLite computes indexed columns from the document, so they cannot disagree with it.
- */
+/* Creates a document table in a migration. It has the columns (id, doc), where doc is JSON text. */
 #define DB_DOCS(table) \
 	"CREATE TABLE " table " (id TEXT NOT NULL PRIMARY KEY, doc TEXT NOT NULL) STRICT;"
-#define DB_DOCS_COLUMN_(table, column, json_path)                                                  \
-	"ALTER TABLE " table " ADD COLUMN " column " ANY GENERATED ALWAYS AS (doc ->> '" json_path \
-	"') VIRTUAL;"
-#define DB_DOCS_INDEX(table, column, json_path)   \
-	DB_DOCS_COLUMN_(table, column, json_path) \
-	"CREATE INDEX " table "_" column " ON " table " (" column ");"
-#define DB_DOCS_UNIQUE(table, column, json_path)  \
-	DB_DOCS_COLUMN_(table, column, json_path) \
-	"CREATE UNIQUE INDEX " table "_" column " ON " table " (" column ");"
 
 /* Called for each document. A nonzero result stops the iteration and is returned to the caller. */
 typedef int db_doc_cb(void *arg, const char *id, const char *doc, size_t n, struct err *e);

@@ -160,21 +160,8 @@ void map_sort(const struct table *sub, struct table_list *map)
 
 void strmap_sort(struct strmap *m)
 {
-	size_t kept = 0;
+	static const struct field text = {.type = FIELD_TYPE_STR};
+	static const struct table value = {.fields = &text, .n_fields = 1, .size = sizeof(char *)};
 
-	if (m->n < 2)
-		return;
-	qsort(m->v, m->n, sizeof *m->v, key_compare);
-	for (size_t i = 1; i < m->n; i++) {
-		if (strcmp(m->v[kept].key, m->v[i].key) == 0) {
-			/* The freed slot is always overwritten below. */
-			free(m->v[kept].key);   /* NOLINT(clang-analyzer-unix.Malloc) */
-			free(m->v[kept].value); /* NOLINT(clang-analyzer-unix.Malloc) */
-		} else {
-			kept++;
-		}
-		if (kept != i)
-			m->v[kept] = m->v[i];
-	}
-	m->n = kept + 1;
+	map_sort(&value, (struct table_list *)m);
 }

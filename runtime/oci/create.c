@@ -34,7 +34,6 @@ struct creation {
 	struct launched_container c;
 	struct launch l;
 	struct notify notify;
-	struct systemd_scope scope;
 	char *bundle;
 	char *paths[3]; /* absolute copies of the path flags */
 	bool run;
@@ -46,7 +45,6 @@ static void creation_done(struct creation *k)
 {
 	if (k->l.start_socket > 0)
 		close(k->l.start_socket);
-	systemd_scope_done(&k->scope);
 	notify_done(&k->notify);
 	container_close(&k->c);
 	oci_container_done(&k->state);
@@ -225,17 +223,16 @@ static int clone_init(struct creation *k, struct err *e)
 {
 	const struct oci_record *r = &k->state.record;
 	auto_free char *text = oci_state_description(k->o, k->state.id);
+	pid_t holder = 0;
 	int rc = 0;
 
 	if (r->unit)
 		rc = systemd_scope_begin(r->unit, r->cgroup, text, &k->spec.linux_.resources,
-					 &k->scope, e);
+					 &holder, e);
 	if (rc == 0)
 		rc = launch_begin(&k->l, &k->c, e);
-	if (rc < 0 || !r->unit)
-		return rc;
-	systemd_scope_done(&k->scope);
-	return 0;
+	systemd_holder_kill(&holder);
+	return rc;
 }
 
 static int create_container(struct creation *k, struct err *e)
@@ -347,7 +344,6 @@ static void roll_back(struct creation *k)
 	auto_free char *text = oci_state_description(k->o, k->state.id);
 	struct hook_state s = hook_state(k, "stopped");
 
-	systemd_scope_done(&k->scope);
 	if (k->state.record.unit)
 		(void)systemd_stop(k->state.record.unit, text, NULL);
 	(void)root_release(&k->state, NULL);
@@ -364,7 +360,6 @@ static int create(struct oci *o, struct oci_flags *f, const char *id, bool is_ru
 			     .state = OCI_CONTAINER_INIT,
 			     .c = CONTAINER_INIT,
 			     .notify = NOTIFY_INIT,
-			     .scope = SYSTEMD_SCOPE_INIT,
 			     .run = is_run};
 	int rc = self_protect(o->main_argv, e);
 

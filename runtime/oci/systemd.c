@@ -134,25 +134,11 @@ _Noreturn static void hold(pid_t parent)
 	_exit(0);
 }
 
-static int start_holder(struct systemd_scope *s, struct err *e)
+void systemd_holder_kill(pid_t *holder)
 {
-	pid_t parent = getpid();
-
-	s->holder = fork();
-	if (s->holder == 0)
-		hold(parent);
-	if (s->holder < 0) {
-		s->holder = 0;
-		return err_sys(e, "cannot fork a holder process for the systemd scope");
-	}
-	return 0;
-}
-
-void systemd_scope_done(struct systemd_scope *s)
-{
-	if (s->holder > 0)
-		(void)spawn_wait(s->holder, 0); /* the timeout kills it */
-	*s = SYSTEMD_SCOPE_INIT;
+	if (*holder > 0 && kill(*holder, SIGKILL) == 0)
+		(void)spawn_wait(*holder, SPAWN_NO_TIMEOUT);
+	*holder = 0;
 }
 
 /* Calls a method that starts a job on `unit`, and waits for the job to finish. */
@@ -208,26 +194,27 @@ static void put_scope(struct buf *args, const char *unit, const char *path, cons
 }
 
 int systemd_scope_begin(const char *unit, const char *path, const char *description,
-			const struct spec_resources *r, struct systemd_scope *ret, struct err *e)
+			const struct spec_resources *r, pid_t *ret_holder, struct err *e)
 {
 	const struct bus_method start = METHOD("StartTransientUnit", "ssa(sv)a(sa(sv))");
 	auto_buf args = BUF_INIT(LIMIT_BUS_MESSAGE);
-	struct systemd_scope s = SYSTEMD_SCOPE_INIT;
 	auto_bus b = BUS_INIT;
-	int rc = start_holder(&s, e);
+	pid_t parent = getpid(), holder = fork();
+	int rc;
 
-	if (rc == 0)
-		rc = bus_open(is_user(), &b, e);
+	if (holder == 0)
+		hold(parent);
+	if (holder < 0)
+		return err_sys(e, "cannot fork a holder process for the systemd scope");
+	rc = bus_open(is_user(), &b, e);
 	if (rc == 0) {
-		put_scope(&args, unit, path, description, s.holder, r);
+		put_scope(&args, unit, path, description, holder, r);
 		rc = call_job(&b, unit, &start, &args, e);
 	}
-	if (rc < 0) {
-		systemd_scope_done(&s);
-		return rc;
-	}
-	*ret = s;
-	return 0;
+	if (rc < 0)
+		systemd_holder_kill(&holder);
+	*ret_holder = holder;
+	return rc;
 }
 
 bool systemd_places(void)

@@ -23,17 +23,12 @@ bool systemd_is_running(void);
  */
 int systemd_find(const char *cgroups_path, char **ret_unit, char **ret_path, struct err *e);
 
-/* A scope exists only while it has a process, so a holder keeps it alive until the init joins. */
-struct systemd_scope {
-	pid_t holder; /* 0 if there is none */
-};
-#define SYSTEMD_SCOPE_INIT ((struct systemd_scope){0})
 /*
- * Starts a holder, creates the scope around it and waits until it is active. Returns -EEXIST if the
- * unit already exists.
+ * A scope exists only while it has a process, so this starts a holder process, creates the scope
+ * around it and waits until it is active. Returns -EEXIST if the unit already exists.
  */
 int systemd_scope_begin(const char *unit, const char *path, const char *description,
-			const struct spec_resources *r, struct systemd_scope *ret, struct err *e);
+			const struct spec_resources *r, pid_t *ret_holder, struct err *e);
 /*
  * Returns true if systemd must move the init into the scope. That is so on v1, where systemd has a
  * hierarchy of its own, and for an unprivileged user, whose process may be outside the delegated
@@ -42,8 +37,8 @@ int systemd_scope_begin(const char *unit, const char *path, const char *descript
 bool systemd_places(void);
 /* Moves a process into the scope. On v1, call it before the process joins any cgroup itself. */
 int systemd_scope_attach(const char *unit, pid_t pid, struct err *e);
-/* Kills the holder. If the scope has no other process, systemd removes it. */
-void systemd_scope_done(struct systemd_scope *s);
+/* Kills the holder, unless it is 0. If the scope has no other process, systemd removes it. */
+void systemd_holder_kill(pid_t *holder);
 
 /* Updates the unit's limits, so that systemd does not restore the old ones on its next reload. */
 int systemd_update(const char *unit, const struct spec_resources *r, struct err *e);

@@ -101,9 +101,9 @@ static void try_log(const char *text, size_t n)
 {
 	struct buf b = BUF_INIT(LIMIT_LOG_PIECE * 6 + 256);
 
-	json_log_line(&b, "stdout", text, n < LIMIT_LOG_PIECE ? n : LIMIT_LOG_PIECE, true, 0);
+	json_log_escape(&b, text, n < LIMIT_LOG_PIECE ? n : LIMIT_LOG_PIECE);
 	assert(buf_status(&b) == 0);
-	for (size_t i = 0; i + 1 < b.len; i++)
+	for (size_t i = 0; i < b.len; i++)
 		assert((unsigned char)b.p[i] >= 0x20);
 	buf_done(&b);
 }

@@ -317,8 +317,8 @@ static int set_limits(const struct cgroup *c, const struct spec_resources *r, st
 	return rc < 0 ? rc : cgroup_set_extra(c, r, e);
 }
 
-static int cgroup_make(const char *root, const char *path, const struct spec_resources *r,
-		       bool held, struct cgroup *ret, struct err *e)
+int cgroup_create(const char *root, const char *path, const struct spec_resources *r, bool held,
+		  struct cgroup *ret, struct err *e)
 {
 	size_t had[CGROUP_HIERARCHIES] = {0};
 	struct cgroup c;
@@ -347,18 +347,6 @@ static int cgroup_make(const char *root, const char *path, const struct spec_res
 	}
 	*ret = c;
 	return 0;
-}
-
-int cgroup_create(const char *root, const char *path, const struct spec_resources *r,
-		  struct cgroup *ret, struct err *e)
-{
-	return cgroup_make(root, path, r, false, ret, e);
-}
-
-int cgroup_create_held(const char *root, const char *path, const struct spec_resources *r,
-		       struct cgroup *ret, struct err *e)
-{
-	return cgroup_make(root, path, r, true, ret, e);
 }
 
 int cgroup_open_controller(const char *root, const char *path, int hierarchy, bool *ret_v2)

@@ -56,13 +56,10 @@ const char *cgroup_default_parent(const char *root);
  * Creates the cgroup `path` under `root` (CGROUP_ROOT except in tests) and applies the limits and
  * device rules in `r`. Free `ret` with cgroup_done(). A failure leaves nothing behind. Returns
  * -EBUSY if the cgroup already has processes or, on v2, if it is frozen or enables controllers for
- * child cgroups.
+ * child cgroups. If `held` is set, the cgroup exists and a placeholder process keeps it alive.
  */
-int cgroup_create(const char *root, const char *path, const struct spec_resources *r,
+int cgroup_create(const char *root, const char *path, const struct spec_resources *r, bool held,
 		  struct cgroup *ret, struct err *e);
-/* The same for an existing cgroup that a placeholder process keeps alive. */
-int cgroup_create_held(const char *root, const char *path, const struct spec_resources *r,
-		       struct cgroup *ret, struct err *e);
 /* Opens an existing cgroup. Returns -ENOENT if it exists in no hierarchy. */
 int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct err *e);
 /* v1: moves the directory for `controller` from `from` to `c`. Returns -ENOENT if there is none. */

@@ -17,7 +17,6 @@
 #include "runtime/container/process/user.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_foreign.h"
-#include "runtime/container/spec/spec_process.h"
 
 #define EXTERNAL_OCI_VERSION "1.0.2" /* crun before 1.14.3 rejects later versions */
 
@@ -87,13 +86,10 @@ static int bundle_mounts_adapt(const struct external *x, struct spec *s, struct 
 /* Resolves the user and the groups in the container's files, and sets the default HOME. */
 static int bundle_user_set(int root, const struct launch *l, struct spec_process *p, struct err *e)
 {
-	auto_free const char **groups = xcalloc(l->groups->n + 1, sizeof *groups);
+	auto_free const char **groups = spec_strs_vector(l->groups);
 	struct user_info user;
-	int rc;
+	int rc = user_resolve(root, l->user, groups, &user, e);
 
-	for (size_t i = 0; i < l->groups->n; i++)
-		groups[i] = l->groups->v[i];
-	rc = user_resolve(root, str_or_empty(l->user), groups, &user, e);
 	if (rc < 0)
 		return rc;
 	p->user.uid = user.uid;

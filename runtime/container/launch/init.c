@@ -166,18 +166,6 @@ static int set_names(struct init *i, struct err *e)
 	return 0;
 }
 
-/* Resolves launch->user and launch->groups in the container's passwd and group files. */
-static int look_up_user(struct init *i, struct err *e)
-{
-	const struct launch *l = i->a->launch;
-	size_t n = l->groups ? l->groups->n : 0;
-	auto_free const char **groups = xcalloc(n + 1, sizeof *groups);
-
-	for (size_t k = 0; k < n; k++)
-		groups[k] = l->groups->v[k];
-	return user_resolve(i->root.root, str_or_empty(l->user), groups, &i->user, e);
-}
-
 /* Determines the user, by name from the image or by ID from config.json, and its default HOME. */
 static int init_find_user(struct init *i, struct err *e)
 {
@@ -193,7 +181,9 @@ static int init_find_user(struct init *i, struct err *e)
 	p->gids = u->additional_gids.v;
 	p->n_gids = u->additional_gids.n;
 	if (l->user || (l->groups && l->groups->n)) {
-		rc = look_up_user(i, e);
+		auto_free const char **groups = l->groups ? spec_strs_vector(l->groups) : NULL;
+
+		rc = user_resolve(i->root.root, l->user, groups, &i->user, e);
 		if (rc < 0)
 			return rc;
 		p->uid = i->user.uid;

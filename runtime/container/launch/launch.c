@@ -371,15 +371,15 @@ int launch_finish(const struct launch *l, struct launched_container *c, int *ret
 	return rc;
 }
 
-int launch_create(const struct launch *l, struct launched_container *ret, struct err *e)
+int launch_create(const struct launch *l, struct launched_container *ret, int *ret_exit_code,
+		  struct err *e)
 {
 	struct launched_container c;
-	int code;
 	int rc = launch_begin(l, &c, e);
 
 	if (rc < 0)
 		return rc;
-	rc = launch_finish(l, &c, &code, e);
+	rc = launch_finish(l, &c, ret_exit_code, e);
 	if (rc < 0) {
 		launch_abort(&c);
 		return rc;

@@ -79,7 +79,8 @@ struct launched_container {
  * working directory must belong to the runtime: a root without its own path is attached over it, in
  * the container's mount namespace only. Release `ret` with container_close() or launch_abort().
  */
-int launch_create(const struct launch *l, struct launched_container *ret, struct err *e);
+int launch_create(const struct launch *l, struct launched_container *ret, int *ret_exit_code,
+		  struct err *e);
 /*
  * launch_create() in two steps, for a caller that records the PID before hooks run. If
  * launch_finish() fails, the caller must call launch_abort(). *ret_exit_code is then 126 or 127 if

@@ -62,9 +62,8 @@ static int launch_delegate(const struct launch *l, const struct namespaces *ns,
 int launch_create_cgroup(const struct launch *l, const struct namespaces *ns,
 			 struct launched_container *c, struct err *e)
 {
-	int rc = (l->cgroup_held ? cgroup_create_held
-				 : cgroup_create)(CGROUP_ROOT, l->spec->linux_.cgroups_path,
-						  &l->spec->linux_.resources, &c->cgroup, e);
+	int rc = cgroup_create(CGROUP_ROOT, l->spec->linux_.cgroups_path,
+			       &l->spec->linux_.resources, l->cgroup_held, &c->cgroup, e);
 
 	c->has_cgroup = rc == 0;
 	if (l->cgroup_optional && (rc == -EACCES || rc == -EPERM || rc == -EROFS)) {

@@ -155,13 +155,13 @@ static int directory_error(const char *path, struct err *e)
 }
 
 /* Executes `path`. The error messages copy those of Go's os/exec and runc. */
-static int exec_path(const struct process *p, const char *path, char **argv, int *ret_exit_code,
-		     struct err *e)
+static int exec_path(const struct process *p, const char *path, const char **argv,
+		     int *ret_exit_code, struct err *e)
 {
 	struct stat st;
 	int code;
 
-	execve(path, argv, p->env);
+	execve(path, (char *const *)argv, p->env);
 	code = errno;
 	*ret_exit_code = 126;
 	if (stat(path, &st) < 0) {
@@ -235,13 +235,10 @@ int process_find(const struct process *p, int *ret_exit_code, struct err *e)
 
 int process_exec(const struct process *p, int *ret_exit_code, struct err *e)
 {
-	const struct spec_strs *args = &p->spec->args;
-	auto_free char **argv = xcalloc(args->n + 1, sizeof(*argv));
+	auto_free const char **argv = spec_strs_vector(&p->spec->args);
 	char candidate[CANDIDATE_MAX];
-	const char *name = args->v[0];
+	const char *name = argv[0];
 
-	for (size_t i = 0; i < args->n; i++)
-		argv[i] = args->v[i];
 	if (strchr(name, '/'))
 		return exec_path(p, name, argv, ret_exit_code, e);
 	if (search_path(p, name, candidate))

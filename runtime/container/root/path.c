@@ -160,9 +160,3 @@ int path_make_file(int root_fd, const char *path, unsigned int path_flags)
 {
 	return make_file(root_fd, path, path_flags, 0);
 }
-
-char *path_fd_text(int fd, char ret[64])
-{
-	snprintf(ret, 64, "/proc/self/fd/%d", fd);
-	return ret;
-}

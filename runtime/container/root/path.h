@@ -28,5 +28,3 @@ int path_make_file(int root_fd, const char *path, unsigned int path_flags);
  * `ret_name` (256 bytes). Returns -EINVAL if that component is missing, too long or "..".
  */
 int path_open_parent(int root_fd, const char *path, unsigned int path_flags, char *ret_name);
-/* Formats "/proc/self/fd/N" into `ret` and returns it. */
-char *path_fd_text(int fd, char ret[64]);

@@ -59,8 +59,12 @@ int rootfs_open_proc(struct rootfs *r, struct err *e);
 int rootfs_open_terminal(struct rootfs *r, int *ret_master, int *ret_slave, struct err *e);
 /* The same, and bind-mounts the slave on /dev/console. */
 int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err *e);
-/* Returns the name and numbers of the i-th default device, or NULL past the last. */
-const char *rootfs_default_device(size_t i, unsigned int *ret_major, unsigned int *ret_minor);
+/* The character devices in every container's /dev. */
+#define ROOTFS_DEFAULT_DEVICES 6
+extern const struct rootfs_device {
+	const char *name;
+	unsigned int major, minor;
+} rootfs_default_devices[ROOTFS_DEFAULT_DEVICES];
 /*
  * Copies the contents of the directory `from` into `to`. If `take_mode` is set, `to` also gets the
  * mode and owner of `from`.

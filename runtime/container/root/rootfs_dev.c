@@ -18,10 +18,7 @@
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
 
-static const struct {
-	const char *name;
-	unsigned int major, minor;
-} defaults[] = {
+const struct rootfs_device rootfs_default_devices[ROOTFS_DEFAULT_DEVICES] = {
 	{"null", 1, 3},   {"zero", 1, 5},    {"full", 1, 7},
 	{"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0},
 };
@@ -59,15 +56,6 @@ static int make_node(int dir, const char *name, mode_t mode, dev_t dev, uid_t ui
 	return 0;
 }
 
-const char *rootfs_default_device(size_t i, unsigned int *ret_major, unsigned int *ret_minor)
-{
-	if (i >= ARRAY_LEN(defaults))
-		return NULL;
-	*ret_major = defaults[i].major;
-	*ret_minor = defaults[i].minor;
-	return defaults[i].name;
-}
-
 /* Bind-mounts the host's device on an empty file, because a user namespace may not use mknod. */
 static int bind_device(int source, int dir, const char *name, struct err *e)
 {
@@ -89,15 +77,16 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 	mode_t old = umask(0);
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(defaults); i++) {
+	for (size_t i = 0; rc == 0 && i < ROOTFS_DEFAULT_DEVICES; i++) {
+		const struct rootfs_device *d = &rootfs_default_devices[i];
+
 		/* Keep whatever the image has under this name. */
 		if (r->dev < 0 && !r->own_userns &&
-		    faccessat(dev, defaults[i].name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		    faccessat(dev, d->name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
 			continue;
-		rc = r->own_userns
-			     ? bind_device(r->devices[i], dev, defaults[i].name, e)
-			     : make_node(dev, defaults[i].name, S_IFCHR | 0666,
-					 makedev(defaults[i].major, defaults[i].minor), 0, 0, e);
+		rc = r->own_userns ? bind_device(r->devices[i], dev, d->name, e)
+				   : make_node(dev, d->name, S_IFCHR | 0666,
+					       makedev(d->major, d->minor), 0, 0, e);
 	}
 	umask(old);
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(links); i++)
@@ -149,7 +138,7 @@ static int rootfs_make_device(struct rootfs *r, size_t i, struct err *e)
 		return err_code(e, dir, "cannot open the parent directory of the device %s",
 				d->path);
 	if (r->own_userns && type != S_IFIFO)
-		return bind_device(r->devices[ARRAY_LEN(defaults) + i], dir, name, e);
+		return bind_device(r->devices[ROOTFS_DEFAULT_DEVICES + i], dir, name, e);
 	old = umask(0);
 	rc = make_node(dir, name, type | mode, dev, d->uid == SPEC_UNSET ? 0 : (uid_t)d->uid,
 		       d->gid == SPEC_UNSET ? 0 : (gid_t)d->gid, e);

@@ -110,19 +110,16 @@ static int open_device(const char *path, mode_t type, dev_t dev, struct err *e)
 static int open_devices(struct rootfs *r, struct err *e)
 {
 	const struct spec_linux *l = &r->spec->linux_;
-	unsigned int major, minor;
-	const char *name;
-	size_t n = 0;
+	const size_t n = ROOTFS_DEFAULT_DEVICES;
 
-	while (rootfs_default_device(n, &major, &minor))
-		n++;
 	r->devices = xcalloc(n + l->devices.n, sizeof(*r->devices));
 	for (size_t i = 0; i < n + l->devices.n; i++)
 		r->devices[i] = -1;
-	for (size_t i = 0; (name = rootfs_default_device(i, &major, &minor)); i++) {
-		auto_free char *path = xasprintf("/dev/%s", name);
+	for (size_t i = 0; i < n; i++) {
+		const struct rootfs_device *d = &rootfs_default_devices[i];
+		auto_free char *path = xasprintf("/dev/%s", d->name);
 
-		r->devices[i] = open_device(path, S_IFCHR, makedev(major, minor), e);
+		r->devices[i] = open_device(path, S_IFCHR, makedev(d->major, d->minor), e);
 		if (r->devices[i] < 0)
 			return r->devices[i];
 	}
@@ -170,14 +167,10 @@ int rootfs_sources(struct rootfs *r, struct err *e)
 
 void rootfs_done(struct rootfs *r)
 {
-	unsigned int major, minor;
-	size_t n = 0;
-
-	while (rootfs_default_device(n, &major, &minor))
-		n++;
 	for (size_t i = 0; r->sources && i < r->spec->mounts.n; i++)
 		fd_close_at(&r->sources[i]);
-	for (size_t i = 0; r->devices && i < n + r->spec->linux_.devices.n; i++)
+	for (size_t i = 0; r->devices && i < ROOTFS_DEFAULT_DEVICES + r->spec->linux_.devices.n;
+	     i++)
 		fd_close_at(&r->devices[i]);
 	free(r->sources);
 	free(r->mounted);

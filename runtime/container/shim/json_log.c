@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/text/utf8.h"
 
 #define HEAD "{\"log\":\""
 #define ESCAPED_MAX 6 /* bytes that one byte of text can become */
@@ -18,25 +19,6 @@
 #define RECORD_MAX (sizeof HEAD + (size_t)LIMIT_LOG_PIECE * ESCAPED_MAX + 2 + TAIL_MAX)
 #define FLUSH_AT (64u << 10) /* bytes of records that are worth a write */
 #define EACH_BYTE(c) (0x0101010101010101ull * (c))
-
-/* Returns the length of the UTF-8 sequence at `p`, or 0 if it is invalid. */
-static size_t utf8_len(const unsigned char *p, size_t n)
-{
-	static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-	size_t len = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-	uint32_t c = p[0] & (0x7fu >> len);
-
-	if (len == 1)
-		return 1;
-	if (p[0] < 0xc2 || p[0] > 0xf4 || len > n)
-		return 0;
-	for (size_t i = 1; i < len; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-		c = c << 6 | (p[i] & 0x3fu);
-	}
-	return c < least[len] || c > 0x10ffff || (c >= 0xd800 && c < 0xe000) ? 0 : len;
-}
 
 static bool log_is_plain(unsigned char c)
 {
@@ -70,7 +52,7 @@ static char *escape_code(char *to, unsigned int code)
 static char *escape_character(char *to, const unsigned char **at, const unsigned char *end)
 {
 	const unsigned char *p = *at;
-	size_t len = utf8_len(p, (size_t)(end - p));
+	size_t len = utf8_length(p, (size_t)(end - p));
 
 	*at += len ? len : 1;
 	if (len == 0)
@@ -126,13 +108,6 @@ static void record_tail(struct buf *b, const char *stream, const char *attrs, in
 	time_format(wall_ns, time);
 	(void)buf_addf(b, "\",\"stream\":\"%s\"%s%s,\"time\":\"%s\"}\n", stream,
 		       attrs ? ",\"attrs\":" : "", str_or_empty(attrs), time);
-}
-
-void json_log_line(struct buf *b, const char *stream, const char *p, size_t n, bool newline,
-		   int64_t wall_ns)
-{
-	record_head(b, p, n, newline);
-	record_tail(b, stream, NULL, wall_ns);
 }
 
 int json_log_open(struct json_log *l, const char *path, int64_t max_size, int max_file,

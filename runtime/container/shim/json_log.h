@@ -39,6 +39,3 @@ void json_log_flush(struct json_log *l);
 
 /* Appends the contents of a JSON string. Invalid UTF-8 becomes U+FFFD, as in Go. */
 void json_log_escape(struct buf *b, const char *text, size_t n);
-/* Appends one record, {"log":"...","stream":"...","time":"..."}, to `b`. Exported for tests. */
-void json_log_line(struct buf *b, const char *stream, const char *p, size_t n, bool newline,
-		   int64_t wall_ns);

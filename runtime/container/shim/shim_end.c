@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
+#include "runtime/container/spec/jtable.h"
 
 #define KILL_AGAIN_MS 500 /* interval at which SIGKILL is repeated */
 
@@ -60,18 +61,11 @@ static int exit_text(const struct shim *s, struct buf *b)
 	time_format(s->state.finished_ns, finished);
 	buf_addf(b,
 		 "{\"exitCode\":%u,\"oomKilled\":%s,\"startedAt\":\"%s\","
-		 "\"finishedAt\":\"%s\",\"logDropped\":%" PRIu64 ",\"error\":\"",
+		 "\"finishedAt\":\"%s\",\"logDropped\":%" PRIu64 ",\"error\":",
 		 s->state.exit_code, s->state.oom ? "true" : "false", started, finished,
 		 logging_dropped(s));
-	for (const char *p = s->error; *p; p++) {
-		if (*p == '"' || *p == '\\')
-			buf_addf(b, "\\%c", *p);
-		else if ((unsigned char)*p < 0x20)
-			buf_addf(b, "\\u%04x", *p);
-		else
-			buf_addc(b, *p);
-	}
-	return buf_adds(b, "\"}\n");
+	jt_write_text(b, s->error);
+	return buf_adds(b, "}\n");
 }
 
 /*

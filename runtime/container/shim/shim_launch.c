@@ -21,7 +21,7 @@ int shim_launch_create(struct shim *s, struct launch *l, struct spec *spec,
 	s->runtime = *runtime;
 	*runtime = (struct external){0};
 	if (!s->runtime.container)
-		return launch_create(l, &s->container, e);
+		return launch_create(l, &s->container, ret_exit_code, e);
 	if (s->runtime.command.n)
 		return external_create(&s->runtime, l, spec, &s->container, ret_exit_code, e);
 	/* Hooks read the bundle's config.json, so the root is attached below the bundle. */
@@ -29,12 +29,7 @@ int shim_launch_create(struct shim *s, struct launch *l, struct spec *spec,
 		return err_sys(e, "cannot create the directory rootfs");
 	l->id = shim_container_id(s);
 	l->bundle = s->runtime.container;
-	rc = launch_begin(l, &s->container, e);
-	if (rc == 0) {
-		rc = launch_finish(l, &s->container, ret_exit_code, e);
-		if (rc < 0)
-			launch_abort(&s->container);
-	}
+	rc = launch_create(l, &s->container, ret_exit_code, e);
 	if (rc < 0)
 		shim_launch_ended(s);
 	return rc;

@@ -49,62 +49,25 @@ struct jt_type {
 /* Table entries. JT_CHECK verifies the member's C type at compile time. */
 #define JT_CHECK(s, m, t) \
 	(offsetof(s, m) + 0 * sizeof(char[_Generic(((s *)0)->m, t : 1, default : -1)]))
-#define JT_STR_(s, m, json)                                   \
-	{                                                     \
-		json, JT_STR, JT_CHECK(s, m, char *), NULL, 0 \
+#define JT_FIELD(json, kind, off, type, has) \
+	{                                    \
+		json, kind, off, type, has   \
 	}
-#define JT_BOOL_(s, m, json)                                 \
-	{                                                    \
-		json, JT_BOOL, JT_CHECK(s, m, bool), NULL, 0 \
-	}
-#define JT_I64_(s, m, json)                                    \
-	{                                                      \
-		json, JT_I64, JT_CHECK(s, m, int64_t), NULL, 0 \
-	}
-#define JT_U64_(s, m, json)                                     \
-	{                                                       \
-		json, JT_U64, JT_CHECK(s, m, uint64_t), NULL, 0 \
-	}
-#define JT_STRS_(s, m, json)                                             \
-	{                                                                \
-		json, JT_STRS, JT_CHECK(s, m, struct spec_strs), NULL, 0 \
-	}
-#define JT_U32S_(s, m, json)                                             \
-	{                                                                \
-		json, JT_U32S, JT_CHECK(s, m, struct spec_u32s), NULL, 0 \
-	}
-#define JT_PAIRS_(s, m, json)                                              \
-	{                                                                  \
-		json, JT_PAIRS, JT_CHECK(s, m, struct spec_pairs), NULL, 0 \
-	}
-#define JT_OBJ_(s, m, json, t)                     \
-	{                                          \
-		json, JT_OBJ, offsetof(s, m), t, 0 \
-	}
-#define JT_OBJ_HAS_(s, m, json, t, h)                                     \
-	{                                                                 \
-		json, JT_OBJ, offsetof(s, m), t, JT_CHECK(s, h, bool) + 1 \
-	}
-#define JT_OBJS_(s, m, json, t)                     \
-	{                                           \
-		json, JT_OBJS, offsetof(s, m), t, 0 \
-	}
-#define JT_MAP_(s, m, json, t)                     \
-	{                                          \
-		json, JT_MAP, offsetof(s, m), t, 0 \
-	}
-#define JT_NO_(json)                    \
-	{                               \
-		json, JT_NO, 0, NULL, 0 \
-	}
-#define JT_SKIP_(json)                    \
-	{                                 \
-		json, JT_SKIP, 0, NULL, 0 \
-	}
-#define JT_END                            \
-	{                                 \
-		NULL, JT_SKIP, 0, NULL, 0 \
-	}
+#define JT_STR_(s, m, json) JT_FIELD(json, JT_STR, JT_CHECK(s, m, char *), NULL, 0)
+#define JT_BOOL_(s, m, json) JT_FIELD(json, JT_BOOL, JT_CHECK(s, m, bool), NULL, 0)
+#define JT_I64_(s, m, json) JT_FIELD(json, JT_I64, JT_CHECK(s, m, int64_t), NULL, 0)
+#define JT_U64_(s, m, json) JT_FIELD(json, JT_U64, JT_CHECK(s, m, uint64_t), NULL, 0)
+#define JT_STRS_(s, m, json) JT_FIELD(json, JT_STRS, JT_CHECK(s, m, struct spec_strs), NULL, 0)
+#define JT_U32S_(s, m, json) JT_FIELD(json, JT_U32S, JT_CHECK(s, m, struct spec_u32s), NULL, 0)
+#define JT_PAIRS_(s, m, json) JT_FIELD(json, JT_PAIRS, JT_CHECK(s, m, struct spec_pairs), NULL, 0)
+#define JT_OBJ_(s, m, json, t) JT_FIELD(json, JT_OBJ, offsetof(s, m), t, 0)
+#define JT_OBJS_(s, m, json, t) JT_FIELD(json, JT_OBJS, offsetof(s, m), t, 0)
+#define JT_MAP_(s, m, json, t) JT_FIELD(json, JT_MAP, offsetof(s, m), t, 0)
+#define JT_OBJ_HAS_(s, m, json, t, h) \
+	JT_FIELD(json, JT_OBJ, offsetof(s, m), t, JT_CHECK(s, h, bool) + 1)
+#define JT_NO_(json) JT_FIELD(json, JT_NO, 0, NULL, 0)
+#define JT_SKIP_(json) JT_FIELD(json, JT_SKIP, 0, NULL, 0)
+#define JT_END JT_SKIP_(NULL)
 
 /* Zeroes the struct at `p` and sets its JT_I64 members to SPEC_UNSET. */
 void jt_init(const struct jt_type *t, void *p);

@@ -11,7 +11,6 @@
 #include "base/limits/container.h"
 #include "runtime/container/spec/jtable.h"
 #include "runtime/container/spec/spec_internal.h"
-#include "runtime/container/spec/spec_process.h"
 
 static const struct jt_type user_type = {
 	sizeof(struct spec_user),

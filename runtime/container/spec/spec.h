@@ -407,6 +407,7 @@ void spec_resources_done(struct spec_resources *r);
 int spec_validate(const struct spec *s, struct err *e);
 /* Appends the spec as config.json. Returns 0, or -EMSGSIZE if it exceeds the limit of `ret`. */
 int spec_write(const struct spec *s, struct buf *ret);
+int spec_process_write(const struct spec_process *p, struct buf *ret); /* as process.json */
 
 /* Helpers for filling a spec. Each copies its arguments. */
 void spec_strs_add(struct spec_strs *l, const char *s);

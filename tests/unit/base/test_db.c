@@ -23,8 +23,10 @@ static const char *const schema[] = {
 	"CREATE TABLE pairs (a INTEGER NOT NULL, b INTEGER NOT NULL) STRICT;"
 	"CREATE TABLE sums (id INTEGER PRIMARY KEY, n INTEGER NOT NULL) STRICT;"
 	"INSERT INTO sums VALUES (1, 0);",
-	DB_DOCS("things") DB_DOCS_UNIQUE("things", "name", "$.Name"),
-	DB_DOCS_INDEX("things", "kind", "$.Spec.Kind"),
+	DB_DOCS("things") "ALTER TABLE things ADD COLUMN name ANY AS (doc ->> '$.Name');"
+			  "CREATE UNIQUE INDEX things_name ON things (name);",
+	"ALTER TABLE things ADD COLUMN kind ANY AS (doc ->> '$.Spec.Kind');"
+	"CREATE INDEX things_kind ON things (kind);",
 };
 static const struct db_options options = {.migrations = schema, .n_migrations = ARRAY_LEN(schema)};
 

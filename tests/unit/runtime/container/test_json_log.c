@@ -53,12 +53,16 @@ static void end(struct json_log *l, int64_t now_ns)
 
 static void line(const char *in, size_t n, const char *want)
 {
-	auto_buf b = BUF_INIT(4096);
+	struct json_log l = {.file.path = (char *)"unused", .out.max = 4096, .tail.max = 4096};
+	const struct log_message m = {
+		.time_ns = NOW, .len = (uint32_t)n, .is_stderr = true, .ends_line = true};
 	auto_free char *full = xasprintf(
 		"{\"log\":\"%s\\n\",\"stream\":\"stderr\",\"time\":\"" TIME "\"}\n", want);
 
-	json_log_line(&b, "stderr", in, n, true, NOW);
-	assert_string_equal(buf_text(&b), full);
+	json_log_put(&l, &m, in);
+	assert_string_equal(buf_text(&l.out), full);
+	buf_done(&l.out);
+	buf_done(&l.tail);
 }
 
 static void the_form_of_a_line(void **state)

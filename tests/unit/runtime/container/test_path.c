@@ -3,6 +3,7 @@
  *
  * Symbolic links must not escape the root, and missing parent directories are created.
  */
+#include "base/mem.h"
 #include "unit/test.h"
 
 #include <errno.h>
@@ -37,8 +38,8 @@ static int remove_root(void **state)
 static const char *where(int fd)
 {
 	static char text[512];
-	char link[64];
-	ssize_t n = readlink(path_fd_text(fd, link), text, sizeof(text) - 1);
+	auto_free char *link = xasprintf("/proc/self/fd/%d", fd);
+	ssize_t n = readlink(link, text, sizeof(text) - 1);
 
 	assert_true(n > 0);
 	text[n] = 0;
