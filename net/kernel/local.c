@@ -190,14 +190,6 @@ static int local_read(const struct net_host *h, struct local *l, struct err *e)
 	return rc;
 }
 
-bool net_ips_have(const struct net_ips *ips, const struct net_ip *ip)
-{
-	for (size_t i = 0; i < ips->n; i++)
-		if (net_ip_equal(&ips->v[i], ip))
-			return true;
-	return false;
-}
-
 int net_addresses(int netns_fd, struct net_ips *ret, struct err *e)
 {
 	auto_close int nl = -1;

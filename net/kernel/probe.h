@@ -78,7 +78,6 @@ struct net_ips {
 	struct net_ip *v;
 	size_t n;
 };
-bool net_ips_have(const struct net_ips *ips, const struct net_ip *ip);
 /* Lists the addresses in a namespace (-1: the thread's). The caller frees ret->v. */
 int net_addresses(int netns_fd, struct net_ips *ret, struct err *e);
 /*

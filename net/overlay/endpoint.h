@@ -57,13 +57,3 @@ int net_endpoint_remove(const struct net_host *h, const struct net_segment *s, c
  * fails quickly with EHOSTUNREACH. Addresses without an entry are ignored.
  */
 int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, struct err *e);
-
-struct net_counters {
-	uint64_t rx_bytes, rx_packets, rx_errors, rx_dropped;
-	uint64_t tx_bytes, tx_packets, tx_errors, tx_dropped;
-};
-
-/*
- * Reads the traffic counters of `ifname` in that namespace. Returns -ENODEV if it does not exist.
- */
-int net_counters_read(int netns_fd, const char *ifname, struct net_counters *ret, struct err *e);

@@ -421,26 +421,6 @@ static void the_first_packet_is_not_lost(void **state)
 	place_done(&p);
 }
 
-static void counters_count(void **state)
-{
-	struct place p = place_new();
-	struct net_bridge a = bridge_a();
-	struct net_counters before, after;
-	struct err e = ERR_INIT;
-	int c;
-
-	bridge_make(&p, &a);
-	c = container(&p, &a, '1', "172.30.0.2/16");
-	assert_ok(net_counters_read(c, "eth0", &before, &e), &e);
-	assert_true(world_udp(c, p.outside, "192.0.2.2", 1000));
-	assert_ok(net_counters_read(c, "eth0", &after, &e), &e);
-	assert_true(after.tx_bytes >= before.tx_bytes + 1000);
-	assert_true(after.rx_bytes >= before.rx_bytes + 1000);
-	assert_int_equal(net_counters_read(c, "eth7", &after, &e), -ENODEV);
-	close(c);
-	place_done(&p);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -459,7 +439,6 @@ int main(void)
 		TEST(a_host_that_was_a_router_stays_one),
 		TEST(two_daemons_share_a_host),
 		TEST(the_first_packet_is_not_lost),
-		TEST(counters_count),
 	};
 	int rc;
 
