@@ -62,7 +62,6 @@ static void maps_begin(const struct maps *m, struct nl_batch *b, uint16_t messag
 {
 	const struct nfgenmsg head = {.nfgen_family = m->family};
 
-	nl_batch_init(b);
 	nl_begin(b, "read the load balancer's rules", 0, NFNL_SUBSYS_NFTABLES << 8 | message, 0,
 		 &head, sizeof head);
 }
@@ -76,7 +75,7 @@ static int response_note(void *arg, const struct nlmsghdr *message)
 static int chain_check(const struct maps *m, const char *chain, struct err *e)
 {
 	bool found = false;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
 	maps_begin(m, &b, NFT_MSG_GETRULE);
@@ -93,7 +92,7 @@ static int key_check(const struct maps *m, const char *map, const void *key, siz
 		     struct err *e)
 {
 	bool found = false;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
 	maps_begin(m, &b, NFT_MSG_GETSETELEM);

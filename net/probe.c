@@ -63,9 +63,8 @@ const struct net_feature_info net_feature_infos[NET_FEATURES] = {
  */
 static int link_kind_probe(int nl, const char *kind, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	link_add_begin(&b, "create a test device", EINVAL, kind);
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_KIND, kind);

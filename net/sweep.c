@@ -20,8 +20,7 @@
 struct sweeper {
 	const struct net_host *h;
 	const struct net_known *known;
-	int *stale; /* link indexes */
-	unsigned count, cap;
+	LIST_OF(int) stale; /* link indexes */
 };
 
 static bool knows(const char *const *ids, size_t count, const char *id)
@@ -57,14 +56,9 @@ static int take_stale(void *arg, const struct link *l)
 	struct sweeper *s = arg;
 
 	if (l == NULL)
-		s->count = 0;
-	if (l == NULL || !is_stale(s, l))
-		return 0;
-	if (s->count == s->cap) {
-		s->cap = s->cap > 0 ? s->cap * 2 : 64;
-		s->stale = xreallocarray(s->stale, s->cap, sizeof(*s->stale));
-	}
-	s->stale[s->count++] = l->index;
+		s->stale.n = 0;
+	else if (is_stale(s, l))
+		*LIST_ADD(&s->stale) = l->index;
 	return 0;
 }
 
@@ -74,13 +68,13 @@ static int sweep_links(struct sweeper *s, int netns_fd, struct net_swept *swept,
 	auto_close int nl = -1;
 	int rc = nl_open(netns_fd, NETLINK_ROUTE, &nl, e);
 
-	s->count = 0;
+	s->stale.n = 0;
 	if (rc == 0)
 		rc = link_each(nl, take_stale, s, e);
 	if (rc == 0)
-		rc = link_delete(nl, s->stale, s->count, e);
+		rc = link_delete(nl, s->stale.v, (unsigned)s->stale.n, e);
 	if (rc == 0)
-		swept->links += s->count;
+		swept->links += (unsigned)s->stale.n;
 	return rc;
 }
 
@@ -170,7 +164,7 @@ int net_sweep(const struct net_host *h, const struct net_known *known, struct ne
 	if (sweep_links(&s, h->netns_fd, &swept, &step) < 0)
 		keep_first(&first, &step);
 	sweep_overlays(&s, &swept, &first);
-	free(s.stale);
+	free(s.stale.v);
 	if (ret != NULL)
 		*ret = swept;
 	return first.code < 0 ? err_set(e, first.code, "%s", first.msg) : 0;

@@ -10,6 +10,7 @@
 
 #include "base/table/table.h"
 #include "net/bridge/publish.h"
+#include "net/kernel/probe.h"
 
 /* A destination for connections: a task, or a node that runs tasks. */
 struct net_backend {
@@ -41,18 +42,6 @@ struct net_kept_target {
 struct net_task_subnet {
 	struct net_ip task;
 	struct net_prefix subnet;
-};
-
-/* An address of the host, and the interface that has it. */
-struct net_link_address {
-	struct net_ip ip;
-	int index;
-	char device[NET_IFNAME_MAX];
-};
-
-struct net_link_addresses {
-	struct net_link_address *v;
-	size_t n;
 };
 
 /* A service in one address family. */

@@ -91,20 +91,19 @@ static const char *family_name(uint8_t family)
 
 static int chain_collect(void *arg, const struct nlmsghdr *m)
 {
-	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[NFTA_CHAIN_MAX + 1];
+	const struct nfgenmsg *head = nl_message(m, 0, sizeof *head, a, NFTA_CHAIN_MAX);
 	char table[CHAIN_NAME_MAX];
 	struct listing *l = arg;
 	struct chain c = {0};
 
 	if (!m)
 		l->chains.n = 0;
-	if (!m || m->nlmsg_len < head)
+	if (!head)
 		return 0;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, NFTA_CHAIN_MAX);
 	nl_str(a[NFTA_CHAIN_TABLE], table, sizeof table);
 	nl_str(a[NFTA_CHAIN_NAME], c.name, sizeof c.name);
-	c.family = family_name(((const struct nfgenmsg *)NLMSG_DATA(m))->nfgen_family);
+	c.family = family_name(head->nfgen_family);
 	c.unused = nl_u32(a[NFTA_CHAIN_USE]) == 0;
 	if (c.family && strcmp(table, l->table) == 0)
 		*LIST_ADD(&l->chains) = c;

@@ -55,11 +55,6 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 /* Checks and repairs the host's interface, its sysctls and routes, and the policy rules. */
 int net_mesh_check(const struct net_host *h, const struct net_mesh *m, struct net_drift *d,
 		   struct err *e);
-/*
- * Lists the addresses of this thread's namespace, except those of the loopback and of dummy links.
- * The caller frees ret->v.
- */
-int net_link_addresses(struct net_link_addresses *ret, struct err *e);
 /* Returns whether the mesh's nftables rules are still present on the host. */
 bool net_mesh_rules_exist(const struct net_host *h);
 /* Removes the mesh and its overlay. Returns 0 if it is already gone. */

@@ -74,11 +74,10 @@ static int port_make(const struct segment *seg, const char *device, const struct
 {
 	auto_close int host = netns_self(e);
 	struct ifinfomsg ifi = {0};
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 
 	if (host < 0)
 		return host;
-	nl_batch_init(&b);
 	link_add_begin(&b, "create a veth pair", EEXIST, MESH_PORT);
 	nl_nest(&b, IFLA_LINKINFO);
 	nl_attr_str(&b, IFLA_INFO_KIND, "veth");
@@ -96,14 +95,7 @@ static int port_make(const struct segment *seg, const char *device, const struct
 	link_set_begin(&b, "set up the mesh's bridge port", 0, MESH_PORT, IFF_UP);
 	nl_attr_u32(&b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(&b);
-	link_set_begin(&b, "set up the mesh's bridge port", 0, MESH_PORT, 0);
-	nl_nest(&b, IFLA_LINKINFO);
-	nl_attr_str(&b, IFLA_INFO_SLAVE_KIND, "bridge");
-	nl_nest(&b, IFLA_INFO_SLAVE_DATA);
-	nl_attr_u8(&b, IFLA_BRPORT_MODE, 1);
-	nl_unnest(&b);
-	nl_unnest(&b);
-	nl_end(&b);
+	link_port_set(&b, "set up the mesh's bridge port", 0, MESH_PORT, false, true);
 	return nl_send(seg->nl, &b, e);
 }
 
@@ -126,7 +118,7 @@ static int device_make(const struct net_host *h, const struct net_mesh *m, int n
 	char device[NET_IFNAME_MAX], alias[LINK_ALIAS_MAX];
 	auto_segment seg = SEGMENT_INIT;
 	struct link bridge = {0}, port = {0};
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc = segment_open(h, &(struct net_segment){.overlay = NET_MESH}, &seg, e);
 
 	net_mesh_device(h, device);
@@ -140,7 +132,6 @@ static int device_make(const struct net_host *h, const struct net_mesh *m, int n
 		rc = device_tune(device, m->ipv6, e);
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&b);
 	link_alias(h, "mesh", NET_MESH, alias);
 	link_set_begin(&b, "set up the mesh's interface", 0, device, IFF_UP | IFF_NOARP);
 	nl_attr(&b, IFLA_IFALIAS, alias, strlen(alias));
@@ -266,12 +257,11 @@ static int routes_make(int nl, const struct link *device, uint8_t family, uint32
 	const struct net_prefix own = own_address(family, number);
 	const struct net_prefix exits = exits_prefix(family, number);
 	auto_policy was = {0}, is = {0};
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc = link_addr_only(nl, device->index, family, &own, e);
 
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&b);
 	link_addr_add(&b, device->index, &own);
 	route_add(&b, device->index, &exits, &gateway, RT_TABLE_MAIN);
 	route_add(&b, device->index, &(struct net_prefix){0}, &gateway, ROUTES);

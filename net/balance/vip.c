@@ -94,7 +94,7 @@ static int router_address(const struct net_vips *v, bool v6, struct err *e)
 	 */
 	static const struct net_prefix link_local = {{AF_INET6, {0xfe, 0x80, [15] = 1}}, 64};
 	auto_close int nl = -1;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	struct link bridge;
 	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 
@@ -103,7 +103,6 @@ static int router_address(const struct net_vips *v, bool v6, struct err *e)
 	rc = link_get(nl, OVERLAY_BRIDGE, &bridge, e);
 	if (rc < 0)
 		return rc == -ENODEV ? err_set(e, rc, "the network has no bridge") : rc;
-	nl_batch_init(&b);
 	link_set_begin(&b, "set a bridge's MAC address", bridge.index, OVERLAY_BRIDGE, 0);
 	nl_attr(&b, IFLA_ADDRESS, &NET_VIP_MAC, sizeof(struct net_mac));
 	nl_end(&b);

@@ -33,10 +33,9 @@ int borrow_find(const struct net_bridge *b, int nl, int *ret_index, struct err *
 
 int borrow_raise(const struct net_bridge *b, int nl, int index, struct err *e)
 {
-	auto_batch batch;
+	auto_batch batch = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&batch);
 	link_set_begin(&batch, "bring up a bridge", index, b->name, IFF_UP);
 	nl_end(&batch);
 	rc = nl_send(nl, &batch, e);

@@ -96,10 +96,9 @@ static int make_device(const struct net_host *h, const struct net_bridge *b, int
 		       struct err *e)
 {
 	char alias[LINK_ALIAS_MAX];
-	auto_batch batch;
+	auto_batch batch = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&batch);
 	if (l->index == 0)
 		add_device(&batch, b);
 	link_alias(h, "bridge", b->id, alias);
@@ -122,10 +121,9 @@ struct net_prefix bridge_address(const struct net_bridge *b, int at)
 static int set_addresses(const struct net_bridge *b, int nl, int index, struct err *e)
 {
 	const struct net_prefix ip4 = bridge_address(b, 0), ip6 = bridge_address(b, 1);
-	auto_batch batch;
+	auto_batch batch = NL_BATCH_INIT;
 	int rc = link_ip6_set(b->name, ip6.ip.family != 0, e);
 
-	nl_batch_init(&batch);
 	if (rc == 0)
 		rc = link_addr_only(nl, index, AF_INET, &ip4, e);
 	if (rc == 0)

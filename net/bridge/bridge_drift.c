@@ -51,9 +51,8 @@ static int subnet_route_add(int nl, int index, const struct net_prefix *address,
 				 .rtm_protocol = RTPROT_KERNEL,
 				 .rtm_scope = four ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
 				 .rtm_type = RTN_UNICAST};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "add the route to a bridge", EEXIST, RTM_NEWROUTE, NLM_F_CREATE, &rt,
 		 sizeof rt);
 	nl_attr_ip(&b, RTA_DST, &subnet.ip);

@@ -38,9 +38,7 @@ static const struct nlattr *inner(const struct nlattr *outer, unsigned type)
 {
 	const struct nlattr *a[INNER_MAX + 1];
 
-	if (!outer)
-		return NULL;
-	nl_parse(nl_data(outer), nl_len(outer), a, INNER_MAX);
+	nl_nested(outer, a, INNER_MAX);
 	return a[type];
 }
 
@@ -74,17 +72,14 @@ static int flow_seen(void *arg, const struct nlmsghdr *m)
 {
 	/* The ID keeps us from deleting a newer connection with the same tuple. */
 	static const int naming[] = {CTA_TUPLE_ORIG, CTA_ZONE, CTA_ID};
-	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[CTA_MAX + 1];
-	const struct nfgenmsg *g;
+	const struct nfgenmsg *g = nl_message(m, 0, sizeof *g, a, CTA_MAX);
 	struct walk *w = arg;
 	struct flow f;
 
 	/* A restarted dump is harmless, because deleting an entry twice is tolerated. */
-	if (!m || m->nlmsg_len < head)
+	if (!g)
 		return 0;
-	g = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, CTA_MAX);
 	if (!flow_read(a, g->nfgen_family == AF_INET6, &f) || !w->fn(w->arg, &f))
 		return 0;
 	nl_begin(&w->gone, "delete a connection tracking entry", ENOENT,
@@ -146,17 +141,15 @@ static int flows_each(const struct filter *filter, bool (*fn)(void *arg, const s
 		      void *arg, struct err *e)
 {
 	const struct nfgenmsg head = {.nfgen_family = filter->family, .version = NFNETLINK_V0};
-	struct walk w = {.fn = fn, .arg = arg};
+	struct walk w = {.fn = fn, .arg = arg, .gone = NL_BATCH_INIT};
 	auto_close int fd = -1, delete_fd = -1;
-	auto_batch request = {0};
+	auto_batch request = NL_BATCH_INIT;
 	int rc = nl_open(-1, NETLINK_NETFILTER, &fd, e);
 
 	if (rc == 0)
 		rc = nl_open(-1, NETLINK_NETFILTER, &delete_fd, e);
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&request);
-	nl_batch_init(&w.gone);
 	w.fd = delete_fd;
 	nl_begin(&request, "list connection tracking entries", 0, MESSAGE(IPCTNL_MSG_CT_GET), 0,
 		 &head, sizeof head);

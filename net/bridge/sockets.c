@@ -88,12 +88,11 @@ int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
 {
 	const struct inet_diag_req request = {.idiag_states = 1u << TCP_LISTEN};
 	auto_close int nl = -1;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc = nl_open(netns_fd, NETLINK_SOCK_DIAG, &nl, e);
 
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&b);
 	nl_begin(&b, "list the listening sockets", 0, TCPDIAG_GETSOCK, 0, &request, sizeof request);
 	nl_end(&b);
 	return nl_dump(nl, &b, listener_take, ret, e);

@@ -127,9 +127,8 @@ static bool has_firewalld(void)
 	struct nfgenmsg g = {.nfgen_family = NFPROTO_INET, .version = NFNETLINK_V0};
 	auto_close int fd = -1;
 	bool found = false;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	if (nl_open(-1, NETLINK_NETFILTER, &fd, NULL) < 0)
 		return false;
 	nl_begin(&b, "look up firewalld's nftables table", ENOENT,

@@ -34,21 +34,18 @@ static int table_collect(void *arg, const struct nlmsghdr *m)
 	static const char *const families[NFPROTO_NUMPROTO] = {
 		[NFPROTO_INET] = "inet",     [NFPROTO_IPV4] = "ip",       [NFPROTO_IPV6] = "ip6",
 		[NFPROTO_BRIDGE] = "bridge", [NFPROTO_NETDEV] = "netdev", [NFPROTO_ARP] = "arp"};
-	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[NFTA_TABLE_FLAGS + 1];
+	const struct nfgenmsg *head = nl_message(m, 0, sizeof *head, a, NFTA_TABLE_FLAGS);
 	struct foreign_tables *tables = arg;
 	struct foreign_table t;
-	uint8_t family;
 
 	if (!m)
 		tables->all.n = 0;
-	if (!m || m->nlmsg_len < head)
+	if (!head)
 		return 0;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, NFTA_TABLE_FLAGS);
 	nl_str(a[NFTA_TABLE_NAME], t.name, sizeof t.name);
 	t.flags = ntohl(nl_u32(a[NFTA_TABLE_FLAGS]));
-	family = ((const struct nfgenmsg *)NLMSG_DATA(m))->nfgen_family;
-	t.family = family < ARRAY_LEN(families) ? families[family] : NULL;
+	t.family = head->nfgen_family < ARRAY_LEN(families) ? families[head->nfgen_family] : NULL;
 	if (t.family && !(t.flags & NFT_TABLE_F_DORMANT) && strncmp(t.name, "shoal_", 6) != 0 &&
 	    strncmp(t.name, "firewalld_", 10) != 0)
 		*LIST_ADD(&tables->all) = t;

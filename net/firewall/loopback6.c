@@ -16,11 +16,10 @@ int loopback6_allow(const char *device, bool on, struct err *e)
 			   .rtm_protocol = RTPROT_BOOT,
 			   .rtm_type = RTN_LOCAL};
 	auto_close int nl = -1;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	struct link l;
 	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 
-	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	rc = link_get(nl, device, &l, e);

@@ -331,12 +331,11 @@ int nft_dump(unsigned type, const char *what, nl_message_fn fn, void *arg, struc
 {
 	const struct nfgenmsg head = {.nfgen_family = AF_UNSPEC};
 	auto_close int nl = -1;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc = nl_open(-1, NETLINK_NETFILTER, &nl, e);
 
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&b);
 	nl_begin(&b, what, 0, (uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), 0, &head, sizeof head);
 	nl_end(&b);
 	return nl_dump(nl, &b, fn, arg, e);

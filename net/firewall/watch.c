@@ -77,13 +77,12 @@ static void transaction_end(struct net_watch *w, uint32_t port, struct net_rules
 
 static void take(struct net_watch *w, const struct nlmsghdr *m, struct net_rules_seen *seen)
 {
-	const size_t head = NLMSG_SPACE(sizeof(struct nfgenmsg));
 	const struct nlattr *a[WATCH_ATTRS + 1];
 	bool ours;
 
-	if (m->nlmsg_len < head || NFNL_SUBSYS_ID(m->nlmsg_type) != NFNL_SUBSYS_NFTABLES)
+	if (NFNL_SUBSYS_ID(m->nlmsg_type) != NFNL_SUBSYS_NFTABLES ||
+	    !nl_message(m, 0, sizeof(struct nfgenmsg), a, WATCH_ATTRS))
 		return;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, WATCH_ATTRS);
 	/* the table name is attribute 1 in all object messages */
 	ours = is_own_table(w, a[NFTA_TABLE_NAME]);
 	switch (NFNL_MSG_TYPE(m->nlmsg_type)) {

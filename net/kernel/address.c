@@ -65,15 +65,12 @@ struct addr_walk {
 static int addr_take(void *arg, const struct nlmsghdr *m)
 {
 	const struct addr_walk *w = arg;
-	const struct ifaddrmsg *ifa;
 	const struct nlattr *a[IFA_MAX + 1];
+	const struct ifaddrmsg *ifa = nl_message(m, RTM_NEWADDR, sizeof *ifa, a, IFA_MAX);
 	struct net_prefix p;
-	size_t head = NLMSG_SPACE(sizeof(*ifa));
 
-	if (m == NULL || m->nlmsg_type != RTM_NEWADDR || m->nlmsg_len < head)
+	if (!ifa)
 		return 0;
-	ifa = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFA_MAX);
 	p.ip = nl_ip(a[IFA_LOCAL] != NULL ? a[IFA_LOCAL] : a[IFA_ADDRESS]);
 	p.len = ifa->ifa_prefixlen;
 	if ((int)ifa->ifa_index == w->index && p.ip.family == w->family &&
@@ -85,9 +82,8 @@ static int addr_take(void *arg, const struct nlmsghdr *m)
 static int addr_each(int nl, struct addr_walk *w, struct err *e)
 {
 	struct ifaddrmsg ifa = {.ifa_family = w->family, .ifa_index = (unsigned)w->index};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list an interface's addresses", EAFNOSUPPORT, RTM_GETADDR, 0, &ifa,
 		 sizeof(ifa));
 	nl_end(&b);
@@ -141,11 +137,10 @@ int link_addr_only(int nl, int index, uint8_t family, const struct net_prefix *k
 int link_addrs_only(int nl, int index, uint8_t family, const struct net_prefix *keep, size_t n,
 		    struct err *e)
 {
-	auto_batch removals;
+	auto_batch removals = NL_BATCH_INIT;
 	struct others o = {.b = &removals, .index = index, .keep = keep, .n = n};
 	int rc;
 
-	nl_batch_init(&removals);
 	rc = addr_each(nl, &(struct addr_walk){index, family, drop_other, &o}, e);
 	return rc < 0 ? rc : nl_send(nl, &removals, e);
 }
@@ -177,10 +172,9 @@ bool link_addr_needs_loan(int nl, int index, const struct net_prefix *p)
 int link_addr_lend(int nl, int index, const struct net_prefix *p, bool on, struct err *e)
 {
 	struct loan has = {.address = p};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	if (p->ip.family == 0)
 		return 0;
 	rc = addr_each(nl, &(struct addr_walk){index, p->ip.family, loan_note, &has}, e);

@@ -46,14 +46,12 @@ unsigned net_neighbour_limits_raise(const char *dir)
 /* The dump also has a message for each interface, which lacks the table's attributes. */
 static int usage_take(void *arg, const struct nlmsghdr *m)
 {
-	const size_t head = NLMSG_SPACE(sizeof(struct ndtmsg));
 	struct net_neighbour_usage *usage = arg;
 	const struct nlattr *a[NDTA_MAX + 1];
 	struct ndt_config config;
 
-	if (!m || m->nlmsg_len < head)
+	if (!nl_message(m, 0, sizeof(struct ndtmsg), a, NDTA_MAX))
 		return 0;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, NDTA_MAX);
 	if (!a[NDTA_CONFIG] || nl_len(a[NDTA_CONFIG]) < sizeof config)
 		return 0;
 	memcpy(&config, nl_data(a[NDTA_CONFIG]), sizeof config);
@@ -66,9 +64,8 @@ struct net_neighbour_usage net_neighbour_usage(uint8_t family)
 	const struct ndtmsg head = {.ndtm_family = family};
 	struct net_neighbour_usage usage = {0};
 	auto_close int nl = -1;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "read the neighbour table's limits", 0, RTM_GETNEIGHTBL, 0, &head,
 		 sizeof head);
 	nl_end(&b);

@@ -118,10 +118,9 @@ static char *link_difference(const struct link_want *want, const struct link *l)
 
 static int link_repair(int nl, const struct link_want *want, struct link *l, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	if (strcmp(l->name, want->name) != 0) {
 		/* Before Linux 6.2, only a link that is down can be renamed. */
 		struct ifinfomsg down = {.ifi_index = l->index, .ifi_change = IFF_UP};
@@ -176,9 +175,8 @@ int drift_address(struct net_drift *d, int nl, const struct link *l, const struc
 	int rc = p->ip.family ? link_addr_has(nl, l->index, p, e) : 1;
 	auto_free char *object = NULL;
 	char text[NET_PREFIX_TEXT];
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	if (rc != 0)
 		return MIN_OF(rc, 0);
 	object = xasprintf("address %s of %s", net_prefix_format(p, text), l->name);

@@ -26,7 +26,7 @@ static void parse_vxlan(const struct nlattr *data, struct link *l)
 	const struct nlattr *a[IFLA_VXLAN_MAX + 1];
 	uint16_t port;
 
-	nl_parse(nl_data(data), nl_len(data), a, IFLA_VXLAN_MAX);
+	nl_nested(data, a, IFLA_VXLAN_MAX);
 	port = nl_u16(a[IFLA_VXLAN_PORT]);
 	l->vni = nl_u32(a[IFLA_VXLAN_ID]);
 	l->vxlan_port = (uint16_t)(port >> 8 | port << 8);
@@ -38,7 +38,7 @@ static void parse_port(const struct nlattr *data, struct link *l)
 {
 	const struct nlattr *a[IFLA_BRPORT_MAX + 1];
 
-	nl_parse(nl_data(data), nl_len(data), a, IFLA_BRPORT_MAX);
+	nl_nested(data, a, IFLA_BRPORT_MAX);
 	l->isolated = nl_u8(a[IFLA_BRPORT_ISOLATED]);
 	l->hairpin = nl_u8(a[IFLA_BRPORT_MODE]);
 }
@@ -48,10 +48,8 @@ static bool parse_ip6_disabled(const struct nlattr *families)
 	const struct nlattr *family[AF_INET6 + 1], *a[IFLA_INET6_CONF + 1];
 	int32_t conf[DEVCONF_DISABLE_IPV6 + 1];
 
-	nl_parse(nl_data(families), nl_len(families), family, AF_INET6);
-	if (family[AF_INET6] == NULL)
-		return false;
-	nl_parse(nl_data(family[AF_INET6]), nl_len(family[AF_INET6]), a, IFLA_INET6_CONF);
+	nl_nested(families, family, AF_INET6);
+	nl_nested(family[AF_INET6], a, IFLA_INET6_CONF);
 	if (a[IFLA_INET6_CONF] == NULL || nl_len(a[IFLA_INET6_CONF]) < sizeof(conf))
 		return false;
 	memcpy(conf, nl_data(a[IFLA_INET6_CONF]), sizeof(conf));
@@ -60,32 +58,27 @@ static bool parse_ip6_disabled(const struct nlattr *families)
 
 int link_parse(const struct nlmsghdr *m, struct link *l)
 {
-	const struct ifinfomsg *ifi = NLMSG_DATA(m);
 	const struct nlattr *a[IFLA_MAX + 1], *info[IFLA_INFO_MAX + 1];
-	size_t head = NLMSG_SPACE(sizeof(*ifi));
+	const struct ifinfomsg *ifi = nl_message(m, 0, sizeof *ifi, a, IFLA_MAX);
 
-	if ((m->nlmsg_type != RTM_NEWLINK && m->nlmsg_type != RTM_DELLINK) || m->nlmsg_len < head)
+	if (!ifi || (m->nlmsg_type != RTM_NEWLINK && m->nlmsg_type != RTM_DELLINK))
 		return -EBADMSG;
 	*l = (struct link){.index = ifi->ifi_index, .flags = ifi->ifi_flags};
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFLA_MAX);
 	l->master = (int)nl_u32(a[IFLA_MASTER]);
 	l->peer = (int)nl_u32(a[IFLA_LINK]);
 	l->mtu = nl_u32(a[IFLA_MTU]);
 	l->group = nl_u32(a[IFLA_GROUP]);
 	l->operstate = nl_u8(a[IFLA_OPERSTATE]);
-	l->ip6_disabled = a[IFLA_AF_SPEC] != NULL && parse_ip6_disabled(a[IFLA_AF_SPEC]);
+	l->ip6_disabled = parse_ip6_disabled(a[IFLA_AF_SPEC]);
 	nl_str(a[IFLA_IFNAME], l->name, sizeof(l->name));
 	nl_str(a[IFLA_IFALIAS], l->alias, sizeof(l->alias));
 	if (a[IFLA_ADDRESS] != NULL && nl_len(a[IFLA_ADDRESS]) == sizeof(l->mac))
 		memcpy(&l->mac, nl_data(a[IFLA_ADDRESS]), sizeof(l->mac));
-	if (a[IFLA_LINKINFO] == NULL)
-		return 0;
-	nl_parse(nl_data(a[IFLA_LINKINFO]), nl_len(a[IFLA_LINKINFO]), info, IFLA_INFO_MAX);
+	nl_nested(a[IFLA_LINKINFO], info, IFLA_INFO_MAX);
 	nl_str(info[IFLA_INFO_KIND], l->kind, sizeof(l->kind));
-	if (strcmp(l->kind, "vxlan") == 0 && info[IFLA_INFO_DATA] != NULL)
+	if (strcmp(l->kind, "vxlan") == 0)
 		parse_vxlan(info[IFLA_INFO_DATA], l);
-	if (info[IFLA_INFO_SLAVE_DATA] != NULL)
-		parse_port(info[IFLA_INFO_SLAVE_DATA], l);
+	parse_port(info[IFLA_INFO_SLAVE_DATA], l);
 	return 0;
 }
 
@@ -97,11 +90,10 @@ static int parse_one(void *arg, const struct nlmsghdr *m)
 static int get(int nl, int index, const char *name, struct link *ret, struct err *e)
 {
 	struct ifinfomsg ifi = {.ifi_index = index};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	struct link l = {0};
 	int rc;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "look up a network interface", ENODEV, RTM_GETLINK, 0, &ifi, sizeof(ifi));
 	if (name != NULL)
 		nl_attr_str(&b, IFLA_IFNAME, name);
@@ -150,9 +142,8 @@ int link_each_port(int nl, int master, link_fn fn, void *arg, struct err *e)
 {
 	struct each each = {fn, arg};
 	struct ifinfomsg ifi = {0};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list the network interfaces", 0, RTM_GETLINK, 0, &ifi, sizeof(ifi));
 	if (master != 0)
 		nl_attr_u32(&b, IFLA_MASTER, (uint32_t)master);
@@ -213,14 +204,6 @@ void link_set_begin(struct nl_batch *b, const char *what, int index, const char 
 		nl_attr_str(b, IFLA_IFNAME, name);
 }
 
-void link_del(struct nl_batch *b, int index)
-{
-	struct ifinfomsg ifi = {.ifi_index = index};
-
-	nl_begin(b, "remove a network interface", ENODEV, RTM_DELLINK, 0, &ifi, sizeof(ifi));
-	nl_end(b);
-}
-
 /*
  * Each deletion waits about 10 ms for an RCU grace period, but deleting a device group waits only
  * once. So the links are first moved into a random group.
@@ -229,12 +212,15 @@ int link_delete(int nl, const int *indexes, unsigned count, struct err *e)
 {
 	uint32_t group = (uint32_t)random_u64() | 0x80000000u;
 	struct ifinfomsg ifi = {0};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = 0;
 
-	nl_batch_init(&b);
-	if (count == 1)
-		link_del(&b, indexes[0]);
+	if (count == 1) {
+		ifi.ifi_index = indexes[0];
+		nl_begin(&b, "remove a network interface", ENODEV, RTM_DELLINK, 0, &ifi,
+			 sizeof(ifi));
+		nl_end(&b);
+	}
 	for (unsigned i = 0; count > 1 && i < count && rc == 0; i++) {
 		ifi.ifi_index = indexes[i];
 		nl_begin(&b, "group network interfaces for removal", ENODEV, RTM_NEWLINK, 0, &ifi,
@@ -294,6 +280,20 @@ void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu)
 	nl_nest(b, IFLA_AF_SPEC);
 	nl_nest(b, AF_INET6);
 	nl_attr_u8(b, IFLA_INET6_ADDR_GEN_MODE, IN6_ADDR_GEN_MODE_NONE);
+	nl_unnest(b);
+	nl_unnest(b);
+	nl_end(b);
+}
+
+void link_port_set(struct nl_batch *b, const char *what, int index, const char *name, bool isolated,
+		   bool hairpin)
+{
+	link_set_begin(b, what, index, name, 0);
+	nl_nest(b, IFLA_LINKINFO);
+	nl_attr_str(b, IFLA_INFO_SLAVE_KIND, "bridge");
+	nl_nest(b, IFLA_INFO_SLAVE_DATA);
+	nl_attr_u8(b, IFLA_BRPORT_ISOLATED, isolated);
+	nl_attr_u8(b, IFLA_BRPORT_MODE, hairpin);
 	nl_unnest(b);
 	nl_unnest(b);
 	nl_end(b);

@@ -68,12 +68,14 @@ bool link_is_foreign_bridge(const struct link *l);
 void link_add_begin(struct nl_batch *b, const char *what, int tolerate, const char *name);
 void link_set_begin(struct nl_batch *b, const char *what, int index, const char *name,
 		    unsigned flags);
-void link_del(struct nl_batch *b, int index);
 /*
  * Configures a link that only carries frames: sets its MTU and disables automatic IPv6 addresses.
  * Call it before the link is up.
  */
 void link_carrier_set(struct nl_batch *b, const char *name, unsigned mtu);
+/* Sets the options of a link that is already a bridge port. */
+void link_port_set(struct nl_batch *b, const char *what, int index, const char *name, bool isolated,
+		   bool hairpin);
 
 /*
  * Waits until the link is operationally up. Until then the kernel drops what is sent through it,

@@ -28,63 +28,42 @@ struct local_route {
 };
 
 struct local {
-	struct local_addr *addrs;
-	struct link *links; /* sorted by index */
-	size_t addr_count, link_count;
-	size_t addr_cap, link_cap;
+	LIST_OF(struct local_addr) addrs;
+	LIST_OF(struct link) links; /* sorted by index */
 };
 
 static void local_done(struct local *l)
 {
-	free(l->addrs);
-	free(l->links);
+	free(l->addrs.v);
+	free(l->links.v);
 }
 
 #define auto_local CLEANUP(local_done) struct local
 
-static int room(void **v, size_t *cap, size_t count, size_t size)
-{
-	if (count == LIMIT_HOST_DEVICES)
-		return -E2BIG;
-	if (count == *cap) {
-		*cap = *cap > 0 ? *cap * 2 : 32;
-		*v = xreallocarray(*v, *cap, size);
-	}
-	return 0;
-}
-
 static int take_link(void *arg, const struct link *link)
 {
 	struct local *l = arg;
-	int rc;
 
-	if (link == NULL) {
-		l->link_count = 0;
-		return 0;
-	}
-	rc = room((void **)&l->links, &l->link_cap, l->link_count, sizeof(*l->links));
-	if (rc == 0)
-		l->links[l->link_count++] = *link;
-	return rc;
+	if (link == NULL)
+		l->links.n = 0;
+	else if (l->links.n == LIMIT_HOST_DEVICES)
+		return -E2BIG;
+	else
+		*LIST_ADD(&l->links) = *link;
+	return 0;
 }
 
 static int take_addr(void *arg, const struct nlmsghdr *m)
 {
 	struct local *l = arg;
 	const struct nlattr *a[IFA_MAX + 1];
-	const struct ifaddrmsg *ifa;
+	const struct ifaddrmsg *ifa = nl_message(m, RTM_NEWADDR, sizeof *ifa, a, IFA_MAX);
 	struct local_addr addr = {0};
-	size_t head = NLMSG_SPACE(sizeof(*ifa));
-	int rc;
 
-	if (m == NULL) {
-		l->addr_count = 0;
+	if (m == NULL)
+		l->addrs.n = 0;
+	if (!ifa)
 		return 0;
-	}
-	if (m->nlmsg_type != RTM_NEWADDR || m->nlmsg_len < head)
-		return 0;
-	ifa = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, IFA_MAX);
 	addr.index = (int)ifa->ifa_index;
 	addr.p.ip = nl_ip(a[IFA_LOCAL] != NULL ? a[IFA_LOCAL] : a[IFA_ADDRESS]);
 	addr.p.len = ifa->ifa_prefixlen;
@@ -92,10 +71,10 @@ static int take_addr(void *arg, const struct nlmsghdr *m)
 	addr.flags = a[IFA_FLAGS] != NULL ? nl_u32(a[IFA_FLAGS]) : ifa->ifa_flags;
 	if (addr.p.ip.family == 0)
 		return 0;
-	rc = room((void **)&l->addrs, &l->addr_cap, l->addr_count, sizeof(*l->addrs));
-	if (rc == 0)
-		l->addrs[l->addr_count++] = addr;
-	return rc;
+	if (l->addrs.n == LIMIT_HOST_DEVICES)
+		return -E2BIG;
+	*LIST_ADD(&l->addrs) = addr;
+	return 0;
 }
 
 /* A blackhole, unreachable or prohibit route also makes its subnet unavailable for a pool. */
@@ -117,19 +96,13 @@ static int take_route(void *arg, const struct nlmsghdr *m)
 {
 	const struct route_reader *reader = arg;
 	const struct nlattr *a[RTA_MAX + 1];
-	const struct rtmsg *rt;
+	const struct rtmsg *rt = nl_message(m, RTM_NEWROUTE, sizeof *rt, a, RTA_MAX);
 	struct local_route r = {0};
-	size_t head = NLMSG_SPACE(sizeof(*rt));
 
-	if (m == NULL) {
+	if (m == NULL)
 		reader->take(reader->arg, NULL);
-		return 0;
-	}
-	if (m->nlmsg_type != RTM_NEWROUTE || m->nlmsg_len < head)
-		return 0;
-	rt = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, RTA_MAX);
-	if (!is_taken(rt) || (rt->rtm_flags & RTM_F_CLONED) || net_ip_size(rt->rtm_family) == 0)
+	if (!rt || !is_taken(rt) || (rt->rtm_flags & RTM_F_CLONED) ||
+	    net_ip_size(rt->rtm_family) == 0)
 		return 0;
 	r.index = (int)nl_u32(a[RTA_OIF]);
 	r.to.ip = nl_ip(a[RTA_DST]);
@@ -143,9 +116,8 @@ static int take_route(void *arg, const struct nlmsghdr *m)
 static int read_addrs(int nl, struct local *l, struct err *e)
 {
 	struct ifaddrmsg ifa = {0};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list the host's addresses", 0, RTM_GETADDR, 0, &ifa, sizeof(ifa));
 	nl_end(&b);
 	return nl_dump(nl, &b, take_addr, l, e);
@@ -155,12 +127,11 @@ static int read_routes(const struct net_host *h, struct route_reader reader, str
 {
 	struct rtmsg rt = {0};
 	auto_close int nl = -1;
-	auto_batch b = {0};
+	auto_batch b = NL_BATCH_INIT;
 	int rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
 
 	if (rc < 0)
 		return rc;
-	nl_batch_init(&b);
 	nl_begin(&b, "list the host's routes", 0, RTM_GETROUTE, 0, &rt, sizeof(rt));
 	nl_end(&b);
 	return nl_dump(nl, &b, take_route, &reader, e);
@@ -185,8 +156,8 @@ static int local_read(const struct net_host *h, struct local *l, struct err *e)
 			       "this host has more than %d network interfaces or addresses: remove "
 			       "some",
 			       LIMIT_HOST_DEVICES);
-	if (l->link_count)
-		qsort(l->links, l->link_count, sizeof *l->links, link_order);
+	if (l->links.n)
+		qsort(l->links.v, l->links.n, sizeof *l->links.v, link_order);
 	return rc;
 }
 
@@ -200,10 +171,38 @@ int net_addresses(int netns_fd, struct net_ips *ret, struct err *e)
 		rc = read_addrs(nl, &l, e);
 	if (rc < 0)
 		return rc;
-	ret->v = xcalloc(l.addr_count + 1, sizeof *ret->v);
-	for (ret->n = 0; ret->n < l.addr_count; ret->n++)
-		ret->v[ret->n] = l.addrs[ret->n].p.ip;
+	ret->v = xcalloc(l.addrs.n + 1, sizeof *ret->v);
+	for (ret->n = 0; ret->n < l.addrs.n; ret->n++)
+		ret->v[ret->n] = l.addrs.v[ret->n].p.ip;
 	return 0;
+}
+
+/* No packet arrives through the loopback or a dummy link, so their addresses serve all links. */
+static bool receives(const struct link *l)
+{
+	return !(l->flags & IFF_LOOPBACK) && strcmp(l->kind, "dummy") != 0 &&
+	       link_name_check(l->name, NULL) == 0;
+}
+
+int net_link_addresses(struct net_link_addresses *ret, struct err *e)
+{
+	auto_close int nl = -1;
+	auto_local l = {0};
+	struct link link = {0};
+	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+
+	if (rc == 0)
+		rc = read_addrs(nl, &l, e);
+	LIST_EACH (a, &l.addrs) {
+		struct net_link_address found = {.ip = a->p.ip, .index = a->index};
+
+		if ((link.index != a->index && link_get_index(nl, a->index, &link, NULL) < 0) ||
+		    !receives(&link))
+			continue;
+		memcpy(found.device, link.name, sizeof found.device);
+		*LIST_ADD(ret) = found;
+	}
+	return rc;
 }
 
 bool net_is_crowded(void)
@@ -222,8 +221,7 @@ static const struct link *link_of(const struct local *l, int index)
 {
 	const struct link key = {.index = index};
 
-	return l->link_count ? bsearch(&key, l->links, l->link_count, sizeof key, link_order)
-			     : NULL;
+	return l->links.n ? bsearch(&key, l->links.v, l->links.n, sizeof key, link_order) : NULL;
 }
 
 /* The private address ranges, from which pools are usually allocated. */
@@ -310,9 +308,9 @@ int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *
 		free(s.list.v);
 		return rc;
 	}
-	for (size_t i = 0; i < l.addr_count; i++)
-		if (subnet_counts(&s, &l.addrs[i].p, l.addrs[i].index))
-			*LIST_ADD(&s.list) = net_prefix_subnet(&l.addrs[i].p);
+	for (size_t i = 0; i < l.addrs.n; i++)
+		if (subnet_counts(&s, &l.addrs.v[i].p, l.addrs.v[i].index))
+			*LIST_ADD(&s.list) = net_prefix_subnet(&l.addrs.v[i].p);
 	*ret_n = subnets_unique(s.list.v, s.list.n);
 	*ret = s.list.v;
 	return 0;
@@ -333,11 +331,11 @@ int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, stru
 
 	if (rc < 0)
 		return rc;
-	*ret = (struct net_foreigns){xcalloc(l.link_count + l.addr_count + 1, sizeof *ret->v), 0};
-	for (size_t i = 0; i < l.link_count; i++)
-		foreign_add(ret, &l.links[i], (struct net_ip){0});
-	for (size_t i = 0; i < l.addr_count; i++)
-		foreign_add(ret, link_of(&l, l.addrs[i].index), l.addrs[i].p.ip);
+	*ret = (struct net_foreigns){xcalloc(l.links.n + l.addrs.n + 1, sizeof *ret->v), 0};
+	for (size_t i = 0; i < l.links.n; i++)
+		foreign_add(ret, &l.links.v[i], (struct net_ip){0});
+	for (size_t i = 0; i < l.addrs.n; i++)
+		foreign_add(ret, link_of(&l, l.addrs.v[i].index), l.addrs.v[i].p.ip);
 	return 0;
 }
 
@@ -380,9 +378,9 @@ int net_uplink_mtu(const struct net_host *h, const struct net_ip *ip, unsigned *
 		rc = read_addrs(nl, &l, e);
 	if (rc < 0)
 		return rc;
-	for (size_t i = 0; i < l.addr_count && ip->family != 0 && index == 0; i++)
-		if (net_ip_equal(&l.addrs[i].p.ip, ip))
-			index = l.addrs[i].index;
+	for (size_t i = 0; i < l.addrs.n && ip->family != 0 && index == 0; i++)
+		if (net_ip_equal(&l.addrs.v[i].p.ip, ip))
+			index = l.addrs.v[i].index;
 	if (ip->family == 0)
 		index = default_index(h, e);
 	if (index < 0)
@@ -435,15 +433,15 @@ static int choose(const struct local *l, const struct link *only, const char *fl
 	bool loopback = only != NULL && (only->flags & IFF_LOOPBACK);
 
 	/* An address that was added to the loopback interface, as on routers, comes first. */
-	for (size_t i = 0; loopback && i < l->addr_count; i++)
-		loopback = l->addrs[i].index != only->index || !usable(&l->addrs[i]);
+	for (size_t i = 0; loopback && i < l->addrs.n; i++)
+		loopback = l->addrs.v[i].index != only->index || !usable(&l->addrs.v[i]);
 	for (int family = AF_INET;; family = AF_INET6) {
 		auto_buf list = BUF_INIT(ERR_MSG_MAX / 2);
 		const struct local_addr *found = NULL;
 		int count = 0;
 
-		for (size_t i = 0; i < l->addr_count; i++) {
-			const struct local_addr *a = &l->addrs[i];
+		for (size_t i = 0; i < l->addrs.n; i++) {
+			const struct local_addr *a = &l->addrs.v[i];
 			const struct link *link = link_of(l, a->index);
 			char text[NET_IP_TEXT];
 
@@ -492,9 +490,9 @@ int net_local_address(const struct net_host *h, const char *text, const char *fl
 		return rc;
 	if (text == NULL || text[0] == '\0')
 		return choose(&l, NULL, flag, ret, e);
-	for (size_t i = 0; i < l.link_count; i++)
-		if (strcmp(l.links[i].name, text) == 0)
-			return choose(&l, &l.links[i], flag, ret, e);
+	for (size_t i = 0; i < l.links.n; i++)
+		if (strcmp(l.links.v[i].name, text) == 0)
+			return choose(&l, &l.links.v[i], flag, ret, e);
 	return err_set(e, -EINVAL, "%s: \"%s\" is neither an address nor an interface of this host",
 		       flag, text);
 }

@@ -62,8 +62,7 @@ static const struct nlattr *attribute(const struct nlmsghdr *m, size_t size, uns
 {
 	const struct nlattr *a[RTA_MAX + 1];
 
-	nl_parse((const char *)m + NLMSG_SPACE(size), m->nlmsg_len - NLMSG_SPACE(size), a, RTA_MAX);
-	return a[type];
+	return nl_message(m, 0, size, a, RTA_MAX) ? a[type] : NULL;
 }
 
 static struct net_notice link_notice(const struct nlmsghdr *m)

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/limits/network/network.h"
 #include "net/kernel/netns.h"
 
 #define NL_RECEIVE (256u << 10) /* receive buffer size in bytes */
@@ -18,16 +17,6 @@ struct nl_step {
 	const char *what;
 	int tolerate;
 };
-
-void nl_batch_init(struct nl_batch *b)
-{
-	*b = (struct nl_batch){.buf = BUF_INIT(LIMIT_NETLINK_BATCH)};
-}
-
-void nl_batch_init_secret(struct nl_batch *b)
-{
-	*b = (struct nl_batch){.buf = BUF_SECRET(LIMIT_NETLINK_BATCH)};
-}
 
 void nl_batch_done(struct nl_batch *b)
 {
@@ -200,12 +189,10 @@ static ssize_t receive(int fd, char *p, struct err *e)
 static const char *ack_message(const struct nlmsghdr *m)
 {
 	const struct nlattr *attrs[NLMSGERR_ATTR_MSG + 1];
-	size_t head = NLMSG_HDRLEN + sizeof(struct nlmsgerr);
 
-	if (!(m->nlmsg_flags & NLM_F_ACK_TLVS) || m->nlmsg_len < head)
-		return NULL;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, attrs, NLMSGERR_ATTR_MSG);
-	if (attrs[NLMSGERR_ATTR_MSG] == NULL)
+	if (!(m->nlmsg_flags & NLM_F_ACK_TLVS) ||
+	    !nl_message(m, 0, sizeof(struct nlmsgerr), attrs, NLMSGERR_ATTR_MSG) ||
+	    attrs[NLMSGERR_ATTR_MSG] == NULL)
 		return NULL;
 	return strnlen(nl_data(attrs[NLMSGERR_ATTR_MSG]), nl_len(attrs[NLMSGERR_ATTR_MSG])) <
 			       nl_len(attrs[NLMSGERR_ATTR_MSG])
@@ -371,7 +358,7 @@ int nl_get(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *
 	return request(fd, b, NLM_F_ACK, fn, arg, e);
 }
 
-void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max)
+static void attributes_index(const void *p, size_t n, const struct nlattr **ret, unsigned max)
 {
 	const char *at = p;
 
@@ -391,6 +378,22 @@ void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max)
 		at += step;
 		n -= step;
 	}
+}
+
+const void *nl_message(const struct nlmsghdr *m, uint16_t type, size_t size,
+		       const struct nlattr **ret, unsigned max)
+{
+	const size_t head = NLMSG_SPACE(size);
+
+	if (!m || (type && m->nlmsg_type != type) || m->nlmsg_len < head)
+		return NULL;
+	attributes_index((const char *)m + head, m->nlmsg_len - head, ret, max);
+	return NLMSG_DATA(m);
+}
+
+void nl_nested(const struct nlattr *outer, const struct nlattr **ret, unsigned max)
+{
+	attributes_index(outer ? nl_data(outer) : NULL, outer ? nl_len(outer) : 0, ret, max);
 }
 
 const struct nlattr *nl_item(const struct nlattr *list, const struct nlattr *after)

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/addr.h"
+#include "base/limits/network/network.h"
 
 #define NL_NEST_MAX 4 /* maximum nesting depth of attributes */
 
@@ -28,9 +29,9 @@ struct nl_batch {
 
 #define auto_batch CLEANUP(nl_batch_done) struct nl_batch
 
-void nl_batch_init(struct nl_batch *b);
+#define NL_BATCH_INIT ((struct nl_batch){.buf = BUF_INIT(LIMIT_NETLINK_BATCH)})
 /* For requests that carry keys: both the request and the response are wiped after use. */
-void nl_batch_init_secret(struct nl_batch *b);
+#define NL_BATCH_SECRET ((struct nl_batch){.buf = BUF_SECRET(LIMIT_NETLINK_BATCH)})
 void nl_batch_done(struct nl_batch *b);
 
 /* Opens a netlink socket in the namespace (-1: the thread's). The caller closes *ret_fd. */
@@ -77,9 +78,14 @@ int nl_dump(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err 
 int nl_get(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *e);
 
 /*
- * Indexes attributes by type into ret[0..max]. Absent ones are NULL; types above `max` are ignored.
+ * Returns a message's family header of `size` bytes, and indexes the attributes after it by type
+ * into ret[0..max]. Absent ones are NULL; types above `max` are ignored. Returns NULL if `m` is
+ * NULL, is too short, or has another type than a nonzero `type`.
  */
-void nl_parse(const void *p, size_t n, const struct nlattr **ret, unsigned max);
+const void *nl_message(const struct nlmsghdr *m, uint16_t type, size_t size,
+		       const struct nlattr **ret, unsigned max);
+/* Indexes the attributes inside `outer` in the same way. If that is NULL, all are absent. */
+void nl_nested(const struct nlattr *outer, const struct nlattr **ret, unsigned max);
 static inline const void *nl_data(const struct nlattr *a)
 {
 	return (const char *)a + NLA_HDRLEN;

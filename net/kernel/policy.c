@@ -36,20 +36,15 @@ struct listing {
 
 static int rule_take(void *arg, const struct nlmsghdr *m)
 {
-	const size_t size = NLMSG_SPACE(sizeof(struct fib_rule_hdr));
 	const struct nlattr *a[FRA_MAX + 1];
-	const struct fib_rule_hdr *head;
+	const struct fib_rule_hdr *head = nl_message(m, RTM_NEWRULE, sizeof *head, a, FRA_MAX);
 	const struct listing *l = arg;
 	struct policy_rule *rule;
 
 	if (!m)
 		l->rules->n = 0;
-	if (!m || m->nlmsg_type != RTM_NEWRULE || m->nlmsg_len < size)
+	if (!head || head->family != l->family)
 		return 0;
-	head = NLMSG_DATA(m);
-	if (head->family != l->family)
-		return 0;
-	nl_parse((const char *)m + size, m->nlmsg_len - size, a, FRA_MAX);
 	rule = LIST_ADD(l->rules);
 	*rule = (struct policy_rule){.family = head->family,
 				     .priority = nl_u32(a[FRA_PRIORITY]),
@@ -70,10 +65,9 @@ static int rule_take(void *arg, const struct nlmsghdr *m)
 int policy_list(int nl, uint8_t family, struct policy_rules *ret, struct err *e)
 {
 	const struct fib_rule_hdr head = {.family = family};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list the routing policy", 0, RTM_GETRULE, 0, &head, sizeof head);
 	nl_end(&b);
 	rc = nl_dump(nl, &b, rule_take, &(struct listing){family, ret}, e);
@@ -136,10 +130,9 @@ static int rule_send(int nl, struct nl_batch *b, const struct policy_rule *rule,
 
 static int rules_send(int nl, const struct policy_rules *rules, bool add, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = 0;
 
-	nl_batch_init(&b);
 	for (size_t i = 0; i < rules->n && rc == 0; i++)
 		rc = rule_send(nl, &b, &rules->v[i], add, e);
 	return rc < 0 ? rc : nl_send(nl, &b, e);
@@ -174,17 +167,12 @@ static void hops_take(const struct walk *w, const struct nlattr *hops, struct ta
 
 static int table_route_take(void *arg, const struct nlmsghdr *m)
 {
-	const size_t size = NLMSG_SPACE(sizeof(struct rtmsg));
 	const struct nlattr *a[RTA_MAX + 1];
+	const struct rtmsg *head = nl_message(m, RTM_NEWROUTE, sizeof *head, a, RTA_MAX);
 	const struct walk *w = arg;
-	const struct rtmsg *head;
 	struct table_route r;
 
-	if (!m || m->nlmsg_type != RTM_NEWROUTE || m->nlmsg_len < size)
-		return 0;
-	head = NLMSG_DATA(m);
-	nl_parse((const char *)m + size, m->nlmsg_len - size, a, RTA_MAX);
-	if (nl_u32(a[RTA_TABLE]) != w->table || !net_ip_size(head->rtm_family))
+	if (!head || nl_u32(a[RTA_TABLE]) != w->table || !net_ip_size(head->rtm_family))
 		return 0;
 	r = (struct table_route){
 		head->rtm_type, {nl_ip(a[RTA_DST]), head->rtm_dst_len}, (int)nl_u32(a[RTA_OIF])};
@@ -200,10 +188,9 @@ int table_routes_each(int nl, uint8_t family, uint32_t table,
 		      void (*fn)(void *arg, const struct table_route *r), void *arg, struct err *e)
 {
 	const struct rtmsg head = {.rtm_family = family};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list a routing table", 0, RTM_GETROUTE, 0, &head, sizeof head);
 	nl_attr_u32(&b, RTA_TABLE, table);
 	nl_end(&b);

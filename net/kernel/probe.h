@@ -80,6 +80,24 @@ struct net_ips {
 };
 /* Lists the addresses in a namespace (-1: the thread's). The caller frees ret->v. */
 int net_addresses(int netns_fd, struct net_ips *ret, struct err *e);
+
+/* An address of the host, and the interface that has it. */
+struct net_link_address {
+	struct net_ip ip;
+	int index;
+	char device[NET_IFNAME_MAX];
+};
+
+struct net_link_addresses {
+	struct net_link_address *v;
+	size_t n;
+};
+/*
+ * Lists the addresses of this thread's namespace, except those of the loopback and of dummy links.
+ * The caller frees ret->v.
+ */
+int net_link_addresses(struct net_link_addresses *ret, struct err *e);
+
 /*
  * Returns whether the conntrack table is at least 90% full in this thread's namespace. It is cheap.
  */

@@ -18,16 +18,13 @@ struct route_search {
 
 static int route_take(void *arg, const struct nlmsghdr *m)
 {
-	const size_t head = NLMSG_SPACE(sizeof(struct rtmsg));
 	const struct nlattr *a[RTA_MAX + 1];
+	const struct rtmsg *rt = nl_message(m, RTM_NEWROUTE, sizeof *rt, a, RTA_MAX);
 	struct route_search *s = arg;
-	const struct rtmsg *rt;
 	struct net_ip to;
 
-	if (!m || m->nlmsg_type != RTM_NEWROUTE || m->nlmsg_len < head)
+	if (!rt)
 		return 0;
-	rt = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, RTA_MAX);
 	to = a[RTA_DST] ? nl_ip(a[RTA_DST]) : (struct net_ip){.family = rt->rtm_family};
 	s->found |= nl_u32(a[RTA_TABLE]) == s->table && (int)nl_u32(a[RTA_OIF]) == s->index &&
 		    rt->rtm_dst_len == s->to.len && net_ip_equal(&to, &s->to.ip);
@@ -41,12 +38,11 @@ static void route_look_up(int nl, struct route_search *s)
 			   .rtm_dst_len = (uint8_t)(size * 8),
 			   .rtm_flags = RTM_F_FIB_MATCH};
 	struct net_ip inside = s->to.ip;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
 	/* The first two addresses of a subnet often have routes in the local table. */
 	if (s->to.len + 2u <= size * 8)
 		inside.b[size - 1] |= 2;
-	nl_batch_init(&b);
 	nl_begin(&b, "look up a route", 0, RTM_GETROUTE, 0, &rt, sizeof rt);
 	nl_attr_ip(&b, RTA_DST, &inside);
 	nl_attr_u32(&b, RTA_OIF, (uint32_t)s->index);
@@ -58,10 +54,9 @@ int route_exists(int nl, uint32_t table, int index, const struct net_prefix *to,
 {
 	struct route_search s = {table, index, net_prefix_subnet(to), false};
 	struct rtmsg rt = {.rtm_family = to->ip.family};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	if (table == RT_TABLE_MAIN)
 		route_look_up(nl, &s);
 	if (s.found)

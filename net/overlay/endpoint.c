@@ -157,15 +157,8 @@ static void set_outer(struct nl_batch *b, const struct net_host *h, const struct
 		nl_attr_u32(b, IFLA_GROUP, HAIRPIN_GROUP);
 	nl_attr_u32(b, IFLA_MASTER, (uint32_t)bridge->index);
 	nl_end(b);
-	link_set_begin(b, "set up an endpoint's bridge port", 0, name, 0);
-	nl_nest(b, IFLA_LINKINFO);
-	nl_attr_str(b, IFLA_INFO_SLAVE_KIND, "bridge");
-	nl_nest(b, IFLA_INFO_SLAVE_DATA);
-	nl_attr_u8(b, IFLA_BRPORT_ISOLATED, ep->isolated && !filtered);
-	nl_attr_u8(b, IFLA_BRPORT_MODE, ep->hairpin);
-	nl_unnest(b);
-	nl_unnest(b);
-	nl_end(b);
+	link_port_set(b, "set up an endpoint's bridge port", 0, name, ep->isolated && !filtered,
+		      ep->hairpin);
 }
 
 /*
@@ -234,13 +227,12 @@ enum inner_kind { INNER_LAN, INNER_OLD_VETH, INNER_NEW_VETH };
 static int set_inner(const struct net_endpoint *ep, int nl, unsigned mtu, enum inner_kind kind,
 		     struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	struct link inner;
 	struct net_prefix all[INNER_ADDRESSES];
 	bool six = inner_addresses(ep, all);
 	int rc = link_get(nl, ep->ifname, &inner, e);
 
-	nl_batch_init(&b);
 	/* Do this before the link is up, so that it never acts on a router advertisement. */
 	if (rc == 0 && (six || !inner.ip6_disabled))
 		rc = set_inner_ip6(ep, six, e);
@@ -316,7 +308,7 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 {
 	auto_segment seg = SEGMENT_INIT;
 	auto_close int nl_inner = -1;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	char name[NET_IFNAME_MAX];
 	struct link bridge;
 	struct pair pair;
@@ -324,7 +316,6 @@ static int connect_pair(const struct net_host *h, const struct net_segment *s,
 	bool is_new;
 	int rc = segment_open(h, s, &seg, e);
 
-	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	rc = nl_open(ep->netns_fd, NETLINK_ROUTE, &nl_inner, e);

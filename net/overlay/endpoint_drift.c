@@ -3,7 +3,6 @@
  */
 #include "net/overlay/endpoint_drift.h"
 
-#include <linux/if_link.h>
 #include <string.h>
 
 #include "net/firewall/hairpin.h"
@@ -50,23 +49,6 @@ static void missing_note(struct net_endpoint_state *ep, struct net_drift *d)
 
 /* ---- veth pairs ---- */
 
-static int port_options_set(int nl, int index, bool isolated, bool hairpin, struct err *e)
-{
-	auto_batch b;
-
-	nl_batch_init(&b);
-	link_set_begin(&b, "set up an endpoint's bridge port", index, NULL, 0);
-	nl_nest(&b, IFLA_LINKINFO);
-	nl_attr_str(&b, IFLA_INFO_SLAVE_KIND, "bridge");
-	nl_nest(&b, IFLA_INFO_SLAVE_DATA);
-	nl_attr_u8(&b, IFLA_BRPORT_ISOLATED, isolated);
-	nl_attr_u8(&b, IFLA_BRPORT_MODE, hairpin);
-	nl_unnest(&b);
-	nl_unnest(&b);
-	nl_end(&b);
-	return nl_send(nl, &b, e);
-}
-
 static int port_check(const struct net_endpoint_state *ep, int nl, const struct link *bridge,
 		      unsigned mtu, struct link *l, struct net_drift *d, struct err *e)
 {
@@ -75,6 +57,7 @@ static int port_check(const struct net_endpoint_state *ep, int nl, const struct 
 	char name[NET_IFNAME_MAX];
 	auto_free char *object = NULL;
 	struct link_want want = {.name = name, .master = bridge->index};
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
 	net_endpoint_name(ep->id, name);
@@ -85,7 +68,9 @@ static int port_check(const struct net_endpoint_state *ep, int nl, const struct 
 		return MIN_OF(rc, 0);
 	if (rc == 0 && (d->found.n > known || !drift_found(d, object, "has other bridge options")))
 		return 0;
-	return port_options_set(nl, l->index, isolated, ep->hairpin, e);
+	link_port_set(&b, "set up an endpoint's bridge port", l->index, NULL, isolated,
+		      ep->hairpin);
+	return nl_send(nl, &b, e);
 }
 
 static int pairs_check(struct survey *s, const struct net_segment *segment, unsigned mtu,

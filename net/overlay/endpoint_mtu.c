@@ -13,9 +13,8 @@
 
 static int mtu_set(int nl, int index, unsigned mtu, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	link_set_begin(&b, "set an endpoint's MTU", index, NULL, 0);
 	nl_attr_u32(&b, IFLA_MTU, mtu);
 	nl_end(&b);

@@ -145,11 +145,9 @@ static const struct esp_item *esp_find(const struct esp_items *s, const struct e
 static bool esp_parse(const struct esp *w, const struct nlmsghdr *m, void *head, size_t size,
 		      const struct nlattr *a[XFRMA_MAX + 1])
 {
-	if (!m || m->nlmsg_len < NLMSG_SPACE(size))
+	if (!nl_message(m, 0, size, a, XFRMA_MAX))
 		return false;
 	memcpy(head, NLMSG_DATA(m), size);
-	nl_parse((const char *)m + NLMSG_SPACE(size), m->nlmsg_len - NLMSG_SPACE(size), a,
-		 XFRMA_MAX);
 	return nl_u32(a[XFRMA_IF_ID]) == w->id;
 }
 
@@ -198,7 +196,7 @@ static int esp_open(struct esp *w, const struct net_host *h, struct err *e)
 	if (rc < 0)
 		return rc;
 	w->id = esp_interface_id(h);
-	nl_batch_init_secret(&w->b);
+	w->b = NL_BATCH_SECRET;
 	nl_begin(&w->b, "list the ESP states", 0, XFRM_MSG_GETSA, 0, NULL, 0);
 	nl_end(&w->b);
 	rc = nl_dump(w->nl, &w->b, esp_state_take, w, e);

@@ -45,10 +45,9 @@ static int parent_make(const struct net_host *h, const struct net_lan *l, int nl
 	char alias[LINK_ALIAS_MAX];
 	struct link below = {0};
 	uint16_t id = 0;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = l->closed ? 0 : vlan_read(nl, l->parent, &below, &id, e);
 
-	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	link_add_begin(&b, "create a parent interface", EEXIST, l->parent);
@@ -82,10 +81,9 @@ static int parent_make(const struct net_host *h, const struct net_lan *l, int nl
 static int parent_raise(const struct net_host *h, int nl, const struct link *parent, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	nl_batch_init(&b);
 	if (rc == 0)
 		rc = link_ip6_set(parent->name, false, e);
 	if (rc < 0)
@@ -186,9 +184,8 @@ static int device_refused(const struct net_lan *l, int code, struct err *e)
 static int device_add(const struct net_lan *l, int nl, int parent, int netns_fd, const char *name,
 		      const struct net_mac *mac, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	link_add_begin(&b, "create a device on a parent interface", 0, name);
 	nl_attr_u32(&b, IFLA_LINK, (uint32_t)parent);
 	nl_attr_u32(&b, IFLA_NET_NS_FD, (uint32_t)netns_fd);
@@ -297,10 +294,9 @@ int lan_device_create(const struct net_host *h, const struct net_lan *l,
 	auto_close int nl = -1;
 	struct link parent = {0};
 	struct device d;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = device_find(h, nl_inner, ep->id, &d, e);
 
-	nl_batch_init(&b);
 	if (rc == 0)
 		rc = namespace_keep(h, ep, e);
 	if (rc < 0 || d.named)

@@ -8,6 +8,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
+#include "base/table/table.h"
 #include "net/overlay/endpoint.h"
 #include "net/kernel/netlink.h"
 
@@ -23,35 +24,22 @@ struct forgetting {
 	size_t n;
 };
 
-static void forgetting_done(struct forgetting *f)
-{
-	free(f->v);
-}
-
 static int note(void *arg, const struct nlmsghdr *m)
 {
 	struct forgetting *f = arg;
 	const struct nlattr *a[NDA_MAX + 1];
-	size_t head = NLMSG_SPACE(sizeof(struct ndmsg));
-	const struct ndmsg *nd;
+	const struct ndmsg *nd = nl_message(m, RTM_NEWNEIGH, sizeof *nd, a, NDA_MAX);
 	struct net_ip ip;
 
-	if (m == NULL) {
+	if (m == NULL)
 		f->n = 0;
+	if (!nd || (nd->ndm_state & (NUD_PERMANENT | NUD_NOARP)))
 		return 0;
-	}
-	if (m->nlmsg_type != RTM_NEWNEIGH || m->nlmsg_len < head)
-		return 0;
-	nd = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, NDA_MAX);
 	ip = nl_ip(a[NDA_DST]);
-	if (nd->ndm_state & (NUD_PERMANENT | NUD_NOARP))
-		return 0;
 	for (size_t i = 0; i < f->count; i++) {
 		if (!net_ip_equal(&f->ips[i], &ip))
 			continue;
-		f->v = xreallocarray(f->v, f->n + 1, sizeof *f->v);
-		f->v[f->n++] = (struct known){ip, nd->ndm_ifindex};
+		*LIST_ADD(f) = (struct known){ip, nd->ndm_ifindex};
 		break;
 	}
 	return 0;
@@ -59,13 +47,12 @@ static int note(void *arg, const struct nlmsghdr *m)
 
 int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, struct err *e)
 {
-	CLEANUP(forgetting_done) struct forgetting f = {.ips = ips, .count = count};
+	struct forgetting f = {.ips = ips, .count = count};
 	struct ndmsg nd = {.ndm_family = AF_UNSPEC};
 	auto_close int nl = -1;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = nl_open(netns_fd, NETLINK_ROUTE, &nl, e);
 
-	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	nl_begin(&b, "list a container's neighbour entries", 0, RTM_GETNEIGH, 0, &nd, sizeof nd);
@@ -79,5 +66,6 @@ int net_neighbours_flush(int netns_fd, const struct net_ip *ips, size_t count, s
 		nl_end(&b);
 		rc = nl_send_if_full(nl, &b, e);
 	}
+	free(f.v);
 	return rc < 0 ? rc : nl_send(nl, &b, e);
 }

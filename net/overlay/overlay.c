@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/table/table.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/kernel/probe.h"
@@ -108,10 +109,9 @@ static int plain_bridging(struct err *e)
 static int make_bridge(struct overlay_setup *w, struct link *bridge, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = netns_enter(&visit, w->netns, e);
 
-	nl_batch_init(&b);
 	if (rc == 0)
 		rc = plain_bridging(e);
 	netns_leave(&visit);
@@ -185,11 +185,10 @@ static int renamed_tunnel_delete(const struct overlay_setup *w, struct err *e)
 
 static int make_tunnel(struct overlay_setup *w, bool *ret_fresh, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	struct link tunnel;
 	int rc = link_get(w->nl, OVERLAY_TUNNEL, &tunnel, e);
 
-	nl_batch_init(&b);
 	*ret_fresh = rc == -ENODEV || (rc == 0 && !tunnel_fits(w, &tunnel));
 	if (rc < 0 && rc != -ENODEV)
 		return rc;
@@ -211,9 +210,8 @@ static int make_tunnel(struct overlay_setup *w, bool *ret_fresh, struct err *e)
 
 static int join_tunnel(struct overlay_setup *w, const struct link *bridge, struct err *e)
 {
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	link_carrier_set(&b, OVERLAY_TUNNEL, w->mtu);
 	link_set_begin(&b, "set up a VXLAN device", 0, OVERLAY_TUNNEL, IFF_UP);
 	nl_attr_u32(&b, IFLA_MASTER, (uint32_t)bridge->index);
@@ -338,8 +336,8 @@ int net_overlay_check(const struct net_host *h, const struct net_overlay *o, str
 }
 
 struct found {
-	int *indexes;
-	unsigned count, cap;
+	int *v; /* link indexes */
+	size_t n;
 };
 
 static int take_index(void *arg, const struct link *l)
@@ -347,14 +345,9 @@ static int take_index(void *arg, const struct link *l)
 	struct found *f = arg;
 
 	if (l == NULL)
-		f->count = 0;
-	if (l == NULL || (l->flags & IFF_LOOPBACK))
-		return 0;
-	if (f->count == f->cap) {
-		f->cap = f->cap > 0 ? f->cap * 2 : 64;
-		f->indexes = xreallocarray(f->indexes, f->cap, sizeof(*f->indexes));
-	}
-	f->indexes[f->count++] = l->index;
+		f->n = 0;
+	else if (!(l->flags & IFF_LOOPBACK))
+		*LIST_ADD(f) = l->index;
 	return 0;
 }
 
@@ -371,8 +364,8 @@ static int empty_namespace(int netns_fd, struct err *e)
 	if (rc == 0)
 		rc = link_each(nl, take_index, &found, e);
 	if (rc == 0)
-		rc = link_delete(nl, found.indexes, found.count, e);
-	free(found.indexes);
+		rc = link_delete(nl, found.v, (unsigned)found.n, e);
+	free(found.v);
 	return rc;
 }
 

@@ -168,10 +168,9 @@ int net_overlay_peers_update(const struct net_host *h, const char *id, const str
 {
 	CLEANUP(table_close) struct table t = {.seg = SEGMENT_INIT};
 	auto_entries more = {0}, less = {0};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = check_peers(add, add_count, e);
 
-	nl_batch_init(&b);
 	if (rc == 0)
 		rc = check_peers(del, del_count, e);
 	if (rc == 0)
@@ -203,16 +202,11 @@ static int read_entry(void *arg, const struct nlmsghdr *m)
 {
 	struct reading *r = arg;
 	const struct nlattr *a[NDA_MAX + 1];
-	const struct ndmsg *nd;
+	const struct ndmsg *nd = nl_message(m, RTM_NEWNEIGH, sizeof *nd, a, NDA_MAX);
 	struct entry x = {0};
-	size_t head = NLMSG_SPACE(sizeof(*nd));
 
-	if (m == NULL) /* after a restart of the dump, sorting removes the duplicates */
+	if (!nd) /* after a restart of the dump, sorting removes the duplicates */
 		return 0;
-	if (m->nlmsg_type != RTM_NEWNEIGH || m->nlmsg_len < head)
-		return 0;
-	nd = NLMSG_DATA(m);
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, NDA_MAX);
 	if (nd->ndm_ifindex != r->t->tunnel.index || a[NDA_LLADDR] == NULL ||
 	    nl_len(a[NDA_LLADDR]) != sizeof(x.mac))
 		return 0;
@@ -238,9 +232,8 @@ static int read_table(const struct table *t, uint8_t family, struct entries *ret
 {
 	struct ndmsg nd = {.ndm_family = family};
 	struct reading r = {t, ret};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	if (family == AF_BRIDGE)
 		nd.ndm_ifindex = t->tunnel.index;
 	nl_begin(&b, "list the peers", EAFNOSUPPORT, RTM_GETNEIGH, 0, &nd, sizeof(nd));
@@ -268,10 +261,9 @@ static int reconcile(const struct table *t, const struct entries *want, const st
 		     struct net_peers_result *result, struct err *e)
 {
 	size_t i = 0, j = 0;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = 0;
 
-	nl_batch_init(&b);
 	while ((i < want->count || j < have->count) && rc == 0) {
 		int order = i == want->count   ? 1
 			    : j == have->count ? -1

@@ -119,9 +119,8 @@ static int note_write(const struct transit *w, const struct net_transit *t, stru
 {
 	auto_free char *note = xasprintf("%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64,
 					 t->life, t->history, t->version, t->epoch, t->oldest);
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 
-	nl_batch_init(&b);
 	link_set_begin(&b, "record the version of the encryption keys", LOOPBACK, NULL, IFF_UP);
 	nl_attr_str(&b, IFLA_IFALIAS, note);
 	nl_end(&b);
@@ -139,10 +138,9 @@ static int device_add(struct transit *w, enum net_cipher cipher, struct err *e)
 	struct ifinfomsg ifi = {0};
 	auto_close int nl = -1;
 	struct link l;
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc = nl_open(w->h->netns_fd, NETLINK_ROUTE, &nl, e);
 
-	nl_batch_init(&b);
 	if (rc < 0)
 		return rc;
 	if (link_get(w->nl, passing, &l, NULL) < 0) {
@@ -208,10 +206,9 @@ static int devices_raise(const struct transit *w, const struct net_ip *addr, uns
 {
 	struct net_prefix own = {*addr, (uint8_t)(8 * net_ip_size(addr->family))};
 	unsigned overhead = TRANSIT_OVERHEAD(addr->family);
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	link_addr_add(&b, LOOPBACK, &own);
 	for (size_t i = 0; i < ARRAY_LEN(devices); i++) {
 		if (!w->index[i])
@@ -261,8 +258,9 @@ static int peer_has_addr(const void *addr, const void *peer)
 	return net_ip_compare(addr, &((const struct net_transit_peer *)peer)->addr);
 }
 
-const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *keys,
-					       const struct net_ip *addr)
+/* Returns the peer with this address, or NULL. */
+static const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *keys,
+						      const struct net_ip *addr)
 {
 	return keys->count
 		       ? bsearch(addr, keys->peers, keys->count, sizeof *keys->peers, peer_has_addr)
@@ -297,16 +295,14 @@ struct routes {
 
 static int route_take(void *arg, const struct nlmsghdr *m)
 {
-	size_t head = NLMSG_SPACE(sizeof(struct rtmsg));
 	const struct nlattr *a[RTA_MAX + 1];
+	const struct rtmsg *rt = nl_message(m, 0, sizeof *rt, a, RTA_MAX);
 	const struct net_transit_peer *p;
 	struct routes *r = arg;
 	struct net_ip to;
 
-	if (!m || m->nlmsg_len < head ||
-	    ((const struct rtmsg *)NLMSG_DATA(m))->rtm_protocol != RTPROT_STATIC)
+	if (!rt || rt->rtm_protocol != RTPROT_STATIC)
 		return 0;
-	nl_parse((const char *)m + head, m->nlmsg_len - head, a, RTA_MAX);
 	to = nl_ip(a[RTA_DST]);
 	p = transit_peer_at(r->keys, &to);
 	if (p)
@@ -321,10 +317,9 @@ static int routes_apply(const struct transit *w, const struct net_transit_keys *
 	auto_free int *index = xcalloc(keys->count + 1, sizeof *index);
 	struct routes r = {.keys = keys, .index = index};
 	struct rtmsg all = {0};
-	auto_batch b;
+	auto_batch b = NL_BATCH_INIT;
 	int rc;
 
-	nl_batch_init(&b);
 	nl_begin(&b, "list the routes to nodes", 0, RTM_GETROUTE, 0, &all, sizeof all);
 	nl_end(&b);
 	rc = nl_dump(w->nl, &b, route_take, &r, e);

@@ -18,9 +18,6 @@
  * Opens the namespace, creating an empty one if necessary. Thread-safe. The caller closes *ret_fd.
  */
 int transit_netns(const struct net_host *h, int *ret_fd, struct err *e);
-/* Returns the peer with this address, or NULL. */
-const struct net_transit_peer *transit_peer_at(const struct net_transit_keys *keys,
-					       const struct net_ip *addr);
 
 /*
  * Sets the WireGuard device's port, generates a private key if it has none, and gets the public

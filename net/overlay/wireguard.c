@@ -15,8 +15,6 @@
 #include "base/table/table.h"
 #include "net/overlay/transit_private.h"
 
-#define GENERIC_HEAD NLMSG_SPACE(sizeof(struct genlmsghdr))
-
 /* A peer as read from the kernel. */
 struct wg_peer {
 	uint8_t public_key[NET_KEY_LEN];
@@ -65,7 +63,7 @@ static void wg_peer_take(struct wg *w, const struct nlattr *item)
 	const struct nlattr *a[WGPEER_A_MAX + 1], *ip[WGALLOWEDIP_A_MAX + 1], *first;
 	struct wg_peer p = {0};
 
-	nl_parse(nl_data(item), nl_len(item), a, WGPEER_A_MAX);
+	nl_nested(item, a, WGPEER_A_MAX);
 	if (!wg_key_take(a[WGPEER_A_PUBLIC_KEY], p.public_key))
 		return;
 	if (!w->peers.n ||
@@ -74,7 +72,7 @@ static void wg_peer_take(struct wg *w, const struct nlattr *item)
 	first = nl_item(a[WGPEER_A_ALLOWEDIPS], NULL);
 	if (!first)
 		return;
-	nl_parse(nl_data(first), nl_len(first), ip, WGALLOWEDIP_A_MAX);
+	nl_nested(first, ip, WGALLOWEDIP_A_MAX);
 	w->peers.v[w->peers.n - 1].addr = nl_ip(ip[WGALLOWEDIP_A_IPADDR]);
 }
 
@@ -85,9 +83,8 @@ static int wg_device_take(void *arg, const struct nlmsghdr *m)
 
 	if (!m)
 		w->peers.n = 0;
-	if (!m || m->nlmsg_len < GENERIC_HEAD)
+	if (!nl_message(m, 0, sizeof(struct genlmsghdr), a, WGDEVICE_A_MAX))
 		return 0;
-	nl_parse((const char *)m + GENERIC_HEAD, m->nlmsg_len - GENERIC_HEAD, a, WGDEVICE_A_MAX);
 	w->has_key |= wg_key_take(a[WGDEVICE_A_PUBLIC_KEY], w->public_key);
 	if (a[WGDEVICE_A_LISTEN_PORT])
 		w->port = nl_u16(a[WGDEVICE_A_LISTEN_PORT]);
@@ -118,9 +115,8 @@ static int wg_family_take(void *arg, const struct nlmsghdr *m)
 {
 	const struct nlattr *a[CTRL_ATTR_MAX + 1];
 
-	if (!m || m->nlmsg_len < GENERIC_HEAD)
+	if (!nl_message(m, 0, sizeof(struct genlmsghdr), a, CTRL_ATTR_MAX))
 		return 0;
-	nl_parse((const char *)m + GENERIC_HEAD, m->nlmsg_len - GENERIC_HEAD, a, CTRL_ATTR_MAX);
 	((struct wg *)arg)->family = nl_u16(a[CTRL_ATTR_FAMILY_ID]);
 	return 0;
 }
@@ -133,7 +129,7 @@ static int wg_open(struct wg *w, int netns_fd, struct err *e)
 	if (rc < 0)
 		return rc;
 	w->scratch = secret_new(NET_KEY_LEN);
-	nl_batch_init_secret(&w->b);
+	w->b = NL_BATCH_SECRET;
 	nl_begin(&w->b, "look up WireGuard's netlink family", 0, GENL_ID_CTRL, 0, &g, sizeof g);
 	nl_attr_str(&w->b, CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME);
 	nl_end(&w->b);
