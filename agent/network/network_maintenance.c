@@ -89,10 +89,7 @@ void network_maintenance_open(struct networks *nets)
 			 err_text(&e));
 		return;
 	}
-	(void)uv_poll_init(nets->loop, &k->poll, k->forward.fd);
-	k->poll.data = nets;
-	nets->handles++;
-	uv_unref((uv_handle_t *)&k->poll);
+	networks_poll_open(nets, &k->poll, k->forward.fd, NULL);
 }
 
 void network_maintenance_close(struct networks *nets, uv_close_cb closed)

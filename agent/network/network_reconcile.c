@@ -327,11 +327,7 @@ static int notifications_open(struct networks *nets, struct err *e)
 		return err_sys(e, "cannot poll for changes of network interfaces and routes");
 	r->epoll = TAKE_FD(epoll);
 	r->monitor = TAKE_FD(monitor);
-	(void)uv_poll_init(nets->loop, &r->poll, r->epoll);
-	r->poll.data = nets;
-	nets->handles++;
-	(void)uv_poll_start(&r->poll, UV_READABLE, on_readable);
-	uv_unref((uv_handle_t *)&r->poll);
+	networks_poll_open(nets, &r->poll, r->epoll, on_readable);
 	return 0;
 }
 

@@ -301,11 +301,7 @@ void network_rules_open(struct networks *nets)
 			 err_text(&e));
 		return;
 	}
-	(void)uv_poll_init(nets->loop, &k->poll, k->watch.fd);
-	k->poll.data = nets;
-	nets->handles++;
-	(void)uv_poll_start(&k->poll, UV_READABLE, rules_on_change);
-	uv_unref((uv_handle_t *)&k->poll);
+	networks_poll_open(nets, &k->poll, k->watch.fd, rules_on_change);
 }
 
 void network_rules_close(struct networks *nets, uv_close_cb closed)

@@ -120,12 +120,10 @@ static void balancers_warn(const struct networks *nets, struct strs *ret)
 						      net->up_err.code && !net->up
 					      ? &net->up_err
 					      : &net->balancer->failure;
-		auto_free char *text = NULL;
 
-		if (!e->code)
-			continue;
-		text = xasprintf("WARNING: network %s: %s", net->pub.name, err_text(e));
-		strs_add(ret, text);
+		if (e->code)
+			*LIST_ADD(ret) =
+				xasprintf("WARNING: network %s: %s", net->pub.name, err_text(e));
 	}
 	mesh_warnings(nets, ret);
 }
@@ -145,13 +143,11 @@ void network_warnings(struct engine *engine, struct strs *ret)
 
 	for (size_t i = 0; i < NET_FEATURES_BASIC; i++) {
 		const struct net_feature_info *f = &net_feature_infos[i];
-		auto_free char *text = NULL;
 
-		if (!w->features.missing[i])
-			continue;
-		text = xasprintf("WARNING: No %s support, so %s; run shoald --check", f->name,
-				 f->consequence);
-		strs_add(ret, text);
+		if (w->features.missing[i])
+			*LIST_ADD(ret) =
+				xasprintf("WARNING: No %s support, so %s; run shoald --check",
+					  f->name, f->consequence);
 	}
 	if (!net_has_ipv6())
 		strs_add(ret, "WARNING: the kernel does not support IPv6");

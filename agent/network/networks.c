@@ -22,6 +22,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
+#include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -46,8 +47,7 @@ static void networks_free(struct networks *nets)
 	encryption_free(nets->encryption);
 	db_close(nets->db);
 	net_relay6to4_set_free(nets->relay6to4_set);
-	if (nets->host.netns_fd >= 0)
-		close(nets->host.netns_fd);
+	fd_close_at(&nets->host.netns_fd);
 	net_watch_close(&nets->rules.watch);
 	strs_done(&nets->warnings.blocks);
 	free(nets->warnings.routes);
@@ -290,15 +290,6 @@ static int state_open(struct networks *nets, struct err *e)
 	return db_sync(nets->db_path, e);
 }
 
-/* Initializes a timer that does not keep the event loop alive. */
-static void timer_open(struct networks *nets, uv_timer_t *timer)
-{
-	(void)uv_timer_init(nets->loop, timer);
-	timer->data = nets;
-	uv_unref((uv_handle_t *)timer);
-	nets->handles++;
-}
-
 /*
  * Restores the ports and names of containers that were running when the previous daemon exited.
  * They most likely still are, so their ports must be in the first ruleset and their names must
@@ -330,15 +321,6 @@ static void on_period(uv_timer_t *timer)
 static void on_relay6to4(uv_poll_t *poll, int status, int events)
 {
 	net_relay6to4_set_turn(((struct networks *)poll->data)->relay6to4_set);
-}
-
-static void relay6to4_set_serve(struct networks *nets)
-{
-	(void)uv_poll_init(nets->loop, &nets->relay6to4, net_relay6to4_set_fd(nets->relay6to4_set));
-	nets->relay6to4.data = nets;
-	nets->handles++;
-	(void)uv_poll_start(&nets->relay6to4, UV_READABLE, on_relay6to4);
-	uv_unref((uv_handle_t *)&nets->relay6to4);
 }
 
 static void networks_idle(struct networks *nets);
@@ -390,17 +372,18 @@ int networks_open(struct engine *engine,
 		networks_free(nets);
 		return rc;
 	}
-	timer_open(nets, &nets->lease_timer);
+	networks_timer_open(nets, &nets->lease_timer);
 	leases_open(nets);
-	timer_open(nets, &nets->save);
-	timer_open(nets, &nets->defer);
-	timer_open(nets, &nets->tick);
-	timer_open(nets, &nets->flow_cleanup.pause);
-	timer_open(nets, &nets->settle);
-	timer_open(nets, &nets->rules.pause);
-	timer_open(nets, &nets->reconciler.next);
-	timer_open(nets, &nets->period);
-	relay6to4_set_serve(nets);
+	networks_timer_open(nets, &nets->save);
+	networks_timer_open(nets, &nets->defer);
+	networks_timer_open(nets, &nets->tick);
+	networks_timer_open(nets, &nets->flow_cleanup.pause);
+	networks_timer_open(nets, &nets->settle);
+	networks_timer_open(nets, &nets->rules.pause);
+	networks_timer_open(nets, &nets->reconciler.next);
+	networks_timer_open(nets, &nets->period);
+	networks_poll_open(nets, &nets->relay6to4, net_relay6to4_set_fd(nets->relay6to4_set),
+			   on_relay6to4);
 	network_maintenance_open(nets);
 	network_rules_open(nets);
 	encryption_open(nets);

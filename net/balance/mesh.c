@@ -426,13 +426,10 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m,
 
 bool net_mesh_rules_exist(const struct net_host *h)
 {
-	auto_free char *request = xasprintf("list chain ip shoal_%s nat_prerouting\n", h->tag);
-	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 
 	return netns_enter(&visit, h->netns_fd, NULL) == 0 &&
-	       nft_request(request, 0, &output, NULL) == 0 &&
-	       strstr(buf_text(&output), "goto published_ports");
+	       nft_chain_has("ip", h->tag, "nat_prerouting", "goto published_ports");
 }
 
 /* The overlay is removed last, because after a crash it tells the next daemon to clean up. */

@@ -63,15 +63,6 @@ int net_members_set(const struct net_host *h, const struct net_members *m, struc
 	return rc < 0 ? rc : openings_route(m, e);
 }
 
-static bool has_rules(const struct net_host *h, const char *chain, const char *of_them)
-{
-	auto_buf request = BUF_INIT(256), output = BUF_INIT(LIMIT_NFT_SCRIPT);
-
-	buf_addf(&request, "list chain inet shoal_%s %s\n", h->tag, chain);
-	return nft_request(buf_text(&request), 0, &output, NULL) == 0 &&
-	       strstr(buf_text(&output), of_them);
-}
-
 /*
  * After a flush, our next change recreates the chains but not the set elements, so check those too.
  */
@@ -91,10 +82,10 @@ static bool has_bridges(const struct net_host *h, const struct net_rules *r)
 
 static bool is_whole(const struct net_host *h, const struct net_rules *r)
 {
-	return has_bridges(h, r) && has_rules(h, "forward", "drop") &&
-	       has_rules(h, "postrouting", "masquerade") &&
-	       (!r->port_count || has_rules(h, "dnat_in", "jump")) &&
-	       (!r->guard || has_rules(h, NFT_GUARD, "drop"));
+	return has_bridges(h, r) && nft_chain_has("inet", h->tag, "forward", "drop") &&
+	       nft_chain_has("inet", h->tag, "postrouting", "masquerade") &&
+	       (!r->port_count || nft_chain_has("inet", h->tag, "dnat_in", "jump")) &&
+	       (!r->guard || nft_chain_has("inet", h->tag, NFT_GUARD, "drop"));
 }
 
 static void hairpin_restore(const struct net_host *h, const struct net_rules *r)

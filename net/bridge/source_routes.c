@@ -153,14 +153,6 @@ static uint32_t classify_rules(const struct source_routing s[2], struct buf *ret
 	return digest;
 }
 
-static bool chain_has(const struct net_host *h, const char *chain, const char *text)
-{
-	auto_free char *request = xasprintf("list chain inet shoal_%s %s\n", h->tag, chain);
-	auto_buf listing = BUF_INIT(LIMIT_NFT_SCRIPT);
-
-	return nft_request(request, 0, &listing, NULL) == 0 && strstr(buf_text(&listing), text);
-}
-
 /* Replaces the chains, or deletes them if `classify` is empty. */
 static int chains_write(const struct net_host *h, const char *classify, const char *comment,
 			struct err *e)
@@ -192,8 +184,8 @@ static int rules_check(const struct net_host *h, int nl, struct source_routing s
 {
 	auto_buf classify = BUF_INIT(LIMIT_NFT_SCRIPT);
 	auto_free char *comment = xasprintf("digest %08x", classify_rules(s, &classify));
-	bool same = !classify.len || chain_has(h, chains[0].name, comment);
-	bool has_table = same || chain_has(h, "forward", "");
+	bool same = !classify.len || nft_chain_has("inet", h->tag, chains[0].name, comment);
+	bool has_table = same || nft_chain_has("inet", h->tag, "forward", "");
 	int rc;
 
 	if (!has_table)

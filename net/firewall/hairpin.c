@@ -3,9 +3,6 @@
  */
 #include "net/firewall/hairpin.h"
 
-#include <string.h>
-
-#include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -17,22 +14,14 @@
  */
 #define DNAT_PRIORITY "7368:1"
 
-static bool has_rule(const struct net_host *h, const char *family)
-{
-	auto_free char *request = xasprintf("list chain %s shoal_%s hairpin\n", family, h->tag);
-	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
-
-	return nft_request(request, 0, &output, NULL) == 0 &&
-	       strstr(buf_text(&output), DNAT_PRIORITY);
-}
-
 bool hairpin_rules_ensure(const struct net_host *h)
 {
 	auto_free char *script = NULL;
 
 	if (sysctl_read("bridge/bridge-nf-call-iptables") < 0)
 		return false;
-	if (has_rule(h, "bridge") && has_rule(h, "inet"))
+	if (nft_chain_has("bridge", h->tag, "hairpin", DNAT_PRIORITY) &&
+	    nft_chain_has("inet", h->tag, "hairpin", DNAT_PRIORITY))
 		return true;
 	script = xasprintf(
 		"add table bridge shoal_%s\nflush table bridge shoal_%s\n"
@@ -50,6 +39,6 @@ void hairpin_rules_remove(const struct net_host *h)
 {
 	auto_free char *script = xasprintf("delete table bridge shoal_%s\n", h->tag);
 
-	if (has_rule(h, "bridge"))
+	if (nft_chain_has("bridge", h->tag, "hairpin", DNAT_PRIORITY))
 		(void)nft_run(script, NULL);
 }

@@ -327,6 +327,14 @@ int nft_run(const char *script, struct err *e)
 	return nft_request(script, 0, NULL, e);
 }
 
+bool nft_chain_has(const char *family, const char *tag, const char *chain, const char *text)
+{
+	auto_free char *request = xasprintf("list chain %s shoal_%s %s\n", family, tag, chain);
+	auto_buf output = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	return nft_request(request, 0, &output, NULL) == 0 && strstr(buf_text(&output), text);
+}
+
 int nft_dump(unsigned type, const char *what, nl_message_fn fn, void *arg, struct err *e)
 {
 	const struct nfgenmsg head = {.nfgen_family = AF_UNSPEC};

@@ -25,6 +25,8 @@ enum nft_flag {
  * hangs, and -EIO if it crashes. The script may then have been applied, but never in part.
  */
 int nft_run(const char *script, struct err *e);
+/* Returns whether a chain of the table shoal_TAG exists and its listing contains `text`. */
+bool nft_chain_has(const char *family, const char *tag, const char *chain, const char *text);
 /* Like nft_run(), but appends the output to `ret`. Fails with -EMSGSIZE if that is full. */
 int nft_request(const char *script, unsigned flags, struct buf *ret, struct err *e);
 /*

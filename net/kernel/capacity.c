@@ -77,14 +77,13 @@ struct net_neighbour_usage net_neighbour_usage(uint8_t family)
 void net_neighbour_warn(uint8_t family, struct net_neighbour_usage usage, struct strs *ret)
 {
 	const int version = family == AF_INET ? 4 : 6;
-	auto_free char *text = NULL;
 
 	if (!usage.limit || usage.entries < usage.limit - usage.limit / 4)
 		return;
-	text = xasprintf("WARNING: the kernel's IPv%d neighbour table is near its limit of %u "
-			 "entries, beyond which containers lose packets: raise "
-			 "net.ipv%d.neigh.default.gc_thresh2 and gc_thresh3 in the host's initial "
-			 "network namespace",
-			 version, usage.limit, version);
-	strs_add(ret, text);
+	*LIST_ADD(ret) =
+		xasprintf("WARNING: the kernel's IPv%d neighbour table is near its limit of %u "
+			  "entries, beyond which containers lose packets: raise "
+			  "net.ipv%d.neigh.default.gc_thresh2 and gc_thresh3 in the host's initial "
+			  "network namespace",
+			  version, usage.limit, version);
 }

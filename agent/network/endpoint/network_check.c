@@ -388,12 +388,6 @@ int network_container_check(struct engine *engine, struct container *c,
 	return rc < 0 ? rc : links_resolve(nets, c, err);
 }
 
-static void warn(struct strs *warnings, char *text)
-{
-	strs_add(warnings, text);
-	free(text);
-}
-
 void network_container_warn(struct engine *engine, const struct container *c, struct strs *ret)
 {
 	LIST_EACH (s, &c->networks.endpoints) {
@@ -403,13 +397,15 @@ void network_container_warn(struct engine *engine, const struct container *c, st
 		struct net_ip ip;
 
 		if (option)
-			warn(ret, xasprintf("The endpoint option %.100s has no effect", option));
+			*LIST_ADD(ret) =
+				xasprintf("The endpoint option %.100s has no effect", option);
 		if (net && s->value.ipam &&
 		    net_ip_parse(str_or_empty(s->value.ipam->ip6), &ip) == 0 &&
 		    is_in_unused_subnet(net, &ip))
-			warn(ret, xasprintf("The address %s is not assigned, because network %s "
-					    "was created without --ipv6",
-					    s->value.ipam->ip6, s->key));
+			*LIST_ADD(ret) =
+				xasprintf("The address %s is not assigned, because network %s "
+					  "was created without --ipv6",
+					  s->value.ipam->ip6, s->key);
 	}
 	network_ports_warn(engine, c, ret);
 }

@@ -76,12 +76,11 @@ static void own_entries(struct network_files *f, const struct container *c,
 	auto_free char *full = str_is_set(domain)
 				       ? xasprintf("%s.%s %s", f->hostname, domain, f->hostname)
 				       : xstrdup(f->hostname);
-	/* Make "a.b.c" resolvable as "a" too. */
-	auto_free char *names = short_name && f->hostname[short_name]
-					? xasprintf("%s %.*s", full, short_name, f->hostname)
-					: xstrdup(full);
 
-	strs_add(&f->names, names);
+	/* Make "a.b.c" resolvable as "a" too. */
+	*LIST_ADD(&f->names) = short_name && f->hostname[short_name]
+				       ? xasprintf("%s %.*s", full, short_name, f->hostname)
+				       : xstrdup(full);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
 		const struct net_ep *ep = sandbox->eps.v[i];
 

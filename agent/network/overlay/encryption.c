@@ -176,10 +176,7 @@ void encryption_open(struct networks *nets)
 	c->present = net_transit_exists(&nets->host);
 	if (!c->present)
 		c->end = xcalloc(1, sizeof *c->end);
-	(void)uv_timer_init(nets->loop, &c->timer);
-	c->timer.data = nets;
-	uv_unref((uv_handle_t *)&c->timer);
-	nets->handles++;
+	networks_timer_open(nets, &c->timer);
 	encryption_schedule(nets);
 }
 
@@ -214,18 +211,17 @@ int encryption_with(const struct networks *nets, const char *node, struct err *e
 void encryption_warnings(const struct networks *nets, struct strs *ret)
 {
 	const struct encryption *c = nets->encryption;
-	auto_free char *text = NULL;
 	char addr[NET_IP_TEXT];
 
 	if (c->failure.code)
-		text = xasprintf("WARNING: encrypted overlay networks: %s", err_text(&c->failure));
+		*LIST_ADD(ret) =
+			xasprintf("WARNING: encrypted overlay networks: %s", err_text(&c->failure));
 	else if (c->incompatible.family)
-		text = xasprintf("WARNING: encrypted overlay networks cannot reach the node at %s: "
-				 "one kernel has only WireGuard and the other only ESP; install "
-				 "the wireguard module where it is missing",
-				 net_ip_format(&c->incompatible, addr));
-	if (text)
-		strs_add(ret, text);
+		*LIST_ADD(ret) = xasprintf(
+			"WARNING: encrypted overlay networks cannot reach the node at %s: "
+			"one kernel has only WireGuard and the other only ESP; install "
+			"the wireguard module where it is missing",
+			net_ip_format(&c->incompatible, addr));
 }
 
 void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg), void *arg)

@@ -60,12 +60,9 @@ int overlay_mtu_check(const struct engine_network_live *net, unsigned max, struc
 void overlay_mtu_warnings(const struct networks *nets, struct strs *ret)
 {
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
-		auto_free char *text = NULL;
 		struct err e = ERR_INIT;
 
-		if (!net->mtu_max || overlay_mtu_check(net, net->mtu_max, &e) == 0)
-			continue;
-		text = xasprintf("WARNING: %s", err_text(&e));
-		strs_add(ret, text);
+		if (net->mtu_max && overlay_mtu_check(net, net->mtu_max, &e) < 0)
+			*LIST_ADD(ret) = xasprintf("WARNING: %s", err_text(&e));
 	}
 }

@@ -48,15 +48,13 @@ static void reach_overlap_warn(const struct networks *nets, struct strs *ret)
 
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
 		const struct net_prefix *hidden = reach_hidden(net, out);
-		auto_free char *text = NULL;
 
 		if (!hidden)
 			continue;
-		text = xasprintf(
+		*LIST_ADD(ret) = xasprintf(
 			"WARNING: overlay network %s overlaps %s on this host, so its containers "
 			"cannot reach external addresses in that range: give it another subnet",
 			net->pub.name, net_prefix_format(hidden, route));
-		strs_add(ret, text);
 		return;
 	}
 }
@@ -80,14 +78,13 @@ static void reach_mesh_warn(const struct networks *nets, struct strs *ret)
 {
 	const struct net_prefix *met = mesh_network(nets)->up ? reach_in_mesh(nets) : NULL;
 	char subnet[NET_PREFIX_TEXT];
-	auto_free char *text = NULL;
 
 	if (!met)
 		return;
-	text = xasprintf("WARNING: %s on this host is inside the address range of the routing "
-			 "mesh, so published ports may not work: use another subnet",
-			 net_prefix_format(met, subnet));
-	strs_add(ret, text);
+	*LIST_ADD(ret) =
+		xasprintf("WARNING: %s on this host is inside the address range of the routing "
+			  "mesh, so published ports may not work: use another subnet",
+			  net_prefix_format(met, subnet));
 }
 
 struct other_family {
@@ -106,18 +103,16 @@ static void other_family_note(void *arg, const struct session_peer *p)
 static void reach_family_warn(const struct networks *nets, struct strs *ret)
 {
 	struct other_family f = {.own_is_ip6 = nets->data_ip.family == AF_INET6};
-	auto_free char *text = NULL;
 	char own[NET_IP_TEXT];
 
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
 		overlay_table_each(net->table, other_family_note, &f);
 	if (!f.tunnel || !nets->data_ip.family)
 		return;
-	text = xasprintf(
+	*LIST_ADD(ret) = xasprintf(
 		"WARNING: cannot create a tunnel from this node's data path address %s to the node "
 		"at %s: give all nodes a --data-path-addr of the same address family",
 		net_ip_format(&nets->advertised_ip, own), f.tunnel);
-	strs_add(ret, text);
 }
 
 void overlay_reach_warnings(const struct networks *nets, struct strs *ret)

@@ -268,8 +268,7 @@ void tunnel_filter_check(struct tunnel_filter_work *w, const struct net_host *h,
 void tunnel_filter_warnings(const struct networks *nets, struct strs *ret)
 {
 	const struct err *failure = &nets->tunnel_filter.failure;
-	auto_free char *text = failure->code ? xasprintf("WARNING: %s", err_text(failure)) : NULL;
 
-	if (text)
-		strs_add(ret, text);
+	if (failure->code)
+		*LIST_ADD(ret) = xasprintf("WARNING: %s", err_text(failure));
 }

@@ -135,3 +135,21 @@ void network_reply(struct networks *nets, engine_done done, void *arg, int statu
 		op->job.err = *e;
 	net_op_start(nets, NULL, op);
 }
+
+void networks_timer_open(struct networks *nets, uv_timer_t *timer)
+{
+	(void)uv_timer_init(nets->loop, timer);
+	timer->data = nets;
+	uv_unref((uv_handle_t *)timer);
+	nets->handles++;
+}
+
+void networks_poll_open(struct networks *nets, uv_poll_t *poll, int fd, uv_poll_cb readable)
+{
+	(void)uv_poll_init(nets->loop, poll, fd);
+	poll->data = nets;
+	uv_unref((uv_handle_t *)poll);
+	nets->handles++;
+	if (readable)
+		(void)uv_poll_start(poll, UV_READABLE, readable);
+}

@@ -43,3 +43,10 @@ void net_op_reply(struct net_op *op);
 /* Calls `done` later from the event loop, never from within this call. Copies `e`. */
 void network_reply(struct networks *nets, engine_done done, void *arg, int status,
 		   const struct err *e);
+
+/*
+ * These initialize a handle that does not keep the event loop alive, and count it in nets->handles.
+ * The poll is started unless `readable` is NULL.
+ */
+void networks_timer_open(struct networks *nets, uv_timer_t *timer);
+void networks_poll_open(struct networks *nets, uv_poll_t *poll, int fd, uv_poll_cb readable);
