@@ -1,5 +1,5 @@
 /*
- * Manages the route for the stand-in address of ::1.
+ * Manages the route for the placeholder address of ::1.
  */
 #include "net/firewall/loopback6.h"
 
