@@ -3,7 +3,7 @@
  *
  * The host would route the replies into that bridge, and a reverse path filter would drop the
  * requests. So such a connection takes a "detour": while its packets are routed, the client's
- * address is replaced by a stand-in, which follows the default route. The address is restored
+ * address is replaced by a placeholder, which follows the default route. The address is restored
  * before any firewall's forward chain. Only these connections get a connection mark, which tells
  * them apart from those of a container with the same address. Internal to net.
  */

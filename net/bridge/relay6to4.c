@@ -202,7 +202,7 @@ static void relay6to4_flow_used(struct relay6to4_flow *f)
 	DL_APPEND(f->relay6to4->all->flows, f);
 }
 
-static void relay6to4_flow_answers(struct relay6to4_source *s)
+static void relay6to4_flow_ready(struct relay6to4_source *s)
 {
 	struct relay6to4_flow *f = container_of(s, struct relay6to4_flow, source);
 	const struct in6_pktinfo from = {.ipi6_addr = f->ends.original_dst};
@@ -240,7 +240,7 @@ static struct relay6to4_flow *relay6to4_flow_new(struct net_relay6to4 *x,
 	}
 	if (all->flow_count == all->most)
 		relay6to4_flow_free(all->flows);
-	*f = (struct relay6to4_flow){.source.ready = relay6to4_flow_answers,
+	*f = (struct relay6to4_flow){.source.ready = relay6to4_flow_ready,
 				     .ends = *ends,
 				     .relay6to4 = x,
 				     .to = to->ip,

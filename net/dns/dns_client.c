@@ -59,12 +59,12 @@ static void on_idle(uv_timer_t *t)
 	dns_client_close(t->data);
 }
 
-static void be_idle(struct dns_client *c)
+static void idle_timer_start(struct dns_client *c)
 {
-	bool displaced = c->answered && c->sandbox->accept_pending;
+	bool slot_needed = c->answered && c->sandbox->accept_pending;
 
 	(void)uv_timer_start(&c->idle, on_idle,
-			     displaced ? LIMIT_DNS_BUSY_IDLE_MS : c->sandbox->idle_ms, 0);
+			     slot_needed ? LIMIT_DNS_BUSY_IDLE_MS : c->sandbox->idle_ms, 0);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
@@ -83,7 +83,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		return;
 	}
 	c->answered = false;
-	be_idle(c);
+	idle_timer_start(c);
 	step(c);
 }
 
@@ -113,7 +113,7 @@ void dns_client_send(struct dns_client *c, const uint8_t *p, size_t n)
 	buf = uv_buf_init((char *)c->out, (unsigned)(2 + n));
 	c->write.data = c;
 	c->answered = true;
-	be_idle(c); /* also disconnects a client that does not read its response */
+	idle_timer_start(c); /* also disconnects a client that does not read its response */
 	if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &buf, 1, on_written) < 0)
 		dns_client_close(c);
 }
@@ -179,7 +179,7 @@ static void accept_pending(struct dns_sandbox *d)
 		dns_client_close(c);
 		return;
 	}
-	be_idle(c);
+	idle_timer_start(c);
 	step(c);
 }
 
@@ -195,5 +195,5 @@ void dns_client_accept(uv_stream_t *listener, int status)
 		return;
 	for (struct dns_client *c = LIST_FIRST(&d->clients); c != NULL; c = LIST_NEXT(c, link))
 		if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
-			be_idle(c);
+			idle_timer_start(c);
 }

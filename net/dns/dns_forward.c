@@ -20,7 +20,7 @@
 #define DNS_PORT 53
 #define SILENT_TIMEOUT_DIVISOR 8 /* half a second by default */
 
-struct try;
+struct attempt;
 
 struct dns_forward {
 	TAILQ_ENTRY(dns_forward) link;
@@ -31,14 +31,13 @@ struct dns_forward {
 	struct dns_reply reply;
 	uint16_t client_id; /* the ID in the client's query */
 	size_t next;        /* index of the next upstream to try */
-	struct try *try;
+	struct attempt *attempt;
 	size_t n;
 	uint8_t query[];
 };
 
 /* One attempt with one upstream. It outlives its forward until libuv has closed its handles. */
-struct
-try {
+struct attempt {
 	struct dns_forward *forward; /* NULL: abandoned */
 	struct dns_server *server;
 	union {
@@ -62,7 +61,7 @@ static void on_timeout(uv_timer_t *timer);
 
 static void on_closed(uv_handle_t *h)
 {
-	struct try *t = h->data;
+	struct attempt *t = h->data;
 	struct dns_server *s = t->server;
 
 	if (--t->handles == 0) {
@@ -73,13 +72,13 @@ static void on_closed(uv_handle_t *h)
 	dns_handle_closed(s);
 }
 
-static void try_end(struct dns_forward *f)
+static void attempt_end(struct dns_forward *f)
 {
-	struct try *t = f->try;
+	struct attempt *t = f->attempt;
 
 	if (t == NULL)
 		return;
-	f->try = NULL;
+	f->attempt = NULL;
 	t->forward = NULL;
 	uv_close(&t->u.handle, on_closed);
 	uv_close((uv_handle_t *)&t->timer, on_closed);
@@ -99,7 +98,7 @@ static void forward_unlink(struct dns_forward *f)
 
 static void forward_free(struct dns_forward *f)
 {
-	try_end(f);
+	attempt_end(f);
 	forward_unlink(f);
 	free(f);
 }
@@ -116,7 +115,7 @@ static void put_id(uint8_t *p, uint16_t id)
  */
 static void forward_finish(struct dns_forward *f, uint8_t *p, size_t n)
 {
-	try_end(f);
+	attempt_end(f);
 	forward_unlink(f);
 	put_id(p != NULL ? p : f->query, f->client_id);
 	if (p != NULL)
@@ -189,19 +188,19 @@ static bool is_bypassed(const struct dns_forward *f, size_t upstream)
 }
 
 /* Shortens the wait of the other attempts at an upstream that has just become silent. */
-static void hurry(const struct try *t)
+static void timeouts_shorten(const struct attempt *t)
 {
 	uint64_t short_ms = t->forward->sandbox->timeout_ms / SILENT_TIMEOUT_DIVISOR;
 	struct dns_forward *f = TAILQ_FIRST(&t->forward->queue->running);
 
 	for (; f != NULL; f = TAILQ_NEXT(f, link))
-		if (f->try->upstream == t->upstream &&
-		    uv_timer_get_due_in(&f->try->timer) > short_ms)
-			(void)uv_timer_start(&f->try->timer, on_timeout, short_ms, 0);
+		if (f->attempt->upstream == t->upstream &&
+		    uv_timer_get_due_in(&f->attempt->timer) > short_ms)
+			(void)uv_timer_start(&f->attempt->timer, on_timeout, short_ms, 0);
 }
 
 /* Ends an attempt that got no response, and goes on with the next upstream. */
-static void try_failed(struct try *t)
+static void attempt_failed(struct attempt *t)
 {
 	struct dns_sandbox *d = t->forward->sandbox;
 	struct dns_queue *q = t->forward->queue;
@@ -210,14 +209,14 @@ static void try_failed(struct try *t)
 	if (!health->silent && health->responses == t->responses) {
 		health->silent = true;
 		if (is_bypassed(t->forward, t->upstream))
-			hurry(t);
+			timeouts_shorten(t);
 	}
 	request_next(t->forward);
 	queue_run(d, q);
 }
 
 /* Relays a response to the client, or tries the next upstream after SERVFAIL or REFUSED. */
-static void take_answer(struct try *t, uint8_t *p, size_t n)
+static void response_take(struct attempt *t, uint8_t *p, size_t n)
 {
 	struct dns_forward *f = t->forward;
 	struct dns_sandbox *d = f->sandbox;
@@ -238,7 +237,7 @@ static void take_answer(struct try *t, uint8_t *p, size_t n)
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 {
-	struct try *t = h->data;
+	struct attempt *t = h->data;
 
 	*buf = uv_buf_init((char *)t->server->in, sizeof(t->server->in));
 }
@@ -246,25 +245,25 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const struct sockaddr *from,
 			unsigned flags)
 {
-	struct try *t = udp->data;
+	struct attempt *t = udp->data;
 
 	if (t->forward == NULL || n == 0)
 		return;
 	if (n < 0) /* for example, ICMP port unreachable */
-		try_failed(t);
+		attempt_failed(t);
 	else if (!(flags & UV_UDP_PARTIAL))
-		take_answer(t, (uint8_t *)buf->base, (size_t)n);
+		response_take(t, (uint8_t *)buf->base, (size_t)n);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-	struct try *t = stream->data;
+	struct attempt *t = stream->data;
 	size_t want;
 
 	if (t->forward == NULL)
 		return;
 	if (n < 0 || buf_add(&t->in, buf->base, (size_t)n) < 0) {
-		try_failed(t);
+		attempt_failed(t);
 		return;
 	}
 	if (t->in.len < 2)
@@ -274,22 +273,22 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 		return;
 	if (t->in.len > 2 + want ||
 	    !dns_answers(t->forward->query, t->forward->n, (uint8_t *)t->in.p + 2, want))
-		try_failed(t);
+		attempt_failed(t);
 	else
-		take_answer(t, (uint8_t *)t->in.p + 2, want);
+		response_take(t, (uint8_t *)t->in.p + 2, want);
 }
 
 static void on_written(uv_write_t *w, int status)
 {
-	struct try *t = w->data;
+	struct attempt *t = w->data;
 
 	if (status < 0 && t->forward != NULL)
-		try_failed(t);
+		attempt_failed(t);
 }
 
 static void on_connected(uv_connect_t *c, int status)
 {
-	struct try *t = c->data;
+	struct attempt *t = c->data;
 	struct dns_forward *f = t->forward;
 	uv_buf_t buf;
 
@@ -302,22 +301,22 @@ static void on_connected(uv_connect_t *c, int status)
 	t->write.data = t;
 	if (status < 0 || uv_read_start((uv_stream_t *)&t->u.tcp, on_alloc, on_read) < 0 ||
 	    uv_write(&t->write, (uv_stream_t *)&t->u.tcp, &buf, 1, on_written) < 0)
-		try_failed(t);
+		attempt_failed(t);
 }
 
 static void on_timeout(uv_timer_t *timer)
 {
-	struct try *t = timer->data;
+	struct attempt *t = timer->data;
 
 	if (t->forward != NULL)
-		try_failed(t);
+		attempt_failed(t);
 }
 
 /*
  * Opens the attempt's socket in the container's namespace, which it finds through the sandbox's own
  * socket. Does not block.
  */
-static int try_open_inside(struct try *t, int family)
+static int attempt_open_inside(struct attempt *t, int family)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int netns = -1, fd = -1;
@@ -340,12 +339,12 @@ static int try_open_inside(struct try *t, int family)
 	return 0;
 }
 
-static int try_send(struct try *t, const struct dns_upstream *to)
+static int attempt_send(struct attempt *t, const struct dns_upstream *to)
 {
 	struct dns_forward *f = t->forward;
 	uv_buf_t buf = uv_buf_init((char *)f->query, (unsigned)f->n);
 	struct sockaddr_storage ss;
-	int rc = to->inside ? try_open_inside(t, to->ip.family) : 0;
+	int rc = to->inside ? attempt_open_inside(t, to->ip.family) : 0;
 
 	if (rc < 0)
 		return rc;
@@ -362,10 +361,10 @@ static int try_send(struct try *t, const struct dns_upstream *to)
 	return rc;
 }
 
-static struct try *try_new(struct dns_forward *f, size_t upstream)
+static struct attempt *attempt_new(struct dns_forward *f, size_t upstream)
 {
 	struct dns_server *s = f->sandbox->server;
-	struct try *t = xcalloc(1, sizeof(*t));
+	struct attempt *t = xcalloc(1, sizeof(*t));
 
 	t->forward = f;
 	t->server = s;
@@ -384,18 +383,18 @@ static struct try *try_new(struct dns_forward *f, size_t upstream)
 	return t;
 }
 
-static unsigned tries_at(const struct dns_queue *q, size_t upstream)
+static unsigned attempts_at(const struct dns_queue *q, size_t upstream)
 {
 	const struct dns_forward *f = TAILQ_FIRST(&q->running);
 	unsigned n = 0;
 
 	for (; f != NULL; f = TAILQ_NEXT(f, link))
-		n += f->try != NULL && f->try->upstream == upstream;
+		n += f->attempt != NULL && f->attempt->upstream == upstream;
 	return n;
 }
 
 /* The servers before the last share one timeout, because resolvers give up after five seconds. */
-static uint64_t try_timeout_ms(const struct dns_forward *f, size_t upstream)
+static uint64_t attempt_timeout_ms(const struct dns_forward *f, size_t upstream)
 {
 	const struct dns_sandbox *d = f->sandbox;
 
@@ -413,15 +412,16 @@ static void request_next(struct dns_forward *f)
 		size_t upstream = f->next++;
 		uint16_t id;
 
-		try_end(f);
+		attempt_end(f);
 		if (is_bypassed(f, upstream) &&
-		    tries_at(f->queue, upstream) >= LIMIT_DNS_SILENT_TRIES)
+		    attempts_at(f->queue, upstream) >= LIMIT_DNS_SILENT_TRIES)
 			continue;
 		random_bytes(&id, sizeof(id));
 		put_id(f->query, id);
-		f->try = try_new(f, upstream);
-		(void)uv_timer_start(&f->try->timer, on_timeout, try_timeout_ms(f, upstream), 0);
-		if (try_send(f->try, &d->upstreams[upstream]) >= 0)
+		f->attempt = attempt_new(f, upstream);
+		(void)uv_timer_start(&f->attempt->timer, on_timeout,
+				     attempt_timeout_ms(f, upstream), 0);
+		if (attempt_send(f->attempt, &d->upstreams[upstream]) >= 0)
 			return;
 	}
 	forward_finish(f, NULL, 0);

@@ -227,7 +227,7 @@ static void on_datagram(uv_udp_t *udp, ssize_t n, const uv_buf_t *buf, const str
 	dns_handle(udp->data, &r, (const uint8_t *)buf->base, (size_t)n);
 }
 
-static int set_options(struct dns_sandbox *d, const struct dns_sandbox_options *o, struct err *e)
+int dns_sandbox_update(struct dns_sandbox *d, const struct dns_sandbox_options *o, struct err *e)
 {
 	if (o->upstream_count > LIMIT_DNS_UPSTREAMS)
 		return err_set(e, -E2BIG, "too many DNS servers (limit %d)", LIMIT_DNS_UPSTREAMS);
@@ -246,11 +246,6 @@ static int set_options(struct dns_sandbox *d, const struct dns_sandbox_options *
 	d->timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : TIMEOUT_MS;
 	d->idle_ms = o->idle_ms != 0 ? o->idle_ms : LIMIT_DNS_IDLE_MS;
 	return 0;
-}
-
-int dns_sandbox_update(struct dns_sandbox *d, const struct dns_sandbox_options *o, struct err *e)
-{
-	return set_options(d, o, e);
 }
 
 /* Sets each descriptor to -1 once libuv owns it. */
@@ -284,7 +279,7 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 {
 	auto_close int udp = udp_fd, tcp = tcp_fd;
 	struct dns_sandbox *d = xcalloc(1, sizeof(*d));
-	int rc = set_options(d, o, e);
+	int rc = dns_sandbox_update(d, o, e);
 
 	if (rc < 0) {
 		free(d);

@@ -32,7 +32,7 @@ static char *path_of(const struct net_host *h, uint8_t family)
 	return h->netns_dir ? xasprintf("%s/forward-guard%s", h->netns_dir, end) : NULL;
 }
 
-static char *here(void)
+static char *namespace_identity(void)
 {
 	auto_buf boot = BUF_INIT(GUARD_TEXT_MAX);
 	struct stat st;
@@ -62,7 +62,7 @@ static void record_write(const struct net_host *h, const char *path, const char 
 
 void guard_keep(const struct net_host *h, uint8_t family)
 {
-	auto_free char *path = path_of(h, family), *text = here();
+	auto_free char *path = path_of(h, family), *text = namespace_identity();
 
 	record_write(h, path, text);
 }
@@ -84,7 +84,7 @@ void guard_forget(const struct net_host *h)
 
 static bool is_written(const struct net_host *h, uint8_t family)
 {
-	auto_free char *path = path_of(h, family), *text = here();
+	auto_free char *path = path_of(h, family), *text = namespace_identity();
 	auto_buf kept = BUF_INIT(GUARD_TEXT_MAX);
 
 	return path && text && file_read_at(AT_FDCWD, path, &kept) == 0 &&
@@ -123,19 +123,19 @@ void guard_exemptions(const struct net_host *h, struct strs *ret)
 /* The names follow the text that identifies the namespace and the boot. */
 void guard_routers_keep(const struct net_host *h, const char *names)
 {
-	auto_free char *path = routers_path(h), *place = here();
-	auto_free char *text = place ? xasprintf("%s%s", place, names) : NULL;
+	auto_free char *path = routers_path(h), *identity = namespace_identity();
+	auto_free char *text = identity ? xasprintf("%s%s", identity, names) : NULL;
 
 	record_write(h, path, text);
 }
 
 char *guard_routers(const struct net_host *h)
 {
-	auto_free char *path = routers_path(h), *place = here();
+	auto_free char *path = routers_path(h), *identity = namespace_identity();
 	auto_buf kept = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	if (!path || !place || file_read_at(AT_FDCWD, path, &kept) < 0 ||
-	    strncmp(buf_text(&kept), place, strlen(place)) != 0)
+	if (!path || !identity || file_read_at(AT_FDCWD, path, &kept) < 0 ||
+	    strncmp(buf_text(&kept), identity, strlen(identity)) != 0)
 		return NULL;
-	return xstrdup(buf_text(&kept) + strlen(place));
+	return xstrdup(buf_text(&kept) + strlen(identity));
 }
