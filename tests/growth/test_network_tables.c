@@ -174,7 +174,7 @@ static void agent_apply(struct agent *a, struct session_peers *m, struct cost *r
 /* Keeps the periodic work, which reads whole tables, from starting during a count. */
 static void timers_suspend(struct networks *nets)
 {
-	(void)uv_timer_start(&nets->keep, do_nothing, UINT32_MAX, 0);
+	(void)uv_timer_start(&nets->save, do_nothing, UINT32_MAX, 0);
 	(void)uv_timer_start(&nets->rules.pause, do_nothing, UINT32_MAX, 0);
 	(void)uv_timer_stop(&nets->period);
 	nets->reconciler.checking = true;
