@@ -148,14 +148,14 @@ static void collect(struct http_req *req, const char *p, size_t len)
 static void rest_append(struct http_req *req, const char *p, size_t len)
 {
 	if (!req->rest.max)
-		req->rest = BUF_SECRET(LIMIT_HTTP_HEADERS * 8);
+		req->rest = BUF_SECRET(4 * HTTP_CONN_MEMORY);
 	if (buf_add(&req->rest, p, len) < 0)
-		abort(); /* the library delivers less at once and is suspended before more */
+		abort(); /* see one_run_delivers_a_bounded_body in http_mhd.c */
 }
 
 /*
  * Passes a chunk to the handler and buffers what it does not consume. The connection is suspended
- * before the library's next run. Data left in the library would be lost if the client half-closed.
+ * before the library's next run.
  */
 static void stream_piece(struct http_req *req, const char *p, size_t len)
 {
@@ -223,7 +223,6 @@ static void upload_cut_short(struct http_req *req, const char *why)
 static void upload_poll(struct http_conn *c, uint64_t now_ms)
 {
 	struct http_req *req = c->req;
-	char byte;
 
 	if (req->cut) {
 		shutdown(c->fd, SHUT_RDWR); /* the library may have no reason to call back */
@@ -235,7 +234,7 @@ static void upload_poll(struct http_conn *c, uint64_t now_ms)
 		http_conn_suspend(c, 0);
 	if (c->suspended || req->all_here)
 		return;
-	if (recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0)
+	if (http_conn_at_eof(c))
 		upload_cut_short(req, "ended too early,");
 	else if (now_ms - req->last_input_ms >= c->server->opts.idle_ms)
 		upload_cut_short(req, "stalled");

@@ -336,12 +336,6 @@ void http_reply_bare(struct http_req *req, const struct http_hijack_cb *cb)
 	http_reply_hijack(req, NULL, cb);
 }
 
-static void direct_add_headers(struct buf *to, const struct http_header *headers, size_t n)
-{
-	for (size_t i = 0; i < n; i++)
-		(void)buf_addf(to, "%s: %s\r\n", headers[i].name, headers[i].value);
-}
-
 void http_reply_direct(struct http_req *req, const struct http_direct_opts *opts)
 {
 	struct http_direct *d = xcalloc(1, sizeof *d);
@@ -355,10 +349,10 @@ void http_reply_direct(struct http_req *req, const struct http_direct_opts *opts
 	d->left = d->chunked ? 0 : (uint64_t)req->content_length;
 	d->headers = BUF_INIT(LIMIT_HTTP_HEADERS);
 	(void)buf_adds(&d->headers, "Connection: close\r\n");
-	direct_add_headers(&d->headers, req->headers, req->headers_count);
+	http_headers_write(req->headers, req->headers_count, &d->headers);
 	if (req->server) {
 		d->idle_ms = req->server->opts.idle_ms;
-		direct_add_headers(&d->headers, req->server->headers, req->server->headers_count);
+		http_headers_write(req->server->headers, req->server->headers_count, &d->headers);
 	}
 	http_reply_bare(req, &cb);
 }

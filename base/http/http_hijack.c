@@ -2,12 +2,8 @@
  * Hijacked connections.
  *
  * A connection leaves HTTP after "101 UPGRADED", or after a "200 OK" without a length if the client
- * did not request an upgrade. The raw bytes then flow through a libuv stream.
- *
- * libmicrohttpd hands a connection over only after it has written a 101 itself. For the 200 form,
- * its descriptor is therefore temporarily replaced by a sink that swallows the 101. The connection
- * is suspended during the swap, so the descriptor is not in the library's epoll set, and its number
- * does not change.
+ * did not request an upgrade. The raw bytes then flow through a libuv stream. http_mhd.c takes
+ * the connection from the library.
  */
 #include "base/http/http_impl.h"
 
@@ -15,6 +11,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <utlist.h>
 
 #include "base/http/http_tls.h"
 #include "base/limits/daemon.h"
@@ -79,16 +76,6 @@ static void hijack_free(struct http_hijack *h)
 	free(h);
 }
 
-static void list_add(struct http_server *s, struct http_hijack *h)
-{
-	h->next = s->hijacks;
-	if (h->next)
-		h->next->prev = h;
-	s->hijacks = h;
-	s->hijacks_count++;
-	h->listed = true;
-}
-
 /* Removes the connection from the server, which then no longer waits for it. */
 static void list_remove(struct http_hijack *h)
 {
@@ -97,12 +84,7 @@ static void list_remove(struct http_hijack *h)
 	if (!h->listed)
 		return;
 	http_watch_stop(s, &h->watch);
-	if (h->prev)
-		h->prev->next = h->next;
-	else
-		s->hijacks = h->next;
-	if (h->next)
-		h->next->prev = h->prev;
+	DL_DELETE(s->hijacks, h);
 	h->listed = false;
 	s->hijacks_count--;
 	if (!s->accepting && !s->stopped)
@@ -498,36 +480,39 @@ static void write_head(struct http_hijack *h, struct http_req *req)
 	auto_buf b = BUF_INIT(LIMIT_HTTP_HEADERS);
 
 	buf_adds(&b, "HTTP/1.1 200 OK\r\nConnection: close\r\n");
-	for (size_t i = 0; i < s->headers_count; i++)
-		buf_addf(&b, "%s: %s\r\n", s->headers[i].name, s->headers[i].value);
+	http_headers_write(s->headers, s->headers_count, &b);
 	if (req->type)
 		buf_addf(&b, "Content-Type: %s\r\n", req->type);
 	buf_adds(&b, "\r\n");
 	write_queue(h, b.p, b.len);
 }
 
-/* Takes the connection over from the library and passes it to the handler. */
-static void hijack_start(struct http_req *req, int fd, const char *extra, size_t extra_len,
-			 bool headless)
+void http_hijack_start(struct http_req *req, int fd, const char *extra, size_t extra_len)
 {
-	struct http_hijack *h = xcalloc(1, sizeof(*h));
+	struct http_hijack *h;
 
+	if (fd < 0)
+		return; /* http_response_drop() notifies the handler */
+	h = xcalloc(1, sizeof(*h));
 	h->server = req->server;
 	h->origin = http_origin_ref(req->origin);
 	h->cb = req->hijack;
+	req->hijack.opened = NULL; /* it must not be called again */
 	h->fd = fd;
 	h->last = &h->first;
 	h->early = BUF_INIT(MAX_OF(extra_len, LIMIT_HTTP_HEADERS));
 	h->cut = BUF_INIT(LIMIT_HTTP_HEADERS);
 	buf_add(&h->early, extra, extra_len);
-	list_add(h->server, h);
+	DL_PREPEND(h->server->hijacks, h);
+	h->server->hijacks_count++;
+	h->listed = true;
 	if (stream_open(h) < 0) {
 		h->closing = true;
 		h->cb.opened(NULL, h->cb.data);
 		close_now(h);
 		return;
 	}
-	if (headless && !req->bare)
+	if (!req->upgrade && !req->bare)
 		write_head(h, req);
 	h->cb.opened(h, h->cb.data);
 	h->open = true;
@@ -535,109 +520,6 @@ static void hijack_start(struct http_req *req, int fd, const char *extra, size_t
 		interrupt(h);
 	if (!h->paused && !h->closing)
 		uv_timer_start(&h->timer, on_start, 0, 0);
-}
-
-void http_hijack_unswap(struct http_conn *c)
-{
-	if (c->saved_fd < 0)
-		return;
-	dup2(c->saved_fd, c->fd);
-	fd_close_at(&c->saved_fd);
-	fd_close_at(&c->sink_fd);
-}
-
-/* The connection must be suspended, so that it is not in the library's epoll set. */
-static int swap(struct http_conn *c)
-{
-	int sink[2];
-
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, sink) < 0)
-		return -errno;
-	http_target_close(c); /* its epoll entry cannot be removed through another descriptor */
-	c->saved_fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
-	if (c->saved_fd < 0 || dup3(sink[0], c->fd, O_CLOEXEC) < 0) {
-		fd_close_at(&c->saved_fd);
-		close(sink[0]);
-		close(sink[1]);
-		return -EMFILE;
-	}
-	close(sink[0]);
-	c->sink_fd = sink[1];
-	return 0;
-}
-
-static void on_upgrade(void *cls, struct MHD_Connection *mhd, void *context, const char *extra,
-		       size_t extra_len, MHD_socket sock, struct MHD_UpgradeResponseHandle *urh)
-{
-	struct http_conn *c = cls;
-	struct http_req *req = c->req;
-	bool headless = c->saved_fd >= 0;
-	int fd;
-
-	http_hijack_unswap(c);
-	fd = fcntl(sock, F_DUPFD_CLOEXEC, 0);
-	if (fd < 0)
-		req->hijack.opened(NULL, req->hijack.data);
-	else
-		hijack_start(req, fd, extra, extra_len, headless);
-	req->hijack.opened = NULL; /* it must not be called again */
-	c->handed_over = true;
-	http_conn_drop_req(c);
-	MHD_upgrade_action(urh, MHD_UPGRADE_ACTION_CLOSE);
-	http_server_kick(c->server);
-}
-
-/*
- * Makes the library give up a swapped HTTP/1.0 connection, which it refuses to upgrade. It delivers
- * the part of the body that it has read, finds the end of its input, and closes its descriptor.
- */
-static enum MHD_Result hijack_drain(struct http_req *req)
-{
-	if (!req->draining) {
-		req->draining = req->started = true;
-		req->body = BUF_INIT((size_t)req->content_length);
-		(void)shutdown(req->conn->sink_fd, SHUT_WR);
-	}
-	return req->all_here ? MHD_NO : MHD_YES;
-}
-
-void http_hijack_drained(struct http_conn *c, bool wanted)
-{
-	struct http_req *req = c->req;
-	auto_close int fd = TAKE_FD(c->saved_fd);
-
-	fd_close_at(&c->sink_fd);
-	if (!wanted)
-		return;
-	hijack_start(req, TAKE_FD(fd), req->body.p, req->body.len, true);
-	req->hijack.opened = NULL; /* it must not be called again */
-	c->handed_over = true;
-}
-
-enum MHD_Result http_hijack_queue(struct http_req *req)
-{
-	struct http_conn *c = req->conn;
-	struct MHD_Response *response;
-	enum MHD_Result rc;
-
-	if (!req->upgrade && c->saved_fd < 0) {
-		http_conn_suspend(c, 0);
-		http_watch_stop(c->server, &c->watch); /* the watch also uses the descriptor */
-		if (swap(c) < 0)
-			req->cut = true;
-		http_conn_resume(c);
-		return MHD_YES;
-	}
-	if (req->bare && req->is_1_0)
-		return hijack_drain(req);
-	response = MHD_create_response_for_upgrade(on_upgrade, c);
-	if (!response)
-		abort(); /* out of memory */
-	http_response_headers(req, response);
-	MHD_add_response_header(response, "Upgrade", req->protocol ? req->protocol : "tcp");
-	rc = MHD_queue_response(c->mhd, MHD_HTTP_SWITCHING_PROTOCOLS, response);
-	MHD_destroy_response(response);
-	return rc;
 }
 
 void http_reply_hijack(struct http_req *req, const char *type, const struct http_hijack_cb *cb)

@@ -2,6 +2,7 @@
  * Internals shared by the files of the HTTP server.
  *
  * This is the only header that includes libmicrohttpd, which the comments call "the library".
+ * Everything that relies on its undocumented behaviour belongs in http_mhd.c.
  */
 #pragma once
 
@@ -52,6 +53,10 @@ struct http_header {
 	char *name, *value;
 };
 
+/* The library's memory per connection: the largest headers, plus space to read and write. */
+#define HTTP_CONN_MEMORY (2 * (size_t)LIMIT_HTTP_HEADERS)
+#define HTTP_MHD_FLAGS \
+	(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE | MHD_USE_NO_LISTEN_SOCKET)
 #define HTTP_LINGERS 64
 #define HTTP_HEADERS_MAX 8
 #define HTTP_GIVEN_FIRST 3 /* the first descriptor that systemd passes */
@@ -89,7 +94,7 @@ struct http_server {
 	unsigned uploads;             /* requests whose bodies are being read */
 	struct http_linger lingers[HTTP_LINGERS];
 	size_t lingers_count;
-	unsigned parked;      /* connections; see http_park.c */
+	unsigned parked;      /* connections; see http_mhd.c */
 	unsigned active_runs; /* consecutive runs in which others were active beside them */
 	bool completed;       /* a request ended in this run, so more input may be buffered */
 	uint64_t run_ms;      /* when the last run of the library began */
@@ -101,7 +106,7 @@ struct http_server {
 	void *closed_data;
 };
 
-/* The progress of the request line; see http_target.c. */
+/* The progress of the request line; see http_mhd.c. */
 struct http_target {
 	enum { HTTP_TARGET_NONE, HTTP_TARGET_BEGUN, HTTP_TARGET_READING, HTTP_TARGET_READ } state;
 	struct buf tail;
@@ -122,7 +127,7 @@ struct http_conn {
 	int saved_fd, sink_fd; /* while the descriptor is swapped for a hijack without upgrade */
 	uint64_t since_ms;     /* start of the current idle or header period */
 	bool suspended;
-	bool parked;      /* see http_park.c */
+	bool parked;      /* see http_mhd.c */
 	bool handed_over; /* hijacked; the socket is now shared with the hijack */
 };
 
@@ -149,7 +154,7 @@ struct http_req {
 	bool upgrade;
 	bool is_1_0;   /* it uses HTTP/1.0 */
 	bool bare;     /* see http_reply_bare() */
-	bool draining; /* `body` receives what the library had read; see hijack_drain() */
+	bool draining; /* `body` receives what the library had read; see drain_begin() */
 
 	void *state;
 	void (*gone)(struct http_req *req, void *state);
@@ -234,17 +239,23 @@ void http_origin_unref(struct http_origin *o);
 bool http_origin_on_probation(const struct http_origin *o);
 
 /* http_conn.c */
+/* Registers a connection that the library has adopted. It takes over a reference to `origin`. */
+struct http_conn *http_conn_new(struct http_server *s, struct MHD_Connection *mhd,
+				struct http_origin *origin);
+void http_conn_free(struct http_conn *c);
+/* Closes the connection as soon as possible and aborts its request. */
+void http_conn_cut(struct http_conn *c);
+
+/* http_mhd.c */
+int http_mhd_start(struct http_server *s, struct err *e);
 /* Hands a connected socket to the library, which closes it on failure. */
 void http_conn_add(struct http_server *s, int fd, struct http_origin *origin);
 /* Forgets the sockets that the library did not adopt in its last run. */
 void http_conns_adopted(struct http_server *s);
-int http_conn_daemon(struct http_server *s, struct err *e);
 void http_conn_suspend(struct http_conn *c, uint32_t events);
 void http_conn_resume(struct http_conn *c);
-/* Closes the connection as soon as possible and aborts its request. */
-void http_conn_cut(struct http_conn *c);
-
-/* http_park.c */
+/* Lets other connections go first. A content reader returns the result, and is called again. */
+ssize_t http_conn_yield(struct http_conn *c);
 /* Makes a complete request wait for its response. Call it instead of queuing one. */
 void http_conn_park(struct http_conn *c);
 void http_conn_unpark(struct http_conn *c);
@@ -252,21 +263,24 @@ void http_conn_unpark(struct http_conn *c);
 void http_parked_respond(struct http_server *s);
 /* Call it after each run with the library's delay until the next. Returns the delay to use. */
 uint64_t http_parked_settle(struct http_server *s, uint64_t ms);
-
-/* http_target.c */
-void http_target_open(struct http_conn *c);
-void http_target_close(struct http_conn *c);
 /* Prepares for the connection's next request. */
 void http_target_reset(struct http_conn *c);
 /* Suspends the connections that are in the middle of a long target. Call it before each run. */
 void http_targets_poll(struct http_server *s);
 /* Reads what has arrived of such a target, and resumes the connection at its end. */
 void http_target_read(struct http_conn *c);
-/* Returns the whole target, which the caller frees, or NULL if it exceeds LIMIT_HTTP_TARGET. */
-char *http_target_take(struct http_conn *c, const char *start);
+/* Sets req->content_length. Returns NULL, or the reason to reject the request and its status. */
+const char *http_head_check(struct http_req *req, int *ret_status);
+/* Returns whether the client has stopped sending, and the library has read all of its input. */
+bool http_conn_at_eof(const struct http_conn *c);
+/* Writes a whole response directly to the socket, and shuts that down for writing. */
+void http_response_raw(struct http_req *req);
+/* Makes the library give up the connection. Call it instead of queuing a response. */
+enum MHD_Result http_hijack_queue(struct http_req *req);
 
 /* http_req.c */
-void http_req_new(struct http_conn *c, const char *target);
+/* Starts a request whose request line has arrived. It takes ownership of the undecoded `target`. */
+void http_req_new(struct http_conn *c, char *target, size_t target_start);
 void http_conn_drop_req(struct http_conn *c);
 /* Callbacks from the library: headers received, a body chunk, and request complete. */
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version);
@@ -294,25 +308,22 @@ bool http_body_refused(struct http_req *req);
  */
 void http_uploads_poll(struct http_server *s);
 
-/* http_strict.c: returns the reason to reject the request and sets the status, or returns NULL. */
-const char *http_head_check(struct MHD_Connection *mhd, const char *version, int *ret_status);
-
 /* http_reply.c */
 bool http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
 			 const char *type);
 void http_response_headers(struct http_req *req, struct MHD_Response *response);
 enum MHD_Result http_response_queue(struct http_req *req);
-void http_response_raw(struct http_req *req);
+void http_headers_write(const struct http_header *headers, size_t count, struct buf *ret);
+/* Appends a whole response with its head, for a connection that is closed afterwards. */
+void http_response_write(const struct http_req *req, struct buf *ret);
 void http_response_drop(struct http_req *req);
 void http_stream_lost(struct http_stream *st);
 
 /* http_hijack.c */
-enum MHD_Result http_hijack_queue(struct http_req *req);
+/* Passes `fd`, which may be -1, to the handler, with the input that the library has read. */
+void http_hijack_start(struct http_req *req, int fd, const char *extra, size_t extra_len);
 /* Pauses the connection, and returns a duplicate of its descriptor and the input read so far. */
 int http_hijack_lend(struct http_hijack *h, struct buf *ret_early);
 /* Like http_hijack_lend(), but also frees `h`, without shutting the socket down. */
 int http_hijack_detach(struct http_hijack *h, struct buf *ret_early);
-/* Hands over a drained connection that the library has closed, or closes it unless `wanted`. */
-void http_hijack_drained(struct http_conn *c, bool wanted);
-void http_hijack_unswap(struct http_conn *c);
 void http_hijack_stop_all(struct http_server *s, bool force);

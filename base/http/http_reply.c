@@ -6,7 +6,6 @@
  */
 #include "base/http/http_impl.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -119,41 +118,23 @@ static struct MHD_Response *whole_response(struct http_req *req)
 	return MHD_create_response_from_buffer(len, p, MHD_RESPMEM_MUST_FREE);
 }
 
-static void raw_head(struct http_req *req, struct buf *b)
+void http_headers_write(const struct http_header *headers, size_t count, struct buf *ret)
 {
-	struct http_server *s = req->server;
-
-	buf_addf(b, "HTTP/1.1 %d %s\r\nConnection: close\r\nContent-Length: %zu\r\n", req->status,
-		 MHD_get_reason_phrase_for((unsigned)req->status), req->response.len);
-	for (size_t i = 0; i < s->headers_count && !req->anonymous; i++)
-		buf_addf(b, "%s: %s\r\n", s->headers[i].name, s->headers[i].value);
-	for (size_t i = 0; i < req->headers_count; i++)
-		buf_addf(b, "%s: %s\r\n", req->headers[i].name, req->headers[i].value);
-	if (req->type)
-		buf_addf(b, "Content-Type: %s\r\n", req->type);
-	buf_adds(b, "\r\n");
+	for (size_t i = 0; i < count; i++)
+		(void)buf_addf(ret, "%s: %s\r\n", headers[i].name, headers[i].value);
 }
 
-/*
- * Writes the response directly to the socket, because the library cannot respond in the middle of a
- * body. The socket then lingers, so that a client that is still sending can read the response
- * before the connection is reset. One non-blocking send() suffices, since nothing was sent before.
- */
-void http_response_raw(struct http_req *req)
+void http_response_write(const struct http_req *req, struct buf *ret)
 {
-	auto_buf b = BUF_INIT(LIMIT_HTTP_HEADERS + LIMIT_HTTP_SWALLOW);
-	int fd = fcntl(req->conn->fd, F_DUPFD_CLOEXEC, 0);
-
-	if (fd < 0)
-		return;
-	raw_head(req, &b);
-	buf_add(&b, req->response.p, req->response.len);
-	if (buf_status(&b) == 0 && send(fd, b.p, b.len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
-		close(fd);
-		return;
-	}
-	shutdown(fd, SHUT_WR);
-	http_server_linger(req->server, fd);
+	buf_addf(ret, "HTTP/1.1 %d %s\r\nConnection: close\r\nContent-Length: %zu\r\n", req->status,
+		 MHD_get_reason_phrase_for((unsigned)req->status), req->response.len);
+	if (!req->anonymous)
+		http_headers_write(req->server->headers, req->server->headers_count, ret);
+	http_headers_write(req->headers, req->headers_count, ret);
+	if (req->type)
+		buf_addf(ret, "Content-Type: %s\r\n", req->type);
+	buf_adds(ret, "\r\n");
+	buf_add(ret, req->response.p, req->response.len);
 }
 
 /* Pulled responses */
@@ -167,14 +148,6 @@ void http_reply_pull(struct http_req *req, int status, const char *type,
 	if (alive)
 		http_req_wake(req);
 	http_req_release(req);
-}
-
-/* Yields to other connections. The library calls again in its next run. */
-static ssize_t pull_yield(struct http_conn *c)
-{
-	http_conn_suspend(c, 0);
-	http_conn_resume(c);
-	return 0;
 }
 
 static ssize_t pull_read(void *cls, uint64_t pos, char *to, size_t max)
@@ -195,7 +168,8 @@ static ssize_t pull_read(void *cls, uint64_t pos, char *to, size_t max)
 			return MHD_CONTENT_READER_END_WITH_ERROR;
 		p->ended = rc == 0;
 		if (p->out.len == 0)
-			return p->ended ? MHD_CONTENT_READER_END_OF_STREAM : pull_yield(p->conn);
+			return p->ended ? MHD_CONTENT_READER_END_OF_STREAM
+					: http_conn_yield(p->conn);
 	}
 	n = MIN_OF(max, p->out.len - p->off);
 	memcpy(to, p->out.p + p->off, n);

@@ -14,16 +14,15 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* Called when the request line has arrived. `target` is not yet decoded. */
-void http_req_new(struct http_conn *c, const char *target)
+void http_req_new(struct http_conn *c, char *target, size_t target_start)
 {
 	struct http_req *req = xcalloc(1, sizeof(*req));
 
 	req->server = c->server;
 	req->conn = c;
 	req->origin = http_origin_ref(c->origin);
-	req->target = http_target_take(c, target);
-	req->target_start = strlen(target);
+	req->target = target;
+	req->target_start = target_start;
 	req->refs = 1;
 	c->req = req;
 	c->since_ms = http_now_ms();
@@ -87,17 +86,6 @@ void http_conn_drop_req(struct http_conn *c)
 
 /* Callbacks from the library: headers, then body chunks, then completion */
 
-static int64_t content_length(struct http_req *req)
-{
-	const char *coding = http_req_header(req, "Transfer-Encoding");
-	const char *length = http_req_header(req, "Content-Length");
-
-	if (coding)
-		return -1;
-	/* The library has checked that it is a number, and answered 400 or 413 if not. */
-	return length ? strtoll(length, NULL, 10) : 0;
-}
-
 static bool has_token(const char *list, const char *token)
 {
 	size_t n = strlen(token);
@@ -122,12 +110,9 @@ static void reply_text(struct http_req *req, int status, const char *text)
 static void req_begin(struct http_req *req, const char *method, const char *version)
 {
 	struct http_server *s = req->server;
-	struct MHD_Connection *mhd = req->conn->mhd;
 	struct err e = ERR_INIT;
 	const char *refusal;
 	int status;
-	size_t size =
-		MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size;
 
 	req->begun = true;
 	req->held = true;
@@ -135,25 +120,16 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	if (req->origin->tunnel && http_origin_on_probation(req->origin))
 		http_tunnel_hold(req->origin->tunnel);
 	memcpy(req->method, method, strnlen(method, sizeof req->method - 1));
-	req->content_length = content_length(req);
 	req->expects = http_req_header(req, "Expect") != NULL;
 	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade");
 	req->is_1_0 = strcmp(version, "HTTP/1.0") == 0;
-	refusal = http_head_check(mhd, version, &status);
-	if (refusal) {
-		req->broken = true;
-		req->content_length = -1;
+	refusal = http_head_check(req, &status);
+	if (refusal)
 		reply_text(req, status, refusal);
-	} else if (!req->target) {
-		reply_text(req, 431,
-			   "the request's URL is longer than 1 MiB: shorten its query string");
-	} else if (size - req->target_start + strcspn(req->target, "?") > LIMIT_HTTP_HEADERS) {
-		reply_text(req, 431, "the request's headers are too large");
-	} else if (http_target_parse(req->target, &req->path, &req->query, &e) < 0) {
+	else if (http_target_parse(req->target, &req->path, &req->query, &e) < 0)
 		reply_text(req, 400, e.msg);
-	} else {
+	else
 		s->opts.request(req, s->opts.data);
-	}
 }
 
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version)

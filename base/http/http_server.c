@@ -246,7 +246,7 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
 	s->opts.clients_max = opts->clients_max ? opts->clients_max : LIMIT_HTTP_CLIENTS;
 	s->opts.idle_ms = opts->idle_ms ? opts->idle_ms : LIMIT_HTTP_IDLE_MS;
 	s->opts.header_ms = opts->header_ms ? opts->header_ms : LIMIT_HTTP_HEADER_MS;
-	rc = http_conn_daemon(s, e);
+	rc = http_mhd_start(s, e);
 	if (rc == 0)
 		rc = start_watches(s, e);
 	if (rc < 0) {
