@@ -19,51 +19,41 @@ static void count_body(struct http_req *req, size_t bytes)
 	req->counted = bytes;
 }
 
-static void uploading_set(struct http_req *req, bool on)
-{
-	if (req->uploading == on || !req->server)
-		return;
-	req->uploading = on;
-	req->server->uploads += on ? 1 : -1u;
-}
-
-void http_body_begin(struct http_req *req)
-{
-	req->last_input_ms = http_now_ms();
-	uploading_set(req, true);
-}
-
-void http_body_end(struct http_req *req)
-{
-	uploading_set(req, false);
-}
-
 void http_body_forget(struct http_req *req)
 {
 	count_body(req, 0);
-	uploading_set(req, false);
 }
 
-static void body_fail(struct http_req *req, const struct err *e)
+bool http_body_is_wanted(const struct http_req *req)
 {
-	enum http_body_mode mode = req->mode;
+	return req->mode == HTTP_BODY_COLLECT || req->mode == HTTP_BODY_STREAM;
+}
 
-	req->delivered = true;
-	req->mode = HTTP_BODY_DROP;
-	if (mode == HTTP_BODY_COLLECT)
+/* Makes the handler's last call, with `e` unless the body is complete. */
+static void body_end(struct http_req *req, const struct err *e)
+{
+	bool collected = req->mode == HTTP_BODY_COLLECT;
+
+	http_req_set_mode(req, HTTP_BODY_DROP);
+	if (collected)
 		req->ready(req, &req->body, e, req->body_data);
-	else if (mode == HTTP_BODY_STREAM)
+	else
 		req->piece(req, NULL, 0, e, req->body_data);
 }
 
-void http_body_abort(struct http_req *req)
+void http_body_finish(struct http_req *req, int code)
 {
 	struct err e = ERR_INIT;
 
-	if (req->delivered || !req->held || req->mode == HTTP_BODY_UNDECIDED)
+	if (!http_body_is_wanted(req))
 		return;
-	err_set(&e, -ECONNRESET, "the client disconnected in the middle of its request");
-	body_fail(req, &e);
+	if (code == -EMSGSIZE)
+		err_set(&e, code, "the request's body is larger than %zu bytes", req->body.max);
+	else if (code == -ECONNRESET)
+		err_set(&e, code, "the client disconnected in the middle of its request");
+	else if (code < 0)
+		err_set(&e, code, "too many large requests at once; try again");
+	body_end(req, code < 0 ? &e : NULL);
 }
 
 bool http_body_refused(struct http_req *req)
@@ -73,28 +63,10 @@ bool http_body_refused(struct http_req *req)
 	if (req->kind != HTTP_RESPONSE_WHOLE)
 		return false;
 	if (left <= LIMIT_HTTP_SWALLOW && req->dropped <= LIMIT_HTTP_SWALLOW && !req->expects &&
-	    !req->broken)
+	    !req->skip_body)
 		return false;
 	http_response_raw(req);
 	return true;
-}
-
-void http_body_deliver(struct http_req *req, int code)
-{
-	struct err e = ERR_INIT;
-	enum http_body_mode mode = req->mode;
-
-	req->delivered = true;
-	if (code == -EMSGSIZE)
-		err_set(&e, code, "the request's body is larger than %zu bytes", req->body.max);
-	else if (code < 0)
-		err_set(&e, code, "too many large requests at once; try again");
-	if (code < 0)
-		req->mode = HTTP_BODY_DROP;
-	if (mode == HTTP_BODY_COLLECT)
-		req->ready(req, &req->body, code < 0 ? &e : NULL, req->body_data);
-	else if (mode == HTTP_BODY_STREAM)
-		req->piece(req, NULL, 0, NULL, req->body_data);
 }
 
 /* Returns the request with the largest incomplete body, if that has more than `size` bytes. */
@@ -105,8 +77,7 @@ static struct http_req *largest_incomplete(const struct http_server *s, size_t s
 	for (const struct http_conn *c = s->conns; c; c = c->next) {
 		struct http_req *req = c->req;
 
-		if (req && req->mode == HTTP_BODY_COLLECT && req->held && !req->delivered &&
-		    req->counted > size) {
+		if (req && req->mode == HTTP_BODY_COLLECT && req->counted > size) {
 			largest = req;
 			size = req->counted;
 		}
@@ -130,7 +101,7 @@ static bool budget_reserve(struct http_req *req, size_t len)
 			return false;
 		count_body(victim, 0);
 		buf_done(&victim->body);
-		http_body_deliver(victim, -EAGAIN);
+		http_body_finish(victim, -EAGAIN);
 	}
 	return true;
 }
@@ -138,9 +109,9 @@ static bool budget_reserve(struct http_req *req, size_t len)
 static void collect(struct http_req *req, const char *p, size_t len)
 {
 	if (!budget_reserve(req, len))
-		http_body_deliver(req, -EAGAIN);
+		http_body_finish(req, -EAGAIN);
 	else if (buf_add(&req->body, p, len) < 0)
-		http_body_deliver(req, -EMSGSIZE);
+		http_body_finish(req, -EMSGSIZE);
 	else
 		count_body(req, req->body.len);
 }
@@ -153,51 +124,43 @@ static void rest_append(struct http_req *req, const char *p, size_t len)
 		abort(); /* see one_run_delivers_a_bounded_body in http_mhd.c */
 }
 
+/* Offers data to the handler. Returns the bytes that it has consumed or that are discarded. */
+static size_t piece_offer(struct http_req *req, const char *p, size_t len)
+{
+	ssize_t n;
+
+	req->body_resumed = false;
+	n = req->piece(req, p, len, NULL, req->body_data);
+	if (n >= 0 && req->handler != HTTP_HANDLER_DONE)
+		return MIN_OF((size_t)n, len);
+	http_req_set_mode(req, HTTP_BODY_DROP);
+	return len;
+}
+
 /*
  * Passes a chunk to the handler and buffers what it does not consume. The connection is suspended
  * before the library's next run.
  */
 static void stream_piece(struct http_req *req, const char *p, size_t len)
 {
-	ssize_t n;
+	size_t n = req->rest.len ? 0 : piece_offer(req, p, len);
 
-	if (req->rest.len) {
-		rest_append(req, p, len);
+	if (n == len)
 		return;
-	}
-	req->body_resumed = false;
-	n = req->piece(req, p, len, NULL, req->body_data);
-	if (n < 0 || !req->held) {
-		req->mode = HTTP_BODY_DROP;
-		req->delivered = true;
-		return;
-	}
-	if ((size_t)n < len && req->conn) {
-		rest_append(req, p + n, len - (size_t)n);
-		http_server_kick(req->server);
-	}
+	rest_append(req, p + n, len - n);
+	http_server_kick(req->server);
 }
 
 /* Passes buffered data to the handler, and resumes reading once all of it is consumed. */
 static void rest_feed(struct http_req *req)
 {
-	size_t left = req->rest.len - req->rest_off;
-	ssize_t n;
-
-	req->body_resumed = false;
-	n = req->piece(req, req->rest.p + req->rest_off, left, NULL, req->body_data);
-	if (n < 0 || !req->held) {
-		req->mode = HTTP_BODY_DROP;
-		req->delivered = true;
-		n = (ssize_t)left;
-	}
-	req->rest_off += MIN_OF((size_t)n, left);
+	req->rest_off +=
+		piece_offer(req, req->rest.p + req->rest_off, req->rest.len - req->rest_off);
 	if (req->rest_off < req->rest.len)
 		return;
 	buf_done(&req->rest);
 	req->rest_off = 0;
-	if (req->conn)
-		http_conn_resume(req->conn);
+	http_req_wake(req);
 }
 
 /* Tells the handler that the rest of the body will not arrive. Its response is still sent. */
@@ -205,19 +168,15 @@ static void upload_cut_short(struct http_req *req, const char *why)
 {
 	struct err e = ERR_INIT;
 
-	uploading_set(req, false);
-	if (req->kind != HTTP_RESPONSE_NONE) {
-		if (req->kind == HTTP_RESPONSE_WHOLE)
-			http_response_raw(req);
-		return;
-	}
-	req->cut_short = true;
-	if (req->delivered)
+	http_req_set_phase(req, HTTP_REQ_TRUNCATED);
+	if (req->kind == HTTP_RESPONSE_WHOLE)
+		http_response_raw(req);
+	if (!http_body_is_wanted(req))
 		return;
 	err_set(&e, -ECONNRESET, "the request's body %s after %lld bytes", why,
 		(long long)req->received);
 	http_conn_suspend(req->conn, 0);
-	body_fail(req, &e);
+	body_end(req, &e);
 }
 
 static void upload_poll(struct http_conn *c, uint64_t now_ms)
@@ -232,7 +191,7 @@ static void upload_poll(struct http_conn *c, uint64_t now_ms)
 		rest_feed(req);
 	if (req->rest.len)
 		http_conn_suspend(c, 0);
-	if (c->suspended || req->all_here)
+	if (c->suspended || req->phase != HTTP_REQ_UPLOADING)
 		return;
 	if (http_conn_at_eof(c))
 		upload_cut_short(req, "ended too early,");
@@ -246,7 +205,7 @@ void http_uploads_poll(struct http_server *s)
 
 	for (struct http_conn *c = s->conns, *next; c; c = next) {
 		next = c->next;
-		if (c->req && c->req->uploading && !c->handed_over)
+		if (c->req && http_req_is_uploading(c->req) && !c->handed_over)
 			upload_poll(c, now_ms);
 	}
 }
@@ -262,9 +221,7 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 		return MHD_YES;
 	}
 	req->last_input_ms = http_now_ms();
-	if (req->draining)
-		(void)buf_add(&req->body, p, *len);
-	else if (req->mode == HTTP_BODY_COLLECT)
+	if (req->mode == HTTP_BODY_COLLECT)
 		collect(req, p, *len);
 	else if (req->mode == HTTP_BODY_STREAM)
 		stream_piece(req, p, *len);
@@ -281,12 +238,12 @@ static void body_requested(struct http_req *req)
 	if (req->conn)
 		http_conn_resume(req->conn);
 	else
-		http_body_abort(req);
+		http_body_finish(req, -ECONNRESET);
 }
 
 void http_req_read_body(struct http_req *req, size_t max, http_body_fn ready, void *data)
 {
-	req->mode = HTTP_BODY_COLLECT;
+	http_req_set_mode(req, HTTP_BODY_COLLECT);
 	req->body = BUF_SECRET(max);
 	req->ready = ready;
 	req->body_data = data;
@@ -295,7 +252,7 @@ void http_req_read_body(struct http_req *req, size_t max, http_body_fn ready, vo
 
 void http_req_stream_body(struct http_req *req, http_piece_fn piece, void *data)
 {
-	req->mode = HTTP_BODY_STREAM;
+	http_req_set_mode(req, HTTP_BODY_STREAM);
 	req->piece = piece;
 	req->body_data = data;
 	body_requested(req);

@@ -329,13 +329,6 @@ static void direct_on_opened(struct http_hijack *h, void *data)
 	d->opts.opened(d, d->opts.data);
 }
 
-void http_reply_bare(struct http_req *req, const struct http_hijack_cb *cb)
-{
-	req->bare = true;
-	req->upgrade = false;
-	http_reply_hijack(req, NULL, cb);
-}
-
 void http_reply_direct(struct http_req *req, const struct http_direct_opts *opts)
 {
 	struct http_direct *d = xcalloc(1, sizeof *d);

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <utlist.h>
 
+#include "base/http/http_direct.h"
 #include "base/http/http_tls.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -512,7 +513,7 @@ void http_hijack_start(struct http_req *req, int fd, const char *extra, size_t e
 		close_now(h);
 		return;
 	}
-	if (!req->upgrade && !req->bare)
+	if (!req->upgrade && req->kind != HTTP_RESPONSE_BARE)
 		write_head(h, req);
 	h->cb.opened(h, h->cb.data);
 	h->open = true;
@@ -522,14 +523,24 @@ void http_hijack_start(struct http_req *req, int fd, const char *extra, size_t e
 		uv_timer_start(&h->timer, on_start, 0, 0);
 }
 
+static void reply_hijack(struct http_req *req, enum http_response_kind kind, const char *type,
+			 const struct http_hijack_cb *cb)
+{
+	http_response_begin(req, kind, 101, type);
+	req->hijack = *cb;
+	http_req_wake(req);
+	http_req_release(req);
+}
+
 void http_reply_hijack(struct http_req *req, const char *type, const struct http_hijack_cb *cb)
 {
-	bool alive = http_response_begin(req, HTTP_RESPONSE_HIJACK, 101, type);
+	reply_hijack(req, HTTP_RESPONSE_HIJACK, type, cb);
+}
 
-	req->hijack = *cb;
-	if (alive)
-		http_req_wake(req);
-	http_req_release(req);
+void http_reply_bare(struct http_req *req, const struct http_hijack_cb *cb)
+{
+	req->upgrade = false;
+	reply_hijack(req, HTTP_RESPONSE_BARE, NULL, cb);
 }
 
 /* Tells handlers that the server is stopping. With `force`, it no longer waits for them. */

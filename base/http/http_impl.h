@@ -131,13 +131,40 @@ struct http_conn {
 	bool handed_over; /* hijacked; the socket is now shared with the hijack */
 };
 
-enum http_body_mode { HTTP_BODY_UNDECIDED, HTTP_BODY_COLLECT, HTTP_BODY_STREAM, HTTP_BODY_DROP };
+/*
+ * A request has four states that advance independently: how much of it the library has read, where
+ * its body goes, whether the handler has it, and the kind of its response. The tables at the top of
+ * http_req.c have the legal transitions.
+ */
+enum http_req_phase {
+	HTTP_REQ_HEAD,       /* the request line has arrived, but not all headers */
+	HTTP_REQ_DISPATCHED, /* the body waits until the handler asks for it or responds */
+	HTTP_REQ_UPLOADING,  /* the library is reading the body */
+	HTTP_REQ_BUFFERED,   /* it has read the body, but the handler has not consumed all of it */
+	HTTP_REQ_COMPLETE,   /* only the response remains */
+	HTTP_REQ_TRUNCATED,  /* the rest of the body is not expected to arrive */
+	HTTP_REQ_DRAINING,   /* `body` receives what the library has read; see http_mhd.c */
+	HTTP_REQ_DETACHED,   /* the connection is done with it; `conn` and `server` are NULL */
+};
+enum http_body_mode {
+	HTTP_BODY_UNDECIDED,
+	HTTP_BODY_COLLECT, /* into `body`, for one call of `ready` */
+	HTTP_BODY_STREAM,  /* to `piece` */
+	HTTP_BODY_DROP,    /* the handler gets no more calls, and further data is discarded */
+};
+enum http_handler_state {
+	HTTP_HANDLER_NONE,     /* the request has not been dispatched */
+	HTTP_HANDLER_ACTIVE,   /* the handler has yet to respond, or to end its stream */
+	HTTP_HANDLER_NOTIFIED, /* likewise, and its `gone` callback has been called */
+	HTTP_HANDLER_DONE,
+};
 enum http_response_kind {
 	HTTP_RESPONSE_NONE,
 	HTTP_RESPONSE_WHOLE,
 	HTTP_RESPONSE_PULL,
 	HTTP_RESPONSE_STREAM,
 	HTTP_RESPONSE_HIJACK,
+	HTTP_RESPONSE_BARE, /* a hijack for which the handler writes the response's head */
 };
 
 /* A request is referenced by its connection, and by the handler until it has responded. */
@@ -151,10 +178,13 @@ struct http_req {
 	struct http_query query;
 	char method[16];
 	int64_t content_length;
-	bool upgrade;
-	bool is_1_0;   /* it uses HTTP/1.0 */
-	bool bare;     /* see http_reply_bare() */
-	bool draining; /* `body` receives what the library had read; see drain_begin() */
+	bool upgrade; /* the client has requested one */
+	bool is_1_0;  /* it uses HTTP/1.0 */
+	bool expects; /* the client waits for "100 Continue" */
+
+	enum http_req_phase phase;
+	enum http_handler_state handler;
+	bool cut; /* close the connection at the library's next callback, in any phase */
 
 	void *state;
 	void (*gone)(struct http_req *req, void *state);
@@ -164,19 +194,6 @@ struct http_req {
 
 	uint64_t park_end_ms; /* until when it may be parked, or 0 before the first time */
 	unsigned refs;
-	bool expects;   /* the client waits for "100 Continue" */
-	bool broken;    /* close the connection after the response, without reading the body */
-	bool uploading; /* the library is reading the body */
-	bool cut_short; /* the rest of the body will not arrive */
-	bool all_here;  /* the library has read the whole body */
-	bool begun;     /* the request callback was called */
-	bool started;   /* the library is past the headers */
-	bool body_done; /* the whole body has been read and consumed */
-	bool delivered; /* the handler was told that the body ended */
-	bool held;      /* the handler has not yet responded or ended its stream */
-	bool gone_notified;
-	bool anonymous; /* the response omits the server's headers */
-	bool cut;       /* close the connection at the library's next callback */
 
 	enum http_body_mode mode;
 	http_body_fn ready;
@@ -192,6 +209,8 @@ struct http_req {
 	size_t dropped;
 
 	enum http_response_kind kind;
+	bool skip_body; /* close the connection after the response, instead of reading the body */
+	bool anonymous; /* the response omits the server's headers */
 	int status;
 	char *type;
 	struct http_header headers[HTTP_HEADERS_MAX]; /* of the response */
@@ -210,7 +229,6 @@ void http_server_run(struct http_server *s);
 /* Schedules a run of the library for the next loop iteration. */
 void http_server_kick(struct http_server *s);
 void http_server_linger(struct http_server *s, int fd);
-void http_server_settle(struct http_server *s);
 /* Starts the periodic timeout sweep, which stops by itself when the server is idle. */
 void http_server_sweep(struct http_server *s);
 bool http_server_full(const struct http_server *s);
@@ -282,6 +300,10 @@ enum MHD_Result http_hijack_queue(struct http_req *req);
 /* Starts a request whose request line has arrived. It takes ownership of the undecoded `target`. */
 void http_req_new(struct http_conn *c, char *target, size_t target_start);
 void http_conn_drop_req(struct http_conn *c);
+void http_req_set_phase(struct http_req *req, enum http_req_phase phase);
+void http_req_set_mode(struct http_req *req, enum http_body_mode mode);
+/* Returns whether the request counts in server->uploads. */
+bool http_req_is_uploading(const struct http_req *req);
 /* Callbacks from the library: headers received, a body chunk, and request complete. */
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version);
 enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len);
@@ -292,14 +314,12 @@ void http_req_release(struct http_req *req);
 void http_req_notify_gone(struct http_req *req);
 
 /* http_body.c */
-void http_body_begin(struct http_req *req); /* the library starts reading the body */
-void http_body_end(struct http_req *req);   /* the library has finished reading it */
-/* Removes the request's body from the server's budget and upload count. */
+/* Returns whether the handler has asked for the body and still waits for its end. */
+bool http_body_is_wanted(const struct http_req *req);
+/* Removes the request's body from the server's budget. */
 void http_body_forget(struct http_req *req);
-/* Tells the handler that the upload will not complete. */
-void http_body_abort(struct http_req *req);
-/* Tells the handler that the body is complete, or that it failed with `code`. */
-void http_body_deliver(struct http_req *req, int code);
+/* Tells a handler that wants the body that it is complete, or that it failed with `code`. */
+void http_body_finish(struct http_req *req, int code);
 /* Sends an early response and returns true if the rest of the body is not worth reading. */
 bool http_body_refused(struct http_req *req);
 /*
@@ -309,7 +329,7 @@ bool http_body_refused(struct http_req *req);
 void http_uploads_poll(struct http_server *s);
 
 /* http_reply.c */
-bool http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
+void http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
 			 const char *type);
 void http_response_headers(struct http_req *req, struct MHD_Response *response);
 enum MHD_Result http_response_queue(struct http_req *req);

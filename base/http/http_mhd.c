@@ -439,7 +439,7 @@ const char *http_head_check(struct http_req *req, int *ret_status)
 			->header_size;
 
 	if (refusal) {
-		req->broken = true;
+		req->skip_body = true;
 		req->content_length = -1;
 		return refusal;
 	}
@@ -550,12 +550,21 @@ static void on_upgrade(void *cls, struct MHD_Connection *mhd, void *context, con
 
 static enum MHD_Result drain_begin(struct http_req *req)
 {
-	if (!req->draining) {
-		req->draining = req->started = true;
-		req->body = BUF_INIT((size_t)req->content_length);
-		(void)shutdown(req->conn->sink_fd, SHUT_WR);
-	}
-	return req->all_here ? MHD_NO : MHD_YES;
+	bool complete = req->phase == HTTP_REQ_COMPLETE;
+
+	http_req_set_phase(req, HTTP_REQ_DRAINING);
+	req->body = BUF_INIT((size_t)req->content_length);
+	(void)shutdown(req->conn->sink_fd, SHUT_WR);
+	return complete ? MHD_NO : MHD_YES;
+}
+
+static enum MHD_Result drain_continue(struct http_req *req, const char *p, size_t *len)
+{
+	if (req->cut || *len == 0)
+		return MHD_NO;
+	(void)buf_add(&req->body, p, *len);
+	*len = 0;
+	return MHD_YES;
 }
 
 /* Hands over a drained connection that the library has closed, or closes it unless `wanted`. */
@@ -584,7 +593,7 @@ enum MHD_Result http_hijack_queue(struct http_req *req)
 		http_conn_resume(c);
 		return MHD_YES;
 	}
-	if (req->bare && req->is_1_0)
+	if (req->kind == HTTP_RESPONSE_BARE && req->is_1_0)
 		return drain_begin(req);
 	response = MHD_create_response_for_upgrade(on_upgrade, c);
 	if (!response)
@@ -655,8 +664,10 @@ static enum MHD_Result on_access(void *cls, struct MHD_Connection *mhd, const ch
 
 	if (!req)
 		return MHD_NO;
-	if (!req->started)
+	if (req->phase <= HTTP_REQ_DISPATCHED)
 		return http_req_headers(req, method, version);
+	if (req->phase == HTTP_REQ_DRAINING)
+		return drain_continue(req, data, size);
 	if (*size > 0)
 		return http_req_body(req, data, size);
 	return http_req_complete(req);
@@ -670,7 +681,7 @@ static void on_request_completed(void *cls, struct MHD_Connection *mhd, void **c
 	*context = NULL;
 	if (!c)
 		return;
-	if (c->req && c->req->draining)
+	if (c->req && c->req->phase == HTTP_REQ_DRAINING)
 		drain_end(c, !c->req->cut && code != MHD_REQUEST_TERMINATED_DAEMON_SHUTDOWN);
 	http_conn_drop_req(c);
 	if (c->server->closing && !c->handed_over)

@@ -70,8 +70,8 @@ void http_response_headers(struct http_req *req, struct MHD_Response *response)
 		MHD_add_response_header(response, "Connection", "close");
 }
 
-/* Records the response and discards the rest of the body. Returns false if the client is gone. */
-bool http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
+/* Records the response and discards the rest of the body. */
+void http_response_begin(struct http_req *req, enum http_response_kind kind, int status,
 			 const char *type)
 {
 	if (req->kind != HTTP_RESPONSE_NONE)
@@ -79,31 +79,28 @@ bool http_response_begin(struct http_req *req, enum http_response_kind kind, int
 	req->kind = kind;
 	req->status = status;
 	req->type = xstrdup(type);
-	req->mode = HTTP_BODY_DROP;
+	http_req_set_mode(req, HTTP_BODY_DROP);
 	if (http_origin_on_probation(req->origin))
-		req->anonymous = req->broken = true;
+		req->anonymous = req->skip_body = true;
 	if (req->replied)
 		req->replied(req->replied_arg, status);
-	return req->conn != NULL;
 }
 
 /* Whole responses */
 
 void http_reply(struct http_req *req, int status, const char *type, struct buf *body)
 {
-	bool alive = http_response_begin(req, HTTP_RESPONSE_WHOLE, status, type);
-
+	http_response_begin(req, HTTP_RESPONSE_WHOLE, status, type);
 	if (body) {
 		req->response = *body;
 		*body = (struct buf){.max = body->max};
 	}
 	/* The library accepts no response once the client has stopped sending mid-body. */
-	if (alive && req->cut_short) {
+	if (req->phase == HTTP_REQ_TRUNCATED) {
 		http_response_raw(req);
 		shutdown(req->conn->fd, SHUT_RD);
 	}
-	if (alive)
-		http_req_wake(req);
+	http_req_wake(req);
 	http_req_release(req);
 }
 
@@ -142,11 +139,9 @@ void http_response_write(const struct http_req *req, struct buf *ret)
 void http_reply_pull(struct http_req *req, int status, const char *type,
 		     const struct http_pull *pull)
 {
-	bool alive = http_response_begin(req, HTTP_RESPONSE_PULL, status, type);
-
+	http_response_begin(req, HTTP_RESPONSE_PULL, status, type);
 	req->pull = *pull;
-	if (alive)
-		http_req_wake(req);
+	http_req_wake(req);
 	http_req_release(req);
 }
 
@@ -213,15 +208,14 @@ struct http_stream *http_reply_stream(struct http_req *req, int status, const ch
 				      size_t queue_max)
 {
 	struct http_stream *st = xcalloc(1, sizeof(*st));
-	bool alive = http_response_begin(req, HTTP_RESPONSE_STREAM, status, type);
 
+	http_response_begin(req, HTTP_RESPONSE_STREAM, status, type);
 	buf_init(&st->queue, queue_max ? queue_max : LIMIT_HTTP_STREAM);
 	st->req = req;
 	st->refs = 2;
-	st->lost = !alive;
+	st->lost = !req->conn;
 	req->stream = st;
-	if (alive)
-		http_req_wake(req);
+	http_req_wake(req);
 	return st;
 }
 

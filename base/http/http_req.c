@@ -6,6 +6,7 @@
  */
 #include "base/http/http_tls.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -13,6 +14,61 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+
+/* The legal transitions. A response's kind is set once, in http_response_begin(). */
+
+#define TO(state) (1u << (state))
+
+/* Every phase may also be followed by HTTP_REQ_DETACHED. The library may repeat a callback. */
+static const unsigned phase_next[] = {
+	[HTTP_REQ_HEAD] = TO(HTTP_REQ_DISPATCHED),
+	[HTTP_REQ_DISPATCHED] =
+		TO(HTTP_REQ_UPLOADING) | TO(HTTP_REQ_COMPLETE) | TO(HTTP_REQ_DRAINING),
+	[HTTP_REQ_UPLOADING] =
+		TO(HTTP_REQ_BUFFERED) | TO(HTTP_REQ_COMPLETE) | TO(HTTP_REQ_TRUNCATED),
+	[HTTP_REQ_BUFFERED] = TO(HTTP_REQ_BUFFERED) | TO(HTTP_REQ_COMPLETE),
+	[HTTP_REQ_COMPLETE] = TO(HTTP_REQ_DRAINING),
+	[HTTP_REQ_TRUNCATED] = 0,
+	[HTTP_REQ_DRAINING] = 0,
+	[HTTP_REQ_DETACHED] = 0,
+};
+static const unsigned mode_next[] = {
+	[HTTP_BODY_UNDECIDED] = TO(HTTP_BODY_COLLECT) | TO(HTTP_BODY_STREAM) | TO(HTTP_BODY_DROP),
+	[HTTP_BODY_COLLECT] = TO(HTTP_BODY_DROP),
+	[HTTP_BODY_STREAM] = TO(HTTP_BODY_DROP),
+	[HTTP_BODY_DROP] = TO(HTTP_BODY_DROP),
+};
+static const unsigned handler_next[] = {
+	[HTTP_HANDLER_NONE] = TO(HTTP_HANDLER_ACTIVE),
+	[HTTP_HANDLER_ACTIVE] = TO(HTTP_HANDLER_NOTIFIED) | TO(HTTP_HANDLER_DONE),
+	[HTTP_HANDLER_NOTIFIED] = TO(HTTP_HANDLER_DONE),
+	[HTTP_HANDLER_DONE] = 0,
+};
+
+bool http_req_is_uploading(const struct http_req *req)
+{
+	return req->phase == HTTP_REQ_UPLOADING || req->phase == HTTP_REQ_BUFFERED;
+}
+
+void http_req_set_phase(struct http_req *req, enum http_req_phase phase)
+{
+	assert((phase_next[req->phase] | TO(HTTP_REQ_DETACHED)) & TO(phase));
+	req->server->uploads -= http_req_is_uploading(req);
+	req->phase = phase;
+	req->server->uploads += http_req_is_uploading(req);
+}
+
+void http_req_set_mode(struct http_req *req, enum http_body_mode mode)
+{
+	assert(mode_next[req->mode] & TO(mode));
+	req->mode = mode;
+}
+
+static void handler_set(struct http_req *req, enum http_handler_state state)
+{
+	assert(handler_next[req->handler] & TO(state));
+	req->handler = state;
+}
 
 void http_req_new(struct http_conn *c, char *target, size_t target_start)
 {
@@ -45,17 +101,15 @@ static void req_unref(struct http_req *req)
 
 void http_req_release(struct http_req *req)
 {
-	if (!req->held)
-		abort(); /* responding twice is a bug in the handler */
-	req->held = false;
+	handler_set(req, HTTP_HANDLER_DONE);
 	req_unref(req);
 }
 
 void http_req_notify_gone(struct http_req *req)
 {
-	if (!req->held || req->gone_notified)
+	if (req->handler != HTTP_HANDLER_ACTIVE)
 		return;
-	req->gone_notified = true;
+	handler_set(req, HTTP_HANDLER_NOTIFIED);
 	if (req->gone)
 		req->gone(req, req->state);
 }
@@ -75,12 +129,13 @@ void http_conn_drop_req(struct http_conn *c)
 	http_watch_stop(c->server, &c->watch);
 	http_target_reset(c);
 	http_body_forget(req);
+	http_req_set_phase(req, HTTP_REQ_DETACHED);
 	req->conn = NULL;
 	req->server = NULL;
 	if (req->stream)
 		http_stream_lost(req->stream);
 	http_req_notify_gone(req);
-	http_body_abort(req);
+	http_body_finish(req, -ECONNRESET);
 	req_unref(req);
 }
 
@@ -114,8 +169,8 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	const char *refusal;
 	int status;
 
-	req->begun = true;
-	req->held = true;
+	http_req_set_phase(req, HTTP_REQ_DISPATCHED);
+	handler_set(req, HTTP_HANDLER_ACTIVE);
 	req->refs++;
 	if (req->origin->tunnel && http_origin_on_probation(req->origin))
 		http_tunnel_hold(req->origin->tunnel);
@@ -134,26 +189,27 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version)
 {
-	if (!req->begun)
+	if (req->phase == HTTP_REQ_HEAD)
 		req_begin(req, method, version);
 	if (req->cut)
 		return MHD_NO;
+	if (req->content_length == 0) {
+		http_req_set_phase(req, HTTP_REQ_COMPLETE);
+		return MHD_YES;
+	}
 	/* Reject a body whose declared length is too large without reading it. */
-	if (req->mode == HTTP_BODY_COLLECT && !req->delivered &&
-	    req->content_length > (int64_t)req->body.max)
-		http_body_deliver(req, -EMSGSIZE);
-	if (req->content_length != 0 && req->kind == HTTP_RESPONSE_NONE &&
-	    (req->mode == HTTP_BODY_UNDECIDED || req->delivered)) {
+	if (req->mode == HTTP_BODY_COLLECT && req->content_length > (int64_t)req->body.max)
+		http_body_finish(req, -EMSGSIZE);
+	if (req->kind == HTTP_RESPONSE_NONE && !http_body_is_wanted(req)) {
 		http_conn_suspend(req->conn, EPOLLRDHUP);
 		return MHD_YES;
 	}
-	if (req->content_length != 0 && http_body_refused(req))
+	if (http_body_refused(req))
 		return MHD_NO;
-	if (req->content_length != 0 && req->bare)
+	if (req->kind == HTTP_RESPONSE_BARE)
 		return http_hijack_queue(req);
-	req->started = true;
-	if (req->content_length != 0)
-		http_body_begin(req);
+	req->last_input_ms = http_now_ms();
+	http_req_set_phase(req, HTTP_REQ_UPLOADING);
 	return MHD_YES;
 }
 
@@ -162,20 +218,20 @@ enum MHD_Result http_req_complete(struct http_req *req)
 	http_conn_unpark(req->conn);
 	if (req->cut)
 		return MHD_NO;
-	req->all_here = true;
 	if (req->rest.len) {
+		http_req_set_phase(req, HTTP_REQ_BUFFERED);
 		http_conn_suspend(req->conn, 0);
 		return MHD_YES;
 	}
-	req->body_done = true;
-	http_body_end(req);
-	if (!req->delivered && req->held && req->mode != HTTP_BODY_UNDECIDED)
-		http_body_deliver(req, 0);
+	if (http_req_is_uploading(req))
+		http_req_set_phase(req, HTTP_REQ_COMPLETE);
+	http_body_finish(req, 0);
 	switch (req->kind) {
 	case HTTP_RESPONSE_NONE:
 		http_conn_park(req->conn);
 		return MHD_YES;
 	case HTTP_RESPONSE_HIJACK:
+	case HTTP_RESPONSE_BARE:
 		return http_hijack_queue(req);
 	default:
 		return http_response_queue(req);

@@ -24,6 +24,7 @@ uint64_t http_now_ms(void)
 
 static void on_mhd_timer(uv_timer_t *timer);
 static void on_mhd_soon(uv_idle_t *idle);
+static void server_settle(struct http_server *s);
 
 /* Uses an idle handle, because libuv before 1.45 lets zero-delay timers starve I/O. */
 static void next_turn(struct http_server *s)
@@ -62,7 +63,7 @@ void http_server_run(struct http_server *s)
 		next_turn(s);
 	else if (ms != UINT64_MAX)
 		uv_timer_start(&s->mhd_timer, on_mhd_timer, ms, 0);
-	http_server_settle(s);
+	server_settle(s);
 }
 
 static void on_mhd_timer(uv_timer_t *timer)
@@ -156,7 +157,8 @@ static void on_sweep(uv_timer_t *timer)
 	sweep_lingers(s, now_ms);
 	for (struct http_conn *c = s->conns; c; c = c->next) {
 		uint64_t age_ms = now_ms - c->since_ms;
-		bool in_head = c->req ? !c->req->begun : c->target.state >= HTTP_TARGET_READING;
+		bool in_head = c->req ? c->req->phase == HTTP_REQ_HEAD
+				      : c->target.state >= HTTP_TARGET_READING;
 
 		if (c->handed_over)
 			continue;
@@ -319,7 +321,7 @@ static void close_handle(struct http_server *s, uv_handle_t *handle)
 }
 
 /* Called after each run. Stops a closing server once it has no connections left. */
-void http_server_settle(struct http_server *s)
+static void server_settle(struct http_server *s)
 {
 	if (!s->closing || s->stopped || s->running || http_server_clients(s) > 0 ||
 	    (s->tls && http_tls_is_busy(s->tls)))
