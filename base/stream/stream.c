@@ -11,6 +11,36 @@
 #include "base/mem.h"
 
 #define QUEUE_MIN 8
+#define TO(state) (1u << (state))
+
+/* A state only advances, so states can be compared by their order. */
+static const unsigned state_next[] = {
+	[STREAM_DIAL] = TO(STREAM_HANDSHAKE) | TO(STREAM_CLOSED),
+	[STREAM_HANDSHAKE] = TO(STREAM_HELLO) | TO(STREAM_CLOSING) | TO(STREAM_CLOSED),
+	[STREAM_HELLO] = TO(STREAM_OPEN) | TO(STREAM_CLOSING) | TO(STREAM_CLOSED),
+	[STREAM_OPEN] = TO(STREAM_CLOSING) | TO(STREAM_CLOSED),
+	[STREAM_CLOSING] = TO(STREAM_CLOSED),
+	[STREAM_CLOSED] = TO(STREAM_RELEASED),
+	[STREAM_RELEASED] = 0,
+};
+static const unsigned output_next[] = {
+	[OUTPUT_HANDSHAKE] = TO(OUTPUT_OPEN) | TO(OUTPUT_SHUT) | TO(OUTPUT_BROKEN),
+	[OUTPUT_OPEN] = TO(OUTPUT_SHUT) | TO(OUTPUT_BROKEN),
+	[OUTPUT_SHUT] = TO(OUTPUT_BROKEN),
+	[OUTPUT_BROKEN] = TO(OUTPUT_BROKEN), /* several writes may be in flight */
+};
+
+void stream_set_state(struct stream *s, enum stream_state state)
+{
+	assert(state_next[s->state] & TO(state));
+	s->state = state;
+}
+
+void stream_set_output(struct stream *s, enum stream_output output)
+{
+	assert(output_next[s->output] & TO(output));
+	s->output = output;
+}
 
 static void queue_grow(struct frame_queue *q)
 {
@@ -65,7 +95,7 @@ void stream_queue_drop(struct stream *s)
 
 int stream_send(struct stream *s, struct frame *f)
 {
-	if (s->state >= STREAM_CLOSING || s->broken)
+	if (s->state >= STREAM_CLOSING || s->output == OUTPUT_BROKEN)
 		return -EPIPE;
 	if (s->queued + frame_cost(f) > LIMIT_STREAM_QUEUE) {
 		s->want_drain = true;
@@ -86,7 +116,8 @@ int stream_send_copy(struct stream *s, uint16_t type, const void *p, size_t n)
 
 bool stream_writable(const struct stream *s)
 {
-	return s->state < STREAM_CLOSING && !s->broken && s->queued < LIMIT_STREAM_HIGH;
+	return s->state < STREAM_CLOSING && s->output != OUTPUT_BROKEN &&
+	       s->queued < LIMIT_STREAM_HIGH;
 }
 
 size_t stream_queued(const struct stream *s)
@@ -98,17 +129,16 @@ void stream_pause(struct stream *s)
 {
 	if (s->state >= STREAM_CLOSING)
 		return;
-	s->paused = true;
+	s->delivery = DELIVERY_PAUSED;
 	if (s->state == STREAM_OPEN)
 		stream_read_stop(s);
 }
 
 void stream_resume(struct stream *s)
 {
-	if (!s->paused || s->state >= STREAM_CLOSING)
+	if (s->delivery != DELIVERY_PAUSED || s->state >= STREAM_CLOSING)
 		return;
-	s->paused = false;
-	s->resume = true; /* deliver buffered frames from the loop, not from within this call */
+	s->delivery = DELIVERY_DEFERRED; /* buffered frames must not arrive within this call */
 	stream_mark_dirty(s);
 }
 
@@ -116,19 +146,19 @@ static void on_handle_closed(uv_handle_t *handle)
 {
 	struct stream *s = handle->data;
 
-	s->handle_closed = true;
+	stream_set_state(s, STREAM_RELEASED);
 	stream_settle(s);
 }
 
-/* Enters the final state, in which all I/O and timers stop. Returns false if already there. */
+/* Stops all I/O and timers. Returns false if that has happened before. */
 static bool stream_begin_closed(struct stream *s)
 {
-	if (s->state == STREAM_CLOSED)
+	if (s->state >= STREAM_CLOSED)
 		return false;
-	s->state = STREAM_CLOSED;
+	stream_set_state(s, STREAM_CLOSED);
 	stream_clear_deadline(s);
 	stream_queue_drop(s);
-	if (s->in_pool)
+	if (s->input == INPUT_IN_POOL)
 		(void)uv_cancel((uv_req_t *)&s->work);
 	return true;
 }
@@ -152,12 +182,12 @@ void stream_abort(struct stream *s)
 /* Queues the reason, if any, and the TLS close, then waits for the peer to disconnect. */
 static void stream_begin_closing(struct stream *s, const char *reason)
 {
-	if (s->state < STREAM_HELLO || s->broken) {
+	if (s->state < STREAM_HELLO || s->output == OUTPUT_BROKEN) {
 		stream_finish(s);
 		return;
 	}
-	s->state = STREAM_CLOSING;
-	s->paused = false;
+	stream_set_state(s, STREAM_CLOSING);
+	s->delivery = DELIVERY_IMMEDIATE;
 	if (reason) {
 		auto_frame *bye = bye_write(s->why.code, reason);
 
@@ -229,9 +259,4 @@ const struct stream_peer *stream_peer(const struct stream *s)
 bool stream_is_open(const struct stream *s)
 {
 	return s->state == STREAM_OPEN;
-}
-
-const struct cert *stream_peer_root(const struct stream *s)
-{
-	return s->tls_up ? s->tls.peer_root : NULL;
 }

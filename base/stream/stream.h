@@ -72,8 +72,7 @@ struct stream_peer {
 	 * otherwise 0
 	 */
 	int untimely;
-	uint8_t cert_sha256[SHA256_LEN]; /* zero without a certificate */
-	uint8_t key_sha256[SHA256_LEN];  /* of the public key; zero without a certificate */
+	uint8_t key_sha256[SHA256_LEN]; /* of the public key; zero without a certificate */
 	enum stream_purpose purpose;
 	uint16_t version;                 /* agreed protocol version */
 	uint64_t features;                /* the features that both sides have */
@@ -268,5 +267,3 @@ void stream_address_ip(const char *address, char ret[STREAM_ADDRESS_MAX]);
 const struct stream_peer *stream_peer(const struct stream *s);
 /* Returns true if the stream has been accepted and has not started closing. */
 bool stream_is_open(const struct stream *s);
-/* Returns the root that verified the peer, or NULL before the handshake has completed. */
-const struct cert *stream_peer_root(const struct stream *s);

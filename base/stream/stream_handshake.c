@@ -64,7 +64,6 @@ static void peer_fill(struct stream *s)
 	memcpy(s->peer.node_id, info->common_name,
 	       MIN_OF(strlen(info->common_name), sizeof s->peer.node_id - 1));
 	memcpy(s->peer.cluster_id, info->organization, sizeof s->peer.cluster_id);
-	memcpy(s->peer.cert_sha256, info->sha256, SHA256_LEN);
 	memcpy(s->peer.key_sha256, info->key_sha256, SHA256_LEN);
 	s->peer.role = info->role;
 	s->peer.not_after_ns = info->not_after_ns;
@@ -81,8 +80,9 @@ static void handshake_done(struct stream *s)
 
 	s->handshake_in = BUF_INIT(0);
 	buf_done(&s->handshake_out);
-	s->tls_up = true;
-	s->state = STREAM_HELLO;
+	if (s->output != OUTPUT_BROKEN)
+		stream_set_output(s, OUTPUT_OPEN);
+	stream_set_state(s, STREAM_HELLO);
 	peer_fill(s);
 	if (s->queue.n)
 		stream_mark_dirty(s);
@@ -105,12 +105,12 @@ static void handshake_send(struct stream *s)
 static void handshake_failed(struct stream *s)
 {
 	s->why = s->tls.why;
-	if (s->broken) {
+	if (s->output == OUTPUT_BROKEN) {
 		stream_finish(s);
 		return;
 	}
-	s->state = STREAM_CLOSING;
-	s->shut = true;
+	stream_set_state(s, STREAM_CLOSING);
+	stream_set_output(s, OUTPUT_SHUT);
 	stream_set_deadline(s, LIMIT_LINGER_MS);
 	(void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->tcp, NULL);
 	(void)stream_read_start(s);
@@ -120,14 +120,14 @@ static void on_handshake_worked(uv_work_t *work, int status)
 {
 	struct stream *s = work->data;
 
-	s->in_pool = false;
-	if (s->state == STREAM_CLOSED) {
+	s->input = INPUT_STOPPED;
+	if (s->state >= STREAM_CLOSED) {
 		stream_settle(s);
 		return;
 	}
 	buf_shift(&s->handshake_in, s->handshake_in.len - s->tls.in_left);
 	handshake_send(s);
-	if (s->state == STREAM_CLOSED)
+	if (s->state >= STREAM_CLOSED)
 		return;
 	if (s->work_rc < 0)
 		handshake_failed(s);
@@ -141,7 +141,8 @@ static void handshake_queue(struct stream *s)
 {
 	stream_read_stop(s);
 	s->work.data = s;
-	s->in_pool = true;
+	assert(s->input == INPUT_STOPPED);
+	s->input = INPUT_IN_POOL;
 	(void)uv_queue_work(s->hub->loop, &s->work, handshake_work, on_handshake_worked);
 }
 
@@ -157,7 +158,7 @@ void stream_handshake_feed(struct stream *s, const uint8_t *p, size_t n)
 
 void stream_handshake_start(struct stream *s)
 {
-	s->state = STREAM_HANDSHAKE;
+	stream_set_state(s, STREAM_HANDSHAKE);
 	if (!s->accepted)
 		handshake_queue(s);
 	else if (stream_read_start(s) < 0)
@@ -168,7 +169,7 @@ static void stream_opened(struct stream *s)
 {
 	struct stream_hub *h = s->hub;
 
-	s->state = STREAM_OPEN;
+	stream_set_state(s, STREAM_OPEN);
 	s->was_open = true;
 	h->handshakes--;
 	h->open++;
@@ -180,8 +181,11 @@ static void stream_opened(struct stream *s)
 	else
 		stream_clear_deadline(s);
 	stream_watch_expiry(s);
-	stream_release_slot(s);
-	if (s->paused)
+	if (s->accepted) {
+		h->slots--;
+		listeners_accept(h); /* admit the next connection from the backlog */
+	}
+	if (s->delivery == DELIVERY_PAUSED)
 		stream_read_stop(s);
 }
 
@@ -265,7 +269,7 @@ static void hello_request_handle(struct stream *s, const struct frame_view *f)
 		stream_fail(s, true, rc, "%s", err_text(&e));
 		return;
 	}
-	if (s->state == STREAM_CLOSED)
+	if (s->state >= STREAM_CLOSED)
 		return;
 	assert(s->ops);
 	answer = hello_write(&(struct stream_hello){.version_min = STREAM_VERSION_MIN,

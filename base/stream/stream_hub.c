@@ -46,7 +46,7 @@ static void streams_flush(struct stream **list, size_t most)
 		assert(s->dirty_next || s->dirty_prev == s); /* the head's `prev` is the tail */
 		DL_DELETE2(*list, s, dirty_prev, dirty_next);
 		s->dirty = NULL;
-		if (s->resume)
+		if (s->delivery == DELIVERY_DEFERRED)
 			stream_dispatch_buffered(s);
 		stream_flush(s);
 	}
@@ -66,7 +66,7 @@ void stream_mark_dirty(struct stream *s)
 {
 	struct stream_hub *h = s->hub;
 
-	if (s->dirty || s->state == STREAM_CLOSED)
+	if (s->dirty || s->state >= STREAM_CLOSED)
 		return;
 	if (!h->dirty && !h->dirty_sessions)
 		(void)uv_idle_start(&h->idle, hub_flush);
@@ -77,7 +77,7 @@ void stream_mark_dirty(struct stream *s)
 /* Closes a stream that missed its deadline or, if `slow`, stalled while others were waiting. */
 static void stream_overdue(struct stream *s, bool slow)
 {
-	if (s->state >= STREAM_CLOSING || s->broken)
+	if (s->state >= STREAM_CLOSING || s->output == OUTPUT_BROKEN)
 		stream_finish(s);
 	else if (s->state == STREAM_OPEN)
 		stream_close(s, -ETIMEDOUT, "this stream has reached its time limit");
@@ -92,7 +92,7 @@ static void stream_overdue(struct stream *s, bool slow)
 static bool stream_slow(const struct stream *s, uint64_t now)
 {
 	return s->accepted && (s->state == STREAM_HANDSHAKE || s->state == STREAM_HELLO) &&
-	       !s->in_pool && now - s->last_input_ms >= LIMIT_HANDSHAKE_SLOW_MS;
+	       s->input != INPUT_IN_POOL && now - s->last_input_ms >= LIMIT_HANDSHAKE_SLOW_MS;
 }
 
 static void hub_tick(uv_timer_t *timer)
@@ -116,9 +116,8 @@ void stream_set_deadline(struct stream *s, uint32_t after_ms)
 	struct stream_hub *h = s->hub;
 
 	s->deadline_ms = uv_now(h->loop) + after_ms;
-	if (s->timed)
+	if (s->timed_prev)
 		return;
-	s->timed = true;
 	if (!h->timed)
 		(void)uv_timer_start(&h->tick, hub_tick, TICK_MS, TICK_MS);
 	DL_APPEND2(h->timed, s, timed_prev, timed_next);
@@ -126,10 +125,10 @@ void stream_set_deadline(struct stream *s, uint32_t after_ms)
 
 void stream_clear_deadline(struct stream *s)
 {
-	if (!s->timed)
+	if (!s->timed_prev)
 		return;
-	s->timed = false;
 	DL_DELETE2(s->hub->timed, s, timed_prev, timed_next);
+	s->timed_prev = NULL;
 	if (!s->hub->timed)
 		(void)uv_timer_stop(&s->hub->tick);
 }
@@ -182,7 +181,6 @@ struct stream *stream_new(struct stream_hub *h, bool accepted)
 
 	s->hub = h;
 	s->accepted = accepted;
-	s->slot = accepted;
 	s->last_input_ms = uv_now(h->loop);
 	s->peer.not_after_ns = s->until_ns = INT64_MAX;
 	(void)uv_tcp_init(h->loop, &s->tcp);
@@ -191,20 +189,10 @@ struct stream *stream_new(struct stream_hub *h, bool accepted)
 	buf_init(&s->handshake_out, LIMIT_HANDSHAKE_BYTES);
 	frame_reader_init(&s->reader, HELLO_MAX);
 	DL_APPEND(h->streams, s);
-	h->count++;
 	h->accepted += accepted;
 	h->slots += accepted;
 	h->handshakes++;
 	return s;
-}
-
-void stream_release_slot(struct stream *s)
-{
-	if (!s->slot)
-		return;
-	s->slot = false;
-	s->hub->slots--;
-	listeners_accept(s->hub); /* admit the next connection from the backlog */
 }
 
 static void hub_settle(struct stream_hub *h)
@@ -250,28 +238,24 @@ static void stream_free(struct stream *s)
 		DL_DELETE2(*s->dirty, s, dirty_prev, dirty_next);
 	if (s->link_prev)
 		DL_DELETE2(h->links, s, link_prev, link_next);
-	h->count--;
 	h->accepted -= s->accepted;
 	h->joins -= s->joining;
-	if (s->was_open)
-		h->open--;
-	else
-		h->handshakes--;
-	s->state = STREAM_CLOSED;
-	stream_release_slot(s);
+	h->open -= s->was_open;
+	h->handshakes -= !s->was_open;
+	h->slots -= s->accepted && !s->was_open;
 	tls_done(&s->tls);
 	frame_reader_done(&s->reader);
 	buf_done(&s->handshake_in);
 	buf_done(&s->handshake_out);
 	free(s);
-	listeners_accept(h); /* the count may be below LIMIT_STREAMS again */
+	listeners_accept(h); /* the hub may be below its limits again */
 }
 
 void stream_settle(struct stream *s)
 {
 	struct stream_hub *h = s->hub;
 
-	if (!s->handle_closed || s->in_pool)
+	if (s->state != STREAM_RELEASED || s->input == INPUT_IN_POOL)
 		return;
 	if (s->ops)
 		s->ops->closed(s, &s->why, s->data);

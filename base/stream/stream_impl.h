@@ -12,14 +12,36 @@
 #include "base/stream/stream_hello.h"
 #include "base/crypt/tls_session.h"
 
-/* States only advance, possibly by several steps. */
+/* The tables at the top of stream.c have the legal transitions of the state and the output. */
 enum stream_state {
 	STREAM_DIAL,      /* TCP is connecting */
 	STREAM_HANDSHAKE, /* TLS handshake; a pool job may own `tls` and the two buffers */
 	STREAM_HELLO,     /* TLS is up; waiting for the peer's hello */
 	STREAM_OPEN,      /* accepted */
-	STREAM_CLOSING, /* sending the rest and close_notify, then waiting for the peer to close */
-	STREAM_CLOSED,  /* closing the socket; `closed` follows that and any pool job */
+	STREAM_CLOSING,  /* sending the rest and close_notify, then waiting for the peer to close */
+	STREAM_CLOSED,   /* closing the socket */
+	STREAM_RELEASED, /* the socket is closed; `closed` is called once no pool job is left */
+};
+
+enum stream_output {
+	OUTPUT_HANDSHAKE, /* frames wait for the TLS handshake */
+	OUTPUT_OPEN,
+	OUTPUT_SHUT,   /* FIN has been queued, after close_notify or an alert */
+	OUTPUT_BROKEN, /* a write failed; only the remaining input matters */
+};
+
+/* Reading and a handshake job exclude each other, so each starts and ends at INPUT_STOPPED. */
+enum stream_input {
+	INPUT_STOPPED,
+	INPUT_READING, /* libuv reads from the socket */
+	INPUT_IN_POOL, /* a handshake job is queued or running */
+};
+
+/* Whether received frames reach the owner. Any of these may follow any other. */
+enum stream_delivery {
+	DELIVERY_IMMEDIATE,
+	DELIVERY_PAUSED,   /* by the owner */
+	DELIVERY_DEFERRED, /* until the hub next flushes the stream */
 };
 
 /* The send queue: a ring buffer that doubles when it is full. */
@@ -33,12 +55,15 @@ struct stream {
 	struct stream *dirty_prev, *dirty_next; /* of `*dirty` */
 	struct stream **dirty; /* the hub's list in which it waits to be flushed, or NULL */
 	struct stream *link_prev, *link_next;   /* of hub->links; otherwise `link_prev` is NULL */
-	struct stream *timed_prev, *timed_next; /* of hub->timed */
+	struct stream *timed_prev, *timed_next; /* likewise, of hub->timed */
 	struct stream_hub *hub;
 	struct stream_listener *listener; /* set until the stream is accepted */
 	const struct stream_ops *ops;
 	void *data;
 	enum stream_state state;
+	enum stream_output output;
+	enum stream_input input;
+	enum stream_delivery delivery;
 	struct stream_peer peer;
 	struct err why;
 	struct tls tls;
@@ -61,17 +86,10 @@ struct stream {
 	int64_t until_ns;       /* wall time at which an open stream expires */
 	uint64_t last_input_ms; /* loop time of the last input, to detect stalled handshakes */
 	bool accepted;          /* an incoming connection */
-	bool was_open;
-	bool slot;    /* counts against LIMIT_HANDSHAKES */
-	bool joining; /* counts against LIMIT_JOINS */
-	bool in_pool; /* a handshake job is queued or running */
-	bool tls_up;
-	bool broken; /* a write failed; only the remaining input matters */
-	bool shut;   /* close_notify and FIN have been queued */
-	bool paused, reading, resume;
+	bool was_open;      /* until then, an incoming connection counts against LIMIT_HANDSHAKES */
+	bool joining;       /* counts against LIMIT_JOINS */
 	bool read_deferred; /* its last read was deferred, so the next one must not be */
 	bool want_drain;
-	bool timed, handle_closed;
 };
 
 struct stream_hub {
@@ -82,7 +100,7 @@ struct stream_hub {
 	struct stream *dirty, *dirty_sessions; /* see stream_is_served_session() */
 	struct stream *links; /* the Raft and control streams that have been opened */
 	struct stream_listener *listeners;
-	size_t count, accepted, open, handshakes, slots, joins;
+	size_t accepted, open, handshakes, slots, joins;
 	uv_idle_t idle;    /* runs while any stream is dirty */
 	uv_timer_t tick;   /* runs while `timed` holds streams */
 	uv_timer_t expiry; /* fires at the next certificate expiry */
@@ -135,12 +153,13 @@ void stream_clear_deadline(struct stream *s);
 void stream_watch_expiry(struct stream *s);
 /* Returns -EKEYEXPIRED if the hub no longer trusts the root that verified the peer. */
 int stream_root_check(const struct stream *s, struct err *e);
-void stream_release_slot(struct stream *s);
 /* Finishes closing the hub if no streams or listeners remain. */
 void hub_check_closed(struct stream_hub *h);
 int64_t hub_wall_ns(const struct stream_hub *h);
 
 /* stream.c */
+void stream_set_state(struct stream *s, enum stream_state state);
+void stream_set_output(struct stream *s, enum stream_output output);
 void stream_queue_push(struct stream *s, struct frame *f, bool front);
 /* Drops the queued frames, except one that is partly sent. */
 void stream_queue_drop(struct stream *s);

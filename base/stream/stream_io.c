@@ -110,7 +110,7 @@ static void stream_drain(struct stream *s)
  */
 static void write_failed(struct stream *s, int code)
 {
-	s->broken = true;
+	stream_set_output(s, OUTPUT_BROKEN);
 	stream_queue_drop(s);
 	if (s->state < STREAM_CLOSING)
 		(void)err_set(&s->why, code == UV_ECANCELED ? 0 : -ECONNRESET,
@@ -118,7 +118,7 @@ static void write_failed(struct stream *s, int code)
 			      uv_strerror(code));
 	stream_set_deadline(s, LIMIT_LINGER_MS);
 	/* otherwise reading resumes after buffered frames are delivered */
-	if (!s->paused && !s->resume)
+	if (s->delivery == DELIVERY_IMMEDIATE)
 		(void)stream_read_start(s);
 }
 
@@ -136,7 +136,7 @@ static void on_written(uv_write_t *req, int status)
 
 	free(w);
 	s->writes--;
-	if (s->state == STREAM_CLOSED)
+	if (s->state >= STREAM_CLOSED)
 		return;
 	if (status < 0)
 		write_failed(s, status);
@@ -168,30 +168,31 @@ void stream_write_raw(struct stream *s, const uint8_t *p, size_t n)
 		write_failed(s, rc);
 }
 
-static void on_shutdown(uv_shutdown_t *req, int status)
-{
-	/* The stream finishes on the peer's EOF or at the deadline. */
-}
-
+/* Ends the output. The stream finishes on the peer's EOF or at the deadline. */
 static void stream_shutdown(struct stream *s)
 {
-	s->shut = true;
+	stream_set_output(s, OUTPUT_SHUT);
 	buf_reset(&s->hub->out);
 	s->tls.out = &s->hub->out;
 	tls_close(&s->tls);
 	if (s->hub->out.len)
 		stream_write_raw(s, (uint8_t *)s->hub->out.p, s->hub->out.len);
-	if (!s->broken)
-		(void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->tcp, on_shutdown);
+	if (s->output != OUTPUT_BROKEN)
+		(void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->tcp, NULL);
+}
+
+static bool stream_can_write(const struct stream *s)
+{
+	return s->output == OUTPUT_OPEN && !s->writes;
 }
 
 void stream_flush(struct stream *s)
 {
 	size_t sent = 0;
 
-	if (!s->tls_up || s->state >= STREAM_CLOSED)
+	if (s->output == OUTPUT_HANDSHAKE || s->state >= STREAM_CLOSED)
 		return;
-	while (s->queue.n && !s->writes && !s->broken && sent < STREAM_OUT_TURN) {
+	while (s->queue.n && stream_can_write(s) && sent < STREAM_OUT_TURN) {
 		buf_reset(&s->hub->out);
 		if (encrypt_batch(s) < 0) {
 			write_failed(s, UV_EPROTO);
@@ -200,9 +201,9 @@ void stream_flush(struct stream *s)
 		sent += s->hub->out.len;
 		stream_write_raw(s, (uint8_t *)s->hub->out.p, s->hub->out.len);
 	}
-	if (s->queue.n && !s->writes && !s->broken)
+	if (s->queue.n && stream_can_write(s))
 		stream_mark_dirty(s); /* yield to other streams */
-	if (s->state == STREAM_CLOSING && !s->queue.n && !s->writes && !s->broken && !s->shut)
+	if (s->state == STREAM_CLOSING && !s->queue.n && stream_can_write(s))
 		stream_shutdown(s);
 	stream_drain(s);
 }
@@ -217,7 +218,7 @@ void stream_push(struct stream *s)
 static void stream_defer(struct stream *s)
 {
 	stream_read_stop(s);
-	s->resume = true;
+	s->delivery = DELIVERY_DEFERRED;
 	stream_mark_dirty(s);
 }
 
@@ -235,7 +236,7 @@ static void on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 /* The peer disconnected without close_notify. */
 static void stream_lost(struct stream *s, int code)
 {
-	if (s->state < STREAM_CLOSING && !s->broken)
+	if (s->state < STREAM_CLOSING && s->output != OUTPUT_BROKEN)
 		(void)err_set(&s->why, -ECONNRESET, "the connection to %s was lost%s%s",
 			      s->peer.address, code == UV_EOF ? "" : ": ",
 			      code == UV_EOF ? "" : uv_strerror(code));
@@ -268,18 +269,20 @@ int stream_read_start(struct stream *s)
 	int rc;
 
 	/* A handshake job on the pool owns the input buffer. */
-	if (s->reading || s->in_pool)
+	if (s->input != INPUT_STOPPED)
 		return 0;
 	rc = uv_read_start((uv_stream_t *)&s->tcp, on_alloc, on_read);
-	s->reading = rc == 0;
+	if (rc == 0)
+		s->input = INPUT_READING;
 	return rc;
 }
 
 void stream_read_stop(struct stream *s)
 {
-	if (s->reading)
-		(void)uv_read_stop((uv_stream_t *)&s->tcp);
-	s->reading = false;
+	if (s->input != INPUT_READING)
+		return;
+	(void)uv_read_stop((uv_stream_t *)&s->tcp);
+	s->input = INPUT_STOPPED;
 }
 
 /* Handles one frame of an open stream. */
@@ -300,7 +303,7 @@ static void stream_frame(struct stream *s, const struct frame_view *f)
 /* Defers the stream's remaining frames to the next iteration if this one has run long. */
 static bool dispatch_defer(struct stream *s)
 {
-	if (s->state != STREAM_OPEN || s->paused || !hub_turn_is_long(s->hub))
+	if (s->state != STREAM_OPEN || s->delivery == DELIVERY_PAUSED || !hub_turn_is_long(s->hub))
 		return false;
 	stream_defer(s);
 	return true;
@@ -313,7 +316,7 @@ static void stream_dispatch(struct stream *s)
 	int rc = 0;
 
 	while ((s->state == STREAM_HELLO ||
-		(s->state == STREAM_OPEN && !s->paused && !s->resume)) &&
+		(s->state == STREAM_OPEN && s->delivery == DELIVERY_IMMEDIATE)) &&
 	       (rc = frame_reader_next(&s->reader, &f)) == 1) {
 		if (s->state == STREAM_HELLO)
 			stream_hello_frame(s, &f);
@@ -324,7 +327,7 @@ static void stream_dispatch(struct stream *s)
 	}
 	if (s->state >= STREAM_CLOSING)
 		return;
-	if (rc >= 0 && (s->paused || s->resume))
+	if (rc >= 0 && s->delivery != DELIVERY_IMMEDIATE)
 		rc = frame_reader_keep(&s->reader);
 	if (rc == -EMSGSIZE)
 		stream_fail(s, true, rc, "a frame is larger than %u bytes", s->reader.max);
@@ -336,17 +339,17 @@ static void stream_dispatch(struct stream *s)
 static void stream_ended(struct stream *s, int code)
 {
 	s->ended = code;
-	if (s->state != STREAM_OPEN || (!s->paused && !s->resume))
+	if (s->state != STREAM_OPEN || s->delivery == DELIVERY_IMMEDIATE)
 		stream_fail(s, false, code, "%s", s->tls.why.msg);
 }
 
 void stream_dispatch_buffered(struct stream *s)
 {
-	s->resume = false;
-	if (s->state == STREAM_OPEN && !s->paused)
+	s->delivery = DELIVERY_IMMEDIATE;
+	if (s->state == STREAM_OPEN)
 		stream_dispatch(s);
 	/* reading now could report EOF before buffered frames */
-	if (s->state != STREAM_OPEN || s->paused || s->resume)
+	if (s->state != STREAM_OPEN || s->delivery != DELIVERY_IMMEDIATE)
 		return;
 	if (s->ended)
 		stream_ended(s, s->ended);

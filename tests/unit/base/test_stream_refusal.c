@@ -311,7 +311,7 @@ static void joining_needs_only_the_digest(void **state)
 	assert_string_equal(r->at_server[0].peer.node_id, "");
 	assert_int_equal(r->at_server[0].peer.role, CERT_ROLE_NONE);
 	assert_string_equal(a.peer.node_id, "manager1");
-	assert_memory_equal(cert_info(stream_peer_root(a.s))->sha256, t.root_sha256, SHA256_LEN);
+	assert_memory_equal(cert_info(a.s->tls.peer_root)->sha256, t.root_sha256, SHA256_LEN);
 	assert_int_equal(stream_send_copy(a.s, 1, "csr", 3), 0);
 	RIG_UNTIL(r, r->at_server[0].frames == 1);
 	rig_done(r);
