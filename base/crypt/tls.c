@@ -5,11 +5,9 @@
  */
 #include "base/crypt/tls_session.h"
 
-#include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <pthread.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -27,57 +25,6 @@ struct tls_identity {
 	struct cert *cert; /* NULL for a node that is joining */
 	struct certs roots;
 };
-
-/* A BIO that reads from t->in and writes to t->out directly, without buffering. */
-static BIO_METHOD *tls_bio;
-static pthread_once_t tls_once = PTHREAD_ONCE_INIT;
-
-static int bio_read(BIO *b, char *p, size_t n, size_t *ret)
-{
-	struct tls *t = BIO_get_data(b);
-
-	BIO_clear_retry_flags(b);
-	*ret = MIN_OF(n, t->in_left);
-	if (*ret == 0) {
-		BIO_set_retry_read(b);
-		return 0;
-	}
-	memcpy(p, t->in, *ret);
-	t->in += *ret;
-	t->in_left -= *ret;
-	return 1;
-}
-
-static int bio_write(BIO *b, const char *p, size_t n, size_t *ret)
-{
-	struct tls *t = BIO_get_data(b);
-
-	BIO_clear_retry_flags(b);
-	*ret = n;
-	return buf_add(t->out, p, n) == 0;
-}
-
-static long bio_ctrl(BIO *b, int cmd, long num, void *p)
-{
-	return cmd == BIO_CTRL_FLUSH;
-}
-
-static int bio_create(BIO *b)
-{
-	BIO_set_init(b, 1);
-	return 1;
-}
-
-static void tls_prepare(void)
-{
-	tls_bio = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "shoal");
-	if (!tls_bio)
-		abort();
-	(void)BIO_meth_set_read_ex(tls_bio, bio_read);
-	(void)BIO_meth_set_write_ex(tls_bio, bio_write);
-	(void)BIO_meth_set_ctrl(tls_bio, bio_ctrl);
-	(void)BIO_meth_set_create(tls_bio, bio_create);
-}
 
 /* Finds the certificate in the server's chain whose digest is in the join token. */
 static X509 *pinned_root(const struct tls *t, X509_STORE_CTX *ctx)
@@ -192,24 +139,6 @@ static int tls_verify(X509_STORE_CTX *ctx, void *unused)
 	return cert_wrap(root, &t->peer_root, &t->why) == 0;
 }
 
-static bool ctx_prepare(SSL_CTX *ctx)
-{
-	SSL_CTX_set_security_level(ctx, 2);
-	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-	(void)SSL_CTX_set_num_tickets(ctx, 0);
-	(void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
-					       SSL_OP_CIPHER_SERVER_PREFERENCE);
-	(void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
-	SSL_CTX_set_cert_verify_callback(ctx, tls_verify, NULL);
-	(void)SSL_CTX_set_max_cert_list(ctx, LIMIT_HANDSHAKE_BYTES);
-	/* Both ends are Shoal, so older protocol versions would only add attack surface. */
-	return SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1 &&
-	       SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
-					     "TLS_CHACHA20_POLY1305_SHA256") == 1 &&
-	       SSL_CTX_set1_groups_list(ctx, "X25519:P-256") == 1;
-}
-
 static bool ctx_identify(SSL_CTX *ctx, struct pkey *key, const struct certs *chain,
 			 const struct certs *roots)
 {
@@ -229,17 +158,13 @@ static bool ctx_identify(SSL_CTX *ctx, struct pkey *key, const struct certs *cha
 
 static struct tls_identity *identity_alloc(void)
 {
-	struct tls_identity *id = xcalloc(1, sizeof *id);
+	/* Both ends are Shoal, so older protocol versions would only add attack surface. */
+	SSL_CTX *ctx = tls_context_new(TLS1_3_VERSION, "X25519:P-256", LIMIT_HANDSHAKE_BYTES);
 
-	crypto_init();
-	(void)pthread_once(&tls_once, tls_prepare);
-	ERR_clear_error();
-	id->refs = 1;
-	id->ctx = SSL_CTX_new(TLS_method());
-	if (id->ctx && ctx_prepare(id->ctx))
-		return id;
-	tls_identity_unref(id);
-	return NULL;
+	if (!ctx)
+		return NULL;
+	SSL_CTX_set_cert_verify_callback(ctx, tls_verify, NULL);
+	return xmemdup(&(struct tls_identity){.refs = 1, .ctx = ctx}, sizeof(struct tls_identity));
 }
 
 int tls_identity_new(struct pkey *key, const struct certs *chain, const struct certs *roots,
@@ -301,7 +226,7 @@ bool tls_identity_trusts(const struct tls_identity *id, const struct cert *root)
 static bool roots_present(struct tls *t)
 {
 	for (size_t i = 0; i < t->id->roots.n; i++)
-		if (SSL_add1_chain_cert(t->ssl, t->id->roots.v[i]->x) != 1)
+		if (SSL_add1_chain_cert(t->io.ssl, t->id->roots.v[i]->x) != 1)
 			return false;
 	return true;
 }
@@ -309,8 +234,6 @@ static bool roots_present(struct tls *t)
 int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *expect_node,
 	     const uint8_t *root_sha256, int64_t now_ns)
 {
-	BIO *bio;
-
 	*t = (struct tls){.server = server, .now_ns = now_ns, .pinned = root_sha256 != NULL};
 	t->id = id ? tls_identity_ref(id) : identity_alloc();
 	if (root_sha256)
@@ -318,39 +241,25 @@ int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *ex
 	if (expect_node)
 		(void)snprintf(t->expect_node, sizeof t->expect_node, "%s", expect_node);
 	ERR_clear_error();
-	t->ssl = t->id ? SSL_new(t->id->ctx) : NULL;
-	bio = t->ssl ? BIO_new(tls_bio) : NULL;
-	if (!bio || (server && !roots_present(t))) {
-		BIO_free(bio);
+	if (!t->id || tls_transport_open(&t->io, t->id->ctx, server) < 0 ||
+	    (server && !roots_present(t))) {
 		tls_done(t);
 		ERR_clear_error();
 		return -EIO;
 	}
-	BIO_set_data(bio, t);
-	SSL_set_bio(t->ssl, bio, bio);
-	SSL_set_app_data(t->ssl, t);
-	if (server)
-		SSL_set_accept_state(t->ssl);
-	else
-		SSL_set_connect_state(t->ssl);
+	SSL_set_app_data(t->io.ssl, t);
 	return 0;
 }
 
 void tls_done(struct tls *t)
 {
-	SSL_free(t->ssl);
-	t->ssl = NULL;
+	SSL_free(t->io.ssl);
+	t->io.ssl = NULL;
 	cert_unref(t->peer);
 	cert_unref(t->peer_root);
 	tls_identity_unref(t->id);
 	t->peer = t->peer_root = NULL;
 	t->id = NULL;
-}
-
-void tls_give(struct tls *t, const void *p, size_t n)
-{
-	t->in = p;
-	t->in_left = n;
 }
 
 /* Translates the peer's alert into an error (RFC 8446, section 6.2). */
@@ -404,10 +313,10 @@ int tls_handshake(struct tls *t)
 	int rc;
 
 	ERR_clear_error();
-	rc = SSL_do_handshake(t->ssl);
+	rc = SSL_do_handshake(t->io.ssl);
 	if (rc == 1)
 		return 1;
-	return SSL_get_error(t->ssl, rc) == SSL_ERROR_WANT_READ ? 0 : tls_error(t);
+	return SSL_get_error(t->io.ssl, rc) == SSL_ERROR_WANT_READ ? 0 : tls_error(t);
 }
 
 ssize_t tls_read(struct tls *t, void *p, size_t n)
@@ -416,10 +325,10 @@ ssize_t tls_read(struct tls *t, void *p, size_t n)
 	int rc;
 
 	ERR_clear_error();
-	rc = SSL_read_ex(t->ssl, p, n, &got);
+	rc = SSL_read_ex(t->io.ssl, p, n, &got);
 	if (rc == 1)
 		return (ssize_t)got;
-	rc = SSL_get_error(t->ssl, rc);
+	rc = SSL_get_error(t->io.ssl, rc);
 	if (rc == SSL_ERROR_WANT_READ)
 		return 0;
 	if (rc == SSL_ERROR_ZERO_RETURN)
@@ -429,22 +338,13 @@ ssize_t tls_read(struct tls *t, void *p, size_t n)
 
 int tls_write(struct tls *t, const void *p, size_t n)
 {
-	size_t done;
-
 	if (n > TLS_WRITE_MAX)
 		return -EMSGSIZE;
 	ERR_clear_error();
-	t->written += n;
-	if (t->written > TLS_REKEY) {
-		(void)SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
-		t->written = n;
-	}
-	return SSL_write_ex(t->ssl, p, n, &done) == 1 ? 0 : tls_error(t);
+	return tls_transport_write(&t->io, p, n) == 0 ? 0 : tls_error(t);
 }
 
 void tls_close(struct tls *t)
 {
-	ERR_clear_error();
-	(void)SSL_shutdown(t->ssl);
-	ERR_clear_error();
+	tls_transport_shutdown(&t->io);
 }

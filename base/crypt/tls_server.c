@@ -6,10 +6,9 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
-#include <pthread.h>
 #include <string.h>
 
-#include "base/crypt/tls_session.h"
+#include "base/crypt/tls_transport.h"
 #include "base/crypt/x509_impl.h"
 #include "base/limits/crypt.h"
 #include "base/limits/http_tls.h"
@@ -20,58 +19,8 @@ struct tls_server {
 };
 
 struct tls_accepted {
-	SSL *ssl;
-	const uint8_t *in;
-	size_t in_left;
-	struct buf *out;
-	uint64_t written; /* plaintext bytes under the current key */
-	bool refused;     /* the client has updated its keys too early */
+	struct tls_transport io; /* blocked if the client has updated its keys too early */
 };
-
-/* ---- A BIO that reads from t->in and writes to t->out ---- */
-
-static BIO_METHOD *accepted_bio;
-static pthread_once_t accepted_once = PTHREAD_ONCE_INIT;
-
-static int accepted_bio_read(BIO *b, char *p, size_t n, size_t *ret)
-{
-	struct tls_accepted *t = BIO_get_data(b);
-
-	BIO_clear_retry_flags(b);
-	*ret = t->refused ? 0 : MIN_OF(n, t->in_left);
-	if (*ret == 0) {
-		BIO_set_retry_read(b);
-		return 0;
-	}
-	memcpy(p, t->in, *ret);
-	t->in += *ret;
-	t->in_left -= *ret;
-	return 1;
-}
-
-static int accepted_bio_write(BIO *b, const char *p, size_t n, size_t *ret)
-{
-	const struct tls_accepted *t = BIO_get_data(b);
-
-	BIO_clear_retry_flags(b);
-	*ret = n;
-	return buf_add(t->out, p, n) == 0;
-}
-
-static long accepted_bio_ctrl(BIO *b, int cmd, long num, void *p)
-{
-	return cmd == BIO_CTRL_FLUSH;
-}
-
-static void accepted_bio_prepare(void)
-{
-	accepted_bio = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "shoal API");
-	if (!accepted_bio)
-		abort();
-	(void)BIO_meth_set_read_ex(accepted_bio, accepted_bio_read);
-	(void)BIO_meth_set_write_ex(accepted_bio, accepted_bio_write);
-	(void)BIO_meth_set_ctrl(accepted_bio, accepted_bio_ctrl);
-}
 
 /* ---- The certificate ---- */
 
@@ -82,23 +31,9 @@ static int chain_accept(X509_STORE_CTX *ctx, void *unused)
 
 static bool server_prepare(SSL_CTX *ctx)
 {
-	SSL_CTX_set_security_level(ctx, 2);
-	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-	(void)SSL_CTX_set_num_tickets(ctx, 0);
-	(void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
-					       SSL_OP_NO_RENEGOTIATION | SSL_OP_PRIORITIZE_CHACHA |
-					       SSL_OP_CIPHER_SERVER_PREFERENCE);
-	(void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+	(void)SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_PRIORITIZE_CHACHA);
 	SSL_CTX_set_cert_verify_callback(ctx, chain_accept, NULL);
-	(void)SSL_CTX_set_max_cert_list(ctx, LIMIT_TLS_HANDSHAKE_BYTES);
-	/* The finite-field groups are left out, because they would let a client choose our cost. */
-	return SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 &&
-	       SSL_CTX_set_cipher_list(ctx, "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20") ==
-		       1 &&
-	       SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
-					     "TLS_CHACHA20_POLY1305_SHA256") == 1 &&
-	       SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1;
+	return SSL_CTX_set_cipher_list(ctx, "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
 
 static int passphrase_refuse(char *p, int size, int writing, void *requested)
@@ -153,10 +88,9 @@ int tls_server_new(const char *chain, const char *key, struct tls_server **ret, 
 	struct tls_server *s = xcalloc(1, sizeof *s);
 	int rc = 0;
 
-	crypto_init();
-	(void)pthread_once(&accepted_once, accepted_bio_prepare);
-	ERR_clear_error();
-	s->ctx = SSL_CTX_new(TLS_server_method());
+	/* The finite-field groups are left out, because they would let a client choose our cost. */
+	s->ctx = tls_context_new(TLS1_2_VERSION, "X25519:P-256:P-384:P-521",
+				 LIMIT_TLS_HANDSHAKE_BYTES);
 	if (!s->ctx || !server_prepare(s->ctx))
 		rc = err_openssl(e, -EIO, "cannot set up TLS");
 	if (rc == 0)
@@ -187,29 +121,21 @@ static void on_message(int writing, int version, int type, const void *p, size_t
 
 	if (!writing && type == SSL3_RT_HANDSHAKE && n > 0 &&
 	    *(const uint8_t *)p == SSL3_MT_KEY_UPDATE)
-		t->refused = true;
+		t->io.blocked = true;
 }
 
 struct tls_accepted *tls_accepted_new(struct tls_server *s, struct buf *out)
 {
-	SSL *ssl = SSL_new(s->ctx);
-	BIO *bio = ssl ? BIO_new(accepted_bio) : NULL;
-	struct tls_accepted *t;
+	struct tls_accepted *t = xcalloc(1, sizeof *t);
 
-	if (!bio) {
-		SSL_free(ssl);
+	if (tls_transport_open(&t->io, s->ctx, true) < 0) {
+		tls_accepted_free(t);
 		ERR_clear_error();
 		return NULL;
 	}
-	t = xcalloc(1, sizeof *t);
-	t->ssl = ssl;
-	t->out = out;
-	BIO_set_data(bio, t);
-	BIO_set_init(bio, 1);
-	SSL_set_bio(ssl, bio, bio);
-	SSL_set_msg_callback(ssl, on_message);
-	(void)SSL_set_msg_callback_arg(ssl, t);
-	SSL_set_accept_state(ssl);
+	t->io.out = out;
+	SSL_set_msg_callback(t->io.ssl, on_message);
+	(void)SSL_set_msg_callback_arg(t->io.ssl, t);
 	return t;
 }
 
@@ -217,14 +143,13 @@ void tls_accepted_free(struct tls_accepted *t)
 {
 	if (!t)
 		return;
-	SSL_free(t->ssl);
+	SSL_free(t->io.ssl);
 	free(t);
 }
 
-void tls_accepted_give(struct tls_accepted *t, const void *p, size_t n)
+void tls_accepted_feed(struct tls_accepted *t, const void *p, size_t n)
 {
-	t->in = p;
-	t->in_left = n;
+	tls_transport_feed(&t->io, p, n);
 }
 
 static int chain_add(X509 *x, struct certs *chain, struct err *e)
@@ -248,13 +173,13 @@ int tls_accepted_handshake(struct tls_accepted *t, struct certs *ret_chain, stru
 	int rc;
 
 	ERR_clear_error();
-	rc = SSL_do_handshake(t->ssl);
+	rc = SSL_do_handshake(t->io.ssl);
 	if (rc != 1)
-		return SSL_get_error(t->ssl, rc) == SSL_ERROR_WANT_READ
+		return SSL_get_error(t->io.ssl, rc) == SSL_ERROR_WANT_READ
 			       ? 0
 			       : err_openssl(e, -EPROTO, "protocol error");
-	leaf = SSL_get0_peer_certificate(t->ssl);
-	others = SSL_get_peer_cert_chain(t->ssl); /* on a server, this lacks the leaf */
+	leaf = SSL_get0_peer_certificate(t->io.ssl);
+	others = SSL_get_peer_cert_chain(t->io.ssl); /* on a server, this lacks the leaf */
 	rc = leaf ? chain_add(leaf, ret_chain, e) : 0;
 	for (int i = 0; rc == 0 && leaf && i < sk_X509_num(others); i++)
 		rc = chain_add(sk_X509_value(others, i), ret_chain, e);
@@ -264,9 +189,9 @@ int tls_accepted_handshake(struct tls_accepted *t, struct certs *ret_chain, stru
 /* Keeping the record buffers saves wiping 32 KiB for each request. Only the plaintext is wiped. */
 void tls_accepted_trust(struct tls_accepted *t)
 {
-	(void)SSL_clear_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
-	(void)SSL_set_options(t->ssl, SSL_OP_CLEANSE_PLAINTEXT);
-	SSL_set_msg_callback(t->ssl, NULL);
+	(void)SSL_clear_mode(t->io.ssl, SSL_MODE_RELEASE_BUFFERS);
+	(void)SSL_set_options(t->io.ssl, SSL_OP_CLEANSE_PLAINTEXT);
+	SSL_set_msg_callback(t->io.ssl, NULL);
 }
 
 ssize_t tls_accepted_read(struct tls_accepted *t, void *p, size_t n)
@@ -274,28 +199,21 @@ ssize_t tls_accepted_read(struct tls_accepted *t, void *p, size_t n)
 	size_t got;
 	int error;
 
-	if (t->in_left == 0 && SSL_pending(t->ssl) == 0)
+	if (t->io.in_left == 0 && SSL_pending(t->io.ssl) == 0)
 		return 0;
 	ERR_clear_error();
-	if (SSL_read_ex(t->ssl, p, n, &got) == 1)
+	if (SSL_read_ex(t->io.ssl, p, n, &got) == 1)
 		return (ssize_t)got;
-	error = SSL_get_error(t->ssl, 0);
+	error = SSL_get_error(t->io.ssl, 0);
 	ERR_clear_error();
-	if (error == SSL_ERROR_WANT_READ && t->in_left == 0 && !t->refused)
+	if (error == SSL_ERROR_WANT_READ && t->io.in_left == 0 && !t->io.blocked)
 		return 0;
 	return error == SSL_ERROR_ZERO_RETURN ? -EPIPE : -EPROTO;
 }
 
 int tls_accepted_write(struct tls_accepted *t, const void *p, size_t n)
 {
-	size_t done;
-
-	t->written += n;
-	if (t->written > TLS_REKEY && SSL_version(t->ssl) >= TLS1_3_VERSION) {
-		(void)SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
-		t->written = n;
-	}
-	if (SSL_write_ex(t->ssl, p, n, &done) == 1)
+	if (tls_transport_write(&t->io, p, n) == 0)
 		return 0;
 	ERR_clear_error();
 	return -EPROTO;
@@ -303,6 +221,5 @@ int tls_accepted_write(struct tls_accepted *t, const void *p, size_t n)
 
 void tls_accepted_end(struct tls_accepted *t)
 {
-	(void)SSL_shutdown(t->ssl);
-	ERR_clear_error();
+	tls_transport_shutdown(&t->io);
 }

@@ -30,7 +30,7 @@ void tls_server_free(struct tls_server *s);
 struct tls_accepted *tls_accepted_new(struct tls_server *s, struct buf *out);
 void tls_accepted_free(struct tls_accepted *t);
 /* Supplies ciphertext, which must stay valid until it is consumed or this is called again. */
-void tls_accepted_give(struct tls_accepted *t, const void *p, size_t n);
+void tls_accepted_feed(struct tls_accepted *t, const void *p, size_t n);
 /*
  * Continues the handshake. Returns 0 if it needs more input, or -EPROTO. Returns 1 when it is done,
  * and then adds the client's certificates, if any, to `ret_chain`.

@@ -7,22 +7,12 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
-#include "base/buf.h"
 #include "base/crypt/tls.h"
-
-#define TLS_REKEY (64ull << 30) /* bytes per key, far below the safe limit of AES-GCM */
-
-struct ssl_st;
+#include "base/crypt/tls_transport.h"
 
 struct tls {
-	struct ssl_st *ssl;
-	const uint8_t *in; /* unread ciphertext from tls_give() */
-	size_t in_left;
-	struct buf *out;  /* receives ciphertext; the owner sets it before each call */
-	uint64_t written; /* plaintext bytes under the current key */
-	int64_t now_ns;   /* the time at which certificates must be valid */
+	struct tls_transport io;
+	int64_t now_ns; /* the time at which certificates must be valid */
 	bool server;
 	struct tls_identity *id;
 	char expect_node[CERT_NAME_MAX + 1]; /* client: the server's node ID, or "" for any */
@@ -46,17 +36,16 @@ struct tls {
 int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *expect_node,
 	     const uint8_t *root_sha256, int64_t now_ns);
 void tls_done(struct tls *t);
-/* Supplies ciphertext, which must stay valid until it is consumed or this is called again. */
-void tls_give(struct tls *t, const void *p, size_t n);
 /*
- * Returns 1 when done, 0 if more input is needed, or -errno with t->why. `out` may hold an alert.
+ * Returns 1 when done, 0 if more input is needed, or -errno with t->why. `io.out` may hold an
+ * alert.
  */
 int tls_handshake(struct tls *t);
 /*
  * Returns the number of bytes read, 0 if more input is needed, -EPIPE on close_notify, or -errno.
  */
 ssize_t tls_read(struct tls *t, void *p, size_t n);
-/* Encrypts all `n` bytes into `out`. Returns 0, or -errno with t->why. */
+/* Encrypts all `n` bytes into `io.out`. Returns 0, or -errno with t->why. */
 int tls_write(struct tls *t, const void *p, size_t n);
-/* Adds close_notify to `out`. */
+/* Adds close_notify to `io.out`. */
 void tls_close(struct tls *t);

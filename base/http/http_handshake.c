@@ -44,7 +44,7 @@ static void handshake_work(uv_work_t *work)
 	struct http_tunnel *t = container_of(work, struct http_tunnel, work);
 	struct err e = ERR_INIT;
 
-	tls_accepted_give(t->session, t->in.p, t->in.len);
+	tls_accepted_feed(t->session, t->in.p, t->in.len);
 	t->result = tls_accepted_handshake(t->session, &t->origin->peer.chain, &e);
 	if (t->result < 0)
 		t->why = xstrdup(err_text(&e));

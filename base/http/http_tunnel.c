@@ -163,7 +163,7 @@ static int client_read(struct http_tunnel *t)
 			t->client.eof = true;
 			break;
 		}
-		tls_accepted_give(t->session, t->tls->cipher, (size_t)n);
+		tls_accepted_feed(t->session, t->tls->cipher, (size_t)n);
 		rc = http_tunnel_decrypt(t);
 	}
 	return rc;

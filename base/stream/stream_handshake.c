@@ -49,8 +49,8 @@ static void handshake_work(uv_work_t *work)
 {
 	struct stream *s = work->data;
 
-	tls_give(&s->tls, s->handshake_in.p, s->handshake_in.len);
-	s->tls.out = &s->handshake_out;
+	tls_transport_feed(&s->tls.io, s->handshake_in.p, s->handshake_in.len);
+	s->tls.io.out = &s->handshake_out;
 	s->work_rc = tls_handshake(&s->tls);
 }
 
@@ -125,7 +125,7 @@ static void on_handshake_worked(uv_work_t *work, int status)
 		stream_settle(s);
 		return;
 	}
-	buf_shift(&s->handshake_in, s->handshake_in.len - s->tls.in_left);
+	buf_shift(&s->handshake_in, s->handshake_in.len - s->tls.io.in_left);
 	handshake_send(s);
 	if (s->state >= STREAM_CLOSED)
 		return;

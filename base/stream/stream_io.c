@@ -70,7 +70,7 @@ static int encrypt_batch(struct stream *s)
 	size_t fill = 0, most = 0;
 	int rc = 0;
 
-	s->tls.out = &s->hub->out;
+	s->tls.io.out = &s->hub->out;
 	while (rc == 0 && s->queue.n && s->hub->out.len < STREAM_OUT_BATCH) {
 		struct frame *f = s->queue.v[s->queue.head];
 		const uint8_t *direct;
@@ -173,7 +173,7 @@ static void stream_shutdown(struct stream *s)
 {
 	stream_set_output(s, OUTPUT_SHUT);
 	buf_reset(&s->hub->out);
-	s->tls.out = &s->hub->out;
+	s->tls.io.out = &s->hub->out;
 	tls_close(&s->tls);
 	if (s->hub->out.len)
 		stream_write_raw(s, (uint8_t *)s->hub->out.p, s->hub->out.len);
@@ -363,9 +363,9 @@ void stream_receive(struct stream *s, const uint8_t *p, size_t n)
 	size_t fill = 0;
 	ssize_t got;
 
-	tls_give(&s->tls, p, n);
+	tls_transport_feed(&s->tls.io, p, n);
 	do {
-		s->tls.out = &s->hub->out;
+		s->tls.io.out = &s->hub->out;
 		buf_reset(&s->hub->out);
 		got = tls_read(&s->tls, plain + fill, STREAM_PLAIN_SIZE - fill);
 		if (s->hub->out.len) /* an alert or a key update */
@@ -379,7 +379,7 @@ void stream_receive(struct stream *s, const uint8_t *p, size_t n)
 			fill = 0;
 		}
 	} while (got > 0 && s->state < STREAM_CLOSING);
-	tls_give(&s->tls, NULL, 0);
+	tls_transport_feed(&s->tls.io, NULL, 0);
 	if (got < 0)
 		stream_ended(s, (int)got);
 }

@@ -92,14 +92,14 @@ int tls_init(struct tls *t, struct tls_identity *id, bool server, const char *ex
 		memcpy(t->root_sha256, root_sha256, SHA256_LEN);
 	if (expect_node)
 		(void)snprintf(t->expect_node, sizeof t->expect_node, "%s", expect_node);
-	t->ssl = xcalloc(1, sizeof *t->ssl);
+	t->io.ssl = xcalloc(1, sizeof *t->io.ssl);
 	return 0;
 }
 
 void tls_done(struct tls *t)
 {
-	free(t->ssl);
-	t->ssl = NULL;
+	free(t->io.ssl);
+	t->io.ssl = NULL;
 	cert_unref(t->peer);
 	cert_unref(t->peer_root);
 	tls_identity_unref(t->id);
@@ -107,18 +107,12 @@ void tls_done(struct tls *t)
 	t->id = NULL;
 }
 
-void tls_give(struct tls *t, const void *p, size_t n)
-{
-	t->in = p;
-	t->in_left = n;
-}
-
 static int record_add(struct tls *t, enum record type, const void *p, size_t n)
 {
 	uint8_t head[HEAD] = {(uint8_t)type};
 
 	le32_put(head + 1, (uint32_t)n);
-	if (buf_add(t->out, head, sizeof head) < 0 || (n && buf_add(t->out, p, n) < 0))
+	if (buf_add(t->io.out, head, sizeof head) < 0 || (n && buf_add(t->io.out, p, n) < 0))
 		return err_set(&t->why, -EMSGSIZE, "a record is too large");
 	return 0;
 }
@@ -236,18 +230,18 @@ static int peer_judge(struct tls *t, const void *p, size_t n)
 
 int tls_handshake(struct tls *t)
 {
-	const uint8_t *p = t->in;
+	const uint8_t *p = t->io.in;
 	size_t n;
 
-	if (!t->server && !t->ssl->greeted) {
-		t->ssl->greeted = true;
+	if (!t->server && !t->io.ssl->greeted) {
+		t->io.ssl->greeted = true;
 		return record_add(t, RECORD_HELLO, NULL, 0);
 	}
-	if (t->in_left < HEAD || t->in_left - HEAD < le32_get(p + 1))
+	if (t->io.in_left < HEAD || t->io.in_left - HEAD < le32_get(p + 1))
 		return 0;
 	n = le32_get(p + 1);
-	t->in += HEAD + n;
-	t->in_left -= HEAD + n;
+	t->io.in += HEAD + n;
+	t->io.in_left -= HEAD + n;
 	if (p[0] == RECORD_ALERT)
 		return refused(t, p[HEAD]);
 	if (p[0] == RECORD_HELLO && t->server)
@@ -263,13 +257,13 @@ int tls_handshake(struct tls *t)
 
 static bool head_take(struct tls *t)
 {
-	struct ssl_st *s = t->ssl;
-	size_t n = MIN_OF(HEAD - s->head_n, t->in_left);
+	struct ssl_st *s = t->io.ssl;
+	size_t n = MIN_OF(HEAD - s->head_n, t->io.in_left);
 
-	memcpy(s->head + s->head_n, t->in, n);
+	memcpy(s->head + s->head_n, t->io.in, n);
 	s->head_n += n;
-	t->in += n;
-	t->in_left -= n;
+	t->io.in += n;
+	t->io.in_left -= n;
 	if (s->head_n < HEAD)
 		return false;
 	s->head_n = 0;
@@ -280,7 +274,7 @@ static bool head_take(struct tls *t)
 
 ssize_t tls_read(struct tls *t, void *p, size_t n)
 {
-	struct ssl_st *s = t->ssl;
+	struct ssl_st *s = t->io.ssl;
 	size_t got;
 
 	while (s->left == 0) {
@@ -289,21 +283,21 @@ ssize_t tls_read(struct tls *t, void *p, size_t n)
 		if (s->type == RECORD_BYE)
 			return err_set(&t->why, -EPIPE, "the peer closed the stream");
 	}
-	got = MIN_OF(MIN_OF(s->left, n), t->in_left);
+	got = MIN_OF(MIN_OF(s->left, n), t->io.in_left);
 	if (got == 0)
 		return 0;
 	if (s->type == RECORD_ALERT)
-		return refused(t, t->in[0]);
-	memcpy(p, t->in, got);
-	t->in += got;
-	t->in_left -= got;
+		return refused(t, t->io.in[0]);
+	memcpy(p, t->io.in, got);
+	t->io.in += got;
+	t->io.in_left -= got;
 	s->left -= got;
 	return (ssize_t)got;
 }
 
 int tls_write(struct tls *t, const void *p, size_t n)
 {
-	t->written += n;
+	t->io.written += n;
 	return record_add(t, RECORD_DATA, p, n);
 }
 

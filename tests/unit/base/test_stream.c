@@ -490,11 +490,11 @@ static void keys_are_renewed_under_way(void **state)
 	struct end a = {0}, *b = rig_pair(r, &a, STREAM_DATA);
 
 	for (int i = 0; i < 3; i++) {
-		a.s->tls.written = b->s->tls.written = TLS_REKEY;
+		a.s->tls.io.written = b->s->tls.io.written = TLS_REKEY;
 		assert_int_equal(stream_send_copy(a.s, 1, "ping", 4), 0);
 		assert_int_equal(stream_send_copy(b->s, 1, "pong", 4), 0);
 		RIG_UNTIL(r, a.frames == (size_t)i + 1 && b->frames == (size_t)i + 1);
-		assert_true(a.s->tls.written < 100);
+		assert_true(a.s->tls.io.written < 100);
 	}
 	rig_done(r);
 }

@@ -281,8 +281,8 @@ static void tls_12_is_too_old(void **state)
 	struct end a = {0};
 
 	rig_dial(r, &a, &t);
-	assert_int_equal(SSL_set_min_proto_version(a.s->tls.ssl, TLS1_2_VERSION), 1);
-	assert_int_equal(SSL_set_max_proto_version(a.s->tls.ssl, TLS1_2_VERSION), 1);
+	assert_int_equal(SSL_set_min_proto_version(a.s->tls.io.ssl, TLS1_2_VERSION), 1);
+	assert_int_equal(SSL_set_max_proto_version(a.s->tls.io.ssl, TLS1_2_VERSION), 1);
 	RIG_UNTIL(r, a.closed && r->refused);
 	assert_int_equal(a.why.code, -EPROTO);
 	assert_non_null(strstr(a.why.msg, "version"));
