@@ -207,11 +207,6 @@ static int version_check(const char *version, int *ret_minor, struct err *e)
 	return 0;
 }
 
-static bool version_fits(const struct api_route *route, int minor)
-{
-	return minor >= route->minor_min && (route->minor_max == 0 || minor <= route->minor_max);
-}
-
 /* Returns NULL if the caller may use the route, and otherwise the roles that may. */
 static const char *role_needed(const struct api_req *r)
 {
@@ -269,7 +264,7 @@ static void call_dispatch(struct call *c)
 			       "%s (%s %s) is not implemented by this version of Shoal%s",
 			       r->name->name, r->name->method, r->name->pattern,
 			       instead_of(r->name->name));
-	else if (!r->name || !version_fits(r->route, r->minor))
+	else if (!r->name)
 		api_reply_status(r, 404, "page not found");
 	else if (r->route->body == API_BODY_JSON)
 		http_req_read_body(r->http, LIMIT_JSON_BODY, call_on_body, c);

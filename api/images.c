@@ -193,20 +193,20 @@ static void image_search(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/images/json", image_list_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/images/{name:.*}/json", image_inspect_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/images/{name:.*}/tag", image_tag_handler, API_BODY_NONE, 0, 0},
-	{"DELETE", "/images/{name:.*}", image_delete, API_BODY_NONE, 0, 0},
-	{"GET", "/images/{name:.*}/history", image_history_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/images/prune", image_prune_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/images/search", image_search, API_BODY_NONE, 0, 0},
-	{"POST", "/images/create", image_create_handler, API_BODY_STREAM, 0, 0},
-	{"POST", "/images/load", image_load_handler, API_BODY_STREAM, 0, 0},
-	{"POST", "/images/{name:.*}/push", image_push_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/auth", registry_auth_handler, API_BODY_JSON, 0, 0},
-	{"GET", "/distribution/{name:.*}/json", registry_inspect_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/images/get", images_save_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/images/{name:.*}/get", image_save_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/images/json", image_list_handler, API_BODY_NONE, NULL},
+	{"GET", "/images/{name:.*}/json", image_inspect_handler, API_BODY_NONE, NULL},
+	{"POST", "/images/{name:.*}/tag", image_tag_handler, API_BODY_NONE, NULL},
+	{"DELETE", "/images/{name:.*}", image_delete, API_BODY_NONE, NULL},
+	{"GET", "/images/{name:.*}/history", image_history_handler, API_BODY_NONE, NULL},
+	{"POST", "/images/prune", image_prune_handler, API_BODY_NONE, NULL},
+	{"GET", "/images/search", image_search, API_BODY_NONE, NULL},
+	{"POST", "/images/create", image_create_handler, API_BODY_STREAM, NULL},
+	{"POST", "/images/load", image_load_handler, API_BODY_STREAM, NULL},
+	{"POST", "/images/{name:.*}/push", image_push_handler, API_BODY_NONE, NULL},
+	{"POST", "/auth", registry_auth_handler, API_BODY_JSON, NULL},
+	{"GET", "/distribution/{name:.*}/json", registry_inspect_handler, API_BODY_NONE, NULL},
+	{"GET", "/images/get", images_save_handler, API_BODY_NONE, NULL},
+	{"GET", "/images/{name:.*}/get", image_save_handler, API_BODY_NONE, NULL},
 };
 
 void api_images_add(struct api_router *r, struct engine *engine)

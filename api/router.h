@@ -24,6 +24,7 @@
 struct api_router;
 struct api_route;
 struct api_route_name;
+struct manager;
 
 /* A request as a handler sees it. It is valid until it has been answered and `done` is called. */
 struct api_req {
@@ -58,8 +59,9 @@ struct api_route {
 	const char *pattern; /* "/containers/{id}/json"; {name:.*} also matches slashes */
 	void (*handler)(struct api_req *r);
 	enum api_body body;
-	int minor_min; /* the first API version (1.<minor_min>) with this route, or 0 */
-	int minor_max; /* the last such version, or 0 */
+	/* If `handler` is api_swarm_read(), the function that it calls once the store is readable.
+	 */
+	void (*ready)(struct api_req *r, struct manager *m);
 };
 
 struct api_router *api_router_new(void);

@@ -173,11 +173,6 @@ static void token_create_ready(struct api_req *r, struct manager *m)
 	table_done(&token_body_table, &body);
 }
 
-static void token_create(struct api_req *r)
-{
-	api_manager_read(r, token_create_ready);
-}
-
 /* Reading and removing */
 
 /* Appends the token's JSON, with the computed member Expired. */
@@ -204,11 +199,6 @@ static void token_list_ready(struct api_req *r, struct manager *m)
 	api_list_reply(r, m, &list);
 }
 
-static void token_list(struct api_req *r)
-{
-	api_manager_read(r, token_list_ready);
-}
-
 static void token_inspect_ready(struct api_req *r, struct manager *m)
 {
 	const struct access_token *t = tokens_resolve(r, m);
@@ -219,11 +209,6 @@ static void token_inspect_ready(struct api_req *r, struct manager *m)
 		return;
 	(void)token_write(&now_ns, manager_store(m), &t->o, &json);
 	api_reply_json(r, 200, &json);
-}
-
-static void token_inspect(struct api_req *r)
-{
-	api_manager_read(r, token_inspect_ready);
 }
 
 static void token_remove(struct api_req *r)
@@ -258,15 +243,15 @@ static void self_inspect(struct api_req *r)
 void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 {
 	static const struct api_route routes[] = {
-		{"GET", "/access/self", self_inspect, API_BODY_NONE, 0, 0},
-		{"GET", "/tokens", token_list, API_BODY_NONE, 0, 0},
-		{"POST", "/tokens/create", token_create, API_BODY_JSON, 0, 0},
-		{"GET", "/tokens/{id}", token_inspect, API_BODY_NONE, 0, 0},
-		{"DELETE", "/tokens/{id}", token_remove, API_BODY_NONE, 0, 0},
-		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON, 0,
-		 0},
-		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, 0, 0},
-		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_JSON, 0, 0},
+		{"GET", "/access/self", self_inspect, API_BODY_NONE, NULL},
+		{"GET", "/tokens", api_swarm_read, API_BODY_NONE, token_list_ready},
+		{"POST", "/tokens/create", api_swarm_read, API_BODY_JSON, token_create_ready},
+		{"GET", "/tokens/{id}", api_swarm_read, API_BODY_NONE, token_inspect_ready},
+		{"DELETE", "/tokens/{id}", token_remove, API_BODY_NONE, NULL},
+		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON,
+		 NULL},
+		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, NULL},
+		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_JSON, NULL},
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), swarm);

@@ -256,7 +256,7 @@ static void audit_list(struct api_req *r)
 void api_audit_add(struct api_router *r, struct api_audit *a)
 {
 	static const struct api_route routes[] = {
-		{"GET", "/audit", audit_list, API_BODY_NONE, 0, 0}};
+		{"GET", "/audit", audit_list, API_BODY_NONE, NULL}};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), a);
 }

@@ -139,7 +139,7 @@ static void build_prune_handler(struct api_req *r)
 void api_build_prune_add(struct api_router *r, struct engine *engine)
 {
 	static const struct api_route routes[] = {
-		{"POST", "/build/prune", build_prune_handler, API_BODY_NONE, 0, 0},
+		{"POST", "/build/prune", build_prune_handler, API_BODY_NONE, NULL},
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), engine);

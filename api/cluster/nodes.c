@@ -77,11 +77,6 @@ static void nodes_inspect_ready(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void node_inspect(struct api_req *r)
-{
-	api_manager_read(r, nodes_inspect_ready);
-}
-
 static bool node_matches(const struct filters *f, const struct node *n)
 {
 	return filters_match_prefix(f, "id", n->o.id) &&
@@ -144,11 +139,6 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 	api_list_reply(r, m, &list);
 }
 
-static void node_list(struct api_req *r)
-{
-	api_manager_read(r, nodes_list_ready);
-}
-
 static void node_update(struct api_req *r)
 {
 	struct node_spec spec = {0};
@@ -174,10 +164,10 @@ static void node_remove(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/nodes", node_list, API_BODY_NONE, 0, 0},
-	{"GET", "/nodes/{id}", node_inspect, API_BODY_NONE, 0, 0},
-	{"DELETE", "/nodes/{id}", node_remove, API_BODY_NONE, 0, 0},
-	{"POST", "/nodes/{id}/update", node_update, API_BODY_JSON, 0, 0},
+	{"GET", "/nodes", api_swarm_read, API_BODY_NONE, nodes_list_ready},
+	{"GET", "/nodes/{id}", api_swarm_read, API_BODY_NONE, nodes_inspect_ready},
+	{"DELETE", "/nodes/{id}", node_remove, API_BODY_NONE, NULL},
+	{"POST", "/nodes/{id}/update", node_update, API_BODY_JSON, NULL},
 };
 
 void api_nodes_add(struct api_router *r, struct api_swarm *swarm)

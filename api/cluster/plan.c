@@ -148,10 +148,10 @@ static void plan_check_handler(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"POST", "/services/{id}/plan", service_update_plan, API_BODY_JSON, 0, 0},
-	{"POST", "/services/plan", service_create_plan, API_BODY_JSON, 0, 0},
-	{"POST", "/plan", stack_plan, API_BODY_JSON, 0, 0},
-	{"POST", "/plan/check", plan_check_handler, API_BODY_JSON, 0, 0},
+	{"POST", "/services/{id}/plan", service_update_plan, API_BODY_JSON, NULL},
+	{"POST", "/services/plan", service_create_plan, API_BODY_JSON, NULL},
+	{"POST", "/plan", stack_plan, API_BODY_JSON, NULL},
+	{"POST", "/plan/check", plan_check_handler, API_BODY_JSON, NULL},
 };
 
 void api_plans_add(struct api_router *r, struct api_swarm *swarm)

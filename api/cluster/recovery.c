@@ -49,11 +49,11 @@ static void swarm_recover(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"POST", "/swarm/recover", swarm_recover, API_BODY_JSON, 0, 0},
-	{"POST", "/swarm/backup", swarm_backup_handler, API_BODY_JSON, 0, 0},
-	{"POST", "/swarm/restore", swarm_restore_handler, API_BODY_STREAM, 0, 0},
-	{"POST", "/swarm/unlock", swarm_unlock_handler, API_BODY_JSON, 0, 0},
-	{"GET", "/swarm/unlockkey", swarm_unlock_key_handler, API_BODY_NONE, 0, 0},
+	{"POST", "/swarm/recover", swarm_recover, API_BODY_JSON, NULL},
+	{"POST", "/swarm/backup", swarm_backup_handler, API_BODY_JSON, NULL},
+	{"POST", "/swarm/restore", swarm_restore_handler, API_BODY_STREAM, NULL},
+	{"POST", "/swarm/unlock", swarm_unlock_handler, API_BODY_JSON, NULL},
+	{"GET", "/swarm/unlockkey", swarm_unlock_key_handler, API_BODY_NONE, NULL},
 };
 
 void api_recovery_add(struct api_router *r, struct api_swarm *swarm)

@@ -68,6 +68,12 @@ static void secrets_created_write(const struct control_answer *answer, struct bu
 	(void)json_write(&created_table, &c, ret);
 }
 
+/* Secrets and configs share their handlers. The kind follows from the route's pattern. */
+static enum object_kind route_kind(const struct api_req *r)
+{
+	return r->route->pattern[1] == 's' ? KIND_SECRET : KIND_CONFIG;
+}
+
 static int body_read(struct api_req *r, struct secret_body *ret)
 {
 	int rc = api_req_read(r, &secret_body_table, ret, &r->err);
@@ -82,11 +88,11 @@ static void body_done(struct secret_body *b)
 	table_done(&secret_spec_table, &b->spec);
 }
 
-static void secrets_create(struct api_req *r, enum object_kind kind)
+static void secrets_create(struct api_req *r)
 {
 	struct secret_body body = {0};
 	struct control_request request = {
-		.op = CONTROL_SECRET_CREATE, .kind = kind, .secret = &body.spec};
+		.op = CONTROL_SECRET_CREATE, .kind = route_kind(r), .secret = &body.spec};
 	int rc = body_read(r, &body);
 
 	str_set(&r->subject, body.spec.name);
@@ -97,11 +103,11 @@ static void secrets_create(struct api_req *r, enum object_kind kind)
 	body_done(&body);
 }
 
-static void secrets_update(struct api_req *r, enum object_kind kind)
+static void secrets_update(struct api_req *r)
 {
 	struct secret_body body = {0};
 	struct control_request request = {.op = CONTROL_SECRET_UPDATE,
-					  .kind = kind,
+					  .kind = route_kind(r),
 					  .id = (char *)(uintptr_t)r->vars[0],
 					  .secret = &body.spec};
 
@@ -112,20 +118,21 @@ static void secrets_update(struct api_req *r, enum object_kind kind)
 	body_done(&body);
 }
 
-static void secrets_removal(struct api_req *r, enum object_kind kind)
+static void secrets_remove(struct api_req *r)
 {
-	struct control_request request = {
-		.op = CONTROL_SECRET_REMOVE, .kind = kind, .id = (char *)(uintptr_t)r->vars[0]};
+	struct control_request request = {.op = CONTROL_SECRET_REMOVE,
+					  .kind = route_kind(r),
+					  .id = (char *)(uintptr_t)r->vars[0]};
 
 	api_control(r, &request, 204, NULL);
 }
 
-static void secrets_inspect_reply(struct api_req *r, struct manager *m, enum object_kind kind)
+static void secrets_inspect(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	const struct object *o;
 
-	if (api_resolve(r, m, kind, r->vars[0], &o) < 0) {
+	if (api_resolve(r, m, route_kind(r), r->vars[0], &o) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
@@ -154,11 +161,11 @@ static bool secrets_list_write(void *state, const struct store *store, const str
 	return true;
 }
 
-static void secrets_list_reply(struct api_req *r, struct manager *m, enum object_kind kind)
+static void secrets_list(struct api_req *r, struct manager *m)
 {
 	static const char *const keys[] = {"id", "name", "names", "label", NULL};
 	struct filters *f = xcalloc(1, sizeof *f);
-	struct api_list list = {.kind = kind,
+	struct api_list list = {.kind = route_kind(r),
 				.filters = f,
 				.write = secrets_list_write,
 				.done = secrets_list_done,
@@ -172,89 +179,17 @@ static void secrets_list_reply(struct api_req *r, struct manager *m, enum object
 	api_list_reply(r, m, &list);
 }
 
-/* Handlers take no kind argument, so each kind needs its own wrappers. */
-
-static void secret_list_ready(struct api_req *r, struct manager *m)
-{
-	secrets_list_reply(r, m, KIND_SECRET);
-}
-
-static void config_list_ready(struct api_req *r, struct manager *m)
-{
-	secrets_list_reply(r, m, KIND_CONFIG);
-}
-
-static void secret_inspect_ready(struct api_req *r, struct manager *m)
-{
-	secrets_inspect_reply(r, m, KIND_SECRET);
-}
-
-static void config_inspect_ready(struct api_req *r, struct manager *m)
-{
-	secrets_inspect_reply(r, m, KIND_CONFIG);
-}
-
-static void secret_list(struct api_req *r)
-{
-	api_manager_read(r, secret_list_ready);
-}
-
-static void config_list(struct api_req *r)
-{
-	api_manager_read(r, config_list_ready);
-}
-
-static void secret_inspect(struct api_req *r)
-{
-	api_manager_read(r, secret_inspect_ready);
-}
-
-static void config_inspect(struct api_req *r)
-{
-	api_manager_read(r, config_inspect_ready);
-}
-
-static void secret_create(struct api_req *r)
-{
-	secrets_create(r, KIND_SECRET);
-}
-
-static void config_create(struct api_req *r)
-{
-	secrets_create(r, KIND_CONFIG);
-}
-
-static void secret_update(struct api_req *r)
-{
-	secrets_update(r, KIND_SECRET);
-}
-
-static void config_update(struct api_req *r)
-{
-	secrets_update(r, KIND_CONFIG);
-}
-
-static void secret_remove(struct api_req *r)
-{
-	secrets_removal(r, KIND_SECRET);
-}
-
-static void config_remove(struct api_req *r)
-{
-	secrets_removal(r, KIND_CONFIG);
-}
-
 static const struct api_route routes[] = {
-	{"GET", "/secrets", secret_list, API_BODY_NONE, 0, 0},
-	{"POST", "/secrets/create", secret_create, API_BODY_JSON, 0, 0},
-	{"GET", "/secrets/{id}", secret_inspect, API_BODY_NONE, 0, 0},
-	{"DELETE", "/secrets/{id}", secret_remove, API_BODY_NONE, 0, 0},
-	{"POST", "/secrets/{id}/update", secret_update, API_BODY_JSON, 0, 0},
-	{"GET", "/configs", config_list, API_BODY_NONE, 0, 0},
-	{"POST", "/configs/create", config_create, API_BODY_JSON, 0, 0},
-	{"GET", "/configs/{id}", config_inspect, API_BODY_NONE, 0, 0},
-	{"DELETE", "/configs/{id}", config_remove, API_BODY_NONE, 0, 0},
-	{"POST", "/configs/{id}/update", config_update, API_BODY_JSON, 0, 0},
+	{"GET", "/secrets", api_swarm_read, API_BODY_NONE, secrets_list},
+	{"POST", "/secrets/create", secrets_create, API_BODY_JSON, NULL},
+	{"GET", "/secrets/{id}", api_swarm_read, API_BODY_NONE, secrets_inspect},
+	{"DELETE", "/secrets/{id}", secrets_remove, API_BODY_NONE, NULL},
+	{"POST", "/secrets/{id}/update", secrets_update, API_BODY_JSON, NULL},
+	{"GET", "/configs", api_swarm_read, API_BODY_NONE, secrets_list},
+	{"POST", "/configs/create", secrets_create, API_BODY_JSON, NULL},
+	{"GET", "/configs/{id}", api_swarm_read, API_BODY_NONE, secrets_inspect},
+	{"DELETE", "/configs/{id}", secrets_remove, API_BODY_NONE, NULL},
+	{"POST", "/configs/{id}/update", secrets_update, API_BODY_JSON, NULL},
 };
 
 void api_secrets_add(struct api_router *r, struct api_swarm *swarm)

@@ -127,7 +127,7 @@ static void logs_begin(struct api_req *r, struct manager *m, const char *service
 	http_stream_on_drain(f->out.stream, logs_on_drain, f);
 }
 
-static void service_ready(struct api_req *r, struct manager *m)
+void service_logs_ready(struct api_req *r, struct manager *m)
 {
 	const struct object *o;
 
@@ -137,7 +137,7 @@ static void service_ready(struct api_req *r, struct manager *m)
 		logs_begin(r, m, o->id, NULL, is_tty(&((const struct service *)o)->spec.task));
 }
 
-static void task_ready(struct api_req *r, struct manager *m)
+void task_logs_ready(struct api_req *r, struct manager *m)
 {
 	const struct store *store = manager_store(m);
 	const struct template *tpl;
@@ -151,14 +151,4 @@ static void task_ready(struct api_req *r, struct manager *m)
 	t = (const struct task *)o;
 	tpl = store_template(store, t->service, t->template_version);
 	logs_begin(r, m, NULL, o->id, tpl && is_tty(&tpl->spec));
-}
-
-void service_logs_handler(struct api_req *r)
-{
-	api_manager_read(r, service_ready);
-}
-
-void task_logs_handler(struct api_req *r)
-{
-	api_manager_read(r, task_ready);
 }

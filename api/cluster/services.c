@@ -309,11 +309,6 @@ static void bind_ready(struct api_req *r, struct manager *m)
 		api_control(r, &request, 200, updated_write);
 }
 
-static void service_bind(struct api_req *r)
-{
-	api_manager_read(r, bind_ready);
-}
-
 /* Read */
 
 static void services_inspect_ready(struct api_req *r, struct manager *m)
@@ -341,11 +336,6 @@ static void services_inspect_ready(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void service_inspect(struct api_req *r)
-{
-	api_manager_read(r, services_inspect_ready);
-}
-
 static void autoscale_write(const struct control_answer *answer, struct buf *ret)
 {
 	(void)json_write(&autoscale_view_table, answer->autoscale, ret);
@@ -363,11 +353,6 @@ static void autoscale_ready(struct api_req *r, struct manager *m)
 	}
 	request.id = o->id;
 	api_control(r, &request, 200, autoscale_write);
-}
-
-static void service_autoscale(struct api_req *r)
-{
-	api_manager_read(r, autoscale_ready);
 }
 
 struct list_state {
@@ -444,21 +429,16 @@ static void services_list_ready(struct api_req *r, struct manager *m)
 	api_list_reply(r, m, &list);
 }
 
-static void service_list(struct api_req *r)
-{
-	api_manager_read(r, services_list_ready);
-}
-
 static const struct api_route routes[] = {
-	{"GET", "/services", service_list, API_BODY_NONE, 0, 0},
-	{"POST", "/services/create", service_create, API_BODY_JSON, 0, 0},
-	{"GET", "/services/{id}", service_inspect, API_BODY_NONE, 0, 0},
-	{"DELETE", "/services/{id}", service_remove, API_BODY_NONE, 0, 0},
-	{"GET", "/services/{id}/autoscale", service_autoscale, API_BODY_NONE, 0, 0},
-	{"POST", "/services/{id}/bind", service_bind, API_BODY_NONE, 0, 0},
-	{"GET", "/services/{id}/logs", service_logs_handler, API_BODY_NONE, 0, 0},
-	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, 0, 0},
-	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, 0, 0},
+	{"GET", "/services", api_swarm_read, API_BODY_NONE, services_list_ready},
+	{"POST", "/services/create", service_create, API_BODY_JSON, NULL},
+	{"GET", "/services/{id}", api_swarm_read, API_BODY_NONE, services_inspect_ready},
+	{"DELETE", "/services/{id}", service_remove, API_BODY_NONE, NULL},
+	{"GET", "/services/{id}/autoscale", api_swarm_read, API_BODY_NONE, autoscale_ready},
+	{"POST", "/services/{id}/bind", api_swarm_read, API_BODY_NONE, bind_ready},
+	{"GET", "/services/{id}/logs", api_swarm_read, API_BODY_NONE, service_logs_ready},
+	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
+	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},
 };
 
 void api_services_add(struct api_router *r, struct api_swarm *swarm)

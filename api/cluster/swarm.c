@@ -171,11 +171,6 @@ static void swarm_inspect_ready(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void swarm_inspect(struct api_req *r)
-{
-	api_manager_read(r, swarm_inspect_ready);
-}
-
 static int token_make(const struct cluster *c, char **ret, struct err *e)
 {
 	struct cert *root = NULL;
@@ -372,11 +367,11 @@ static void swarm_do_leave(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/swarm", swarm_inspect, API_BODY_NONE, 0, 0},
-	{"POST", "/swarm/init", swarm_do_init, API_BODY_JSON, 0, 0},
-	{"POST", "/swarm/join", swarm_do_join, API_BODY_JSON, 0, 0},
-	{"POST", "/swarm/leave", swarm_do_leave, API_BODY_NONE, 0, 0},
-	{"POST", "/swarm/update", swarm_update, API_BODY_JSON, 0, 0},
+	{"GET", "/swarm", api_swarm_read, API_BODY_NONE, swarm_inspect_ready},
+	{"POST", "/swarm/init", swarm_do_init, API_BODY_JSON, NULL},
+	{"POST", "/swarm/join", swarm_do_join, API_BODY_JSON, NULL},
+	{"POST", "/swarm/leave", swarm_do_leave, API_BODY_NONE, NULL},
+	{"POST", "/swarm/update", swarm_update, API_BODY_JSON, NULL},
 };
 
 void api_swarm_add(struct api_router *r, struct api_swarm *swarm)

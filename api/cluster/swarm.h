@@ -151,8 +151,8 @@ void swarm_backup_handler(struct api_req *r);
 void swarm_restore_handler(struct api_req *r);
 
 /* The handlers in service_logs.c. */
-void service_logs_handler(struct api_req *r);
-void task_logs_handler(struct api_req *r);
+void service_logs_ready(struct api_req *r, struct manager *m);
+void task_logs_ready(struct api_req *r, struct manager *m);
 
 /*
  * Returns the manager if its store is readable. Otherwise responds with 503, because this node is
@@ -165,6 +165,8 @@ struct manager *api_manager(struct api_req *r);
  * briefly.
  */
 void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
+/* The handler of a route that only passes its `ready` function to api_manager_read(). */
+void api_swarm_read(struct api_req *r);
 /* Like api_manager_read(), but always with a read barrier. */
 void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m));
 /*

@@ -222,6 +222,11 @@ void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct
 	common_leader_await(w, m);
 }
 
+void api_swarm_read(struct api_req *r)
+{
+	api_manager_read(r, r->route->ready);
+}
+
 void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m))
 {
 	struct manager *m = own_manager(r);

@@ -338,11 +338,6 @@ static void create_ready(struct api_req *r, struct manager *m)
 	table_done(&exec_config_table, &config);
 }
 
-static void exec_create(struct api_req *r)
-{
-	api_manager_read(r, create_ready);
-}
-
 static void exec_start(struct api_req *r)
 {
 	struct task_exec *x = exec_find(r, exec_start_handler);
@@ -417,11 +412,11 @@ static void exec_inspect(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"POST", "/tasks/{id}/exec", exec_create, API_BODY_JSON, 0, 0},
-	{"POST", "/exec/{id}/start", exec_start, API_BODY_JSON, 0, 0},
-	{"POST", "/exec/{id}/resize", exec_resize, API_BODY_NONE, 0, 0},
-	{"GET", "/exec/{id}/ws", exec_websocket, API_BODY_NONE, 0, 0},
-	{"GET", "/exec/{id}/json", exec_inspect, API_BODY_NONE, 0, 0},
+	{"POST", "/tasks/{id}/exec", api_swarm_read, API_BODY_JSON, create_ready},
+	{"POST", "/exec/{id}/start", exec_start, API_BODY_JSON, NULL},
+	{"POST", "/exec/{id}/resize", exec_resize, API_BODY_NONE, NULL},
+	{"GET", "/exec/{id}/ws", exec_websocket, API_BODY_NONE, NULL},
+	{"GET", "/exec/{id}/json", exec_inspect, API_BODY_NONE, NULL},
 };
 
 void api_exec_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm)

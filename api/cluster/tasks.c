@@ -236,11 +236,6 @@ static void tasks_inspect_ready(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void task_inspect(struct api_req *r)
-{
-	api_manager_read(r, tasks_inspect_ready);
-}
-
 struct list_state {
 	struct filters filters;
 	struct strset services; /* the values of these two filters */
@@ -383,15 +378,10 @@ static void tasks_list_ready(struct api_req *r, struct manager *m)
 	api_list_reply(r, m, &list);
 }
 
-static void task_list(struct api_req *r)
-{
-	api_manager_read(r, tasks_list_ready);
-}
-
 static const struct api_route routes[] = {
-	{"GET", "/tasks", task_list, API_BODY_NONE, 0, 0},
-	{"GET", "/tasks/{id}", task_inspect, API_BODY_NONE, 0, 0},
-	{"GET", "/tasks/{id}/logs", task_logs_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/tasks", api_swarm_read, API_BODY_NONE, tasks_list_ready},
+	{"GET", "/tasks/{id}", api_swarm_read, API_BODY_NONE, tasks_inspect_ready},
+	{"GET", "/tasks/{id}/logs", api_swarm_read, API_BODY_NONE, task_logs_ready},
 };
 
 void api_tasks_add(struct api_router *r, struct api_swarm *swarm)

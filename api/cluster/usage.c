@@ -151,11 +151,6 @@ static void usage_list_ready(struct api_req *r, struct manager *m)
 					  .state = l});
 }
 
-static void usage_list_handler(struct api_req *r)
-{
-	api_manager_read(r, usage_list_ready);
-}
-
 /* ---- One object ---- */
 
 static void usage_inspect_ready(struct api_req *r, struct manager *m)
@@ -172,18 +167,13 @@ static void usage_inspect_ready(struct api_req *r, struct manager *m)
 	table_done(&usage_view_table, &v);
 }
 
-static void usage_inspect_handler(struct api_req *r)
-{
-	api_manager_read(r, usage_inspect_ready);
-}
-
 static const struct api_route routes[] = {
-	{"GET", "/usage/nodes", usage_list_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/usage/nodes/{id}", usage_inspect_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/usage/services", usage_list_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/usage/services/{id}", usage_inspect_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/usage/tasks", usage_list_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/usage/tasks/{id}", usage_inspect_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/usage/nodes", api_swarm_read, API_BODY_NONE, usage_list_ready},
+	{"GET", "/usage/nodes/{id}", api_swarm_read, API_BODY_NONE, usage_inspect_ready},
+	{"GET", "/usage/services", api_swarm_read, API_BODY_NONE, usage_list_ready},
+	{"GET", "/usage/services/{id}", api_swarm_read, API_BODY_NONE, usage_inspect_ready},
+	{"GET", "/usage/tasks", api_swarm_read, API_BODY_NONE, usage_list_ready},
+	{"GET", "/usage/tasks/{id}", api_swarm_read, API_BODY_NONE, usage_inspect_ready},
 };
 
 void api_usage_add(struct api_router *r, struct api_swarm *swarm)

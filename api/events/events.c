@@ -158,7 +158,7 @@ static void events_handler(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/events", events_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/events", events_handler, API_BODY_NONE, NULL},
 };
 
 void api_events_add(struct api_router *r, struct engine *engine)

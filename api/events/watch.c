@@ -204,13 +204,8 @@ static void watch_ready(struct api_req *r, struct manager *m)
 		watch_from_manager(r, m);
 }
 
-static void watch(struct api_req *r)
-{
-	api_manager_read(r, watch_ready);
-}
-
 static const struct api_route routes[] = {
-	{"GET", "/watch", watch, API_BODY_NONE, 0, 0},
+	{"GET", "/watch", api_swarm_read, API_BODY_NONE, watch_ready},
 };
 
 void api_watch_add(struct api_router *r, struct api_swarm *swarm)

@@ -237,7 +237,7 @@ static void networks_list_send(struct networks_list *l, struct api_req *r, bool 
 	api_reply_json(r, 200, &json);
 }
 
-static void networks_list_reply(struct api_req *r)
+static void networks_list_reply(struct api_req *r, struct manager *unused)
 {
 	struct api_swarm *swarm = r->ctx;
 	struct networks_list *l = xmalloc(sizeof *l);
@@ -262,22 +262,16 @@ static void networks_list_reply(struct api_req *r)
 	api_reply_error(r, &r->err);
 }
 
-static void networks_list_ready(struct api_req *r, struct manager *m)
-{
-	(void)m;
-	networks_list_reply(r);
-}
-
 /* A host has networks even without a swarm, so only ?consistent=1 waits for the managers. */
 static void network_list(struct api_req *r)
 {
 	if (query_bool(r->query, "consistent", false))
-		api_manager_barrier(r, networks_list_ready);
+		api_manager_barrier(r, networks_list_reply);
 	else
-		networks_list_reply(r);
+		networks_list_reply(r, NULL);
 }
 
-static void networks_inspect_reply(struct api_req *r)
+static void networks_inspect_reply(struct api_req *r, struct manager *unused)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct network_ref n;
@@ -291,18 +285,12 @@ static void networks_inspect_reply(struct api_req *r)
 	subnet_status_reply(r, &n, &json);
 }
 
-static void networks_inspect_ready(struct api_req *r, struct manager *m)
-{
-	(void)m;
-	networks_inspect_reply(r);
-}
-
 static void network_inspect(struct api_req *r)
 {
 	if (query_bool(r->query, "consistent", false))
-		api_manager_barrier(r, networks_inspect_ready);
+		api_manager_barrier(r, networks_inspect_reply);
 	else
-		networks_inspect_reply(r);
+		networks_inspect_reply(r, NULL);
 }
 
 /* POST /networks/create */
@@ -488,13 +476,13 @@ static void network_disconnect(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/networks", network_list, API_BODY_NONE, 0, 0},
-	{"GET", "/networks/{id:.*}", network_inspect, API_BODY_NONE, 0, 0},
-	{"POST", "/networks/create", network_create, API_BODY_JSON, 0, 0},
-	{"POST", "/networks/{id:.*}/connect", network_connect, API_BODY_JSON, 0, 0},
-	{"POST", "/networks/{id:.*}/disconnect", network_disconnect, API_BODY_JSON, 0, 0},
-	{"POST", "/networks/prune", network_prune_handler, API_BODY_NONE, 0, 0},
-	{"DELETE", "/networks/{id:.*}", network_delete, API_BODY_NONE, 0, 0},
+	{"GET", "/networks", network_list, API_BODY_NONE, NULL},
+	{"GET", "/networks/{id:.*}", network_inspect, API_BODY_NONE, NULL},
+	{"POST", "/networks/create", network_create, API_BODY_JSON, NULL},
+	{"POST", "/networks/{id:.*}/connect", network_connect, API_BODY_JSON, NULL},
+	{"POST", "/networks/{id:.*}/disconnect", network_disconnect, API_BODY_JSON, NULL},
+	{"POST", "/networks/prune", network_prune_handler, API_BODY_NONE, NULL},
+	{"DELETE", "/networks/{id:.*}", network_delete, API_BODY_NONE, NULL},
 };
 
 void api_networks_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm)

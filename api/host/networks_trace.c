@@ -161,8 +161,8 @@ static void network_trace(struct api_req *r)
 
 void api_trace_add(struct api_router *r, struct api_swarm *swarm)
 {
-	static const struct api_route route = {
-		"POST", "/networks/trace", network_trace, API_BODY_NONE, 0, 0};
+	static const struct api_route route = {"POST", "/networks/trace", network_trace,
+					       API_BODY_NONE, NULL};
 
 	api_router_add(r, &route, 1, swarm);
 }

@@ -152,11 +152,11 @@ static void plugin_list(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/plugins", plugin_list, API_BODY_NONE, 0, 0},
-	{"GET", "/plugins/{name:.*}/json", plugin_inspect, API_BODY_NONE, 0, 0},
-	{"GET", "/system/df", system_df_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/info", system_info_handler, API_BODY_NONE, 0, 0},
-	{"GET", "/version", version_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/plugins", plugin_list, API_BODY_NONE, NULL},
+	{"GET", "/plugins/{name:.*}/json", plugin_inspect, API_BODY_NONE, NULL},
+	{"GET", "/system/df", system_df_handler, API_BODY_NONE, NULL},
+	{"GET", "/info", system_info_handler, API_BODY_NONE, NULL},
+	{"GET", "/version", version_handler, API_BODY_NONE, NULL},
 };
 
 void api_system_add(struct api_router *r, struct engine *engine, struct api_swarm *swarm)

@@ -230,11 +230,11 @@ static void volume_prune(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/volumes", volume_list, API_BODY_NONE, 0, 0},
-	{"GET", "/volumes/{name:.*}", volume_inspect, API_BODY_NONE, 0, 0},
-	{"POST", "/volumes/create", volume_create, API_BODY_JSON, 0, 0},
-	{"POST", "/volumes/prune", volume_prune, API_BODY_NONE, 0, 0},
-	{"DELETE", "/volumes/{name:.*}", volume_delete, API_BODY_NONE, 0, 0},
+	{"GET", "/volumes", volume_list, API_BODY_NONE, NULL},
+	{"GET", "/volumes/{name:.*}", volume_inspect, API_BODY_NONE, NULL},
+	{"POST", "/volumes/create", volume_create, API_BODY_JSON, NULL},
+	{"POST", "/volumes/prune", volume_prune, API_BODY_NONE, NULL},
+	{"DELETE", "/volumes/{name:.*}", volume_delete, API_BODY_NONE, NULL},
 };
 
 void api_volumes_add(struct api_router *r, struct engine *engine)

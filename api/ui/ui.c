@@ -94,7 +94,7 @@ static void ui_file_handler(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"GET", "/ui/{name:.*}", ui_file_handler, API_BODY_NONE, 0, 0},
+	{"GET", "/ui/{name:.*}", ui_file_handler, API_BODY_NONE, NULL},
 };
 
 void api_ui_add(struct api_router *r)

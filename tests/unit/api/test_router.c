@@ -44,7 +44,7 @@ static const struct api_route routes[] = {
 	{.method = "GET", .pattern = "/images/{name:.*}/json", .handler = see},
 	{.method = "GET", .pattern = "/images/json", .handler = see},
 	{.method = "GET", .pattern = "/containers/{id:.*}/json", .handler = see},
-	{.method = "GET", .pattern = "/services/{id}", .handler = see, .minor_min = 30},
+	{.method = "GET", .pattern = "/services/{id}", .handler = see},
 	{.method = "GET", .pattern = "/volumes", .handler = see},
 	{.method = "POST", .pattern = "/services/create", .handler = echo, .body = API_BODY_JSON},
 	{.method = "POST", .pattern = "/services/{id}/update", .handler = fail_stale},
@@ -119,7 +119,6 @@ static void routes_and_variables(void **state)
 	want("GET /services/", 404, "{\"message\":\"page not found\"}\n");
 	want("GET /nothing", 404, "{\"message\":\"page not found\"}\n");
 	want("PUT /images/json", 404, "{\"message\":\"page not found\"}\n");
-	want("GET /v1.29/services/x", 404, "page not found");
 	want("GET /v1.30/services/x", 204, "");
 	want("POST /containers/x/pause", 501, "ContainerPause");
 	want("GET /v1.40/system/df", 501, "SystemDataUsage");
