@@ -25,6 +25,7 @@ struct api_router;
 struct api_route;
 struct api_route_name;
 struct manager;
+struct manager_call;
 
 /* A request as a handler sees it. It is valid until it has been answered and `done` is called. */
 struct api_req {
@@ -45,7 +46,8 @@ struct api_req {
 	char *subject;
 	char subject_id[65]; /* the subject's ID if it is a container, and otherwise empty */
 	bool recorded;       /* the leader has recorded the request in the audit log */
-	struct err err;      /* for the handler's use: api_reply_error(r, &r->err) */
+	struct manager_call *pending; /* see api_pending_set() */
+	struct err err;               /* for the handler's use: api_reply_error(r, &r->err) */
 };
 
 enum api_body {

@@ -21,7 +21,6 @@ static TABLE_DEFINE(certificate_body, certificate_body_fields);
 /* A request that waits for the CA to be created. */
 struct ca_wait {
 	struct api_req *r;
-	struct manager_call *call;
 	void (*again)(struct api_req *r, struct manager *m);
 };
 
@@ -35,27 +34,13 @@ static void pem_reply(struct api_req *r, const char *member, const char *pem)
 	api_reply_json(r, 200, &json);
 }
 
-static void ca_wait_gone(struct api_req *r)
-{
-	struct ca_wait *w = api_req_state(r);
-
-	manager_cancel(TAKE_PTR(w->call));
-	api_reply_fail(r, -ECANCELED, "the client disconnected");
-}
-
 static void ca_wait_ended(void *arg, int status, const struct control_answer *answer,
 			  const struct err *e)
 {
 	struct ca_wait *w = arg;
 	const struct api_ca *ca;
-	struct manager *m;
+	struct manager *m = api_pending_end(w->r, status, e) ? api_manager(w->r) : NULL;
 
-	w->call = NULL;
-	if (status < 0) {
-		api_reply_error(w->r, e);
-		return;
-	}
-	m = api_manager(w->r);
 	if (!m)
 		return;
 	ca = api_ca_get(manager_store(m));
@@ -72,13 +57,10 @@ static void ca_create(struct api_req *r, struct manager *m, bool replace,
 		      void (*again)(struct api_req *r, struct manager *m))
 {
 	struct ca_wait *w = xcalloc(1, sizeof *w);
-	struct manager_call *call;
 
 	*w = (struct ca_wait){.r = r, .again = again};
-	api_req_own(r, w, ca_wait_gone, free);
-	call = api_ca_create(m, replace ? &r->caller : NULL, ca_wait_ended, w);
-	if (call)
-		w->call = call; /* otherwise it has completed, and `w` may be freed */
+	api_req_own(r, w, api_pending_cancel, free);
+	api_pending_set(r, api_ca_create(m, replace ? &r->caller : NULL, ca_wait_ended, w));
 }
 
 /* Returns the API CA. If there is none, it returns NULL, creates one and then calls `again`. */

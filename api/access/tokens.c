@@ -52,7 +52,6 @@ static TABLE_DEFINE(token_created, token_created_fields);
 /* A creation in progress, in locked memory. */
 struct creation {
 	struct api_req *r;
-	struct manager_call *call;
 	char secret[ACCESS_SECRET_LEN + 1];
 	char text[ACCESS_TOKEN_LEN + 1];
 };
@@ -108,14 +107,6 @@ static void creation_free(void *state)
 	secret_free(state, sizeof(struct creation));
 }
 
-static void creation_gone(struct api_req *r)
-{
-	struct creation *c = api_req_state(r);
-
-	manager_cancel(TAKE_PTR(c->call));
-	api_reply_fail(r, -ECANCELED, "the client disconnected");
-}
-
 static void creation_done(void *arg, int status, const struct control_answer *answer,
 			  const struct err *e)
 {
@@ -126,11 +117,8 @@ static void creation_done(void *arg, int status, const struct control_answer *an
 	struct token_created created = {.text = c->text};
 	const struct object *o;
 
-	c->call = NULL;
-	if (status < 0) {
-		api_reply_error(c->r, e);
+	if (!api_pending_end(c->r, status, e))
 		return;
-	}
 	c->r->recorded = answer->recorded;
 	/* The token is missing only if this manager lags or stops, or it was revoked at once. */
 	o = m ? store_get(manager_store(m), KIND_TOKEN, answer->id) : NULL;
@@ -150,14 +138,11 @@ static void creation_start(struct api_req *r, struct manager *m, const struct to
 	struct access_token token = {
 		.spec = body->spec, .expires = body->expires_in, .hash = {hash, sizeof hash}};
 	const struct control_request request = {.op = CONTROL_TOKEN_CREATE, .token = &token};
-	struct manager_call *call;
 
 	c->r = r;
 	access_secret_new(c->secret, hash);
-	api_req_own(r, c, creation_gone, creation_free);
-	call = api_control_send(r, m, &request, creation_done, c);
-	if (call)
-		c->call = call; /* otherwise it has completed, and `c` may be freed */
+	api_req_own(r, c, api_pending_cancel, creation_free);
+	api_pending_set(r, api_control_send(r, m, &request, creation_done, c));
 }
 
 static void token_create_ready(struct api_req *r, struct manager *m)

@@ -9,6 +9,7 @@
 
 #include "api/audit/audit_impl.h"
 #include "api/audit/merge.h"
+#include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "base/clock.h"
@@ -19,9 +20,7 @@
 #define PIECE_MS 3
 
 struct listing {
-	unsigned refs; /* from the request and from the response */
 	struct api_req *r;
-	struct manager_call *call;
 	bool consistent;
 	char since[AUDIT_ID_LEN + 1], until[AUDIT_ID_LEN + 1]; /* the first and last possible ID */
 	struct filters filters;
@@ -34,12 +33,10 @@ struct listing {
 	bool ended;
 };
 
-static void listing_unref(void *state)
+static void listing_free(void *state)
 {
 	struct listing *l = state;
 
-	if (--l->refs > 0)
-		return;
 	audit_merge_close(l->merge);
 	filters_done(&l->filters);
 	strs_done(&l->nodes);
@@ -201,10 +198,8 @@ static void listing_start(struct listing *l)
 	if (warning)
 		http_reply_header(r->http, "X-Shoal-Warning", warning);
 	l->counting = l->tail >= 0;
-	l->refs++;
-	http_reply_pull(
-		r->http, 200, "application/json",
-		&(struct http_pull){.pull = listing_more, .done = listing_unref, .data = l});
+	http_reply_pull(r->http, 200, "application/json",
+			&(struct http_pull){.pull = listing_more, .data = l});
 }
 
 static void listing_awaited(void *arg, int status, const struct control_answer *answer,
@@ -212,45 +207,25 @@ static void listing_awaited(void *arg, int status, const struct control_answer *
 {
 	struct listing *l = arg;
 
-	(void)answer;
-	l->call = NULL;
-	if (status < 0 && l->consistent)
-		api_reply_error(l->r, e);
-	else
+	if (api_pending_end(l->r, l->consistent ? status : 0, e))
 		listing_start(l);
-}
-
-static void listing_gone(struct api_req *r)
-{
-	struct listing *l = api_req_state(r);
-
-	if (!l->call)
-		return;
-	manager_cancel(TAKE_PTR(l->call));
-	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
 static void audit_list(struct api_req *r)
 {
 	struct listing *l = xcalloc(1, sizeof *l);
 	struct api_audit *a = r->ctx;
-	struct manager_call *call;
 
 	l->r = r;
-	l->refs = 1;
-	api_req_own(r, l, listing_gone, listing_unref);
-	if (listing_parse(l, r->query, &r->err) < 0) {
+	api_req_own(r, l, api_pending_cancel, listing_free);
+	if (listing_parse(l, r->query, &r->err) < 0)
 		api_reply_error(r, &r->err);
-		return;
-	}
-	if (!a->manager) {
+	else if (!a->manager)
 		listing_start(l);
-		return;
-	}
-	call = l->consistent ? manager_read_barrier(a->manager, listing_awaited, l)
-			     : manager_await(a->manager, listing_awaited, l);
-	if (call)
-		l->call = call; /* otherwise it has completed, and `l` may be freed */
+	else if (l->consistent)
+		api_pending_set(r, manager_read_barrier(a->manager, listing_awaited, l));
+	else
+		api_pending_set(r, manager_await(a->manager, listing_awaited, l));
 }
 
 void api_audit_add(struct api_router *r, struct api_audit *a)

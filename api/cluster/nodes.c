@@ -66,12 +66,10 @@ static void nodes_inspect_ready(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct managers_seen seen = {0};
-	const struct object *o;
+	const struct object *o = api_find(r, m, KIND_NODE);
 
-	if (api_resolve(r, m, KIND_NODE, r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!o)
 		return;
-	}
 	manager_seen_add(m, (const struct node *)o, &seen);
 	node_write(&seen, (const struct node *)o, false, &json);
 	api_reply_json(r, 200, &json);

@@ -79,23 +79,13 @@ static void plan_reply(struct api_req *r, plan_requester add_changes)
 	plan_run(plan, world, plan_finished, p);
 }
 
-static int update_request(struct api_req *r, struct plan *plan)
+/* The route of an update has the service in its path. */
+static int service_request(struct api_req *r, struct plan *plan)
 {
 	struct service_spec spec = {0};
 	struct control_request request = {0};
-	int rc = api_service_update_read(r, &spec, &request);
-
-	if (rc == 0)
-		rc = plan_request(plan, &request, &r->err);
-	table_done(&service_spec_table, &spec);
-	return rc;
-}
-
-static int create_request(struct api_req *r, struct plan *plan)
-{
-	struct service_spec spec = {0};
-	struct control_request request = {0};
-	int rc = api_service_create_read(r, &spec, &request);
+	int rc = r->vars[0] ? api_service_update_read(r, &spec, &request)
+			    : api_service_create_read(r, &spec, &request);
 
 	if (rc == 0)
 		rc = plan_request(plan, &request, &r->err);
@@ -116,14 +106,9 @@ static int all_request(struct api_req *r, struct plan *plan)
 	return rc;
 }
 
-static void service_update_plan(struct api_req *r)
+static void service_plan(struct api_req *r)
 {
-	plan_reply(r, update_request);
-}
-
-static void service_create_plan(struct api_req *r)
-{
-	plan_reply(r, create_request);
+	plan_reply(r, service_request);
 }
 
 static void stack_plan(struct api_req *r)
@@ -148,8 +133,8 @@ static void plan_check_handler(struct api_req *r)
 }
 
 static const struct api_route routes[] = {
-	{"POST", "/services/{id}/plan", service_update_plan, API_BODY_JSON, NULL},
-	{"POST", "/services/plan", service_create_plan, API_BODY_JSON, NULL},
+	{"POST", "/services/{id}/plan", service_plan, API_BODY_JSON, NULL},
+	{"POST", "/services/plan", service_plan, API_BODY_JSON, NULL},
 	{"POST", "/plan", stack_plan, API_BODY_JSON, NULL},
 	{"POST", "/plan/check", plan_check_handler, API_BODY_JSON, NULL},
 };

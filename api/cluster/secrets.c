@@ -130,12 +130,10 @@ static void secrets_remove(struct api_req *r)
 static void secrets_inspect(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	const struct object *o;
+	const struct object *o = api_find(r, m, route_kind(r));
 
-	if (api_resolve(r, m, route_kind(r), r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!o)
 		return;
-	}
 	api_secret_write(o, &json);
 	api_reply_json(r, 200, &json);
 }

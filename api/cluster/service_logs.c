@@ -129,26 +129,20 @@ static void logs_begin(struct api_req *r, struct manager *m, const char *service
 
 void service_logs_ready(struct api_req *r, struct manager *m)
 {
-	const struct object *o;
+	const struct service *s = api_find(r, m, KIND_SERVICE);
 
-	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0)
-		api_reply_error(r, &r->err);
-	else
-		logs_begin(r, m, o->id, NULL, is_tty(&((const struct service *)o)->spec.task));
+	if (s)
+		logs_begin(r, m, s->o.id, NULL, is_tty(&s->spec.task));
 }
 
 void task_logs_ready(struct api_req *r, struct manager *m)
 {
 	const struct store *store = manager_store(m);
 	const struct template *tpl;
-	const struct object *o;
-	const struct task *t;
+	const struct task *t = api_find(r, m, KIND_TASK);
 
-	if (api_resolve(r, m, KIND_TASK, r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!t)
 		return;
-	}
-	t = (const struct task *)o;
 	tpl = store_template(store, t->service, t->template_version);
-	logs_begin(r, m, NULL, o->id, tpl && is_tty(&tpl->spec));
+	logs_begin(r, m, NULL, t->o.id, tpl && is_tty(&tpl->spec));
 }

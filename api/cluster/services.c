@@ -345,12 +345,10 @@ static void autoscale_write(const struct control_answer *answer, struct buf *ret
 static void autoscale_ready(struct api_req *r, struct manager *m)
 {
 	struct control_request request = {.op = CONTROL_TASKS_MEASURED};
-	const struct object *o;
+	const struct object *o = api_find(r, m, KIND_SERVICE);
 
-	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!o)
 		return;
-	}
 	request.id = o->id;
 	api_control(r, &request, 200, autoscale_write);
 }

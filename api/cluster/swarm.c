@@ -70,17 +70,8 @@ static const struct field init_key_fields[] = {
 };
 static TABLE_DEFINE(init_key, init_key_fields);
 
-/* The response of GET /swarm. All but `spec` and `tls` is borrowed from the store. */
-struct swarm_view {
-	struct cluster c;
-	struct cluster_spec spec; /* with Swarm's defaults filled in */
-	struct tls_info tls;
-	bool rotation;
-	uint32_t data_port;
-	uint32_t subnet_size;
-};
-#define T struct swarm_view
-static const struct field swarm_view_fields[] = {
+#define T struct cluster_view
+static const struct field cluster_view_fields[] = {
 	FIELD_STR(T, 0, c.o.id, "ID", 0),
 	FIELD_OBJ(T, 0, c.o.version, "Version", 0, version),
 	FIELD_TIME(T, 0, c.o.created, "CreatedAt", 0),
@@ -89,25 +80,18 @@ static const struct field swarm_view_fields[] = {
 	FIELD_OBJ(T, 0, tls, "TLSInfo", 0, tls_info),
 	FIELD_BOOL(T, 0, rotation, "RootRotationInProgress", 0),
 	FIELD_STRS(T, 0, c.default_pools, "DefaultAddrPool", 0),
-	FIELD_U32(T, 0, subnet_size, "SubnetSize", 0),
-	FIELD_U32(T, 0, data_port, "DataPathPort", 0),
-	FIELD_OBJ(T, 0, c.tokens, "JoinTokens", 0, join_tokens),
+	FIELD_U32(T, 0, c.subnet_size, "SubnetSize", 0),
+	FIELD_U32(T, 0, c.data_port, "DataPathPort", 0),
+	FIELD_PTR(T, 0, tokens, "JoinTokens", FIELD_OMIT, join_tokens),
 };
 #undef T
-static TABLE_DEFINE(swarm_view, swarm_view_fields);
+TABLE_DEFINE(cluster_view, cluster_view_fields);
 
 /*
- * Swarm's defaults, for clients that show them and send them back. Shoal has its own Raft timing,
- * and limits the log by bytes unless other entry counts are set.
+ * Copies the spec with Swarm's defaults, for clients that show them and send them back. Shoal has
+ * its own Raft timing, and limits the log by bytes unless other entry counts are set.
  */
-static const struct raft_settings raft_defaults = {
-	.snapshot_interval = RAFT_INTERVAL_DEFAULT,
-	.log_entries_for_slow_followers = RAFT_TRAILING_DEFAULT,
-	.election_tick = RAFT_ELECTION_DEFAULT,
-	.heartbeat_tick = RAFT_HEARTBEAT_DEFAULT,
-};
-
-void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret)
+static void spec_with_defaults(const struct cluster *c, struct cluster_spec *ret)
 {
 	table_copy(&cluster_spec_table, ret, &c->spec);
 	if (!ret->task_defaults) /* Ansible reads it without checking that it is there. */
@@ -119,56 +103,53 @@ void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret)
 	if (!ret->raft.keep_old_snapshots)
 		ret->raft.keep_old_snapshots = xcalloc(1, sizeof(uint64_t));
 	if (ret->raft.snapshot_interval == 0)
-		ret->raft.snapshot_interval = raft_defaults.snapshot_interval;
+		ret->raft.snapshot_interval = RAFT_INTERVAL_DEFAULT;
 	if (ret->raft.log_entries_for_slow_followers == 0)
-		ret->raft.log_entries_for_slow_followers =
-			raft_defaults.log_entries_for_slow_followers;
+		ret->raft.log_entries_for_slow_followers = RAFT_TRAILING_DEFAULT;
 	if (ret->raft.election_tick == 0)
-		ret->raft.election_tick = raft_defaults.election_tick;
+		ret->raft.election_tick = RAFT_ELECTION_DEFAULT;
 	if (ret->raft.heartbeat_tick == 0)
-		ret->raft.heartbeat_tick = raft_defaults.heartbeat_tick;
+		ret->raft.heartbeat_tick = RAFT_HEARTBEAT_DEFAULT;
 	ret->dispatcher.heartbeat_period = cluster_heartbeat_ns(c);
 	if (ret->ca.node_cert_expiry == 0)
 		ret->ca.node_cert_expiry = CERT_EXPIRY_DEFAULT_NS;
 }
 
-struct strs api_cluster_pools(const struct cluster *c)
+void cluster_view_fill(const struct api_req *r, const struct cluster *c, struct cluster_view *ret)
 {
 	static char *pool = (char *)"10.0.0.0/8";
 
-	return c->default_pools.n ? c->default_pools : (struct strs){&pool, 1};
+	ret->c = *c;
+	if (!c->default_pools.n)
+		ret->c.default_pools = (struct strs){&pool, 1};
+	ret->c.data_port = c->data_port ? c->data_port : 4789;
+	ret->c.subnet_size = c->subnet_size ? c->subnet_size : 24;
+	ret->rotation = c->rotation != NULL;
+	spec_with_defaults(c, &ret->spec);
+	trust_describe(c, &ret->tls);
+	if (r->role != ACCESS_ADMIN)
+		str_set(&ret->spec.ca.external, NULL);
 }
 
-void api_tls_info(const struct cluster *c, struct tls_info *ret)
+void cluster_view_done(struct cluster_view *v)
 {
-	trust_describe(c, ret);
+	table_done(&cluster_spec_table, &v->spec);
+	table_done(&tls_info_table, &v->tls);
 }
 
 static void swarm_inspect_ready(struct api_req *r, struct manager *m)
 {
 	const struct cluster *c = store_cluster(manager_store(m));
-	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	struct swarm_view view = {0};
+	struct cluster_view view = {0};
 
 	if (!c) {
 		api_reply_fail(r, -EAGAIN, "this manager does not have the swarm's state yet");
 		return;
 	}
-	view.c = *c;
-	view.c.default_pools = api_cluster_pools(c);
-	view.data_port = c->data_port ? c->data_port : 4789;
-	view.subnet_size = c->subnet_size ? c->subnet_size : 24;
-	api_cluster_spec(c, &view.spec);
-	api_tls_info(c, &view.tls);
-	view.rotation = c->rotation != NULL;
-	if (r->role != ACCESS_ADMIN) {
-		view.c.tokens = (struct join_tokens){0};
-		str_set(&view.spec.ca.external, NULL);
-	}
-	(void)json_write(&swarm_view_table, &view, &json);
-	table_done(&cluster_spec_table, &view.spec);
-	table_done(&tls_info_table, &view.tls);
-	api_reply_json(r, 200, &json);
+	cluster_view_fill(r, c, &view);
+	view.tokens = r->role == ACCESS_ADMIN ? &view.c.tokens : &(struct join_tokens){0};
+	api_reply_table(r, 200, &cluster_view_table, &view);
+	cluster_view_done(&view);
 }
 
 static int token_make(const struct cluster *c, char **ret, struct err *e)

@@ -175,6 +175,8 @@ void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, str
  */
 int api_resolve(struct api_req *r, struct manager *m, enum object_kind kind, const char *ref,
 		const struct object **ret);
+/* Like api_resolve(), for the object in the path. If there is none, responds and returns NULL. */
+const void *api_find(struct api_req *r, struct manager *m, enum object_kind kind);
 /* Adds the header X-Shoal-Version: the store version of a list, for use with GET /watch. */
 void api_version_header(struct api_req *r, struct manager *m);
 /*
@@ -191,12 +193,29 @@ void api_control(struct api_req *r, const struct control_request *request, int s
 struct manager_call *api_control_send(struct api_req *r, struct manager *m,
 				      const struct control_request *request, control_done done,
 				      void *arg);
-/* Copies the cluster's spec with Swarm's defaults filled in. Free `ret` with table_done(). */
-void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret);
-/* Fills the zeroed `ret` from the root certificate, if there is one. Free it with table_done(). */
-void api_tls_info(const struct cluster *c, struct tls_info *ret);
-/* Returns the cluster's default address pools, or Swarm's default. The result is borrowed. */
-struct strs api_cluster_pools(const struct cluster *c);
+/*
+ * Makes the request wait for a call to the manager. `call` is NULL if it has completed already, and
+ * then `r` may have been freed and is not used.
+ */
+void api_pending_set(struct api_req *r, struct manager_call *call);
+/* A `gone` callback for api_req_own(). If a call is pending, it cancels that and responds. */
+void api_pending_cancel(struct api_req *r);
+/* Ends the wait, in the call's callback. If the call has failed, responds and returns false. */
+bool api_pending_end(struct api_req *r, int status, const struct err *e);
+
+/* The swarm in GET /swarm and GET /info. All but `spec` and `tls` is borrowed from the store. */
+struct cluster_view {
+	struct cluster c;
+	struct cluster_spec spec;
+	struct tls_info tls;
+	bool rotation;
+	struct join_tokens *tokens; /* omitted if NULL */
+};
+extern const struct table cluster_view_table;
+/* Fills the zeroed `ret` for the request's caller, with Swarm's defaults and without tokens. */
+void cluster_view_fill(const struct api_req *r, const struct cluster *c, struct cluster_view *ret);
+void cluster_view_done(struct cluster_view *v);
+
 /* Parses the ?version= of an update. Returns 0 or -EINVAL. */
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e);
 

@@ -52,14 +52,36 @@ struct manager *api_manager(struct api_req *r)
 
 /* Waiting for the manager */
 
+void api_pending_set(struct api_req *r, struct manager_call *call)
+{
+	if (call)
+		r->pending = call;
+}
+
+/* A queued request is dropped. One that was already sent completes, and its result is lost. */
+void api_pending_cancel(struct api_req *r)
+{
+	if (!r->pending)
+		return;
+	manager_cancel(TAKE_PTR(r->pending));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
+}
+
+bool api_pending_end(struct api_req *r, int status, const struct err *e)
+{
+	r->pending = NULL;
+	if (status < 0)
+		api_reply_error(r, e);
+	return status >= 0;
+}
+
 struct call_wait {
 	struct api_req *r;
-	struct manager_call *call;
 	int status;
 	void (*write)(const struct control_answer *answer, struct buf *ret);
-	void (*ready)(struct api_req *r, struct manager *m); /* called once there is a leader */
-	void (*then)(struct api_req *r, struct manager *m);  /* called after the read barrier */
-	struct control_request *request;                     /* executed once there is a leader */
+	bool barrier; /* a read barrier must pass before `ready` is called */
+	void (*ready)(struct api_req *r, struct manager *m);
+	struct control_request *request; /* executed once there is a leader */
 };
 
 static void wait_free(void *state)
@@ -70,25 +92,12 @@ static void wait_free(void *state)
 	free(w);
 }
 
-static void common_wait_gone(struct api_req *r)
-{
-	struct call_wait *w = api_req_state(r);
-
-	/*
-	 * A queued request is dropped. One that was already sent completes, and its result is lost.
-	 */
-	if (w->call) {
-		manager_cancel(TAKE_PTR(w->call));
-		api_reply_fail(r, -ECANCELED, "the client disconnected");
-	}
-}
-
 static struct call_wait *wait_new(struct api_req *r)
 {
 	struct call_wait *w = xcalloc(1, sizeof *w);
 
 	w->r = r;
-	api_req_own(r, w, common_wait_gone, wait_free);
+	api_req_own(r, w, api_pending_cancel, wait_free);
 	return w;
 }
 
@@ -98,11 +107,8 @@ static void control_finished(void *arg, int status, const struct control_answer 
 	struct call_wait *w = arg;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	w->call = NULL;
-	if (status < 0) {
-		api_reply_error(w->r, e);
+	if (!api_pending_end(w->r, status, e))
 		return;
-	}
 	w->r->recorded = answer->recorded;
 	if (!w->write) {
 		api_reply_empty(w->r, w->status);
@@ -122,41 +128,24 @@ struct manager_call *api_control_send(struct api_req *r, struct manager *m,
 	return manager_control(m, &sent, done, arg);
 }
 
-static void control_begin(struct call_wait *w, struct manager *m,
-			  const struct control_request *request)
-{
-	struct manager_call *call = api_control_send(w->r, m, request, control_finished, w);
-
-	if (call)
-		w->call = call; /* otherwise it has completed, and `w` may be freed */
-}
-
-/* Called when there is a leader, or when the wait has failed. */
-static void leader_awaited(void *arg, int status, const struct control_answer *answer,
-			   const struct err *e)
+/* Takes the next step once there is a leader, and again once a read barrier has passed. */
+static void wait_advance(void *arg, int status, const struct control_answer *answer,
+			 const struct err *e)
 {
 	struct call_wait *w = arg;
-	struct manager *m;
+	struct api_req *r = w->r;
+	struct manager *m = api_pending_end(r, status, e) ? api_manager(r) : NULL;
 
-	(void)answer;
-	w->call = NULL;
-	if (status < 0) {
-		api_reply_error(w->r, e);
+	if (!m)
 		return;
+	if (w->request) {
+		api_pending_set(r, api_control_send(r, m, w->request, control_finished, w));
+	} else if (w->barrier) {
+		w->barrier = false;
+		api_pending_set(r, manager_read_barrier(m, wait_advance, w));
+	} else {
+		w->ready(r, m);
 	}
-	m = api_manager(w->r);
-	if (m && w->request)
-		control_begin(w, m, w->request);
-	else if (m)
-		w->ready(w->r, m);
-}
-
-static void common_leader_await(struct call_wait *w, struct manager *m)
-{
-	struct manager_call *call = manager_await(m, leader_awaited, w);
-
-	if (call)
-		w->call = call;
 }
 
 void api_control(struct api_req *r, const struct control_request *request, int status,
@@ -171,55 +160,39 @@ void api_control(struct api_req *r, const struct control_request *request, int s
 	w->status = status;
 	w->write = write;
 	if (manager_readable(m, NULL) == 0) {
-		control_begin(w, m, request);
+		api_pending_set(r, api_control_send(r, m, request, control_finished, w));
 		return;
 	}
 	w->request = table_dup(&control_request_table, request);
-	common_leader_await(w, m);
+	api_pending_set(r, manager_await(m, wait_advance, w));
 }
 
-static void barrier_passed(void *arg, int status, const struct control_answer *answer,
-			   const struct err *e)
+static void read_wait(struct api_req *r, bool barrier,
+		      void (*ready)(struct api_req *r, struct manager *m))
 {
-	struct call_wait *w = arg;
-	struct manager *m;
-
-	(void)answer;
-	w->call = NULL;
-	if (status < 0) {
-		api_reply_error(w->r, e);
-		return;
-	}
-	m = api_manager(w->r);
-	if (m)
-		w->then(w->r, m);
-}
-
-static void barrier_begin(struct api_req *r, struct manager *m)
-{
-	struct call_wait *w = api_req_state(r);
-	struct manager_call *call = manager_read_barrier(m, barrier_passed, w);
-
-	if (call)
-		w->call = call;
-}
-
-void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m))
-{
-	bool consistent = query_bool(r->query, "consistent", false);
 	struct manager *m = own_manager(r);
 	struct call_wait *w;
 
 	if (!m)
 		return;
-	if (manager_readable(m, NULL) == 0 && !consistent) {
+	if (manager_readable(m, NULL) == 0 && !barrier) {
 		ready(r, m);
 		return;
 	}
 	w = wait_new(r);
-	w->ready = consistent ? barrier_begin : ready;
-	w->then = ready;
-	common_leader_await(w, m);
+	w->barrier = barrier;
+	w->ready = ready;
+	api_pending_set(r, manager_await(m, wait_advance, w));
+}
+
+void api_manager_read(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m))
+{
+	read_wait(r, query_bool(r->query, "consistent", false), ready);
+}
+
+void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m))
+{
+	read_wait(r, true, ready);
 }
 
 void api_swarm_read(struct api_req *r)
@@ -227,23 +200,20 @@ void api_swarm_read(struct api_req *r)
 	api_manager_read(r, r->route->ready);
 }
 
-void api_manager_barrier(struct api_req *r, void (*ready)(struct api_req *r, struct manager *m))
-{
-	struct manager *m = own_manager(r);
-	struct call_wait *w;
-
-	if (!m)
-		return;
-	w = wait_new(r);
-	w->ready = barrier_begin;
-	w->then = ready;
-	common_leader_await(w, m);
-}
-
 int api_resolve(struct api_req *r, struct manager *m, enum object_kind kind, const char *ref,
 		const struct object **ret)
 {
 	return access_resolve(r->token, manager_store(m), kind, ref, ret, &r->err);
+}
+
+const void *api_find(struct api_req *r, struct manager *m, enum object_kind kind)
+{
+	const struct object *o;
+
+	if (api_resolve(r, m, kind, r->vars[0], &o) == 0)
+		return o;
+	api_reply_error(r, &r->err);
+	return NULL;
 }
 
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e)

@@ -223,14 +223,10 @@ void api_task_write(const struct store *store, const struct task *t, const struc
 static void tasks_inspect_ready(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	const struct task *t;
-	const struct object *o;
+	const struct task *t = api_find(r, m, KIND_TASK);
 
-	if (api_resolve(r, m, KIND_TASK, r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!t)
 		return;
-	}
-	t = (const struct task *)o;
 	api_task_write(manager_store(m), t,
 		       store_template(manager_store(m), t->service, t->template_version), &json);
 	api_reply_json(r, 200, &json);

@@ -156,12 +156,10 @@ static void usage_list_ready(struct api_req *r, struct manager *m)
 static void usage_inspect_ready(struct api_req *r, struct manager *m)
 {
 	struct usage_view v = {0};
-	const struct object *o;
+	const struct object *o = api_find(r, m, usage_route_kind(r));
 
-	if (api_resolve(r, m, usage_route_kind(r), r->vars[0], &o) < 0) {
-		api_reply_error(r, &r->err);
+	if (!o)
 		return;
-	}
 	usage_view_fill(r->ctx, manager_store(m), o, true, &v);
 	api_reply_table(r, 200, &usage_view_table, &v);
 	table_done(&usage_view_table, &v);

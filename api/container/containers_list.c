@@ -294,15 +294,9 @@ static int containers_list_more(void *data, struct buf *out)
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;
 }
 
-static void containers_list_done(void *data)
-{
-	/* The request owns the state. */
-}
-
 static void containers_list_reply(struct list_state *l)
 {
-	struct http_pull pull = {
-		.pull = containers_list_more, .done = containers_list_done, .data = l};
+	struct http_pull pull = {.pull = containers_list_more, .data = l};
 
 	http_reply_pull(l->r->http, 200, "application/json", &pull);
 }

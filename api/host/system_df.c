@@ -200,14 +200,9 @@ static int df_more(void *data, struct buf *out)
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;
 }
 
-static void df_done(void *data)
-{
-	/* The request owns the state. */
-}
-
 static void df_reply(struct df *d)
 {
-	const struct http_pull pull = {.pull = df_more, .done = df_done, .data = d};
+	const struct http_pull pull = {.pull = df_more, .data = d};
 
 	http_reply_pull(d->r->http, 200, "application/json", &pull);
 }

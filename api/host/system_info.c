@@ -34,31 +34,6 @@ TABLE_DEFINE(swarm_peer, swarm_peer_fields);
 
 /* Swarm */
 
-struct info_cluster {
-	struct cluster c; /* borrowed, as is `pools` */
-	struct cluster_spec spec;
-	struct tls_info tls;
-	struct strs pools;
-	uint32_t data_port;
-	uint32_t subnet_size;
-	bool rotation;
-};
-#define T struct info_cluster
-static const struct field info_cluster_fields[] = {
-	FIELD_STR(T, 0, c.o.id, "ID", 0),
-	FIELD_OBJ(T, 0, c.o.version, "Version", 0, version),
-	FIELD_TIME(T, 0, c.o.created, "CreatedAt", 0),
-	FIELD_TIME(T, 0, c.o.updated, "UpdatedAt", 0),
-	FIELD_OBJ(T, 0, spec, "Spec", 0, cluster_spec),
-	FIELD_OBJ(T, 0, tls, "TLSInfo", 0, tls_info),
-	FIELD_BOOL(T, 0, rotation, "RootRotationInProgress", 0),
-	FIELD_STRS(T, 0, pools, "DefaultAddrPool", 0),
-	FIELD_U32(T, 0, subnet_size, "SubnetSize", 0),
-	FIELD_U32(T, 0, data_port, "DataPathPort", 0),
-};
-#undef T
-static TABLE_DEFINE(info_cluster, info_cluster_fields);
-
 struct info_swarm {
 	char *node;
 	char *addr;
@@ -68,7 +43,7 @@ struct info_swarm {
 	LIST_OF(struct swarm_peer) managers_known;
 	int64_t nodes;
 	int64_t managers;
-	struct info_cluster *cluster;
+	struct cluster_view *cluster;
 };
 #define T struct info_swarm
 static const struct field info_swarm_fields[] = {
@@ -80,13 +55,14 @@ static const struct field info_swarm_fields[] = {
 	FIELD_LIST(T, 0, managers_known, "RemoteManagers", FIELD_NULL, swarm_peer),
 	FIELD_I64(T, 0, nodes, "Nodes", FIELD_OMIT),
 	FIELD_I64(T, 0, managers, "Managers", FIELD_OMIT),
-	FIELD_PTR(T, 0, cluster, "Cluster", FIELD_OMIT, info_cluster),
+	FIELD_PTR(T, 0, cluster, "Cluster", FIELD_OMIT, cluster_view),
 };
 #undef T
 static TABLE_DEFINE(info_swarm, info_swarm_fields);
 
-/* Fills in what only a manager knows. `storage` provides the storage for ret->cluster. */
-static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_cluster *storage)
+/* Fills in what only a manager knows. ret->cluster then points to `storage`. */
+static void cluster_fill(const struct api_req *r, struct manager *m, struct info_swarm *ret,
+			 struct cluster_view *storage)
 {
 	const struct store *store = manager_store(m);
 	const struct cluster *c = store_cluster(store);
@@ -100,19 +76,13 @@ static void cluster_fill(struct manager *m, struct info_swarm *ret, struct info_
 		ret->managers += n->spec.role == ROLE_MANAGER;
 	if (!c)
 		return;
-	*storage = (struct info_cluster){.c = *c,
-					 .data_port = c->data_port ? c->data_port : 4789,
-					 .subnet_size = c->subnet_size ? c->subnet_size : 24};
-	storage->pools = api_cluster_pools(c);
-	api_cluster_spec(c, &storage->spec);
-	api_tls_info(c, &storage->tls);
-	storage->rotation = c->rotation != NULL;
+	cluster_view_fill(r, c, storage);
 	ret->cluster = storage;
 }
 
-static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret,
-		       struct info_cluster *storage, struct err *e)
+static void swarm_fill(struct api_req *r, struct info_swarm *ret, struct cluster_view *storage)
 {
+	struct api_swarm *swarm = r->ctx;
 	struct manager *m = swarm->manager(swarm->arg);
 	struct swarm_status status = {0};
 
@@ -123,10 +93,10 @@ static void swarm_fill(struct api_swarm *swarm, struct info_swarm *ret,
 	ret->error = (char *)status.error;
 	ret->managers_known.v = (struct swarm_peer *)status.managers;
 	ret->managers_known.n = status.n_managers;
-	if (m && manager_readable(m, e) == 0)
-		cluster_fill(m, ret, storage);
+	if (m && manager_readable(m, &r->err) == 0)
+		cluster_fill(r, m, ret, storage);
 	else if (m && (!ret->error || !*ret->error))
-		ret->error = e->msg;
+		ret->error = r->err.msg;
 }
 
 /* The response */
@@ -419,7 +389,7 @@ static void info_reply(void *arg, const struct strs *devices)
 	struct api_swarm *swarm = r->ctx;
 	struct engine_info i = {0};
 	struct info_view v = {.images = state->images};
-	struct info_cluster storage = {0};
+	struct cluster_view storage = {0};
 	struct utsname uts;
 	char now[TIME_TEXT_MAX];
 	auto_free char *os = os_release("PRETTY_NAME");
@@ -453,9 +423,7 @@ static void info_reply(void *arg, const struct strs *devices)
 		.log = log,
 	};
 	defaults_fill(&v, engine_defaults(swarm->engine));
-	swarm_fill(swarm, &v.swarm, &storage, &r->err);
-	if (r->role != ACCESS_ADMIN)
-		str_set(&storage.spec.ca.external, NULL);
+	swarm_fill(r, &v.swarm, &storage);
 	for (size_t k = 0; r->minor >= 50 && k < devices->n; k++)
 		*LIST_ADD(&v.devices) = (struct info_device){(char *)"cdi", devices->v[k]};
 	if (access_is_scoped(r->token))
@@ -468,8 +436,7 @@ static void info_reply(void *arg, const struct strs *devices)
 	free(v.runtimes);
 	strs_done(&log);
 	registry_config_done(&v.registry);
-	table_done(&cluster_spec_table, &storage.spec);
-	table_done(&tls_info_table, &storage.tls);
+	cluster_view_done(&storage);
 }
 
 static void images_counted(void *arg, int status, int64_t n, const struct err *e)

@@ -116,7 +116,8 @@ void http_reply(struct http_req *req, int status, const char *type, struct buf *
  * A response that is rendered as the client reads it. `pull` appends the next chunk to `out` and
  * returns 1 if more follows, 0 at the end, or -errno to abort the connection. A chunk should exceed
  * LIMIT_HTTP_PIECE only if it is indivisible, such as one object's JSON; above LIMIT_HTTP_ANSWER
- * the connection is aborted. `done` is called exactly once, on success or failure.
+ * the connection is aborted. `done` is called exactly once, on success or failure. It may be NULL
+ * if `data` belongs to the request, which outlives every call of `pull`.
  */
 struct http_pull {
 	int (*pull)(void *data, struct buf *out);
