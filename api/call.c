@@ -54,6 +54,7 @@ static void call_done(void *state)
 		c->done(c->state);
 	if (c->r.token)
 		object_unref(&c->r.token->o);
+	filters_done(&c->r.filters);
 	free(c->r.subject);
 	free(c);
 }
@@ -73,6 +74,11 @@ void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r)
 void *api_req_state(const struct api_req *r)
 {
 	return container_of(r, const struct call, r)->state;
+}
+
+int api_req_filters(struct api_req *r, const char *const *allowed)
+{
+	return filters_read(r->query, allowed, &r->filters, &r->err);
 }
 
 /* The observer */

@@ -57,14 +57,19 @@ int api_error_status(int code)
 	return 500;
 }
 
+void api_error_write(const char *message, struct buf *ret)
+{
+	(void)buf_adds(ret, "{\"message\":");
+	(void)json_quote(ret, message, strlen(message));
+	(void)buf_adds(ret, "}\n");
+}
+
 void http_reply_error(struct http_req *req, int status, const char *message)
 {
 	/* JSON escaping expands a byte to at most six. */
 	struct buf b = BUF_INIT(strlen(message) * 6 + 64);
 
-	buf_adds(&b, "{\"message\":");
-	json_quote(&b, message, strlen(message));
-	buf_adds(&b, "}\n");
+	api_error_write(message, &b);
 	http_reply(req, status, "application/json", &b);
 }
 
@@ -126,6 +131,32 @@ void api_reply_shaped(struct api_req *r, const struct table *t, const void *obj,
 void api_reply_empty(struct api_req *r, int status)
 {
 	http_reply(r->http, status, NULL, NULL);
+}
+
+void api_done_200(void *arg, int status, const struct err *e)
+{
+	if (status < 0)
+		api_reply_error(arg, e);
+	else
+		api_reply_empty(arg, 200);
+}
+
+void api_done_204(void *arg, int status, const struct err *e)
+{
+	if (status < 0)
+		api_reply_error(arg, e);
+	else
+		api_reply_empty(arg, 204);
+}
+
+void api_reply_created(struct api_req *r, const char *id)
+{
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	(void)buf_adds(&json, "{\"Id\":");
+	(void)json_quote(&json, id, strlen(id));
+	(void)buf_addc(&json, '}');
+	api_reply_json(r, 201, &json);
 }
 
 int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err *e)

@@ -31,6 +31,13 @@ void api_reply_shaped(struct api_req *r, const struct table *t, const void *obj,
 		      const struct api_member *members);
 /* Responds without a body, for example with 204 or 304. */
 void api_reply_empty(struct api_req *r, int status);
+/* Completion callbacks. They respond to the request `arg` with the error, or without a body. */
+void api_done_200(void *arg, int status, const struct err *e);
+void api_done_204(void *arg, int status, const struct err *e);
+/* Responds with 201 and {"Id": ...}. */
+void api_reply_created(struct api_req *r, const char *id);
+/* Appends the body of an error response. */
+void api_error_write(const char *message, struct buf *ret);
 
 /* Like api_reply_status(), but the audit log does not get the message. Handlers must not use it. */
 void http_reply_error(struct http_req *req, int status, const char *message);

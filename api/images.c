@@ -40,14 +40,6 @@ static void listed(void *arg, int status, const struct image_list *list, const s
 	api_reply_json(r, 200, &json);
 }
 
-static void values_take(const struct filters *f, const char *key, struct strs *ret)
-{
-	const char *value;
-
-	for (size_t i = 0; (value = filters_value(f, key, i)); i++)
-		strs_add(ret, value);
-}
-
 static int list_parse(const struct filters *f, struct image_filters *ret, int64_t *ret_until_ns,
 		      struct err *e)
 {
@@ -62,10 +54,10 @@ static int list_parse(const struct filters *f, struct image_filters *ret, int64_
 		ret->dangling = xmalloc(sizeof *ret->dangling);
 		*ret->dangling = dangling;
 	}
-	values_take(f, "reference", &ret->reference);
-	values_take(f, "label", &ret->label);
-	values_take(f, "before", &ret->before);
-	values_take(f, "since", &ret->since);
+	filters_values(f, "reference", &ret->reference);
+	filters_values(f, "label", &ret->label);
+	filters_values(f, "before", &ret->before);
+	filters_values(f, "since", &ret->since);
 	return 0;
 }
 
@@ -88,17 +80,15 @@ static void image_list_handler(struct api_req *r)
 					   "since",  "until",    NULL};
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct image_filters wanted = {0};
-	struct filters f = {0};
 
 	api_req_own(r, state, NULL, free);
 	wanted.details = query_bool(r->query, "shared-size", false) ||
 			 query_bool(r->query, "manifests", false);
-	if (filters_read(r->query, keys, &f, &r->err) < 0 || list_args_read(r, &wanted) < 0 ||
-	    list_parse(&f, &wanted, &state->until_ns, &r->err) < 0)
+	if (api_req_filters(r, keys) < 0 || list_args_read(r, &wanted) < 0 ||
+	    list_parse(&r->filters, &wanted, &state->until_ns, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_image_list(r->ctx, &wanted, listed, r);
-	filters_done(&f);
 	strs_done(&wanted.reference); /* unless the engine took it */
 }
 

@@ -44,9 +44,7 @@ static struct engine_new_image *making_read(const struct api_req *r)
 	m->name = images_name_arg(r);
 	m->comment = xstrdup(message && *message ? message : "Imported from -");
 	m->platform = platform && *platform ? xstrdup(platform) : NULL;
-	for (size_t i = 0; i < r->query->count; i++)
-		if (strcmp(r->query->args[i].name, "changes") == 0)
-			strs_add(&m->changes, r->query->args[i].value);
+	query_values(r->query, "changes", &m->changes);
 	return m;
 }
 

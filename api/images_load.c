@@ -5,6 +5,7 @@
 
 #include "api/error.h"
 #include "api/images.h"
+#include "api/progress.h"
 #include "api/upload.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -37,11 +38,7 @@ static void loaded(void *arg, int status, const struct image_loaded *what, const
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
 	if (status < 0) { /* Docker reports this in the stream */
-		(void)buf_adds(&b, "{\"errorDetail\":{\"message\":");
-		(void)json_quote(&b, err_text(e), strlen(err_text(e)));
-		(void)buf_adds(&b, "},\"error\":");
-		(void)json_quote(&b, err_text(e), strlen(err_text(e)));
-		(void)buf_adds(&b, "}\r\n");
+		progress_error_write(e, &b);
 		http_reply(r->http, 200, "application/json", &b);
 		return;
 	}

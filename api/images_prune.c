@@ -75,17 +75,14 @@ static void pruned(void *arg, int status, const struct image_pruned *what, const
 
 static int prune_parse(const struct filters *f, struct image_prune_options *ret, struct err *e)
 {
-	const char *value;
 	bool dangling;
 
 	if (filters_bool(f, "dangling", true, &dangling, e) < 0 ||
 	    filters_until(f, &ret->until_ns, e) < 0)
 		return e->code;
 	ret->tagged = !dangling;
-	for (size_t i = 0; (value = filters_value(f, "label", i)); i++)
-		strs_add(&ret->label, value);
-	for (size_t i = 0; (value = filters_value(f, "label!", i)); i++)
-		strs_add(&ret->not_label, value);
+	filters_values(f, "label", &ret->label);
+	filters_values(f, "label!", &ret->not_label);
 	return 0;
 }
 
@@ -93,15 +90,12 @@ void image_prune_handler(struct api_req *r)
 {
 	static const char *const keys[] = {"dangling", "label", "label!", "until", NULL};
 	struct image_prune_options options = {0};
-	struct filters f = {0};
 
-	if (filters_read(r->query, keys, &f, &r->err) < 0 ||
-	    prune_parse(&f, &options, &r->err) < 0) {
+	if (api_req_filters(r, keys) < 0 || prune_parse(&r->filters, &options, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 		strs_done(&options.label);
 		strs_done(&options.not_label);
 	} else {
 		engine_image_prune(r->ctx, &options, pruned, r);
 	}
-	filters_done(&f);
 }

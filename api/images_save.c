@@ -31,9 +31,7 @@ void images_save_handler(struct api_req *r)
 {
 	struct strs names = {0};
 
-	for (size_t i = 0; i < r->query->count; i++)
-		if (strcmp(r->query->args[i].name, "names") == 0)
-			strs_add(&names, r->query->args[i].value);
+	query_values(r->query, "names", &names);
 	if (names.n == 0)
 		api_reply_fail(r, -EINVAL, "the query parameter \"names\" is missing");
 	else

@@ -101,6 +101,15 @@ void progress_count(struct progress *p, const char *id, const char *status, uint
 	progress_line(p, &b);
 }
 
+void progress_error_write(const struct err *e, struct buf *ret)
+{
+	(void)buf_adds(ret, "{\"errorDetail\":{\"message\":");
+	(void)json_quote(ret, err_text(e), strlen(err_text(e)));
+	(void)buf_adds(ret, "},\"error\":");
+	(void)json_quote(ret, err_text(e), strlen(err_text(e)));
+	(void)buf_adds(ret, "}\r\n");
+}
+
 void progress_fail(struct progress *p, const struct err *e)
 {
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
@@ -109,11 +118,7 @@ void progress_fail(struct progress *p, const struct err *e)
 		api_reply_error(p->r, e);
 		return;
 	}
-	(void)buf_adds(&b, "{\"errorDetail\":{\"message\":");
-	(void)json_quote(&b, err_text(e), strlen(err_text(e)));
-	(void)buf_adds(&b, "},\"error\":");
-	(void)json_quote(&b, err_text(e), strlen(err_text(e)));
-	(void)buf_adds(&b, "}\r\n");
+	progress_error_write(e, &b);
 	progress_line(p, &b);
 	api_progress_end(p);
 }

@@ -22,6 +22,8 @@ void progress_count(struct progress *p, const char *id, const char *status, uint
 		    uint64_t total);
 /* Sends a complete, preformatted line. */
 void progress_line(struct progress *p, const struct buf *line);
+/* Appends the line that reports an error. */
+void progress_error_write(const struct err *e, struct buf *ret);
 /* Ends the response with an error: an HTTP error before the first line, and a line after it. */
 void progress_fail(struct progress *p, const struct err *e);
 void api_progress_end(struct progress *p);

@@ -72,6 +72,13 @@ int query_time(const struct http_query *q, const char *name, int64_t now_ns, int
 	return 0;
 }
 
+void query_values(const struct http_query *q, const char *name, struct strs *ret)
+{
+	for (size_t i = 0; i < q->count; i++)
+		if (strcmp(q->args[i].name, name) == 0)
+			strs_add(ret, q->args[i].value);
+}
+
 /* Filters */
 
 static int filters_add(struct filters *f, const char *key, const char *value, struct err *e)
@@ -199,6 +206,14 @@ const char *filters_value(const struct filters *f, const char *key, size_t i)
 		if (strcmp(f->v[k].key, key) == 0 && i-- == 0)
 			return f->v[k].value;
 	return NULL;
+}
+
+void filters_values(const struct filters *f, const char *key, struct strs *ret)
+{
+	const char *value;
+
+	for (size_t i = 0; (value = filters_value(f, key, i)); i++)
+		strs_add(ret, value);
 }
 
 bool filters_has(const struct filters *f, const char *key)

@@ -27,6 +27,9 @@ int query_int(const struct http_query *q, const char *name, int64_t missing, int
 int query_time(const struct http_query *q, const char *name, int64_t now_ns, int64_t *ret_ns,
 	       struct err *e);
 
+/* Appends every value of a parameter that may be repeated. */
+void query_values(const struct http_query *q, const char *name, struct strs *ret);
+
 struct filter_value {
 	char *key;
 	char *value;
@@ -50,6 +53,8 @@ void filters_done(struct filters *f);
 bool filters_has(const struct filters *f, const char *key);
 /* Returns the `i`-th value of a key, or NULL after the last. */
 const char *filters_value(const struct filters *f, const char *key, size_t i);
+/* Appends every value of a key. */
+void filters_values(const struct filters *f, const char *key, struct strs *ret);
 /*
  * These return whether a filter value equals `value`, or is a prefix of it. All filters_match
  * functions return true if the key is not in the filters.

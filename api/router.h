@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "api/query.h"
 #include "base/err.h"
 #include "base/http/http_server.h"
 #include "model/swarm/access.h"
@@ -34,6 +35,7 @@ struct api_req {
 	const struct api_route *route;
 	void *ctx; /* the context that was registered with the route */
 	const struct http_query *query;
+	struct filters filters;         /* empty before api_req_filters() */
 	int minor;                      /* the client's API version is 1.<minor> */
 	const char *vars[API_VARS_MAX]; /* the value of the pattern's {id} or {name} */
 	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
@@ -86,6 +88,8 @@ void api_router_request(struct http_req *req, void *data);
 void api_req_own(struct api_req *r, void *state, void (*gone)(struct api_req *r),
 		 void (*done)(void *state));
 void *api_req_state(const struct api_req *r);
+/* Reads r->filters, as filters_read() does. Returns 0, or -EINVAL and sets r->err. */
+int api_req_filters(struct api_req *r, const char *const *allowed);
 
 /* Who may call a route, besides admins. */
 enum api_access {

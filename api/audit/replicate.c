@@ -29,7 +29,6 @@ static void batch_done(void *arg, int status, const struct control_answer *answe
 {
 	struct replicator *r = arg;
 
-	(void)answer;
 	r->call = NULL;
 	if (status < 0) {
 		if (r->failures == DOUBLINGS)

@@ -192,9 +192,7 @@ static void classic_respond(struct classic_build *b)
 		http_direct_close(b->connection, b->out.broken ? 500 : 200, NULL);
 		return;
 	}
-	(void)buf_adds(&json, "{\"message\":");
-	(void)json_quote(&json, err_text(e), strlen(err_text(e)));
-	(void)buf_adds(&json, "}\n");
+	api_error_write(err_text(e), &json);
 	/* Clients take 404 for a missing image or route, and Docker does not use it here. */
 	http_direct_close(b->connection, e->code == -ENOENT ? 500 : api_error_status(e->code),
 			  buf_text(&json));

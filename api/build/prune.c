@@ -120,20 +120,18 @@ static void build_prune_handler(struct api_req *r)
 		"until",  "unused-for", "id",      "parent",    "type",  "description", "inuse",
 		"shared", "private",    "mutable", "immutable", "label", "label!",      NULL};
 	struct build_prune which = {.all = query_bool(r->query, "all", false)};
-	struct filters f = {0};
-	int rc = filters_read(r->query, keys, &f, &r->err);
+	int rc = api_req_filters(r, keys);
 
 	if (rc == 0)
 		rc = sizes_read(r, &which, &r->err);
 	if (rc == 0)
-		rc = age_read(&f, &which.unused_ns, &r->err);
+		rc = age_read(&r->filters, &which.unused_ns, &r->err);
 	if (rc == 0)
-		rc = selectors_read(&f, &which.filters, &r->err);
+		rc = selectors_read(&r->filters, &which.filters, &r->err);
 	if (rc == 0)
 		rc = engine_build_cache_prune(r->ctx, &which, pruned, r, &r->err);
 	if (rc < 0)
 		api_reply_error(r, &r->err);
-	filters_done(&f);
 }
 
 void api_build_prune_add(struct api_router *r, struct engine *engine)

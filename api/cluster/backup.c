@@ -192,7 +192,6 @@ static ssize_t backup_on_piece(struct http_req *req, const void *p, size_t len, 
 	struct api_req *r = s->r;
 	size_t n = MIN_OF(len, (size_t)LIMIT_HTTP_PIECE);
 
-	(void)req;
 	if (e) {
 		api_reply_error(r, e);
 		return 0;

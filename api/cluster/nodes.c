@@ -86,25 +86,17 @@ static bool node_matches(const struct filters *f, const struct node *n)
 }
 
 struct list_state {
-	struct filters filters;
+	const struct filters *filters;
 	struct managers_seen managers;
 	bool docker_cli;
 };
-
-static void nodes_list_done(void *state)
-{
-	struct list_state *l = state;
-
-	filters_done(&l->filters);
-	free(l);
-}
 
 static bool nodes_list_write(void *state, const struct store *store, const struct object *o,
 			     struct buf *ret)
 {
 	const struct list_state *l = state;
 
-	if (!node_matches(&l->filters, (const struct node *)o))
+	if (!node_matches(l->filters, (const struct node *)o))
 		return false;
 	node_write(&l->managers, (const struct node *)o, l->docker_cli, ret);
 	return true;
@@ -116,20 +108,18 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 	static const char *const keys[] = {"id",         "name",       "label", "role",
 					   "membership", "node.label", NULL};
 	struct list_state *state = xcalloc(1, sizeof *state);
-	struct api_list list = {.kind = KIND_NODE,
-				.filters = &state->filters,
-				.write = nodes_list_write,
-				.done = nodes_list_done,
-				.state = state};
+	struct api_list list = {
+		.kind = KIND_NODE, .write = nodes_list_write, .done = free, .state = state};
 	const char *agent = str_or_empty(http_req_header(r->http, "User-Agent"));
 	const struct node *n;
 	struct store_search w;
 
-	if (filters_read(r->query, keys, &state->filters, &r->err) < 0) {
+	if (api_req_filters(r, keys) < 0) {
 		free(state);
 		api_reply_error(r, &r->err);
 		return;
 	}
+	state->filters = &r->filters;
 	state->docker_cli = strncmp(agent, DOCKER_CLI_AGENT, strlen(DOCKER_CLI_AGENT)) == 0;
 	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
 	while ((n = store_search_next(&w)))

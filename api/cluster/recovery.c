@@ -7,7 +7,6 @@
 #include "api/cluster/swarm.h"
 #include "api/cluster/unlock.h"
 #include "api/error.h"
-#include "base/limits/daemon.h"
 #include "model/wire/recovery.h"
 
 #define T struct swarm_recover
@@ -23,15 +22,10 @@ TABLE_DEFINE(swarm_recover, swarm_recover_fields);
 
 void api_recovered(void *arg, int status, const struct recovery_report *report, const struct err *e)
 {
-	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	struct api_req *r = arg;
-
-	if (status < 0) {
-		api_reply_error(r, e);
-		return;
-	}
-	(void)json_write(&recovery_report_table, report, &json);
-	api_reply_json(r, 200, &json);
+	if (status < 0)
+		api_reply_error(arg, e);
+	else
+		api_reply_table(arg, 200, &recovery_report_table, report);
 }
 
 static void swarm_recover(struct api_req *r)

@@ -83,11 +83,6 @@ static int body_read(struct api_req *r, struct secret_body *ret)
 	return rc;
 }
 
-static void body_done(struct secret_body *b)
-{
-	table_done(&secret_spec_table, &b->spec);
-}
-
 static void secrets_create(struct api_req *r)
 {
 	struct secret_body body = {0};
@@ -100,7 +95,7 @@ static void secrets_create(struct api_req *r)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 201, secrets_created_write);
-	body_done(&body);
+	table_done(&secret_spec_table, &body.spec);
 }
 
 static void secrets_update(struct api_req *r)
@@ -115,7 +110,7 @@ static void secrets_update(struct api_req *r)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, NULL);
-	body_done(&body);
+	table_done(&secret_spec_table, &body.spec);
 }
 
 static void secrets_remove(struct api_req *r)
@@ -138,18 +133,11 @@ static void secrets_inspect(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void secrets_list_done(void *state)
-{
-	filters_done(state);
-	free(state);
-}
-
 static bool secrets_list_write(void *state, const struct store *store, const struct object *o,
 			       struct buf *ret)
 {
 	const struct filters *f = state;
 
-	(void)store;
 	if (secret_is_superseded(o) || !filters_match_prefix(f, "id", o->id) ||
 	    !filters_match_prefix(f, "name", object_name(o)) ||
 	    !filters_match(f, "names", object_name(o)) ||
@@ -162,19 +150,13 @@ static bool secrets_list_write(void *state, const struct store *store, const str
 static void secrets_list(struct api_req *r, struct manager *m)
 {
 	static const char *const keys[] = {"id", "name", "names", "label", NULL};
-	struct filters *f = xcalloc(1, sizeof *f);
-	struct api_list list = {.kind = route_kind(r),
-				.filters = f,
-				.write = secrets_list_write,
-				.done = secrets_list_done,
-				.state = f};
+	const struct api_list list = {
+		.kind = route_kind(r), .write = secrets_list_write, .state = &r->filters};
 
-	if (filters_read(r->query, keys, f, &r->err) < 0) {
-		free(f);
+	if (api_req_filters(r, keys) < 0)
 		api_reply_error(r, &r->err);
-		return;
-	}
-	api_list_reply(r, m, &list);
+	else
+		api_list_reply(r, m, &list);
 }
 
 static const struct api_route routes[] = {

@@ -69,7 +69,6 @@ static void logs_on_drain(struct http_stream *st, void *data)
 {
 	struct reading *f = data;
 
-	(void)st;
 	if (!log_out_flush(&f->out))
 		return;
 	if (f->logs)

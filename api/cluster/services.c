@@ -354,7 +354,7 @@ static void autoscale_ready(struct api_req *r, struct manager *m)
 }
 
 struct list_state {
-	struct filters filters;
+	const struct filters *filters;
 	bool status;
 	struct status_counter counter; /* for the next service to be written */
 };
@@ -363,7 +363,6 @@ static void services_list_done(void *state)
 {
 	struct list_state *s = state;
 
-	filters_done(&s->filters);
 	status_counter_done(&s->counter);
 	free(s);
 }
@@ -378,10 +377,10 @@ static const char *services_mode_name(const struct service_spec *spec)
 
 static bool services_list_wants(const struct list_state *l, const struct service *s)
 {
-	return !s->pending_delete && filters_match_prefix(&l->filters, "id", s->o.id) &&
-	       filters_match_prefix(&l->filters, "name", s->spec.name) &&
-	       filters_match(&l->filters, "mode", services_mode_name(&s->spec)) &&
-	       filters_match_labels(&l->filters, "label", &s->spec.labels);
+	return !s->pending_delete && filters_match_prefix(l->filters, "id", s->o.id) &&
+	       filters_match_prefix(l->filters, "name", s->spec.name) &&
+	       filters_match(l->filters, "mode", services_mode_name(&s->spec)) &&
+	       filters_match_labels(l->filters, "label", &s->spec.labels);
 }
 
 static bool services_list_prepare(void *state, const struct store *store, const struct object *o)
@@ -400,7 +399,6 @@ static bool services_list_write(void *state, const struct store *store, const st
 	struct list_state *l = state;
 	const struct service *s = (const struct service *)o;
 
-	(void)store;
 	if (!services_list_wants(l, s))
 		return false;
 	service_write(s, l->status ? &l->counter.found : NULL, ret);
@@ -412,14 +410,14 @@ static void services_list_ready(struct api_req *r, struct manager *m)
 	static const char *const keys[] = {"id", "name", "label", "mode", "runtime", NULL};
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct api_list list = {.kind = KIND_SERVICE,
-				.filters = &state->filters,
 				.prepare = services_list_prepare,
 				.write = services_list_write,
 				.done = services_list_done,
 				.state = state};
 
+	state->filters = &r->filters;
 	state->status = query_bool(r->query, "status", false);
-	if (filters_read(r->query, keys, &state->filters, &r->err) < 0) {
+	if (api_req_filters(r, keys) < 0) {
 		free(state);
 		api_reply_error(r, &r->err);
 		return;

@@ -301,13 +301,7 @@ static void init_done(void *arg, int status, const char *node, const struct err 
 
 static void plain_done(void *arg, int status, const char *node, const struct err *e)
 {
-	struct api_req *r = arg;
-
-	(void)node;
-	if (status < 0)
-		api_reply_error(r, e);
-	else
-		api_reply_empty(r, 200);
+	api_done_200(arg, status, e);
 }
 
 static void swarm_do_init(struct api_req *r)

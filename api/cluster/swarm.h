@@ -219,21 +219,18 @@ void cluster_view_done(struct cluster_view *v);
 /* Parses the ?version= of an update. Returns 0 or -EINVAL. */
 int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e);
 
-struct filters;
-
 /*
  * Describes a JSON list of all objects of one kind. The callbacks get only the objects that the
  * caller may see.
- * - `filters` is optional, and spares the callbacks most objects that cannot match (selection.h).
+ * The request's filters spare them most objects that cannot match (selection.h).
  * - `first` is optional JSON of elements that precede the objects. It must live as long as `state`.
  * - `prepare` is optional, and does slow work in small steps. It is called before `write` until it
  *   returns true, possibly across event-loop iterations.
  * - `write` appends one object, without a comma, or returns false to filter it out.
- * - `done` frees `state` at the end.
+ * - `done` is optional, and frees `state` at the end.
  */
 struct api_list {
 	enum object_kind kind;
-	const struct filters *filters;
 	const char *first;
 	bool (*prepare)(void *state, const struct store *s, const struct object *o);
 	bool (*write)(void *state, const struct store *s, const struct object *o, struct buf *ret);

@@ -114,8 +114,7 @@ void api_list_reply(struct api_req *r, struct manager *m, const struct api_list 
 	p->any = str_is_set(list->first);
 	selection_init(&p->selection, p->view, list->kind);
 	selection_by_token(&p->selection, p->token);
-	if (list->filters)
-		selection_by_filters(&p->selection, list->filters);
+	selection_by_filters(&p->selection, &r->filters);
 	api_version_header(r, m);
 	http_reply_pull(r->http, 200, "application/json", &pull);
 }

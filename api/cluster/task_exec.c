@@ -53,16 +53,11 @@ static void exec_client_free(struct exec_client *j)
 
 static void exec_out_add(struct exec_client *j, int stream, const void *p, size_t n)
 {
-	uint8_t head[FRAME_HEAD];
-
-	if (j->ws) {
+	if (j->ws)
 		websocket_message_add(&j->out, false, p, n);
-		return;
-	}
-	containers_frame_head(head, stream == 2 ? ENGINE_STDERR : ENGINE_STDOUT, n);
-	if (!j->raw)
-		(void)buf_add(&j->out, head, sizeof head);
-	(void)buf_add(&j->out, p, n);
+	else
+		containers_frame_add(&j->out, j->raw, stream == 2 ? ENGINE_STDERR : ENGINE_STDOUT,
+				     p, n);
 }
 
 /* Returns true if no output is pending any more. */
@@ -175,7 +170,6 @@ static void hijack_eof(struct http_hijack *h, void *data)
 {
 	struct exec_client *j = data;
 
-	(void)h;
 	if (j->x)
 		task_exec_close_stdin(j->x);
 }
@@ -184,7 +178,6 @@ static void hijack_drain(struct http_hijack *h, void *data)
 {
 	struct exec_client *j = data;
 
-	(void)h;
 	if (!exec_out_flush(j))
 		return;
 	if (j->output_over)
@@ -195,7 +188,6 @@ static void hijack_drain(struct http_hijack *h, void *data)
 
 static void hijack_lost(struct http_hijack *h, void *data)
 {
-	(void)h;
 	exec_client_free(data);
 }
 
@@ -270,19 +262,9 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 	api_req_own(r, state, start_gone, free);
 }
 
-static void detached_opened(void *arg, int status, const struct err *e)
-{
-	struct api_req *r = arg;
-
-	if (status < 0)
-		api_reply_error(r, e);
-	else
-		api_reply_empty(r, 200);
-}
-
 static void exec_detach(struct api_req *r, struct task_exec *x, const struct exec_start_args *args)
 {
-	static const struct task_exec_ops ops = {.opened = detached_opened};
+	static const struct task_exec_ops ops = {.opened = api_done_200};
 
 	if (task_exec_start(x, true, args->rows, args->cols, &ops, r, &r->err) < 0)
 		api_reply_error(r, &r->err);
@@ -334,7 +316,7 @@ static void create_ready(struct api_req *r, struct manager *m)
 	    task_exec_create(m, r->token, r->vars[0], &config, &x, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
-		exec_created_reply(r, x->id);
+		api_reply_created(r, x->id);
 	table_done(&exec_config_table, &config);
 }
 

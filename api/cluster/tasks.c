@@ -233,7 +233,7 @@ static void tasks_inspect_ready(struct api_req *r, struct manager *m)
 }
 
 struct list_state {
-	struct filters filters;
+	const struct filters *filters;
 	struct strset services; /* the values of these two filters */
 	struct strset nodes;
 	struct spec_text *specs;
@@ -244,7 +244,6 @@ static void tasks_list_done(void *state)
 {
 	struct list_state *s = state;
 
-	filters_done(&s->filters);
 	strset_done(&s->services);
 	strset_done(&s->nodes);
 	specs_clear(&s->specs);
@@ -299,12 +298,11 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 	struct list_state *l = state;
 	const struct task *t = (const struct task *)o;
 
-	if (!filters_match_prefix(&l->filters, "id", o->id) ||
-	    !filters_match(&l->filters, "desired-state", task_state_name(t->desired)) ||
+	if (!filters_match_prefix(l->filters, "id", o->id) ||
+	    !filters_match(l->filters, "desired-state", task_state_name(t->desired)) ||
 	    !tasks_owner_matches(&l->services, t->service) ||
-	    !tasks_owner_matches(&l->nodes, t->node) ||
-	    !tasks_name_matches(&l->filters, store, t) ||
-	    !tasks_labels_match(&l->filters, store, t) ||
+	    !tasks_owner_matches(&l->nodes, t->node) || !tasks_name_matches(l->filters, store, t) ||
+	    !tasks_labels_match(l->filters, store, t) ||
 	    (l->by_date && is_up_to_date(store, t) != l->up_to_date))
 		return false;
 	task_write(store, t, spec_text_of(&l->specs, store, t), ret);
@@ -336,24 +334,25 @@ static int tasks_list_parse(struct api_req *r, struct manager *m, struct list_st
 	static const char *const keys[] = {"id",      "name",        "label",
 					   "service", "node",        "desired-state",
 					   "runtime", "_up-to-date", NULL};
-	int rc = filters_read(r->query, keys, &l->filters, &r->err);
+	int rc = api_req_filters(r, keys);
 
 	if (rc < 0)
 		return rc;
-	l->by_date = filters_has(&l->filters, "_up-to-date");
-	rc = filters_bool(&l->filters, "_up-to-date", false, &l->up_to_date, &r->err);
-	for (size_t i = 0; rc == 0 && filters_value(&l->filters, "desired-state", i); i++) {
+	l->filters = &r->filters;
+	l->by_date = filters_has(l->filters, "_up-to-date");
+	rc = filters_bool(l->filters, "_up-to-date", false, &l->up_to_date, &r->err);
+	for (size_t i = 0; rc == 0 && filters_value(l->filters, "desired-state", i); i++) {
 		enum task_state state;
-		const char *value = filters_value(&l->filters, "desired-state", i);
+		const char *value = filters_value(l->filters, "desired-state", i);
 
 		if (task_state_parse(value, &state) < 0)
 			rc = err_set(&r->err, -EINVAL, "invalid desired-state filter \"%.40s\"",
 				     value);
 	}
 	if (rc == 0)
-		rc = tasks_resolve(r, m, &l->filters, KIND_SERVICE, &l->services);
+		rc = tasks_resolve(r, m, &r->filters, KIND_SERVICE, &l->services);
 	if (rc == 0)
-		rc = tasks_resolve(r, m, &l->filters, KIND_NODE, &l->nodes);
+		rc = tasks_resolve(r, m, &r->filters, KIND_NODE, &l->nodes);
 	return rc;
 }
 
@@ -361,7 +360,6 @@ static void tasks_list_ready(struct api_req *r, struct manager *m)
 {
 	struct list_state *state = xcalloc(1, sizeof *state);
 	struct api_list list = {.kind = KIND_TASK,
-				.filters = &state->filters,
 				.write = tasks_list_write,
 				.done = tasks_list_done,
 				.state = state};

@@ -94,61 +94,41 @@ static enum object_kind usage_route_kind(const struct api_req *r)
 
 /* ---- Lists ---- */
 
-struct usage_list {
-	struct api_swarm *swarm;
-	struct filters filters;
-};
-
-static bool usage_list_shows(const struct usage_list *l, const struct object *o)
+static bool usage_list_shows(const struct filters *f, const struct object *o)
 {
 	const struct task *t = (const struct task *)o;
 
 	if (o->kind == KIND_SERVICE)
 		return !((const struct service *)o)->pending_delete;
 	return o->kind == KIND_NODE || (t->status.state == TASK_RUNNING && task_is_wanted(t) &&
-					filters_match(&l->filters, "service", t->service) &&
-					filters_match(&l->filters, "node", str_or_empty(t->node)));
+					filters_match(f, "service", t->service) &&
+					filters_match(f, "node", str_or_empty(t->node)));
 }
 
 static bool usage_list_write(void *state, const struct store *s, const struct object *o,
 			     struct buf *ret)
 {
-	const struct usage_list *l = state;
+	const struct api_req *r = state;
 	struct usage_view v = {0};
 
-	if (!usage_list_shows(l, o))
+	if (!usage_list_shows(&r->filters, o))
 		return false;
-	usage_view_fill(l->swarm, s, o, false, &v);
+	usage_view_fill(r->ctx, s, o, false, &v);
 	(void)json_write(&usage_view_table, &v, ret);
 	table_done(&usage_view_table, &v);
 	return true;
 }
 
-static void usage_list_free(void *state)
-{
-	filters_done(&((struct usage_list *)state)->filters);
-	free(state);
-}
-
 static void usage_list_ready(struct api_req *r, struct manager *m)
 {
 	static const char *const task_keys[] = {"service", "node", NULL}, *const no_keys[] = {NULL};
-	enum object_kind kind = usage_route_kind(r);
-	struct usage_list *l = xcalloc(1, sizeof *l);
+	const struct api_list list = {
+		.kind = usage_route_kind(r), .write = usage_list_write, .state = r};
 
-	l->swarm = r->ctx;
-	if (filters_read(r->query, kind == KIND_TASK ? task_keys : no_keys, &l->filters, &r->err) <
-	    0) {
-		usage_list_free(l);
+	if (api_req_filters(r, list.kind == KIND_TASK ? task_keys : no_keys) < 0)
 		api_reply_error(r, &r->err);
-		return;
-	}
-	api_list_reply(r, m,
-		       &(struct api_list){.kind = kind,
-					  .filters = &l->filters,
-					  .write = usage_list_write,
-					  .done = usage_list_free,
-					  .state = l});
+	else
+		api_list_reply(r, m, &list);
 }
 
 /* ---- One object ---- */

@@ -43,14 +43,10 @@ bool containers_is_running(const struct container *c)
 
 static void done_empty(void *arg, int status, const struct err *e)
 {
-	struct api_req *r = arg;
-
 	if (status == -EALREADY)
-		api_reply_empty(r, 304);
-	else if (status < 0)
-		api_reply_error(r, e);
+		api_reply_empty(arg, 304);
 	else
-		api_reply_empty(r, 204);
+		api_done_204(arg, status, e);
 }
 
 /* Like Docker, this tolerates a body such as "{}" or "null", which some SDKs always send. */
@@ -173,16 +169,6 @@ static void container_delete(struct api_req *r)
 					query_bool(r->query, "v", false), done_empty, r);
 }
 
-void containers_done_ok(void *arg, int status, const struct err *e)
-{
-	struct api_req *r = arg;
-
-	if (status < 0)
-		api_reply_error(r, e);
-	else
-		api_reply_empty(r, 200);
-}
-
 int containers_size_args(struct api_req *r, int64_t *ret_rows, int64_t *ret_cols)
 {
 	int rc = query_int(r->query, "h", 0, 0, UINT16_MAX, ret_rows, &r->err);
@@ -200,7 +186,7 @@ static void container_resize(struct api_req *r)
 	if (containers_size_args(r, &rows, &cols) < 0)
 		api_reply_error(r, &r->err);
 	else
-		engine_container_resize(r->ctx, c, (int)rows, (int)cols, containers_done_ok, r);
+		engine_container_resize(r->ctx, c, (int)rows, (int)cols, api_done_200, r);
 }
 
 static void container_pause(struct api_req *r)

@@ -33,6 +33,8 @@ void containers_list_item(const struct container *c, const struct strmap *images
 #define FRAME_HEAD 8
 #define FRAME_ERROR 8
 void containers_frame_head(uint8_t ret[FRAME_HEAD], int stream, size_t n);
+/* Appends `n` bytes of a stream, as a frame unless `raw` is set. */
+void containers_frame_add(struct buf *out, bool raw, int stream, const void *p, size_t n);
 /* Appends an error that says the output was cut off. With `raw` (a terminal), it is not framed. */
 void containers_frame_cut(struct buf *out, bool raw);
 /* Arranges to send that error if the daemon stops before the client has all of the output. */
@@ -65,7 +67,5 @@ void exec_create_handler(struct api_req *r);
 void exec_start_handler(struct api_req *r);
 void exec_resize_handler(struct api_req *r);
 void exec_inspect_handler(struct api_req *r);
-/* An engine_done callback that responds to the request `arg` with an empty 200 or the error. */
-void containers_done_ok(void *arg, int status, const struct err *e);
 /* Parses the h and w of a resize. Returns 0, or -EINVAL and sets r->err. */
 int containers_size_args(struct api_req *r, int64_t *ret_rows, int64_t *ret_cols);

@@ -51,9 +51,7 @@ static void transfer_done(void *arg, int status, const struct err *e)
 	/* A download that is cut off cannot carry its reason to the client. */
 	if (!t->upload && status != -ECONNRESET)
 		log_warn("%s", err_text(e));
-	(void)buf_adds(&json, "{\"message\":");
-	(void)json_quote(&json, err_text(e), strlen(err_text(e)));
-	(void)buf_adds(&json, "}\n");
+	api_error_write(err_text(e), &json);
 	http_direct_close(t->direct, api_error_status(status), buf_text(&json));
 }
 

@@ -76,18 +76,12 @@ static void attach_free(struct attaching *a)
 
 static void attach_out_add(struct attaching *a, int stream, const void *p, size_t n)
 {
-	uint8_t head[FRAME_HEAD];
-
 	if (n == 0)
 		return;
-	if (a->ws) {
+	if (a->ws)
 		websocket_message_add(&a->out, a->ws->text, p, n);
-		return;
-	}
-	containers_frame_head(head, stream, n);
-	if (!a->raw)
-		(void)buf_add(&a->out, head, sizeof head);
-	(void)buf_add(&a->out, p, n);
+	else
+		containers_frame_add(&a->out, a->raw, stream, p, n);
 }
 
 /* Returns true if no output is pending any more. */

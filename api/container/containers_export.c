@@ -18,25 +18,14 @@ void container_export_handler(struct api_req *r)
 		engine_container_export(r->ctx, c, api_reply_archive, r);
 }
 
-struct commit_view {
-	char *id;
-};
-#define T struct commit_view
-static const struct field commit_view_fields[] = {
-	FIELD_STR(T, 0, id, "Id", 0),
-};
-#undef T
-static TABLE_DEFINE(commit_view, commit_view_fields);
-
 static void committed(void *arg, int status, const char *id, const struct err *e)
 {
 	struct api_req *r = arg;
-	const struct commit_view view = {(char *)(uintptr_t)id};
 
 	if (status < 0)
 		api_reply_error(r, e);
 	else
-		api_reply_table(r, 201, &commit_view_table, &view);
+		api_reply_created(r, id);
 }
 
 static void making_read(const struct api_req *r, struct engine_new_image *ret)
@@ -47,9 +36,7 @@ static void making_read(const struct api_req *r, struct engine_new_image *ret)
 	ret->name = images_name_arg(r);
 	ret->comment = xstrdup(comment ? comment : "");
 	ret->author = xstrdup(author ? author : "");
-	for (size_t i = 0; i < r->query->count; i++)
-		if (strcmp(r->query->args[i].name, "changes") == 0)
-			strs_add(&ret->changes, r->query->args[i].value);
+	query_values(r->query, "changes", &ret->changes);
 }
 
 /* The Docker CLI sends "null" when it has no configuration. */

@@ -162,7 +162,6 @@ void containers_list_item(const struct container *c, const struct strmap *images
 
 struct list_state {
 	struct api_req *r;
-	struct filters filters;
 	struct strs ancestors; /* the ancestor filter's values, resolved to image IDs */
 	size_t ancestor_at;
 	bool all, is_task, by_task;
@@ -181,7 +180,6 @@ static void containers_list_free(void *data)
 {
 	struct list_state *l = data;
 
-	filters_done(&l->filters);
 	strs_done(&l->ancestors);
 	strs_done(&l->ids);
 	strmap_done(&l->images);
@@ -236,12 +234,12 @@ static bool containers_name_matches(const struct filters *f, const struct contai
 
 static bool ancestor_matches(const struct list_state *l, const struct container *c)
 {
-	return !filters_has(&l->filters, "ancestor") || strs_has(&l->ancestors, c->image_id);
+	return !filters_has(&l->r->filters, "ancestor") || strs_has(&l->ancestors, c->image_id);
 }
 
 static bool containers_passes(const struct list_state *l, const struct container *c)
 {
-	const struct filters *f = &l->filters;
+	const struct filters *f = &l->r->filters;
 
 	if (!containers_is_running(c) && !l->all && l->limit <= 0)
 		return false;
@@ -371,7 +369,7 @@ static void ancestor_found(void *arg, int status, const struct image *image, con
 /* Resolves the image names to IDs, one at a time. An unknown name matches nothing. */
 static void ancestors_resolve(struct list_state *l)
 {
-	const char *name = filters_value(&l->filters, "ancestor", l->ancestor_at++);
+	const char *name = filters_value(&l->r->filters, "ancestor", l->ancestor_at++);
 
 	if (name)
 		engine_image_get(l->r->ctx, name, ancestor_found, l);
@@ -383,7 +381,7 @@ static int statuses_check(struct list_state *l, struct err *e)
 {
 	const char *value;
 
-	for (size_t i = 0; (value = filters_value(&l->filters, "status", i)); i++) {
+	for (size_t i = 0; (value = filters_value(&l->r->filters, "status", i)); i++) {
 		bool known = strcmp(value, "paused") == 0;
 
 		for (size_t k = 0; k <= CONTAINER_DEAD; k++)
@@ -392,7 +390,7 @@ static int statuses_check(struct list_state *l, struct err *e)
 			return err_set(e, -EINVAL, "invalid filter 'status=%.40s'", value);
 		l->all = true;
 	}
-	for (size_t i = 0; (value = filters_value(&l->filters, "health", i)); i++) {
+	for (size_t i = 0; (value = filters_value(&l->r->filters, "health", i)); i++) {
 		bool known = strcmp(value, "none") == 0;
 
 		for (size_t k = 0; k <= HEALTH_UNHEALTHY; k++)
@@ -403,7 +401,7 @@ static int statuses_check(struct list_state *l, struct err *e)
 				       "healthy or unhealthy",
 				       value);
 	}
-	for (size_t i = 0; (value = filters_value(&l->filters, "exited", i)); i++)
+	for (size_t i = 0; (value = filters_value(&l->r->filters, "exited", i)); i++)
 		if (!*value || value[strspn(value, "0123456789")])
 			return err_set(e, -EINVAL, "invalid filter 'exited=%.40s'", value);
 	return 0;
@@ -432,15 +430,15 @@ static int containers_list_parse(struct api_req *r, struct list_state *l)
 
 	l->r = r;
 	l->all = query_bool(r->query, "all", false);
-	if (filters_read(r->query, keys, &l->filters, &r->err) < 0)
+	if (api_req_filters(r, keys) < 0)
 		return r->err.code;
-	l->by_task = filters_has(&l->filters, "is-task");
-	if (filters_bool(&l->filters, "is-task", false, &l->is_task, &r->err) < 0 ||
+	l->by_task = filters_has(&r->filters, "is-task");
+	if (filters_bool(&r->filters, "is-task", false, &l->is_task, &r->err) < 0 ||
 	    query_int(r->query, "limit", 0, INT32_MIN, INT32_MAX, &l->limit, &r->err) < 0 ||
-	    statuses_check(l, &r->err) < 0 || ports_filter_check(&l->filters, &r->err) < 0)
+	    statuses_check(l, &r->err) < 0 || ports_filter_check(&r->filters, &r->err) < 0)
 		return r->err.code;
-	rc = neighbour_find(r, filters_value(&l->filters, "before", 0), &l->before);
-	return rc < 0 ? rc : neighbour_find(r, filters_value(&l->filters, "since", 0), &l->since);
+	rc = neighbour_find(r, filters_value(&r->filters, "before", 0), &l->before);
+	return rc < 0 ? rc : neighbour_find(r, filters_value(&r->filters, "since", 0), &l->since);
 }
 
 void container_list_handler(struct api_req *r)

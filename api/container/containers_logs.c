@@ -21,16 +21,22 @@ void containers_frame_head(uint8_t ret[FRAME_HEAD], int stream, size_t n)
 		ret[4 + i] = (uint8_t)(n >> (24 - 8 * i));
 }
 
+void containers_frame_add(struct buf *out, bool raw, int stream, const void *p, size_t n)
+{
+	uint8_t head[FRAME_HEAD];
+
+	containers_frame_head(head, stream, n);
+	if (!raw)
+		(void)buf_add(out, head, sizeof head);
+	(void)buf_add(out, p, n);
+}
+
 void containers_frame_cut(struct buf *out, bool raw)
 {
 	static const char text[] = "the output was cut off: the daemon disconnected from the "
 				   "container, which may still be running; see its logs";
-	uint8_t head[FRAME_HEAD];
 
-	containers_frame_head(head, FRAME_ERROR, sizeof text - 1);
-	if (!raw)
-		(void)buf_add(out, head, sizeof head);
-	(void)buf_add(out, text, sizeof text - 1);
+	containers_frame_add(out, raw, FRAME_ERROR, text, sizeof text - 1);
 }
 
 void containers_hijack_cut(struct http_hijack *h, bool raw)
@@ -126,7 +132,6 @@ static void logs_on_drain(struct http_stream *st, void *data)
 {
 	struct following *f = data;
 
-	(void)st;
 	if (!log_out_flush(&f->out))
 		return;
 	if (f->logs)

@@ -128,16 +128,13 @@ void container_prune_handler(struct api_req *r)
 	static const char *const keys[] = {"label", "label!", "until", NULL};
 	struct container_prune *p = xcalloc(1, sizeof *p);
 	int64_t until_ns = INT64_MAX;
-	struct filters f = {0};
 
 	p->r = r;
 	api_req_own(r, p, pruning_abandon, pruning_free);
-	if (filters_read(r->query, keys, &f, &r->err) < 0 ||
-	    filters_until(&f, &until_ns, &r->err) < 0) {
+	if (api_req_filters(r, keys) < 0 || filters_until(&r->filters, &until_ns, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 	} else {
-		pruning_choose(p, &f, until_ns);
+		pruning_choose(p, &r->filters, until_ns);
 		engine_container_sizes(r->ctx, &p->ids, pruning_sized, p);
 	}
-	filters_done(&f);
 }

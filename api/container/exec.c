@@ -25,16 +25,6 @@ static struct engine_exec *exec_find(struct api_req *r)
 
 /* POST /containers/{id}/exec */
 
-struct created_view {
-	char *id;
-};
-#define T struct created_view
-static const struct field created_view_fields[] = {
-	FIELD_STR(T, 0, id, "Id", 0),
-};
-#undef T
-static TABLE_DEFINE(created_view, created_view_fields);
-
 int exec_config_read(struct api_req *r, struct exec_config *ret)
 {
 	struct detach_keys keys;
@@ -42,13 +32,6 @@ int exec_config_read(struct api_req *r, struct exec_config *ret)
 	if (api_req_read(r, &exec_config_table, ret, &r->err) < 0)
 		return r->err.code;
 	return detach_keys_read(ret->detach_keys, &keys, &r->err);
-}
-
-void exec_created_reply(struct api_req *r, const char *id)
-{
-	struct created_view view = {.id = (char *)(uintptr_t)id};
-
-	api_reply_table(r, 201, &created_view_table, &view);
 }
 
 void exec_create_handler(struct api_req *r)
@@ -63,7 +46,7 @@ void exec_create_handler(struct api_req *r)
 	    engine_exec_create(r->ctx, c, &config, &x, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
-		exec_created_reply(r, x->id);
+		api_reply_created(r, x->id);
 	table_done(&exec_config_table, &config);
 }
 
@@ -80,9 +63,6 @@ static TABLE_DEFINE(exec_start_args, exec_start_args_fields);
 
 static void exec_ignore(void *arg, int status, const struct err *e)
 {
-	(void)arg;
-	(void)status;
-	(void)e;
 }
 
 int exec_start_read(struct api_req *r, struct exec_start_args *ret)
@@ -112,7 +92,7 @@ void exec_start_handler(struct api_req *r)
 	if (args.rows && args.cols)
 		engine_exec_resize(r->ctx, x, (int)args.rows, (int)args.cols, exec_ignore, NULL);
 	if (args.detach)
-		engine_exec_start(r->ctx, x, containers_done_ok, r);
+		engine_exec_start(r->ctx, x, api_done_200, r);
 	else
 		containers_attach_exec(r, x, args.tty);
 }
@@ -127,7 +107,7 @@ void exec_resize_handler(struct api_req *r)
 	if (containers_size_args(r, &rows, &cols) < 0)
 		api_reply_error(r, &r->err);
 	else
-		engine_exec_resize(r->ctx, x, (int)rows, (int)cols, containers_done_ok, r);
+		engine_exec_resize(r->ctx, x, (int)rows, (int)cols, api_done_200, r);
 }
 
 /* GET /exec/{id}/json */

@@ -14,8 +14,6 @@
  * and sets r->err. The caller frees `ret` in either case.
  */
 int exec_config_read(struct api_req *r, struct exec_config *ret);
-/* Responds with 201 and the exec's ID. */
-void exec_created_reply(struct api_req *r, const char *id);
 
 /* The body of POST /exec/{id}/start. */
 struct exec_start_args {

@@ -14,7 +14,6 @@
 
 /* The limit for one entry, including its timestamp, details and frame header. */
 #define WAITING_MAX (LIMIT_HTTP_STREAM / 2)
-#define STREAM_SYSTEM 3 /* the stream number for the daemon's errors */
 
 void log_out_init(struct log_out *o, bool raw, bool timestamps)
 {
@@ -104,18 +103,13 @@ void log_out_entry(struct log_out *o, int stream, int64_t time_ns, const char *d
 void log_out_error(struct log_out *o, const char *why)
 {
 	auto_free char *text = xasprintf("Error grabbing logs: %s\n", why);
-	uint8_t head[FRAME_HEAD];
 
 	if (o->json) {
 		log_json_begin(o, "Error", why, strlen(why));
 		(void)buf_adds(&o->waiting, "}\n");
 		return;
 	}
-	containers_frame_head(head, ENGINE_STDERR, strlen(text));
-	head[0] = STREAM_SYSTEM;
-	if (!o->raw)
-		(void)buf_add(&o->waiting, head, sizeof head);
-	(void)buf_adds(&o->waiting, text);
+	containers_frame_add(&o->waiting, o->raw, FRAME_ERROR, text, strlen(text));
 }
 
 bool log_out_flush(struct log_out *o)

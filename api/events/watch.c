@@ -125,7 +125,6 @@ static void watch_on_lost(void *arg, const char *why)
 
 static void watch_on_drain(struct http_stream *st, void *data)
 {
-	(void)st;
 	watch_pump(data);
 }
 

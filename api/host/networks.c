@@ -134,12 +134,12 @@ static bool networks_passes(const struct filters *f, const struct network_ref *n
 	       filters_match(f, "type", is_builtin(n) ? "builtin" : "custom");
 }
 
-static int networks_list_parse(struct api_req *r, struct filters *f, bool *ret_dangling)
+static int networks_list_parse(struct api_req *r, const struct filters *f, bool *ret_dangling)
 {
 	static const char *const keys[] = {"dangling", "driver", "id",   "label",
 					   "name",     "scope",  "type", NULL};
 	const char *value;
-	int rc = filters_read(r->query, keys, f, &r->err);
+	int rc = api_req_filters(r, keys);
 
 	if (rc == 0)
 		rc = filters_bool(f, "dangling", false, ret_dangling, &r->err);
@@ -150,7 +150,7 @@ static int networks_list_parse(struct api_req *r, struct filters *f, bool *ret_d
 }
 
 struct networks_list {
-	struct filters filters;
+	const struct filters *filters;
 	bool dangling;
 	int minor;
 	struct engine *engine;
@@ -162,15 +162,14 @@ static void networks_list_free(void *state)
 {
 	struct networks_list *l = state;
 
-	filters_done(&l->filters);
 	buf_done(&l->local);
 	free(l);
 }
 
 static bool networks_list_wants(const struct networks_list *l, const struct network_ref *n)
 {
-	return networks_passes(&l->filters, n) &&
-	       (!filters_has(&l->filters, "dangling") ||
+	return networks_passes(l->filters, n) &&
+	       (!filters_has(l->filters, "dangling") ||
 		l->dangling ==
 			(!is_builtin(n) && !n->spec->ingress && !network_in_use(l->engine, n->id)));
 }
@@ -223,7 +222,6 @@ static void networks_list_send(struct networks_list *l, struct api_req *r, bool 
 	if (streams) {
 		api_list_reply(r, m,
 			       &(struct api_list){.kind = KIND_NETWORK,
-						  .filters = &l->filters,
 						  .first = buf_text(&l->local),
 						  .write = networks_list_write,
 						  .done = networks_list_free,
@@ -244,11 +242,12 @@ static void networks_list_reply(struct api_req *r, struct manager *unused)
 	bool streams = false;
 	int rc;
 
-	*l = (struct networks_list){.minor = r->minor,
+	*l = (struct networks_list){.filters = &r->filters,
+				    .minor = r->minor,
 				    .engine = swarm->engine,
 				    .members = members_engine(r),
 				    .local = BUF_INIT(LIMIT_HTTP_ANSWER)};
-	rc = networks_list_parse(r, &l->filters, &l->dangling);
+	rc = networks_list_parse(r, l->filters, &l->dangling);
 	if (rc == 0)
 		streams = networks_list_local(l, r);
 	if (rc == 0 && buf_status(&l->local) < 0)
@@ -398,16 +397,6 @@ static void network_create(struct api_req *r)
 
 /* DELETE /networks/{id} */
 
-static void networks_removed(void *arg, int status, const struct err *e)
-{
-	struct api_req *r = arg;
-
-	if (status < 0)
-		api_reply_error(r, e);
-	else
-		api_reply_empty(r, 204);
-}
-
 static void network_delete(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
@@ -420,21 +409,11 @@ static void network_delete(struct api_req *r)
 		request.id = n.id;
 		api_control(r, &request, 204, NULL);
 	} else {
-		engine_network_remove(swarm->engine, n.id, networks_removed, r);
+		engine_network_remove(swarm->engine, n.id, api_done_204, r);
 	}
 }
 
 /* POST /networks/{id}/connect and /disconnect */
-
-static void networks_changed(void *arg, int status, const struct err *e)
-{
-	struct api_req *r = arg;
-
-	if (status < 0)
-		api_reply_error(r, e);
-	else
-		api_reply_empty(r, 200);
-}
 
 /*
  * If the network is not found, its name goes to the engine unresolved: only a manager can know that
@@ -458,10 +437,9 @@ static void network_change(struct api_req *r, bool connects)
 	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else if (connects)
-		engine_network_connect(swarm->engine, c, network, &body.endpoint, networks_changed,
-				       r);
+		engine_network_connect(swarm->engine, c, network, &body.endpoint, api_done_200, r);
 	else
-		engine_network_disconnect(swarm->engine, c, network, networks_changed, r);
+		engine_network_disconnect(swarm->engine, c, network, api_done_200, r);
 	table_done(&network_connect_table, &body);
 }
 

@@ -49,7 +49,6 @@ static void prune_removed(void *arg, int status, const struct err *e)
 static void prune_controlled(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
-	(void)answer;
 	prune_removed(arg, status, e);
 }
 
@@ -132,16 +131,15 @@ void network_prune_handler(struct api_req *r)
 	static const char *const keys[] = {"label", "label!", "until", NULL};
 	struct network_prune *p = xcalloc(1, sizeof *p);
 	int64_t until_ns = INT64_MAX;
-	struct filters f = {0};
 
 	p->r = r;
 	api_req_own(r, p, prune_abandon, prune_free);
-	if (filters_read(r->query, keys, &f, &p->err) == 0 &&
-	    filters_until(&f, &until_ns, &p->err) == 0) {
-		prune_choose(p, &f, until_ns, "local");
+	if (api_req_filters(r, keys) < 0 || filters_until(&r->filters, &until_ns, &r->err) < 0) {
+		p->err = r->err;
+	} else {
+		prune_choose(p, &r->filters, until_ns, "local");
 		p->n_local = p->ids.n;
-		prune_choose(p, &f, until_ns, "swarm");
+		prune_choose(p, &r->filters, until_ns, "swarm");
 	}
-	filters_done(&f);
 	prune_advance(p);
 }

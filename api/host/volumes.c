@@ -13,27 +13,6 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-struct volumes_state {
-	struct filters filters;
-	bool all; /* prune named volumes too */
-};
-
-static void state_free(void *data)
-{
-	struct volumes_state *s = data;
-
-	filters_done(&s->filters);
-	free(s);
-}
-
-static struct volumes_state *state_new(struct api_req *r)
-{
-	struct volumes_state *s = xcalloc(1, sizeof *s);
-
-	api_req_own(r, s, NULL, state_free);
-	return s;
-}
-
 /* GET /volumes */
 
 static bool volumes_passes(struct api_req *r, const struct filters *f, const struct volume *v)
@@ -51,7 +30,6 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 			   const struct strs *warnings, const struct err *e)
 {
 	struct api_req *r = arg;
-	const struct volumes_state *s = api_req_state(r);
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	bool any = false;
 
@@ -61,7 +39,7 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 	}
 	(void)buf_adds(&json, "{\"Volumes\":[");
 	LIST_EACH (v, found) {
-		if (!volumes_passes(r, &s->filters, v))
+		if (!volumes_passes(r, &r->filters, v))
 			continue;
 		(void)buf_adds(&json, any ? "," : "");
 		(void)json_write(&volume_table, v, &json);
@@ -79,11 +57,10 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 static void volume_list(struct api_req *r)
 {
 	static const char *const keys[] = {"dangling", "driver", "label", "name", NULL};
-	struct volumes_state *s = state_new(r);
 	bool dangling;
 
-	if (filters_read(r->query, keys, &s->filters, &r->err) < 0 ||
-	    filters_bool(&s->filters, "dangling", false, &dangling, &r->err) < 0)
+	if (api_req_filters(r, keys) < 0 ||
+	    filters_bool(&r->filters, "dangling", false, &dangling, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_volumes_all(r->ctx, volumes_listed, r);
@@ -199,18 +176,19 @@ static void volumes_pruned(void *arg, int status, const struct volumes_removed *
 static void found_to_prune(void *arg, int status, const struct volumes *found, const struct err *e)
 {
 	struct api_req *r = arg;
-	const struct volumes_state *s = api_req_state(r);
 	struct strs names = {0};
+	bool all = false;
 
 	if (status < 0) {
 		api_reply_error(r, e);
 		return;
 	}
+	(void)filters_bool(&r->filters, "all", false, &all, NULL);
 	LIST_EACH (v, found) {
 		/* Before API 1.42, a prune included named volumes. */
-		bool meant = s->all || r->minor < 42 || v->anonymous;
+		bool meant = all || r->minor < 42 || v->anonymous;
 
-		if (meant && prune_labels_allow(&s->filters, &v->labels))
+		if (meant && prune_labels_allow(&r->filters, &v->labels))
 			strs_add(&names, v->name);
 	}
 	engine_volumes_remove(r->ctx, &names, volumes_pruned, r);
@@ -220,10 +198,10 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 static void volume_prune(struct api_req *r)
 {
 	static const char *const keys[] = {"all", "label", "label!", NULL};
-	struct volumes_state *s = state_new(r);
+	bool all;
 
-	if (filters_read(r->query, keys, &s->filters, &r->err) < 0 ||
-	    filters_bool(&s->filters, "all", false, &s->all, &r->err) < 0)
+	if (api_req_filters(r, keys) < 0 ||
+	    filters_bool(&r->filters, "all", false, &all, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		engine_volumes(r->ctx, found_to_prune, r);

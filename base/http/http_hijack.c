@@ -185,7 +185,6 @@ static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 {
 	struct http_hijack *h = stream->data;
 
-	(void)b;
 	if (n >= 0)
 		return;
 	uv_read_stop(stream);

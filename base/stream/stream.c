@@ -223,16 +223,10 @@ void stream_fail(struct stream *s, bool notify_peer, int code, const char *fmt, 
 
 static void recv_ignore(struct stream *s, const struct frame_view *f, void *data)
 {
-	(void)s;
-	(void)f;
-	(void)data;
 }
 
 static void closed_ignore(struct stream *s, const struct err *why, void *data)
 {
-	(void)s;
-	(void)why;
-	(void)data;
 }
 
 void stream_leave(struct stream *s, int code, const char *reason)
