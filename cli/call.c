@@ -15,11 +15,12 @@
 
 #define API_PREFIX "/v1.51"
 
-struct refusal {
+struct error_body {
 	char *message;
 };
-static const struct field refusal_fields[] = {FIELD_STR(struct refusal, 0, message, "message", 0)};
-static TABLE_DEFINE(refusal, refusal_fields);
+static const struct field error_body_fields[] = {
+	FIELD_STR(struct error_body, 0, message, "message", 0)};
+static TABLE_DEFINE(error_body, error_body_fields);
 
 void path_add(struct buf *b, const char *pattern, ...)
 {
@@ -118,7 +119,7 @@ static int status_code(int status)
 }
 
 /* Returns what to do about a response that concerns the connection's settings, or "". */
-static const char *refusal_advice(const struct http_answer *a)
+static const char *error_advice(const struct http_answer *a)
 {
 	auto_free char *challenge = http_answer_header(a, "WWW-Authenticate");
 
@@ -131,25 +132,25 @@ static const char *refusal_advice(const struct http_answer *a)
 	return "";
 }
 
-int call_refusal(const struct http_answer *a, struct err *e)
+int call_status_check(const struct http_answer *a, struct err *e)
 {
 	const char *body = buf_text(&a->body);
 	int code = status_code(a->status);
-	struct refusal r = {0};
+	struct error_body r = {0};
 
 	if (a->status < 400)
 		return 0;
 	/* Proxies and TLS listeners respond in plain text. */
-	if (json_read(&refusal_table, body, a->body.len, &r, NULL) < 0 && *body &&
+	if (json_read(&error_body_table, body, a->body.len, &r, NULL) < 0 && *body &&
 	    !strchr("<{\r\n", *body))
 		r.message = xstrndup(body, strcspn(body, "\r\n"));
 	if (r.message)
 		(void)err_set(e, code, "Error response from daemon: %s%s", r.message,
-			      refusal_advice(a));
+			      error_advice(a));
 	else
 		(void)err_set(e, code, "Error response from daemon: status %d without a message%s",
-			      a->status, refusal_advice(a));
-	table_done(&refusal_table, &r);
+			      a->status, error_advice(a));
+	table_done(&error_body_table, &r);
 	return code;
 }
 
@@ -184,7 +185,7 @@ int call_send(struct cli *c, const char *method, const char *path, const struct 
 	c->login = NULL;
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(ret, e);
+	rc = call_status_check(ret, e);
 	if (rc < 0)
 		http_answer_done(ret);
 	return rc;
@@ -280,7 +281,7 @@ int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_
 	rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	http_answer_done(&answer);
 	return rc;
 }

@@ -60,6 +60,6 @@ int call_body(const struct table *t, const void *obj, struct buf *ret, struct er
 /* Returns the HTTP client, creating it on first use. `c` owns it. */
 int call_client(struct cli *c, struct http_client **ret, struct err *e);
 /* Converts an error response as call_send() does. Returns 0 for a status below 400. */
-int call_refusal(const struct http_answer *a, struct err *e);
+int call_status_check(const struct http_answer *a, struct err *e);
 /* Appends the API path of a node, given its name, its ID or "self". */
 int node_path(struct cli *c, const char *name, struct buf *ret, struct err *e);

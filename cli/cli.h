@@ -19,7 +19,7 @@ struct cli {
 	const char *config;            /* directory of docker's config.json; NULL for the default */
 	struct cli_endpoint *endpoint; /* see cli_endpoint_get() */
 	struct http_client *http;
-	char *login;     /* auth header for the next request only; see credentials_bring() */
+	char *login;     /* auth header for the next request only; see credentials_attach() */
 	long timeout_ms; /* for each request of call_send(); 0 for none */
 	FILE *out;
 	FILE *err;

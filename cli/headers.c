@@ -52,7 +52,7 @@ static bool header_is_reserved(const char *name)
 }
 
 /* Returns 1 if the token from `source` may be sent, 0 if the daemon needs none, or -EPERM. */
-static int token_may_go(const struct cli_endpoint *to, const char *source, struct err *e)
+static int token_transport_check(const struct cli_endpoint *to, const char *source, struct err *e)
 {
 	if (!cli_endpoint_is_tcp(to))
 		return 0;
@@ -82,7 +82,7 @@ static int header_add(struct header_set *s, const char *source, const char *name
 			       name, source);
 	if (header_is_reserved(name) || (s->has_token && strcasecmp(name, "Authorization") == 0))
 		return 0;
-	rc = strstr(value, ACCESS_TOKEN_PREFIX) ? token_may_go(s->to, source, e) : 1;
+	rc = strstr(value, ACCESS_TOKEN_PREFIX) ? token_transport_check(s->to, source, e) : 1;
 	if (rc == 1)
 		buf_addf(&s->lines, "%s: %s\r\n", name, value);
 	return rc < 0 ? rc : 0;
@@ -146,7 +146,7 @@ static int headers_of_config(const struct cli *c, struct header_set *s, struct e
 static int headers_of_token(struct header_set *s, const char *text, struct err *e)
 {
 	char *copy = xstrdup(text), *token = blanks_trim(copy);
-	int rc = token_may_go(s->to, "SHOAL_TOKEN", e);
+	int rc = token_transport_check(s->to, "SHOAL_TOKEN", e);
 
 	if (rc == 1 && (!*token || !header_value_is_valid(token)))
 		rc = err_set(e, -EINVAL,

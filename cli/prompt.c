@@ -31,7 +31,7 @@ char *prompt_read(bool whole)
 	return buf_take(&line);
 }
 
-char *prompt_hidden(struct cli *c, const char *question)
+char *prompt_hidden(struct cli *c, const char *prompt)
 {
 	struct sigaction action = {.sa_handler = prompt_on_interrupt}, before;
 	struct termios quiet;
@@ -42,7 +42,7 @@ char *prompt_hidden(struct cli *c, const char *question)
 	quiet.c_lflag &= ~(tcflag_t)ECHO;
 	(void)sigaction(SIGINT, &action, &before);
 	(void)tcsetattr(STDIN_FILENO, TCSANOW, &quiet);
-	(void)fputs(question, c->out);
+	(void)fputs(prompt, c->out);
 	(void)fflush(c->out);
 	ret = prompt_read(false);
 	(void)fputc('\n', c->out);

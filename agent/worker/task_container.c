@@ -201,7 +201,7 @@ static void task_network_fill(const struct task_spec *spec, struct container_cre
 	if (spec->isolated && !spec->networks.n)
 		str_set(&ret->host.network_mode, NETWORK_GATEWAY);
 	LIST_EACH (a, &spec->networks) {
-		if (network_is_nodes_own(a->target))
+		if (network_is_predefined(a->target))
 			str_set(&ret->host.network_mode, a->target);
 		LIST_EACH (o, &a->driver_opts)
 			strmap_set(&MAP_PUT(&ret->networking.endpoints, a->target)->driver_opts,

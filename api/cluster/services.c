@@ -237,7 +237,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	ret->op = CONTROL_SERVICE_UPDATE;
 	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
-	ret->rests = !query_bool(r->query, "rerun", true);
+	ret->no_rerun = !query_bool(r->query, "rerun", true);
 	if (rollback_arg(r, &ret->rollback) < 0 || registry_arg(r, &ret->auth_before) < 0 ||
 	    check_arg(r, &ret->check) < 0 || api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;

@@ -66,7 +66,7 @@ static bool builtin_network_find(const struct api_req *r, const char *name, stru
 	struct networks_walk w;
 	bool found = false;
 
-	if (!network_is_nodes_own(name) || !networks_store(r->ctx) ||
+	if (!network_is_predefined(name) || !networks_store(r->ctx) ||
 	    !access_sees_named(r->token, KIND_NETWORK, name, NULL))
 		return false;
 	networks_walk(&w, &host);

@@ -204,7 +204,7 @@ int build_connect(const struct cli *c, const char *path, const char *const *head
 	if (rc < 0)
 		return rc;
 	if (answer.status >= 400)
-		rc = call_refusal(&answer, e);
+		rc = call_status_check(&answer, e);
 	else if (answer.status != 101)
 		rc = err_set(
 			e, -EPROTO,

@@ -14,7 +14,7 @@
 #include "cli/compose/yaml.h"
 
 __attribute__((format(printf, 3, 0))) static void
-complain(struct strs *list, const struct compose_node *at, const char *fmt, va_list args)
+message_add(struct strs *list, const struct compose_node *at, const char *fmt, va_list args)
 {
 	char text[ERR_MSG_MAX];
 	auto_free char *whole = NULL;
@@ -33,7 +33,7 @@ void compose_problem(struct compose_project *p, const struct compose_node *at, c
 	va_list args;
 
 	va_start(args, fmt);
-	complain(&p->problems, at, fmt, args);
+	message_add(&p->problems, at, fmt, args);
 	va_end(args);
 }
 
@@ -42,7 +42,7 @@ void compose_warn(struct compose_project *p, const struct compose_node *at, cons
 	va_list args;
 
 	va_start(args, fmt);
-	complain(&p->warnings, at, fmt, args);
+	message_add(&p->warnings, at, fmt, args);
 	va_end(args);
 }
 

@@ -152,7 +152,7 @@ static void goal_check(struct graph *g, const struct vertex *v, const struct dep
 				other->name);
 }
 
-static void cycle_tell(struct graph *g, const struct vertex *v, const struct vertex *end)
+static void cycle_report(struct graph *g, const struct vertex *v, const struct vertex *end)
 {
 	auto_free char *text = xasprintf("%s -> %s", v->spec->name, end->spec->name);
 
@@ -176,7 +176,7 @@ static void depends_visit(struct graph *g, struct vertex *v)
 			continue;
 		goal_check(g, v, &v->depends.v[i], other->spec);
 		if (other->mark == OPEN) {
-			cycle_tell(g, v, other);
+			cycle_report(g, v, other);
 		} else if (other->mark == UNSEEN) {
 			other->from = v;
 			depends_visit(g, other);

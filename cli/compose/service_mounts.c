@@ -470,7 +470,7 @@ static void mounts_network_add(struct compose_project *p, struct service_maker *
 	at->target = name;
 	compose_keys(p, n, network_keys, ARRAY_LEN(network_keys), at);
 	/* The node's built-in networks do not support aliases. */
-	if (!network_is_nodes_own(name) && !strs_has(&at->aliases, m->node->key))
+	if (!network_is_predefined(name) && !strs_has(&at->aliases, m->node->key))
 		strs_add(&at->aliases, m->node->key);
 }
 

@@ -45,7 +45,7 @@ static bool values_has_word(const char *words, const char *word)
 	return false;
 }
 
-static bool asks_nothing(const struct compose_node *n, const struct compose_key *key)
+static bool is_default(const struct compose_node *n, const struct compose_key *key)
 {
 	if (n->type != COMPOSE_TEXT)
 		return n->n == 0;
@@ -74,7 +74,7 @@ void compose_keys(struct compose_project *p, const struct compose_node *map,
 			compose_problem(p, child, "unknown key %.60s", child->key);
 		else if (keys[at].fn)
 			keys[at].fn(p, child, data);
-		else if (asks_nothing(child, &keys[at]))
+		else if (is_default(child, &keys[at]))
 			continue;
 		else if (keys[at].harmless)
 			compose_warn(p, child, "%s is ignored: %s", child->key, keys[at].why);

@@ -34,7 +34,7 @@ static int attached_hijack(struct attached *a, const char *path, const struct bu
 	rc = http_client_hijack(http, &call, &answer, ret_fd, e);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	if (rc == 0 && *ret_fd < 0)
 		rc = err_set(e, -EPROTO, "the daemon responded to %s with unexpected status %d",
 			     path, answer.status);

@@ -111,14 +111,14 @@ static int network_add(const struct flags *f, const char *text, bool first,
 
 int container_networks_fill(const struct flags *f, struct container_create *ret, struct err *e)
 {
-	const struct strs *asked = flag_list(f, "network");
+	const struct strs *requested = flag_list(f, "network");
 
 	STRS_EACH (link, flag_list(f, "link"))
 		strs_add(&ret->host.links, link);
-	if (!asked->n)
+	if (!requested->n)
 		return network_add(f, "default", true, ret, e);
-	for (size_t i = 0; i < asked->n; i++)
-		if (network_add(f, asked->v[i], i == 0, ret, e) < 0)
+	for (size_t i = 0; i < requested->n; i++)
+		if (network_add(f, requested->v[i], i == 0, ret, e) < 0)
 			return e->code;
 	return 0;
 }

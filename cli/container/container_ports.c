@@ -95,17 +95,17 @@ static void publish_add(const struct publish *p, struct container_create *ret)
 /* Parses the long syntax: "published=8080,target=80,protocol=udp". */
 static int publish_long(const char *text, struct container_create *ret, struct err *e)
 {
-	struct endpoint_spec asked = {0};
-	int rc = port_parse(text, &asked, e);
+	struct endpoint_spec requested = {0};
+	int rc = port_parse(text, &requested, e);
 
-	LIST_EACH (port, &asked.ports) {
+	LIST_EACH (port, &requested.ports) {
 		struct publish p = {.host = {port->published, port->published},
 				    .port = {port->target, port->target},
 				    .protocol = port_protocol_name(port->protocol)};
 
 		publish_add(&p, ret);
 	}
-	table_done(&endpoint_spec_table, &asked);
+	table_done(&endpoint_spec_table, &requested);
 	return rc;
 }
 

@@ -76,7 +76,7 @@ int cp_stat(const struct cp *cp, const char *path, struct path_stat *ret, struct
 	/* A response to HEAD has no message. The copy itself will report what is wrong. */
 	rc = answer.status == 400 || answer.status == 404 || answer.status == 409
 		     ? 0
-		     : call_refusal(&answer, e);
+		     : call_status_check(&answer, e);
 	header = http_answer_header(&answer, PATH_STAT_HEADER);
 	http_answer_done(&answer);
 	if (rc < 0 || !header)
@@ -98,7 +98,7 @@ int cp_call(const struct cp *cp, const struct http_call *call, struct err *e)
 		return rc;
 	rc = http_client_call(http, call, &answer, &own);
 	if (rc == 0) {
-		rc = call_refusal(&answer, e);
+		rc = call_status_check(&answer, e);
 		http_answer_done(&answer);
 	} else if (!e->code) {
 		*e = own;

@@ -27,10 +27,10 @@ static int demux_head_check(const struct demux *d, struct err *e)
 /* Collects the daemon's reason for aborting the stream, and fails once it is complete. */
 static int system_take(struct demux *d, const uint8_t *p, size_t n, struct err *e)
 {
-	size_t room = sizeof d->system - 1 - d->system_len;
+	size_t space = sizeof d->system - 1 - d->system_len;
 
-	memcpy(d->system + d->system_len, p, MIN_OF(n, room));
-	d->system_len += MIN_OF(n, room);
+	memcpy(d->system + d->system_len, p, MIN_OF(n, space));
+	d->system_len += MIN_OF(n, space);
 	return d->left > n ? 0 : err_set(e, -ECONNABORTED, "%s", d->system);
 }
 

@@ -12,7 +12,7 @@
 
 #include "base/mem.h"
 
-#define PATIENCE 3 /* exit after this many SIGINTs or SIGTERMs */
+#define SIGNALS_BEFORE_EXIT 3 /* exit after this many SIGINTs or SIGTERMs */
 
 /* The signals that docker forwards, except those that stop a background job. */
 static const int passed[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,  SIGCONT,
@@ -23,7 +23,7 @@ static const int ending[] = {SIGHUP, SIGINT, SIGTERM};
 static struct {
 	int pipe[2];
 	bool pass;
-	volatile sig_atomic_t asked; /* number of SIGINTs and SIGTERMs received */
+	volatile sig_atomic_t received; /* number of SIGINTs and SIGTERMs received */
 	bool raw;
 	struct termios terminal;
 	sigset_t taken;
@@ -57,7 +57,7 @@ static void signals_on_signal(int number)
 
 	if (!now.pass && number != SIGWINCH)
 		signals_leave(number);
-	if ((number == SIGINT || number == SIGTERM) && ++now.asked >= PATIENCE)
+	if ((number == SIGINT || number == SIGTERM) && ++now.received >= SIGNALS_BEFORE_EXIT)
 		signals_leave(number);
 	(void)!write(now.pipe[1], &byte, 1); /* if the pipe is full, drop the signal */
 	errno = kept;
@@ -90,7 +90,7 @@ int signals_open(const struct signals_request *w, int *ret_fd, struct err *e)
 	if (pipe2(now.pipe, O_CLOEXEC | O_NONBLOCK) < 0)
 		return err_sys(e, "cannot create the signal pipe");
 	now.pass = w->pass;
-	now.asked = 0;
+	now.received = 0;
 	sigemptyset(&now.taken);
 	if (w->terminal)
 		terminal_raw();

@@ -124,7 +124,7 @@ static void put_blocks(json_t *row, const json_t *v)
 	put_pair(row, "BlockIO", in, out);
 }
 
-static void stats_row_fill(struct stats *s, json_t *row, const char *asked, const json_t *v)
+static void stats_row_fill(struct stats *s, json_t *row, const char *requested, const json_t *v)
 {
 	const char *id = json_string_value(json_object_get(v, "id"));
 	const char *name = json_string_value(json_object_get(v, "name"));
@@ -133,7 +133,7 @@ static void stats_row_fill(struct stats *s, json_t *row, const char *asked, cons
 	char a[TEXT_SHORT], b[TEXT_SHORT];
 
 	id = str_or_empty(id);
-	cell_text(row, "Container", asked);
+	cell_text(row, "Container", requested);
 	cell_take(row, "ID", id_short(id, flag_true(s->f, "no-trunc")));
 	cell_text(row, "Name", name && *name == '/' ? name + 1 : name);
 	cell_format(row, "CPUPerc", "%.2f%%", cpu_percent(s, id, v));

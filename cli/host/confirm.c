@@ -5,11 +5,11 @@
 
 #include <string.h>
 
-bool cli_confirmed(struct cli *c, const char *question)
+bool cli_confirmed(struct cli *c, const char *prompt)
 {
 	char answer[16] = "";
 
-	(void)fprintf(c->out, "%s\nAre you sure you want to continue? [y/N] ", question);
+	(void)fprintf(c->out, "%s\nAre you sure you want to continue? [y/N] ", prompt);
 	(void)fflush(c->out);
 	return fgets(answer, sizeof answer, stdin) && strchr("yY", *answer) &&
 	       strchr("\r\n", answer[1]);

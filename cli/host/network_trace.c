@@ -20,7 +20,7 @@ static const struct {
 	[TRACE_UNREACHABLE] = {"is not reachable from this node.", 1},
 };
 
-static void way_write(const struct trace_way *way, struct buf *ret)
+static void route_write(const struct trace_way *way, struct buf *ret)
 {
 	columns_add(ret, str_or_empty(way->title));
 	LIST_EACH (hop, &way->hops) {
@@ -59,7 +59,7 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 		(void)json_write(&trace_report_table, &report, &out);
 	} else {
 		LIST_EACH (way, &report.ways)
-			way_write(way, &out);
+			route_write(way, &out);
 		(void)buf_addf(&out, "%s %s", f->args[0], verdicts[report.verdict].words);
 	}
 	(void)fprintf(c->out, "%s\n", buf_text(&out));

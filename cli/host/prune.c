@@ -161,7 +161,7 @@ static int64_t prune_system_cache(struct cli *c, const struct strs *filters, boo
 
 /* A prune command. */
 struct prune {
-	const char *what, *question;
+	const char *what, *prompt;
 	struct {
 		prune_fn run;
 		bool all;
@@ -174,7 +174,7 @@ static int prune(struct cli *c, const struct flags *f, const struct prune *p)
 	struct err e = ERR_INIT;
 	int64_t total = 0;
 
-	if (!flag_true(f, "force") && !cli_confirmed(c, p->question)) {
+	if (!flag_true(f, "force") && !cli_confirmed(c, p->prompt)) {
 		(void)err_set(&e, -ECANCELED, "%s prune has been cancelled", p->what);
 		return cli_fail(c, &e);
 	}
@@ -261,7 +261,7 @@ int cli_builder_prune(struct cli *c, const struct flags *f)
 	return 0;
 }
 
-static void system_question(const struct flags *f, struct buf *ret)
+static void system_prompt(const struct flags *f, struct buf *ret)
 {
 	const struct strs *filters = flag_list(f, "filter");
 
@@ -294,7 +294,7 @@ int cli_system_prune(struct cli *c, const struct flags *f)
 				    {prune_images, flag_true(f, "all")},
 				    {prune_system_cache, flag_true(f, "all")}},
 				   true};
-	auto_buf question = BUF_INIT(CALL_PATH_MAX);
+	auto_buf prompt = BUF_INIT(CALL_PATH_MAX);
 	struct err e = ERR_INIT;
 
 	/* The daemon would refuse it only after containers and networks have been removed. */
@@ -305,7 +305,7 @@ int cli_system_prune(struct cli *c, const struct flags *f)
 				"ERROR: The \"until\" filter is not supported with \"--volumes\"");
 	if (e.code)
 		return cli_fail(c, &e);
-	system_question(f, &question);
-	everything.question = buf_text(&question);
+	system_prompt(f, &prompt);
+	everything.prompt = buf_text(&prompt);
 	return prune(c, f, &everything);
 }

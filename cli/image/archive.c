@@ -25,7 +25,7 @@ static int archive_call(struct cli *c, const char *path, struct archive_file *o,
 		rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	http_answer_done(&answer);
 	return rc;
 }

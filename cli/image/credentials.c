@@ -41,9 +41,9 @@ static int config_write(const struct config_file *f, struct err *e)
 	/* If the file is a symlink, replace its target, not the link. */
 	char *real = realpath(f->path, NULL);
 	auto_free char *path = real ? real : xstrdup(f->path);
-	auto_free char *folder = xstrndup(path, (size_t)(strrchr(path, '/') - path));
+	auto_free char *dir = xstrndup(path, (size_t)(strrchr(path, '/') - path));
 	char *text = json_dumps(f->root, JSON_INDENT(8));
-	int rc = dir_make(folder, 0700, e);
+	int rc = dir_make(dir, 0700, e);
 
 	if (rc == 0) {
 		rc = file_write_atomic(AT_FDCWD, path, text, strlen(text), 0600);
@@ -337,7 +337,7 @@ char *credentials_header(const struct cli *c, const char *server)
 	return ret;
 }
 
-void credentials_bring(struct cli *c, const char *image)
+void credentials_attach(struct cli *c, const char *image)
 {
 	struct image_name name;
 

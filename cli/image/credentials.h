@@ -44,4 +44,4 @@ int credentials_proxies(struct cli *c, struct strmap *ret, struct err *e);
  */
 char *credentials_header(const struct cli *c, const char *server);
 /* Attaches the credentials for the image's registry to the next call_send(). */
-void credentials_bring(struct cli *c, const char *image);
+void credentials_attach(struct cli *c, const char *image);

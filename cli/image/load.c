@@ -117,12 +117,12 @@ void platform_add(struct buf *path, const char *text)
 	auto_free char *copy = xstrdup(text ? text : "");
 	auto_free char *json = NULL;
 	char *rest = copy;
-	const char *os = strsep(&rest, "/"), *machine = rest ? strsep(&rest, "/") : "";
+	const char *os = strsep(&rest, "/"), *arch = rest ? strsep(&rest, "/") : "";
 	json_t *v;
 
 	if (!text || !*text)
 		return;
-	v = json_pack("{s:s,s:s}", "os", os, "architecture", machine);
+	v = json_pack("{s:s,s:s}", "os", os, "architecture", arch);
 	if (rest)
 		json_object_set_new(v, "variant", json_string(rest));
 	json = json_dumps(v, JSON_COMPACT);
@@ -149,7 +149,7 @@ static int archive_send(struct cli *c, const char *path, const char *input, bool
 	sending_end(&s);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	if (rc == 0 && answer.body.len)
 		rc = load_lines(c, &answer.body, e);
 	http_answer_done(&answer);

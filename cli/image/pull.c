@@ -41,8 +41,8 @@ int image_pull(struct cli *c, const char *ref, const char *platform, FILE *out, 
 	return rc;
 }
 
-static int pull_as_asked(struct cli *c, const struct flags *f, const struct image_name *name,
-			 struct err *e)
+static int pull_from_flags(struct cli *c, const struct flags *f, const struct image_name *name,
+			   struct err *e)
 {
 	bool all = flag_true(f, "all-tags"), quiet = flag_true(f, "quiet");
 	int rc;
@@ -70,7 +70,7 @@ int cli_pull(struct cli *c, const struct flags *f)
 	int rc;
 
 	image_name_read(f->args[0], &name);
-	rc = pull_as_asked(c, f, &name, &e);
+	rc = pull_from_flags(c, f, &name, &e);
 	image_name_done(&name);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }

@@ -8,8 +8,8 @@
 
 #define TAG_DEFAULT "latest"
 
-static int push_as_asked(struct cli *c, const struct flags *f, const struct image_name *name,
-			 struct err *e)
+static int push_from_flags(struct cli *c, const struct flags *f, const struct image_name *name,
+			   struct err *e)
 {
 	bool all = flag_true(f, "all-tags"), quiet = flag_true(f, "quiet");
 	const char *tag = name->tag ? name->tag : TAG_DEFAULT;
@@ -37,7 +37,7 @@ int cli_push(struct cli *c, const struct flags *f)
 	int rc;
 
 	image_name_read(f->args[0], &name);
-	rc = push_as_asked(c, f, &name, &e);
+	rc = push_from_flags(c, f, &name, &e);
 	image_name_done(&name);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }

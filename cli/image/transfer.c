@@ -155,7 +155,7 @@ int transfer_call(struct cli *c, const char *path, const char *server, FILE *out
 	if (rc == 0)
 		rc = http_client_call(http, &call, &answer, e);
 	if (rc == 0) {
-		rc = call_refusal(&answer, e);
+		rc = call_status_check(&answer, e);
 		http_answer_done(&answer);
 	}
 	if (header)

@@ -127,7 +127,7 @@ static void pretty_status(struct buf *b, const struct node *n)
 		buf_addf(b, "\n Address:\t\t%s", n->status.addr);
 }
 
-static void pretty_machine(struct buf *b, const struct node_description *d)
+static void pretty_host(struct buf *b, const struct node_description *d)
 {
 	char memory[TEXT_SHORT];
 
@@ -158,6 +158,6 @@ void pretty_node(const struct node *n, struct buf *ret)
 	time_add(ret, n->o.created);
 	pretty_status(ret, n);
 	pretty_manager(ret, n->manager);
-	pretty_machine(ret, &n->description);
+	pretty_host(ret, &n->description);
 	buf_addc(ret, '\n');
 }

@@ -72,7 +72,7 @@ static void plan_add(const struct migration *m, const struct move *v, json_t *pl
 }
 
 /* Returns false if the planned service would run fewer tasks than it does on Docker. */
-static bool plan_judge(struct migration *m, const struct move *v, const json_t *planned)
+static bool planned_service_check(struct migration *m, const struct move *v, const json_t *planned)
 {
 	json_int_t before = doc_int(v->record, "Running"), placed = 0;
 	const char *why = "no node satisfies its constraints";
@@ -157,7 +157,7 @@ static int plan_check(struct migration *m, const json_t *plan, const struct move
 		const json_t *planned = doc_find(doc_at(report, "Services"), "Name", v->name);
 
 		if (planned && doc_is(planned, "Action", "create"))
-			fits &= plan_judge(m, v, planned);
+			fits &= planned_service_check(m, v, planned);
 	}
 	return rc < 0 ? rc : fits;
 }

@@ -35,7 +35,7 @@ void daemon_done(struct daemon *d)
 static int daemon_unreachable(const struct daemon *d, int code, struct err *e)
 {
 	const struct err original = *e;
-	const char *reason = strerror(-code), *explained = strstr(original.msg, ": ");
+	const char *reason = strerror(-code), *detail = strstr(original.msg, ": ");
 	bool ssh = strncmp(d->url, SSH_SCHEME, strlen(SSH_SCHEME)) == 0;
 
 	/* The address is invalid. It may hold a password, which this message leaves out. */
@@ -43,9 +43,9 @@ static int daemon_unreachable(const struct daemon *d, int code, struct err *e)
 		return err_set(e, -ENOTCONN, "cannot reach %s: %s", d->kind, original.msg);
 	if (code == -ETIMEDOUT)
 		reason = "it does not respond (see --timeout)";
-	else if (explained && (code == -EPROTO || code == -EKEYREJECTED || code == -EKEYEXPIRED ||
-			       (ssh && code == -ECONNREFUSED)))
-		reason = explained + strlen(": "); /* a failure of TLS or SSH */
+	else if (detail && (code == -EPROTO || code == -EKEYREJECTED || code == -EKEYEXPIRED ||
+			    (ssh && code == -ECONNREFUSED)))
+		reason = detail + strlen(": "); /* a failure of TLS or SSH */
 	return err_set(e, -ENOTCONN, "cannot reach %s at %s: %s", d->kind, d->url, reason);
 }
 
@@ -57,11 +57,11 @@ int daemon_send(struct daemon *d, const struct http_call *call, struct http_answ
 
 	if (rc < 0)
 		return daemon_unreachable(d, rc, e);
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	if (rc < 0 && strchr(e->msg, ':')) {
-		const struct err refusal = *e;
+		const struct err error_body = *e;
 
-		(void)err_set(e, rc, "%s says%s", d->kind, strchr(refusal.msg, ':'));
+		(void)err_set(e, rc, "%s says%s", d->kind, strchr(error_body.msg, ':'));
 	}
 	if (rc == 0 && ret)
 		*ret = answer;

@@ -99,7 +99,7 @@ int helper_stream_open(struct helper_stream *s, struct daemon *d, const char *pa
 	s->timeout_ms = d->timeout_ms;
 	s->errors = BUF_INIT(ERR_MSG_MAX);
 	s->answer.body.secret = true;
-	if (rc == 0 && s->fd < 0 && call_refusal(&s->answer, e) == 0)
+	if (rc == 0 && s->fd < 0 && call_status_check(&s->answer, e) == 0)
 		(void)err_set(e, -EPROTO, "unexpected status %d", s->answer.status);
 	return s->fd < 0 ? err_wrap(e, "cannot attach to the helper at %s", d->url) : 0;
 }

@@ -180,7 +180,7 @@ static bool tasks_take(struct progress *p, const struct list_task_view *tasks,
 			  p->job ? "job progress: %" PRIu64 " out of %" PRIu64 " complete"
 				 : "overall progress: %" PRIu64 " out of %" PRIu64 " tasks",
 			  p->running, p->wanted);
-	if (update_is_under_way(update))
+	if (update_is_in_progress(update))
 		update_line(p, update);
 	for (size_t i = 0; p->wanted <= PROGRESS_BARS && i < MIN_OF(n, p->wanted); i++)
 		slot_line(p, i, places[i]);
@@ -214,7 +214,7 @@ static enum progress_step step_take(struct progress *p, const struct service_vie
 			progress_line_add(p, "verify: Detected task failure");
 		return PROGRESS_WAIT;
 	}
-	if (update_is_under_way(u)) /* the updater monitors the tasks itself */
+	if (update_is_in_progress(u)) /* the updater monitors the tasks itself */
 		return PROGRESS_WAIT;
 	if (p->job) {
 		progress_line_add(p, "job complete");
@@ -253,19 +253,19 @@ static const char *progress_reason(const struct progress *p)
 	return p->lines.n ? p->lines.v[0] : "its state is unknown";
 }
 
-bool patience_is_over(struct patience *p, const char *state, bool moves, int64_t more_ns,
-		      int64_t now_ns)
+bool stall_timer_expired(struct stall_timer *p, const char *state, bool moves, int64_t more_ns,
+			 int64_t now_ns)
 {
 	if (!p->state || strcmp(p->state, state) != 0 || moves) {
 		str_set(&p->state, state);
-		p->moved_at = now_ns;
+		p->changed_at = now_ns;
 	}
-	return p->ns && now_ns - p->moved_at >= p->ns + more_ns;
+	return p->ns && now_ns - p->changed_at >= p->ns + more_ns;
 }
 
 /* Returns true and sets `failure` if nothing has changed for too long. The update continues. */
-static bool patience_ends(struct progress *p, const struct service_view *service,
-			  const struct list_task_view *tasks, int64_t now_ns)
+static bool progress_is_stalled(struct progress *p, const struct service_view *service,
+				const struct list_task_view *tasks, int64_t now_ns)
 {
 	const struct update_config *update = service->s.spec.update;
 	int64_t delay = update ? update->delay : 0;
@@ -274,10 +274,10 @@ static bool patience_ends(struct progress *p, const struct service_view *service
 
 	STRS_EACH (line, &p->lines)
 		(void)buf_addf(&now, "%s\n", line);
-	if (!patience_is_over(&p->patience, buf_text(&now), moves_by_itself(p, tasks), delay,
-			      now_ns))
+	if (!stall_timer_expired(&p->stall, buf_text(&now), moves_by_itself(p, tasks), delay,
+				 now_ns))
 		return false;
-	duration_format(p->patience.ns + delay, text);
+	duration_format(p->stall.ns + delay, text);
 	free(p->failure);
 	p->failure = xasprintf(
 		"service %s has not converged, and nothing has changed for %s: %s\nThe update "
@@ -293,8 +293,9 @@ enum progress_step progress_take(struct progress *p, const struct service_view *
 {
 	enum progress_step step = step_take(p, service, tasks, active, data, now_ns);
 
-	return step == PROGRESS_WAIT && patience_ends(p, service, tasks, now_ns) ? PROGRESS_FAILED
-										 : step;
+	return step == PROGRESS_WAIT && progress_is_stalled(p, service, tasks, now_ns)
+		       ? PROGRESS_FAILED
+		       : step;
 }
 
 #define COUNTS_DOWN "verify: Waiting "
@@ -312,7 +313,7 @@ bool progress_line_new(struct strs *printed, const char *line)
 
 void progress_done(struct progress *p)
 {
-	free(p->patience.state);
+	free(p->stall.state);
 	strs_done(&p->lines);
 	free(p->failure);
 	*p = (struct progress){0};

@@ -17,17 +17,17 @@
 enum progress_step { PROGRESS_WAIT, PROGRESS_CONVERGED, PROGRESS_FAILED };
 
 /* A timeout that restarts whenever the observed state changes. Zero it, then set `ns`. */
-struct patience {
-	int64_t ns;       /* how long the state may stay unchanged; 0 for no limit */
-	int64_t moved_at; /* monotonic time of the last change, in ns */
-	char *state;      /* the last state observed; the caller frees it */
+struct stall_timer {
+	int64_t ns;         /* how long the state may stay unchanged; 0 for no limit */
+	int64_t changed_at; /* monotonic time of the last change, in ns */
+	char *state;        /* the last state observed; the caller frees it */
 };
 /*
  * Records `state` at `now_ns`; `moves` counts as a change even if the state is the same. Returns
  * true if nothing has changed for the timeout plus `more_ns`.
  */
-bool patience_is_over(struct patience *p, const char *state, bool moves, int64_t more_ns,
-		      int64_t now_ns);
+bool stall_timer_expired(struct stall_timer *p, const char *state, bool moves, int64_t more_ns,
+			 int64_t now_ns);
 
 struct progress {
 	bool rollback;      /* set by the caller if a rollback was requested */
@@ -38,11 +38,11 @@ struct progress {
 	int64_t converged_at;     /* monotonic ns; 0 while not converged */
 	struct strs lines;        /* the lines to show: "overall progress: ...", "1/3: ...", ... */
 	char *failure;            /* error message for PROGRESS_FAILED */
-	struct patience patience; /* set by the caller; the wait fails when it expires */
+	struct stall_timer stall; /* set by the caller; the wait fails when it expires */
 };
 
 /* Default for --converge-deadline. It exceeds the default update deadline of one task (5m). */
-#define PROGRESS_PATIENCE_NS (10 * 60 * 1000000000LL)
+#define PROGRESS_STALL_NS (10 * 60 * 1000000000LL)
 
 /* Returns true if the node is not down. */
 typedef bool (*progress_node_fn)(const char *node, void *data);
@@ -66,8 +66,8 @@ bool progress_line_new(struct strs *printed, const char *line);
 /* Options of progress_watch(). */
 struct progress_options {
 	bool rollback;
-	bool quiet;       /* print nothing but errors */
-	int64_t patience; /* --converge-deadline in ns; 0 for no limit */
+	bool quiet;    /* print nothing but errors */
+	int64_t stall; /* --converge-deadline in ns; 0 for no limit */
 };
 
 /*

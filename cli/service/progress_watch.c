@@ -105,12 +105,11 @@ static int progress_poll_once(struct cli *c, const char *id, struct progress *p,
 
 struct progress_options progress_options_of(const struct flags *f, bool rollback)
 {
-	struct progress_options o = {.rollback = rollback,
-				     .quiet = flag_true(f, "quiet"),
-				     .patience = PROGRESS_PATIENCE_NS};
+	struct progress_options o = {
+		.rollback = rollback, .quiet = flag_true(f, "quiet"), .stall = PROGRESS_STALL_NS};
 
 	if (flag_is_set(f, "converge-deadline"))
-		o.patience = flag_get(f, "converge-deadline")->number;
+		o.stall = flag_get(f, "converge-deadline")->number;
 	return o;
 }
 
@@ -121,7 +120,7 @@ int progress_watch(struct cli *c, const char *service, const struct progress_opt
 	struct screen screen = {
 		.out = c->out, .tty = !o->quiet && isatty(fileno(c->out)), .quiet = o->quiet};
 	enum progress_step step = PROGRESS_WAIT;
-	struct progress p = {.rollback = o->rollback, .patience = {.ns = o->patience}};
+	struct progress p = {.rollback = o->rollback, .stall = {.ns = o->stall}};
 	struct err e = ERR_INIT;
 	int status = 0;
 

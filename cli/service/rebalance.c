@@ -24,16 +24,16 @@ struct watcher {
 	struct cli *c;
 	const char *id;
 	bool quiet;
-	struct patience patience; /* its `state` is the last status line */
+	struct stall_timer stall; /* its `state` is the last status line */
 	int status;               /* exit status; -1 while waiting */
 };
 
 /* Sets the exit status if the rebalance has finished or the wait has timed out. */
-static void rebalance_judge(struct watcher *w, const struct service *s, const char *line)
+static void rebalance_evaluate(struct watcher *w, const struct service *s, const char *line)
 {
 	const struct rebalance_status *r = s->rebalance;
 	int64_t delay = s->spec.update ? s->spec.update->delay : 0;
-	bool over = patience_is_over(&w->patience, line, false, delay, clock_mono_ns());
+	bool over = stall_timer_expired(&w->stall, line, false, delay, clock_mono_ns());
 	char text[DURATION_TEXT_MAX];
 
 	if (r->state != REBALANCE_MOVING) {
@@ -42,7 +42,7 @@ static void rebalance_judge(struct watcher *w, const struct service *s, const ch
 			(void)fprintf(w->c->err, "service %s: %s\n", w->id,
 				      str_or_empty(r->message));
 	} else if (over) {
-		duration_format(w->patience.ns + delay, text);
+		duration_format(w->stall.ns + delay, text);
 		(void)fprintf(w->c->err,
 			      "service %s: nothing has changed for %s: %s\nThe rebalance continues "
 			      "in the background: use `shoal service inspect %s` to check it.\n",
@@ -65,12 +65,12 @@ static int rebalance_poll_once(struct watcher *w, struct err *e)
 	if (rc == 0 && r) {
 		auto_free char *line = xasprintf("%s (%" PRIu64 " moved, %" PRIu64 " failed)",
 						 str_or_empty(r->message), r->moved, r->failed);
-		const char *said = w->patience.state;
+		const char *said = w->stall.state;
 
 		if (!w->quiet && (!said || strcmp(said, line) != 0))
 			(void)fprintf(w->c->out, "%s\n", line);
 		(void)fflush(w->c->out);
-		rebalance_judge(w, &s.s, line);
+		rebalance_evaluate(w, &s.s, line);
 	}
 	table_done(&service_view_table, &s);
 	return rc;
@@ -89,7 +89,7 @@ static int rebalance_watch(struct watcher *w)
 			(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
 	sigaction(SIGINT, &before, NULL);
-	free(w->patience.state);
+	free(w->stall.state);
 	if (w->status < 0)
 		(void)fprintf(w->c->out, "Operation continuing in background.\n");
 	return MAX_OF(w->status, 0);
@@ -101,7 +101,7 @@ int cli_service_rebalance(struct cli *c, const struct flags *f)
 	struct watcher w = {.c = c,
 			    .id = f->args[0],
 			    .quiet = options.quiet,
-			    .patience = {.ns = options.patience},
+			    .stall = {.ns = options.stall},
 			    .status = -1};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;

@@ -37,7 +37,7 @@ static int service_create(struct cli *c, const struct flags *f, struct id_view *
 	if (rc == 0)
 		rc = call_body(&service_spec_table, &spec, &body, e);
 	if (rc == 0 && flag_true(f, "with-registry-auth"))
-		credentials_bring(c, spec.task.container->image);
+		credentials_attach(c, spec.task.container->image);
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
 	table_done(&service_spec_table, &spec);

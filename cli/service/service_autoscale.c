@@ -87,9 +87,9 @@ static void view_show(struct cli *c, const struct autoscale_view *v)
 	LIST_EACH (g, &v->gauges)
 		(void)fprintf(c->out, "Target:    %s: %s of %s, %" PRIu64 " task%s\n", g->name,
 			      g->value, g->target, g->tasks, g->tasks == 1 ? "" : "s");
-	if (v->coming || v->missing)
+	if (v->starting || v->missing)
 		(void)fprintf(c->out, "Tasks:     %" PRIu64 " starting, %" PRIu64 " unknown\n",
-			      v->coming, v->missing);
+			      v->starting, v->missing);
 	(void)fprintf(c->out, "State:     %s\n", str_or_empty(v->state));
 	if (v->next) {
 		char at[TEXT_SHORT];

@@ -104,7 +104,7 @@ static void pin_request(struct cli *c, struct task_spec *task, const struct imag
 	json_t *found = NULL;
 
 	path_add(&path, "/distribution/%/json", image);
-	credentials_bring(c, image);
+	credentials_attach(c, image);
 	if (call_json(c, buf_text(&path), 0, &found, &e) == 0)
 		pin_take(task, name, found);
 	else if (!name->digest)

@@ -55,7 +55,7 @@ static int text_order(const void *a, const void *b)
 }
 
 /* Sorts the set, so that equal sets give equal specs. "ALL" replaces all other names. */
-static void caps_tidy(struct strs *set)
+static void caps_normalize(struct strs *set)
 {
 	if (strs_has(set, CAPS_ALL)) {
 		strs_done(set);
@@ -107,11 +107,11 @@ void service_caps(struct container_spec *c, const struct flags *f, bool create)
 	caps_request(&add, &c->cap_add, flag_list(f, "cap-add"));
 	caps_request(&drop, &c->cap_drop, flag_list(f, "cap-drop"));
 	if (create)
-		caps_tidy(&drop);
+		caps_normalize(&drop);
 	caps_move(&c->cap_drop, &c->cap_add, &drop, &add);
 	caps_move(&c->cap_add, &c->cap_drop, &add, NULL);
-	caps_tidy(&c->cap_add);
-	caps_tidy(&c->cap_drop);
+	caps_normalize(&c->cap_add);
+	caps_normalize(&c->cap_drop);
 	strs_done(&add);
 	strs_done(&drop);
 }

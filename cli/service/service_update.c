@@ -298,7 +298,7 @@ static int update(struct cli *c, const struct flags *f, char **ret_id, struct er
 	int rc = service_update_body(c, f, &s, &body, e);
 
 	if (rc == 0 && flag_true(f, "with-registry-auth") && s.s.spec.task.container)
-		credentials_bring(c, s.s.spec.task.container->image);
+		credentials_attach(c, s.s.spec.task.container->image);
 	if (rc == 0)
 		rc = service_put(c, &s, &body, flag_true(f, "rollback"),
 				 flag_text(f, "check-index"), e);

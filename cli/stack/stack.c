@@ -40,7 +40,7 @@ static void stack_environment(struct strmap *ret)
 }
 
 /* Prints the warnings and problems. Returns the exit status: 1 if there are problems. */
-static int say_all(struct cli *c, const struct compose_project *p)
+static int messages_print(struct cli *c, const struct compose_project *p)
 {
 	STRS_EACH (text, &p->warnings)
 		(void)fprintf(c->err, "warning: %s\n", text);
@@ -77,12 +77,12 @@ static int stack_session_open(struct cli *c, const struct flags *f, const char *
 				       .builds = builds,
 				       .read = file_get};
 	if (compose_load(&s->in, &s->p, &e) < 0) {
-		(void)say_all(c, &s->p);
+		(void)messages_print(c, &s->p);
 		return cli_fail(c, &e);
 	}
 	if (!raw)
 		stack_make(&s->p, name, &s->stack);
-	return say_all(c, &s->p);
+	return messages_print(c, &s->p);
 }
 
 static void session_close(struct session *s)

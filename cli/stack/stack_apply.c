@@ -88,7 +88,7 @@ int stack_external_check(struct cli *c, const char *name, struct err *e)
 	struct stack_item item = {0};
 	int rc;
 
-	if (network_is_nodes_own(name))
+	if (network_is_predefined(name))
 		return 0;
 	rc = item_find(c, "networks", name, &item, e);
 	if (rc == 1)
@@ -343,13 +343,13 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 		spec->task.force_update += apply_follows(s, spec->name, to->changed);
 		rc = call_body(&service_spec_table, spec, &body, e);
 		if (rc == 0 && to->logins)
-			credentials_bring(c, spec->task.container->image);
+			credentials_attach(c, spec->task.container->image);
 		if (rc == 0)
 			rc = apply_service_update(c, was, &body, e);
 	} else {
 		(void)fprintf(c->out, "Creating service %s\n", spec->name);
 		if (to->logins)
-			credentials_bring(c, spec->task.container->image);
+			credentials_attach(c, spec->task.container->image);
 		rc = apply_create(c, "/services/create", &service_spec_table, spec, &id, e);
 	}
 	if (rc == 0 && was && is_followed(s, spec->name))

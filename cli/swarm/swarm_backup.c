@@ -268,7 +268,7 @@ static int backup_fetch(struct cli *c, struct target *t, const struct key *key, 
 		rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	http_answer_done(&answer);
 	if (rc == 0 && fsync(t->fd) < 0)
 		rc = err_sys(e, "cannot sync %s to disk", t->path);
@@ -385,7 +385,7 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 	rc = http_client_call(http, &call, &answer, e);
 	if (rc < 0)
 		return rc;
-	rc = call_refusal(&answer, e);
+	rc = call_status_check(&answer, e);
 	if (rc == 0)
 		rc = json_read(&recovery_report_table, buf_text(&answer.body), answer.body.len, ret,
 			       e);

@@ -88,7 +88,7 @@ void report_names(struct cli *c, const char *label, const struct strs *names)
 }
 
 /* Prints how far behind this manager's log may be. */
-static void print_standing(struct cli *c, const struct recovery_report *r)
+static void print_recovery_state(struct cli *c, const struct recovery_report *r)
 {
 	char ago[TEXT_SHORT];
 
@@ -180,7 +180,7 @@ int cli_swarm_recover(struct cli *c, const struct flags *f)
 	if (rc < 0)
 		return cli_fail(c, &e);
 	report_kept(c, &report);
-	print_standing(c, &report);
+	print_recovery_state(c, &report);
 	print_managers(c, &report, !flag_true(f, "dry-run"));
 	report_lost(c, &report, !flag_true(f, "dry-run"));
 	if (!report.led || flag_true(f, "force"))

@@ -98,7 +98,7 @@ int policy_attachment(struct policy *p, const void *value)
 	const struct network *n;
 	const struct object *o;
 
-	if (network_is_nodes_own(a->target))
+	if (network_is_predefined(a->target))
 		return policy_need(p, ".Target", GRANT_NETWORK, a->target);
 	if (access_resolve(p->token, p->store, KIND_NETWORK, a->target, &o, NULL) < 0)
 		return policy_unknown_object(p, GRANT_NETWORK, a->target);

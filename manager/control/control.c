@@ -44,7 +44,7 @@ static const struct field control_request_fields[] = {
 	FIELD_STRS(T, 52, present, NULL, 0),
 	FIELD_STRS(T, 53, suspected, NULL, 0),
 	FIELD_BYTES(T, 54, held_key, NULL, 0),
-	FIELD_BOOL(T, 55, rests, NULL, 0),
+	FIELD_BOOL(T, 55, no_rerun, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
 	FIELD_OBJ(T, 62, requests, NULL, 0, lease_requests),
 	FIELD_U64(T, 80, host, NULL, 0),

@@ -83,7 +83,7 @@ struct control_request {
 	struct strs ids;       /* nodes, for NODES_x and TASKS_ORPHANED; services, for PLAN_CHECK */
 	bool rollback;         /* SERVICE_UPDATE: restore the previous spec and ignore `service` */
 	bool auth_before; /* SERVICE_UPDATE: default to the previous spec's registry credentials */
-	bool rests;       /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
+	bool no_rerun;    /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
 	struct secret_spec *secret; /* SECRET_x */
 	uint32_t kind;              /* SECRET_x: KIND_SECRET or KIND_CONFIG */
 	uint64_t check; /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's check index */
@@ -211,4 +211,4 @@ void control_sticky_keep(struct control *c, const struct service *s);
 /* Stores the volumes in a node's description as an object of their own. */
 void control_node_volumes(struct control *c, struct node *n);
 /* Returns -EBUSY if a standalone container is attached to the network. */
-int control_leases_none(const struct store *view, const char *network, struct err *e);
+int control_leases_check(const struct store *view, const char *network, struct err *e);

@@ -92,12 +92,12 @@ int control_caller_check(const struct store *s, const struct control_request *r,
 static int service_update_precheck(const struct control *c, const struct control_request *r,
 				   const struct service *old, struct err *e)
 {
-	const struct service_spec *asked = r->rollback ? old->previous_spec : r->service;
+	const struct service_spec *requested = r->rollback ? old->previous_spec : r->service;
 	struct service_spec spec;
 
-	if (!asked || old->pending_delete)
-		return 0; /* the builder refuses it */
-	spec = *asked;    /* shallow copy */
+	if (!requested || old->pending_delete)
+		return 0;  /* the builder refuses it */
+	spec = *requested; /* shallow copy */
 	spec.name = old->spec.name;
 	if (policy_service_check(c->token, c->view, &spec, e) == 0)
 		return 0;

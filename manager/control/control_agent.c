@@ -63,22 +63,22 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 }
 
 /* Copies a node's description, enforcing the limits that its own daemon should have applied. */
-static void description_take(struct node_description *to, const struct node_description *said)
+static void description_take(struct node_description *to, const struct node_description *reported)
 {
-	struct tunnel_end *tunnel = said->tunnel ? NULL : TAKE_PTR(to->tunnel);
+	struct tunnel_end *tunnel = reported->tunnel ? NULL : TAKE_PTR(to->tunnel);
 	uint32_t uplink_mtu = to->uplink_mtu;
 	struct generics offered = {0};
 
 	table_done(&node_description_table, to);
-	table_copy(&node_description_table, to, said);
-	if (!said->tunnel)
+	table_copy(&node_description_table, to, reported);
+	if (!reported->tunnel)
 		to->tunnel = tunnel;
-	else if (!tunnel_end_is_sound(said->tunnel))
+	else if (!tunnel_end_is_valid(reported->tunnel))
 		table_free(&tunnel_end_table, TAKE_PTR(to->tunnel));
 	/* A node that starts before its data path interface must not change the swarm's MTU. */
-	if (said->uplink_mtu == UPLINK_MTU_UNKNOWN && uplink_mtu)
+	if (reported->uplink_mtu == UPLINK_MTU_UNKNOWN && uplink_mtu)
 		to->uplink_mtu = uplink_mtu;
-	generics_believe(&said->resources.generic, &offered);
+	generics_add_valid(&reported->resources.generic, &offered);
 	generics_done(&to->resources.generic);
 	to->resources.generic = offered;
 	while (to->task_devices.n > LIMIT_TASK_DEVICES)
@@ -123,7 +123,7 @@ static uint32_t node_number_choose(const struct store *view)
  * Sets a warning if the node's data path is of another IP family than the leader's. The node is not
  * rejected, because it can still run tasks that need no tunnels.
  */
-static void tunnel_family_tell(struct node *n, const struct node *leader)
+static void tunnel_family_report(struct node *n, const struct node *leader)
 {
 	struct net_ip own, theirs;
 
@@ -151,7 +151,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->status.addr, r->addr);
 		str_set(&n->data_addr, str_is_set(r->data_addr) ? r->data_addr : r->addr);
 	}
-	tunnel_family_tell(n, c->self ? store_node(c->view, c->self) : NULL);
+	tunnel_family_report(n, c->self ? store_node(c->view, c->self) : NULL);
 	/* Record a manager's new address, so that the other managers can find it. */
 	if (str_is_set(r->manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
 		str_set(&n->manager->addr, r->manager_addr);

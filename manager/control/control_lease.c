@@ -190,7 +190,7 @@ int control_node_leases(struct control *c, const struct control_request *r, stru
 	return 0;
 }
 
-int control_leases_none(const struct store *view, const char *network, struct err *e)
+int control_leases_check(const struct store *view, const char *network, struct err *e)
 {
 	const struct lease *l;
 	struct store_search w;

@@ -26,7 +26,7 @@ static size_t managers_count(const struct store *view)
 }
 
 /* Enforces Raft's member limit. A manager that could never vote would only be confusing. */
-static int managers_room(const struct store *view, struct err *e)
+static int manager_limit_check(const struct store *view, struct err *e)
 {
 	if (managers_count(view) < LIMIT_MANAGERS)
 		return 0;
@@ -68,7 +68,7 @@ static int node_update_check(struct control *c, const struct node *old,
 	if (r->node->role == ROLE_MANAGER) {
 		int rc = node_version_check(c->view, old, e);
 
-		return rc < 0 ? rc : managers_room(c->view, e);
+		return rc < 0 ? rc : manager_limit_check(c->view, e);
 	}
 	if (managers_count(c->view) == 1)
 		return err_set(e, -EINVAL,
@@ -250,7 +250,7 @@ int control_node_join(struct control *c, const struct control_request *r, struct
 	rc = r->new_node->spec.role == ROLE_MANAGER ? node_version_check(c->view, r->new_node, e)
 						    : 0;
 	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)
-		rc = managers_room(c->view, e);
+		rc = manager_limit_check(c->view, e);
 	if (rc == 0)
 		rc = join_trust_check(store_cluster(c->view), r->new_node, e);
 	if (rc < 0)

@@ -266,7 +266,7 @@ static int secret_unused_check(const struct control *c, const struct object *o, 
 
 	secret_users_add(c, o, &users, &names);
 	for (predecessors_search(&w, c->view, o); (other = store_search_next(&w));)
-		if (secret_goes_by(other, object_name(o)))
+		if (secret_has_name(other, object_name(o)))
 			secret_users_add(c, other, &users, &names);
 	n = idset_count(&users);
 	idset_done(&users);
@@ -288,7 +288,7 @@ static void secret_delete(struct control *c, const struct object *o)
 	changes_delete(c->out, o);
 	predecessors_search(&w, c->view, o);
 	while (changes_fit(c->out) && (other = store_search_next(&w)))
-		if (other != o && secret_goes_by(other, object_name(o)))
+		if (other != o && secret_has_name(other, object_name(o)))
 			changes_delete(c->out, other);
 }
 

@@ -57,7 +57,7 @@ static int networks_resolve(const struct control *c, struct service_spec *spec, 
 		const struct object *o;
 		int rc;
 
-		if (network_is_nodes_own(a->target)) {
+		if (network_is_predefined(a->target)) {
 			if (own_network_check(spec, a, e) < 0)
 				return e->code;
 			continue;
@@ -120,7 +120,7 @@ static int ports_check(const struct control *c, const struct service_spec *spec,
 	} while (0)
 
 /* Drops empty sections. Some clients send them, and that must not cause tasks to be replaced. */
-static void spec_plain(struct service_spec *spec)
+static void spec_drop_empty(struct service_spec *spec)
 {
 	DROP_EMPTY(placement, spec->task.placement);
 	DROP_EMPTY(resource_needs, spec->task.resources);
@@ -231,7 +231,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 {
 	int rc = service_spec_check(spec, e);
 
-	spec_plain(spec);
+	spec_drop_empty(spec);
 	if (rc < 0)
 		return rc;
 	rc = service_name_check(c->view, spec->name, self, e);
@@ -417,17 +417,17 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
  * unless `rests` is set, reruns an unscheduled job.
  */
 static void control_service_spec_change(struct control *c, struct service *s,
-					const struct service_spec *spec, bool rests)
+					const struct service_spec *spec, bool no_rerun)
 {
-	bool paused = update_is_open(s->update_status) && !update_is_under_way(s->update_status);
-	bool runs = s->job && !schedule_is_set(spec) && !rests;
+	bool paused = update_is_open(s->update_status) && !update_is_in_progress(s->update_status);
+	bool runs = s->job && !schedule_is_set(spec) && !no_rerun;
 	uint64_t template = s->template_version;
 	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */
 
 	if (!paused && !runs && table_equal(&service_spec_table, &s->spec, spec))
 		return;
 	service_spec_change(s, spec, c->view, c->now_ns, c->out);
-	if (!s->job || !rests || s->template_version != template || !before.last_execution)
+	if (!s->job || !no_rerun || s->template_version != template || !before.last_execution)
 		return;
 	s->job->iteration.index = before.iteration.index;
 	s->job->last_execution = before.last_execution;
@@ -459,7 +459,7 @@ static void auth_keep(struct control *c, const struct service *s, bool before,
  * qualify.
  */
 static bool service_is_redeployed(const struct service *s, const struct service_spec *spec,
-				  bool rests)
+				  bool no_rerun)
 {
 	struct service_spec rest = *spec; /* shallow copy */
 
@@ -467,7 +467,7 @@ static bool service_is_redeployed(const struct service *s, const struct service_
 	return strmap_get(&spec->labels, STACK_IMAGE_LABEL) && spec->task.container &&
 	       image_is_tag(spec->task.container->image) &&
 	       task_specs_compatible(&s->spec.task, &spec->task) &&
-	       (rests || table_equal(&service_spec_table, &s->spec, &rest));
+	       (no_rerun || table_equal(&service_spec_table, &s->spec, &rest));
 }
 
 /* Asks the leader to resolve the tag again, and to replace the tasks only if it has moved. */
@@ -516,8 +516,8 @@ static int service_spec_update(struct control *c, struct service *s,
 
 		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
 		service_image_revision_set(c->view, s, &spec.task);
-		redeployed = service_is_redeployed(s, &spec, r->rests);
-		control_service_spec_change(c, s, &spec, r->rests);
+		redeployed = service_is_redeployed(s, &spec, r->no_rerun);
+		control_service_spec_change(c, s, &spec, r->no_rerun);
 		if (redeployed)
 			service_image_check(c, s);
 	}

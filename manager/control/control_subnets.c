@@ -36,8 +36,9 @@ static bool subnet_in_effect(const struct network_spec *s, const struct ipam_poo
 }
 
 /* Checks for overlap with the subnets `ipam` of network `of`, which may be the same network. */
-static int subnet_apart_check(const struct ipam_pool *config, const struct net_prefix *mine,
-			      const struct network_spec *of, const struct ipam *ipam, struct err *e)
+static int subnet_overlap_check(const struct ipam_pool *config, const struct net_prefix *mine,
+				const struct network_spec *of, const struct ipam *ipam,
+				struct err *e)
 {
 	struct net_prefix theirs;
 
@@ -60,8 +61,8 @@ static int subnet_others_check(const struct control *c, const struct ipam_pool *
 
 	store_search_start(&w, c->view, store_range_within(KIND_NETWORK, where));
 	while ((other = store_search_next(&w))) {
-		int rc =
-			subnet_apart_check(config, mine, &other->spec, network_ipam_held(other), e);
+		int rc = subnet_overlap_check(config, mine, &other->spec, network_ipam_held(other),
+					      e);
 
 		if (rc < 0 && !access_sees(c->token, c->view, &other->o))
 			return err_set(e, rc,
@@ -102,9 +103,9 @@ static int subnet_named_check(const struct control *c, const struct network_spec
 
 	if (!subnet_in_effect(s, config, &mine))
 		return ipam_pool_check(config, e);
-	rc = ipam_pool_room_check(config, e);
+	rc = ipam_pool_capacity_check(config, e);
 	if (rc == 0)
-		rc = subnet_apart_check(config, &mine, s, &s->ipam, e);
+		rc = subnet_overlap_check(config, &mine, s, &s->ipam, e);
 	return rc < 0 ? rc : subnet_free_check(c, config, &mine, e);
 }
 

@@ -95,7 +95,7 @@ static int vips_fill(struct controller_allocator *c, const struct store *s,
 	LIST_EACH (a, &old->spec.task.networks) {
 		int rc = 0;
 
-		if (a->target && !network_is_nodes_own(a->target))
+		if (a->target && !network_is_predefined(a->target))
 			rc = vip_add(c, s, old, a->target, ret, e);
 
 		if (rc < 0)

@@ -115,7 +115,7 @@ static void autoscale_task_count(struct census *s, const struct autoscale *a, co
 			continue;
 		}
 		if (young)
-			tally->coming++;
+			tally->starting++;
 		else
 			tally->missing++;
 		if (!s->trouble && m && *m->error)
@@ -161,7 +161,7 @@ static bool service_measure(struct scaler *s, const struct controller_step *step
 	s->look = census->look;
 	for (int k = 0; k < AUTOSCALE_KINDS; k++) /* tasks that have not been created yet */
 		if (census->wanted < s->look.replicas)
-			s->look.tally[k].coming += s->look.replicas - census->wanted;
+			s->look.tally[k].starting += s->look.replicas - census->wanted;
 	str_set(&s->trouble, census->trouble);
 	census_drop(s);
 	return true;
@@ -217,7 +217,7 @@ static void autoscale_decide(struct controller_step *step, const struct service 
 	edit->spec_version = store_version(step->store);
 	if (!edit->autoscale) {
 		edit->autoscale = xcalloc(1, sizeof *edit->autoscale);
-		edit->autoscale->asked = s->look.replicas;
+		edit->autoscale->requested = s->look.replicas;
 	}
 	edit->autoscale->decided = step->now_ns;
 	edit->autoscale->from = s->look.replicas;
@@ -283,7 +283,7 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 	wakes_set(&c->wakes, id, step->now_ns + PERIOD_NS);
 	s->checked_ns = step->now_ns;
 	s->replicas = s->look.replicas;
-	s->held = update_is_under_way(svc->update_status);
+	s->held = update_is_in_progress(svc->update_status);
 	if (anew || s->held)
 		windows_restart(s, &a, step->now_ns);
 	if (!s->replicas)
@@ -372,7 +372,7 @@ static void gauges_show(const struct scaler *s, const struct autoscale *a,
 		g->value = xstrdup(buf_text(&value));
 		g->target = xstrdup(buf_text(&target));
 		g->tasks = s->look.tally[k].tasks;
-		ret->coming = MAX_OF(ret->coming, s->look.tally[k].coming);
+		ret->starting = MAX_OF(ret->starting, s->look.tally[k].starting);
 		ret->missing = MAX_OF(ret->missing, s->look.tally[k].missing);
 	}
 }

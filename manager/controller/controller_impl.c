@@ -135,7 +135,7 @@ int64_t controller_job_wait(const struct controller_step *step, const struct ser
 	int64_t until;
 
 	if (!svc->job || task_iteration(t) >= service_iteration(svc) || !may_run(step->store, t) ||
-	    schedule_lets_overlap(&svc->spec))
+	    schedule_allows_overlap(&svc->spec))
 		return 0;
 	until = svc->job->last_execution + stop_wait(step->store, t);
 	return step->now_ns < until ? until : 0;
@@ -235,7 +235,7 @@ void controller_job_retire(struct controller_step *step, const struct service *s
 			   const struct slot *slot)
 {
 	uint64_t now = service_iteration(svc), kept = iterations_kept(step->store, svc);
-	bool runs_on = schedule_lets_overlap(&svc->spec);
+	bool runs_on = schedule_allows_overlap(&svc->spec);
 
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);

@@ -248,7 +248,7 @@ static bool update_will_replace(struct controller_restart *c, const struct contr
 		return false;
 	if (!u)
 		return true; /* the update has not started yet */
-	if (!update_is_under_way(u) || update_has_failed(step, slot, svc))
+	if (!update_is_in_progress(u) || update_has_failed(step, slot, svc))
 		return false;
 	if (service_is_held(svc)) /* its dependencies may yet be met during the drain */
 		return step->now_ns <

@@ -79,7 +79,7 @@ void update_check_failures(struct update_step *s)
 	    (double)run->failed <= s->rules.max_failure_ratio * (double)run->total)
 		return;
 	if (rolls)
-		(void)service_previous_holds(s->step->store, s->svc, &hindered);
+		(void)service_rollback_check(s->step->store, s->svc, &hindered);
 	if (rolls && !hindered.code) {
 		run_roll_back(s);
 		return;
@@ -183,7 +183,7 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);
 	decision_log(s->step, &p->task->o, "failed or timed out during the update: %s",
 		     task_state_name(p->task->status.state));
-	if (!update_is_under_way(s->svc->update_status))
+	if (!update_is_in_progress(s->svc->update_status))
 		return;
 	(void)snprintf(s->failed, sizeof s->failed, "%s", p->task->o.id);
 	if (!p->again)

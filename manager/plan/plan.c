@@ -189,7 +189,7 @@ static bool service_waits(const struct plan *p, const char *id)
 	const struct task *t;
 	struct store_walk w;
 
-	if (svc && update_is_under_way(svc->update_status))
+	if (svc && update_is_in_progress(svc->update_status))
 		return true;
 	store_walk_service_tasks(&w, p->store, id);
 	while ((t = store_walk_next(&w)))

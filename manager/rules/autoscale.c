@@ -33,13 +33,13 @@ static uint64_t percent(uint64_t n, uint64_t of_hundred)
 }
 
 /* Returns the recommendation for one target. Sets *ret_blind if measurements are missing. */
-static uint64_t target_judge(const struct autoscale *a, enum autoscale_kind kind,
-			     const struct autoscale_evaluate *l, bool *ret_blind)
+static uint64_t target_replicas(const struct autoscale *a, enum autoscale_kind kind,
+				const struct autoscale_evaluate *l, bool *ret_blind)
 {
 	const struct autoscale_tally *t = &l->tally[kind];
 	uint64_t sum = (uint64_t)t->sum, target = (uint64_t)a->target[kind];
 	uint64_t meant = times(t->tasks, target), n = l->replicas;
-	uint64_t all = times(t->tasks + t->coming + t->missing, target);
+	uint64_t all = times(t->tasks + t->starting + t->missing, target);
 	uint64_t fair = sum / target + !!(sum % target);
 
 	if (!t->tasks) {
@@ -65,7 +65,7 @@ void autoscale_assess(const struct autoscale *a, const struct autoscale_evaluate
 
 		if (!a->target[k])
 			continue;
-		wanted = target_judge(a, (enum autoscale_kind)k, l, &v.blind);
+		wanted = target_replicas(a, (enum autoscale_kind)k, l, &v.blind);
 		if (wanted > v.wanted) {
 			v.wanted = wanted;
 			v.by = (enum autoscale_kind)k;

@@ -12,9 +12,9 @@
 /* The measurements of a service's tasks for one target. */
 struct autoscale_tally {
 	int64_t sum;
-	uint64_t tasks;   /* running tasks with a measurement */
-	uint64_t coming;  /* tasks without one that are starting or have just started */
-	uint64_t missing; /* other running tasks without one */
+	uint64_t tasks;    /* running tasks with a measurement */
+	uint64_t starting; /* tasks without one that are starting or have just started */
+	uint64_t missing;  /* other running tasks without one */
 };
 
 struct autoscale_evaluate {

@@ -27,7 +27,7 @@ static int container_missing(struct err *e, const char *what)
 }
 
 /* Returns true if an SELinux label is requested. SDKs may send a context that sets none. */
-static bool selinux_asks(const struct selinux_context *c)
+static bool selinux_is_set(const struct selinux_context *c)
 {
 	return str_is_set(c->user) || str_is_set(c->role) || str_is_set(c->type) ||
 	       str_is_set(c->level);
@@ -44,7 +44,7 @@ static int container_features_check(const struct container_spec *s, struct err *
 	}
 	if (p && p->credential_spec)
 		return container_missing(e, "ContainerSpec.Privileges.CredentialSpec");
-	if (p && p->selinux && selinux_asks(p->selinux))
+	if (p && p->selinux && selinux_is_set(p->selinux))
 		return container_missing(e, "ContainerSpec.Privileges.SELinuxContext");
 	return 0;
 }

@@ -26,11 +26,11 @@ static void replicas_set(struct service_spec *spec, uint64_t n)
 	*m->replicas = n;
 }
 
-static void note_asked(struct service *s, uint64_t asked)
+static void requested_set(struct service *s, uint64_t requested)
 {
 	if (!s->autoscale)
 		s->autoscale = xcalloc(1, sizeof *s->autoscale);
-	s->autoscale->asked = asked;
+	s->autoscale->requested = requested;
 }
 
 static void autoscale_warn(struct strs *warnings, char *text)
@@ -42,22 +42,24 @@ static void autoscale_warn(struct strs *warnings, char *text)
 void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *spec,
 			   struct strs *warnings)
 {
-	uint64_t asked = service_replicas(spec), now = is_new ? asked : service_replicas(&s->spec);
-	uint64_t n = asked;
+	uint64_t requested = service_replicas(spec),
+		 now = is_new ? requested : service_replicas(&s->spec);
+	uint64_t n = requested;
 	struct autoscale a;
 
 	if (!scaled(s, spec, &a))
 		return;
-	if (s->autoscale && asked != now && asked && now && asked == s->autoscale->asked) {
+	if (s->autoscale && requested != now && requested && now &&
+	    requested == s->autoscale->requested) {
 		n = now;
 		autoscale_warn(
 			warnings,
 			xasprintf("service %s keeps its %" PRIu64
 				  " autoscaled replicas, because the requested count of %" PRIu64
 				  " is unchanged",
-				  spec->name, now, asked));
-	} else if (!s->autoscale || asked != now) {
-		note_asked(s, asked);
+				  spec->name, now, requested));
+	} else if (!s->autoscale || requested != now) {
+		requested_set(s, requested);
 	}
 	if (autoscale_clamp(&a, n) != n)
 		autoscale_warn(warnings,
@@ -77,7 +79,7 @@ void service_autoscale_keep(struct service *s, struct service_spec *to)
 	if (!scaled(s, to, &a))
 		return;
 	if (!s->autoscale)
-		note_asked(s, n); /* the rollback turns autoscaling back on */
+		requested_set(s, n); /* the rollback turns autoscaling back on */
 	else
 		n = service_replicas(&s->spec);
 	replicas_set(to, autoscale_clamp(&a, n));

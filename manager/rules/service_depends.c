@@ -134,7 +134,7 @@ static void obstacle(const struct service *svc, const struct places *p, enum dep
 		(void)buf_adds(why, " (it is a job: wait for it to complete)");
 }
 
-static void depend_look(const struct store *s, const struct depend *d, struct buf *why)
+static void depend_evaluate(const struct store *s, const struct depend *d, struct buf *why)
 {
 	static const char *const goals[] = {[DEPEND_STARTED] = "to start",
 					    [DEPEND_HEALTHY] = "to be healthy",
@@ -261,7 +261,7 @@ void service_depends_evaluate(const struct store *s, const struct service *svc, 
 		return;
 	}
 	for (size_t i = 0; i < d.n; i++)
-		depend_look(s, &d.v[i], why);
+		depend_evaluate(s, &d.v[i], why);
 	/* A rollback may have restored a cycle that validation would have rejected. */
 	if (why->len && service_depends_check(s, &svc->spec, &e) < 0)
 		(void)buf_addf(why, " (%s)", err_text(&e));

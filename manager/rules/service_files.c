@@ -123,7 +123,7 @@ int secrets_check(const struct store *view, const struct container_spec *s, stru
 		struct ref r = ref_at(s, i);
 		const struct object *o = store_get(view, r.kind, *r.id);
 
-		if (!o || !secret_goes_by(o, *r.name)) {
+		if (!o || !secret_has_name(o, *r.name)) {
 			(void)buf_addf(&absent, "%s%s %.80s", absent.len ? ", " : "",
 				       object_kind_name(r.kind), *r.name);
 			continue;

@@ -152,11 +152,11 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out)
 {
 	bool same_task = tasks_are_equal(&s->spec, spec), open = update_is_open(s->update_status);
-	bool paused = open && !update_is_under_way(s->update_status);
-	bool is_news = !table_equal(&service_spec_table, &s->spec, spec);
+	bool paused = open && !update_is_in_progress(s->update_status);
+	bool changed = !table_equal(&service_spec_table, &s->spec, spec);
 
 	previous_reset_remember(s);
-	if (is_news && !(s->previous_spec && same_task && open)) {
+	if (changed && !(s->previous_spec && same_task && open)) {
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
 		table_done(&image_pins_table, &s->previous_images);
@@ -230,7 +230,7 @@ const struct service *service_port_holder(const struct store *view, const struct
 	return NULL;
 }
 
-static int gone(const char *what, const char *which, struct err *e)
+static int reference_missing(const char *what, const char *which, struct err *e)
 {
 	return err_set(e, -ENOENT, "%s %s, which the previous spec uses, is gone", what, which);
 }
@@ -241,23 +241,23 @@ static int names_check(const struct store *view, const struct service_spec *s, s
 	LIST_EACH (a, &s->task.networks) {
 		const struct network *n = store_network(view, a->target);
 
-		if (network_is_nodes_own(a->target))
+		if (network_is_predefined(a->target))
 			continue;
 		if (!n || n->pending_delete)
-			return gone("network", a->target, e);
+			return reference_missing("network", a->target, e);
 	}
 	if (!s->task.container)
 		return 0;
 	LIST_EACH (r, &s->task.container->secrets)
 		if (!store_get(view, KIND_SECRET, r->id))
-			return gone("secret", r->name, e);
+			return reference_missing("secret", r->name, e);
 	LIST_EACH (r, &s->task.container->configs)
 		if (!store_get(view, KIND_CONFIG, r->id))
-			return gone("config", r->name, e);
+			return reference_missing("config", r->name, e);
 	return 0;
 }
 
-int service_previous_holds(const struct store *view, const struct service *s, struct err *e)
+int service_rollback_check(const struct store *view, const struct service *s, struct err *e)
 {
 	struct port_config port;
 	int rc;
@@ -276,7 +276,7 @@ int service_previous_holds(const struct store *view, const struct service *s, st
 
 /* ---- Templates and tasks ---- */
 
-bool service_template_lend(const struct store *s, const struct task *t, struct template *ret)
+bool service_template_borrow(const struct store *s, const struct task *t, struct template *ret)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
 	const struct service *svc = store_service(s, t->service);
@@ -293,7 +293,7 @@ bool service_template_lend(const struct store *s, const struct task *t, struct t
  * Returns a shallow copy without registry credentials. They matter only for new tasks, so changing
  * them must not replace running ones.
  */
-static struct task_spec spec_lend(const struct task_spec *from, struct container_spec *container)
+static struct task_spec spec_borrow(const struct task_spec *from, struct container_spec *container)
 {
 	struct task_spec ret = *from;
 
@@ -316,8 +316,8 @@ enum template_fit service_template_fit(const struct service *s, const struct tem
 		return TEMPLATE_SAME;
 	if (!endpoint_host_ports_equal(old->endpoint, s->spec.endpoint))
 		return TEMPLATE_DIFFERS;
-	a = spec_lend(&old->spec, &container_a);
-	b = spec_lend(&s->spec.task, &container_b);
+	a = spec_borrow(&old->spec, &container_a);
+	b = spec_borrow(&s->spec.task, &container_b);
 	if (table_equal(&task_spec_table, &a, &b))
 		return TEMPLATE_SAME;
 	a.placement = b.placement = NULL; /* placement is checked per task */

@@ -40,7 +40,7 @@ struct object *service_template_make(const struct service *s, int64_t now_ns);
  * secrets and configs still exist, and its ports are free. Returns 0, or a negative errno with the
  * reason.
  */
-int service_previous_holds(const struct store *view, const struct service *s, struct err *e);
+int service_rollback_check(const struct store *view, const struct service *s, struct err *e);
 /*
  * Returns another service that uses a port that the spec publishes, and how it uses the port, or
  * NULL. `self` is the ID of the spec's own service, or NULL.
@@ -52,7 +52,7 @@ const struct service *service_port_holder(const struct store *view, const struct
  * Gets the task's template as it is sent to the agent, with the service's current labels. `ret`
  * borrows from the store. Returns false if the template does not exist.
  */
-bool service_template_lend(const struct store *s, const struct task *t, struct template *ret);
+bool service_template_borrow(const struct store *s, const struct task *t, struct template *ret);
 
 enum template_fit {
 	TEMPLATE_DIFFERS,

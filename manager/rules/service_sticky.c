@@ -102,7 +102,8 @@ enum volumes_state node_volumes_state(const struct store *s, const char *node,
 		has = n->description.volumes;
 	if (has && has->unknown)
 		return VOLUMES_UNKNOWN;
-	return has && sticky_digests_meet(volumes, &has->names) ? VOLUMES_PRESENT : VOLUMES_ABSENT;
+	return has && sticky_digests_intersect(volumes, &has->names) ? VOLUMES_PRESENT
+								     : VOLUMES_ABSENT;
 }
 
 struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,

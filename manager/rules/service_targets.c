@@ -16,7 +16,7 @@ static const struct port_config *mesh_port_find(const struct port_index *x,
 }
 
 static void template_keep(struct service *s, const struct service *old, const struct template *t,
-			  size_t *room)
+			  size_t *remaining)
 {
 	auto_port_index before = {0}, published = {0};
 	const struct kept_targets *old_kept;
@@ -33,12 +33,12 @@ static void template_keep(struct service *s, const struct service *old, const st
 
 		if (!had)
 			had = mesh_port_find(&published, p);
-		if (had && had->target != p->target && kept.ports.n < *room)
+		if (had && had->target != p->target && kept.ports.n < *remaining)
 			*LIST_ADD(&kept.ports) = (struct port_config){.protocol = p->protocol,
 								      .published = p->published,
 								      .target = had->target};
 	}
-	*room -= kept.ports.n;
+	*remaining -= kept.ports.n;
 	if (kept.ports.n)
 		*LIST_ADD(&s->kept) = kept;
 }
@@ -46,8 +46,8 @@ static void template_keep(struct service *s, const struct service *old, const st
 void service_targets_change(struct service *s, const struct store *view)
 {
 	const struct service *old = store_service(view, s->o.id);
-	const struct endpoint_spec *asked = s->spec.endpoint;
-	size_t room = LIMIT_KEPT_TARGETS;
+	const struct endpoint_spec *requested = s->spec.endpoint;
+	size_t remaining = LIMIT_KEPT_TARGETS;
 	auto_port_index wanted = {0};
 	const struct template *t;
 	struct store_walk w;
@@ -55,18 +55,18 @@ void service_targets_change(struct service *s, const struct store *view)
 	while (s->kept.n)
 		table_done(&kept_targets_table, &s->kept.v[--s->kept.n]);
 	free(TAKE_PTR(s->kept.v));
-	if (!old || !asked || !old->spec.endpoint ||
-	    (!old->kept.n && table_equal(&endpoint_spec_table, asked, old->spec.endpoint)))
+	if (!old || !requested || !old->spec.endpoint ||
+	    (!old->kept.n && table_equal(&endpoint_spec_table, requested, old->spec.endpoint)))
 		return;
 	/*
 	 * Space is limited, so start with the latest template. Most others have only exited tasks.
 	 */
-	template_keep(s, old, store_template(view, s->o.id, old->template_version), &room);
+	template_keep(s, old, store_template(view, s->o.id, old->template_version), &remaining);
 	for (store_walk_service_templates(&w, view, s->o.id); (t = store_walk_next(&w));)
 		if (t->template_version != old->template_version)
-			template_keep(s, old, t, &room);
+			template_keep(s, old, t, &remaining);
 	/* The allocator would do this one write later, which is too late for a rollback. */
-	wanted = port_index_of(asked->ports.v, asked->ports.n);
+	wanted = port_index_of(requested->ports.v, requested->ports.n);
 	LIST_EACH (p, &s->endpoint.ports) {
 		const struct port_config *now = mesh_port_find(&wanted, p);
 

@@ -167,7 +167,7 @@ static void assign_template(struct assign *a, const struct task *t)
 {
 	struct template tpl;
 
-	if (!service_template_lend(a->store, t, &tpl) || names_has(a->sent, tpl.o.id))
+	if (!service_template_borrow(a->store, t, &tpl) || names_has(a->sent, tpl.o.id))
 		return;
 	names_add(&a->sent, tpl.o.id);
 	tpl.pins_on_request = true;

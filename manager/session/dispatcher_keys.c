@@ -15,7 +15,7 @@ static const struct tunnel_end *end_of(const struct node *n)
 {
 	const struct tunnel_end *end = n ? n->description.tunnel : NULL;
 
-	return end && tunnel_end_is_sound(end) ? end : NULL;
+	return end && tunnel_end_is_valid(end) ? end : NULL;
 }
 
 static uint64_t epoch_of(const struct cluster *c)

@@ -408,21 +408,21 @@ int ipam_multicast_check(const struct net_prefix *subnet, struct err *e)
 		net_prefix_format(subnet, text));
 }
 
-int ipam_pool_room_check(const struct ipam_pool *config, struct err *e)
+int ipam_pool_capacity_check(const struct ipam_pool *config, struct err *e)
 {
 	struct addr_pool *pool = NULL;
 	struct net_ip first;
-	bool room;
+	bool has_free;
 	int rc = addr_pool_of(&pool, config, NULL, e);
 
 	if (rc < 0)
 		return rc;
-	room = addr_pool_next(pool, &first);
+	has_free = addr_pool_next(pool, &first);
 	rc = ipam_multicast_check(&pool->subnet, e);
 	addr_pool_free(pool);
 	if (rc < 0)
 		return rc;
-	if (!room)
+	if (!has_free)
 		return err_set(e, -EINVAL,
 			       "subnet %s has no address left for a container: use a larger subnet "
 			       "or range",

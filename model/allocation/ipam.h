@@ -57,7 +57,7 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 /* Validates `config` as addr_pool_of() does. */
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
 /* Validates `config`, and checks that it leaves at least one address for a container. */
-int ipam_pool_room_check(const struct ipam_pool *config, struct err *e);
+int ipam_pool_capacity_check(const struct ipam_pool *config, struct err *e);
 /* Returns -EINVAL for a multicast subnet, in which no container can have an address. */
 int ipam_multicast_check(const struct net_prefix *subnet, struct err *e);
 /* Returns whether the network's containers get addresses of this family. */

@@ -25,7 +25,7 @@ static bool mount_is_one_of(const char *s, const char *const *names)
 	return false;
 }
 
-bool path_climbs_out(const char *path)
+bool path_escapes(const char *path)
 {
 	size_t depth = 0;
 
@@ -45,7 +45,7 @@ bool path_climbs_out(const char *path)
 
 static bool subpath_is_local(const char *subpath)
 {
-	return !subpath || (subpath[0] != '/' && !path_climbs_out(subpath));
+	return !subpath || (subpath[0] != '/' && !path_escapes(subpath));
 }
 
 int volume_options_check(const struct strmap *options, struct err *e)
@@ -187,7 +187,7 @@ int mount_check(const struct mount *m, struct err *e)
 		return err_set(e, -EINVAL,
 			       "invalid mount target \"%.255s\": must be an absolute path",
 			       str_or_empty(m->target));
-	if (path_climbs_out(m->target))
+	if (path_escapes(m->target))
 		return err_set(e, -EINVAL,
 			       "invalid mount target \"%.255s\": it leads outside the container",
 			       m->target);

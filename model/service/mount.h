@@ -15,7 +15,7 @@
  */
 int mount_check(const struct mount *m, struct err *e);
 /* Returns whether the ".." components of a path lead above the directory that it starts in. */
-bool path_climbs_out(const char *path);
+bool path_escapes(const char *path);
 /* Validates the local volume driver's options type, device, o and size. Returns 0 or -EINVAL. */
 int volume_options_check(const struct strmap *options, struct err *e);
 /* Appends TmpfsOptions.Options to `ret`. Returns -EINVAL for any but exec and noexec. */

@@ -147,7 +147,7 @@ int schedule_check(const struct service_spec *spec, struct err *e)
 	return schedule_is_set(spec) ? schedule_read(spec, &s, e) : 0;
 }
 
-bool schedule_lets_overlap(const struct service_spec *spec)
+bool schedule_allows_overlap(const struct service_spec *spec)
 {
 	const char *overlap = schedule_label(spec, OVERLAP);
 

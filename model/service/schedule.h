@@ -42,6 +42,6 @@ int schedule_read(const struct service_spec *spec, struct schedule *ret, struct 
 int schedule_check(const struct service_spec *spec, struct err *e);
 
 /* Returns whether tasks of earlier iterations keep running. It is false without a schedule. */
-bool schedule_lets_overlap(const struct service_spec *spec);
+bool schedule_allows_overlap(const struct service_spec *spec);
 /* Returns how many iterations to keep, or `other` if the labels do not say. */
 uint64_t schedule_history(const struct service_spec *spec, uint64_t other);

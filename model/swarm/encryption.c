@@ -78,7 +78,7 @@ int network_key_period(const struct network_spec *s, int64_t *ret_ns, struct err
 	return 0;
 }
 
-bool tunnel_end_is_sound(const struct tunnel_end *end)
+bool tunnel_end_is_valid(const struct tunnel_end *end)
 {
 	struct net_ip ip;
 

@@ -81,7 +81,7 @@ bool network_is_encrypted(const struct network_spec *s);
 int network_key_period(const struct network_spec *s, int64_t *ret_ns, struct err *e);
 
 /* Returns whether the endpoint exists and is well-formed. */
-bool tunnel_end_is_sound(const struct tunnel_end *end);
+bool tunnel_end_is_valid(const struct tunnel_end *end);
 
 /* Returns the value for session_keys.history. */
 uint64_t overlay_keys_history(const struct cluster *c);

@@ -56,8 +56,8 @@ static bool pattern_covers(const char *granted, const char *value)
 /* A wildcard is meant for the swarm's networks, so it never covers those of the node itself. */
 static bool network_covers(const char *granted, const char *value)
 {
-	return network_is_nodes_own(value) ? strcmp(granted, value) == 0
-					   : pattern_covers(granted, value);
+	return network_is_predefined(value) ? strcmp(granted, value) == 0
+					    : pattern_covers(granted, value);
 }
 
 static const char *capability_bare(const char *name)

@@ -60,7 +60,7 @@ static const struct field network_fields[] = {
 #undef T
 TABLE_DEFINE(network, network_fields, TABLE_REST(network));
 
-bool network_is_nodes_own(const char *name)
+bool network_is_predefined(const char *name)
 {
 	return name && (strcmp(name, "host") == 0 || strcmp(name, "bridge") == 0);
 }

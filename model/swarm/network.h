@@ -69,7 +69,7 @@ extern const struct table network_table;
  * Returns whether `name` is "host" or "bridge". Every node has its own, and they are not cluster
  * objects, so services refer to them by name.
  */
-bool network_is_nodes_own(const char *name);
+bool network_is_predefined(const char *name);
 /* Returns whether each node creates such a network for itself: bridge, macvlan or ipvlan. */
 bool network_driver_is_local(const char *driver);
 /* Returns whether `n`, which may be NULL, is an ingress network that has not been removed. */

@@ -43,7 +43,7 @@ bool secret_is_superseded(const struct object *o)
 	return strchr(object_name(o), '@') != NULL;
 }
 
-bool secret_goes_by(const struct object *o, const char *name)
+bool secret_has_name(const struct object *o, const char *name)
 {
 	size_t n = strcspn(object_name(o), "@");
 

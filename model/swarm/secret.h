@@ -39,7 +39,7 @@ extern const struct table config_table;
 char *secret_superseded_name(const struct object *o);
 bool secret_is_superseded(const struct object *o);
 /* Returns whether the secret or config has this name, or had it until it was superseded. */
-bool secret_goes_by(const struct object *o, const char *name);
+bool secret_has_name(const struct object *o, const char *name);
 
 /* Returns the normalized path in the container for the target `name`. The caller frees it. */
 char *secret_target_path(enum object_kind kind, const char *name);

@@ -196,9 +196,9 @@ int autoscale_read(const struct strmap *labels, struct autoscale *ret, struct er
 {
 	struct autoscale a = {.min = 1, .window_ns = WINDOW_DEFAULT};
 	uint64_t tolerance = TOLERANCE_DEFAULT;
-	struct err unheard = ERR_INIT;
+	struct err ignored = ERR_INIT;
 
-	e = e ? e : &unheard;
+	e = e ? e : &ignored;
 	if (autoscale_number_read(labels, MAX, 1, LIMIT_REPLICAS, &a.max, e) < 0 ||
 	    autoscale_number_read(labels, MIN, 1, LIMIT_REPLICAS, &a.min, e) < 0 ||
 	    autoscale_number_read(labels, TOLERANCE, 0, 100, &tolerance, e) < 0 ||
@@ -312,10 +312,8 @@ TABLE_DEFINE(task_load, task_load_fields, TABLE_REST(task_load));
 
 #define T struct autoscale_status
 static const struct field autoscale_status_fields[] = {
-	FIELD_U64(T, 1, asked, "Asked", 0),
-	FIELD_TIME(T, 2, decided, "DecidedAt", 0),
-	FIELD_U64(T, 3, from, "From", FIELD_OMIT),
-	FIELD_U64(T, 4, to, "To", FIELD_OMIT),
+	FIELD_U64(T, 1, requested, "Asked", 0),        FIELD_TIME(T, 2, decided, "DecidedAt", 0),
+	FIELD_U64(T, 3, from, "From", FIELD_OMIT),     FIELD_U64(T, 4, to, "To", FIELD_OMIT),
 	FIELD_STR(T, 5, reason, "Reason", FIELD_OMIT),
 };
 #undef T
@@ -337,7 +335,7 @@ static const struct field autoscale_view_fields[] = {
 	FIELD_U64(T, 2, max, "Max", 0),
 	FIELD_U64(T, 3, replicas, "Replicas", 0),
 	FIELD_U64(T, 4, wanted, "Wanted", 0),
-	FIELD_U64(T, 5, coming, "Coming", 0),
+	FIELD_U64(T, 5, starting, "Coming", 0),
 	FIELD_U64(T, 6, missing, "Missing", 0),
 	FIELD_LIST(T, 7, gauges, "Gauges", 0, autoscale_gauge),
 	FIELD_STR(T, 8, state, "State", 0),

@@ -60,8 +60,8 @@ extern const struct table task_load_table;
 
 /* The autoscaling state that is stored in a service. It is absent if autoscaling is off. */
 struct autoscale_status {
-	uint64_t asked;  /* the replica count that a user last requested */
-	int64_t decided; /* time of the last decision; 0 if there was none */
+	uint64_t requested; /* the replica count that a user last requested */
+	int64_t decided;    /* time of the last decision; 0 if there was none */
 	uint64_t from, to;
 	char *reason;
 	struct table_rest *rest;
@@ -82,9 +82,9 @@ extern const struct table autoscale_gauge_table;
 struct autoscale_view {
 	uint64_t min, max;
 	uint64_t replicas;
-	uint64_t wanted;  /* the replica count that the load alone calls for */
-	uint64_t coming;  /* tasks that are too new to have a measurement */
-	uint64_t missing; /* running tasks whose measurement is overdue */
+	uint64_t wanted;   /* the replica count that the load alone calls for */
+	uint64_t starting; /* tasks that are too new to have a measurement */
+	uint64_t missing;  /* running tasks whose measurement is overdue */
 	LIST_OF(struct autoscale_gauge) gauges;
 	char *state;  /* what blocks scaling, or what happens next */
 	int64_t next; /* earliest time of a pending scale-down; 0 if there is none */

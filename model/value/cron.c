@@ -169,7 +169,7 @@ int cron_parse(const char *text, struct cron *ret, struct err *e)
 }
 
 /* Rounds down, also for negative times: local time can be negative just after the epoch. */
-static int64_t floor_to(int64_t t, int64_t unit)
+static int64_t round_down(int64_t t, int64_t unit)
 {
 	return t - ((t % unit) + unit) % unit;
 }
@@ -194,10 +194,10 @@ static int64_t local_next(const struct cron *c, int64_t from, int64_t to)
 
 	while (t < to) {
 		if (!day_matches(c, t))
-			t = floor_to(t, DAY) + DAY;
-		else if (!(c->hours & 1u << ((t - floor_to(t, DAY)) / HOUR)))
-			t = floor_to(t, HOUR) + HOUR;
-		else if (!(c->minutes & 1ULL << ((t - floor_to(t, HOUR)) / MINUTE)))
+			t = round_down(t, DAY) + DAY;
+		else if (!(c->hours & 1u << ((t - round_down(t, DAY)) / HOUR)))
+			t = round_down(t, HOUR) + HOUR;
+		else if (!(c->minutes & 1ULL << ((t - round_down(t, HOUR)) / MINUTE)))
 			t += MINUTE;
 		else
 			return t;
@@ -214,7 +214,7 @@ static int64_t span_next(const struct cron *c, const struct zone_span *s, int64_
 	if (!c->every_hour && s->since != INT64_MIN && s->before > s->offset &&
 	    from < s->since + s->before)
 		from = s->since + s->before;
-	from = floor_to(from + MINUTE - 1, MINUTE);
+	from = round_down(from + MINUTE - 1, MINUTE);
 	found = local_next(c, from, to);
 	return found < to ? found - s->offset : end;
 }
@@ -226,7 +226,7 @@ static bool gap_has(const struct cron *c, const struct zone_span *s)
 
 	if (c->every_hour || s->since == INT64_MIN || s->before >= s->offset)
 		return false;
-	from = floor_to(s->since + s->before + MINUTE - 1, MINUTE);
+	from = round_down(s->since + s->before + MINUTE - 1, MINUTE);
 	to = s->since + s->offset;
 	return local_next(c, from, to) < to;
 }

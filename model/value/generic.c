@@ -183,10 +183,10 @@ static bool may_be_added(const struct generics *to, const struct generic_resourc
 	       !has_kind(to, kind, false);
 }
 
-void generics_believe(const struct generics *said, struct generics *ret)
+void generics_add_valid(const struct generics *reported, struct generics *ret)
 {
-	for (size_t i = 0; i < said->n && ret->n < LIMIT_GENERICS; i++) {
-		const struct generic_resource *r = &said->v[i];
+	for (size_t i = 0; i < reported->n && ret->n < LIMIT_GENERICS; i++) {
+		const struct generic_resource *r = &reported->v[i];
 
 		if (!may_be_added(ret, r))
 			continue;

@@ -50,7 +50,7 @@ int generics_parse(const struct strs *texts, struct generics *ret, struct err *e
  * Appends the resources that a node reports, dropping any that generics_parse() would reject. Nodes
  * are not trusted, and the scheduler iterates over this list often.
  */
-void generics_believe(const struct generics *said, struct generics *ret);
+void generics_add_valid(const struct generics *reported, struct generics *ret);
 /* Validates a service's reservations, which must not contain duplicates. Returns 0 or -EINVAL. */
 int generics_request_check(const struct generics *wants, struct err *e);
 /* Returns whether `has` can satisfy `wants`. */

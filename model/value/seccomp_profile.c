@@ -113,8 +113,8 @@ static bool kernel_is(const char *kernel, const char *least)
 	return has[0] > wants[0] || (has[0] == wants[0] && has[1] >= wants[1]);
 }
 
-bool seccomp_rule_holds(const struct seccomp_rule *r, const char *arch, const char *kernel,
-			bool (*has_cap)(const void *arg, const char *cap), const void *arg)
+bool seccomp_rule_applies(const struct seccomp_rule *r, const char *arch, const char *kernel,
+			  bool (*has_cap)(const void *arg, const char *cap), const void *arg)
 {
 	if (strs_has(&r->excludes.arches, arch) ||
 	    (str_is_set(r->excludes.min_kernel) && kernel_is(kernel, r->excludes.min_kernel)))

@@ -56,5 +56,5 @@ extern const struct table seccomp_profile_table;
  */
 int seccomp_profile_read(const char *text, size_t n, struct seccomp_profile *ret, struct err *e);
 /* Returns whether the rule applies to this architecture, kernel and set of capabilities. */
-bool seccomp_rule_holds(const struct seccomp_rule *r, const char *arch, const char *kernel,
-			bool (*has_cap)(const void *arg, const char *cap), const void *arg);
+bool seccomp_rule_applies(const struct seccomp_rule *r, const char *arch, const char *kernel,
+			  bool (*has_cap)(const void *arg, const char *cap), const void *arg);

@@ -56,7 +56,7 @@ void sticky_digest_add(struct bytes *digest, const char *name)
 	digest->n += STICKY_HASH_LEN;
 }
 
-bool sticky_digests_meet(const struct bytes *a, const struct bytes *b)
+bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b)
 {
 	for (size_t i = 0; i + STICKY_HASH_LEN <= a->n; i += STICKY_HASH_LEN)
 		for (size_t k = 0; k + STICKY_HASH_LEN <= b->n; k += STICKY_HASH_LEN)
@@ -84,7 +84,7 @@ static bool reset_was_used(const struct sticky_status *status, const char *value
 	uint8_t hash[STICKY_HASH_LEN];
 
 	name_hash(value, hash);
-	return sticky_digests_meet(&status->used, &(struct bytes){hash, sizeof hash});
+	return sticky_digests_intersect(&status->used, &(struct bytes){hash, sizeof hash});
 }
 
 void sticky_reset_remember(struct sticky_status *status, const char *value)

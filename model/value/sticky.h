@@ -52,7 +52,7 @@ extern const struct table sticky_volumes_table;
 #define STICKY_HASH_LEN 8u
 void sticky_digest_add(struct bytes *digest, const char *name);
 /* Returns whether the two digests have a name in common. */
-bool sticky_digests_meet(const struct bytes *a, const struct bytes *b);
+bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b);
 /* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
 bool sticky_volume_is_reported(const char *name);
 

@@ -98,7 +98,7 @@ void update_config_fill(struct update_config **c)
 		str_set(&(*c)->order, "stop-first");
 }
 
-bool update_is_under_way(const struct update_status *u)
+bool update_is_in_progress(const struct update_status *u)
 {
 	return u && (u->state == UPDATE_UPDATING || u->state == UPDATE_ROLLBACK_STARTED);
 }

@@ -41,7 +41,7 @@ struct update_status {
 };
 extern const struct table update_status_table;
 /* Returns whether an update or a rollback is in progress. `u` may be NULL. */
-bool update_is_under_way(const struct update_status *u);
+bool update_is_in_progress(const struct update_status *u);
 /* Returns whether an update or a rollback is in progress or paused. `u` may be NULL. */
 bool update_is_open(const struct update_status *u);
 

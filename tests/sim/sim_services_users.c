@@ -400,7 +400,7 @@ static struct call *resume_call(struct services *v, const struct store *view)
 
 	for (store_walk_kind(&w, view, KIND_SERVICE); (svc = store_walk_next(&w));) {
 		bool paused = update_is_open(svc->update_status) &&
-			      !update_is_under_way(svc->update_status);
+			      !update_is_in_progress(svc->update_status);
 		bool gives_up = svc->spec.task.restart->condition == RESTART_NONE &&
 				(paused || service_update_is_over(svc));
 		bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;

@@ -390,7 +390,7 @@ static int check_log_options(const struct container_create *c, struct err *e)
 
 static int check_inside(const char *field, const char *path, struct err *e)
 {
-	return path_climbs_out(path)
+	return path_escapes(path)
 		       ? err_set(e, -EINVAL,
 				 "invalid HostConfig.%s: %.255s leads outside the container", field,
 				 path)
@@ -405,7 +405,7 @@ static int check_paths(const struct host_config *h, struct err *e)
 
 		if (check_inside("Tmpfs", tmpfs->key, e) < 0)
 			return -EINVAL;
-		if (path_climbs_out(parent))
+		if (path_escapes(parent))
 			return err_set(e, -EINVAL,
 				       "invalid HostConfig.Tmpfs: destination can't be '/'");
 	}

@@ -90,7 +90,7 @@ int seccomp_spec_make(const char *profile, const struct spec_strs *caps, struct 
 	STRS_EACH (flag, &p.flags)
 		spec_strs_add(&ret->flags, flag);
 	LIST_EACH (r, &p.rules)
-		if (seccomp_rule_holds(r, arch, uts.release, has_cap, caps))
+		if (seccomp_rule_applies(r, arch, uts.release, has_cap, caps))
 			rule_add(r, ret);
 	table_done(&seccomp_profile_table, &p);
 	return 0;

@@ -72,7 +72,7 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 		int rc = 0;
 
 		if (str_is_set(p->subnet))
-			rc = used ? ipam_pool_room_check(p, e) : ipam_pool_check(p, e);
+			rc = used ? ipam_pool_capacity_check(p, e) : ipam_pool_check(p, e);
 		if (rc < 0)
 			return rc;
 		if (!p->subnet || !*p->subnet) {

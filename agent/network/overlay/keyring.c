@@ -46,7 +46,7 @@ static bool peer_is_sound(const struct tunnel_peer *p)
 	LIST_EACH (key, &p->keys)
 		if (key->secret.n != NET_KEY_LEN)
 			return false;
-	return p->node && tunnel_end_is_sound(&p->end) && p->number &&
+	return p->node && tunnel_end_is_valid(&p->end) && p->number &&
 	       p->number <= LIMIT_MESH_NODES && p->keys.n && p->keys.n <= LIMIT_OVERLAY_KEYS;
 }
 

@@ -399,7 +399,7 @@ static void the_nodes_own_networks_are_named_as_they_are(void **state)
 	assert_ok(update(s, web, store_service(s, web)->o.version.index,
 			 OF_HOST("web", "{\"Target\":\"bridge\"}")),
 		  &last);
-	assert_ok(service_previous_holds(s, store_service(s, web), &last), &last);
+	assert_ok(service_rollback_check(s, store_service(s, web), &last), &last);
 	assert_int_equal(
 		create(s, OF_HOST("b", "{\"Target\":\"host\"},{\"Target\":\"bridge\"}"), &id),
 		-EINVAL);

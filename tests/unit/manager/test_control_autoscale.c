@@ -50,7 +50,7 @@ static void numbers_are_brought_between_the_bounds(void **state)
 	assert_int_equal(replicas(s), 2);
 	assert_string_equal(last_warning, "service web gets 2 replicas, not 1: shoal.autoscale.min "
 					  "and .max limit it to between 2 and 6");
-	assert_int_equal(web(s)->autoscale->asked, 1);
+	assert_int_equal(web(s)->autoscale->requested, 1);
 	assert_ok(web_update(s, SCALED("9", "2")), &last);
 	assert_int_equal(replicas(s), 6);
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
@@ -78,10 +78,10 @@ static void what_was_decided_is_not_undone_by_repetition(void **state)
 			    "requested count of 3 is unchanged");
 	/* Sending the current count changes nothing. Any other count is a deliberate change. */
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
-	assert_int_equal(web(s)->autoscale->asked, 3);
+	assert_int_equal(web(s)->autoscale->requested, 3);
 	assert_ok(web_update(s, SCALED("4", "2")), &last);
 	assert_int_equal(replicas(s), 4);
-	assert_int_equal(web(s)->autoscale->asked, 4);
+	assert_int_equal(web(s)->autoscale->requested, 4);
 	assert_ok(web_update(s, SCALED("0", "2")), &last);
 	assert_ok(web_update(s, SCALED("4", "2")), &last);
 	assert_int_equal(replicas(s), 4);
@@ -127,7 +127,7 @@ static void a_rollback_keeps_the_number(void **state)
 	assert_null(web(s)->autoscale);
 	assert_ok(roll_back(s), &last);
 	assert_int_equal(replicas(s), 6);
-	assert_int_equal(web(s)->autoscale->asked, 6);
+	assert_int_equal(web(s)->autoscale->requested, 6);
 	assert_ok(roll_back(s), &last);
 	assert_int_equal(replicas(s), 3);
 	assert_null(web(s)->autoscale);

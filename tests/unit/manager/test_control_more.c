@@ -432,11 +432,11 @@ static void agents_get_the_labels_that_a_service_has_now(void **state)
 	assert_ok(update(s, id, store_service(s, id)->o.version.index, WITH_LABEL("new", "a")),
 		  &last);
 	assert_int_equal(store_service(s, id)->template_version, t.template_version);
-	assert_true(service_template_lend(s, &t, &lent));
+	assert_true(service_template_borrow(s, &t, &lent));
 	assert_string_equal(strmap_get(&lent.service_labels, "x"), "new");
 	assert_string_equal(lent.spec.container->image, "a");
 	t.template_version++;
-	assert_false(service_template_lend(s, &t, &lent));
+	assert_false(service_template_borrow(s, &t, &lent));
 	store_free(s);
 }
 

@@ -78,7 +78,7 @@ static void up_at_once_and_down_after_the_window(void **state)
 	pass(c, 2 * PERIOD, 200, ALL);
 	assert_int_equal(replicas(c), 4);
 	a = store_service(c->store, "web")->autoscale;
-	assert_true(a->from == 2 && a->to == 4 && a->asked == 2 && a->decided > 0);
+	assert_true(a->from == 2 && a->to == 4 && a->requested == 2 && a->decided > 0);
 	assert_string_equal(a->reason, "cpu is 100% per task (target 50%)");
 	assert_running(c, "web", 4);
 	pass(c, 2 * PERIOD, 200, ALL);

@@ -593,7 +593,8 @@ static void resume(struct controllers *c)
 
 		snprintf(id, sizeof id, "svc%d", i);
 		s = store_service(c->store, id);
-		if (s && update_is_open(s->update_status) && !update_is_under_way(s->update_status))
+		if (s && update_is_open(s->update_status) &&
+		    !update_is_in_progress(s->update_status))
 			service_change(c, controllers_edit(c, KIND_SERVICE, id));
 	}
 }

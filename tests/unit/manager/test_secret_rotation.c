@@ -121,9 +121,9 @@ static void only_new_content_with_the_label_rotates(void **state)
 		assert_int_equal(put(c, kind, "key", "two", "true"), 0);
 		assert_string_not_equal(store_named(c->store, kind, "key")->id, first);
 		assert_true(secret_is_superseded(store_get(c->store, kind, first)));
-		assert_true(secret_goes_by(store_get(c->store, kind, first), "key"));
-		assert_false(secret_goes_by(store_get(c->store, kind, first), "ke"));
-		assert_false(secret_goes_by(store_get(c->store, kind, first), "keys"));
+		assert_true(secret_has_name(store_get(c->store, kind, first), "key"));
+		assert_false(secret_has_name(store_get(c->store, kind, first), "ke"));
+		assert_false(secret_has_name(store_get(c->store, kind, first), "keys"));
 		assert_int_equal(put(c, kind, first, "three", "true"), -ESTALE);
 
 		controllers_reset(c); /* a new leader collects it too */

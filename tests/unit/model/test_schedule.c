@@ -71,7 +71,7 @@ static void what_it_means(void **state)
 	assert_ok(schedule_check(s, &e), &e);
 	assert_ok(schedule_read(s, &read, &e), &e);
 	assert_int_equal(read.missed_within, 90 * 60 * 1000000000LL);
-	assert_true(read.run_missed && schedule_lets_overlap(s));
+	assert_true(read.run_missed && schedule_allows_overlap(s));
 	assert_int_equal(schedule_history(s, 5), LIMIT_CRON_HISTORY);
 	assert_false(schedule_differs(s, plain));
 	assert_ok(schedule_read(plain, &read, &e), &e);
