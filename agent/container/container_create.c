@@ -27,6 +27,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/log.h"
+#include "model/value/labels.h"
 #include "model/value/log_driver.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/image/format/platform.h"
@@ -439,6 +440,7 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 	copy_endpoints(cr, in);
 	set_defaults(engine, cr->c);
 	create_warn(&cr->c->host, &cr->warnings);
+	labels_warn(&cr->c->config.labels, LABEL_SCOPE_CONTAINER, &cr->warnings);
 	container_limits_discard(cgroups, &cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(engine, cr->c);

@@ -13,6 +13,7 @@
 #include "cli/compose/stack_impl.h"
 #include "model/service/depends.h"
 #include "model/service/service_settings.h"
+#include "model/value/labels.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 
@@ -290,7 +291,7 @@ static const struct compose_key service_keys[] = {
 	NO("cpuset", "services do not have this limit"),
 	NO("credential_spec", "it is for Windows only"),
 	NO("device_cgroup_rules", "tasks cannot be given devices this way"),
-	NO("devices", "use the label shoal.devices"),
+	NO("devices", "use the label " DEVICES_LABEL),
 	SKIP("domainname", "include the domain in hostname instead"),
 	SKIP("external_links", HOST_OWN),
 	NO("gpus", "tasks cannot be given devices this way"),
@@ -310,7 +311,7 @@ static const struct compose_key service_keys[] = {
 	NO("platform", "use deploy.placement.constraints with node.platform.arch"),
 	NO("post_start", "services have no hooks"),
 	NO("pre_stop", "services have no hooks"),
-	NO("privileged", "use the label shoal.privileged"),
+	NO("privileged", "use the label " PRIVILEGED_LABEL),
 	NO("provider", "a service must be a container"),
 	NO_BUT("runtime", "runc", "tasks use the default runtime of their node"),
 	NO_BUT("scale", "1", "use deploy.replicas"),

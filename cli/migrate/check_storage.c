@@ -9,6 +9,7 @@
 #include "base/limits/ids.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
+#include "model/value/labels.h"
 #include "model/value/sticky.h"
 
 #define PROBE "shoal-migrate-probe"

@@ -10,6 +10,7 @@
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "cli/migrate/migrate.h"
+#include "model/value/labels.h"
 #include "model/value/sticky.h"
 
 /* Marks a service on Shoal whose slots are still being bound. */

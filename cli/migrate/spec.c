@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "cli/migrate/migrate.h"
+#include "model/value/labels.h"
 #include "model/value/sticky.h"
 
 #define FINISHED_CONSTRAINT "node.id==finished-on-docker"

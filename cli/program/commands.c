@@ -189,7 +189,7 @@ static const struct flag audit_flags[] = {
 	{"log-driver", 0, FLAG_STRING, "Logging driver for the service"}, \
 	{"log-opt", 0, FLAG_LIST, "Logging driver options"}, \
 	{"autoscale", 0, FLAG_STRING, \
-	 "Scale by load (e.g. min=1,max=5,cpu=70), or \"off\"; see the shoal.autoscale labels"}, \
+	 "Scale by load (e.g. min=1,max=5,cpu=70), or \"off\"; see the " AUTOSCALE_LABEL " labels"}, \
 	HEALTH_FLAGS, \
 	{"privileged", 0, FLAG_BOOL, \
 	 "Give extended privileges to the containers, on nodes that allow it"}, \

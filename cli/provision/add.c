@@ -10,6 +10,7 @@
 #include "cli/ssh.h"
 #include "cli/swarm/node.h"
 #include "cli/swarm/swarm_spec.h"
+#include "model/value/labels.h"
 
 /* The options that are passed on to `swarm join`. */
 static const char *const join_options[] = {"advertise-addr", "availability", "data-path-addr",
@@ -166,8 +167,8 @@ static int addition_run(struct addition *a, struct err *e)
 	    provision_wait(&a->p, addition_check_ready, a, e) < 0)
 		return e->code;
 	n = addition_node(a);
-	if (node_label_set(a->p.c, n->o.id, LABEL_SSH, a->destination, e) < 0)
-		return err_wrap(e, "cannot set the node's label " LABEL_SSH);
+	if (node_label_set(a->p.c, n->o.id, SSH_LABEL, a->destination, e) < 0)
+		return err_wrap(e, "cannot set the node's label " SSH_LABEL);
 	provision_print(&a->p, "Node %s (%s) is ready as a %s, with Shoal %s.",
 			provision_node_name(n), n->o.id, role_word(n->spec.role),
 			str_or_empty(n->description.engine.version));

@@ -7,9 +7,6 @@
 #include "cli/provision/release.h"
 #include "cli/views.h"
 
-/* The node label with the SSH destination that `node add` has used. */
-#define LABEL_SSH "shoal.ssh"
-
 struct provision {
 	struct cli *c;
 	long timeout_ms;

@@ -13,6 +13,7 @@
 #include "cli/provision/host.h"
 #include "cli/provision/order.h"
 #include "cli/ssh.h"
+#include "model/value/labels.h"
 
 /*
  * For how long an upgraded node must stay healthy. The managers list a node as ready while its
@@ -113,7 +114,7 @@ static char *upgrade_node_address(const struct node *n)
 static char *upgrade_destination(const struct upgrade *u, const struct node *n)
 {
 	const char *given = strmap_get(&u->destinations, n->o.id), *url = u->p.c->endpoint->url;
-	const char *label = strmap_get(&n->spec.labels, LABEL_SSH);
+	const char *label = strmap_get(&n->spec.labels, SSH_LABEL);
 	const char *user = flag_text(u->f, "ssh-user");
 	bool is_self = strcmp(n->o.id, u->p.self) == 0;
 	auto_free char *host = NULL;
@@ -133,14 +134,14 @@ static char *upgrade_destination(const struct upgrade *u, const struct node *n)
 static int upgrade_check_node(struct upgrade *u, const struct node *n, struct err *e)
 {
 	auto_free char *destination = upgrade_destination(u, n);
-	const char *machine = n->description.platform.architecture;
+	const char *arch = n->description.platform.architecture;
 	const struct buf *archive;
 
 	/* A node that has never had a session has reported nothing, and is found to be down. */
-	if (!str_is_set(machine))
+	if (!str_is_set(arch))
 		return 0;
 	if ((destination && ssh_destination_check(destination, e) < 0) ||
-	    release_archive(&u->p.release, machine, &archive, e) < 0)
+	    release_archive(&u->p.release, arch, &archive, e) < 0)
 		return err_wrap(e, "cannot upgrade %s", provision_node_name(n));
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "cli/service/service_flags.h"
 #include "cli/text.h"
 #include "model/value/autoscale.h"
+#include "model/value/labels.h"
 
 /* Returns the length up to the next comma outside braces and quotes. */
 static size_t setting_length(const char *text)

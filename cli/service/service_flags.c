@@ -9,6 +9,7 @@
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "model/service/service_settings.h"
+#include "model/value/labels.h"
 
 #define UPDATE_MONITOR_DEFAULT (5 * 1000000000LL)
 

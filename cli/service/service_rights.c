@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"
+#include "model/value/labels.h"
 #include "model/wire/share.h"
 #include "model/host/task_rights.h"
 

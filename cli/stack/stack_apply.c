@@ -12,6 +12,7 @@
 #include "cli/image/credentials.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
+#include "model/value/labels.h"
 
 #define T struct stack_item_spec
 static const struct field stack_item_spec_fields[] = {FIELD_STR(T, 0, name, "Name", 0)};
@@ -138,7 +139,7 @@ static int networks_ensure(struct cli *c, const struct stack *s, struct err *e)
 
 bool stack_blob_rotates(const struct stack_blob *b)
 {
-	return strcmp(str_or_empty(strmap_get(&b->labels, SECRET_LABEL_ROTATE)), "true") == 0;
+	return label_is(&b->labels, ROTATE_LABEL, "true");
 }
 
 static int blob_update(struct cli *c, const char *family, const struct stack_item *item,

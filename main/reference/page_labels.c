@@ -1,6 +1,9 @@
 /*
  * The reference page of the "shoal." labels.
  */
+#include <ctype.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "main/reference/page.h"
 #include "model/value/labels.h"
@@ -26,23 +29,43 @@ static const struct {
 	[LABEL_SCOPE_NODE] = {"Node labels", "Set these with `--label-add` of `node update`."},
 };
 
+static void label_row_write(struct page *p, const struct label *l)
+{
+	static const char *const tokens[] = {
+		[LABEL_ADMIN] = "No", [LABEL_TOKEN] = "Yes", [LABEL_TOKEN_CHECKED] = "Restricted"};
+	auto_free char *name = xasprintf("`%s`", l->name), *values = label_values(l);
+	auto_free char *by_default = l->by_default ? xasprintf("`%s`", l->by_default)
+						   : xstrdup(l->if_unset ? l->if_unset : "Not set");
+	const struct label_flag *f = label_flags;
+	auto_free char *help = NULL;
+
+	while (f->label && strcmp(f->label, l->name) != 0)
+		f++;
+	help = f->label ? xasprintf("%s The flag is `--%s`.", l->help, f->flag) : xstrdup(l->help);
+	if (l->type != LABEL_CHOICE)
+		values[0] = (char)toupper((unsigned char)values[0]);
+	page_row(p, CELLS(name, values, by_default, tokens[l->access], help));
+}
+
 void page_labels(struct page *p)
 {
-	page_title(p, "Label reference", "model/value/labels.c");
+	page_title(p, "Label reference", "model/value/labels.def");
 	page_text(p,
 		  "Shoal's extensions are configured with labels, so they work with the Docker "
 		  "CLI, the SDKs and Compose files. Durations are written like `30s` or `1h30m`.");
+	page_text(p,
+		  "Creating or updating a service, or creating a container, with an unknown "
+		  "`" LABEL_PREFIX "` label gives a warning with the nearest name. Unknown service "
+				   "labels below `" AUTOSCALE_LABEL "` and `" SCHEDULE_LABEL
+		  "` are refused. The column Tokens shows whether a token that is limited to "
+		  "stacks may set the label; a restricted label needs a grant, or may name only "
+		  "the token's own services.");
 	for (size_t i = 0; i < ARRAY_LEN(scopes); i++) {
 		page_section(p, scopes[i].title);
 		page_text(p, "%s", scopes[i].text);
-		page_table(p, CELLS("Name", "Values", "Default", "Meaning"));
-		for (const struct label_info *l = label_catalogue; l->name; l++) {
-			auto_free char *name = xasprintf("`%s`", l->name);
-
+		page_table(p, CELLS("Name", "Values", "Default", "Tokens", "Meaning"));
+		for (const struct label *l = label_table; l->name; l++)
 			if (l->scope == i)
-				page_row(p, CELLS(name, l->values,
-						  l->by_default ? l->by_default : "Not set",
-						  l->meaning));
-		}
+				label_row_write(p, l);
 	}
 }

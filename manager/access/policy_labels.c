@@ -1,8 +1,8 @@
 /*
  * The labels that a scoped token may set.
  *
- * Labels that begin with "shoal." configure features (model/value/labels.c), so they are denied
- * until they are listed here. Other labels are free, unless they claim an identity.
+ * Labels that begin with "shoal." configure features, so they are denied unless their row in
+ * model/value/labels.def allows them. Other labels are free, unless they claim an identity.
  */
 #include <string.h>
 
@@ -10,59 +10,13 @@
 #include "manager/access/policy_impl.h"
 #include "model/host/task_rights.h"
 #include "model/service/depends.h"
+#include "model/value/labels.h"
 
-#define SHOAL_PREFIX "shoal."
 #define SWARM_PREFIX "com.docker.swarm."
-
-/* Metrics are read inside the task's network namespace, and shoal.publish.* opens no port. */
-static const char *const service_labels[] = {"shoal.autoscale.max",
-					     "shoal.autoscale.min",
-					     "shoal.autoscale.cpu",
-					     "shoal.autoscale.memory",
-					     "shoal.autoscale.metric",
-					     "shoal.autoscale.metric.target",
-					     "shoal.autoscale.metric.port",
-					     "shoal.autoscale.metric.path",
-					     "shoal.autoscale.window",
-					     "shoal.autoscale.up-window",
-					     "shoal.autoscale.tolerance",
-					     "shoal.balance",
-					     "shoal.balance.local",
-					     "shoal.balance.weight",
-					     "shoal.balance.drain",
-					     "shoal.cron",
-					     "shoal.cron.timezone",
-					     "shoal.cron.overlap",
-					     "shoal.cron.missed",
-					     "shoal.cron.history",
-					     DEPENDS_LABEL,
-					     "shoal.placement.sticky",
-					     "shoal.placement.sticky.reset",
-					     "shoal.publish.client",
-					     "shoal.publish.on",
-					     "shoal.rebalance",
-					     "shoal.update.deadline",
-					     NULL};
-static const char *const container_labels[] = {DEVICES_LABEL, PRIVILEGED_LABEL,
-					       "shoal.image-sharing", "shoal.publish.proxy", NULL};
-static const char *const secret_labels[] = {SECRET_LABEL_ROTATE, NULL};
-static const char *const no_labels[] = {NULL};
-
-static int labels_check(struct policy *p, const struct strmap *labels, const char *const *listed)
-{
-	LIST_EACH (label, labels) {
-		if (strcmp(label->key, LABEL_STACK) == 0 && strcmp(label->value, p->stack) != 0)
-			return policy_refuse(p, "[" LABEL_STACK "]", "must be %s", p->stack);
-		if (strncmp(label->key, SWARM_PREFIX, strlen(SWARM_PREFIX)) == 0 ||
-		    (strncmp(label->key, SHOAL_PREFIX, strlen(SHOAL_PREFIX)) == 0 &&
-		     !policy_is_one_of(label->key, listed)))
-			return policy_key_admin_only(p, "", label->key);
-	}
-	return 0;
-}
+#define NO_SCOPE (-1) /* for objects that have none of Shoal's labels */
 
 /* A waiting service reports the state of its dependencies, so they must be the token's own. */
-static int dependencies_check(struct policy *p)
+static int dependencies_check(struct policy *p, const struct strmap *labels)
 {
 	struct depends d = {0};
 	int rc = depends_read(p->service, &d, p->e);
@@ -80,13 +34,6 @@ static int dependencies_check(struct policy *p)
 	return rc;
 }
 
-int policy_service_labels(struct policy *p, const void *value)
-{
-	int rc = labels_check(p, value, service_labels);
-
-	return rc < 0 ? rc : dependencies_check(p);
-}
-
 static int rights_check(struct policy *p, const struct strmap *labels)
 {
 	struct task_rights rights;
@@ -102,24 +49,65 @@ static int rights_check(struct policy *p, const struct strmap *labels)
 	return rc;
 }
 
+/* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
+static const struct {
+	const char *name;
+	int (*check)(struct policy *p, const struct strmap *labels);
+} value_checks[] = {
+	{DEPENDS_LABEL, dependencies_check},
+	{DEVICES_LABEL, rights_check},
+	{PRIVILEGED_LABEL, rights_check},
+};
+
+static int policy_label(struct policy *p, const struct strmap *labels, const char *name, int scope)
+{
+	const struct label *l = label_find(name);
+	enum label_access access = l && (int)l->scope == scope ? l->access : LABEL_ADMIN;
+
+	for (size_t i = 0; access == LABEL_TOKEN_CHECKED && i < ARRAY_LEN(value_checks); i++)
+		if (strcmp(name, value_checks[i].name) == 0)
+			return value_checks[i].check(p, labels);
+	return access == LABEL_TOKEN ? 0 : policy_key_admin_only(p, "", name);
+}
+
+static int policy_labels(struct policy *p, const struct strmap *labels, int scope)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < labels->n; i++) {
+		const char *name = labels->v[i].key;
+
+		if (strcmp(name, LABEL_STACK) == 0 && strcmp(labels->v[i].value, p->stack) != 0)
+			rc = policy_refuse(p, "[" LABEL_STACK "]", "must be %s", p->stack);
+		else if (strncmp(name, SWARM_PREFIX, strlen(SWARM_PREFIX)) == 0)
+			rc = policy_key_admin_only(p, "", name);
+		else if (strncmp(name, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0)
+			rc = policy_label(p, labels, name, scope);
+	}
+	return rc;
+}
+
+int policy_service_labels(struct policy *p, const void *value)
+{
+	return policy_labels(p, value, LABEL_SCOPE_SERVICE);
+}
+
 int policy_container_labels(struct policy *p, const void *value)
 {
-	int rc = labels_check(p, value, container_labels);
-
-	return rc < 0 ? rc : rights_check(p, value);
-}
-
-int policy_volume_labels(struct policy *p, const void *value)
-{
-	return labels_check(p, value, no_labels);
-}
-
-int policy_network_labels(struct policy *p, const void *value)
-{
-	return labels_check(p, value, no_labels);
+	return policy_labels(p, value, LABEL_SCOPE_CONTAINER);
 }
 
 int policy_secret_labels(struct policy *p, const void *value)
 {
-	return labels_check(p, value, secret_labels);
+	return policy_labels(p, value, LABEL_SCOPE_SECRET);
+}
+
+int policy_volume_labels(struct policy *p, const void *value)
+{
+	return policy_labels(p, value, NO_SCOPE);
+}
+
+int policy_network_labels(struct policy *p, const void *value)
+{
+	return policy_labels(p, value, NO_SCOPE);
 }

@@ -16,6 +16,7 @@
 #include "model/swarm/encryption.h"
 #include "model/swarm/lease.h"
 #include "model/value/endpoint_options.h"
+#include "model/value/labels.h"
 
 /* ---- Names in shared networks ---- */
 
@@ -164,9 +165,13 @@ int policy_network_options(struct policy *p, const void *value)
 	static const char *const listed[] = {OPTION_MTU, OPTION_ENCRYPTED, NULL};
 	const struct strmap *options = value;
 
-	LIST_EACH (option, options)
-		if (!policy_is_one_of(option->key, listed))
+	LIST_EACH (option, options) {
+		const struct label *l = label_find(option->key);
+
+		if (!policy_is_one_of(option->key, listed) &&
+		    !(l && l->scope == LABEL_SCOPE_NETWORK && l->access == LABEL_TOKEN))
 			return policy_key_admin_only(p, "", option->key);
+	}
 	return 0;
 }
 

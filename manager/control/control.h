@@ -201,8 +201,8 @@ int control_token_remove(struct control *c, const struct control_request *r, str
 int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
-/* Checks a service's sticky placement, as its builder's last check. May add a warning. */
-int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e);
+/* Warns if the service has a local volume and nothing keeps its tasks on their nodes. */
+void control_volume_warn(struct control *c, const struct service_spec *spec);
 /* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
 			 bool rollback);

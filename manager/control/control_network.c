@@ -10,6 +10,7 @@
 #include "manager/control/control_subnets.h"
 #include "manager/rules/ingress.h"
 #include "manager/store/store_index.h"
+#include "model/value/labels.h"
 
 /*
  * Docker's CLI prints names as they are, so they have no control characters. Swarm accepts only DNS
@@ -72,7 +73,7 @@ static bool option_has_effect(const struct network_spec *s, const char *key)
 	if (network_driver_is_local(s->driver))
 		return strstr(key, "com.docker.network.") || strstr(key, "vlan_") ||
 		       strcmp(key, "parent") == 0;
-	if (strcmp(key, OPTION_ENCRYPTED) == 0 || strcmp(key, OPTION_KEY_PERIOD) == 0)
+	if (strcmp(key, OPTION_ENCRYPTED) == 0 || strcmp(key, KEY_PERIOD_LABEL) == 0)
 		return network_is_encrypted(s);
 	return strcmp(key, OPTION_MTU) == 0;
 }

@@ -8,10 +8,10 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/rules/label_check.h"
 #include "manager/rules/node_cert.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/trust.h"
-#include "model/wire/tunnel_sources.h"
 
 static size_t managers_count(const struct store *view)
 {
@@ -61,7 +61,7 @@ static int node_update_check(struct control *c, const struct node *old,
 			       "has changed since it was read (version %" PRIu64 ", not %" PRIu64
 			       "): read it again",
 			       old->o.id, old->o.version.index, r->version);
-	if (tunnel_sources_check(&r->node->labels, e) < 0)
+	if (labels_validate(&r->node->labels, LABEL_SCOPE_NODE, LABEL_MODE_ANY, e) < 0)
 		return -EINVAL;
 	if (r->node->role == old->spec.role)
 		return 0;

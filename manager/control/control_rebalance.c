@@ -3,6 +3,7 @@
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "model/value/labels.h"
 
 /* Rejects a service with sticky placement, or with an update that is active or paused. */
 static int rebalance_update_check(const struct service *svc, struct err *e)

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"
+#include "manager/rules/label_check.h"
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 
@@ -40,12 +41,9 @@ static int not_a_kind(struct err *e)
 /* Returns 1 if the label allows rotation, 0 if it does not, or -EINVAL. */
 static int rotate_label_read(const struct secret_spec *s, struct err *e)
 {
-	const char *value = strmap_get(&s->labels, SECRET_LABEL_ROTATE);
-
-	if (value && strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
-		return err_set(e, -EINVAL, "invalid label %s=%.40s: it must be true or false",
-			       SECRET_LABEL_ROTATE, value);
-	return value && strcmp(value, "true") == 0;
+	if (labels_validate(&s->labels, LABEL_SCOPE_SECRET, LABEL_MODE_ANY, e) < 0)
+		return -EINVAL;
+	return label_is(&s->labels, ROTATE_LABEL, "true");
 }
 
 static int secret_spec_check(const struct secret_spec *s, enum object_kind kind, struct err *e)
@@ -137,7 +135,8 @@ static int secret_rotate(struct control *c, const struct secret *old,
 			     "create one with another name instead",
 			     object_kind_name(old->o.kind), spec.name, LIMIT_ROTATION_DATA >> 10);
 	if (rc == 0)
-		rc = control_feature_need(c, FEATURE_SECRET_ROTATION, SECRET_LABEL_ROTATE, e);
+		rc = control_feature_need(c, label_find(ROTATE_LABEL)->manager_level, ROTATE_LABEL,
+					  e);
 	if (rc < 0)
 		return rc;
 	renamed = object_clone(&old->o);
@@ -187,7 +186,7 @@ static int secret_change(struct control *c, const struct secret *old,
 	return err_set(e, -EINVAL,
 		       "only updates to Labels are allowed: create another %s instead of changing "
 		       "%s, or give it the label %s=true",
-		       what, old->spec.name, SECRET_LABEL_ROTATE);
+		       what, old->spec.name, ROTATE_LABEL);
 }
 
 int control_secret_update(struct control *c, const struct control_request *r, struct err *e)

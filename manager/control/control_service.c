@@ -23,6 +23,7 @@
 #include "model/service/schedule.h"
 #include "model/swarm/task_features.h"
 #include "model/value/endpoint_options.h"
+#include "model/value/labels.h"
 #include "model/wire/frontend.h"
 #include "scheduler/constraint.h"
 
@@ -134,7 +135,20 @@ static int features_check(struct control *c, const struct service_spec *spec, st
 	const char *option = task_spec_newer_option(&spec->task);
 	int rc = option ? control_feature_need(c, FEATURE_TASK_OPTIONS, option, e) : 0;
 
-	return rc < 0 ? rc : control_service_sticky(c, spec, e);
+	for (const struct label *l = label_table; rc == 0 && l->name; l++) {
+		auto_free char *what = NULL;
+
+		if (!l->manager_level ||
+		    !((l->scope == LABEL_SCOPE_SERVICE && label_is_active(l, &spec->labels)) ||
+		      (l->scope == LABEL_SCOPE_CONTAINER &&
+		       label_is_active(l, &spec->task.container->labels))))
+			continue;
+		what = xasprintf("the label %s", l->name);
+		rc = control_feature_need(c, l->manager_level, what, e);
+	}
+	if (rc == 0)
+		control_volume_warn(c, spec);
+	return rc;
 }
 
 /* Warns about constraints with unknown keys. They never match, yet Swarm accepts them silently. */
@@ -256,6 +270,8 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
 	depends_warn(c, spec);
+	labels_warn(&spec->labels, LABEL_SCOPE_SERVICE, &c->answer->warnings);
+	labels_warn(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, &c->answer->warnings);
 	return 0;
 }
 

@@ -13,26 +13,24 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
+#include "model/value/labels.h"
 #include "scheduler/scheduler.h"
 
-int control_service_sticky(struct control *c, const struct service_spec *spec, struct err *e)
+void control_volume_warn(struct control *c, const struct service_spec *spec)
 {
 	const char *volume = mounts_local_volume(&spec->task);
 	const struct placement *placement = spec->task.placement;
 	auto_free char *warning = NULL;
 
-	if (sticky_mode_of(&spec->labels) != STICKY_OFF)
-		return control_feature_need(c, FEATURE_RECONCILE, "the label " STICKY_LABEL, e);
 	if (!volume || !spec->mode.replicated || strmap_get(&spec->labels, STICKY_LABEL) ||
 	    (placement && placement->constraints.n))
-		return 0;
+		return;
 	warning = xasprintf("service %s uses the local volume %.200s: a task that moves to another "
 			    "node starts with an empty one. Add the label " STICKY_LABEL
 			    "=true or a placement constraint; set the label to false if this is "
 			    "intended",
 			    spec->name, volume);
 	strs_add(&c->answer->warnings, warning);
-	return 0;
 }
 
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,

@@ -21,6 +21,7 @@
 #include "manager/controller/measures.h"
 #include "manager/rules/autoscale.h"
 #include "manager/store/store.h"
+#include "model/value/labels.h"
 
 #define PERIOD_NS (timer_ms(TIMER_AUTOSCALE, LIMIT_AUTOSCALE_MS) * NS_PER_MS)
 #define STALE_NS (LIMIT_AUTOSCALE_STALE * LIMIT_AUTOSCALE_MS * NS_PER_MS)
@@ -412,7 +413,8 @@ int controller_autoscale_view(const struct controller *controller, const struct 
 	svc = (const struct service *)o;
 	if (!autoscale_is_scaled(svc, &a))
 		return err_set(e, -EINVAL,
-			       "service %s is not autoscaled: it has no shoal.autoscale.max label",
+			       "service %s is not autoscaled: it has no " AUTOSCALE_MAX_LABEL
+			       " label",
 			       ref);
 	s = scaler_find(c, o->id);
 	if (!s || !s->checked_ns)

@@ -5,7 +5,6 @@
 
 #include "model/swarm/encryption.h"
 #include "model/swarm/task_features.h"
-#include "model/host/proxy.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {
@@ -65,8 +64,6 @@ bool controller_holds_event(struct scheduler *sched, const struct store *s, cons
 /* Returns true if the task needs networking features that an older node would reject or ignore. */
 static bool spec_needs_networking(const struct store *s, const struct task_spec *spec)
 {
-	struct proxy_ports proxy = {0};
-
 	LIST_EACH (a, &spec->networks) {
 		const struct network *n = store_network(s, str_or_empty(a->target));
 
@@ -76,8 +73,7 @@ static bool spec_needs_networking(const struct store *s, const struct task_spec 
 			  network_driver_is_local(n->spec.driver)))
 			return true;
 	}
-	return spec->container && proxy_label_read(&spec->container->labels, &proxy, NULL) == 0 &&
-	       proxy.wanted;
+	return false;
 }
 
 void controller_template_group(const struct store *s, const struct template *template,

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 /* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */
 void move_rules_of(const struct service *svc, struct move_rules *ret)
@@ -20,7 +21,7 @@ void move_rules_of(const struct service *svc, struct move_rules *ret)
 		.delay = update.delay,
 		.monitor = update.monitor,
 		.again = MAX_OF(update.delay, restart.delay)};
-	(void)update_deadline_of(&svc->spec.labels, &ret->deadline, NULL);
+	ret->deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	if (!ret->deadline)
 		ret->deadline = LIMIT_MOVE_WAIT_MS * NS_PER_MS;
 }

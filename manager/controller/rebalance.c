@@ -16,6 +16,7 @@
 #include "manager/controller/holds.h"
 #include "manager/controller/move.h"
 #include "manager/rules/service_spec.h"
+#include "model/value/labels.h"
 
 /* A service that is being rebalanced, rebalances automatically, or has tasks from a rebalance. */
 struct balance {
@@ -320,7 +321,7 @@ static void move_next(struct balance_step *s)
 static void rebalance_advance(struct balance_step *s)
 {
 	if (!rebalance_is_moving(s->svc)) {
-		if (rebalance_is_auto(&s->svc->spec.labels))
+		if (label_is(&s->svc->spec.labels, REBALANCE_LABEL, "auto"))
 			balance_reevaluate(s);
 		return;
 	}
@@ -404,7 +405,8 @@ static void rebalance_service_event(struct controller *controller, const struct 
 		container_of(controller, struct controller_rebalance, controller);
 
 	(void)s;
-	if (cur && (rebalance_is_moving(cur) || rebalance_is_auto(&cur->spec.labels)))
+	if (cur &&
+	    (rebalance_is_moving(cur) || label_is(&cur->spec.labels, REBALANCE_LABEL, "auto")))
 		(void)balance_get(c, cur->o.id);
 	if (balance_find(c, (cur ? cur : old)->o.id))
 		(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);

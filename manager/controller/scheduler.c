@@ -14,6 +14,7 @@
 #include "manager/controller/holds.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_depends.h"
+#include "model/value/labels.h"
 
 /* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)

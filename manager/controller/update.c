@@ -10,6 +10,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "model/value/labels.h"
+
 static struct update *update_find(const struct controller_update *c, const char *id)
 {
 	struct update *u;
@@ -112,7 +114,7 @@ static void update_service_step(struct controller_update *c, const char *id,
 					      .rules = &s.rules,
 					      .now_ns = step->now_ns,
 					      .fits = &s.u->fits};
-	(void)update_deadline_of(&svc->spec.labels, &s.context.deadline, NULL);
+	s.context.deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	update_run_step(&s);
 	if (s.edit)
 		changes_update(step->out, &svc->o, &s.edit->o, step->now_ns);

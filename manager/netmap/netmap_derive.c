@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
 #include "model/swarm/grant.h"
+#include "model/value/labels.h"
 #include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
 #include "model/wire/tunnel_sources.h"

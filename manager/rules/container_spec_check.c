@@ -13,13 +13,10 @@
 #include "base/strset.h"
 #include "manager/rules/service_check.h"
 #include "model/host/health.h"
-#include "model/host/proxy.h"
-#include "model/host/task_rights.h"
 #include "model/service/mount.h"
 #include "model/service/service_settings.h"
 #include "model/service/placeholder.h"
 #include "model/value/seccomp_profile.h"
-#include "model/wire/share.h"
 
 static int container_missing(struct err *e, const char *what)
 {
@@ -253,17 +250,12 @@ static int strings_check(const struct container_spec *s, struct err *e)
 int container_spec_check(const struct container_spec *s, struct err *e)
 {
 	auto_strset targets = {0};
-	struct task_rights rights;
 	int rc;
 
 	if (!s)
 		return err_set(e, -EINVAL, "ContainerSpec: missing");
 	if (!str_is_set(s->image))
 		return err_set(e, -EINVAL, "ContainerSpec: image reference must be provided");
-	if (share_setting_read("label " SHARE_LABEL, strmap_get(&s->labels, SHARE_LABEL), e) < 0)
-		return -EINVAL;
-	if (proxy_label_read(&s->labels, &(struct proxy_ports){0}, e) < 0)
-		return -EINVAL;
 	rc = container_features_check(s, e);
 	if (rc < 0)
 		return rc;
@@ -276,10 +268,6 @@ int container_spec_check(const struct container_spec *s, struct err *e)
 	rc = service_files_check(s, e);
 	if (rc < 0)
 		return rc;
-	rc = task_rights_read(&s->labels, &rights, e);
-	if (rc < 0)
-		return rc;
-	task_rights_done(&rights);
 	for (size_t i = 0; i < s->mounts.n; i++) {
 		if (mount_check(&s->mounts.v[i], e) < 0)
 			return err_wrap(e, "ContainerSpec");

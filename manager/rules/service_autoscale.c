@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 /* Returns true if the spec is autoscaled. If not, clears the service's autoscaling status. */
 static bool scaled(struct service *s, const struct service_spec *spec, struct autoscale *ret)

@@ -14,12 +14,11 @@
 #include "base/mem.h"
 #include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
+#include "manager/rules/label_check.h"
 #include "model/allocation/port_index.h"
-#include "model/service/schedule.h"
 #include "model/swarm/swap.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
-#include "model/wire/frontend.h"
 #include "scheduler/constraint.h"
 
 #define NANO_CPUS_MIN 1000000  /* 0.001 CPU */
@@ -210,19 +209,23 @@ static int mode_check(const struct service_spec *spec, struct err *e)
 	return 0;
 }
 
-static int sticky_labels_check(const struct service_spec *spec, struct err *e)
+static int service_labels_check(const struct service_spec *spec, struct err *e)
 {
-	uint64_t most = service_replicas(spec);
-	struct autoscale scaling;
+	enum label_mode mode = spec->mode.replicated  ? LABEL_MODE_REPLICATED
+			       : service_is_job(spec) ? LABEL_MODE_JOB
+						      : LABEL_MODE_ANY;
+	uint64_t scaled = (uint64_t)label_number(&spec->labels, AUTOSCALE_MAX_LABEL);
+	int rc = labels_validate(&spec->labels, LABEL_SCOPE_SERVICE, mode, e);
 
-	if (autoscale_is_set(&spec->labels) && autoscale_read(&spec->labels, &scaling, NULL) == 0)
-		most = MAX_OF(most, scaling.max);
-	return sticky_check(&spec->labels, spec->mode.replicated ? &most : NULL, e);
+	if (rc == 0)
+		rc = labels_validate(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, mode, e);
+	return rc < 0 ? rc
+		      : sticky_replicas_check(&spec->labels, MAX_OF(service_replicas(spec), scaled),
+					      e);
 }
 
 int service_spec_check(const struct service_spec *spec, struct err *e)
 {
-	int64_t deadline;
 	int rc;
 
 	if (!spec->name || !service_name_is_valid(spec->name))
@@ -249,23 +252,6 @@ int service_spec_check(const struct service_spec *spec, struct err *e)
 	rc = update_config_check(spec->rollback, "rollback", e);
 	if (rc < 0)
 		return rc;
-	rc = update_deadline_of(&spec->labels, &deadline, e);
-	if (rc < 0)
-		return rc;
 	rc = ports_check(spec, e);
-	if (rc < 0)
-		return rc;
-	rc = frontend_labels_check(&spec->labels, e);
-	if (rc < 0)
-		return rc;
-	rc = schedule_check(spec, e);
-	if (rc < 0)
-		return rc;
-	rc = rebalance_check(&spec->labels, spec->mode.replicated != NULL, e);
-	if (rc < 0)
-		return rc;
-	rc = sticky_labels_check(spec, e);
-	if (rc < 0)
-		return rc;
-	return autoscale_check(&spec->labels, spec->mode.replicated, e);
+	return rc < 0 ? rc : service_labels_check(spec, e);
 }

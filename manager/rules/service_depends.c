@@ -12,6 +12,7 @@
 #include "manager/store/idset.h"
 #include "model/service/depends.h"
 #include "model/swarm/task.h"
+#include "model/value/labels.h"
 
 static bool rolls_back(const struct service *svc)
 {

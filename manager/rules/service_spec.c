@@ -16,6 +16,7 @@
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
 #include "model/service/schedule.h"
+#include "model/value/labels.h"
 #include "scheduler/constraint.h"
 
 struct object *service_template_make(const struct service *s, int64_t now_ns)

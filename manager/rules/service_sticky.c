@@ -13,6 +13,7 @@
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
 #include "model/service/placeholder.h"
+#include "model/value/labels.h"
 
 #define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */
 

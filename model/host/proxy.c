@@ -9,6 +9,7 @@
 
 #include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 static int proxy_list_read(const char *text, struct proxy_ports *ports, struct err *e)
 {
@@ -49,6 +50,11 @@ int proxy_label_read(const struct strmap *labels, struct proxy_ports *ret, struc
 		return -EINVAL;
 	*ret = ports;
 	return 0;
+}
+
+int proxy_label_check(const struct strmap *labels, struct err *e)
+{
+	return proxy_label_read(labels, &(struct proxy_ports){0}, e);
 }
 
 int container_proxy_read(const struct container_config *config, const struct host_config *host,

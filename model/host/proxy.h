@@ -9,7 +9,6 @@
 #include "base/limits/network/network.h"
 #include "model/host/container.h"
 
-#define PROXY_LABEL "shoal.publish.proxy" /* "true", "false" or "PORT,…" */
 /* The relay's port in the container. It is above the kernel's ephemeral port range. */
 #define PROXY_RELAY_PORT 64999
 

@@ -8,6 +8,7 @@
 
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 static bool is_permission(const char *s)
 {
@@ -76,21 +77,26 @@ static int devices_read(const char *text, struct task_rights *ret, struct err *e
 
 int task_rights_read(const struct strmap *labels, struct task_rights *ret, struct err *e)
 {
-	const char *privileged = strmap_get(labels, PRIVILEGED_LABEL);
 	const char *devices = strmap_get(labels, DEVICES_LABEL);
 	int rc = 0;
 
 	*ret = (struct task_rights){0};
-	if (privileged && strcmp(privileged, "true") != 0 && strcmp(privileged, "false") != 0)
-		return err_set(e, -EINVAL,
-			       "label " PRIVILEGED_LABEL
-			       ": it must be true or false, not \"%.64s\"",
-			       privileged);
-	ret->privileged = privileged && *privileged == 't';
+	if (label_family_check(labels, PRIVILEGED_LABEL, e) < 0)
+		return -EINVAL;
+	ret->privileged = label_is(labels, PRIVILEGED_LABEL, "true");
 	if (devices && *devices)
 		rc = devices_read(devices, ret, e);
 	if (rc < 0)
 		task_rights_done(ret);
+	return rc;
+}
+
+int task_rights_check(const struct strmap *labels, struct err *e)
+{
+	struct task_rights rights;
+	int rc = task_rights_read(labels, &rights, e);
+
+	task_rights_done(&rights);
 	return rc;
 }
 

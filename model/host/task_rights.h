@@ -11,9 +11,6 @@
 #include "model/host/container.h"
 #include "model/swarm/service.h"
 
-#define PRIVILEGED_LABEL "shoal.privileged" /* "true" or "false" */
-#define DEVICES_LABEL "shoal.devices"       /* "HOST[:CONTAINER][:rwm],…" */
-
 struct task_rights {
 	bool privileged;
 	LIST_OF(struct device_mapping) devices;

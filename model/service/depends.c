@@ -9,6 +9,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 static const char *const conditions[] = {
 	[DEPEND_STARTED] = "service_started",

@@ -13,8 +13,6 @@
 
 #include "model/swarm/service.h"
 
-#define DEPENDS_LABEL "shoal.depends_on"
-
 enum depend_condition { DEPEND_STARTED, DEPEND_HEALTHY, DEPEND_COMPLETED };
 
 struct depend {

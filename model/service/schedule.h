@@ -2,21 +2,12 @@
  * Cron schedules for jobs.
  *
  * Labels on a job define when it runs. They are parsed on every use.
- *
- *   shoal.cron           five fields, or a shorthand such as @hourly; see model/value/cron.h
- *   shoal.cron.timezone  an IANA name (default UTC)
- *   shoal.cron.overlap   if the previous run is incomplete: forbid (skip the new run; the default),
- *                        allow (run both) or replace (remove the old run)
- *   shoal.cron.missed    if no leader was available: skip (the default), run-once, or
- *                        run-once=DURATION (only if the run was due at most that long ago)
- *   shoal.cron.history   how many earlier iterations are kept
  */
 #pragma once
 
 #include "model/value/cron.h"
 #include "model/swarm/service.h"
 
-#define SCHEDULE_LABEL "shoal.cron"
 /* A run that is later than this counts as missed. No leader election takes this long. */
 #define SCHEDULE_LATE_NS (60 * 1000000000LL)
 
@@ -38,8 +29,6 @@ bool schedule_differs(const struct service_spec *a, const struct service_spec *b
  * for an unknown time zone.
  */
 int schedule_read(const struct service_spec *spec, struct schedule *ret, struct err *e);
-/* Validates the labels. They require a job, and the sub-labels require shoal.cron. */
-int schedule_check(const struct service_spec *spec, struct err *e);
 
 /* Returns whether tasks of earlier iterations keep running. It is false without a schedule. */
 bool schedule_allows_overlap(const struct service_spec *spec);

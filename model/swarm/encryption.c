@@ -13,8 +13,7 @@
 #include "base/limits/network/encryption.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/network.h"
-
-#define KEY_PERIOD_DEFAULT_NS (12 * 3600 * NS_PER_SEC)
+#include "model/value/labels.h"
 
 #define T struct tunnel_end
 static const struct field tunnel_end_fields[] = {
@@ -66,14 +65,10 @@ bool network_is_encrypted(const struct network_spec *s)
 
 int network_key_period(const struct network_spec *s, int64_t *ret_ns, struct err *e)
 {
-	const char *text = strmap_get(&s->options, OPTION_KEY_PERIOD);
-	int64_t ns = KEY_PERIOD_DEFAULT_NS;
+	int64_t ns = 0;
 
-	if (text && (duration_parse(text, &ns) < 0 || ns < LIMIT_KEY_PERIOD_S * NS_PER_SEC))
-		return err_set(e, -EINVAL,
-			       "the option " OPTION_KEY_PERIOD
-			       " must be a duration of at least %ds, like 12h: \"%.60s\"",
-			       LIMIT_KEY_PERIOD_S, text);
+	if (label_read(&s->options, KEY_PERIOD_LABEL, &ns, e) < 0)
+		return -EINVAL;
 	*ret_ns = MIN_OF(ns, NS_SPAN_MAX);
 	return 0;
 }

@@ -13,7 +13,6 @@
 #include "base/table/table.h"
 
 #define OPTION_ENCRYPTED "encrypted" /* any value enables it, as in Docker */
-#define OPTION_KEY_PERIOD "shoal.key-period"
 
 #define OVERLAY_KEY_LEN SHA256_LEN
 

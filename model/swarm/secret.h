@@ -14,8 +14,6 @@
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
 
-#define SECRET_LABEL_ROTATE "shoal.rotate"
-
 struct secret_spec {
 	char *name;
 	struct strmap labels;

@@ -7,8 +7,9 @@
 
 #include "base/mem.h"
 #include "base/template/template.h"
-#include "model/swarm/cluster.h"
 #include "model/swarm/swap.h"
+#include "model/value/features.h"
+#include "model/value/labels.h"
 
 static bool spec_has_conditions(const struct container_spec *c)
 {
@@ -33,7 +34,7 @@ const char *task_spec_newer_option(const struct task_spec *spec)
 	return spec_has_conditions(spec->container) ? "{{if}} in a template" : NULL;
 }
 
-uint32_t task_spec_feature_level(const struct task_spec *spec)
+static uint32_t fields_feature_level(const struct task_spec *spec)
 {
 	if (spec->isolated && !spec->was_bridged && !spec->networks.n)
 		return FEATURE_ISOLATED_TASKS;
@@ -42,4 +43,14 @@ uint32_t task_spec_feature_level(const struct task_spec *spec)
 			if (m->owner)
 				return FEATURE_ACCESS;
 	return task_spec_newer_option(spec) ? FEATURE_TASK_OPTIONS : 0;
+}
+
+uint32_t task_spec_feature_level(const struct task_spec *spec)
+{
+	uint32_t level = fields_feature_level(spec);
+
+	for (const struct label *l = label_table; spec->container && l->name; l++)
+		if (l->node_level > level && label_is_active(l, &spec->container->labels))
+			level = l->node_level;
+	return level;
 }

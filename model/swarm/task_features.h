@@ -9,5 +9,5 @@
 
 /* Returns a static description of the first setting that needs FEATURE_TASK_OPTIONS, or NULL. */
 const char *task_spec_newer_option(const struct task_spec *spec);
-/* Returns the level that a node needs for such settings, including owners of volumes, or 0. */
+/* Returns the level that a node needs for such settings, volume owners and labels, or 0. */
 uint32_t task_spec_feature_level(const struct task_spec *spec);

@@ -7,138 +7,31 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/limits/swarm/autoscale.h"
-#include "base/limits/swarm/service.h"
 #include "base/mem.h"
-#include "base/parse.h"
 #include "model/value/exposition.h"
+#include "model/value/labels.h"
 
-#define MAX AUTOSCALE_LABEL ".max"
-#define MIN AUTOSCALE_LABEL ".min"
-#define CPU AUTOSCALE_LABEL ".cpu"
-#define MEMORY AUTOSCALE_LABEL ".memory"
-#define METRIC AUTOSCALE_LABEL ".metric"
-#define PORT METRIC ".port"
-#define PATH METRIC ".path"
-#define TARGET METRIC ".target"
-#define WINDOW AUTOSCALE_LABEL ".window"
-#define UP_WINDOW AUTOSCALE_LABEL ".up-window"
-#define TOLERANCE AUTOSCALE_LABEL ".tolerance"
-
-#define WINDOW_DEFAULT (300 * NS_PER_SEC)
-#define TOLERANCE_DEFAULT 10
-#define PATH_DEFAULT "/metrics"
 #define NANO_CPUS_PERCENT 10000 /* nano-CPUs in a thousandth of a percent */
-
-static const char *const names[] = {MAX,  MIN,    CPU,    MEMORY,    METRIC,   PORT,
-				    PATH, TARGET, WINDOW, UP_WINDOW, TOLERANCE};
 
 bool autoscale_is_set(const struct strmap *labels)
 {
-	return strmap_get(labels, MAX) != NULL;
+	return strmap_get(labels, AUTOSCALE_MAX_LABEL) != NULL;
 }
 
 bool autoscale_differs(const struct strmap *a, const struct strmap *b)
 {
-	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-		const char *x = strmap_get(a, names[i]), *y = strmap_get(b, names[i]);
+	for (const struct label *l = label_table; l->name; l++) {
+		const char *x, *y;
 
+		if (!label_is_below(l->name, AUTOSCALE_LABEL))
+			continue;
+		x = strmap_get(a, l->name);
+		y = strmap_get(b, l->name);
 		if (!x != !y || (x && strcmp(x, y) != 0))
 			return true;
 	}
 	return false;
-}
-
-/* Parses an integer in [least, most]. Leaves `ret` unchanged if the label is absent. */
-static int autoscale_number_read(const struct strmap *labels, const char *name, uint64_t least,
-				 uint64_t most, uint64_t *ret, struct err *e)
-{
-	const char *text = strmap_get(labels, name), *p = text;
-	uint64_t n = 0;
-
-	if (!text)
-		return 0;
-	while (*p >= '0' && *p <= '9' && n <= most)
-		n = n * 10 + (uint64_t)(*p++ - '0');
-	if (p == text || *p || n < least || n > most)
-		return err_set(e, -EINVAL,
-			       "label %s: \"%.40s\" is not a number from %" PRIu64 " to %" PRIu64,
-			       name, text, least, most);
-	*ret = n;
-	return 0;
-}
-
-/*
- * Parses a positive decimal with at most three fractional digits, such as "12.5", as thousandths.
- */
-static int thousandths_read(const struct strmap *labels, const char *name, int64_t *ret,
-			    struct err *e)
-{
-	const char *text = strmap_get(labels, name), *p = text;
-	int64_t n = 0, scale = 0;
-
-	if (!text)
-		return 0;
-	for (; scale != 1 && n <= LIMIT_METRIC_VALUE; p++) {
-		if (*p == '.' && !scale && p > text)
-			scale = 1000;
-		else if (*p >= '0' && *p <= '9')
-			n = n * 10 + *p - '0', scale /= 10;
-		else
-			break;
-	}
-	if (p == text || *p || p[-1] == '.' || n == 0 ||
-	    n > LIMIT_METRIC_VALUE / (scale ? scale : 1000))
-		return err_set(e, -EINVAL,
-			       "label %s: \"%.40s\" is not a positive number with at most three "
-			       "decimal places",
-			       name, text);
-	*ret = n * (scale ? scale : 1000);
-	return 0;
-}
-
-static int span_read(const struct strmap *labels, const char *name, int64_t *ret, struct err *e)
-{
-	const char *text = strmap_get(labels, name);
-	int64_t ns;
-
-	if (!text)
-		return 0;
-	if (duration_parse(text, &ns) < 0 || ns < 0 || ns > LIMIT_AUTOSCALE_WINDOW_S * NS_PER_SEC)
-		return err_set(e, -EINVAL, "label %s: \"%.40s\" is not a duration from 0s to 1h",
-			       name, text);
-	*ret = ns;
-	return 0;
-}
-
-static int cpu_read(const struct strmap *labels, int64_t *ret, struct err *e)
-{
-	int64_t percent = 0;
-	int rc = thousandths_read(labels, CPU, &percent, e);
-
-	if (rc == 0 && percent > 1000000LL * 1000)
-		rc = err_set(e, -EINVAL,
-			     "label " CPU ": \"%.40s\" percent of one processor is "
-			     "more than a task can use",
-			     strmap_get(labels, CPU));
-	if (rc == 0)
-		*ret = percent * NANO_CPUS_PERCENT;
-	return rc;
-}
-
-static int memory_read(const struct strmap *labels, int64_t *ret, struct err *e)
-{
-	const char *text = strmap_get(labels, MEMORY);
-	int64_t bytes;
-
-	if (!text)
-		return 0;
-	if (size_parse(text, SIZE_INTEGER, &bytes) < 0 || bytes < 1 || bytes > LIMIT_METRIC_VALUE)
-		return err_set(e, -EINVAL, "label " MEMORY ": \"%.40s\" is not a size like 256m",
-			       text);
-	*ret = bytes;
-	return 0;
 }
 
 static bool path_is_valid(const char *path)
@@ -156,103 +49,67 @@ static bool path_is_valid(const char *path)
 static int metric_read(const struct strmap *labels, struct autoscale *a, struct err *e)
 {
 	struct metric_selector parsed = {0};
-	const char *path = strmap_get(labels, PATH);
-	uint64_t port = 0;
-	int rc;
 
-	a->metric = strmap_get(labels, METRIC);
-	a->path = path ? path : PATH_DEFAULT;
-	if (!a->metric) {
-		const char *stray = strmap_get(labels, PORT)     ? PORT
-				    : strmap_get(labels, TARGET) ? TARGET
-				    : path                       ? PATH
-								 : NULL;
-
-		return stray ? err_set(e, -EINVAL,
-				       "the label %s has no effect without the label " METRIC,
-				       stray)
-			     : 0;
-	}
+	a->metric = label_text(labels, AUTOSCALE_METRIC_LABEL);
+	a->path = label_text(labels, AUTOSCALE_PATH_LABEL);
+	if (!a->metric)
+		return 0;
 	if (metric_selector_read(a->metric, &parsed, e) < 0)
-		return err_wrap(e, "label " METRIC);
+		return err_wrap(e, "label " AUTOSCALE_METRIC_LABEL);
 	metric_selector_done(&parsed);
 	if (!path_is_valid(a->path))
 		return err_set(e, -EINVAL,
-			       "label " PATH
+			       "label " AUTOSCALE_PATH_LABEL
 			       ": \"%.40s\" is not a valid path: it must begin with '/', contain "
 			       "no spaces and have at most %d characters",
 			       a->path, LIMIT_METRIC_TEXT);
-	rc = autoscale_number_read(labels, PORT, 1, 65535, &port, e);
-	if (rc == 0)
-		rc = thousandths_read(labels, TARGET, &a->target[AUTOSCALE_METRIC], e);
-	a->port = (uint32_t)port;
-	if (rc == 0 && (!port || !a->target[AUTOSCALE_METRIC]))
-		rc = err_set(e, -EINVAL, "label " METRIC " also requires the label %s",
-			     port ? TARGET : PORT);
-	return rc;
+	a->port = (uint32_t)label_number(labels, AUTOSCALE_PORT_LABEL);
+	a->target[AUTOSCALE_METRIC] = label_number(labels, AUTOSCALE_TARGET_LABEL);
+	if (!a->port || !a->target[AUTOSCALE_METRIC])
+		return err_set(e, -EINVAL,
+			       "label " AUTOSCALE_METRIC_LABEL " also requires the label %s",
+			       a->port ? AUTOSCALE_TARGET_LABEL : AUTOSCALE_PORT_LABEL);
+	return 0;
 }
 
 int autoscale_read(const struct strmap *labels, struct autoscale *ret, struct err *e)
 {
-	struct autoscale a = {.min = 1, .window_ns = WINDOW_DEFAULT};
-	uint64_t tolerance = TOLERANCE_DEFAULT;
-	struct err ignored = ERR_INIT;
+	int64_t cpu = label_number(labels, AUTOSCALE_CPU_LABEL);
+	struct autoscale a = {
+		.min = (uint64_t)label_number(labels, AUTOSCALE_MIN_LABEL),
+		.max = (uint64_t)label_number(labels, AUTOSCALE_MAX_LABEL),
+		.target[AUTOSCALE_MEMORY] = label_number(labels, AUTOSCALE_MEMORY_LABEL),
+		.window_ns = label_number(labels, AUTOSCALE_WINDOW_LABEL),
+		.up_window_ns = label_number(labels, AUTOSCALE_UP_WINDOW_LABEL),
+		.tolerance = (uint32_t)label_number(labels, AUTOSCALE_TOLERANCE_LABEL),
+	};
 
-	e = e ? e : &ignored;
-	if (autoscale_number_read(labels, MAX, 1, LIMIT_REPLICAS, &a.max, e) < 0 ||
-	    autoscale_number_read(labels, MIN, 1, LIMIT_REPLICAS, &a.min, e) < 0 ||
-	    autoscale_number_read(labels, TOLERANCE, 0, 100, &tolerance, e) < 0 ||
-	    cpu_read(labels, &a.target[AUTOSCALE_CPU], e) < 0 ||
-	    memory_read(labels, &a.target[AUTOSCALE_MEMORY], e) < 0 ||
-	    metric_read(labels, &a, e) < 0 || span_read(labels, WINDOW, &a.window_ns, e) < 0 ||
-	    span_read(labels, UP_WINDOW, &a.up_window_ns, e) < 0)
-		return e->code;
-	a.tolerance = (uint32_t)tolerance;
+	if (label_family_check(labels, AUTOSCALE_LABEL, e) < 0 || metric_read(labels, &a, e) < 0)
+		return -EINVAL;
+	if (cpu > 1000000LL * 1000)
+		return err_set(e, -EINVAL,
+			       "label " AUTOSCALE_CPU_LABEL
+			       ": \"%.40s\" percent of one processor is "
+			       "more than a task can use",
+			       label_text(labels, AUTOSCALE_CPU_LABEL));
+	a.target[AUTOSCALE_CPU] = cpu * NANO_CPUS_PERCENT;
 	if (a.min > a.max)
 		return err_set(e, -EINVAL,
-			       "label " MIN ": %" PRIu64 " is greater than " MAX ", %" PRIu64,
+			       "label " AUTOSCALE_MIN_LABEL ": %" PRIu64
+			       " is greater than " AUTOSCALE_MAX_LABEL ", %" PRIu64,
 			       a.min, a.max);
 	if (!a.target[AUTOSCALE_CPU] && !a.target[AUTOSCALE_MEMORY] && !a.target[AUTOSCALE_METRIC])
 		return err_set(e, -EINVAL,
-			       "label " MAX ": no scaling target is set: add " CPU ", " MEMORY
-			       " or " METRIC);
+			       "label " AUTOSCALE_MAX_LABEL
+			       ": no scaling target is set: add " AUTOSCALE_CPU_LABEL
+			       ", " AUTOSCALE_MEMORY_LABEL " or " AUTOSCALE_METRIC_LABEL);
 	*ret = a;
 	return 0;
 }
 
-static bool name_is_known(const char *name)
+int autoscale_check(const struct strmap *labels, struct err *e)
 {
-	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		if (strcmp(name, names[i]) == 0)
-			return true;
-	return false;
-}
-
-int autoscale_check(const struct strmap *labels, bool replicated, struct err *e)
-{
-	static const char prefix[] = AUTOSCALE_LABEL;
-	struct autoscale a;
-
-	for (size_t i = 0; i < labels->n; i++) {
-		const char *name = labels->v[i].key, *rest = name + sizeof prefix - 1;
-
-		if (strncmp(name, prefix, sizeof prefix - 1) != 0 || (*rest && *rest != '.'))
-			continue;
-		if (!name_is_known(name))
-			return err_set(e, -EINVAL,
-				       "unknown label %.60s: use " AUTOSCALE_LABEL
-				       ".min, .max, .cpu, .memory, .metric, .metric.port, "
-				       ".metric.path, .metric.target, .window, .up-window and "
-				       ".tolerance",
-				       name);
-		if (!replicated)
-			return err_set(e, -EINVAL,
-				       "label %s: only replicated services can be scaled", name);
-		if (!autoscale_is_set(labels))
-			return err_set(e, -EINVAL,
-				       "the label %s has no effect without the label " MAX, name);
-	}
-	return autoscale_is_set(labels) ? autoscale_read(labels, &a, e) : 0;
+	return autoscale_read(labels, &(struct autoscale){0}, e);
 }
 
 uint64_t autoscale_clamp(const struct autoscale *a, uint64_t replicas)

@@ -2,25 +2,12 @@
  * Autoscaling settings and status.
  *
  * Labels on a replicated service set its replica count from the load of its tasks. This file
- * defines those labels, the measurements that agents report, and the status that the leader shows.
- * The algorithm is in manager/rules/autoscale.h.
- *
- *   shoal.autoscale.max         maximum replicas; enables autoscaling
- *   shoal.autoscale.min         minimum replicas (default 1)
- *   shoal.autoscale.cpu         target CPU usage per task, in percent of one CPU
- *   shoal.autoscale.memory      target memory per task without the page cache, such as "256m"
- *   shoal.autoscale.metric      NAME or NAME{label="value",...}; a task's matching samples are
- *                               summed, and a counter is converted to a rate per second
- *   shoal.autoscale.metric.port, .metric.path (default /metrics), .metric.target
- *   shoal.autoscale.window      stabilization window for scaling down (default 5m)
- *   shoal.autoscale.up-window   stabilization window for scaling up (default 0s)
- *   shoal.autoscale.tolerance   deviation from the target that is ignored, in percent (default 10)
+ * reads those labels, and defines the measurements that agents report, and the status that the
+ * leader shows. The algorithm is in manager/rules/autoscale.h.
  */
 #pragma once
 
 #include "base/table/table.h"
-
-#define AUTOSCALE_LABEL "shoal.autoscale"
 
 enum autoscale_kind { AUTOSCALE_CPU, AUTOSCALE_MEMORY, AUTOSCALE_METRIC, AUTOSCALE_KINDS };
 
@@ -39,8 +26,6 @@ bool autoscale_is_set(const struct strmap *labels);
 bool autoscale_differs(const struct strmap *a, const struct strmap *b);
 /* Parses labels for which autoscale_is_set() is true. Returns 0 or -EINVAL. */
 int autoscale_read(const struct strmap *labels, struct autoscale *ret, struct err *e);
-/* Validates a service's autoscaling labels, if it has any. Returns 0 or -EINVAL. */
-int autoscale_check(const struct strmap *labels, bool replicated, struct err *e);
 /* Clamps `replicas` to [min, max]. 0 stays 0, so that a service can still be stopped. */
 uint64_t autoscale_clamp(const struct autoscale *a, uint64_t replicas);
 

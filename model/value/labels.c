@@ -1,118 +1,296 @@
 /*
- * The catalogue of Shoal's own labels, in the order of the reference page.
+ * Parsing and validation of Shoal's own labels. See labels.h.
  */
 #include "model/value/labels.h"
 
-#include <stddef.h>
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
 
-#define SERVICE LABEL_SCOPE_SERVICE
-#define CONTAINER LABEL_SCOPE_CONTAINER
+#include "base/clock.h"
+#include "base/limits/labels.h"
+#include "base/limits/network/balancer.h"
+#include "base/limits/network/encryption.h"
+#include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/service.h"
+#include "base/mem.h"
+#include "base/parse.h"
+#include "base/text/typo.h"
+#include "model/value/features.h"
 
-const struct label_info label_catalogue[] = {
-	{"shoal.autoscale.max", SERVICE, "Integer, at least 1", NULL,
-	 "Enables autoscaling of a replicated service and sets its maximum number of replicas. "
-	 "Requires a CPU, memory or metric target; with several, the one that needs the most "
-	 "replicas decides."},
-	{"shoal.autoscale.min", SERVICE, "Integer, at least 1", "`1`",
-	 "Minimum number of replicas."},
-	{"shoal.autoscale.cpu", SERVICE, "Percentage, such as `70`", NULL,
-	 "Target CPU usage per task, where 100 is one CPU."},
-	{"shoal.autoscale.memory", SERVICE, "Size, such as `256m`", NULL,
-	 "Target memory usage per task, as `shoal stats` shows it."},
-	{"shoal.autoscale.metric", SERVICE, "`NAME` or `NAME{label=\"value\",...}`", NULL,
-	 "Prometheus metric to scale by, which each task serves over HTTP. For a counter, its rate "
-	 "per second is used. Requires the target and port labels."},
-	{"shoal.autoscale.metric.target", SERVICE, "Number above 0, up to three decimals", NULL,
-	 "Target value of the metric per task."},
-	{"shoal.autoscale.metric.port", SERVICE, "Port", NULL,
-	 "Port on which each task serves the metric."},
-	{"shoal.autoscale.metric.path", SERVICE, "URL path", "`/metrics`",
-	 "Path at which each task serves the metric."},
-	{"shoal.autoscale.window", SERVICE, "Duration, up to `1h`", "`5m`",
-	 "How long fewer replicas must have been enough before the service is scaled down."},
-	{"shoal.autoscale.up-window", SERVICE, "Duration, up to `1h`", "`0s`",
-	 "How long more replicas must have been needed before the service is scaled up."},
-	{"shoal.autoscale.tolerance", SERVICE, "Integer, 0 to 100", "`10`",
-	 "Deviation from the target, in percent, within which the service is not scaled."},
+#undef LABEL_ROW
+#define LABEL_ROW(label, where, kind, text, ...) \
+	{.name = (label),                        \
+	 .scope = LABEL_SCOPE_##where,           \
+	 .type = LABEL_##kind,                   \
+	 .help = (text),                         \
+	 __VA_ARGS__},
+const struct label label_table[] = {
+#include "model/value/labels.def"
+	{0}};
+#undef LABEL_ROW
+#define LABEL_ROW(...)
 
-	{"shoal.balance", SERVICE, "`round-robin`, `source`, `least-used`", "`round-robin`",
-	 "Load-balancing method. `source` sends each client address to the same task; `least-used` "
-	 "prefers tasks with fewer open connections."},
-	{"shoal.balance.local", SERVICE, "`true`, `false`", "`false`",
-	 "A node that runs tasks of the service sends connections only to those tasks."},
-	{"shoal.balance.weight", SERVICE, "Name of a node label", NULL,
-	 "Weights each task by the value of this label on its node, from 1 to 100. Tasks on nodes "
-	 "without the label have weight 1."},
-	{"shoal.balance.drain", SERVICE, "Duration, up to `1h`", "`200ms`",
-	 "How long a task keeps running between its removal from the load balancers and its stop "
-	 "signal. It is never less than the default."},
+#undef LABEL_FLAG
+#define LABEL_FLAG(name, flag, type, help) {(name), (flag)},
+const struct label_flag label_flags[] = {
+#include "model/value/labels.def"
+	{0}};
 
-	{"shoal.cron", SERVICE,
-	 "Five cron fields, or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`", NULL,
-	 "Runs a replicated or global job on this schedule."},
-	{"shoal.cron.timezone", SERVICE, "IANA time zone", "`UTC`",
-	 "Time zone of the schedule. Every manager needs the tzdata package."},
-	{"shoal.cron.overlap", SERVICE, "`forbid`, `allow`, `replace`", "`forbid`",
-	 "What happens if the previous run has not completed: skip the new run, run both, or stop "
-	 "the previous run first."},
-	{"shoal.cron.missed", SERVICE, "`skip`, `run-once`, `run-once=DURATION`", "`skip`",
-	 "What happens to runs that were due while the swarm had no leader. With a duration, runs "
-	 "that were due longer ago are skipped."},
-	{"shoal.cron.history", SERVICE, "Integer, up to 1000", "The swarm's task history limit",
-	 "Number of earlier runs whose tasks are kept."},
-
-	{"shoal.depends_on", SERVICE, "`SERVICE:CONDITION[:optional],...`", NULL,
-	 "Services to wait for before tasks start. The condition is `service_started`, "
-	 "`service_healthy` or `service_completed_successfully`. An optional dependency applies "
-	 "only while that service exists. `shoal stack deploy` sets the label from `depends_on`."},
-
-	{"shoal.placement.sticky", SERVICE, "`true`, `prefer`, `false`", "`false`",
-	 "Keeps each slot of a replicated service on the node that has its local volumes. If that "
-	 "node is unavailable, the task waits (`true`) or starts on another node (`prefer`)."},
-	{"shoal.placement.sticky.reset", SERVICE, "Any text", NULL,
-	 "A value that the service has never had releases every sticky slot that has no task on a "
-	 "usable node."},
-
-	{"shoal.publish.client", SERVICE, "`keep`, `translate`", "`keep`",
-	 "Whether tasks behind the routing mesh see the client's address (`keep`) or that of the "
-	 "node which the client connected to (`translate`)."},
-	{"shoal.publish.on", SERVICE, "Up to 32 addresses or subnets, comma-separated",
-	 "All addresses", "Restricts the routing mesh's ports to the node addresses in this list."},
-
-	{"shoal.rebalance", SERVICE, "`auto`, `off`", "`off`",
-	 "Rebalances a replicated service whenever a node joins, returns or becomes active again."},
-	{"shoal.update.deadline", SERVICE, "Duration; `0` for no limit", "No limit",
-	 "Time within which a new task must be running during an update, after which it counts as "
-	 "failed. `shoal service create` and `shoal service update` set it to `5m` if it is "
-	 "missing."},
-
-	{"shoal.devices", CONTAINER, "`HOST[:CONTAINER][:rwm],...`", NULL,
-	 "Host devices for a service's tasks. Tasks run only on nodes that allow the devices with "
-	 "`shoald --allow-task-device`."},
-	{"shoal.privileged", CONTAINER, "`true`, `false`", "`false`",
-	 "Runs a service's tasks privileged, and only on nodes with `shoald "
-	 "--allow-privileged-tasks`."},
-	{"shoal.image-sharing", CONTAINER, "`on`, `off`", "`on`",
-	 "Whether nodes may download a service's image from each other instead of the registry."},
-	{"shoal.publish.proxy", CONTAINER,
-	 "`true`, `false`, or up to 64 target ports, comma-separated", "`false`",
-	 "Sends a PROXY protocol version 2 header at the start of each TCP connection to a "
-	 "published port. Standalone containers accept this label too."},
-
-	{"shoal.key-period", LABEL_SCOPE_NETWORK, "Duration, at least `3s`", "`12h`",
-	 "Key rotation interval of an encrypted overlay network. The shortest interval of all such "
-	 "networks applies to the whole swarm."},
-
-	{"shoal.rotate", LABEL_SCOPE_SECRET, "`true`, `false`", "`false`",
-	 "Allows the content to change. An update with new content creates a successor under the "
-	 "same name, and services get it when they are next deployed."},
-
-	{"shoal.ssh", LABEL_SCOPE_NODE, "`[USER@]HOST[:PORT]`", "The node's address",
-	 "SSH destination at which `shoal node upgrade` reaches the node. `shoal node add` sets "
-	 "it."},
-	{"shoal.tunnel.sources", LABEL_SCOPE_NODE,
-	 "Up to 16 addresses or subnets, separated by commas", NULL,
-	 "Further addresses from which the other nodes accept this node's overlay traffic, for "
-	 "routers that translate its source address."},
-	{NULL, SERVICE, NULL, NULL, NULL},
+static const char *const scope_names[] = {
+	[LABEL_SCOPE_SERVICE] = "service label",  [LABEL_SCOPE_CONTAINER] = "container label",
+	[LABEL_SCOPE_NETWORK] = "network option", [LABEL_SCOPE_SECRET] = "secret or config label",
+	[LABEL_SCOPE_NODE] = "node label",
 };
+
+const struct label *label_find(const char *name)
+{
+	for (const struct label *l = label_table; l->name; l++)
+		if (strcmp(l->name, name) == 0)
+			return l;
+	return NULL;
+}
+
+static const struct label *label_row(const char *name)
+{
+	const struct label *l = label_find(name);
+
+	assert(l);
+	return l;
+}
+
+char *label_values(const struct label *l)
+{
+	auto_buf text = BUF_INIT(ERR_MSG_MAX);
+
+	if (l->values)
+		return xstrdup(l->values);
+	if (l->type == LABEL_INTEGER)
+		return xasprintf("a number from %" PRId64 " to %" PRId64, l->min, l->max);
+	for (size_t i = 0; i < ARRAY_LEN(l->choices) && l->choices[i]; i++) {
+		bool last = i + 1 == ARRAY_LEN(l->choices) || !l->choices[i + 1];
+
+		buf_addf(&text, "%s%s", i == 0 ? "" : last ? " or " : ", ", l->choices[i]);
+	}
+	return xstrdup(buf_text(&text));
+}
+
+bool label_is_active(const struct label *l, const struct strmap *labels)
+{
+	const char *text = strmap_get(labels, l->name);
+
+	return text && !(l->by_default && strcmp(text, l->by_default) == 0);
+}
+
+bool label_is_below(const char *name, const char *prefix)
+{
+	size_t n = strlen(prefix);
+
+	return strncmp(name, prefix, n) == 0 && (!name[n] || name[n] == '.');
+}
+
+/* Parses digits with at most `places` decimal places, scaled by 10^places. Returns -1 if invalid.
+ */
+static int64_t fixed_point_parse(const char *text, size_t places)
+{
+	size_t whole = strspn(text, "0123456789");
+	const char *fraction = text + whole + (text[whole] == '.');
+	size_t given = strspn(fraction, "0123456789");
+	int64_t n = 0;
+
+	if (!whole || fraction[given] || given > places || (text[whole] && !given))
+		return -1;
+	for (size_t i = 0; i < whole + places; i++) {
+		if (n >= INT64_MAX / 10)
+			return -1;
+		n *= 10;
+		if (i < whole + given)
+			n += (i < whole ? text[i] : fraction[i - whole]) - '0';
+	}
+	return n;
+}
+
+/* Returns the number that `text` stands for, or -1 if it is invalid. */
+static int64_t label_parse(const struct label *l, const char *text)
+{
+	int64_t n = -1;
+
+	switch (l->type) {
+	case LABEL_TEXT:
+		return 0;
+	case LABEL_CHOICE:
+		for (size_t i = 0; i < ARRAY_LEN(l->choices) && l->choices[i]; i++)
+			if (strcmp(text, l->choices[i]) == 0)
+				return (int64_t)i;
+		return -1;
+	case LABEL_INTEGER:
+		n = fixed_point_parse(text, 0);
+		break;
+	case LABEL_DECIMAL:
+		n = fixed_point_parse(text, 3);
+		break;
+	case LABEL_SIZE:
+		if (size_parse(text, SIZE_INTEGER, &n) < 0)
+			return -1;
+		break;
+	case LABEL_DURATION:
+		if (duration_parse(text, &n) < 0)
+			return -1;
+		break;
+	}
+	return n >= l->min && n <= l->max ? n : -1;
+}
+
+static int value_error(const struct label *l, const char *text, struct err *e)
+{
+	auto_free char *values = label_values(l);
+
+	if (l->must_be)
+		return err_set(e, -EINVAL, "the %s %s must be %s, not \"%.60s\"",
+			       scope_names[l->scope], l->name, l->must_be, text);
+	if (l->type == LABEL_CHOICE)
+		return err_set(e, -EINVAL, "label %s: \"%.60s\" is not valid: use %s", l->name,
+			       text, values);
+	return err_set(e, -EINVAL, "label %s: \"%.60s\" is not %s", l->name, text, values);
+}
+
+const char *label_text(const struct strmap *labels, const char *name)
+{
+	const char *text = strmap_get(labels, name);
+
+	return text ? text : label_row(name)->by_default;
+}
+
+bool label_is(const struct strmap *labels, const char *name, const char *value)
+{
+	return strcmp(str_or_empty(label_text(labels, name)), value) == 0;
+}
+
+int label_read(const struct strmap *labels, const char *name, int64_t *ret, struct err *e)
+{
+	const struct label *l = label_row(name);
+	const char *given = strmap_get(labels, name), *text = given ? given : l->by_default;
+	int64_t n;
+
+	if (!text)
+		return 0;
+	n = label_parse(l, text);
+	if (n < 0)
+		return value_error(l, text, e);
+	*ret = n;
+	return 0;
+}
+
+int64_t label_number(const struct strmap *labels, const char *name)
+{
+	int64_t n = 0;
+
+	if (label_read(labels, name, &n, NULL) < 0)
+		(void)label_read(&(struct strmap){0}, name, &n, NULL);
+	return n;
+}
+
+/* Refuses an unknown label if a row of this scope reserves its prefix. */
+static int reserved_check(const char *name, enum label_scope scope, struct err *e)
+{
+	auto_buf valid = BUF_INIT(ERR_MSG_MAX);
+	const char *prefix = NULL;
+
+	for (const struct label *l = label_table; l->name; l++)
+		if (l->scope == scope && l->reserves && label_is_below(name, l->reserves))
+			prefix = l->reserves;
+	if (!prefix)
+		return 0;
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_below(l->name, prefix) && l->name[strlen(prefix)])
+			buf_addf(&valid, "%s%s", valid.len ? ", " : "", l->name + strlen(prefix));
+	return err_set(e, -EINVAL, "unknown label %.60s: %s can be followed by %s", name, prefix,
+		       buf_text(&valid));
+}
+
+static int label_check(const struct strmap *labels, const struct strmap_entry *entry,
+		       enum label_scope scope, enum label_mode mode, struct err *e)
+{
+	const struct label *l = label_find(entry->key);
+
+	if (!l)
+		return reserved_check(entry->key, scope, e);
+	if (l->misplaced_is_error && scope == LABEL_SCOPE_SERVICE)
+		return err_set(e, -EINVAL,
+			       "%s is a container label, not a service label: set it with "
+			       "--container-label, or in a stack file under labels outside deploy",
+			       l->name);
+	if (l->scope != scope)
+		return 0;
+	if (l->needs && !strmap_get(labels, l->needs))
+		return err_set(e, -EINVAL, "the label %s has no effect without the label %s",
+			       l->name, l->needs);
+	if (label_parse(l, entry->value) < 0)
+		return value_error(l, entry->value, e);
+	if (l->mode != LABEL_MODE_ANY && l->mode != mode && label_is_active(l, labels))
+		return err_set(e, -EINVAL, "label %s: %s", l->name, l->mode_error);
+	return 0;
+}
+
+static bool has_prefix(const char *name)
+{
+	return strncmp(name, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0;
+}
+
+int labels_check(const struct strmap *labels, enum label_scope scope, enum label_mode mode,
+		 struct err *e)
+{
+	LIST_EACH (entry, labels)
+		if (has_prefix(entry->key) && label_check(labels, entry, scope, mode, e) < 0)
+			return -EINVAL;
+	return 0;
+}
+
+int label_family_check(const struct strmap *labels, const char *prefix, struct err *e)
+{
+	LIST_EACH (entry, labels) {
+		const struct label *l =
+			label_is_below(entry->key, prefix) ? label_find(entry->key) : NULL;
+
+		if (l && label_parse(l, entry->value) < 0)
+			return value_error(l, entry->value, e);
+	}
+	return 0;
+}
+
+/* Returns the warning about a label that `scope` does not have. The caller frees it. */
+static char *label_warning(const char *name, enum label_scope scope)
+{
+	const struct label *nearest = label_find(name);
+	size_t skip = strlen(LABEL_PREFIX), best = TYPO_FAR;
+
+	if (nearest)
+		return xasprintf("the %s %s has no effect: it is a %s", scope_names[scope], name,
+				 scope_names[nearest->scope]);
+	for (const struct label *l = label_table; l->name; l++)
+		if (typo_nearer(name + skip, l->name + skip, &best))
+			nearest = l;
+	if (!nearest)
+		return xasprintf("the %s %.100s is unknown and has no effect", scope_names[scope],
+				 name);
+	return xasprintf("the %s %.100s is unknown and has no effect; did you mean the %s %s?",
+			 scope_names[scope], name, scope_names[nearest->scope], nearest->name);
+}
+
+void labels_warn(const struct strmap *labels, enum label_scope scope, struct strs *warnings)
+{
+	size_t most = warnings->n + LIMIT_LABEL_WARNINGS;
+
+	LIST_EACH (entry, labels) {
+		const struct label *l;
+		auto_free char *text = NULL;
+
+		if (!has_prefix(entry->key) || warnings->n == most)
+			continue;
+		l = label_find(entry->key);
+		if (l && l->scope == scope)
+			continue;
+		text = label_warning(entry->key, scope);
+		strs_add(warnings, text);
+	}
+}

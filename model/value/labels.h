@@ -1,12 +1,18 @@
 /*
- * The catalogue of Shoal's own labels.
+ * Shoal's own labels.
  *
  * Features for which the Engine API has no field are configured with labels that begin with
- * "shoal.", so that Docker's clients and Compose files can use them. This table documents them for
- * the reference; each feature parses and validates its own labels. A test fails if the sources use
- * a label that is missing here, or the other way around.
+ * "shoal.", so that Docker's clients and Compose files can use them. labels.def has one row for
+ * each. Parsing, validation, warnings, the token policy, feature levels, the flags of `service
+ * create` and the reference page all come from it.
+ *
+ * A label is active if it is present with a value other than its default.
  */
 #pragma once
+
+#include "base/table/table.h"
+
+#define LABEL_PREFIX "shoal."
 
 enum label_scope {
 	LABEL_SCOPE_SERVICE,
@@ -16,14 +22,95 @@ enum label_scope {
 	LABEL_SCOPE_NODE,
 };
 
-/* The texts may quote literals in backticks. */
-struct label_info {
-	const char *name;
-	enum label_scope scope;
-	const char *values;
-	const char *by_default; /* NULL if the feature is off without the label */
-	const char *meaning;
+/* The syntax of a value, and the number that label_read() makes of it. */
+enum label_type {
+	LABEL_TEXT,     /* any text, unless the label has a LABEL_CHECK; 0 */
+	LABEL_CHOICE,   /* one of `choices`; its index */
+	LABEL_INTEGER,  /* decimal digits */
+	LABEL_DECIMAL,  /* "12.5", with at most three decimal places; thousandths */
+	LABEL_SIZE,     /* "256m"; bytes */
+	LABEL_DURATION, /* "1h30m"; ns */
 };
 
+/* Who may set a label. */
+enum label_access {
+	LABEL_ADMIN,         /* only callers that are not limited to stacks */
+	LABEL_TOKEN,         /* scoped tokens too */
+	LABEL_TOKEN_CHECKED, /* scoped tokens, if manager/access/policy_labels.c allows the value */
+};
+
+enum label_mode { LABEL_MODE_ANY, LABEL_MODE_REPLICATED, LABEL_MODE_JOB };
+
+struct label {
+	const char *name;
+	enum label_scope scope;
+	enum label_type type;
+	const char *help; /* may quote literals in backticks */
+
+	const char *choices[4];
+	int64_t min, max;       /* the range of a numeric type */
+	const char *values;     /* describes the valid values; derived for CHOICE and INTEGER */
+	const char *must_be;    /* words the error as "NAME must be ..." instead */
+	const char *by_default; /* the value if the label is absent, or NULL */
+	const char *if_unset;   /* for the reference: the behaviour if there is no default */
+
+	const char *needs;      /* a label without which this one is refused */
+	const char *reserves;   /* a prefix below which unknown labels are refused */
+	const char *mode_error; /* the reason if the label is active in another mode than `mode` */
+	enum label_mode mode;
+	bool misplaced_is_error; /* a container label that is refused as a service label */
+
+	enum label_access access;
+	uint32_t manager_level; /* the feature level that an active label needs on all managers */
+	uint32_t node_level; /* the level that an active container label needs on a task's node */
+};
 /* Ends with a row whose name is NULL. */
-extern const struct label_info label_catalogue[];
+extern const struct label label_table[];
+
+/* A flag of `service create` and `service update` that sets a label. */
+struct label_flag {
+	const char *label, *flag;
+};
+/* Ends with a row whose label is NULL. */
+extern const struct label_flag label_flags[];
+
+/* Defines the names, and declares the checks, which return 0 or a negative errno. */
+#define LABEL_ROW(name, scope, type, help, ...)
+#define LABEL_FLAG(name, flag, type, help)
+#define LABEL_CHECK(name, function) int function(const struct strmap *labels, struct err *e);
+#include "model/value/labels.def"
+#undef LABEL_CHECK
+#define LABEL_CHECK(name, function)
+
+/* Returns the row of a label, or NULL. */
+const struct label *label_find(const char *name);
+/* Returns a phrase that describes the valid values. The caller frees it. */
+char *label_values(const struct label *l);
+bool label_is_active(const struct label *l, const struct strmap *labels);
+/* Returns whether `name` equals `prefix`, or continues it after a dot. */
+bool label_is_below(const char *name, const char *prefix);
+
+/* Getters. `name` must be in the table. */
+
+/* Returns the label's text, its default, or NULL. It is valid until `labels` changes. */
+const char *label_text(const struct strmap *labels, const char *name);
+/* Returns whether the label's text or default is `value`. */
+bool label_is(const struct strmap *labels, const char *name, const char *value);
+/* Parses the label or its default; without either, `ret` is unchanged. Returns 0 or -EINVAL. */
+int label_read(const struct strmap *labels, const char *name, int64_t *ret, struct err *e);
+/*
+ * Returns the parsed label, its default, or 0. An invalid value counts as absent, because older
+ * managers stored some labels without validation.
+ */
+int64_t label_number(const struct strmap *labels, const char *name);
+
+/*
+ * Validates labels against the rows of a scope, without calling their LABEL_CHECK functions. `mode`
+ * is the service's, or LABEL_MODE_ANY if it has none of the others. Returns 0 or -EINVAL.
+ */
+int labels_check(const struct strmap *labels, enum label_scope scope, enum label_mode mode,
+		 struct err *e);
+/* Validates only the values of the known labels below `prefix`. Returns 0 or -EINVAL. */
+int label_family_check(const struct strmap *labels, const char *prefix, struct err *e);
+/* Appends a warning for each "shoal." label that the scope does not have, with the nearest name. */
+void labels_warn(const struct strmap *labels, enum label_scope scope, struct strs *warnings);

@@ -1,10 +1,7 @@
 /*
- * Field tables and the label for rebalancing. See rebalance.h.
+ * Field tables for rebalancing. See rebalance.h.
  */
 #include "model/value/rebalance.h"
-
-#include <errno.h>
-#include <string.h>
 
 static const char *const state_names[] = {"moving", "completed", "paused"};
 
@@ -29,27 +26,3 @@ static const struct field move_mark_fields[] = {
 };
 #undef T
 TABLE_DEFINE(move_mark, move_mark_fields, TABLE_REST(move_mark));
-
-bool rebalance_is_auto(const struct strmap *labels)
-{
-	const char *text = strmap_get(labels, REBALANCE_LABEL);
-
-	return text && strcmp(text, "auto") == 0;
-}
-
-int rebalance_check(const struct strmap *labels, bool replicated, struct err *e)
-{
-	const char *text = strmap_get(labels, REBALANCE_LABEL);
-
-	if (!text || strcmp(text, "off") == 0)
-		return 0;
-	if (strcmp(text, "auto") != 0)
-		return err_set(e, -EINVAL,
-			       "the label " REBALANCE_LABEL " must be auto or off: \"%.60s\"",
-			       text);
-	if (!replicated)
-		return err_set(e, -EINVAL,
-			       "the label " REBALANCE_LABEL " applies only to replicated services: "
-			       "tasks in other modes cannot be moved");
-	return 0;
-}

@@ -1,9 +1,8 @@
 /*
- * Rebalancing status and policy.
+ * Rebalancing status.
  *
  * A rebalance moves a service's tasks to nodes that have fewer of them. Its progress is stored in
- * the service and in marks on the tasks, so that a new leader can resume it. This file defines that
- * state and the label that enables automatic rebalancing.
+ * the service and in marks on the tasks, so that a new leader can resume it.
  */
 #pragma once
 
@@ -41,12 +40,3 @@ struct move_mark {
 	struct table_rest *rest;
 };
 extern const struct table move_mark_table;
-
-/*
- * With the value "auto", the service is rebalanced whenever a node joins or comes back. "off" is
- * the default.
- */
-#define REBALANCE_LABEL "shoal.rebalance"
-bool rebalance_is_auto(const struct strmap *labels);
-/* Validates the label, which requires a replicated service. Returns 0 or -EINVAL. */
-int rebalance_check(const struct strmap *labels, bool replicated, struct err *e);

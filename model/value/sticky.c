@@ -3,12 +3,12 @@
  */
 #include "model/value/sticky.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 #define T struct sticky_slot
 static const struct field sticky_slot_fields[] = {
@@ -150,25 +150,12 @@ struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot)
 	return &status->slots.v[at];
 }
 
-int sticky_check(const struct strmap *labels, const uint64_t *replicas, struct err *e)
+int sticky_replicas_check(const struct strmap *labels, uint64_t replicas, struct err *e)
 {
-	const char *value = strmap_get(labels, STICKY_LABEL);
-
-	if (sticky_mode_of(labels) == STICKY_OFF)
-		return !value || strcmp(value, "false") == 0
-			       ? 0
-			       : err_set(e, -EINVAL,
-					 "invalid value \"%.64s\" for the label " STICKY_LABEL
-					 ": use true, prefer or false",
-					 value);
-	if (!replicas)
-		return err_set(e, -EINVAL,
-			       "the label " STICKY_LABEL " applies only to replicated services: "
-			       "remove it, or bind the tasks to nodes with a constraint");
-	if (*replicas > LIMIT_STICKY_SLOTS)
-		return err_set(e, -EINVAL,
-			       "a service with the label " STICKY_LABEL " can have at most %u "
-			       "replicas: split it into several services",
-			       LIMIT_STICKY_SLOTS);
-	return 0;
+	if (sticky_mode_of(labels) == STICKY_OFF || replicas <= LIMIT_STICKY_SLOTS)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "a service with the label " STICKY_LABEL " can have at most %u "
+		       "replicas: split it into several services",
+		       LIMIT_STICKY_SLOTS);
 }

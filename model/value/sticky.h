@@ -4,20 +4,11 @@
  * Each slot of a replicated service stays on the node that has its volumes. The nodes are stored in
  * the service, because its task history is pruned.
  *
- *   shoal.placement.sticky        true: a task waits for its node
- *                                 prefer: it goes elsewhere if that node cannot take it
- *                                 false: the default
- *   shoal.placement.sticky.reset  a value that the service has never had releases the slots with no
- *                                 task on a usable node
- *
  * A digest is a list of 8-byte hashes of names, in the order in which they were added.
  */
 #pragma once
 
 #include "base/table/table.h"
-
-#define STICKY_LABEL "shoal.placement.sticky"
-#define STICKY_RESET_LABEL STICKY_LABEL ".reset"
 
 enum sticky_mode { STICKY_OFF, STICKY_PREFER, STICKY_ALWAYS };
 
@@ -67,8 +58,5 @@ void sticky_reset_apply(struct sticky_status *status, const char *value);
 struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot);
 /* Returns the node of a slot, or NULL if it has none. `status` may be NULL. */
 const char *sticky_node(const struct sticky_status *status, uint64_t slot);
-/*
- * Validates the labels. `replicas` is the most that the service can have, or NULL if it is not
- * replicated. Returns 0 or -EINVAL.
- */
-int sticky_check(const struct strmap *labels, const uint64_t *replicas, struct err *e);
+/* Returns -EINVAL if a service with these labels cannot have this many replicas. */
+int sticky_replicas_check(const struct strmap *labels, uint64_t replicas, struct err *e);

@@ -145,19 +145,3 @@ int update_config_check(const struct update_config *c, const char *which, struct
 			       which, order);
 	return 0;
 }
-
-int update_deadline_of(const struct strmap *labels, int64_t *ret, struct err *e)
-{
-	const char *text = strmap_get(labels, UPDATE_DEADLINE_LABEL);
-
-	*ret = 0;
-	if (!text)
-		return 0;
-	if (duration_parse(text, ret) == 0 && *ret >= 0 && *ret <= NS_SPAN_MAX)
-		return 0;
-	*ret = 0;
-	return err_set(e, -EINVAL,
-		       "the label " UPDATE_DEADLINE_LABEL
-		       " is not a duration like 5m or 1h30m: \"%.60s\"",
-		       text);
-}

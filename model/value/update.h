@@ -89,11 +89,3 @@ bool update_starts_first(const struct update_config *c);
 
 /* Validates `c`, which may be NULL. `which` is "update" or "rollback". Returns 0 or -EINVAL. */
 int update_config_check(const struct update_config *c, const char *which, struct err *e);
-
-/*
- * Limits how long a new task may take to start running. The value is a Go duration; 0, the default,
- * means no limit.
- */
-#define UPDATE_DEADLINE_LABEL "shoal.update.deadline"
-/* Reads the deadline in ns, or 0 if there is none. Returns 0 or -EINVAL. */
-int update_deadline_of(const struct strmap *labels, int64_t *ret, struct err *e);

@@ -11,38 +11,8 @@
 #include "base/limits/network/balancer.h"
 #include "base/mem.h"
 #include "base/strset.h"
-#include "model/host/proxy.h"
 #include "model/swarm/cluster.h"
-
-/* A label whose value is one of a few words. The first is the default. */
-struct label_choice {
-	const char *label;
-	const char *words[4];
-	const char *said;
-};
-
-static const struct label_choice method_choice = {BALANCE_LABEL,
-						  {[BALANCE_IN_TURN] = "round-robin",
-						   [BALANCE_BY_SOURCE] = "source",
-						   [BALANCE_LEAST_USED] = "least-used"},
-						  "round-robin, source or least-used"};
-static const struct label_choice local_choice = {
-	BALANCE_LOCAL_LABEL, {"false", "true"}, "true or false"};
-static const struct label_choice client_choice = {
-	PUBLISH_CLIENT_LABEL, {"keep", "translate"}, "keep or translate"};
-
-/* Returns the index of the label's value in `words`, or -EINVAL. */
-static int choice_read(const struct label_choice *c, const struct strmap *labels, struct err *e)
-{
-	const char *text = strmap_get(labels, c->label);
-
-	if (!text)
-		return 0;
-	for (int i = 0; c->words[i]; i++)
-		if (strcmp(text, c->words[i]) == 0)
-			return i;
-	return err_set(e, -EINVAL, "the label %s must be %s: \"%.60s\"", c->label, c->said, text);
-}
+#include "model/value/labels.h"
 
 /* Parses a subnet or a single address. As for a socket, 0.0.0.0 and :: match their whole family. */
 static int on_parse(const char *text, struct net_prefix *ret)
@@ -83,45 +53,25 @@ static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 	return 0;
 }
 
-/* Returns the drain time in ns, or -EINVAL. */
-static int64_t drain_read(const struct strmap *labels, struct err *e)
+int frontend_addresses_check(const struct strmap *labels, struct err *e)
 {
-	const char *text = strmap_get(labels, BALANCE_DRAIN_LABEL);
-	int64_t ns = 0;
-
-	if (!text ||
-	    (duration_parse(text, &ns) == 0 && ns >= 0 && ns <= LIMIT_BALANCE_DRAIN_S * NS_PER_SEC))
-		return ns;
-	return err_set(e, -EINVAL,
-		       "the label " BALANCE_DRAIN_LABEL
-		       " must be a duration like 5s or 2m, of at most %d minutes: \"%.60s\"",
-		       LIMIT_BALANCE_DRAIN_S / 60, text);
-}
-
-int frontend_labels_check(const struct strmap *labels, struct err *e)
-{
-	const char *weight = strmap_get(labels, BALANCE_WEIGHT_LABEL);
 	struct strs on = {0};
-	int rc;
+	int rc = on_read(labels, &on, e);
 
-	if (choice_read(&method_choice, labels, e) < 0 ||
-	    choice_read(&local_choice, labels, e) < 0 ||
-	    choice_read(&client_choice, labels, e) < 0 || drain_read(labels, e) < 0)
-		return -EINVAL;
-	if (strmap_get(labels, PROXY_LABEL))
-		return err_set(e, -EINVAL,
-			       PROXY_LABEL
-			       " is a container label, not a service label: set it with "
-			       "--container-label, or in a stack file under labels outside deploy");
-	if (weight && !weight[strspn(weight, "0123456789")])
-		return err_set(e, -EINVAL,
-			       "the label " BALANCE_WEIGHT_LABEL
-			       " must be the name of a node label "
-			       "that holds each node's weight, from 1 to %d: \"%.60s\"",
-			       LIMIT_BALANCE_WEIGHT, weight);
-	rc = on_read(labels, &on, e);
 	strs_done(&on);
 	return rc;
+}
+
+int frontend_weight_check(const struct strmap *labels, struct err *e)
+{
+	const char *weight = label_text(labels, BALANCE_WEIGHT_LABEL);
+
+	if (!weight || weight[strspn(weight, "0123456789")])
+		return 0;
+	return err_set(e, -EINVAL,
+		       "the label " BALANCE_WEIGHT_LABEL " must be the name of a node label "
+		       "that holds each node's weight, from 1 to %d: \"%.60s\"",
+		       LIMIT_BALANCE_WEIGHT, weight);
 }
 
 bool task_spec_on_host(const struct task_spec *spec)
@@ -177,7 +127,7 @@ static void frontend_mesh_fill(const struct service *s, struct session_frontend 
 		strs_done(&f->on);
 	LIST_EACH (vip, &s->endpoint.vips)
 		f->ipv6 |= strchr(str_or_empty(vip->address), ':') != NULL;
-	f->translate = choice_read(&client_choice, &s->spec.labels, NULL) > 0;
+	f->translate = label_is(&s->spec.labels, PUBLISH_CLIENT_LABEL, "translate");
 }
 
 static void frontend_network_fill(const struct service *s, const char *network,
@@ -202,15 +152,13 @@ static void frontend_network_fill(const struct service *s, const char *network,
 struct session_frontend *frontend_of(const struct service *s, const char *network)
 {
 	struct session_frontend *f;
-	int method;
 
 	if (!s || s->pending_delete) /* its addresses and ports may already be reassigned */
 		return NULL;
 	f = xcalloc(1, sizeof *f);
 	strs_add(&f->names, str_or_empty(s->spec.name));
-	method = choice_read(&method_choice, &s->spec.labels, NULL);
-	f->method = (uint32_t)MAX_OF(method, 0);
-	f->local_first = choice_read(&local_choice, &s->spec.labels, NULL) > 0;
+	f->method = (uint32_t)label_number(&s->spec.labels, BALANCE_LABEL);
+	f->local_first = label_is(&s->spec.labels, BALANCE_LOCAL_LABEL, "true");
 	if (strcmp(network, SESSION_MESH) != 0)
 		frontend_network_fill(s, network, f);
 	else if (service_in_mesh(s))
@@ -241,7 +189,7 @@ uint32_t node_mesh_number(const struct node *n)
 
 int64_t frontend_drain_ns(const struct service *s)
 {
-	int64_t ns = drain_read(&s->spec.labels, NULL);
+	int64_t ns = label_number(&s->spec.labels, BALANCE_DRAIN_LABEL);
 
 	return MAX_OF(ns, FRONTEND_SETTLE_MS * NS_PER_MS);
 }

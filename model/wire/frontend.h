@@ -3,24 +3,12 @@
  *
  * A frontend is where a service accepts connections: its virtual IPs in one network, or its ports
  * in the routing mesh. Labels control how connections are distributed to the tasks. They are read
- * from the current service, not from its template, so changing them restarts no tasks.
+ * from the current service, not from its template, so changing them restarts no tasks. Older
+ * managers stored them without validation, so an invalid value counts as the default.
  */
 #pragma once
 
 #include "model/wire/session.h"
-
-#define BALANCE_LABEL "shoal.balance"
-#define BALANCE_LOCAL_LABEL "shoal.balance.local"
-#define BALANCE_WEIGHT_LABEL "shoal.balance.weight"
-#define BALANCE_DRAIN_LABEL "shoal.balance.drain"
-#define PUBLISH_CLIENT_LABEL "shoal.publish.client"
-#define PUBLISH_ON_LABEL "shoal.publish.on"
-
-/*
- * Validates the labels. Returns 0 or -EINVAL. Older managers stored them without validation, so the
- * functions below treat an invalid value as the default.
- */
-int frontend_labels_check(const struct strmap *labels, struct err *e);
 
 /* Returns whether the service publishes ports in the routing mesh. `s` may be NULL. */
 bool service_in_mesh(const struct service *s);

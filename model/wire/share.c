@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "model/value/labels.h"
+
 #define T struct share_name
 static const struct field share_name_fields[] = {
 	FIELD_STR(T, 1, ref, NULL, 0),
@@ -83,5 +85,5 @@ int share_setting_read(const char *what, const char *value, struct err *e)
 
 bool share_is_allowed(const struct strmap *labels)
 {
-	return share_setting_read(SHARE_LABEL, strmap_get(labels, SHARE_LABEL), NULL) > 0;
+	return label_is(labels, SHARE_LABEL, "on");
 }

@@ -33,8 +33,6 @@
 #include "base/table/table.h"
 #include "model/value/image_pin.h"
 
-/* A container label of a service. With "off", its nodes pull only from the registry. */
-#define SHARE_LABEL "shoal.image-sharing"
 #define SHARE_REPEAT_MS 2000 /* the interval at which an unchanged PENDING is repeated */
 
 /* Returns 1 for "on" and NULL, 0 for "off", and otherwise -EINVAL. `what` names the setting. */

@@ -9,6 +9,7 @@
 #include "base/addr.h"
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 #define SEPARATORS ", "
 
@@ -33,7 +34,7 @@ static int address_add(const char *text, struct strs *ret)
 }
 
 /* Adds the label's items up to the first invalid one. */
-static int label_read(const struct strmap *labels, struct strs *ret, struct err *e)
+static int sources_read(const struct strmap *labels, struct strs *ret, struct err *e)
 {
 	const char *at = str_or_empty(strmap_get(labels, TUNNEL_SOURCES_LABEL));
 
@@ -62,7 +63,7 @@ static int label_read(const struct strmap *labels, struct strs *ret, struct err 
 int tunnel_sources_check(const struct strmap *labels, struct err *e)
 {
 	struct strs sources = {0};
-	int rc = label_read(labels, &sources, e);
+	int rc = sources_read(labels, &sources, e);
 
 	strs_done(&sources);
 	return rc;
@@ -77,5 +78,5 @@ void tunnel_sources_of(const struct node *n, struct strs *ret)
 	for (size_t i = 0; i < ARRAY_LEN(others); i++)
 		if (others[i] && strcmp(others[i], str_or_empty(n->data_addr)) != 0)
 			(void)address_add(others[i], ret);
-	(void)label_read(&n->spec.labels, ret, NULL);
+	(void)sources_read(&n->spec.labels, ret, NULL);
 }

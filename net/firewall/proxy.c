@@ -3,6 +3,7 @@
  */
 #include "net/firewall/proxy.h"
 
+#include "model/value/labels.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/firewall/nft.h"

@@ -50,14 +50,17 @@ def test_labels_are_found_in_sources():
         "shoal.a", "shoal.a.b", "shoal.a.b.c-d", "shoal.e"}
 
 
-def test_the_catalogue_has_exactly_the_labels_that_the_sources_use():
-    catalogue = TOP / "model/value/labels.c"
-    used = labels_in(path.read_text() for layer in LAYERS for path in (TOP / layer).rglob("*.[ch]")
-                     if path != catalogue)
-    listed = set(re.findall(r"^\| `(shoal\.\S+)` \|", (GENERATED / "labels.md").read_text(), re.M))
-    prefixes = {label.rpartition(".")[0] for label in listed}
-    assert not used - listed - prefixes, "add these labels to model/value/labels.c"
-    assert not listed - used, "remove these labels from model/value/labels.c"
+def test_labels_are_spelled_only_in_their_table():
+    assert not labels_in(path.read_text() for layer in LAYERS for path in (TOP / layer).rglob("*.[ch]"))
+
+
+def test_the_table_has_exactly_the_labels_that_the_sources_use():
+    table = (TOP / "model/value/labels.def").read_text()
+    code = " ".join(path.read_text() for layer in LAYERS for path in (TOP / layer).rglob("*.[ch]"))
+    rows = set(re.findall(r"^LABEL_ROW\((\w+)", table, re.M))
+    assert set(re.findall(r"^#define (\w+)", table, re.M)) - rows == {"AUTOSCALE_LABEL"}, "add a row for each name"
+    assert not rows - set(re.findall(r"\w+_LABEL\b", code)), "remove these labels from model/value/labels.def"
+    assert len(re.findall(r"^\| `shoal\.\S+` \|", (GENERATED / "labels.md").read_text(), re.M)) == len(rows)
 
 
 @needs_yaml

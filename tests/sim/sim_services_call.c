@@ -3,6 +3,7 @@
  *
  * A request outlives its sender's timeout, so it may still be applied afterwards.
  */
+#include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
 
 #include <string.h>

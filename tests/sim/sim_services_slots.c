@@ -4,6 +4,7 @@
  * Whatever the managers believe, at most one task per slot may run on nodes that were not declared
  * down. With start-first or during a move, one more is allowed.
  */
+#include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
 
 #include <inttypes.h>

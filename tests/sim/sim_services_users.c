@@ -4,6 +4,7 @@
  * Each sends one request at a time, on objects that all users share. It reads the object from the
  * manager that it then writes to, and may time out.
  */
+#include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
 
 #include <stdio.h>

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/network/trace/trace.h"
+#include "model/value/labels.h"
 #include "model/wire/frontend.h"
 #include "net/firewall_diagnose.h"
 #include "net/inspect.h"

@@ -4,6 +4,7 @@
  * They cover the labels that make the managers hold tasks back, the order in which services are
  * created, and dependencies that can never be met.
  */
+#include "model/value/labels.h"
 #include "unit/cli/compose_rig.h"
 
 #include "base/limits/cli.h"

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "manager/control/control.h"

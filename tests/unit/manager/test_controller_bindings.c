@@ -3,6 +3,7 @@
  *
  * The real requests run against all controllers, and the leader changes after every batch.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "base/limits/swarm/service.h"

@@ -4,6 +4,7 @@
  * Each scheduled time starts one iteration, even across leader changes. Labels control missed and
  * overlapping runs, and the service records each decision.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "model/service/schedule.h"

@@ -4,6 +4,7 @@
  * They check which tasks wait, for how long and with what status. The leader changes after every
  * batch.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include <malloc.h>

@@ -2,6 +2,7 @@
  * Tests of work that takes the controllers several steps, because a service has more tasks than one
  * step examines.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers_large.h"
 
 #include "base/limits/swarm/autoscale.h"

@@ -9,6 +9,7 @@
  * The argument FIRST..LAST runs that range of seeds, and lists those that fail. With a single seed
  * in it, the store's changes are printed. The argument SEED runs one longer history.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers_sticky.h"
 #include "unit/manager/controllers_trace.h"
 

@@ -5,6 +5,7 @@
  * immovable tasks, failures, concurrent updates and the automatic policy, most of them also with a
  * leader change after every batch.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "base/limits/ids.h"

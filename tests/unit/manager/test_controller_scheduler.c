@@ -4,6 +4,7 @@
  * They cover the reasons given for pending tasks, preassigned nodes, nodes on which tasks keep
  * failing, and the release of resources.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "model/value/endpoint_options.h"

@@ -3,6 +3,7 @@
  *
  * All controllers run, and the leader changes after every batch.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "base/limits/swarm/service.h"
@@ -217,11 +218,13 @@ static void the_labels_are_validated(void **state)
 	struct err e = ERR_INIT;
 
 	strmap_set(&labels, STICKY_LABEL, "true");
-	assert_ok(sticky_check(&labels, &most, &e), &e);
-	assert_int_equal(sticky_check(&labels, &more, &e), -EINVAL);
-	assert_int_equal(sticky_check(&labels, NULL, &e), -EINVAL);
+	assert_ok(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e), &e);
+	assert_ok(sticky_replicas_check(&labels, most, &e), &e);
+	assert_int_equal(sticky_replicas_check(&labels, more, &e), -EINVAL);
+	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_ANY, &e), -EINVAL);
 	strmap_set(&labels, STICKY_LABEL, "yes");
-	assert_int_equal(sticky_check(&labels, &most, &e), -EINVAL);
+	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e),
+			 -EINVAL);
 	assert_non_null(strstr(e.msg, "use true, prefer or false"));
 	strmap_done(&labels);
 }

@@ -4,6 +4,7 @@
  * They cover parallelism, delay, monitoring, order, failure actions, rollbacks and deadlines, some
  * also with a leader change after every batch.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "base/limits/swarm/service.h"

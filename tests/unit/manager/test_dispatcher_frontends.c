@@ -3,6 +3,7 @@
  */
 #include "base/limits/network/balancer.h"
 #include "base/limits/swarm/stream.h"
+#include "manager/rules/label_check.h"
 #include "unit/manager/dispatcher_rig.h"
 
 /* Commits, and waits long enough for the change to reach all agents of a small swarm. */
@@ -160,7 +161,7 @@ static bool label_is_taken(const char *label, const char *value)
 	int rc;
 
 	strmap_set(&labels, label, value);
-	rc = frontend_labels_check(&labels, &e);
+	rc = labels_validate(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e);
 	strmap_done(&labels);
 	assert_true(rc == 0 || strstr(e.msg, label));
 	return rc == 0;

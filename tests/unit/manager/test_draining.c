@@ -2,6 +2,7 @@
  * Tests of connection draining: when an agent is told to stop a task, with three managers.
  */
 #include "base/limits/network/balancer.h"
+#include "model/value/labels.h"
 #include "unit/manager/dispatcher_rig.h"
 
 #define STEPS_MS 20  /* time for a few notes between managers */

@@ -390,7 +390,7 @@ static void every_label_has_been_considered(void **state)
 	(void)state;
 	rig_up();
 	p.token = token_put("ci", ACCESS_DEPLOY, "");
-	for (const struct label_info *l = label_catalogue; l->name; l++) {
+	for (const struct label *l = label_table; l->name; l++) {
 		struct strmap labels = {0};
 
 		if (l->scope == LABEL_SCOPE_NODE) /* scoped tokens cannot update nodes */

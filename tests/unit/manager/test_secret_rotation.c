@@ -1,6 +1,7 @@
 /*
  * Tests of rotating secrets and configs: the requests, and the collection of old content.
  */
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #include "base/limits/swarm/secret.h"
@@ -49,7 +50,7 @@ static int put(struct controllers *c, enum object_kind kind, const char *ref, co
 	if (ref && store_resolve(c->store, kind, ref, &o, NULL) == 0)
 		r.version = o->version.index;
 	if (rotate)
-		strmap_set(&spec.labels, SECRET_LABEL_ROTATE, rotate);
+		strmap_set(&spec.labels, ROTATE_LABEL, rotate);
 	rc = request(c, &r);
 	strmap_done(&spec.labels);
 	return rc;

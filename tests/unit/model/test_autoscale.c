@@ -11,6 +11,7 @@
 #include "base/limits/swarm/autoscale.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 #include "unit/test.h"
 
 #define A "shoal.autoscale"
@@ -25,12 +26,20 @@ static struct strmap map(const char *const *labels)
 	return m;
 }
 
+static int check(const struct strmap *m, bool replicated, struct err *e)
+{
+	int rc = labels_check(m, LABEL_SCOPE_SERVICE,
+			      replicated ? LABEL_MODE_REPLICATED : LABEL_MODE_ANY, e);
+
+	return rc == 0 && autoscale_is_set(m) ? autoscale_check(m, e) : rc;
+}
+
 static void refused(bool replicated, const char *const *labels, const char *say)
 {
 	struct strmap m = map(labels);
 	struct err e = ERR_INIT;
 
-	if (autoscale_check(&m, replicated, &e) != -EINVAL || !strstr(e.msg, say))
+	if (check(&m, replicated, &e) != -EINVAL || !strstr(e.msg, say))
 		fail_msg("%s: %s", say, e.msg);
 	strmap_done(&m);
 }
@@ -105,7 +114,7 @@ static void what_it_means(void **state)
 	struct autoscale a;
 	struct err e = ERR_INIT;
 
-	assert_ok(autoscale_check(&m, true, &e), &e);
+	assert_ok(check(&m, true, &e), &e);
 	assert_ok(autoscale_read(&m, &a, &e), &e);
 	assert_true(a.min == 2 && a.max == LIMIT_REPLICAS && a.tolerance == 0);
 	assert_int_equal(a.target[AUTOSCALE_CPU], 705000000);
@@ -120,7 +129,7 @@ static void what_it_means(void **state)
 	assert_int_equal(a.window_ns, 300 * NS_PER_SEC);
 	assert_true(autoscale_differs(&m, &plain) && !autoscale_differs(&m, &m));
 	assert_true(autoscale_is_set(&plain) && !autoscale_is_set(&none));
-	assert_ok(autoscale_check(&none, false, &e), &e);
+	assert_ok(check(&none, false, &e), &e);
 	strmap_done(&m);
 	strmap_done(&plain);
 }

@@ -4,6 +4,7 @@
  * They cover parsing, limits, allocation and release in model/value/generic.h, and the labels of
  * model/host/task_rights.h.
  */
+#include "model/value/labels.h"
 #include "unit/test.h"
 
 #include "base/limits/swarm/resources.h"

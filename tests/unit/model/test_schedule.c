@@ -8,6 +8,7 @@
 
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 #include "unit/test.h"
 
 static struct service_spec *spec(bool job, const char *const *labels)
@@ -24,12 +25,20 @@ static struct service_spec *spec(bool job, const char *const *labels)
 }
 #define LABELS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
+static int check(const struct service_spec *s, struct err *e)
+{
+	int rc = labels_check(&s->labels, LABEL_SCOPE_SERVICE,
+			      service_is_job(s) ? LABEL_MODE_JOB : LABEL_MODE_ANY, e);
+
+	return rc == 0 && schedule_is_set(s) ? schedule_check(&s->labels, e) : rc;
+}
+
 static void refused(bool job, const char *const *labels, const char *say)
 {
 	struct service_spec *s = spec(job, labels);
 	struct err e = ERR_INIT;
 
-	if (schedule_check(s, &e) == 0 || !strstr(e.msg, say))
+	if (check(s, &e) == 0 || !strstr(e.msg, say))
 		fail_msg("%s: %s", say, e.msg);
 	table_free(&service_spec_table, s);
 }
@@ -68,7 +77,7 @@ static void what_it_means(void **state)
 	struct schedule read;
 	struct err e = ERR_INIT;
 
-	assert_ok(schedule_check(s, &e), &e);
+	assert_ok(check(s, &e), &e);
 	assert_ok(schedule_read(s, &read, &e), &e);
 	assert_int_equal(read.missed_within, 90 * 60 * 1000000000LL);
 	assert_true(read.run_missed && schedule_allows_overlap(s));

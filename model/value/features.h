@@ -1,0 +1,20 @@
+/*
+ * Feature levels.
+ *
+ * They gate state that older managers would ignore. A swarm stays at the lowest level among its
+ * managers until all of them are upgraded.
+ */
+#pragma once
+
+#define FEATURE_REMOVED_NODES 2u   /* objects of KIND_REMOVED_NODE */
+#define FEATURE_NETWORKING 3u      /* virtual IPs, the routing mesh and related features */
+#define FEATURE_RECONCILE 4u       /* sticky placement, and image IDs in templates */
+#define FEATURE_TASK_OPTIONS 5u    /* see task_features.h */
+#define FEATURE_INGRESS 5u         /* the ingress network */
+#define FEATURE_ACCESS 6u          /* API tokens and the audit log */
+#define FEATURE_KEY_ROTATION 6u    /* autolock, root rotation and external CAs */
+#define FEATURE_SECRET_ROTATION 6u /* secrets and configs with successors */
+#define FEATURE_STICKY_BINDINGS \
+	7u /* sticky bindings that are set by request and outlive their service */
+#define FEATURE_ISOLATED_TASKS 7u /* task_spec.isolated */
+#define FEATURE_LEVEL 7u          /* the level of this version */
