@@ -21,40 +21,17 @@ static STACK_KEY(key_known)
 {
 }
 
-#define TEXT_KEY(fn, member)                                 \
-	static STACK_KEY(fn)                                 \
-	{                                                    \
-		compose_text(p, n, &MAKER(data)->c->member); \
+#define CONTAINER_KEY(fn, read, member)              \
+	static STACK_KEY(fn)                         \
+	{                                            \
+		read(p, n, &MAKER(data)->c->member); \
 	}
-#define BOOL_KEY(fn, member)                                 \
-	static STACK_KEY(fn)                                 \
-	{                                                    \
-		compose_bool(p, n, &MAKER(data)->c->member); \
-	}
-#define STRS_KEY(fn, member)                                 \
-	static STACK_KEY(fn)                                 \
-	{                                                    \
-		compose_strs(p, n, &MAKER(data)->c->member); \
-	}
-#define WORDS_KEY(fn, member)                                 \
-	static STACK_KEY(fn)                                  \
-	{                                                     \
-		compose_words(p, n, &MAKER(data)->c->member); \
-	}
-#define MAP_KEY(fn, member)                                    \
-	static STACK_KEY(fn)                                   \
-	{                                                      \
-		compose_strmap(p, n, &MAKER(data)->c->member); \
-	}
-TEXT_KEY(key_image, image)
-BOOL_KEY(key_stdin, open_stdin)
-STRS_KEY(key_groups, groups)
-WORDS_KEY(key_entrypoint, command)
-WORDS_KEY(key_command, args)
-MAP_KEY(key_labels, labels)
-MAP_KEY(key_sysctls, sysctls)
+CONTAINER_KEY(key_image, compose_text, image)
+CONTAINER_KEY(key_stdin, compose_bool, open_stdin)
+CONTAINER_KEY(key_entrypoint, compose_words, command)
+CONTAINER_KEY(key_command, compose_words, args)
 
-/* Reads a scalar setting from the table that is shared with the flags of `service create`. */
+/* Reads a setting from the table that is shared with the flags of `service create`. */
 static STACK_KEY(key_setting)
 {
 	const struct service_setting *s = service_setting_of_key(n->key);
@@ -79,6 +56,12 @@ static STACK_KEY(key_setting)
 	case SETTING_OPT_DURATION:
 		compose_duration(p, n, &ns);
 		*(int64_t **)member = xmemdup(&ns, sizeof ns);
+		break;
+	case SETTING_SET:
+		compose_strs(p, n, member);
+		break;
+	case SETTING_MAP:
+		compose_strmap(p, n, member);
 		break;
 	}
 }
@@ -238,14 +221,15 @@ static STACK_KEY(key_environment)
 #define HOST_OWN "tasks are isolated from each other and can run on any node"
 
 #define SETTING_KEY(member, kind, flag, letter, key, help, ...) {.name = (key), .fn = key_setting},
+#define NO_KEY(...)
 
 static const struct compose_key service_keys[] = {
-	SERVICE_SETTINGS(SETTING_KEY){.name = "image", .fn = key_image},
+	SERVICE_SETTINGS(SETTING_KEY)
+		SERVICE_LISTS(SETTING_KEY, NO_KEY){.name = "image", .fn = key_image},
 	{.name = "command", .fn = key_command},
 	{.name = "entrypoint", .fn = key_entrypoint},
 	{.name = "environment", .fn = key_environment},
 	{.name = "env_file", .fn = key_env_file},
-	{.name = "labels", .fn = key_labels},
 	{.name = "depends_on", .fn = stack_depends},
 	{.name = "deploy", .fn = stack_deploy},
 	{.name = "healthcheck", .fn = stack_healthcheck},
@@ -261,10 +245,8 @@ static const struct compose_key service_keys[] = {
 	{.name = "dns_search", .fn = key_dns},
 	{.name = "dns_opt", .fn = key_dns},
 	{.name = "extra_hosts", .fn = key_hosts},
-	{.name = "group_add", .fn = key_groups},
 	{.name = "logging", .fn = key_logging},
 	{.name = "restart", .fn = key_restart},
-	{.name = "sysctls", .fn = key_sysctls},
 	{.name = "stdin_open", .fn = key_stdin},
 	{.name = "ulimits", .fn = key_ulimits},
 	{.name = "profiles", .fn = key_known},

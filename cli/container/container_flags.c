@@ -74,7 +74,7 @@ static int container_config_fill(const struct flags *f, bool attached, struct co
 		return e->code;
 	if (spec_health(&c->healthcheck, f, e) < 0)
 		return e->code;
-	return spec_env(&c->env, f, "env-file", "env", e);
+	return spec_env(&c->env, f, e);
 }
 
 /* "HOST:CONTAINER[:OPTIONS]" is a bind mount or named volume; "/PATH" is an anonymous volume. */

@@ -53,7 +53,7 @@ static int exec_config_fill(const struct flags *f, struct exec_config *x, struct
 		x->console_size = console_size();
 	for (size_t i = 1; i < f->n_args; i++)
 		strs_add(&x->cmd, f->args[i]);
-	return spec_env(&x->env, f, "env-file", "env", e);
+	return spec_env(&x->env, f, e);
 }
 
 #define CODE_LOST 255 /* exit status when the real one is unknown */

@@ -7,6 +7,7 @@
 #include "cli/program/commands.h"
 
 #include "model/service/service_settings.h"
+#include "model/value/labels.h"
 
 /* clang-format off */
 #define DETACH \
@@ -170,7 +171,7 @@ static const struct flag audit_flags[] = {
 #define WITH_LOGIN \
 	{"with-registry-auth", 0, FLAG_BOOL, \
 	 "Send registry authentication details to swarm agents"}
-/* The flags of both `service create` and `service update`; SERVICE_SETTINGS adds scalar ones. */
+/* The flags of `service create` and `update`. Some come from the tables of settings and labels. */
 #define SETTING_FLAG_TEXT FLAG_STRING
 #define SETTING_FLAG_BOOL FLAG_BOOL
 #define SETTING_FLAG_OPT_BOOL FLAG_BOOL
@@ -178,6 +179,15 @@ static const struct flag audit_flags[] = {
 #define SETTING_FLAG_OPT_DURATION FLAG_DURATION
 #define SETTING_FLAG(member, kind, name, letter, key, help, ...) \
 	{(name), (letter), SETTING_FLAG_##kind, (help)},
+#define CREATE_LIST(function, name, letter, help, add, rm) {(name), (letter), FLAG_LIST, (help)},
+#define UPDATE_LIST(function, name, letter, help, add, rm) \
+	{name "-add", 0, FLAG_LIST, (add)}, {name "-rm", 0, FLAG_LIST, (rm)},
+#define CREATE_REGULAR(member, kind, name, letter, key, ...) \
+	CREATE_LIST(NULL, name, letter, __VA_ARGS__)
+#define UPDATE_REGULAR(member, kind, name, letter, key, ...) \
+	UPDATE_LIST(NULL, name, letter, __VA_ARGS__)
+#undef LABEL_FLAG
+#define LABEL_FLAG(label, name, type, help) {(name), 0, FLAG_##type, (help)},
 #define SERVICE_FLAGS \
 	SERVICE_SETTINGS(SETTING_FLAG) \
 	WITH_LOGIN, \
@@ -191,10 +201,6 @@ static const struct flag audit_flags[] = {
 	{"autoscale", 0, FLAG_STRING, \
 	 "Scale by load (e.g. min=1,max=5,cpu=70), or \"off\"; see the " AUTOSCALE_LABEL " labels"}, \
 	HEALTH_FLAGS, \
-	{"privileged", 0, FLAG_BOOL, \
-	 "Give extended privileges to the containers, on nodes that allow it"}, \
-	{"image-sharing", 0, FLAG_STRING, \
-	 "Let nodes download the image from each other (on, off; default on)"}, \
 	{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"}, \
 	{"limit-memory", 0, FLAG_BYTES, "Limit memory"}, \
 	{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"}, \
@@ -224,8 +230,6 @@ static const struct flag audit_flags[] = {
 	{"rollback-order", 0, FLAG_STRING, "Rollback order (start-first, stop-first)"}, \
 	{"rollback-parallelism", 0, FLAG_UINT, \
 	 "Maximum number of tasks rolled back simultaneously (0 to roll back all at once)"}, \
-	{"update-deadline", 0, FLAG_DURATION, \
-	 "Time limit for a new task to start running (default 5m, 0 = unlimited)"}, \
 	{"update-delay", 0, FLAG_DURATION, "Delay between updates"}, \
 	{"update-failure-action", 0, FLAG_STRING, \
 	 "Action on update failure (pause, continue, rollback)"}, \
@@ -238,30 +242,12 @@ static const struct flag audit_flags[] = {
 /* clang-format on */
 
 static const struct flag create_flags[] = {
-	SERVICE_FLAGS,
-	{"config", 0, FLAG_LIST, "Specify configurations to expose to the service"},
-	{"constraint", 0, FLAG_LIST, "Placement constraints"},
-	{"placement-pref", 0, FLAG_LIST, "Add a placement preference (spread=node.labels.NAME)"},
-	{"container-label", 0, FLAG_LIST, "Container labels"},
+#include "model/value/labels.def"
+	SERVICE_LISTS(CREATE_REGULAR, CREATE_LIST) SERVICE_FLAGS,
 	CONVERGE,
-	{"device", 0, FLAG_LIST, "Add a host device to the containers, on nodes that allow it"},
-	{"dns", 0, FLAG_LIST, "Set custom DNS servers"},
-	{"dns-option", 0, FLAG_LIST, "Set DNS options"},
-	{"dns-search", 0, FLAG_LIST, "Set custom DNS search domains"},
-	{"env", 'e', FLAG_LIST, "Set environment variables"},
 	{"env-file", 0, FLAG_LIST, "Read in a file of environment variables"},
-	{"generic-resource", 0, FLAG_LIST, "User defined resources to reserve (KIND=NUMBER)"},
-	{"group", 0, FLAG_LIST, "Set supplementary user groups for the container"},
-	{"host", 0, FLAG_LIST, "Set custom host-to-IP mappings (host:ip)"},
-	{"label", 'l', FLAG_LIST, "Service labels"},
 	{"mode", 0, FLAG_STRING, "Service mode (replicated, global, replicated-job, global-job)"},
-	{"mount", 0, FLAG_LIST, "Attach a filesystem mount to the service"},
 	{"name", 0, FLAG_STRING, "Service name"},
-	{"network", 0, FLAG_LIST, "Network attachments (NAME or name=NAME,alias=ALIAS)"},
-	{"publish", 'p', FLAG_LIST, "Publish a port as a node port"},
-	{"secret", 0, FLAG_LIST, "Specify secrets to expose to the service"},
-	{"sysctl", 0, FLAG_LIST, "Sysctl options"},
-	{"ulimit", 0, FLAG_LIST, "Ulimit options"},
 };
 static const struct flag node_update_flags[] = {
 	{"availability", 0, FLAG_STRING, "Availability of the node (active, pause, drain)"},
@@ -295,56 +281,23 @@ static const struct flag watch_flags[] = {
 
 /* clang-format off */
 #define UPDATE_FLAGS \
+	SERVICE_LISTS(UPDATE_REGULAR, UPDATE_LIST) \
 	SERVICE_FLAGS, \
 	{"check-index", 0, FLAG_UINT, \
 	 "Fail if the swarm has changed since the plan with this check index"}, \
 	{"args", 0, FLAG_STRING, "Service command args"}, \
-	{"config-add", 0, FLAG_LIST, "Add or update a config file on a service"}, \
-	{"config-rm", 0, FLAG_LIST, "Remove a configuration file"}, \
-	{"constraint-add", 0, FLAG_LIST, "Add or update a placement constraint"}, \
-	{"constraint-rm", 0, FLAG_LIST, "Remove a constraint"}, \
-	{"placement-pref-add", 0, FLAG_LIST, "Add a placement preference"}, \
-	{"placement-pref-rm", 0, FLAG_LIST, "Remove a placement preference"}, \
-	{"container-label-add", 0, FLAG_LIST, "Add or update a container label"}, \
-	{"container-label-rm", 0, FLAG_LIST, "Remove a container label by its key"}, \
 	CONVERGE, \
-	{"device-add", 0, FLAG_LIST, "Add a host device"}, \
-	{"device-rm", 0, FLAG_LIST, "Remove a device by its path on the host"}, \
-	{"generic-resource-add", 0, FLAG_LIST, "Add a user defined resource (KIND=NUMBER)"}, \
-	{"generic-resource-rm", 0, FLAG_LIST, "Remove a user defined resource by its kind"}, \
-	{"dns-add", 0, FLAG_LIST, "Add or update a custom DNS server"}, \
-	{"dns-rm", 0, FLAG_LIST, "Remove a custom DNS server"}, \
-	{"dns-option-add", 0, FLAG_LIST, "Add or update a DNS option"}, \
-	{"dns-option-rm", 0, FLAG_LIST, "Remove a DNS option"}, \
-	{"dns-search-add", 0, FLAG_LIST, "Add or update a custom DNS search domain"}, \
-	{"dns-search-rm", 0, FLAG_LIST, "Remove a DNS search domain"}, \
-	{"group-add", 0, FLAG_LIST, "Add a supplementary user group to the container"}, \
-	{"group-rm", 0, FLAG_LIST, "Remove a supplementary user group"}, \
-	{"host-add", 0, FLAG_LIST, "Add a custom host-to-IP mapping (host:ip)"}, \
-	{"host-rm", 0, FLAG_LIST, "Remove a custom host-to-IP mapping (host[:ip])"}, \
-	{"ulimit-add", 0, FLAG_LIST, "Add or update a ulimit option"}, \
-	{"ulimit-rm", 0, FLAG_LIST, "Remove a ulimit option"}, \
-	{"env-add", 0, FLAG_LIST, "Add or update an environment variable"}, \
-	{"env-rm", 0, FLAG_LIST, "Remove an environment variable"}, \
 	{"force", 0, FLAG_BOOL, "Force update even if no changes require it"}, \
 	{"image", 0, FLAG_STRING, "Service image tag"}, \
-	{"label-add", 0, FLAG_LIST, "Add or update a service label"}, \
-	{"label-rm", 0, FLAG_LIST, "Remove a label by its key"}, \
-	{"mount-add", 0, FLAG_LIST, "Add or update a mount on a service"}, \
-	{"mount-rm", 0, FLAG_LIST, "Remove a mount by its target path"}, \
-	{"network-add", 0, FLAG_LIST, "Add a network"}, \
-	{"network-rm", 0, FLAG_LIST, "Remove a network"}, \
-	{"publish-add", 0, FLAG_LIST, "Add or update a published port"}, \
-	{"publish-rm", 0, FLAG_LIST, "Remove a published port by its target port"}, \
-	{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"}, \
-	{"secret-add", 0, FLAG_LIST, "Add or update a secret on a service"}, \
-	{"secret-rm", 0, FLAG_LIST, "Remove a secret"}, \
-	{"sysctl-add", 0, FLAG_LIST, "Add or update a sysctl option"}, \
-	{"sysctl-rm", 0, FLAG_LIST, "Remove a sysctl option"}
+	{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"}
 /* clang-format on */
 
-static const struct flag update_flags[] = {UPDATE_FLAGS};
-static const struct flag service_plan_flags[] = {UPDATE_FLAGS, TABLE_OR_JSON};
+static const struct flag update_flags[] = {
+#include "model/value/labels.def"
+	UPDATE_FLAGS};
+static const struct flag service_plan_flags[] = {
+#include "model/value/labels.def"
+	UPDATE_FLAGS, TABLE_OR_JSON};
 static const struct flag rebalance_flags[] = {
 	CONVERGE,
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},

@@ -11,7 +11,6 @@
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
 #include "cli/service/service_image.h"
-#include "cli/service/service_swap.h"
 #include "cli/views.h"
 
 static void service_warn(struct cli *c, const struct strs *warnings)
@@ -25,13 +24,9 @@ static int service_create(struct cli *c, const struct flags *f, struct id_view *
 	struct service_spec spec = {0};
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
-	int rc = service_spec_fill(f, &spec, e);
+	int rc = service_spec_fill(c, f, &spec, e);
 
 	path_add(&path, "/services/create");
-	if (rc == 0)
-		rc = service_swap(c, f, &spec.task, e);
-	if (rc == 0)
-		rc = service_files_fill(c, spec.task.container, f, e);
 	if (rc == 0 && !flag_true(f, "no-resolve-image"))
 		service_image_pin(c, &spec.task);
 	if (rc == 0)

@@ -7,23 +7,10 @@
 
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
-#include "cli/spec/spec_parse.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
 
-#define UPDATE_MONITOR_DEFAULT (5 * 1000000000LL)
-
-static int service_lists_fill(const struct flags *f, struct container_spec *c, struct task_spec *t,
-			      struct err *e)
-{
-	STRS_EACH (item, flag_list(f, "mount"))
-		if (mount_parse(item, LIST_ADD(&c->mounts), e) < 0)
-			return e->code;
-	STRS_EACH (item, flag_list(f, "network"))
-		if (network_parse(item, LIST_ADD(&t->networks), e) < 0)
-			return e->code;
-	return service_ulimits(c, f, "ulimit", NULL, e);
-}
+#define UPDATE_DEADLINE_DEFAULT "5m"
 
 static void service_setting(struct container_spec *c, const struct service_setting *s,
 			    const struct flags *f)
@@ -46,40 +33,10 @@ static void service_setting(struct container_spec *c, const struct service_setti
 	case SETTING_OPT_DURATION:
 		spec_opt_i64(member, f, s->flag);
 		break;
+	case SETTING_SET:
+	case SETTING_MAP:
+		break; /* see service_lists_apply() */
 	}
-}
-
-int service_container(struct container_spec *c, const struct flags *f, struct err *e)
-{
-	for (const struct service_setting *s = service_settings; s->flag; s++)
-		service_setting(c, s, f);
-	spec_words(&c->command, f, "entrypoint");
-	if (service_credentials(c, f, e) < 0)
-		return e->code;
-	return spec_health(&c->healthcheck, f, e);
-}
-
-static int service_container_fill(const struct flags *f, struct container_spec *c,
-				  struct task_spec *t, struct err *e)
-{
-	static const char *const dns[] = {"dns", NULL, "dns-search", NULL, "dns-option", NULL};
-
-	c->image = xstrdup(f->args[0]);
-	for (size_t i = 1; i < f->n_args; i++)
-		strs_add(&c->args, f->args[i]);
-	if (service_container(c, f, e) < 0)
-		return e->code;
-	spec_labels(&c->labels, f, "container-label");
-	if (service_rights(c, f, "device", NULL, e) < 0)
-		return e->code;
-	spec_labels(&c->sysctls, f, "sysctl");
-	service_caps(c, f, true);
-	service_texts(&c->groups, f, "group", NULL);
-	service_dns(c, f, dns);
-	service_hosts(c, f, "host", NULL);
-	if (spec_env(&c->env, f, "env-file", "env", e) < 0)
-		return e->code;
-	return service_lists_fill(f, c, t, e);
 }
 
 /* Allocates `*r` only if a flag was given, so that an unrelated update replaces no tasks. */
@@ -96,7 +53,7 @@ static void resources_apply(struct resources **r, const struct flags *f, const c
 		spec_number(&(*r)->pids, f, pids);
 }
 
-void service_resources(struct task_spec *t, const struct flags *f)
+static void service_resources(struct task_spec *t, const struct flags *f)
 {
 	struct resource_needs had = {0};
 	struct resource_needs *r = t->resources ? t->resources : &had;
@@ -107,7 +64,7 @@ void service_resources(struct task_spec *t, const struct flags *f)
 		t->resources = xmemdup(&had, sizeof had);
 }
 
-int service_restart(struct task_spec *t, const struct flags *f, struct err *e)
+static int service_restart(struct task_spec *t, const struct flags *f, struct err *e)
 {
 	static const char *const names[] = {"any", "none", "on-failure"};
 	const char *condition = flag_text(f, "restart-condition");
@@ -132,114 +89,84 @@ int service_restart(struct task_spec *t, const struct flags *f, struct err *e)
 	return 0;
 }
 
-/* Returns the KEY of "spread=KEY", or NULL with an error in `e`. */
-static const char *pref_key(const char *text, struct err *e)
+/*
+ * --log-driver discards the previous driver's options, which would not apply to the new one.
+ * --log-opt alone is merged into the existing options.
+ */
+static void service_log_driver(struct task_spec *t, const struct flags *f)
 {
-	const char *value = strchr(text, '=');
+	const char *name = flag_text(f, "log-driver");
 
-	if (!value) {
-		(void)err_set(e, -EINVAL, "placement preference must be of the format \"%s\"",
-			      "<strategy>=<arg>");
-		return NULL;
+	if (name && *name) {
+		table_free(&driver_table, t->log_driver);
+		t->log_driver = xcalloc(1, sizeof *t->log_driver);
+		t->log_driver->name = xstrdup(name);
 	}
-	if (strncmp(text, "spread=", 7) == 0)
-		return value + 1;
-	(void)err_set(e, -EINVAL, "unsupported placement preference %.*s", (int)(value - text),
-		      text);
-	return NULL;
+	if (flag_list(f, "log-opt")->n && !t->log_driver)
+		t->log_driver = xcalloc(1, sizeof *t->log_driver);
+	if (t->log_driver)
+		spec_labels(&t->log_driver->options, f, "log-opt");
 }
 
-int service_prefs_add(struct placement *p, const struct flags *f, const char *flag, struct err *e)
+/* Parses --credential-spec. It is Windows-only, and is sent so that the daemon can reject it. */
+static int service_credentials(struct container_spec *c, const struct flags *f, struct err *e)
 {
-	STRS_EACH (text, flag_list(f, flag)) {
-		const char *key = pref_key(text, e);
-		struct placement_preference *pref;
+	static const char *const kinds[] = {"config://", "file://", "registry://"};
+	const char *text = flag_text(f, "credential-spec");
+	struct credential_spec *s;
+	size_t i = 0;
 
-		if (!key)
-			return e->code;
-		pref = LIST_ADD(&p->preferences);
-		pref->spread = xcalloc(1, sizeof *pref->spread);
-		pref->spread->descriptor = xstrdup(key);
-	}
-	return 0;
-}
-
-int service_prefs_remove(struct placement *p, const struct flags *f, const char *flag,
-			 struct err *e)
-{
-	STRS_EACH (text, flag_list(f, flag)) {
-		const char *key = pref_key(text, e);
-		size_t kept = 0;
-
-		if (!key)
-			return e->code;
-		for (size_t i = 0; i < p->preferences.n; i++) {
-			struct placement_preference *pref = &p->preferences.v[i];
-
-			if (pref->spread && pref->spread->descriptor &&
-			    strcmp(pref->spread->descriptor, key) == 0)
-				table_done(&placement_preference_table, pref);
-			else
-				p->preferences.v[kept++] = *pref;
-		}
-		p->preferences.n = kept;
-	}
-	return 0;
-}
-
-static int service_task_fill(const struct flags *f, struct task_spec *t, struct err *e)
-{
-	t->resources = xcalloc(1, sizeof *t->resources);
-	service_log_driver(t, f);
-	service_resources(t, f);
-	if (service_generic(t, f, "generic-resource", NULL, e) < 0)
-		return e->code;
-	t->placement = xcalloc(1, sizeof *t->placement);
-	spec_list(&t->placement->constraints, f, "constraint");
-	t->placement->max_replicas = (uint64_t)flag_get(f, "replicas-max-per-node")->number;
-	return service_prefs_add(t->placement, f, "placement-pref", e);
-}
-
-/* Builds a job's mode. Without --max-concurrent, all replicas run at once. */
-static struct job_mode *service_job_fill(const struct flags *f)
-{
-	struct job_mode *m = xcalloc(1, sizeof *m);
-	bool all = !flag_is_set(f, "max-concurrent");
-
-	spec_opt_u64(&m->total_completions, f, "replicas");
-	spec_opt_u64(&m->max_concurrent, f, all ? "replicas" : "max-concurrent");
-	return m;
-}
-
-static int concurrent_check(const struct flags *f, const struct service_mode *m, struct err *e)
-{
-	if (!flag_is_set(f, "max-concurrent") || m->replicated_job)
+	if (!text)
 		return 0;
-	return err_set(e, -EINVAL, "max-concurrent can only be used with replicated-job mode");
+	while (i < ARRAY_LEN(kinds) && strncmp(text, kinds[i], strlen(kinds[i])) != 0)
+		i++;
+	if (i == ARRAY_LEN(kinds))
+		return err_set(e, -EINVAL,
+			       "invalid credential spec: value must be prefixed with "
+			       "\"config://\", \"file://\", or \"registry://\"");
+	table_free(&credential_spec_table, SPEC_PART(c->privileges)->credential_spec);
+	s = xcalloc(1, sizeof *s);
+	c->privileges->credential_spec = s;
+	str_set(i == 0 ? &s->config : i == 1 ? &s->file : &s->registry, text + strlen(kinds[i]));
+	return 0;
 }
 
-static int mode_fill(const struct flags *f, struct service_mode *m, struct err *e)
+static int mode_create(const struct flags *f, struct service_mode *m, struct err *e)
 {
 	const char *mode = flag_text(f, "mode");
 
-	if (mode && strcmp(mode, "replicated") != 0) {
-		if (strcmp(mode, "global") == 0)
-			m->global = xcalloc(1, sizeof *m->global);
-		else if (strcmp(mode, "replicated-job") == 0)
-			m->replicated_job = service_job_fill(f);
-		else if (strcmp(mode, "global-job") == 0)
-			m->global_job = xcalloc(1, sizeof *m->global_job);
-		else
-			return err_set(e, -EINVAL, "Unknown mode: %s", mode);
-		if (flag_is_set(f, "replicas") && !m->replicated_job)
-			return err_set(e, -EINVAL,
-				       "replicas can only be used with replicated or "
-				       "replicated-job mode");
-		return concurrent_check(f, m, e);
+	if (!mode || strcmp(mode, "replicated") == 0)
+		m->replicated = xcalloc(1, sizeof *m->replicated);
+	else if (strcmp(mode, "global") == 0)
+		m->global = xcalloc(1, sizeof *m->global);
+	else if (strcmp(mode, "replicated-job") == 0)
+		m->replicated_job = xcalloc(1, sizeof *m->replicated_job);
+	else if (strcmp(mode, "global-job") == 0)
+		m->global_job = xcalloc(1, sizeof *m->global_job);
+	else
+		return err_set(e, -EINVAL, "Unknown mode: %s", mode);
+	if (m->replicated_job) /* without --max-concurrent, all replicas run at once */
+		spec_opt_u64(&m->replicated_job->max_concurrent, f, "replicas");
+	return 0;
+}
+
+static int mode_apply(struct service_mode *m, const struct flags *f, struct err *e)
+{
+	struct job_mode *job = m->replicated_job;
+
+	if (flag_is_set(f, "replicas") && !m->replicated && !job)
+		return err_set(e, -EINVAL,
+			       "replicas can only be used with replicated or replicated-job mode");
+	if (flag_is_set(f, "max-concurrent") && !job)
+		return err_set(e, -EINVAL,
+			       "max-concurrent can only be used with replicated-job mode");
+	if (m->replicated)
+		spec_opt_u64(&m->replicated->replicas, f, "replicas");
+	if (job) {
+		spec_opt_u64(&job->total_completions, f, "replicas");
+		spec_opt_u64(&job->max_concurrent, f, "max-concurrent");
 	}
-	m->replicated = xcalloc(1, sizeof *m->replicated);
-	spec_opt_u64(&m->replicated->replicas, f, "replicas");
-	return concurrent_check(f, m, e);
+	return 0;
 }
 
 /* Applies the six --update-* or --rollback-* flags, which `names` lists in the order used below. */
@@ -253,13 +180,8 @@ static void update_config_apply(struct update_config **config, const struct flag
 		any |= flag_is_set(f, names[i]);
 	if (!any)
 		return;
-	if (!*config) { /* the other fields get docker's defaults */
-		*config = xcalloc(1, sizeof **config);
-		(*config)->parallelism = 1;
-		(*config)->monitor = UPDATE_MONITOR_DEFAULT;
-		(*config)->failure_action = xstrdup("pause");
-		(*config)->order = xstrdup("stop-first");
-	}
+	if (!*config) /* the other fields get docker's defaults */
+		update_config_fill(config);
 	u = *config;
 	spec_number((int64_t *)&u->parallelism, f, names[0]);
 	spec_number(&u->delay, f, names[1]);
@@ -270,7 +192,7 @@ static void update_config_apply(struct update_config **config, const struct flag
 	spec_text(&u->order, f, names[5]);
 }
 
-void service_update_config(struct service_spec *s, const struct flags *f)
+static void service_update_config(struct service_spec *s, const struct flags *f)
 {
 	static const char *const update[] = {"update-parallelism",       "update-delay",
 					     "update-monitor",           "update-failure-action",
@@ -284,15 +206,38 @@ void service_update_config(struct service_spec *s, const struct flags *f)
 	update_config_apply(&s->rollback, f, rollback);
 }
 
-void service_deadline(struct strmap *labels, const struct flags *f)
+/* Applies a flag of model/value/labels.def. The label's default value removes it. */
+static int label_flag_apply(struct service_spec *s, const struct label_flag *row,
+			    const struct flags *f, struct err *e)
 {
-	const char *given = flag_text(f, "update-deadline");
+	const struct label *l = label_find(row->label);
+	struct strmap *labels =
+		l->scope == LABEL_SCOPE_SERVICE ? &s->labels : &s->task.container->labels;
+	const char *text = flag_text(f, row->flag);
 
-	if (given || !strmap_get(labels, UPDATE_DEADLINE_LABEL))
-		strmap_set(labels, UPDATE_DEADLINE_LABEL, given ? given : UPDATE_DEADLINE_DEFAULT);
+	if (!flag_is_set(f, row->flag))
+		return 0;
+	if (row->is_bool)
+		text = flag_true(f, row->flag) ? "true" : "false";
+	strmap_set(labels, l->name, text);
+	if (label_read(labels, l->name, &(int64_t){0}, e) < 0)
+		return err_wrap(e, "invalid value for --%s", row->flag);
+	if (!label_is_active(l, labels))
+		strmap_remove(labels, l->name);
+	return 0;
 }
 
-int service_endpoint_mode(struct service_spec *s, const struct flags *f, struct err *e)
+static int labels_apply(struct service_spec *s, const struct flags *f, struct err *e)
+{
+	for (const struct label_flag *row = label_flags; row->label; row++)
+		if (label_flag_apply(s, row, f, e) < 0)
+			return e->code;
+	if (!strmap_get(&s->labels, UPDATE_DEADLINE_LABEL))
+		strmap_set(&s->labels, UPDATE_DEADLINE_LABEL, UPDATE_DEADLINE_DEFAULT);
+	return service_autoscale(&s->labels, f, e);
+}
+
+static int service_endpoint_mode(struct service_spec *s, const struct flags *f, struct err *e)
 {
 	const char *mode = flag_text(f, "endpoint-mode");
 
@@ -301,33 +246,47 @@ int service_endpoint_mode(struct service_spec *s, const struct flags *f, struct 
 	if (strcmp(mode, "vip") != 0 && strcmp(mode, "dnsrr") != 0)
 		return err_set(e, -EINVAL, "invalid endpoint mode %s: it must be vip or dnsrr",
 			       mode);
-	if (!s->endpoint)
-		s->endpoint = xcalloc(1, sizeof *s->endpoint);
-	s->endpoint->mode = *mode == 'd' ? ENDPOINT_DNSRR : ENDPOINT_VIP;
+	SPEC_PART(s->endpoint)->mode = *mode == 'd' ? ENDPOINT_DNSRR : ENDPOINT_VIP;
 	return 0;
 }
 
-static int endpoint_fill(const struct flags *f, struct service_spec *s, struct err *e)
+int service_flags_apply(struct cli *c, const struct flags *f, bool create, struct service_spec *s,
+			struct err *e)
 {
-	s->endpoint = xcalloc(1, sizeof *s->endpoint);
-	STRS_EACH (item, flag_list(f, "publish"))
-		if (port_parse(item, s->endpoint, e) < 0)
-			return e->code;
-	return service_endpoint_mode(s, f, e);
+	struct task_spec *t = &s->task;
+	struct container_spec *container = t->container;
+
+	for (const struct service_setting *row = service_settings; row->flag; row++)
+		service_setting(container, row, f);
+	spec_words(&container->command, f, "entrypoint");
+	service_caps(container, f, create);
+	service_log_driver(t, f);
+	service_resources(t, f);
+	service_update_config(s, f);
+	if (flag_is_set(f, "replicas-max-per-node"))
+		spec_number((int64_t *)&SPEC_PART(t->placement)->max_replicas, f,
+			    "replicas-max-per-node");
+	if (service_credentials(container, f, e) < 0 ||
+	    spec_health(&container->healthcheck, f, e) < 0 || service_restart(t, f, e) < 0 ||
+	    mode_apply(&s->mode, f, e) < 0 || service_endpoint_mode(s, f, e) < 0 ||
+	    service_lists_apply(c, f, create, s, e) < 0 || labels_apply(s, f, e) < 0)
+		return e->code;
+	return service_swap(c, f, t, e);
 }
 
-int service_spec_fill(const struct flags *f, struct service_spec *ret, struct err *e)
+int service_spec_fill(struct cli *c, const struct flags *f, struct service_spec *ret, struct err *e)
 {
-	struct task_spec *t = &ret->task;
+	struct container_spec *container = SPEC_PART(ret->task.container);
 
 	ret->name = xstrdup(flag_text(f, "name"));
-	spec_labels(&ret->labels, f, "label");
-	t->container = xcalloc(1, sizeof *t->container);
-	service_update_config(ret, f);
-	service_deadline(&ret->labels, f);
-	if (service_autoscale(&ret->labels, f, e) < 0 || service_task_fill(f, t, e) < 0 ||
-	    service_container_fill(f, t->container, t, e) < 0 || service_restart(t, f, e) < 0 ||
-	    mode_fill(f, &ret->mode, e) < 0 || endpoint_fill(f, ret, e) < 0)
+	container->image = xstrdup(f->args[0]);
+	for (size_t i = 1; i < f->n_args; i++)
+		strs_add(&container->args, f->args[i]);
+	/* A new service has these parts even if they are empty. */
+	(void)SPEC_PART(ret->task.resources);
+	(void)SPEC_PART(ret->task.placement);
+	(void)SPEC_PART(ret->endpoint);
+	if (mode_create(f, &ret->mode, e) < 0 || spec_env_files(&container->env, f, e) < 0)
 		return e->code;
-	return 0;
+	return service_flags_apply(c, f, true, ret, e);
 }

@@ -1,13 +1,12 @@
 /*
- * The swap flags of a service. See service_swap.h.
+ * The swap flags of a service. See service_flags.h.
  */
-#include "cli/service/service_swap.h"
-
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/parse.h"
 #include "cli/call.h"
+#include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"
 
 #define SWAP_API_VERSION "1.52"

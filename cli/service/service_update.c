@@ -12,211 +12,8 @@
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
 #include "cli/service/service_image.h"
-#include "cli/service/service_swap.h"
 #include "cli/spec/spec_flags.h"
-#include "cli/spec/spec_parse.h"
 #include "cli/views.h"
-
-static void labels_change(struct strmap *m, const struct flags *f, const char *add,
-			  const char *remove)
-{
-	STRS_EACH (key, flag_list(f, remove))
-		strmap_remove(m, key);
-	spec_labels(m, f, add);
-}
-
-/* Mounts are keyed by target, so adding one replaces an existing one. */
-static void mount_remove(struct container_spec *c, const char *target)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < c->mounts.n; i++) {
-		if (c->mounts.v[i].target && strcmp(c->mounts.v[i].target, target) == 0)
-			table_done(&mount_table, &c->mounts.v[i]);
-		else
-			c->mounts.v[kept++] = c->mounts.v[i];
-	}
-	c->mounts.n = kept;
-}
-
-static int mounts_change(struct container_spec *c, const struct flags *f, struct err *e)
-{
-	STRS_EACH (target, flag_list(f, "mount-rm"))
-		mount_remove(c, target);
-	STRS_EACH (text, flag_list(f, "mount-add")) {
-		struct mount m = {0};
-
-		if (mount_parse(text, &m, e) < 0) {
-			table_done(&mount_table, &m);
-			return e->code;
-		}
-		mount_remove(c, m.target);
-		*LIST_ADD(&c->mounts) = m;
-	}
-	return 0;
-}
-
-static void port_remove(struct endpoint_spec *s, const struct port_config *named, bool any_mode)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < s->ports.n; i++) {
-		struct port_config *p = &s->ports.v[i];
-
-		if (p->target == named->target && p->protocol == named->protocol &&
-		    (any_mode || p->mode == named->mode))
-			table_done(&port_config_table, p);
-		else
-			s->ports.v[kept++] = *p;
-	}
-	s->ports.n = kept;
-}
-
-/* "53/udp" removes that target port in any mode; "mode=host,target=53" only in that mode. */
-static int ports_remove(struct endpoint_spec *s, const char *text, struct err *e)
-{
-	struct endpoint_spec named = {0};
-	int rc = port_parse(text, &named, e);
-
-	LIST_EACH (p, &named.ports)
-		port_remove(s, p, !strstr(text, "mode="));
-	table_done(&endpoint_spec_table, &named);
-	return rc;
-}
-
-static int ports_change(struct service_spec *s, const struct flags *f, struct err *e)
-{
-	if (service_endpoint_mode(s, f, e) < 0)
-		return e->code;
-	if (!flag_list(f, "publish-rm")->n && !flag_list(f, "publish-add")->n)
-		return 0;
-	if (!s->endpoint)
-		s->endpoint = xcalloc(1, sizeof *s->endpoint);
-	STRS_EACH (text, flag_list(f, "publish-rm"))
-		if (ports_remove(s->endpoint, text, e) < 0)
-			return e->code;
-	STRS_EACH (text, flag_list(f, "publish-add"))
-		if (port_parse(text, s->endpoint, e) < 0)
-			return e->code;
-	return 0;
-}
-
-/* Gets the index of the network's attachment, or the count if none. Specs hold IDs or names. */
-static int network_find(struct cli *c, const struct task_spec *t, const char *name, size_t *ret,
-			struct err *e)
-{
-	auto_buf path = CALL_PATH;
-	struct network_view n = {0};
-	int rc;
-
-	path_add(&path, "/networks/%", name);
-	rc = call_get(c, buf_text(&path), &network_view_table, &n, e);
-	for (*ret = 0; rc == 0 && *ret < t->networks.n; ++*ret) {
-		const char *target = t->networks.v[*ret].target;
-
-		if (target && (strcmp(target, n.id) == 0 || strcmp(target, n.name) == 0))
-			break;
-	}
-	table_done(&network_view_table, &n);
-	return rc;
-}
-
-static int networks_change(struct cli *c, struct task_spec *t, const struct flags *f, struct err *e)
-{
-	size_t at;
-
-	STRS_EACH (name, flag_list(f, "network-rm")) {
-		if (network_find(c, t, name, &at, e) < 0)
-			return e->code;
-		if (at == t->networks.n)
-			return err_set(e, -ENOENT, "the service is not attached to network %s",
-				       name);
-		table_done(&network_attachment_table, &t->networks.v[at]);
-		t->networks.n--;
-		memmove(&t->networks.v[at], &t->networks.v[at + 1],
-			(t->networks.n - at) * sizeof *t->networks.v);
-	}
-	STRS_EACH (text, flag_list(f, "network-add")) {
-		struct network_attachment request = {0};
-		int rc = network_parse(text, &request, e);
-
-		if (rc == 0)
-			rc = network_find(c, t, request.target, &at, e);
-		if (rc == 0 && at < t->networks.n)
-			rc = err_set(e, -EEXIST, "service is already attached to network %s",
-				     request.target);
-		if (rc < 0) {
-			table_done(&network_attachment_table, &request);
-			return rc;
-		}
-		*LIST_ADD(&t->networks) = request;
-	}
-	return 0;
-}
-
-static int container_change(struct container_spec *c, const struct flags *f, struct err *e)
-{
-	static const char *const dns[] = {"dns-add",       "dns-rm",         "dns-search-add",
-					  "dns-search-rm", "dns-option-add", "dns-option-rm"};
-
-	spec_text(&c->image, f, "image");
-	spec_words(&c->args, f, "args");
-	if (service_container(c, f, e) < 0)
-		return e->code;
-	labels_change(&c->labels, f, "container-label-add", "container-label-rm");
-	if (service_rights(c, f, "device-add", "device-rm", e) < 0)
-		return e->code;
-	labels_change(&c->sysctls, f, "sysctl-add", "sysctl-rm");
-	service_caps(c, f, false);
-	service_texts(&c->groups, f, "group-add", "group-rm");
-	service_dns(c, f, dns);
-	service_hosts(c, f, "host-add", "host-rm");
-	if (service_ulimits(c, f, "ulimit-add", "ulimit-rm", e) < 0)
-		return e->code;
-	STRS_EACH (key, flag_list(f, "env-rm"))
-		spec_remove(&c->env, key, '=');
-	if (spec_env(&c->env, f, NULL, "env-add", e) < 0)
-		return e->code;
-	return mounts_change(c, f, e);
-}
-
-static int placement_change(struct task_spec *t, const struct flags *f, struct err *e)
-{
-	static const char *const names[] = {"constraint-add", "constraint-rm", "placement-pref-add",
-					    "placement-pref-rm", "replicas-max-per-node"};
-	bool any = false;
-
-	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		any |= flag_is_set(f, names[i]);
-	if (!any)
-		return 0;
-	if (!t->placement)
-		t->placement = xcalloc(1, sizeof *t->placement);
-	service_texts(&t->placement->constraints, f, "constraint-add", "constraint-rm");
-	spec_number((int64_t *)&t->placement->max_replicas, f, "replicas-max-per-node");
-	if (service_prefs_remove(t->placement, f, "placement-pref-rm", e) < 0)
-		return e->code;
-	return service_prefs_add(t->placement, f, "placement-pref-add", e);
-}
-
-static int mode_change(struct service_spec *s, const struct flags *f, struct err *e)
-{
-	struct job_mode *job = s->mode.replicated_job;
-
-	if (flag_is_set(f, "replicas") && !s->mode.replicated && !job)
-		return err_set(e, -EINVAL,
-			       "replicas can only be used with replicated or replicated-job mode");
-	if (flag_is_set(f, "max-concurrent") && !job)
-		return err_set(e, -EINVAL,
-			       "max-concurrent can only be used with replicated-job mode");
-	if (s->mode.replicated)
-		spec_opt_u64(&s->mode.replicated->replicas, f, "replicas");
-	if (job) {
-		spec_opt_u64(&job->total_completions, f, "replicas");
-		spec_opt_u64(&job->max_concurrent, f, "max-concurrent");
-	}
-	return 0;
-}
 
 static int update_spec_change(struct cli *c, struct service_spec *s, const struct flags *f,
 			      struct err *e)
@@ -230,24 +27,11 @@ static int update_spec_change(struct cli *c, struct service_spec *s, const struc
 		t->networks.n = s->networks.n;
 		s->networks.n = 0;
 	}
-	labels_change(&s->labels, f, "label-add", "label-rm");
-	service_resources(t, f);
-	service_log_driver(t, f);
-	if (service_generic(t, f, "generic-resource-add", "generic-resource-rm", e) < 0)
-		return e->code;
-	if (placement_change(t, f, e) < 0)
-		return e->code;
-	service_update_config(s, f);
-	service_deadline(&s->labels, f);
-	if (service_autoscale(&s->labels, f, e) < 0)
-		return e->code;
 	if (flag_true(f, "force"))
 		t->force_update++;
-	if (container_change(t->container, f, e) < 0 || service_restart(t, f, e) < 0 ||
-	    service_files_change(c, t->container, f, e) < 0 || mode_change(s, f, e) < 0 ||
-	    networks_change(c, t, f, e) < 0)
-		return e->code;
-	return ports_change(s, f, e);
+	spec_text(&t->container->image, f, "image");
+	spec_words(&t->container->args, f, "args");
+	return service_flags_apply(c, f, false, s, e);
 }
 
 /* Returns true, with an error, if --rollback is combined with a flag that changes the spec. */
@@ -284,8 +68,6 @@ int service_update_body(struct cli *c, const struct flags *f, struct service_vie
 	rc = call_get(c, buf_text(&path), &service_view_table, ret, e);
 	if (rc == 0 && !rollback)
 		rc = update_spec_change(c, &ret->s.spec, f, e);
-	if (rc == 0 && !rollback)
-		rc = service_swap(c, f, &ret->s.spec.task, e);
 	if (rc == 0 && flag_is_set(f, "image") && !flag_true(f, "no-resolve-image"))
 		service_image_pin(c, &ret->s.spec.task);
 	return rc < 0 ? rc : call_body(&service_spec_table, &ret->s.spec, body, e);

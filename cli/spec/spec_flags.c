@@ -81,7 +81,7 @@ void spec_remove(struct strs *list, const char *key, char sign)
 	list->n = kept;
 }
 
-static void spec_env_put(struct strs *env, const char *text)
+void spec_env_put(struct strs *env, const char *text)
 {
 	auto_free char *key = xstrndup(text, strcspn(text, "="));
 
@@ -142,14 +142,19 @@ int spec_label_lines(struct strs *labels, const struct flags *f, struct err *e)
 	return 0;
 }
 
-int spec_env(struct strs *env, const struct flags *f, const char *file, const char *name,
-	     struct err *e)
+int spec_env_files(struct strs *env, const struct flags *f, struct err *e)
 {
-	if (file)
-		STRS_EACH (path, flag_list(f, file))
-			if (spec_env_file(env, path, true, e) < 0)
-				return e->code;
-	STRS_EACH (item, flag_list(f, name))
+	STRS_EACH (path, flag_list(f, "env-file"))
+		if (spec_env_file(env, path, true, e) < 0)
+			return e->code;
+	return 0;
+}
+
+int spec_env(struct strs *env, const struct flags *f, struct err *e)
+{
+	if (spec_env_files(env, f, e) < 0)
+		return e->code;
+	STRS_EACH (item, flag_list(f, "env"))
 		spec_env_put(env, item);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * The table of scalar service settings, and their validation. See service_settings.h.
+ * The table of service settings, and their validation. See service_settings.h.
  */
 #include "model/service/service_settings.h"
 
@@ -65,6 +65,8 @@ static int check_isolation(const struct container_spec *s, struct err *e)
 #define SETTING_C_OPT_BOOL bool *
 #define SETTING_C_NUMBER int64_t
 #define SETTING_C_OPT_DURATION int64_t *
+#define SETTING_C_SET struct strs
+#define SETTING_C_MAP struct strmap
 #define SETTING_ROW(member, kind, name, letter, compose, help, ...)           \
 	{.flag = (name),                                                      \
 	 .key = (compose),                                                    \
@@ -72,7 +74,11 @@ static int check_isolation(const struct container_spec *s, struct err *e)
 	 .offset = offsetof(struct container_spec, member) +                  \
 		   FIELD_IS(struct container_spec, member, SETTING_C_##kind), \
 	 ##__VA_ARGS__},
-const struct service_setting service_settings[] = {SERVICE_SETTINGS(SETTING_ROW){0}};
+#define LIST_ROW(member, kind, name, letter, key, ...) \
+	SETTING_ROW(member, kind, name, letter, key, NULL)
+#define NO_ROW(...)
+const struct service_setting service_settings[] = {SERVICE_SETTINGS(SETTING_ROW)
+							   SERVICE_LISTS(LIST_ROW, NO_ROW){0}};
 
 const struct service_setting *service_setting_of_key(const char *key)
 {

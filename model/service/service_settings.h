@@ -1,19 +1,12 @@
 /*
- * The table of scalar container settings of a service.
+ * The tables of service settings.
  *
- * Each row defines a flag of `shoal service create`, `update` and `plan`, a key in Compose files,
- * and the managers' validation.
+ * A row defines the flags of `shoal service create`, `update` and `plan`. For a member of struct
+ * container_spec, it also defines the key in Compose files and the managers' validation.
  *
- * To add a scalar service flag:
- * 1. Add a member to struct container_spec (service.h), and a row with the next free number to its
- *    table (service_container.c). The tests in tests/unit/model print the lines that
- *    field_numbers.txt and api_fields.txt then need.
- * 2. Add a row here. The CLI, the Compose reader and the managers' validation pick it up.
- * 3. Apply the value to the container in agent/worker/task_container.c.
- * 4. Add cases to tests/host/test_service_flags.py and tests/host/test_stack_wire.py.
- *
- * A flag whose value is a list or an object needs code in cli/service/service_flags.c (and in
- * service_update.c for its -add and -rm forms), in cli/compose/service*.c and in manager/rules/.
+ * To add a flag for such a member, add a row here, and apply the value to the container in
+ * agent/worker/task_container.c. Add cases to tests/host/test_service_flags.py and
+ * tests/host/test_stack_wire.py. ARCHITECTURE.md has the steps for a new member.
  */
 #pragma once
 
@@ -26,6 +19,8 @@ enum service_setting_type {
 	SETTING_OPT_BOOL,     /* bool *; NULL means the node's default */
 	SETTING_NUMBER,       /* int64_t */
 	SETTING_OPT_DURATION, /* int64_t *, in ns; NULL means the default */
+	SETTING_SET,          /* struct strs without duplicates */
+	SETTING_MAP,          /* struct strmap; items are KEY=VALUE */
 };
 
 /*
@@ -52,6 +47,62 @@ enum service_setting_type {
 	  .check = check_oom)                                                                 \
 	X(isolation, TEXT, "isolation", 0, "isolation",                                       \
 	  "Isolation mode (only default is supported)", .check = check_isolation)
+
+/*
+ * The lists. Each has the flag --NAME in `create`, and --NAME-add and --NAME-rm in `update`.
+ *
+ * REGULAR(member, type, NAME, short flag or 0, Compose key, help, help of -add, help of -rm)
+ * CUSTOM(function, NAME, short flag or 0, help, help of -add, help of -rm)
+ *
+ * The functions are in cli/service/service_lists.c, and the Compose keys of these lists in
+ * cli/compose/service.c. The lists are applied in this order; those that query the daemon are last.
+ */
+#define SERVICE_LISTS(REGULAR, CUSTOM)                                                             \
+	REGULAR(labels, MAP, "container-label", 0, "labels", "Container labels",                   \
+		"Add or update a container label", "Remove a container label by its key")          \
+	REGULAR(sysctls, MAP, "sysctl", 0, "sysctls", "Sysctl options",                            \
+		"Add or update a sysctl option", "Remove a sysctl option")                         \
+	REGULAR(groups, SET, "group", 0, "group_add",                                              \
+		"Set supplementary user groups for the container",                                 \
+		"Add a supplementary user group to the container",                                 \
+		"Remove a supplementary user group")                                               \
+	CUSTOM(labels_edit, "label", 'l', "Service labels", "Add or update a service label",       \
+	       "Remove a label by its key")                                                        \
+	CUSTOM(env_edit, "env", 'e', "Set environment variables",                                  \
+	       "Add or update an environment variable", "Remove an environment variable")          \
+	CUSTOM(dns_servers_edit, "dns", 0, "Set custom DNS servers",                               \
+	       "Add or update a custom DNS server", "Remove a custom DNS server")                  \
+	CUSTOM(dns_search_edit, "dns-search", 0, "Set custom DNS search domains",                  \
+	       "Add or update a custom DNS search domain", "Remove a DNS search domain")           \
+	CUSTOM(dns_options_edit, "dns-option", 0, "Set DNS options", "Add or update a DNS option", \
+	       "Remove a DNS option")                                                              \
+	CUSTOM(hosts_edit, "host", 0, "Set custom host-to-IP mappings (host:ip)",                  \
+	       "Add a custom host-to-IP mapping (host:ip)",                                        \
+	       "Remove a custom host-to-IP mapping (host[:ip])")                                   \
+	CUSTOM(ulimits_edit, "ulimit", 0, "Ulimit options", "Add or update a ulimit option",       \
+	       "Remove a ulimit option")                                                           \
+	CUSTOM(mounts_edit, "mount", 0, "Attach a filesystem mount to the service",                \
+	       "Add or update a mount on a service", "Remove a mount by its target path")          \
+	CUSTOM(devices_edit, "device", 0,                                                          \
+	       "Add a host device to the containers, on nodes that allow it", "Add a host device", \
+	       "Remove a device by its path on the host")                                          \
+	CUSTOM(generics_edit, "generic-resource", 0,                                               \
+	       "User defined resources to reserve (KIND=NUMBER)",                                  \
+	       "Add a user defined resource (KIND=NUMBER)",                                        \
+	       "Remove a user defined resource by its kind")                                       \
+	CUSTOM(constraints_edit, "constraint", 0, "Placement constraints",                         \
+	       "Add or update a placement constraint", "Remove a constraint")                      \
+	CUSTOM(preferences_edit, "placement-pref", 0,                                              \
+	       "Add a placement preference (spread=node.labels.NAME)",                             \
+	       "Add a placement preference", "Remove a placement preference")                      \
+	CUSTOM(ports_edit, "publish", 'p', "Publish a port as a node port",                        \
+	       "Add or update a published port", "Remove a published port by its target port")     \
+	CUSTOM(secrets_edit, "secret", 0, "Specify secrets to expose to the service",              \
+	       "Add or update a secret on a service", "Remove a secret")                           \
+	CUSTOM(configs_edit, "config", 0, "Specify configurations to expose to the service",       \
+	       "Add or update a config file on a service", "Remove a configuration file")          \
+	CUSTOM(networks_edit, "network", 0, "Network attachments (NAME or name=NAME,alias=ALIAS)", \
+	       "Add a network", "Remove a network")
 
 struct service_setting {
 	const char *flag;

@@ -32,7 +32,10 @@ const struct label label_table[] = {
 #define LABEL_ROW(...)
 
 #undef LABEL_FLAG
-#define LABEL_FLAG(name, flag, type, help) {(name), (flag)},
+#define IS_BOOL_BOOL true
+#define IS_BOOL_STRING false
+#define IS_BOOL_DURATION false
+#define LABEL_FLAG(name, flag, type, help) {(name), (flag), IS_BOOL_##type},
 const struct label_flag label_flags[] = {
 #include "model/value/labels.def"
 	{0}};

@@ -70,6 +70,7 @@ extern const struct label label_table[];
 /* A flag of `service create` and `service update` that sets a label. */
 struct label_flag {
 	const char *label, *flag;
+	bool is_bool; /* it sets "true" or "false" */
 };
 /* Ends with a row whose label is NULL. */
 extern const struct label_flag label_flags[];
