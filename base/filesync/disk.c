@@ -4,101 +4,93 @@
 #include "base/filesync/disk.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/xattr.h>
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/filesync/directory.h"
+#include "base/fs/create.h"
+#include "base/limits/build/source.h"
+
+static const struct create_rules sync_rules;
 
 void sync_disk_init(struct sync_disk *d, int root, struct sync_list *list)
 {
-	*d = (struct sync_disk){
-		.root = root, .list = list, .parent = -1, .parent_path = BUF_INIT(PATH_MAX)};
+	*d = (struct sync_disk){.list = list,
+				.parent = {root, open_below_mounts, O_PATH, -1, NULL}};
 }
 
 void sync_disk_done(struct sync_disk *d)
 {
-	fd_close_at(&d->parent);
-	buf_done(&d->parent_path);
-}
-
-static const char *name_of(const char *path)
-{
-	const char *slash = strrchr(path, '/');
-
-	return slash ? slash + 1 : path;
-}
-
-static size_t parent_len(const char *path)
-{
-	const char *slash = strrchr(path, '/');
-
-	return slash ? (size_t)(slash - path) : 0;
+	parent_dir_close(&d->parent);
 }
 
 /* Opens the directory of `path` as `d->parent`, in order to change it. */
 static int disk_enter(struct sync_disk *d, const char *path, struct err *e)
 {
-	size_t n = parent_len(path);
+	size_t n = path_parent_len(path);
+	auto_free char *parent = NULL;
 	const struct sync_entry *dir;
 	int rc;
 
-	if (d->parent >= 0 && d->parent_path.len == n && !memcmp(d->parent_path.p, path, n))
+	if (parent_dir_is(&d->parent, path, n))
 		return 0;
-	if (d->parent >= 0)
-		close(TAKE_FD(d->parent));
-	buf_reset(&d->parent_path);
-	(void)buf_add(&d->parent_path, path, n + 1);
-	buf_cut(&d->parent_path, n);
-	dir = sync_list_find(d->list, d->parent_path.p);
+	parent = xstrndup(path, n);
+	dir = sync_list_find(d->list, parent);
 	rc = dir && dir->state == SYNC_PRESENT ? sync_list_set(d->list, dir, SYNC_MISSING, NULL, e)
 					       : 0;
 	if (rc < 0)
 		return rc;
-	d->parent = sync_open(d->root, d->parent_path.p, O_PATH | O_DIRECTORY);
-	if (d->parent < 0)
-		return err_code(e, d->parent, "cannot open the directory of %.300s", path);
-	return 0;
+	rc = parent_dir_open(&d->parent, path, n);
+	return rc < 0 ? err_code(e, rc, "cannot open the directory of %.300s", path) : 0;
+}
+
+/* Returns the target for a path whose directory is open. */
+static struct create_target disk_target(const struct sync_disk *d, const char *path)
+{
+	return (struct create_target){&sync_rules, d->parent.fd, path_last_name(path), path};
 }
 
 /* ---- Metadata ---- */
 
-/* Sets or removes the entry's attributes. Like Docker, it tolerates a lack of support. */
-static int xattrs_apply(int fd, const struct sync_entry *entry, bool remove)
+/* Decodes the entry's extended attributes. The caller frees the array. */
+static struct file_xattr *xattrs_of(const struct sync_entry *entry, size_t *ret_n)
 {
 	const char *name = sync_entry_xattrs(entry), *end = name + entry->xattrs_len;
+	struct file_xattr *v = NULL;
 
-	while (name < end) {
+	for (*ret_n = 0; name < end;) {
 		const char *value = name + strlen(name) + 1 + sizeof(uint32_t);
 		uint32_t n;
 
 		memcpy(&n, value - sizeof n, sizeof n);
-		if ((remove ? fremovexattr(fd, name) : fsetxattr(fd, name, value, n, 0)) < 0 &&
-		    errno != ENOTSUP && errno != EPERM && errno != ENODATA)
-			return -1;
+		v = xreallocarray(v, *ret_n + 1, sizeof *v);
+		v[(*ret_n)++] = (struct file_xattr){name, value, n};
 		name = value + n;
 	}
-	return 0;
+	return v;
 }
 
-static struct timespec time_of(const struct sync_entry *entry)
+static struct file_meta meta_of(const struct sync_entry *entry)
 {
 	struct timespec t = {entry->mtime_ns / NS_PER_SEC, entry->mtime_ns % NS_PER_SEC};
 
-	return t.tv_nsec < 0 ? (struct timespec){t.tv_sec - 1, t.tv_nsec + NS_PER_SEC} : t;
+	if (t.tv_nsec < 0)
+		t = (struct timespec){t.tv_sec - 1, t.tv_nsec + NS_PER_SEC};
+	return (struct file_meta){.mode = entry->mode,
+				  .mtime = t,
+				  .device = entry->device,
+				  .link = sync_entry_link(entry)};
 }
 
 int sync_disk_stamp(int fd, const struct sync_entry *entry, struct err *e)
 {
-	const struct timespec times[] = {time_of(entry), time_of(entry)};
+	const struct create_target t = {.rules = &sync_rules, .path = entry->path};
+	struct file_meta meta = meta_of(entry);
+	auto_free struct file_xattr *xattrs = xattrs_of(entry, &meta.n_xattrs);
 
-	if (xattrs_apply(fd, entry, false) < 0 || fchmod(fd, entry->mode & 07777) < 0 ||
-	    futimens(fd, times) < 0)
-		return err_sys(e, "cannot set the attributes of %.300s", entry->path);
-	return 0;
+	meta.xattrs = xattrs;
+	return create_set_meta(&t, fd, &meta, META_XATTRS | META_MODE | META_TIME, e);
 }
 
 /* ---- Removing ---- */
@@ -109,14 +101,14 @@ int sync_disk_remove(struct sync_disk *d, const char *path, struct err *e)
 
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : rc;
-	return dir_remove(d->parent, name_of(path), e);
+	return dir_remove(d->parent.fd, path_last_name(path), e);
 }
 
 int sync_disk_clear(struct sync_disk *d, struct err *e)
 {
-	auto_close int fd = sync_open(d->root, "", O_RDONLY | O_DIRECTORY);
-	auto_sync_names names = {0};
-	int rc = fd < 0 ? fd : sync_names_read(fd, &names);
+	auto_close int fd = open_below_mounts(d->parent.root, "", O_RDONLY | O_DIRECTORY);
+	auto_dir_names names = {0};
+	int rc = fd < 0 ? fd : dir_names_read(fd, LIMIT_SYNC_LIST, &names);
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read the earlier copy of the files");
@@ -128,10 +120,14 @@ int sync_disk_clear(struct sync_disk *d, struct err *e)
 /* Removes the attributes of a directory that is kept. */
 static int directory_reset(struct sync_disk *d, const struct sync_entry *old, struct err *e)
 {
-	auto_close int fd = sync_open(d->root, old->path, O_RDONLY | O_DIRECTORY);
+	auto_close int fd = open_below_mounts(d->parent.root, old->path, O_RDONLY | O_DIRECTORY);
+	size_t n;
+	auto_free struct file_xattr *xattrs = xattrs_of(old, &n);
 
-	if (fd >= 0 && xattrs_apply(fd, old, true) < 0)
-		return err_sys(e, "cannot remove the attributes of %.300s", old->path);
+	for (size_t i = 0; fd >= 0 && i < n; i++)
+		if (fremovexattr(fd, xattrs[i].name) < 0 && errno != ENOTSUP && errno != EPERM &&
+		    errno != ENODATA)
+			return err_sys(e, "cannot remove the attributes of %.300s", old->path);
 	return 0;
 }
 
@@ -173,95 +169,56 @@ int sync_disk_prune(struct sync_disk *d, const struct sync_list *old, struct err
 
 /* ---- Creating ---- */
 
-/* Keeps an existing directory. A user other than root needs write permission until the end. */
-static int directory_make(int parent, const char *name)
-{
-	struct stat st;
-
-	if (mkdirat(parent, name, S_IRWXU) == 0)
-		return 0;
-	if (errno != EEXIST || fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return -1;
-	errno = EEXIST;
-	if (!S_ISDIR(st.st_mode))
-		return -1;
-	return (st.st_mode & S_IRWXU) == S_IRWXU
-		       ? 0
-		       : fchmodat(parent, name, st.st_mode | S_IRWXU, AT_SYMLINK_NOFOLLOW);
-}
-
-static int hard_link_make(const struct sync_disk *d, const char *target, const char *name)
-{
-	auto_free char *path = xstrndup(target, parent_len(target));
-	auto_close int dir = sync_open(d->root, path, O_PATH | O_DIRECTORY);
-
-	return dir < 0 ? -1 : linkat(dir, name_of(target), d->parent, name, 0);
-}
-
-/* Returns the descriptor of a new regular file, 0 for other types, or -1 and sets errno. */
-static int node_make(const struct sync_disk *d, const struct sync_entry *entry)
-{
-	const char *name = name_of(entry->path);
-
-	if (S_ISDIR(entry->mode))
-		return directory_make(d->parent, name);
-	if (S_ISLNK(entry->mode))
-		return symlinkat(sync_entry_link(entry), d->parent, name);
-	if (!S_ISREG(entry->mode))
-		return mknodat(d->parent, name, entry->mode & S_IFMT, entry->device);
-	if (entry->link_len)
-		return hard_link_make(d, sync_entry_link(entry), name);
-	return openat(d->parent, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-}
-
-/* Like node_make(), but replaces what is in the way. */
-static int node_put(struct sync_disk *d, const struct sync_entry *entry, struct err *e)
-{
-	int rc = disk_enter(d, entry->path, e);
-
-	if (rc < 0)
-		return rc;
-	rc = node_make(d, entry);
-	if (rc < 0 && errno == EEXIST) {
-		rc = sync_disk_remove(d, entry->path, e);
-		if (rc < 0)
-			return rc;
-		rc = node_make(d, entry);
-	}
-	return rc < 0 ? err_sys(e, "cannot create %.300s", entry->path) : rc;
-}
-
 int sync_disk_open(struct sync_disk *d, const struct sync_entry *entry, struct err *e)
 {
-	return node_put(d, entry, e);
+	const struct file_meta meta = meta_of(entry);
+	int rc = disk_enter(d, entry->path, e);
+	const struct create_target t = disk_target(d, entry->path);
+
+	return rc < 0 ? rc : create_entry(&t, &meta, CREATE_REPLACE_TREE, NULL, e);
 }
 
 int sync_disk_create(struct sync_disk *d, const struct sync_entry *entry, struct err *e)
 {
-	const struct timespec times[] = {time_of(entry), time_of(entry)};
-	const char *name = name_of(entry->path);
-	int rc = node_put(d, entry, e);
+	struct file_meta meta = meta_of(entry);
+	int rc = disk_enter(d, entry->path, e);
+	const struct create_target t = disk_target(d, entry->path);
+	struct stat old = {0};
 
-	if (rc < 0 || S_ISDIR(entry->mode))
+	if (rc == 0)
+		rc = create_entry(&t, &meta, CREATE_REPLACE_TREE, &old, e);
+	if (rc < 0)
 		return rc;
-	if ((!S_ISLNK(entry->mode) &&
-	     fchmodat(d->parent, name, entry->mode & 07777, AT_SYMLINK_NOFOLLOW) < 0) ||
-	    utimensat(d->parent, name, times, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot set the attributes of %.300s", entry->path);
-	return sync_list_set(d->list, entry, SYNC_PRESENT, NULL, e);
+	if (S_ISDIR(entry->mode)) {
+		/* A user other than root needs write permission until the end. */
+		meta.mode = old.st_mode | S_IRWXU;
+		return S_ISDIR(old.st_mode) && meta.mode != old.st_mode
+			       ? create_set_meta(&t, -1, &meta, META_MODE, e)
+			       : 0;
+	}
+	rc = create_set_meta(&t, -1, &meta, META_MODE | META_TIME, e);
+	return rc < 0 ? rc : sync_list_set(d->list, entry, SYNC_PRESENT, NULL, e);
 }
 
 static int hard_link_finish(struct sync_disk *d, const struct sync_entry *entry, struct err *e)
 {
-	const struct sync_entry *target = sync_list_find(d->list, sync_entry_link(entry));
-	int rc = node_put(d, entry, e);
+	const char *link = sync_entry_link(entry);
+	const struct sync_entry *file = sync_list_find(d->list, link);
+	auto_free char *parent = xstrndup(link, path_parent_len(link));
+	auto_close int dir = open_below_mounts(d->parent.root, parent, O_PATH | O_DIRECTORY);
+	int rc = dir < 0 ? err_code(e, dir, "cannot create %.300s", entry->path)
+			 : disk_enter(d, entry->path, e);
+	const struct create_target t = disk_target(d, entry->path);
+	const struct create_target from = {t.rules, dir, path_last_name(link), link};
 
-	return rc < 0 ? rc : sync_list_set(d->list, entry, target->state, target->digest, e);
+	if (rc == 0)
+		rc = create_hard_link(&t, &from, CREATE_REPLACE_TREE, e);
+	return rc < 0 ? rc : sync_list_set(d->list, entry, file->state, file->digest, e);
 }
 
 static int directory_finish(struct sync_disk *d, const struct sync_entry *entry, struct err *e)
 {
-	auto_close int fd = sync_open(d->root, entry->path, O_RDONLY | O_DIRECTORY);
+	auto_close int fd = open_below_mounts(d->parent.root, entry->path, O_RDONLY | O_DIRECTORY);
 	int rc = fd < 0 ? err_code(e, fd, "cannot open directory %.300s", entry->path)
 			: sync_disk_stamp(fd, entry, e);
 

@@ -8,12 +8,11 @@
 #pragma once
 
 #include "base/filesync/list.h"
+#include "base/fs/below.h"
 
 struct sync_disk {
-	int root;
-	struct sync_list *list; /* the files that are to exist */
-	int parent;             /* the directory that was changed last, or -1 */
-	struct buf parent_path;
+	struct sync_list *list;   /* the files that are to exist */
+	struct parent_dir parent; /* the directory that was changed last */
 };
 
 void sync_disk_init(struct sync_disk *d, int root, struct sync_list *list);

@@ -7,8 +7,8 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/filesync/directory.h"
 #include "base/filesync/filesync.h"
+#include "base/fs/below.h"
 #include "base/limits/build/source.h"
 #include "base/path/path_pattern.h"
 #include "base/tar/tar_extract.h"
@@ -54,12 +54,13 @@ static void follow_below(struct follow *f, const char *dir, const char *pattern,
 	auto_free char *first = xstrndup(pattern, n), *target = xmalloc(PATH_MAX);
 	const char *rest = pattern + n + (pattern[n] == '/');
 	bool literal = !strpbrk(first, "*?[\\");
-	auto_close int fd = sync_open(f->root, dir, (literal ? O_PATH : O_RDONLY) | O_DIRECTORY);
-	auto_sync_names names = {0};
+	auto_close int fd =
+		open_below_mounts(f->root, dir, (literal ? O_PATH : O_RDONLY) | O_DIRECTORY);
+	auto_dir_names names = {0};
 	struct strs candidates = {&first, 1};
 
 	/* The walk reports a directory that cannot be read. */
-	if (fd < 0 || (!literal && sync_names_read(fd, &names) < 0))
+	if (fd < 0 || (!literal && dir_names_read(fd, LIMIT_SYNC_LIST, &names) < 0))
 		return;
 	if (!literal)
 		candidates = (struct strs){names.v, names.n};

@@ -12,10 +12,10 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
-#include "base/filesync/directory.h"
 #include "base/filesync/filesync_index.h"
 #include "base/filesync/packet.h"
 #include "base/filesync/walk.h"
+#include "base/fs/below.h"
 #include "base/hash.h"
 #include "base/limits/build/source.h"
 
@@ -241,8 +241,8 @@ static int content_open(const struct sender *s, const char *path)
 
 	while (root->prefix && (strncmp(root->prefix, path, n) != 0 || root->prefix[n]))
 		root++;
-	return sync_open(root->dir, root->prefix ? path + n + 1 : path,
-			 O_RDONLY | O_NONBLOCK | O_NOCTTY);
+	return open_below_mounts(root->dir, root->prefix ? path + n + 1 : path,
+				 O_RDONLY | O_NONBLOCK | O_NOCTTY);
 }
 
 static int content_send(struct sender *s, uint32_t id, struct err *e)

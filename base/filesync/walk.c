@@ -7,8 +7,8 @@
 #include <limits.h>
 #include <string.h>
 
-#include "base/filesync/directory.h"
 #include "base/filesync/follow.h"
+#include "base/fs/below.h"
 #include "base/limits/build/source.h"
 #include "base/path/path_pattern.h"
 
@@ -79,9 +79,9 @@ static int walk_file(struct walk *w, struct level *l, struct err *e)
 
 static int walk_directory(struct walk *w, struct level *l, bool selected, struct err *e)
 {
-	auto_close int fd = sync_open(l->file.dir, l->file.name, O_RDONLY | O_DIRECTORY);
-	auto_sync_names names = {0};
-	int rc = fd < 0 ? fd : sync_names_read(fd, &names);
+	auto_close int fd = open_below_mounts(l->file.dir, l->file.name, O_RDONLY | O_DIRECTORY);
+	auto_dir_names names = {0};
+	int rc = fd < 0 ? fd : dir_names_read(fd, LIMIT_SYNC_LIST, &names);
 
 	if (rc == -ENOENT || (rc == -EACCES && !selected))
 		return 0;

@@ -29,6 +29,21 @@ enum tar_type tar_type_of(mode_t mode)
 	}
 }
 
+struct file_meta tar_member_meta(const struct tar_member *m)
+{
+	static const mode_t types[] = {S_IFREG, S_IFREG, S_IFLNK, S_IFCHR,
+				       S_IFBLK, S_IFDIR, S_IFIFO};
+
+	return (struct file_meta){.mode = types[m->type - TAR_FILE] | (m->mode & 07777),
+				  .uid = (uid_t)m->uid,
+				  .gid = (gid_t)m->gid,
+				  .mtime = m->mtime,
+				  .device = m->device,
+				  .link = m->link,
+				  .xattrs = m->xattrs,
+				  .n_xattrs = m->n_xattrs};
+}
+
 size_t tar_padding(uint64_t size)
 {
 	return (size_t)((TAR_BLOCK - size % TAR_BLOCK) % TAR_BLOCK);

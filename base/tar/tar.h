@@ -10,12 +10,10 @@
 #include <sys/types.h>
 #include <time.h>
 
-#include "base/buf.h"
+#include "base/fs/create.h"
 
 #define TAR_BLOCK 512
-#define TAR_END (2 * TAR_BLOCK)              /* zeros that end an archive */
-#define TAR_CAPABILITY "security.capability" /* the extended attribute */
-#define TAR_CAPABILITY_MAX 64                /* bytes of its value */
+#define TAR_END (2 * TAR_BLOCK) /* zeros that end an archive */
 
 enum tar_type {
 	TAR_FILE = '0',
@@ -27,12 +25,6 @@ enum tar_type {
 	TAR_FIFO = '6',
 };
 
-struct tar_xattr {
-	const char *name;
-	const void *value;
-	size_t n;
-};
-
 /* All pointers are borrowed. */
 struct tar_member {
 	const char *name;
@@ -42,7 +34,7 @@ struct tar_member {
 	int64_t uid, gid, size;
 	struct timespec mtime; /* only whole seconds are written */
 	dev_t device;
-	const struct tar_xattr *xattrs;
+	const struct file_xattr *xattrs;
 	size_t n_xattrs;
 };
 
@@ -55,6 +47,8 @@ _Static_assert(sizeof(struct ustar) == TAR_BLOCK, "a header is one block");
 
 /* Returns the type of a member for the file type in `mode`. */
 enum tar_type tar_type_of(mode_t mode);
+/* Returns the metadata that the member's file gets. As in Docker, only 32 bits of an ID count. */
+struct file_meta tar_member_meta(const struct tar_member *m);
 /* Returns the number of zeros that follow content of this size. */
 size_t tar_padding(uint64_t size);
 /* Returns the header's checksum, ignoring what its checksum field holds. */

@@ -76,7 +76,7 @@ enum tar_pax_key {
 
 struct tar_pax {
 	struct buf text;              /* the records, which everything else points into */
-	struct buf xattrs;            /* struct tar_xattr */
+	struct buf xattrs;            /* struct file_xattr */
 	const char *values[PAX_KEYS]; /* NULL if absent or empty */
 };
 

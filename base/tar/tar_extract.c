@@ -3,30 +3,23 @@
  *
  * The directories that lead to the current member stay open on a stack. A directory gets its final
  * mode and time when it leaves the stack, so memory does not grow with the size of the archive.
- *
- * Every member but a directory is first created as a draft, which is then renamed over its target.
- * A regular file's draft has no name if the file system supports O_TMPFILE.
+ * Every other member is created as a draft; see base/fs/draft.h.
  */
 #include "base/tar/tar_extract.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/xattr.h>
 
-#include "base/id.h"
+#include "base/file.h"
+#include "base/fs/below.h"
+#include "base/fs/draft.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar_pack.h"
 
 struct extract_dir {
 	int fd;
-	size_t path_len; /* its path is this prefix of `dir_path` */
-	bool member;     /* it is a member, so the next two apply */
-	mode_t mode;
-	struct timespec mtime;
+	size_t path_len;       /* its path is this prefix of `dir_path` */
+	struct file_meta meta; /* its final mode and time; the mode is 0 unless it is a member */
 };
 
 struct tar_extract {
@@ -35,10 +28,8 @@ struct tar_extract {
 	size_t depth;
 	struct buf dir_path; /* of the directory on top of the stack */
 	struct buf path;     /* of the current member */
-	int parent;          /* its directory; owned by the stack */
-	const char *name;    /* its last component */
-	char draft[32];      /* the name of its draft in `parent`, or "" */
-	int file;            /* the regular file being written, or -1 */
+	struct create_rules rules;
+	struct file_draft draft; /* of the current member; the stack owns its directory */
 };
 
 bool tar_path_clean(const char *path, struct buf *ret)
@@ -76,7 +67,8 @@ struct tar_extract *tar_extract_new(const struct tar_extract_options *options)
 	struct tar_extract *x = xcalloc(1, sizeof *x);
 
 	x->o = *options;
-	x->file = -1;
+	x->rules.xattr_allowed = options->xattr_allowed;
+	x->draft = (struct file_draft){.keep_kinds = options->keep_kinds, .fd = -1};
 	buf_init(&x->dir_path, PATH_MAX - 1);
 	buf_init(&x->path, PATH_MAX - 1);
 	return x;
@@ -86,9 +78,7 @@ void tar_extract_free(struct tar_extract *x)
 {
 	if (!x)
 		return;
-	if (*x->draft)
-		(void)unlinkat(x->parent, x->draft, 0);
-	fd_close_at(&x->file);
+	file_draft_discard(&x->draft);
 	while (x->depth)
 		close(x->dirs[--x->depth].fd);
 	buf_done(&x->dir_path);
@@ -96,24 +86,17 @@ void tar_extract_free(struct tar_extract *x)
 	free(x);
 }
 
-/* Reports errno as the reason why `deed` failed for the current member. */
-static int extract_fail(const struct tar_extract *x, const char *action, struct err *e)
-{
-	return err_sys(e, "cannot %s %.200s", action, buf_text(&x->path));
-}
-
 /* ---- The stack of directories ---- */
 
 static int extract_dir_leave(struct tar_extract *x, struct err *e)
 {
 	const struct extract_dir *d = &x->dirs[--x->depth];
-	const struct timespec times[] = {d->mtime, d->mtime};
-	auto_close int fd = d->fd;
+	const struct create_target t = {.rules = &x->rules, .path = buf_text(&x->dir_path)};
+	int rc = d->meta.mode ? create_set_meta(&t, d->fd, &d->meta, META_MODE | META_TIME, e) : 0;
 
-	if (d->member && (fchmod(fd, d->mode) < 0 || futimens(fd, times) < 0))
-		return err_sys(e, "cannot set the mode and time of %.200s", buf_text(&x->dir_path));
+	close(d->fd);
 	buf_cut(&x->dir_path, x->depth ? x->dirs[x->depth - 1].path_len : 0);
-	return 0;
+	return rc;
 }
 
 /* Pushes a directory whose path is a prefix of the member's. Takes ownership of d->fd. */
@@ -137,14 +120,12 @@ static bool extract_dir_holds_member(const struct tar_extract *x)
 	       (n < x->path.len && x->path.p[n] == '/' && !memcmp(x->path.p, x->dir_path.p, n));
 }
 
-/* Sets x->parent and x->name for x->path. */
+/* Makes x->path the target of the draft. */
 static int extract_locate(struct tar_extract *x, struct err *e)
 {
-	const char *slash = strrchr(x->path.p, '/');
-	struct extract_dir d = {.path_len = slash ? (size_t)(slash - x->path.p) : 0};
+	struct extract_dir d = {.path_len = path_parent_len(x->path.p)};
 	int rc = 0;
 
-	x->name = slash ? slash + 1 : x->path.p;
 	while (rc == 0 && !extract_dir_holds_member(x))
 		rc = extract_dir_leave(x, e);
 	if (rc == 0 && (!x->depth || x->dir_path.len != d.path_len)) {
@@ -156,7 +137,8 @@ static int extract_locate(struct tar_extract *x, struct err *e)
 		rc = extract_dir_enter(x, &d, e);
 	}
 	if (rc == 0)
-		x->parent = x->dirs[x->depth - 1].fd;
+		x->draft.target = (struct create_target){&x->rules, x->dirs[x->depth - 1].fd,
+							 path_last_name(x->path.p), x->path.p};
 	return rc;
 }
 
@@ -169,208 +151,88 @@ int tar_extract_finish(struct tar_extract *x, struct err *e)
 	return rc;
 }
 
-/* ---- Replacing what exists ---- */
-
-/*
- * Returns the file type of `name`, or -errno. A mount point gives -EBUSY unless it is a directory
- * that will be kept. The kernel protects only the mount points of the caller's own namespace:
- * removing any other would silently unmount it.
- */
-static int extract_existing(int dir, const char *name, bool keeps_directory)
-{
-	struct statx st;
-
-	if (statx(dir, name, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) < 0)
-		return -errno;
-	if (st.stx_attributes & STATX_ATTR_MOUNT_ROOT && !(keeps_directory && S_ISDIR(st.stx_mode)))
-		return -EBUSY;
-	return st.stx_mode & S_IFMT;
-}
-
-/* Removes a file or a tree. Returns 0 or -errno. */
-static int extract_remove(int parent, const char *name, int depth)
-{
-	int type = extract_existing(parent, name, false), fd, rc = 0;
-	const struct dirent *entry;
-	DIR *dir;
-
-	if (type < 0)
-		return type == -ENOENT ? 0 : type;
-	if (type != S_IFDIR)
-		return unlinkat(parent, name, 0) < 0 ? -errno : 0;
-	if (depth > LIMIT_COPY_DEPTH)
-		return -ENAMETOOLONG;
-	fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	dir = fdopendir(fd);
-	if (!dir)
-		abort(); /* out of memory */
-	while (rc == 0 && (entry = readdir(dir)))
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-			rc = extract_remove(fd, entry->d_name, depth + 1);
-	closedir(dir);
-	return rc == 0 && unlinkat(parent, name, AT_REMOVEDIR) < 0 ? -errno : rc;
-}
-
-/* Checks that the member may replace what has its name. Returns that file's type, or 0 if none. */
-static int extract_check(const struct tar_extract *x, bool directory, struct err *e)
-{
-	int type = extract_existing(x->parent, x->name, directory);
-
-	if (type == -ENOENT)
-		return 0;
-	if (type == -EBUSY)
-		return err_set(e, type, "cannot replace %.200s: it is a mount point", x->path.p);
-	if (type < 0)
-		return err_code(e, type, "cannot create %.200s", x->path.p);
-	if (!x->o.keep_kinds || directory == (type == S_IFDIR))
-		return type;
-	return directory ? err_set(e, -ENOTDIR,
-				   "cannot overwrite non-directory \"%.200s\" with directory",
-				   x->path.p)
-			 : err_set(e, -EISDIR,
-				   "cannot overwrite directory \"%.200s\" with non-directory",
-				   x->path.p);
-}
-
-static void extract_draft_name(struct tar_extract *x)
-{
-	(void)snprintf(x->draft, sizeof x->draft, ".shoal-cp-%016llx",
-		       (unsigned long long)random_u64());
-}
-
-/* Renames the draft to the member's name. */
-static int extract_publish(struct tar_extract *x, struct err *e)
-{
-	int type = extract_check(x, false, e), rc;
-
-	if (type < 0)
-		return type;
-	rc = type == S_IFDIR ? extract_remove(x->parent, x->name, 0) : 0;
-	if (rc < 0)
-		return err_code(e, rc, "cannot replace directory %.200s", x->path.p);
-	if (renameat(x->parent, x->draft, x->parent, x->name) < 0)
-		return extract_fail(x, "create", e);
-	return 0;
-}
-
 /* ---- Members ---- */
 
-static int extract_xattrs(const struct tar_extract *x, int fd, const struct tar_member *m,
-			  struct err *e)
+static struct file_meta extract_meta(const struct tar_extract *x, const struct tar_member *m)
 {
-	for (size_t i = 0; i < m->n_xattrs; i++) {
-		const struct tar_xattr *a = &m->xattrs[i];
-
-		/* Like Docker, tolerate a file system without extended attributes. */
-		if (fsetxattr(fd, a->name, a->value, a->n, 0) < 0 && errno != ENOTSUP &&
-		    errno != EPERM)
-			return extract_fail(x, "set an extended attribute of", e);
-	}
-	return 0;
-}
-
-/*
- * Applies the owner to `name` in `dir`, or to `dir` itself if `name` is "". As in Docker, only the
- * low 32 bits of an ID count, and -1 changes nothing.
- */
-static int extract_own(const struct tar_extract *x, int dir, const char *name,
-		       const struct tar_member *m, struct err *e)
-{
-	if (x->o.owners && fchownat(dir, name, (uid_t)m->uid, (gid_t)m->gid,
-				    AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) < 0)
-		return extract_fail(x, "set the owner of", e);
-	return 0;
-}
-
-static mode_t extract_mode(const struct tar_extract *x, const struct tar_member *m)
-{
-	mode_t mode = m->mode & 07777;
+	struct file_meta meta = tar_member_meta(m);
 
 	if (x->o.owners || m->type == TAR_DIRECTORY)
-		return mode;
+		return meta;
 	if (m->uid != geteuid())
-		mode &= ~(mode_t)S_ISUID;
-	return m->gid != getegid() ? mode & ~(mode_t)S_ISGID : mode;
+		meta.mode &= ~(mode_t)S_ISUID;
+	if (m->gid != getegid())
+		meta.mode &= ~(mode_t)S_ISGID;
+	return meta;
+}
+
+/* Returns `parts`, and the owner if that is to be set. */
+static unsigned extract_parts(const struct tar_extract *x, unsigned parts)
+{
+	return x->o.owners ? parts | META_OWNER : parts;
 }
 
 static int extract_directory(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
-	struct extract_dir d = {-1, x->path.len, true, extract_mode(x, m), m->mtime};
-	int type = extract_check(x, true, e), rc;
+	const struct create_target *t = &x->draft.target;
+	struct file_meta meta = extract_meta(x, m);
+	struct extract_dir d = {-1, x->path.len, {.mode = meta.mode, .mtime = meta.mtime}};
+	int rc = file_draft_check(&x->draft, true, e);
 
-	if (type < 0)
-		return type;
-	if (type && type != S_IFDIR && unlinkat(x->parent, x->name, 0) < 0)
-		return extract_fail(x, "replace", e);
-	if (type != S_IFDIR && mkdirat(x->parent, x->name, 0700) < 0 && errno != EEXIST)
-		return extract_fail(x, "create directory", e);
-	d.fd = openat(x->parent, x->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (rc >= 0 && rc != S_IFDIR)
+		rc = create_entry(t, &meta, CREATE_REPLACE_FILE, NULL, e);
+	d.fd = rc < 0 ? rc : create_open_dir(t, e);
 	if (d.fd < 0)
-		return extract_fail(x, "open directory", e);
+		return d.fd;
 	/* Leave /proc and the like unchanged and off the stack, so open_dir() can refuse them. */
 	if (tar_is_kernel_fs(d.fd)) {
 		close(d.fd);
 		return 0;
 	}
 	rc = extract_dir_enter(x, &d, e);
-	if (rc == 0)
-		rc = extract_own(x, d.fd, "", m, e);
 	/* A user other than root needs write permission until the directory is complete. */
-	if (rc == 0 && fchmod(d.fd, d.mode | S_IRWXU) < 0)
-		rc = extract_fail(x, "set the mode of", e);
-	return rc < 0 ? rc : extract_xattrs(x, d.fd, m, e);
-}
-
-static int extract_file(struct tar_extract *x, struct err *e)
-{
-	int rc = extract_check(x, false, e); /* fails before the content is transferred */
-
-	if (rc < 0)
-		return rc;
-	x->file = openat(x->parent, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-	if (x->file < 0 && errno == EOPNOTSUPP) {
-		extract_draft_name(x);
-		x->file =
-			openat(x->parent, x->draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	}
-	return x->file < 0 ? extract_fail(x, "create", e) : 0;
-}
-
-/* Links the unnamed file into its directory. Returns 0, or -1 and sets errno. */
-static int extract_link_file(const struct tar_extract *x, const char *name)
-{
-	char path[40];
-
-	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", x->file);
-	return linkat(AT_FDCWD, path, x->parent, name, AT_SYMLINK_FOLLOW);
+	meta.mode |= S_IRWXU;
+	return rc < 0 ? rc
+		      : create_set_meta(t, d.fd, &meta, extract_parts(x, META_XATTRS | META_MODE),
+					e);
 }
 
 int tar_extract_commit(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
-	const struct timespec times[] = {m->mtime, m->mtime};
-	/* The order matters: chown() clears setuid and capabilities, and an ACL changes the mode.
-	 */
-	int rc = extract_own(x, x->file, "", m, e);
+	const struct file_meta meta = extract_meta(x, m);
+	int rc = create_set_meta(&x->draft.target, x->draft.fd, &meta,
+				 extract_parts(x, META_XATTRS | META_MODE | META_TIME), e);
 
 	if (rc == 0)
-		rc = extract_xattrs(x, x->file, m, e);
-	if (rc == 0 && (fchmod(x->file, extract_mode(x, m)) < 0 || futimens(x->file, times) < 0))
-		rc = extract_fail(x, "set the mode and time of", e);
-	if (rc < 0)
-		return rc;
-	if (!*x->draft && extract_link_file(x, x->name) < 0) {
-		extract_draft_name(x);
-		if (extract_link_file(x, x->draft) < 0)
-			return extract_fail(x, "create", e);
-	}
-	if (close(TAKE_FD(x->file)) < 0)
-		return extract_fail(x, "write", e);
-	rc = *x->draft ? extract_publish(x, e) : 0;
-	if (rc == 0)
-		*x->draft = '\0';
+		rc = file_draft_publish(&x->draft, e);
+	file_draft_discard(&x->draft);
 	return rc;
+}
+
+int tar_extract_content(struct tar_extract *x, const struct tar_member *m,
+			struct tar_reader *reader, struct err *e)
+{
+	const int fd = x->draft.fd;
+	int64_t at, end = 0;
+	const void *p;
+	ssize_t n;
+
+	while ((n = tar_reader_data(reader, &p, &at, e)) > 0) {
+		int rc = x->o.on_block(x->o.arg, p, (size_t)n, at, e);
+
+		if (rc < 0)
+			return rc;
+		rc = at != end && lseek(fd, at, SEEK_SET) < 0 ? -errno
+							      : file_write_bulk(fd, p, (size_t)n);
+		if (rc < 0)
+			return err_code(e, rc, "cannot write %.200s", m->name);
+		end = at + n;
+	}
+	if (n < 0)
+		return (int)n;
+	if (end != m->size && ftruncate(fd, m->size) < 0)
+		return err_sys(e, "cannot write %.200s", m->name);
+	return tar_extract_commit(x, m, e);
 }
 
 static int extract_clean(const char *name, struct buf *ret, struct err *e)
@@ -383,80 +245,39 @@ static int extract_clean(const char *name, struct buf *ret, struct err *e)
 	return 0;
 }
 
-/* Applies the mode and time to a draft that is not open. */
-static int extract_draft_finish(const struct tar_extract *x, const struct tar_member *m, bool link,
-				struct err *e)
+static int extract_hardlink(const struct tar_extract *x, const struct create_target *t,
+			    const char *link, struct err *e)
 {
-	const struct timespec times[] = {m->mtime, m->mtime};
-
-	if ((!link && fchmodat(x->parent, x->draft, extract_mode(x, m), AT_SYMLINK_NOFOLLOW) < 0) ||
-	    utimensat(x->parent, x->draft, times, AT_SYMLINK_NOFOLLOW) < 0)
-		return extract_fail(x, "set the mode and time of", e);
-	return 0;
-}
-
-/*
- * Applies a hard link's header to the file, as Docker does. An owner that is already right is not
- * set again, which would clear the file's capabilities.
- */
-static int extract_hardlink_finish(const struct tar_extract *x, const struct tar_member *m,
-				   struct err *e)
-{
-	struct stat st;
-	int rc = 0;
-
-	if (fstatat(x->parent, x->draft, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return extract_fail(x, "create", e);
-	if (st.st_uid != (uid_t)m->uid || st.st_gid != (gid_t)m->gid)
-		rc = extract_own(x, x->parent, x->draft, m, e);
-	return rc < 0 ? rc : extract_draft_finish(x, m, S_ISLNK(st.st_mode), e);
-}
-
-static int extract_hardlink(struct tar_extract *x, const struct tar_member *m, struct err *e)
-{
-	auto_buf target = BUF_INIT(PATH_MAX - 1);
+	auto_buf from = BUF_INIT(PATH_MAX - 1);
+	int rc = extract_clean(link, &from, e);
+	auto_free char *parent = xstrndup(buf_text(&from), path_parent_len(buf_text(&from)));
 	auto_close int dir = -1;
-	int rc = extract_clean(str_or_empty(m->link), &target, e);
-	char *slash;
 
 	if (rc < 0)
 		return rc;
-	slash = target.len ? strrchr(target.p, '/') : NULL;
-	if (slash)
-		*slash = '\0';
-	dir = x->o.open_dir(x->o.arg, slash ? target.p : "", false);
-	if (dir < 0 ||
-	    linkat(dir, slash ? slash + 1 : buf_text(&target), x->parent, x->draft, 0) < 0)
-		return err_code(e, dir < 0 ? dir : -errno, "cannot link %.200s to %.200s",
-				x->path.p, str_or_empty(m->link));
-	return x->o.owners ? extract_hardlink_finish(x, m, e) : 0;
+	dir = x->o.open_dir(x->o.arg, parent, false);
+	if (dir < 0)
+		return err_code(e, dir, "cannot link %.200s to %.200s", t->path, link);
+	return create_hard_link(
+		t, &(struct create_target){t->rules, dir, path_last_name(buf_text(&from)), link},
+		CREATE_EXCLUSIVE, e);
 }
 
-/* Creates a symbolic link, device or FIFO, none of which can be opened to set its metadata. */
-static int extract_special(struct tar_extract *x, const struct tar_member *m, struct err *e)
-{
-	mode_t type = m->type == TAR_FIFO          ? S_IFIFO
-		      : m->type == TAR_CHAR_DEVICE ? S_IFCHR
-						   : S_IFBLK;
-	bool link = m->type == TAR_SYMLINK;
-	int rc = link ? symlinkat(str_or_empty(m->link), x->parent, x->draft)
-		      : mknodat(x->parent, x->draft, type, m->device);
-
-	rc = rc < 0 ? extract_fail(x, "create", e) : extract_own(x, x->parent, x->draft, m, e);
-	return rc < 0 ? rc : extract_draft_finish(x, m, link, e);
-}
-
+/* Creates a link, device or FIFO. As in Docker, a hard link's header applies to its file. */
 static int extract_other(struct tar_extract *x, const struct tar_member *m, struct err *e)
 {
-	int rc;
+	const struct create_target t = file_draft_name(&x->draft);
+	const struct file_meta meta = extract_meta(x, m);
+	const bool hard = m->type == TAR_HARDLINK;
+	const unsigned parts = extract_parts(x, META_MODE | META_TIME);
+	int rc = hard ? extract_hardlink(x, &t, str_or_empty(m->link), e)
+		      : create_entry(&t, &meta, CREATE_EXCLUSIVE, NULL, e);
 
-	extract_draft_name(x);
-	rc = m->type == TAR_HARDLINK ? extract_hardlink(x, m, e) : extract_special(x, m, e);
+	if (rc == 0 && (!hard || x->o.owners))
+		rc = create_set_meta(&t, -1, &meta, hard ? parts | META_HARD_LINK : parts, e);
 	if (rc == 0)
-		rc = extract_publish(x, e);
-	/* rename() also leaves the draft if both names are links to one file. */
-	(void)unlinkat(x->parent, x->draft, 0);
-	*x->draft = '\0';
+		rc = file_draft_publish(&x->draft, e);
+	file_draft_discard(&x->draft);
 	return rc;
 }
 
@@ -480,7 +301,7 @@ int tar_extract_member(struct tar_extract *x, const struct tar_member *m, int *r
 		return extract_directory(x, m, e);
 	if (m->type != TAR_FILE)
 		return extract_other(x, m, e);
-	rc = extract_file(x, e);
-	*ret_fd = x->file;
+	rc = file_draft_open(&x->draft, e);
+	*ret_fd = x->draft.fd;
 	return rc;
 }

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "base/tar/tar.h"
+#include "base/tar/tar_reader.h"
 
 struct tar_extract;
 
@@ -21,7 +21,10 @@ struct tar_extract_options {
 	 * This function decides which symbolic links are followed; nothing else follows any.
 	 */
 	int (*open_dir)(void *arg, const char *path, bool create);
+	/* Called by tar_extract_content() before each block. A negative result ends the file. */
+	int (*on_block)(void *arg, const void *p, size_t n, int64_t offset, struct err *e);
 	void *arg;
+	bool (*xattr_allowed)(const char *name); /* NULL allows all extended attributes */
 	bool keep_kinds; /* refuse to replace a directory with a non-directory, and vice versa */
 	/* Apply the members' owners. Without it, foreign files lose setuid and setgid. */
 	bool owners;
@@ -39,6 +42,12 @@ int tar_extract_member(struct tar_extract *x, const struct tar_member *m, int *r
 		       struct err *e);
 /* Gives the file its metadata and its name. `m` is the member that began it. */
 int tar_extract_commit(struct tar_extract *x, const struct tar_member *m, struct err *e);
+/*
+ * Writes the content from `reader`, whose current member is `m`, and commits the file. The gaps in
+ * a sparse member become holes.
+ */
+int tar_extract_content(struct tar_extract *x, const struct tar_member *m,
+			struct tar_reader *reader, struct err *e);
 /* Applies the modes and times of the remaining directories. Call it after the last member. */
 int tar_extract_finish(struct tar_extract *x, struct err *e);
 

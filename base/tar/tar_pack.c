@@ -15,6 +15,7 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
+#include "base/fs/below.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar.h"
 #include "base/tar/tar_walk.h"
@@ -28,7 +29,7 @@
 struct pack_dir {
 	int fd;
 	dev_t device;
-	struct tar_names names;
+	struct dir_names names;
 	size_t at;
 	size_t path_len;
 };
@@ -98,7 +99,7 @@ static void pack_dir_leave(struct tar_pack *p)
 
 	p->names_bytes -= d->names.text.len;
 	close(d->fd);
-	tar_names_done(&d->names);
+	dir_names_done(&d->names);
 }
 
 void tar_pack_free(struct tar_pack *p)
@@ -131,7 +132,7 @@ static int pack_dir_enter(struct tar_pack *p, int path_fd, const struct stat *st
 		return errno == ENOENT ? 0 : err_sys(e, "cannot read directory %.200s", path);
 	d = &p->dirs[p->depth++];
 	*d = (struct pack_dir){.fd = fd, .device = st->st_dev, .path_len = p->path.len};
-	rc = tar_names_read(fd, LIMIT_COPY_NAMES - p->names_bytes, &d->names);
+	rc = dir_names_read(fd, LIMIT_COPY_NAMES - p->names_bytes, &d->names);
 	p->names_bytes += d->names.text.len;
 	if (rc == -ENOENT) /* it was removed in the meantime */
 		return 0;
@@ -168,15 +169,15 @@ static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *
 static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, struct tar_member m,
 		     struct err *e)
 {
-	char value[TAR_CAPABILITY_MAX];
-	struct tar_xattr capability = {TAR_CAPABILITY, value, 0};
+	char value[XATTR_CAPABILITY_MAX];
+	struct file_xattr capability = {XATTR_CAPABILITY, value, 0};
 	auto_close int fd = -1;
 	ssize_t n;
 
 	fd = tar_reopen(path_fd);
 	if (fd < 0)
 		return err_code(e, fd, "cannot read %.200s", m.name);
-	n = fgetxattr(fd, TAR_CAPABILITY, value, sizeof value);
+	n = fgetxattr(fd, XATTR_CAPABILITY, value, sizeof value);
 	capability.n = n > 0 ? (size_t)n : 0;
 	m.xattrs = &capability;
 	m.n_xattrs = n > 0;

@@ -36,7 +36,7 @@ void tar_pax_init(struct tar_pax *pax)
 {
 	*pax = (struct tar_pax){.text = BUF_INIT(LIMIT_TAR_HEADER)};
 	/* Each attribute has a record that is longer than the prefix of its key. */
-	buf_init(&pax->xattrs, LIMIT_TAR_HEADER / strlen(XATTR) * sizeof(struct tar_xattr));
+	buf_init(&pax->xattrs, LIMIT_TAR_HEADER / strlen(XATTR) * sizeof(struct file_xattr));
 }
 
 void tar_pax_done(struct tar_pax *pax)
@@ -54,7 +54,7 @@ void tar_pax_reset(struct tar_pax *pax)
 
 static void pax_xattr(struct tar_pax *pax, const char *name, const void *value, size_t n)
 {
-	const struct tar_xattr xattr = {name, value, n};
+	const struct file_xattr xattr = {name, value, n};
 
 	(void)buf_add(&pax->xattrs, &xattr, sizeof xattr);
 }
@@ -160,7 +160,7 @@ const char *tar_pax_apply(const struct tar_pax *pax, struct tar_member *m)
 		m->name = pax->values[PAX_PATH];
 	if (pax->values[PAX_LINKPATH])
 		m->link = pax->values[PAX_LINKPATH];
-	m->xattrs = (const struct tar_xattr *)pax->xattrs.p;
+	m->xattrs = (const struct file_xattr *)pax->xattrs.p;
 	m->n_xattrs = pax->xattrs.len / sizeof *m->xattrs;
 	if (!pax_number(pax, PAX_SIZE, &m->size) || !pax_number(pax, PAX_UID, &m->uid) ||
 	    !pax_number(pax, PAX_GID, &m->gid) ||

@@ -1,24 +1,11 @@
 /*
- * What a walk over a directory tree keeps in memory: sorted names, and the paths of hard links.
+ * The hard links that a walk over a directory tree has found.
  */
 #pragma once
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <sys/stat.h>
-
-#include "base/buf.h"
-
-struct tar_names {
-	const char **v;
-	size_t n;
-	struct buf text; /* each name ends with a NUL */
-};
-
-/*
- * Lists the directory `dir`, which may be an O_PATH descriptor, in byte order. Returns -EMSGSIZE if
- * the names exceed `max_bytes`, or another -errno. Call tar_names_done() in either case.
- */
-int tar_names_read(int dir, size_t max_bytes, struct tar_names *ret);
-void tar_names_done(struct tar_names *names);
 
 /* The files with several hard links, and the first path of each. Zeroed, it is empty. */
 struct tar_links {

@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fs/below.h"
 #include "base/limits/copy.h"
 #include "base/tar/tar.h"
 #include "base/tar/tar_pack.h"
-#include "base/tar/tar_walk.h"
 #include "builder/export/output.h"
 
 #define BLOCK (256u << 10)
@@ -80,10 +80,10 @@ static int root_order(const void *a, const void *b)
 /* Returns 1 and appends a path that both trees have, other than a directory, or 0 or -errno. */
 static int trees_overlap(int first, int second, unsigned depth, struct buf *path)
 {
-	CLEANUP(tar_names_done) struct tar_names names = {0};
+	auto_dir_names names = {0};
 	size_t len = path->len;
 	int rc = depth > LIMIT_COPY_DEPTH ? -ENAMETOOLONG
-					  : tar_names_read(first, LIMIT_COPY_NAMES, &names);
+					  : dir_names_read(first, LIMIT_COPY_NAMES, &names);
 
 	for (size_t i = 0; rc == 0 && i < names.n; i++) {
 		const int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;

@@ -5,7 +5,6 @@
  */
 #include <fcntl.h>
 
-#include "base/file.h"
 #include "base/tar/tar_extract.h"
 #include "base/tar/tar_reader.h"
 #include "builder/files/copier.h"
@@ -49,57 +48,35 @@ static int unpack_open_dir(void *arg, const char *path, bool create)
 		      : path_open(u->dest, path, O_PATH | O_DIRECTORY, 0);
 }
 
-/* Writes a file's content. The gaps between the blocks of a sparse member become holes. */
-static int unpack_content(struct unpack *u, const struct tar_member *m, int fd, struct err *e)
+/* A little compressed input can expand for a long time. */
+static int unpack_on_block(void *arg, const void *p, size_t n, int64_t offset, struct err *e)
 {
-	int64_t at, end = 0;
-	const void *p;
-	ssize_t n;
+	const struct unpack *u = arg;
 
-	while ((n = tar_reader_data(u->in, &p, &at, e)) > 0) {
-		/* A little compressed input can expand for a long time. */
-		int rc = cancel_check(u->o->cancel, e);
-
-		if (rc < 0)
-			return rc;
-		rc = at != end && lseek(fd, at, SEEK_SET) < 0 ? -errno
-							      : file_write_bulk(fd, p, (size_t)n);
-		if (rc < 0)
-			return err_code(e, rc, "cannot write %.200s", m->name);
-		end = at + n;
-	}
-	if (n < 0)
-		return (int)n;
-	if (end != m->size && ftruncate(fd, m->size) < 0)
-		return err_sys(e, "cannot write %.200s", m->name);
-	return tar_extract_commit(u->out, m, e);
+	return cancel_check(u->o->cancel, e);
 }
 
 static int unpack_member(struct unpack *u, struct tar_member m, struct err *e)
 {
-	auto_free struct tar_xattr *xattrs = xcalloc(m.n_xattrs + 1, sizeof *xattrs);
-	size_t kept = 0;
 	int fd = -1, rc = cancel_check(u->o->cancel, e);
 
-	for (size_t i = 0; i < m.n_xattrs; i++)
-		if (tree_xattr_allowed(m.xattrs[i].name))
-			xattrs[kept++] = m.xattrs[i];
-	m.xattrs = xattrs;
-	m.n_xattrs = kept;
 	if (u->o->owner.set) {
 		m.uid = u->o->owner.uid;
 		m.gid = u->o->owner.gid;
 	}
 	if (rc == 0)
 		rc = tar_extract_member(u->out, &m, &fd, e);
-	return rc == 0 && fd >= 0 ? unpack_content(u, &m, fd, e) : rc;
+	return rc == 0 && fd >= 0 ? tar_extract_content(u->out, &m, u->in, e) : rc;
 }
 
 /* Extracts `m`, which is the first member, and all that follow. */
 static int unpack_all(struct unpack *u, const struct tar_member *m, struct err *e)
 {
-	const struct tar_extract_options options = {
-		.open_dir = unpack_open_dir, .arg = u, .owners = true};
+	const struct tar_extract_options options = {.open_dir = unpack_open_dir,
+						    .on_block = unpack_on_block,
+						    .arg = u,
+						    .xattr_allowed = tree_xattr_allowed,
+						    .owners = true};
 	auto_free char *dest = NULL;
 	int rc = root_resolve(u->o->root, u->o->dest, &dest, e);
 

@@ -22,6 +22,7 @@ struct summary {
 	bool with_top; /* the metadata of a matching directory itself counts */
 	struct digest *all, *content;
 	struct tar_links links; /* of the current match, as in a copy */
+	struct xattrs xattrs;
 	char *block;
 };
 
@@ -31,13 +32,6 @@ static void summary_add(struct summary *s, char tag, const void *p, size_t n)
 
 	digest_add(s->all, head, (size_t)snprintf(head, sizeof head, "%c%zu:", tag, n));
 	digest_add(s->all, p, n);
-}
-
-static int summary_xattr(void *arg, const char *name, const void *value, size_t n, struct err *e)
-{
-	summary_add(arg, 'x', name, strlen(name));
-	summary_add(arg, 'v', value, n);
-	return 0;
 }
 
 static int summary_read(struct summary *s, const struct files_entry *f,
@@ -95,7 +89,11 @@ static int summary_visit(void *arg, const struct files_entry *f, struct err *e)
 			return err_sys(e, "cannot read symbolic link %.300s", f->path);
 		summary_add(s, 'l', text, (size_t)n);
 	}
-	rc = files_entry_xattrs(f, summary_xattr, s, e);
+	rc = files_entry_xattrs(f, &s->xattrs, e);
+	LIST_EACH (x, &s->xattrs) {
+		summary_add(s, 'x', x->name, strlen(x->name));
+		summary_add(s, 'v', x->value, x->n);
+	}
 	return rc == 0 && S_ISREG(st->st_mode) ? summary_content(s, f, e) : rc;
 }
 
@@ -125,6 +123,7 @@ static int summary_run(struct summary s, struct files_selection selection,
 	selection.each = summary_match;
 	selection.arg = &s;
 	rc = files_select(&selection, e);
+	xattrs_done(&s.xattrs);
 	if (rc == 0)
 		digest_end(all, ret);
 	return rc;

@@ -8,26 +8,27 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "base/fs/below.h"
 #include "base/limits/copy.h"
-#include "base/tar/tar_walk.h"
 #include "builder/files/chmod.h"
 #include "builder/files/files.h"
 #include "builder/files/root.h"
 #include "builder/files/walk.h"
 
-static int xattr_refuse(void *arg, const char *name, const void *value, size_t n, struct err *e)
+static bool has_no_xattrs(const struct files_entry *f)
 {
-	return -EEXIST;
+	CLEANUP(xattrs_done) struct xattrs x = {0};
+
+	return files_entry_xattrs(f, &x, NULL) == 0 && x.n == 0;
 }
 
-/* Returns whether the file `new` can hide `old` with the same result as being copied onto it. */
-static bool can_hide(const struct stat *new, const struct files_entry *old)
+/* Returns whether the file `file` can hide `old` with the same result as being copied onto it. */
+static bool can_hide(const struct stat *file, const struct files_entry *old)
 {
-	if (!S_ISDIR(new->st_mode))
+	if (!S_ISDIR(file->st_mode))
 		return !S_ISDIR(old->st.st_mode) && !S_ISLNK(old->st.st_mode);
-	return new->st_mode == old->st.st_mode &&new->st_uid == old->st.st_uid &&new->st_gid ==
-		       old->st.st_gid &&
-	       !(new->st_mode &S_ISGID) && files_entry_xattrs(old, xattr_refuse, NULL, NULL) == 0;
+	return file->st_mode == old->st.st_mode && file->st_uid == old->st.st_uid &&
+	       file->st_gid == old->st.st_gid && !(file->st_mode & S_ISGID) && has_no_xattrs(old);
 }
 
 /* Checks the directories that the layer will have on the way to the destination. */
@@ -69,8 +70,8 @@ static bool dest_fits(const struct plan_copy *copy, int below)
 /* Compares the directories that both trees have. Their depth is limited as in any layer. */
 static bool dir_fits(int layer, int below, struct cancel *cancel)
 {
-	CLEANUP(tar_names_done) struct tar_names names = {0};
-	bool fits = tar_names_read(layer, LIMIT_COPY_NAMES, &names) == 0;
+	auto_dir_names names = {0};
+	bool fits = dir_names_read(layer, LIMIT_COPY_NAMES, &names) == 0;
 
 	for (size_t i = 0; fits && i < names.n; i++) {
 		struct files_entry old = {.dir = below, .name = names.v[i], .path = names.v[i]};

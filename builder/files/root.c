@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/fs/below.h"
+#include "base/fs/create.h"
 #include "base/tar/tar_extract.h"
 #include "runtime/container/root/path.h"
 #include "runtime/container/process/user.h"
@@ -29,10 +31,8 @@ char *root_clean(const char *path)
 
 char *root_split(const char *path, const char **ret_name)
 {
-	const char *slash = strrchr(path, '/');
-
-	*ret_name = slash ? slash + 1 : path;
-	return xstrndup(path, slash ? (size_t)(slash - path) : 0);
+	*ret_name = path_last_name(path);
+	return xstrndup(path, path_parent_len(path));
 }
 
 int root_open(int root, const char *real, int flags)
@@ -84,26 +84,13 @@ int root_resolve(int root, const char *path, char **ret, struct err *e)
 	return 0;
 }
 
-/* Creates a directory regardless of the umask. Returns a descriptor of it, or -errno. */
-static int root_make_one(int parent, const char *name, mode_t mode, const struct files_owner *owner)
-{
-	auto_close int dir = mkdirat(parent, name, mode) < 0
-				     ? -errno
-				     : root_open(parent, name, O_RDONLY | O_DIRECTORY);
-	struct stat st;
-
-	if (dir < 0)
-		return dir;
-	/* The directory keeps a setgid bit that it has inherited. */
-	if ((owner->set && fchown(dir, owner->uid, owner->gid) < 0) || fstat(dir, &st) < 0 ||
-	    fchmod(dir, mode | (st.st_mode & S_ISGID)) < 0)
-		return -errno;
-	return TAKE_FD(dir);
-}
-
 int root_make_dir(int root, const char *real, mode_t mode, const struct files_owner *owner,
 		  struct err *e)
 {
+	static const struct create_rules rules;
+	const struct file_meta meta = {.mode = mode,
+				       .uid = owner->set ? owner->uid : (uid_t)-1,
+				       .gid = owner->set ? owner->gid : (gid_t)-1};
 	auto_free char *names = xstrdup(real);
 	auto_close int dir = root_open(root, "", O_PATH);
 	char *rest = NULL;
@@ -114,7 +101,8 @@ int root_make_dir(int root, const char *real, mode_t mode, const struct files_ow
 
 		dir = root_open(parent, name, O_PATH | O_DIRECTORY);
 		if (dir == -ENOENT)
-			dir = root_make_one(parent, name, mode, owner);
+			dir = create_parent(&(struct create_target){&rules, parent, name, name},
+					    &meta, NULL);
 	}
 	return dir < 0 ? err_code(e, dir, "cannot create directory /%.200s", real) : 0;
 }

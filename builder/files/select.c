@@ -6,8 +6,8 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "base/fs/below.h"
 #include "base/limits/copy.h"
-#include "base/tar/tar_walk.h"
 #include "builder/files/root.h"
 #include "runtime/container/root/path.h"
 
@@ -52,11 +52,11 @@ static int select_one(const struct selector *x, const char *path, struct err *e)
 	return x->s->each(x->s->arg, &m, e);
 }
 
-static int select_names(const struct selector *x, const char *real, struct tar_names *ret)
+static int select_names(const struct selector *x, const char *real, struct dir_names *ret)
 {
 	auto_close int dir = root_open(x->s->root, real, O_PATH | O_DIRECTORY);
 
-	return dir < 0 ? dir : tar_names_read(dir, LIMIT_COPY_NAMES - x->names_bytes, ret);
+	return dir < 0 ? dir : dir_names_read(dir, LIMIT_COPY_NAMES - x->names_bytes, ret);
 }
 
 /*
@@ -68,7 +68,7 @@ static int select_wildcards(struct selector *x, const char *base, const char *be
 {
 	size_t n = strcspn(pattern, "/");
 	auto_free char *first = xstrndup(pattern, n), *dir = root_join(base, below);
-	CLEANUP(tar_names_done) struct tar_names names = {0};
+	auto_dir_names names = {0};
 	int rc = select_names(x, dir, &names);
 
 	if (rc == -ENOTDIR || rc == -ELOOP)

@@ -9,15 +9,15 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/xattr.h>
 
+#include "base/fs/below.h"
 #include "base/limits/copy.h"
-#include "base/tar/tar_walk.h"
+#include "base/limits/image.h"
 #include "builder/files/root.h"
 #include "runtime/image/layer/tree_impl.h"
 
 struct walk_level {
-	struct tar_names names;
+	struct dir_names names;
 	size_t at;
 	size_t path_len;
 	struct stat st;
@@ -37,7 +37,7 @@ struct walk {
 static void walk_done(struct walk *w)
 {
 	LIST_EACH (level, &w->levels)
-		tar_names_done(&level->names);
+		dir_names_done(&level->names);
 	free(w->levels.v);
 	buf_done(&w->path);
 	fd_close_at(&w->top);
@@ -85,7 +85,7 @@ static int walk_enter(struct walk *w, const struct stat *st, bool selected, stru
 	w->levels.v = xreallocarray(w->levels.v, w->levels.n + 1, sizeof *level);
 	level = &w->levels.v[w->levels.n++];
 	*level = (struct walk_level){.path_len = w->path.len, .st = *st};
-	rc = tar_names_read(w->dir, LIMIT_COPY_NAMES - w->names_bytes, &level->names);
+	rc = dir_names_read(w->dir, LIMIT_COPY_NAMES - w->names_bytes, &level->names);
 	w->names_bytes += level->names.text.len;
 	if (rc < 0)
 		return walk_failed(w, rc, e);
@@ -98,7 +98,7 @@ static int walk_leave(struct walk *w, struct err *e)
 	const struct files_entry f = {.dir = -1, .path = buf_text(&w->path), .st = level->st};
 
 	w->names_bytes -= level->names.text.len;
-	tar_names_done(&level->names);
+	dir_names_done(&level->names);
 	fd_close_at(&w->dir);
 	if (w->visited <= w->levels.n)
 		return 0;
@@ -176,41 +176,19 @@ int files_entry_open(const struct files_entry *f, struct err *e)
 	return fd < 0 ? err_sys(e, "cannot read %.300s", *f->path ? f->path : f->name) : fd;
 }
 
-/* Returns the smallest allowed name in the list that is greater than `after`, or NULL. */
-static const char *xattr_next(const char *names, size_t len, const char *after)
+int files_entry_xattrs(const struct files_entry *f, struct xattrs *x, struct err *e)
 {
-	const char *next = NULL;
+	auto_free char *path = NULL;
+	int rc;
 
-	for (const char *name = names; name < names + len; name += strlen(name) + 1)
-		if (strcmp(name, after) > 0 && (!next || strcmp(name, next) < 0) &&
-		    tree_xattr_allowed(name))
-			next = name;
-	return next;
-}
-
-int files_entry_xattrs(const struct files_entry *f,
-		       int (*each)(void *arg, const char *name, const void *value, size_t n,
-				   struct err *e),
-		       void *arg, struct err *e)
-{
+	x->n = 0;
+	x->values.max = LIMIT_LAYER_HEADERS;
 	if (!S_ISREG(f->st.st_mode) && !S_ISDIR(f->st.st_mode))
 		return 0;
-	auto_free char *path = xasprintf("/proc/self/fd/%d/%s", f->dir, f->name);
-	ssize_t len = llistxattr(path, NULL, 0);
-
-	if (len == 0 || (len < 0 && errno == ENOTSUP))
-		return 0;
-	auto_free char *names = xmalloc(XATTR_LIST_MAX), *value = xmalloc(XATTR_SIZE_MAX);
-	ssize_t n = len = llistxattr(path, names, XATTR_LIST_MAX);
-	int rc = 0;
-
-	for (const char *name = "";
-	     rc == 0 && n >= 0 && (name = xattr_next(names, (size_t)len, name));) {
-		n = lgetxattr(path, name, value, XATTR_SIZE_MAX);
-		if (n >= 0)
-			rc = each(arg, name, value, (size_t)n, e);
-	}
-	return n < 0 ? err_sys(e, "cannot read the extended attributes of %.300s",
-			       *f->path ? f->path : f->name)
-		     : rc;
+	path = xasprintf("/proc/self/fd/%d/%s", f->dir, f->name);
+	rc = xattrs_read(x, -1, path, tree_xattr_allowed);
+	xattrs_sort(x);
+	return rc < 0 ? err_code(e, rc, "cannot read the extended attributes of %.300s",
+				 *f->path ? f->path : f->name)
+		      : 0;
 }

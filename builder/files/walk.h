@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "base/fs/xattrs.h"
 #include "builder/files/select.h"
 
 struct files_entry {
@@ -27,8 +28,5 @@ int files_walk(const struct files_match *m, const struct files_visitor *v, struc
 
 /* Opens a regular file for reading. Returns a descriptor or -errno. */
 int files_entry_open(const struct files_entry *f, struct err *e);
-/* Calls `each` for the extended attributes that images may have, sorted by name. */
-int files_entry_xattrs(const struct files_entry *f,
-		       int (*each)(void *arg, const char *name, const void *value, size_t n,
-				   struct err *e),
-		       void *arg, struct err *e);
+/* Reads the extended attributes that images may have, sorted by name. `x` may be zeroed. */
+int files_entry_xattrs(const struct files_entry *f, struct xattrs *x, struct err *e);

@@ -31,6 +31,7 @@ struct extraction {
 	struct tar_reader *tar;
 	struct tar_extract *files;
 	struct digest *digest;
+	int64_t hashed; /* bytes of the current file */
 	struct buf path;
 	bool aliased; /* a member was created through a link, so the index may be wrong */
 };
@@ -85,57 +86,45 @@ static int open_dir(void *arg, const char *path, bool create)
 		      : path_open(root, name, O_PATH | O_DIRECTORY, 0);
 }
 
-/* Writes a file's content. Returns 1 and its digest, or 0 if the member is sparse. */
+static int on_block(void *arg, const void *p, size_t n, int64_t offset, struct err *e)
+{
+	struct extraction *x = arg;
+
+	digest_add(x->digest, p, n);
+	x->hashed += (int64_t)n;
+	return cancel_check(x->job->cancel, e);
+}
+
+/* Writes a file. Returns 1 and its digest, or 0 if the member is sparse. */
 static int extract_content(struct extraction *x, const struct tar_member *m, int fd,
 			   uint8_t ret[FILESYNC_DIGEST_LEN], struct err *e)
 {
 	char text[DIGEST_TEXT_LEN + 1];
-	int64_t offset, written = 0;
-	int rc = file_check_space(fd, (uint64_t)m->size);
-	const void *p;
-	ssize_t n = 0;
+	/* Refuse a file that cannot fit before it is transferred. */
+	int rc = m->size > READ_BYTES ? file_check_space(fd, (uint64_t)m->size) : 0;
 
-	while (rc == 0 && (n = tar_reader_data(x->tar, &p, &offset, e)) > 0) {
-		if (cancel_check(x->job->cancel, e) < 0)
-			return -ECANCELED;
-		if (offset != written && lseek(fd, offset, SEEK_SET) < 0)
-			rc = -errno;
-		else
-			rc = written ? file_write_bulk(fd, p, (size_t)n)
-				     : file_write_fd(fd, p, (size_t)n);
-		digest_add(x->digest, p, (size_t)n);
-		written += n;
-	}
-	if (n < 0)
-		return (int)n;
-	if (rc == 0 && written != m->size && ftruncate(fd, m->size) < 0)
-		rc = -errno;
 	if (rc < 0)
 		return err_code(e, rc, "cannot write %.300s", m->name);
+	x->hashed = 0;
+	rc = tar_extract_content(x->files, m, x->tar, e);
+	if (rc < 0)
+		return rc;
 	digest_end(x->digest, text);
-	return written == m->size &&
+	return x->hashed == m->size &&
 	       hex_decode(strchr(text, ':') + 1, ret, FILESYNC_DIGEST_LEN) == 0;
 }
 
 static int extract_member(struct extraction *x, const struct tar_member *member, struct err *e)
 {
-	auto_free struct tar_xattr *xattrs = xcalloc(member->n_xattrs + 1, sizeof *xattrs);
 	uint8_t digest[FILESYNC_DIGEST_LEN];
 	struct tar_member m = *member;
 	int fd, rc, known = 0;
 
 	if (x->job->request->classic)
 		m.uid = m.gid = 0;
-	m.xattrs = xattrs;
-	m.n_xattrs = 0;
-	for (size_t i = 0; i < member->n_xattrs; i++)
-		if (filesync_xattr_allowed(member->xattrs[i].name))
-			xattrs[m.n_xattrs++] = member->xattrs[i];
 	rc = tar_extract_member(x->files, &m, &fd, e);
-	if (rc == 0 && fd >= 0) {
-		known = extract_content(x, &m, fd, digest, e);
-		rc = known < 0 ? known : tar_extract_commit(x->files, &m, e);
-	}
+	if (rc == 0 && fd >= 0)
+		rc = known = extract_content(x, &m, fd, digest, e);
 	if (rc < 0)
 		return rc;
 	/* Every member is recorded, so that the index's limits apply to the archive. */
@@ -173,7 +162,11 @@ static int extract(const struct build_job *job, struct input *in, struct source_
 	x.tar = tar_reader_new(blob_tar_input, blob);
 	tree->index = filesync_index_open(tree->dir->fd);
 	x.files = tar_extract_new(
-		&(struct tar_extract_options){.open_dir = open_dir, .arg = &x, .owners = true});
+		&(struct tar_extract_options){.open_dir = open_dir,
+					      .on_block = on_block,
+					      .arg = &x,
+					      .xattr_allowed = filesync_xattr_allowed,
+					      .owners = true});
 	if (rc == 0)
 		rc = extract_members(&x, e);
 	tar_extract_free(x.files);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/filesync/directory.h"
+#include "base/fs/below.h"
 #include "base/limits/build/source.h"
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
@@ -148,9 +148,9 @@ static int work_tree_create(struct checkout *c, const struct cache_dir *cache, s
 static int git_dirs_remove(int parent, const char *name, unsigned depth, struct cancel *cancel,
 			   struct err *e)
 {
-	auto_close int fd = sync_open(parent, name, O_RDONLY | O_DIRECTORY);
-	auto_sync_names names = {0};
-	int rc = fd < 0 ? fd : sync_names_read(fd, &names);
+	auto_close int fd = open_below_mounts(parent, name, O_RDONLY | O_DIRECTORY);
+	auto_dir_names names = {0};
+	int rc = fd < 0 ? fd : dir_names_read(fd, LIMIT_SYNC_LIST, &names);
 
 	if (rc == -ENOTDIR || rc == -ELOOP)
 		return 0;

@@ -9,8 +9,9 @@
 
 #include "base/crypt/crypto.h"
 #include "base/file.h"
-#include "base/filesync/directory.h"
+#include "base/fs/below.h"
 #include "base/limits/build/client.h"
+#include "base/limits/build/source.h"
 #include "base/parse.h"
 
 #define INDEX_FILE "index.json"
@@ -124,8 +125,8 @@ static int blobs_sweep(const char *dir, const json_t *entries, struct err *e)
 	auto_free char *path = xasprintf("%s/" CACHE_DIR_BLOBS, dir);
 	auto_close int blobs = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	json_auto_t *used = json_object();
-	auto_sync_names names = {0};
-	int rc = blobs < 0 ? -errno : sync_names_read(blobs, &names);
+	auto_dir_names names = {0};
+	int rc = blobs < 0 ? -errno : dir_names_read(blobs, LIMIT_SYNC_LIST, &names);
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);

@@ -101,7 +101,7 @@ static struct tar_member receiver_local(const struct cp_receiver *r, const struc
 	local.name = r->name;
 	local.n_xattrs = 0;
 	for (size_t i = 0; r->privileged && i < m->n_xattrs; i++) {
-		if (strcmp(m->xattrs[i].name, TAR_CAPABILITY) == 0) {
+		if (strcmp(m->xattrs[i].name, XATTR_CAPABILITY) == 0) {
 			local.xattrs = &m->xattrs[i];
 			local.n_xattrs = 1;
 		}

@@ -18,10 +18,8 @@ FOLLOW = [
 ]
 # So do those of a layer that is unpacked.
 UNPACK = [
-    Edit("runtime/image/layer/tree.c",
-         "RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS |\n\t\t\t   RESOLVE_NO_XDEV,",
-         "0,"),
-    Edit("runtime/image/layer/tree.c", "(flags | O_CLOEXEC | O_NOFOLLOW),", "(flags | O_CLOEXEC),"),
+    Edit("base/fs/below.c", "RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | resolve", "0 & resolve"),
+    Edit("base/fs/below.c", "flags | O_NOFOLLOW", "flags"),
 ]
 
 FLAWS = [

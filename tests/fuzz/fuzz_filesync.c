@@ -11,8 +11,9 @@
 
 #include "base/crypt/crypto.h"
 #include "base/file.h"
-#include "base/filesync/directory.h"
 #include "base/filesync/index_impl.h"
+#include "base/fs/below.h"
+#include "base/limits/build/source.h"
 #include "unit/base/filesync_rig.h"
 
 #define NEXT_TRANSFER 255
@@ -65,14 +66,14 @@ static void transfer(int top, int files, struct bytes packets)
 	const struct filesync_target target = {files, filesync_index_open(top),
 					       .max_bytes = BYTES_MAX};
 	struct rig_sender sender = {.script = replay, .arg = &packets};
-	auto_close int again = sync_open(top, "", O_RDONLY);
-	auto_sync_names names = {0};
+	auto_close int again = open_below_mounts(top, "", O_RDONLY);
+	auto_dir_names names = {0};
 	struct err e = ERR_INIT;
 
 	if (rig_transfer(&sender, NULL, &target, &e) == 0)
 		check_copy(files, &target.index->list);
 	filesync_index_free(target.index);
-	(void)sync_names_read(again, &names);
+	(void)dir_names_read(again, LIMIT_SYNC_LIST, &names);
 	for (size_t i = 0; i < names.n; i++)
 		assert(strcmp(names.v[i], "files") == 0 || strncmp(names.v[i], "index", 5) == 0);
 }
@@ -82,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char path[] = "/tmp/shoal-fuzz-XXXXXX";
 	auto_close int top = mkdtemp(path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
 	auto_close int files =
-		mkdirat(top, "files", 0700) == 0 ? sync_open(top, "files", O_RDONLY) : -1;
+		mkdirat(top, "files", 0700) == 0 ? open_below_mounts(top, "files", O_RDONLY) : -1;
 
 	assert(files >= 0);
 	for (size_t start = 0, end = 0; start < size; start = ++end) {

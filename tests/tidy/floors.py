@@ -8,7 +8,8 @@ import re
 from source import FLOORS, c_files, includes
 
 # base files that need libc alone: what the shim and the OCI command may use.
-BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump", "parse", "spawn", "utf8"}
+BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump", "parse",
+             "spawn", "utf8", "below", "create", "xattrs"}
 FREESTANDING = ("runtime/container", "runtime/oci", "main/shoal-shim", "main/shoal-oci")
 
 # What stands below each folder, nearest last. The folder itself is always allowed.
@@ -44,10 +45,11 @@ ROOMS = {
         "table": [".", "crypt", "text"],
         "stream": [".", "crypt"],
         "template": [".", "text", "table"],
-        "tar": [".", "text"],
+        "fs": ["."],
+        "tar": [".", "text", "fs"],
         "grpc": [".", "text", "table"],
         "path": [".", "text", "table"],
-        "filesync": [".", "text", "http", "table", "tar", "path", "grpc"],
+        "filesync": [".", "text", "http", "table", "fs", "tar", "path", "grpc"],
     },
     "model": {
         "value": [],

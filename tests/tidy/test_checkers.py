@@ -209,6 +209,12 @@ def test_only_the_spawn_helper_starts_programs(tmp_path):
         one(words.own_spawns(tmp_path), "cli/a.c:2", call)
 
 
+def test_only_base_fs_creates_files_from_untrusted_names(tmp_path):
+    write(tmp_path, "base/fs/create.c", "int x = symlinkat(a, b, c);\n")
+    write(tmp_path, "base/tar/a.c", "int x = unlinkat(a, b, 0);\nint y = symlinkat(a, b, c);\n")
+    one(words.creating_calls(tmp_path), "base/tar/a.c:2", "symlinkat()")
+
+
 def test_tests_may_use_the_shell(tmp_path):
     write(tmp_path, "tests/unit/a.c", "int x = system(y);\nint z = strcpy(y);\n")
     one(words.banned_calls(tmp_path), "tests/unit/a.c:2", "strcpy()")

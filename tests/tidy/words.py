@@ -7,6 +7,7 @@ bounds that nobody uses.
 import re
 from pathlib import Path
 
+from floors import is_under
 from pytests import WAITING_ROOMS
 from source import FLOORS, c_files, code_of, files, functions, line_at, text_of
 
@@ -30,6 +31,18 @@ EXECUTES = re.compile(
 # Besides the spawn helper, these execute a container's program, or the runtime's own binary again.
 EXECUTORS = {"base/spawn.c", "runtime/container/process/process.c", "main/shoal-init.c",
              "runtime/container/launch/self.c", "main/entry_oci.c"}
+# This code handles untrusted file names, so it leaves these calls to base/fs.
+UNTRUSTED_NAMES = ("base/tar", "base/filesync", "runtime/image/layer", "runtime/container/root/rootfs_copy",
+                   "builder/files", "builder/source/archive")
+CREATING_CALL = re.compile(r"(?<![\w.>])((?:mknod|mkfifo|mkdir|symlink|link|[fl]?chown|f?chmod)(?:at)?|[fl]?setxattr|"
+                           r"utimensat|futimens|sendfile|copy_file_range)[ \t]*\(")
+CREATING_ALLOWED = {
+    ("runtime/image/layer/layer.c", "mkdirat"),  # the store's own name "diff"
+    ("runtime/image/layer/layer.c", "linkat"),  # and "blob"
+    ("runtime/image/layer/adopt_link.c", "link"),  # the same, or the recipe
+    ("runtime/image/layer/adopt.c", "utimensat"),  # restores both times of an existing directory
+    ("runtime/image/layer/tree_whiteout.c", "fsetxattr"),  # overlayfs' mark, on an open directory
+}
 UNFINISHED = re.compile(r"\b(TO" "DO|FIX" "ME|XX" "X|HA" "CK|WI" "P)\\b(?!\\.md)")
 # Of the machine of whoever builds; package archives come from the user's own settings.
 FOREIGN = re.compile(
@@ -65,6 +78,15 @@ def own_spawns(root):
         code = "" if str(path) in EXECUTORS else code_of(root / path)
         findings += [f"{path}:{line_at(code, m.start())}: {m.group()} starts a program: use base/spawn.h"
                      for m in EXECUTES.finditer(code)]
+    return findings
+
+
+def creating_calls(root):
+    findings = []
+    for path in c_files(root, *FLOORS):
+        code = code_of(root / path) if is_under(str(path), UNTRUSTED_NAMES) else ""
+        findings += [f"{path}:{line_at(code, m.start())}: {m.group(1)}() is not used here: use base/fs/create.h"
+                     for m in CREATING_CALL.finditer(code) if (str(path), m.group(1)) not in CREATING_ALLOWED]
     return findings
 
 

@@ -8,7 +8,6 @@
 
 #include "agent/container/files/container_copy.h"
 #include "agent/container/mounts/container_view.h"
-#include "base/file.h"
 #include "base/tar/tar_extract.h"
 #include "base/tar/tar_pack.h"
 #include "base/tar/tar_reader.h"
@@ -49,53 +48,29 @@ static ssize_t extraction_read(void *arg, void *p, size_t n, struct err *e)
 	return t->u->peer->read(t->u->peer_arg, p, n, e);
 }
 
-/* Writes a file's content. The gaps between the blocks of a sparse member become holes. */
-static int extraction_content(struct extraction *t, const struct tar_member *m, int fd)
+/* A little compressed input can expand for a long time. */
+static int extraction_on_block(void *arg, const void *p, size_t n, int64_t offset, struct err *e)
 {
-	const void *p;
-	int64_t at;
-	ssize_t n;
+	struct extraction *t = arg;
 
-	while ((n = tar_reader_data(t->tar, &p, &at, t->e)) > 0) {
-		/* A little compressed input can expand for a long time. */
-		int rc = container_view_check(t->u->view, t->e);
-
-		if (rc < 0)
-			return rc;
-		if ((uint64_t)at != t->written && lseek(fd, at, SEEK_SET) < 0)
-			return err_sys(t->e, "cannot write %.200s", m->name);
-		rc = file_write_bulk(fd, p, (size_t)n);
-		if (rc < 0)
-			return err_code(t->e, rc, "cannot write %.200s", m->name);
-		t->written = (uint64_t)(at + n);
-	}
-	if (n < 0)
-		return (int)n;
-	if (t->written != (uint64_t)m->size && ftruncate(fd, m->size) < 0)
-		return err_sys(t->e, "cannot write %.200s", m->name);
-	t->written = 0;
-	return tar_extract_commit(t->x, m, t->e);
+	t->written = (uint64_t)offset + n;
+	return container_view_check(t->u->view, e);
 }
 
 static int extraction_member(struct extraction *t, struct tar_member m)
 {
-	auto_free struct tar_xattr *xattrs = xcalloc(m.n_xattrs + 1, sizeof *xattrs);
-	size_t kept = 0;
 	int fd = -1, rc = container_view_check(t->u->view, t->e);
 
-	/* Drop the attributes that images may not set either, such as those of overlayfs. */
-	for (size_t i = 0; i < m.n_xattrs; i++)
-		if (tree_xattr_allowed(m.xattrs[i].name))
-			xattrs[kept++] = m.xattrs[i];
-	m.xattrs = xattrs;
-	m.n_xattrs = kept;
 	if (t->u->uid >= 0) {
 		m.uid = t->u->uid;
 		m.gid = t->u->gid;
 	}
 	if (rc == 0)
 		rc = tar_extract_member(t->x, &m, &fd, t->e);
-	return rc == 0 && fd >= 0 ? extraction_content(t, &m, fd) : rc;
+	if (rc == 0 && fd >= 0)
+		rc = tar_extract_content(t->x, &m, t->tar, t->e);
+	t->written = 0;
+	return rc;
 }
 
 static int extraction_run(struct extraction *t)
@@ -125,7 +100,9 @@ int copy_upload_run(const struct copy_upload *u, struct err *e)
 	auto_free char *dir = copy_path_clean(u->path);
 	struct extraction t = {.u = u, .dir = dir, .e = e};
 	const struct tar_extract_options options = {.open_dir = extraction_open_dir,
+						    .on_block = extraction_on_block,
 						    .arg = &t,
+						    .xattr_allowed = tree_xattr_allowed,
 						    .keep_kinds = u->keep_kinds,
 						    .owners = true};
 	int rc;

@@ -4,137 +4,84 @@
  * This file copies a directory of the image into the tmpfs that will cover it, before the container
  * runs. All files are opened relative to descriptors, and symlinks are never followed.
  */
-#include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
-#include <string.h>
-#include <sys/sendfile.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <limits.h>
 
+#include "base/fs/below.h"
+#include "base/fs/create.h"
 #include "base/limits/image.h"
-#include "base/mem.h"
 #include "runtime/container/root/rootfs.h"
 
-#define PIECE (1 << 20)
+static const struct create_rules copy_rules = {.private_dir = true};
 
 static int copy_dir(int from, int to, int depth, struct err *e);
 
-static int copy_data(int from, int to)
-{
-	ssize_t n;
-
-	do
-		n = sendfile(to, from, NULL, PIECE);
-	while (n > 0);
-	return n < 0 ? -errno : 0;
-}
-
-static int copy_file(int from, int to, const char *name, const struct stat *st)
+/* Fills the new file or directory `out`. Like cp, accepts a file that ends before its size. */
+static int copy_content(int from, const char *name, const struct stat *st, int out, int depth,
+			struct err *e)
 {
 	auto_close int in = openat(from, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-	auto_close int out = -1;
-
-	if (in < 0)
-		return -errno;
-	out = openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-	if (out < 0)
-		return -errno;
-	if (fchown(out, st->st_uid, st->st_gid) < 0 || fchmod(out, st->st_mode & 07777) < 0)
-		return -errno;
-	return copy_data(in, out);
-}
-
-static int copy_link(int from, int to, const char *name, const struct stat *st)
-{
-	char target[4096];
-	ssize_t n = readlinkat(from, name, target, sizeof(target) - 1);
-
-	if (n < 0)
-		return -errno;
-	target[n] = 0;
-	if (symlinkat(target, to, name) < 0 ||
-	    fchownat(to, name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW) < 0)
-		return -errno;
-	return 0;
-}
-
-static int copy_node(int to, const char *name, const struct stat *st)
-{
-	if (mknodat(to, name, st->st_mode, st->st_rdev) < 0 ||
-	    fchownat(to, name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW) < 0)
-		return -errno;
-	return 0;
-}
-
-static int copy_folder(int from, int to, const char *name, const struct stat *st, int depth,
-		       struct err *e)
-{
-	auto_close int in = openat(from, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	auto_close int out = -1;
 	int rc;
 
 	if (in < 0)
-		return -errno;
-	if (mkdirat(to, name, 0700) < 0)
-		return -errno;
-	out = openat(to, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (out < 0)
-		return -errno;
-	rc = copy_dir(in, out, depth + 1, e);
-	if (rc == 0 &&
-	    (fchown(out, st->st_uid, st->st_gid) < 0 || fchmod(out, st->st_mode & 07777) < 0))
-		rc = -errno;
-	return rc;
+		return err_sys(e, "cannot copy %.64s", name);
+	if (S_ISDIR(st->st_mode))
+		return copy_dir(in, out, depth + 1, e);
+	rc = content_copy_file(&(struct content_copy){.in = in, .out = out}, st);
+	return rc < 0 && rc != -ENODATA ? err_code(e, rc, "cannot copy %.64s", name) : 0;
 }
 
 static int copy_one(int from, int to, const char *name, int depth, struct err *e)
 {
+	const struct create_target t = {&copy_rules, to, name, name};
+	auto_free char *link = NULL;
+	auto_close int out = -1;
+	struct file_meta meta;
 	struct stat st;
 	int rc;
 
 	if (fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return err_sys(e, "cannot stat %.64s", name);
-	if (S_ISDIR(st.st_mode))
-		rc = copy_folder(from, to, name, &st, depth, e);
-	else if (S_ISREG(st.st_mode))
-		rc = copy_file(from, to, name, &st);
-	else if (S_ISLNK(st.st_mode))
-		rc = copy_link(from, to, name, &st);
-	else
-		rc = copy_node(to, name, &st);
-	return rc < 0 && !(e && e->code) ? err_code(e, rc, "cannot copy %.64s", name) : rc;
+	meta = file_meta_of(&st);
+	if (S_ISLNK(st.st_mode)) {
+		meta.link = link = xcalloc(PATH_MAX, 1);
+		if (readlinkat(from, name, link, PATH_MAX - 1) < 0)
+			return err_sys(e, "cannot copy %.64s", name);
+	}
+	rc = create_entry(&t, &meta, CREATE_EXCLUSIVE, NULL, e);
+	if (rc >= 0 && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))) {
+		out = S_ISDIR(st.st_mode) ? create_open_dir(&t, e) : rc;
+		rc = out < 0 ? out : copy_content(from, name, &st, out, depth, e);
+	}
+	return rc < 0 ? rc : create_set_meta(&t, out, &meta, META_OWNER | META_MODE, e);
 }
 
 static int copy_dir(int from, int to, int depth, struct err *e)
 {
-	int copy = openat(from, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = copy < 0 ? NULL : fdopendir(copy);
-	struct dirent *de;
-	int rc = 0;
+	auto_dir_names names = {0};
+	int rc;
 
-	if (!d) {
-		fd_close_at(&copy);
-		return err_sys(e, "cannot read a directory");
-	}
 	if (depth > LIMIT_LAYER_DEPTH)
-		rc = err_set(e, -ELOOP, "directories are nested more than %d levels deep",
-			     LIMIT_LAYER_DEPTH);
-	while (rc == 0 && (de = readdir(d)))
-		if (strcmp(de->d_name, ".") != 0 && strcmp(de->d_name, "..") != 0)
-			rc = copy_one(from, to, de->d_name, depth, e);
-	closedir(d);
+		return err_set(e, -ELOOP, "directories are nested more than %d levels deep",
+			       LIMIT_LAYER_DEPTH);
+	rc = dir_names_read(from, LIMIT_LAYER_HEADERS, &names);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read a directory");
+	for (size_t i = 0; rc == 0 && i < names.n; i++)
+		rc = copy_one(from, to, names.v[i], depth, e);
 	return rc;
 }
 
 int rootfs_copy_up(int from, int to, bool take_mode, struct err *e)
 {
+	const struct create_target top = {&copy_rules, to, ".", "the tmpfs"};
+	struct file_meta meta;
 	struct stat st;
+	int rc;
 
 	if (fstat(from, &st) < 0)
 		return err_sys(e, "cannot stat the directory");
-	if (take_mode && (fchmodat(to, ".", st.st_mode & 07777, 0) < 0 ||
-			  fchownat(to, ".", st.st_uid, st.st_gid, 0) < 0))
-		return err_sys(e, "cannot copy the directory's mode and owner");
-	return copy_dir(from, to, 0, e);
+	meta = file_meta_of(&st);
+	rc = take_mode ? create_set_meta(&top, -1, &meta, META_OWNER | META_MODE, e) : 0;
+	return rc < 0 ? rc : copy_dir(from, to, 0, e);
 }

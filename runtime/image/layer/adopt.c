@@ -10,7 +10,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
 #include "base/hash.h"
@@ -41,15 +40,13 @@ struct adoption {
 	struct digest *digest;
 	struct recipe_writer *recipe;
 	struct times_list times;
-	struct buf path;                  /* of the current file */
-	struct buf header;                /* bytes of the tar that are not yet hashed */
-	struct buf checked;               /* scratch space for tree_path() */
-	struct buf xattr_data;            /* the values of `xattrs` */
-	LIST_OF(struct tar_xattr) xattrs; /* of the current file */
+	struct buf path;      /* of the current file */
+	struct buf header;    /* bytes of the tar that are not yet hashed */
+	struct buf checked;   /* scratch space for tree_path() */
+	struct xattrs xattrs; /* of the current file */
 	struct linked *linked;
 	size_t linked_bytes, dir_bytes;
 	uint64_t tar_bytes;
-	char xattr_names[XATTR_LIST_MAX];
 	char block[BLOCK];
 	struct err *e;
 };
@@ -146,38 +143,6 @@ static struct tar_member member_of(const struct adoption *a, const struct stat *
 
 /* ---- Extended attributes ---- */
 
-static int xattr_compare(const void *a, const void *b)
-{
-	return strcmp(((const struct tar_xattr *)a)->name, ((const struct tar_xattr *)b)->name);
-}
-
-/* Reads the values of `a->xattrs`, and sorts them. */
-static int xattrs_read(struct adoption *a, int fd)
-{
-	size_t at = 0;
-
-	buf_reset(&a->xattr_data);
-	if (a->xattrs.n > 1)
-		qsort(a->xattrs.v, a->xattrs.n, sizeof *a->xattrs.v, xattr_compare);
-	LIST_EACH (x, &a->xattrs) {
-		ssize_t n = fgetxattr(fd, x->name, a->block, XATTR_SIZE_MAX);
-
-		if (n < 0)
-			return err_sys(a->e, "cannot read extended attribute %s of /%s", x->name,
-				       path_of(a));
-		x->n = (size_t)n;
-		if (buf_add(&a->xattr_data, a->block, x->n) < 0)
-			return err_set(a->e, -EMSGSIZE,
-				       "the extended attributes of /%.200s are too large",
-				       path_of(a));
-	}
-	LIST_EACH (x, &a->xattrs) {
-		x->value = buf_text(&a->xattr_data) + at;
-		at += x->n;
-	}
-	return 0;
-}
-
 /* Removes an attribute from `fd`, or from `path` if that is not NULL. */
 static int xattr_remove(struct adoption *a, int fd, const char *path, const char *name)
 {
@@ -201,21 +166,21 @@ static int xattr_remove(struct adoption *a, int fd, const char *path, const char
  */
 static int xattrs_adopt(struct adoption *a, int fd, const char *path, bool keep_allowed)
 {
-	char *names = a->xattr_names;
-	ssize_t n = path ? llistxattr(path, names, XATTR_LIST_MAX)
-			 : flistxattr(fd, names, XATTR_LIST_MAX);
-	int rc = 0;
+	struct xattrs *x = &a->xattrs;
+	int rc = xattrs_read(x, fd, path, tree_xattr_allowed);
 
-	a->xattrs.n = 0;
-	if (n < 0 && errno != ENOTSUP)
-		return err_sys(a->e, "cannot list the extended attributes of /%s", path_of(a));
-	for (char *name = names; rc == 0 && name - names < n; name += strlen(name) + 1) {
-		if (keep_allowed && tree_xattr_allowed(name))
-			LIST_ADD(&a->xattrs)->name = name;
-		else
-			rc = xattr_remove(a, fd, path, name);
-	}
-	return rc < 0 ? rc : xattrs_read(a, fd);
+	if (rc == -EMSGSIZE)
+		return err_set(a->e, rc, "the extended attributes of /%.200s are too large",
+			       path_of(a));
+	if (rc < 0)
+		return err_code(a->e, rc, "cannot read the extended attributes of /%s", path_of(a));
+	for (size_t at = 0; rc == 0 && at < x->names_len; at += strlen(x->names + at) + 1)
+		if (!keep_allowed || !tree_xattr_allowed(x->names + at))
+			rc = xattr_remove(a, fd, path, x->names + at);
+	if (!keep_allowed)
+		x->n = 0;
+	xattrs_sort(x);
+	return rc;
 }
 
 /* ---- Files ---- */
@@ -239,7 +204,8 @@ static int adopt_absent(struct adoption *a, int dir, const char *name, bool is_w
 {
 	size_t dir_len = a->path.len - strlen(name);
 	auto_free char *marker = xasprintf("%.*s" WHITEOUT "%s", (int)dir_len, path_of(a), name);
-	int below = type_below(a);
+	const struct create_target target = {&tree_rules, dir, name, path_of(a)};
+	int below = type_below(a), rc;
 
 	if (below < 0)
 		return below;
@@ -247,8 +213,9 @@ static int adopt_absent(struct adoption *a, int dir, const char *name, bool is_w
 		return err_sys(a->e, "cannot remove /%s", path_of(a));
 	if (!below)
 		return 0;
-	if (!is_whiteout && mknodat(dir, name, S_IFCHR, makedev(0, 0)) < 0)
-		return err_sys(a->e, "cannot create a whiteout for /%s", path_of(a));
+	rc = is_whiteout ? 0 : create_entry(&target, TREE_WHITEOUT, CREATE_EXCLUSIVE, NULL, a->e);
+	if (rc < 0)
+		return rc;
 	return tar_member(a, &(struct tar_member){.name = marker, .type = TAR_FILE});
 }
 
@@ -257,9 +224,9 @@ static int adopt_link_member(struct adoption *a, int dir, const char *name, cons
 			     const char *target)
 {
 	auto_free char *path = xasprintf("/proc/self/fd/%d/%s", dir, name);
-	char value[TAR_CAPABILITY_MAX];
-	ssize_t n = lgetxattr(path, TAR_CAPABILITY, value, sizeof value);
-	const struct tar_xattr capability = {TAR_CAPABILITY, value, n > 0 ? (size_t)n : 0};
+	char value[XATTR_CAPABILITY_MAX];
+	ssize_t n = lgetxattr(path, XATTR_CAPABILITY, value, sizeof value);
+	const struct file_xattr capability = {XATTR_CAPABILITY, value, n > 0 ? (size_t)n : 0};
 	struct tar_member m = member_of(a, st);
 
 	m.type = TAR_HARDLINK;
@@ -468,7 +435,7 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 	buf_init(&a->path, PATH_MAX);
 	buf_init(&a->checked, PATH_MAX);
 	buf_init(&a->header, LIMIT_TAR_HEADER);
-	buf_init(&a->xattr_data, LIMIT_TAR_HEADER);
+	buf_init(&a->xattrs.values, LIMIT_TAR_HEADER);
 	rc = adopt_root(a, root);
 	if (rc == 0)
 		*ret = a->result;
@@ -483,7 +450,6 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 	buf_done(&a->path);
 	buf_done(&a->checked);
 	buf_done(&a->header);
-	buf_done(&a->xattr_data);
-	free(a->xattrs.v);
+	xattrs_done(&a->xattrs);
 	return rc;
 }

@@ -4,11 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/sendfile.h>
-#include <sys/sysmacros.h>
-#include <sys/xattr.h>
 
-#include "base/file.h"
 #include "base/tar/tar_walk.h"
 #include "runtime/image/layer/adopt.h"
 #include "runtime/image/layer/merged.h"
@@ -16,13 +12,10 @@
 #include "runtime/image/layer/times.h"
 #include "runtime/image/layer/tree_impl.h"
 
-#define SLICE (16 << 20) /* bytes copied between two checks for cancellation and free space */
-
 struct linking {
 	const struct adopt_job *job;
 	int roots[MERGED_ROOTS];
 	struct tree tree; /* the new layer */
-	int root;         /* its directory */
 	struct buf path;
 
 	/* Only for a copy. */
@@ -31,7 +24,7 @@ struct linking {
 	struct tar_links links;
 	int64_t size;
 
-	char xattr_names[XATTR_LIST_MAX], xattr_value[XATTR_SIZE_MAX];
+	struct xattrs xattrs;
 	struct err *e;
 };
 
@@ -39,8 +32,8 @@ struct linking {
 static bool link_is_opaque(const struct linking *l, const struct merged_view *view)
 {
 	for (size_t i = 0; i < view->n; i++) {
-		auto_close int fd = tree_open_below(l->roots[view->root[i]], buf_text(&l->path),
-						    O_RDONLY | O_DIRECTORY);
+		auto_close int fd = open_below(l->roots[view->root[i]], buf_text(&l->path),
+					       O_RDONLY | O_DIRECTORY);
 
 		if (fd == -ENOTDIR || fd == -ELOOP || (fd >= 0 && tree_is_opaque(fd)))
 			return true;
@@ -48,119 +41,68 @@ static bool link_is_opaque(const struct linking *l, const struct merged_view *vi
 	return false;
 }
 
-static int link_xattrs(struct linking *l, int from, int to)
+/* Returns the target for the current path, which may move when a name is added to it. */
+static struct create_target link_target(const struct linking *l, int dir)
 {
-	const char *names = l->xattr_names, *path = buf_text(&l->path);
-	ssize_t n = flistxattr(from, l->xattr_names, sizeof l->xattr_names);
-	int rc = 0;
+	const char *path = buf_text(&l->path);
 
-	if (n < 0 && errno != ENOTSUP)
-		return err_sys(l->e, "cannot list the extended attributes of /%s", path);
-	for (const char *name = names; rc == 0 && name - names < n; name += strlen(name) + 1) {
-		ssize_t size = fgetxattr(from, name, l->xattr_value, sizeof l->xattr_value);
+	return (struct create_target){&tree_rules, dir, path_last_name(path), path};
+}
 
-		rc = size < 0
-			     ? err_sys(l->e, "cannot read extended attribute %s of /%s", name, path)
-			     : tree_xattr_fd(to, path, name, l->xattr_value, (size_t)size, l->e);
-	}
-	return rc;
+/* Gives the open file `to` the metadata of `from`. */
+static int link_meta(struct linking *l, int from, const struct stat *st, int to)
+{
+	const char *path = buf_text(&l->path);
+	struct file_meta meta = file_meta_of(st);
+	int rc = xattrs_read(&l->xattrs, from, NULL, tree_xattr_allowed);
+
+	if (rc < 0)
+		return err_code(l->e, rc, "cannot read the extended attributes of /%s", path);
+	meta.xattrs = l->xattrs.v;
+	meta.n_xattrs = l->xattrs.n;
+	return tree_set_meta(to, path, &meta, META_ALL, l->e);
 }
 
 /* ---- Copying a file ---- */
 
-/* Copies the bytes from `at` to `end`, sharing extents where possible. Returns 0 or -errno. */
-static int copy_range(const struct linking *l, int in, int out, off_t at, off_t end)
-{
-	int rc = lseek(out, at, SEEK_SET) < 0 ? -errno : 0;
-
-	while (rc == 0 && at < end) {
-		size_t wanted = (size_t)MIN_OF(end - at, SLICE);
-		ssize_t n;
-
-		rc = cancel_check(l->job->cancel, l->e);
-		if (rc == 0)
-			rc = file_check_space(out, wanted);
-		if (rc < 0)
-			break;
-		n = copy_file_range(in, &at, out, NULL, wanted, 0);
-		if (n <= 0)
-			n = sendfile(out, in, &at, wanted);
-		if (n <= 0)
-			rc = n < 0 ? -errno : -EIO;
-	}
-	return rc;
-}
-
-/* Copies a file's content and keeps its holes. Returns 0 or -errno. */
-static int copy_content(const struct linking *l, int in, int out, off_t size)
-{
-	off_t at, end = 0;
-	int rc = 0;
-
-	while (rc == 0 && end < size) {
-		at = lseek(in, end, SEEK_DATA);
-		if (at < 0)
-			return errno != ENXIO || ftruncate(out, size) < 0 ? -errno : 0;
-		end = lseek(in, at, SEEK_HOLE);
-		rc = end < 0 ? -errno : copy_range(l, in, out, at, end);
-	}
-	return rc;
-}
-
-static int copy_regular(struct linking *l, const char *name, const struct stat *st, int to)
+/* Fills the new file `out`, and closes it. */
+static int copy_regular(struct linking *l, const struct stat *st, int out)
 {
 	const char *path = buf_text(&l->path);
-	auto_close int in = tree_open_below(l->roots[0], path, O_RDONLY | O_NOATIME);
-	auto_close int out = openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	const struct tree_meta meta = {.uid = st->st_uid, .gid = st->st_gid, .mode = st->st_mode};
-	int rc = out < 0 ? -errno : in < 0 ? in : copy_content(l, in, out, st->st_size);
+	auto_close int in = open_below(l->roots[0], path, O_RDONLY | O_NOATIME);
+	int rc = in < 0 ? in : tree_copy_content(in, out, st, true, l->job->cancel);
 
-	if (rc < 0)
-		return err_code(l->e, rc, "cannot copy /%s", path);
+	rc = rc < 0 ? err_code(l->e, rc, "cannot copy /%s", path) : link_meta(l, in, st, out);
 	l->size += st->st_size;
-	/* The owner comes first, because changing it clears capabilities. */
-	rc = tree_file_own(path, out, &meta, l->e);
-	return rc < 0 ? rc : link_xattrs(l, in, out);
+	close(out);
+	return rc;
 }
 
-/* Copies a symbolic link, a device or a FIFO. Returns 0, or -1 with errno set. */
-static int copy_special(struct linking *l, const char *name, const struct stat *st, int to)
+static int copy_file(struct linking *l, const struct create_target *t)
 {
-	char target[PATH_MAX + 1] = "";
+	char link[PATH_MAX + 1] = "";
+	struct file_meta meta;
+	const char *first;
+	struct stat st;
 	int rc;
 
-	if (!S_ISLNK(st->st_mode))
-		rc = mknodat(to, name, st->st_mode & S_IFMT, st->st_rdev);
-	else if (readlinkat(l->roots[0], buf_text(&l->path), target, PATH_MAX) < 0)
-		rc = -1;
-	else
-		rc = symlinkat(target, to, name);
-	if (rc == 0)
-		rc = fchownat(to, name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW);
-	return rc < 0 || S_ISLNK(st->st_mode) ? rc : fchmodat(to, name, st->st_mode & 07777, 0);
-}
+	if (fstatat(l->roots[0], t->path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+	    (S_ISLNK(st.st_mode) && readlinkat(l->roots[0], t->path, link, PATH_MAX) < 0))
+		return err_sys(l->e, "cannot copy /%s", t->path);
+	meta = file_meta_of(&st);
+	meta.link = link;
+	first = tar_links_note(&l->links, &st, t->path);
+	if (first) {
+		const struct create_target from = {t->rules, l->tree.parent.root, first, first};
 
-static int time_set(const struct linking *l, const char *name, struct timespec time, int to)
-{
-	if (utimensat(to, name, (const struct timespec[]){time, time}, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(l->e, "cannot set the modification time of /%s", buf_text(&l->path));
-	return 0;
-}
-
-static int copy_file(struct linking *l, const char *name, int to)
-{
-	const char *path = buf_text(&l->path), *first;
-	struct stat st;
-	int rc = 0;
-
-	if (fstatat(l->roots[0], path, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(l->e, "cannot stat /%s", path);
-	first = tar_links_note(&l->links, &st, path);
-	if (!first && S_ISREG(st.st_mode))
-		rc = copy_regular(l, name, &st, to);
-	else if ((first ? linkat(l->root, first, to, name, 0) : copy_special(l, name, &st, to)) < 0)
-		rc = err_sys(l->e, "cannot copy /%s", path);
-	return rc < 0 ? rc : time_set(l, name, st.st_mtim, to);
+		rc = create_hard_link(t, &from, CREATE_EXCLUSIVE, l->e);
+		return rc < 0 ? rc : create_set_meta(t, -1, &meta, META_TIME, l->e);
+	}
+	rc = create_entry(t, &meta, CREATE_EXCLUSIVE, NULL, l->e);
+	if (rc < 0)
+		return rc;
+	return S_ISREG(st.st_mode) ? copy_regular(l, &st, rc)
+				   : create_set_meta(t, -1, &meta, META_ALL, l->e);
 }
 
 /* Returns whether the next entry of the list of times is the current file, or is inside it. */
@@ -173,15 +115,17 @@ static bool copy_is_listed(const struct linking *l)
 }
 
 /* Gives the current file its time from the list, if it is the next entry. */
-static int copy_listed_time(struct linking *l, const char *name, int to)
+static int copy_listed_time(struct linking *l, int to)
 {
 	const struct times_entry *next = &l->times.next;
 	const struct timespec tar = {.tv_sec = next->tar_s};
+	const struct file_meta meta = {.mtime = l->kind == LAYER_COPY_TAR ? tar : next->exact};
+	const struct create_target t = link_target(l, to);
 	int rc;
 
 	if (!next->path || strcmp(next->path, buf_text(&l->path)) != 0)
 		return 0;
-	rc = time_set(l, name, l->kind == LAYER_COPY_TAR ? tar : next->exact, to);
+	rc = create_set_meta(&t, -1, &meta, META_TIME, l->e);
 	return rc < 0 ? rc : times_advance(&l->times, l->e);
 }
 
@@ -221,60 +165,52 @@ static int link_dir_content(struct linking *l, const struct merged_view *view,
 
 /* Directories cannot be linked, so this creates one like that of the topmost layer. */
 static int link_dir(struct linking *l, const struct merged_view *view,
-		    const struct merged_name *name, int parent)
+		    const struct merged_name *name, const struct create_target *t)
 {
-	const char *path = buf_text(&l->path);
-	auto_close int from = tree_open_below(l->roots[name->root], path, O_RDONLY | O_DIRECTORY);
+	auto_close int from = open_below(l->roots[name->root], t->path, O_RDONLY | O_DIRECTORY);
 	auto_close int to = -1;
-	struct tree_meta meta;
 	struct stat st;
 	int rc;
 
 	if (from < 0 || fstat(from, &st) < 0)
-		return err_code(l->e, from < 0 ? from : -errno, "cannot open directory /%s", path);
-	meta = (struct tree_meta){
-		.uid = st.st_uid, .gid = st.st_gid, .mode = st.st_mode, .mtime = st.st_mtim};
-	if (mkdirat(parent, name->name, 0700) < 0)
-		return err_sys(l->e, "cannot create directory /%s", path);
-	to = openat(parent, name->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (to < 0)
-		return err_sys(l->e, "cannot open directory /%s", path);
-	rc = link_dir_content(l, view, name, to);
+		return err_code(l->e, from < 0 ? from : -errno, "cannot open directory /%s",
+				t->path);
+	rc = create_entry(t, &(struct file_meta){.mode = S_IFDIR}, CREATE_EXCLUSIVE, NULL, l->e);
+	to = rc < 0 ? rc : create_open_dir(t, l->e);
+	rc = to < 0 ? to : link_dir_content(l, view, name, to);
 	/* The attributes come last, because the entries must not inherit a default ACL. */
-	if (rc == 0)
-		rc = link_xattrs(l, from, to);
-	if (rc == 0)
-		rc = tree_file_own(buf_text(&l->path), to, &meta, l->e);
-	return rc < 0 ? rc : tree_file_end(buf_text(&l->path), TAKE_FD(to), &meta, l->e);
+	return rc < 0 ? rc : link_meta(l, from, &st, to);
 }
 
-static int link_whiteout(struct linking *l, const char *name, int to)
+static int link_whiteout(struct linking *l, const struct create_target *t)
 {
-	auto_close int below = tree_lookup_lower(&l->tree, buf_text(&l->path));
+	auto_close int below = tree_lookup_lower(&l->tree, t->path);
 
-	if (below == -ENOENT || mknodat(to, name, S_IFCHR, makedev(0, 0)) == 0)
-		return 0;
-	return err_sys(l->e, "cannot create a whiteout for /%s", buf_text(&l->path));
+	return below == -ENOENT ? 0 : create_entry(t, TREE_WHITEOUT, CREATE_EXCLUSIVE, NULL, l->e);
 }
 
 static int link_name(struct linking *l, const struct merged_view *view,
 		     const struct merged_name *name, int to)
 {
+	struct create_target t;
+
 	if (buf_addf(&l->path, "%s%s", l->path.len ? "/" : "", name->name) < 0)
 		return err_set(l->e, -EINVAL, "the path of a file in /%.200s is too long",
 			       buf_text(&l->path));
 	if (l->kind == LAYER_COPY_LISTED && !copy_is_listed(l))
 		return 0;
+	t = link_target(l, to);
 	if (name->below)
-		return link_dir(l, view, name, to);
+		return link_dir(l, view, name, &t);
 	if (name->whiteout)
-		return link_whiteout(l, name->name, to);
+		return link_whiteout(l, &t);
 	if (l->times.file)
-		return copy_file(l, name->name, to);
+		return copy_file(l, &t);
 	/* Each component of the path is a directory in this layer, and layers never change. */
-	if (linkat(l->roots[name->root], buf_text(&l->path), to, name->name, 0) < 0)
-		return err_sys(l->e, "cannot link /%s into the new layer", buf_text(&l->path));
-	return 0;
+	return create_hard_link(&t,
+				&(struct create_target){t.rules, l->roots[name->root], t.path,
+							"its file in another layer"},
+				CREATE_EXCLUSIVE, l->e);
 }
 
 static int link_content(struct linking *l, const struct merged_view *view, int to)
@@ -288,7 +224,7 @@ static int link_content(struct linking *l, const struct merged_view *view, int t
 		if (rc == 0)
 			rc = link_name(l, view, &names.v[i], to);
 		if (rc == 0)
-			rc = copy_listed_time(l, names.v[i].name, to);
+			rc = copy_listed_time(l, to);
 		buf_cut(&l->path, path_len);
 	}
 	merged_names_done(&names);
@@ -305,9 +241,9 @@ static int link_run(struct linking *l, const struct adopt_job *job, const struct
 	if (root < 0)
 		return err_sys(e, "cannot open the layer's directory");
 	l->job = job;
-	l->root = root;
 	l->e = e;
 	buf_init(&l->path, PATH_MAX);
+	buf_init(&l->xattrs.values, LIMIT_LAYER_HEADERS);
 	rc = tree_init(&l->tree, root, job->lowers, e);
 	while (rc == 0 && view.n < layers->n) {
 		l->roots[view.n] = open(layers->v[view.n], O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -324,6 +260,7 @@ static int link_run(struct linking *l, const struct adopt_job *job, const struct
 		close(l->roots[i]);
 	tree_done(&l->tree);
 	buf_done(&l->path);
+	xattrs_done(&l->xattrs);
 	return rc;
 }
 

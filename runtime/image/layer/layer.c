@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -94,19 +93,6 @@ static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 	return n;
 }
 
-/* Like Docker, keeps the low 32 bits of IDs. */
-static struct tree_meta member_meta(const struct tar_member *m)
-{
-	return (struct tree_meta){
-		.uid = (uid_t)m->uid,
-		.gid = (gid_t)m->gid,
-		.mode = m->mode,
-		.mtime = tree_mtime(m->mtime, m->type == TAR_SYMLINK),
-		.xattrs = m->xattrs,
-		.n_xattrs = m->n_xattrs,
-	};
-}
-
 static int member_content(struct unpack *u, int fd, int64_t size)
 {
 	bool sparse = tar_reader_is_sparse(u->tar);
@@ -136,7 +122,7 @@ static int member_content(struct unpack *u, int fd, int64_t size)
 	return (int)n;
 }
 
-static int member_file(struct unpack *u, int64_t size, const struct tree_meta *meta)
+static int member_file(struct unpack *u, int64_t size, const struct file_meta *meta)
 {
 	const char *path = buf_text(&u->path);
 	auto_close int fd = -1;
@@ -146,47 +132,35 @@ static int member_file(struct unpack *u, int64_t size, const struct tree_meta *m
 	if (u->file_bytes > (uint64_t)LIMIT_LAYER_BYTES)
 		return err_set(u->e, -EMSGSIZE, "the layer's files are larger than %lld bytes",
 			       LIMIT_LAYER_BYTES);
-	rc = tree_file(&u->tree, path, &fd, u->e);
+	fd = tree_create(&u->tree, path, meta, u->e);
+	rc = fd < 0 ? fd : member_content(u, fd, size);
 	if (rc == 0)
-		rc = member_content(u, fd, size);
-	if (rc == 0)
-		rc = tree_file_own(path, fd, meta, u->e);
+		rc = tree_set_meta(fd, path, meta, META_ALL, u->e);
 	if (rc < 0)
 		return rc;
 	/* Start writeback now, so that the sync before the image is published is short. */
 	if (size >= EARLY_BYTES)
 		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-	return tree_file_end(path, TAKE_FD(fd), meta, u->e);
+	return close(TAKE_FD(fd)) < 0 ? err_sys(u->e, "cannot write file %s", path) : 0;
 }
 
 static int member_put(struct unpack *u, const struct tar_member *m)
 {
-	const struct tree_meta meta = member_meta(m);
+	struct file_meta meta = tar_member_meta(m);
 	const char *path = buf_text(&u->path);
 	int rc;
 
-	switch (m->type) {
-	case TAR_FILE:
+	meta.mtime = tree_mtime(m->mtime, m->type == TAR_SYMLINK);
+	if (m->type == TAR_FILE)
 		return member_file(u, m->size, &meta);
-	case TAR_DIRECTORY:
-		return tree_dir(&u->tree, path, &meta, u->e);
-	case TAR_HARDLINK:
-		rc = tree_path(m->link, &u->target, u->e);
-		if (rc == 0)
-			rc = tree_resolve(&u->tree, &u->target, u->e);
-		return rc < 0 ? rc
-			      : tree_hardlink(&u->tree, path, buf_text(&u->target), &meta, u->e);
-	case TAR_SYMLINK:
-		if (*m->link == '\0')
-			return err_set(u->e, -EINVAL, "symbolic link %s has an empty target", path);
-		return tree_symlink(&u->tree, path, m->link, &meta, u->e);
-	case TAR_CHAR_DEVICE:
-		return tree_node(&u->tree, path, S_IFCHR, m->device, &meta, u->e);
-	case TAR_BLOCK_DEVICE:
-		return tree_node(&u->tree, path, S_IFBLK, m->device, &meta, u->e);
-	default:
-		return tree_node(&u->tree, path, S_IFIFO, 0, &meta, u->e);
-	}
+	if (m->type == TAR_SYMLINK && *m->link == '\0')
+		return err_set(u->e, -EINVAL, "symbolic link %s has an empty target", path);
+	if (m->type != TAR_HARDLINK)
+		return tree_create(&u->tree, path, &meta, u->e);
+	rc = tree_path(m->link, &u->target, u->e);
+	if (rc == 0)
+		rc = tree_resolve(&u->tree, &u->target, u->e);
+	return rc < 0 ? rc : tree_hardlink(&u->tree, path, buf_text(&u->target), &meta, u->e);
 }
 
 /*
@@ -275,25 +249,14 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 {
 	auto_close int fd =
 		openat(layer_dir, LAYER_BLOB, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	off_t from = (off_t)blob->start;
-	uint64_t left = blob->size;
-	int rc = fd < 0 ? -errno : file_check_space(fd, left);
+	const struct content_copy copy = {.in = blob->fd, .out = fd, .share = true};
+	int rc = fd < 0 ? -errno : file_check_space(fd, blob->size);
 
-	if (rc < 0)
-		return err_code(e, rc, "cannot store the layer's blob");
-	while (left > 0) {
-		ssize_t n = copy_file_range(blob->fd, &from, fd, NULL, left, 0);
-
-		/* The archive may be on another file system. */
-		if (n < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP))
-			n = sendfile(fd, blob->fd, &from, left);
-		if (n <= 0)
-			return n < 0 ? err_sys(e, "cannot store the layer's blob")
-				     : err_set(e, -EIO,
-					       "the archive was truncated while it was being read");
-		left -= (uint64_t)n;
-	}
-	return 0;
+	if (rc == 0)
+		rc = content_copy_range(&copy, (off_t)blob->start, blob->size);
+	if (rc == -ENODATA)
+		return err_set(e, -EIO, "the archive was truncated while it was being read");
+	return rc < 0 ? err_code(e, rc, "cannot store the layer's blob") : 0;
 }
 
 /* Stores the decompressed tar as the layer's blob. */
@@ -398,7 +361,6 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 	struct unpack u = {.job = job,
 			   .path = BUF_INIT(PATH_MAX),
 			   .target = BUF_INIT(PATH_MAX),
-			   .tree.parent = -1,
 			   .reported_ms = clock_mono_ms(),
 			   .e = e};
 	int rc;

@@ -124,7 +124,7 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 
 	*ret = (struct merged_names){0};
 	for (size_t i = 0; rc == 0 && i < view->n && !opaque; i++) {
-		int fd = tree_open_below(roots[view->root[i]], path, O_RDONLY | O_DIRECTORY);
+		int fd = open_below(roots[view->root[i]], path, O_RDONLY | O_DIRECTORY);
 
 		if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP)
 			continue; /* removed or replaced since its parent was read */

@@ -153,7 +153,7 @@ static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 	}
 	if (r->content == 0)
 		return 0;
-	r->file = tree_open_below(r->diff, r->path, O_RDONLY);
+	r->file = open_below(r->diff, r->path, O_RDONLY);
 	return r->file < 0
 		       ? err_set(e, -EUCLEAN,
 				 "cannot open the layer's file %.200s (%s): " LAYER_DAMAGE_ADVICE,

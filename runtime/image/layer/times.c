@@ -89,14 +89,13 @@ int times_apply_tar(int layer_dir, struct cancel *cancel, struct err *e)
 			  : times_open(layer_dir, &list, e);
 
 	while (rc == 0 && list.next.path) {
-		const struct timespec time = {.tv_sec = list.next.tar_s};
-
 		/* Each parent in the path is a directory in this layer, and layers never change. */
-		if (utimensat(root, list.next.path, (const struct timespec[]){time, time},
-			      AT_SYMLINK_NOFOLLOW) < 0)
-			return err_sys(e, "cannot set the modification time of /%s",
-				       list.next.path);
-		rc = cancel_check(cancel, e);
+		const struct create_target t = {&tree_rules, root, list.next.path, list.next.path};
+
+		rc = create_set_meta(&t, -1, &(struct file_meta){.mtime.tv_sec = list.next.tar_s},
+				     META_TIME, e);
+		if (rc == 0)
+			rc = cancel_check(cancel, e);
 		if (rc == 0)
 			rc = times_advance(&list, e);
 	}
@@ -111,15 +110,16 @@ int times_restore_dirs(int layer_dir, int upper, struct err *e)
 	for (; rc == 0 && list.next.path; rc = times_advance(&list, e)) {
 		const struct times_entry *entry = &list.next;
 		auto_close int dir =
-			entry->is_dir ? tree_open_below(upper, entry->path, O_RDONLY | O_DIRECTORY)
-				      : -1;
+			entry->is_dir ? open_below(upper, entry->path, O_RDONLY | O_DIRECTORY) : -1;
 		struct stat st;
 
 		if (dir < 0 || fstat(dir, &st) < 0 || st.st_mtim.tv_sec != entry->tar_s ||
 		    st.st_mtim.tv_nsec != 0)
 			continue;
-		if (futimens(dir, (const struct timespec[]){entry->exact, entry->exact}) < 0)
-			return err_sys(e, "cannot set the modification time of /%s", entry->path);
+		rc = tree_set_meta(dir, entry->path, &(struct file_meta){.mtime = entry->exact},
+				   META_TIME, e);
+		if (rc < 0)
+			return rc;
 	}
 	return rc;
 }

@@ -5,15 +5,16 @@
 
 #include <sys/stat.h>
 
+#include "base/cancel.h"
 #include "runtime/image/layer/tree.h"
 
 /*
- * Opens `path` beneath `dirfd` without following links or crossing mounts. Returns a descriptor or
- * -errno.
+ * Returns whether images may have this extended attribute: user.*, security.capability or
+ * system.posix_acl_*. In particular, trusted.* would control overlayfs.
  */
-int tree_open_below(int dirfd, const char *path, int flags);
-/* Returns whether images may have this extended attribute. */
 bool tree_xattr_allowed(const char *name);
+/* Copies a file with content_copy_file(). Fails before the disk is full, or when cancelled. */
+int tree_copy_content(int in, int out, const struct stat *st, bool share, struct cancel *cancel);
 /* Returns whether the file is an overlayfs whiteout. */
 bool tree_is_whiteout(const struct stat *st);
 
@@ -23,21 +24,13 @@ bool tree_is_whiteout(const struct stat *st);
  */
 int tree_lookup_lower(const struct tree *t, const char *path);
 
-/* Opens the first `n` bytes of `path` as t->parent. Fails if this layer lacks that directory. */
-int tree_enter_known(struct tree *t, const char *path, size_t n);
-/* Like tree_enter_known(), but creates missing directories. */
+/* Opens the first `n` bytes of `path` as t->parent, and creates missing directories. */
 int tree_enter(struct tree *t, const char *path, size_t n, struct err *e);
-/* Opens the parent of `path` as t->parent, and points `*ret_name` at the last component. */
-int tree_parent(struct tree *t, const char *path, const char **ret_name, struct err *e);
-/* Closes the cached t->parent. */
-void tree_forget_parent(struct tree *t);
+/* Opens the parent of `path` as t->parent, and returns the target for its last component. */
+int tree_target(struct tree *t, const char *path, struct create_target *ret, struct err *e);
 
-/*
- * Frees `name` in t->parent for a new member. If `dir` is set, an existing directory is kept, and
- * the result is 1. Otherwise returns 0 or -errno.
- */
-int tree_claim(struct tree *t, const char *name, const char *path, bool dir, struct err *e);
-
+/* overlayfs' form of a whiteout is the character device 0:0. */
+#define TREE_WHITEOUT (&(const struct file_meta){.mode = S_IFCHR})
 #define TREE_OPAQUE_XATTR "trusted.overlay.opaque"
 int tree_set_opaque(int fd, const char *path, struct err *e);
 bool tree_is_opaque(int fd);

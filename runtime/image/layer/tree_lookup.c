@@ -42,7 +42,7 @@ static bool has_opaque_ancestor(int root, const char *path)
 static int lookup_in_layer(int root, const char *path)
 {
 	struct stat st;
-	int fd = tree_open_below(root, path, O_PATH);
+	int fd = open_below(root, path, O_PATH);
 
 	if (fd == -ENOENT)
 		return has_opaque_ancestor(root, path) ? -ENOTDIR : -ENOENT;
@@ -73,14 +73,14 @@ static int lookup_in_lowers(const struct tree *t, const char *path)
 
 int tree_lookup_lower(const struct tree *t, const char *path)
 {
-	return has_opaque_ancestor(t->root, path) ? -ENOENT : lookup_in_lowers(t, path);
+	return has_opaque_ancestor(t->parent.root, path) ? -ENOENT : lookup_in_lowers(t, path);
 }
 
 /* Reads the target of this layer's link at `path`, or gives "" if there is no link. */
 static int link_target_read(const struct tree *t, const char *path, char ret[PATH_MAX],
 			    struct err *e)
 {
-	auto_close int fd = tree_open_below(t->root, path, O_PATH);
+	auto_close int fd = open_below(t->parent.root, path, O_PATH);
 	struct stat st = {0};
 	ssize_t n = 0;
 
@@ -97,13 +97,6 @@ static int link_target_read(const struct tree *t, const char *path, char ret[PAT
 	return 0;
 }
 
-static void path_up(struct buf *path)
-{
-	const char *slash = path->len ? strrchr(path->p, '/') : NULL;
-
-	buf_cut(path, slash ? (size_t)(slash - path->p) : 0);
-}
-
 /* Moves one component from `rest` to `at`. For a link, prepends its target to `rest` instead. */
 static int resolve_step(const struct tree *t, struct buf *at, char **rest, struct err *e)
 {
@@ -114,7 +107,7 @@ static int resolve_step(const struct tree *t, struct buf *at, char **rest, struc
 	int rc = 0;
 
 	if (n == 2 && memcmp(*rest, "..", 2) == 0) {
-		path_up(at); /* ".." of the root is the root */
+		buf_cut(at, path_parent_len(buf_text(at))); /* ".." of the root is the root */
 	} else if (n > 0 && !(n == 1 && **rest == '.')) {
 		(void)buf_addf(at, "%s%.*s", at->len ? "/" : "", (int)n, *rest);
 		if (buf_status(at) < 0)
@@ -140,7 +133,7 @@ int tree_resolve(struct tree *t, struct buf *path, struct err *e)
 	/*
 	 * Fast path: if this layer has the parent as a real directory, there is no link to resolve.
 	 */
-	if (!slash || tree_enter_known(t, path->p, (size_t)(slash - path->p)) == 0)
+	if (!slash || parent_dir_open(&t->parent, path->p, (size_t)(slash - path->p)) == 0)
 		return 0;
 	rest = xstrndup(path->p, (size_t)(slash - path->p));
 	for (int steps = 0; rc == 0 && *rest; steps++) {

@@ -8,11 +8,9 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "runtime/image/layer/tree_impl.h"
 
 int tree_set_opaque(int fd, const char *path, struct err *e)
@@ -33,8 +31,8 @@ bool tree_is_opaque(int fd)
 static int whiteout_remember(struct tree *t, struct err *e)
 {
 	const struct buf *b = &t->whiteout_dirs;
-	size_t n = t->parent_path.len + 1;
-	const char *path = buf_text(&t->parent_path);
+	const char *path = t->parent.path;
+	size_t n = strlen(path) + 1;
 
 	if (b->len >= n && memcmp(b->p + b->len - n, path, n) == 0 &&
 	    (b->len == n || b->p[b->len - n - 1] == '\0'))
@@ -46,26 +44,24 @@ static int whiteout_remember(struct tree *t, struct err *e)
 
 int tree_whiteout(struct tree *t, const char *path, struct err *e)
 {
-	const char *name;
-	struct stat st;
-	int rc = tree_parent(t, path, &name, e);
+	struct create_target target;
+	struct stat old;
+	int rc = tree_target(t, path, &target, e);
 
 	if (rc < 0)
 		return rc;
-	if (mknodat(t->parent, name, S_IFCHR, makedev(0, 0)) == 0)
-		return whiteout_remember(t, e);
-	if (errno != EEXIST)
-		return err_sys(e, "cannot create a whiteout for %s", path);
-	if (fstatat(t->parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot stat %s", path);
-	return S_ISDIR(st.st_mode) ? tree_opaque(t, path, e) : 0;
+	rc = create_entry(&target, TREE_WHITEOUT, CREATE_EXCLUSIVE, &old, NULL);
+	if (rc == -EEXIST)
+		return S_ISDIR(old.st_mode) ? tree_opaque(t, path, e) : 0;
+	return rc < 0 ? err_code(e, rc, "cannot create a whiteout for %s", path)
+		      : whiteout_remember(t, e);
 }
 
 int tree_opaque(struct tree *t, const char *path, struct err *e)
 {
 	int rc = tree_enter(t, path, strlen(path), e);
 
-	return rc < 0 ? rc : tree_set_opaque(t->parent, path, e);
+	return rc < 0 ? rc : tree_set_opaque(t->parent.fd, path, e);
 }
 
 /* Removes `name` if it is a whiteout that hides nothing. A failed lookup keeps it. */
@@ -88,7 +84,7 @@ static int whiteout_prune(struct tree *t, int dirfd, const char *dir, const char
 
 static int whiteouts_prune_dir(struct tree *t, const char *path, struct err *e)
 {
-	int fd = tree_open_below(t->root, path, O_RDONLY | O_DIRECTORY), rc = 0;
+	int fd = open_below(t->parent.root, path, O_RDONLY | O_DIRECTORY), rc = 0;
 	DIR *dir;
 
 	if (fd < 0) /* a later member has replaced it */

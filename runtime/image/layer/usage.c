@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "base/tar/tar_walk.h"
 
 #define USAGE_DEPTH 256 /* limits open descriptors; deeper files are not counted */

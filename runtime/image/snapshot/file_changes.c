@@ -125,8 +125,8 @@ static int open_lowers(const struct changes *c, const struct view *v, struct lay
 		       struct err *e)
 {
 	for (size_t i = 0; i < v->n; i++) {
-		int fd = tree_open_below(c->roots.fd[v->layer[i]], buf_text(&c->path),
-					 O_RDONLY | O_DIRECTORY);
+		int fd = open_below(c->roots.fd[v->layer[i]], buf_text(&c->path),
+				    O_RDONLY | O_DIRECTORY);
 
 		if (fd < 0)
 			return err_code(e, fd, "cannot open /%s in layer %s", buf_text(&c->path),
@@ -282,7 +282,7 @@ static int dir_classify(struct changes *c, const struct view *v, bool *hidden, s
 			struct entry **ret, struct err *e)
 {
 	struct layers l = {.n = 0};
-	auto_close int fd = tree_open_below(c->root, buf_text(&c->path), O_RDONLY | O_DIRECTORY);
+	auto_close int fd = open_below(c->root, buf_text(&c->path), O_RDONLY | O_DIRECTORY);
 	int rc;
 
 	if (is_missing(fd))

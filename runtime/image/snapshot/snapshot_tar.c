@@ -61,7 +61,7 @@ struct snapshot_tar {
 	size_t linked_bytes;
 	struct buf path, piece;
 	struct tar_out *tar;
-	LIST_OF(struct tar_xattr) xattrs; /* of the current member; they point into the next two */
+	LIST_OF(struct file_xattr) xattrs; /* of the current member; they point into the next two */
 	char xattr_names[XATTR_NAMES];
 	struct buf xattr_values;
 	int file;      /* the file whose content is being written, or -1 */
@@ -125,7 +125,7 @@ static int tar_begin(struct snapshot_tar *t, const char *init_layer, struct err 
 		rc = root_open(t, t->snapshot.lowers.v[i], e);
 	if (rc < 0)
 		return rc;
-	t->below = (struct tree){.root = t->roots[0], .lowers = &t->snapshot.lowers};
+	t->below = (struct tree){.parent.root = t->roots[0], .lowers = &t->snapshot.lowers};
 	for (; view.n < t->n_roots; view.n++)
 		view.root[view.n] = (unsigned char)view.n;
 	return dir_enter(t, &view, NULL, e);
@@ -197,7 +197,7 @@ static int take_xattrs(struct snapshot_tar *t, int fd, struct tar_member *m, str
 			return err_set(e, -EMSGSIZE,
 				       "the extended attributes of /%.200s are too large",
 				       buf_text(&t->path));
-		*LIST_ADD(&t->xattrs) = (struct tar_xattr){.name = name, .n = (size_t)size};
+		*LIST_ADD(&t->xattrs) = (struct file_xattr){.name = name, .n = (size_t)size};
 	}
 	LIST_EACH (x, &t->xattrs) {
 		x->value = buf_text(&t->xattr_values) + at;
@@ -377,7 +377,7 @@ static int write_name(struct snapshot_tar *t, const struct merged_name *name, st
 			       "file /%.200s cannot be stored in an image, because its name marks "
 			       "a whiteout: remove or rename it first",
 			       buf_text(&t->path));
-	path_fd = tree_open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
+	path_fd = open_below(t->roots[name->root], buf_text(&t->path), O_PATH);
 	/* Skip a file that was removed since the directory was read. */
 	if (path_fd == -ENOENT || path_fd == -ENOTDIR || path_fd == -ELOOP)
 		return 0;
