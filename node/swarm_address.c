@@ -211,3 +211,25 @@ int swarm_address_towards(const char *address, char **ret, struct err *e)
 	*ret = xstrdup(net_ip_format(&ip, text));
 	return 0;
 }
+
+int swarm_addresses_find(struct swarm_state *state, const char *listen, const char *advertise,
+			 const char *data, struct err *e)
+{
+	auto_free char *given = NULL;
+	int rc = swarm_listen_address(listen, &state->listen_addr, e);
+
+	if (rc == 0 && (!advertise || !*advertise) &&
+	    strncmp(state->listen_addr, "0.0.0.0:", 8) != 0 &&
+	    strncmp(state->listen_addr, "[::]:", 5) != 0)
+		advertise = state->listen_addr;
+	if (rc == 0)
+		rc = swarm_address(advertise, "--advertise-addr", state->listen_addr,
+				   &state->advertise_addr, e);
+	if (rc == 0 && data && *data)
+		rc = swarm_address(data, "--data-path-addr", NULL, &given, e);
+	if (rc == 0)
+		state->data_addr = swarm_address_ip(given ? given : state->advertise_addr);
+	swarm_given_record(state, listen, advertise, data);
+	swarm_nat_detect(state);
+	return rc;
+}

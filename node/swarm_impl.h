@@ -224,7 +224,7 @@ void swarm_join_stop(struct swarm *s);
 void swarm_ready_await(struct swarm *s, bool settles);
 /* Fails a join that is waiting for readiness, because another operation is about to start. */
 void swarm_ready_cancel(struct swarm *s);
-/* Waits for a pending demotion, and then calls swarm_leave_now() (swarm_leave_wait.c). */
+/* Waits for a pending demotion, and then calls swarm_leave_now() (swarm_leave.c). */
 void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg);
 /* Fails a leave that is still waiting. */
 void swarm_leave_cancel(struct swarm *s, const struct err *e);

@@ -1,8 +1,7 @@
 /*
- * `swarm init` and `swarm leave`.
+ * `swarm init`.
  *
- * Init creates a CA and a cluster with this node as its only manager. Leave stops the node's tasks,
- * gives up its vote and deletes its swarm state.
+ * Init creates a CA and a cluster with this node as its only manager.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -55,28 +54,6 @@ static int init_check(const struct swarm *s, const struct swarm_init *r, struct 
 	if (default_pools_check(&r->default_addr_pool, (uint32_t)r->subnet_size, e) < 0)
 		return -EINVAL;
 	return cluster_spec_check(&r->spec, e);
-}
-
-int swarm_addresses_find(struct swarm_state *state, const char *listen, const char *advertise,
-			 const char *data, struct err *e)
-{
-	auto_free char *given = NULL;
-	int rc = swarm_listen_address(listen, &state->listen_addr, e);
-
-	if (rc == 0 && (!advertise || !*advertise) &&
-	    strncmp(state->listen_addr, "0.0.0.0:", 8) != 0 &&
-	    strncmp(state->listen_addr, "[::]:", 5) != 0)
-		advertise = state->listen_addr;
-	if (rc == 0)
-		rc = swarm_address(advertise, "--advertise-addr", state->listen_addr,
-				   &state->advertise_addr, e);
-	if (rc == 0 && data && *data)
-		rc = swarm_address(data, "--data-path-addr", NULL, &given, e);
-	if (rc == 0)
-		state->data_addr = swarm_address_ip(given ? given : state->advertise_addr);
-	swarm_given_record(state, listen, advertise, data);
-	swarm_nat_detect(state);
-	return rc;
 }
 
 /* Creates the CA, the join tokens, and this node's key and certificate. */
@@ -227,135 +204,4 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 	rc = init_run(s, r, availability, &e);
 	if (rc < 0)
 		init_fail(s, &e);
-}
-
-/* ---- Leaving ---- */
-
-static void leave_stopped(struct swarm *s)
-{
-	struct err e = ERR_INIT;
-	int rc;
-
-	/* The worker has no tasks left, so its runner can be freed safely. */
-	if (s->runner)
-		runner_engine_free(TAKE_PTR(s->runner));
-	rc = swarm_state_remove(s->dir, &e);
-	swarm_networks_forget(s);
-	swarm_state_done(&s->state);
-	s->phase = SWARM_INACTIVE;
-	s->error = s->damage = ERR_INIT;
-	s->rival = (struct swarm_rival){0};
-	log_info("this node has left its swarm");
-	swarm_complete(s, rc, &e);
-}
-
-static void leave_vote_removed(void *arg, int status, const struct control_answer *answer,
-			       const struct err *e)
-{
-	struct swarm *s = arg;
-
-	(void)answer;
-	if (s->closed)
-		return;
-	if (status == -EBUSY) { /* it stays in the swarm and is assigned tasks again */
-		s->phase = SWARM_ACTIVE;
-		swarm_complete(s, status, e);
-		swarm_restart(s);
-		return;
-	}
-	if (status < 0)
-		log_warn("this manager is leaving its swarm anyway: %s", err_text(e));
-	swarm_stop(s, leave_stopped);
-}
-
-static void leave_announced(void *arg)
-{
-	struct swarm *s = arg;
-
-	if (s->manager)
-		manager_leave(s->manager, leave_vote_removed, s);
-	else
-		swarm_stop(s, leave_stopped);
-}
-
-static void leave_tasks_removed(void *arg)
-{
-	struct swarm *s = arg;
-
-	if (s->closed)
-		return;
-	if (s->session)
-		session_client_leave(s->session, leave_announced, s);
-	else
-		leave_announced(s);
-}
-
-static void leave_withdrawn(void *arg)
-{
-	struct swarm *s = arg;
-
-	worker_leave(s->worker, leave_tasks_removed, s);
-}
-
-/* Leaves a swarm that could not start. A worker is started only to remove the tasks' containers. */
-static void leave_stuck(struct swarm *s)
-{
-	struct err e = ERR_INIT;
-
-	s->phase = SWARM_LEAVING;
-	swarm_role_stop(s);
-	if (swarm_worker_start(s, &e) == 0) {
-		leave_withdrawn(s);
-		return;
-	}
-	log_warn("cannot remove the containers of this node's tasks: %s; remove them with `rm -f`",
-		 e.msg);
-	swarm_stop(s, leave_stopped);
-}
-
-void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
-{
-	bool active = s->phase == SWARM_ACTIVE;
-
-	if (active)
-		s->phase = SWARM_LEAVING;
-	if (active && s->session && worker_task_count(s->worker))
-		session_client_withdraw(s->session, done, arg);
-	else
-		done(arg);
-}
-
-void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)
-{
-	struct err e = ERR_INIT;
-	int rc = 0;
-
-	if (s->phase == SWARM_INACTIVE)
-		rc = err_set(&e, -EAGAIN, "This node is not part of a swarm");
-	else if (s->phase != SWARM_ACTIVE && !swarm_is_stuck(s))
-		rc = err_set(&e, -EAGAIN, "this node is joining or leaving a swarm: try again");
-	else if (s->phase == SWARM_LOCKED && !force)
-		rc = err_set(
-			&e, -EAGAIN,
-			"Swarm is encrypted and locked. Please unlock it first or use `--force` "
-			"to ignore this message.");
-	else if (s->state.role == ROLE_MANAGER && !force)
-		rc = err_set(&e, -EAGAIN,
-			     "You are attempting to leave the swarm on a node that is "
-			     "participating as a manager. Removing this manager may cost the swarm "
-			     "its quorum, and removing the last manager erases all current state "
-			     "of the swarm. Use `--force` to leave anyway.");
-	if (rc < 0) {
-		done(done_arg, rc, NULL, &e);
-		return;
-	}
-	swarm_ready_cancel(s);
-	s->done = done;
-	s->done_arg = done_arg;
-	if (s->manager)
-		manager_leave_prepare(s->manager);
-	if (s->phase == SWARM_ACTIVE)
-		swarm_withdraw(s, leave_withdrawn, s);
-	else
-		leave_stuck(s);
 }
