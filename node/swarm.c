@@ -2,25 +2,33 @@
  * Starting and stopping a swarm member.
  *
  * This file starts the stream hub, the manager and the agent in that order, and stops them in
- * reverse. See swarm.h.
+ * reverse. See swarm.h, and swarm_phase.h for the life cycle.
  */
 #include "node/swarm.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_lease.h"
-#include "agent/engine/engine_disk.h"
-#include "agent/engine/engine_encryption.h"
-#include "agent/engine/engine_plugins.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/external_ca.h"
-#include "node/swarm_impl.h"
 #include "manager/rules/managers.h"
+#include "manager/world/world_uv.h"
+#include "node/external_ca.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_call.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_follow.h"
+#include "node/swarm_generation.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_listener.h"
+#include "node/swarm_lock.h"
+#include "node/swarm_request.h"
+#include "node/swarm_role.h"
 
+#define START_RETRY_MS 5000
 #define DISK_RETRY_MS 10000 /* retry interval for starting a manager on a full disk */
 
 void swarm_manager_set(struct swarm *s, struct manager *m)
@@ -41,14 +49,14 @@ void swarm_complete(struct swarm *s, int status, const struct err *e)
 
 bool swarm_is_steady(const struct swarm *s)
 {
-	return s->phase == SWARM_ACTIVE && !s->changing && !s->stopping && !s->closed;
+	return s->phase == SWARM_ACTIVE && !s->closed;
 }
 
 bool swarm_is_stuck(const struct swarm *s)
 {
 	return (s->phase == SWARM_DAMAGED || s->phase == SWARM_LOCKED ||
 		(s->phase == SWARM_STARTING && s->error.code)) &&
-	       !s->changing && !s->stopping && !s->closed && !s->done;
+	       !s->closed && !s->done;
 }
 
 const struct store *swarm_store(const struct swarm *s)
@@ -56,6 +64,24 @@ const struct store *swarm_store(const struct swarm *s)
 	const struct store *store = s->manager ? manager_store(s->manager) : NULL;
 
 	return store && s->state.role == ROLE_MANAGER && store_cluster(store) ? store : NULL;
+}
+
+const struct cluster *swarm_cluster(const struct swarm *s)
+{
+	return swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+}
+
+const struct node *swarm_node(const struct swarm *s, const char *id)
+{
+	return swarm_store(s) ? store_node(swarm_store(s), id) : NULL;
+}
+
+void swarm_save(struct swarm *s, const char *what)
+{
+	struct err e = ERR_INIT;
+
+	if (swarm_state_update(s->dir, &s->state, &e) < 0)
+		log_error("cannot save %s: %s", what, e.msg);
 }
 
 bool swarm_is_sole_manager(const struct swarm *s)
@@ -91,8 +117,7 @@ int swarm_hub_start(struct swarm *s, struct err *e)
 
 	if (rc < 0)
 		return rc;
-	swarm_clone_detect(s);
-	conf.machine = s->machine;
+	conf.machine = swarm_clone_detect(s);
 	s->hub = stream_hub_new(s->config.loop, &conf);
 	stream_hub_set_identity(s->hub, identity);
 	tls_identity_unref(identity);
@@ -122,18 +147,10 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	return rc < 0 ? rc : raft_disk_new(&s->disk, s->config.loop, dir, s->seal_key, e);
 }
 
-/*
- * Leadership is normally queried on demand. This callback only completes a request that is waiting
- * for this manager to become the leader.
- */
+/* Leadership is otherwise queried on demand. */
 static void on_manager_changed(void *arg)
 {
-	struct swarm *s = arg;
-
-	if (s->until_leads && s->manager && manager_is_leading(s->manager)) {
-		s->until_leads = false;
-		swarm_complete(s, 0, NULL);
-	}
+	swarm_ready_leader_changed(arg);
 }
 
 static void on_suspected(void *arg, const char *why)
@@ -185,7 +202,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .hub = s->hub,
 				       .io = raft_disk_io(s->disk),
 				       .node = s->state.node,
-				       .machine = s->machine,
+				       .machine = swarm_clone_host(s),
 				       .raft_id = s->state.raft_id,
 				       .raft = {.election_ms = s->config.election_ms,
 						.heartbeat_ms = s->config.heartbeat_ms},
@@ -196,16 +213,6 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .address = known_address,
 				       .changed = on_manager_changed,
 				       .suspected = on_suspected};
-}
-
-/* Schedules a retry if the start failed on a full or read-only disk before the Raft log was opened.
- */
-static void disk_retry_schedule(struct swarm *s, const struct err *e)
-{
-	if ((e->code != -ENOSPC && e->code != -EROFS) || s->disk)
-		return;
-	seal_key_unref(TAKE_PTR(s->seal_key));
-	world_timer_start(&s->world, &s->disk_retry, DISK_RETRY_MS);
 }
 
 /*
@@ -236,7 +243,11 @@ static void manager_start(struct swarm *s)
 	if (s->error.code != e.code) /* log each error once */
 		log_error("cannot start this node's manager: %s", e.msg);
 	s->error = e;
-	disk_retry_schedule(s, &e);
+	/* A full or read-only disk may recover. Retry unless the Raft log is already open. */
+	if ((e.code == -ENOSPC || e.code == -EROFS) && !s->disk) {
+		seal_key_unref(TAKE_PTR(s->seal_key));
+		world_timer_start(&s->world, &s->disk_retry, DISK_RETRY_MS);
+	}
 }
 
 static void disk_retry_fire(struct world_timer *t)
@@ -266,115 +277,181 @@ int swarm_start(struct swarm *s, struct err *e)
 	swarm_lock_start(s);
 	rc = swarm_agent_start(s, e);
 	if (rc == 0) {
-		s->phase = SWARM_ACTIVE;
-		swarm_cert_watch(s);
+		swarm_phase_apply(&s->phase, SWARM_ON_STARTED);
+		swarm_cert_start(s);
 		if (s->manager && s->state.managers.n > 1) /* the swarm may have been recovered */
 			swarm_consult(s, NULL);
 	}
 	return rc;
 }
 
-/*
- * ---- Stopping ----
- *
- * Each step ends in a callback that begins the next. Nothing is stopped twice during daemon
- * shutdown: a new stop for another reason is skipped, and a stop already in progress finishes the
- * shutdown.
- */
+/* ---- Stopping. Each step ends in a callback that begins the next. ---- */
 
-struct stop {
-	struct swarm *swarm;
-	void (*next)(struct swarm *s);
-};
-
-static void swarm_stop_end(void *arg)
+static void stop_end(void *arg)
 {
-	struct stop *stop = arg;
-	struct swarm *s = stop->swarm;
-	void (*next)(struct swarm * s) = stop->next;
-	bool last = s->closed && !s->changing && next != swarm_closed;
+	struct swarm *s = arg;
+	void (*next)(void *arg) = TAKE_PTR(s->stopped);
 
 	s->hub = NULL;
-	s->listener = NULL;
 	if (s->disk)
 		raft_disk_free(TAKE_PTR(s->disk));
 	seal_key_unref(TAKE_PTR(s->seal_key));
 	rollback_marks_free(TAKE_PTR(s->rollback_marks));
-	free(stop);
-	s->stopping = false;
-	next(s);
-	if (last)
-		swarm_closed(s);
+	next(s->stopped_arg);
 }
 
 static void stop_hub(void *arg)
 {
-	struct stop *stop = arg;
-	struct swarm *s = stop->swarm;
+	struct swarm *s = arg;
 
 	if (s->hub)
-		stream_hub_close(s->hub, swarm_stop_end, stop);
+		stream_hub_close(s->hub, stop_end, s);
 	else
-		swarm_stop_end(stop);
+		stop_end(s);
 }
 
 static void stop_manager(void *arg)
 {
-	struct stop *stop = arg;
-	struct swarm *s = stop->swarm;
+	struct swarm *s = arg;
 	struct manager *m = s->manager;
 
-	s->session = NULL;
-	if (s->logs)
-		data_logs_free(TAKE_PTR(s->logs));
-	if (s->execs)
-		data_execs_free(TAKE_PTR(s->execs));
-	if (s->usage)
-		usage_reporter_free(TAKE_PTR(s->usage));
-	if (s->volumes)
-		volume_reporter_close(TAKE_PTR(s->volumes));
-	if (s->measurer)
-		measurer_free(TAKE_PTR(s->measurer));
-	if (s->worker)
-		worker_close(TAKE_PTR(s->worker));
-	if (s->listener)
-		stream_listener_close(TAKE_PTR(s->listener));
+	swarm_agent_stop(s);
+	swarm_listener_close(s);
 	if (!m) {
-		stop_hub(stop);
+		stop_hub(s);
 		return;
 	}
 	swarm_manager_set(s, NULL);
-	manager_close(m, stop_hub, stop);
+	manager_close(m, stop_hub, s);
 }
 
-void swarm_stop(struct swarm *s, void (*next)(struct swarm *s))
+static void stop_begin(struct swarm *s, void (*next)(void *arg), void *arg)
 {
-	struct stop *stop;
-
-	if (s->closed && !s->changing && next != swarm_closed)
-		return;
-	stop = xcalloc(1, sizeof *stop);
-	stop->swarm = s;
-	stop->next = next;
-	s->stopping = true;
+	assert(!s->stopped);
+	s->stopped = next;
+	s->stopped_arg = arg;
+	world_timer_stop(&s->world, &s->restart);
+	world_timer_stop(&s->world, &s->disk_retry);
 	swarm_cert_stop(s);
 	swarm_lock_stop(s);
 	swarm_role_stop(s);
-	world_timer_stop(&s->world, &s->disk_retry);
-	world_timer_stop(&s->world, &s->hold);
+	swarm_clone_stop(s);
 	swarm_follow_stop(s);
+	swarm_tunnel_stop(s);
+	swarm_listener_stop(s);
 	swarm_call_stop(s);
-	engine_leases_attach(s->config.engine, NULL, NULL);
-	engine_encryption_detach(s->config.engine);
-	engine_volume_drivers_watch(s->config.engine, NULL, NULL);
-	engine_disk_watch(s->config.engine, NULL, NULL);
-	engine_share_detach(s->config.engine);
-	engine_trace_attach(s->config.engine, NULL, NULL);
-	engine_overlay_watch(s->config.engine, NULL, NULL);
+	swarm_agent_detach(s);
 	if (s->session)
-		session_client_close(s->session, stop_manager, stop);
+		session_client_close(s->session, stop_manager, s);
 	else
-		stop_manager(stop);
+		stop_manager(s);
+}
+
+void swarm_stop(struct swarm *s, enum swarm_event event, void (*next)(void *arg), void *arg)
+{
+	if (s->closed && !swarm_phase_is_busy(s->phase))
+		return;
+	swarm_phase_apply(&s->phase, event);
+	assert(swarm_phase_is_busy(s->phase));
+	stop_begin(s, next, arg);
+}
+
+bool swarm_busy_end(struct swarm *s, enum swarm_event event)
+{
+	swarm_phase_apply(&s->phase, event);
+	if (!s->closed)
+		return true;
+	swarm_unref(s);
+	return false;
+}
+
+static void abort_stopped(void *arg)
+{
+	struct swarm *s = arg;
+	struct err why = s->error, e = ERR_INIT;
+
+	if (swarm_state_remove(s->dir, &e) < 0)
+		log_error("cannot clean up after a failed swarm command: %s", e.msg);
+	swarm_state_done(&s->state);
+	s->error = ERR_INIT;
+	if (swarm_busy_end(s, SWARM_ON_NO_STATE))
+		swarm_complete(s, why.code, &why);
+}
+
+void swarm_abort(struct swarm *s, const struct err *e)
+{
+	s->error = *e;
+	swarm_stop(s, SWARM_ON_FAILED, abort_stopped, s);
+}
+
+/* ---- Restarting ---- */
+
+static const char *role_name(const struct swarm *s)
+{
+	return s->state.role == ROLE_MANAGER ? "manager" : "worker";
+}
+
+static void start_failed(void *arg)
+{
+	struct swarm *s = arg;
+
+	if (swarm_busy_end(s, SWARM_ON_STOPPED))
+		world_timer_start(&s->world, &s->restart, START_RETRY_MS);
+}
+
+/* Starts all components. A failure is reported and retried, unless the files are unreadable. */
+static void start_or_retry(struct swarm *s)
+{
+	struct err e = ERR_INIT;
+	int before = s->error.code;
+
+	s->error = s->damage;
+	if (s->damage.code) {
+		swarm_phase_apply(&s->phase, SWARM_ON_DAMAGE);
+		return;
+	}
+	if (swarm_start(s, &e) == 0)
+		return;
+	if (e.code != before) /* log each error once */
+		log_error("cannot start this node as a swarm %s yet: %s", role_name(s), e.msg);
+	s->error = e;
+	swarm_stop(s, SWARM_ON_FAILED, start_failed, s);
+}
+
+static void start_again(struct swarm *s)
+{
+	start_or_retry(s);
+	if (s->phase == SWARM_ACTIVE && !s->error.code)
+		log_info("this node is now a %s of its swarm", role_name(s));
+}
+
+static void restart_stopped(void *arg)
+{
+	if (swarm_busy_end(arg, SWARM_ON_STOPPED))
+		start_again(arg);
+}
+
+/* Does nothing if the node has begun to leave since the restart was scheduled. */
+static void restart_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm, restart);
+
+	if (s->phase == SWARM_STARTING)
+		start_again(s);
+	else if (s->phase == SWARM_ACTIVE)
+		swarm_stop(s, SWARM_ON_RESTART, restart_stopped, s);
+}
+
+void swarm_restart(struct swarm *s)
+{
+	if (!s->closed)
+		world_timer_start(&s->world, &s->restart, 0);
+}
+
+void swarm_busy_restart(void *arg)
+{
+	if (swarm_busy_end(arg, SWARM_ON_STOPPED))
+		swarm_restart(arg);
 }
 
 /* ---- API callbacks, opening and closing ---- */
@@ -410,7 +487,7 @@ static void damage_note(struct swarm *s, const struct err *why)
 			: "Run `swarm leave --force`, which stops this node's tasks, and join "
 			  "again");
 	log_error("%s", s->damage.msg);
-	swarm_clone_detect(s);
+	(void)swarm_clone_detect(s);
 }
 
 void swarm_resume(struct swarm *s)
@@ -419,6 +496,7 @@ void swarm_resume(struct swarm *s)
 	struct err e = ERR_INIT;
 	int rc = swarm_state_load(s->dir, &s->state.wrap, &state, &e);
 
+	swarm_phase_apply(&s->phase, SWARM_ON_LOAD);
 	if (rc < 0 && rc != -ENOENT)
 		swarm_state_salvage(s->dir, &state);
 	if (rc != -ENOENT)
@@ -426,15 +504,15 @@ void swarm_resume(struct swarm *s)
 	swarm_state_done(&s->state);
 	s->state = state;
 	if (rc == -ENOENT) { /* the daemon may have crashed while leaving */
-		s->phase = SWARM_INACTIVE;
-		swarm_networks_forget(s);
+		swarm_phase_apply(&s->phase, SWARM_ON_NO_STATE);
+		swarm_agent_forget(s);
 		return;
 	}
 	if (swarm_lock_enter(s))
 		return;
 	if (rc < 0)
 		damage_note(s, &e);
-	swarm_role_start(s); /* a failure does not affect the engine */
+	start_or_retry(s); /* a failure does not affect the engine */
 }
 
 struct swarm *swarm_open(const struct swarm_config *config)
@@ -446,11 +524,19 @@ struct swarm *swarm_open(const struct swarm_config *config)
 	if (gethostname(s->hostname, sizeof s->hostname - 1) < 0)
 		s->hostname[0] = '\0';
 	world_uv_init(&s->world, config->loop);
-	swarm_cert_init(s);
-	swarm_role_init(s);
+	s->refs = 1;
+	s->restart.fire = restart_fire;
 	s->disk_retry.fire = disk_retry_fire;
-	swarm_follow_init(s);
-	swarm_call_init(s);
+	s->agent = swarm_agent_new();
+	s->cert = swarm_cert_new(s);
+	s->role = swarm_role_new(s);
+	s->lock = swarm_lock_new(s);
+	s->listener = swarm_listener_new(s);
+	s->follow = swarm_follow_new(s);
+	s->tunnel = swarm_tunnel_new();
+	s->calls = swarm_calls_new(s);
+	s->clone = swarm_clone_new(s);
+	s->recovery = swarm_recovery_new();
 	s->api = (struct api_swarm){.arg = s,
 				    .status = swarm_status_get,
 				    .manager = api_manager_of,
@@ -461,28 +547,43 @@ struct swarm *swarm_open(const struct swarm_config *config)
 				    .recover = swarm_recover_begin,
 				    .restore = swarm_restore_begin,
 				    .unlock = swarm_unlock};
-	s->started_ns = world_wall_ns(&s->world);
 	swarm_resume(s);
 	return s;
 }
 
-void swarm_closed(struct swarm *s)
+void swarm_ref(struct swarm *s)
+{
+	s->refs++;
+}
+
+void swarm_unref(struct swarm *s)
 {
 	void (*done)(void *arg) = s->closed;
 	void *arg = s->closed_arg;
 
-	s->ended = true;
-	if (s->reads > 0)
+	if (--s->refs > 0)
 		return;
-	/*
-	 * Leak the runner: the worker's last operations may still call it before the process exits.
-	 */
 	swarm_state_done(&s->state);
+	free(s->agent); /* but not its runner, which the worker's last operations may still call */
+	free(s->cert);
+	free(s->role);
+	free(s->lock);
+	free(s->listener);
+	free(s->follow);
+	free(s->tunnel);
+	free(s->calls);
+	free(s->clone);
+	free(s->recovery);
 	free(s->dir);
-	free(s->peers);
+	free(s->status_peers);
 	free(s);
 	if (done)
 		done(arg);
+}
+
+static void close_stopped(void *arg)
+{
+	swarm_unref(arg);
 }
 
 void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
@@ -492,10 +593,10 @@ void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg)
 	s->closed = done;
 	s->closed_arg = arg;
 	(void)err_set(&e, -ECANCELED, "the daemon is shutting down");
-	world_timer_stop(&s->world, &s->ready);
+	swarm_ready_stop(s);
 	swarm_complete(s, -ECANCELED, &e);
 	swarm_leave_cancel(s, &e);
-	swarm_join_stop(s);
-	if (!s->changing && !s->stopping) /* otherwise the stop in progress calls swarm_closed() */
-		swarm_stop(s, swarm_closed);
+	swarm_join_cancel(s);
+	if (!swarm_phase_is_busy(s->phase)) /* otherwise swarm_busy_end() finishes the shutdown */
+		stop_begin(s, close_stopped, s);
 }

@@ -13,11 +13,13 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "net/kernel/probe.h"
-#include "node/swarm_impl.h"
+#include "node/swarm_address.h"
+#include "node/swarm_follow.h"
 
-/* Splits "HOST:PORT", "HOST" or "[IP6]:PORT" into new strings. The default port is `other`. */
-static int host_port_cut_by(const char *text, const char *other, char **ret_host, char **ret_port,
-			    struct err *e)
+/* Splits "HOST:PORT", "HOST" or "[IP6]:PORT" into new strings. The default port is `other`, or else
+ * 2377. */
+static int host_port_cut(const char *text, const char *other, char **ret_host, char **ret_port,
+			 struct err *e)
 {
 	const char *colon = strrchr(text, ':');
 	const char *bracket = strchr(text, ']');
@@ -33,13 +35,8 @@ static int host_port_cut_by(const char *text, const char *other, char **ret_host
 		n -= 2;
 	}
 	*ret_host = xstrndup(text, n);
-	*ret_port = xstrdup(has_port ? colon + 1 : other);
+	*ret_port = xstrdup(has_port ? colon + 1 : other ? other : CLUSTER_PORT_TEXT);
 	return 0;
-}
-
-static int host_port_cut(const char *text, char **ret_host, char **ret_port, struct err *e)
-{
-	return host_port_cut_by(text, CLUSTER_PORT_TEXT, ret_host, ret_port, e);
 }
 
 static char *host_port_join(const struct net_ip *ip, const char *port)
@@ -56,8 +53,7 @@ int swarm_address(const char *text, const char *flag, const char *like, char **r
 	const char *colon = like ? strrchr(like, ':') : NULL;
 	auto_free char *name = NULL, *port = NULL;
 	struct net_ip ip;
-	int rc = host_port_cut_by(str_or_empty(text), colon ? colon + 1 : CLUSTER_PORT_TEXT, &name,
-				  &port, e);
+	int rc = host_port_cut(str_or_empty(text), colon ? colon + 1 : NULL, &name, &port, e);
 
 	if (rc == 0)
 		rc = net_local_address(&host, name, flag, &ip, e);
@@ -71,7 +67,7 @@ int swarm_listen_address(const char *text, char **ret, struct err *e)
 {
 	auto_free char *name = NULL, *port = NULL;
 	struct net_ip ip;
-	int rc = host_port_cut(text && *text ? text : "0.0.0.0", &name, &port, e);
+	int rc = host_port_cut(text && *text ? text : "0.0.0.0", NULL, &name, &port, e);
 
 	if (rc < 0 || !name)
 		return rc;
@@ -99,7 +95,7 @@ int swarm_host_addresses(const char *text, struct strs *ret, struct err *e)
 {
 	struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
 	auto_free char *name = NULL, *port = NULL;
-	int rc = host_port_cut(text, &name, &port, e);
+	int rc = host_port_cut(text, NULL, &name, &port, e);
 
 	if (rc < 0 || !name)
 		return rc;
@@ -117,7 +113,7 @@ char *swarm_address_ip(const char *address)
 {
 	auto_free char *name = NULL, *port = NULL;
 
-	if (host_port_cut(address, &name, &port, NULL) < 0)
+	if (host_port_cut(address, NULL, &name, &port, NULL) < 0)
 		return xstrdup("");
 	return TAKE_PTR(name);
 }
@@ -128,10 +124,15 @@ void swarm_address_set_ip(char **address, const char *ip)
 	struct net_ip parsed;
 
 	if (!*address || net_ip_parse(ip, &parsed) < 0 ||
-	    host_port_cut(*address, &name, &port, NULL) < 0)
+	    host_port_cut(*address, NULL, &name, &port, NULL) < 0)
 		return;
 	free(*address);
 	*address = host_port_join(&parsed, port);
+}
+
+bool swarm_address_is_any(const char *address)
+{
+	return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
 }
 
 bool swarm_address_is_ip(const char *text)
@@ -193,7 +194,7 @@ int swarm_address_towards(const char *address, char **ret, struct err *e)
 	char text[NET_IP_TEXT];
 	socklen_t n;
 	auto_close int fd = -1;
-	int rc = host_port_cut(address, &host, &port, e);
+	int rc = host_port_cut(address, NULL, &host, &port, e);
 
 	if (rc < 0)
 		return rc;
@@ -218,9 +219,7 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 	auto_free char *given = NULL;
 	int rc = swarm_listen_address(listen, &state->listen_addr, e);
 
-	if (rc == 0 && (!advertise || !*advertise) &&
-	    strncmp(state->listen_addr, "0.0.0.0:", 8) != 0 &&
-	    strncmp(state->listen_addr, "[::]:", 5) != 0)
+	if (rc == 0 && !str_is_set(advertise) && !swarm_address_is_any(state->listen_addr))
 		advertise = state->listen_addr;
 	if (rc == 0)
 		rc = swarm_address(advertise, "--advertise-addr", state->listen_addr,

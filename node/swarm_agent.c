@@ -8,32 +8,75 @@
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
 
-#include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_share.h"
+#include "agent/engine/engine_trace.h"
+#include "agent/session/data_exec.h"
+#include "agent/session/data_logs.h"
+#include "agent/session/measure.h"
+#include "agent/session/usage_reporter.h"
+#include "agent/session/volume_reporter.h"
+#include "agent/worker/runner_engine.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
-#include "node/swarm_impl.h"
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_call.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_follow.h"
+#include "node/swarm_generation.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_listener.h"
+#include "node/swarm_role.h"
 
 #define NO_SESSION_WARN_MS timer_ms(TIMER_NO_SESSION_LOG, 10000)
 #define NO_SESSION_WARN_AGAIN_MS 600000 /* interval between warnings about a missing session */
 
+struct swarm_agent {
+	struct runner_engine *runner; /* outlives restarts of the worker */
+	struct data_logs *logs;
+	struct data_execs *execs;
+	struct measurer *measurer;
+	struct usage_reporter *usage;
+	struct volume_reporter *volumes;
+	bool connected;              /* the session is open */
+	struct err refused;          /* why the last attempt to open a session failed */
+	uint64_t no_session_warn_ms; /* when to warn about that next; 0: there is a session */
+};
+
+struct swarm_agent *swarm_agent_new(void)
+{
+	return xcalloc(1, sizeof(struct swarm_agent));
+}
+
+bool swarm_agent_is_connected(const struct swarm *s)
+{
+	return s->agent->connected;
+}
+
+const struct err *swarm_agent_refusal(const struct swarm *s)
+{
+	return &s->agent->refused;
+}
+
 static void tls_describe(const struct swarm *s, struct node_description *ret)
 {
 	trust_describe_node(s->state.roots, s->state.cert, &ret->tls);
-	if (s->identity_unsaved) /* a rotation must not count on what a restart would lose */
+	if (!swarm_cert_is_saved(s)) /* a rotation must not count on what a restart would lose */
 		return;
 	ret->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
 	trust_digest_of(s->state.roots, s->state.cert, ret->trust.p);
 }
 
-static void plugin_add(struct engine_description *e, const char *type, const char *name)
+static void plugin_add(struct engine_description *engine, const char *type, const char *name)
 {
-	struct engine_plugin *p = LIST_ADD(&e->plugins);
+	struct engine_plugin *p = LIST_ADD(&engine->plugins);
 
 	p->type = xstrdup(type);
 	p->name = xstrdup(name);
@@ -41,6 +84,8 @@ static void plugin_add(struct engine_description *e, const char *type, const cha
 
 void swarm_describe(struct swarm *s, struct session_open *ret)
 {
+	static const char *const networks[] = {"bridge",  "host", "ipvlan",
+					       "macvlan", "null", "overlay"};
 	struct node_description *d = &ret->description;
 	struct utsname uts;
 	struct sysinfo info;
@@ -68,12 +113,8 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	for (const struct log_driver *log = log_drivers; log->name; log++)
 		if (log->plugin)
 			plugin_add(&d->engine, "Log", log->name);
-	plugin_add(&d->engine, "Network", "bridge");
-	plugin_add(&d->engine, "Network", "host");
-	plugin_add(&d->engine, "Network", "ipvlan");
-	plugin_add(&d->engine, "Network", "macvlan");
-	plugin_add(&d->engine, "Network", "null");
-	plugin_add(&d->engine, "Network", "overlay");
+	for (size_t i = 0; i < ARRAY_LEN(networks); i++)
+		plugin_add(&d->engine, "Network", networks[i]);
 	STRS_EACH (driver, engine_volume_drivers(s->config.engine))
 		plugin_add(&d->engine, "Volume", driver);
 	d->disk_pressure = xstrdup(engine_disk_pressure(s->config.engine));
@@ -108,9 +149,9 @@ static void on_describe(void *arg, struct session_open *ret)
 	ret->assigned_version = worker_assigned_version(s->worker);
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
-	if (volume_reporter_get(s->volumes))
+	if (volume_reporter_get(s->agent->volumes))
 		ret->description.volumes =
-			table_dup(&sticky_volumes_table, volume_reporter_get(s->volumes));
+			table_dup(&sticky_volumes_table, volume_reporter_get(s->agent->volumes));
 	/* Report the overlay table versions that we have, so that the manager sends only deltas. */
 	for (size_t i = 0; i < n; i++)
 		known_add(s, all[i]->id, ret);
@@ -122,31 +163,20 @@ static void agent_on_connected(void *arg, bool connected)
 	struct swarm *s = arg;
 
 	log_info("this node's session with a manager %s", connected ? "is open" : "was lost");
-	s->refused = ERR_INIT;
+	s->agent->refused = ERR_INIT;
 	if (connected)
-		s->no_session_warn_ms = 0;
+		s->agent->no_session_warn_ms = 0;
+	s->agent->connected = connected;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
 	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome message */
 	if (!connected) /* the next session requests measurements again */
-		measurer_set(s->measurer, &(struct session_measure){0});
-	s->requested_in_session = false;
-	if (!connected)
-		return;
-	if (s->state.role == ROLE_WORKER)
-		s->rival.why = ERR_INIT;
-	worker_report_all(s->worker);
-	swarm_role_connected(s);
-	swarm_cert_connected(s);
-}
-
-static void managers_save(struct swarm *s, const struct session_welcome *w)
-{
-	struct err e = ERR_INIT;
-
-	swarm_state_managers_set(&s->state, w->managers.v, w->managers.n, w->version);
-	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save the managers' addresses: %s", e.msg);
+		measurer_set(s->agent->measurer, &(struct session_measure){0});
+	if (connected && s->state.role == ROLE_WORKER)
+		swarm_rival_dismiss(s);
+	if (connected)
+		worker_report_all(s->worker);
+	swarm_cert_connected(s, connected);
 }
 
 static bool managers_same(const struct swarm *s, const struct session_welcome *w)
@@ -173,19 +203,16 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 		s->state.data_port = w->data_port;
 		swarm_tunnel_apply(s);
 	}
-	if (w->managers.n && !managers_same(s, w))
-		managers_save(s, w);
+	if (w->managers.n && !managers_same(s, w)) {
+		swarm_state_managers_set(&s->state, w->managers.v, w->managers.n, w->version);
+		swarm_save(s, "the managers' addresses");
+	}
 	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
 		swarm_clone_accepted(s);
 	engine_leases_session(s->config.engine,
 			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
 	swarm_role_reported(s, w->spec.role, w->raft_id);
 	swarm_cert_welcomed(s, w);
-}
-
-static int on_own_manager(void *arg, char ret[STREAM_ADDRESS_MAX])
-{
-	return swarm_own_manager(arg, ret);
 }
 
 static void on_certificate(void *arg, const struct session_cert *c)
@@ -230,14 +257,14 @@ static void on_data(void *arg, const struct data_request *r)
 	struct swarm *s = arg;
 
 	if (r->kind == DATA_KIND_LOGS)
-		data_logs_request(s->logs, r);
+		data_logs_request(s->agent->logs, r);
 	else if (r->kind == DATA_KIND_EXEC)
-		data_execs_request(s->execs, r);
+		data_execs_request(s->agent->execs, r);
 }
 
 static void on_measure(void *arg, const struct session_measure *m)
 {
-	measurer_set(((struct swarm *)arg)->measurer, m);
+	measurer_set(((struct swarm *)arg)->agent->measurer, m);
 }
 
 static void on_measured(void *arg, const struct session_measured *m)
@@ -246,6 +273,20 @@ static void on_measured(void *arg, const struct session_measured *m)
 
 	if (s->session)
 		session_client_measured(s->session, m);
+}
+
+static void on_usage_requested(void *arg)
+{
+	usage_reporter_request(((struct swarm *)arg)->agent->usage);
+}
+
+static void on_usage_reported(void *arg, struct usage_report *report)
+{
+	struct swarm *s = arg;
+
+	swarm_certificates(s, &report->host);
+	if (s->session)
+		session_client_usage(s->session, report);
 }
 
 static void on_leases(void *arg, const struct lease_list *l)
@@ -301,12 +342,12 @@ static bool refusal_needs_log(struct swarm *s, const struct err *why)
 	uint64_t now = world_mono_ms(&s->world);
 
 	if (refusal_is_final(why))
-		return s->refused.code != why->code;
-	if (!s->no_session_warn_ms)
-		s->no_session_warn_ms = now + NO_SESSION_WARN_MS;
-	if (now < s->no_session_warn_ms)
+		return s->agent->refused.code != why->code;
+	if (!s->agent->no_session_warn_ms)
+		s->agent->no_session_warn_ms = now + NO_SESSION_WARN_MS;
+	if (now < s->agent->no_session_warn_ms)
 		return false;
-	s->no_session_warn_ms = now + NO_SESSION_WARN_AGAIN_MS;
+	s->agent->no_session_warn_ms = now + NO_SESSION_WARN_AGAIN_MS;
 	return true;
 }
 
@@ -316,27 +357,27 @@ static void on_refused(void *arg, const struct err *why)
 	bool news;
 
 	/* Keep reporting a duplicate identity until a session opens, despite transient errors. */
-	if (s->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
+	if (s->agent->refused.code == SESSION_DUPLICATE && !refusal_is_final(why))
 		return;
 	news = refusal_needs_log(s, why);
-	(void)err_set(&s->refused, why->code, "this node has no session with a manager: %s%s",
-		      err_text(why),
+	(void)err_set(&s->agent->refused, why->code,
+		      "this node has no session with a manager: %s%s", err_text(why),
 		      refusal_is_final(why)
 			      ? ""
 			      : ". Retrying; a manager must be running and accept this node");
 	if (news)
-		log_warn("%s", s->refused.msg);
+		log_warn("%s", s->agent->refused.msg);
 	else
-		log_debug("%s", s->refused.msg);
+		log_debug("%s", s->agent->refused.msg);
 	if (why->code == SESSION_DUPLICATE) /* the tasks belong to the other host */
 		worker_drop_tasks(s->worker);
 	else if (!s->state.removed && swarm_refusal_is_removal(s->state.node, why))
 		swarm_consult(s, NULL);
 }
 
-const struct session_client_ops swarm_session_ops = {
+static const struct session_client_ops session_ops = {
 	.describe = on_describe,
-	.own_manager = on_own_manager,
+	.own_manager = swarm_own_manager,
 	.connected = agent_on_connected,
 	.validate = on_generation_check,
 	.welcome = on_welcome,
@@ -347,7 +388,7 @@ const struct session_client_ops swarm_session_ops = {
 	.certificate = on_certificate,
 	.data = on_data,
 	.measure = on_measure,
-	.usage = swarm_usage_requested,
+	.usage = on_usage_requested,
 	.share = on_share_order,
 	.leases = on_leases,
 	.trace = on_trace_note,
@@ -377,11 +418,14 @@ static void on_network_gone(void *arg, const char *network)
 	engine_overlay_gone(((struct swarm *)arg)->config.engine, network);
 }
 
-void swarm_networks_forget(struct swarm *s)
+void swarm_agent_forget(struct swarm *s)
 {
 	size_t n;
 	auto_free const struct engine_network **all = engine_networks(s->config.engine, &n);
 
+	/* The worker has no tasks left, so its runner can be freed safely. */
+	if (s->agent->runner)
+		runner_engine_free(TAKE_PTR(s->agent->runner));
 	engine_leases_end(s->config.engine);
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
@@ -398,8 +442,8 @@ static void runner_start(struct swarm *s)
 				 .permit = s->config.permit};
 
 	(void)uname(&uts);
-	if (!s->runner)
-		s->runner = runner_engine_new(s->config.engine, &node);
+	if (!s->agent->runner)
+		s->agent->runner = runner_engine_new(s->config.engine, &node);
 }
 
 int swarm_worker_start(struct swarm *s, struct err *e)
@@ -415,10 +459,10 @@ int swarm_worker_start(struct swarm *s, struct err *e)
 	int rc;
 
 	runner_start(s);
-	worker.runner = runner_engine_runner(s->runner);
+	worker.runner = runner_engine_runner(s->agent->runner);
 	rc = worker_open(&s->worker, &worker, e);
 	if (rc < 0)
-		runner_engine_free(TAKE_PTR(s->runner));
+		runner_engine_free(TAKE_PTR(s->agent->runner));
 	else if (s->state.removed)
 		worker_drop_tasks(s->worker);
 	return rc;
@@ -429,7 +473,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	struct session_client_config session = {.loop = s->config.loop,
 						.hub = s->hub,
 						.node = s->state.node,
-						.ops = &swarm_session_ops,
+						.ops = &session_ops,
 						.arg = s};
 	const struct engine_share_link share = {.hub = s->hub,
 						.node = s->state.node,
@@ -445,11 +489,11 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	rc = swarm_worker_start(s, e);
 	if (rc < 0)
 		return rc;
-	s->logs = data_logs_new(s->config.engine, s->hub);
-	s->execs = data_execs_new(s->config.engine, s->hub);
-	s->measurer = measurer_new(s->config.engine, on_measured, s);
-	s->usage = usage_reporter_new(s->config.engine, swarm_usage_reported, s);
-	s->refused = ERR_INIT;
+	s->agent->logs = data_logs_new(s->config.engine, s->hub);
+	s->agent->execs = data_execs_new(s->config.engine, s->hub);
+	s->agent->measurer = measurer_new(s->config.engine, on_measured, s);
+	s->agent->usage = usage_reporter_new(s->config.engine, on_usage_reported, s);
+	s->agent->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
 	engine_leases_attach(s->config.engine, on_lease_requests, s);
@@ -457,8 +501,39 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	engine_disk_watch(s->config.engine, on_host_changed, s);
-	s->volumes = volume_reporter_new(s->config.loop, s->config.engine, on_host_changed, s);
+	s->agent->volumes =
+		volume_reporter_new(s->config.loop, s->config.engine, on_host_changed, s);
 	engine_trace_attach(s->config.engine, on_trace_send, s);
+	s->agent->connected = false;
 	swarm_call_start(s);
 	return 0;
+}
+
+void swarm_agent_detach(struct swarm *s)
+{
+	struct engine *engine = s->config.engine;
+
+	engine_leases_attach(engine, NULL, NULL);
+	engine_encryption_detach(engine);
+	engine_volume_drivers_watch(engine, NULL, NULL);
+	engine_disk_watch(engine, NULL, NULL);
+	engine_share_detach(engine);
+	engine_trace_attach(engine, NULL, NULL);
+	engine_overlay_watch(engine, NULL, NULL);
+}
+
+void swarm_agent_stop(struct swarm *s)
+{
+	struct swarm_agent *a = s->agent;
+
+	s->session = NULL;
+	if (a->logs) { /* these five start together */
+		data_logs_free(TAKE_PTR(a->logs));
+		data_execs_free(TAKE_PTR(a->execs));
+		usage_reporter_free(TAKE_PTR(a->usage));
+		volume_reporter_close(TAKE_PTR(a->volumes));
+		measurer_free(TAKE_PTR(a->measurer));
+	}
+	if (s->worker)
+		worker_close(TAKE_PTR(s->worker));
 }

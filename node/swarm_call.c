@@ -20,7 +20,13 @@
 #include "base/timers.h"
 #include "manager/inventory.h"
 #include "manager/rules/managers.h"
+#include "node/swarm_address.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_call.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_listener.h"
 
 #define CALL_MS timer_ms(TIMER_MANAGER_CALL, 5000)
 #define CALL_SLOW_MS 60000              /* the call interval after CALL_SLOW_NS */
@@ -28,12 +34,32 @@
 #define CALL_TIMEOUT_MS 4000
 #define ALONE_MS timer_ms(TIMER_WORKER_LISTEN, 10000)
 
+/*
+ * One pass of calls over the missing nodes, in ID order. Managers dropped by a recovery have their
+ * own round, so that they do not queue behind thousands of workers: until they are reached, they
+ * may be leading a rival swarm.
+ */
+struct call_round {
+	bool managers; /* calls dropped managers; false: all other nodes */
+	bool in_progress;
+	bool sole; /* this is the swarm's only manager */
+	unsigned calls;
+	char last[ID_CLUSTER_LEN + 1]; /* ID of the last node visited */
+};
+
+struct swarm_calls {
+	struct swarm *swarm;
+	struct world_timer calling;  /* starts the next rounds */
+	struct world_timer alone;    /* opens the listener of a worker without a session */
+	int64_t since_ns;            /* wall-clock time of the start or the last address change */
+	struct call_round rounds[2]; /* dropped managers; all other nodes */
+};
+
 /* ---- Cards ---- */
 
 static void card_fill(const struct swarm *s, struct call_card *ret)
 {
 	const struct store *store = swarm_store(s);
-	const struct node *leader;
 
 	table_copy(&generation_table, &ret->generation, swarm_generation(s));
 	ret->manages = s->manager && s->state.role == ROLE_MANAGER;
@@ -42,11 +68,8 @@ static void card_fill(const struct swarm *s, struct call_card *ret)
 		return;
 	ret->version = store_version(store);
 	managers_list(store, &ret->managers.v, &ret->managers.n);
-	if (manager_readable(s->manager, NULL) < 0 || !manager_leader(s->manager))
-		return;
-	leader = store_node(store, manager_leader(s->manager));
-	ret->leader = xstrdup(leader && leader->description.hostname ? leader->description.hostname
-								     : manager_leader(s->manager));
+	if (manager_readable(s->manager, NULL) == 0 && manager_leader(s->manager))
+		ret->leader = xstrdup(swarm_node_name(store, manager_leader(s->manager)));
 }
 
 /* Sends the card and frees its contents. The inventory is omitted if it does not fit in a frame. */
@@ -68,14 +91,11 @@ static void card_send(struct stream *stream, struct call_card *card)
 /* Adopts the caller's manager list if this worker has no session and the list is not stale. */
 static void managers_adopt(struct swarm *s, const struct call_card *card)
 {
-	struct err e = ERR_INIT;
-
-	if (s->connected || s->state.role == ROLE_MANAGER || !card->managers.n ||
+	if (swarm_agent_is_connected(s) || s->state.role == ROLE_MANAGER || !card->managers.n ||
 	    !swarm_is_steady(s) || (card->version && card->version < s->state.managers_version))
 		return;
 	swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, card->version);
-	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save the managers' addresses: %s", e.msg);
+	swarm_save(s, "the managers' addresses");
 	log_info("manager address changed; reconnecting");
 	swarm_restart(s);
 }
@@ -159,19 +179,18 @@ int swarm_call_accept(struct swarm *s, struct stream *stream, struct err *e)
 
 static void alone_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, alone);
+	struct swarm *s = container_of(t, struct swarm_calls, alone)->swarm;
 
-	swarm_listener_expect(s, EXPECT_MANAGER, !s->connected);
+	swarm_listener_expect(s, EXPECT_MANAGER, !swarm_agent_is_connected(s));
 }
 
 void swarm_call_connected(struct swarm *s, bool connected)
 {
-	s->connected = connected;
 	if (!connected) {
-		world_timer_start(&s->world, &s->alone, ALONE_MS);
+		world_timer_start(&s->world, &s->calls->alone, ALONE_MS);
 		return;
 	}
-	world_timer_stop(&s->world, &s->alone);
+	world_timer_stop(&s->world, &s->calls->alone);
 	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }
 
@@ -202,7 +221,7 @@ static void refusal_note(struct swarm *s, const struct stream_peer *peer,
 			 const struct call_card *card)
 {
 	const struct generation *own = swarm_generation(s), *theirs = &card->generation;
-	const struct node *n = swarm_store(s) ? store_node(swarm_store(s), peer->node_id) : NULL;
+	const struct node *n = swarm_node(s, peer->node_id);
 	const char *why = card->refusal;
 	struct err e = ERR_INIT;
 
@@ -216,8 +235,7 @@ static void refusal_note(struct swarm *s, const struct stream_peer *peer,
 		return;
 	(void)err_set(&e, -ESTALE, "node %.64s does not follow this manager: %s",
 		      n->description.hostname ? n->description.hostname : n->o.id, why);
-	(void)swarm_rival_met(s, theirs, &e);
-	memcpy(s->rival.peer, peer->node_id, sizeof s->rival.peer);
+	(void)swarm_rival_met(s, theirs, peer->node_id, &e);
 }
 
 static void call_recv(struct stream *stream, const struct frame_view *f, void *data)
@@ -236,7 +254,7 @@ static void call_recv(struct stream *stream, const struct frame_view *f, void *d
 /* Reports a node that has other roots than this recovered manager, and so can never follow it. */
 static void distrust_note(struct swarm *s, const char *node, const struct err *why)
 {
-	const struct node *n = swarm_store(s) ? store_node(swarm_store(s), node) : NULL;
+	const struct node *n = swarm_node(s, node);
 	struct err e = ERR_INIT;
 
 	if (!n || !swarm_generation(s)->number)
@@ -247,8 +265,7 @@ static void distrust_note(struct swarm *s, const char *node, const struct err *w
 		"the recovered state was saved, restore a newer backup, or make the node leave "
 		"and join again",
 		n->description.hostname ? n->description.hostname : node, err_text(why));
-	(void)swarm_rival_met(s, swarm_generation(s), &e);
-	(void)snprintf(s->rival.peer, sizeof s->rival.peer, "%s", node);
+	(void)swarm_rival_met(s, swarm_generation(s), node, &e);
 }
 
 static void call_closed(struct stream *stream, const struct err *why, void *data)
@@ -335,8 +352,8 @@ static void rounds_begin(struct swarm *s)
 {
 	bool sole = swarm_is_sole_manager(s);
 
-	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++) {
-		struct call_round *r = &s->rounds[i];
+	for (size_t i = 0; i < ARRAY_LEN(s->calls->rounds); i++) {
+		struct call_round *r = &s->calls->rounds[i];
 
 		if (!r->in_progress)
 			r->last[0] = '\0';
@@ -348,17 +365,17 @@ static void rounds_begin(struct swarm *s)
 
 static void calling_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, calling);
-	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+	struct swarm *s = container_of(t, struct swarm_calls, calling)->swarm;
+	const struct cluster *c = swarm_cluster(s);
 	int64_t now = world_wall_ns(&s->world);
-	bool fresh = now - s->calling_since < CALL_SLOW_NS ||
+	bool fresh = now - s->calls->since_ns < CALL_SLOW_NS ||
 		     (c && now - c->generation.at < CALL_SLOW_NS);
 
 	/*
 	 * Without a recovery only a sole manager calls; otherwise workers learn its address from
 	 * the other managers.
 	 */
-	if (c && !s->dir_is_clone && manager_is_leading(s->manager) &&
+	if (c && swarm_clone_status(s) != CLONE_YES && manager_is_leading(s->manager) &&
 	    (c->generation.number || swarm_is_sole_manager(s)))
 		rounds_begin(s);
 	world_timer_start(&s->world, t, fresh ? CALL_MS : CALL_SLOW_MS);
@@ -366,29 +383,31 @@ static void calling_fire(struct world_timer *t)
 
 void swarm_call_moved(struct swarm *s)
 {
-	s->calling_since = world_wall_ns(&s->world);
-	world_timer_start(&s->world, &s->calling, CALL_MS);
+	s->calls->since_ns = world_wall_ns(&s->world);
+	world_timer_start(&s->world, &s->calls->calling, CALL_MS);
 }
 
 void swarm_call_start(struct swarm *s)
 {
-	s->connected = false;
-	world_timer_start(&s->world, &s->alone, ALONE_MS);
+	world_timer_start(&s->world, &s->calls->alone, ALONE_MS);
 	swarm_call_moved(s);
 }
 
-void swarm_call_init(struct swarm *s)
+struct swarm_calls *swarm_calls_new(struct swarm *s)
 {
-	s->alone.fire = alone_fire;
-	s->calling.fire = calling_fire;
-	s->rounds[0].managers = true;
+	struct swarm_calls c = {.swarm = s,
+				.calling.fire = calling_fire,
+				.alone.fire = alone_fire,
+				.rounds = {{.managers = true}}};
+
+	return xmemdup(&c, sizeof c);
 }
 
 void swarm_call_stop(struct swarm *s)
 {
-	world_timer_stop(&s->world, &s->alone);
-	world_timer_stop(&s->world, &s->calling);
-	for (size_t i = 0; i < ARRAY_LEN(s->rounds); i++)
-		s->rounds[i].in_progress = false;
+	world_timer_stop(&s->world, &s->calls->alone);
+	world_timer_stop(&s->world, &s->calls->calling);
+	for (size_t i = 0; i < ARRAY_LEN(s->calls->rounds); i++)
+		s->calls->rounds[i].in_progress = false;
 	swarm_listener_expect(s, EXPECT_MANAGER, false);
 }

@@ -12,16 +12,34 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
-#include "node/swarm_impl.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
 #include "model/swarm/trust.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_lock.h"
+#include "node/swarm_role.h"
 
 #define POLL_MS timer_ms(TIMER_CERT_CHECK, 10000) /* in case the clock is changed */
 #define SELF_AGAIN_MS 500     /* retry interval for self-issuing a certificate */
 #define REQUEST_AGAIN_MS 5000 /* retry interval for an unanswered request */
 #define PACE_MS 60000         /* minimum time between renewals, in case of clock skew */
 #define WARN_MS 60000         /* minimum time between warnings */
+
+struct swarm_cert {
+	struct swarm *swarm;
+	struct world_timer timer;
+	int64_t renew_ns;          /* wall-clock time at which to renew the certificate */
+	struct buf new_key;        /* PEM key of the pending request; empty if there is none */
+	uint64_t requested_ms;     /* when the last certificate was requested */
+	bool requested_in_session; /* that request was sent in the current session */
+	bool external_ca;          /* the swarm has one, so a response may be slow */
+	uint64_t received_ms;      /* when the last certificate was received; 0: never */
+	bool unsaved;              /* the new identity has not been saved yet (disk full) */
+	struct err invalid;        /* why the certificate is not currently valid */
+	uint64_t warned_ms;        /* when a failed renewal was last logged; 0: never */
+};
 
 static int own_cert(const struct swarm *s, struct cert **ret)
 {
@@ -102,11 +120,11 @@ static int csr_create(struct swarm *s, struct buf *ret_csr, struct err *e)
 {
 	auto_pkey *key = NULL;
 
-	if (s->external_ca && s->new_key.len > 0 &&
-	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, NULL) == 0)
+	if (s->cert->external_ca && s->cert->new_key.len > 0 &&
+	    pkey_read(buf_text(&s->cert->new_key), s->cert->new_key.len, &key, NULL) == 0)
 		return csr_new(key, ret_csr, e);
-	buf_burn(&s->new_key);
-	return swarm_key_create(&s->new_key, ret_csr, e);
+	buf_burn(&s->cert->new_key);
+	return swarm_key_create(&s->cert->new_key, ret_csr, e);
 }
 
 void swarm_cert_key(const struct swarm *s, struct bytes *ret)
@@ -132,29 +150,30 @@ void swarm_cert_request(struct swarm *s)
 	}
 	r.csr = csr.p;
 	swarm_cert_key(s, &r.held_key);
-	s->requested_ms = world_mono_ms(&s->world);
-	s->requested_in_session = true;
+	s->cert->requested_ms = world_mono_ms(&s->world);
+	s->cert->requested_in_session = true;
 	session_client_certify(s->session, &r);
 	free(r.held_key.p);
-	world_timer_start(&s->world, &s->renew, REQUEST_AGAIN_MS);
+	world_timer_start(&s->world, &s->cert->timer, REQUEST_AGAIN_MS);
 }
 
 /* Renewal is rate-limited, because with clock skew a new certificate could be due immediately. */
 static bool renew_is_due(const struct swarm *s)
 {
-	return s->renew_ns <= world_wall_ns(&s->world) &&
-	       (!s->received_ms || world_mono_ms(&s->world) - s->received_ms >= PACE_MS);
+	return s->cert->renew_ns <= world_wall_ns(&s->world) &&
+	       (!s->cert->received_ms ||
+		world_mono_ms(&s->world) - s->cert->received_ms >= PACE_MS);
 }
 
 static void renew_arm(struct swarm *s)
 {
-	int64_t left_ms = (s->renew_ns - world_wall_ns(&s->world)) / NS_PER_MS;
+	int64_t left_ms = (s->cert->renew_ns - world_wall_ns(&s->world)) / NS_PER_MS;
 
 	if (renew_is_due(s))
 		left_ms = 0;
 	else if (left_ms <= 0 || left_ms > POLL_MS)
 		left_ms = POLL_MS;
-	world_timer_start(&s->world, &s->renew, (uint64_t)left_ms);
+	world_timer_start(&s->world, &s->cert->timer, (uint64_t)left_ms);
 }
 
 /*
@@ -164,23 +183,23 @@ static void renew_arm(struct swarm *s)
 static bool validity_check(struct swarm *s)
 {
 	int64_t now_ns = world_wall_ns(&s->world);
-	bool before = s->cert_invalid.code == 0;
+	bool before = s->cert->invalid.code == 0;
 	char now[TIME_TEXT_MAX];
 	struct err e = ERR_INIT;
 	auto_cert *cert = NULL;
 
 	if (own_cert(s, &cert) < 0 || cert_timely(cert_info(cert), now_ns, &e) == 0) {
-		s->cert_invalid = ERR_INIT;
+		s->cert->invalid = ERR_INIT;
 		return true;
 	}
 	time_format(now_ns, now);
-	(void)err_set(&s->cert_invalid, e.code,
+	(void)err_set(&s->cert->invalid, e.code,
 		      "%s, and this host's clock shows %s. Correct the clock if it is wrong; "
 		      "otherwise the certificate is renewed automatically once a majority of the "
 		      "managers is running",
 		      e.msg, now);
 	if (before)
-		log_warn("%s", s->cert_invalid.msg);
+		log_warn("%s", s->cert->invalid.msg);
 	return false;
 }
 
@@ -194,8 +213,8 @@ static void cert_self_issue(struct swarm *s)
 	if (!s->manager || manager_readable(s->manager, NULL) < 0 ||
 	    !trust_issuer_key(store_cluster(manager_store(s->manager)))->n)
 		return;
-	buf_burn(&s->new_key);
-	if (swarm_key_create(&s->new_key, &csr, &e) == 0 &&
+	buf_burn(&s->cert->new_key);
+	if (swarm_key_create(&s->cert->new_key, &csr, &e) == 0 &&
 	    certify_self(s->manager, csr.p, s->state.node, s->state.raft_id, &made, &e) == 0)
 		swarm_cert_install(s, &made);
 	else
@@ -211,16 +230,18 @@ static void invalid_renew(struct swarm *s)
 		swarm_cert_request(s);
 		return;
 	}
-	if (s->new_key.len == 0 || world_mono_ms(&s->world) - s->requested_ms >= REQUEST_AGAIN_MS)
+	if (s->cert->new_key.len == 0 ||
+	    world_mono_ms(&s->world) - s->cert->requested_ms >= REQUEST_AGAIN_MS)
 		swarm_cert_request(s);
-	world_timer_start(&s->world, &s->renew, s->manager ? SELF_AGAIN_MS : REQUEST_AGAIN_MS);
+	world_timer_start(&s->world, &s->cert->timer,
+			  s->manager ? SELF_AGAIN_MS : REQUEST_AGAIN_MS);
 }
 
 static void renew_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, renew);
+	struct swarm *s = container_of(t, struct swarm_cert, timer)->swarm;
 
-	if (s->identity_unsaved && swarm_cert_save(s, NULL) == 0) {
+	if (s->cert->unsaved && swarm_cert_save(s, NULL) == 0) {
 		if (s->session)
 			session_client_describe(s->session); /* a rotation waits for this */
 		if (s->state.role == ROLE_WORKER) {
@@ -230,14 +251,18 @@ static void renew_fire(struct world_timer *t)
 	}
 	if (!validity_check(s))
 		invalid_renew(s);
-	else if (s->new_key.len > 0 || renew_is_due(s))
+	else if (s->cert->new_key.len > 0 || renew_is_due(s))
 		swarm_cert_request(s);
 	else
 		renew_arm(s);
 }
 
-void swarm_cert_connected(struct swarm *s)
+void swarm_cert_connected(struct swarm *s, bool connected)
 {
+	s->cert->requested_in_session = false;
+	if (!connected)
+		return;
+	swarm_role_connected(s);
 	if (!validity_check(s) || swarm_outdated(s))
 		swarm_cert_request(s);
 }
@@ -246,9 +271,9 @@ void swarm_cert_welcomed(struct swarm *s, const struct session_welcome *w)
 {
 	uint8_t digest[SHA256_LEN];
 
-	s->external_ca = w->external_ca;
+	s->cert->external_ca = w->external_ca;
 	if (s->phase != SWARM_ACTIVE || !w->trust.n ||
-	    (s->new_key.len > 0 && s->requested_in_session))
+	    (s->cert->new_key.len > 0 && s->cert->requested_in_session))
 		return;
 	trust_digest_of(s->state.roots, s->state.cert, digest);
 	if (!trust_is(&w->trust, digest))
@@ -262,22 +287,17 @@ enum node_role swarm_cert_role(const struct swarm *s)
 	return own_cert(s, &cert) < 0 ? s->state.role : cert_role_of(cert);
 }
 
-static void renew_plan(struct swarm *s)
+void swarm_cert_start(struct swarm *s)
 {
 	auto_cert *cert = NULL;
 
 	if (own_cert(s, &cert) < 0)
 		return;
-	s->renew_ns = ca_renew_at(cert_info(cert), world_random_u64(&s->world));
+	s->cert->renew_ns = ca_renew_at(cert_info(cert), world_random_u64(&s->world));
 	if (validity_check(s))
 		renew_arm(s);
 	else
-		world_timer_start(&s->world, &s->renew, 0);
-}
-
-void swarm_cert_watch(struct swarm *s)
-{
-	renew_plan(s);
+		world_timer_start(&s->world, &s->cert->timer, 0);
 }
 
 /* ---- Handling the response ---- */
@@ -299,7 +319,7 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	if (certs_read(c->cert, strlen(c->cert), &chain, e) < 0 ||
 	    certs_read(trusted, strlen(trusted), &roots, e) < 0 ||
 	    certs_verify(&chain, &roots, world_wall_ns(&s->world), e) < 0 ||
-	    pkey_read(buf_text(&s->new_key), s->new_key.len, &key, e) < 0 ||
+	    pkey_read(buf_text(&s->cert->new_key), s->cert->new_key.len, &key, e) < 0 ||
 	    cert_match(chain.v[0], key, e) < 0)
 		return e->code;
 	info = cert_info(chain.v[0]);
@@ -313,10 +333,10 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 
 int swarm_cert_save(struct swarm *s, struct err *e)
 {
-	int rc = s->identity_unsaved ? swarm_state_store(s->dir, &s->state, e) : 0;
+	int rc = s->cert->unsaved ? swarm_state_store(s->dir, &s->state, e) : 0;
 
 	if (rc == 0)
-		s->identity_unsaved = false;
+		s->cert->unsaved = false;
 	return rc;
 }
 
@@ -324,7 +344,7 @@ static void identity_save(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	s->identity_unsaved = true;
+	s->cert->unsaved = true;
 	if (swarm_cert_save(s, &e) < 0) /* retried in renew_fire() */
 		log_error("cannot save this node's new certificate: %s", e.msg);
 }
@@ -334,8 +354,8 @@ static void cert_set(struct swarm *s, const struct session_cert *c, enum node_ro
 	swarm_lock_certified(s, role, c->raft_id, &c->unlock_key, c->unlock_version);
 	explicit_bzero(s->state.key, strlen(s->state.key));
 	free(s->state.key);
-	s->state.key = xstrdup(buf_text(&s->new_key));
-	buf_burn(&s->new_key);
+	s->state.key = xstrdup(buf_text(&s->cert->new_key));
+	buf_burn(&s->cert->new_key);
 	str_set(&s->state.cert, c->cert);
 	if (c->roots)
 		str_set(&s->state.roots, c->roots);
@@ -380,9 +400,9 @@ static void renewal_failure_log(struct swarm *s, const struct err *e)
 {
 	uint64_t now = world_mono_ms(&s->world);
 
-	if (s->warned_ms && now - s->warned_ms < WARN_MS)
+	if (s->cert->warned_ms && now - s->cert->warned_ms < WARN_MS)
 		return;
-	s->warned_ms = now;
+	s->cert->warned_ms = now;
 	log_warn("cannot renew this node's certificate: %s", err_text(e));
 }
 
@@ -390,9 +410,9 @@ void swarm_cert_install(struct swarm *s, const struct session_cert *c)
 {
 	auto_cert *cert = NULL;
 	struct err e = ERR_INIT;
-	bool another;
+	bool role_changed;
 
-	if (s->phase != SWARM_ACTIVE || s->new_key.len == 0)
+	if (s->phase != SWARM_ACTIVE || s->cert->new_key.len == 0)
 		return;
 	if (cert_check(s, c, &cert, &e) < 0) {
 		renewal_failure_log(s, &e);
@@ -400,31 +420,71 @@ void swarm_cert_install(struct swarm *s, const struct session_cert *c)
 			roots_update(s, c->roots);
 		return; /* the request is retried */
 	}
-	another = swarm_role_certified(s, cert_role_of(cert), c->raft_id);
-	s->received_ms = world_mono_ms(&s->world);
+	role_changed = swarm_role_certified(s, cert_role_of(cert), c->raft_id);
+	s->cert->received_ms = world_mono_ms(&s->world);
 	cert_set(s, c, cert_role_of(cert));
-	if (another) /* a copied log is no longer in use */
+	if (role_changed) /* a copied log is no longer in use */
 		swarm_clone_accepted(s);
 	log_info("this node has received a new %s certificate",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
-	if (another) {
+	if (role_changed) {
 		swarm_restart(s);
 	} else {
 		identity_set(s);
-		renew_plan(s);
+		swarm_cert_start(s);
 		if (s->session)
 			session_client_describe(s->session); /* supersedes the old certificate */
 	}
 }
 
-void swarm_cert_init(struct swarm *s)
+struct swarm_cert *swarm_cert_new(struct swarm *s)
 {
-	s->new_key = BUF_INIT(LIMIT_PEM);
-	s->renew.fire = renew_fire;
+	struct swarm_cert c = {
+		.swarm = s, .timer.fire = renew_fire, .new_key = BUF_INIT(LIMIT_PEM)};
+
+	return xmemdup(&c, sizeof c);
 }
 
 void swarm_cert_stop(struct swarm *s)
 {
-	world_timer_stop(&s->world, &s->renew);
-	buf_burn(&s->new_key);
+	world_timer_stop(&s->world, &s->cert->timer);
+	buf_burn(&s->cert->new_key);
+}
+
+/* ---- Reporting ---- */
+
+bool swarm_cert_is_requested(const struct swarm *s)
+{
+	return s->cert->new_key.len > 0;
+}
+
+bool swarm_cert_is_saved(const struct swarm *s)
+{
+	return !s->cert->unsaved;
+}
+
+const char *swarm_cert_trouble(const struct swarm *s)
+{
+	return s->cert->invalid.code ? s->cert->invalid.msg : NULL;
+}
+
+static struct usage_validity validity_of(const struct cert *c)
+{
+	return (struct usage_validity){.not_before = cert_info(c)->not_before_ns,
+				       .not_after = cert_info(c)->not_after_ns};
+}
+
+void swarm_certificates(struct swarm *s, struct usage_host *ret)
+{
+	auto_cert *own = NULL;
+	auto_certs roots = {0};
+
+	if (s->phase != SWARM_ACTIVE || !s->state.cert || !s->state.roots)
+		return;
+	if (own_cert(s, &own) == 0)
+		ret->certificate = validity_of(own);
+	(void)certs_read(s->state.roots, strlen(s->state.roots), &roots, NULL);
+	for (size_t i = 0; i < roots.n; i++) /* during a rotation, the new root counts */
+		if (cert_info(roots.v[i])->not_after_ns > ret->root.not_after)
+			ret->root = validity_of(roots.v[i]);
 }

@@ -19,10 +19,22 @@
 #include "base/frame.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_address.h"
+#include "node/swarm_call.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 #define HOLD_CHECK_MS 1000
 #define ID_BYTES_MAX 1024
+
+struct swarm_clone {
+	struct swarm *swarm;
+	enum clone_status status;
+	struct stream_machine host;
+	struct world_timer hold; /* next survey of a held manager */
+	int64_t started_ns;      /* wall-clock time at which the daemon started */
+};
 
 /* Hashes `facts` to a non-zero number that has a fixed length and fits in a JSON integer. */
 static uint64_t id_of(const struct buf *facts)
@@ -51,42 +63,83 @@ struct stream_machine swarm_host_id_read(const char *dir)
 	return (struct stream_machine){.host = id_of(&host), .boot = id_of(&boot)};
 }
 
-static void host_store(struct swarm *s, uint64_t host)
+static void host_store(struct swarm *s)
 {
-	struct err e = ERR_INIT;
-
-	s->state.host = host;
-	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save this node's host ID: %s", e.msg);
+	s->state.host = s->clone->host.host;
+	swarm_save(s, "this node's host ID");
 }
 
-void swarm_clone_detect(struct swarm *s)
+struct stream_machine swarm_clone_detect(struct swarm *s)
 {
-	s->machine = swarm_host_id_read(s->dir);
+	struct swarm_clone *c = s->clone;
+
+	c->host = swarm_host_id_read(s->dir);
 	/* Older releases stored no host ID, so only a missing address can reveal a copy. */
 	if (!s->state.host && !s->damage.code) {
-		s->dir_maybe_clone = !s->done && !swarm_address_is_here(s->state.data_addr);
-		host_store(s, s->machine.host);
+		c->status = s->done || swarm_address_is_here(s->state.data_addr) ? CLONE_NO
+										 : CLONE_MAYBE;
+		host_store(s);
+	} else if (s->state.host && s->state.host != c->host.host) {
+		c->status = CLONE_YES;
+	} else if (c->status == CLONE_YES) {
+		c->status = CLONE_NO;
 	}
-	s->dir_is_clone = s->state.host && s->state.host != s->machine.host;
+	return c->host;
+}
+
+enum clone_status swarm_clone_status(const struct swarm *s)
+{
+	return s->clone->status;
+}
+
+struct stream_machine swarm_clone_host(const struct swarm *s)
+{
+	return s->clone->host;
 }
 
 void swarm_clone_accepted(struct swarm *s)
 {
-	s->dir_maybe_clone = false;
-	if (!s->dir_is_clone)
+	if (s->clone->status == CLONE_YES) {
+		log_info("%s was copied or moved; the swarm has accepted this host as node %s",
+			 s->dir, s->state.node);
+		host_store(s);
+	}
+	s->clone->status = CLONE_NO;
+}
+
+void swarm_clone_recovered(struct swarm *s)
+{
+	if (s->clone->status == CLONE_MAYBE)
+		s->clone->status = CLONE_NO;
+}
+
+/* Only a sole manager needs this, because no other manager can check its state. */
+void swarm_clone_peer_seen(struct swarm *s, const struct stream_peer *peer, bool accepted)
+{
+	const struct node *n = swarm_node(s, peer->node_id);
+	auto_free char *address = NULL;
+
+	if ((s->clone->status == CLONE_NO && peer->purpose != STREAM_RAFT) ||
+	    !swarm_is_sole_manager(s) || strcmp(peer->node_id, s->state.node) == 0)
 		return;
-	log_info("%s was copied or moved; the swarm has accepted this host as node %s", s->dir,
-		 s->state.node);
-	s->dir_is_clone = false;
-	host_store(s, s->machine.host);
+	if (accepted && peer->purpose == STREAM_SESSION && n && n->o.created < s->clone->started_ns)
+		swarm_clone_accepted(s);
+	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
+	    (n && n->manager))
+		return;
+	/* Raft traffic from an unknown manager suggests that our state is an outdated copy. */
+	address = xasprintf("%.*s:%s", (int)(strrchr(peer->address, ':') - peer->address),
+			    peer->address, CLUSTER_PORT_TEXT);
+	swarm_consult(s, &(struct session_manager){.node = (char *)(uintptr_t)peer->node_id,
+						   .addr = address});
 }
 
 /* ---- Held managers ---- */
 
 bool swarm_clone_is_held(const struct swarm *s)
 {
-	return s->dir_is_clone && s->state.role == ROLE_MANAGER && s->state.managers.n > 1;
+	return s->clone->status == CLONE_YES && s->state.role == ROLE_MANAGER &&
+	       s->state.managers.n > 1;
 }
 
 static bool quorum_needs_copies(const struct swarm *s, const struct survey_response *v, size_t n)
@@ -117,7 +170,7 @@ static void hold_surveyed(void *arg, const struct survey_response *v, size_t n)
 	if (!swarm_is_steady(s) || !swarm_clone_is_held(s))
 		return;
 	if (!quorum_needs_copies(s, v, n)) {
-		world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
+		world_timer_start(&s->world, &s->clone->hold, HOLD_CHECK_MS);
 		return;
 	}
 	swarm_clone_accepted(s);
@@ -126,7 +179,7 @@ static void hold_surveyed(void *arg, const struct survey_response *v, size_t n)
 
 static void hold_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, hold);
+	struct swarm *s = container_of(t, struct swarm_clone, hold)->swarm;
 
 	swarm_survey(&(struct survey){.swarm = s,
 				      .hub = s->hub,
@@ -140,12 +193,24 @@ int swarm_clone_hold(struct swarm *s, struct err *e)
 {
 	if (!swarm_clone_is_held(s))
 		return 0;
-	s->hold.fire = hold_fire;
-	world_timer_start(&s->world, &s->hold, HOLD_CHECK_MS);
+	world_timer_start(&s->world, &s->clone->hold, HOLD_CHECK_MS);
 	return err_set(
 		e, -ESTALE,
 		"this manager's directory was copied or moved, so its state may be outdated. This "
 		"manager stays out of the quorum to prevent data loss, and resynchronises "
 		"automatically once a majority of the other managers is running. If they are "
 		"permanently lost, run `shoal swarm recover` on the manager with the latest state");
+}
+
+struct swarm_clone *swarm_clone_new(struct swarm *s)
+{
+	struct swarm_clone c = {
+		.swarm = s, .hold.fire = hold_fire, .started_ns = world_wall_ns(&s->world)};
+
+	return xmemdup(&c, sizeof c);
+}
+
+void swarm_clone_stop(struct swarm *s)
+{
+	world_timer_stop(&s->world, &s->clone->hold);
 }

@@ -10,10 +10,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_address.h"
+#include "node/swarm_call.h"
+#include "node/swarm_follow.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_listener.h"
 
-#define POLL_MS 500    /* interval for polling the host's addresses */
-#define LISTEN_MS 1000 /* retry interval for listening */
+#define POLL_MS 500 /* interval for polling the host's addresses */
 /*
  * How many consecutive polls must agree, since addresses are transient while a network comes up.
  * Wait longer if the user may have chosen the missing address, which could come back.
@@ -21,75 +24,21 @@
 #define POLLS 2
 #define POLLS_NAMED 60
 
-/* ---- Listening ---- */
+/* Whether the host has the node's address. */
+enum presence {
+	ADDRESS_ABSENT,
+	ADDRESS_PRESENT,
+	ADDRESS_LOST, /* it has disappeared, and connections may still be bound to it */
+};
 
-/* Resolves --listen-addr again, because a named interface may have a new address. */
-static void listen_resolve(struct swarm *s)
-{
-	const char *given = s->state.listen_given;
-	char *now = NULL;
-
-	if (!given || !*given || swarm_listen_address(given, &now, NULL) < 0)
-		return;
-	free(s->state.listen_addr);
-	s->state.listen_addr = now;
-}
-
-static int listen_try(struct swarm *s, struct err *e)
-{
-	listen_resolve(s);
-	return swarm_listener_open(s, &s->listener, e);
-}
-
-static void follow_listen_fire(struct world_timer *t)
-{
-	struct swarm *s = container_of(t, struct swarm, listening);
-	struct err e = ERR_INIT;
-
-	if (listen_try(s, &e) < 0) {
-		s->listen_err = e;
-		world_timer_start(&s->world, t, LISTEN_MS);
-		return;
-	}
-	s->listen_err = ERR_INIT;
-	log_info("this manager is now listening on %s", s->state.listen_addr);
-}
-
-int swarm_listen(struct swarm *s, struct err *e)
-{
-	int rc = listen_try(s, e);
-
-	if (rc == 0 || s->done) /* report the error to a waiting init or join */
-		return rc;
-	log_warn("this manager cannot listen yet: %s; retrying every second while the rest of the "
-		 "daemon keeps working",
-		 err_text(e));
-	s->listen_err = *e;
-	world_timer_start(&s->world, &s->listening, LISTEN_MS);
-	return 0;
-}
-
-int swarm_own_manager(const struct swarm *s, char ret[STREAM_ADDRESS_MAX])
-{
-	const char *at = s->listener ? stream_listener_address(s->listener) : NULL;
-
-	if (!at)
-		return -ENOENT;
-	if (strncmp(at, "0.0.0.0:", 8) == 0)
-		(void)snprintf(ret, STREAM_ADDRESS_MAX, "127.0.0.1:%s", at + 8);
-	else if (strncmp(at, "[::]:", 5) == 0)
-		(void)snprintf(ret, STREAM_ADDRESS_MAX, "[::1]:%s", at + 5);
-	else
-		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", at);
-	return 0;
-}
-
-/* ---- Tracking the address ---- */
-
-static bool follow_is_given(const char *text)
-{
-	return text && *text;
-}
+struct swarm_follow {
+	struct swarm *swarm;
+	struct world_timer timer;
+	enum presence presence;
+	char *moving_to;       /* new address seen by the last poll, or NULL */
+	unsigned moving_polls; /* consecutive polls that saw it */
+	struct err missing;    /* set while the data path address is not on this host */
+};
 
 /* Returns the stored IP: a manager's advertise address, or else the data path address. */
 static char *host_known(const struct swarm_state *state)
@@ -130,7 +79,7 @@ static int follow_host_find(const struct swarm_state *state, char **ret, struct 
 	const char *other = other_manager(state);
 	auto_free char *known = host_known(state);
 
-	if (follow_is_given(state->advertise_given))
+	if (str_is_set(state->advertise_given))
 		return given_find(state->advertise_given, "--advertise-addr", ret, e);
 	if (swarm_address_is_here(known) && (!state->given_known || !other)) {
 		*ret = TAKE_PTR(known);
@@ -148,7 +97,7 @@ static int data_find(const struct swarm_state *state, const char *host, char **r
 {
 	const char *other = other_manager(state);
 
-	if (follow_is_given(state->data_given))
+	if (str_is_set(state->data_given))
 		return given_find(state->data_given, "--data-path-addr", ret, e);
 	if (state->data_kind == DATA_ADDR_TRANSLATED) {
 		*ret = xstrdup(state->data_addr);
@@ -182,7 +131,6 @@ static int follow_moved(const struct swarm_state *state, char **ret_host, char *
 static void move_apply(struct swarm *s, const char *host, const char *data)
 {
 	struct swarm_state *state = &s->state;
-	struct err e = ERR_INIT;
 
 	log_info("this host's address is now %s, with data path address %s (was %s); notifying the "
 		 "swarm",
@@ -190,53 +138,38 @@ static void move_apply(struct swarm *s, const char *host, const char *data)
 	if (state->role == ROLE_MANAGER)
 		swarm_address_set_ip(&state->advertise_addr, host);
 	str_set(&state->data_addr, data);
-	if (swarm_state_update(s->dir, state, &e) < 0)
-		log_error("cannot save this host's new address: %s", e.msg);
+	swarm_save(s, "this host's new address");
 	swarm_call_moved(s);
 }
 
 /* Warns once if the data path address is not on this host, which only the operator can fix. */
 static void missing_warn(struct swarm *s)
 {
-	const char *source = swarm_tunnel_source(s);
+	const char *source = swarm_nat_source(s) ? swarm_nat_source(s) : s->state.data_addr;
 
 	if (!source || swarm_address_is_here(source)) {
-		s->missing = ERR_INIT;
+		s->follow->missing = ERR_INIT;
 		return;
 	}
-	if (s->missing.code)
+	if (s->follow->missing.code)
 		return;
-	(void)err_set(&s->missing, -EADDRNOTAVAIL,
+	(void)err_set(&s->follow->missing, -EADDRNOTAVAIL,
 		      "this node's data path address %s is not on this host, so overlay networks "
 		      "do not work here%s",
 		      source,
-		      !s->source && (follow_is_given(s->state.data_given) ||
-				     follow_is_given(s->state.advertise_given))
+		      !swarm_nat_source(s) && (str_is_set(s->state.data_given) ||
+					       str_is_set(s->state.advertise_given))
 			      ? ". It was set when this node joined the swarm; to change it "
 				"permanently, leave the swarm and join again"
 			      : "; check the host's network configuration");
-	log_warn("%s", s->missing.msg);
-}
-
-/* Listens again if the listen interface has a new address. Existing connections stay open. */
-static void listen_follow(struct swarm *s)
-{
-	auto_free char *was = xstrdup(s->state.listen_addr);
-	struct err e = ERR_INIT;
-
-	listen_resolve(s);
-	if (!s->listener || strcmp(was, s->state.listen_addr) == 0)
-		return;
-	stream_listener_close(TAKE_PTR(s->listener));
-	if (swarm_listen(s, &e) < 0) /* an init or join is in progress */
-		world_timer_start(&s->world, &s->listening, LISTEN_MS);
+	log_warn("%s", s->follow->missing.msg);
 }
 
 /* Returns true if `data` differs from an address that the user gave, or may have given. */
 static bool differs_from_given(const struct swarm_state *state, const char *data)
 {
-	auto_free char *named = swarm_address_ip(
-		follow_is_given(state->advertise_given) ? state->advertise_given : "");
+	auto_free char *named =
+		swarm_address_ip(str_is_set(state->advertise_given) ? state->advertise_given : "");
 
 	return !state->given_known || (swarm_address_is_ip(named) && strcmp(named, data) != 0);
 }
@@ -255,18 +188,20 @@ static bool stream_drop(struct stream *stream, void *data)
  */
 static void streams_renew(struct swarm *s)
 {
-	if (s->address_left)
-		stream_hub_each(s->hub, NULL, stream_drop, NULL);
-	s->address_left = false;
+	if (s->follow->presence != ADDRESS_LOST)
+		return;
+	stream_hub_each(s->hub, NULL, stream_drop, NULL);
+	s->follow->presence = ADDRESS_ABSENT;
 }
 
 static void presence_poll(struct swarm *s)
 {
 	auto_free char *known = host_known(&s->state);
-	bool here = swarm_address_is_here(s->source ? s->source : known);
 
-	s->address_left = !here && (s->address_left || s->address_here);
-	s->address_here = here;
+	if (swarm_address_is_here(swarm_nat_source(s) ? swarm_nat_source(s) : known))
+		s->follow->presence = ADDRESS_PRESENT;
+	else if (s->follow->presence == ADDRESS_PRESENT)
+		s->follow->presence = ADDRESS_LOST;
 }
 
 static void tunnel_announce(struct swarm *s)
@@ -277,12 +212,12 @@ static void tunnel_announce(struct swarm *s)
 
 static void move_confirm(struct swarm *s, const char *host, const char *data)
 {
-	if (!s->moving_to || strcmp(s->moving_to, data) != 0)
-		s->moving_polls = 0;
-	str_set(&s->moving_to, data);
-	if (++s->moving_polls == POLLS)
+	if (!s->follow->moving_to || strcmp(s->follow->moving_to, data) != 0)
+		s->follow->moving_polls = 0;
+	str_set(&s->follow->moving_to, data);
+	if (++s->follow->moving_polls == POLLS)
 		streams_renew(s);
-	if (s->moving_polls < (differs_from_given(&s->state, data) ? POLLS_NAMED : POLLS))
+	if (s->follow->moving_polls < (differs_from_given(&s->state, data) ? POLLS_NAMED : POLLS))
 		return;
 	move_apply(s, host, data);
 	(void)swarm_tunnel_follow(s, true);
@@ -291,20 +226,20 @@ static void move_confirm(struct swarm *s, const char *host, const char *data)
 
 static void follow_fire(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, following);
+	struct swarm *s = container_of(t, struct swarm_follow, timer)->swarm;
 	auto_free char *host = NULL, *data = NULL;
 
 	presence_poll(s);
 	if (follow_moved(&s->state, &host, &data, NULL) == 1 && data)
 		move_confirm(s, host, data);
 	else
-		str_set(&s->moving_to, NULL);
-	listen_follow(s);
+		str_set(&s->follow->moving_to, NULL);
+	swarm_listener_follow(s);
 	if (swarm_tunnel_follow(s, false)) {
 		streams_renew(s);
 		tunnel_announce(s);
 	}
-	if (!s->moving_to)
+	if (!s->follow->moving_to)
 		missing_warn(s);
 	world_timer_start(&s->world, t, POLL_MS);
 }
@@ -318,21 +253,24 @@ void swarm_follow_start(struct swarm *s)
 	    !differs_from_given(&s->state, data))
 		move_apply(s, host, data);
 	(void)swarm_tunnel_follow(s, true);
-	world_timer_start(&s->world, &s->following, POLL_MS);
+	world_timer_start(&s->world, &s->follow->timer, POLL_MS);
 }
 
-void swarm_follow_init(struct swarm *s)
+struct swarm_follow *swarm_follow_new(struct swarm *s)
 {
-	s->following.fire = follow_fire;
-	s->listening.fire = follow_listen_fire;
+	struct swarm_follow f = {.swarm = s, .timer.fire = follow_fire};
+
+	return xmemdup(&f, sizeof f);
+}
+
+const char *swarm_follow_trouble(const struct swarm *s)
+{
+	return s->follow->missing.code ? s->follow->missing.msg : NULL;
 }
 
 void swarm_follow_stop(struct swarm *s)
 {
-	world_timer_stop(&s->world, &s->following);
-	world_timer_stop(&s->world, &s->listening);
-	str_set(&s->moving_to, NULL);
-	str_set(&s->source, NULL);
-	s->uplink_mtu = 0;
-	s->listen_err = s->missing = ERR_INIT;
+	world_timer_stop(&s->world, &s->follow->timer);
+	str_set(&s->follow->moving_to, NULL);
+	s->follow->missing = ERR_INIT;
 }

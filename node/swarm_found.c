@@ -14,9 +14,12 @@
 #include "manager/ca/certify.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/revive.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_found.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
-
-#define LEAD_MS 30000 /* a sole manager elects itself at once unless its disk is full */
+#include "node/swarm_request.h"
 
 struct founding {
 	struct swarm *swarm;
@@ -28,25 +31,26 @@ struct founding {
 	struct raft_disk *disk;
 	struct seal_key *key;
 	struct world_work work;
-	struct world_timer deadline;
 	struct err err;
-	void (*done)(void *arg, const struct err *e);
+	swarm_founded done;
 	void *arg;
 };
 
-static void founding_end(struct founding *f)
+static void founding_end(struct founding *f, bool started)
 {
-	void (*done)(void *arg, const struct err *e) = f->done;
-	struct err e = f->err;
-	void *arg = f->arg;
-
-	world_timer_stop(&f->swarm->world, &f->deadline);
 	if (f->what.store)
 		store_free(f->what.store);
 	swarm_state_done(&f->what.state);
 	buf_burn(&f->bytes);
+	f->done(f->arg, started, &f->err);
 	free(f);
-	done(arg, &e);
+}
+
+int swarm_found_cancel_check(const struct swarm *s, struct err *e)
+{
+	if (s->closed && !e->code)
+		return err_set(e, -ECANCELED, "the daemon is shutting down; nothing was changed");
+	return e->code;
 }
 
 /* ---- On the thread pool: build the new state and this node's identity ---- */
@@ -110,21 +114,9 @@ static void found_completed(void *arg, int status, const char *node, const struc
 	struct founding *f = arg;
 
 	(void)node;
-	f->swarm->until_leads = false;
 	if (status < 0)
 		f->err = *e;
-	founding_end(f);
-}
-
-static void deadline_fire(struct world_timer *t)
-{
-	struct founding *f = container_of(t, struct founding, deadline);
-	struct err e = ERR_INIT;
-
-	(void)err_set(&e, -ETIMEDOUT,
-		      "the swarm was recovered, but this manager is not the leader yet; check the "
-		      "daemon's log and the free disk space");
-	swarm_complete(f->swarm, e.code, &e);
+	founding_end(f, true);
 }
 
 /*
@@ -135,16 +127,12 @@ static void lead_await(struct founding *f)
 {
 	struct swarm *s = f->swarm;
 
-	s->changing = false;
 	s->done = found_completed;
 	s->done_arg = f;
-	f->deadline.fire = deadline_fire;
-	if (s->manager && !manager_is_leading(s->manager)) {
-		s->until_leads = true;
-		world_timer_start(&s->world, &f->deadline, LEAD_MS);
-		return;
-	}
-	swarm_complete(s, s->manager ? 0 : s->error.code, &s->error);
+	if (s->manager)
+		swarm_ready_await(s, READY_LEADER);
+	else
+		swarm_complete(s, s->error.code, &s->error);
 }
 
 static int state_switch(struct founding *f, struct err *e)
@@ -160,8 +148,8 @@ static int state_switch(struct founding *f, struct err *e)
 	if (rc < 0)
 		return rc;
 	s->damage = ERR_INIT;
-	s->dir_maybe_clone = false;
-	s->rival = (struct swarm_rival){0};
+	swarm_clone_recovered(s);
+	swarm_rival_forget(s);
 	swarm_state_done(&s->state);
 	s->state = f->what.state;
 	f->what.state = (struct swarm_state){0};
@@ -177,16 +165,13 @@ static void log_written(void *arg, int status, const struct err *e)
 	seal_key_unref(TAKE_PTR(f->key));
 	if (status < 0)
 		f->err = *e;
-	else if (s->closed)
-		(void)err_set(&f->err, -ECANCELED,
-			      "the daemon is shutting down; nothing was changed");
-	if (f->err.code || state_switch(f, &f->err) < 0) {
-		founding_end(f);
+	if (swarm_found_cancel_check(s, &f->err) < 0 || state_switch(f, &f->err) < 0) {
+		founding_end(f, false);
 		return;
 	}
 	s->error = ERR_INIT;
 	if (swarm_start(s, &f->err) < 0)
-		founding_end(f);
+		founding_end(f, false);
 	else
 		lead_await(f);
 }
@@ -215,25 +200,13 @@ static void found_ran(struct world_work *work)
 {
 	struct founding *f = container_of(work, struct founding, work);
 
-	if (f->swarm->closed && !f->err.code)
-		(void)err_set(&f->err, -ECANCELED,
-			      "the daemon is shutting down; nothing was changed");
-	if (!f->err.code && found_log_write(f, &f->err) == 0)
+	if (swarm_found_cancel_check(f->swarm, &f->err) == 0 && found_log_write(f, &f->err) == 0)
 		return;
 	seal_key_unref(TAKE_PTR(f->key));
-	founding_end(f);
+	founding_end(f, false);
 }
 
-/* Records this node as the only manager. */
-static void found_self_remember(struct swarm_state *state)
-{
-	const struct session_manager self = {.node = state->node, .addr = state->advertise_addr};
-
-	swarm_state_managers_set(state, &self, 1, 0);
-}
-
-void swarm_found(struct swarm *s, struct swarm_founding *what,
-		 void (*done)(void *arg, const struct err *e), void *arg)
+void swarm_found(struct swarm *s, struct swarm_founding *what, swarm_founded done, void *arg)
 {
 	struct founding *f = xcalloc(1, sizeof *f);
 
@@ -241,7 +214,7 @@ void swarm_found(struct swarm *s, struct swarm_founding *what,
 	f->what = *what;
 	*what = (struct swarm_founding){0};
 	f->what.state.raft_id = certify_raft_id(&s->world);
-	found_self_remember(&f->what.state);
+	swarm_state_sole_manager_set(&f->what.state);
 	id_cluster(f->generation);
 	id_cluster(f->cluster);
 	f->now_ns = world_wall_ns(&s->world);

@@ -9,28 +9,50 @@
  * generation that is not followed is a rival, which `info` reports until an operator resolves the
  * conflict.
  */
+#include <stdio.h>
+#include <string.h>
+
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_call.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 #define RIVAL_SHOWN_MS 150000    /* rivals call each other at least once a minute */
 #define RANK_MAX (INT64_MAX / 2) /* leaves headroom above any value that a peer claims */
 
+/* Another generation of the swarm that is running alongside this node's. */
+struct rival {
+	struct err why;                /* reported by `info`; code 0: no rival */
+	uint64_t met_ms;               /* time of the last contact */
+	char peer[ID_CLUSTER_LEN + 1]; /* the node that reported it; "": unknown */
+	/* ID of a generation that lacks this manager's client writes */
+	char behind[ID_CLUSTER_LEN + 1];
+	uint64_t number, takeover; /* highest values seen */
+};
+
+struct swarm_recovery {
+	struct rival rival;
+	bool consulting;             /* swarm_consult() is in progress */
+	struct call_card *candidate; /* a recovery to follow unless our swarm has a quorum */
+};
+
+struct swarm_recovery *swarm_recovery_new(void)
+{
+	return xcalloc(1, sizeof(struct swarm_recovery));
+}
+
 const struct generation *swarm_generation(const struct swarm *s)
 {
-	const struct store *store = swarm_store(s);
-
-	return store ? &store_cluster(store)->generation : &s->state.generation;
+	return swarm_cluster(s) ? &swarm_cluster(s)->generation : &s->state.generation;
 }
 
 static void generation_store(struct swarm *s, const struct generation *g)
 {
-	struct err e = ERR_INIT;
-
 	table_done(&generation_table, &s->state.generation);
 	table_copy(&generation_table, &s->state.generation, g);
-	if (swarm_state_update(s->dir, &s->state, &e) < 0)
-		log_error("cannot save this node's swarm generation: %s", e.msg);
+	swarm_save(s, "this node's swarm generation");
 }
 
 void swarm_generation_follow(struct swarm *s, const struct call_card *card)
@@ -49,7 +71,7 @@ void swarm_generation_follow(struct swarm *s, const struct call_card *card)
 	}
 	s->state.role = ROLE_WORKER;
 	s->state.raft_id = 0;
-	s->rival = (struct swarm_rival){0};
+	swarm_rival_forget(s);
 	if (card->managers.n)
 		swarm_state_managers_set(&s->state, card->managers.v, card->managers.n, 0);
 	generation_store(s, theirs);
@@ -59,7 +81,7 @@ void swarm_generation_follow(struct swarm *s, const struct call_card *card)
 
 const char *swarm_rival_trouble(struct swarm *s)
 {
-	struct swarm_rival *r = &s->rival;
+	struct rival *r = &s->recovery->rival;
 
 	if (world_mono_ms(&s->world) - r->met_ms > RIVAL_SHOWN_MS ||
 	    (s->manager && r->peer[0] && manager_has_session(s->manager, r->peer)))
@@ -67,19 +89,48 @@ const char *swarm_rival_trouble(struct swarm *s)
 	return r->why.code ? r->why.msg : NULL;
 }
 
-int swarm_rival_met(struct swarm *s, const struct generation *theirs, struct err *e)
+int swarm_rival_met(struct swarm *s, const struct generation *theirs, const char *peer,
+		    struct err *e)
 {
-	struct swarm_rival *r = &s->rival;
+	struct rival *r = &s->recovery->rival;
 
 	e->code = SWARM_RIVAL;
 	if (!swarm_rival_trouble(s))
 		log_warn("%s", e->msg);
 	r->why = *e;
-	r->peer[0] = '\0';
+	(void)snprintf(r->peer, sizeof r->peer, "%s", str_or_empty(peer));
 	r->met_ms = world_mono_ms(&s->world);
 	r->number = MAX_OF(r->number, MIN_OF(theirs->number, (uint64_t)RANK_MAX));
 	r->takeover = MAX_OF(r->takeover, MIN_OF(theirs->takeover, (uint64_t)RANK_MAX));
 	return e->code;
+}
+
+void swarm_rival_dismiss(struct swarm *s)
+{
+	s->recovery->rival.why = ERR_INIT;
+}
+
+void swarm_rival_forget(struct swarm *s)
+{
+	s->recovery->rival = (struct rival){0};
+}
+
+void swarm_rival_highest(const struct swarm *s, uint64_t *number, uint64_t *takeover)
+{
+	*number = MAX_OF(*number, s->recovery->rival.number);
+	*takeover = MAX_OF(*takeover, s->recovery->rival.takeover);
+}
+
+void swarm_rival_behind_set(struct swarm *s, const struct generation *theirs)
+{
+	struct rival *r = &s->recovery->rival;
+
+	(void)snprintf(r->behind, sizeof r->behind, "%s", str_or_empty(theirs->id));
+}
+
+bool swarm_rival_is_behind(const struct swarm *s, const struct generation *theirs)
+{
+	return str_is_set(theirs->id) && strcmp(s->recovery->rival.behind, theirs->id) == 0;
 }
 
 static int refuse_rival(struct swarm *s, const struct generation *theirs, struct err *e)
@@ -89,7 +140,7 @@ static int refuse_rival(struct swarm *s, const struct generation *theirs, struct
 		      "%.32s, and has met the one on node %.32s. Run `shoal swarm recover --force` "
 		      "on the manager that you want to keep; the other one then steps down",
 		      str_or_empty(swarm_generation(s)->node), str_or_empty(theirs->node));
-	return swarm_rival_met(s, theirs, e);
+	return swarm_rival_met(s, theirs, NULL, e);
 }
 
 static int refuse_old(const struct generation *own, const struct generation *theirs, struct err *e)
@@ -160,14 +211,14 @@ static void rollback_check(struct swarm *s, const struct call_card *led)
 
 static void candidate_decide(struct swarm *s, const struct call_card *led)
 {
-	const struct generation *theirs = &s->candidate->generation;
+	const struct generation *theirs = &s->recovery->candidate->generation;
 	struct err e = ERR_INIT;
 
-	if (s->state.role == ROLE_MANAGER || s->connected || s->state.removed ||
+	if (s->state.role == ROLE_MANAGER || swarm_agent_is_connected(s) || s->state.removed ||
 	    generation_compare(swarm_generation(s), theirs) != GENERATION_NEWER)
 		return;
 	if (!led) {
-		swarm_generation_follow(s, s->candidate);
+		swarm_generation_follow(s, s->recovery->candidate);
 		swarm_restart(s);
 		return;
 	}
@@ -175,7 +226,7 @@ static void candidate_decide(struct swarm *s, const struct call_card *led)
 		      "a second swarm was recovered from this one on node %.32s; this node stays "
 		      "in the swarm led by %.64s",
 		      str_or_empty(theirs->node), led->leader);
-	(void)swarm_rival_met(s, theirs, &e);
+	(void)swarm_rival_met(s, theirs, NULL, &e);
 }
 
 /* Lets a manager that starts after a recovery react without waiting to be called. */
@@ -202,11 +253,11 @@ static void consulted(void *arg, const struct survey_response *v, size_t n)
 				removal_check(s, &v[i]);
 		for (size_t i = 0; i < n; i++)
 			recovery_check(s, v[i].card);
-		if (s->candidate && (led || !quorum_is_running(s, v, n)))
+		if (s->recovery->candidate && (led || !quorum_is_running(s, v, n)))
 			candidate_decide(s, led);
 	}
-	table_free(&call_card_table, TAKE_PTR(s->candidate));
-	s->consulting = false;
+	table_free(&call_card_table, TAKE_PTR(s->recovery->candidate));
+	s->recovery->consulting = false;
 }
 
 void swarm_consult(struct swarm *s, const struct session_manager *only)
@@ -218,9 +269,9 @@ void swarm_consult(struct swarm *s, const struct session_manager *only)
 				      .done = consulted,
 				      .arg = s};
 
-	if (s->consulting || !swarm_is_steady(s))
+	if (s->recovery->consulting || !swarm_is_steady(s))
 		return;
-	s->consulting = true;
+	s->recovery->consulting = true;
 	swarm_survey(&survey);
 }
 
@@ -238,12 +289,12 @@ static int newer_check(struct swarm *s, const struct call_card *card, bool take_
 		return err_set(e, -ESTALE,
 			       "this node is switching to the generation that took over its swarm");
 	}
-	if (s->connected && !swarm_store(s))
+	if (swarm_agent_is_connected(s) && !swarm_store(s))
 		return err_set(e, -ESTALE, "this node has a session with a manager of its swarm");
 	if (s->state.role == ROLE_MANAGER)
 		return swarm_yield(s, card, e);
-	table_free(&call_card_table, s->candidate);
-	s->candidate = table_dup(&call_card_table, card);
+	table_free(&call_card_table, s->recovery->candidate);
+	s->recovery->candidate = table_dup(&call_card_table, card);
 	swarm_consult(s, NULL);
 	return err_set(e, -ESTALE, "this node is checking whether its swarm still has a leader");
 }

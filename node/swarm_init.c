@@ -15,34 +15,26 @@
 #include "manager/ca/rotate.h"
 #include "model/allocation/default_pools.h"
 #include "model/value/token.h"
+#include "node/swarm_address.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_cert.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_lock.h"
+#include "node/swarm_request.h"
 
-/* Removes what a failed init created, and completes the request. */
-static void init_undone(struct swarm *s)
+int swarm_inactive_check(const struct swarm *s, struct err *e)
 {
-	struct err e = ERR_INIT;
-
-	if (swarm_state_remove(s->dir, &e) < 0)
-		log_error("cannot clean up after a failed init: %s", e.msg);
-	swarm_state_done(&s->state);
-	s->phase = SWARM_INACTIVE;
-	swarm_complete(s, s->error.code, &s->error);
-	s->error = ERR_INIT;
-}
-
-static void init_fail(struct swarm *s, const struct err *e)
-{
-	s->error = *e;
-	swarm_stop(s, init_undone);
+	if (s->phase == SWARM_INACTIVE)
+		return 0;
+	return err_set(e, -EAGAIN,
+		       "This node is already part of a swarm. Use \"docker swarm leave\" to "
+		       "leave this swarm and join another one.");
 }
 
 static int init_check(const struct swarm *s, const struct swarm_init *r, struct err *e)
 {
-	if (s->phase != SWARM_INACTIVE)
-		return err_set(
-			e, -EAGAIN,
-			"This node is already part of a swarm. Use \"docker swarm leave\" to "
-			"leave this swarm and join another one.");
+	if (swarm_inactive_check(s, e) < 0)
+		return e->code;
 	if (r->subnet_size && (r->subnet_size < 8 || r->subnet_size > 29))
 		return err_set(e, -EINVAL,
 			       "invalid subnet size %" PRId64
@@ -107,14 +99,6 @@ static struct node *self_create(struct swarm *s, enum node_availability availabi
 	return n;
 }
 
-static void init_self_remember(struct swarm_state *state)
-{
-	struct session_manager *m = LIST_ADD(&state->managers);
-
-	m->node = xstrdup(state->node);
-	m->addr = xstrdup(state->advertise_addr);
-}
-
 static void init_stored(void *arg, int status, const struct control_answer *answer,
 			const struct err *e)
 {
@@ -131,15 +115,15 @@ static void init_stored(void *arg, int status, const struct control_answer *answ
 	if (rc == 0)
 		rc = swarm_agent_start(s, &why);
 	if (rc < 0) {
-		init_fail(s, &why);
+		swarm_abort(s, &why);
 		return;
 	}
-	s->phase = SWARM_ACTIVE;
-	swarm_cert_watch(s);
+	swarm_phase_apply(&s->phase, SWARM_ON_STARTED);
+	swarm_cert_start(s);
 	swarm_lock_start(s);
 	log_info("created a new swarm with this node as its first manager, at %s",
 		 s->state.advertise_addr);
-	swarm_ready_await(s, true);
+	swarm_ready_await(s, READY_STORED);
 }
 
 static int init_run(struct swarm *s, const struct swarm_init *r,
@@ -159,7 +143,7 @@ static int init_run(struct swarm *s, const struct swarm_init *r,
 	s->state.data_port = cluster->data_port ? cluster->data_port : DATA_PORT;
 	s->state.forming = true;
 	swarm_wrap_set(&s->state.wrap, &cluster->unlock_key);
-	init_self_remember(&s->state);
+	swarm_state_sole_manager_set(&s->state);
 	/* swarm_state_remove() clears the remains of an interrupted leave or join. */
 	if (identity_create(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
 	    swarm_state_store(s->dir, &s->state, e) < 0 || swarm_hub_start(s, e) < 0 ||
@@ -200,8 +184,8 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 	}
 	s->done = done;
 	s->done_arg = done_arg;
-	s->phase = SWARM_STARTING;
+	swarm_phase_apply(&s->phase, SWARM_ON_INIT);
 	rc = init_run(s, r, availability, &e);
 	if (rc < 0)
-		init_fail(s, &e);
+		swarm_abort(s, &e);
 }

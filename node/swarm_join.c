@@ -13,7 +13,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/value/token.h"
+#include "model/wire/join.h"
+#include "node/swarm_address.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_follow.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_request.h"
 
 #define JOIN_TIMEOUT_MS 20000
 
@@ -30,11 +35,9 @@ struct joining {
 	bool resolving;
 	bool over; /* finished or cancelled */
 	struct stream_hub *hub;
-	struct stream *stream;
 	char *address;
 	char *csr;
 	struct err last;
-	bool responded;
 };
 
 static void joining_end(void *arg)
@@ -48,9 +51,7 @@ static void joining_end(void *arg)
 	free(j->address);
 	free(j->csr);
 	free(j);
-	s->reads--;
-	if (s->ended) /* the daemon shut down meanwhile */
-		swarm_closed(s);
+	swarm_unref(s);
 }
 
 static void joining_close(struct joining *j)
@@ -61,7 +62,7 @@ static void joining_close(struct joining *j)
 		stream_hub_close(j->hub, joining_end, j);
 }
 
-void swarm_join_stop(struct swarm *s)
+void swarm_join_cancel(struct swarm *s)
 {
 	if (!s->joining)
 		return;
@@ -75,7 +76,7 @@ static void join_fail(struct joining *j, const struct err *e)
 	struct swarm *s = j->swarm;
 
 	swarm_state_done(&s->state);
-	s->phase = SWARM_INACTIVE;
+	swarm_phase_apply(&s->phase, SWARM_ON_NO_STATE);
 	swarm_complete(s, e->code, e);
 	joining_close(j);
 }
@@ -109,17 +110,6 @@ static int response_apply(struct joining *j, struct join_answer *a, struct err *
 	return 0;
 }
 
-static void start_undone(struct swarm *s)
-{
-	struct err e = ERR_INIT;
-
-	(void)swarm_state_remove(s->dir, &e);
-	swarm_state_done(&s->state);
-	s->phase = SWARM_INACTIVE;
-	swarm_complete(s, s->error.code, &s->error);
-	s->error = ERR_INIT;
-}
-
 static void join_finish(struct joining *j)
 {
 	struct swarm *s = j->swarm;
@@ -136,13 +126,12 @@ static void join_finish(struct joining *j)
 	if (rc == 0)
 		rc = swarm_start(s, &e);
 	if (rc < 0) {
-		s->error = e;
-		swarm_stop(s, start_undone);
+		swarm_abort(s, &e);
 		return;
 	}
 	log_info("this node has joined a swarm as a %s",
 		 s->state.role == ROLE_MANAGER ? "manager" : "worker");
-	swarm_ready_await(s, false);
+	swarm_ready_await(s, READY_JOINED);
 }
 
 static void join_recv(struct stream *stream, const struct frame_view *f, void *data)
@@ -152,9 +141,8 @@ static void join_recv(struct stream *stream, const struct frame_view *f, void *d
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (j->responded || j->over)
+	if (j->over)
 		return;
-	j->responded = true;
 	if (f->type != JOIN_ANSWER)
 		rc = err_set(&e, -EPROTO, "unexpected response from the manager");
 	else
@@ -174,8 +162,7 @@ static void join_closed(struct stream *stream, const struct err *why, void *data
 	struct joining *j = data;
 
 	(void)stream;
-	j->stream = NULL;
-	if (j->responded || j->over)
+	if (j->over)
 		return;
 	(void)err_set(&j->last, why->code < 0 ? why->code : -ECONNRESET,
 		      "cannot join through %s: %s", j->address, err_text(why));
@@ -243,11 +230,12 @@ static void join_next(struct joining *j)
 	struct stream_target target = {.purpose = STREAM_JOIN,
 				       .root_sha256 = j->token.root_sha256,
 				       .timeout_ms = JOIN_TIMEOUT_MS};
+	struct stream *stream;
 
 	while (j->next_found < j->found.n) {
 		str_set(&j->address, j->found.v[j->next_found++]);
 		target.address = j->address;
-		if (stream_connect(j->hub, &target, &join_ops, j, &j->stream, &j->last) == 0)
+		if (stream_connect(j->hub, &target, &join_ops, j, &stream, &j->last) == 0)
 			return;
 	}
 	if (j->next < j->request.remote_addrs.n)
@@ -261,11 +249,8 @@ static void join_next(struct joining *j)
 static int join_check(const struct swarm *s, const struct swarm_join *r, struct join_token *token,
 		      struct err *e)
 {
-	if (s->phase != SWARM_INACTIVE)
-		return err_set(
-			e, -EAGAIN,
-			"This node is already part of a swarm. Use \"docker swarm leave\" to "
-			"leave this swarm and join another one.");
+	if (swarm_inactive_check(s, e) < 0)
+		return e->code;
 	if (r->remote_addrs.n == 0)
 		return err_set(
 			e, -EINVAL,
@@ -289,8 +274,7 @@ static int join_addresses(struct swarm_state *state, const struct swarm_join *r,
 		rc = swarm_address(r->advertise_addr, "--advertise-addr", state->listen_addr,
 				   &state->advertise_addr, e);
 	/* ":PORT": the manager fills in our source IP */
-	else if (strncmp(state->listen_addr, "0.0.0.0:", 8) == 0 ||
-		 strncmp(state->listen_addr, "[::]:", 5) == 0)
+	else if (swarm_address_is_any(state->listen_addr))
 		state->advertise_addr = xstrdup(port);
 	else
 		state->advertise_addr = xstrdup(state->listen_addr);
@@ -324,7 +308,7 @@ void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, vo
 	int rc = join_check(s, r, &j->token, &e);
 
 	j->swarm = s;
-	s->reads++;
+	swarm_ref(s);
 	if (rc == 0) {
 		swarm_state_done(&s->state);
 		rc = join_addresses(&s->state, r, &e);
@@ -341,7 +325,7 @@ void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, vo
 	table_copy(&swarm_join_table, &j->request, r);
 	s->done = done;
 	s->done_arg = done_arg;
-	s->phase = SWARM_STARTING;
+	swarm_phase_apply(&s->phase, SWARM_ON_JOIN);
 	s->error = ERR_INIT;
 	j->hub = stream_hub_new(s->config.loop, &conf);
 	s->joining = j;

@@ -7,29 +7,41 @@
  * node then still needs a certificate and restarts its components, and a leave would be refused in
  * the meantime.
  */
+#include <string.h>
+
 #include "base/limits/swarm/leave.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_request.h"
+#include "node/swarm_role.h"
 
 #define LEAVE_POLL_MS 20
 
-static void leave_stopped(struct swarm *s)
-{
-	struct err e = ERR_INIT;
-	int rc;
+struct leave_wait {
+	struct swarm *swarm;
+	struct world_timer timer;
+	uint64_t deadline_ms;
+	bool force;
+	swarm_done done;
+	void *done_arg;
+};
 
-	/* The worker has no tasks left, so its runner can be freed safely. */
-	if (s->runner)
-		runner_engine_free(TAKE_PTR(s->runner));
-	rc = swarm_state_remove(s->dir, &e);
-	swarm_networks_forget(s);
+static void leave_stopped(void *arg)
+{
+	struct swarm *s = arg;
+	struct err e = ERR_INIT;
+	int rc = swarm_state_remove(s->dir, &e);
+
+	swarm_agent_forget(s);
 	swarm_state_done(&s->state);
-	s->phase = SWARM_INACTIVE;
 	s->error = s->damage = ERR_INIT;
-	s->rival = (struct swarm_rival){0};
+	swarm_rival_forget(s);
 	log_info("this node has left its swarm");
-	swarm_complete(s, rc, &e);
+	if (swarm_busy_end(s, SWARM_ON_NO_STATE))
+		swarm_complete(s, rc, &e);
 }
 
 static void leave_vote_removed(void *arg, int status, const struct control_answer *answer,
@@ -41,14 +53,14 @@ static void leave_vote_removed(void *arg, int status, const struct control_answe
 	if (s->closed)
 		return;
 	if (status == -EBUSY) { /* it stays in the swarm and is assigned tasks again */
-		s->phase = SWARM_ACTIVE;
+		swarm_phase_apply(&s->phase, SWARM_ON_FAILED);
 		swarm_complete(s, status, e);
 		swarm_restart(s);
 		return;
 	}
 	if (status < 0)
 		log_warn("this manager is leaving its swarm anyway: %s", err_text(e));
-	swarm_stop(s, leave_stopped);
+	swarm_stop(s, SWARM_ON_RELEASED, leave_stopped, s);
 }
 
 static void leave_announced(void *arg)
@@ -58,7 +70,7 @@ static void leave_announced(void *arg)
 	if (s->manager)
 		manager_leave(s->manager, leave_vote_removed, s);
 	else
-		swarm_stop(s, leave_stopped);
+		swarm_stop(s, SWARM_ON_RELEASED, leave_stopped, s);
 }
 
 static void leave_tasks_removed(void *arg)
@@ -85,37 +97,43 @@ static void leave_stuck(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	s->phase = SWARM_LEAVING;
-	swarm_role_stop(s);
+	world_timer_stop(&s->world, &s->restart);
 	if (swarm_worker_start(s, &e) == 0) {
 		leave_withdrawn(s);
 		return;
 	}
 	log_warn("cannot remove the containers of this node's tasks: %s; remove them with `rm -f`",
 		 e.msg);
-	swarm_stop(s, leave_stopped);
+	swarm_stop(s, SWARM_ON_RELEASED, leave_stopped, s);
 }
 
-void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
+static void tasks_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 {
-	bool active = s->phase == SWARM_ACTIVE;
-
-	if (active)
-		s->phase = SWARM_LEAVING;
-	if (active && s->session && worker_task_count(s->worker))
+	if (s->session && worker_task_count(s->worker))
 		session_client_withdraw(s->session, done, arg);
 	else
 		done(arg);
 }
 
-void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)
+void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 {
+	if (s->phase != SWARM_ACTIVE) {
+		done(arg);
+		return;
+	}
+	swarm_phase_apply(&s->phase, SWARM_ON_WITHDRAW);
+	tasks_withdraw(s, done, arg);
+}
+
+static void leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)
+{
+	bool active = s->phase == SWARM_ACTIVE;
 	struct err e = ERR_INIT;
 	int rc = 0;
 
 	if (s->phase == SWARM_INACTIVE)
 		rc = err_set(&e, -EAGAIN, "This node is not part of a swarm");
-	else if (s->phase != SWARM_ACTIVE && !swarm_is_stuck(s))
+	else if (!active && !swarm_is_stuck(s))
 		rc = err_set(&e, -EAGAIN, "this node is joining or leaving a swarm: try again");
 	else if (s->phase == SWARM_LOCKED && !force)
 		rc = err_set(
@@ -137,8 +155,9 @@ void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_ar
 	s->done_arg = done_arg;
 	if (s->manager)
 		manager_leave_prepare(s->manager);
-	if (s->phase == SWARM_ACTIVE)
-		swarm_withdraw(s, leave_withdrawn, s);
+	swarm_phase_apply(&s->phase, SWARM_ON_LEAVE);
+	if (active)
+		tasks_withdraw(s, leave_withdrawn, s);
 	else
 		leave_stuck(s);
 }
@@ -147,53 +166,61 @@ void swarm_leave_now(struct swarm *s, bool force, swarm_done done, void *done_ar
 
 static bool demotion_is_pending(const struct swarm *s, bool force)
 {
-	const struct store *store = swarm_store(s);
-	const struct node *self = store ? store_node(store, s->state.node) : NULL;
+	const struct node *self = swarm_node(s, s->state.node);
 
-	if (s->done || s->joining || s->error.code)
+	if (s->done || s->error.code)
 		return false;
 	if (s->state.role == ROLE_WORKER)
-		return s->phase == SWARM_STARTING || (s->phase == SWARM_ACTIVE && s->manager);
+		return strcmp(swarm_phase_local_state(s->phase), "pending") == 0 ||
+		       (s->phase == SWARM_ACTIVE && s->manager);
 	return s->phase == SWARM_ACTIVE && !force &&
-	       (s->role_suspect.code || (self && self->spec.role == ROLE_WORKER));
+	       (swarm_role_trouble(s) || (self && self->spec.role == ROLE_WORKER));
 }
 
 static void leave_poll(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, leave_wait.timer);
-	struct leave_wait *w = &s->leave_wait;
+	struct leave_wait *w = container_of(t, struct leave_wait, timer);
+	struct swarm *s = w->swarm;
 	/* The new worker needs a session to tell the swarm that it is leaving. */
-	bool connecting = s->phase == SWARM_ACTIVE && s->state.role == ROLE_WORKER && !s->connected;
+	bool connecting = s->phase == SWARM_ACTIVE && s->state.role == ROLE_WORKER &&
+			  !swarm_agent_is_connected(s);
 
-	if ((demotion_is_pending(s, w->force) || connecting) && world_mono_ms(&s->world) < w->by_ms)
+	if ((demotion_is_pending(s, w->force) || connecting) &&
+	    world_mono_ms(&s->world) < w->deadline_ms) {
 		world_timer_start(&s->world, t, LEAVE_POLL_MS);
-	else
-		swarm_leave_now(s, w->force, TAKE_PTR(w->done), w->done_arg);
+		return;
+	}
+	s->leave_wait = NULL;
+	leave_now(s, w->force, w->done, w->done_arg);
+	free(w);
 }
 
 void swarm_leave_begin(void *arg, bool force, swarm_done done, void *done_arg)
 {
 	struct swarm *s = arg;
 
-	if (s->closed || s->leave_wait.done || !demotion_is_pending(s, force)) {
-		swarm_leave_now(s, force, done, done_arg);
+	if (s->closed || s->leave_wait || !demotion_is_pending(s, force)) {
+		leave_now(s, force, done, done_arg);
 		return;
 	}
-	s->leave_wait = (struct leave_wait){
+	s->leave_wait = xmalloc(sizeof *s->leave_wait);
+	*s->leave_wait = (struct leave_wait){
+		.swarm = s,
 		.timer.fire = leave_poll,
-		.by_ms = world_mono_ms(&s->world) + LIMIT_LEAVE_DEMOTION_MS,
+		.deadline_ms = world_mono_ms(&s->world) + LIMIT_LEAVE_DEMOTION_MS,
 		.force = force,
 		.done = done,
 		.done_arg = done_arg,
 	};
-	world_timer_start(&s->world, &s->leave_wait.timer, LEAVE_POLL_MS);
+	world_timer_start(&s->world, &s->leave_wait->timer, LEAVE_POLL_MS);
 }
 
 void swarm_leave_cancel(struct swarm *s, const struct err *e)
 {
-	swarm_done done = TAKE_PTR(s->leave_wait.done);
+	auto_free struct leave_wait *w = TAKE_PTR(s->leave_wait);
 
-	world_timer_stop(&s->world, &s->leave_wait.timer);
-	if (done)
-		done(s->leave_wait.done_arg, e->code, NULL, e);
+	if (!w)
+		return;
+	world_timer_stop(&s->world, &w->timer);
+	w->done(w->done_arg, e->code, NULL, e);
 }

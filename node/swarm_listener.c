@@ -1,34 +1,31 @@
 /*
  * Incoming cluster connections.
  *
- * A manager always listens (swarm_follow.c). A worker listens only while it expects a peer: a call
- * from a manager that it cannot find, or nodes that download an image from it.
+ * A manager always listens. A worker listens only while it expects a peer: a call from a
+ * manager that it cannot find, or nodes that download an image from it.
  */
+#include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_share.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_address.h"
+#include "node/swarm_call.h"
+#include "node/swarm_clone.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_listener.h"
 
-/* Handles a connection to a sole manager, which can reveal whether its directory is current. */
-static void sole_manager_reached(struct swarm *s, const struct stream_peer *peer, bool accepted)
-{
-	const struct node *n = store_node(swarm_store(s), peer->node_id);
-	auto_free char *address = NULL;
+#define LISTEN_MS 1000 /* retry interval for listening */
 
-	if (strcmp(peer->node_id, s->state.node) == 0)
-		return;
-	if (accepted && peer->purpose == STREAM_SESSION && n && n->o.created < s->started_ns)
-		swarm_clone_accepted(s);
-	if (peer->purpose != STREAM_RAFT || store_node_removed(swarm_store(s), peer->node_id) ||
-	    (n && n->manager))
-		return;
-	/* Raft traffic from an unknown manager suggests that our state is an outdated copy. */
-	address = xasprintf("%.*s:%s", (int)(strrchr(peer->address, ':') - peer->address),
-			    peer->address, CLUSTER_PORT_TEXT);
-	swarm_consult(s, &(struct session_manager){.node = (char *)(uintptr_t)peer->node_id,
-						   .addr = address});
-}
+struct swarm_listener {
+	struct swarm *swarm;
+	struct stream_listener *manager;
+	struct world_timer retry;
+	struct err error;               /* why this manager is not listening yet */
+	struct stream_listener *worker; /* open while a worker expects a peer */
+	unsigned expected_peers;        /* mask of enum swarm_expected_peer */
+};
 
 static int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data,
 			struct err *e)
@@ -42,9 +39,7 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 	if (s->manager) {
 		int rc = manager_accept(s->manager, stream, peer, e);
 
-		if ((s->dir_is_clone || s->dir_maybe_clone || peer->purpose == STREAM_RAFT) &&
-		    swarm_is_sole_manager(s))
-			sole_manager_reached(s, peer, rc == 0);
+		swarm_clone_peer_seen(s, peer, rc == 0);
 		return rc;
 	}
 	if (s->state.role == ROLE_MANAGER)
@@ -61,7 +56,7 @@ static bool listener_needs_ip6(const struct swarm_state *state)
 	return *str_or_empty(state->advertise_addr) == '[';
 }
 
-int swarm_listener_open(struct swarm *s, struct stream_listener **ret, struct err *e)
+static int listener_open(struct swarm *s, struct stream_listener **ret, struct err *e)
 {
 	const char *at = s->state.listen_addr;
 
@@ -80,12 +75,113 @@ void swarm_listener_expect(struct swarm *s, enum swarm_expected_peer expected_pe
 {
 	struct err e = ERR_INIT;
 
-	s->expected_peers = expected ? s->expected_peers | expected_peer
-				     : s->expected_peers & ~(unsigned)expected_peer;
-	if (!s->expected_peers && s->worker_listener)
-		stream_listener_close(TAKE_PTR(s->worker_listener));
-	if (!expected || s->worker_listener || s->listener || !s->hub)
+	s->listener->expected_peers =
+		expected ? s->listener->expected_peers | expected_peer
+			 : s->listener->expected_peers & ~(unsigned)expected_peer;
+	if (!s->listener->expected_peers && s->listener->worker)
+		stream_listener_close(TAKE_PTR(s->listener->worker));
+	if (!expected || s->listener->worker || s->listener->manager || !s->hub)
 		return;
-	if (swarm_listener_open(s, &s->worker_listener, &e) < 0)
+	if (listener_open(s, &s->listener->worker, &e) < 0)
 		log_debug("cannot listen for connections from other nodes: %s", e.msg);
+}
+
+/* Resolves --listen-addr again, because a named interface may have a new address. */
+static void listen_resolve(struct swarm *s)
+{
+	const char *given = s->state.listen_given;
+	char *now = NULL;
+
+	if (!str_is_set(given) || swarm_listen_address(given, &now, NULL) < 0)
+		return;
+	free(s->state.listen_addr);
+	s->state.listen_addr = now;
+}
+
+static int listen_try(struct swarm *s, struct err *e)
+{
+	listen_resolve(s);
+	return listener_open(s, &s->listener->manager, e);
+}
+
+static void retry_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm_listener, retry)->swarm;
+	struct err e = ERR_INIT;
+
+	if (listen_try(s, &e) < 0) {
+		s->listener->error = e;
+		world_timer_start(&s->world, t, LISTEN_MS);
+		return;
+	}
+	s->listener->error = ERR_INIT;
+	log_info("this manager is now listening on %s", s->state.listen_addr);
+}
+
+int swarm_listen(struct swarm *s, struct err *e)
+{
+	int rc = listen_try(s, e);
+
+	if (rc == 0 || s->done) /* report the error to a waiting init or join */
+		return rc;
+	log_warn("this manager cannot listen yet: %s; retrying every second while the rest of the "
+		 "daemon keeps working",
+		 err_text(e));
+	s->listener->error = *e;
+	world_timer_start(&s->world, &s->listener->retry, LISTEN_MS);
+	return 0;
+}
+
+void swarm_listener_follow(struct swarm *s)
+{
+	auto_free char *was = xstrdup(s->state.listen_addr);
+	struct err e = ERR_INIT;
+
+	listen_resolve(s);
+	if (!s->listener->manager || strcmp(was, s->state.listen_addr) == 0)
+		return;
+	stream_listener_close(TAKE_PTR(s->listener->manager));
+	if (swarm_listen(s, &e) < 0) /* an init or join is in progress */
+		world_timer_start(&s->world, &s->listener->retry, LISTEN_MS);
+}
+
+int swarm_own_manager(void *arg, char ret[STREAM_ADDRESS_MAX])
+{
+	const struct swarm *s = arg;
+	const char *at =
+		s->listener->manager ? stream_listener_address(s->listener->manager) : NULL;
+
+	if (!at)
+		return -ENOENT;
+	if (strncmp(at, "0.0.0.0:", 8) == 0)
+		(void)snprintf(ret, STREAM_ADDRESS_MAX, "127.0.0.1:%s", at + 8);
+	else if (strncmp(at, "[::]:", 5) == 0)
+		(void)snprintf(ret, STREAM_ADDRESS_MAX, "[::1]:%s", at + 5);
+	else
+		(void)snprintf(ret, STREAM_ADDRESS_MAX, "%s", at);
+	return 0;
+}
+
+struct swarm_listener *swarm_listener_new(struct swarm *s)
+{
+	struct swarm_listener l = {.swarm = s, .retry.fire = retry_fire};
+
+	return xmemdup(&l, sizeof l);
+}
+
+const char *swarm_listener_trouble(const struct swarm *s)
+{
+	return s->listener->error.code ? s->listener->error.msg : NULL;
+}
+
+void swarm_listener_stop(struct swarm *s)
+{
+	world_timer_stop(&s->world, &s->listener->retry);
+	s->listener->error = ERR_INIT;
+}
+
+void swarm_listener_close(struct swarm *s)
+{
+	if (s->listener->manager)
+		stream_listener_close(TAKE_PTR(s->listener->manager));
 }

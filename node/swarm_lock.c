@@ -14,10 +14,19 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_lock.h"
 
 /* The delay between checks doubles while a write keeps failing or old records remain. */
 #define CHECK_FIRST_MS 100
 #define CHECK_LAST_MS 10000
+
+struct swarm_lock {
+	struct swarm *swarm;
+	struct store_watch watch;
+	struct world_timer timer;
+	uint64_t delay_ms;  /* until the check after the next */
+	struct err trouble; /* why the files do not have the swarm's unlock key yet */
+};
 
 static bool key_is_current(const struct swarm *s, const struct bytes *key)
 {
@@ -65,7 +74,7 @@ static void key_change(struct swarm *s, const struct bytes *key)
 /* Returns the cluster object if it has a newer unlock key than the files, or else NULL. */
 static const struct cluster *newer_key(const struct swarm *s)
 {
-	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+	const struct cluster *c = swarm_cluster(s);
 
 	return c && c->o.version.index >= s->state.unlock_version &&
 			       !key_is_current(s, &c->unlock_key)
@@ -122,7 +131,7 @@ static int old_keys_drop(struct swarm *s, struct err *e)
 
 static void lock_check(struct swarm *s)
 {
-	struct swarm_lock *l = &s->lock;
+	struct swarm_lock *l = s->lock;
 	struct err e = ERR_INIT;
 	int rc = key_follow(s, &e);
 
@@ -147,7 +156,7 @@ static void lock_check(struct swarm *s)
 
 static void lock_fire(struct world_timer *t)
 {
-	lock_check(container_of(t, struct swarm, lock.timer));
+	lock_check(container_of(t, struct swarm_lock, timer)->swarm);
 }
 
 /* This runs before the write that changed the key is acknowledged to a client of this manager. */
@@ -157,32 +166,43 @@ static void lock_on_applied(void *arg, uint64_t version, bool swapped)
 
 	(void)version;
 	(void)swapped;
-	if (s->lock.trouble.code || s->stopping || !newer_key(s))
+	if (s->lock->trouble.code || s->stopped || !newer_key(s))
 		return;
-	s->lock.delay_ms = CHECK_FIRST_MS;
+	s->lock->delay_ms = CHECK_FIRST_MS;
 	lock_check(s);
+}
+
+struct swarm_lock *swarm_lock_new(struct swarm *s)
+{
+	struct swarm_lock l = {.swarm = s, .timer.fire = lock_fire};
+
+	return xmemdup(&l, sizeof l);
+}
+
+const char *swarm_lock_trouble(const struct swarm *s)
+{
+	return s->lock->trouble.code ? s->lock->trouble.msg : NULL;
 }
 
 void swarm_lock_start(struct swarm *s)
 {
-	s->lock.timer.fire = lock_fire;
-	s->lock.delay_ms = CHECK_FIRST_MS;
+	s->lock->delay_ms = CHECK_FIRST_MS;
 	lock_check(s);
 }
 
 void swarm_lock_stop(struct swarm *s)
 {
-	world_timer_stop(&s->world, &s->lock.timer);
-	s->lock.trouble = ERR_INIT;
+	world_timer_stop(&s->world, &s->lock->timer);
+	s->lock->trouble = ERR_INIT;
 }
 
 void swarm_lock_watch(struct swarm *s, struct manager *m)
 {
 	if (s->manager)
-		store_watch_remove(manager_store(s->manager), &s->lock.watch);
-	s->lock.watch = (struct store_watch){.applied = lock_on_applied, .arg = s};
+		store_watch_remove(manager_store(s->manager), &s->lock->watch);
+	s->lock->watch = (struct store_watch){.applied = lock_on_applied, .arg = s};
 	if (m)
-		store_watch_add(manager_store(m), &s->lock.watch);
+		store_watch_add(manager_store(m), &s->lock->watch);
 }
 
 void swarm_lock_certified(struct swarm *s, enum node_role role, uint64_t raft_id,
@@ -216,7 +236,7 @@ bool swarm_lock_enter(struct swarm *s)
 {
 	if (s->state.wrap.key.n || !swarm_keys_are_locked(s->dir, uses_log(&s->state)))
 		return false;
-	s->phase = SWARM_LOCKED;
+	swarm_phase_apply(&s->phase, SWARM_ON_LOCK);
 	(void)err_set(&s->error, -EAGAIN, "%s", API_SWARM_LOCKED);
 	log_warn(
 		"this node's swarm is locked: its containers keep running, but it takes no part in "

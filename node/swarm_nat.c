@@ -15,11 +15,30 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/kernel/probe.h"
+#include "node/swarm_address.h"
+#include "node/swarm_follow.h"
 #include "node/swarm_impl.h"
 
 /* Paths between sites rarely carry jumbo frames, even if both uplinks do. */
 #define INTERNET_MTU 1500u
 #define MTU_POLLS 4 /* polls of the host's addresses per poll of the uplink's MTU */
+
+struct swarm_tunnel {
+	char *source;        /* the local address of the tunnels behind NAT; otherwise NULL */
+	unsigned uplink_mtu; /* 0 if unknown */
+	unsigned mtu_polls;
+};
+
+struct swarm_tunnel *swarm_tunnel_new(void)
+{
+	return xcalloc(1, sizeof(struct swarm_tunnel));
+}
+
+void swarm_tunnel_stop(struct swarm *s)
+{
+	str_set(&s->tunnel->source, NULL);
+	s->tunnel->uplink_mtu = 0;
+}
 
 static unsigned interface_mtu(const char *address)
 {
@@ -56,7 +75,6 @@ static void kind_settle(struct swarm *s)
 {
 	struct swarm_state *state = &s->state;
 	enum data_addr_kind kind = state->data_kind;
-	struct err e = ERR_INIT;
 
 	if (kind == DATA_ADDR_LOCAL || !state->data_addr)
 		return;
@@ -67,8 +85,7 @@ static void kind_settle(struct swarm *s)
 	if (kind == state->data_kind)
 		return;
 	state->data_kind = kind;
-	if (swarm_state_update(s->dir, state, &e) < 0)
-		log_error("cannot save this host's addresses: %s", e.msg);
+	swarm_save(s, "this host's addresses");
 }
 
 static bool is_source_for(const char *source, const char *advertised)
@@ -108,30 +125,31 @@ static bool source_follow(struct swarm *s)
 	bool translated = s->state.data_kind == DATA_ADDR_TRANSLATED;
 	auto_free char *source = translated ? source_find(&s->state) : NULL;
 
-	if ((translated && !source) || strcmp(str_or_empty(source), str_or_empty(s->source)) == 0)
+	if ((translated && !source) ||
+	    strcmp(str_or_empty(source), str_or_empty(s->tunnel->source)) == 0)
 		return false;
 	if (source)
 		log_info("the data path address %s is not on this host; assuming that 1:1 NAT "
 			 "translates it to %s",
 			 s->state.data_addr, source);
-	str_set(&s->source, source);
+	str_set(&s->tunnel->source, source);
 	return true;
 }
 
-const char *swarm_tunnel_source(const struct swarm *s)
+const char *swarm_nat_source(const struct swarm *s)
 {
-	return s->source ? s->source : s->state.data_addr;
+	return s->tunnel->source;
 }
 
 static bool mtu_follow(struct swarm *s)
 {
-	unsigned mtu = interface_mtu(swarm_tunnel_source(s));
+	unsigned mtu = interface_mtu(s->tunnel->source ? s->tunnel->source : s->state.data_addr);
 
-	if (s->source)
+	if (s->tunnel->source)
 		mtu = MIN_OF(mtu, INTERNET_MTU);
-	if (!mtu || mtu == s->uplink_mtu)
+	if (!mtu || mtu == s->tunnel->uplink_mtu)
 		return false;
-	s->uplink_mtu = mtu;
+	s->tunnel->uplink_mtu = mtu;
 	return true;
 }
 
@@ -141,15 +159,15 @@ bool swarm_tunnel_follow(struct swarm *s, bool now)
 
 	kind_settle(s);
 	changed = source_follow(s);
-	if (changed || now || ++s->mtu_polls % MTU_POLLS == 0)
+	if (changed || now || ++s->tunnel->mtu_polls % MTU_POLLS == 0)
 		changed |= mtu_follow(s);
 	return changed;
 }
 
 void swarm_tunnel_describe(const struct swarm *s, struct node_description *ret)
 {
-	ret->tunnel_source = xstrdup(s->source);
-	ret->uplink_mtu = s->uplink_mtu ? s->uplink_mtu : UPLINK_MTU_UNKNOWN;
+	ret->tunnel_source = xstrdup(s->tunnel->source);
+	ret->uplink_mtu = s->tunnel->uplink_mtu ? s->tunnel->uplink_mtu : UPLINK_MTU_UNKNOWN;
 }
 
 void swarm_tunnel_apply(struct swarm *s)
@@ -158,6 +176,7 @@ void swarm_tunnel_apply(struct swarm *s)
 
 	if (s->state.data_kind != DATA_ADDR_TRANSLATED)
 		engine_overlay_node(s->config.engine, s->state.data_addr, port);
-	else if (s->source)
-		engine_overlay_node_nat(s->config.engine, s->state.data_addr, s->source, port);
+	else if (s->tunnel->source)
+		engine_overlay_node_nat(s->config.engine, s->state.data_addr, s->tunnel->source,
+					port);
 }

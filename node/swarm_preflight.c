@@ -13,6 +13,11 @@
 #include "manager/inventory.h"
 #include "manager/revive.h"
 #include "model/swarm/trust.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_call.h"
+#include "node/swarm_cert.h"
+#include "node/swarm_found.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 static void target_add(struct swarm_state *client, const char *node, const char *address)
@@ -149,7 +154,7 @@ int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 			       "here would split it. %s",
 			       p->leader, advice);
 	/* An open session implies a leader, even though older releases do not report its name. */
-	if (p->quorum || (p->swarm->connected && (p->legacy || !p->swarm->manager)))
+	if (p->quorum || (swarm_agent_is_connected(p->swarm) && (p->legacy || !p->swarm->manager)))
 		return err_set(e, -EBUSY,
 			       "a majority of this swarm's managers is running and can elect a "
 			       "leader: recovering it here would split it. %s",
@@ -162,13 +167,13 @@ void swarm_preflight_number(struct swarm_preflight *p, bool take_over)
 	const struct swarm *s = p->swarm;
 	struct generation *next = &p->report->generation;
 	uint64_t now_ms = (uint64_t)MAX_OF(world_wall_ns(&s->world), 0) / NS_PER_MS;
-	uint64_t number = MAX_OF(p->number, s->rival.number);
-	uint64_t rank = MAX_OF(p->takeover, s->rival.takeover);
+	uint64_t number = p->number, rank = p->takeover;
 
 	next->number = p->generation.number + 1;
 	next->takeover = p->generation.takeover;
 	if (!take_over)
 		return;
+	swarm_rival_highest(s, &number, &rank);
 	next->number = MAX_OF(next->number, number + 1);
 	rank = MAX_OF(next->takeover, rank);
 	next->takeover = MAX_OF(rank + 1, now_ms);

@@ -1,74 +1,115 @@
 /*
- * Waiting for a node to become ready after a join or an init.
+ * Waiting for a node to become ready after an init, a join, a recovery or a restore.
  *
- * A join returns only once the node is usable: a worker has a session, or a manager has the swarm's
- * state. The membership has already been saved by then and remains even if the wait times out.
+ * These requests return only once the node is usable. The membership has already been saved by then
+ * and remains even if the wait times out.
  */
 #include <errno.h>
 
+#include "base/mem.h"
+#include "node/swarm_agent.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_request.h"
 
-#define READY_POLL_MS 20
-#define SETTLE_WAIT_MS 1000 /* after this, init succeeds anyway */
-#define READY_WAIT_MS 20000 /* the same as Docker's timeout */
+#define JOINED_POLL_MS 20
+#define JOINED_WAIT_MS 20000 /* the same as Docker's timeout */
+#define STORED_WAIT_MS 1000
+#define LEADER_WAIT_MS 30000 /* a sole manager elects itself at once unless its disk is full */
 
-static bool is_ready(const struct swarm *s)
+struct ready_wait {
+	struct swarm *swarm;
+	enum swarm_ready condition;
+	struct world_timer timer;
+	uint64_t deadline_ms;
+};
+
+static bool is_ready(const struct swarm *s, enum swarm_ready condition)
 {
-	const struct node *self = swarm_store(s) ? store_node(swarm_store(s), s->state.node) : NULL;
+	const struct node *self = swarm_node(s, s->state.node);
 
 	/* The first session changes the node, which would fail a client's read-modify-write. */
-	if (s->ready_settles)
+	if (condition == READY_STORED)
 		return self && self->status.state == NODE_READY && self->status.addr;
+	if (condition == READY_LEADER)
+		return s->manager && manager_is_leading(s->manager);
 	if (s->state.role == ROLE_MANAGER)
 		return s->manager && manager_readable(s->manager, NULL) == 0;
-	return s->connected;
+	return swarm_agent_is_connected(s);
 }
 
-static void ready_end(struct swarm *s, int status, const struct err *e)
+void swarm_ready_stop(struct swarm *s)
 {
-	s->ready_by_ms = 0;
-	world_timer_stop(&s->world, &s->ready);
-	swarm_complete(s, status, e);
+	auto_free struct ready_wait *w = TAKE_PTR(s->ready_wait);
+
+	if (w)
+		world_timer_stop(&s->world, &w->timer);
+}
+
+static void ready_end(struct swarm *s, const struct err *e)
+{
+	swarm_ready_stop(s);
+	swarm_complete(s, e->code, e);
 }
 
 static void ready_poll(struct world_timer *t)
 {
-	struct swarm *s = container_of(t, struct swarm, ready);
+	const struct ready_wait *w = container_of(t, struct ready_wait, timer);
+	struct swarm *s = w->swarm;
+	uint64_t now = world_mono_ms(&s->world);
+	bool ready = is_ready(s, w->condition);
 	struct err e = ERR_INIT;
-	int rc = 0;
 
-	if (!is_ready(s) && world_mono_ms(&s->world) < s->ready_by_ms) {
-		world_timer_start(&s->world, &s->ready, s->ready_settles ? 1 : READY_POLL_MS);
+	if (!ready && now < w->deadline_ms) {
+		uint64_t poll_ms = w->condition == READY_STORED ? 1 : JOINED_POLL_MS;
+
+		/* Leadership needs no polling; see swarm_ready_leader_changed(). */
+		world_timer_start(&s->world, t,
+				  w->condition == READY_LEADER ? w->deadline_ms - now : poll_ms);
 		return;
 	}
-	if (!is_ready(s) && !s->ready_settles)
-		rc = err_set(&e, -EAGAIN,
-			     "this node has joined the swarm, but its managers have not responded "
-			     "for %d s; it keeps trying. See `info` and the daemon's log",
-			     READY_WAIT_MS / 1000);
-	ready_end(s, rc, &e);
+	if (!ready && w->condition == READY_JOINED)
+		(void)err_set(&e, -EAGAIN,
+			      "this node has joined the swarm, but its managers have not responded "
+			      "for %d s; it keeps trying. See `info` and the daemon's log",
+			      JOINED_WAIT_MS / 1000);
+	if (!ready && w->condition == READY_LEADER)
+		(void)err_set(&e, -ETIMEDOUT,
+			      "the swarm was recovered, but this manager is not the leader yet; "
+			      "check the "
+			      "daemon's log and the free disk space");
+	ready_end(s, &e);
 }
 
-void swarm_ready_await(struct swarm *s, bool settles)
+void swarm_ready_await(struct swarm *s, enum swarm_ready condition)
 {
-	s->ready.fire = ready_poll;
-	s->ready_settles = settles;
-	s->ready_by_ms = world_mono_ms(&s->world) + (settles ? SETTLE_WAIT_MS : READY_WAIT_MS);
-	ready_poll(&s->ready);
+	static const uint64_t wait_ms[] = {[READY_JOINED] = JOINED_WAIT_MS,
+					   [READY_STORED] = STORED_WAIT_MS,
+					   [READY_LEADER] = LEADER_WAIT_MS};
+	struct ready_wait w = {.swarm = s,
+			       .condition = condition,
+			       .timer.fire = ready_poll,
+			       .deadline_ms = world_mono_ms(&s->world) + wait_ms[condition]};
+
+	swarm_ready_stop(s);
+	s->ready_wait = xmemdup(&w, sizeof w);
+	ready_poll(&s->ready_wait->timer);
+}
+
+void swarm_ready_leader_changed(struct swarm *s)
+{
+	if (s->ready_wait && s->ready_wait->condition == READY_LEADER && is_ready(s, READY_LEADER))
+		ready_end(s, &ERR_INIT);
 }
 
 void swarm_ready_cancel(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
-	if (!s->ready_by_ms)
+	if (!s->ready_wait || s->ready_wait->condition == READY_LEADER)
 		return;
-	if (s->ready_settles) {
-		ready_end(s, 0, NULL);
-		return;
-	}
-	(void)err_set(
-		&e, -ECANCELED,
-		"this node joined the swarm, but another operation started before it was ready");
-	ready_end(s, e.code, &e);
+	if (s->ready_wait->condition == READY_JOINED)
+		(void)err_set(&e, -ECANCELED,
+			      "this node joined the swarm, but another operation started before it "
+			      "was ready");
+	ready_end(s, &e);
 }

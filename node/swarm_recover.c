@@ -9,8 +9,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/revive.h"
+#include "node/swarm_address.h"
+#include "node/swarm_agent.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_follow.h"
+#include "node/swarm_found.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_request.h"
 
 #define LISTEN_DEFAULT "0.0.0.0:2377" /* what clients send by default */
 
@@ -51,16 +57,6 @@ static void recovering_end(struct recovering *r)
 
 /* ---- Details that only a running manager knows ---- */
 
-static void live_managers(struct recovering *r, struct manager *m)
-{
-	const char *leader = manager_leader(m);
-	const struct node *n = leader ? store_node(manager_store(m), leader) : NULL;
-
-	if (manager_readable(m, NULL) == 0 && leader && !r->preflight.leader)
-		r->report.leader =
-			xstrdup(n && n->description.hostname ? n->description.hostname : leader);
-}
-
 static void live_describe(struct recovering *r)
 {
 	struct manager *m = r->swarm->manager;
@@ -79,7 +75,8 @@ static void live_describe(struct recovering *r)
 		r->report.open = xcalloc(1, sizeof(uint64_t));
 		*r->report.open = stats.last_index - MIN_OF(stats.commit_index, stats.last_index);
 	}
-	live_managers(r, m);
+	if (manager_readable(m, NULL) == 0 && manager_leader(m) && !r->preflight.leader)
+		r->report.leader = xstrdup(swarm_node_name(manager_store(m), manager_leader(m)));
 	if (r->report.leader && r->report.given_up.n)
 		str_set(&r->preflight.leader, r->report.leader);
 }
@@ -115,15 +112,6 @@ static void recover_read_begin(struct recovering *r, void (*done)(struct world_w
 
 /* ---- Performing the recovery ---- */
 
-static void again_failed(struct swarm *s)
-{
-	s->changing = false;
-	if (s->closed)
-		swarm_closed(s);
-	else
-		swarm_restart(s); /* retries until it succeeds */
-}
-
 /* Handles a failed recovery by restarting the node in its previous role. */
 static void recover_undone(struct recovering *r)
 {
@@ -131,16 +119,16 @@ static void recover_undone(struct recovering *r)
 
 	log_error("the swarm was not recovered: %s", r->err.msg);
 	recovering_end(r);
-	swarm_stop(s, again_failed);
+	swarm_stop(s, SWARM_ON_FAILED, swarm_busy_restart, s);
 }
 
-static void recover_founded(void *arg, const struct err *e)
+static void recover_founded(void *arg, bool started, const struct err *e)
 {
 	struct recovering *r = arg;
 	struct swarm *s = r->swarm;
 
 	r->err = *e;
-	if (s->changing) {
+	if (!started) {
 		recover_undone(r);
 		return;
 	}
@@ -170,10 +158,7 @@ static void recover_final_read(struct world_work *work)
 				   .base = r->base,
 				   .preflight = &r->preflight};
 
-	if (r->swarm->closed && !r->err.code)
-		(void)err_set(&r->err, -ECANCELED,
-			      "the daemon is shutting down; nothing was changed");
-	if (r->err.code) {
+	if (swarm_found_cancel_check(r->swarm, &r->err) < 0) {
 		recover_undone(r);
 		return;
 	}
@@ -194,14 +179,13 @@ static void recover_final_read(struct world_work *work)
 	swarm_found(r->swarm, &f, recover_founded, r);
 }
 
-static void recover_stopped(struct swarm *s)
+static void recover_stopped(void *arg)
 {
-	struct recovering *r = s->recovering;
+	struct recovering *r = arg;
 
-	s->recovering = NULL;
 	r->final = true;
 	seal_key_unref(TAKE_PTR(r->key)); /* it may have been replaced since the first read */
-	if (swarm_seal_key(s, &r->key, &r->err) < 0)
+	if (swarm_seal_key(r->swarm, &r->key, &r->err) < 0)
 		recover_undone(r);
 	else
 		recover_read_begin(r, recover_final_read);
@@ -238,19 +222,13 @@ static void recover_decide(struct recovering *r)
 {
 	struct swarm *s = r->swarm;
 
-	s->reads--;
 	if (r->err.code == 0 && !r->dry_run)
 		(void)may_recover(r, &r->err);
-	if (r->err.code || r->dry_run) {
+	if (r->err.code || r->dry_run)
 		recovering_end(r);
-		if (s->ended) /* the daemon shut down meanwhile */
-			swarm_closed(s);
-		return;
-	}
-	s->phase = SWARM_STARTING;
-	s->changing = true;
-	s->recovering = r;
-	swarm_stop(s, recover_stopped);
+	else
+		swarm_stop(s, SWARM_ON_RECOVER, recover_stopped, r);
+	swarm_unref(s);
 }
 
 static void preflight_done(struct swarm_preflight *p)
@@ -259,8 +237,8 @@ static void preflight_done(struct swarm_preflight *p)
 	const struct swarm *s = r->swarm;
 
 	live_describe(r);
-	r->report.copy = !r->force && (s->dir_is_clone || s->dir_maybe_clone ||
-				       s->refused.code == SESSION_DUPLICATE);
+	r->report.copy = !r->force && (swarm_clone_status(s) != CLONE_NO ||
+				       swarm_agent_refusal(s)->code == SESSION_DUPLICATE);
 	swarm_preflight_number(p, r->force);
 	recover_decide(r);
 }
@@ -394,7 +372,7 @@ static void recover_start(struct swarm *s, const struct swarm_recover *request, 
 		recovering_end(r);
 		return;
 	}
-	s->reads++;
+	swarm_ref(s);
 	recover_read_begin(r, first_read);
 }
 
@@ -406,15 +384,15 @@ void swarm_recover_begin(void *arg, const struct swarm_recover *request, swarm_r
 
 /* Docker's `swarm init --force-new-cluster`, which never takes over a running swarm. */
 
-struct again {
+struct force_new {
 	swarm_done done;
 	void *done_arg;
 };
 
-static void again_done(void *arg, int status, const struct recovery_report *report,
-		       const struct err *e)
+static void force_new_done(void *arg, int status, const struct recovery_report *report,
+			   const struct err *e)
 {
-	struct again *a = arg;
+	struct force_new *a = arg;
 
 	a->done(a->done_arg, status, report ? report->node : NULL, e);
 	free(a);
@@ -432,12 +410,11 @@ static bool pools_differ(const struct strs *given, const struct strs *now)
 static const char *changing_flag(const struct swarm *s, const struct swarm_init *r)
 {
 	static const struct cluster unknown;
-	const struct cluster *c = swarm_store(s) ? store_cluster(swarm_store(s)) : NULL;
+	const struct cluster *c = swarm_cluster(s) ? swarm_cluster(s) : &unknown;
 	const struct cluster_spec *want = &r->spec;
 	struct cluster_spec now;
 	const char *flag = NULL;
 
-	c = c ? c : &unknown;
 	api_cluster_spec(c, &now);
 	if ((r->auto_lock || want->encryption.auto_lock) && !s->state.wrap.key.n)
 		flag = "--autolock";
@@ -474,7 +451,7 @@ void swarm_force_new_cluster(struct swarm *s, const struct swarm_init *r, swarm_
 					.data_path_addr = r->data_path_addr};
 	const char *flag = changing_flag(s, r);
 	struct err e = ERR_INIT;
-	struct again *a;
+	struct force_new *a;
 
 	if (flag && s->phase != SWARM_LOCKED) {
 		done(done_arg,
@@ -489,5 +466,5 @@ void swarm_force_new_cluster(struct swarm *s, const struct swarm_init *r, swarm_
 	a = xcalloc(1, sizeof *a);
 	a->done = done;
 	a->done_arg = done_arg;
-	recover_start(s, &request, true, again_done, a);
+	recover_start(s, &request, true, force_new_done, a);
 }

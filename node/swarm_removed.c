@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 bool swarm_refusal_is_removal(const char *node, const struct err *why)
@@ -86,5 +87,5 @@ int swarm_founder_check(struct swarm *s, const struct generation *theirs, struct
 		      "ignoring a second swarm that was recovered on node %.32s, which is no "
 		      "longer a manager of this one. Run `swarm leave --force` on that node",
 		      str_or_empty(theirs->node));
-	return swarm_rival_met(s, theirs, e);
+	return swarm_rival_met(s, theirs, NULL, e);
 }

@@ -10,8 +10,11 @@
 #include "base/id.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/revive.h"
+#include "node/swarm_address.h"
+#include "node/swarm_found.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_request.h"
 
 struct restoring {
 	struct swarm *swarm;
@@ -34,21 +37,7 @@ static void restoring_end(struct restoring *r)
 	free(r);
 }
 
-static void restore_undone(struct swarm *s)
-{
-	struct err e = ERR_INIT;
-
-	if (swarm_state_remove(s->dir, &e) < 0)
-		log_error("cannot clean up after a failed restore: %s", e.msg);
-	swarm_state_done(&s->state);
-	s->error = ERR_INIT;
-	s->phase = SWARM_INACTIVE;
-	s->changing = false;
-	if (s->closed)
-		swarm_closed(s);
-}
-
-static void restore_founded(void *arg, const struct err *e)
+static void restore_founded(void *arg, bool started, const struct err *e)
 {
 	struct restoring *r = arg;
 	struct swarm *s = r->swarm;
@@ -66,8 +55,8 @@ static void restore_founded(void *arg, const struct err *e)
 			 "since; check them with `shoal token ls`",
 			 r->report.tokens.n);
 	restoring_end(r);
-	if (s->changing)
-		swarm_stop(s, restore_undone);
+	if (!started)
+		swarm_abort(s, e);
 }
 
 static int restore_check(const struct restoring *r, struct err *e)
@@ -76,7 +65,7 @@ static int restore_check(const struct restoring *r, struct err *e)
 
 	if (!store_cluster(r->what.store))
 		return err_set(e, -ENODATA, "the backup does not contain a swarm's state");
-	if (!r->dry_run && (s->phase != SWARM_INACTIVE || s->changing || s->closed))
+	if (!r->dry_run && (s->phase != SWARM_INACTIVE || s->closed))
 		return err_set(e, -EAGAIN,
 			       "this node is already part of a swarm or is joining one");
 	return 0;
@@ -87,27 +76,20 @@ static void restore_decide(struct swarm_preflight *p)
 	struct restoring *r = container_of(p, struct restoring, preflight);
 	struct swarm *s = r->swarm;
 
-	s->reads--;
 	r->report.leader = xstrdup(p->leader);
-	STRS_EACH (id, &p->rejecting) {
-		const struct node *n = store_node(r->what.store, id);
-
-		strs_add(&r->report.rejecting,
-			 n && n->description.hostname ? n->description.hostname : id);
-	}
+	STRS_EACH (id, &p->rejecting)
+		strs_add(&r->report.rejecting, swarm_node_name(r->what.store, id));
 	swarm_preflight_number(p, !r->what.separate);
 	if (restore_check(r, &r->err) < 0 || r->dry_run) {
 		restoring_end(r);
-		if (s->ended) /* the daemon shut down meanwhile */
-			swarm_closed(s);
-		return;
+	} else {
+		r->what.state.old_log =
+			swarm_log_archive_name(world_wall_ns(&s->world), &r->report.generation);
+		swarm_wrap_set(&s->state.wrap, &store_cluster(r->what.store)->unlock_key);
+		swarm_phase_apply(&s->phase, SWARM_ON_RESTORE);
+		swarm_found(s, &r->what, restore_founded, r);
 	}
-	r->what.state.old_log =
-		swarm_log_archive_name(world_wall_ns(&s->world), &r->report.generation);
-	swarm_wrap_set(&s->state.wrap, &store_cluster(r->what.store)->unlock_key);
-	s->phase = SWARM_STARTING;
-	s->changing = true;
-	swarm_found(s, &r->what, restore_founded, r);
+	swarm_unref(s);
 }
 
 static int restore_prepare(struct restoring *r, const struct swarm_restore *request, struct err *e)
@@ -151,7 +133,7 @@ void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recover
 		restoring_end(r);
 		return;
 	}
-	r->swarm->reads++;
+	swarm_ref(r->swarm);
 	if (request->take_over && request->dry_run)
 		swarm_preflight_add_workers(&r->preflight, r->what.store);
 	if (request->take_over)

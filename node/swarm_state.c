@@ -95,6 +95,13 @@ void swarm_state_managers_set(struct swarm_state *s, const struct session_manage
 	s->managers_version = version;
 }
 
+void swarm_state_sole_manager_set(struct swarm_state *s)
+{
+	const struct session_manager self = {.node = s->node, .addr = s->advertise_addr};
+
+	swarm_state_managers_set(s, &self, 1, 0);
+}
+
 static int dir_open(const char *dir, struct err *e)
 {
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

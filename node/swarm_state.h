@@ -67,6 +67,8 @@ void swarm_state_salvage(const char *dir, struct swarm_state *ret);
 /* Replaces the list of managers in memory. */
 void swarm_state_managers_set(struct swarm_state *s, const struct session_manager *v, size_t n,
 			      uint64_t version);
+/* Makes this node the only manager in that list. */
+void swarm_state_sole_manager_set(struct swarm_state *s);
 /* Writes all files. node.json goes last, because it commits the others. */
 int swarm_state_store(const char *dir, const struct swarm_state *s, struct err *e);
 /* Writes only node.json. */

@@ -9,6 +9,10 @@
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
+#include "node/swarm_address.h"
+#include "node/swarm_call.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 struct query {
@@ -99,8 +103,7 @@ static bool is_this_host(const struct surveying *v, const struct session_manager
 	bool advertised = strcmp(m->addr, str_or_empty(s->state.advertise_addr)) == 0;
 
 	return strcmp(m->node, v->self) == 0 &&
-	       ((advertised && !s->dir_is_clone && !s->dir_maybe_clone) ||
-		swarm_address_is_here(ip));
+	       ((advertised && swarm_clone_status(s) == CLONE_NO) || swarm_address_is_here(ip));
 }
 
 static void query_start(struct surveying *v, const struct session_manager *m)

@@ -8,13 +8,13 @@
  * read twice: first while the manager runs, so that a refusal disturbs nothing, and again after it
  * has stopped, when no write can be added.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
 #include "manager/revive.h"
+#include "node/swarm_generation.h"
+#include "node/swarm_impl.h"
 
 struct yielding {
 	struct swarm *swarm;
@@ -33,12 +33,12 @@ static int refuse(struct swarm *s, const struct generation *theirs, const char *
 		      "step down because %s. To keep this swarm, run `swarm leave --force` on the "
 		      "recovered manager; to replace it, run `shoal swarm recover --force` there",
 		      str_or_empty(theirs->node), s->hostname, why);
-	return swarm_rival_met(s, theirs, e);
+	return swarm_rival_met(s, theirs, NULL, e);
 }
 
 static int refuse_newer(struct swarm *s, const struct generation *theirs, struct err *e)
 {
-	(void)snprintf(s->rival.newer, sizeof s->rival.newer, "%s", str_or_empty(theirs->id));
+	swarm_rival_behind_set(s, theirs);
 	return refuse(s, theirs, "it has client writes that the recovered swarm lacks", e);
 }
 
@@ -78,11 +78,7 @@ static void yielding_restart(struct yielding *y)
 	struct swarm *s = y->swarm;
 
 	yielding_end(y);
-	s->changing = false;
-	if (s->closed)
-		swarm_closed(s);
-	else
-		swarm_restart(s);
+	swarm_busy_restart(s);
 }
 
 static void second_read_done(struct world_work *work)
@@ -94,9 +90,10 @@ static void second_read_done(struct world_work *work)
 	yielding_restart(y);
 }
 
-static void manager_stopped(struct swarm *s)
+static void manager_stopped(void *arg)
 {
-	struct yielding *y = s->yielding;
+	struct yielding *y = arg;
+	struct swarm *s = y->swarm;
 
 	seal_key_unref(TAKE_PTR(y->key)); /* it may have been replaced since the first read */
 	if (swarm_seal_key(s, &y->key, NULL) < 0) {
@@ -112,17 +109,12 @@ static void first_read_done(struct world_work *work)
 	struct yielding *y = container_of(work, struct yielding, work);
 	struct swarm *s = y->swarm;
 
-	s->reads--;
 	if (y->newer || !swarm_is_steady(s) || s->state.role != ROLE_MANAGER ||
-	    generation_compare(swarm_generation(s), &y->own) != GENERATION_SAME) {
+	    generation_compare(swarm_generation(s), &y->own) != GENERATION_SAME)
 		yielding_end(y);
-		if (s->ended) /* the daemon shut down meanwhile */
-			swarm_closed(s);
-		return;
-	}
-	s->phase = SWARM_STARTING;
-	s->changing = true;
-	swarm_stop(s, manager_stopped);
+	else
+		swarm_stop(s, SWARM_ON_YIELD, manager_stopped, y);
+	swarm_unref(s);
 }
 
 static int yielding_start(struct swarm *s, const struct call_card *card, struct err *e)
@@ -140,7 +132,7 @@ static int yielding_start(struct swarm *s, const struct call_card *card, struct 
 	table_copy(&call_card_table, &y->card, card);
 	table_copy(&generation_table, &y->own, swarm_generation(s));
 	s->yielding = y;
-	s->reads++;
+	swarm_ref(s);
 	world_work(&s->world, &y->work);
 	return 0;
 }
@@ -169,7 +161,7 @@ int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e)
 			      "it cannot compare their states; upgrade the recovered manager if it "
 			      "runs an older release",
 			      e);
-	if (s->rival.newer[0] && strcmp(s->rival.newer, str_or_empty(theirs->id)) == 0)
+	if (swarm_rival_is_behind(s, theirs))
 		return refuse_newer(s, theirs, e);
 	if (is_from_copy(s, theirs))
 		return refuse(s, theirs, "the other swarm was recovered from a copy of a manager",

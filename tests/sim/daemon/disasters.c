@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "model/swarm/trust.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 

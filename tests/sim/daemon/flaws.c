@@ -15,6 +15,9 @@
 #include "manager/revive.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/liveness/stall.h"
+#include "node/swarm_clone.h"
+#include "node/swarm_found.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 
@@ -151,7 +154,8 @@ int __wrap_swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 int __wrap_swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 {
 	if (flaw == FLAW_BLIND_RECOVERY ||
-	    (flaw == FLAW_COPY_TAKES_OVER && p->swarm->state.host != p->swarm->machine.host))
+	    (flaw == FLAW_COPY_TAKES_OVER &&
+	     p->swarm->state.host != swarm_clone_host(p->swarm).host))
 		return 0;
 	return __real_swarm_preflight_check(p, e);
 }

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "manager/store/changes.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 #include "sim/daemon/story.h"
 

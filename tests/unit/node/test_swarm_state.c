@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
 static bool read_only;
