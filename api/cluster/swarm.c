@@ -91,7 +91,7 @@ TABLE_DEFINE(cluster_view, cluster_view_fields);
  * Copies the spec with Swarm's defaults, for clients that show them and send them back. Shoal has
  * its own Raft timing, and limits the log by bytes unless other entry counts are set.
  */
-static void spec_with_defaults(const struct cluster *c, struct cluster_spec *ret)
+void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret)
 {
 	table_copy(&cluster_spec_table, ret, &c->spec);
 	if (!ret->task_defaults) /* Ansible reads it without checking that it is there. */
@@ -125,7 +125,7 @@ void cluster_view_fill(const struct api_req *r, const struct cluster *c, struct 
 	ret->c.data_port = c->data_port ? c->data_port : 4789;
 	ret->c.subnet_size = c->subnet_size ? c->subnet_size : 24;
 	ret->rotation = c->rotation != NULL;
-	spec_with_defaults(c, &ret->spec);
+	api_cluster_spec(c, &ret->spec);
 	trust_describe(c, &ret->tls);
 	if (r->role != ACCESS_ADMIN)
 		str_set(&ret->spec.ca.external, NULL);

@@ -203,6 +203,9 @@ void api_pending_cancel(struct api_req *r);
 /* Ends the wait, in the call's callback. If the call has failed, responds and returns false. */
 bool api_pending_end(struct api_req *r, int status, const struct err *e);
 
+/* Copies the cluster's spec with Swarm's defaults filled in. Free `ret` with table_done(). */
+void api_cluster_spec(const struct cluster *c, struct cluster_spec *ret);
+
 /* The swarm in GET /swarm and GET /info. All but `spec` and `tls` is borrowed from the store. */
 struct cluster_view {
 	struct cluster c;

@@ -206,10 +206,10 @@ static void test_answers(void **state)
 	struct bus b;
 	size_t at = 0;
 
-	say_str(ANSWER, 1, NULL, ":1.7"); /* the reply to Hello */
+	say_str(METHOD_RETURN, 1, NULL, ":1.7"); /* the reply to Hello */
 	say_str(SIGNAL, 0, NULL, "NameAcquired");
-	say_str(ANSWER, 7, NULL, "to nobody");
-	say_str(ANSWER, 2, NULL, "word");
+	say_str(METHOD_RETURN, 7, NULL, "to nobody");
+	say_str(METHOD_RETURN, 2, NULL, "word");
 	say_str(FAILURE, 3, "org.freedesktop.systemd1.NoSuchUnit", "Unit x not loaded.");
 	say_str(FAILURE, 4, "org.freedesktop.systemd1.UnitExists", "Unit x was there.");
 	say(FAILURE, 5, NULL, "some.Error", NULL, NULL);
@@ -234,11 +234,11 @@ static void test_jobs(void **state)
 	struct err e = ERR_INIT;
 	struct bus b;
 
-	say_str(ANSWER, 1, NULL, ":1.7");
+	say_str(METHOD_RETURN, 1, NULL, ":1.7");
 	say_removed("/job/1", UNIT, "canceled");  /* an older job */
 	say_removed("/job/2", "other", "failed"); /* another unit */
 	say_removed("/job/2", UNIT, "done");      /* before the reply that names the job */
-	say_str(ANSWER, 2, NULL, "/job/2");
+	say_str(METHOD_RETURN, 2, NULL, "/job/2");
 	say_removed("/job/3", UNIT, "failed");
 	start_server(GREETING, true);
 	assert_ok(bus_open(false, &b, &e), &e);
@@ -293,7 +293,7 @@ static void test_nonsense(void **state)
 	struct err e;
 	size_t whole;
 
-	say_str(ANSWER, 1, NULL, ":1.7");
+	say_str(METHOD_RETURN, 1, NULL, ":1.7");
 	whole = script.len;
 	for (size_t i = 0; i < whole; i++) {
 		char kept = script.p[i];
@@ -320,7 +320,7 @@ static void test_size(void **state)
 	/* The reply to Hello first has the maximum size, and then exceeds it. */
 	for (size_t i = 0; i < LIMIT_BUS_MESSAGE - 32; i++)
 		buf_addc(&body, 'x');
-	say(ANSWER, 1, NULL, NULL, "s", &body);
+	say(METHOD_RETURN, 1, NULL, NULL, "s", &body);
 	assert_int_equal(script.len, LIMIT_BUS_MESSAGE);
 	start_server(GREETING, true);
 	assert_ok(bus_open(false, &b, &e), &e);
