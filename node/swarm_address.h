@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 #define CLUSTER_PORT_TEXT "2377"
 

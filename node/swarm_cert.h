@@ -4,7 +4,7 @@
 #pragma once
 
 #include "model/swarm/cluster.h"
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 struct swarm;
 

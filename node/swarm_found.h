@@ -7,7 +7,7 @@
 #include "model/wire/call.h"
 #include "model/wire/recovery.h"
 #include "manager/store/store.h"
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 struct swarm;
 

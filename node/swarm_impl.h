@@ -12,7 +12,7 @@
 #include "manager/raft/raft_disk.h"
 #include "node/swarm.h"
 #include "node/swarm_phase.h"
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 #define DATA_PORT 4789
 

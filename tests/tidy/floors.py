@@ -171,6 +171,10 @@ ROOMS = {
         "metrics": [".", "cluster", "host"],
         "ui": ["."],
     },
+    "node": {
+        "state": [],
+        ".": ["state"],
+    },
     "cli": {
         ".": [],
         "compose": ["."],

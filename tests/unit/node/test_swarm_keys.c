@@ -1,5 +1,5 @@
 /*
- * Tests of node/swarm_keys.h.
+ * Tests of node/state/swarm_keys.h.
  *
  * Each change of the unlock key is interrupted before every file operation in turn. One key must
  * then open the directory, and repeating the change must finish it.
@@ -15,7 +15,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "node/swarm_keys.h"
+#include "node/state/swarm_keys.h"
 
 #define CERT "-----BEGIN CERTIFICATE-----\nabc\n-----END CERTIFICATE-----\n"
 #define KEY "-----BEGIN PRIVATE KEY-----\nxyz\n-----END PRIVATE KEY-----\n"

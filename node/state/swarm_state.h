@@ -10,7 +10,7 @@
 #include "base/crypt/tls.h"
 #include "model/swarm/node.h"
 #include "model/wire/session.h"
-#include "node/swarm_keys.h"
+#include "node/state/swarm_keys.h"
 
 #define SWARM_LOG_ASIDE "left"    /* directory of the log of a previous Raft ID */
 #define SWARM_OLD_LOG "raft.old-" /* name prefix of an archived Raft log */

@@ -5,7 +5,7 @@
  * begins by storing the old one under the new one in BEFORE_FILE, so that the new key opens every
  * mixture of files that a crash can leave.
  */
-#include "node/swarm_keys.h"
+#include "node/state/swarm_keys.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -18,7 +18,7 @@
 #include "base/limits/swarm/autolock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 #define IDENTITY_FILE "identity.pem"
 #define RAFT_KEY_FILE "raft.key"

@@ -3,7 +3,7 @@
  *
  * Files are replaced atomically and in an order that is safe against crashes. See swarm_state.h.
  */
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "node/swarm_state.h"
+#include "node/state/swarm_state.h"
 
 #define NEW_LOG "raft.new"
 
