@@ -16,7 +16,7 @@ from source import FLOORS, includes
 # These headers are the interfaces of the engine and the manager. Several modules implement each of them.
 INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h")
 # Calls between the files below these directories run in one direction.
-ACYCLIC = ("agent/container",)
+ACYCLIC = ("agent/container", "agent/network/endpoint")
 
 
 def objects(root, build):

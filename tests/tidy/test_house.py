@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 CHECKERS = [
     floors.upward, floors.cycles, libraft.private_state,
-    sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
+    sizes.long_files, sizes.long_functions, sizes.crowded_directories, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
     documents.astray, documents.same_names,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
