@@ -33,7 +33,7 @@ int websocket_accept(struct http_req *req, struct buf *ret, struct err *e)
 	const char *key = str_or_empty(http_req_header(req, "Sec-WebSocket-Key"));
 	const char *protocols = str_or_empty(http_req_header(req, "Sec-WebSocket-Protocol"));
 	int protocol_len = (int)strcspn(protocols, ", \t\r\n");
-	auto_free char *exec_client = xasprintf("%s" ACCEPT_SUFFIX, key), *accept = NULL;
+	auto_free char *joined = xasprintf("%s" ACCEPT_SUFFIX, key), *accept = NULL;
 	uint8_t digest[SHA_DIGEST_LENGTH];
 	size_t n = 0;
 	auto_free char *nonce = base64_decode(key, &n);
@@ -49,7 +49,7 @@ int websocket_accept(struct http_req *req, struct buf *ret, struct err *e)
 	}
 	if (!nonce || n != KEY_BYTES)
 		return err_set(e, -EINVAL, "invalid Sec-WebSocket-Key: send 16 bytes in base64");
-	(void)SHA1((const uint8_t *)exec_client, strlen(exec_client), digest);
+	(void)SHA1((const uint8_t *)joined, strlen(joined), digest);
 	accept = base64_encode(digest, sizeof digest);
 	(void)buf_addf(ret,
 		       "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"

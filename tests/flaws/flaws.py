@@ -51,8 +51,8 @@ FLAWS = [
     Flaw("CVE-2021-30465 CVE-2024-45310", FOLLOW,
          "host/test_cve.py::test_mount_targets_that_are_exchanged_meanwhile"),
     Flaw("CVE-2021-41091", [Edit(
-        "agent/host.c", "dir_make(e->config.data_root, 0710, err)",
-        "dir_make(e->config.data_root, 0755, err)")],
+        "agent/host.c", "dir_make(engine->config.data_root, 0710, err)",
+        "dir_make(engine->config.data_root, 0755, err)")],
          "host/test_daemon_killed.py::test_the_data_root_is_closed_to_others"),
     Flaw("CVE-2022-29162", [Edit(
         "runtime/oci/exec.c", "&p->capabilities.permitted};",

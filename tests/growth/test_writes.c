@@ -384,8 +384,8 @@ static bool write_is_constant(write_fn write)
 	struct work few = write_among(&small, write);
 	struct work many = write_among(&large, write);
 
-	return SANITIZED ||
-	       work_within(few, many, (unsigned)(100 + 100 * walks / few.instructions));
+	few.instructions += walks; /* exact, whereas whole percents would round much of it away */
+	return work_within(few, many, 100);
 }
 
 /* Compares each write by itself. `update` may be NULL. The swarms are left as they were. */

@@ -23,7 +23,7 @@ pytestmark = needs.ENGINE + [
                        reason="a sanitizer's memory is not the shim's")]
 
 PROCESSES = 3  # the shim, the process that detaches it, and the init
-MEMORY_COPIES = 1  # processes that get a copy of their parent's memory: the init
+MEMORY_COPIES = 2  # processes that get a copy of their parent's memory: the shim, while it is small, and the init
 SYSTEM_CALLS = 550
 
 

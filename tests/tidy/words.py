@@ -164,7 +164,7 @@ def limits_not_in(root, texts):
 
 def unused_limits(root):
     """A use is in the product's code or in the value of another limit; tests and comments do not count."""
-    code = (LIMIT_DEFINITION.sub("", code_of(root / path)) for path in c_files(root, *FLOORS))
+    code = (LIMIT_DEFINITION.sub("", code_of(root / path)) for path in files(root, ".c", ".h", ".def", under=FLOORS))
     return [f"{name} is used nowhere: remove it" for name in limits_not_in(root, code)]
 
 
