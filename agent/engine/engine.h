@@ -283,13 +283,16 @@ struct engine_attach_ops {
 	void (*end)(void *arg, bool cut);
 	/* Input can be written again. */
 	void (*drain)(void *arg);
+	/* Optional. No later output of the container can be missed. */
+	void (*connected)(void *arg);
 };
 #define ENGINE_STDIN 1
 #define ENGINE_STDOUT 2
 #define ENGINE_STDERR 4
 /*
- * Attaches to a container. If it is not running yet, the streams begin when it starts. Returns NULL
- * and sets `err` on failure.
+ * Attaches to a container. If it is not running yet, the streams begin when it starts. If it is
+ * running, they begin with `connected`, or never with `end`. Returns NULL and sets `err` on
+ * failure.
  */
 struct engine_attach *engine_attach(struct engine *engine, struct container *c, unsigned streams,
 				    const struct engine_attach_ops *ops, void *arg,

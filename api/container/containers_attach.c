@@ -33,6 +33,7 @@ struct attaching {
 	char *id;
 	bool exec; /* `id` is an exec, which starts once the response is sent */
 	struct exec_starting *starting;
+	struct api_req *request; /* set while its response waits for the connection to the shim */
 	struct http_hijack *h;
 	struct attach_websocket *ws; /* or NULL */
 	struct engine_attach *attach;
@@ -156,6 +157,18 @@ static bool attach_on_output(void *arg, int stream, const void *p, size_t n)
 	return true;
 }
 
+static void attach_hijack(struct api_req *r, struct attaching *a);
+
+static void attach_on_connected(void *arg)
+{
+	struct attaching *a = arg;
+
+	if (!a->request)
+		return;
+	api_req_own(a->request, NULL, NULL, NULL);
+	attach_hijack(TAKE_PTR(a->request), a);
+}
+
 static void attach_on_end(void *arg, bool cut)
 {
 	struct attaching *a = arg;
@@ -165,10 +178,12 @@ static void attach_on_end(void *arg, bool cut)
 		a->ws->status = WEBSOCKET_GOING_AWAY;
 	else if (cut)
 		containers_frame_cut(&a->out, a->raw);
-	if (a->h)
+	if (a->h) {
 		attach_finish(a);
-	else
-		a->output_over = true; /* attach_on_opened() finishes up */
+		return;
+	}
+	a->output_over = true; /* attach_on_opened() finishes up */
+	attach_on_connected(a);
 }
 
 static void attach_on_input_drained(void *arg)
@@ -179,8 +194,10 @@ static void attach_on_input_drained(void *arg)
 		http_hijack_pause(a->h, false);
 }
 
-static const struct engine_attach_ops attach_ops = {
-	.output = attach_on_output, .end = attach_on_end, .drain = attach_on_input_drained};
+static const struct engine_attach_ops attach_ops = {.output = attach_on_output,
+						    .end = attach_on_end,
+						    .drain = attach_on_input_drained,
+						    .connected = attach_on_connected};
 
 /* After the hijack, errors can only be reported in the stream. */
 static void fail_inband(struct attaching *a, const struct err *e)
@@ -474,6 +491,12 @@ static int attach_websocket_accept(struct api_req *r, struct attaching *a)
 	return websocket_accept(r->http, &a->ws->handshake, &r->err);
 }
 
+/* The request must be answered even so. attach_on_opened() then frees the state. */
+static void attach_request_gone(struct api_req *r)
+{
+	attach_on_connected(api_req_state(r));
+}
+
 /* Also handles GET /containers/{id}/attach/ws. */
 void container_attach_handler(struct api_req *r)
 {
@@ -502,8 +525,8 @@ void container_attach_handler(struct api_req *r)
 		return;
 	}
 	/*
-	 * Without a replay, attach before responding. A client starts the container as soon as it
-	 * has the response, and must not miss the first output.
+	 * Without a replay, attach before responding. A client starts or signals the container as
+	 * soon as it has the response, and must not miss the output that follows.
 	 */
 	if (a->stream && !a->replay) {
 		a->attach = engine_attach(a->engine, c, a->streams, &attach_ops, a, &r->err);
@@ -513,5 +536,10 @@ void container_attach_handler(struct api_req *r)
 			return;
 		}
 	}
-	attach_hijack(r, a);
+	if (a->attach && c->status == CONTAINER_RUNNING) {
+		a->request = r;
+		api_req_own(r, a, attach_request_gone, NULL);
+	} else {
+		attach_hijack(r, a);
+	}
 }

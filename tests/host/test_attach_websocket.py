@@ -1,16 +1,19 @@
 """GET /containers/{id}/attach/ws, with the SDK's WebSocket client and with frames built by hand."""
 
 import http.client
+import os
 import random
+import signal
 import socket
 import struct
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import needs
 import pytest
 from copylib import connect
 from enginelib import IMAGE
-from waiting import chosen_seed, wait_for
+from waiting import assert_stays, chosen_seed, wait_for
 
 websocket = pytest.importorskip("websocket", reason="needs python3-websocket")
 pytestmark = needs.ENGINE
@@ -74,6 +77,25 @@ def test_older_versions_have_all_streams(daemon, echo, version, opcode):
     ws.send("x")
     assert (ws.subprotocol, receive(ws)) == ("first", (opcode, b"x"))
     ws.close()
+
+
+def test_the_response_waits_until_no_output_can_be_missed(daemon, name):
+    run(daemon, name, "trap 'echo signalled; exit' USR1; echo ready; while true; do read line; done")
+    api = daemon.client().api
+    wait_for("the signal handler", lambda: api.logs(name))
+    shim = int(next(daemon.root.glob(f"exec/*/{api.inspect_container(name)['Id']}/shim.pid")).read_text())
+    with ThreadPoolExecutor() as pool:
+        os.kill(shim, signal.SIGSTOP)
+        try:
+            attaching = pool.submit(attach, daemon, name)
+            with connect(daemon) as impatient:
+                impatient.sendall(f"POST /containers/{name}/attach?{ALL} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+                assert_stays("no response", lambda: not attaching.done(), 0.3)
+        finally:
+            os.kill(shim, signal.SIGCONT)
+        ws = attaching.result()
+    os.kill(api.inspect_container(name)["State"]["Pid"], signal.SIGUSR1)
+    assert (read(ws, 10), receive(ws)) == (b"signalled\n", closed(1000))
 
 
 def test_fragments_and_pings_may_arrive_byte_by_byte(daemon, echo):

@@ -151,7 +151,7 @@ static void attach_free(struct engine_attach *a)
 	free(a);
 }
 
-static void send_early(struct engine_attach *a)
+static void attach_connected(struct engine_attach *a)
 {
 	size_t at = 0;
 
@@ -169,6 +169,8 @@ static void send_early(struct engine_attach *a)
 	a->early_full = false;
 	if (a->leaving && !link_sends(a->link))
 		attach_free(a);
+	else if (a->ops->connected)
+		a->ops->connected(a->arg);
 }
 
 static void connect_done(struct job *j)
@@ -184,7 +186,7 @@ static void connect_done(struct job *j)
 		a->connecting = NULL;
 		if (j->status == 0 && a->list &&
 		    link_new(&a->link, engine->config.loop, &c->client, &ops, a) == 0)
-			send_early(a);
+			attach_connected(a);
 		else if (a->list)
 			attach_ended(a);
 	}
@@ -324,7 +326,7 @@ static void attach_leave(struct engine_attach *a)
 	engine_attach_resume(a);
 }
 
-static size_t attach_connected(const struct attaches *l)
+static size_t attaches_count(const struct attaches *l)
 {
 	size_t n = 0;
 
@@ -353,10 +355,10 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 			      "specify at least one stream to attach to: stdin, stdout or stderr");
 		return NULL;
 	}
-	if (attach_connected(l) >= LIMIT_ATTACHED)
+	if (attaches_count(l) >= LIMIT_ATTACHED)
 		evict_leaving(l);
 	/* The shim would make another client wait, which would block a pool thread. */
-	if (attach_connected(l) >= LIMIT_ATTACHED) {
+	if (attaches_count(l) >= LIMIT_ATTACHED) {
 		(void)err_set(err, -EBUSY,
 			      "too many clients (limit %d) are attached to %.12s: detach one, or "
 			      "read the logs instead",
