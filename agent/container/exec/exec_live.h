@@ -17,7 +17,7 @@ struct exec_live {
 	uint32_t rows, cols;                  /* terminal size */
 	unsigned busy;                        /* pending jobs and requests that refer to it */
 	void (*on_exit)(struct exec_live *x); /* may be NULL */
-	struct monitor *monitor;              /* for a probe, the health check that waits for it */
+	struct exec_probe *waiter;            /* the health probe that waits for it, or NULL */
 };
 
 /* Returns "EXEC-ROOT/execs/ID". The caller frees it. */

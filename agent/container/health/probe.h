@@ -1,0 +1,41 @@
+/*
+ * The interface between the health monitor and the kinds of probe.
+ *
+ * The monitor decides when a probe runs, enforces its timeout and interprets its result. A kind
+ * only performs one attempt. To add a kind, define its struct probe_ops in a file of its own and
+ * select it in probe_begin().
+ */
+#pragma once
+
+#include "agent/container/state/container_live.h"
+
+/* One attempt. The monitor owns it, and initialises it for each start. */
+struct probe {
+	struct container_live *live;
+	/* Called once from the event loop, after the kind has freed its state. 0 means healthy. */
+	void (*done)(struct probe *p, int exit_code);
+	struct err failed; /* set by the kind if it could not make the attempt */
+	struct buf output;
+	bool truncated;
+	void *state; /* the kind's own */
+};
+
+struct probe_ops {
+	void (*start)(struct probe *p);
+	/* Ends an attempt that has timed out. `done` is still called. */
+	void (*abort)(struct probe *p);
+	/* Abandons the attempt. `p` is not used again, and `done` is not called. */
+	void (*cancel)(struct probe *p);
+};
+
+/* Runs the health check's command in the container. */
+extern const struct probe_ops probe_exec_ops;
+
+/* Appends to the text of the result, as far as it has space. */
+static inline void probe_output_add(struct probe *p, const void *data, size_t n)
+{
+	size_t space = p->output.max - p->output.len;
+
+	p->truncated = p->truncated || n > space;
+	(void)buf_add(&p->output, data, MIN_OF(n, space));
+}
