@@ -10,7 +10,7 @@
 #include "base/limits/daemon.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/export/save_impl.h"
-#include "runtime/image/layer/tar_out.h"
+#include "base/tar/tar_out.h"
 
 struct image_saving {
 	struct image_store *store;

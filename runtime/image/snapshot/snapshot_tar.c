@@ -21,7 +21,7 @@
 #include "runtime/image/layer/merged.h"
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/store/store_impl.h"
-#include "runtime/image/layer/tar_out.h"
+#include "base/tar/tar_out.h"
 #include "runtime/image/layer/tree_impl.h"
 
 #define BLOCK (256u << 10)

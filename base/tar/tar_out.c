@@ -1,7 +1,7 @@
 /*
  * A streaming tar writer. See tar_out.h.
  */
-#include "runtime/image/layer/tar_out.h"
+#include "base/tar/tar_out.h"
 
 #include "base/mem.h"
 
