@@ -150,7 +150,8 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.loses("updating", 90)
         page.screenshot("service")
         page.act("Roll back")
-        wait_for("the rollback", lambda: "rollback" in swarm.get(via, "/services/shop_web")["UpdateStatus"]["State"])
+        wait_for("the rollback", lambda: swarm.get(via, "/services/shop_web")["UpdateStatus"]["State"] ==
+                 "rollback_completed", 90)
         page.loses("updating", 90)
         page.done()
         page.act("Rebalance")
