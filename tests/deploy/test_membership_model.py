@@ -13,8 +13,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("spin"), rea
 
 def verify(directory, *defines):
     """Returns the report of an exhaustive search."""
-    for command in (["spin", *defines, "-a", MODEL], ["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-o", "pan", "pan.c"]):
-        subprocess.run(command, cwd=directory, check=True)
+    subprocess.run(["spin", *defines, "-a", MODEL], cwd=directory, check=True)
+    subprocess.run(["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-o", "pan", "pan.c"], cwd=directory, check=True)
     return subprocess.run([directory / "pan", "-w22"], cwd=directory, check=True, text=True, capture_output=True).stdout
 
 
