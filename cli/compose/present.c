@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/compose/stack.h"
+#include "model/service/service_security.h"
 
 static void dollars_double(struct compose_node *n)
 {
@@ -112,15 +112,63 @@ static void build_whole(const struct compose_project *p, struct compose_node *bu
 			path_whole(p, agents->v[i]);
 }
 
-static void service_whole(const struct compose_project *p, struct compose_node *service)
+static void files_whole(const struct compose_project *p, struct compose_node *files)
 {
-	struct compose_node *files = compose_get(service, "env_file");
-	struct compose_node *volumes = compose_get(service, "volumes");
-
-	build_whole(p, compose_get(service, "build"));
 	for (size_t i = 0; files && i < files->n; i++)
 		path_whole(p, files->v[i]->type == COMPOSE_MAP ? compose_get(files->v[i], "path")
 							       : files->v[i]);
+}
+
+static void profile_whole(const struct compose_project *p, struct compose_node *n)
+{
+	const char *name = n->type == COMPOSE_TEXT ? service_security_profile(n->text) : NULL;
+	auto_free char *path = name && *name != '$' ? compose_path(p, n, name) : NULL;
+
+	if (!path)
+		return;
+	free(n->text);
+	n->text = xasprintf("seccomp=%s", path);
+}
+
+/* Values from .env, or from an env_file that refers to it, would be lost in another directory. */
+static void environment_resolve(struct compose_node *service, const struct stack *stack)
+{
+	auto_free char *name = xasprintf("%s_%s", stack->name, service->key);
+
+	LIST_EACH (spec, &stack->services) {
+		struct compose_node *map;
+
+		if (strcmp(spec->name, name) != 0)
+			continue;
+		compose_remove(service, "env_file");
+		if (!spec->task.container->env.n)
+			return;
+		map = compose_new(COMPOSE_MAP, service);
+		STRS_EACH (env, &spec->task.container->env) {
+			const char *value = strchr(env, '=');
+			auto_free char *key = xstrndup(env, strcspn(env, "="));
+			struct compose_node *n = value ? compose_new_text(value + 1, service)
+						       : compose_new(COMPOSE_NULL, service);
+			const struct compose_node *old =
+				compose_get(compose_get(service, "environment"), key);
+
+			n->quoted = value && (!old || old->type != COMPOSE_TEXT || old->quoted);
+			compose_put(map, key, n);
+		}
+		compose_put(service, "environment", map);
+	}
+}
+
+static void service_whole(const struct compose_project *p, struct compose_node *service)
+{
+	struct compose_node *options = compose_get(service, "security_opt");
+	struct compose_node *volumes = compose_get(service, "volumes");
+
+	build_whole(p, compose_get(service, "build"));
+	files_whole(p, compose_get(service, "env_file"));
+	files_whole(p, compose_get(service, "label_file"));
+	for (size_t i = 0; options && i < options->n; i++)
+		profile_whole(p, options->v[i]);
 	for (size_t i = 0; volumes && i < volumes->n; i++)
 		volume_whole(p, volumes->v[i]);
 }
@@ -132,7 +180,7 @@ static struct compose_node *present_section(const struct compose_project *p, con
 	return n && n->type == COMPOSE_MAP ? n : NULL;
 }
 
-void compose_present(struct compose_project *p, bool raw)
+void compose_present(struct compose_project *p, const struct stack *stack)
 {
 	static const char *const blobs[] = {"secrets", "configs"};
 	struct compose_node *services = present_section(p, "services"), *all;
@@ -142,7 +190,9 @@ void compose_present(struct compose_project *p, bool raw)
 	for (size_t k = 0; k < ARRAY_LEN(blobs); k++)
 		for (size_t i = 0; (all = present_section(p, blobs[k])) && i < all->n; i++)
 			path_whole(p, compose_get(all->v[i], "file"));
-	if (!raw)
+	for (size_t i = 0; stack && services && i < services->n; i++)
+		environment_resolve(services->v[i], stack);
+	if (stack)
 		dollars_double(p->root);
 	for (size_t i = 0; services && i < services->n; i++)
 		depends_shorten(services->v[i]);

@@ -5,11 +5,12 @@
  */
 #pragma once
 
-#include "cli/compose/project.h"
+#include "cli/compose/stack.h"
 
 /*
- * Rewrites the project's tree for printing. Dollar signs are escaped as "$$", unless `raw` says
- * that variables were not interpolated. depends_on returns to its short form where that is
- * equivalent. Paths become absolute, so that the output can be used from any directory.
+ * Rewrites the project's tree for printing, so that the output can be used from any directory.
+ * Paths become absolute, and depends_on returns to its short form where that is equivalent. `stack`
+ * is the project's translation, or NULL if variables were not interpolated. With it, each service
+ * gets its resolved environment, and dollar signs are escaped as "$$".
  */
-void compose_present(struct compose_project *p, bool raw);
+void compose_present(struct compose_project *p, const struct stack *stack);

@@ -140,9 +140,8 @@ static STACK_KEY(key_restart)
 	MAKER(data)->restart_at = n;
 }
 
-/* Reads one env_file entry. `environment` overrides it, whichever key comes first in the file. */
-static void service_env_file(struct compose_project *p, const struct compose_node *n,
-			     struct strmap *ret)
+void stack_pairs_file_read(struct compose_project *p, const struct compose_node *n, const char *key,
+			   struct strmap *ret)
 {
 	const struct compose_node *at = n->type == COMPOSE_MAP ? compose_get(n, "path") : n;
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
@@ -161,18 +160,19 @@ static void service_env_file(struct compose_project *p, const struct compose_nod
 	if (rc == -ENOENT && !required)
 		return;
 	if (rc < 0)
-		compose_problem(p, at, "env_file: cannot read %s: %s", path, err_text(&e));
+		compose_problem(p, at, "%s: cannot read %s: %s", key, path, err_text(&e));
 	else if (encoding_to_utf8(path, &b, &e) < 0 ||
 		 (b.len && compose_env_read(path, b.p, &p->vars, ret, &e) < 0))
-		compose_problem(p, at, "env_file: %s", err_text(&e));
+		compose_problem(p, at, "%s: %s", key, err_text(&e));
 }
 
+/* `environment` overrides the files, whichever key comes first. */
 static STACK_KEY(key_env_file)
 {
 	struct strmap files = {0};
 
 	for (size_t i = 0; i < n->n; i++)
-		service_env_file(p, n->v[i], &files);
+		stack_pairs_file_read(p, n->v[i], n->key, &files);
 	LIST_EACH (v, &files)
 		if (!strmap_get(&MAKER(data)->environment, v->key) &&
 		    !strs_has(&MAKER(data)->without, v->key))
@@ -251,6 +251,17 @@ static const struct compose_key service_keys[] = {
 	{.name = "ulimits", .fn = key_ulimits},
 	{.name = "profiles", .fn = key_known},
 	{.name = "build", .fn = key_known}, /* read by stack_service_build() */
+	/* read by stack_service_local() */
+	{.name = "cpus", .fn = key_known},
+	{.name = "devices", .fn = key_known},
+	{.name = "label_file", .fn = key_known},
+	{.name = "mem_limit", .fn = key_known},
+	{.name = "mem_reservation", .fn = key_known},
+	{.name = "pids_limit", .fn = key_known},
+	{.name = "privileged", .fn = key_known},
+	{.name = "scale", .fn = key_known},
+	{.name = "security_opt", .fn = key_known},
+	{.name = "shm_size", .fn = key_known},
 	SKIP("container_name", "tasks are named after their service"),
 	SKIP("expose", "services on the same network can already reach all of each other's ports"),
 	SKIP("pull_policy", "nodes pull images that they do not have"),
@@ -262,46 +273,34 @@ static const struct compose_key service_keys[] = {
 	NO_BUT("cgroup", "private", HOST_OWN),
 	SKIP("cgroupns_mode", HOST_OWN),
 	SKIP("cgroup_parent", HOST_OWN),
-	NO_BUT("cpu_count", "0", "use deploy.resources.limits.cpus"),
-	NO_BUT("cpu_percent", "0", "use deploy.resources.limits.cpus"),
-	NO_BUT("cpu_period", "0", "use deploy.resources.limits.cpus"),
-	NO_BUT("cpu_quota", "0 -1", "use deploy.resources.limits.cpus"),
+	NO_BUT("cpu_count", "0", "use cpus"),
+	NO_BUT("cpu_percent", "0", "use cpus"),
+	NO_BUT("cpu_period", "0", "use cpus"),
+	NO_BUT("cpu_quota", "0 -1", "use cpus"),
 	NO_BUT("cpu_rt_period", "0", "services do not have this limit"),
 	NO_BUT("cpu_rt_runtime", "0", "services do not have this limit"),
 	NO_BUT("cpu_shares", "0", "use deploy.resources.reservations.cpus"),
-	NO_BUT("cpus", "0", "use deploy.resources.limits.cpus"),
 	NO("cpuset", "services do not have this limit"),
 	NO("credential_spec", "it is for Windows only"),
 	NO("device_cgroup_rules", "tasks cannot be given devices this way"),
-	NO("devices", "use the label " DEVICES_LABEL),
 	SKIP("domainname", "include the domain in hostname instead"),
 	SKIP("external_links", HOST_OWN),
 	NO("gpus", "tasks cannot be given devices this way"),
 	NO_BUT("ipc", "private shareable", HOST_OWN),
-	NO("label_file", "list the labels under the labels key"),
 	SKIP("links", "services find each other by name on their networks"),
 	SKIP("mac_address", HOST_OWN),
-	NO_BUT("mem_limit", "0", "use deploy.resources.limits.memory"),
-	NO_BUT("mem_reservation", "0", "use deploy.resources.reservations.memory"),
 	NO_BUT("mem_swappiness", "-1", "use 'shoal service update --memory-swappiness'"),
 	NO_BUT("memswap_limit", "0", "use 'shoal service update --memory-swap'"),
 	NO("models", "a swarm cannot run AI models"),
 	NO("network_mode", "use networks; for host networking, declare the external network host"),
 	NO("oom_kill_disable", "services do not have this limit"),
 	NO("pid", HOST_OWN),
-	NO_BUT("pids_limit", "0 -1", "use deploy.resources.limits.pids"),
 	NO("platform", "use deploy.placement.constraints with node.platform.arch"),
 	NO("post_start", "services have no hooks"),
+	NO("pre_start", "services have no hooks; use depends_on with a job"),
 	NO("pre_stop", "services have no hooks"),
-	NO("privileged", "use the label " PRIVILEGED_LABEL),
 	NO("provider", "a service must be a container"),
 	NO_BUT("runtime", "runc", "tasks use the default runtime of their node"),
-	NO_BUT("scale", "1", "use deploy.replicas"),
-	NO("security_opt", "security options cannot be set in a stack"),
-	{.name = "shm_size",
-	 .why = "mount a tmpfs of the required size at /dev/shm",
-	 .plain = "64m 64mb 67108864",
-	 .harmless = true},
 	NO("storage_opt", "services do not have this limit"),
 	NO("use_api_socket", "mount the daemon's socket under the volumes key"),
 	NO_BUT("userns_mode", "host", HOST_OWN),
@@ -378,6 +377,7 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	if (!spec->mode.global && !spec->mode.replicated && !spec->mode.replicated_job &&
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
+	stack_service_local(p, &m);
 	restart_fill(p, &m);
 	service_labels_fill(p, &m);
 	stack_service_order(spec);

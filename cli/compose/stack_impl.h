@@ -41,6 +41,11 @@ void stack_service_order(struct service_spec *s);
 void stack_service_build(struct compose_project *p, struct service_maker *m);
 /* Reads one entry of `ulimits`. */
 void stack_ulimit_read(struct compose_project *p, const struct compose_node *n, struct ulimit *ret);
+/* Reads the keys of service_local.c. Call it after all other keys, once the mode is set. */
+void stack_service_local(struct compose_project *p, struct service_maker *m);
+/* Adds the NAME=VALUE lines of one entry of `key`, which is env_file or label_file. */
+void stack_pairs_file_read(struct compose_project *p, const struct compose_node *n, const char *key,
+			   struct strmap *ret);
 /* Reads cap_add and cap_drop. */
 void stack_service_caps(struct compose_project *p, struct service_maker *m);
 /* Checks that all dependencies can be met, and sorts the services with dependencies first. */

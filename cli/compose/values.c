@@ -45,12 +45,12 @@ static bool values_has_word(const char *words, const char *word)
 	return false;
 }
 
-static bool is_default(const struct compose_node *n, const struct compose_key *key)
+bool compose_is_default(const struct compose_node *n, const char *plain)
 {
 	if (n->type != COMPOSE_TEXT)
 		return n->n == 0;
 	return !*n->text || values_has_word("false no off", n->text) ||
-	       values_has_word(key->plain, n->text);
+	       values_has_word(plain, n->text);
 }
 
 void compose_keys(struct compose_project *p, const struct compose_node *map,
@@ -74,7 +74,7 @@ void compose_keys(struct compose_project *p, const struct compose_node *map,
 			compose_problem(p, child, "unknown key %.60s", child->key);
 		else if (keys[at].fn)
 			keys[at].fn(p, child, data);
-		else if (is_default(child, &keys[at]))
+		else if (compose_is_default(child, keys[at].plain))
 			continue;
 		else if (keys[at].harmless)
 			compose_warn(p, child, "%s is ignored: %s", child->key, keys[at].why);

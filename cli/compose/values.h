@@ -23,6 +23,9 @@ struct compose_key {
 	const char *plain; /* space-separated values that match the default; may be NULL */
 	bool harmless;
 };
+/* Returns whether the value is null, false, empty or one of the words in `plain`, which may be
+ * NULL. */
+bool compose_is_default(const struct compose_node *n, const char *plain);
 /* Dispatches each key of `map` through `keys`. Skips x-* keys; unknown keys are problems. */
 void compose_keys(struct compose_project *p, const struct compose_node *map,
 		  const struct compose_key *keys, size_t n, void *data);

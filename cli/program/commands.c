@@ -205,6 +205,7 @@ static const struct flag audit_flags[] = {
 	{"limit-memory", 0, FLAG_BYTES, "Limit memory"}, \
 	{"limit-pids", 0, FLAG_INT, "Limit the number of processes (0 = unlimited)"}, \
 	{"memory-swap", 0, FLAG_STRING, "Swap in addition to the memory limit (-1: unlimited)"}, \
+	{"shm-size", 0, FLAG_BYTES, "Size of /dev/shm (0: the default of 64 MB)"}, \
 	{"memory-swappiness", 0, FLAG_INT, "Memory swappiness (0 to 100; -1: the node's)"}, \
 	{"no-resolve-image", 0, FLAG_BOOL, "Do not query the registry for the image's digest"}, \
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}, \

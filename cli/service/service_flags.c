@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
+#include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
 
@@ -270,6 +271,9 @@ int service_flags_apply(struct cli *c, const struct flags *f, bool create, struc
 	    spec_health(&container->healthcheck, f, e) < 0 || service_restart(t, f, e) < 0 ||
 	    mode_apply(&s->mode, f, e) < 0 || service_endpoint_mode(s, f, e) < 0 ||
 	    service_lists_apply(c, f, create, s, e) < 0 || labels_apply(s, f, e) < 0)
+		return e->code;
+	if (flag_is_set(f, "shm-size") &&
+	    service_shm_set(container, flag_get(f, "shm-size")->number, e) < 0)
 		return e->code;
 	return service_swap(c, f, t, e);
 }

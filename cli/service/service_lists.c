@@ -4,8 +4,10 @@
  * An edit removes the items of --NAME-rm from a list, and then adds those of --NAME-add. `service
  * create` adds the items of --NAME to an empty spec.
  */
+#include <fcntl.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
@@ -14,6 +16,7 @@
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
 #include "model/host/task_rights.h"
+#include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
 
@@ -181,6 +184,26 @@ static int mounts_edit(const struct list_edit *x, struct err *e)
 			       !x->create && text_is(old->target, m.target));
 		*LIST_ADD(&c->mounts) = m;
 	}
+	return 0;
+}
+
+static int profile_read(void *arg, const char *path, struct buf *ret, struct err *e)
+{
+	int rc = file_read_at(AT_FDCWD, path, ret);
+
+	return rc < 0 ? err_set(e, rc, "%s", strerror(-rc)) : 0;
+}
+
+static int security_edit(const struct list_edit *x, struct err *e)
+{
+	static const struct profile_reader reader = {.read = profile_read};
+
+	STRS_EACH (option, x->remove)
+		if (service_security_remove(x->container, option, e) < 0)
+			return e->code;
+	STRS_EACH (option, x->add)
+		if (service_security_add(x->container, option, &reader, e) < 0)
+			return e->code;
 	return 0;
 }
 

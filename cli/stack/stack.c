@@ -101,7 +101,7 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 	int status = stack_session_open(c, f, "stack", raw, COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0)
-		compose_present(&s.p, raw);
+		compose_present(&s.p, raw ? NULL : &s.stack);
 	if (status == 0 && compose_yaml_write(s.p.root, &text) < 0) {
 		struct err e = ERR_INIT;
 

@@ -86,6 +86,10 @@ enum service_setting_type {
 	CUSTOM(devices_edit, "device", 0,                                                          \
 	       "Add a host device to the containers, on nodes that allow it", "Add a host device", \
 	       "Remove a device by its path on the host")                                          \
+	CUSTOM(security_edit, "security-opt", 0,                                                   \
+	       "Security options (no-new-privileges, seccomp=FILE|unconfined, "                    \
+	       "apparmor=unconfined)",                                                             \
+	       "Add or update a security option", "Remove a security option by its key")           \
 	CUSTOM(generics_edit, "generic-resource", 0,                                               \
 	       "User defined resources to reserve (KIND=NUMBER)",                                  \
 	       "Add a user defined resource (KIND=NUMBER)",                                        \

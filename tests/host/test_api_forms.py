@@ -166,7 +166,7 @@ def test_removing_the_ingress_network_needs_confirmation(swarm):
     swarm.docker("network", "create", "-d", "overlay", "--ingress", "ingress")
 
 
-@pytest.mark.parametrize("line", ["links: [b]", "external_links: [b]", "domainname: d", "shm_size: 1g",
+@pytest.mark.parametrize("line", ["links: [b]", "external_links: [b]", "domainname: d",
                                   "mac_address: '02:00:00:00:00:01'", "cgroup_parent: p", "cgroupns_mode: host"])
 def test_harmless_keys_that_docker_stack_ignores_cause_a_warning(daemon, line):
     done = shoal(daemon, "stack", "config", "-c", "-", reply=f"services: {{a: {{image: i, {line}}}}}")

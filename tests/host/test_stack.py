@@ -85,9 +85,34 @@ def test_deploy_again_prune_and_rm(swarm):
 
 def test_what_is_not_supported_stops_the_deployment(swarm):
     said = swarm("stack", "deploy", "-c", "-", "bad", code=1,
-                 stdin=f"services:\n  a: {{image: {IMAGE}, privileged: true, pid: host}}\n")
-    assert "<stdin>:2:" in said and "privileged is not supported" in said and "pid is" in said
+                 stdin=f"services:\n  a: {{image: {IMAGE}, uts: host, pid: host}}\n")
+    assert "<stdin>:2:" in said and "uts is not supported" in said and "pid is" in said
     assert swarm("stack", "ls", "--format", "{{.Name}}") == ""
+
+
+def test_security_options_and_shm_size_reach_the_task(swarm):
+    probe = "grep -E '^(NoNewPrivs|Seccomp):' /proc/1/status; df -k /dev/shm | tail -1; stat -c %a /dev/shm"
+
+    def seen():
+        words = swarm("exec", "sec_a.1", "sh", "-c", probe).split()
+        return words[1], words[3], words[5], words[-1]
+
+    swarm("stack", "deploy", "-c", "-", "--resolve-image", "never", "--detach=false", "sec", stdin=f"""
+services:
+  a:
+    image: {IMAGE}
+    command: sleep 1000
+    stop_grace_period: 0s
+    security_opt: ["no-new-privileges:true", "seccomp:unconfined"]
+    shm_size: 1m
+    deploy: {{update_config: {{monitor: 100ms}}}}
+""")
+    assert seen() == ("1", "0", "1024", "1777")
+    swarm("service", "update", "-q", "--security-opt-rm", "seccomp", "--security-opt-add", "no-new-privileges=false",
+          "--shm-size", "0", "sec_a")
+    assert seen() == ("0", "2", "65536", "1777")
+    assert "not supported for services" in swarm("service", "update", "--security-opt-add", "label=x", "sec_a", code=1)
+    swarm("stack", "rm", "--detach=false", "sec")
 
 
 def test_config(swarm, tmp_path):

@@ -44,6 +44,20 @@ static const char *const service_rows[][2] = {
 	{"    environment: {B: 1, A: \"x y\", TAG: , NONE: }\n",
 	 "\"Env\":[\"A=x y\",\"B=1\",\"NONE\",\"TAG=7\"]"},
 	{"    environment: [B=2=3, TAG]\n", "\"Env\":[\"B=2=3\",\"TAG=7\"]"},
+	{"    cpus: 0.5\n    mem_limit: 64M\n    pids_limit: 9\n",
+	 "\"Limits\":{\"NanoCPUs\":500000000,\"MemoryBytes\":67108864,\"Pids\":9"},
+	{"    cpus: 0.5\n    deploy: {resources: {limits: {cpus: '0.5', pids: 9}}}\n",
+	 "\"NanoCPUs\":500000000,\"Pids\":9"},
+	{"    mem_reservation: 8m\n", "\"Reservations\":{\"MemoryBytes\":8388608"},
+	{"    scale: 0\n", "{\"Replicated\":{\"Replicas\":0}}"},
+	{"    privileged: true\n", "\"shoal.privileged\":\"true\""},
+	{"    devices: [/dev/fuse, {source: /dev/a, permissions: r}]\n",
+	 "\"shoal.devices\":\"/dev/fuse,/dev/a:/dev/a:r\""},
+	{"    security_opt: ['no-new-privileges:true', 'label:disable']\n",
+	 "\"NoNewPrivileges\":true"},
+	{"    security_opt: ['seccomp:unconfined', apparmor=unconfined]\n",
+	 "\"Seccomp\":{\"Mode\":\"unconfined\"},\"AppArmor\":{\"Mode\":\"disabled\"}"},
+	{"    shm_size: 1m\n", "\"Target\":\"/dev/shm\",\"TmpfsOptions\":{\"SizeBytes\":1048576"},
 	{"    deploy: {replicas: 3}\n", "{\"Replicated\":{\"Replicas\":3}}"},
 	{"    deploy: {mode: global}\n", "\"Mode\":{\"Global\":{}}"},
 	{"    deploy: {mode: replicated-job, replicas: 2}\n",
@@ -120,7 +134,7 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	refuses("a: 1\n---\nb: 1\n", "more than one document");
 	refuses("{}", "there are no services");
 	refuses("services: {a: {}}", "the service a has no image");
-	refuses(A "    privileged: true\n", "c.yml:4:17: privileged is not supported");
+	refuses(A "    pid: host\n", "c.yml:4:10: pid is not supported");
 	refuses(A "    wrong: true\n", "c.yml:4:12: unknown key wrong");
 	refuses(A "    network_mode: host\n",
 		"network_mode is not supported: use networks; for host networking, declare");
@@ -462,6 +476,7 @@ static void what_asks_for_nothing_is_taken(void **state)
 		"pid: ''",
 		"ipc: private",
 		"mem_limit: 0",
+		"scale: 1\n    deploy: {mode: global}",
 		"pids_limit: -1",
 		"shm_size: 64M",
 		"runtime: runc",
@@ -478,10 +493,23 @@ static void what_asks_for_nothing_is_taken(void **state)
 	};
 	static const char *const requests[] = {
 		"userns_mode: keep-id",
-		"privileged: true",
-		"devices: [/dev/fuse]",
+		"privileged: maybe",
+		"devices: [nvidia.com/gpu=all]",
+		"devices: ['/dev/a,/dev/b']",
+		"devices: /dev/fuse",
+		"security_opt: ['label=type:x']",
+		"security_opt: [apparmor=custom]",
+		"security_opt: [no-new-privileges=maybe]",
+		"security_opt: [seccomp=missing.json]",
+		"label_file: missing",
+		"pre_start: [{command: x}]",
+		"shm_size: large",
+		"scale: -1",
+		"scale: 2\n    deploy: {replicas: 3}",
+		"scale: 2\n    deploy: {mode: global}",
+		"cpus: 1\n    deploy: {resources: {limits: {cpus: 2}}}",
+		"privileged: true\n    labels: {shoal.privileged: 'false'}",
 		"pid: host",
-		"mem_limit: 1g",
 		"volumes: ['a:/b:fast']",
 		"ipc: host",
 		"ports: ['127.0.0.1:80:80']",
@@ -633,11 +661,43 @@ static void shown_paths_are_whole(void **state)
 
 	make(&m, files, NULL);
 	assert_sound(&m);
-	compose_present(&m.p, false);
+	compose_present(&m.p, NULL);
 	assert_int_equal(compose_yaml_write(m.p.root, &out), 0);
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
 		if (!strstr(buf_text(&out), parts[i]))
 			fail_msg("no %s in\n%s", parts[i], buf_text(&out));
+	unmake(&m);
+}
+
+static void the_printed_project_needs_no_file_of_its_directory(void **state)
+{
+	static const struct memory_file files[] = {
+		{"app/c.yml",
+		 "services: {a: {image: i, env_file: vars, environment: [P, UNSET], "
+		 "label_file: labels, labels: {k: own}, security_opt: ['seccomp:p.json']}}"},
+		{"/dir/app/.env", "P='s$3'"},
+		{"/dir/app/vars", "URL=db://${P}@db"},
+		{"/dir/app/labels", "k=file\nl=file"},
+		{"/dir/app/p.json", "{}"},
+		{NULL, NULL}};
+	static const char *const parts[] = {"P: \"s$$3\"", "URL: \"db://s$$3@db\"",
+					    "UNSET:", "/dir/app/labels", "seccomp=/dir/app/p.json"};
+	const struct container_spec *c;
+	auto_buf out = BUF_INIT(10000);
+	struct made m;
+
+	make(&m, files, NULL);
+	assert_sound(&m);
+	c = service(&m, "st_a")->task.container;
+	assert_string_equal(strmap_get(&c->labels, "k"), "own");
+	assert_string_equal(strmap_get(&c->labels, "l"), "file");
+	assert_memory_equal(c->privileges->seccomp->profile.p, "{}", 2);
+	compose_present(&m.p, &m.s);
+	assert_int_equal(compose_yaml_write(m.p.root, &out), 0);
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+		if (!strstr(buf_text(&out), parts[i]))
+			fail_msg("no %s in\n%s", parts[i], buf_text(&out));
+	assert_null(strstr(buf_text(&out), "env_file"));
 	unmake(&m);
 }
 
@@ -666,6 +726,7 @@ int main(void)
 		TEST(other_encodings),
 		TEST(each_key_is_known),
 		TEST(shown_paths_are_whole),
+		TEST(the_printed_project_needs_no_file_of_its_directory),
 	};
 
 	return RUN_TESTS(tests);

@@ -165,7 +165,7 @@ static void test_config_makes_every_path_absolute(void **state)
 	struct made m;
 
 	make_text(&m, "services: {a: {image: x, build: {ssh: [default, k=sock]}}}");
-	compose_present(&m.p, false);
+	compose_present(&m.p, &m.s);
 	build = compose_get(compose_get(compose_get(m.p.root, "services"), "a"), "build");
 	assert_non_null(compose_get(build, "context"));
 	assert_string_equal(compose_get(build, "context")->text, "/dir");
