@@ -63,6 +63,23 @@ int swarm_address(const char *text, const char *flag, const char *like, char **r
 	return 0;
 }
 
+int swarm_address_specific(const char *text, const char *flag, const char *like, char **ret,
+			   struct err *e)
+{
+	auto_free char *address = NULL;
+	int rc = swarm_address(text, flag, like, &address, e);
+
+	if (rc < 0)
+		return rc;
+	if (swarm_address_is_any(address))
+		return err_set(e, -EINVAL,
+			       "%s must be a non-zero IP address or network interface, because "
+			       "other nodes connect to it",
+			       flag);
+	*ret = TAKE_PTR(address);
+	return 0;
+}
+
 int swarm_listen_address(const char *text, char **ret, struct err *e)
 {
 	auto_free char *name = NULL, *port = NULL;
@@ -222,10 +239,10 @@ int swarm_addresses_find(struct swarm_state *state, const char *listen, const ch
 	if (rc == 0 && !str_is_set(advertise) && !swarm_address_is_any(state->listen_addr))
 		advertise = state->listen_addr;
 	if (rc == 0)
-		rc = swarm_address(advertise, "--advertise-addr", state->listen_addr,
-				   &state->advertise_addr, e);
+		rc = swarm_address_specific(advertise, "--advertise-addr", state->listen_addr,
+					    &state->advertise_addr, e);
 	if (rc == 0 && data && *data)
-		rc = swarm_address(data, "--data-path-addr", NULL, &given, e);
+		rc = swarm_address_specific(data, "--data-path-addr", NULL, &given, e);
 	if (rc == 0)
 		state->data_addr = swarm_address_ip(given ? given : state->advertise_addr);
 	swarm_given_record(state, listen, advertise, data);

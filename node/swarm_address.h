@@ -13,6 +13,9 @@
  * `like` ("IP:PORT"), or 2377 if `like` is NULL. `flag` is used in messages.
  */
 int swarm_address(const char *text, const char *flag, const char *like, char **ret, struct err *e);
+/* The same for an address that other nodes connect to, which must not be a wildcard. */
+int swarm_address_specific(const char *text, const char *flag, const char *like, char **ret,
+			   struct err *e);
 /* The same for --listen-addr, which may be a wildcard and defaults to 0.0.0.0. */
 int swarm_listen_address(const char *text, char **ret, struct err *e);
 /* Resolves the listen, advertise and data path addresses into an empty `state`, as init does. */

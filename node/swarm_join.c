@@ -271,15 +271,15 @@ static int join_addresses(struct swarm_state *state, const struct swarm_join *r,
 		return rc;
 	port = strrchr(state->listen_addr, ':');
 	if (r->advertise_addr && *r->advertise_addr)
-		rc = swarm_address(r->advertise_addr, "--advertise-addr", state->listen_addr,
-				   &state->advertise_addr, e);
+		rc = swarm_address_specific(r->advertise_addr, "--advertise-addr",
+					    state->listen_addr, &state->advertise_addr, e);
 	/* ":PORT": the manager fills in our source IP */
 	else if (swarm_address_is_any(state->listen_addr))
 		state->advertise_addr = xstrdup(port);
 	else
 		state->advertise_addr = xstrdup(state->listen_addr);
 	if (rc == 0 && r->data_path_addr && *r->data_path_addr)
-		rc = swarm_address(r->data_path_addr, "--data-path-addr", NULL, &given, e);
+		rc = swarm_address_specific(r->data_path_addr, "--data-path-addr", NULL, &given, e);
 	if (rc == 0 && given)
 		state->data_addr = swarm_address_ip(given);
 	else if (rc == 0 && r->advertise_addr && *r->advertise_addr)

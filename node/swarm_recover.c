@@ -286,7 +286,7 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 			       "give the new one with --advertise-addr",
 			       state->advertise_addr);
 	}
-	rc = swarm_address(wanted, "--advertise-addr", state->advertise_addr, &address, e);
+	rc = swarm_address_specific(wanted, "--advertise-addr", state->advertise_addr, &address, e);
 	if (rc < 0)
 		return rc;
 	/* The data path address follows unless it was a different address. */
@@ -318,7 +318,7 @@ static int addresses_set(struct swarm_state *state, const struct swarm_recover *
 		swarm_given_update(state, r->listen_addr, r->advertise_addr, r->data_path_addr);
 	if (rc < 0 || !r->data_path_addr || !*r->data_path_addr)
 		return rc;
-	rc = swarm_address(r->data_path_addr, "--data-path-addr", NULL, &given, e);
+	rc = swarm_address_specific(r->data_path_addr, "--data-path-addr", NULL, &given, e);
 	if (rc < 0)
 		return rc;
 	free(state->data_addr);

@@ -322,7 +322,8 @@ struct engine_exec {
 	char *container; /* container ID */
 	struct exec_config config;
 	enum exec_status status;
-	int64_t pid; /* host PID; 0 before the start, and kept after the exit */
+	bool starting; /* its start was accepted, although its status may still be EXEC_CREATED */
+	int64_t pid;   /* host PID; 0 before the start, and kept after the exit */
 	int32_t exit_code;
 	int64_t finished_ns;
 	bool probe; /* a health probe: not listed, and discarded when it exits */

@@ -111,7 +111,7 @@ int run_dir_files(const char *dir, const struct engine_files *files, struct err 
 		executable = executable || (f->mode & 0111);
 	}
 	rc = memory_mount(memory, bytes, files->list.n, e);
-	/* A bind mount keeps the noexec of its source, which would stop a build step's script. */
+	/* A bind mount keeps the noexec of its source, which would stop a script. */
 	if (rc == 0 && executable &&
 	    mount(NULL, memory, NULL, MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV, NULL) < 0)
 		rc = err_sys(e, "cannot allow execution in %s", memory);

@@ -269,13 +269,17 @@ static char *plugin_text_quote(const char *text)
 static int plugin_response_read(const struct http_answer *a, struct plugin_response *ret,
 				struct err *e)
 {
-	int rc = json_read(&plugin_response_table, buf_text(&a->body), a->body.len, ret, NULL);
+	const char *body = buf_text(&a->body);
+	/* Go encodes a nil response as null. */
+	bool nil = strncmp(body, "null", 4) == 0 && 4 + strspn(body + 4, " \t\r\n") == a->body.len;
+	int rc = json_read(&plugin_response_table, nil ? "{}" : body, nil ? 2 : a->body.len, ret,
+			   NULL);
 	bool refused = rc == 0 && str_is_set(ret->error);
 	auto_free char *text = NULL;
 
 	if (rc == 0 && !refused && a->status == 200)
 		return 0;
-	text = plugin_text_quote(refused ? ret->error : buf_text(&a->body));
+	text = plugin_text_quote(refused ? ret->error : body);
 	plugin_response_done(ret);
 	if (refused)
 		return err_set(e, PLUGIN_REFUSED, "%s", text);

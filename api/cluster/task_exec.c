@@ -375,7 +375,7 @@ static void exec_resize(struct api_req *r)
 static void exec_inspect(struct api_req *r)
 {
 	static const enum exec_status states[] = {[TASK_EXEC_CREATED] = EXEC_CREATED,
-						  [TASK_EXEC_STARTING] = EXEC_CREATED,
+						  [TASK_EXEC_STARTING] = EXEC_RUNNING,
 						  [TASK_EXEC_RUNNING] = EXEC_RUNNING,
 						  [TASK_EXEC_ENDED] = EXEC_ENDED};
 	struct task_exec *x = exec_find(r, exec_inspect_handler);

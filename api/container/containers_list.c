@@ -216,7 +216,7 @@ static bool volume_matches(const struct filters *f, const struct container *c)
 	if (!filters_has(f, "volume"))
 		return true;
 	LIST_EACH (m, &c->mounts)
-		if ((m->name && filters_match(f, "volume", m->name)) ||
+		if (filters_match(f, "volume", m->name ? m->name : str_or_empty(m->source)) ||
 		    (m->destination && filters_match(f, "volume", m->destination)))
 			return true;
 	return false;

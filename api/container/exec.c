@@ -170,7 +170,8 @@ void exec_inspect_reply(struct api_req *r, const struct engine_exec *x,
 	if (place)
 		view.place = *place;
 	view.id = x->id;
-	view.running = x->status == EXEC_RUNNING;
+	/* Clients take "not running" after an accepted start for the exit. */
+	view.running = x->status == EXEC_RUNNING || (x->status == EXEC_CREATED && x->starting);
 	view.exit_code = x->status == EXEC_ENDED && !view.place.error ? &exit_code : NULL;
 	view.can_remove = x->status == EXEC_ENDED;
 	view.process = (struct process_view){

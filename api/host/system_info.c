@@ -69,7 +69,6 @@ static void cluster_fill(const struct api_req *r, struct manager *m, struct info
 	const struct node *n;
 	struct store_search w;
 
-	ret->control = true;
 	ret->nodes = (int64_t)store_count(store, KIND_NODE);
 	store_search_start(&w, store, store_range_all(KIND_NODE, INDEX_MANAGER));
 	while ((n = store_search_next(&w)))
@@ -93,6 +92,7 @@ static void swarm_fill(struct api_req *r, struct info_swarm *ret, struct cluster
 	ret->error = (char *)status.error;
 	ret->managers_known.v = (struct swarm_peer *)status.managers;
 	ret->managers_known.n = status.n_managers;
+	ret->control = m != NULL; /* also without a leader, or scripts would take it for a worker */
 	if (m && manager_readable(m, &r->err) == 0)
 		cluster_fill(r, m, ret, storage);
 	else if (m && (!ret->error || !*ret->error))

@@ -176,7 +176,9 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 		http_tunnel_hold(req->origin->tunnel);
 	memcpy(req->method, method, strnlen(method, sizeof req->method - 1));
 	req->expects = http_req_header(req, "Expect") != NULL;
-	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade");
+	/* As in Docker, the header Upgrade suffices. */
+	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade") ||
+		       http_req_header(req, "Upgrade");
 	req->is_1_0 = strcmp(version, "HTTP/1.0") == 0;
 	refusal = http_head_check(req, &status);
 	if (refusal)

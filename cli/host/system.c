@@ -117,7 +117,7 @@ static void info_swarm(struct cli *c, const json_t *s)
 		(void)fprintf(c->out, "  Error: %s\n", view_text(s, "Error"));
 	(void)fprintf(c->out, "  Is Manager: %s\n",
 		      json_is_true(view_at(s, "ControlAvailable")) ? "true" : "false");
-	if (json_is_true(view_at(s, "ControlAvailable")))
+	if (*view_text(s, "Cluster.ID"))
 		(void)fprintf(c->out,
 			      "  ClusterID: %s\n  Managers: %" PRId64 "\n  Nodes: %" PRId64 "\n",
 			      view_text(s, "Cluster.ID"), view_number(s, "Managers"),

@@ -51,7 +51,6 @@ static bool subpath_is_local(const char *subpath)
 int volume_options_check(const struct strmap *options, struct err *e)
 {
 	static const char *const known[] = {"type", "o", "device", "size", NULL};
-	static const char *const required[] = {"device", "type"};
 	const char *size = strmap_get(options, "size");
 	int64_t bytes;
 
@@ -60,9 +59,12 @@ int volume_options_check(const struct strmap *options, struct err *e)
 	for (size_t i = 0; i < options->n; i++)
 		if (!mount_is_one_of(options->v[i].key, known))
 			return err_set(e, -EINVAL, "invalid option: \"%.64s\"", options->v[i].key);
-	for (size_t i = 0; options->n > (size ? 1u : 0u) && i < ARRAY_LEN(required); i++)
-		if (!str_is_set(strmap_get(options, required[i])))
-			return err_set(e, -EINVAL, "missing required option: \"%s\"", required[i]);
+	if (options->n == (size ? 1u : 0u))
+		return 0;
+	if (!str_is_set(strmap_get(options, "device")))
+		return err_set(e, -EINVAL, "missing required option: \"device\"");
+	if (!strmap_get(options, "type")) /* a bind mount has an empty one */
+		return err_set(e, -EINVAL, "missing required option: \"type\"");
 	return 0;
 }
 

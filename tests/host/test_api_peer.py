@@ -2,50 +2,25 @@
 Compares whole inspect and list documents with those of dockerd 26.1.
 
 Both daemons get the same requests. Shoal must have every member that Docker has, with the same value. It may have
-further members, and it may fill a string, list or map that Docker leaves empty. ALLOWED has all other differences.
+further members, and it may fill a string, list or map that Docker leaves empty. The manual lists all other differences.
 """
 
 import io
 import json
 import re
-import subprocess
 import tarfile
 import time
 
 import needs
-import outside
 import pytest
-from apilib import Dockerd, call, get, request
-from enginelib import IMAGE, TOP
+from apilib import call, get, request
+from differences import unexplained
+from enginelib import IMAGE
 from waiting import wait_for
 
 pytestmark = [*needs.ENGINE, pytest.mark.peers]
 
 V = "/v1.45"  # the newest version of dockerd 26.1
-
-# A pattern for the end of "document.member.member", and why Shoal differs there.
-ALLOWED = {
-    r"GraphDriver\.Data": "a root file system is mounted only in its container; Docker's containerd store has null too",
-    r"HostConfig\.CgroupnsMode": "the cgroup namespace is private on cgroup v1 too",
-    r"HostConfig\.MaskedPaths": "Shoal also masks the paths that later versions of Docker added",
-    r"HostConfig\.OomKillDisable": "null if not set, as in Docker on cgroup v2",
-    r"container\.HostConfig\.Isolation": 'in the containers of tasks too, "" is the default',
-    r"Mounts\./mounted\.Mode": '"z" is an SELinux label, which Shoal does not apply',
-    r"exited\.NetworkSettings\.Sandbox\w+": "the namespace is gone, and Docker 26 keeps showing it",
-    r"exec\.exited\.CanRemove": "Docker sets it only in its next garbage collection",
-    r"images\..*Size": "Shoal does not count the lengths of symbolic links",
-    r"images\..*\.Containers": "Shoal counts them in every version, and Docker from API 1.51 on",
-    r"loaded\.Metadata\.LastTagTime": "a load sets names, and image sharing needs to know when",
-    r"image\.untag\.Actor\.Attributes\.name": "Shoal has the removed name, and Docker repeats the ID",
-    r"bridge\.name": "shoal0 can exist beside docker0",
-    r"bridge\.host_binding_ipv4": "it is shown only if it is configured",
-    r"lb-overlay": "Shoal needs no endpoint for a load balancer",
-    r"DriverState\.Options": "only the network's own endpoint shows the VXLAN ID",
-    r"Engine\.Plugins": "the engines have different drivers",
-    r"defaults\.job\.Spec\.(Update|Rollback)Config": "a job cannot have them, so the spec could not be sent back",
-    r"PortStatus\.Ports": "Docker lists a port twice, once for each address family",
-    r"events\.node\.update": "the node is settled when init returns",
-}
 
 # Members whose values differ between two runs of one daemon. They must be empty in both daemons or in neither.
 VARYING = re.compile(r"""(?x) \.( Pid | PID | Index | time | timeNano | Created | Status | Hostname | Mountpoint
@@ -79,20 +54,6 @@ def differences(ours, theirs, path):
             yield path, ours, theirs
     elif ours != theirs:
         yield path, ours, theirs
-
-
-@pytest.fixture(scope="module")
-def dockerd(tmp_path_factory):
-    peer = Dockerd(tmp_path_factory.mktemp("peer"), outside.docker_26())
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, peer.root / "image.tar"], check=True, timeout=60)
-    peer.start()
-    try:
-        peer.docker("load", "-i", str(peer.root / "image.tar"))
-        yield peer
-    finally:
-        peer.run("swarm", "leave", "--force")
-        peer.run("rm", "-f", *peer.run("ps", "-aq").stdout.split())
-        peer.close()
 
 
 def by_name(items, key="Name"):
@@ -229,7 +190,5 @@ def swarm_objects(d):
 @pytest.mark.parametrize("collect", [containers, images, events, swarm_objects])
 def test_the_documents_are_dockers(daemon, dockerd, collect):
     ours, theirs = (normal(collect(d), d) for d in (daemon, dockerd))
-    found = [f"{path}: Shoal has {json.dumps(one)}, Docker has {json.dumps(other)}"
-             for path, one, other in differences(ours, theirs, collect.__name__)
-             if not any(re.search(rf"\b({pattern})$", path) for pattern in ALLOWED)]
+    found = unexplained("API documents", differences(ours, theirs, collect.__name__))
     assert not found, "\n".join(found)

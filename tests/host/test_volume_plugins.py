@@ -315,6 +315,13 @@ def test_the_number_of_plugins_is_limited(api, root):
         spec.unlink()
 
 
+def test_a_response_of_null_is_a_success(api, plugin):
+    plugin.faults["Create"] = response(b"null\n")
+    container = create(api)
+    api.start(container)
+    assert plugin.called("Create") and plugin.called("Mount")
+
+
 # ---- Plugins that fail ----
 
 @pytest.mark.parametrize("fault, reason", [

@@ -361,6 +361,6 @@ struct engine_attach *engine_exec_attach(struct engine *engine, struct engine_ex
 void engine_exec_ids(const struct container *c, struct strs *ret)
 {
 	for (struct exec_live *x = c->live->execs; x; x = x->next)
-		if (!x->x.probe)
+		if (!x->x.probe && x->x.status != EXEC_ENDED)
 			strs_add(ret, x->x.id);
 }

@@ -129,10 +129,17 @@ static int assemble(int root, void *arg, struct err *e)
 {
 	const struct assembly *a = arg;
 	auto_close int here = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	auto_close int cwd = -1;
 	int rc = here < 0 ? -errno : mount_attach(root, here);
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot attach the container's root");
+	/*
+	 * Clients expect the working directory from the creation on, but creating it then
+	 * would cost every container a mount. If it cannot be created, the start reports that.
+	 */
+	if (!a->c->started_ns)
+		cwd = path_make_dir(root, a->spec->process.cwd, 0);
 	LIST_EACH (m, &a->spec->mounts)
 		if (rc == 0 && rootfs_is_bind(m) && !is_unwritten(a->c, m->source))
 			rc = assemble_bind(root, m, e);

@@ -5,7 +5,6 @@
  * container_release.c releases them. A local volume is unmounted when no container uses it. A
  * plugin gets a Mount and an Unmount for each use, and counts them itself.
  */
-#include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -21,6 +20,7 @@
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/fs/below.h"
 #include "model/value/volume_driver.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
@@ -141,24 +141,36 @@ int container_volumes_make(const struct engine *engine, struct container *c, str
 
 /* ---- Populating ---- */
 
-static bool volumes_is_empty(const char *path)
+static bool volumes_is_empty(int dir)
 {
-	DIR *dir = opendir(path);
-	const struct dirent *d;
-	bool ret = dir != NULL;
+	CLEANUP(dir_names_done) struct dir_names names = {0};
 
-	while (ret && (d = readdir(dir)))
-		ret = strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0;
-	if (dir)
-		closedir(dir);
-	return ret;
+	return dir_names_read(dir, 0, &names) == 0; /* any name exceeds this limit */
+}
+
+/*
+ * Opens the directory that the container sees of the volume at `path`. Returns a descriptor, or
+ * -errno. The start reports a directory that cannot be mounted.
+ */
+static int fill_target_open(const char *path, const struct container *c,
+			    const struct container_mount *m)
+{
+	const char *subpath = container_mount_subpath(c, m);
+	auto_close int root =
+		open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC |
+				   (container_mount_is_local_volume(m) ? O_NOFOLLOW : 0));
+
+	if (root < 0)
+		return -errno;
+	return subpath ? path_open(root, subpath, O_RDONLY | O_DIRECTORY, PATH_BENEATH)
+		       : TAKE_FD(root);
 }
 
 static bool allows_copy(const struct container *c, const struct container_mount *m)
 {
 	const struct mount *requested = container_mount_request(c, m);
 
-	return strcmp(m->type, "volume") == 0 && !container_mount_subpath(c, m) &&
+	return strcmp(m->type, "volume") == 0 &&
 	       !(requested && requested->volume && requested->volume->no_copy) &&
 	       !(m->mode && strstr(m->mode, "nocopy"));
 }
@@ -168,6 +180,7 @@ static int local_wants_copy(const struct container *c, const struct container_mo
 			    struct err *e)
 {
 	auto_free char *dir = NULL;
+	auto_close int to = -1;
 
 	if (!allows_copy(c, m) || !container_mount_is_local_volume(m))
 		return 0;
@@ -176,25 +189,24 @@ static int local_wants_copy(const struct container *c, const struct container_mo
 		return 0;
 	if (volume_data_of(dir) != VOLUME_DATA_PLAIN && mount_probe(m->source, e) < 0)
 		return -EAGAIN;
-	return volumes_is_empty(m->source);
+	to = fill_target_open(m->source, c, m);
+	return to >= 0 && volumes_is_empty(to);
 }
 
-/* Copies the image's directory `from` to the volume, which is at `path`. */
+/* Copies the image's directory `from` to the volume at `path`, if that is empty. */
 static int fill_one(int from, const char *path, const struct container *c,
 		    const struct container_mount *m, struct err *e)
 {
-	auto_close int to =
-		open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC |
-				   (container_mount_is_local_volume(m) ? O_NOFOLLOW : 0));
+	auto_close int to = fill_target_open(path, c, m);
 	struct statvfs fs;
 	int rc;
 
-	if (to >= 0 && fstatvfs(to, &fs) == 0 && (fs.f_flag & ST_RDONLY))
+	if (to < 0 || !volumes_is_empty(to) || (fstatvfs(to, &fs) == 0 && (fs.f_flag & ST_RDONLY)))
 		return 0;
-	rc = to < 0 ? err_sys(e, "cannot open %s", path) : rootfs_copy_up(from, to, true, e);
+	rc = rootfs_copy_up(from, to, true, e);
 	/* Only empty volumes are filled, so files that power loss truncates would stay that way. */
 	if (rc == 0 && (container_is_durable(c) || !container_mount_is_anonymous(c, m)) &&
-	    !volumes_is_empty(path) && syncfs(to) < 0)
+	    !volumes_is_empty(to) && syncfs(to) < 0)
 		rc = err_sys(e, "cannot sync %s", path);
 	return rc < 0 ? err_wrap(e, "cannot populate volume %s from %s in the image", m->name,
 				 m->destination)
@@ -208,9 +220,7 @@ static int fill_local(int from, const struct container *c, const struct containe
 	auto_free char *dir = container_volume_dir(m);
 	CLEANUP(volume_unlock) int lock = volume_lock(dir, e);
 
-	if (lock < 0)
-		return lock;
-	return volumes_is_empty(m->source) ? fill_one(from, m->source, c, m, e) : 0;
+	return lock < 0 ? lock : fill_one(from, m->source, c, m, e);
 }
 
 /* Fills a plugin's volume that is mounted at `path`. */
@@ -221,7 +231,7 @@ static int fill_mounted(const struct volume_plugins *p, int from, const char *pa
 
 	if (lock < 0)
 		return err_wrap(e, "error while mounting volume '%s'", m->name);
-	return volumes_is_empty(path) ? fill_one(from, path, c, m, e) : 0;
+	return fill_one(from, path, c, m, e);
 }
 
 static int fill_from_plugin(struct volume_plugins *p, int from, const struct container *c,

@@ -265,6 +265,32 @@ void container_mounts_inherit(struct container *c, const struct container *donor
 	}
 }
 
+/*
+ * Adds the paths of HostConfig.Tmpfs to `taken`, which borrows them from `storage`. Another mount
+ * there would hide the tmpfs.
+ */
+static int add_tmpfs(const struct container *c, struct strset *taken, struct strs *storage,
+		     struct err *e)
+{
+	auto_strset paths = {0};
+
+	LIST_EACH (tmpfs, &c->host.tmpfs) {
+		char *at = clean(tmpfs->key);
+
+		*LIST_ADD(storage) = at;
+		(void)strset_add(&paths, at, strlen(at));
+		(void)strset_add(taken, at, strlen(at));
+	}
+	LIST_EACH (m, &c->mounts)
+		if (strcmp(m->type, "tmpfs") != 0 &&
+		    strset_has(&paths, m->destination, strlen(m->destination)))
+			return err_set(
+				e, -EINVAL,
+				"Duplicate mount point: %.255s is both a tmpfs and a %s mount",
+				m->destination, m->type);
+	return 0;
+}
+
 /* Moves the mounts into c->mounts, or frees them. For one destination, the last donor wins. */
 static void add_inherited(struct container *c, struct strset *taken, struct container_mount *v,
 			  size_t n)
@@ -272,7 +298,7 @@ static void add_inherited(struct container *c, struct strset *taken, struct cont
 	while (n-- > 0) {
 		const char *at = v[n].destination;
 
-		if (!strmap_get(&c->host.tmpfs, at) && strset_add(taken, at, strlen(at)))
+		if (strset_add(taken, at, strlen(at)))
 			*LIST_ADD(&c->mounts) = v[n];
 		else
 			table_done(&container_mount_table, &v[n]);
@@ -281,7 +307,8 @@ static void add_inherited(struct container *c, struct strset *taken, struct cont
 
 int container_mounts_make(struct container *c, const char *volumes_root, struct err *e)
 {
-	auto_strset taken = {0}; /* the destinations in c->mounts */
+	CLEANUP(strs_done) struct strs tmpfs_paths = {0};
+	auto_strset taken = {0}; /* the destinations that are in use */
 	auto_free struct container_mount *inherited = TAKE_PTR(c->mounts.v);
 	size_t n_inherited = c->mounts.n;
 	int rc = 0;
@@ -292,12 +319,14 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 		rc = add_bind(c, &taken, c->host.binds.v[i], volumes_root, e);
 	for (size_t i = 0; rc == 0 && i < c->host.mounts.n; i++)
 		rc = add_mount(c, &taken, &c->host.mounts.v[i], volumes_root, e);
+	if (rc == 0)
+		rc = add_tmpfs(c, &taken, &tmpfs_paths, e);
 	add_inherited(c, &taken, inherited, n_inherited);
 	for (size_t i = 0; rc == 0 && i < c->config.volumes.n; i++) {
 		auto_free char *at = clean(c->config.volumes.v[i]);
 		struct container_mount *m;
 
-		if (strset_has(&taken, at, strlen(at)) || strmap_get(&c->host.tmpfs, at))
+		if (strset_has(&taken, at, strlen(at)))
 			continue;
 		rc = mounts_add(c, &taken, at, &m, e);
 		if (rc == 0)

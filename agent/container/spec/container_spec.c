@@ -421,7 +421,9 @@ static void add_files(const struct container_spec_input *in, struct spec *s)
 		auto_free char *source = run_dir_file(in->files_dir, i);
 
 		spec_add_mount(s, in->files->list.v[i].target, "bind", source,
-			       "bind,ro,nosuid,nodev,noexec,rprivate");
+			       in->files->list.v[i].mode & 0111
+				       ? "bind,ro,nosuid,nodev,rprivate"
+				       : "bind,ro,nosuid,nodev,noexec,rprivate");
 	}
 }
 
@@ -446,7 +448,8 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		if (files[i].source)
 			spec_add_mount(s, files[i].destination, "bind", files[i].source,
-				       "rbind,rprivate");
+				       c->host.readonly_rootfs ? "rbind,ro,rprivate"
+							       : "rbind,rprivate");
 	for (size_t i = 0; i < c->host.tmpfs.n; i++) {
 		const char *requested = c->host.tmpfs.v[i].value;
 		auto_free char *options =

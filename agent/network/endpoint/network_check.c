@@ -231,7 +231,8 @@ static int mode_resolve(struct networks *nets, struct container *c, bool starts,
 	struct engine_network_live *net;
 	int rc;
 
-	if (!*mode || strcmp(mode, "default") == 0) {
+	/* As in Docker, "bridge" is not added to the networks that the request names. */
+	if (!*mode || strcmp(mode, "default") == 0 || strcmp(mode, "bridge") == 0) {
 		mode = starts ? "bridge" : default_mode(c);
 		if (strcmp(mode, "bridge") != 0) { /* already among the endpoints */
 			str_set(&c->host.network_mode, mode);
@@ -304,6 +305,22 @@ static int host_check(const struct container *c, struct err *e)
 	if (container_proxy_read(&c->config, &c->host, &(struct proxy_ports){0}, e) < 0)
 		return -EINVAL;
 	return network_files_check(c, e);
+}
+
+/*
+ * Returns whether the settings come from an inspect document, in which the MAC address was derived
+ * from the IP address. It is then no request, and must follow the new IP address.
+ */
+static bool mac_is_derived(const struct endpoint_settings *s)
+{
+	struct net_mac mac, derived;
+	struct net_ip ip;
+
+	if (net_mac_parse(str_or_empty(s->mac_address), &mac) < 0 ||
+	    net_ip_parse(str_is_set(s->ip) ? s->ip : str_or_empty(s->ip6), &ip) < 0)
+		return false;
+	derived = net_mac_from_ip(&ip);
+	return memcmp(&mac, &derived, sizeof mac) == 0;
 }
 
 /* Applies the legacy Config.MacAddress to the endpoint in the primary network. */
@@ -384,6 +401,9 @@ int network_container_check(struct engine *engine, struct container *c,
 		rc = names_resolve(nets, c, true, err);
 		return rc < 0 ? rc : task_networks(nets, c, endpoints, n, err);
 	}
+	LIST_EACH (s, &c->networks.endpoints)
+		if (mac_is_derived(&s->value))
+			free(TAKE_PTR(s->value.mac_address));
 	rc = user_networks(nets, c, false, err);
 	return rc < 0 ? rc : links_resolve(nets, c, err);
 }
@@ -439,12 +459,18 @@ static size_t network_index(const struct container *c, const char *ref,
 static int change_check(struct networks *nets, const struct container *c, const char *ref,
 			struct engine_network_live **ret, struct err *e)
 {
+	bool on_host = strcmp(str_or_empty(c->host.network_mode), "host") == 0;
 	struct engine_network_live *net = NULL;
 	int rc = hostnet_resolve(nets, ref, &net, e);
 
 	if (rc < 0 && (rc != -ENOENT || c->task || !*ref))
 		return rc;
-	if (network_container_owner(c) || strcmp(str_or_empty(c->host.network_mode), "host") == 0)
+	/* Tools that recreate a container disconnect and connect each of its networks. */
+	if (net && hostnet_is(net, "host") && on_host && c->status != CONTAINER_RUNNING) {
+		*ret = net;
+		return 0;
+	}
+	if (network_container_owner(c) || on_host)
 		return err_set(e, -EINVAL,
 			       "container sharing network namespace with another "
 			       "container or host cannot be connected to any other network");
@@ -466,12 +492,13 @@ int network_container_add(struct engine *engine, struct container *c, const char
 {
 	struct networks *nets = engine_networks_of(engine);
 	struct engine_network_live *net = NULL;
-	struct endpoint_settings s = {.ipam = requested->ipam, /* shallow copy */
-				      .links = requested->links,
-				      .aliases = requested->aliases,
-				      .mac_address = requested->mac_address,
-				      .driver_opts = requested->driver_opts,
-				      .gw_priority = requested->gw_priority};
+	struct endpoint_settings s = {
+		.ipam = requested->ipam, /* shallow copy */
+		.links = requested->links,
+		.aliases = requested->aliases,
+		.mac_address = mac_is_derived(requested) ? NULL : requested->mac_address,
+		.driver_opts = requested->driver_opts,
+		.gw_priority = requested->gw_priority};
 	int rc = change_check(nets, c, ref, &net, err);
 
 	if (rc < 0 || settings_form_check(&s, err) < 0)

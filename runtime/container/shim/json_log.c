@@ -6,6 +6,7 @@
  */
 #include "runtime/container/shim/json_log.h"
 
+#include <fcntl.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -110,11 +111,26 @@ static void record_tail(struct buf *b, const char *stream, const char *attrs, in
 		       attrs ? ",\"attrs\":" : "", str_or_empty(attrs), time);
 }
 
+/* A power cut can leave zeros or half a record, which must not become part of the next record. */
+static void last_line_end(struct log_file *f)
+{
+	auto_close int fd = f->size ? open(f->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+	char last;
+
+	if (fd >= 0 && pread(fd, &last, 1, f->size - 1) == 1 && last != '\n')
+		(void)log_file_write(f, "\n", 1);
+}
+
 int json_log_open(struct json_log *l, const char *path, int64_t max_size, int max_file,
 		  struct err *e)
 {
+	int rc;
+
 	*l = (struct json_log){.out = BUF_INIT(FLUSH_AT + RECORD_MAX), .tail = BUF_INIT(TAIL_MAX)};
-	return log_file_open(&l->file, path, max_size, max_file, e);
+	rc = log_file_open(&l->file, path, max_size, max_file, e);
+	if (rc == 0)
+		last_line_end(&l->file);
+	return rc;
 }
 
 void json_log_close(struct json_log *l)
