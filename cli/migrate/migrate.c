@@ -4,11 +4,16 @@
  * Every step is idempotent, and the journal is written before the steps that it allows. A run that
  * was killed is therefore resumed by repeating the steps of each move's phase.
  */
+#include <limits.h>
+#include <poll.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
+
+#define MONITOR_MS 5000 /* as for an update */
 
 #define GROUP_EACH(v, m, g, p) \
 	MOVES_EACH (v, m)      \
@@ -78,6 +83,48 @@ static int group_stop(struct migration *m, size_t group, struct err *e)
 	return 0;
 }
 
+/* Returns -EINPROGRESS if a task that is not in `seen` has failed. */
+static int group_failures_check(struct migration *m, size_t group, json_t *seen, struct err *e)
+{
+	int status = 0;
+
+	GROUP_EACH (v, m, group, MOVE_COPIED) {
+		int rc = service_failures_check(&m->shoal, v, seen, e);
+
+		if (rc < 0 && rc != -EINPROGRESS)
+			return rc;
+		status = MIN_OF(status, rc);
+	}
+	return status;
+}
+
+/*
+ * Waits until the group's tasks run, and then none fails for the monitor period. A task may fail
+ * until the services that it needs are up, so a failure starts the wait again until the timeout.
+ */
+static int group_monitor(struct migration *m, size_t group, struct err *e)
+{
+	const struct flag_value *flag = flag_get(m->flags, "monitor");
+	int64_t period_ms = flag ? flag->number / NS_PER_MS : MONITOR_MS;
+	uint64_t deadline = clock_mono_ms() + (uint64_t)m->shoal.manager->timeout_ms;
+	json_auto_t *seen = json_object();
+	int rc;
+
+	do {
+		GROUP_EACH (v, m, group, MOVE_COPIED)
+			if (service_wait_started(&m->shoal, v, e) < 0)
+				return e->code;
+		if (period_ms <= 0)
+			return 0;
+		rc = group_failures_check(m, group, seen, e);
+		if (rc < 0 && rc != -EINPROGRESS)
+			return rc;
+		(void)poll(NULL, 0, (int)MIN_OF(period_ms, (int64_t)INT_MAX));
+		rc = group_failures_check(m, group, seen, e);
+	} while (rc == -EINPROGRESS && clock_mono_ms() < deadline);
+	return rc;
+}
+
 static int group_move(struct migration *m, size_t group, struct err *e)
 {
 	MOVES_EACH (v, m)
@@ -89,9 +136,8 @@ static int group_move(struct migration *m, size_t group, struct err *e)
 	GROUP_EACH (v, m, group, MOVE_COPIED)
 		if (service_start(m, v, e) < 0)
 			return e->code;
-	GROUP_EACH (v, m, group, MOVE_COPIED)
-		if (service_wait_started(&m->shoal, v, e) < 0)
-			return e->code;
+	if (group_monitor(m, group, e) < 0)
+		return e->code;
 	return group_advance(m, group, MOVE_COPIED, e);
 }
 

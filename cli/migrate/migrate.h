@@ -207,6 +207,11 @@ int service_wait_stopped(struct side *s, const char *name, struct err *e);
 int service_start(struct migration *m, const struct move *v, struct err *e);
 /* Waits until the side runs as many of the move's tasks as Docker did. */
 int service_wait_started(struct side *s, const struct move *v, struct err *e);
+/*
+ * Adds the move's failed tasks on Shoal to the object `seen`. Returns -EINPROGRESS, with the task's
+ * error, if one of them is new.
+ */
+int service_failures_check(struct side *s, const struct move *v, json_t *seen, struct err *e);
 /* Starts Docker's service again on the hosts that have its data. */
 int service_resume(struct migration *m, const struct move *v, struct err *e);
 /* Gives Docker's service its original spec. */

@@ -150,6 +150,27 @@ int service_wait_started(struct side *s, const struct move *v, struct err *e)
 	return daemon_wait(s->manager, service_is_started, v, e);
 }
 
+int service_failures_check(struct side *s, const struct move *v, json_t *seen, struct err *e)
+{
+	json_auto_t *tasks = NULL;
+	int rc = 0;
+
+	if (!doc_int(v->record, "Running")) /* it did not run on Docker either */
+		return 0;
+	if (daemon_list(s->manager, "tasks", "service", v->name, &tasks, e) < 0)
+		return e->code;
+	DOC_EACH (task, tasks) {
+		if (!doc_is(task, "Status.State", "failed") ||
+		    json_object_get(seen, doc_text(task, "ID")))
+			continue;
+		(void)json_object_set_new(seen, doc_text(task, "ID"), json_true());
+		rc = err_set(e, -EINPROGRESS,
+			     "a task of service %s failed after it had started: %s", v->name,
+			     doc_text(task, "Status.Err"));
+	}
+	return rc;
+}
+
 /* ---- Starting on Shoal ---- */
 
 static int slot_is_bound(struct daemon *d, const void *arg, struct err *e)

@@ -62,7 +62,7 @@ def describe(directory):
 
 def migrate(sources, targets, *argv, started=lambda process: None):
     """Runs `shoal migrate` between these sockets. Returns its exit status and its output."""
-    words = [BIN / "shoal", "--host", f"unix://{targets[0]}", "migrate", "--timeout", "90s"]
+    words = [BIN / "shoal", "--host", f"unix://{targets[0]}", "migrate", "--timeout", "90s", "--monitor", "0s"]
     words += [f"--from={path}" for path in sources] + [f"--to={path}" for path in targets[1:]]
     with subprocess.Popen([*words, *argv], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as process:

@@ -290,6 +290,21 @@ def test_a_service_that_does_not_start_can_return(swarms):
 
 
 @pytest.mark.slow
+def test_a_service_that_crashes_after_each_start_has_not_moved(swarms):
+    full, empty = swarms.old.base / "with-settings", swarms.old.base / "without-settings"
+    empty.mkdir()
+    full.mkdir()
+    (full / "settings").touch()
+    swarms.service("crashing", "app", container={
+        "Command": ["sh", "-c", "test -e /mnt/settings && exec sleep 1000; sleep 2; exit 3"],
+        "Mounts": [{"Type": "bind", "Source": str(full), "Target": "/mnt"}]})
+    output = swarms.migrate("--timeout=12s", "--monitor=8s", f"--bind={full}={empty}", "crashing", status=1)
+    assert "crashing_app" in output and "non-zero exit (3)" in output and "Moved" not in output
+    (empty / "settings").touch()
+    assert "Moved crashing" in swarms.migrate("--monitor=3s", f"--bind={full}={empty}", "crashing")
+
+
+@pytest.mark.slow
 def test_a_full_disk_starts_nothing(swarms):
     expected = swarms.database("full", 1)
     node = expected[1][0]

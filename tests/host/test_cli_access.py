@@ -207,7 +207,7 @@ def test_a_stack_migrates_through_tls(admin, tmp_path):
                    "moved_key", "--mount", "src=moved_data,dst=/data", IMAGE, "sleep", "1000")
         old.docker("exec", old.docker("ps", "-q").strip(), "sh", "-c", "echo copied >/data/file")
         admin.shoal("rmi", "-f", IMAGE)
-        assert admin.shoal("migrate", "--from", old.sock, "moved", timeout=200).endswith("Moved moved")
+        assert admin.shoal("migrate", "--monitor=0s", "--from", old.sock, "moved", timeout=200).endswith("Moved moved")
     assert admin.shoal("task", "exec", "moved_db.1", "cat", "/run/secrets/moved_key", "/data/file") == "carried\ncopied"
     admin.shoal("stack", "rm", "--detach=false", "moved")
     admin.shoal("secret", "rm", "moved_key")
