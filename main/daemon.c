@@ -19,6 +19,7 @@
 #include "base/http/http_peer.h"
 #include "base/log.h"
 #include "builder/builder.h"
+#include "main/daemon_flags.h"
 #include "main/daemon_disk.h"
 
 #define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
@@ -327,6 +328,7 @@ static void daemon_on_hangup(uv_signal_t *s, int number)
 		return;
 	}
 	daemon_tls_compare(d->tls, &d->options.tls, &o.tls);
+	daemon_flags_compare(&d->options, &o);
 	engine_configure(d->engine, &o);
 	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
 		log_set_level(level);

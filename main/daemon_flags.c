@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 
 #define QUOTE(text) #text
@@ -229,6 +230,26 @@ const struct daemon_flag daemon_flags[] = {
 };
 /* clang-format on */
 const size_t daemon_flag_count = ARRAY_LEN(daemon_flags);
+
+static bool key_needs_restart(const char *key)
+{
+	for (size_t i = 0; i < daemon_flag_count; i++)
+		if (strcmp(str_or_empty(daemon_flags[i].key), key) == 0)
+			return !daemon_flags[i].reloads && strncmp(key, "tls", 3) != 0;
+	return false;
+}
+
+void daemon_flags_compare(const struct daemon_options *running, const struct daemon_options *wanted)
+{
+	for (size_t i = 0; i < daemon_options_table.n_fields; i++) {
+		const struct table one = {.fields = &daemon_options_table.fields[i], .n_fields = 1};
+		const char *key = one.fields->json;
+
+		if (key && key_needs_restart(key) && !table_equal(&one, running, wanted))
+			log_warn("the new value of %s is not in effect: restart shoald to apply it",
+				 key);
+	}
+}
 
 #define HELP_INDENT 42
 #define HELP_WIDTH 100

@@ -28,5 +28,8 @@ struct daemon_flag {
 extern const struct daemon_flag daemon_flags[];
 extern const size_t daemon_flag_count;
 
+/* Logs each changed setting that a reload does not apply, except those of daemon_tls_compare(). */
+void daemon_flags_compare(const struct daemon_options *running,
+			  const struct daemon_options *wanted);
 /* Appends the output of `shoald --help`. */
 void daemon_flags_help(struct buf *ret);

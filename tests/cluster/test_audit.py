@@ -65,6 +65,7 @@ def test_managers_replicate_their_other_records_and_workers_keep_theirs(swarm):
 def test_a_manager_without_a_quorum_records_and_replicates_later(swarm, mended):
     swarm.tool("partition", "m3")
     wait_for("the warning", lambda: "no contact with a leader" in shoal(swarm, "m3", "audit").stdout)
+    assert swarm.get("m3", "/info")["Swarm"]["ControlAvailable"]  # it is still a manager
     volume(swarm, "m3", "alone")
     swarm.kill_now("m3")
     swarm.wait_ended("m3")

@@ -4,6 +4,8 @@ which shows that the expectations are right.
 """
 
 import json
+import re
+import signal
 import socket
 
 import needs
@@ -171,3 +173,18 @@ def test_a_swarm_cannot_advertise_a_wildcard_address(engine, addresses):
         assert refused.status == 400 and b"non-zero IP address" in refused.data
     finally:
         engine.run("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
+
+
+# ---- The daemon ----
+
+def test_a_reload_names_the_settings_that_it_does_not_apply(daemon):
+    """Only on Shoal, because dockerd applies these."""
+    def reload(settings):
+        before = len(daemon.log.read_text())
+        (daemon.root / "daemon.json").write_text(json.dumps(settings))
+        daemon.process.send_signal(signal.SIGHUP)
+        wait_for("the reload", lambda: "reloaded the settings" in daemon.log.read_text()[before:])
+        return re.findall(r"the new value of (\S+) is not in effect", daemon.log.read_text()[before:])
+
+    assert sorted(reload({"labels": ["zone=west"], "init": True, "log-level": "info"})) == ["init", "labels"]
+    assert reload({}) == []
