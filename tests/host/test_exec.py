@@ -228,6 +228,14 @@ def test_what_goes_on_without_its_client(daemon, box):
     assert daemon.docker("exec", box, "cat", "/tmp/over") == "over"
 
 
+def test_input_and_its_end_arrive_if_the_client_leaves_during_the_start(daemon, box):
+    for turn in range(5):
+        ident = create(daemon, box, ["sh", "-c", "exit $(cat)"], stdin=True)
+        with daemon.hijack(f"/exec/{ident}/start", {})[0] as stream:
+            stream.sendall(b"%d" % turn if turn else b"")
+        assert ended(daemon, ident)["ExitCode"] == turn
+
+
 @pytest.mark.slow
 def test_a_slow_client_loses_nothing(daemon, box):
     ident = create(daemon, box, ["sh", "-c", "head -c 8000000 /dev/zero | tr '\\0' x; echo end >&2"])

@@ -60,8 +60,8 @@ def test_healthy_and_unhealthy(daemon, name):
     wait_for("five results", lambda: len(health(daemon, name)["Log"]) == 5)
     time_of = [x["Start"] for x in health(daemon, name)["Log"]]
     assert time_of == sorted(time_of) and len(set(time_of)) == 5
-    # Of all of them only the user's own is remembered; one may be running, and one be going.
-    assert len(json.loads(daemon.docker("inspect", "-f", "{{json .ExecIDs}}", name))) == 1
+    # No probe is listed or remembered; one may be running, and one be going.
+    assert json.loads(daemon.docker("inspect", "-f", "{{json .ExecIDs}}", name)) is None
     wait_for("no folders", lambda: len(os.listdir(daemon.root / "exec" / "execs")) <= 3)
     actions = daemon.docker("events", "--since", since, "--until", str(time.time()), "--filter",
                             f"container={ident}", "--format", "{{.Action}}").splitlines()

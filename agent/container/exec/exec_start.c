@@ -315,7 +315,7 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	struct err err = ERR_INIT;
 	int target = -1;
 
-	exec->starting = true;
+	exec->starting = x->attaches.starting = true;
 	if (x->live->restoring) {
 		start_later(x, done, arg);
 		return;
@@ -327,7 +327,8 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 				      exec->container);
 	}
 	if (err.code) {
-		exec->starting = x->busy > 0; /* an earlier start may be in progress */
+		/* An earlier start may be in progress. */
+		exec->starting = x->attaches.starting = x->busy && exec->status == EXEC_CREATED;
 		exec_complete_later(engine, &err, done, arg);
 		return;
 	}

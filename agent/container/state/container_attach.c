@@ -231,6 +231,7 @@ void attaches_connect(struct attaches *l, void (*done)(void *arg), void *arg)
 {
 	struct round *r = xcalloc(1, sizeof *r);
 
+	l->starting = false;
 	r->engine = l->engine;
 	r->done = done;
 	r->arg = arg;
@@ -427,9 +428,11 @@ void engine_attach_resume(struct engine_attach *a)
 
 void engine_attach_close(struct engine_attach *a)
 {
-	bool gives = a->link ? link_sends(a->link) : a->connecting && a->early.len;
+	bool has_input = a->link ? link_sends(a->link) : a->connecting && a->early.len;
+	/* Only a connection can bring the process its input, and the end of it. */
+	bool needed = a->list && a->list->starting && (a->streams & ENGINE_STDIN);
 
-	if (gives && a->list && !a->engine->closing)
+	if ((has_input || needed) && a->list && !a->engine->closing)
 		attach_leave(a);
 	else
 		attach_free(a);

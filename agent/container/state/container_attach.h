@@ -14,6 +14,7 @@ struct attaches {
 	void (*on_detach)(struct attaches *l); /* a client has typed the detach keys; may be NULL */
 	const char *id;
 	bool until_exit; /* end the streams at attaches_exited() rather than at EOF */
+	bool starting;   /* the process is about to start, and attaches_connect() will be called */
 };
 
 /* Adds a client without connecting it. Returns NULL and sets `err` on failure. */
