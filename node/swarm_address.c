@@ -52,7 +52,7 @@ int swarm_address(const char *text, const char *flag, const char *like, char **r
 	struct net_host host = {.netns_fd = -1, .tag = "addr", .netns_dir = "/nowhere"};
 	const char *colon = like ? strrchr(like, ':') : NULL;
 	auto_free char *name = NULL, *port = NULL;
-	struct net_ip ip;
+	struct net_ip ip = {0};
 	int rc = host_port_cut(str_or_empty(text), colon ? colon + 1 : NULL, &name, &port, e);
 
 	if (rc == 0)

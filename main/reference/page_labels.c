@@ -56,7 +56,7 @@ void page_labels(struct page *p)
 	page_text(p,
 		  "Creating or updating a service, or creating a container, with an unknown "
 		  "`" LABEL_PREFIX "` label gives a warning with the nearest name. Unknown service "
-				   "labels below `" AUTOSCALE_LABEL "` and `" SCHEDULE_LABEL
+		  "labels below `" AUTOSCALE_LABEL "` and `" SCHEDULE_LABEL
 		  "` are refused. The column Tokens shows whether a token that is limited to "
 		  "stacks may set the label; a restricted label needs a grant, or may name only "
 		  "the token's own services.");

@@ -63,12 +63,13 @@ static bool task_uses_networks(const struct task *t)
 
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur)
 {
+	const struct task *latest = cur ? cur : old;
 	const char *node = cur && cur->node ? cur->node : old ? old->node : NULL;
 	bool concerns = change_concerns(old, cur);
 	bool releases = task_uses_networks(old) && (concerns || !task_uses_networks(cur));
 	struct session *s;
 
-	if (!concerns && !releases)
+	if (!latest || (!concerns && !releases))
 		return;
 	s = session_find_open(d, node);
 	if (!s)
@@ -77,7 +78,7 @@ void session_task_changed(struct dispatcher *d, const struct task *old, const st
 		s->due |= DUE_PRUNE;
 	if (!concerns)
 		return;
-	names_add(&s->dirty, (cur ? cur : old)->o.id);
+	names_add(&s->dirty, latest->o.id);
 	session_pace(s);
 }
 

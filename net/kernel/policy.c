@@ -43,7 +43,7 @@ static int rule_take(void *arg, const struct nlmsghdr *m)
 
 	if (!m)
 		l->rules->n = 0;
-	if (!head || head->family != l->family)
+	if (!m || !head || head->family != l->family)
 		return 0;
 	rule = LIST_ADD(l->rules);
 	*rule = (struct policy_rule){.family = head->family,

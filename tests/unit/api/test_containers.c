@@ -256,6 +256,8 @@ static void attaches(void **state)
 	rig_start();
 	E.web.config.open_stdin = E.web.config.stdin_once = true;
 	fd = rig_open("POST /containers/web/attach?stream=1&stdin=1&stdout=1&stderr=1", UPGRADE);
+	fix_wait(E.attach_ops);
+	E.attach_ops->connected(E.attach_arg);
 	cl_expect(fd, &b, "\r\n\r\n");
 	assert_non_null(strstr(buf_text(&b), "HTTP/1.1 101 "));
 	assert_non_null(strstr(buf_text(&b), "vnd.docker.multiplexed-stream"));
@@ -309,6 +311,8 @@ static void attach_holds_both_ways(void **state)
 	E.web.config.tty = E.web.config.open_stdin = true;
 	E.attach_write_says = 1;
 	fd = rig_open("POST /containers/web/attach?stream=1&stdin=1&stdout=1", UPGRADE);
+	fix_wait(E.attach_ops);
+	E.attach_ops->connected(E.attach_arg);
 	cl_expect(fd, &b, "\r\n\r\n");
 	buf_reset(&b);
 	cl_send(fd, "one");
