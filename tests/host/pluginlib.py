@@ -25,7 +25,7 @@ class Refusal(Exception):
 
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])) or "{}")
         self.wfile.write(self.server.plugin.serve(self.path.split(".")[1], request))
 
     def log_message(self, *args):
@@ -118,7 +118,7 @@ class Plugin:
         return fault if isinstance(fault, bytes) else result
 
     def carry_out(self, method, request):
-        name = request.get("Name")
+        name = (request or {}).get("Name")
         if method == "Activate":
             return {"Implements": [self.implements]}
         if method == "Capabilities":
@@ -128,7 +128,7 @@ class Plugin:
         if method == "Create":
             if name in self.volumes:
                 raise Refusal("it already exists")
-            self.add(name, request["Opts"])
+            self.add(name, request.get("Opts"))
             return {"Err": ""}
         if name not in self.volumes:
             raise Refusal(f"unknown volume {name}")
