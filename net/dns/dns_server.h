@@ -97,8 +97,9 @@ void dns_sandbox_close(struct dns_sandbox *d);
 int dns_sockets_open(int netns_fd, int *ret_udp_fd, int *ret_tcp_fd, struct err *e);
 /*
  * Redirects 127.0.0.11:53 in the container's namespace to the ports of these sockets. The rewrite
- * is stateless, so it does not enable connection tracking in the container. Sockets on port 53
- * need no rules. Otherwise it may be called again with other sockets. Blocks, so call it on the
- * thread pool.
+ * is stateless, so it does not enable connection tracking in the container. Sockets on port 53,
+ * which older shims hold, need no rules. Otherwise it may be called again with other sockets.
+ * `docker_rules` adds Docker's iptables chain DOCKER_OUTPUT, which does enable connection tracking.
+ * Blocks, so call it on the thread pool.
  */
-int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, struct err *e);
+int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct err *e);

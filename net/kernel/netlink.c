@@ -260,6 +260,22 @@ int nl_send(int fd, struct nl_batch *b, struct err *e)
 	return rc;
 }
 
+int nl_send_transaction(int fd, struct nl_batch *b, struct err *e)
+{
+	int rc = built(b, e);
+
+	if (rc == 0)
+		rc = send_all(fd, b, e);
+	while (rc == 0 && recv(fd, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) > 0) {
+		auto_free char *p = xmalloc(NL_RECEIVE);
+		ssize_t n = receive(fd, p, e);
+
+		rc = n < 0 ? (int)n : ack_check(b, (const struct nlmsghdr *)p, e);
+	}
+	batch_reset(b);
+	return rc;
+}
+
 int nl_send_if_full(int fd, struct nl_batch *b, struct err *e)
 {
 	return b->buf.len > LIMIT_NETLINK_BATCH / 2 ? nl_send(fd, b, e) : 0;

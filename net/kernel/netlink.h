@@ -16,7 +16,7 @@
 #include "base/addr.h"
 #include "base/limits/network/network.h"
 
-#define NL_NEST_MAX 4 /* maximum nesting depth of attributes */
+#define NL_NEST_MAX 5 /* maximum nesting depth of attributes */
 
 struct nl_batch {
 	struct buf buf;
@@ -62,6 +62,11 @@ void nl_unnest(struct nl_batch *b);
  * explanation. The kernel still processes the messages after a failed one.
  */
 int nl_send(int fd, struct nl_batch *b, struct err *e);
+/*
+ * Like nl_send(), for a netfilter transaction. The kernel does not acknowledge its last message,
+ * but has queued all errors when the system call returns.
+ */
+int nl_send_transaction(int fd, struct nl_batch *b, struct err *e);
 /* Sends the batch if it is more than half full. Use it when adding many messages. */
 int nl_send_if_full(int fd, struct nl_batch *b, struct err *e);
 

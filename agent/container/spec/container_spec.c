@@ -539,7 +539,7 @@ static int set_shim(const struct container_spec_input *in, struct shim_config *s
 	s->stop_timeout =
 		grace_s < 0 ? SHIM_GRACE_MAX_S : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S);
 	if (in->dns)
-		s->dns.port = 53;
+		s->dns.port = 0; /* any free port; see dns_redirect() */
 	if (container_proxy_read(&c->config, &c->host, &proxy, NULL) == 0 && proxy.wanted)
 		s->relay_port = PROXY_RELAY_PORT;
 	STRS_EACH (lower, &in->snapshot->lowers)

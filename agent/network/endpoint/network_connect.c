@@ -37,6 +37,7 @@ struct connect {
 	int status;       /* the first failure */
 	struct err err;
 	bool dns;
+	bool net_admin; /* the container can read and change its firewall rules */
 	struct strs servers, options;
 	struct network_dns upstreams;
 	struct net_op ports_op; /* forwards `ports` to the bridge `device` */
@@ -147,7 +148,7 @@ static void dns_run(struct net_op *op)
 	if (n->udp < 0) /* it started without embedded DNS, so the shim opened no sockets */
 		op->job.status = dns_sockets_open(n->netns, &n->udp, &n->tcp, e);
 	if (op->job.status == 0)
-		op->job.status = dns_redirect(n->netns, n->udp, n->tcp, e);
+		op->job.status = dns_redirect(n->netns, n->udp, n->tcp, n->net_admin, e);
 }
 
 static void dns_end(struct net_op *op)
@@ -343,6 +344,14 @@ static void connect_start(struct connect *n)
 		ports_start(n, gateway->net);
 }
 
+static bool has_net_admin(const struct host_config *h)
+{
+	STRS_EACH (name, &h->cap_add)
+		if (strcasestr(name, "NET_ADMIN") || strcasecmp(name, "ALL") == 0)
+			return true;
+	return h->privileged;
+}
+
 void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,
 		     engine_done done, void *arg)
 {
@@ -360,6 +369,7 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 			      .netns = sandbox->netns,
 			      .udp = udp,
 			      .tcp = tcp,
+			      .net_admin = has_net_admin(&c->host),
 			      .served = sandbox->dns && udp < 0};
 	STRS_EACH (server, &dns.nameservers)
 		strs_add(&n->servers, server);

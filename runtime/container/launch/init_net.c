@@ -35,11 +35,8 @@ static int bind_dns(int type, int port, struct err *e)
 		.sin_addr.s_addr = htonl(0x7f00000b),
 	};
 	auto_close int fd = socket(AF_INET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	int on = 1;
 
-	/* SO_REUSEADDR lets a program in the container that also sets it bind 0.0.0.0:53. */
-	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
-	    bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
+	if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof(a)) < 0 ||
 	    (type == SOCK_STREAM && listen(fd, DNS_BACKLOG) < 0))
 		return err_sys(e, "cannot bind the DNS sockets to 127.0.0.11:%d", port);
 	return TAKE_FD(fd);

@@ -117,7 +117,7 @@ static void test_defaults(void **state)
 	assert_true(spec.linux_.resources.memory.limit == SPEC_UNSET);
 	assert_int_equal(shim.stop_signal, 15);
 	assert_int_equal(shim.stop_timeout, 10);
-	assert_int_equal(shim.dns.port, 53);
+	assert_int_equal(shim.dns.port, 0);
 	assert_int_equal(shim.overlay.lower.n, 2);
 	assert_string_equal(shim.overlay.lower.v[0], "/l2");
 	done();

@@ -70,7 +70,7 @@ static int make_all(struct err *e)
 	if (rc == 0)
 		rc = net_overlay_peers_apply(&host, NET, peers, 2, NULL, e);
 	if (rc == 0)
-		rc = dns_redirect(container, udp, tcp, e);
+		rc = dns_redirect(container, udp, tcp, false, e);
 	return rc;
 }
 

@@ -438,10 +438,10 @@ static void a_container_asks_at_port_53(void **state)
 	netns = world_netns();
 	assert_ok(dns_sockets_open(netns, &udp, &tcp, &e), &e);
 	t0 = clock_mono_ns();
-	assert_ok(dns_redirect(netns, udp, tcp, &e), &e);
+	assert_ok(dns_redirect(netns, udp, tcp, false, &e), &e);
 	t1 = clock_mono_ns();
 	printf("dns_redirect %.2f ms\n", (double)(t1 - t0) / 1e6);
-	assert_ok(dns_redirect(netns, udp, tcp, &e), &e); /* idempotent */
+	assert_ok(dns_redirect(netns, udp, tcp, false, &e), &e); /* idempotent */
 	dns_sandbox_close(s->sandbox);
 	serve(s, udp, tcp);
 	world_visit(netns);
