@@ -12,16 +12,6 @@
 #include "model/value/labels.h"
 #include "model/value/sticky.h"
 
-#define PROBE "shoal-migrate-probe"
-
-static int probes_remove(struct daemon *d, struct err *e)
-{
-	if (daemon_delete(d, "/containers/%", PROBE, e) < 0 ||
-	    daemon_delete(d, "/images/%", PROBE, e) < 0)
-		return e->code;
-	return daemon_delete(d, "/volumes/%", PROBE, e);
-}
-
 /* Creates a probe container or volume. Returns 1 with the reason if the daemon refuses it. */
 static int probe_try(struct daemon *d, const json_t *request, struct err *e)
 {

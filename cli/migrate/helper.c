@@ -14,7 +14,8 @@
 
 /* ldd prints the paths of the programs as well as those of their libraries. */
 static const char image_script[] =
-	"ldd /bin/sh /bin/tar /bin/cat /bin/sleep /bin/sync | grep -o '/[^ :]*' | sort -u |"
+	"ldd /bin/sh /bin/tar /bin/cat /bin/sleep /bin/sync /usr/bin/du /usr/bin/stat"
+	" /usr/bin/b2sum | grep -o '/[^ :]*' | sort -u |"
 	" cut -c 2- | /bin/tar --create --file - --directory / --dereference --hard-dereference"
 	" --owner 0 --group 0 --files-from -";
 
@@ -63,14 +64,20 @@ int helper_import(struct daemon *d, const char *name, const void *tar, size_t n,
 	return rc;
 }
 
-int helper_prepare(struct daemon *d, struct err *e)
+int helper_install(struct daemon *d, const char *name, struct err *e)
 {
 	auto_buf tar = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	return helper_build(&tar, e) < 0 ? e->code : helper_import(d, name, tar.p, tar.len, e);
+}
+
+int helper_prepare(struct daemon *d, struct err *e)
+{
 	json_auto_t *image = NULL;
 
 	if (d->helper)
 		return 0;
-	if (helper_build(&tar, e) < 0 || helper_import(d, HELPER, tar.p, tar.len, e) < 0 ||
+	if (helper_install(d, HELPER, e) < 0 ||
 	    daemon_get(d, &image, e, "/images/%/json", HELPER) < 0)
 		return e->code;
 	d->helper = xstrdup(doc_text(image, "Id"));
@@ -82,7 +89,17 @@ int helper_clear(struct daemon *d, struct err *e)
 	int rc = daemon_delete(d, "/containers/%?force=1", HELPER, e);
 
 	str_set(&d->helper, NULL);
-	return rc < 0 ? rc : daemon_delete(d, "/images/%?force=1", HELPER, e);
+	if (rc < 0 || daemon_delete(d, "/images/%?force=1", HELPER, e) < 0)
+		return e->code;
+	return probes_remove(d, e);
+}
+
+int probes_remove(struct daemon *d, struct err *e)
+{
+	if (daemon_delete(d, "/containers/%?force=1", PROBE, e) < 0 ||
+	    daemon_delete(d, "/images/%", PROBE, e) < 0)
+		return e->code;
+	return daemon_delete(d, "/volumes/%", PROBE, e);
 }
 
 int helper_stream_open(struct helper_stream *s, struct daemon *d, const char *path,
@@ -175,4 +192,60 @@ int helper_stream_read(struct helper_stream *s, int (*sink)(void *arg, const voi
 	if (frames.err)
 		(void)fclose(frames.err);
 	return rc;
+}
+
+int helper_start(const struct helper_script *script, struct helper_stream *ret, struct err *e)
+{
+	struct daemon *d = script->daemon;
+	bool probe = strcmp(script->name, PROBE) == 0, writes = script->writes;
+	auto_free char *attach = xasprintf(
+		"/containers/%s/attach?stream=1&stdout=1&stderr=1&stdin=%d", script->name, writes);
+	json_auto_t *config = NULL;
+
+	if (!probe && helper_prepare(d, e) < 0)
+		return e->code;
+	config = json_pack("{s:s,s:[s,s,s],s:b,s:b}", "Image", probe ? PROBE : d->helper, "Cmd",
+			   "/bin/sh", "-c", script->text, "OpenStdin", writes, "StdinOnce", writes);
+	doc_put(config, "HostConfig.NetworkMode", json_string("none"));
+	doc_put(config, "HostConfig.LogConfig.Type", json_string("none"));
+	if (!probe) /* tar needs it for the attributes named trusted.* */
+		doc_put(config, "HostConfig.CapAdd", json_pack("[s]", "SYS_ADMIN"));
+	doc_put(config, "HostConfig.SecurityOpt", json_pack("[s]", "label=disable"));
+	doc_put(config, "HostConfig.Mounts",
+		json_pack("[{s:s,s:s,s:s,s:b,s:{s:b}}]", "Type", "volume", "Source", script->volume,
+			  "Target", "/volume", "ReadOnly", !writes, "VolumeOptions", "NoCopy",
+			  true));
+	if (daemon_post(d, config, NULL, e, "/containers/create?name=%", script->name) < 0 ||
+	    helper_stream_open(ret, d, attach, NULL, e) < 0)
+		return e->code;
+	return daemon_post(d, NULL, NULL, e, "/containers/%/start", script->name);
+}
+
+int helper_finish(const struct helper_script *script, const struct helper_stream *s, struct err *e)
+{
+	struct daemon *d = script->daemon;
+	json_auto_t *result = NULL;
+
+	if (s->errors.len) /* tar only warns if it cannot set an attribute */
+		return err_set(e, -EREMOTEIO, "on %s: %s", d->kind, buf_text(&s->errors));
+	if (daemon_post(d, NULL, &result, e, "/containers/%/wait", script->name) < 0)
+		return e->code;
+	if (!doc_at(result, "StatusCode") || doc_int(result, "StatusCode"))
+		return err_set(e, -EREMOTEIO, "the helper on %s exited with status %lld", d->kind,
+			       doc_int(result, "StatusCode"));
+	return daemon_delete(d, "/containers/%", script->name, e);
+}
+
+static int helper_collect(void *arg, const void *p, size_t n)
+{
+	return buf_add(arg, p, n);
+}
+
+int helper_run(const struct helper_script *script, struct buf *ret, struct err *e)
+{
+	auto_helper_stream s = HELPER_STREAM;
+
+	if (helper_start(script, &s, e) < 0 || helper_stream_read(&s, helper_collect, ret, e) < 0)
+		return e->code;
+	return helper_finish(script, &s, e);
 }

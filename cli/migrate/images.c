@@ -40,10 +40,26 @@ int image_locate(struct migration *m, const struct move *v, const struct host *t
 	return 0;
 }
 
+int image_locate_missing(struct migration *m, const struct move *v, const struct host *to,
+			 struct host **ret_from, json_t **ret, struct err *e)
+{
+	const char *reference = doc_text(v->spec, SPEC_IMAGE);
+	json_auto_t *present = NULL;
+	int rc = image_locate(m, v, to, ret_from, ret, e);
+
+	if (rc < 0 || !*ret_from)
+		return rc;
+	rc = daemon_get(to->daemon, &present, e, "/images/%/json", reference);
+	if (rc == 0 && (strchr(reference, '@') || doc_is(present, "Id", doc_text(*ret, "Id"))))
+		*ret_from = NULL;
+	return rc == -ENOENT ? 0 : rc;
+}
+
 /* The HTTP client blocks, so a second thread downloads while the first uploads. */
 struct image_relay {
 	struct daemon *from;
 	const char *path;
+	struct copy_progress progress;
 	int ends[2];
 	int status;
 	struct err err;
@@ -65,10 +81,13 @@ static int relay_put(const void *p, size_t n, void *data)
 
 static ssize_t relay_get(void *p, size_t n, void *data)
 {
-	const struct image_relay *r = data;
+	struct image_relay *r = data;
 	ssize_t got = read(r->ends[0], p, n);
 
-	return got < 0 ? -errno : got;
+	if (got < 0)
+		return -errno;
+	copy_progress_add(&r->progress, (size_t)got);
+	return got;
 }
 
 static void *relay_download(void *data)
@@ -110,10 +129,11 @@ static int image_upload(struct daemon *to, struct image_relay *r, char **ret_id,
 	return rc;
 }
 
-static int image_transfer(struct daemon *from, struct daemon *to, const char *id, char **ret_id,
-			  struct err *e)
+static int image_transfer(struct migration *m, struct daemon *from, struct daemon *to,
+			  const json_t *image, char **ret_id, struct err *e)
 {
-	struct image_relay r = {.from = from};
+	struct image_relay r = {.from = from,
+				.progress = copy_progress_start(m, doc_int(image, "Size"))};
 	auto_buf path = CALL_PATH;
 	pthread_t thread;
 	char rest;
@@ -121,13 +141,14 @@ static int image_transfer(struct daemon *from, struct daemon *to, const char *id
 	int rc;
 
 	(void)buf_adds(&path, "/images/get?names=");
-	(void)http_url_encode(&path, id);
+	(void)http_url_encode(&path, doc_text(image, "Id"));
 	r.path = buf_text(&path);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, r.ends) < 0)
 		return err_sys(e, "cannot create a socket pair");
 	rc = -pthread_create(&thread, NULL, relay_download, &r);
 	if (rc == 0) {
 		rc = image_upload(to, &r, ret_id, e);
+		copy_progress_end(&r.progress);
 		/* If the download ended first, its failure is the cause of the upload's. */
 		drained = recv(r.ends[0], &rest, 1, MSG_DONTWAIT) == 0;
 		(void)shutdown(r.ends[0], SHUT_RD);
@@ -165,17 +186,12 @@ static int image_copy(struct migration *m, const struct move *v, const struct ho
 	json_auto_t *image = NULL, *present = NULL;
 	auto_free char *id = NULL;
 	struct host *from;
-	int rc = image_locate(m, v, to, &from, &image, e);
+	int rc = image_locate_missing(m, v, to, &from, &image, e);
 
 	if (rc < 0 || !from)
 		return rc;
-	rc = daemon_get(to->daemon, &present, e, "/images/%/json", reference);
-	if (rc == 0 && (strchr(reference, '@') || doc_is(present, "Id", doc_text(image, "Id"))))
-		return 0;
-	if (rc < 0 && rc != -ENOENT)
-		return rc;
 	report_step(m, "Copying image %s to %s", reference, to->name);
-	if (image_transfer(from->daemon, to->daemon, doc_text(image, "Id"), &id, e) < 0)
+	if (image_transfer(m, from->daemon, to->daemon, image, &id, e) < 0)
 		return e->code;
 	DOC_EACH (digest, doc_at(image, "RepoDigests"))
 		if (image_name_add(to->daemon, id, str_or_empty(json_string_value(digest)), e) < 0)

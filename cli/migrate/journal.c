@@ -70,6 +70,8 @@ static void journal_entries_fill(struct migration *m)
 		auto_free char *text = NULL;
 
 		doc_put(v->record, "Phase", json_string(phase_names[v->phase]));
+		if (v->phase != MOVE_COPYING)
+			json_object_del(v->record, "Copies");
 		text = json_dumps(v->record, JSON_COMPACT);
 		if (v->phase == MOVE_NEW)
 			json_object_del(m->entries, v->id);
@@ -89,6 +91,7 @@ int journal_write(struct migration *m, struct err *e)
 	int rc;
 
 	journal_entries_fill(m);
+	advice_update(m);
 	if (m->journal)
 		rc = daemon_update(m->shoal.manager, "configs", m->journal, spec, e);
 	else

@@ -130,8 +130,9 @@ static int group_move(struct migration *m, size_t group, struct err *e)
 	MOVES_EACH (v, m)
 		if (v->group == group && images_copy(m, v, e) < 0)
 			return e->code;
-	if (group_begin(m, group, e) < 0 || group_stop(m, group, e) < 0 ||
-	    volumes_copy(m, group, e) < 0 || group_advance(m, group, MOVE_COPYING, e) < 0)
+	if (space_confirm(m, group, e) < 0 || group_begin(m, group, e) < 0 ||
+	    group_stop(m, group, e) < 0 || volumes_copy(m, group, e) < 0 ||
+	    group_advance(m, group, MOVE_COPYING, e) < 0)
 		return e->code;
 	GROUP_EACH (v, m, group, MOVE_COPIED)
 		if (service_start(m, v, e) < 0)
@@ -151,9 +152,9 @@ static int forward_check(struct migration *m, struct err *e)
 	MOVES_EACH (v, m)
 		if (survey_tasks(m, v, e) < 0)
 			return e->code;
-	if (check_swarm(m, e) < 0 || check_services(m, e) < 0)
+	if (check_swarm(m, e) < 0 || check_services(m, e) < 0 || check_storage(m, e) < 0)
 		return e->code;
-	return check_storage(m, e);
+	return check_space(m, e);
 }
 
 static int forward_run(struct migration *m, struct err *e)
@@ -266,10 +267,25 @@ static int back_run(struct migration *m, struct err *e)
 
 /* ---- The command ---- */
 
+static int migration_apply(struct migration *m, bool back, struct err *e)
+{
+	struct err ignored = ERR_INIT;
+	int rc;
+
+	/* This write makes a concurrent run fail before it relies on anything that we remove. */
+	if (journal_write(m, e) < 0 || helpers_clear(m, e) < 0)
+		return e->code;
+	rc = back ? back_run(m, e) : forward_run(m, e);
+	if (rc == 0)
+		return helpers_clear(m, e);
+	if (journal_is_current(m))
+		(void)helpers_clear(m, &ignored);
+	return rc;
+}
+
 static int migration_run(struct migration *m, struct err *e)
 {
 	bool back = flag_true(m->flags, "rollback");
-	struct err ignored = ERR_INIT;
 	int rc;
 
 	if (survey_read(m, e) < 0 || (!back && forward_check(m, e) < 0))
@@ -282,16 +298,9 @@ static int migration_run(struct migration *m, struct err *e)
 			       m->refusals, m->refusals == 1 ? "item is" : "items are");
 	if (flag_true(m->flags, "dry-run"))
 		return back ? back_run(m, e) : forward_run(m, e);
-	/* This write makes a concurrent run fail before it relies on anything that we remove. */
-	if (journal_write(m, e) < 0 || helpers_clear(m, e) < 0)
-		return e->code;
-	rc = back ? back_run(m, e) : forward_run(m, e);
-	if (rc == 0)
-		return helpers_clear(m, e);
-	if (journal_is_current(m))
-		(void)helpers_clear(m, &ignored);
-	report_step(m, "The %s is incomplete. Run the command again to resume it%s",
-		    back ? "rollback" : "migration", back ? "" : ", or add --rollback to go back");
+	advice_begin(m);
+	rc = migration_apply(m, back, e);
+	advice_end(rc < 0);
 	return rc;
 }
 

@@ -30,6 +30,7 @@ struct host {
 	struct daemon *daemon; /* NULL if the user has not given its socket */
 	struct host *peer;     /* may be NULL */
 	json_t *volumes, *containers;
+	json_t *sizes; /* bytes of the volumes to copy, by name; NULL if not measured */
 };
 
 struct side {
@@ -63,8 +64,8 @@ struct move {
 	enum move_phase phase;
 	/*
 	 * Its entry in the journal: Attempt, a random ID; Finished, for a job that has ended;
-	 * Running, the number of its tasks on Docker; and Slots, the Slot and NodeID of those with
-	 * data.
+	 * Running, the number of its tasks on Docker; Slots, the Slot and NodeID of those with
+	 * data; and Copies, the fingerprints of finished volumes (see volumes.c).
 	 */
 	json_t *record;
 };
@@ -126,6 +127,31 @@ void report_step(struct migration *m, const char *format, ...) REPORT_FORMAT;
 void report_differs(struct migration *m, const char *format, ...) REPORT_FORMAT;
 void report_refused(struct migration *m, const char *format, ...) REPORT_FORMAT;
 
+/* The progress of one copy: a line that is redrawn on a terminal, and repeated elsewhere. */
+struct copy_progress {
+	FILE *out;
+	bool terminal;
+	json_int_t copied, expected; /* bytes; `expected` is an estimate, or 0 */
+	uint64_t started_ms, shown_ms;
+};
+struct copy_progress copy_progress_start(const struct migration *m, json_int_t expected);
+void copy_progress_add(struct copy_progress *p, size_t bytes);
+void copy_progress_end(const struct copy_progress *p);
+
+/* advice.c: from advice_begin() to advice_end(), a signal prints what is down and what to do. */
+void advice_begin(const struct migration *m);
+/* Call this when a phase has changed. */
+void advice_update(const struct migration *m);
+void advice_end(bool print);
+
+/* space.c */
+/* Measures and reports what each node will receive, and refuses volumes that do not fit. */
+int check_space(struct migration *m, struct err *e);
+/* Fails if the group's volumes no longer fit. */
+int space_confirm(struct migration *m, size_t group, struct err *e);
+/* Returns the bytes that a volume occupies on Docker's host, or 0 if it has not been measured. */
+json_int_t volume_size(const struct host *h, const char *name);
+
 /* check*.c: these report findings. They fail only if a daemon cannot be asked. */
 void check_sockets(struct migration *m);
 int check_swarm(struct migration *m, struct err *e);
@@ -183,6 +209,9 @@ int secrets_clear(struct migration *m, struct err *e);
  */
 int image_locate(struct migration *m, const struct move *v, const struct host *to,
 		 struct host **ret_from, json_t **ret, struct err *e);
+/* Like image_locate(), but also sets `*ret_from` to NULL if `to` has the image already. */
+int image_locate_missing(struct migration *m, const struct move *v, const struct host *to,
+			 struct host **ret_from, json_t **ret, struct err *e);
 int images_copy(struct migration *m, const struct move *v, struct err *e);
 
 /* volumes.c */

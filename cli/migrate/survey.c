@@ -55,7 +55,8 @@ const char *container_name(const json_t *container)
 bool container_is_standalone(const json_t *container)
 {
 	return !doc_label(container, "com.docker.swarm.task.id") &&
-	       strcmp(container_name(container), HELPER) != 0;
+	       strcmp(container_name(container), HELPER) != 0 &&
+	       strcmp(container_name(container), PROBE) != 0;
 }
 
 /* Adds Docker's socket to an ssh:// address that has none, and would therefore reach shoald. */
@@ -578,6 +579,7 @@ static void side_done(struct side *s)
 	LIST_EACH (h, &s->hosts) {
 		json_decref(h->volumes);
 		json_decref(h->containers);
+		json_decref(h->sizes);
 	}
 	LIST_EACH (d, &s->daemons)
 		daemon_done(d);

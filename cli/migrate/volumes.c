@@ -4,6 +4,10 @@
  * A helper container on Docker's host packs the volume, which it mounts read-only, and one on the
  * peer unpacks it and syncs it to disk. The archive streams through this process. A volume whose
  * data is on a device, on a server or with a plugin is only declared.
+ *
+ * The *fingerprint* of a volume is a hash of the names, sizes and ctimes of its files. The journal
+ * has those of both sides for each large volume that is complete. A resumed run keeps the copy only
+ * if they still match, because anything may have written to either volume in the meantime.
  */
 #include <poll.h>
 #include <string.h>
@@ -20,6 +24,11 @@
 #define UNPACK                                                               \
 	TAR "--extract --read-full-records --same-owner --same-permissions " \
 	    "--delay-directory-restore --warning no-timestamp && /bin/sync --file-system /volume"
+#define FINGERPRINT \
+	"du --all --bytes --time=ctime --time-style=full-iso /volume | b2sum --length 64"
+#define FINGERPRINTS_MAX 128 /* bytes of that output for two volumes */
+/* A smaller volume is copied again faster than its fingerprints are taken. */
+#define FINGERPRINT_FROM_BYTES (64 << 20)
 
 bool volume_holds_data(const json_t *volume)
 {
@@ -48,53 +57,16 @@ json_t *volume_request(const json_t *volume)
 			 "Labels", json_deep_copy(doc_at(volume, "Labels")));
 }
 
-/* Starts tar in a helper. It needs CAP_SYS_ADMIN for the attributes named trusted.*. */
-static int tar_start(struct daemon *d, const char *volume, bool writes, struct helper_stream *ret,
-		     struct err *e)
-{
-	json_auto_t *config = NULL;
-
-	if (helper_prepare(d, e) < 0)
-		return e->code;
-	config = json_pack("{s:s,s:[s,s,s],s:b,s:b}", "Image", d->helper, "Cmd", "/bin/sh", "-c",
-			   writes ? UNPACK : PACK, "OpenStdin", writes, "StdinOnce", writes);
-	doc_put(config, "HostConfig.NetworkMode", json_string("none"));
-	doc_put(config, "HostConfig.LogConfig.Type", json_string("none"));
-	doc_put(config, "HostConfig.CapAdd", json_pack("[s]", "SYS_ADMIN"));
-	doc_put(config, "HostConfig.SecurityOpt", json_pack("[s]", "label=disable"));
-	doc_put(config, "HostConfig.Mounts",
-		json_pack("[{s:s,s:s,s:s,s:b,s:{s:b}}]", "Type", "volume", "Source", volume,
-			  "Target", "/volume", "ReadOnly", !writes, "VolumeOptions", "NoCopy",
-			  true));
-	if (daemon_post(d, config, NULL, e, "/containers/create?name=%", HELPER) < 0 ||
-	    helper_stream_open(ret, d,
-			       writes ? "/containers/" HELPER
-					"/attach?stream=1&stdout=1&stderr=1&stdin=1"
-				      : "/containers/" HELPER "/attach?stream=1&stdout=1&stderr=1",
-			       NULL, e) < 0)
-		return e->code;
-	return daemon_post(d, NULL, NULL, e, "/containers/%/start", HELPER);
-}
-
-/* tar only warns if it cannot set an attribute, so any message counts as a failure. */
-static int tar_finish(struct daemon *d, const struct helper_stream *s, struct err *e)
-{
-	json_auto_t *result = NULL;
-
-	if (s->errors.len)
-		return err_set(e, -EREMOTEIO, "on %s: %s", d->kind, buf_text(&s->errors));
-	if (daemon_post(d, NULL, &result, e, "/containers/%/wait", HELPER) < 0)
-		return e->code;
-	if (!doc_at(result, "StatusCode") || doc_int(result, "StatusCode"))
-		return err_set(e, -EREMOTEIO, "the helper on %s exited with status %lld", d->kind,
-			       doc_int(result, "StatusCode"));
-	return daemon_delete(d, "/containers/%", HELPER, e);
-}
+struct tar_receiver {
+	const struct helper_stream *stream;
+	struct copy_progress progress;
+};
 
 /* Stops as soon as the receiver prints an error or exits, because it may no longer read. */
 static int tar_feed(void *arg, const void *p, size_t n)
 {
-	const struct helper_stream *s = arg;
+	struct tar_receiver *r = arg;
+	const struct helper_stream *s = r->stream;
 	struct pollfd peer = {.fd = s->fd, .events = POLLIN | POLLOUT};
 
 	for (size_t sent = 0; sent < n;) {
@@ -107,6 +79,7 @@ static int tar_feed(void *arg, const void *p, size_t n)
 			return -errno;
 		sent += more > 0 ? (size_t)more : 0;
 	}
+	copy_progress_add(&r->progress, n);
 	return 0;
 }
 
@@ -115,23 +88,27 @@ static int tar_ignore(void *arg, const void *p, size_t n)
 	return 0;
 }
 
-static int volume_transfer(const struct host *h, const char *name, struct err *e)
+static int volume_transfer(struct migration *m, const struct host *h, const char *name,
+			   struct err *e)
 {
+	const struct helper_script pack = {h->daemon, HELPER, name, PACK, false};
+	const struct helper_script unpack = {h->peer->daemon, HELPER, name, UNPACK, true};
 	auto_helper_stream from = HELPER_STREAM;
 	auto_helper_stream to = HELPER_STREAM;
+	struct tar_receiver receiver = {&to, copy_progress_start(m, volume_size(h, name))};
 	struct err reading = ERR_INIT;
 	int rc;
 
-	if (tar_start(h->peer->daemon, name, true, &to, e) < 0 ||
-	    tar_start(h->daemon, name, false, &from, e) < 0)
+	if (helper_start(&unpack, &to, e) < 0 || helper_start(&pack, &from, e) < 0)
 		return e->code;
-	rc = helper_stream_read(&from, tar_feed, &to, &reading);
+	rc = helper_stream_read(&from, tar_feed, &receiver, &reading);
+	copy_progress_end(&receiver.progress);
 	if (rc == 0)
-		rc = tar_finish(h->daemon, &from, &reading);
+		rc = helper_finish(&pack, &from, &reading);
 	(void)shutdown(to.fd, SHUT_WR);
 	/* After -EPIPE, the receiver knows the reason. */
 	if ((rc == 0 || rc == -EPIPE) && (helper_stream_read(&to, tar_ignore, NULL, e) < 0 ||
-					  tar_finish(h->peer->daemon, &to, e) < 0))
+					  helper_finish(&unpack, &to, e) < 0))
 		return e->code;
 	return rc < 0 ? err_set(e, rc, "%s", reading.msg) : 0;
 }
@@ -166,6 +143,55 @@ static int volume_is_idle(struct daemon *d, const void *name, struct err *e)
 	return 0;
 }
 
+static int fingerprint_append(const struct host *h, const char *name, struct buf *ret,
+			      struct err *e)
+{
+	const struct helper_script script = {h->daemon, HELPER, name, FINGERPRINT, false};
+
+	return helper_run(&script, ret, e);
+}
+
+static int volume_data_copy(struct migration *m, const struct move *v, const struct host *h,
+			    const char *name, struct err *e)
+{
+	json_auto_t *request = volume_request(host_volume(h, name));
+	auto_free char *key = xasprintf("%s/%s", h->id, name);
+	const char *recorded = json_string_value(json_object_get(doc_at(v->record, "Copies"), key));
+	bool large = recorded || volume_size(h, name) >= FINGERPRINT_FROM_BYTES;
+	auto_buf prints = BUF_INIT(FINGERPRINTS_MAX);
+
+	if (daemon_wait(h->daemon, volume_is_idle, name, e) < 0 ||
+	    (large && fingerprint_append(h, name, &prints, e) < 0))
+		return e->code;
+	if (recorded && host_volume(h->peer, name)) {
+		size_t source_len = prints.len;
+
+		if (fingerprint_append(h->peer, name, &prints, e) < 0)
+			return e->code;
+		if (strcmp(buf_text(&prints), recorded) == 0) {
+			report_step(m, "Keeping the finished copy of volume %s on %s", name,
+				    h->peer->name);
+			return 0;
+		}
+		buf_cut(&prints, source_len);
+	}
+	report_step(m, "Copying volume %s on %s", name, h->peer->name);
+	doc_label_put(request, COPY_LABEL, doc_text(v->record, "Attempt"));
+	/* The write fails if another run has taken over, and may have completed this volume. */
+	if (journal_write(m, e) < 0 || volume_discard(m, h->peer, name, e) < 0 ||
+	    daemon_post(h->peer->daemon, request, NULL, e, "/volumes/create") < 0 ||
+	    volume_transfer(m, h, name, e) < 0)
+		return e->code;
+	if (!large)
+		return 0;
+	if (fingerprint_append(h->peer, name, &prints, e) < 0)
+		return e->code;
+	if (!doc_at(v->record, "Copies"))
+		doc_put(v->record, "Copies", json_object());
+	json_object_set_new(doc_at(v->record, "Copies"), key, json_string(buf_text(&prints)));
+	return journal_write(m, e);
+}
+
 static int volume_copy(struct migration *m, const struct move *v, const struct host *h,
 		       const char *name, struct err *e)
 {
@@ -177,16 +203,11 @@ static int volume_copy(struct migration *m, const struct move *v, const struct h
 		return 0;
 	if (!h->peer || (present && !volume_is_partial(m, present)))
 		return err_set(e, -EEXIST, "the volumes have changed since they were checked");
-	report_step(m, "%s volume %s on %s", data ? "Copying" : "Declaring", name, h->peer->name);
-	request = volume_request(volume);
 	if (data)
-		doc_label_put(request, COPY_LABEL, doc_text(v->record, "Attempt"));
-	/* The write fails if another run has taken over, and may have completed this volume. */
-	if (journal_write(m, e) < 0 || volume_discard(m, h->peer, name, e) < 0 ||
-	    daemon_post(h->peer->daemon, request, NULL, e, "/volumes/create") < 0 ||
-	    (data && daemon_wait(h->daemon, volume_is_idle, name, e) < 0))
-		return e->code;
-	return data ? volume_transfer(h, name, e) : 0;
+		return volume_data_copy(m, v, h, name, e);
+	report_step(m, "Declaring volume %s on %s", name, h->peer->name);
+	request = volume_request(volume);
+	return daemon_post(h->peer->daemon, request, NULL, e, "/volumes/create");
 }
 
 int volumes_copy(struct migration *m, size_t group, struct err *e)

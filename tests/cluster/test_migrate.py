@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import re
 import signal
 import threading
 from pathlib import Path
@@ -11,7 +12,7 @@ import pytest
 from migratelib import SECRET, Killer, describe, fill, migrate
 from pluginlib import SOCKETS, Plugin, plugin_root
 from swarmlib import IMAGE, Refused
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 DIGEST = "sha256:" + "ab" * 32
 PINNED = f"registry.invalid/app:1@{DIGEST}"
@@ -114,6 +115,8 @@ def test_a_stack_moves_and_returns(swarms):
 
     output = swarms.migrate("--dry-run", "shop")
     assert "shop_job has finished" in output and output.endswith("Would move shop\n")
+    assert re.search(r"Volume shop_data1 on \w+ has 2\.\d+MB", output), "holes and hard links take no space"
+    swarms.check_no_helpers()
     assert specs(old, "shop") == before and not specs(new, "shop")
 
     assert swarms.migrate("shop").endswith("Moved shop\n")
@@ -311,7 +314,9 @@ def test_a_full_disk_starts_nothing(swarms):
     volumes = str(swarms.new.dir / node / "data/volumes")
     swarms.new.inside(node, "sh", "-ec", f"mkdir -p {volumes}; mount -t tmpfs -o size=1m full {volumes}")
     try:
-        output = swarms.migrate("full", status=1)
+        assert f"refused: Shoal's node {node} needs 2." in swarms.migrate("full", status=1)
+        assert swarms.old.tasks("m1", "full_db")
+        output = swarms.migrate("--skip-space-check", "full", status=1)
         assert "cannot copy volume full_data1" in output and "on Shoal: /bin/tar" in output
         assert not specs(swarms.new, "full")
         swarms.migrate("--rollback", "full")
@@ -320,6 +325,39 @@ def test_a_full_disk_starts_nothing(swarms):
         swarms.new.inside(node, "umount", volumes)
     swarms.migrate("full")
     swarms.check_database("full", expected)
+
+
+@pytest.mark.slow
+def test_an_interrupted_run_says_what_is_down_and_keeps_unchanged_copies(swarms):
+    names = ["big_a_same", "big_b_source", "big_c_target", "big_d_last"]
+    swarms.service("big", "db", task={"Placement": {"Constraints": ["node.hostname==m1"]}},
+                   container={"Mounts": [{"Type": "volume", "Source": name, "Target": f"/{name}"} for name in names]})
+
+    def directory(swarm, name):
+        return Path(swarm.get("m1", f"/volumes/{name}")["Mountpoint"])
+
+    def interrupt(path, data):
+        if b"--create" in data and b"big_a_same" in data:
+            let_pass(5, "a copy reports its progress every five seconds")
+        if b"big_d_last" in data and b"shoal-migrate.attempt" in data:
+            proxy.process.send_signal(signal.SIGINT)
+
+    for name in names[:3]:
+        (directory(swarms.old, name) / "rows").write_bytes(b"x" * (64 << 20))
+    with contextlib.ExitStack() as stack:
+        proxy = Killer(stack)
+        proxy.is_due = interrupt
+        sources, targets = ([proxy.proxy(path) for path in paths] for paths in (swarms.sources, swarms.targets))
+        status, output = migrate(sources, targets, "big", started=proxy.started)
+    assert status == -signal.SIGINT and " of about 67.1MB, " in output, output
+    assert "Service big_db may be down" in output and output.endswith("--rollback big\n")
+    for swarm, name in ((swarms.old, "big_b_source"), (swarms.new, "big_c_target")):
+        with open(directory(swarm, name) / "rows", "r+b") as rows:
+            rows.write(b"y")
+    output = swarms.migrate("big")
+    assert re.findall(r"Copying volume (\w+)", output) == names[1:] and "finished copy of volume big_a_same" in output
+    for name in names:
+        assert describe(directory(swarms.new, name)) == describe(directory(swarms.old, name))
 
 
 @pytest.mark.slow
