@@ -10,14 +10,23 @@
 #include "base/mem.h"
 
 static const char *const names[TIMER_COUNT] = {
-	[TIMER_AUTOSCALE] = "autoscale",           [TIMER_CERT_CHECK] = "cert-check",
-	[TIMER_CLOCK_CONFIRM] = "clock-confirm",   [TIMER_MANAGER_CALL] = "manager-call",
-	[TIMER_NO_SESSION_LOG] = "no-session-log", [TIMER_WORKER_LISTEN] = "worker-listen",
-	[TIMER_BOOT_WAIT] = "boot-wait",           [TIMER_RECONCILE] = "reconcile",
-	[TIMER_PLUGIN_CALL] = "plugin-call",       [TIMER_USAGE] = "usage",
-	[TIMER_DISK_CHECK] = "disk-check",         [TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",
-	[TIMER_MOUNT_CALL] = "mount-call",         [TIMER_POOL_STALL] = "pool-stall",
-	[TIMER_VOLUME_RELEASE] = "volume-release", [TIMER_NFT] = "nft",
+	[TIMER_AUTOSCALE] = "autoscale",
+	[TIMER_CERT_CHECK] = "cert-check",
+	[TIMER_CLOCK_CONFIRM] = "clock-confirm",
+	[TIMER_MANAGER_CALL] = "manager-call",
+	[TIMER_NO_SESSION_LOG] = "no-session-log",
+	[TIMER_WORKER_LISTEN] = "worker-listen",
+	[TIMER_BOOT_WAIT] = "boot-wait",
+	[TIMER_RECONCILE] = "reconcile",
+	[TIMER_PLUGIN_CALL] = "plugin-call",
+	[TIMER_PLUGIN_WAIT] = "plugin-wait",
+	[TIMER_USAGE] = "usage",
+	[TIMER_DISK_CHECK] = "disk-check",
+	[TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",
+	[TIMER_MOUNT_CALL] = "mount-call",
+	[TIMER_POOL_STALL] = "pool-stall",
+	[TIMER_VOLUME_RELEASE] = "volume-release",
+	[TIMER_NFT] = "nft",
 };
 
 static int64_t configured_ms[TIMER_COUNT]; /* 0 means the default. */

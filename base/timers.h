@@ -26,6 +26,7 @@ enum timer_id {
 	TIMER_NO_SESSION_LOG,  /* time without a session before the node logs why */
 	TIMER_OVERLAY_UNMOUNT, /* time for which the overlays of exited containers are collected */
 	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
+	TIMER_PLUGIN_WAIT,     /* time that a missing volume plugin has to appear */
 	TIMER_POOL_STALL,      /* time without progress before the thread pool is reported */
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
 	TIMER_USAGE,           /* interval of a node's usage reports */

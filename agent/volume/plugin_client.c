@@ -16,6 +16,7 @@
 #include "model/value/volume_driver.h"
 
 #define MEDIA_TYPE "application/vnd.docker.plugins.v1.2+json"
+#define AWAIT_POLL_MS 100
 #define QUOTE_MAX 250 /* bytes of a plugin's text in an error message */
 
 #define T struct plugin_volume
@@ -392,6 +393,23 @@ int plugin_activate(struct plugin_client *c, const struct plugin_file *file, str
 	plugin_state_set(c, file, PLUGIN_READY,
 			 strcasecmp(str_or_empty(can.capabilities.scope), "global") == 0);
 	return 0;
+}
+
+void plugin_await(struct plugin_client *c, const char *driver)
+{
+	/* All waits together count as the calls of one plugin, which limits their threads. */
+	struct plugin_conn conn = {.plugin = "", .fd = -1};
+
+	for (int64_t ms = timer_ms(TIMER_PLUGIN_WAIT, LIMIT_PLUGIN_WAIT_MS); ms > 0;
+	     ms -= AWAIT_POLL_MS) {
+		CLEANUP(plugin_files_done) struct plugin_files files = {0};
+
+		plugin_client_scan(c, &files);
+		if (plugin_files_find(&files, driver) || plugin_conn_add(c, &conn, NULL) < 0)
+			return;
+		(void)poll(NULL, 0, AWAIT_POLL_MS);
+		(void)plugin_conn_remove(c, &conn);
+	}
 }
 
 int plugin_call(struct plugin_client *c, const char *driver, const struct plugin_request *request,

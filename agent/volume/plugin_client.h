@@ -77,3 +77,5 @@ int plugin_call(struct plugin_client *c, const char *driver, const struct plugin
 		struct plugin_response *ret, struct err *e);
 /* Returns whether a plugin may have carried out a call that failed with `rc`. */
 bool plugin_outcome_is_unknown(int rc);
+/* Waits up to LIMIT_PLUGIN_WAIT_MS for the plugin's file, which a starting plugin still lacks. */
+void plugin_await(struct plugin_client *c, const char *driver);

@@ -307,8 +307,10 @@ static int plugin_volume_create(struct volume_plugins *p, const struct volume *v
 		.method = "Create", .volume = v->name, .options = &v->options};
 	auto_plugin_response response = {0};
 	struct err ignored;
-	int rc = v->named ? plugin_volume_exists(p, v->driver, v->name, false, e) : PLUGIN_REFUSED;
+	int rc;
 
+	plugin_await(p->client, v->driver);
+	rc = v->named ? plugin_volume_exists(p, v->driver, v->name, false, e) : PLUGIN_REFUSED;
 	if (rc != PLUGIN_REFUSED && rc != -EPROTO)
 		return rc;
 	rc = plugin_call(p->client, v->driver, &create, &response, e);

@@ -13,7 +13,7 @@ import pytest
 from enginelib import BUILD, IMAGE, Daemon, docker_sdk
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.timers("plugin-wait=100ms")]
 
 
 @pytest.fixture(autouse=True)

@@ -79,8 +79,6 @@ static int make_volume(const struct engine *engine, const struct container *c,
 		     ? volume_ensure_owned(engine, &v, requested->owner, &plugin, e)
 		     : volume_ensure(engine, &v, &plugin, e);
 	strmap_done(&v.labels);
-	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
-		return e->code = -EINVAL;
 	if (rc > 0)
 		strs_add(ret_made, m->name);
 	if (plugin) {
