@@ -49,7 +49,7 @@ def cannot_build():
         return subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
 
     if not works("unshare", "--mount", "sh", "-ec",
-                 "mount -t proc proc /proc; mount -t tmpfs probe /tmp; mknod /tmp/null c 1 3; chroot / /bin/true"):
+                 "mount -t proc proc /proc; mount -t tmpfs probe /dev; mknod /dev/null c 1 3; chroot / /bin/true"):
         return "cannot build the VM image: root may not mount, create devices or chroot here"
     try:
         url = mirror(codename())
