@@ -91,9 +91,17 @@ void build_free(struct build *b)
 	free(b);
 }
 
-/* Replaces the message of a cancellation if the daemon caused it. Returns `rc`. */
+/* Counts a failure, and explains a cancellation that the daemon caused. Returns the code. */
 static int failure_annotate(struct build *b, int rc, struct err *e)
 {
+	struct build_counters *counters = &b->builder->counters;
+
+	if (rc == -ECANCELED)
+		counters->cancelled++;
+	else if (rc == -EINVAL && b->failure.lines.first && !b->failure.exit_code)
+		counters->invalid++;
+	else if (rc < 0)
+		counters->failed++;
 	if (rc == -ECANCELED && cancel_is_signaled(&b->builder->stopping))
 		return err_set(e, -ESHUTDOWN,
 			       "the build was cancelled because the daemon is shutting down; build "
@@ -122,6 +130,7 @@ int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 
 	relax_insecure(b->job.host->registry, &b->request.cache_from, &b->request.warnings);
 	warnings_report(b);
+	b->builder->counters.started++;
 	rc = solve(&b->job, &b->request.epoch_s, b->builder->shared, &b->result, &b->failure, e);
 	if (rc == 0)
 		*ret = &b->result;

@@ -57,6 +57,11 @@ void builder_close(struct builder *builder)
 	free(builder);
 }
 
+const struct build_counters *builder_counters(const struct builder *builder)
+{
+	return &builder->counters;
+}
+
 struct build_cache *builder_cache(struct builder *builder)
 {
 	return builder->cache;

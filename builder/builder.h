@@ -22,6 +22,13 @@ void builder_stop(struct builder *builder);
 /* Stops the builder, waits for its threads and frees it. The event loop must keep running. */
 void builder_close(struct builder *builder);
 
+/* The builds since the daemon started. */
+struct build_counters {
+	_Atomic uint64_t started;
+	_Atomic uint64_t cancelled, invalid, failed; /* a build counts as at most one of these */
+};
+const struct build_counters *builder_counters(const struct builder *builder);
+
 struct build_cache *builder_cache(struct builder *builder);
 const struct build_host *builder_host(struct builder *builder);
 /* Appends the platforms for which RUN works here, starting with the host's. */

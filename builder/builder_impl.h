@@ -11,6 +11,7 @@ struct builder {
 	struct build_cache *cache;
 	struct solve_shared *shared;
 	struct cancel stopping;
+	struct build_counters counters;
 
 	pthread_mutex_t lock;
 	pthread_cond_t idle; /* signaled when a thread ends */

@@ -32,6 +32,7 @@ struct host_use {
 	uint64_t memory, memory_available;
 	uint64_t disk, disk_available, inodes, inodes_available; /* of the data root */
 	uint64_t connections, connections_max;                   /* in the conntrack table */
+	uint64_t daemon_fds; /* open descriptors; only with `details` */
 };
 
 struct engine_usage {

@@ -1,7 +1,7 @@
 /*
  * The metrics of this daemon itself: its process, engine, host, certificates and Raft member.
  *
- * The names that begin with engine_daemon_ and swarm_ are dockerd's.
+ * The names that begin with engine_daemon_, builder_ and swarm_ are dockerd's.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -9,12 +9,14 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_build.h"
 #include "api/host/system.h"
 #include "api/metrics/metrics_impl.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "builder/builder.h"
 
-static void process_metrics_write(const struct api_metrics *m, struct buf *out)
+static void process_metrics_write(const struct api_metrics *m, uint64_t fds, struct buf *out)
 {
 	struct rusage u = {0};
 	size_t resident = 0;
@@ -26,6 +28,8 @@ static void process_metrics_write(const struct api_metrics *m, struct buf *out)
 			       (double)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1e6);
 	metric_gauge(out, "process_resident_memory_bytes", "Resident memory of the daemon.",
 		     (double)resident);
+	metric_gauge(out, "process_open_fds", "Open file descriptors of the daemon.", (double)fds);
+	metric_gauge(out, "process_max_fds", "The limit of those.", (double)sysconf(_SC_OPEN_MAX));
 	metric_gauge(out, "process_start_time_seconds", "When the daemon started, as a Unix time.",
 		     (double)m->started_ns / NS_PER_SEC);
 	metric_histogram(
@@ -108,6 +112,20 @@ static void engine_metrics_write(struct engine *engine, struct buf *out)
 	metric_gauge(out, "engine_daemon_events_subscribers_total", "Current clients of /events.",
 		     c->subscribers);
 	engine_actions_write(c, out);
+}
+
+static void builder_metrics_write(const struct build_counters *c, struct buf *out)
+{
+	static const struct metric failed = {"builder_builds_failed_total", METRIC_COUNTER,
+					     "Builds that have failed.", NULL};
+
+	metric_counter(out, "builder_builds_triggered_total", "Builds that have started.",
+		       (double)c->started);
+	metric_header_write(out, &failed);
+	metric_value_write(out, &failed, "reason=\"build_canceled\"", (double)c->cancelled);
+	metric_value_write(out, &failed, "reason=\"dockerfile_syntax_error\"", (double)c->invalid);
+	metric_value_write(out, &failed, "reason=\"error_processing_commands_error\"",
+			   (double)c->failed);
 }
 
 static void host_metrics_write(const struct host_use *h, struct buf *out)
@@ -238,7 +256,8 @@ static void raft_metrics_write(struct manager *manager, struct buf *out)
 
 void daemon_metrics_write(const struct api_metrics *m, const struct host_use *host, struct buf *out)
 {
-	process_metrics_write(m, out);
+	process_metrics_write(m, host->daemon_fds, out);
+	builder_metrics_write(builder_counters(engine_builder(m->config.engine)), out);
 	engine_metrics_write(m->config.engine, out);
 	host_metrics_write(host, out);
 	certificate_metrics_write(m, out);

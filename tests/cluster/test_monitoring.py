@@ -134,6 +134,15 @@ def test_metrics_describe_services_and_containers(swarm, mended):
     assert min(m("container_cpu_usage_seconds_total", **web)) > 0
     assert m("engine_daemon_container_actions_seconds_count", action="start")[0] >= 2
     assert len(m("shoal_certificate_not_after_timestamp_seconds")) == 2
+    assert 10 < m("process_open_fds")[0] < m("process_max_fds")[0]
+
+
+def test_builds_are_counted(swarm):
+    for text in ("FROM scratch\nENV A=1", "NONSENSE", "FROM scratch\nCOPY missing /"):
+        subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket('w1')}", "build", "-"], input=text.encode(),
+                       capture_output=True, timeout=60, check=False)
+    m = scrape(swarm, "w1")
+    assert m("builder_builds_triggered_total") == [3] and m("builder_builds_failed_total") == [0, 1, 1]
 
 
 @pytest.mark.slow

@@ -19,6 +19,7 @@ struct usage_job {
 	struct job job;
 	struct engine *engine;
 	int data_root;
+	bool details;
 	struct engine_usage usage;
 	LIST_OF(struct use_source) sources; /* parallel to usage.containers */
 	engine_used done;                   /* NULL if it was cancelled */
@@ -44,6 +45,8 @@ static void usage_job_run(struct job *j)
 	struct cgroup_reader reader;
 
 	host_use_read(u->data_root, &u->usage.host);
+	if (u->details)
+		u->usage.host.daemon_fds = open_fds_count();
 	cgroup_reader_open(&reader, CGROUP_ROOT);
 	for (size_t i = 0; i < u->sources.n; i++)
 		use_read(&reader, &u->sources.v[i], &u->usage.containers.v[i]);
@@ -123,6 +126,7 @@ struct usage_job *engine_usage_read(struct engine *engine, const struct usage_re
 	struct usage_job *u = xcalloc(1, sizeof *u);
 
 	u->engine = engine;
+	u->details = request->details;
 	u->data_root = engine->lock;
 	u->done = done;
 	u->arg = arg;

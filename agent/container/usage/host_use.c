@@ -3,6 +3,7 @@
  */
 #include "agent/container/usage/host_use.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,6 +72,20 @@ void host_use_read(int data_root, struct host_use *ret)
 	ret->disk_available = (uint64_t)fs.f_bavail * fs.f_frsize;
 	ret->inodes = fs.f_files;
 	ret->inodes_available = fs.f_favail;
+}
+
+uint64_t open_fds_count(void)
+{
+	DIR *dir = opendir("/proc/self/fd");
+	const struct dirent *entry;
+	uint64_t n = 0;
+
+	if (!dir)
+		return errno == EMFILE ? (uint64_t)sysconf(_SC_OPEN_MAX) : 0;
+	while ((entry = readdir(dir)))
+		n += entry->d_name[0] != '.';
+	closedir(dir);
+	return n;
 }
 
 size_t net_use_read(int64_t pid, struct engine_net_use ret[LIMIT_STATS_NETS])
