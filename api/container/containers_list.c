@@ -163,6 +163,7 @@ void containers_list_item(const struct container *c, const struct strmap *images
 struct list_state {
 	struct api_req *r;
 	struct strs ancestors; /* the ancestor filter's values, resolved to image IDs */
+	struct strmap parents; /* by image ID; only with that filter */
 	size_t ancestor_at;
 	bool all, is_task, by_task;
 	int64_t limit;        /* 0 means no limit */
@@ -181,6 +182,7 @@ static void containers_list_free(void *data)
 	struct list_state *l = data;
 
 	strs_done(&l->ancestors);
+	strmap_done(&l->parents);
 	strs_done(&l->ids);
 	strmap_done(&l->images);
 	table_done(&container_sizes_table, &l->sizes);
@@ -234,7 +236,13 @@ static bool containers_name_matches(const struct filters *f, const struct contai
 
 static bool ancestor_matches(const struct list_state *l, const struct container *c)
 {
-	return !filters_has(&l->r->filters, "ancestor") || strs_has(&l->ancestors, c->image_id);
+	if (!filters_has(&l->r->filters, "ancestor"))
+		return true;
+	/* There is no cycle, because an ID is a hash that covers the parent's. */
+	for (const char *id = c->image_id; id; id = strmap_get(&l->parents, id))
+		if (strs_has(&l->ancestors, id))
+			return true;
+	return false;
 }
 
 static bool containers_passes(const struct list_state *l, const struct container *c)
@@ -366,6 +374,21 @@ static void ancestor_found(void *arg, int status, const struct image *image, con
 	ancestors_resolve(l);
 }
 
+static void parents_listed(void *arg, int status, const struct image_list *list,
+			   const struct err *e)
+{
+	struct list_state *l = arg;
+
+	if (status < 0) {
+		api_reply_error(l->r, e);
+		return;
+	}
+	LIST_EACH (image, &list->images)
+		if (image->config.parent)
+			strmap_set(&l->parents, image->id, image->config.parent);
+	list_choose(l);
+}
+
 /* Resolves the image names to IDs, one at a time. An unknown name matches nothing. */
 static void ancestors_resolve(struct list_state *l)
 {
@@ -373,6 +396,8 @@ static void ancestors_resolve(struct list_state *l)
 
 	if (name)
 		engine_image_get(l->r->ctx, name, ancestor_found, l);
+	else if (l->ancestors.n)
+		engine_image_list(l->r->ctx, &(struct image_filters){0}, parents_listed, l);
 	else
 		list_choose(l);
 }

@@ -70,7 +70,8 @@ int options_read_exports(const struct bk_solve_request *solve, struct build_expo
 {
 	const struct bk_cache_options *cache = &solve->cache;
 
-	if (solve->definition.ops.n)
+	/* Releases of our own client send an empty definition beside the frontend. */
+	if (solve->definition && (solve->definition->ops.n || !str_is_set(solve->frontend)))
 		return err_set(e, -ENOSYS, LLB_REFUSAL);
 	if (solve->source_policy.n)
 		return unsupported("source policies", e);

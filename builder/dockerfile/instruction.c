@@ -379,8 +379,7 @@ static int args_check(const struct instruction *in, struct err *e)
 
 	/* An empty CMD or ENTRYPOINT clears the setting, and Docker accepts an empty RUN. */
 	if (in->keyword == KEYWORD_CMD || in->keyword == KEYWORD_ENTRYPOINT ||
-	    (in->keyword == KEYWORD_RUN && !in->json) ||
-	    (in->keyword == KEYWORD_VOLUME && in->json))
+	    in->keyword == KEYWORD_RUN || (in->keyword == KEYWORD_VOLUME && in->json))
 		return 0;
 	if (in->args.n == 0)
 		return err_set(e, -EINVAL, "%s requires at least one argument", what);

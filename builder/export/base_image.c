@@ -22,6 +22,7 @@ struct resolving {
 	bool unpublished;     /* that image was neither pulled nor pushed */
 	/* The result. */
 	char digest[DIGEST_TEXT_LEN + 1];
+	char id[DIGEST_TEXT_LEN + 1];
 	struct image_config config;
 	struct build_state state;
 	const char *config_text; /* while it is being pulled */
@@ -86,6 +87,7 @@ static bool kept_choose(struct resolving *r, const struct outgoing_item *item, i
 			score = resolving_score(r, &config);
 			table_done(&image_config_table, &r->config);
 			table_copy(&image_config_table, &r->config, &config);
+			digest_of(image->config, strlen(image->config), r->id);
 			found = true;
 		}
 		table_done(&image_config_table, &config);
@@ -136,6 +138,7 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 		rc = lease_image(r->job->lease, image.id, &r->state, &why);
 		if (rc == 0) {
 			local_digest(r, &image);
+			memcpy(r->id, image.id, DIGEST_TEXT_LEN);
 			table_copy(&image_config_table, &r->config, &image.config);
 			rc = 1;
 		}
@@ -166,6 +169,7 @@ static int pulled_find(struct resolving *r, struct err *e)
 			      NULL) < 0)
 		return 0;
 	memcpy(r->digest, text, DIGEST_TEXT_LEN);
+	digest_of(text + DIGEST_TEXT_LEN, strlen(text) - DIGEST_TEXT_LEN, r->id);
 	return 1;
 }
 
@@ -194,8 +198,11 @@ static int pulled_download(struct resolving *r, struct build_pull *p,
 
 	table_done(&image_config_table, &r->config);
 	rc = offer_config(offer, &r->config, e);
+	if (rc < 0)
+		return rc;
 	r->config_text = offer->config;
-	return rc < 0 ? rc : build_pull_layers(p, &chain, r->vertex, e);
+	digest_of(offer->config, strlen(offer->config), r->id);
+	return build_pull_layers(p, &chain, r->vertex, e);
 }
 
 /* Returns whether an earlier pull can be used although its tag could not be checked. */
@@ -345,6 +352,7 @@ int base_image_resolve(const struct build_job *job, const char *ref, const char 
 			resolving_warn(&r, ref);
 		else if (r.unpublished)
 			resolving_warn_mixed(&r, ref);
+		str_set(&r.config.parent, r.id); /* as in an image that is built on this one */
 		*ret_config = r.config;
 		*ret_state = r.state;
 		ret_state->created_ns = 0;

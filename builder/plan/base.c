@@ -51,7 +51,7 @@ static void base_empty(const struct planner *p, struct draft *d)
 	config->architecture = xstrdup(p->platform.architecture);
 	config->variant = xstrdup(p->platform.variant);
 	config->rootfs.type = xstrdup("layers");
-	config->config.working_dir = xstrdup("/");
+	config->config.working_dir = p->request->classic ? NULL : xstrdup("/");
 }
 
 /* A context of files becomes an empty stage into which they are copied. */
@@ -98,6 +98,8 @@ static int base_image(struct planner *p, struct draft *d, const struct origin *o
 	}
 	table_copy(&image_config_table, config, &found->image.config);
 	config_clean(config);
+	if (p->request->classic)
+		config->parent = xstrdup(found->image.config.parent); /* see base_image_resolve() */
 	if (!config->os || image_platform_check(d->stage.platform, config, "", NULL) == 0)
 		return 0;
 	return checks_warn(p, "InvalidBaseImagePlatform",

@@ -194,7 +194,9 @@ int plan_make(const struct plan_options *options, struct plan *ret, struct build
 		rc = args_check_unused(&p);
 	if (rc < 0) {
 		*ret_lines = p.lines;
-		if (p.lines.first > 0)
+		if (p.file.first_line > 0) /* programs match this phrase of Docker's */
+			(void)err_wrap(e, "dockerfile parse error on line %u", p.lines.first);
+		else if (p.lines.first > 0)
 			(void)err_wrap(e, "%s:%u", options->filename, p.lines.first);
 		return rc;
 	}

@@ -95,6 +95,7 @@ struct plan_run {
 	char *user;            /* may be NULL */
 	char *cwd;
 	struct strs volumes; /* directories that a classic build creates if they are missing */
+	bool classic;        /* the command sees other files, so its cache key must differ */
 	/* A here-document with a "#!" line, which is mounted as the executable /dev/pipes/NAME. */
 	struct plan_file script;
 	LIST_OF(struct plan_mount) mounts;

@@ -16,7 +16,9 @@ static int command_set(struct planner *p, const struct image_run *config,
 {
 	auto_free char *command = NULL;
 
-	if (in->json) {
+	if (in->json && in->args.n == 0 && !p->request->classic)
+		return err_set(p->e, -EINVAL, "RUN requires at least one argument");
+	if (in->json && in->args.n > 0) {
 		STRS_EACH (arg, &in->args)
 			strs_add(&run->args, arg);
 		return 0;
@@ -141,6 +143,7 @@ int run_plan(struct planner *p, struct draft *d, const struct instruction *in,
 	if (rc != 0)
 		return rc;
 	run->user = str_is_set(config->user) ? xstrdup(config->user) : NULL;
+	run->classic = p->request->classic;
 	run->cwd = config_path(config->working_dir, "");
 	for (size_t i = 0; p->request->classic && i < config->volumes.n; i++)
 		*LIST_ADD(&run->volumes) = config_path(NULL, config->volumes.v[i]);

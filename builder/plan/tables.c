@@ -91,6 +91,7 @@ static const struct field plan_run_fields[] = {
 	FIELD_ENUM(T, 7, network, "network", FIELD_OMIT, networks),
 	FIELD_BOOL(T, 8, insecure, "insecure", FIELD_OMIT),
 	FIELD_STRS(T, 9, volumes, "volumes", FIELD_OMIT),
+	FIELD_BOOL(T, 10, classic, "classic", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_run, plan_run_fields);

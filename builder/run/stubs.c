@@ -81,8 +81,10 @@ static void stubs_find(struct stubs *s, const struct run_mounts *m)
 	stub_require(s, "/dev", 0755);
 	stub_require(s, "/etc/hosts", 0);
 	stub_require(s, "/etc/resolv.conf", 0);
-	if (m->job->request->classic)
+	if (m->job->request->classic) {
 		stub_require(s, "/etc/hostname", 0);
+		stub_require(s, "/.dockerenv", 0);
+	}
 	LIST_EACH (mount, &m->list) {
 		/* A tmpfs gets the mode of the directory that it covers. */
 		mode_t mode = mount->kind == BUILD_MOUNT_TMPFS ? 01777 : 0755;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "builder/files/files.h"
 #include "builder/run/run.h"
 #include "builder/solve/solver.h"
@@ -270,20 +271,28 @@ static int metadata_step_solve(struct attempt *a, const struct solver_step *prev
 	struct build_lease *lease = a->solver->job->lease;
 	const char *text = step_metadata(a->solver, a->plan);
 	bool follows_hit = previous->vertex && previous->vertex->cached;
-	struct build_state state;
-	int rc;
+	bool reuse = !stage->plan->no_cache && !stage->forced;
+	struct build_state found, *recorded = &a->step->recorded;
+	int local, rc;
 
 	if (!text)
 		return follows_hit;
 	stage_key_extend(stage, text);
-	/* The record only tells the client whether it has built this instruction before. */
-	rc = stage->plan->no_cache || stage->forced
-		     ? CACHE_MISS
-		     : lease_lookup(lease, stage->key.text, &state, e);
-	if (rc != CACHE_MISS)
+	/* The record only has the time at which the instruction was first built. */
+	rc = local = reuse ? lease_lookup(lease, stage->key.text, &found, e) : CACHE_MISS;
+	if (rc == CACHE_MISS && reuse)
+		rc = remote_cache_lookup(a->solver->remote, stage->key.text, a->step->vertex,
+					 &found, e);
+	if (rc < 0)
 		return rc;
-	rc = lease_record(lease, stage->key.text, &stage->state, a->plan->instruction, e);
-	return rc < 0 ? rc : follows_hit && a->solver->remote;
+	a->step->keys[KEY_LAYERS] = stage->key;
+	*recorded = stage->state;
+	recorded->origin[0] = '\0';
+	recorded->created_ns = rc == CACHE_HIT ? found.created_ns : clock_wall_ns();
+	if (local == CACHE_MISS &&
+	    lease_record(lease, stage->key.text, recorded, a->plan->instruction, e) < 0)
+		return e->code;
+	return rc;
 }
 
 /* Returns the key by content, which is the only key of a step that reads no stage. */

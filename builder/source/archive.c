@@ -122,13 +122,15 @@ static int extract_member(struct extraction *x, const struct tar_member *member,
 
 	if (x->job->request->classic)
 		m.uid = m.gid = 0;
+	/* As in Docker, ".." at the top of the context stays there. */
+	if (!tar_path_clean(m.name, &x->path) && x->path.len && buf_status(&x->path) == 0)
+		m.name = x->path.p;
 	rc = tar_extract_member(x->files, &m, &fd, e);
 	if (rc == 0 && fd >= 0)
 		rc = known = extract_content(x, &m, fd, digest, e);
 	if (rc < 0)
 		return rc;
 	/* Every member is recorded, so that the index's limits apply to the archive. */
-	(void)tar_path_clean(m.name, &x->path);
 	return filesync_index_add(x->tree->index, x->path.len ? x->path.p : ".",
 				  known ? digest : NULL, e);
 }

@@ -17,7 +17,7 @@ TABLE_DEFINE(bk_cache_options, cache_options_fields);
 #define T struct bk_solve_request
 static const struct field solve_request_fields[] = {
 	FIELD_STR(T, 1, ref, NULL, 0),
-	FIELD_OBJ(T, 2, definition, NULL, 0, bk_definition),
+	FIELD_PTR(T, 2, definition, NULL, 0, bk_definition),
 	FIELD_STR(T, 3, old_exporter, NULL, 0),
 	FIELD_STRMAP(T, 4, old_exporter_attrs, NULL, 0),
 	FIELD_STR(T, 5, session, NULL, 0),

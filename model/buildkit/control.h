@@ -30,9 +30,9 @@ struct bk_cache_options {
 extern const struct table bk_cache_options_table;
 
 struct bk_solve_request {
-	char *ref; /* chosen by the client; identifies the build */
-	struct bk_definition definition;
-	char *old_exporter; /* applies only if `exporters` is empty */
+	char *ref;                        /* chosen by the client; identifies the build */
+	struct bk_definition *definition; /* NULL unless the client builds raw LLB */
+	char *old_exporter;               /* applies only if `exporters` is empty */
 	struct strmap old_exporter_attrs;
 	char *session;
 	char *frontend; /* not set in gateway mode */

@@ -6,7 +6,7 @@ import needs
 import outside
 import pytest
 from apilib import Dockerd
-from buildlib import build, write_tree
+from buildlib import build, inspect, write_tree
 from enginelib import IMAGE, TOP
 
 pytestmark = needs.ENGINE + needs.SHOAL
@@ -17,6 +17,8 @@ LINKS = "RUN mkdir -m 700 /real && ln -s real /link && ln -s nowhere /dangling &
 CLASSIC_ONLY = {
     "variables": 'ENV V=env\nARG V\nARG PATH=/nowhere\nWORKDIR /$V\nRUN test "$V $PWD" = "env /env" && sleep 0',
     "volumes": "VOLUME /data /var/x/y\nUSER 7\nRUN test $(stat -c %u:%a /data) = 0:755\nUSER 0\nRUN chown 5 /var/x/y",
+    "empty": "RUN []",
+    "marker": "RUN test -f /.dockerenv",
     "links": f"{LINKS}\nCOPY rootfs /\nRUN test $(cat /link/sub/f /file/f /dangling/f) = 123",
 }
 # Each of these builds with BuildKit, and fails with the classic API.
@@ -43,6 +45,35 @@ def test_what_the_classic_builder_refuses_even_if_buildkit_has_cached_it(daemon,
     context = context_of(tmp_path, steps)
     build(daemon, context)
     assert BUILDKIT_ONLY[steps] in build(daemon, context, client="classic", fails=True)
+
+
+def test_metadata_has_the_time_of_its_first_build(daemon, tmp_path):
+    def built(*flags):
+        build(daemon, context_of(tmp_path, "LABEL dated=1"), "-t", "dated", *flags, client="classic")
+        return inspect(daemon, "dated")
+
+    first = built()
+    assert first["Created"] != inspect(daemon, IMAGE)["Created"] and built()["Id"] == first["Id"]
+    daemon.client().api.prune_builds()
+    assert built("--cache-from", "dated")["Id"] == first["Id"]
+    assert built("--no-cache")["Created"] != first["Created"]
+
+
+def test_the_base_image_is_an_ancestor(daemon, tmp_path):
+    build(daemon, context_of(tmp_path, "ENV A=1\nENV B=2"), "-t", "child", client="classic")
+    api = daemon.client().api
+    child = api.create_container("child", "true")["Id"]
+    committed = api.commit(child)["Id"]
+    grandchild = api.create_container(committed, "true")["Id"]
+    for image, expected in ((IMAGE, {child, grandchild}), (committed, {grandchild})):
+        assert {c["Id"] for c in api.containers(all=True, filters={"ancestor": image})} == expected
+    assert [step["Id"] for step in api.history(committed)][:4] == [
+        committed, inspect(daemon, "child")["Id"], "<missing>", inspect(daemon, IMAGE)["Id"]]
+
+
+def test_scratch_has_no_working_directory(daemon, tmp_path):
+    build(daemon, context_of(tmp_path, "FROM scratch\nENV A=1\nCOPY a.txt ."), "-t", "bare", client="classic")
+    assert not inspect(daemon, "bare")["Config"].get("WorkingDir")
 
 
 def test_links_and_the_changes_to_volumes_are_kept(daemon, tmp_path):

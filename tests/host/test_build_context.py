@@ -311,13 +311,15 @@ def test_archive_cannot_leave_the_context(daemon, tmp_path):
     write_tree(tmp_path, {"Dockerfile": COPY_ALL})
     link = {"type": tarfile.SYMTYPE, "linkname": str(tmp_path)}
     for files, message in [
-        ({"../escape": ""}, "outside of the destination"),
+        ({"..": ""}, "outside of the destination"),
         ({"h": {"type": tarfile.LNKTYPE, "linkname": str(tmp_path / "Dockerfile")}}, "cannot link"),
         ({"l": link, "l/escape": ""}, "failed to read dockerfile"),
         ({"Dockerfile": {**link, "linkname": str(tmp_path / "Dockerfile")}}, "no such file"),
         ({"Dockerfile": {"type": tarfile.FIFOTYPE}}, "not a regular file"),
     ]:
         assert message in build(daemon, "-", data=archive(files), fails=True)
+    escaping = {"Dockerfile": COPY_ALL, "../a": "1", f"{'../' * 20}{tmp_path}/b": "2"}
+    assert contents(daemon, "-", data=archive(escaping)) == {"Dockerfile": COPY_ALL, "a": "1", f"{tmp_path}/b"[1:]: "2"}
     assert os.listdir(tmp_path) == ["Dockerfile"]
     assert "cannot extract" in build(daemon, "-", data=archive({"Dockerfile": "#" * 5000})[:2000], fails=True)
 

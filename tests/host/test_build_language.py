@@ -160,7 +160,7 @@ def test_the_way_a_file_is_saved_does_not_change_the_image(daemon, tmp_path, cli
 
 @pytest.mark.parametrize("client", ["shoal", "classic"])
 @pytest.mark.parametrize("text, message", [
-    (f"FROM {IMAGE}\n\nCPOY a b", "Dockerfile:3: unknown instruction: CPOY; did you mean COPY?"),
+    (f"FROM {IMAGE}\n\nCPOY a b", "dockerfile parse error on line 3: unknown instruction: CPOY; did you mean COPY?"),
     (f"FROM {IMAGE} AS a\nCOPY --from=b / /\nFROM a AS b", "circular dependency detected on stage"),
     ("# syntax=example.test/other\nname: value", "frontend example.test/other"),
     ("FROM scratch\n" + "LABEL a=b c=d e=fgh\n" * 500_000, "the file has more than"),

@@ -181,18 +181,24 @@ static void steps_fill(const struct image *image, const struct layer_sizes *size
 		strs_add(&ret->list.v[0].tags, tag);
 }
 
-/* Names the images below the top step. A commit adds exactly one step to its parent's history. */
+/* Names the images below the top step. A parent's history is the start of its child's. */
 static void steps_parents_fill(struct image_store *store, const struct image *image,
 			       struct image_steps *steps)
 {
 	auto_free char *id = xstrdup(image->config.parent);
+	size_t below = steps->list.n;
 	struct image parent;
 
-	for (size_t i = 1; i < steps->list.n && id && image_get(store, id, &parent, NULL) == 0;
-	     i++) {
-		str_set(&steps->list.v[i].id, id);
-		STRS_EACH (tag, &parent.repo_tags)
-			strs_add(&steps->list.v[i].tags, tag);
+	/* Only a digest cannot lead to a cycle, and the configuration may be anyone's. */
+	while (id && digest_valid(id) && image_get(store, id, &parent, NULL) == 0) {
+		size_t n = MAX_OF(parent.config.history.n, parent.config.rootfs.diff_ids.n);
+
+		if (n > 0 && n < below) {
+			str_set(&steps->list.v[steps->list.n - n].id, id);
+			STRS_EACH (tag, &parent.repo_tags)
+				strs_add(&steps->list.v[steps->list.n - n].tags, tag);
+			below = n;
+		}
 		str_set(&id, parent.config.parent);
 		table_done(&image_table, &parent);
 	}

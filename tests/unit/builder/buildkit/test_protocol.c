@@ -299,11 +299,17 @@ static void a_failure_has_its_source_lines(void **state)
 
 static void raw_llb_and_policies_are_refused(void **state)
 {
+	struct bk_definition empty = {0};
 	struct bk_op op = {0};
 
+	assert_fails(start(BK_SOLVE, "a", &bk_solve_request_table,
+			   &(struct bk_solve_request){
+				   .ref = (char *)"a",
+				   .definition = &(struct bk_definition){.ops = {&op, 1}}}),
+		     "raw LLB");
 	assert_fails(
-		start(BK_SOLVE, "a", &bk_solve_request_table,
-		      &(struct bk_solve_request){.ref = (char *)"a", .definition.ops = {&op, 1}}),
+		start(BK_SOLVE, "empty", &bk_solve_request_table,
+		      &(struct bk_solve_request){.ref = (char *)"empty", .definition = &empty}),
 		"raw LLB");
 	assert_fails(start(BK_SOLVE, "b", &bk_solve_request_table,
 			   &(struct bk_solve_request){.ref = (char *)"b",

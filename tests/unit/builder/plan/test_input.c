@@ -94,8 +94,7 @@ static void large(const char *start, const char *text, size_t n, const char *why
 static void files_have_limits(void **state)
 {
 	large("FROM a\n", "# a comment of thirty-two bytes\n", TEN_MB / 32, NULL);
-	large("FROM a\nRUN ", "abcdefg \\\n", LIMIT_DOCKERFILE_LINE / 8,
-	      "Dockerfile:2: the instruction");
+	large("FROM a\nRUN ", "abcdefg \\\n", LIMIT_DOCKERFILE_LINE / 8, "line 2: the instruction");
 	large("FROM a\nRUN <<E\n", "a line of a script, of 32 bytes\n", TEN_MB / 32,
 	      "unterminated");
 	/* The sanitizer's realloc() always copies, so appending to long lists would take minutes.

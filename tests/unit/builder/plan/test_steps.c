@@ -21,7 +21,8 @@ static void fails(const char *instruction, const char *why)
 	auto_planning t = {0};
 
 	refused(&t, text, why);
-	assert_memory_equal(t.e.msg, "Dockerfile:3: ", strlen("Dockerfile:3: "));
+	assert_true(strstr(t.e.msg, "Dockerfile:3: ") == t.e.msg ||
+		    strstr(t.e.msg, "dockerfile parse error on line 3: ") == t.e.msg);
 	assert_int_equal(t.lines.first, 3);
 }
 
@@ -185,8 +186,8 @@ static void errors_have_a_line_and_advice(void **state)
 	refused(&t, "", "cannot be empty");
 	refused(&t, "# nothing\nARG A", "Dockerfile has no stage to build");
 	refused(&t, "ENV A=1\nFROM a", "put a FROM instruction before ENV");
-	refused(&t, "# escape=x\nFROM a", "Dockerfile:1: invalid escape token");
-	refused(&t, "# escape=`\n# escape=`\nFROM a", "Dockerfile:2: only one escape");
+	refused(&t, "# escape=x\nFROM a", "parse error on line 1: invalid escape token");
+	refused(&t, "# escape=`\n# escape=`\nFROM a", "line 2: only one escape");
 	refused(&t, "FROM a\n\nENV A=1 \\\n# comment\n B\n", "can't find =");
 	assert_int_equal(t.lines.first, 3);
 	assert_int_equal(t.lines.last, 5);
