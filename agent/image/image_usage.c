@@ -59,6 +59,7 @@ static void usage_job_free(struct usage_job *u)
 	strs_done(&u->options.label);
 	strs_done(&u->options.not_label);
 	strs_done(&u->options.keep);
+	strmap_done(&u->options.in_use);
 	free(u);
 	engine_release(engine);
 }
@@ -171,8 +172,12 @@ void engine_image_prune(struct engine *engine, struct image_prune_options *optio
 			engine_images_pruned done, void *arg)
 {
 	struct usage_job *u = usage_job_new(engine, arg);
+	size_t n;
+	auto_free struct container **all = engine_containers(engine, &n);
 
 	u->options = *options;
+	for (size_t i = 0; i < n; i++)
+		strmap_set(&u->options.in_use, str_or_empty(all[i]->config.image), "");
 	*options = (struct image_prune_options){0};
 	u->cb.pruned = done;
 	if (!share_request_keep(engine->share, prune_keep_known, u))

@@ -120,3 +120,18 @@ def test_a_prune_that_is_killed_leaves_images_whole_or_gone(daemon):
         assert len(layers) == len(left)
         daemon.docker("rm", "keeps")
         daemon.run("rmi", *[tag for tag in left if tag != IMAGE])
+
+
+@pytest.mark.parametrize("by_name, kept", [(True, "b"), (False, "c")])
+def test_a_prune_removes_the_spare_tags_of_a_used_image(daemon, name, by_name, kept):
+    api = daemon.client().api
+    made = api.commit(api.create_container(IMAGE, "true", name=name), conf={"Labels": {name: ""}})["Id"]
+    api.remove_container(name)
+    for tag in "abc":
+        api.tag(made, "spare", tag)
+    api.create_container("spare:b" if by_name else made, "true", name=name)
+    assert not api.prune_images({"label": name})["ImagesDeleted"]
+    api.prune_images({"dangling": False, "label": name})
+    assert api.inspect_image(made)["RepoTags"] == [f"spare:{kept}"]
+    api.remove_container(name)
+    api.remove_image(made)

@@ -222,7 +222,8 @@ struct image_prune_options {
 	struct strs label;     /* "k" or "k=v"; all must match */
 	struct strs not_label; /* none may match */
 	struct strs keep;      /* names and IDs of images to keep */
-	bool keep_local;       /* keep images that have no registry digest */
+	struct strmap in_use; /* the keys are the names by which containers refer to their images */
+	bool keep_local;      /* keep images that have no registry digest */
 };
 struct image_pruned {
 	struct image_removed_list {

@@ -3,6 +3,8 @@
  *
  * Each removal is a separate image_remove() transaction, so other operations can run in between.
  */
+#include <string.h>
+
 #include "runtime/image/store/store_impl.h"
 
 static const struct field removed_list_fields[] = {
@@ -29,7 +31,7 @@ static bool prune_wants(const struct pruning *p, const struct image *image)
 	const struct image_prune_options *o = p->options;
 	const struct strmap *labels = &image->config.config.labels;
 
-	if (image->n_containers > 0 || (image->repo_tags.n > 0 && !o->tagged))
+	if (image->repo_tags.n > 0 && !o->tagged)
 		return false;
 	if (strmap_get(&p->kept, image->id) || (o->keep_local && image->repo_digests.n == 0))
 		return false;
@@ -62,10 +64,47 @@ static int prune_name(struct pruning *p, const char *id, const char *ref)
 	return 0;
 }
 
+/* A digest keeps all tags of its repository, because it would be removed with the last one. */
+static bool prune_tag_is_used(const struct pruning *p, const char *text)
+{
+	auto_ref tag = {0};
+
+	if (image_ref_parse(text, &tag, NULL) < 0)
+		return true;
+	LIST_EACH (name, &p->options->in_use) {
+		auto_ref ref = {0};
+
+		if (image_ref_parse(name->key, &ref, NULL) < 0)
+			continue;
+		image_ref_default_tag(&ref);
+		if (strcmp(ref.domain, tag.domain) == 0 && strcmp(ref.path, tag.path) == 0 &&
+		    (ref.digest || strcmp(ref.tag, str_or_empty(tag.tag)) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* Removes the tags of a used image that no container refers to, but leaves at least one. */
+static int prune_spare_tags(struct pruning *p, const struct image *image)
+{
+	size_t left = image->repo_tags.n;
+
+	STRS_EACH (tag, &image->repo_tags) {
+		if (left == 1 || prune_tag_is_used(p, tag))
+			continue;
+		if (prune_name(p, image->id, tag) < 0)
+			return p->e->code;
+		left--;
+	}
+	return 0;
+}
+
 static int prune_image(struct pruning *p, const struct image *image)
 {
 	int rc = 0;
 
+	if (image->n_containers > 0)
+		return prune_spare_tags(p, image);
 	if (image->repo_tags.n + image->repo_digests.n == 0)
 		return prune_name(p, image->id, image->id);
 	for (size_t i = 0; rc == 0 && i < image->repo_tags.n; i++)

@@ -117,7 +117,8 @@ static void pruning_leaves_what_is_used_or_not_meant(void **state)
 	auto_sample *a = two_layers("123", ",\"created\":\"2024-01-01T00:00:00Z\"");
 	auto_sample *b = two_layers("12345", ",\"config\":{\"Labels\":{\"keep\":\"1\"}}");
 	auto_sample *used = sample_simple("used", ""), *bare = sample_simple("bare", "");
-	struct image_prune_options o = {0};
+	struct strmap_entry names[] = {{(char *)"used:1", NULL}, {(char *)"used:2", NULL}};
+	struct image_prune_options o = {.in_use = {names, ARRAY_LEN(names)}};
 	char *keep = (char *)"keep", *keep_2 = (char *)"keep=2", *keep_1 = (char *)"keep=1";
 	struct image_store *store;
 	struct snapshot snapshot;
