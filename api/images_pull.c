@@ -163,6 +163,7 @@ void image_pull_handler(struct api_req *r)
 	const char *auth = http_req_header(r->http, "X-Registry-Auth");
 	struct registry_login login;
 	struct pull_options options = {.platform = str_is_set(platform) ? platform : NULL,
+				       .login = &login,
 				       .native = true};
 	int rc;
 
@@ -175,8 +176,8 @@ void image_pull_handler(struct api_req *r)
 	p->out.r = r;
 	api_req_own(r, p, pull_gone, pull_free_state);
 	/* As in Docker, malformed credentials are ignored. */
-	if (registry_login_read(auth, &login, NULL) == 0 && auth)
-		options.login = &login;
+	(void)registry_login_read(auth, &login, NULL);
+	registry_login_set_client(&login, http_req_header(r->http, "User-Agent"));
 	/* No tag means all tags, as in `docker pull -a`. Otherwise clients always send one. */
 	options.all_tags = !strpbrk(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ":@");
 	rc = engine_image_pull(r->ctx, ref, &options, &ops, p, &p->pull, &r->err);

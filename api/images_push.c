@@ -141,6 +141,7 @@ static void push_begin(struct api_req *r)
 	api_req_own(r, p, push_gone, push_free_state);
 	/* Like Docker, ignore a malformed header: some clients send a placeholder. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
+	registry_login_set_client(&login, http_req_header(r->http, "User-Agent"));
 	rc = push_refers(p, ref, &r->err);
 	if (rc == 0)
 		rc = engine_image_push(r->ctx, ref, &login, &ops, p, &p->push, &r->err);

@@ -80,10 +80,12 @@ void registry_auth_handler(struct api_req *r)
 
 	r->body->secret = true;
 	if ((r->body->len && api_req_read(r, &registry_login_table, &login, &r->err) < 0) ||
-	    login_check(r, &login) < 0)
+	    login_check(r, &login) < 0) {
 		api_reply_error(r, &r->err);
-	else
+	} else {
+		registry_login_set_client(&login, http_req_header(r->http, "User-Agent"));
 		engine_registry_login(r->ctx, &login, logged_in, r);
+	}
 	registry_login_done(&login);
 }
 
@@ -120,6 +122,7 @@ void registry_inspect_handler(struct api_req *r)
 	}
 	/* As in Docker, malformed credentials are ignored. */
 	(void)registry_login_read(http_req_header(r->http, "X-Registry-Auth"), &login, NULL);
+	registry_login_set_client(&login, http_req_header(r->http, "User-Agent"));
 	engine_registry_inspect(r->ctx, r->vars[0], &login, false, inspected, r);
 	registry_login_done(&login);
 }

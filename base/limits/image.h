@@ -12,6 +12,7 @@
 #define LIMIT_ARCHIVE_HASHERS 4           /* threads that hash archive members */
 #define LIMIT_ARCHIVE_IMAGES 1024         /* images of an archive, and manifests of an index */
 #define LIMIT_ARCHIVE_CONFIGS (64u << 20) /* bytes of all configurations of an archive */
+#define LIMIT_UPSTREAM_AGENT 256          /* bytes of a client's User-Agent that registries get */
 #define LIMIT_TOKENS 256                  /* cached registry credentials and tokens */
 #define LIMIT_FETCHES 64            /* concurrent blob downloads, regardless of the settings */
 #define LIMIT_PUSHERS 16            /* threads of one push; the settings may allow fewer uploads */

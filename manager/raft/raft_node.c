@@ -385,6 +385,9 @@ const char *raft_node_leader(const struct raft_node *n)
 	return id != 0 ? address : NULL;
 }
 
+/* Programs match this sentence of Docker's, including its full stop. */
+#define QUORUM_ADVICE "Make sure more than half of the managers are online."
+
 int raft_node_available(const struct raft_node *n, struct err *e)
 {
 	uint64_t now = world_mono_ms(n->world), heard = MAX_OF(n->contact_ms, n->led_ms);
@@ -397,12 +400,9 @@ int raft_node_available(const struct raft_node *n, struct err *e)
 	if (raft_node_leader(n) && now - n->contact_ms < n->election_ms)
 		return 0;
 	if (heard == 0)
-		return err_set(e, -EHOSTUNREACH,
-			       "this manager knows of no leader: more than half of the managers "
-			       "must be running and connected");
+		return err_set(e, -EHOSTUNREACH, "this manager knows of no leader. " QUORUM_ADVICE);
 	return err_set(e, -EHOSTUNREACH,
-		       "this manager has not heard from a leader for %llu ms: more than half of "
-		       "the managers must be running and connected",
+		       "this manager has not heard from a leader for %llu ms. " QUORUM_ADVICE,
 		       (unsigned long long)(now - heard));
 }
 

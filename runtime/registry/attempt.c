@@ -19,6 +19,7 @@ struct hop {
 	struct origin origin;
 	unsigned redirects;
 	bool foreign; /* it, or a hop before it, has left the endpoint */
+	bool basic;   /* it has met a Basic challenge */
 	bool verify;  /* it takes the Docker Hub login to a mirror's token server */
 	const struct registry_login *creds; /* NULL if there are none, or they do not apply */
 	struct err *e;
@@ -57,6 +58,7 @@ static int hop_exchange(const struct hop *h, const struct origin *target, struct
 	x->registry = &ep->origin;
 	x->unverified =
 		(ep->state & ENDPOINT_INSECURE) && (!h->verify || origin_is_loopback(target));
+	x->user_agent = h->a->repo->operation->creds.user_agent;
 	x->brief = h->a->repo->brief;
 	rc = registry_conn_exchange(h->a->conn, x, ret, h->e);
 	if (ret->connected && target->tls && origin_equal(target, &ep->origin))
@@ -332,7 +334,7 @@ static char *token_known(const struct hop *h, const char *key)
 }
 
 /* Sends the request, and again if it can answer a challenge. Returns 0 for any status. */
-static int hop_run(const struct hop *h, struct response *ret)
+static int hop_run(struct hop *h, struct response *ret)
 {
 	const struct repository *repo = h->a->repo;
 	auto_free char *key = token_key(h);
@@ -349,6 +351,7 @@ static int hop_run(const struct hop *h, struct response *ret)
 		return rc;
 	rc = challenge_find(h, authorized, ret, &c);
 	if (rc > 0) {
+		h->basic = !c.bearer;
 		anonymous_first = h->a->endpoint->mirror && h->creds && c.bearer;
 		rc = hop_authenticate(h, &c, anonymous_first ? NULL : h->creds, key, ret);
 		if (anonymous_first && is_denied(rc, ret))
@@ -396,6 +399,15 @@ static void withheld_note(const struct hop *h, struct response *ret)
 		ret->failure.kind = FAILURE_BROKEN;
 }
 
+/* Adds the phrases of Docker's that programs match. `anonymous` refers to a Basic challenge. */
+static void unauthorized_note(bool anonymous, struct err *e)
+{
+	const struct err why = *e;
+
+	(void)err_set(e, why.code, "%.180s (401 Unauthorized%s)", why.msg,
+		      anonymous ? ": no basic auth credentials" : "");
+}
+
 static char *url_of(const struct attempt *a)
 {
 	if (!a->what)
@@ -421,6 +433,8 @@ int attempt_run(const struct attempt *a, struct response *ret, struct err *e)
 		served_note(a);
 	if (rc == 0 && ret->status >= 300)
 		rc = refused(ret, h.foreign ? h.origin.name : NULL, e);
+	if (rc == -EACCES && ret->failure.status == 401)
+		unauthorized_note(h.basic && !a->repo->creds, e);
 	if (rc == -EACCES && a->repo->creds && !h.creds && (!h.foreign || ret->status != 403))
 		withheld_note(&h, ret);
 	/* A download that has broken off was served too. */

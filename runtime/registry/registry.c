@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/limits/image.h"
 #include "base/text/base64.h"
 #include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
@@ -13,6 +14,7 @@ static const struct field registry_login_fields[] = {
 	FIELD_STR(struct registry_login, 0, server, "serveraddress", 0),
 	FIELD_STR(struct registry_login, 0, identity_token, "identitytoken", 0),
 	FIELD_STR(struct registry_login, 0, registry_token, "registrytoken", 0),
+	FIELD_STR(struct registry_login, 0, user_agent, NULL, 0),
 };
 TABLE_DEFINE(registry_login, registry_login_fields);
 
@@ -29,6 +31,18 @@ void registry_login_done(struct registry_login *creds)
 	burn(&creds->identity_token);
 	burn(&creds->registry_token);
 	table_done(&registry_login_table, creds);
+}
+
+void registry_login_set_client(struct registry_login *creds, const char *agent)
+{
+	auto_buf text = BUF_INIT(2 * (size_t)LIMIT_UPSTREAM_AGENT);
+
+	/* It becomes a comment in our own header (RFC 9110, section 5.6.5). */
+	for (size_t i = 0; agent && i < LIMIT_UPSTREAM_AGENT && agent[i] >= ' ' && agent[i] <= '~';
+	     i++)
+		(void)buf_addf(&text, "%s%c", strchr("();\\", agent[i]) ? "\\" : "", agent[i]);
+	if (text.len)
+		creds->user_agent = xasprintf("shoal/" SHOAL_VERSION " UpstreamClient(%s)", text.p);
 }
 
 void registry_login_digest(const struct registry_login *creds, char ret[DIGEST_TEXT_LEN + 1])

@@ -25,6 +25,7 @@ struct registry_login {
 	char *server;
 	char *identity_token; /* an OAuth2 refresh token, used instead of a password */
 	char *registry_token; /* a bearer token, sent unchanged */
+	char *user_agent;     /* see registry_login_set_client() */
 };
 extern const struct table registry_login_table; /* for parsing JSON */
 /*
@@ -32,6 +33,8 @@ extern const struct table registry_login_table; /* for parsing JSON */
  * malformed. `ret` is empty in that case, and if `header` is NULL.
  */
 int registry_login_read(const char *header, struct registry_login *ret, struct err *e);
+/* Makes the requests name the API client, whose User-Agent is `agent`. That may be NULL. */
+void registry_login_set_client(struct registry_login *creds, const char *agent);
 /* Wipes the secrets and frees the members. */
 void registry_login_done(struct registry_login *creds);
 

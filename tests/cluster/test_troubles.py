@@ -41,7 +41,7 @@ def wait_mended(swarm, *nodes):
 def test_too_few_managers(swarm):
     wait_mended(swarm, *swarm.nodes)
     swarm.tool("stop", "m2", "m3")
-    wait_told(swarm, "m1", "more than half of the managers must be running", "cannot connect to 10.200.0.")
+    wait_told(swarm, "m1", "Make sure more than half of the managers are online.", "cannot connect to 10.200.0.")
     swarm.tool("stop", "m1")
     wait_told(swarm, "w1", "no session with a manager", "cannot connect to 10.200.0.", "a manager must be running")
     swarm.tool("start", *swarm.managers)

@@ -16,6 +16,7 @@ from waiting import let_pass, wait_for
 pytestmark = registrylib.pytestmark
 R = "reg.corp.test"
 HUB_LOGIN = "https://index.docker.io/v1/"
+LIMIT_UPSTREAM_AGENT = 256
 MIRROR = "mirror.corp.test:5443"
 
 
@@ -187,6 +188,24 @@ def test_another_registry_gets_an_anonymous_token(site, token):
     site.log_in(R)
     site.shoal("pull", f"{R}/x:1")
     assert back.authorizations() == {f"Bearer {token}"}
+
+
+def test_a_denial_has_dockers_phrases(site):
+    Server(site, 443).rules = [basic]
+    site.trust(R)
+    assert "no basic auth credentials" in error(site, "pull", f"{R}/x:1")
+    wrong = error(site, "login", "-u", "a", "-p", "wrong", R)
+    assert "401 Unauthorized" in wrong and "no basic auth" not in wrong
+
+
+def test_the_registry_learns_the_clients_user_agent(site):
+    registry = Server(site, 443)
+    site.trust(R)
+    image(registry, "1")
+    for agent, sent in (("tool/1 (a; b)", r"tool/1 \(a\; b\)"), ("(" * 999, r"\(" * LIMIT_UPSTREAM_AGENT)):
+        registry.asked.clear()
+        site.client(user_agent=agent).images.pull(f"{R}/x:1")
+        assert {headers["User-Agent"].split(" ", 1)[1] for *_, headers in registry.asked} == {f"UpstreamClient({sent})"}
 
 
 def test_redirects_of_the_token_server(site, token):

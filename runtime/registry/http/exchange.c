@@ -281,7 +281,8 @@ static struct curl_slist *header_add(struct curl_slist *all, const char *name, c
 
 static struct curl_slist *headers_of(const struct exchange *x)
 {
-	struct curl_slist *all = header_add(NULL, "User-Agent", "shoal/" SHOAL_VERSION);
+	struct curl_slist *all = header_add(NULL, "User-Agent",
+					    x->user_agent ? x->user_agent : "shoal/" SHOAL_VERSION);
 
 	all = header_add(all, "Accept", x->accept);
 	all = header_add(all, "Authorization", x->authorization);

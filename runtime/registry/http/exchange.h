@@ -31,6 +31,7 @@ struct exchange {
 	const struct origin *registry; /* whose directory in certs.d applies, besides the URL's */
 	bool unverified;               /* skip TLS certificate verification */
 	bool brief;                    /* wait no longer for a response than during a stall */
+	const char *user_agent;        /* or NULL for the default */
 	const char *accept;            /* or NULL */
 	const char *authorization;     /* the header's value, or NULL */
 	const uint64_t *from;          /* request the body from this offset on, or NULL */

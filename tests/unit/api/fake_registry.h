@@ -26,7 +26,7 @@ int engine_image_pull(struct engine *e, const char *ref, const struct pull_optio
 
 	snprintf(E.asked, sizeof E.asked, "pull %s %s %s%s", ref,
 		 options->platform ? options->platform : "-",
-		 options->login ? str_or_empty(options->login->username) : "-",
+		 options->login && options->login->username ? options->login->username : "-",
 		 options->all_tags ? " all" : "");
 	*ret = NULL;
 	if (strstr(ref, "gone")) {
