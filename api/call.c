@@ -248,15 +248,6 @@ static int role_check(const struct api_req *r, struct err *e)
 		r->role == ACCESS_READ && access_is_scoped(r->token) ? " for its stacks" : "");
 }
 
-/* Returns a workaround for a popular route that is not implemented, or "". */
-static const char *instead_of(const char *name)
-{
-	if (strcmp(name, "ImageBuild") != 0)
-		return "";
-	return ": build it elsewhere, save it (docker save), and load it here (docker load, "
-	       "shoal load)";
-}
-
 /* Serves a request whose caller is known. */
 static void call_dispatch(struct call *c)
 {
@@ -266,10 +257,10 @@ static void call_dispatch(struct call *c)
 	    (version_check(c->version, &r->minor, &r->err) < 0 || role_check(r, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else if (r->name && !r->route)
-		api_reply_fail(r, -ENOSYS,
-			       "%s (%s %s) is not implemented by this version of Shoal%s",
-			       r->name->name, r->name->method, r->name->pattern,
-			       instead_of(r->name->name));
+		api_reply_fail(r, -ENOSYS, "%s (%s %s) is not implemented by this version of Shoal",
+			       r->name->name, r->name->method, r->name->pattern);
+	else if (!r->name && strcmp(http_req_method(r->http), "OPTIONS") == 0)
+		api_reply_empty(r, 200); /* as in Docker; it allows no other origin */
 	else if (!r->name)
 		api_reply_status(r, 404, "page not found");
 	else if (r->route->body == API_BODY_JSON)

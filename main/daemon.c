@@ -111,6 +111,8 @@ static int listen_all(struct daemon *d, struct err *e)
 	if (rc < 0)
 		return rc;
 	api_router_headers(d->server);
+	if (strs_has(&d->options.hosts, DAEMON_SOCKET) && dir_make(DAEMON_EXEC_ROOT, 0711, e) < 0)
+		return e->code;
 	STRS_EACH (host, &d->options.hosts) {
 		rc = http_server_listen(d->server, host, d->options.group, e);
 		if (rc < 0)

@@ -281,7 +281,8 @@ int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *r
 	int rc;
 
 	*ret = (struct host_defaults){.no_new_privileges = o->no_new_privileges};
-	default_cdi_read(&o->cdi_spec_dirs, &ret->cdi_spec_dirs);
+	if (!o->no_cdi)
+		default_cdi_read(&o->cdi_spec_dirs, &ret->cdi_spec_dirs);
 	network_config_options(&o->network, "overlay", &ret->overlay_options);
 	rc = default_log_read(o, &ret->log, e);
 	if (rc == 0)

@@ -53,7 +53,7 @@ const struct docker_setting daemon_docker_settings[] = {
 	 REFUSE},
 	{"experimental", {"false"}, "Shoal has no experimental features", WARN},
 	{"extensions", {NULL}, "Shoal loads no extensions; run them as containers", REFUSE},
-	{"features", {NULL}, "Shoal has no feature switches", WARN},
+	{"features", {NULL}, "Shoal's only feature switch is cdi", WARN},
 	{"firewall-backend", {"\"nftables\""}, "Shoal always uses nftables", WARN},
 	{"graph", {NULL}, "write data-root instead", REFUSE},
 	{"ip-forward",
@@ -340,6 +340,7 @@ void daemon_docker_as_flags(json_t *root)
 		       {"runtimes", runtimes_as_flags}};
 	static const char *const numbers[] = {"default-shm-size", "default-stop-timeout"};
 	json_t *cdi = json_object_get(root, "cdi-spec-dirs");
+	json_t *features = json_object_get(root, "features");
 
 	for (size_t i = 0; i < ARRAY_LEN(objects); i++) {
 		json_t *value = json_object_get(root, objects[i].key);
@@ -358,6 +359,10 @@ void daemon_docker_as_flags(json_t *root)
 	host_gateway_as_list(root);
 	builder_gc_as_flag(root);
 	builder_entitlements_lift(root);
+	if (json_is_false(json_object_get(features, "cdi")))
+		(void)json_object_set_new(root, "no-cdi", json_true());
+	if (json_is_boolean(json_object_get(features, "cdi")))
+		(void)json_object_del(features, "cdi");
 	/* This is the only setting in which an empty list differs from the default. */
 	if (json_is_array(cdi) && !json_array_size(cdi))
 		(void)json_array_append_new(cdi, json_string(""));

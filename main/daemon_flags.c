@@ -122,6 +122,8 @@
 	  .help = "OCI runtime that containers can select with --runtime") \
 	X(STR, default_runtime, "default-runtime", "default-runtime", .arg = "NAME", \
 	  .by_default = "shoal", .help = "Default OCI runtime for containers") \
+	X(BOOL, no_cdi, "no-cdi", "no-cdi", \
+	  .help = "Turn CDI devices off, like dockerd's feature cdi=false") \
 	X(STRS, cdi_spec_dirs, "cdi-spec-dirs", "cdi-spec-dir", .arg = "DIR", \
 	  .by_default = "/etc/cdi and /var/run/cdi", \
 	  .help = "Directory with CDI specifications of devices") \

@@ -62,6 +62,7 @@ struct daemon_options {
 	struct strs runtimes; /* as "NAME=PATH", or "NAME=" and the JSON object from the file */
 	char *default_runtime;
 	struct strs cdi_spec_dirs;
+	bool no_cdi;
 	char *build_cache_max; /* a size or "unlimited" */
 	struct strs build_deny;
 	/* Image garbage collection, which daemon_disk_read() parses. NULL selects the default. */

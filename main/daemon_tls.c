@@ -66,6 +66,9 @@ int daemon_tls_complete(struct tls_options *o, struct err *e)
 			e, -EINVAL,
 			"--tlscert, --tlskey and --tlscacert do not turn TLS on: add "
 			"--tlsverify to accept client certificates, or --tls for tokens only");
+	if (!o->enabled && !o->tls && o->verify)
+		log_warn("TLS is off: unlike in dockerd, --tlsverify=false needs --tls or "
+			 "--tlscert to turn it on; add --tls=false if you want none");
 	if (o->swarm && (o->cert || o->key))
 		return err_set(e, -EINVAL,
 			       "--tls-swarm conflicts with --tlscert and --tlskey: the API has one "

@@ -224,6 +224,19 @@ static void verify_configure(X509_VERIFY_PARAM *param, int64_t at_ns)
 		(void)X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_NO_CHECK_TIME);
 }
 
+/* Lets anyExtendedKeyUsage stand for clientAuth (RFC 5280, section 4.2.1.12), as dockerd does. */
+static int verify_any_usage(int ok, X509_STORE_CTX *ctx)
+{
+	X509 *x = X509_STORE_CTX_get_current_cert(ctx);
+
+	if (ok || X509_STORE_CTX_get_error(ctx) != X509_V_ERR_INVALID_PURPOSE ||
+	    X509_STORE_CTX_get_error_depth(ctx) != 0)
+		return ok;
+	return (X509_get_extension_flags(x) & (EXFLAG_XKUSAGE | EXFLAG_NSCERT)) == EXFLAG_XKUSAGE &&
+	       (X509_get_extended_key_usage(x) & XKU_ANYEKU) &&
+	       (X509_get_key_usage(x) & KU_DIGITAL_SIGNATURE);
+}
+
 int api_cert_verify(const struct certs *chain, const struct certs *roots, int64_t at_ns,
 		    struct api_cert_trust *ret, struct err *e)
 {
@@ -235,6 +248,7 @@ int api_cert_verify(const struct certs *chain, const struct certs *roots, int64_
 
 	if (ok) {
 		X509_STORE_CTX_set0_trusted_stack(ctx, trusted);
+		X509_STORE_CTX_set_verify_cb(ctx, verify_any_usage);
 		verify_configure(X509_STORE_CTX_get0_param(ctx), at_ns);
 		ok = X509_verify_cert(ctx) == 1;
 		reason = X509_STORE_CTX_get_error(ctx);

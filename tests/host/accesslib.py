@@ -77,9 +77,9 @@ class OperatorCa(Authority):
         names = ",".join(f"IP:{address}" for address in ADDRESSES)
         return self.sign(name, f"subjectAltName=DNS:localhost,{names}\nextendedKeyUsage=serverAuth", **kw)
 
-    def client(self, name="operator", **kw):
+    def client(self, name="operator", extensions="extendedKeyUsage=clientAuth", **kw):
         """Returns a directory for DOCKER_CERT_PATH."""
-        cert, key = self.sign(name, "extendedKeyUsage=clientAuth", **kw)
+        cert, key = self.sign(name, extensions, **kw)
         directory = self.root / name
         directory.mkdir(exist_ok=True)
         for source, target in (self.pem, "ca.pem"), (cert, "cert.pem"), (key, "key.pem"):

@@ -115,6 +115,15 @@ def daemon(tmp_path_factory):
         yield d
 
 
+@pytest.mark.parametrize("extensions, days, status", [
+    ("extendedKeyUsage=anyExtendedKeyUsage", 30, 200), ("extendedKeyUsage=anyExtendedKeyUsage", -1, 401),
+    ("extendedKeyUsage=serverAuth", 30, 401), ("nsCertType=server", 30, 401),
+    ("extendedKeyUsage=anyExtendedKeyUsage\nkeyUsage=keyEncipherment", 30, 401)])
+def test_a_client_certificate_must_allow_client_authentication(daemon, extensions, days, status):
+    remote = daemon.remote(cert_dir=daemon.operator.client(extensions=extensions, days=days))
+    assert remote.request("GET", "/_ping").status == status
+
+
 def served_name(daemon):
     with daemon.remote().socket() as s:
         return dict(part[0] for part in s.getpeercert()["subject"])["commonName"]
