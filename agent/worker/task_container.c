@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/network.h"
@@ -22,6 +23,7 @@ struct expansion {
 	const struct template *template;
 	const struct task_node *node;
 	struct placeholders values;
+	size_t *steps; /* what remains of LIMIT_PLACEHOLDER_STEPS */
 };
 
 struct placeholders task_placeholders(const struct task *t, const struct template *tpl,
@@ -59,7 +61,7 @@ static int task_config_fill(const struct expansion *x, struct container_config *
 	for (size_t i = 0; rc == 0 && i < s->env.n; i++) {
 		auto_free char *text = NULL;
 
-		rc = placeholders_expand(s->env.v[i], &x->values, &text, e);
+		rc = placeholders_expand_value(s->env.v[i], &x->values, x->steps, &text, e);
 		if (rc == 0)
 			strs_add(&c->env, text);
 	}
@@ -137,7 +139,8 @@ static int values_expand(const struct expansion *x, struct strmap *values, bool 
 {
 	LIST_EACH (entry, values) {
 		auto_free char *text = NULL;
-		int rc = placeholders_expand(entry->value, &x->values, &text, strict ? e : NULL);
+		int rc = placeholders_expand_value(entry->value, &x->values, x->steps, &text,
+						   strict ? e : NULL);
 
 		if (rc == 0)
 			str_set(&entry->value, text);
@@ -152,11 +155,18 @@ static int mount_expand(const struct expansion *x, struct mount *m, struct err *
 	struct driver *driver = m->volume ? m->volume->driver : NULL;
 	bool plugin = driver && volume_driver_is_plugin(driver->name);
 	auto_free char *source = NULL;
+	auto_free char *target = NULL;
 	int rc = m->source ? placeholders_expand(m->source, &x->values, &source, e) : 0;
 
 	if (rc < 0)
 		return rc;
 	str_set(&m->source, source);
+	/* A target that is not a valid template stays as it is, as in earlier releases. */
+	if (m->target && placeholders_check(m->target, NULL) == 0) {
+		if (placeholders_expand(m->target, &x->values, &target, e) < 0)
+			return -EINVAL;
+		str_set(&m->target, target);
+	}
 	if (m->volume)
 		rc = values_expand(x, &m->volume->labels, plugin, e);
 	return rc == 0 && driver ? values_expand(x, &driver->options, plugin, e) : rc;
@@ -313,7 +323,8 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e)
 {
-	struct expansion x = {t, tpl, node, task_placeholders(t, tpl, node)};
+	size_t steps = LIMIT_PLACEHOLDER_STEPS;
+	struct expansion x = {t, tpl, node, task_placeholders(t, tpl, node), &steps};
 	int rc;
 
 	if (!tpl->spec.container)

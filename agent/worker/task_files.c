@@ -1,23 +1,26 @@
 /*
  * Builds the files for a task's secrets and configs.
  *
- * Templates support the subset of Go's syntax that Swarm users write: the service placeholders, and
- * the functions env, secret and config with one double-quoted argument.
+ * Their templates have the service's placeholders, and the functions env, secret and config.
  */
 #include "agent/worker/task_files.h"
 
 #include <string.h>
 
-#include "base/crypt/secret_memory.h"
+#include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/secret.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/template/template.h"
 #include "model/service/placeholder.h"
+
+#define NAMES_PER_STEP 32 /* names that a search compares in one step of a template */
 
 struct making {
 	const struct template *tpl;
 	struct placeholders values;
 	const struct vault *vault;
+	size_t *steps; /* what remains of LIMIT_PLACEHOLDER_STEPS */
 };
 
 bool task_has_files(const struct template *tpl)
@@ -65,20 +68,22 @@ static const char *files_env_value(const struct making *m, const char *key)
 	return "";
 }
 
-static int call_env(const void *arg, const char *key, struct buf *out, struct err *e)
+static int call_env(const void *arg, const char *key, const char *shown, json_t **ret,
+		    struct err *e)
 {
 	const struct making *m = arg;
 	const char *text = files_env_value(m, key);
 	auto_free char *value = NULL;
-	int rc = placeholders_expand(text, &m->values, &value, e);
+	size_t steps = m->tpl->spec.container->env.n / NAMES_PER_STEP;
 
-	if (rc == 0)
-		rc = buf_adds(out, value);
-	return rc < 0 ? rc : template_expand_steps(text);
+	if (placeholders_expand_value(text, &m->values, m->steps, &value, e) < 0)
+		return -EINVAL;
+	*ret = json_string_nocheck(value);
+	return (int)(steps + (strstr(text, "{{") ? strlen(text) / 2 : 0));
 }
 
-static int call_file(const struct making *m, bool secret, const char *requested, struct buf *out,
-		     struct err *e)
+static int call_file(const struct making *m, bool secret, const char *requested, const char *shown,
+		     json_t **ret, struct err *e)
 {
 	const char *kind = secret ? "secret" : "config";
 	const char *id = file_id(m, secret, requested);
@@ -88,65 +93,54 @@ static int call_file(const struct making *m, bool secret, const char *requested,
 		return err_set(
 			e, -EINVAL,
 			"its template refers to %s \"%.64s\", which the service does not have",
-			kind, requested);
+			kind, shown);
 	item = vault_get(m->vault, id);
-	return item ? buf_add(out, item->data, item->n) : files_absent(e, kind, requested);
+	if (!item)
+		return files_absent(e, kind, shown);
+	*ret = json_stringn_nocheck(item->data, item->n);
+	return LIMIT_TASK_FILES / NAMES_PER_STEP;
 }
 
-static int call_secret(const void *arg, const char *name, struct buf *out, struct err *e)
+static int call_secret(const void *arg, const char *name, const char *shown, json_t **ret,
+		       struct err *e)
 {
-	return call_file(arg, true, name, out, e);
+	return call_file(arg, true, name, shown, ret, e);
 }
 
-static int call_config(const void *arg, const char *name, struct buf *out, struct err *e)
+static int call_config(const void *arg, const char *name, const char *shown, json_t **ret,
+		       struct err *e)
 {
-	return call_file(arg, false, name, out, e);
+	return call_file(arg, false, name, shown, ret, e);
 }
 
-static int files_field(const void *arg, const char *name, struct buf *out)
+static json_t *files_field(const void *arg, const char *name)
 {
 	const struct making *m = arg;
 
-	return placeholder_value(&m->values, name, out);
-}
-
-/* Expands the item into `out`, which is preallocated so that it never moves. */
-static int files_text_expand(const struct making *m, const struct vault_item *item, struct buf *out,
-			     struct err *e)
-{
-	static const struct template_function functions[] = {
-		{"env", call_env}, {"secret", call_secret}, {"config", call_config}, {0}};
-	const struct template_scope scope = {
-		.field = files_field,
-		.map = PLACEHOLDER_LABELS,
-		.functions = functions,
-		.names = ".Service, .Node, .Task, env, secret or config",
-		.arg = m,
-	};
-	int rc = template_expand(item->data, item->n, &scope, out, e);
-
-	return rc == -EMSGSIZE ? err_set(e, -EINVAL, "it is larger than %u bytes when expanded",
-					 LIMIT_FILE_EXPANDED)
-			       : rc;
+	return placeholder_value(&m->values, name);
 }
 
 static int content_expand(const struct making *m, const struct vault_item *item,
 			  struct engine_file *f, struct err *e)
 {
-	struct buf out = BUF_INIT(LIMIT_FILE_EXPANDED);
-	int rc;
+	static const struct template_function functions[] = {
+		{"env", call_env}, {"secret", call_secret}, {"config", call_config}, {0}};
+	const struct template_scope scope = {.field = files_field,
+					     .functions = functions,
+					     .arg = m,
+					     .steps = m->steps,
+					     .secret = true};
+	CLEANUP(secret_buf_done) struct buf out = secret_buf_make(LIMIT_FILE_EXPANDED);
+	int rc = template_expand(item->data, item->n, &scope, &out, e);
 
-	/* Preallocate, because growing the buffer would leave copies of secrets in freed memory. */
-	(void)buf_reserve(&out, LIMIT_FILE_EXPANDED);
-	rc = files_text_expand(m, item, &out, e);
-	if (rc == 0) {
-		f->data = secret_copy(out.p, out.len);
-		f->n = out.len;
-	}
-	if (out.p)
-		explicit_bzero(out.p, out.len);
-	buf_done(&out);
-	return rc;
+	if (rc == -EMSGSIZE)
+		return err_set(e, -EINVAL, "it is larger than %u bytes when expanded",
+			       LIMIT_FILE_EXPANDED);
+	if (rc < 0)
+		return rc == -ERANGE ? -EINVAL : rc;
+	f->data = secret_copy(out.p, out.len);
+	f->n = out.len;
+	return 0;
 }
 
 static int file_add(const struct making *m, enum object_kind kind, const char *id, const char *name,
@@ -178,7 +172,8 @@ static int file_add(const struct making *m, enum object_kind kind, const char *i
 int task_files_make(const struct task *t, const struct template *tpl, const struct task_node *node,
 		    const struct vault *vault, struct engine_files **ret, struct err *e)
 {
-	struct making m = {tpl, task_placeholders(t, tpl, node), vault};
+	size_t steps = LIMIT_PLACEHOLDER_STEPS;
+	struct making m = {tpl, task_placeholders(t, tpl, node), vault, &steps};
 	const struct container_spec *c = tpl->spec.container;
 	struct engine_files *files;
 	int rc = 0;

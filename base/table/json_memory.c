@@ -9,8 +9,11 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/crypt/secret_memory.h"
+
 static pthread_once_t installed = PTHREAD_ONCE_INIT;
 static _Thread_local struct json_arena *arena;
+static _Thread_local bool locked;
 
 static void *json_malloc(size_t size)
 {
@@ -18,6 +21,8 @@ static void *json_malloc(size_t size)
 	struct json_arena *a = arena;
 	void *p;
 
+	if (locked)
+		return secret_new(size);
 	if (!a || !a->open || size >= JSON_ARENA_BYTES - a->used)
 		return malloc(size);
 	p = a->bytes + a->used;
@@ -29,6 +34,10 @@ static void json_free(void *p)
 {
 	if (!p || (arena && (uintptr_t)p - (uintptr_t)arena->bytes < JSON_ARENA_BYTES))
 		return;
+	if (secret_owns(p)) {
+		secret_free(p, secret_size(p));
+		return;
+	}
 	explicit_bzero(p, malloc_usable_size(p));
 	free(p);
 }
@@ -50,4 +59,10 @@ void json_arena_end(struct json_arena *a)
 {
 	arena = NULL;
 	explicit_bzero(a->bytes, a->used);
+}
+
+void json_memory_lock(bool on)
+{
+	(void)pthread_once(&installed, install);
+	locked = on;
 }

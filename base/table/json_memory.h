@@ -24,3 +24,6 @@ struct json_arena {
 void json_arena_begin(struct json_arena *a);
 /* Wipes the arena. The values in it must have been freed. */
 void json_arena_end(struct json_arena *a);
+
+/* Sets whether new values are allocated in locked memory. They can be freed at any time. */
+void json_memory_lock(bool on);

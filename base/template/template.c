@@ -3,15 +3,19 @@
  */
 #include "base/template/template.h"
 
-#include <assert.h>
 #include <string.h>
 
+#include "base/crypt/secret_buf.h"
 #include "base/limits/template.h"
 #include "base/mem.h"
+#include "base/table/json_memory.h"
 #include "base/template/template_tree.h"
+#include "base/text/utf8.h"
+
+#define STEP_BYTES 128 /* bytes of a value that count as one step in Swarm's dialect */
 
 struct variable {
-	char *name;
+	const char *name; /* points into the tree */
 	struct tpl_value value;
 };
 
@@ -19,7 +23,11 @@ struct run {
 	const json_t *whole;
 	struct template_options options;
 	const struct template_scope *scope; /* set only by template_expand() */
-	size_t steps, max_steps;
+	const struct tpl_tree *tree;
+	size_t steps; /* the remaining steps, before those of the scope are used */
+	unsigned depth;
+	struct buf scratch;                 /* for the result of a function */
+	size_t visible;                     /* the first variable of the current named template */
 	LIST_OF(struct variable) variables; /* a stack; the innermost is last */
 	struct buf *ret;
 	struct err *e;
@@ -49,6 +57,40 @@ static json_t *value_ref(const json_t *v)
 static int value_require(const struct tpl_value *v, struct err *e)
 {
 	return v->v ? 0 : err_set(e, -EINVAL, "template: %s", v->missing ? v->missing : "no value");
+}
+
+/* Takes `n` steps, and enforces the limits on steps and output. */
+static int steps_take(struct run *r, size_t n)
+{
+	size_t own = MIN_OF(n, r->steps);
+
+	if (buf_status(r->ret) < 0)
+		return err_set(r->e, -EMSGSIZE, "template: the result is too large");
+	r->steps -= own;
+	if (own == n)
+		return 0;
+	if (!r->scope || n - own > *r->scope->steps)
+		return err_set(r->e, -EINVAL,
+			       "template takes too many steps: use fewer loops or smaller values");
+	*r->scope->steps -= n - own;
+	return 0;
+}
+
+/* Returns the steps that it takes to copy, compare or print a value in Swarm's dialect. */
+static size_t value_steps(json_t *v)
+{
+	size_t steps = json_string_length(v) / STEP_BYTES;
+	const char *key;
+	json_t *item;
+
+	json_object_foreach (v, key, item)
+		steps += 1 + strlen(key) / STEP_BYTES + value_steps(item);
+	return steps;
+}
+
+static bool run_is_secret(const struct run *r)
+{
+	return r->scope && r->scope->secret;
 }
 
 /* Fields */
@@ -105,24 +147,43 @@ static void field_follow(const struct run *r, struct tpl_value *v, const char *n
 	v->nothing = nothing;
 }
 
+/* In Swarm's dialect, names are case-sensitive, and a missing key of a map is an empty string. */
+static int scope_field_follow(const struct run *r, struct tpl_value *v, const char *name)
+{
+	json_t *found = json_object_get(v->v, name);
+
+	if (!found && (!json_is_object(v->v) || tpl_is_struct(v->v)))
+		return err_set(r->e, -EINVAL, "template field \".%.40s\" is not known here", name);
+	value_set(v, found ? json_incref(found) : json_string(""));
+	return 0;
+}
+
 static int fields_follow(const struct run *r, struct tpl_value *v, const struct strs *fields,
 			 size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (value_require(v, r->e) < 0)
 			return -EINVAL;
-		field_follow(r, v, fields->v[i]);
+		if (!r->scope)
+			field_follow(r, v, fields->v[i]);
+		else if (scope_field_follow(r, v, fields->v[i]) < 0)
+			return -EINVAL;
 	}
 	return 0;
 }
 
 /* Variables */
 
+/* Returns the variable, or NULL with the error set. */
 static struct variable *variable_find(struct run *r, const char *name)
 {
-	for (size_t i = r->variables.n; i > 0; i--)
+	if (steps_take(r, r->variables.n * (16 + strlen(name)) / STEP_BYTES) < 0)
+		return NULL;
+	for (size_t i = r->variables.n; i > r->visible; i--)
 		if (strcmp(r->variables.v[i - 1].name, name) == 0)
 			return &r->variables.v[i - 1];
+	err_set(r->e, -EINVAL, "template: undefined variable %s",
+		run_is_secret(r) ? "(name hidden)" : name);
 	return NULL;
 }
 
@@ -130,7 +191,7 @@ static void variable_add(struct run *r, const char *name, const json_t *value)
 {
 	struct variable *v = LIST_ADD(&r->variables);
 
-	v->name = xstrdup(name);
+	v->name = name;
 	v->value.v = value_ref(value);
 }
 
@@ -139,7 +200,6 @@ static void variables_cut(struct run *r, size_t n)
 	while (r->variables.n > n) {
 		struct variable *v = &r->variables.v[--r->variables.n];
 
-		free(v->name);
 		value_done(&v->value);
 	}
 }
@@ -149,10 +209,10 @@ static int variable_set(struct run *r, const struct tpl_pipe *p, const struct tp
 	struct variable *v = p->changes ? variable_find(r, p->names[0]) : NULL;
 
 	if (p->changes && !v)
-		return err_set(r->e, -EINVAL, "template: undefined variable %s", p->names[0]);
+		return r->e->code;
 	if (!v) {
 		v = LIST_ADD(&r->variables);
-		v->name = xstrdup(p->names[0]);
+		v->name = p->names[0];
 	}
 	value_done(&v->value);
 	v->value.v = json_incref(value->v);
@@ -175,6 +235,13 @@ static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot
 	case TERM_DOT:
 		value_set(ret, value_ref(dot));
 		return 0;
+	case TERM_FIELD:
+		value_set(ret, r->scope ? r->scope->field(r->scope->arg, t->name) : NULL);
+		return ret->v ? 0
+			      : err_set(r->e, -EINVAL,
+					"template field \"%.40s\" is not known: use a field of "
+					".Service, .Node or .Task",
+					t->name);
 	case TERM_VALUE:
 		value_set(ret, json_incref(t->value));
 		return 0;
@@ -187,7 +254,7 @@ static int term_begin(struct run *r, const struct tpl_term *t, const json_t *dot
 		}
 		v = variable_find(r, t->name);
 		if (!v)
-			return err_set(r->e, -EINVAL, "template: undefined variable %s", t->name);
+			return r->e->code;
 		value_set(ret, json_incref(v->value.v));
 		ret->missing = v->value.missing ? xstrdup(v->value.missing) : NULL;
 		return 0;
@@ -203,7 +270,11 @@ static int term_run(struct run *r, const struct tpl_term *t, const json_t *dot,
 {
 	int rc = term_begin(r, t, dot, ret);
 
-	return rc < 0 ? rc : fields_follow(r, ret, &t->fields, t->fields.n);
+	if (rc == 0)
+		rc = fields_follow(r, ret, &t->fields, t->fields.n);
+	if (rc < 0 || !r->scope)
+		return rc;
+	return steps_take(r, 1 + t->length / STEP_BYTES + value_steps(ret->v));
 }
 
 /* Returns the column title for a label: the last component of its name. */
@@ -275,6 +346,39 @@ static int tpl_choose(struct run *r, const struct tpl_command *c, const json_t *
 	return 0;
 }
 
+/* Calls a function that prints its result. */
+static int printer_call(struct run *r, const struct tpl_function *f, json_t **args, size_t n,
+			json_t **ret)
+{
+	if (run_is_secret(r) && !r->scratch.p)
+		r->scratch = secret_buf_make(r->scratch.max);
+	buf_reset(&r->scratch);
+	if (f->print(args, n, &r->scratch, r->e) < 0)
+		return r->e->code;
+	if (buf_status(&r->scratch) < 0)
+		return err_set(r->e, r->scope ? -EMSGSIZE : -EINVAL,
+			       "template: the result of %s is too large", f->name);
+	*ret = json_stringn_nocheck(buf_text(&r->scratch), r->scratch.len);
+	return 0;
+}
+
+/* An argument that was computed may be a secret, so messages show only literals. */
+static int scope_call(struct run *r, const struct tpl_command *c, const struct tpl_value *args,
+		      size_t n, struct tpl_value *ret)
+{
+	const struct template_function *f = tpl_scope_function(r->scope, c->terms.v[0].name);
+	const char *argument = n == 1 ? json_string_value(args[0].v) : NULL;
+	bool literal = c->terms.n == 2 && c->terms.v[1].kind == TERM_VALUE;
+	int rc;
+
+	if (!argument)
+		return err_set(r->e, -EINVAL,
+			       "template function \"%s\" takes one argument, a string", f->name);
+	rc = f->call(r->scope->arg, argument, literal ? argument : "(a computed name)", &ret->v,
+		     r->e);
+	return rc < 0 ? rc : steps_take(r, (size_t)rc);
+}
+
 static int function_call(struct run *r, const struct tpl_function *f, struct tpl_value *args,
 			 size_t n, struct tpl_value *ret)
 {
@@ -288,12 +392,16 @@ static int function_call(struct run *r, const struct tpl_function *f, struct tpl
 		rc = err_set(r->e, -EINVAL, "template: %s takes %s%d argument%s, not %zu", f->name,
 			     f->min == f->max ? "" : "at least ", f->min, f->min == 1 ? "" : "s",
 			     n);
-	else if (r->options.header && f->plain_in_header)
+	else if (r->options.header && (f->flags & TPL_KEEPS_TITLE))
 		made = json_incref(values[0]);
 	else
-		rc = f->call(values, n, &made, r->e);
+		rc = f->call ? f->call(values, n, &made, r->e)
+			     : printer_call(r, f, values, n, &made);
 	if (rc == 0)
 		value_set(ret, made);
+	if (rc == 0 && !r->scope &&
+	    !utf8_is_valid(json_string_value(made), json_string_length(made)))
+		rc = err_set(r->e, -EINVAL, "template: %s splits a UTF-8 character", f->name);
 	free(values);
 	return rc;
 }
@@ -302,13 +410,13 @@ static int function_call(struct run *r, const struct tpl_function *f, struct tpl
 static int function_run(struct run *r, const struct tpl_command *c, const json_t *dot,
 			struct tpl_value *last, struct tpl_value *ret)
 {
-	const struct tpl_function *f = tpl_function_find(c->terms.v[0].name);
+	const struct tpl_function *f = tpl_function_find(r->scope, c->terms.v[0].name);
 	bool piped = last->v || last->missing;
 	size_t n = c->terms.n - 1 + piped;
 	struct tpl_value *args;
 	int rc = 0;
 
-	if (!f->call)
+	if (f && !f->call && !f->print)
 		return tpl_choose(r, c, dot, last, ret);
 	args = xcalloc(n + 1, sizeof *args);
 	for (size_t i = 0; rc == 0 && i + 1 < c->terms.n; i++)
@@ -319,12 +427,14 @@ static int function_run(struct run *r, const struct tpl_command *c, const json_t
 	}
 	/* Only `not` accepts a missing value. */
 	for (size_t i = 0; rc == 0 && i < n; i++)
-		if (!args[i].v && strcmp(f->name, "not") == 0)
+		if (!args[i].v && strcmp(c->terms.v[0].name, "not") == 0)
 			value_set(&args[i], json_null());
 		else
 			rc = value_require(&args[i], r->e);
-	if (rc == 0)
+	if (rc == 0 && f)
 		rc = function_call(r, f, args, n, ret);
+	else if (rc == 0 && r->scope)
+		rc = scope_call(r, c, args, n, ret);
 	for (size_t i = 0; i < n; i++)
 		value_done(&args[i]);
 	free(args);
@@ -334,9 +444,12 @@ static int function_run(struct run *r, const struct tpl_command *c, const json_t
 static int command_run(struct run *r, const struct tpl_command *c, const json_t *dot,
 		       struct tpl_value *last, struct tpl_value *ret)
 {
-	if (c->terms.v[0].kind == TERM_FUNCTION)
-		return function_run(r, c, dot, last, ret);
-	if (is_label(c))
+	if (c->terms.v[0].kind == TERM_FUNCTION) {
+		int rc = function_run(r, c, dot, last, ret);
+
+		return rc < 0 ? rc : steps_take(r, 1 + (r->scope ? value_steps(ret->v) : 0));
+	}
+	if (!r->scope && is_label(c))
 		return label_run(r, c, dot, ret);
 	if (c->terms.n > 1 || last->v || last->missing)
 		return err_set(r->e, -EINVAL, "template: only functions take arguments");
@@ -367,17 +480,6 @@ static int pipe_run(struct run *r, const struct tpl_pipe *p, const json_t *dot,
 
 static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t *dot);
 
-/* Adds `n` to the steps taken and enforces the limits on steps and output. */
-static int steps_take(struct run *r, size_t n)
-{
-	r->steps += n;
-	if (buf_status(r->ret) < 0)
-		return err_set(r->e, -EMSGSIZE, "template: the result is too large");
-	if (r->steps > r->max_steps)
-		return err_set(r->e, -EINVAL, "template takes more than %zu steps", r->max_steps);
-	return 0;
-}
-
 /* Runs one iteration of {{range}} and binds the item, or key and item. Takes over `key`. */
 static int range_iterate(struct run *r, const struct tpl_node *n, json_t *key, json_t *item)
 {
@@ -404,7 +506,7 @@ static int range_object(struct run *r, const struct tpl_node *n, json_t *v)
 	int rc = FLOW_ON;
 
 	for (size_t i = 0; keys[i] && rc != FLOW_BREAK && rc >= 0; i++)
-		rc = range_iterate(r, n, json_string(keys[i]), json_object_get(v, keys[i]));
+		rc = range_iterate(r, n, json_string_nocheck(keys[i]), json_object_get(v, keys[i]));
 	return rc;
 }
 
@@ -417,7 +519,13 @@ static int range_run(struct run *r, const struct tpl_node *n, const struct tpl_v
 
 	if (!tpl_value_true(v->v))
 		return nodes_run(r, &n->otherwise, dot);
-	if (json_is_object(v->v)) {
+	if (json_is_integer(v->v)) {
+		for (json_int_t k = 0; k < json_integer_value(v->v) && rc != FLOW_BREAK && rc >= 0;
+		     k++) {
+			item = json_integer(k);
+			rc = range_iterate(r, n, item, item);
+		}
+	} else if (json_is_object(v->v) && !tpl_is_struct(v->v)) {
 		rc = range_object(r, n, v->v);
 	} else if (json_is_array(v->v)) {
 		json_array_foreach (v->v, i, item) {
@@ -444,6 +552,32 @@ static int print_run(struct run *r, const struct tpl_node *n, const struct tpl_v
 	return 0;
 }
 
+/* Runs a template with `value` as "." and "$", and without the caller's variables. */
+static int body_run(struct run *r, const struct tpl_nodes *nodes, const json_t *value)
+{
+	const json_t *whole = r->whole;
+	size_t visible = r->visible;
+	int rc;
+
+	r->whole = value;
+	r->visible = r->variables.n;
+	rc = nodes_run(r, nodes, value);
+	r->whole = whole;
+	r->visible = visible;
+	return rc > 0 ? err_set(r->e, -EINVAL, "template: break and continue only work in a range")
+		      : rc;
+}
+
+static int invocation_run(struct run *r, const struct tpl_node *n, const struct tpl_value *v)
+{
+	const json_t *at = json_object_get(r->tree->names, n->bytes);
+
+	if (!at)
+		return err_set(r->e, -EINVAL, "template \"%.40s\" is not defined", n->bytes);
+	return body_run(r, &r->tree->definitions.v[json_integer_value(at)],
+			v->v ? v->v : json_null());
+}
+
 static int node_run(struct run *r, const struct tpl_node *n, const json_t *dot)
 {
 	struct tpl_value v = {0};
@@ -453,7 +587,9 @@ static int node_run(struct run *r, const struct tpl_node *n, const json_t *dot)
 	if (rc == 0 && n->kind == TPL_PRINT) {
 		rc = print_run(r, n, &v);
 	} else if (rc == 0) {
-		if (n->kind == TPL_RANGE)
+		if (n->kind == TPL_TEMPLATE)
+			rc = invocation_run(r, n, &v);
+		else if (n->kind == TPL_RANGE)
 			rc = range_run(r, n, &v, dot);
 		else if (tpl_value_true(v.v))
 			rc = nodes_run(r, &n->body, n->kind == TPL_WITH ? v.v : dot);
@@ -465,96 +601,72 @@ static int node_run(struct run *r, const struct tpl_node *n, const json_t *dot)
 	return rc;
 }
 
-static int placeholder_run(struct run *r, const struct tpl_node *n)
-{
-	const struct template_scope *scope = r->scope;
-	int rc;
-
-	assert(scope); /* only templates that were parsed with a scope have such nodes */
-	if (n->kind == TPL_CALL) {
-		rc = n->function->call(scope->arg, n->text, r->ret, r->e);
-		return rc < 0 ? rc : steps_take(r, (size_t)rc);
-	}
-	rc = scope->field(scope->arg, n->text, r->ret);
-	return rc == -EINVAL ? tpl_unknown(scope, n->text, r->e) : 0;
-}
-
 static int nodes_run(struct run *r, const struct tpl_nodes *nodes, const json_t *dot)
 {
 	size_t before = r->variables.n;
 	int rc = FLOW_ON;
 
+	if (r->depth > LIMIT_TEMPLATE_DEPTH)
+		return err_set(r->e, -EINVAL, "template: nesting is too deep");
+	r->depth++;
 	LIST_EACH (n, &nodes->list) {
 		if (n->kind == TPL_TEXT)
 			(void)buf_add(r->ret, n->bytes, n->len);
-		else if (n->kind == TPL_FIELD || n->kind == TPL_CALL)
-			rc = placeholder_run(r, n);
 		else if (n->kind == TPL_BREAK || n->kind == TPL_CONTINUE)
 			rc = n->kind == TPL_BREAK ? FLOW_BREAK : FLOW_CONTINUE;
 		else
 			rc = node_run(r, n, dot);
 		if (rc == FLOW_ON)
-			rc = steps_take(r, 1);
+			rc = steps_take(r, 1 + n->len / STEP_BYTES);
 		if (rc != FLOW_ON)
 			break;
 	}
+	r->depth--;
 	variables_cut(r, before);
 	return rc;
 }
 
-static bool has_range(const struct tpl_nodes *nodes)
+static int text_run(struct run *r, const char *text, size_t n, const json_t *value)
 {
-	LIST_EACH (n, &nodes->list)
-		if (n->kind == TPL_RANGE || has_range(&n->body) || has_range(&n->otherwise))
-			return true;
-	return false;
+	CLEANUP(tpl_done)
+	struct tpl_tree tree = {.scope = r->scope, .no_range = r->options.no_range};
+	int rc = tpl_parse(text, n, &tree, r->e);
+
+	r->tree = &tree;
+	if (rc == 0)
+		rc = body_run(r, &tree.nodes, value);
+	r->tree = NULL;
+	free(r->variables.v);
+	if (run_is_secret(r))
+		secret_buf_done(&r->scratch);
+	else
+		buf_done(&r->scratch);
+	return rc < 0 ? rc : steps_take(r, 0);
 }
 
 int template_execute(const char *text, const json_t *value, const struct template_options *options,
 		     struct buf *ret, struct err *e)
 {
-	struct run r = {.whole = value,
-			.options = *options,
-			.max_steps = LIMIT_TEMPLATE_STEPS,
+	struct run r = {.options = *options,
+			.steps = LIMIT_TEMPLATE_STEPS,
+			.scratch = BUF_INIT(LIMIT_TEMPLATE_VALUE),
 			.ret = ret,
 			.e = e};
-	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
-	int rc = tpl_parse(text, true, &nodes, e);
 
-	if (rc == 0 && options->no_range && has_range(&nodes))
-		rc = err_set(e, -EINVAL, "range is not supported");
-	if (rc == 0)
-		rc = nodes_run(&r, &nodes, value);
-	free(r.variables.v);
-	if (rc > 0)
-		return err_set(e, -EINVAL, "template: break and continue only work in a range");
-	return rc < 0 ? rc : steps_take(&r, 0);
+	return text_run(&r, text, strlen(text), value);
 }
 
 int template_expand(const char *text, size_t n, const struct template_scope *scope, struct buf *ret,
 		    struct err *e)
 {
-	struct run r = {.scope = scope, .max_steps = LIMIT_PLACEHOLDER_STEPS, .ret = ret, .e = e};
-	const char *at = text;
-	int rc = 0;
+	struct run r = {
+		.scope = scope, .steps = n / 2, .scratch = BUF_INIT(ret->max), .ret = ret, .e = e};
+	int rc;
 
-	/* One placeholder at a time, so that a large config does not need a large tree. */
-	while (rc == 0 && (size_t)(at - text) < n) {
-		CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
-
-		rc = tpl_parse_placeholder(&at, text + n, scope, &nodes, e);
-		if (rc == 0)
-			rc = nodes_run(&r, &nodes, NULL);
-	}
+	if (!scope->secret)
+		return text_run(&r, text, n, NULL);
+	json_memory_lock(true);
+	rc = text_run(&r, text, n, NULL);
+	json_memory_lock(false);
 	return rc;
-}
-
-int template_expand_conditions(const char *text, const struct template_scope *scope,
-			       struct buf *ret, struct err *e)
-{
-	struct run r = {.max_steps = LIMIT_PLACEHOLDER_STEPS, .ret = ret, .e = e};
-	CLEANUP(tpl_done) struct tpl_nodes nodes = {0};
-	int rc = tpl_parse_conditions(text, scope, &nodes, e);
-
-	return rc < 0 ? rc : nodes_run(&r, &nodes, NULL);
 }

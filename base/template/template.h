@@ -1,9 +1,9 @@
 /*
  * Go templates.
  *
- * The engine has two main entry points. template_execute() runs Go's text/template with Docker's
- * functions on a JSON value, for --format. template_expand() accepts only placeholders, for the
- * text that users hand to the daemon. Both append to a buffer, whose limit bounds the output;
+ * The engine runs Go's text/template in two dialects. template_execute() has the functions of
+ * Docker's CLI and works on a JSON value. template_expand() has Swarm's functions and takes its
+ * fields from a scope. Both append to a buffer, whose limit bounds the output;
  * base/limits/template.h bounds nesting, steps and intermediate values.
  */
 #pragma once
@@ -12,16 +12,21 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/table/table.h"
 
 /* This member marks an object as a row of a listing. A row hides members that begin with a dot. */
 #define TEMPLATE_ROW "."
 /* This member of a row holds the map that {{.Label "name"}} reads. */
 #define TEMPLATE_LABELS ".labels"
+/* If this member is true, an object stands for a Go struct instead of a map. */
+#define TEMPLATE_STRUCT ".struct"
+/* In Swarm's dialect, any key may follow this map, as in {{.Service.Labels.com.example/a:b}}. */
+#define TEMPLATE_SERVICE_LABELS ".Service.Labels"
 
 struct template_options {
 	/* The value holds column titles, which functions such as `upper` leave unchanged. */
 	bool header;
-	/* Refuses {{range}}, because nested loops could keep an event loop busy for seconds. */
+	/* Refuses {{range}} and {{template}}, which could keep an event loop busy for seconds. */
 	bool no_range;
 	/*
 	 * Supplies a field that the API omits when it is empty: a new reference to its zero value,
@@ -33,7 +38,7 @@ struct template_options {
 /*
  * Appends the result of running `text` on `value`. As in Docker's CLI, \t and \n outside actions
  * stand for a tab and a newline. Printing a missing field is an error, but testing it, as in
- * {{if .State.Health}}, is not. Returns 0, -EINVAL, or -EMSGSIZE if `ret` is full.
+ * {{if .State.Health}}, is not. Returns 0, -EINVAL, -ERANGE, or -EMSGSIZE if `ret` is full.
  */
 int template_execute(const char *text, const json_t *value, const struct template_options *options,
 		     struct buf *ret, struct err *e);
@@ -42,42 +47,42 @@ int template_execute(const char *text, const json_t *value, const struct templat
 struct template_function {
 	const char *name;
 	/*
-	 * Appends the result. Returns a negative errno with `e` set, or the number of additional
-	 * steps that the call took, which count toward the limit.
+	 * Sets `*ret` to a new value. The argument may be secret, so messages must use `shown`.
+	 * Returns a negative errno with `e` set, or the number of additional steps that it took.
 	 */
-	int (*call)(const void *arg, const char *argument, struct buf *ret, struct err *e);
+	int (*call)(const void *arg, const char *argument, const char *shown, json_t **ret,
+		    struct err *e);
 };
 
-/* The names that placeholders may use. */
+/* The names that a template in Swarm's dialect may use. */
 struct template_scope {
-	/* Appends the value of a field such as ".Task.Slot". Returns -EINVAL if it is unknown. */
-	int (*field)(const void *arg, const char *name, struct buf *ret);
-	const char *map; /* a field for which {{index MAP "KEY"}} means {{MAP.KEY}}, or NULL */
+	/* Returns a new value for a name such as ".Task.Slot", ".Task" or ".", or NULL. */
+	json_t *(*field)(const void *arg, const char *name);
 	const struct template_function *functions; /* ends with a NULL name; may be NULL */
-	const char *names; /* the valid names, for error messages: ".Node or .Task" */
 	const void *arg;
+	size_t *steps; /* the remaining steps, which several expansions may share */
+	/* Keeps the text and all values in locked memory. Messages quote only names. */
+	bool secret;
 };
 
 /*
- * Appends the `n` bytes of `text` with each placeholder replaced by its value. A placeholder is a
- * field or a function call of `scope`; every other action is an error. Managers and workers of
- * different releases must agree on this syntax.
- *
- * The text may be binary and secret. Text outside placeholders, and the values, are copied only to
- * `ret`, and an error message quotes at most the first word of an action.
- *
- * Returns 0, -EINVAL, -EMSGSIZE if `ret` is full, or the error of a function.
+ * Appends the result of running the `n` bytes of `text`, which may be binary. No value can be
+ * larger than the limit of `ret`. Returns 0, -EINVAL, -ERANGE for a position outside a value,
+ * -EMSGSIZE if the result or a value is too large, or the error of a function.
  */
 int template_expand(const char *text, size_t n, const struct template_scope *scope, struct buf *ret,
 		    struct err *e);
-/* Returns the number of steps that template_expand() takes for `text` at most. */
-int template_expand_steps(const char *text);
 
-/* Returns whether `text` has an {{if}} action. */
-bool template_has_conditions(const char *text);
+/* The subsets of Swarm's dialect that releases of Shoal understand. */
+enum template_syntax {
+	TEMPLATE_FIELDS,     /* each action only prints a field */
+	TEMPLATE_CONDITIONS, /* also {{if}}, with comparisons and logic */
+	TEMPLATE_FULL,
+};
+
 /*
- * Like template_expand(), for such a text. It has Go's syntax, but only the scope's fields, if,
- * else and the functions for comparisons and logic. It must not be secret.
+ * Parses `text` in Swarm's dialect, and returns its enum template_syntax or -EINVAL. Adds to
+ * `fields` all names that it can request from a scope, in whichever branch. `fields` and `e` may be
+ * NULL.
  */
-int template_expand_conditions(const char *text, const struct template_scope *scope,
-			       struct buf *ret, struct err *e);
+int template_describe(const char *text, struct strs *fields, struct err *e);

@@ -5,15 +5,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/template/template_tree.h"
+#include "base/text/utf8.h"
+
+#define LABEL_FIELD TEMPLATE_SERVICE_LABELS "."
+#define LABEL_INDEX "index " TEMPLATE_SERVICE_LABELS " \""
 
 struct reader {
-	const char *at;
-	unsigned depth; /* nesting depth of blocks and parentheses */
-	bool trim;      /* the previous action ended in "-}}" */
-	bool escapes;   /* \t and \n in text stand for a tab and a newline */
+	struct tpl_tree *tree;
+	const char *original; /* the text before decoding, for messages */
+	char *at, *end;
+	const char *command;        /* where the current command begins */
+	unsigned depth;             /* nesting depth of blocks and parentheses */
+	bool trim;                  /* the previous action ended in "-}}" */
+	bool scope_dot, scope_root; /* whether "." and "$" stand for the scope here */
+	bool has_if;
 	struct err *e;
 };
 
@@ -42,23 +51,44 @@ static void pipe_done(struct tpl_pipe *p)
 	*p = (struct tpl_pipe){0};
 }
 
-void tpl_done(struct tpl_nodes *nodes)
+static void tpl_nodes_done(struct tpl_nodes *nodes)
 {
 	LIST_EACH (n, &nodes->list) {
-		free(n->text);
 		pipe_done(&n->pipe);
-		tpl_done(&n->body);
-		tpl_done(&n->otherwise);
+		tpl_nodes_done(&n->body);
+		tpl_nodes_done(&n->otherwise);
 	}
 	free(nodes->list.v);
 	*nodes = (struct tpl_nodes){0};
 }
 
+void tpl_done(struct tpl_tree *tree)
+{
+	tpl_nodes_done(&tree->nodes);
+	LIST_EACH (nodes, &tree->definitions)
+		tpl_nodes_done(nodes);
+	free(tree->definitions.v);
+	json_decref(tree->names);
+	secret_free(tree->source, tree->len + 1);
+}
+
 static int parse_error(const struct reader *r, const char *why)
 {
-	if (!*r->at)
+	size_t offset = (size_t)(r->at - r->tree->source), line = 1;
+
+	if (r->at == r->end)
 		return err_set(r->e, -EINVAL, "template parsing error: %s at the end", why);
-	return err_set(r->e, -EINVAL, "template parsing error: %s at \"%.60s\"", why, r->at);
+	if (!r->tree->scope || !r->tree->scope->secret)
+		return err_set(r->e, -EINVAL, "template parsing error: %s at \"%.*s\"", why,
+			       (int)MIN_OF(r->end - r->at, 60), r->original + offset);
+	for (size_t i = 0; i < offset; i++)
+		line += r->original[i] == '\n';
+	return err_set(r->e, -EINVAL, "template parsing error: %s in line %zu", why, line);
+}
+
+static void syntax_need(struct reader *r, enum template_syntax syntax)
+{
+	r->tree->syntax = MAX_OF(r->tree->syntax, syntax);
 }
 
 static int parse_deeper(struct reader *r)
@@ -103,32 +133,68 @@ static bool at_end(const struct reader *r)
 
 /* Strings and numbers */
 
-static bool escape_read(struct reader *r, struct buf *ret)
+/* Writes a code point as UTF-8 and advances `*to`. Returns false if it is invalid. */
+static bool code_point_write(unsigned long code, char **to)
 {
-	static const char from[] = "ntr\\\"'abfv0", to[] = "\n\t\r\\\"'\a\b\f\v";
-	const char *known = *r->at ? strchr(from, *r->at) : NULL;
+	static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
+	int more = (code > 0x7f) + (code > 0x7ff) + (code > 0xffff);
 
-	if (!known || *known == '0')
+	if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
 		return false;
-	r->at++;
-	(void)buf_addc(ret, to[known - from]);
+	*(*to)++ = (char)(first[more] | code >> (6 * more));
+	while (more-- > 0)
+		*(*to)++ = (char)(0x80 | ((code >> (6 * more)) & 0x3f));
 	return true;
 }
 
-/* Parses a literal in double quotes, backquotes or single quotes as a string. */
-static int parse_text_read(struct reader *r, json_t **ret)
+/* Decodes the rest of \101, \x41, \u0041 or \U00000041. */
+static bool numeric_escape_read(struct reader *r, char **to)
 {
-	auto_buf b = BUF_INIT(LIMIT_TEMPLATE_VALUE);
-	const char *start = r->at;
+	size_t n = *r->at == 'x' ? 2 : *r->at == 'u' ? 4 : *r->at == 'U' ? 8 : 3;
+	bool octal = n == 3;
+	char digits[9] = "";
+	unsigned long code;
+
+	syntax_need(r, TEMPLATE_FULL);
+	r->at += !octal;
+	memcpy(digits, r->at, strnlen(r->at, n));
+	if (strspn(digits, octal ? "01234567" : "0123456789abcdefABCDEF") != n)
+		return false;
+	r->at += n;
+	code = strtoul(digits, NULL, octal ? 8 : 16);
+	if (n > 3)
+		return code_point_write(code, to);
+	*(*to)++ = (char)code;
+	return code <= 0xff;
+}
+
+static bool escape_read(struct reader *r, char **to)
+{
+	static const char names[] = "ntr\\\"'abfv", bytes[] = "\n\t\r\\\"'\a\b\f\v";
+	const char *known = *r->at ? strchr(names, *r->at) : NULL;
+
+	if (!known)
+		return numeric_escape_read(r, to);
+	r->at++;
+	*(*to)++ = bytes[known - names];
+	return true;
+}
+
+/* Decodes a literal in double quotes, backquotes or single quotes in place. */
+static int literal_read(struct reader *r, const char **ret, size_t *ret_len)
+{
+	char *start = r->at, *to = start;
 	char quote = *r->at++;
 
 	while (*r->at && *r->at != quote) {
-		char c = *r->at++;
+		char *from = r->at++;
 
-		if (c != '\\' || quote == '`') {
-			(void)buf_addc(&b, c);
-		} else if (!escape_read(r, &b)) {
-			r->at--;
+		if (*from == '\r' && quote == '`')
+			continue;
+		if (*from != '\\' || quote == '`') {
+			*to++ = *from;
+		} else if (!escape_read(r, &to)) {
+			r->at = from;
 			return parse_error(r, "unknown escape sequence");
 		}
 	}
@@ -137,12 +203,28 @@ static int parse_text_read(struct reader *r, json_t **ret)
 		return parse_error(r, "unterminated string");
 	}
 	r->at++;
-	*ret = json_stringn(buf_text(&b), b.len);
-	return *ret ? 0 : parse_error(r, "string is not valid UTF-8");
+	*to = '\0';
+	*ret = start;
+	*ret_len = (size_t)(to - start);
+	return 0;
+}
+
+static int parse_text_read(struct reader *r, json_t **ret)
+{
+	const char *text = "";
+	size_t len = 0;
+
+	if (literal_read(r, &text, &len) < 0)
+		return r->e->code;
+	if (!r->tree->scope && !utf8_is_valid(text, len))
+		return parse_error(r, "string is not valid UTF-8");
+	*ret = json_stringn_nocheck(text, len);
+	return 0;
 }
 
 static int parse_number_read(struct reader *r, json_t **ret)
 {
+	const char *start = r->at;
 	char *end, *real_end;
 	double real = strtod(r->at, &real_end);
 	long long whole;
@@ -154,7 +236,9 @@ static int parse_number_read(struct reader *r, json_t **ret)
 	else
 		*ret = errno ? NULL : json_integer(whole);
 	r->at = real_end > end ? real_end : end;
-	return *ret && !parse_name_length(r->at) ? 0 : parse_error(r, "malformed number");
+	return *ret && r->at > start && !parse_name_length(r->at)
+		       ? 0
+		       : parse_error(r, "malformed number");
 }
 
 /* Commands */
@@ -180,10 +264,43 @@ static int parse_fields_read(struct reader *r, struct strs *ret)
 
 		if (!n)
 			return parse_error(r, "missing field name");
+		syntax_need(r, TEMPLATE_FULL);
 		strs_add(ret, name);
 		r->at += n + 1;
 	}
 	return 0;
+}
+
+/* Returns the length of a chain of fields. */
+static size_t chain_length(const char *at)
+{
+	size_t n = 0;
+
+	while (at[n] == '.' && field_length(at + n + 1))
+		n += 1 + field_length(at + n + 1);
+	return n;
+}
+
+/* Takes over `name`. */
+static void scope_field_set(struct reader *r, struct tpl_term *t, char *name)
+{
+	t->kind = TERM_FIELD;
+	t->name = name;
+	if (r->tree->fields)
+		strs_add(r->tree->fields, name);
+}
+
+/* Parses ".", ".A.B", "$" or "$.A.B" where they refer to the scope. */
+static int scope_field_read(struct reader *r, struct tpl_term *t)
+{
+	bool root = *r->at == '$';
+	size_t n = chain_length(r->at + root);
+
+	if (root)
+		syntax_need(r, TEMPLATE_FULL);
+	scope_field_set(r, t, n ? xstrndup(r->at + root, n) : xstrdup("."));
+	r->at += n ? n + root : 1;
+	return *r->at == '.' ? parse_error(r, "missing field name") : 0;
 }
 
 static int parenthesis_read(struct reader *r, struct tpl_term *t)
@@ -206,6 +323,7 @@ static int parse_word_read(struct reader *r, struct tpl_term *t)
 		const char *word;
 		json_t *(*make)(void);
 	} words[] = {{"true", json_true}, {"false", json_false}, {"nil", json_null}};
+	const struct tpl_function *f;
 
 	for (size_t i = 0; i < ARRAY_LEN(words); i++)
 		if (takes_word(r, words[i].word)) {
@@ -215,8 +333,15 @@ static int parse_word_read(struct reader *r, struct tpl_term *t)
 		}
 	t->kind = TERM_FUNCTION;
 	t->name = xstrndup(r->at, parse_name_length(r->at));
-	if (!tpl_function_find(t->name))
-		return parse_error(r, "unknown function");
+	f = tpl_function_find(r->tree->scope, t->name);
+	if (!f && !tpl_scope_function(r->tree->scope, t->name)) {
+		auto_free char *why = xasprintf("unknown function \"%.40s\"", t->name);
+
+		/* Any other word is more likely to be a part of a secret than a function. */
+		return parse_error(r, r->at == r->command ? why : "unknown function");
+	}
+	if (!(f && (f->flags & TPL_LOGIC)) && !parse_begins(r, LABEL_INDEX))
+		syntax_need(r, TEMPLATE_FULL);
 	r->at += strlen(t->name);
 	return 0;
 }
@@ -226,6 +351,11 @@ static int term_read(struct reader *r, struct tpl_term *t)
 	char c = *r->at;
 	int rc = 0;
 
+	if (++r->tree->terms > LIMIT_TEMPLATE_OPERANDS)
+		return parse_error(r, "too many operands");
+	if ((c == '.' && r->scope_dot) ||
+	    (c == '$' && r->scope_root && !parse_name_length(r->at + 1)))
+		return scope_field_read(r, t);
 	if (c == '.' && !parse_name_length(r->at + 1)) {
 		r->at++;
 		return 0;
@@ -252,16 +382,23 @@ static int term_read(struct reader *r, struct tpl_term *t)
 
 static int command_read(struct reader *r, struct tpl_command *ret)
 {
-	for (skip_blanks(r); *r->at && *r->at != '|' && *r->at != ')' && !at_end(r); skip_blanks(r))
-		if (term_read(r, LIST_ADD(&ret->terms)) < 0)
+	skip_blanks(r);
+	for (r->command = r->at; *r->at && *r->at != '|' && *r->at != ')' && !at_end(r);
+	     skip_blanks(r)) {
+		struct tpl_term *t = LIST_ADD(&ret->terms);
+		const char *start = r->at;
+
+		if (term_read(r, t) < 0)
 			return r->e->code;
+		t->length = (size_t)(r->at - start);
+	}
 	return ret->terms.n ? 0 : parse_error(r, "missing command");
 }
 
 /* Parses an optional "$x :=", "$x =" or "$i, $x :=" at the start of a pipeline. */
 static void names_read(struct reader *r, struct tpl_pipe *ret)
 {
-	const char *start = r->at;
+	char *start = r->at;
 	char *names[2] = {NULL, NULL};
 	size_t n = 0;
 
@@ -277,6 +414,7 @@ static void names_read(struct reader *r, struct tpl_pipe *ret)
 		skip_blanks(r);
 	}
 	if (n && (parse_begins(r, ":=") || *r->at == '=')) {
+		syntax_need(r, TEMPLATE_FULL);
 		ret->changes = *r->at == '=';
 		r->at += ret->changes ? 1 : 2;
 		memcpy(ret->names, names, sizeof names);
@@ -322,10 +460,21 @@ static int nodes_read(struct reader *r, struct tpl_nodes *ret, enum stop *ret_st
 static int parse_block_read(struct reader *r, struct tpl_node *n)
 {
 	enum stop stop = STOP_END;
+	bool scope_dot = r->scope_dot;
 
-	if (parse_deeper(r) < 0 || pipe_read(r, &n->pipe) < 0 || end_read(r) < 0 ||
-	    nodes_read(r, &n->body, &stop) < 0)
+	if (n->kind == TPL_RANGE && r->tree->no_range)
+		return err_set(r->e, -EINVAL, "range is not supported");
+	if (parse_deeper(r) < 0 || pipe_read(r, &n->pipe) < 0 || end_read(r) < 0)
 		return r->e->code;
+	if (n->kind == TPL_IF) {
+		r->has_if = true;
+	} else {
+		syntax_need(r, TEMPLATE_FULL);
+		r->scope_dot = false;
+	}
+	if (nodes_read(r, &n->body, &stop) < 0)
+		return r->e->code;
+	r->scope_dot = scope_dot;
 	if (stop == STOP_ELSE) {
 		skip_blanks(r);
 		/* "{{else if ...}}" is a nested block that shares the {{end}}. */
@@ -344,6 +493,93 @@ static int parse_block_read(struct reader *r, struct tpl_node *n)
 	return stop == STOP_END ? 0 : parse_error(r, "{{end}} is missing");
 }
 
+/* Parses the name and the optional argument after "template", "block" or "define". */
+static int invocation_read(struct reader *r, struct tpl_node *n, bool has_argument)
+{
+	if (r->tree->no_range)
+		return err_set(r->e, -EINVAL, "named templates are not supported");
+	syntax_need(r, TEMPLATE_FULL);
+	n->kind = TPL_TEMPLATE;
+	skip_blanks(r);
+	if (*r->at != '"' && *r->at != '`')
+		return parse_error(r, "expected the name of a template in quotes");
+	if (literal_read(r, &n->bytes, &n->len) < 0)
+		return r->e->code;
+	skip_blanks(r);
+	if (has_argument && !at_end(r) && pipe_read(r, &n->pipe) < 0)
+		return r->e->code;
+	return end_read(r);
+}
+
+/* Parses a {{block}} or {{define}} after its keyword. */
+static int definition_read(struct reader *r, struct tpl_node *n, bool has_argument)
+{
+	const struct reader outer = *r;
+	struct tpl_tree *tree = r->tree;
+	struct tpl_nodes body = {0};
+	enum stop stop = STOP_END;
+	int rc;
+
+	if (parse_deeper(r) < 0 || invocation_read(r, n, has_argument) < 0)
+		return r->e->code;
+	if (json_object_get(tree->names, n->bytes))
+		return parse_error(r, "a template is defined twice");
+	r->scope_dot = r->scope_root = false;
+	rc = nodes_read(r, &body, &stop);
+	r->scope_dot = outer.scope_dot;
+	r->scope_root = outer.scope_root;
+	r->depth--;
+	if (!tree->names)
+		tree->names = json_object();
+	json_object_set_new_nocheck(tree->names, n->bytes,
+				    json_integer((json_int_t)tree->definitions.n));
+	*LIST_ADD(&tree->definitions) = body;
+	return rc < 0 || stop == STOP_END ? rc : parse_error(r, "{{end}} is missing");
+}
+
+/* Returns the name of the field if that is all that the `n` bytes of an action have, or NULL. */
+static char *lone_field_name(const struct reader *r, size_t n)
+{
+	const size_t key = strlen(LABEL_INDEX);
+
+	if (parse_begins(r, LABEL_INDEX))
+		return n > key + 1 && key + strcspn(r->at + key, "\"\\") == n - 1 &&
+				       r->at[n - 1] == '"'
+			       ? xasprintf(LABEL_FIELD "%.*s", (int)(n - key - 1), r->at + key)
+			       : NULL;
+	if (!parse_begins(r, LABEL_FIELD))
+		return n && chain_length(r->at) == n ? xstrndup(r->at, n) : NULL;
+	for (size_t i = 0; i < n; i++)
+		if (strchr("|\t\r\n", r->at[i]))
+			return NULL;
+	return memcmp(r->at + n - 2, " -", 2) != 0 ? xstrndup(r->at, n) : NULL;
+}
+
+/* Parses an action of TEMPLATE_FIELDS, in which a label's key extends to the closing braces. */
+static bool lone_field_take(struct reader *r, struct tpl_nodes *ret)
+{
+	char *close = r->scope_dot ? memmem(r->at, (size_t)(r->end - r->at), "}}", 2) : NULL;
+	struct tpl_command *command;
+	struct tpl_node *node;
+	char *name;
+	size_t n;
+
+	if (!close)
+		return false;
+	r->at += strspn(r->at, " ");
+	for (n = (size_t)(close - r->at); n && r->at[n - 1] == ' ';)
+		n--;
+	name = lone_field_name(r, n);
+	if (!name)
+		return false;
+	node = LIST_ADD(&ret->list);
+	node->kind = TPL_PRINT;
+	command = LIST_ADD(&node->pipe.commands);
+	scope_field_set(r, LIST_ADD(&command->terms), name);
+	r->at = close + 2;
+	return true;
+}
+
 static int action_read(struct reader *r, struct tpl_nodes *ret)
 {
 	static const struct {
@@ -356,6 +592,12 @@ static int action_read(struct reader *r, struct tpl_nodes *ret)
 		     {"continue", TPL_CONTINUE}};
 	struct tpl_node *n = LIST_ADD(&ret->list);
 
+	if (takes_word(r, "template"))
+		return invocation_read(r, n, true);
+	if (takes_word(r, "block"))
+		return definition_read(r, n, true);
+	if (takes_word(r, "define")) /* `n` stays an empty text */
+		return definition_read(r, &(struct tpl_node){0}, false);
 	n->kind = TPL_PRINT;
 	for (size_t i = 0; i < ARRAY_LEN(words) && n->kind == TPL_PRINT; i++)
 		if (takes_word(r, words[i].word))
@@ -369,7 +611,7 @@ static int action_read(struct reader *r, struct tpl_nodes *ret)
 
 static int comment_skip(struct reader *r)
 {
-	const char *end = strstr(r->at, "*/");
+	char *end = strstr(r->at, "*/");
 
 	if (!end)
 		return parse_error(r, "unclosed comment");
@@ -377,32 +619,38 @@ static int comment_skip(struct reader *r)
 	return end_read(r);
 }
 
-/* Adds the text up to the next action. Returns true if an action follows. */
-static bool text_take(struct reader *r, struct tpl_nodes *ret)
+/* Decodes \t and \n in place, as Docker's CLI does. Returns the new length. */
+static size_t text_unescape(char *text, const char *end)
 {
-	const char *open = strstr(r->at, "{{");
-	const char *end = open ? open : r->at + strlen(r->at);
-	bool trim = open && open[2] == '-' && !isdigit((unsigned char)open[3]);
-	auto_free char *text = NULL;
 	size_t len = 0;
 
-	if (r->trim)
-		r->at += MIN_OF(strspn(r->at, " \t\r\n"), (size_t)(end - r->at));
-	r->trim = false;
-	text = xmalloc((size_t)(end - r->at) + 1);
-	for (const char *p = r->at; p < end; p++) {
-		if (r->escapes && *p == '\\' && p + 1 < end && (p[1] == 't' || p[1] == 'n'))
+	for (const char *p = text; p < end; p++) {
+		if (*p == '\\' && p + 1 < end && (p[1] == 't' || p[1] == 'n'))
 			text[len++] = *++p == 't' ? '\t' : '\n';
 		else
 			text[len++] = *p;
 	}
-	while (trim && len && strchr(" \t\r\n", text[len - 1]))
+	return len;
+}
+
+/* Adds the text up to the next action. Returns true if an action follows. */
+static bool text_take(struct reader *r, struct tpl_nodes *ret)
+{
+	char *open = memmem(r->at, (size_t)(r->end - r->at), "{{", 2);
+	char *end = open ? open : r->end;
+	bool trim = open && open[2] == '-' && !isdigit((unsigned char)open[3]);
+	size_t len;
+
+	if (r->trim)
+		skip_blanks(r);
+	r->trim = false;
+	len = r->tree->scope ? (size_t)(end - r->at) : text_unescape(r->at, end);
+	if (trim)
+		syntax_need(r, TEMPLATE_CONDITIONS);
+	while (trim && len && r->at[len - 1] && strchr(" \t\r\n", r->at[len - 1]))
 		len--;
-	text[len] = 0;
-	if (len) {
-		*LIST_ADD(&ret->list) = (struct tpl_node){.text = text, .bytes = text, .len = len};
-		text = NULL;
-	}
+	if (len)
+		*LIST_ADD(&ret->list) = (struct tpl_node){.bytes = r->at, .len = len};
 	r->at = open ? open + 2 + trim : end;
 	return open != NULL;
 }
@@ -416,6 +664,9 @@ static int nodes_read(struct reader *r, struct tpl_nodes *ret, enum stop *ret_st
 			*ret_stop = STOP_TEXT_END;
 			return 0;
 		}
+		if (lone_field_take(r, ret))
+			continue;
+		syntax_need(r, TEMPLATE_CONDITIONS);
 		skip_blanks(r);
 		if (takes_word(r, "end")) {
 			*ret_stop = STOP_END;
@@ -431,13 +682,33 @@ static int nodes_read(struct reader *r, struct tpl_nodes *ret, enum stop *ret_st
 	}
 }
 
-int tpl_parse(const char *text, bool escapes, struct tpl_nodes *ret, struct err *e)
+int tpl_parse(const char *text, size_t n, struct tpl_tree *tree, struct err *e)
 {
-	struct reader r = {.at = text, .escapes = escapes, .e = e};
+	bool swarm = tree->scope != NULL;
+	struct reader r = {
+		.tree = tree, .original = text, .scope_dot = swarm, .scope_root = swarm, .e = e};
 	enum stop stop = STOP_TEXT_END;
-	int rc = nodes_read(&r, ret, &stop);
+	int rc;
 
+	tree->source = swarm && tree->scope->secret ? secret_new(n + 1) : xcalloc(1, n + 1);
+	tree->len = n;
+	r.at = memcpy(tree->source, text, n);
+	r.end = r.at + n;
+	rc = nodes_read(&r, &tree->nodes, &stop);
 	if (rc == 0 && stop != STOP_TEXT_END)
 		rc = parse_error(&r, "unexpected {{end}} or {{else}}");
+	if (tree->syntax == TEMPLATE_CONDITIONS && !r.has_if)
+		tree->syntax = TEMPLATE_FULL;
 	return rc;
+}
+
+int template_describe(const char *text, struct strs *fields, struct err *e)
+{
+	static const struct template_scope scope;
+	CLEANUP(tpl_done)
+	struct tpl_tree tree = {.scope = &scope, .fields = fields};
+	struct err ignored;
+	int rc = tpl_parse(text, strlen(text), &tree, e ? e : &ignored);
+
+	return rc < 0 ? rc : (int)tree.syntax;
 }

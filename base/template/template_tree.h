@@ -1,8 +1,7 @@
 /*
  * The syntax tree and run-time values of templates.
  *
- * The parsers build the tree and template.c interprets it. The language is Go's text/template
- * without define, template and block. This header is private to base/template.
+ * The parser builds the tree and template.c interprets it. This header is private to base/template.
  */
 #pragma once
 
@@ -16,6 +15,7 @@ struct tpl_pipe;
 
 enum tpl_term_kind {
 	TERM_DOT,
+	TERM_FIELD,    /* a field of the scope, by its full name */
 	TERM_VARIABLE, /* "$x", or "$" for the root value */
 	TERM_FUNCTION,
 	TERM_VALUE, /* a literal */
@@ -29,6 +29,7 @@ struct tpl_term {
 	json_t *value;
 	struct tpl_pipe *pipe;
 	struct strs fields;
+	size_t length; /* of its source text */
 };
 
 struct tpl_command {
@@ -49,8 +50,7 @@ enum tpl_kind {
 	TPL_WITH,
 	TPL_BREAK,
 	TPL_CONTINUE,
-	TPL_FIELD, /* a placeholder that names a field of the scope */
-	TPL_CALL,  /* a placeholder that calls a function of the scope */
+	TPL_TEMPLATE,
 };
 
 struct tpl_node;
@@ -60,32 +60,30 @@ struct tpl_nodes {
 
 struct tpl_node {
 	enum tpl_kind kind;
-	char *text;        /* owned: unescaped text, a field name or a call's argument */
-	const char *bytes; /* what TPL_TEXT prints; points into `text` or into the template */
+	const char *bytes; /* the text, or the name of a template; points into the tree's source */
 	size_t len;
-	const struct template_function *function;
 	struct tpl_pipe pipe;
 	struct tpl_nodes body;
 	struct tpl_nodes otherwise; /* the {{else}} branch */
 };
 
-/*
- * Parses `text` into the zeroed `ret`. With `escapes`, \t and \n outside actions stand for a tab
- * and a newline. Returns 0 or -EINVAL. Call tpl_done() in either case.
- */
-int tpl_parse(const char *text, bool escapes, struct tpl_nodes *ret, struct err *e);
-/* Like tpl_parse(), for template_expand_conditions(). The tree has values in place of fields. */
-int tpl_parse_conditions(const char *text, const struct template_scope *scope,
-			 struct tpl_nodes *ret, struct err *e);
-/*
- * Like tpl_parse(), for template_expand(). Parses the text up to and including the next placeholder
- * and advances `*at` past it. The tree points into the text.
- */
-int tpl_parse_placeholder(const char **at, const char *end, const struct template_scope *scope,
-			  struct tpl_nodes *ret, struct err *e);
-/* Reports that `action` is not a placeholder of `scope`, and returns -EINVAL. */
-int tpl_unknown(const struct template_scope *scope, const char *action, struct err *e);
-void tpl_done(struct tpl_nodes *nodes);
+struct tpl_tree {
+	/* Set by the caller. */
+	const struct template_scope *scope; /* selects Swarm's dialect; may be NULL */
+	bool no_range;
+	struct strs *fields; /* receives the name of each TERM_FIELD; may be NULL */
+
+	char *source; /* a copy of the text, in which escape sequences are decoded */
+	size_t len, terms;
+	struct tpl_nodes nodes;
+	LIST_OF(struct tpl_nodes) definitions;
+	json_t *names; /* maps the name of a definition to its position */
+	enum template_syntax syntax;
+};
+
+/* Parses the `n` bytes of `text`. Returns 0 or -EINVAL. Call tpl_done() in either case. */
+int tpl_parse(const char *text, size_t n, struct tpl_tree *tree, struct err *e);
+void tpl_done(struct tpl_tree *tree);
 
 /* A run-time value, which may be missing. */
 struct tpl_value {
@@ -97,8 +95,16 @@ struct tpl_value {
 void tpl_value_print(const json_t *v, struct buf *ret);
 /* Returns false if the value is missing, null, false, zero or empty. */
 bool tpl_value_true(const json_t *v);
+bool tpl_is_struct(const json_t *v);
 /* Returns the object's sorted keys in a NULL-terminated array. The caller frees only the array. */
 const char **tpl_keys(const json_t *object);
+
+enum tpl_function_flag {
+	TPL_ONLY_CLI = 1,
+	TPL_ONLY_SWARM = 2,
+	TPL_KEEPS_TITLE = 4, /* in a table header, it returns its first argument unchanged */
+	TPL_LOGIC = 8,       /* it is part of TEMPLATE_CONDITIONS */
+};
 
 /* A built-in function. */
 struct tpl_function {
@@ -106,8 +112,12 @@ struct tpl_function {
 	int min, max; /* number of arguments; `max` is -1 if unlimited */
 	/* Computes a new value. No argument is NULL. */
 	int (*call)(json_t **args, size_t n, json_t **ret, struct err *e);
-	/* in a table header, it returns its first argument (the title) unchanged */
-	bool plain_in_header;
+	/* Used instead of `call` to append a string. The caller checks the buffer's status. */
+	int (*print)(json_t **args, size_t n, struct buf *b, struct err *e);
+	unsigned flags;
 };
-/* Returns the function with this name, or NULL. */
-const struct tpl_function *tpl_function_find(const char *name);
+/* Returns the built-in function with this name in the dialect of `scope`, or NULL. */
+const struct tpl_function *tpl_function_find(const struct template_scope *scope, const char *name);
+/* Returns the scope's own function with this name, or NULL. */
+const struct template_function *tpl_scope_function(const struct template_scope *scope,
+						   const char *name);

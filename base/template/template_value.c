@@ -28,6 +28,27 @@ const char **tpl_keys(const json_t *object)
 	return keys;
 }
 
+bool tpl_is_struct(const json_t *v)
+{
+	return json_is_true(json_object_get(v, TEMPLATE_STRUCT));
+}
+
+static void struct_print(const json_t *v, struct buf *ret)
+{
+	const char *key, *blank = "";
+	json_t *item;
+
+	buf_addc(ret, '{');
+	json_object_foreach ((json_t *)(uintptr_t)v, key, item) {
+		if (*key == '.')
+			continue;
+		buf_adds(ret, blank);
+		tpl_value_print(item, ret);
+		blank = " ";
+	}
+	buf_addc(ret, '}');
+}
+
 /* Go prints maps in key order. */
 static void map_print(const json_t *v, struct buf *ret)
 {
@@ -94,7 +115,10 @@ void tpl_value_print(const json_t *v, struct buf *ret)
 		list_print(v, ret);
 		break;
 	case JSON_OBJECT:
-		map_print(v, ret);
+		if (tpl_is_struct(v))
+			struct_print(v, ret);
+		else
+			map_print(v, ret);
 		break;
 	}
 }

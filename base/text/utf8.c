@@ -27,6 +27,18 @@ size_t utf8_length(const unsigned char *s, size_t n)
 	return len;
 }
 
+bool utf8_is_valid(const char *text, size_t n)
+{
+	for (size_t i = 0; i < n;) {
+		size_t length = utf8_length((const unsigned char *)text + i, n - i);
+
+		if (!length)
+			return false;
+		i += length;
+	}
+	return true;
+}
+
 size_t utf8_count(const char *text)
 {
 	size_t n = 0;

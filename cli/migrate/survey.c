@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "base/limits/template.h"
 #include "base/template/template.h"
 #include "cli/context.h"
 #include "cli/headers.h"
@@ -245,30 +246,34 @@ struct volume_owner {
 	const struct host *host;
 };
 
-/* Appends a pattern for a placeholder whose value does not change with the migration. */
-static int pattern_field(const void *arg, const char *name, struct buf *ret)
+/* Returns a pattern for a placeholder whose value does not change with the migration. */
+static json_t *pattern_field(const void *arg, const char *name)
 {
 	const struct volume_owner *o = arg;
 	const struct host *h = o->host;
 
 	if (strcmp(name, ".Task.Slot") == 0 && doc_at(o->move->spec, "Mode.Replicated"))
-		return buf_adds(ret, "+([0-9])");
+		return json_string("+([0-9])");
 	if (strcmp(name, ".Service.Name") == 0)
-		return buf_adds(ret, o->move->name);
+		return json_string(o->move->name);
 	if (strcmp(name, ".Node.Hostname") == 0 &&
 	    (!h->peer || strcmp(h->name, h->peer->name) == 0))
-		return buf_adds(ret, h->name);
-	return -EINVAL;
+		return json_string(h->name);
+	return NULL;
 }
 
 /* Returns a pattern for the names that the template `source` yields on `h`, or NULL. */
 static char *volume_pattern(const struct move *v, const struct host *h, const char *source)
 {
+	size_t steps = LIMIT_PLACEHOLDER_NAME_STEPS;
 	const struct template_scope scope = {
-		.field = pattern_field, .names = "", .arg = &(struct volume_owner){v, h}};
+		.field = pattern_field, .steps = &steps, .arg = &(struct volume_owner){v, h}};
 	auto_buf pattern = BUF_INIT(LIMIT_JSON_BODY);
 	struct err e = ERR_INIT;
 
+	/* A condition or a function would work on the pattern instead of the value. */
+	if (template_describe(source, NULL, NULL) != TEMPLATE_FIELDS)
+		return NULL;
 	return template_expand(source, strlen(source), &scope, &pattern, &e) < 0
 		       ? NULL
 		       : buf_take(&pattern);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "model/service/mount.h"
+#include "model/service/placeholder.h"
 #include "model/value/volume_driver.h"
 
 static bool mount_is(const struct mount *m, const char *type)
@@ -21,18 +22,13 @@ static bool has_template(const char *text)
 	return text && strstr(text, "{{");
 }
 
-static bool uses_labels(const char *text)
-{
-	return has_template(text) && strstr(text, ".Labels");
-}
-
 bool policy_mount_uses_labels(const struct mount *m)
 {
 	if (m->volume && m->volume->driver)
 		LIST_EACH (option, &m->volume->driver->options)
-			if (uses_labels(option->value))
+			if (placeholders_use_labels(option->value))
 				return true;
-	return uses_labels(m->source);
+	return placeholders_use_labels(m->source);
 }
 
 /* Shared propagation lets mounts in the container appear on the host. */

@@ -13,8 +13,10 @@
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "manager/store/store_index.h"
+#include "model/service/placeholder.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/lease.h"
+#include "model/swarm/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/labels.h"
 
@@ -68,14 +70,19 @@ static bool dns_name_is_free(const struct policy *p, const char *name)
 	       !name_is_taken(p, first) && !(name[strlen(first)] && name_is_taken(p, name));
 }
 
+/* A template with labels, conditions or functions could spell any name that is taken. */
 static bool hostname_is_free(const struct policy *p, const char *name)
 {
-	static const char *const own[] = {"{{.Service.Name}}", "{{.Task.Name}}"};
+	static const char service[] = "{{.Service.Name}}", task[] = "{{.Task.Name}}";
+	auto_free char *expanded = NULL;
 
-	for (size_t i = 0; i < ARRAY_LEN(own); i++)
-		if (strncmp(name, own[i], strlen(own[i])) == 0)
-			return true;
-	return dns_name_is_free(p, name);
+	if (strncmp(name, task, strlen(task)) == 0)
+		return true;
+	if (template_text_level(name) || placeholders_use_labels(name))
+		return false;
+	if (strncmp(name, service, strlen(service)) == 0)
+		expanded = xasprintf("%s%s", p->name, name + strlen(service));
+	return dns_name_is_free(p, expanded ? expanded : name);
 }
 
 static int dns_names_check(struct policy *p, const struct network_attachment *a)

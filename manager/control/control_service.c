@@ -134,7 +134,13 @@ static int features_check(struct control *c, const struct service_spec *spec, st
 {
 	const char *option = task_spec_newer_option(&spec->task);
 	int rc = option ? control_feature_need(c, FEATURE_TASK_OPTIONS, option, e) : 0;
+	uint32_t level = task_spec_template_level(&spec->task);
 
+	if (rc == 0 && level)
+		rc = control_feature_need(c, level,
+					  level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
+									: "this form of template",
+					  e);
 	for (const struct label *l = label_table; rc == 0 && l->name; l++) {
 		auto_free char *what = NULL;
 

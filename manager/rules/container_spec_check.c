@@ -9,6 +9,7 @@
 
 #include "base/addr.h"
 #include "base/limits/container.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/strset.h"
 #include "manager/rules/service_check.h"
@@ -211,14 +212,15 @@ static int container_dns_check(const struct dns_config *d, struct err *e)
 
 static int placeholders_check_all(const struct container_spec *s, struct err *e)
 {
-	int rc = 0;
+	size_t steps = LIMIT_PLACEHOLDER_STEPS;
 
-	for (size_t i = 0; rc == 0 && i < s->env.n; i++)
-		rc = placeholders_check(s->env.v[i], e);
-	for (size_t i = 0; rc == 0 && i < s->mounts.n; i++)
-		if (s->mounts.v[i].source)
-			rc = placeholders_check(s->mounts.v[i].source, e);
-	return rc;
+	STRS_EACH (variable, &s->env)
+		if (placeholders_check_value(variable, &steps, e) < 0)
+			return err_wrap(e, "ContainerSpec.Env");
+	LIST_EACH (m, &s->mounts)
+		if (m->source && placeholders_check(m->source, e) < 0)
+			return err_wrap(e, "ContainerSpec.Mounts");
+	return 0;
 }
 
 static int container_values_check(const struct container_spec *s, struct err *e)

@@ -3,6 +3,7 @@
  */
 #include "model/service/placeholder.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/template/template.h"
+#include "base/text/utf8.h"
 
 struct placeholders placeholders_of_task(const struct task *t, const struct template *tpl)
 {
@@ -30,25 +32,50 @@ void placeholders_set_node(struct placeholders *p, const struct node *n)
 	p->architecture = n->description.platform.architecture;
 }
 
-/* Formats the labels as Go prints a map. */
-static int labels_print(const struct strmap *labels, struct buf *ret)
+static json_t *labels_value(const struct strmap *labels)
 {
-	buf_adds(ret, "map[");
-	for (size_t i = 0; i < labels->n; i++)
-		buf_addf(ret, "%s%s:%s", i ? " " : "", labels->v[i].key, labels->v[i].value);
-	return buf_addc(ret, ']');
+	json_t *ret = json_object();
+
+	LIST_EACH (label, labels)
+		json_object_set_new_nocheck(ret, label->key,
+					    json_string_nocheck(str_or_empty(label->value)));
+	return ret;
 }
 
-int placeholder_value(const struct placeholders *p, const char *name, struct buf *ret)
+/* Returns a struct with its members in Swarm's order, or NULL if it or one of them is unknown. */
+static json_t *struct_value(const struct placeholders *p, const char *name)
 {
-	static const char label[] = PLACEHOLDER_LABELS ".";
+	static const char *const structs[][5] = {
+		{".", ".Service", ".Node", ".Task"},
+		{".Service", ".Service.ID", ".Service.Name", TEMPLATE_SERVICE_LABELS},
+		{".Node", ".Node.ID", ".Node.Hostname", ".Node.Platform"},
+		{".Node.Platform", ".Node.Platform.Architecture", ".Node.Platform.OS"},
+		{".Task", ".Task.ID", ".Task.Name", ".Task.Slot"},
+	};
+	json_t *ret = NULL;
+
+	for (size_t i = 0; i < ARRAY_LEN(structs); i++) {
+		if (strcmp(structs[i][0], name) != 0)
+			continue;
+		ret = json_pack("{sb}", TEMPLATE_STRUCT, true);
+		for (const char *const *member = structs[i] + 1; ret && *member; member++)
+			if (json_object_set_new(ret, strrchr(*member, '.') + 1,
+						placeholder_value(p, *member)) < 0)
+				json_decref(TAKE_PTR(ret));
+	}
+	return ret;
+}
+
+json_t *placeholder_value(const struct placeholders *p, const char *name)
+{
+	static const char label[] = TEMPLATE_SERVICE_LABELS ".";
 	auto_free char *task_name = NULL;
 	const char *value;
 
 	if (strcmp(name, ".Task.Slot") == 0)
-		return buf_addf(ret, "%" PRIu64, p->slot);
-	if (strcmp(name, PLACEHOLDER_LABELS) == 0)
-		return labels_print(p->service_labels, ret);
+		return json_sprintf("%" PRIu64, p->slot);
+	if (strcmp(name, TEMPLATE_SERVICE_LABELS) == 0)
+		return labels_value(p->service_labels);
 	if (strncmp(name, label, strlen(label)) == 0 && name[strlen(label)])
 		value = strmap_get(p->service_labels, name + strlen(label));
 	else if (strcmp(name, ".Service.Name") == 0)
@@ -68,43 +95,113 @@ int placeholder_value(const struct placeholders *p, const char *name, struct buf
 	else if (p->node_id && strcmp(name, ".Node.Platform.Architecture") == 0)
 		value = p->architecture;
 	else
-		return -EINVAL;
-	return buf_adds(ret, str_or_empty(value));
+		return struct_value(p, name);
+	return json_string_nocheck(str_or_empty(value));
 }
 
-static int scope_field(const void *arg, const char *name, struct buf *ret)
+static json_t *scope_field(const void *arg, const char *name)
 {
-	return placeholder_value(arg, name, ret);
+	return placeholder_value(arg, name);
 }
 
-int placeholders_expand(const char *text, const struct placeholders *p, char **ret, struct err *e)
+/* Returns -ERANGE instead of -EINVAL if the text might work with other values. */
+static int setting_expand(const char *text, const struct placeholders *p, size_t *steps, char **ret,
+			  struct err *e)
 {
-	const struct template_scope scope = {.field = scope_field,
-					     .map = PLACEHOLDER_LABELS,
-					     .names = ".Service, .Node or .Task",
-					     .arg = p};
+	struct template_scope scope = {.field = scope_field, .arg = p};
 	auto_buf out = BUF_INIT(strlen(text) + LIMIT_PLACEHOLDER_GROWTH);
 	struct err why = ERR_INIT;
-	int rc = template_has_conditions(text)
-			 ? template_expand_conditions(text, &scope, &out, &why)
-			 : template_expand(text, strlen(text), &scope, &out, &why);
+	int rc;
 
+	scope.steps = steps;
+	rc = template_expand(text, strlen(text), &scope, &out, &why);
 	if (rc == -EMSGSIZE)
 		return err_set(e, -EINVAL, "\"%.80s\" is too long after expansion", text);
+	if (rc == 0 && (strlen(buf_text(&out)) != out.len || !utf8_is_valid(out.p, out.len)))
+		rc = err_set(&why, -EINVAL, "the result has a NUL byte or is not valid UTF-8");
 	if (rc < 0)
 		return err_set(e, rc, "cannot expand \"%.80s\": %s", text, why.msg);
 	*ret = buf_take(&out);
 	return 0;
 }
 
-int placeholders_check(const char *text, struct err *e)
+int placeholders_expand_value(const char *text, const struct placeholders *p, size_t *steps,
+			      char **ret, struct err *e)
+{
+	struct err why;
+
+	if (!strstr(text, "{{"))
+		*ret = xstrdup(text);
+	else if (setting_expand(text, p, steps, ret, &why) < 0)
+		return err_set(e, -EINVAL, "%s", why.msg);
+	return 0;
+}
+
+int placeholders_expand(const char *text, const struct placeholders *p, char **ret, struct err *e)
+{
+	size_t steps = LIMIT_PLACEHOLDER_NAME_STEPS;
+	auto_free char *name = NULL;
+
+	if (placeholders_expand_value(text, p, &steps, &name, e) < 0)
+		return -EINVAL;
+	for (const char *at = strstr(text, "{{") ? str_or_empty(name) : ""; *at; at++)
+		if (iscntrl((unsigned char)*at))
+			return err_set(
+				e, -EINVAL,
+				"cannot expand \"%.80s\": the result has a control character",
+				text);
+	*ret = TAKE_PTR(name);
+	return 0;
+}
+
+int placeholders_check_value(const char *text, size_t *steps, struct err *e)
 {
 	char id[] = "";
 	const struct task task = {.o.id = id};
 	const struct strmap labels = {0};
 	const struct placeholders any = {
 		.service_name = "", .service_labels = &labels, .task = &task, .node_id = ""};
+	CLEANUP(strs_done) struct strs fields = {0};
 	auto_free char *out = NULL;
+	struct err why;
 
-	return placeholders_expand(text, &any, &out, e);
+	if (!strstr(text, "{{"))
+		return 0;
+	if (setting_expand(text, &any, steps, &out, &why) == -EINVAL)
+		return err_set(e, -EINVAL, "%s", why.msg);
+	/* Other tasks may take other branches. */
+	(void)template_describe(text, &fields, NULL);
+	STRS_EACH (name, &fields) {
+		json_t *value = placeholder_value(&any, name);
+
+		if (!value)
+			return err_set(
+				e, -EINVAL,
+				"cannot expand \"%.80s\": template field \"%.40s\" is not known",
+				text, name);
+		json_decref(value);
+	}
+	return 0;
+}
+
+int placeholders_check(const char *text, struct err *e)
+{
+	size_t steps = LIMIT_PLACEHOLDER_NAME_STEPS;
+
+	return placeholders_check_value(text, &steps, e);
+}
+
+bool placeholders_use_labels(const char *text)
+{
+	CLEANUP(strs_done) struct strs fields = {0};
+
+	if (!text || !strstr(text, "{{"))
+		return false;
+	(void)template_describe(text, &fields, NULL);
+	/* "." and ".Service" contain the labels. */
+	STRS_EACH (name, &fields)
+		if (strncmp(name, TEMPLATE_SERVICE_LABELS,
+			    strnlen(name, strlen(TEMPLATE_SERVICE_LABELS))) == 0)
+			return true;
+	return false;
 }

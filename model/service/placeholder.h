@@ -1,17 +1,16 @@
 /*
- * Placeholders such as "{{.Task.Slot}}" in a task specification.
+ * Templates in a task specification, and the values of their placeholders, such as .Task.Slot.
  *
  * The agent expands them when it creates a container. The managers validate them, and expand them
  * too, to predict a task's hostname and a slot's volumes. All use this resolver, so they agree.
  */
 #pragma once
 
-#include "base/buf.h"
+#include <jansson.h>
+
 #include "base/err.h"
 #include "model/swarm/node.h"
 #include "model/swarm/task.h"
-
-#define PLACEHOLDER_LABELS ".Service.Labels"
 
 /* The values of the placeholders. Nothing is owned. */
 struct placeholders {
@@ -29,9 +28,21 @@ struct placeholders placeholders_of_task(const struct task *t, const struct temp
 /* Takes the node's values from its description. Does nothing if `n` is NULL. */
 void placeholders_set_node(struct placeholders *p, const struct node *n);
 
-/* Appends the value of a name such as ".Task.Slot". Returns 0, -EMSGSIZE, or -EINVAL if unknown. */
-int placeholder_value(const struct placeholders *p, const char *name, struct buf *ret);
-/* Expands the placeholders in `text`. Returns 0 or -EINVAL. The caller frees `*ret`. */
+/* Returns a new value for a name such as ".Task.Slot", or NULL if it is unknown. */
+json_t *placeholder_value(const struct placeholders *p, const char *name);
+/*
+ * Expands a variable, or a volume's label or option, and subtracts the work from `*steps`. Returns
+ * 0 or -EINVAL. The caller frees `*ret`.
+ */
+int placeholders_expand_value(const char *text, const struct placeholders *p, size_t *steps,
+			      char **ret, struct err *e);
+/*
+ * Does the same for a hostname, or a mount's source or target. Managers expand these for each task,
+ * so they get few steps. A template cannot put control characters into them.
+ */
 int placeholders_expand(const char *text, const struct placeholders *p, char **ret, struct err *e);
-/* Checks that `text` is well-formed and uses only known names. Returns 0 or -EINVAL. */
+/* These check that `text` is well-formed and uses only known names. They return 0 or -EINVAL. */
+int placeholders_check_value(const char *text, size_t *steps, struct err *e);
 int placeholders_check(const char *text, struct err *e);
+/* Returns whether the result can depend on the service's labels. `text` may be NULL. */
+bool placeholders_use_labels(const char *text);

@@ -13,7 +13,9 @@
 
 static int check_hostname(const struct container_spec *s, struct err *e)
 {
-	return s->hostname ? placeholders_check(s->hostname, e) : 0;
+	return s->hostname && placeholders_check(s->hostname, e) < 0
+		       ? err_wrap(e, "ContainerSpec.Hostname")
+		       : 0;
 }
 
 static int check_dir(const struct container_spec *s, struct err *e)

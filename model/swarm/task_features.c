@@ -11,15 +11,52 @@
 #include "model/value/features.h"
 #include "model/value/labels.h"
 
-static bool spec_has_conditions(const struct container_spec *c)
+uint32_t template_text_level(const char *text)
 {
+	static const char *const structs[] = {".", ".Service", ".Node", ".Node.Platform", ".Task"};
+	CLEANUP(strs_done) struct strs fields = {0};
+	int syntax;
+
+	if (!text || !strstr(text, "{{"))
+		return 0;
+	syntax = template_describe(text, &fields, NULL);
+	for (size_t i = 0; syntax >= 0 && i < ARRAY_LEN(structs); i++)
+		if (strs_has(&fields, structs[i]))
+			return FEATURE_GO_TEMPLATES;
+	if (syntax == TEMPLATE_FULL)
+		return FEATURE_GO_TEMPLATES;
+	return syntax == TEMPLATE_CONDITIONS ? FEATURE_TASK_OPTIONS : 0;
+}
+
+static void level_raise(uint32_t *level, const char *text)
+{
+	uint32_t needed = template_text_level(text);
+
+	*level = MAX_OF(*level, needed);
+}
+
+uint32_t task_spec_template_level(const struct task_spec *spec)
+{
+	const struct container_spec *c = spec->container;
+	uint32_t level = 0;
+
+	if (!c)
+		return 0;
+	level_raise(&level, c->hostname);
 	STRS_EACH (variable, &c->env)
-		if (template_has_conditions(variable))
-			return true;
-	LIST_EACH (m, &c->mounts)
-		if (template_has_conditions(str_or_empty(m->source)))
-			return true;
-	return template_has_conditions(str_or_empty(c->hostname));
+		level_raise(&level, variable);
+	LIST_EACH (m, &c->mounts) {
+		if (strstr(str_or_empty(m->target), "{{"))
+			return FEATURE_GO_TEMPLATES;
+		level_raise(&level, m->source);
+		if (m->volume)
+			LIST_EACH (label, &m->volume->labels)
+				level_raise(&level, label->value);
+		if (m->volume && m->volume->driver)
+			LIST_EACH (option, &m->volume->driver->options)
+				level_raise(&level, option->value);
+	}
+	return level;
 }
 
 const char *task_spec_newer_option(const struct task_spec *spec)
@@ -31,7 +68,7 @@ const char *task_spec_newer_option(const struct task_spec *spec)
 	LIST_EACH (m, &spec->container->mounts)
 		if (strcmp(str_or_empty(m->type), "image") == 0)
 			return "a mount of type image";
-	return spec_has_conditions(spec->container) ? "{{if}} in a template" : NULL;
+	return NULL;
 }
 
 static uint32_t fields_feature_level(const struct task_spec *spec)
@@ -47,7 +84,8 @@ static uint32_t fields_feature_level(const struct task_spec *spec)
 
 uint32_t task_spec_feature_level(const struct task_spec *spec)
 {
-	uint32_t level = fields_feature_level(spec);
+	uint32_t fields = fields_feature_level(spec), templates = task_spec_template_level(spec);
+	uint32_t level = MAX_OF(fields, templates);
 
 	for (const struct label *l = label_table; spec->container && l->name; l++)
 		if (l->node_level > level && label_is_active(l, &spec->container->labels))

@@ -17,4 +17,6 @@
 #define FEATURE_STICKY_BINDINGS \
 	7u /* sticky bindings that are set by request and outlive their service */
 #define FEATURE_ISOLATED_TASKS 7u /* task_spec.isolated */
+#define FEATURE_GO_TEMPLATES 7u   /* templates with more than fields and conditions */
+#define FEATURE_SECRET_ENV 7u     /* secrets as environment variables */
 #define FEATURE_LEVEL 7u          /* the level of this version */

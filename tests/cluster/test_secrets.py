@@ -326,13 +326,13 @@ def test_templates_are_expanded_for_each_task(swarm):
     (task,) = swarm.wait_running("m1", sid, 1)
     assert inside(swarm, task, "cat /page") == "tpl w2 1 mc2 opensesame"
 
-    bad = put(swarm, "m1", "config", "bad", b"{{printf 1}}", **golang)
+    bad = put(swarm, "m1", "config", "bad", b"{{upper 1}}", **golang)
     swarm.ask("m1", "DELETE", f"/services/{sid}")
     sid = service(swarm, "m1", "broken", (), [ref("config", bad, "bad", "bad")])
     wait_for(
         "the reason on the task",
         lambda: any(
-            'function "printf" is not known' in t["Status"].get("Err", "")
+            'unknown function "upper"' in t["Status"].get("Err", "")
             for t in swarm.tasks("m1", sid, running=False)
         ),
     )

@@ -44,7 +44,7 @@ ROOMS = {
         "http": [".", "crypt", "nss"],
         "table": [".", "crypt", "text"],
         "stream": [".", "crypt"],
-        "template": [".", "text", "table"],
+        "template": [".", "crypt", "text", "table"],
         "fs": ["."],
         "tar": [".", "text", "fs"],
         "grpc": [".", "text", "table"],

@@ -85,6 +85,7 @@ static void templates_are_expanded(void **state)
 		{"", ""},
 		{"{{ .Service.Name }}.{{.Task.Slot}}@{{.Node.Hostname}}", "web.4@alpha"},
 		{"{{env \"E\"}}{{env \"NONE\"}}!", "node1!"},
+		{"{{or (env `NONE`) (secret `k` | urlquery)}}", "hunter2%7B%7Bx"},
 		{"<{{ secret \"k\" }}><{{secret \"key\"}}>", "<hunter2{{x><hunter2{{x>"},
 	};
 
@@ -107,14 +108,14 @@ static void what_cannot_be_made_says_why(void **state)
 		const char *say;
 	} bad[] = {
 		{NULL, -ENOKEY, "config page has not arrived from a manager yet"},
-		{"{{", -EINVAL, "without"},
-		{"{{}}", -EINVAL, "not known"},
-		{"{{printf 1}}", -EINVAL, "function \"printf\" is not known"},
-		{"{{range $i}}", -EINVAL, "function \"range\" is not known"},
+		{"{{", -EINVAL, "missing command"},
+		{"{{upper 1}}", -EINVAL, "unknown function \"upper\" in line 1"},
+		{"{{secret `k` | config}}", -EINVAL, "a computed name"},
+		{"{{slice (secret `k`) 99}}", -EINVAL, "length"},
 		{"{{secret \"absent\"}}", -EINVAL, "secret \"absent\", which the service"},
-		{"{{secret k}}", -EINVAL, "function \"secret\" takes one argument"},
+		{"{{secret 1}}", -EINVAL, "function \"secret\" takes one argument"},
 		{"{{env \"a\" \"b\"}}", -EINVAL, "takes one argument"},
-		{"{{$pa$$word}}", -EINVAL, "function \"\" is not known"},
+		{"{{$pa$$word}}", -EINVAL, "only functions take arguments"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

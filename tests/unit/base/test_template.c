@@ -1,51 +1,60 @@
 /*
- * Tests of base/template/template.h: the placeholder syntax, and the limits of both entry points.
+ * Tests of base/template/template.h: Swarm's dialect, and the limits of both entry points.
  */
 #include "unit/test.h"
 
+#include "base/crypt/secret_memory.h"
 #include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/template/template.h"
 
-/* Expands ".A" and every key of ".M" to its own name. */
-static int field(const void *arg, const char *name, struct buf *ret)
+/* Expands ".A" and every label to its own name. */
+static json_t *field(const void *arg, const char *name)
 {
-	if (strcmp(name, ".A") != 0 && strncmp(name, ".M.", 3) != 0)
-		return -EINVAL;
-	return buf_addf(ret, "<%s>", name);
+	if (strcmp(name, ".A") != 0 && !strstr(name, TEMPLATE_SERVICE_LABELS "."))
+		return NULL;
+	return json_sprintf("<%s>", strrchr(name, 's') ? strrchr(name, 's') + 2 : name);
 }
 
-static int call_echo(const void *arg, const char *argument, struct buf *ret, struct err *e)
+static int call_echo(const void *arg, const char *argument, const char *shown, json_t **ret,
+		     struct err *e)
 {
-	return buf_adds(ret, argument);
+	assert_true(secret_owns(argument));
+	*ret = json_string(argument);
+	return 0;
 }
 
-static int call_slow(const void *arg, const char *argument, struct buf *ret, struct err *e)
-{
-	return LIMIT_PLACEHOLDER_STEPS / 2 - 1;
-}
-
-static const struct template_function functions[] = {{"echo", call_echo}, {"slow", call_slow}, {0}};
+static const struct template_function functions[] = {{"echo", call_echo}, {0}};
+static size_t steps;
 static const struct template_scope scope = {
-	.field = field, .map = ".M", .functions = functions, .names = ".A or .M"};
+	.field = field, .functions = functions, .steps = &steps, .secret = true};
 
 static int expand(const char *text, struct buf *ret, struct err *e)
 {
 	buf_reset(ret);
+	steps = LIMIT_PLACEHOLDER_STEPS;
 	return template_expand(text, strlen(text), &scope, ret, e);
 }
 
-static void placeholders_are_replaced(void **state)
+static void actions_are_replaced(void **state)
 {
 	static const char *const cases[][2] = {
 		{"", ""},
 		{"a\\n\\t }} { {", "a\\n\\t }} { {"},
-		{"a{{  .A }}b{{.A}}}", "a<.A>b<.A>}"},
-		{"{{.M.com.example/a b:c}}", "<.M.com.example/a b:c>"},
-		{"{{ index .M \"a.b \" }}", "<.M.a.b >"},
-		{"{{echo   \"{{.A\"}}{{echo \"\"}}", "{{.A"},
+		{"a{{  .A }}b{{$.A}}}", "a<.A>b<.A>}"},
+		{"{{.Service.Labels.com.example/a b:c}}", "<com.example/a b:c>"},
+		{"{{.Service.Labels.a -}} {{.Service.Labels.b|len}}", "<a>3"},
+		{"{{ index .Service.Labels \"a.b \" }}", "<a.b >"},
+		{"{{echo   \"{{.A}}\"}}{{echo \"\"}}", "{{.A}}"},
+		{"{{join `-` .A `b` | urlquery | echo}}", "%3C.A%3E-b"},
+		{"{{\"\\x41\\101\\u00e9\\xff\"}}", "AA\xc3\xa9\xff"},
+		{"{{printf `%03s|%-3d|%03d|%x|%q` `1` 2 -3 `a` \"\\n\"}}",
+		 "001|2  |-03|61|\"\\n\""},
+		{"{{define `d`}}[{{.}}{{$}}]{{end}}{{range 2}}{{template `d` .}}{{end}}",
+		 "[00][11]"},
+		{"{{with ``}}{{else}}{{.A}}{{end}} {{- /* c */ -}} !", "<.A>!"},
 	};
-	static const char binary[] = "\0\377{{.A}}\0", want[] = "\0\377<.A>\0";
+	static const char binary[] = "\0\377\0{{- .A}}\0", want[] = "\0\377\0<.A>\0";
 	auto_buf b = BUF_INIT(100);
 	struct err e = ERR_INIT;
 
@@ -59,24 +68,21 @@ static void placeholders_are_replaced(void **state)
 	assert_memory_equal(b.p, want, b.len);
 }
 
-static void other_actions_fail_without_being_quoted(void **state)
+static void errors_do_not_quote_a_secret_text(void **state)
 {
 	static const char *const cases[][2] = {
-		{"{{.A hunter2", "\"{{\" without \"}}\""},
-		{"{{}}", "function \"\" is not known: use .A or .M"},
+		{"\n{{.A \"hunter2", "unterminated string in line 2"},
+		{"{{}}hunter2", "missing command"},
 		{"{{.a}}", "field \".a\" is not known"},
-		{"{{.B hunter2}}", "field \".B\" is not known"},
-		{"{{.A | upper}}", "is not known"},
-		{"{{- .A}}", "is not known"},
-		{"{{/* hunter2 */}}", "is not known"},
-		{"{{if .A}}hunter2{{end}}", "function \"if\" is not known"},
-		{"{{printf \"hunter2\"}}", "function \"printf\" is not known"},
-		{"{{index .A \"hunter2\"}}", "function \"index\" is not known"},
+		{"{{.A | upper}}hunter2", "unknown function \"upper\""},
+		{"{{.A hunter2}}", "unknown function"},
+		{"{{$hunter2}}", "undefined variable"},
+		{"{{printf `%d` `hunter2`}}", "does not match"},
+		{"{{index .A `hunter2`}}", "index takes"},
 		{"{{echo}}", "takes one argument"},
-		{"{{echo hunter2}}", "takes one argument"},
-		{"{{echo \"hunter2}}", "takes one argument"},
-		{"{{echo \"hunter2\\n\"}}", "takes one argument"},
-		{"{{echo \"hunter2\" \"b\"}}", "takes one argument"},
+		{"{{echo `hunter2` `b`}}", "takes one argument"},
+		{"{{print - }}", "malformed number"},
+		{"{{$x := 1}}{{block `b` 1}}{{$x}}{{end}}", "undefined variable"},
 	};
 	auto_buf b = BUF_INIT(100);
 	struct err e = ERR_INIT;
@@ -90,15 +96,28 @@ static void other_actions_fail_without_being_quoted(void **state)
 
 static void expansion_is_limited(void **state)
 {
-	auto_buf b = BUF_INIT(4);
+	static const char *const cases[][2] = {
+		{"{{range 999999999}}{{end}}", "steps"},
+		{"{{$x := `a`}}{{range 16}}{{$x = print $x $x}}{{end}}{{range 999}}{{$y := eq $x "
+		 "$x}}{{end}}",
+		 "steps"},
+		{"{{$x := `a`}}{{range 99}}{{$x = print $x $x}}{{end}}", "too large"},
+		{"{{range 999}}{{printf `%999s` ``}}{{end}}", "too large"},
+		{"{{block `b` 1}}{{template `b`}}{{end}}", "too deep"},
+	};
+	auto_buf b = BUF_INIT(100000);
+	auto_buf text = BUF_INIT(1u << 20);
 	struct err e = ERR_INIT;
 
-	assert_ok(expand("{{.A}}", &b, &e), &e);
-	assert_int_equal(expand("x{{.A}}", &b, &e), -EMSGSIZE);
-	assert_ok(expand("{{slow \"\"}}{{slow \"\"}}", &b, &e), &e);
-	assert_int_equal(expand("{{slow \"\"}}{{slow \"\"}}x", &b, &e), -EINVAL);
-	assert_non_null(strstr(e.msg, "steps"));
-	assert_int_equal(template_expand_steps("a{{.A}}b{{.A}}c"), 5);
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_true(expand(cases[i][0], &b, &e) < 0);
+		assert_non_null(strstr(e.msg, cases[i][1]));
+	}
+	for (size_t i = 0; i <= LIMIT_TEMPLATE_OPERANDS / 200; i++)
+		for (size_t k = 0; k < 200; k++)
+			buf_adds(&text, k == 0 ? "{{or" : k < 199 ? " true" : " true}}");
+	assert_int_equal(expand(buf_text(&text), &b, &e), -EINVAL);
+	assert_non_null(strstr(e.msg, "too many operands"));
 }
 
 static void execution_is_limited(void **state)
@@ -129,8 +148,8 @@ static void execution_is_limited(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(placeholders_are_replaced),
-		TEST(other_actions_fail_without_being_quoted),
+		TEST(actions_are_replaced),
+		TEST(errors_do_not_quote_a_secret_text),
 		TEST(expansion_is_limited),
 		TEST(execution_is_limited),
 	};

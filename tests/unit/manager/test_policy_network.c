@@ -39,6 +39,14 @@ static void a_foreign_services_name_needs_a_grant_in_whichever_network_it_is(voi
 	/* The stack shop_x has names that begin with shop_. */
 	assert_fails(deploy_alias("shop_web", "shop_x_db"), -EACCES, "alias=shop_x_db");
 	assert_fails(deploy_alias("shop_web", "shop_x_db.1"), -EACCES, "alias=shop_x_db.1");
+	assert_fails(deploy("ci", SHOP_WEB(TASK("'ContainerSpec':{'Hostname':'shop_{{`x_db`}}'},"
+						"'Networks':[{'Target':'proxy'}]"))),
+		     -EACCES, "alias=shop_*");
+	assert_fails(
+		deploy("ci",
+		       SHOP_WEB(TASK("'ContainerSpec':{'Hostname':'shop_{{.Service.Labels.a}}'},"
+				     "'Networks':[{'Target':'proxy'}]"))),
+		-EACCES, "alias=shop_*");
 	assert_done(deploy_alias("shop_api", "shop_web"));
 	assert_done(deploy("ci", SHOP_WEB(TASK("'ContainerSpec':{'Hostname':'{{.Task.Name}}'},"
 					       "'Networks':[{'Target':'proxy'}]"))));

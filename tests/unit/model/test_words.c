@@ -9,18 +9,21 @@
 #include "base/limits/template.h"
 #include "base/mem.h"
 #include "model/service/placeholder.h"
+#include "model/swarm/task_features.h"
+#include "model/value/features.h"
 
 static void test_placeholders(void **state)
 {
 	static const char *const good[] = {"",
 					   "plain",
+					   "{{slice .Node.ID 0 5}}",
 					   "{ }",
 					   "{{.Task.Slot}}",
 					   "a{{ .Node.Hostname }}b{{.Service.Labels.x}}",
 					   "{{.Service.ID}}{{.Service.Name}}{{.Node.ID}}",
 					   "{{.Task.ID}}{{.Task.Name}}"};
-	static const char *const bad[] = {"{{",        "{{.Task.Slot}",        "{{}}",
-					  "{{.Task}}", "{{.Service.Labels.}}", "{{ env }}"};
+	static const char *const bad[] = {"{{",           "{{.Task.Slot}",        "{{}}",
+					  "{{.Task.id}}", "{{.Service.Labels.}}", "{{ env }}"};
 	struct err e = ERR_INIT;
 
 	for (size_t i = 0; i < ARRAY_LEN(good); i++)
@@ -83,12 +86,10 @@ static void test_conditions(void **state)
 	static const char *const bad[] = {
 		"{{if .Task.Slot}}",
 		"{{if}}{{end}}",
-		"{{if .}}{{end}}",
 		"{{if .Task.Slot}}{{.Task.Nope}}{{end}}",
-		"{{if .Task.Slot}}{{printf \"%s\" 1}}{{end}}",
-		"{{if .Task.Slot}}{{range 9}}{{end}}{{end}}",
-		"{{if $x := 1}}{{end}}",
-		"{{if (.Task).Slot}}{{end}}",
+		"{{if not .Task.Slot}}{{.Task.Nope}}{{end}}",
+		"{{with .Task}}{{.slot}}{{end}}",
+		"{{\"\\x00\"}}",
 		"{{if index .Task \"Slot\"}}{{end}}",
 		"{{if index}}{{end}}",
 		"{{if eq .Task.Slot}}{{end}}",
@@ -105,8 +106,41 @@ static void test_conditions(void **state)
 	}
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
 		assert_int_equal(placeholders_check(bad[i], &e), -EINVAL);
-	expansion_is_too_long("{{if .Service.Name}}{{end}}");
+	expansion_is_too_long("{{if print .Service.Name}}{{end}}");
 	strmap_done(&labels);
+}
+
+static void test_names_are_cheap_and_printable(void **state)
+{
+	auto_free char *loop = xasprintf("{{range %u}}{{end}}", LIMIT_PLACEHOLDER_NAME_STEPS * 2);
+	size_t steps = (size_t)LIMIT_PLACEHOLDER_NAME_STEPS * 3;
+	char *out = NULL;
+
+	assert_int_equal(placeholders_check(loop, NULL), -EINVAL);
+	assert_int_equal(placeholders_check_value(loop, &steps, NULL), 0);
+	assert_int_equal(placeholders_check_value(loop, &steps, NULL), -EINVAL);
+	assert_int_equal(placeholders_expand("a{{println}}b", &slot_two, &out, NULL), -EINVAL);
+}
+
+static void test_each_form_needs_the_level_that_introduced_it(void **state)
+{
+	static const struct {
+		const char *text;
+		uint32_t level;
+	} cases[] = {
+		{"{{ .Task.Slot }}{{.Service.Labels}}{{.Service.Labels.a:b}}", 0},
+		{"{{index .Service.Labels \"a\"}}", 0},
+		{"{{- if eq (index .Service.Labels \"a\") `b`}}{{.Task.ID}}{{end}}",
+		 FEATURE_TASK_OPTIONS},
+		{"{{if len .Task.ID}}{{end}}", FEATURE_GO_TEMPLATES},
+		{"{{- .Task.Slot}}", FEATURE_GO_TEMPLATES},
+		{"{{.Service.Labels.a | print}}", FEATURE_GO_TEMPLATES},
+		{"{{.Task}}", FEATURE_GO_TEMPLATES},
+		{"{{`a`}}", FEATURE_GO_TEMPLATES},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+		assert_int_equal(template_text_level(cases[i].text), cases[i].level);
 }
 
 int main(void)
@@ -115,6 +149,8 @@ int main(void)
 		cmocka_unit_test(test_placeholders),
 		cmocka_unit_test(test_long_texts),
 		cmocka_unit_test(test_conditions),
+		cmocka_unit_test(test_names_are_cheap_and_printable),
+		cmocka_unit_test(test_each_form_needs_the_level_that_introduced_it),
 		cmocka_unit_test(test_names_need_their_task_or_node),
 	};
 
