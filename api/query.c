@@ -14,6 +14,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
+#include "base/text/json_error.h"
 #include "base/text/pattern.h"
 
 static bool text_is_true(const char *text)
@@ -174,7 +175,7 @@ int filters_parse(const char *text, const char *const *allowed, struct filters *
 	root = json_loads(text, JSON_REJECT_DUPLICATES, &why);
 	if (!json_is_object(root))
 		rc = err_set(e, -EINVAL, "invalid filter: %s",
-			     root ? "it must be a JSON object" : why.text);
+			     root ? "it must be a JSON object" : json_error_message(&why));
 	else
 		rc = read_all(&f, root, allowed, e);
 	json_decref(root);

@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/text/encoding.h"
+#include "base/text/json_error.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_disk.h"
 #include "main/daemon_docker.h"
@@ -224,7 +225,7 @@ static int options_read_file(const char *path, bool is_explicit, struct daemon_o
 			     struct err *e)
 {
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
-	json_error_t where;
+	json_error_t where = {0};
 	json_t *root;
 	int rc = file_read_at(AT_FDCWD, path, &text);
 
@@ -238,7 +239,7 @@ static int options_read_file(const char *path, bool is_explicit, struct daemon_o
 	root = json_loadb(text.p, text.len, JSON_REJECT_DUPLICATES, &where);
 	rc = json_is_object(root) ? options_read_keys(path, root, ret, e)
 				  : err_set(e, -EINVAL, "%s is not a JSON object: line %d: %s",
-					    path, where.line, where.text);
+					    path, where.line, json_error_message(&where));
 	json_decref(root);
 	return rc;
 }

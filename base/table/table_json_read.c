@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/table/json_memory.h"
 #include "base/table/table_impl.h"
+#include "base/text/json_error.h"
 
 /* The path from the root to the current value, as a list on the stack. */
 struct json_path {
@@ -464,8 +465,8 @@ int json_read(const struct table *t, const char *text, size_t n, void *ret, stru
 	if (value)
 		rc = json_read_value(t, value, ret, e);
 	else
-		rc = err_set(e, -EINVAL, "invalid JSON: %s (line %d, column %d)", why.text,
-			     why.line, why.column);
+		rc = err_set(e, -EINVAL, "invalid JSON: %s (line %d, column %d)",
+			     json_error_message(&why), why.line, why.column);
 	json_decref(value);
 	json_arena_end(&arena);
 	return rc;

@@ -270,6 +270,10 @@ int compose_env_read(const char *name, char *text, const struct strmap *vars, st
 	char *p = text;
 	int rc = 0;
 
+	/* A file without any LF has the line ends of classic Mac OS. */
+	if (!strchr(text, '\n'))
+		for (char *cr = text; (cr = strchr(cr, '\r'));)
+			*cr = '\n';
 	LIST_EACH (v, vars)
 		strmap_set(&r.known, v->key, v->value);
 	while (rc == 0 && *p) {

@@ -173,6 +173,14 @@ static void service_whole(const struct compose_project *p, struct compose_node *
 		volume_whole(p, volumes->v[i]);
 }
 
+/* Every value under `include` is a path. */
+static void include_whole(const struct compose_project *p, struct compose_node *n)
+{
+	path_whole(p, n);
+	for (size_t i = 0; n && i < n->n; i++)
+		include_whole(p, n->v[i]);
+}
+
 static struct compose_node *present_section(const struct compose_project *p, const char *name)
 {
 	struct compose_node *n = compose_get(p->root, name);
@@ -185,6 +193,7 @@ void compose_present(struct compose_project *p, const struct stack *stack)
 	static const char *const blobs[] = {"secrets", "configs"};
 	struct compose_node *services = present_section(p, "services"), *all;
 
+	include_whole(p, compose_get(p->root, "include"));
 	for (size_t i = 0; services && i < services->n; i++)
 		service_whole(p, services->v[i]);
 	for (size_t k = 0; k < ARRAY_LEN(blobs); k++)

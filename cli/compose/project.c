@@ -81,17 +81,30 @@ static char *dir_of(const char *path)
 	return !slash || slash == path ? xstrdup("/") : xstrndup(path, (size_t)(slash - path));
 }
 
+static const struct compose_file *project_file_of(const struct compose_project *p,
+						  const struct compose_node *at)
+{
+	for (size_t i = 0; at && i < p->n_files; i++)
+		if (p->files[i]->name == at->file)
+			return p->files[i];
+	return NULL;
+}
+
+const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at)
+{
+	const struct compose_file *f = project_file_of(p, at);
+
+	return f ? f->vars : &p->vars;
+}
+
 char *compose_path(const struct compose_project *p, const struct compose_node *at, const char *text)
 {
 	const char *home = strmap_get(&p->vars, "HOME");
-	const char *dir = p->dir;
+	const struct compose_file *f = project_file_of(p, at);
 
-	for (size_t i = 0; at && i < p->n_files; i++)
-		if (p->files[i]->name == at->file)
-			dir = p->files[i]->dir;
 	if (home && *text == '~' && (!text[1] || text[1] == '/'))
 		return path_join(home, *++text ? text + 1 : text);
-	return path_join(dir, text);
+	return path_join(f ? f->dir : p->dir, text);
 }
 
 int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e)
@@ -113,7 +126,7 @@ static int texts_expand(struct compose_project *p, struct compose_node *n, struc
 		auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
 		struct err why = ERR_INIT;
 
-		if (compose_expand(n->text, &p->vars, &unset, &b, &why) < 0)
+		if (compose_expand(n->text, compose_vars(p, n), &unset, &b, &why) < 0)
 			rc = compose_err(e, n, "%s", err_text(&why));
 		else
 			str_set(&n->text, buf_text(&b));
@@ -127,30 +140,47 @@ static int texts_expand(struct compose_project *p, struct compose_node *n, struc
 	return rc;
 }
 
-/* Fills `vars` from the environment and the project's .env file. The environment wins. */
-static int dot_env(struct compose_project *p, struct err *e)
+/* Adds the variables that `vars` does not have yet. */
+static void vars_complete(struct strmap *vars, const struct strmap *more)
 {
-	auto_free char *path = path_join(p->dir, ".env");
-	struct strmap more = {0};
+	LIST_EACH (v, more)
+		if (!strmap_get(vars, v->key))
+			strmap_set(vars, v->key, v->value);
+}
+
+/* Adds an env file's variables to `ret`. Its values may refer to those in `outer` and `ret`. */
+static int vars_file_read(struct compose_project *p, const char *path, const struct strmap *outer,
+			  struct strmap *ret, struct err *e)
+{
+	CLEANUP(strmap_done) struct strmap known = {0};
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
 	struct err why = ERR_INIT;
-	int rc;
+	int rc = compose_file_read(p, path, &b, &why);
 
-	LIST_EACH (v, p->in->env)
-		strmap_set(&p->vars, v->key, v->value);
-	rc = compose_file_read(p, path, &b, &why);
-	if (rc == -ENOENT)
-		return 0;
 	if (rc < 0)
-		return err_set(e, rc, "%s", err_text(&why));
+		return err_set(e, rc, "cannot read %s: %s", path, err_text(&why));
+	vars_complete(&known, outer);
+	vars_complete(&known, ret);
 	rc = encoding_to_utf8(path, &b, e);
-	if (rc == 0 && b.len)
-		rc = compose_env_read(path, b.p, &p->vars, &more, e);
-	LIST_EACH (v, &more)
-		if (!strmap_get(&p->vars, v->key))
-			strmap_set(&p->vars, v->key, v->value);
-	strmap_done(&more);
-	return rc;
+	return rc == 0 && b.len ? compose_env_read(path, b.p, &known, ret, e) : rc;
+}
+
+/* Fills `ret` from `outer`, which wins, and from `files` or else the optional .env in `dir`. */
+static int vars_load(struct compose_project *p, const struct strmap *outer, const char *dir,
+		     const struct strs *files, struct strmap *ret, struct err *e)
+{
+	auto_free char *usual = path_join(dir, ".env");
+	struct err why = ERR_INIT;
+	int rc = files->n ? 0 : vars_file_read(p, usual, outer, ret, &why);
+
+	if (rc < 0 && rc != -ENOENT)
+		return err_set(e, rc, "%s", err_text(&why));
+	STRS_EACH (path, files)
+		if (vars_file_read(p, path, outer, ret, e) < 0)
+			return e->code;
+	LIST_EACH (v, outer)
+		strmap_set(ret, v->key, v->value);
+	return 0;
 }
 
 /* Files and `extends` */
@@ -176,8 +206,20 @@ static int services_shape(struct compose_node *root, struct err *e)
 	return rc;
 }
 
+/* Text that was copied from a web page has them. They cause errors elsewhere, or none at all. */
+static void spaces_warn(struct compose_project *p, const char *name, const char *text)
+{
+	const struct compose_node at = {
+		.file = name, .line = compose_yaml_no_break_space(text), .column = 1};
+
+	if (at.line)
+		compose_warn(p, &at,
+			     "this line has a no-break space (U+00A0), which YAML does not treat "
+			     "as a space");
+}
+
 static int file_open(struct compose_project *p, const char *path, const char *dir,
-		     struct compose_file **ret, struct err *e)
+		     const struct strmap *vars, struct compose_file **ret, struct err *e)
 {
 	struct compose_file *f = xcalloc(1, sizeof *f);
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
@@ -186,6 +228,7 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 
 	f->name = xstrdup(strcmp(path, "-") == 0 ? "<stdin>" : path);
 	f->dir = xstrdup(dir);
+	f->vars = vars;
 	p->files = xreallocarray(p->files, p->n_files + 1, sizeof(struct compose_file *));
 	p->files[p->n_files++] = f;
 	rc = compose_file_read(p, path, &b, &why);
@@ -193,6 +236,7 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 		return err_set(e, rc, "cannot read the Compose file %s: %s", f->name,
 			       err_text(&why));
 	rc = encoding_to_utf8(f->name, &b, e);
+	spaces_warn(p, f->name, buf_text(&b));
 	if (rc == 0)
 		rc = compose_yaml_read(f->name, buf_text(&b), b.len, &p->budget, &f->root, e);
 	if (rc == 0 && !p->in->raw)
@@ -226,10 +270,10 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 
 		*ret_file = NULL;
 		for (size_t i = 0; i < p->n_files; i++)
-			if (strcmp(p->files[i]->name, path) == 0)
+			if (strcmp(p->files[i]->name, path) == 0 && p->files[i]->vars == f->vars)
 				*ret_file = p->files[i];
 		if (!*ret_file)
-			rc = file_open(p, path, dir, ret_file, e);
+			rc = file_open(p, path, dir, f->vars, ret_file, e);
 	}
 	if (rc < 0)
 		return rc;
@@ -290,19 +334,154 @@ static int project_file_extend(struct compose_project *p, struct compose_file *f
 	return rc;
 }
 
-static int files_merge(struct compose_project *p, struct err *e)
+/* `include`. Each entry is loaded as a project of its own, and its definitions are copied. */
+
+struct file_group {
+	const struct strs *paths;
+	const char *dir;
+	const struct strmap *vars;
+	size_t depth;
+};
+
+static int files_merge(struct compose_project *p, const struct file_group *g,
+		       struct compose_node *root, struct err *e);
+
+/* Reads one path or a list of paths. `n` may be NULL. */
+static int include_paths(const struct compose_project *p, const struct compose_node *n,
+			 struct strs *ret, struct err *e)
+{
+	if (!n || n->type == COMPOSE_NULL)
+		return 0;
+	for (size_t i = 0; i < (n->type == COMPOSE_LIST ? n->n : 1); i++) {
+		const struct compose_node *item = n->type == COMPOSE_LIST ? n->v[i] : n;
+
+		if (item->type != COMPOSE_TEXT || !*item->text)
+			return compose_err(e, item, "include: expected a path");
+		if (strstr(item->text, "://") || strncmp(item->text, "git@", 4) == 0)
+			return compose_err(e, item,
+					   "include: remote files are not supported; download the "
+					   "file and give its path");
+		*LIST_ADD(ret) = compose_path(p, item, item->text);
+	}
+	return 0;
+}
+
+/* The same text can mean different things if it has paths or names variables. */
+static bool definitions_agree(const struct compose_project *p, const char *section,
+			      const struct compose_node *a, const struct compose_node *b)
+{
+	auto_free char *dir_a = compose_path(p, a, "."), *dir_b = compose_path(p, b, ".");
+
+	if (!a->n && !b->n)
+		return true;
+	return compose_equal(a, b) &&
+	       (strcmp(dir_a, dir_b) == 0 || strcmp(section, "networks") == 0 ||
+		strcmp(section, "volumes") == 0 || compose_get(a, "external") ||
+		compose_get(a, "content"));
+}
+
+/* Copies the definitions of the top-level section `from` to `root`. */
+static int section_import(struct compose_project *p, struct compose_node *root,
+			  const struct compose_node *from, struct err *e)
+{
+	struct compose_node *to = compose_get(root, from->key);
+
+	if (from->type == COMPOSE_NULL || strncmp(from->key, "x-", 2) == 0 ||
+	    strcmp(from->key, "name") == 0 || strcmp(from->key, "version") == 0)
+		return 0;
+	if (!to || to->type == COMPOSE_NULL) {
+		to = compose_new(COMPOSE_MAP, from);
+		compose_put(root, from->key, to);
+	}
+	if (from->type != COMPOSE_MAP || to->type != COMPOSE_MAP)
+		return compose_err(e, to->type == COMPOSE_MAP ? from : to, "%.60s must be a map",
+				   from->key);
+	for (size_t i = 0; i < from->n; i++) {
+		const struct compose_node *n = from->v[i], *other = compose_get(to, n->key);
+
+		if (other && !definitions_agree(p, from->key, n, other))
+			return compose_err(
+				e, n,
+				"include: %s.%s conflicts with its definition at %s:%zu; rename "
+				"one, or put the changes into a further file under path",
+				from->key, n->key, other->file, other->line);
+	}
+	return compose_merge(to, from, &p->budget, e);
+}
+
+static int include_load(struct compose_project *p, struct compose_file *f,
+			const struct compose_node *n, size_t depth, struct err *e)
+{
+	CLEANUP(strs_done) struct strs paths = {0}, dirs = {0}, env_files = {0};
+	auto_node *root = compose_new(COMPOSE_MAP, n);
+	struct compose_scope *scope;
+	int rc;
+
+	for (size_t i = 0; n->type == COMPOSE_MAP && i < n->n; i++) {
+		const char *key = n->v[i]->key;
+
+		if (strcmp(key, "path") != 0 && strcmp(key, "project_directory") != 0 &&
+		    strcmp(key, "env_file") != 0 && strncmp(key, "x-", 2) != 0)
+			return compose_err(e, n->v[i], "include: unknown key %.60s", key);
+	}
+	if (include_paths(p, n->type == COMPOSE_MAP ? compose_get(n, "path") : n, &paths, e) < 0 ||
+	    include_paths(p, compose_get(n, "project_directory"), &dirs, e) < 0 ||
+	    include_paths(p, compose_get(n, "env_file"), &env_files, e) < 0)
+		return e->code;
+	if (!paths.n || dirs.n > 1)
+		return compose_err(
+			e, n, "include: an entry needs a path, and can have one project_directory");
+	if (!dirs.n)
+		*LIST_ADD(&dirs) = dir_of(paths.v[0]);
+	scope = xcalloc(1, sizeof *scope);
+	scope->next = p->scopes;
+	p->scopes = scope;
+	rc = vars_load(p, f->vars, dirs.v[0], &env_files, &scope->vars, e);
+	if (rc == 0)
+		rc = files_merge(p,
+				 &(struct file_group){&paths, dirs.v[0], &scope->vars, depth + 1},
+				 root, e);
+	for (size_t i = 0; rc == 0 && i < root->n; i++)
+		rc = section_import(p, f->root, root->v[i], e);
+	return rc;
+}
+
+/* Without interpolation the key stays, because the files need their own variables later. */
+static int includes_load(struct compose_project *p, struct compose_file *f, size_t depth,
+			 struct err *e)
+{
+	const struct compose_node *list = compose_get(f->root, "include");
+
+	if (!list || p->in->raw)
+		return 0;
+	if (list->type != COMPOSE_LIST && list->type != COMPOSE_NULL)
+		return compose_err(e, list, "include must be a list");
+	if (depth >= LIMIT_COMPOSE_EXTENDS)
+		return compose_err(e, list,
+				   "include forms a cycle, or is nested more than %u levels deep",
+				   LIMIT_COMPOSE_EXTENDS);
+	for (size_t i = 0; i < list->n; i++)
+		if (include_load(p, f, list->v[i], depth, e) < 0)
+			return e->code;
+	compose_remove(f->root, "include");
+	return 0;
+}
+
+static int files_merge(struct compose_project *p, const struct file_group *g,
+		       struct compose_node *root, struct err *e)
 {
 	int rc = 0;
 
-	p->root = compose_new(COMPOSE_MAP, NULL);
-	for (size_t i = 0; rc == 0 && i < p->in->files->n; i++) {
+	for (size_t i = 0; rc == 0 && i < g->paths->n; i++) {
 		struct compose_file *f = NULL;
 
-		rc = file_open(p, p->in->files->v[i], p->dir, &f, e);
+		rc = file_open(p, g->paths->v[i], g->dir, g->vars, &f, e);
+		if (rc == 0)
+			rc = includes_load(p, f, g->depth, e);
 		if (rc == 0)
 			rc = project_file_extend(p, f, e);
 		if (rc == 0)
-			rc = compose_merge(p->root, f->root, &p->budget, e);
+			rc = compose_merge(root, f->root, &p->budget, e);
 	}
 	return rc;
 }
@@ -358,9 +537,11 @@ int compose_load(const struct compose_input *in, struct compose_project *p, stru
 		return err_set(e, -EINVAL, "specify a Compose file (with --compose-file)");
 	first = strcmp(in->files->v[0], "-") == 0 ? NULL : path_join(in->cwd, in->files->v[0]);
 	p->dir = first ? dir_of(first) : xstrdup(in->cwd);
-	rc = dot_env(p, e);
+	p->root = compose_new(COMPOSE_MAP, NULL);
+	rc = vars_load(p, in->env, p->dir, &(struct strs){0}, &p->vars, e);
 	if (rc == 0)
-		rc = files_merge(p, e);
+		rc = files_merge(p, &(struct file_group){in->files, p->dir, &p->vars, 0}, p->root,
+				 e);
 	if (rc == 0)
 		profiles_choose(p);
 	return rc;
@@ -374,6 +555,13 @@ void compose_project_done(struct compose_project *p)
 		free(p->files[i]->name);
 		free(p->files[i]->dir);
 		free(p->files[i]);
+	}
+	while (p->scopes) {
+		struct compose_scope *scope = p->scopes;
+
+		p->scopes = scope->next;
+		strmap_done(&scope->vars);
+		free(scope);
 	}
 	free(p->files);
 	free(p->dir);

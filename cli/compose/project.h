@@ -1,9 +1,9 @@
 /*
  * Loading a Compose project.
  *
- * Loading reads the files, interpolates variables, resolves `extends`, merges the files and drops
- * the services of inactive profiles. Problems are collected, so that one run reports all of them.
- * Files are read through the caller's callback.
+ * Loading reads the files, interpolates variables, resolves `include` and `extends`, merges the
+ * files and drops the services of inactive profiles. Problems are collected, so that one run
+ * reports all of them. Files are read through the caller's callback.
  */
 #pragma once
 
@@ -30,9 +30,16 @@ struct compose_input {
 	void *data;
 };
 
+/* The variables of one entry of `include`. */
+struct compose_scope {
+	struct strmap vars;
+	struct compose_scope *next;
+};
+
 struct compose_file {
 	char *name; /* the name used in messages */
 	char *dir;  /* base directory for its relative paths */
+	const struct strmap *vars;
 	struct compose_node *root;
 };
 
@@ -43,6 +50,7 @@ struct compose_project {
 	struct strmap vars;   /* the environment and .env */
 	struct strs warnings; /* messages about things that are ignored */
 	struct strs problems; /* messages about errors that prevent a deploy */
+	struct compose_scope *scopes;
 	struct compose_file **files;
 	size_t n_files;
 	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
@@ -55,6 +63,8 @@ void compose_project_done(struct compose_project *p);
 
 /* Reads a file that the project refers to into `ret`, counting it towards LIMIT_COMPOSE_FILES. */
 int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e);
+/* Returns the variables that apply in the file of `at`. */
+const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at);
 /* Resolves `text` to an absolute path, relative to the file of `at`. The caller frees it. */
 char *compose_path(const struct compose_project *p, const struct compose_node *at,
 		   const char *text);

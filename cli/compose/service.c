@@ -162,7 +162,7 @@ void stack_pairs_file_read(struct compose_project *p, const struct compose_node 
 	if (rc < 0)
 		compose_problem(p, at, "%s: cannot read %s: %s", key, path, err_text(&e));
 	else if (encoding_to_utf8(path, &b, &e) < 0 ||
-		 (b.len && compose_env_read(path, b.p, &p->vars, ret, &e) < 0))
+		 (b.len && compose_env_read(path, b.p, compose_vars(p, at), ret, &e) < 0))
 		compose_problem(p, at, "%s: %s", key, err_text(&e));
 }
 
@@ -193,7 +193,7 @@ static STACK_KEY(key_environment)
 		return;
 	}
 	for (size_t i = 0; i < n->n; i++) {
-		const char *own = strmap_get(&p->vars, n->v[i]->key);
+		const char *own = strmap_get(compose_vars(p, n->v[i]), n->v[i]->key);
 		auto_free char *text = NULL;
 
 		compose_text(p, n->v[i], &text);

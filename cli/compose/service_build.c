@@ -111,7 +111,7 @@ static STACK_KEY(key_contexts)
 static STACK_KEY(key_args)
 {
 	for (size_t i = 0; is_map(p, n) && i < n->n; i++) {
-		auto_free char *value = xstrdup(strmap_get(&p->vars, n->v[i]->key));
+		auto_free char *value = xstrdup(strmap_get(compose_vars(p, n->v[i]), n->v[i]->key));
 
 		compose_text(p, n->v[i], &value);
 		if (value)

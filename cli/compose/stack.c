@@ -302,7 +302,7 @@ static STACK_KEY(blob_environment)
 	const char *value;
 
 	compose_text(p, n, &name);
-	value = name ? strmap_get(&p->vars, name) : NULL;
+	value = name ? strmap_get(compose_vars(p, n), name) : NULL;
 	if (value)
 		blob_set(data, value, strlen(value));
 	else if (name)
@@ -388,7 +388,6 @@ static const struct compose_key top_keys[] = {
 	{.name = "volumes", .fn = key_known},
 	{.name = "secrets", .fn = key_known},
 	{.name = "configs", .fn = key_known},
-	{.name = "include", .why = "pass several files with -c instead"},
 	{.name = "models", .why = "a swarm cannot run AI models"},
 };
 

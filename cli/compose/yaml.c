@@ -338,6 +338,20 @@ int compose_yaml_read(const char *file, const char *text, size_t n, size_t *budg
 	return rc;
 }
 
+size_t compose_yaml_no_break_space(const char *text)
+{
+	for (size_t line = 1; *text; line++) {
+		const char *start = text + strspn(text, " -");
+		const char *key_end = start + strcspn(start, ":#=\"' \n\xc2");
+
+		if (strncmp(key_end + (*key_end == ':'), "\xc2\xa0", 2) == 0)
+			return line;
+		text = strchrnul(text, '\n');
+		text += *text != '\0';
+	}
+	return 0;
+}
+
 /* Writing */
 
 static int emit_text(yaml_emitter_t *out, const char *text, bool plain)

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text/json_error.h"
 #include "base/text/utf8.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
@@ -101,7 +102,8 @@ json_t *image_json_parse(const char *text, size_t n, struct err *e)
 	text_repair(text, n, &repaired);
 	value = json_loadb(buf_text(&repaired), repaired.len, JSON_DECODE_ANY, &why);
 	if (!value)
-		(void)err_set(e, -EINVAL, "invalid JSON: %s (line %d)", why.text, why.line);
+		(void)err_set(e, -EINVAL, "invalid JSON: %s (line %d)", json_error_message(&why),
+			      why.line);
 	return value;
 }
 

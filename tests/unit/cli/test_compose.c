@@ -157,7 +157,7 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	refuses(A "    extends: b\n", "there is no service b");
 	refuses("services:\n  a: {extends: b}\n  b: {extends: a}\n", "extends forms a cycle");
 	refuses(A "secrets: {s: {file: a, content: b}}\n", "exactly one of");
-	refuses(A "include: [x]\n", "include is not supported");
+	refuses(A "models: {x: {}}\n", "models is not supported");
 }
 
 static void all_problems_are_told_at_once(void **state)
