@@ -4,6 +4,9 @@
  * It becomes the label that makes the managers delay the service's tasks (model/service/depends.h).
  * This file also rejects cycles and conditions that can never be met, and sorts the stack's
  * services so that dependencies are created first.
+ *
+ * A one-shot is a service without deploy.mode whose completion another one waits for. It becomes a
+ * job, because an update of a replicated service fails when a task exits.
  */
 #include <string.h>
 
@@ -12,6 +15,7 @@
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 #include "model/service/depends.h"
+#include "model/value/labels.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 
@@ -103,6 +107,7 @@ struct vertex {
 	struct service_spec *spec;
 	struct depends depends;
 	const struct compose_node *at;
+	bool has_mode;
 	enum mark mark;
 	struct vertex *from; /* parent in the depth-first search */
 	UT_hash_handle hh;
@@ -115,6 +120,7 @@ struct graph {
 	struct vertex *by_name;
 	struct service_spec *sorted;
 	size_t n_sorted;
+	struct strs *one_shots;
 };
 
 static struct vertex *vertex_find(const struct graph *g, const char *name)
@@ -123,6 +129,51 @@ static struct vertex *vertex_find(const struct graph *g, const char *name)
 
 	HASH_FIND(hh, g->by_name, name, strlen(name), v);
 	return v;
+}
+
+static bool needs_replicated_mode(const struct service_spec *spec)
+{
+	for (const struct label *l = label_table; l->name; l++)
+		if (l->mode == LABEL_MODE_REPLICATED && label_is_active(l, &spec->labels))
+			return true;
+	return service_replicas(spec) == 0;
+}
+
+/* As in Compose, a one-shot is not restarted unless the file asks for that. */
+static void one_shots_find(struct graph *g, const struct vertex *v)
+{
+	for (size_t i = 0; i < v->depends.n; i++) {
+		const struct vertex *other = vertex_find(g, v->depends.v[i].service);
+		struct service_spec *spec;
+
+		if (!other || other->has_mode || v->depends.v[i].condition != DEPEND_COMPLETED)
+			continue;
+		spec = other->spec;
+		if (!spec->task.restart) {
+			spec->task.restart = xcalloc(1, sizeof *spec->task.restart);
+			spec->task.restart->condition = RESTART_NONE;
+		}
+		if (!needs_replicated_mode(spec) && !strs_has(g->one_shots, spec->name))
+			strs_add(g->one_shots, spec->name);
+	}
+}
+
+static void one_shot_convert(struct compose_project *p, struct service_spec *spec)
+{
+	struct service_mode *m = &spec->mode;
+	uint64_t n = service_replicas(spec);
+
+	if (spec->update || spec->rollback)
+		compose_warn(
+			p, NULL,
+			"update_config and rollback_config of %s are ignored: it runs as a job",
+			spec->name);
+	table_free(&update_config_table, TAKE_PTR(spec->update));
+	table_free(&update_config_table, TAKE_PTR(spec->rollback));
+	table_done(&service_mode_table, m);
+	m->replicated_job = xcalloc(1, sizeof *m->replicated_job);
+	m->replicated_job->max_concurrent = xmemdup(&n, sizeof n);
+	m->replicated_job->total_completions = xmemdup(&n, sizeof n);
 }
 
 /* Reports conditions that the dependency `other` can never meet. */
@@ -189,7 +240,7 @@ static void depends_visit(struct graph *g, struct vertex *v)
 void stack_depends_check(struct compose_project *p, struct stack *s)
 {
 	const struct compose_node *all = compose_get(p->root, "services");
-	struct graph g = {.p = p, .n = s->services.n};
+	struct graph g = {.p = p, .n = s->services.n, .one_shots = &s->one_shots};
 	struct err e = ERR_INIT;
 
 	g.v = xcalloc(g.n + 1, sizeof *g.v);
@@ -200,17 +251,23 @@ void stack_depends_check(struct compose_project *p, struct stack *s)
 			compose_get(all, s->services.v[i].name + strlen(s->name) + 1);
 
 		v->spec = &s->services.v[i];
+		v->has_mode = compose_get(compose_get(node, "deploy"), "mode") != NULL;
 		v->at = compose_get(node, "depends_on") ? compose_get(node, "depends_on") : node;
 		if (depends_read(v->spec, &v->depends, &e) < 0)
 			compose_problem(p, node, "%s", err_text(&e));
 		HASH_ADD_KEYPTR(hh, g.by_name, v->spec->name, strlen(v->spec->name), v);
 	}
 	for (size_t i = 0; i < g.n; i++)
+		one_shots_find(&g, &g.v[i]);
+	for (size_t i = 0; i < g.n; i++)
 		if (g.v[i].mark == UNSEEN)
 			depends_visit(&g, &g.v[i]);
 	HASH_CLEAR(hh, g.by_name);
 	if (g.n)
 		memcpy(s->services.v, g.sorted, g.n * sizeof *g.sorted);
+	LIST_EACH (spec, &s->services)
+		if (strs_has(&s->one_shots, spec->name))
+			one_shot_convert(p, spec);
 	for (size_t i = 0; i < g.n; i++)
 		depends_done(&g.v[i].depends);
 	free(g.sorted);

@@ -423,6 +423,7 @@ void stack_done(struct stack *s)
 {
 	free(s->name);
 	strs_done(&s->external_networks);
+	strs_done(&s->one_shots);
 	LIST_DONE(&s->networks, network_spec_table);
 	LIST_DONE(&s->secrets, stack_blob_table);
 	LIST_DONE(&s->configs, stack_blob_table);

@@ -119,8 +119,8 @@ static int by_slot(const void *pa, const void *pb)
 }
 
 /*
- * Returns true and sets `failure` if the update has ended, and a slot's task has exited without a
- * successor. The failure action `continue` allows that, and waiting would not help.
+ * Returns true and sets `failure` if a slot's task has exited without a successor, in a job or
+ * after an update. The failure action `continue` allows that, and waiting would not help.
  */
 static bool update_left_gap(struct progress *p, const struct update_status *u,
 			    const struct list_task_view *tasks)
@@ -128,12 +128,13 @@ static bool update_left_gap(struct progress *p, const struct update_status *u,
 	auto_free const struct task_view **places = xcalloc(tasks->list.n + 1, sizeof *places);
 	size_t n;
 
-	if (!update_has_ended(u))
+	if (!update_has_ended(u) && (!p->job || p->global))
 		return false;
 	n = progress_places_of(p, tasks, places);
 	LIST_EACH (t, &tasks->list) {
 		if (t->desired != TASK_SHUTDOWN || !task_state_final(t->status.state) ||
 		    t->status.state == TASK_SHUTDOWN || t->status.state == TASK_ORPHANED ||
+		    (t->iteration ? t->iteration->index : 0) != p->iteration ||
 		    bsearch(&t, places, n, sizeof *places, by_slot))
 			continue;
 		free(p->failure);
@@ -146,6 +147,14 @@ static bool update_left_gap(struct progress *p, const struct update_status *u,
 		return true;
 	}
 	return false;
+}
+
+bool progress_job_has_failed(const struct service_view *job, const struct list_task_view *tasks)
+{
+	CLEANUP(progress_done)
+	struct progress p = {.job = true, .iteration = service_iteration(&job->s)};
+
+	return update_left_gap(&p, NULL, tasks);
 }
 
 /* Adds the status line of an update or rollback that is in progress. */

@@ -78,3 +78,6 @@ struct progress_options {
 int progress_watch(struct cli *c, const char *service, const struct progress_options *o);
 /* Returns the options set by --quiet and --converge-deadline. */
 struct progress_options progress_options_of(const struct flags *f, bool rollback);
+
+/* Returns whether a task of the job's current run has failed and will not be restarted. */
+bool progress_job_has_failed(const struct service_view *job, const struct list_task_view *tasks);

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
+#include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
 #include "model/value/labels.h"
@@ -230,7 +231,8 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 
 /*
  * Keeps the pinned image if the file's image reference has not changed and is not rebuilt, and
- * the ForceUpdate counter. Losing either would replace the tasks.
+ * the ForceUpdate counter. Losing either would replace the tasks. A one-shot that exists as a
+ * replicated service stays one, because a mode cannot change.
  */
 void stack_service_keep(const struct stack *s, struct service_spec *spec,
 			const struct service_view *was)
@@ -242,6 +244,14 @@ void stack_service_keep(const struct stack *s, struct service_spec *spec,
 	    strcmp(image, spec->task.container->image) == 0 && !stack_builds_image(s, image))
 		service_image_copy(&spec->task, old);
 	spec->task.force_update = old->force_update;
+	if (was->s.spec.mode.replicated && spec->mode.replicated_job &&
+	    strs_has(&s->one_shots, spec->name)) {
+		uint64_t n = job_completions(spec);
+
+		table_done(&service_mode_table, &spec->mode);
+		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
+		spec->mode.replicated->replicas = xmemdup(&n, sizeof n);
+	}
 }
 
 int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct err *e)
@@ -324,6 +334,25 @@ static bool is_followed(const struct stack *s, const char *service)
 	return false;
 }
 
+/* Makes a one-shot run again if it has failed, since its dependents would wait forever. */
+static int one_shot_retry(struct cli *c, const struct stack *s, struct service_spec *spec,
+			  const struct service_view *was, struct err *e)
+{
+	struct list_task_view tasks = {0};
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	if (!was->s.spec.mode.replicated_job || !strs_has(&s->one_shots, spec->name))
+		return 0;
+	path_add(&path, "/tasks");
+	rc = path_filters(&path, &(struct strs){0}, "service", was->s.o.id, e);
+	if (rc == 0)
+		rc = call_get(c, buf_text(&path), &list_task_view_table, &tasks, e);
+	spec->task.force_update += rc == 0 && progress_job_has_failed(was, &tasks);
+	table_done(&list_task_view_table, &tasks);
+	return rc;
+}
+
 struct apply_services {
 	const struct list_service_view *all; /* the services before the deploy */
 	struct strs *changed;                /* dependencies whose tasks are being replaced */
@@ -342,7 +371,9 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 		(void)fprintf(c->out, "Updating service %s (id: %s)\n", spec->name, was->s.o.id);
 		stack_service_keep(s, spec, was);
 		spec->task.force_update += apply_follows(s, spec->name, to->changed);
-		rc = call_body(&service_spec_table, spec, &body, e);
+		rc = one_shot_retry(c, s, spec, was, e);
+		if (rc == 0)
+			rc = call_body(&service_spec_table, spec, &body, e);
 		if (rc == 0 && to->logins)
 			credentials_attach(c, spec->task.container->image);
 		if (rc == 0)

@@ -52,7 +52,7 @@ static void what_can_never_come(void **state)
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: up}}}\n  b: {image: i}\n",
 		"condition must be service_started, service_healthy or");
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: "
-		"service_completed_successfully}}}\n  b: {image: i}\n",
+		"service_completed_successfully}}}\n  b: {image: i, restart: always}\n",
 		"st_b never completes, because it is restarted whenever it exits");
 	refuses("services:\n  a: {image: i, depends_on: {b: {condition: service_healthy}}}\n"
 		"  b: {image: i, healthcheck: {disable: true}}\n",
