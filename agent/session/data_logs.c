@@ -35,6 +35,7 @@ struct feed {
 	bool final;    /* the task has ended, so no container will appear */
 	enum feed_state state;
 	struct engine_logs *logs;
+	char *details;          /* of the entry that is read next, or NULL */
 	struct data_entry head; /* the next entry to send, if any */
 	bool stopped;           /* reading is paused until `head` is sent */
 };
@@ -134,6 +135,13 @@ static bool is_known(struct feed *f, int64_t time_ns)
 	return true;
 }
 
+static void feed_on_details(void *arg, const char *text)
+{
+	struct feed *f = arg;
+
+	str_set(&f->details, *text ? text : NULL);
+}
+
 static bool logs_on_entry(void *arg, int stream, int64_t time_ns, const char *p, size_t n)
 {
 	struct feed *f = arg;
@@ -143,7 +151,8 @@ static bool logs_on_entry(void *arg, int stream, int64_t time_ns, const char *p,
 	f->head = (struct data_entry){.task = xstrdup(f->task),
 				      .stream = stream == ENGINE_STDERR ? 2 : 1,
 				      .time = time_ns,
-				      .text = {xmemdup(p, n), n}};
+				      .text = {xmemdup(p, n), n},
+				      .details = TAKE_PTR(f->details)};
 	call_pump(f->call);
 	f->stopped = f->head.task != NULL;
 	return !f->stopped;
@@ -169,8 +178,10 @@ static void logs_on_end(void *arg, const struct err *e)
 
 static void feed_begin(struct feed *f, struct container *c)
 {
-	static const struct engine_logs_ops ops = {
-		.entry = logs_on_entry, .end = logs_on_end, .caught_up = on_caught_up};
+	static const struct engine_logs_ops ops = {.details = feed_on_details,
+						   .entry = logs_on_entry,
+						   .end = logs_on_end,
+						   .caught_up = on_caught_up};
 	const struct data_request *r = &f->call->base.request;
 	struct engine_logs_options options = {.follow = r->follow && c->started_ns,
 					      .out = r->out,
@@ -224,6 +235,7 @@ static void feeds_stop(struct data_call *c)
 		f->state = FEED_ENDED;
 		table_done(&data_entry_table, &f->head);
 		free(TAKE_PTR(f->task));
+		free(TAKE_PTR(f->details));
 	}
 }
 

@@ -2,14 +2,15 @@
  * GET /services/{id}/logs and GET /tasks/{id}/logs.
  *
  * Entries from all nodes are streamed as they arrive, framed like a container's logs. With
- * ?details=1, each entry names its node, service and task. Logs that could not be fetched are
- * reported in an error frame at the end.
+ * ?details=1, each entry names its node, service and task, next to the log's own attributes. Logs
+ * that could not be fetched are reported in an error frame at the end.
  */
 #include <string.h>
 
 #include "api/cluster/swarm.h"
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
+#include "base/limits/container.h"
 #include "base/mem.h"
 
 struct reading {
@@ -35,14 +36,33 @@ static void reading_gone(struct api_req *r)
 	log_out_end(&f->out);
 }
 
+/* Returns the sorted attributes. Neither a label nor a node can replace the IDs among them. */
+static char *entry_details(const struct service_log_entry *entry)
+{
+	const char *own = str_or_empty(entry->details);
+	auto_free char *copy =
+		xstrndup(own, MIN_OF(strcspn(own, " \n"), (size_t)LIMIT_LOG_ATTRIBUTES * 3));
+	CLEANUP(strmap_done) struct strmap all = {0};
+	struct buf ret = BUF_INIT((size_t)LIMIT_LOG_ATTRIBUTES * 4);
+
+	for (char *rest = copy, *value; (value = strsep(&rest, ","));) {
+		const char *key = strsep(&value, "=");
+
+		if (value)
+			strmap_set(&all, key, value);
+	}
+	strmap_set(&all, "com.docker.swarm.node.id", entry->node);
+	strmap_set(&all, "com.docker.swarm.service.id", entry->service);
+	strmap_set(&all, "com.docker.swarm.task.id", entry->task);
+	LIST_EACH (pair, &all)
+		(void)buf_addf(&ret, "%s%s=%s", ret.len ? "," : "", pair->key, pair->value);
+	return buf_take(&ret);
+}
+
 static bool logs_on_entry(void *arg, const struct service_log_entry *entry)
 {
 	struct reading *f = arg;
-	auto_free char *details = f->details ? xasprintf("com.docker.swarm.node.id=%s,"
-							 "com.docker.swarm.service.id=%s,"
-							 "com.docker.swarm.task.id=%s",
-							 entry->node, entry->service, entry->task)
-					     : NULL;
+	auto_free char *details = f->details ? entry_details(entry) : NULL;
 
 	log_out_entry(&f->out, entry->stream, entry->time_ns, details, entry->text, entry->n);
 	return log_out_flush(&f->out);

@@ -17,6 +17,7 @@
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {
 	struct service s;
+	struct service_spec *rollback;
 	struct service_status *status;
 };
 #define T struct service_view
@@ -27,6 +28,7 @@ static const struct field service_view_fields[] = {
 	FIELD_TIME(T, 0, s.o.updated, "UpdatedAt", 0),
 	FIELD_OBJ(T, 0, s.spec, "Spec", 0, service_spec),
 	FIELD_PTR(T, 0, s.previous_spec, "PreviousSpec", FIELD_OMIT, service_spec),
+	FIELD_PTR(T, 0, rollback, "RollbackSpec", FIELD_OMIT, service_spec),
 	FIELD_OBJ(T, 0, s.endpoint, "Endpoint", 0, endpoint),
 	FIELD_PTR(T, 0, s.update_status, "UpdateStatus", FIELD_OMIT, update_status),
 	FIELD_PTR(T, 0, s.rebalance, "RebalanceStatus", FIELD_OMIT, rebalance_status),
@@ -62,6 +64,12 @@ static void service_write(const struct service *s, struct service_status *status
 		networks_place(&previous);
 		spec_show_service(&previous, &previous_storage);
 		view.s.previous_spec = &previous;
+	}
+	/* Tools compare PreviousSpec with Spec to learn whether their update has changed anything.
+	 */
+	if (s->repeated_version && s->repeated_version == s->spec_version) {
+		view.rollback = view.s.previous_spec;
+		view.s.previous_spec = &view.s.spec;
 	}
 	(void)json_write(&service_view_table, &view, ret);
 }

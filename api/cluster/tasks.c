@@ -323,6 +323,8 @@ static int tasks_resolve(struct api_req *r, struct manager *m, struct filters *f
 			continue;
 		if (api_resolve(r, m, kind, f->v[i].value, &o) < 0)
 			return r->err.code;
+		if (kind == KIND_SERVICE && ((const struct service *)o)->pending_delete)
+			return err_set(&r->err, -ENOENT, "service %.64s not found", f->v[i].value);
 		str_set(&f->v[i].value, o->id);
 		(void)strset_add(ret, f->v[i].value, strlen(o->id));
 	}

@@ -15,7 +15,7 @@
 #include "cli/views.h"
 
 /* Maximum size of an entry: a piece of a line, plus its timestamp and details. */
-#define ENTRY_MAX (LIMIT_LOG_PIECE + (8u << 10))
+#define ENTRY_MAX (LIMIT_LOG_PIECE + 4u * LIMIT_LOG_ATTRIBUTES)
 #define SYSTEM_FRAME 3
 
 struct task_sink {
@@ -56,16 +56,17 @@ static const char *task_label(struct task_sink *s, const char *id, const char *n
 }
 
 /* Returns a copy of the value of `key` in "key=value,key=value", or of "" if it is missing. */
-static char *logs_detail(char *details, const char *key)
+static char *logs_detail(const char *details, const char *key)
 {
-	char *at = strstr(details, key);
+	size_t n = strlen(key);
 
-	return at && at[strlen(key)] == '='
-		       ? xstrndup(at + strlen(key) + 1, strcspn(at + strlen(key) + 1, ", "))
-		       : xstrdup("");
+	for (const char *at = details; (at = strstr(at, key)); at += n)
+		if ((at == details || at[-1] == ',') && at[n] == '=')
+			return xstrndup(at + n + 1, strcspn(at + n + 1, ", "));
+	return xstrdup("");
 }
 
-/* Returns the details without the com.docker.swarm.* keys, which the prefix already shows. */
+/* Returns the details without the com.docker.swarm.*.id keys, which the prefix already shows. */
 static char *details_of_program(const char *details)
 {
 	static const char known[] = "com.docker.swarm.";
@@ -74,7 +75,7 @@ static char *details_of_program(const char *details)
 	struct buf b = BUF_INIT(ENTRY_MAX);
 
 	while ((one = strsep(&at, ",")))
-		if (strncmp(one, known, sizeof known - 1) != 0)
+		if (strncmp(one, known, sizeof known - 1) != 0 || !strstr(one, ".id="))
 			buf_addf(&b, "%s%s", b.len ? "," : "", one);
 	return buf_take(&b);
 }

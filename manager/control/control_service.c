@@ -534,12 +534,15 @@ static int service_spec_update(struct control *c, struct service *s,
 			     s->spec.name, service_mode_name(&s->spec.mode),
 			     service_mode_name(&spec.mode));
 	if (rc == 0) {
-		bool redeployed;
+		bool redeployed, repeated;
 
 		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
 		service_image_revision_set(c->view, s, &spec.task);
 		redeployed = service_is_redeployed(s, &spec, r->no_rerun);
+		repeated = table_equal(&service_spec_table, &s->spec, &spec);
 		control_service_spec_change(c, s, &spec, r->no_rerun);
+		if (repeated)
+			s->repeated_version = s->spec_version;
 		if (redeployed)
 			service_image_check(c, s);
 	}

@@ -177,6 +177,7 @@ static void logs_pump(struct service_logs *l)
 								   : t && t->service ? t->service
 										     : "",
 							.task = d->task,
+							.details = d->details,
 							.stream = (int)d->stream,
 							.time_ns = d->time,
 							.text = (const char *)d->text.p,

@@ -31,6 +31,7 @@ struct service_logs_options {
 
 struct service_log_entry {
 	const char *node, *service, *task; /* IDs */
+	const char *details;               /* as in struct data_entry, and not validated */
 	int stream;                        /* 1 for stdout, 2 for stderr */
 	int64_t time_ns;
 	const char *text;

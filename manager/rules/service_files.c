@@ -44,20 +44,13 @@ static bool owner_is_valid(const char *s)
 		      strtoull(s, NULL, 10) < UINT32_MAX);
 }
 
-/* The target must name a file, and must not have "." or ".." components. */
+/* The target must name a file. secret_target_path() resolves its "." and ".." components. */
 static bool target_is_valid(const char *name)
 {
-	size_t n = strlen(name);
+	const char *slash = strrchr(name, '/'), *last = slash ? slash + 1 : name;
 
-	if (n == 0 || n > LIMIT_FILE_TARGET || name[n - 1] == '/')
-		return false;
-	for (const char *p = name; *(p += strspn(p, "/")); p += strcspn(p, "/")) {
-		size_t part = strcspn(p, "/");
-
-		if ((part == 1 && p[0] == '.') || (part == 2 && p[0] == '.' && p[1] == '.'))
-			return false;
-	}
-	return name[strspn(name, "/")] != '\0';
+	return strlen(name) <= LIMIT_FILE_TARGET && *last && strcmp(last, ".") != 0 &&
+	       strcmp(last, "..") != 0;
 }
 
 static int ref_check(const struct ref *r, struct err *e)

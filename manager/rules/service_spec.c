@@ -99,6 +99,7 @@ static void spec_set(struct service *s, const struct service_spec *spec,
 		job_update(&old, s, now_ns);
 	table_done(&service_spec_table, &old);
 	s->spec_version = store_version(view);
+	s->repeated_version = 0;
 	if (!same_task) {
 		const struct template *like = template_like(view, s);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/path/path_pattern.h"
 
 #define T struct secret_spec
 static const struct field secret_spec_fields[] = {
@@ -54,17 +55,7 @@ bool secret_has_name(const struct object *o, const char *name)
 char *secret_target_path(enum object_kind kind, const char *name)
 {
 	const char *base = name[0] != '/' && kind == KIND_SECRET ? "/run/secrets" : "";
-	char *ret = xmalloc(strlen(base) + strlen(name) + 2), *at = ret + strlen(base);
+	auto_free char *path = xasprintf("%s/%s", base, name);
 
-	memcpy(ret, base, strlen(base));
-	while (*(name += strspn(name, "/"))) {
-		size_t n = strcspn(name, "/");
-
-		*at++ = '/';
-		memcpy(at, name, n);
-		at += n;
-		name += n;
-	}
-	*at = '\0';
-	return ret;
+	return path_normalize(path);
 }

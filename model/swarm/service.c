@@ -248,6 +248,7 @@ static const struct field service_fields[] = {
 	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),
 	FIELD_PTR(T, 71, sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 	FIELD_OBJ(T, 70, previous_images, NULL, 0, image_pins),
+	FIELD_U64(T, 72, repeated_version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

@@ -432,6 +432,9 @@ struct service {
 	 * that scaling replaces no tasks.
 	 */
 	uint64_t template_version;
+	/* Equals `spec_version` if the latest update changed nothing, and so kept `previous_spec`.
+	 */
+	uint64_t repeated_version;
 	bool pending_delete;
 	struct update_status *update_status;
 	struct update_run update;

@@ -35,10 +35,9 @@ TABLE_DEFINE(data_ticket, data_ticket_fields, TABLE_REST(data_ticket));
 
 #define T struct data_entry
 static const struct field data_entry_fields[] = {
-	FIELD_STR(T, 1, task, NULL, 0),
-	FIELD_U32(T, 2, stream, NULL, 0),
-	FIELD_I64(T, 3, time, NULL, 0),
-	FIELD_BYTES(T, 4, text, NULL, 0),
+	FIELD_STR(T, 1, task, NULL, 0),    FIELD_U32(T, 2, stream, NULL, 0),
+	FIELD_I64(T, 3, time, NULL, 0),    FIELD_BYTES(T, 4, text, NULL, 0),
+	FIELD_STR(T, 5, details, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(data_entry, data_entry_fields, TABLE_REST(data_entry));

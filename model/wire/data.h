@@ -98,6 +98,7 @@ struct data_entry {
 	uint32_t stream; /* 1 for stdout, 2 for stderr */
 	int64_t time;    /* ns */
 	struct bytes text;
+	char *details; /* "a=1,b=2" with URL-encoded names and values, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table data_entry_table;

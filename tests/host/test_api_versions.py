@@ -212,7 +212,7 @@ def test_sending_back_the_defaults_of_a_response_changes_nothing(swarm, service)
     assert (task["Runtime"], task["ContainerSpec"]["Isolation"], task["RestartPolicy"]["MaxAttempts"],
             shown["Spec"]["UpdateConfig"]["Order"]) == ("container", "default", 0, "stop-first")
     call(swarm, "POST", f"/services/web/update?version={shown['Version']['Index']}", shown["Spec"])
-    assert "PreviousSpec" not in get(swarm, "/services/web")
+    assert swarm.run("service", "rollback", "-d", "web").stderr.count("does not have a previous spec") == 1
 
 
 def test_zero_values_in_swarm_requests_mean_not_set(swarm, service):

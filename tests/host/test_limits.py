@@ -163,8 +163,8 @@ SERVICES = [
         "File": {"Name": "f", "UID": "0", "GID": "0", "Mode": 292}}]}), "not found: secret none"),
     ("secret without a target", spec(container={"Secrets": [{
         "SecretID": "none", "SecretName": "none"}]}), "no target provided"),
-    ("target outside", spec(container={"Secrets": [{
-        "SecretID": "none", "SecretName": "none", "File": {"Name": "../f"}}]}),
+    ("target without a file name", spec(container={"Secrets": [{
+        "SecretID": "none", "SecretName": "none", "File": {"Name": "f/.."}}]}),
      "invalid target"),
     # waiting for others, schedules
     ("waits for itself", spec(Labels={"shoal.depends_on": "web:service_started"}),

@@ -209,7 +209,8 @@ def test_a_stack_moves_from_an_admin_to_a_token(d, stack, tmp_path, program):
     before = deploy(admin, "admin")
     first = wait_task(d, stack, "running")
     after = deploy(ci, "admin")
-    assert after["Spec"] == before["Spec"] and "PreviousSpec" not in after
+    assert after["Spec"] == before["Spec"]
+    assert "does not have a previous spec" in d.run("service", "rollback", "-d", f"{stack}_web").stderr
     assert exec_create(first).status == 403 and "--force" in exec_create(first).json["message"]
 
     deploy(ci, "token")

@@ -22,6 +22,7 @@ interface ServiceSpec {
 interface Service extends Stored {
   Spec: ServiceSpec;
   PreviousSpec?: ServiceSpec;
+  RollbackSpec?: ServiceSpec;
   Endpoint?: {
     Ports?: { PublishedPort?: number; TargetPort: number; Protocol: string }[];
     VirtualIPs?: { NetworkID: string }[];

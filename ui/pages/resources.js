@@ -30,7 +30,7 @@ const links = (ids = []) => [...ids.slice(0, USERS).map(serviceLink), ids.length
 export const resources = (kind, title) => () => () => {
   const matches = filter();
   const users = usersBy(resourcesOf);
-  const former = usersBy(({ PreviousSpec }) => PreviousSpec ? resourcesOf({ Spec: PreviousSpec }) : []);
+  const former = usersBy(({ PreviousSpec, RollbackSpec: Spec = PreviousSpec }) => Spec ? resourcesOf({ Spec }) : []);
   const usedBy = (/** @type {string} */ id) => users.has(id) ? h("div.row", null, links(users.get(id)))
     : h("div.row", null, h("span.muted", null, former.has(id) ? "Only to roll back" : "No service"), links(former.get(id)));
   const remove = (/** @type {Named} */ o) => ask({ title: `Remove ${kind} ${o.Name}?`, action: "Remove", danger: true,

@@ -74,7 +74,8 @@ function tabView(id, tab, signal) {
   if (tab === "logs") return logPanel("service", id, signal);
   if (tab === "spec") {
     return s => [
-      panel("Changes from the previous specification", s.PreviousSpec ? changeTable(differences(s.PreviousSpec, s.Spec))
+      panel("Changes from the previous specification", s.PreviousSpec
+        ? changeTable(differences(s.RollbackSpec ?? s.PreviousSpec, s.Spec))
         : empty("There is no previous specification.")),
       panel("Specification", h("pre.padded", null, JSON.stringify(s.Spec, null, 2)))];
   }

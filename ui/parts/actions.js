@@ -112,7 +112,7 @@ export function serviceActions(service) {
         : `This replaces ${count(wants, "task")}, following the service's update settings.`),
       run: () => update(path, spec => { spec.TaskTemplate.ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1; }) })),
     service.PreviousSpec && button("Roll back", () => ask({ title: `Roll back ${Name}?`, action: "Roll back",
-      body: [changeTable(differences(service.Spec, service.PreviousSpec)),
+      body: [changeTable(differences(service.Spec, service.RollbackSpec ?? service.PreviousSpec)),
         job && !service.JobStatus?.Schedule && text("This also starts a new run of the job.")],
       run: () => rollBack(service) })),
     Mode.Replicated && button("Rebalance", () => ask({ title: `Rebalance ${Name}?`, action: "Rebalance",

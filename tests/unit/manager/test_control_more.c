@@ -241,7 +241,7 @@ static void files_of_a_service_are_bounded(void **state)
 
 static void services_keep_their_secrets(void **state)
 {
-	static const char *const bad[] = {"", "..", "a/../b", "./a", "a/", "/"};
+	static const char *const bad[] = {"", "..", "a/..", "a/.", "a/", "/"};
 	struct store *s = with_cluster();
 	struct secret_spec spec = secret_spec("pw", "hunter2", 7);
 	struct control_request gone = {.op = CONTROL_SERVICE_REMOVE, .id = (char *)"web"};
