@@ -5,9 +5,11 @@
  * the clients that are already attached, and execute its command.
  */
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "agent/container/container_confine.h"
 #include "agent/container/container_donors.h"
@@ -247,6 +249,22 @@ static void start_spawned(struct job *j)
 
 /* ---- The job: files, seccomp filter and shim ---- */
 
+/* An external runtime gets the environment in a file, and may copy that to its state directory. */
+static int start_secret_env_set(const struct start *s, struct shim_config *shim, struct err *e)
+{
+	const char *root = s->op.live->engine->config.exec_root;
+	struct statfs fs;
+
+	if (shim->runtime.command.n && (statfs(root, &fs) < 0 || fs.f_type != TMPFS_MAGIC))
+		return err_set(
+			e, -EINVAL,
+			"cannot set variables from secrets: the node's external runtime would "
+			"write them to %s, which is not a tmpfs; move exec-root to one",
+			root);
+	shim->env_file = run_dir_file(s->dir, s->files->list.n);
+	return 0;
+}
+
 static int start_prepare_files(struct start *s, struct err *e)
 {
 	const struct engine *engine = s->op.live->engine;
@@ -280,6 +298,8 @@ static int start_prepare_files(struct start *s, struct err *e)
 		return rc;
 	shim.keep = container_data_dir(engine, s->copy->id);
 	rc = container_log_configure(engine, s->copy, s->log_attributes, &shim.log, e);
+	if (rc == 0 && s->files && s->files->env)
+		rc = start_secret_env_set(s, &shim, e);
 	if (rc == 0)
 		rc = container_confine(s->copy, engine->config.exec_root, &spec, &shim, e);
 	if (rc == 0)

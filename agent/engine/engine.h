@@ -145,6 +145,9 @@ struct engine_file {
 };
 struct engine_files {
 	LIST_OF(struct engine_file) list;
+	char *env; /* secret variables as "NAME=value", each with a NUL; from secret_new(), or NULL
+		    */
+	size_t env_bytes;
 };
 /* Wipes and frees the files. Accepts NULL. */
 void engine_files_free(struct engine_files *f);

@@ -79,6 +79,7 @@ void engine_files_free(struct engine_files *f)
 		secret_free(file->data, file->n);
 		free(file->target);
 	}
+	secret_free(f->env, f->env_bytes);
 	free(f->list.v);
 	free(f);
 }
@@ -103,21 +104,25 @@ int run_dir_files(const char *dir, const struct engine_files *files, struct err 
 {
 	auto_free char *memory = xasprintf("%s/" FILES_DIR, dir);
 	bool executable = false;
-	size_t bytes = 0;
+	const struct engine_file env = {.target = (char *)"the secret variables",
+					.mode = 0400,
+					.data = files->env,
+					.n = files->env_bytes};
+	size_t bytes = env.n;
 	int rc;
 
 	LIST_EACH (f, &files->list) {
 		bytes += f->n;
 		executable = executable || (f->mode & 0111);
 	}
-	rc = memory_mount(memory, bytes, files->list.n, e);
+	rc = memory_mount(memory, bytes, files->list.n + (env.n > 0), e);
 	/* A bind mount keeps the noexec of its source, which would stop a script. */
 	if (rc == 0 && executable &&
 	    mount(NULL, memory, NULL, MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV, NULL) < 0)
 		rc = err_sys(e, "cannot allow execution in %s", memory);
 	for (size_t i = 0; rc == 0 && i < files->list.n; i++)
 		rc = run_dir_place(dir, i, &files->list.v[i], e);
-	return rc;
+	return rc == 0 && env.n ? run_dir_place(dir, files->list.n, &env, e) : rc;
 }
 
 int run_dir_volumes_unmount(const char *dir, struct err *e)

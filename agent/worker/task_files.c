@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/template/template.h"
 #include "model/service/placeholder.h"
+#include "model/service/secret_env.h"
 
 #define NAMES_PER_STEP 32 /* names that a search compares in one step of a template */
 
@@ -169,6 +170,32 @@ static int file_add(const struct making *m, enum object_kind kind, const char *i
 	return rc < 0 ? err_set(e, rc, "%s %s: %s", object_kind_name(kind), name, why.msg) : 0;
 }
 
+/* The list of files begins with the secrets, in the order of the specification. */
+static int variables_make(const struct container_spec *c, struct engine_files *files, struct err *e)
+{
+	CLEANUP(secret_env_done) struct secret_env env = {0};
+	const struct engine_file *secrets = files->list.v;
+	struct buf text;
+
+	if (secret_env_read(c, &env, e) < 0)
+		return -EINVAL;
+	if (!secrets || !env.list.n)
+		return 0;
+	LIST_EACH (v, &env.list)
+		if (secret_env_value_check(&env, v, secrets[v->secret].data, secrets[v->secret].n,
+					   e) < 0)
+			return -EINVAL;
+	text = secret_buf_make(env.bytes);
+	LIST_EACH (v, &env.list) {
+		(void)buf_addf(&text, "%s=", v->name);
+		(void)buf_add(&text, secrets[v->secret].data, secrets[v->secret].n);
+		(void)buf_addc(&text, '\0');
+	}
+	files->env = text.p;
+	files->env_bytes = text.len;
+	return 0;
+}
+
 int task_files_make(const struct task *t, const struct template *tpl, const struct task_node *node,
 		    const struct vault *vault, struct engine_files **ret, struct err *e)
 {
@@ -189,6 +216,8 @@ int task_files_make(const struct task *t, const struct template *tpl, const stru
 	for (size_t i = 0; rc == 0 && i < c->configs.n; i++)
 		rc = file_add(&m, KIND_CONFIG, c->configs.v[i].id, c->configs.v[i].name,
 			      c->configs.v[i].file, files, e);
+	if (rc == 0)
+		rc = variables_make(c, files, e);
 	if (rc < 0)
 		engine_files_free(files);
 	else

@@ -11,6 +11,7 @@
 
 #include "base/limits/swarm/secret.h"
 #include "base/mem.h"
+#include "model/service/secret_env.h"
 #include "model/swarm/secret.h"
 
 /* A common view of a secret reference or a config reference. */
@@ -107,6 +108,25 @@ int service_files_check(const struct container_spec *s, struct err *e)
 	return rc;
 }
 
+/* Only a node can check the value of a templated secret. */
+static int secret_variables_check(const struct store *view, const struct container_spec *s,
+				  struct err *e)
+{
+	CLEANUP(secret_env_done) struct secret_env env = {0};
+
+	if (secret_env_read(s, &env, e) < 0)
+		return -EINVAL;
+	LIST_EACH (v, &env.list) {
+		const struct secret *secret = (const struct secret *)store_get(
+			view, KIND_SECRET, s->secrets.v[v->secret].id);
+
+		if (!secret->spec.templating && secret_env_value_check(&env, v, secret->spec.data.p,
+								       secret->spec.data.n, e) < 0)
+			return -EINVAL;
+	}
+	return 0;
+}
+
 int secrets_check(const struct store *view, const struct container_spec *s, struct err *e)
 {
 	auto_buf absent = BUF_INIT(400);
@@ -133,5 +153,5 @@ int secrets_check(const struct store *view, const struct container_spec *s, stru
 			       "the secrets and configs of a service are limited to %u bytes in "
 			       "total, but these have %zu",
 			       LIMIT_TASK_PAYLOAD, total);
-	return 0;
+	return s ? secret_variables_check(view, s, e) : 0;
 }

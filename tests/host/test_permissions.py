@@ -354,3 +354,27 @@ def test_a_plugins_volume_is_reached_only_through_its_driver(d, stack, tmp_path)
         wait_for("the volume is unmounted", lambda: len(plugin.called("Unmount")) == len(plugin.called("Mount")))
     finally:
         plugin.stop()
+
+
+@pytest.mark.parametrize("key, grant", [
+    ("privileged: true", "privileged"),
+    ("devices: [/dev/null:/dev/other]", "device=/dev/null"),
+    ("security_opt: [seccomp=unconfined]", "unconfined"),
+    ("security_opt: [seccomp=profile.json]", "unconfined"),
+    ("security_opt: [apparmor=unconfined]", "unconfined"),
+    ("label_file: labels", "privileged"),
+    ("secrets: [foreign], labels: {shoal.secret-env: A=foreign}", "secret=foreign"),
+])
+def test_translated_keys_need_the_grants_of_their_equivalents(d, stack, tmp_path, key, grant):
+    def deploy(*grants):
+        client(d, stack, "network=proxy", *grants).shoal("stack", "deploy", "--resolve-image=never", "-c",
+                                                         tmp_path / "stack.yml", stack)
+
+    (tmp_path / "profile.json").write_text('{"defaultAction": "SCMP_ACT_ALLOW"}')
+    (tmp_path / "labels").write_text("shoal.privileged=true")
+    (tmp_path / "stack.yml").write_text("include: [web.yml]\nnetworks: {proxy: {external: true}}\n"
+                                        "secrets: {foreign: {external: true}}")
+    (tmp_path / "web.yml").write_text(f"services: {{web: {{image: '{IMAGE}', scale: 0, networks: [proxy], {key}}}}}")
+    with pytest.raises(AssertionError, match=f"needs the grant {grant}|secret not found"):
+        deploy()
+    deploy(grant)

@@ -62,6 +62,8 @@ void exec_spec_make(const struct exec_spec_input *in, struct spec *container, st
 		str_set(&p->cwd, x->working_dir);
 	spec_strs_done(&p->env);
 	container_env(in->container, x->tty, &x->env, &p->env);
+	for (size_t i = 0; shim->env_file && i < x->env.n; i++)
+		spec_strs_add(&shim->env_overrides, x->env.v[i]);
 	if (x->privileged)
 		set_all_capabilities(ret);
 	if (str_is_set(x->user))

@@ -11,3 +11,5 @@
 #define LIMIT_TASK_PAYLOAD (8u << 20)     /* stored bytes of all of them; half a stream's queue */
 #define LIMIT_FILE_EXPANDED (1000u << 10) /* bytes of one after template expansion */
 #define LIMIT_FILE_TARGET 1024            /* characters of its path in the container */
+#define LIMIT_SECRET_VARIABLES 256        /* variables that one service takes from secrets */
+#define LIMIT_SECRET_ENV (1u << 20)       /* bytes of all of them; half of the usual ARG_MAX */

@@ -92,15 +92,34 @@ static int become_daemon(const struct passed *p, struct err *e)
 	return 0;
 }
 
-static int read_env_file(const char *path, struct spec_strs *env, struct err *e)
+/* Returns the entry that has the same name as `variable`, or NULL. */
+static char **env_entry_find(const struct spec_strs *env, const char *variable)
 {
-	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
-	int rc = file_read_at(AT_FDCWD, path, &text);
+	size_t n = strcspn(variable, "=");
+
+	for (size_t i = 0; i < env->n; i++)
+		if (strcspn(env->v[i], "=") == n && strncmp(env->v[i], variable, n) == 0)
+			return &env->v[i];
+	return NULL;
+}
+
+static int read_env_file(const struct shim_config *c, struct spec_strs *env, struct err *e)
+{
+	auto_buf text = BUF_SECRET(LIMIT_SPEC_JSON);
+	int rc = file_read_at(AT_FDCWD, c->env_file, &text);
 
 	if (rc < 0)
-		return err_code(e, rc, "cannot read %s", path);
-	for (size_t at = 0; at < text.len; at += strlen(buf_text(&text) + at) + 1)
-		spec_strs_add(env, buf_text(&text) + at);
+		return err_code(e, rc, "cannot read %s", c->env_file);
+	for (size_t at = 0; at < text.len; at += strlen(text.p + at) + 1) {
+		char **old = env_entry_find(env, text.p + at);
+
+		if (env_entry_find(&c->env_overrides, text.p + at))
+			continue;
+		if (old)
+			str_set(old, text.p + at);
+		else
+			spec_strs_add(env, text.p + at);
+	}
 	return 0;
 }
 
@@ -123,7 +142,7 @@ static int read_documents(int dir, struct documents *d, struct err *e)
 	rc = shim_config_parse(buf_text(&text), text.len, &d->config, e);
 	if (rc < 0 || !d->config.env_file)
 		return rc;
-	return read_env_file(d->config.env_file, &d->spec.process.env, e);
+	return read_env_file(&d->config, &d->spec.process.env, e);
 }
 
 static int open_signals(struct shim *s, struct err *e)
@@ -271,6 +290,9 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 	}
 	if (rc == 0)
 		rc = shim_create(s, &d, ret_exit_code, e);
+	/* The process has its own copy of secret variables now, and the relay must not get one. */
+	for (size_t i = 0; d.config.env_file && i < d.spec.process.env.n; i++)
+		explicit_bzero(d.spec.process.env.v[i], strlen(d.spec.process.env.v[i]));
 	if (rc == 0) {
 		rc = shim_relay_start(s, d.config.relay_port, e);
 		if (rc == 0)

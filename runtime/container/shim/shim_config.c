@@ -103,6 +103,7 @@ static const struct jt_type config_type = {
 		JT_OBJ_(struct shim_config, runtime, "runtime", &runtime_type),
 		JT_STR_(struct shim_config, seccomp_filter, "seccompFilter"),
 		JT_STR_(struct shim_config, env_file, "envFile"),
+		JT_STRS_(struct shim_config, env_overrides, "envOverrides"),
 		JT_BOOL_(struct shim_config, die_with_spawner, "dieWithSpawner"),
 		JT_END,
 	}};

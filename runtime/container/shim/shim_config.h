@@ -90,9 +90,10 @@ struct shim_config {
 	struct spec_strs group_add;
 	struct external runtime; /* empty, or without a command if there are only hooks */
 	char *seccomp_filter;    /* from seccomp_filter_ensure(); replaces linux.seccomp */
-	/* A file of secret variables that are added to process.env. Each ends with a NUL. */
+	/* A file of secret variables that override process.env. Each ends with a NUL. */
 	char *env_file;
-	bool die_with_spawner; /* kill the container if the shim's spawner disconnects */
+	struct spec_strs env_overrides; /* "NAME" or "NAME=value" for those of them to skip */
+	bool die_with_spawner;          /* kill the container if the shim's spawner disconnects */
 };
 
 void shim_config_init(struct shim_config *c);

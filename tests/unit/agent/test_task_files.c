@@ -9,8 +9,12 @@
 #include <errno.h>
 
 #include "agent/worker/task_files.h"
+#include "base/limits/container.h"
 #include "base/limits/swarm/secret.h"
 #include "base/mem.h"
+#include "model/swarm/task_features.h"
+#include "model/value/features.h"
+#include "model/value/labels.h"
 
 #define KEY "aaaaaaaaaaaaaaaaaaaaaaaaa"
 #define PAGE "bbbbbbbbbbbbbbbbbbbbbbbbb"
@@ -147,13 +151,48 @@ static void an_expanded_file_is_bounded(void **state)
 	task.service = (char *)"svc1";
 }
 
+/* Sets `n` variables from a secret that is expanded from `text`. */
+static int variables_try(size_t n, const char *text)
+{
+	struct template *tpl = template_read();
+	auto_buf label = BUF_INIT(1u << 16);
+	struct engine_files *f = NULL;
+	struct vault *v = vault_new();
+	struct err e = ERR_INIT;
+	int rc;
+
+	for (size_t i = 0; i < n; i++)
+		buf_addf(&label, "V%03zu=k,", i);
+	strmap_set(&tpl->spec.container->labels, SECRET_ENV_LABEL, buf_text(&label));
+	assert_int_equal(task_spec_feature_level(&tpl->spec), FEATURE_SECRET_ENV);
+	put(v, KEY, text, true);
+	put(v, PAGE, "", false);
+	rc = task_files_make(&task, tpl, &node, v, &f, &e);
+	engine_files_free(f);
+	vault_free(v);
+	table_free(&template_table, tpl);
+	return rc;
+}
+
+static void secret_variables_are_bounded(void **state)
+{
+	auto_free char *large = xasprintf("%*s", LIMIT_EXEC_STRING - (int)strlen("V000=") + 1, "");
+	const size_t most = LIMIT_SECRET_ENV / (LIMIT_EXEC_STRING + 1);
+
+	assert_int_equal(variables_try(LIMIT_SECRET_VARIABLES, "x"), 0);
+	assert_int_equal(variables_try(LIMIT_SECRET_VARIABLES + 1, "x"), -EINVAL);
+	assert_int_equal(variables_try(1, large), -EINVAL);
+	assert_int_equal(variables_try(most, large + 1), 0);
+	assert_int_equal(variables_try(most + 1, large + 1), -EINVAL);
+	assert_int_equal(variables_try(1, "{{\"a\\x00B=c\"}}"), -EINVAL);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(files_have_their_places),
-		TEST(templates_are_expanded),
-		TEST(what_cannot_be_made_says_why),
-		TEST(an_expanded_file_is_bounded),
+		TEST(files_have_their_places),      TEST(templates_are_expanded),
+		TEST(what_cannot_be_made_says_why), TEST(an_expanded_file_is_bounded),
+		TEST(secret_variables_are_bounded),
 	};
 
 	return RUN_TESTS(tests);
