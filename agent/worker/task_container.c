@@ -23,7 +23,6 @@ struct expansion {
 	const struct template *template;
 	const struct task_node *node;
 	struct placeholders values;
-	size_t *steps; /* what remains of LIMIT_PLACEHOLDER_STEPS */
 };
 
 struct placeholders task_placeholders(const struct task *t, const struct template *tpl,
@@ -61,7 +60,7 @@ static int task_config_fill(const struct expansion *x, struct container_config *
 	for (size_t i = 0; rc == 0 && i < s->env.n; i++) {
 		auto_free char *text = NULL;
 
-		rc = placeholders_expand_value(s->env.v[i], &x->values, x->steps, &text, e);
+		rc = placeholders_expand_value(s->env.v[i], &x->values, x->values.steps, &text, e);
 		if (rc == 0)
 			strs_add(&c->env, text);
 	}
@@ -139,13 +138,13 @@ static int values_expand(const struct expansion *x, struct strmap *values, bool 
 {
 	LIST_EACH (entry, values) {
 		auto_free char *text = NULL;
-		int rc = placeholders_expand_value(entry->value, &x->values, x->steps, &text,
-						   strict ? e : NULL);
 
-		if (rc == 0)
-			str_set(&entry->value, text);
-		else if (strict)
-			return rc;
+		if (!strict && placeholders_check_syntax(entry->value, NULL) < 0)
+			continue;
+		if (placeholders_expand_value(entry->value, &x->values, x->values.steps, &text, e) <
+		    0)
+			return -EINVAL;
+		str_set(&entry->value, text);
 	}
 	return 0;
 }
@@ -162,7 +161,7 @@ static int mount_expand(const struct expansion *x, struct mount *m, struct err *
 		return rc;
 	str_set(&m->source, source);
 	/* A target that is not a valid template stays as it is, as in earlier releases. */
-	if (m->target && placeholders_check(m->target, NULL) == 0) {
+	if (m->target && placeholders_check_syntax(m->target, NULL) == 0) {
 		if (placeholders_expand(m->target, &x->values, &target, e) < 0)
 			return -EINVAL;
 		str_set(&m->target, target);
@@ -324,9 +323,10 @@ int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e)
 {
 	size_t steps = LIMIT_PLACEHOLDER_STEPS;
-	struct expansion x = {t, tpl, node, task_placeholders(t, tpl, node), &steps};
+	struct expansion x = {t, tpl, node, task_placeholders(t, tpl, node)};
 	int rc;
 
+	x.values.steps = &steps;
 	if (!tpl->spec.container)
 		return err_set(e, -EINVAL, "the task has no container");
 	task_network_fill(&tpl->spec, ret);

@@ -15,6 +15,6 @@
  * A service's templates are expanded on the daemon's event loop. Large values count as several
  * steps there, and each text may also take one step for every two of its bytes.
  */
-#define LIMIT_PLACEHOLDER_STEPS 100000u      /* shared by a task's variables, or by its files */
+#define LIMIT_PLACEHOLDER_STEPS 100000u      /* shared by a task's settings, or by its files */
 #define LIMIT_PLACEHOLDER_NAME_STEPS 2000u   /* of a hostname, or a mount's source or target */
 #define LIMIT_PLACEHOLDER_GROWTH (64u << 10) /* bytes by which expansion may lengthen a setting */

@@ -218,7 +218,8 @@ static int placeholders_check_all(const struct container_spec *s, struct err *e)
 		if (placeholders_check_value(variable, &steps, e) < 0)
 			return err_wrap(e, "ContainerSpec.Env");
 	LIST_EACH (m, &s->mounts)
-		if (m->source && placeholders_check(m->source, e) < 0)
+		if (m->source && (placeholders_check(m->source, e) < 0 ||
+				  placeholders_check_value(m->source, &steps, e) < 0))
 			return err_wrap(e, "ContainerSpec.Mounts");
 	return 0;
 }

@@ -42,8 +42,8 @@ static json_t *labels_value(const struct strmap *labels)
 	return ret;
 }
 
-/* Returns a struct with its members in Swarm's order, or NULL if it or one of them is unknown. */
-static json_t *struct_value(const struct placeholders *p, const char *name)
+/* Returns the members of a struct in Swarm's order and ending with NULL, or NULL. */
+static const char *const *struct_members(const char *name)
 {
 	static const char *const structs[][5] = {
 		{".", ".Service", ".Node", ".Task"},
@@ -52,17 +52,23 @@ static json_t *struct_value(const struct placeholders *p, const char *name)
 		{".Node.Platform", ".Node.Platform.Architecture", ".Node.Platform.OS"},
 		{".Task", ".Task.ID", ".Task.Name", ".Task.Slot"},
 	};
-	json_t *ret = NULL;
 
-	for (size_t i = 0; i < ARRAY_LEN(structs); i++) {
-		if (strcmp(structs[i][0], name) != 0)
-			continue;
-		ret = json_pack("{sb}", TEMPLATE_STRUCT, true);
-		for (const char *const *member = structs[i] + 1; ret && *member; member++)
-			if (json_object_set_new(ret, strrchr(*member, '.') + 1,
-						placeholder_value(p, *member)) < 0)
-				json_decref(TAKE_PTR(ret));
-	}
+	for (size_t i = 0; i < ARRAY_LEN(structs); i++)
+		if (strcmp(structs[i][0], name) == 0)
+			return structs[i] + 1;
+	return NULL;
+}
+
+/* Returns NULL if the struct or one of its members is unknown. */
+static json_t *struct_value(const struct placeholders *p, const char *name)
+{
+	const char *const *member = struct_members(name);
+	json_t *ret = member ? json_pack("{sb}", TEMPLATE_STRUCT, true) : NULL;
+
+	for (; ret && *member; member++)
+		if (json_object_set_new(ret, strrchr(*member, '.') + 1,
+					placeholder_value(p, *member)) < 0)
+			json_decref(TAKE_PTR(ret));
 	return ret;
 }
 
@@ -139,11 +145,14 @@ int placeholders_expand_value(const char *text, const struct placeholders *p, si
 
 int placeholders_expand(const char *text, const struct placeholders *p, char **ret, struct err *e)
 {
-	size_t steps = LIMIT_PLACEHOLDER_NAME_STEPS;
+	size_t available = p->steps ? *p->steps : LIMIT_PLACEHOLDER_NAME_STEPS;
+	size_t allowed = MIN_OF(available, (size_t)LIMIT_PLACEHOLDER_NAME_STEPS), steps = allowed;
 	auto_free char *name = NULL;
 
 	if (placeholders_expand_value(text, p, &steps, &name, e) < 0)
 		return -EINVAL;
+	if (p->steps)
+		*p->steps -= allowed - steps;
 	for (const char *at = strstr(text, "{{") ? str_or_empty(name) : ""; *at; at++)
 		if (iscntrl((unsigned char)*at))
 			return err_set(
@@ -154,25 +163,22 @@ int placeholders_expand(const char *text, const struct placeholders *p, char **r
 	return 0;
 }
 
-int placeholders_check_value(const char *text, size_t *steps, struct err *e)
+/* For validation, which knows all names but none of their values. */
+static const struct placeholders any_task = {.service_name = "",
+					     .service_labels = &(const struct strmap){0},
+					     .task = &(const struct task){.o.id = (char *)""},
+					     .node_id = ""};
+
+int placeholders_check_syntax(const char *text, struct err *e)
 {
-	char id[] = "";
-	const struct task task = {.o.id = id};
-	const struct strmap labels = {0};
-	const struct placeholders any = {
-		.service_name = "", .service_labels = &labels, .task = &task, .node_id = ""};
 	CLEANUP(strs_done) struct strs fields = {0};
-	auto_free char *out = NULL;
 	struct err why;
 
-	if (!strstr(text, "{{"))
-		return 0;
-	if (setting_expand(text, &any, steps, &out, &why) == -EINVAL)
-		return err_set(e, -EINVAL, "%s", why.msg);
-	/* Other tasks may take other branches. */
-	(void)template_describe(text, &fields, NULL);
+	if (strstr(text, "{{") && template_describe(text, &fields, &why) < 0)
+		return err_set(e, -EINVAL, "cannot expand \"%.80s\": %s", text, why.msg);
 	STRS_EACH (name, &fields) {
-		json_t *value = placeholder_value(&any, name);
+		json_t *value =
+			struct_members(name) ? json_true() : placeholder_value(&any_task, name);
 
 		if (!value)
 			return err_set(
@@ -182,6 +188,16 @@ int placeholders_check_value(const char *text, size_t *steps, struct err *e)
 		json_decref(value);
 	}
 	return 0;
+}
+
+int placeholders_check_value(const char *text, size_t *steps, struct err *e)
+{
+	auto_free char *out = NULL;
+	struct err why;
+
+	if (strstr(text, "{{") && setting_expand(text, &any_task, steps, &out, &why) == -EINVAL)
+		return err_set(e, -EINVAL, "%s", why.msg);
+	return placeholders_check_syntax(text, e); /* other tasks may take other branches */
 }
 
 int placeholders_check(const char *text, struct err *e)

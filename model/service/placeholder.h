@@ -21,6 +21,8 @@ struct placeholders {
 	const struct task *task;
 	/* If `node_id` is NULL, the names that begin with .Node are unknown. */
 	const char *node_id, *hostname, *os, *architecture;
+	/* If it is set, placeholders_expand() also subtracts its work from these steps. */
+	size_t *steps;
 };
 
 /* Returns the values for a task, with only the ID of its node. */
@@ -44,5 +46,7 @@ int placeholders_expand(const char *text, const struct placeholders *p, char **r
 /* These check that `text` is well-formed and uses only known names. They return 0 or -EINVAL. */
 int placeholders_check_value(const char *text, size_t *steps, struct err *e);
 int placeholders_check(const char *text, struct err *e);
+/* Like those, but does not run the template. */
+int placeholders_check_syntax(const char *text, struct err *e);
 /* Returns whether the result can depend on the service's labels. `text` may be NULL. */
 bool placeholders_use_labels(const char *text);

@@ -76,3 +76,8 @@ def test_a_removed_service_is_unknown_while_its_task_stops(engine):
 def test_a_nul_character_in_a_specification_is_named(swarm):
     with pytest.raises(docker.errors.APIError, match="a string contains a NUL character"):
         swarm.client(version="1.41").services.create(IMAGE, env=["A=\0"])
+
+
+def test_a_volume_label_that_fails_to_expand_fails_the_task(swarm):
+    create(swarm, "label", "--mount=src=v,dst=/v,volume-label=a={{slice .Task.Slot 9}}")
+    wait_for("the reason", lambda: "cannot expand" in swarm.docker("service", "ps", "--no-trunc", "label"))

@@ -122,6 +122,17 @@ static void test_names_are_cheap_and_printable(void **state)
 	assert_int_equal(placeholders_expand("a{{println}}b", &slot_two, &out, NULL), -EINVAL);
 }
 
+static void test_the_names_of_a_task_share_its_steps(void **state)
+{
+	struct placeholders values = slot_two;
+	auto_free char *out = NULL;
+	size_t steps = 150;
+
+	values.steps = &steps;
+	assert_int_equal(placeholders_expand("{{range 100}}{{end}}", &values, &out, NULL), 0);
+	assert_int_equal(placeholders_expand("{{range 100}}{{end}}", &values, &out, NULL), -EINVAL);
+}
+
 static void test_each_form_needs_the_level_that_introduced_it(void **state)
 {
 	static const struct {
@@ -149,6 +160,7 @@ int main(void)
 		cmocka_unit_test(test_placeholders),
 		cmocka_unit_test(test_long_texts),
 		cmocka_unit_test(test_conditions),
+		cmocka_unit_test(test_the_names_of_a_task_share_its_steps),
 		cmocka_unit_test(test_names_are_cheap_and_printable),
 		cmocka_unit_test(test_each_form_needs_the_level_that_introduced_it),
 		cmocka_unit_test(test_names_need_their_task_or_node),
