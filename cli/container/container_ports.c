@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/strset.h"
 #include "cli/container/container_flags.h"
 #include "cli/spec/spec_parse.h"
 
@@ -79,8 +80,7 @@ static void publish_add(const struct publish *p, struct container_create *ret)
 		auto_free char *key = xasprintf("%u/%s", p->port.first + i, p->protocol);
 		struct port_binding *b;
 
-		if (!strs_has(&ret->config.exposed_ports, key))
-			strs_add(&ret->config.exposed_ports, key);
+		strs_add(&ret->config.exposed_ports, key);
 		b = LIST_ADD(&MAP_PUT(&ret->host.port_bindings, key)->list);
 		b->host_ip = xstrdup(str_or_empty(p->ip));
 		if (!p->host.first)
@@ -126,6 +126,18 @@ static int publish_one(const char *text, struct container_create *ret, struct er
 	return 0;
 }
 
+static void duplicates_remove(struct strs *ports)
+{
+	auto_strset seen = {0};
+	struct strs unique = {0};
+
+	STRS_EACH (port, ports)
+		if (strset_add(&seen, port, strlen(port)))
+			strs_add(&unique, port);
+	strs_done(ports);
+	*ports = unique;
+}
+
 int container_ports_fill(const struct flags *f, struct container_create *ret, struct err *e)
 {
 	STRS_EACH (item, flag_list(f, "publish"))
@@ -143,9 +155,9 @@ int container_ports_fill(const struct flags *f, struct container_create *ret, st
 		for (unsigned port = p.port.first; port <= p.port.last; port++) {
 			auto_free char *key = xasprintf("%u/%s", port, p.protocol);
 
-			if (!strs_has(&ret->config.exposed_ports, key))
-				strs_add(&ret->config.exposed_ports, key);
+			strs_add(&ret->config.exposed_ports, key);
 		}
 	}
+	duplicates_remove(&ret->config.exposed_ports);
 	return 0;
 }

@@ -42,20 +42,20 @@ static bool is_mapped(const struct port_view *p)
 	return p->ip && *p->ip && p->public_port != p->private_port;
 }
 
-/* Returns the port after `p` in its run, or NULL if `p` is the last. */
+/* Returns the port after `p` in its run, or NULL if `p` is the last. `v` is sorted. */
 static const struct port_view *next_of(const struct port_view *p, const struct port_view *v,
 				       size_t n)
 {
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = (size_t)(p - v); i < n && v[i].private_port <= p->private_port + 1; i++)
 		if (!is_mapped(&v[i]) && ports_same(p->ip, v[i].ip) &&
 		    ports_same(p->type, v[i].type) && v[i].private_port == p->private_port + 1)
 			return &v[i];
 	return NULL;
 }
 
-static bool begins_run(const struct port_view *p, const struct port_view *v, size_t n)
+static bool begins_run(const struct port_view *p, const struct port_view *v)
 {
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = (size_t)(p - v); i-- > 0 && v[i].private_port + 1 >= p->private_port;)
 		if (!is_mapped(&v[i]) && ports_same(p->ip, v[i].ip) &&
 		    ports_same(p->type, v[i].type) && v[i].private_port + 1 == p->private_port)
 			return false;
@@ -88,7 +88,7 @@ char *ports_text(const struct port_view *ports, size_t n)
 	if (n)
 		qsort(v, n, sizeof *v, ports_compare);
 	for (size_t i = 0; i < n; i++)
-		if (!is_mapped(&v[i]) && begins_run(&v[i], v, n))
+		if (!is_mapped(&v[i]) && begins_run(&v[i], v))
 			run_add(&b, &v[i], v, n);
 	for (size_t i = 0; i < n; i++) {
 		if (!is_mapped(&v[i]))

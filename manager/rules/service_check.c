@@ -121,7 +121,10 @@ static int ports_check(const struct service_spec *s, struct err *e)
 	if (!spec)
 		return 0;
 	if (spec->ports.n > LIMIT_SERVICE_PORTS)
-		return err_set(e, -EINVAL, "EndpointSpec: more than %u ports", LIMIT_SERVICE_PORTS);
+		return err_set(e, -EINVAL,
+			       "EndpointSpec: more than %u ports: publish fewer, or run the "
+			       "service in the network host, where all ports are open",
+			       LIMIT_SERVICE_PORTS);
 	LIST_EACH (p, &spec->ports) {
 		if (p->target < 1 || p->target > PORT_MAX || p->published > PORT_MAX)
 			return err_set(e, -EINVAL,

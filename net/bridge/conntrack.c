@@ -227,9 +227,43 @@ int conntrack_forget_addresses(const struct net_ip *ips, size_t n, struct err *e
 	return rc;
 }
 
+static int host_port_order(const void *a, const void *b)
+{
+	return ((const struct net_port *)a)->host_port - ((const struct net_port *)b)->host_port;
+}
+
+struct port_lookup port_lookup_of(const struct net_port *v, size_t n)
+{
+	struct port_lookup l = {.v = xcalloc(n + 1, sizeof *v)};
+
+	for (size_t i = 0; i < n; i++)
+		if (v[i].host_port)
+			l.v[l.n++] = v[i];
+	qsort(l.v, l.n, sizeof *v, host_port_order);
+	return l;
+}
+
+const struct net_port *port_lookup_next(const struct port_lookup *l, const struct flow *f,
+					const struct net_port *after)
+{
+	size_t at = after ? (size_t)(after - l->v) + 1 : 0, end = l->n;
+
+	while (at < end) {
+		size_t middle = at + (end - at) / 2;
+
+		if (l->v[middle].host_port < f->port)
+			at = middle + 1;
+		else
+			end = middle;
+	}
+	for (; at < l->n && l->v[at].host_port == f->port; at++)
+		if (l->v[at].protocol == f->protocol)
+			return &l->v[at];
+	return NULL;
+}
+
 struct ports {
-	const struct net_port *v;
-	size_t n;
+	struct port_lookup lookup;
 	struct local_prefixes own;
 };
 
@@ -237,13 +271,11 @@ static bool is_to_port(void *arg, const struct flow *f)
 {
 	const struct net_ip any = {.family = f->original_dst.family};
 	const struct ports *ports = arg;
+	const struct net_port *p = NULL;
 
-	for (size_t i = 0; f->protocol == NET_PORT_UDP && i < ports->n; i++) {
-		const struct net_port *p = &ports->v[i];
-
-		if (p->protocol == NET_PORT_UDP && p->host_port == f->port &&
-		    (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
-		     net_ip_equal(&p->host_ip, &f->original_dst)))
+	while (f->protocol == NET_PORT_UDP && (p = port_lookup_next(&ports->lookup, f, p))) {
+		if (!p->host_ip.family || net_ip_equal(&p->host_ip, &any) ||
+		    net_ip_equal(&p->host_ip, &f->original_dst))
 			/* Skip flows to the same port on another host. */
 			return !net_ip_equal(&f->original_dst, &f->end) ||
 			       net_ip_is_loopback(&f->original_dst) ||
@@ -254,7 +286,7 @@ static bool is_to_port(void *arg, const struct flow *f)
 
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
 {
-	struct ports ports = {.v = v, .n = n};
+	struct ports ports = {0};
 	bool udp = false;
 	int rc;
 
@@ -262,9 +294,11 @@ int conntrack_forget(const struct net_port *v, size_t n, struct err *e)
 		udp |= v[i].protocol == NET_PORT_UDP;
 	if (!udp)
 		return 0;
+	ports.lookup = port_lookup_of(v, n);
 	rc = local_prefixes_list(&ports.own, e);
 	if (rc == 0)
 		rc = conntrack_each(is_to_port, &ports, e);
+	free(ports.lookup.v);
 	free(ports.own.v);
 	return rc;
 }

@@ -45,3 +45,14 @@ int conntrack_forget_addresses(const struct net_ip *ips, size_t n, struct err *e
 
 /* Deletes the flows to the UDP ports in `v`. */
 int conntrack_forget(const struct net_port *v, size_t n, struct err *e);
+
+/* Ports by their host port, so that the cost of matching a flow does not grow with a range. */
+struct port_lookup {
+	struct net_port *v; /* a sorted copy, which the caller frees */
+	size_t n;
+};
+struct port_lookup port_lookup_of(const struct net_port *v, size_t n);
+/* Returns the next port after `after`, or the first if it is NULL, with the flow's port and
+ * protocol. */
+const struct net_port *port_lookup_next(const struct port_lookup *l, const struct flow *f,
+					const struct net_port *after);

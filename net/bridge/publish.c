@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "net/bridge/borrow.h"
 #include "net/bridge/conntrack.h"
+#include "net/bridge/port_claim.h"
 #include "net/bridge/ruleset.h"
 #include "net/firewall/loopback6.h"
 #include "net/firewall/nft.h"
@@ -23,6 +24,7 @@
 #include "net/kernel/probe.h"
 
 static const char *const protocols[] = {"tcp", "udp", "sctp"};
+static const int protocol_numbers[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
 
 const char *net_port_protocol_name(enum net_port_protocol protocol)
 {
@@ -65,7 +67,6 @@ static int port_bind(int fd, const struct net_port *p, const struct sockaddr_sto
 int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
 {
 	static const int types[] = {SOCK_STREAM, SOCK_DGRAM, SOCK_STREAM};
-	static const int numbers[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
 	struct net_ip ip = p->host_ip.family ? p->host_ip : (struct net_ip){.family = AF_INET};
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_close int fd = -1;
@@ -75,7 +76,7 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 
 	if (rc < 0)
 		return rc;
-	fd = socket(ip.family, types[p->protocol] | SOCK_CLOEXEC, numbers[p->protocol]);
+	fd = socket(ip.family, types[p->protocol] | SOCK_CLOEXEC, protocol_numbers[p->protocol]);
 	if (fd < 0 && p->protocol == NET_PORT_SCTP && p->host_port) {
 		*ret_fd = -1;
 		return 0;
@@ -91,6 +92,8 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 	if (getsockname(fd, (struct sockaddr *)&at, &n) < 0)
 		return err_sys(e, "cannot publish a port");
 	(void)net_ip_from_sockaddr((struct sockaddr *)&at, &ip, &p->host_port);
+	if (port_is_claimed(h, p))
+		return bind_failed(&ip, p, -EADDRINUSE, e);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
 }
@@ -154,50 +157,89 @@ static void add_base(struct buf *s, const char *tag)
 		buf_addf(s, "add rule inet shoal_%s %s\n", tag, rules[i]);
 }
 
-static void add_element(struct buf *s, const char *verb, const char *tag, const struct net_port *p)
+enum port_set { SET_PORTS, SET_PORTS_AT, SET_DIRECT, SET_ATTACHED, PORT_SETS };
+
+static enum port_set port_set_of(const struct net_port *p)
 {
-	bool one = !net_port_is_everywhere(p), six = p->to.family == AF_INET6;
+	if (p->attached.ip.family)
+		return SET_ATTACHED;
+	if (!p->host_port)
+		return SET_DIRECT;
+	return net_port_is_everywhere(p) ? SET_PORTS : SET_PORTS_AT;
+}
+
+static void add_element(struct buf *s, const struct net_port *p, bool with_value)
+{
+	const enum port_set set = port_set_of(p);
 	char at[NET_IP_TEXT], to[NET_IP_TEXT], subnet[NET_PREFIX_TEXT];
 
 	net_ip_format(&p->to, to);
-	buf_addf(s, "%s element inet shoal_%s ", verb, tag);
-	if (p->attached.ip.family) {
-		buf_addf(s, "attached%d { %s . %s }\n", six ? 6 : 4, to,
-			 net_prefix_format(&p->attached, subnet));
+	if (set == SET_ATTACHED) {
+		buf_addf(s, "%s . %s", to, net_prefix_format(&p->attached, subnet));
 		return;
 	}
-	if (!p->host_port) {
-		buf_addf(s, "direct%d { %s . %s . %u }\n", six ? 6 : 4, to, protocols[p->protocol],
-			 p->to_port);
+	if (set == SET_DIRECT) {
+		buf_addf(s, "%s . %d . %u", to, protocol_numbers[p->protocol], p->to_port);
 		return;
 	}
-	buf_addf(s, "%s%s { %s%s%s . %u", one ? "ports_at" : "ports", six ? "6" : "",
-		 one ? net_ip_format(&p->host_ip, at) : "", one ? " . " : "",
-		 protocols[p->protocol], p->host_port);
-	if (*verb != 'd')
+	if (set == SET_PORTS_AT)
+		buf_addf(s, "%s . ", net_ip_format(&p->host_ip, at));
+	/* nft would read /etc/protocols again for each name. */
+	buf_addf(s, "%d . %u", protocol_numbers[p->protocol], p->host_port);
+	if (with_value)
 		buf_addf(s, " : %s . %u", to, p->to_port);
-	buf_adds(s, " }\n");
+}
+
+/* Writes one command for each set, which nft handles much faster than one for each element. */
+static void add_elements(struct buf *s, bool adds, const char *tag, const struct net_port *v,
+			 size_t n)
+{
+	static const char *const names[PORT_SETS * 2] = {"ports",     "ports6",   "ports_at",
+							 "ports_at6", "direct4",  "direct6",
+							 "attached4", "attached6"};
+
+	for (unsigned set = 0; set < ARRAY_LEN(names); set++) {
+		bool begun = false;
+
+		for (size_t i = 0; i < n; i++) {
+			if (port_set_of(&v[i]) * 2 + (v[i].to.family == AF_INET6) != set)
+				continue;
+			if (begun)
+				buf_adds(s, ",\n");
+			else
+				buf_addf(s, "%s element inet shoal_%s %s { ",
+					 adds ? "add" : "delete", tag, names[set]);
+			add_element(s, &v[i], adds);
+			begun = true;
+		}
+		if (begun)
+			buf_adds(s, " }\n");
+	}
 }
 
 void nft_ports(struct buf *s, const char *tag, const struct net_port *v, size_t n)
 {
 	add_base(s, tag);
-	for (size_t i = 0; i < n; i++)
-		add_element(s, "add", tag, &v[i]);
+	add_elements(s, true, tag, v, n);
 }
 
-static int run_elements(const char *verb, const char *tag, bool base, const struct net_port *v,
-			size_t n, struct err *e)
+/* The parts of a transaction, in their order. */
+enum { RUN_BASE = 1 << 0, RUN_ADD = 1 << 1, RUN_DELETE = 1 << 2 };
+
+static int run_elements(unsigned parts, const char *tag, const struct net_port *v, size_t n,
+			struct err *e)
 {
-	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT + 2 * n * NFT_PORT_BYTES);
 
 	/* Another program may have just deleted the table. The agent restores the rest of it. */
-	if (base)
+	if (parts & RUN_BASE) {
 		nft_base(&s, tag);
-	if (base)
 		add_base(&s, tag);
-	for (size_t i = 0; i < n; i++)
-		add_element(&s, verb, tag, &v[i]);
+	}
+	if (parts & RUN_ADD)
+		add_elements(&s, true, tag, v, n);
+	if (parts & RUN_DELETE)
+		add_elements(&s, false, tag, v, n);
 	if (buf_status(&s) < 0)
 		return err_set(e, -EMSGSIZE, "too many ports for one nftables transaction");
 	return nft_run(buf_text(&s), e);
@@ -217,21 +259,53 @@ static bool translates(const struct net_port *v, size_t n, uint8_t family)
 	return false;
 }
 
-/* Another thread has just created the chains, or a crash has left an element. */
-static int ports_replace(const struct net_host *h, const struct net_port *v, size_t n,
-			 struct err *e)
+/*
+ * Deletes those of the elements that exist. A missing one fails a transaction, unless that adds it
+ * first. This fails in turn if a key has another value, which bisection then finds.
+ */
+static int elements_delete(const char *tag, const struct net_port *v, size_t n, struct err *e)
 {
-	int rc = net_ports_remove(h, v, n, e);
+	size_t count = n;
 
-	if (rc == 0)
-		rc = run_elements("add", h->tag, false, v, n, e);
-	if (rc != -EEXIST)
-		return rc;
-	/* An attached subnet overlaps one that the container joined earlier. Do without it. */
-	rc = 0;
-	for (size_t i = 0; i < n && rc == 0; i++) {
-		rc = run_elements("add", h->tag, false, &v[i], 1, e);
-		if (rc == -EEXIST && v[i].attached.ip.family)
+	while (n > 0) {
+		int rc = run_elements(RUN_DELETE, tag, v, count, e);
+
+		if (rc < 0 && rc != -ENOENT)
+			return rc;
+		if (rc < 0 && count > 1 &&
+		    run_elements(RUN_ADD | RUN_DELETE, tag, v, count, e) < 0) {
+			bool in_maps = translates(v, n, AF_INET) || translates(v, n, AF_INET6);
+			auto_free char *list = xasprintf("list chain inet shoal_%s %s\n", tag,
+							 in_maps ? "dnat_in" : "forward");
+			auto_buf listing = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+			if (nft_request(list, 0, &listing, NULL) ==
+			    -ENOENT) /* the sets are gone too */
+				return 0;
+			count /= 2;
+			continue;
+		}
+		v += count;
+		n -= count;
+		count = MIN_OF(2 * count, n);
+	}
+	return 0;
+}
+
+/* Another thread has just created the chains, or a crash has left an element. */
+static int ports_replace(const char *tag, const struct net_port *v, size_t n, struct err *e)
+{
+	int rc = elements_delete(tag, v, n, e);
+
+	for (size_t i = 0, end; i < n && rc == 0; i = end) {
+		bool attached = port_set_of(&v[i]) == SET_ATTACHED;
+
+		end = i + 1;
+		while (!attached && end < n && port_set_of(&v[end]) != SET_ATTACHED)
+			end++;
+		rc = run_elements(RUN_ADD, tag, v + i, end - i, e);
+		/* Do without a subnet that overlaps one that the container joined earlier. */
+		if (rc == -EEXIST && attached)
 			rc = 0;
 	}
 	return rc;
@@ -247,11 +321,11 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc < 0 || n == 0)
 		return rc;
-	rc = run_elements("add", h->tag, false, v, n, e);
+	rc = run_elements(RUN_ADD, h->tag, v, n, e);
 	if (rc == -ENOENT)
-		rc = run_elements("add", h->tag, true, v, n, e);
+		rc = run_elements(RUN_BASE | RUN_ADD, h->tag, v, n, e);
 	if (rc == -EEXIST)
-		rc = ports_replace(h, v, n, e);
+		rc = ports_replace(h->tag, v, n, e);
 	if (rc == 0 && translates(v, n, AF_INET))
 		rc = link_ip4_switch(bridge, "route_localnet", true, e);
 	if (rc == 0 && translates(v, n, AF_INET6))
@@ -269,14 +343,7 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc < 0 || n == 0)
 		return rc;
-	rc = run_elements("delete", h->tag, false, v, n, e);
-	if (rc != -ENOENT)
-		return forget(rc, v, n, e);
-	/* One element was missing, which failed the transaction. Delete them one at a time. */
-	rc = 0;
-	for (size_t i = 0; i < n && (rc == 0 || rc == -ENOENT); i++)
-		rc = run_elements("delete", h->tag, false, &v[i], 1, e);
-	return forget(rc == -ENOENT ? 0 : rc, v, n, e);
+	return forget(elements_delete(h->tag, v, n, e), v, n, e);
 }
 
 int net_flows_forget(const struct net_host *h, const struct net_ip *ips, size_t n, struct err *e)

@@ -125,16 +125,14 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 
 struct untranslated {
 	const struct net_rules *rules;
+	struct port_lookup ports;
 	struct local_prefixes own;
 };
 
 static bool is_to_port(const struct untranslated *u, const struct flow *f)
 {
-	for (size_t i = 0; i < u->rules->port_count; i++) {
-		const struct net_port *p = &u->rules->ports[i];
-
-		if (p->host_port && p->host_port == f->port && p->protocol == f->protocol &&
-		    p->to.family == f->original_dst.family &&
+	for (const struct net_port *p = NULL; (p = port_lookup_next(&u->ports, f, p));) {
+		if (p->to.family == f->original_dst.family &&
 		    (net_port_is_everywhere(p) || net_ip_equal(&p->host_ip, &f->original_dst)))
 			return net_ip_is_loopback(&f->original_dst) ||
 			       local_prefixes_have(&u->own, &f->original_dst);
@@ -164,13 +162,14 @@ static bool is_untranslated(void *arg, const struct flow *f)
 int net_rules_flows_forget(const struct net_host *h, const struct net_rules *r, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
-	struct untranslated u = {.rules = r};
+	struct untranslated u = {.rules = r, .ports = port_lookup_of(r->ports, r->port_count)};
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
 	if (rc == 0)
 		rc = local_prefixes_list(&u.own, e);
 	if (rc == 0)
 		rc = conntrack_each(is_untranslated, &u, e);
+	free(u.ports.v);
 	free(u.own.v);
 	return rc < 0 ? err_wrap(e, "cannot reset the flows that began without Shoal's rules") : 0;
 }

@@ -359,7 +359,7 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 {
 	bool forwards = r->bridge_count > 0 || r->mesh;
 	int guard = forwards && h->forward_guard ? guard_is_needed(h, r, e) : 0;
-	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
+	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT + r->port_count * NFT_PORT_BYTES);
 
 	if (guard < 0)
 		return guard;

@@ -32,3 +32,4 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 void nft_base(struct buf *s, const char *tag);
 /* Appends commands that create the chains and maps for the published ports `v`. In publish.c. */
 void nft_ports(struct buf *s, const char *tag, const struct net_port *v, size_t n);
+#define NFT_PORT_BYTES 200 /* the most that one port adds to a script */

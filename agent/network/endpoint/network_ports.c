@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/network/endpoint/container.h"
 #include "agent/network/overlay/mesh.h"
@@ -15,7 +16,7 @@
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/network.h"
-#include "base/limits/swarm/resources.h"
+#include "base/limits/network/ports.h"
 #include "base/parse.h"
 #include "model/swarm/service.h"
 #include "net/kernel/probe.h"
@@ -122,8 +123,11 @@ static int count(void *arg, struct port_request *w, struct err *e)
 {
 	size_t *n = arg;
 
-	if (++n[FAMILY_AT(w->port.host_ip.family)] > LIMIT_SERVICE_PORTS)
-		return err_set(e, -EINVAL, "more than %u published ports", LIMIT_SERVICE_PORTS);
+	if (++n[FAMILY_AT(w->port.host_ip.family)] > LIMIT_CONTAINER_PORTS)
+		return err_set(e, -EINVAL,
+			       "HostConfig.PortBindings has more than %u published ports: publish "
+			       "fewer, or use --network host",
+			       LIMIT_CONTAINER_PORTS);
 	return 0;
 }
 
@@ -203,16 +207,22 @@ static bool ports_target(void *arg, struct net_relay6to4_target *ret)
 static void port_release(struct net_published *p)
 {
 	net_relay6to4_end(TAKE_PTR(p->relay6to4));
+	port_claim_free(TAKE_PTR(p->claim));
 	fd_close_at(&p->fd);
 }
 
 /* Whether the container already holds this same binding, as with `-p 80:80 -p [::]:80:80`. */
 static bool is_held_already(const struct net_sandbox *sandbox, const struct net_port *p)
 {
-	LIST_EACH (held, &sandbox->ports)
-		if (ports_collide(&held->port, p) && held->port.to_port == p->to_port &&
-		    net_ip_equal(&held->port.host_ip, &p->host_ip))
+	/* The bindings of one container port are reserved one after another. */
+	for (size_t i = sandbox->ports.n; i-- > 0;) {
+		const struct net_port *held = &sandbox->ports.v[i].port;
+
+		if (held->to_port != p->to_port)
+			break;
+		if (ports_collide(held, p) && net_ip_equal(&held->host_ip, &p->host_ip))
 			return true;
+	}
 	return false;
 }
 
@@ -222,8 +232,11 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
 				    NET_GATEWAY_ROUTED;
+	/* The event loop is in the host's namespace. Entering that would cost more than the port.
+	 */
+	const struct net_host host = {.netns_fd = -1, .tag = sandbox->nets->tag};
 	struct net_published taken = {.fd = -1};
-	int rc = routed ? 0 : net_port_hold(&sandbox->nets->host, p, &taken.fd, e);
+	int rc = routed ? 0 : net_port_hold(&host, p, &taken.fd, e);
 
 	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(sandbox, p))
 		return 0;
@@ -235,6 +248,11 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 	if (rc < 0) {
 		port_release(&taken);
 		return rc;
+	}
+	/* A new descriptor has the lowest free number, so at least that many are open. */
+	if (!taken.relay6to4 && taken.fd > sysconf(_SC_OPEN_MAX) * LIMIT_PORT_FILES_PERCENT / 100) {
+		taken.claim = port_claim_new(&host, p);
+		fd_close_at(&taken.fd);
 	}
 	taken.port = *p;
 	if (routed)
@@ -301,15 +319,13 @@ static int hold_request(void *arg, struct port_request *w, struct err *e)
 
 static int names_ipv6(void *arg, struct port_request *w, struct err *e)
 {
-	const struct net_port *p = arg;
-
-	return w->port.host_ip.family == AF_INET6 && w->port.protocol == p->protocol &&
-	       w->port.to_port == p->to_port;
+	return w->port.host_ip.family == AF_INET6;
 }
 
 struct held_before {
 	struct net_sandbox *sandbox;
 	const struct container *c;
+	const char *key; /* of the port in c->ports */
 };
 
 /*
@@ -320,9 +336,10 @@ static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
 	const struct net_ep *ep = sandbox_ports_endpoint(h->sandbox);
+	const struct port_bindings *given = MAP_GET(&h->c->host.port_bindings, h->key);
 	bool requested = port_needs_relay6to4(ep, &w->port) &&
 			 (ep_binding(ep).family == AF_INET6 ||
-			  each_port(h->c, names_ipv6, &w->port, NULL) > 0);
+			  (given && each_binding(h->key, given, names_ipv6, NULL, NULL) > 0));
 
 	return hold_at(h->sandbox, &w->port, requested, e);
 }
@@ -340,7 +357,7 @@ int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, s
 		rc = each_port(c, hold_request, sandbox, e);
 	for (size_t i = 0; rc == 0 && i < c->ports.n; i++)
 		rc = each_binding(c->ports.v[i].key, &c->ports.v[i].value, hold_again,
-				  &(struct held_before){sandbox, c}, e);
+				  &(struct held_before){sandbox, c, c->ports.v[i].key}, e);
 	if (rc != -EADDRINUSE)
 		sandbox->refused.host_port = 0;
 	if (rc < 0)
@@ -371,6 +388,8 @@ static void port_refusal_run(struct net_op *op)
 {
 	net_port_name_user(&op->host, &container_of(op, struct port_refusal, op)->port,
 			   &op->job.err);
+	/* Clients match this phrase, which Docker uses for the ports of other programs. */
+	(void)err_wrap(&op->job.err, "address already in use");
 }
 
 void network_ports_refuse(struct networks *nets, const char *container, engine_done done, void *arg,

@@ -1,8 +1,9 @@
 /*
  * The published ports of containers.
  *
- * These functions parse, reserve and report host ports. Each port is reserved with a bound socket.
- * network_connect.c sets up the forwarding through net/bridge/publish.h.
+ * These functions parse, reserve and report host ports. Each port is reserved with a bound socket,
+ * or with a claim if descriptors are scarce. network_connect.c sets up the forwarding through
+ * net/bridge/publish.h.
  */
 #pragma once
 

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/limits/network/balancer.h"
+#include "net/bridge/port_claim.h"
 #include "net/kernel/probe.h"
 
 /* A hash key, so it must not contain padding. */
@@ -23,8 +24,9 @@ struct mesh_port {
 	uint32_t service;
 	struct net_service_port *wanted; /* set during a change that includes it */
 	bool taken;
-	int fd;    /* -1 beyond the socket limit, where the port is only checked to be free */
-	char *why; /* set if another program holds the port */
+	int fd;                                        /* -1 beyond the socket limit */
+	struct port_claim *claim;                      /* replaces the socket there */
+	char *why;                                     /* set if another program holds the port */
 	struct mesh_port *prev, *next;                 /* in `of_service` */
 	struct mesh_port *refused_prev, *refused_next; /* in `refused` while `why` is set */
 	UT_hash_handle hh;
@@ -63,6 +65,7 @@ static void mesh_port_free(struct mesh_ports *ports, struct mesh_port *p)
 	refusal_clear(ports, p);
 	ports->sockets -= p->fd >= 0;
 	fd_close_at(&p->fd);
+	port_claim_free(p->claim);
 	free(p);
 }
 
@@ -154,8 +157,10 @@ static void mesh_port_take(struct mesh_ports *ports, struct mesh_port *p, const 
 	struct err e = ERR_INIT;
 
 	p->taken = net_port_hold(h, &port, &p->fd, &e) != -EADDRINUSE;
-	if (p->fd >= 0 && ports->sockets >= sockets_most())
+	if (p->fd >= 0 && ports->sockets >= sockets_most()) {
+		p->claim = port_claim_new(h, &port);
 		fd_close_at(&p->fd);
+	}
 	ports->sockets += p->fd >= 0;
 	if (p->taken) {
 		refusal_clear(ports, p);

@@ -104,14 +104,6 @@ void sandbox_gateway_want(struct net_sandbox *sandbox)
 		sandbox->nets->outdated(sandbox->nets->engine, c);
 }
 
-bool ports_collide(const struct net_port *a, const struct net_port *b)
-{
-	return a->protocol == b->protocol && a->host_port == b->host_port &&
-	       FAMILY_AT(a->host_ip.family) == FAMILY_AT(b->host_ip.family) &&
-	       (net_port_is_everywhere(a) || net_port_is_everywhere(b) ||
-		net_ip_equal(&a->host_ip, &b->host_ip));
-}
-
 const struct container *network_port_holder(const struct networks *nets, const struct net_port *p)
 {
 	struct container *c;

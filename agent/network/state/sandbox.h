@@ -41,7 +41,5 @@ struct net_ep *sandbox_gateway_now(const struct net_sandbox *sandbox);
  */
 void sandbox_gateway_want(struct net_sandbox *sandbox);
 
-/* Whether the two ports conflict on the host. */
-bool ports_collide(const struct net_port *a, const struct net_port *b);
 /* Returns the container that holds a port conflicting with `p`, or NULL. */
 const struct container *network_port_holder(const struct networks *nets, const struct net_port *p);

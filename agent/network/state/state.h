@@ -22,7 +22,7 @@
 #include "base/multimap.h"
 #include "model/allocation/ipam.h"
 #include "net/bridge/bridge.h"
-#include "net/bridge/publish.h"
+#include "net/bridge/port_claim.h"
 #include "net/bridge/relay6to4.h"
 #include "net/dns/dns_server.h"
 #include "net/firewall/watch.h"
@@ -133,6 +133,7 @@ struct net_ep {
 struct net_published {
 	struct net_port port;
 	int fd;                          /* the socket that reserves it, or -1 */
+	struct port_claim *claim;        /* reserves it instead, or NULL */
 	struct net_relay6to4 *relay6to4; /* NULL if the kernel forwards the port */
 };
 
