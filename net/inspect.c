@@ -129,7 +129,8 @@ static int mesh_port_check(const struct maps *m, const struct net_service_port *
 	const uint8_t port[8] = {numbers[p->protocol], [4] = (uint8_t)(p->published >> 8),
 				 (uint8_t)p->published};
 	const struct net_service *s = m->service;
-	size_t size = at && s->on.n && s->on.v[0].len ? net_ip_size(at->family) : 0;
+	const struct net_prefix *on = at ? net_service_port_at(s, p, at) : NULL;
+	size_t size = on && on->len ? net_ip_size(at->family) : 0;
 	uint8_t key[sizeof at->b + sizeof port];
 	int rc = key_check(m, "exits", port, sizeof port, e);
 

@@ -16,4 +16,3 @@
 #define LIMIT_COMPOSE_EXTENDS 16u     /* length of a chain of `extends` or `include` */
 #define LIMIT_COMPOSE_SERVICES 1000u  /* services of a stack */
 #define LIMIT_COMPOSE_PROBLEMS 100u   /* problems reported for one stack */
-#define LIMIT_COMPOSE_PORTS 1000u     /* ports in one range */

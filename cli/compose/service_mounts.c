@@ -1,136 +1,14 @@
 /*
- * A service's ports, mounts, networks, secrets and configs, in their short and long syntax.
+ * A service's mounts, networks, secrets and configs, in their short and long syntax.
  */
 #include <string.h>
 
-#include "base/limits/cli.h"
 #include "base/mem.h"
 #include "base/parse.h"
 #include "cli/compose/stack_impl.h"
 #include "cli/text.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
-
-/* Ports */
-
-static bool mounts_range_read(const char *text, uint16_t *first, uint16_t *last)
-{
-	return port_range_parse(text, NULL, first, last) == 0 && *first &&
-	       (unsigned)(*last - *first) < LIMIT_COMPOSE_PORTS;
-}
-
-/* Parses "[PUBLISHED:]TARGET[/PROTOCOL]", where each port may be a range. */
-static void mounts_port_short(struct compose_project *p, const struct compose_node *n,
-			      struct endpoint_spec *ep)
-{
-	auto_free char *text = xstrdup(n->text);
-	char *slash = strchr(text, '/');
-	enum port_protocol protocol = PORT_TCP;
-	uint16_t t1, t2, p1 = 0, p2 = 0;
-	char *colon;
-
-	if (slash)
-		*slash++ = 0;
-	colon = strrchr(text, ':');
-	if (colon) {
-		*colon++ = 0;
-		if (strncmp(text, "0.0.0.0:", 8) == 0) /* the wildcard address is the default */
-			memmove(text, text + 8, strlen(text + 8) + 1);
-		else if (strncmp(text, "[::]:", 5) == 0)
-			memmove(text, text + 5, strlen(text + 5) + 1);
-		else if (*text == ':') /* an empty address, as an unset variable leaves it */
-			memmove(text, text + 1, strlen(text));
-		if (strchr(text, ':') || strchr(text, '.')) {
-			compose_problem(p, n,
-					"port %s: services are published on all of a node's "
-					"addresses; remove the address",
-					n->text);
-			return;
-		}
-	}
-	if (!mounts_range_read(colon ? colon : text, &t1, &t2) ||
-	    (colon && *text && !mounts_range_read(text, &p1, &p2)) ||
-	    (p1 && t1 != t2 && p2 - p1 != t2 - t1) || (p1 != p2 && t1 == t2) ||
-	    (slash && port_protocol_parse(slash, &protocol) < 0)) {
-		compose_problem(p, n,
-				"invalid port %.60s: it must be [PUBLISHED:]TARGET[/PROTOCOL]",
-				n->text);
-		return;
-	}
-	for (uint32_t i = 0; t1 + i <= t2; i++) {
-		struct port_config *port = LIST_ADD(&ep->ports);
-
-		port->target = t1 + i;
-		port->published = p1 ? p1 + i : 0;
-		port->protocol = protocol;
-	}
-}
-
-#define PORT(data) ((struct port_config *)(data))
-
-static STACK_KEY(port_number)
-{
-	int64_t v = 0;
-
-	compose_number(p, n, 1, 65535, &v);
-	*(*n->key == 't' ? &PORT(data)->target : &PORT(data)->published) = (uint32_t)v;
-}
-
-static STACK_KEY(port_protocol)
-{
-	if (n->type != COMPOSE_TEXT || port_protocol_parse(n->text, &PORT(data)->protocol) < 0)
-		compose_problem(p, n, "protocol must be tcp, udp or sctp");
-}
-
-static STACK_KEY(port_mode)
-{
-	static const char *const names[] = {"ingress", "host"};
-	size_t i = 0;
-
-	compose_choice(p, n, names, ARRAY_LEN(names), &i);
-	PORT(data)->mode = i ? PUBLISH_HOST : PUBLISH_INGRESS;
-}
-
-static STACK_KEY(port_name)
-{
-	compose_text(p, n, &PORT(data)->name);
-}
-
-static const struct compose_key port_keys[] = {
-	{.name = "target", .fn = port_number},
-	{.name = "published", .fn = port_number},
-	{.name = "protocol", .fn = port_protocol},
-	{.name = "mode", .fn = port_mode},
-	{.name = "name", .fn = port_name},
-	{.name = "app_protocol", .why = "it has no effect", .harmless = true},
-	{.name = "host_ip",
-	 .plain = "0.0.0.0 ::",
-	 .why = "services are published on all of a node's addresses"},
-};
-
-STACK_KEY(stack_ports)
-{
-	struct service_spec *s = MAKER(data)->spec;
-
-	if (n->type != COMPOSE_LIST) {
-		compose_problem(p, n, "ports must be a list");
-		return;
-	}
-	if (!s->endpoint)
-		s->endpoint = xcalloc(1, sizeof *s->endpoint);
-	for (size_t i = 0; i < n->n; i++) {
-		struct port_config *port;
-
-		if (n->v[i]->type == COMPOSE_TEXT) {
-			mounts_port_short(p, n->v[i], s->endpoint);
-			continue;
-		}
-		port = LIST_ADD(&s->endpoint->ports);
-		compose_keys(p, n->v[i], port_keys, ARRAY_LEN(port_keys), port);
-		if (!port->target)
-			compose_problem(p, n->v[i], "a port must have a target");
-	}
-}
 
 /* Mounts */
 

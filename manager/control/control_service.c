@@ -152,6 +152,9 @@ static int features_check(struct control *c, const struct service_spec *spec, st
 		what = xasprintf("the label %s", l->name);
 		rc = control_feature_need(c, l->manager_level, what, e);
 	}
+	if (rc == 0 && frontend_addresses_name_ports(&spec->labels))
+		rc = control_feature_need(c, FEATURE_PORT_ADDRESSES,
+					  "a port in the label " PUBLISH_ON_LABEL, e);
 	if (rc == 0)
 		control_volume_warn(c, spec);
 	return rc;

@@ -19,4 +19,5 @@
 #define FEATURE_ISOLATED_TASKS 7u /* task_spec.isolated */
 #define FEATURE_GO_TEMPLATES 7u   /* templates with more than fields and conditions */
 #define FEATURE_SECRET_ENV 7u     /* secrets as environment variables */
+#define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
 #define FEATURE_LEVEL 7u          /* the level of this version */

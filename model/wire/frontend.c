@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "base/mem.h"
+#include "base/parse.h"
 #include "base/strset.h"
 #include "model/swarm/cluster.h"
 #include "model/value/labels.h"
@@ -27,10 +28,39 @@ static int on_parse(const char *text, struct net_prefix *ret)
 	return 0;
 }
 
+bool publish_address_parse(const char *text, struct publish_address *ret)
+{
+	const bool six = *text == '[';
+	const char *end = strstr(text, six ? "]:" : ":");
+	auto_free char *ip = end ? xstrndup(text + six, (size_t)(end - text - six)) : NULL;
+	enum port_protocol protocol = PORT_TCP;
+
+	if (!end || net_ip_parse(ip, &ret->ip) < 0 ||
+	    net_ip_equal(&ret->ip, &(struct net_ip){.family = ret->ip.family}) ||
+	    port_range_parse(end + six + 1, &end, &ret->first, &ret->last) < 0 || !ret->first ||
+	    (*end && (*end != '/' || port_protocol_parse(end + 1, &protocol) < 0)))
+		return false;
+	ret->protocol = (uint8_t)protocol;
+	return true;
+}
+
+bool frontend_addresses_name_ports(const struct strmap *labels)
+{
+	const char *list = str_or_empty(strmap_get(labels, PUBLISH_ON_LABEL));
+	auto_free char *first = xstrndup(list, strcspn(list, ","));
+
+	return publish_address_parse(first + strspn(first, " "), &(struct publish_address){0});
+}
+
+/*
+ * Either all entries name ports, or none. An older node skips those that do, and is then left with
+ * no address at all, so it never opens a port too widely.
+ */
 static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 {
 	auto_free char *list = xstrdup(strmap_get(labels, PUBLISH_ON_LABEL));
 	char text[NET_PREFIX_TEXT], *rest = list;
+	const bool by_port = frontend_addresses_name_ports(labels);
 
 	for (unsigned n = 0; rest; n++) {
 		const char *item = strsep(&rest, ",");
@@ -41,7 +71,18 @@ static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
 				       "the label " PUBLISH_ON_LABEL
 				       " has more than %u entries: use subnets instead",
 				       LIMIT_PUBLISH_ON);
-		if (on_parse(item + strspn(item, " "), &p) < 0)
+		item += strspn(item, " ");
+		if (publish_address_parse(item, &(struct publish_address){0}) != by_port)
+			return err_set(e, -EINVAL,
+				       "either all entries of the label " PUBLISH_ON_LABEL
+				       " must name a port, like 127.0.0.1:8080, or none: \"%.60s\" "
+				       "differs from the first",
+				       item);
+		if (by_port) {
+			strs_add(ret, item);
+			continue;
+		}
+		if (on_parse(item, &p) < 0)
 			return err_set(e, -EINVAL,
 				       "the label " PUBLISH_ON_LABEL " must list addresses or "
 				       "subnets, like 127.0.0.1,10.1.0.0/16: \"%.60s\" is neither",

@@ -8,7 +8,13 @@
  */
 #pragma once
 
+#include "model/value/publish_address.h"
 #include "model/wire/session.h"
+
+/* Parses "ADDRESS:PORT[-PORT][/PROTOCOL]". Returns false for other text, or a wildcard address. */
+bool publish_address_parse(const char *text, struct publish_address *ret);
+/* Returns whether the entries of a valid label shoal.publish.on name ports. */
+bool frontend_addresses_name_ports(const struct strmap *labels);
 
 /* Returns whether the service publishes ports in the routing mesh. `s` may be NULL. */
 bool service_in_mesh(const struct service *s);

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/table/table.h"
+#include "model/value/publish_address.h"
 #include "net/bridge/publish.h"
 #include "net/kernel/probe.h"
 
@@ -58,12 +59,22 @@ struct net_service {
 	struct net_backends nodes;
 	LIST_OF(struct net_service_port) ports;
 	LIST_OF(struct net_kept_target) kept;
-	LIST_OF(struct net_prefix) on;   /* host addresses to publish on; must not overlap */
+	/* Host addresses to publish on. Only a final wildcard may overlap others, given `bound`. */
+	LIST_OF(struct net_prefix) on;
+	LIST_OF(struct publish_address)
+	bound;                           /* ports with addresses of their own, in any family */
 	struct net_link_addresses links; /* the host's addresses in `on`, unless that is all */
 	LIST_OF(struct net_task_subnet) attached; /* those of one task must not overlap */
 	bool translate;
 };
 void net_service_free(struct net_service *s);
+/* Returns whether the port is published on `on`, which is an item of s->on. */
+bool net_service_port_is_on(const struct net_service *s, const struct net_service_port *p,
+			    const struct net_prefix *on);
+/* Returns the item of s->on by which the port is published on `ip`, or NULL. */
+const struct net_prefix *net_service_port_at(const struct net_service *s,
+					     const struct net_service_port *p,
+					     const struct net_ip *ip);
 /* Returns whether the service is published on only some addresses, and `ip` is among them. */
 bool net_service_is_restricted_to(const struct net_service *s, const struct net_ip *ip);
 

@@ -32,9 +32,35 @@ void net_service_free(struct net_service *s)
 	free(s->ports.v);
 	free(s->kept.v);
 	free(s->on.v);
+	free(s->bound.v);
 	free(s->links.v);
 	free(s->attached.v);
 	free(s);
+}
+
+bool net_service_port_is_on(const struct net_service *s, const struct net_service_port *p,
+			    const struct net_prefix *on)
+{
+	bool is_bound = false;
+
+	LIST_EACH (b, &s->bound) {
+		if (b->protocol != p->protocol || p->published < b->first || p->published > b->last)
+			continue;
+		if (net_ip_equal(&b->ip, &on->ip))
+			return true;
+		is_bound = true;
+	}
+	return !s->bound.n || (!is_bound && on->len == 0);
+}
+
+const struct net_prefix *net_service_port_at(const struct net_service *s,
+					     const struct net_service_port *p,
+					     const struct net_ip *ip)
+{
+	LIST_EACH (on, &s->on)
+		if (net_prefix_contains(on, ip) && net_service_port_is_on(s, p, on))
+			return on;
+	return NULL;
 }
 
 bool net_service_is_restricted_to(const struct net_service *s, const struct net_ip *ip)

@@ -87,9 +87,11 @@ static void service_add(struct survey *y, const struct net_service *s)
 static bool service_port_is_at(const struct survey *y, const struct service_port *d,
 			       const struct net_ip *ip)
 {
-	for (size_t i = 0; d->open && i < d->open->on.n; i++)
-		if (net_prefix_contains(&d->open->on.v[i], ip) && local_prefixes_have(&y->own, ip))
-			return true;
+	const struct net_service_port port = {.protocol = d->key.protocol,
+					      .published = d->key.port};
+
+	if (d->open && net_service_port_at(d->open, &port, ip) && local_prefixes_have(&y->own, ip))
+		return true;
 	return net_mesh_is_pair(ip);
 }
 

@@ -225,6 +225,8 @@ static void port_items(const struct net_service *s, const struct net_service_por
 	if (p->closed)
 		return;
 	LIST_EACH (on, &s->on) {
+		if (!net_service_port_is_on(s, p, on))
+			continue;
 		if (on->len == 0)
 			balance_item(ret, "ports", "%s : 0x%x", key, MARK_NODES + s->number);
 		else

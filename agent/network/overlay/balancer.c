@@ -300,7 +300,9 @@ static bool backends_lost(const struct net_backends *was, const struct net_backe
 
 static bool service_ports_changed(const struct net_service *was, const struct net_service *is)
 {
-	if (was->ports.n != is->ports.n || was->on.n != is->on.n ||
+	if (was->ports.n != is->ports.n || was->on.n != is->on.n || was->bound.n != is->bound.n ||
+	    (is->bound.n &&
+	     memcmp(was->bound.v, is->bound.v, is->bound.n * sizeof *is->bound.v) != 0) ||
 	    (is->on.n && memcmp(was->on.v, is->on.v, is->on.n * sizeof *is->on.v) != 0))
 		return true;
 	for (size_t i = 0; i < is->ports.n; i++) {

@@ -19,6 +19,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/balancer.h"
 #include "base/log.h"
+#include "model/wire/frontend.h"
 #include "net/balance/mesh.h"
 #include "net/firewall/foreign_firewall.h"
 
@@ -189,13 +190,22 @@ struct net_service_port mesh_port_of(const struct port_config *p)
 
 static void service_ports_add(const struct session_frontend *f, struct net_service *ret)
 {
-	struct net_prefix on = {.ip.family = ret->family};
+	STRS_EACH (text, &f->on) {
+		struct publish_address bound = {0};
+		struct net_prefix on;
 
-	if (!f->on.n)
-		on_add(&on, ret);
-	STRS_EACH (text, &f->on)
-		if (net_prefix_parse(text, &on) == 0 && on.ip.family == ret->family)
+		if (publish_address_parse(text, &bound)) {
+			*LIST_ADD(&ret->bound) = bound;
+			on = (struct net_prefix){
+				.ip = bound.ip, .len = (uint8_t)(8 * net_ip_size(bound.ip.family))};
+		} else if (net_prefix_parse(text, &on) < 0) {
+			continue;
+		}
+		if (on.ip.family == ret->family)
 			on_add(&on, ret);
+	}
+	if (f->on.n == ret->bound.n)
+		*LIST_ADD(&ret->on) = (struct net_prefix){.ip.family = ret->family};
 	LIST_EACH (p, &f->ports)
 		*LIST_ADD(&ret->ports) = mesh_port_of(p);
 }
@@ -484,13 +494,11 @@ const char *mesh_port_refusal(const struct networks *nets, const struct net_serv
 
 static bool service_holds(const struct net_service *s, const struct net_port *p)
 {
-	bool there = false;
-
-	LIST_EACH (on, &s->on)
-		there |= net_port_is_everywhere(p) || net_prefix_contains(on, &p->host_ip);
 	LIST_EACH (held, &s->ports)
-		if (there && held->protocol == p->protocol && held->published == p->host_port)
-			return true;
+		if (held->protocol == p->protocol && held->published == p->host_port)
+			return net_port_is_everywhere(p)
+				       ? s->on.n > 0
+				       : net_service_port_at(s, held, &p->host_ip) != NULL;
 	return false;
 }
 

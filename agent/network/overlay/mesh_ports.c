@@ -94,13 +94,15 @@ void mesh_ports_free(struct mesh_ports *ports)
 	*ports = (struct mesh_ports){0};
 }
 
-static void want_at(struct mesh_ports *ports, struct net_service *s, const struct net_ip *ip,
-		    struct mesh_port_list *ret)
+static void want_at(struct mesh_ports *ports, struct net_service *s, const struct net_prefix *on,
+		    const struct net_ip *ip, struct mesh_port_list *ret)
 {
 	LIST_EACH (wanted, &s->ports) {
 		const struct mesh_port_key key = {*ip, wanted->protocol, wanted->published};
 		struct mesh_port *p;
 
+		if (!net_service_port_is_on(s, wanted, on))
+			continue;
 		HASH_FIND(hh, ports->all, &key, sizeof key, p);
 		if (p) {
 			DL_DELETE(ports->of_service.v[p->service], p);
@@ -125,12 +127,12 @@ static void want_all(struct mesh_ports *ports, struct net_service *s, const stru
 		*LIST_ADD(&ports->of_service) = NULL;
 	LIST_EACH (on, &s->on) {
 		if (on->len == 0) {
-			want_at(ports, s, &on->ip, ret);
+			want_at(ports, s, on, &on->ip, ret);
 			continue;
 		}
 		LIST_EACH (ip, own)
 			if (net_prefix_contains(on, ip))
-				want_at(ports, s, ip, ret);
+				want_at(ports, s, on, ip, ret);
 	}
 }
 

@@ -21,10 +21,7 @@ static bool is_published_on(const struct path *p, const struct net_ip *ip)
 {
 	if (ip->family != p->family || net_ip_is_link_local(ip))
 		return false;
-	for (size_t i = 0; p->service && i < p->service->on.n; i++)
-		if (net_prefix_contains(&p->service->on.v[i], ip))
-			return true;
-	return !p->service;
+	return !p->service || net_service_port_at(p->service, &p->port, ip);
 }
 
 /*

@@ -139,7 +139,7 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	refuses(A "    network_mode: host\n",
 		"network_mode is not supported: use networks; for host networking, declare");
 	refuses(A "    tty: perhaps\n", "tty: perhaps is not a boolean");
-	refuses(A "    ports: [\"127.0.0.1:80:80\"]\n", "remove the address");
+	refuses(A "    ports: [\"localhost:80:80\"]\n", "invalid port");
 	refuses(A "    ports: [\"0\"]\n", "invalid port 0:");
 	refuses(A "    ports: [\"1-70000\"]\n", "invalid port 1-70000:");
 	refuses(A "    volumes: [\"v:/x\"]\n", "v is not declared");
@@ -512,7 +512,7 @@ static void what_asks_for_nothing_is_taken(void **state)
 		"pid: host",
 		"volumes: ['a:/b:fast']",
 		"ipc: host",
-		"ports: ['127.0.0.1:80:80']",
+		"ports: [{target: 80, mode: host, host_ip: 127.0.0.1}]",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {

@@ -3,6 +3,7 @@
  */
 #include "unit/cli/compose_rig.h"
 #include "base/limits/cli.h"
+#include "base/limits/swarm/resources.h"
 
 #define A "services:\n  a:\n    image: i\n"
 
@@ -161,10 +162,10 @@ static void ports_of_a_range(void **state)
 {
 	for (unsigned extra = 0; extra < 2; extra++) {
 		auto_free char *text =
-			xasprintf(A "    ports: [\"1-%u\"]\n", LIMIT_COMPOSE_PORTS + extra);
+			xasprintf(A "    ports: [\"1-%u\"]\n", LIMIT_SERVICE_PORTS + extra);
 
 		if (extra)
-			refuses(text, "invalid port");
+			refuses(text, "in the network host");
 		else
 			sound(text);
 	}
