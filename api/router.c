@@ -57,7 +57,8 @@ static bool router_pattern_match(const struct pattern *p, const char *path, size
 	    memcmp(path, p->text, p->before_len) != 0)
 		return false;
 	if (!p->after)
-		return len == p->before_len;
+		return len == p->before_len || (len == p->before_len + 1 &&
+						strcmp(path, "/networks/") == 0); /* as in Docker */
 	after_len = strlen(p->after);
 	if (len <= p->before_len + after_len || strcmp(path + len - after_len, p->after) != 0)
 		return false;

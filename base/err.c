@@ -28,8 +28,10 @@ __attribute__((format(printf, 4, 0))) static int err_fill(struct err *e, int cod
 		return code;
 	e->code = code;
 	n = vsnprintf(e->msg, sizeof e->msg, fmt, args);
+	/* Docker's clients match this one in Go's spelling. */
 	if (reason)
-		err_append(e, n, strerror(reason));
+		err_append(e, n,
+			   reason == EADDRINUSE ? "address already in use" : strerror(reason));
 	return code;
 }
 

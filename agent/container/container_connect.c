@@ -172,6 +172,16 @@ void engine_container_unlink(struct engine *e, struct container *c, const char *
 	op_queue(c->live, &r->op, done, arg);
 }
 
+void engine_container_links(const struct container *c, struct strs *ret)
+{
+	network_links_show(c->live->engine, c, ret);
+}
+
+void engine_container_link_names(const struct container *c, struct strs *ret)
+{
+	network_links_incoming(c->live->engine, c, ret);
+}
+
 bool engine_container_publishes(const struct container *c)
 {
 	return c->ports.n && network_container_publishes(c->live->engine, c);

@@ -403,20 +403,22 @@ static int other_find(struct engine *engine, const char *ref, const char *action
 static int others_check(struct start *s, struct err *err)
 {
 	struct container_live *l = s->op.live;
-	const char *owner = network_container_owner(l->c);
 	struct container *other = NULL;
 	struct strs linked = {0};
 	int rc = 0;
 
-	if (owner) {
-		rc = other_find(l->engine, owner, "join network of", &other, err);
+	if (network_container_owner(l->c)) {
+		rc = network_container_join(l->engine, l->c, err);
+		if (rc == 0)
+			rc = other_find(l->engine, network_container_owner(l->c), "join network of",
+					&other, err);
 		if (rc < 0)
 			return rc;
 		rc = network_container_namespace(l->engine, other, err);
 		s->netns = MAX_OF(rc, -1);
 		return MIN_OF(rc, 0);
 	}
-	network_links_names(l->c, &linked);
+	network_links_names(l->engine, l->c, &linked);
 	for (size_t i = 0; rc == 0 && i < linked.n; i++)
 		rc = other_find(l->engine, linked.v[i], "link to", &other, err);
 	strs_done(&linked);

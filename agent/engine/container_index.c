@@ -1,5 +1,5 @@
 /*
- * The index of this host's containers, by name, ID, task and volume.
+ * The index of this host's containers, by name, ID, task, volume and link.
  *
  * agent/container maintains it. The network, volume and image modules query it.
  */
@@ -7,6 +7,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_running.h"
 
@@ -51,7 +52,18 @@ void container_index_show(struct engine *engine, struct container_entry *entry)
 	LIST_EACH (m, &c->mounts)
 		if (m->name)
 			multimap_add(&engine->by_volume, m->name, c, &entry->links);
+	STRS_EACH (link, &c->host.links) {
+		const char *name = link + (*link == '/');
+		auto_free char *target = xstrndup(name, strcspn(name, ":"));
+
+		multimap_add(&engine->by_link, target, c, &entry->links);
+	}
 	container_index_update(engine, entry);
+}
+
+const struct multimap *engine_containers_by_link(const struct engine *engine)
+{
+	return &engine->by_link;
 }
 
 void container_index_rename(struct engine *engine, struct container_entry *entry, const char *name)

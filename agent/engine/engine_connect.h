@@ -21,6 +21,14 @@ void engine_network_disconnect(struct engine *engine, struct container *c, const
 /* Removes a legacy link on the "bridge" network. Fails with -ENOENT if none has this alias. */
 void engine_container_unlink(struct engine *engine, struct container *c, const char *alias,
 			     engine_done done, void *arg);
+/* Appends the legacy links of `c` as inspect shows them: "/db:/web/alias". */
+void engine_container_links(const struct container *c, struct strs *ret);
+/* Appends the names that other containers' links give to `c`: "/web/alias". */
+void engine_container_link_names(const struct container *c, struct strs *ret);
+/* Returns the container with such a name, or NULL. */
+struct container *engine_container_by_link(struct engine *engine, const char *name);
+/* Returns the containers by the stored targets of their links, including removed links. */
+const struct multimap *engine_containers_by_link(const struct engine *engine);
 /*
  * Whether c->ports are in effect. They stay reserved, but lead nowhere, while the container has no
  * network that can forward them.

@@ -69,7 +69,7 @@ struct engine {
 	struct container_entry *by_name; /* also includes those being created */
 	struct container_entry *running; /* created containers that are running or restarting */
 	/* These lead to the struct container of created containers. */
-	struct multimap by_id_prefix, by_task, by_volume;
+	struct multimap by_id_prefix, by_task, by_volume, by_link;
 
 	uv_async_t wake;
 	struct deferred *deferred, **deferred_end;

@@ -89,6 +89,12 @@ static int predefine_plain(struct networks *nets, const char *name, const char *
 	return is_new ? network_store_put(net, e) : 0;
 }
 
+static void overlap_warn(const struct engine_network_live *net)
+{
+	log_warn("subnet %s of network %s overlaps a host route; one of the two may be unreachable",
+		 net->pub.ipam.config.v[0].subnet, net->pub.name);
+}
+
 static int bridge_subnet(struct engine_network_live *net, struct err *e)
 {
 	struct net_prefix *host = NULL;
@@ -97,6 +103,8 @@ static int bridge_subnet(struct engine_network_live *net, struct err *e)
 
 	if (rc == 0)
 		rc = network_choose(net, host, n, NULL, e);
+	if (rc == 0 && network_route_overlap(net, host, n, false))
+		overlap_warn(net);
 	free(host);
 	return rc;
 }
@@ -144,9 +152,7 @@ static int subnets_check(struct networks *nets, struct err *e)
 		    !net->pub.spec.ipam.config.n)
 			subnet_move(net, host, n);
 		else
-			log_warn("subnet %s of network %s overlaps a host route; one of the two "
-				 "may be unreachable",
-				 net->pub.ipam.config.v[0].subnet, net->pub.name);
+			overlap_warn(net);
 	}
 	free(host);
 	return rc;

@@ -7,6 +7,7 @@
 #include "api/container/containers.h"
 #include "api/shape.h"
 #include "base/mem.h"
+#include "model/host/endpoint_mac.h"
 
 #define SHORT_ID 12 /* digits in a short ID */
 
@@ -199,6 +200,15 @@ static bool is_predefined(const char *network)
 	       strcmp(network, "none") == 0;
 }
 
+/* Returns the MAC address that was requested for the primary network, or NULL. */
+static char *requested_mac(const struct container *c)
+{
+	const struct endpoint_settings *s =
+		MAP_GET(&c->networks.endpoints, str_or_empty(c->host.network_mode));
+
+	return s && !endpoint_mac_is_derived(s) ? s->mac_address : NULL;
+}
+
 static void inspect_reply(struct api_req *r, const struct container *c,
 			  const struct container_size *size)
 {
@@ -209,6 +219,10 @@ static void inspect_reply(struct api_req *r, const struct container *c,
 	struct inspect_view view = {0};
 
 	view.c = *c;
+	view.c.host.links = (struct strs){0};
+	engine_container_links(c, &view.c.host.links);
+	if (!str_is_set(c->config.mac_address))
+		view.c.config.mac_address = requested_mac(c);
 	if (!c->host.console_size)
 		view.c.host.console_size = (char *)"[0,0]";
 	view.name = name;
@@ -228,11 +242,21 @@ static void inspect_reply(struct api_req *r, const struct container *c,
 		memcpy(&view.settings.networks, &older.endpoints, sizeof view.settings.networks);
 	}
 	api_reply_shaped(r, &inspect_view_table, &view, inspect_members);
+	strs_done(&view.c.host.links);
 	strs_done(&view.exec_ids);
 	for (size_t i = 0; i < view.settings.ports.n; i++)
 		free(view.settings.ports.v[i].key);
 	free(view.settings.ports.v);
 	table_done(&networking_config_table, &older);
+}
+
+/* Only inspect follows a link's name, so that `rm web/db` cannot remove the container by mistake.
+ */
+static struct container *inspect_find(struct api_req *r)
+{
+	struct container *c = engine_container_by_link(r->ctx, r->vars[0]);
+
+	return c ? c : containers_find(r);
 }
 
 /* The container may have been removed meanwhile, so look it up again. */
@@ -246,14 +270,14 @@ static void inspect_sized(void *arg, int status, const struct container_sizes *s
 		api_reply_error(r, e);
 		return;
 	}
-	c = containers_find(r);
+	c = inspect_find(r);
 	if (c)
 		inspect_reply(r, c, sizes->list.n ? sizes->list.v : NULL);
 }
 
 void container_inspect_handler(struct api_req *r)
 {
-	struct container *c = containers_find(r);
+	struct container *c = inspect_find(r);
 
 	if (!c)
 		return;

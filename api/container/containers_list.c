@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_running.h"
 #include "api/container/containers.h"
 #include "api/container/containers_ports.h"
@@ -143,7 +144,8 @@ void containers_list_item(const struct container *c, const struct strmap *images
 	/* Show the ID if the name now refers to another image or to none. */
 	if (c->image_id && (!image || strcmp(image, c->image_id) != 0))
 		v.c.config.image = c->image_id;
-	v.names = (struct strs){&name, 1};
+	strs_add(&v.names, name);
+	engine_container_link_names(c, &v.names);
 	v.command = command;
 	v.status = status;
 	v.state = (char *)container_state_name(c);
@@ -155,6 +157,7 @@ void containers_list_item(const struct container *c, const struct strmap *images
 	memcpy(&v.networks, &c->networks.endpoints, sizeof v.networks);
 	ports_view_make(c, &v.ports);
 	(void)json_write(&list_view_table, &v, ret);
+	strs_done(&v.names);
 	free(v.ports.list.v);
 }
 

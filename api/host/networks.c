@@ -386,6 +386,11 @@ static void network_create(struct api_req *r)
 			       "cannot create network %.128s: Driver must be overlay, because only "
 			       "an admin can create a network on a host",
 			       spec->name);
+	else if (network_is_predefined(spec->name) || strcmp(spec->name, "none") == 0)
+		api_reply_fail(r, -EPERM,
+			       "operation is not permitted on predefined %s network: it already "
+			       "exists; choose another name",
+			       spec->name);
 	else if (name_taken(r, spec->name))
 		api_reply_fail(r, -EEXIST, "network with name %s already exists", spec->name);
 	else if (is_of_swarm(spec))

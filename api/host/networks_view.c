@@ -257,7 +257,10 @@ void network_render(struct engine *engine, const struct network_ref *n, bool ver
 	view.ipam.driver =
 		n->ipam->driver && *n->ipam->driver ? n->ipam->driver : (char *)"default";
 	view.ipam.options = n->ipam->options;
-	memcpy(&view.ipam.config, &n->ipam->config, sizeof view.ipam.config);
+	for (int six = 0; six < 2; six++) /* clients take the first subnet for the IPv4 one */
+		LIST_EACH (pool, &n->ipam->config)
+			if ((strchr(str_or_empty(pool->subnet), ':') != NULL) == six)
+				*LIST_ADD(&view.ipam.config) = *pool;
 	options_fill(n, &view.spec.options);
 	if (engine) {
 		members_fill(engine, n->id, &view);
@@ -269,6 +272,7 @@ void network_render(struct engine *engine, const struct network_ref *n, bool ver
 		table_done(&member_view_table, &c->value);
 	}
 	free(view.containers.v);
+	free(view.ipam.config.v);
 	strmap_done(&view.spec.options);
 	table_done(&overlay_view_table, &view.overlay);
 }

@@ -65,9 +65,19 @@ static int find_own(const struct net_host *h, const struct net_bridge *b, int nl
 
 struct net_mac bridge_mac(const struct net_bridge *b)
 {
-	if (b->ip4.ip.family == 0 && b->ip6.ip.family == 0)
+	const int at = b->ip4.ip.family ? 0 : 1;
+	const struct net_prefix *gateway = at ? &b->ip6 : &b->ip4;
+	struct net_mac mac;
+
+	if (!gateway->ip.family)
 		return (struct net_mac){0};
-	return net_mac_from_ip(b->ip4.ip.family != 0 ? &b->ip4.ip : &b->ip6.ip);
+	mac = net_mac_from_ip(&gateway->ip);
+	/* In a point-to-point subnet, a container has that IP address and the MAC address for it.
+	 */
+	if (gateway->len + 1u == net_ip_size(gateway->ip.family) * 8 &&
+	    !bridge_address(b, at).ip.family)
+		mac.b[1]++;
+	return mac;
 }
 
 unsigned bridge_mtu(const struct net_bridge *b)

@@ -180,7 +180,7 @@ def test_the_network_of_another_container(daemon, name):
     gone = daemon.docker("inspect", "-f", "{{.Id}}", name)
     daemon.docker("rm", name)
     daemon.docker("rename", "guest", gone)  # its mode leads to itself now
-    assert "No such container" in daemon.run("create", "--network", f"container:{gone}", IMAGE).stderr
+    assert "No such container" in daemon.run("run", "--network", f"container:{gone}", IMAGE).stderr
 
 
 @pytest.mark.slow

@@ -57,10 +57,16 @@ void network_container_follow(struct engine *engine, struct container *c, engine
 
 /* Returns the ID in the network mode "container:ID", or NULL for any other mode. */
 const char *network_container_owner(const struct container *c);
+/* Resolves that mode at a start, in case it names a container that did not exist at the creation.
+ */
+int network_container_join(struct engine *engine, struct container *c, struct err *err);
 /* Returns a new descriptor of a running container's network namespace, or -errno. */
 int network_container_namespace(struct engine *engine, const struct container *c, struct err *err);
 /* Appends the names of the containers that `c` links to in the network "bridge". */
-void network_links_names(const struct container *c, struct strs *ret);
+void network_links_names(struct engine *engine, const struct container *c, struct strs *ret);
+/* These implement engine_container_links() and engine_container_link_names(). */
+void network_links_show(struct engine *engine, const struct container *c, struct strs *ret);
+void network_links_incoming(struct engine *engine, const struct container *c, struct strs *ret);
 /* Appends the environment variables for those links, without overriding any in `env`. */
 void network_links_env(struct engine *engine, const struct container *c, struct strs *env);
 /*

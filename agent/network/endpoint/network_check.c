@@ -17,6 +17,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
+#include "model/host/endpoint_mac.h"
 #include "model/host/proxy.h"
 #include "model/value/endpoint_options.h"
 
@@ -106,7 +107,7 @@ static int address_check(const struct engine_network_live *net, const char *text
 	subnet = hostnet_subnet_of(net, &ip);
 	if (!subnet)
 		return err_set(e, -EINVAL, "no configured subnet contains IP address %s", text);
-	if (net_ip_equal(&ip, &subnet->gateway.ip))
+	if (!subnet->point_to_point && net_ip_equal(&ip, &subnet->gateway.ip))
 		return err_set(e, -EINVAL, "%s is the gateway of network %s", text, net->pub.name);
 	return 0;
 }
@@ -187,7 +188,7 @@ static int names_resolve(struct networks *nets, struct container *c, bool starts
 		if (starts && hostnet_find(nets, str_or_empty(from->network)))
 			key = from->network;
 		rc = hostnet_resolve(nets, strcmp(key, "default") == 0 ? "bridge" : key, &net, e);
-		if (rc == -ENOENT && !starts) {
+		if (rc == -ENOENT && (!starts || hostnet_is_disabled(nets, key))) {
 			to = MAP_PUT(&c->networks.endpoints, key);
 			*to = *from;
 			*from = (struct endpoint_settings){0};
@@ -307,22 +308,6 @@ static int host_check(const struct container *c, struct err *e)
 	return network_files_check(c, e);
 }
 
-/*
- * Returns whether the settings come from an inspect document, in which the MAC address was derived
- * from the IP address. It is then no request, and must follow the new IP address.
- */
-static bool mac_is_derived(const struct endpoint_settings *s)
-{
-	struct net_mac mac, derived;
-	struct net_ip ip;
-
-	if (net_mac_parse(str_or_empty(s->mac_address), &mac) < 0 ||
-	    net_ip_parse(str_is_set(s->ip) ? s->ip : str_or_empty(s->ip6), &ip) < 0)
-		return false;
-	derived = net_mac_from_ip(&ip);
-	return memcmp(&mac, &derived, sizeof mac) == 0;
-}
-
 /* Applies the legacy Config.MacAddress to the endpoint in the primary network. */
 static void mac_move(struct container *c)
 {
@@ -402,7 +387,7 @@ int network_container_check(struct engine *engine, struct container *c,
 		return rc < 0 ? rc : task_networks(nets, c, endpoints, n, err);
 	}
 	LIST_EACH (s, &c->networks.endpoints)
-		if (mac_is_derived(&s->value))
+		if (endpoint_mac_is_derived(&s->value))
 			free(TAKE_PTR(s->value.mac_address));
 	rc = user_networks(nets, c, false, err);
 	return rc < 0 ? rc : links_resolve(nets, c, err);
@@ -416,6 +401,11 @@ void network_container_warn(struct engine *engine, const struct container *c, st
 		const char *option = endpoint_option_unknown(&s->value.driver_opts);
 		struct net_ip ip;
 
+		if ((c->host.port_bindings.n || c->host.publish_all) &&
+		    c->networks.endpoints.n == 1 &&
+		    hostnet_is_disabled(engine_networks_of(engine), s->key))
+			strs_add(ret, "Published ports are discarded because the daemon runs with "
+				      "--bridge=none: use a network of your own");
 		if (option)
 			*LIST_ADD(ret) =
 				xasprintf("The endpoint option %.100s has no effect", option);
@@ -496,7 +486,7 @@ int network_container_add(struct engine *engine, struct container *c, const char
 		.ipam = requested->ipam, /* shallow copy */
 		.links = requested->links,
 		.aliases = requested->aliases,
-		.mac_address = mac_is_derived(requested) ? NULL : requested->mac_address,
+		.mac_address = endpoint_mac_is_derived(requested) ? NULL : requested->mac_address,
 		.driver_opts = requested->driver_opts,
 		.gw_priority = requested->gw_priority};
 	int rc = change_check(nets, c, ref, &net, err);
@@ -506,8 +496,11 @@ int network_container_add(struct engine *engine, struct container *c, const char
 	if (!net && !leases_possible(nets))
 		return err_set(err, -ENOENT, "network %.128s not found", ref);
 	if (c->status == CONTAINER_RUNNING && network_index(c, ref, net) < c->networks.endpoints.n)
-		return err_set(err, -EPERM, "endpoint with name %s already exists in network %s",
-			       c->name, net ? net->pub.name : ref);
+		return err_set(err, -EPERM,
+			       "endpoint with name %s already exists in network %s: %s is already "
+			       "attached to network %s",
+			       c->name, net ? net->pub.name : ref, c->name,
+			       net ? net->pub.name : ref);
 	if (s.links.n && net && !net->dns)
 		return err_set(err, -EINVAL, "links are only supported for user-defined networks");
 	if (endpoint_option_unknown(&s.driver_opts)) /* the response cannot carry a warning */

@@ -29,8 +29,8 @@ struct network_files {
 	LIST_OF(struct hosts_entry) entries;
 	struct strs names; /* owns the strings of `entries` */
 	struct strs extra;
-	struct strs unlinked;  /* aliases whose lines must be removed */
-	struct net_ip gateway; /* the address for "host-gateway" */
+	struct strs unlinked;     /* aliases whose lines must be removed */
+	struct net_ip gateway[2]; /* the IPv4 and IPv6 addresses for "host-gateway" */
 };
 
 int extra_host_parse(const char *text, struct net_ip *ret_ip, bool *ret_gateway,
@@ -41,10 +41,14 @@ int extra_host_parse(const char *text, struct net_ip *ret_ip, bool *ret_gateway,
 	size_t len;
 
 	if (n == 0 || !text[n])
-		return err_set(e, -EINVAL, "bad format for add-host: \"%.100s\"", text);
+		return err_set(e, -EINVAL,
+			       "bad format for add-host: \"%.100s\" (HostConfig.ExtraHosts)", text);
 	for (size_t i = 0; i < n; i++)
 		if (isspace((unsigned char)text[i]) || iscntrl((unsigned char)text[i]))
-			return err_set(e, -EINVAL, "bad format for add-host: \"%.100s\"", text);
+			return err_set(
+				e, -EINVAL,
+				"bad format for add-host: \"%.100s\" (HostConfig.ExtraHosts)",
+				text);
 	*ret_name_len = n;
 	*ret_gateway = strcmp(text + n + 1, "host-gateway") == 0;
 	if (*ret_gateway)
@@ -56,7 +60,8 @@ int extra_host_parse(const char *text, struct net_ip *ret_ip, bool *ret_gateway,
 		memmove(address, address + 1, len - 1);
 	}
 	if (net_ip_parse(address, ret_ip) < 0)
-		return err_set(e, -EINVAL, "invalid IP address in add-host: \"%.100s\"",
+		return err_set(e, -EINVAL,
+			       "invalid IP address in add-host: \"%.100s\" (HostConfig.ExtraHosts)",
 			       text + n + 1);
 	return 0;
 }
@@ -101,6 +106,7 @@ static void link_entry(void *arg, const char *alias, const struct container *to,
 	auto_free char *names = xasprintf("%s %s%s%s", alias, to->config.hostname,
 					  renamed ? " " : "", renamed ? to->name : "");
 
+	strs_add(&f->unlinked, alias); /* its old line may have a former name of the container */
 	strs_add(&f->names, names);
 	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++)
 		if (ep->ip[at].ip.family)
@@ -109,17 +115,18 @@ static void link_entry(void *arg, const char *alias, const struct container *to,
 }
 
 /*
- * Returns the address for "host-gateway": the gateway of the network "bridge", or of the
+ * Returns an address for "host-gateway": the gateway of the network "bridge", or of the
  * container's default route if that network is disabled.
  */
-static struct net_ip host_gateway(const struct networks *nets, const struct net_sandbox *sandbox)
+static struct net_ip host_gateway(const struct networks *nets, const struct net_sandbox *sandbox,
+				  int at)
 {
 	const struct engine_network_live *net = hostnet_by_name(nets, "bridge");
 
 	for (size_t i = 0; !net && sandbox && i < sandbox->eps.n; i++)
 		if (sandbox->eps.v[i]->gateway)
 			net = sandbox->eps.v[i]->net;
-	return net ? net->gateway[0].ip : (struct net_ip){0};
+	return net ? net->gateway[at].ip : (struct net_ip){0};
 }
 
 static bool is_ipv6_off(const struct strmap *sysctls)
@@ -153,7 +160,8 @@ struct network_files *network_files_new(struct networks *nets, const struct cont
 	strs_copy(&f->search, &dns.search);
 	strs_copy(&f->options, &dns.options);
 	engine_extra_hosts(nets->engine, &c->host.extra_hosts, &f->extra);
-	f->gateway = host_gateway(nets, sandbox);
+	for (int at = 0; at < 2; at++)
+		f->gateway[at] = host_gateway(nets, sandbox, at);
 	f->loopback6 = !is_ipv6_off(&c->host.sysctls);
 	own_entries(f, c, sandbox);
 	links_each(nets, c, link_entry, f);
@@ -272,12 +280,15 @@ static int extra_entries(const struct network_files *f, struct buf *text, struct
 		if (rc < 0)
 			return rc;
 		if (gateway)
-			ip = f->gateway;
+			ip = f->gateway[f->gateway[0].family ? 0 : 1];
 		if (!ip.family)
 			return err_set(e, -EINVAL,
 				       "unable to derive the IP value for host-gateway: "
 				       "there is no bridge network");
 		(void)buf_addf(text, "%s\t%.*s\n", net_ip_format(&ip, address), (int)n, extra);
+		if (gateway && ip.family == AF_INET && f->gateway[1].family)
+			(void)buf_addf(text, "%s\t%.*s\n", net_ip_format(&f->gateway[1], address),
+				       (int)n, extra);
 	}
 	return buf_status(text);
 }

@@ -215,7 +215,7 @@ void network_container_renamed(struct engine *engine, struct container *c)
 
 	if (!c->releasing)
 		leases_renamed(engine_networks_of(engine), c);
-	if (sandbox && sandbox_is_member(sandbox)) /* links refer to names */
+	if (sandbox && sandbox_is_member(sandbox)) /* older links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {
 		if (!sandbox->eps.v[i]->named)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/network/endpoint/container.h"
+#include "agent/network/endpoint/network_shared.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/network.h"
 #include "base/strset.h"
@@ -40,6 +41,17 @@ static bool link_parse(const char *text, struct container_link *ret)
 	return link_word(name, n, ret->name) && link_word(alias, strlen(alias), ret->alias);
 }
 
+/* Parses a stored link in the network "bridge". Returns its target, or NULL if that is gone. */
+static struct container *link_target(struct engine *engine, const char *text,
+				     struct container_link *ret)
+{
+	struct container *to;
+
+	if (!link_parse(text, ret) || engine_container_find(engine, ret->name, &to, NULL) < 0)
+		return NULL;
+	return strcmp(ret->name, *text == '/' ? to->name : to->id) == 0 ? to : NULL;
+}
+
 int links_check(const struct strs *links, struct err *e)
 {
 	struct container_link link;
@@ -64,9 +76,10 @@ static int bridge_links_resolve(struct networks *nets, struct container *c, stru
 		struct container *to;
 
 		if (!link_parse(*text, &link) ||
-		    engine_container_find(nets->engine, link.name, &to, NULL) < 0)
+		    shared_owner_find(nets->engine, link.name, &to, NULL) < 0)
 			return err_set(e, -EINVAL,
-				       "could not get container for %.255s: No such container",
+				       "could not get container for %.255s: No such container "
+				       "(HostConfig.Links)",
 				       *text);
 		if (!MAP_GET(&to->networks.endpoints, "bridge"))
 			return err_set(
@@ -74,7 +87,7 @@ static int bridge_links_resolve(struct networks *nets, struct container *c, stru
 				"Cannot link to /%s, as it does not belong to the default network",
 				to->name);
 		free(*text);
-		*text = xasprintf("/%s:/%s/%s", to->name, c->name, link.alias);
+		*text = xasprintf("%s:%s", to->id, link.alias);
 	}
 	return 0;
 }
@@ -101,13 +114,61 @@ int links_resolve(struct networks *nets, struct container *c, struct err *e)
 	return links_check(&s->links, e);
 }
 
-void network_links_names(const struct container *c, struct strs *ret)
+void network_links_names(struct engine *engine, const struct container *c, struct strs *ret)
 {
 	struct container_link link;
 
 	STRS_EACH (text, &c->host.links)
-		if (link_parse(text, &link))
+		if (*text == '/' ? link_parse(text, &link)
+				 : link_target(engine, text, &link) != NULL)
 			strs_add(ret, link.name);
+}
+
+void network_links_show(struct engine *engine, const struct container *c, struct strs *ret)
+{
+	STRS_EACH (text, &c->host.links) {
+		struct container_link link;
+		const struct container *to = link_target(engine, text, &link);
+
+		if (to)
+			*LIST_ADD(ret) = xasprintf("/%s:/%s/%s", to->name, c->name, link.alias);
+		else if (*text == '/')
+			strs_add(ret, text);
+	}
+}
+
+void network_links_incoming(struct engine *engine, const struct container *c, struct strs *ret)
+{
+	const char *const keys[] = {c->id, c->name};
+	struct container_link link;
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+		MULTIMAP_EACH (each, engine_containers_by_link(engine), keys[i]) {
+			const struct container *from = each->object;
+
+			STRS_EACH (text, &from->host.links)
+				if (link_target(engine, text, &link) == c)
+					*LIST_ADD(ret) =
+						xasprintf("/%s/%s", from->name, link.alias);
+		}
+}
+
+struct container *engine_container_by_link(struct engine *engine, const char *name)
+{
+	const char *slash = strrchr(name, '/');
+	auto_free char *parent = slash ? xstrndup(name, (size_t)(slash - name)) : NULL;
+	struct container *from;
+
+	if (!slash || engine_container_find(engine, parent, &from, NULL) < 0)
+		return NULL;
+	STRS_EACH (text, &from->host.links) {
+		struct container_link link;
+		struct container *to = link_target(engine, text, &link);
+
+		if (to && strcmp(link.alias, slash + 1) == 0)
+			return to;
+	}
+	return NULL;
 }
 
 int network_links_without(const struct container *c, const char *alias, struct strs *ret,
@@ -138,15 +199,10 @@ void network_link_removed(struct engine *engine, const struct container *c, cons
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg)
 {
 	STRS_EACH (text, &c->host.links) {
-		const struct net_sandbox *sandbox;
 		struct container_link link;
-		struct container *to;
+		const struct container *to = link_target(nets->engine, text, &link);
+		const struct net_sandbox *sandbox = to ? sandbox_find(nets, to->id) : NULL;
 
-		if (!link_parse(text, &link) ||
-		    engine_container_find(nets->engine, link.name, &to, NULL) < 0 ||
-		    strcmp(to->name, link.name) != 0) /* "db" may match an ID prefix */
-			continue;
-		sandbox = sandbox_find(nets, to->id);
 		for (size_t i = 0; sandbox && i < sandbox->eps.n; i++)
 			if (strcmp(sandbox->eps.v[i]->net->pub.name, "bridge") == 0)
 				fn(arg, link.alias, to, sandbox->eps.v[i]);
@@ -164,28 +220,31 @@ void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c)
 {
 	struct container_link link;
 
-	multimap_remove(&sandbox->linked);
-	STRS_EACH (text, &c->host.links)
-		if (link_parse(text, &link))
-			multimap_add(&sandbox->nets->by_link, link.name, sandbox, &sandbox->linked);
 	strmap_done(&sandbox->links);
 	LIST_EACH (s, &c->networks.endpoints)
-		STRS_EACH (text, &s->value.links)
-			if (link_parse(text, &link))
-				strmap_set(&sandbox->links, link_lower(link.alias),
-					   link_lower(link.name));
+		STRS_EACH (text, &s->value.links) {
+			auto_free char *key = NULL;
+
+			if (!link_parse(text, &link))
+				continue;
+			key = xasprintf("%s/%s", str_or_empty(s->value.network),
+					link_lower(link.alias));
+			strmap_set(&sandbox->links, key, link_lower(link.name));
+		}
 }
 
 void links_refresh(struct networks *nets, const struct container *c)
 {
-	struct container *from;
+	const char *const keys[] = {c->id, c->name};
 
-	MULTIMAP_EACH (link, &nets->by_link, c->name) {
-		const struct net_sandbox *sandbox = link->object;
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+		MULTIMAP_EACH (each, engine_containers_by_link(nets->engine), keys[i]) {
+			struct container *from = each->object;
+			const struct net_sandbox *sandbox = sandbox_find(nets, from->id);
 
-		if (engine_container_find(nets->engine, sandbox->id, &from, NULL) == 0)
-			nets->outdated(nets->engine, from);
-	}
+			if (sandbox && sandbox->netns >= 0)
+				nets->outdated(nets->engine, from);
+		}
 }
 
 /* Environment variables */

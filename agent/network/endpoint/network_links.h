@@ -4,6 +4,9 @@
  * A link is an alias by which one container finds another. In the network "bridge", links become
  * lines in the hosts file and environment variables. In other networks the embedded DNS server
  * resolves them.
+ *
+ * A link in "bridge" is stored as "ID:alias", so it follows a rename and ends with its target. One
+ * that an older release stored, "/db:/web/alias", refers to whichever container has that name.
  */
 #pragma once
 
@@ -25,7 +28,7 @@ typedef void links_fn(void *arg, const char *alias, const struct container *to,
 		      const struct net_ep *ep);
 void links_each(struct networks *nets, const struct container *c, links_fn *fn, void *arg);
 
-/* Fills in sandbox->links and sandbox->linked. */
+/* Fills in sandbox->links. */
 void sandbox_links_set(struct net_sandbox *sandbox, const struct container *c);
 /* Updates the hosts files of the containers that link to `c`, whose address may have changed. */
 void links_refresh(struct networks *nets, const struct container *c);

@@ -52,7 +52,8 @@ static int ports_range_read(const char *text, uint16_t *ret_first, uint16_t *ret
 		return 0;
 	}
 	if (port_range_parse(text, NULL, ret_first, ret_last) < 0)
-		return err_set(e, -EINVAL, "invalid published port: \"%.64s\"", text);
+		return err_set(e, -EINVAL,
+			       "invalid published port: \"%.64s\" (HostConfig.PortBindings)", text);
 	return 0;
 }
 

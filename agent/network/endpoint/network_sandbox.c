@@ -17,6 +17,7 @@
 #include "agent/network/state/network_store.h"
 #include "agent/network/state/sandbox.h"
 #include "base/log.h"
+#include "model/host/endpoint_mac.h"
 #include "model/swarm/grant.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/sysctls.h"
@@ -59,7 +60,6 @@ void sandbox_free(struct net_sandbox *sandbox)
 	sandbox_ports_drop(sandbox);
 	fd_close_at(&sandbox->netns);
 	strmap_done(&sandbox->links);
-	multimap_remove(&sandbox->linked);
 	strs_done(&sandbox->unlinked);
 	free(sandbox->stack);
 	HASH_DEL(sandbox->nets->sandboxes, sandbox);
@@ -233,6 +233,8 @@ static int requests_of(const struct networks *nets, const struct container *c, s
 			s->network ? hostnet_find(nets, s->network) : NULL;
 		const char *mode = str_or_empty(c->host.network_mode);
 
+		if (!net && hostnet_is_disabled(nets, w->endpoints.v[i].key))
+			continue;
 		if (!net || net->state != NETWORK_READY) {
 			free(v);
 			return err_set(e, -ENOENT, "network %s not found", w->endpoints.v[i].key);
@@ -548,18 +550,10 @@ static void sandbox_show_endpoint(const struct net_ep *ep, struct endpoint_setti
  */
 static void hide(struct container *c, struct endpoint_settings *s)
 {
-	struct net_mac mac, derived;
-	struct net_ip ip;
-
 	if (s->network && str_is_set(s->ip))
 		strmap_set(&c->addresses, s->network, s->ip);
-	if (s->mac_address && net_mac_parse(s->mac_address, &mac) == 0 &&
-	    (net_ip_parse(str_or_empty(s->ip), &ip) == 0 ||
-	     net_ip_parse(str_or_empty(s->ip6), &ip) == 0)) {
-		derived = net_mac_from_ip(&ip);
-		if (memcmp(&mac, &derived, sizeof mac) == 0)
-			str_set(&s->mac_address, "");
-	}
+	if (endpoint_mac_is_derived(s))
+		str_set(&s->mac_address, "");
 	str_set(&s->endpoint, "");
 	str_set(&s->ip, "");
 	str_set(&s->ip6, "");

@@ -19,6 +19,7 @@ const char *network_container_owner(const struct container *c)
 								    : NULL;
 }
 
+/* `owner` is NULL if it does not exist yet. */
 static int shared_conflicts(const struct container *c, const struct container *owner, struct err *e)
 {
 	const struct host_config *h = &c->host;
@@ -27,7 +28,8 @@ static int shared_conflicts(const struct container *c, const struct container *o
 		bool requested;
 		const char *what;
 	} all[] = {
-		{strncmp(hostname, c->id, 12) != 0 && strcmp(hostname, owner->config.hostname) != 0,
+		{strncmp(hostname, c->id, 12) != 0 &&
+			 (!owner || strcmp(hostname, owner->config.hostname) != 0),
 		 "hostname"},
 		{h->links.n, "links"},
 		{h->dns.n || h->dns_search.n || h->dns_options.n, "dns"},
@@ -44,30 +46,28 @@ static int shared_conflicts(const struct container *c, const struct container *o
 			return err_set(e, -EINVAL,
 				       "conflicting options: %s and the container type "
 				       "network mode: set that on container %s",
-				       all[i].what, owner->name);
+				       all[i].what,
+				       owner ? owner->name : network_container_owner(c));
 	return 0;
 }
 
-int shared_resolve(struct networks *nets, struct container *c, struct err *e)
+int shared_owner_find(struct engine *engine, const char *ref, struct container **ret, struct err *e)
 {
-	struct container *owner = c;
-	int rc, steps = 0;
+	struct container *owner = NULL;
 
-	/*
-	 * The named container may itself share a network, but its owner cannot. Do not return
-	 * -ENOENT, which makes clients pull the image.
-	 */
-	for (const char *ref; (ref = network_container_owner(owner));)
-		if (++steps > 2 || !*ref ||
-		    engine_container_find(nets->engine, ref, &owner, NULL) < 0)
+	/* The named container may itself share a network, but its owner cannot. */
+	for (int steps = 0; ref; ref = network_container_owner(owner))
+		if (++steps > 2 || engine_container_find(engine, ref, &owner, NULL) < 0)
 			return err_set(
-				e, -EINVAL,
+				e, -ESRCH,
 				"cannot join the network of a container: No such container: %.255s",
 				ref);
-	rc = shared_conflicts(c, owner, e);
-	if (rc < 0)
-		return rc;
-	table_done(&networking_config_table, &c->networks);
+	*ret = owner;
+	return 0;
+}
+
+static void shared_adopt(struct container *c, const struct container *owner)
+{
 	free(c->host.network_mode);
 	c->host.network_mode = xasprintf(MODE_SHARED "%s", owner->id);
 	str_set(&c->config.hostname, owner->config.hostname);
@@ -75,7 +75,40 @@ int shared_resolve(struct networks *nets, struct container *c, struct err *e)
 	str_set(&c->hostname_path, owner->hostname_path);
 	str_set(&c->hosts_path, owner->hosts_path);
 	str_set(&c->resolv_path, owner->resolv_path);
+}
+
+int shared_resolve(struct networks *nets, struct container *c, struct err *e)
+{
+	const char *ref = network_container_owner(c);
+	struct container *owner = NULL;
+	int rc;
+
+	if (!str_is_set(ref))
+		return err_set(e, -EINVAL,
+			       "invalid network mode: use container:NAME or container:ID");
+	if (strcmp(ref, str_or_empty(c->name)) == 0)
+		return err_set(
+			e, -EINVAL,
+			"container %s cannot join own network namespace: name another container",
+			ref);
+	(void)shared_owner_find(nets->engine, ref, &owner, NULL);
+	rc = shared_conflicts(c, owner, e);
+	if (rc < 0)
+		return rc;
+	table_done(&networking_config_table, &c->networks);
+	if (owner)
+		shared_adopt(c, owner);
 	return 0;
+}
+
+int network_container_join(struct engine *engine, struct container *c, struct err *err)
+{
+	struct container *owner = NULL;
+	int rc = shared_owner_find(engine, network_container_owner(c), &owner, err);
+
+	if (owner)
+		shared_adopt(c, owner);
+	return rc;
 }
 
 int network_container_namespace(struct engine *engine, const struct container *c, struct err *err)

@@ -56,6 +56,17 @@ static int driver_check(const struct network_spec *spec, struct err *e)
 	return 0;
 }
 
+/* A range may be used up from the start, because containers can have static addresses outside it.
+ */
+static int pool_check(const struct ipam_pool *pool, bool used, struct err *e)
+{
+	struct ipam_pool whole = *pool;
+	int rc = ipam_pool_check(pool, e);
+
+	whole.range = NULL;
+	return rc == 0 && used ? ipam_pool_capacity_check(&whole, e) : rc;
+}
+
 static int pools_check(const struct network_spec *spec, struct err *e)
 {
 	const char *driver = str_or_empty(spec->driver);
@@ -72,7 +83,7 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 		int rc = 0;
 
 		if (str_is_set(p->subnet))
-			rc = used ? ipam_pool_capacity_check(p, e) : ipam_pool_check(p, e);
+			rc = pool_check(p, used, e);
 		if (rc < 0)
 			return rc;
 		if (!p->subnet || !*p->subnet) {
@@ -214,6 +225,20 @@ static int beside_check(const struct networks *nets, const char *id, const char 
 	return 0;
 }
 
+/* Adds the daemon's default options, except those for a family that the request decides on. */
+static void defaults_take(const struct networks *nets, struct network_spec *spec)
+{
+	struct strmap defaults = {0};
+
+	network_config_options(network_config_of(nets->engine), spec->driver, &defaults);
+	if (spec->enable_ipv4)
+		strmap_remove(&defaults, OPTION_IPV4);
+	if (spec->enable_ipv6)
+		strmap_remove(&defaults, OPTION_IPV6);
+	missing_add(&spec->options, &defaults);
+	strmap_done(&defaults);
+}
+
 static void families_take(struct network_spec *spec)
 {
 	const char *four = strmap_get(&spec->options, OPTION_IPV4),
@@ -234,7 +259,7 @@ int network_spec_complete(const struct networks *nets, const char *id, struct ne
 
 	if (rc < 0 || spec->config_only)
 		return rc;
-	network_config_options(network_config_of(nets->engine), spec->driver, &spec->options);
+	defaults_take(nets, spec);
 	families_take(spec);
 	rc = network_settings_read(spec, id, &settings, e);
 	if (rc < 0)

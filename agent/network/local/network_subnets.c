@@ -112,7 +112,7 @@ static int overlap_check(const struct engine_network_live *net, struct err *e)
 			if (net_prefix_parse(c->subnet, &p) == 0 &&
 			    network_spec_has_family(&net->pub.spec, p.ip.family) &&
 			    net_prefix_overlap(&p, &taken[i]))
-				rc = err_set(e, -EINVAL,
+				rc = err_set(e, -EPERM,
 					     "Pool overlaps with other one on this address space: "
 					     "%s is in use by another network",
 					     c->subnet);
@@ -228,7 +228,8 @@ int network_choose(struct engine_network_live *net, const struct net_prefix *hos
 		rc = hostnet_configure(net, e);
 	if (rc < 0)
 		return rc;
-	if (!net->predefined && strcmp(net->pub.scope, "local") == 0)
+	if (strcmp(net->pub.name, "bridge") == 0 ||
+	    (!net->predefined && strcmp(net->pub.scope, "local") == 0))
 		return 0; /* an overlap only causes a warning for the user */
 	/*
 	 * Reject only an identical route. Otherwise the longer prefix wins, and both remain usable.

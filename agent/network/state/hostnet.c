@@ -116,11 +116,27 @@ bool hostnet_address_next(struct engine_network_live *net, int at, struct net_ip
 	return false;
 }
 
+/* Returns whether the subnet has only two addresses, and the network needs neither as a gateway. */
+static bool is_point_to_point(const struct engine_network_live *net,
+			      const struct net_prefix *subnet)
+{
+	const struct network_settings *s = &net->settings;
+	int at = FAMILY_AT(subnet->ip.family);
+
+	if (subnet->len + 1u != net_ip_size(subnet->ip.family) * 8)
+		return false;
+	if (s->lan.kind)
+		return net->pub.spec.internal || s->lan.layer != NET_IPVLAN_L2;
+	return net->pub.spec.internal &&
+	       (s->access.mode[at] == NET_GATEWAY_ISOLATED || (at == 0 && s->access.inhibit_ip4));
+}
+
 int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, struct err *e)
 {
 	struct net_prefix gateway;
 	struct addr_pool *pool;
 	char text[NET_IP_TEXT];
+	bool point_to_point;
 	int at, rc;
 
 	rc = addr_pool_of(&pool, config, &gateway, e);
@@ -131,10 +147,13 @@ int hostnet_pool_add(struct engine_network_live *net, struct ipam_pool *config, 
 		addr_pool_free(pool); /* as in Docker, unused until its family is enabled */
 		return 0;
 	}
-	*LIST_ADD(&net->subnets) = (struct hostnet_subnet){pool, gateway};
+	point_to_point = !str_is_set(config->gateway) && is_point_to_point(net, &gateway);
+	*LIST_ADD(&net->subnets) = (struct hostnet_subnet){pool, gateway, point_to_point};
 	if (!hostnet_has_family(net, at))
 		net->gateway[at] = gateway;
-	if (!config->gateway || !*config->gateway)
+	if (point_to_point)
+		(void)addr_pool_drop(pool, &gateway.ip);
+	else if (!str_is_set(config->gateway))
 		str_set(&config->gateway, net_ip_format(&gateway.ip, text));
 	return 0;
 }
@@ -184,6 +203,12 @@ struct engine_network_live *hostnet_by_name(const struct networks *nets, const c
 		if (strcmp(net->pub.name, name) == 0)
 			return net;
 	return NULL;
+}
+
+bool hostnet_is_disabled(const struct networks *nets, const char *name)
+{
+	return (strcmp(name, "bridge") == 0 || strcmp(name, "default") == 0) &&
+	       !hostnet_by_name(nets, "bridge");
 }
 
 static bool hostnet_is_shown(const struct engine_network_live *net)

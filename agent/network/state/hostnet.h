@@ -83,3 +83,5 @@ void hostnet_devices_to_remove(const struct engine_network_live *net, struct net
 /* Removes the devices. Blocks. */
 int network_devices_remove(const struct net_host *h, const struct network_devices *d,
 			   struct err *e);
+/* Returns whether `name` is the default bridge under --bridge=none. Containers run without it. */
+bool hostnet_is_disabled(const struct networks *nets, const char *name);

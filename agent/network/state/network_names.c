@@ -364,6 +364,23 @@ static bool scope_has_service(const struct net_sandbox *sandbox, const struct na
 	return false;
 }
 
+/* Resolves the alias of a link, which leads only into the network that it was given for. */
+static enum dns_outcome names_linked(const struct net_sandbox *sandbox, const char *alias,
+				     struct dns_records *ret)
+{
+	static const struct name_scope all;
+
+	LIST_EACH (ep, &sandbox->eps) {
+		auto_free char *key = xasprintf("%s/%s", (*ep)->net->pub.id, alias);
+		const char *name = strmap_get(&sandbox->links, key);
+
+		if (name &&
+		    names_answer(names_entry_in((*ep)->net, name, &all), &all, ret) == DNS_FOUND)
+			return DNS_FOUND;
+	}
+	return DNS_UNKNOWN;
+}
+
 /*
  * A task finds the names of its own stack's services first, and then the other names in its stack's
  * networks. The first scope that knows a name decides, even while the name has no addresses.
@@ -379,8 +396,8 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 
 	if (type != DNS_PTR && *name == ADDRESS_SIGN)
 		return DNS_UNKNOWN;
-	if (type != DNS_PTR && strmap_get(&sandbox->links, name))
-		name = strmap_get(&sandbox->links, name);
+	if (type != DNS_PTR && sandbox->links.n && names_linked(sandbox, name, ret) == DNS_FOUND)
+		return DNS_FOUND;
 	for (size_t i = owned_first ? 0 : 2; i < ARRAY_LEN(scopes); i++) {
 		enum dns_outcome outcome = names_search(sandbox, &scopes[i], name, type, ip, ret);
 

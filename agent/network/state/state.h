@@ -40,6 +40,8 @@ enum network_state { NETWORK_MAKING, NETWORK_READY, NETWORK_REMOVING };
 struct hostnet_subnet {
 	struct addr_pool *pool;
 	struct net_prefix gateway;
+	bool point_to_point; /* a container may have the gateway's address, which nothing else uses
+			      */
 };
 
 struct net_op;
@@ -145,8 +147,8 @@ struct net_sandbox {
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
 	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_tasks.c) */
-	struct strmap links; /* maps a lowercase alias to the name that DNS looks up instead */
-	struct multimap_links linked; /* in nets->by_link */
+	struct strmap
+		links; /* maps "NETWORK-ID/alias" to the name that DNS looks up there instead */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
 	struct dns_sandbox *dns;
 	char *stack;   /* a task's stack, whose networks its DNS searches first; or NULL */
@@ -276,9 +278,7 @@ struct networks {
 	uv_poll_t relay6to4; /* polls relay6to4_set */
 	struct engine_network_live *nets;
 	struct net_sandbox *sandboxes;
-	struct multimap
-		by_link;    /* sandboxes by the linked containers' names in their hosts files */
-	atomic_bool passes; /* Shoal's accept rules have been added to iptables */
+	atomic_bool passes;       /* Shoal's accept rules have been added to iptables */
 	atomic_bool zone_missing; /* firewall-cmd failed for a bridge, and must be tried again */
 	size_t leaving;           /* pending removals of endpoints or ports */
 	struct prepare *waiters;  /* containers waiting for one of those */

@@ -62,6 +62,13 @@ void engine_event(struct engine *e, const struct engine_event *ev)
 	e->events++;
 }
 
+const struct multimap *engine_containers_by_link(const struct engine *e)
+{
+	static const struct multimap none;
+
+	return &none;
+}
+
 int engine_container_find(struct engine *e, const char *ref, struct container **ret,
 			  struct err *err)
 {

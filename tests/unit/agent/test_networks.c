@@ -384,7 +384,7 @@ static void networks_chosen_do_not_overlap(void **state)
 	assert_int_equal(rig_create(e, &spec, &a), -EPERM);
 	str_set(&spec.name, "new");
 	LIST_ADD(&spec.ipam.config)->subnet = xstrdup("172.17.3.0/24");
-	assert_int_equal(rig_create(e, &spec, &a), -EINVAL);
+	assert_int_equal(rig_create(e, &spec, &a), -EPERM);
 	assert_non_null(strstr(a.err.msg, "overlap"));
 	table_done(&network_spec_table, &spec);
 	spec = spec_of("new");
@@ -419,7 +419,7 @@ static void host_and_none_have_no_endpoints(void **state)
 	assert_ok(rig_connect(e, d, -1, -1, -1, &ans), &ans.err);
 	assert_ok(rig_release(e, d, &ans), &ans.err);
 	assert_ok(rig_release(e, d, &ans), &ans.err);
-	d = rig_container(e, "shared", "container:nobody");
+	d = rig_container(e, "shared", "container:");
 	assert_int_equal(network_container_check(e, d, NULL, 0, &err), -EINVAL);
 	d = rig_container(e, "lost", "nowhere");
 	assert_ok(network_container_check(e, d, NULL, 0, &err), &err);

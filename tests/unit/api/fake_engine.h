@@ -536,6 +536,19 @@ void engine_network_connect(struct engine *e, struct container *c, const char *n
 	fake_op("network connect", done, arg);
 }
 
+void engine_container_links(const struct container *c, struct strs *ret)
+{
+}
+
+void engine_container_link_names(const struct container *c, struct strs *ret)
+{
+}
+
+struct container *engine_container_by_link(struct engine *e, const char *name)
+{
+	return NULL;
+}
+
 bool engine_container_publishes(const struct container *c)
 {
 	return true;

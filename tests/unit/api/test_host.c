@@ -267,8 +267,8 @@ static void networks(void **state)
 	rig_want_not("GET /networks", 200, "10.1.2.3");
 	rig_want("GET /networks/x", 404, "network x not found");
 	rig_want("GET /networks/bridge?scope=swarm", 404, "network bridge not found");
-	rig_want_body("POST /networks/create", "{\"Name\":\"bridge\"}", 409,
-		      "network with name bridge already exists");
+	rig_want_body("POST /networks/create", "{\"Name\":\"bridge\"}", 403,
+		      "predefined bridge network");
 	rig_want_body("POST /networks/create", "{\"Name\":\"mine\"}", 201,
 		      "{\"Id\":\"nnnn\",\"Warning\":\"\"}");
 	assert_string_equal(E.asked, "network create mine");
