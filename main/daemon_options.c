@@ -152,7 +152,11 @@ static int read_flags(int argc, char *const *argv, struct daemon_options *o, cha
 				       value == ':' ? "this flag needs a value" : "unknown flag",
 				       argv[optind - 1]);
 		if (flag->key) {
-			rc = set_field(o, flag, optarg, e);
+			/* getopt keeps the "=" of -H=ADDRESS. */
+			bool joined = value == flag->letter && optarg && *optarg == '=' &&
+				      optarg != argv[optind - 1];
+
+			rc = set_field(o, flag, joined ? optarg + 1 : optarg, e);
 			if (rc < 0)
 				return rc;
 		} else if (flag->request != DAEMON_RUN) {

@@ -184,3 +184,30 @@ def test_descriptors_are_the_daemons_and_not_the_containers(daemon, tmp_path):
     c.request("DELETE", f"/containers/{made}?force=1")
     assert c.getresponse().status == 204
     assert daemon.stop() == 0
+
+
+def test_short_flags_may_have_an_equals_sign(daemon):
+    daemon.start(f"-H=unix://{daemon.dir}/other.sock", "-b=none")
+    connection = Connection(daemon.dir / "other.sock")
+    connection.request("OPTIONS", "/")
+    response = connection.getresponse()
+    assert response.status == 200 and not response.getheader("Access-Control-Allow-Origin")
+
+
+def test_the_directory_of_the_default_socket_is_created(daemon):
+    command = daemon.command
+    daemon.command = lambda *flags: ["unshare", "-m", "sh", "-ec", 'mount -t tmpfs run /run; exec "$@"', "-",
+                                     *command()[:-2], *flags]
+    daemon.start()
+    assert pathlib.Path(f"/proc/{daemon.process.pid}/root/run/shoal/shoal.sock").is_socket()
+
+
+def test_the_feature_cdi_can_be_turned_off(daemon):
+    (daemon.dir / "daemon.json").write_text(json.dumps({"features": {"cdi": False}}))
+    daemon.start("--config-file", str(daemon.dir / "daemon.json"), "--cdi-spec-dir=/opt/cdi")
+    assert json.loads(daemon.get("/info")[1])["CDISpecDirs"] == []
+
+
+def test_tlsverify_false_alone_warns_that_tls_is_off(daemon):
+    done = subprocess.run(daemon.command("--validate", "--tlsverify=false"), capture_output=True, text=True, timeout=30)
+    assert done.returncode == 0 and "TLS is off" in done.stderr
