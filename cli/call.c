@@ -165,29 +165,39 @@ int call_client(struct cli *c, struct http_client **ret, struct err *e)
 	return rc;
 }
 
+int call_perform(struct cli *c, const struct http_call *call, struct http_answer *ret,
+		 struct err *e)
+{
+	struct http_answer own, *answer = ret ? ret : &own;
+	struct http_client *http;
+	int rc = call_client(c, &http, e);
+
+	if (rc == 0)
+		rc = http_client_call(http, call, answer, e);
+	if (rc < 0)
+		return rc;
+	rc = call_status_check(answer, e);
+	if (rc < 0 || !ret)
+		http_answer_done(answer);
+	return rc;
+}
+
 int call_send(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      struct http_answer *ret, struct err *e)
 {
 	const char *headers[] = {c->login, NULL};
 	struct http_call call = {
 		.method = method, .path = path, .headers = headers, .timeout_ms = c->timeout_ms};
-	struct http_client *http;
-	int rc = call_client(c, &http, e);
+	int rc;
 
 	if (body) {
 		call.body = buf_text(body);
 		call.body_len = body->len;
 	}
-	if (rc >= 0)
-		rc = http_client_call(http, &call, ret, e);
+	rc = call_perform(c, &call, ret, e);
 	if (c->login)
 		mem_burn(c->login, strlen(c->login));
 	c->login = NULL;
-	if (rc < 0)
-		return rc;
-	rc = call_status_check(ret, e);
-	if (rc < 0)
-		http_answer_done(ret);
 	return rc;
 }
 
@@ -272,18 +282,8 @@ int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_
 		void *data, struct err *e)
 {
 	struct http_call call = {.method = "GET", .path = path, .sink = sink, .data = data};
-	struct http_answer answer;
-	struct http_client *http;
-	int rc = call_client(c, &http, e);
 
-	if (rc < 0)
-		return rc;
-	rc = http_client_call(http, &call, &answer, e);
-	if (rc < 0)
-		return rc;
-	rc = call_status_check(&answer, e);
-	http_answer_done(&answer);
-	return rc;
+	return call_perform(c, &call, NULL, e);
 }
 
 /* Gets the daemon's node ID, which the caller frees. Returns -EAGAIN outside a swarm. */

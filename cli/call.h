@@ -52,6 +52,9 @@ int call_answer_json(struct http_answer *a, size_t flags, json_t **ret, struct e
 /* POSTs `body` and wipes its text. Unless `ret` is NULL, parses the response into `*ret`. */
 int call_post_json(struct cli *c, const char *path, const json_t *body, json_t **ret,
 		   struct err *e);
+/* Sends a request that the caller has prepared. Fails like call_send(). `ret` may be NULL. */
+int call_perform(struct cli *c, const struct http_call *call, struct http_answer *ret,
+		 struct err *e);
 /* GETs `path` and passes the body to `sink` as it arrives. Fails like call_send(). */
 int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_t, void *),
 		void *data, struct err *e);

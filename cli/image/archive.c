@@ -14,22 +14,6 @@ static int output_take(const void *p, size_t len, void *data)
 	return file_write_fd(((struct archive_file *)data)->fd, p, len);
 }
 
-static int archive_call(struct cli *c, const char *path, struct archive_file *o, struct err *e)
-{
-	struct http_call call = {.method = "GET", .path = path, .sink = output_take, .data = o};
-	struct http_client *http;
-	struct http_answer answer;
-	int rc = call_client(c, &http, e);
-
-	if (rc == 0)
-		rc = http_client_call(http, &call, &answer, e);
-	if (rc < 0)
-		return rc;
-	rc = call_status_check(&answer, e);
-	http_answer_done(&answer);
-	return rc;
-}
-
 static int archive_get(struct cli *c, const struct flags *f, const char *path)
 {
 	struct archive_file o;
@@ -37,7 +21,7 @@ static int archive_get(struct cli *c, const struct flags *f, const char *path)
 	int rc = archive_file_open(&o, flag_text(f, "output"), &e);
 
 	if (rc == 0)
-		rc = archive_call(c, path, &o, &e);
+		rc = call_stream(c, path, output_take, &o, &e);
 	rc = archive_file_close(&o, rc, &e);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }

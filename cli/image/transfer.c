@@ -146,18 +146,11 @@ int transfer_call(struct cli *c, const char *path, const char *server, FILE *out
 	struct http_call call = {.method = "POST", .path = path, .sink = transfer_take, .data = &t};
 	char *header = credentials_header(c, server);
 	const char *headers[] = {header, NULL};
-	struct http_client *http;
-	struct http_answer answer;
-	int rc = call_client(c, &http, e);
+	int rc;
 
 	transfer_init(&t, out, e);
 	call.headers = headers;
-	if (rc == 0)
-		rc = http_client_call(http, &call, &answer, e);
-	if (rc == 0) {
-		rc = call_status_check(&answer, e);
-		http_answer_done(&answer);
-	}
+	rc = call_perform(c, &call, NULL, e);
 	if (header)
 		mem_burn(header, strlen(header));
 	rc = rc < 0 ? rc : t.rc;

@@ -258,18 +258,11 @@ static int backup_fetch(struct cli *c, struct target *t, const struct key *key, 
 	auto_buf path = CALL_PATH;
 	struct http_call call = {
 		.method = "POST", .headers = headers, .sink = backup_sink, .data = t};
-	struct http_client *http;
-	struct http_answer answer;
-	int rc = call_client(c, &http, e);
+	int rc;
 
 	path_add(&path, "/swarm/backup");
 	call.path = buf_text(&path);
-	if (rc == 0)
-		rc = http_client_call(http, &call, &answer, e);
-	if (rc < 0)
-		return rc;
-	rc = call_status_check(&answer, e);
-	http_answer_done(&answer);
+	rc = call_perform(c, &call, NULL, e);
 	if (rc == 0 && fsync(t->fd) < 0)
 		rc = err_sys(e, "cannot sync %s to disk", t->path);
 	return rc;
@@ -374,21 +367,15 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 				 .source = restore_source,
 				 .data = &fd,
 				 .body_type = "application/octet-stream"};
-	struct http_client *http;
 	struct http_answer answer;
-	int rc = call_client(c, &http, e);
+	int rc;
 
 	restore_path(f, &path);
 	call.path = buf_text(&path);
+	rc = call_perform(c, &call, &answer, e);
 	if (rc < 0)
 		return rc;
-	rc = http_client_call(http, &call, &answer, e);
-	if (rc < 0)
-		return rc;
-	rc = call_status_check(&answer, e);
-	if (rc == 0)
-		rc = json_read(&recovery_report_table, buf_text(&answer.body), answer.body.len, ret,
-			       e);
+	rc = json_read(&recovery_report_table, buf_text(&answer.body), answer.body.len, ret, e);
 	http_answer_done(&answer);
 	return rc;
 }
