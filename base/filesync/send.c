@@ -16,8 +16,8 @@
 #include "base/filesync/packet.h"
 #include "base/filesync/walk.h"
 #include "base/fs/below.h"
-#include "base/hash.h"
 #include "base/limits/build/source.h"
+#include "base/tar/tar_walk.h"
 
 #define DATA_BYTES (256u << 10) /* in one packet */
 #define BURST_BYTES (32u << 10)
@@ -26,16 +26,6 @@
 #ifndef SYS_listxattrat
 #define SYS_listxattrat 465 /* Linux 6.13 */
 #endif
-
-/* The first path of a file that has several. */
-struct first_link {
-	struct {
-		dev_t device;
-		ino_t number;
-	} inode;
-	char *path;
-	UT_hash_handle hh;
-};
 
 struct sender {
 	struct grpc_call *call;
@@ -46,7 +36,7 @@ struct sender {
 
 	const struct filesync_root *root; /* the one that is being listed */
 	bool lacks_listxattrat;
-	struct first_link *links;
+	struct tar_links links;
 	struct buf paths;   /* those of the files with content, with their prefixes */
 	struct buf offsets; /* for each ID, a uint32_t offset in `paths`, or NO_CONTENT */
 
@@ -124,35 +114,6 @@ static void xattrs_read(struct sender *s, const struct sync_file *f, struct sync
 	}
 }
 
-/* Returns an earlier path of the same file, or remembers this one and returns NULL. */
-static const char *hard_link_find(struct sender *s, const struct stat *st, const char *path)
-{
-	auto_free struct first_link *link = xcalloc(1, sizeof *link);
-	struct first_link *first;
-
-	link->inode.device = st->st_dev;
-	link->inode.number = st->st_ino;
-	HASH_FIND(hh, s->links, &link->inode, sizeof link->inode, first);
-	if (first)
-		return first->path;
-	first = TAKE_PTR(link);
-	first->path = xstrdup(path);
-	HASH_ADD(hh, s->links, inode, sizeof first->inode, first);
-	return NULL;
-}
-
-static void hard_links_forget(struct sender *s)
-{
-	struct first_link *link = s->links, *next;
-
-	HASH_CLEAR(hh, s->links);
-	for (; link; link = next) {
-		next = link->hh.next;
-		free(link->path);
-		free(link);
-	}
-}
-
 static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_stat *ret,
 		     struct err *e)
 {
@@ -173,8 +134,8 @@ static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_st
 	ret->minor = minor(st->st_rdev);
 	if ((S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && !xattrs_absent(s, f))
 		xattrs_read(s, f, ret);
-	if (S_ISREG(st->st_mode) && st->st_nlink > 1)
-		ret->link = xstrdup(hard_link_find(s, st, ret->path));
+	if (S_ISREG(st->st_mode))
+		ret->link = xstrdup(tar_links_note(&s->links, st, ret->path));
 	if (!S_ISLNK(st->st_mode))
 		return 0;
 	n = readlinkat(f->dir, f->name, (char *)s->data, PATH_MAX);
@@ -211,12 +172,13 @@ static int list_root(struct sender *s, struct err *e)
 	struct sync_file top = {.dir = s->root->dir, .name = ".", .path = ""};
 	int rc = 0;
 
+	s->links.max_bytes = SIZE_MAX; /* the listing has its own limit */
 	if (s->root->prefix)
 		rc = fstat(top.dir, &top.st) < 0 ? err_sys(e, "cannot read %s", s->root->prefix)
 						 : list_file(s, &top, e);
 	if (rc == 0)
 		rc = sync_walk(s->root->dir, s->source->filter, list_file, s, e);
-	hard_links_forget(s);
+	tar_links_done(&s->links);
 	return rc;
 }
 

@@ -11,7 +11,7 @@
 
 #include "base/text/base64.h"
 
-enum tar_type tar_type_of(mode_t mode)
+static enum tar_type tar_type_of(mode_t mode)
 {
 	switch (mode & S_IFMT) {
 	case S_IFLNK:
@@ -27,6 +27,19 @@ enum tar_type tar_type_of(mode_t mode)
 	default:
 		return TAR_FILE;
 	}
+}
+
+struct tar_member tar_member_of(const char *name, const struct stat *st)
+{
+	return (struct tar_member){
+		.name = name,
+		.type = tar_type_of(st->st_mode),
+		.mode = st->st_mode & 07777,
+		.uid = st->st_uid,
+		.gid = st->st_gid,
+		.mtime.tv_sec = st->st_mtim.tv_sec,
+		.device = S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? st->st_rdev : 0,
+	};
 }
 
 struct file_meta tar_member_meta(const struct tar_member *m)

@@ -45,8 +45,8 @@ struct ustar {
 };
 _Static_assert(sizeof(struct ustar) == TAR_BLOCK, "a header is one block");
 
-/* Returns the type of a member for the file type in `mode`. */
-enum tar_type tar_type_of(mode_t mode);
+/* Returns the member for a file, without its size, link target and extended attributes. */
+struct tar_member tar_member_of(const char *name, const struct stat *st);
 /* Returns the metadata that the member's file gets. As in Docker, only 32 bits of an ID count. */
 struct file_meta tar_member_meta(const struct tar_member *m);
 /* Returns the number of zeros that follow content of this size. */

@@ -225,14 +225,8 @@ static int pack_member(struct tar_pack *p, int path_fd, struct err *e)
 		return pack_dir_enter(p, path_fd, &st, e);
 	if (p->latest_s && st.st_mtim.tv_sec > *p->latest_s)
 		st.st_mtim.tv_sec = *p->latest_s;
-	m = (struct tar_member){.name = buf_text(&p->path),
-				.link = target,
-				.type = tar_type_of(st.st_mode),
-				.mode = st.st_mode & 07777,
-				.uid = st.st_uid,
-				.gid = st.st_gid,
-				.mtime = st.st_mtim,
-				.device = st.st_rdev};
+	m = tar_member_of(buf_text(&p->path), &st);
+	m.link = target;
 	hidden = pack_is_hidden(p, path_fd, &st);
 	if (S_ISREG(st.st_mode) && !hidden)
 		return pack_file(p, path_fd, &st, m, e);

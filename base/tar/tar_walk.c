@@ -30,8 +30,11 @@ const char *tar_links_note(struct tar_links *links, const struct stat *st, const
 	HASH_FIND(hh, links->items, &key.key, sizeof key.key, l);
 	if (l)
 		return l->path;
-	if (links->bytes + sizeof *l + strlen(path) > LIMIT_COPY_LINKS)
+	if (links->bytes + sizeof *l + strlen(path) >
+	    (links->max_bytes ? links->max_bytes : LIMIT_COPY_LINKS)) {
+		links->full = true;
 		return NULL;
+	}
 	links->bytes += sizeof *l + strlen(path);
 	l = xmemdup(&key, sizeof key);
 	l->path = xstrdup(path);
@@ -49,4 +52,5 @@ void tar_links_done(struct tar_links *links)
 		free(l);
 	}
 	links->bytes = 0;
+	links->full = false;
 }

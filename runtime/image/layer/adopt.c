@@ -12,10 +12,10 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "base/hash.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
 #include "base/limits/tar.h"
+#include "base/tar/tar_walk.h"
 #include "base/tar/tar.h"
 #include "runtime/image/layer/merged.h"
 #include "runtime/image/layer/recipe.h"
@@ -25,13 +25,6 @@
 #define BLOCK (256u << 10)
 #define WHITEOUT ".wh."
 #define OVERLAY_XATTR "trusted.overlay."
-
-/* A file with several hard links, and the first path under which it was written. */
-struct linked {
-	ino_t ino;
-	UT_hash_handle hh;
-	char path[];
-};
 
 struct adoption {
 	const struct adopt_job *job;
@@ -44,8 +37,8 @@ struct adoption {
 	struct buf header;    /* bytes of the tar that are not yet hashed */
 	struct buf checked;   /* scratch space for tree_path() */
 	struct xattrs xattrs; /* of the current file */
-	struct linked *linked;
-	size_t linked_bytes, dir_bytes;
+	struct tar_links links;
+	size_t dir_bytes;
 	uint64_t tar_bytes;
 	char block[BLOCK];
 	struct err *e;
@@ -128,17 +121,12 @@ static time_t layer_time(const struct adoption *a, const struct stat *st)
 
 static struct tar_member member_of(const struct adoption *a, const struct stat *st)
 {
-	return (struct tar_member){
-		.name = path_of(a),
-		.type = tar_type_of(st->st_mode),
-		.mode = st->st_mode & 07777,
-		.uid = st->st_uid,
-		.gid = st->st_gid,
-		.mtime.tv_sec = layer_time(a, st),
-		.device = S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? st->st_rdev : 0,
-		.xattrs = a->xattrs.v,
-		.n_xattrs = a->xattrs.n,
-	};
+	struct tar_member m = tar_member_of(path_of(a), st);
+
+	m.mtime.tv_sec = layer_time(a, st);
+	m.xattrs = a->xattrs.v;
+	m.n_xattrs = a->xattrs.n;
+	return m;
 }
 
 /* ---- Extended attributes ---- */
@@ -239,24 +227,17 @@ static int adopt_link_member(struct adoption *a, int dir, const char *name, cons
 /* Writes a hard link if the file was written before, and returns 1. Otherwise remembers it. */
 static int adopt_hardlink(struct adoption *a, int dir, const char *name, const struct stat *st)
 {
-	struct linked *l;
+	const char *first = tar_links_note(&a->links, st, path_of(a));
 
-	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
-	HASH_FIND(hh, a->linked, &st->st_ino, sizeof st->st_ino, l);
-	if (l) {
-		int rc = adopt_link_member(a, dir, name, st, l->path);
+	if (first) {
+		int rc = adopt_link_member(a, dir, name, st, first);
 
 		return rc < 0 ? rc : 1;
 	}
-	a->linked_bytes += sizeof *l + a->path.len;
-	if (a->linked_bytes > LIMIT_LINKED_TEXT)
+	if (a->links.full)
 		return err_set(a->e, -EMSGSIZE,
 			       "too many hard-linked files: at /%.200s their paths exceed %u bytes",
 			       path_of(a), LIMIT_LINKED_TEXT);
-	l = xcalloc(1, sizeof *l + a->path.len + 1);
-	l->ino = st->st_ino;
-	memcpy(l->path, path_of(a), a->path.len);
-	HASH_ADD(hh, a->linked, ino, sizeof l->ino, l);
 	return 0;
 }
 
@@ -423,7 +404,6 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 {
 	auto_close int root = openat(job->layer_dir, "diff", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	auto_free struct adoption *a = NULL;
-	struct linked *l, *next;
 	int rc;
 
 	if (root < 0)
@@ -431,6 +411,7 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 	a = xcalloc(1, sizeof *a);
 	a->job = job;
 	a->e = e;
+	a->links.max_bytes = LIMIT_LINKED_TEXT;
 	a->digest = digest_new();
 	buf_init(&a->path, PATH_MAX);
 	buf_init(&a->checked, PATH_MAX);
@@ -439,10 +420,7 @@ int layer_adopt(const struct adopt_job *job, struct adopted *ret, struct err *e)
 	rc = adopt_root(a, root);
 	if (rc == 0)
 		*ret = a->result;
-	HASH_ITER (hh, a->linked, l, next) {
-		HASH_DEL(a->linked, l);
-		free(l);
-	}
+	tar_links_done(&a->links);
 	recipe_writer_close(a->recipe);
 	times_close(&a->times);
 	digest_free(a->digest);

@@ -14,7 +14,6 @@
 #include <sys/xattr.h>
 
 #include "base/file.h"
-#include "base/hash.h"
 #include "base/limits/daemon.h"
 #include "base/limits/engine.h"
 #include "base/limits/image.h"
@@ -22,6 +21,8 @@
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/store/store_impl.h"
 #include "base/tar/tar_out.h"
+#include "base/tar/tar_pack.h"
+#include "base/tar/tar_walk.h"
 #include "runtime/image/layer/tree_impl.h"
 
 #define BLOCK (256u << 10)
@@ -37,16 +38,6 @@ struct dir_level {
 	int depth;
 };
 
-/* A file with several hard links, and the first path under which it was written. */
-struct linked {
-	struct {
-		dev_t dev;
-		ino_t ino;
-	} key;
-	char *path;
-	UT_hash_handle hh;
-};
-
 struct snapshot_tar {
 	struct image_store *store;
 	char *container;
@@ -57,8 +48,7 @@ struct snapshot_tar {
 	size_t n_roots;
 	struct tree below; /* for lookups in the image's layers */
 	struct dir_level *dir_level;
-	struct linked *linked;
-	size_t linked_bytes;
+	struct tar_links links;
 	struct buf path, piece;
 	struct tar_out *tar;
 	LIST_OF(struct file_xattr) xattrs; /* of the current member; they point into the next two */
@@ -141,6 +131,7 @@ int snapshot_tar_open(struct image_store *store, const char *container_id,
 	t->store = store;
 	t->container = xstrdup(container_id);
 	t->mount_points = mount_points;
+	t->links.max_bytes = LIMIT_LINKED_TEXT;
 	t->file = -1;
 	t->block = xmalloc(BLOCK);
 	buf_init(&t->path, PATH_MAX - 2);
@@ -208,80 +199,28 @@ static int take_xattrs(struct snapshot_tar *t, int fd, struct tar_member *m, str
 	return 0;
 }
 
-/*
- * Finds the path under which a hard link to this file was already written. If there is none, sets
- * `*ret` to NULL and remembers the current path.
- */
-static int linked_before(struct snapshot_tar *t, const struct stat *st, const char **ret,
-			 struct err *e)
-{
-	struct linked *l, key = {0};
-
-	*ret = NULL;
-	if (st->st_nlink < 2 || S_ISDIR(st->st_mode))
-		return 0;
-	key.key.dev = st->st_dev;
-	key.key.ino = st->st_ino;
-	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
-	HASH_FIND(hh, t->linked, &key.key, sizeof key.key, l);
-	if (l) {
-		*ret = l->path;
-		return 0;
-	}
-	t->linked_bytes += sizeof *l + t->path.len;
-	if (t->linked_bytes > LIMIT_LINKED_TEXT)
-		return err_set(e, -EMSGSIZE,
-			       "too many hard-linked files: at /%.200s their paths exceed %u "
-			       "bytes; remove some hard links, or copy the files another way",
-			       buf_text(&t->path), LIMIT_LINKED_TEXT);
-	l = xcalloc(1, sizeof *l);
-	l->key.dev = st->st_dev;
-	l->key.ino = st->st_ino;
-	l->path = xstrdup(buf_text(&t->path));
-	HASH_ADD(hh, t->linked, key, sizeof l->key, l);
-	return 0;
-}
-
-static struct tar_member member_of(const char *path, const struct stat *st)
-{
-	return (struct tar_member){
-		.name = path,
-		.type = tar_type_of(st->st_mode),
-		.mode = st->st_mode & 07777,
-		.uid = st->st_uid,
-		.gid = st->st_gid,
-		.mtime.tv_sec = st->st_mtim.tv_sec,
-		.device = S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) ? st->st_rdev : 0,
-	};
-}
-
-/* Reopens the O_PATH descriptor `path_fd`, even if its name now refers to another file. */
-static int open_same(int path_fd, int flags)
-{
-	char path[40];
-
-	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", path_fd);
-	return open(path, flags | O_RDONLY | O_CLOEXEC);
-}
-
 /* A hard link repeats the attributes, because Docker's chown of the link clears capabilities. */
 static int write_file(struct snapshot_tar *t, int path_fd, const struct stat *st,
 		      struct tar_member m, struct err *e)
 {
 	auto_close int fd = -1;
-	int rc = linked_before(t, st, &m.link, e);
+	int rc = 0;
 
-	if (rc < 0)
-		return rc;
+	m.link = tar_links_note(&t->links, st, m.name);
+	if (t->links.full)
+		return err_set(e, -EMSGSIZE,
+			       "too many hard-linked files: at /%.200s their paths exceed %u "
+			       "bytes; remove some hard links, or copy the files another way",
+			       m.name, LIMIT_LINKED_TEXT);
 	if (t->mount_points && st->st_size > LIMIT_LAYER_BYTES)
 		return err_set(e, -EMSGSIZE,
 			       "file /%.200s exceeds the layer size limit of %lld bytes (holes "
 			       "count too): remove it first",
 			       buf_text(&t->path), LIMIT_LAYER_BYTES);
 	if (S_ISREG(st->st_mode)) {
-		fd = open_same(path_fd, 0);
+		fd = tar_reopen(path_fd);
 		if (fd < 0)
-			return err_sys(e, "cannot read file /%s", buf_text(&t->path));
+			return err_code(e, fd, "cannot read file /%s", buf_text(&t->path));
 		rc = take_xattrs(t, fd, &m, e);
 		m.size = m.link ? 0 : st->st_size;
 	}
@@ -326,7 +265,7 @@ static bool is_mount_point(const struct snapshot_tar *t, const struct stat *st)
 static int write_dir(struct snapshot_tar *t, int path_fd, const struct merged_name *name,
 		     bool quiet, struct tar_member m, struct err *e)
 {
-	auto_close int fd = open_same(path_fd, O_DIRECTORY);
+	auto_close int fd = tar_reopen(path_fd);
 	auto_free char *path = xasprintf("%s/", buf_text(&t->path));
 	bool opaque = false;
 	int rc = 0;
@@ -355,7 +294,7 @@ static int write_opened(struct snapshot_tar *t, int path_fd, const struct merged
 	if (S_ISDIR(st.st_mode) != (name->below != NULL) || S_ISSOCK(st.st_mode) ||
 	    tree_is_whiteout(&st) || (quiet && !name->below))
 		return 0;
-	m = member_of(buf_text(&t->path), &st);
+	m = tar_member_of(buf_text(&t->path), &st);
 	if (S_ISDIR(st.st_mode))
 		return write_dir(t, path_fd, name, quiet, m, e);
 	return S_ISLNK(st.st_mode) ? write_link(t, path_fd, m, e)
@@ -458,17 +397,11 @@ size_t snapshot_tar_members(const struct snapshot_tar *t)
 
 void snapshot_tar_close(struct snapshot_tar *t)
 {
-	struct linked *l, *next;
-
 	if (!t)
 		return;
 	while (t->dir_level)
 		dir_leave(t);
-	HASH_ITER (hh, t->linked, l, next) {
-		HASH_DEL(t->linked, l);
-		free(l->path);
-		free(l);
-	}
+	tar_links_done(&t->links);
 	for (size_t i = 0; i < t->n_roots; i++)
 		close(t->roots[i]);
 	snapshot_layers_done(&t->layers);
