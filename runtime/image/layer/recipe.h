@@ -28,8 +28,6 @@ struct recipe_writer;
 /* Creates the file "recipe" in `dirfd`. */
 int recipe_writer_open(int dirfd, struct recipe_writer **ret, struct err *e);
 void recipe_writer_close(struct recipe_writer *w);
-void recipe_writer_close_at(struct recipe_writer **w);
-#define auto_recipe_writer CLEANUP(recipe_writer_close_at) struct recipe_writer
 
 /* Adds the next bytes of the tar. */
 void recipe_write_literal(struct recipe_writer *w, const void *p, size_t n);

@@ -79,12 +79,6 @@ void recipe_writer_close(struct recipe_writer *w)
 	free(w);
 }
 
-void recipe_writer_close_at(struct recipe_writer **w)
-{
-	recipe_writer_close(*w);
-	*w = NULL;
-}
-
 void recipe_write_literal(struct recipe_writer *w, const void *p, size_t n)
 {
 	recipe_put(w, "L", 1, ZSTD_e_continue);

@@ -178,11 +178,6 @@ extern const struct table image_loaded_table;
 int image_load(struct image_store *store, int fd, const struct image_load_options *options,
 	       struct image_loaded *ret, struct err *e);
 
-/* ---- Reading layers ---- */
-
-/* Writes the original tar of the image's layer `at` to `fd`. The bottom layer is 0. */
-int image_layer_write(struct image_store *store, const char *id, size_t at, int fd, struct err *e);
-
 /* ---- Disk usage and history ---- */
 
 /* The store's disk usage. `layers_size` is in bytes and counts each layer and its blob once. */

@@ -1,16 +1,12 @@
 /*
- * Loading archives into the store, and reading single layers from it. See store.h.
+ * Loading archives into the store. See store.h.
  */
-#include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/ingest.h"
-#include "runtime/image/layer/layer.h"
 #include "runtime/image/archive/manifest.h"
 #include "runtime/image/store/store_impl.h"
 
@@ -129,56 +125,5 @@ int image_load(struct image_store *store, int fd, const struct image_load_option
 		table_done(&image_loaded_table, ret);
 	if (rc == -ENOSPC)
 		return err_wrap(e, "no space left for the image in %s", store->root);
-	return rc;
-}
-
-/* Finds the number and diff ID of the image's layer `at`, and pins it. */
-static int layer_at(struct image_store *store, const char *id, size_t at, int64_t *ret,
-		    char ret_diff[DIGEST_TEXT_LEN + 1], struct err *e)
-{
-	auto_store_lock *held = store_lock(store);
-	auto_stmt *st = NULL;
-	int64_t top = 0;
-	int rc = store_image_layer(held, id, &top, e);
-
-	if (rc == 0)
-		rc = db_prepare(
-			held->db,
-			"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent FROM"
-			" layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
-			" SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n"
-			" LIMIT 1 OFFSET ?2",
-			&st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, top);
-	db_bind_int(st, 2, (int64_t)at);
-	rc = db_step(st, e);
-	if (rc == DB_DONE)
-		return err_set(e, -ENOENT, "the image %s has no layer %zu", id, at);
-	if (rc < 0)
-		return rc;
-	*ret = db_int(st, 0);
-	(void)snprintf(ret_diff, DIGEST_TEXT_LEN + 1, "%s", db_text(st, 1));
-	*LIST_ADD(&held->pins) = *ret;
-	return 0;
-}
-
-int image_layer_write(struct image_store *store, const char *id, size_t at, int fd, struct err *e)
-{
-	char diff_id[DIGEST_TEXT_LEN + 1], name[LAYER_NAME_MAX];
-	auto_close int dir = -1;
-	int64_t layer = LAYER_EMPTY;
-	int rc = layer_at(store, id, at, &layer, diff_id, e);
-
-	if (rc < 0)
-		return rc;
-	store_layer_name(layer, name);
-	dir = openat(store->layers_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (dir < 0)
-		rc = err_sys(e, "cannot open layer %s", diff_id);
-	else
-		rc = layer_write(dir, diff_id, fd, e);
-	layer_unpin(store, layer);
 	return rc;
 }

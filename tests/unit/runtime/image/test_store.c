@@ -14,7 +14,31 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "runtime/image/layer/layer.h"
 #include "runtime/image/snapshot/snapshot.h"
+#include "runtime/image/store/store_impl.h"
+
+/* Writes the original tar of the image's layer `at` to `fd`. The bottom layer is 0. */
+static int image_layer_write(struct image_store *store, const char *id, size_t at, int fd,
+			     struct err *e)
+{
+	CLEANUP(strs_done) struct strs lowers = {0};
+	auto_free char *path = NULL;
+	auto_close int dir = -1;
+	struct image image;
+	int64_t top = 0;
+	int rc;
+
+	assert_ok(image_get(store, id, &image, e), e);
+	assert_ok(store_image_layer(store, id, &top, e), e);
+	assert_ok(store_lowers(store, top, &lowers, e), e);
+	assert_int_equal(lowers.n, image.config.rootfs.diff_ids.n);
+	path = xasprintf("%s/..", lowers.v[lowers.n - 1 - at]);
+	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	rc = layer_write(dir, image.config.rootfs.diff_ids.v[at], fd, e);
+	table_done(&image_table, &image);
+	return rc;
+}
 
 #define C1 "1111111111111111111111111111111111111111111111111111111111111111"
 
@@ -142,7 +166,6 @@ static void layers_are_written_out_as_they_came(void **state)
 		assert_int_equal(again.len, s->layers[i].bytes.len);
 		assert_memory_equal(again.p, s->layers[i].bytes.p, again.len);
 	}
-	assert_int_equal(image_layer_write(store, s->id, 2, -1, &e), -ENOENT);
 	image_store_close(store);
 }
 
