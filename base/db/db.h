@@ -121,6 +121,24 @@ int db_step(struct db_stmt *st, struct err *e);
 /* Runs a statement that returns no rows. Returns 0 or an error of db_step(). */
 int db_run(struct db_stmt *st, struct err *e);
 
+/* A parameter of db_query() or db_write(). */
+struct db_value {
+	bool is_text;
+	const char *text;
+	int64_t number;
+};
+#define DB_TEXT(value) ((struct db_value){.is_text = true, .text = (value)})
+#define DB_INT(value) ((struct db_value){.number = (value)})
+
+int db_query_values(struct db *db, struct db_stmt **ret, struct err *e, const char *sql,
+		    const struct db_value *values, size_t n);
+/* Prepares a statement, binds its parameters and returns its first step. `ret` may be NULL. */
+#define db_query(db, ret, e, sql, ...)                                     \
+	db_query_values(db, ret, e, sql, (struct db_value[]){__VA_ARGS__}, \
+			sizeof((struct db_value[]){__VA_ARGS__}) / sizeof(struct db_value))
+/* Runs a statement that returns no rows. Returns 0 or an error of db_step(). */
+#define db_write(db, e, sql, ...) db_query(db, NULL, e, sql, __VA_ARGS__)
+
 /* Columns of the current row, valid until the next step. SQL NULL yields NULL, 0 or length 0. */
 const char *db_text(struct db_stmt *st, int column);
 int64_t db_int(struct db_stmt *st, int column);

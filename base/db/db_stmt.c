@@ -130,6 +130,26 @@ int db_step(struct db_stmt *st, struct err *e)
 	return rc;
 }
 
+int db_query_values(struct db *db, struct db_stmt **ret, struct err *e, const char *sql,
+		    const struct db_value *values, size_t n)
+{
+	auto_stmt *st = NULL;
+	int rc = db_prepare(db, sql, &st, e);
+
+	if (!st)
+		return rc;
+	for (size_t i = 0; i < n; i++) {
+		if (values[i].is_text)
+			db_bind_text(st, (int)i + 1, values[i].text);
+		else
+			db_bind_int(st, (int)i + 1, values[i].number);
+	}
+	rc = db_step(st, e);
+	if (ret)
+		*ret = TAKE_PTR(st);
+	return rc;
+}
+
 int db_run(struct db_stmt *st, struct err *e)
 {
 	int rc = db_step(st, e);

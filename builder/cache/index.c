@@ -15,6 +15,9 @@
 	" last_used_ns INTEGER NOT NULL, usage_count INTEGER NOT NULL,"
 /* These are the first four columns or parameters of a statement. */
 #define STAMP "description, created_ns, last_used_ns, usage_count"
+#define STAMP_VALUES(s)                                                             \
+	DB_TEXT((s).description), DB_INT((s).created_ns), DB_INT((s).last_used_ns), \
+		DB_INT((s).usage_count)
 
 /* Schema migrations. Never change a released one; append a new one. */
 static const char *const index_schema[] = {
@@ -30,14 +33,6 @@ static const char *const index_schema[] = {
 	") STRICT;",
 };
 
-static void stamp_bind(struct db_stmt *st, const struct cache_stamp *stamp)
-{
-	db_bind_text(st, 1, stamp->description);
-	db_bind_int(st, 2, stamp->created_ns);
-	db_bind_int(st, 3, stamp->last_used_ns);
-	db_bind_int(st, 4, stamp->usage_count);
-}
-
 static void stamp_read(struct db_stmt *st, struct cache_stamp *ret)
 {
 	cache_stamp_init(ret, db_text(st, 0), db_int(st, 1));
@@ -50,64 +45,35 @@ static void stamp_read(struct db_stmt *st, struct cache_stamp *ret)
 int index_put_record(struct build_cache *cache, const struct cache_record *record, const char *text,
 		     struct err *e)
 {
-	auto_stmt *st = NULL;
-	int rc = db_prepare(cache->db,
-			    "INSERT OR REPLACE INTO records (" STAMP ", key, chain, text)"
-			    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-			    &st, e);
-
-	if (rc < 0)
-		return rc;
-	stamp_bind(st, &record->stamp);
-	db_bind_text(st, 5, record->key);
-	db_bind_text(st, 6, record->layer->stored.chain);
-	db_bind_text(st, 7, text);
-	return db_run(st, e);
+	return db_write(cache->db, e,
+			"INSERT OR REPLACE INTO records (" STAMP ", key, chain, text)"
+			" VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+			STAMP_VALUES(record->stamp), DB_TEXT(record->key),
+			DB_TEXT(record->layer->stored.chain), DB_TEXT(text));
 }
 
 static int record_update(struct build_cache *cache, const struct cache_record *record,
 			 struct err *e)
 {
-	auto_stmt *st = NULL;
-	int rc = db_prepare(cache->db,
-			    "UPDATE records SET (" STAMP ") = (?1, ?2, ?3, ?4) WHERE key = ?5", &st,
-			    e);
-
-	if (rc < 0)
-		return rc;
-	stamp_bind(st, &record->stamp);
-	db_bind_text(st, 5, record->key);
-	return db_run(st, e);
+	return db_write(cache->db, e,
+			"UPDATE records SET (" STAMP ") = (?1, ?2, ?3, ?4) WHERE key = ?5",
+			STAMP_VALUES(record->stamp), DB_TEXT(record->key));
 }
 
 int index_put_dir(struct build_cache *cache, const struct dir_entry *dir, struct err *e)
 {
-	auto_stmt *st = NULL;
-	int rc = db_prepare(cache->db,
-			    "INSERT OR REPLACE INTO dirs (" STAMP
-			    ", id, key, type, size, drop_if_crashed)"
-			    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
-			    &st, e);
-
-	if (rc < 0)
-		return rc;
-	stamp_bind(st, &dir->stamp);
-	db_bind_text(st, 5, dir->id);
-	db_bind_text(st, 6, dir->key);
-	db_bind_int(st, 7, dir->type);
-	db_bind_int(st, 8, dir->n_open == 0 && dir->measured_at == dir->n_closed ? dir->size : -1);
-	db_bind_int(st, 9, dir->drop_if_crashed);
-	return db_run(st, e);
+	return db_write(
+		cache->db, e,
+		"INSERT OR REPLACE INTO dirs (" STAMP ", id, key, type, size, drop_if_crashed)"
+		" VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+		STAMP_VALUES(dir->stamp), DB_TEXT(dir->id), DB_TEXT(dir->key), DB_INT(dir->type),
+		DB_INT(dir->n_open == 0 && dir->measured_at == dir->n_closed ? dir->size : -1),
+		DB_INT(dir->drop_if_crashed));
 }
 
 static void delete_row(struct build_cache *cache, const char *sql, const char *key)
 {
-	auto_stmt *st = NULL;
-
-	if (db_prepare(cache->db, sql, &st, NULL) < 0)
-		return;
-	db_bind_text(st, 1, key);
-	(void)db_run(st, NULL);
+	(void)db_write(cache->db, NULL, sql, DB_TEXT(key));
 }
 
 void index_delete_record(struct build_cache *cache, const char *key)
@@ -143,12 +109,9 @@ int index_flush(struct build_cache *cache, struct err *e)
 int index_get_text(struct build_cache *cache, const char *key, char **ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(cache->db, "SELECT text FROM records WHERE key = ?1", &st, e);
+	int rc = db_query(cache->db, &st, e, "SELECT text FROM records WHERE key = ?1",
+			  DB_TEXT(key));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, key);
-	rc = db_step(st, e);
 	if (rc < 0)
 		return rc;
 	*ret = rc == DB_ROW ? xstrdup(db_text(st, 0)) : NULL;

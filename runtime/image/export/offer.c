@@ -126,17 +126,12 @@ static int offer_read(struct image_store *store, const struct offer_request *req
 		return rc;
 	if (by_id && !digest_valid(request->ref)) /* "db" is a name here, not an ID prefix */
 		return err_set(e, -ENOENT, "No such image: %.300s", request->ref);
-	rc = db_prepare(held->db,
-			"SELECT (SELECT data FROM content WHERE digest = id),"
-			" (SELECT data FROM content WHERE digest = manifest),"
-			" (SELECT data FROM content WHERE digest = ?2 AND digest IS NOT id"
-			"  AND digest IS NOT manifest) FROM images WHERE id = ?1",
-			&st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	db_bind_text(st, 2, request->digest);
-	rc = db_step(st, e);
+	rc = db_query(held->db, &st, e,
+		      "SELECT (SELECT data FROM content WHERE digest = id),"
+		      " (SELECT data FROM content WHERE digest = manifest),"
+		      " (SELECT data FROM content WHERE digest = ?2 AND digest IS NOT id"
+		      "  AND digest IS NOT manifest) FROM images WHERE id = ?1",
+		      DB_TEXT(id), DB_TEXT(request->digest));
 	if (rc != DB_ROW)
 		return rc;
 	ret->config = column_text(st, 0);

@@ -339,18 +339,15 @@ static int sources_named(struct outgoing *o, const struct outgoing_layer *layer,
 {
 	auto_store_lock *held = store_lock(o->store);
 	auto_stmt *st = NULL;
-	int rc = db_prepare(held->db,
-			    "WITH RECURSIVE above (n) AS (SELECT ?1 UNION SELECT layers.n FROM"
-			    " layers JOIN above ON layers.parent = above.n)"
-			    " SELECT ref FROM names JOIN images ON names.image = images.id"
-			    " WHERE images.layer IN above"
-			    " ORDER BY by_digest DESC LIMIT " SOURCES_MAX,
-			    &st, e);
+	int rc = db_query(held->db, &st, e,
+			  "WITH RECURSIVE above (n) AS (SELECT ?1 UNION SELECT layers.n FROM"
+			  " layers JOIN above ON layers.parent = above.n)"
+			  " SELECT ref FROM names JOIN images ON names.image = images.id"
+			  " WHERE images.layer IN above"
+			  " ORDER BY by_digest DESC LIMIT " SOURCES_MAX,
+			  DB_INT(layer->n));
 
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, layer->n);
-	while ((rc = db_step(st, e)) == DB_ROW)
+	for (; rc == DB_ROW; rc = db_step(st, e))
 		strs_add(ret, db_text(st, 0));
 	return rc;
 }

@@ -18,16 +18,13 @@ struct finding {
 static int image_layers(struct finding *f, struct saved_image *image, int64_t top)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(f->store->db,
-			    "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent FROM"
-			    " layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
-			    " SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n",
-			    &st, f->e);
+	int rc = db_query(f->store->db, &st, f->e,
+			  "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent FROM"
+			  " layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+			  " SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n",
+			  DB_INT(top));
 
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, top);
-	while ((rc = db_step(st, f->e)) == DB_ROW) {
+	for (; rc == DB_ROW; rc = db_step(st, f->e)) {
 		struct saved_layer *layer = LIST_ADD(&image->layers);
 
 		layer->n = db_int(st, 0);
@@ -48,16 +45,12 @@ static char *copy_of(struct db_stmt *st, int column, size_t *ret_n)
 static int image_texts(struct finding *f, struct saved_image *image, int64_t *ret_layer)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(f->store->db,
-			    "SELECT c.data, m.data, layer FROM images"
-			    " JOIN content c ON c.digest = images.id"
-			    " LEFT JOIN content m ON m.digest = images.manifest WHERE id = ?1",
-			    &st, f->e);
+	int rc = db_query(f->store->db, &st, f->e,
+			  "SELECT c.data, m.data, layer FROM images"
+			  " JOIN content c ON c.digest = images.id"
+			  " LEFT JOIN content m ON m.digest = images.manifest WHERE id = ?1",
+			  DB_TEXT(image->id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, image->id);
-	rc = db_step(st, f->e);
 	if (rc != DB_ROW)
 		return rc < 0 ? rc : err_set(f->e, -ENOENT, "No such image: %s", image->id);
 	image->config = copy_of(st, 0, &image->config_n);
@@ -116,16 +109,12 @@ static int find_repository(struct finding *f, const struct image_ref *ref, const
 	auto_free char *low = xasprintf("%s:", name), *high = xasprintf("%s;", name);
 	struct strmap tags = {0};
 	auto_stmt *st = NULL;
-	int rc = db_prepare(f->store->db,
-			    "SELECT ref, image FROM names WHERE ref >= ?1 AND ref < ?2"
-			    " AND NOT by_digest ORDER BY ref",
-			    &st, f->e);
+	int rc = db_query(f->store->db, &st, f->e,
+			  "SELECT ref, image FROM names WHERE ref >= ?1 AND ref < ?2"
+			  " AND NOT by_digest ORDER BY ref",
+			  DB_TEXT(low), DB_TEXT(high));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, low);
-	db_bind_text(st, 2, high);
-	while ((rc = db_step(st, f->e)) == DB_ROW)
+	for (; rc == DB_ROW; rc = db_step(st, f->e))
 		strmap_set(&tags, db_text(st, 0), db_text(st, 1));
 	for (size_t i = 0; rc == 0 && i < tags.n; i++)
 		rc = found(f, tags.v[i].value, tags.v[i].key, given);

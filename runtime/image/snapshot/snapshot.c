@@ -51,13 +51,10 @@ static int snapshot_row(struct image_store *store, const char *container, char *
 			int64_t *ret_layer, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "SELECT image, layer FROM snapshots WHERE container = ?1",
-			    &st, e);
+	int rc = db_query(store->db, &st, e,
+			  "SELECT image, layer FROM snapshots WHERE container = ?1",
+			  DB_TEXT(container));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, container);
-	rc = db_step(st, e);
 	if (rc != DB_ROW)
 		return rc;
 	*ret_image = xstrdup(db_text(st, 0));
@@ -68,7 +65,6 @@ static int snapshot_row(struct image_store *store, const char *container, char *
 static int snapshot_pin(struct image_store *store, const char *container, const char *image,
 			int64_t *ret_layer, struct err *e)
 {
-	auto_stmt *st = NULL;
 	auto_free char *known = NULL;
 	int rc = snapshot_row(store, container, &known, ret_layer, e);
 
@@ -80,17 +76,12 @@ static int snapshot_pin(struct image_store *store, const char *container, const 
 	rc = store_image_layer(store, image, ret_layer, e);
 	if (rc == 0)
 		rc = db_check_space(store->db, 0, e);
-	if (rc == 0)
-		rc = db_prepare(store->db,
-				"INSERT INTO snapshots (container, image, layer)"
-				" VALUES (?1, ?2, nullif(?3, 0))",
-				&st, e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(st, 1, container);
-	db_bind_text(st, 2, image);
-	db_bind_int(st, 3, *ret_layer);
-	return db_run(st, e);
+	return db_write(store->db, e,
+			"INSERT INTO snapshots (container, image, layer)"
+			" VALUES (?1, ?2, nullif(?3, 0))",
+			DB_TEXT(container), DB_TEXT(image), DB_INT(*ret_layer));
 }
 
 /* Returns whether an earlier release copied an unusual owner or mode from the top layer's root. */
@@ -249,16 +240,13 @@ static int layers_pin(struct image_store *store, int64_t top, struct snapshot_la
 		      struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
-			    " SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT"
-			    " NULL) SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n",
-			    &st, e);
+	int rc = db_query(store->db, &st, e,
+			  "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
+			  " SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT"
+			  " NULL) SELECT n, diff FROM layers JOIN chain USING (n) ORDER BY n",
+			  DB_INT(top));
 
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, top);
-	while ((rc = db_step(st, e)) == DB_ROW) {
+	for (; rc == DB_ROW; rc = db_step(st, e)) {
 		*LIST_ADD(&store->pins) = db_int(st, 0);
 		*LIST_ADD(&ret->pins) = db_int(st, 0);
 		strs_add(&ret->diff_ids, db_text(st, 1));
@@ -306,15 +294,11 @@ void snapshot_layers_done(struct snapshot_layers *l)
 static int snapshot_outlives_image(struct image_store *store, const char *container, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "SELECT 1 FROM snapshots s WHERE " SNAPSHOTS_OF_CONTAINER
-			    " AND NOT EXISTS (SELECT 1 FROM images WHERE layer IS s.layer)",
-			    &st, e);
+	int rc = db_query(store->db, &st, e,
+			  "SELECT 1 FROM snapshots s WHERE " SNAPSHOTS_OF_CONTAINER
+			  " AND NOT EXISTS (SELECT 1 FROM images WHERE layer IS s.layer)",
+			  DB_TEXT(container));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, container);
-	rc = db_step(st, e);
 	return rc < 0 ? rc : rc == DB_ROW;
 }
 

@@ -23,16 +23,12 @@ static void column_digest(struct db_stmt *st, int column, char ret[DIGEST_TEXT_L
 static int layer_describe(struct image_store *store, struct cached_layer *layer, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "SELECT l.size, l.chain, p.chain, l.diff, b.blob_size"
-			    " FROM layers l LEFT JOIN layer_blobs b ON b.n = l.n"
-			    " LEFT JOIN layers p ON p.n = l.parent WHERE l.n = ?1",
-			    &st, e);
+	int rc = db_query(store->db, &st, e,
+			  "SELECT l.size, l.chain, p.chain, l.diff, b.blob_size"
+			  " FROM layers l LEFT JOIN layer_blobs b ON b.n = l.n"
+			  " LEFT JOIN layers p ON p.n = l.parent WHERE l.n = ?1",
+			  DB_INT(layer->number));
 
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, layer->number);
-	rc = db_step(st, e);
 	if (rc != DB_ROW)
 		return rc;
 	layer->size = db_int(st, 0);
@@ -101,13 +97,8 @@ static int run_for_each(struct image_store *store, const char *sql,
 			const struct cached_numbers *layers, struct err *e)
 {
 	LIST_EACH (number, &layers->list) {
-		auto_stmt *st = NULL;
-		int rc = db_prepare(store->db, sql, &st, e);
+		int rc = db_write(store->db, e, sql, DB_INT(*number));
 
-		if (rc < 0)
-			return rc;
-		db_bind_int(st, 1, *number);
-		rc = db_run(st, e);
 		if (rc < 0)
 			return rc;
 	}

@@ -113,16 +113,15 @@ static int content_put(struct image_store *store, const char *digest, const char
 /* Inserts or updates the image's row. Its size is the sum of its unpacked layers. */
 static int image_put(struct image_store *store, const struct ingest_image *image, struct err *e)
 {
-	auto_stmt *st = NULL;
 	bool manifest = image->manifest_digest && *image->manifest_digest;
 	int rc = content_put(store, image->id, image->config_text, image->config_n, e);
 
 	if (rc == 0 && manifest)
 		rc = content_put(store, image->manifest_digest, image->manifest_text,
 				 image->manifest_n, e);
-	if (rc == 0)
-		rc = db_prepare(
-			store->db,
+	if (rc < 0)
+		return rc;
+	return db_write(store->db, e,
 			"WITH RECURSIVE chain (n) AS (SELECT nullif(?2, 0) UNION ALL"
 			" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
 			" INSERT INTO images (id, layer, manifest, created_ns, tagged_ns, size)"
@@ -130,14 +129,9 @@ static int image_put(struct image_store *store, const struct ingest_image *image
 			"  FROM layers WHERE n IN (SELECT n FROM chain)))"
 			" ON CONFLICT (id) DO UPDATE"
 			" SET manifest = coalesce(excluded.manifest, manifest)",
-			&st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, image->id);
-	db_bind_int(st, 2, image->layer);
-	db_bind_text(st, 3, manifest ? image->manifest_digest : NULL);
-	db_bind_int(st, 4, image->created_ns);
-	return db_run(st, e);
+			DB_TEXT(image->id), DB_INT(image->layer),
+			DB_TEXT(manifest ? image->manifest_digest : NULL),
+			DB_INT(image->created_ns));
 }
 
 /* Stores the index while a name has its digest. Other nodes need it to verify an offer. */
@@ -164,13 +158,7 @@ static int publish_one(struct image_store *store, const struct ingest_image *ima
 /* Returns whether the query has a row. A failure counts as none. */
 static bool row_exists(struct image_store *store, const char *sql, const char *id, const char *text)
 {
-	auto_stmt *st = NULL;
-
-	if (db_prepare(store->db, sql, &st, NULL) < 0)
-		return false;
-	db_bind_text(st, 1, id);
-	db_bind_text(st, 2, text);
-	return db_step(st, NULL) == DB_ROW;
+	return db_query(store->db, NULL, NULL, sql, DB_TEXT(id), DB_TEXT(text)) == DB_ROW;
 }
 
 /* Returns whether the store has the image as a user's, with this manifest and these names. */

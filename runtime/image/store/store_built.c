@@ -90,48 +90,28 @@ static int built_row_put(struct image_store *store, const char *name, const char
 			 struct err *e)
 {
 	auto_buf doc = BUF_INIT(ROW_MAX);
-	auto_stmt *st = NULL;
 	int rc = json_write(&built_image_table, image, &doc);
 
 	if (rc < 0)
 		return err_set(e, rc, "the annotations of the image are too large");
 	rc = db_check_space(store->db, doc.len, e);
-	if (rc == 0)
-		rc = db_prepare(store->db,
-				"INSERT INTO name_platforms (ref, position, layer, doc)"
-				" SELECT ref, ?3, nullif(?4, 0), ?5 FROM names"
-				" WHERE ref = ?1 AND image = ?2",
-				&st, e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(st, 1, name);
-	db_bind_text(st, 2, id);
-	db_bind_int(st, 3, (int64_t)position);
-	db_bind_int(st, 4, layer);
-	db_bind_text(st, 5, doc.p);
-	return db_run(st, e);
-}
-
-static int built_run(struct image_store *store, const char *sql, const char *first,
-		     const char *second, struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, sql, &st, e);
-
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, first);
-	db_bind_text(st, 2, second);
-	return db_run(st, e);
+	return db_write(store->db, e,
+			"INSERT INTO name_platforms (ref, position, layer, doc)"
+			" SELECT ref, ?3, nullif(?4, 0), ?5 FROM names"
+			" WHERE ref = ?1 AND image = ?2",
+			DB_TEXT(name), DB_TEXT(id), DB_INT((int64_t)position), DB_INT(layer),
+			DB_TEXT(doc.p));
 }
 
 /* Drops what the name keeps, if it refers to `id`. The next collection deletes the rows. */
 static int built_drop(struct image_store *store, const char *name, const char *id, struct err *e)
 {
-	return built_run(store,
-			 "UPDATE name_platforms SET ref = NULL"
-			 " WHERE ref = (SELECT ref FROM names WHERE ref = ?1 AND image = ?2)",
-			 name, id, e);
+	return db_write(store->db, e,
+			"UPDATE name_platforms SET ref = NULL"
+			" WHERE ref = (SELECT ref FROM names WHERE ref = ?1 AND image = ?2)",
+			DB_TEXT(name), DB_TEXT(id));
 }
 
 int store_built_tag(struct image_store *store, const char *from, const char *name, const char *id,
@@ -150,10 +130,10 @@ int store_built_tag(struct image_store *store, const char *from, const char *nam
 	rc = built_drop(store, name, id, e);
 	if (rc < 0)
 		return rc;
-	return built_run(store,
-			 "INSERT INTO name_platforms (ref, position, layer, doc)"
-			 " SELECT ?2, position, layer, doc FROM name_platforms WHERE ref = ?1",
-			 source, name, e);
+	return db_write(store->db, e,
+			"INSERT INTO name_platforms (ref, position, layer, doc)"
+			" SELECT ?2, position, layer, doc FROM name_platforms WHERE ref = ?1",
+			DB_TEXT(source), DB_TEXT(name));
 }
 
 /* ---- Adding a result ---- */

@@ -3,19 +3,6 @@
  */
 #include "runtime/image/store/store_impl.h"
 
-static int copy_run(struct image_store *store, const char *sql, const char *id, const char *name,
-		    struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, sql, &st, e);
-
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	db_bind_text(st, 2, name);
-	return db_run(st, e);
-}
-
 int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e)
 {
 	/* Naming the image by digest has set tagged_ns. Reset it, unless the image has a tag. */
@@ -38,8 +25,8 @@ int image_tag_copy(struct image_store *store, const char *id, const char *tag, s
 	text = image_ref_text(&ref);
 	rc = db_begin_durable(held->db, &tx, e);
 	if (rc == 0)
-		rc = copy_run(held, mark, id, text, e);
+		rc = db_write(held->db, e, mark, DB_TEXT(id), DB_TEXT(text));
 	if (rc == 0)
-		rc = copy_run(held, name, id, text, e);
+		rc = db_write(held->db, e, name, DB_TEXT(id), DB_TEXT(text));
 	return rc < 0 ? rc : db_commit(&tx, e);
 }

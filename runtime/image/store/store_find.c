@@ -127,12 +127,8 @@ int store_find(struct image_store *store, const char *text, char ret_id[DIGEST_T
 int store_image_layer(struct image_store *store, const char *id, int64_t *ret_layer, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "SELECT layer FROM images WHERE id = ?1", &st, e);
+	int rc = db_query(store->db, &st, e, "SELECT layer FROM images WHERE id = ?1", DB_TEXT(id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	rc = db_step(st, e);
 	if (rc == DB_DONE)
 		return no_such_image(id, e);
 	*ret_layer = rc == DB_ROW ? db_int(st, 0) : LAYER_EMPTY;
@@ -142,14 +138,11 @@ int store_image_layer(struct image_store *store, const char *id, int64_t *ret_la
 int store_names(struct image_store *store, const char *id, struct strs *ret, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "SELECT ref FROM names WHERE image = ?1 ORDER BY by_digest, ref", &st,
-			    e);
+	int rc = db_query(store->db, &st, e,
+			  "SELECT ref FROM names WHERE image = ?1 ORDER BY by_digest, ref",
+			  DB_TEXT(id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	while ((rc = db_step(st, e)) == DB_ROW)
+	for (; rc == DB_ROW; rc = db_step(st, e))
 		strs_add(ret, db_text(st, 0));
 	return rc;
 }
@@ -245,11 +238,8 @@ static int fill_named_time(struct image_store *store, const char *text, struct i
 		return 0;
 	image_ref_default_tag(&ref);
 	name = image_ref_text(&ref);
-	rc = db_prepare(store->db, "SELECT tagged_ns FROM names WHERE ref = ?1", &st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, name);
-	rc = db_step(st, e);
+	rc = db_query(store->db, &st, e, "SELECT tagged_ns FROM names WHERE ref = ?1",
+		      DB_TEXT(name));
 	if (rc == DB_ROW)
 		ret->named_ns = db_int(st, 0);
 	return rc < 0 ? rc : 0;
@@ -265,16 +255,11 @@ int image_get(struct image_store *store, const char *ref, struct image *ret, str
 
 	*ret = (struct image){0};
 	if (rc == 0)
-		rc = db_prepare(held->db, IMAGE_COLUMNS("-1") " WHERE id = ?1", &st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	rc = db_step(st, e);
-	if (rc == DB_DONE)
-		return no_such_image(ref, e);
+		rc = db_query(held->db, &st, e, IMAGE_COLUMNS("-1") " WHERE id = ?1", DB_TEXT(id));
+	if (rc != DB_ROW)
+		return rc < 0 ? rc : no_such_image(ref, e);
 	ret->id = xstrdup(id);
-	if (rc == DB_ROW)
-		rc = fill_row(held, st, true, ret, e);
+	rc = fill_row(held, st, true, ret, e);
 	if (rc == 0)
 		rc = fill_names(held, NULL, ret, e);
 	if (rc == 0)
@@ -300,11 +285,8 @@ static int image_created(struct image_store *store, const char *ref, int64_t *re
 	int rc = store_find(store, ref, id, &by_id, e);
 
 	if (rc == 0)
-		rc = db_prepare(store->db, "SELECT created_ns FROM images WHERE id = ?1", &st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, id);
-	rc = db_step(st, e);
+		rc = db_query(store->db, &st, e, "SELECT created_ns FROM images WHERE id = ?1",
+			      DB_TEXT(id));
 	*ret = rc == DB_ROW ? db_int(st, 0) : 0;
 	return rc < 0 ? rc : 0;
 }

@@ -27,15 +27,12 @@ int store_lowers(struct image_store *store, int64_t layer, struct strs *ret, str
 	if (layer == LAYER_EMPTY)
 		return 0;
 	/* A layer always has a higher number than its parent. */
-	rc = db_prepare(store->db,
-			"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
-			" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
-			" SELECT n FROM chain ORDER BY n DESC",
-			&st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, layer);
-	while ((rc = db_step(st, e)) == DB_ROW) {
+	rc = db_query(store->db, &st, e,
+		      "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL"
+		      " SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+		      " SELECT n FROM chain ORDER BY n DESC",
+		      DB_INT(layer));
+	for (; rc == DB_ROW; rc = db_step(st, e)) {
 		auto_free char *path = xasprintf("%s/" DIR_LAYERS "/%lld/diff", store->root,
 						 (long long)db_int(st, 0));
 
@@ -141,22 +138,13 @@ static int layer_known(struct image_store *store, const char *chain_id, int64_t 
 static int layer_insert(struct image_store *store, const struct layer_needed *needed, int64_t size,
 			int64_t *ret, struct err *e)
 {
-	auto_stmt *st = NULL;
-	int rc =
-		db_prepare(store->db,
-			   "INSERT INTO layers (n, chain, parent, diff, size) VALUES (1 + max(?5,"
-			   " coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'layers'), 0)),"
-			   " ?1, nullif(?2, 0), ?3, ?4)",
-			   &st, e);
+	int rc = db_write(store->db, e,
+			  "INSERT INTO layers (n, chain, parent, diff, size) VALUES (1 + max(?5,"
+			  " coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'layers'), 0)),"
+			  " ?1, nullif(?2, 0), ?3, ?4)",
+			  DB_TEXT(needed->chain_id), DB_INT(needed->parent),
+			  DB_TEXT(needed->diff_id), DB_INT(size), DB_INT(store->last_layer));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, needed->chain_id);
-	db_bind_int(st, 2, needed->parent);
-	db_bind_text(st, 3, needed->diff_id);
-	db_bind_int(st, 4, size);
-	db_bind_int(st, 5, store->last_layer);
-	rc = db_run(st, e);
 	if (rc < 0)
 		return rc;
 	*ret = db_last_id(store->db);
@@ -337,17 +325,6 @@ static bool layer_is_among(const int64_t *layers, size_t n, int64_t layer)
 	return false;
 }
 
-static int collect_layer(struct image_store *store, int64_t layer, struct err *e)
-{
-	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db, "DELETE FROM layers WHERE n = ?1", &st, e);
-
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, layer);
-	return db_run(st, e);
-}
-
 static int layers_collect(struct image_store *store, bool mark, struct layer_numbers *ret_collected,
 			  struct strs *ret_chains, struct err *e)
 {
@@ -383,7 +360,8 @@ static int layers_collect(struct image_store *store, bool mark, struct layer_num
 	}
 	free(below.v);
 	for (size_t i = 0; rc == 0 && i < ret_collected->n.n; i++)
-		rc = collect_layer(store, ret_collected->n.v[i], e);
+		rc = db_write(store->db, e, "DELETE FROM layers WHERE n = ?1",
+			      DB_INT(ret_collected->n.v[i]));
 	if (rc == 0)
 		rc = db_exec(store->db,
 			     "DELETE FROM content WHERE digest NOT IN (SELECT id FROM images"
@@ -404,16 +382,12 @@ int store_layers_collect(struct image_store *store, struct layer_numbers *ret_co
 
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e)
 {
-	auto_stmt *st = NULL;
 	int rc = store_task_images_used(store, container, e);
 
-	if (rc == 0)
-		rc = db_prepare(store->db, "DELETE FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER,
-				&st, e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(st, 1, container);
-	return db_run(st, e);
+	return db_write(store->db, e, "DELETE FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER,
+			DB_TEXT(container));
 }
 
 int store_layers_forget_unused(struct image_store *store, struct err *e)

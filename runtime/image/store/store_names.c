@@ -23,28 +23,18 @@ TABLE_DEFINE(image_removed, image_removed_fields);
 static int name_put(struct image_store *store, const struct image_ref *ref, const char *id,
 		    struct err *e)
 {
-	auto_stmt *name = NULL, *stamp = NULL;
 	auto_free char *text = image_ref_text(ref);
 	int64_t now_ns = clock_wall_ns();
-	int rc = db_prepare(store->db,
-			    "INSERT INTO names (ref, by_digest, image, tagged_ns)"
-			    " VALUES (?1, ?2, ?3, ?4)"
-			    " ON CONFLICT (ref) DO UPDATE SET image = ?3, tagged_ns = ?4",
-			    &name, e);
+	int rc = db_write(store->db, e,
+			  "INSERT INTO names (ref, by_digest, image, tagged_ns)"
+			  " VALUES (?1, ?2, ?3, ?4)"
+			  " ON CONFLICT (ref) DO UPDATE SET image = ?3, tagged_ns = ?4",
+			  DB_TEXT(text), DB_INT(ref->digest != NULL), DB_TEXT(id), DB_INT(now_ns));
 
-	if (rc == 0)
-		rc = db_prepare(store->db, "UPDATE images SET tagged_ns = ?2 WHERE id = ?1", &stamp,
-				e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(name, 1, text);
-	db_bind_int(name, 2, ref->digest != NULL);
-	db_bind_text(name, 3, id);
-	db_bind_int(name, 4, now_ns);
-	rc = db_run(name, e);
-	db_bind_text(stamp, 1, id);
-	db_bind_int(stamp, 2, now_ns);
-	return rc < 0 ? rc : db_run(stamp, e);
+	return db_write(store->db, e, "UPDATE images SET tagged_ns = ?2 WHERE id = ?1", DB_TEXT(id),
+			DB_INT(now_ns));
 }
 
 int store_name_put(struct image_store *store, const char *text, const char *id, struct err *e)
@@ -124,17 +114,13 @@ static bool names_are_single(const struct strs *names)
 
 static int removing_untag(struct removing *r, const char *text)
 {
-	auto_stmt *st = NULL;
 	auto_ref ref = {0};
 	auto_free char *shown = NULL;
 	int rc = image_ref_parse(text, &ref, r->e);
 
-	if (rc == 0)
-		rc = db_prepare(r->store->db, "DELETE FROM names WHERE ref = ?1", &st, r->e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(st, 1, text);
-	rc = db_run(st, r->e);
+	rc = db_write(r->store->db, r->e, "DELETE FROM names WHERE ref = ?1", DB_TEXT(text));
 	shown = image_ref_familiar(&ref);
 	strs_add(&r->ret->untagged, shown);
 	return rc;
@@ -153,15 +139,12 @@ static int removing_untag_all(struct removing *r)
 static int removing_containers(struct removing *r)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(r->store->db,
-			    "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
-			    " WHERE image = ?1 ORDER BY 1",
-			    &st, r->e);
+	int rc = db_query(r->store->db, &st, r->e,
+			  "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
+			  " WHERE image = ?1 ORDER BY 1",
+			  DB_TEXT(r->id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, r->id);
-	while ((rc = db_step(st, r->e)) == DB_ROW)
+	for (; rc == DB_ROW; rc = db_step(st, r->e))
 		strs_add(&r->containers, db_text(st, 0));
 	return rc;
 }
@@ -241,18 +224,14 @@ static int removing_by_name(struct removing *r, const char *given)
 
 static int removing_delete(struct removing *r, struct layer_numbers *ret_collected)
 {
-	auto_stmt *st = NULL;
 	int64_t before = 0, after = 0;
 	int rc = removing_untag_all(r);
 
 	if (rc == 0)
 		rc = store_layers_size(r->store, &before, r->e);
-	if (rc == 0)
-		rc = db_prepare(r->store->db, "DELETE FROM images WHERE id = ?1", &st, r->e);
 	if (rc < 0)
 		return rc;
-	db_bind_text(st, 1, r->id);
-	rc = db_run(st, r->e);
+	rc = db_write(r->store->db, r->e, "DELETE FROM images WHERE id = ?1", DB_TEXT(r->id));
 	strs_add(&r->ret->deleted, r->id);
 	if (rc == 0)
 		rc = store_layers_collect(r->store, ret_collected, &r->ret->deleted, r->e);

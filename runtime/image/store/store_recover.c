@@ -90,11 +90,7 @@ static int recover_layer(struct image_store *store, int dirfd, const char *name,
 	if (n == LAYER_EMPTY)
 		return 0;
 	store_layer_number_used(store, n);
-	rc = db_prepare(store->db, "SELECT 1 FROM layers WHERE n = ?1", &st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, n);
-	rc = db_step(st, e);
+	rc = db_query(store->db, &st, e, "SELECT 1 FROM layers WHERE n = ?1", DB_INT(n));
 	if (rc != DB_DONE)
 		return MIN_OF(rc, 0);
 	if (faccessat(dirfd, mark, F_OK, AT_SYMLINK_NOFOLLOW) == 0)

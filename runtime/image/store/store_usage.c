@@ -43,17 +43,13 @@ int store_layers_size(struct image_store *store, int64_t *ret, struct err *e)
 int store_blob_size(struct image_store *store, struct image *image, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(
-		store->db,
+	int rc = db_query(
+		store->db, &st, e,
 		"WITH RECURSIVE chain (n) AS (SELECT layer FROM images WHERE id = ?1 UNION ALL"
 		" SELECT parent FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
 		" SELECT sum(blob_size) FROM chain JOIN layer_blobs USING (n)",
-		&st, e);
+		DB_TEXT(image->id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, image->id);
-	rc = db_step(st, e);
 	if (rc < 0)
 		return rc;
 	image->blob_size = db_int(st, 0);
@@ -83,15 +79,12 @@ static int shared_sizes(struct image_store *store, struct strmap *ret, struct er
 static int containers_of(struct image_store *store, struct image *image, struct err *e)
 {
 	auto_stmt *st = NULL;
-	int rc = db_prepare(store->db,
-			    "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
-			    " WHERE image = ?1 ORDER BY 1",
-			    &st, e);
+	int rc = db_query(store->db, &st, e,
+			  "SELECT DISTINCT substr(container, 1, 64) FROM snapshots"
+			  " WHERE image = ?1 ORDER BY 1",
+			  DB_TEXT(image->id));
 
-	if (rc < 0)
-		return rc;
-	db_bind_text(st, 1, image->id);
-	while ((rc = db_step(st, e)) == DB_ROW)
+	for (; rc == DB_ROW; rc = db_step(st, e))
 		strs_add(&image->containers, db_text(st, 0));
 	return rc;
 }
@@ -143,15 +136,12 @@ static int layer_sizes(struct image_store *store, const char *id, struct layer_s
 	int rc = store_image_layer(held, id, &top, e);
 
 	if (rc == 0)
-		rc = db_prepare(held->db,
-				"WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent"
-				" FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
-				" SELECT size FROM layers JOIN chain USING (n) ORDER BY n",
-				&st, e);
-	if (rc < 0)
-		return rc;
-	db_bind_int(st, 1, top);
-	while ((rc = db_step(st, e)) == DB_ROW)
+		rc = db_query(held->db, &st, e,
+			      "WITH RECURSIVE chain (n) AS (SELECT ?1 UNION ALL SELECT parent"
+			      " FROM layers JOIN chain USING (n) WHERE parent IS NOT NULL)"
+			      " SELECT size FROM layers JOIN chain USING (n) ORDER BY n",
+			      DB_INT(top));
+	for (; rc == DB_ROW; rc = db_step(st, e))
 		*LIST_ADD(&ret->list) = db_int(st, 0);
 	return rc;
 }
