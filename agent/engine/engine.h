@@ -339,6 +339,12 @@ extern const struct table engine_exec_table;
  */
 int engine_exec_create(struct engine *engine, struct container *c, struct exec_config *config,
 		       struct engine_exec **ret, struct err *err);
+/*
+ * Looks up an exec's user in the container. Fails with -EINVAL only if the user or group is
+ * certainly unknown. Returns false, and never calls `done`, if there is nothing to look up.
+ */
+bool engine_exec_user_check(struct engine *engine, const struct container *c, const char *user,
+			    engine_done done, void *arg);
 int engine_exec_find(struct engine *engine, const char *id, struct engine_exec **ret,
 		     struct err *err);
 /*
@@ -430,6 +436,7 @@ struct engine_sample {
 	uint32_t cpus;
 	uint64_t host_memory; /* bytes */
 	struct cgroup_stats use;
+	const char *per_cpu; /* see cgroup_percpu_read(); may be NULL */
 	struct cgroup_io io;
 	struct engine_net_use nets[LIMIT_STATS_NETS];
 	size_t n_nets;

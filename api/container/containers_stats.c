@@ -15,10 +15,12 @@
 
 struct cpu_usage {
 	uint64_t total, kernel, user;
+	char *per_cpu; /* JSON, owned */
 };
 #define T struct cpu_usage
 static const struct field cpu_usage_fields[] = {
 	FIELD_U64(T, 0, total, "total_usage", 0),
+	FIELD_RAW(T, 0, per_cpu, "percpu_usage", FIELD_OMIT),
 	FIELD_U64(T, 0, kernel, "usage_in_kernelmode", 0),
 	FIELD_U64(T, 0, user, "usage_in_usermode", 0),
 };
@@ -150,12 +152,13 @@ static const struct field stats_view_fields[] = {
 #undef T
 static TABLE_DEFINE(stats_view, stats_view_fields);
 
-/* ---- Converting a sample; strings are borrowed ---- */
+/* ---- Converting a sample ---- */
 
 static void cpu_fill(const struct engine_sample *s, struct cpu_view *ret)
 {
 	*ret = (struct cpu_view){
-		.usage = {s->use.cpu_total_ns, s->use.cpu_kernel_ns, s->use.cpu_user_ns},
+		.usage = {s->use.cpu_total_ns, s->use.cpu_kernel_ns, s->use.cpu_user_ns,
+			  xstrdup(s->per_cpu)},
 		.system = s->system_ns,
 		.cpus = s->cpus,
 		.throttling = {s->use.periods, s->use.throttled_periods, s->use.throttled_ns},
@@ -231,6 +234,7 @@ static void sample_render(struct watching *w, const struct engine_sample *s, str
 	}
 	(void)json_write(&stats_view_table, &v, ret);
 	(void)buf_addc(ret, '\n');
+	free(w->before.usage.per_cpu);
 	w->before = v.cpu;
 	w->before_ns = v.read_ns;
 	free(v.io.bytes.v);
@@ -246,6 +250,7 @@ static void watch_free(void *state)
 {
 	struct watching *w = state;
 
+	free(w->before.usage.per_cpu);
 	free(w->id);
 	free(w->name);
 	free(w);

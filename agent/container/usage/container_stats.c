@@ -14,6 +14,7 @@
 #include "runtime/container/cgroup/cgroup.h"
 
 #define INTERVAL_MS 1000
+#define PER_CPU_MAX (8192 * 21 + 2) /* bytes of JSON for the most CPUs that Linux supports */
 
 struct engine_stats {
 	struct sampler *sampler;
@@ -34,6 +35,7 @@ struct sampler {
 	char *group;
 	int64_t pid; /* 0 if it uses the host network */
 	struct engine_sample sample;
+	struct buf per_cpu;
 };
 
 /* ---- The job ---- */
@@ -60,6 +62,10 @@ static void sample_run(struct job *j)
 		return; /* the container has exited */
 	cgroup_stats_read(&g, &to->use);
 	cgroup_io_read(&g, &to->io);
+	buf_done(&s->per_cpu);
+	s->per_cpu = BUF_INIT(PER_CPU_MAX);
+	if (cgroup_percpu_read(&g, &s->per_cpu) == 0)
+		to->per_cpu = buf_text(&s->per_cpu);
 	to->v2 = g.v2;
 	cgroup_done(&g);
 	read_host(to);
@@ -77,6 +83,7 @@ static void sampler_free(struct sampler *s)
 
 	if (s->busy || !s->closed)
 		return;
+	buf_done(&s->per_cpu);
 	free(s->group);
 	free(s);
 	engine_release(engine);

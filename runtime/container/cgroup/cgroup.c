@@ -21,10 +21,21 @@
 #define MOVE_ROUNDS 100
 
 static const char *const v1_names[CGROUP_HIERARCHIES] = {
-	[CGROUP_MEMORY] = "memory",   [CGROUP_CPU] = "cpu",           [CGROUP_CPUACCT] = "cpuacct",
-	[CGROUP_CPUSET] = "cpuset",   [CGROUP_PIDS] = "pids",         [CGROUP_DEVICES] = "devices",
-	[CGROUP_FREEZER] = "freezer", [CGROUP_BLKIO] = "blkio",       [CGROUP_HUGETLB] = "hugetlb",
-	[CGROUP_NET_CLS] = "net_cls", [CGROUP_NET_PRIO] = "net_prio", [CGROUP_RDMA] = "rdma",
+	[CGROUP_MEMORY] = "memory",
+	[CGROUP_CPU] = "cpu",
+	[CGROUP_CPUACCT] = "cpuacct",
+	[CGROUP_CPUSET] = "cpuset",
+	[CGROUP_PIDS] = "pids",
+	[CGROUP_DEVICES] = "devices",
+	[CGROUP_FREEZER] = "freezer",
+	[CGROUP_BLKIO] = "blkio",
+	[CGROUP_HUGETLB] = "hugetlb",
+	[CGROUP_NET_CLS] = "net_cls",
+	[CGROUP_NET_PRIO] = "net_prio",
+	[CGROUP_RDMA] = "rdma",
+	[CGROUP_PERF_EVENT] = "perf_event",
+	[CGROUP_MISC] = "misc",
+	[CGROUP_SYSTEMD] = "systemd",
 };
 
 const char *cgroup_controller_name(int hierarchy)
@@ -141,7 +152,7 @@ int cgroup_set_cpuset(const struct cgroup *c, int hierarchy, const char *file, c
 	return cgroup_write(c->dir[hierarchy], file, text, e);
 }
 
-/* Returns true if the limits `r` need hierarchy `h`, or, if `r` is NULL, if any limits could. */
+/* Returns true if the limits `r` need hierarchy `h`, or, if `r` is NULL, if it may be in use. */
 static bool cgroup_is_wanted(int h, bool v2, const struct spec_resources *r)
 {
 	if (v2)
@@ -158,6 +169,10 @@ static bool cgroup_is_wanted(int h, bool v2, const struct spec_resources *r)
 		return !r || r->network.priorities.n;
 	case CGROUP_RDMA:
 		return !r || r->rdma.n;
+	case CGROUP_PERF_EVENT:
+	case CGROUP_MISC:
+	case CGROUP_SYSTEMD:
+		return !r;
 	default:
 		return true;
 	}
@@ -317,9 +332,10 @@ static int set_limits(const struct cgroup *c, const struct spec_resources *r, st
 	return rc < 0 ? rc : cgroup_set_extra(c, r, e);
 }
 
-int cgroup_create(const char *root, const char *path, const struct spec_resources *r, bool held,
-		  struct cgroup *ret, struct err *e)
+int cgroup_create(const char *root, const char *path, const struct spec_resources *r,
+		  unsigned flags, struct cgroup *ret, struct err *e)
 {
+	bool held = flags & CGROUP_HELD;
 	size_t had[CGROUP_HIERARCHIES] = {0};
 	struct cgroup c;
 	int rc;
@@ -329,6 +345,8 @@ int cgroup_create(const char *root, const char *path, const struct spec_resource
 	for (int h = 0; rc == 0 && h < CGROUP_HIERARCHIES; h++)
 		if (cgroup_is_wanted(h, c.v2, r))
 			rc = cgroup_make_in(&c, h, held, &had[h], e);
+		else if (!c.v2 && (flags & CGROUP_EVERYWHERE))
+			(void)cgroup_make_in(&c, h, held, &had[h], NULL);
 	if (rc == 0)
 		rc = set_limits(&c, r, e);
 	if (rc == 0)

@@ -33,6 +33,9 @@ enum cgroup_hierarchy {
 	CGROUP_NET_CLS,
 	CGROUP_NET_PRIO,
 	CGROUP_RDMA,
+	CGROUP_PERF_EVENT,
+	CGROUP_MISC,
+	CGROUP_SYSTEMD, /* name=systemd, which has no controller */
 	CGROUP_HIERARCHIES,
 };
 
@@ -52,14 +55,19 @@ void cgroup_done(struct cgroup *c);
  */
 const char *cgroup_default_parent(const char *root);
 
+enum cgroup_create_flags {
+	CGROUP_HELD = 1, /* the cgroup exists, and a placeholder process keeps it alive */
+	CGROUP_EVERYWHERE =
+		2, /* v1: also use the hierarchies that no limit needs, where possible */
+};
 /*
  * Creates the cgroup `path` under `root` (CGROUP_ROOT except in tests) and applies the limits and
  * device rules in `r`. Free `ret` with cgroup_done(). A failure leaves nothing behind. Returns
  * -EBUSY if the cgroup already has processes or, on v2, if it is frozen or enables controllers for
- * child cgroups. If `held` is set, the cgroup exists and a placeholder process keeps it alive.
+ * child cgroups.
  */
-int cgroup_create(const char *root, const char *path, const struct spec_resources *r, bool held,
-		  struct cgroup *ret, struct err *e);
+int cgroup_create(const char *root, const char *path, const struct spec_resources *r,
+		  unsigned flags, struct cgroup *ret, struct err *e);
 /* Opens an existing cgroup. Returns -ENOENT if it exists in no hierarchy. */
 int cgroup_open(const char *root, const char *path, struct cgroup *ret, struct err *e);
 /* v1: moves the directory for `controller` from `from` to `c`. Returns -ENOENT if there is none. */

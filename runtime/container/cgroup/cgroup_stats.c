@@ -5,11 +5,14 @@
  */
 #include "runtime/container/cgroup/cgroup_stats.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup_internal.h"
 
@@ -108,6 +111,22 @@ void cgroup_stats_read(const struct cgroup *c, struct cgroup_stats *ret)
 		read_v2(c->dir[CGROUP_UNIFIED], ret);
 	else
 		read_v1(c, ret);
+}
+
+int cgroup_percpu_read(const struct cgroup *c, struct buf *ret)
+{
+	auto_close int fd =
+		openat(c->dir[CGROUP_CPUACCT], "cpuacct.usage_percpu", O_RDONLY | O_CLOEXEC);
+	auto_buf text = BUF_INIT(ret->max);
+	int rc = fd < 0 ? -ENOENT : file_read_fd(fd, &text);
+	const char *p = buf_text(&text);
+
+	if (rc < 0)
+		return rc;
+	(void)buf_addc(ret, '[');
+	for (size_t n; (n = strspn(p, "0123456789")); p += n + (p[n] == ' '))
+		(void)buf_addf(ret, "%s%.*s", p == text.p ? "" : ",", (int)n, p);
+	return buf_addc(ret, ']');
 }
 
 static void add_io(struct cgroup_io_entry *v, size_t *n, const uint64_t device[2], const char *op,

@@ -36,6 +36,12 @@ struct cgroup_stats {
 /* Reads CPU, memory and PID usage. Values that the host does not track are 0. */
 void cgroup_stats_read(const struct cgroup *c, struct cgroup_stats *ret);
 
+/*
+ * Appends the nanoseconds that the cgroup has used on each CPU, as a JSON array. Returns -ENOENT on
+ * v2, which does not count them.
+ */
+int cgroup_percpu_read(const struct cgroup *c, struct buf *ret);
+
 #define CGROUP_IO_MAX 128 /* entries per list; a device has up to six */
 
 struct cgroup_io_entry {

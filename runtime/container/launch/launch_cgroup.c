@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -62,9 +63,18 @@ static int launch_delegate(const struct launch *l, const struct namespaces *ns,
 int launch_create_cgroup(const struct launch *l, const struct namespaces *ns,
 			 struct launched_container *c, struct err *e)
 {
+	/*
+	 * Without a cgroup namespace, only the hierarchies with its own cgroup are mounted. The
+	 * engine's containers, which have layers, get all: Java ignores its limits if cpuset is
+	 * missing.
+	 */
+	bool everywhere = is_writable(l->spec) || (!ns->cgroup && l->layers && l->layers->lower.n);
+	unsigned flags = (l->cgroup_held ? CGROUP_HELD : 0) | (everywhere ? CGROUP_EVERYWHERE : 0);
+	mode_t before = umask(0022); /* any user in the container must be able to read its limits */
 	int rc = cgroup_create(CGROUP_ROOT, l->spec->linux_.cgroups_path,
-			       &l->spec->linux_.resources, l->cgroup_held, &c->cgroup, e);
+			       &l->spec->linux_.resources, flags, &c->cgroup, e);
 
+	umask(before);
 	c->has_cgroup = rc == 0;
 	if (l->cgroup_optional && (rc == -EACCES || rc == -EPERM || rc == -EROFS)) {
 		*e = ERR_INIT;

@@ -85,9 +85,11 @@ static int mount_v1(const struct rootfs *r, int tmpfs, const char *controllers, 
 			return err_sys(e, "cannot create /sys/fs/cgroup/%s", one);
 		}
 	}
-	fd = params.n ? clone_joined(r, params.v[0], attrs) : -1;
+	fd = params.n ? clone_joined(r, named ? name : params.v[0], attrs) : -1;
+	/* Otherwise the container is in the runtime's cgroup, which it must not change. */
 	if (fd < 0)
-		fd = mount_new("cgroup", "cgroup", &params, attrs, e);
+		fd = mount_new("cgroup", "cgroup", &params,
+			       attrs | (r->cgroup ? MOUNT_ATTR_RDONLY : 0), e);
 	spec_strs_done(&params);
 	if (fd < 0)
 		return fd;

@@ -133,7 +133,7 @@ static void limits_of_v2(void **state)
 	s.linux_.resources.cpu.cpus = xstrdup("0-1");
 	s.linux_.resources.pids.limit = -1;
 	spec_pairs_add(&s.linux_.resources.unified, "io.max", "8:0 rbps=1");
-	assert_ok(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e), &e);
+	assert_ok(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e), &e);
 	assert_true(c.v2);
 	expect("p/c/memory.max", "1000000");
 	expect("p/c/memory.swap.max", "500000");
@@ -167,7 +167,7 @@ static void limits_of_v2(void **state)
 	spec_pairs_add(&s.linux_.resources.unified, "../x.y", "1");
 	s.linux_.resources.memory.swap = SPEC_UNSET;
 	put("p/c/cgroup.procs", "");
-	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e), -EINVAL);
+	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e), -EINVAL);
 }
 
 static void a_slow_thaw_is_not_taken_back(void **state)
@@ -210,7 +210,7 @@ static void limits_of_v1(void **state)
 	s.linux_.resources.pids.limit = 12;
 	spec_add_device_rule(&s, false, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
 	spec_add_device_rule(&s, true, 'c', 1, SPEC_UNSET, "rw");
-	assert_ok(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e), &e);
+	assert_ok(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e), &e);
 	assert_false(c.v2);
 	assert_int_equal(c.dir[CGROUP_FREEZER], -1);
 	expect("memory/p/c/memory.limit_in_bytes", "4096");
@@ -221,7 +221,7 @@ static void limits_of_v1(void **state)
 	cgroup_done(&c);
 	/* A limit that the host cannot enforce is an error and is not silently ignored. */
 	s.linux_.resources.cpu.cpus = xstrdup("0");
-	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e), -ENOSYS);
+	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e), -ENOSYS);
 	assert_non_null(strstr(e.msg, "cpuset"));
 }
 
@@ -234,7 +234,7 @@ static void a_group_in_use_is_left_alone(void **state)
 	spec_init(&s);
 	put("devices/cgroup.procs", "");
 	put("devices/p/c/cgroup.procs", "1234\n");
-	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e), -EBUSY);
+	assert_int_equal(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e), -EBUSY);
 	expect("devices/p/c/cgroup.procs", "1234\n");
 	assert_int_equal(cgroup_open(dir, "/none", &c, &e), -ENOENT);
 }
@@ -295,7 +295,7 @@ static void links_are_not_followed(void **state)
 	spec_init(&s);
 	put("devices/cgroup.procs", "");
 	assert_int_equal(symlink("/tmp", link), 0);
-	assert_true(cgroup_create(dir, "/p/c", &s.linux_.resources, false, &c, &e) < 0);
+	assert_true(cgroup_create(dir, "/p/c", &s.linux_.resources, 0, &c, &e) < 0);
 }
 
 struct dev {
@@ -456,13 +456,13 @@ static void a_real_group_of_v2(void **state)
 	spec_init(&s);
 	spec_add_device_rule(&s, false, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
 	spec_add_device_rule(&s, true, 'c', 1, 3, "rw");
-	assert_ok(cgroup_create(root, path, &s.linux_.resources, false, &c, &e), &e);
+	assert_ok(cgroup_create(root, path, &s.linux_.resources, 0, &c, &e), &e);
 	assert_true(c.v2);
 	assert_false(cgroup_populated(&c));
 	pid = start_member(&c, &got);
 	assert_int_equal(got, 1);
 	assert_true(cgroup_populated(&c));
-	assert_int_equal(cgroup_create(root, path, &s.linux_.resources, false, &again, &e), -EBUSY);
+	assert_int_equal(cgroup_create(root, path, &s.linux_.resources, 0, &again, &e), -EBUSY);
 	assert_int_equal(cgroup_wait_empty(&c, 1), -ETIMEDOUT);
 	assert_int_equal(cgroup_remove(&c, &e), -EBUSY);
 	assert_ok(cgroup_freeze(&c, true, &e), &e);
