@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/exec/exec_live.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_cleanup.h"
@@ -106,6 +107,7 @@ void container_ended(struct container_live *l, const struct container_end *end)
 
 	live_timer_stop(l); /* cancels the grace period */
 	health_stop(l);
+	execs_drop_unstarted(l);
 	container_oom_end(l);
 	if (l->pidfd >= 0)
 		close(TAKE_FD(l->pidfd));

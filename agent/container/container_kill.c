@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/logs/container_log.h"
 #include "agent/engine/shim_link.h"
 
 #define KILL_MS 30000 /* how long to wait for the exit after SIGKILL */
@@ -47,14 +48,23 @@ static void on_grace(uv_timer_t *t)
 	stop_kill_all(t->data);
 }
 
+/* Makes the last exit final if the container is waiting for a restart. Returns whether it was. */
+static bool restart_abandon(struct container_live *l)
+{
+	if (!restart_cancel(l))
+		return false;
+	l->c->status = CONTAINER_EXITED;
+	container_save(l);
+	logs_ended(l);
+	waits_wake(l, WAIT_NOT_RUNNING);
+	return true;
+}
+
 void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
 {
 	struct container_live *l = op->live;
 
-	if (restart_cancel(l)) {
-		l->c->status = CONTAINER_EXITED;
-		container_save(l);
-	}
+	(void)restart_abandon(l);
 	if (!l->link && !l->lost) {
 		then(op);
 		return;
@@ -197,8 +207,7 @@ static void kill_now(struct container *c, struct request *r)
 			container_thaw(l);
 		return;
 	}
-	if (restart_cancel(l)) {
-		c->status = CONTAINER_EXITED;
+	if (restart_abandon(l)) {
 		c->stopped_by_user = true;
 		container_save(l);
 	} else {
@@ -243,6 +252,8 @@ static void stop_resized(void *arg, int status, int exit_code, const struct err 
 
 	(void)snprintf(height, sizeof height, "%d", r->rows);
 	(void)snprintf(width, sizeof width, "%d", r->cols);
+	if (status == -ENOTTY) /* Docker accepts a size without a terminal */
+		status = 0;
 	if (status == 0 && engine_container_find(r->engine, r->id, &c, NULL) == 0)
 		container_event_with(c->live, "resize", &(const struct strmap){v, ARRAY_LEN(v)});
 	request_responded(arg, status, exit_code, err);

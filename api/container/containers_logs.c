@@ -176,7 +176,8 @@ void container_logs_handler(struct api_req *r)
 		api_reply_fail(r, -EINVAL, "Bad parameters: you must choose at least one stream");
 		return;
 	}
-	options.follow = query_bool(r->query, "follow", false);
+	options.follow = query_bool(r->query, "follow", false) &&
+			 (c->status == CONTAINER_RUNNING || c->starting);
 	f = xcalloc(1, sizeof *f);
 	log_out_init(&f->out, c->config.tty, query_bool(r->query, "timestamps", false));
 	f->out.json = json;

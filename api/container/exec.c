@@ -34,20 +34,41 @@ int exec_config_read(struct api_req *r, struct exec_config *ret)
 	return detach_keys_read(ret->detach_keys, &keys, &r->err);
 }
 
-void exec_create_handler(struct api_req *r)
+static void exec_config_free(void *config)
 {
+	table_free(&exec_config_table, config);
+}
+
+/* The container may have been removed meanwhile, so look it up again. */
+static void exec_user_checked(void *arg, int status, const struct err *e)
+{
+	struct api_req *r = arg;
 	struct container *c = containers_find(r);
-	struct exec_config config = {0};
 	struct engine_exec *x;
 
 	if (!c)
 		return;
-	if (exec_config_read(r, &config) < 0 ||
-	    engine_exec_create(r->ctx, c, &config, &x, &r->err) < 0)
+	if (status < 0)
+		api_reply_error(r, e);
+	else if (engine_exec_create(r->ctx, c, api_req_state(r), &x, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_reply_created(r, x->id);
-	table_done(&exec_config_table, &config);
+}
+
+void exec_create_handler(struct api_req *r)
+{
+	const struct container *c = containers_find(r);
+	struct exec_config *config;
+
+	if (!c)
+		return;
+	config = xcalloc(1, sizeof *config);
+	api_req_own(r, config, NULL, exec_config_free);
+	if (exec_config_read(r, config) < 0)
+		api_reply_error(r, &r->err);
+	else if (!engine_exec_user_check(r->ctx, c, config->user, exec_user_checked, r))
+		exec_user_checked(r, 0, NULL);
 }
 
 /* POST /exec/{id}/start */

@@ -100,7 +100,7 @@ def test_what_cannot_be_executed(daemon, box):
     assert e.value.status_code == 400
     assert inspect(daemon, ident)["ExitCode"] == 127
     r = daemon.run("exec", "-u", "nobody-here", box, "true")
-    assert r.returncode == 126 and "nobody-here" in r.stdout + r.stderr
+    assert r.returncode == 1 and "nobody-here" in r.stderr
 
 
 def test_refusals(daemon, box):
@@ -126,7 +126,7 @@ def test_refusals(daemon, box):
     late = create(daemon, box, ["true"])
     daemon.docker("kill", box)
     assert "is not running" in refused(409, api.exec_create, box, ["true"])
-    assert "is not running" in refused(409, api.exec_start, late)
+    assert "No such exec" in refused(404, api.exec_start, late)
     assert ended(daemon, ident)["ExitCode"] == 137
 
 

@@ -156,6 +156,18 @@ void execs_drop(struct container_live *l)
 		exec_take_out(l, &l->execs);
 }
 
+void execs_drop_unstarted(struct container_live *l)
+{
+	for (struct exec_live **at = &l->execs; *at;) {
+		const struct exec_live *x = *at;
+
+		if (x->x.status == EXEC_CREATED && !x->x.starting && !x->busy)
+			exec_take_out(l, at);
+		else
+			at = &(*at)->next;
+	}
+}
+
 /* Finds the oldest idle exec. If `ended_before_ns` is set, it must have exited before then. */
 static struct exec_live **oldest(struct container_live *l, int64_t ended_before_ns)
 {

@@ -42,5 +42,7 @@ void exec_drop_link(struct exec_live *x);
 void execs_drop(struct container_live *l);   /* on removal */
 void execs_detach(struct container_live *l); /* at shutdown */
 void execs_free(struct container_live *l);   /* frees memory; the processes keep running */
+/* Discards the execs that were created for a run that has ended, and never started. */
+void execs_drop_unstarted(struct container_live *l);
 /* Restores all execs on the host after a daemon restart. */
 void execs_restore(struct engine *engine);

@@ -366,6 +366,8 @@ static void exec_resized(void *arg, int status, int exit_code, const struct err 
 	struct resize *r = arg;
 
 	(void)exit_code;
+	if (status == -ENOTTY) /* Docker accepts a size without a terminal */
+		status = 0;
 	r->done(r->arg, status, status < 0 ? err : NULL);
 	engine_release(r->engine);
 	free(r);

@@ -293,8 +293,8 @@ static void logs_on_change(uv_fs_event_t *watch, const char *name, int events, i
 void logs_ended(struct container_live *c)
 {
 	for (struct engine_logs *l = c->logs; l; l = l->next) {
-		if (container_is_running(c->c))
-			continue; /* it will be restarted, so the log continues */
+		if (c->c->task && container_is_running(c->c))
+			continue; /* a service's log continues after a restart */
 		l->ended = true;
 		l->changed = true;
 		defer(l);
