@@ -14,6 +14,9 @@
 #include "agent/container/mounts/container_images.h"
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_check.h"
+#include "agent/container/spec/container_devices.h"
+#include "agent/container/spec/container_warn.h"
+#include "base/path/path_pattern.h"
 #include "agent/container/spec/container_limits.h"
 #include "agent/container/spec/container_merge.h"
 #include "agent/container/spec/container_spec.h"
@@ -134,7 +137,11 @@ static int use_image(struct create *cr, const struct image *image, struct err *e
 	container_config_merge(&c->config, &image->config.config);
 	container_ports_name(&c->config, &c->host);
 	rc = container_command(&c->config, &c->path, &c->args, err);
-	return rc == 0 ? container_mounts_make(c, cr->volumes, err) : rc;
+	if (rc == 0)
+		rc = container_mounts_make(c, cr->volumes, err);
+	if (rc == 0)
+		container_mounts_adjust(c, cr->engine->config.data_root, &cr->warnings);
+	return rc;
 }
 
 static void create_undo(struct create *cr)
@@ -167,6 +174,8 @@ static int make_files(struct create *cr, const char *image, struct err *err)
 	if (rc == 0)
 		rc = container_devices_probe(&cr->c->host, err);
 	if (rc == 0)
+		container_devices_warn(&cr->c->host, &cr->warnings);
+	if (rc == 0)
 		rc = container_volumes_make(cr->engine, cr->c, &cr->made, err);
 	if (rc == 0)
 		rc = snapshot_prepare(cr->engine->images, cr->c->id, image, &snapshot, err);
@@ -187,6 +196,8 @@ static void container_create_run(struct job *j)
 	const char *ref = cr->image_id ? cr->image_id : cr->c->config.image;
 	int rc = image_get(cr->engine->images, ref, &image, &j->err);
 
+	if (rc == -EINVAL)
+		(void)container_field_error(rc, "Config.Image", &j->err);
 	if (rc == 0)
 		rc = use_image(cr, &image, &j->err);
 	if (rc == 0)
@@ -336,7 +347,13 @@ static void set_defaults(const struct engine *engine, struct container *c)
 	if (!h->restart.name || !*h->restart.name)
 		str_set(&h->restart.name, "no");
 	if (!h->network_mode || !*h->network_mode)
-		str_set(&h->network_mode, c->config.network_disabled ? "none" : "default");
+		str_set(&h->network_mode, "default");
+	if (c->config.network_disabled) { /* SDKs send a network mode with it */
+		str_set(&h->network_mode, "none");
+		strs_done(&h->links);
+		table_done(&networking_config_table, &c->networks);
+		c->networks = (struct networking_config){0};
+	}
 	if (h->memory > 0 && !h->memory_swap)
 		h->memory_swap = h->memory * 2; /* as much swap as memory */
 	if (!h->shm_size)
@@ -350,14 +367,24 @@ static void set_defaults(const struct engine *engine, struct container *c)
 	set_paths_in_proc(h);
 }
 
-/* Warns about settings that are accepted but have no effect. */
-static void create_warn(const struct host_config *h, struct strs *warnings)
+/* Gives the settings that have several spellings the one that Docker shows. */
+static void settings_normalize(struct container *c)
 {
-	if (h->cpu_count || h->cpu_percent || h->io_max_iops || h->io_max_bandwidth)
-		strs_add(warnings, "CpuCount, CpuPercent, IOMaximumIOps and IOMaximumBandwidth are "
-				   "discarded: they apply only to Windows");
-	if (strcmp(h->network_mode, "host") == 0 && h->port_bindings.n)
-		strs_add(warnings, "Published ports are discarded when using host network mode");
+	struct host_config *h = &c->host;
+	uint32_t rows, cols;
+
+	if (str_is_set(c->config.working_dir)) {
+		auto_free char *given = c->config.working_dir;
+
+		c->config.working_dir = path_normalize(given);
+	}
+	if (h->pids_limit && *h->pids_limit <= 0)
+		free(TAKE_PTR(h->pids_limit));
+	if (h->memory_swappiness && *h->memory_swappiness < 0)
+		free(TAKE_PTR(h->memory_swappiness));
+	if (console_size_read(h->console_size, &rows, &cols, NULL) < 0 || (!rows && !cols))
+		free(TAKE_PTR(h->console_size));
+	h->cpu_percent = 0;
 }
 
 static void copy_endpoints(struct create *cr, const struct engine_create *in)
@@ -439,7 +466,8 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 	cr->image_id = xstrdup(in->image_id);
 	copy_endpoints(cr, in);
 	set_defaults(engine, cr->c);
-	create_warn(&cr->c->host, &cr->warnings);
+	container_warn(&cr->c->config, &cr->c->host, &cr->warnings);
+	settings_normalize(cr->c);
 	labels_warn(&cr->c->config.labels, LABEL_SCOPE_CONTAINER, &cr->warnings);
 	container_limits_discard(cgroups, &cr->c->host, &cr->warnings);
 	set_paths(cr);

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "agent/engine/engine_defaults.h"
+#include "agent/engine/engine_probe.h"
 #include "base/mem.h"
 #include "model/value/log_driver.h"
 
@@ -64,6 +65,9 @@ void engine_defaults_apply(const struct engine *engine, struct container_create 
 	default_log_apply(&d->log, &h->log);
 	default_security_apply(d, h);
 	default_text_apply(d->ipc_mode, &h->ipc_mode);
+	/* Monitors and nested engines expect the host's cgroup paths on v1. */
+	if (h->privileged && engine_host_features()->cgroups.version == 1)
+		default_text_apply("host", &h->cgroupns_mode);
 	default_text_apply(d->cgroupns_mode, &h->cgroupns_mode);
 	default_text_apply(d->default_runtime, &h->runtime);
 	LIST_EACH (u, &d->ulimits)

@@ -28,15 +28,16 @@ static int donor_mounts_inherit(struct engine *engine, struct container *c, cons
 	auto_free char *ref = xstrndup(text, n);
 	const char *mode = text[n] ? text + n + 1 : "rw";
 	struct container *donor;
+	bool rw;
 	int rc;
 
 	if (!n)
 		return err_set(err, -EINVAL, "malformed volumes-from specification: %.255s", text);
-	if (strcmp(mode, "rw") != 0 && strcmp(mode, "ro") != 0)
-		return err_set(err, -EINVAL, "invalid mode: %.128s", mode);
-	rc = donor_find(engine, ref, "VolumesFrom", &donor, err);
+	rc = container_inherit_mode_read(mode, &rw, err);
 	if (rc == 0)
-		container_mounts_inherit(c, donor, strcmp(mode, "rw") == 0);
+		rc = donor_find(engine, ref, "VolumesFrom", &donor, err);
+	if (rc == 0)
+		container_mounts_inherit(c, donor, rw);
 	return rc;
 }
 

@@ -107,7 +107,7 @@ static void removal_cleaned(void *arg)
 	r->dir = container_data_dir(engine, l->c->id);
 	r->db_path = container_is_durable(l->c) ? db_path(engine->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
-		if (!r->volumes || !container_mount_is_anonymous(l->c, m) ||
+		if (!r->volumes || !container_mount_is_disposable(l->c, m) ||
 		    is_used_by_another(engine, l->c, m->name) ||
 		    !volume_claims_remove(engine->volumes, m->name))
 			continue;

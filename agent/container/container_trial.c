@@ -4,6 +4,7 @@
  * It checks the spec against the rules of the shim, the kernel and libseccomp, so that an unusable
  * container is rejected at creation rather than at every start.
  */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/resource.h>
 
@@ -11,6 +12,8 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "base/limits/container.h"
+#include "runtime/container/root/mount_overlay.h"
+#include "runtime/container/root/path.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 /* Bytes of arguments and environment: what Linux always accepts, its maximum, and its overhead. */
@@ -82,6 +85,41 @@ static int file_check(const struct spec *spec, struct err *err)
 	return rc;
 }
 
+/* Returns 0 if the path is a directory below `root` that no symbolic link leads to, or -errno. */
+static int directory_probe(int root, void *path, struct err *err)
+{
+	auto_close int fd = path_open(root, path, O_PATH | O_DIRECTORY, PATH_NO_LINKS);
+
+	return MIN_OF(fd, 0);
+}
+
+/*
+ * Refuses a working directory that is a file of the image. The layers are mounted only if one of
+ * them has a file on that path, which may also be a whiteout or be hidden by another layer.
+ */
+static int working_dir_check(const struct spec *spec, const struct mount_layers *layers,
+			     const char *dir, struct err *err)
+{
+	char *cwd = spec->process.cwd;
+	int rc = -ENOENT;
+
+	LIST_EACH (m, &spec->mounts)
+		if (container_paths_overlap(m->destination, cwd))
+			return 0;
+	for (size_t i = 0; rc == -ENOENT && i < layers->lower.n; i++) {
+		auto_close int layer = open(layers->lower.v[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+		rc = directory_probe(layer, cwd, NULL);
+	}
+	if (rc == -ENOTDIR)
+		rc = mount_overlay_isolated(layers, dir, directory_probe, cwd, &ERR_INIT);
+	return rc == -ENOTDIR ? err_set(err, rc,
+					"Cannot mkdir: %.255s is not a directory; choose another "
+					"working directory",
+					cwd)
+			      : 0;
+}
+
 int container_dry_run(const struct engine *engine, const struct container *c,
 		      const struct snapshot *snapshot, const char *dir, struct err *err)
 {
@@ -105,6 +143,8 @@ int container_dry_run(const struct engine *engine, const struct container *c,
 		rc = program_check(&spec.process, err);
 	if (rc == 0)
 		rc = file_check(&spec, err);
+	if (rc == 0)
+		rc = working_dir_check(&spec, &shim.overlay, dir, err);
 	spec_done(&spec);
 	shim_config_done(&shim);
 	return rc;

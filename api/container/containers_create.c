@@ -7,6 +7,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_update.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
@@ -261,6 +262,9 @@ static int create_convert(struct api_req *r, const struct older_body *older,
 		dropped_warn(older->host, warnings);
 	if (r->minor < 40 && !str_is_set(spec->host.ipc_mode))
 		str_set(&spec->host.ipc_mode, "shareable");
+	if (r->minor < 41 && !str_is_set(spec->host.cgroupns_mode) &&
+	    engine_host_features()->cgroups.version == 1)
+		str_set(&spec->host.cgroupns_mode, "host");
 	for (size_t i = 0; r->minor < 42 && i < spec->host.mounts.n; i++)
 		mount_options_drop(&spec->host.mounts.v[i]);
 	sysctls_move(spec);

@@ -182,9 +182,13 @@ int mount_check(const struct mount *m, struct err *e)
 	bool bind = strcmp(type, "bind") == 0, volume = strcmp(type, "volume") == 0;
 	bool image = strcmp(type, "image") == 0;
 
+	if (strcmp(type, "cluster") == 0 || strcmp(type, "npipe") == 0)
+		return err_set(e, -ENOSYS, "mounts of type \"%s\" are not implemented", type);
 	if (!bind && !volume && !image && strcmp(type, "tmpfs") != 0)
-		return err_set(e, *type ? -ENOSYS : -EINVAL,
-			       "mounts of type \"%.32s\" are not implemented", type);
+		return err_set(e, -EINVAL,
+			       "invalid mount config for type \"%.32s\": mount type unknown; use "
+			       "bind, volume, tmpfs or image",
+			       type);
 	if (!m->target || m->target[0] != '/')
 		return err_set(e, -EINVAL,
 			       "invalid mount target \"%.255s\": must be an absolute path",

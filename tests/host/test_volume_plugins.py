@@ -298,7 +298,7 @@ def test_a_bad_file_is_named(api, root, file, text, reason):
 def test_what_is_no_volume_plugin(api, root, tmp_path):
     status, message = failure(api.create_volume, "data", "nosuch")
     assert status == 404 and 'plugin "nosuch" not found' in message
-    assert failure(create, api, driver="nosuch")[0] == 404
+    assert failure(create, api, driver="nosuch")[0] == 400
     other = Plugin(root / SOCKETS / "net.sock", tmp_path, implements="NetworkDriver").start()
     assert "is not a volume driver" in failure(api.create_volume, "data", "net")[1]
     assert not api.volumes()["Warnings"] and not other.called("List")

@@ -79,11 +79,16 @@ static int make_volume(const struct engine *engine, const struct container *c,
 		     ? volume_ensure_owned(engine, &v, requested->owner, &plugin, e)
 		     : volume_ensure(engine, &v, &plugin, e);
 	strmap_done(&v.labels);
+	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
+		return e->code = -EINVAL;
 	if (rc > 0)
 		strs_add(ret_made, m->name);
 	if (plugin) {
 		str_set(&m->driver, plugin);
 		str_set(&m->source, ""); /* unknown until it is mounted */
+	} else if (!str_is_set(m->mode) &&
+		   (size_t)(m - c->mounts.v) < c->host.binds.n + c->host.mounts.n) {
+		str_set(&m->mode, "z"); /* Docker's default: containers may share the volume */
 	}
 	return MIN_OF(rc, 0);
 }
@@ -168,7 +173,7 @@ static bool allows_copy(const struct container *c, const struct container_mount 
 {
 	const struct mount *requested = container_mount_request(c, m);
 
-	return strcmp(m->type, "volume") == 0 &&
+	return strcmp(m->type, "volume") == 0 && !container_mount_is_inherited(c, m) &&
 	       !(requested && requested->volume && requested->volume->no_copy) &&
 	       !(m->mode && strstr(m->mode, "nocopy"));
 }

@@ -4,6 +4,7 @@
 #include "agent/container/spec/container_check.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <string.h>
 
@@ -14,16 +15,26 @@
 #include "agent/container/spec/log_attributes.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_probe.h"
+#include "base/addr.h"
+#include "base/file.h"
+#include "base/parse.h"
 #include "base/signal.h"
 #include "model/host/health.h"
 #include "model/host/task_rights.h"
 #include "model/service/mount.h"
 #include "model/value/seccomp_profile.h"
 
-#define MEMORY_MIN (6LL << 20) /* bytes; the lowest limit that Docker accepts */
+#define SWAPPINESS_MAX 200     /* the highest value that the kernel accepts */
 #define MEMORY_MAX (1LL << 60) /* bytes; doubling it must not overflow */
 #define NANO_PER_CPU 1000000000LL
 #define NANO_CPUS_MIN 1000000 /* one millisecond per second */
+
+int container_field_error(int rc, const char *field, struct err *e)
+{
+	auto_free char *text = rc < 0 ? xstrdup(err_text(e)) : NULL;
+
+	return text ? err_set(e, rc, "%s (%s)", text, field) : rc;
+}
 
 static int unsupported(struct err *e, const char *what)
 {
@@ -59,20 +70,24 @@ static int check_absent(const struct host_config *h, struct err *e)
 	return 0;
 }
 
-/* Rejects the settings that can be chosen only at creation. */
-static int check_fixed(const struct host_config *h, struct err *e)
+/* Rejects changes of the settings that can be chosen only at creation. */
+static int check_fixed(const struct host_config *old, const struct host_config *h, struct err *e)
 {
+#define CHANGED(member)                                                                 \
+	(!table_equal(&host_config_table, &(struct host_config){.member = old->member}, \
+		      &(struct host_config){.member = h->member}))
 	const struct {
 		bool requested;
 		const char *name;
 	} all[] = {
-		{h->volumes_from.n, "HostConfig.VolumesFrom"},
-		{h->device_requests.n, "HostConfig.DeviceRequests"},
-		{!runtime_is_builtin(h->runtime), "HostConfig.Runtime"},
-		{check_is_other(h->pid_mode), "HostConfig.PidMode"},
-		{check_is_other(h->ipc_mode), "HostConfig.IpcMode"},
-		{check_is_other(h->uts_mode), "HostConfig.UTSMode"},
+		{h->volumes_from.n && CHANGED(volumes_from), "HostConfig.VolumesFrom"},
+		{h->device_requests.n && CHANGED(device_requests), "HostConfig.DeviceRequests"},
+		{!runtime_is_builtin(h->runtime) && CHANGED(runtime), "HostConfig.Runtime"},
+		{check_is_other(h->pid_mode) && CHANGED(pid_mode), "HostConfig.PidMode"},
+		{check_is_other(h->ipc_mode) && CHANGED(ipc_mode), "HostConfig.IpcMode"},
+		{check_is_other(h->uts_mode) && CHANGED(uts_mode), "HostConfig.UTSMode"},
 	};
+#undef CHANGED
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
 		if (all[i].requested)
@@ -83,31 +98,42 @@ static int check_fixed(const struct host_config *h, struct err *e)
 	return check_absent(h, e);
 }
 
-int security_read(const struct host_config *h, struct security *ret, struct err *e)
+static int security_option_read(const char *opt, struct security *ret, struct err *e)
 {
-	*ret = (struct security){0};
-	STRS_EACH (opt, &h->security_opt) {
-		size_t key = strcspn(opt, "=:");
-		const char *value = opt[key] ? opt + key + 1 : "";
+	size_t n = strcspn(opt, "=:");
+	auto_free char *key = xstrndup(opt, n);
+	const char *value = opt[n] ? opt + n + 1 : "";
+	bool on = true, is_flag = !opt[n] || bool_parse(value, &on) == 0;
 
-		if (key == strlen("no-new-privileges") &&
-		    strncmp(opt, "no-new-privileges", key) == 0)
-			ret->no_new_privileges = strcmp(value, "false") != 0;
-		else if (key == strlen("seccomp") && strncmp(opt, "seccomp", key) == 0) {
-			ret->seccomp_unconfined = strcmp(value, "unconfined") == 0;
-			if (!ret->seccomp_unconfined && strcmp(value, "builtin") != 0)
-				ret->seccomp_profile = value;
-		} else if (key == strlen("label") && strncmp(opt, "label", key) == 0 &&
-			   strcmp(value, "disable") == 0)
-			continue;
-		else if (key == strlen("apparmor") && strncmp(opt, "apparmor", key) == 0)
-			ret->apparmor_profile = value;
-		else if (strncmp(opt, "label", key) == 0)
+	if (strcmp(key, "no-new-privileges") == 0) {
+		ret->no_new_privileges = on;
+		if (!is_flag)
+			ret->misspelled = opt;
+	} else if (strcmp(key, "writable-cgroups") == 0 && is_flag) {
+		ret->writable_cgroups = on;
+	} else if (strcmp(key, "seccomp") == 0) {
+		ret->seccomp_unconfined = strcmp(value, "unconfined") == 0;
+		if (!ret->seccomp_unconfined && strcmp(value, "builtin") != 0)
+			ret->seccomp_profile = value;
+	} else if (strcmp(key, "apparmor") == 0) {
+		ret->apparmor_profile = value;
+	} else if (strcmp(key, "label") == 0) {
+		if (strcmp(value, "disable") != 0)
 			return unsupported(e, "HostConfig.SecurityOpt label");
-		else
-			return err_set(e, -EINVAL, "invalid --security-opt: \"%.128s\"", opt);
+	} else if (strcmp(opt, "disable") != 0) { /* short for label=disable */
+		return err_set(e, -EINVAL, "invalid --security-opt: \"%.128s\"", opt);
 	}
 	return 0;
+}
+
+int security_read(const struct host_config *h, struct security *ret, struct err *e)
+{
+	int rc = 0;
+
+	*ret = (struct security){.writable_cgroups = h->privileged};
+	for (size_t i = 0; rc == 0 && i < h->security_opt.n; i++)
+		rc = security_option_read(h->security_opt.v[i], ret, e);
+	return rc;
 }
 
 static int check_restart(const struct host_config *h, struct err *e)
@@ -160,6 +186,25 @@ static int list_check(const char *list, long n)
 	return 0;
 }
 
+static int check_memory_nodes(const char *list, struct err *e)
+{
+	auto_buf online = BUF_INIT(PATH_MAX);
+	auto_close int fd = open("/sys/devices/system/node/online", O_RDONLY | O_CLOEXEC);
+	const char *nodes = fd >= 0 && file_read_fd(fd, &online) >= 0 ? buf_text(&online) : "0";
+	const char *last = nodes;
+	int rc;
+
+	for (const char *p = nodes; (p = strpbrk(p, ",-"));)
+		last = ++p;
+	rc = list_check(list, strtol(last, NULL, 10) + 1);
+	if (rc == -ERANGE)
+		return err_set(e, -EINVAL,
+			       "Requested memory nodes are not available - requested %.64s, "
+			       "available: %.*s (HostConfig.CpusetMems)",
+			       list, (int)strcspn(nodes, "\n"), nodes);
+	return rc < 0 ? err_set(e, rc, "Invalid value %.64s for cpuset mems", list) : 0;
+}
+
 static int check_sets(const struct host_config *h, struct err *e)
 {
 	long n = sysconf(_SC_NPROCESSORS_CONF);
@@ -168,27 +213,25 @@ static int check_sets(const struct host_config *h, struct err *e)
 	if (rc == -ERANGE)
 		return err_set(e, -EINVAL,
 			       "Requested CPUs are not available - requested %.64s, available: "
-			       "0-%ld",
+			       "0-%ld (HostConfig.CpusetCpus)",
 			       h->cpuset_cpus, n - 1);
 	if (rc < 0)
 		return err_set(e, -EINVAL, "Invalid value %.64s for cpuset cpus", h->cpuset_cpus);
-	if (str_is_set(h->cpuset_mems) && list_check(h->cpuset_mems, LONG_MAX) < 0)
-		return err_set(e, -EINVAL, "Invalid value %.64s for cpuset mems", h->cpuset_mems);
-	return 0;
+	return str_is_set(h->cpuset_mems) ? check_memory_nodes(h->cpuset_mems, e) : 0;
 }
 
 static int check_cpus(const struct host_config *h, struct err *e)
 {
 	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
 
-	if (h->nano_cpus && (h->cpu_period || h->cpu_quota))
+	if (h->nano_cpus && (h->cpu_period || h->cpu_quota > 0))
 		return err_set(e, -EINVAL,
 			       "Conflicting options: Nano CPUs and CPU Period or Quota cannot both "
 			       "be set");
 	if ((h->nano_cpus && h->nano_cpus < NANO_CPUS_MIN) || h->nano_cpus > cpus * NANO_PER_CPU)
 		return err_set(e, -EINVAL,
 			       "Range of CPUs is from 0.001 to %ld.00, as there are only %ld CPUs "
-			       "available",
+			       "available (HostConfig.NanoCpus)",
 			       cpus, cpus);
 	if (h->cpu_period && (h->cpu_period < 1000 || h->cpu_period > 1000000))
 		return err_set(e, -EINVAL,
@@ -204,15 +247,22 @@ static int check_cpus(const struct host_config *h, struct err *e)
 
 static int check_limits(const struct host_config *h, struct err *e)
 {
-	const int64_t sizes[] = {h->memory, h->memory_reservation, h->shm_size};
+	const struct {
+		int64_t value, min, max;
+		const char *name;
+	} ranges[] = {
+		{h->memory, 0, MEMORY_MAX, "Memory"},
+		{h->memory_reservation, -1, MEMORY_MAX, "MemoryReservation"},
+		{h->shm_size, 0, MEMORY_MAX, "ShmSize"},
+		{h->memory_swappiness ? *h->memory_swappiness : 0, INT64_MIN, SWAPPINESS_MAX,
+		 "MemorySwappiness"},
+	};
 
-	for (size_t i = 0; i < ARRAY_LEN(sizes); i++)
-		if (sizes[i] < 0 || sizes[i] > MEMORY_MAX)
-			return err_set(e, -EINVAL,
-				       "the memory limit, memory reservation or /dev/shm size is "
-				       "out of range: %lld",
-				       (long long)sizes[i]);
-	if (h->memory && h->memory < MEMORY_MIN)
+	for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
+		if (ranges[i].value < ranges[i].min || ranges[i].value > ranges[i].max)
+			return err_set(e, -EINVAL, "HostConfig.%s is out of range: %lld",
+				       ranges[i].name, (long long)ranges[i].value);
+	if (h->memory && h->memory < CONTAINER_MEMORY_MIN)
 		return err_set(e, -EINVAL, "Minimum memory limit allowed is 6MB");
 	if (h->memory_swap > 0 && h->memory_swap < h->memory)
 		return err_set(e, -EINVAL,
@@ -272,14 +322,14 @@ static int host_config_check(const struct host_config *h, struct err *e)
 static int check_mixed(const struct host_config *h, const struct host_config *changes,
 		       struct err *e)
 {
-	const char *is = h->cpu_period ? "CPU Period" : h->cpu_quota ? "CPU Quota" : NULL;
+	const char *is = h->cpu_period ? "CPU Period" : h->cpu_quota > 0 ? "CPU Quota" : NULL;
 
 	if (changes->nano_cpus && is)
 		return err_set(e, -EBUSY,
 			       "Conflicting options: Nano CPUs cannot be updated as %s has already "
 			       "been set",
 			       is);
-	if (h->nano_cpus && (changes->cpu_period || changes->cpu_quota))
+	if (h->nano_cpus && (changes->cpu_period || changes->cpu_quota > 0))
 		return err_set(e, -EBUSY,
 			       "Conflicting options: %s cannot be updated as NanoCPUs has already "
 			       "been set",
@@ -327,14 +377,14 @@ static void update_rest(struct host_config *h, const struct host_config *changes
 	if (changes->pids_limit) {
 		if (!h->pids_limit)
 			h->pids_limit = xmalloc(sizeof *h->pids_limit);
-		*h->pids_limit = *changes->pids_limit;
+		*h->pids_limit = MAX_OF(*changes->pids_limit, (int64_t)0);
 	}
 }
 
 int host_config_update(struct host_config *h, const struct host_config *changes, struct err *e)
 {
 	const char *policy = changes->restart.name;
-	int rc = check_fixed(changes, e);
+	int rc = check_fixed(h, changes, e);
 
 	if (rc == 0 && str_is_set(policy) && strcmp(policy, "no") != 0 && h->auto_remove)
 		rc = err_set(e, -EBUSY,
@@ -362,7 +412,7 @@ static int check_profile(const char *text, struct err *e)
 	int rc = seccomp_profile_read(text, strlen(text), &profile, e);
 
 	table_done(&seccomp_profile_table, &profile);
-	return rc;
+	return container_field_error(rc, "HostConfig.SecurityOpt", e);
 }
 
 /* Files name Docker's two profiles regardless of the host, so those are always accepted. */
@@ -385,7 +435,9 @@ static int check_log_options(const struct container_create *c, struct err *e)
 	auto_free char *attributes = NULL;
 	int rc = log_driver_check(c->host.log.type, &c->host.log.config, e);
 
-	return rc == 0 ? log_attributes_make(&made, &attributes, e) : rc;
+	if (rc == 0)
+		rc = log_attributes_make(&made, &attributes, e);
+	return container_field_error(rc, "HostConfig.LogConfig", e);
 }
 
 static int check_inside(const char *field, const char *path, struct err *e)
@@ -405,6 +457,11 @@ static int check_paths(const struct host_config *h, struct err *e)
 
 		if (check_inside("Tmpfs", tmpfs->key, e) < 0)
 			return -EINVAL;
+		if (tmpfs->key[0] != '/')
+			return err_set(e, -EINVAL,
+				       "invalid HostConfig.Tmpfs: invalid mount path: '%.255s' "
+				       "mount path must be absolute",
+				       tmpfs->key);
 		if (path_escapes(parent))
 			return err_set(e, -EINVAL,
 				       "invalid HostConfig.Tmpfs: destination can't be '/'");
@@ -421,6 +478,7 @@ static int check_paths(const struct host_config *h, struct err *e)
 int container_check(const struct container_create *c, struct err *e)
 {
 	struct security security;
+	struct net_mac mac;
 	int signal;
 	int rc = check_absent(&c->host, e);
 
@@ -429,7 +487,11 @@ int container_check(const struct container_create *c, struct err *e)
 	if (rc == 0 && !str_is_set(c->config.image))
 		rc = err_set(e, -EINVAL, "Config.Image is empty: specify an image");
 	if (rc == 0 && signal_parse(c->config.stop_signal, &signal) < 0)
-		rc = err_set(e, -EINVAL, "invalid signal: %.64s", c->config.stop_signal);
+		rc = err_set(e, -EINVAL, "invalid signal: %.64s (Config.StopSignal)",
+			     c->config.stop_signal);
+	if (rc == 0 && str_is_set(c->config.mac_address) &&
+	    net_mac_parse(c->config.mac_address, &mac) < 0)
+		rc = err_set(e, -EINVAL, "invalid MAC address %.64s", c->config.mac_address);
 	if (rc == 0 && str_is_set(c->config.working_dir) && c->config.working_dir[0] != '/')
 		rc = err_set(
 			e, -EINVAL,

@@ -131,24 +131,37 @@ int container_devices(const struct host_config *h, struct spec *s, struct err *e
 	return rc;
 }
 
-static void writable(struct spec_mount *m)
+void container_devices_warn(const struct host_config *h, struct strs *warnings)
 {
-	/* A bind mount is the user's own, and stays as requested. */
-	if (strcmp(str_or_empty(m->type), "bind") == 0)
-		return;
-	for (size_t i = 0; i < m->options.n; i++)
-		if (strcmp(m->options.v[i], "ro") == 0)
-			str_set(&m->options.v[i], "rw");
+	LIST_EACH (d, &h->devices) {
+		struct spec s;
+
+		spec_init(&s);
+		if (mapping_add(d, &s, NULL) == 0 && !s.linux_.devices.n)
+			*LIST_ADD(warnings) = xasprintf("HostConfig.Devices: %.255s is not a "
+							"device node, and contains none",
+							d->host);
+		spec_done(&s);
+	}
+}
+
+void container_mount_set_writable(struct spec *s, const char *destination)
+{
+	LIST_EACH (m, &s->mounts) {
+		if (strcmp(m->destination, destination) != 0 ||
+		    strcmp(str_or_empty(m->type), "bind") == 0)
+			continue;
+		for (size_t i = 0; i < m->options.n; i++)
+			if (strcmp(m->options.v[i], "ro") == 0)
+				str_set(&m->options.v[i], "rw");
+	}
 }
 
 int container_privileged(struct spec *s, struct err *e)
 {
 	spec_strs_done(&s->linux_.masked_paths);
 	spec_strs_done(&s->linux_.readonly_paths);
-	for (size_t i = 0; i < s->mounts.n; i++)
-		if (strcmp(s->mounts.v[i].destination, "/sys") == 0 ||
-		    strcmp(s->mounts.v[i].destination, "/sys/fs/cgroup") == 0)
-			writable(&s->mounts.v[i]);
+	container_mount_set_writable(s, "/sys");
 	spec_add_device_rule(s, true, 'a', SPEC_UNSET, SPEC_UNSET, "rwm");
 	return directory_add(s, "/dev", "/dev", "rwm", e);
 }

@@ -18,5 +18,9 @@ int container_devices(const struct host_config *h, struct spec *s, struct err *e
  * writable. The caller handles capabilities and seccomp.
  */
 int container_privileged(struct spec *s, struct err *e);
+/* Makes a default mount writable. A bind mount is the user's own, and stays as requested. */
+void container_mount_set_writable(struct spec *s, const char *destination);
+/* Adds a warning for each directory in HostConfig.Devices that has no devices. It blocks. */
+void container_devices_warn(const struct host_config *h, struct strs *warnings);
 /* Adds a rule such as "c 1:3 rwm". If `s` is NULL, only validates it. */
 int container_device_rule(const char *text, struct spec *s, struct err *e);

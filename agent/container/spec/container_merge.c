@@ -164,10 +164,8 @@ int container_command(const struct container_config *c, char **ret_path, struct 
 		strs_add(&all, arg);
 	STRS_EACH (arg, &c->cmd)
 		strs_add(&all, arg);
-	if (all.n == 0 || !*all.v[0]) {
-		strs_done(&all);
+	if (all.n == 0)
 		return err_set(e, -EINVAL, "no command specified");
-	}
 	*ret_path = xstrdup(all.v[0]);
 	for (size_t i = 1; i < all.n; i++)
 		strs_add(ret_args, all.v[i]);

@@ -8,15 +8,20 @@
 #include <errno.h>
 #include <string.h>
 
+#include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "base/id.h"
+#include "base/path/path_pattern.h"
 #include "base/strset.h"
 #include "model/service/mount.h"
 
-/* Returns the donor's request for an inherited mount, which is empty if the donor used -v. */
+/*
+ * Returns the donor's request for an inherited mount. If the donor used -v, it is empty, except
+ * that an anonymous volume has its type.
+ */
 static const struct mount *mount_inherited(const struct container *c,
 					   const struct container_mount *m)
 {
@@ -41,23 +46,33 @@ bool container_mount_is_anonymous(const struct container *c, const struct contai
 	return true;
 }
 
-/* A target must be absolute, must not contain "..", and must not be the root. */
+bool container_mount_is_inherited(const struct container *c, const struct container_mount *m)
+{
+	return mount_inherited(c, m) != NULL;
+}
+
+bool container_mount_is_disposable(const struct container *c, const struct container_mount *m)
+{
+	const struct mount *from = mount_inherited(c, m);
+
+	if (!from)
+		return container_mount_is_anonymous(c, m);
+	return m->name && str_is_set(from->type) && !str_is_set(from->source);
+}
+
+/* A target must be absolute, and must be below the root. */
 static int check_target(const char *target, struct err *e)
 {
-	const char *p = target;
+	auto_free char *parent = xasprintf("%s/..", str_or_empty(target));
 
 	if (!target || target[0] != '/')
 		return err_set(e, -EINVAL,
 			       "invalid mount: the path '%.255s' in the container is not absolute",
 			       str_or_empty(target));
-	while (*(p += strspn(p, "/"))) {
-		size_t n = strcspn(p, "/");
-
-		if (n == 2 && p[0] == '.' && p[1] == '.')
-			return err_set(e, -EINVAL, "invalid mount: '..' in %.255s", target);
-		p += n;
-	}
-	if (target[strspn(target, "/.")] == '\0')
+	if (path_escapes(target))
+		return err_set(e, -EINVAL, "invalid mount: %.255s leads outside the container",
+			       target);
+	if (path_escapes(parent))
 		return err_set(e, -EINVAL, "invalid mount: destination can't be '/'");
 	return 0;
 }
@@ -82,6 +97,15 @@ static char *clean(const char *path)
 	return ret;
 }
 
+/* Like clean(), but also resolves "..", which in a source could follow a symbolic link. */
+static char *clean_target(const char *path)
+{
+	auto_free char *absolute = clean(path);
+
+	return strstr(absolute, "/..") && !path_escapes(absolute) ? path_normalize(absolute)
+								  : TAKE_PTR(absolute);
+}
+
 static int mounts_add(struct container *c, struct strset *taken, const char *target,
 		      struct container_mount **ret, struct err *e)
 {
@@ -90,7 +114,7 @@ static int mounts_add(struct container *c, struct strset *taken, const char *tar
 
 	if (rc < 0)
 		return rc;
-	destination = clean(target);
+	destination = clean_target(target);
 	if (!strset_add(taken, destination, strlen(destination)))
 		return err_set(e, -EINVAL, "Duplicate mount point: %.255s", destination);
 	*ret = LIST_ADD(&c->mounts);
@@ -184,6 +208,29 @@ static int mounts_set_options(struct container_mount *m, const char *options, st
 	return 0;
 }
 
+static bool has_option_kind(const char *options, enum option_kind kind)
+{
+	auto_free char *text = xstrdup(options);
+	char *rest = text;
+
+	while (rest)
+		if (option_kind(strsep(&rest, ",")) == (int)kind)
+			return true;
+	return false;
+}
+
+int container_inherit_mode_read(const char *options, bool *ret_rw, struct err *e)
+{
+	struct container_mount m = {.rw = true};
+	int rc = has_option_kind(options, COPY) || has_option_kind(options, PROPAGATION)
+			 ? err_set(e, -EINVAL, "invalid mode: %.128s", options)
+			 : mounts_set_options(&m, options, e);
+
+	*ret_rw = m.rw;
+	free(m.mode);
+	return container_field_error(rc, "HostConfig.VolumesFrom", e);
+}
+
 /* Parses "SOURCE:TARGET[:OPTIONS]" or "TARGET". */
 static int add_bind(struct container *c, struct strset *taken, const char *bind, const char *root,
 		    struct err *e)
@@ -256,10 +303,11 @@ void container_mounts_inherit(struct container *c, const struct container *donor
 		*request = (struct mount){0};
 		if (requested)
 			table_copy(&mount_table, request, requested);
+		else if (container_mount_is_disposable(donor, m))
+			request->type = xstrdup("volume");
 		copy = table_dup(&container_mount_table, m);
 		copy->rw = m->rw && rw;
-		free(copy->mode);
-		copy->mode = xasprintf("%s%s", copy->rw ? "rw" : "ro", m->name ? ",nocopy" : "");
+		str_set(&copy->mode, "");
 		*LIST_ADD(&c->mounts) = *copy;
 		free(copy);
 	}
@@ -275,7 +323,7 @@ static int add_tmpfs(const struct container *c, struct strset *taken, struct str
 	auto_strset paths = {0};
 
 	LIST_EACH (tmpfs, &c->host.tmpfs) {
-		char *at = clean(tmpfs->key);
+		char *at = clean_target(tmpfs->key);
 
 		*LIST_ADD(storage) = at;
 		(void)strset_add(&paths, at, strlen(at));
@@ -316,23 +364,64 @@ int container_mounts_make(struct container *c, const char *volumes_root, struct 
 	c->mounts.n = 0;
 	c->tmpfs_as_image = true;
 	for (size_t i = 0; rc == 0 && i < c->host.binds.n; i++)
-		rc = add_bind(c, &taken, c->host.binds.v[i], volumes_root, e);
+		rc = container_field_error(add_bind(c, &taken, c->host.binds.v[i], volumes_root, e),
+					   "HostConfig.Binds", e);
 	for (size_t i = 0; rc == 0 && i < c->host.mounts.n; i++)
 		rc = add_mount(c, &taken, &c->host.mounts.v[i], volumes_root, e);
 	if (rc == 0)
 		rc = add_tmpfs(c, &taken, &tmpfs_paths, e);
 	add_inherited(c, &taken, inherited, n_inherited);
 	for (size_t i = 0; rc == 0 && i < c->config.volumes.n; i++) {
-		auto_free char *at = clean(c->config.volumes.v[i]);
+		auto_free char *at = clean_target(c->config.volumes.v[i]);
 		struct container_mount *m;
 
 		if (strset_has(&taken, at, strlen(at)))
 			continue;
 		rc = mounts_add(c, &taken, at, &m, e);
+		(void)container_field_error(rc, "Config.Volumes", e);
 		if (rc == 0)
 			rc = set_source(m, NULL, volumes_root, e);
 	}
 	return rc;
+}
+
+bool container_paths_overlap(const char *a, const char *b)
+{
+	size_t n = MIN_OF(strlen(a), strlen(b));
+
+	return strncmp(a, b, n) == 0 && (n == 1 || a[n] == b[n] || a[n] == '/' || b[n] == '/');
+}
+
+void container_mounts_adjust(struct container *c, const char *data_root, struct strs *warnings)
+{
+	auto_free char *root = clean(data_root);
+
+	for (size_t i = 0; i < c->host.binds.n + c->host.mounts.n; i++) {
+		struct container_mount *m = &c->mounts.v[i];
+		const struct mount *requested = container_mount_request(c, m);
+		bool bind = strcmp(m->type, "bind") == 0;
+		bool chosen =
+			has_option_kind(m->mode, PROPAGATION) ||
+			(requested && requested->bind && str_is_set(requested->bind->propagation));
+		const char *problem = NULL;
+
+		if (bind && has_option_kind(m->mode, COPY))
+			problem = "nocopy applies only to volumes";
+		else if (!bind && chosen)
+			problem = "a propagation mode is meant for bind mounts";
+		if (bind && container_paths_overlap(m->source, root)) {
+			if (!chosen)
+				str_set(&m->propagation, "rslave");
+			else if (strncmp(m->propagation, "rs", 2) != 0)
+				problem = "its source overlaps the data root, so it can keep other "
+					  "containers' volumes mounted; use the propagation mode "
+					  "rslave or rshared";
+		}
+		if (problem)
+			*LIST_ADD(warnings) =
+				xasprintf("HostConfig.%s: the mount on %.255s: %s",
+					  requested ? "Mounts" : "Binds", m->destination, problem);
+	}
 }
 
 /* c->mounts lists HostConfig.Binds first and then HostConfig.Mounts, each in request order. */
@@ -345,7 +434,7 @@ const struct mount *container_mount_request(const struct container *c,
 
 	if (at >= c->host.binds.n && at - c->host.binds.n < c->host.mounts.n)
 		requested = &c->host.mounts.v[at - c->host.binds.n];
-	target = requested && requested->target ? clean(requested->target) : NULL;
+	target = requested && requested->target ? clean_target(requested->target) : NULL;
 	return target && strcmp(target, m->destination) == 0 ? requested : NULL;
 }
 

@@ -4,6 +4,7 @@
 #include "agent/container/spec/container_namespaces.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -38,6 +39,16 @@ bool namespace_is_shared(const struct host_config *h, enum namespace_kind kind)
 	return namespace_donor(h, kind) || strcmp(namespace_mode(h, kind), "host") == 0;
 }
 
+/* Returns whether the name is one that the daemon chooses, which an inspect document brings back.
+ */
+static bool hostname_is_default(const char *name)
+{
+	char own[HOST_NAME_MAX + 1] = "";
+
+	return (strlen(name) == 12 && !name[strspn(name, "0123456789abcdef")]) ||
+	       (gethostname(own, sizeof own) == 0 && strcmp(name, own) == 0);
+}
+
 int namespace_modes_check(const struct container_create *c, struct err *e)
 {
 	static const char *const titles[] = {"PID", "IPC", "UTS"};
@@ -52,7 +63,7 @@ int namespace_modes_check(const struct container_create *c, struct err *e)
 	}
 	if (!namespace_is_shared(&c->host, NAMESPACE_UTS))
 		return 0;
-	if (str_is_set(c->config.hostname))
+	if (str_is_set(c->config.hostname) && !hostname_is_default(c->config.hostname))
 		return err_set(e, -EINVAL, "conflicting options: hostname and the UTS mode");
 	if (str_is_set(c->config.domainname))
 		return err_set(e, -EINVAL, "conflicting options: domainname and the UTS mode");

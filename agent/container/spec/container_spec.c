@@ -6,6 +6,8 @@
 #include "agent/container/spec/container_spec.h"
 
 #include <ctype.h>
+#include <linux/capability.h>
+#include <linux/major.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -29,6 +31,7 @@
 #define CPU_PERIOD_MAX_US 1000000
 #define NANO_CPUS_SHORT 10000000 /* a quota of one millisecond at the default period */
 #define CPU_SHARES 1024
+#define TUN_MINOR 200
 #define INIT_PATH "/sbin/docker-init" /* dockerd's path, which some images look for */
 
 /* ---- The process ---- */
@@ -136,6 +139,9 @@ static int set_caps(const struct host_config *h, struct spec *s, struct err *e)
 			names[n++] = cap_name_of(i);
 	names[n] = NULL;
 	spec_set_capabilities(s, names);
+	/* VPN images create /dev/net/tun themselves. */
+	if (caps & CAP_BIT(CAP_NET_ADMIN))
+		spec_add_device_rule(s, true, 'c', MISC_MAJOR, TUN_MINOR, "rwm");
 	return 0;
 }
 
@@ -191,7 +197,8 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 		spec_strs_add(&s->process.args, INIT_PATH);
 		spec_strs_add(&s->process.args, "--");
 	}
-	spec_strs_add(&s->process.args, c->path);
+	/* A spec cannot have an empty command. A blank one is not found either. */
+	spec_strs_add(&s->process.args, str_is_set(c->path) ? c->path : " ");
 	STRS_EACH (arg, &c->args)
 		spec_strs_add(&s->process.args, arg);
 	if (str_is_set(c->config.working_dir)) {
@@ -206,6 +213,8 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 		s->process.apparmor_profile = xstrdup(c->apparmor_profile);
 	s->process.oom_score_adj = c->host.oom_score_adj;
 	container_env(&c->config, c->config.tty, NULL, &s->process.env);
+	if (security.writable_cgroups)
+		container_mount_set_writable(s, "/sys/fs/cgroup");
 	rc = set_caps(&c->host, s, e);
 	if (rc == 0 && security.seccomp_profile)
 		rc = seccomp_spec_make(security.seccomp_profile, &s->process.capabilities.bounding,
@@ -219,7 +228,7 @@ static void spec_set_memory(const struct host_config *h, struct spec_memory *m)
 {
 	if (h->memory)
 		m->limit = h->memory;
-	if (h->memory_reservation)
+	if (h->memory_reservation > 0)
 		m->reservation = h->memory_reservation;
 	if (h->memory_swap)
 		m->swap = h->memory_swap;
@@ -244,7 +253,7 @@ static void spec_set_cpu(const struct host_config *h, struct spec_cpu *cpu)
 	}
 	if (h->cpu_period)
 		cpu->period = h->cpu_period;
-	if (h->cpu_quota)
+	if (h->cpu_quota && !h->nano_cpus)
 		cpu->quota = h->cpu_quota;
 	if (str_is_set(h->cpuset_cpus))
 		str_set(&cpu->cpus, h->cpuset_cpus);
@@ -584,8 +593,9 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 	if (rc == 0)
 		rc = set_shim(in, ret_shim, e);
 	if (rc == 0)
-		rc = device_requests_apply(&in->c->host, &host->cdi_spec_dirs, ret,
-					   &ret_shim->group_add, e);
+		rc = container_field_error(device_requests_apply(&in->c->host, &host->cdi_spec_dirs,
+								 ret, &ret_shim->group_add, e),
+					   "HostConfig.DeviceRequests", e);
 	if (rc == 0)
 		rc = container_runtime_set(host, in->c->host.runtime, in->files_dir, ret, ret_shim,
 					   e);

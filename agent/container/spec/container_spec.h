@@ -64,8 +64,20 @@ void container_mounts_inherit(struct container *c, const struct container *donor
  * -ENOSYS.
  */
 int container_mounts_make(struct container *c, const char *volumes_root, struct err *e);
-/* Returns whether the mount is an anonymous volume, which can be removed with its container. */
+/*
+ * Makes "rslave" the default for bind mounts that overlap the data root, because a private copy
+ * would keep volumes mounted after their release. Adds warnings about questionable options.
+ */
+void container_mounts_adjust(struct container *c, const char *data_root, struct strs *warnings);
+/* Returns whether one of two normalized absolute paths is the other, or is below it. */
+bool container_paths_overlap(const char *a, const char *b);
+/* Returns whether the mount is an anonymous volume that is created with this container. */
 bool container_mount_is_anonymous(const struct container *c, const struct container_mount *m);
+/* Returns whether `rm -v` applies to the mount: an anonymous volume, also an inherited one. */
+bool container_mount_is_disposable(const struct container *c, const struct container_mount *m);
+bool container_mount_is_inherited(const struct container *c, const struct container_mount *m);
+/* Parses the options of an entry of HostConfig.VolumesFrom. Returns -EINVAL. */
+int container_inherit_mode_read(const char *options, bool *ret_rw, struct err *e);
 /*
  * These return the mount's entry in HostConfig.Mounts, or in its donor's, and its subpath, or NULL
  * if it has none. `m` must be an element of c->mounts.

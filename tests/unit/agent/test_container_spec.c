@@ -397,7 +397,7 @@ static void test_update(void **state)
 	assert_ok(update("{}", "{\"Memory\":20000000,\"PidsLimit\":-1,\"CpusetCpus\":\"0\"}", &h),
 		  &e);
 	assert_int_equal(h.memory_swap, 40000000);
-	assert_int_equal(*h.pids_limit, -1);
+	assert_int_equal(*h.pids_limit, 0);
 	table_done(&host_config_table, &h);
 	assert_ok(update("{\"CpuShares\":7,\"RestartPolicy\":{\"Name\":\"always\"}}",
 			 "{\"CpuPeriod\":1000000,\"CpuQuota\":1000,\"RestartPolicy\":{}}", &h),
