@@ -16,7 +16,7 @@ def plugin_root(exec_root):
 
 def response(body, status=200):
     """Returns a whole HTTP response."""
-    return b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)
+    return b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)
 
 
 class Refusal(Exception):
