@@ -8,7 +8,7 @@
 
 /* Compose files */
 #define LIMIT_COMPOSE_FILE (4u << 20) /* bytes of a Compose file, an env file or one string */
-#define LIMIT_COMPOSE_FILES 64u       /* files given, included, extended or named by a key */
+#define LIMIT_COMPOSE_FILES 512u      /* files given, included, extended or named by a key */
 #define LIMIT_COMPOSE_DEPTH 64u       /* nesting depth of lists and maps */
 #define LIMIT_COMPOSE_NODES 100000u   /* values in all files, with aliases expanded */
 #define LIMIT_COMPOSE_LIST 2048u      /* entries of a list or map */

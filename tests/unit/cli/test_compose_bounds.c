@@ -74,7 +74,7 @@ static void files(void **state)
 			make(&m, all, NULL);
 		}
 		if (extra)
-			assert_non_null(strstr(m.p.problems.v[0], "more than 64 files"));
+			assert_non_null(strstr(m.p.problems.v[0], "more than 512 files"));
 		else
 			assert_sound(&m);
 		unmake(&m);
