@@ -6,8 +6,9 @@ import subprocess
 import needs
 import pytest
 from dnslib import Box
-from enginelib import kill
+from enginelib import IMAGE, kill
 from netnslib import network_of
+from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
@@ -82,3 +83,14 @@ def test_a_kubernetes_node_moves_the_server_to_an_address_that_its_pods_reach(da
     daemon.docker("exec", node.id, "true")
     assert_resolves(node, node, gateway)
     assert f"-d {SERVER}" not in shell(node, "iptables-nft-save")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("swarm")
+def test_a_task_in_an_overlay_listens_on_port_53(daemon, name):
+    daemon.docker("network", "create", "-d", "overlay", name)
+    daemon.docker("service", "create", "-d", "--no-resolve-image", "--name", name, "--network", name, "--dns=127.0.0.1",
+                  "--stop-signal=KILL", IMAGE, "httpd", "-f", "-p", "0.0.0.0:53")
+    task = wait_for("the task", lambda: daemon.docker("ps", "-q", "-f", f"name={name}"))
+    wait_for("its server", lambda: "404" in daemon.run("exec", task, "wget", f"http://tasks.{name}:53/none").stderr)
+    daemon.docker("service", "rm", name)

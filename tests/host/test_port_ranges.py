@@ -72,3 +72,15 @@ def test_the_number_of_ports_is_limited(site):
     most = f"1-{LIMIT_CONTAINER_PORTS}:1-{LIMIT_CONTAINER_PORTS}/udp"
     assert_forwarded(site, site.box("bridge", "-p", most), LIMIT_CONTAINER_PORTS)
     assert "use --network host" in site.refusal("create", "-p", most, "-p", "80", IMAGE)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("swarm")
+def test_a_service_cannot_take_a_port_without_a_socket(site):
+    box = site.box("bridge", "-p", RANGE)
+    create = "service", "create", "-d", "--no-resolve-image", "--name=rtp", "--replicas=0", "-p"
+    assert "in the network host" in site.refusal(*create, RANGE, IMAGE)
+    site.shoal(*create, "20000:1/udp", IMAGE)
+    wait_for("a warning", lambda: "port 20000/udp is unavailable" in site.daemon.docker("info", "-f", "{{.Warnings}}"))
+    assert_forwarded(site, box, 20000)
+    site.shoal("service", "rm", "rtp")

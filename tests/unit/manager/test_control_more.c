@@ -393,6 +393,10 @@ static void newer_options_wait_until_all_managers_know_them(void **state)
 		"{\"Name\":\"db\",\"Labels\":{\"shoal.placement.sticky\":\"true\"},"
 		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\","
 		"\"Env\":[\"A={{if .Task.Slot}}a{{end}}\"]}},\"Mode\":{\"Replicated\":{}}}";
+	static const char port[] =
+		"{\"Name\":\"port\",\"Labels\":{\"shoal.publish.on\":\"127.0.0.1:80\"},"
+		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},\"Mode\":{\"Replicated\":{}"
+		"}}";
 	static const char image[] =
 		"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\",\"Mounts\":"
 		"[{\"Type\":\"image\",\"Source\":\"b\",\"Target\":\"/"
@@ -408,6 +412,8 @@ static void newer_options_wait_until_all_managers_know_them(void **state)
 	assert_int_equal(create(s, image, &id), -EINVAL);
 	assert_non_null(strstr(last.msg, "a mount of type image requires a newer version"));
 	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_int_equal(create(s, port, &id), -EINVAL);
+	assert_non_null(strstr(last.msg, "shoal.publish.on requires a newer version"));
 	assert_ok(create(s, spec, &id), &last);
 	assert_int_equal(store_cluster(s)->feature_level, FEATURE_TASK_OPTIONS);
 	store_free(s);
