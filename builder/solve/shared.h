@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 struct solve_shared;
 

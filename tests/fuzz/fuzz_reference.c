@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,9 +3,9 @@
  */
 #pragma once
 
+#include "model/value/image_ref.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/format/oci_document.h"
-#include "runtime/image/format/reference.h"
 #include "runtime/image/export/save.h"
 #include "runtime/image/store/store_impl.h"
 

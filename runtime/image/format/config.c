@@ -7,9 +7,9 @@
 
 #include "base/clock.h"
 #include "base/limits/image.h"
+#include "model/value/image_ref.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/image/format/platform.h"
-#include "runtime/image/format/reference.h"
 
 static const struct field health_fields[] = {
 	FIELD_STRS(struct image_health, 0, test, "Test", FIELD_OMIT),

@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "base/mem.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 struct digest;
 

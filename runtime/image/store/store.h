@@ -28,8 +28,8 @@
 #include <stdint.h>
 
 #include "base/table/table.h"
+#include "model/value/image_ref.h"
 #include "runtime/image/format/config.h"
-#include "runtime/image/format/reference.h"
 #include "runtime/image/layer/source.h"
 
 struct image_store;

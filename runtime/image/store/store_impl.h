@@ -10,8 +10,8 @@
 
 #include "base/db/db.h"
 #include "base/mem.h"
+#include "model/value/image_ref.h"
 #include "runtime/image/store/ingest.h"
-#include "runtime/image/format/reference.h"
 #include "runtime/image/store/store.h"
 
 /* Directories in the data root. Everything in the trash is unreferenced and will be deleted. */

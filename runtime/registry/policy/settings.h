@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 #define REGISTRY_HUB "docker.io"
 #define REGISTRY_HUB_HOST "registry-1.docker.io"

@@ -1,7 +1,7 @@
 /*
- * Parsing and formatting image references. See reference.h.
+ * Parsing and formatting image references. See image_ref.h.
  */
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /*
- * Tests for runtime/image/format/reference.h: names are parsed, shown and rejected as in Docker.
+ * Tests for model/value/image_ref.h: names are parsed, shown and rejected as in Docker.
  */
 #include "unit/test.h"
 
@@ -8,7 +8,7 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 #define D64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define D "sha256:" D64

@@ -5,7 +5,7 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
-#include "runtime/image/format/reference.h"
+#include "model/value/image_ref.h"
 
 /* Reads one possibly escaped character of a class. Returns NULL if the pattern ends there. */
 static const char *class_char(const char *p, unsigned char *ret)
