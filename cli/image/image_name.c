@@ -13,7 +13,7 @@
 /* Returns true if the first `n` bytes are a registry host rather than a Docker Hub namespace. */
 static bool is_registry(const char *name, size_t n)
 {
-	return name[n] == '/' && (memchr(name, '.', n) || memchr(name, ':', n) ||
+	return name[n] == '/' && (strcspn(name, ".:ABCDEFGHIJKLMNOPQRSTUVWXYZ") < n ||
 				  (n == 9 && strncmp(name, "localhost", n) == 0));
 }
 

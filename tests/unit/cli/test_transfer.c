@@ -19,6 +19,7 @@ static void names(void **state)
 		{"docker.io/busybox:1", "docker.io/busybox", "1", "", "docker.io/library/busybox",
 		 HUB_SERVER},
 		{"h:5000/b", "h:5000/b", "", "", "h:5000/b", "h:5000"},
+		{"Host/b", "Host/b", "", "", "Host/b", "Host"},
 		{"localhost/b:2", "localhost/b", "2", "", "localhost/b", "localhost"},
 		{"h.x/a/b:1@sha256:ab", "h.x/a/b", "1", "sha256:ab", "h.x/a/b", "h.x"},
 		{"", "", "", "", "docker.io/library/", HUB_SERVER},
