@@ -99,7 +99,7 @@ static void limits_fill(const struct task_spec *spec, struct host_config *h)
 		h->nano_cpus = needs->limits->nano_cpus;
 		h->memory = needs->limits->memory;
 		h->memory_swap = swap_with_memory(needs);
-		if (needs->limits->pids) {
+		if (needs->limits->pids > 0) {
 			h->pids_limit = xcalloc(1, sizeof *h->pids_limit);
 			*h->pids_limit = needs->limits->pids;
 		}
@@ -108,12 +108,17 @@ static void limits_fill(const struct task_spec *spec, struct host_config *h)
 		h->memory_swappiness = xmemdup(needs->swappiness, sizeof *needs->swappiness);
 	if (needs && needs->reservations)
 		h->memory_reservation = needs->reservations->memory;
+	/* A service may reserve more than its limit, but a container may not. */
+	if (h->memory && h->memory_reservation > h->memory)
+		h->memory_reservation = h->memory;
 }
 
 static void privileges_fill(const struct privileges *p, struct strs *security)
 {
 	if (!p)
 		return;
+	if (p->selinux && p->selinux->disable)
+		strs_add(security, "label=disable");
 	if (p->no_new_privileges)
 		strs_add(security, "no-new-privileges");
 	if (p->seccomp && p->seccomp->mode && strcmp(p->seccomp->mode, "unconfined") == 0)
@@ -190,7 +195,7 @@ static void hosts_fill(const struct strs *hosts, struct strs *extra)
 {
 	STRS_EACH (line, hosts) {
 		auto_free char *copy = xstrdup(line);
-		char *at = copy, *ip = strsep(&at, " \t"), *name;
+		char *at = copy + strspn(copy, " \t"), *ip = strsep(&at, " \t"), *name;
 
 		while (at && (name = strsep(&at, " \t"))) {
 			auto_free char *entry = xasprintf("%s:%s", name, ip);

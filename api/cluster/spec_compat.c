@@ -3,6 +3,7 @@
  */
 #include "api/cluster/spec_compat.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -114,11 +115,19 @@ static bool section_is_zero(const struct table *t, const void *section)
 	return section && json_write(t, section, &json) == 0 && strcmp(json.p, "{}") == 0;
 }
 
+/* Swarm ignores the case of some keywords. `text` may be NULL. */
+static void keyword_lower(char *text)
+{
+	for (; text && *text; text++)
+		*text = (char)tolower((unsigned char)*text);
+}
+
 /* As in Swarm, the default type is bind. Empty options of another type are dropped. */
 static void mount_zeros_drop(struct mount *m)
 {
 	if (!str_is_set(m->type))
 		str_set(&m->type, "bind");
+	keyword_lower(m->type);
 	if (strcmp(m->type, "bind") != 0 && section_is_zero(&mount_bind_table, m->bind))
 		table_free(&mount_bind_table, TAKE_PTR(m->bind));
 	if (strcmp(m->type, "image") != 0 && section_is_zero(&mount_image_table, m->image))
@@ -133,9 +142,11 @@ void spec_zeros_drop_service(struct service_spec *spec)
 {
 	raw_drop(&spec->task.plugin);
 	raw_drop(&spec->task.network_attachment);
-	if (spec->task.container)
-		LIST_EACH (m, &spec->task.container->mounts)
-			mount_zeros_drop(m);
+	if (!spec->task.container)
+		return;
+	keyword_lower(spec->task.container->isolation);
+	LIST_EACH (m, &spec->task.container->mounts)
+		mount_zeros_drop(m);
 }
 
 void spec_zeros_drop_cluster(struct cluster_spec *spec)

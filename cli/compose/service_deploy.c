@@ -113,7 +113,7 @@ static STACK_KEY(resource_memory)
 
 static STACK_KEY(resource_pids)
 {
-	compose_number(p, n, 0, INT32_MAX, &((struct resources *)data)->pids);
+	compose_number(p, n, -1, INT32_MAX, &((struct resources *)data)->pids);
 }
 
 static STACK_KEY(resource_generic)

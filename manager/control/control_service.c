@@ -23,6 +23,7 @@
 #include "model/service/schedule.h"
 #include "model/swarm/task_features.h"
 #include "model/value/endpoint_options.h"
+#include "model/value/image_ref.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 #include "scheduler/constraint.h"
@@ -64,6 +65,12 @@ static int networks_resolve(const struct control *c, struct service_spec *spec, 
 			continue;
 		}
 		rc = access_resolve(c->token, c->view, KIND_NETWORK, a->target, &o, e);
+		if (rc == -ENOENT)
+			return err_set(
+				e, rc,
+				"network %s not found: a service needs a network of the swarm, "
+				"such as one created with --driver overlay",
+				a->target);
 		if (rc < 0)
 			return rc;
 		network = (const struct network *)o;
@@ -248,6 +255,17 @@ static int size_check(const struct service_spec *spec, const struct service_spec
 		       spec->name, (size + 1023) >> 10, LIMIT_SERVICE_SPEC >> 10);
 }
 
+/* Earlier releases stored any text as the image, so an update may keep an invalid one. */
+static int image_check(const struct store *view, const char *image, const char *self, struct err *e)
+{
+	const struct service *old = self ? store_service(view, self) : NULL;
+	auto_ref ref = {0};
+
+	if (old && strcmp(old->spec.task.container->image, image) == 0)
+		return 0;
+	return image_ref_parse_any(image, &ref, e) < 0 ? err_wrap(e, "ContainerSpec.Image") : 0;
+}
+
 /* Validates a spec and normalises it for storage. `self` is the service's ID, for an update. */
 static int spec_prepare(struct control *c, struct service_spec *spec, const char *self,
 			struct err *e)
@@ -255,6 +273,9 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	int rc = service_spec_check(spec, e);
 
 	spec_drop_empty(spec);
+	if (rc < 0)
+		return rc;
+	rc = image_check(c->view, spec->task.container->image, self, e);
 	if (rc < 0)
 		return rc;
 	rc = service_name_check(c->view, spec->name, self, e);

@@ -180,7 +180,8 @@ static int ulimits_check(const struct container_spec *s, struct err *e)
 /* Each entry is "IP HOST [ALIAS...]". Each node substitutes its own address for "host-gateway". */
 static int hosts_check(const struct strs *hosts, struct err *e)
 {
-	STRS_EACH (line, hosts) {
+	STRS_EACH (entry, hosts) {
+		const char *line = entry + strspn(entry, " \t");
 		size_t n = strcspn(line, " \t");
 		auto_free char *ip = xstrndup(line, n);
 		struct net_ip parsed;

@@ -48,16 +48,18 @@ static int resources_check(const struct resources *r, const char *which, struct 
 	if (!r)
 		return 0;
 	if (r->nano_cpus != 0 && r->nano_cpus < NANO_CPUS_MIN)
-		return err_set(e, -EINVAL, "invalid cpu value %g in %s: must be at least %g",
+		return err_set(e, -EINVAL,
+			       "invalid cpu value %g in %s.NanoCPUs: must be at least %g",
 			       (double)r->nano_cpus / 1e9, which, (double)NANO_CPUS_MIN / 1e9);
 	if (r->memory != 0 && r->memory < MEMORY_MIN)
 		return err_set(e, -EINVAL,
-			       "invalid memory value %" PRId64 " in %s: must be at least 4MiB",
+			       "invalid memory value %" PRId64
+			       " in %s.MemoryBytes: must be at least 4MiB",
 			       r->memory, which);
-	if (r->pids < 0)
+	if (r->pids < -1)
 		return err_set(e, -EINVAL,
 			       "invalid pids value %" PRId64 " in %s: must not be "
-			       "negative",
+			       "negative, except -1 for no limit",
 			       r->pids, which);
 	return generics_request_check(&r->generic, e) < 0 ? err_wrap(e, "%s", which) : 0;
 }
@@ -156,8 +158,10 @@ static int task_check(const struct task_spec *t, struct err *e)
 		return service_missing(e, "TaskTemplate.PluginSpec");
 	if (t->network_attachment)
 		return service_missing(e, "TaskTemplate.NetworkAttachmentSpec");
+	if (strcmp(str_or_empty(t->runtime), "plugin") == 0)
+		return service_missing(e, "TaskTemplate.Runtime \"plugin\"");
 	if (str_is_set(t->runtime) && strcmp(t->runtime, "container") != 0)
-		return err_set(e, -ENOSYS, "tasks of runtime \"%s\" are not implemented",
+		return err_set(e, -EINVAL, "invalid TaskTemplate.Runtime \"%.64s\": use container",
 			       t->runtime);
 	rc = container_spec_check(t->container, e);
 	if (rc < 0)

@@ -33,7 +33,8 @@ static int check_signal(const struct container_spec *s, struct err *e)
 
 	if (signal_parse(s->stop_signal, &signal) == 0)
 		return 0;
-	return err_set(e, -EINVAL, "invalid signal: %.64s", s->stop_signal);
+	return err_set(e, -EINVAL, "ContainerSpec.StopSignal: invalid signal: %.64s",
+		       s->stop_signal);
 }
 
 static int check_grace(const struct container_spec *s, struct err *e)

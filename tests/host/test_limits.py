@@ -81,6 +81,7 @@ SERVICES = [
     ("no image", {"Name": "web", "TaskTemplate": {"ContainerSpec": {}}},
      "image reference must be provided"),
     ("relative directory", spec(container={"Dir": "tmp"}), "needs to be an absolute path"),
+    ("image name", spec(container={"Image": "Not A Name"}), "invalid reference format"),
     ("signal", spec(container={"StopSignal": "SIGNONE"}), "invalid signal"),
     ("negative grace", spec(container={"StopGracePeriod": -1}),
      "stop-grace-period cannot be negative"),
@@ -120,7 +121,7 @@ SERVICES = [
      "must be at least 0.001"),
     ("memory below 4 MiB", spec(task={"Resources": {"Limits": {"MemoryBytes": 4 * K * K - 1}}}),
      "must be at least 4MiB"),
-    ("negative pids", spec(task={"Resources": {"Limits": {"Pids": -1}}}),
+    ("negative pids", spec(task={"Resources": {"Limits": {"Pids": -2}}}),
      "must not be negative"),
     # restarts and placement
     ("restart delay", spec(task={"RestartPolicy": {"Delay": -1}}),

@@ -144,6 +144,9 @@ SHOWN = {
                   lambda c: (c["HostConfig"]["NanoCpus"], c["HostConfig"]["Memory"],
                              c["HostConfig"]["PidsLimit"], c["HostConfig"]["MemoryReservation"]) ==
                   (5 * 10 ** 8, 64 * MIB, 50, 32 * MIB)),
+    "Reservation above the limit": ({"Resources": {"Limits": {"MemoryBytes": 32 * MIB, "Pids": -1},
+                                                   "Reservations": {"MemoryBytes": 64 * MIB}}},
+                                    lambda c: c["HostConfig"]["MemoryReservation"] == 32 * MIB),
     "LogDriver": ({"LogDriver": {"Name": "json-file", "Options": {"max-size": "1m",
                                                                   "max-file": "3"}}},
                   lambda c: c["HostConfig"]["LogConfig"] == {
