@@ -92,16 +92,19 @@ static void failed_end(void *arg)
 	struct container_live *l = s->op.live;
 	struct container *c = l->c;
 
+	str_set(&c->error, err_text(&s->err));
 	if (s->by_policy && s->err.code == -EAGAIN && !c->stopped_by_user) {
 		c->status = CONTAINER_RESTARTING;
 		if (!l->engine->closing)
 			container_start_delayed(l, 0);
 	} else if (c->status == CONTAINER_RESTARTING) {
 		c->status = CONTAINER_EXITED;
+		waits_wake(l, WAIT_NOT_RUNNING);
 	}
 	c->starts_again = false;
-	str_set(&c->error, err_text(&s->err));
 	container_save(l);
+	if (!c->task)
+		logs_ended(l);
 	attaches_end(&l->attaches);
 	if (c->host.auto_remove)
 		container_queue_remove(l, true);
@@ -327,9 +330,12 @@ static void start_spawn_run(struct job *j)
 		j->status = container_volumes_acquire(engine, s->copy, &j->err);
 	if (j->status == 0)
 		j->status = start_prepare_files(s, &j->err);
-	if (j->status == 0)
-		j->status = shim_spawn(engine->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
-				       &s->fds, &j->err);
+	if (j->status < 0)
+		return;
+	j->status = shim_spawn(engine->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
+			       &s->fds, &j->err);
+	if (j->status == -ENOENT) /* such as its user; 404 would mean that the container is gone */
+		j->status = -EIO;
 	if (j->status < 0)
 		return;
 	(void)cgroup_oom_open(CGROUP_ROOT, group, &s->oom);
@@ -441,6 +447,11 @@ static int donors_open(struct start *s, struct err *err)
 		rc = other_find(l->engine, ref, action, &donor, err);
 		if (rc == 0)
 			rc = donor_open(donor, kind, &s->donors, err);
+		if (rc == -ESRCH && kind == NAMESPACE_PID) /* Docker's status and words */
+			rc = err_set(err, -EIO,
+				     "failed to join PID namespace: container %s is not running; "
+				     "start it first",
+				     ref);
 	}
 	return rc;
 }

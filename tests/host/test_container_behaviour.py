@@ -163,6 +163,14 @@ def test_a_followed_log_ends_with_the_run(daemon, name):
         assert log.read() == b""
 
 
+def test_a_wait_ends_if_a_restart_fails(daemon, name):
+    create(daemon, name, "[ -e /a ] || exec touch /a; [ -e /b ] || exec touch /b; rm /bin/sh",
+           RestartPolicy={"Name": "always"})
+    post(daemon, name, "start")
+    while inspect(daemon, name)["State"]["Running"]:
+        post(daemon, name, "wait")
+
+
 @pytest.mark.slow
 def test_a_wait_ends_if_a_restart_is_cancelled(daemon, name):
     create(daemon, name, "exit 3", RestartPolicy={"Name": "always"})

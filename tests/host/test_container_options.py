@@ -175,7 +175,7 @@ def test_a_container_exits_with_its_pid_donor(daemon):
     ident = start(daemon, {"PidMode": f"container:{donor}"})
     daemon.docker("kill", donor)
     assert daemon.docker("wait", ident) == "137"
-    assert "non running container" in daemon.run("start", ident).stderr
+    assert f"{donor} is not running" in daemon.run("start", ident).stderr
     daemon.docker("start", donor)
     kill(daemon)
     daemon.start()
