@@ -103,7 +103,8 @@ TASK = {
     "Resources.Limits.Pids": field(50, unlimited=-1),
     "Resources.Reservations.MemoryBytes": field(32 * MB, 1, smallest=4 * MB, too_much=MB ** 3),
     "Resources.Reservations.GenericResources": field(
-        [{"DiscreteResourceSpec": {"Kind": "gpu", "Value": 1}}], [{"NamedResourceSpec": {"Kind": "gpu", "Value": "a"}}]),
+        [{"DiscreteResourceSpec": {"Kind": "gpu", "Value": 1}}],
+        [{"NamedResourceSpec": {"Kind": "gpu", "Value": "a"}}]),
     "Resources": {"above_limit": {"Limits": {"MemoryBytes": 32 * MB}, "Reservations": {"MemoryBytes": 64 * MB}}},
     "RestartPolicy.Condition": field("on-failure", "always", upper_case="ANY"),
     "RestartPolicy.Delay": field(SECOND, -1),
@@ -122,7 +123,8 @@ TASK = {
     "Networks": field([{"Target": "net", "Aliases": ["alias"]}], [{"Target": "missing"}], host=[{"Target": "host"}],
                       bridge=[{"Target": "bridge"}], invalid_local=[{"Target": "local"}],
                       invalid_ingress=[{"Target": "ingress"}], twice=[{"Target": "net"}] * 2),
-    "LogDriver": field({"Name": "json-file", "Options": {"max-size": "1m"}}, {"Name": "json-file", "Options": {"x": "y"}},
+    "LogDriver": field({"Name": "json-file", "Options": {"max-size": "1m"}},
+                       {"Name": "json-file", "Options": {"x": "y"}},
                        none={"Name": "none"}, no_name={"Options": {"max-size": "1m"}}),
 }
 
