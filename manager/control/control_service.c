@@ -212,6 +212,31 @@ static void ports_warn(struct control *c, const struct service_spec *spec)
 			 "Published ports are discarded when using host network mode");
 }
 
+/* An older node cannot read per-port addresses, and keeps all the service's ports closed. */
+static void port_addresses_warn(struct control *c, const struct service_spec *spec)
+{
+	const char *example = NULL;
+	const struct node *n;
+	struct store_walk w;
+	size_t count = 0;
+
+	if (!frontend_addresses_name_ports(&spec->labels))
+		return;
+	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));) {
+		if (!node_mesh_number(n) || n->description.feature_level >= FEATURE_PORT_ADDRESSES)
+			continue;
+		count++;
+		if (!example && access_sees(c->token, c->view, &n->o))
+			example = n->description.hostname;
+	}
+	if (count)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"all ports of service %s stay closed on %zu older node%s%s%.64s: a port in "
+			"the label " PUBLISH_ON_LABEL " requires Shoal 0.3.0; upgrade every node",
+			spec->name, count, count > 1 ? "s" : "", example ? ", including " : "",
+			str_or_empty(example));
+}
+
 static void depends_warn(struct control *c, const struct service_spec *spec)
 {
 	struct depends d = {0};
@@ -299,6 +324,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	constraints_warn(c, spec);
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
+	port_addresses_warn(c, spec);
 	depends_warn(c, spec);
 	labels_warn(&spec->labels, LABEL_SCOPE_SERVICE, &c->answer->warnings);
 	labels_warn(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, &c->answer->warnings);

@@ -419,6 +419,33 @@ static void newer_options_wait_until_all_managers_know_them(void **state)
 	store_free(s);
 }
 
+static void port_addresses_warn_about_an_older_worker(void **state)
+{
+	static const char spec[] =
+		"{\"Name\":\"web\",\"Labels\":{\"shoal.publish.on\":\"127.0.0.1:80\"},"
+		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},"
+		"\"Mode\":{\"Replicated\":{}}}";
+	struct node_description d = {.feature_level = FEATURE_PORT_ADDRESSES};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &d};
+	struct store *s = with_cluster();
+	auto_free char *id = NULL;
+
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	node_add(s, OTHER);
+	seen.id = (char *)OTHER;
+	d.hostname = (char *)"w1";
+	d.feature_level--;
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_ok(create(s, spec, &id), &last);
+	assert_non_null(strstr(last_warning, "web stay closed on 1 older node, including w1"));
+	d.feature_level++;
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_ok(update(s, id, store_service(s, id)->o.version.index, spec), &last);
+	assert_string_equal(last_warning, "");
+	store_free(s);
+}
+
 #define WITH_LABEL(value, image)                                              \
 	"{\"Name\":\"web\",\"Labels\":{\"x\":\"" value                        \
 	"\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," \
@@ -569,6 +596,7 @@ int main(void)
 		TEST(the_subnet_of_a_removed_network_is_free),
 		TEST(ipv6_waits_until_all_managers_know_it),
 		TEST(newer_options_wait_until_all_managers_know_them),
+		TEST(port_addresses_warn_about_an_older_worker),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
 	};
