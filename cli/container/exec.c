@@ -56,6 +56,7 @@ static int exec_config_fill(const struct flags *f, struct exec_config *x, struct
 	return spec_env(&x->env, f, e);
 }
 
+#define CODE_CANNOT_EXECUTE 126
 #define CODE_LOST 255 /* exit status when the real one is unknown */
 
 enum place { IN_CONTAINER, IN_TASK };
@@ -156,6 +157,17 @@ static int exec_stay(struct cli *c, const struct exec_config *x, const char *id,
 	return rc;
 }
 
+/* The daemon refuses an unknown user early. That has the exit status of a process that fails on it.
+ */
+static int exec_fail(struct cli *c, const struct flags *f, const struct err *e)
+{
+	int status = cli_fail(c, e);
+	bool unknown = strstr(err_text(e), "unable to find user ") ||
+		       strstr(err_text(e), "unable to find group ");
+
+	return unknown && !flag_true(f, "detach") ? CODE_CANNOT_EXECUTE : status;
+}
+
 static int exec_run(struct cli *c, const struct flags *f, enum place place)
 {
 	struct exec_config config = {0};
@@ -173,7 +185,7 @@ static int exec_run(struct cli *c, const struct flags *f, enum place place)
 					    : exec_stay(c, &config, made.id, &status, &e);
 	table_done(&id_view_table, &made);
 	table_done(&exec_config_table, &config);
-	return rc < 0 ? cli_fail(c, &e) : status;
+	return rc < 0 ? exec_fail(c, f, &e) : status;
 }
 
 int cli_exec(struct cli *c, const struct flags *f)

@@ -9,6 +9,7 @@ import needs
 import pytest
 from apilib import call, get, request
 from enginelib import IMAGE
+from imagelib import shoal
 from shoaldlib import Connection
 from waiting import wait_for
 
@@ -179,3 +180,19 @@ def test_a_wait_ends_if_a_restart_is_cancelled(daemon, name):
     with begin(daemon, "POST", f"/containers/{name}/wait") as wait:
         post(daemon, name, "stop")
         assert json.load(wait)["StatusCode"] == 3
+
+
+# ---- Programs that were written against earlier releases ----
+
+def test_a_swappiness_beyond_the_kernels_is_discarded_with_a_warning(daemon, name):
+    assert "MemorySwappiness" in create(daemon, name, "true", MemorySwappiness=201)["Warnings"][0]
+    assert inspect(daemon, name)["HostConfig"]["MemorySwappiness"] is None
+    post(daemon, name, "start")
+
+
+def test_shoal_exec_exits_with_126_for_an_unusable_user(daemon, name):
+    create(daemon, name)
+    post(daemon, name, "start")
+    for user in "ghost", "root:ghost", "root:4294967296":
+        assert shoal(daemon, "exec", "-u", user, name, "true").returncode == 126, user
+    assert shoal(daemon, "exec", "-d", "-u", "ghost", name, "true").returncode == 1

@@ -43,14 +43,16 @@ static void user_check_run(struct job *j)
 	auto_buf passwd = BUF_INIT(LIMIT_PASSWD), group = BUF_INIT(LIMIT_PASSWD);
 	auto_close int mounts = -1, root = container_root_join(u->pidfd, &mounts, NULL);
 	struct user_info info;
+	int rc;
 
 	if (root < 0 || !accounts_read(root, "/etc/passwd", &passwd) ||
 	    !accounts_read(root, "/etc/group", &group))
 		return;
-	if (user_resolve_text(passwd.p, passwd.len, group.p, group.len, u->user, NULL, &info,
-			      &j->err) < 0)
+	rc = user_resolve_text(passwd.p, passwd.len, group.p, group.len, u->user, NULL, &info,
+			       &j->err);
+	if (rc == -ENOENT)
 		j->status = j->err.code = -EINVAL;
-	else
+	else if (rc == 0)
 		user_info_done(&info);
 }
 

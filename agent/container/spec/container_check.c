@@ -24,7 +24,6 @@
 #include "model/service/mount.h"
 #include "model/value/seccomp_profile.h"
 
-#define SWAPPINESS_MAX 200     /* the highest value that the kernel accepts */
 #define MEMORY_MAX (1LL << 60) /* bytes; doubling it must not overflow */
 #define NANO_PER_CPU 1000000000LL
 #define NANO_CPUS_MIN 1000000 /* one millisecond per second */
@@ -254,8 +253,6 @@ static int check_limits(const struct host_config *h, struct err *e)
 		{h->memory, 0, MEMORY_MAX, "Memory"},
 		{h->memory_reservation, -1, MEMORY_MAX, "MemoryReservation"},
 		{h->shm_size, 0, MEMORY_MAX, "ShmSize"},
-		{h->memory_swappiness ? *h->memory_swappiness : 0, INT64_MIN, SWAPPINESS_MAX,
-		 "MemorySwappiness"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
