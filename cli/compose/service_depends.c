@@ -120,7 +120,8 @@ struct graph {
 	struct vertex *by_name;
 	struct service_spec *sorted;
 	size_t n_sorted;
-	struct strs *one_shots;
+	struct strs *awaited;
+	struct strs one_shots;
 };
 
 static struct vertex *vertex_find(const struct graph *g, const char *name)
@@ -146,15 +147,19 @@ static void one_shots_find(struct graph *g, const struct vertex *v)
 		const struct vertex *other = vertex_find(g, v->depends.v[i].service);
 		struct service_spec *spec;
 
-		if (!other || other->has_mode || v->depends.v[i].condition != DEPEND_COMPLETED)
+		if (!other || v->depends.v[i].condition != DEPEND_COMPLETED ||
+		    strs_has(g->awaited, other->spec->name))
 			continue;
 		spec = other->spec;
+		strs_add(g->awaited, spec->name);
+		if (other->has_mode)
+			continue;
 		if (!spec->task.restart) {
 			spec->task.restart = xcalloc(1, sizeof *spec->task.restart);
 			spec->task.restart->condition = RESTART_NONE;
 		}
-		if (!needs_replicated_mode(spec) && !strs_has(g->one_shots, spec->name))
-			strs_add(g->one_shots, spec->name);
+		if (!needs_replicated_mode(spec))
+			strs_add(&g->one_shots, spec->name);
 	}
 }
 
@@ -166,7 +171,7 @@ static void one_shot_convert(struct compose_project *p, struct service_spec *spe
 	if (spec->update || spec->rollback)
 		compose_warn(
 			p, NULL,
-			"update_config and rollback_config of %s are ignored: it runs as a job",
+			"update_config and rollback_config of %s are ignored if it runs as a job",
 			spec->name);
 	table_free(&update_config_table, TAKE_PTR(spec->update));
 	table_free(&update_config_table, TAKE_PTR(spec->rollback));
@@ -240,7 +245,7 @@ static void depends_visit(struct graph *g, struct vertex *v)
 void stack_depends_check(struct compose_project *p, struct stack *s)
 {
 	const struct compose_node *all = compose_get(p->root, "services");
-	struct graph g = {.p = p, .n = s->services.n, .one_shots = &s->one_shots};
+	struct graph g = {.p = p, .n = s->services.n, .awaited = &s->awaited};
 	struct err e = ERR_INIT;
 
 	g.v = xcalloc(g.n + 1, sizeof *g.v);
@@ -266,8 +271,11 @@ void stack_depends_check(struct compose_project *p, struct stack *s)
 	if (g.n)
 		memcpy(s->services.v, g.sorted, g.n * sizeof *g.sorted);
 	LIST_EACH (spec, &s->services)
-		if (strs_has(&s->one_shots, spec->name))
+		if (strs_has(&g.one_shots, spec->name)) {
+			table_copy(&service_spec_table, LIST_ADD(&s->one_shots), spec);
 			one_shot_convert(p, spec);
+		}
+	strs_done(&g.one_shots);
 	for (size_t i = 0; i < g.n; i++)
 		depends_done(&g.v[i].depends);
 	free(g.sorted);

@@ -423,7 +423,8 @@ void stack_done(struct stack *s)
 {
 	free(s->name);
 	strs_done(&s->external_networks);
-	strs_done(&s->one_shots);
+	strs_done(&s->awaited);
+	LIST_DONE(&s->one_shots, service_spec_table);
 	LIST_DONE(&s->networks, network_spec_table);
 	LIST_DONE(&s->secrets, stack_blob_table);
 	LIST_DONE(&s->configs, stack_blob_table);

@@ -56,8 +56,8 @@ struct stack {
 	LIST_OF(struct stack_blob) configs;
 	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
 	LIST_OF(struct stack_follower) followers;
-	struct strs
-		one_shots; /* services that became jobs because others wait for them to complete */
+	struct strs awaited; /* services whose completion another one waits for */
+	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct stack_build) builds;
 };
 

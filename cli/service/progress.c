@@ -209,10 +209,15 @@ static enum progress_step step_take(struct progress *p, const struct service_vie
 	int64_t left;
 
 	strs_done(&p->lines);
-	p->job = service_is_job(&service->s.spec);
+	p->job = p->completes || service_is_job(&service->s.spec);
 	p->global = service_is_global(&service->s.spec);
 	p->iteration = service_iteration(&service->s);
-	p->wanted = p->job ? job_completions(&service->s.spec) : service_replicas(&service->s.spec);
+	p->wanted = service_is_job(&service->s.spec) ? job_completions(&service->s.spec)
+						     : service_replicas(&service->s.spec);
+	/* The updater pauses when a task exits, even if it has completed as it should. */
+	if (p->completes && !p->global && u && u->state == UPDATE_PAUSED &&
+	    tasks_take(p, tasks, u, active, data))
+		return PROGRESS_CONVERGED;
 	if (update_failed(p, u))
 		return PROGRESS_FAILED;
 	if (!tasks_take(p, tasks, u, active, data)) {

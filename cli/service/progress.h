@@ -31,6 +31,7 @@ bool stall_timer_expired(struct stall_timer *p, const char *state, bool moves, i
 
 struct progress {
 	bool rollback;      /* set by the caller if a rollback was requested */
+	bool completes;     /* set by the caller to treat a service of any mode as a job */
 	bool job, global;   /* the service's mode */
 	uint64_t iteration; /* the job's current iteration */
 	uint64_t wanted;
@@ -66,8 +67,9 @@ bool progress_line_new(struct strs *printed, const char *line);
 /* Options of progress_watch(). */
 struct progress_options {
 	bool rollback;
-	bool quiet;    /* print nothing but errors */
-	int64_t stall; /* --converge-deadline in ns; 0 for no limit */
+	bool completes; /* wait for the tasks to complete, even if the service is not a job */
+	bool quiet;     /* print nothing but errors */
+	int64_t stall;  /* --converge-deadline in ns; 0 for no limit */
 };
 
 /*

@@ -120,7 +120,8 @@ int progress_watch(struct cli *c, const char *service, const struct progress_opt
 	struct screen screen = {
 		.out = c->out, .tty = !o->quiet && isatty(fileno(c->out)), .quiet = o->quiet};
 	enum progress_step step = PROGRESS_WAIT;
-	struct progress p = {.rollback = o->rollback, .stall = {.ns = o->stall}};
+	struct progress p = {
+		.rollback = o->rollback, .completes = o->completes, .stall = {.ns = o->stall}};
 	struct err e = ERR_INIT;
 	int status = 0;
 

@@ -150,8 +150,10 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	if (status == 0 && stack_apply(c, &s.stack, flag_true(f, "prune"),
 				       flag_true(f, "with-registry-auth"), &services, &e) < 0)
 		status = cli_fail(c, &e);
-	for (size_t i = 0; wait && status == 0 && i < services.n; i++)
+	for (size_t i = 0; wait && status == 0 && i < services.n; i++) {
+		options.completes = strs_has(&s.stack.awaited, s.stack.services.v[i].name);
 		status = progress_watch(c, services.v[i], &options);
+	}
 	strs_done(&services);
 	session_close(&s);
 	return status;

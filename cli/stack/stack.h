@@ -56,7 +56,7 @@ int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s
 
 /*
  * Deploys the stack: creates what is missing and updates the rest. `logins` sends registry
- * credentials. The services' IDs are added to `ret_services`.
+ * credentials. The services' IDs are added to `ret_services`, in the stack's order.
  */
 int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins, struct strs *ret_services,
 		struct err *e);

@@ -229,6 +229,14 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 	return NULL;
 }
 
+static const struct service_spec *one_shot_find(const struct stack *s, const char *name)
+{
+	LIST_EACH (spec, &s->one_shots)
+		if (strcmp(spec->name, name) == 0)
+			return spec;
+	return NULL;
+}
+
 /*
  * Keeps the pinned image if the file's image reference has not changed and is not rebuilt, and
  * the ForceUpdate counter. Losing either would replace the tasks. A one-shot that exists as a
@@ -237,6 +245,7 @@ const struct service_view *stack_service_find(const struct list_service_view *al
 void stack_service_keep(const struct stack *s, struct service_spec *spec,
 			const struct service_view *was)
 {
+	const struct service_spec *written = one_shot_find(s, spec->name);
 	const struct task_spec *old = &was->s.spec.task;
 	const char *image = strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL);
 
@@ -244,13 +253,11 @@ void stack_service_keep(const struct stack *s, struct service_spec *spec,
 	    strcmp(image, spec->task.container->image) == 0 && !stack_builds_image(s, image))
 		service_image_copy(&spec->task, old);
 	spec->task.force_update = old->force_update;
-	if (was->s.spec.mode.replicated && spec->mode.replicated_job &&
-	    strs_has(&s->one_shots, spec->name)) {
-		uint64_t n = job_completions(spec);
-
+	if (written && was->s.spec.mode.replicated && spec->mode.replicated_job) {
 		table_done(&service_mode_table, &spec->mode);
-		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
-		spec->mode.replicated->replicas = xmemdup(&n, sizeof n);
+		table_copy(&service_mode_table, &spec->mode, &written->mode);
+		spec->update = table_dup(&update_config_table, written->update);
+		spec->rollback = table_dup(&update_config_table, written->rollback);
 	}
 }
 
@@ -342,7 +349,7 @@ static int one_shot_retry(struct cli *c, const struct stack *s, struct service_s
 	auto_buf path = CALL_PATH;
 	int rc;
 
-	if (!was->s.spec.mode.replicated_job || !strs_has(&s->one_shots, spec->name))
+	if (!was->s.spec.mode.replicated_job || !one_shot_find(s, spec->name))
 		return 0;
 	path_add(&path, "/tasks");
 	rc = path_filters(&path, &(struct strs){0}, "service", was->s.o.id, e);

@@ -36,8 +36,8 @@ def swarm(shoal):
 @pytest.fixture
 def deploy(swarm, tmp_path):
     """Deploys the file, and waits until the tasks have written the expected words."""
-    def run(version, more, expected, detach=False, code=0):
-        swarm("stack", "deploy", "-c", "-", "--resolve-image=never", f"--detach={str(detach).lower()}", tmp_path.name,
+    def run(version, more, expected, code=0):
+        swarm("stack", "deploy", "-c", "-", "--resolve-image=never", "--detach=false", tmp_path.name,
               stdin=FILE.format(image=IMAGE, dir=tmp_path, version=version, more=more), code=code)
         wait_for(expected, lambda: log.read_text().split() == expected.split(), show=log.read_text)
 
@@ -65,5 +65,16 @@ def test_a_failure_ends_the_deployment_and_the_next_one_retries(deploy, tmp_path
 
 @pytest.mark.slow
 def test_an_existing_replicated_service_keeps_its_mode(deploy):
-    deploy(1, "deploy: {mode: replicated, restart_policy: {condition: none}}", "init1 web1", detach=True)
-    deploy(2, "", "init1 web1 init2 web2", detach=True)
+    deploy(1, "deploy: {mode: replicated, restart_policy: {condition: none}}", "init1 web1")
+    deploy(1, "", "init1 web1")
+    deploy(2, "", "init1 web1 init2 web2")
+
+
+@pytest.mark.slow
+def test_an_existing_replicated_service_keeps_its_update_config(deploy, swarm, tmp_path):
+    deploy(1, "deploy: {mode: replicated, restart_policy: {condition: none}}", "init1 web1")
+    deploy(2, "deploy: {update_config: {failure_action: continue}}", "init1 web1 init2 web2")
+    action = swarm("service", "inspect", "-f", "{{.Spec.UpdateConfig.FailureAction}}", f"{tmp_path.name}_init")
+    assert action.strip() == "continue"
+    (tmp_path / "broken").touch()
+    deploy(3, "", "init1 web1 init2 web2 init3", code=1)
