@@ -425,6 +425,24 @@ static void names_read(struct reader *r, struct tpl_pipe *ret)
 	r->at = start;
 }
 
+/* Turns `index .Service.Labels "KEY"` into a field, whose cost is not that of all labels. */
+static void label_index_fold(struct reader *r, struct tpl_command *c)
+{
+	struct tpl_term *t = c->terms.v;
+	const char *key = c->terms.n == 3 ? json_string_value(t[2].value) : NULL;
+
+	if (!key || !*key || strlen(key) != json_string_length(t[2].value) ||
+	    t[0].kind != TERM_FUNCTION || strcmp(t[0].name, "index") != 0 ||
+	    t[1].kind != TERM_FIELD || strcmp(t[1].name, TEMPLATE_SERVICE_LABELS) != 0)
+		return;
+	free(t[0].name);
+	scope_field_set(r, &t[0], xasprintf(LABEL_FIELD "%s", key));
+	t[0].length = t[2].length;
+	term_done(&t[1]);
+	term_done(&t[2]);
+	c->terms.n = 1;
+}
+
 static int pipe_read(struct reader *r, struct tpl_pipe *ret)
 {
 	skip_blanks(r);
@@ -432,6 +450,8 @@ static int pipe_read(struct reader *r, struct tpl_pipe *ret)
 	for (;;) {
 		if (command_read(r, LIST_ADD(&ret->commands)) < 0)
 			return r->e->code;
+		if (ret->commands.n == 1)
+			label_index_fold(r, ret->commands.v);
 		if (*r->at != '|')
 			return 0;
 		r->at++;

@@ -133,6 +133,23 @@ static void test_the_names_of_a_task_share_its_steps(void **state)
 	assert_int_equal(placeholders_expand("{{range 100}}{{end}}", &values, &out, NULL), -EINVAL);
 }
 
+static void test_looking_up_a_label_does_not_pay_for_the_others(void **state)
+{
+	CLEANUP(strmap_done) struct strmap many = {0};
+	const struct placeholders values = {.service_labels = &many};
+	auto_free char *out = NULL;
+
+	for (unsigned i = 0; i < LIMIT_PLACEHOLDER_NAME_STEPS * 2; i++) {
+		auto_free char *key = xasprintf("k%u", i);
+
+		strmap_set(&many, key, "v");
+	}
+	assert_int_equal(placeholders_expand("{{if eq (index .Service.Labels \"k1\") `v`}}a{{end}}",
+					     &values, &out, NULL),
+			 0);
+	assert_string_equal(out, "a");
+}
+
 static void test_each_form_needs_the_level_that_introduced_it(void **state)
 {
 	static const struct {
@@ -162,6 +179,7 @@ int main(void)
 		cmocka_unit_test(test_conditions),
 		cmocka_unit_test(test_the_names_of_a_task_share_its_steps),
 		cmocka_unit_test(test_names_are_cheap_and_printable),
+		cmocka_unit_test(test_looking_up_a_label_does_not_pay_for_the_others),
 		cmocka_unit_test(test_each_form_needs_the_level_that_introduced_it),
 		cmocka_unit_test(test_names_need_their_task_or_node),
 	};
