@@ -10,6 +10,7 @@
 #include "manager/access/policy_impl.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
+#include "model/service/placeholder.h"
 
 static int change_refuse(const struct access_token *t, const struct object *o, const char *why,
 			 struct err *e)
@@ -36,11 +37,13 @@ int policy_target_check(const struct access_token *t, const struct store *s, con
 
 /* ---- Services ---- */
 
-static bool template_uses_labels(const struct template *template)
+/* A token may use labels in its own targets, so those count only if the labels change. */
+static bool template_uses_labels(const struct template *template, bool relabeled)
 {
 	if (template->spec.container)
 		LIST_EACH (m, &template->spec.container->mounts)
-			if (policy_mount_uses_labels(m))
+			if (policy_mount_uses_labels(m) ||
+			    (relabeled && placeholders_use_labels(m->target)))
 				return true;
 	return false;
 }
@@ -59,14 +62,18 @@ static bool template_has_unstarted_task(const struct store *s, const struct temp
 
 /* Tasks of an admin's older template get the service's current labels when they start. */
 static int labels_change_check(const struct access_token *t, const struct store *s,
-			       const struct service *svc, struct err *e)
+			       const struct service *old, const struct service *svc, struct err *e)
 {
+	const struct service_spec before = {.labels = old->spec.labels},
+				  after = {.labels = svc->spec.labels};
+	bool relabeled = !table_equal(&service_spec_table, &before, &after);
 	const struct template *template;
 	struct store_walk w;
 
 	store_walk_service_templates(&w, s, svc->o.id);
 	while ((template = store_walk_next(&w)))
-		if (template_uses_labels(template) && template_has_unstarted_task(s, template))
+		if (template_uses_labels(template, relabeled) &&
+		    template_has_unstarted_task(s, template))
 			return change_refuse(
 				t, &svc->o,
 				"it has tasks that are about to start with a mount that "
@@ -111,7 +118,7 @@ static int service_change_check(const struct access_token *t, const struct store
 				     e);
 	if (!old)
 		return 0;
-	rc = labels_change_check(t, s, svc, e);
+	rc = labels_change_check(t, s, old, svc, e);
 	return rc < 0 ? rc : fallback_check(t, s, old, svc, e);
 }
 

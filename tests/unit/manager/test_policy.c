@@ -317,14 +317,12 @@ static void an_automatic_rollback_restores_no_older_privilege(void **state)
 	assert_done(deploy("ci", SHOP_WEB("'Labels':{'a':'b'}")));
 }
 
-static void labels_do_not_redirect_an_admins_mount(void **state)
+static void assert_labels_are_held(const char *spec)
 {
 	struct task *task = object_new(KIND_TASK, "task", 1);
 
-	(void)state;
 	rig_up();
-	assert_done(
-		deploy(ADMIN, SHOP_WEB(MOUNT("'Type':'bind','Source':'/{{.Service.Labels.d}}'"))));
+	assert_done(deploy(ADMIN, spec));
 	task->service = xstrdup(id_of("shop_web"));
 	task->template_version = service_of("shop_web")->template_version;
 	task->desired = TASK_RUNNING;
@@ -333,6 +331,17 @@ static void labels_do_not_redirect_an_admins_mount(void **state)
 		     "depends on its labels");
 	put(&task->o, NULL);
 	assert_done(deploy("ci", SHOP_WEB("'Labels':{'d':'etc'}")));
+}
+
+static void labels_do_not_redirect_an_admins_mount(void **state)
+{
+	assert_labels_are_held(SHOP_WEB(MOUNT("'Type':'bind','Source':'/{{.Service.Labels.d}}'")));
+}
+
+static void labels_do_not_move_the_target_of_an_admins_mount(void **state)
+{
+	assert_labels_are_held(SHOP_WEB(CONTAINER("'Mounts':[{'Type':'bind','Source':'/srv',"
+						  "'Target':'/m/{{.Service.Labels.d}}'}]")));
 }
 
 static void exec_checks_the_tasks_own_template(void **state)
@@ -511,6 +520,7 @@ int main(void)
 		TEST(a_stored_login_stays_with_its_repository),
 		TEST(an_automatic_rollback_restores_no_older_privilege),
 		TEST(labels_do_not_redirect_an_admins_mount),
+		TEST(labels_do_not_move_the_target_of_an_admins_mount),
 		TEST(exec_checks_the_tasks_own_template),
 		TEST(a_tokens_volumes_get_an_owner),
 		TEST(a_token_takes_over_without_a_restart),
