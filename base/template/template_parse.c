@@ -467,7 +467,7 @@ static int end_read(struct reader *r)
 	r->trim = *r->at == '-';
 	r->at += r->trim;
 	if (!parse_begins(r, "}}"))
-		return parse_error(r, *r->at ? "}} is missing" : "unclosed action");
+		return parse_error(r, *r->at ? "}} is missing" : "unclosed action: no }}");
 	r->at += 2;
 	return 0;
 }
