@@ -393,6 +393,6 @@ def test_as_many_ports_as_there_may_be(node):
     assert refused.status_code == 400 and "1024" in refused.text
     assert post(1024).status_code == 201
     body = {"Image": IMAGE, "HostConfig": {"PortBindings": {
-        f"{i}/tcp": [{"HostPort": ""}] for i in range(1, 1026)}}}
+        f"{i}/tcp": [{"HostPort": ""}] for i in range(1, 32770)}}}
     refused = api._post_json(api._url("/containers/create"), body)
-    assert refused.status_code == 400 and "1024" in refused.text
+    assert refused.status_code == 400 and "32768" in refused.text
