@@ -536,6 +536,12 @@ void engine_network_connect(struct engine *e, struct container *c, const char *n
 	fake_op("network connect", done, arg);
 }
 
+bool engine_exec_user_check(struct engine *e, const struct container *c, const char *user,
+			    engine_done done, void *arg)
+{
+	return false;
+}
+
 void engine_container_links(const struct container *c, struct strs *ret)
 {
 }
