@@ -204,7 +204,7 @@ int call_send(struct cli *c, const char *method, const char *path, const struct 
 int call_do(struct cli *c, const char *method, const char *path, const struct buf *body,
 	    struct err *e)
 {
-	struct http_answer answer;
+	struct http_answer answer = {0};
 	int rc = call_send(c, method, path, body, &answer, e);
 
 	if (rc == 0)
@@ -215,7 +215,7 @@ int call_do(struct cli *c, const char *method, const char *path, const struct bu
 int call_read(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      const struct table *t, void *ret, struct err *e)
 {
-	struct http_answer answer;
+	struct http_answer answer = {0};
 	int rc = call_send(c, method, path, body, &answer, e);
 
 	if (rc < 0)
@@ -253,7 +253,7 @@ int call_answer_json(struct http_answer *a, size_t flags, json_t **ret, struct e
 
 int call_json(struct cli *c, const char *path, size_t flags, json_t **ret, struct err *e)
 {
-	struct http_answer answer;
+	struct http_answer answer = {0};
 	int rc = call_send(c, "GET", path, NULL, &answer, e);
 
 	return rc < 0 ? rc : call_answer_json(&answer, flags, ret, e);
@@ -267,7 +267,7 @@ static int json_append(const char *p, size_t n, void *to)
 int call_post_json(struct cli *c, const char *path, const json_t *body, json_t **ret, struct err *e)
 {
 	auto_buf text = BUF_SECRET(LIMIT_JSON_BODY);
-	struct http_answer answer;
+	struct http_answer answer = {0};
 	int rc;
 
 	if (json_dump_callback(body, json_append, &text, JSON_COMPACT) < 0)

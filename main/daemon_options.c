@@ -69,6 +69,7 @@ static int set_field(struct daemon_options *o, const struct daemon_flag *flag, c
 			free(*(int64_t **)at);
 			at = *(int64_t **)at = xmalloc(sizeof(int64_t));
 		}
+		value = value ? value : "";
 		errno = 0;
 		*(int64_t *)at = strtoll(value, &end, 10);
 		if (errno || *end || !*value)

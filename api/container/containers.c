@@ -185,7 +185,7 @@ int containers_size_args(struct api_req *r, int64_t *ret_rows, int64_t *ret_cols
 static void container_resize(struct api_req *r)
 {
 	struct container *c = containers_find(r);
-	int64_t rows, cols;
+	int64_t rows = 0, cols = 0;
 
 	if (!c)
 		return;
