@@ -168,7 +168,7 @@ int call_client(struct cli *c, struct http_client **ret, struct err *e)
 int call_perform(struct cli *c, const struct http_call *call, struct http_answer *ret,
 		 struct err *e)
 {
-	struct http_answer own, *answer = ret ? ret : &own;
+	struct http_answer own = {0}, *answer = ret ? ret : &own;
 	struct http_client *http;
 	int rc = call_client(c, &http, e);
 
