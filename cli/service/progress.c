@@ -160,6 +160,8 @@ bool progress_job_has_failed(const struct service_view *job, const struct list_t
 /* Adds the status line of an update or rollback that is in progress. */
 static void update_line(struct progress *p, const struct update_status *u)
 {
+	if (!u)
+		return;
 	progress_line_add(p, "%s: %s", u->state == UPDATE_UPDATING ? "update" : "rollback",
 			  str_or_empty(u->message));
 }
