@@ -115,6 +115,7 @@ CLI_HANDLER(cli_node_update);
 CLI_HANDLER(cli_node_upgrade);
 CLI_HANDLER(cli_service_autoscale);
 CLI_HANDLER(cli_service_create);
+CLI_HANDLER(cli_service_history);
 CLI_HANDLER(cli_service_inspect);
 CLI_HANDLER(cli_service_logs);
 CLI_HANDLER(cli_service_ls);

@@ -112,7 +112,8 @@ struct task_view {
 	struct task_status status;
 	enum task_state desired;
 	struct job_iteration *iteration;
-	char *no_traffic; /* why load balancers send the task no traffic */
+	char *no_traffic;              /* why load balancers send the task no traffic */
+	char *image_id, *image_digest; /* what the tag was pinned to */
 };
 extern const struct table task_view_table;
 VIEW_LIST(task_view);

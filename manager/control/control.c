@@ -58,6 +58,7 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 110, ca, NULL, 0, ca_change),
 	FIELD_U64(T, 120, slot, NULL, 0),
 	FIELD_STR(T, 121, target, NULL, 0),
+	FIELD_U64(T, 150, to_version, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

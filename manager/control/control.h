@@ -112,6 +112,7 @@ struct control_request {
 	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
 	uint64_t slot;        /* SERVICE_BIND */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
+	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;

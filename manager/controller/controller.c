@@ -93,6 +93,7 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		NOTIFY(KIND_REMOVED_NODE, removed_node);
 		NOTIFY(KIND_BINDINGS, bindings);
 		NOTIFY(KIND_NODE_VOLUMES, node_volumes);
+		NOTIFY(KIND_SERVICE_VERSION, service_version);
 #undef NOTIFY
 	default:
 		break;

@@ -21,6 +21,7 @@
 #define CONTROLLER_IDLE INT64_MAX
 
 struct measures;
+struct service_version;
 
 /* The inputs and output of one step. */
 struct controller_step {
@@ -39,7 +40,7 @@ struct controller_step {
 
 struct controller;
 /* Maximum number of object kinds from which a controller derives its state. */
-#define CONTROLLER_DERIVES_MAX 5
+#define CONTROLLER_DERIVES_MAX 6
 
 /* The operations of one controller. Optional members may be left out of the initialiser. */
 struct controller_class {
@@ -82,6 +83,9 @@ struct controller_class {
 			 const struct bindings *cur);
 	void (*node_volumes)(struct controller *c, const struct store *s,
 			     const struct node_volumes *old, const struct node_volumes *cur);
+	void (*service_version)(struct controller *c, const struct store *s,
+				const struct service_version *old,
+				const struct service_version *cur);
 	/*
 	 * Appends changes to step->out. Returns the wall time (ns) at which to step again even
 	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.

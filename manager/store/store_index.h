@@ -23,7 +23,7 @@ enum store_index {
 	INDEX_ENGINE_LABEL, /* nodes */
 	INDEX_FOLDED_NAME,  /* ignoring case: leases, and services whose name has upper case */
 	INDEX_NETWORK,      /* services and leases, by a network's ID */
-	INDEX_FILE,         /* services and templates, by the ID of a secret or config */
+	INDEX_FILE,         /* services, templates and versions, by a secret's or config's ID */
 	INDEX_PORT,         /* services */
 	INDEX_SUBNET,       /* networks */
 	INDEX_KEY_PERIOD,   /* encrypted networks, in the order of their key period */
@@ -33,6 +33,7 @@ enum store_index {
 	INDEX_DOWN,         /* nodes that are down */
 	INDEX_INGRESS,      /* the ingress network */
 	INDEX_REMOVED,      /* services that are marked for deletion */
+	INDEX_AFFINITY,     /* services, by the names in their affinity rules */
 };
 
 /* A plain value that refers to nothing else. */

@@ -16,6 +16,7 @@
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 #include "model/swarm/task.h"
+#include "model/swarm/version.h"
 
 static const struct field version_fields[] = {
 	FIELD_U64(struct version, 0, index, "Index", FIELD_OMIT),
@@ -50,6 +51,7 @@ static const struct kind {
 	[KIND_AUDIT] = {"audit record", &audit_record_table},
 	[KIND_BINDINGS] = {"sticky bindings", &bindings_table},
 	[KIND_NODE_VOLUMES] = {"volume report", &node_volumes_table},
+	[KIND_SERVICE_VERSION] = {"service version", &service_version_table},
 };
 
 const struct table *object_table(enum object_kind kind)

@@ -3,6 +3,8 @@
  */
 #include "model/swarm/service.h"
 
+#include "model/swarm/version.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -249,6 +251,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 71, sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 	FIELD_OBJ(T, 70, previous_images, NULL, 0, image_pins),
 	FIELD_U64(T, 72, repeated_version, NULL, 0),
+	FIELD_PTR(T, 90, origin, NULL, 0, version_origin),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

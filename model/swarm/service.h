@@ -450,6 +450,7 @@ struct service {
 	struct sticky_status *sticky;
 	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in total */
 	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
+	struct version_origin *origin; /* see version.h; NULL if an earlier release created it */
 	struct table_rest *rest;
 };
 extern const struct table service_table;

@@ -20,4 +20,6 @@
 #define FEATURE_GO_TEMPLATES 7u   /* templates with more than fields and conditions */
 #define FEATURE_SECRET_ENV 7u     /* secrets as environment variables */
 #define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
+#define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
+#define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_LEVEL 7u          /* the level of this version */

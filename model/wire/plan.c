@@ -50,6 +50,15 @@ static const struct field plan_task_fields[] = {
 #undef T
 TABLE_DEFINE(plan_task, plan_task_fields);
 
+#define T struct plan_change
+static const struct field plan_change_fields[] = {
+	FIELD_STR(T, 0, field, "Field", 0),
+	FIELD_STR(T, 0, from, "From", FIELD_OMIT),
+	FIELD_STR(T, 0, to, "To", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(plan_change, plan_change_fields);
+
 #define T struct plan_service
 static const struct field plan_service_fields[] = {
 	FIELD_STR(T, 0, id, "ID", FIELD_OMIT),
@@ -63,6 +72,8 @@ static const struct field plan_service_fields[] = {
 	FIELD_STR(T, 0, update_state, "UpdateState", FIELD_OMIT),
 	FIELD_STR(T, 0, message, "Message", FIELD_OMIT),
 	FIELD_LIST(T, 0, tasks, "Tasks", 0, plan_task),
+	FIELD_LIST(T, 0, changes, "Changes", FIELD_OMIT, plan_change),
+	FIELD_STR(T, 0, image, "NewImage", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_service, plan_service_fields);
@@ -76,6 +87,7 @@ static const struct field plan_report_fields[] = {
 	FIELD_LIST(T, 0, services, "Services", 0, plan_service),
 	FIELD_STRS(T, 0, rotated_secrets, "RotatedSecrets", FIELD_OMIT),
 	FIELD_STRS(T, 0, rotated_configs, "RotatedConfigs", FIELD_OMIT),
+	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_report, plan_report_fields);

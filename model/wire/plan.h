@@ -56,6 +56,13 @@ struct plan_task {
 };
 extern const struct table plan_task_table;
 
+/* A field of the specification that would change. */
+struct plan_change {
+	char *field;     /* a path such as "TaskTemplate.ContainerSpec.Image" */
+	char *from, *to; /* NULL if the field or list item would be added, or removed */
+};
+extern const struct table plan_change_table;
+
 struct plan_service {
 	char *id; /* NULL if the service would be created */
 	char *name;
@@ -65,6 +72,8 @@ struct plan_service {
 	char *update_state; /* the update's final state; NULL if there would be no update */
 	char *message;      /* the update's final message, or NULL */
 	LIST_OF(struct plan_task) tasks;
+	LIST_OF(struct plan_change) changes;
+	char *image; /* set if the service is new or its image would change */
 };
 extern const struct table plan_service_table;
 
@@ -76,5 +85,6 @@ struct plan_report {
 	LIST_OF(struct plan_service) services;
 	struct strs rotated_secrets; /* the names of those that would get new content */
 	struct strs rotated_configs;
+	struct strs warnings;
 };
 extern const struct table plan_report_table;

@@ -1,0 +1,27 @@
+/*
+ * Field tables for the versions of a service. See version.h.
+ */
+#include "model/swarm/version.h"
+
+#define T struct version_origin
+static const struct field version_origin_fields[] = {
+	FIELD_U64(T, 1, number, NULL, 0),           FIELD_TIME(T, 2, at, NULL, 0),
+	FIELD_STR(T, 3, caller, NULL, 0),           FIELD_U64(T, 4, restores, NULL, 0),
+	FIELD_U64(T, 5, template_version, NULL, 0), FIELD_STR(T, 6, redeployer, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(version_origin, version_origin_fields, TABLE_REST(version_origin));
+
+#define T struct service_version
+static const struct field service_version_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_STR(T, 10, service, NULL, 0),
+	FIELD_OBJ(T, 11, origin, NULL, 0, version_origin),
+	FIELD_PTR(T, 12, spec, NULL, 0, service_spec),
+	FIELD_STR(T, 13, image, NULL, 0),
+	FIELD_OBJ(T, 14, images, NULL, 0, image_pins),
+	FIELD_STR(T, 15, result, NULL, 0),
+	FIELD_STR(T, 16, message, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(service_version, service_version_fields, TABLE_REST(service_version));

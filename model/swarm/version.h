@@ -1,0 +1,37 @@
+/*
+ * The versions of a service.
+ *
+ * A version is a specification, apart from its scale, with the image that it ran. The current
+ * version is stored only in the service. A replaced version becomes an object of its own, which is
+ * written once, so the size of a write does not depend on the length of the history.
+ */
+#pragma once
+
+#include "model/swarm/service.h"
+
+/* Who created a version, and when. */
+struct version_origin {
+	uint64_t number; /* counts from 1 for each service */
+	int64_t at;
+	char *caller;      /* NULL if unknown */
+	uint64_t restores; /* the version that a rollback returned to, or 0 */
+	/* The other members are used only in the current version. */
+	uint64_t template_version; /* differs from the service's after an older leader's update */
+	char *redeployer;          /* who last asked whether the tag has moved */
+	struct table_rest *rest;
+};
+extern const struct table version_origin_table;
+
+/* KIND_SERVICE_VERSION. Its ID is "SERVICE.NUMBER". */
+struct service_version {
+	struct object o;
+	char *service;
+	struct version_origin origin;
+	struct service_spec *spec; /* without registry credentials; NULL if it was too large */
+	char *image;
+	struct image_pins images;
+	char *result;  /* see service_history.h */
+	char *message; /* why it failed, or NULL */
+	struct table_rest *rest;
+};
+extern const struct table service_version_table;
