@@ -127,6 +127,7 @@ CLI_HANDLER(cli_service_bind);
 CLI_HANDLER(cli_service_plan);
 CLI_HANDLER(cli_service_rebalance);
 CLI_HANDLER(cli_service_rollback);
+CLI_HANDLER(cli_service_run);
 CLI_HANDLER(cli_service_scale);
 CLI_HANDLER(cli_service_stats);
 CLI_HANDLER(cli_service_update);

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "model/value/one_off.h"
+
 #define VIEW_LIST_DEFINE(tag)                                           \
 	static const struct field list_##tag##_fields[] = {             \
 		FIELD_LIST(struct list_##tag, 0, list, "list", 0, tag), \
@@ -106,6 +108,8 @@ static const struct field service_view_fields[] = {
 	FIELD_OBJ(T, 0, s.spec, "Spec", 0, service_spec),
 	FIELD_OBJ(T, 0, s.endpoint, "Endpoint", 0, endpoint),
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
+	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
+	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
 	FIELD_PTR(T, 0, count, "ServiceStatus", FIELD_OMIT, service_count),
 	FIELD_PTR(T, 0, s.update_status, "UpdateStatus", FIELD_OMIT, update_status),
 	FIELD_PTR(T, 0, s.rebalance, "RebalanceStatus", FIELD_OMIT, rebalance_status),

@@ -97,6 +97,7 @@ extern const struct table service_count_table;
 struct service_view {
 	struct service s;
 	struct service_count *count;
+	bool image_check; /* the managers are still checking whether its tag has moved */
 };
 extern const struct table service_view_table;
 VIEW_LIST(service_view);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
+#include "model/value/one_off.h"
 
 #define T struct control_request
 static const struct field control_request_fields[] = {
@@ -46,6 +47,7 @@ static const struct field control_request_fields[] = {
 	FIELD_BYTES(T, 54, held_key, NULL, 0),
 	FIELD_BOOL(T, 55, no_rerun, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
+	FIELD_PTR(T, 57, one_off, NULL, 0, one_off_request),
 	FIELD_OBJ(T, 62, requests, NULL, 0, lease_requests),
 	FIELD_U64(T, 80, host, NULL, 0),
 	FIELD_PTR(T, 70, image, NULL, 0, image_pin),

@@ -54,6 +54,7 @@ enum control_op {
 	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
 	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
 	CONTROL_SERVICE_BIND = 55,
+	CONTROL_SERVICE_RUN = 70,
 	CONTROL_OP_MAX
 };
 
@@ -84,8 +85,9 @@ struct control_request {
 	bool rollback;         /* SERVICE_UPDATE: restore the previous spec and ignore `service` */
 	bool auth_before; /* SERVICE_UPDATE: default to the previous spec's registry credentials */
 	bool no_rerun;    /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
-	struct secret_spec *secret; /* SECRET_x */
-	uint32_t kind;              /* SECRET_x: KIND_SECRET or KIND_CONFIG */
+	struct one_off_request *one_off; /* SERVICE_RUN */
+	struct secret_spec *secret;      /* SECRET_x */
+	uint32_t kind;                   /* SECRET_x: KIND_SECRET or KIND_CONFIG */
 	uint64_t check; /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's check index */
 	bool stop;      /* SERVICE_REBALANCE: stop the rebalance in progress */
 	struct lease_requests requests;  /* NODE_LEASES */
@@ -174,6 +176,7 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);
 int control_service_update(struct control *c, const struct control_request *r, struct err *e);
 int control_service_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_service_run(struct control *c, const struct control_request *r, struct err *e);
 int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
@@ -202,6 +205,12 @@ int control_token_remove(struct control *c, const struct control_request *r, str
 int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
+/*
+ * Validates a new service and adds it and its template to c->out. Takes `s`, even on error. `like`
+ * is a stored spec whose volume owners and isolation it inherits, or NULL.
+ */
+int control_service_add(struct control *c, struct service *s, const struct service_spec *like,
+			struct err *e);
 /* Warns if the service has a local volume and nothing keeps its tasks on their nodes. */
 void control_volume_warn(struct control *c, const struct service_spec *spec);
 /* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */

@@ -375,23 +375,13 @@ static void job_create(struct service *s, int64_t now_ns)
 	s->job->schedule->since = now_ns;
 }
 
-int control_service_create(struct control *c, const struct control_request *r, struct err *e)
+int control_service_add(struct control *c, struct service *s, const struct service_spec *like,
+			struct err *e)
 {
-	char id[ID_CLUSTER_LEN + 1];
-	struct service *s;
-	int rc;
+	int rc = spec_prepare(c, &s->spec, NULL, e);
 
-	if (!r->service)
-		return err_set(e, -EINVAL, "the service's specification is missing");
-	rc = plan_check(c->view, &(struct strs){0}, r->check, e);
-	if (rc < 0)
-		return rc;
-	c->new_id(c->new_id_arg, id);
-	s = object_new(KIND_SERVICE, id, c->now_ns);
-	table_copy(&service_spec_table, &s->spec, r->service);
-	rc = spec_prepare(c, &s->spec, NULL, e);
-	policy_volumes_claim(c->token, NULL, &s->spec);
-	control_isolation_update(c, NULL, &s->spec);
+	policy_volumes_claim(c->token, like, &s->spec);
+	control_isolation_update(c, like, &s->spec);
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
 	if (rc == 0)
@@ -409,9 +399,26 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	service_bindings_inherit(c->view, s, c->out);
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
-	str_set(&c->answer->id, id);
+	str_set(&c->answer->id, s->o.id);
 	service_spec_warn(&s->spec, &c->answer->warnings);
 	return 0;
+}
+
+int control_service_create(struct control *c, const struct control_request *r, struct err *e)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct service *s;
+	int rc;
+
+	if (!r->service)
+		return err_set(e, -EINVAL, "the service's specification is missing");
+	rc = plan_check(c->view, &(struct strs){0}, r->check, e);
+	if (rc < 0)
+		return rc;
+	c->new_id(c->new_id_arg, id);
+	s = object_new(KIND_SERVICE, id, c->now_ns);
+	table_copy(&service_spec_table, &s->spec, r->service);
+	return control_service_add(c, s, NULL, e);
 }
 
 static const char *service_mode_name(const struct service_mode *m)
@@ -434,6 +441,11 @@ static int service_update_check(const struct service *old, const struct control_
 		return err_set(e, -EINVAL, "the service's specification is missing");
 	if (old->pending_delete)
 		return err_set(e, -ENOENT, "service %s is being removed", old->spec.name);
+	if (old->one_off)
+		return err_set(e, -EINVAL,
+			       "cannot update %s: it is a one-off job; start another with `shoal "
+			       "service run`",
+			       old->spec.name);
 	if (r->version > old->o.version.index || r->version < old->spec_version)
 		return err_set(
 			e, -ESTALE,

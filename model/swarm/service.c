@@ -16,6 +16,7 @@ static const char *const endpoint_mode_names[] = {"vip", "dnsrr"};
 static const char *const condition_names[] = {"any", "none", "on-failure"};
 
 const struct table empty_table = {.name = "empty", .size = sizeof(struct empty), TABLE_REST(empty)};
+#include "model/value/one_off.h"
 
 #define T struct driver
 static const struct field driver_fields[] = {
@@ -141,6 +142,7 @@ TABLE_DEFINE(job_iteration, job_iteration_fields, TABLE_REST(job_iteration));
 static const struct field job_schedule_fields[] = {
 	FIELD_TIME(T, 1, since, "DecidedUntil", 0),
 	FIELD_STR(T, 2, decision, "Decision", 0),
+	FIELD_TIME(T, 0, next, "Next", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(job_schedule, job_schedule_fields, TABLE_REST(job_schedule));
@@ -247,6 +249,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 24, autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 25, job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 30, gate, NULL, 0, service_gate),
+	FIELD_PTR(T, 31, one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),
 	FIELD_PTR(T, 71, sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 	FIELD_OBJ(T, 70, previous_images, NULL, 0, image_pins),

@@ -323,6 +323,7 @@ extern const struct table job_iteration_table;
 struct job_schedule {
 	int64_t since;  /* all runs due up to this time have been decided */
 	char *decision; /* the latest decision, as text for users */
+	int64_t next;   /* the next scheduled time, or 0; only in API responses */
 	struct table_rest *rest;
 };
 extern const struct table job_schedule_table;
@@ -438,7 +439,8 @@ struct service {
 	bool pending_delete;
 	struct update_status *update_status;
 	struct update_run update;
-	struct job_status *job; /* jobs only */
+	struct job_status *job;  /* jobs only */
+	struct one_off *one_off; /* model/value/one_off.h; NULL for other services */
 	struct rebalance_status *rebalance;
 	/*
 	 * With automatic rebalancing: a hash of the nodes that accepted tasks when the spread was

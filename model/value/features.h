@@ -18,6 +18,7 @@
 	7u /* sticky bindings that are set by request and outlive their service */
 #define FEATURE_ISOLATED_TASKS 7u /* task_spec.isolated */
 #define FEATURE_GO_TEMPLATES 7u   /* templates with more than fields and conditions */
+#define FEATURE_ONE_OFF 7u        /* one-off jobs */
 #define FEATURE_SECRET_ENV 7u     /* secrets as environment variables */
 #define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
