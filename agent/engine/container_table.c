@@ -58,6 +58,7 @@ static const struct field container_fields[] = {
 	FIELD_TIME(T, 0, finished_ns, "FinishedAt", 0),
 	FIELD_I64(T, 0, restart_count, "RestartCount", 0),
 	FIELD_PTR(T, 0, health, "Health", FIELD_OMIT, health),
+	FIELD_PTR(T, 0, readiness, "Readiness", FIELD_OMIT, health),
 	FIELD_BOOL(T, 0, stopped_by_user, "StoppedByUser", 0),
 	FIELD_BOOL(T, 0, starts_again, "StartsAgain", FIELD_OMIT),
 	FIELD_BOOL(T, 0, remove_volumes, "RemovesVolumes", FIELD_OMIT),

@@ -117,10 +117,11 @@ struct container {
 	int64_t started_ns;
 	int64_t finished_ns;
 	int64_t restart_count;
-	struct health *health; /* NULL if it has no health check or was never started */
-	bool stopped_by_user;  /* suppresses the restart policy */
-	bool starts_again;     /* a restart is in progress, so its exit is not final */
-	bool remove_volumes;   /* remove its anonymous volumes with it */
+	struct health *health;    /* NULL if it has no health check or was never started */
+	struct health *readiness; /* likewise, for its readiness probe */
+	bool stopped_by_user;     /* suppresses the restart policy */
+	bool starts_again;        /* a restart is in progress, so its exit is not final */
+	bool remove_volumes;      /* remove its anonymous volumes with it */
 	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
@@ -680,8 +681,8 @@ static inline bool engine_event_is_state(const struct engine_event *ev)
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
 	/*
-	 * Called when c->awaits_listener is cleared or c->releasing is set, which clients see no
-	 * event for. May be NULL.
+	 * Called when c->awaits_listener is cleared, c->releasing is set, or c->readiness or the
+	 * failure of a probe changes. May be NULL.
 	 */
 	void (*ready)(void *arg, const struct container *c);
 	void *arg;

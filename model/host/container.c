@@ -117,6 +117,7 @@ static const struct field health_fields[] = {
 	FIELD_ENUM(T, 0, status, "Status", 0, health_status_names),
 	FIELD_I64(T, 0, streak, "FailingStreak", 0),
 	FIELD_LIST(T, 0, log, "Log", 0, health_result),
+	FIELD_STR(T, 0, failure, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(health, health_fields);

@@ -90,11 +90,13 @@ enum health_status { HEALTH_STARTING, HEALTH_HEALTHY, HEALTH_UNHEALTHY };
 /* "starting", "healthy", "unhealthy" */
 extern const char *const health_status_names[HEALTH_UNHEALTHY + 1];
 
-/* A container's health status and its latest probes. */
+/* A container's health or readiness, and its latest probes. HEALTH_HEALTHY also means ready. */
 struct health {
 	enum health_status status;
 	int64_t streak; /* consecutive failures */
 	LIST_OF(struct health_result) log;
+	char *failure; /* not stored; the output to report while the status is not healthy, or NULL
+			*/
 };
 extern const struct table health_table;
 

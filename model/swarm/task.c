@@ -64,6 +64,7 @@ static const struct field task_status_fields[] = {
 	FIELD_BOOL(T, 7, unhealthy, NULL, 0),
 	FIELD_BOOL(T, 8, paused, NULL, 0),
 	FIELD_PTR(T, 9, restarts, "LocalRestarts", FIELD_OMIT, local_restarts),
+	FIELD_BOOL(T, 11, unready, "Unready", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(task_status, task_status_fields, TABLE_REST(task_status));

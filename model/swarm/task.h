@@ -41,7 +41,7 @@ struct container_status {
 	char *container;
 	int64_t pid;
 	int64_t exit_code;
-	char *health_output; /* of a failed health check, if the task has failed as unhealthy */
+	char *health_output; /* of the health or readiness probe that it is failing or has failed */
 	struct table_rest *rest;
 };
 extern const struct table container_status_table;
@@ -81,6 +81,7 @@ struct task_status {
 	struct local_restarts *restarts; /* NULL if there were none */
 	bool unhealthy; /* its node is stopping it as unhealthy, or see TASK_RELEASING */
 	bool paused;    /* it is running, but its container is frozen */
+	bool unready;   /* it is running and was ready, but its readiness probe fails */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;
@@ -88,6 +89,9 @@ extern const struct table task_status_table;
 /* Status messages of a task that is still STARTING although its container runs. */
 #define TASK_AWAITS_HEALTH "waiting for its health check"
 #define TASK_AWAITS_LISTENER "waiting until it listens"
+#define TASK_AWAITS_READINESS "waiting until it is ready"
+/* The status message of a task that has `unready` set. */
+#define TASK_UNREADY "not ready"
 /*
  * The status message of a task that is still RUNNING although its process has exited. `unhealthy`
  * is set with it, so that managers of every release take the task out of the load balancers.
@@ -194,6 +198,16 @@ static inline bool task_has_finished(const struct task *t)
 static inline int64_t task_ended_ns(const struct task *t)
 {
 	return t->ended ? t->ended : t->o.updated;
+}
+
+/*
+ * Returns whether the task runs, passes its health and readiness probes, and is not paused. Its
+ * desired state and its node's state are not considered.
+ */
+static inline bool task_is_ready(const struct task *t)
+{
+	return t->status.state == TASK_RUNNING && !t->status.unhealthy && !t->status.unready &&
+	       !t->status.paused;
 }
 
 /* Returns whether the task is wanted and has not ended. */

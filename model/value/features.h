@@ -23,4 +23,5 @@
 #define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
+#define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
 #define FEATURE_LEVEL 7u          /* the level of this version */

@@ -62,7 +62,8 @@ struct label {
 
 	enum label_access access;
 	uint32_t manager_level; /* the feature level that an active label needs on all managers */
-	uint32_t node_level; /* the level that an active container label needs on a task's node */
+	/* The level that it needs on a task's node, or on all nodes if it is a service label. */
+	uint32_t node_level;
 };
 /* Ends with a row whose name is NULL. */
 extern const struct label label_table[];

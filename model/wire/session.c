@@ -163,6 +163,9 @@ static const struct field session_peer_fields[] = {
 	FIELD_STRS(T, 19, sources, NULL, 0),
 	FIELD_U32(T, 20, uplink_mtu, NULL, 0),
 	FIELD_STR(T, 21, stack, NULL, 0),
+	FIELD_BOOL(T, 22, in_dns, NULL, 0),
+	FIELD_BOOL(T, 23, canary, NULL, 0),
+	FIELD_U32(T, 24, canary_weight, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

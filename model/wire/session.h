@@ -283,6 +283,9 @@ struct session_peer {
 	struct strs sources;
 	uint32_t uplink_mtu;
 	char *stack; /* in a network's table: the stack of the service, which owns the names */
+	bool in_dns; /* it is in DNS although it is not `running` */
+	bool canary; /* it is a canary, and the service has a weight for them */
+	uint32_t canary_weight; /* the percentage of connections for all canaries together */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -19,12 +19,17 @@ struct net_backend {
 	uint64_t key;    /* the same on every node, so that all hash a client to the same backend */
 	uint32_t weight; /* at least 1 */
 	bool here;       /* on this node */
+	bool canary;     /* a node with both kinds of task is two backends with one address */
 	uint32_t turn;   /* from 1; see net_turns_assign() */
 };
+
+#define NET_CANARY_SCALE 1000u
 
 struct net_backends {
 	struct net_backend *v;
 	size_t n;
+	/* The canaries' part of NET_CANARY_SCALE. It applies only if there are both kinds. */
+	uint32_t canary_part;
 };
 
 struct net_service_port {

@@ -85,9 +85,10 @@ struct container_live {
 	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
 	struct exec_live *execs; /* oldest first */
 	size_t n_execs;
-	struct monitor *monitor; /* health check state while it runs */
-	struct sampler *sampler; /* set while a client follows its statistics */
-	struct oom_watch *oom;   /* watches for OOM kills while it runs */
+	struct monitor *monitor;       /* health check state while it runs */
+	struct monitor *ready_monitor; /* likewise, for its readiness probe */
+	struct sampler *sampler;       /* set while a client follows its statistics */
+	struct oom_watch *oom;         /* watches for OOM kills while it runs */
 	uint64_t oom_kills;
 	struct {
 		int64_t wall_ns, mono_ns;

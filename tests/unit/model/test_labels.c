@@ -31,7 +31,8 @@ static void every_row_is_consistent(void **state)
 		assert_true(!l->needs || label_find(l->needs)->scope == l->scope);
 		assert_int_equal(l->mode != LABEL_MODE_ANY, l->mode_error != NULL);
 		assert_true(l->manager_level <= FEATURE_LEVEL && l->node_level <= FEATURE_LEVEL);
-		assert_true(!l->node_level || l->scope == LABEL_SCOPE_CONTAINER);
+		assert_true(!l->node_level || l->scope == LABEL_SCOPE_CONTAINER ||
+			    l->scope == LABEL_SCOPE_SERVICE);
 	}
 	for (const struct label_flag *f = label_flags; f->label; f++)
 		assert_true(label_find(f->label)->scope == LABEL_SCOPE_SERVICE ||

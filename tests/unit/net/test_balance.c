@@ -80,7 +80,7 @@ static void turns_stay_and_a_local_backend_leads(void **state)
 	struct net_backends was = {0};
 
 	for (unsigned step = 0, seed = 1; step < 200; step++) {
-		struct net_backends all = ends_of(1, 12), is = {all.v, 0};
+		struct net_backends all = ends_of(1, 12), is = {.v = all.v};
 		size_t n, moved = 0, local = 0;
 		auto_free uint32_t *shares = NULL;
 
