@@ -31,6 +31,7 @@ enum timer_id {
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
 	TIMER_USAGE,           /* interval of a node's usage reports */
 	TIMER_VOLUME_RELEASE,  /* time for which a container's exit waits for its volumes */
+	TIMER_WEBHOOK,         /* interval at which problems are compared for the webhook */
 	TIMER_WORKER_LISTEN,   /* time without a manager before a worker accepts calls from one */
 	TIMER_COUNT,
 };

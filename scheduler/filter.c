@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "model/problem/reason.h"
 #include "model/value/log_driver.h"
 #include "model/value/volume_driver.h"
 
@@ -236,7 +237,27 @@ static void reason_write(const struct reason *r, struct buf *why)
 			       r->nodes == 1 ? "node" : "nodes", texts[r->filter].after);
 }
 
-void sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why)
+static const char *refusal_code(const uint32_t refused[FILTER_MAX])
+{
+	static const char *const codes[FILTER_MAX] = {
+		[FILTER_RESOURCES] = REASON_RESOURCES,
+		[FILTER_PLUGIN] = REASON_NODE_UNSUPPORTED,
+		[FILTER_PRIVILEGED] = REASON_NODE_UNSUPPORTED,
+		[FILTER_DEVICE] = REASON_NODE_UNSUPPORTED,
+		[FILTER_PLATFORM] = REASON_NODE_UNSUPPORTED,
+		[FILTER_VERSION] = REASON_NODE_UNSUPPORTED,
+		[FILTER_PORT] = REASON_PORT_IN_USE,
+		[FILTER_REPLICAS] = REASON_REPLICA_LIMIT,
+	};
+
+	for (int f = FILTER_MAX - 1; f >= 0; f--)
+		if (refused[f] && codes[f])
+			return codes[f];
+	/* Constraints are meant to exclude nodes, so any other obstacle matters more. */
+	return refused[FILTER_CONSTRAINT] ? REASON_CONSTRAINTS : REASON_NO_NODE;
+}
+
+const char *sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why)
 {
 	struct reason reasons[FILTER_MAX];
 	size_t n = 0;
@@ -252,4 +273,5 @@ void sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why)
 	}
 	if (n)
 		(void)buf_addc(why, ')');
+	return refusal_code(refused);
 }

@@ -87,8 +87,9 @@ struct scheduler {
 	size_t n_nodes, cap_nodes;
 	size_t n_known; /* nodes whose `n` is set */
 	struct sched_loads loads;
-	bool no_shortlists; /* for tests, which compare the results */
-	size_t work;        /* see scheduler_work() */
+	bool no_shortlists;  /* for tests, which compare the results */
+	size_t work;         /* see scheduler_work() */
+	const char *refusal; /* see scheduler_refusal() */
 	uint64_t serial;
 	struct sched_service *services;
 	struct sched_placed *placed; /* tentative placements, undone by scheduler_rollback() */
@@ -148,8 +149,11 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 /* Rechecks only the filters whose result can change while a group is being placed. */
 bool sched_still_fits(const struct sched_needs *needs, const struct sched_node *node,
 		      uint32_t same);
-/* Appends the "no suitable node" message, given how many nodes each filter rejected. */
-void sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why);
+/*
+ * Appends the "no suitable node" message, given how many nodes each filter rejected. Returns the
+ * reason code of the last of these filters, whose nodes came closest to fitting.
+ */
+const char *sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why);
 
 uint64_t sched_hash(const char *text);
 uint64_t sched_mix(uint64_t x);

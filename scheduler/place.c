@@ -220,7 +220,7 @@ static const char *heap_take(struct scheduler *s, const struct sched_group *g, s
 	return node->id;
 }
 
-static void explain_all(const struct scheduler *s, struct placing *p, struct buf *why)
+static void explain_all(struct scheduler *s, struct placing *p, struct buf *why)
 {
 	for (size_t i = 0; i < s->n_nodes; i++) {
 		const struct sched_node *node = s->nodes[i];
@@ -232,7 +232,7 @@ static void explain_all(const struct scheduler *s, struct placing *p, struct buf
 		if (f != FILTER_NONE)
 			p->refused[f]++;
 	}
-	sched_explain(p->refused, why);
+	s->refusal = sched_explain(p->refused, why);
 }
 
 size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *seed, size_t n,
@@ -271,8 +271,13 @@ bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const 
 		placed_note(s, g, &p.needs, node);
 	} else {
 		p.refused[f] = 1;
-		sched_explain(p.refused, why);
+		s->refusal = sched_explain(p.refused, why);
 	}
 	sched_needs_done(&p.needs);
 	return f == FILTER_NONE;
+}
+
+const char *scheduler_refusal(const struct scheduler *s)
+{
+	return s->refusal;
 }

@@ -69,6 +69,8 @@ size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const c
 /* Places one task on a given node. Returns false, and explains in `why`, if it does not fit. */
 bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const char *node,
 			struct buf *why);
+/* Returns the reason code (model/problem/reason.h) that goes with the latest `why`. */
+const char *scheduler_refusal(const struct scheduler *s);
 
 /* Returns true if constraints and platforms allow the node, ignoring its state and resources. */
 bool scheduler_allows(const struct task_spec *spec, const struct node *n);

@@ -14,6 +14,9 @@
 
 struct vault;
 
+/* The `error` of a container that the kernel killed for lack of memory. */
+#define RUNNER_OUT_OF_MEMORY "out of memory"
+
 /* The state of a task's container. Its pointers are valid only during the callback. */
 struct runner_state {
 	bool exists;
@@ -26,6 +29,7 @@ struct runner_state {
 	int64_t pid;
 	int exit_code;             /* valid after an exit */
 	const char *error;         /* the reason for the exit, if more than the code is known */
+	const char *reason;        /* the reason code of a failed operation, or NULL */
 	const char *health_output; /* of the last failed check, after an exit; or NULL */
 	const char *unreleased;    /* says which volume was not released in time; or NULL */
 	int64_t finished_ns;       /* wall clock */

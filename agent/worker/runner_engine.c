@@ -17,6 +17,7 @@
 #include "base/id.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/problem/reason.h"
 
 struct runner_engine {
 	struct engine *engine;
@@ -44,6 +45,7 @@ struct run_op {
 	struct task_image *image; /* set while the image is being found or pulled */
 	struct image_hold hold;   /* protects the images until the container does */
 	bool given_up;
+	const char *reason;    /* the reason code, should the current stage fail */
 	struct deferred later; /* defers a result that is already known */
 	int status;
 	struct err err;
@@ -113,7 +115,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.pid = c->pid,
 		.exit_code = c->exit_code,
 		.error = str_is_set(c->error) ? c->error
-			 : c->oom_killed      ? "out of memory"
+			 : c->oom_killed      ? RUNNER_OUT_OF_MEMORY
 					      : NULL,
 		.health_output = running ? NULL : health_output_of(c),
 		.unreleased = c->unreleased,
@@ -133,12 +135,25 @@ static struct run_op *op_of_task(const struct runner_engine *r, const char *id)
 	return multimap_first(&r->ops, id);
 }
 
+static const char *failure_reason(const struct run_op *op, int status, const struct err *e)
+{
+	/* Docker's clients match this beginning too. No user's text can precede it. */
+	static const char mount[] = "invalid mount config for type ";
+
+	if (status == -ENOEXEC)
+		return REASON_COMMAND;
+	if (status == -EADDRINUSE)
+		return REASON_PORT_IN_USE;
+	return e && strncmp(e->msg, mount, sizeof mount - 1) == 0 ? REASON_MOUNT : op->reason;
+}
+
 /* Starts the next operation first, because `done` may free an idle runner. */
 static void run_op_end(struct run_op *op, int status, const struct err *e)
 {
 	struct runner_state state = state_of(op->runner, runner_container_of_task(op));
 	struct run_op *next;
 
+	state.reason = status < 0 ? failure_reason(op, status, e) : NULL;
 	image_hold_release(op->runner->engine->images, &op->hold);
 	multimap_remove(&op->links);
 	next = op_of_task(op->runner, op->id);
@@ -209,6 +224,7 @@ static void runner_create(struct run_op *op, const char *image_id)
 				       .endpoints = endpoints};
 	int rc;
 
+	op->reason = REASON_CREATE_FAILED;
 	rc = task_container_make(t, op->tpl, &r->node, &spec, &op->err);
 	if (rc < 0) {
 		op_later(op, rc);
@@ -234,6 +250,7 @@ static void image_done(void *arg, int status, const char *id, const struct err *
 	struct run_op *op = arg;
 
 	op->image = NULL;
+	op->reason = REASON_IMAGE;
 	if (status < 0)
 		run_op_end(op, status, e);
 	else
@@ -242,6 +259,7 @@ static void image_done(void *arg, int status, const char *id, const struct err *
 
 static bool runner_lacks_encryption(struct run_op *op)
 {
+	op->reason = REASON_NETWORK;
 	LIST_EACH (a, &op->task->networks)
 		if (engine_encryption_ready(op->runner->engine, a->network, &op->err) < 0)
 			return true;
@@ -323,6 +341,7 @@ static void run_start(void *arg, const struct task *t, const struct template *tp
 		      const struct vault *vault, runner_done done, void *done_arg)
 {
 	const struct run_op op = {.run = runner_op_start,
+				  .reason = REASON_START_FAILED,
 				  .task = t,
 				  .tpl = tpl,
 				  .vault = vault,

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
+#include "model/problem/reason.h"
 
 #define UNHEALTHY "unhealthy container"
 #define RETRY_MS 1000 /* delay before a transient failure is retried */
@@ -28,7 +29,8 @@ static const struct runner *runner_of(const struct work *work)
 	return &work->worker->config.runner;
 }
 
-void work_status(struct work *work, enum task_state state, const char *message, const char *err)
+static void status_report(struct work *work, enum task_state state, const char *message,
+			  const char *reason, const char *err)
 {
 	struct task_status *s = status_of(work);
 	auto_free char *joined = NULL;
@@ -45,6 +47,7 @@ void work_status(struct work *work, enum task_state state, const char *message, 
 	s->paused = state == TASK_RUNNING && work->paused;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
+	str_set(&s->reason, reason);
 	free(s->err);
 	s->err = work_history_error(s, err);
 	log_debug("task %s: %s, %s%s%s", work->id, task_state_names[state], message,
@@ -54,11 +57,17 @@ void work_status(struct work *work, enum task_state state, const char *message, 
 		work->worker->config.report(work->worker->config.arg, work->id, s);
 }
 
+void work_status(struct work *work, enum task_state state, const char *message, const char *err)
+{
+	status_report(work, state, message, NULL, err);
+}
+
 /* Reports why the task has to wait, unless its status already begins with that. */
-static void work_waits(struct work *work, const char *message, const struct err *e)
+static void work_waits(struct work *work, const char *message, const char *reason,
+		       const struct err *e)
 {
 	if (strncmp(str_or_empty(status_of(work)->err), err_text(e), strlen(err_text(e))) != 0)
-		work_status(work, status_of(work)->state, message, err_text(e));
+		status_report(work, status_of(work)->state, message, reason, err_text(e));
 }
 
 static void container_note(struct work *work, const struct runner_state *state)
@@ -110,12 +119,23 @@ static void health_output_note(struct work *work, const char *output)
 	c->health_output = utf8_repair(output + n - MIN_OF(n, (size_t)LIMIT_TASK_HEALTH_OUTPUT));
 }
 
+static const char *exit_reason_code(const char *error)
+{
+	if (strcmp(str_or_empty(error), UNHEALTHY) == 0)
+		return REASON_UNHEALTHY;
+	return strcmp(str_or_empty(error), RUNNER_OUT_OF_MEMORY) == 0 ? REASON_OUT_OF_MEMORY
+								      : REASON_EXITED;
+}
+
 /* Reports an exit that the worker did not cause by shutting the task down. */
 static void finish_report(struct work *work, int64_t exit_code, const char *reason)
 {
 	auto_free char *err = exit_code || reason ? work_exit_text(exit_code, reason) : NULL;
 
-	work_status(work, err ? TASK_FAILED : TASK_COMPLETE, err ? "started" : "finished", err);
+	if (err)
+		status_report(work, TASK_FAILED, "started", exit_reason_code(reason), err);
+	else
+		work_status(work, TASK_COMPLETE, "finished", NULL);
 }
 
 static void exit_report(struct work *work, const struct runner_state *state)
@@ -283,7 +303,8 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 	if (status == -ECANCELED && !work_is_wanted(work))
 		return; /* cancelled; work_step() shuts the task down */
 	if (status < 0 && !again && status != -EAGAIN) {
-		work_status(work, TASK_REJECTED, "preparing", err_text(e));
+		status_report(work, TASK_REJECTED, "preparing", state ? state->reason : NULL,
+			      err_text(e));
 		return;
 	}
 	if (status < 0) {
@@ -291,7 +312,7 @@ static void work_prepared(struct work *work, int status, const struct runner_sta
 			log_debug("cannot prepare task %s for its restart yet: %s", work->id,
 				  err_text(e));
 		else
-			work_waits(work, "preparing", e);
+			work_waits(work, "preparing", state ? state->reason : NULL, e);
 		work_later(work, RETRY_MS);
 		return;
 	}
@@ -310,7 +331,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	bool again = work->restart != RESTART_NO;
 
 	if (status == -ENOKEY) { /* worker_secret() retries when the secret arrives */
-		work_waits(work, "waiting for its secrets", e);
+		work_waits(work, "waiting for its secrets", REASON_SECRET, e);
 		work->waits_for_secret = true;
 		work_later(work, RETRY_MS);
 		return;
@@ -324,7 +345,8 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	/* A locally restarted container was healthy before, so its task stays RUNNING. */
 	work->awaits_health = status == 0 && !again && (state->starting || state->unhealthy);
 	if (status < 0)
-		work_status(work, TASK_FAILED, "starting", err_text(e));
+		status_report(work, TASK_FAILED, "starting", state ? state->reason : NULL,
+			      err_text(e));
 	else if (work->awaits_health)
 		work_status(work, TASK_STARTING,
 			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);

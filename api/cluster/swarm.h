@@ -128,6 +128,7 @@ void api_tasks_add(struct api_router *r, struct api_swarm *swarm);
 void api_secrets_add(struct api_router *r, struct api_swarm *swarm);
 void api_nodes_add(struct api_router *r, struct api_swarm *swarm);
 void api_usage_add(struct api_router *r, struct api_swarm *swarm);
+void api_problems_add(struct api_router *r, struct api_swarm *swarm);
 void api_watch_add(struct api_router *r, struct api_swarm *swarm);
 
 void api_plans_add(struct api_router *r, struct api_swarm *swarm);
@@ -159,6 +160,8 @@ void task_logs_ready(struct api_req *r, struct manager *m);
  * not a manager or has no contact with a leader, and returns NULL.
  */
 struct manager *api_manager(struct api_req *r);
+/* Like api_manager(), but also returns a manager whose store is not readable. */
+struct manager *api_own_manager(struct api_req *r);
 /*
  * Calls `ready` once the manager is readable, or responds with an error. The call is immediate,
  * unless ?consistent=1 requests a read barrier or an election is in progress, which is waited for

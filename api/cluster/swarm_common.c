@@ -12,8 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
-/* Returns this node's manager. If there is none, responds with an error and returns NULL. */
-static struct manager *own_manager(struct api_req *r)
+struct manager *api_own_manager(struct api_req *r)
 {
 	struct api_swarm *swarm = r->ctx;
 	struct manager *m = swarm->manager(swarm->arg);
@@ -41,7 +40,7 @@ static struct manager *own_manager(struct api_req *r)
 
 struct manager *api_manager(struct api_req *r)
 {
-	struct manager *m = own_manager(r);
+	struct manager *m = api_own_manager(r);
 	struct err e = ERR_INIT;
 
 	if (!m || manager_readable(m, &e) == 0)
@@ -151,7 +150,7 @@ static void wait_advance(void *arg, int status, const struct control_answer *ans
 void api_control(struct api_req *r, const struct control_request *request, int status,
 		 void (*write)(const struct control_answer *answer, struct buf *ret))
 {
-	struct manager *m = own_manager(r);
+	struct manager *m = api_own_manager(r);
 	struct call_wait *w;
 
 	if (!m)
@@ -170,7 +169,7 @@ void api_control(struct api_req *r, const struct control_request *request, int s
 static void read_wait(struct api_req *r, bool barrier,
 		      void (*ready)(struct api_req *r, struct manager *m))
 {
-	struct manager *m = own_manager(r);
+	struct manager *m = api_own_manager(r);
 	struct call_wait *w;
 
 	if (!m)

@@ -57,6 +57,7 @@ static const struct field control_request_fields[] = {
 	FIELD_LIST(T, 93, records, NULL, 0, audit_record),
 	FIELD_BYTES(T, 94, unlock_key, NULL, FIELD_SECRET),
 	FIELD_BOOL(T, 95, rotate_unlock_key, NULL, 0),
+	FIELD_PTR(T, 100, webhook, NULL, 0, webhook),
 	FIELD_PTR(T, 110, ca, NULL, 0, ca_change),
 	FIELD_U64(T, 120, slot, NULL, 0),
 	FIELD_STR(T, 121, target, NULL, 0),

@@ -48,7 +48,10 @@ enum control_op {
 	CONTROL_NODE_LEFT = 30,    /* an agent left deliberately and stopped its tasks */
 	CONTROL_NODE_CERTIFY = 34, /* a node is about to get a certificate for a new key */
 	CONTROL_NODE_LEASES = 40,  /* the full set of leases that node `id` requests */
-	CONTROL_IMAGE_PIN = 50,    /* the leader has resolved the tag of template `id` */
+	CONTROL_WEBHOOK_SET = 45,
+	CONTROL_WEBHOOK_REMOVE = 46,
+	CONTROL_WEBHOOK_RESULT = 47, /* the outcome of a delivery to webhook `id` */
+	CONTROL_IMAGE_PIN = 50,      /* the leader has resolved the tag of template `id` */
 	CONTROL_TOKEN_CREATE = 51,
 	CONTROL_TOKEN_REMOVE = 52,
 	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
@@ -107,6 +110,7 @@ struct control_request {
 	struct caller *caller;      /* the API client; NULL for the swarm's own requests */
 	struct access_token *token; /* TOKEN_CREATE; its `expires` is a lifetime */
 	struct api_ca *api_ca;      /* API_CA_CREATE */
+	struct webhook *webhook;    /* WEBHOOK_SET, WEBHOOK_RESULT */
 	LIST_OF(struct audit_record) records; /* AUDIT_APPEND */
 	/* CLUSTER_UPDATE: a fresh key from the sender, used if autolock needs a new one */
 	struct bytes unlock_key;
@@ -203,6 +207,9 @@ int control_secret_remove(struct control *c, const struct control_request *r, st
 int control_token_create(struct control *c, const struct control_request *r, struct err *e);
 int control_token_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
+int control_webhook_set(struct control *c, const struct control_request *r, struct err *e);
+int control_webhook_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_webhook_result(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
 /*

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "manager/controller/allocator.h"
+#include "model/problem/reason.h"
 
 #define PENDING_MESSAGE "pending task scheduling"
 
@@ -105,6 +106,7 @@ static void task_wait(struct controller_allocator *c, struct controller_step *st
 	}
 	decision_log(step, &t->o, "is waiting: %s", why);
 	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, t->status.message, why);
+	str_set(&edit->status.reason, REASON_NETWORK);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 

@@ -48,6 +48,7 @@ void controller_status_set(const struct controller_step *step, struct task *t,
 		t->ended = step->now_ns;
 	str_set(&t->status.message, message);
 	str_set(&t->status.err, err);
+	str_set(&t->status.reason, NULL);
 }
 
 struct task *controller_task_status(struct controller_step *step, const struct task *t,

@@ -14,6 +14,7 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
 #include "model/host/task_rights.h"
+#include "model/problem/reason.h"
 #include "scheduler/constraint.h"
 
 struct controller_enforcer {
@@ -118,6 +119,7 @@ static void task_reject(struct controller_step *step, const struct task *t)
 						   "assigned node no longer meets constraints");
 
 	edit->evicted = edit->displaced = true;
+	str_set(&edit->status.reason, REASON_CONSTRAINTS);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 

@@ -14,6 +14,7 @@
 #include "manager/controller/holds.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_depends.h"
+#include "model/problem/reason.h"
 #include "model/value/labels.h"
 
 /* Minimum interval between retries of unschedulable groups. */
@@ -137,15 +138,17 @@ static void task_assign(struct controller_step *step, const struct task *t, cons
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-static void task_explain(struct controller_step *step, const struct task *t, const char *why)
+static void task_explain(struct controller_step *step, const struct task *t, const char *reason,
+			 const char *why)
 {
 	struct task *edit;
 
-	if (t->status.err && strcmp(t->status.err, why) == 0)
+	if (t->status.reason && t->status.err && strcmp(t->status.err, why) == 0)
 		return;
 	decision_log(step, &t->o, "is waiting: %s", why);
 	edit = controller_task_status(step, t, WRITER_SCHEDULER, TASK_PENDING, t->status.message,
 				      why);
+	str_set(&edit->status.reason, reason);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
@@ -156,7 +159,7 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
 	if (!scheduler_place_on(c->s, g, t->node, &why)) {
-		task_explain(step, t, buf_text(&why));
+		task_explain(step, t, scheduler_refusal(c->s), buf_text(&why));
 		return;
 	}
 	task_assign(step, t, t->node, scheduler_given(c->s, 0));
@@ -226,7 +229,7 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 			 " NODE`, or give the label " STICKY_RESET_LABEL " a new value",
 			 n && n->description.hostname ? n->description.hostname : id,
 			 node_obstacle(n, buf_text(&why)), svc->spec.name, t->slot);
-	task_explain(step, t, text);
+	task_explain(step, t, REASON_STICKY_NODE, text);
 	return true;
 }
 
@@ -234,8 +237,8 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
  * Writes `why` to the status of all waiting tasks, over several steps if necessary. Skips tasks
  * that are tied to a node, which have their own reasons, unless `with_node` is set.
  */
-static void group_explain(struct pending_group *p, struct controller_step *step, const char *why,
-			  bool with_node, size_t start)
+static void group_explain(struct pending_group *p, struct controller_step *step, const char *reason,
+			  const char *why, bool with_node, size_t start)
 {
 	size_t before = step->out->n, visits = 0;
 
@@ -251,7 +254,7 @@ static void group_explain(struct pending_group *p, struct controller_step *step,
 			return;
 		}
 		if (task_is_pending(t) && (with_node || (!t->node && !slot_node(step, t))))
-			task_explain(step, t, why);
+			task_explain(step, t, reason, why);
 		if (step->out->n == before) /* a change may yet be lost */
 			p->unexplained = entry->next;
 	}
@@ -294,9 +297,9 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 	}
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
 		if (slot_node(step, tasks[i]))
-			task_explain(step, tasks[i], buf_text(&why));
+			task_explain(step, tasks[i], scheduler_refusal(c->s), buf_text(&why));
 	if (placed == 0) /* otherwise the rest are explained in a later step */
-		group_explain(p, step, buf_text(&why), false, start);
+		group_explain(p, step, scheduler_refusal(c->s), buf_text(&why), false, start);
 }
 
 /* Returns true if the service is waiting for dependencies, and says so in its tasks' status. */
@@ -310,7 +313,7 @@ static bool group_is_held(struct controller_step *step, struct pending_group *p,
 		return false;
 	if (svc->gate && svc->gate->waits) {
 		why = xasprintf("waiting %s", svc->gate->waits);
-		group_explain(p, step, why, true, start);
+		group_explain(p, step, REASON_DEPENDENCY, why, true, start);
 	}
 	return true;
 }

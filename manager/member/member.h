@@ -24,6 +24,7 @@ struct services {
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;
+	struct notifier *notifier; /* manager.c opens and closes this one */
 };
 
 /*
@@ -57,7 +58,8 @@ struct manager_config {
 	struct raft_node_options raft;
 	struct rollback_marks
 		*rollback_marks; /* Must outlive the manager. NULL disables rollback detection. */
-	struct ca_transport external_ca; /* may be zero */
+	struct ca_transport external_ca;         /* may be zero */
+	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns

@@ -27,9 +27,10 @@ struct usage_entry {
 	bool cpu_known;
 	int64_t time_ns; /* of the current values; 0 if there are none */
 	uint64_t nano_cpus, memory;
-	uint64_t age_ms, cpu_ns;       /* the counters of the latest sample */
-	struct usage_host *host;       /* nodes only */
-	struct usage_history *history; /* NULL beyond LIMIT_USAGE_HISTORIES */
+	uint64_t age_ms, cpu_ns;        /* the counters of the latest sample */
+	struct usage_host *host;        /* nodes only */
+	struct node_findings *findings; /* nodes only */
+	struct usage_history *history;  /* NULL beyond LIMIT_USAGE_HISTORIES */
 };
 
 struct usage;

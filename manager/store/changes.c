@@ -257,7 +257,8 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		    tlv_varint_read(&p, end, &expect) < 0 ||
 		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
-		if (kind == KIND_SECRET || kind == KIND_CLUSTER || kind == KIND_API_CA)
+		if (kind == KIND_SECRET || kind == KIND_CLUSTER || kind == KIND_API_CA ||
+		    kind == KIND_WEBHOOK)
 			return true;
 		if (op != CHANGE_DELETE && changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;

@@ -15,7 +15,7 @@
 struct task_group {
 	struct tree_nest nest; /* its ID is `owner` */
 	uint64_t version;      /* the template version; 0 for a node */
-	size_t wanted, running;
+	size_t wanted, running, impaired;
 	char owner[]; /* the ID of the service or node */
 };
 
@@ -82,6 +82,11 @@ static bool counts_as_running(const struct task *t)
 	return counts_as_wanted(t) && t->status.state == TASK_RUNNING;
 }
 
+static bool counts_as_impaired(const struct task *t)
+{
+	return counts_as_running(t) && !task_is_ready(t);
+}
+
 static void group_put(struct tree **index, const struct store_key *key, const struct task *old,
 		      const struct task *cur)
 {
@@ -89,6 +94,7 @@ static void group_put(struct tree **index, const struct store_key *key, const st
 
 	g->wanted = g->wanted + counts_as_wanted(cur) - counts_as_wanted(old);
 	g->running = g->running + counts_as_running(cur) - counts_as_running(old);
+	g->impaired = g->impaired + counts_as_impaired(cur) - counts_as_impaired(old);
 	if (cur)
 		g->nest.tree = tree_put(g->nest.tree, &store_order_id, &cur->o);
 	else if (old)
@@ -170,6 +176,7 @@ static struct task_counts groups_count(struct store_walk *w)
 		sum.tasks += tree_size(g->nest.tree);
 		sum.wanted += g->wanted;
 		sum.running += g->running;
+		sum.impaired += g->impaired;
 	}
 	return sum;
 }

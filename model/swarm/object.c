@@ -51,6 +51,7 @@ static const struct kind {
 	[KIND_AUDIT] = {"audit record", &audit_record_table},
 	[KIND_BINDINGS] = {"sticky bindings", &bindings_table},
 	[KIND_NODE_VOLUMES] = {"volume report", &node_volumes_table},
+	[KIND_WEBHOOK] = {"webhook", &webhook_table},
 	[KIND_SERVICE_VERSION] = {"service version", &service_version_table},
 };
 

@@ -27,6 +27,7 @@ enum object_kind {
 	KIND_BINDINGS = 14, /* only from FEATURE_STICKY_BINDINGS on */
 	KIND_NODE_VOLUMES = 15,
 	KIND_SERVICE_VERSION = 16,
+	KIND_WEBHOOK = 17,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

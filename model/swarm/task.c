@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/problem/reason.h"
 
 const char *const task_state_names[TASK_ORPHANED + 1] = {
 	[TASK_NEW] = "new",           [TASK_PENDING] = "pending",     [TASK_ASSIGNED] = "assigned",
@@ -64,6 +65,7 @@ static const struct field task_status_fields[] = {
 	FIELD_BOOL(T, 7, unhealthy, NULL, 0),
 	FIELD_BOOL(T, 8, paused, NULL, 0),
 	FIELD_PTR(T, 9, restarts, "LocalRestarts", FIELD_OMIT, local_restarts),
+	FIELD_STR(T, 20, reason, "Reason", FIELD_OMIT),
 	FIELD_BOOL(T, 11, unready, "Unready", FIELD_OMIT),
 };
 #undef T
@@ -103,6 +105,38 @@ static const struct field task_fields[] = {
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));
+
+const char *task_reason(const struct task *t)
+{
+	const struct task_status *s = &t->status;
+
+	if (s->reason)
+		return s->reason;
+	switch (s->state) {
+	case TASK_STARTING:
+		if (strcmp(str_or_empty(s->message), TASK_AWAITS_HEALTH) == 0)
+			return REASON_HEALTH_PENDING;
+		if (strcmp(str_or_empty(s->message), TASK_AWAITS_READINESS) == 0)
+			return REASON_UNREADY;
+		if (strcmp(str_or_empty(s->message), TASK_AWAITS_LISTENER) == 0)
+			return REASON_NOT_LISTENING;
+		return REASON_SLOW;
+	case TASK_RUNNING:
+		if (s->unhealthy && !s->unready)
+			return REASON_UNHEALTHY;
+		return s->paused ? REASON_PAUSED : REASON_UNREADY;
+	case TASK_COMPLETE:
+		return REASON_COMPLETED;
+	case TASK_FAILED:
+		return REASON_EXITED;
+	case TASK_REJECTED:
+		return REASON_CREATE_FAILED;
+	case TASK_ORPHANED:
+		return REASON_NODE_DOWN;
+	default:
+		return REASON_SLOW;
+	}
+}
 
 static const char *place_node(const struct task *t)
 {

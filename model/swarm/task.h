@@ -76,6 +76,7 @@ struct task_status {
 	enum task_state state;
 	char *message;
 	char *err;
+	char *reason; /* classifies `err` (model/problem/reason.h); earlier releases set none */
 	struct container_status *container;
 	struct port_status *ports;       /* NULL if it publishes no host-mode ports */
 	struct local_restarts *restarts; /* NULL if there were none */
@@ -155,6 +156,12 @@ extern const char *const task_state_names[TASK_ORPHANED + 1];
 const char *task_state_name(enum task_state state);
 /* Returns 0 or -EINVAL. */
 int task_state_parse(const char *name, enum task_state *ret);
+
+/*
+ * Returns the reason code for a task that has ended or does not serve. It is never NULL: without a
+ * stored code, it follows from the task's state.
+ */
+const char *task_reason(const struct task *t);
 
 /* Returns whether the state is terminal. */
 static inline bool task_state_final(enum task_state state)

@@ -21,6 +21,7 @@
 #define FEATURE_ONE_OFF 7u        /* one-off jobs */
 #define FEATURE_SECRET_ENV 7u     /* secrets as environment variables */
 #define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
+#define FEATURE_WEBHOOK 7u        /* the object of KIND_WEBHOOK */
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */

@@ -31,12 +31,30 @@ static const struct field usage_host_fields[] = {
 #undef T
 TABLE_DEFINE(usage_host, usage_host_fields, TABLE_REST(usage_host));
 
+#define T struct closed_port
+static const struct field closed_port_fields[] = {
+	FIELD_STR(T, 1, task, NULL, 0),
+	FIELD_U32(T, 2, port, NULL, 0),
+	FIELD_BOOL(T, 3, all, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(closed_port, closed_port_fields, TABLE_REST(closed_port));
+
+#define T struct node_findings
+static const struct field node_findings_fields[] = {
+	FIELD_STRS(T, 1, warnings, NULL, 0),
+	FIELD_LIST(T, 2, ports, NULL, 0, closed_port),
+};
+#undef T
+TABLE_DEFINE(node_findings, node_findings_fields, TABLE_REST(node_findings));
+
 #define T struct usage_report
 static const struct field usage_report_fields[] = {
 	FIELD_OBJ(T, 1, node, NULL, 0, usage_sample),
 	FIELD_OBJ(T, 2, host, NULL, 0, usage_host),
 	FIELD_LIST(T, 3, tasks, NULL, 0, usage_sample),
 	FIELD_STR(T, 4, manager, NULL, 0),
+	FIELD_OBJ(T, 5, findings, NULL, 0, node_findings),
 };
 #undef T
 TABLE_DEFINE(usage_report, usage_report_fields, TABLE_REST(usage_report));

@@ -35,11 +35,29 @@ struct usage_host {
 };
 extern const struct table usage_host_table;
 
+/* A published port's target, on which a running task has never listened. */
+struct closed_port {
+	char *task;
+	uint32_t port;
+	bool all; /* it listens on none of its other target ports either */
+	struct table_rest *rest;
+};
+extern const struct table closed_port_table;
+
+/* What a node has found to be wrong. Each list has at most LIMIT_NODE_FINDINGS items. */
+struct node_findings {
+	struct strs warnings; /* those of `info` */
+	LIST_OF(struct closed_port) ports;
+	struct table_rest *rest;
+};
+extern const struct table node_findings_table;
+
 struct usage_report {
 	struct usage_sample node; /* the agent's manager sets its ID */
 	struct usage_host host;
 	LIST_OF(struct usage_sample) tasks; /* at most LIMIT_USAGE_TASKS */
 	char *manager;                      /* the ID of the agent's manager, which sets it */
+	struct node_findings findings;
 	struct table_rest *rest;
 };
 extern const struct table usage_report_table;

@@ -53,8 +53,9 @@ ROOMS = {
     },
     "model": {
         "value": [],
-        "swarm": ["value"],
-        "service": ["value", "swarm"],
+        "problem": [],
+        "swarm": ["value", "problem"],
+        "service": ["value", "problem", "swarm"],
         "allocation": ["value", "swarm"],
         "host": ["value", "swarm"],
         "wire": ["value", "swarm", "host"],

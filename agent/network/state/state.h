@@ -147,6 +147,12 @@ struct net_sandbox {
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
 	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_tasks.c) */
+	struct target_check {         /* see target_ports.c */
+		uint64_t key;         /* identifies the run and the ports that are checked */
+		unsigned reports;     /* usage reports since `key` changed */
+		uint16_t closed;      /* a port without a listener, or 0 */
+		bool all, polling, passed;
+	} targets;
 	struct strmap
 		links; /* maps "NETWORK-ID/alias" to the name that DNS looks up there instead */
 	struct strs unlinked; /* aliases of removed links that are still in its hosts file */

@@ -1,0 +1,59 @@
+/*
+ * The advice for each reason code. See reason.h.
+ */
+#include "model/problem/reason.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+static const struct {
+	const char *code, *advice;
+} reasons[] = {
+	{REASON_NO_NODE,
+	 "Add a node, or restore one that is down, paused, drained or out of disk."},
+	{REASON_RESOURCES, "Lower the service's reservations, or add a node."},
+	{REASON_CONSTRAINTS,
+	 "Change the service's constraints, or give a node the labels that they require."},
+	{REASON_NODE_UNSUPPORTED,
+	 "Give a node the platform, plugin, permission or version that the service needs."},
+	{REASON_PORT_IN_USE, "Free the host's port or publish another. A node runs only one task "
+			     "with a host-mode port, so update such a service with stop-first."},
+	{REASON_REPLICA_LIMIT, "Raise --replicas-max-per-node, or add a node."},
+	{REASON_AFFINITY, "Check where the other service runs, or change the placement rule."},
+	{REASON_STICKY_NODE,
+	 "Make the slot's node available, or choose another with `shoal service bind`."},
+	{REASON_DEPENDENCY, "Deploy or fix the service that this one depends on."},
+	{REASON_NETWORK,
+	 "Check that the service's networks have free addresses, and that the node supports them."},
+	{REASON_IMAGE, "Check the image's name, and the credentials for its registry."},
+	{REASON_MOUNT,
+	 "Create the mount's source on every node that may run the task, or correct the mount."},
+	{REASON_CREATE_FAILED,
+	 "The node could not create the container. Correct the setting that the error names."},
+	{REASON_COMMAND,
+	 "Check that the command or entrypoint exists in the container and is executable."},
+	{REASON_START_FAILED,
+	 "The node could not start the container. Correct the setting that the error names."},
+	{REASON_SECRET, "Check the node's connection to the managers, which send its secrets."},
+	{REASON_EXITED, "Read the service's logs."},
+	{REASON_OUT_OF_MEMORY, "Raise the service's memory limit, or make it use less memory."},
+	{REASON_UNHEALTHY, "Fix what the health check reports, or give it a longer start period."},
+	{REASON_NODE_DOWN, "Bring the node back."},
+	{REASON_HEALTH_PENDING, "Its health check has not passed yet. Try the check in the task, "
+				"and read the service's logs."},
+	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "
+			       "all addresses. `shoal network trace` tests a connection."},
+	{REASON_UNREADY, "Fix what the readiness probe reports, and read the service's logs."},
+	{REASON_PAUSED, "Unpause the task's container on its node."},
+	{REASON_COMPLETED, "Keep the command in the foreground, or run the service as a job."},
+	{REASON_SLOW, "Follow the tasks with `shoal service ps`, and check their nodes."},
+};
+
+const char *reason_advice(const char *code)
+{
+	for (size_t i = 0; code && i < ARRAY_LEN(reasons); i++)
+		if (strcmp(reasons[i].code, code) == 0)
+			return reasons[i].advice;
+	return NULL;
+}
