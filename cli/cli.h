@@ -125,6 +125,7 @@ CLI_HANDLER(cli_service_ps);
 CLI_HANDLER(cli_service_rm);
 CLI_HANDLER(cli_service_bind);
 CLI_HANDLER(cli_service_plan);
+CLI_HANDLER(cli_service_promote);
 CLI_HANDLER(cli_service_rebalance);
 CLI_HANDLER(cli_service_rollback);
 CLI_HANDLER(cli_service_run);

@@ -57,6 +57,7 @@ enum control_op {
 	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
 	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
 	CONTROL_SERVICE_BIND = 55,
+	CONTROL_SERVICE_PROMOTE = 56,
 	CONTROL_SERVICE_RUN = 70,
 	CONTROL_OP_MAX
 };
@@ -184,6 +185,7 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
+int control_service_promote(struct control *c, const struct control_request *r, struct err *e);
 int control_service_bind(struct control *c, const struct control_request *r, struct err *e);
 int control_node_update(struct control *c, const struct control_request *r, struct err *e);
 int control_node_remove(struct control *c, const struct control_request *r, struct err *e);

@@ -36,6 +36,7 @@ TABLE_DEFINE(ca_settings, ca_settings_fields, TABLE_REST(ca_settings));
 #define T struct orchestration_settings
 static const struct field orchestration_settings_fields[] = {
 	FIELD_OPT_I64(T, 1, task_history, "TaskHistoryRetentionLimit", FIELD_OMIT),
+	FIELD_OPT_I64(T, 2, progress_deadline, "ProgressDeadline", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(orchestration_settings, orchestration_settings_fields,

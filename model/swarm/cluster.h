@@ -46,7 +46,8 @@ void ca_settings_merge(const struct ca_settings *old, const struct ca_settings *
 bool ca_settings_change_ca(const struct ca_settings *old, const struct ca_settings *request);
 
 struct orchestration_settings {
-	int64_t *task_history; /* finished tasks kept per slot; default 5, negative for all */
+	int64_t *task_history;      /* finished tasks kept per slot; default 5, negative for all */
+	int64_t *progress_deadline; /* in ns; NULL or 0 means none */
 	struct table_rest *rest;
 };
 extern const struct table orchestration_settings_table;
@@ -153,6 +154,7 @@ extern const struct table cluster_table;
 
 /* Swarm's defaults for unset fields. */
 #define TASK_HISTORY_DEFAULT 5
+#define PROGRESS_DEADLINE_INIT_NS (600 * 1000000000LL) /* stored by `swarm init` */
 #define HEARTBEAT_DEFAULT_NS (5 * 1000000000LL)
 #define CERT_EXPIRY_DEFAULT_NS (90LL * 24 * 3600 * 1000000000LL)
 #define RAFT_INTERVAL_DEFAULT 10000u

@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/swarm/deployment.h"
+
 static const char *const protocol_names[] = {"tcp", "udp", "sctp"};
 static const char *const publish_names[] = {"ingress", "host"};
 static const char *const endpoint_mode_names[] = {"vip", "dnsrr"};
@@ -248,6 +250,7 @@ static const struct field service_fields[] = {
 	FIELD_U64(T, 23, balanced_nodes, NULL, 0),
 	FIELD_PTR(T, 24, autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 25, job, "JobStatus", FIELD_OMIT, job_status),
+	FIELD_PTR(T, 26, deployment, "Deployment", FIELD_OMIT, deployment),
 	FIELD_PTR(T, 30, gate, NULL, 0, service_gate),
 	FIELD_PTR(T, 31, one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_LIST(T, 60, kept, NULL, 0, kept_targets),

@@ -439,8 +439,9 @@ struct service {
 	bool pending_delete;
 	struct update_status *update_status;
 	struct update_run update;
-	struct job_status *job;  /* jobs only */
-	struct one_off *one_off; /* model/value/one_off.h; NULL for other services */
+	struct deployment *deployment; /* see service_deployment() in deployment.h */
+	struct job_status *job;        /* jobs only */
+	struct one_off *one_off;       /* model/value/one_off.h; NULL for other services */
 	struct rebalance_status *rebalance;
 	/*
 	 * With automatic rebalancing: a hash of the nodes that accepted tasks when the spread was

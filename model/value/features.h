@@ -25,4 +25,5 @@
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
+#define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */
 #define FEATURE_LEVEL 7u          /* the level of this version */

@@ -56,6 +56,7 @@ static const struct field update_mark_fields[] = {
 	FIELD_U64(T, 1, run, NULL, 0),
 	FIELD_TIME(T, 2, up, NULL, 0),
 	FIELD_TIME(T, 3, failed, NULL, 0),
+	FIELD_BOOL(T, 4, canary, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(update_mark, update_mark_fields, TABLE_REST(update_mark));
@@ -106,6 +107,11 @@ bool update_is_in_progress(const struct update_status *u)
 bool update_is_open(const struct update_status *u)
 {
 	return u && u->state != UPDATE_COMPLETED && u->state != UPDATE_ROLLBACK_COMPLETED;
+}
+
+bool update_is_paused(const struct update_status *u)
+{
+	return update_is_open(u) && !update_is_in_progress(u);
 }
 
 bool update_starts_first(const struct update_config *c)

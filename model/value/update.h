@@ -44,6 +44,7 @@ extern const struct table update_status_table;
 bool update_is_in_progress(const struct update_status *u);
 /* Returns whether an update or a rollback is in progress or paused. `u` may be NULL. */
 bool update_is_open(const struct update_status *u);
+bool update_is_paused(const struct update_status *u);
 
 /* The current or latest run of the updater for a service. */
 struct update_run {
@@ -60,6 +61,7 @@ struct update_mark {
 	uint64_t run;   /* update_run.number */
 	int64_t up;     /* when the task was first seen running, or 0 */
 	int64_t failed; /* when its failure was counted, or 0 */
+	bool canary;    /* see model/swarm/deployment.h */
 	struct table_rest *rest;
 };
 extern const struct table update_mark_table;
