@@ -16,12 +16,35 @@
 #include "model/value/log_driver.h"
 #include "model/value/volume_driver.h"
 
-void sched_needs_init(struct sched_needs *ret, const struct sched_group *g)
+static bool rule_is_about_itself(const struct sched_group *g, const struct sched_rule *rule)
+{
+	return rule->service && strcmp(rule->service, g->service) == 0;
+}
+
+static void affinity_init(struct sched_needs *needs, const struct scheduler *s)
+{
+	const struct sched_rules *rules = &needs->g->rules;
+
+	needs->affinity = xcalloc(rules->n, sizeof *needs->affinity);
+	for (size_t i = 0; i < rules->n; i++) {
+		const struct sched_rule *rule = &rules->v[i];
+
+		needs->affinity[i].itself = rule_is_about_itself(needs->g, rule);
+		needs->avoids_itself |= needs->affinity[i].itself && rule->kind == SCHED_AVOID;
+		if (rule->service)
+			needs->affinity[i].service = sched_service_find(s, rule->service);
+	}
+}
+
+void sched_needs_init(struct sched_needs *ret, const struct scheduler *s,
+		      const struct sched_group *g)
 {
 	const struct resource_needs *r = g->spec->resources;
 	const struct placement *p = g->spec->placement;
 
 	*ret = (struct sched_needs){.g = g};
+	if (g->rules.n)
+		affinity_init(ret, s);
 	if (r && r->reservations) {
 		ret->cpus = r->reservations->nano_cpus;
 		ret->memory = r->reservations->memory;
@@ -42,6 +65,7 @@ void sched_needs_init(struct sched_needs *ret, const struct sched_group *g)
 
 void sched_needs_done(struct sched_needs *n)
 {
+	free(n->affinity);
 	constraints_done(&n->constraints);
 	task_rights_done(&n->rights);
 }
@@ -162,6 +186,31 @@ static bool devices_fit(const struct task_rights *r, const struct node_descripti
 	return !task_rights_device_missing(r, d->privileged_tasks, &d->task_devices);
 }
 
+/* Marks the first rule that rejects the node, for the explanation. */
+static bool affinity_fits(const struct sched_needs *needs, const struct sched_node *node,
+			  uint32_t same)
+{
+	for (size_t i = 0; i < needs->g->rules.n; i++) {
+		struct sched_affinity *a = &needs->affinity[i];
+		uint32_t tasks = a->itself ? same : sched_count_of(a->service, node);
+
+		if (needs->g->rules.v[i].kind == (tasks ? SCHED_AVOID : SCHED_WITH)) {
+			a->blocks = true;
+			return false;
+		}
+	}
+	return true;
+}
+
+bool sched_is_needed_on(const struct sched_needs *needs, const struct sched_node *node)
+{
+	for (size_t i = 0; i < needs->g->rules.n; i++)
+		if (needs->g->rules.v[i].kind == SCHED_NEEDED_BY &&
+		    sched_count_of(needs->affinity[i].service, node))
+			return true;
+	return false;
+}
+
 enum sched_filter sched_filter_node(const struct sched_needs *needs, const struct sched_node *node,
 				    uint32_t same)
 {
@@ -189,13 +238,14 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_PORT;
 	if (needs->max_replicas && same >= needs->max_replicas)
 		return FILTER_REPLICAS;
-	return FILTER_NONE;
+	return affinity_fits(needs, node, same) ? FILTER_NONE : FILTER_AFFINITY;
 }
 
 bool sched_still_fits(const struct sched_needs *needs, const struct sched_node *node, uint32_t same)
 {
 	return resources_fit(needs, node) && ports_fit(needs, node) &&
-	       (!needs->max_replicas || same < needs->max_replicas);
+	       (!needs->max_replicas || same < needs->max_replicas) &&
+	       !(needs->avoids_itself && same);
 }
 
 struct reason {
@@ -213,6 +263,18 @@ static int reason_compare(const void *pa, const void *pb)
 	return (int)a->filter - (int)b->filter;
 }
 
+/* Names at most two of the rules that have rejected a node, to stay within SCHED_WHY_MAX. */
+static void affinity_write(const struct sched_needs *needs, struct buf *why)
+{
+	for (size_t i = 0, named = 0; i < needs->g->rules.n && named <= 2; i++) {
+		if (!needs->affinity[i].blocks)
+			continue;
+		(void)buf_addf(why, "%s%.100s", named ? " or " : "",
+			       named < 2 ? needs->g->rules.v[i].text : "another rule");
+		named++;
+	}
+}
+
 static void reason_write(const struct reason *r, struct buf *why)
 {
 	static const struct {
@@ -228,6 +290,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_PLATFORM] = {"unsupported platform on ", ""},
 		[FILTER_VERSION] = {"a newer version of Shoal is needed on ", ""},
 		[FILTER_PORT] = {"host-mode port already in use on ", ""},
+		[FILTER_AFFINITY] = {" not satisfied on ", ""},
 	};
 
 	if (r->filter == FILTER_REPLICAS) /* Swarm's exact wording, which has no count */
@@ -248,6 +311,7 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 		[FILTER_VERSION] = REASON_NODE_UNSUPPORTED,
 		[FILTER_PORT] = REASON_PORT_IN_USE,
 		[FILTER_REPLICAS] = REASON_REPLICA_LIMIT,
+		[FILTER_AFFINITY] = REASON_AFFINITY,
 	};
 
 	for (int f = FILTER_MAX - 1; f >= 0; f--)
@@ -257,7 +321,8 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 	return refused[FILTER_CONSTRAINT] ? REASON_CONSTRAINTS : REASON_NO_NODE;
 }
 
-const char *sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why)
+const char *sched_explain(const struct sched_needs *needs, const uint32_t refused[FILTER_MAX],
+			  struct buf *why)
 {
 	struct reason reasons[FILTER_MAX];
 	size_t n = 0;
@@ -269,6 +334,8 @@ const char *sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why)
 	(void)buf_adds(why, "no suitable node");
 	for (size_t i = 0; i < n; i++) {
 		(void)buf_adds(why, i ? "; " : " (");
+		if (reasons[i].filter == FILTER_AFFINITY)
+			affinity_write(needs, why);
 		reason_write(&reasons[i], why);
 	}
 	if (n)

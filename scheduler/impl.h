@@ -110,6 +110,12 @@ struct sched_needs {
 	struct task_rights rights;
 	const struct sched_group *g;
 	struct constraints constraints;
+	bool avoids_itself;
+	struct sched_affinity {
+		const struct sched_service *service; /* NULL if it has no tasks */
+		bool itself;                         /* it is the group's own service */
+		bool blocks;                         /* the rule has rejected a node */
+	} * affinity;                                /* one for each of the group's rules */
 };
 
 /* The filters, in evaluation order. The first to reject a node is reported as the reason. */
@@ -125,6 +131,7 @@ enum sched_filter {
 	FILTER_VERSION,
 	FILTER_PORT,
 	FILTER_REPLICAS,
+	FILTER_AFFINITY,
 	FILTER_MAX,
 	FILTER_NONE = FILTER_MAX,
 };
@@ -138,7 +145,8 @@ struct sched_rank {
 	struct sched_node *node;
 };
 
-void sched_needs_init(struct sched_needs *ret, const struct sched_group *g);
+void sched_needs_init(struct sched_needs *ret, const struct scheduler *s,
+		      const struct sched_group *g);
 void sched_needs_done(struct sched_needs *n);
 /*
  * Returns the first filter that rejects the node, or FILTER_NONE. `same` is the number of the
@@ -146,6 +154,8 @@ void sched_needs_done(struct sched_needs *n);
  */
 enum sched_filter sched_filter_node(const struct sched_needs *needs, const struct sched_node *node,
 				    uint32_t same);
+/* Returns true if the node has a task that a rule has placed beside those of the group. */
+bool sched_is_needed_on(const struct sched_needs *needs, const struct sched_node *node);
 /* Rechecks only the filters whose result can change while a group is being placed. */
 bool sched_still_fits(const struct sched_needs *needs, const struct sched_node *node,
 		      uint32_t same);
@@ -153,7 +163,8 @@ bool sched_still_fits(const struct sched_needs *needs, const struct sched_node *
  * Appends the "no suitable node" message, given how many nodes each filter rejected. Returns the
  * reason code of the last of these filters, whose nodes came closest to fitting.
  */
-const char *sched_explain(const uint32_t refused[FILTER_MAX], struct buf *why);
+const char *sched_explain(const struct sched_needs *needs, const uint32_t refused[FILTER_MAX],
+			  struct buf *why);
 
 uint64_t sched_hash(const char *text);
 uint64_t sched_mix(uint64_t x);

@@ -54,6 +54,8 @@ static bool node_gain(struct placing *p, const struct sched_node *from, struct g
 	size_t level = p->tree.keys.n;
 	bool any;
 
+	if (p->same[from->index] == 1 && sched_is_needed_on(&p->needs, from))
+		return false;
 	*ret = (struct gain){.load = from->active, .serial = from->serial, .from = from};
 	any = leaf_gain(leaf, level, p->same[from->index], ret);
 	for (struct spread_branch *b = leaf; b->parent; b = b->parent) {

@@ -133,7 +133,7 @@ void placing_init(struct scheduler *s, const struct sched_group *g, uint64_t see
 {
 	size_t listed;
 
-	sched_needs_init(&p->needs, g);
+	sched_needs_init(&p->needs, s, g);
 	scratch_reserve(s, p);
 	spread_init(&p->tree, g->spec->placement, seed);
 	listed = p->tasks ? sched_shortlist(s, p, p->tasks, seed, now_ns) : 0;
@@ -232,7 +232,7 @@ static void explain_all(struct scheduler *s, struct placing *p, struct buf *why)
 		if (f != FILTER_NONE)
 			p->refused[f]++;
 	}
-	s->refusal = sched_explain(p->refused, why);
+	s->refusal = sched_explain(&p->needs, p->refused, why);
 }
 
 size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const char *seed, size_t n,
@@ -262,7 +262,7 @@ bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const 
 	enum sched_filter f = FILTER_READY;
 
 	s->last_placed = s->n_placed;
-	sched_needs_init(&p.needs, g);
+	sched_needs_init(&p.needs, s, g);
 	if (node && node->n)
 		f = sched_filter_node(&p.needs, node,
 				      sched_count_of(sched_service_find(s, g->service), node));
@@ -271,7 +271,7 @@ bool scheduler_place_on(struct scheduler *s, const struct sched_group *g, const 
 		placed_note(s, g, &p.needs, node);
 	} else {
 		p.refused[f] = 1;
-		s->refusal = sched_explain(p.refused, why);
+		s->refusal = sched_explain(&p.needs, p.refused, why);
 	}
 	sched_needs_done(&p.needs);
 	return f == FILTER_NONE;

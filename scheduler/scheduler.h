@@ -20,9 +20,24 @@
 #define SCHED_FAILURE_WINDOW_NS (5 * 60 * 1000000000LL)
 
 /* Buffer size that is sufficient for any explanation, in bytes. */
-#define SCHED_WHY_MAX 512
+#define SCHED_WHY_MAX 768
 
 struct scheduler;
+
+/* A rule about the active tasks of another service. */
+struct sched_rule {
+	enum {
+		SCHED_WITH,      /* the node must have one */
+		SCHED_AVOID,     /* the node must have none */
+		SCHED_NEEDED_BY, /* if the node has one, the group's last task there is not moved */
+	} kind;
+	const char *service; /* NULL if there is no such service */
+	char *text;          /* names the rule in an explanation */
+};
+struct sched_rules {
+	struct sched_rule *v;
+	size_t n;
+};
 
 /* Tasks that share a template and so have the same requirements. All pointers are borrowed. */
 struct sched_group {
@@ -31,6 +46,7 @@ struct sched_group {
 	const struct task_spec *spec;
 	const struct endpoint_spec *endpoint; /* for host-mode ports; may be NULL */
 	uint32_t feature_level;               /* minimum feature level of a node for new tasks */
+	struct sched_rules rules;             /* needed only during a call that chooses nodes */
 	/* For hold and release only: the generic resources assigned to the task, or NULL. */
 	const struct generics *given;
 };

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/service_history.h"
 #include "api/cluster/service_status.h"
 #include "api/cluster/spec_compat.h"
 #include "api/cluster/swarm.h"
@@ -18,6 +19,7 @@
 struct service_view {
 	struct service s;
 	struct service_spec *rollback;
+	struct image_pins images, previous_images;
 	struct service_status *status;
 };
 #define T struct service_view
@@ -29,6 +31,8 @@ static const struct field service_view_fields[] = {
 	FIELD_OBJ(T, 0, s.spec, "Spec", 0, service_spec),
 	FIELD_PTR(T, 0, s.previous_spec, "PreviousSpec", FIELD_OMIT, service_spec),
 	FIELD_PTR(T, 0, rollback, "RollbackSpec", FIELD_OMIT, service_spec),
+	FIELD_LIST(T, 0, images.all, "Images", FIELD_OMIT, image_pin),
+	FIELD_LIST(T, 0, previous_images.all, "PreviousImages", FIELD_OMIT, image_pin),
 	FIELD_OBJ(T, 0, s.endpoint, "Endpoint", 0, endpoint),
 	FIELD_PTR(T, 0, s.update_status, "UpdateStatus", FIELD_OMIT, update_status),
 	FIELD_PTR(T, 0, s.rebalance, "RebalanceStatus", FIELD_OMIT, rebalance_status),
@@ -50,13 +54,20 @@ static void networks_place(struct service_spec *spec)
 	spec->task.networks.n = 0;
 }
 
-/* `status` may be NULL. */
-static void service_write(const struct service *s, struct service_status *status, struct buf *ret)
+/* `status` may be NULL. So may `store`, without which the image pins are left out. */
+static void service_write(const struct store *store, const struct service *s,
+			  struct service_status *status, struct buf *ret)
 {
 	struct service_view view = {.s = *s, .status = status};
 	struct spec_shown storage, previous_storage;
 	struct service_spec previous;
+	const struct template *t =
+		store ? store_template(store, s->o.id, s->template_version) : NULL;
 
+	if (t) {
+		view.images = t->images;
+		view.previous_images = s->previous_images;
+	}
 	networks_place(&view.s.spec);
 	spec_show_service(&view.s.spec, &storage);
 	if (s->previous_spec) {
@@ -76,7 +87,7 @@ static void service_write(const struct service *s, struct service_status *status
 
 void api_service_write(const struct service *s, struct buf *ret)
 {
-	service_write(s, NULL, ret);
+	service_write(NULL, s, NULL, ret);
 }
 
 /* Create */
@@ -210,16 +221,20 @@ static void service_create(struct api_req *r)
 	table_done(&service_spec_table, &spec);
 }
 
-/* Reads ?rollback=. With "previous" the body is ignored, because clients send the current spec. */
-static int rollback_arg(struct api_req *r, bool *ret)
+/* Reads ?rollback=. A rollback ignores the body, because clients send the current spec. */
+static int rollback_arg(struct api_req *r, struct control_request *ret)
 {
-	const char *text = http_req_arg(r->http, "rollback");
+	const char *text = str_or_empty(http_req_arg(r->http, "rollback"));
 
-	*ret = text && strcmp(text, "previous") == 0;
-	if (!text || !*text || *ret || strcmp(text, "none") == 0)
+	ret->rollback = strcmp(text, "previous") == 0;
+	if (strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18)
+		ret->to_version = strtoull(text, NULL, 10);
+	if (!*text || ret->rollback || ret->to_version || strcmp(text, "none") == 0)
 		return 0;
-	return err_set(&r->err, -EINVAL, "unrecognized rollback option %.60s: it must be previous",
-		       text);
+	return err_set(
+		&r->err, -EINVAL,
+		"unrecognized rollback option %.60s: it must be previous, or a version's number",
+		text);
 }
 
 /* Reads ?registryAuthFrom=, which selects the credentials to keep if the request has none. */
@@ -246,9 +261,13 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
 	ret->no_rerun = !query_bool(r->query, "rerun", true);
-	if (rollback_arg(r, &ret->rollback) < 0 || registry_arg(r, &ret->auth_before) < 0 ||
+	if (rollback_arg(r, ret) < 0 || registry_arg(r, &ret->auth_before) < 0 ||
 	    check_arg(r, &ret->check) < 0 || api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
+	if (ret->to_version) /* an older leader would only report that the spec is missing */
+		return m ? control_feature_check(manager_store(m), FEATURE_HISTORY,
+						 "a rollback to a numbered version", &r->err)
+			 : 0;
 	if (ret->rollback)
 		return 0;
 	ret->service = spec;
@@ -336,10 +355,10 @@ static void services_inspect_ready(struct api_req *r, struct manager *m)
 	if (query_bool(r->query, "insertDefaults", false)) {
 		table_copy(&service_spec_table, &view.spec, &((const struct service *)o)->spec);
 		service_spec_defaults(&view.spec);
-		service_write(&view, NULL, &json);
+		service_write(manager_store(m), &view, NULL, &json);
 		table_done(&service_spec_table, &view.spec);
 	} else {
-		service_write(&view, NULL, &json);
+		service_write(manager_store(m), &view, NULL, &json);
 	}
 	api_reply_json(r, 200, &json);
 }
@@ -409,7 +428,7 @@ static bool services_list_write(void *state, const struct store *store, const st
 
 	if (!services_list_wants(l, s))
 		return false;
-	service_write(s, l->status ? &l->counter.found : NULL, ret);
+	service_write(store, s, l->status ? &l->counter.found : NULL, ret);
 	return true;
 }
 
@@ -440,6 +459,7 @@ static const struct api_route routes[] = {
 	{"DELETE", "/services/{id}", service_remove, API_BODY_NONE, NULL},
 	{"GET", "/services/{id}/autoscale", api_swarm_read, API_BODY_NONE, autoscale_ready},
 	{"POST", "/services/{id}/bind", api_swarm_read, API_BODY_NONE, bind_ready},
+	{"GET", "/services/{id}/history", api_swarm_read, API_BODY_NONE, service_history_ready},
 	{"GET", "/services/{id}/logs", api_swarm_read, API_BODY_NONE, service_logs_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},

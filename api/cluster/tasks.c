@@ -92,6 +92,7 @@ struct task_view {
 	struct task t;
 	char *spec; /* JSON */
 	char *no_traffic;
+	char *image_id, *image_digest;
 	char *volumes; /* always null, because Shoal has no cluster volumes */
 	struct strmap labels;
 	LIST_OF(struct attachment_view) networks;
@@ -114,6 +115,8 @@ static const struct field task_view_fields[] = {
 	FIELD_LIST(T, 0, networks, "NetworksAttachments", FIELD_OMIT, attachment_view),
 	FIELD_RAW(T, 0, volumes, "Volumes", 0),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
+	FIELD_STR(T, 0, image_id, "ImageID", FIELD_OMIT),
+	FIELD_STR(T, 0, image_digest, "ImageDigest", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(task_view, task_view_fields);
@@ -132,6 +135,7 @@ static_assert(sizeof(struct spec_key) == ID_CLUSTER_LEN + 7 + sizeof(uint64_t), 
 struct spec_text {
 	struct spec_key key;
 	char *json;
+	const struct template *tpl; /* from the list's snapshot of the store; may be NULL */
 	UT_hash_handle hh;
 };
 
@@ -157,8 +161,9 @@ static void specs_clear(struct spec_text **specs)
 	}
 }
 
-/* Returns the JSON of the task's spec. The cache owns it, and the next call may free it. */
-static char *spec_text_of(struct spec_text **specs, const struct store *store, const struct task *t)
+/* Returns the entry for the task's spec. The cache owns it, and the next call may free it. */
+static const struct spec_text *spec_text_of(struct spec_text **specs, const struct store *store,
+					    const struct task *t)
 {
 	struct spec_key key = {.template_version = t->template_version};
 	struct spec_text *s;
@@ -166,14 +171,15 @@ static char *spec_text_of(struct spec_text **specs, const struct store *store, c
 	(void)snprintf(key.service, sizeof key.service, "%s", t->service);
 	HASH_FIND(hh, *specs, &key, sizeof key, s);
 	if (s)
-		return s->json;
+		return s;
 	if (HASH_COUNT(*specs) >= LIMIT_LIST_SPECS)
 		specs_clear(specs);
 	s = xcalloc(1, sizeof *s);
 	s->key = key;
-	s->json = spec_write(store_template(store, t->service, t->template_version));
+	s->tpl = store_template(store, t->service, t->template_version);
+	s->json = spec_write(s->tpl);
 	HASH_ADD(hh, *specs, key, sizeof s->key, s);
-	return s->json;
+	return s;
 }
 
 static void attachment_view_fill(const struct store *store, const struct attachment *a,
@@ -193,17 +199,36 @@ static void attachment_view_fill(const struct store *store, const struct attachm
 	at->addresses = a->addresses;
 }
 
-static void task_write(const struct store *store, const struct task *t, char *spec, struct buf *ret)
+/* Shows the pin for the platform of the task's node. An older node ignores pins. */
+static void task_image_fill(const struct template *tpl, const struct node *n, struct task_view *ret)
 {
-	struct task_view view = {.t = *t, .spec = spec};
+	auto_free char *platform = NULL;
+	const struct image_pin *pin;
+
+	if (!tpl || !tpl->images.all.n || !n || n->description.feature_level < FEATURE_RECONCILE)
+		return;
+	platform = image_pin_platform(n->description.platform.os,
+				      n->description.platform.architecture);
+	pin = image_pins_find(&tpl->images, platform);
+	if (pin) {
+		ret->image_id = pin->id;
+		ret->image_digest = pin->digest;
+	}
+}
+
+static void task_write(const struct store *store, const struct task *t,
+		       const struct spec_text *spec, struct buf *ret)
+{
+	struct task_view view = {.t = *t, .spec = spec->json};
+	const struct node *node = store_node(store, t->node);
 	struct port_status no_ports = {0};
 
 	if (t->status.container && !t->status.ports)
 		view.t.status.ports = &no_ports;
 	if (t->node && !task_is_over(t))
 		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
-			store_service(store, str_or_empty(t->service)), t,
-			store_node(store, t->node));
+			store_service(store, str_or_empty(t->service)), t, node);
+	task_image_fill(spec->tpl, node, &view);
 	LIST_EACH (a, &t->networks)
 		attachment_view_fill(store, a, LIST_ADD(&view.networks));
 	if (t->ingress && network_is_ingress(store_network(store, t->ingress->network)))
@@ -217,7 +242,7 @@ void api_task_write(const struct store *store, const struct task *t, const struc
 {
 	auto_free char *spec = spec_write(tpl);
 
-	task_write(store, t, spec, ret);
+	task_write(store, t, &(struct spec_text){.json = spec, .tpl = tpl}, ret);
 }
 
 static void tasks_inspect_ready(struct api_req *r, struct manager *m)

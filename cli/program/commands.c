@@ -28,8 +28,14 @@ static const struct flag leave_flags[] = {
 	FORCE("Force this node to leave the swarm, ignoring warnings")};
 static const struct flag scale_flags[] = {CONVERGE,
 					  {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
-static const struct flag rollback_flags[] = {CONVERGE,
-					     {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
+static const struct flag service_history_flags[] = {
+	FORMAT, QUIET, {"no-trunc", 0, FLAG_BOOL, "Do not truncate output"}};
+static const struct flag rollback_flags[] = {
+	CONVERGE,
+	{"check-index", 0, FLAG_UINT,
+	 "Fail if the swarm has changed since the plan with this index"},
+	{"to", 0, FLAG_UINT, "Return to this version of 'service history'"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag exec_flags[] = {
 	EXEC_FLAGS,
 	{"privileged", 0, FLAG_BOOL,
@@ -298,7 +304,9 @@ static const struct flag update_flags[] = {
 	UPDATE_FLAGS};
 static const struct flag service_plan_flags[] = {
 #include "model/value/labels.def"
-	UPDATE_FLAGS, TABLE_OR_JSON};
+	UPDATE_FLAGS,
+	TABLE_OR_JSON,
+	{"to", 0, FLAG_UINT, "With --rollback, the version to return to"}};
 static const struct flag rebalance_flags[] = {
 	CONVERGE,
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
@@ -428,6 +436,8 @@ static const struct command commands[] = {
 	 cli_service_bind, NO_FLAGS, 2, 2, false},
 	{"service create", NULL, "[OPTIONS] IMAGE [COMMAND] [ARG...]", "Create a new service",
 	 cli_service_create, F(create_flags), 1, -1, true},
+	{"service history", NULL, "[OPTIONS] SERVICE", "List the last versions of a service",
+	 cli_service_history, F(service_history_flags), 1, 1, false},
 	{"service inspect", NULL, "[OPTIONS] SERVICE [SERVICE...]",
 	 "Display detailed information on one or more services",
 	 cli_service_inspect, F(pretty_flags), 1, -1, false},

@@ -12,9 +12,12 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/service/service_flags.h"
+#include "cli/service/service_history.h"
+#include "cli/service/service_image.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/wire/plan.h"
+#include "model/wire/spec_diff.h"
 
 #define SHORT_ID 12
 
@@ -33,6 +36,42 @@ static void task_row(struct buf *out, const struct plan_task *t)
 	(void)buf_addc(out, '\n');
 }
 
+/* Plans often end up in the logs of a CI system, so the table hides what looks like a password. */
+static bool change_is_sensitive(const char *field)
+{
+	static const char *const words[] = {"pass", "secret", "token", "key", "credential"};
+
+	if (strncmp(field, SPEC_DIFF_ENV, strlen(SPEC_DIFF_ENV)) != 0)
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		if (strcasestr(field, words[i]))
+			return true;
+	return false;
+}
+
+static char *change_value(const char *field, const char *value)
+{
+	const char *host = value ? strstr(value, "://") : NULL;
+
+	if (!str_is_set(value))
+		return xstrdup(value ? "(empty)" : "");
+	return change_is_sensitive(field) || (host && strchr(host, '@')) ? xstrdup("(hidden)")
+									 : text_plain(value, "");
+}
+
+static void change_print(struct cli *c, const struct plan_change *change)
+{
+	const char *field = str_or_empty(change->field);
+	auto_free char *name = text_plain(spec_diff_short(field), "");
+	auto_free char *from = change_value(field, change->from);
+	auto_free char *to = change_value(field, change->to);
+
+	if (change->from && change->to)
+		(void)fprintf(c->out, "  ~ %s: %s -> %s\n", name, from, to);
+	else
+		(void)fprintf(c->out, "  %c %s: %s%s\n", change->to ? '+' : '-', name, from, to);
+}
+
 static void service_print(struct cli *c, const struct plan_service *s)
 {
 	auto_buf rows = BUF_INIT(LIMIT_HTTP_ANSWER);
@@ -42,6 +81,8 @@ static void service_print(struct cli *c, const struct plan_service *s)
 		      " unchanged, %" PRIu64 " removed)\n",
 		      s->name, strcmp(s->action, "none") == 0 ? "no changes" : s->action, s->create,
 		      s->replace, s->stay, s->remove);
+	LIST_EACH (change, &s->changes)
+		change_print(c, change);
 	if (s->waiting)
 		(void)fprintf(c->out, "%" PRIu64 " of the new tasks would not fit on any node\n",
 			      s->waiting);
@@ -64,6 +105,11 @@ static void report_print(struct cli *c, const struct plan_report *r, const char 
 		(void)fprintf(c->out, "Config %s: new content\n\n", name);
 	LIST_EACH (s, &r->services)
 		service_print(c, s);
+	STRS_EACH (warning, &r->warnings) {
+		auto_free char *text = text_plain(warning, "");
+
+		(void)fprintf(c->out, "Warning: %s\n", text);
+	}
 	if (r->truncated)
 		(void)fprintf(c->out, "The task list is truncated.\n");
 	if (!r->complete)
@@ -78,8 +124,23 @@ static void report_print(struct cli *c, const struct plan_report *r, const char 
 		      r->index, apply, r->index);
 }
 
+/* A missing image is only a warning, because another node may have it, or a build may create it. */
+static void report_images_check(struct cli *c, const struct strs *services, struct plan_report *r)
+{
+	LIST_EACH (s, &r->services) {
+		struct err e = ERR_INIT;
+
+		if (s->image && strs_has(services, s->name) &&
+		    service_image_find(c, s->image, &e) < 0)
+			*LIST_ADD(&r->warnings) =
+				xasprintf("cannot find the image %s of service %s, so its tasks "
+					  "fail unless a node has it: %s",
+					  s->image, s->name, err_text(&e));
+	}
+}
+
 int plan_show(struct cli *c, const struct flags *f, const char *path, const struct buf *body,
-	      const char *apply, struct err *e)
+	      const struct strs *check, const char *apply, struct err *e)
 {
 	const char *format = flag_text(f, "format");
 	struct plan_report report = {0};
@@ -88,6 +149,8 @@ int plan_show(struct cli *c, const struct flags *f, const char *path, const stru
 	if (format && strcmp(format, "json") != 0 && strcmp(format, "table") != 0)
 		return err_set(e, -EINVAL, "--format must be table or json, not \"%s\"", format);
 	rc = call_read(c, "POST", path, body, &plan_report_table, &report, e);
+	if (rc == 0)
+		report_images_check(c, check, &report);
 	if (rc == 0 && format && strcmp(format, "json") == 0) {
 		auto_buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 
@@ -107,15 +170,24 @@ int cli_service_plan(struct cli *c, const struct flags *f)
 	auto_buf body = BUF_INIT(0);
 	struct service_view s = {0};
 	struct err e = ERR_INIT;
+	const char *target = NULL;
 	int rc = service_update_body(c, f, &s, &body, &e);
 
+	if (rc == 0 && flag_is_set(f, "to") && !flag_true(f, "rollback"))
+		rc = err_set(&e, -EINVAL, "--to requires --rollback");
+	if (rc == 0)
+		rc = service_rollback_target(c, f, &target, &e);
 	if (rc == 0) {
 		version = xasprintf("%" PRIu64, s.s.o.version.index);
 		path_add(&path, "/services/%/plan", s.s.o.id);
 		path_query(&path, "version", version);
 		if (flag_true(f, "rollback"))
-			path_query(&path, "rollback", "previous");
-		rc = plan_show(c, f, buf_text(&path), &body, "shoal service update", &e);
+			path_query(&path, "rollback", target);
+		rc = plan_show(
+			c, f, buf_text(&path), &body,
+			&(struct strs){&s.s.spec.name, flag_true(f, "no-resolve-image") ? 0 : 1},
+			flag_is_set(f, "to") ? "shoal service rollback" : "shoal service update",
+			&e);
 	}
 	table_done(&service_view_table, &s);
 	return rc < 0 ? cli_fail(c, &e) : 0;

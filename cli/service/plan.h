@@ -9,6 +9,9 @@
 #include "base/buf.h"
 #include "cli/cli.h"
 
-/* POSTs `body` to `path` and prints the plan. `apply` is the command to suggest for applying it. */
+/*
+ * POSTs `body` to `path` and prints the plan. `apply` is the command to suggest for applying it.
+ * `check` names the services whose images are looked up if they change.
+ */
 int plan_show(struct cli *c, const struct flags *f, const char *path, const struct buf *body,
-	      const char *apply, struct err *e);
+	      const struct strs *check, const char *apply, struct err *e);

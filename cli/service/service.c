@@ -56,8 +56,8 @@ int cli_service_create(struct cli *c, const struct flags *f)
 	return status;
 }
 
-int service_put(struct cli *c, const struct service_view *s, const struct buf *body, bool rollback,
-		const char *check, struct err *e)
+int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
+		const char *rollback, const char *check, struct err *e)
 {
 	auto_free char *version = xasprintf("%" PRIu64, s->s.o.version.index);
 	auto_buf path = CALL_PATH;
@@ -67,7 +67,7 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	path_add(&path, "/services/%/update", s->s.o.id);
 	path_query(&path, "version", version);
 	if (rollback)
-		path_query(&path, "rollback", "previous");
+		path_query(&path, "rollback", rollback);
 	if (check)
 		path_query(&path, "check", check);
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);
@@ -169,7 +169,7 @@ static int service_scale(struct cli *c, struct goal *g, struct err *e)
 		rc = call_body(&service_spec_table, &s.s.spec, &body, e);
 	}
 	if (rc == 0)
-		rc = service_put(c, &s, &body, false, NULL, e);
+		rc = service_put(c, &s, &body, NULL, NULL, e);
 	if (rc == 0)
 		g->id = xstrdup(s.s.o.id);
 	table_done(&service_view_table, &s);

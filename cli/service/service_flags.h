@@ -44,7 +44,7 @@ int service_update_body(struct cli *c, const struct flags *f, struct service_vie
 			struct buf *body, struct err *e);
 /*
  * Sends an updated spec, conditional on the version in `s`, and prints any warnings. `check` is a
- * plan's index, or NULL.
+ * plan's index, and `rollback` is "previous" or a version's number. Both may be NULL.
  */
-int service_put(struct cli *c, const struct service_view *s, const struct buf *body, bool rollback,
-		const char *check, struct err *e);
+int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
+		const char *rollback, const char *check, struct err *e);

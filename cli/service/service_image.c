@@ -128,3 +128,16 @@ void service_image_pin(struct cli *c, struct task_spec *task)
 		pin_request(c, task, &name);
 	image_name_done(&name);
 }
+
+int service_image_find(struct cli *c, const char *image, struct err *e)
+{
+	auto_buf local = CALL_PATH, remote = CALL_PATH;
+	struct err absent = ERR_INIT;
+
+	path_add(&local, "/images/%/json", image);
+	if (call_do(c, "GET", buf_text(&local), NULL, &absent) == 0)
+		return 0;
+	path_add(&remote, "/distribution/%/json", image);
+	credentials_attach(c, image);
+	return call_do(c, "GET", buf_text(&remote), NULL, e);
+}

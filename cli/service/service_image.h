@@ -17,3 +17,5 @@
 void service_image_pin(struct cli *c, struct task_spec *task);
 /* Copies the image and its platforms from another task spec. */
 void service_image_copy(struct task_spec *task, const struct task_spec *from);
+/* Checks that the daemon's host or the registry has the image. Returns the registry's error. */
+int service_image_find(struct cli *c, const char *image, struct err *e);

@@ -11,6 +11,7 @@
 #include "cli/image/credentials.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
+#include "cli/service/service_history.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
@@ -37,8 +38,8 @@ static int update_spec_change(struct cli *c, struct service_spec *s, const struc
 /* Returns true, with an error, if --rollback is combined with a flag that changes the spec. */
 static bool others_set(const struct flags *f, struct err *e)
 {
-	static const char *const alone[] = {"rollback",    "detach", "quiet",
-					    "check-index", "format", "converge-deadline"};
+	static const char *const alone[] = {
+		"rollback", "detach", "quiet", "check-index", "format", "converge-deadline", "to"};
 
 	for (size_t i = 0; i < f->n; i++) {
 		bool allowed = !f->values[i].set;
@@ -82,7 +83,7 @@ static int update(struct cli *c, const struct flags *f, char **ret_id, struct er
 	if (rc == 0 && flag_true(f, "with-registry-auth") && s.s.spec.task.container)
 		credentials_attach(c, s.s.spec.task.container->image);
 	if (rc == 0)
-		rc = service_put(c, &s, &body, flag_true(f, "rollback"),
+		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "previous" : NULL,
 				 flag_text(f, "check-index"), e);
 	if (rc == 0)
 		*ret_id = xstrdup(s.s.o.id);
@@ -115,6 +116,7 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 	struct service_view s = {0};
 	auto_free char *id = NULL;
 	struct err e = ERR_INIT;
+	const char *target = NULL;
 	int rc;
 
 	path_add(&path, "/services/%", f->args[0]);
@@ -122,7 +124,9 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = call_body(&service_spec_table, &s.s.spec, &body, &e);
 	if (rc == 0)
-		rc = service_put(c, &s, &body, true, NULL, &e);
+		rc = service_rollback_target(c, f, &target, &e);
+	if (rc == 0)
+		rc = service_put(c, &s, &body, target, flag_text(f, "check-index"), &e);
 	if (rc == 0)
 		id = xstrdup(s.s.o.id);
 	table_done(&service_view_table, &s);

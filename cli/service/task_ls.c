@@ -27,8 +27,23 @@ static const struct column columns[] = {
 	{"Error", "ERROR", true},
 	{"Ports", "PORTS", true},
 	{"Name", "NAME", false},
-	{"NoTraffic", "NO TRAFFIC", true},
 };
+/* docker lacks these, so they appear only if they are needed or requested. */
+static const struct column traffic_column = {"NoTraffic", "NO TRAFFIC", true};
+static const struct column build_column = {"ImageID", "IMAGE ID", true};
+
+static const char *task_image(const struct task_view *t)
+{
+	return t->spec.container ? str_or_empty(t->spec.container->image) : "";
+}
+
+/* Returns the ID of the task's image, or its digest if only that is known, or "". */
+static const char *task_build(const struct task_view *t)
+{
+	const char *digest = strchr(task_image(t), '@');
+
+	return t->image_id ? t->image_id : digest ? digest + 1 : str_or_empty(t->image_digest);
+}
 
 /* Formats the ports that are published on the task's own node. */
 static char *tasks_ports_text(const struct port_status *s)
@@ -54,8 +69,7 @@ static void cell_state(json_t *row, const char *cell, enum task_state state, con
 static void tasks_row_fill(json_t *row, const struct task_view *t, const char *name, bool again,
 			   const char *node, bool whole)
 {
-	const char *image =
-		t->spec.container && t->spec.container->image ? t->spec.container->image : "";
+	const char *image = task_image(t);
 	auto_free char *error = NULL;
 	char when[TEXT_SHORT];
 	auto_free char *since = NULL;
@@ -79,6 +93,8 @@ static void tasks_row_fill(json_t *row, const struct task_view *t, const char *n
 	cell_state(row, "CurrentState", t->status.state, since);
 	cell_text(row, "Error", error);
 	cell_take(row, "Ports", tasks_ports_text(t->status.ports));
+	if (json_object_get(row, "ImageID"))
+		cell_take(row, "ImageID", id_short(task_build(t), whole));
 	if (t->no_traffic)
 		cell_text(row, "NoTraffic", t->no_traffic);
 }
@@ -108,14 +124,41 @@ static int by_title(const void *a, const void *b)
 		  : (x->task->created < y->task->created) - (x->task->created > y->task->created);
 }
 
-/* Returns the column count. docker has no NO TRAFFIC, so it appears only if needed or requested. */
-static size_t tasks_columns(const struct flags *f, const struct list_task_view *all)
+/* Returns true if one image name stands for different builds. */
+static bool tasks_builds_differ(const struct list_task_view *all)
 {
-	bool last = strstr(str_or_empty(flag_text(f, "format")), ".NoTraffic");
+	struct strmap builds = {0};
+	bool ret = false;
 
+	LIST_EACH (t, &all->list) {
+		auto_free char *name = xstrndup(task_image(t), strcspn(task_image(t), "@"));
+		const char *other = strmap_get(&builds, name), *build = task_build(t);
+
+		if (*build && other)
+			ret |= strcmp(other, build) != 0;
+		else if (*build)
+			strmap_set(&builds, name, build);
+	}
+	strmap_done(&builds);
+	return ret;
+}
+
+/* Fills `ret` with the columns, and returns their number. */
+static size_t tasks_columns(const struct flags *f, const struct list_task_view *all,
+			    struct column *ret)
+{
+	const char *format = str_or_empty(flag_text(f, "format"));
+	bool traffic = strstr(format, ".NoTraffic");
+	size_t n = ARRAY_LEN(columns);
+
+	memcpy(ret, columns, sizeof columns);
 	LIST_EACH (t, &all->list)
-		last |= t->no_traffic != NULL;
-	return ARRAY_LEN(columns) - !last;
+		traffic |= t->no_traffic != NULL;
+	if (traffic)
+		ret[n++] = traffic_column;
+	if (strstr(format, ".ImageID") || tasks_builds_differ(all))
+		ret[n++] = build_column;
+	return n;
 }
 
 static int tasks_print(struct cli *c, const struct flags *f, const struct list_task_view *all,
@@ -123,10 +166,11 @@ static int tasks_print(struct cli *c, const struct flags *f, const struct list_t
 {
 	struct names names = {.c = c, .off = flag_true(f, "no-resolve")};
 	auto_free struct titled *titled = xcalloc(all->list.n, sizeof *titled);
+	struct column shown[ARRAY_LEN(columns) + 2];
 	struct listing l;
 	int status;
 
-	listing_init(&l, columns, tasks_columns(f, all), "ID");
+	listing_init(&l, shown, tasks_columns(f, all, shown), "ID");
 	for (size_t i = 0; i < all->list.n; i++)
 		titled[i] = (struct titled){task_title(&names, &all->list.v[i]), &all->list.v[i]};
 	if (all->list.n)

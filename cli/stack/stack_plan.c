@@ -46,6 +46,8 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 {
 	struct list_service_view all = {0};
 	struct plan_request request = {0}; /* borrows the stack's specifications */
+	bool resolves = strcmp(str_or_empty(flag_text(f, "resolve-image")), "never") != 0;
+	struct strs check = {0};
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);
@@ -55,6 +57,9 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	LIST_EACH (spec, &s->services)
 		if (stack_service_find(&all, spec->name))
 			stack_service_keep(s, spec, stack_service_find(&all, spec->name));
+	LIST_EACH (spec, &s->services)
+		if (resolves && !stack_builds_image(s, spec->task.container->image))
+			strs_add(&check, spec->name);
 	request.services.v = s->services.v;
 	request.services.n = s->services.n;
 	request.networks.v = s->networks.v;
@@ -67,7 +72,8 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 		rc = call_body(&plan_request_table, &request, &body, e);
 	body.secret = true;
 	if (rc == 0)
-		rc = plan_show(c, f, buf_text(&path), &body, "shoal stack deploy", e);
+		rc = plan_show(c, f, buf_text(&path), &body, &check, "shoal stack deploy", e);
+	strs_done(&check);
 	strs_done(&request.secrets);
 	strs_done(&request.configs);
 	free(request.secret_contents.v);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "model/host/task_rights.h"
+#include "model/service/affinity.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
 
@@ -34,6 +35,24 @@ static int dependencies_check(struct policy *p, const struct strmap *labels)
 	return rc;
 }
 
+/* A rule reveals where a service runs, and can keep it off nodes. Relative names stay in a stack.
+ */
+static int affinity_scope_check(struct policy *p, const struct strmap *labels)
+{
+	struct affinity a = {0};
+	int rc = affinity_read(p->service, &a, p->e);
+
+	LIST_EACH (rule, &a)
+		if (rc == 0 && !rule->relative)
+			rc = policy_refuse(
+				p,
+				rule->avoid ? "[" AFFINITY_AVOID_LABEL "]"
+					    : "[" AFFINITY_WITH_LABEL "]",
+				"has a name that begins with \"/\", which only an admin may use");
+	affinity_done(&a);
+	return rc;
+}
+
 static int rights_check(struct policy *p, const struct strmap *labels)
 {
 	struct task_rights rights;
@@ -54,6 +73,8 @@ static const struct {
 	const char *name;
 	int (*check)(struct policy *p, const struct strmap *labels);
 } value_checks[] = {
+	{AFFINITY_AVOID_LABEL, affinity_scope_check},
+	{AFFINITY_WITH_LABEL, affinity_scope_check},
 	{DEPENDS_LABEL, dependencies_check},
 	{DEVICES_LABEL, rights_check},
 	{PRIVILEGED_LABEL, rights_check},

@@ -96,7 +96,7 @@ static int service_update_precheck(const struct control *c, const struct control
 	struct service_spec spec;
 
 	if (!requested || old->pending_delete)
-		return 0;  /* the builder refuses it */
+		return 0;  /* the builder refuses it, or checks the version that it names */
 	spec = *requested; /* shallow copy */
 	spec.name = old->spec.name;
 	if (policy_service_check(c->token, c->view, &spec, e) == 0)
@@ -131,12 +131,13 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 }
 
 /*
- * Returns true for a change that only accompanies the request: the feature level, or the kept
- * bindings of the stack whose service is created or removed. The service's own change is checked.
+ * Returns true for a change that only accompanies the request: the feature level, the service's
+ * history, or the kept bindings of its stack. The service's own change is checked.
  */
 static bool is_bookkeeping(const struct control *c, const struct change *change)
 {
-	return change->kind == KIND_BINDINGS || (c->raised && change->object == &c->raised->o);
+	return change->kind == KIND_BINDINGS || change->kind == KIND_SERVICE_VERSION ||
+	       (c->raised && change->object == &c->raised->o);
 }
 
 static int scoped_build(struct control *c, const struct control_request *r, control_builder *build,
@@ -150,7 +151,8 @@ static int scoped_build(struct control *c, const struct control_request *r, cont
 		rc = build(c, &resolved, e);
 	for (size_t i = first; rc == 0 && i < c->out->n; i++)
 		if (!is_bookkeeping(c, &c->out->v[i]))
-			rc = policy_change_check(c->token, c->view, &c->out->v[i], r->rollback, e);
+			rc = policy_change_check(c->token, c->view, &c->out->v[i],
+						 r->rollback || r->to_version, e);
 	return rc;
 }
 

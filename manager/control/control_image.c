@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/control/control_isolation.h"
+#include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 
@@ -36,10 +37,13 @@ static void pin_replace_tasks(struct control *c, const struct service *old,
 {
 	struct service *s = object_clone(&old->o);
 	struct service_spec spec = old->spec; /* shallow copy */
+	const struct version_cause cause = {.caller = old->origin ? old->origin->redeployer : NULL,
+					    .now_ns = c->now_ns};
 
 	spec.task.image_revision = service_image_revision_next(c->view, s);
 	control_isolation_check_apply(c, t, &spec.task);
 	service_spec_change(s, &spec, c->view, c->now_ns, c->out);
+	service_history_record(c->view, old, s, &cause, c->out);
 	changes_update(c->out, &old->o, &s->o, c->now_ns);
 }
 

@@ -10,9 +10,11 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
+#include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/plan_index.h"
+#include "manager/rules/service_affinity.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_depends.h"
@@ -321,6 +323,9 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	rc = service_depends_check(c->view, spec, e);
 	if (rc < 0)
 		return rc;
+	rc = service_affinity_check(c->view, spec, &c->answer->warnings, e);
+	if (rc < 0)
+		return rc;
 	constraints_warn(c, spec);
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
@@ -418,6 +423,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	c->new_id(c->new_id_arg, id);
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
+	control_history_record(c, r, NULL, s);
 	return control_service_add(c, s, NULL, e);
 }
 
@@ -437,7 +443,7 @@ static const char *service_mode_name(const struct service_mode *m)
 static int service_update_check(const struct service *old, const struct control_request *r,
 				struct err *e)
 {
-	if (!r->service && !r->rollback)
+	if (!r->service && !r->rollback && !r->to_version)
 		return err_set(e, -EINVAL, "the service's specification is missing");
 	if (old->pending_delete)
 		return err_set(e, -ENOENT, "service %s is being removed", old->spec.name);
@@ -453,6 +459,8 @@ static int service_update_check(const struct service *old, const struct control_
 			"has changed since it was read (version %" PRIu64 ", not %" PRIu64
 			"): read it again",
 			old->spec.name, old->o.version.index, r->version);
+	if (r->to_version)
+		return 0;
 	if (r->rollback)
 		return old->previous_spec
 			       ? 0
@@ -486,6 +494,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 		return rc;
 	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
 	control_isolation_roll_back(c, &s->spec, s->previous_spec);
+	control_history_keep_build(c->view, s);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -612,6 +621,37 @@ static int service_spec_update(struct control *c, struct service *s,
 	return rc;
 }
 
+/* Applies an update or a rollback to `s`, which is a copy of `old`. */
+static int service_change(struct control *c, const struct service *old, struct service *s,
+			  const struct control_request *r, struct err *e)
+{
+	int rc = r->rollback ? control_service_roll_back(c, s, e) : service_spec_update(c, s, r, e);
+
+	if (rc < 0)
+		return rc;
+	control_sticky_warn(c, old, s, r->rollback);
+	control_history_record(c, r, old, s);
+	return 0;
+}
+
+/* The history has no registry credentials, so the service keeps its own as in an update. */
+static int service_restore(struct control *c, struct service *s, const struct control_request *r,
+			   struct err *e)
+{
+	struct control_request rollback = *r; /* shallow copy */
+	int rc = control_history_stage(c, s, r->to_version, e);
+	struct service *staged;
+
+	if (rc < 0)
+		return rc;
+	auth_keep(c, s, false, s->previous_spec);
+	staged = object_clone(&s->o);
+	rollback.rollback = true;
+	rc = service_change(c, staged, s, &rollback, e);
+	object_free(&staged->o);
+	return rc;
+}
+
 int control_service_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
@@ -627,12 +667,12 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);
-	rc = r->rollback ? control_service_roll_back(c, s, e) : service_spec_update(c, s, r, e);
+	rc = r->to_version ? service_restore(c, s, r, e)
+			   : service_change(c, (const struct service *)o, s, r, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
 	}
-	control_sticky_warn(c, (const struct service *)o, s, r->rollback);
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	service_spec_warn(&s->spec, &c->answer->warnings);

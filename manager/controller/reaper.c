@@ -12,7 +12,9 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/store/store_owned.h"
 #include "model/service/schedule.h"
+#include "model/swarm/version.h"
 
 /* Dirty objects are processed in batches: once this many accumulate, or after this delay. */
 #define REAP_COUNT 1000
@@ -172,11 +174,19 @@ static void template_reap(struct controller_step *step, const char *id)
 		changes_delete(step->out, &t->o);
 }
 
+/* Deletes a removed service with its versions. An older leader leaves those behind. */
 static void service_reap(struct controller_step *step, const char *id)
 {
 	const struct service *svc = store_service(step->store, id);
+	const struct object *version;
+	struct store_walk w;
 
-	if (svc && svc->pending_delete && !store_service_task_count(step->store, id))
+	if (svc && (!svc->pending_delete || store_service_task_count(step->store, id)))
+		return;
+	store_walk_owned(&w, step->store, KIND_SERVICE_VERSION, id);
+	while (changes_fit(step->out) && (version = store_walk_next(&w)))
+		changes_delete(step->out, version);
+	if (svc && changes_fit(step->out))
 		changes_delete(step->out, &svc->o);
 }
 
@@ -389,6 +399,17 @@ static void template_event(struct controller *controller, const struct store *s,
 		(void)idset_add(&c->templates, cur->o.id);
 }
 
+static void reaper_version_event(struct controller *controller, const struct store *s,
+				 const struct service_version *old,
+				 const struct service_version *cur)
+{
+	struct controller_reaper *c =
+		container_of(controller, struct controller_reaper, controller);
+
+	if (cur && !store_service(s, cur->service))
+		(void)idset_add(&c->services, cur->service);
+}
+
 static void network_event(struct controller *controller, const struct store *s,
 			  const struct network *old, const struct network *cur)
 {
@@ -442,13 +463,15 @@ static const struct controller_class reaper_class = {
 	.name = "reaper",
 	.size = sizeof(struct controller_reaper),
 	.done = reaper_done,
-	.derives = {KIND_CLUSTER, KIND_TASK, KIND_SERVICE, KIND_TEMPLATE, KIND_NETWORK},
+	.derives = {KIND_CLUSTER, KIND_TASK, KIND_SERVICE, KIND_TEMPLATE, KIND_NETWORK,
+		    KIND_SERVICE_VERSION},
 	.cluster = reaper_cluster_event,
 	.node = reaper_node_event,
 	.service = reaper_service_event,
 	.template = template_event,
 	.task = reaper_task_event,
 	.network = network_event,
+	.service_version = reaper_version_event,
 	.step = reaper_step,
 };
 

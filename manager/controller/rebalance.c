@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "manager/controller/holds.h"
 #include "manager/controller/move.h"
+#include "manager/rules/service_affinity.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/labels.h"
 
@@ -265,9 +266,11 @@ static bool rebalance_choose(struct balance_step *s, struct sched_move *ret)
 	if (sticky_mode_of(&s->svc->spec.labels) != STICKY_OFF ||
 	    !controller_service_group(store, s->svc, &g))
 		return false;
+	service_affinity_rules(store, s->svc, &g.rules);
 	sums_shift(s->c, store, true);
 	found = scheduler_improve(s->c->s, &g, s->step->now_ns, may_leave, s, ret);
 	sums_shift(s->c, store, false);
+	service_affinity_done(&g.rules);
 	return found;
 }
 

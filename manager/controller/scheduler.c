@@ -3,7 +3,7 @@
  *
  * It reports nodes and the resources that tasks hold, and groups PENDING tasks by template. It then
  * assigns each task a node, or records in Status.Err why there is none. Unschedulable tasks are
- * retried when a node or its free resources change.
+ * retried when a node or its free resources change, or what an affinity rule refers to.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -13,8 +13,11 @@
 #include "base/clock.h"
 #include "manager/controller/holds.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/service_affinity.h"
 #include "manager/rules/service_depends.h"
+#include "manager/store/store_index.h"
 #include "model/problem/reason.h"
+#include "model/service/affinity.h"
 #include "model/value/labels.h"
 
 /* Minimum interval between retries of unschedulable groups. */
@@ -28,6 +31,7 @@ struct pending_group {
 	struct idset tasks;
 	char *explanation; /* the explanation that the tasks before `unexplained` have, or NULL */
 	struct idset_entry *unexplained; /* NULL if all have it */
+	bool has_rules;                  /* affinity rules applied to the latest attempt */
 	UT_hash_handle hh;
 };
 
@@ -38,6 +42,8 @@ struct controller_scheduler {
 	struct idset fresh; /* groups to be placed */
 	bool freed;         /* something changed that may make a waiting group schedulable */
 	int64_t retry_ns;   /* earliest time for the next retry */
+	bool any_rules;     /* some service has affinity rules */
+	bool rules_changed; /* like `freed`, for the groups with rules */
 };
 
 /* ---- Pending tasks ---- */
@@ -111,6 +117,8 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 		container_of(controller, struct controller_scheduler, controller);
 
 	c->freed |= controller_holds_event(c->s, s, old, cur);
+	c->rules_changed |= c->any_rules && cur && cur->status.state >= TASK_ASSIGNED &&
+			    (!old || old->status.state < TASK_ASSIGNED);
 	if (task_is_pending(old) && !task_is_pending(cur))
 		pending_remove(c, old);
 	if (task_is_pending(cur))
@@ -335,6 +343,9 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
 		return;
 	controller_template_group(step->store, template, &g);
+	if (c->any_rules && svc)
+		service_affinity_rules(step->store, svc, &g.rules);
+	p->has_rules = g.rules.n > 0;
 	IDSET_EACH (entry, &p->tasks) {
 		const struct task *t = store_task(step->store, entry->id);
 
@@ -349,18 +360,23 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	}
 	if (n)
 		tasks_place(c, step, &g, p, tasks, n, start);
+	service_affinity_done(&g.rules);
 }
 
-static void scheduler_waiting_wake(struct controller_scheduler *c, int64_t now_ns)
+static void scheduler_waiting_wake(struct controller_scheduler *c,
+				   const struct controller_step *step)
 {
 	struct pending_group *g, *next;
 
-	if (!c->freed || now_ns < c->retry_ns)
+	if (!c->freed && !c->rules_changed)
 		return;
-	c->freed = false;
-	c->retry_ns = now_ns + RETRY_NS;
+	if (step->now_ns < c->retry_ns && !(step->planning && c->any_rules))
+		return;
+	c->retry_ns = step->now_ns + RETRY_NS;
 	HASH_ITER (hh, c->groups, g, next)
-		(void)idset_add(&c->fresh, g->key);
+		if (c->freed || g->has_rules)
+			(void)idset_add(&c->fresh, g->key);
+	c->freed = c->rules_changed = false;
 }
 
 static int64_t scheduler_step(struct controller *controller, struct controller_step *step)
@@ -369,7 +385,7 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 		container_of(controller, struct controller_scheduler, controller);
 	size_t start = step->out->n, visits = 0;
 
-	scheduler_waiting_wake(c, step->now_ns);
+	scheduler_waiting_wake(c, step);
 	IDSET_EACH (entry, &c->fresh) {
 		struct pending_group *g = group_find(c, entry->id);
 		size_t before = step->out->n;
@@ -384,7 +400,7 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 	scheduler_rollback(c->s);
 	if (idset_count(&c->fresh))
 		return step->now_ns;
-	return c->groups && c->freed ? c->retry_ns : CONTROLLER_IDLE;
+	return c->groups && (c->freed || c->rules_changed) ? c->retry_ns : CONTROLLER_IDLE;
 }
 
 /* ---- Placing tasks in the batch that creates them ---- */
@@ -428,7 +444,10 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	    service_is_sticky(svc))
 		return;
 	controller_template_group(step->store, template, &g);
+	if (c->any_rules)
+		service_affinity_rules(step->store, svc, &g.rules);
 	placed = nodes_choose(c, step, &g, first, n, nodes, &why);
+	service_affinity_done(&g.rules);
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
 		task_node_set(step, task_created(step, from + i), nodes[i],
 			      scheduler_given(c->s, i));
@@ -442,7 +461,7 @@ static void scheduler_advance(struct controller *controller, struct controller_s
 	struct controller_scheduler *c =
 		container_of(controller, struct controller_scheduler, controller);
 
-	scheduler_waiting_wake(c, step->now_ns);
+	scheduler_waiting_wake(c, step);
 	if (idset_count(&c->fresh))
 		return; /* older tasks have the first choice */
 	for (size_t from = 0; from < step->out->n && scheduler_work(c->s) <= STEP_NODES;) {
@@ -457,6 +476,13 @@ static void scheduler_advance(struct controller *controller, struct controller_s
 
 /* ---- Events ---- */
 
+static bool store_has_affinity(const struct store *s)
+{
+	const struct store_range all = store_range_all(KIND_SERVICE, INDEX_AFFINITY);
+
+	return store_range_count(s, &all) > 0;
+}
+
 static void scheduler_service_event(struct controller *controller, const struct store *s,
 				    const struct service *old, const struct service *cur)
 {
@@ -465,6 +491,9 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	struct pending_group *g, *next;
 	size_t len;
 
+	c->rules_changed |= c->any_rules;
+	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))
+		c->any_rules = store_has_affinity(s);
 	if (!old || !cur ||
 	    (!service_is_held(old) && !service_is_held(cur) && !old->sticky && !cur->sticky))
 		return;
@@ -509,8 +538,11 @@ static void scheduler_end(struct controller *controller)
 /* The replayed events did not free anything. */
 static void scheduler_derived(struct controller *controller, const struct store *s)
 {
-	(void)s;
-	container_of(controller, struct controller_scheduler, controller)->freed = false;
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
+
+	c->freed = false;
+	c->any_rules = store_has_affinity(s);
 }
 
 static const struct controller_class scheduler_class = {

@@ -3,13 +3,15 @@
  *
  * Rotation keeps the old content under another name (model/swarm/secret.h). It is needed while a
  * service's current or previous specification refers to it, or while a task that uses it may still
- * run. After that it is deleted, so that old credentials do not stay in the store.
+ * run. After that it is deleted, so that old credentials do not stay in the store. A config is also
+ * kept for the versions in a service's history.
  */
 #include <string.h>
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/version.h"
 
 /* Checking one may read all tasks of its users, so changes are collected for this long first. */
 #define SUPERSEDED_DELAY_NS (1000 * NS_PER_MS)
@@ -51,6 +53,7 @@ static bool template_may_run(const struct store *s, const struct template *tpl)
 static bool superseded_is_needed(struct controller_superseded *c, const struct store *s,
 				 const char *id)
 {
+	const struct service_version *version;
 	const struct template *tpl;
 	const struct service *svc;
 	struct store_search w;
@@ -59,6 +62,10 @@ static bool superseded_is_needed(struct controller_superseded *c, const struct s
 	while ((svc = store_search_next(&w)))
 		if (spec_refers(&svc->spec.task, id) ||
 		    (svc->previous_spec && spec_refers(&svc->previous_spec->task, id)))
+			return true;
+	store_search_start(&w, s, store_range_text(KIND_SERVICE_VERSION, INDEX_FILE, id));
+	while (store_get(s, KIND_CONFIG, id) && (version = store_search_next(&w)))
+		if (spec_refers(&version->spec->task, id))
 			return true;
 	store_search_start(&w, s, store_range_text(KIND_TEMPLATE, INDEX_FILE, id));
 	while ((tpl = store_search_next(&w))) {
@@ -141,6 +148,17 @@ static void superseded_service_event(struct controller *controller, const struct
 		spec_files_mark(c, &old->previous_spec->task, &c->all);
 }
 
+static void superseded_version_event(struct controller *controller, const struct store *s,
+				     const struct service_version *old,
+				     const struct service_version *cur)
+{
+	struct controller_superseded *c =
+		container_of(controller, struct controller_superseded, controller);
+
+	if (!cur && old->spec)
+		spec_files_mark(c, &old->spec->task, &c->all);
+}
+
 static void superseded_template_event(struct controller *controller, const struct store *s,
 				      const struct template *old, const struct template *cur)
 {
@@ -185,6 +203,7 @@ static const struct controller_class superseded_class = {
 	.service = superseded_service_event,
 	.template = superseded_template_event,
 	.task = superseded_task_event,
+	.service_version = superseded_version_event,
 	.step = superseded_step,
 };
 

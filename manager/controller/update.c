@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "manager/rules/service_history.h"
 #include "model/value/labels.h"
 
 static struct update *update_find(const struct controller_update *c, const char *id)
@@ -116,6 +117,12 @@ static void update_service_step(struct controller_update *c, const char *id,
 					      .fits = &s.u->fits};
 	s.context.deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	update_run_step(&s);
+	if (s.edit && s.edit->template_version != svc->template_version)
+		service_history_record(step->store, svc, s.edit,
+				       &(struct version_cause){.caller = VERSION_CALLER_UPDATER,
+							       .now_ns = step->now_ns,
+							       .rollback = true},
+				       step->out);
 	if (s.edit)
 		changes_update(step->out, &svc->o, &s.edit->o, step->now_ns);
 }

@@ -71,10 +71,12 @@ void plan_free(struct plan *p)
 	for (size_t i = 0; i < PLAN_CONTROLLERS; i++)
 		controller_free(p->controllers[i]);
 	store_watch_remove(p->store, &p->watch);
+	store_free(p->requested);
 	store_free(p->store);
 	store_free(p->before);
 	idset_done(&p->agents);
 	strs_done(&p->services);
+	strs_done(&p->warnings);
 	strs_done(&p->rotated_secrets);
 	strs_done(&p->rotated_configs);
 	table_free(&caller_table, p->caller);
@@ -122,6 +124,8 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 		plan_apply(p, &changes);
 	else
 		changes_done(&changes);
+	STRS_EACH (text, &answer.warnings)
+		strs_add(&p->warnings, text);
 	table_done(&control_answer_table, &answer);
 	return rc;
 }
@@ -259,6 +263,8 @@ bool plan_step(struct plan *p)
 {
 	int64_t next;
 
+	if (!p->requested)
+		p->requested = store_fork(p->store);
 	if (!p->ready) {
 		p->ready =
 			!controller_derive(p->controllers, PLAN_CONTROLLERS, p->store, &p->derive);

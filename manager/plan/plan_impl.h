@@ -12,8 +12,9 @@
 #define PLAN_CONTROLLERS 9
 
 struct plan {
-	struct store *store;  /* the working copy */
-	struct store *before; /* the initial state */
+	struct store *store;     /* the working copy */
+	struct store *before;    /* the initial state */
+	struct store *requested; /* after the requests, and before any automatic rollback */
 	struct store_watch watch;
 	struct controller *controllers[PLAN_CONTROLLERS];
 	struct controller_derive derive;
@@ -24,6 +25,7 @@ struct plan {
 	struct strs services; /* IDs of the planned services */
 	struct strs rotated_secrets, rotated_configs; /* names */
 	struct caller *caller;                        /* NULL for the swarm itself */
+	struct strs warnings;
 	size_t rounds;
 	bool complete; /* the simulation has converged */
 	const struct world *world;

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
+#include "manager/rules/service_history.h"
+#include "model/wire/spec_diff.h"
 
 /* Returns the newest wanted task of each position, in order. The caller frees the array. */
 static const struct task **report_places_of(const struct store *s, const char *service,
@@ -115,6 +117,24 @@ static const char *action_of(const struct service *old, const struct service *cu
 	return old->spec_version == cur->spec_version ? "none" : "update";
 }
 
+static void changes_report(const struct plan *p, const struct service *old, const char *id,
+			   struct plan_service *ret)
+{
+	const struct service *cur = store_service(p->requested, id);
+	struct service_version from = {0}, to;
+
+	if (!cur || cur->pending_delete)
+		return;
+	service_version_current(p->requested, cur, &to);
+	if (old) {
+		service_version_current(p->before, old, &from);
+		spec_diff(from.spec, to.spec, &ret->changes);
+		spec_diff_pins(&from.images, &to.images, &ret->changes);
+	}
+	if (!to.images.all.n && strcmp(str_or_empty(from.image), str_or_empty(to.image)) != 0)
+		str_set(&ret->image, to.image);
+}
+
 static void service_report(const struct plan *p, const char *id, struct plan_report *ret,
 			   size_t *remaining)
 {
@@ -130,6 +150,7 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 		row->update_state = xstrdup(update_state_name(newer->update_status->state));
 		str_set(&row->message, newer->update_status->message);
 	}
+	changes_report(p, old, id, row);
 	tasks_report(p, id, row, remaining, &ret->truncated);
 }
 
@@ -142,6 +163,8 @@ void plan_report_make(const struct plan *p, struct plan_report *ret)
 				    .duration = p->now - p->start};
 	STRS_EACH (id, &p->services)
 		service_report(p, id, ret, &remaining);
+	STRS_EACH (text, &p->warnings)
+		strs_add(&ret->warnings, text);
 	STRS_EACH (name, &p->rotated_secrets)
 		strs_add(&ret->rotated_secrets, name);
 	STRS_EACH (name, &p->rotated_configs)

@@ -10,6 +10,7 @@
 #include "base/limits/swarm/share.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/share/resolution.h"
 #include "manager/store/store_index.h"
@@ -490,10 +491,11 @@ static void pin_found(struct pinning *p, const struct share_report *r)
 	pinning_wake(p);
 }
 
-/* Any manager responds from its own replica. */
+/* Any manager responds from its own replica. Workers need not keep the history's images. */
 static void prune_requested(struct pinning *p, const struct share_report *r)
 {
 	struct share_order o = {.kind = SHARE_KEEP, .node = r->node, .query = r->query};
+	const struct node *n = store_node(manager_store(p->manager), r->node);
 	struct strmap used = {0};
 
 	if (manager_readable(p->manager, &(struct err){0}) < 0)
@@ -501,6 +503,8 @@ static void prune_requested(struct pinning *p, const struct share_report *r)
 	service_images_in_use(manager_store(p->manager), &used);
 	for (size_t i = 0; i < used.n; i++)
 		strs_add(&o.keep, used.v[i].key);
+	if (n && n->spec.role == ROLE_MANAGER)
+		service_history_images(manager_store(p->manager), &o.keep);
 	p->send(p->arg, &o);
 	strs_done(&o.keep);
 	strmap_done(&used);

@@ -12,8 +12,10 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/service/affinity.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/version.h"
 
 #define TERM_BITS_MIN 64
 #define HASH_BYTES 6 /* of a text; a label has half for its key and half for its value */
@@ -187,6 +189,22 @@ static bool has_upper_case(const char *text)
 	return *text;
 }
 
+static void affinity_terms(const struct service_spec *spec, struct store_terms *ret)
+{
+	struct affinity a = {0};
+
+	(void)affinity_read(spec, &a, NULL);
+	LIST_EACH (rule, &a)
+		text_terms(KIND_SERVICE, INDEX_AFFINITY, rule->service, ret);
+	affinity_done(&a);
+}
+
+static void version_terms(const struct service_version *v, struct store_terms *ret)
+{
+	if (v->spec)
+		file_terms(KIND_SERVICE_VERSION, v->spec->task.container, ret);
+}
+
 static void service_terms(const struct service *s, struct store_terms *ret)
 {
 	label_terms(KIND_SERVICE, INDEX_LABEL, &s->spec.labels, ret);
@@ -197,6 +215,7 @@ static void service_terms(const struct service *s, struct store_terms *ret)
 		term_add(ret, store_range_all(KIND_SERVICE, INDEX_REMOVED));
 		return;
 	}
+	affinity_terms(&s->spec, ret);
 	if (has_upper_case(str_or_empty(s->spec.name)))
 		text_terms(KIND_SERVICE, INDEX_FOLDED_NAME, s->spec.name, ret);
 	LIST_EACH (a, &s->spec.task.networks)
@@ -265,6 +284,9 @@ void store_terms_of(const struct object *o, struct store_terms *ret)
 		break;
 	case KIND_TEMPLATE:
 		file_terms(o->kind, ((const struct template *)o)->spec.container, ret);
+		break;
+	case KIND_SERVICE_VERSION:
+		version_terms((const struct service_version *)o, ret);
 		break;
 	case KIND_NETWORK:
 		network_terms((const struct network *)o, ret);

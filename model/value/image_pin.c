@@ -12,8 +12,10 @@
 
 #define T struct image_pin
 static const struct field image_pin_fields[] = {
-	FIELD_STR(T, 1, platform, NULL, 0),  FIELD_STR(T, 2, id, NULL, 0),
-	FIELD_STR(T, 3, digest, NULL, 0),    FIELD_I64(T, 4, tagged_ns, NULL, 0),
+	FIELD_STR(T, 1, platform, "Platform", FIELD_OMIT),
+	FIELD_STR(T, 2, id, "ID", FIELD_OMIT),
+	FIELD_STR(T, 3, digest, "Digest", FIELD_OMIT),
+	FIELD_I64(T, 4, tagged_ns, NULL, 0),
 	FIELD_STR(T, 5, loaded_id, NULL, 0),
 };
 #undef T

@@ -62,6 +62,10 @@ struct plan_change {
 	char *from, *to; /* NULL if the field or list item would be added, or removed */
 };
 extern const struct table plan_change_table;
+struct plan_changes {
+	struct plan_change *v;
+	size_t n;
+};
 
 struct plan_service {
 	char *id; /* NULL if the service would be created */
@@ -72,7 +76,7 @@ struct plan_service {
 	char *update_state; /* the update's final state; NULL if there would be no update */
 	char *message;      /* the update's final message, or NULL */
 	LIST_OF(struct plan_task) tasks;
-	LIST_OF(struct plan_change) changes;
+	struct plan_changes changes;
 	char *image; /* set if the service is new or its image would change */
 };
 extern const struct table plan_service_table;

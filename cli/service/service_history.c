@@ -1,0 +1,126 @@
+/*
+ * `service history`: the versions of a service, newest first.
+ */
+#include "cli/service/service_history.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "cli/text.h"
+#include "model/wire/spec_diff.h"
+#include "model/wire/versions.h"
+
+#define VERSION_CELL_WIDTH 50
+
+static const struct column version_columns[] = {
+	{"Version", "VERSION", true},       {"CreatedSince", "CREATED", true},
+	{"Caller", "CALLER", true},         {"Image", "IMAGE", true},
+	{"ImageID", "IMAGE ID", true},      {"Result", "RESULT", true},
+	{"Changes", "CHANGES", true},       {"Note", "NOTE", true},
+	{"CreatedAt", "CREATED AT", false},
+};
+
+static int versions_get(struct cli *c, const char *service, struct version_list *ret, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	path_add(&path, "/services/%/history", service);
+	rc = call_get(c, buf_text(&path), &version_list_table, ret, e);
+	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+		return err_set(e, -ENOSYS,
+			       "a service's history requires Shoal 0.3.0 or later, which this "
+			       "daemon does not run: upgrade all managers first");
+	return rc;
+}
+
+/* Returns the image's ID, or its digest if only that is known, or "". */
+static const char *version_build(const struct version_view *v)
+{
+	const char *digest = strchr(str_or_empty(v->image), '@');
+
+	if (v->images.n)
+		return v->images.v[0].id ? v->images.v[0].id : str_or_empty(v->images.v[0].digest);
+	return digest ? digest + 1 : "";
+}
+
+static void version_row_fill(json_t *row, const struct version_view *v, bool whole)
+{
+	auto_buf changes = BUF_INIT(LIMIT_HTTP_ANSWER), note = BUF_INIT(LIMIT_HTTP_ANSWER);
+	size_t width = whole ? SIZE_MAX : (size_t)VERSION_CELL_WIDTH;
+	const char *image = str_or_empty(v->image);
+	char when[TEXT_SHORT];
+
+	LIST_EACH (change, &v->changes)
+		(void)buf_addf(&changes, "%s%s", changes.len ? ", " : "",
+			       spec_diff_short(str_or_empty(change->field)));
+	STRS_EACH (what, &v->missing)
+		(void)buf_addf(&note, "; %s is gone", what);
+	if (v->image_absent)
+		(void)buf_adds(&note, "; image is not on this manager");
+	if (v->restores)
+		(void)buf_addf(&note, "; rollback to %" PRIu64, v->restores);
+	if (v->message)
+		(void)buf_addf(&note, "; %s", v->message);
+	cell_format(row, "Version", "%" PRIu64, v->number);
+	duration_human(clock_wall_ns() - v->created, when);
+	cell_format(row, "CreatedSince", "%s ago", when);
+	time_local(v->created, when);
+	cell_text(row, "CreatedAt", when);
+	cell_text(row, "Caller", v->caller);
+	cell_take(row, "Image", xstrndup(image, strcspn(image, "@")));
+	cell_take(row, "ImageID", id_short(version_build(v), whole));
+	cell_text(row, "Result", v->result);
+	cell_take(row, "Changes", text_cut(buf_text(&changes), width));
+	cell_take(row, "Note", text_cut(note.len ? buf_text(&note) + strlen("; ") : "", width));
+}
+
+int cli_service_history(struct cli *c, const struct flags *f)
+{
+	struct version_list all = {0};
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	if (versions_get(c, f->args[0], &all, &e) < 0)
+		return cli_fail(c, &e);
+	listing_init(&l, version_columns, ARRAY_LEN(version_columns), "Version");
+	LIST_EACH (v, &all.versions)
+		version_row_fill(listing_row(&l), v, flag_true(f, "no-trunc"));
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&version_list_table, &all);
+	return status;
+}
+
+int service_rollback_target(struct cli *c, const struct flags *f, const char **ret, struct err *e)
+{
+	struct version_list all = {0};
+	int rc;
+
+	*ret = "previous";
+	if (!flag_is_set(f, "to"))
+		return 0;
+	*ret = flag_text(f, "to");
+	rc = versions_get(c, f->args[0], &all, e);
+	LIST_EACH (v, &all.versions) {
+		if (v->number != (uint64_t)flag_get(f, "to")->number)
+			continue;
+		if (strs_has(&v->missing, "image"))
+			rc = err_set(e, -ENOENT,
+				     "cannot roll back service %s to version %s: its image %s is "
+				     "gone; load it again, or choose another version",
+				     f->args[0], *ret, version_build(v));
+		else if (v->image_absent)
+			(void)fprintf(c->err,
+				      "warning: the image of version %s is not on this manager; "
+				      "its tasks fail unless another node has it\n",
+				      *ret);
+	}
+	table_done(&version_list_table, &all);
+	return rc;
+}

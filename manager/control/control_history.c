@@ -1,0 +1,143 @@
+/*
+ * Recording who changed a service, and returning to a version. See control_history.h.
+ */
+#include "manager/control/control_history.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/swarm/versions.h"
+#include "base/mem.h"
+#include "manager/access/policy.h"
+#include "manager/rules/service_history.h"
+#include "manager/rules/service_images.h"
+#include "model/swarm/grant.h"
+
+/* Returns "token ci", "uid 0" and so on, or NULL if the caller is unknown. Free the result. */
+static char *history_caller(const struct caller *caller)
+{
+	if (!caller || caller->kind == CALLER_UNKNOWN)
+		return NULL;
+	if (!str_is_set(caller->name))
+		return xstrdup(caller_kind_text(caller->kind));
+	if (caller->kind == CALLER_SOCKET)
+		return xstrdup(caller->name);
+	return xasprintf("%s %s", caller_kind_text(caller->kind), caller->name);
+}
+
+static bool history_tag_is_checked(const struct control *c, const struct service *s)
+{
+	const struct object *last = c->out->n ? c->out->v[c->out->n - 1].object : NULL;
+	const struct template *t = (const struct template *)last;
+
+	return last && last->kind == KIND_TEMPLATE && t->image_check &&
+	       strcmp(t->service, s->o.id) == 0;
+}
+
+void control_history_record(struct control *c, const struct control_request *r,
+			    const struct service *old, struct service *s)
+{
+	auto_free char *caller = history_caller(r->caller);
+	const struct version_cause cause = {.caller = caller,
+					    .now_ns = c->now_ns,
+					    .rollback = r->rollback,
+					    .restores = r->to_version};
+	bool redeploys = history_tag_is_checked(c, s);
+
+	if (old)
+		service_history_record(c->view, old, s, &cause, c->out);
+	else
+		service_history_begin(c->view, s, &cause);
+	if (redeploys)
+		str_set(&s->origin->redeployer, caller);
+}
+
+/* Old contents of a secret are not kept for the history, because they are revoked credentials. */
+static void history_secrets_renew(struct control *c, struct container_spec *container)
+{
+	LIST_EACH (ref, &container->secrets) {
+		const struct object *now = service_version_secret(c->view, ref);
+
+		if (!now || strcmp(now->id, ref->id) == 0 || !access_sees(c->token, c->view, now))
+			continue;
+		str_set(&ref->id, now->id);
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("secret %s has been replaced since that version, so the tasks "
+				  "get its current content",
+				  ref->name);
+	}
+}
+
+static bool history_pins_agree(const struct image_pins *wanted, const struct image_pins *has)
+{
+	LIST_EACH (pin, &wanted->all) {
+		const struct image_pin *other = image_pins_find(has, str_or_empty(pin->platform));
+
+		if (!other || !image_pin_same(pin, other))
+			return false;
+	}
+	return true;
+}
+
+void control_history_keep_build(const struct store *view, struct service *s)
+{
+	struct task_spec *spec = &s->previous_spec->task;
+	const struct template *t;
+	struct store_walk w;
+
+	for (store_walk_service_templates(&w, view, s->o.id); (t = store_walk_next(&w));)
+		if (task_specs_compatible(&t->spec, spec) &&
+		    !history_pins_agree(&s->previous_images, &t->images))
+			spec->image_revision = service_image_revision_next(view, s);
+}
+
+static int history_stage(struct control *c, struct service *s, uint64_t number, struct err *e)
+{
+	const struct service_version *v = service_version_find(c->view, s->o.id, number);
+	struct service_version current;
+	struct strs missing = {0};
+	int rc = 0;
+
+	service_version_current(c->view, s, &current);
+	if (number == current.origin.number)
+		return err_set(e, -EINVAL, "it is the current version");
+	if (!v)
+		return err_set(e, -EINVAL,
+			       "it is not in the history; see `shoal service history %s`",
+			       s->spec.name);
+	if (!v->spec || !v->spec->task.container)
+		return err_set(e, -EINVAL,
+			       "its specification was not kept, because it exceeds %u KiB; deploy "
+			       "it again",
+			       LIMIT_VERSION_SPEC >> 10);
+	if (!access_sees_named(c->token, KIND_SERVICE, NULL,
+			       strmap_get(&v->spec->labels, LABEL_STACK)))
+		return err_set(e, -EACCES,
+			       "it was outside the token's stacks, so only an admin may");
+	service_version_missing(c->view, v->spec, &missing);
+	if (missing.n)
+		rc = err_set(e, -EINVAL,
+			     "its %s is gone; choose another version, or deploy it again",
+			     missing.v[0]);
+	strs_done(&missing);
+	if (rc < 0)
+		return rc;
+	table_free(&service_spec_table, s->previous_spec);
+	s->previous_spec = table_dup(&service_spec_table, v->spec);
+	table_done(&service_mode_table, &s->previous_spec->mode);
+	table_copy(&service_mode_table, &s->previous_spec->mode, &s->spec.mode);
+	table_done(&image_pins_table, &s->previous_images);
+	table_copy(&image_pins_table, &s->previous_images, &v->images);
+	history_secrets_renew(c, s->previous_spec->task.container);
+	return access_is_scoped(c->token)
+		       ? policy_service_check(c->token, c->view, s->previous_spec, e)
+		       : 0;
+}
+
+int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e)
+{
+	if (history_stage(c, s, number, e) < 0)
+		return err_wrap(e, "cannot roll back service %s to version %" PRIu64, s->spec.name,
+				number);
+	return 0;
+}

@@ -1,0 +1,23 @@
+/*
+ * The part that a service's history has in requests.
+ *
+ * A rollback to a numbered version is an ordinary rollback of a copy of the service whose previous
+ * spec is that version. It therefore has the same checks, and keeps sticky slots in the same way.
+ */
+#pragma once
+
+#include "manager/control/control.h"
+
+/* Records the request's change from `old` to `s`. `old` is NULL for a new service. */
+void control_history_record(struct control *c, const struct control_request *r,
+			    const struct service *old, struct service *s);
+/*
+ * Makes a version the previous spec of `s`, with the current scale, if the caller may deploy it and
+ * what it needs still exists. On failure the caller must discard `s`.
+ */
+int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e);
+/*
+ * Makes a rollback restore the previous spec's own build. A later version may have the same spec
+ * and another build, and its template would otherwise be reused.
+ */
+void control_history_keep_build(const struct store *view, struct service *s);

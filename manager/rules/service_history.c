@@ -1,0 +1,242 @@
+/*
+ * Recording and reading the versions of a service. See service_history.h.
+ */
+#include "manager/rules/service_history.h"
+
+#include <string.h>
+
+#include "base/limits/swarm/versions.h"
+#include "base/mem.h"
+#include "manager/rules/service_images.h"
+#include "manager/store/store_owned.h"
+#include "model/swarm/deployment.h"
+
+/* ---- Reading ---- */
+
+static const char *version_result(const struct service *s, char **ret_message)
+{
+	const struct deployment *d = service_deployment(s);
+	const struct update_status *u = s->update_status;
+
+	if (d && !d->rolled_back) {
+		*ret_message = d->state == DEPLOYMENT_FAILED ? d->message : NULL;
+		return d->state == DEPLOYMENT_FAILED      ? "failed"
+		       : d->state == DEPLOYMENT_SUCCEEDED ? "succeeded"
+		       : d->state == DEPLOYMENT_HOLDING   ? "holding"
+							  : "progressing";
+	}
+	/* After an automatic rollback, the deployment still describes the version that failed. */
+	if (update_is_in_progress(u))
+		return "progressing";
+	if (!update_is_open(u))
+		return d || u ? "succeeded" : NULL;
+	*ret_message = u->message;
+	return "failed";
+}
+
+/* An older leader changes a service without recording it, so the caller may be unknown. */
+static struct version_origin version_origin_borrow(const struct service *s,
+						   const struct template *t)
+{
+	if (s->origin && s->origin->template_version == s->template_version)
+		return *s->origin;
+	return (struct version_origin){.number = s->origin ? s->origin->number + 1 : 1,
+				       .at = t ? t->o.created : s->o.created,
+				       .template_version = s->template_version};
+}
+
+void service_version_current(const struct store *view, const struct service *s,
+			     struct service_version *ret)
+{
+	const struct template *t = store_template(view, s->o.id, s->template_version);
+
+	*ret = (struct service_version){.service = s->o.id,
+					.origin = version_origin_borrow(s, t),
+					.spec = (struct service_spec *)(uintptr_t)&s->spec};
+	ret->result = (char *)(uintptr_t)version_result(s, &ret->message);
+	if (s->spec.task.container)
+		ret->image = s->spec.task.container->image;
+	if (t)
+		ret->images = t->images;
+}
+
+const struct service_version *service_version_find(const struct store *view, const char *service,
+						   uint64_t number)
+{
+	char id[TEMPLATE_ID_MAX];
+
+	template_id(service, number, id);
+	return (const struct service_version *)store_get(view, KIND_SERVICE_VERSION, id);
+}
+
+const struct object *service_version_secret(const struct store *view, const struct secret_ref *ref)
+{
+	const struct object *same = store_get(view, KIND_SECRET, ref->id);
+
+	return same ? same : store_named(view, KIND_SECRET, ref->name);
+}
+
+void service_version_missing(const struct store *view, const struct service_spec *spec,
+			     struct strs *ret)
+{
+	LIST_EACH (a, &spec->task.networks) {
+		const struct network *n = store_network(view, a->target);
+
+		if (!network_is_predefined(a->target) && (!n || n->pending_delete))
+			*LIST_ADD(ret) = xasprintf("network %s", a->target);
+	}
+	if (!spec->task.container)
+		return;
+	LIST_EACH (r, &spec->task.container->secrets)
+		if (!service_version_secret(view, r))
+			*LIST_ADD(ret) = xasprintf("secret %s", r->name);
+	LIST_EACH (r, &spec->task.container->configs)
+		if (!store_get(view, KIND_CONFIG, r->id))
+			*LIST_ADD(ret) = xasprintf("config %s", r->name);
+}
+
+void service_history_images(const struct store *view, struct strs *ret)
+{
+	const struct service_version *v;
+	struct store_walk w;
+	size_t n = 0;
+
+	for (store_walk_kind(&w, view, KIND_SERVICE_VERSION); (v = store_walk_next(&w));) {
+		const struct service *s = store_service(view, v->service);
+
+		if (!s || s->pending_delete)
+			continue;
+		LIST_EACH (pin, &v->images.all) {
+			if (!pin->id || pin->digest)
+				continue;
+			if (n++ == LIMIT_VERSION_IMAGES)
+				return;
+			strs_add(ret, pin->id);
+		}
+	}
+}
+
+/* ---- Recording ---- */
+
+/* Returns a shallow copy without registry credentials. It points to `container`. */
+static struct service_spec version_spec_borrow(const struct service_spec *from,
+					       struct container_spec *container)
+{
+	struct service_spec ret = *from;
+
+	if (ret.task.container) {
+		*container = *ret.task.container;
+		container->registry_auth = (struct bytes){0};
+		ret.task.container = container;
+	}
+	return ret;
+}
+
+static bool version_specs_equal(const struct service_spec *a, const struct service_spec *b)
+{
+	struct container_spec container_a, container_b;
+	struct service_spec x = version_spec_borrow(a, &container_a);
+	struct service_spec y = version_spec_borrow(b, &container_b);
+	struct endpoint_spec no_ports = {0};
+
+	x.mode = y.mode; /* only its counts can change */
+	x.endpoint = x.endpoint ? x.endpoint : &no_ports;
+	y.endpoint = y.endpoint ? y.endpoint : &no_ports;
+	return table_equal(&service_spec_table, &x, &y);
+}
+
+/* Returns the number of the latest replaced version with the service's spec, or 0. */
+static uint64_t version_like(const struct store *view, const struct service *s)
+{
+	const struct service_version *v;
+	struct store_walk w;
+	uint64_t ret = 0;
+
+	for (store_walk_owned(&w, view, KIND_SERVICE_VERSION, s->o.id); (v = store_walk_next(&w));)
+		if (v->origin.number > ret && v->spec && version_specs_equal(v->spec, &s->spec))
+			ret = v->origin.number;
+	return ret;
+}
+
+/* Sets the result of the version `was`, which `s` has replaced. */
+static void version_conclude(const struct service_version *was, const struct service *s,
+			     bool rollback, struct service_version *ret)
+{
+	const struct deployment *d = service_deployment(s);
+	const char *result = was->result, *message = was->message;
+
+	if (result && strcmp(result, "succeeded") != 0) {
+		if (rollback)
+			result = "rolled-back";
+		else if (strcmp(result, "failed") != 0)
+			result = "superseded";
+	}
+	if (rollback && d && d->rolled_back)
+		message = d->message;
+	str_set(&ret->result, result);
+	str_set(&ret->message, message);
+}
+
+static struct service_version *version_make(const struct service_version *was, int64_t now_ns)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_VERSION_SPEC);
+	struct container_spec container;
+	const struct service_spec spec = version_spec_borrow(was->spec, &container);
+	char id[TEMPLATE_ID_MAX];
+	struct service_version *v;
+
+	template_id(was->service, was->origin.number, id);
+	v = object_new(KIND_SERVICE_VERSION, id, now_ns);
+	v->service = xstrdup(was->service);
+	table_copy(&version_origin_table, &v->origin, &was->origin);
+	str_set(&v->image, was->image);
+	if (tlv_write(&service_spec_table, &spec, &bytes) == 0)
+		v->spec = table_dup(&service_spec_table, &spec);
+	return v;
+}
+
+static void version_origin_set(struct service *s, uint64_t number,
+			       const struct version_cause *cause)
+{
+	struct version_origin *origin = xcalloc(1, sizeof *origin);
+
+	origin->number = number;
+	origin->at = cause->now_ns;
+	origin->template_version = s->template_version;
+	str_set(&origin->caller, cause->caller);
+	table_free(&version_origin_table, s->origin);
+	s->origin = origin;
+}
+
+void service_history_begin(const struct store *view, struct service *s,
+			   const struct version_cause *cause)
+{
+	version_origin_set(s, 1, cause);
+	s->origin->template_version = store_version(view); /* that of its first template */
+}
+
+void service_history_record(const struct store *view, const struct service *old, struct service *s,
+			    const struct version_cause *cause, struct changes *out)
+{
+	struct service_version was, *replaced;
+	const struct service_version *v;
+	struct store_walk w;
+
+	service_version_current(view, old, &was);
+	if (version_specs_equal(&old->spec, &s->spec)) {
+		was.origin.template_version = s->template_version;
+		table_free(&version_origin_table, s->origin);
+		s->origin = table_dup(&version_origin_table, &was.origin);
+		return;
+	}
+	replaced = version_make(&was, cause->now_ns);
+	service_images_save(view, old, &replaced->images);
+	version_conclude(&was, s, cause->rollback, replaced);
+	changes_create(out, &replaced->o);
+	version_origin_set(s, was.origin.number + 1, cause);
+	if (cause->rollback)
+		s->origin->restores = cause->restores ? cause->restores : version_like(view, s);
+	for (store_walk_owned(&w, view, KIND_SERVICE_VERSION, s->o.id); (v = store_walk_next(&w));)
+		if (v->origin.number + LIMIT_VERSIONS <= s->origin->number)
+			changes_delete(out, &v->o);
+}

@@ -1,0 +1,48 @@
+/*
+ * Recording and reading the versions of a service (model/swarm/version.h).
+ *
+ * A version's result is the state of its deployment: "progressing", "holding", "succeeded" or
+ * "failed". If it was replaced before it had succeeded, the result may also be "rolled-back" or
+ * "superseded". A job has none, and neither has a service that an earlier release created.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/swarm/version.h"
+
+#define VERSION_CALLER_UPDATER "automatic rollback"
+
+/* What has changed a service. */
+struct version_cause {
+	const char *caller; /* NULL if unknown */
+	int64_t now_ns;
+	bool rollback;
+	uint64_t restores; /* the rollback's target; if 0, it is looked up */
+};
+
+/* Makes a new service version 1. */
+void service_history_begin(const struct store *view, struct service *s,
+			   const struct version_cause *cause);
+/*
+ * Gives `s`, the changed copy of `old`, a new version unless they differ only in scale or registry
+ * credentials. Adds the replaced version to `out`, and deletes the oldest beyond LIMIT_VERSIONS.
+ */
+void service_history_record(const struct store *view, const struct service *old, struct service *s,
+			    const struct version_cause *cause, struct changes *out);
+
+/* Describes the current version. `ret` borrows from `s` and the store. */
+void service_version_current(const struct store *view, const struct service *s,
+			     struct service_version *ret);
+/* Returns a replaced version, or NULL. */
+const struct service_version *service_version_find(const struct store *view, const char *service,
+						   uint64_t number);
+/*
+ * Returns the secret that a restored version gets for `ref`: the same one or, if that is gone, the
+ * one that has its name now. Returns NULL if there is neither.
+ */
+const struct object *service_version_secret(const struct store *view, const struct secret_ref *ref);
+/* Appends "network ID", "secret NAME" or "config NAME" for each that `spec` needs and is gone. */
+void service_version_missing(const struct store *view, const struct service_spec *spec,
+			     struct strs *ret);
+/* Appends the IDs of the images that replaced versions ran and no registry is known to have. */
+void service_history_images(const struct store *view, struct strs *ret);
