@@ -38,8 +38,8 @@ paths:
           schema: {type: integer, format: int64}
         - name: rollback
           in: query
-          description: With `previous`, plans a rollback and ignores the body.
-          schema: {type: string, enum: [previous, none]}
+          description: With `previous` or a version's number, plans a rollback and ignores the body.
+          schema: {type: string, pattern: "^(previous|none|[1-9][0-9]*)$"}
       requestBody:
         content:
           application/json:
@@ -158,6 +158,24 @@ paths:
                 properties:
                   Warnings: {type: array, nullable: true, items: {type: string}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/history:
+    get:
+      operationId: ServiceHistory
+      summary: List a service's versions
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      responses:
+        "200":
+          description: The last 10 versions, newest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Versions: {type: array, items: {$ref: "#/components/schemas/ServiceVersion"}}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
@@ -730,6 +748,36 @@ components:
         Services: {type: array, items: {$ref: "#/components/schemas/PlanService"}}
         RotatedSecrets: {type: array, items: {type: string}, description: Secrets that would get new content.}
         RotatedConfigs: {type: array, items: {type: string}, description: Configs that would get new content.}
+        Warnings: {type: array, items: {type: string}, description: The warnings that the requests would get.}
+
+    Change:
+      type: object
+      properties:
+        Field: {type: string, description: "A path in `ServiceSpec`, or `ImageID`."}
+        From: {type: string, description: Absent if the field is added.}
+        To: {type: string, description: Absent if the field is removed.}
+
+    ServiceVersion:
+      type: object
+      properties:
+        Number: {type: integer, format: int64}
+        Current: {type: boolean}
+        CreatedAt: {type: string, format: date-time}
+        Caller: {type: string}
+        Restores: {type: integer, format: int64, description: The version that a rollback returned to.}
+        Result: {type: string, enum: [progressing, holding, succeeded, failed, rolled-back, superseded]}
+        Message: {type: string, description: Why it failed.}
+        Image: {type: string}
+        Images:
+          type: array
+          description: What the image's tag was resolved to.
+          items:
+            type: object
+            properties: {Platform: {type: string}, ID: {type: string}, Digest: {type: string}}
+        Missing: {type: array, items: {type: string}, description: What a rollback needs and is gone.}
+        ImageAbsent: {type: boolean, description: "This manager lacks the image, but another node may have it."}
+        Changes: {type: array, items: {$ref: "#/components/schemas/Change"}, description: From the version before.}
+        Spec: {type: object, description: The `ServiceSpec`.}
 
     PlanService:
       type: object
@@ -737,6 +785,8 @@ components:
         ID: {type: string, description: Absent if the service would be created.}
         Name: {type: string}
         Action: {type: string, enum: [create, update, remove, none]}
+        Changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
+        NewImage: {type: string, description: "The image, if it is new to the service."}
         Create: {type: integer, description: Tasks that would be added.}
         Replace: {type: integer, description: Tasks that would be replaced.}
         Stay: {type: integer, description: Tasks that would keep running.}
