@@ -234,6 +234,18 @@ static bool merge_is_whole(const char *key)
 	       strcmp(key, "test") == 0;
 }
 
+/* Removes the keys with !reset from a map that had nothing to be merged into. */
+static void resets_remove(struct compose_node *map)
+{
+	for (size_t i = map->type == COMPOSE_MAP ? map->n : 0; i-- > 0;) {
+		auto_free char *key =
+			map->v[i]->tag == COMPOSE_RESET ? xstrdup(map->v[i]->key) : NULL;
+
+		if (key)
+			compose_remove(map, key);
+	}
+}
+
 static int child_merge(struct compose_node *base, const struct compose_node *over, size_t *budget,
 		       struct err *e)
 {
@@ -256,6 +268,8 @@ static int child_merge(struct compose_node *base, const struct compose_node *ove
 	if (!copy)
 		return merge_full(e, over);
 	copy->tag = COMPOSE_MERGE;
+	if (strcmp(over->key, "services") == 0)
+		resets_remove(copy);
 	compose_put(base, over->key, copy);
 	return 0;
 }

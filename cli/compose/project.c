@@ -192,13 +192,15 @@ static int services_shape(struct compose_node *root, struct err *e)
 
 	if (root->type != COMPOSE_MAP)
 		return compose_err(e, root, "a Compose file must be a map");
-	if (!services || services->type == COMPOSE_NULL)
+	if (!services || services->type == COMPOSE_NULL || services->tag == COMPOSE_RESET)
 		return 0;
 	if (services->type != COMPOSE_MAP)
 		return compose_err(e, services, "services must be a map");
 	for (size_t i = 0; rc == 0 && i < services->n; i++) {
 		struct compose_node *s = services->v[i];
 
+		if (s->tag == COMPOSE_RESET)
+			continue;
 		if (s->type != COMPOSE_MAP)
 			return compose_err(e, s, "services.%s must be a map", s->key);
 		rc = compose_shape(s, e);
@@ -278,7 +280,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	if (rc < 0)
 		return rc;
 	*ret = compose_get(compose_get((*ret_file)->root, "services"), name->text);
-	if (!*ret)
+	if (!*ret || (*ret)->type != COMPOSE_MAP)
 		return compose_err(e, name, "extends: there is no service %s in %s", name->text,
 				   (*ret_file)->name);
 	return 0;

@@ -215,6 +215,21 @@ static void files_go_over_one_another(void **state)
 	unmake(&m);
 }
 
+static void reset_removes_a_service(void **state)
+{
+	static const struct memory_file files[] = {
+		{"a.yml", "services:\n  a: {image: i}\n  b: {image: i}\n  c: !reset null\n"},
+		{"b.yml", "services:\n  b: !reset null\n  d: !reset\n"},
+		{NULL, NULL},
+	};
+	struct made m;
+
+	make(&m, files, NULL);
+	assert_sound(&m);
+	assert_int_equal(m.s.services.n, 1);
+	unmake(&m);
+}
+
 static void services_extend_others(void **state)
 {
 	static const struct memory_file files[] = {
@@ -709,6 +724,7 @@ int main(void)
 		TEST(all_problems_are_told_at_once),
 		TEST(anchors_aliases_and_merge_keys),
 		TEST(files_go_over_one_another),
+		TEST(reset_removes_a_service),
 		TEST(services_extend_others),
 		TEST(profiles_choose_services),
 		TEST(dot_env_is_below_the_environment),
