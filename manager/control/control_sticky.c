@@ -23,11 +23,11 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 	auto_free char *warning = NULL;
 
 	if (!volume || !spec->mode.replicated || strmap_get(&spec->labels, STICKY_LABEL) ||
-	    (placement && placement->constraints.n))
+	    (placement && placement->constraints.n && service_has_one_node(c->view, &spec->task)))
 		return;
 	warning = xasprintf("service %s uses the local volume %.200s: a task that moves to another "
 			    "node starts with an empty one. Add the label " STICKY_LABEL
-			    "=true or a placement constraint; set the label to false if this is "
+			    "=true or constrain it to one node; set the label to false if this is "
 			    "intended",
 			    spec->name, volume);
 	strs_add(&c->answer->warnings, warning);

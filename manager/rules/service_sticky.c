@@ -10,6 +10,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "scheduler/scheduler.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
 #include "model/service/placeholder.h"
@@ -146,6 +147,17 @@ static bool stores_on_node(const struct service_spec *spec)
 			    : strcmp(str_or_empty(m->type), "bind") == 0 && !m->read_only)
 			return true;
 	return false;
+}
+
+bool service_has_one_node(const struct store *s, const struct task_spec *spec)
+{
+	const struct node *n;
+	struct store_walk w;
+	size_t count = 0;
+
+	for (store_walk_kind(&w, s, KIND_NODE); count < 2 && (n = store_walk_next(&w));)
+		count += scheduler_allows(spec, n);
+	return count < 2;
 }
 
 bool service_has_bindings(const struct service *svc)

@@ -16,6 +16,8 @@ struct sticky_status *service_sticky_derive(const struct store *s, const struct 
  */
 void service_sticky_keep(struct service *s, struct service_spec *to);
 
+/* Returns whether the constraints and platforms leave at most one node, available or not. */
+bool service_has_one_node(const struct store *s, const struct task_spec *spec);
 /* Returns whether removing the service would leave data behind on the nodes of its slots. */
 bool service_has_bindings(const struct service *svc);
 /*
