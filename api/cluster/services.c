@@ -14,6 +14,8 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/nickname.h"
+#include "model/service/schedule.h"
+#include "model/value/one_off.h"
 
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {
@@ -21,6 +23,7 @@ struct service_view {
 	struct service_spec *rollback;
 	struct image_pins images, previous_images;
 	struct service_status *status;
+	bool image_check;
 };
 #define T struct service_view
 static const struct field service_view_fields[] = {
@@ -39,6 +42,8 @@ static const struct field service_view_fields[] = {
 	FIELD_PTR(T, 0, s.autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 0, s.sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
+	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
+	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
 	FIELD_PTR(T, 0, status, "ServiceStatus", FIELD_OMIT, service_status),
 };
 #undef T
@@ -61,12 +66,22 @@ static void service_write(const struct store *store, const struct service *s,
 	struct service_view view = {.s = *s, .status = status};
 	struct spec_shown storage, previous_storage;
 	struct service_spec previous;
+	struct job_schedule schedule;
+	struct job_status job;
 	const struct template *t =
 		store ? store_template(store, s->o.id, s->template_version) : NULL;
 
 	if (t) {
 		view.images = t->images;
+		view.image_check = t->image_check && t->images.all.n; /* only pins are checked */
 		view.previous_images = s->previous_images;
+	}
+	if (s->job && s->job->schedule) {
+		job = *s->job;
+		schedule = *job.schedule;
+		schedule.next = schedule_next(s);
+		job.schedule = &schedule;
+		view.s.job = &job;
 	}
 	networks_place(&view.s.spec);
 	spec_show_service(&view.s.spec, &storage);
@@ -336,6 +351,32 @@ static void bind_ready(struct api_req *r, struct manager *m)
 		api_control(r, &request, 200, updated_write);
 }
 
+static void service_run_ready(struct api_req *r, struct manager *m)
+{
+	const char *auth = http_req_header(r->http, "X-Registry-Auth");
+	struct one_off_request run = {0};
+	struct control_request request = {
+		.op = CONTROL_SERVICE_RUN, .id = (char *)(uintptr_t)r->vars[0], .one_off = &run};
+	const struct object *o;
+	int rc = api_resolve(r, m, KIND_SERVICE, r->vars[0], &o);
+
+	if (rc == 0 && r->body->len)
+		rc = json_read(&one_off_request_table, buf_text(r->body), r->body->len, &run,
+			       &r->err);
+	if (rc == 0)
+		rc = control_feature_check(manager_store(m), FEATURE_ONE_OFF, ONE_OFF_FEATURE,
+					   &r->err);
+	if (rc == 0 && str_is_set(auth)) {
+		run.registry_auth.n = strlen(auth);
+		run.registry_auth.p = secret_copy(auth, run.registry_auth.n);
+	}
+	if (rc < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_control(r, &request, 201, services_created_write);
+	table_done(&one_off_request_table, &run);
+}
+
 /* Read */
 
 static void services_inspect_ready(struct api_req *r, struct manager *m)
@@ -462,6 +503,7 @@ static const struct api_route routes[] = {
 	{"GET", "/services/{id}/history", api_swarm_read, API_BODY_NONE, service_history_ready},
 	{"GET", "/services/{id}/logs", api_swarm_read, API_BODY_NONE, service_logs_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
+	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},
 };
 

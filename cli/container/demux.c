@@ -36,9 +36,13 @@ static int system_take(struct demux *d, const uint8_t *p, size_t n, struct err *
 
 static int body_take(struct demux *d, const uint8_t *p, size_t n, struct err *e)
 {
+	size_t skipped = d->skip > d->seen ? (size_t)MIN_OF(d->skip - d->seen, (uint64_t)n) : 0;
+
 	if (d->head[0] == STREAM_SYSTEM)
 		return system_take(d, p, n, e);
-	return demux_put(d->head[0] == STREAM_STDOUT ? d->out : d->err, p, n, e);
+	d->seen += n;
+	return demux_put(d->head[0] == STREAM_STDOUT ? d->out : d->err, p + skipped, n - skipped,
+			 e);
 }
 
 static size_t demux_head_take(struct demux *d, const uint8_t *p, size_t n)

@@ -17,7 +17,7 @@
 #define CONVERGE \
 	DETACH, \
 	{"converge-deadline", 0, FLAG_DURATION, \
-	 "Stop waiting after this long without progress (default 10m, 0 = never)"}
+	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"}
 /* clang-format on */
 
 static const struct flag pretty_flags[] = {
@@ -262,6 +262,20 @@ static const struct flag node_update_flags[] = {
 	{"label-rm", 0, FLAG_LIST, "Remove a node label if exists"},
 	{"role", 0, FLAG_STRING, "Role of the node (worker, manager)"},
 };
+static const struct flag service_run_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Print the job's ID instead of waiting for its result"},
+	{"entrypoint", 0, FLAG_STRING, "Overwrite the entrypoint"},
+	{"env", 'e', FLAG_LIST, "Set environment variables"},
+	{"env-file", 0, FLAG_LIST, "Read in a file of environment variables"},
+	{"image", 0, FLAG_STRING, "Run this image instead of the service's"},
+	{"no-resolve-image", 0, FLAG_BOOL, "Do not query the registry for the digest of --image"},
+	{"timeout", 0, FLAG_DURATION, "Stop the task after this long (default 24h)"},
+	{"user", 'u', FLAG_STRING, "Username or UID (format: <name|uid>[:<group|gid>])"},
+	{"with-registry-auth", 0, FLAG_BOOL,
+	 "Send registry authentication details to swarm agents"},
+	{"workdir", 'w', FLAG_STRING, "Working directory inside the container"},
+};
+
 static const struct flag service_logs_flags[] = {
 	{"details", 0, FLAG_BOOL, "Show extra details provided to logs"},
 	{"follow", 'f', FLAG_BOOL, "Follow log output"},
@@ -343,7 +357,7 @@ static const struct flag stack_deploy_flags[] = {
 	PROFILE,
 	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section first"},
 	{"converge-deadline", 0, FLAG_DURATION,
-	 "Stop waiting after this long without progress (default 10m, 0 = never)"},
+	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"},
 	{"detach", 'd', FLAG_BOOL,
 	 "Exit immediately instead of waiting for the services to converge (default true)"},
 	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
@@ -456,6 +470,9 @@ static const struct command commands[] = {
 	 cli_service_rm, NO_FLAGS, 1, -1, false},
 	{"service rollback", NULL, "[OPTIONS] SERVICE", "Revert changes to a service's configuration",
 	 cli_service_rollback, F(rollback_flags), 1, 1, false},
+	{"service run", NULL, "[OPTIONS] SERVICE [COMMAND] [ARG...]",
+	 "Run a command once with a service's image and settings",
+	 cli_service_run, F(service_run_flags), 1, -1, true},
 	{"service scale", NULL, "[OPTIONS] SERVICE=REPLICAS [SERVICE=REPLICAS...]",
 	 "Scale one or multiple replicated services", cli_service_scale, F(scale_flags), 1, -1, false},
 	{"service stats", NULL, "[OPTIONS] [SERVICE...]",

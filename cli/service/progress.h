@@ -1,20 +1,18 @@
 /*
  * Waiting for a service to converge.
  *
- * This produces docker's progress lines for `service create`, `scale` and `update`. progress_take()
- * evaluates one poll and does no I/O; progress_watch() is the polling loop around it.
+ * model/service/verdict.h decides the result. progress_take() adds docker's progress lines to one
+ * poll and does no I/O; progress_wait() is the polling loop around it.
  */
 #pragma once
 
 #include "cli/cli.h"
 #include "cli/flags.h"
 #include "cli/views.h"
+#include "model/service/verdict.h"
 
 #define PROGRESS_POLL_MS 200
-#define PROGRESS_MONITOR_NS (5 * 1000000000LL) /* default time that tasks must stay up */
 #define PROGRESS_BARS 20 /* with more tasks than this, only the total is shown */
-
-enum progress_step { PROGRESS_WAIT, PROGRESS_CONVERGED, PROGRESS_FAILED };
 
 /* A timeout that restarts whenever the observed state changes. Zero it, then set `ns`. */
 struct stall_timer {
@@ -29,20 +27,20 @@ struct stall_timer {
 bool stall_timer_expired(struct stall_timer *p, const char *state, bool moves, int64_t more_ns,
 			 int64_t now_ns);
 
+/* The wait for one change of one service. */
 struct progress {
-	bool rollback;      /* set by the caller if a rollback was requested */
-	bool completes;     /* set by the caller to treat a service of any mode as a job */
-	bool job, global;   /* the service's mode */
-	uint64_t iteration; /* the job's current iteration */
-	uint64_t wanted;
-	uint64_t running;
-	int64_t converged_at;     /* monotonic ns; 0 while not converged */
-	struct strs lines;        /* the lines to show: "overall progress: ...", "1/3: ...", ... */
-	char *failure;            /* error message for PROGRESS_FAILED */
-	struct stall_timer stall; /* set by the caller; the wait fails when it expires */
+	char *id, *name;
+	struct verdict verdict;
+	enum verdict_result result;
+	struct strs lines; /* the lines to show: "overall progress: ...", "1/3: ...", ... */
 };
 
-/* Default for --converge-deadline. It exceeds the default update deadline of one task (5m). */
+/* The changes that one command has made. */
+struct progress_set {
+	LIST_OF(struct progress) all;
+};
+
+/* The least default for --converge-deadline. It exceeds the default deadline of one task (5m). */
 #define PROGRESS_STALL_NS (10 * 60 * 1000000000LL)
 
 /* Returns true if the node is not down. */
@@ -52,9 +50,9 @@ typedef bool (*progress_node_fn)(const char *node, void *data);
  * Evaluates the state polled at `now_ns` (monotonic, above 0) and fills `lines`. `tasks` are the
  * tasks of the service's current template. `data` is passed to `active`.
  */
-enum progress_step progress_take(struct progress *p, const struct service_view *service,
-				 const struct list_task_view *tasks, progress_node_fn active,
-				 void *data, int64_t now_ns);
+enum verdict_result progress_take(struct progress *p, const struct service_view *service,
+				  const struct list_task_view *tasks, progress_node_fn active,
+				  void *data, int64_t now_ns);
 void progress_done(struct progress *p);
 
 /*
@@ -64,21 +62,40 @@ void progress_done(struct progress *p);
  */
 bool progress_line_new(struct strs *printed, const char *line);
 
-/* Options of progress_watch(). */
+/* Options of progress_wait(). */
 struct progress_options {
-	bool rollback;
-	bool completes; /* wait for the tasks to complete, even if the service is not a job */
-	bool quiet;     /* print nothing but errors */
-	int64_t stall;  /* --converge-deadline in ns; 0 for no limit */
+	bool rollback; /* for progress_watch() */
+	bool detach;   /* do not wait */
+	bool quiet;    /* print nothing but errors */
+	bool stall_is_set;
+	int64_t stall; /* --converge-deadline in ns; 0 for no limit */
 };
 
+/* Adds a change that the daemon has accepted. See verdict_begin() for `before` and `sent`. */
+struct progress *progress_add(struct progress_set *set, const char *id, enum verdict_kind kind,
+			      const struct service *before, const struct service_spec *sent);
+void progress_set_done(struct progress_set *set);
+
 /*
- * Polls the service and prints its progress. Returns the exit status: 0 once it has converged, 1 if
- * it fails or times out. SIGINT ends the wait with 0, and the operation continues in the
- * background.
+ * Polls the services, and prints the progress of one after the other. Returns the exit status: 0
+ * once all have converged, or 1 as soon as one fails. SIGINT ends the wait with 0, and the
+ * operation continues in the background.
  */
+int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o);
+/* Like progress_wait(), for the current deployment of one service. */
 int progress_watch(struct cli *c, const char *service, const struct progress_options *o);
-/* Returns the options set by --quiet and --converge-deadline. */
+/*
+ * Returns true, after a pause, if a request that ended with `rc` should be repeated because the
+ * manager is unavailable. `*since` is when the outage began, in monotonic ns; start with 0.
+ */
+bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct err *e);
+/* Returns whether the error is the daemon's response that an object does not exist. */
+bool progress_is_not_found(const struct err *e);
+/* Prints why the change has failed, with the output of the task that caused it. */
+void progress_report(struct cli *c, const struct progress *p);
+/* Prints the last lines of `n` bytes of untrusted text below a title, or nothing if it is empty. */
+void progress_quote(FILE *out, const char *title, const char *text, size_t n);
+/* Returns the options set by --detach, --quiet and --converge-deadline. */
 struct progress_options progress_options_of(const struct flags *f, bool rollback);
 
 /* Returns whether a task of the job's current run has failed and will not be restarted. */

@@ -6,14 +6,20 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/limits/cli.h"
+#include "base/limits/progress.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
+#include "model/value/labels.h"
+
+#define POLLED_BEHIND 4 /* services that each round polls besides the one that is shown */
+#define REQUEST_TIMEOUT_MS (LIMIT_PROGRESS_OUTAGE_S * 1000L)
 
 static volatile sig_atomic_t interrupted;
 
@@ -43,15 +49,28 @@ static void progress_print(struct screen *s, const struct strs *lines)
 	(void)fflush(s->out);
 }
 
+/*
+ * The cursor can return only over rows that have neither wrapped nor scrolled away. Wrapping is
+ * also turned off, because a character may be two columns wide.
+ */
 static void progress_paint(struct screen *s, const struct strs *lines)
 {
+	struct winsize size = {0};
+	size_t rows;
+
+	(void)ioctl(fileno(s->out), TIOCGWINSZ, &size);
+	rows = size.ws_row > 1 ? MIN_OF(lines->n, (size_t)size.ws_row - 1) : lines->n;
 	if (s->painted)
 		(void)fprintf(s->out, "\033[%zuA", s->painted);
-	STRS_EACH (line, lines)
-		(void)fprintf(s->out, "\r\033[2K%s\n", line);
+	for (size_t i = 0; i < rows; i++) {
+		auto_free char *cut = text_cut(lines->v[i + 1 < rows ? i : lines->n - 1],
+					       size.ws_col ? size.ws_col : SIZE_MAX);
+
+		(void)fprintf(s->out, "\r\033[2K\033[?7l%s\033[?7h\n", cut);
+	}
 	(void)fprintf(s->out, "\033[J");
 	(void)fflush(s->out);
-	s->painted = lines->n;
+	s->painted = rows;
 }
 
 static void progress_show(struct screen *s, const struct strs *lines)
@@ -72,82 +91,250 @@ static bool node_active(const char *id, void *data)
 	return false;
 }
 
-static int progress_poll_once(struct cli *c, const char *id, struct progress *p,
-			      enum progress_step *ret, struct err *e)
+bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct err *e)
 {
+	/* -ENOENT is also the error for a missing socket. */
+	bool unavailable = rc == -EAGAIN || rc == -ECONNREFUSED || rc == -ECONNRESET ||
+			   rc == -ECONNABORTED || rc == -ETIMEDOUT || rc == -EHOSTUNREACH ||
+			   rc == -ENETUNREACH || (rc == -ENOENT && !progress_is_not_found(e));
+
+	if (!unavailable) {
+		*since = 0;
+		return false;
+	}
+	if (!*since) {
+		auto_free char *why = text_plain(err_text(e), "");
+
+		(void)fprintf(c->err, "warning: retrying for %d seconds: %s\n",
+			      LIMIT_PROGRESS_OUTAGE_S, why);
+		*since = clock_mono_ns();
+	}
+	if (clock_mono_ns() - *since >= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC)
+		return false;
+	(void)poll(NULL, 0, PROGRESS_POLL_MS);
+	return true;
+}
+
+bool progress_is_not_found(const struct err *e)
+{
+	return e->code == -ENOENT && strstr(err_text(e), "Error response from daemon");
+}
+
+struct waiter {
+	struct cli *c;
+	const struct progress_options *o;
+	struct progress_set *set;
+	size_t shown,
+		behind; /* the service on the screen, and the last other one that was polled */
+	struct screen screen;
+	struct list_node nodes;
+	int64_t swarm_deadline;
+};
+
+/* Returns the swarm's progress deadline in ns, or 0 if it is off or unknown. */
+static int64_t swarm_deadline_read(struct cli *c)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_t *swarm = NULL;
+	int64_t ns;
+
+	path_add(&path, "/swarm");
+	if (call_json(c, buf_text(&path), 0, &swarm, &e) < 0)
+		return 0;
+	ns = view_number(swarm, "Spec.Orchestration.ProgressDeadline");
+	json_decref(swarm);
+	return ns;
+}
+
+/* By default, the wait outlasts the managers' deadlines, so that it reports their verdict. */
+static int64_t waiter_deadline(const struct waiter *w, const struct service *s)
+{
+	int64_t label = label_number(&s->spec.labels, UPDATE_DEADLINE_LABEL);
+	int64_t longest = MAX_OF(w->swarm_deadline, label);
+
+	longest = MAX_OF(longest, w->o->stall);
+	return w->o->stall_is_set ? w->o->stall : longest + longest / 5;
+}
+
+/* Only the service that is shown has a deadline, because the others may depend on it. */
+static int waiter_poll(struct waiter *w, size_t index, struct err *e)
+{
+	struct progress *p = &w->set->all.v[index];
 	auto_buf service_path = CALL_PATH;
 	auto_buf tasks_path = CALL_PATH;
-	auto_buf nodes_path = CALL_PATH;
 	struct service_view service = {0};
 	struct list_task_view tasks = {0};
-	struct list_node nodes = {0};
-	auto_free char *filter = xasprintf("service=%s", id);
+	auto_free char *filter = xasprintf("service=%s", p->id);
 	char *filters[] = {filter};
 	int rc;
 
-	path_add(&service_path, "/services/%", id);
+	if (p->result != VERDICT_WAIT)
+		return 0;
+	path_add(&service_path, "/services/%", p->id);
 	path_add(&tasks_path, "/tasks");
-	path_add(&nodes_path, "/nodes");
-	rc = path_filters(&tasks_path, &(struct strs){filters, 1}, "_up-to-date", "true", e);
+	rc = call_get(w->c, buf_text(&service_path), &service_view_table, &service, e);
+	if (rc == 0) /* the filter would hide canaries */
+		rc = path_filters(&tasks_path, &(struct strs){filters, 1},
+				  p->verdict.kind == VERDICT_OF_SCALING ||
+						  service_canary(&service.s)
+					  ? NULL
+					  : "_up-to-date",
+				  "true", e);
 	if (rc == 0)
-		rc = call_get(c, buf_text(&service_path), &service_view_table, &service, e);
-	if (rc == 0)
-		rc = call_get(c, buf_text(&tasks_path), &list_task_view_table, &tasks, e);
-	if (rc == 0)
-		rc = call_get(c, buf_text(&nodes_path), &list_node_table, &nodes, e);
-	if (rc == 0)
-		*ret = progress_take(p, &service, &tasks, node_active, &nodes, clock_mono_ns());
+		rc = call_get(w->c, buf_text(&tasks_path), &list_task_view_table, &tasks, e);
+	if (rc == 0) {
+		p->verdict.deadline = index == w->shown ? waiter_deadline(w, &service.s) : 0;
+		(void)progress_take(p, &service, &tasks, node_active, &w->nodes, clock_mono_ns());
+	} else if (progress_is_not_found(e)) {
+		p->result = VERDICT_SUPERSEDED;
+		str_set(&p->verdict.message, "the service was removed before it had converged");
+		rc = 0;
+	}
 	table_done(&service_view_table, &service);
 	table_done(&list_task_view_table, &tasks);
-	table_done(&list_node_table, &nodes);
 	return rc;
+}
+
+static int waiter_round(struct waiter *w, struct err *e)
+{
+	size_t others = w->set->all.n - w->shown - 1;
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	path_add(&path, "/nodes");
+	rc = call_get(w->c, buf_text(&path), &list_node_table, &w->nodes, e);
+	if (rc == 0)
+		rc = waiter_poll(w, w->shown, e);
+	for (size_t i = 0; rc == 0 && i < MIN_OF(others, (size_t)POLLED_BEHIND); i++)
+		rc = waiter_poll(w, w->shown + 1 + w->behind++ % others, e);
+	table_done(&list_node_table, &w->nodes);
+	w->nodes = (struct list_node){0};
+	return rc;
+}
+
+/* Shows the progress, and moves past the services that are done. Returns true if the wait is over.
+ */
+static bool waiter_show(struct waiter *w)
+{
+	for (; w->shown < w->set->all.n; w->shown++) {
+		const struct progress *p = &w->set->all.v[w->shown];
+
+		progress_show(&w->screen, &p->lines);
+		if (p->result == VERDICT_WAIT)
+			break;
+		w->screen.painted = 0;
+		strs_done(&w->screen.printed);
+	}
+	LIST_EACH (p, &w->set->all)
+		if (p->result >= VERDICT_FAILED)
+			return true;
+	return w->shown == w->set->all.n;
+}
+
+/* Reports every service that has not simply converged. Returns the exit status. */
+static int waiter_report(struct waiter *w)
+{
+	int status = 0;
+
+	LIST_EACH (p, &w->set->all) {
+		auto_free char *name = text_plain(p->name, "");
+
+		if (p->result == VERDICT_WAIT && p->verdict.failed) {
+			p->result = VERDICT_FAILED;
+			str_set(&p->verdict.message, "service is being rolled back");
+		}
+		if (p->result >= VERDICT_FAILED) {
+			progress_report(w->c, p);
+			status = 1;
+		} else if (p->result == VERDICT_HELD) {
+			(void)fprintf(w->c->err,
+				      "%s: the canaries are ready, and the old tasks still run: "
+				      "continue with `shoal service promote %s`, or abort with "
+				      "`shoal service rollback %s`\n",
+				      name, name, name);
+		} else if (p->result == VERDICT_WAIT) {
+			(void)fprintf(w->c->err,
+				      "%s: still in progress, so its result was not checked\n",
+				      name);
+		}
+	}
+	return status;
 }
 
 struct progress_options progress_options_of(const struct flags *f, bool rollback)
 {
-	struct progress_options o = {
-		.rollback = rollback, .quiet = flag_true(f, "quiet"), .stall = PROGRESS_STALL_NS};
+	struct progress_options o = {.rollback = rollback,
+				     .detach = flag_true(f, "detach"),
+				     .quiet = flag_true(f, "quiet"),
+				     .stall_is_set = flag_is_set(f, "converge-deadline"),
+				     .stall = PROGRESS_STALL_NS};
 
-	if (flag_is_set(f, "converge-deadline"))
+	if (o.stall_is_set)
 		o.stall = flag_get(f, "converge-deadline")->number;
 	return o;
 }
 
+static int waiter_run(struct waiter *w)
+{
+	int64_t outage = 0;
+
+	w->swarm_deadline = w->o->stall_is_set ? 0 : swarm_deadline_read(w->c);
+	while (!interrupted) {
+		struct err e = ERR_INIT;
+		int rc = waiter_round(w, &e);
+
+		if (progress_outage_wait(w->c, &outage, rc, &e)) {
+			w->screen.painted = 0;
+			continue;
+		}
+		if (rc < 0)
+			(void)cli_fail(w->c, &e);
+		if (rc < 0 || waiter_show(w))
+			return waiter_report(w) || rc < 0;
+		(void)poll(NULL, 0, PROGRESS_POLL_MS);
+	}
+	(void)fprintf(w->c->out,
+		      "Operation continuing in background.\n"
+		      "Use `shoal service ps %s` to check progress.\n",
+		      w->set->all.v[w->shown].id);
+	return waiter_report(w);
+}
+
+int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o)
+{
+	struct sigaction action = {.sa_handler = progress_on_interrupt}, before;
+	struct waiter w = {.c = c,
+			   .o = o,
+			   .set = set,
+			   .screen = {.out = c->out,
+				      .tty = !o->quiet && isatty(fileno(c->out)),
+				      .quiet = o->quiet}};
+	long timeout_ms = c->timeout_ms;
+	int status;
+
+	(void)fflush(c->out);
+	if (set->all.n && o->detach)
+		(void)fprintf(c->err, "Nothing was checked: use --detach=false to wait for the "
+				      "result, or see `shoal status`.\n");
+	if (!set->all.n || o->detach)
+		return 0;
+	sigaction(SIGINT, &action, &before);
+	c->timeout_ms = REQUEST_TIMEOUT_MS;
+	status = waiter_run(&w);
+	c->timeout_ms = timeout_ms;
+	sigaction(SIGINT, &before, NULL);
+	strs_done(&w.screen.printed);
+	return status;
+}
+
 int progress_watch(struct cli *c, const char *service, const struct progress_options *o)
 {
-	struct sigaction action = {.sa_handler = progress_on_interrupt};
-	struct sigaction before;
-	struct screen screen = {
-		.out = c->out, .tty = !o->quiet && isatty(fileno(c->out)), .quiet = o->quiet};
-	enum progress_step step = PROGRESS_WAIT;
-	struct progress p = {
-		.rollback = o->rollback, .completes = o->completes, .stall = {.ns = o->stall}};
-	struct err e = ERR_INIT;
-	int status = 0;
+	CLEANUP(progress_set_done) struct progress_set set = {0};
 
-	sigaction(SIGINT, &action, &before);
-	while (step == PROGRESS_WAIT && !interrupted && status == 0) {
-		if (progress_poll_once(c, service, &p, &step, &e) < 0) {
-			status = cli_fail(c, &e);
-			break;
-		}
-		progress_show(&screen, &p.lines);
-		if (step == PROGRESS_WAIT)
-			(void)poll(NULL, 0, PROGRESS_POLL_MS);
-	}
-	if (step == PROGRESS_FAILED) {
-		auto_free char *failure = text_plain_lines(p.failure);
-
-		(void)fprintf(c->err, "%s\n", failure);
-		status = 1;
-	}
-	if (interrupted && step == PROGRESS_WAIT)
-		(void)fprintf(c->out,
-			      "Operation continuing in background.\n"
-			      "Use `shoal service ps %s` to check progress.\n",
-			      service);
-	sigaction(SIGINT, &before, NULL);
-	strs_done(&screen.printed);
-	progress_done(&p);
-	return status;
+	*LIST_ADD(&set.all) = (struct progress){.id = xstrdup(service),
+						.name = xstrdup(service),
+						.verdict.kind = o->rollback ? VERDICT_OF_ROLLBACK
+									    : VERDICT_OF_UPDATE};
+	return progress_wait(c, &set, o);
 }

@@ -19,9 +19,11 @@ static void service_warn(struct cli *c, const struct strs *warnings)
 		(void)fprintf(c->err, "%s\n", text);
 }
 
-static int service_create(struct cli *c, const struct flags *f, struct id_view *ret, struct err *e)
+static int service_create(struct cli *c, const struct flags *f, struct progress_set *made,
+			  struct err *e)
 {
 	struct service_spec spec = {0};
+	struct id_view created = {0};
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	int rc = service_spec_fill(c, f, &spec, e);
@@ -34,26 +36,26 @@ static int service_create(struct cli *c, const struct flags *f, struct id_view *
 	if (rc == 0 && flag_true(f, "with-registry-auth"))
 		credentials_attach(c, spec.task.container->image);
 	if (rc == 0)
-		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
+		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, &created, e);
+	if (rc == 0) {
+		service_warn(c, &created.warnings);
+		(void)fprintf(c->out, "%s\n", str_or_empty(created.id));
+	}
+	if (rc == 0 && created.id)
+		(void)progress_add(made, created.id, VERDICT_OF_UPDATE, NULL, &spec);
+	table_done(&id_view_table, &created);
 	table_done(&service_spec_table, &spec);
 	return rc;
 }
 
 int cli_service_create(struct cli *c, const struct flags *f)
 {
+	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct progress_options options = progress_options_of(f, false);
-	struct id_view created = {0};
 	struct err e = ERR_INIT;
-	int status = 0;
 
-	if (service_create(c, f, &created, &e) < 0)
-		return cli_fail(c, &e);
-	service_warn(c, &created.warnings);
-	(void)fprintf(c->out, "%s\n", str_or_empty(created.id));
-	if (!flag_true(f, "detach") && created.id)
-		status = progress_watch(c, created.id, &options);
-	table_done(&id_view_table, &created);
-	return status;
+	return service_create(c, f, &made, &e) < 0 ? cli_fail(c, &e)
+						   : progress_wait(c, &made, &options);
 }
 
 int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
@@ -120,7 +122,6 @@ int cli_service_bind(struct cli *c, const struct flags *f)
 struct goal {
 	char *name;
 	uint64_t replicas;
-	char *id; /* set once the service has been updated */
 };
 
 static int goal_parse(const char *text, struct goal *ret, struct err *e)
@@ -149,7 +150,8 @@ static uint64_t **scaled_number(struct service_mode *m)
 	return m->replicated_job ? &m->replicated_job->total_completions : NULL;
 }
 
-static int service_scale(struct cli *c, struct goal *g, struct err *e)
+static int service_scale(struct cli *c, const struct goal *g, struct progress_set *made,
+			 struct err *e)
 {
 	uint64_t **number;
 	auto_buf path = CALL_PATH;
@@ -171,13 +173,15 @@ static int service_scale(struct cli *c, struct goal *g, struct err *e)
 	if (rc == 0)
 		rc = service_put(c, &s, &body, NULL, NULL, e);
 	if (rc == 0)
-		g->id = xstrdup(s.s.o.id);
+		(void)progress_add(made, s.s.o.id, s.s.job ? VERDICT_OF_UPDATE : VERDICT_OF_SCALING,
+				   &s.s, &s.s.spec);
 	table_done(&service_view_table, &s);
 	return rc < 0 ? err_wrap(e, "%s", g->name) : 0;
 }
 
 static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 {
+	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct progress_options options = progress_options_of(f, false);
 	struct err e = ERR_INIT;
 	int status = 0;
@@ -186,16 +190,13 @@ static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 		if (goal_parse(f->args[i], &goals[i], &e) < 0)
 			return cli_fail(c, &e);
 	for (size_t i = 0; i < f->n_args; i++) {
-		if (service_scale(c, &goals[i], &e) < 0)
+		if (service_scale(c, &goals[i], &made, &e) < 0)
 			status = cli_fail(c, &e);
 		else
 			(void)fprintf(c->out, "%s scaled to %" PRIu64 "\n", goals[i].name,
 				      goals[i].replicas);
 	}
-	for (size_t i = 0; i < f->n_args && !flag_true(f, "detach"); i++)
-		if (goals[i].id)
-			status |= progress_watch(c, goals[i].id, &options);
-	return status;
+	return progress_wait(c, &made, &options) | status;
 }
 
 int cli_service_scale(struct cli *c, const struct flags *f)
@@ -203,10 +204,8 @@ int cli_service_scale(struct cli *c, const struct flags *f)
 	struct goal *goals = xcalloc(f->n_args, sizeof *goals);
 	int status = scale_all(c, f, goals);
 
-	for (size_t i = 0; i < f->n_args; i++) {
+	for (size_t i = 0; i < f->n_args; i++)
 		free(goals[i].name);
-		free(goals[i].id);
-	}
 	free(goals);
 	return status;
 }

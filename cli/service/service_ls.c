@@ -48,6 +48,22 @@ static void services_count_add(const struct service_spec *s, const struct servic
 		buf_addf(b, " (%" PRIu64 "/%" PRIu64 " completed)", n->completed, total);
 }
 
+static void services_replicas_add(const struct service_view *v, struct buf *b)
+{
+	const struct job_status *job = v->s.job;
+	char next[DURATION_TEXT_MAX];
+
+	if (job && job->schedule && !job->last_execution)
+		buf_adds(b, "0/0 (not run yet)");
+	else
+		services_count_add(&v->s.spec, v->count, b);
+	if (!job || !job->schedule || !job->schedule->next)
+		return;
+	duration_format(MAX_OF(job->schedule->next - clock_wall_ns(), 0) / NS_PER_SEC * NS_PER_SEC,
+			next);
+	buf_addf(b, " (next in %s)", next);
+}
+
 static void services_row_fill(json_t *row, const struct service_view *v)
 {
 	const struct service_spec *s = &v->s.spec;
@@ -57,7 +73,7 @@ static void services_row_fill(json_t *row, const struct service_view *v)
 	auto_buf replicas = BUF_INIT(200);
 
 	if (v->count)
-		services_count_add(s, v->count, &replicas);
+		services_replicas_add(v, &replicas);
 	if (v->count && max)
 		buf_addf(&replicas, " (max %" PRIu64 " per node)", max);
 	cell_take(row, "ID", id_short(v->s.o.id, false));

@@ -74,7 +74,7 @@ int service_update_body(struct cli *c, const struct flags *f, struct service_vie
 	return rc < 0 ? rc : call_body(&service_spec_table, &ret->s.spec, body, e);
 }
 
-static int update(struct cli *c, const struct flags *f, char **ret_id, struct err *e)
+static int update(struct cli *c, const struct flags *f, struct progress_set *made, struct err *e)
 {
 	auto_buf body = BUF_INIT(0);
 	struct service_view s = {0};
@@ -85,28 +85,30 @@ static int update(struct cli *c, const struct flags *f, char **ret_id, struct er
 	if (rc == 0)
 		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "previous" : NULL,
 				 flag_text(f, "check-index"), e);
-	if (rc == 0)
-		*ret_id = xstrdup(s.s.o.id);
+	if (rc == 0 && flag_true(f, "rollback"))
+		(void)progress_add(made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
+	else if (rc == 0)
+		(void)progress_add(made, s.s.o.id, VERDICT_OF_UPDATE, &s.s, &s.s.spec);
 	table_done(&service_view_table, &s);
 	return rc;
 }
 
-static int update_watch(struct cli *c, const struct flags *f, const char *id, bool rollback)
+static int update_watch(struct cli *c, const struct flags *f, struct progress_set *made)
 {
-	struct progress_options options = progress_options_of(f, rollback);
+	struct progress_options options = progress_options_of(f, false);
 
 	(void)fprintf(c->out, "%s\n", f->args[0]);
-	return flag_true(f, "detach") ? 0 : progress_watch(c, id, &options);
+	return progress_wait(c, made, &options);
 }
 
 int cli_service_update(struct cli *c, const struct flags *f)
 {
-	auto_free char *id = NULL;
+	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct err e = ERR_INIT;
 
-	if (update(c, f, &id, &e) < 0)
+	if (update(c, f, &made, &e) < 0)
 		return cli_fail(c, &e);
-	return update_watch(c, f, id, flag_true(f, "rollback"));
+	return update_watch(c, f, &made);
 }
 
 int cli_service_rollback(struct cli *c, const struct flags *f)
@@ -114,7 +116,7 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	struct service_view s = {0};
-	auto_free char *id = NULL;
+	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct err e = ERR_INIT;
 	const char *target = NULL;
 	int rc;
@@ -128,7 +130,7 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = service_put(c, &s, &body, target, flag_text(f, "check-index"), &e);
 	if (rc == 0)
-		id = xstrdup(s.s.o.id);
+		(void)progress_add(&made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
 	table_done(&service_view_table, &s);
-	return rc < 0 ? cli_fail(c, &e) : update_watch(c, f, id, true);
+	return rc < 0 ? cli_fail(c, &e) : update_watch(c, f, &made);
 }

@@ -132,9 +132,8 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 int cli_stack_deploy(struct cli *c, const struct flags *f)
 {
 	struct progress_options options = progress_options_of(f, false);
-	bool wait = flag_is_set(f, "detach") && !flag_true(f, "detach");
 	bool build = flag_true(f, "build");
-	struct strs services = {0};
+	struct progress_set services = {0};
 	struct session s = {0};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
@@ -150,11 +149,10 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	if (status == 0 && stack_apply(c, &s.stack, flag_true(f, "prune"),
 				       flag_true(f, "with-registry-auth"), &services, &e) < 0)
 		status = cli_fail(c, &e);
-	for (size_t i = 0; wait && status == 0 && i < services.n; i++) {
-		options.completes = strs_has(&s.stack.awaited, s.stack.services.v[i].name);
-		status = progress_watch(c, services.v[i], &options);
-	}
-	strs_done(&services);
+	options.detach |= !flag_is_set(f, "detach");
+	if (status == 0)
+		status = progress_wait(c, &services, &options);
+	progress_set_done(&services);
 	session_close(&s);
 	return status;
 }

@@ -6,6 +6,7 @@
 #include "cli/build/spec.h"
 #include "cli/cli.h"
 #include "cli/compose/stack.h"
+#include "cli/service/progress.h"
 #include "cli/views.h"
 
 /* Returns "com.docker.stack.namespace=NAME", or the bare key for NULL. The caller frees it. */
@@ -56,7 +57,7 @@ int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s
 
 /*
  * Deploys the stack: creates what is missing and updates the rest. `logins` sends registry
- * credentials. The services' IDs are added to `ret_services`, in the stack's order.
+ * credentials. The services' changes are added to `ret_services`, in the stack's order.
  */
-int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins, struct strs *ret_services,
-		struct err *e);
+int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins,
+		struct progress_set *ret_services, struct err *e);

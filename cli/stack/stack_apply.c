@@ -367,11 +367,12 @@ struct apply_services {
 };
 
 static int service_ensure(struct cli *c, const struct stack *s, struct service_spec *spec,
-			  const struct apply_services *to, struct strs *ret, struct err *e)
+			  const struct apply_services *to, struct progress_set *ret, struct err *e)
 {
 	const struct service_view *was = stack_service_find(to->all, spec->name);
 	auto_buf body = BUF_INIT(0);
 	auto_free char *id = NULL;
+	struct progress *change;
 	int rc;
 
 	if (was) {
@@ -398,7 +399,12 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 				spec->name);
 	if (rc == 1)
 		strs_add(to->changed, spec->name);
-	strs_add(ret, was ? was->s.o.id : id ? id : spec->name);
+	change = progress_add(ret,
+			      was  ? was->s.o.id
+			      : id ? id
+				   : spec->name,
+			      VERDICT_OF_UPDATE, was ? &was->s : NULL, spec);
+	change->verdict.completes = strs_has(&s->awaited, spec->name);
 	return 0;
 }
 
@@ -410,7 +416,7 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 
 	LIST_EACH (v, &all->list) {
 		auto_buf path = CALL_PATH;
-		bool kept = false;
+		bool kept = v->s.one_off != NULL; /* it may be a migration that is running */
 
 		LIST_EACH (spec, &s->services)
 			kept |= v->s.spec.name && strcmp(spec->name, v->s.spec.name) == 0;
@@ -423,8 +429,8 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 	return rc;
 }
 
-int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins, struct strs *ret_services,
-		struct err *e)
+int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins,
+		struct progress_set *ret_services, struct err *e)
 {
 	struct list_service_view all = {0};
 	struct strs changed = {0};

@@ -129,6 +129,42 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/run:
+    post:
+      operationId: ServiceRun
+      summary: Run one task with a service's settings
+      description: |
+        Creates a job with one task that is never replaced. The managers remove the job 15 minutes after the task has
+        ended. The header `X-Registry-Auth` replaces the service's registry credentials.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                Image: {type: string, description: The default is the service's pinned image.}
+                Command: {type: array, items: {type: string}, description: The entrypoint.}
+                Args: {type: array, items: {type: string}}
+                Env: {type: array, items: {type: string}, description: Added to the service's variables.}
+                User: {type: string}
+                Dir: {type: string}
+                Timeout: {type: integer, format: int64, description: In nanoseconds. The default is 24 hours.}
+      responses:
+        "201":
+          description: The job was created.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/bind:
     post:
       operationId: ServiceBind

@@ -86,6 +86,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,
 	[CONTROL_SERVICE_BIND] = control_service_bind,
+	[CONTROL_SERVICE_RUN] = control_service_run,
 	[CONTROL_NODE_UPDATE] = control_node_update,
 	[CONTROL_NODE_REMOVE] = control_node_remove,
 	[CONTROL_NETWORK_CREATE] = control_network_create,

@@ -49,6 +49,7 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_SERVICE_CREATE:
 	case CONTROL_SERVICE_UPDATE:
 	case CONTROL_SERVICE_REMOVE:
+	case CONTROL_SERVICE_RUN:
 	case CONTROL_SERVICE_REBALANCE:
 	case CONTROL_SERVICE_BIND:
 	case CONTROL_PLAN_CHECK:

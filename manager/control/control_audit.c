@@ -23,6 +23,7 @@ static const struct audited {
 	const char *operation, *config_operation; /* for a caller that names none */
 } audited[CONTROL_OP_MAX] = {
 	[CONTROL_SERVICE_CREATE] = {KIND_SERVICE, 201, "ServiceCreate", NULL},
+	[CONTROL_SERVICE_RUN] = {KIND_SERVICE, 201, "ServiceRun", NULL},
 	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate", NULL},
 	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete", NULL},
 	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance", NULL},
@@ -123,7 +124,8 @@ static void change_describe(const struct control_request *r, const void *old, co
 	item_if(ret, r->force, "force");
 	if (!cur)
 		return;
-	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_UPDATE)
+	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_RUN ||
+	    r->op == CONTROL_SERVICE_UPDATE)
 		service_describe(old, cur, ret);
 	else if (r->op == CONTROL_SERVICE_BIND)
 		(void)buf_addf(

@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "manager/controller/controller_impl.h"
+#include "manager/controller/job_one_off.h"
 
 /* What is known about a job's slots. The sets are keyed by slot number. */
 struct job_slots {
@@ -216,6 +217,12 @@ static void job_service_step(struct controller_job *c, struct job_step *s, const
 	/* The replicated orchestrator removes the tasks of a removed job. */
 	if (!svc || svc->pending_delete || !svc->spec.mode.replicated_job)
 		return;
+	if (svc->one_off) {
+		wait = job_one_off_step(s->step, svc);
+		if (wait)
+			wakes_set(&c->wakes, id, wait);
+		return;
+	}
 	entry = idset_put(&c->jobs, id);
 	if (!entry->pointer)
 		entry->pointer = xcalloc(1, sizeof(struct job_slots));
@@ -290,7 +297,7 @@ static void job_node_event(struct controller *controller, const struct store *s,
 {
 	struct controller_job *c = container_of(controller, struct controller_job, controller);
 
-	if (!cur || cur->status.state == NODE_DOWN)
+	if (!node_keeps_tasks(cur))
 		IDSET_EACH (entry, &c->wakes.ids)
 			(void)idset_add(&c->dirty, entry->id);
 }

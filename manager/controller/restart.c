@@ -371,7 +371,8 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	const struct slot *slot = t ? slots_of(&c->slots, t) : NULL;
 
 	wakes_clear(&c->wakes, id);
-	if (!svc || svc->pending_delete || !task_is_wanted(t) || spare_remove(step, slot, t))
+	if (!svc || svc->pending_delete || svc->one_off || !task_is_wanted(t) ||
+	    spare_remove(step, slot, t))
 		return;
 	if (task_iteration(t) != service_iteration(svc)) {
 		earlier_iteration_step(step, t);

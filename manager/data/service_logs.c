@@ -111,12 +111,22 @@ static bool is_awaited(const struct service_logs *l)
 	return t && !task_state_final(t->status.state);
 }
 
+/* Returns whether the requested task belongs to a one-off job that the leader has given up. */
+static bool is_abandoned(const struct service_logs *l)
+{
+	const struct store *store = manager_store(l->manager);
+	const struct task *t = l->task ? store_task(store, l->task) : NULL;
+	const struct service *s = t ? store_service(store, t->service) : NULL;
+
+	return s && s->one_off && !task_is_wanted(t);
+}
+
 /* When following, a missing node is waited for as long as its tasks may still produce output. */
 static bool is_hopeless(const struct service_logs *l, const struct part *p)
 {
 	if (!p->missing)
 		return false;
-	if (!l->options.follow || l->gone)
+	if (!l->options.follow || l->gone || is_abandoned(l))
 		return true;
 	LIST_EACH (t, &p->pending.request.tasks)
 		if (!t->final)

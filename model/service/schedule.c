@@ -76,6 +76,18 @@ int schedule_check(const struct strmap *labels, struct err *e)
 	return schedule_parse(labels, &(struct schedule){0}, e);
 }
 
+int64_t schedule_next(const struct service *s)
+{
+	struct schedule read;
+	int64_t next;
+
+	if (!s->job || !s->job->schedule || !schedule_is_set(&s->spec) ||
+	    schedule_read(&s->spec, &read, NULL) < 0)
+		return 0;
+	next = cron_next(&read.cron, read.zone, s->job->schedule->since / NS_PER_SEC);
+	return next == CRON_NEVER ? 0 : next * NS_PER_SEC;
+}
+
 bool schedule_allows_overlap(const struct service_spec *spec)
 {
 	return schedule_is_set(spec) && label_is(&spec->labels, SCHEDULE_OVERLAP_LABEL, "allow");

@@ -30,6 +30,8 @@ bool schedule_differs(const struct service_spec *a, const struct service_spec *b
  */
 int schedule_read(const struct service_spec *spec, struct schedule *ret, struct err *e);
 
+/* Returns the first scheduled time that has not been decided, in ns, or 0 if there is none. */
+int64_t schedule_next(const struct service *s);
 /* Returns whether tasks of earlier iterations keep running. It is false without a schedule. */
 bool schedule_allows_overlap(const struct service_spec *spec);
 /* Returns how many iterations to keep, or `other` if the labels do not say. */

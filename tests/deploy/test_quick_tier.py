@@ -12,6 +12,7 @@ FEATURES = {
     "health checks": "host/test_service_health.py::test_an_unhealthy_one_is_replaced",
     "secrets and configs": "cluster/test_secrets.py::test_the_docker_client_does_it_all",
     "scheduled jobs": "host/test_cli_daemon.py::test_a_scheduled_job",
+    "one-off tasks": "cluster/test_service_run.py::test_the_command_has_the_settings_of_the_service",
     "plans": "host/test_plan.py::test_a_plan_changes_nothing_and_comes_true",
     "autoscaling": "host/test_autoscale.py::test_memory",
     "rebalancing": "cluster/test_rebalance.py::test_a_worker_joins_and_the_leader_is_killed",

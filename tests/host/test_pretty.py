@@ -94,7 +94,7 @@ def test_a_service_that_never_converges_is_given_up(swarm):
          "--constraint", "node.role==worker", "--converge-deadline", "2s", IMAGE],
         capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 1
-    assert "service never has not converged, and nothing has changed for 2s: " in done.stderr
+    assert "never: service has not converged, and has made no progress for 2s" in done.stderr
     assert "no suitable node (scheduling constraints not satisfied on 1 node)" in done.stderr
     assert "use `shoal service ps " in done.stderr
     lines = done.stdout.splitlines()

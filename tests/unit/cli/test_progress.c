@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/limits/cli.h"
+#include "base/limits/progress.h"
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_parse.h"
@@ -49,57 +50,57 @@ static void convergence(void **state)
 	(void)state;
 	service_fill(&s, 2);
 	task_add(&tasks, 1, TASK_RUNNING, "a");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[0], "overall progress: 1 out of 2 tasks");
 	assert_string_equal(p.lines.v[1], "1/2: running");
 	task_add(&tasks, 2, TASK_PREPARING, "a");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[2], "2/2: preparing");
 	tasks.list.v[1].status.state = TASK_RUNNING;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[3],
 			    "verify: Waiting 5 seconds to verify that tasks are stable...");
 	str_set(&tasks.list.v[1].node, "down");
 	now += 2 * NS_PER_SEC;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[3], "verify: Detected task failure");
 	str_set(&tasks.list.v[1].node, "a");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	now += 5 * NS_PER_SEC - 1;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	now += 1;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_CONVERGED);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_SUCCEEDED);
 	assert_string_equal(p.lines.v[3], "verify: Service id converged");
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
 }
 
-/* The wait fails with the reason if nothing changes for too long. Any change resets the timeout. */
+/* The wait fails after too long without progress, and only another ready task is progress. */
 static void patience_has_an_end(void **state)
 {
-	struct progress p = {.stall = {.ns = 60 * NS_PER_SEC}};
+	struct progress p = {.verdict.deadline = 60 * NS_PER_SEC};
 	struct list_task_view tasks = {0};
 	struct service_view s = {0};
 	int64_t now = NS_PER_SEC;
 
 	(void)state;
 	service_fill(&s, 2);
-	task_add(&tasks, 1, TASK_RUNNING, "a");
+	task_add(&tasks, 1, TASK_STARTING, "a");
 	task_add(&tasks, 2, TASK_PENDING, "a");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	now += 59 * NS_PER_SEC;
-	tasks.list.v[1].status.err = xstrdup("no suitable node");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	tasks.list.v[0].status.state = TASK_RUNNING;
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	now += 60 * NS_PER_SEC - 1;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	tasks.list.v[1].status.err = xstrdup("no suitable node");
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	now += 1;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_FAILED);
-	assert_non_null(strstr(p.failure, "nothing has changed for 1m0s: "));
-	assert_non_null(strstr(p.failure, "`shoal service ps id`"));
-	p.stall.ns = 0;
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_STALLED);
+	assert_non_null(strstr(p.verdict.message, "no progress for 1m0s"));
+	p.verdict.deadline = 0;
 	now += 1000000 * NS_PER_SEC;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
@@ -109,7 +110,7 @@ static void patience_has_an_end(void **state)
 static void a_running_job_is_waited_for(void **state)
 {
 	struct service_view s = {.s.spec.mode.replicated_job = xcalloc(1, sizeof(struct job_mode))};
-	struct progress p = {.stall = {.ns = NS_PER_SEC}};
+	struct progress p = {.verdict.deadline = NS_PER_SEC};
 	struct list_task_view tasks = {0};
 
 	(void)state;
@@ -117,12 +118,12 @@ static void a_running_job_is_waited_for(void **state)
 	task_add(&tasks, 0, TASK_RUNNING, "a");
 	tasks.list.v[0].desired = TASK_COMPLETE;
 	for (int64_t now = NS_PER_SEC; now < 100 * NS_PER_SEC; now += 10 * NS_PER_SEC)
-		assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), PROGRESS_WAIT);
+		assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, now), VERDICT_WAIT);
 	tasks.list.v[0].status.state = TASK_STARTING;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 100 * NS_PER_SEC),
-			 PROGRESS_WAIT);
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 101 * NS_PER_SEC),
-			 PROGRESS_FAILED);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 92 * NS_PER_SEC - 1),
+			 VERDICT_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 92 * NS_PER_SEC),
+			 VERDICT_STALLED);
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
@@ -155,16 +156,16 @@ static void each_node_counts(void **state)
 
 	(void)state;
 	s.s.o.id = xstrdup("id");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	task_add(&tasks, 0, TASK_RUNNING, "a");
 	task_add(&tasks, 0, TASK_PREPARING, "b");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[0], "overall progress: 1 out of 2 tasks");
 	assert_string_equal(p.lines.v[2], "2/2: preparing");
 	tasks.list.v[1].status.state = TASK_RUNNING;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1 + 5 * NS_PER_SEC),
-			 PROGRESS_CONVERGED);
+			 VERDICT_SUCCEEDED);
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
@@ -186,16 +187,16 @@ static void a_job_is_done_when_all_is_complete(void **state)
 		task_add(&tasks, slot, TASK_COMPLETE, "a");
 		tasks.list.v[slot].desired = TASK_COMPLETE;
 	}
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	for (uint64_t slot = 0; slot < 2; slot++) {
 		tasks.list.v[slot].iteration = xcalloc(1, sizeof(struct job_iteration));
 		tasks.list.v[slot].iteration->index = 1;
 	}
 	tasks.list.v[1].status.state = TASK_RUNNING;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[0], "job progress: 1 out of 2 complete");
 	tasks.list.v[1].status.state = TASK_COMPLETE;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_CONVERGED);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_SUCCEEDED);
 	assert_string_equal(p.lines.v[3], "job complete");
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
@@ -212,13 +213,13 @@ static void failures(void **state)
 	service_fill(&s, 1);
 	task_add(&tasks, 1, TASK_PENDING, "");
 	tasks.list.v[0].status.err = xstrdup("no suitable node");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	assert_string_equal(p.lines.v[1], "1/1: no suitable node");
 	s.s.update_status = xcalloc(1, sizeof *s.s.update_status);
 	s.s.update_status->state = UPDATE_PAUSED;
 	s.s.update_status->message = xstrdup("task failed");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_FAILED);
-	assert_string_equal(p.failure, "service update paused: task failed");
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_FAILED);
+	assert_string_equal(p.verdict.message, "service update paused: task failed");
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
@@ -229,29 +230,30 @@ static void updates(void **state)
 {
 	struct list_task_view tasks = {0};
 	struct service_view s = {0};
-	struct progress p = {0}, asked = {.rollback = true};
+	struct progress p = {0}, asked = {.verdict.kind = VERDICT_OF_ROLLBACK};
 	struct update_status *u = s.s.update_status = xcalloc(1, sizeof *u);
 
 	(void)state;
 	service_fill(&s, 1);
 	task_add(&tasks, 1, TASK_RUNNING, "a");
 	u->message = xstrdup("update in progress");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 3600 * NS_PER_SEC),
-			 PROGRESS_WAIT);
+			 VERDICT_WAIT);
 	assert_string_equal(p.lines.v[0], "overall progress: 1 out of 1 tasks");
 	assert_string_equal(p.lines.v[1], "update: update in progress");
 	u->state = UPDATE_ROLLBACK_STARTED;
 	str_set(&u->message, "task t failed");
 	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 3601 * NS_PER_SEC),
-			 PROGRESS_WAIT);
+			 VERDICT_WAIT);
 	u->state = UPDATE_ROLLBACK_COMPLETED;
 	str_set(&u->message, "rollback completed: task t failed");
 	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 3602 * NS_PER_SEC),
-			 PROGRESS_FAILED);
-	assert_string_equal(p.failure, "service rolled back: rollback completed: task t failed");
+			 VERDICT_FAILED);
+	assert_string_equal(p.verdict.message,
+			    "service rolled back: rollback completed: task t failed");
 	/* No verification wait is needed, because the updater has already monitored the tasks. */
-	assert_int_equal(progress_take(&asked, &s, &tasks, active, NULL, 1), PROGRESS_CONVERGED);
+	assert_int_equal(progress_take(&asked, &s, &tasks, active, NULL, 1), VERDICT_SUCCEEDED);
 	progress_done(&p);
 	progress_done(&asked);
 	table_done(&list_task_view_table, &tasks);
@@ -336,7 +338,7 @@ static void a_job_is_complete_although_its_task_was_told_to_stop(void **state)
 	tasks.list.v[0].desired = TASK_SHUTDOWN;
 	task_add(&tasks, 0, TASK_PENDING, NULL);
 	tasks.list.v[1].created = 1;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_CONVERGED);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_SUCCEEDED);
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
@@ -353,15 +355,49 @@ static void an_update_that_ends_with_an_empty_slot_fails(void **state)
 	task_add(&tasks, 1, TASK_FAILED, "a");
 	tasks.list.v[0].id = xstrdup("first");
 	tasks.list.v[0].desired = TASK_SHUTDOWN;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	s.s.update_status->state = UPDATE_COMPLETED;
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_FAILED);
-	assert_non_null(strstr(p.failure, "task first has ended and will not be restarted"));
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_FAILED);
+	assert_non_null(
+		strstr(p.verdict.message, "task first has ended and will not be restarted"));
 	task_add(&tasks, 1, TASK_PREPARING, "a");
-	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), PROGRESS_WAIT);
+	assert_int_equal(progress_take(&p, &s, &tasks, active, NULL, 1), VERDICT_WAIT);
 	progress_done(&p);
 	table_done(&list_task_view_table, &tasks);
 	table_done(&service_view_table, &s);
+}
+
+static void quoted_output_is_bounded_and_harmless(void **state)
+{
+	auto_buf text = BUF_INIT(1u << 20);
+	auto_free char *shown = NULL;
+	size_t n = 0;
+	FILE *out = open_memstream(&shown, &n);
+
+	for (unsigned i = 1; i < LIMIT_PROGRESS_LOG_LINES; i++)
+		(void)buf_addf(&text, "line %u\r\n", i);
+	(void)buf_addf(&text, "%0*d\n\033[2J\rover%cend\n", 3 * (int)LIMIT_PROGRESS_LOG_WIDTH, 0,
+		       0);
+	progress_quote(out, "Log:", text.p, text.len);
+	assert_int_equal(fclose(out), 0);
+	assert_non_null(strstr(shown, "  Log:\n    | line 2\n"));
+	assert_non_null(strstr(shown, "\n    | \\x1b[2J\\rover end\n"));
+	assert_true(n < (size_t)2 * LIMIT_PROGRESS_LOG_WIDTH);
+}
+
+static void an_outage_is_waited_for_until_its_limit(void **state)
+{
+	struct cli c = {.err = stderr};
+	struct err e = ERR_INIT;
+	int64_t since = clock_mono_ns();
+
+	(void)err_set(&e, -ENOENT, "cannot connect to shoald");
+	assert_true(progress_outage_wait(&c, &since, e.code, &e));
+	since -= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC;
+	assert_false(progress_outage_wait(&c, &since, e.code, &e));
+	since = clock_mono_ns();
+	(void)err_set(&e, -ENOENT, "Error response from daemon: service web not found");
+	assert_false(progress_outage_wait(&c, &since, e.code, &e));
 }
 
 int main(void)
@@ -375,6 +411,8 @@ int main(void)
 		TEST(a_job_is_done_when_all_is_complete),
 		TEST(failures),
 		TEST(updates),
+		TEST(quoted_output_is_bounded_and_harmless),
+		TEST(an_outage_is_waited_for_until_its_limit),
 		TEST(values),
 		TEST(tables),
 		TEST(a_job_is_complete_although_its_task_was_told_to_stop),

@@ -1,0 +1,129 @@
+/*
+ * The report of a failed deployment. See progress.h.
+ *
+ * Errors, probe output and logs come from containers. Their control characters are escaped, and
+ * each line gets a prefix, so that it can pass neither for a message nor for a CI system's command.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/progress.h"
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/container/demux.h"
+#include "cli/service/names.h"
+#include "cli/service/progress.h"
+#include "cli/text.h"
+#include "model/problem/reason.h"
+
+static void report_field(FILE *out, const char *name, const char *value)
+{
+	auto_free char *plain = text_plain(str_or_empty(value), "");
+
+	if (*plain)
+		(void)fprintf(out, "  %-13s%s\n", name, plain);
+}
+
+void progress_quote(FILE *out, const char *title, const char *text, size_t n)
+{
+	size_t start, lines = 0;
+
+	while (n && (text[n - 1] == '\n' || text[n - 1] == '\r'))
+		n--;
+	for (start = n; start > 0; start--)
+		if (text[start - 1] == '\n' && ++lines == LIMIT_PROGRESS_LOG_LINES)
+			break;
+	if (n)
+		(void)fprintf(out, "  %s\n", title);
+	while (start < n) {
+		const char *end = memchr(text + start, '\n', n - start);
+		size_t len = end ? (size_t)(end - text) - start : n - start;
+		auto_free char *line = xcalloc(1, len + 1), *plain = NULL, *cut = NULL;
+
+		for (size_t i = 0; i < len; i++)
+			line[i] = (char)(text[start + i] ? text[start + i] : ' ');
+		if (len && line[len - 1] == '\r')
+			line[len - 1] = 0;
+		plain = text_plain_lines(line);
+		cut = text_cut(plain, LIMIT_PROGRESS_LOG_WIDTH);
+		(void)fprintf(out, "    | %s\n", cut);
+		start += len + 1;
+	}
+}
+
+static void report_logs(struct cli *c, const struct task_view *t)
+{
+	auto_free char *tail = xasprintf("%u", LIMIT_PROGRESS_LOG_LINES), *text = NULL;
+	struct demux d = {.raw = t->spec.container && t->spec.container->tty};
+	struct http_answer answer = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	size_t n = 0;
+
+	path_add(&path, "/tasks/%/logs?stdout=1&stderr=1", t->id);
+	path_query(&path, "tail", tail);
+	d.out = d.err = open_memstream(&text, &n);
+	if (!d.out)
+		return;
+	if (call_send(c, "GET", buf_text(&path), NULL, &answer, &e) == 0) {
+		(void)demux_take(&d, buf_text(&answer.body), answer.body.len, &e);
+		http_answer_done(&answer);
+	}
+	(void)fclose(d.out);
+	progress_quote(c->err, "Last log lines:", text, n);
+	if (e.code || !n)
+		report_field(c->err, "Log:", e.code ? err_text(&e) : "empty");
+}
+
+/* The managers' record takes precedence, because the task may have been stopped or deleted since.
+ */
+static void report_task(struct cli *c, const struct deployment *d, const struct task_view *t)
+{
+	const struct container_status *container = t->status.container;
+	const struct task task = {.status = t->status, .desired = t->desired, .node = t->node};
+	const char *reason = d->task_reason ? d->task_reason
+			     : t->id        ? task_reason(&task)
+					    : d->reason;
+	bool exited =
+		container && (t->status.state == TASK_FAILED || t->status.state == TASK_COMPLETE);
+	auto_free char *code = xasprintf("%" PRId64, exited ? container->exit_code : d->exit_code);
+	struct names names = {.c = c};
+	auto_free char *where = t->node ? xasprintf("%s on %s", t->id, names_node(&names, t->node))
+					: xstrdup(t->id ? t->id : d->task);
+
+	names_done(&names);
+	report_field(c->err, "Reason:", reason);
+	report_field(c->err, "Task:", where);
+	report_field(c->err, "Error:", str_is_set(d->task_error) ? d->task_error : t->status.err);
+	report_field(c->err, "Exit status:", exited || d->exit_code ? code : NULL);
+	report_field(c->err, "Advice:", reason ? reason_advice(reason) : NULL);
+	if (container && container->health_output)
+		progress_quote(c->err, "Health check output:", container->health_output,
+			       strlen(container->health_output));
+	if (container && str_is_set(container->container))
+		report_logs(c, t);
+}
+
+void progress_report(struct cli *c, const struct progress *p)
+{
+	static const struct deployment none;
+	const struct verdict *v = &p->verdict;
+	const struct deployment *d = v->failed ? v->failed : &none;
+	const char *id = d->task ? d->task : p->result == VERDICT_SUPERSEDED ? NULL : v->task;
+	auto_free char *name = text_plain(p->name, ""), *message = text_plain(v->message, "");
+	struct task_view task = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	(void)fprintf(c->err, "%s: %s\n", name, message);
+	path_add(&path, "/tasks/%", str_or_empty(id));
+	if (id)
+		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
+	report_task(c, d, &task);
+	table_done(&task_view_table, &task);
+	if (p->result == VERDICT_STALLED)
+		(void)fprintf(c->err,
+			      "The update continues in the background: use `shoal service ps %s` "
+			      "to check progress.\n",
+			      name);
+}

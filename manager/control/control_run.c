@@ -1,0 +1,267 @@
+/*
+ * The request that creates a one-off job (model/value/one_off.h).
+ *
+ * The job gets the origin's task template without the parts that attract traffic, restart the task
+ * or lose its output. A scoped token may run exactly the jobs that it could also create itself.
+ */
+#include <assert.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/swarm/one_off.h"
+#include "base/limits/template.h"
+#include "base/mem.h"
+#include "base/strset.h"
+#include "manager/access/policy.h"
+#include "manager/control/control.h"
+#include "manager/rules/service_sticky.h"
+#include "model/service/mount.h"
+#include "model/service/placeholder.h"
+#include "model/swarm/grant.h"
+#include "model/value/labels.h"
+#include "model/value/log_driver.h"
+#include "model/value/one_off.h"
+
+/* Copies only the labels that the task needs. Proxies find their backends by the others. */
+static void run_labels_copy(struct strmap *to, const struct strmap *from)
+{
+	static const char *const kept[] = {LABEL_STACK, DEVICES_LABEL, PRIVILEGED_LABEL,
+					   SECRET_ENV_LABEL, SHARE_LABEL};
+
+	strmap_done(to);
+	for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+		if (strmap_get(from, kept[i]))
+			strmap_set(to, kept[i], strmap_get(from, kept[i]));
+}
+
+/* The options override the node's defaults, which may rotate the log or drop lines. */
+static struct driver *run_log_driver(void)
+{
+	struct driver *d = xcalloc(1, sizeof *d);
+
+	d->name = xstrdup(LOG_DRIVER_DEFAULT);
+	strmap_set(&d->options, "max-size", "-1");
+	strmap_set(&d->options, "max-file", "1");
+	strmap_set(&d->options, "compress", "false");
+	return d;
+}
+
+static void run_spec_derive(struct service *job, const struct service_spec *origin)
+{
+	uint64_t one = 1;
+	struct task_spec *t = &job->spec.task;
+
+	job->spec.name = xasprintf("%.50s-run-%.8s", origin->name, job->o.id);
+	job->spec.mode.replicated_job =
+		table_dup(&job_mode_table,
+			  &(struct job_mode){.max_concurrent = &one, .total_completions = &one});
+	table_copy(&task_spec_table, t, &origin->task);
+	run_labels_copy(&job->spec.labels, &origin->labels);
+	run_labels_copy(&t->container->labels, &origin->task.container->labels);
+	/* Hostnames and aliases are served by DNS. */
+	free(TAKE_PTR(t->container->hostname));
+	LIST_EACH (a, &t->networks)
+		strs_done(&a->aliases);
+	t->container->tty = t->container->open_stdin = false;
+	table_free(&healthcheck_table, t->container->healthcheck);
+	t->container->healthcheck = xcalloc(1, sizeof *t->container->healthcheck);
+	strs_add(&t->container->healthcheck->test, "NONE");
+	table_free(&restart_policy_table, t->restart);
+	t->restart = table_dup(&restart_policy_table,
+			       &(struct restart_policy){.condition = RESTART_NONE});
+	table_free(&driver_table, t->log_driver);
+	t->log_driver = run_log_driver();
+}
+
+static void run_strs_replace(struct strs *to, const struct strs *from)
+{
+	strs_done(to);
+	STRS_EACH (text, from)
+		strs_add(to, text);
+}
+
+/* Replaces the variables that `added` defines too, and appends the others. */
+static void run_env_merge(struct strs *env, const struct strs *added)
+{
+	struct strset names = {0}; /* borrows from `added` */
+	struct strs merged = {0};
+
+	STRS_EACH (text, added)
+		(void)strset_add(&names, text, strcspn(text, "="));
+	STRS_EACH (text, env)
+		if (!strset_has(&names, text, strcspn(text, "=")))
+			strs_add(&merged, text);
+	STRS_EACH (text, added)
+		strs_add(&merged, text);
+	strset_done(&names);
+	strs_done(env);
+	*env = merged;
+}
+
+static void run_overrides_apply(struct control *c, const struct one_off_request *r,
+				const struct container_spec *origin, struct container_spec *to)
+{
+	if (str_is_set(r->image))
+		str_set(&to->image, r->image);
+	if (r->command.n)
+		run_strs_replace(&to->command, &r->command);
+	if (r->command.n || r->args.n)
+		run_strs_replace(&to->args, &r->args);
+	if (str_is_set(r->user))
+		str_set(&to->user, r->user);
+	if (str_is_set(r->dir))
+		str_set(&to->dir, r->dir);
+	run_env_merge(&to->env, &r->env);
+	if (!r->registry_auth.n && access_keeps_login(c->token, origin, to))
+		return;
+	table_done(&one_off_request_table,
+		   &(struct one_off_request){.registry_auth = to->registry_auth});
+	to->registry_auth.n = r->registry_auth.n;
+	to->registry_auth.p =
+		r->registry_auth.n ? secret_copy(r->registry_auth.p, r->registry_auth.n) : NULL;
+}
+
+/* Prefers a running task, then the lowest slot, then the newest task. */
+static bool run_task_is_better(const struct task *a, const struct task *b)
+{
+	if ((a->status.state == TASK_RUNNING) != (b->status.state == TASK_RUNNING))
+		return a->status.state == TASK_RUNNING;
+	return a->slot != b->slot ? a->slot < b->slot : a->o.created > b->o.created;
+}
+
+/* Returns the node that has the local volumes of the origin's first slot, or NULL if unknown. */
+static const char *run_volume_node(const struct store *view, const struct service *origin,
+				   uint64_t *slot)
+{
+	const struct task *t, *best = NULL;
+	struct store_walk w;
+
+	if (sticky_node(origin->sticky, *slot))
+		return sticky_node(origin->sticky, *slot);
+	for (store_walk_service_tasks(&w, view, origin->o.id); (t = store_walk_next(&w));)
+		if (t->node && t->status.container && (!best || run_task_is_better(t, best)))
+			best = t;
+	if (!best)
+		return NULL;
+	*slot = best->slot;
+	return best->node;
+}
+
+/* Expands a template that would have another value in the job. Returns false if it cannot. */
+static bool run_placeholders_fix(char **text, const struct placeholders *p)
+{
+	auto_free char *value = NULL;
+	struct err why = ERR_INIT;
+
+	if (!*text || !strstr(*text, "{{") ||
+	    !(strstr(*text, ".Service") || strstr(*text, ".Slot")))
+		return true;
+	if (placeholders_expand_value(*text, p, p->steps, &value, &why) < 0 ||
+	    strstr(str_or_empty(value), "{{"))
+		return false;
+	str_set(text, str_or_empty(value));
+	return true;
+}
+
+/* Gives the job the volumes and variables of one of the origin's slots. */
+static int run_slot_follow(struct control *c, const struct service *origin, struct task_spec *t,
+			   struct err *e)
+{
+	size_t steps = LIMIT_PLACEHOLDER_STEPS;
+	struct placeholders p = {.service_name = origin->spec.name,
+				 .service_labels = &origin->spec.labels,
+				 .slot = origin->spec.mode.replicated ? 1 : 0,
+				 .steps = &steps};
+	const char *volume = mounts_local_volume(t);
+	const char *node = volume ? run_volume_node(c->view, origin, &p.slot) : NULL;
+
+	if (node) {
+		if (!t->placement)
+			t->placement = xcalloc(1, sizeof *t->placement);
+		*LIST_ADD(&t->placement->constraints) = xasprintf("node.id==%s", node);
+		placeholders_set_node(&p, store_node(c->view, node));
+	} else if (volume && !service_has_one_node(c->view, t)) {
+		return err_set(
+			e, -EINVAL,
+			"cannot run a task of service %s: it has no task that shows which node has "
+			"its volume %.100s; start one, or constrain the service to one node",
+			origin->spec.name, volume);
+	}
+	LIST_EACH (m, &t->container->mounts)
+		if (!run_placeholders_fix(&m->source, &p) || !run_placeholders_fix(&m->target, &p))
+			return err_set(
+				e, -EINVAL,
+				"cannot run a task of service %s: the template of its mount at "
+				"%.100s has no value outside the service; use `shoal task exec`",
+				origin->spec.name, m->target);
+	/* A variable that also names the task or its node keeps its template. */
+	for (size_t i = 0; i < t->container->env.n; i++)
+		(void)run_placeholders_fix(&t->container->env.v[i], &p);
+	return 0;
+}
+
+/* Copies the origin's image pins into the job's template, which is the last change. */
+static void run_pins_copy(struct control *c, const struct service *origin)
+{
+	const struct template *from =
+		store_template(c->view, origin->o.id, origin->template_version);
+	struct template *to = object_clone(c->out->v[c->out->n - 1].object);
+
+	assert(to->o.kind == KIND_TEMPLATE);
+	for (size_t i = 0; from && i < from->images.all.n; i++)
+		table_copy(&image_pin_table, LIST_ADD(&to->images.all), &from->images.all.v[i]);
+	changes_truncate(c->out, c->out->n - 1);
+	changes_create(c->out, &to->o);
+}
+
+/* An admin's job keeps the confinement of a token's service. A token's job is confined anew. */
+static int run_job_add(struct control *c, struct service *job, struct err *e)
+{
+	struct service_spec *like =
+		access_is_scoped(c->token) ? NULL : table_dup(&service_spec_table, &job->spec);
+	int rc = control_service_add(c, job, like, e);
+
+	table_free(&service_spec_table, like);
+	return rc;
+}
+
+int control_service_run(struct control *c, const struct control_request *r, struct err *e)
+{
+	static const struct one_off_request defaults;
+	const struct one_off_request *run = r->one_off ? r->one_off : &defaults;
+	const struct service *origin;
+	char id[ID_CLUSTER_LEN + 1];
+	const struct object *o;
+	struct service *job;
+	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
+
+	if (rc < 0)
+		return rc;
+	origin = (const struct service *)o;
+	if (origin->pending_delete)
+		return err_set(e, -ENOENT, "service %s not found", r->id);
+	if (run->timeout < 0 || run->timeout > NS_SPAN_MAX)
+		return err_set(e, -EINVAL,
+			       "the timeout is out of range: use a positive duration, such as 2h");
+	c->new_id(c->new_id_arg, id);
+	job = object_new(KIND_SERVICE, id, c->now_ns);
+	job->one_off = xcalloc(1, sizeof *job->one_off);
+	job->one_off->origin = xstrdup(origin->spec.name);
+	job->one_off->timeout = run->timeout ? run->timeout : LIMIT_ONE_OFF_RUN_S * NS_PER_SEC;
+	run_spec_derive(job, &origin->spec);
+	run_overrides_apply(c, run, origin->spec.task.container, job->spec.task.container);
+	rc = run_slot_follow(c, origin, &job->spec.task, e);
+	if (rc == 0 && access_is_scoped(c->token))
+		rc = policy_service_check(c->token, c->view, &job->spec, e);
+	if (rc == 0)
+		rc = control_feature_need(c, FEATURE_ONE_OFF, ONE_OFF_FEATURE, e);
+	if (rc < 0) {
+		object_free(&job->o);
+		return rc;
+	}
+	rc = run_job_add(c, job, e);
+	if (rc == 0 && !str_is_set(run->image))
+		run_pins_copy(c, origin);
+	return rc;
+}

@@ -1,0 +1,85 @@
+/*
+ * The verdict on one change of a service.
+ *
+ * Whoever waits for a change passes successive states of the service to verdict_take(), which does
+ * no I/O. If the change began or joined a deployment (model/swarm/deployment.h), the verdict is
+ * that of the managers. Jobs, scaling, changes that replace no task and the managers of 0.2.0 have
+ * no deployment, so there it follows from the tasks and UpdateStatus. The result of an earlier
+ * change never counts, and a later change supersedes this one.
+ */
+#pragma once
+
+#include "model/swarm/deployment.h"
+
+#define VERDICT_MONITOR_NS (5 * 1000000000LL) /* default time that tasks must stay ready */
+
+enum verdict_kind {
+	VERDICT_OF_UPDATE, /* or of a creation or promotion */
+	VERDICT_OF_ROLLBACK,
+	VERDICT_OF_SCALING, /* tasks of every template count */
+};
+
+enum verdict_result {
+	VERDICT_WAIT,
+	VERDICT_SUCCEEDED,
+	VERDICT_HELD,      /* the canaries are ready, and only a user promotes them */
+	VERDICT_SCHEDULED, /* the job runs at its next scheduled time */
+	VERDICT_FAILED,    /* this and the following are failures */
+	VERDICT_SUPERSEDED,
+	VERDICT_STALLED, /* `deadline` has passed without progress */
+};
+
+/* One state of the service. */
+struct verdict_input {
+	const struct service *service;
+	bool image_check;         /* the managers may still find that its tag has moved */
+	const struct task *tasks; /* those that are up to date; all for scaling, or with canaries */
+	size_t n_tasks;
+	bool (*node_is_up)(const char *node, void *data);
+	void *data;
+	int64_t now_ns; /* monotonic, and above 0 */
+};
+
+/* What verdict_begin() records about the service before the change. */
+struct verdict_before {
+	bool known;
+	uint64_t version;
+	int64_t update_started;
+	bool update_ran; /* that update was in progress */
+	int64_t last_execution;
+};
+
+/* Zero it and set the first group. Without verdict_begin(), it follows the current deployment. */
+struct verdict {
+	enum verdict_kind kind;
+	bool completes;   /* treat a service of any mode as a job */
+	int64_t deadline; /* ns without more ready tasks than before; 0 for no limit */
+
+	/* Results of the last call. */
+	bool job;
+	uint64_t ready, wanted;
+	LIST_OF(const struct task *) positions; /* one task of each; borrowed from the input */
+	int64_t stable_in;         /* ns until the tasks count as stable; 0 unless all are ready */
+	char *message;             /* why it has failed */
+	char *task;                /* the ID of the task that best explains a failure, or NULL */
+	struct deployment *failed; /* the managers' record of the failure, or NULL */
+
+	struct verdict_before before;
+	struct service_spec *sent;
+	struct task_spec *spec; /* as stored by the change */
+	uint64_t deployment;    /* the version of the one that is followed, or 0 */
+	int64_t update_started; /* of the update that the change began, or 0 */
+	unsigned phase;         /* canaries and a rollback count their ready tasks anew */
+	uint64_t most_ready;
+	int64_t taken_at, progress_at, ready_at, gap_at;
+	int64_t newest; /* when the newest task of `positions` was created */
+};
+
+/*
+ * Identifies the change. `before` is the service on which the request was based, or NULL for a new
+ * one. `sent` is the requested spec, or NULL if the managers choose it.
+ */
+void verdict_begin(struct verdict *v, const struct service *before,
+		   const struct service_spec *sent);
+enum verdict_result verdict_take(struct verdict *v, const struct verdict_input *in);
+void verdict_done(struct verdict *v);

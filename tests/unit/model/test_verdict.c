@@ -1,0 +1,187 @@
+/*
+ * Tests that a verdict concerns only its own change, with and without the managers' record.
+ */
+#include "model/service/verdict.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "unit/test.h"
+
+static struct {
+	uint64_t replicas;
+	struct replicated_mode mode;
+	struct service s;
+	struct update_status u;
+	struct deployment d;
+	struct task task;
+	struct verdict v;
+	struct verdict_input in;
+} rig;
+
+static bool node_is_up(const char *node, void *data)
+{
+	return true;
+}
+
+/* Sets up a service at version 10 with one running task. */
+static void rig_up(void)
+{
+	verdict_done(&rig.v);
+	memset(&rig, 0, sizeof rig);
+	rig.replicas = 1;
+	rig.mode.replicas = &rig.replicas;
+	rig.s.spec.mode.replicated = &rig.mode;
+	rig.s.o.version.index = 10;
+	rig.task = (struct task){.slot = 1, .desired = TASK_RUNNING, .status.state = TASK_RUNNING};
+	rig.in = (struct verdict_input){
+		.service = &rig.s, .tasks = &rig.task, .n_tasks = 1, .node_is_up = node_is_up};
+}
+
+static void change(void)
+{
+	verdict_begin(&rig.v, &rig.s, &rig.s.spec);
+}
+
+static void update(enum update_state state, int64_t started)
+{
+	rig.u = (struct update_status){.state = state, .started = started};
+	rig.s.update_status = &rig.u;
+}
+
+static void deployment(enum deployment_state state, uint64_t version, uint64_t request)
+{
+	rig.d = (struct deployment){.state = state, .version = version, .request_version = request};
+	rig.s.deployment = &rig.d;
+}
+
+static enum verdict_result after(int64_t seconds)
+{
+	rig.in.now_ns += seconds * NS_PER_SEC;
+	return verdict_take(&rig.v, &rig.in);
+}
+
+static void an_earlier_rollback_does_not_count(void **state)
+{
+	for (int recorded = 0; recorded < 2; recorded++) {
+		rig_up();
+		update(UPDATE_ROLLBACK_COMPLETED, 1);
+		if (recorded)
+			deployment(DEPLOYMENT_FAILED, 8, 7);
+		change();
+		assert_int_equal(after(1), VERDICT_WAIT);
+		assert_int_equal(after(5), VERDICT_SUCCEEDED);
+	}
+}
+
+static void a_rollback_in_progress_is_joined(void **state)
+{
+	rig_up();
+	update(UPDATE_ROLLBACK_STARTED, 1);
+	change();
+	assert_int_equal(after(1), VERDICT_WAIT);
+	update(UPDATE_ROLLBACK_COMPLETED, 1);
+	assert_int_equal(after(1), VERDICT_SUCCEEDED);
+}
+
+static void its_own_rollback_fails_once_it_has_ended(void **state)
+{
+	for (int recorded = 0; recorded < 2; recorded++) {
+		rig_up();
+		change();
+		update(UPDATE_UPDATING, 2);
+		if (recorded)
+			deployment(DEPLOYMENT_PROGRESSING, 11, 10);
+		assert_int_equal(after(1), VERDICT_WAIT);
+		rig.s.spec.task.force_update++;
+		rig.d.state = DEPLOYMENT_FAILED;
+		rig.d.rolled_back = true;
+		update(UPDATE_ROLLBACK_STARTED, 3);
+		assert_int_equal(after(60), VERDICT_WAIT);
+		update(UPDATE_ROLLBACK_COMPLETED, 3);
+		assert_int_equal(after(1), VERDICT_FAILED);
+	}
+}
+
+static void the_success_of_a_later_change_does_not_count(void **state)
+{
+	rig_up();
+	change();
+	deployment(DEPLOYMENT_SUCCEEDED, 13, 12);
+	assert_int_equal(after(1), VERDICT_SUPERSEDED);
+
+	rig_up();
+	change();
+	update(UPDATE_UPDATING, 2);
+	assert_int_equal(after(1), VERDICT_WAIT);
+	update(UPDATE_COMPLETED, 3);
+	assert_int_equal(after(1), VERDICT_SUPERSEDED);
+}
+
+static void a_moved_tag_belongs_to_the_change_that_checked_it(void **state)
+{
+	rig_up();
+	deployment(DEPLOYMENT_SUCCEEDED, 8, 0);
+	change();
+	rig.in.image_check = true;
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(60), VERDICT_WAIT);
+	rig.in.image_check = false;
+	deployment(DEPLOYMENT_PROGRESSING, 12, 0);
+	assert_int_equal(after(1), VERDICT_WAIT);
+	deployment(DEPLOYMENT_SUCCEEDED, 14, 0);
+	assert_int_equal(after(1), VERDICT_SUPERSEDED);
+}
+
+static void scaling_ignores_updates_but_not_other_scaling(void **state)
+{
+	rig_up();
+	rig.v.kind = VERDICT_OF_SCALING;
+	change();
+	update(UPDATE_PAUSED, 2);
+	deployment(DEPLOYMENT_FAILED, 13, 12);
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(5), VERDICT_SUCCEEDED);
+	rig.replicas++;
+	assert_int_equal(after(1), VERDICT_SUPERSEDED);
+}
+
+static void restarts_are_neither_progress_nor_stability(void **state)
+{
+	rig_up();
+	rig.v.deadline = 30 * NS_PER_SEC;
+	for (; rig.task.o.created < 30; rig.task.o.created++)
+		assert_int_equal(after(1), VERDICT_WAIT);
+	rig.task.status.unready = true;
+	assert_int_equal(after(1), VERDICT_STALLED);
+}
+
+static void held_canaries_end_the_wait_unless_promotion_is_automatic(void **state)
+{
+	static struct canary_status canary = {.desired = 1, .ready = 1, .promote_at = 1};
+
+	rig_up();
+	rig.v.deadline = NS_PER_SEC;
+	change();
+	deployment(DEPLOYMENT_HOLDING, 11, 10);
+	rig.d.canary = &canary;
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(3600), VERDICT_WAIT);
+	canary.promote_at = 0;
+	assert_int_equal(after(1), VERDICT_HELD);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_earlier_rollback_does_not_count),
+		TEST(a_rollback_in_progress_is_joined),
+		TEST(its_own_rollback_fails_once_it_has_ended),
+		TEST(the_success_of_a_later_change_does_not_count),
+		TEST(a_moved_tag_belongs_to_the_change_that_checked_it),
+		TEST(scaling_ignores_updates_but_not_other_scaling),
+		TEST(restarts_are_neither_progress_nor_stability),
+		TEST(held_canaries_end_the_wait_unless_promotion_is_automatic),
+	};
+
+	return RUN_TESTS(tests);
+}
