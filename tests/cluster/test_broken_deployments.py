@@ -150,3 +150,11 @@ def test_the_overview_names_the_cause(swarm, page, name):
                    for p in problems(swarm, name))
 
     wait_for("the problem", shown, show=page.text)
+
+
+def test_a_job_that_has_not_run_yet_shows_its_schedule(swarm, page):
+    succeeds(deploy(swarm, "leap", {"app": job("true", labels={"shoal.cron": "0 0 29 2 *"})}))
+    assert not problems(swarm, "leap")
+    page.run("location.hash = '#/services/' + arguments[0]", swarm.get("m1", "/services/leap_app")["ID"])
+    page.sees("not run yet", "0 0 29 2 * (UTC)", "Next run")
+    page.run("location.hash = '#/'")

@@ -380,7 +380,7 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     # What was loaded under that name is meant, not what the registry has.
     swarm.docker("load", "-i", make_image(tmp_path, name).partition(":")[2])
     wild.forget()
-    assert swarm.shoal(*create, "own", name).stderr == ""
+    assert swarm.shoal(*create, "own", name).stderr.startswith("Nothing was checked")
     assert image_of(swarm, "own") == name and not wild.asked
 
 
