@@ -19,6 +19,7 @@
 static char dir[64];
 static bool first_segment_stays;
 static unsigned unlinks_failed;
+static uint64_t wanted_snapshot;
 
 /* Deleting a file can need free space on a copy-on-write file system. */
 int unlinkat(int at, const char *name, int flags)
@@ -132,12 +133,36 @@ static void what_is_there_is_read_while_it_runs_and_after(void **state)
 	rig_done(&r);
 }
 
-static bool has_two_snapshots(struct rig *r)
+static bool has_wanted_snapshot(struct rig *r)
 {
 	struct raft_node_stats st;
 
 	raft_node_stats(r->nodes[0].raft, &st);
-	return st.snapshot_index > 250;
+	return st.snapshot_index >= wanted_snapshot;
+}
+
+/*
+ * Creates a log of 300 writes with snapshots near the entries 130 and 260. The restart between them
+ * ends a segment, so that the second snapshot deletes entries which the first does not contain.
+ */
+static void log_make_compacted(struct rig *r, struct buf *ret)
+{
+	struct err e = ERR_INIT;
+
+	rig_init(r, dir);
+	for (unsigned i = 0; i < 2; i++) {
+		assert_ok(rig_start(r, 0, i == 0, &e), &e);
+		assert_true(rig_until(r, rig_has_leader, TEST_DEADLINE_MS));
+		raft_node_set_snapshots(r->nodes[0].raft, 130, 10);
+		put_many(r, 150, 4000);
+		wanted_snapshot = i == 0 ? 130 : 260;
+		assert_true(rig_until(r, has_wanted_snapshot, TEST_DEADLINE_MS));
+		if (i == 1) {
+			*ret = BUF_INIT(RIG_STATE_MAX);
+			(void)buf_join(ret, &r->nodes[0].state);
+		}
+		rig_stop(r, 0);
+	}
 }
 
 /* Finds the path of the last file, in version order, whose name has this prefix. */
@@ -177,9 +202,7 @@ static void snapshots_count_and_a_damaged_one_is_said(void **state)
 	struct found f;
 	struct rig r;
 
-	log_make(&r, 300, 4000, &want);
-	assert_true(rig_until(&r, has_two_snapshots, TEST_DEADLINE_MS));
-	rig_stop(&r, 0);
+	log_make_compacted(&r, &want);
 	f = read_log(r.nodes[0].dir, r.key);
 	assert_ok(f.rc, &f.err);
 	assert_true(f.log.snapshot > 250 && f.changes == 300);
