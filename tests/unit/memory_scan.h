@@ -34,8 +34,14 @@ static unsigned scan_range(int mem, char *room, unsigned long from, unsigned lon
 		size_t want = to - from < SCAN_PIECE ? to - from : SCAN_PIECE;
 		ssize_t got = pread(mem, room, want, (off_t)from);
 
-		for (ssize_t i = 0; i + (ssize_t)n <= got; i++)
-			found += scan_is_at(room + i, backwards, n);
+		for (ssize_t i = 0; i + (ssize_t)n <= got; i++) {
+			char *first = memchr(room + i, backwards[n - 1], (size_t)(got - i) - n + 1);
+
+			if (!first)
+				break;
+			found += scan_is_at(first, backwards, n);
+			i = first - room;
+		}
 		if (got < (ssize_t)SCAN_PIECE)
 			break;
 		from += SCAN_PIECE - (n - 1);
