@@ -25,7 +25,10 @@ services:
       - --providers.swarm.refreshseconds=5
       # A connection that Traefik kept open would stay with its task while that task is drained.
       - --serverstransport.maxidleconnsperhost=-1
-      - --ping
+      # Traefik answers 404 until it has read the services. The health check therefore uses a route
+      # from the labels below, which appears together with the applications' routes.
+      - --entrypoints.traefik.address=127.0.0.1:8080
+      - --ping.manualrouting=true
       - --global.checknewversion=false
       - --global.sendanonymoususage=false
     healthcheck:
@@ -38,6 +41,13 @@ services:
     deploy:
       placement: {constraints: [node.role == manager]}
       update_config: {order: start-first}
+      labels:
+        traefik.enable: "true"
+        traefik.http.routers.ping.entrypoints: traefik
+        traefik.http.routers.ping.rule: Path(`/ping`)
+        traefik.http.routers.ping.service: ping@internal
+        traefik.http.services.traefik.loadbalancer.server.port: "8080"
+        traefik.swarm.lbswarm: "true"
 
   # Traefik connects to the service's virtual address, and Shoal chooses the task.
   web:
