@@ -175,10 +175,6 @@ int containers_size_args(struct api_req *r, int64_t *ret_rows, int64_t *ret_cols
 
 	if (rc == 0)
 		rc = query_int(r->query, "w", 0, 0, UINT16_MAX, ret_cols, &r->err);
-	if (rc == 0 && !str_is_set(http_req_arg(r->http, "h")))
-		rc = err_set(&r->err, -EINVAL, "invalid resize height \"\": set the parameter h");
-	if (rc == 0 && !str_is_set(http_req_arg(r->http, "w")))
-		rc = err_set(&r->err, -EINVAL, "invalid resize width \"\": set the parameter w");
 	return rc;
 }
 

@@ -149,7 +149,7 @@ def test_an_exec_needs_a_known_user_and_belongs_to_one_run(daemon, name):
         assert refused.status == 400 and b"absent: no matching entries" in refused.data
     daemon.docker("exec", name, "sh", "-c", "echo new:x:7:7::/: >>/etc/passwd")
     run = post(daemon, name, "exec", {"Cmd": ["true"], "User": "new"})["Id"]
-    assert request(daemon, "POST", f"/exec/{run}/resize").status == 400
+    assert request(daemon, "POST", f"/exec/{run}/resize?h=high&w=80").status == 400
     post(daemon, name, "restart?t=0")
     assert request(daemon, "POST", f"/exec/{run}/start", {"Detach": True}).status == 404
 

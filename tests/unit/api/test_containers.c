@@ -109,6 +109,8 @@ static void acts(void **state)
 	rig_want("POST /containers/web/kill?signal=-9", 400, "Invalid signal");
 	rig_want("POST /containers/web/resize?h=24&w=80", 200, "");
 	assert_string_equal(E.asked, "resize web 24 80");
+	rig_want("POST /containers/web/resize?w=80", 200, "");
+	assert_string_equal(E.asked, "resize web 0 80");
 	rig_want("POST /containers/web/pause", 204, "");
 	assert_string_equal(E.asked, "pause web");
 	rig_want("POST /containers/web/unpause", 204, "");
