@@ -13,8 +13,8 @@ endif()
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 string(REPLACE "-O3" "-O2 -g1" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 if(SHOAL_SANITIZE)
-	# -O1 builds much faster. These warnings need -O2 to be precise; the normal build has them.
-	string(REPLACE "-O2" "-O1" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
+	# -Og builds much faster. These warnings need -O2 to be precise; the normal build has them.
+	string(REPLACE "-O2" "-Og" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 	if(CMAKE_C_COMPILER_ID STREQUAL GNU)
 		add_compile_options(-Wno-format-truncation -Wno-restrict -Wno-maybe-uninitialized)
 	endif()
