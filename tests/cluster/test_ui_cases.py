@@ -129,6 +129,26 @@ def test_a_rollback_does_not_undo_an_unseen_change(swarm, page):
     assert container_spec(swarm, "web")["Env"] == ["A=1"]
 
 
+def test_the_history_shows_builds_and_returns_to_a_version(swarm, page):
+    swarm.service("m1", "web", 1)
+    build = swarm.get("m1", f"/images/{IMAGE}/json")["Id"][7:19]
+    open_service(page, "web")
+    page.sees(build)
+    for value in "12":
+        edit_container(swarm, "web", Env=[f"A={value}"])
+    page.click("History")
+    page.sees(build, "uid 0", "Env.A", "Roll back to 2")
+    page.click("Roll back to 1")
+    page.sees("Roll back web to version 1?", "Replaces")
+    page.screenshot("history")
+    page.click("Roll back")
+    page.done()
+    page.sees("Rollback to 1")
+    assert not container_spec(swarm, "web").get("Env")
+    page.act("Change image", "Show plan", "localhost:1/absent")
+    page.sees("Cannot find the image localhost:1/absent")
+
+
 def test_scaling_shows_warnings_and_keeps_large_integers(swarm, page):
     limits = [{"Name": "memlock", "Soft": 2**62 + 1, "Hard": 2**62 + 1}]
     swarm.service("m1", "auto", 0, ContainerSpec={"Image": IMAGE, "Ulimits": limits},

@@ -43,6 +43,8 @@ interface Task extends Stored {
     ContainerStatus?: { ContainerID?: string; ExitCode?: number; HealthOutput?: string };
   };
   NoTraffic?: string;
+  ImageID?: string;
+  ImageDigest?: string;
   JobIteration?: { Index: number };
   NetworksAttachments?: { Network: { Spec: { Name: string } }; Addresses?: string[] }[];
 }
@@ -71,13 +73,19 @@ interface Usage {
   Host?: { DiskBytes: number; DiskAvailableBytes: number; Certificate: Validity; RootCertificate: Validity };
 }
 interface Identity { Name?: string; Role: string; Stacks?: string[] }
+interface Change { Field: string; From?: string; To?: string }
+interface ServiceVersion {
+  Number: number; Current: boolean; CreatedAt: string; Caller?: string; Restores?: number; Result?: string; Message?: string;
+  Image: string; Images?: { ID?: string; Digest?: string }[]; Missing?: string[]; ImageAbsent?: boolean; Changes?: Change[];
+}
 interface Plan {
+  Warnings?: string[];
   Index: number;
   Complete: boolean;
   Duration: number;
   Services: {
     Create: number; Replace: number; Stay: number; Remove: number; Waiting: number; UpdateState?: string; Message?: string;
-    Tasks?: { Err?: string }[];
+    Tasks?: { Err?: string }[]; Changes?: Change[]; NewImage?: string;
   }[];
 }
 interface EngineEvent { Type: string; Action: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }

@@ -52,6 +52,14 @@ export function imageName(reference) {
   return reference.replace(/(:[^/@]+)@sha256:\w+$/, "$1");
 }
 
+/**
+ * Shortens an image ID or digest, or the one in a reference. Returns "" if there is none.
+ * @param {string} [image]
+ */
+export function buildName(image = "") {
+  return /sha256:(\w{12})/.exec(image)?.[1] ?? "";
+}
+
 /** @template T @param {Iterable<T>} items @param {(item: T) => string} name */
 export function sortedBy(items, name) {
   return [...items].map(item => ({ item, name: name(item) })).sort((a, b) => collator.compare(a.name, b.name))

@@ -7,6 +7,7 @@ import { differences } from "../model/diff.js";
 import { serviceProblems } from "../model/problems.js";
 import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
+import { historyPanel } from "../parts/history.js";
 import { logPanel } from "../parts/logs.js";
 import { taskPanel } from "../parts/tasks.js";
 import { usageCharts } from "../parts/usage.js";
@@ -72,6 +73,7 @@ function details(service) {
 /** @param {string} id @param {string} tab @param {AbortSignal} signal @returns {(s: Service) => import("../lib/dom.js").Content[]} */
 function tabView(id, tab, signal) {
   if (tab === "logs") return logPanel("service", id, signal);
+  if (tab === "history") return historyPanel(id, signal);
   if (tab === "spec") {
     return s => [
       panel("Changes from the previous specification", s.PreviousSpec
@@ -90,6 +92,6 @@ export function service(id, tab, signal) {
   return () => {
     const s = state.service.get(id);
     return s ? [heading(s.Spec.Name, statusBadge(s), serviceActions(s)),
-      tabs(`services/${id}`, { "": "Tasks", logs: "Logs", spec: "Specification" }), ...view(s)] : missing("service");
+      tabs(`services/${id}`, { "": "Tasks", logs: "Logs", history: "History", spec: "Specification" }), ...view(s)] : missing("service");
   };
 }

@@ -14,6 +14,7 @@ const details = t => panel("Details", facts({
   State: [`${isLive(t) && t.Status.Message || t.Status.State}, `, ago(t.Status.Timestamp)], "Desired state": t.DesiredState,
   "Exit status": !isLive(t) && String(t.Status.ContainerStatus?.ExitCode ?? ""),
   Service: serviceLink(t.ServiceID), Node: nodeLink(t.NodeID), Image: h("code", null, t.Spec.ContainerSpec?.Image),
+  "Image ID": t.ImageID && h("code", null, t.ImageID), "Image digest": t.ImageDigest && h("code", null, t.ImageDigest),
   Addresses: t.NetworksAttachments?.map(a => h("div", null, `${a.Addresses?.join(", ") ?? ""} in ${a.Network.Spec.Name}`)),
   ID: h("code", null, t.ID), Container: t.Status.ContainerStatus?.ContainerID && h("code", null, t.Status.ContainerStatus.ContainerID),
 }));

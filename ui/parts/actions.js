@@ -1,9 +1,8 @@
 /** The buttons that change services and nodes. The daemon checks every permission again. */
-import { ApiError, change, getExact, request } from "../api/client.js";
+import { ApiError, change, get, getExact, request } from "../api/client.js";
 import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { count, duration, imageName } from "../lib/format.js";
-import { differences } from "../model/diff.js";
+import { buildName, count, duration, errorText, imageName } from "../lib/format.js";
 import { isGlobal, isLive, nodeName, replicas, tasksOf } from "../model/swarm.js";
 import { ask, field } from "./dialog.js";
 import { button, changeTable, facts } from "./widgets.js";
@@ -65,6 +64,23 @@ function planFacts({ Services: [effect], Duration, Complete }) {
 }
 
 /**
+ * Returns a warning unless this manager or the registry has the image. Another node may have it, so it is no error.
+ * @param {string} image
+ */
+const imageWarning = image => get(`/images/${encodeURIComponent(image)}/json`)
+  .catch(() => get(`/distribution/${encodeURIComponent(image)}/json`))
+  .then(() => "", error => `Cannot find the image ${image}, so its tasks fail unless a node has it: ${errorText(error)}`);
+
+/** @param {Plan} plan */
+async function planView(plan) {
+  const { Changes = [], NewImage } = plan.Services[0];
+  const warnings = [NewImage && await imageWarning(NewImage), ...plan.Warnings ?? []];
+  const changes = Changes.map(({ Field, From, To }) => Field === "ImageID"
+    ? { path: "Image ID", before: buildName(From), after: buildName(To) } : { path: Field, before: From, after: To });
+  return [...warnings.map(w => w && h("p.error", { role: "alert" }, w)), changeTable(changes), facts(planFacts(plan))];
+}
+
+/**
  * Computes the plan, and applies it if it equals the one that the user has confirmed. Any task that restarts outdates a
  * plan's check index, so the confirmed plan itself would often be refused.
  * @param {string} path @param {string} image @param {string} [confirmed]
@@ -82,17 +98,26 @@ const changeImage = (path, image, confirmed) => retrying(async () => {
   if (effect === confirmed) return write(`${path}/update?version=${Version.Index}&check=${plan.Index}`, Spec);
   return { title: `Update ${Spec.Name}?`, action: "Update", run: () => changeImage(path, image, effect),
     body: [confirmed && h("p.error", { role: "alert" }, "The swarm has changed, so nothing was updated. This is the new plan."),
-      changeTable([{ path: "Image", before, after: image }]), facts(planFacts(plan))] };
+      await planView(plan)] };
 });
 
 /**
- * Sends the version that the user has seen, so that it cannot undo a later update instead.
- * @param {Service} service
+ * Shows the plan of a rollback. Sends the version that the user has seen, so that it cannot undo a later update instead.
+ * @param {Service} service @param {number} [to] A version in the history.
  */
-const rollBack = ({ ID, Version, Spec }) => write(`/services/${ID}/update?version=${Version.Index}&rollback=previous`,
-  { Name: Spec.Name }).catch(error => {
-  throw isOutdated(error) ? new Error("The service has changed meanwhile. Close this dialog and check again.") : error;
-});
+export async function askRollBack({ ID, Version, Spec: { Name }, JobStatus }, to) {
+  const query = `version=${Version.Index}&rollback=${to ?? "previous"}`;
+  const run = () => write(`/services/${ID}/update?${query}`, { Name }).catch(error => {
+    throw isOutdated(error) ? new Error("The service has changed meanwhile. Close this dialog and check again.") : error;
+  });
+  /** @type {import("../lib/dom.js").Leaf[]} */
+  const body = [text("Computing the plan…"), JobStatus && !JobStatus.Schedule && text("This also starts a new run of the job.")];
+  const draw = ask({ title: `Roll back ${Name}${to ? ` to version ${to}` : ""}?`, action: "Roll back", body, run });
+  body[0] = await request("POST", `/services/${ID}/plan?${query}`, { body: { Name } })
+    .then(async response => h("div", null, await planView(await response.json())))
+    .catch(error => h("p.error", { role: "alert" }, `There is no plan: ${errorText(error)}`));
+  draw();
+}
 
 /** @param {Service} service */
 export function serviceActions(service) {
@@ -111,10 +136,7 @@ export function serviceActions(service) {
       action: job ? "Run" : "Restart", body: text(job ? "This starts a new run of the job."
         : `This replaces ${count(wants, "task")}, following the service's update settings.`),
       run: () => update(path, spec => { spec.TaskTemplate.ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1; }) })),
-    service.PreviousSpec && button("Roll back", () => ask({ title: `Roll back ${Name}?`, action: "Roll back",
-      body: [changeTable(differences(service.Spec, service.RollbackSpec ?? service.PreviousSpec)),
-        job && !service.JobStatus?.Schedule && text("This also starts a new run of the job.")],
-      run: () => rollBack(service) })),
+    service.PreviousSpec && button("Roll back", () => askRollBack(service)),
     Mode.Replicated && button("Rebalance", () => ask({ title: `Rebalance ${Name}?`, action: "Rebalance",
       body: text("This moves tasks until they are spread evenly. Each replacement starts before the old task stops."),
       run: () => write(`${path}/rebalance`, undefined) })),

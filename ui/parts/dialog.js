@@ -13,15 +13,15 @@ import { errorText } from "../lib/format.js";
 
 /**
  * Asks first, and stays open with the reason if the action fails. A request cannot be taken back, so the dialog cannot
- * be cancelled while it runs.
+ * be cancelled while it runs. Returns a function that draws it again after its body has changed.
  * @param {Question} question
  */
 export function ask(question) {
   const dialog = document.body.appendChild(document.createElement("dialog"));
   let busy = false;
+  let error = "";
 
-  /** @param {string} [error] */
-  function draw(error) {
+  function draw() {
     const { title, body, action, danger } = question;
     dialog.setAttribute("aria-label", title);
     render(dialog, h("form", { key: question, onsubmit },
@@ -35,7 +35,7 @@ export function ask(question) {
   /** @param {Event} event */
   async function onsubmit(event) {
     const value = new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value");
-    let error = "";
+    error = "";
     event.preventDefault();
     busy = true;
     draw();
@@ -47,7 +47,7 @@ export function ask(question) {
       error = errorText(failure);
     }
     busy = false;
-    draw(error);
+    draw();
   }
 
   dialog.addEventListener("cancel", event => busy && event.preventDefault());
@@ -57,6 +57,7 @@ export function ask(question) {
   };
   draw();
   dialog.showModal();
+  return draw;
 }
 
 /**

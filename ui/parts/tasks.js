@@ -2,7 +2,7 @@
 import { filters, get, repeat } from "../api/client.js";
 import { USAGE_MS } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { bytes, cpu, sortedBy } from "../lib/format.js";
+import { buildName, bytes, cpu, sortedBy } from "../lib/format.js";
 import { isLive, taskName, taskTone, tasksOf } from "../model/swarm.js";
 import { ago, badge, nodeLink, panel, table } from "./widgets.js";
 
@@ -23,6 +23,7 @@ export function taskPanel(kind, id, signal) {
       State: t => badge(taskTone(t), t.Status.State),
       Since: t => ago(t.Status.Timestamp),
       ...kind === "service" && { Node: (/** @type {Task} */ t) => nodeLink(t.NodeID) },
+      "Image ID": t => h("code", null, buildName(t.ImageID ?? t.ImageDigest ?? t.Spec.ContainerSpec?.Image)),
       CPU: t => isLive(t) && cpu(samples.get(t.ID)?.NanoCPUs),
       Memory: t => isLive(t) && bytes(samples.get(t.ID)?.MemoryBytes),
       Details: t => t.Status.Err ? h("span.error", null, t.Status.Err)

@@ -1,0 +1,38 @@
+/** The table of a service's versions. */
+import { get, repeat } from "../api/client.js";
+import { may } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { buildName, imageName } from "../lib/format.js";
+import { askRollBack } from "./actions.js";
+import { ago, badge, button, panel, table } from "./widgets.js";
+
+const HISTORY_MS = 2000;
+/** @type {Record<string, Tone>} */
+const TONES = { succeeded: "good", failed: "bad", "rolled-back": "bad", progressing: "busy", holding: "warn" };
+
+/** @param {ServiceVersion} v */
+const notes = v => [
+  ...(v.Missing ?? []).map(what => h("div.error", null, `Its ${what} is gone.`)),
+  ...[v.ImageAbsent && "Its image is not on this manager.", v.Restores && `Rollback to ${v.Restores}`, v.Message]
+    .map(text => text ? h("div", null, text) : null)];
+
+/**
+ * Returns the view.
+ * @param {string} id @param {AbortSignal} signal
+ */
+export function historyPanel(id, signal) {
+  /** @type {ServiceVersion[]} */
+  let versions = [];
+  const loop = repeat(signal, async () => { versions = (await get(`/services/${id}/history`)).Versions; }, HISTORY_MS);
+  return (/** @type {Service} */ service) => [panel("History", table(versions, loop.error || "Loading…", {
+    Version: v => v.Number, Created: v => ago(v.CreatedAt), Caller: v => v.Caller,
+    Image: v => h("code", null, imageName(v.Image)),
+    "Image ID": v => h("code", null, buildName(v.Images?.[0].ID ?? v.Images?.[0].Digest ?? v.Image)),
+    Result: v => v.Result && badge(TONES[v.Result] ?? "idle", v.Result),
+    Changes: v => v.Changes?.map(c => h("div", { title: `${c.From ?? "–"} → ${c.To ?? "–"}` },
+      c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, ""))),
+    Notes: notes,
+    Action: v => v.Current ? "Current" : may.deploy() && !v.Missing &&
+      button(`Roll back to ${v.Number}`, () => askRollBack(service, v.Number)),
+  }))];
+}
