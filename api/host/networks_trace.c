@@ -75,7 +75,7 @@ static void service_way_add(struct trace_report *report, const struct store *sto
 		if (task_is_over(t))
 			continue;
 		all++;
-		if (task_takes_traffic(t, n) && !t->status.paused) {
+		if (task_takes_traffic(s, t, n) && !t->status.paused) {
 			good++;
 			serving = n;
 		} else if (way->hops.n < LIMIT_TRACE_TASKS) {

@@ -6,6 +6,7 @@
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
+#include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "model/value/sysctls.h"
@@ -48,12 +49,15 @@ static uint32_t netmap_node_number(const struct netmap *m, const struct node *n)
 static struct session_peer task_peer(const struct placed_task *x)
 {
 	const struct task *t = x->task;
+	int canary_weight = task_canary_weight(x->service, t);
 
 	return (struct session_peer){.task = xstrdup(t->o.id),
 				     .node = xstrdup(t->node),
 				     .service_id = xstrdup(t->service),
 				     .weight = frontend_weight(x->service, x->node),
-				     .running = task_takes_traffic(t, x->node),
+				     .running = task_takes_traffic(x->service, t, x->node),
+				     .canary = canary_weight >= 0,
+				     .canary_weight = (uint32_t)MAX_OF(canary_weight, 0),
 				     .paused = t->status.paused};
 }
 
@@ -99,7 +103,8 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	tunnel_sources_of(x->node, &peer.sources);
 	addresses_announce(&a->addresses, spec && sysctls_disable_ipv6(&spec->sysctls),
 			   &peer.addresses);
-	netmap_names(x->task, x->template, x->node, a, &peer.aliases);
+	peer.in_dns = task_is_only_in_dns(x->service, x->task, x->node);
+	netmap_names(x->task, x->template, x->node, a, &peer);
 	peer.stack = xstrdup(stack_label_of(x->service));
 	if (x->template) {
 		peer.service = xstrdup(x->template->service_name);
@@ -152,17 +157,20 @@ static bool task_is_attached(const struct task *t, const char *network)
 }
 
 /* Returns whether a listed task has only moved on towards running, which no entry shows. */
-static bool task_same_for_tables(const struct task *old, const struct task *cur)
+static bool task_same_for_tables(const struct netmap *m, const struct task *old,
+				 const struct task *cur)
 {
 	return old->status.state < cur->status.state && cur->status.state < TASK_RUNNING &&
-	       old->desired == cur->desired && old->status.paused == cur->status.paused;
+	       old->desired == cur->desired && old->status.paused == cur->status.paused &&
+	       task_is_canary(old) == task_is_canary(cur) &&
+	       !(cur->networks.n && service_names_unready(store_service(m->store, cur->service)));
 }
 
 static void netmap_task_event(struct netmap *m, const struct task *old, const struct task *cur)
 {
 	bool was = task_is_listed(old), is = task_is_listed(cur);
 
-	if (was ? is && task_same_for_tables(old, cur) : !is)
+	if (was ? is && task_same_for_tables(m, old, cur) : !is)
 		return;
 	if (was)
 		LIST_EACH (a, &old->networks)
@@ -429,6 +437,15 @@ static bool targets_are_same(const struct service *old, const struct service *cu
 	       (!cur || !old->kept.n || old->template_version == cur->template_version);
 }
 
+/* A new run aborts the canaries of the previous one, even promoted ones that still await a step. */
+static bool canaries_are_same(const struct service *old, const struct service *cur)
+{
+	if (!cur || (!service_canary(old) && !strmap_get(&old->spec.labels, CANARY_LABEL)))
+		return true;
+	return old->update.number == cur->update.number &&
+	       service_canary_weight(old) == service_canary_weight(cur);
+}
+
 static void netmap_service_event(struct netmap *m, const char *id, const struct service *old,
 				 const struct service *cur)
 {
@@ -445,6 +462,8 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		dnsrr_names_put(m, cur);
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
+		     canaries_are_same(old, cur) &&
+		     service_names_unready(old) == service_names_unready(cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&
 		     text_same(stack_label_of(old), stack_label_of(cur))))
 		return;

@@ -89,9 +89,9 @@ void netmap_drop(struct netmap *m, const char *network);
 void netmap_ingress_set(struct netmap *m, const struct network *n);
 /* Sets the smallest uplink MTU of all nodes in the mesh table. */
 void netmap_uplinks_renew(struct netmap *m);
-/* Adds a task's DNS names in one network to `ret`, other than its own and its service's name. */
+/* Adds a task's DNS names in one network to `peer`, other than its own and its service's name. */
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
-		  const struct attachment *a, struct strs *ret);
+		  const struct attachment *a, struct session_peer *peer);
 
 /*
  * Returns the whole table, or just its digest unless `frames` is set. A small table is encoded

@@ -30,15 +30,17 @@ static void host_name_add(const struct task *t, const struct template *tpl, cons
 }
 
 void netmap_names(const struct task *t, const struct template *tpl, const struct node *node,
-		  const struct attachment *a, struct strs *ret)
+		  const struct attachment *a, struct session_peer *peer)
 {
+	struct strs *ret = &peer->aliases;
+
 	STRS_EACH (alias, &a->aliases) {
 		auto_free char *tasks = xasprintf("tasks.%s", alias);
 
 		strs_add(ret, alias);
 		strs_add(ret, tasks);
 	}
-	/* nothing can have learnt the hostname before it runs */
-	if (t->status.state == TASK_RUNNING)
+	/* Adding the hostname earlier would cost a table change that no lookup can see. */
+	if (t->status.state == TASK_RUNNING || peer->in_dns)
 		host_name_add(t, tpl, node, ret);
 }

@@ -13,6 +13,7 @@
 #include "base/parse.h"
 #include "base/strset.h"
 #include "model/swarm/cluster.h"
+#include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
 /* Parses a subnet or a single address. As for a socket, 0.0.0.0 and :: match their whole family. */
@@ -252,22 +253,51 @@ bool task_is_leaving(const struct task *t)
 	return t->status.state == TASK_RUNNING && !task_is_wanted(t);
 }
 
-bool task_takes_traffic(const struct task *t, const struct node *n)
+int task_canary_weight(const struct service *s, const struct task *t)
 {
-	return t->status.state == TASK_RUNNING && task_is_wanted(t) && !t->status.unhealthy && n &&
-	       n->status.state != NODE_DOWN && !n->description.withdrawn;
+	if (!s || !task_is_canary(t))
+		return -1;
+	return task_is_aborted_canary(s, t) ? 0 : service_canary_weight(s);
+}
+
+static bool node_takes_traffic(const struct node *n)
+{
+	return n && n->status.state != NODE_DOWN && !n->description.withdrawn;
+}
+
+bool task_takes_traffic(const struct service *s, const struct task *t, const struct node *n)
+{
+	return t->status.state == TASK_RUNNING && task_is_wanted(t) && !t->status.unhealthy &&
+	       !t->status.unready && node_takes_traffic(n) && task_canary_weight(s, t) != 0;
+}
+
+bool service_names_unready(const struct service *s)
+{
+	return s &&
+	       strcmp(str_or_empty(strmap_get(&s->spec.labels, DNS_UNREADY_LABEL)), "true") == 0;
+}
+
+/* A task is listed before its process starts, which may look itself up at once. */
+bool task_is_only_in_dns(const struct service *s, const struct task *t, const struct node *n)
+{
+	if (task_takes_traffic(s, t, n) || !task_is_live(t) || t->desired == TASK_READY ||
+	    t->status.unhealthy || !node_takes_traffic(n))
+		return false;
+	return task_is_ready(t) || service_names_unready(s);
 }
 
 const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n)
 {
 	bool started = t->status.state == TASK_RUNNING ||
 		       (t->status.container && t->status.container->pid > 0);
+	bool awaits_readiness = strcmp(str_or_empty(t->status.message), TASK_AWAITS_READINESS) == 0;
 
-	if (!started || task_is_over(t) || !task_has_frontend(s, t))
+	if (!started || task_is_over(t) ||
+	    !(task_has_frontend(s, t) || t->status.unready || awaits_readiness))
 		return NULL;
-	if (task_takes_traffic(t, n) && t->status.paused)
+	if (task_takes_traffic(s, t, n) && t->status.paused)
 		return "paused";
-	if (task_takes_traffic(t, n))
+	if (task_takes_traffic(s, t, n))
 		return service_in_mesh(s) && !node_mesh_number(n)
 			       ? "node too old for the routing mesh"
 			       : NULL;
@@ -278,6 +308,10 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 										    : "unhealthy";
 	if (task_is_leaving(t) || n->description.withdrawn)
 		return "leaving the balancers";
+	if (t->status.state == TASK_RUNNING)
+		return t->status.unready ? TASK_UNREADY : "canary with weight 0";
+	if (awaits_readiness)
+		return TASK_AWAITS_READINESS;
 	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0
 		       ? TASK_AWAITS_LISTENER
 		       : TASK_AWAITS_HEALTH;

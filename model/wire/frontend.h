@@ -49,10 +49,16 @@ bool task_is_leaving(const struct task *t);
 /*
  * Returns whether the task accepts new connections. `n` is its node, or NULL if that was removed.
  */
-bool task_takes_traffic(const struct task *t, const struct node *n);
+bool task_takes_traffic(const struct service *s, const struct task *t, const struct node *n);
+/* Returns whether the service has shoal.dns.unready. `s` may be NULL. */
+bool service_names_unready(const struct service *s);
+/* Returns whether the task resolves without taking traffic: by that label, or as a ready canary. */
+bool task_is_only_in_dns(const struct service *s, const struct task *t, const struct node *n);
+/* Returns the canaries' percentage, or -1 if the task is an ordinary backend. `s` may be NULL. */
+int task_canary_weight(const struct service *s, const struct task *t);
 /*
  * Returns a static string that says why a started task gets no connections. Returns NULL if it does
- * get them or has no frontend.
+ * get them, or has neither a frontend nor a failing readiness probe.
  */
 const char *task_no_traffic(const struct service *s, const struct task *t, const struct node *n);
 

@@ -1,6 +1,8 @@
 /*
  * Assigns the shares of a service's connections to its backends.
  */
+#include <assert.h>
+
 #include "base/limits/network/balancer.h"
 #include "base/mem.h"
 #include "net/balance/balance.h"
@@ -163,11 +165,71 @@ static uint32_t *shares_by_source(const struct net_backends *ends, size_t *ret_n
 	return shares;
 }
 
+static uint32_t *shares_by_method(const struct net_backends *ends, bool by_source, size_t *ret_n)
+{
+	return by_source && ends->n > 1 ? shares_by_source(ends, ret_n)
+					: shares_in_turn(ends, ret_n);
+}
+
+/* Returns the shares that the canaries, or the others, would have alone, as indexes into `ends`. */
+static uint32_t *shares_of_kind(const struct net_backends *ends, bool canary, bool by_source,
+				size_t *ret_n)
+{
+	auto_free struct net_backend *v = xcalloc(ends->n, sizeof *v);
+	auto_free uint32_t *index = xcalloc(ends->n, sizeof *index);
+	struct net_backends kind = {.v = v};
+	uint32_t *shares;
+
+	for (uint32_t i = 0; i < ends->n; i++) {
+		if (ends->v[i].canary != canary)
+			continue;
+		index[kind.n] = i;
+		v[kind.n] = ends->v[i];
+		v[kind.n++].turn = 0;
+	}
+	shares = shares_by_method(&kind, by_source, ret_n);
+	for (size_t i = 0; i < *ret_n; i++)
+		shares[i] = index[shares[i]];
+	return shares;
+}
+
+/*
+ * Gives the canaries their part of the shares, evenly spaced, so that it also holds for a few
+ * connections. With `by_source`, the remaining shares keep the backends that they had before.
+ */
+static uint32_t *shares_with_canaries(const struct net_backends *ends, bool by_source,
+				      size_t *ret_n)
+{
+	size_t count[2], next[2] = {0}, n;
+	auto_free uint32_t *others = shares_of_kind(ends, false, by_source, &count[false]);
+	auto_free uint32_t *canaries = shares_of_kind(ends, true, by_source, &count[true]);
+	uint32_t *shares;
+
+	assert(count[false] && count[true]);
+	if (by_source)
+		n = MAX_OF(count[false], (size_t)SOURCE_SHARES);
+	else
+		n = ((count[false] + count[true]) * 2 / NET_CANARY_SCALE + 1) * NET_CANARY_SCALE;
+	shares = xcalloc(n, sizeof *shares);
+	for (size_t i = 0; i < n; i++) {
+		bool canary = (i + 1) * ends->canary_part % NET_CANARY_SCALE < ends->canary_part;
+		size_t at = (by_source ? i : next[canary]++) % count[canary];
+
+		shares[i] = canary ? canaries[at] : others[at];
+	}
+	*ret_n = n;
+	return shares;
+}
+
 uint32_t *net_shares(const struct net_backends *ends, bool by_source, size_t *ret_n)
 {
+	size_t canaries = 0;
+
 	*ret_n = 0;
 	if (!ends->n)
 		return NULL;
-	return by_source && ends->n > 1 ? shares_by_source(ends, ret_n)
-					: shares_in_turn(ends, ret_n);
+	LIST_EACH (end, ends)
+		canaries += end->canary;
+	return canaries && canaries < ends->n ? shares_with_canaries(ends, by_source, ret_n)
+					      : shares_by_method(ends, by_source, ret_n);
 }

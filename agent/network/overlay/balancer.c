@@ -182,7 +182,7 @@ bool balanced_uses(const struct balanced *s, const struct session_peer *task)
 struct net_backend balancer_backend(const struct session_peer *task, const struct net_ip *ip,
 				    bool here)
 {
-	struct net_backend backend = {.ip = *ip, .here = here};
+	struct net_backend backend = {.ip = *ip, .here = here, .canary = task->canary};
 
 	backend.weight = MIN_OF(MAX_OF(task->weight, 1u), (uint32_t)LIMIT_BALANCE_WEIGHT);
 	for (const char *c = task->task; *c; c++)
@@ -244,14 +244,46 @@ static void backends_level(struct net_backends *backends, const struct net_backe
 							 (uint64_t)LIMIT_BALANCE_SLOTS);
 }
 
+/*
+ * Sets the canaries' part of the connections that reach these backends. They may be only the tasks
+ * of one exit node, which gets the connections of each kind in proportion to its tasks of that
+ * kind. Returns false if the service does not have both canaries and other tasks in use.
+ */
+static bool backends_split(const struct balanced *s, struct net_backends *backends)
+{
+	uint64_t all[2] = {0}, listed[2] = {0}, percent = 0;
+	double canaries, others;
+
+	LIST_EACH (task, &s->tasks) {
+		if (balanced_uses(s, *task))
+			all[(*task)->canary] += MAX_OF((*task)->weight, 1u);
+		if ((*task)->canary)
+			percent = MAX_OF(percent, (uint64_t)(*task)->canary_weight);
+	}
+	if (!all[false] || !all[true])
+		return false;
+	percent = MIN_OF(percent, (uint64_t)100);
+	LIST_EACH (backend, backends)
+		listed[backend->canary] += backend->weight;
+	canaries = (double)(percent * listed[true]) / (double)all[true];
+	others = (double)((100 - percent) * listed[false]) / (double)all[false];
+	if (canaries > 0) /* rounded to the nearest */
+		backends->canary_part =
+			((uint32_t)(2 * NET_CANARY_SCALE * canaries / (canaries + others)) + 1) / 2;
+	return true;
+}
+
+/* Canaries suspend the preference for local or little-used backends, which would skew weights. */
 static void backends_settle(const struct balanced *s, struct net_backends *backends,
 			    const struct net_backends *was, const struct net_backends *inner)
 {
-	if (s->frontend->local_first)
+	bool split = backends_split(s, backends);
+
+	if (s->frontend->local_first && !split)
 		backends_keep_local(backends);
 	if (backends->n)
 		qsort(backends->v, backends->n, sizeof *backends->v, backend_order);
-	if (s->frontend->method == BALANCE_LEAST_USED)
+	if (s->frontend->method == BALANCE_LEAST_USED && !split)
 		backends_level(backends, inner, &s->loads);
 	net_turns_assign(backends, was);
 }

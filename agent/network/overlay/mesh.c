@@ -63,8 +63,8 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 	if (sandbox) /* a task with only internal networks has no route back to clients */
 		sandbox_gateway_want(sandbox);
 	if (!sandbox || c->status != CONTAINER_RUNNING || c->releasing || c->awaits_listener ||
-	    (c->health &&
-	     (c->health->status == HEALTH_STARTING || c->health->status == HEALTH_UNHEALTHY)))
+	    (c->health && c->health->status != HEALTH_HEALTHY) ||
+	    (c->readiness && c->readiness->status != HEALTH_HEALTHY))
 		return false;
 	LIST_EACH (ep, &sandbox->eps) {
 		if (!(*ep)->gateway || !hostnet_is((*ep)->net, "bridge"))
@@ -111,6 +111,21 @@ static void mesh_task_add(struct networks *nets, const struct session_peer *task
 		*LIST_ADD(&ret->kept) = (struct net_kept_target){*ip, mesh_port_of(p)};
 }
 
+/*
+ * Returns whether the task is a canary with weight 0 that must not be a fallback. On a node without
+ * other tasks it may be one, because only nodes that know of its promotion send connections there.
+ */
+static bool canary_is_withheld(const struct networks *nets, const struct balanced *s,
+			       const struct session_peer *task)
+{
+	if (!task->canary || task->canary_weight)
+		return false;
+	LIST_EACH (other, &s->tasks)
+		if (!(*other)->canary && overlay_is_here(nets, *other))
+			return true;
+	return false;
+}
+
 static void tasks_add(struct networks *nets, const struct balanced *s, enum task_rank rank,
 		      struct net_service *ret)
 {
@@ -119,7 +134,7 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 	LIST_EACH (task, &s->tasks)
 		if (overlay_is_here(nets, *task) &&
 		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
-		    task_rank(s, *task, &ip) == rank)
+		    task_rank(s, *task, &ip) == rank && !canary_is_withheld(nets, s, *task))
 			mesh_task_add(nets, *task, &ip, ret);
 }
 
@@ -131,12 +146,14 @@ static bool node_is_in_reach(const struct engine_network_live *net, const char *
 	return !node || overlay_is_reachable(net->nets, node);
 }
 
-static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, struct net_service *ret)
+static void node_add(const struct mesh *m, uint32_t node, uint32_t weight, bool canary,
+		     struct net_service *ret)
 {
 	*LIST_ADD(&ret->nodes) =
 		(struct net_backend){.ip = net_mesh_pair(ret->family, m->self.number, node),
 				     .key = node,
 				     .weight = weight,
+				     .canary = canary,
 				     .here = node == m->self.number};
 }
 
@@ -144,10 +161,12 @@ static int node_order(const void *pa, const void *pb)
 {
 	const struct net_backend *a = pa, *b = pb;
 
+	if (a->key == b->key)
+		return a->canary - b->canary;
 	return (a->key > b->key) - (a->key < b->key);
 }
 
-/* Merges the backends of each node. A node's weight is the sum of its tasks' weights. */
+/* Merges each node's canaries, and its other tasks, into one backend with the sum of weights. */
 static void nodes_merge(struct net_backends *nodes)
 {
 	size_t n = 0;
@@ -155,7 +174,7 @@ static void nodes_merge(struct net_backends *nodes)
 	if (nodes->n)
 		qsort(nodes->v, nodes->n, sizeof *nodes->v, node_order);
 	LIST_EACH (end, nodes) {
-		if (n && nodes->v[n - 1].key == end->key)
+		if (n && node_order(&nodes->v[n - 1], end) == 0)
 			nodes->v[n - 1].weight += end->weight;
 		else
 			nodes->v[n++] = *end;
@@ -221,7 +240,7 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 	ret->translate = s->frontend->translate;
 	tasks_add(net->nets, s, RANK_RUNNING, ret);
 	LIST_EACH (end, &ret->tasks)
-		node_add(m, m->self.number, end->weight, ret);
+		node_add(m, m->self.number, end->weight, end->canary, ret);
 	for (enum task_rank rank = RANK_BEGINNING; !ret->tasks.n && rank < RANK_NONE; rank++)
 		tasks_add(net->nets, s, rank, ret);
 	LIST_EACH (each, &s->tasks) {
@@ -229,7 +248,7 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 
 		if (balanced_uses(s, task) && task->node_number &&
 		    !overlay_is_here(net->nets, task) && node_is_in_reach(net, task->node))
-			node_add(m, task->node_number, MAX_OF(task->weight, 1u), ret);
+			node_add(m, task->node_number, MAX_OF(task->weight, 1u), task->canary, ret);
 	}
 	nodes_merge(&ret->nodes);
 	return true;

@@ -136,8 +136,9 @@ static void mesh_await_begin(struct networks *nets, struct container *c)
 	const struct balanced *s = service_of(nets, c);
 	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 
-	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && sandbox &&
-			     sandbox->netns >= 0 && s && s->running && lacks_listener(s, NULL);
+	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && !c->readiness &&
+			     sandbox && sandbox->netns >= 0 && s && s->running &&
+			     lacks_listener(s, NULL);
 	if (!c->awaits_listener)
 		return;
 	sandbox->awaited_ms = uv_now(nets->loop);
@@ -157,7 +158,7 @@ static void mesh_on_event(void *arg, const struct engine_event *ev)
 
 static void mesh_on_ready(void *arg, const struct container *c)
 {
-	if (c->releasing)
+	if (c->releasing || c->readiness)
 		mesh_container_changed(arg, c->id);
 }
 

@@ -91,15 +91,17 @@ void overlay_table_each(const struct overlay_table *t,
 
 /*
  * Indexes the peer under its service name, tasks.SERVICE, its task name with and without the ID,
- * and its aliases.
+ * and its aliases. A canary with weight 0 has only its full task name, under which it can be
+ * tested.
  */
 static void peer_name(struct overlay_table *t, struct peer *p)
 {
 	struct name_holder *h = &p->holder;
 	struct net_prefix address;
+	bool shared = !p->s.canary || p->s.canary_weight;
 	char *dot;
 
-	if (str_is_set(p->s.service)) {
+	if (shared && str_is_set(p->s.service)) {
 		auto_free char *tasks = xasprintf("tasks.%s", p->s.service);
 
 		name_holder_name(h, p->s.service);
@@ -111,20 +113,24 @@ static void peer_name(struct overlay_table *t, struct peer *p)
 		name_holder_name(h, slot);
 		h->ptr = xasprintf("%s.%s", slot, t->net->pub.name);
 		dot = strrchr(slot, '.');
-		if (dot && str_is_set(p->s.service) && strchr(slot, '.') != dot) {
+		if (shared && dot && str_is_set(p->s.service) && strchr(slot, '.') != dot) {
 			*dot = '\0';
 			name_holder_name(h, slot);
 		}
 	}
 	STRS_EACH (alias, &p->s.aliases)
-		name_holder_name(h, alias);
+		if (shared)
+			name_holder_name(h, alias);
 	STRS_EACH (text, &p->s.addresses)
 		if (net_prefix_parse(text, &address) == 0)
 			*LIST_ADD(&h->ips) = address.ip;
 	LIST_EACH (port, &p->s.ports)
 		name_holder_port(h, port);
 	h->stack = xstrdup(p->s.stack);
-	h->live = p->s.running;
+	h->live = p->s.running || p->s.in_dns;
+	h->unready = !p->s.running;
+	h->canary = p->s.canary;
+	h->canary_weight = p->s.canary_weight;
 	network_name_add(&t->net->names, h);
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/network/state/state.h"
+#include "base/id.h"
 #include "base/strset.h"
 #include "model/swarm/grant.h"
 
@@ -201,18 +202,46 @@ static const struct name_entry *names_entry_held(const struct engine_network_liv
 	return NULL;
 }
 
+static bool holder_resolves(const struct name_holder *h, const char *name,
+			    const struct name_scope *scope)
+{
+	const struct name_holder *frontend = h->frontend;
+
+	return h->live && !h->early && holder_answers(h, scope) &&
+	       !(frontend && (frontend->live || h->unready) && strs_has(&frontend->names, name));
+}
+
+/*
+ * Returns the percentage of answers that list only the canaries, while the rest list only the other
+ * tasks. Returns -1 if all answers list everything, as those for tasks.SERVICE do.
+ */
+static int names_canary_weight(const struct name_entry *e, const struct name_scope *scope)
+{
+	int weight = -1;
+
+	if (strncmp(e->name, "tasks.", strlen("tasks.")) == 0)
+		return -1;
+	LIST_EACH (h, &e->holders)
+		if ((*h)->canary && holder_resolves(*h, e->name, scope))
+			weight = (int)(*h)->canary_weight;
+	for (size_t i = 0; weight >= 0 && i < e->holders.n; i++)
+		if (!e->holders.v[i]->canary && holder_resolves(e->holders.v[i], e->name, scope))
+			return weight;
+	return -1;
+}
+
 static enum dns_outcome names_answer(const struct name_entry *e, const struct name_scope *scope,
 				     struct dns_records *ret)
 {
 	enum dns_outcome outcome = DNS_NO_NAME;
+	int weight = e ? names_canary_weight(e, scope) : -1;
+	bool canaries = weight > 0 && (int)(random_u64() % 100) < weight;
 
 	if (!e)
 		return DNS_UNKNOWN;
 	LIST_EACH (h, &e->holders) {
-		const struct name_holder *frontend = (*h)->frontend;
-
-		if (!(*h)->live || (*h)->early || !holder_answers(*h, scope) ||
-		    (frontend && frontend->live && strs_has(&frontend->names, e->name)))
+		if (!holder_resolves(*h, e->name, scope) ||
+		    (weight >= 0 && (*h)->canary != canaries))
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)

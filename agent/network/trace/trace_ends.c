@@ -210,6 +210,10 @@ static void idle_report(struct path *p, const struct networks *nets,
 		why = "its container is not running";
 	else if (c && c->health && c->health->status != HEALTH_HEALTHY)
 		why = "it has not passed its health check";
+	else if (c && c->readiness && c->readiness->status != HEALTH_HEALTHY)
+		why = "it is not ready";
+	else if (task->canary && !task->canary_weight)
+		why = "it is a canary with weight 0";
 	trace_finding_add(&p->findings, "tasks", TRACE_NOTE, "%s receives no traffic: %s", name,
 			  why);
 }

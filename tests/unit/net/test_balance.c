@@ -21,7 +21,8 @@ static struct net_backends ends_of(unsigned first, unsigned n)
 	struct net_backends ends = {0};
 
 	for (unsigned i = first; i < first + n; i++)
-		*LIST_ADD(&ends) = (struct net_backend){ip_at(i), i, 1, i % 3 == 0, 0};
+		*LIST_ADD(&ends) = (struct net_backend){
+			.ip = ip_at(i), .key = i, .weight = 1, .here = i % 3 == 0};
 	return ends;
 }
 
@@ -38,7 +39,7 @@ static void weights_keep_their_proportions(void **state)
 {
 	struct net_backend v[] = {{.weight = 20}, {.weight = 60}, {.weight = 40, .here = true}};
 	size_t n;
-	auto_free uint32_t *shares = net_shares(&(struct net_backends){v, 3}, false, &n);
+	auto_free uint32_t *shares = net_shares(&(struct net_backends){.v = v, .n = 3}, false, &n);
 
 	assert_int_equal(n, 6);
 	assert_memory_equal(shares, ((uint32_t[]){1, 2, 1, 2, 0, 1}), 6 * sizeof *shares);
@@ -62,7 +63,7 @@ static void shares_are_bounded_and_leave_nobody_out(void **state)
 
 static void sources_move_only_to_a_new_end(void **state)
 {
-	struct net_backends ends = ends_of(1, 8), fewer = {ends.v, 7};
+	struct net_backends ends = ends_of(1, 8), fewer = {.v = ends.v, .n = 7};
 	size_t n, n_before;
 	auto_free uint32_t *before = net_shares(&fewer, true, &n_before);
 	auto_free uint32_t *after = net_shares(&ends, true, &n);
@@ -72,6 +73,46 @@ static void sources_move_only_to_a_new_end(void **state)
 		assert_true(after[i] == before[i] || after[i] == 7);
 	for (uint32_t end = 0; end < 8; end++)
 		assert_in_range(shares_of(after, n, end), n / 8 * 3 / 4, n / 8 * 5 / 4);
+	free(ends.v);
+}
+
+static void canaries_get_their_part_of_any_hundred_connections(void **state)
+{
+	for (unsigned count = 2; count <= 2000; count *= 10) {
+		struct net_backends ends = ends_of(1, count);
+
+		for (size_t i = 0; i < ends.n; i++)
+			ends.v[i].canary = i % 2;
+		for (uint32_t percent = 0; percent <= 100; percent++) {
+			auto_free uint32_t *shares = NULL;
+			size_t n, canaries = 0;
+
+			ends.canary_part = percent * NET_CANARY_SCALE / 100;
+			shares = net_shares(&ends, false, &n);
+			for (size_t i = 1; i <= n; i++) {
+				canaries += ends.v[shares[i - 1]].canary;
+				assert_int_equal(canaries, i * percent / 100);
+			}
+			assert_int_equal(n % 100, 0);
+		}
+		free(ends.v);
+	}
+}
+
+static void sources_move_only_to_a_canary(void **state)
+{
+	struct net_backends ends = ends_of(1, 8), stable = {.v = ends.v, .n = 7};
+	size_t n, n_before;
+	auto_free uint32_t *before = net_shares(&stable, true, &n_before);
+	auto_free uint32_t *after = NULL;
+
+	ends.v[7].canary = true;
+	ends.canary_part = NET_CANARY_SCALE / 20;
+	after = net_shares(&ends, true, &n);
+	assert_int_equal(n, n_before);
+	for (size_t i = 0; i < n; i++)
+		assert_true(after[i] == before[i] || after[i] == 7);
+	assert_int_equal(shares_of(after, n, 7), n / 20);
 	free(ends.v);
 }
 
@@ -208,6 +249,8 @@ int main(void)
 		TEST(weights_keep_their_proportions),
 		TEST(shares_are_bounded_and_leave_nobody_out),
 		TEST(sources_move_only_to_a_new_end),
+		TEST(canaries_get_their_part_of_any_hundred_connections),
+		TEST(sources_move_only_to_a_canary),
 		TEST(turns_stay_and_a_local_backend_leads),
 		TEST(the_last_pair_is_no_broadcast),
 		TEST(changes_end_where_a_whole_table_does),
