@@ -30,6 +30,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/log.h"
+#include "model/host/probe_labels.h"
 #include "model/value/labels.h"
 #include "model/value/log_driver.h"
 #include "runtime/container/spec/defaults.h"
@@ -134,7 +135,7 @@ static int use_image(struct create *cr, const struct image *image, struct err *e
 		return rc;
 	c->platform = xstrdup(image->config.os);
 	c->image_id = xstrdup(image->id);
-	container_config_merge(&c->config, &image->config.config);
+	container_config_inherit(&c->config, &image->config.config, &cr->warnings);
 	container_ports_name(&c->config, &c->host);
 	rc = container_command(&c->config, &c->path, &c->args, err);
 	if (rc == 0)
@@ -472,6 +473,9 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 	container_warn(&cr->c->config, &cr->c->host, &cr->warnings);
 	settings_normalize(cr->c);
 	labels_warn(&cr->c->config.labels, LABEL_SCOPE_CONTAINER, &cr->warnings);
+	if (!in->task && probe_is_labelled(&cr->c->config.labels, PROBE_READINESS))
+		strs_add(&cr->warnings, "a readiness probe withdraws traffic only from a service's "
+					"tasks; for this container, it only sets State.Readiness");
 	container_limits_discard(cgroups, &cr->c->host, &cr->warnings);
 	set_paths(cr);
 	cr->live = live_new(engine, cr->c);

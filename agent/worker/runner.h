@@ -24,13 +24,14 @@ struct runner_state {
 	bool started;         /* it has run at some point */
 	const char *starting; /* if it is running but not ready, one of TASK_AWAITS_* */
 	bool unhealthy, paused;
+	bool unready;   /* it has a readiness probe that is not passing */
 	bool releasing; /* it has exited, but counts as running until its volumes are released */
 	const char *container; /* container ID */
 	int64_t pid;
 	int exit_code;             /* valid after an exit */
 	const char *error;         /* the reason for the exit, if more than the code is known */
 	const char *reason;        /* the reason code of a failed operation, or NULL */
-	const char *health_output; /* of the last failed check, after an exit; or NULL */
+	const char *health_output; /* of a failing probe, or its last failed check; or NULL */
 	const char *unreleased;    /* says which volume was not released in time; or NULL */
 	int64_t finished_ns;       /* wall clock */
 	const struct port_status *ports; /* ports published on this node, or NULL */

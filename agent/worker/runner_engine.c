@@ -76,10 +76,24 @@ static const struct port_status *ports_of(struct runner_engine *r, const struct 
 	return r->ports.ports.n ? &r->ports : NULL;
 }
 
+static bool is_unready(const struct container *c)
+{
+	return c->readiness && c->readiness->status != HEALTH_HEALTHY;
+}
+
+static const char *probe_failure_of(const struct container *c)
+{
+	if (c->health && c->health->failure)
+		return c->health->failure;
+	return c->readiness ? c->readiness->failure : NULL;
+}
+
 static const char *awaited_of(const struct container *c)
 {
 	if (c->health && c->health->status == HEALTH_STARTING)
 		return TASK_AWAITS_HEALTH;
+	if (is_unready(c))
+		return TASK_AWAITS_READINESS;
 	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
 }
 
@@ -109,6 +123,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.starting = running ? awaited_of(c) : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
+		.unready = running && is_unready(c),
 		.releasing = c->releasing,
 		.started = c->started_ns != 0,
 		.container = c->id,
@@ -117,7 +132,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.error = str_is_set(c->error) ? c->error
 			 : c->oom_killed      ? RUNNER_OUT_OF_MEMORY
 					      : NULL,
-		.health_output = running ? NULL : health_output_of(c),
+		.health_output = running ? probe_failure_of(c) : health_output_of(c),
 		.unreleased = c->unreleased,
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,

@@ -45,6 +45,7 @@ static void status_report(struct work *work, enum task_state state, const char *
 	s->state = state;
 	s->unhealthy = state == TASK_RUNNING && (work->unhealthy || work->releasing);
 	s->paused = state == TASK_RUNNING && work->paused;
+	s->unready = state == TASK_RUNNING && s->unready;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
 	str_set(&s->reason, reason);
@@ -107,16 +108,21 @@ static void op_stop(struct work *work);
 
 /* ---- Exits ---- */
 
-/* Keeps the end of the output, where a command usually reports its error. */
-static void health_output_note(struct work *work, const char *output)
+/*
+ * Keeps the end of the output, where a command usually reports its error. NULL clears it. Returns
+ * whether it has changed.
+ */
+static bool health_output_note(struct work *work, const char *output)
 {
 	struct container_status *c = status_of(work)->container;
-	size_t n = output ? strlen(output) : 0;
+	size_t n = strlen(str_or_empty(output));
+	auto_free char *end =
+		n ? utf8_repair(output + n - MIN_OF(n, (size_t)LIMIT_TASK_HEALTH_OUTPUT)) : NULL;
 
-	if (!c || !n)
-		return;
-	free(c->health_output);
-	c->health_output = utf8_repair(output + n - MIN_OF(n, (size_t)LIMIT_TASK_HEALTH_OUTPUT));
+	if (!c || strcmp(str_or_empty(end), str_or_empty(c->health_output)) == 0)
+		return false;
+	str_set(&c->health_output, end);
+	return true;
 }
 
 static const char *exit_reason_code(const char *error)
@@ -145,8 +151,7 @@ static void exit_report(struct work *work, const struct runner_state *state)
 		work_status(work, TASK_SHUTDOWN, "shutdown", NULL);
 		return;
 	}
-	if (work->unhealthy)
-		health_output_note(work, state->health_output);
+	(void)health_output_note(work, work->unhealthy ? state->health_output : NULL);
 	finish_report(work, state->exit_code, work->unhealthy ? UNHEALTHY : state->error);
 }
 
@@ -257,8 +262,28 @@ static void release_note(struct work *work)
 		work_status(work, TASK_RUNNING, TASK_RELEASING, NULL);
 }
 
+/* Copies readiness and the failing probe's output to the status. Returns whether they changed. */
+static bool probes_note(struct work *work, const struct runner_state *state)
+{
+	struct task_status *s = status_of(work);
+	bool changed = s->state == TASK_RUNNING && s->unready != state->unready;
+
+	/* Probes fail during a stop, and must not replace the output that explains it. */
+	if (work->stopping || work->unhealthy)
+		return false;
+	if (changed)
+		s->unready = state->unready;
+	/* A new daemon has no output until the probe fails again. */
+	if (state->health_output || !state->starting)
+		changed |= health_output_note(work, state->health_output);
+	return changed;
+}
+
 void work_health(struct work *work, const struct runner_state *state)
 {
+	const struct task_status *s = status_of(work);
+	bool changed;
+
 	/* Someone started the container of a finished task. Stop it: the task has been replaced. */
 	if (task_state_final(status_of(work)->state) && work->op == OP_NONE)
 		op_stop(work);
@@ -277,8 +302,16 @@ void work_health(struct work *work, const struct runner_state *state)
 	if (work->unhealthy && status_of(work)->state == TASK_RUNNING &&
 	    !status_of(work)->unhealthy)
 		work_status(work, TASK_RUNNING, "unhealthy", NULL);
-	if (status_of(work)->state == TASK_RUNNING && status_of(work)->paused != work->paused)
-		work_status(work, TASK_RUNNING, work->paused ? "paused" : "started", NULL);
+	changed = probes_note(work, state);
+	if (s->state == TASK_RUNNING && (changed || s->paused != work->paused))
+		work_status(work, TASK_RUNNING,
+			    work->paused ? "paused"
+			    : s->unready ? TASK_UNREADY
+					 : "started",
+			    NULL);
+	if (work->awaits_health && state->starting && !work->stopping && !work->unhealthy &&
+	    (changed || strcmp(str_or_empty(s->message), state->starting) != 0))
+		work_status(work, TASK_STARTING, state->starting, NULL);
 	if (work->awaits_health && !state->starting && !work->unhealthy) {
 		work->awaits_health = false;
 		container_note(work, state);
@@ -341,6 +374,7 @@ static void work_started(struct work *work, int status, const struct runner_stat
 	container_note(work, state);
 	work->unhealthy = status == 0 && state->unhealthy;
 	work->paused = status == 0 && state->paused;
+	status_of(work)->unready = status == 0 && state->unready;
 	work->releasing = work->exited_wanted = false;
 	/* A locally restarted container was healthy before, so its task stays RUNNING. */
 	work->awaits_health = status == 0 && !again && (state->starting || state->unhealthy);

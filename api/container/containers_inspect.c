@@ -8,8 +8,22 @@
 #include "api/shape.h"
 #include "base/mem.h"
 #include "model/host/endpoint_mac.h"
+#include "model/host/health.h"
 
 #define SHORT_ID 12 /* digits in a short ID */
+
+struct readiness_view {
+	char *status;
+	struct health health;
+};
+#define T struct readiness_view
+static const struct field readiness_view_fields[] = {
+	FIELD_STR(T, 0, status, "Status", 0),
+	FIELD_I64(T, 0, health.streak, "FailingStreak", 0),
+	FIELD_LIST(T, 0, health.log, "Log", 0, health_result),
+};
+#undef T
+static TABLE_DEFINE(readiness_view, readiness_view_fields);
 
 struct state_view {
 	char *status;
@@ -20,6 +34,8 @@ struct state_view {
 	int64_t started_ns;
 	int64_t finished_ns;
 	struct health *health;
+	struct readiness_view *readiness; /* NULL, or the next member */
+	struct readiness_view readiness_value;
 };
 #define T struct state_view
 static const struct field state_view_fields[] = {
@@ -35,6 +51,7 @@ static const struct field state_view_fields[] = {
 	FIELD_TIME(T, 0, started_ns, "StartedAt", 0),
 	FIELD_TIME(T, 0, finished_ns, "FinishedAt", 0),
 	FIELD_PTR(T, 0, health, "Health", FIELD_OMIT, health),
+	FIELD_PTR(T, 0, readiness, "Readiness", FIELD_OMIT, readiness_view),
 };
 #undef T
 static TABLE_DEFINE(state_view, state_view_fields);
@@ -165,6 +182,11 @@ static void state_fill(const struct container *c, struct state_view *ret)
 		.finished_ns = c->finished_ns,
 		.health = c->health,
 	};
+	if (!c->readiness || c->status != CONTAINER_RUNNING)
+		return;
+	ret->readiness_value = (struct readiness_view){(char *)readiness_name(c->readiness->status),
+						       *c->readiness};
+	ret->readiness = &ret->readiness_value;
 }
 
 /* Exposed ports that are not published map to null. The copied members are borrowed. */

@@ -35,7 +35,7 @@ static const struct metric service_metrics[] = {
 	[SERVICE_RUNNING] = {"shoal_service_running_tasks", METRIC_GAUGE,
 		"Tasks that run on nodes that are not down.", NULL},
 	[SERVICE_READY] = {"shoal_service_ready_tasks", METRIC_GAUGE,
-		"Running tasks that are neither paused nor unhealthy.", NULL},
+		"Running tasks that are not paused, unhealthy or unready.", NULL},
 	[SERVICE_PENDING] = {"shoal_service_pending_tasks", METRIC_GAUGE,
 		"Tasks that wait for a node.", NULL},
 	[SERVICE_FAILURES] = {"shoal_service_task_failures_total", METRIC_COUNTER,
@@ -206,7 +206,7 @@ static void task_count_for_service(struct swarm_metrics *s, const struct object_
 	const struct service *service = (const struct service *)row->object;
 	double *v = row->values, ended_s = (double)task_ended_ns(t) / NS_PER_SEC;
 
-	v[SERVICE_READY] += runs && !t->status.paused && !t->status.unhealthy;
+	v[SERVICE_READY] += runs && task_is_ready(t);
 	v[SERVICE_PENDING] += task_is_wanted(t) && t->status.state < TASK_ASSIGNED;
 	if (t->global && !service_is_job(&service->spec))
 		v[SERVICE_DESIRED] += global_task_is_unreplaced(s->view, service, t, &s->visits);

@@ -14,6 +14,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
+#include "model/host/probe_labels.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
 
@@ -201,7 +202,8 @@ static void goal_check(struct graph *g, const struct vertex *v, const struct dep
 			g->p, v->at,
 			"depends_on: %s is a job; use the condition service_completed_successfully",
 			other->name);
-	if (d->condition == DEPEND_HEALTHY && h && h->test.n && strcmp(h->test.v[0], "NONE") == 0)
+	if (d->condition == DEPEND_HEALTHY && h && h->test.n && strcmp(h->test.v[0], "NONE") == 0 &&
+	    !probe_is_labelled(&other->task.container->labels, PROBE_READINESS))
 		compose_problem(g->p, v->at,
 				"depends_on: the health check of %s is disabled; use the condition "
 				"service_started",

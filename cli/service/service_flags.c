@@ -207,7 +207,7 @@ static void service_update_config(struct service_spec *s, const struct flags *f)
 	update_config_apply(&s->rollback, f, rollback);
 }
 
-/* Applies a flag of model/value/labels.def. The label's default value removes it. */
+/* Applies a flag of model/value/labels.def. An empty text or the default removes the label. */
 static int label_flag_apply(struct service_spec *s, const struct label_flag *row,
 			    const struct flags *f, struct err *e)
 {
@@ -223,7 +223,7 @@ static int label_flag_apply(struct service_spec *s, const struct label_flag *row
 	strmap_set(labels, l->name, text);
 	if (label_read(labels, l->name, &(int64_t){0}, e) < 0)
 		return err_wrap(e, "invalid value for --%s", row->flag);
-	if (!label_is_active(l, labels))
+	if (!*text || !label_is_active(l, labels))
 		strmap_remove(labels, l->name);
 	return 0;
 }

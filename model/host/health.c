@@ -16,6 +16,10 @@
 #define TIMEOUT_DEFAULT (30 * NS_PER_SEC)
 #define START_INTERVAL_DEFAULT (5 * NS_PER_SEC)
 #define RETRIES_DEFAULT 3
+#define READY_INTERVAL_DEFAULT (10 * NS_PER_SEC)
+#define READY_TIMEOUT_DEFAULT (5 * NS_PER_SEC)
+#define READY_START_INTERVAL_DEFAULT NS_PER_SEC
+#define READY_RETRIES_DEFAULT 1
 #define DURATION_LEAST NS_PER_MS
 
 static int64_t or_default(int64_t value, int64_t otherwise)
@@ -81,6 +85,26 @@ int64_t healthcheck_wait(const struct healthcheck *h, enum health_status status,
 	return status == HEALTH_STARTING && ran_ns < h->start_period
 		       ? or_default(h->start_interval, START_INTERVAL_DEFAULT)
 		       : or_default(h->interval, INTERVAL_DEFAULT);
+}
+
+struct healthcheck readiness_timing(const struct healthcheck *h)
+{
+	int64_t interval = or_default(h->interval, READY_INTERVAL_DEFAULT);
+
+	return (struct healthcheck){
+		.interval = interval,
+		.timeout = or_default(h->timeout, READY_TIMEOUT_DEFAULT),
+		.start_period = INT64_MAX,
+		.start_interval = or_default(
+			h->start_interval, MIN_OF(interval, (int64_t)READY_START_INTERVAL_DEFAULT)),
+		.retries = or_default(h->retries, READY_RETRIES_DEFAULT)};
+}
+
+const char *readiness_name(enum health_status status)
+{
+	static const char *const names[] = {"starting", "ready", "unready"};
+
+	return names[status];
 }
 
 static void log_add(struct health *h, struct health_result *result)

@@ -20,6 +20,13 @@ void healthcheck_command(const struct healthcheck *h, const struct strs *shell, 
 int64_t healthcheck_timeout(const struct healthcheck *h);
 /* Returns the ns until the next probe of a container that has been running for `ran_ns`. */
 int64_t healthcheck_wait(const struct healthcheck *h, enum health_status status, int64_t ran_ns);
+/*
+ * Returns the timing of a readiness probe beside the health check `h`. Its start period lasts until
+ * it first passes, and its defaults react sooner, because a failure restarts nothing.
+ */
+struct healthcheck readiness_timing(const struct healthcheck *h);
+/* Returns "starting", "ready" or "unready". */
+const char *readiness_name(enum health_status status);
 /* Records a probe result and takes ownership of it. Returns true if the status changed. */
 bool health_add(struct health *h, const struct healthcheck *check, int64_t started_ns,
 		struct health_result *result);

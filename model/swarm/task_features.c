@@ -88,7 +88,8 @@ uint32_t task_spec_feature_level(const struct task_spec *spec)
 	uint32_t level = MAX_OF(fields, templates);
 
 	for (const struct label *l = label_table; spec->container && l->name; l++)
-		if (l->node_level > level && label_is_active(l, &spec->container->labels))
+		if (l->node_level > level && l->scope == LABEL_SCOPE_CONTAINER &&
+		    label_is_active(l, &spec->container->labels))
 			level = l->node_level;
 	return level;
 }

@@ -1,47 +1,59 @@
 /*
- * Container health checks.
+ * Container health checks and readiness probes.
  *
- * The monitor runs one probe at a time (probe.h), and enforces its timeout. model/host/health.c
- * interprets the results.
+ * Each has a monitor, which makes one attempt at a time (probe.h) and enforces its timeout.
+ * model/host/health.c interprets the results.
  */
 #include "agent/container/health/container_health.h"
+
+#include <string.h>
 
 #include "agent/container/health/probe.h"
 #include "base/clock.h"
 #include "base/limits/engine.h"
+#include "base/log.h"
 #include "model/host/health.h"
+
+/* Waking up costs more than an HTTP probe, so those with long intervals start at common ticks. */
+#define TICK_MS 250
+#define TICK_FROM_MS 5000
+#define SPREAD_STEPS 61
 
 struct monitor {
 	struct container_live *live; /* NULL once stopped, while the timer closes */
 	struct engine *engine;
+	enum probe_purpose purpose;
+	struct healthcheck timing; /* a shallow copy */
+	struct health *health;     /* the container's health or readiness */
 	/* The interval until the next probe, or the timeout of the current one. */
 	uv_timer_t timer;
-	const struct probe_ops *running; /* the kind of the current probe, or NULL */
+	const struct probe_ops *ops;
 	struct probe probe;
 	bool timed_out;
 	int64_t start_ns;
+	uint64_t failures, reported; /* in a row; and their number when health->failure was set */
 };
-
-static const struct healthcheck *check_of(const struct monitor *m)
-{
-	return m->live->c->config.healthcheck;
-}
-
-static void timer_start(struct monitor *m, uv_timer_cb cb, int64_t ns)
-{
-	uv_update_time(m->engine->config.loop);
-	(void)uv_timer_start(&m->timer, cb, (uint64_t)((ns + NS_PER_MS - 1) / NS_PER_MS), 0);
-}
 
 static void probe_begin(uv_timer_t *t);
 
-static void wait_next(struct monitor *m)
+static uint64_t whole_ms(int64_t ns)
+{
+	return ((uint64_t)ns + NS_PER_MS - 1) / NS_PER_MS;
+}
+
+/* `spread` shortens the wait by the PID, so that a new daemon does not probe all at once. */
+static void wait_next(struct monitor *m, bool spread)
 {
 	const struct container *c = m->live->c;
+	uint64_t ms = whole_ms(
+		healthcheck_wait(&m->timing, m->health->status, clock_wall_ns() - c->started_ns));
 
-	timer_start(
-		m, probe_begin,
-		healthcheck_wait(check_of(m), c->health->status, clock_wall_ns() - c->started_ns));
+	uv_update_time(m->timer.loop);
+	if (m->ops == &probe_socket_ops && spread)
+		ms -= ms / SPREAD_STEPS * (uint64_t)(c->pid % SPREAD_STEPS);
+	else if (m->ops == &probe_socket_ops && ms >= TICK_FROM_MS)
+		ms -= (uv_now(m->timer.loop) + ms) % TICK_MS;
+	(void)uv_timer_start(&m->timer, probe_begin, ms, 0);
 }
 
 /* ---- Results ---- */
@@ -55,33 +67,66 @@ static char *result_text(struct monitor *m)
 		return xstrdup(err_text(&m->probe.failed));
 	if (!m->timed_out)
 		return xasprintf("%s%s", output, more);
-	duration_format(healthcheck_timeout(check_of(m)), limit);
-	return xasprintf("Health check exceeded timeout (%s)%s%s%s", limit, *output ? ": " : "",
-			 output, more);
+	duration_format(healthcheck_timeout(&m->timing), limit);
+	return xasprintf("%s check exceeded timeout (%s)%s%s%s",
+			 m->purpose == PROBE_HEALTH ? "Health" : "Readiness", limit,
+			 *output ? ": " : "", output, more);
+}
+
+/*
+ * Updates the output that the managers get, and returns whether there is a new one. Each costs a
+ * Raft write, so the next has to wait until the number of failures has doubled.
+ */
+static bool failure_update(struct monitor *m)
+{
+	struct health *h = m->health;
+	const struct health_result *last = &h->log.v[h->log.n - 1];
+	auto_free char *text = NULL;
+
+	if (h->status == HEALTH_HEALTHY) {
+		m->failures = m->reported = 0;
+		str_set(&h->failure, NULL);
+		return false;
+	}
+	if (++m->failures < 2 * m->reported)
+		return false;
+	text = *last->output ? xstrdup(last->output)
+			     : xasprintf("the command exited with status %d", (int)last->exit_code);
+	if (strcmp(text, str_or_empty(h->failure)) == 0)
+		return false;
+	m->reported = m->failures;
+	str_set(&h->failure, text);
+	return true;
 }
 
 static void result_record(struct monitor *m, int exit_code)
 {
 	struct container_live *l = m->live;
-	struct health *h = l->c->health;
+	struct health *h = m->health;
 	int64_t streak = h->streak;
 	bool lost = m->probe.failed.code || m->timed_out;
 	struct health_result result = {.start_ns = m->start_ns,
 				       .end_ns = clock_wall_ns(),
 				       .exit_code = lost ? -1 : exit_code,
 				       .output = result_text(m)};
-	bool changed = health_add(h, check_of(m), l->c->started_ns, &result);
-	auto_free char *action = NULL;
+	bool changed = health_add(h, &m->timing, l->c->started_ns, &result);
+	bool new_failure = failure_update(m);
 
 	l->engine->counters.health_checks++;
 	l->engine->counters.health_checks_failed += lost || exit_code != 0;
-	/* A new log entry alone is not worth a database write. */
-	if (changed || h->streak != streak)
+	/* Only what decides a later status is worth a database write. */
+	if (changed || (h->streak != streak && h->status != HEALTH_UNHEALTHY))
 		container_save(l);
-	if (!changed)
-		return;
-	action = xasprintf("health_status: %s", container_health_name(l->c));
-	container_event(l, action, NULL, NULL);
+	if (changed) {
+		auto_free char *action =
+			m->purpose == PROBE_HEALTH
+				? xasprintf("health_status: %s", container_health_name(l->c))
+				: xasprintf("readiness: %s", readiness_name(h->status));
+
+		container_event(l, action, NULL, NULL);
+	}
+	if (m->live && (changed ? m->purpose == PROBE_READINESS : new_failure))
+		engine_notify_ready(l->engine, l->c);
 }
 
 /* ---- Probes ---- */
@@ -90,11 +135,10 @@ static void probe_on_done(struct probe *p, int exit_code)
 {
 	struct monitor *m = container_of(p, struct monitor, probe);
 
-	m->running = NULL;
 	result_record(m, exit_code);
 	/* An event watcher may have stopped the container. */
 	if (m->live)
-		wait_next(m);
+		wait_next(m, false);
 }
 
 static void probe_on_timeout(uv_timer_t *t)
@@ -102,7 +146,16 @@ static void probe_on_timeout(uv_timer_t *t)
 	struct monitor *m = t->data;
 
 	m->timed_out = true;
-	m->running->abort(&m->probe);
+	m->ops->abort(&m->probe);
+}
+
+static void probe_on_started(struct probe *p)
+{
+	struct monitor *m = container_of(p, struct monitor, probe);
+
+	uv_update_time(m->timer.loop);
+	(void)uv_timer_start(&m->timer, probe_on_timeout, whole_ms(healthcheck_timeout(&m->timing)),
+			     0);
 }
 
 static void probe_begin(uv_timer_t *t)
@@ -110,38 +163,65 @@ static void probe_begin(uv_timer_t *t)
 	struct monitor *m = t->data;
 
 	buf_done(&m->probe.output);
-	m->probe = (struct probe){
-		.live = m->live, .done = probe_on_done, .output = BUF_INIT(LIMIT_HEALTH_OUTPUT)};
-	m->timed_out = false;
+	m->probe.output = BUF_INIT(LIMIT_HEALTH_OUTPUT);
+	m->probe.failed.code = 0;
+	m->probe.truncated = m->timed_out = false;
 	m->start_ns = clock_wall_ns();
-	m->running = &probe_exec_ops;
-	timer_start(m, probe_on_timeout, healthcheck_timeout(check_of(m)));
-	m->running->start(&m->probe);
+	m->ops->start(&m->probe);
 }
 
 /* ---- The monitor ---- */
 
-void health_start(struct container_live *l, bool new_run)
+/* Returns NULL if the container has no such probe. */
+static struct monitor *monitor_start(struct container_live *l, enum probe_purpose purpose,
+				     struct health **health, bool new_run)
 {
-	struct container *c = l->c;
+	const struct container *c = l->c;
+	struct probe_target target;
+	struct err e = ERR_INIT;
 	struct monitor *m;
 
-	if (l->monitor || c->paused || c->releasing || c->status != CONTAINER_RUNNING ||
-	    !healthcheck_is_on(c->config.healthcheck))
-		return;
-	if (!c->health)
-		c->health = xcalloc(1, sizeof *c->health);
-	if (new_run) {
-		c->health->status = HEALTH_STARTING;
-		c->health->streak = 0;
+	/* Earlier releases stored these labels without validation. */
+	if (probe_target_read(&c->config, c->host.network_mode, purpose, &target, &e) < 0)
+		log_warn("container %s is not probed: %s", c->name, err_text(&e));
+	if (e.code || target.kind == PROBE_NONE) {
+		probe_target_done(&target);
+		return NULL;
 	}
+	if (!*health)
+		*health = xcalloc(1, sizeof **health);
 	m = xcalloc(1, sizeof *m);
 	m->live = l;
 	m->engine = l->engine;
+	m->purpose = purpose;
+	m->health = *health;
+	if (new_run) {
+		m->health->status = HEALTH_STARTING;
+		m->health->streak = 0;
+		str_set(&m->health->failure, NULL);
+	}
+	if (c->config.healthcheck)
+		m->timing = *c->config.healthcheck;
+	if (purpose == PROBE_READINESS)
+		m->timing = readiness_timing(&m->timing);
+	m->ops = target.kind == PROBE_COMMAND ? &probe_exec_ops : &probe_socket_ops;
+	m->probe = (struct probe){
+		.live = l, .target = target, .started = probe_on_started, .done = probe_on_done};
 	(void)uv_timer_init(l->engine->config.loop, &m->timer);
 	m->timer.data = m;
-	l->monitor = m;
-	wait_next(m);
+	wait_next(m, !new_run);
+	return m;
+}
+
+void health_start(struct container_live *l, bool new_run)
+{
+	struct container *c = l->c;
+
+	if (l->monitor || l->ready_monitor || c->paused || c->releasing ||
+	    c->status != CONTAINER_RUNNING)
+		return;
+	l->monitor = monitor_start(l, PROBE_HEALTH, &c->health, new_run);
+	l->ready_monitor = monitor_start(l, PROBE_READINESS, &c->readiness, new_run);
 }
 
 static void health_on_closed(uv_handle_t *h)
@@ -149,20 +229,25 @@ static void health_on_closed(uv_handle_t *h)
 	struct monitor *m = h->data;
 	struct engine *engine = m->engine;
 
+	probe_target_done(&m->probe.target);
 	buf_done(&m->probe.output);
 	free(m);
 	engine_release(engine);
 }
 
-void health_stop(struct container_live *l)
+static void monitor_stop(struct monitor *m)
 {
-	struct monitor *m = TAKE_PTR(l->monitor);
-
 	if (!m)
 		return;
 	m->live = NULL;
-	if (m->running)
-		m->running->cancel(&m->probe);
+	if (m->probe.state)
+		m->ops->cancel(&m->probe);
 	engine_hold(m->engine);
 	uv_close((uv_handle_t *)&m->timer, health_on_closed);
+}
+
+void health_stop(struct container_live *l)
+{
+	monitor_stop(TAKE_PTR(l->monitor));
+	monitor_stop(TAKE_PTR(l->ready_monitor));
 }

@@ -11,7 +11,6 @@
 #include "agent/container/health/probe.h"
 #include "agent/engine/shim_link.h"
 #include "base/id.h"
-#include "model/host/health.h"
 
 #define CODE_NOT_STARTED 126
 
@@ -40,6 +39,7 @@ static void exec_probe_finish(struct deferred *d)
 
 		x->exec->waiter = NULL;
 		exec_forget(x->exec);
+		x->probe->state = NULL;
 		x->probe->done(x->probe, exit_code);
 	}
 	engine_release(x->engine);
@@ -112,11 +112,12 @@ static void exec_probe_start(struct probe *p)
 	static const struct engine_attach_ops ops = {.output = exec_probe_on_output,
 						     .end = exec_probe_on_output_end};
 	struct exec_config config = {.attach_stdout = true, .attach_stderr = true};
-	const struct container_config *c = &p->live->c->config;
 	struct exec_probe *x = xcalloc(1, sizeof *x);
 	struct starting *s = xcalloc(1, sizeof *s);
 
-	healthcheck_command(c->healthcheck, &c->shell, &config.cmd);
+	STRS_EACH (word, &p->target.command)
+		strs_add(&config.cmd, word);
+	p->started(p);
 	p->state = x;
 	x->probe = p;
 	x->engine = s->engine = p->live->engine;

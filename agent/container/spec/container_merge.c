@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/path/path_pattern.h"
 #include "base/strset.h"
+#include "model/host/probe_labels.h"
 
 static void take_text(char **user, const char *image)
 {
@@ -117,6 +118,30 @@ void container_config_merge(struct container_config *c, const struct image_run *
 	if (image->labels.n)
 		merge_labels(&c->labels, &image->labels);
 	merge_command(c, image);
+}
+
+void container_config_inherit(struct container_config *c, const struct image_run *image,
+			      struct strs *warnings)
+{
+	struct image_run used = *image; /* borrows everything but the array of labels */
+	struct image_health timing;
+
+	if (image->healthcheck && probe_is_labelled(&c->labels, PROBE_HEALTH)) {
+		timing = *image->healthcheck;
+		timing.test.n = 0;
+		used.healthcheck = &timing;
+	}
+	used.labels = (struct strmap){0};
+	LIST_EACH (label, &image->labels) {
+		if (!label_is_probe(label->key))
+			*LIST_ADD(&used.labels) = *label;
+		else if (!strmap_get(&c->labels, label->key))
+			*LIST_ADD(warnings) = xasprintf(
+				"the image's label %s is not inherited: set it on the container",
+				label->key);
+	}
+	container_config_merge(c, &used);
+	free(used.labels.v);
 }
 
 static char *port_name(const char *key)
