@@ -15,9 +15,11 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_usage.h"
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/network/network.h"
+#include "agent/network/overlay/target_ports.h"
 #include "agent/probe/probe.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/plugins.h"
@@ -314,6 +316,13 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 	containers_restore(engine);
 	*ret = engine;
 	return 0;
+}
+
+void engine_findings(struct engine *engine, struct node_findings *ret)
+{
+	network_warnings(engine, &ret->warnings);
+	probe_cgroups_warn(&engine_host_features()->cgroups, &ret->warnings);
+	target_ports_check(engine, ret);
 }
 
 void engine_info(struct engine *engine, struct engine_info *ret)

@@ -15,6 +15,7 @@
 #include "api/events/swarm_events.h"
 #include "api/ui/ui.h"
 #include "base/clock.h"
+#include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/http/http_peer.h"
 #include "base/log.h"
@@ -71,6 +72,11 @@ static void info_warnings(void *arg, struct strs *ret)
 {
 	const struct daemon *d = arg;
 
+	if (secret_loose())
+		*LIST_ADD(ret) =
+			xasprintf("WARNING: %zu bytes of memory for secrets are not locked and may "
+				  "be written to swap: raise RLIMIT_MEMLOCK",
+				  secret_loose());
 	if (d->server)
 		http_server_plain_tcp(d->server, plain_tcp_warn, ret);
 	daemon_tls_warnings(d->tls, ret);

@@ -35,6 +35,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_tasks_add(d->router, swarm);
 	api_nodes_add(d->router, swarm);
 	api_usage_add(d->router, swarm);
+	api_problems_add(d->router, swarm);
 	api_watch_add(d->router, swarm);
 	api_audit_add(d->router, d->audit);
 	api_tokens_add(d->router, swarm);

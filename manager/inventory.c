@@ -68,6 +68,8 @@ static const char *object_describe(const struct store *s, const struct object *o
 		return network->pending_delete || network->automatic ? NULL : network->spec.name;
 	case KIND_TOKEN: /* It never changes. */
 		return object_name(o);
+	case KIND_WEBHOOK: /* Setting it again replaces it. */
+		return "for problems";
 	default: /* A secret's or config's data never changes. */
 		for (size_t i = 0; i < secret->spec.labels.n; i++) {
 			text_add(bytes, secret->spec.labels.v[i].key);
@@ -81,9 +83,9 @@ static const char *object_describe(const struct store *s, const struct object *o
 static const char *kind_name(uint32_t kind)
 {
 	static const char *const names[KIND_MAX] = {
-		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",     [KIND_SERVICE] = "service",
-		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret", [KIND_CONFIG] = "config",
-		[KIND_TOKEN] = "token",
+		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",       [KIND_SERVICE] = "service",
+		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
+		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

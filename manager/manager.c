@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/member/manager_impl.h"
+#include "manager/problems/notifier.h"
 #include "manager/raft/raft_link.h"
 #include "manager/replica/membership.h"
 #include "manager/session/dispatcher.h"
@@ -280,6 +281,8 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	membership_reach(m->membership, is_reached, m);
 	m->alive = alive;
 	m->services = services_open(m);
+	if (config->webhook)
+		m->services->notifier = notifier_new(m, config->webhook, config->arg);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
@@ -391,6 +394,7 @@ static void parts_close(struct manager *m)
 	world_timer_stop(m->config.world, &m->periodic);
 	membership_stop(m->membership);
 	store_watch_remove(replica_store(m->replica), &m->watch);
+	notifier_free(TAKE_PTR(m->services->notifier));
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);
 	if (m->first) {

@@ -11,8 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_pull.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/problems/notifier.h"
 #include "manager/rules/managers.h"
 #include "manager/world/world_uv.h"
 #include "node/external_ca.h"
@@ -196,6 +198,16 @@ static int known_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MA
 	return -ENOENT;
 }
 
+static void *webhook_post(void *arg, const struct bytes *url, const char *header, const char *json,
+			  long timeout_ms, webhook_posted done, void *done_arg)
+{
+	const struct swarm *s = arg;
+
+	return engine_post(s->config.engine, url, header, json, timeout_ms, done, done_arg);
+}
+
+static const struct webhook_transport webhook_transport = {webhook_post, engine_post_cancel};
+
 void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 {
 	*ret = (struct manager_config){.world = &s->world,
@@ -208,6 +220,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 						.heartbeat_ms = s->config.heartbeat_ms},
 				       .rollback_marks = s->rollback_marks,
 				       .external_ca = external_ca_transport(s),
+				       .webhook = &webhook_transport,
 				       .outdated = on_outdated,
 				       .arg = s,
 				       .address = known_address,

@@ -26,6 +26,8 @@
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
 #include "node/swarm_agent.h"
+#include "agent/engine/engine_usage.h"
+#include "base/limits/swarm/problems.h"
 #include "node/swarm_call.h"
 #include "node/swarm_cert.h"
 #include "node/swarm_clone.h"
@@ -280,13 +282,30 @@ static void on_usage_requested(void *arg)
 	usage_reporter_request(((struct swarm *)arg)->agent->usage);
 }
 
+static void findings_collect(struct swarm *s, struct node_findings *ret)
+{
+	struct swarm_status status = {0};
+
+	s->api.status(s->api.arg, &status);
+	if (status.error)
+		strs_add(&ret->warnings, status.error);
+	if (s->api.warnings)
+		s->api.warnings(s->api.warnings_arg, &ret->warnings);
+	engine_findings(s->config.engine, ret);
+	while (ret->warnings.n > LIMIT_NODE_FINDINGS)
+		free(ret->warnings.v[--ret->warnings.n]);
+}
+
 static void on_usage_reported(void *arg, struct usage_report *report)
 {
 	struct swarm *s = arg;
 
 	swarm_certificates(s, &report->host);
-	if (s->session)
-		session_client_usage(s->session, report);
+	if (!s->session)
+		return;
+	findings_collect(s, &report->findings);
+	session_client_usage(s->session, report);
+	table_done(&node_findings_table, &report->findings);
 }
 
 static void on_leases(void *arg, const struct lease_list *l)

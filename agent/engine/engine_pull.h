@@ -49,3 +49,12 @@ typedef void (*engine_registry_cb)(void *arg, int status, const struct registry_
 void engine_registry_inspect(struct engine *engine, const char *ref,
 			     const struct registry_login *login, bool with_id,
 			     engine_registry_cb done, void *arg);
+
+/*
+ * Posts JSON with one more header line, using the registries' proxies. `done` gets the HTTP status
+ * or a negative errno. The arguments are copied. Returns a handle that is valid until `done`.
+ */
+void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
+		  const char *json, long timeout_ms, engine_done done, void *arg);
+/* Aborts the request and suppresses its `done`. */
+void engine_post_cancel(void *handle);

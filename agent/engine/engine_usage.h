@@ -82,3 +82,10 @@ void engine_action_add(struct engine *engine, enum engine_action action, int64_t
 /* Wraps a callback, unless it is NULL, so that it records the action. It must be called once. */
 void engine_action_time(struct engine *engine, enum engine_action action, engine_done *done,
 			void **arg);
+
+struct node_findings;
+/*
+ * Adds the engine's warnings and its tasks' closed target ports. Call it once for each usage
+ * report. It omits disk pressure, which is in the node's description.
+ */
+void engine_findings(struct engine *engine, struct node_findings *ret);

@@ -1,5 +1,5 @@
 /*
- * Short registry queries: checking credentials and inspecting a remote image.
+ * Short remote requests: checking credentials, inspecting a remote image, and posting to a webhook.
  *
  * Each runs on its own thread. See agent/engine/engine_pull.h.
  */
@@ -7,6 +7,8 @@
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/job.h"
 #include "agent/image/pulls_impl.h"
+#include "base/crypt/secret_memory.h"
+#include "runtime/registry/download.h"
 
 struct registry_query {
 	struct job job;
@@ -23,6 +25,9 @@ struct registry_query {
 	char *ref;
 	bool with_id;
 	struct registry_image image;
+	/* For a post. */
+	engine_done posted;
+	struct json_post post;
 };
 
 void registry_queries_cancel(struct pulls *p)
@@ -53,8 +58,14 @@ static void query_done(struct job *j)
 	*at = q->next;
 	if (q->ref)
 		q->inspected(q->arg, j->status, &q->image, why);
-	else
+	else if (q->logged_in)
 		q->logged_in(q->arg, j->status, q->identity, why);
+	else if (q->posted)
+		q->posted(q->arg, j->status, why);
+	if (q->post.url)
+		secret_free(q->post.url, strlen(q->post.url) + 1);
+	free(q->post.header);
+	free(q->post.json);
 	registry_login_done(&q->login);
 	table_done(&registry_image_table, &q->image);
 	cancel_done(&q->cancel);
@@ -102,4 +113,34 @@ void engine_registry_inspect(struct engine *engine, const char *ref,
 	q->with_id = with_id;
 	q->ref = xstrdup(ref);
 	engine_job_start(engine, &q->job, JOB_THREAD);
+}
+
+static void post_run(struct job *j)
+{
+	struct registry_query *q = container_of(j, struct registry_query, job);
+
+	j->status = registry_post(q->pulls->registry, &q->post, &q->cancel, &j->err);
+}
+
+void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
+		  const char *json, long timeout_ms, engine_done done, void *arg)
+{
+	struct registry_query *q = query_new(engine, NULL, arg);
+
+	q->posted = done;
+	q->post = (struct json_post){secret_new(url->n + 1), xstrdup(header), xstrdup(json),
+				     timeout_ms};
+	memcpy(q->post.url, url->p, url->n);
+	q->post.url[url->n] = '\0';
+	q->job.run = post_run;
+	engine_job_start(engine, &q->job, JOB_THREAD);
+	return q;
+}
+
+void engine_post_cancel(void *handle)
+{
+	struct registry_query *q = handle;
+
+	q->posted = NULL;
+	cancel_signal(&q->cancel);
 }

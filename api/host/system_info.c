@@ -17,7 +17,6 @@
 #include "api/host/system.h"
 #include "api/registries.h"
 #include "base/clock.h"
-#include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/log.h"
@@ -274,19 +273,11 @@ static void info_host_fill(struct info_view *v, const struct utsname *uts)
 
 static struct strs warnings_of(const struct engine_info *i)
 {
-	size_t loose = secret_loose();
 	struct strs ret = {0};
-	auto_free char *text = NULL;
 
 	if (i->warnings)
 		STRS_EACH (w, i->warnings)
 			strs_add(&ret, w);
-	if (loose) {
-		text = xasprintf("WARNING: %zu bytes of memory for secrets are not locked and may "
-				 "be written to swap: raise RLIMIT_MEMLOCK",
-				 loose);
-		strs_add(&ret, text);
-	}
 	return ret;
 }
 

@@ -27,6 +27,7 @@ struct scrape_response {
 	struct buf daemon; /* the metrics whose number does not depend on objects */
 	struct metric_table containers, interfaces;
 	struct swarm_metrics *swarm;
+	struct problem_metrics *problems;
 	size_t omitted;
 	bool ended;
 };
@@ -49,7 +50,8 @@ static int response_pull(void *data, struct buf *out)
 	buf_done(&r->daemon);
 	r->ended = metric_table_write(&r->containers, out, METRICS_PIECE) &&
 		   metric_table_write(&r->interfaces, out, METRICS_PIECE) &&
-		   (!r->swarm || swarm_metrics_write(r->swarm, out, METRICS_PIECE));
+		   (!r->swarm || swarm_metrics_write(r->swarm, out, METRICS_PIECE)) &&
+		   (!r->problems || problem_metrics_write(r->problems, out));
 	if (r->ended)
 		metric_gauge(out, "shoal_metrics_omitted_objects",
 			     "Containers, services and nodes that this scrape omits because there "
@@ -66,6 +68,7 @@ static void response_free(void *data)
 	metric_table_done(&r->containers);
 	metric_table_done(&r->interfaces);
 	swarm_metrics_free(r->swarm);
+	problem_metrics_free(r->problems);
 	free(r);
 }
 
@@ -91,6 +94,7 @@ static void scrape_on_usage(void *arg, const struct engine_usage *usage)
 	request_metrics_write(m, &r->daemon);
 	container_metrics_collect(m->config.engine, usage, &r->containers, &r->interfaces);
 	r->swarm = swarm_metrics_new(m);
+	r->problems = problem_metrics_new(m);
 	r->omitted = usage->omitted;
 	http_reply_pull(scrape_request_end(s), 200, METRICS_TYPE,
 			&(struct http_pull){response_pull, response_free, r});

@@ -51,3 +51,9 @@ bool swarm_metrics_write(struct swarm_metrics *s, struct buf *out, size_t enough
 /* Returns the services and nodes beyond LIMIT_METRICS_OBJECTS. These two accept NULL. */
 size_t swarm_metrics_omitted(const struct swarm_metrics *s);
 void swarm_metrics_free(struct swarm_metrics *s);
+
+/* Returns NULL if this node exports no problems. */
+struct problem_metrics *problem_metrics_new(const struct api_metrics *m);
+/* Does a bounded amount of work. Returns true once the series are written. */
+bool problem_metrics_write(struct problem_metrics *p, struct buf *out);
+void problem_metrics_free(struct problem_metrics *p);

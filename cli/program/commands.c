@@ -294,6 +294,10 @@ static const struct flag ui_flags[] = {
 	{"port", 'p', FLAG_UINT, "Port on 127.0.0.1 to listen on (default: a free one)"},
 };
 static const struct flag usage_flags[] = {FORMAT};
+static const struct flag status_flags[] = {TABLE_OR_JSON};
+static const struct flag webhook_set_flags[] = {
+	{"key-file", 0, FLAG_STRING, "Read the signing key from a file instead of generating it"},
+};
 static const struct flag watch_flags[] = {
 	FILTER,
 	{"from", 0, FLAG_STRING,
@@ -496,6 +500,9 @@ static const struct command commands[] = {
 	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
 	 cli_stack_services, F(list_flags), 1, 1, false},
 
+	{"status", NULL, "[OPTIONS] [SERVICE]", "List the swarm's problems; exit with 1 if one is critical",
+	 cli_swarm_status, F(status_flags), 0, 1, false},
+
 	{"swarm backup", NULL, "[OPTIONS] FILE", "Write an encrypted backup of the swarm's state to a file",
 	 cli_swarm_backup, F(backup_flags), 1, 1, false},
 	{"swarm ca", NULL, "[OPTIONS]", "Display and rotate the root CA",
@@ -544,6 +551,13 @@ static const struct command commands[] = {
 
 	{"watch", NULL, "[OPTIONS]", "Stream changes to the swarm's state as JSON lines",
 	 cli_watch, F(watch_flags), 0, 0, false},
+
+	{"webhook inspect", NULL, "", "Show the result of the latest delivery",
+	 cli_webhook_inspect, NO_FLAGS, 0, 0, false},
+	{"webhook rm", "webhook remove", "", "Stop sending problems",
+	 cli_webhook_rm, NO_FLAGS, 0, 0, false},
+	{"webhook set", NULL, "[OPTIONS]", "Send problems to the URL from the terminal or STDIN",
+	 cli_webhook_set, F(webhook_set_flags), 0, 0, false},
 };
 /* clang-format on */
 const struct command_set cli_swarm_commands = {F(commands)};

@@ -31,6 +31,7 @@ const struct command_group cli_groups[] = {
 	{"swarm", "Manage Swarm", true},
 	{"task", "Manage Swarm tasks on any node", true},
 	{"token", "Manage API tokens", true},
+	{"webhook", "Manage the webhook that receives problems", true},
 	{NULL, NULL, false},
 };
 

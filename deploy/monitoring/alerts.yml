@@ -5,6 +5,13 @@
 groups:
   - name: shoal-cluster
     rules:
+      - alert: ShoalCriticalProblem
+        expr: max by (job, code, kind, name, stack) (last_over_time(shoal_problem{severity="critical"}[1m]))
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: The {{ $labels.kind }} {{ $labels.name }} has the problem {{ $labels.code }}.
+          description: "`shoal status` shows the cause and what to do."
       - alert: ShoalDaemonDown
         expr: up{job="shoal"} == 0
         for: 2m
@@ -86,6 +93,13 @@ groups:
         annotations:
           summary: More than three tasks of service {{ $labels.service }} have failed in 10 minutes.
           description: See `shoal service ps --no-trunc {{ $labels.service }}` and the service's logs.
+      - alert: ShoalUpdateBlocked
+        expr: max by (job, name, stack) (last_over_time(shoal_problem{code="update-blocked"}[1m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The update of service {{ $labels.name }} makes no progress.
+          description: "`shoal status {{ $labels.name }}` shows what it waits for."
       - alert: ShoalUpdatePaused
         expr: >-
           max by (job, service, stack) (last_over_time(shoal_service_update_state{state=~"paused|rollback_paused"}[1m]))

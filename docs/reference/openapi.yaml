@@ -371,6 +371,72 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /problems:
+    get:
+      operationId: ProblemList
+      summary: List the swarm's problems
+      parameters:
+        - {name: service, in: query, description: Selects one service by name or ID., schema: {type: string}}
+      responses:
+        "200":
+          description: The problems that the caller may see, critical ones first. It also succeeds without a quorum.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
+                  Critical: {type: integer}
+                  Warnings: {type: integer}
+                  Omitted: {type: integer, description: Problems that are counted but not listed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /swarm/webhook:
+    get:
+      operationId: WebhookInspect
+      summary: Show the webhook's latest delivery
+      responses:
+        "200":
+          description: The webhook, without its URL and key.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Version: {type: object, properties: {Index: {type: integer}}}
+                  CreatedAt: {type: string, format: date-time}
+                  UpdatedAt: {type: string, format: date-time}
+                  DeliveredAt: {type: string, format: date-time}
+                  Error: {type: string, description: Why the latest delivery failed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: WebhookSet
+      summary: Set the webhook that receives problems
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [URL, Key]
+              properties:
+                URL: {type: string, maxLength: 2048}
+                Key: {type: string, minLength: 16, maxLength: 256, description: Signs the messages.}
+      responses:
+        "204": {description: The webhook is set. It gets a test message and then all open problems.}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: WebhookDelete
+      summary: Remove the webhook
+      responses:
+        "204": {description: The webhook was removed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /access/self:
     get:
       operationId: AccessSelf
@@ -924,6 +990,23 @@ components:
         Advice: {type: string, description: What to do about the finding.}
         Unchecked: {type: boolean, description: The note names something that was not checked.}
 
+    Problem:
+      type: object
+      description: problems.md describes the fields and lists the codes.
+      required: [ID, Code, Severity, Kind, Title, Message, Advice]
+      properties:
+        ID: {type: string}
+        Code: {type: string}
+        Severity: {type: string, enum: [warning, critical]}
+        Kind: {type: string, enum: [service, node, swarm]}
+        ObjectID: {type: string}
+        Name: {type: string}
+        Stack: {type: string}
+        Title: {type: string}
+        Reason: {type: string}
+        Message: {type: string}
+        Advice: {type: string}
+        TaskID: {type: string}
     Usage:
       type: object
       properties:

@@ -108,6 +108,9 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_TOKEN_CREATE] = control_token_create,
 	[CONTROL_TOKEN_REMOVE] = control_token_remove,
 	[CONTROL_API_CA_CREATE] = control_api_ca_create,
+	[CONTROL_WEBHOOK_SET] = control_webhook_set,
+	[CONTROL_WEBHOOK_REMOVE] = control_webhook_remove,
+	[CONTROL_WEBHOOK_RESULT] = control_webhook_result,
 };
 
 int control_build(struct control *c, const struct control_request *r, struct err *e)

@@ -38,6 +38,8 @@ static const struct audited {
 	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
 	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate", NULL},
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
+	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
+	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
 };
 
 bool control_is_audited(uint32_t op)

@@ -10,7 +10,9 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/id.h"
 #include "base/limits/ids.h"
+#include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "base/timers.h"
 
@@ -128,6 +130,7 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 	u->histories[kind] -= e->history != NULL;
 	free(e->history);
 	free(e->host);
+	table_free(&node_findings_table, e->findings);
 	free(slot);
 }
 
@@ -194,6 +197,26 @@ static void usage_task_add(struct usage *u, const char *node, const struct usage
 	usage_entry_record(u, service, true);
 }
 
+/* Copies the findings within their limits and without unknown fields. Returns NULL for none. */
+static struct node_findings *findings_take(const struct node_findings *f)
+{
+	struct node_findings *ret;
+
+	if (!f->warnings.n && !f->ports.n)
+		return NULL;
+	ret = xcalloc(1, sizeof *ret);
+	STRS_EACH (text, &f->warnings)
+		if (ret->warnings.n < LIMIT_NODE_FINDINGS)
+			*LIST_ADD(&ret->warnings) =
+				xstrndup(text, strnlen(text, LIMIT_PROBLEM_TEXT));
+	LIST_EACH (p, &f->ports)
+		if (ret->ports.n < LIMIT_NODE_FINDINGS && p->task &&
+		    strlen(p->task) <= ID_CLUSTER_LEN)
+			*LIST_ADD(&ret->ports) = (struct closed_port){
+				.task = xstrdup(p->task), .port = p->port, .all = p->all};
+	return ret;
+}
+
 void usage_add(struct usage *u, const struct usage_report *report, int64_t now_ns)
 {
 	const struct node *n = report->node.id ? store_node(u->store, report->node.id) : NULL;
@@ -206,6 +229,8 @@ void usage_add(struct usage *u, const struct usage_report *report, int64_t now_n
 	u->period_ms = usage_period_ms(u->store);
 	e = usage_entry_get(u, USAGE_NODE, n->o.id);
 	usage_entry_sample(u, e, &report->node);
+	table_free(&node_findings_table, e->findings);
+	e->findings = findings_take(&report->findings);
 	if (!e->host)
 		e->host = xmalloc(sizeof *e->host);
 	*e->host = (struct usage_host){

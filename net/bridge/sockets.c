@@ -71,12 +71,24 @@ int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t fami
 	return 0;
 }
 
+static bool listener_is_loopback(const struct inet_diag_msg *d)
+{
+	struct in6_addr ip;
+
+	memcpy(&ip, d->id.idiag_src, sizeof ip);
+	if (d->idiag_family == AF_INET)
+		return ip.s6_addr[0] == IN_LOOPBACKNET;
+	return IN6_IS_ADDR_LOOPBACK(&ip) ||
+	       (IN6_IS_ADDR_V4MAPPED(&ip) && ip.s6_addr[12] == IN_LOOPBACKNET);
+}
+
 static int listener_take(void *arg, const struct nlmsghdr *m)
 {
 	struct net_listeners *l = arg;
 	uint16_t port;
 
-	if (!m || m->nlmsg_len < NLMSG_LENGTH(sizeof(struct inet_diag_msg)))
+	if (!m || m->nlmsg_len < NLMSG_LENGTH(sizeof(struct inet_diag_msg)) ||
+	    listener_is_loopback(NLMSG_DATA(m)))
 		return 0;
 	port = ntohs(((const struct inet_diag_msg *)NLMSG_DATA(m))->id.idiag_sport);
 	l->bits[port / 8] |= 1u << port % 8;

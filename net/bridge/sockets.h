@@ -33,8 +33,9 @@ struct net_listeners {
 };
 
 /*
- * Adds the namespace's listening TCP ports to `ret`. Unlike /proc/net, this does not scan all of
- * the host's connections, but it fails on kernels without tcp_diag.
+ * Adds the namespace's listening TCP ports to `ret`, except those of loopback addresses. Unlike
+ * /proc/net, this does not scan all of the host's connections, but it fails on kernels without
+ * tcp_diag.
  */
 int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e);
 

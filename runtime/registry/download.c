@@ -173,3 +173,67 @@ int registry_download(struct registry *r, const struct download *d, struct cance
 	table_done(&registry_settings_table, &settings);
 	return rc;
 }
+
+/* Ends the transfer at the final status line, so that a receiver cannot flood it. */
+static size_t on_post_header(char *p, size_t size, size_t n, void *arg)
+{
+	struct transfer *t = arg;
+
+	t->discarded += size * n;
+	return status_of(t) >= 200 || t->discarded > DISCARD_MAX ? 0 : size * n;
+}
+
+static int post_perform(struct transfer *t, const struct json_post *p,
+			const struct registry_proxies *proxies)
+{
+	struct curl_slist expect = {.data = (char *)"Expect:"};
+	struct curl_slist type = {(char *)"Content-Type: application/json", &expect};
+	struct curl_slist headers = {p->header, &type};
+	struct origin origin;
+	auto_free char *proxy =
+		origin_parse(p->url, &origin) == 0 ? proxy_for(proxies, &origin) : NULL;
+	CURLcode rc;
+
+	(void)curl_easy_setopt(t->easy, CURLOPT_URL, p->url);
+	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
+	(void)curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, &headers);
+	(void)curl_easy_setopt(t->easy, CURLOPT_POSTFIELDS, p->json);
+	(void)curl_easy_setopt(t->easy, CURLOPT_TIMEOUT_MS, p->timeout_ms);
+	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERFUNCTION, on_post_header);
+	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERDATA, t);
+	rc = curl_easy_perform(t->easy);
+	if (status_of(t) >= 200)
+		return status_of(t);
+	if (rc == CURLE_OPERATION_TIMEDOUT)
+		return err_set(t->e, -ETIMEDOUT, "the receiver did not respond within %ld ms",
+			       p->timeout_ms);
+	if (rc == CURLE_WRITE_ERROR || rc == CURLE_OK)
+		return err_set(t->e, -EPROTO, "the receiver's response has no final status");
+	return err_set(t->e, -EIO, "the request failed: %s", curl_easy_strerror(rc));
+}
+
+static int body_refuse(void *arg, const void *p, size_t n, int64_t total, struct err *e)
+{
+	return -EPROTO;
+}
+
+int registry_post(struct registry *r, const struct json_post *p, struct cancel *cancel,
+		  struct err *e)
+{
+	const struct download d = {.take = body_refuse};
+	struct transfer t = {.d = &d, .cancel = cancel, .e = e};
+	struct registry_settings settings = {0};
+	int rc = libcurl_load(e);
+
+	if (rc < 0)
+		return rc;
+	t.easy = curl_easy_init();
+	if (!t.easy)
+		abort();
+	registry_settings_get(r, &settings);
+	options_set(&t);
+	rc = post_perform(&t, p, &settings.proxies);
+	curl_easy_cleanup(t.easy);
+	table_done(&registry_settings_table, &settings);
+	return rc;
+}

@@ -1,5 +1,5 @@
 /*
- * Downloading a URL that is not a registry's, for builds.
+ * Requests to URLs that are not a registry's: downloads for builds, and the webhook's messages.
  *
  * It uses the registry client's proxy settings and the system's CA certificates, and blocks.
  */
@@ -28,3 +28,17 @@ struct download_result {
 /* Follows redirects, and returns 0 for a response with any other status. Messages omit the URL. */
 int registry_download(struct registry *r, const struct download *d, struct cancel *cancel,
 		      struct download_result *ret, struct err *e);
+
+struct json_post {
+	char *url;    /* http or https; a secret */
+	char *header; /* one whole line */
+	char *json;
+	long timeout_ms; /* for the whole request */
+};
+
+/*
+ * Returns the response's status, or a negative errno. It follows no redirect and reads no body.
+ * Messages omit the URL and its host.
+ */
+int registry_post(struct registry *r, const struct json_post *p, struct cancel *cancel,
+		  struct err *e);

@@ -24,3 +24,15 @@ tests:
       - expr: count by (service) (ALERTS{alertname="ShoalJobFailed",alertstate="firing"})
         eval_time: 9m
         exp_samples: [{labels: '{service="broken"}', value: 1}]
+  - name: lasting problems alert, and a brief one does not
+    interval: 15s
+    input_series:
+      - {series: 'shoal_problem{code="update-blocked",severity="warning",name="web"}', values: 1x30}
+      - {series: 'shoal_problem{code="service-down",severity="critical",name="db"}', values: 1x30}
+      - {series: 'shoal_problem{code="service-down",severity="critical",name="api"}', values: _x18 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="ShoalUpdateBlocked",name="web"}', value: 1}
+          - {labels: '{alertname="ShoalCriticalProblem",name="db"}', value: 1}

@@ -118,8 +118,9 @@ ROOMS = {
         "data": ["store", "world", "rules", "access", "member"],
         "session": ["store", "world", "raft", "rules", "control", "member", "share", "netmap", "ca",
                     "liveness", "join", "data"],
+        "problems": ["store", "rules", "access", "member", "session"],
         ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "ca", "join", "data",
-              "session"],
+              "session", "problems"],
     },
     "runtime/container": {
         "spec": [],
@@ -158,7 +159,7 @@ ROOMS = {
                   "container"],
         "worker": ["engine"],
         "session": ["engine"],
-        ".": ["engine", "probe", "image", "volume", "network", "container", "build"],
+        ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build"],
     },
     "api": {
         ".": [],

@@ -3,5 +3,18 @@
  */
 #pragma once
 
-#define LIMIT_PROBLEMS 500          /* listed problems of each severity */
-#define LIMIT_PROBLEM_SLOW_MS 60000 /* until a wait without an error is a problem */
+#define LIMIT_PROBLEMS 500             /* listed problems of each severity */
+#define LIMIT_PROBLEM_TEXT 1024        /* bytes of a message, or of a node's warning */
+#define LIMIT_PROBLEM_SLOW_MS 60000    /* until a wait without an error is a problem */
+#define LIMIT_PROBLEM_RECENT_MS 600000 /* for which a failure or a rollback is reported */
+#define LIMIT_PROBLEM_VISITS 2000      /* objects that a scan visits in one step */
+#define LIMIT_NODE_FINDINGS 32         /* warnings, and closed ports, of one node */
+
+#define LIMIT_WEBHOOK_URL 2048       /* bytes */
+#define LIMIT_WEBHOOK_KEY_MIN 16     /* bytes */
+#define LIMIT_WEBHOOK_KEY 256        /* bytes */
+#define LIMIT_WEBHOOK_OPEN 400       /* open problems; warnings open only up to half of this */
+#define LIMIT_WEBHOOK_EVENTS 20      /* problems in one message */
+#define LIMIT_WEBHOOK_PERIOD_MS 5000 /* between two comparisons, and so between two messages */
+#define LIMIT_WEBHOOK_TIMEOUT 2      /* periods that a receiver has to respond */
+#define LIMIT_WEBHOOK_BACKOFF 60     /* periods between two attempts, at most */

@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "agent/engine/engine_disk.h"
+#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_usage.h"
 #include "base/mem.h"
 #include "model/swarm/disk_pressure.h"
 #include "sim/daemon/flaws.h"
@@ -92,6 +94,22 @@ void engine_disk_watch(struct engine *e, void (*changed)(void *arg), void *arg)
 bool engine_disk_is_unwritable(const struct engine *e)
 {
 	return ((const struct host *)e)->disk_fault != DISK_HEALTHY && flaw != FLAW_DISK_UNREPORTED;
+}
+
+void engine_findings(struct engine *engine, struct node_findings *ret)
+{
+}
+
+/* No simulated swarm has a webhook. */
+void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
+		  const char *json, long timeout_ms, engine_done done, void *arg)
+{
+	abort();
+}
+
+void engine_post_cancel(void *handle)
+{
+	abort();
 }
 
 const char *engine_disk_pressure(const struct engine *e)

@@ -1,0 +1,153 @@
+/*
+ * Polls the listening sockets of tasks. See target_ports.h.
+ */
+#include "agent/network/overlay/target_ports.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh.h"
+#include "agent/network/state/network_op.h"
+#include "agent/network/state/sandbox.h"
+#include "base/limits/swarm/problems.h"
+#include "net/bridge/sockets.h"
+
+#define GRACE_REPORTS 3 /* before a task's first poll */
+#define POLLS_MAX 256   /* first polls for one report, and as many repeated ones */
+
+struct target_poll {
+	struct net_op op;
+	char container[ID_HOST_LEN + 1];
+	uint64_t key;
+	int netns;
+	struct net_listeners found;
+};
+
+/* A task's target ports, compared with its listeners if `found` is set. */
+struct target_summary {
+	const struct net_listeners *found;
+	const struct container *container;
+	const char *service;
+	uint64_t key;
+	size_t ports, open;
+	uint16_t closed;
+};
+
+static void target_count(struct target_summary *s, enum net_port_protocol protocol, uint16_t port)
+{
+	if (protocol != NET_PORT_TCP)
+		return;
+	s->key = s->key * 65537 + port;
+	s->ports++;
+	if (s->found && net_listeners_have(s->found, port))
+		s->open++;
+	else if (!s->closed)
+		s->closed = port;
+}
+
+/* A task of an earlier template may have kept another target. `task` may be NULL. */
+static struct net_service_port port_of_task(const struct session_peer *task,
+					    const struct port_config *p)
+{
+	for (size_t i = 0; task && i < task->kept.n; i++)
+		if (task->kept.v[i].published == p->published &&
+		    task->kept.v[i].protocol == p->protocol)
+			return mesh_port_of(&task->kept.v[i]);
+	return mesh_port_of(p);
+}
+
+/* The summary has no ports unless the sandbox belongs to a running task. */
+static struct target_summary targets_of(const struct net_sandbox *sandbox,
+					const struct net_listeners *found)
+{
+	struct target_summary s = {.found = found};
+	const struct balanced *b;
+	struct container *c;
+
+	if (sandbox->netns < 0 ||
+	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0 || !c->task ||
+	    c->status != CONTAINER_RUNNING || (c->health && c->health->status == HEALTH_STARTING))
+		return s;
+	s.container = c;
+	s.service = str_or_empty(strmap_get(&c->config.labels, LABEL_SERVICE_ID));
+	s.key = (uint64_t)c->started_ns;
+	b = balancer_find(mesh_network(sandbox->nets)->balancer, s.service);
+	for (size_t i = 0; b && b->frontend && i < b->frontend->ports.n; i++) {
+		struct net_service_port p = port_of_task(
+			overlay_table_find(mesh_network(sandbox->nets)->table, c->task),
+			&b->frontend->ports.v[i]);
+
+		target_count(&s, p.protocol, p.target);
+	}
+	LIST_EACH (p, &sandbox->ports)
+		target_count(&s, p->port.protocol, p->port.to_port);
+	return s;
+}
+
+static void target_poll_run(struct net_op *op)
+{
+	struct target_poll *p = container_of(op, struct target_poll, op);
+	auto_close int netns = p->netns;
+
+	op->job.status = netns < 0 ? -EBADF : net_listeners(netns, &p->found, &op->job.err);
+}
+
+static void target_poll_end(struct net_op *op)
+{
+	auto_free struct target_poll *p = container_of(op, struct target_poll, op);
+	struct net_sandbox *sandbox =
+		op->nets->closing ? NULL : sandbox_find(op->nets, p->container);
+	struct target_summary s;
+
+	if (!sandbox || sandbox->targets.key != p->key)
+		return;
+	s = targets_of(sandbox, &p->found);
+	sandbox->targets.polling = false;
+	if (s.key != p->key)
+		return;
+	/* A kernel without tcp_diag cannot tell. */
+	sandbox->targets.closed = op->job.status < 0 ? 0 : s.closed;
+	sandbox->targets.all = !s.open;
+	sandbox->targets.passed = !sandbox->targets.closed;
+}
+
+static void target_poll_start(struct net_sandbox *sandbox)
+{
+	struct target_poll *p = xcalloc(1, sizeof *p);
+
+	sandbox->targets.polling = true;
+	p->op = (struct net_op){.run = target_poll_run, .end = target_poll_end};
+	p->key = sandbox->targets.key;
+	p->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
+	memcpy(p->container, sandbox->id, sizeof p->container);
+	net_op_start(sandbox->nets, NULL, &p->op);
+}
+
+void target_ports_check(struct engine *engine, struct node_findings *ret)
+{
+	unsigned first_polls = 0, repeated_polls = 0;
+	struct strs services = {0};
+
+	for (struct net_sandbox *sandbox = engine_networks_of(engine)->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next) {
+		const struct target_summary s = targets_of(sandbox, NULL);
+		struct target_check *check = &sandbox->targets;
+
+		if (check->key != s.key)
+			*check = (struct target_check){.key = s.key};
+		if (!s.ports || check->passed || ++check->reports < GRACE_REPORTS)
+			continue;
+		if (!check->polling &&
+		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
+			target_poll_start(sandbox);
+		if (!check->closed || services.n == LIMIT_NODE_FINDINGS ||
+		    strs_has(&services, s.service))
+			continue;
+		strs_add(&services, s.service);
+		*LIST_ADD(&ret->ports) = (struct closed_port){.task = xstrdup(s.container->task),
+							      .port = check->closed,
+							      .all = check->all};
+	}
+	strs_done(&services);
+}

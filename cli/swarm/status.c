@@ -1,0 +1,86 @@
+/*
+ * `status`: the swarm's problems.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/text.h"
+#include "model/problem/problem.h"
+
+static void status_line_print(FILE *out, const char *label, const char *text)
+{
+	auto_free char *plain = text_plain(str_or_empty(text), "");
+
+	if (*plain)
+		(void)fprintf(out, "%-10s%s\n", label, plain);
+}
+
+static void problems_print(FILE *out, const struct problem_list *l)
+{
+	LIST_EACH (p, &l->problems) {
+		auto_free char *title =
+			xasprintf("%s [%s%s%s]", str_or_empty(p->title), str_or_empty(p->code),
+				  p->reason ? ", " : "", str_or_empty(p->reason));
+
+		status_line_print(out, p->severity == SEVERITY_CRITICAL ? "CRITICAL" : "WARNING",
+				  title);
+		status_line_print(out, "", p->message);
+		status_line_print(out, "", p->advice);
+		(void)fputc('\n', out);
+	}
+	if (l->omitted)
+		(void)fprintf(out,
+			      "%" PRIu64 " more are not shown; name a service to see its own.\n",
+			      l->omitted);
+	if (l->problems.n)
+		(void)fprintf(out, "%" PRIu64 " critical, %" PRIu64 " warning%s.\n", l->critical,
+			      l->warnings, l->warnings == 1 ? "" : "s");
+	else
+		(void)fputs("No problems.\n", out);
+}
+
+static int problems_get(struct cli *c, const struct flags *f, struct problem_list *ret,
+			struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	path_add(&path, "/problems");
+	if (f->n_args)
+		path_query(&path, "service", f->args[0]);
+	rc = call_get(c, buf_text(&path), &problem_list_table, ret, e);
+	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+		return err_set(
+			e, rc,
+			"this daemon cannot list problems: upgrade it, or use another manager");
+	return rc;
+}
+
+int cli_swarm_status(struct cli *c, const struct flags *f)
+{
+	const char *format = flag_text(f, "format");
+	bool json = format && strcmp(format, "json") == 0;
+	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct problem_list list = {0};
+	struct err e = ERR_INIT;
+	int status;
+
+	if (format && !json && strcmp(format, "table") != 0) {
+		(void)err_set(&e, -EINVAL, "invalid format \"%.40s\": use table or json", format);
+		return cli_fail(c, &e);
+	}
+	if (problems_get(c, f, &list, &e) < 0)
+		return cli_fail(c, &e);
+	if (json) {
+		(void)json_write(&problem_list_table, &list, &text);
+		(void)fprintf(c->out, "%s\n", buf_text(&text));
+	} else {
+		problems_print(c->out, &list);
+	}
+	status = list.critical > 0;
+	table_done(&problem_list_table, &list);
+	return status;
+}

@@ -1,0 +1,119 @@
+/*
+ * `webhook set`, `inspect` and `rm`.
+ *
+ * The URL and the key are secrets, so neither is an argument, which other users could read.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/daemon.h"
+#include "base/limits/swarm/problems.h"
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/prompt.h"
+#include "cli/views.h"
+
+#define KEY_BYTES 32
+#define POLL_MS 100
+#define WAIT_MS (3 * LIMIT_WEBHOOK_TIMEOUT * LIMIT_WEBHOOK_PERIOD_MS)
+
+/* Reads the key from `file` without its final line ending, or generates one if `file` is NULL. */
+static int webhook_key_get(const char *file, struct buf *ret, struct err *e)
+{
+	char hex[2 * KEY_BYTES + 1];
+	uint8_t bytes[KEY_BYTES];
+
+	if (file) {
+		int rc = file_read_at(AT_FDCWD, file, ret);
+
+		while (ret->len && strchr("\r\n", ret->p[ret->len - 1]))
+			buf_cut(ret, ret->len - 1);
+		return rc < 0 ? err_code(e, rc, "cannot read the key from %s", file) : 0;
+	}
+	random_bytes(bytes, sizeof bytes);
+	hex_encode(bytes, sizeof bytes, hex);
+	(void)buf_adds(ret, hex);
+	explicit_bzero(bytes, sizeof bytes);
+	explicit_bzero(hex, sizeof hex);
+	return 0;
+}
+
+static int webhook_send(struct cli *c, const char *path, const struct buf *key, struct err *e)
+{
+	struct cli terminal = {.out = c->err}; /* standard output is for the key */
+	char *url = isatty(STDIN_FILENO) ? prompt_hidden(&terminal, "URL: ") : prompt_read(false);
+	json_auto_t *body = json_pack("{s:s,s:s%}", "URL", url, "Key", buf_text(key), key->len);
+
+	mem_burn(url, strlen(url));
+	if (!body)
+		return err_set(e, -EINVAL, "cannot set the webhook: its URL and key must be text");
+	return call_post_json(c, path, body, NULL, e);
+}
+
+/* Waits for the result of the message with which the leader announces a new webhook. */
+static int webhook_await(struct cli *c, const char *path, struct err *e)
+{
+	for (int waited = 0; waited < WAIT_MS; waited += POLL_MS) {
+		json_auto_t *w = NULL;
+
+		if (call_json(c, path, 0, &w, e) < 0)
+			return e->code;
+		if (*view_text(w, "Error"))
+			return err_set(e, -EIO, "%s", view_text(w, "Error"));
+		if (*view_text(w, "DeliveredAt"))
+			return 0;
+		(void)usleep(POLL_MS * 1000);
+	}
+	return err_set(e, -ETIMEDOUT, "there is no result yet; see `shoal webhook inspect`");
+}
+
+int cli_webhook_set(struct cli *c, const struct flags *f)
+{
+	const char *file = flag_text(f, "key-file");
+	auto_buf key = BUF_SECRET(LIMIT_FILE_SMALL);
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/swarm/webhook");
+	if (webhook_key_get(file, &key, &e) < 0 || webhook_send(c, buf_text(&path), &key, &e) < 0)
+		return cli_fail(c, &e);
+	if (!file) {
+		(void)fputs("Messages are signed with this key, which is not shown again:\n",
+			    c->err);
+		(void)fprintf(c->out, "%s\n", buf_text(&key));
+		(void)fflush(c->out);
+	}
+	if (webhook_await(c, buf_text(&path), &e) < 0) {
+		(void)err_wrap(&e,
+			       "the webhook is set, but its test message failed and is retried");
+		return cli_fail(c, &e);
+	}
+	(void)fputs("The receiver has accepted a test message.\n", c->err);
+	return 0;
+}
+
+int cli_webhook_inspect(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_auto_t *w = NULL;
+
+	path_add(&path, "/swarm/webhook");
+	if (call_json(c, buf_text(&path), 0, &w, &e) < 0)
+		return cli_fail(c, &e);
+	(void)json_dumpf(w, c->out, JSON_INDENT(4));
+	(void)fputc('\n', c->out);
+	return 0;
+}
+
+int cli_webhook_rm(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/swarm/webhook");
+	return call_do(c, "DELETE", buf_text(&path), NULL, &e) < 0 ? cli_fail(c, &e) : 0;
+}

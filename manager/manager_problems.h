@@ -1,0 +1,7 @@
+/*
+ * The part of a manager's interface that concerns problems and their webhook.
+ */
+#pragma once
+
+#include "manager/problems/scan.h"
+#include "manager/rules/webhook.h"

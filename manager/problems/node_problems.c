@@ -1,0 +1,114 @@
+/*
+ * The rules that find a node's problems. See node_problems.h.
+ */
+#include "manager/problems/node_problems.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/limits/swarm/problems.h"
+#include "base/mem.h"
+#include "model/swarm/disk_pressure.h"
+
+#define LIFE_LEFT_SHARE 10 /* nodes renew long before a tenth of the lifetime is left */
+
+char *expiry_message(const struct usage_validity *v, int64_t now_ns)
+{
+	char time[TIME_TEXT_MAX];
+
+	if (v->not_before <= 0 || v->not_after <= 0 ||
+	    v->not_after - now_ns >= (v->not_after - v->not_before) / LIFE_LEFT_SHARE)
+		return NULL;
+	time_format(v->not_after, time);
+	return xasprintf("It %s at %s.", v->not_after > now_ns ? "expires" : "expired", time);
+}
+
+static void disk_problems(const struct node *n, const struct usage_host *host,
+			  const struct problem_sink *sink)
+{
+	const char *pressure = str_or_empty(n->description.disk_pressure);
+	struct problem_draft d = {.code = PROBLEM_DISK_PRESSURE, .object = &n->o};
+	auto_free char *text = NULL;
+
+	if (n->description.disk_unwritable) {
+		d.code = PROBLEM_DISK_UNWRITABLE;
+		d.critical = true;
+		text = xasprintf("Its data root %s, so it gets no new tasks.",
+				 strcmp(pressure, DISK_PRESSURE_INODES) == 0 ? "has no free inodes"
+									     : "is read-only");
+	} else if (!*pressure) {
+		return;
+	} else if (host) {
+		text = xasprintf("Its data root is short of %s; %" PRIu64 " MiB are free.",
+				 pressure, host->disk_available >> 20);
+	} else {
+		text = xasprintf("Its data root is short of %s.", pressure);
+	}
+	d.message = text;
+	problem_report(sink, &d, "The disk of %s is %s", problem_node_name(n),
+		       d.critical ? "unwritable" : "nearly full");
+}
+
+void node_problems(const struct node *n, const struct usage_host *host, int64_t now_ns,
+		   const struct problem_sink *sink)
+{
+	auto_free char *expiry = host ? expiry_message(&host->certificate, now_ns) : NULL;
+	struct problem_draft d = {.object = &n->o, .message = n->status.message};
+
+	if (n->status.state == NODE_DOWN) {
+		d.code = PROBLEM_NODE_DOWN;
+		/* A drained node has usually been stopped on purpose. */
+		d.critical = n->spec.availability != AVAILABILITY_DRAIN;
+		problem_report(sink, &d, "Node %s is down", problem_node_name(n));
+		return;
+	}
+	disk_problems(n, host, sink);
+	if (n->status.state == NODE_READY && str_is_set(d.message)) {
+		d.code = PROBLEM_NODE_WARNING;
+		problem_report(sink, &d, "Node %s has a warning", problem_node_name(n));
+	}
+	if (expiry) {
+		d.code = PROBLEM_CERTIFICATE_EXPIRING;
+		d.message = expiry;
+		problem_report(sink, &d, "The certificate of %s was not renewed",
+			       problem_node_name(n));
+	}
+}
+
+/* Hashes only the letters (FNV-1a), so that a warning keeps its ID while its numbers change. */
+static uint32_t warning_hash(const char *text)
+{
+	uint32_t hash = 0x811c9dc5;
+
+	for (; *text; text++)
+		if (isalpha((unsigned char)*text))
+			hash = (hash ^ (uint8_t)*text) * 0x01000193;
+	return hash;
+}
+
+void node_warnings_report(const struct node *n, const struct strs *warnings,
+			  const struct problem_sink *sink)
+{
+	static const char prefix[] = "WARNING: ";
+	uint32_t hashes[LIMIT_NODE_FINDINGS];
+	char key[32];
+
+	for (size_t i = 0; i < warnings->n && i < LIMIT_NODE_FINDINGS; i++) {
+		struct problem_draft d = {.code = PROBLEM_NODE_WARNING,
+					  .object = &n->o,
+					  .key = key,
+					  .message = warnings->v[i]};
+		unsigned alike = 0;
+
+		if (strncmp(d.message, prefix, sizeof prefix - 1) == 0)
+			d.message += sizeof prefix - 1;
+		hashes[i] = warning_hash(d.message);
+		for (size_t j = 0; j < i; j++)
+			alike += hashes[j] == hashes[i];
+		(void)snprintf(key, sizeof key, "%08" PRIx32 "-%u", hashes[i], alike);
+		problem_report(sink, &d, "Node %s has a warning", problem_node_name(n));
+	}
+}

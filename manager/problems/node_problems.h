@@ -1,0 +1,16 @@
+/*
+ * The problems of a node.
+ */
+#pragma once
+
+#include "manager/problems/report.h"
+#include "manager/session/usage.h"
+
+/* Reports the node's state, disk and certificate. `host` is from its usage report, or NULL. */
+void node_problems(const struct node *n, const struct usage_host *host, int64_t now_ns,
+		   const struct problem_sink *sink);
+/* Reports the node's own warnings, which may name the objects of any stack. */
+void node_warnings_report(const struct node *n, const struct strs *warnings,
+			  const struct problem_sink *sink);
+/* Returns a message if a certificate expires soon, or else NULL. The caller frees it. */
+char *expiry_message(const struct usage_validity *v, int64_t now_ns);

@@ -1,0 +1,141 @@
+/*
+ * The table of problem codes. See report.h.
+ */
+#include "manager/problems/report.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits/swarm/problems.h"
+#include "base/mem.h"
+#include "base/text/utf8.h"
+#include "manager/access/access.h"
+#include "model/problem/reason.h"
+
+#define NAME_MAX_BYTES 128
+#define TITLE_MAX_BYTES 256
+
+/* A code's advice follows that of the problem's reason. */
+static const struct {
+	const char *name, *advice;
+	bool needs_usage;
+} codes[PROBLEM_CODES] = {
+	[PROBLEM_SERVICE_DOWN] = {"service-down", NULL, false},
+	[PROBLEM_REPLICAS_MISSING] = {"replicas-missing", NULL, false},
+	[PROBLEM_TASKS_FAILING] = {"tasks-failing", NULL, false},
+	[PROBLEM_TASKS_UNREADY] = {"tasks-unready", NULL, false},
+	[PROBLEM_NO_ELIGIBLE_NODE] = {"no-eligible-node", NULL, false},
+	[PROBLEM_PORT_NOT_LISTENING] = {"port-not-listening", NULL, true},
+	[PROBLEM_UPDATE_BLOCKED] = {"update-blocked", NULL, false},
+	[PROBLEM_UPDATE_PAUSED] = {"update-paused",
+				   "Update the service again, or return to a version that works.",
+				   false},
+	[PROBLEM_UPDATE_ROLLED_BACK] = {"update-rolled-back",
+					"Fix the cause before updating again.", false},
+	[PROBLEM_DEPLOYMENT_FAILED] =
+		{"deployment-failed",
+		 "Update the service again, or return to a version that works.", false},
+	[PROBLEM_CANARY_HELD] =
+		{"canary-held",
+		 "Continue with `shoal service promote`, or abort with `shoal service rollback`.",
+		 false},
+	[PROBLEM_JOB_BLOCKED] = {"job-blocked", NULL, false},
+	[PROBLEM_JOB_FAILED] = {"job-failed", "`shoal service update --force` runs the job again.",
+				false},
+	[PROBLEM_NODE_DOWN] = {"node-down",
+			       "Check the host and its daemon. If it is gone for good, remove it "
+			       "with `shoal node rm`.",
+			       false},
+	[PROBLEM_DISK_UNWRITABLE] = {"disk-unwritable",
+				     "Run `shoal info` on the node, which says what to do.", false},
+	[PROBLEM_DISK_PRESSURE] =
+		{"disk-pressure",
+		 "Run `shoal system df` on the node, and remove what is not needed.", false},
+	[PROBLEM_CERTIFICATE_EXPIRING] = {"certificate-expiring",
+					  "Run `shoal info` on the node to see why.", true},
+	[PROBLEM_NODE_WARNING] = {"node-warning",
+				  "Fix this on the node. `shoald --check` there examines the host.",
+				  true},
+	[PROBLEM_NO_QUORUM] = {"no-quorum",
+			       "Tasks keep running. Bring the managers back; if they are gone for "
+			       "good, run `shoal swarm recover`.",
+			       false},
+	[PROBLEM_MANAGERS_UNREACHABLE] =
+		{"managers-unreachable", "Bring them back, or demote them and promote other nodes.",
+		 false},
+	[PROBLEM_ROOT_EXPIRING] = {"root-expiring", "Run `shoal swarm ca --rotate`.", true},
+	[PROBLEM_WEBHOOK_FAILING] =
+		{"webhook-failing",
+		 "Check the receiver, or correct its URL with `shoal webhook set`.", false},
+};
+
+bool problem_needs_usage(const char *code)
+{
+	for (size_t i = 0; i < PROBLEM_CODES; i++)
+		if (strcmp(codes[i].name, code) == 0)
+			return codes[i].needs_usage;
+	return false;
+}
+
+const char *problem_node_name(const struct node *n)
+{
+	return str_is_set(n->description.hostname) ? n->description.hostname : n->o.id;
+}
+
+static void list_found(void *arg, const struct problem *p)
+{
+	problem_list_add(arg, p);
+}
+
+struct problem_sink problem_list_sink(struct problem_list *list)
+{
+	return (struct problem_sink){list_found, list};
+}
+
+/* Returns the first `max` bytes as valid UTF-8, or NULL for NULL. */
+static char *text_bounded(const char *text, size_t max)
+{
+	auto_free char *cut = text ? xstrndup(text, strnlen(text, max)) : NULL;
+
+	return utf8_repair(cut);
+}
+
+static char *advice_join(const char *first, const char *second)
+{
+	return xasprintf("%s%s%s", str_or_empty(first), first && second ? " " : "",
+			 str_or_empty(second));
+}
+
+void problem_report(const struct problem_sink *sink, const struct problem_draft *d,
+		    const char *title, ...)
+{
+	const struct object *o = d->object;
+	char text[TITLE_MAX_BYTES];
+	struct problem p = {
+		.id = xasprintf("%s/%s%s%s", codes[d->code].name, o ? o->id : "swarm",
+				d->key ? "/" : "", str_or_empty(d->key)),
+		.code = xstrdup(codes[d->code].name),
+		.severity = d->critical ? SEVERITY_CRITICAL : SEVERITY_WARNING,
+		.kind = xstrdup(o ? object_kind_name(o->kind) : "swarm"),
+		.reason = text_bounded(d->reason, NAME_MAX_BYTES),
+		.message = text_bounded(str_or_empty(d->message), LIMIT_PROBLEM_TEXT),
+		.advice = advice_join(reason_advice(d->reason), codes[d->code].advice),
+		.task = xstrdup(d->task),
+	};
+	va_list ap;
+
+	va_start(ap, title);
+	(void)vsnprintf(text, sizeof text, title, ap);
+	va_end(ap);
+	p.title = utf8_repair(text);
+	if (o) {
+		p.object = xstrdup(o->id);
+		p.name = text_bounded(o->kind == KIND_NODE
+					      ? problem_node_name((const struct node *)o)
+					      : object_name(o),
+				      NAME_MAX_BYTES);
+		p.stack = text_bounded(access_stack_of(o), NAME_MAX_BYTES);
+	}
+	sink->found(sink->arg, &p);
+	table_done(&problem_table, &p);
+}

@@ -1,0 +1,58 @@
+/*
+ * The codes of problems, and how the rules report one.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/problem/problem.h"
+
+enum problem_code {
+	PROBLEM_SERVICE_DOWN,
+	PROBLEM_REPLICAS_MISSING,
+	PROBLEM_TASKS_FAILING,
+	PROBLEM_TASKS_UNREADY,
+	PROBLEM_NO_ELIGIBLE_NODE,
+	PROBLEM_PORT_NOT_LISTENING,
+	PROBLEM_UPDATE_BLOCKED,
+	PROBLEM_UPDATE_PAUSED,
+	PROBLEM_UPDATE_ROLLED_BACK,
+	PROBLEM_DEPLOYMENT_FAILED,
+	PROBLEM_CANARY_HELD,
+	PROBLEM_JOB_BLOCKED,
+	PROBLEM_JOB_FAILED,
+	PROBLEM_NODE_DOWN,
+	PROBLEM_DISK_UNWRITABLE,
+	PROBLEM_DISK_PRESSURE,
+	PROBLEM_CERTIFICATE_EXPIRING,
+	PROBLEM_NODE_WARNING,
+	PROBLEM_NO_QUORUM,
+	PROBLEM_MANAGERS_UNREACHABLE,
+	PROBLEM_ROOT_EXPIRING,
+	PROBLEM_WEBHOOK_FAILING,
+	PROBLEM_CODES,
+};
+
+/* Receives problems, which are valid only during the call. */
+struct problem_sink {
+	void (*found)(void *arg, const struct problem *p);
+	void *arg;
+};
+/* Returns a sink that adds to `list`. */
+struct problem_sink problem_list_sink(struct problem_list *list);
+
+/* What a rule has found. All pointers are borrowed, and may be NULL. */
+struct problem_draft {
+	enum problem_code code;
+	bool critical;
+	const struct object *object; /* a service or node; NULL for the swarm */
+	const char *key;             /* distinguishes an object's problems of one code */
+	const char *reason, *message, *task;
+};
+/* Completes the problem with its ID, advice and title, and passes it to the sink. */
+void problem_report(const struct problem_sink *sink, const struct problem_draft *d,
+		    const char *title, ...) __attribute__((format(printf, 3, 4)));
+
+/* Returns whether problems of this code are known only from nodes' usage reports. */
+bool problem_needs_usage(const char *code);
+/* Returns the node's hostname, or its ID if it has none. */
+const char *problem_node_name(const struct node *n);

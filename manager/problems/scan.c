@@ -1,0 +1,153 @@
+/*
+ * Visits the nodes and then the services. See scan.h.
+ */
+#include "manager/problems/scan.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/limits/swarm/problems.h"
+#include "base/mem.h"
+#include "manager/access/access.h"
+#include "manager/problems/node_problems.h"
+#include "manager/problems/service_problems.h"
+#include "manager/store/idset.h"
+#include "model/problem/reason.h"
+
+#define REPORT_VISITS 10 /* reporting a problem costs as much as this many visits */
+
+struct problem_scan {
+	struct problem_query query;
+	struct problem_sink sink; /* counts the work, and forwards to the query's */
+	struct store *view;
+	int64_t now_ns;
+	enum object_kind kind; /* of `walk`; KIND_NONE after the last object */
+	struct store_walk walk;
+	struct service_survey survey; /* in progress while its service is set */
+	struct idset closed;          /* the services for which a closed port has been reported */
+	bool nodes_lost;
+	unsigned visits;
+};
+
+static void scan_found(void *arg, const struct problem *p)
+{
+	struct problem_scan *s = arg;
+
+	s->visits += REPORT_VISITS;
+	s->query.sink.found(s->query.sink.arg, p);
+}
+
+static bool scan_selects(const struct problem_scan *s, const struct service *svc)
+{
+	return (!s->query.service || s->query.service == svc) &&
+	       access_sees(s->query.token, s->view, &svc->o);
+}
+
+/* A node is believed only about its own tasks. */
+static void closed_port_report(struct problem_scan *s, const struct node *n,
+			       const struct closed_port *p)
+{
+	const struct task *t = store_task(s->view, p->task);
+	const struct service *svc = t ? store_service(s->view, t->service) : NULL;
+	struct problem_draft d = {.code = PROBLEM_PORT_NOT_LISTENING,
+				  .critical = p->all,
+				  .reason = REASON_NOT_LISTENING,
+				  .task = p->task};
+	auto_free char *text = NULL;
+
+	s->visits++;
+	if (!svc || svc->pending_delete || strcmp(str_or_empty(t->node), n->o.id) != 0 ||
+	    !task_is_wanted(t) || !task_is_ready(t) || !scan_selects(s, svc) ||
+	    !idset_add(&s->closed, svc->o.id))
+		return;
+	text = xasprintf("A task on %s has never listened on this target port, or only on its "
+			 "loopback address, so it refuses connections.",
+			 problem_node_name(n));
+	d.object = &svc->o;
+	d.message = text;
+	problem_report(&s->sink, &d, "%s does not listen on port %" PRIu32, svc->spec.name,
+		       p->port);
+}
+
+static void scan_node(struct problem_scan *s, const struct node *n, const struct usage *usage)
+{
+	const struct usage_entry *e = usage ? usage_find(usage, &n->o) : NULL;
+
+	if (n->status.state == NODE_DOWN && store_node_counts(s->view, n->o.id).running)
+		s->nodes_lost = true;
+	if (!s->query.service)
+		node_problems(n, e ? e->host : NULL, s->now_ns, &s->sink);
+	if (!e || !e->time_ns || !e->findings)
+		return;
+	if (!s->query.service && !access_is_scoped(s->query.token))
+		node_warnings_report(n, &e->findings->warnings, &s->sink);
+	LIST_EACH (p, &e->findings->ports)
+		closed_port_report(s, n, p);
+}
+
+static void scan_service(struct problem_scan *s, const struct service *svc)
+{
+	if (scan_selects(s, svc))
+		s->survey = (struct service_survey){.store = s->view,
+						    .service = svc,
+						    .now_ns = s->now_ns,
+						    .nodes_lost = s->nodes_lost};
+}
+
+static void scan_advance(struct problem_scan *s, const struct usage *usage)
+{
+	const void *o = store_walk_next(&s->walk);
+
+	if (o && s->kind == KIND_NODE) {
+		scan_node(s, o, usage);
+	} else if (o) {
+		scan_service(s, o);
+	} else if (s->kind == KIND_NODE && !s->query.service) {
+		s->kind = KIND_SERVICE;
+		store_walk_kind(&s->walk, s->view, s->kind);
+	} else {
+		s->kind = KIND_NONE;
+		if (s->query.service)
+			scan_service(s, s->query.service);
+	}
+}
+
+bool problem_scan_step(struct problem_scan *s, const struct usage *usage)
+{
+	for (s->visits = 0; s->visits < LIMIT_PROBLEM_VISITS; s->visits++) {
+		if (!s->survey.service && s->kind == KIND_NONE)
+			return true;
+		if (!s->survey.service)
+			scan_advance(s, usage);
+		else if (service_survey_step(&s->survey, &s->visits, &s->sink))
+			s->survey.service = NULL;
+	}
+	return false;
+}
+
+struct problem_scan *problem_scan_new(const struct store *store, const struct problem_query *q,
+				      int64_t now_ns)
+{
+	struct problem_scan *s = xcalloc(1, sizeof *s);
+
+	s->query = *q;
+	if (q->token)
+		(void)object_ref(&q->token->o);
+	s->sink = (struct problem_sink){scan_found, s};
+	s->view = store_fork(store);
+	s->now_ns = now_ns;
+	s->kind = KIND_NODE;
+	store_walk_kind(&s->walk, s->view, s->kind);
+	return s;
+}
+
+void problem_scan_free(struct problem_scan *s)
+{
+	if (!s)
+		return;
+	if (s->query.token)
+		object_unref(&s->query.token->o);
+	idset_done(&s->closed);
+	store_free(s->view);
+	free(s);
+}

@@ -1,0 +1,234 @@
+"""Problems in `shoal status`, the API, the metrics and the webhook."""
+
+import contextlib
+import hmac
+import http.server
+import json
+import subprocess
+import threading
+
+import pytest
+from swarmlib import BIN, IMAGE, Refused
+from tokenlib import LISTEN, Client, shoal, token
+from trafficlib import host, socket_in
+from waiting import assert_stays, wait_for
+
+# The timer replaces LIMIT_WEBHOOK_PERIOD_MS.
+pytestmark = [pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm", "--metrics-addr=127.0.0.1:9323"),
+              pytest.mark.timers("usage=250ms,webhook=250ms")]
+
+PORT = 8099
+URL = f"http://127.0.0.1:{PORT}/hooks/s3cret"
+KEY = "k" * 16  # LIMIT_WEBHOOK_KEY_MIN
+NOWHERE = "--constraint", "node.labels.absent==yes", IMAGE
+
+
+def run(swarm, *argv, node="m1", stdin=""):
+    return subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket(node)}", *argv], input=stdin, text=True,
+                          capture_output=True, timeout=90, check=False)
+
+
+def create(swarm, name, *argv):
+    shoal(swarm, "m1", "service", "create", "-d", "--no-resolve-image", "--stop-grace-period=1ms",
+          "--name", name, *argv)
+
+
+def problems(swarm, **fields):
+    return [p for p in swarm.get("m1", "/problems")["Problems"] if fields.items() <= p.items()]
+
+
+def wait_problem(swarm, **fields):
+    return wait_for(f"a problem with {fields}", lambda: problems(swarm, **fields), show=lambda: problems(swarm))[0]
+
+
+class Receiver:
+    """Listens on the loopback address of each manager. While `fault` is set, that function responds instead."""
+
+    def __init__(self, swarm, *nodes):
+        self.accepted, self.paths, self.fault, self.servers = [], [], None, []
+        receiver = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                receiver.paths.append(self.path)
+                with contextlib.suppress(OSError):
+                    if fault := receiver.fault:
+                        fault(self.connection)
+                    else:
+                        receiver.accepted.append((self.headers["X-Shoal-Signature"], body))
+                        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\nok")
+
+        for node in nodes:
+            server = http.server.ThreadingHTTPServer(("127.0.0.1", PORT), Handler, bind_and_activate=False)
+            server.socket.close()
+            server.socket = socket_in(host(swarm, node))
+            server.server_bind()
+            server.server_activate()
+            threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+            self.servers.append(server)
+
+    def events(self, kind, **fields):
+        return [p for _, body in self.accepted for p in json.loads(body)[kind] if fields.items() <= p.items()]
+
+    def wait(self, kind, **fields):
+        return wait_for(f"{kind} {fields}", lambda: self.events(kind, **fields), 60, show=lambda: self.accepted)[0]
+
+    def close(self):
+        for server in self.servers:
+            server.shutdown()
+            server.server_close()
+
+
+@pytest.fixture
+def receiver(swarm):
+    with contextlib.closing(Receiver(swarm, "m1")) as made:
+        yield made
+        run(swarm, "webhook", "rm")
+
+
+def test_a_problem_reaches_the_cli_the_metrics_and_the_webhook(swarm, mended, receiver):
+    key = run(swarm, "webhook", "set", stdin=URL + "\n").stdout.strip()
+    create(swarm, "web", *NOWHERE)
+    assert receiver.wait("Opened", Name="web") == wait_problem(swarm, Name="web")
+    done = run(swarm, "status")
+    assert done.returncode == 1 and "CRITICAL  web runs 0 of 1 replica [service-down, constraints]" in done.stdout
+    assert json.loads(run(swarm, "status", "--format=json", "web").stdout)["Problems"] == problems(swarm, Name="web")
+    assert 'code="service-down",severity="critical",kind="service",name="web",reason="constraints"} 1' in swarm.inside(
+        "m1", "curl", "-sf", "--noproxy", "*", "http://127.0.0.1:9323/metrics")
+
+    swarm.update("m1", "/swarm", {"Labels": {"a": "b"}})
+    swarm.scale("m1", "web", 0)
+    receiver.wait("Closed", Name="web")
+    assert shoal(swarm, "m1", "status", "web") == "No problems."
+    for signature, body in receiver.accepted:
+        fields = dict(field.split("=") for field in signature.split(","))
+        assert fields["sha256"] == hmac.new(key.encode(), fields["t"].encode() + b"." + body, "sha256").hexdigest()
+        assert json.loads(body)["text"]
+    shown = shoal(swarm, "m1", "webhook", "inspect") + shoal(swarm, "m1", "audit") + str(swarm.get("m1", "/swarm"))
+    assert "WebhookSet" in shown and "s3cret" not in shown and key not in shown
+
+
+@pytest.mark.parametrize("reason, argv", [
+    ("mount", ["--mount", "type=bind,src=/absent/images,dst=/x", IMAGE]),
+    ("command", ["--entrypoint", "pull-image", IMAGE]),
+    ("exited", [IMAGE, "sh", "-c", "exit 137"]),
+    pytest.param("unhealthy", ["--health-cmd=false", "--health-interval=100ms", IMAGE], marks=pytest.mark.slow),
+    pytest.param("out-of-memory", ["--limit-memory=8m", IMAGE, "dd", "if=/dev/zero", "of=/dev/null", "bs=64M"],
+                 marks=pytest.mark.slow),
+    pytest.param("image", ["127.0.0.1:9/absent"], marks=pytest.mark.slow),
+])
+def test_the_reason_does_not_depend_on_the_words_of_the_error(swarm, mended, reason, argv):
+    create(swarm, "web", "--restart-condition=none", *argv)
+    problem = wait_problem(swarm, Name="web", Reason=reason)
+    assert swarm.get("m1", f"/tasks/{problem['TaskID']}")["Status"]["Reason"] == reason
+
+
+@pytest.mark.slow
+def test_a_task_that_does_not_listen_on_its_target_port_is_reported(swarm, mended):
+    for name, port, address in [("good", "8080:80", "80"), ("wrong", "8081:81", "80"),
+                                ("local", "8082:80", "127.0.0.1:80"), ("direct", "mode=host,target=81", "80")]:
+        create(swarm, name, "-p", port, IMAGE, "httpd", "-f", "-p", address)
+    for name in "wrong", "local", "direct":
+        wait_problem(swarm, Name=name, Code="port-not-listening", Severity="critical")
+    assert not problems(swarm, Name="good")
+    shoal(swarm, "m1", "service", "update", "-d", "--publish-add", "8083:80", "wrong")
+    wait_problem(swarm, Name="wrong", Title="wrong does not listen on port 81", Severity="warning")
+    swarm.exec_in(swarm.tasks("m1", "wrong")[0], "httpd", "-p", "81")
+    wait_for("the problem closes", lambda: not problems(swarm, Name="wrong"))
+
+
+def test_a_workers_warning_is_listed_but_hidden_from_a_scoped_token(swarm, mended):
+    with socket_in(host(swarm, "w1")) as taken:
+        taken.bind(("0.0.0.0", 8096))
+        taken.listen()
+        create(swarm, "other", "-p", "8096:80", *NOWHERE)
+        create(swarm, "shop_web", "--label", "com.docker.stack.namespace=shop", *NOWHERE)
+        wait_for("the warning", lambda: "8096" in str(problems(swarm, Name="w1", Code="node-warning")))
+        wait_problem(swarm, Name="shop_web", Stack="shop")
+        client = Client(swarm, token(swarm, "shop", "read", Stacks=["shop"]))
+        client.wait_status("m1", 200)
+        seen = json.loads(client.ask("m1", path="/problems").body)
+    assert [p["Name"] for p in seen["Problems"] if p["Code"] != "disk-pressure"] == ["shop_web"]
+    assert seen["Critical"] == 1
+    assert client.ask("m1", path="/problems?service=other").status == 404
+
+
+def test_a_bad_webhook_is_refused_without_quoting_it(swarm):
+    for url, key in [("ftp://127.0.0.1/s3cret", KEY), ("http:///s3cret", KEY), (URL + "\r\nX: y", KEY), (["s3cret"], KEY),
+                     (URL.ljust(2049, "x"), KEY),  # LIMIT_WEBHOOK_URL
+                     (URL, "k" * 257),  # LIMIT_WEBHOOK_KEY
+                     (URL, KEY[1:]), (None, None)]:
+        with pytest.raises(Refused) as refusal:
+            swarm.ask("m1", "POST", "/swarm/webhook", {"URL": url, "Key": key})
+        assert refusal.value.status == 400 and "s3cret" not in str(refusal.value)
+    assert "has no webhook" in run(swarm, "webhook", "inspect").stderr
+
+
+def flood(first, rest):
+    def respond(connection):
+        connection.sendall(first)
+        while True:
+            connection.sendall(rest * 1000)
+    return respond
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault, error", [
+    (lambda connection: connection.recv(1), "did not respond within 500 ms"),  # LIMIT_WEBHOOK_TIMEOUT
+    (lambda connection: connection.sendall(b"HTTP/1.1 307 Moved\r\nLocation: /elsewhere\r\n\r\n"), "not followed"),
+    (lambda connection: None, "the request failed"),
+    (flood(b"HTTP/1.1 500 Error\r\n\r\n", b"body"), "status 500"),
+    (flood(b"HTTP/1.1 429 Slow\r\n", b"X: y\r\n"), "status 429"),
+    (flood(b"", b"HTTP/1.1 102 Wait\r\n\r\n"), "test message failed"),
+])
+def test_a_faulty_receiver_is_a_problem_and_is_retried(swarm, mended, receiver, fault, error):
+    receiver.fault = fault
+    create(swarm, "web", *NOWHERE)
+    done = run(swarm, "webhook", "set", stdin=URL)
+    assert done.returncode == 1 and error in done.stderr and "127.0.0.1" not in done.stderr
+    wait_problem(swarm, Code="webhook-failing")
+    wait_for("an attempt with the problem", lambda: len(receiver.paths) >= 3)
+    receiver.fault = None
+    receiver.wait("Opened", Name="web")
+    wait_for("the webhook works", lambda: not problems(swarm, Code="webhook-failing"))
+    assert set(receiver.paths) == {"/hooks/s3cret"}
+
+
+@pytest.mark.slow
+def test_retries_slow_down_but_do_not_end(make_cluster, monkeypatch):
+    """Without LIMIT_WEBHOOK_BACKOFF, 16 attempts would take 11 minutes."""
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "webhook=10ms")
+    swarm = make_cluster(1, 0)
+    with contextlib.closing(Receiver(swarm, "m1")) as receiver:
+        receiver.fault = lambda connection: None
+        run(swarm, "webhook", "set", stdin=URL)
+        assert_stays("there are few attempts", lambda: len(receiver.paths) < 50, 2)
+        wait_for("16 attempts", lambda: len(receiver.paths) >= 16, 90)
+
+
+@pytest.mark.slow
+def test_the_webhook_survives_the_leader_and_reports_a_lost_quorum(make_cluster, tmp_path):
+    swarm = make_cluster(3, 0)
+    (tmp_path / "key").write_text(KEY + "\n")
+    with contextlib.closing(Receiver(swarm, "m1", "m2", "m3")) as receiver:
+        leader = swarm.leader()
+        second, last = sorted({"m1", "m2", "m3"} - {leader})
+        assert run(swarm, "webhook", "set", "--key-file", tmp_path / "key", node=last, stdin=URL).stdout == ""
+        for name in "web", "later":  # the second message shows that the first was recorded
+            create(swarm, name, *NOWHERE)
+            receiver.wait("Opened", Name=name)
+        before = len(receiver.events("Opened", Name="web"))
+        swarm.kill_now(leader)
+        receiver.wait("Opened", Code="managers-unreachable", Severity="critical")
+        swarm.scale(last, "web", 0)
+        receiver.wait("Closed", Name="web")
+        assert len(receiver.events("Opened", Name="web")) == before
+
+        swarm.kill_now(second)
+        receiver.accepted.clear()
+        lost = receiver.wait("Opened", Code="no-quorum")
+        done = run(swarm, "status", node=last)
+        assert done.returncode == 1 and all(word in done.stdout for word in ("[no-quorum]", leader, second))
+        swarm.tool("start", second)
+        receiver.wait("Closed", ID=lost["ID"])

@@ -1,0 +1,298 @@
+/*
+ * Tests of the rules that find problems, against the real controllers.
+ */
+#include "unit/manager/controllers.h"
+
+#include "base/limits/swarm/problems.h"
+#include "manager/problems/scan.h"
+#include "manager/session/usage.h"
+#include "model/swarm/deployment.h"
+
+#define SLOW ((LIMIT_PROBLEM_SLOW_MS + 1) * NS_PER_MS)
+#define RECENT ((LIMIT_PROBLEM_RECENT_MS + 1) * NS_PER_MS)
+
+static struct controllers *c;
+static struct usage *usage;
+static struct problem_list list;
+static unsigned steps;
+
+static int swarm_start(void **state)
+{
+	c = controllers_new(1);
+	usage = usage_new(c->store);
+	node_add(c, "n1", 1000, 1000);
+	return 0;
+}
+
+static int swarm_stop(void **state)
+{
+	table_done(&problem_list_table, &list);
+	usage_free(usage);
+	controllers_free(c);
+	return 0;
+}
+
+static void scan(void)
+{
+	struct problem_scan *s = problem_scan_new(
+		c->store, &(struct problem_query){.sink = problem_list_sink(&list)}, c->now);
+
+	table_done(&problem_list_table, &list);
+	for (steps = 1; !problem_scan_step(s, usage);)
+		steps++;
+	problem_scan_free(s);
+	problem_list_sort(&list);
+}
+
+/* Returns "CODE:REASON" for each problem, with "!" before a critical one. */
+static const char *found(void)
+{
+	static char text[256];
+	auto_buf b = BUF_INIT(sizeof text - 1);
+
+	scan();
+	LIST_EACH (p, &list.problems) {
+		assert_true(*p->advice);
+		(void)buf_addf(&b, "%s%s%s:%s", b.len ? " " : "",
+			       p->severity == SEVERITY_CRITICAL ? "!" : "", p->code,
+			       str_or_empty(p->reason));
+	}
+	(void)snprintf(text, sizeof text, "%s", buf_text(&b));
+	return text;
+}
+
+static void web_start(uint64_t replicas, const char *action)
+{
+	struct service *s = service_make(c, "web", replicas);
+
+	s->spec.update = update_make(1, action, "start-first");
+	service_add(c, s);
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "");
+}
+
+static void web_crash(void)
+{
+	task_report(c, task_in(c, "web", 1), TASK_FAILED);
+	(void)controllers_settle(c);
+}
+
+static void a_starting_task_is_a_problem_only_when_slow(void **state)
+{
+	service_simple(c, "web", 1);
+	(void)controllers_settle(c);
+	assert_string_equal(found(), "");
+	c->now += SLOW;
+	assert_string_equal(found(), "!service-down:slow");
+}
+
+static void an_update_that_fits_nowhere_is_blocked(void **state)
+{
+	struct service *s;
+
+	web_start(2, "rollback");
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	service_reserve(s, 0, 5000);
+	service_change(c, s);
+	(void)controllers_quiet(c);
+	assert_string_equal(found(), "update-blocked:insufficient-resources");
+}
+
+static void a_crash_loop_lasts_until_its_failures_are_old(void **state)
+{
+	web_start(1, "pause");
+	for (int i = 0; i < 3; i++) {
+		web_crash();
+		assert_string_equal(found(),
+				    i < 2 ? "!service-down:exited" : "!tasks-failing:exited");
+		controllers_pass(c, 6 * NS_PER_SEC);
+	}
+	assert_string_equal(found(), "!tasks-failing:exited");
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "tasks-failing:exited");
+	controllers_pass(c, RECENT);
+	assert_string_equal(found(), "");
+}
+
+static void neither_a_fix_nor_a_manual_rollback_inherits_failures(void **state)
+{
+	struct service *s;
+
+	web_start(1, "pause");
+	for (int i = 0; i < 3; i++) {
+		web_crash();
+		controllers_pass(c, 6 * NS_PER_SEC);
+	}
+	service_force(c, "web");
+	controllers_pass(c, 10 * NS_PER_SEC);
+	assert_string_equal(found(), "");
+	service_roll_back(c, "web");
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	s->update_status->started = c->now; /* as the real request does */
+	controllers_update(c, s);
+	controllers_pass(c, 10 * NS_PER_SEC);
+	assert_string_equal(found(), "");
+}
+
+static void update_fail(const char *action)
+{
+	web_start(1, action);
+	service_force(c, "web");
+	(void)controllers_quiet(c);
+	web_crash();
+	controllers_pass(c, SLOW);
+}
+
+static void a_paused_update_is_critical(void **state)
+{
+	update_fail("pause");
+	assert_string_equal(found(), "!update-paused:exited");
+}
+
+static void an_unready_task_is_found_despite_full_counts(void **state)
+{
+	web_start(2, "pause");
+	for (uint64_t slot = 1; slot <= 2; slot++) {
+		struct task *t = object_clone(&task_in(c, "web", slot)->o);
+
+		t->status.unready = true;
+		controllers_update(c, t);
+		assert_string_equal(found(),
+				    slot == 1 ? "tasks-unready:unready" : "!tasks-unready:unready");
+	}
+}
+
+static void a_task_on_a_lost_node_does_not_count(void **state)
+{
+	web_start(1, "pause");
+	node_state(c, "n1", NODE_DOWN);
+	assert_string_equal(found(), "!node-down: !service-down:node-down");
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "!node-down: !service-down:no-node");
+}
+
+static enum task_state keeps_running(struct controllers *all, const struct task *t)
+{
+	return t->desired == TASK_READY ? TASK_READY : TASK_RUNNING;
+}
+
+static void jobs_fail_when_no_attempt_is_left(void **state)
+{
+	c->fate = keeps_running;
+	for (uint64_t total = 0; total <= 1; total++) {
+		struct service *s = service_job_make(c, "job", 1, total);
+
+		(void)service_restart(s, RESTART_ON_FAILURE, NS_PER_SEC, 1, 0);
+		service_add(c, s);
+		for (int i = 0; i < 2; i++) {
+			controllers_pass(c, SLOW);
+			assert_string_equal(found(), "");
+			task_report(c, task_in(c, "job", 0), TASK_FAILED);
+			(void)controllers_settle(c);
+			assert_string_equal(found(),
+					    i ? "!job-failed:exited" : "job-blocked:exited");
+		}
+		service_remove(c, "job");
+		controllers_pass(c, SLOW);
+	}
+}
+
+static void a_global_service_needs_a_node(void **state)
+{
+	struct service *s = service_global_make(c, "agent");
+
+	service_constrain(s, "node.labels.absent==yes");
+	service_add(c, s);
+	assert_string_equal(found(), "");
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "no-eligible-node:constraints");
+}
+
+static void a_certificate_is_a_problem_in_its_last_tenth(void **state)
+{
+	struct usage_report report = {
+		.node.id = (char *)"n1",
+		.host.certificate = {.not_before = c->now, .not_after = c->now + 100 * NS_PER_SEC}};
+
+	usage_add(usage, &report, c->now);
+	c->now += 89 * NS_PER_SEC;
+	assert_string_equal(found(), "");
+	c->now += 2 * NS_PER_SEC;
+	assert_string_equal(found(), "certificate-expiring:");
+	assert_non_null(strstr(list.problems.v[0].message, "expires"));
+	c->now += 10 * NS_PER_SEC;
+	scan();
+	assert_non_null(strstr(list.problems.v[0].message, "expired"));
+}
+
+static void a_node_reports_only_its_own_closed_ports(void **state)
+{
+	struct closed_port ports[2] = {{.port = 80, .all = true}, {.port = 81}};
+	struct usage_report report = {.node.id = (char *)"n2", .findings.ports = {ports, 2}};
+
+	web_start(1, "pause");
+	node_add(c, "n2", 1000, 1000);
+	ports[0].task = ports[1].task = task_in(c, "web", 1)->o.id;
+	usage_add(usage, &report, c->now);
+	assert_string_equal(found(), "");
+	report.node.id = (char *)"n1";
+	usage_add(usage, &report, c->now);
+	assert_string_equal(found(), "!port-not-listening:not-listening");
+}
+
+static void a_flood_of_warnings_is_bounded_and_hides_nothing_critical(void **state)
+{
+	const unsigned nodes = LIMIT_PROBLEMS / LIMIT_NODE_FINDINGS + 1;
+	struct usage_report report = {0};
+
+	for (int i = 0; i <= LIMIT_NODE_FINDINGS; i++)
+		*LIST_ADD(&report.findings.warnings) = xasprintf("%0*d", 2 * LIMIT_PROBLEM_TEXT, i);
+	for (unsigned i = 0; i < nodes; i++) {
+		free(report.node.id);
+		report.node.id = xasprintf("a%u", i);
+		node_add(c, report.node.id, 1000, 1000);
+		usage_add(usage, &report, c->now);
+	}
+	table_done(&usage_report_table, &report);
+	node_state(c, "n1", NODE_DOWN);
+	scan();
+	assert_int_equal(list.warnings, nodes * LIMIT_NODE_FINDINGS);
+	assert_int_equal(list.omitted, list.warnings - LIMIT_PROBLEMS);
+	assert_string_equal(list.problems.v[0].code, "node-down");
+	assert_int_equal(strlen(list.problems.v[1].message), LIMIT_PROBLEM_TEXT);
+	assert_string_not_equal(list.problems.v[1].id, list.problems.v[2].id);
+}
+
+static void a_large_service_takes_several_steps(void **state)
+{
+	struct service *s = service_make(c, "web", LIMIT_PROBLEM_VISITS + 1);
+
+	service_constrain(s, "node.labels.image==unhealthy");
+	service_add(c, s);
+	(void)controllers_settle(c);
+	assert_string_equal(found(), "!service-down:constraints");
+	assert_int_equal(steps, 2);
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, swarm_start, swarm_stop)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(a_starting_task_is_a_problem_only_when_slow),
+		CASE(an_update_that_fits_nowhere_is_blocked),
+		CASE(a_crash_loop_lasts_until_its_failures_are_old),
+		CASE(neither_a_fix_nor_a_manual_rollback_inherits_failures),
+		CASE(a_paused_update_is_critical),
+		CASE(an_unready_task_is_found_despite_full_counts),
+		CASE(a_task_on_a_lost_node_does_not_count),
+		CASE(jobs_fail_when_no_attempt_is_left),
+		CASE(a_global_service_needs_a_node),
+		CASE(a_certificate_is_a_problem_in_its_last_tenth),
+		CASE(a_node_reports_only_its_own_closed_ports),
+		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
+		CASE(a_large_service_takes_several_steps),
+	};
+
+	return RUN_TESTS(tests);
+}
