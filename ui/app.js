@@ -13,6 +13,7 @@ import { resources } from "./pages/resources.js";
 import { search, searchResults } from "./pages/search.js";
 import { service, services } from "./pages/services.js";
 import { task } from "./pages/task.js";
+import { problemPanel } from "./parts/problems.js";
 import { badge, button, empty, missing } from "./parts/widgets.js";
 
 /** @type {{section: string, title?: string, list?: Page, item?: Page}[]} */
@@ -98,7 +99,7 @@ function draw() {
   }
   if (!session) return render(root, login(loginError, token => { setCredential(token); signIn(); }));
   const { path, view } = currentPage();
-  const found = state.loaded ? problems() : [];
+  const found = problems();
   const stale = staleness();
   const link = (/** @type {typeof SECTIONS[0]} */ { section, title }) => title &&
     h("a", { href: `#/${section}`, "aria-current": section === route().section && "page" }, title,
@@ -110,7 +111,8 @@ function draw() {
     h("div", null, topbar(),
       h("div", { role: "status" }, state.loaded && stale &&
         h("p.banner.warn", null, `This page shows the state of ${clock(state.confirmed || Date.now())}. ${stale}`)),
-      h("main", { key: path, tabindex: -1 }, ...state.loaded ? view() : [empty(state.watch.error || "Loading…")]))));
+      h("main", { key: path, tabindex: -1 }, ...state.loaded ? view()
+        : [state.failure && problemPanel(found), empty(state.watch.error || "Loading…")]))));
   const main = root.querySelector("main");
   if (previous && main !== previous && route().section !== "search") {
     main?.focus({ preventScroll: true });

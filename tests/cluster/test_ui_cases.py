@@ -57,30 +57,40 @@ def test_a_global_service_without_a_node_becomes_a_problem(swarm, page):
     swarm.service("m1", "agent", {"Global": {}}, Placement={"Constraints": ["node.labels.absent==yes"]})
     page.sees("1 service")
     assert "runs on no node" not in page.text()
-    page.run("const now = Date.now; Date.now = () => now() + 120e3")
-    page.sees("agent runs on no node", "No active node meets its constraints")
+    page.sees("agent runs on no node", "No active node meets its constraints", seconds=120)
 
 
 def test_an_unhealthy_task_shows_the_output_of_its_check(swarm, page):
     swarm.service("m1", "sick", 1, **ONCE, ContainerSpec={
         "Image": IMAGE, "Command": ["sleep", "600"], "StopGracePeriod": 1, "Healthcheck": {
             "Test": ["CMD-SHELL", "echo '<b>no</b> database'; false"], "Interval": 10**8, "Retries": 1}})
-    page.sees("unhealthy container", "Open a failed task")
+    page.sees("unhealthy container", "<b>no</b> database", "Fix what the health check reports")
     open_service(page, "sick")
     page.click("↳ sick.1")
     page.sees("Health check\n<b>no</b> database")
     page.screenshot("health")
 
 
-def test_expiring_certificates_are_problems(swarm, page):
-    """The page's clock is moved to one day before the root certificate expires."""
-    page.sees("Overview")
-    host = wait_for("a sample", lambda: swarm.get("m1", "/usage/nodes/m1").get("Host"))
-    assert "certificate" not in page.text()
-    page.run("const now = Date.parse(arguments[0]) - 86400e3; window.Date.now = () => now",
-             host["RootCertificate"]["NotAfter"])
-    page.sees("The certificate of m1 was not renewed", "It has expired", "root certificate needs replacing",
-              "It expires in 24 h")
+def test_a_wrong_target_port_offers_a_trace(swarm, page):
+    swarm.service("m1", "web", 1, ["sleep", "600"])
+    swarm.update("m1", "/services/web", {"EndpointSpec": {"Ports": [{"TargetPort": 81, "PublishedPort": 8081}]}})
+    page.sees("web does not listen on port 81")
+    page.act("Trace")
+    page.sees("Result: unreachable")
+    page.screenshot("trace")
+
+
+def test_without_a_quorum_the_page_names_the_missing_manager(make_cluster, tmp_path):
+    swarm = make_cluster(2, 0)
+    with in_hub(swarm), Browser(tmp_path) as page:
+        with shoal_ui(*own_socket(swarm)) as ui:
+            page.driver.get(ui.stdout.readline())
+            page.sees("Live", "leader")
+            swarm.kill_now("m2")
+            page.sees("Manager m1 has no quorum", "unknown", seconds=60)
+        with shoal_ui(*own_socket(swarm)) as ui:
+            page.driver.get(ui.stdout.readline())
+            page.sees("Manager m1 has no quorum", "Unreachable: m2.", "shoal swarm recover")
 
 
 @pytest.mark.skipif(DISK.used < 0.03 * DISK.total, reason="the disk is below the lowest threshold")

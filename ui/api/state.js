@@ -4,6 +4,7 @@
  * The watch has only stored state, and is silent without a quorum. So the managers' status is requested periodically,
  * which also shows whether the copy is current. Usage samples are requested as often as they change.
  */
+import { errorText } from "../lib/format.js";
 import { redraw } from "../lib/route.js";
 import { ApiError, filters, get, readLines, repeat, request, timeout } from "./client.js";
 
@@ -21,7 +22,8 @@ export const state = {
   /** @type {Map<string, Named>} */ config: new Map(),
   /** @type {Map<string, SwarmNode>} */ managers: new Map(),
   /** @type {Map<string, Usage>} */ usage: new Map(),
-  /** @type {string[]} */ warnings: [],
+  /** @type {{Problems: ReportedProblem[], Omitted: number} | null} */ problems: null,
+  /** Why the latest request for the problems failed. */ problemsError: "",
   /** @type {Identity} */ identity: { Role: "read" },
   /** @type {ApiError | null} Why the latest request for the managers' status failed. */ failure: null,
   /** When the copy was last known to be current. */ confirmed: 0,
@@ -121,15 +123,23 @@ async function readStatus() {
 }
 
 async function readUsage() {
-  const [nodes, services, info] = await Promise.all(["/usage/nodes", "/usage/services", "/info"].map(path => get(path)));
+  const [nodes, services] = await Promise.all(["/usage/nodes", "/usage/services"].map(path => get(path)));
   state.usage = new Map([...nodes, ...services].map(usage => [usage.ID, usage]));
-  state.warnings = info.Warnings ?? [];
+}
+
+async function readProblems() {
+  try {
+    Object.assign(state, { problems: await get("/problems"), problemsError: "" });
+  } catch (error) {
+    Object.assign(state, { problems: null, problemsError: errorText(error) });
+  }
 }
 
 /** Drops everything, because the next user may be allowed to see less or more. */
 export function forget() {
   for (const kind of [...KINDS, .../** @type {const} */ (["managers", "usage"])]) state[kind].clear();
-  Object.assign(state, { warnings: [], failure: null, confirmed: 0, loaded: false, revision: state.revision + 1 });
+  Object.assign(state, { problems: null, problemsError: "", failure: null, confirmed: 0, loaded: false,
+    revision: state.revision + 1 });
   version = 0;
 }
 
@@ -137,6 +147,7 @@ export function forget() {
 export function follow(signal) {
   state.watch = repeat(signal, watch);
   repeat(signal, readStatus, STATUS_MS);
+  repeat(signal, readProblems, STATUS_MS);
   repeat(signal, readUsage, USAGE_MS);
 }
 

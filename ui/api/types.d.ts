@@ -95,7 +95,11 @@ interface AuditRecord extends Stored {
 }
 
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";
-interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string }
+interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string; task?: string; trace?: string }
+interface ReportedProblem {
+  Severity: string; Kind: string; ObjectID?: string; Name?: string; TaskID?: string;
+  Title: string; Reason?: string; Message: string; Advice: string;
+}
 
 /** Opens a page and returns its view function. `signal` is aborted when the user leaves the page. */
 type Page = (id: string, tab: string, signal: AbortSignal) => () => import("../lib/dom.js").Content[];

@@ -59,6 +59,7 @@ export function taskTone(task) {
 
 /** @param {SwarmNode} node @returns {{tone: Tone, text: string}} */
 export function nodeStatus(node) {
+  if (state.failure) return { tone: "idle", text: "unknown" };
   if (node.Status.State !== "ready") return { tone: node.Status.State === "down" ? "bad" : "warn", text: node.Status.State };
   if (node.Spec.Availability !== "active") return { tone: "idle", text: node.Spec.Availability };
   if (node.Description?.DiskUnwritable) return { tone: "bad", text: "disk unwritable" };
@@ -66,7 +67,7 @@ export function nodeStatus(node) {
 }
 
 /** @param {SwarmNode} node */
-export const nodeRole = node => state.managers.get(node.ID)?.ManagerStatus?.Leader ? "leader" : node.Spec.Role;
+export const nodeRole = node => !state.failure && state.managers.get(node.ID)?.ManagerStatus?.Leader ? "leader" : node.Spec.Role;
 
 /** @param {Service | undefined} service */
 export const isGlobal = service => Boolean(service?.Spec.Mode.Global || service?.Spec.Mode.GlobalJob);

@@ -3,12 +3,13 @@ import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, sortedBy } from "../lib/format.js";
 import { filter } from "../lib/route.js";
-import { nodeProblems } from "../model/problems.js";
+import { problemsOf } from "../model/problems.js";
 import { isRunning, nodeName, nodeRole, nodeStatus, reserved, tasksOf } from "../model/swarm.js";
 import { nodeActions } from "../parts/actions.js";
+import { problemPanel } from "../parts/problems.js";
 import { taskPanel } from "../parts/tasks.js";
 import { usageCharts } from "../parts/usage.js";
-import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, problemPanel, table } from "../parts/widgets.js";
+import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, table } from "../parts/widgets.js";
 
 /** @param {SwarmNode} node */
 export function cpuMeter(node, prefix = "") {
@@ -56,7 +57,7 @@ export function node(id, tab, signal) {
     if (!n) return missing("node");
     const { Resources = {}, Platform, Engine } = n.Description ?? {};
     const expires = state.usage.get(id)?.Host?.Certificate.NotAfter;
-    return [heading(nodeName(id), statusBadge(n), nodeActions(n)), problemPanel(nodeProblems(n)), charts(), tasks(),
+    return [heading(nodeName(id), statusBadge(n), nodeActions(n)), problemPanel(problemsOf(n.ID)), charts(), tasks(),
       panel("Details", facts({
         ID: h("code", null, id), Role: nodeRole(n), Availability: n.Spec.Availability, Address: n.Status.Addr,
         Platform: Platform?.OS && `${Platform.OS}/${Platform.Architecture}`, Version: Engine?.EngineVersion,

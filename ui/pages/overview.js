@@ -4,7 +4,8 @@ import { h } from "../lib/dom.js";
 import { bytes, count, sortedBy } from "../lib/format.js";
 import { problems } from "../model/problems.js";
 import { isLive, isRunning, nodeName, nodeRole, nodeStatus, taskName, taskTone, tasksOf } from "../model/swarm.js";
-import { badge, heading, nodeLink, panel, problemPanel } from "../parts/widgets.js";
+import { problemPanel } from "../parts/problems.js";
+import { badge, heading, nodeLink, panel } from "../parts/widgets.js";
 import { cpuMeter, memoryMeter } from "./nodes.js";
 
 const CARDS = 24; // with more nodes, the others are shown as one square each
@@ -28,7 +29,8 @@ function tiles(nodes) {
   const sum = (/** @type {(usage: Usage) => number | undefined} */ value) => sampled.reduce((n, u) => n + (value(u) ?? 0), 0);
   const cpus = sum(u => u.Current?.NanoCPUs === undefined ? 0 : u.MaxNanoCPUs);
   return h("div.tiles", null,
-    tile("Nodes ready", `${nodes.filter(n => n.Status.State === "ready").length} / ${nodes.length}`, count(state.managers.size, "manager")),
+    tile("Nodes ready", state.failure ? "–" : `${nodes.filter(n => n.Status.State === "ready").length} / ${nodes.length}`,
+      count(state.managers.size, "manager")),
     tile("Tasks running", `${running} / ${tasks.length}`, count(state.service.size, "service")),
     tile("CPU", cpus ? `${Math.round(100 * sum(u => u.Current?.NanoCPUs) / cpus)}%` : "–",
       `of ${count(Math.round(sum(u => u.MaxNanoCPUs) / 1e9), "CPU")}`),
@@ -53,7 +55,8 @@ export const overview = () => () => {
   const nodes = sortedBy(state.node.values(), node => nodeName(node.ID));
   const shown = nodes.length <= CARDS ? nodes : nodes.filter(node => node.Spec.Role === "manager" || nodeStatus(node).tone !== "good");
   return [
-    heading("Overview", !found.length && badge("good", "No problems")), problemPanel(found), tiles(nodes),
+    heading("Overview", state.problems && !found.length && badge("good", "No problems")),
+    problemPanel(found, state.problems?.Omitted), tiles(nodes),
     h("div.cards", null, shown.slice(0, CARDS).map(card)),
     nodes.length > CARDS && panel(count(nodes.length, "node"), h("div.dots.padded", null, nodes.map(node =>
       dot(nodeStatus(node).tone, `#/nodes/${node.ID}`, `${nodeName(node.ID)}: ${count(tasksOf(node.ID).filter(isLive).length, "task")}`)))),

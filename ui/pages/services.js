@@ -4,20 +4,21 @@ import { h } from "../lib/dom.js";
 import { bytes, cpu, sortedBy } from "../lib/format.js";
 import { filter, parameter } from "../lib/route.js";
 import { differences } from "../model/diff.js";
-import { serviceProblems } from "../model/problems.js";
+import { problemsOf } from "../model/problems.js";
 import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
 import { historyPanel } from "../parts/history.js";
 import { logPanel } from "../parts/logs.js";
+import { problemPanel } from "../parts/problems.js";
 import { taskPanel } from "../parts/tasks.js";
 import { usageCharts } from "../parts/usage.js";
-import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, missing, panel, problemPanel, serviceLink,
+import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, missing, panel, serviceLink,
   table, tabs } from "../parts/widgets.js";
 
 /** @param {Service} service */
 function statusBadge(service) {
   const { job, has, wants } = replicas(service);
-  const tone = serviceProblems(service)[0]?.tone ?? (has < wants || isUpdating(service) ? "busy" : wants ? "good" : "idle");
+  const tone = problemsOf(service.ID)[0]?.tone ?? (has < wants || isUpdating(service) ? "busy" : wants ? "good" : "idle");
   return badge(tone, `${has}/${wants} ${job ? "completed" : isUpdating(service) ? "updating" : "running"}`);
 }
 
@@ -83,7 +84,7 @@ function tabView(id, tab, signal) {
   }
   const charts = usageCharts(`services/${id}`, signal);
   const tasks = taskPanel("service", id, signal);
-  return s => [problemPanel(serviceProblems(s)), progress(s), charts(), tasks(), details(s)];
+  return s => [problemPanel(problemsOf(s.ID)), progress(s), charts(), tasks(), details(s)];
 }
 
 /** @type {Page} */

@@ -4,12 +4,11 @@
  */
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { age, count, duration } from "../lib/format.js";
+import { age, duration } from "../lib/format.js";
 import { parameter, route, setParameter } from "../lib/route.js";
 import { nodeName } from "../model/swarm.js";
 
 const ROWS = 100; // that a list shows at first
-const PROBLEMS = 8;
 
 /** @param {Tone} tone @param {string} text */
 export const badge = (tone, text) => h(`span.badge.${tone}`, null, text);
@@ -91,16 +90,6 @@ export function meter(label, used, total, tone) {
   const share = total ? Math.min(1, used / total) : 0;
   return h(`div.meter.${tone ?? (share > 0.9 ? "warn" : "busy")}`, null, label,
     h("svg", { "aria-hidden": "true" }, h("rect", { width: `${(100 * share).toFixed(1)}%`, height: "100%" })));
-}
-
-/** @param {Problem[]} problems */
-export function problemPanel(problems) {
-  const { shown, rest } = firstOf(problems, PROBLEMS);
-  const item = (/** @type {Problem} */ p) => h("li.problem", null,
-    badge(p.tone, p.tone === "bad" ? "Critical" : "Warning"), h("h3", null, h("a", { href: p.href }, p.title)),
-    h("p", null, p.reason),
-    h("p.muted", null, p.advice.split("`").map((text, i) => i % 2 ? h("code", null, text) : text)));
-  return problems.length > 0 && panel(count(problems.length, "problem"), h("ul", null, shown.map(item)), rest);
 }
 
 /** @param {{path: string, before?: string, after?: string}[]} changes */
