@@ -12,8 +12,8 @@
 #pragma once
 
 #include "manager/controller/controller.h"
-#include "manager/controller/slots.h"
-#include "manager/controller/wakes.h"
+#include "manager/store/slots.h"
+#include "manager/store/wakes.h"
 #include "manager/store/idset.h"
 
 /* Maximum number of changes per controller and step. It limits the duration of a step. */

@@ -11,7 +11,7 @@
 #include "model/host/proxy.h"
 
 #include "base/buf.h"
-#include "manager/controller/wakes.h"
+#include "manager/store/wakes.h"
 #include "manager/store/idset.h"
 #include "scheduler/scheduler.h"
 

@@ -1,7 +1,7 @@
 /*
  * The controllers' timer queue, a binary heap with a hash index.
  */
-#include "manager/controller/wakes.h"
+#include "manager/store/wakes.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
  *
  * Most slots have a single task, which is stored inline instead of in an array.
  */
-#include "manager/controller/slots.h"
+#include "manager/store/slots.h"
 
 #include <assert.h>
 #include <string.h>
